@@ -79,17 +79,6 @@ const (
 	FromInventory = "inventory"
 )
 
-// verdictText is the verdict, with a note on what it does not cover.
-func (s *Summary) verdictText() string {
-	if s.Twin == FromInventory {
-		return string(s.Verdict) + " (from the inventory only; production was not reached)"
-	}
-	if left := s.notRehearsedText(); left != "" && s.Verdict == Pass {
-		return string(s.Verdict) + " (not rehearsed: " + left + ")"
-	}
-	return string(s.Verdict)
-}
-
 // FaultLines describes each fault, with times counted from the start of the run.
 func FaultLines(s *Summary) (lines []string) {
 	for _, f := range s.Faults {

@@ -40,3 +40,14 @@ func (s *Summary) notRehearsedText() string {
 	}
 	return strings.Join(names, ", ")
 }
+
+// verdictText is the verdict, with a note on what it does not cover.
+func (s *Summary) verdictText() string {
+	if s.Twin == FromInventory {
+		return string(s.Verdict) + " (from the inventory only; production was not reached)"
+	}
+	if left := s.notRehearsedText(); left != "" && s.Verdict == Pass {
+		return string(s.Verdict) + " (not rehearsed: " + left + ")"
+	}
+	return string(s.Verdict)
+}

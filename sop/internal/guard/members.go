@@ -2,7 +2,10 @@ package guard
 
 import (
 	"fmt"
+	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -130,4 +133,55 @@ func HasMemberData(name string) plan.Safeguard {
 			return &plan.Refusal{Host: name, Found: found, Needed: "the member's own data", Hint: "if the data disk is not mounted, mount it; " +
 				"otherwise status shows how to rebuild the member"}
 		}}
+}
+
+// IsInInventory reports whether m is listed under the peer URL of a host of the inventory.
+func IsInInventory(v view.View, m view.Member) bool {
+	_, ok := v.Wanted.Host(v.HostOf(m))
+	return ok && HasStandardPeerURL(v, m)
+}
+
+// DescribeMembers lists members for a message, each with its role, ID and peer URLs.
+func DescribeMembers(members []view.Member) string {
+	var all []string
+	for _, m := range members {
+		role := "voter"
+		if m.Learner {
+			role = "learner"
+		}
+		if !m.Started() {
+			role = "unstarted " + role
+		}
+		all = append(all, fmt.Sprintf("%s %s at %s", role, view.ID(m.ID), strings.Join(m.PeerURLs, ",")))
+	}
+	return strings.Join(all, "; ")
+}
+
+// WasAddedWithin reports whether the member on a host was added within the last d, from any admin
+// host. The journals of other admin hosts are not available, so it uses the member ID. etcd
+// derives the ID of an initial member from the cluster token, and the ID of an added member
+// from the time in seconds (server/etcdserver/api/membership, computeMemberID).
+func WasAddedWithin(v view.View, name string, d time.Duration) bool {
+	if added, ours := v.Admin.Added[name]; ours && v.Taken.Sub(added) < d {
+		return true
+	}
+	m, listed := v.At(name)
+	if !listed {
+		return false
+	}
+	urls := strings.Join(slices.Sorted(slices.Values(m.PeerURLs)), "")
+	latest := v.Taken.Add(time.Minute) // the clock of the member that added it may be ahead
+	for at := latest.Unix(); at > v.Taken.Add(-d).Unix(); at-- {
+		if view.ExpectedMemberID(urls, strconv.FormatInt(at, 10)) == m.ID {
+			return true
+		}
+	}
+	return false
+}
+
+// HasStandardPeerURL reports whether m is listed under the peer URL that the inventory's scheme
+// and port give for its host, so that the host stands for the member.
+func HasStandardPeerURL(v view.View, m view.Member) bool {
+	at, ok := v.At(v.HostOf(m))
+	return ok && at.ID == m.ID
 }

@@ -71,52 +71,6 @@ func deadVotersHint(v view.View) string {
 	return "first remove the member that is down: " + strings.Join(names, "; ")
 }
 
-// CanRemove requires that a quorum remains after the removal of a voter, dead or alive.
-func CanRemove(id uint64) plan.Safeguard {
-	return plan.Safeguard{Name: "votes", Show: "etcdctl endpoint status --cluster",
-		Holds: func(v view.View) error {
-			m, ok := v.ByID(id)
-			if !ok || m.Learner {
-				return nil
-			}
-			n := v.Votes()
-			if n.Voters == 1 {
-				return &plan.Refusal{Host: v.HostOf(m), Found: "this member is the last voter", Needed: "at least one remaining voter", Hint: "to take the cluster down: destroyCluster"}
-			}
-			verdict, left := n.RemoveLiving(), view.Votes{Voters: n.Voters - 1, Dead: n.Dead}
-			if !view.CountsForQuorum(v, m) {
-				verdict, left = n.RemoveDead(), view.Votes{Voters: n.Voters - 1, Dead: n.Dead - 1}
-			}
-			if verdict != view.NoQuorum {
-				return nil
-			}
-			return &plan.Refusal{Host: v.HostOf(m), Found: fmt.Sprintf("%d of %d voters are down; after the removal %d of %d would be "+
-				"available, and a quorum needs %d", n.Dead, n.Voters, left.Alive(), left.Voters, view.Quorum(left.Voters)),
-				Needed: "a quorum before and after the removal", Hint: "bring back the members that are down; otherwise, " + deadVotersHint(v)}
-		}}
-}
-
-// KeepsFailureTolerance requires that the cluster still tolerates one failure after the removal.
-func KeepsFailureTolerance(id uint64) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "spare", Show: "etcdctl endpoint status --cluster",
-		Holds: func(v view.View) error {
-			m, ok := v.ByID(id)
-			if !ok || m.Learner || !view.CountsForQuorum(v, m) {
-				return nil // removing a dead voter does not reduce failure tolerance
-			}
-			n := v.Votes()
-			if n.RemoveLiving() == view.Allowed && view.FailureTolerance(plan.WorkingVoters(v, v.HostOf(m)), plan.KnownBrokenLinks(v), view.Quorum(n.Voters-1)) == 0 {
-				return &plan.Refusal{Host: v.HostOf(m), Found: "links between the remaining voters are broken, so the cluster would tolerate no failure",
-					Needed: "a cluster that still tolerates one failure", Hint: "repair the links first (status shows them), or add -waive=spare"}
-			}
-			if n.RemoveLiving() != view.NoSpare {
-				return nil
-			}
-			return &plan.Refusal{Host: v.HostOf(m), Found: fmt.Sprintf("with %d voters left, %d of them available, the cluster would tolerate no failure", n.Voters-1, n.Alive()-1),
-				Needed: "a cluster that still tolerates one failure", Hint: "add a member first (addMember HOST), or add -waive=spare"}
-		}})
-}
-
 // CanRestart requires that the cluster keeps its quorum while the member restarts.
 func CanRestart(name string) plan.Safeguard {
 	return plan.Safeguard{Name: "votes", Show: "etcdctl endpoint status --cluster",
@@ -144,16 +98,6 @@ func SettledToAdd() plan.Safeguard {
 			return n
 		}
 		return min(n, view.Quorum(n+1))
-	})
-}
-
-// SettledToRemove requires enough settled voters for a quorum after a member is removed.
-func SettledToRemove(id uint64) plan.Safeguard {
-	return enoughSettled(func(v view.View, n int) int {
-		if m, ok := v.ByID(id); ok && view.CountsForQuorum(v, m) {
-			return view.Quorum(n-1) + 1 // the member to remove is among those counted
-		}
-		return view.Quorum(n - 1)
 	})
 }
 

@@ -202,3 +202,8 @@ func MissingWithoutRoot(v view.View) []string {
 func scopeIncludes(s view.Scope, name string, client bool) bool {
 	return s.AllHosts && (!client || !s.NoClients) || s.Host == name || slices.Contains(s.Also, name)
 }
+
+// GoneHosts are the hosts of the inventory that answer neither SSH nor as a member.
+func GoneHosts(v view.View) []view.MemberState {
+	return view.MemberStatesWhere(v, func(s view.MemberState) bool { return !s.Reachable && !s.Report.Answers() })
+}

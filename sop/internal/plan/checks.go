@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -111,4 +112,16 @@ func checksResult(checks []failedCheck) string {
 		return "only waived safeguards fail now"
 	}
 	return "no safeguard refuses it now"
+}
+
+// Objections returns the refusals that a run would get in a View before its first change. It
+// leaves out safeguards that may only need time.
+func (p Plan) Objections(v view.View, names ...string) []*Refusal {
+	var all []*Refusal
+	for _, c := range p.failedChecks(v, names) {
+		if r, ok := errors.AsType[*Refusal](AsRefusal(c.safeguard, c.why)); ok && c.outcome == checkRefuses {
+			all = append(all, r)
+		}
+	}
+	return all
 }

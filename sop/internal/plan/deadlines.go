@@ -3,6 +3,8 @@ package plan
 import (
 	"errors"
 	"time"
+
+	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // Patience names a timeout in Deadlines. The zero Patience is Brief.
@@ -75,4 +77,25 @@ func ParseMoment(text string, now time.Time) (time.Time, error) {
 		return time.Time{}, errors.New("give a time as HH:MM (today) or in the form 2006-01-02T15:04:05+02:00")
 	}
 	return time.Date(now.Year(), now.Month(), now.Day(), t.Hour(), t.Minute(), 0, 0, now.Location()), nil
+}
+
+// SettledMargin covers the time between the start of a process and its peer connections.
+const SettledMargin = 300 * time.Millisecond
+
+// MaxLag is how many raft entries a learner may be behind when it is promoted. etcd itself
+// accepts 90 % of the leader's index, which after a million entries is a lag of a hundred
+// thousand.
+const MaxLag = 500
+
+// EtcdUptime returns how long etcd has run on a host, by the host's own clock.
+func EtcdUptime(v view.View, name string) (time.Duration, bool) {
+	h, ok := v.Host(name)
+	if !ok || !h.Reachable() {
+		return 0, false
+	}
+	u := h.Facts.Units[view.UnitName(v, name)]
+	if u.Since.IsZero() || u.PID == 0 {
+		return 0, false
+	}
+	return h.Facts.Clock.Sub(u.Since) + v.Taken.Sub(h.Taken), true
 }

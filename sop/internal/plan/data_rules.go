@@ -1,0 +1,18 @@
+package plan
+
+import "github.com/etcdrill/etcdrill/sop/internal/view"
+
+// The rules against data loss, which package engine applies to every plan.
+const (
+	RuleKeepCopies   view.DataRuleSet = 1 << iota // no copy is discarded without evidence, a backup or consent
+	RuleOneCluster                                // no cluster is started while another may be serving
+	RuleAgreedSource                              // a copy that disagrees with the majority is not a source or a leader
+)
+
+// RuleApplies reports whether none of the data rules in r is disabled in the view.
+func RuleApplies(r view.DataRuleSet, v view.View) bool { return view.DisabledRules(v)&r == 0 }
+
+// IsDistrusted reports whether the member on a host must not provide a snapshot or become the leader.
+func IsDistrusted(v view.View, name string) bool {
+	return RuleApplies(RuleAgreedSource, v) && view.DivergenceEvidence(v, name) != nil
+}

@@ -1,0 +1,54 @@
+package plan
+
+import "github.com/etcdrill/etcdrill/sop/internal/view"
+
+// A PlanRecord is the machine-readable form of a plan.
+type PlanRecord struct {
+	Procedure string       `json:"procedure"`
+	Hash      string       `json:"hash"`
+	Warnings  []string     `json:"warnings,omitempty"`
+	Expected  string       `json:"expected,omitempty"` // estimated duration
+	Consent   string       `json:"consent,omitempty"`  // the confirmation code
+	Refused   []string     `json:"refused,omitempty"`  // safeguards that would refuse the run now
+	Steps     []StepRecord `json:"steps"`
+	Patch     string       `json:"patch,omitempty"` // diff of the inventory, with -inventory=patch
+	// Awaited are the safeguards that fail now, and refuse the run unless they pass in time.
+	Awaited []string `json:"awaited,omitempty"`
+	// NeedRoot are the safeguards that could not be checked without root.
+	NeedRoot []string `json:"need_root,omitempty"`
+}
+
+// A StepRecord is the machine-readable form of a step.
+type StepRecord struct {
+	Stage   string   `json:"stage"`
+	ID      StepID   `json:"step_id,omitempty"`
+	ActKind ActKind  `json:"act_kind,omitempty"` // empty in a step that only waits
+	Title   string   `json:"title"`
+	Host    string   `json:"host,omitempty"`
+	Holds   bool     `json:"holds"` // the step is already satisfied
+	Needs   []string `json:"needs,omitempty"`
+	ByHand  []string `json:"by_hand,omitempty"`
+}
+
+// Record returns the machine-readable form of a plan.
+func (p Plan) Record(name string, v view.View, waived ...string) PlanRecord {
+	rec := PlanRecord{Procedure: name, Hash: p.Digest(v), Warnings: p.Warnings, Expected: p.Expected, Steps: []StepRecord{}}
+	if p.Consent != nil {
+		rec.Consent = p.Consent.Code
+	}
+	checks := p.failedChecks(v, waived)
+	rec.Refused, rec.Awaited, rec.NeedRoot = safeguardsWith(checkRefuses, checks), safeguardsWith(checkWaits, checks), safeguardsWith(checkNeedsRoot, checks)
+	for _, stage := range p.Stages {
+		for _, s := range stage.Steps {
+			sr := StepRecord{Stage: stage.Title, ID: s.ID, ActKind: KindOf(s.Act), Title: s.Title, Host: s.Host, Holds: s.Until(v) == nil}
+			for _, n := range s.Needs {
+				sr.Needs = append(sr.Needs, n.Name)
+			}
+			if s.Act != nil {
+				sr.ByHand = s.Act.ByHand(v)
+			}
+			rec.Steps = append(rec.Steps, sr)
+		}
+	}
+	return rec
+}
