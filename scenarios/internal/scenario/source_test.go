@@ -3,6 +3,7 @@ package scenario
 import (
 	"go/parser"
 	"reflect"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -46,7 +47,8 @@ func TestSourceLeavesNothingOut(t *testing.T) {
 	for _, part := range parts {
 		for i := range part.NumField() {
 			if !part.Field(i).IsZero() || part.Field(i).CanSet() { // the other fields are set only from files
-				require.Regexp(t, `\b`+part.Type().Field(i).Name+":", source, part.Type().String())
+				name := strings.Replace(part.Type().Field(i).Name, "extras", "like", 1) // of the extras, a sweep sets this one
+				require.Regexp(t, `\b`+name+":", source, part.Type().String())
 			}
 		}
 	}
