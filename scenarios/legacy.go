@@ -54,14 +54,7 @@ type Catch = runner.Catch
 
 // A Watch described an invariant: a condition that is checked while the procedure is paused at a
 // step. No function takes or returns one.
-type Watch struct {
-	Name   string
-	At     At
-	Always bool
-	Look   func(ctx context.Context, h judge.Handle, m Moment, subject string) error
-
-	_ struct{} // as in the releases, a literal needs field names
-}
+type Watch = judge.Watch
 
 // A Stand is a container lab on which scenarios run one after another. Containers are slow
 // to create, so they are reset between scenarios.

@@ -125,20 +125,25 @@ func dataKept(ctx context.Context, ev *Evidence) error {
 // cluster has recovered.
 type Inspection struct {
 	Name string
-	Look func(ctx context.Context, h Handle) error
+	Look func(ctx context.Context, h *handle) error
 }
 
-// A Handle carries the evidence through the public field Inspection.Look, and keeps its fields and
+// A handle carries the evidence through the public field Inspection.Look, and keeps its fields and
 // methods out of the public API.
-type Handle struct{ ev *Evidence }
+type handle struct {
+	_  [0]func() // not comparable
+	ev *Evidence
+}
 
 // NewInspection names a check of the evidence.
 func NewInspection(name string, check func(ctx context.Context, ev *Evidence) error) Inspection {
-	return Inspection{Name: name, Look: func(ctx context.Context, h Handle) error { return check(ctx, h.ev) }}
+	return Inspection{Name: name, Look: func(ctx context.Context, h *handle) error { return check(ctx, h.ev) }}
 }
 
 // Inspect runs an inspection, and returns what it found.
-func (ev *Evidence) Inspect(ctx context.Context, i Inspection) error { return i.Look(ctx, Handle{ev}) }
+func (ev *Evidence) Inspect(ctx context.Context, i Inspection) error {
+	return i.Look(ctx, &handle{ev: ev})
+}
 
 // ShellCheck passes if a shell command exits with status 0 on the lab's admin host.
 func ShellCheck(name, dir, script string) Inspection {

@@ -1,0 +1,17 @@
+package judge
+
+import (
+	"context"
+
+	"github.com/etcdrill/etcdrill/scenarios/internal/moment"
+)
+
+// A Watch is kept for the public API only. Invariants have the type scenario.Invariant.
+type Watch struct {
+	Name   string
+	At     moment.At
+	Always bool
+	Look   func(ctx context.Context, h *handle, m moment.Moment, subject string) error
+
+	_ struct{} // as in the releases, a literal needs field names
+}
