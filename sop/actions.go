@@ -165,6 +165,7 @@ const (
 	ActAddUser             = plan.ActAddUser
 	ActRemoveUser          = plan.ActRemoveUser
 	ActGrantRole           = plan.ActGrantRole
+	ActDisableAuth         = plan.ActDisableAuth
 	ActEnableAuth          = plan.ActEnableAuth
 	ActSaveSnapshot        = plan.ActSaveSnapshot
 	ActFetchSnapshot       = plan.ActFetchSnapshot

@@ -25,7 +25,11 @@ func execute(ctx context.Context, s *observe.Site, a plan.Act, v view.View) (ans
 	case plan.Expel:
 		return removeMember(ctx, s, a, v)
 	case plan.UpdatePeerURL:
-		return "", setPeerURL(ctx, s, a, v)
+		return "", setPeerURL(ctx, s, a.ID, v.PeerURL(a.Host), v)
+	case plan.RestorePeerURL:
+		return "", setPeerURL(ctx, s, a.ID, a.URL, v)
+	case plan.DisableAuth:
+		return "", turnAuthOff(ctx, s, v)
 	case plan.MoveLeader:
 		return moveLeader(ctx, s, a, v)
 	case plan.Downgrade:

@@ -49,8 +49,13 @@ func (r *Runner) runBatch(ctx context.Context, p plan.Procedure, pl plan.Plan, a
 	if len(open) == 0 {
 		return v, nil
 	}
-	v, err := r.checkBeforeAction(ctx, p, pl, batchSafeguards(open), v, scope.Host)
-	if err != nil {
+	var err error
+	for _, s := range open {
+		if v, err = r.probeClientsBefore(ctx, p, pl, before, v, s.Act); err != nil {
+			return v, err
+		}
+	}
+	if v, err = r.checkBeforeAction(ctx, p, pl, batchSafeguards(open), v, scope.Host); err != nil {
 		return v, err
 	}
 	for _, s := range open {
@@ -68,6 +73,11 @@ func (r *Runner) runBatch(ctx context.Context, p plan.Procedure, pl plan.Plan, a
 	}
 	if err := r.writeAuditLine(ctx, p, open[0].Act, v); err != nil {
 		return v, err
+	}
+	for _, s := range open {
+		if err := r.recordChange(ctx, p, pl, v, s.Act); err != nil {
+			return v, err
+		}
 	}
 	made, outcome, err := r.applyBatch(ctx, open, v)
 	if made < len(open) && outcome == plan.Applied {

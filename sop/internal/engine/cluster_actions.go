@@ -102,8 +102,18 @@ func changeAuth(ctx context.Context, s *observe.Site, a plan.ChangeAuth, v view.
 	return "", rpctypes.Error(err)
 }
 
-func setPeerURL(ctx context.Context, s *observe.Site, a plan.UpdatePeerURL, v view.View) error {
-	c, err := s.VoterFor(ctx, v, a.ID)
+func turnAuthOff(ctx context.Context, s *observe.Site, v view.View) error {
+	c, err := s.VoterFor(ctx, v, 0)
+	if err != nil {
+		return err
+	}
+	_, err = c.Auth().AuthDisable(ctx, &pb.AuthDisableRequest{})
+	_ = s.Close() // the tokens of existing connections are no longer valid
+	return rpctypes.Error(err)
+}
+
+func setPeerURL(ctx context.Context, s *observe.Site, id uint64, url string, v view.View) error {
+	c, err := s.VoterFor(ctx, v, id)
 	if err != nil {
 		if c, err = s.VoterFor(ctx, v, 0); err != nil { // it may be the only voter
 			return err
@@ -113,7 +123,7 @@ func setPeerURL(ctx context.Context, s *observe.Site, a plan.UpdatePeerURL, v vi
 	if !ok {
 		return errors.New("this connection to etcd cannot update members")
 	}
-	return u.UpdatePeerURL(ctx, a.ID, v.PeerURL(a.Host))
+	return u.UpdatePeerURL(ctx, id, url)
 }
 
 func defragmentMember(ctx context.Context, s *observe.Site, a plan.DefragMember, v view.View) (string, error) {

@@ -62,6 +62,9 @@ func addRemovalEvidence(ctx context.Context, s *observe.Site, p plan.Procedure, 
 	if emptied := emptiedBy(v, plan.PendingSteps(pl, v)); !e.replacesCluster() && e.ClusterRemains(v, emptied...) {
 		v = s.CheckWrites(ctx, v, emptied)
 	}
+	if len(leavingVoters(pl, v)) > 0 {
+		v = s.ListCallers(ctx, v)
+	}
 	if takes {
 		v = probeLinks(ctx, s, v)
 	}

@@ -26,10 +26,12 @@ type runState struct {
 
 	killPointLock observe.Semaphore // serializes kill points
 	killPoints    int
+
+	changes *changeTracker
 }
 
 func newRunState() *runState {
-	return &runState{journalLock: make(observe.Semaphore, 1), killPointLock: make(observe.Semaphore, 1), audited: map[string]bool{}}
+	return &runState{journalLock: make(observe.Semaphore, 1), killPointLock: make(observe.Semaphore, 1), audited: map[string]bool{}, changes: newChangeTracker()}
 }
 
 // markAudited marks a host as noted, and reports whether it was not marked before.
@@ -130,6 +132,7 @@ func (r *Runner) runLanes(lanes [][]numberedStep, atOnce int, v view.View, run f
 	places := make(observe.Semaphore, atOnce)
 	for i, steps := range lanes {
 		own := *r
+		own.inLane = true
 		runners[i] = &own
 		places.Acquire()
 		wg.Go(func() {

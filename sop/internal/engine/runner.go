@@ -41,6 +41,7 @@ type Runner struct {
 	*runState
 	actedAt  time.Time // when the last action returned
 	lockedAt time.Time // when the lock was taken
+	inLane   bool      // other steps run in parallel, and changes are checked after all of them
 	digest   string    // digest of the plan that is being run
 	// stableAt is when the leader will have been known for a second; no change is made before.
 	stableAt time.Time
@@ -68,7 +69,7 @@ func (r *Runner) Explain(ctx context.Context, p plan.Procedure) (plan.Plan, view
 	if err != nil {
 		return plan.Plan{}, v, err
 	}
-	plan, err := InitialPlan(p, v)
+	plan, err := r.initialPlan(p, v)
 	return plan, v, err
 }
 
@@ -85,6 +86,7 @@ func InitialPlan(p plan.Procedure, v view.View) (plan.Plan, error) {
 		}
 	}
 	plan, err := p.Plan(v)
+	plan = withKnownLockouts(p, withStaleClientWarnings(plan, v), v)
 	return guard.WithInventorySafeguards(p, v, applyDataRules(guard.WithDirSafeguards(guard.WithStartSafeguards(plan, v), v), v)), err
 }
 
@@ -108,8 +110,11 @@ func (r *Runner) Do(ctx context.Context, p plan.Procedure) (res Result, err erro
 	if err != nil {
 		return res, err
 	}
-	res.View = v
-	pl, err := InitialPlan(p, v)
+	r.changes = newChangeTracker()
+	if res.View, err = r.resumeChanges(ctx, p, v); err != nil {
+		return res, r.recordFailure(p, err)
+	}
+	pl, err := r.initialPlan(p, v)
 	if err != nil {
 		return res, r.recordFailure(p, err)
 	}
@@ -129,6 +134,9 @@ func (r *Runner) Do(ctx context.Context, p plan.Procedure) (res Result, err erro
 			if err := record(observe.Warned, w); err != nil {
 				return res, err
 			}
+		}
+		if v, err = r.finishChanges(ctx, p, v); err != nil { // of a killed run
+			return res, r.recordFailure(p, err)
 		}
 		releaseStaleLock(ctx, r.Site, v)
 		if !pl.ReadOnly && v.Exists() { // a killed run may not have done this
@@ -285,7 +293,7 @@ func (r *Runner) replan(ctx context.Context, p plan.Procedure, was plan.Plan, be
 	if err := errors.Join(failed, ctx.Err()); err != nil {
 		return was, v, err
 	}
-	plan, err := InitialPlan(p, v)
+	plan, err := r.initialPlan(p, v)
 	if err != nil {
 		return was, v, err
 	}

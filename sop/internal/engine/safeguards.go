@@ -19,7 +19,7 @@ func (r *Runner) Preflight(ctx context.Context, p plan.Procedure) (res Result, e
 	if res.View, err = r.observeFirst(ctx, p, true); err != nil {
 		return res, err
 	}
-	if res.Plan, err = InitialPlan(p, res.View); err != nil {
+	if res.Plan, err = r.initialPlan(p, res.View); err != nil {
 		return res, err
 	}
 	plan, v := res.Plan, res.View
@@ -50,7 +50,7 @@ func (r *Runner) ExplainFully(ctx context.Context, p plan.Procedure) (plan.Plan,
 	if err != nil {
 		return plan.Plan{}, v, err
 	}
-	pl, err := InitialPlan(p, v)
+	pl, err := r.initialPlan(p, v)
 	if err != nil {
 		return pl, v, err
 	}

@@ -12,7 +12,23 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-func (r *Runner) runSteps(ctx context.Context, p plan.Procedure, pl plan.Plan, v view.View) (view.View, error) {
+// runSteps runs a plan, and rolls back a change after which a member does not serve.
+func (r *Runner) runSteps(ctx context.Context, p plan.Procedure, pl plan.Plan, v view.View) (_ view.View, err error) {
+	if !pl.ReadOnly {
+		if err := r.forgetOutdatedChanges(v); err != nil {
+			return v, err
+		}
+	}
+	if v, err = r.runStages(ctx, p, pl, v); err == nil {
+		v, err = r.finishChanges(ctx, p, v)
+	}
+	if err != nil {
+		return r.rollBackFailedMembers(ctx, p, v, err)
+	}
+	return v, nil
+}
+
+func (r *Runner) runStages(ctx context.Context, p plan.Procedure, pl plan.Plan, v view.View) (view.View, error) {
 	observe.AnnouncePlan(r.Journal, pl)
 	ctx, stop := prefetchSnapshot(ctx, r.Site, pl, v)
 	defer stop()
@@ -38,6 +54,11 @@ func (r *Runner) runSteps(ctx context.Context, p plan.Procedure, pl plan.Plan, v
 			})
 			if err != nil {
 				return v, lockRefusal(err)
+			}
+			if all[0].Abreast || plan.PostgresCluster(all[0].Step) != "" {
+				if v, err = r.finishChanges(ctx, p, v); err != nil {
+					return v, err
+				}
 			}
 			if v, err = take(ctx, p, pl, all[:next], v); err != nil {
 				return v, err
@@ -119,6 +140,9 @@ func (r *Runner) runStep(ctx context.Context, p plan.Procedure, pl plan.Plan, s 
 			}
 			return v, r.Record(observe.RecordWithState(rec, observe.Done, "", r.Site.Now().Sub(began)))
 		}
+		if v, err = r.probeClientsBefore(ctx, p, pl, wide, v, s.Act); err != nil {
+			return v, err
+		}
 		if v, err = r.checkBeforeAction(ctx, p, pl, s.Needs, v, s.Host); err != nil {
 			return v, err
 		}
@@ -152,6 +176,9 @@ func (r *Runner) runStep(ctx context.Context, p plan.Procedure, pl plan.Plan, s 
 			return v, err
 		}
 		if err := r.writeAuditLine(ctx, p, s.Act, v); err != nil {
+			return v, err
+		}
+		if err := r.recordChange(ctx, p, pl, v, s.Act); err != nil {
 			return v, err
 		}
 		outcome, err := r.applyAction(ctx, s, rec, v)
@@ -249,6 +276,9 @@ func (r *Runner) runInOrder(ctx context.Context, p plan.Procedure, plan plan.Pla
 			continue
 		}
 		var err error
+		if v, err = r.checkChangesBefore(ctx, p, all[0].Step, v); err != nil {
+			return v, err
+		}
 		n := batchSize(all)
 		if n > 1 {
 			v, err = r.runBatch(ctx, p, plan, all[:n], v)

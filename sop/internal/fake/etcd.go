@@ -1230,6 +1230,14 @@ func (a authClient) AuthEnable(ctx context.Context, _ *pb.AuthEnableRequest, _ .
 	})
 }
 
+// AuthDisable implements pb.AuthClient.
+func (a authClient) AuthDisable(ctx context.Context, _ *pb.AuthDisableRequest, _ ...grpc.CallOption) (*pb.AuthDisableResponse, error) {
+	return nil, a.change(ctx, func(c *Cluster) error {
+		c.Auth = false
+		return nil
+	})
+}
+
 func (a authClient) Authenticate(ctx context.Context, in *pb.AuthenticateRequest, _ ...grpc.CallOption) (*pb.AuthenticateResponse, error) {
 	return nil, a.e.call(ctx, "auth status", linear, func(c *Cluster, _ *Process, _ time.Time) error {
 		switch u := c.Users[in.Name]; {

@@ -93,6 +93,7 @@ type Site struct {
 	passwordSearched bool   // the members' etcd.pass was read
 	passwordProblem  string // why that gave no password
 
+	changesMu   sync.Mutex // held while a Change is recorded
 	clientMu    sync.Mutex // held while the ClientRecord is changed
 	adminMu     sync.Mutex // held while the admin host's state is read
 	admin       view.AdminView

@@ -21,6 +21,7 @@ const (
 	ActRemoveUser      ActKind = "remove-user"
 	ActGrantRole       ActKind = "grant-role"
 	ActEnableAuth      ActKind = "enable-auth"
+	ActDisableAuth     ActKind = "disable-auth" // only in a rollback
 )
 
 // Changes on the admin host.

@@ -81,6 +81,10 @@ func declaredActionTraits(a Act) ActionTraits {
 		return ActionTraits{Kind: ActRemoveMember, Host: a.Host, ChangesMembership: true, Timeout: Calling, ClassifyError: Judge}
 	case UpdatePeerURL:
 		return ActionTraits{Kind: ActUpdatePeerURL, Host: a.Host, Idempotent: true, Timeout: Calling, ClassifyError: JudgeEtcdError}
+	case RestorePeerURL:
+		return declaredActionTraits(UpdatePeerURL{ID: a.ID, Host: a.Host})
+	case DisableAuth:
+		return ActionTraits{Kind: ActDisableAuth, Idempotent: true, ClassifyError: JudgeEtcdError}
 	case MoveLeader:
 		return ActionTraits{Kind: ActTransferLeader, Host: a.From, ChangesMembership: true, IsDataSource: true, Timeout: Calling, ClassifyError: Judge}
 	case Downgrade:

@@ -16,7 +16,8 @@ import (
 // From then on, a client that does not log in is locked out without warning. So the
 // procedure refuses while a known client has no credentials in its file, or uses a user
 // that does not exist or lacks a permission. Passwords cannot be tested beforehand, so
-// they are checked first afterwards. The last check is that PostgreSQL keeps running.
+// they are checked first afterwards, and authentication is disabled again if a client is
+// locked out. The last check is that PostgreSQL keeps running.
 type EnableAuth struct{}
 
 // String implements Procedure.
@@ -25,8 +26,9 @@ func (p EnableAuth) String() string { return "enableAuth" }
 func (p EnableAuth) traits() plan.ProcedureTraits { return plan.ProcedureTraits{EnablesAuth: true} }
 
 // Asks implements ScopeWidener: it needs the users and roles. etcd sends these requests
-// through its raft log, as it does a login, but they change no data.
-func (p EnableAuth) Asks(s *view.Scope) { s.Auth = true }
+// through its raft log, as it does a login, but they change no data. The clients'
+// certificates show whether etcd's gateway will reject them.
+func (p EnableAuth) Asks(s *view.Scope) { s.Auth, s.Trust = true, s.Trust || s.AllHosts }
 
 // Lossy implements Destructive.
 func (p EnableAuth) Lossy() {}

@@ -206,7 +206,7 @@ func TestEnableAuthAfterAnElection(t *testing.T) {
 }
 
 // A client password that differs from etcd's is only detected after authentication is enabled.
-// The run fails, names the user, and says how to roll back.
+// The run disables it again, and names the client.
 func TestEnableAuthWithAWrongPassword(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -217,13 +217,24 @@ func TestEnableAuthWithAWrongPassword(t *testing.T) {
 		grants(g, "pg", "another", "/pg/", authpb.READWRITE)
 		op := g.AsRoot()
 		_, err := op.Do(procedure.EnableAuth{})
-		require.ErrorContains(g.T, err, "user pg cannot log in")
-		require.ErrorContains(g.T, err, "auth disable")
+		require.ErrorContains(g.T, err, "is locked out: Patroni on "+fake.PgHosts[0], op.Transcript())
+		require.ErrorContains(g.T, err, "Authentication is disabled again")
+		require.False(g.T, g.Etcd().Auth)
 		require.NotContains(g.T, err.Error(), "pg-secret")
 		g.Etcd().Users["pg"].Password = "pg-secret"
 		op = g.AsRoot()
 		_, err = op.Do(procedure.EnableAuth{})
 		require.NoError(g.T, err, op.Transcript())
+	})
+}
+
+func TestEnableAuthRefusesACommonNameAtTheGateway(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.WithCerts(3)
+		for _, h := range fake.Hosts[:3] {
+			g.ReplaceInConf(h, "client-transport-security: # certificates towards clients\n", "client-transport-security:\n  client-cert-auth: true\n")
+		}
+		require.Contains(g.T, g.Refusal(g.AsRoot(), procedure.EnableAuth{}, "clients-accepted").Found, "common name")
 	})
 }
 

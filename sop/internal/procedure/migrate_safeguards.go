@@ -134,47 +134,11 @@ func (r Relocation) noClientLeftBehind(m view.Member, name string, last bool) pl
 			if h, _ := v.Host(name); len(view.LastQuestion(h).Callers) == 0 {
 				return fmt.Errorf("the client connections of %s have not been listed yet", name)
 			}
-			most := map[string]int{}
-			for _, o := range v.Voters() {
-				if o.ID == m.ID {
-					continue
-				}
-				for from, n := range clientConnections(v, v.HostOf(o)) {
-					most[from] = max(most[from], n)
-				}
-			}
-			var found []string
-			for from, n := range clientConnections(v, name) {
-				if n > most[from] && (last || most[from] == 0) && !isManagedClient(v, from) {
-					found = append(found, fmt.Sprintf("%s (%s)", from, view.Pluralize(n-most[from], "connection")))
-				}
-			}
+			found := step.ClientsOnlyOn(v, name, last)
 			if len(found) == 0 {
 				return nil
 			}
-			slices.Sort(found)
 			return &plan.Refusal{Host: name, Found: "these clients are connected only to this member: " + strings.Join(found, ", "), Needed: "clients that have the endpoints of the remaining members",
 				Hint: "restart the clients with the new endpoints, or accept that they lose access: -waive=stale-clients"}
 		}})
-}
-
-// clientConnections counts the connections to the client port of a host's member by source address, as
-// last observed. It excludes connections from the host itself and from etcdrill.
-func clientConnections(v view.View, name string) map[string]int {
-	h, _ := v.Host(name)
-	f, count := h.Facts, map[string]int{}
-	for _, c := range f.Callers[v.Spec(name).ClientPort] {
-		from := view.HostOfURL(c)
-		if from == name || from == v.Spec(name).Addr || view.IsLoopback(from) || slices.Contains(f.Addrs, from) || slices.Contains(v.Admin.Connections, c) {
-			continue
-		}
-		count[from]++
-	}
-	return count
-}
-
-// isManagedClient reports whether address belongs to a PostgreSQL host that runs Patroni on this
-// cluster, and whose endpoint lists etcdrill updates.
-func isManagedClient(v view.View, address string) bool {
-	return slices.ContainsFunc(step.PatroniHosts(v), func(h string) bool { return h == address || view.HasAddress(v, h, address) })
 }

@@ -262,7 +262,7 @@ func unknownClientAddresses(v view.View) []string {
 	at := map[string][]string{}
 	for _, m := range view.MembersByHost(v) {
 		h := v.HostOf(m)
-		for from := range clientConnections(v, h) {
+		for from := range step.ClientConnections(v, h) {
 			if !known(from) {
 				at[from] = append(at[from], h)
 			}

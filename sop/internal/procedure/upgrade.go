@@ -101,7 +101,7 @@ func (p Upgrade) warnings(v view.View, to view.Release) []string {
 	switch {
 	case !p.Down && low.MinorsUpTo(to) > 0:
 		all = append(all, fmt.Sprintf("once the last member runs %s, the cluster version becomes %s; after that, the only rollback is: "+
-			"upgrade %s -downgrade", p.Version, to.MinorVersion(), low))
+			"upgrade %s -downgrade; so the run cannot roll back the last member by itself", p.Version, to.MinorVersion(), low))
 	case !p.Down && isDowngrading(v):
 		all = append(all, "a downgrade is in progress and will be cancelled")
 	}

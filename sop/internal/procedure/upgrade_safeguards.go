@@ -250,6 +250,9 @@ func refuseRemovedSettings(name, line, what string, settings []string, hint stri
 	if len(found) == 0 {
 		return nil
 	}
+	if slices.Contains(settings, "enable-v2") {
+		hint = "first move every client of the v2 API to v3, and delete the v2 keys, with which etcd 3.6 does not start; only then " + hint
+	}
 	return &plan.Refusal{Host: name, Found: fmt.Sprintf("%s that etcd %s does not support: %s", what, line, strings.Join(found, ", ")), Needed: "only settings that the new version supports", Hint: hint}
 }
 

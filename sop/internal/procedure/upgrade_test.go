@@ -311,8 +311,8 @@ func TestUpgradeTriesBeforeItStops(t *testing.T) {
 	})
 }
 
-// If a member does not start with the new etcd, the run fails quickly. The rollback brings
-// that member back before it restarts any other.
+// If a member does not start with the new etcd, the run quickly puts its old binary back and
+// stops. A downgrade rolls back the members before it.
 func TestUpgradeOfOneThatDoesNotComeUp(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -330,7 +330,8 @@ func TestUpgradeOfOneThatDoesNotComeUp(t *testing.T) {
 				require.ErrorContains(g.T, err, "journalctl -u etcd.service", op.Transcript())
 				require.Less(g.T, time.Since(began), 2*time.Minute)
 				require.Equal(g.T, "upgrade 3.6.16 -downgrade", output.RemainingPlan(output.Ending{Procedure: procedure.Upgrade{Version: "3.7.3"}, Err: err, Result: res}).GiveUp)
-				require.NotContains(g.T, g.Running(), h)
+				require.ErrorContains(g.T, err, "rolled back on "+h+" (the binary of etcd 3.6.16), and the member serves")
+				require.Contains(g.T, g.Running(), h+" 3.6.16")
 				require.Contains(g.T, g.Running(), fake.Hosts[0]+" 3.6.16")
 
 				g.Must(procedure.Upgrade{Version: "3.6.16", Down: true})
@@ -355,6 +356,16 @@ func TestUpgradeOfAnEditedUnit(t *testing.T) {
 		g.World.Starts = func(m *fake.Machine) bool { return m.Version != "3.6.16" || !strings.Contains(m.Known, "--enable-v2") }
 		g.Must(procedure.Upgrade{Version: "3.6.16"})
 		require.Equal(g.T, fake.RunningText("3.6.16", 3), g.Running())
+	})
+}
+
+func TestUpgradeRefusesAClientOfTheV2API(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.Runs("3.5.35")
+		g.WithClients(3)
+		g.AddSettings("enable-v2: true", fake.Hosts[:3]...)
+		g.World.Machines[fake.PgHosts[0]].Replace(config.PatroniPath, "etcd3:", "etcd:")
+		require.Contains(g.T, g.Refusal(g.Operator(), procedure.Upgrade{Version: "3.6.16"}, "clients-accepted").Hint, "keep enable-v2")
 	})
 }
 
@@ -445,8 +456,8 @@ func TestDowngrade(t *testing.T) {
 	})
 }
 
-// If the cluster loses quorum because of the new etcd, no procedure can roll back. The refusal
-// prints the commands for a manual rollback.
+// If the cluster loses quorum because of the new etcd, the run rolls the member back. If the run
+// was killed, a downgrade cannot do that, and prints the commands for a manual rollback.
 func TestUpgradeThatCostsTheQuorum(t *testing.T) {
 	testenv.Slow(t)
 	for n := 1; n <= 2; n++ {
@@ -454,10 +465,16 @@ func TestUpgradeThatCostsTheQuorum(t *testing.T) {
 			g.Runs("3.6.16")
 			g.UpWith()
 			g.World.Starts = func(m *fake.Machine) bool { return m.Version != "3.7.3" }
-			_, err := g.Operator().Do(procedure.Upgrade{Version: "3.7.3"})
-			require.Error(g.T, err)
+			g.Refused(g.Operator(), procedure.Upgrade{Version: "3.7.3"}, "member-returns")
+			require.Equal(g.T, fake.RunningText("3.6.16", n), g.Running())
+
+			g.Lead(fake.Hosts[0])
+			g.Settle()
+			g.KillAt(procedure.Upgrade{Version: "3.7.3"}, "copy program /usr/bin/etcd-3.6.16 to /usr/bin/etcd on "+fake.Hosts[n-1])
 			r := g.Refusal(g.Operator(), procedure.Upgrade{Version: "3.6.16", Down: true}, "quorum")
 			require.Regexp(g.T, `install -m 0755 /usr/bin/etcd-3\.6\.16 /usr/bin/etcd && systemctl restart etcd`, r.Hint)
+			g.Refused(g.Operator(), procedure.Upgrade{Version: "3.7.3"}, "member-returns")
+			require.Equal(g.T, fake.RunningText("3.6.16", n), g.Running())
 		})
 	}
 }

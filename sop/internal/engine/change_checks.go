@@ -1,0 +1,237 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// checkChangesBefore checks the changes that have taken effect, if the next step goes on to
+// something else. A soak time begins only after the check.
+func (r *Runner) checkChangesBefore(ctx context.Context, p plan.Procedure, next plan.Step, v view.View) (_ view.View, err error) {
+	t := plan.TraitsOfAction(next.Act)
+	if r.inLane || t.Kind == plan.ActStartEtcd { // a member may need that start for its quorum
+		return v, nil
+	}
+	for _, name := range r.changes.inEffect() {
+		stays := next.Act == nil || name != observe.WholeCluster && (next.Host == name || t.Host == name)
+		switch {
+		case !stays:
+			v, err = r.finishChange(ctx, p, name, v)
+		case next.ID == plan.StepSoak || name == observe.WholeCluster:
+			v, err = r.checkChange(ctx, p, name, v)
+		}
+		if err != nil {
+			return v, err
+		}
+	}
+	return v, nil
+}
+
+// finishChanges is finishChange for every change that has taken effect.
+func (r *Runner) finishChanges(ctx context.Context, p plan.Procedure, v view.View) (_ view.View, err error) {
+	for _, name := range r.changes.inEffect() {
+		if v, err = r.finishChange(ctx, p, name, v); err != nil {
+			return v, err
+		}
+	}
+	return v, nil
+}
+
+// finishChange checks a change. If it passes, it can no longer be rolled back.
+func (r *Runner) finishChange(ctx context.Context, p plan.Procedure, name string, v view.View) (view.View, error) {
+	v, err := r.checkChange(ctx, p, name, v)
+	if err != nil {
+		return v, err
+	}
+	c, err := r.changeOn(name)
+	if err != nil {
+		return v, err
+	}
+	r.changes.setState(name, changeNone)
+	return v, r.Site.RecordChange(name, pendingPart(c, v, name))
+}
+
+// checkChange waits until a changed member serves, and rolls the change back if a client is locked
+// out. rollBackFailedMembers handles a member that does not serve.
+func (r *Runner) checkChange(ctx context.Context, p plan.Procedure, name string, v view.View) (view.View, error) {
+	if r.changes.state(name) != changeUnchecked {
+		return v, nil
+	}
+	c, err := r.changeOn(name)
+	if err != nil {
+		return v, err
+	}
+	if name != observe.WholeCluster && (!view.MembersQueriedAt(v).After(r.actedAt) || servesWith(c, name)(v) != nil) {
+		if v, err = r.awaitMember(ctx, p, name, servesWith(c, name), plan.Starting, v); err != nil {
+			return v, err
+		}
+	}
+	v, lockedOut, err := r.checkClients(ctx, p, name, c.Clients, v)
+	if err != nil {
+		return v, err
+	}
+	if lockedOut != "" {
+		c.Failure = &observe.ChangeFailure{Safeguard: clientsAccepted().Name, Found: lockedOut}
+		return r.rollBack(ctx, p, name, c, v)
+	}
+	r.changes.setState(name, changePassed)
+	return v, nil
+}
+
+func (r *Runner) awaitMember(ctx context.Context, p plan.Procedure, name string, until plan.Condition, timeout plan.Patience, v view.View) (view.View, error) {
+	rec := observe.Record{Procedure: p.String(), Title: "wait for the changed member", Host: name, Etcd: true}
+	return r.waitUntil(ctx, rec, until, r.Site.Deadlines[timeout], scopeOfHost(p, name), v)
+}
+
+func scopeOfHost(p plan.Procedure, name string) view.Scope {
+	return plan.ScopeOf(p, view.Scope{Host: name, Subjects: plan.SubjectsOf(p)})
+}
+
+// servesWith holds when the member on a host serves, with a new process if the change restarts it.
+func servesWith(c observe.Change, name string) plan.Condition {
+	return func(v view.View) error {
+		if c.Restarts && processOn(v, name) == c.Process {
+			return fmt.Errorf("etcd on %s has not been restarted yet", name)
+		}
+		return serves(c.Member, name)(v)
+	}
+}
+
+// serves holds when a member answers and has a leader. The ID finds it whatever its URLs are.
+func serves(id uint64, name string) plan.Condition {
+	return func(v view.View) error {
+		if l := v.LookOf(id); l.Answers() && l.Leader != 0 {
+			return nil
+		}
+		if err := guard.MemberComesUp(name)(v); err != nil {
+			return err
+		}
+		return fmt.Errorf("the member on %s has no leader", name)
+	}
+}
+
+// rollBackFailedMembers is called when a step has failed. If a member that this run has changed
+// does not serve, it rolls the change back. Otherwise it returns the step's error.
+func (r *Runner) rollBackFailedMembers(ctx context.Context, p plan.Procedure, v view.View, failed error) (view.View, error) {
+	if ctx.Err() != nil || errors.Is(failed, plan.ErrRefused) || errors.Is(failed, plan.ErrInterrupted) || errors.Is(failed, ErrUndecided) {
+		return v, failed
+	}
+	var results []error
+	for _, name := range r.changes.inEffect() {
+		var err error
+		if v, err = r.rollBackIfDown(ctx, p, name, v, failed); err != nil {
+			results = append(results, err)
+		}
+	}
+	if len(results) == 0 {
+		return v, failed
+	}
+	return v, errors.Join(results...)
+}
+
+// rollBackIfDown rolls back the change on a host if its member does not serve, unless there is
+// another explanation: the host is down, or other members are. It returns nil if it does not.
+func (r *Runner) rollBackIfDown(ctx context.Context, p plan.Procedure, name string, v view.View, failed error) (view.View, error) {
+	c, err := r.changeOn(name)
+	if err != nil || !replacesAnything(c) || !view.HostOrZero(v, name).Reachable() {
+		return v, err
+	}
+	exits := func(err error) bool {
+		f, ok := errors.AsType[*guard.Falling](err)
+		return ok && f.Host == name
+	}
+	down, timeout := failed, plan.Brief
+	if failed == nil { // no step has waited for it
+		timeout = plan.Starting
+	}
+	if !exits(down) {
+		if v, down = r.awaitMember(ctx, p, name, serves(c.Member, name), timeout, v); down == nil || ctx.Err() != nil {
+			return v, ctx.Err()
+		}
+	}
+	if !view.HostOrZero(v, name).Reachable() || !exits(down) && !othersAnswer(v, name) {
+		return v, nil
+	}
+	c.Failure = &observe.ChangeFailure{Safeguard: memberReturns().Name, Found: r.whyDown(ctx, v, name, serves(c.Member, name)(v))}
+	return r.rollBack(ctx, p, name, c, v)
+}
+
+func othersAnswer(v view.View, name string) bool {
+	for _, h := range v.Wanted.Hosts {
+		if h.Name != name && !v.LookAt(h.Name).Answers() {
+			return false
+		}
+	}
+	return true
+}
+
+// whyDown describes a member that does not serve, with etcd's own reason if its log has one.
+func (r *Runner) whyDown(ctx context.Context, v view.View, name string, down error) string {
+	unit := view.UnitName(v, name)
+	facts, _ := r.Site.QueryHost(ctx, v, name, host.Question{Units: []string{unit}, Journals: []string{unit}}) // the log is optional
+	if crash := view.CrashFromLog(facts.Units[unit], facts.Journals[unit]); crash.Line != "" {
+		return fmt.Sprintf("etcd on %s exits after the change: %s", name, crash.Line)
+	}
+	return fmt.Sprintf("the member on %s does not serve after the change: %v", name, down)
+}
+
+// resumeWindow is how long after an interrupted run the same command still checks its last change.
+// Later, a failure is as likely to have another cause.
+const resumeWindow = time.Hour
+
+// resumeChanges continues where an interrupted run of the same procedure has left a change: it
+// finishes the rollback, or checks the change and rolls it back if it fails. That comes before
+// the plan, whose safeguards would refuse because of the failed member.
+func (r *Runner) resumeChanges(ctx context.Context, p plan.Procedure, v view.View) (view.View, error) {
+	all, err := r.Site.Changes()
+	if err != nil {
+		return v, err
+	}
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		c := all[name]
+		if !isResumed(c, p, v, name) {
+			continue
+		}
+		if c.Failure != nil {
+			return r.rollBack(ctx, p, name, c, v)
+		}
+		r.changes.setAcceptedClients(name, c.Clients)
+		r.changes.setState(name, changeUnchecked)
+		switch unit := view.HostOrZero(v, name).Facts.Units[view.UnitName(v, name)]; {
+		case name == observe.WholeCluster || servesWith(c, name)(v) == nil:
+			_, err = r.checkChange(ctx, p, name, v)
+		case c.Restarts && (processOn(v, name) == c.Process || unit.Active == "inactive"):
+			r.changes.setState(name, changeRecorded) // the plan still has to start it
+		default:
+			_, err = r.rollBackIfDown(ctx, p, name, v, nil)
+		}
+		if err != nil {
+			return r.Site.LastObservation(), err
+		}
+	}
+	return v, nil
+}
+
+// isResumed reports whether a recorded change may have taken effect in a recent run of p.
+func isResumed(c observe.Change, p plan.Procedure, v view.View, name string) bool {
+	switch {
+	case c.Procedure != p.String() || v.Taken.Sub(c.Time) > resumeWindow:
+		return false
+	case name == observe.WholeCluster:
+		a := view.ReportedAuth(v)
+		return a == nil || a.On
+	case !view.HostOrZero(v, name).Reachable():
+		return false
+	}
+	return c.Restarts || slices.ContainsFunc(c.Files, func(f observe.ReplacedFile) bool { return f.Live })
+}

@@ -1,0 +1,76 @@
+package engine
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// initialPlan is InitialPlan with the warnings that need the admin host's records.
+func (r *Runner) initialPlan(p plan.Procedure, v view.View) (plan.Plan, error) {
+	pl, err := InitialPlan(p, v)
+	if err == nil && !pl.NoCluster {
+		pl.Warnings = slices.Concat(pl.Warnings, r.noRollbackWarnings(pl, v))
+	}
+	return pl, err
+}
+
+// noRollbackWarnings warns of restarts that bring a change into effect that etcdrill has not made.
+func (r *Runner) noRollbackWarnings(pl plan.Plan, v view.View) (warnings []string) {
+	recorded, _ := r.Site.Changes() // a real run reports the error
+	lastWrites := sync.OnceValue(r.Site.LastFileWrites)
+	for _, name := range effectsOf(pl).started {
+		restarts := func(s plan.Step) bool {
+			on, _ := s.Act.(plan.On)
+			return on.Host == name && plan.TraitsOfAction(on).StartsEtcd && guard.IsEtcdUnit(v, on) && s.Until(v) != nil
+		}
+		if !isServingVoter(v, name) || !slices.ContainsFunc(pl.Steps(), restarts) {
+			continue
+		}
+		h, c := view.HostOrZero(v, name), pendingPart(recorded[name], v, name)
+		foreign := slices.DeleteFunc(changedSinceStart(v, name), func(file string) bool {
+			if file == view.LayoutOn(v, name).Binary {
+				return c != nil && c.Version != ""
+			}
+			isRecorded := c != nil && slices.ContainsFunc(c.Files, func(f observe.ReplacedFile) bool { return f.Path == file })
+			return isRecorded || h.Facts.Files[file].Changed.Add(-h.Skew).Before(lastWrites()[name].Add(time.Second))
+		})
+		for _, file := range foreign {
+			warnings = append(warnings, fmt.Sprintf("%s on %s was changed since etcd started, and not from this admin host: "+
+				"if the member then fails or rejects a client, the run stops, but cannot roll that change back", file, name))
+		}
+	}
+	return warnings
+}
+
+// leavingVoters returns the hosts of the running voters that a plan removes without checking
+// their clients itself.
+func leavingVoters(pl plan.Plan, v view.View) (hosts []string) {
+	for _, s := range pl.Steps() {
+		e, removes := s.Act.(plan.Expel)
+		checked := slices.ContainsFunc(s.Needs, func(n plan.Safeguard) bool { return n.Name == "stale-clients" })
+		if m, listed := v.ByID(e.ID); removes && listed && !checked && !m.Learner && v.Alive(m) {
+			hosts = append(hosts, v.HostOf(m))
+		}
+	}
+	return hosts
+}
+
+// withStaleClientWarnings warns of unknown clients that are connected only to a member that is removed.
+func withStaleClientWarnings(pl plan.Plan, v view.View) plan.Plan {
+	for _, name := range leavingVoters(pl, v) {
+		if found := step.ClientsOnlyOn(v, name, false); len(found) > 0 {
+			pl.Warnings = append(slices.Clip(pl.Warnings), fmt.Sprintf("these clients are connected only to the member on %s, and etcdrill does not update them: %s; "+
+				"they lose access unless they have the endpoint of another member", name, strings.Join(found, ", ")))
+		}
+	}
+	return pl
+}

@@ -1,0 +1,149 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/probe"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// clientsAccepted is the safeguard in whose name a run stops when a change locks a client out.
+func clientsAccepted() plan.Safeguard {
+	return plan.Waivable(plan.Safeguard{Name: "clients-accepted", Show: "status -sudo"})
+}
+
+// lockoutWaivers are the safeguards by whose waiver the user accepts that a client is locked out.
+var lockoutWaivers = []string{"clients-accepted", "clients-trust", "clients-renewed"}
+
+// acceptsLockout reports whether the run waives the lockout of a client, for the client's host or the member's.
+func (r *Runner) acceptsLockout(p view.ClientProbe) bool {
+	return slices.ContainsFunc(r.Waive, func(waiver string) bool {
+		name, on, limited := strings.Cut(waiver, ":")
+		return slices.Contains(lockoutWaivers, name) && (!limited || on == p.Host || name == clientsAccepted().Name && on == p.MemberHost)
+	})
+}
+
+// probeClients makes the request of every known client to the member on a host, or to all members.
+func (r *Runner) probeClients(ctx context.Context, v view.View, name string) []view.ClientProbe {
+	scope := view.ProbeClients(view.Scope{})
+	if name != observe.WholeCluster {
+		scope = view.ProbeClients(scope, name)
+	}
+	return view.ClientProbes(r.Site.ProbeClients(ctx, v, scope))
+}
+
+// requestKey identifies a probe in the results of another observation.
+func requestKey(p view.ClientProbe) string { return p.Client() + " at " + p.Endpoint }
+
+// probeClientsBefore notes which clients work before the first action that can change that. The
+// probes take time, so it then observes the scope again.
+func (r *Runner) probeClientsBefore(ctx context.Context, p plan.Procedure, pl plan.Plan, scope view.Scope, v view.View, a plan.Act) (view.View, error) {
+	e, ok := r.effectOf(pl, v, a)
+	if _, probed := r.changes.acceptedClients(e.host); !ok || !e.affectsClients() || probed {
+		return v, nil
+	}
+	probes := r.probeClients(ctx, v, e.host)
+	var accepted, unchecked []string
+	for _, c := range probes {
+		switch c.Outcome {
+		case probe.Accepted:
+			accepted = append(accepted, requestKey(c))
+		case probe.NotChecked:
+			unchecked = append(unchecked, requestKey(c)+": "+c.Reason)
+		}
+	}
+	r.changes.setAcceptedClients(e.host, accepted)
+	if len(probes) == 0 {
+		return v, nil
+	}
+	if err := r.warnOfClients(p, "the effect of the change cannot be checked for ", unchecked); err != nil {
+		return v, err
+	}
+	fresh, err := r.Site.Observe(ctx, scope)
+	if err != nil {
+		return v, err
+	}
+	return view.WithCostlyFields(fresh, v), nil
+}
+
+// checkClients probes the clients that worked before a change, and describes those that are
+// locked out now. A rejection counts if it is repeated. A client that gets no answer has until
+// the Brief timeout.
+func (r *Runner) checkClients(ctx context.Context, p plan.Procedure, name string, worked []string, v view.View) (_ view.View, lockedOut string, err error) {
+	if len(worked) == 0 {
+		return v, "", nil
+	}
+	deadline := r.Site.Now().Add(r.Site.Deadlines[plan.Brief])
+	var now clientResults
+	for wasRejected := false; ; wasRejected = now.rejected {
+		now = r.compareClients(worked, r.probeClients(ctx, v, name))
+		if len(now.failed)+len(now.unchecked) == 0 || now.rejected && wasRejected || !r.Site.Now().Before(deadline) {
+			break
+		}
+		if err := observe.Sleep(ctx, manyHostsPollDelay); err != nil {
+			return v, "", err
+		}
+		fresh, err := r.Site.Observe(ctx, scopeOfHost(p, name))
+		if err != nil {
+			return v, "", err
+		}
+		v = fresh
+	}
+	if err := ctx.Err(); err != nil { // the probes were cut short
+		return v, "", err
+	}
+	if err := r.warnOfClients(p, "after the change, there is no result for ", now.unchecked); err != nil {
+		return v, "", err
+	}
+	if err := r.warnOfClients(p, "waived "+clientsAccepted().Name+": the change locks out ", now.waived); err != nil || len(now.failed) == 0 {
+		return v, "", err
+	}
+	return v, "a client that worked before the change is locked out: " + firstAndCount(now.failed), nil
+}
+
+// clientResults describe the requests that were accepted before a change, and are not now.
+type clientResults struct {
+	failed, waived, unchecked []string
+	rejected                  bool // one of the failed requests was answered
+}
+
+func (r *Runner) compareClients(worked []string, probes []view.ClientProbe) (now clientResults) {
+	byKey := make(map[string]view.ClientProbe, len(probes))
+	for _, c := range probes {
+		byKey[requestKey(c)] = c
+	}
+	for _, key := range worked {
+		switch c, probed := byKey[key]; {
+		case !probed:
+			now.unchecked = append(now.unchecked, key+": its host does not answer, or that is no longer a member's endpoint")
+		case c.Outcome == probe.Accepted:
+		case c.Outcome == probe.NotChecked:
+			now.unchecked = append(now.unchecked, key+": "+c.Reason)
+		case r.acceptsLockout(c):
+			now.waived = append(now.waived, key+": "+c.Reason)
+		default:
+			now.failed, now.rejected = append(now.failed, key+": "+c.Reason), now.rejected || c.Outcome == probe.Rejected
+		}
+	}
+	return now
+}
+
+func (r *Runner) warnOfClients(p plan.Procedure, prefix string, requests []string) error {
+	if len(requests) == 0 {
+		return nil
+	}
+	return r.Record(observe.Record{Procedure: p.String(), State: observe.Warned, Detail: prefix + firstAndCount(requests)})
+}
+
+// firstAndCount shortens a list of requests, which may have one for each of thousands of hosts.
+func firstAndCount(requests []string) string {
+	if len(requests) == 1 {
+		return requests[0]
+	}
+	return fmt.Sprintf("%s (and %s)", requests[0], view.Pluralize(len(requests)-1, "other request"))
+}

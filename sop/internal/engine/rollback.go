@@ -1,0 +1,275 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// memberReturns is the safeguard in whose name a run stops when a changed member does not serve.
+func memberReturns() plan.Safeguard {
+	return plan.Safeguard{Name: "member-returns", Show: "journalctl -u etcd -n 40"}
+}
+
+// gatewayRejectsName is part of etcd's error for a certificate with a common name.
+const gatewayRejectsName = "CommonName of client"
+
+// rollBack puts back what a failed change has replaced, and returns the refusal that ends the
+// run. Any other error leaves the record, so that the same command finishes the rollback.
+// Runner.NotAfter does not apply: a rollback belongs to the change that it undoes.
+func (r *Runner) rollBack(ctx context.Context, p plan.Procedure, name string, c observe.Change, v view.View) (view.View, error) {
+	r.changes.setState(name, changeNone)
+	if r.Site.CurrentLock() == nil { // see resumeChanges
+		if err := r.takeLock(ctx, p, plan.Plan{Parting: []string{name}}, v); err != nil {
+			return v, err
+		}
+		defer releaseLock(ctx, r.Site)
+	}
+	if err := r.Site.RecordChange(name, &c); err != nil {
+		return v, err
+	}
+	undo := r.undoOnMember
+	if name == observe.WholeCluster {
+		undo = r.disableAuth
+	}
+	outcome, err := undo(ctx, p, name, c)
+	if v = r.Site.LastObservation(); err != nil {
+		return v, fmt.Errorf("%s; the rollback is not finished, and the same command continues it: %w", c.Failure.Found, err)
+	}
+	if c.Restarts || name == observe.WholeCluster {
+		err = r.Site.RecordChange(name, nil)
+	} else {
+		err = r.Site.RecordChange(name, pendingPart(c, v, name))
+	}
+	if err != nil {
+		return v, err
+	}
+	failed := memberReturns()
+	refusal := &plan.Refusal{Host: name, Found: c.Failure.Found + ". " + outcome + r.pendingElsewhere(v, name),
+		Needed: "a member that serves after the change", Hint: "correct the cause, then run the same command again"}
+	if c.Failure.Safeguard != failed.Name {
+		failed = clientsAccepted()
+		refusal.Needed, refusal.Hint = "clients that work after the change as they did before", "leave out the change, or first configure the clients for it"
+		if strings.Contains(c.Failure.Found, gatewayRejectsName) {
+			refusal.Hint = "with client-cert-auth and authentication, etcd's HTTP gateway rejects a certificate that has a common name; " +
+				"give Patroni one without a common name, or leave out the change"
+		}
+	}
+	return v, plan.AsRefusal(failed, refusal)
+}
+
+// undoOnMember rolls back the change on a member, and describes the outcome.
+func (r *Runner) undoOnMember(ctx context.Context, p plan.Procedure, name string, c observe.Change) (string, error) {
+	scope := scopeOfHost(p, name)
+	scope.Ports = true // and the version of the binary
+	v, err := r.Site.Observe(ctx, scope)
+	if err != nil {
+		return "", err
+	}
+	if !c.Restarts { // the rest has not taken effect
+		c.Files = slices.DeleteFunc(slices.Clone(c.Files), func(f observe.ReplacedFile) bool { return !f.Live })
+		c.Version, c.PeerURL = "", ""
+	}
+	acts, obstacle, err := r.undoActions(ctx, v, name, c)
+	if err != nil {
+		return "", err
+	}
+	if obstacle != "" {
+		return "The change is not rolled back, because " + obstacle, nil
+	}
+	if err := r.applyUndo(ctx, p, v, name, acts...); err != nil {
+		return "", err
+	}
+	if c.Restarts {
+		if v, err = r.restartAfterUndo(ctx, p, name, &c); err != nil {
+			return "", err
+		}
+	}
+	done := fmt.Sprintf("The change is rolled back on %s (%s)", name, strings.Join(replacedParts(c), ", "))
+	if v, err = r.awaitMember(ctx, p, name, servesWith(c, name), plan.Starting, v); err != nil {
+		return fmt.Sprintf("%s, but the member still does not serve: %v", done, err), ctx.Err()
+	}
+	return r.withClientOutcome(ctx, p, name, c, v, done+", and the member serves")
+}
+
+// replacedParts names what a change has replaced.
+func replacedParts(c observe.Change) (parts []string) {
+	for _, f := range c.Files {
+		parts = append(parts, f.Path)
+	}
+	if c.Version != "" {
+		parts = append(parts, "the binary of etcd "+c.Version)
+	}
+	if c.PeerURL != "" {
+		parts = append(parts, "the peer URL")
+	}
+	return parts
+}
+
+// undoActions returns the actions that are left of a rollback, or the reason why there is no way back.
+func (r *Runner) undoActions(ctx context.Context, v view.View, name string, c observe.Change) (acts []plan.Act, obstacle string, err error) {
+	if !replacesAnything(c) {
+		return nil, "it was made outside of this run, and etcdrill has no earlier version to put back", nil
+	}
+	for _, f := range slices.Backward(c.Files) {
+		now, err := r.readFile(ctx, v, name, f.Path)
+		switch {
+		case err != nil:
+			return nil, "", err
+		case digestOf(now) == digestOf(f.Old):
+		case !slices.Contains(f.Written, digestOf(now)):
+			return nil, f.Path + " has been edited since", nil
+		case f.Old.Exists:
+			acts = append(acts, plan.On{Host: name, Act: host.WriteFile{Path: f.Path, Content: f.Old.Content, Owner: f.Old.Owner, Group: f.Old.Group, Mode: f.Old.Mode, Secret: true}})
+		default:
+			acts = append(acts, plan.On{Host: name, Act: host.RemoveFile{Path: f.Path}})
+		}
+	}
+	if binary := view.LayoutOn(v, name).Binary; c.Version != "" && view.HostOrZero(v, name).Facts.Etcd.Version != c.Version {
+		if outgrows(v, c) {
+			return nil, fmt.Sprintf("the cluster has moved on from etcd %s; the way back is: upgrade %s -downgrade", view.MinorVersion(c.Version), c.Version), nil
+		}
+		acts = append(acts, plan.On{Host: name, Act: host.CopyProgram{From: observe.VersionedPath(binary, c.Version), Path: binary}})
+	}
+	if m, _ := v.ByID(c.Member); c.PeerURL != "" && !slices.Contains(m.PeerURLs, c.PeerURL) {
+		acts = append(acts, plan.RestorePeerURL{ID: c.Member, Host: name, URL: c.PeerURL})
+	}
+	if c.Restarts {
+		obstacle = r.whyUnsafeToStart(v, name, c)
+	}
+	return acts, obstacle, nil
+}
+
+// outgrows reports whether the cluster version is above the version that a change has replaced, or
+// is about to be because every member runs a newer one. etcd does not start in such a cluster.
+func outgrows(v view.View, c observe.Change) bool {
+	isNewer := func(version string) bool {
+		return version != "" && view.MinorVersion(version) > view.MinorVersion(c.Version)
+	}
+	allNewer := len(v.Members) > 0
+	for _, m := range v.Members {
+		l := v.LookOf(m.ID)
+		if isNewer(l.Cluster) || isNewer(l.Storage) && !l.Downgrading {
+			return true
+		}
+		allNewer = allNewer && isNewer(l.Version)
+	}
+	return allNewer
+}
+
+// whyUnsafeToStart applies the safeguards of a start to the files that a rollback would put back.
+// The change may have removed force-new-cluster from them.
+func (r *Runner) whyUnsafeToStart(v view.View, name string, c observe.Change) string {
+	restored := func(v view.View) *member.Reader {
+		reader := view.SettingsReaderOn(v, name)
+		for _, f := range c.Files {
+			if f.Old.Exists {
+				reader.Assuming(f.Path, f.Old.Content)
+			} else if _, read := reader.Facts.Files[f.Path]; read && f.Path != reader.Layout.UnitPath() {
+				reader.Assuming(f.Path, nil)
+			}
+		}
+		return reader
+	}
+	for _, s := range guard.StartSafeguards(name, restored) {
+		if why := plan.UnwaivedError(s, s.Holds(v), r.Waive); why != nil {
+			return "the earlier files are not safe to start with: " + plan.DescribeFound(why)
+		}
+	}
+	return ""
+}
+
+// restartAfterUndo restarts a member whose files were put back, and sets c.Process to the process
+// that it stops. A member that serves is not restarted at the cost of the quorum.
+func (r *Runner) restartAfterUndo(ctx context.Context, p plan.Procedure, name string, c *observe.Change) (view.View, error) {
+	v, err := r.Site.Observe(ctx, scopeOfHost(p, name))
+	if err != nil {
+		return v, err
+	}
+	unit := view.UnitName(v, name)
+	restart := plan.On{Host: name, Act: host.Systemctl{Verb: host.Restart, Unit: unit, NoBlock: true}}
+	if v, err = r.CheckSafeguards(ctx, p, plan.Plan{}, []plan.Safeguard{guard.CanRestart(name)}, v, name); err != nil {
+		return v, err
+	}
+	if err := r.checkDataRules(ctx, p, plan.Plan{}, v, restart); err != nil {
+		return v, err
+	}
+	var acts []plan.Act
+	if guard.UnitLoaded(name)(v) != nil {
+		acts = append(acts, plan.On{Host: name, Act: host.Systemctl{Verb: host.DaemonReload}})
+	}
+	if serves(c.Member, name)(v) != nil { // systemd's start limit would refuse the restart
+		acts = append(acts, plan.On{Host: name, Act: host.Systemctl{Verb: host.ResetFailed, Unit: unit}})
+	}
+	if view.HostOrZero(v, name).Facts.Units[unit].PID != 0 {
+		c.Process = processOn(v, name)
+	}
+	return v, r.applyUndo(ctx, p, v, name, append(acts, restart)...)
+}
+
+// disableAuth rolls back the enabling of authentication, and describes the outcome.
+func (r *Runner) disableAuth(ctx context.Context, p plan.Procedure, name string, c observe.Change) (string, error) {
+	v, err := r.Site.Observe(ctx, scopeOfHost(p, name))
+	if err == nil {
+		err = r.applyUndo(ctx, p, v, name, plan.DisableAuth{})
+	}
+	if err == nil {
+		v, err = r.Site.Observe(ctx, scopeOfHost(p, name))
+	}
+	if err != nil {
+		return "", err
+	}
+	return r.withClientOutcome(ctx, p, name, c, v, "Authentication is disabled again")
+}
+
+// applyUndo journals and applies the actions of a rollback. They are not steps of the plan, and
+// have no number.
+func (r *Runner) applyUndo(ctx context.Context, p plan.Procedure, v view.View, name string, acts ...plan.Act) error {
+	for _, a := range acts {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if err := r.checkLockHeld(ctx, v); err != nil {
+			return err
+		}
+		if err := r.writeAuditLine(ctx, p, a, v); err != nil {
+			return err
+		}
+		rec := observe.Record{Procedure: p.String(), Stage: "roll back the change", Title: a.String(), Host: name}
+		if _, err := r.applyAction(ctx, plan.Step{Act: a}, rec, v); err != nil {
+			return ExplainedError{err}
+		}
+		if err := r.Record(observe.RecordWithState(rec, observe.Done, "", 0)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// withClientOutcome probes the clients after a rollback, and adds the result to its description.
+func (r *Runner) withClientOutcome(ctx context.Context, p plan.Procedure, name string, c observe.Change, v view.View, outcome string) (string, error) {
+	_, lockedOut, err := r.checkClients(ctx, p, name, c.Clients, v)
+	if lockedOut != "" {
+		outcome += ". Even so, " + lockedOut
+	}
+	return outcome, err
+}
+
+// pendingElsewhere names the other members that have changed files and were not restarted yet.
+func (r *Runner) pendingElsewhere(v view.View, name string) string {
+	all, _ := r.Site.Changes() // it has just been read and written
+	others := slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(h string) bool { return h == name || pendingPart(all[h], v, h) == nil })
+	if len(others) == 0 {
+		return ""
+	}
+	return fmt.Sprintf(". The files on %s are changed too, which takes effect at the next start of etcd there", strings.Join(others, ", "))
+}

@@ -1,0 +1,248 @@
+package engine_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/engine"
+	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// appendAndRestart is a user's procedure that adds a line to each member's configuration and
+// restarts it. It has no safeguard, and does not wait for a member to serve.
+type appendAndRestart struct {
+	line  string
+	since time.Time
+}
+
+func (appendAndRestart) String() string { return "appendAndRestart" }
+
+func (p appendAndRestart) Plan(v view.View) (pl plan.Plan, err error) {
+	for _, h := range fake.Hosts[:3] {
+		f := view.HostOrZero(v, h).Facts.Files[config.ConfPath]
+		content := []byte(strings.TrimSuffix(string(f.Content), p.line) + p.line)
+		written := guard.HasContent(h, config.ConfPath, content)
+		if done := plan.All(written, guard.UnitStartedAfter(h, p.since), guard.ConfigLoaded(h)); done(v) != nil {
+			pl.Stages = append(pl.Stages, plan.Stage{Title: h, Steps: []plan.Step{
+				{ID: plan.StepWriteConfig, Title: "write", Host: h, Until: written,
+					Act: plan.On{Host: h, Act: host.WriteFile{Path: config.ConfPath, Content: content, Owner: f.Owner, Group: f.Group, Mode: f.Mode}}},
+				{ID: plan.StepRestart, Title: "restart", Host: h, Until: done, Patience: plan.Starting,
+					Act: plan.On{Host: h, Act: host.Systemctl{Verb: host.Restart, Unit: config.UnitName, NoBlock: true}}},
+			}})
+		}
+	}
+	return pl, nil
+}
+
+const (
+	noGateway = "enable-grpc-gateway: false\n" // locks Patroni out
+	harmless  = "max-txn-ops: 256\n"
+	fatal     = "max-txn-ops: 13\n" // see exitsWith
+)
+
+// exitsWith makes etcd exit if its configuration has a text.
+func exitsWith(g *fake.Rig, text string) {
+	g.World.Starts = func(m *fake.Machine) bool { return !strings.Contains(m.Text(config.ConfPath), text) }
+}
+
+func configurations(g *fake.Rig) (all []string) {
+	for _, h := range fake.Hosts[:3] {
+		all = append(all, g.Content(h, config.ConfPath))
+	}
+	return all
+}
+
+// requireRolledBack requires three members that run with these configurations, and no record.
+func requireRolledBack(g *fake.Rig, before []string) {
+	g.T.Helper()
+	require.Equal(g.T, before, configurations(g))
+	require.Len(g.T, g.Etcd().Procs, 3)
+	for _, p := range g.Etcd().Procs {
+		conf, err := p.M.Configured()
+		require.NoError(g.T, err)
+		require.True(g.T, p.Ready, p.M.Name)
+		require.Equal(g.T, conf.Other, p.Conf.Other, p.M.Name)
+	}
+	require.NoFileExists(g.T, rollbackRecord(g))
+}
+
+func rollbackRecord(g *fake.Rig) string {
+	return filepath.Join(g.Dir, ".etcdrill", "rollback.etcd.json")
+}
+
+func restartsSince(g *fake.Rig, sent int) (hosts []string) {
+	for _, act := range g.Acts(sent) {
+		if h, ok := strings.CutPrefix(act, "systemctl restart etcd.service on "); ok {
+			hosts = append(hosts, h)
+		}
+	}
+	return hosts
+}
+
+func TestFailedChangeIsRolledBack(t *testing.T) {
+	for line, safeguard := range map[string]string{noGateway: "clients-accepted", fatal: "member-returns"} {
+		t.Run(safeguard, func(t *testing.T) {
+			fake.InFakeTime(t, 3, func(g *fake.Rig) {
+				g.WithClients(3)
+				exitsWith(g, fatal)
+				before, sent := configurations(g), len(g.World.Sent)
+				r := g.Refused(g.Operator(), appendAndRestart{line, time.Now()}, safeguard)
+				require.True(t, r.Changed)
+				require.Contains(t, r.Found, "rolled back on "+fake.Hosts[0]+" (/etc/etcd/etcd.conf), and the member serves")
+				require.NotContains(t, r.Found, "Even so")
+				require.Equal(t, []string{fake.Hosts[0], fake.Hosts[0]}, restartsSince(g, sent), "no other member is touched")
+				requireRolledBack(g, before)
+			})
+		})
+	}
+}
+
+// The run is killed at each point of the change and of its rollback.
+func TestKilledRollbackIsFinished(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	for line, safeguard := range map[string]string{noGateway: "clients-accepted", fatal: "member-returns"} {
+		killedInRollback := false
+		for n, died := 1, true; died; n++ {
+			fake.InFakeTime(t, 3, func(g *fake.Rig) {
+				g.WithClients(3)
+				exitsWith(g, fatal)
+				before, p := configurations(g), appendAndRestart{line, time.Now()}
+				var at engine.Point
+				if died, at, _ = g.Operator().DieAt(n, p); !died {
+					return
+				}
+				killedInRollback = killedInRollback || at.Step == 0
+				g.Settle()
+				t.Logf("%s: killed at %+v", safeguard, at)
+				g.Refused(g.Operator(), p, safeguard)
+				requireRolledBack(g, before)
+			})
+		}
+		require.True(t, killedInRollback)
+	}
+}
+
+func TestChangesThatStay(t *testing.T) {
+	for name, c := range map[string]struct {
+		line    string
+		prepare func(g *fake.Rig)
+	}{
+		"harmless": {harmless, func(*fake.Rig) {}},
+		"waived":   {noGateway, func(g *fake.Rig) { g.Waive = []string{"clients-accepted"} }},
+		"locked out before": {harmless, func(g *fake.Rig) {
+			g.World.Machines[fake.PgHosts[1]].Unresponsive[fake.Hosts[0]+":2379"] = true
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			fake.InFakeTime(t, 3, func(g *fake.Rig) {
+				g.WithClients(3)
+				c.prepare(g)
+				g.Must(appendAndRestart{c.line, time.Now()})
+				for _, conf := range configurations(g) {
+					require.Contains(t, conf, c.line)
+				}
+				require.NoFileExists(t, rollbackRecord(g))
+			})
+		})
+	}
+}
+
+func wantSetting(g *fake.Rig, line string) {
+	g.Write(strings.Replace(g.Read(), "        etcd_cluster: etcd\n", fmt.Sprintf("        etcd_cluster: etcd\n        etcd_extra_config: { %s }\n", strings.TrimSpace(line)), 1))
+}
+
+func TestRestartRollsBackTheSettingsOfAnEarlierRun(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.WithClients(3)
+		g.Lead(fake.Hosts[2])
+		time.Sleep(2 * time.Second)
+		before := configurations(g)
+		wantSetting(g, noGateway)
+		g.Must(procedure.ReloadConfig{Settings: true})
+		info, err := os.Stat(rollbackRecord(g))
+		require.NoError(t, err)
+		require.Equal(t, os.FileMode(0o600), info.Mode().Perm())
+
+		op := g.Operator()
+		r := g.Refused(op, procedure.Restart{Since: time.Now()}, "clients-accepted")
+		require.NotContains(t, op.Transcript(), "cannot roll")
+		require.Contains(t, r.Found, "The files on "+fake.Hosts[1]+", "+fake.Hosts[2]+" are changed too")
+		require.Equal(t, before[0], configurations(g)[0])
+	})
+}
+
+func TestEditByHandHasNoRollback(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.WithClients(3)
+		g.Lead(fake.Hosts[2])
+		time.Sleep(2 * time.Second)
+		warnings := func() string {
+			pl, _, err := g.Operator().Runner.Explain(g.T.Context(), procedure.Restart{Since: time.Now()})
+			require.NoError(t, err)
+			return strings.Join(pl.Warnings, "\n")
+		}
+		require.Empty(t, warnings())
+		m := g.World.Machines[fake.Hosts[0]]
+		require.NoError(t, m.Write(host.WriteFile{Path: config.ConfPath, Content: []byte(m.Text(config.ConfPath) + noGateway), Owner: "etcd", Group: "etcd", Mode: 0o644}))
+		require.Contains(t, warnings(), "cannot roll that change back")
+		sent := len(g.World.Sent)
+		require.Contains(t, g.Refused(g.Operator(), procedure.Restart{Since: time.Now()}, "clients-accepted").Found, "not rolled back")
+		require.Equal(t, fake.Hosts[:1], restartsSince(g, sent))
+	})
+}
+
+func TestRollbackDoesNotBringBackForceNewCluster(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.WithClients(3)
+		g.Lead(fake.Hosts[2])
+		time.Sleep(2 * time.Second)
+		g.AddSettings("force-new-cluster: true", fake.Hosts[0])
+		wantSetting(g, noGateway)
+		r := g.Refused(g.Operator(), procedure.ReloadConfig{Settings: true, Restart: true, Since: time.Now()}, "clients-accepted")
+		require.Contains(t, r.Found, "the earlier files are not safe to start with")
+		require.NotContains(t, configurations(g)[0], "force-new-cluster: true")
+	})
+}
+
+func TestRollbackKeepsAFileThatWasEditedSince(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.WithClients(3)
+		op := g.Operator()
+		op.On = func(r observe.Record) {
+			if r.StepID == plan.StepRestart && r.State == observe.Done {
+				g.World.Machines[r.Host].Replace(config.ConfPath, noGateway, noGateway+"# a colleague\n")
+			}
+		}
+		require.Contains(t, g.Refused(op, appendAndRestart{noGateway, time.Now()}, "clients-accepted").Found, "has been edited since")
+		require.Contains(t, configurations(g)[0], "# a colleague")
+	})
+}
+
+func TestRemovalWarnsOfUnknownClients(t *testing.T) {
+	for _, p := range []plan.Procedure{procedure.RemoveMember{Host: fake.Hosts[1], Stamp: "20260102T150405Z"}, procedure.ReplaceMember{Old: fake.Hosts[1], New: fake.Hosts[4], Stamp: "20260102T150405Z"}} {
+		fake.InFakeTime(t, 4, func(g *fake.Rig) {
+			g.UpWith()
+			g.World.Machines[fake.Hosts[0]].Callers = []string{"10.10.10.51:4000"}
+			g.World.Machines[fake.Hosts[1]].Callers = []string{"10.10.10.50:4000", "10.10.10.51:4001"}
+			op := g.Operator()
+			_, err := op.Do(p)
+			require.NoError(t, err)
+			require.Contains(t, op.Transcript(), "connected only to the member on "+fake.Hosts[1]+", and etcdrill does not update them: 10.10.10.50 (1 connection);")
+		})
+	}
+}

@@ -1,0 +1,111 @@
+package observe
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+)
+
+// WholeCluster is the key of a Change that applies to all members at once.
+const WholeCluster = ""
+
+// A Change is what runs have replaced on a serving member, and what is needed to put it back.
+// It is recorded before each action, and deleted once the member and its clients work with it.
+// The record has the replaced files, which may hold secrets, so only its owner can read it.
+type Change struct {
+	Procedure string    `json:"procedure"` // the last one that added to the change
+	Time      time.Time `json:"time"`      // when it did
+	Member    uint64    `json:"member,omitempty"`
+	// Process identifies the etcd process that served before the change.
+	Process string         `json:"process,omitempty"`
+	Files   []ReplacedFile `json:"files,omitempty"`
+	Version string         `json:"version,omitempty"`  // of the replaced binary
+	PeerURL string         `json:"peer_url,omitempty"` // the replaced one
+	// Restarts is set before that process is stopped.
+	Restarts bool `json:"restarts,omitempty"`
+	// Clients identify the requests of clients that were accepted before the change.
+	Clients []string `json:"clients,omitempty"`
+	// Failure is set when the rollback begins.
+	Failure *ChangeFailure `json:"failure,omitempty"`
+}
+
+// A ReplacedFile is a file of a member as it was before a Change.
+type ReplacedFile struct {
+	Path string    `json:"path"`
+	Old  host.File `json:"old"`
+	// Written has a digest of each content that the change gave the file; "" for its removal.
+	Written []string `json:"written"`
+	// Live is set if etcd reads the file at each handshake, and not only at its start.
+	Live bool `json:"live,omitempty"`
+}
+
+// A ChangeFailure is the reason for a rollback.
+type ChangeFailure struct {
+	Safeguard string `json:"safeguard"`
+	Found     string `json:"found"`
+}
+
+func (s *Site) changesPath() string { return filepath.Join(s.State, "rollback."+s.Group+".json") }
+
+// Changes returns the recorded changes by host.
+func (s *Site) Changes() (map[string]Change, error) {
+	all := map[string]Change{}
+	b, err := os.ReadFile(s.changesPath())
+	if errors.Is(err, fs.ErrNotExist) {
+		return all, nil
+	}
+	if err == nil {
+		err = json.Unmarshal(b, &all)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read %s, without which an unfinished change cannot be rolled back; delete it to go on: %w", s.changesPath(), err)
+	}
+	return all, nil
+}
+
+// RecordChange stores the change on a host, or deletes it if c is nil.
+func (s *Site) RecordChange(name string, c *Change) error {
+	s.changesMu.Lock() // hosts are changed in parallel
+	defer s.changesMu.Unlock()
+	all, err := s.Changes()
+	if err != nil {
+		return err
+	}
+	if _, recorded := all[name]; c == nil && !recorded {
+		return nil
+	}
+	if delete(all, name); c != nil {
+		all[name] = *c
+	}
+	if len(all) == 0 {
+		return os.Remove(s.changesPath())
+	}
+	b, err := json.Marshal(all)
+	if err == nil {
+		err = s.WriteStateFile(s.changesPath(), b)
+	}
+	if err != nil {
+		return fmt.Errorf("record what a rollback needs: %w", err)
+	}
+	return nil
+}
+
+// LastFileWrites returns, by host, when a run from this admin host last wrote a file there.
+func (s *Site) LastFileWrites() map[string]time.Time {
+	last := map[string]time.Time{}
+	for _, name := range GlobIn(s.RunsDir(), "*/journal.jsonl") {
+		for _, r := range s.ReadOwnRun(name) {
+			if r.ActKind == plan.ActRefreshEndpoints || r.ActKind == plan.ActWriteFile {
+				last[r.ActHost] = r.Time
+			}
+		}
+	}
+	return last
+}
