@@ -55,6 +55,15 @@ break_certificate() { root_on "${hosts[1]}" 'mv /etc/etcd/ca.crt /etc/etcd/ca.cr
 
 disable_unit() { root_on "${hosts[1]}" 'systemctl disable etcd'; }
 
+revoke_leases() {
+	for lease in $(etcdctl lease list | tail -n +2); do etcdctl lease revoke "$lease" || true; done
+}
+
+# The next two leave the restart that breaks the gateway to somebody else.
+disable_gateway() { root_on "${hosts[1]}" 'echo "enable-grpc-gateway: false" >>/etc/etcd/etcd.conf'; }
+
+require_certificates() { root_on "${hosts[1]}" 'sed -i "/^client-transport-security:/a\\  client-cert-auth: true" /etc/etcd/etcd.conf'; }
+
 # restore_all SURVIVOR [stale] rebuilds the cluster from a snapshot. With stale, writes go on after it.
 restore_all() {
 	local snapshot peers host

@@ -19,6 +19,9 @@ func (ex *Executor) stopAndCheckLoad(ctx context.Context) {
 	if ex.Load == nil {
 		return
 	}
+	if ex.LeaseHolder != nil {
+		ex.LeaseHolder.Stop()
+	}
 	history, err := ex.Load.Stop()
 	ex.Load, ex.History = nil, history
 	if err != nil {

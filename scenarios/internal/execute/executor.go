@@ -37,6 +37,8 @@ type Executor struct {
 	Profile workload.Profile // the workload's profile
 	// FixedEndpoints keeps the workload from polling the hosts' endpoint lists.
 	FixedEndpoints bool
+	// usesGateway adds a client to the workload that holds a lease through the HTTP gateway.
+	usesGateway bool
 	// user is the etcd user of the workload's clients, with the lab's shared password. If it
 	// is empty, they do not log in.
 	user     string

@@ -55,6 +55,9 @@ func (ex *Executor) startLoad(ctx context.Context) error {
 	if ex.Load, err = workload.Start(ctx, spec, log); err != nil {
 		return fmt.Errorf("%w: clients are not served: %w", fault.ErrBroken, err)
 	}
+	if ex.usesGateway {
+		return ex.HoldLease(ctx, spec.Endpoints)
+	}
 	return nil
 }
 

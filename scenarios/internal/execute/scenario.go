@@ -53,6 +53,7 @@ func (p *scenarioRunner) invocations(ctx context.Context, ex *Executor) ([]Invoc
 		ex.Profile = *p.extras().Load
 	}
 	ex.Profile.Stale, ex.Profile.StaleHold = sc.Start.Stale, sc.Start.Hold
+	ex.usesGateway = ex.Rig.Lab != nil
 	ex.Env = map[string]string{}
 	if sc.Mutant != "" {
 		ex.Env["ETCDRILL_MUTANT"] = sc.Mutant
@@ -356,6 +357,7 @@ func (p *scenarioRunner) finish(ctx context.Context, ex *Executor) {
 	if scenario.RestartsAtEnd(p.sc) && !ex.mainBegan().IsZero() {
 		ex.CheckRestarts(ctx)
 	}
+	ex.CheckGateway(ctx)
 	result.RequireViolations(ex.Summary)
 	ex.Summary.Invariants = p.injector.invariantUse()
 	_ = p.injector.Close()

@@ -30,6 +30,8 @@ func checkGroups() []checkGroup {
 			{RecoversCheck, "within 60 s after the last fault, every voter answers and all agree on a leader"},
 			{"starts-at-boot", "the unit of every voter is enabled"},
 			{result.RestartCheck, "after a script or a shell command, every voter [starts again](#restart) with the files that are on its host"},
+			{result.LeaseCheck, "a client that holds a key with a [long-lived lease](#the-http-gateway-and-a-long-lived-lease), as Patroni does, still has it at the end"},
+			{result.GatewayCheck, "etcd's [HTTP gateway](#the-http-gateway-and-a-long-lived-lease), which Patroni needs, works on every member that serves gRPC"},
 			{string(AllMembers), "the members are those of `expect.members`"},
 			{string(OnlyVoters), "the voters are those of `expect.voters`"},
 			{WriteGapCheck, "writes never pause for longer than `expect.max-write-gap`"},

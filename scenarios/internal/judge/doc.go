@@ -5,6 +5,7 @@
 //	goals.go          when a procedure exits with status 0
 //	inspections*.go   at the end of a scenario; restart.go after a script
 //	load.go           the clients' history, with package lab/check
+//	gateway.go        lease-kept and gateway-works, with package gateway
 //	quorum*.go        quorum-kept, with package quorum
 //	changes.go        what a run changed, with package changes
 //	postgres.go       the limits for PostgreSQL

@@ -7,6 +7,7 @@ import (
 	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/lab/fault"
 	"github.com/etcdrill/etcdrill/lab/workload"
+	"github.com/etcdrill/etcdrill/scenarios/internal/gateway"
 	"github.com/etcdrill/etcdrill/scenarios/internal/layout"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
@@ -47,6 +48,8 @@ type Evidence struct {
 	Collected  check.Evidence // collected after the workload stopped
 	Quorum     quorumEvidence
 	Changes    changeTracker
+	// LeaseHolder is the load's client of the HTTP gateway. It is nil if there is none.
+	LeaseHolder *gateway.Holder
 	// acked lists the acknowledged writes that faults made.
 	acked []ackedWrite
 	// marker is what was written last before the cluster was destroyed. It must be

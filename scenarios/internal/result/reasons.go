@@ -13,7 +13,7 @@ const DiagnosisCheck = "status"
 
 // causeRank orders reasons from the most specific cause, 0, to those that may be consequences.
 func causeRank(reason string) int {
-	causes := []string{DiagnosisCheck, RestartCheck, QuorumCheck, check.NoAckedWriteLost().Name}
+	causes := []string{DiagnosisCheck, RestartCheck, QuorumCheck, LeaseCheck, GatewayCheck, check.NoAckedWriteLost().Name}
 	if i := slices.IndexFunc(causes, func(name string) bool { return strings.HasPrefix(reason, name+": ") }); i >= 0 {
 		return i
 	}
@@ -56,3 +56,9 @@ const QuorumCheck = "quorum-kept"
 
 // RestartCheck fails if a member does not start again with the files on its host.
 const RestartCheck = "survives-restart"
+
+// LeaseCheck fails if a client lost the key that it held with a long-lived lease.
+const LeaseCheck = "lease-kept"
+
+// GatewayCheck fails if etcd's HTTP gateway stopped serving clients.
+const GatewayCheck = "gateway-works"

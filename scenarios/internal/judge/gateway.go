@@ -1,0 +1,74 @@
+package judge
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/etcdrill/etcdrill/lab/embedded"
+	"github.com/etcdrill/etcdrill/lab/workload"
+	"github.com/etcdrill/etcdrill/scenarios/internal/gateway"
+	"github.com/etcdrill/etcdrill/scenarios/internal/result"
+	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+)
+
+// HoldLease starts the client that uses the HTTP gateway, if the cluster's settings allow that.
+func (ev *Evidence) HoldLease(ctx context.Context, endpoints func() []string) error {
+	dialer, members, err := ev.gatewayAccess()
+	if err == nil {
+		ev.LeaseHolder, err = gateway.Hold(ctx, dialer, members, endpoints)
+	}
+	if errors.Is(err, gateway.ErrUnavailable) {
+		ev.Summary.Unknown = append(ev.Summary.Unknown, "etcd's HTTP gateway, and a lease that is held through it: "+err.Error())
+	} else if err != nil {
+		return fmt.Errorf("%w: hold a lease through the HTTP gateway: %w", rig.ErrInfrastructure, err)
+	}
+	return nil
+}
+
+// CheckGateway judges what became of that client. It follows CheckRestarts, so that it sees the
+// settings that take effect at the next restart.
+func (ev *Evidence) CheckGateway(ctx context.Context) {
+	if ev.LeaseHolder == nil || len(ev.Members) == 0 {
+		return
+	}
+	var found gateway.Result
+	dialer, members, err := ev.gatewayAccess()
+	if err == nil {
+		found, err = ev.LeaseHolder.Check(ctx, dialer, members)
+	}
+	switch {
+	case err == nil:
+		ev.recordHarm(result.LeaseCheck, found.Lease)
+		ev.recordHarm(result.GatewayCheck, found.Gateway)
+	case ev.Summary.Verdict == result.Pass && len(ev.Summary.ExpectedViolations) == 0: // otherwise another check has the cause
+		result.Blame(ev.Summary, result.Unknown, "the HTTP gateway and its client's lease were not checked: %v", err)
+	}
+}
+
+// recordHarm is Record for an error that is a violation even if it wraps a timeout.
+func (ev *Evidence) recordHarm(name string, harm error) {
+	found := result.Finding{Checker: name, Verdict: result.Pass}
+	if harm != nil {
+		found.Verdict, found.Reason = result.Violation, harm.Error()
+		result.BlameFinding(ev.Summary, found)
+	}
+	ev.Summary.Checks = append(ev.Summary.Checks, found)
+}
+
+// gatewayAccess returns credentials of the current CA, and the members' client URLs.
+func (ev *Evidence) gatewayAccess() (dialer workload.Dialer, members []string, err error) {
+	for _, name := range ev.Members {
+		url, err := ev.Rig.ClientURL(name)
+		if err != nil {
+			return dialer, nil, err
+		}
+		members = append(members, url)
+	}
+	dialer.Connect = ev.Rig.Connector(embedded.Client)
+	if ev.Rig.Password != "" {
+		dialer.User, dialer.Password = rig.RootUser, ev.Rig.Password
+	}
+	dialer.TLS, err = ev.Rig.TLS()
+	return dialer, members, err
+}
