@@ -49,12 +49,12 @@ func TestIdentify(t *testing.T) {
 	head := fake.WALHead(member, cluster)
 	who, err := view.Identify(head[:512])
 	require.NoError(t, err)
-	require.Equal(t, view.Identity{member, cluster}, who)
+	require.Equal(t, view.Identity{Member: member, Cluster: cluster}, who)
 
 	// The metadata may be the first frame; records before it are optional.
 	who, err = view.Identify(head[len(fake.WALFrame(4, nil)):])
 	require.NoError(t, err)
-	require.Equal(t, view.Identity{member, cluster}, who)
+	require.Equal(t, view.Identity{Member: member, Cluster: cluster}, who)
 
 	for name, bad := range map[string][]byte{
 		"nothing":       nil,
@@ -102,7 +102,7 @@ func FuzzIdentifyIDs(f *testing.F) {
 			}
 			return
 		}
-		if err != nil || who != (view.Identity{member, cluster}) {
+		if err != nil || who != (view.Identity{Member: member, Cluster: cluster}) {
 			t.Fatalf("%v (%v)", who, err)
 		}
 	})
