@@ -31,7 +31,7 @@ func TestRecordsOfAuthenticationOpen(t *testing.T) {
 	// The lost users are printed only while a cluster runs.
 	lost := reflect.ValueOf(v.Admin).FieldByName("lostAuth")
 	require.False(t, lost.IsNil())
-	require.Equal(t, "root", lost.Elem().FieldByName("users").Index(0).String())
+	require.Equal(t, "root", lost.Elem().FieldByName("Users").Index(0).String())
 
 	env, err := config.ParseClientEnv(read(t, filepath.Join(dir, "host/etc/profile.d/etcdctl.sh")))
 	require.NoError(t, err)

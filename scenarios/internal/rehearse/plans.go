@@ -50,7 +50,7 @@ func (c planComparison) host(inLab string) capture.Host {
 func (c planComparison) canRun(s sop.StepRecord) bool {
 	switch step, ok := result.ClientStepOf(s.ID); {
 	case !ok:
-		return true
+		return s.ForClient == "" || c.postgresRuns
 	case slices.Contains(c.databases, s.Host):
 		return c.postgresRuns && step.Client != "patronictl"
 	default:

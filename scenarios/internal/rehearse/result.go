@@ -22,7 +22,7 @@ func (spec RehearseSpec) commandLine(args ...string) string {
 
 // realArgs returns the rehearsed command as it is run on production.
 func (spec RehearseSpec) realArgs() []string {
-	args := withoutFlags(spec.Args, "rehearse", "fault", "lab", "snapshot", "json", "verbose")
+	args := withoutFlags(spec.Args, "rehearse", "fault", "lab", "snapshot", "json", "verbose", "plan")
 	if args[0] == StatusVerb {
 		return append(withoutFlags(args, "sudo"), "-sudo")
 	}

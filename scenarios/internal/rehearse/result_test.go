@@ -51,6 +51,20 @@ func TestPlansAgreeInWhatTheLabCanRun(t *testing.T) {
 	}
 }
 
+// migrate restarts an old member only if a Patroni is running, and none runs in the embedded lab.
+func TestStepForAClientNeedsThatClient(t *testing.T) {
+	production := planOf("restart m")
+	production.Steps[0].ForClient = "patroni"
+	lab := planComparison{inLab: strings.Clone}
+	differs, leftOut := lab.compare(production, planOf())
+	require.Empty(t, differs)
+	require.Equal(t, production.Steps, leftOut)
+
+	lab.postgresRuns = true
+	differs, _ = lab.compare(production, planOf())
+	require.Contains(t, differs, "only in production: restart m")
+}
+
 // concluded returns the result of a rehearsal of addMember in which the command and the checks passed.
 func concluded(t *testing.T, twin *rehearsal) result.Summary {
 	sum := result.Summary{Verdict: result.Pass, Twin: result.FromCapture, Dir: t.TempDir(), AckedWrites: 9, Checks: []result.Finding{{Checker: "linearizable", Verdict: result.Pass}},

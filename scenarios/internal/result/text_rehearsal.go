@@ -1,6 +1,7 @@
 package result
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -34,8 +35,9 @@ func (s *Summary) notRehearsedText() string {
 	var names []string
 	for _, entry := range s.NotRehearsed {
 		id, _, _ := strings.Cut(entry, " ")
-		if step, _ := ClientStepOf(sop.StepID(id)); !slices.Contains(names, step.name) {
-			names = append(names, step.name)
+		step, _ := ClientStepOf(sop.StepID(id))
+		if name := cmp.Or(step.name, "a member's restart for the clients"); !slices.Contains(names, name) {
+			names = append(names, name)
 		}
 	}
 	return strings.Join(names, ", ")

@@ -27,6 +27,14 @@ func PostgresCluster(s Step) string { return s.postgres }
 // SetPostgresCluster sets Step.postgres.
 func SetPostgresCluster(s *Step, to string) { s.postgres = to }
 
+// ForClient marks steps on a member that are planned only because a kind of client is running.
+func ForClient(kind string, steps ...Step) []Step {
+	for i := range steps {
+		steps[i].forClient = kind
+	}
+	return steps
+}
+
 // WithPermanent returns r with Refusal.certain set.
 func WithPermanent(r Refusal, to bool) Refusal {
 	r.certain = to

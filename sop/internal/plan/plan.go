@@ -93,6 +93,8 @@ type Step struct {
 	Abreast bool
 	// postgres names the PostgreSQL cluster that the step belongs to; see engine.Runner.runByCluster.
 	postgres string
+	// forClient is the kind of client for whose sake alone a member is touched; see ForClient.
+	forClient string
 	// Together is set if the action takes effect immediately. Consecutive steps of one host
 	// that have it are sent as one batch.
 	Together bool

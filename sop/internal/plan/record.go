@@ -28,6 +28,8 @@ type StepRecord struct {
 	Holds   bool     `json:"holds"` // the step is already satisfied
 	Needs   []string `json:"needs,omitempty"`
 	ByHand  []string `json:"by_hand,omitempty"`
+	// ForClient is the kind of client, such as "patroni", for whose sake alone a member is touched.
+	ForClient string `json:"for_client,omitempty"`
 }
 
 // Record returns the machine-readable form of a plan.
@@ -40,7 +42,7 @@ func (p Plan) Record(name string, v view.View, waived ...string) PlanRecord {
 	rec.Refused, rec.Awaited, rec.NeedRoot = safeguardsWith(checkRefuses, checks), safeguardsWith(checkWaits, checks), safeguardsWith(checkNeedsRoot, checks)
 	for _, stage := range p.Stages {
 		for _, s := range stage.Steps {
-			sr := StepRecord{Stage: stage.Title, ID: s.ID, ActKind: KindOf(s.Act), Title: s.Title, Host: s.Host, Holds: s.Until(v) == nil}
+			sr := StepRecord{Stage: stage.Title, ID: s.ID, ActKind: KindOf(s.Act), Title: s.Title, Host: s.Host, Holds: s.Until(v) == nil, ForClient: s.forClient}
 			for _, n := range s.Needs {
 				sr.Needs = append(sr.Needs, n.Name)
 			}

@@ -43,7 +43,13 @@ func connect(ctx context.Context, from Forwarder, address string, config *tls.Co
 }
 
 // Close implements net.Conn. It only ends pending reads and writes.
-func (c *connection) Close() error { return c.SetDeadline(time.Now()) }
+func (c *connection) Close() error { return c.SetDeadline(time.Unix(1, 0)) }
+
+// limit allows reads and writes for a time, or until stop is called.
+func (c *connection) limit(timeout time.Duration) (stop func() bool) {
+	_ = c.SetDeadline(time.Time{}) // on a closed connection the read or write fails too
+	return time.AfterFunc(timeout, func() { _ = c.Close() }).Stop
+}
 
 func (c *connection) received() bool { return c.raw.received.Load() }
 
@@ -51,7 +57,7 @@ func (c *connection) received() bool { return c.raw.received.Load() }
 // rejects a certificate after the handshake, and a write may fail before the alert is read.
 func (c *connection) explain(err error) error {
 	const alertWait = 100 * time.Millisecond
-	_ = c.SetDeadline(time.Now().Add(alertWait)) // on a closed connection the read fails too
+	defer c.limit(alertWait)()
 	if _, readErr := c.Read(make([]byte, 1)); isAlert(readErr) {
 		return readErr
 	}

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"time"
 )
 
 // An httpSession makes the requests of Patroni (patroni/dcs/etcd3.py and etcd.py).
@@ -87,7 +86,7 @@ func (s httpSession) post(page, token string, body any) ([]byte, error) {
 // do returns the body of a successful response.
 func (s httpSession) do(r *http.Request) ([]byte, error) {
 	const maxBody, maxReason = 1 << 20, 200
-	_ = s.conn.SetDeadline(time.Now().Add(s.conn.timeout)) // on a closed connection the write fails too
+	defer s.conn.limit(s.conn.timeout)()
 	if err := r.Write(s.conn); err != nil {
 		return nil, s.conn.explain(err)
 	}

@@ -135,7 +135,7 @@ func ForcePatroniDiscovery(v view.View, h string, going []string) []plan.Step {
 	}
 	steps := RestartFollower(v, h, asked)
 	steps[0].Title += ", so that Patroni reloads the member list"
-	return append([]plan.Step{ReloadUnitBeforeRestart(h, asked)}, steps...)
+	return plan.ForClient("patroni", append([]plan.Step{ReloadUnitBeforeRestart(h, asked)}, steps...)...)
 }
 
 // staticPatroniHosts are the hosts whose running Patroni uses this cluster and does not
