@@ -40,6 +40,9 @@ func ReportFor(v View, caller Caller) Report { return diagnose.ReportFor(v, call
 // A MemberStatus is one line of a Report.
 type MemberStatus = diagnose.MemberStatus
 
+// A PostgresStatus describes one PostgreSQL cluster that uses etcd, in a Report.
+type PostgresStatus = diagnose.PostgresStatus
+
 // A CopyStatus describes one copy of the data in a Report. Numbers that are zero are unknown.
 type CopyStatus = diagnose.CopyStatus
 

@@ -60,7 +60,7 @@ type Rule struct {
 // Rules is the table of known failures, in the order in which they have to be repaired.
 func Rules() []Rule {
 	return slices.Concat(inventoryRules(), accessRules(), SettingsRules(), quorumRules(), copyRules(), memberRules(), membershipRules(),
-		healthRules(), storageRules(), clientRules(), authRules(), maintenanceRules(), []Rule{blockedRule()})
+		healthRules(), storageRules(), clientProbeRules(), clientRules(), authRules(), maintenanceRules(), []Rule{blockedRule()})
 }
 
 // DiagnosisIDs returns the IDs that a Diagnosis can have.

@@ -37,7 +37,7 @@ func Examine(ctx context.Context, s *observe.Site) (view.View, error) {
 			view.SetSlowHosts(&v, slices.DeleteFunc(slow, func(h string) bool { return v.LookAt(h).Fsync < time.Second }))
 		}
 	}
-	return Investigate(ctx, s, v), ctx.Err()
+	return s.ProbeClients(ctx, Investigate(ctx, s, v), view.ProbeClients(view.Scope{})), ctx.Err()
 }
 
 // Investigate returns v with what is too expensive to collect from a healthy cluster: the

@@ -206,6 +206,26 @@ func remedyCases() map[string]func(c *remedyCase) {
 			c.PutFile(fake.PgHosts[1], config.VIPManagerPath, strings.NewReplacer(fake.Hosts[0], c.m.Name, fake.Hosts[1], c.m.Name).Replace(list))
 			c.byHand = func() { c.PutFile(fake.PgHosts[1], config.VIPManagerPath, list); c.Must(procedure.ReloadConfig{}) }
 		},
+		"client-rejected": func(c *remedyCase) {
+			c.WithClients(3)
+			m := c.World.Machines[fake.PgHosts[1]]
+			m.Replace(config.PatroniPath, "etcd3:", "etcd:")
+			c.byHand = func() { m.Replace(config.PatroniPath, "etcd:", "etcd3:") }
+		},
+		"client-cannot-connect": func(c *remedyCase) {
+			c.WithClients(3)
+			m := c.World.Machines[fake.PgHosts[1]]
+			for _, h := range fake.Hosts[:3] {
+				m.Unresponsive[h+":2379"] = true
+			}
+			c.byHand = func() { clear(m.Unresponsive) }
+		},
+		"patroni-without-etcd": func(c *remedyCase) {
+			c.WithClients(3)
+			p := c.World.Machines[fake.PgHosts[1]].Patroni
+			p.Phase, p.Seen = time.Now().Add(time.Hour), time.Now().Add(-time.Hour) // its loop hangs
+			c.byHand = func() { p.Seen = time.Now() }
+		},
 		"vip-misplaced": func(c *remedyCase) {
 			c.WithClients(3)
 			replica := c.World.Machines[fake.PgHosts[1]]

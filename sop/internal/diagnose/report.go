@@ -32,6 +32,10 @@ type Report struct {
 	Members   []MemberStatus `json:"members"`
 	Alarms    []string       `json:"alarms,omitempty"`
 	Snapshot  *view.Saved    `json:"snapshot,omitempty"`
+	// Postgres are the PostgreSQL clusters that use this cluster, or may do so.
+	Postgres []PostgresStatus `json:"postgres,omitempty"`
+	// PostgresImpact says what an outage of etcd means for them, and what not to touch.
+	PostgresImpact []string `json:"postgres_impact,omitempty"`
 	// Copies are listed if they disagree, or if the cluster has to be rebuilt from one.
 	Copies []CopyStatus `json:"copies,omitempty"`
 	// Findings are the raw results of the checks: drift between inventory, cluster
@@ -47,6 +51,8 @@ type Report struct {
 	hosts    []string // those that a note can name
 	needRoot []string // the part of Unknown that root could check
 	asRoot   string   // the command that checks it; empty if this was that command
+
+	hasHiddenClients bool // needRoot includes clients
 }
 
 // A MemberStatus is one line of a Report.
@@ -100,8 +106,12 @@ func ReportFor(v view.View, caller advice.Caller) Report {
 		s.Warnings = append(s.Warnings, f.String())
 	}
 	s.Findings, s.Diagnoses, s.Copies = ReportFindings(v), Diagnose(v, caller), copyStatuses(v)
-	s.hosts, s.needRoot = plan.HostNames(v), slices.Concat(observe.MissingWithoutRoot(v), hiddenData(v))
-	s.Unknown = slices.Concat(s.needRoot, uncheckedData(v), uncheckedHealth(v))
+	s.Postgres = postgresStatuses(v)
+	s.PostgresImpact = postgresImpact(v, s.Postgres)
+	hiddenClients, otherClients := uncheckedClients(v)
+	s.hosts, s.needRoot = plan.HostNames(v), slices.Concat(observe.MissingWithoutRoot(v), hiddenData(v), hiddenClients)
+	s.hasHiddenClients = len(hiddenClients) > 0
+	s.Unknown = slices.Concat(s.needRoot, otherClients, uncheckedData(v), uncheckedHealth(v))
 	if !caller.Sudo {
 		s.asRoot = advice.FormatCommand(caller, v, advice.CheckAgain().With(advice.FlagSudo))
 	}
@@ -168,7 +178,7 @@ func ReportFindings(v view.View) []string {
 	for _, f := range findOutdatedFiles(v) {
 		all = append(all, "drift: "+f.why)
 	}
-	all = slices.Concat(all, step.DescribeOverrides(v), step.VIPProblems(v), procedure.RotationFindings(v.Admin))
+	all = slices.Concat(all, step.DescribeOverrides(v), step.MisplacedVIPs(v), step.VIPManagerProblems(v), procedure.RotationFindings(v.Admin))
 	for _, h := range engine.PendingUpdates(v) {
 		all = append(all, "pending update: the endpoint lists on "+h+" were not updated")
 	}

@@ -39,7 +39,7 @@ func copyStatuses(v view.View) (rows []CopyStatus) {
 	all := append(view.HostCopies(v), view.BackupCopies(v)...)
 	reference, serves := view.ServingCopy(v)
 	if !serves {
-		reference, _ = copies.Best(all)
+		reference = bestOfOneCluster(v, all)
 	}
 	if view.LastSeenCopy(v.Admin).Cluster != 0 {
 		all = append(all, view.LastSeenCopy(v.Admin))
@@ -48,7 +48,7 @@ func copyStatuses(v view.View) (rows []CopyStatus) {
 	for _, c := range all {
 		row := CopyStatus{Host: c.Host, Kind: string(c.Kind), Path: c.Path, ClusterID: known(c.Cluster), MemberID: known(c.Member),
 			Term: c.Term, Index: c.Commit, Revision: c.Revision, Relation: string(copies.Compare(c, reference).Relation)}
-		if c.Kind == reference.Kind && c.Host == reference.Host {
+		if c.Kind == reference.Kind && c.Host == reference.Host && (c.Kind != copies.SetAside || c.Path == reference.Path) {
 			row.Relation = "reference"
 		}
 		var notes []string
@@ -61,6 +61,19 @@ func copyStatuses(v view.View) (rows []CopyStatus) {
 		rows = append(rows, row)
 	}
 	return rows
+}
+
+// bestOfOneCluster returns the best copy of the recorded cluster, or else of the cluster whose
+// data is in place. The terms and indexes of different clusters cannot be compared.
+func bestOfOneCluster(v view.View, all []copies.Copy) copies.Copy {
+	inPlace, _ := copies.Best(view.HostCopies(v))
+	for _, id := range []uint64{v.Admin.ClusterID, inPlace.Cluster} {
+		if best, found := copies.Best(slices.DeleteFunc(slices.Clone(all), func(c copies.Copy) bool { return c.Cluster != id && c.Cluster != 0 })); found && id != 0 {
+			return best
+		}
+	}
+	best, _ := copies.Best(all)
+	return best
 }
 
 // uncheckedData says what could not be checked about the data.

@@ -22,13 +22,18 @@ func (s Report) Format(place string, verbose bool) string {
 		head += " (" + s.ClusterID + ")"
 	}
 	blocks := []string{statusLine("", head)}
+	var impact strings.Builder
+	for _, text := range s.PostgresImpact {
+		impact.WriteString(statusLine("", text))
+	}
+	blocks = append(blocks, impact.String())
 	if len(s.Members) > 0 {
 		blocks = append(blocks, memberTable(s.Members))
 	}
 	if len(s.Copies) > 0 {
 		blocks = append(blocks, copyTable(s.Copies))
 	}
-	blocks = append(blocks, s.snapshotText()+s.notesText(verbose), s.diagnosesText(true), s.quorumText()+s.nextText())
+	blocks = append(blocks, s.postgresText(verbose), s.snapshotText()+s.notesText(verbose), s.diagnosesText(true), s.quorumText()+s.nextText())
 	return strings.Join(slices.DeleteFunc(blocks, func(b string) bool { return b == "" }), "\n")
 }
 
@@ -62,6 +67,9 @@ func (s Report) notesText(verbose bool) string {
 	if !verbose && len(s.needRoot) > 0 {
 		unknown = slices.DeleteFunc(slices.Clone(unknown), func(u string) bool { return slices.Contains(s.needRoot, u) })
 		unknown = append(unknown, "files that only root can read were not checked; -verbose lists them")
+		if s.hasHiddenClients {
+			unknown = append(unknown, "the certificates and logins of clients were not checked, because that needs root")
+		}
 	}
 	list("? ", unknown)
 	return b.String()

@@ -26,7 +26,7 @@ func clientRules() []Rule {
 			Cause: "The host of a removed member had Patroni or another client, and its files cannot be checked."},
 		{ID: "host-unreachable", Severity: advice.SeverityWarning, explains: []string{"references-reachable", "reachable"}, detect: hostsUnreachable,
 			Cause: "SSH, sudo or a program on the host fails, so its files cannot be checked or updated."},
-		{ID: "vip-misplaced", Severity: advice.SeverityWarning, detect: findingsOfTexts(step.VIPProblems, "Check vip-manager on the PostgreSQL hosts: systemctl status vip-manager."),
+		{ID: "vip-misplaced", Severity: advice.SeverityWarning, detect: vipsMisplaced,
 			Cause: "The virtual IP does not follow the PostgreSQL leader."},
 		{ID: "endpoints-overridden", Severity: advice.SeverityInfo, detect: findingsOfTexts(step.DescribeOverrides, ""),
 			Cause: "A variable or an option overrides the endpoints in a client's file, so that file is not updated."},
@@ -44,6 +44,25 @@ func findingsOfTexts(texts func(view.View) []string, manual string) func(view.Vi
 		}
 		return all
 	}
+}
+
+func vipsMisplaced(v view.View) []advice.Finding {
+	all := findingsOfTexts(step.VIPManagerProblems, "Check vip-manager on that host: systemctl status vip-manager.")(v)
+	misplaced := step.MisplacedVIPs(v)
+	if len(misplaced) == 0 || !v.Exists() {
+		return all
+	}
+	f := advice.Finding{Message: strings.Join(misplaced, "; "), Remedy: []advice.Command{step.SkippingClients(v, advice.Run(advice.TargetReloadConfig).With(advice.FlagVIPs), "")}}
+	var stopped []string
+	for _, h := range v.Hosts {
+		if ip := step.VIPOf(v, h.Name); view.HasAddress(v, h.Name, ip) && !view.UnitRuns(v, h.Name, plan.VIPManagerClient(h).Unit) {
+			stopped = append(stopped, h.Name)
+		}
+	}
+	if len(stopped) > 0 {
+		f.Manual = "Start vip-manager on " + strings.Join(stopped, ", ") + ": nothing else removes the VIP there."
+	}
+	return append(all, f)
 }
 
 func updatesPending(v view.View) (all []advice.Finding) {
@@ -79,6 +98,9 @@ type outdatedFile struct {
 // another cause.
 func findOutdatedFiles(v view.View) (all []outdatedFile) {
 	for _, step := range step.UpdateEndpoints(v, plan.EndpointChange{}).Steps() {
+		if step.ID == plan.StepRollBackVIPManager || step.ID == plan.StepRestartAfterRollback { // these judge the VIP, not the file
+			continue
+		}
 		if h, ok := v.Host(step.Host); !ok || !h.Reachable() || step.Act == nil {
 			continue
 		}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -58,13 +59,17 @@ func FollowUps(p plan.Procedure, pl plan.Plan, v view.View) []string {
 // (op-guide/hardware, "disks").
 const slowFsync = 10 * time.Millisecond
 
-// SlowDiskWarnings reports voters whose WAL fsync is slow.
+// SlowDiskWarnings reports the voters whose WAL fsync is slow, all in one warning.
 func SlowDiskWarnings(v view.View) []string {
 	var all []string
 	for _, m := range v.LivingVoters() {
 		if l := v.LookOf(m.ID); l.Fsync > slowFsync {
-			all = append(all, fmt.Sprintf("slow disk on %s: the 99th percentile of WAL fsync is above %v; etcd recommends less than %v", v.HostOf(m), l.Fsync, slowFsync))
+			all = append(all, fmt.Sprintf("%s (above %v)", v.HostOf(m), l.Fsync))
 		}
 	}
-	return all
+	if len(all) == 0 {
+		return nil
+	}
+	slices.Sort(all)
+	return []string{fmt.Sprintf("slow disk on %s: etcd recommends less than %v for the 99th percentile of WAL fsync", strings.Join(all, ", "), slowFsync)}
 }

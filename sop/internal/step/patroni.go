@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -70,7 +71,7 @@ func patroniUpdate(v view.View, c plan.EndpointChange, p observe.PostgresView) (
 		switch {
 		case !view.UnitRuns(v, h, view.PatroniClient(view.HostOrZero(v, h)).Unit):
 			continue // it reads its file when it starts
-		case stale || was.Owed:
+		case stale || isReloadPending(v, h):
 			r.add(view.PatroniConf, []string{h}, plan.Step{ID: plan.StepReloadPatroni, Title: "reload Patroni", Host: h, Also: p.Hosts, Act: plan.TellPatroni{Host: h}, Until: wasReloaded(h, a),
 				Needs: []plan.Safeguard{PostgresHealthy(p)}})
 			r.Needs = append(r.Needs, PostgresHealthy(p))
@@ -86,6 +87,19 @@ func patroniUpdate(v view.View, c plan.EndpointChange, p observe.PostgresView) (
 	return r
 }
 
+// startedSinceChange reports whether a client runs, and has started since its file last changed.
+func startedSinceChange(h view.HostView, c clients.Client) bool {
+	u, f := h.Facts.Units[c.Unit], h.Facts.Files[c.Path]
+	return u.Runs() && !f.Changed.IsZero() && u.Since.After(f.Changed)
+}
+
+// isReloadPending reports whether etcdrill has edited Patroni's file, and Patroni has neither
+// been reloaded nor started since.
+func isReloadPending(v view.View, name string) bool {
+	h := view.HostOrZero(v, name)
+	return v.Admin.Clients.Patroni[name].Owed && !startedSinceChange(h, view.PatroniClient(h))
+}
+
 // wasReloaded holds when Patroni's file is up to date, and Patroni has been reloaded since or is
 // not running.
 func wasReloaded(name string, a plan.Refresh) plan.Condition {
@@ -93,7 +107,7 @@ func wasReloaded(name string, a plan.Refresh) plan.Condition {
 		if err := guard.EndpointsCurrent(a)(v); err != nil {
 			return err
 		}
-		if v.Admin.Clients.Patroni[name].Owed && view.UnitRuns(v, name, view.PatroniClient(view.HostOrZero(v, name)).Unit) {
+		if isReloadPending(v, name) && view.UnitRuns(v, name, view.PatroniClient(view.HostOrZero(v, name)).Unit) {
 			return fmt.Errorf("Patroni on %s has not been reloaded yet", name)
 		}
 		return nil
@@ -144,6 +158,9 @@ func PostgresKeepsRunning(was observe.PostgresView, told []string) plan.Conditio
 				continue
 			}
 			reload := v.Admin.Clients.Patroni[h]
+			if startedSinceChange(hv, view.PatroniClient(hv)) && reload.Owed {
+				continue // it needed no reload
+			}
 			if reload.Owed || reload.Told.IsZero() {
 				return fmt.Errorf("Patroni on %s has not been reloaded yet", h)
 			}

@@ -76,7 +76,7 @@ func checkVIPLocation(v view.View, name, cluster, ip string) error {
 	}
 	slices.Sort(bear)
 	expected := ""
-	if its, _ := vipConfig(v, p.Leader); p.Leader != "" && its == ip && view.UnitRuns(v, p.Leader, plan.VIPManagerClient(view.HostOrZero(v, p.Leader)).Unit) {
+	if p.Leader != "" && VIPOf(v, p.Leader) == ip && view.UnitRuns(v, p.Leader, plan.VIPManagerClient(view.HostOrZero(v, p.Leader)).Unit) {
 		expected = p.Leader
 	}
 	here := slices.Contains(bear, name)
@@ -154,26 +154,48 @@ func VIPManagersRun(p observe.PostgresView) plan.Safeguard {
 		}})
 }
 
-// VIPProblems reports VIPs that are on the wrong host, vip-managers that have failed, and
-// files whose VIP differs from the inventory's.
-func VIPProblems(v view.View) (all []string) {
-	for _, cluster := range PostgresClusters(v) {
-		seen := map[string]bool{}
-		for _, pg := range v.Wanted.PostgresOf(cluster) {
-			ip, endpoints := vipConfig(v, pg.Host)
-			if ip == "" || !config.MeetsCluster(endpoints, plan.KnownURLs(v, pg.Host)) {
-				continue
-			}
-			if err := checkVIPLocation(v, pg.Host, cluster, ip); err != nil && !seen[err.Error()] {
-				all = append(all, "vip: "+err.Error())
-				seen[err.Error()] = true
-			}
-			if u := view.HostOrZero(v, pg.Host).Facts.Units[plan.VIPManagerClient(view.HostOrZero(v, pg.Host)).Unit]; u.Active == "failed" && !view.IsLoopback(ip) {
-				all = append(all, fmt.Sprintf("vip: vip-manager on %s has failed%s: the VIP %s does not follow a failover from or to that host", pg.Host, guard.ExitStatusSuffix(u), ip))
-			}
-			if vipDiffers(pg, ip) {
-				all = append(all, fmt.Sprintf("vip: %s on %s has %s, the inventory has %s", plan.VIPManagerClient(view.HostOrZero(v, pg.Host)).Path, pg.Host, ip, pg.VIP))
-			}
+// VIPOf returns the VIP in a host's vip-manager file, or the inventory's if only root can read that file.
+func VIPOf(v view.View, name string) string {
+	if isVIPFileHidden(v, name) {
+		pg, _ := v.Wanted.PostgresOn(name)
+		return pg.VIP
+	}
+	ip, _ := vipConfig(v, name)
+	return ip
+}
+
+func isVIPFileHidden(v view.View, name string) bool {
+	return view.CheckReadableOn(v, name, plan.VIPManagerClient(view.HostOrZero(v, name)).Path) != nil
+}
+
+// hostsWithVIP returns the PostgreSQL hosts with a vip-manager that uses this cluster, or may do so.
+func hostsWithVIP(v view.View) []inventory.Postgres {
+	return slices.DeleteFunc(slices.Clone(v.Wanted.Postgres), func(pg inventory.Postgres) bool {
+		_, endpoints := vipConfig(v, pg.Host)
+		return VIPOf(v, pg.Host) == "" || !isVIPFileHidden(v, pg.Host) && !config.MeetsCluster(endpoints, plan.KnownURLs(v, pg.Host))
+	})
+}
+
+// MisplacedVIPs reports the VIPs that are not on their leader alone.
+func MisplacedVIPs(v view.View) (all []string) {
+	seen := map[string]bool{}
+	for _, pg := range hostsWithVIP(v) {
+		if err := checkVIPLocation(v, pg.Host, pg.Cluster, VIPOf(v, pg.Host)); err != nil && !seen[err.Error()] {
+			all, seen[err.Error()] = append(all, "vip: "+err.Error()), true
+		}
+	}
+	return all
+}
+
+// VIPManagerProblems reports vip-managers that have failed, and files whose VIP differs from the inventory's.
+func VIPManagerProblems(v view.View) (all []string) {
+	for _, pg := range hostsWithVIP(v) {
+		h, ip := view.HostOrZero(v, pg.Host), VIPOf(v, pg.Host)
+		if u := h.Facts.Units[plan.VIPManagerClient(h).Unit]; u.Active == "failed" && !view.IsLoopback(ip) {
+			all = append(all, fmt.Sprintf("vip: vip-manager on %s has failed%s: the VIP %s does not follow a failover from or to that host", pg.Host, guard.ExitStatusSuffix(u), ip))
+		}
+		if vipDiffers(pg, ip) {
+			all = append(all, fmt.Sprintf("vip: %s on %s has %s, the inventory has %s", plan.VIPManagerClient(h).Path, pg.Host, ip, pg.VIP))
 		}
 	}
 	return all

@@ -35,6 +35,8 @@ func VIPRunningEndpoints(v view.View, name string) []string {
 		return edits[0].Before
 	case k > 0: // it started between the previous edit and this one
 		return commonEndpoints(edits[k-1].After, edits[k].Before)
+	case startedSinceChange(view.HostOrZero(v, name), plan.VIPManagerClient(view.HostOrZero(v, name))):
+		return now
 	}
 	return commonEndpoints(edits[len(edits)-1].After, now)
 }

@@ -1,0 +1,156 @@
+package diagnose
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// A PostgresStatus describes one PostgreSQL cluster that uses etcd, in a Report.
+type PostgresStatus struct {
+	Name  string   `json:"name"`
+	Hosts []string `json:"hosts"`
+	// Primary is the host of the primary, or of the standby leader; empty if there is none, or
+	// if it is not known.
+	Primary  string   `json:"primary,omitempty"`
+	VIP      string   `json:"vip,omitempty"`       // empty if there is none, or if it is not known
+	VIPHosts []string `json:"vip_hosts,omitempty"` // the hosts that have the VIP
+	// WithoutEtcd are the hosts whose Patroni cannot use etcd.
+	WithoutEtcd []string `json:"without_etcd,omitempty"`
+	// Unanswered are the hosts whose Patroni did not report its state.
+	Unanswered []string `json:"unanswered,omitempty"`
+	Paused     bool     `json:"paused"`
+	// Failsafe is the state of Patroni's failsafe mode: off, on, or active while it keeps the
+	// primary running. It is empty if it is not known.
+	Failsafe string `json:"failsafe,omitempty"`
+
+	primaries []string // the hosts that report being the primary
+}
+
+// The values of PostgresStatus.Failsafe.
+const failsafeOff, failsafeOn, failsafeActive = "off", "on", "active"
+
+// patroniMayUseCluster reports whether a host has a Patroni that is not known to use another store.
+func patroniMayUseCluster(v view.View, h view.HostView) bool {
+	c := view.PatroniClient(h)
+	if !slices.Contains(view.FoundClients(h), c) {
+		return false
+	}
+	a, assumed := observe.ClientAccess(v, h, c)
+	return assumed || config.MeetsCluster(a.Endpoints, plan.KnownURLs(v, h.Name)) || plan.IsMemberHost(v, h.Name) && slices.ContainsFunc(a.Endpoints, view.IsHostLocal)
+}
+
+func postgresStatuses(v view.View) (all []PostgresStatus) {
+	names := step.PostgresClusters(v)
+	if len(names) == 0 {
+		return nil
+	}
+	outage, lockedOut := health.ClassifyOutage(v).ID(), lockedOutPatronis(v)
+	etcdIsDown := !v.Linear && outage != "" && outage != health.ClusterUnreachable
+	for _, name := range names {
+		p := observe.PostgresState(v, name)
+		if !slices.ContainsFunc(p.Hosts, func(h string) bool { return patroniMayUseCluster(v, view.HostOrZero(v, h)) }) {
+			continue
+		}
+		s := PostgresStatus{Name: name, Hosts: slices.Sorted(slices.Values(p.Hosts)), Primary: p.Leader}
+		for _, h := range s.Hosts {
+			s.addPatroni(v, p, view.HostOrZero(v, h), etcdIsDown || lockedOut[h])
+			if ip := step.VIPOf(v, h); ip != "" && !view.IsLoopback(ip) {
+				s.VIP = ip
+			}
+		}
+		if m, answers := p.Reports[p.Leader]; answers && !(m.Leads() && m.Runs()) { // its key outlives it
+			s.Primary = ""
+		}
+		s.VIPHosts = slices.DeleteFunc(slices.Clone(s.Hosts), func(h string) bool { return !view.HasAddress(v, h, s.VIP) })
+		all = append(all, s)
+	}
+	return all
+}
+
+// addPatroni adds what the Patroni on one host reports.
+func (s *PostgresStatus) addPatroni(v view.View, p observe.PostgresView, h view.HostView, lockedOut bool) {
+	m, answers := p.Reports[h.Name]
+	if !answers {
+		s.Unanswered = append(s.Unanswered, h.Name)
+		return
+	}
+	if lockedOut || !m.Fresh(h.Facts.Clock, step.MaxPatroniSilence) {
+		s.WithoutEtcd = append(s.WithoutEtcd, h.Name)
+	}
+	if m.Leads() && m.Runs() {
+		s.primaries = append(s.primaries, h.Name)
+	}
+	s.Paused = s.Paused || m.Paused
+	var dynamic struct {
+		Failsafe bool `json:"failsafe_mode"`
+	}
+	switch page := h.Facts.HTTP[view.PatroniRESTURL(v, h, "config")]; {
+	case m.Failsafe:
+		s.Failsafe = failsafeActive
+	case s.Failsafe != "" || page.Status != 200 || json.Unmarshal(page.Body, &dynamic) != nil: // Patroni needs etcd for this page
+	case dynamic.Failsafe:
+		s.Failsafe = failsafeOn
+	default:
+		s.Failsafe = failsafeOff
+	}
+}
+
+// isNormal reports whether there is nothing to notice about the cluster.
+func (s PostgresStatus) isNormal() bool {
+	return s.Primary != "" && (s.VIP == "" || slices.Equal(s.VIPHosts, []string{s.Primary})) &&
+		len(s.WithoutEtcd)+len(s.Unanswered) == 0 && !s.Paused && s.Failsafe != failsafeActive
+}
+
+func (s PostgresStatus) text() string {
+	var parts []string
+	add := func(applies bool, text string) {
+		if applies {
+			parts = append(parts, text)
+		}
+	}
+	switch {
+	case s.Primary != "":
+		parts = append(parts, "primary "+s.Primary)
+	case len(s.primaries) > 1:
+		parts = append(parts, "SEVERAL PRIMARIES: "+strings.Join(s.primaries, " and "))
+	case len(s.Unanswered) > 0:
+		parts = append(parts, "primary not known")
+	default:
+		parts = append(parts, "NO PRIMARY")
+	}
+	add(s.VIP != "" && len(s.VIPHosts) > 0, "VIP "+s.VIP+" on "+strings.Join(s.VIPHosts, " and "))
+	add(s.VIP != "" && len(s.VIPHosts) == 0, "VIP "+s.VIP+" not found on any host")
+	add(len(s.WithoutEtcd) == 0 && len(s.Unanswered) < len(s.Hosts), "Patroni reaches etcd")
+	add(len(s.WithoutEtcd) > 0, "Patroni cannot use etcd on "+strings.Join(s.WithoutEtcd, " and "))
+	add(len(s.Unanswered) > 0, "Patroni does not answer on "+strings.Join(s.Unanswered, " and "))
+	add(s.Paused, "paused")
+	add(s.Failsafe != "", "failsafe mode "+s.Failsafe)
+	return statusLine("", "PostgreSQL "+s.Name+": "+strings.Join(parts, ", "))
+}
+
+// postgresText has a line for each cluster. Of many, it leaves out the normal ones unless verbose is set.
+func (s Report) postgresText(verbose bool) string {
+	const many = 10
+	var b strings.Builder
+	omitted := 0
+	for _, p := range s.Postgres {
+		if !verbose && len(s.Postgres) > many && p.isNormal() {
+			omitted++
+		} else {
+			b.WriteString(p.text())
+		}
+	}
+	if omitted > 0 {
+		b.WriteString(statusLine("", fmt.Sprintf("PostgreSQL: %s with a primary whose Patroni reaches etcd; -verbose lists them", view.Pluralize(omitted, "cluster"))))
+	}
+	return b.String()
+}

@@ -1,0 +1,81 @@
+package diagnose_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
+	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+)
+
+// statusOf returns the report of status, and its text on one line.
+func statusOf(g *fake.Rig, op *fake.Operator) (diagnose.Report, string) {
+	v, err := diagnose.Examine(g.T.Context(), op.Site)
+	require.NoError(g.T, err)
+	r := diagnose.ReportOf(v)
+	return r, strings.Join(strings.Fields(r.Text()), " ")
+}
+
+func TestStatusHasALineForPostgres(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.WithClients(3)
+		primary := fake.PgHosts[0]
+		line := "PostgreSQL pg-test: primary " + primary + ", VIP " + fake.VIP + " on " + primary + ", Patroni reaches etcd"
+		r, text := statusOf(g, g.Operator())
+		require.Contains(t, text, line)
+		require.False(t, r.NeedsAction(), text)
+		require.Empty(t, r.PostgresImpact)
+
+		g.World.Machines[primary].Replace(config.PatroniPath, "etcd3:", "etcd:")
+		r, text = statusOf(g, g.Operator())
+		require.True(t, r.NeedsAction())
+		require.Equal(t, []string{primary}, r.Postgres[0].WithoutEtcd)
+		require.Contains(t, text, "does not serve the v2 API")
+
+		op := g.Operator()
+		op.Plain = true
+		r, text = statusOf(g, op)
+		require.False(t, r.NeedsAction(), text)
+		require.Contains(t, text, "was not checked: only root can read")
+	})
+}
+
+func TestStatusBeginsWithTheDatabasesDuringAnOutage(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		pg := g.WithClients(3)
+		for _, h := range fake.Hosts[:3] {
+			g.World.Machines[h].PowerOff()
+		}
+		_, text := statusOf(g, g.Operator())
+		before, _, _ := strings.Cut(text, "HOST ")
+		require.Contains(t, before, "PostgreSQL pg-test: the primary still runs")
+		require.Contains(t, before, "Do not stop or restart Patroni")
+		require.Contains(t, before, "Do not restart vip-manager")
+
+		pg.Leader = ""
+		_, text = statusOf(g, g.Operator())
+		require.Contains(t, text, "there is no primary, so writes fail until etcd is back")
+	})
+}
+
+func TestClientStartedSinceItsFileChangedIsUpToDate(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.WithClients(3)
+		replica := g.World.Machines[fake.PgHosts[1]]
+		replica.Patroni.On = false
+		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		time.Sleep(time.Minute)
+		replica.Patroni.On, replica.Patroni.Since, replica.Patroni.Seen = true, time.Now(), time.Now()
+		r, text := statusOf(g, g.Operator())
+		require.False(t, r.NeedsAction(), text)
+
+		replica.StartVIP(time.Now())
+		r, text = statusOf(g, g.Operator())
+		require.False(t, r.NeedsAction(), text)
+	})
+}

@@ -1,0 +1,154 @@
+package diagnose
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/probe"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// clientProbeRules are about whether Patroni and vip-manager can use the cluster.
+func clientProbeRules() []Rule {
+	return []Rule{
+		{ID: "client-rejected", Severity: advice.SeverityError, detect: clientsRejected,
+			Cause: "The client's own request, with its certificate and login, fails on a member that serves others."},
+		{ID: "client-cannot-connect", Severity: advice.SeverityError, detect: clientsCannotConnect,
+			Cause: "A member that serves others does not answer connections from the client's host."},
+		{ID: "patroni-without-etcd", Severity: advice.SeverityError, detect: patronisWithoutEtcd,
+			Cause: "A Patroni that cannot use etcd takes no part in a failover, and demotes its primary unless failsafe mode or a pause prevents that."},
+	}
+}
+
+// clientResults are the probes of one client.
+type clientResults []view.ClientProbe
+
+func probesByClient(v view.View) (all []clientResults) {
+	for _, p := range view.ClientProbes(v) {
+		if n := len(all); n == 0 || all[n-1][0].Host != p.Host || all[n-1][0].File != p.File {
+			all = append(all, nil)
+		}
+		all[len(all)-1] = append(all[len(all)-1], p)
+	}
+	return all
+}
+
+func (r clientResults) with(outcome probe.Outcome) clientResults {
+	return slices.DeleteFunc(slices.Clone(r), func(p view.ClientProbe) bool { return p.Outcome != outcome })
+}
+
+// isLockedOut reports whether a request failed and none succeeded or may have.
+func (r clientResults) isLockedOut(v view.View) bool {
+	return len(r.with(probe.Rejected))+len(r.with(probe.Unreachable)) > 0 && len(r.with(probe.Accepted)) == 0 && len(r.unchecked(v)) == 0
+}
+
+// unchecked returns the probes that were not made although their member serves.
+func (r clientResults) unchecked(v view.View) clientResults {
+	return slices.DeleteFunc(r.with(probe.NotChecked), func(p view.ClientProbe) bool {
+		m, _ := v.At(p.MemberHost)
+		return !v.Linear || !v.Alive(m)
+	})
+}
+
+func (r clientResults) memberHosts() string {
+	var hosts []string
+	for _, p := range r {
+		hosts = append(hosts, p.MemberHost)
+	}
+	slices.Sort(hosts)
+	return strings.Join(slices.Compact(hosts), ", ")
+}
+
+// finding describes failed probes of one client. It is only a note if the client is not in use.
+func (r clientResults) finding(failure, manual string) advice.Finding {
+	p := r[0]
+	f := advice.Finding{Host: p.Host, Manual: manual, Message: fmt.Sprintf("%s %s %s: %s", p.Client(), failure, r.memberHosts(), p.Reason)}
+	if p.Idle {
+		f.Severity, f.Message = advice.SeverityInfo, f.Message+"; this client does not run"
+	}
+	return f
+}
+
+func clientsRejected(v view.View) (all []advice.Finding) {
+	for _, r := range probesByClient(v) {
+		if rejected := r.with(probe.Rejected); len(rejected) > 0 {
+			all = append(all, rejected.finding("cannot use etcd on", rejectionAdvice(rejected[0])))
+		}
+	}
+	return all
+}
+
+func rejectionAdvice(p view.ClientProbe) string {
+	switch {
+	case p.API == probe.V2 && p.Kind == clients.Patroni:
+		return "Rename the section etcd to etcd3 in the file, on all hosts of this PostgreSQL cluster, and restart Patroni. etcd 3.6 and later have no v2 API."
+	case p.API == probe.V2:
+		return "Install vip-manager 2 or newer, which uses etcd's v3 API."
+	}
+	return "Correct the client's certificate, user or password, or undo the change to the members that caused this. See client-rejected in docs/troubleshooting.md."
+}
+
+func clientsCannotConnect(v view.View) (all []advice.Finding) {
+	for _, r := range probesByClient(v) {
+		if unreachable := r.with(probe.Unreachable); len(unreachable) > 0 {
+			f := unreachable.finding("cannot connect to etcd on", "Check the firewall and the routes between these hosts, and listen-client-urls of the members.")
+			if !r.isLockedOut(v) { // it fails over to another member
+				f.Severity = advice.SeverityInfo
+			}
+			all = append(all, f)
+		}
+	}
+	return all
+}
+
+// lockedOutPatronis returns the hosts whose Patroni can use no member.
+func lockedOutPatronis(v view.View) map[string]bool {
+	hosts := map[string]bool{}
+	for _, r := range probesByClient(v) {
+		if p := r[0]; p.File == view.PatroniClient(view.HostOrZero(v, p.Host)).Path && r.isLockedOut(v) {
+			hosts[p.Host] = true
+		}
+	}
+	return hosts
+}
+
+// patronisWithoutEtcd goes by what Patroni reports, which needs neither root nor a probe.
+func patronisWithoutEtcd(v view.View) (all []advice.Finding) {
+	if !v.Linear || len(v.Alarms()) > 0 {
+		return nil
+	}
+	explained := lockedOutPatronis(v)
+	for _, h := range v.Hosts {
+		if !view.HasPostgres(h) || explained[h.Name] {
+			continue
+		}
+		if m, err := view.PatroniStatusOn(v, h.Name); err == nil && !m.Fresh(h.Facts.Clock, step.MaxPatroniSilence) && patroniMayUseCluster(v, h) {
+			all = append(all, advice.Finding{Host: h.Name,
+				Message: fmt.Sprintf("Patroni on %s last reached etcd %v ago", h.Name, h.Facts.Clock.Sub(m.LastSeen).Round(time.Second)),
+				Manual:  "If etcd has just come back, wait for Patroni's next loop. Otherwise read Patroni's log on that host."})
+		}
+	}
+	return all
+}
+
+// uncheckedClients says which clients could not be probed, apart from those that root could probe.
+func uncheckedClients(v view.View) (needRoot, others []string) {
+	for _, r := range probesByClient(v) {
+		unchecked := r.unchecked(v)
+		if len(unchecked) == 0 || r[0].Idle {
+			continue
+		}
+		text := r[0].Client() + " was not checked: " + unchecked[0].Reason
+		if strings.HasPrefix(unchecked[0].Reason, probe.NeedsRoot) {
+			needRoot = append(needRoot, text)
+		} else {
+			others = append(others, text)
+		}
+	}
+	return needRoot, others
+}
