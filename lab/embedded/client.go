@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -184,8 +185,22 @@ type remote struct {
 
 func (h *remote) Name() string { return h.name }
 
-// DialContext connects to an address from the host.
+// DialContext connects to an address from the host. A lab has no DNS, so a name is looked up in
+// the host's /etc/hosts.
 func (h *remote) DialContext(ctx context.Context, address string) (net.Conn, error) {
+	const hostsFile = "/etc/hosts"
+	if name, port, err := net.SplitHostPort(address); err == nil && net.ParseIP(name) == nil {
+		facts, err := h.Look(ctx, host.Question{Files: []string{hostsFile}})
+		if err != nil {
+			return nil, err
+		}
+		for line := range strings.Lines(string(facts.Files[hostsFile].Content)) {
+			line, _, _ = strings.Cut(line, "#")
+			if f := strings.Fields(line); len(f) > 1 && slices.Contains(f[1:], name) {
+				return h.lab.DialContext(h.name)(ctx, net.JoinHostPort(f[0], port))
+			}
+		}
+	}
 	return h.lab.DialContext(h.name)(ctx, address)
 }
 

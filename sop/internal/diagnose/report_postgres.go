@@ -121,20 +121,20 @@ func (s PostgresStatus) text() string {
 	case s.Primary != "":
 		parts = append(parts, "primary "+s.Primary)
 	case len(s.primaries) > 1:
-		parts = append(parts, "SEVERAL PRIMARIES: "+strings.Join(s.primaries, " and "))
+		parts = append(parts, "SEVERAL PRIMARIES: "+strings.Join(s.primaries, ", "))
 	case len(s.Unanswered) > 0:
 		parts = append(parts, "primary not known")
 	default:
 		parts = append(parts, "NO PRIMARY")
 	}
-	add(s.VIP != "" && len(s.VIPHosts) > 0, "VIP "+s.VIP+" on "+strings.Join(s.VIPHosts, " and "))
+	add(s.VIP != "" && len(s.VIPHosts) > 0, "VIP "+s.VIP+" on "+strings.Join(s.VIPHosts, ", "))
 	add(s.VIP != "" && len(s.VIPHosts) == 0, "VIP "+s.VIP+" not found on any host")
 	add(len(s.WithoutEtcd) == 0 && len(s.Unanswered) < len(s.Hosts), "Patroni reaches etcd")
-	add(len(s.WithoutEtcd) > 0, "Patroni cannot use etcd on "+strings.Join(s.WithoutEtcd, " and "))
-	add(len(s.Unanswered) > 0, "Patroni does not answer on "+strings.Join(s.Unanswered, " and "))
+	add(len(s.WithoutEtcd) > 0, "Patroni cannot use etcd on "+strings.Join(s.WithoutEtcd, ", "))
+	add(len(s.Unanswered) > 0, "Patroni does not answer on "+strings.Join(s.Unanswered, ", "))
 	add(s.Paused, "paused")
 	add(s.Failsafe != "", "failsafe mode "+s.Failsafe)
-	return statusLine("", "PostgreSQL "+s.Name+": "+strings.Join(parts, ", "))
+	return statusLine("", "PostgreSQL "+s.Name+": "+strings.Join(parts, "; "))
 }
 
 // postgresText has a line for each cluster. Of many, it leaves out the normal ones unless verbose is set.

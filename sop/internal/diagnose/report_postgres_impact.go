@@ -19,10 +19,13 @@ func postgresImpact(v view.View, clusters []PostgresStatus) (texts []string) {
 	names, hasVIP := map[string][]string{}, false
 	for _, s := range clusters {
 		noneAnswers := len(s.Unanswered) == len(s.Hosts)
-		if outage == "" || outage == health.NoCluster && noneAnswers || outage == health.ClusterUnreachable && len(s.WithoutEtcd) == 0 && s.Failsafe != failsafeActive {
-			continue // etcd may serve the clients, or they are not installed yet
+		if outage == "" || outage == health.NoCluster && noneAnswers {
+			continue // etcd rejects only the admin host, or Patroni is not installed yet
 		}
 		impact := s.impact()
+		if outage == health.ClusterUnreachable && len(s.WithoutEtcd) == 0 && s.Failsafe != failsafeActive {
+			impact += " Patroni reached etcd within the last minute, so etcd may still serve it."
+		}
 		if names[impact] == nil {
 			impacts = append(impacts, impact)
 		}

@@ -25,7 +25,7 @@ func TestStatusHasALineForPostgres(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithClients(3)
 		primary := fake.PgHosts[0]
-		line := "PostgreSQL pg-test: primary " + primary + ", VIP " + fake.VIP + " on " + primary + ", Patroni reaches etcd"
+		line := "PostgreSQL pg-test: primary " + primary + "; VIP " + fake.VIP + " on " + primary + "; Patroni reaches etcd"
 		r, text := statusOf(g, g.Operator())
 		require.Contains(t, text, line)
 		require.False(t, r.NeedsAction(), text)

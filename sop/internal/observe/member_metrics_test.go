@@ -2,6 +2,7 @@ package observe_test
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -53,5 +54,10 @@ func TestSlowDisksAreTold(t *testing.T) {
 		v, err := g.Operator().Site.Observe(context.Background(), view.Scope{AllHosts: true, Disks: true})
 		require.NoError(g.T, err)
 		require.Contains(g.T, diagnose.ReportOf(v).Text(), "- slow disk on ")
+
+		c.Fsync[c.Voters()[0]] = 32 * time.Millisecond
+		v, err = g.Operator().Site.Observe(context.Background(), view.Scope{AllHosts: true, Disks: true})
+		require.NoError(g.T, err)
+		require.Equal(g.T, 1, strings.Count(diagnose.ReportOf(v).Text(), "- slow disk on "), "hosts share one note")
 	})
 }

@@ -1,0 +1,31 @@
+package diagnose_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/sop/internal/copies"
+	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
+	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// A restored cluster begins at term 1, so the data that the restore set aside has a higher term.
+func TestStatusTakesTheReferenceCopyFromTheCurrentCluster(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.World.TracksData = true
+		g.UpWith()
+		g.Lose(fake.Hosts[:2]...)
+		g.Settle()
+		v, err := diagnose.Examine(g.T.Context(), g.Operator().Site)
+		require.NoError(t, err)
+		view.Survey(v).SetAside = []copies.Copy{{Kind: copies.SetAside, Host: fake.Hosts[0], Path: "/data/etcd/old", Cluster: 7, Term: 90, Last: 900, Commit: 900}}
+		relations := map[string]string{}
+		for _, c := range diagnose.ReportOf(v).Copies {
+			relations[c.Host] = c.Relation
+		}
+		require.Equal(t, "unrelated", relations[fake.Hosts[0]])
+		require.Equal(t, "reference", relations[fake.Hosts[2]])
+	})
+}
