@@ -16,6 +16,10 @@ func TestStatusTakesTheReferenceCopyFromTheCurrentCluster(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.World.TracksData = true
 		g.UpWith()
+		cluster := g.Etcd()
+		cluster.Head, cluster.Revision = cluster.Head+1, cluster.Revision+1
+		cluster.Writes = append(cluster.Writes, fake.ClientWrite{Revision: cluster.Revision, Index: cluster.Head})
+		g.Settle()
 		g.Lose(fake.Hosts[:2]...)
 		g.Settle()
 		v, err := diagnose.Examine(g.T.Context(), g.Operator().Site)
