@@ -58,6 +58,7 @@ func (r *Runner) finishChange(ctx context.Context, p plan.Procedure, name string
 		return v, err
 	}
 	r.changes.setState(name, changeNone)
+	c.LockedOut = nil // the check included them
 	return v, r.Site.RecordChange(name, pendingPart(c, v, name))
 }
 
@@ -85,7 +86,10 @@ func (r *Runner) checkChange(ctx context.Context, p plan.Procedure, name string,
 		return r.rollBack(ctx, p, name, c, v)
 	}
 	r.changes.setState(name, changePassed)
-	return v, nil
+	if name == observe.WholeCluster { // no later run may disable authentication
+		err = r.Site.RecordChange(name, nil)
+	}
+	return v, err
 }
 
 func (r *Runner) awaitMember(ctx context.Context, p plan.Procedure, name string, until plan.Condition, timeout plan.Patience, v view.View) (view.View, error) {
@@ -140,7 +144,7 @@ func (r *Runner) rollBackFailedMembers(ctx context.Context, p plan.Procedure, v 
 }
 
 // rollBackIfDown rolls back the change on a host if its member does not serve, unless there is
-// another explanation: the host is down, or other members are. It returns nil if it does not.
+// another explanation: the host is down, or other members do not serve. It returns nil if it does not.
 func (r *Runner) rollBackIfDown(ctx context.Context, p plan.Procedure, name string, v view.View, failed error) (view.View, error) {
 	c, err := r.changeOn(name)
 	if err != nil || !replacesAnything(c) || !view.HostOrZero(v, name).Reachable() {
@@ -159,20 +163,18 @@ func (r *Runner) rollBackIfDown(ctx context.Context, p plan.Procedure, name stri
 			return v, ctx.Err()
 		}
 	}
-	if !view.HostOrZero(v, name).Reachable() || !exits(down) && !othersAnswer(v, name) {
+	if !view.HostOrZero(v, name).Reachable() || !exits(down) && !othersServe(v, c.Member) {
 		return v, nil
 	}
 	c.Failure = &observe.ChangeFailure{Safeguard: memberReturns().Name, Found: r.whyDown(ctx, v, name, serves(c.Member, name)(v))}
 	return r.rollBack(ctx, p, name, c, v)
 }
 
-func othersAnswer(v view.View, name string) bool {
-	for _, h := range v.Wanted.Hosts {
-		if h.Name != name && !v.LookAt(h.Name).Answers() {
-			return false
-		}
-	}
-	return true
+// othersServe reports whether the cluster has a quorum, and every voter but one is part of it.
+func othersServe(v view.View, except uint64) bool {
+	return v.Linear && !slices.ContainsFunc(v.Voters(), func(m view.Member) bool {
+		return m.ID != except && !view.CountsForQuorum(v, m)
+	})
 }
 
 // whyDown describes a member that does not serve, with etcd's own reason if its log has one.
@@ -227,9 +229,11 @@ func isResumed(c observe.Change, p plan.Procedure, v view.View, name string) boo
 	switch {
 	case c.Procedure != p.String() || v.Taken.Sub(c.Time) > resumeWindow:
 		return false
+	case v.ClusterID() != 0 && v.ClusterID() != c.Cluster:
+		return false
 	case name == observe.WholeCluster:
 		a := view.ReportedAuth(v)
-		return a == nil || a.On
+		return v.ClusterID() != 0 && (a == nil || a.On)
 	case !view.HostOrZero(v, name).Reachable():
 		return false
 	}

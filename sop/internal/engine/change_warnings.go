@@ -18,9 +18,34 @@ import (
 func (r *Runner) initialPlan(p plan.Procedure, v view.View) (plan.Plan, error) {
 	pl, err := InitialPlan(p, v)
 	if err == nil && !pl.NoCluster {
-		pl.Warnings = slices.Concat(pl.Warnings, r.noRollbackWarnings(pl, v))
+		pl.Warnings = slices.Concat(pl.Warnings, r.unfinishedRollbackWarnings(p, v), r.noRollbackWarnings(pl, v))
 	}
 	return pl, err
+}
+
+// unfinishedRollbackWarnings says in a dry run that the real run would finish a rollback instead.
+func (r *Runner) unfinishedRollbackWarnings(p plan.Procedure, v view.View) (warnings []string) {
+	recorded, _ := r.Site.Changes() // a real run reports the error
+	for name, c := range recorded {
+		if c.Failure != nil && isResumed(c, p, v, name) {
+			warnings = append(warnings, "a run takes none of these steps: it finishes an interrupted rollback, which began because "+c.Failure.Found)
+		}
+	}
+	slices.Sort(warnings)
+	return warnings
+}
+
+// editedSinceRecord returns the files of a change that no longer have the content that it gave them.
+func editedSinceRecord(c *observe.Change, h view.HostView) (files []string) {
+	if c == nil {
+		return nil
+	}
+	for _, f := range c.Files {
+		if now := h.Facts.Files[f.Path]; now.Content != nil && !slices.Contains(f.Written, digestOf(now)) && digestOf(now) != digestOf(f.Old) {
+			files = append(files, f.Path)
+		}
+	}
+	return files
 }
 
 // noRollbackWarnings warns of restarts that bring a change into effect that etcdrill has not made.
@@ -43,6 +68,10 @@ func (r *Runner) noRollbackWarnings(pl plan.Plan, v view.View) (warnings []strin
 			isRecorded := c != nil && slices.ContainsFunc(c.Files, func(f observe.ReplacedFile) bool { return f.Path == file })
 			return isRecorded || h.Facts.Files[file].Changed.Add(-h.Skew).Before(lastWrites()[name].Add(time.Second))
 		})
+		for _, file := range editedSinceRecord(c, h) {
+			warnings = append(warnings, fmt.Sprintf("%s on %s was edited again after %s: "+
+				"if the member then fails or rejects a client, the run stops, but cannot roll that change back", file, name, c.Procedure))
+		}
 		for _, file := range foreign {
 			warnings = append(warnings, fmt.Sprintf("%s on %s was changed since etcd started, and not from this admin host: "+
 				"if the member then fails or rejects a client, the run stops, but cannot roll that change back", file, name))

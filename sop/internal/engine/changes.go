@@ -217,14 +217,19 @@ func processOn(v view.View, name string) string {
 	return fmt.Sprintf("%s %d", facts.BootID, facts.Units[view.UnitName(v, name)].PID)
 }
 
-// pendingPart returns the part of a change that waits for the member's next start; nil if none.
+// pendingPart returns the part of a change that waits for the member's next start, and a lockout
+// that it has left. It returns nil if there is neither.
 func pendingPart(c observe.Change, v view.View, name string) *observe.Change {
-	if name == observe.WholeCluster || c.Process != processOn(v, name) {
+	if name == observe.WholeCluster {
 		return nil
+	}
+	if c.Process != processOn(v, name) {
+		c.Files, c.Version, c.Process = nil, "", processOn(v, name)
 	}
 	c.Files = slices.DeleteFunc(slices.Clone(c.Files), func(f observe.ReplacedFile) bool { return f.Live })
 	c.Restarts, c.Clients, c.Failure = false, nil, nil
-	if !replacesAnything(c) {
+	c.PeerURL = "" // the member list has the new one already
+	if !replacesAnything(c) && len(c.LockedOut) == 0 {
 		return nil
 	}
 	return &c
@@ -271,6 +276,7 @@ func (r *Runner) recordChange(ctx context.Context, p plan.Procedure, pl plan.Pla
 		return fmt.Errorf("prepare the rollback of %q: %w", a, err)
 	}
 	c.Procedure, c.Time, c.Restarts = p.String(), r.Site.Now(), c.Restarts || e.stops || e.starts
+	c.Cluster = v.ClusterID()
 	c.Clients, _ = r.changes.acceptedClients(e.host)
 	switch {
 	case e.live || e.starts:
@@ -336,7 +342,8 @@ func (r *Runner) forgetOutdatedChanges(v view.View) error {
 	all, err := r.Site.Changes()
 	for name, c := range all {
 		h, known := v.Host(name)
-		if err == nil && r.changes.state(name) == changeNone && (!known || h.Reachable()) {
+		awaitsRollback := c.Failure != nil && v.Taken.Sub(c.Time) <= resumeWindow
+		if err == nil && !awaitsRollback && r.changes.state(name) == changeNone && (!known || h.Reachable()) {
 			err = r.Site.RecordChange(name, pendingPart(c, v, name))
 		}
 	}

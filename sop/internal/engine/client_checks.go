@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -47,8 +48,12 @@ func (r *Runner) probeClientsBefore(ctx context.Context, p plan.Procedure, pl pl
 	if _, probed := r.changes.acceptedClients(e.host); !ok || !e.affectsClients() || probed {
 		return v, nil
 	}
+	accepted, err := r.checkEarlierLockouts(ctx, v, e.host)
+	if err != nil {
+		return v, err
+	}
 	probes := r.probeClients(ctx, v, e.host)
-	var accepted, unchecked []string
+	var unchecked []string
 	for _, c := range probes {
 		switch c.Outcome {
 		case probe.Accepted:
@@ -57,7 +62,8 @@ func (r *Runner) probeClientsBefore(ctx context.Context, p plan.Procedure, pl pl
 			unchecked = append(unchecked, requestKey(c)+": "+c.Reason)
 		}
 	}
-	r.changes.setAcceptedClients(e.host, accepted)
+	slices.Sort(accepted)
+	r.changes.setAcceptedClients(e.host, slices.Compact(accepted))
 	if len(probes) == 0 {
 		return v, nil
 	}
@@ -71,6 +77,50 @@ func (r *Runner) probeClientsBefore(ctx context.Context, p plan.Procedure, pl pl
 	return view.WithCostlyFields(fresh, v), nil
 }
 
+// checkEarlierLockouts refuses to change a member while another still rejects the clients that an
+// earlier run has locked out. Otherwise each rerun would lock them out of one more member. It
+// returns those of the member itself, which must accept them after the change.
+func (r *Runner) checkEarlierLockouts(ctx context.Context, v view.View, name string) (own []string, err error) {
+	all, err := r.Site.Changes()
+	if err != nil {
+		return nil, err
+	}
+	if own = all[name].LockedOut; len(own) > 0 { // the change may be its repair
+		return own, nil
+	}
+	for _, other := range slices.Sorted(maps.Keys(all)) {
+		c := all[other]
+		if len(c.LockedOut) == 0 {
+			continue
+		}
+		if now := r.compareClients(other, c.LockedOut, r.probeClients(ctx, v, other)); now.rejected {
+			return nil, plan.AsRefusal(clientsAccepted(), &plan.Refusal{Host: other,
+				Found:  "an earlier change on this member still locks a client out: " + firstAndCount(now.failed),
+				Needed: "clients that work again before another member is changed",
+				Hint:   "undo that change on every member that has it, then: stopMember " + other + "; startMember " + other})
+		}
+		c.LockedOut = nil
+		if err := r.Site.RecordChange(other, pendingPart(c, v, other)); err != nil {
+			return nil, err
+		}
+	}
+	return nil, nil
+}
+
+// isCutOffFromOthers reports whether a client has other endpoints, and reaches none of them. Its
+// failure to reach the changed member then says nothing about the change.
+func isCutOffFromOthers(failed view.ClientProbe, all []view.ClientProbe) bool {
+	hasOthers := false
+	for _, c := range all {
+		if c.Client() == failed.Client() && c.MemberHost != failed.MemberHost {
+			if hasOthers = true; c.Outcome != probe.Unreachable {
+				return false
+			}
+		}
+	}
+	return hasOthers
+}
+
 // checkClients probes the clients that worked before a change, and describes those that are
 // locked out now. A rejection counts if it is repeated. A client that gets no answer has until
 // the Brief timeout.
@@ -81,7 +131,7 @@ func (r *Runner) checkClients(ctx context.Context, p plan.Procedure, name string
 	deadline := r.Site.Now().Add(r.Site.Deadlines[plan.Brief])
 	var now clientResults
 	for wasRejected := false; ; wasRejected = now.rejected {
-		now = r.compareClients(worked, r.probeClients(ctx, v, name))
+		now = r.compareClients(name, worked, r.probeClients(ctx, v, name))
 		if len(now.failed)+len(now.unchecked) == 0 || now.rejected && wasRejected || !r.Site.Now().Before(deadline) {
 			break
 		}
@@ -93,6 +143,9 @@ func (r *Runner) checkClients(ctx context.Context, p plan.Procedure, name string
 			return v, "", err
 		}
 		v = fresh
+	}
+	if len(now.failed) > 0 && !now.rejected { // the other members are the control
+		now = r.compareClients(name, worked, r.probeClients(ctx, v, observe.WholeCluster))
 	}
 	if err := ctx.Err(); err != nil { // the probes were cut short
 		return v, "", err
@@ -112,17 +165,19 @@ type clientResults struct {
 	rejected                  bool // one of the failed requests was answered
 }
 
-func (r *Runner) compareClients(worked []string, probes []view.ClientProbe) (now clientResults) {
-	byKey := make(map[string]view.ClientProbe, len(probes))
+func (r *Runner) compareClients(name string, worked []string, probes []view.ClientProbe) (now clientResults) {
+	byKey, byClient := make(map[string]view.ClientProbe, len(probes)), map[string][]view.ClientProbe{}
 	for _, c := range probes {
-		byKey[requestKey(c)] = c
+		byKey[requestKey(c)], byClient[c.Client()] = c, append(byClient[c.Client()], c)
 	}
 	for _, key := range worked {
 		switch c, probed := byKey[key]; {
 		case !probed:
 			now.unchecked = append(now.unchecked, key+": its host does not answer, or that is no longer a member's endpoint")
 		case c.Outcome == probe.Accepted:
-		case c.Outcome == probe.NotChecked:
+		case c.Outcome == probe.NotChecked,
+			c.Outcome == probe.Unreachable && name == observe.WholeCluster, // authentication silences no member
+			c.Outcome == probe.Unreachable && isCutOffFromOthers(c, byClient[c.Client()]):
 			now.unchecked = append(now.unchecked, key+": "+c.Reason)
 		case r.acceptsLockout(c):
 			now.waived = append(now.waived, key+": "+c.Reason)

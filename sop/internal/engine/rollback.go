@@ -1,7 +1,9 @@
 package engine
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -33,6 +35,9 @@ func (r *Runner) rollBack(ctx context.Context, p plan.Procedure, name string, c 
 			return v, err
 		}
 		defer releaseLock(ctx, r.Site)
+		if now, err := r.changeOn(name); err != nil || !now.Time.Equal(c.Time) {
+			return v, cmp.Or(err, errors.New("another run has dealt with the interrupted change; run the same command again"))
+		}
 	}
 	if err := r.Site.RecordChange(name, &c); err != nil {
 		return v, err
@@ -45,12 +50,14 @@ func (r *Runner) rollBack(ctx context.Context, p plan.Procedure, name string, c 
 	if v = r.Site.LastObservation(); err != nil {
 		return v, fmt.Errorf("%s; the rollback is not finished, and the same command continues it: %w", c.Failure.Found, err)
 	}
-	if c.Restarts || name == observe.WholeCluster {
-		err = r.Site.RecordChange(name, nil)
-	} else {
-		err = r.Site.RecordChange(name, pendingPart(c, v, name))
+	left := c
+	if c.Restarts {
+		left.Files, left.Version = nil, ""
 	}
-	if err != nil {
+	if c.Failure.Safeguard == clientsAccepted().Name && len(r.compareClients(name, c.Clients, r.probeClients(ctx, v, name)).failed) > 0 {
+		left.LockedOut = c.Clients
+	}
+	if err := r.Site.RecordChange(name, pendingPart(left, v, name)); err != nil {
 		return v, err
 	}
 	failed := memberReturns()
@@ -86,6 +93,11 @@ func (r *Runner) undoOnMember(ctx context.Context, p plan.Procedure, name string
 	if obstacle != "" {
 		return "The change is not rolled back, because " + obstacle, nil
 	}
+	if c.Restarts {
+		if v, err = r.prepareRestart(ctx, p, name, c, v); err != nil {
+			return "", err
+		}
+	}
 	if err := r.applyUndo(ctx, p, v, name, acts...); err != nil {
 		return "", err
 	}
@@ -99,6 +111,22 @@ func (r *Runner) undoOnMember(ctx context.Context, p plan.Procedure, name string
 		return fmt.Sprintf("%s, but the member still does not serve: %v", done, err), ctx.Err()
 	}
 	return r.withClientOutcome(ctx, p, name, c, v, done+", and the member serves")
+}
+
+// prepareRestart checks that the cluster can do without a member that serves, and transfers the
+// leadership away from it. It comes before the first action, so that a refusal undoes nothing.
+func (r *Runner) prepareRestart(ctx context.Context, p plan.Procedure, name string, c observe.Change, v view.View) (view.View, error) {
+	if serves(c.Member, name)(v) != nil {
+		return v, nil
+	}
+	v, err := r.CheckSafeguards(ctx, p, plan.Plan{}, []plan.Safeguard{guard.CanRestart(name), guard.VotersKeepUp(name)}, v, name)
+	if err != nil || guard.NotLeader(c.Member).Holds(v) == nil {
+		return v, err
+	}
+	if err := r.applyUndo(ctx, p, v, name, plan.MoveLeader{From: name}); err != nil {
+		return v, err
+	}
+	return r.awaitMember(ctx, p, name, guard.LeaderElsewhere(name), plan.Electing, v)
 }
 
 // replacedParts names what a change has replaced.
@@ -151,6 +179,7 @@ func (r *Runner) undoActions(ctx context.Context, v view.View, name string, c ob
 
 // outgrows reports whether the cluster version is above the version that a change has replaced, or
 // is about to be because every member runs a newer one. etcd does not start in such a cluster.
+// If no member answers, the old binary is tried: the cluster is down, and may need only that.
 func outgrows(v view.View, c observe.Change) bool {
 	isNewer := func(version string) bool {
 		return version != "" && view.MinorVersion(version) > view.MinorVersion(c.Version)

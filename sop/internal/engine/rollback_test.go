@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -203,6 +204,65 @@ func TestEditByHandHasNoRollback(t *testing.T) {
 		sent := len(g.World.Sent)
 		require.Contains(t, g.Refused(g.Operator(), procedure.Restart{Since: time.Now()}, "clients-accepted").Found, "not rolled back")
 		require.Equal(t, fake.Hosts[:1], restartsSince(g, sent))
+	})
+}
+
+func TestLockoutDoesNotSpreadByReruns(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.WithClients(3)
+		g.Lead(fake.Hosts[2])
+		time.Sleep(2 * time.Second)
+		g.AddSettings(strings.TrimSpace(noGateway), fake.Hosts[:3]...)
+		restart, sent := procedure.Restart{Since: time.Now()}, len(g.World.Sent)
+		g.Refused(g.Operator(), restart, "clients-accepted")
+		require.Contains(t, g.Refused(g.Operator(), restart, "clients-accepted").Found, "an earlier change on this member")
+		require.Equal(t, fake.Hosts[:1], restartsSince(g, sent))
+
+		for _, h := range fake.Hosts[:3] {
+			g.World.Machines[h].Replace(config.ConfPath, noGateway, "")
+		}
+		time.Sleep(2 * time.Second)
+		g.Must(procedure.Restart{Since: time.Now()})
+		require.NoFileExists(t, rollbackRecord(g))
+	})
+}
+
+// onFirstRestart returns an operator that calls do when the first member has been restarted.
+func onFirstRestart(g *fake.Rig, do func()) *fake.Operator {
+	op, once := g.Operator(), sync.OnceFunc(do)
+	op.On = func(r observe.Record) {
+		if r.StepID == plan.StepRestart && r.State == observe.Done {
+			once()
+		}
+	}
+	return op
+}
+
+func TestClientThatReachesNoMemberCausesNoRollback(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.WithClients(3)
+		op := onFirstRestart(g, func() {
+			for _, h := range fake.Hosts[:3] {
+				g.World.Machines[fake.PgHosts[1]].Unresponsive[h+":2379"] = true
+			}
+		})
+		_, err := op.Do(appendAndRestart{harmless, time.Now()})
+		require.NoError(t, err)
+		require.Contains(t, op.Transcript(), "there is no result for Patroni on "+fake.PgHosts[1])
+	})
+}
+
+func TestRollbackTransfersTheLeadership(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.WithClients(3)
+		before := configurations(g)
+		op := onFirstRestart(g, func() {
+			g.Settle()
+			g.Lead(fake.Hosts[0])
+		})
+		g.Refused(op, appendAndRestart{noGateway, time.Now()}, "clients-accepted")
+		require.Contains(t, op.Transcript(), plan.MoveLeader{From: fake.Hosts[0]}.String())
+		requireRolledBack(g, before)
 	})
 }
 

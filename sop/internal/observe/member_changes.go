@@ -22,6 +22,7 @@ const WholeCluster = ""
 type Change struct {
 	Procedure string    `json:"procedure"` // the last one that added to the change
 	Time      time.Time `json:"time"`      // when it did
+	Cluster   uint64    `json:"cluster,omitempty"`
 	Member    uint64    `json:"member,omitempty"`
 	// Process identifies the etcd process that served before the change.
 	Process string         `json:"process,omitempty"`
@@ -32,6 +33,9 @@ type Change struct {
 	Restarts bool `json:"restarts,omitempty"`
 	// Clients identify the requests of clients that were accepted before the change.
 	Clients []string `json:"clients,omitempty"`
+	// LockedOut are the Clients of a change that locked one out and was not rolled back. No other
+	// member is changed until they are accepted again.
+	LockedOut []string `json:"locked_out,omitempty"`
 	// Failure is set when the rollback begins.
 	Failure *ChangeFailure `json:"failure,omitempty"`
 }
