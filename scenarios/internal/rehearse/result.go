@@ -88,7 +88,8 @@ func (rh *rehearsal) resultText(sum result.Summary, room int, verbose bool) stri
 		label string
 		lines []string
 	}{
-		{"fault: ", result.FaultLines(&sum)}, {"outage: ", result.OutageLines(&sum)}, {"warning: ", result.WarningLines(&sum)}, {"expect: ", rh.predictions(sum)},
+		{"fault: ", result.FaultLines(&sum)}, {"outage: ", result.OutageLines(&sum)}, {"warning: ", result.WarningLines(&sum)},
+		{"rerun: ", rerunLines(sum)}, {"expect: ", rh.predictions(sum)},
 	} {
 		for _, line := range part.lines {
 			b.WriteString(wording.Fold(part.label, line))
@@ -103,6 +104,23 @@ func (rh *rehearsal) resultText(sum result.Summary, room int, verbose bool) stri
 	fmt.Fprintf(&b, "report, with %s of this lab: %s\n", wording.Count(len(sum.Unknown), "limit"), result.Dir(sum.Dir).Path(result.ReportFile))
 	b.WriteString(result.Conclusion(&sum))
 	return changesWithin(result.ChangeLines(&sum), room-strings.Count(b.String(), "\n")) + b.String()
+}
+
+// rerunLines says that the command had to be run again, as it would on production.
+func rerunLines(sum result.Summary) []string {
+	i := slices.IndexFunc(sum.Procedures, func(p result.Procedure) bool { return p.Main })
+	if i < 0 || !slices.ContainsFunc(sum.Procedures[i+1:], func(p result.Procedure) bool {
+		return p.Command == sum.Procedures[i].Command && p.Verdict != result.Skipped
+	}) {
+		return nil
+	}
+	switch first := sum.Procedures[i]; {
+	case first.Killed:
+		return []string{"the first run was killed, so the command was run again"}
+	case first.Status != 0:
+		return []string{fmt.Sprintf("the first run stopped with exit status %d, so the command was run again", first.Status)}
+	}
+	return nil
 }
 
 // changesWithin formats the changes that fit into some lines, and counts the others.
@@ -120,5 +138,9 @@ func changesWithin(changes []string, room int) string {
 		i := slices.Index(texts, longest)
 		texts = slices.Delete(texts, i, i+1)
 	}
-	return strings.Join(texts, "") + fmt.Sprintf("(%s in the report)\n", wording.Count(len(changes)-len(texts), "more change"))
+	noun := "more change"
+	if len(texts) == 0 {
+		noun = "change"
+	}
+	return strings.Join(texts, "") + fmt.Sprintf("(%s in the report)\n", wording.Count(len(changes)-len(texts), noun))
 }

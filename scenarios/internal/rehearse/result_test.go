@@ -65,6 +65,14 @@ func TestStepForAClientNeedsThatClient(t *testing.T) {
 	require.Contains(t, differs, "only in production: restart m")
 }
 
+func TestRerunIsNamed(t *testing.T) {
+	first := result.Procedure{Main: true, Command: "addMember h", Status: 4, Verdict: result.Pass}
+	again := result.Procedure{Command: "addMember h", Verdict: result.Pass}
+	require.Empty(t, rerunLines(result.Summary{Procedures: []result.Procedure{first}}))
+	require.Equal(t, []string{"the first run stopped with exit status 4, so the command was run again"},
+		rerunLines(result.Summary{Procedures: []result.Procedure{first, again}}))
+}
+
 // concluded returns the result of a rehearsal of addMember in which the command and the checks passed.
 func concluded(t *testing.T, twin *rehearsal) result.Summary {
 	sum := result.Summary{Verdict: result.Pass, Twin: result.FromCapture, Dir: t.TempDir(), AckedWrites: 9, Checks: []result.Finding{{Checker: "linearizable", Verdict: result.Pass}},
