@@ -27,7 +27,7 @@ func clusterTargets() []Target {
 			each("only", anyElement).about("only these hosts or kinds of file, comma separated: 10.10.10.10, etcd.conf, etcdctl.sh, patroni.yml, vip-manager.yml, patronictl.yml, targets, client-files"),
 			boolean("settings").about("also apply the inventory's timing, quota and etcd_extra_config to the members"),
 			boolean("restart").about("restart the members afterwards, one at a time"),
-			boolean("vips").about("restart each vip-manager that still runs with an old list"),
+			boolean("vips").about("restart each vip-manager that has an old list, or whose VIP does not follow the primary"),
 		).with(soak, data),
 		procedure("addMember", "adds one host to the cluster, as a learner first").arg("HOST", host).with(edit, data),
 		procedure("removeMember", "removes one member, or rolls back an interrupted addMember").arg("HOST", host+", or the ID, name or peer URL of a member").with(edit, data, confirm.addedIn(3)),

@@ -41,6 +41,7 @@ type flagName string
 const (
 	flagAskBecomePass flagName = "askBecomePass"
 
+	FlagAuth      flagName = "auth"
 	FlagCA        flagName = "ca"
 	FlagClean     flagName = "clean"
 	FlagDowngrade flagName = "downgrade"

@@ -14,6 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -116,15 +117,7 @@ func rebuildCluster(v view.View) advice.Finding {
 	default:
 		f.Manual += " No snapshot is known here. If you have a backup, run restore with that file instead. If the cluster was moved, correct the inventory."
 		f.Loses = "all data: the new cluster is empty"
-		create := advice.Run(advice.TargetCreateCluster).WithValue(advice.FlagClean, "true")
-		// A cluster that was moved away leaves no enabled unit behind.
-		if v.Admin.ClusterID != 0 && !slices.ContainsFunc(guard.ReachableHostNames(v), func(name string) bool { return guard.MayHaveEtcd(v, name) }) && len(view.MemberStatesWhere(v, func(s view.MemberState) bool { return s.Unit.Enabled == "enabled" })) > 0 {
-			create = create.WithWaivers(health.MajorityLost, "moved-away")
-		}
-		if len(gone)+len(health.StrayHosts(v)) > 0 && len(candidates) > 0 {
-			create = create.WithWaivers(health.MajorityLost, "absent-peers")
-		}
-		f.Remedy = append(adviseForgetHosts(v), create)
+		f.Remedy = append(adviseForgetHosts(v), adviseEmptyCluster(v, len(gone) > 0, len(candidates) > 0))
 	}
 	if survivors > 0 {
 		var losses []string
@@ -136,6 +129,46 @@ func rebuildCluster(v view.View) advice.Finding {
 		}
 		f.Loses = cmp.Or(strings.Join(losses, "; also "), "nothing that the remaining members have")
 	}
+	return f
+}
+
+// adviseEmptyCluster replaces what is left of the cluster with an empty one.
+func adviseEmptyCluster(v view.View, hostsGone, dataLeft bool) advice.Command {
+	create := advice.Run(advice.TargetCreateCluster).WithValue(advice.FlagClean, "true")
+	// A cluster that was moved away leaves no enabled unit behind.
+	if v.Admin.ClusterID != 0 && !slices.ContainsFunc(guard.ReachableHostNames(v), func(name string) bool { return guard.MayHaveEtcd(v, name) }) && len(view.MemberStatesWhere(v, func(s view.MemberState) bool { return s.Unit.Enabled == "enabled" })) > 0 {
+		create = create.WithWaivers(health.MajorityLost, "moved-away")
+	}
+	if (hostsGone || len(health.StrayHosts(v)) > 0) && dataLeft {
+		create = create.WithWaivers(health.MajorityLost, "absent-peers")
+	}
+	return create
+}
+
+// withEmptyRebuild makes a restore one of two choices, if the cluster has only Patroni's keys.
+// Patroni writes those again, so Pigsty recommends an empty cluster.
+func withEmptyRebuild(v view.View, f advice.Finding) advice.Finding {
+	evidence := view.OnlyPatroniEvidence(v.Admin)
+	if evidence == "" || !slices.ContainsFunc(f.Remedy, func(a advice.Command) bool { return a.Calls(advice.TargetRestore) }) {
+		return f
+	}
+	dataLeft := slices.ContainsFunc(view.MemberStates(v), func(s view.MemberState) bool {
+		_, exists := view.CopyOn(v, s.Host)
+		return exists && s.Data != view.DataForeign
+	})
+	create := adviseEmptyCluster(v, len(observe.GoneHosts(v)) > 0, dataLeft)
+	loses := "etcd's users and roles, if it has any"
+	if step.AuthToBeLost(v) != nil || v.Admin.Snapshot != nil && v.Admin.Snapshot.Auth {
+		create, loses = create.With(advice.FlagAuth), "etcd's users and roles other than root: Patroni is locked out until you create its user again"
+	}
+	f.Message += "; " + evidence + " has only Patroni's keys"
+	f.Choices = []advice.Choice{
+		{Keeps: "etcd's keys, users and roles; the latest primary of each PostgreSQL cluster stays the primary", Loses: f.Loses, Commands: f.Remedy},
+		{Keeps: "each running primary, which writes Patroni's keys and its present configuration to an empty cluster",
+			Loses:    loses + "; where Patroni has demoted the primary, another instance with the same data may be promoted",
+			Commands: slices.Concat(adviseStopAll(v), adviseForgetHosts(v), []advice.Command{create})},
+	}
+	f.Loses, f.Remedy = "", nil
 	return f
 }
 

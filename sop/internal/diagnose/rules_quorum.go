@@ -75,7 +75,7 @@ func outageFinding(v view.View, o health.Outage) advice.Finding {
 	case health.OutageDataUnreadable:
 		return needsRootFinding("no quorum: " + votersAnswering(v))
 	}
-	return withRenamedData(v, rebuildCluster(v))
+	return withEmptyRebuild(v, withRenamedData(v, rebuildCluster(v)))
 }
 
 // needsRootFinding is a finding whose remedy depends on data that is hidden.

@@ -69,6 +69,14 @@ func execute(ctx context.Context, s *observe.Site, a plan.Act, v view.View) (ans
 		return view.ID(v.ClusterID()), s.RecordClusterID(v.ClusterID())
 	case plan.NoteRestore:
 		return observe.DescribeLostWrites(a.Restoring), s.WriteRestoreRecord(a.Restoring)
+	case plan.NotePatroniRestore:
+		return observe.DescribeLostWrites(a.Restoring), s.WriteRestoreRecord(a.Restoring, a.States...)
+	case plan.SendCorrectedSnapshot:
+		put, err := s.WithPlainSnapshot(ctx, a.Snapshot, a.States...)
+		if err != nil {
+			return "", err
+		}
+		return "", ApplyOnHost(ctx, s, a.Host, put, v)
 	case plan.RecordUsers:
 		return "", s.RecordUsers(a)
 	case plan.CopyProgram:

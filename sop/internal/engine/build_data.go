@@ -2,10 +2,7 @@ package engine
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path"
@@ -18,11 +15,11 @@ import (
 )
 
 func runBuildData(ctx context.Context, a plan.BuildData, s *observe.Site, v view.View) error {
-	plain, err := s.WithPlainSnapshot(ctx, a.Snapshot)
+	plain, err := s.WithPlainSnapshot(ctx, a.Snapshot, a.States...)
 	if err != nil {
 		return err
 	}
-	if sum, err := fileSHA256(plain.From); err != nil {
+	if sum, err := observe.FileSHA256(plain.From); err != nil {
 		return err
 	} else if sum != plain.SHA256 {
 		return fmt.Errorf("%s has changed since it was verified", a.Snapshot.From)
@@ -47,7 +44,7 @@ func runBuildData(ctx context.Context, a plan.BuildData, s *observe.Site, v view
 		if e.IsDir() {
 			return ApplyOnHost(ctx, s, a.Host, host.MakeDir{Path: to, Owner: "root", Group: "root", Mode: 0o700}, v)
 		}
-		sum, err := fileSHA256(from)
+		sum, err := observe.FileSHA256(from)
 		if err != nil {
 			return err
 		}
@@ -57,15 +54,4 @@ func runBuildData(ctx context.Context, a plan.BuildData, s *observe.Site, v view
 		return err
 	}
 	return ApplyOnHost(ctx, s, a.Host, placed, v)
-}
-
-func fileSHA256(file string) (string, error) {
-	f, err := os.Open(file)
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	sum := sha256.New()
-	_, err = io.Copy(sum, f)
-	return hex.EncodeToString(sum.Sum(nil)), err
 }

@@ -44,8 +44,10 @@ type Cluster struct {
 	// history distinguishes clusters that share an ID. For the first one, it equals the ID.
 	history  uint64
 	restored bool
-	Writes   []ClientWrite     // in its log
-	matched  map[uint64]uint64 // the last term in which each member acknowledged entries
+	// restoredLeaders are the leader keys of the snapshot that it was restored from.
+	restoredLeaders map[string]string
+	Writes          []ClientWrite     // in its log
+	matched         map[uint64]uint64 // the last term in which each member acknowledged entries
 
 	Members  map[uint64]*MemberEntry
 	Removed  map[uint64]time.Time

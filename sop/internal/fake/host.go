@@ -249,6 +249,7 @@ type Node struct {
 	Since        time.Time
 	Data         *store // of a WAL or a database
 	Damaged      bool
+	leaders      map[string]string // the leader keys of a snapshot
 }
 
 const WantsPath = "/etc/systemd/system/multi-user.target.wants/etcd.service"
@@ -908,7 +909,7 @@ func (m *Machine) Do(a host.Act) error {
 		if d := m.Files[path.Dir(a.Path)]; d == nil || !d.dir {
 			return fmt.Errorf("install: cannot create regular file %q: No such file or directory", a.Path)
 		}
-		m.Files[a.Path] = &Node{Content: fmt.Appendf(nil, "snapshot of revision %d", saved.Revision), Owner: "root", Group: "root", Mode: 0o600, Data: &store{Writes: WritesIn(content)}}
+		m.Files[a.Path] = &Node{Content: fmt.Appendf(nil, "snapshot of revision %d", saved.Revision), Owner: "root", Group: "root", Mode: 0o600, Data: &store{Writes: WritesIn(content)}, leaders: saved.Leaders}
 		return nil
 	case host.RestoreData:
 		return m.restoreData(a)
@@ -953,6 +954,11 @@ func (m *Machine) restoreData(a host.RestoreData) error {
 	}
 	p.C.Revision = int64(Atoi(strings.TrimPrefix(string(snapshot.Content), "snapshot of revision "))) + a.Bump
 	p.C.Compacted = p.C.Revision
+	if p.C.restoredLeaders != nil && !maps.Equal(p.C.restoredLeaders, snapshot.leaders) {
+		return errors.New("the fake's own rule: members of one cluster are restored with different keys")
+	}
+	p.C.restoredLeaders = map[string]string{}
+	maps.Copy(p.C.restoredLeaders, snapshot.leaders)
 	if m.W.TracksData {
 		p.C.restored = true
 		p.Data.Writes, p.Data.index, p.Data.Revision = snapshot.Data.Writes, foundingIndex, p.C.Revision

@@ -1,6 +1,7 @@
 package fake
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -34,6 +35,7 @@ type Postgres struct {
 	Leader   string // host name
 	Timeline int
 	vip      string
+	etcd     uint64 // ID of the etcd cluster that its Patronis last used
 	// Upset, if set, is called when a host's Patroni reloads its configuration file.
 	Upset func(p *Postgres, m *Machine)
 }
@@ -44,6 +46,7 @@ type patroniProcess struct {
 	name     string
 	Version  string
 	Restarts int
+	demoted  time.Time // when it restarted PostgreSQL as a replica
 	Since    time.Time
 	On       bool
 	Silent   bool      // its REST API does not respond
@@ -116,6 +119,7 @@ type VIPManager struct {
 	dropped  bool   // the address was removed since startup
 	Dies     string // if list has this endpoint, it exits at startup
 	answers  time.Time
+	watches  uint64 // ID of the etcd cluster that first answered; it sees no change in another
 }
 
 const (
@@ -140,6 +144,7 @@ func (m *Machine) tickClients(now time.Time) {
 			}
 			if m.W.serves() && m.W.listener(p.at) != 0 && !m.W.turnsAway(p) {
 				p.Seen = turn
+				p.Pg.readLeaderKey(m.W, m.W.clusterAt([]string{p.at}))
 			}
 		}
 	}
@@ -150,10 +155,43 @@ func (m *Machine) tickClients(now time.Time) {
 		// vip-manager polls once a second. If all members in its list are down, it changes
 		// nothing.
 		if m.W.answersOneOf(v.List) && (v.Rejects == "" || !slices.Contains(v.List, v.Rejects)) {
-			m.Addrs[m.Patroni.Pg.vip] = m.Patroni.Pg.Leader == m.Name
+			id := m.W.clusterAt(v.List).ID
+			if v.watches = cmp.Or(v.watches, id); v.watches == id {
+				m.Addrs[m.Patroni.Pg.vip] = m.Patroni.Pg.Leader == m.Name
+			}
 			v.answers = now
 		}
 	}
+}
+
+// readLeaderKey is Patroni's first loop on a new etcd cluster. The instance in a restored leader
+// key is promoted. Without that key a primary stays, or else an instance with the most data wins.
+func (pg *Postgres) readLeaderKey(w *world, c *Cluster) {
+	if pg.etcd == c.ID {
+		return
+	}
+	pg.etcd = c.ID
+	var best *Machine
+	for _, h := range slices.Sorted(maps.Keys(w.Machines)) {
+		switch m := w.Machines[h]; {
+		case !m.On || m.Patroni == nil || m.Patroni.Pg != pg || !m.Patroni.On:
+		case m.Patroni.name == c.restoredLeaders["/pg/"+pg.Name+"/leader"]:
+			pg.Leader = h
+		case best == nil || cmp.Or(m.Patroni.Behind-best.Patroni.Behind, m.Patroni.Lacks-best.Patroni.Lacks) <= 0:
+			best = m
+		}
+	}
+	if pg.Leader == "" && best != nil {
+		pg.Leader = best.Name
+	}
+}
+
+// Demote is what Patroni does without etcd and without failsafe mode: it restarts the primary as a replica.
+func (g *Rig) Demote(pg *Postgres) {
+	g.World.Mu.Lock()
+	defer g.World.Mu.Unlock()
+	g.World.Tick()
+	g.World.Machines[pg.Leader].Patroni.demoted, pg.Leader = time.Now(), ""
 }
 
 // serves reports whether a cluster has quorum and serves reads.
@@ -178,17 +216,20 @@ func (w *world) turnsAway(p *patroniProcess) bool {
 }
 
 // answersOneOf reports whether a member is serving on one of the endpoints.
-func (w *world) answersOneOf(endpoints []string) bool {
+func (w *world) answersOneOf(endpoints []string) bool { return w.clusterAt(endpoints) != nil }
+
+// clusterAt returns the cluster of the first member that is serving on one of the endpoints, or nil.
+func (w *world) clusterAt(endpoints []string) *Cluster {
 	for _, e := range endpoints {
 		u, err := url.Parse(e)
 		if err != nil {
 			continue
 		}
 		if m := w.Machines[u.Hostname()]; m != nil && m.On && m.Proc != nil && m.Proc.Ready && m.Proc.listens(Atoi(u.Port())) {
-			return true
+			return m.Proc.C
 		}
 	}
-	return false
+	return nil
 }
 
 func (m *Machine) Text(p string) string {
@@ -215,7 +256,7 @@ func (m *Machine) StartVIP(now time.Time) {
 	if o, found := clients.Usual(clients.VIPManager).Override(m.clientFacts()); found {
 		c.Endpoints = o.Endpoints
 	}
-	v.List, v.ip, v.dropped = c.Endpoints, c.IP, false
+	v.List, v.ip, v.dropped, v.watches = c.Endpoints, c.IP, false, 0
 	v.TLSParty = TLSParty{Trust: m.File(c.CA).Content, Cert: m.File(c.Cert).Content}
 }
 
@@ -292,6 +333,9 @@ func (m *Machine) get(address string) host.Reply {
 			"state": "running", "role": role(m.Name), "timeline": p.Pg.Timeline - p.Behind, "dcs_last_seen": p.Seen.Add(m.Skew).Unix(), "server_version": 170005,
 			"xlog":    map[string]any{"received_location": 5000 - p.Lacks, "replayed_location": 4000},
 			"patroni": map[string]any{"version": p.Version, "scope": p.Pg.Name, "name": p.name},
+		}
+		if !p.demoted.IsZero() {
+			page.(map[string]any)["postmaster_start_time"] = p.demoted.Add(m.Skew).Format("2006-01-02 15:04:05.000000-07:00")
 		}
 		if len(p.pending) > 0 {
 			reasons := map[string]any{}
@@ -441,7 +485,7 @@ func (g *Rig) Postgres(name, vip string, on ...string) *Postgres {
 	}
 	slices.Sort(urls)
 	slices.Sort(bare)
-	pg := &Postgres{Name: name, Leader: on[0], Timeline: 1, vip: vip}
+	pg := &Postgres{Name: name, Leader: on[0], Timeline: 1, vip: vip, etcd: c.ID}
 	now := time.Now()
 	for i, h := range on {
 		m := g.World.Machine(h)

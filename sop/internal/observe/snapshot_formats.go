@@ -2,12 +2,15 @@ package observe
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"reflect"
 	"sync"
 
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -76,6 +79,8 @@ func plainSnapshot(ctx context.Context, backup string) (path string, form backup
 type unpackedBackup struct {
 	mu           sync.Mutex
 	backup, path string
+	states       []datadir.PatroniState // that were written to it
+	sum          string                 // its SHA-256
 }
 
 func (u *unpackedBackup) remove() error {
@@ -89,25 +94,55 @@ func (u *unpackedBackup) remove() error {
 	return nil
 }
 
-// WithPlainSnapshot makes put send the plain snapshot of a backup, which is unpacked once for all
-// hosts. The file has a fixed name, so that a run replaces and then removes what a killed
-// one has left.
-func (s *Site) WithPlainSnapshot(ctx context.Context, put host.PutFile) (host.PutFile, error) {
+// WithPlainSnapshot makes put send the plain snapshot of a backup, with Patroni's keys in the given
+// states. That copy is made once for all hosts. The file has a fixed name, so that a run replaces
+// and then removes what a killed one has left.
+func (s *Site) WithPlainSnapshot(ctx context.Context, put host.PutFile, states ...datadir.PatroniState) (host.PutFile, error) {
 	u := &s.backupCache
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if plain, err := datadir.IsPlain(put.From); plain || err != nil {
+	if plain, err := datadir.IsPlain(put.From); len(states) == 0 && (plain || err != nil) {
 		return put, nil //nolint:nilerr // not a backup: it is sent as it is, and its hash is checked
 	}
-	if u.backup != put.From {
-		path := filepath.Join(s.State, "unpacked."+s.Group)
-		if err := UnpackSnapshot(ctx, put.From, path); err != nil {
-			return put, fmt.Errorf("unpack %s: %w", put.From, err)
+	if u.backup != put.From || !reflect.DeepEqual(u.states, states) {
+		u.backup, u.path, u.sum = "", filepath.Join(s.State, "unpacked."+s.Group), put.SHA256
+		err := UnpackSnapshot(ctx, put.From, u.path)
+		if err == nil && len(states) > 0 {
+			u.sum, err = correctSnapshot(u.path, put.SHA256, states)
 		}
-		u.backup, u.path = put.From, path
+		if err != nil {
+			return put, fmt.Errorf("copy %s: %w", put.From, err)
+		}
+		u.backup, u.states = put.From, states
 	}
-	put.From = u.path
+	put.From, put.SHA256 = u.path, u.sum
 	return put, nil
+}
+
+// correctSnapshot writes states to the copy of a verified snapshot, and returns the copy's new SHA-256.
+func correctSnapshot(file, verified string, states []datadir.PatroniState) (string, error) {
+	if sum, err := FileSHA256(file); err != nil {
+		return "", err
+	} else if sum != verified {
+		return "", errors.New("it has changed since it was verified")
+	}
+	if err := datadir.WritePatroniStates(file, states); err != nil {
+		return "", fmt.Errorf("correct Patroni's keys: %w", err)
+	}
+	saved, err := VerifySnapshot(file)
+	return saved.FileSHA, err
+}
+
+// FileSHA256 returns the SHA-256 of a file, in hex.
+func FileSHA256(file string) (string, error) {
+	f, err := os.Open(file)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	sum := sha256.New()
+	_, err = io.Copy(sum, f)
+	return hex.EncodeToString(sum.Sum(nil)), err
 }
 
 // A SyncingWriter syncs a file after each portion. The admin host may also be a member's host,

@@ -16,6 +16,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -144,7 +145,7 @@ func (o Ending) openSteps() []plan.Step {
 func (o Ending) safetyText(open []plan.Step) string {
 	v, n := o.Result.View, o.Result.View.Votes()
 	const yes, no = "Safe to walk away: ", "NOT safe to walk away: "
-	down, risk := whyNotServing(v), guard.DataRisk(v)
+	down, risk, postgres := whyNotServing(v), guard.DataRisk(v), o.postgresProblem()
 	switch {
 	case errors.Is(o.Err, engine.ErrUndecided):
 		return no + "a change was sent, and it is not yet known whether it took effect."
@@ -152,6 +153,8 @@ func (o Ending) safetyText(open []plan.Step) string {
 		return no + "the goal is reached, but " + risk + "."
 	case down == "" && !o.Result.Changed && risk != "":
 		return no + "nothing was changed, but " + risk + "."
+	case down == "" && o.Err == nil && postgres != "":
+		return no + "etcd is running, but " + postgres + "."
 	case o.Err == nil && (down == "" && n.Dead == 0 || o.expectsNoCluster()):
 		return yes + "the goal is reached."
 	case o.Err == nil && down == "" && n.Spare() < 1:
@@ -162,6 +165,8 @@ func (o Ending) safetyText(open []plan.Step) string {
 		return "The goal is reached. It is not known whether the cluster serves requests."
 	case o.Err == nil:
 		return no + "the goal is reached, but " + down + "."
+	case down == "" && postgres != "" && !o.Result.Changed:
+		return no + postgres + "."
 	case !o.Result.Changed && down == "":
 		return yes + "nothing was changed."
 	case !o.Result.Changed && (!o.observed() || health.AdminHostLockedOut(v) || !v.Exists() && v.Admin.ClusterID == 0):
@@ -178,12 +183,24 @@ func (o Ending) safetyText(open []plan.Step) string {
 		return no + "authentication may be enabled, and some clients may be locked out. To roll back: etcdctl --user=root auth disable"
 	case down != "":
 		return no + down + "."
+	case postgres != "":
+		return no + postgres + "."
 	case n.Spare() < 1:
 		return no + fmt.Sprintf("%d of %d voters answer, and none may fail.", n.Alive(), n.Voters)
 	case len(v.Learners()) > 0:
 		return yes + fmt.Sprintf("%d of %d voters answer; a learner is pending, and until it is promoted or removed no other member can be added.", n.Alive(), n.Voters)
 	}
 	return yes + fmt.Sprintf("%d of %d voters answer, and %d may fail.", n.Alive(), n.Voters, n.Spare())
+}
+
+// postgresProblem says why PostgreSQL is not safe after a run that brings etcd back or acts on
+// Patroni or vip-manager. It is empty if it is.
+func (o Ending) postgresProblem() string {
+	pl := o.Result.Plan
+	if !o.observed() || !pl.NoCluster && !plan.TraitsOf(o.Procedure).Recovers && !slices.ContainsFunc(pl.Steps(), func(s plan.Step) bool { return plan.PostgresCluster(s) != "" }) {
+		return ""
+	}
+	return step.PostgresProblem(o.Result.View)
 }
 
 // locksOut reports whether this run may have enabled authentication.

@@ -5,6 +5,7 @@ import (
 	"path"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -86,6 +87,7 @@ type BuildData struct {
 	Host     string
 	Snapshot host.PutFile // only From and SHA256 are used
 	Data     host.RestoreData
+	States   []datadir.PatroniState // see SendCorrectedSnapshot
 }
 
 func (a BuildData) String() string {

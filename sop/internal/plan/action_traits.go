@@ -114,7 +114,7 @@ func declaredActionTraits(a Act) ActionTraits {
 			return ActionTraits{Kind: ActForgetClusterID}
 		}
 		return ActionTraits{Kind: ActRecordClusterID}
-	case NoteRestore:
+	case NoteRestore, NotePatroniRestore:
 		return ActionTraits{Kind: ActRecordRestore, FilesOnly: true}
 	case RecordUsers:
 		return ActionTraits{Kind: ActRecordUsers, FilesOnly: true}
@@ -141,6 +141,8 @@ func declaredActionTraits(a Act) ActionTraits {
 		return fileEditTraits(ActWriteFile, a.Host, nil)
 	case CopyProgram:
 		return declaredActionTraits(On{a.ToHost, host.PutProgram{Path: a.ToPath}})
+	case SendCorrectedSnapshot:
+		return declaredActionTraits(On{a.Host, a.Snapshot})
 	case BuildData:
 		return declaredActionTraits(On{a.Host, a.Data})
 	case CopyFile:

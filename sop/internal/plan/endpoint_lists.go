@@ -27,6 +27,7 @@ type EndpointChange struct {
 	With               []string // hosts whose members will be voters by then
 	Departing          []string // hosts in without on which etcdctl's environment is still updated
 	RestartVIPManagers bool     // restart every vip-manager that runs with a different list
+	NewCluster         bool     // no member runs yet, so a list that stays the same needs no restart
 }
 
 // ListsThisCluster reports whether a file on a host lists any member of this cluster. Any other file

@@ -51,7 +51,7 @@ func (p CreateCluster) authWarnings(v view.View) []string {
 	warnings := step.PasswordWarnings(v, guard.ReachableHostNames(v))
 	for _, c := range observe.ClientLogins(v) {
 		switch {
-		case view.CheckReadableOn(v, c.Host, c.Path) != nil, c.User == view.RootName && c.Password == view.RootPassword(v):
+		case mayLogInAsRoot(v, c):
 		case c.User == "" || c.User == view.RootName:
 			warnings = append(warnings, fmt.Sprintf("%s on %s has no valid user and password, so that client is locked out until it gets them", c.Path, c.Host))
 		default:

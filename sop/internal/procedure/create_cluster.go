@@ -99,7 +99,7 @@ func (p CreateCluster) Plan(v view.View) (plan.Plan, error) {
 			if on, _ := view.AuthEnabled(v); p.Auth && !on { // it may have clients by now
 				return EnableAuth{}.Plan(v)
 			}
-			return plan.Plan{}, nil
+			return p.remainingVIPs(v), nil
 		}
 		token, _ = health.UnfinishedCreateToken(v)
 	case health.CreateUnfinished(v):
@@ -150,6 +150,7 @@ func (p CreateCluster) Plan(v view.View) (plan.Plan, error) {
 	pl.Needs = append(pl.Needs, p.authSafeguards(v, rebuild)...)
 	pl.Warnings = slices.Concat(pl.Warnings, p.authChangeWarnings(v, rebuild), p.authWarnings(v))
 	pl.Stages = append(pl.Stages, p.buildStages(v, token)...)
+	p.reconnectPostgres(&pl, v, token)
 	return step.UnlessDone(pl, v), nil
 }
 
@@ -221,7 +222,7 @@ func (p CreateCluster) buildStages(v view.View, token string) []plan.Stage {
 		{Title: "start all members at once", Steps: start},
 		{Title: "update the configuration files", Steps: finish},
 	}, p.authStages(v, formed)...)
-	// Last of all: until the ID is recorded, a rerun resumes this creation.
+	// Last on the members: until the ID is recorded, a rerun resumes this creation.
 	last := &stages[len(stages)-1]
 	last.Steps = append(last.Steps, plan.Step{ID: plan.StepRecordClusterID, Title: "record the cluster ID", Act: plan.Remember{}, Until: step.ClusterIDRecorded(id)})
 	return stages

@@ -19,7 +19,7 @@ import (
 type ReloadConfig struct {
 	Only    []string // hosts or kinds of file; empty for all
 	Restart bool     // restart the members afterwards, one at a time
-	VIPs    bool     // restart every vip-manager that still runs with a different list
+	VIPs    bool     // restart every vip-manager that runs with a different list, or whose VIP does not follow the leader
 	Since   time.Time
 	Soak    time.Duration
 	// Settings also applies the inventory's timing, quota and etcd_extra_config to the
@@ -92,6 +92,10 @@ func (p ReloadConfig) Plan(v view.View) (plan.Plan, error) {
 		return plan.Plan{}, guard.RefuseNoCluster(v, "to diagnose the cluster: status")
 	}
 	refs := step.UpdateEndpoints(v, plan.EndpointChange{RestartVIPManagers: p.VIPs})
+	var vips step.EndpointUpdate
+	if p.VIPs {
+		vips = step.RepairVIPs(v)
+	}
 	needs := guard.ClusterSafeguards()
 	if len(p.Only) == 0 {
 		needs = slices.Concat(needs, step.EndpointHostsReachable(v), refs.Needs)
@@ -104,9 +108,10 @@ func (p ReloadConfig) Plan(v view.View) (plan.Plan, error) {
 					"endpoint list nor the name of such a file", o)
 			}
 		}
-		refs = refs.Only(p.Only)
+		refs, vips = refs.Only(p.Only), vips.Only(p.Only)
 	}
 	pl := plan.Plan{Needs: needs, Reached: []plan.Safeguard{guard.InventoryAgrees()}, Warnings: refs.Warnings(), Stages: []plan.Stage{{Title: "update the endpoint lists", Steps: refs.Steps()}}}
+	addReconnectStage(&pl, vips)
 	var restarts []plan.Stage
 	if p.Restart {
 		restarts = restartStages(v, p.Since, p.Soak)

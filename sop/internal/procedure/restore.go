@@ -25,6 +25,9 @@ import (
 // that the old cluster can have reached and is marked as compacted, so that clients that
 // watch from an old revision have to read the keys again.
 //
+// Patroni's keys are corrected in a copy of the snapshot, so that the primary of each PostgreSQL
+// cluster stays the primary, and vip-manager is restarted at the end.
+//
 // A record on the admin host lets a rerun resume with the same token. A member's data is
 // restored atomically, so each host shows how far the restore got.
 type Restore struct {
@@ -74,6 +77,7 @@ func (p Restore) Plan(v view.View) (plan.Plan, error) {
 		return plan.Plan{Warnings: []string{fmt.Sprintf("this snapshot has already been restored (started %s); "+
 			"to restore it again and set aside everything written since: -again", note.Began.UTC().Format("2006-01-02 15:04:05 MST"))}}, nil
 	}
+	states := p.patroniStates(v, note)
 	goesOn := ""
 	if health.RestoredClusterServes(note, v) {
 		goesOn = fmt.Sprintf("this run only finishes the restore that started %s: the cluster is running, "+
@@ -85,7 +89,7 @@ func (p Restore) Plan(v view.View) (plan.Plan, error) {
 		Stamp:     note.Stamp,
 		Needs: []plan.Safeguard{guard.InventoryValid(), guard.NotManagedByKubeadm(), p.sameCluster(note), guard.AllHostsReachable(), enoughHosts(), noClusterServes(note), p.oldMembersInInventory(note), guard.CredentialsValid(), p.canLogIn(), guard.ClocksAgree(),
 			caForCreate(), p.versionsMatch(), p.fitsQuota(note)},
-		Warnings: slices.Concat([]string{observe.DescribeLostWrites(note)}, AsWarnings(goesOn), p.unpackNotes(), AsWarnings(restartHint(v)), view.LayoutWarnings(v), caExpiryWarnings(v), p.unknownLeaders(v), p.clientUpdates(v, note).Warnings()),
+		Warnings: slices.Concat([]string{observe.DescribeLostWrites(note)}, AsWarnings(goesOn), p.unpackNotes(), AsWarnings(restartHint(v)), view.LayoutWarnings(v), caExpiryWarnings(v), p.describeStates(states), p.clientUpdates(v, note).Warnings()),
 	}
 	for _, h := range guard.ReachableHosts(v) {
 		pl.Needs = append(pl.Needs, step.EtcdInstallable(h.Name), p.restorable(h.Name), p.roomToRestore(h.Name, note), portsFree(h.Name), guard.NoProxy(h.Name))
@@ -95,21 +99,30 @@ func (p Restore) Plan(v view.View) (plan.Plan, error) {
 	if p.Snapshot.NoChecksum {
 		pl.Needs = append([]plan.Safeguard{p.hasChecksum()}, pl.Needs...)
 	}
-	if p.hasLeaderKeys(v) {
+	var begin plan.Act = plan.NoteRestore{Restoring: note}
+	if len(states) > 0 {
+		pl.Needs, begin = append(pl.Needs, p.roomForCopy()), plan.NotePatroniRestore{NoteRestore: plan.NoteRestore{Restoring: note}, States: states}
+	}
+	if len(p.patroniGroups(v)) > 0 {
 		pl.Needs = append(pl.Needs, NoStaleLeader(p, note))
 	}
+	p.warnOfUnknownLeaders(&pl, v)
+	warnOfStoppedPatronis(&pl, v)
 	if pl.Consent = p.consent(v, note); pl.Consent != nil {
 		pl.GiveUp = "" // destroyCluster would affect the old cluster's data, which must be kept
+		pl.Consent.Shown = append(pl.Consent.Shown, p.describeStates(states)...)
 	}
 	noted := note
 	noted.Done, noted.Ended = true, v.Taken
 	pl.Stages = slices.Concat(
-		[]plan.Stage{{Title: "record which snapshot is being restored", Steps: []plan.Step{{ID: plan.StepBeginRestore, Title: "record which snapshot is being restored", Act: plan.NoteRestore{Restoring: note}, Until: restoreIsRecorded(note)}}}},
+		[]plan.Stage{{Title: "record which snapshot is being restored", Steps: []plan.Step{{ID: plan.StepBeginRestore, Title: "record which snapshot is being restored", Act: begin, Until: restoreIsRecorded(note)}}}},
 		p.fenceStages(v, note),
-		p.dataStages(v, note),
+		p.dataStages(v, note, states),
 		p.startStages(v, note),
-		[]plan.Stage{{Title: "clean up", Steps: append(deleteWorkFiles(v, note), plan.Step{ID: plan.StepFinishRestore, Title: "record that the restore is complete", Act: plan.NoteRestore{Restoring: noted}, Until: restoreIsRecorded(noted)})}},
 	)
+	addReconnectStage(&pl, step.ReconnectPostgres(v, note.Token))
+	finish := plan.Step{ID: plan.StepFinishRestore, Title: "record that the restore is complete", Act: plan.NoteRestore{Restoring: noted}, Until: restoreIsRecorded(noted)}
+	pl.Stages = append(pl.Stages, plan.Stage{Title: "clean up", Steps: append(deleteWorkFiles(v, note), finish)})
 	return step.UnlessDone(pl, v), nil
 }
 
@@ -171,7 +184,7 @@ func (p Restore) Unsound() error {
 // record returns the record of this restore. If the run resumes an earlier restore, it returns
 // the existing record.
 func (p Restore) record(v view.View) view.Restoring {
-	if r := v.Admin.Restoring; r != nil && r.SHA256 == p.Snapshot.SHA256 && health.RestoreMatchesHosts(*r, v) && !(p.Again && (r.Done || !r.Again && health.RestoredClusterServes(*r, v)) && observe.RestoreLastActive(*r).Before(p.Since.Truncate(time.Second))) {
+	if r := v.Admin.Restoring; r != nil && r.SHA256 == p.Snapshot.SHA256 && health.RestoreMatchesHosts(*r, v) && !p.primaryHasChanged(v, *r) && !(p.Again && (r.Done || !r.Again && health.RestoredClusterServes(*r, v)) && observe.RestoreLastActive(*r).Before(p.Since.Truncate(time.Second))) {
 		return *r
 	}
 	own := OwnClusterIDs(v)

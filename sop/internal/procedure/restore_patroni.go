@@ -1,13 +1,17 @@
 package procedure
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 
+	"go.yaml.in/yaml/v3"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -18,142 +22,183 @@ import (
 // A snapshot contains the leader key of each PostgreSQL cluster, and a restore brings the key
 // back with its lease. Patroni trusts the name in that key. The named instance is promoted
 // without a leader race, however much data it lacks, and the instance that has been the
-// primary since then is demoted (process_healthy_cluster in patroni/ha.py). If the named
-// Patroni is not running, the key expires with its lease, and the other instances hold a
-// normal leader race.
+// primary since then is demoted (process_healthy_cluster in patroni/ha.py).
+//
+// So the members are restored from a copy in which that key names the present primary. The
+// keys of the instances stay: replicas need the primary's address from them, and each Patroni
+// replaces its own in its first loop. The states are recorded before any host gets data, and
+// every copy is made from that record, so that all members have the same data.
 
-// hasLeaderKeys reports whether the snapshot contains leader keys, and the inventory has
-// PostgreSQL hosts to compare them with.
-func (p Restore) hasLeaderKeys(v view.View) bool {
-	return len(p.Snapshot.Leaders) > 0 && len(v.Wanted.Postgres) > 0
+// A patroniGroup is the hosts whose Patronis share a leader key.
+type patroniGroup struct {
+	prefix string
+	hosts  []string
 }
 
-// NoStaleLeader checks that the snapshot's leader keys do not promote an instance that lacks
+// patroniGroups returns the PostgreSQL clusters that were found, and that use this etcd or have a leader key in the snapshot.
+func (p Restore) patroniGroups(v view.View) (groups []patroniGroup) {
+	hosts, inSnapshot := map[string][]string{}, map[string][]string{}
+	for key := range p.Snapshot.Leaders {
+		scope := observe.ScopeOfPatroniKey(key)
+		inSnapshot[scope] = append(inSnapshot[scope], strings.TrimSuffix(key, "leader"))
+	}
+	for _, cluster := range step.PostgresClusters(v) {
+		var prefixes, unread []string
+		scope := cluster // as in Pigsty
+		for _, pg := range v.Wanted.PostgresOf(cluster) {
+			hv := view.HostOrZero(v, pg.Host)
+			reported, _ := view.PatroniInstanceOn(v, pg.Host)
+			scope = cmp.Or(reported, scope)
+			prefix := patroniPrefix(hv)
+			if prefix == "" {
+				unread = append(unread, pg.Host)
+			} else if p.Snapshot.Leaders[prefix+"leader"] != "" || observe.UsesCluster(v, plan.EndpointChange{}.RefreshFor(pg.Host, view.PatroniClient(hv))) {
+				hosts[prefix], prefixes = append(hosts[prefix], pg.Host), append(prefixes, prefix)
+			}
+		}
+		if len(unread) == len(v.Wanted.PostgresOf(cluster)) && len(inSnapshot[scope]) == 1 { // as in a dry run without root
+			prefixes = inSnapshot[scope]
+		}
+		for _, prefix := range slices.Compact(slices.Sorted(slices.Values(prefixes))) {
+			hosts[prefix] = append(hosts[prefix], unread...)
+		}
+	}
+	for _, prefix := range slices.Sorted(maps.Keys(hosts)) {
+		groups = append(groups, patroniGroup{prefix, hosts[prefix]})
+	}
+	return groups
+}
+
+// patroniPrefix returns the prefix of the keys of the Patroni on a host, or "" if it is unknown.
+func patroniPrefix(h view.HostView) string {
+	client := view.PatroniClient(h)
+	content := h.Facts.Files[client.Path].Content
+	conf, _ := config.ParsePatroni(content) // a file that cannot be parsed sets nothing
+	var more struct{ Citus struct{ Group string } }
+	_ = yaml.Unmarshal(content, &more)
+	overridden := map[string]*string{"PATRONI_NAMESPACE": &conf.Namespace, "PATRONI_SCOPE": &conf.Scope, "PATRONI_CITUS_GROUP": &more.Citus.Group}
+	for _, variable := range client.Env(h.Facts) {
+		if name, value, _ := strings.Cut(variable, "="); overridden[name] != nil {
+			*overridden[name] = value
+		}
+	}
+	if conf.Scope == "" {
+		return ""
+	}
+	return path.Join(conf.Prefix(), more.Citus.Group) + "/"
+}
+
+// patroniStates returns the states that a restore writes to its copy of the snapshot: the recorded
+// ones if it has begun, and otherwise the present ones.
+func (p Restore) patroniStates(v view.View, note view.Restoring) (states []datadir.PatroniState) {
+	if r := v.Admin.Restoring; r != nil && r.Token == note.Token {
+		return view.RestoredPatroniStates(v.Admin)
+	}
+	for _, g := range p.patroniGroups(v) {
+		s := datadir.PatroniState{Prefix: g.prefix}
+		c := choosePrimary(v, g.hosts, p.Snapshot.Leaders[s.LeaderKey()])
+		s.Leader, s.SystemID = c.primary.Name, c.primary.systemID
+		if len(c.answered) > 0 {
+			s.Paused = new(cmp.Or(c.primary.Paused, c.primary.Name == "" && c.answered[0].Paused))
+		}
+		states = append(states, s)
+	}
+	return states
+}
+
+// checkPrimaries compares the leader keys that the members get with the present primaries. It returns
+// the keys that name another instance, and the doubts about clusters whose primary is unknown.
+func (p Restore) checkPrimaries(v view.View, states []datadir.PatroniState) (outdated, doubts plan.RefusalList) {
+	leaders := map[string]string{}
+	maps.Copy(leaders, p.Snapshot.Leaders)
+	for _, s := range states {
+		leaders[s.LeaderKey()] = s.Leader
+	}
+	for _, g := range p.patroniGroups(v) {
+		key := g.prefix + "leader"
+		switch c := choosePrimary(v, g.hosts, leaders[key]); {
+		case len(c.doubts) > 0:
+			if p.Snapshot.Leaders[key] != "" || leaders[key] != "" { // otherwise the restore decides nothing for this cluster
+				doubts = append(doubts, c.doubts...)
+			}
+		case leaders[key] != "" && leaders[key] != c.primary.Name:
+			outdated = append(outdated, new(plan.WithPermanent(plan.Refusal{Host: c.primary.host,
+				Found:  fmt.Sprintf("the restored data names %s in %s, and that is no longer the latest primary", leaders[key], key),
+				Needed: "a leader key that names the latest primary", Hint: "run the same command again: it restores the data again, with the present primary"}, true)))
+		}
+	}
+	return outdated, doubts
+}
+
+// primaryHasChanged reports whether the data of an unfinished restore would promote an old primary.
+// That data cannot be corrected on some members only, so the restore has to begin again.
+func (p Restore) primaryHasChanged(v view.View, begun view.Restoring) bool {
+	if begun.Done || begun.Token == p.Token || health.RestoredClusterServes(begun, v) {
+		return false
+	}
+	outdated, _ := p.checkPrimaries(v, view.RestoredPatroniStates(v.Admin))
+	return len(outdated) > 0
+}
+
+// NoStaleLeader checks that the restored leader keys do not promote an instance that lacks
 // data that another instance has.
 func NoStaleLeader(p Restore, note view.Restoring) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{Name: "postgres-leader", Show: "curl http://HOST:8008/patroni",
-		Passing: plan.Settling, // without etcd, the primaries are about to be demoted
+		Passing: plan.Settling, // without etcd, a primary may be in the middle of its demotion
 		Holds: func(v view.View) error {
 			if health.RestoredClusterServes(note, v) {
 				return nil // Patroni has read the key by now
 			}
-			var all plan.RefusalList
-			for _, cluster := range step.PostgresClusters(v) {
-				all = append(all, staleLeaderRefusals(v, observe.PostgresState(v, cluster), p.Snapshot.Leaders)...)
-			}
-			return all.OrElse(nil)
+			outdated, doubts := p.checkPrimaries(v, p.patroniStates(v, note))
+			return append(outdated, doubts...).OrElse(nil)
 		}})
 }
 
-// staleLeaderRefusals checks one PostgreSQL cluster. It refuses for the host that a leader key names, if
-// another instance is the primary now or has more data. It also refuses for hosts that cannot
-// be observed, because the named instance may be on any of them.
-func staleLeaderRefusals(v view.View, now observe.PostgresView, keys map[string]string) plan.RefusalList {
-	const needed = "that instance is the current primary, or has all data that the others have, or its Patroni is stopped"
-	names := LeadersOf(keys, scopeOf(v, now))
-	if len(names) == 0 {
-		return nil
+// describeStates names the keys that differ between the snapshot and the restored data.
+func (p Restore) describeStates(states []datadir.PatroniState) (lines []string) {
+	for _, s := range states {
+		var changes []string
+		switch was := p.Snapshot.Leaders[s.LeaderKey()]; s.Leader {
+		case "":
+			changes = append(changes, "Patroni elects the primary")
+		case was:
+			changes = append(changes, fmt.Sprintf("%s keeps naming the primary, %s", s.LeaderKey(), s.Leader))
+		default:
+			changes = append(changes, fmt.Sprintf("%s is set to the latest primary, %s (the snapshot has %s)", s.LeaderKey(), s.Leader, plan.OrNone(was)))
+		}
+		changes = append(changes, strings.Join(s.DeletedKeys(), ", ")+" are deleted, if present")
+		if s.SystemID != "" {
+			changes = append(changes, s.SystemIDKey()+" gets the present system identifier")
+		}
+		if s.Paused != nil {
+			changes = append(changes, fmt.Sprintf("%s gets pause: %t, as now, and its other settings return to those in the snapshot", s.ConfigKey(), *s.Paused))
+		}
+		lines = append(lines, "in the restored copy, not in the backup file: "+strings.Join(changes, "; "))
 	}
-	var away plan.RefusalList
-	for _, h := range now.Hosts {
-		if _, err := view.HostFacts(v, h); err != nil {
-			away = append(away, new(plan.WithPermanent(plan.Refusal{Host: h, Found: fmt.Sprintf("the snapshot names %s as leader of %s, "+
-				"and that instance may be on %s: %v", strings.Join(names, " and "), now.Name, h, err),
-				Needed: needed, Hint: "make sure that Patroni is not running on this host, then add -waive=postgres-leader:" + h}, true)))
-			continue
-		}
-		_, name := view.PatroniInstanceOn(v, h)
-		if !slices.Contains(names, name) {
-			continue
-		}
-		why, certain := whyNotPrimary(v, now, h)
-		if why == "" {
-			return nil
-		}
-		hint := fmt.Sprintf("stop Patroni on %s until the new leader holds the key: systemctl stop patroni", h)
-		if !certain {
-			hint = fmt.Sprintf("find the last primary: compare the timeline and WAL location from pg_controldata on each host. "+
-				"If it was %s: -waive=postgres-leader:%s. Only if it was another instance: %s", name, h, hint)
-		}
-		return plan.RefusalList{new(plan.WithPermanent(plan.Refusal{Host: h, Found: fmt.Sprintf("the snapshot names %s as leader of %s, and %s", name, now.Name, why), Needed: needed, Hint: hint}, certain))}
-	}
-	return away
+	return lines
 }
 
-// whyNotPrimary returns the reason why the instance on host h must not become the primary, or "" if
-// no other instance would lose data. Without etcd a primary is demoted, unless failsafe mode
-// is on. If there is no primary, the instance that has written most wins, as in Patroni's own
-// leader race. certain is false if an instance cannot be queried.
-func whyNotPrimary(v view.View, now observe.PostgresView, h string) (why string, certain bool) {
-	is, says := now.Reports[h]
-	switch {
-	case !says && !view.UnitRuns(v, h, view.PatroniClient(view.HostOrZero(v, h)).Unit), now.Leader == h:
-		return "", true
-	case now.Leader != "":
-		return step.PatroniInstanceName(v, now.Leader) + " is the primary", true
+// warnOfUnknownLeaders warns of leader keys that stay as they are, because their PostgreSQL hosts were not found.
+func (p Restore) warnOfUnknownLeaders(pl *plan.Plan, v view.View) {
+	unknown := maps.Clone(p.Snapshot.Leaders)
+	for _, g := range p.patroniGroups(v) {
+		delete(unknown, g.prefix+"leader")
 	}
-	for _, other := range now.Hosts {
-		o, answers := now.Reports[other]
-		_, err := view.HostFacts(v, other)
-		switch {
-		case other == h, !answers && err == nil && !view.UnitRuns(v, other, view.PatroniClient(view.HostOrZero(v, other)).Unit):
-			continue // it takes no part in a leader race
-		case !answers:
-			return fmt.Sprintf("the latest primary is unknown: %v", now.Unresponsive[other]), false
-		case is.Written == 0 || o.Written == 0:
-			return fmt.Sprintf("it is unknown whether %s has newer data", step.PatroniInstanceName(v, other)), false
-		case o.Timeline > is.Timeline || o.Timeline == is.Timeline && o.Written > is.Written:
-			return step.PatroniInstanceName(v, other) + " has newer data", true
-		}
+	for _, key := range slices.Sorted(maps.Keys(unknown)) {
+		pl.Warnings = append(pl.Warnings, fmt.Sprintf("the snapshot names %s in %s, and no such PostgreSQL cluster was found. If that is Patroni's leader key, "+
+			"Patroni promotes %[1]s, whichever instance is the primary now. Add the cluster's hosts to the inventory, so that the key is corrected. "+
+			"Stopping Patroni on the host of %[1]s also prevents the promotion, but it ends failsafe mode and demotes the primary", unknown[key], key))
+		plan.WarnOfFollowUp(pl, fmt.Sprintf("if you have stopped Patroni on the host of %s, start it once another instance holds %s: systemctl start patroni", unknown[key], key))
 	}
-	return "", true
 }
 
-// unknownLeaders returns warnings for leaders in the snapshot that cannot be checked, because
-// the inventory does not list their hosts.
-func (p Restore) unknownLeaders(v view.View) (all []string) {
-	var scopes []string
-	for _, cluster := range step.PostgresClusters(v) {
-		scopes = append(scopes, scopeOf(v, observe.PostgresState(v, cluster)))
-	}
-	for _, key := range slices.Sorted(maps.Keys(p.Snapshot.Leaders)) {
-		if !slices.ContainsFunc(scopes, func(s string) bool { return isOfScope(key, s) }) {
-			all = append(all, fmt.Sprintf("the snapshot names %s in %s, and the inventory has no such PostgreSQL cluster: "+
-				"if that is Patroni's leader key and another instance is the primary now, first stop Patroni on the host of %[1]s", p.Snapshot.Leaders[key], key))
+// warnOfStoppedPatronis names the Patronis that somebody may have stopped for the recovery.
+func warnOfStoppedPatronis(pl *plan.Plan, v view.View) {
+	for _, h := range plan.PostgresHosts(v) {
+		hv := view.HostOrZero(v, h)
+		c := view.PatroniClient(hv)
+		if hv.Facts.Units[c.Unit].Load == "loaded" && !observe.RunsClient(hv, c) && observe.UsesCluster(v, plan.EndpointChange{}.RefreshFor(h, c)) {
+			plan.WarnOfFollowUp(pl, fmt.Sprintf("start Patroni on %s once etcd is back, on the primary's host first: systemctl start %s", h, c.Unit))
 		}
 	}
-	return all
-}
-
-// LeadersOf returns the leader names that keys hold for a scope. With Citus, each group has
-// its own leader.
-func LeadersOf(keys map[string]string, scope string) (names []string) {
-	for _, key := range slices.Sorted(maps.Keys(keys)) {
-		if isOfScope(key, scope) {
-			names = append(names, keys[key])
-		}
-	}
-	return names
-}
-
-// isOfScope reports whether a leader key belongs to a scope. In the key, the scope follows
-// Patroni's namespace, which can be anything. If the cluster has groups, the group number
-// follows the scope.
-func isOfScope(key, scope string) bool {
-	of := path.Dir(key)
-	if _, err := strconv.Atoi(path.Base(of)); err == nil && path.Base(of) != scope {
-		of = path.Dir(of)
-	}
-	return path.Base(of) == scope
-}
-
-// scopeOf returns Patroni's name for a cluster. If no host reports one, it returns the name in
-// the inventory, which is the same in Pigsty.
-func scopeOf(v view.View, p observe.PostgresView) string {
-	for _, h := range p.Hosts {
-		if scope, _ := view.PatroniInstanceOn(v, h); scope != "" {
-			return scope
-		}
-	}
-	return p.Name
 }

@@ -237,6 +237,18 @@ func (p Restore) roomToRestore(name string, note view.Restoring) plan.Safeguard 
 		}})
 }
 
+// roomForCopy checks that the admin host has space for the copy in which Patroni's keys are corrected.
+func (p Restore) roomForCopy() plan.Safeguard {
+	return plan.Waivable(plan.Safeguard{Name: "disk", Show: "df -h .etcdrill",
+		Holds: func(v view.View) error {
+			if free := view.StateFreeBytes(v.Admin); free > 0 && free < p.Snapshot.Bytes {
+				return &plan.Refusal{Found: fmt.Sprintf("the admin host has only %s free for a copy of the snapshot", view.Bytes(free)),
+					Needed: view.Bytes(p.Snapshot.Bytes) + " in .etcdrill/", Hint: "free disk space on the admin host"}
+			}
+			return nil
+		}})
+}
+
 // dataDirEmptyUnless checks that the data directory is empty, unless done holds.
 func dataDirEmptyUnless(name string, spec inventory.Host, done plan.Condition) plan.Safeguard {
 	return plan.Safeguard{Name: "blank-host", Show: "ls -A DATA",

@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
@@ -54,7 +55,7 @@ func (p Restore) fenceStages(v view.View, note view.Restoring) []plan.Stage {
 
 // dataStages returns the stages that put everything that a member needs on each host, and restore
 // its data there.
-func (p Restore) dataStages(v view.View, note view.Restoring) []plan.Stage {
+func (p Restore) dataStages(v view.View, note view.Restoring, states []datadir.PatroniState) []plan.Stage {
 	var install, certs, files, sent, data []plan.Step
 	if view.LayoutOn(v, view.AnyHost).TLS {
 		certs = append(certs, plan.Step{ID: plan.StepMakeCA, Title: "create the CA", Act: plan.MakeCA{}, Until: hasCA, Needs: []plan.Safeguard{caForCreate()}})
@@ -77,9 +78,13 @@ func (p Restore) dataStages(v view.View, note view.Restoring) []plan.Stage {
 		restore := plan.Step{ID: plan.StepRestoreData, Title: "restore the data", Host: h, Act: plan.On{Host: h, Act: member}, Until: done, Patience: plan.Saving,
 			Needs: []plan.Safeguard{guard.EtcdStopped(h), p.versionsMatch(), dataDirEmptyUnless(h, spec, done)}}
 		if restoredOnAdmin(v, h) {
-			restore.Act = plan.BuildData{Host: h, Snapshot: put, Data: member}
+			restore.Act = plan.BuildData{Host: h, Snapshot: put, Data: member, States: states}
 		} else {
-			sent = append(sent, plan.Step{ID: plan.StepSendSnapshot, Title: "send the snapshot", Host: h, Act: plan.On{Host: h, Act: put}, Until: plan.AnyOf(done, hasSnapshotFile(h, put.Path)), Patience: plan.Saving})
+			var send plan.Act = plan.On{Host: h, Act: put}
+			if len(states) > 0 {
+				send = plan.SendCorrectedSnapshot{Host: h, Snapshot: put, States: states}
+			}
+			sent = append(sent, plan.Step{ID: plan.StepSendSnapshot, Title: "send the snapshot", Host: h, Act: send, Until: plan.AnyOf(done, hasSnapshotFile(h, put.Path)), Patience: plan.Saving})
 			restore.Needs = slices.Insert(restore.Needs, 2, hasEtcdutl(h))
 		}
 		data = append(data, restore)
@@ -119,6 +124,7 @@ func (p Restore) startStages(v view.View, note view.Restoring) []plan.Stage {
 		}
 		return nil
 	}
+	hasPostgres := len(p.patroniGroups(v)) > 0
 	var files, start, enables, finish []plan.Step
 	for _, spec := range hosts {
 		h := spec.Name
@@ -129,7 +135,7 @@ func (p Restore) startStages(v view.View, note view.Restoring) []plan.Stage {
 		enables = append(enables, step.EnableUnit(v, h))
 		s := step.StartUnit(v, h, step.EtcdInstalled(h), isRestored(h, done))
 		s.Until = plan.AnyOf(formed, s.Until)
-		if p.hasLeaderKeys(v) { // there may have been a failover since the plan was made
+		if hasPostgres { // there may have been a failover since the plan was made
 			s.Needs, s.Also = append(s.Needs, NoStaleLeader(p, note)), plan.PostgresHosts(v)
 		}
 		start = append(start, s)
@@ -151,7 +157,7 @@ func (p Restore) startStages(v view.View, note view.Restoring) []plan.Stage {
 // clientUpdates returns the updates of the clients' endpoint lists. Their safeguards are checked
 // at each step rather than in advance, because PostgreSQL is unhealthy while etcd is down.
 func (p Restore) clientUpdates(v view.View, note view.Restoring) step.EndpointUpdate {
-	return step.UpdateEndpoints(withNewCluster(v, note.Token), plan.EndpointChange{Without: p.droppedHosts(v)})
+	return step.UpdateEndpoints(withNewCluster(v, note.Token), plan.EndpointChange{Without: p.droppedHosts(v), NewCluster: true})
 }
 
 // droppedHosts returns the hosts that had a member when the snapshot was taken, and will have none.

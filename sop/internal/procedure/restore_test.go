@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
@@ -506,105 +505,6 @@ func TestRestoreAfterItsClusterWasTakenDown(t *testing.T) {
 	}
 }
 
-// leaderKey sets Patroni's leader key of pg-test to the named instance.
-func leaderKey(g *fake.Rig, name string) {
-	require.NoError(g.T, g.Etcd().Put(&pb.PutRequest{Key: []byte("/pg/pg-test/leader"), Value: []byte(name)}))
-}
-
-// Patroni promotes the instance that the snapshot names as leader. If another instance has
-// been the leader since, the run refuses before any change, until the named Patroni is
-// stopped.
-func TestRestoreAfterAFailover(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
-	for name, c := range map[string]struct {
-		since func(pg *fake.Postgres, old, other *fake.Machine)
-		found string // "" if no PostgreSQL data would be lost
-	}{
-		"another leads":                  {func(pg *fake.Postgres, _, other *fake.Machine) { pg.Leader, pg.Timeline = other.Name, 2 }, "pg-test-2 is the primary"},
-		"nobody leads, another has more": {func(pg *fake.Postgres, old, _ *fake.Machine) { pg.Leader, old.Patroni.Lacks = "", 10 }, "pg-test-2 has newer data"},
-		"nobody leads, another is on a newer timeline": {func(pg *fake.Postgres, old, other *fake.Machine) {
-			pg.Leader, old.Patroni.Behind, other.Patroni.Lacks = "", 1, 10
-		}, "pg-test-2 has newer data"},
-		"nobody leads, another is silent": {func(pg *fake.Postgres, _, other *fake.Machine) { pg.Leader, other.Patroni.Silent = "", true }, "the latest primary is unknown"},
-		"its host is away":                {func(_ *fake.Postgres, old, _ *fake.Machine) { old.PowerOff() }, "that instance may be on 10.10.10.15"},
-		"nobody leads, all have the same": {func(pg *fake.Postgres, _, _ *fake.Machine) { pg.Leader = "" }, ""},
-		"nobody leads, another is off":    {func(pg *fake.Postgres, _, other *fake.Machine) { pg.Leader, other.Patroni.On = "", false }, ""},
-		"the same leads":                  {func(*fake.Postgres, *fake.Machine, *fake.Machine) {}, ""},
-	} {
-		t.Run(name, func(t *testing.T) {
-			fake.InFakeTime(t, 3, func(g *fake.Rig) {
-				pg := g.WithClients(3)
-				leaderKey(g, "pg-test-1")
-				g.LoseQuorum()
-				require.NoError(t, os.Remove(g.File()+".json"), "as etcdctl leaves it")
-				old := g.World.Machines[fake.PgHosts[0]]
-				c.since(pg, old, g.World.Machines[fake.PgHosts[1]])
-				if c.found != "" {
-					r := g.Refusal(g.Operator(), g.Restore(time.Now()), "postgres-leader")
-					require.Equal(t, fake.PgHosts[0], r.Host)
-					require.Contains(t, r.Found, "the snapshot names pg-test-1 as leader of pg-test")
-					require.Contains(t, r.Found, c.found)
-					old.PowerOn()
-					old.Patroni.On = false
-				}
-				g.Must(g.Restore(time.Now()))
-			})
-		})
-	}
-}
-
-// A failover during the data restore is detected before the members start. After the old
-// leader's Patroni is stopped, the same command continues.
-func TestRestoreDuringAFailover(t *testing.T) {
-	fake.InFakeTime(t, 3, func(g *fake.Rig) {
-		pg := g.WithClients(3)
-		leaderKey(g, "pg-test-1")
-		g.LoseQuorum()
-		began, op := time.Now(), g.Operator()
-		op.Runner.Point = func(pt engine.Point) {
-			if pt.Title == "restore the data" {
-				pg.Leader = fake.PgHosts[1]
-			}
-		}
-		_, err := op.Do(g.Restore(began))
-		var r *plan.Refusal
-		require.ErrorAs(t, err, &r, op.Transcript())
-		require.Equal(t, "postgres-leader", r.Safeguard)
-		require.True(t, r.Changed)
-		for _, h := range fake.Hosts[:3] {
-			require.Nil(t, g.World.Machines[h].Proc, "no member was started")
-		}
-		g.World.Machines[fake.PgHosts[0]].Patroni.On = false
-		res := g.Must(g.Restore(began))
-		require.Len(t, res.View.LivingVoters(), 3)
-	})
-}
-
-// The postgres-leader safeguard can be waived for the old leader's host.
-func TestRestoreWithTheOldLeader(t *testing.T) {
-	fake.InFakeTime(t, 3, func(g *fake.Rig) {
-		pg := g.WithClients(3)
-		leaderKey(g, "pg-test-1")
-		g.LoseQuorum()
-		pg.Leader = fake.PgHosts[1]
-		op := g.Operator()
-		op.Runner.Waive = []string{"postgres-leader:" + fake.PgHosts[0]}
-		_, err := op.Do(g.Restore(time.Now()))
-		require.NoError(t, err, op.Transcript())
-	})
-}
-
-// The plan warns about leader keys of PostgreSQL clusters that are not in the inventory.
-func TestRestoreWithLeadersThatNobodyCanAsk(t *testing.T) {
-	fake.InFakeTime(t, 3, func(g *fake.Rig) {
-		g.UpWith()
-		leaderKey(g, "pg-test-1")
-		g.LoseQuorum()
-		require.Contains(t, strings.Join(g.Must(g.Restore(time.Now())).Plan.Warnings, "\n"), "the snapshot names pg-test-1 in /pg/pg-test/leader")
-	})
-}
-
 // The last revision of each leader key counts, in any Patroni namespace.
 func TestLeadersOfASnapshot(t *testing.T) {
 	kv := func(key, value string) *mvccpb.KeyValue {
@@ -619,8 +519,9 @@ func TestLeadersOfASnapshot(t *testing.T) {
 	saved, err := observe.ReadSnapshot(file)
 	require.NoError(t, err)
 	require.Equal(t, map[string]string{"/service/a/leader": "a-2", "/pg/c/0/leader": "c-1"}, saved.Leaders)
-	require.Equal(t, []string{"c-1"}, procedure.LeadersOf(saved.Leaders, "c"))
-	require.Empty(t, procedure.LeadersOf(saved.Leaders, "service"))
+	for key, scope := range map[string]string{"/service/a/leader": "a", "/pg/c/0/leader": "c", "/pg/b/members/b-1": "b", "/pg/b/optime/leader": "b", "/pg/b/other": ""} {
+		require.Equal(t, scope, observe.ScopeOfPatroniKey(key), key)
+	}
 }
 
 // vip-manager needs some time to reconnect to the members. The run waits and does not change

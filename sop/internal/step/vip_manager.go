@@ -84,22 +84,20 @@ func vipEndpointsAdequate(a plan.Refresh, asked bool) plan.Condition {
 	}
 }
 
-// VIPOrder returns the hosts of a PostgreSQL cluster, with the host that holds the VIP last.
+// VIPOrder returns the hosts of a PostgreSQL cluster, with the host that holds the VIP last. If that
+// is a replica, it comes first: it has to release the VIP before the leader takes it.
 func VIPOrder(v view.View, p observe.PostgresView) []string {
-	order := slices.Clone(p.Hosts)
-	bears := func(h string) bool {
-		ip, _ := vipConfig(v, h)
-		return view.HasAddress(v, h, ip)
-	}
-	slices.SortStableFunc(order, func(a, b string) int {
-		switch {
-		case bears(a) == bears(b):
+	rank := func(h string) int {
+		switch ip, _ := vipConfig(v, h); {
+		case !view.HasAddress(v, h, ip):
 			return 0
-		case bears(a):
-			return 1
+		case p.Leader != "" && p.Leader != h && !view.IsLoopback(ip):
+			return -1
 		}
-		return -1
-	})
+		return 1
+	}
+	order := slices.Clone(p.Hosts)
+	slices.SortStableFunc(order, func(a, b string) int { return rank(a) - rank(b) })
 	return order
 }
 
@@ -114,7 +112,8 @@ func vipUpdate(v view.View, c plan.EndpointChange, p observe.PostgresView) (r En
 		if !view.UnitRuns(v, h, plan.VIPManagerClient(view.HostOrZero(v, h)).Unit) && !vipRestartUnfinished(v, h, p.Name) {
 			continue
 		}
-		if err := vipEndpointsAdequate(a, c.RestartVIPManagers)(v); err == nil && !vipRestartUnfinished(v, h, p.Name) || view.CheckReadableOn(v, h, plan.RefreshPath(a)) != nil {
+		unchanged := c.NewCluster && config.SameEndpoints(VIPRunningEndpoints(v, h), plan.WantedEndpoints(a, v))
+		if err := vipEndpointsAdequate(a, c.RestartVIPManagers)(v); (err == nil || unchanged) && !vipRestartUnfinished(v, h, p.Name) || view.CheckReadableOn(v, h, plan.RefreshPath(a)) != nil {
 			continue
 		}
 		r.Needs = append(r.Needs, VIPVersionSupported(h, p.Name), PostgresHealthy(p))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/copies"
+	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
@@ -69,6 +70,10 @@ type AdminView struct {
 	// Clients records this admin host's changes to Patroni and vip-manager.
 	Clients     ClientRecord
 	clientHosts []ClientHost
+	// patroniStates are what the restore in Restoring writes to its copy of the snapshot.
+	patroniStates []datadir.PatroniState
+	// onlyPatroni names what shows that the cluster has only Patroni's keys; empty if nothing does.
+	onlyPatroni string
 	// User is set if there are credentials for a cluster with authentication enabled.
 	User string
 	// password is that user's password, used to check whether a client has the same one. It is

@@ -7,6 +7,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/copies"
+	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/etcdclient"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/pki"
@@ -287,6 +288,18 @@ func SetDepartingHosts(a *AdminView, to map[string]string) { a.departing = to }
 
 // SetRecordedClientHosts sets AdminView.clientHosts.
 func SetRecordedClientHosts(a *AdminView, to []ClientHost) { a.clientHosts = to }
+
+// RestoredPatroniStates returns AdminView.patroniStates.
+func RestoredPatroniStates(a AdminView) []datadir.PatroniState { return a.patroniStates }
+
+// SetRestoredPatroniStates sets AdminView.patroniStates.
+func SetRestoredPatroniStates(a *AdminView, to []datadir.PatroniState) { a.patroniStates = to }
+
+// OnlyPatroniEvidence returns AdminView.onlyPatroni.
+func OnlyPatroniEvidence(a AdminView) string { return a.onlyPatroni }
+
+// SetOnlyPatroniEvidence sets AdminView.onlyPatroni.
+func SetOnlyPatroniEvidence(a *AdminView, to string) { a.onlyPatroni = to }
 
 // AdminPassword returns AdminView.password.
 func AdminPassword(a AdminView) string { return a.password }

@@ -1,0 +1,237 @@
+package procedure_test
+
+import (
+	"context"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
+	"github.com/etcdrill/etcdrill/sop/internal/engine"
+	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/output"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+)
+
+// leaderKey sets Patroni's leader key of pg-test to the named instance.
+func leaderKey(g *fake.Rig, name string) {
+	require.NoError(g.T, g.Etcd().Put(&pb.PutRequest{Key: []byte("/pg/pg-test/leader"), Value: []byte(name)}))
+}
+
+// loseEtcdAfterSwitchover saves a snapshot that names the first instance, makes the second one
+// the primary, and ends etcd's quorum.
+func loseEtcdAfterSwitchover(g *fake.Rig) *fake.Postgres {
+	pg := g.WithClients(3)
+	leaderKey(g, "pg-test-1")
+	g.LoseQuorum()
+	pg.Leader = fake.PgHosts[1]
+	require.Equal(g.T, fake.PgHosts[1:2], g.Bearers())
+	return pg
+}
+
+// requireVIPFollows switches over to a host, and requires that the VIP follows.
+func requireVIPFollows(g *fake.Rig, pg *fake.Postgres, to string) {
+	g.T.Helper()
+	require.Equal(g.T, []string{pg.Leader}, g.Bearers())
+	pg.Leader = to
+	require.Equal(g.T, []string{to}, g.Bearers())
+}
+
+func endingOf(p plan.Procedure, res engine.Result) string {
+	return strings.Join(strings.Fields(output.Ending{Procedure: p, Result: res, Now: time.Now()}.Text()), " ")
+}
+
+func TestRestoreKeepsTheLatestPrimary(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	const corrected, elected = "/pg/pg-test/leader is set to the latest primary, pg-test-2", "Patroni elects the primary; /pg/pg-test/leader, "
+	for name, c := range map[string]struct {
+		since func(g *fake.Rig, pg *fake.Postgres, old *fake.Machine)
+		says  string
+	}{
+		"it runs":                   {func(*fake.Rig, *fake.Postgres, *fake.Machine) {}, corrected},
+		"it was demoted":            {func(g *fake.Rig, pg *fake.Postgres, _ *fake.Machine) { g.Demote(pg) }, corrected},
+		"the old one has less data": {func(_ *fake.Rig, pg *fake.Postgres, old *fake.Machine) { pg.Leader, old.Patroni.Lacks = "", 10 }, elected},
+		"the old one is on timeline 1": {func(_ *fake.Rig, pg *fake.Postgres, old *fake.Machine) {
+			pg.Leader, pg.Timeline, old.Patroni.Behind = "", 2, 1
+		}, elected},
+	} {
+		t.Run(name, func(t *testing.T) {
+			fake.InFakeTime(t, 3, func(g *fake.Rig) {
+				pg := loseEtcdAfterSwitchover(g)
+				time.Sleep(time.Minute)
+				c.since(g, pg, g.World.Machines[fake.PgHosts[0]])
+				backup, err := os.ReadFile(g.File())
+				require.NoError(t, err)
+				p := g.Restore(time.Now())
+				res := g.Must(p)
+				require.Contains(t, strings.Join(res.Plan.Warnings, "\n"), c.says)
+				require.Contains(t, strings.Join(res.Plan.Consent.Shown, "\n"), c.says)
+				require.Contains(t, endingOf(p, res), "Safe to walk away")
+				require.NotEqual(t, fake.PgHosts[0], pg.Leader)
+				if c.says == corrected {
+					require.Equal(t, fake.PgHosts[1], pg.Leader)
+				}
+				requireVIPFollows(g, pg, fake.PgHosts[0])
+				after, err := os.ReadFile(g.File())
+				require.NoError(t, err)
+				require.Equal(t, backup, after)
+			})
+		})
+	}
+}
+
+// Without a primary, an instance that cannot be asked may have the newest data.
+func TestRestoreWithAnUnknownPrimary(t *testing.T) {
+	testenv.Slow(t)
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		pg := loseEtcdAfterSwitchover(g)
+		pg.Leader = ""
+		g.World.Machines[fake.PgHosts[1]].PowerOff()
+		r := g.Refusal(g.Operator(), g.Restore(time.Now()), "postgres-leader")
+		require.Equal(t, fake.PgHosts[1], r.Host)
+		op := g.Operator()
+		op.Runner.Waive = []string{"postgres-leader:" + fake.PgHosts[1]}
+		_, err := op.Do(g.Restore(time.Now()))
+		require.NoError(t, err, op.Transcript())
+	})
+}
+
+// A rerun gives the remaining members the recorded keys, although it would choose others now. The
+// fake rejects members whose keys differ.
+func TestRestoreResumesWithTheRecordedKeys(t *testing.T) {
+	testenv.Slow(t)
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		pg := loseEtcdAfterSwitchover(g)
+		began := time.Now()
+		g.KillAtNth(g.Restore(began), "send the snapshot", 2)
+		pg.Leader = "" // nothing shows any more which instance was the primary
+		time.Sleep(time.Minute)
+		g.Must(g.Restore(began))
+		require.Equal(t, fake.PgHosts[1], pg.Leader)
+	})
+}
+
+// A failover during the restore is detected before the members start. The same command then
+// restores the data again.
+func TestRestoreDuringAFailover(t *testing.T) {
+	testenv.Slow(t)
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		pg := loseEtcdAfterSwitchover(g)
+		began, op := time.Now(), g.Operator()
+		op.Runner.Point = func(pt engine.Point) {
+			if pt.Title == "restore the data" {
+				pg.Leader = fake.PgHosts[0]
+			}
+		}
+		_, err := op.Do(g.Restore(began))
+		var r *plan.Refusal
+		require.ErrorAs(t, err, &r, op.Transcript())
+		require.Equal(t, "postgres-leader", r.Safeguard)
+		for _, h := range fake.Hosts[:3] {
+			require.Nil(t, g.World.Machines[h].Proc, "no member was started")
+		}
+		time.Sleep(time.Minute)
+		require.Len(t, g.Must(g.Restore(began)).View.LivingVoters(), 3)
+		require.Equal(t, fake.PgHosts[0], pg.Leader)
+	})
+}
+
+// Keys of PostgreSQL clusters that were not found stay. What the plan suggests to stop is named at the end.
+func TestRestoreWithLeadersThatNobodyCanAsk(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		leaderKey(g, "pg-test-1")
+		g.LoseQuorum()
+		p := g.Restore(time.Now())
+		res := g.Must(p)
+		require.Regexp(t, "the snapshot names pg-test-1 in /pg/pg-test/leader.*demotes the primary", strings.Join(res.Plan.Warnings, "\n"))
+		require.Contains(t, endingOf(p, res), "systemctl start patroni")
+	})
+}
+
+func TestEmptyRebuildRestartsVIPManager(t *testing.T) {
+	testenv.Slow(t)
+	for _, situation := range []string{"primary runs", "primary demoted", "run killed"} {
+		t.Run(situation, func(t *testing.T) {
+			fake.InFakeTime(t, 3, func(g *fake.Rig) {
+				pg := g.WithClients(3)
+				g.Lose(fake.Hosts[:3]...)
+				time.Sleep(time.Minute)
+				p := g.Create()
+				p.Clean = new(true)
+				switch situation {
+				case "primary demoted":
+					g.Demote(pg)
+				case "run killed":
+					g.KillAtNth(p, "restart vip-manager", 2)
+					time.Sleep(time.Minute)
+					p = g.Create()
+				}
+				require.Contains(t, endingOf(p, g.Must(p)), "Safe to walk away")
+				for _, h := range fake.PgHosts {
+					requireVIPFollows(g, pg, h)
+				}
+				require.True(t, g.Must(g.Create()).Plan.Empty())
+			})
+		})
+	}
+}
+
+// After a rebuild that left vip-manager running, the VIP stays on the former primary.
+func TestReloadRepairsAMisplacedVIP(t *testing.T) {
+	testenv.Slow(t)
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		pg := g.WithClients(3)
+		g.Lose(fake.Hosts[:3]...)
+		time.Sleep(time.Minute)
+		create := g.Create()
+		create.Clean = new(true)
+		g.KillAt(create, "restart vip-manager")
+		time.Sleep(time.Minute)
+		pg.Leader = fake.PgHosts[1]
+		require.Equal(t, fake.PgHosts[:1], g.Bearers())
+		require.Contains(t, endingOf(create, engine.Result{Plan: plan.Plan{NoCluster: true}, View: g.Examine()}), "NOT safe to walk away")
+
+		g.Must(procedure.ReloadConfig{VIPs: true})
+		requireVIPFollows(g, pg, fake.PgHosts[0])
+		pl, _, err := g.Operator().Runner.Explain(context.Background(), procedure.ReloadConfig{VIPs: true})
+		require.NoError(t, err)
+		require.True(t, pl.Empty())
+	})
+}
+
+func TestStatusOffersAnEmptyRebuild(t *testing.T) {
+	testenv.Slow(t)
+	for _, otherKey := range []bool{false, true} {
+		fake.InFakeTime(t, 3, func(g *fake.Rig) {
+			g.WithClients(3)
+			leaderKey(g, "pg-test-1")
+			if otherKey {
+				require.NoError(t, g.Etcd().Put(&pb.PutRequest{Key: []byte("/app/setting"), Value: []byte("1")}))
+			}
+			g.Lose(fake.Hosts[:2]...)
+			time.Sleep(time.Minute)
+			all := diagnose.Diagnose(g.Examine(), advice.Caller{Embedded: true})
+			var choices []diagnose.Choice
+			for _, d := range all {
+				choices = append(choices, d.Choices...)
+			}
+			if otherKey {
+				require.Empty(t, choices)
+				return
+			}
+			require.Len(t, choices, 2, "%+v", all)
+			require.Contains(t, strings.Join(choices[0].Commands, "\n"), "restore")
+			require.Contains(t, strings.Join(choices[1].Commands, "\n"), "createCluster -clean=true")
+			require.Contains(t, choices[1].Loses, "users")
+		})
+	}
+}

@@ -1,0 +1,114 @@
+package procedure
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/patroni"
+)
+
+// A pgInstance is what one Patroni reports about its PostgreSQL.
+type pgInstance struct {
+	patroni.Member
+	host     string
+	systemID string
+	streams  bool // from another instance
+	feeds    bool // another instance streams from it
+	// restarted is set if PostgreSQL has started since Patroni last reached etcd. Without
+	// etcd, Patroni restarts it only to demote it.
+	restarted bool
+}
+
+// instanceOn returns the instance on a host, or why its state is unknown.
+func instanceOn(v view.View, h string) (pgInstance, error) {
+	m, err := view.PatroniStatusOn(v, h)
+	if err != nil {
+		return pgInstance{}, err
+	}
+	var more struct {
+		SystemID  string            `json:"database_system_identifier"`
+		Started   string            `json:"postmaster_start_time"`
+		Receiving string            `json:"replication_state"`
+		Senders   []json.RawMessage `json:"replication"`
+	}
+	hv := view.HostOrZero(v, h)
+	_ = json.Unmarshal(hv.Facts.HTTP[view.PatroniRESTURL(v, hv, "patroni")].Body, &more) // old versions lack some of them
+	started, _ := time.Parse("2006-01-02 15:04:05.999999Z07:00", more.Started)
+	_, m.Name = view.PatroniInstanceOn(v, h)
+	return pgInstance{Member: m, host: h, systemID: more.SystemID, streams: more.Receiving == "streaming", feeds: len(more.Senders) > 0,
+		restarted: !m.LastSeen.IsZero() && started.After(m.LastSeen)}, nil
+}
+
+// isBehind reports whether another instance has data that this one lacks.
+func (i pgInstance) isBehind(o pgInstance) bool {
+	if i.Timeline != 0 && o.Timeline != 0 && i.Timeline != o.Timeline {
+		return i.Timeline < o.Timeline
+	}
+	return i.Written < o.Written
+}
+
+// A primaryChoice says which instance of a PostgreSQL cluster gets the leader key.
+type primaryChoice struct {
+	primary pgInstance // zero if Patroni has to hold a leader race
+	// doubts are the hosts that may have the primary, or more data than the others.
+	doubts   plan.RefusalList
+	answered []pgInstance
+}
+
+// choosePrimary returns the running primary. If there is none, as after an outage without failsafe
+// mode, it returns the instance that was demoted, unless another one has more data. named is the
+// instance in the leader key, which is the last resort.
+func choosePrimary(v view.View, hosts []string, named string) (c primaryChoice) {
+	doubt := func(h string, permanent bool, found string) {
+		c.doubts = append(c.doubts, new(plan.WithPermanent(plan.Refusal{Host: h, Found: "the latest primary is unknown: " + found,
+			Needed: "one running primary, or the WAL position of every instance",
+			Hint: "bring that instance back, and stop no Patroni: that ends failsafe mode, and demotes a primary. If no primary runs on that host, " +
+				"add -waive=postgres-leader:" + h + "; Patroni then promotes the best of the other instances, and writes that only that host has are lost"}, permanent)))
+	}
+	var running, primaries []pgInstance
+	for _, h := range hosts {
+		i, err := instanceOn(v, h)
+		hv := view.HostOrZero(v, h)
+		switch {
+		case !hv.Reachable():
+			doubt(h, true, err.Error())
+			continue
+		case err != nil && view.UnitRuns(v, h, view.PatroniClient(hv).Unit):
+			doubt(h, false, err.Error())
+			continue
+		case err != nil:
+			continue // it takes no part in a leader race
+		case i.Runs() && i.Leads():
+			primaries = append(primaries, i)
+		case !i.Runs(): // it may be in the middle of a demotion
+			doubt(h, false, fmt.Sprintf("PostgreSQL on %s is %s", h, i.State))
+		case i.Written == 0:
+			doubt(h, false, fmt.Sprintf("Patroni on %s reports no WAL position", h))
+		default:
+			running = append(running, i)
+		}
+		c.answered = append(c.answered, i)
+	}
+	switch {
+	case len(primaries) == 1:
+		c.primary, c.doubts = primaries[0], nil
+		return c
+	case len(primaries) > 1:
+		doubt(primaries[1].host, true, fmt.Sprintf("%s and %s both run as the primary", primaries[0].Name, primaries[1].Name))
+	}
+	if len(c.doubts) > 0 {
+		return c
+	}
+	best := slices.DeleteFunc(slices.Clone(running), func(i pgInstance) bool { return i.streams || slices.ContainsFunc(running, i.isBehind) })
+	first := func(is func(pgInstance) bool) int { return slices.IndexFunc(best, is) + 1 }
+	if n := cmp.Or(first(func(i pgInstance) bool { return i.restarted }), first(func(i pgInstance) bool { return i.feeds }),
+		first(func(i pgInstance) bool { return i.Name == named })); n > 0 {
+		c.primary = best[n-1]
+	}
+	return c
+}

@@ -1,0 +1,241 @@
+package step
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// Patroni notices a new etcd cluster by itself. vip-manager reads the leader key once, and then
+// watches it from the old cluster's revision, so it can miss every later change. It is restarted
+// once the primary holds the key: before that, the restart would take the VIP down.
+
+// patroniReturnTime is how long a run waits for Patroni to use a new cluster. It covers the expiry
+// of a leader key, a leader race and a promotion.
+const patroniReturnTime = 90 * time.Second
+
+// ReconnectPostgres returns the steps that follow the start of the cluster with this token. It
+// leaves out the PostgreSQL clusters that have one of the given hosts.
+func ReconnectPostgres(v view.View, token string, without ...string) (r EndpointUpdate) {
+	for _, p := range PatroniClusters(v) {
+		if slices.ContainsFunc(p.Hosts, func(h string) bool { return slices.Contains(without, h) }) {
+			continue
+		}
+		var own EndpointUpdate
+		// A PostgreSQL cluster that stays down does not fail this step. The ending reports it.
+		own.add(view.PatroniConf, p.Hosts, plan.Step{ID: plan.StepCheckPostgres, Title: "wait until the primary of " + p.Name + " holds its leader key", Also: p.Hosts,
+			Until: usesNewCluster(p.Name, view.ExpectedClusterID(v, token)), Rest: patroniReturnTime, Patience: plan.Settling, Longer: patroniReturnTime})
+		own.merge(restartVIPManagers(v, p, tokenTime(token), vipManagerHosts(v, p)))
+		r.merge(own.forPostgres(p.Name))
+	}
+	return r
+}
+
+// RepairVIPs returns the steps that restart each vip-manager that is older than the running
+// cluster, or whose VIP is misplaced. It leaves out the PostgreSQL clusters that have one of the given hosts.
+func RepairVIPs(v view.View, without ...string) (r EndpointUpdate) {
+	founded := foundingTime(v)
+	for _, p := range PatroniClusters(v) {
+		if slices.ContainsFunc(p.Hosts, func(h string) bool { return slices.Contains(without, h) }) {
+			continue
+		}
+		hosts := slices.DeleteFunc(vipManagerHosts(v, p), func(h string) bool { return vipFollowsLeader(v, h, p.Name, founded) == nil })
+		r.merge(restartVIPManagers(v, p, founded, hosts).forPostgres(p.Name))
+	}
+	return r
+}
+
+// PatroniClusters returns the PostgreSQL clusters in which a Patroni runs that uses this etcd.
+func PatroniClusters(v view.View) (all []observe.PostgresView) {
+	for _, cluster := range PostgresClusters(v) {
+		p := observe.PostgresState(v, cluster)
+		if slices.ContainsFunc(p.Hosts, func(h string) bool {
+			c := view.PatroniClient(view.HostOrZero(v, h))
+			return observe.RunsClient(view.HostOrZero(v, h), c) && observe.UsesCluster(v, plan.EndpointChange{}.RefreshFor(h, c))
+		}) {
+			all = append(all, p)
+		}
+	}
+	return all
+}
+
+// PostgresProblem says why the clients of a PostgreSQL cluster cannot rely on it yet. It is empty
+// if every primary holds its leader key and has the VIP.
+func PostgresProblem(v view.View) string {
+	founded := foundingTime(v)
+	for _, p := range PatroniClusters(v) {
+		if err := checkLeaderKey(p); err != nil && len(p.Reports) > 0 {
+			return err.Error()
+		}
+		for _, h := range vipManagerHosts(v, p) {
+			if err := vipFollowsLeader(v, h, p.Name, founded); err != nil {
+				return err.Error() + "; to repair it: reloadConfig -vips"
+			}
+		}
+	}
+	return ""
+}
+
+// checkLeaderKey returns an error unless a primary holds the leader key. It ignores the replicas,
+// which report failsafe mode for another ttl after etcd is back.
+func checkLeaderKey(p observe.PostgresView) error {
+	if p.Leader == "" {
+		return fmt.Errorf("PostgreSQL cluster %s does not have a single primary", p.Name)
+	}
+	if m := p.Reports[p.Leader]; m.Unlocked || m.Failsafe {
+		return fmt.Errorf("the primary of %s, on %s, does not hold its leader key in etcd", p.Name, p.Leader)
+	}
+	return nil
+}
+
+// usesNewCluster holds when a primary holds its leader key, and has reached etcd since the members
+// of the cluster with this ID started. Until then, Patroni may report what it read from the old one.
+func usesNewCluster(cluster string, id uint64) plan.Condition {
+	return func(v view.View) error {
+		if v.ClusterID() != id {
+			return fmt.Errorf("cluster %s does not answer yet", view.ID(id))
+		}
+		p := observe.PostgresState(v, cluster)
+		if err := checkLeaderKey(p); err != nil {
+			return err
+		}
+		seen := p.Reports[p.Leader].LastSeen
+		for _, h := range v.Wanted.Hosts {
+			member := view.HostOrZero(v, h.Name)
+			started := member.Facts.Units[view.UnitName(v, h.Name)].Since.Add(-member.Skew)
+			if !seen.IsZero() && seen.Add(-view.HostOrZero(v, p.Leader).Skew).Before(started) {
+				return fmt.Errorf("Patroni on %s has not reached the new cluster yet", p.Leader)
+			}
+		}
+		return nil
+	}
+}
+
+// primaryHoldsKey is PostgresHealthy for a cluster that has just been without etcd.
+func primaryHoldsKey(p observe.PostgresView) plan.Safeguard {
+	s := PostgresHealthy(p)
+	s.Holds = func(v view.View) error {
+		if err := checkLeaderKey(observe.PostgresState(v, p.Name)); err != nil {
+			return &plan.Refusal{Host: p.Hosts[len(p.Hosts)-1], Found: err.Error(), Needed: "a PostgreSQL leader that holds its leader key in etcd",
+				Hint: "etcd is running; see Patroni's log, repair the PostgreSQL cluster, and run the same command again"}
+		}
+		return nil
+	}
+	return s
+}
+
+// vipManagerHosts returns the hosts on which a vip-manager runs that uses this etcd, in the order of restarts.
+func vipManagerHosts(v view.View, p observe.PostgresView) []string {
+	return slices.DeleteFunc(VIPOrder(v, p), func(h string) bool {
+		return !view.UnitRuns(v, h, plan.VIPManagerClient(view.HostOrZero(v, h)).Unit) || !observe.UsesCluster(v, vipRefresh(v, h))
+	})
+}
+
+func vipRefresh(v view.View, h string) plan.Refresh {
+	return plan.EndpointChange{}.RefreshFor(h, plan.VIPManagerClient(view.HostOrZero(v, h)))
+}
+
+// restartVIPManagers returns the steps that restart vip-manager on some hosts, unless it follows the leader by then.
+func restartVIPManagers(v view.View, p observe.PostgresView, founded time.Time, hosts []string) (r EndpointUpdate) {
+	restart := func(h, title string, until plan.Condition) plan.Step {
+		a := vipRefresh(v, h)
+		status, _ := plan.ListStatusOf(v, a)
+		return plan.Step{ID: plan.StepRestartVIPManager, Title: title, Host: h, Also: p.Hosts, Act: RestartVIPManager(v, h), Until: until, Shake: true,
+			Needs: []plan.Safeguard{VIPVersionSupported(h, p.Name), VIPConfigValid(h), listsLiveVoter(h), ClientCanConnect(a, status == plan.ListEditable), primaryHoldsKey(p)}}
+	}
+	for _, h := range hosts { // first, so that two hosts never have the VIP
+		if ip, _ := vipConfig(v, h); h != p.Leader && view.HasAddress(v, h, ip) {
+			r.add(view.VIPConf, []string{h}, restart(h, "restart vip-manager if a replica has the VIP", vipNotOnReplica(h, p.Name)))
+		}
+	}
+	for _, h := range hosts {
+		before := vipManagerPID(v, h)
+		r.add(view.VIPConf, []string{h},
+			restart(h, "restart vip-manager", func(v view.View) error {
+				if pid := vipManagerPID(v, h); pid != before && view.HostOrZero(v, h).Reachable() {
+					return nil // restarted, or stopped by somebody else
+				}
+				return vipFollowsLeader(v, h, p.Name, founded)
+			}),
+			plan.Step{ID: plan.StepWaitVIP, Title: "wait for the VIP", Host: h, Also: p.Hosts, Until: VIPHealthy(h, p.Name), Patience: plan.Settling, Longer: VIPTimeout})
+		if ip, _ := vipConfig(v, h); view.HasAddress(v, h, ip) {
+			r.warn(view.VIPConf, h, fmt.Sprintf("vip-manager on %s is restarted: the VIP %s is down until vip-manager has reconnected to etcd", h, ip))
+		}
+	}
+	return r
+}
+
+func vipManagerPID(v view.View, h string) int {
+	hv := view.HostOrZero(v, h)
+	return hv.Facts.Units[plan.VIPManagerClient(hv).Unit].PID
+}
+
+// vipNotOnReplica holds unless a host has the VIP while another one is the leader.
+func vipNotOnReplica(h, cluster string) plan.Condition {
+	return func(v view.View) error {
+		ip, _ := vipConfig(v, h)
+		if leader := observe.PostgresState(v, cluster).Leader; leader != "" && leader != h && !view.IsLoopback(ip) && view.HasAddress(v, h, ip) {
+			return fmt.Errorf("the VIP %s is on %s, but %s is the leader of %s", ip, h, leader, cluster)
+		}
+		return nil
+	}
+}
+
+// vipFollowsLeader returns an error if vip-manager on a host is older than a cluster that was
+// founded at some time, or if its VIP is misplaced.
+func vipFollowsLeader(v view.View, h, cluster string, founded time.Time) error {
+	facts, err := view.HostFacts(v, h)
+	if err != nil {
+		return err
+	}
+	hv := view.HostOrZero(v, h)
+	// The time in a token is rounded down to a second. One in the future is from a wrong clock.
+	if u := facts.Units[plan.VIPManagerClient(hv).Unit]; !u.Since.IsZero() && !founded.After(v.Taken) && u.Since.Add(-hv.Skew).Before(founded.Add(time.Second)) {
+		return fmt.Errorf("vip-manager on %s was started before this etcd cluster was created, so the VIP may not follow the next switchover", h)
+	}
+	ip, _ := vipConfig(v, h)
+	return checkVIPLocation(v, h, cluster, ip)
+}
+
+// listsLiveVoter checks that vip-manager on a host finds a member when it starts.
+func listsLiveVoter(h string) plan.Safeguard {
+	s := enoughLiveEndpoints(plan.Refresh{Host: h})
+	s.Holds = func(v view.View) error {
+		hv := view.HostOrZero(v, h)
+		c := plan.VIPManagerClient(hv)
+		if err := view.CheckReadableOn(v, h, c.Path); err != nil {
+			return err
+		}
+		endpoints := observe.ClientEndpoints(hv, c)
+		if slices.ContainsFunc(v.LivingVoters(), func(m view.Member) bool { return plan.ListsMember(v, endpoints, h, m) }) {
+			return nil
+		}
+		return &plan.Refusal{Host: h, Found: "none of the endpoints of vip-manager answers: " + plan.OrNone(strings.Join(endpoints, ", ")),
+			Needed: "an available voter in its endpoint list", Hint: "update the list: reloadConfig -vips"}
+	}
+	return s
+}
+
+// foundingTime returns when createCluster or restore began to build the running cluster. It is
+// zero if that is unknown, as it is once the members have changed.
+func foundingTime(v view.View) time.Time {
+	for _, h := range guard.ReachableHostNames(v) {
+		if c, err := view.InstallationOn(v, h).Configured(); err == nil && view.ExpectedClusterID(v, c.Token) == v.ClusterID() {
+			return tokenTime(c.Token)
+		}
+	}
+	return time.Time{}
+}
+
+// tokenTime returns the time in the token of a created or restored cluster, or zero.
+func tokenTime(token string) time.Time {
+	made, _ := config.TokenTime(strings.Replace(token, "-restore-", "-", 1))
+	return made
+}
