@@ -14,7 +14,7 @@ jobs:
       matrix:
         scenarios:
           - scenario:run nightly -junit=scenarios.xml
-          - scenario:run nightly -lab=container -junit=scenarios.xml
+          - scenario:run nightly -lab=container -junit=scenarios.xml # includes the suite postgres
           - scenario:run soak -walk=30m -junit=scenarios.xml
           - scenario:mutants
         shard: [1, 2, 3, 4]

@@ -195,6 +195,7 @@ func (p *scenarioRunner) setupInvocations() (invocations []Invocation) {
 		r.needsPostgres = true
 		invocations = append(invocations, r)
 	}
+	invocations = append(invocations, postgresInvocations(p.extras().Postgres)...)
 	if start.Deputy {
 		invocations = append(invocations, Invocation{Name: "create a second admin user", Check: func(ctx context.Context, ex *Executor, _ rig.Outcome) error { return ex.switchToDeputy(ctx) }})
 	}
@@ -303,6 +304,7 @@ func (p *scenarioRunner) finalChecks(ctx context.Context, ex *Executor, _ rig.Ou
 		}
 	}
 	ex.checkPostgres(ctx) // before the inspections, which may query or disturb it
+	ex.checkVIPFollows(ctx, p.extras().Postgres)
 	p.endWorkload()
 	if p.sc.Sweep != nil || p.extras().FinalState != nil {
 		left, err := ex.Rig.Remains(ctx)

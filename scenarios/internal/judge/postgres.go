@@ -15,6 +15,7 @@ const (
 	PostgresRecoversCheck = "postgres-recovers"
 	FailoversCheck        = "failovers"
 	DemotionsCheck        = "demotions"
+	VIPFollowsCheck       = "vip-follows"
 	SQLGapCheck           = "max-sql-gap"
 )
 
@@ -23,6 +24,8 @@ const (
 type PostgresLimits struct {
 	Failovers, Demotions int
 	MaxGap               time.Duration
+	// Election is set if any instance may follow a demoted primary. That counts as a demotion.
+	Election bool
 }
 
 // Checkers returns the checks of the evidence.
@@ -33,7 +36,7 @@ func (l PostgresLimits) Checkers(e postgres.Evidence) []check.Checker {
 	count := func(want int, failover bool) error {
 		var found []string
 		for _, c := range e.Changes() {
-			if c.Failover() == failover {
+			if (c.Failover() && !l.Election) == failover {
 				found = append(found, PrimaryChangeText(c))
 			}
 		}

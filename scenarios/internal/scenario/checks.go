@@ -25,6 +25,9 @@ func CheckNames(s Scenario) []string {
 	if s.Start.Postgres != nil {
 		names = append(names, s.extras.PostgresLimits.CheckNames()...)
 	}
+	if s.extras.Postgres.SwitchOverAfter {
+		names = append(names, judge.VIPFollowsCheck)
+	}
 	if s.extras.Workload != "" {
 		names = append(names, judge.WorkloadCheck)
 	}

@@ -73,6 +73,7 @@ type Extras struct {
 	StatesMembers   bool // expect.members is set, which counts learners
 
 	PostgresLimits judge.PostgresLimits
+	Postgres       PostgresSteps
 
 	Load     *workload.Profile // nil is DefaultLoad
 	Workload string            // the user's own client, as a shell command
@@ -86,6 +87,18 @@ type Extras struct {
 	EtcdFlag      string      // likewise for a version that replaces its own
 	Renamed       rig.HostMap // if it was moved to a twin
 	SkipReason    string      // why it is skipped
+}
+
+// PostgresSteps are what a scenario does to PostgreSQL and its site, other than faults. All but
+// the last happen between Start.Before and the procedure.
+type PostgresSteps struct {
+	// SwitchOverBefore raises etcd's revision and then moves the primary. A snapshot then has an
+	// old leader key, and vip-manager watches from a revision that an empty cluster does not reach.
+	SwitchOverBefore bool
+	Pause            bool   // Patroni is in maintenance mode, and has to be so after the procedure
+	Var              string // a line that is added to the variables of the etcd group
+	// SwitchOverAfter moves the primary once all else is checked. The VIP has to follow.
+	SwitchOverAfter bool
 }
 
 // A Tier says how often a scenario runs: smoke before each push, pr on every pull request,
@@ -116,7 +129,7 @@ func Tiers() []Tier { return []Tier{Smoke, PR, Nightly, Soak} }
 
 // Suites returns the names of all built-in suites.
 func Suites() []string {
-	return []string{"safeguard", "learner", "reload", "removal", "migration", "operator", "network", "disk", "trust", "maintenance", "recovery", "diagnosis", "upgrade", "layouts", "soak"}
+	return []string{"safeguard", "learner", "reload", "removal", "migration", "operator", "network", "disk", "trust", "maintenance", "recovery", "diagnosis", "upgrade", "layouts", "postgres", "soak"}
 }
 
 // EtcdVersions returns the etcd versions that a scenario uses.

@@ -1,0 +1,87 @@
+package execute
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"regexp"
+
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge"
+	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
+)
+
+// postgresInvocations prepare PostgreSQL for the procedure of a scenario.
+func postgresInvocations(steps scenario.PostgresSteps) (all []Invocation) {
+	add := func(wanted bool, name string, do func(ctx context.Context, ex *Executor) error) {
+		if !wanted {
+			return
+		}
+		all = append(all, Invocation{Name: name, needsPostgres: true, Check: func(ctx context.Context, ex *Executor, _ rig.Outcome) error {
+			if err := do(ctx, ex); err != nil {
+				return fmt.Errorf("%w: %w", rig.ErrInfrastructure, err)
+			}
+			return nil
+		}})
+	}
+	add(steps.SwitchOverBefore, "switch over", func(ctx context.Context, ex *Executor) error {
+		if err := ex.raiseRevision(ctx); err != nil {
+			return err
+		}
+		if err := ex.Postgres.Database.SwitchOver(ctx); err != nil {
+			return err
+		}
+		return ex.Postgres.Database.Hears(ctx)
+	})
+	add(steps.Pause, "pause Patroni", func(ctx context.Context, ex *Executor) error { return ex.Postgres.Database.SetPause(ctx, true) })
+	add(steps.Var != "", "set "+steps.Var, func(_ context.Context, ex *Executor) error {
+		content, err := os.ReadFile(ex.Rig.Inventory())
+		if err != nil {
+			return err
+		}
+		return os.WriteFile(ex.Rig.Inventory(), clusterVariable.ReplaceAll(content, []byte("${0}\n${1}"+steps.Var)), 0o600)
+	})
+	return all
+}
+
+// clusterVariable matches a variable that the etcd group of every built-in inventory has.
+var clusterVariable = regexp.MustCompile(`(?m)^( +)etcd_cluster: .*$`)
+
+// raiseRevision makes more writes than Patroni does during a scenario, and leaves no key.
+func (ex *Executor) raiseRevision(ctx context.Context) error {
+	const key, writes = "/etcdrill-revision", 500
+	etcd, err := ex.Rig.Client(ctx, ex.Members[0])
+	if err != nil {
+		return err
+	}
+	defer etcd.Close()
+	for range writes {
+		if _, err := etcd.Put(ctx, key, ""); err != nil {
+			return err
+		}
+	}
+	_, err = etcd.Delete(ctx, key)
+	return err
+}
+
+// checkVIPFollows ends a scenario with a switchover. The SQL load has stopped by then, so that the
+// other checks describe only the outage and the procedure.
+func (ex *Executor) checkVIPFollows(ctx context.Context, steps scenario.PostgresSteps) {
+	if !steps.SwitchOverAfter || ex.Postgres == nil || ex.Postgres.Database == nil {
+		return
+	}
+	ex.Progress("switching over")
+	var err error
+	d := ex.Postgres.Database
+	if steps.Pause {
+		err = errors.Join(d.CheckPause(ctx, true), d.SetPause(ctx, false))
+	}
+	if err == nil {
+		err = d.SwitchOver(ctx)
+	}
+	if err != nil {
+		err = errors.New(err.Error()) // a timeout is the finding here, not a failure of the lab
+	}
+	ex.Record(ctx, judge.VIPFollowsCheck, err)
+}

@@ -1,0 +1,62 @@
+package suite
+
+import (
+	"time"
+
+	"github.com/etcdrill/etcdrill/lab/container/postgres"
+	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge"
+	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
+)
+
+// A patroniMode decides what an outage of etcd does to the primary.
+type patroniMode string
+
+const (
+	withFailsafe    patroniMode = "failsafe"
+	withoutFailsafe patroniMode = "no-failsafe"
+	paused          patroniMode = "paused" // and without failsafe mode
+)
+
+// postgresScenarios lose etcd and bring it back under real Patroni and SQL load. Each moves the
+// primary before that, and ends with a switchover that the VIP has to follow.
+func postgresScenarios() (all []Scenario) {
+	const (
+		restore   = "restore DIR/s.db -confirm=CONSENT"
+		rebuild   = "createCluster -clean=true -confirm=CONSENT"
+		survivors = "snapshot DIR/s.db -survivors -reason=scenario -waive=survivors:" + firstHost + ",survivors:" + secondHost
+		// outage is long enough for Patroni to give up on etcd: loop_wait and two retry_timeouts.
+		outage = 8 * time.Second
+	)
+	lose := func(roles ...fault.Role) (strikes []Strike) {
+		for _, r := range roles {
+			strikes = append(strikes, lasts(At{}, fault.Crash(r)))
+		}
+		for _, r := range roles {
+			strikes = append(strikes, from(fault.LoseData(r)))
+		}
+		return append(strikes, from(fault.Rest(outage)))
+	}
+	add := func(name string, mode patroniMode, sc Scenario) *scenario.Extras {
+		sc.Name, sc.Suites, sc.Tier = "postgres-"+name+"-"+string(mode), []string{"postgres"}, Nightly
+		sc.Quiet = true // etcd's own clients would lose writes; the SQL load runs nevertheless
+		sc.Start.Postgres = &postgres.Settings{TTL: 20, LoopWait: 2, RetryTimeout: 3, FailsafeMode: mode == withFailsafe}
+		all = append(all, sc)
+		extras := scenario.ExtrasOf(&all[len(all)-1])
+		extras.Postgres = scenario.PostgresSteps{SwitchOverBefore: true, Pause: mode == paused, SwitchOverAfter: true}
+		if extras.PostgresLimits = (judge.PostgresLimits{MaxGap: 2 * time.Second}); mode == withoutFailsafe {
+			extras.PostgresLimits = judge.PostgresLimits{Demotions: 1} // and no failover: the same instance is the primary afterwards
+		}
+		return extras
+	}
+	for _, mode := range []patroniMode{withFailsafe, withoutFailsafe, paused} {
+		add("restore", mode, Scenario{Start: Start{Before: []string{"snapshot DIR/s.db"}}, Strikes: lose(firstHost, secondHost, thirdHost), Procedure: restore, Ending: Ending{Says: "Safe to walk away"}})
+		empty := add("rebuild", mode, Scenario{Strikes: lose(firstHost, secondHost, thirdHost), Procedure: rebuild, Ending: Ending{Says: "Safe to walk away"}})
+		empty.PostgresLimits.Election = mode == withoutFailsafe // an empty cluster has no leader key, and the plan warns of that
+		add("survivors", mode, Scenario{Strikes: lose(firstHost, secondHost), Procedure: survivors, Ending: followedBy(completes(), restore)})
+	}
+	// Patroni uses only the gateway. The change has to be undone on the first member.
+	lockOut := add("lock-out", withFailsafe, Scenario{Procedure: "reloadConfig -settings -restart -soak=0s", Ending: Ending{Statuses: []int{1, 3, 4}, Says: "Patroni"}})
+	lockOut.Postgres.SwitchOverBefore, lockOut.Postgres.Var = false, "etcd_extra_config: {enable-grpc-gateway: false}"
+	return all
+}
