@@ -56,7 +56,7 @@ func postgresScenarios() (all []Scenario) {
 		add("survivors", mode, Scenario{Strikes: lose(firstHost, secondHost), Procedure: survivors, Ending: followedBy(completes(), restore)})
 	}
 	// Patroni uses only the gateway. The change has to be undone on the first member.
-	lockOut := add("lock-out", withFailsafe, Scenario{Procedure: "reloadConfig -settings -restart -soak=0s", Ending: Ending{Statuses: []int{1, 3, 4}, Says: "Patroni"}})
+	lockOut := add("lock-out", withFailsafe, Scenario{Procedure: "reloadConfig -settings -restart -soak=0s", Ending: Ending{Statuses: []int{1}, Says: "clients-accepted"}})
 	lockOut.Postgres.SwitchOverBefore, lockOut.Postgres.Var = false, "etcd_extra_config: {enable-grpc-gateway: false}"
 	return all
 }
