@@ -132,6 +132,10 @@ func beginsLog(t task, owners *owners, dir string) error {
 // serve mirrors etcd's main function for a server that is configured by a file. The order of
 // events and the exit statuses are the same.
 func serve(t task, owners *owners) {
+	if err := checkFlags(t.Args[1:]); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(2)
+	}
 	file := valueOf(t.Env, "ETCD_CONFIG_FILE")
 	for i, arg := range t.Args[1:] {
 		name, value, given := strings.Cut(strings.TrimLeft(arg, "-"), "=")

@@ -81,7 +81,7 @@ func rejectedConfigurations(v view.View) (all []advice.Finding) {
 	for _, h := range v.Wanted.Hosts {
 		if why := view.RestartCheckOf(v, h.Name).SettingsError; why != "" {
 			all = append(all, advice.Finding{Host: h.Name, Message: "the member on " + h.Name + " would not start again: " + why,
-				Manual: "Do not restart it. Correct the setting in " + view.LayoutOn(v, h.Name).Conf + " or in its unit."})
+				Manual: "Do not restart it. Correct that first; its settings are in " + view.LayoutOn(v, h.Name).Conf + " and in its unit."})
 		}
 	}
 	return all

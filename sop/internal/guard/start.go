@@ -19,6 +19,10 @@ import (
 func WithStartSafeguards(p plan.Plan, v view.View) plan.Plan {
 	var writes []plan.Step // the open steps so far that write a configuration or a unit
 	var stopped, started []string
+	safeguards := restartSafeguards
+	if p.NoCluster {
+		safeguards = StartSafeguards
+	}
 	p.Stages = slices.Clone(p.Stages)
 	for i := range p.Stages {
 		p.Stages[i].Steps = slices.Clone(p.Stages[i].Steps)
@@ -38,14 +42,14 @@ func WithStartSafeguards(p plan.Plan, v view.View) plan.Plan {
 				r.AsLoaded = true
 				return r
 			}
-			p.Stages[i].Steps[j].Needs = slices.Concat(s.Needs, StartSafeguards(t.Host, now))
+			p.Stages[i].Steps[j].Needs = slices.Concat(s.Needs, safeguards(t.Host, now))
 			if s.Until(v) == nil && !slices.Contains(stopped, t.Host) || slices.Contains(started, t.Host) {
 				continue
 			}
 			started = append(started, t.Host)
 			before := slices.Clone(writes)
 			planned := func(v view.View) *member.Reader { return readerAfterWrites(v, t.Host, before) }
-			p.Needs = slices.Concat(p.Needs, StartSafeguards(t.Host, planned))
+			p.Needs = slices.Concat(p.Needs, safeguards(t.Host, planned))
 			if c, err := planned(v).Resolve(); err == nil {
 				p.Warnings = slices.Concat(p.Warnings, OverriddenDangerWarnings(t.Host, c))
 				if _, err := (member.Installation{Next: c}).Configured(); err != nil { // as when an optional environment file is missing
@@ -123,7 +127,7 @@ func StartSafeguards(name string, reader func(view.View) *member.Reader) []plan.
 		Holds: func(v view.View) error {
 			c, err := reader(v).Resolve()
 			if tried := view.RestartCheckOf(v, name); err == nil && tried.SettingsError != "" && maps.Equal(tried.Settings, c.Values) {
-				return &plan.Refusal{Host: name, Found: tried.SettingsError, Needed: "settings that etcd accepts", Hint: "correct them on " + name + " and run the same command again; the member is still running"}
+				return &plan.Refusal{Host: name, Found: tried.SettingsError, Needed: "settings that etcd can start with", Hint: "correct that on " + name + " and run the same command again; the member is still running"}
 			}
 			if err == nil || plan.IsHiddenError(err) {
 				return err

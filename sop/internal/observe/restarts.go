@@ -78,6 +78,10 @@ func (s *Site) verifyWAL(ctx context.Context, v view.View, name string, whole bo
 // directory, unless the running process has started with the same.
 func (s *Site) trySettings(ctx context.Context, v view.View, m view.MemberState, c *view.RestartCheck) {
 	in, installed := view.InstallationOn(v, m.Host), view.HostOrZero(v, m.Host).Facts.Etcd.Version
+	if err := guard.StartObstacle(v, m.Host, in.Next); err != nil && in.Problem == nil {
+		c.SettingsError, c.Settings = plan.DescribeFound(err), in.Next.Values
+		return
+	}
 	proven := guard.ConfigLoaded(m.Host)(v) == nil && !m.Unit.Stale && installed == m.Report.Version && (in.Running == nil || maps.Equal(in.Running.Values, in.Next.Values))
 	if proven || in.Problem != nil || installed == "" || s.target != "" { // an upgrade tries the new binary
 		return

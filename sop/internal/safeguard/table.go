@@ -103,7 +103,7 @@ var safeguardTopics = []struct {
 		{"safe-settings", "before etcd is started or restarted: its effective configuration does not have `force-new-cluster`", ""},
 		{"fsync", "before etcd is started or restarted: its effective configuration does not have `unsafe-no-fsync`",
 			"the member loses acknowledged writes or corrupts its data if its host crashes"},
-		{"settings-readable", "before etcd is started or restarted: its unit, environment files and configuration file can be read and understood, and a trial start accepts what was changed under a running member",
+		{"settings-readable", "before etcd is started or restarted: its unit, environment files and configuration file can be read and understood, and a trial start accepts what was changed under a running member. The unit's user can read its files, and each https URL has a certificate",
 			"etcd may start with a setting that loses data, such as force-new-cluster"},
 		{"member-returns", "after a change to its files, binary or peer URL, a member that served before serves again. Otherwise the change is rolled back on that member", ""},
 		{"same-settings", "the members agree on their settings and on the files that these name, and a new or restored member can be given them",

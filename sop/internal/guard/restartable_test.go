@@ -1,0 +1,55 @@
+package guard_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
+	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+)
+
+func TestRestartNeedsFilesThatTheUserCanRead(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		m := g.World.Machines[fake.Hosts[1]]
+		m.Mkdir(config.ConfDir, "root", "root", 0o750)
+		const found = "/etc/etcd has the owner root:root and mode 0750"
+		require.Contains(t, strings.Join(strings.Fields(diagnose.ReportOf(g.Examine()).Text()), " "), found)
+		require.Contains(t, g.Refusal(g.Operator(), procedure.Restart{Since: time.Now()}, "settings-readable").Found, found)
+
+		m.Mkdir(config.ConfDir, "root", "ssl-cert", 0o750) // etcd may be in that group
+		g.Must(procedure.Restart{Since: time.Now()})
+	})
+}
+
+func TestUpgradeChecksTheFilesAfterAPackageIsInstalled(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.Runs("3.6.16")
+		g.UpWith()
+		op := g.Operator()
+		op.On = func(r observe.Record) {
+			if r.StepID == plan.StepInstallRelease && r.State == observe.Answered {
+				g.World.Machines[r.Host].Mkdir(config.ConfDir, "root", "root", 0o750)
+			}
+		}
+		require.Contains(t, g.Refused(op, procedure.Upgrade{Version: "3.7.3"}, "settings-readable").Found, "the user etcd cannot read")
+		require.Equal(t, fake.RunningText("3.6.16", 3), g.Running())
+	})
+}
+
+func TestRepairWritesNoHTTPSWithoutACertificate(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.Write(fake.InventoryText(3, "", "        etcd_scheme: http\n"))
+		g.UpWith()
+		g.Write(fake.InventoryText(3, "", "        etcd_scheme: https\n"))
+		r := g.Refusal(g.Operator(), procedure.RepairMember{Hosts: fake.Hosts[2:3], Since: time.Now()}, "settings-readable")
+		require.Contains(t, r.Found, "no peer-cert-file")
+	})
+}
