@@ -196,6 +196,7 @@ func TestDecidingLineOfALog(t *testing.T) {
 		`{"level":"fatal","msg":"failed to open WAL","error":"open /data/etcd/member/wal/0.tmp: no space left on device"}`:            {Kind: view.CrashDiskFull, Line: "failed to open WAL: open /data/etcd/member/wal/0.tmp: no space left on device"},
 		`{"level":"warn","msg":"failed to verify flags","error":"unknown log level"}`:                                                 {Kind: view.CrashConfig, Line: "failed to verify flags: unknown log level"},
 		`{"level":"panic","msg":"failed to open database","error":"open db: permission denied"}` + "\npanic: failed to open database": {Kind: view.CrashPermission, Line: "failed to open database: open db: permission denied"},
+		"flag provided but not defined: -enable-v2":                                                                                   {Kind: view.CrashConfig, Line: "flag provided but not defined: -enable-v2"},
 		"panic: an old failure\n" + served: {Kind: view.CrashOther},
 	} {
 		require.Equal(t, want, view.CrashFromLog(looping, served+log+noise), log)

@@ -163,6 +163,29 @@ func TestChangesThatStay(t *testing.T) {
 	}
 }
 
+// writeCertificate is a user's procedure that gives the first member another certificate.
+type writeCertificate []byte
+
+func (writeCertificate) String() string { return "writeCertificate" }
+
+func (p writeCertificate) Plan(view.View) (plan.Plan, error) {
+	h := fake.Hosts[0]
+	return plan.Plan{Stages: []plan.Stage{{Title: h, Steps: []plan.Step{{ID: plan.StepWriteCert, Title: "write", Host: h, Until: guard.HasContent(h, config.ServerCertPath, p),
+		Act: plan.On{Host: h, Act: host.WriteFile{Path: config.ServerCertPath, Content: p, Owner: "etcd", Group: "etcd", Mode: 0o644}}}}}}}, nil
+}
+
+func TestCertificateIsRolledBackWithoutARestart(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.WithCerts(3)
+		before, sent := g.Content(fake.Hosts[0], config.ServerCertPath), len(g.World.Sent)
+		r := g.Refused(g.Operator(), writeCertificate(g.OldCert(fake.NewCA(g, "another"))), "member-returns")
+		require.Contains(t, r.Found, "(/etc/etcd/server.crt), and the member serves")
+		require.Equal(t, before, g.Content(fake.Hosts[0], config.ServerCertPath))
+		require.Empty(t, restartsSince(g, sent))
+		require.NoFileExists(t, rollbackRecord(g))
+	})
+}
+
 func wantSetting(g *fake.Rig, line string) {
 	g.Write(strings.Replace(g.Read(), "        etcd_cluster: etcd\n", fmt.Sprintf("        etcd_cluster: etcd\n        etcd_extra_config: { %s }\n", strings.TrimSpace(line)), 1))
 }

@@ -13,14 +13,15 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// restartSafeguards are StartSafeguards for a cluster that goes on serving. A running member is
-// stopped only if nothing is known to keep it from starting again.
+// restartSafeguards are StartSafeguards for a plan that builds no new cluster. A running member is
+// stopped only if nothing is known to keep it from starting again. It may serve its clients even if
+// it does not answer the admin host.
 func restartSafeguards(name string, reader func(view.View) *member.Reader) []plan.Safeguard {
 	all := StartSafeguards(name, reader)
 	readable := &all[len(all)-1]
 	readable.Holds = plan.All(readable.Holds, func(v view.View) error {
 		c, err := reader(v).Resolve()
-		if err != nil || !view.ReportOn(v, name).Answers() {
+		if err != nil || view.HostOrZero(v, name).Facts.Units[view.UnitName(v, name)].Active != "active" {
 			return nil
 		}
 		return StartObstacle(v, name, c)

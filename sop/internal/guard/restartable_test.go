@@ -51,5 +51,10 @@ func TestRepairWritesNoHTTPSWithoutACertificate(t *testing.T) {
 		g.Write(fake.InventoryText(3, "", "        etcd_scheme: https\n"))
 		r := g.Refusal(g.Operator(), procedure.RepairMember{Hosts: fake.Hosts[2:3], Since: time.Now()}, "settings-readable")
 		require.Contains(t, r.Found, "no peer-cert-file")
+
+		for _, h := range fake.Hosts[:3] { // a real member does not answer at the wrong scheme
+			g.World.Machines[h].Hidden = true
+		}
+		g.Refusal(g.Operator(), procedure.RepairMember{Hosts: fake.Hosts[2:3], Since: time.Now()}, "settings-readable")
 	})
 }

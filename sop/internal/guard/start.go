@@ -20,7 +20,7 @@ func WithStartSafeguards(p plan.Plan, v view.View) plan.Plan {
 	var writes []plan.Step // the open steps so far that write a configuration or a unit
 	var stopped, started []string
 	safeguards := restartSafeguards
-	if p.NoCluster {
+	if slices.ContainsFunc(p.Steps(), func(s plan.Step) bool { return plan.TraitsOfAction(s.Act).FoundsCluster }) {
 		safeguards = StartSafeguards
 	}
 	p.Stages = slices.Clone(p.Stages)

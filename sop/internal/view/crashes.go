@@ -48,7 +48,7 @@ var crashSignatures = []struct {
 		"unexpected fault address", "fatal error: fault", "sigbus", "found data inconsistency", "database file (",
 	}},
 	{CrashConfig, []string{
-		"failed to verify flags", "unrecognized level", "invalid value ", "--election-timeout", "--heartbeat-interval", "auto-compaction", "compactionretention",
+		"failed to verify flags", "flag provided but not defined", "unrecognized level", "invalid value ", "--election-timeout", "--heartbeat-interval", "auto-compaction", "compactionretention",
 		"invalid auth options", "cipher suite", "tls version",
 	}},
 }
