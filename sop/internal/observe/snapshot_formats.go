@@ -106,6 +106,10 @@ func (s *Site) WithPlainSnapshot(ctx context.Context, put host.PutFile, states .
 	}
 	if u.backup != put.From || !reflect.DeepEqual(u.states, states) {
 		u.backup, u.path, u.sum = "", filepath.Join(s.State, "unpacked."+s.Group), put.SHA256
+		if isSameFile(put.From, u.path) {
+			u.path = ""
+			return put, fmt.Errorf("%s is etcdrill's work file: move it elsewhere to restore it", put.From)
+		}
 		err := UnpackSnapshot(ctx, put.From, u.path)
 		if err == nil && len(states) > 0 {
 			u.sum, err = correctSnapshot(u.path, put.SHA256, states)
@@ -117,6 +121,12 @@ func (s *Site) WithPlainSnapshot(ctx context.Context, put host.PutFile, states .
 	}
 	put.From, put.SHA256 = u.path, u.sum
 	return put, nil
+}
+
+func isSameFile(a, b string) bool {
+	first, errA := os.Stat(a)
+	second, errB := os.Stat(b)
+	return errA == nil && errB == nil && os.SameFile(first, second)
 }
 
 // correctSnapshot writes states to the copy of a verified snapshot, and returns the copy's new SHA-256.

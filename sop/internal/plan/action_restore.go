@@ -13,6 +13,15 @@ type NotePatroniRestore struct {
 	States []datadir.PatroniState
 }
 
+// String names the leaders, so that the hash of a reviewed plan covers them.
+func (a NotePatroniRestore) String() string {
+	text := a.NoteRestore.String()
+	for _, s := range a.States {
+		text += ", " + s.LeaderKey() + ": " + OrNone(s.Leader)
+	}
+	return text
+}
+
 // SendCorrectedSnapshot sends a copy of a snapshot in which Patroni's keys have the given states.
 type SendCorrectedSnapshot struct {
 	Host     string

@@ -44,11 +44,12 @@ func (p Restore) patroniGroups(v view.View) (groups []patroniGroup) {
 	}
 	for _, cluster := range step.PostgresClusters(v) {
 		var prefixes, unread []string
-		scope := cluster // as in Pigsty
+		scope, mayHavePatroni := cluster, false // the name is the scope in Pigsty
 		for _, pg := range v.Wanted.PostgresOf(cluster) {
 			hv := view.HostOrZero(v, pg.Host)
 			reported, _ := view.PatroniInstanceOn(v, pg.Host)
 			scope = cmp.Or(reported, scope)
+			mayHavePatroni = mayHavePatroni || reported != "" || !hv.Reachable() || view.CheckReadableOn(v, pg.Host, view.PatroniClient(hv).Path) != nil
 			prefix := patroniPrefix(hv)
 			if prefix == "" {
 				unread = append(unread, pg.Host)
@@ -56,7 +57,7 @@ func (p Restore) patroniGroups(v view.View) (groups []patroniGroup) {
 				hosts[prefix], prefixes = append(hosts[prefix], pg.Host), append(prefixes, prefix)
 			}
 		}
-		if len(unread) == len(v.Wanted.PostgresOf(cluster)) && len(inSnapshot[scope]) == 1 { // as in a dry run without root
+		if mayHavePatroni && len(unread) == len(v.Wanted.PostgresOf(cluster)) && len(inSnapshot[scope]) == 1 { // as in a dry run without root
 			prefixes = inSnapshot[scope]
 		}
 		for _, prefix := range slices.Compact(slices.Sorted(slices.Values(prefixes))) {
@@ -97,6 +98,9 @@ func (p Restore) patroniStates(v view.View, note view.Restoring) (states []datad
 	for _, g := range p.patroniGroups(v) {
 		s := datadir.PatroniState{Prefix: g.prefix}
 		c := choosePrimary(v, g.hosts, p.Snapshot.Leaders[s.LeaderKey()])
+		if len(c.doubts) > 0 && p.Snapshot.Leaders[s.LeaderKey()] == "" {
+			continue // no key promotes an instance, so Patroni decides with its keys as they are
+		}
 		s.Leader, s.SystemID = c.primary.Name, c.primary.systemID
 		if len(c.answered) > 0 {
 			s.Paused = new(cmp.Or(c.primary.Paused, c.primary.Name == "" && c.answered[0].Paused))
@@ -117,7 +121,7 @@ func (p Restore) checkPrimaries(v view.View, states []datadir.PatroniState) (out
 	for _, g := range p.patroniGroups(v) {
 		key := g.prefix + "leader"
 		switch c := choosePrimary(v, g.hosts, leaders[key]); {
-		case len(c.doubts) > 0:
+		case len(c.doubts) > 0 && !c.isOutdated(leaders[key]):
 			if p.Snapshot.Leaders[key] != "" || leaders[key] != "" { // otherwise the restore decides nothing for this cluster
 				doubts = append(doubts, c.doubts...)
 			}
@@ -198,7 +202,8 @@ func warnOfStoppedPatronis(pl *plan.Plan, v view.View) {
 		hv := view.HostOrZero(v, h)
 		c := view.PatroniClient(hv)
 		if hv.Facts.Units[c.Unit].Load == "loaded" && !observe.RunsClient(hv, c) && observe.UsesCluster(v, plan.EndpointChange{}.RefreshFor(h, c)) {
-			plan.WarnOfFollowUp(pl, fmt.Sprintf("start Patroni on %s once etcd is back, on the primary's host first: systemctl start %s", h, c.Unit))
+			plan.WarnOfFollowUp(pl, fmt.Sprintf("start Patroni on %s once etcd is back, on the primary's host first: systemctl start %s; "+
+				"then check the VIP: reloadConfig -vips", h, c.Unit))
 		}
 	}
 }

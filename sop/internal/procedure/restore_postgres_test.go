@@ -104,6 +104,28 @@ func TestRestoreWithAnUnknownPrimary(t *testing.T) {
 	})
 }
 
+// The stopped instance was the primary, and may have writes that the others lack.
+func TestRestoreWithAStoppedPrimary(t *testing.T) {
+	testenv.Slow(t)
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		pg := loseEtcdAfterSwitchover(g)
+		pg.Leader = ""
+		g.World.Machines[fake.PgHosts[1]].Patroni.On = false
+		r := g.Refusal(g.Operator(), g.Restore(time.Now()), "postgres-leader")
+		require.Equal(t, fake.PgHosts[1], r.Host)
+		require.Contains(t, r.Found, "Patroni is stopped")
+	})
+}
+
+func TestRestoreDistrustsAPrimaryOnAnOldTimeline(t *testing.T) {
+	testenv.Slow(t)
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		pg := loseEtcdAfterSwitchover(g)
+		pg.Timeline, g.World.Machines[pg.Leader].Patroni.Behind = 2, 1
+		require.Contains(t, g.Refusal(g.Operator(), g.Restore(time.Now()), "postgres-leader").Found, "a later timeline")
+	})
+}
+
 // A rerun gives the remaining members the recorded keys, although it would choose others now. The
 // fake rejects members whose keys differ.
 func TestRestoreResumesWithTheRecordedKeys(t *testing.T) {

@@ -52,6 +52,21 @@ func (i pgInstance) isBehind(o pgInstance) bool {
 	return i.Written < o.Written
 }
 
+// isContradictedBy reports whether another instance shows that this primary is an old one, or
+// belongs to another PostgreSQL cluster.
+func (i pgInstance) isContradictedBy(o pgInstance) bool {
+	laterTimeline := i.Timeline != 0 && o.Timeline > i.Timeline
+	otherSystem := i.systemID != "" && o.systemID != "" && i.systemID != o.systemID
+	return laterTimeline || otherSystem
+}
+
+// isOutdated reports whether the instance with this name is known to lack data that another has.
+func (c primaryChoice) isOutdated(name string) bool {
+	return slices.ContainsFunc(c.answered, func(i pgInstance) bool {
+		return i.Name == name && i.Runs() && !i.Leads() && i.Written != 0 && slices.ContainsFunc(c.answered, i.isBehind)
+	})
+}
+
 // A primaryChoice says which instance of a PostgreSQL cluster gets the leader key.
 type primaryChoice struct {
 	primary pgInstance // zero if Patroni has to hold a leader race
@@ -71,6 +86,7 @@ func choosePrimary(v view.View, hosts []string, named string) (c primaryChoice) 
 				"add -waive=postgres-leader:" + h + "; Patroni then promotes the best of the other instances, and writes that only that host has are lost"}, permanent)))
 	}
 	var running, primaries []pgInstance
+	var stopped []string
 	for _, h := range hosts {
 		i, err := instanceOn(v, h)
 		hv := view.HostOrZero(v, h)
@@ -82,7 +98,10 @@ func choosePrimary(v view.View, hosts []string, named string) (c primaryChoice) 
 			doubt(h, false, err.Error())
 			continue
 		case err != nil:
-			continue // it takes no part in a leader race
+			if hv.Facts.Units[view.PatroniClient(hv).Unit].Load == "loaded" {
+				stopped = append(stopped, h)
+			}
+			continue
 		case i.Runs() && i.Leads():
 			primaries = append(primaries, i)
 		case !i.Runs(): // it may be in the middle of a demotion
@@ -96,10 +115,19 @@ func choosePrimary(v view.View, hosts []string, named string) (c primaryChoice) 
 	}
 	switch {
 	case len(primaries) == 1:
+		if i := slices.IndexFunc(c.answered, primaries[0].isContradictedBy); i >= 0 {
+			doubt(c.answered[i].host, true, fmt.Sprintf("%s runs as the primary, but %s has a later timeline or another system identifier",
+				primaries[0].Name, c.answered[i].Name))
+			return c
+		}
 		c.primary, c.doubts = primaries[0], nil
 		return c
 	case len(primaries) > 1:
 		doubt(primaries[1].host, true, fmt.Sprintf("%s and %s both run as the primary", primaries[0].Name, primaries[1].Name))
+	case len(c.answered) > 0: // if every Patroni is stopped, no instance is promoted before the user starts one
+		for _, h := range stopped {
+			doubt(h, true, "no primary runs, and Patroni is stopped on "+h+", which may have the latest data")
+		}
 	}
 	if len(c.doubts) > 0 {
 		return c

@@ -38,6 +38,24 @@ func ReconnectPostgres(v view.View, token string, without ...string) (r Endpoint
 	return r
 }
 
+// SkippingLeaderless lets the steps of ReconnectPostgres skip the vip-managers of a PostgreSQL
+// cluster whose primary has not returned, so that it does not hold up the other clusters.
+// PostgresProblem reports it.
+func SkippingLeaderless(steps []plan.Step, id uint64) []plan.Step {
+	for i, s := range steps {
+		if s.ID == plan.StepCheckPostgres {
+			continue
+		}
+		steps[i].Until = func(v view.View) error {
+			if v.ClusterID() == id && checkLeaderKey(observe.PostgresState(v, plan.PostgresCluster(s))) != nil {
+				return nil
+			}
+			return s.Until(v)
+		}
+	}
+	return steps
+}
+
 // RepairVIPs returns the steps that restart each vip-manager that is older than the running
 // cluster, or whose VIP is misplaced. It leaves out the PostgreSQL clusters that have one of the given hosts.
 func RepairVIPs(v view.View, without ...string) (r EndpointUpdate) {
@@ -72,6 +90,12 @@ func PostgresProblem(v view.View) string {
 	founded := foundingTime(v)
 	for _, p := range PatroniClusters(v) {
 		if err := checkLeaderKey(p); err != nil && len(p.Reports) > 0 {
+			if len(vipManagerHosts(v, p)) > 0 {
+				return err.Error() + "; when that is repaired, run: reloadConfig -vips"
+			}
+			return err.Error()
+		}
+		if err := checkLeaderVIPManager(v, p); err != nil {
 			return err.Error()
 		}
 		for _, h := range vipManagerHosts(v, p) {
@@ -81,6 +105,18 @@ func PostgresProblem(v view.View) string {
 		}
 	}
 	return ""
+}
+
+// checkLeaderVIPManager returns an error if the primary lacks the VIP because its vip-manager has failed.
+func checkLeaderVIPManager(v view.View, p observe.PostgresView) error {
+	hv := view.HostOrZero(v, p.Leader)
+	name := plan.VIPManagerClient(hv).Unit
+	unit := hv.Facts.Units[name]
+	hasFailed := unit.Active == "failed" || unit.Active == "activating" && unit.PID == 0
+	if ip, _ := vipConfig(v, p.Leader); hasFailed && ip != "" && !view.IsLoopback(ip) && !view.HasAddress(v, p.Leader, ip) {
+		return fmt.Errorf("the VIP %s is not on %s, the leader of %s, because vip-manager has failed there; see: journalctl -u %s", ip, p.Leader, p.Name, name)
+	}
+	return nil
 }
 
 // checkLeaderKey returns an error unless a primary holds the leader key. It ignores the replicas,
@@ -118,11 +154,20 @@ func usesNewCluster(cluster string, id uint64) plan.Condition {
 	}
 }
 
-// primaryHoldsKey is PostgresHealthy for a cluster that has just been without etcd.
-func primaryHoldsKey(p observe.PostgresView) plan.Safeguard {
+// mayTakeVIP is PostgresHealthy for a restart of vip-manager on a host, in a cluster that has just
+// been without etcd. The leader's vip-manager adds the VIP, so no other host may have it.
+func mayTakeVIP(p observe.PostgresView, h string) plan.Safeguard {
 	s := PostgresHealthy(p)
 	s.Holds = func(v view.View) error {
-		if err := checkLeaderKey(observe.PostgresState(v, p.Name)); err != nil {
+		now := observe.PostgresState(v, p.Name)
+		ip, _ := vipConfig(v, h)
+		for _, other := range p.Hosts {
+			if h == now.Leader && other != h && !view.IsLoopback(ip) && view.HasAddress(v, other, ip) {
+				return &plan.Refusal{Host: other, Found: fmt.Sprintf("the VIP %s is still on %s, so a restart on the leader would put it on two hosts", ip, other),
+					Needed: "no replica with the VIP", Hint: "start vip-manager on " + other + ", or remove the address there, and run the same command again"}
+			}
+		}
+		if err := checkLeaderKey(now); err != nil {
 			return &plan.Refusal{Host: p.Hosts[len(p.Hosts)-1], Found: err.Error(), Needed: "a PostgreSQL leader that holds its leader key in etcd",
 				Hint: "etcd is running; see Patroni's log, repair the PostgreSQL cluster, and run the same command again"}
 		}
@@ -148,7 +193,7 @@ func restartVIPManagers(v view.View, p observe.PostgresView, founded time.Time, 
 		a := vipRefresh(v, h)
 		status, _ := plan.ListStatusOf(v, a)
 		return plan.Step{ID: plan.StepRestartVIPManager, Title: title, Host: h, Also: p.Hosts, Act: RestartVIPManager(v, h), Until: until, Shake: true,
-			Needs: []plan.Safeguard{VIPVersionSupported(h, p.Name), VIPConfigValid(h), listsLiveVoter(h), ClientCanConnect(a, status == plan.ListEditable), primaryHoldsKey(p)}}
+			Needs: []plan.Safeguard{VIPVersionSupported(h, p.Name), VIPConfigValid(h), listsLiveVoter(h), ClientCanConnect(a, status == plan.ListEditable), mayTakeVIP(p, h)}}
 	}
 	for _, h := range hosts { // first, so that two hosts never have the VIP
 		if ip, _ := vipConfig(v, h); h != p.Leader && view.HasAddress(v, h, ip) {
