@@ -121,7 +121,7 @@ func ReloadConfig(
 	only *string, // only these hosts or kinds of file, comma separated: 10.10.10.10, etcd.conf, etcdctl.sh, patroni.yml, vip-manager.yml, patronictl.yml, targets, client-files
 	settings *bool, // also apply the inventory's timing, quota and etcd_extra_config to the members
 	restart *bool, // restart the members afterwards, one at a time
-	vips *bool, // restart each vip-manager that still runs with an old list
+	vips *bool, // restart each vip-manager that has an old list, or whose VIP does not follow the primary
 	plan *bool, // dry run: show the steps and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
