@@ -245,7 +245,7 @@ func HistoryCompacted(ctx context.Context, ev *Evidence, p CompletedCommand) err
 	return nil
 }
 
-// RotationGoals: every member has other certificates than before. If the trusted CAs
+// RotationGoals requires that every member has other certificates than before. If the trusted CAs
 // change, every member was restarted too, because etcd reads them only at its start.
 func RotationGoals(ctx context.Context, ev *Evidence, args []string) ([]Goal, error) {
 	// Certificates have times in whole seconds: one of this very second would count as new.
