@@ -19,6 +19,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdrill/etcdrill/lab/etcdutl"
 	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/config"
@@ -212,6 +213,31 @@ func TestAdviceKeepsTheData(t *testing.T) {
 			in.stop(h11, h12)
 			in.force(h10)
 		}},
+		{"a stray member beside a stopped majority", three, "split-cluster", h10, "", "old", func(in incident) {
+			in.stop(h10, h11, h12)
+			in.configure(h12, "initial-cluster:.*", "initial-cluster: etcd-3=https://"+h12+":2380")
+			in.bootstrap(h12)
+			in.put(h12, "new")
+			require.Contains(in.t, in.report().Diagnoses[0].Choices[1].Commands[0], "stopMember "+h12)
+		}},
+		{"restored on one host", three, "member-foreign", "", "", "new old", func(in incident) {
+			file := filepath.Join(in.t.TempDir(), "backup.db")
+			done(in.t, in.Rig, sop.Snapshot{File: file, Since: time.Now()})
+			in.put(h10, "new")
+			in.stop(h12)
+			in.remove(h12, "member")
+			require.NoError(in.t, etcdutl.Run([]string{"snapshot", "restore", file, "--data-dir=" + in.file(h12, ""), "--name=default",
+				"--initial-cluster=default=http://localhost:2380", "--initial-advertise-peer-urls=http://localhost:2380"}))
+			in.start(h12)
+			in.put(h10, "new") // the others have a leader
+		}},
+		{"every peer port was changed", three, "addresses-changed", "", "", "old", func(in incident) {
+			in.stop(h10, h11, h12)
+			for _, h := range []string{h10, h11, h12} {
+				in.configure(h, ":2380", ":2390")
+				act(in.t, in.Rig, h, host.Systemctl{Verb: host.Start, Unit: config.UnitName, NoBlock: true})
+			}
+		}},
 		{"rolled back, restored", one, "data-rolled-back", "backup.db", "", "old", rolledBack},
 		{"rolled back, accepted", one, "data-rolled-back", "as it is", "", "", rolledBack},
 		{"deleted under the only member", one, "data-not-on-disk", "", "", "old", func(in incident) { in.remove(h10, "member/snap/db") }},
@@ -301,6 +327,10 @@ func TestAdviceKeepsTheData(t *testing.T) {
 			d := r.Diagnoses[0]
 			require.Equal(t, tc.diagnosis, d.ID, r.Text())
 			require.Equal(t, tc.choose != "", len(d.Choices) > 1, r.Text())
+			if len(d.Choices) == 1 && d.Choices[0].OnlyIf != "" {
+				in.paste(d.Choices[0].Commands)
+				r = in.report()
+			}
 			if tc.choose != "" {
 				require.Greater(t, len(r.Copies), 1)
 				require.Len(t, d.Remedy, 1)

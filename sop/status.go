@@ -72,7 +72,7 @@ type Severity = advice.Severity
 const (
 	SeverityCritical = advice.SeverityCritical // the cluster does not serve, or data is at risk
 	SeverityError    = advice.SeverityError    // a member or a client is broken, or procedures refuse to run
-	SeverityWarning  = advice.SeverityWarning  // everything serves, and something has to be updated
+	SeverityWarning  = advice.SeverityWarning  // everything serves, but the data, the quorum or a client is at risk
 	SeverityInfo     = advice.SeverityInfo     // nothing has to be done
 )
 

@@ -40,6 +40,9 @@ func (p *scenarioRunner) followRemedies(ctx context.Context, ex *Executor, first
 	}
 	for round := 1; round <= remedyRounds; round++ {
 		for _, found := range due {
+			if len(found.Choices) == 1 && found.Choices[0].OnlyIf != "" { // a fault that lasts meets the condition
+				found.Remedy = found.Choices[0].Commands
+			}
 			for _, line := range found.Remedy {
 				if err := p.runRemedyLine(ctx, ex, line); err != nil {
 					return fmt.Errorf("round %d, remedy of %s: %w", round, found.ID, err)

@@ -262,6 +262,9 @@ func (t *CapturedTwin) backUp(ctx context.Context, r *Rig, taken time.Time) erro
 	return err
 }
 
+// notReproduced are the diagnoses about production's hardware, history and other runs.
+var notReproduced = []string{"slow-disk", "slow-peer-link", "database-fragmented", "auto-compaction-off", "run-in-progress"}
+
 // compareDiagnoses lists the diagnoses that only production or only the twin has. So a state that a
 // capture cannot describe is not lost silently.
 func (t *CapturedTwin) compareDiagnoses(ctx context.Context, r *Rig) error {
@@ -279,7 +282,7 @@ func (t *CapturedTwin) compareDiagnoses(ctx context.Context, r *Rig) error {
 		own = append(own, strings.TrimSpace(d.ID+" "+d.Host))
 	}
 	for _, d := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(captured, own)))) {
-		if d == "slow-disk" { // a twin does not have production's disks
+		if slices.Contains(notReproduced, d) {
 			continue
 		}
 		if len(t.Databases) > 0 && strings.HasPrefix(d, "endpoints-without-member") { // Patroni's files are not written yet

@@ -7,7 +7,7 @@ type Severity string
 const (
 	SeverityCritical Severity = "critical" // the cluster does not serve, or data is at risk
 	SeverityError    Severity = "error"    // a member or a client is broken, or procedures refuse to run
-	SeverityWarning  Severity = "warning"  // everything serves, and something has to be updated
+	SeverityWarning  Severity = "warning"  // everything serves, but the data, the quorum or a client is at risk
 	SeverityInfo     Severity = "info"     // nothing has to be done
 )
 
@@ -18,6 +18,11 @@ type Finding struct {
 	Remedy        []Command
 	Choices       []Choice
 	Severity      Severity // overrides the rule's, if set
+	Cause         string   // likewise
+	Evidence      []string
+	// OnlyIf is a condition for the Remedy that only a person can check. Such a remedy is shown as
+	// a choice, so that nobody pastes it as the next step.
+	OnlyIf string
 }
 
 // A Choice is one way to resolve a finding. See Choice for the fields.

@@ -36,7 +36,7 @@ func (v Verdict) Conflict() bool { return v.Relation == Diverged || v.Relation =
 // Compare says how a relates to b.
 func Compare(a, b Copy) Verdict {
 	if a.Cluster != 0 && b.Cluster != 0 && a.Cluster != b.Cluster {
-		return Verdict{Unrelated, fmt.Sprintf("%s belongs to cluster %x, and %s to cluster %x", a, a.Cluster, b, b.Cluster), !a.Empty}
+		return Verdict{Unrelated, fmt.Sprintf("%s belongs to cluster %x, and %s to cluster %x", a, a.Cluster, b, b.Cluster), !a.Empty && a.ContainedIn != b.Cluster}
 	}
 	sharedLog, differsAt := compareLogs(a, b)
 	if differsAt != 0 {

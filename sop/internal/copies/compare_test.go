@@ -22,6 +22,7 @@ func TestCompare(t *testing.T) {
 	}{
 		"only the ID is equal":            {Copy{Cluster: 1}, Unknown, false},
 		"another cluster":                 {Copy{Cluster: 2}, Unrelated, true},
+		"a restored snapshot of it":       {Copy{Cluster: 2, ContainedIn: 1}, Unrelated, false},
 		"another, empty cluster":          {Copy{Cluster: 2, Empty: true}, Unrelated, false},
 		"a prefix of the log":             {Copy{Commit: 6, Log: log(5, 7, 8)}, Behind, false},
 		"only empty entries are equal":    {Copy{Commit: 4, Log: log(4, 0)}, Unknown, false},

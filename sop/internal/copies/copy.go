@@ -37,21 +37,25 @@ type Copy struct {
 	Hashes         []Hash
 	Log            []datadir.Entries
 
-	Empty     bool     // no client has written to it
-	Removed   bool     // its member's removal is committed in its own WAL
-	Inspected bool     // there was an attempt to read its files
-	Verified  bool     // its database was read from end to end, and is intact
-	Keys      int      // live keys, if it is Verified
-	Peers     []string // the peer URLs of all members, if it is Verified
-	Voters    []string // those of the voters
-	Damage    string   // what is wrong with its database
-	WALDamage string
+	Empty       bool     // no client has written to it
+	Removed     bool     // its member's removal is committed in its own WAL
+	Inspected   bool     // there was an attempt to read its files
+	Verified    bool     // its database was read from end to end, and is intact
+	Keys        int      // live keys, if it is Verified
+	Peers       []string // the peer URLs of all members, if it is Verified
+	Voters      []string // those of the voters
+	OwnPeerURLs []string // those of its own member
+	Damage      string   // what is wrong with its database
+	WALDamage   string
 
 	// Leader is set only if there are several leaders at once, each confirmed by a quorum.
 	Leader uint64
 	// Current is set if it has everything that its cluster had committed when the copies
 	// that are not Running were read.
 	Current bool
+	// ContainedIn is the ID of another cluster that had the same hash at this copy's revision, and so
+	// has all its writes. The copy is then a restored snapshot of that cluster.
+	ContainedIn uint64
 	// Unpublished are the founding members that have never served in its history.
 	Unpublished []uint64
 }

@@ -23,16 +23,17 @@ import (
 
 // A Backend describes the content of a member's database.
 type Backend struct {
-	Revision  int64             // of the newest key or restore; zero if it has none
-	Compacted int64             // revision of the last compaction
-	Index     uint64            // of the last applied raft entry
-	Keys      int               // live keys
-	Members   []uint64          // sorted IDs
-	PeerURLs  []string          // sorted
-	Voters    []string          // the first peer URL of each
-	Storage   string            // storage version; empty before 3.6
-	Auth      bool              // authentication is enabled
-	Leaders   map[string]string // values of leader keys, such as Patroni's
+	Revision  int64               // of the newest key or restore; zero if it has none
+	Compacted int64               // revision of the last compaction
+	Index     uint64              // of the last applied raft entry
+	Keys      int                 // live keys
+	Members   []uint64            // sorted IDs
+	PeerURLs  []string            // sorted
+	Voters    []string            // the first peer URL of each
+	URLsOf    map[uint64][]string // the peer URLs, by member ID
+	Storage   string              // storage version; empty before 3.6
+	Auth      bool                // authentication is enabled
+	Leaders   map[string]string   // values of leader keys, such as Patroni's
 
 	sums   map[[2]uint64]uint32 // of each revision; only from FetchBackend
 	writes []write              // to the keys that are counted; only from FetchBackend
@@ -151,6 +152,10 @@ func (b *Backend) readMember(value []byte) {
 	}
 	if json.Unmarshal(value, &m) == nil { // an entry that cannot be parsed is ignored
 		b.Members, b.PeerURLs = append(b.Members, m.ID), append(b.PeerURLs, m.PeerURLs...)
+		if b.URLsOf == nil {
+			b.URLsOf = map[uint64][]string{}
+		}
+		b.URLsOf[m.ID] = m.PeerURLs
 		if !m.Learner && len(m.PeerURLs) > 0 {
 			b.Voters = append(b.Voters, m.PeerURLs[0])
 		}

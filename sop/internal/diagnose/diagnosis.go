@@ -21,8 +21,11 @@ type Diagnosis struct {
 	Host string `json:"host"`
 	// Message says what was found in this cluster.
 	Message string `json:"message"`
-	// Cause explains the kind of failure in one sentence.
+	// Cause explains the kind of failure in one sentence, or says that the cause is not known.
 	Cause string `json:"cause"`
+	// Evidence is what else was seen: failed connections, errors in etcd's log, and differences
+	// between a member's data, its configuration, the member list and the inventory.
+	Evidence []string `json:"evidence,omitempty"`
 	// Manual is what a person has to do or decide before the remedy, if anything.
 	Manual string `json:"manual,omitempty"`
 	// Loses says which data the remedy discards. It is empty if nothing is lost.
@@ -30,8 +33,8 @@ type Diagnosis struct {
 	// Remedy is a list of shell commands for the admin host, to be run in order. It is
 	// just "status" if only a person can act, or if an earlier Diagnosis comes first.
 	Remedy []string `json:"remedy"`
-	// Choices are set if the administrator has to decide which data to keep. Run the
-	// commands of only one of them.
+	// Choices are set if the administrator has to decide which data to keep, or to check a
+	// condition first. Run the commands of at most one of them.
 	Choices []Choice `json:"choices,omitempty"`
 }
 
@@ -40,6 +43,8 @@ type Choice struct {
 	Keeps    string   `json:"keeps"`
 	Loses    string   `json:"loses"`
 	Commands []string `json:"commands"`
+	// OnlyIf is a condition that a person has to check before running the commands, if any.
+	OnlyIf string `json:"only_if,omitempty"`
 }
 
 // A Rule describes one known failure. It has either detect or member. Both read nothing but
@@ -55,12 +60,14 @@ type Rule struct {
 	// member checks one host of the inventory. A host gets only the first finding of such
 	// rules, which is the root cause.
 	member func(v view.View, s view.MemberState) *advice.Finding
+	// showsEvidence adds health.Evidence to its findings.
+	showsEvidence bool
 }
 
 // Rules is the table of known failures, in the order in which they have to be repaired.
 func Rules() []Rule {
-	return slices.Concat(inventoryRules(), accessRules(), SettingsRules(), quorumRules(), copyRules(), memberRules(), membershipRules(),
-		healthRules(), storageRules(), clientProbeRules(), clientRules(), authRules(), maintenanceRules(), []Rule{blockedRule()})
+	return slices.Concat(inventoryRules(), accessRules(), SettingsRules(), withEvidence(quorumRules()), copyRules(), withEvidence(memberRules()), withEvidence(membershipRules()),
+		healthRules(), storageRules(), clientProbeRules(), clientRules(), authRules(), maintenanceRules(), trendRules(), []Rule{blockedRule(), runRule()})
 }
 
 // DiagnosisIDs returns the IDs that a Diagnosis can have.
@@ -84,6 +91,9 @@ func ApplyRules(v view.View) []Diagnosed {
 	add := func(r Rule, found ...advice.Finding) {
 		for _, f := range found {
 			f.Severity, f.Loses = cmp.Or(f.Severity, r.Severity), lossesWithMissingWrites(f, v)
+			if r.showsEvidence {
+				f.Evidence = evidenceOn(v, f.Host)
+			}
 			all = append(all, Diagnosed{r, f})
 		}
 	}
@@ -109,7 +119,7 @@ func ApplyRules(v view.View) []Diagnosed {
 		return slices.Index([]advice.Severity{advice.SeverityWarning, advice.SeverityInfo}, d.Severity)
 	}
 	slices.SortStableFunc(all, func(a, b Diagnosed) int { return late(a) - late(b) })
-	return withholdRefused(v, all)
+	return accountForRun(v, withholdRefused(v, all))
 }
 
 // isExplained reports whether one of the diagnoses accounts for a safeguard's refusal.
@@ -146,16 +156,20 @@ func unexplainedFailures(v view.View, known []Diagnosed) (all []advice.Finding) 
 // ToDiagnosis returns the form that reports use, with the commands formatted for the caller. A problem
 // without a remedy gets the advice to check again.
 func (d Diagnosed) ToDiagnosis(v view.View, caller advice.Caller) Diagnosis {
-	remedy := d.Remedy
+	var choices []Choice
+	remedy, loses := d.Remedy, d.Loses
+	if d.OnlyIf != "" && len(remedy) > 0 {
+		choices = []Choice{{Keeps: "the current data", Loses: loses, Commands: advice.FormatCommands(caller, v, remedy), OnlyIf: d.OnlyIf}}
+		remedy, loses = nil, ""
+	}
 	if len(remedy) == 0 && d.Severity != advice.SeverityInfo {
 		remedy = []advice.Command{advice.CheckAgain()}
 	}
-	var choices []Choice
 	for _, c := range d.Choices {
-		choices = append(choices, Choice{c.Keeps, c.Loses, advice.FormatCommands(caller, v, c.Commands)})
+		choices = append(choices, Choice{Keeps: c.Keeps, Loses: c.Loses, Commands: advice.FormatCommands(caller, v, c.Commands)})
 	}
-	return Diagnosis{ID: d.Rule.ID, Severity: d.Severity, Host: d.Host, Message: d.Message, Cause: d.Rule.Cause,
-		Manual: d.Manual, Loses: d.Loses, Remedy: advice.FormatCommands(caller, v, remedy), Choices: choices}
+	return Diagnosis{ID: d.Rule.ID, Severity: d.Severity, Host: d.Host, Message: d.Message, Cause: cmp.Or(d.Cause, d.Rule.Cause),
+		Evidence: d.Evidence, Manual: d.Manual, Loses: loses, Remedy: advice.FormatCommands(caller, v, remedy), Choices: choices}
 }
 
 // Diagnose returns the known failures that a View shows, in the order in which to repair
@@ -176,8 +190,14 @@ func (d Diagnosis) Text() string {
 	var b strings.Builder
 	b.WriteString(Explanation(d))
 	for i, c := range d.Choices {
-		b.WriteString(plan.WrapText(fmt.Sprintf("  choice %d: ", i+1), "    ", view.Plain("keep "+c.Keeps, false)))
-		b.WriteString(plan.WrapText("    loses  ", strings.Repeat(" ", 11), view.Plain(c.Loses, false)))
+		head, text := fmt.Sprintf("  choice %d: ", i+1), "keep "+c.Keeps
+		if c.OnlyIf != "" {
+			head, text = "  only if ", c.OnlyIf+":"
+		}
+		b.WriteString(plan.WrapText(head, "    ", view.Plain(text, false)))
+		if c.Loses != "" {
+			b.WriteString(plan.WrapText("    loses  ", strings.Repeat(" ", 11), view.Plain(c.Loses, false)))
+		}
 		for _, line := range c.Commands {
 			b.WriteString(plan.WrapCommand("    run    ", view.Plain(line, false)))
 		}
@@ -202,7 +222,11 @@ func Explanation(d Diagnosis) string {
 	if !d.NeedsAction() && len(d.Remedy) == 0 {
 		return b.String()
 	}
-	for _, row := range [][2]string{{"cause", d.Cause}, {"first", d.Manual}, {"loses", d.Loses}} {
+	rows := [][2]string{{"cause", d.Cause}}
+	for _, line := range d.Evidence {
+		rows = append(rows, [2]string{"seen", line})
+	}
+	for _, row := range append(rows, [2]string{"first", d.Manual}, [2]string{"loses", d.Loses}) {
 		if row[1] != "" {
 			b.WriteString(plan.WrapText(fmt.Sprintf("  %-7s", row[0]), strings.Repeat(" ", 9), view.Plain(row[1], false)))
 		}

@@ -15,6 +15,7 @@ import (
 // observes again a second later, so that an election is not taken for a failure, and then
 // collects the evidence of Investigate. It changes nothing.
 func Examine(ctx context.Context, s *observe.Site) (view.View, error) {
+	holder, running := s.LocalRun()
 	v, err := s.Observe(ctx, view.WithProbesLinks(view.Scope{AllHosts: true, Hash: true, Disks: true}, true))
 	if err != nil {
 		return v, err
@@ -37,7 +38,17 @@ func Examine(ctx context.Context, s *observe.Site) (view.View, error) {
 			view.SetSlowHosts(&v, slices.DeleteFunc(slow, func(h string) bool { return v.LookAt(h).Fsync < time.Second }))
 		}
 	}
-	return s.ProbeClients(ctx, Investigate(ctx, s, v), view.ProbeClients(view.Scope{})), ctx.Err()
+	if !running && v.Linear {
+		holder, running = s.RemoteRun(ctx)
+	}
+	v = s.ProbeClients(ctx, Investigate(ctx, s, v), view.ProbeClients(view.Scope{}))
+	if !running { // one may have begun meanwhile
+		holder, running = s.LocalRun()
+	}
+	if running && s.CurrentLock() == nil {
+		view.SetActiveRun(&v.Admin, holder.String())
+	}
+	return v, ctx.Err()
 }
 
 // Investigate returns v with what is too expensive to collect from a healthy cluster: the

@@ -323,7 +323,8 @@ func TestEveryDiagnosisHasATestOfItsRemedy(t *testing.T) {
 			tested = append(tested, string(m[1]))
 		}
 	}
-	notes := []string{"voter-count", "slow-disk", "data-set-aside", "endpoints-overridden", "former-host-unreachable"} // they have no remedy
+	notes := []string{"voter-count", "slow-disk", "data-set-aside", "endpoints-overridden", "former-host-unreachable", // they have no remedy
+		"slow-peer-link", "database-fragmented", "auto-compaction-off", "run-in-progress"}
 	untested := slices.DeleteFunc(diagnose.DiagnosisIDs(), func(id string) bool { return slices.Contains(tested, id) || slices.Contains(notes, id) })
 	require.Empty(t, untested, "add a case to remedyCases, or a scenario to suite diagnosis")
 }

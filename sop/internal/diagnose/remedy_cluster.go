@@ -47,8 +47,10 @@ func recoverVoters(v view.View, down []view.MemberState) advice.Finding {
 		f.Remedy = []advice.Command{advice.Run(advice.TargetStartMember, view.JoinHosts(start))}
 	case len(cutOff) == 0 && slices.ContainsFunc(down, func(s view.MemberState) bool { return s.Reachable && health.DataNeedsRoot(v, s.Host) }):
 		return needsRootFinding(f.Message)
-	default:
+	case len(cutOff) > 0 || hasFailedPeerConnection(v):
 		f.Manual = reconnect
+	default:
+		f.Cause, f.Manual = unknownCause, readLogsHint(v)
 	}
 	return f
 }

@@ -34,7 +34,7 @@ func adviseAddition(v view.View, name string, alsoMissing ...string) advice.Comm
 
 // mustRebuild reports whether a member has to be removed and added again.
 func mustRebuild(v view.View, s view.MemberState) bool {
-	return s.Listed && s.IsExpected(v) && s.Reachable && (s.HasLostData() && !view.ServesOtherCluster(v, s) || view.DivergenceEvidence(v, s.Host) != nil || view.HasUnexplainedCrash(v, s))
+	return s.Listed && s.IsExpected(v) && s.Reachable && (s.HasLostData() && !view.ServesOtherCluster(v, s) || view.DivergenceEvidence(v, s.Host) != nil)
 }
 
 // adviseClearHost stops what runs on a host, removes its member if it has one, and sets its data
@@ -54,13 +54,14 @@ func adviseClearHost(v view.View, s view.MemberState, alsoMissing ...string) (re
 }
 
 // AdviseRebuildMembers replaces every member whose data is unusable with a new one on the same host.
-// All are removed first: no member can be added while a voter is down.
-func AdviseRebuildMembers(v view.View) (remedy []advice.Command) {
+// All are removed first: no member can be added while a voter is down. The members on the hosts
+// in also are replaced although their data is not known to be unusable.
+func AdviseRebuildMembers(v view.View, also ...string) (remedy []advice.Command) {
 	if !v.Linear {
 		return nil
 	}
 	broken := slices.Concat( // a member that answers cannot be removed while another is down
-		view.MemberStatesWhere(v, func(s view.MemberState) bool { return !s.Alive && mustRebuild(v, s) }),
+		view.MemberStatesWhere(v, func(s view.MemberState) bool { return !s.Alive && (mustRebuild(v, s) || slices.Contains(also, s.Host)) }),
 		view.MemberStatesWhere(v, func(s view.MemberState) bool { return s.Alive && mustRebuild(v, s) }))
 	var names []string
 	for _, s := range broken {

@@ -223,14 +223,26 @@ func obstacleText(r *plan.Refusal) string {
 }
 
 // shorten ends a remedy before a later call that would be refused, if a removal has made progress
-// by then. Otherwise it returns that refusal.
+// by then and has cost no voter. Otherwise it returns that refusal.
 func shorten(f *advice.Finding, v view.View) *plan.Refusal {
 	at, r := LaterRefusal(v, f.Remedy)
-	if r == nil || !f.Remedy[at-1].Calls(advice.TargetRemoveMember, advice.TargetAddMember) {
+	if r == nil || !f.Remedy[at-1].Calls(advice.TargetRemoveMember, advice.TargetAddMember) || costsVoter(v, f.Remedy[:at]) {
 		return r
 	}
 	f.Manual, f.Remedy = strings.TrimSpace(f.Manual+" Afterwards, status says how to go on."), f.Remedy[:at]
 	return nil
+}
+
+// costsVoter reports whether some calls remove a voter that serves the cluster's data, or whose data
+// may be intact, and do not add it again.
+func costsVoter(v view.View, calls []advice.Command) bool {
+	return slices.ContainsFunc(view.MemberStates(v), func(s view.MemberState) bool {
+		isCalled := func(target advice.TargetName) bool {
+			return slices.ContainsFunc(calls, func(a advice.Command) bool { return a.Calls(target) && a.Operand() == s.Host })
+		}
+		useful := s.Listed && !view.IsJoining(s.Member) && s.Reachable && !mustRebuild(v, s)
+		return useful && isCalled(advice.TargetRemoveMember) && !isCalled(advice.TargetAddMember)
+	})
 }
 
 // checkChoices withholds all choices if one would be refused: the rest would make the decision.

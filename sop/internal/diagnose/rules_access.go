@@ -31,7 +31,7 @@ func accessRules() []Rule {
 		{ID: "inventory-urls-wrong", Severity: advice.SeverityError, explains: append(access, "inventory-agrees", "no-member"), detect: inventoryURLsWrong,
 			Cause: "The members use a different scheme, port or address than the inventory says."},
 		{ID: "cluster-changed", Severity: advice.SeverityError, explains: []string{"remembered-cluster"}, detect: clusterChanged,
-			Cause: "The cluster was rebuilt by other means, or this is the wrong inventory."},
+			Cause: "The cause is not known: the cluster may have been rebuilt by other means, or this may be the wrong inventory."},
 	}
 }
 
@@ -81,9 +81,12 @@ func clusterChanged(v view.View) []advice.Finding {
 		return nil
 	}
 	record := filepath.Join(filepath.Dir(v.Inventory.Path), ".etcdrill", "cluster-id."+v.Wanted.Name)
-	return []advice.Finding{{Message: fmt.Sprintf("cluster %s answers, but this inventory was last used with cluster %s", view.ID(v.ClusterID()), view.ID(v.Admin.ClusterID)),
-		Manual: "Check that this is the right inventory and that the cluster was rebuilt on purpose. The command deletes the recorded ID.",
-		Remedy: []advice.Command{advice.RunLocal("rm", record)}}}
+	message := fmt.Sprintf("cluster %s answers, but this inventory was last used with cluster %s", view.ID(v.ClusterID()), view.ID(v.Admin.ClusterID))
+	if health.StoppedDataHidden(v) { // it may be the only copy of the recorded cluster
+		return []advice.Finding{needsRootFinding(message)}
+	}
+	return []advice.Finding{{Message: message, Manual: "Check that this is the right inventory.",
+		OnlyIf: "the cluster was rebuilt on purpose, so that the recorded ID can be deleted", Remedy: []advice.Command{advice.RunLocal("rm", record)}}}
 }
 
 // unreachableBecause is the reason why a host cannot be reached over SSH.

@@ -109,6 +109,9 @@ func choicesOfData(v view.View, reason string) (all []advice.Choice) {
 					others = append(others, c)
 				}
 			}
+			if stop := adviseStopStrays(v, reason); stop != nil && best.Cluster == v.Admin.ClusterID && len(kept) >= view.Quorum(len(v.Wanted.Hosts)) {
+				commands = stop
+			}
 		}
 		c := advice.Choice{Keeps: "the data on " + strings.Join(hostsOfCopies(kept), ", "), Commands: commands,
 			Loses: "writes that are only on " + strings.Join(hostsOfCopies(others), ", ") + "; that data is set aside"}
@@ -121,6 +124,20 @@ func choicesOfData(v view.View, reason string) (all []advice.Choice) {
 		all = append(all, c)
 	}
 	return all
+}
+
+// adviseStopStrays stops a cluster that serves in place of the recorded one, which can then start
+// again without a restore. It returns nil if that is not possible.
+func adviseStopStrays(v view.View, reason string) []advice.Command {
+	strays := health.StrayMembers(v)
+	if len(strays) == 0 {
+		return nil
+	}
+	stop := waiveRecordedCluster(v, advice.Run(advice.TargetStopMember, view.JoinHosts(strays)), reason)
+	if WouldRefuse(v, stop) != nil {
+		return nil
+	}
+	return []advice.Command{stop, advice.CheckAgain().With(advice.FlagSudo)}
 }
 
 // sameRaftGroup reports whether two copies are of running members that list each other.
@@ -168,9 +185,6 @@ func splitBrainFinding(v view.View) advice.Finding {
 		return s.Data == view.DataForeign && s.Owner.Cluster == v.Admin.ClusterID
 	}); len(old) > 0 {
 		f.Message = fmt.Sprintf("cluster %s answers, but %s has data of cluster %s, which this inventory was last used with", view.ID(v.ClusterID()), view.JoinHosts(old), view.ID(v.Admin.ClusterID))
-		if len(old) >= view.Quorum(len(v.Wanted.Hosts)) {
-			f.Manual += " The old cluster needs no restore if you stop etcd on the other hosts with systemctl, and run status again."
-		}
 	}
 	return f
 }

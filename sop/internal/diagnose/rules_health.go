@@ -85,11 +85,12 @@ func uncheckedHealth(v view.View) (all []string) {
 	return all
 }
 
-const slowMemberHint = "Check the disk (iostat -x 1, and \"slow fdatasync\" in etcd's log), the CPU and the memory. If a defragmentation is running, wait."
+const slowMemberHint = "Check for a slow disk (iostat -x 1, and \"slow fdatasync\" in etcd's log), then the CPU and the memory. If a defragmentation is running, wait."
 
 func memberSlow(v view.View, s view.MemberState) *advice.Finding {
-	f := &advice.Finding{Message: "the member on " + s.Host + " can be reached, but answers too slowly; the usual cause is a slow disk", Manual: slowMemberHint}
+	f := &advice.Finding{Message: "the member on " + s.Host + " can be reached, but answers too slowly", Manual: slowMemberHint}
 	if h := view.ReportedHealth(s.Report); h != nil && h.Stalls > 0 {
+		f.Cause = "The member waits for its disk."
 		f.Message += fmt.Sprintf(", and %s took more than a second since it started", view.Pluralize(h.Stalls, "WAL fsync"))
 	}
 	if health.StallsAlone(v, s) {

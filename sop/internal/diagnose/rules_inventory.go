@@ -15,9 +15,9 @@ func inventoryRules() []Rule {
 			Cause: "The inventory has an error, and procedures refuse to run until it is corrected."},
 		{ID: "inventory-clients-unknown", Severity: advice.SeverityWarning, detect: unknownClients,
 			Cause: "The inventory leaves clients of etcd unknown, and procedures that involve clients refuse to run."},
-		{ID: "data-dir-differs", Severity: advice.SeverityWarning, detect: DataDirDiffers,
+		{ID: "data-dir-differs", Severity: advice.SeverityInfo, detect: DataDirDiffers,
 			Cause: "A member keeps its data in a different directory than the inventory says."},
-		{ID: "layout-differs", Severity: advice.SeverityWarning, detect: LayoutDiffers,
+		{ID: "layout-differs", Severity: advice.SeverityInfo, detect: LayoutDiffers,
 			Cause: "A member has another unit, user, name or path than the inventory says."},
 	}
 }
@@ -40,7 +40,7 @@ func LayoutDiffers(v view.View) []advice.Finding {
 	all := contradictionFindings(v, false)
 	for _, h := range v.Wanted.Hosts {
 		if found := view.FoundInstallation(view.HostOrZero(v, h.Name)); found != nil && !found.Own() && !found.Opaque && len(found.Others) > 0 {
-			all = append(all, advice.Finding{Host: h.Name, Message: fmt.Sprintf("%s on %s has no member, but there is one in %s", found.Unit, h.Name, strings.Join(found.Others, " and in ")),
+			all = append(all, advice.Finding{Host: h.Name, Severity: advice.SeverityWarning, Message: fmt.Sprintf("%s on %s has no member, but there is one in %s", found.Unit, h.Name, strings.Join(found.Others, " and in ")),
 				Manual: "If that is this cluster's member, set etcd_systemd_unit to its unit in " + v.Inventory.Path + ".", Remedy: []advice.Command{advice.Run(advice.TargetInventoryCheck)}})
 		}
 	}

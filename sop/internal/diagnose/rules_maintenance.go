@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
-	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -23,7 +22,7 @@ func maintenanceRules() []Rule {
 	return []Rule{
 		{ID: "tls-expiring", Severity: advice.SeverityWarning, explains: []string{"certificates"}, detect: certificatesExpiring,
 			Cause: "A certificate expires soon; after that, no peer or client can connect to the member."},
-		{ID: "ca-rotation-unfinished", Severity: advice.SeverityWarning, detect: rotationUnfinished,
+		{ID: "ca-rotation-unfinished", Severity: advice.SeverityInfo, detect: rotationUnfinished,
 			Cause: "A CA rotation was started and not finished."},
 		{ID: "versions-mixed", Severity: advice.SeverityWarning, explains: []string{"versions"}, detect: versionsMixed,
 			Cause: "An upgrade or a downgrade was started and not finished."},
@@ -33,8 +32,6 @@ func maintenanceRules() []Rule {
 			Cause: "The member runs, but will not start after a reboot."},
 		{ID: "voter-count", Severity: advice.SeverityInfo, detect: findingsOfTexts(voterCountNotes, ""),
 			Cause: "A cluster needs three voters to tolerate one failure, and five to tolerate two."},
-		{ID: "slow-disk", Severity: advice.SeverityInfo, detect: findingsOfTexts(engine.SlowDiskWarnings, ""),
-			Cause: "Slow syncs of the write-ahead log delay writes and can cause elections."},
 		{ID: "data-set-aside", Severity: advice.SeverityInfo, detect: dataSetAside,
 			Cause: "Procedures move old data aside instead of deleting it, and it takes space until you delete it."},
 	}

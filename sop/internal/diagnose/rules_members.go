@@ -67,13 +67,13 @@ func memberFaultTexts() map[health.MemberFaultID]memberFaultText {
 		health.FaultPermissionDenied:    text(permissionDenied, "The user that runs etcd may not open one of the member's files."),
 		health.FaultCrashLoop:           text(crashLoop, "etcd exits each time that systemd starts it."),
 		health.FaultStopped:             text(memberStopped, "etcd is not running on the member's host."),
-		health.FaultSlow:                text(memberSlow, "etcd waits for its disk, or is overloaded. The network to the admin host works."),
+		health.FaultSlow:                text(memberSlow, "The cause is not known. The network to the admin host works."),
 		health.FaultClientURLUnreachable: text(clientURLUnreachable, "The member answers on its own host, "+
 			"but a firewall or a route blocks the admin host."),
-		health.FaultUnresponsive:    text(unresponsive, "etcd runs but does not answer: it is suspended, its disk hangs, or it cannot reach its peers."),
+		health.FaultUnresponsive:    text(unresponsive, unknownCause),
 		health.FaultPartitioned:     text(partitioned, "The member runs, but cannot exchange messages with the leader."),
-		health.FaultHostUnreachable: text(hostGone, "The member's host is down or disconnected from the network.", "reachable", "references-reachable", "unreachable"),
-		health.FaultForeign:         text(foreignData, "The host has data of another cluster (cluster ID mismatch), often because etcd was started with an empty directory and initial-cluster-state new.", "own-data", "nothing-pending"),
+		health.FaultHostUnreachable: text(hostGone, unknownCause, "reachable", "references-reachable", "unreachable"),
+		health.FaultForeign:         text(foreignData, "The host has data of another cluster (cluster ID mismatch).", "own-data", "nothing-pending"),
 		health.FaultWiped:           text(dataMissing, "The member has lost its data, and cannot rejoin under its old ID without putting acknowledged writes at risk.", "blank-host", "nothing-pending"),
 		health.FaultDataDamaged:     text(dataDamaged, "The member's write-ahead log or database is damaged."),
 	}
@@ -161,8 +161,8 @@ func crashLoop(v view.View, s view.MemberState) *advice.Finding {
 	case s.Data == view.DataUnknown && s.Crash.Line == "":
 		f.Manual, f.Remedy = "Only root can read its log and its data directory.", []advice.Command{advice.CheckAgain().With(advice.FlagSudo)}
 	case v.Linear && view.HasUnexplainedCrash(v, s):
-		f.Manual = fmt.Sprintf("If you can remove the cause, do that and run startMember %s; journalctl -u %s there has the whole log. Otherwise the commands rebuild the member.", s.Host, view.UnitName(v, s.Host))
-		f.Remedy = AdviseRebuildMembers(v)
+		f.Manual = fmt.Sprintf("Remove the cause and run startMember %s; journalctl -u %s there has the whole log.", s.Host, view.UnitName(v, s.Host))
+		f.OnlyIf, f.Remedy = "the cause is in the member's data directory, so that it has to be rebuilt", AdviseRebuildMembers(v, s.Host)
 	}
 	return f
 }
@@ -194,6 +194,7 @@ func unresponsive(v view.View, s view.MemberState) *advice.Finding {
 		return new(needsRootFinding(f.Message))
 	}
 	if health.WaitsForBlockedPeers(v, s) {
+		f.Cause = "The member waits for peers that it is not connected to."
 		f.Message, f.Manual = f.Message+"; "+health.BlockedPeers(v, s.Host), "Open the peer ports between the members, in both directions."
 	}
 	return f
@@ -207,6 +208,7 @@ func partitioned(v view.View, s view.MemberState) *advice.Finding {
 	case len(health.StrayHosts(v)) > 0:
 		f.Manual = "To have its links checked, add " + strings.Join(health.StrayHosts(v), ", ") + " to the inventory."
 	default:
+		f.Cause = unknownCause
 		f.Manual = "Its peer port accepts connections. Check for packet loss between the members; the command restarts it."
 	}
 	return f
@@ -221,16 +223,18 @@ func hostGone(v view.View, s view.MemberState) *advice.Finding {
 	case guard.IsReachableFromPeers(v, s.Host):
 		f.Manual = "The other members reach it, so it may be serving. Repair the network between the admin host and " + s.Host + "."
 	case v.Linear:
-		f.Manual = "If " + s.Host + " can be brought back, do that: its member rejoins by itself. Run the commands only if the host is gone for good, and then add another one with addMember."
+		f.Manual = "If " + s.Host + " is rebooting, wait. Otherwise bring it back: its member rejoins by itself. If it is gone for good, remove its member and add another host."
 		if view.NeverServed(s.Member) {
 			f.Manual = "Its member has never served in this cluster, so " + s.Host + " may have the only copy of an earlier one. If you bring the host back, keep etcd from " +
-				"starting there and run status -sudo. Run the commands only if the host is gone for good."
+				"starting there and run status -sudo."
 		}
+		var names []string
 		for _, gone := range observe.GoneHosts(v) {
 			if gone.Listed && !guard.IsReachableFromPeers(v, gone.Host) && view.AccessAdvice(view.HostOrZero(v, gone.Host), "") == "" {
-				f.Remedy = append(f.Remedy, adviseRemoval(v, gone.Member))
+				f.Remedy, names = append(f.Remedy, adviseRemoval(v, gone.Member)), append(names, gone.Host)
 			}
 		}
+		f.OnlyIf = strings.Join(names, " and ") + " will never come back"
 	}
 	return f
 }

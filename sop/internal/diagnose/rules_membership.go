@@ -20,7 +20,7 @@ func membershipRules() []Rule {
 	drift := []string{"inventory-agrees", "references-reachable", "reachable", "blank-host"}
 	return []Rule{
 		{ID: "member-unstarted", Severity: advice.SeverityError, explains: pending, detect: unstartedMembers,
-			Cause: "A member was added and never started, or its peer URL is mistyped; it blocks every other membership change."},
+			Cause: "A member was added and has not joined; it blocks every other membership change."},
 		{ID: "learner-left", Severity: advice.SeverityError, explains: pending, detect: leftoverLearners,
 			Cause: "A learner was added and neither promoted nor removed; it blocks every other membership change."},
 		{ID: "member-not-in-inventory", Severity: advice.SeverityError, explains: memberSafeguards(drift...), detect: membersNotInInventory,
@@ -33,6 +33,9 @@ func membershipRules() []Rule {
 func foreignData(v view.View, s view.MemberState) *advice.Finding {
 	f := &advice.Finding{Message: fmt.Sprintf("%s has data of cluster %s, and this is cluster %s (cluster ID mismatch)", s.Host, view.ID(s.Owner.Cluster), view.ID(view.OwnClusterID(v))),
 		Manual: "Check that you no longer need cluster " + view.ID(s.Owner.Cluster) + ".", Loses: "nothing of this cluster; the other cluster's data on " + s.Host + " is set aside", Remedy: AdviseRebuildMembers(v)}
+	if c, _ := view.CopyOn(v, s.Host); c.ContainedIn != 0 {
+		f.Cause, f.Manual = "The host serves an earlier state of this cluster's data under another ID, as after a restore on that host alone.", ""
+	}
 	if view.ServesOtherCluster(v, s) || !s.Reachable {
 		f.Manual = fmt.Sprintf("The host is in use by another cluster. Remove its member from this cluster with etcdctl member remove "+
 			"%s, and remove the host from the inventory.", view.ID(s.Member.ID))
@@ -138,7 +141,7 @@ func membersNotInInventory(v view.View) (all []advice.Finding) {
 			f.Manual = "Add its host to the inventory, with the etcd_peer_port that it uses."
 		case v.Linear:
 			f.Message += ", and does not answer"
-			f.Manual, f.Remedy = "If it can be brought back, do that. Run the command only if it is gone for good.", []advice.Command{adviseRemoval(v, m)}
+			f.Manual, f.OnlyIf, f.Remedy = "If its host is rebooting, wait. Otherwise bring it back.", s.Host+" will never come back", []advice.Command{adviseRemoval(v, m)}
 		}
 		all = append(all, f)
 	}

@@ -23,11 +23,11 @@ func SettingsRules() []Rule {
 			Cause: "A member's unit, environment file or configuration file is missing or cannot be understood."},
 		{ID: "settings-rejected", Severity: advice.SeverityError, detect: rejectedConfigurations,
 			Cause: "A running member's settings or binary were changed, and etcd exits when it is started with them."},
-		{ID: "settings-drift", Severity: advice.SeverityWarning, detect: settingsDrift,
+		{ID: "settings-drift", Severity: advice.SeverityInfo, detect: settingsDrift,
 			Cause: "The inventory or a member's configuration was changed, and the other was not."},
 		{ID: "settings-differ", Severity: advice.SeverityWarning, detect: differingSettings,
 			Cause: "A setting, or a file that it names, was changed on some members only."},
-		{ID: "restart-pending", Severity: advice.SeverityWarning, detect: pendingRestarts,
+		{ID: "restart-pending", Severity: advice.SeverityInfo, detect: pendingRestarts,
 			Cause: "etcd reads its settings only when it starts."},
 	}
 }
@@ -128,7 +128,11 @@ func differingSettings(v view.View) []advice.Finding {
 	members := configuredMembers(v)
 	_, differences := plan.CommonSettings(v, members)
 	var texts []string
+	severity := advice.SeverityInfo
 	for _, d := range differences {
+		if !settings.Lookup(d.Key).Diagnostic() {
+			severity = advice.SeverityWarning
+		}
 		wanted, _ := plan.WantedSettings(v, members[0].Host)
 		if _, set := wanted[d.Key]; !set || d.InFile { // else it is reported as drift
 			texts = append(texts, d.Text)
@@ -137,7 +141,7 @@ func differingSettings(v view.View) []advice.Finding {
 	if len(texts) == 0 {
 		return nil
 	}
-	return []advice.Finding{{Message: "members differ from each other: " + strings.Join(texts, "; "),
+	return []advice.Finding{{Severity: severity, Message: "members differ from each other: " + strings.Join(texts, "; "),
 		Manual: "Put the right values into " + plan.ExtraConfigVariable + " in the inventory. Copy a file that differs from the member that has the right one.",
 		Remedy: []advice.Command{advice.Run(advice.TargetReloadConfig).With(advice.FlagSettings).With(advice.FlagRestart)}}}
 }

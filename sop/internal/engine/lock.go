@@ -70,7 +70,7 @@ func acquireLock(ctx context.Context, s *observe.Site, v view.View, procedure st
 			}
 		}
 	}
-	if err := acquireLockFile(s, l, &self); err != nil {
+	if err := acquireLockFile(ctx, s, l, &self); err != nil {
 		return err
 	}
 	l.Self, l.ClusterLockPending = self, where.clusterPending

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -26,7 +27,25 @@ func inodeOf(f *os.File) string {
 	return fmt.Sprintf("%d:%d", st.Dev, st.Ino)
 }
 
-func acquireLockFile(s *observe.Site, l *observe.RunLock, self *observe.Holder) error {
+// lockExclusively locks a file. It does not wait for another run, but it does for status, which takes
+// a shared lock for a moment to see whether a run is in progress.
+func lockExclusively(ctx context.Context, f *os.File) (err error) {
+	const attempts, pause = 100, 10 * time.Millisecond
+	fd := int(f.Fd())
+	for range attempts {
+		err = unix.Flock(fd, unix.LOCK_EX|unix.LOCK_NB)
+		if !errors.Is(err, unix.EWOULDBLOCK) || unix.Flock(fd, unix.LOCK_SH|unix.LOCK_NB) != nil {
+			break
+		}
+		_ = unix.Flock(fd, unix.LOCK_UN)
+		if err := observe.Sleep(ctx, pause); err != nil {
+			return err
+		}
+	}
+	return err
+}
+
+func acquireLockFile(ctx context.Context, s *observe.Site, l *observe.RunLock, self *observe.Holder) error {
 	if err := observe.MakeStateDir(s.State); err != nil {
 		return fmt.Errorf("take the lock: %w", err)
 	}
@@ -35,7 +54,7 @@ func acquireLockFile(s *observe.Site, l *observe.RunLock, self *observe.Holder) 
 	if err != nil {
 		return fmt.Errorf("take the lock: %w", err)
 	}
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
+	if err := lockExclusively(ctx, f); err != nil {
 		defer f.Close()
 		if !errors.Is(err, unix.EWOULDBLOCK) {
 			return fmt.Errorf("take the lock: %w", err)

@@ -55,10 +55,17 @@ etcd_debugging_mvcc_watcher_total 7
 etcd_disk_wal_fsync_duration_seconds_bucket{le="+Inf"} 1000
 etcd_network_active_peers{Local="a1",Remote="b2"} 1
 etcd_network_active_peers{Local="a1",Remote="c3"} 0
+etcd_disk_backend_commit_duration_seconds_bucket{le="0.256"} 90
+etcd_disk_backend_commit_duration_seconds_bucket{le="+Inf"} 100
+etcd_network_peer_round_trip_time_seconds_bucket{To="b2",le="0.5"} 90
+etcd_network_peer_round_trip_time_seconds_bucket{To="b2",le="+Inf"} 100
+etcd_network_peer_round_trip_time_seconds_bucket{To="c3",le="0.5"} 9
+etcd_network_peer_round_trip_time_seconds_bucket{To="c3",le="+Inf"} 10
 `
 	health, err := m.Health(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, Health{Stalls: 3, Peers: []uint64{0xb2}}, health)
+	require.Equal(t, Health{Stalls: 3, Peers: []uint64{0xb2}, Commit: 256 * time.Millisecond,
+		RoundTrips: map[uint64]time.Duration{0xb2: 500 * time.Millisecond, 0xc3: 0}}, health)
 
 	body = "etcd_debugging_mvcc_watcher_total many\n"
 	_, err = m.Watchers(t.Context())

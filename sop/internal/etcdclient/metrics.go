@@ -42,24 +42,48 @@ type Health struct {
 	Fsync  time.Duration // lower bound for the 99th percentile of its WAL fsyncs
 	Stalls int           // WAL fsyncs since its start that took more than a second
 	Peers  []uint64      // members that it is connected to now
+	// Commit and RoundTrips are lower bounds for the 99th percentiles of its database commits, and of
+	// its round trips by peer. They are zero until there are enough samples.
+	Commit     time.Duration
+	RoundTrips map[uint64]time.Duration
 }
 
 // Health scrapes the member's metrics once.
 func (m *Conn) Health(ctx context.Context) (Health, error) {
 	var h Health
-	var fsyncs histogram
+	var fsyncs, commits histogram
+	roundTrips := map[string]*histogram{}
 	err := m.metrics(ctx, samples{
-		"etcd_disk_wal_fsync_duration_seconds_bucket": fsyncs.add,
+		"etcd_disk_wal_fsync_duration_seconds_bucket":      fsyncs.add,
+		"etcd_disk_backend_commit_duration_seconds_bucket": commits.add,
+		"etcd_network_peer_round_trip_time_seconds_bucket": func(labels string, count float64) {
+			to := label(labels, "To")
+			if roundTrips[to] == nil {
+				roundTrips[to] = &histogram{}
+			}
+			roundTrips[to].add(labels, count)
+		},
 		"etcd_network_active_peers": func(labels string, active float64) {
-			_, remote, _ := strings.Cut(labels, `Remote="`)
-			remote, _, _ = strings.Cut(remote, `"`)
-			if id, err := strconv.ParseUint(remote, 16, 64); err == nil && active > 0 {
+			if id, err := strconv.ParseUint(label(labels, "Remote"), 16, 64); err == nil && active > 0 {
 				h.Peers = append(h.Peers, id)
 			}
 		},
 	})
 	h.Fsync, h.Stalls = fsyncs.quantile(0.99), fsyncs.above(1)
+	h.Commit, h.RoundTrips = commits.percentile99(), map[uint64]time.Duration{}
+	for to, times := range roundTrips {
+		if id, err := strconv.ParseUint(to, 16, 64); err == nil {
+			h.RoundTrips[id] = times.percentile99()
+		}
+	}
 	return h, err
+}
+
+// label returns the value of one of a sample's labels.
+func label(labels, name string) string {
+	_, value, _ := strings.Cut(labels, name+`="`)
+	value, _, _ = strings.Cut(value, `"`)
+	return value
 }
 
 // Ping checks that the member's HTTP server responds. It requests a path that does not exist,
@@ -131,9 +155,7 @@ type histogram struct {
 }
 
 func (h *histogram) add(labels string, count float64) {
-	le, _ := strings.CutPrefix(labels, `{le="`)
-	le, _, _ = strings.Cut(le, `"`)
-	if bound, err := strconv.ParseFloat(le, 64); err == nil {
+	if bound, err := strconv.ParseFloat(label(labels, "le"), 64); err == nil {
 		h.bounds, h.counts = append(h.bounds, bound), append(h.counts, count)
 	}
 }
@@ -146,6 +168,15 @@ func (h histogram) above(seconds float64) int {
 		}
 	}
 	return 0
+}
+
+// percentile99 is zero while a single slow observation would decide it.
+func (h histogram) percentile99() time.Duration {
+	const enough = 100
+	if len(h.counts) == 0 || h.counts[len(h.counts)-1] < enough {
+		return 0
+	}
+	return h.quantile(0.99)
 }
 
 // quantile returns the lower bound of the bucket that contains the quantile q. The true value

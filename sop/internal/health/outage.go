@@ -22,6 +22,7 @@ const (
 	OutageVotersSlow
 	OutageMembersUnreachable
 	OutageVotersNotInInventory
+	OutageAddressesChanged
 	OutageVotersDown // a majority still has its data
 	OutageMembersRunUnseen
 	OutageDataDirUnknown
@@ -35,6 +36,7 @@ const (
 	NoCluster            = "no-cluster"
 	ClusterUnreachable   = "cluster-unreachable"
 	SplitCluster         = "split-cluster"
+	AddressesChanged     = "addresses-changed"
 	QuorumLost           = "quorum-lost"
 	MajorityLost         = "majority-lost"
 )
@@ -59,6 +61,8 @@ func (o Outage) ID() string {
 		return ProcedureInterrupted
 	case OutageSplitBrain:
 		return SplitCluster
+	case OutageAddressesChanged:
+		return AddressesChanged
 	case OutageNeverCreated:
 		return NoCluster
 	case OutageMembersUnreachable, OutageVotersNotInInventory, OutageMembersRunUnseen:
@@ -93,13 +97,15 @@ func ClassifyOutage(v view.View) Outage {
 		o.Cause = OutageMembersUnreachable
 	case o.onlyNonVotersLeft(v):
 		o.Cause = OutageVotersNotInInventory
+	case tooManyMoved(v):
+		o.Cause = OutageAddressesChanged
 	case o.quorumCanStart(v):
 		o.Cause = OutageVotersDown
 	case o.unseenMembersMatter(v):
 		o.Cause = OutageMembersRunUnseen
 	case len(o.Unlocated) > 0:
 		o.Cause = OutageDataDirUnknown
-	case stoppedDataHidden(v):
+	case StoppedDataHidden(v):
 		o.Cause = OutageDataUnreadable
 	default:
 		o.Cause = outageDataLost
@@ -153,8 +159,8 @@ func firstCreateUnfinished(v view.View) bool {
 	return v.Admin.ClusterID == 0 && CreateUnfinished(v) && !MayHaveServed(v)
 }
 
-// stoppedDataHidden reports whether only root could read the data of a member that does not answer.
-func stoppedDataHidden(v view.View) bool {
+// StoppedDataHidden reports whether only root could read the data of a member that does not answer.
+func StoppedDataHidden(v view.View) bool {
 	return slices.ContainsFunc(guard.ReachableHostNames(v), func(h string) bool { return DataNeedsRoot(v, h) && !view.MemberStateOn(v, h).Alive })
 }
 

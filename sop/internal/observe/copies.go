@@ -33,6 +33,7 @@ func (s *Site) SurveyCopies(ctx context.Context, v view.View) view.View {
 	s.confirmLeaders(ctx, v, running)
 	s.confirmRevisions(ctx, v, running, nil)
 	s.hashRecent(ctx, v, running)
+	s.findRestoredCopies(ctx, v, found)
 	found.HiddenPeers = s.probeHiddenPeers(ctx, v)
 	s.readLogs(ctx, v, found)
 	s.readClusterPosition(ctx, v, found)
@@ -216,6 +217,36 @@ func (s *Site) hashAtCommonRevision(ctx context.Context, v view.View, voters []*
 	for i, c := range voters {
 		if slices.Equal(hashed[i].Hashes, again[i].Hashes) {
 			c.Hashes = append(c.Hashes, hashed[i].Hashes...)
+		}
+	}
+}
+
+// findRestoredCopies compares each member that answers for another cluster with the recorded one,
+// at that member's newest revision. A snapshot that was restored on one host has another cluster ID, but
+// no write of its own until a client sends it one.
+func (s *Site) findRestoredCopies(ctx context.Context, v view.View, found *view.CopySurvey) {
+	serving, ok := view.ServingCopy(v)
+	if !ok || serving.Cluster != v.Admin.ClusterID || view.ReportOn(v, serving.Host).DBUsed > MaxRecentHashSize {
+		return
+	}
+	hashOn := func(name string, revision int64) (copies.Hash, error) {
+		return WithTimeout(ctx, s.Deadlines[plan.Looking], func(ctx context.Context) (copies.Hash, error) {
+			c, err := s.MemberConn(ctx, view.ReportOn(v, name).Endpoint)
+			if err != nil {
+				return copies.Hash{}, err
+			}
+			h, err := c.HashKV(ctx, revision)
+			return copies.Hash{Since: h.GetCompactRevision(), To: revision, Sum: h.GetHash()}, err
+		})
+	}
+	for i, c := range found.OnHosts {
+		if c.Kind != copies.Running || c.Cluster == serving.Cluster || c.Empty || c.Revision > serving.Revision {
+			continue
+		}
+		own, ownErr := hashOn(c.Host, c.Revision)
+		other, otherErr := hashOn(serving.Host, c.Revision)
+		if ownErr == nil && otherErr == nil && own == other {
+			found.OnHosts[i].ContainedIn = serving.Cluster
 		}
 	}
 }

@@ -201,6 +201,7 @@ func (s *Site) readDatabaseOf(ctx context.Context, v view.View, c *copies.Copy, 
 		databases[c] = b
 	}
 	c.Inspected, c.Verified, c.Keys, c.Peers, c.Voters = true, true, b.Keys, b.PeerURLs, b.Voters
+	c.OwnPeerURLs = b.URLsOf[c.Member]
 	c.Revision, c.Applied, c.Bound = max(b.Revision, b.Compacted, 1), b.Index, b.Index
 	if c.Kind == copies.Directory && b.Index != 0 && b.Index < c.RaftSnapshot {
 		// After a crash, the leader's database may still wait under this name.

@@ -57,6 +57,9 @@ func evidenceQuestion(v view.View, name string) (q host.Question) {
 		}
 		return q
 	}
+	if v.LookAt(name).Leader == 0 { // its log has the errors of its peer connections
+		q.Journals = []string{view.UnitName(v, name)}
+	}
 	for _, h := range v.Wanted.Hosts {
 		if _, listed := v.At(h.Name); listed && h.Name != name && (v.LookAt(h.Name).Leader == 0 || v.LookAt(name).Leader == 0 || len(view.SuspectLinks(v)) > 0) {
 			q.Dial = append(q.Dial, view.WithoutScheme(v.PeerURL(h.Name)))

@@ -87,6 +87,9 @@ func (o Ending) continueText(obstacle *plan.Refusal, causes []diagnose.Diagnosed
 	var b strings.Builder
 	var remedy []advice.Command
 	for _, d := range causes {
+		if d.OnlyIf != "" && len(d.Remedy) > 0 { // status shows the commands with their condition
+			d.Remedy = []advice.Command{advice.CheckAgain()}
+		}
 		if remedy = append(remedy, d.Remedy...); len(d.Choices) > 0 {
 			remedy = append(remedy, advice.CheckAgain().With(advice.FlagSudo))
 		}

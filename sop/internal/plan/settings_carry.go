@@ -59,7 +59,9 @@ func CarrySettings(v view.View, name string, members []MemberConfig) CarriedSett
 			c.Values[QuotaSetting] = strconv.FormatInt(QuotaIn(m.Values), 10)
 		}
 	}
-	c.Differences = slices.DeleteFunc(differences, func(d SettingDifference) bool { return d.Key == QuotaSetting })
+	c.Differences = slices.DeleteFunc(differences, func(d SettingDifference) bool {
+		return d.Key == QuotaSetting || settings.Lookup(d.Key).Diagnostic()
+	})
 
 	for key, advertised := range map[string]string{"listen-peer-urls": v.PeerURL(name), "listen-client-urls": v.ClientURL(name)} {
 		if view.IsHostName(view.HostOfURL(advertised)) {

@@ -6,13 +6,15 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // StopMember stops etcd on some hosts. The members stay in the cluster and keep their
-// data, and StartMember starts them again. It never stops a quorum that serves.
+// data, and StartMember starts them again. It never stops a quorum that serves,
+// except that of a stray cluster, while the recorded one has its data on a majority of the hosts.
 type StopMember struct {
 	Hosts []string // inventory names
 }
@@ -25,8 +27,14 @@ func (p StopMember) Plan(v view.View) (plan.Plan, error) {
 	if err := checkHosts(v, p.Hosts); err != nil {
 		return plan.Plan{}, err
 	}
-	needs := []plan.Safeguard{guard.InventoryValid(), guard.NotManagedByKubeadm(), guard.HostsReachable(p.Hosts...), guard.CredentialsValid(), guard.ClusterIDAsRecorded(), keepsQuorum(p.Hosts)}
-	pl := plan.Plan{Needs: needs, Reached: []plan.Safeguard{guard.HostsReachable(p.Hosts...)}, NoCluster: !v.Linear, Parting: p.Hosts}
+	// A stray cluster is stopped whole. Safeguard remembered-cluster has to be waived for that.
+	stray := view.JoinHosts(health.StrayMembers(v)) == strings.Join(p.Hosts, ",")
+	var quorum []plan.Safeguard
+	if !stray {
+		quorum = append(quorum, keepsQuorum(p.Hosts))
+	}
+	needs := append([]plan.Safeguard{guard.InventoryValid(), guard.NotManagedByKubeadm(), guard.HostsReachable(p.Hosts...), guard.CredentialsValid(), guard.ClusterIDAsRecorded()}, quorum...)
+	pl := plan.Plan{Needs: needs, Reached: []plan.Safeguard{guard.HostsReachable(p.Hosts...)}, NoCluster: !v.Linear || stray, Parting: p.Hosts}
 	var staying []string
 	for _, m := range v.LivingVoters() {
 		if h := v.HostOf(m); !slices.Contains(p.Hosts, h) {
@@ -37,11 +45,11 @@ func (p StopMember) Plan(v view.View) (plan.Plan, error) {
 	for _, h := range p.Hosts {
 		if s := view.MemberStateOn(v, h); s.Data == view.DataForeign {
 			pl.Needs = append(pl.Needs, guard.DataBelongsToCluster(h))
-		} else if v.Linear && s.Alive && !s.Member.Learner {
+		} else if v.Linear && s.Alive && !s.Member.Learner && !stray {
 			steps = append(steps, plan.Step{ID: plan.StepTransferLeader, Title: "transfer the leadership", Host: h, Act: plan.MoveLeader{From: h, To: staying},
 				Until: plan.AnyOf(guard.UnitStopped(h), othersAgreeOnLeader(s.Member.ID, h)), Patience: plan.Electing, Etcd: true, Needs: []plan.Safeguard{hasTransferee(h, staying...)}})
 		}
-		stop := step.WithSafeguards(step.StopUnit(v, h), keepsQuorum(p.Hosts))
+		stop := step.WithSafeguards(step.StopUnit(v, h), quorum...)
 		stop.Patience = plan.Starting // systemd kills a process that hangs only after its own timeout
 		steps = append(steps, stop)
 	}

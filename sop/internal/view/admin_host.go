@@ -62,6 +62,8 @@ type AdminView struct {
 	Begun []string
 	// departing is set by diagnose.Investigate; see observe.Site.DepartingHosts.
 	departing map[string]string
+	// activeRun describes the run that holds the cluster's lock; only diagnose.Examine sets it.
+	activeRun string
 	// Connections are the local addresses of etcdrill's own connections to members, as
 	// "address:port".
 	Connections []string

@@ -82,11 +82,11 @@ func CrashFromLog(u host.Unit, journal string) Crash {
 	}
 	for _, s := range crashSignatures {
 		if ContainsAny(strings.ToLower(deciding), s.texts...) {
-			return Crash{s.kind, deciding}
+			return Crash{s.kind, shortenLine(deciding)}
 		}
 	}
 	if deciding != "" {
-		return Crash{CrashOther, deciding}
+		return Crash{CrashOther, shortenLine(deciding)}
 	}
 	if looping {
 		return Crash{Kind: CrashOther}
@@ -100,7 +100,6 @@ var plainFatalLine = regexp.MustCompile(`^(panic: |fatal error: |unexpected faul
 
 // parseFatalLine reports whether a log line says why the process ended, and returns its text.
 func parseFatalLine(raw string) (string, bool) {
-	const most = 300
 	var entry struct{ Level, Msg, Error string }
 	line, fatal := strings.TrimSpace(raw), plainFatalLine.MatchString(raw)
 	if json.Unmarshal([]byte(raw), &entry) == nil {
@@ -108,10 +107,35 @@ func parseFatalLine(raw string) (string, bool) {
 		fatal = entry.Level == "fatal" || entry.Level == "panic" || entry.Msg == "failed to verify flags" || entry.Msg == "failed to start etcd"
 		line = strings.TrimSuffix(entry.Msg+": "+entry.Error, ": ")
 	}
-	if runes := []rune(line); len(runes) > most {
-		line = string(runes[:most]) + "..."
-	}
 	return line, fatal
+}
+
+// shortenLine leaves out the middle of a long error. Its innermost reason is at its end.
+func shortenLine(line string) string {
+	const head, tail = 120, 180
+	runes := []rune(line)
+	if len(runes) <= head+tail {
+		return line
+	}
+	return string(runes[:head]) + " ... " + string(runes[len(runes)-tail:])
+}
+
+// LastConnectionError returns the last warning in a member's log about a connection, or "". It does
+// not read past the member's start, or the last election that succeeded.
+func LastConnectionError(journal string) string {
+	for _, raw := range slices.Backward(strings.Split(journal, "\n")) {
+		if ContainsAny(raw, "elected leader", "starting etcd server") {
+			break
+		}
+		var entry struct{ Level, Msg, Error string }
+		if json.Unmarshal([]byte(raw), &entry) != nil || entry.Level != "warn" {
+			continue
+		}
+		if line := strings.TrimSuffix(entry.Msg+": "+entry.Error, ": "); ContainsAny(line, "dial tcp", "tls:", "x509:", "mismatch") {
+			return shortenLine(line)
+		}
+	}
+	return ""
 }
 
 // String is the deciding line, for a message.

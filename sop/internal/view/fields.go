@@ -286,6 +286,12 @@ func DepartingHosts(a AdminView) map[string]string { return a.departing }
 // SetDepartingHosts sets AdminView.departing.
 func SetDepartingHosts(a *AdminView, to map[string]string) { a.departing = to }
 
+// ActiveRun returns AdminView.activeRun.
+func ActiveRun(a AdminView) string { return a.activeRun }
+
+// SetActiveRun sets AdminView.activeRun.
+func SetActiveRun(a *AdminView, to string) { a.activeRun = to }
+
 // SetRecordedClientHosts sets AdminView.clientHosts.
 func SetRecordedClientHosts(a *AdminView, to []ClientHost) { a.clientHosts = to }
 

@@ -213,6 +213,6 @@ func HasUnexplainedCrash(v View, s MemberState) bool {
 func ServesOtherCluster(v View, s MemberState) bool {
 	return s.Data == DataForeign && s.Report.Answers() && slices.ContainsFunc(s.Report.Members, func(m Member) bool {
 		_, ours := v.Wanted.Host(v.HostOf(m))
-		return !ours
+		return !ours && m.ID != s.Report.MemberID // it is on this host, whatever its peer URL says
 	})
 }

@@ -169,6 +169,9 @@ func PresentClusters(v View) []uint64 {
 		if who, err := Identify(WALHead(hv.Facts, h)); err == nil {
 			ids = append(ids, who.Cluster)
 		}
+		if l := ReportOn(v, h.Name); l.Answers() { // this needs no root
+			ids = append(ids, l.ClusterID)
+		}
 	}
 	return SortedIDs(ids)
 }
