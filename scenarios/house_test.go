@@ -171,6 +171,7 @@ func TestOnlyFrontEndsReadArgumentsAndEnvironment(t *testing.T) {
 		"lab/embedded/lab.go os.Exit":            "Main is the whole program of a process that the lab started from this binary",
 		"lab/embedded/supervisor.go os.Exit":     "the supervisor is a process of its own, and this is its end",
 		"lab/embedded/machine/member.go os.Exit": "MemberMain is the whole program of a member's process",
+		"lab/embedded/machine/flags.go flag":     "it lists etcd's own flags in a FlagSet, and parses no arguments of this process",
 	}
 	v := violations{}
 	for _, f := range sources(t) {
@@ -178,7 +179,7 @@ func TestOnlyFrontEndsReadArgumentsAndEnvironment(t *testing.T) {
 			continue
 		}
 		for _, imp := range f.ast.Imports {
-			if p := unquote(imp.Path); p == "flag" {
+			if p := unquote(imp.Path); p == "flag" && !excused.use(f.path+" flag") {
 				v.add(f, imp, "imports flag: %s", why)
 			}
 		}
