@@ -234,7 +234,8 @@ func isResumed(c observe.Change, p plan.Procedure, v view.View, name string) boo
 	case name == observe.WholeCluster:
 		a := view.ReportedAuth(v)
 		return v.ClusterID() != 0 && (a == nil || a.On)
-	case !view.HostOrZero(v, name).Reachable():
+	}
+	if h, known := v.Host(name); !known || !h.Reachable() || memberIsGone(c, v) {
 		return false
 	}
 	return c.Restarts || slices.ContainsFunc(c.Files, func(f observe.ReplacedFile) bool { return f.Live })

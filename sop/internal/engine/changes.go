@@ -220,7 +220,7 @@ func processOn(v view.View, name string) string {
 // pendingPart returns the part of a change that waits for the member's next start, and a lockout
 // that it has left. It returns nil if there is neither.
 func pendingPart(c observe.Change, v view.View, name string) *observe.Change {
-	if name == observe.WholeCluster {
+	if name == observe.WholeCluster || memberIsGone(c, v) {
 		return nil
 	}
 	if c.Process != processOn(v, name) {
@@ -233,6 +233,12 @@ func pendingPart(c observe.Change, v view.View, name string) *observe.Change {
 		return nil
 	}
 	return &c
+}
+
+// memberIsGone reports whether the member of a change has been removed from the cluster.
+func memberIsGone(c observe.Change, v view.View) bool {
+	_, listed := v.ByID(c.Member)
+	return v.Linear && !listed
 }
 
 func replacesAnything(c observe.Change) bool {
@@ -343,7 +349,7 @@ func (r *Runner) forgetOutdatedChanges(v view.View) error {
 	for name, c := range all {
 		h, known := v.Host(name)
 		awaitsRollback := c.Failure != nil && v.Taken.Sub(c.Time) <= resumeWindow
-		if err == nil && !awaitsRollback && r.changes.state(name) == changeNone && (!known || h.Reachable()) {
+		if err == nil && !awaitsRollback && r.changes.state(name) == changeNone && (!known || h.Reachable() || memberIsGone(c, v)) {
 			err = r.Site.RecordChange(name, pendingPart(c, v, name))
 		}
 	}
