@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/command"
@@ -151,6 +152,7 @@ func TestIgnoringStaleClientsWaivesTheirSafeguard(t *testing.T) {
 }
 
 func TestWrongUsage(t *testing.T) {
+	testenv.Slow(t)
 	for line, want := range map[string]string{
 		"compact":                                "compact: give either -revision=N or -keep=N",
 		"compact -keep=1 -revision=2":            "compact: give either -revision=N or -keep=N",

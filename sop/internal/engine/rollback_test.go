@@ -175,6 +175,7 @@ func (p writeCertificate) Plan(view.View) (plan.Plan, error) {
 }
 
 func TestCertificateIsRolledBackWithoutARestart(t *testing.T) {
+	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithCerts(3)
 		before, sent := g.Content(fake.Hosts[0], config.ServerCertPath), len(g.World.Sent)

@@ -142,6 +142,7 @@ func TestNewMemberFollowsSiblingCerts(t *testing.T) {
 }
 
 func TestRotateCertsWithOnlyTheCA(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		withForeignCerts(g)

@@ -532,6 +532,7 @@ func TestMigrateBackToOneThatWasRemoved(t *testing.T) {
 // The minimum number of target hosts depends on all members before the migration. It is not
 // based only on the members that leave, and it ignores members added by an interrupted run.
 func TestMigrateToEnough(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	fake.InFakeTime(t, 5, func(g *fake.Rig) {
 		g.UpWith()

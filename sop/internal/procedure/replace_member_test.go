@@ -274,6 +274,7 @@ func TestReplaceCorruptNeedsProof(t *testing.T) {
 }
 
 func TestReplaceRefused(t *testing.T) {
+	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		require.Contains(g.T, g.Refusal(g.Operator(), fake.Replace(2, 2), "valid-host").Hint, "removeMember "+fake.Hosts[1]+", then addMember "+fake.Hosts[1])

@@ -29,6 +29,7 @@ import (
 // A full CA rotation locks no one out: neither members, nor known clients, nor an unknown
 // client that is updated between the phases.
 func TestRotateCA(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		pg := g.WithCerts(3)

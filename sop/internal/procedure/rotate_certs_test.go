@@ -36,6 +36,7 @@ func TestSignByHand(t *testing.T) {
 }
 
 func TestRotateCerts(t *testing.T) {
+	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		g.Lead(fake.Hosts[0])

@@ -40,6 +40,7 @@ func stall(g *fake.Rig, name string) {
 // A member that is partitioned, or whose disk hangs, has stale data. Neither a requested
 // snapshot nor the automatic one before a change is taken from it.
 func TestSnapshotIsOfNow(t *testing.T) {
+	testenv.Slow(t)
 	for _, ail := range []func(g *fake.Rig, name string){cutOff, stall} {
 		for i := range 3 {
 			fake.InFakeTime(t, 3, func(g *fake.Rig) {
