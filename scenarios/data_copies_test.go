@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -21,6 +22,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/lab/etcdutl"
 	"github.com/etcdrill/etcdrill/scenarios"
+	"github.com/etcdrill/etcdrill/scenarios/internal/rehearse"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -231,6 +233,17 @@ func TestAdviceKeepsTheData(t *testing.T) {
 			in.start(h12)
 			in.put(h10, "new") // the others have a leader
 		}},
+		{"data-dir is mistyped", three, "member-wiped", "", "", "old", func(in incident) {
+			in.stop(h12)
+			in.configure(h12, "/data/etcd", "/data/etdc")
+			d := in.report().Diagnoses[0]
+			require.Contains(in.t, strings.Join(d.Evidence, "\n"), "/data/etcd on "+h12+" has data of member")
+			require.Contains(in.t, d.Manual, "data-dir")
+			require.Len(in.t, d.Remedy, 1)
+			in.configure(h12, "/data/etdc", "/data/etcd")
+			in.remove(h12, "member")
+			require.NotContains(in.t, in.report().Text(), "has data of member")
+		}},
 		{"every peer port was changed", three, "addresses-changed", "", "", "old", func(in incident) {
 			in.stop(h10, h11, h12)
 			for _, h := range []string{h10, h11, h12} {
@@ -266,7 +279,7 @@ func TestAdviceKeepsTheData(t *testing.T) {
 		{"a copy of another member's data", three, "member-wiped", "", "", "old", func(in incident) {
 			in.stop(h12, h11)
 			in.remove(h12, "member")
-			require.NoError(in.t, os.CopyFS(in.file(h12, "member"), os.DirFS(in.file(h11, "member"))))
+			require.NoError(in.t, exec.Command("cp", "-a", in.file(h11, "member"), in.file(h12, "member")).Run())
 			in.start(h11)
 		}},
 		{"damaged WAL under the only member", one, "data-not-on-disk", "", "", "old", func(in incident) { rotten(in, h10) }},
@@ -342,7 +355,7 @@ func TestAdviceKeepsTheData(t *testing.T) {
 			}
 			for round := 0; r.NeedsAction(); round++ {
 				require.Less(t, round, 3, r.Text())
-				in.paste(r.Diagnoses[0].Remedy)
+				in.paste(rehearse.Actionable(r)[0].Remedy)
 				r = in.report()
 			}
 			everyMemberHas(tc.keys)

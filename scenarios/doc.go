@@ -4,7 +4,7 @@
 // To test a command, write a [Scenario]: the cluster to begin with ([Start]), the command, its
 // faults ([ParseFaults]), how it must end ([Ending]), and checks of your own ([NewInspection]).
 // [RunSuite] runs it, as it runs scenario files and the built-in scenarios. In a Go test, use
-// package cmd/etcdtest, which needs no etcdrill binary; see docs/go-tests.md.
+// package cmd/etcdtest, which needs no etcdrill binary; see docs/lab/go-tests.md.
 //
 // The etcdrill process pauses at each state of each step, so a fault can start exactly before
 // a step such as "promote". If a fault was never triggered or never took effect, the verdict is
@@ -20,5 +20,5 @@
 //   - [Drill] and [Bench]: a cluster's whole life under load, and its measurements.
 //
 // This package holds only aliases and thin wrappers. The code is in the packages under internal;
-// docs/architecture.md has their map.
+// docs/development/architecture.md has their map.
 package scenarios

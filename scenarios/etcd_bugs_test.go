@@ -12,7 +12,7 @@ import (
 
 var etcdBugs = flag.Bool("etcd-bugs", false, "run TestKnownEtcdBugs, which builds several releases of etcd")
 
-// Each scenario of docs/etcd-bugs.md fails for its reason on the release that it names, and
+// Each scenario of docs/development/suites.md fails for its reason on the release that it names, and
 // passes on a fixed one.
 func TestKnownEtcdBugs(t *testing.T) {
 	if !*etcdBugs {

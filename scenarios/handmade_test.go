@@ -123,9 +123,7 @@ func TestHandmadeCluster(t *testing.T) {
 		require.Equal(t, names[m.Host], m.Name)
 		require.Equal(t, "active, enabled", m.Unit)
 	}
-	for _, f := range report.Findings { // the files still have the cluster state "new"
-		require.Contains(t, f, "drift: /etc/default/etcd on ")
-	}
+	require.Empty(t, report.Findings)
 
 	res, err := run(t, rig, sop.AddMember{Host: h13}, plainly(rig))
 	require.NoError(t, err)

@@ -52,9 +52,10 @@ func (g *Gate) Unary(ctx context.Context, method string, req, reply any, cc *grp
 }
 
 // KillPoints returns a test hook for sop.Runner's Point. The hook kills this process with
-// SIGKILL at the kill point with the number at, and appends a line of JSON to the file at
-// path for each point that it reaches. Either may be empty; if both are, the hook is nil.
-// Write errors are printed.
+// SIGKILL at the kill point with the number at. If at is a step ID, it does so once that step's
+// action is answered, however often earlier steps were retried. The hook appends a line of JSON
+// to the file at path for each point that it reaches. Either may be empty; if both are, the
+// hook is nil. Write errors are printed.
 func KillPoints(at, path string, tell io.Writer) (func(sop.Point), error) {
 	return hook.KillPoints(at, path, tell)
 }

@@ -11,7 +11,7 @@ import (
 )
 
 func TestManualNamesEveryStepID(t *testing.T) {
-	_, table, found := strings.Cut(readFile(t, "docs/step-ids.md"), "| Area | IDs |\n")
+	_, table, found := strings.Cut(readFile(t, "docs/reference/step-ids.md"), "| Area | IDs |\n")
 	require.True(t, found)
 	table, _, _ = strings.Cut(table, "\n\n")
 	var documented []sop.StepID

@@ -563,7 +563,7 @@ func TestEverySafeguardIsDescribed(t *testing.T) {
 }
 
 // safeguards returns the names that a refusal can have: those in Safeguard and Refusal
-// literals, the first arguments of plan.Refuse, and plan.ConsentSafeguard.
+// literals, the first arguments of plan.Refuse, and the constants that hold a name.
 func safeguards(t *testing.T) []string {
 	t.Helper()
 	names := map[string]bool{}
@@ -597,7 +597,7 @@ func safeguards(t *testing.T) []string {
 					}
 				}
 			case *ast.ValueSpec:
-				if n.Names[0].Name == "ConsentSafeguard" {
+				if slices.Contains([]string{"ConsentSafeguard", "PeersReachName"}, n.Names[0].Name) {
 					text(n.Values[0])
 				}
 			}
@@ -638,16 +638,45 @@ func codeBlocks(page string) string {
 	return b.String()
 }
 
-func TestReadmeIsShortAndLinksEveryPage(t *testing.T) {
-	readme := readFile(t, "README.md")
-	require.LessOrEqual(t, strings.Count(readme, "\n"), 150, "details belong in docs/")
-	tasks := readFile(t, "docs/tasks/README.md")
+func TestReadmeIsShort(t *testing.T) {
+	require.LessOrEqual(t, strings.Count(readFile(t, "README.md"), "\n"), 150, "details belong in docs/")
+}
+
+func TestEveryPageIsInAnIndex(t *testing.T) {
+	index, tasks := readFile(t, "docs/README.md"), readFile(t, "docs/tasks/README.md")
 	for _, name := range pages(t) {
-		switch dir, file := path.Split(name); {
-		case dir == "docs/":
-			require.Contains(t, readme, "("+name+")")
-		case dir == "docs/tasks/" && file != "README.md":
+		page, inManual := strings.CutPrefix(name, "docs/")
+		switch dir, file := path.Split(page); {
+		case !inManual || file == "README.md":
+		case dir == "":
+			require.Regexp(t, `^This page is at \[.*\)\.\n$`, readFile(t, name), "%s: pages belong in a folder", name)
+		case dir == "tasks/":
 			require.Contains(t, tasks, "("+file+")")
+		default:
+			require.Contains(t, index, "("+page+")")
+		}
+	}
+}
+
+// Released programs print these paths in their help and their messages.
+func TestPrintedPagesExist(t *testing.T) {
+	for page := range strings.FieldsSeq(`etcd-bugs explore faults install inventory labs postgres reports safeguards
+		scenarios ssh suites troubleshooting variables tasks/add-member tasks/authentication tasks/backup-restore
+		tasks/certificates tasks/create tasks/destroy tasks/free-space tasks/migrate tasks/reload-clients
+		tasks/remove-member tasks/replace-member tasks/restart tasks/upgrade`) {
+		require.FileExists(t, filepath.Join(house, "docs", page+".md"))
+	}
+}
+
+// Messages and comments name pages that exist, and not those that only forward.
+func TestCodeNamesCurrentPages(t *testing.T) {
+	page := regexp.MustCompile(`\bdocs/[a-z/-]+\.md`)
+	for _, name := range tracked(t) {
+		if path.Ext(name) != ".go" {
+			continue
+		}
+		for _, named := range page.FindAllString(readFile(t, name), -1) {
+			require.NotRegexp(t, "^This page is at", readFile(t, named), "%s names %s", name, named)
 		}
 	}
 }

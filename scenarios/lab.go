@@ -83,7 +83,7 @@ type LabCommand = interactive.LabCommand
 var ErrNotInLab = interactive.ErrNotInLab
 
 // NewLabLayout returns a layout on the built-in hosts and on further spare hosts.
-// docs/labs.md lists the names.
+// docs/lab/labs.md lists the names.
 func NewLabLayout(name string, spares ...string) (*LabLayout, error) {
 	return interactive.NewLabLayout(name, spares...)
 }

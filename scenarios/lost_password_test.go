@@ -50,6 +50,12 @@ func TestLostRootPasswordIsReplaced(t *testing.T) {
 			require.Zero(t, o.Status, "%s\n%s", line, o.Stderr)
 		}
 	}
-	o = as("new-secret", "status", "-check")
+	due, err = judge.NeedingAction(as("new-secret", "status", "-json", "-check", "-sudo"))
+	require.NoError(t, err)
+	require.Len(t, due, 1)
+	require.Equal(t, "password-file-outdated", due[0].ID)
+	o = as("new-secret", "clientEnv", "-install")
+	require.Zero(t, o.Status, o.Stderr)
+	o = as("new-secret", "status", "-check", "-sudo")
 	require.Equal(t, sop.ExitOK, o.Status, o.Stdout)
 }

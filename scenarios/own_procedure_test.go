@@ -84,7 +84,7 @@ func TestLabOfTheManual(t *testing.T) {
 func TestProcedureOfTheManual(t *testing.T) {
 	source, err := os.ReadFile("own_procedure_test.go")
 	require.NoError(t, err)
-	page, err := os.ReadFile("../docs/go-procedures.md")
+	page, err := os.ReadFile("../docs/development/go-procedures.md")
 	require.NoError(t, err)
 	for _, block := range strings.Split(string(page), "```go\n")[1:3] {
 		example, _, _ := strings.Cut(block, "```")

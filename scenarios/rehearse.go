@@ -46,7 +46,7 @@ func Drill(ctx context.Context, spec DrillSpec) (Summary, error) { return rehear
 type DrillSpec = rehearse.DrillSpec
 
 // Bench measures the lab and the procedures. It writes one line to w for each round, in the
-// format of Go benchmarks. docs/measurements.md explains the lines.
+// format of Go benchmarks. docs/development/measurements.md explains the lines.
 func Bench(ctx context.Context, spec BenchSpec, w io.Writer) error { return bench.Bench(ctx, spec, w) }
 
 // A BenchSpec configures a benchmark run.

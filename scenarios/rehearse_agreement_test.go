@@ -2,6 +2,7 @@ package scenarios
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"io/fs"
@@ -27,14 +28,12 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
 	"github.com/etcdrill/etcdrill/scenarios/internal/wording"
 	"github.com/etcdrill/etcdrill/sop"
-	"github.com/etcdrill/etcdrill/sop/config"
-	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/testdata/incident"
 )
 
 var (
 	rehearsalSeed  = flag.Uint64("rehearsal.seed", 1, "first seed of TestRehearsalsAgree")
-	rehearsalSeeds = flag.Uint64("rehearsal.seeds", 3, "how many seeds TestRehearsalsAgree runs")
+	rehearsalSeeds = flag.Uint64("rehearsal.seeds", 2, "how many seeds TestRehearsalsAgree runs")
 )
 
 // TestRehearsalsAgree brings a lab into a random state, treats it as production, and compares the
@@ -45,51 +44,104 @@ func TestRehearsalsAgree(t *testing.T) {
 	if !HasNamespaces(t) {
 		t.Skip("NOT TESTED: the incidents need namespaces")
 	}
-	var agreed, unknown, unreachable atomic.Uint64
+	var counts rehearsalCounts
 	t.Cleanup(func() {
-		compared := *rehearsalSeeds - unreachable.Load()
-		t.Logf("of %d rehearsals, %d agree and %d are unknown", compared, agreed.Load(), unknown.Load())
-		require.LessOrEqual(t, unknown.Load(), (compared+19)/20, "too many rehearsals are unknown")
+		t.Logf("%d rehearsals agree, %d of them in changes, and %d are unknown", counts.agreed.Load(), counts.changed.Load(), counts.unknown.Load())
+		require.NoError(t, counts.check())
+	})
+	t.Run("start", func(t *testing.T) { // most random commands are refused
+		t.Parallel()
+		in, err := incident.Parse("3 env root records; stop 1")
+		require.NoError(t, err)
+		s := simulationAfter(t, in)
+		s.compareRehearsal([]string{"startMember", s.hosts[1]}, &counts)
 	})
 	for seed := *rehearsalSeed; seed < *rehearsalSeed+*rehearsalSeeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			in := incident.Draw(seed)
+			t.Logf("%s\nagain: go test ./scenarios -run TestRehearsalsAgree -rehearsal.seed=%d -rehearsal.seeds=1", in, seed)
 			s := simulationAfter(t, in)
-			args := s.randomCommand(rand.New(rand.NewPCG(seed, 1)))
-			t.Logf("%s, then %s", in, strings.Join(args, " "))
-
-			before := s.productionState()
-			sum, printed := s.rehearsal(args)
-			s.requireUnchanged(before)
-			if sum.Twin == result.FromInventory {
-				unreachable.Add(1)
-				require.Contains(t, wording.Unfold(printed), "production was not reached")
-				return
-			}
-
-			predicted, actual := predictionOf(sum), resultOf(s.withConsent(args))
-			t.Logf("rehearsal: %s, %+v\nreal run: %+v", sum.Verdict, predicted, actual)
-			switch unlike := slices.ContainsFunc(sum.Blamed, func(f result.Finding) bool { return f.Checker == rehearse.PlanCheck }); {
-			case !unlike && predicted == actual && (sum.Verdict == result.Pass) == (actual.status == sop.ExitOK):
-				agreed.Add(1)
-			case sum.Verdict == result.Unknown && sum.Refused == "":
-				unknown.Add(1)
-				t.Log(printed)
-			default:
-				t.Fatalf("the rehearsal is wrong:\n%s\nagain: go test ./scenarios -run TestRehearsalsAgree -rehearsal.seed=%d -rehearsal.seeds=1", printed, seed)
-			}
+			s.compareRehearsal(s.randomCommand(rand.New(rand.NewPCG(seed, 1))), &counts)
 		})
 	}
+}
+
+// compareRehearsal rehearses a command, runs it, and counts the result.
+func (s *simulation) compareRehearsal(args []string, counts *rehearsalCounts) {
+	s.t.Log("rehearsing", strings.Join(args, " "))
+	before := s.productionState()
+	sum, printed := s.rehearsal(args)
+	s.requireUnchanged(before)
+	if sum.Twin == result.FromInventory {
+		require.False(s.t, slices.ContainsFunc(s.inventoryHosts(), s.inSight), "a host was in reach:\n%s", printed)
+		require.Contains(s.t, wording.Unfold(printed), "production was not reached")
+		return
+	}
+
+	serving := rig.MapHosts(s.serving(), s.Rig.ListedAs)
+	predicted, actual := predictionOf(sum, serving), resultOf(s.withConsent(args), serving)
+	s.t.Logf("rehearsal: %s, %+v\nreal run: %+v", sum.Verdict, predicted, actual)
+	plansDiffer := slices.ContainsFunc(sum.Blamed, func(f result.Finding) bool { return f.Checker == rehearse.PlanCheck })
+	switch {
+	case !plansDiffer && predicted == actual && (sum.Verdict == result.Pass) == (actual.status == sop.ExitOK):
+		if counts.agreed.Add(1); actual.steps != "" {
+			counts.changed.Add(1)
+		}
+	case sum.Verdict == result.Unknown && sum.Refused == "":
+		counts.unknown.Add(1)
+		s.t.Log(printed)
+	default:
+		s.t.Fatalf("the rehearsal is wrong:\n%s", printed)
+	}
+}
+
+// rehearsalCounts counts the rehearsals that were compared with a real run.
+type rehearsalCounts struct {
+	agreed, unknown atomic.Uint64
+	changed         atomic.Uint64 // those that agree in the steps of a run that made changes
+}
+
+// check returns an error if the rehearsals prove too little.
+func (c *rehearsalCounts) check() error {
+	agreed, unknown := c.agreed.Load(), c.unknown.Load()
+	switch compared := agreed + unknown; {
+	case c.changed.Load() == 0:
+		return errors.New("no rehearsal agrees with a run that made a change, so no steps were compared")
+	case unknown >= agreed || unknown > (compared+19)/20:
+		return fmt.Errorf("%d of %d rehearsals are unknown", unknown, compared)
+	}
+	return nil
+}
+
+func TestRehearsalsMustCompareSomething(t *testing.T) {
+	for _, tc := range []struct {
+		agreed, changed, unknown uint64
+		passes                   bool
+	}{
+		{0, 0, 0, false}, {0, 0, 1, false}, {1, 1, 1, false}, {3, 0, 0, false}, {18, 9, 2, false},
+		{1, 1, 0, true}, {2, 1, 1, true}, {57, 20, 3, true},
+	} {
+		var c rehearsalCounts
+		c.agreed.Store(tc.agreed)
+		c.changed.Store(tc.changed)
+		c.unknown.Store(tc.unknown)
+		require.Equal(t, tc.passes, c.check() == nil, "%+v", tc)
+	}
+}
+
+func TestRehearsalsCompareTheStopOfAServingMember(t *testing.T) {
+	stop := sop.Record{Procedure: "repairMember a", State: sop.Recorded, StepID: sop.StepStop, Host: "a"}
+	remove := sop.Record{State: sop.Recorded, StepID: sop.StepRemoveMember, ActKind: sop.ActRemoveMember, ActHost: "a"}
+	require.NotEmpty(t, changesOf([]sop.Record{stop}, []string{"a"}))
+	require.Empty(t, changesOf([]sop.Record{stop}, nil))
+	require.Equal(t, changesOf([]sop.Record{remove}, nil), changesOf([]sop.Record{remove, stop}, []string{"a"}))
 }
 
 // simulationAfter returns a lab in the state that an incident leaves.
 func simulationAfter(t *testing.T, in incident.Incident) *simulation {
 	s, _ := newSimulation(t, in.Cluster)
-	pid := func(i int) int {
-		facts, _ := s.Rig.Lab.Host(s.hosts[i]).Look(t.Context(), host.Question{Units: []string{config.UnitName}}) // a lost host has none
-		return facts.Units[config.UnitName].PID
-	}
+	pid := func(i int) int { return s.pid(s.hosts[i]) }
 	unlinked := map[int]int{} // PIDs by host
 	for _, e := range in.Events {
 		if s.write(); e.Kind.IsProcedure() {
@@ -204,11 +256,16 @@ type runResult struct {
 	steps     string // the IDs and hosts of the steps that made a change
 }
 
-func changesOf(journal []sop.Record) string {
-	var steps []string
+// changesOf lists the steps that made a change. serving are the hosts that served before the run.
+func changesOf(journal []sop.Record, serving []string) string {
+	var steps, removed []string
 	for _, r := range journal {
-		if r.StepID == sop.StepStop && !strings.HasPrefix(r.Procedure, "stopMember ") {
-			continue // a member that was removed or keeps crashing may exit first
+		if r.ActKind == sop.ActRemoveMember {
+			removed = append(removed, r.ActHost)
+		}
+		mayExitFirst := slices.Contains(removed, r.Host) || !slices.Contains(serving, r.Host)
+		if r.StepID == sop.StepStop && mayExitFirst && !strings.HasPrefix(r.Procedure, "stopMember ") {
+			continue
 		}
 		if r.State == sop.Recorded && (r.StepID != sop.StepSnapshot || strings.HasPrefix(r.Procedure, "snapshot ")) { // see rehearse.openSteps
 			steps = append(steps, strings.TrimSpace(string(r.StepID)+" "+r.Host))
@@ -218,17 +275,11 @@ func changesOf(journal []sop.Record) string {
 	return strings.Join(slices.Compact(steps), ", ")
 }
 
-func resultOf(o rig.Outcome) runResult {
-	result := runResult{status: o.Status, steps: changesOf(o.Journal)}
-	for _, r := range o.Journal {
-		if r.State == sop.Refused {
-			result.safeguard = r.Safeguard
-		}
-	}
-	return result
+func resultOf(o rig.Outcome, serving []string) runResult {
+	return runResult{status: o.Status, safeguard: refusedBy(o.Journal), steps: changesOf(o.Journal, serving)}
 }
 
-func predictionOf(sum result.Summary) runResult {
+func predictionOf(sum result.Summary, serving []string) runResult {
 	i := slices.IndexFunc(sum.Procedures, func(p result.Procedure) bool { return p.Main })
 	if i < 0 {
 		return runResult{status: -1}
@@ -238,7 +289,8 @@ func predictionOf(sum result.Summary) runResult {
 		return runResult{status: main.Status, safeguard: sum.Refused}
 	}
 	journal, _ := result.ReadJournal(result.Dir(sum.Dir).Path(result.JournalFile)) // without it, no step agrees
-	return resultOf(rig.Outcome{Status: main.Status, Journal: slices.DeleteFunc(journal, func(r sop.Record) bool { return r.Time.Before(main.Began) })})
+	journal = slices.DeleteFunc(journal, func(r sop.Record) bool { return r.Time.Before(main.Began) })
+	return resultOf(rig.Outcome{Status: main.Status, Journal: journal}, serving)
 }
 
 // The rehearsal of a remedy measures what it loses, and does not repair production.

@@ -57,7 +57,7 @@ type Scenario = scenario.Scenario
 //	Stale       int                   clients on that host that know only the first members
 //	Hold        bool                  those clients also hold a lease and a watch
 //	Postgres    *postgres.Settings    run PostgreSQL under Patroni; needs the container lab
-//	Layout      string                install etcd as another tool does; see docs/labs.md
+//	Layout      string                install etcd as another tool does; see docs/lab/labs.md
 //	Inventory   *inventory.Inventory  make a twin of this cluster, in place of Hosts, Spares, Infra and Vars
 //	Group       string                the group of Inventory; empty is etcd
 //	SpareHosts  []string              addresses of hosts that are not members at the start

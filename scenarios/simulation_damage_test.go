@@ -24,7 +24,7 @@ func (s *simulation) damage(e incident.Event) {
 	var hosts []string
 	var roles []fault.Role
 	for _, n := range e.Hosts { // the damage goes through the admin host, so a hidden host is spared
-		if _, err := s.Rig.Lab.Host(s.hosts[n]).Look(ctx, host.Question{}); err == nil {
+		if s.inSight(s.hosts[n]) {
 			hosts, roles = append(hosts, s.hosts[n]), append(roles, fault.Role(s.hosts[n]))
 		}
 	}

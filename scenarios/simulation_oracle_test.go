@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -19,11 +20,13 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
+	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// The oracle of the simulation asks etcd and reads its files, and uses nothing of package sop.
+// The oracle of the simulation asks etcd and reads its files, and asks package sop nothing.
 
 const simPrefix = "/simulation/"
 
@@ -52,12 +55,28 @@ func (s *simulation) ask(h string, request func(context.Context, *clientv3.Clien
 	return request(ctx, c.(*clientv3.Client)) == nil
 }
 
-// until waits for a condition that a damaged cluster may never meet.
-func (s *simulation) until(limit time.Duration, met func() bool) {
+// until waits for a condition that a damaged cluster may never meet, and reports whether it was met.
+func (s *simulation) until(limit time.Duration, met func() bool) bool {
 	ctx, stop := context.WithTimeout(s.t.Context(), limit)
 	defer stop()
-	for !met() && rig.Pause(ctx, 200*time.Millisecond) == nil {
+	for !met() {
+		if rig.Pause(ctx, 200*time.Millisecond) != nil {
+			return false
+		}
 	}
+	return true
+}
+
+// pid returns the process ID of the etcd on a host, or 0.
+func (s *simulation) pid(h string) int {
+	facts, _ := s.Rig.Lab.Host(h).Look(s.t.Context(), host.Question{Units: []string{config.UnitName}}) // a lost host has none
+	return facts.Units[config.UnitName].PID
+}
+
+// inSight reports whether the admin host reaches a host.
+func (s *simulation) inSight(h string) bool {
+	_, err := s.Rig.Lab.Host(h).Look(s.t.Context(), host.Question{})
+	return err == nil
 }
 
 // serving returns the hosts that answer a linearizable read.
@@ -82,10 +101,7 @@ func (s *simulation) serving() []string {
 func (s *simulation) settle() {
 	s.until(5*time.Second, func() bool {
 		serving := s.serving()
-		return !slices.ContainsFunc(s.hosts, func(h string) bool {
-			facts, _ := s.Rig.Lab.Host(h).Look(s.t.Context(), host.Question{Units: []string{config.UnitName}})
-			return facts.Units[config.UnitName].PID != 0 && !slices.Contains(serving, h)
-		})
+		return !slices.ContainsFunc(s.hosts, func(h string) bool { return s.pid(h) != 0 && !slices.Contains(serving, h) })
 	})
 }
 
@@ -189,6 +205,45 @@ func (s *simulation) backedUp() keySet {
 		}
 	}
 	return keys
+}
+
+// announce notes which writes a remedy says that it loses: those on the hosts that it names, and
+// those out of sight. Its first choice loses what it does not keep.
+func (s *simulation) announce(d sop.Diagnosis) {
+	var kept keySet
+	switch {
+	case len(d.Choices) > 0:
+		kept = s.keptBy(d.Choices[0])
+	case d.Loses != "":
+		kept = s.existing(slices.DeleteFunc(s.inventoryHosts(), func(h string) bool {
+			return d.Host == s.Rig.ListedAs(h) || strings.Contains(d.Loses, s.Rig.ListedAs(h)) || !s.inSight(h)
+		}))
+	default:
+		return
+	}
+	maps.Copy(s.givenUp, s.confirmed.without(kept))
+}
+
+// keptBy returns the writes on the hosts that a choice names, or else those in the snapshot that it
+// restores, or else those of the serving members.
+func (s *simulation) keptBy(c sop.Choice) keySet {
+	named := slices.DeleteFunc(slices.Clone(s.hosts), func(h string) bool { return !strings.Contains(c.Keeps, s.Rig.ListedAs(h)) })
+	if len(named) > 0 {
+		return s.existing(named)
+	}
+	for _, line := range c.Commands {
+		if words := scenario.CommandWords(line); slices.Contains(words, "restore") {
+			return s.keysInFile(words[slices.Index(words, "restore")+1])
+		}
+	}
+	return s.existing(s.serving())
+}
+
+// cannotRecover reports whether no host of the inventory has any write, and there is no backup or no
+// host to restore it on.
+func (s *simulation) cannotRecover() bool {
+	listed := s.inventoryHosts()
+	return len(s.existing(listed)) == 0 && (len(s.backedUp()) == 0 || !slices.ContainsFunc(listed, s.inSight))
 }
 
 func (s *simulation) inventoryHosts() []string {

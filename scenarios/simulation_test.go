@@ -20,7 +20,6 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
 	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
-	"github.com/etcdrill/etcdrill/scenarios/internal/wording"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/testdata/incident"
 )
@@ -74,8 +73,6 @@ func TestSimulation(t *testing.T) {
 // A simulation is one incident in an embedded lab. A failure of the lab ends the test at
 // once. Errors are etcdrill's.
 type simulation struct {
-	servingAtStatus int // how many members served before the last status
-
 	*execute.Executor
 	t     *testing.T
 	hosts []string // by number; the last is the spare
@@ -86,21 +83,37 @@ type simulation struct {
 	undo      map[string]func() // repairs by hand, by host for the inventory and by file for a configuration
 	written   int
 	confirmed keySet // acknowledged writes
-	announced bool   // etcdrill has said that the advice loses data
+	givenUp   keySet // the writes whose loss was announced
+
+	incident   incident.Incident
+	expectedUp []string        // the hosts that served when status last ran, or that a remedy has started since
+	crashed    map[string]bool // the hosts on which an advised start has revealed a fault
+	installed  bool            // the administrator has installed etcd on the spare
 }
 
 // newSimulation builds a healthy cluster. Its lab lasts until down is called or the test ends.
 func newSimulation(t *testing.T, in incident.Cluster) (s *simulation, down func()) {
-	ctx := t.Context()
 	layouts := map[incident.Layout]string{incident.YAML: "percona", incident.Env: "debian", incident.Flags: "hard-way"}
-	start := scenario.Start{Hosts: in.Members, Spares: 1, Layout: layouts[in.Layout]}
+	s, down = startSimulation(t, scenario.Start{Hosts: in.Members, Spares: 1, Layout: layouts[in.Layout]}, in)
+	s.sudo = in.Root
+	return s, down
+}
+
+// startSimulation builds a lab and creates its cluster.
+func startSimulation(t *testing.T, start scenario.Start, in incident.Cluster) (s *simulation, down func()) {
+	ctx := t.Context()
 	twin, err := scenario.TwinOf(ctx, start)
 	require.NoError(t, err)
-	rig, err := rig.Build(ctx, twin.RigSpec(rig.Spec{Root: t.TempDir(), Executable: testBinary(t), Crowded: true}))
+	spec := rig.Spec{Root: t.TempDir(), Executable: testBinary(t), Group: scenario.GroupOf(start), Crowded: true}
+	rig, err := rig.Build(ctx, twin.RigSpec(spec))
 	require.NoError(t, err)
 	down = sync.OnceFunc(func() { require.NoError(t, rig.Lab.Down(context.WithoutCancel(ctx))) })
 	t.Cleanup(down)
-	s = &simulation{Executor: &execute.Executor{Evidence: judge.Evidence{Rig: rig, Dir: result.Dir(t.TempDir())}}, t: t, hosts: rig.Backend.Hosts(), sudo: in.Root, gone: map[string]bool{}, undo: map[string]func(){}, confirmed: keySet{}}
+	s = &simulation{
+		Executor: &execute.Executor{Evidence: judge.Evidence{Rig: rig, Dir: result.Dir(t.TempDir())}},
+		t:        t, hosts: rig.Backend.Hosts(),
+		gone: map[string]bool{}, undo: map[string]func(){}, confirmed: keySet{}, givenUp: keySet{}, crashed: map[string]bool{},
+	}
 	s.create(start, in)
 	return s, down
 }
@@ -108,6 +121,7 @@ func newSimulation(t *testing.T, in incident.Cluster) (s *simulation, down func(
 func simulate(t *testing.T, in incident.Incident) (err error) {
 	s, down := newSimulation(t, in.Cluster)
 	defer down()
+	s.incident = in
 	for _, e := range in.Events {
 		s.write()
 		if !e.Kind.IsProcedure() {
@@ -185,7 +199,7 @@ func (s *simulation) followStatus() error {
 	for range rounds {
 		s.settle()
 		before := s.unsound()
-		s.servingAtStatus = len(s.serving())
+		s.expectedUp = s.serving()
 		o := s.etcdrill(nil, "status", "-json", "-check", fmt.Sprint("-sudo=", s.sudo))
 		due, err := judge.NeedingAction(o)
 		if err != nil {
@@ -194,25 +208,28 @@ func (s *simulation) followStatus() error {
 		for _, d := range due {
 			s.t.Logf("  %s: %s | %s", d.ID, d.Message, d.Manual)
 		}
-		switch after, kept := s.unsound(), s.existing(s.inventoryHosts()); {
+		critical := slices.IndexFunc(due, func(d sop.Diagnosis) bool { return d.Severity == sop.SeverityCritical })
+		after, kept := s.unsound(), s.existing(s.inventoryHosts())
+		switch lost := owed.without(kept).without(s.givenUp); {
 		case o.Status == sop.ExitOK && before != nil && after != nil:
 			return fmt.Errorf("status -check passes, but %w", after)
-		case o.Status == sop.ExitOK && !s.announced && len(owed.without(kept)) > 0:
-			return fmt.Errorf("the advice lost %d acknowledged writes unannounced", len(owed.without(kept)))
+		case o.Status == sop.ExitOK && len(lost) > 0:
+			return fmt.Errorf("the advice lost %d acknowledged writes unannounced", len(lost))
 		case o.Status == sop.ExitOK:
 			return nil
-		case before == nil && after == nil && !s.cut && len(s.confirmed.without(kept)) == 0 && due[0].Severity == sop.SeverityCritical:
-			return fmt.Errorf("the cluster is healthy, but status reports %s", due[0].ID)
+		case before == nil && after == nil && !s.cut && len(s.confirmed.without(kept)) == 0 && critical >= 0:
+			return fmt.Errorf("the cluster is healthy, but status reports %s", due[critical].ID)
 		}
+		hadSudo := s.sudo
 		acted, err := s.apply(due)
 		switch {
 		case err != nil:
 			return err
-		case acted:
+		case acted, s.sudo != hadSudo:
 		case s.cut:
 			s.healNetwork()
-		case due[0].Manual != "" && len(s.existing(s.inventoryHosts())) == 0:
-			s.t.Log("no host has any data, so the administrator has to find a backup")
+		case due[0].Manual != "" && s.cannotRecover():
+			s.t.Log("the administrator has to find a backup or new hosts")
 			return nil
 		}
 	}
@@ -228,8 +245,8 @@ func (s *simulation) apply(due []sop.Diagnosis) (acted bool, err error) {
 			break
 		}
 		s.doByHand(d.Manual)
-		if len(d.Choices) > 0 {
-			d.Remedy, d.Loses = d.Choices[0].Commands, d.Choices[0].Loses
+		if s.announce(d); len(d.Choices) > 0 {
+			d.Remedy = d.Choices[0].Commands
 		}
 		for _, line := range d.Remedy {
 			words := scenario.CommandWords(line)
@@ -238,7 +255,7 @@ func (s *simulation) apply(due []sop.Diagnosis) (acted bool, err error) {
 				s.sudo = s.sudo || strings.Contains(line, "-sudo")
 				continue
 			}
-			acted, s.announced = true, s.announced || d.Loses != ""
+			acted = true
 			var o rig.Outcome
 			if i >= 0 {
 				o = s.withConsent(words[i+1:])
@@ -246,19 +263,13 @@ func (s *simulation) apply(due []sop.Diagnosis) (acted bool, err error) {
 				o, err = s.AttendShell(s.t.Context(), s.Dir.Path("shell"), rig.ShellSpec{Line: line}, nil)
 				require.NoError(s.t, err)
 			}
-			if o.Status == sop.ExitFailed && words[i+1] == "startMember" && !strings.Contains(wording.Unfold(o.Stderr), "timed out") {
-				s.sudo = true // the start has revealed a fault that nothing showed before
-				return true, nil
-			}
-			if found := noPackageManager.FindStringSubmatch(wording.Unfold(o.Stderr)); o.Status == sop.ExitFailed && found != nil {
-				require.NoError(s.t, s.Rig.Lab.Install(s.t.Context(), found[1], version.Version))
-				return true, nil // the embedded lab's hosts have no packages, so the administrator installs etcd
-			}
-			if o.Status == sop.ExitRefused && len(s.serving()) > s.servingAtStatus {
-				return true, nil // wiped members have founded a cluster since status ran
+			for _, r := range o.Journal {
+				if r.ActKind == sop.ActStartEtcd {
+					s.expectedUp = append(s.expectedUp, s.Rig.Address(r.ActHost))
+				}
 			}
 			if o.Status != sop.ExitOK {
-				return true, fmt.Errorf("the remedy of %s fails: %s: %s", d.ID, strings.Join(words[i+1:], " "), rig.ErrorMessage(o.Stderr))
+				return true, s.recoverFrom(d, words[i+1:], o)
 			}
 		}
 	}
@@ -268,7 +279,20 @@ func (s *simulation) apply(due []sop.Diagnosis) (acted bool, err error) {
 	return acted, nil
 }
 
-var noPackageManager = regexp.MustCompile(`install package etcd on ([\d.]+\d).*neither apt-get nor dnf`)
+// recoverFrom does what an administrator does after an advised command has failed, if the incident
+// explains the failure. Otherwise it returns an error.
+func (s *simulation) recoverFrom(d sop.Diagnosis, args []string, o rig.Outcome) error {
+	if h, found := s.lacksPackage(o); found {
+		require.NoError(s.t, s.Rig.Lab.Install(s.t.Context(), h, version.Version))
+		s.installed = true
+		return nil
+	}
+	if !s.observeFailure(args, o).excusedBy(s.incident) {
+		return fmt.Errorf("the remedy of %s fails: %s: %s", d.ID, strings.Join(args, " "), rig.ErrorMessage(o.Stderr))
+	}
+	s.sudo = true // a run that fails prints what root sees
+	return nil
+}
 
 var listAdvice = regexp.MustCompile(`add [\w., ]+ to the inventory`)
 
@@ -291,7 +315,7 @@ var confirmation = regexp.MustCompile(`-confirm=\w+`)
 
 func (s *simulation) withConsent(args []string) rig.Outcome {
 	o := s.etcdrill(nil, args...)
-	if code := confirmation.FindString(o.Stderr); o.Status == sop.ExitRefused && code != "" {
+	if code := confirmation.FindString(o.Stderr); refusedBy(o.Journal) == "consent" && code != "" {
 		return s.etcdrill(nil, append(args, code)...)
 	}
 	return o

@@ -166,6 +166,7 @@ const (
 	ActRemoveUser          = plan.ActRemoveUser
 	ActGrantRole           = plan.ActGrantRole
 	ActDisableAuth         = plan.ActDisableAuth
+	ActWriteLeaderKeys     = plan.ActWriteLeaderKeys
 	ActEnableAuth          = plan.ActEnableAuth
 	ActSaveSnapshot        = plan.ActSaveSnapshot
 	ActFetchSnapshot       = plan.ActFetchSnapshot

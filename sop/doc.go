@@ -24,7 +24,7 @@
 // has at most one action, the safeguards that must hold before it, and a [Condition] that shows
 // when it has taken effect. The Runner observes again before each step, and skips a step whose
 // condition holds. After the last step it plans again and requires an empty plan. See the
-// example of [Procedure], and docs/go-procedures.md for a whole program.
+// example of [Procedure], and docs/development/go-procedures.md for a whole program.
 //
 // # Finding the fields of a type
 //

@@ -64,6 +64,7 @@ const (
 	StepRefreshPatronictl    = plan.StepRefreshPatronictl
 	StepReloadPatroni        = plan.StepReloadPatroni
 	StepCheckPostgres        = plan.StepCheckPostgres
+	StepWriteLeaderKeys      = plan.StepWriteLeaderKeys
 	StepRefreshVIPManager    = plan.StepRefreshVIPManager
 	StepRestartVIPManager    = plan.StepRestartVIPManager
 	StepWaitVIP              = plan.StepWaitVIP

@@ -49,8 +49,10 @@ jobs:
       matrix:
         test:
           - ./scenarios -run TestSimulation -sim.seed=${{ github.run_id }} -sim.seeds=30 # incidents, on real etcd
+          - ./scenarios -run TestMistakes -mistake.seed=${{ github.run_id }}00 -mistake.seeds=66 # mistakes by hand, on real etcd
           - ./scenarios -run TestRehearsalsAgree -rehearsal.seed=${{ github.run_id }} -rehearsal.seeds=60 # against real runs
-          - ./scenarios -run TestKnownEtcdBugs -etcd-bugs # docs/etcd-bugs.md
+          - ./scenarios -run 'TestLabsAgree|TestEmbeddedHostsAreFaithful' # runbooks, on both labs
+          - ./scenarios -run TestKnownEtcdBugs -etcd-bugs # docs/development/suites.md
           - ./lab/embedded -run TestSurvivesKills -rounds=100 # labs, killed at any moment
           - ./sop/internal/{step,engine,procedure,diagnose} -exhaustive # every kill point, on fakes
           - ./sop/internal/simulation -run TestSimulation -sim.seed=${{ github.run_id }}0000 -sim.seeds=3000 # incidents, on fakes

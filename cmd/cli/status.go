@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop"
@@ -38,7 +39,7 @@ func (p Program) status(ctx context.Context, c command.Call) error {
 			ids = append(ids, strings.TrimSpace(d.ID+" "+d.Host))
 		}
 	}
-	return exitf(sop.ExitFailed, "the cluster needs action: %s", strings.Join(ids, ", "))
+	return exitf(sop.ExitFailed, "the cluster needs action: %s", strings.Join(slices.Compact(ids), ", "))
 }
 
 // caller describes how this call reached the cluster, so that advice does the same.

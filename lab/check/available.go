@@ -2,6 +2,7 @@ package check
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -60,7 +61,8 @@ func (f Fault) during(o *Operator) bool {
 
 // Available checks that no run kept clients waiting for longer than its budget, and that
 // clients could write again in time after each fault was removed. It is inconclusive if
-// the load did not run. A run is exempt if a fault was active on a host during it.
+// the load did not run, or if only the lab's stalls exceed a limit. A run is exempt if a fault
+// was active on a host during it.
 func Available() Checker {
 	return Checker{Name: "available", Check: func(_ context.Context, e Evidence) error {
 		h := e.History
@@ -77,7 +79,7 @@ func Available() Checker {
 			if !e.answers(*o) {
 				continue
 			}
-			if err := o.within(h, &found); err != nil {
+			if err := o.within(h, e.Stalls, &found); err != nil {
 				unsure = err
 			}
 		}
@@ -97,8 +99,18 @@ func Available() Checker {
 				}
 				continue
 			}
-			if first := firstWriteAfter(h, healed); first < 0 || first-healed > f.RecoverWithin {
-				found.add("fault %s was removed at %s, and no write was acknowledged within %s", f.Name, healed.Round(time.Millisecond), f.RecoverWithin)
+			first := firstWriteAfter(h, healed)
+			if first >= 0 && first-healed <= f.RecoverWithin {
+				continue
+			}
+			if first < 0 {
+				first = h.End()
+			}
+			missed := fmt.Errorf("fault %s was removed at %s, and no write was acknowledged within %s", f.Name, healed.Round(time.Millisecond), f.RecoverWithin)
+			if excuse := e.Stalls.ExcusePause(f.Healed, first-healed, f.RecoverWithin); excuse != nil {
+				unsure = undecided("%w, but %w", missed, excuse)
+			} else {
+				found.add("%w", missed)
 			}
 		}
 		if err := found.err(); err != nil {
@@ -119,7 +131,7 @@ func firstWriteAfter(h *workload.History, at time.Duration) time.Duration {
 }
 
 // within checks one run against its budget.
-func (o *Operator) within(h *workload.History, found *faults) error {
+func (o *Operator) within(h *workload.History, stalls Stalls, found *faults) (unsure error) {
 	from, to := h.Offset(o.Began), h.Offset(o.Ended)
 	quietFrom, quietTo := h.Offset(o.Budget.QuietFrom), h.Offset(o.Budget.QuietTo)
 	if from < 0 || to > h.End()+time.Second || to <= from {
@@ -143,13 +155,20 @@ func (o *Operator) within(h *workload.History, found *faults) error {
 		if quiet.Acked == 0 {
 			return undecided("no request was acknowledged in the baseline period before %s", o.Name)
 		}
-		if net := during.Longest - quiet.Longest; net > m.budget {
-			found.add("%s: no %s succeeded for %s, starting at %s (baseline %s, budget %s), during: %s",
-				o.Name, m.what, during.Longest.Round(time.Millisecond), during.At.Round(time.Millisecond), quiet.Longest.Round(time.Millisecond),
-				m.budget, o.stepAt(h.Base.Add(during.At)))
+		limit := m.budget + quiet.Longest
+		if during.Longest <= limit {
+			continue
+		}
+		missed := fmt.Errorf("%s: no %s succeeded for %s, starting at %s (baseline %s, budget %s), during: %s",
+			o.Name, m.what, during.Longest.Round(time.Millisecond), during.At.Round(time.Millisecond), quiet.Longest.Round(time.Millisecond),
+			m.budget, o.stepAt(h.Base.Add(during.At)))
+		if excuse := stalls.ExcusePauses(o.Began, o.Ended, limit, longestPause(h, m.gap)); excuse != nil {
+			unsure = undecided("%w, but %w", missed, excuse)
+		} else {
+			found.add("%w", missed)
 		}
 	}
-	return nil
+	return unsure
 }
 
 // stepAt describes the step that the run was executing at the given time.
@@ -164,4 +183,12 @@ func (o *Operator) stepAt(at time.Time) string {
 		}
 	}
 	return doing
+}
+
+// longestPause turns a measure of gaps into one for Stalls.ExcusePauses.
+func longestPause(h *workload.History, gap func(*workload.History, time.Duration, time.Duration) workload.Gap) func(from, to time.Time) (time.Time, time.Duration) {
+	return func(from, to time.Time) (time.Time, time.Duration) {
+		g := gap(h, h.Offset(from), h.Offset(to))
+		return h.Base.Add(g.At), g.Longest
+	}
 }

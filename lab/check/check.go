@@ -126,6 +126,9 @@ type Evidence struct {
 	Operators []Operator `json:"operators,omitempty"`
 	// Faults are the faults that were injected into the cluster.
 	Faults []Fault `json:"faults,omitempty"`
+	// Stalls are the lab's scheduling delays. A limit that was missed because of them makes a
+	// check inconclusive.
+	Stalls Stalls `json:"stalls,omitempty"`
 
 	order *order // shared by all checkers of one Judge call
 }
@@ -151,7 +154,7 @@ func (e Evidence) log() *Log {
 	if e.History == nil || e.Log != nil && e.Log.From <= e.History.StartRevision+1 {
 		return e.Log
 	}
-	early := watched(e.History)
+	early := e.watched()
 	switch {
 	case e.Log == nil:
 		return early

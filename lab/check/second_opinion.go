@@ -37,7 +37,7 @@ func SecondOpinion() Checker {
 			return undecided("no write was acknowledged")
 		}
 		t := e.timeline()
-		windows, tooLong := t.windows(h)
+		windows := t.windows(h)
 		stride := max(1, (len(windows)+mostWindows-1)/mostWindows)
 		model := register()
 		var found faults
@@ -58,9 +58,6 @@ func SecondOpinion() Checker {
 		if err := found.err(); err != nil {
 			return violation("%w", err)
 		}
-		if unsure == nil && tooLong != "" {
-			unsure = undecided("%s has more than %d overlapping operations, including deletes with an unknown outcome: too many for porcupine to search", tooLong, windowMost)
-		}
 		return unsure
 	}}
 }
@@ -72,10 +69,10 @@ type window struct {
 	calls    []porcupine.Operation
 }
 
-// windows splits the history into windows. tooLong names a key that was never idle and could
-// not be split.
-func (t *timeline) windows(h *workload.History) (all []window, tooLong string) {
+// windows splits the history into windows.
+func (t *timeline) windows(h *workload.History) (all []window) {
 	byKey := make([][]int32, len(t.names))
+	openDeletes := make([][]time.Duration, len(t.names)) // when they were sent, by key
 	leased := make([]bool, len(t.names))
 	whole := t.log != nil && !t.begunLate()
 	for i := range t.ops {
@@ -88,9 +85,11 @@ func (t *timeline) windows(h *workload.History) (all []window, tooLong string) {
 		_, took := t.inferred[int32(i)]
 		// A write that was never observed can be ignored. A delete leaves no value to observe
 		// and may have taken effect at any time after its call. Only a complete event log can
-		// rule that out.
-		pending := !whole && o.Kind == workload.Delete && o.Outcome == workload.Unknown
-		if o.Kind != workload.SerializableGet && (took || pending || o.Outcome == workload.OK) {
+		// rule that out. As an operation it would overlap all later ones, so the model only counts it.
+		switch {
+		case !whole && o.Kind == workload.Delete && o.Outcome == workload.Unknown:
+			openDeletes[k] = append(openDeletes[k], o.Call)
+		case o.Kind != workload.SerializableGet && (took || o.Outcome == workload.OK):
 			byKey[k] = append(byKey[k], int32(i))
 		}
 	}
@@ -100,16 +99,14 @@ func (t *timeline) windows(h *workload.History) (all []window, tooLong string) {
 			continue
 		}
 		slices.SortFunc(ops, func(a, b int32) int { return cmp.Compare(t.ops[a].Call, t.ops[b].Call) })
+		slices.Sort(openDeletes[k])
 		values := t.valuesOf(ops)
 		w := window{key: t.names[k]}
 		rest := time.Duration(math.MinInt64)
 		flush := func() {
 			w.to = rest
-			switch parts, ok := t.cut(w); {
-			case !ok:
-				tooLong = w.key
-			case len(w.calls) > 0:
-				all = append(all, parts...)
+			if len(w.calls) > 0 {
+				all = append(all, t.cut(w)...)
 			}
 			w.calls = nil
 		}
@@ -122,7 +119,7 @@ func (t *timeline) windows(h *workload.History) (all []window, tooLong string) {
 			if o.Outcome == workload.Unknown {
 				returned = end
 			}
-			if revision, inferred := t.inferred[i]; inferred && !(o.Kind == workload.Delete && t.begunLate()) {
+			if revision, inferred := t.inferred[i]; inferred {
 				// The write had completed by the time its revision was first seen.
 				if at, ok := t.provedAt(revision); ok {
 					returned = max(at, o.Call)
@@ -132,19 +129,19 @@ func (t *timeline) windows(h *workload.History) (all []window, tooLong string) {
 				w.from = o.Call
 			}
 			rest = max(rest, returned)
+			deletes, _ := slices.BinarySearch(openDeletes[k], returned+1)
 			w.calls = append(w.calls, porcupine.Operation{ClientId: o.Client, Call: int64(o.Call), Return: int64(returned),
-				Input: question{o, i, values}, Output: o.Outcome == workload.OK})
+				Input: question{o, i, values, deletes}, Output: o.Outcome == workload.OK})
 		}
 		flush()
 	}
-	return all, tooLong
+	return all
 }
 
-// cut splits a window that is too long by revision. It returns false if an operation has no
-// revision.
-func (t *timeline) cut(w window) ([]window, bool) {
+// cut splits a window that is too long by revision.
+func (t *timeline) cut(w window) []window {
 	if len(w.calls) <= windowMost {
-		return []window{w}, true
+		return []window{w}
 	}
 	type placed struct {
 		revision int64
@@ -154,13 +151,7 @@ func (t *timeline) cut(w window) ([]window, bool) {
 	all := make([]placed, len(w.calls))
 	for i, c := range w.calls {
 		q := c.Input.(question)
-		p := placed{revision: q.op.Revision, call: c}
-		if p.revision == 0 {
-			p.revision = t.inferred[q.index]
-		}
-		if p.revision == 0 {
-			return nil, false
-		}
+		p := placed{revision: cmp.Or(q.op.Revision, t.inferred[q.index]), call: c}
 		if q.op.Outcome == workload.OK && !q.op.Acked() {
 			p.after = 1
 		}
@@ -178,7 +169,7 @@ func (t *timeline) cut(w window) ([]window, bool) {
 		}
 		parts = append(parts, part)
 	}
-	return parts, true
+	return parts
 }
 
 // valuesOf maps each mod revision to its value, as far as the clients observed them. A txn
@@ -206,6 +197,9 @@ type question struct {
 	op     *workload.Op
 	index  int32 // in the history
 	values map[int64]string
+	// openDeletes counts the deletes of the key with an unknown outcome that were sent before the
+	// operation returned.
+	openDeletes int
 }
 
 // A content is the state of a key. The zero value matches any state, because the state at the
@@ -215,46 +209,57 @@ type content struct {
 	value          string
 }
 
+// A registerState is the content of a key, and how many open deletes were needed to reach it.
+type registerState struct {
+	content
+	deletes int
+}
+
+// finds returns the state in which an operation finds a content, and whether that is possible. An open
+// delete that no earlier operation has needed may take effect just before it.
+func (s registerState) finds(c content, in question) (registerState, bool) {
+	switch {
+	case !s.known || s.content == c:
+		return registerState{c, s.deletes}, true
+	case !c.present && s.deletes < in.openDeletes:
+		return registerState{c, s.deletes + 1}, true
+	}
+	return s, false
+}
+
+// step applies an operation. It reports whether the operation's result is possible.
+func (s registerState) step(in question, answered bool) (_ registerState, possible bool) {
+	o, possible := in.op, true
+	expected, seen := in.expects()
+	compares := o.Kind == workload.Txn && seen
+	switch {
+	case answered:
+		value, mod := o.Found()
+		s, possible = s.finds(content{true, mod != 0, value}, in)
+		possible = possible && (!compares || o.Done == (s.content == expected))
+	case compares: // known to have taken effect, so its comparison succeeded
+		s, possible = s.finds(expected, in)
+	}
+	switch {
+	case o.Kind == workload.Delete:
+		s.content = content{known: true}
+	case o.Kind == workload.Put, o.Kind == workload.Txn && (o.Done || !answered):
+		s.content = content{true, true, o.Value}
+	}
+	return s, possible
+}
+
 // register returns the model of one key, without revisions.
 func register() porcupine.Model {
 	return porcupine.Model{
-		Init:  func() any { return content{} },
+		Init:  func() any { return registerState{} },
 		Equal: func(a, b any) bool { return a == b },
 		Step: func(state, input, output any) (bool, any) {
-			now, in := state.(content), input.(question)
-			o := in.op
-			if output.(bool) {
-				value, mod := o.Found()
-				met := content{true, mod != 0, value}
-				if now.known && now != met {
-					return false, now
-				}
-				now = met
-			}
-			written := content{true, true, o.Value}
-			switch {
-			case o.Kind == workload.Put:
-				return true, written
-			case o.Kind == workload.Delete:
-				return true, content{known: true}
-			case o.Kind == workload.Txn && output.(bool):
-				expected, seen := in.expects()
-				if seen && o.Done != (now == expected) {
-					return false, now
-				}
-				if o.Done {
-					return true, written
-				}
-			case o.Kind == workload.Txn: // known to have taken effect, so its comparison succeeded
-				if expected, seen := in.expects(); seen && now.known && now != expected {
-					return false, now
-				}
-				return true, written
-			}
-			return true, now
+			next, possible := state.(registerState).step(input.(question), output.(bool))
+			return possible, next
 		},
 		DescribeOperation: func(input, _ any) string { return input.(question).op.String() },
-		DescribeState:     func(state any) string { return fmt.Sprint(state.(content)) },
+		DescribeState:     func(state any) string { return fmt.Sprint(state.(registerState).content) },
 	}
 }
 

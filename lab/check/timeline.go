@@ -15,21 +15,21 @@ const maxFaults = 10
 
 // faults collects the errors that a check finds.
 type faults struct {
-	told []error
-	more int
+	listed []error
+	more   int
 }
 
 func (f *faults) add(format string, a ...any) {
-	if len(f.told) == maxFaults {
+	if len(f.listed) == maxFaults {
 		f.more++
 		return
 	}
-	f.told = append(f.told, fmt.Errorf(format, a...))
+	f.listed = append(f.listed, fmt.Errorf(format, a...))
 }
 
 // and adds the errors of o.
 func (f *faults) and(o faults) {
-	for _, err := range o.told {
+	for _, err := range o.listed {
 		f.add("%w", err)
 	}
 	f.more += o.more
@@ -37,14 +37,14 @@ func (f *faults) and(o faults) {
 
 // err joins the errors. It returns nil if there are none.
 func (f *faults) err() error {
-	if len(f.told) == 0 {
+	if len(f.listed) == 0 {
 		return nil
 	}
-	told := f.told
+	listed := f.listed
 	if f.more > 0 {
-		told = append(slices.Clip(told), fmt.Errorf("and %d more", f.more))
+		listed = append(slices.Clip(listed), fmt.Errorf("and %d more", f.more))
 	}
-	return errors.Join(told...)
+	return errors.Join(listed...)
 }
 
 // A change is a known write or deletion of a key.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -44,7 +45,7 @@ func Watches() Checker {
 			return unsure
 		}
 		for _, s := range streams {
-			if s.told == 0 {
+			if s.received == 0 {
 				return undecided("watcher %d received no events", s.watcher)
 			}
 		}
@@ -54,10 +55,10 @@ func Watches() Checker {
 
 // A stream is everything that one watcher received, across all of its watches.
 type stream struct {
-	watcher int
-	notices []workload.Notice
-	from    int64 // the first revision that it requested
-	told    int64 // it received everything up to this revision
+	watcher  int
+	notices  []workload.Notice
+	from     int64 // the first revision that it requested
+	received int64 // it received everything up to this revision
 	// skips are the inclusive ranges of revisions that etcd reported as compacted before the
 	// watcher had received them.
 	skips  []span
@@ -87,18 +88,18 @@ func (s *stream) read() {
 		switch n.Kind {
 		case workload.Opened:
 			if s.from == 0 {
-				s.from, s.told = n.From, n.From-1
+				s.from, s.received = n.From, n.From-1
 			}
 		case workload.Progress:
-			s.told = max(s.told, n.Revision)
+			s.received = max(s.received, n.Revision)
 		case workload.Ended:
-			if n.Compacted > s.told+1 {
-				s.skips = append(s.skips, span{s.told + 1, n.Compacted - 1})
-				s.told = n.Compacted - 1
+			if n.Compacted > s.received+1 {
+				s.skips = append(s.skips, span{s.received + 1, n.Compacted - 1})
+				s.received = n.Compacted - 1
 			}
 		}
 		for _, e := range n.Events {
-			s.told = max(s.told, e.ModRevision)
+			s.received = max(s.received, e.ModRevision)
 			s.events = append(s.events, e)
 		}
 	}
@@ -106,6 +107,28 @@ func (s *stream) read() {
 
 func (s *stream) skipped(revision int64) bool {
 	return slices.ContainsFunc(s.skips, func(x span) bool { return revision >= x.from && revision <= x.to })
+}
+
+// startsAt reports whether a revision is the first that one of the watches requested, or the first
+// after a compaction that the watcher missed.
+func (s *stream) startsAt(revision int64) bool {
+	return s.skipped(revision-1) ||
+		slices.ContainsFunc(s.notices, func(n workload.Notice) bool { return n.Kind == workload.Opened && n.From == revision })
+}
+
+// dropsCompactedDeletes reports whether a member ran an etcd in which a watch that starts at the
+// compacted revision misses a deletion at that revision. That is etcd's issue 18089. Release 3.5.16
+// fixed it in part, and 3.5.18 completely (pull requests 18474 and 19249).
+func (e Evidence) dropsCompactedDeletes() bool {
+	versions := slices.Collect(maps.Values(e.History.Etcd))
+	for _, v := range e.Views {
+		versions = append(versions, v.Version)
+	}
+	return slices.ContainsFunc(versions, func(version string) bool {
+		var patch int
+		_, err := fmt.Sscanf(version, "3.5.%d", &patch)
+		return err == nil && patch < 18
+	})
 }
 
 // checkOrder checks the order of one watcher's events, without using other evidence.
@@ -150,7 +173,7 @@ func (s *stream) checkOrder(found *faults) {
 
 // checkWhole compares the events that a watcher received with all known changes.
 func (s *stream) checkWhole(e Evidence, found *faults) {
-	t := e.timeline()
+	t, dropsDeletes := e.timeline(), e.dropsCompactedDeletes()
 	type telling struct {
 		revision int64
 		key      int32
@@ -189,10 +212,9 @@ func (s *stream) checkWhole(e Evidence, found *faults) {
 			told = told[1:]
 			continue
 		}
-		// Some releases of etcd drop a delete at the very revision that was compacted.
-		compacted := s.skipped(c.revision) || c.dead && s.skipped(c.revision-1)
-		if c.revision >= s.from && c.revision <= s.told && !compacted {
-			found.add("watcher %d received revisions %d to %d, but missed: %s", s.watcher, s.from, s.told, t.describe(c))
+		compacted := s.skipped(c.revision) || c.dead && dropsDeletes && s.startsAt(c.revision)
+		if c.revision >= s.from && c.revision <= s.received && !compacted {
+			found.add("watcher %d received revisions %d to %d, but missed: %s", s.watcher, s.from, s.received, t.describe(c))
 		}
 	}
 	for _, x := range told {
@@ -206,7 +228,7 @@ func (s *stream) checkEnd(e Evidence, found *faults) error {
 	h := e.History
 	var first *workload.Op
 	for i := range h.Ops {
-		if o := &h.Ops[i]; o.Acked() && o.Revision > s.told && (first == nil || o.Revision < first.Revision) {
+		if o := &h.Ops[i]; o.Acked() && o.Revision > s.received && (first == nil || o.Revision < first.Revision) {
 			first = o
 		}
 	}
@@ -215,14 +237,19 @@ func (s *stream) checkEnd(e Evidence, found *faults) error {
 	}
 	watched := s.watchedSince(first.Return, e).Round(time.Millisecond)
 	if watched < longSilence {
-		return undecided("watcher %d received events up to revision %d, and after %s was acknowledged it was connected to a live member for only %s", s.watcher, s.told, first, watched)
+		starved := ""
+		if stalled := e.Stalls.inHistory(h, first.Return, h.End()); stalled >= time.Second {
+			starved = fmt.Sprintf("; the lab was starved of CPU for %s", stalled.Round(time.Millisecond))
+		}
+		return undecided("watcher %d received events up to revision %d, and after %s was acknowledged it was connected to a live member for only %s%s",
+			s.watcher, s.received, first, watched, starved)
 	}
-	found.add("watcher %d is stuck at revision %d, although it was connected to a live member for %s after this was acknowledged: %s", s.watcher, s.told, watched, first)
+	found.add("watcher %d is stuck at revision %d, although it was connected to a live member for %s after this was acknowledged: %s", s.watcher, s.received, watched, first)
 	return nil
 }
 
 // watchedSince returns how long, after the given time, the watcher had a watch open on a
-// member that responded at the end of the run.
+// member that responded at the end of the run. The lab's stalls do not count.
 func (s *stream) watchedSince(at time.Duration, e Evidence) (sum time.Duration) {
 	var open *workload.Notice
 	for i := range s.notices {
@@ -232,7 +259,8 @@ func (s *stream) watchedSince(at time.Duration, e Evidence) (sum time.Duration) 
 			open = n
 		case n.Kind == workload.Ended && open != nil:
 			if slices.ContainsFunc(e.Views, func(v View) bool { return v.Endpoint == open.Endpoint && v.Err == "" && !v.IsLearner }) {
-				sum += max(n.At-max(open.At, at), 0)
+				from := max(open.At, at)
+				sum += max(n.At-from, 0) - e.Stalls.inHistory(e.History, from, n.At)
 			}
 			open = nil
 		}
@@ -260,17 +288,34 @@ func (t *timeline) stranger(e workload.Event) bool {
 // watched builds a log from a watcher that received every event from the start without a gap.
 // It returns nil if there is no such watcher. This log is the fallback if no member can be
 // queried.
-func watched(h *workload.History) *Log {
+func (e Evidence) watched() *Log {
 	var best *Log
+	h := e.History
 	for _, s := range streamsOf(h) {
 		var disorder faults
 		s.checkOrder(&disorder)
-		if s.from != h.StartRevision+1 || len(s.skips) > 0 || len(disorder.told) > 0 || s.told < s.from {
+		if s.from != h.StartRevision+1 || len(s.skips) > 0 || len(disorder.listed) > 0 || s.received < s.from {
 			continue
 		}
-		if best == nil || s.told > best.To {
-			best = &Log{Endpoint: fmt.Sprintf("watcher %d", s.watcher), From: s.from, To: s.told, Events: s.events}
+		if e.dropsCompactedDeletes() {
+			s.endBeforeHole()
+		}
+		if s.received >= s.from && (best == nil || s.received > best.To) {
+			best = &Log{Endpoint: fmt.Sprintf("watcher %d", s.watcher), From: s.from, To: s.received, Events: s.events}
 		}
 	}
 	return best
+}
+
+// endBeforeHole ends the stream before the first watch that got no event at its first revision.
+func (s *stream) endBeforeHole() {
+	for _, n := range s.notices {
+		if n.Kind != workload.Opened || n.From > s.received {
+			continue
+		}
+		i, found := slices.BinarySearchFunc(s.events, n.From, func(x workload.Event, r int64) int { return cmp.Compare(x.ModRevision, r) })
+		if !found {
+			s.received, s.events = n.From-1, s.events[:i]
+		}
+	}
 }

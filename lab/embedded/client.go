@@ -117,6 +117,13 @@ func (l *Lab) Power(ctx context.Context, name string, on bool) error {
 	return err
 }
 
+// Reboot schedules a clean reboot of a host, and returns at once. After the delay, the host
+// refuses logins and stops its member. It is then off for ten seconds, as a fast server is.
+func (l *Lab) Reboot(ctx context.Context, name string, delay time.Duration) error {
+	_, err := l.ask(ctx, request{Op: opReboot, At: name, Offset: delay})
+	return err
+}
+
 // Member sends a signal to the etcd process of a host.
 func (l *Lab) Member(ctx context.Context, name string, sig syscall.Signal) error {
 	_, err := l.ask(ctx, request{Op: opSignal, At: name, Signal: sig})

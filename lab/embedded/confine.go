@@ -12,7 +12,8 @@ import (
 	"syscall"
 )
 
-// confineRole is argv[0] of the process that sets up the mounts of a Confined command.
+// confineRole is argv[0] of the process that sets up the mounts of a Confined command. Where it
+// can, the supervisor does that itself in place of starting the process.
 const confineRole = "etcdrill-confine"
 
 // ToolsDir is where a Confined command finds its Tools.
@@ -21,13 +22,16 @@ const ToolsDir = "/run/lab"
 // MachineDir is where a Confined command with Programs finds this machine's /usr, as MachineDir/usr.
 const MachineDir = ToolsDir + "/machine"
 
+// HostBinDir is where a Confined command with Programs finds the host's own /usr/bin.
+const HostBinDir = ToolsDir + "/host-bin"
+
 // Confined is a user's command that runs in a lab and must not change this machine by
 // accident. It is no defence against a hostile program.
 //
 // On Admin it sees this machine's files, read-only except for Dir, Writable and the
 // temporary directories. Its /run is empty, so it cannot reach systemd or Docker. On any
 // other host it sees the host's own files, with this machine's programs in /usr.
-// Everywhere it has no disk devices, and cannot mount or change the kernel's settings.
+// Everywhere it has a /dev of its own, and cannot mount or change the kernel's settings.
 type Confined struct {
 	Host     string
 	Argv     []string // Argv[0] is looked up in the PATH of Env

@@ -41,6 +41,7 @@ const (
 	opCounters op = "counters"
 	opClock    op = "clock"
 	opDisk     op = "disk"
+	opReboot   op = "reboot"
 )
 
 type request struct {
@@ -60,7 +61,7 @@ type request struct {
 	Rule     *netswitch.Rule `json:",omitempty"`
 	Keep     bool            `json:",omitempty"` // down: keep the directory
 	Version  string          `json:",omitempty"`
-	Offset   time.Duration   `json:",omitempty"` // clock: the offset
+	Offset   time.Duration   `json:",omitempty"` // clock: the offset; reboot: the delay
 	Disk     *baddisk.Fault  `json:",omitempty"` // disk: the fault; nil requests only the counts
 }
 

@@ -215,7 +215,7 @@ func examine(args []string) int {
 	if err != nil {
 		return 2
 	}
-	tell := func(name string, needed bool, fix, detail string, err error) bool {
+	record := func(name string, needed bool, fix, detail string, err error) bool {
 		c := Check{Name: name, OK: err == nil, Needed: needed, Detail: detail}
 		if err != nil {
 			c.Detail, c.Fix = err.Error(), fix
@@ -225,7 +225,7 @@ func examine(args []string) int {
 	const stripped = "a security module denies privileges inside the user namespace: " +
 		"sysctl -w kernel.apparmor_restrict_unprivileged_userns=0 (Ubuntu 23.10 and newer), or an AppArmor profile with \"userns,\" for this binary; or run as root"
 
-	if !tell("privileges in the namespaces", true, stripped, "mounts are private", unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, "")) {
+	if !record("privileges in the namespaces", true, stripped, "mounts are private", unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, "")) {
 		return 1
 	}
 	outer, err := os.Open("/proc")
@@ -233,20 +233,20 @@ func examine(args []string) int {
 		return 1
 	}
 	defer outer.Close()
-	tell("private /proc", false, "none needed: labs work without it",
+	record("private /proc", false, "none needed: labs work without it",
 		"mounted", unix.Mount("proc", "/proc", "proc", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, ""))
 
 	route, err := openRTNetlink()
 	if err == nil {
 		err = route.do(addBridge(bridgeName, bridge))
 	}
-	if !tell("bridge", true, "modprobe bridge; else "+stripped, "created", err) {
+	if !record("bridge", true, "modprobe bridge; else "+stripped, "created", err) {
 		return 1
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
 	a, b, err := pair(ctx)
-	if !tell("host namespaces", true, "sysctl -w user.max_net_namespaces=10000", "two created", err) {
+	if !record("host namespaces", true, "sysctl -w user.max_net_namespaces=10000", "two created", err) {
 		return 1
 	}
 	err = route.do(a.plug(bridge), b.plug(bridge))
@@ -258,31 +258,31 @@ func examine(args []string) int {
 	if err == nil {
 		err = route.awaitUp(ctx, a.port, b.port)
 	}
-	if !tell("veth pairs", true, "modprobe veth", "two created, with the addresses "+a.name+" and "+b.name, err) {
+	if !record("veth pairs", true, "modprobe veth", "two created, with the addresses "+a.name+" and "+b.name, err) {
 		return 1
 	}
 	took, err := exchange(ctx, a, b)
-	if !tell("packets over the bridge", true,
+	if !record("packets over the bridge", true,
 		"a firewall filters bridged frames: sysctl -w net.bridge.bridge-nf-call-iptables=0",
 		fmt.Sprintf("TCP round trip in %v", took), err) {
 		return 1
 	}
 	took, err = exchangeOverSwitch(ctx, route, a, b)
-	tell("packets over the switch", false, "network faults need packet sockets (CAP_NET_RAW in the lab); process faults work without them",
+	record("packets over the switch", false, "network faults need packet sockets (CAP_NET_RAW in the lab); process faults work without them",
 		fmt.Sprintf("TCP round trip in %v", took), err)
 
 	cmd := &exec.Cmd{Path: self, Args: []string{doctorRole, "chroot"}, Env: []string{}}
-	if !tell("chroot", true, stripped, "a child process changed its root directory", a.run(cmd)) {
+	if !record("chroot", true, stripped, "a child process changed its root directory", a.run(cmd)) {
 		return 1
 	}
-	tell("chown", false, "none needed: the lab records file owners itself",
+	record("chown", false, "run as root; otherwise a script whose result depends on the owners of files gets the verdict unknown",
 		"possible", tryChown())
 	return 0
 }
 
 // run starts a command inside the host and waits for it.
 func (n *node) run(cmd *exec.Cmd) error {
-	if err := n.start(cmd); err != nil {
+	if err := n.within(cmd.Start); err != nil {
 		return err
 	}
 	return cmd.Wait()

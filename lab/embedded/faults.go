@@ -174,13 +174,25 @@ func (s *supervisor) power(ctx context.Context, name string, on bool) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if n.powered() == on {
+	if on && n.powered() {
+		return nil
+	}
+	n.powerChanges++ // it ends a reboot
+	if !on && !n.powered() {
 		return nil
 	}
 	if on {
 		return s.powerOn(ctx, n)
 	}
-	return s.powerOff(n)
+	if err := s.powerOff(n); err != nil || n.disk == nil {
+		return err
+	}
+	lost, err := n.disk.Forget()
+	s.say("disk of %s has lost %d writes that were not synced", n.name, lost)
+	if err != nil {
+		return fmt.Errorf("discard the unsynced writes of %s: %w", n.name, err)
+	}
+	return nil
 }
 
 // powerOff removes the host's link first, because a host that loses power does not close its
@@ -188,6 +200,7 @@ func (s *supervisor) power(ctx context.Context, name string, on bool) error {
 // boot appears later. The caller must hold s.mu.
 func (s *supervisor) powerOff(n *node) error {
 	s.say("powering off %s", n.name)
+	defer n.shuttingDown.Store(false)
 	if n.lab != nil {
 		n.close()
 		n.guest.PowerOff()
@@ -209,13 +222,6 @@ func (s *supervisor) powerOff(n *node) error {
 	n.guest.PowerOff()
 	s.killIn(space)
 	n.release()
-	if n.disk != nil {
-		lost, err := n.disk.Forget()
-		s.say("disk of %s has lost %d writes that were not synced", n.name, lost)
-		if err != nil {
-			return fmt.Errorf("discard the unsynced writes of %s: %w", n.name, err)
-		}
-	}
 	return nil
 }
 

@@ -155,7 +155,9 @@ func raise(ctx context.Context, s Spec, nodes []nodeSpec, dir string, alive *os.
 	}
 	defer log.Close()
 
+	restore := setTimerSlack(s.TimerSlack)
 	cmd, tether, err := bear(cmp.Or(s.Executable, self), []string{role, dir}, attr, log, inherited...)
+	restore()
 	if err != nil {
 		return nil, err
 	}
@@ -177,6 +179,20 @@ func raise(ctx context.Context, s Spec, nodes []nodeSpec, dir string, alive *os.
 	c.Info.PID = cmp.Or(b.PID, cmd.Process.Pid)
 	c.Info.Alive = true
 	return &Lab{socket: c.Info.Socket, info: c.Info}, nil
+}
+
+// setTimerSlack sets the timer slack that the processes inherit which this goroutine starts. A
+// failure only costs CPU time.
+func setTimerSlack(slack time.Duration) (restore func()) {
+	if slack <= 0 {
+		return func() {}
+	}
+	runtime.LockOSThread()
+	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(slack), 0, 0, 0)
+	return func() {
+		_ = unix.Prctl(unix.PR_SET_TIMERSLACK, 0, 0, 0, 0) // the thread's default
+		runtime.UnlockOSThread()
+	}
 }
 
 // deliver sends the charter to the supervisor, receives the result of its startup, and

@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 
+	"github.com/etcdrill/etcdrill/lab/embedded/machine"
 	"github.com/etcdrill/etcdrill/lab/embedded/netswitch"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
@@ -140,6 +141,13 @@ func TestMembers(t *testing.T) {
 	got, err := client.Get(ctx, "a", clientv3.WithRange("g"))
 	require.NoError(t, err)
 	require.Len(t, got.Kvs, 6)
+
+	// After QuickExit, a member keeps running, and can be stopped and started as before.
+	require.NoError(t, lab.Member(ctx, hosts4[2], machine.QuickExit))
+	put(t, client, "f")
+	do(t, lab.Host(hosts4[2]), host.Systemctl{Verb: host.Stop, Unit: memberUnit})
+	require.Equal(t, "inactive", pid(hosts4[2]).Active)
+	do(t, lab.Host(hosts4[2]), host.Systemctl{Verb: host.Start, Unit: memberUnit})
 
 	// The cluster recovers after all hosts lose power.
 	for _, h := range hosts4[:3] {

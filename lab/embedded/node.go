@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"os/exec"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -37,6 +36,7 @@ type guest interface {
 	PowerOn(ctx context.Context) error
 	Signal(unit string, sig syscall.Signal) error
 	Install(version string) error
+	RecordOwners() error
 	Open(path string) (*os.File, error)
 }
 
@@ -52,6 +52,10 @@ type node struct {
 
 	offset atomic.Int64  // clock offset, in nanoseconds
 	disk   *baddisk.Disk // holds the data directory; nil in a lab without disk faults
+
+	commands     atomic.Int64 // how many are running
+	shuttingDown atomic.Bool  // it accepts no logins
+	powerChanges int          // counts requests to switch it; guarded by supervisor.mu
 
 	mu     sync.Mutex
 	on     bool
@@ -145,9 +149,6 @@ func (n *node) inside() (*thread, context.Context, error) {
 	}
 	return n.thread, n.life, nil
 }
-
-// start starts a command inside the host.
-func (n *node) start(cmd *exec.Cmd) error { return n.within(cmd.Start) }
 
 // within runs a function inside the host.
 func (n *node) within(f func() error) error {

@@ -66,6 +66,9 @@ type Spec struct {
 	// loopback addresses in place of those in Hosts and Inventory (see Info.Here). Link
 	// and Disk return errors.ErrUnsupported, and Disks is ignored.
 	Loopback bool
+	// TimerSlack is how late the timers of the lab's processes may fire, so that the kernel can
+	// combine their wake-ups. Zero keeps the setting of this process, usually 50 µs.
+	TimerSlack time.Duration
 }
 
 // Info describes a lab.

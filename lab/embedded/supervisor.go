@@ -268,10 +268,14 @@ func (s *supervisor) each(do func(*node) error) error {
 }
 
 // spawn starts a command inside a host. The caller waits for it.
-func (s *supervisor) spawn(n *node, cmd *exec.Cmd) error {
+func (s *supervisor) spawn(n *node, cmd *exec.Cmd) error { return s.spawnWith(n, cmd, cmd.Start) }
+
+// spawnWith is spawn with a function that starts the command. It runs on the host's thread, so the
+// host is not powered off meanwhile.
+func (s *supervisor) spawnWith(n *node, cmd *exec.Cmd, start func() error) error {
 	s.forks.RLock()
 	defer s.forks.RUnlock()
-	if err := n.start(cmd); err != nil {
+	if err := n.within(start); err != nil {
 		return err
 	}
 	s.owned.Lock()
@@ -413,6 +417,8 @@ func (s *supervisor) answer(conn *net.UnixConn, r request, files []*os.File) {
 		return
 	case opPower:
 		err = s.power(ctx, r.At, r.On)
+	case opReboot:
+		err = s.scheduleReboot(r)
 	case opSignal:
 		err = s.signal(r)
 	case opLink:
@@ -484,6 +490,9 @@ func (s *supervisor) reachable(n *node) (context.Context, error) {
 	_, life, err := n.inside()
 	if err != nil {
 		return nil, fmt.Errorf("%w: connect to %s: no route to host", host.ErrUnreachable, n.name)
+	}
+	if n.shuttingDown.Load() {
+		return nil, fmt.Errorf("%w: connect to %s: connection refused", host.ErrUnreachable, n.name)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -618,21 +627,18 @@ func (s *supervisor) exec(conn *net.UnixConn, r request, files []*os.File) {
 		fail(errors.New("exec needs a command and three streams"))
 		return
 	}
-	cmd := &exec.Cmd{
-		Path: r.Path, Args: r.Argv, Dir: r.Dir,
-		Stdin: files[0], Stdout: files[1], Stderr: files[2],
-		SysProcAttr: &syscall.SysProcAttr{Setsid: true},
-	}
-	cmd.Env = append(append([]string{}, r.Env...), s.charter.Info.proxyEnvironment()...)
 	_, life, err := n.inside()
 	if err != nil {
 		fail(err)
 		return
 	}
-	if err := s.spawn(n, cmd); err != nil {
+	cmd, err := s.start(n, r, files)
+	if err != nil {
 		fail(fmt.Errorf("start %s on %s: %w", r.Path, n.name, err))
 		return
 	}
+	n.commands.Add(1)
+	defer n.commands.Add(-1)
 	closeAll(files)
 	pid := cmd.Process.Pid
 	// The PID cannot be reused until the process has been waited for.
@@ -657,11 +663,37 @@ func (s *supervisor) exec(conn *net.UnixConn, r request, files []*os.File) {
 		s.say("wait for %s on %s: %v", r.Path, n.name, err)
 		return
 	}
+	if n.guest != nil {
+		if err := n.guest.RecordOwners(); err != nil {
+			s.say("record the owners of %s: %v", n.name, err)
+		}
+	}
 	status := cmd.ProcessState.ExitCode()
 	if ws, ok := cmd.ProcessState.Sys().(syscall.WaitStatus); ok && ws.Signaled() {
 		status = 128 + int(ws.Signal())
 	}
 	_ = send(conn, reply{Exit: &status, CPU: cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()})
+}
+
+// start starts the process of a request.
+func (s *supervisor) start(n *node, r request, streams []*os.File) (*exec.Cmd, error) {
+	if len(r.Argv) == 2 && r.Argv[0] == confineRole && n.lab == nil {
+		if cmd, err := s.startConfined(n, r, streams); err == nil {
+			return cmd, nil
+		}
+		// The process of confineRole takes the terminal, or reports the error.
+	}
+	cmd := s.command(r, streams)
+	return cmd, s.spawn(n, cmd)
+}
+
+func (s *supervisor) command(r request, streams []*os.File) *exec.Cmd {
+	return &exec.Cmd{
+		Path: r.Path, Args: r.Argv, Dir: r.Dir,
+		Env:   append(append([]string{}, r.Env...), s.charter.Info.proxyEnvironment()...),
+		Stdin: streams[0], Stdout: streams[1], Stderr: streams[2],
+		SysProcAttr: &syscall.SysProcAttr{Setsid: true},
+	}
 }
 
 // outer returns a process's PID in the namespace outside the lab, or 0 if it is unknown.

@@ -211,7 +211,12 @@ func (r revive) Plan(ctx context.Context, g *Ground) (Harm, error) {
 			return err
 		}
 		slices.Sort(aside)
-		return copyTree(aside[len(aside)-1], data)
+		latest := aside[len(aside)-1] // it belongs to root, unlike its contents
+		entries, err := os.ReadDir(latest)
+		for _, e := range entries {
+			err = errors.Join(err, copyTree(filepath.Join(latest, e.Name()), filepath.Join(data, e.Name())))
+		}
+		return err
 	}}, nil
 }
 

@@ -3,11 +3,13 @@ package fault
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 )
 
 func sumOf(path string) (string, error) {
@@ -35,8 +37,8 @@ func keep(from, to string) error {
 	return os.WriteFile(to, in, 0o600)
 }
 
-// copyTree copies files and directories with their permission bits, and symbolic links. It
-// does not preserve owners.
+// copyTree copies files and directories with their owners and permission bits, and symbolic
+// links.
 func copyTree(from, to string) error {
 	return filepath.WalkDir(from, func(at string, e fs.DirEntry, err error) error {
 		if err != nil {
@@ -71,7 +73,11 @@ func copyTree(from, to string) error {
 		default:
 			return nil // an image does not include sockets and other special files
 		}
-		if err := os.Chmod(there, info.Mode().Perm()); err != nil {
+		owner := info.Sys().(*syscall.Stat_t)
+		if os.Geteuid() == 0 { // the lab of another user has no real owners
+			err = os.Chown(there, int(owner.Uid), int(owner.Gid))
+		}
+		if err := errors.Join(err, os.Chmod(there, info.Mode().Perm())); err != nil {
 			return fmt.Errorf("copy %s: %w", rel, err)
 		}
 		return nil

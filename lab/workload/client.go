@@ -8,6 +8,7 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc/connectivity"
 )
 
 // A client makes one call at a time, to one endpoint at a time. Only its own goroutine
@@ -120,7 +121,7 @@ func (c *client) learn(o *Op) {
 
 // call executes an operation and fills in its result. The call is logged before it is sent.
 func (c *client) call(ctx context.Context, o *Op) (verdict, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.load.spec.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, c.load.timeout())
 	defer cancel()
 	o.Endpoint = c.endpoint
 	o.Call = c.load.Now()
@@ -254,6 +255,7 @@ func (c *connection) list() []string {
 }
 
 func (c *connection) dial(ctx context.Context) (Etcd, error) {
+	c.closeBroken()
 	if etcd, ok := c.open[c.endpoint]; ok {
 		return etcd, nil
 	}
@@ -263,6 +265,17 @@ func (c *connection) dial(ctx context.Context) (Etcd, error) {
 	}
 	c.open[c.endpoint] = etcd
 	return etcd, nil
+}
+
+// closeBroken closes the clients for earlier endpoints that have lost their connection. gRPC would
+// try to reconnect each of them fifty times a second.
+func (c *connection) closeBroken() {
+	for endpoint, etcd := range c.open {
+		client, ok := etcd.(*clientv3.Client)
+		if ok && endpoint != c.endpoint && client.ActiveConnection().GetState() == connectivity.TransientFailure {
+			c.hangUp(endpoint)
+		}
+	}
 }
 
 // follow switches the endpoint after UseEndpoints was called, or when a periodic refresh has

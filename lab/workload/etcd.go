@@ -103,7 +103,25 @@ func (d Dialer) Dial(ctx context.Context, endpoint string) (Etcd, error) {
 	if err != nil {
 		return nil, fmt.Errorf("dial %s: %w", endpoint, err)
 	}
+	connected := clientv3.NewMaintenanceFromMaintenanceClient(clientv3.RetryMaintenanceClient(c, c.ActiveConnection()), c)
+	c.Maintenance = statusOnConnection{c.Maintenance, connected, endpoint}
 	return c, nil
+}
+
+// statusOnConnection asks for the status of a client's own member on the client's connection.
+// clientv3 opens a new one for each call, and monitors would spend most of their time on TLS handshakes.
+type statusOnConnection struct {
+	clientv3.Maintenance
+	connected clientv3.Maintenance
+	endpoint  string
+}
+
+// Status implements clientv3.Maintenance.
+func (m statusOnConnection) Status(ctx context.Context, endpoint string) (*clientv3.StatusResponse, error) {
+	if endpoint == m.endpoint {
+		return m.connected.Status(ctx, endpoint)
+	}
+	return m.Maintenance.Status(ctx, endpoint)
 }
 
 // failFast disables the wait-for-ready option that clientv3 sets on each call, so that a

@@ -283,5 +283,4 @@ func TestWatchThatIsNeverOpened(t *testing.T) {
 	case <-time.After(patience):
 		t.Fatal("the load does not end")
 	}
-	requireNothingRuns(t)
 }

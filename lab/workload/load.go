@@ -18,6 +18,9 @@ import (
 type Spec struct {
 	Profile               // what the clients do
 	Timeout time.Duration // per request; default 250 ms
+	// Stretch turns a timeout for an idle machine into one for this machine, as busy as it is now.
+	// It applies to requests and to watchers. The default changes nothing.
+	Stretch func(time.Duration) time.Duration
 	Seed    int64
 	Prefix  string // prefix of every key; must end in a slash
 	// StartWithin is the timeout for the first acknowledged write of every client. The default
@@ -45,6 +48,9 @@ func (s Spec) withDefaults() (Spec, error) {
 	}
 	if s.Timeout == 0 {
 		s.Timeout = 250 * time.Millisecond
+	}
+	if s.Stretch == nil {
+		s.Stretch = func(d time.Duration) time.Duration { return d }
 	}
 	if s.StartWithin == 0 {
 		s.StartWithin = time.Minute
@@ -277,7 +283,7 @@ func (l *Load) survey(ctx context.Context) (Header, error) {
 }
 
 func (l *Load) ask(ctx context.Context, endpoint string) (version string, revision int64, err error) {
-	ctx, cancel := context.WithTimeout(ctx, l.spec.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, l.timeout())
 	defer cancel()
 	etcd, err := l.spec.Dial(ctx, endpoint)
 	if err != nil {
@@ -293,6 +299,9 @@ func (l *Load) ask(ctx context.Context, endpoint string) (version string, revisi
 	}
 	return version, r.Header.Revision, nil
 }
+
+// timeout returns the time for one request.
+func (l *Load) timeout() time.Duration { return l.spec.Stretch(l.spec.Timeout) }
 
 // Now returns the current time as an offset in the history.
 func (l *Load) Now() time.Duration { return l.spec.Clock().Sub(l.base) }
@@ -363,7 +372,7 @@ func (l *Load) Stop() (*History, error) {
 		close(l.stopping)
 		l.running.Wait()
 		close(l.drain)
-		dry := time.AfterFunc(drainWithin, func() { close(l.dry) })
+		dry := time.AfterFunc(l.spec.Stretch(drainWithin), func() { close(l.dry) })
 		l.watching.Wait()
 		dry.Stop()
 		close(l.unflush)

@@ -344,3 +344,21 @@ func TestDeadEndpointIsPassedOver(t *testing.T) {
 	}
 	require.Equal(t, 4, failed, "each client of the dead endpoint tries it once")
 }
+
+func TestStatusUsesTheClientsConnection(t *testing.T) {
+	endpoint := startCluster(t, 1).Endpoint(0)
+	var connections atomic.Int32
+	etcd, err := workload.Dialer{Connect: func(ctx context.Context, address string) (net.Conn, error) {
+		connections.Add(1)
+		return new(net.Dialer).DialContext(ctx, "tcp", address)
+	}}.Dial(t.Context(), endpoint)
+	require.NoError(t, err)
+	defer etcd.Close()
+	for range 3 {
+		_, err := etcd.Status(t.Context(), endpoint)
+		require.NoError(t, err)
+	}
+	require.EqualValues(t, 1, connections.Load())
+	_, err = etcd.Status(t.Context(), deadEndpoint(t))
+	require.Error(t, err, "another endpoint is asked, not the client's own")
+}

@@ -87,7 +87,7 @@ func (w *watcher) note(n Notice) {
 func (w *watcher) watch(ctx context.Context) (told bool, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	dialing, dialed := context.WithTimeout(ctx, w.load.spec.Timeout)
+	dialing, dialed := context.WithTimeout(ctx, w.load.timeout())
 	etcd, err := w.dial(dialing)
 	dialed()
 	if err != nil {
@@ -109,7 +109,7 @@ func (w *watcher) watch(ctx context.Context) (told bool, err error) {
 	}
 	// WithRequireLeader makes a member without a leader cancel the watch instead of keeping it
 	// open. If the member is unreachable, Watch itself blocks until the context ends.
-	opening := time.AfterFunc(silence, cancel)
+	opening := time.AfterFunc(w.load.spec.Stretch(silence), cancel)
 	responses := etcd.Watch(clientv3.WithRequireLeader(ctx), w.load.spec.Prefix, clientv3.WithPrefix(),
 		clientv3.WithRev(w.next), clientv3.WithCreatedNotify())
 	if !opening.Stop() {
@@ -117,7 +117,7 @@ func (w *watcher) watch(ctx context.Context) (told bool, err error) {
 	}
 	asking := time.NewTicker(progressEvery)
 	defer asking.Stop()
-	quiet := time.NewTimer(silence)
+	quiet := time.NewTimer(w.load.spec.Stretch(silence))
 	defer quiet.Stop()
 	cutOff := time.NewTimer(cutOffMin + time.Duration(w.random.Int64N(int64(cutOffMax-cutOffMin))))
 	defer cutOff.Stop()
@@ -153,7 +153,7 @@ func (w *watcher) watch(ctx context.Context) (told bool, err error) {
 				return end(Notice{Revision: r.Header.GetRevision(), Compacted: r.CompactRevision}, err)
 			}
 			told = true
-			quiet.Reset(silence)
+			quiet.Reset(w.load.spec.Stretch(silence))
 			w.take(r)
 			if w.drained() {
 				return end(Notice{}, nil)
@@ -165,7 +165,7 @@ func (w *watcher) watch(ctx context.Context) (told bool, err error) {
 // ask requests a progress notification. It ignores errors, because the silence timeout detects
 // the missing response.
 func (w *watcher) ask(ctx context.Context, etcd Etcd) {
-	ctx, cancel := context.WithTimeout(ctx, progressEvery)
+	ctx, cancel := context.WithTimeout(ctx, w.load.spec.Stretch(progressEvery))
 	defer cancel()
 	_ = etcd.RequestProgress(clientv3.WithRequireLeader(ctx))
 }

@@ -4,7 +4,6 @@ description: >-
   runbook promotes it. One of two voters is no quorum, and writes stop until it is back.
   Compare add-keeps-quorum.yml.
 inventory: one-member.yml
-lab: container
 before:
   # 10,000 writes, so that the raft log is not unusually short.
   - shell: SSL_CERT_FILE=$ETCDCTL_CACERT etcdctl check datascale

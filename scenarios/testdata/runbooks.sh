@@ -64,6 +64,8 @@ disable_gateway() { root_on "${hosts[1]}" 'echo "enable-grpc-gateway: false" >>/
 
 require_certificates() { root_on "${hosts[1]}" 'sed -i "/^client-transport-security:/a\\  client-cert-auth: true" /etc/etcd/etcd.conf'; }
 
+shrink_quota() { root_on "${hosts[1]}" 'sed -i "s/^quota-backend-bytes:.*/quota-backend-bytes: 16384/" /etc/etcd/etcd.conf'; }
+
 # restore_all SURVIVOR [stale] rebuilds the cluster from a snapshot. With stale, writes go on after it.
 restore_all() {
 	local snapshot peers host

@@ -17,5 +17,5 @@
 // reads -plan as four short flags, and both read "-clean false" as -clean=true.
 //
 // The targets are data, in targets_*.go. `go generate ./cmd/...` writes the Mage functions
-// and docs/commands.md from them.
+// and docs/reference/commands.md from them.
 package command

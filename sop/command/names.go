@@ -3,6 +3,7 @@ package command
 import (
 	"slices"
 	"strings"
+	"unicode"
 )
 
 // Find returns the target with a name, in any spelling that Read accepts.
@@ -38,5 +39,10 @@ func cutFlag(word string) (name, value string, hasValue bool) {
 
 // fold removes what the spellings of one name differ in: addMember, add-member, add_member.
 func fold(name string) string {
-	return strings.ToLower(strings.NewReplacer("-", "", "_", "", ":", "").Replace(name))
+	return strings.Map(func(r rune) rune {
+		if r == '-' || r == '_' || r == ':' {
+			return -1
+		}
+		return unicode.ToLower(r)
+	}, name)
 }

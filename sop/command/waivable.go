@@ -17,7 +17,7 @@ type Safeguard struct {
 	Risk   string // what waiving it risks; empty if it cannot be waived
 }
 
-// Safeguards lists every safeguard, by topic. docs/safeguards.md is generated from it.
+// Safeguards lists every safeguard, by topic. docs/reference/safeguards.md is generated from it.
 func Safeguards() []Safeguard {
 	var all []Safeguard
 	for _, s := range safeguard.All() {

@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/unitfile"
 )
 
 // UnitSpec holds the settings of etcd's systemd unit. Unit uses Pigsty's value for a zero
@@ -83,44 +85,38 @@ func systemdWord(s string) string {
 
 // ParseUnit parses a systemd unit that runs etcd. Drop-ins may be appended to it.
 func ParseUnit(content []byte) (UnitSpec, error) {
-	var u UnitSpec
+	environment, err := unitfile.Environment(content)
+	if err != nil {
+		return UnitSpec{}, fmt.Errorf("read unit file: Environment: %w", err)
+	}
+	u := UnitSpec{Environment: environment}
 	var command string
 	commands := 0
-	for _, s := range unitSettings(content) {
-		if s.section != "Service" {
+	for _, s := range unitfile.Settings(content) {
+		if s.Section != "Service" {
 			continue
 		}
-		switch s.key {
+		switch s.Key {
 		case "Type":
-			u.Type = s.value
+			u.Type = s.Value
 		case "User":
-			u.User = s.value
+			u.User = s.Value
 		case "WorkingDirectory":
-			u.DataDir = strings.ReplaceAll(s.value, "%%", "%")
+			u.DataDir = strings.ReplaceAll(s.Value, "%%", "%")
 		case "TimeoutStartSec", "TimeoutSec":
-			u.TimeoutStart = s.value
+			u.TimeoutStart = s.Value
 		case "Restart":
-			u.Restart = s.value
-		case "Environment":
-			if s.value == "" {
-				u.Environment = nil
-				continue
-			}
-			words, err := systemdWords(s.value)
-			if err != nil {
-				return UnitSpec{}, fmt.Errorf("read unit file: Environment: %w", err)
-			}
-			u.Environment = append(u.Environment, words...)
+			u.Restart = s.Value
 		case "EnvironmentFile":
-			if s.value == "" {
+			if s.Value == "" {
 				u.EnvironmentFiles = nil
 				continue
 			}
-			u.EnvironmentFiles = append(u.EnvironmentFiles, s.value)
+			u.EnvironmentFiles = append(u.EnvironmentFiles, s.Value)
 		case "ExecStart":
 			// An empty ExecStart resets the earlier ones.
-			command, commands = s.value, commands+1
-			if s.value == "" {
+			command, commands = s.Value, commands+1
+			if s.Value == "" {
 				commands = 0
 			}
 		}
@@ -132,7 +128,7 @@ func ParseUnit(content []byte) (UnitSpec, error) {
 	default:
 		return UnitSpec{}, fmt.Errorf("read unit file: it has %d ExecStart commands", commands)
 	}
-	words, err := systemdWords(strings.TrimLeft(command, "-@:+!|"))
+	words, err := unitfile.Words(strings.TrimLeft(command, "-@:+!|"))
 	if err != nil {
 		return UnitSpec{}, fmt.Errorf("read unit file: ExecStart: %w", err)
 	}
@@ -166,7 +162,7 @@ func configured(words []string) (args []string, conf string) {
 // evaluate.
 func InShell(args []string, program string) []string {
 	line := strings.Join(args, " ")
-	words, err := systemdWords(line)
+	words, err := unitfile.Words(line)
 	if err != nil {
 		words = strings.Fields(line)
 	}
@@ -201,7 +197,7 @@ func (u UnitSpec) Options(file []byte) []string {
 	for _, arg := range u.Args {
 		if name, alone := strings.CutPrefix(arg, "$"); alone && !strings.HasPrefix(name, "{") {
 			value, _ := variableIn(env, name)
-			words, err := systemdWords(value)
+			words, err := unitfile.Words(value)
 			if err != nil {
 				words = strings.Fields(value)
 			}
@@ -218,76 +214,3 @@ func (u UnitSpec) Options(file []byte) []string {
 
 // braced matches ${NAME} within a word.
 var braced = regexp.MustCompile(`\$\{\w+\}`)
-
-type unitSetting struct{ section, key, value string }
-
-// unitSettings parses systemd's syntax: sections, comments and continuation lines.
-func unitSettings(content []byte) []unitSetting {
-	var settings []unitSetting
-	section, pending := "", ""
-	for line := range strings.Lines(string(content)) {
-		line = strings.TrimSpace(line)
-		comment := strings.HasPrefix(line, "#") || strings.HasPrefix(line, ";")
-		if comment {
-			continue // also between continuation lines
-		}
-		if rest, more := strings.CutSuffix(line, `\`); more {
-			pending += rest + " "
-			continue
-		}
-		line, pending = strings.TrimSpace(pending+line), ""
-		if strings.HasPrefix(line, "[") && strings.HasSuffix(line, "]") {
-			section = line[1 : len(line)-1]
-			continue
-		}
-		if key, value, ok := strings.Cut(line, "="); ok {
-			settings = append(settings, unitSetting{section, strings.TrimSpace(key), strings.TrimSpace(value)})
-		}
-	}
-	return settings
-}
-
-// systemdWords splits a command line or a list of assignments.
-func systemdWords(s string) ([]string, error) {
-	var words []string
-	var word strings.Builder
-	inWord := false
-	var quote byte
-	for i := 0; i < len(s); i++ {
-		c := s[i]
-		switch {
-		case c == '\\' && i+1 < len(s):
-			i++
-			word.WriteByte(s[i])
-			inWord = true
-		case quote != 0 && c == quote:
-			quote = 0
-		case quote == 0 && (c == '"' || c == '\''):
-			quote, inWord = c, true
-		case quote == 0 && (c == ' ' || c == '\t'):
-			if inWord {
-				words = append(words, word.String())
-				word.Reset()
-				inWord = false
-			}
-		default:
-			word.WriteByte(c)
-			inWord = true
-		}
-	}
-	if quote != 0 {
-		return nil, errors.New("a quote is not closed")
-	}
-	if inWord {
-		words = append(words, word.String())
-	}
-	return slices.Clip(unescape(words)), nil
-}
-
-// unescape reverses the doubling of % and $ by systemdWord.
-func unescape(words []string) []string {
-	for i, w := range words {
-		words[i] = strings.NewReplacer("%%", "%", "$$", "$").Replace(w)
-	}
-	return words
-}

@@ -46,6 +46,13 @@ type Sequencer interface {
 	DoAll(ctx context.Context, all []Act) (made int, err error)
 }
 
+// A NoteQueuer is a Host that can write a Note in the round trip of its next change.
+type NoteQueuer interface {
+	// QueueNote has a note written immediately before the next change. If that fails, the change is
+	// made anyway, and failed is called before its result is returned.
+	QueueNote(n Note, failed func(error))
+}
+
 // DoAll makes changes in order on any Host, as a Sequencer does.
 func DoAll(ctx context.Context, h Host, all []Act) (made int, err error) {
 	if s, ok := h.(Sequencer); ok {
@@ -134,6 +141,11 @@ type Question struct {
 	Processes []string `json:",omitempty"`
 	// System requests Facts.System.
 	System bool `json:",omitempty"`
+	// MaxAge allows a host to repeat Units, Processes, Ports, System and the contents of Dirs from an
+	// answer that is at most so old. It may do that only if the first of Units is active with the
+	// same process, no unit has started or stopped, and neither the units' files nor the entries of
+	// the directories have changed.
+	MaxAge time.Duration `json:",omitempty"`
 }
 
 // JournalBytes is how much of the end of a unit's log is read.
@@ -149,13 +161,44 @@ type Trial struct {
 	// Config, if not empty, is written to a file for the duration of the trial and passed as
 	// the first argument: --config-file=FILE.
 	Config []byte `json:",omitempty"`
+
+	// User runs the program, with Group as its group if that is set, and with Groups besides its
+	// own. That needs root. If the user cannot be changed, Reads and Writes are not checked.
+	User, Group string   `json:",omitempty"`
+	Groups      []string `json:",omitempty"`
+	// Reads and Writes are paths that the user must be allowed to read and to write, if they
+	// exist. Writes includes the WAL segments in a directory. If Program is empty, the trial checks
+	// only that.
+	Reads, Writes []string `json:",omitempty"`
+
+	// Serve runs the program, which is etcd, in a temporary directory until it logs TrialServes,
+	// for at most TrialServeTimeout. The status is 0 only if it does. Config is not used.
+	Serve bool `json:",omitempty"`
+	// DataDir, with Serve, is a member's data directory that is first copied to "data" in the
+	// temporary directory, with the WAL from WALDir if that is set. The copy has the member's
+	// identity, so the program then runs without a network.
+	DataDir, WALDir string `json:",omitempty"`
 }
+
+const (
+	// TrialServes is what etcd logs once it has applied its WAL and loaded its certificates.
+	TrialServes = "serving client traffic"
+	// TrialServeTimeout is the timeout of a Trial with Serve.
+	TrialServeTimeout = time.Minute
+	// TrialImpossible is the status of a Trial that the host cannot run. The output says why.
+	TrialImpossible = 75
+	// TrialDenied is the status of a Trial whose user may not use a file. The output names it.
+	TrialDenied = 77
+)
 
 // Tried is the result of a Trial.
 type Tried struct {
 	Status int    // exit status; 124 on timeout
 	Said   string // the last 4 KiB of the output
 }
+
+// UnknownListener stands in Facts.Ports for a command that is not known.
+const UnknownListener = "another program"
 
 // A Handshake is a TLS connection with a client certificate, as a client on the host would
 // make it. Files with an empty path are not used.
@@ -174,8 +217,8 @@ type Facts struct {
 	Sums   map[string]string `json:",omitempty"` // hex; absent if the file is missing, "" if it cannot be read
 	Dirs   map[string]Dir    `json:",omitempty"`
 	// Ports has an entry for each port with a listener. The value is the listener's command if
-	// that is visible and no unit in the Question is running. Otherwise it is "another
-	// program".
+	// that is visible and no unit in the Question is running. Otherwise it is
+	// UnknownListener.
 	Ports map[int]string `json:",omitempty"`
 	// Callers are the remote ends of the connections to each port, as "address:port", sorted.
 	// A port without connections is absent.
@@ -273,6 +316,9 @@ type Unit struct {
 	Exit    int       // exit status of the last main process
 	Path    string    // unit file
 	Env     []string  // Environment=, as NAME=value
+	// EnvIncomplete is set if Env lacks a variable: systemd 239 does not show a value with a
+	// blank, and it could not be taken from the unit's files.
+	EnvIncomplete bool `json:",omitempty"`
 	// EnvFiles are the files of EnvironmentFile=, in the order in which they are read. Each
 	// overrides the earlier ones.
 	EnvFiles []string
@@ -316,6 +362,7 @@ type Dir struct {
 	UsedBytes int64     // total size of the contents
 	FreeBytes int64     // space available to non-root users on the filesystem that it is, or would be, on
 	Changed   time.Time // last write to a file in it, excluding set-aside data; zero if there is no file
+	Modified  time.Time // last change to the directory itself, such as the removal of an entry
 	Aside     []Aside   // data that earlier runs set aside in it, oldest first
 	Problem   string    // why it could not be inspected
 }

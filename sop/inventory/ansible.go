@@ -154,8 +154,10 @@ func complaint(out, said string) string {
 	}
 	said, _, _ = strings.Cut(said, "The offending line") // it quotes the file
 	said, _, _ = strings.Cut(said, ". String: ")
-	if _, cause, ok := strings.Cut(said, "original message: "); ok {
-		said = cause
+	for _, preamble := range []string{"original message: ", "Error while resolving value for 'msg': "} {
+		if _, cause, ok := strings.Cut(said, preamble); ok {
+			said = cause
+		}
 	}
 	words := []rune(strings.Join(strings.Fields(said), " "))
 	if len(words) > 400 {
@@ -189,11 +191,25 @@ func (a *ansible) cannotDecrypt() *unresolved {
 	return u
 }
 
-var printedValues = regexp.MustCompile(`@etcdrill:([A-Za-z0-9+/=]+)@`)
+var printedValues = regexp.MustCompile(`@etcdrill:([A-Za-z0-9+/=]*)@`)
 
-// evaluate has Ansible evaluate an expression for each item. It runs one debug
-// task on the implicit localhost, which contacts no host.
-func (a *ansible) evaluate(ctx context.Context, c call, expression string, items any) ([]*yaml.Node, error) {
+var errNoResult = errors.New("ansible printed no result")
+
+// evaluationTemplate prints one line of JSON for each item: its index and its value. Items are
+// converted one by one, because since 2.19 an undefined variable spoils whatever contains it.
+// Ansible's omit means "not set", so it becomes null, and is dropped from lists and mappings.
+const evaluationTemplate = `{% set found = [] %}{% for item in etcdrill_items %}` +
+	`{% set v = EXPRESSION %}{% if v is defined %}` +
+	`{% set v = dict(v.items() | rejectattr(1, 'eq', omit)) if v is mapping` +
+	` else v | reject('eq', omit) | list if v.append is defined` +
+	` else none if v is eq omit else v %}` +
+	`{% set _ = found.append([loop.index0, v] | to_json) %}{% endif %}{% endfor %}` +
+	`@etcdrill:{{ found | join('%c' % 10) | b64encode }}@`
+
+// evaluate has Ansible evaluate an expression for each item, and returns the values by the index
+// of the item. An item that uses an undefined variable may have no value. It runs one debug task
+// on the implicit localhost, which contacts no host.
+func (a *ansible) evaluate(ctx context.Context, c call, expression string, items any) (map[int]*yaml.Node, error) {
 	// The variables of all apply to localhost too, and may not be defined for it.
 	local := map[string]any{"etcdrill_items": items}
 	for _, name := range withAliases(append(connectionVariables(), "ansible_become_password", "ansible_password")) {
@@ -202,22 +218,30 @@ func (a *ansible) evaluate(ctx context.Context, c call, expression string, items
 	maps.Copy(local, map[string]any{"ansible_connection": "local", "ansible_become": false, "ansible_become_method": "sudo", "ansible_host": "localhost", "ansible_ssh_host": "localhost"})
 	c.files = maps.Collect(maps.All(c.files))
 	c.files["host_vars/localhost.json"] = local
-	// Before 2.14, Ansible reads only key=value after -a. The expression has no double quotes.
-	args := `msg="{% set found = [] %}{% for item in etcdrill_items %}{% set _ = found.append(` + expression +
-		`) %}{% endfor %}@etcdrill:{{ found | to_json | b64encode }}@"`
+	// Before 2.14, Ansible reads only key=value after -a. The template has no double quotes.
+	args := `msg="` + strings.Replace(evaluationTemplate, "EXPRESSION", expression, 1) + `"`
 	c.program, c.args = "ansible", append([]string{"localhost", "-m", "ansible.builtin.debug", "-a", args}, c.args...)
 	out, err := a.run(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	if m := printedValues.FindSubmatch(out); m != nil {
-		if content, err := base64.StdEncoding.DecodeString(string(m[1])); err == nil {
-			if list, err := jsonNodes(content); err == nil {
-				return list.Content, nil
-			}
-		}
+	m := printedValues.FindSubmatch(out)
+	if m == nil {
+		return nil, errNoResult
 	}
-	return nil, errors.New("ansible printed no result")
+	content, err := base64.StdEncoding.DecodeString(string(m[1]))
+	if err != nil {
+		return nil, errNoResult
+	}
+	values := map[int]*yaml.Node{}
+	for line := range bytes.Lines(content) {
+		pair, err := jsonNodes(line)
+		if err != nil || len(pair.Content) != 2 {
+			return nil, errNoResult
+		}
+		values[int(readScalar(pair.Content[0]).int)] = pair.Content[1]
+	}
+	return values, nil
 }
 
 // plaintext is the content of a file, or why it is not known.
@@ -233,7 +257,7 @@ func (a *ansible) decrypt(ctx context.Context, files map[string][]byte) map[stri
 		return nil
 	}
 	paths := slices.Sorted(maps.Keys(files))
-	var texts []*yaml.Node
+	var texts map[int]*yaml.Node
 	why := a.cannotDecrypt()
 	if why == nil {
 		var items []string
@@ -252,7 +276,7 @@ func (a *ansible) decrypt(ctx context.Context, files map[string][]byte) map[stri
 	plain := map[string]plaintext{}
 	for i, path := range paths {
 		plain[path] = plaintext{err: why}
-		if i < len(texts) && len(texts[i].Content) == 1 {
+		if texts[i] != nil && len(texts[i].Content) == 1 {
 			plain[path] = plaintext{text: []byte(texts[i].Content[0].Value)}
 		}
 	}

@@ -266,6 +266,24 @@ func TestAskingAnsible(t *testing.T) {
 	require.Contains(t, lintText(v), "inv/group_vars/etcd/vault.yml: error: cannot be read: it is encrypted with Ansible Vault, and the vault password does not decrypt it")
 }
 
+// A variable that is undefined on one host is unknown only there, and omit means "not set".
+func TestUndefinedAndOmittedValues(t *testing.T) {
+	testenv.Slow(t)
+	needAnsible(t)
+	tree{
+		"inv/hosts.yml":              trio,
+		"inv/group_vars/all.yml":     "ansible_host: '{{ mgmt | trim }}'\nansible_user: '{{ who | default(omit) }}'\n",
+		"inv/host_vars/10.0.0.1.yml": "mgmt: 10.1.0.1\nwho: dba\n",
+		"inv/host_vars/10.0.0.3.yml": "mgmt: 10.1.0.3\n",
+	}.enter(t)
+	v, err := (&Loader{Config: FindConfig(os.Environ())}).Load(t.Context(), "inv")
+	require.NoError(t, err)
+	first, last := v.Host("10.0.0.1"), v.Host("10.0.0.3")
+	require.Equal(t, []string{"10.1.0.1", "dba", "10.1.0.3", ""}, []string{first.Addr, first.SSHUser, last.Addr, last.SSHUser})
+	require.Contains(t, lintText(v), "uses an undefined variable")
+	require.NotContains(t, lintText(v), "ansible_user")
+}
+
 func TestOtherPrecedenceIsLeftToAnsible(t *testing.T) {
 	needAnsible(t)
 	tree{

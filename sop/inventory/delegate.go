@@ -240,9 +240,6 @@ func (l *loading) ask(open []question, hosts map[question]string) {
 		items, byName[q.name] = append(items, [2]string{hosts[q], q.name}), append(byName[q.name], q)
 	}
 	found, err := l.ansible.evaluate(l.ctx, l.wholeInventory(), "hostvars[item[0]][item[1]]", items)
-	if err == nil && len(found) != len(open) {
-		err = errors.New("ansible printed no result")
-	}
 	if err != nil && len(byName) > 1 {
 		for _, name := range slices.Sorted(maps.Keys(byName)) {
 			l.ask(byName[name], hosts)
@@ -255,7 +252,7 @@ func (l *loading) ask(open []question, hosts map[question]string) {
 			l.answers[q] = answer{err: &unresolved{why: isVault + ", and Ansible could not decrypt it", fix: vaultPassword, public: true}}
 		case err != nil:
 			l.answers[q] = answer{err: failed(isJinja, err)}
-		case !finalize(found[i], isSecret(q.name) && found[i].Value != written.value.Value):
+		case found[i] == nil || !finalize(found[i], isSecret(q.name) && found[i].Value != written.value.Value):
 			l.answers[q] = answer{err: &unresolved{why: "is a Jinja template that uses an undefined variable or a fact of the host", fix: undefined("").fix, public: true}}
 		default:
 			l.answers[q] = answer{value: found[i]}

@@ -18,7 +18,7 @@
 //
 // # Values
 //
-// Sources, precedence and types are Ansible's: see docs/inventory.md. A Loader reads files,
+// Sources, precedence and types are Ansible's: see docs/operating/inventory.md. A Loader reads files,
 // directories, group_vars, host_vars and ansible.cfg, and resolves plain references in
 // templates. It leaves vault, dynamic inventories and the rest of Jinja to the user's Ansible.
 // What stays unknown is a Finding with Unresolved set, if etcdrill uses it.

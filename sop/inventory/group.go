@@ -55,6 +55,7 @@ type Group struct {
 	ExtraConfig map[string]any
 
 	InfraHosts []string // inventory names of the hosts in the group infra
+	APIServers []string // those in kubespray's group kube_control_plane, or the older kube-master
 	AdminHost  string   // admin_ip, "" unless set
 
 	Postgres   []Postgres // hosts of all PostgreSQL clusters, whichever etcd they use
@@ -140,6 +141,11 @@ func (v *Inventory) withClients(name string) (*Group, error) {
 	}
 	for _, e := range v.hostsOf("infra") {
 		g.InfraHosts = append(g.InfraHosts, e.host)
+	}
+	for _, e := range slices.Concat(v.hostsOf("kube_control_plane"), v.hostsOf("kube-master")) {
+		if !slices.Contains(g.APIServers, e.host) {
+			g.APIServers = append(g.APIServers, e.host)
+		}
 	}
 	g.Postgres, g.ClientFiles = v.postgres(), v.clientFiles()
 	return g, nil

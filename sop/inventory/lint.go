@@ -266,7 +266,7 @@ func (l *linter) unknown(x variable) {
 	case near && (strings.HasPrefix(x.name, "etcd_") || x.on != "all.vars"):
 		l.add(x.at(), Fault, fmt.Sprintf("%s on %s is not known", x.name, x.on), "did you mean "+name+"?")
 	case strings.HasPrefix(x.name, "etcd_"):
-		fix := "see docs/variables.md"
+		fix := "see docs/reference/variables.md"
 		if edits <= 5 {
 			fix = "the nearest known name is " + name
 		}

@@ -7,14 +7,19 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"go.yaml.in/yaml/v3"
 )
 
 // twinOf is the variable in which a twin for scripts names its original.
 const twinOf = "lab_twin_of"
 
+// extraConfig is the one variable of etcdrill's that can hold any text.
+const extraConfig = "etcd_extra_config"
+
 // TwinForScripts is Twin for a lab in which users' scripts and playbooks run. It also has
 // the variables that etcdrill does not know, with their templates as they are written.
-// A value is replaced if it is encrypted with Ansible Vault, is looked up, or looks like
+// A value is replaced if it comes from Ansible Vault, is looked up, or looks like
 // a secret by its name or its content.
 func (v *Inventory) TwinForScripts(ctx context.Context, group string, spares ...string) ([]byte, error) {
 	return v.twin(ctx, group, spares, true)
@@ -50,7 +55,7 @@ func (x values) others() map[string]any {
 			if _, ours := known(name); ours || name == twinOf || strings.HasPrefix(name, "ansible_") || slices.Contains(addressVariables, name) {
 				continue
 			}
-			if y, _ := x.raw(name); x.decrypted(y) {
+			if y, _ := x.raw(name); x.decrypted(name) {
 				vars[name] = twinPassword
 			} else {
 				vars[name] = redacted(x.v.plain(y.value), secretName.MatchString(name))
@@ -60,11 +65,43 @@ func (x values) others() map[string]any {
 	return vars
 }
 
-// decrypted reports whether a variable may come from a file that is encrypted as a whole.
-func (x values) decrypted(y variable) bool {
+// decrypted reports whether any part of a variable may come from a file that is encrypted as a whole.
+func (x values) decrypted(name string) bool {
+	y, _ := x.raw(name)
+	if x.mayBeFromVault(y) {
+		return true
+	}
+	merged := y.value.Kind == yaml.MappingNode && x.v.config.mergesMaps()
+	return merged && slices.ContainsFunc(x.layers, func(l layer) bool { part, set := l[name]; return set && x.mayBeFromVault(part) })
+}
+
+// mayBeFromVault is inVault that includes what Ansible has computed, possibly from the vault.
+func (x values) mayBeFromVault(y variable) bool {
 	h := x.v.hosts[x.host]
-	listed := h != nil && h.listed[y.name].value != nil // its file is not known
-	return x.inVault(y) || listed && len(x.v.encrypted) > 0
+	listed := h != nil && h.listed[y.name].value != nil
+	dynamic := slices.ContainsFunc(x.v.sources, func(s *source) bool { return s.format == formatDynamic && s.file == y.file })
+	return x.inVault(y) || (listed || dynamic) && len(x.v.encrypted) > 0
+}
+
+// dropDecryptedSettings removes the texts that come from the vault from the resolved extraConfig.
+// etcd would reject a replacement for most of them.
+func (x values) dropDecryptedSettings(settings map[string]any) {
+	y, _ := x.raw(extraConfig)
+	for key, value := range settings {
+		written := y
+		for _, p := range x.v.pairsOf(y.value) {
+			if p.name == key {
+				written.value = p.value
+			}
+		}
+		switch value.(type) {
+		case bool, int64, float64:
+		default:
+			if x.decrypted(extraConfig) || x.usesSecret(written, map[string]bool{}) {
+				delete(settings, key)
+			}
+		}
+	}
 }
 
 // redacted replaces the secrets in a value. It keeps the structure, so that templates which
@@ -103,6 +140,9 @@ func (t *twin) variables(x values) map[string]any {
 	vars := x.forTwin()
 	if t.forScripts {
 		maps.Copy(vars, x.others())
+		if settings, ok := vars[extraConfig].(map[string]any); ok {
+			x.dropDecryptedSettings(settings)
+		}
 	}
 	return vars
 }

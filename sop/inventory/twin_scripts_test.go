@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
 )
 
 func TestTwinForScripts(t *testing.T) {
@@ -37,4 +39,32 @@ opaque: !vault s3cret
 	require.Equal(t, "{{ node_data }}/backup", vars["backup_dir"])
 	require.Equal(t, []any{map[string]any{"name": "app", "password": twinPassword, "createdb": true}}, vars["pg_users"])
 	require.Equal(t, map[string]any{"http_proxy": twinPassword, "no_proxy": "localhost"}, vars["proxy_env"])
+}
+
+// The names are ordinary, so only their origin shows that these values are secret.
+func TestTwinForScriptsHasNothingFromTheVault(t *testing.T) {
+	testenv.Slow(t)
+	needAnsible(t)
+	tree{
+		"ansible.cfg":            "[defaults]\nhash_behaviour = merge\nvault_password_file = password\n",
+		"password":               "test\n",
+		"inv/1-hosts":            "[etcd]\n10.0.0.1 etcd_seq=1\n",
+		"inv/2-more":             "[etcd:vars]\nsite=s3cret\n",
+		"inv/3-computed.yml":     "plugin: constructed\ncompose: {bucket: site}\n",
+		"inv/group_vars/all.yml": "office: s3cret\nbackup: {target: s3cret}\nlimit: 5000\n",
+		"inv/group_vars/etcd.yml": `
+rack: a
+backup: {days: 7}
+etcd_extra_config: {discovery-srv-name: "{{ office }}", snapshot-count: "{{ limit }}", log-level: warn}
+`,
+	}.enter(t)
+	runAnsible(t, "ansible-vault", "encrypt", "inv/2-more", "inv/group_vars/all.yml")
+	v := mustLoad(t, "inv")
+	require.Equal(t, "s3cret", v.Host("10.0.0.1").Vars["bucket"])
+	text, err := v.TwinForScripts(t.Context(), "etcd")
+	require.NoError(t, err)
+	require.NotContains(t, string(text), "s3cret")
+	for _, kept := range []string{"rack: a", "snapshot-count: 5000", "log-level: warn"} {
+		require.Contains(t, string(text), kept)
+	}
 }

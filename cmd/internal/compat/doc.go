@@ -1,4 +1,4 @@
-// Package compat tests the compatibility promises of docs/compatibility.md against
+// Package compat tests the compatibility promises of docs/reference/compatibility.md against
 // files that a released version wrote. It has no code of its own. Package goapi
 // tests the exported Go names.
 //

@@ -6,3 +6,4 @@
 package main
 
 //go:generate go run . ../../../docs
+//go:generate go test ../../../sop/internal/diagnose -run TestReference -rewrite

@@ -18,11 +18,13 @@ type section struct {
 }
 
 var sections = []section{
-	{"safeguards.md", "safeguards", safeguardTables},
-	{"safeguards.md", "votes", votesTable},
-	{"checks.md", "checks", scenarios.CheckList},
-	{"variables.md", "variables", inventory.Reference},
-	{"faults.md", "faults", func() string { return "```text\n" + scenarios.FaultList() + "```\n" }},
+	{"reference/safeguards.md", "safeguards", safeguardTables},
+	{"reference/safeguards.md", "votes", votesTable},
+	{"lab/scenarios.md", "scenario-keys", scenarioKeys},
+	{"lab/ci.md", "action", actionTable},
+	{"lab/checks.md", "checks", scenarios.CheckList},
+	{"reference/variables.md", "variables", inventory.Reference},
+	{"lab/faults.md", "faults", func() string { return "```text\n" + scenarios.FaultList() + "```\n" }},
 }
 
 func main() {

@@ -1,5 +1,5 @@
 // Magegen writes the files that are derived from command.Targets: magefile.go, the same
-// targets for mage:import in cmd/targets, and docs/commands.md.
+// targets for mage:import in cmd/targets, and docs/reference/commands.md.
 //
 // Mage takes a target's flags from the parameters of its function, so a flag that
 // every procedure has must be in every signature. Generating the signatures keeps
@@ -94,9 +94,9 @@ func generate() (map[string][]byte, error) {
 	}
 	importable, err2 := functions(importableHeader, "MageImported", some)
 	return map[string][]byte{
-		"magefile.go":            magefile,
-		"cmd/targets/targets.go": importable,
-		"docs/commands.md":       []byte(manual.Reference(all)),
+		"magefile.go":                magefile,
+		"cmd/targets/targets.go":     importable,
+		"docs/reference/commands.md": []byte(manual.Reference(all)),
 	}, errors.Join(err1, err2)
 }
 

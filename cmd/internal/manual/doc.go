@@ -1,4 +1,4 @@
-// Package manual describes the command line: help in the terminal, docs/commands.md, and
+// Package manual describes the command line: help in the terminal, docs/reference/commands.md, and
 // shell completion.
 //
 // All three are derived from command.Targets, so a new target or flag appears in them

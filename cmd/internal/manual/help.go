@@ -80,7 +80,7 @@ func safeguardHelp(s command.Safeguard) string {
 	} else {
 		h.paragraph(fmt.Sprintf("To skip it, add -waive=%s -reason=TEXT. The risk: %s.", s.Name, s.Risk))
 	}
-	h.paragraph("Manual: " + manualURL + "safeguards.md")
+	h.paragraph("Manual: " + manualURL + "reference/safeguards.md")
 	return h.text()
 }
 

@@ -4,7 +4,7 @@ const editing = "`edit`, the default, changes only the lines of the host"
 
 var pages = map[string]page{
 	"status": {
-		group: inspect, see: "troubleshooting.md",
+		group: inspect, see: "operating/troubleshooting.md",
 		about: "It shows roles, lag, versions and alarms. It changes nothing, and uses sudo only with `-sudo`.",
 		examples: []string{
 			"etcdrill status",
@@ -17,12 +17,12 @@ var pages = map[string]page{
 		examples: []string{"etcdrill alarm:list"},
 	},
 	"inventory:check": {
-		group: inspect, see: "inventory.md",
+		group: inspect, see: "operating/inventory.md",
 		about:    "It gives the file and line of each value, and lists all errors and warnings.",
 		examples: []string{"INVENTORY=~/pigsty/pigsty.yml etcdrill inventory:check"},
 	},
 	"inventory:init": {
-		group: inspect, see: "inventory.md",
+		group: inspect, see: "operating/inventory.md",
 		about:    "It needs no inventory and changes nothing. If the cluster uses TLS, it also says where the CA and a client certificate are, and how to fetch them.",
 		examples: []string{"etcdrill inventory:init dba@10.10.10.10"},
 	},
@@ -36,7 +36,7 @@ var pages = map[string]page{
 		},
 	},
 	"sudoers": {
-		group: inspect, see: "ssh.md",
+		group: inspect, see: "operating/hosts.md",
 		about:    "There is one rule for each user that logs in to hosts. The rule is equivalent to root access, and the file says so.",
 		examples: []string{"etcdrill sudoers -user=dba"},
 	},
@@ -142,13 +142,13 @@ var pages = map[string]page{
 			"so it needs `-waive=snapshot-checksum`.",
 		examples: []string{"etcdrill restore backup.db -plan", "etcdrill restore backup.db"},
 	},
-	"startMember": {group: rescue, see: "troubleshooting.md", examples: []string{"etcdrill startMember 10.10.10.11,10.10.10.12"}},
-	"stopMember":  {group: rescue, see: "troubleshooting.md", examples: []string{"etcdrill stopMember 10.10.10.12"}},
+	"startMember": {group: rescue, see: "operating/troubleshooting.md", examples: []string{"etcdrill startMember 10.10.10.11,10.10.10.12"}},
+	"stopMember":  {group: rescue, see: "operating/troubleshooting.md", examples: []string{"etcdrill stopMember 10.10.10.12"}},
 	"repairMember": {
-		group: rescue, see: "troubleshooting.md", about: "A member is restarted only if that is necessary.",
+		group: rescue, see: "operating/troubleshooting.md", about: "A member is restarted only if that is necessary.",
 		examples: []string{"etcdrill repairMember 10.10.10.12 -plan", "etcdrill repairMember 10.10.10.12"},
 	},
-	"forgetHost": {group: rescue, see: "troubleshooting.md", examples: []string{"etcdrill forgetHost 10.10.10.11,10.10.10.12"}},
+	"forgetHost": {group: rescue, see: "operating/troubleshooting.md", examples: []string{"etcdrill forgetHost 10.10.10.11,10.10.10.12"}},
 
 	"createCluster": {
 		group: lifetime, see: "tasks/create.md",
@@ -167,13 +167,13 @@ var pages = map[string]page{
 	"purgeHost": {group: lifetime, see: "tasks/destroy.md", examples: []string{"etcdrill purgeHost 10.10.10.12"}},
 
 	"rehearse": {
-		group: labs, see: "reports.md",
+		group: labs, see: "lab/scenarios.md",
 		about: "It needs no inventory and touches no real cluster. To rehearse one procedure on a twin of your cluster, " +
 			"add `-rehearse` to that procedure.",
 		examples: []string{"etcdrill rehearse", "etcdrill rehearse -seed=7 # repeat a run"},
 	},
 	"lab:up": {
-		see:   "labs.md",
+		see:   "lab/labs.md",
 		about: "The lab runs until `lab:down`. With `INVENTORY` set to the printed path, every target works on the lab.",
 		options: map[string]string{"etcd": "For embedded labs: any release from 3.5.0 on. " +
 			"Building one needs Go and takes a few minutes; `ETCDRILL_ETCD` names binaries of your own"},
@@ -184,21 +184,21 @@ var pages = map[string]page{
 			"etcdrill lab:up -layout=kubespray",
 		},
 	},
-	"lab:shell": {see: "labs.md", examples: []string{"etcdrill lab:shell", "etcdrill lab:shell -host=10.10.10.11"}},
+	"lab:shell": {see: "lab/labs.md", examples: []string{"etcdrill lab:shell", "etcdrill lab:shell -host=10.10.10.11"}},
 	"lab:exec": {
-		see: "labs.md", about: "After `--` the command needs no quotes.",
+		see: "lab/labs.md", about: "After `--` the command needs no quotes.",
 		examples: []string{"etcdrill lab:exec 'etcdctl put a 10'", "etcdrill lab:exec -- etcdctl get a --prefix"},
 	},
-	"lab:fault":  {see: "faults.md", examples: []string{"etcdrill lab:fault isolate:leader # until lab:heal", "etcdrill lab:fault pause:follower+10s"}},
-	"lab:logs":   {see: "labs.md", examples: []string{"etcdrill lab:logs -host=10.10.10.11 -lines=20"}},
+	"lab:fault":  {see: "lab/faults.md", examples: []string{"etcdrill lab:fault isolate:leader # until lab:heal", "etcdrill lab:fault pause:follower+10s"}},
+	"lab:logs":   {see: "lab/labs.md", examples: []string{"etcdrill lab:logs -host=10.10.10.11 -lines=20"}},
 	"lab:down":   {examples: []string{"etcdrill lab:down", "etcdrill lab:down -name=lab2"}},
 	"lab:list":   {about: "Each line has the name, the state, the inventory and the hosts.", examples: []string{"etcdrill lab:list"}},
 	"lab:doctor": {examples: []string{"etcdrill lab:doctor"}},
 	"lab:heal":   {examples: []string{"etcdrill lab:heal", "etcdrill lab:heal -name=lab1"}},
 
-	"fault:list": {see: "faults.md", examples: []string{"etcdrill fault:list"}},
+	"fault:list": {see: "lab/faults.md", examples: []string{"etcdrill fault:list"}},
 	"scenario:explore": {
-		see:   "explore.md",
+		see:   "lab/explore.md",
 		about: "Runs the file without faults, and then with one fault after another. Each cause of violations is written as a scenario file.",
 		examples: []string{
 			"etcdrill scenario:explore restart.yml",
@@ -206,7 +206,7 @@ var pages = map[string]page{
 		},
 	},
 	"scenario:run": {
-		see:   "scenarios.md",
+		see:   "lab/scenarios.md",
 		about: "A scenario is a procedure under faults. Each runs in a lab of its own.",
 		options: map[string]string{
 			"junit":  "Each result has its seed and the command that repeats it",
@@ -218,14 +218,14 @@ var pages = map[string]page{
 			"etcdrill scenario:run 'add-*' -seed=7 -inventory=pigsty.yml",
 		},
 	},
-	"scenario:init":    {see: "scenarios.md", examples: []string{"etcdrill scenario:init", "etcdrill scenario:init tests/etcd -inventory=pigsty.yml"}},
+	"scenario:init":    {see: "lab/scenarios.md", examples: []string{"etcdrill scenario:init", "etcdrill scenario:init tests/etcd -inventory=pigsty.yml"}},
 	"scenario:mutants": {examples: []string{"etcdrill scenario:mutants"}},
 	"scenario:list": {
-		see:      "suites.md",
+		see:      "development/suites.md",
 		about:    "A single scenario is shown in full.",
 		examples: []string{"etcdrill scenario:list", "etcdrill scenario:list smoke", "etcdrill scenario:list mutants"},
 	},
-	"scenario:report": {see: "reports.md", examples: []string{"etcdrill scenario:report .etcdrill/runs/latest"}},
+	"scenario:report": {see: "lab/scenarios.md", examples: []string{"etcdrill scenario:report .etcdrill/runs/latest"}},
 	"scenario:check": {
 		about:    "The run may be a drill, a rehearsal or a scenario. No lab is needed.",
 		examples: []string{"etcdrill scenario:check .etcdrill/runs/latest"},
@@ -238,7 +238,7 @@ var pages = map[string]page{
 	},
 	"version": {group: program, examples: []string{"etcdrill version"}},
 	"completion": {
-		group: program, see: "install.md",
+		group: program, see: "operating/install.md",
 		about: "The script completes targets, options and their values for the installed program. In bash it needs the package bash-completion.",
 		examples: []string{
 			"source <(etcdrill completion bash) # in ~/.bashrc",

@@ -17,14 +17,19 @@ func (i instance) send(ctx context.Context, method, path, body string) error {
 	return nil
 }
 
-// SwitchOver makes the next instance the primary, and waits until the cluster is Settled with
-// it. So it fails if the VIP does not follow.
-func (c *Cluster) SwitchOver(ctx context.Context) error {
+// primary returns the instance that Patroni names as the leader.
+func (c *Cluster) primary(ctx context.Context) (instance, error) {
 	t, err := c.answered(ctx)
 	if err != nil {
-		return err
+		return instance{}, err
 	}
-	old, err := c.instance(t.Leader)
+	return c.instance(t.Leader)
+}
+
+// SwitchOver makes another instance the primary, and waits until the cluster is Settled with
+// it. So it fails if the VIP does not follow.
+func (c *Cluster) SwitchOver(ctx context.Context) error {
+	old, err := c.primary(ctx)
 	if err != nil {
 		return err
 	}
@@ -35,6 +40,9 @@ func (c *Cluster) SwitchOver(ctx context.Context) error {
 	err = await(asking, lookEvery, func(ctx context.Context) error {
 		if c.leads(ctx, next) == nil {
 			return nil
+		}
+		if standby, err := c.synchronousStandby(ctx, old); err == nil { // Patroni accepts no other
+			next = standby
 		}
 		if err := old.send(ctx, "POST", "/switchover", fmt.Sprintf(`{"leader": %q, "candidate": %q}`, old.Name, next.Name)); err != nil {
 			return err
@@ -48,6 +56,42 @@ func (c *Cluster) SwitchOver(ctx context.Context) error {
 		return fmt.Errorf("switchover from %s to %s: %w", old.Name, next.Name, err)
 	}
 	return nil
+}
+
+// EnableSynchronousMode turns on Patroni's strict synchronous mode, and waits for a synchronous standby.
+func (c *Cluster) EnableSynchronousMode(ctx context.Context) error {
+	const patch = `{"synchronous_mode": true, "synchronous_mode_strict": true}`
+	if err := c.instances[0].send(ctx, "PATCH", "/config", patch); err != nil {
+		return err
+	}
+	return c.AwaitSynchronousStandby(ctx)
+}
+
+// AwaitSynchronousStandby waits until the primary has a synchronous standby.
+func (c *Cluster) AwaitSynchronousStandby(ctx context.Context) error {
+	primary, err := c.primary(ctx)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, answersWithin)
+	defer cancel()
+	return await(ctx, lookEvery, func(ctx context.Context) error {
+		_, err := c.synchronousStandby(ctx, primary)
+		return err
+	})
+}
+
+func (c *Cluster) synchronousStandby(ctx context.Context, primary instance) (instance, error) {
+	var r patroniReply
+	if err := c.get(ctx, primary, "/patroni", &r); err != nil {
+		return instance{}, err
+	}
+	for _, replica := range r.Replication {
+		if replica.SyncState == "sync" {
+			return c.instance(replica.Instance)
+		}
+	}
+	return instance{}, fmt.Errorf("%s has no synchronous standby", primary.Name)
 }
 
 // SetPause turns Patroni's maintenance mode on or off, and waits until every instance reports that.

@@ -116,8 +116,18 @@ func (l *Load) over(ctx context.Context) bool {
 	}
 }
 
-func (l *Load) pause(ctx context.Context) {
-	t := time.NewTimer(l.spec.Pause)
+// pauseAfter returns how long a client waits after an insert that ended with err. Each failure
+// costs a new connection, which would overload the host of a demoted primary that keeps the VIP.
+func (l *Load) pauseAfter(err error) time.Duration {
+	const readOnly = "25006"
+	if said, ok := errors.AsType[*pgconn.PgError](err); ok && said.Code == readOnly {
+		return max(l.spec.Pause, 500*time.Millisecond)
+	}
+	return l.spec.Pause
+}
+
+func (l *Load) pause(ctx context.Context, d time.Duration) {
+	t := time.NewTimer(d)
 	defer t.Stop()
 	select {
 	case <-t.C:
@@ -157,7 +167,7 @@ func (w *loader) run(ctx context.Context) {
 			begun = true
 			close(w.started)
 		}
-		w.load.pause(ctx)
+		w.load.pause(ctx, w.load.pauseAfter(err))
 	}
 }
 

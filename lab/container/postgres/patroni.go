@@ -47,8 +47,9 @@ type patroniReply struct {
 	Started     string `json:"postmaster_start_time"`
 	Seen        int64  `json:"dcs_last_seen"`
 	Replication []struct {
-		Instance string `json:"application_name"`
-		State    string
+		Instance  string `json:"application_name"`
+		State     string
+		SyncState string `json:"sync_state"`
 	}
 }
 

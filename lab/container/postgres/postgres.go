@@ -335,11 +335,7 @@ func (c *Cluster) holds(ctx context.Context, i instance) (bool, error) {
 // Rows returns the sorted IDs of the load's rows on every instance. It first waits until the
 // replicas have replayed everything that the primary had at the time of the call.
 func (c *Cluster) Rows(ctx context.Context) (map[string][]int64, error) {
-	t, err := c.answered(ctx)
-	if err != nil {
-		return nil, err
-	}
-	primary, err := c.instance(t.Leader)
+	primary, err := c.primary(ctx)
 	if err != nil {
 		return nil, err
 	}

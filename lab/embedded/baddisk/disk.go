@@ -80,7 +80,10 @@ func Mount(dir string) (*Disk, error) {
 	none := time.Duration(0) // no caching: Forget may undo changes
 	d.server, err = fs.Mount(dir, root, &fs.Options{
 		EntryTimeout: &none, AttrTimeout: &none, NullPermissions: true,
-		MountOptions: fuse.MountOptions{DirectMountStrict: true, AllowOther: true, FsName: "baddisk", Name: "baddisk", MaxBackground: 64},
+		MountOptions: fuse.MountOptions{
+			DirectMountStrict: true, AllowOther: true, FsName: "baddisk", Name: "baddisk", MaxBackground: 64,
+			Options: []string{"default_permissions"}, // the kernel checks owners and modes
+		},
 	})
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("mount a disk on %s: %w", dir, err), below.Close())

@@ -86,6 +86,15 @@ func (n *node) Setattr(ctx context.Context, h fs.FileHandle, in *fuse.SetAttrIn,
 			return fs.ToErrno(err)
 		}
 	}
+	// The path of the root is a link in /proc, whose own owner would be changed.
+	if owner := uint32(fuse.FATTR_UID | fuse.FATTR_GID); n.IsRoot() && in.Valid&owner != 0 {
+		uid, _ := in.GetUID() // -1 if it is not set
+		gid, _ := in.GetGID()
+		if err := n.disk.below.Chown(int(int32(uid)), int(int32(gid))); err != nil {
+			return fs.ToErrno(err)
+		}
+		in.Valid &^= owner
+	}
 	return n.LoopbackNode.Setattr(ctx, nil, in, out)
 }
 

@@ -16,10 +16,9 @@ func Access(root, user string) (writable, closed []string, err error) {
 		return nil, nil, err
 	}
 	groups := []string{user}
-	text, _ := tree(root).read("/etc/group") // without it, users have only their own group
-	for line := range strings.Lines(string(text)) {
-		if f := strings.Split(strings.TrimSpace(line), ":"); len(f) == 4 && slices.Contains(strings.Split(f[3], ","), user) {
-			groups = append(groups, f[0])
+	for _, g := range tree(root).accounts(groupFile) {
+		if slices.Contains(g.members, user) {
+			groups = append(groups, g.name)
 		}
 	}
 	err = filepath.Walk(root, func(at string, info fs.FileInfo, err error) error {
@@ -35,7 +34,7 @@ func Access(root, user string) (writable, closed []string, err error) {
 			may >>= 3
 		}
 		switch {
-		case slices.Contains([]string{"/dev", "/proc", "/run", "/usr"}, name):
+		case slices.Contains([]string{"/dev", "/proc", "/usr"}, name):
 		case info.IsDir() && may&3 == 3:
 			writable = append(writable, name)
 		case info.IsDir() && may&1 == 0, info.Mode().IsRegular() && may&4 == 0:

@@ -120,17 +120,13 @@ func (m *Machine) wanted(user, group string) (owner, error) {
 		kind, file, name string
 		set              *string
 	}{
-		{"user", "/etc/passwd", user, &who.User},
-		{"group", "/etc/group", group, &who.Group},
+		{"user", passwdFile, user, &who.User},
+		{"group", groupFile, group, &who.Group},
 	} {
 		if q.name == "" {
 			continue
 		}
-		known, err := m.root.names(q.file)
-		if err != nil {
-			return owner{}, fmt.Errorf("read known %ss: %w", q.kind, err)
-		}
-		if !known[q.name] {
+		if _, known := m.root.account(q.file, q.name); !known {
 			return owner{}, saidf("install: invalid %s '%s'", q.kind, q.name)
 		}
 		*q.set = q.name
@@ -160,7 +156,7 @@ func (m *Machine) writeFile(a host.WriteFile) error {
 	case err == nil && !info.Mode().IsRegular():
 		return saidf("install: cannot replace '%s' (%s): not a regular file", a.Path, real)
 	}
-	if err := m.replace(real, a.Content, a.Mode.Perm()); err != nil {
+	if err := m.replace(real, a.Content, a.Mode.Perm(), who); err != nil {
 		if errors.Is(err, fs.ErrNotExist) {
 			return saidf("install: cannot create regular file '%s': No such file or directory", a.Path)
 		}
@@ -172,7 +168,7 @@ func (m *Machine) writeFile(a host.WriteFile) error {
 // replace replaces a file atomically. It does not sync: a lab simulates power loss by killing
 // processes, which the page cache survives, and a lab does not outlive the machine that runs
 // it.
-func (m *Machine) replace(real string, content []byte, mode fs.FileMode) error {
+func (m *Machine) replace(real string, content []byte, mode fs.FileMode, who owner) error {
 	at := m.root.path(real)
 	f, err := os.CreateTemp(path.Dir(at), "."+path.Base(at)+".new-*")
 	if err != nil {
@@ -180,7 +176,7 @@ func (m *Machine) replace(real string, content []byte, mode fs.FileMode) error {
 	}
 	defer func() { _ = os.Remove(f.Name()) }() // already renamed on success
 	_, err = f.Write(content)
-	err = errors.Join(err, f.Chmod(mode), f.Close())
+	err = errors.Join(err, f.Chmod(mode), f.Close(), m.owners.chown(f.Name(), who))
 	if err != nil {
 		return err
 	}

@@ -14,16 +14,17 @@
 //     states, blocking starts, timeouts, automatic restarts and start rate limit. It
 //     supports Type=simple, exec and notify, DefaultEnvironment= in system.conf, and
 //     bash -c with one simple command. The host name is the content of /etc/hostname.
-//   - Members are separate processes. /usr/bin/etcd is a line of text with the etcd
+//   - Members are separate processes. /usr/bin/etcd is a short script that names the etcd
 //     version that is linked into this binary. To start it, the service manager executes
 //     this binary with MemberName as argv[0]; its main function calls MemberMain, which
 //     changes the root directory and starts the server. A real, statically linked etcd
 //     at that path is executed as it is.
-//   - File owners are recorded next to the root, in ROOT.owners.json, because a lab may
-//     have only one real user. A file without an entry has the owner of its directory.
-//     Permission bits are real, but they keep no process of the lab from reading a file.
+//   - Under root, files have real owners and services run as their users, so the kernel
+//     checks permissions; see EnforcesOwners. Otherwise there is one real user. Owners are
+//     then only recorded next to the root, in ROOT.owners.json, and a file without an entry
+//     has the owner of its directory.
 //   - PowerOff kills all processes. The host is unreachable until PowerOn, which also
-//     empties /run.
+//     empties /run, /tmp and /dev/shm.
 //
 // The caller provides the network: Config.Spawn starts a process in the host's network
 // namespace, and Config.Dial connects from there. With Config.Loopback a machine needs

@@ -29,6 +29,7 @@ func Fingerprint(root string) (map[string]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read owners of %s: %w", root, err)
 	}
+	table.names = map[[2]uint32]owner{}
 	prints := map[string]string{}
 	err = filepath.WalkDir(root, func(at string, e fs.DirEntry, err error) error {
 		if errors.Is(err, fs.ErrNotExist) {

@@ -43,3 +43,15 @@ func isBoolFlag(f *flag.Flag) bool {
 	b, ok := f.Value.(interface{ IsBoolFlag() bool })
 	return ok && b.IsBoolFlag()
 }
+
+// isDuration reports whether a setting is a duration, which a file has in nanoseconds.
+func isDuration(name string) bool {
+	known := flag.NewFlagSet("etcd", flag.ContinueOnError)
+	embed.NewConfig().AddFlags(known)
+	f := known.Lookup(name)
+	if f == nil {
+		return false
+	}
+	kind, _ := flag.UnquoteUsage(f)
+	return kind == "duration"
+}

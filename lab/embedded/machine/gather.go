@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // gathered converts environment variables and flags, which a real etcd also accepts, to a
@@ -66,9 +67,15 @@ func ofTLS(name string) bool {
 	return false
 }
 
-// scalarOf formats a value as a YAML scalar. Integers and booleans are left unquoted unless
+// scalarOf formats a value in YAML. Integers and booleans are left unquoted unless
 // the setting is a string.
 func scalarOf(name, v string) string {
+	if d, err := time.ParseDuration(v); err == nil && isDuration(name) {
+		return strconv.FormatInt(int64(d), 10)
+	}
+	if name == "cipher-suites" {
+		return "[" + v + "]"
+	}
 	if _, err := strconv.ParseInt(v, 10, 64); (err == nil || v == "true" || v == "false") && name != "auto-compaction-retention" && name != "name" {
 		return v
 	}

@@ -12,7 +12,6 @@ import (
 	"os"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -51,7 +50,7 @@ func (m *Machine) installProgram(path string, content []byte) error {
 	if info, err := os.Lstat(m.root.path(real)); err == nil && !info.Mode().IsRegular() {
 		return saidf("install: cannot replace '%s' (%s): not a regular file", path, real)
 	}
-	if err := m.replace(real, content, 0o755); err != nil {
+	if err := m.replace(real, content, 0o755, owner{"root", "root"}); err != nil {
 		if errors.Is(err, fs.ErrNotExist) {
 			return saidf("install: cannot create regular file '%s': No such file or directory", path)
 		}
@@ -100,47 +99,29 @@ func (m *Machine) addUser(a host.AddUser) error {
 	if a.Name == "" || strings.ContainsAny(a.Name, ":\n/ ") {
 		return saidf("useradd: invalid user name '%s'", a.Name)
 	}
-	users, err := m.root.names("/etc/passwd")
-	if err != nil {
-		return err
-	}
-	if users[a.Name] {
+	if _, exists := m.root.account(passwdFile, a.Name); exists {
 		return nil
 	}
-	groups, err := m.root.names("/etc/group")
-	if err != nil {
-		return err
-	}
-	if groups[a.Name] {
+	if _, exists := m.root.account(groupFile, a.Name); exists {
 		return saidf("useradd: group %s exists - if you want to add this user to that group, use -g.", a.Name)
 	}
 	id, err := m.freeID()
 	if err != nil {
 		return err
 	}
-	if err := m.appendTo("/etc/group", fmt.Sprintf("%s:x:%d:\n", a.Name, id)); err != nil {
+	if err := m.appendTo(groupFile, fmt.Sprintf("%s:x:%d:\n", a.Name, id)); err != nil {
 		return err
 	}
-	return m.appendTo("/etc/passwd", fmt.Sprintf("%s:x:%d:%d::%s:/usr/sbin/nologin\n", a.Name, id, id, a.Home))
+	return m.appendTo(passwdFile, fmt.Sprintf("%s:x:%d:%d::%s:/usr/sbin/nologin\n", a.Name, id, id, a.Home))
 }
 
 // freeID returns a system user and group ID that is unused in both /etc/passwd and /etc/group.
 func (m *Machine) freeID() (int, error) {
 	taken := map[int]bool{}
-	for _, file := range []string{"/etc/passwd", "/etc/group"} {
-		text, err := m.root.read(file)
-		if err != nil {
-			return 0, err
-		}
-		for line := range strings.Lines(string(text)) {
-			if f := strings.Split(strings.TrimSpace(line), ":"); len(f) > 2 {
-				if id, err := strconv.Atoi(f[2]); err == nil {
-					taken[id] = true
-				}
-			}
-		}
+	for _, a := range slices.Concat(m.root.accounts(passwdFile), m.root.accounts(groupFile)) {
+		taken[a.id] = true
 	}
-	for id := 999; id >= 100; id-- {
+	for id := lastID; id >= firstID; id-- {
 		if !taken[id] {
 			return id, nil
 		}
@@ -153,5 +134,5 @@ func (m *Machine) appendTo(file, line string) error {
 	if err != nil {
 		return err
 	}
-	return m.replace(file, append(slices.Clip(text), line...), 0o644)
+	return m.replace(file, append(slices.Clip(text), line...), 0o644, owner{"root", "root"})
 }

@@ -78,9 +78,9 @@ func TestAddUser(t *testing.T) {
 	a := host.AddUser{Name: "etcd2", Home: "/var/lib/etcd2"}
 	do(t, m, a, a)
 	require.True(t, look(t, m, host.Question{Users: []string{"etcd2"}}).Users["etcd2"])
-	require.Equal(t, string(before)+"etcd2:x:999:999::/var/lib/etcd2:/usr/sbin/nologin\n", string(file(t, m, "/etc/passwd").Content))
+	require.Equal(t, string(before)+"etcd2:x:60999:60999::/var/lib/etcd2:/usr/sbin/nologin\n", string(file(t, m, "/etc/passwd").Content))
 	do(t, m, host.MakeDir{Path: "/data/etcd2", Owner: "etcd2", Group: "etcd2", Mode: 0o700}, host.AddUser{Name: "third", Home: "/"})
-	require.Contains(t, string(file(t, m, "/etc/passwd").Content), "\nthird:x:998:998::/:")
+	require.Contains(t, string(file(t, m, "/etc/passwd").Content), "\nthird:x:60998:60998::/:")
 	require.ErrorContains(t, m.Do(t.Context(), host.AddUser{Name: "admin"}), "group admin exists")
 	require.ErrorContains(t, m.Do(t.Context(), host.AddUser{Name: "a:b"}), "invalid user name")
 }

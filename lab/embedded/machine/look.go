@@ -67,13 +67,9 @@ func (m *Machine) Look(ctx context.Context, q host.Question) (host.Facts, error)
 		}
 	}
 	if len(q.Users) > 0 {
-		known, err := m.root.names("/etc/passwd")
-		if err != nil {
-			return host.Facts{}, fmt.Errorf("read users of %s: %w", m.name, m.inside(err))
-		}
 		facts.Users = map[string]bool{}
 		for _, user := range q.Users {
-			facts.Users[user] = known[user]
+			_, facts.Users[user] = m.root.account(passwdFile, user)
 		}
 	}
 	if q.Etcd != "" {
@@ -206,7 +202,7 @@ func (m *Machine) dir(name string) host.Dir {
 		return host.Dir{Problem: m.inside(err).Error()}
 	}
 	who := m.owners.of(real)
-	d := host.Dir{Exists: true, Owner: who.User, Group: who.Group, Mode: info.Mode().Perm(), Mount: m.isMount(real)}
+	d := host.Dir{Exists: true, Owner: who.User, Group: who.Group, Mode: info.Mode().Perm(), Mount: m.isMount(real), Modified: info.ModTime()}
 	if !info.IsDir() {
 		d.Problem = "not a directory"
 		return d
@@ -375,44 +371,6 @@ func (m *Machine) ask(ctx context.Context, cmd *exec.Cmd) (string, error) {
 		err = ctx.Err()
 	}
 	return string(text), errors.Join(err, rerr)
-}
-
-// try runs a program for at most askPatience and returns its exit status and output.
-func (m *Machine) try(ctx context.Context, t host.Trial) (host.Tried, error) {
-	const most, late = 4 << 10, 124
-	p, err := m.program(t.Program)
-	if err != nil {
-		return host.Tried{Status: exitExec, Said: m.inside(err).Error()}, nil
-	}
-	args := []string{t.Program}
-	if len(t.Config) > 0 {
-		f, err := os.CreateTemp(m.root.path("/run"), "trial-*.yml")
-		if err != nil {
-			return host.Tried{}, err
-		}
-		defer func() { _ = os.Remove(f.Name()) }()
-		if _, err := f.Write(t.Config); err != nil {
-			return host.Tried{}, errors.Join(err, f.Close())
-		}
-		if err := f.Close(); err != nil {
-			return host.Tried{}, err
-		}
-		args = append(args, "--config-file=/run/"+path.Base(f.Name()))
-	}
-	ctx, cancel := context.WithTimeout(ctx, askPatience)
-	defer cancel()
-	out, err := m.ask(ctx, m.taskCommand(task{Role: p.role, Root: string(m.root), Dir: "/", Args: append(args, t.Args...), Env: append(baseEnv(), t.Env...)}))
-	tried := host.Tried{Said: out[max(0, len(out)-most):]}
-	var ended *exec.ExitError
-	switch {
-	case ctx.Err() != nil:
-		tried.Status = late
-	case errors.As(err, &ended):
-		tried.Status = ended.ExitCode()
-	case err != nil:
-		return tried, err
-	}
-	return tried, nil
 }
 
 // sumOf returns a file's SHA-256 in hex, or "" if the file could not be read.

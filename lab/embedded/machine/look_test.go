@@ -85,7 +85,7 @@ func TestTrials(t *testing.T) {
 	require.Contains(t, got[1].Said, "failed to verify flags")
 	require.NotContains(t, got[1].Said, "/dev/null/none")
 	require.NotZero(t, got[2].Status)
-	left, err := os.ReadDir(filepath.Join(m.Root(), "run"))
+	left, err := filepath.Glob(filepath.Join(m.Root(), "run/trial-*"))
 	require.NoError(t, err)
 	require.Empty(t, left)
 }

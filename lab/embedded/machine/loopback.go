@@ -244,5 +244,9 @@ func (t task) translateNode(key string, n *yaml.Node) {
 // writeConfig writes a configuration file for this process to the host's /run.
 func (t task) writeConfig(text []byte) (string, error) {
 	file := t.real(fmt.Sprintf("/run/etcd-%d.conf", os.Getpid()))
-	return file, os.WriteFile(file, text, 0o600)
+	if err := os.WriteFile(file, text, 0o600); err != nil || !t.Enforced {
+		return file, err
+	}
+	user, _ := tree("/").account(passwdFile, t.User) // root if there is none
+	return file, os.Chown(file, user.id, user.group)
 }

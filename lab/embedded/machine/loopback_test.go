@@ -14,7 +14,7 @@ import (
 
 func TestWithoutChroot(t *testing.T) {
 	root := t.TempDir()
-	require.NoError(t, furnish(root, "h"))
+	require.NoError(t, tree(root).furnish("h"))
 	require.NoError(t, os.Symlink("/var/lib", filepath.Join(root, "data/link")))
 	translated := func(env []string, args ...string) task {
 		out, err := task{Root: root, Args: args, Env: env,

@@ -80,7 +80,7 @@ type Machine struct {
 var _ host.Host = (*Machine)(nil)
 
 // New returns a machine that is powered on and runs no units. An existing root is kept, except
-// that /run is emptied. To start the units that are enabled in it, call PowerOff and then
+// that /run and /tmp are emptied. To start the units that are enabled in it, call PowerOff and then
 // PowerOn.
 func New(c Config) (*Machine, error) {
 	switch {
@@ -102,8 +102,13 @@ func New(c Config) (*Machine, error) {
 	if c.Dial == nil {
 		c.Dial = dialHere
 	}
-	if err := furnish(c.Root, firstHostname(c.Name)); err != nil {
+	if err := tree(c.Root).furnish(c.Name); err != nil {
 		return nil, fmt.Errorf("make root of %s: %w", c.Name, err)
+	}
+	if _, err := os.Lstat(ownersFile(c.Root)); err != nil && c.Loopback == nil {
+		if err := enforceOwners(c.Root); err != nil {
+			return nil, fmt.Errorf("set up the owners of %s: %w", c.Name, err)
+		}
 	}
 	table, err := openOwners(c.Root)
 	if err != nil {
@@ -150,11 +155,19 @@ func (m *Machine) Root() string { return string(m.root) }
 // Journal returns the path of the file that receives a unit's standard output, its standard
 // error, and the service manager's messages about it.
 func (m *Machine) Journal(unit string) string {
-	return m.root.path(path.Join(logDir, "journal-"+unit+".log"))
+	name := path.Join(logDir, "journal-"+unit+".log")
+	real, err := m.root.resolve(name, true) // a script may have put a link there
+	if err != nil {
+		return ""
+	}
+	return m.root.path(real)
 }
 
-// Install installs a version of etcd at /usr/bin/etcd, with etcdutl next to it, as a package
-// manager would. A running member keeps running the old binary.
+// RecordOwners updates ROOT.owners.json after a command has changed the real owners of files.
+func (m *Machine) RecordOwners() error { return m.owners.refresh() }
+
+// Install installs a version of etcd at /usr/bin/etcd, with etcdctl and etcdutl next to it, as a
+// package manager would. A running member keeps running the old binary.
 func (m *Machine) Install(version string) error {
 	m.files.Lock()
 	defer m.files.Unlock()
@@ -163,50 +176,46 @@ func (m *Machine) Install(version string) error {
 
 // install is Install for callers that hold m.files.
 func (m *Machine) install(version string) error {
-	if version == EmbeddedVersion() && m.config.Versions[version] == "" {
-		return errors.Join(m.replace(etcdPath, []byte(markerEtcd+EmbeddedVersion()+"\n"), 0o755),
-			m.replace(etcdutlPath, []byte(markerEtcdutl+EmbeddedVersion()+"\n"), 0o755))
-	}
 	from, ok := m.config.Versions[version]
-	if !ok {
+	if !ok && version != EmbeddedVersion() {
 		known := slices.Sorted(maps.Keys(m.config.Versions))
 		return fmt.Errorf("install etcd %s on %s: no such version in this lab, which has %s and %v", version, m.name, EmbeddedVersion(), known)
 	}
-	binary, err := os.ReadFile(from)
-	if err != nil {
-		return fmt.Errorf("install etcd %s on %s: %w", version, m.name, err)
-	}
-	if err := m.replace(etcdPath, binary, 0o755); err != nil {
-		return fmt.Errorf("install etcd %s on %s: %w", version, m.name, err)
-	}
-	// A package includes etcdutl. If this version has none, remove the installed one instead
-	// of keeping a different version.
-	utility, err := os.ReadFile(filepath.Join(filepath.Dir(from), "etcdutl"))
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		if err = os.Remove(m.root.path(etcdutlPath)); errors.Is(err, fs.ErrNotExist) {
-			err = nil
+	for name, file := range map[string]string{
+		"etcd": from, "etcdctl": filepath.Join(filepath.Dir(from), "etcdctl"), "etcdutl": filepath.Join(filepath.Dir(from), "etcdutl"),
+	} {
+		content, err := []byte(nil), fs.ErrNotExist
+		if from != "" {
+			content, err = os.ReadFile(file)
 		}
-	case err == nil:
-		err = m.replace(etcdutlPath, utility, 0o755)
-	}
-	if err != nil {
-		return fmt.Errorf("install etcdutl %s on %s: %w", version, m.name, err)
+		to := path.Join(path.Dir(etcdPath), name)
+		switch missing := errors.Is(err, fs.ErrNotExist) && (from == "" || name != "etcd"); {
+		case err == nil:
+			err = m.installProgram(to, content)
+		case missing && version == EmbeddedVersion():
+			err = m.installProgram(to, builtIn(name))
+		case missing: // do not keep the tool of another version
+			err = m.removeFile(host.RemoveFile{Path: to})
+		}
+		if err != nil {
+			return fmt.Errorf("install %s %s on %s: %w", name, version, m.name, err)
+		}
 	}
 	return nil
 }
 
-// boot starts a new boot with an empty /run, a new boot ID and no loaded units.
+// boot starts a new boot with an empty /run and /tmp, a new boot ID and no loaded units.
 func (m *Machine) boot() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if err := empty(m.root.path("/run")); err != nil {
-		return fmt.Errorf("empty /run of %s: %w", m.name, err)
-	}
-	m.owners.forget("/run", false)
 	m.boots++
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s %d %d", m.root, m.config.Now().UnixNano(), m.boots))
 	m.bootID = fmt.Sprintf("%x-%x-%x-%x-%x", sum[0:4], sum[4:6], sum[6:8], sum[8:10], sum[10:16])
+	if err := m.root.resetVolatile(m.bootID); err != nil {
+		return fmt.Errorf("empty /run and /tmp of %s: %w", m.name, err)
+	}
+	m.owners.forget("/run", false)
+	m.owners.forget("/tmp", false)
 	m.units = map[string]*unit{}
 	m.loadManagerEnv()
 	m.on = true
@@ -247,7 +256,7 @@ func (m *Machine) PowerOn(ctx context.Context) error {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, name := range m.root.enabledUnits() {
+	for _, name := range m.root.bootUnits() {
 		u := m.unit(name)
 		m.load(u)
 		if u.def.load == "loaded" {

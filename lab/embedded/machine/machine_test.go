@@ -130,6 +130,22 @@ func TestFreshRoot(t *testing.T) {
 	require.False(t, facts.Clock.IsZero())
 }
 
+func TestBootClearsVolatileDirectories(t *testing.T) {
+	m, outside := newMachine(t), t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(outside, "kept"), nil, 0o600))
+	do(t, m, write("/var/lock/a", ""), write("/var/run/a", ""), write("/var/tmp/a", ""), write("/var/backups/a", ""))
+	tmp := filepath.Join(m.Root(), "tmp")
+	require.NoError(t, os.Remove(tmp))
+	require.NoError(t, os.Symlink(outside, tmp))
+	m.PowerOff()
+	require.NoError(t, m.PowerOn(t.Context()))
+	for name, kept := range map[string]bool{"/run/lock/a": false, "/run/a": false, "/var/tmp/a": true, "/var/backups/a": true} {
+		require.Equal(t, kept, file(t, m, name).Exists, name)
+	}
+	require.True(t, dir(t, m, "/tmp").Exists)
+	require.FileExists(t, filepath.Join(outside, "kept"), "a link is not followed out of the host")
+}
+
 func TestBinaryThatIsNone(t *testing.T) {
 	m := newMachine(t)
 	do(t, m, write("/usr/bin/broken", "no program"), write("/usr/bin/plain", "x"))

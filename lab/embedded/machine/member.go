@@ -59,6 +59,11 @@ func MemberMain(args []string) {
 	if err != nil && t.Role == roleEtcd {
 		die(1, fmt.Errorf("read the file owners: %w", err))
 	}
+	if t.Proc {
+		if err := mountProc(filepath.Join(t.Root, "proc")); err != nil {
+			die(1, fmt.Errorf("mount /proc: %w", err))
+		}
+	}
 	// Call chroot here and not before exec, because a dynamically linked binary cannot be
 	// executed inside the new root.
 	if t.Loopback == nil {
@@ -85,8 +90,10 @@ func MemberMain(args []string) {
 		fmt.Print(said)
 		os.Exit(0)
 	case roleIdle:
+		t.switchUser()
 		idle(t)
 	case roleExec:
+		t.switchUser()
 		err := syscall.Exec(t.Args[0], t.Args, t.Env)
 		if errors.Is(err, fs.ErrNotExist) {
 			err = fmt.Errorf("%w: the program or its dynamic loader is missing; a lab host runs only statically linked programs", err)
@@ -96,6 +103,18 @@ func MemberMain(args []string) {
 	die(2, fmt.Errorf("unknown role %q", t.Role))
 }
 
+// mountProc shows /proc, read-only, at a path. etcd reads its process_ metrics from there.
+func mountProc(at string) error {
+	const readOnly = unix.MS_REMOUNT | unix.MS_BIND | unix.MS_RDONLY | unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC
+	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
+		return err
+	}
+	if err := unix.Mount("/proc", at, "", unix.MS_BIND|unix.MS_REC, ""); err != nil {
+		return err
+	}
+	return unix.Mount("", at, "", readOnly, "")
+}
+
 func die(status int, err error) {
 	fmt.Fprintf(os.Stderr, "%s: %v\n", MemberName, err)
 	os.Exit(status)
@@ -103,14 +122,16 @@ func die(status int, err error) {
 
 // beginsLog returns the error that a member on a real host would get when it creates its WAL
 // in a dedicated directory. etcd creates a sibling directory, deletes the WAL directory with
-// its contents, and renames the sibling. The failures must be simulated, because in a lab this
-// process owns all files and nothing is mounted.
+// its contents, and renames the sibling. A lab mounts nothing, so that failure is simulated. So
+// are those of permissions, unless the kernel enforces them.
 func beginsLog(t task, owners *owners, dir string) error {
 	if dir == "" || wal.Exist(dir) {
 		return nil
 	}
 	dir = filepath.Clean(t.onHost(dir))
-	mine := func(name string) bool { return t.User == "" || t.User == "root" || owners.of(name).User == t.User }
+	mine := func(name string) bool {
+		return t.Enforced || t.User == "" || t.User == "root" || owners.of(name).User == t.User
+	}
 	if !mine(filepath.Dir(dir)) {
 		return &fs.PathError{Op: "mkdir", Path: dir + ".tmp", Err: syscall.EACCES}
 	}
@@ -123,7 +144,7 @@ func beginsLog(t task, owners *owners, dir string) error {
 			return &fs.PathError{Op: "unlinkat", Path: name, Err: syscall.EACCES}
 		}
 	}
-	if slices.Contains(t.Mounts, dir) {
+	if slices.Contains(t.Mounts, dir) && unix.Access(t.real(filepath.Dir(dir)), unix.W_OK) == nil {
 		return &fs.PathError{Op: "unlinkat", Path: dir, Err: syscall.EBUSY}
 	}
 	return nil
@@ -155,6 +176,7 @@ func serve(t task, owners *owners) {
 			die(1, fmt.Errorf("read flags and variables: %w", err))
 		}
 	}
+	t.switchUser()
 	cfg, err := embed.ConfigFromFile(file)
 	if err != nil {
 		die(1, fmt.Errorf("failed to verify flags: %w", err))
@@ -187,12 +209,18 @@ func serve(t task, owners *owners) {
 	case <-e.Server.StopNotify():
 	}
 	var interrupted sync.Mutex
-	signals := make(chan os.Signal, 1)
+	signals, quick := make(chan os.Signal, 1), make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
+	signal.Notify(quick, QuickExit)
 	go func() {
 		sig := <-signals
 		interrupted.Lock() // never unlocked, so that the process exits by this signal
 		cfg.GetLogger().Info("received signal; shutting down", zap.Stringer("signal", sig))
+		go func() {
+			<-quick
+			<-e.Server.StopNotify()
+			fall(sig.(syscall.Signal))
+		}()
 		e.Close()
 		fall(sig.(syscall.Signal))
 	}()

@@ -146,6 +146,34 @@ func put(t *testing.T, c *clientv3.Client, key, value string) {
 	}, patience, 10*time.Millisecond)
 }
 
+// The kernel decides whether a member may use a file, whichever program has made it.
+func TestOwnersDecideWhetherEtcdStarts(t *testing.T) {
+	testenv.Slow(t)
+	p := places(t, 1, "http")[0]
+	if !machine.EnforcesOwners(p.Root()) {
+		t.Skip("NOT TESTED: only a lab of root has real owners")
+	}
+	p.install(t, []place{p}, "new", "60")
+	start := systemctl(host.Start, etcdUnit)
+	stop := []host.Act{systemctl(host.Stop, etcdUnit), systemctl(host.ResetFailed, etcdUnit)}
+	do(t, p.Machine, start)
+	do(t, p.Machine, stop...)
+	require.Equal(t, "etcd", file(t, p.Machine, "/data/etcd/member/snap/db").Owner)
+	for _, name := range []string{"/etc/etcd", "/data/etcd", "/data/etcd/member/wal", "/data/etcd/member/snap/db"} {
+		at := filepath.Join(p.Root(), name)
+		var was syscall.Stat_t
+		require.NoError(t, errors.Join(syscall.Stat(at, &was), os.Chown(at, 0, 0), os.Truncate(p.Journal(etcdUnit), 0)))
+		require.Equal(t, "root", file(t, p.Machine, name).Owner)
+		require.Error(t, p.Do(t.Context(), start), name)
+		do(t, p.Machine, stop...)
+		said, err := os.ReadFile(p.Journal(etcdUnit))
+		require.NoError(t, err)
+		require.Contains(t, string(said), "permission denied", name)
+		require.NoError(t, os.Chown(at, int(was.Uid), int(was.Gid)))
+	}
+	do(t, p.Machine, start)
+}
+
 // As on a real host, a member with a separate wal-dir starts only if the etcd user can delete
 // and create that directory.
 func TestLogInADirectoryOfItsOwn(t *testing.T) {
@@ -153,11 +181,11 @@ func TestLogInADirectoryOfItsOwn(t *testing.T) {
 	p.Machine = newMachine(t, func(c *machine.Config) { c.Mounts = []string{"/wal/etcd", "/data/etcd/disk"} })
 	p.install(t, []place{p}, "new", "60")
 	do(t, p.Machine, host.MakeDir{Path: "/wal/etcd", Owner: "etcd", Group: "etcd", Mode: 0o700}, host.MakeDir{Path: "/wal/etcd/kept/.removed-x", Owner: "root", Group: "root", Mode: 0o700},
-		host.MakeDir{Path: "/wal/etcd/kept", Owner: "etcd", Group: "etcd", Mode: 0o700})
+		write("/wal/etcd/kept/.removed-x/0.wal", "old"), host.MakeDir{Path: "/wal/etcd/kept", Owner: "etcd", Group: "etcd", Mode: 0o700})
 	conf := look(t, p.Machine, host.Question{Files: []string{"/etc/etcd/etcd.conf"}}).Files["/etc/etcd/etcd.conf"].Content
 	for _, c := range []struct{ dir, problem string }{
 		{"/wal/etcd", "mkdir /wal/etcd.tmp: permission denied"},
-		{"/wal/etcd/kept", "unlinkat /wal/etcd/kept/.removed-x: permission denied"},
+		{"/wal/etcd/kept", "/wal/etcd/kept/.removed-x: permission denied"},
 		{"/data/etcd/disk", "unlinkat /data/etcd/disk: device or resource busy"},
 		{"/wal/etcd/wal", ""},
 	} {

@@ -34,7 +34,11 @@ type task struct {
 	Args   []string // the program as named in the unit, and its arguments
 	Env    []string // the program's complete environment, as NAME=value
 	User   string   // the member's user on the host; empty for root
+	Group  string   // empty for the user's own
 	Mounts []string // directories treated as mount points on the host
+
+	Enforced bool // see EnforcesOwners
+	Proc     bool // the process has its own mount namespace, in which it mounts /proc
 
 	Loopback *Loopback // set where the root directory cannot be changed
 }
@@ -61,6 +65,7 @@ func baseEnv() []string {
 }
 
 func (m *Machine) taskCommand(t task) *exec.Cmd {
+	t.Enforced = m.owners.enforced
 	if t.Loopback = m.config.Loopback; t.Loopback != nil {
 		for _, e := range t.Loopback.Environment {
 			t.Env = assign(t.Env, e)
@@ -113,16 +118,10 @@ func (m *Machine) program(name string) (program, error) {
 	if !info.Mode().IsRegular() || info.Mode().Perm()&0o111 == 0 {
 		return program{}, &fs.PathError{Op: "exec", Path: name, Err: fs.ErrPermission}
 	}
-	text := head(m.root.path(real))
-	first, _, _ := strings.Cut(string(text), "\n")
-	if v, ok := strings.CutPrefix(first, markerEtcd); ok {
-		return program{role: roleEtcd, version: strings.TrimSpace(v)}, nil
-	}
-	if v, ok := strings.CutPrefix(first, markerEtcdutl); ok {
-		return program{role: roleEtcdutl, version: strings.TrimSpace(v)}, nil
-	}
-	if v, ok := strings.CutPrefix(first, markerIdle); ok {
-		return program{role: roleIdle, version: strings.TrimSpace(v)}, nil
+	first, _, _ := strings.Cut(strings.TrimPrefix(string(head(m.root.path(real))), scriptStart), "\n")
+	if rest, ok := strings.CutPrefix(first, marker); ok {
+		role, version, _ := strings.Cut(rest, " ")
+		return program{role: role, version: strings.TrimSpace(version)}, nil
 	}
 	return program{role: roleExec, file: mark(info)}, nil
 }
@@ -146,11 +145,13 @@ func (m *Machine) prepare(u *unit) (*exec.Cmd, int, error) {
 	d := u.def
 	env := append(slices.Clone(m.managerEnv), "INVOCATION_ID="+fmt.Sprintf("%s-%d", m.bootID, u.run))
 	if d.user != "" {
-		known, err := m.root.names("/etc/passwd")
-		if err != nil || !known[d.user] {
+		if _, known := m.root.account(passwdFile, d.user); !known {
 			return nil, exitUser, saidf("Failed to determine credentials for user '%s': No such process", d.user)
 		}
 		env = append(env, "USER="+d.user, "LOGNAME="+d.user)
+	}
+	if _, known := m.root.account(groupFile, d.group); d.group != "" && !known {
+		return nil, exitGroup, saidf("Failed to determine credentials for group '%s': No such process", d.group)
 	}
 	specify := m.specifiers(u.name)
 	for _, e := range d.env {
@@ -203,7 +204,7 @@ func (m *Machine) prepare(u *unit) (*exec.Cmd, int, error) {
 	if err != nil {
 		return nil, exitExec, saidf("Failed to execute %s: %s", args[0], m.inside(err))
 	}
-	t := task{Role: p.role, Root: string(m.root), Dir: dir, Args: args, Env: env, User: d.user, Mounts: m.config.Mounts}
+	t := task{Role: p.role, Root: string(m.root), Dir: dir, Args: args, Env: env, User: d.user, Group: d.group, Mounts: m.config.Mounts}
 	if d.notify() {
 		t.Notify = fmt.Sprintf("/run/notify-%s-%d", u.name, u.run)
 		t.Env = append(t.Env, "NOTIFY_SOCKET="+t.Notify)
@@ -211,7 +212,12 @@ func (m *Machine) prepare(u *unit) (*exec.Cmd, int, error) {
 	}
 	exe, _ := m.root.resolve(args[0], true) // program has resolved it
 	u.process = host.Process{Unit: u.name, User: cmp.Or(d.user, "root"), Args: args, Exe: exe, Dir: dir, Env: slices.Clone(t.Env)}
-	return m.taskCommand(t), 0, nil
+	t.Proc = !m.shared && m.config.Loopback == nil
+	cmd := m.taskCommand(t)
+	if t.Proc {
+		cmd.SysProcAttr.Cloneflags |= syscall.CLONE_NEWNS
+	}
+	return cmd, 0, nil
 }
 
 // specifiers returns a function that expands systemd's specifiers.
@@ -242,6 +248,11 @@ func (m *Machine) listenReady(name string) (*readiness, error) {
 		Net:  "unixgram",
 	}
 	conn, err := net.ListenUnixgram("unixgram", self)
+	if err == nil {
+		if err = os.Chmod(at, 0o666); err != nil { // the service may have another user
+			_ = conn.Close()
+		}
+	}
 	if err != nil {
 		_ = dir.Close()
 		return nil, fmt.Errorf("listen on notify socket: %w", err)
@@ -438,7 +449,7 @@ func (m *Machine) sockets() (byInode map[string]string, guess func(port int) str
 		if !placed && len(running) == 1 {
 			return running[0]
 		}
-		return "unknown"
+		return host.UnknownListener
 	}
 }
 

@@ -1,11 +1,21 @@
 package machine
 
-// Markers that start the program files in a root that this binary emulates.
+import "fmt"
+
+// Markers in the program files of a root that this binary emulates. They begin the first line,
+// or the comment that follows scriptStart.
 const (
-	markerEtcd    = "etcdrill embedded etcd "    // followed by a version
-	markerEtcdutl = "etcdrill embedded etcdutl " // followed by a version
-	markerIdle    = "etcdrill embedded idle"     // optionally followed by a version
+	marker      = "etcdrill embedded " // followed by the name of the program
+	markerIdle  = marker + "idle"      // optionally followed by a version
+	scriptStart = "#!/bin/sh\n# "
 )
+
+// builtIn returns the file of etcd, etcdctl or etcdutl in the version that is linked into this
+// binary. The service manager reads its marker. A command on the host executes it, and finds
+// the program among its tools.
+func builtIn(name string) []byte {
+	return fmt.Appendf(nil, "%s%s%s %s\nexec /run/lab/libexec/%[3]s \"$@\"\n", scriptStart, marker, name, EmbeddedVersion())
+}
 
 // IdleProgram is the content of a program file that only notifies the service manager of
 // readiness and then waits to be stopped. It is a stub for services of which a lab host needs

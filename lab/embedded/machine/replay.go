@@ -175,7 +175,7 @@ func (m *Machine) runAlone(ctx context.Context, p program, name, dir string) err
 	}
 	stop := context.AfterFunc(ctx, func() { _ = cmd.Process.Kill() })
 	defer stop()
-	said, serves := told(r, func() { _ = cmd.Process.Signal(syscall.SIGTERM) })
+	said, serves := readUntilServing(r, host.Serves, func() { _ = cmd.Process.Signal(syscall.SIGTERM) })
 	err = cmd.Wait()
 	switch {
 	case ctx.Err() != nil:
@@ -191,15 +191,15 @@ func (m *Machine) runAlone(ctx context.Context, p program, name, dir string) err
 	return nil // the error from Wait is caused by our SIGTERM
 }
 
-// told reads etcd's output until EOF, and calls serves once the output shows that etcd is
-// serving.
-func told(r io.Reader, serves func()) (said string, served bool) {
+// readUntilServing reads etcd's output until EOF, and calls serves once the output has a text that shows that
+// etcd is serving.
+func readUntilServing(r io.Reader, text string, serves func()) (said string, served bool) {
 	var all strings.Builder
 	b := make([]byte, 16<<10)
 	for {
 		n, err := r.Read(b)
 		all.Write(b[:n])
-		if !served && strings.Contains(all.String(), host.Serves) {
+		if !served && strings.Contains(all.String(), text) {
 			served = true
 			serves()
 		}

@@ -115,6 +115,9 @@ func (m *Machine) restoreData(ctx context.Context, a host.RestoreData) error {
 	if err != nil {
 		return err
 	}
+	if err := m.owners.chownAll(m.root.path(data), who); err != nil {
+		return err
+	}
 	if log != "" {
 		segments, err := os.ReadDir(m.root.path(log))
 		if err != nil {

@@ -5,7 +5,6 @@ package machine
 import (
 	"cmp"
 	"fmt"
-	"net/netip"
 	"os"
 	"path"
 	"path/filepath"
@@ -16,14 +15,6 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/host"
 )
-
-// firstHostname returns the host name of a new machine: host-10-10-10-11 for an address.
-func firstHostname(name string) string {
-	if _, err := netip.ParseAddr(name); err != nil {
-		return name
-	}
-	return "host-" + strings.NewReplacer(".", "-", ":", "-").Replace(name)
-}
 
 // hostname returns the content of /etc/hostname. A change of that file takes effect at once.
 func (m *Machine) hostname() string {

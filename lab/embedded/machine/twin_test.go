@@ -137,7 +137,7 @@ func comparable(f host.Facts, path func(string) string) host.Facts {
 		c.Sums[path(name)] = sum
 	}
 	for name, dir := range f.Dirs {
-		dir.FreeBytes = min(dir.FreeBytes, 1)
+		dir.FreeBytes, dir.Modified = min(dir.FreeBytes, 1), time.Time{}
 		if !dir.Changed.IsZero() {
 			dir.Changed = time.Unix(1, 0) // records only that a file exists
 		}

@@ -85,6 +85,9 @@ func (t tree) definition(name string) *definition {
 		break
 	}
 	if d.load == "not-found" {
+		if target, ok := strings.CutSuffix(name, ".target"); ok && slices.Contains(strings.Fields(standardTargets), target) {
+			d.load = "loaded"
+		}
 		return d
 	}
 	d.dropIns = t.dropIns(name)
@@ -381,12 +384,25 @@ func spanUnit(name string) (time.Duration, bool) {
 	return 0, false
 }
 
+// standardTargets come with systemd, and a boot can reach them. They have no files here.
+const standardTargets = `basic default graphical local-fs multi-user network network-online network-pre paths
+	remote-fs sockets sysinit time-sync timers`
+
 // enabledUnits returns the sorted names of the units that are linked in a .target.wants
 // directory.
 func (t tree) enabledUnits() []string {
+	return t.wantedBy(func(string) bool { return true })
+}
+
+// bootUnits is like enabledUnits, but leaves out the links of targets that do not exist.
+func (t tree) bootUnits() []string {
+	return t.wantedBy(func(target string) bool { return t.definition(target).load != "not-found" })
+}
+
+func (t tree) wantedBy(counts func(target string) bool) []string {
 	var names []string
 	for _, entry := range t.list(unitDir) {
-		if strings.HasSuffix(entry, ".target.wants") {
+		if strings.HasSuffix(entry, ".target.wants") && counts(strings.TrimSuffix(entry, ".wants")) {
 			names = append(names, t.list(path.Join(unitDir, entry))...)
 		}
 	}

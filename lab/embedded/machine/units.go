@@ -62,6 +62,7 @@ func (j *job) finish(err error) *job {
 const (
 	exitChdir = 200
 	exitExec  = 203
+	exitGroup = 216
 	exitUser  = 217
 )
 

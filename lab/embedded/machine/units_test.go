@@ -322,6 +322,19 @@ func TestEnableAndBoot(t *testing.T) {
 	require.Equal(t, "static", look(t, m, host.Question{Units: []string{"s.service"}}).Units["s.service"].Enabled)
 }
 
+func TestBootSkipsATargetThatDoesNotExist(t *testing.T) {
+	m := newMachine(t)
+	idle(t, m, "right.service", "")
+	do(t, m, write("/etc/systemd/system/typo.service", "[Service]\nExecStart=/usr/bin/idle\n[Install]\nWantedBy=multiuser.target\n"),
+		systemctl(host.Enable, "right.service"), systemctl(host.Enable, "typo.service"))
+	m.PowerOff()
+	require.NoError(t, m.PowerOn(t.Context()))
+	units := look(t, m, host.Question{Units: []string{"right.service", "typo.service"}}).Units
+	require.NotEqual(t, "inactive", units["right.service"].Active)
+	require.Equal(t, "inactive", units["typo.service"].Active)
+	require.Equal(t, "enabled", units["typo.service"].Enabled, "as systemd says")
+}
+
 func TestDaemonReload(t *testing.T) {
 	m := newMachine(t)
 	env := func() []string {

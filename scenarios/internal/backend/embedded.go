@@ -9,7 +9,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/etcdrill/etcdrill/lab/embedded"
@@ -18,7 +17,6 @@ import (
 	"github.com/etcdrill/etcdrill/lab/embedded/netswitch"
 	"github.com/etcdrill/etcdrill/lab/fault"
 	"github.com/etcdrill/etcdrill/scenarios/internal/layout"
-	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
@@ -150,17 +148,11 @@ func (c Embedded) Logs(_ context.Context, name string, to io.Writer) error {
 // Leave implements Lab.
 func (c Embedded) Leave(ctx context.Context) error { return c.Down(ctx) }
 
-// PrepareForLayout implements Lab. The host's etcdctl is a stub that has only a version.
+// PrepareForLayout implements Lab.
 func (c Embedded) PrepareForLayout(ctx context.Context, h layout.Host, hosts string) error {
-	facts, err := c.Host(h.Address).Look(ctx, host.Question{Etcd: config.BinaryPath})
-	if err != nil {
-		return err
-	}
-	stub := strings.Join(strings.Fields(machine.IdleProgram+facts.Etcd.Version), " ")
-	_, err = host.DoAll(ctx, c.Host(h.Address), []host.Act{
+	_, err := host.DoAll(ctx, c.Host(h.Address), []host.Act{
 		host.WriteFile{Path: "/etc/hostname", Content: []byte(h.Hostname + "\n"), Mode: 0o644},
 		host.WriteFile{Path: "/etc/hosts", Content: []byte(hosts), Mode: 0o644},
-		host.WriteFile{Path: "/usr/bin/etcdctl", Content: []byte(stub), Mode: 0o755},
 	})
 	return err
 }

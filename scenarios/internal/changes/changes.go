@@ -10,6 +10,7 @@ import (
 // A State describes a cluster at one time. A nil map means that this part could not be read.
 type State struct {
 	Members  map[string]string // "voter" or "learner", by host
+	PeerURLs map[string]string // by host
 	Versions map[string]string // by host
 	Keys     map[string]Key
 	Auth     *Auth
@@ -46,6 +47,7 @@ type Kind string
 // The kinds, in the order of a comparison.
 const (
 	Members        Kind = "members"
+	PeerURLs       Kind = "peer-urls"
 	Keys           Kind = "keys"
 	Authentication Kind = "authentication"
 	Alarms         Kind = "alarms"
@@ -55,10 +57,14 @@ const (
 	Units          Kind = "units"
 )
 
+// Jobs declares that a run schedules jobs for later. It is no part of a State.
+const Jobs Kind = "jobs"
+
 // Warning returns the name of the warning about a harmful change of this kind, if there is one.
 func (k Kind) Warning() string {
 	return map[Kind]string{
 		Keys: "keys-kept", Authentication: "authentication-kept", Alarms: "no-new-alarm", Endpoints: "endpoints-current", Units: "former-members-disabled",
+		PeerURLs: "peer-urls-kept",
 	}[k]
 }
 
@@ -96,6 +102,7 @@ type comparison struct {
 func Compare(before, after State, intended Intended) []Change {
 	c := &comparison{before: before, after: after, intended: intended}
 	c.members()
+	c.peerURLs()
 	c.keys()
 	c.authentication()
 	c.alarms()
@@ -154,6 +161,14 @@ func (c *comparison) members() {
 			c.add(Members, false, "%s was removed", host)
 		case was != now:
 			c.add(Members, false, "%s was a %s, and is a %s", host, was, now)
+		}
+	}
+}
+
+func (c *comparison) peerURLs() {
+	for _, host := range names(c.before.PeerURLs, c.after.PeerURLs) {
+		if was, now := c.before.PeerURLs[host], c.after.PeerURLs[host]; was != "" && now != "" && was != now {
+			c.add(PeerURLs, true, "the peer URL of %s was %s, and is %s", host, was, now)
 		}
 	}
 }

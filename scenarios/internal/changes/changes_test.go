@@ -65,3 +65,12 @@ func TestCompare(t *testing.T) {
 		})
 	}
 }
+
+func TestChangedPeerURLsWarnUnlessDeclared(t *testing.T) {
+	before := State{PeerURLs: map[string]string{"A": "http://A:2380", "B": "http://B:2380"}}
+	after := State{PeerURLs: map[string]string{"A": "http://A:2480", "B": "http://B:2380", "C": "http://C:2480"}}
+	want := Change{Kind: PeerURLs, Text: "the peer URL of A was http://A:2380, and is http://A:2480", Warns: true}
+	require.Equal(t, []Change{want}, Compare(before, after, Intended{}))
+	want.Warns = false
+	require.Equal(t, []Change{want}, Compare(before, after, Intended{Kinds: []Kind{PeerURLs}}))
+}

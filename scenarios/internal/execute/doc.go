@@ -5,6 +5,7 @@
 //	play.go, scenario.go  Play turns a scenario into invocations
 //	injector*.go          faults, and the invariants at each moment
 //	script*.go, shell.go  a user's runbook and shell commands
+//	health_interval.go    when a script has to wait for etcd's HealthInterval
 //	load.go, postgres.go  the clients
 //	collect.go            what the checkers get; summarize.go measures each command
 //	cluster*.go           Cluster, for Go tests and users' checks

@@ -17,7 +17,6 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
 	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
 	"github.com/etcdrill/etcdrill/scenarios/internal/wording"
-	"github.com/etcdrill/etcdrill/sop"
 )
 
 // An Executor runs invocations on a lab, and collects the evidence that the checks read.
@@ -50,7 +49,8 @@ type Executor struct {
 	Dial workload.Dial
 
 	Results    []invocationResult
-	lastChange time.Time // time of the last change to a member
+	lastChange time.Time   // time of the last change to a member
+	early      *earlyStart // nil always waits for the HealthInterval
 
 	// installedID is the cluster ID of a layout. With no member running and no record on the
 	// admin host, a dry run cannot show that confirmation code, because it does not use sudo.
@@ -107,7 +107,7 @@ func (ex *Executor) runOne(ctx context.Context, n int, r Invocation) invocationR
 	}
 	quiet := result.Window{From: time.Now()}
 	if r.AfterHealthInterval {
-		if err := rig.Pause(ctx, time.Until(ex.lastChange.Add(sop.HealthInterval+HealthIntervalSlack))); err != nil {
+		if err := ex.awaitHealthInterval(ctx); err != nil {
 			return end(result.Unknown, "interrupted")
 		}
 		p.other.Health = result.Seconds(time.Since(quiet.From))
@@ -232,9 +232,6 @@ func (ex *Executor) mainBegan() time.Time {
 	}
 	return time.Time{}
 }
-
-// HealthIntervalSlack allows for the time that a started process needs to establish its connections.
-const HealthIntervalSlack = 500 * time.Millisecond
 
 // runProcess runs an invocation's command and checks its exit status and output.
 func (ex *Executor) runProcess(ctx context.Context, p *invocationResult) (rig.Outcome, error) {

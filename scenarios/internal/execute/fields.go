@@ -6,6 +6,13 @@ package execute
 // SetUserPath sets the PATH of the user's shell commands.
 func SetUserPath(spec *PlaySpec, path string) { spec.userPath = path }
 
+// SetPrepared makes a scenario call prepared after its set-up, and go on when that returns.
+func SetPrepared(spec *PlaySpec, prepared func()) {
+	if prepared != nil {
+		spec.prepared = &prepared
+	}
+}
+
 // VotersAtStart returns the number of voters at the start of the command under test.
 func VotersAtStart(r Result) int { return r.voters }
 

@@ -35,15 +35,12 @@ func (p *scenarioRunner) followRemedies(ctx context.Context, ex *Executor, first
 		return fmt.Errorf("status found nothing that needs action; want %s", d.ID)
 	case due[0].ID != d.ID || !strings.Contains(due[0].Message, ex.Rig.InLab(d.Message)):
 		return fmt.Errorf("the first diagnosis is %s (%s); want %s (%s)", due[0].ID, due[0].Message, d.ID, d.Message)
-	case d.Loses && due[0].Loses == "":
+	case d.Loses && underCondition(due[0]).Loses == "":
 		return fmt.Errorf("%s does not announce that its remedy loses writes", d.ID)
 	}
 	for round := 1; round <= remedyRounds; round++ {
 		for _, found := range due {
-			if len(found.Choices) == 1 && found.Choices[0].OnlyIf != "" { // a fault that lasts meets the condition
-				found.Remedy = found.Choices[0].Commands
-			}
-			for _, line := range found.Remedy {
+			for _, line := range underCondition(found).Remedy {
 				if err := p.runRemedyLine(ctx, ex, line); err != nil {
 					return fmt.Errorf("round %d, remedy of %s: %w", round, found.ID, err)
 				}
@@ -65,6 +62,14 @@ func (p *scenarioRunner) followRemedies(ctx context.Context, ex *Executor, first
 		}
 	}
 	return fmt.Errorf("after %d rounds status still reports %s: %s %s", remedyRounds, due[0].ID, due[0].Message, due[0].Manual)
+}
+
+// underCondition takes the commands that depend on a condition for the remedy. A fault that lasts meets it.
+func underCondition(d sop.Diagnosis) sop.Diagnosis {
+	if len(d.Choices) > 0 && d.Choices[0].OnlyIf != "" {
+		d.Remedy, d.Loses = d.Choices[0].Commands, d.Choices[0].Loses
+	}
+	return d
 }
 
 // runRemedyLine runs one line of a remedy. A call of etcdrill gets the consent that it asks for.

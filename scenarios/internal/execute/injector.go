@@ -32,6 +32,7 @@ type Injector struct {
 	evidence   *judge.Evidence
 	subject    string
 	random     bool // a fault need not be triggered, take effect, or find a host
+	script     bool // the command is a script
 	swept      bool // the triggers are the moments that another run reached
 	// remove, if not nil, replaces the check and the removal of a fault. It is called with mu held.
 	remove func(ctx context.Context, p *strikeState) error
@@ -55,7 +56,8 @@ type strikeState struct {
 	at       moment.Moment // when it was injected
 	injected bool
 	// visible is the time at which the process continued. It is set only for a fault that was
-	// injected after the process had observed the cluster and before it made a change.
+	// injected after the process had observed the cluster and before it made a change. For a
+	// script, it is when the injection was complete.
 	visible  time.Time
 	ended    bool // healed or ended
 	noEffect error
@@ -191,6 +193,9 @@ func (k *Injector) inject(ctx context.Context, p *strikeState, m moment.Moment) 
 	if k.random && errors.Is(err, fault.ErrNoRole) {
 		p.injected, p.ended = false, true
 		return nil
+	}
+	if k.script {
+		p.visible = time.Now()
 	}
 	p.active = p.Fault.Band() != fault.Operator && p.Fault.Band() != fault.Harmless
 	if err != nil {

@@ -30,6 +30,10 @@ func (ex *Executor) setLoadFor(ctx context.Context, r Invocation) error {
 	return nil
 }
 
+// startLimit is the time in which every client of the load must have written. If the lab was stalled
+// for half of it, the result is unknown.
+const startLimit = time.Minute
+
 func (ex *Executor) startLoad(ctx context.Context) error {
 	dial, err := ex.Rig.DialAs(embedded.Client, ex.user, ex.Rig.Password)
 	if err != nil {
@@ -42,7 +46,7 @@ func (ex *Executor) startLoad(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", rig.ErrInfrastructure, err)
 	}
-	spec := workload.Spec{Profile: ex.Profile, Seed: ex.Seed, Prefix: judge.LoadPrefix,
+	spec := workload.Spec{Profile: ex.Profile, Seed: ex.Seed, Prefix: judge.LoadPrefix, Stretch: ex.Meter.Stretch, StartWithin: startLimit,
 		Endpoints: func() []string { return ex.endpoints(ctx) }, Refresh: ex.refresh(), Dial: dial}
 	if ex.FixedEndpoints {
 		spec.Endpoints, spec.Refresh = workload.Fixed(rig.Endpoints(ex.Members...)...), 0
@@ -52,8 +56,9 @@ func (ex *Executor) startLoad(ctx context.Context) error {
 			return fmt.Errorf("issue a certificate for the stale clients: %w", err)
 		}
 	}
+	began := time.Now()
 	if ex.Load, err = workload.Start(ctx, spec, log); err != nil {
-		return fmt.Errorf("%w: clients are not served: %w", fault.ErrBroken, err)
+		return ex.Meter.Excuse(fmt.Errorf("%w: clients are not served: %w", fault.ErrBroken, err), began, startLimit/2)
 	}
 	if ex.usesGateway {
 		return ex.HoldLease(ctx, spec.Endpoints)

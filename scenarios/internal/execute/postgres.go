@@ -109,7 +109,7 @@ func (ex *Executor) checkPostgres(ctx context.Context) {
 	p.Seen, ex.Summary.Database = seen, summarizeDatabase(seen, ex.Results)
 	ex.Summary.Database.Settings = p.settings.String()
 	addHistory(ex.Summary.Database, seen)
-	ex.RunCheckers(ctx, check.Evidence{}, p.limits.Checkers(seen)...)
+	ex.RunCheckers(ctx, check.Evidence{Stalls: ex.Meter.Stalls()}, p.limits.Checkers(seen)...)
 	if unwell != nil { // without %w: a timeout is the finding here, not a failure of the lab
 		ex.Record(ctx, judge.PostgresRecoversCheck, errors.New("PostgreSQL did not recover: "+strings.ReplaceAll(unwell.Error(), context.DeadlineExceeded.Error()+": ", "")))
 		return

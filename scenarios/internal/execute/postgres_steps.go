@@ -12,18 +12,26 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
 )
 
+// postgresInvocation prepares PostgreSQL or its site. An error is a failure of the lab.
+func postgresInvocation(name string, do func(ctx context.Context, ex *Executor) error) Invocation {
+	return Invocation{Name: name, needsPostgres: true, Check: func(ctx context.Context, ex *Executor, _ rig.Outcome) error {
+		if err := do(ctx, ex); err != nil {
+			return fmt.Errorf("%w: %w", rig.ErrInfrastructure, err)
+		}
+		return nil
+	}}
+}
+
+func enableSynchronousMode(ctx context.Context, ex *Executor) error {
+	return ex.Postgres.Database.EnableSynchronousMode(ctx)
+}
+
 // postgresInvocations prepare PostgreSQL for the procedure of a scenario.
 func postgresInvocations(steps scenario.PostgresSteps) (all []Invocation) {
 	add := func(wanted bool, name string, do func(ctx context.Context, ex *Executor) error) {
-		if !wanted {
-			return
+		if wanted {
+			all = append(all, postgresInvocation(name, do))
 		}
-		all = append(all, Invocation{Name: name, needsPostgres: true, Check: func(ctx context.Context, ex *Executor, _ rig.Outcome) error {
-			if err := do(ctx, ex); err != nil {
-				return fmt.Errorf("%w: %w", rig.ErrInfrastructure, err)
-			}
-			return nil
-		}})
 	}
 	add(steps.SwitchOverBefore, "switch over", func(ctx context.Context, ex *Executor) error {
 		if err := ex.raiseRevision(ctx); err != nil {
@@ -31,6 +39,11 @@ func postgresInvocations(steps scenario.PostgresSteps) (all []Invocation) {
 		}
 		if err := ex.Postgres.Database.SwitchOver(ctx); err != nil {
 			return err
+		}
+		if steps.Synchronous {
+			if err := ex.Postgres.Database.AwaitSynchronousStandby(ctx); err != nil {
+				return err
+			}
 		}
 		return ex.Postgres.Database.Hears(ctx)
 	})
@@ -76,6 +89,9 @@ func (ex *Executor) checkVIPFollows(ctx context.Context, steps scenario.Postgres
 	d := ex.Postgres.Database
 	if steps.Pause {
 		err = errors.Join(d.CheckPause(ctx, true), d.SetPause(ctx, false))
+	}
+	if err == nil && steps.Synchronous {
+		err = d.AwaitSynchronousStandby(ctx)
 	}
 	if err == nil {
 		err = d.SwitchOver(ctx)

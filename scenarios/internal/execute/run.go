@@ -14,6 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/internal/judge"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+	"github.com/etcdrill/etcdrill/scenarios/internal/starvation"
 )
 
 // QuietWindow is the length of the quiet window before each procedure of a drill or
@@ -68,13 +69,15 @@ func Run(ctx context.Context, spec RunSpec) (result.Summary, error) {
 		return sum, err
 	}
 	ex := &Executor{Evidence: judge.Evidence{Dir: dir, Summary: &sum, Seed: spec.Rig.Seed}, Quiet: spec.Quiet, Profile: spec.Profile}
-	ex.Admin = ex
+	ex.Admin, ex.Meter = ex, starvation.Start()
 	ex.Progress = func(format string, args ...any) {
 		fmt.Fprintf(spec.Report, "%6.1f s  %s\n", time.Since(began).Seconds(), fmt.Sprintf(format, args...))
 	}
 	fmt.Fprintf(spec.Report, "%s, seed %d, in %s\n", spec.Name, spec.Seed, dir)
 
 	failed := ex.runOnLab(ctx, spec)
+	ex.Meter.Stop()
+	sum.StarvedSeconds = result.Seconds(ex.Meter.Since(began))
 	if err := dir.MakePortable(); failed == nil && err != nil {
 		failed = fmt.Errorf("rename the files of the run: %w", err)
 	}
@@ -136,7 +139,8 @@ func (ex *Executor) runOnLab(ctx context.Context, spec RunSpec) error {
 	if ex.Env["ETCDRILL_MUTANT"] == "" { // a mutant's status proves nothing
 		ex.Diagnose(ctx)
 	}
-	result.SortReasons(ex.Summary)
+	result.Conclude(ex.Summary)
+	result.AddHint(ex.Summary, ex.script.hint)
 	return errors.Join(rig.SaveMemberLogs(context.WithoutCancel(ctx), ex.Dir, r), ex.savePostgresLogs(context.WithoutCancel(ctx)))
 }
 

@@ -40,6 +40,8 @@ type scenarioRunner struct {
 	unfinished   bool   // the procedure may stop, and no run of it has succeeded
 	stopWorkload func() // nil unless the user's client runs
 
+	early    earlyStart
+	prepared *func()   // see SetPrepared
 	handOver *handOver // takes the place of all but the set-up; nil for a scenario
 }
 
@@ -90,6 +92,14 @@ func (p *scenarioRunner) invocations(ctx context.Context, ex *Executor) ([]Invoc
 	if p.handOver != nil {
 		return append(invocations, p.handOver.invocation(p.injector.Env.Disks)), nil
 	}
+	ex.early = &p.early
+	if p.prepared != nil {
+		invocations = append(invocations, Invocation{Name: "wait for the turn", AfterHealthInterval: scenario.RunsScript(sc),
+			Check: func(context.Context, *Executor, rig.Outcome) error {
+				(*p.prepared)()
+				return nil
+			}})
+	}
 	var typedArgs []string
 	var own []judge.Goal
 	goals := func(args []string) []judge.Goal {
@@ -115,7 +125,9 @@ func (p *scenarioRunner) invocations(ctx context.Context, ex *Executor) ([]Invoc
 			if err := p.injector.begin(ctx); err != nil {
 				return err
 			}
-			ex.StartTerm = ex.RaftTerm(ctx)
+			if !scenario.IsScript(args) { // asking a paused member would use up five seconds of the fault
+				ex.StartTerm = ex.RaftTerm(ctx)
+			}
 			if procedure.GoalsFromStart != nil {
 				own, err = procedure.GoalsFromStart(ctx, &ex.Evidence, args)
 			}
@@ -187,6 +199,9 @@ func (p *scenarioRunner) setupInvocations() (invocations []Invocation) {
 	if start.Users {
 		invocations = append(invocations, UsersInvocations()...)
 	}
+	if p.extras().Postgres.Synchronous {
+		invocations = append(invocations, postgresInvocation("enable synchronous mode", enableSynchronousMode))
+	}
 	for i, c := range start.Before {
 		r := Invocation{Command: c}
 		if script, ok := strings.CutPrefix(c, scenario.ShellPrefix); ok {
@@ -214,7 +229,7 @@ func (p *scenarioRunner) prepareFaults(ex *Executor) (err error) {
 	ex.injectedFaults, ex.unreachable = p.injector.faults, p.injector.unreachable
 	p.injector.Env.Disks = sc.Start.Disks && (ex.Rig.Lab == nil || baddisk.Possible() == nil)
 	p.injector.Env.Points = sc.Start.Points && ex.Rig.Lab != nil
-	p.injector.random, p.injector.swept = sc.Free, p.extras().FinalState != nil
+	p.injector.random, p.injector.swept, p.injector.script = sc.Free, p.extras().FinalState != nil, scenario.RunsScript(sc)
 	if err = p.injector.probe(); errors.Is(err, errors.ErrUnsupported) {
 		p.skipped = true
 		result.Blame(ex.Summary, result.Skipped, "%v", err)
@@ -297,7 +312,7 @@ func (p *scenarioRunner) finalChecks(ctx context.Context, ex *Executor, _ rig.Ou
 	}
 	defer ex.ExcuseBroken(ctx)()
 	if len(ex.Members) > 0 {
-		if err := ex.WaitForRecovery(ctx); p.extras().File != "" {
+		if err := ex.WaitForRecovery(ctx, scenario.RestartsAtEnd(p.sc) || p.extras().File != ""); p.extras().File != "" {
 			ex.Record(ctx, judge.RecoversCheck, err) // the file may expect it to fail
 		} else if err != nil {
 			return err
@@ -344,6 +359,7 @@ func (p *scenarioRunner) finalChecks(ctx context.Context, ex *Executor, _ rig.Ou
 // up.
 func (p *scenarioRunner) finish(ctx context.Context, ex *Executor) {
 	p.endWorkload()
+	p.early.review(ctx, ex.Rig)
 	if p.injector == nil || p.skipped {
 		return
 	}
@@ -358,9 +374,14 @@ func (p *scenarioRunner) finish(ctx context.Context, ex *Executor) {
 	}
 	if scenario.RestartsAtEnd(p.sc) && !ex.mainBegan().IsZero() {
 		ex.CheckRestarts(ctx)
+		ex.CheckClientURLs(ctx)
+	}
+	if !ex.mainBegan().IsZero() {
+		ex.CheckWrites(ctx)
 	}
 	ex.CheckGateway(ctx)
 	result.RequireViolations(ex.Summary)
+	ex.CheckJobs()
 	ex.Summary.Invariants = p.injector.invariantUse()
 	_ = p.injector.Close()
 }

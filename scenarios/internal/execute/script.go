@@ -5,13 +5,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/scenarios/internal/monitor"
+	"github.com/etcdrill/etcdrill/scenarios/internal/quorum"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+	"github.com/etcdrill/etcdrill/scenarios/internal/starvation"
 	"github.com/etcdrill/etcdrill/scenarios/internal/wording"
 )
 
@@ -26,6 +30,7 @@ type scriptSettings struct {
 	injector *Injector
 	// unsupported says what the embedded lab could not simulate for a shell command.
 	unsupported string
+	hint        string // a possible cause of a violation; see addressHint
 }
 
 // runScript runs an invocation's script, injects its faults, and judges how it ended. The voters
@@ -37,19 +42,22 @@ func (ex *Executor) runScript(ctx context.Context, p *invocationResult) (rig.Out
 	}
 	defer w.Close()
 	timeout := cmp.Or(ex.script.timeout, defaultScriptTimeout)
-	running, stop := context.WithTimeout(ctx, timeout)
+	began := time.Now()
+	running, stop := ex.Meter.WithTimeout(ctx, timeout)
 	defer stop()
-	m := &scriptMonitor{executor: ex, cluster: w, out: ex.Dir.Path(p.out)}
+	m := &scriptMonitor{executor: ex, cluster: w, recorder: ex.Quorum.Monitor(), out: ex.Dir.Path(p.out), unread: began}
 	if p.Main { // a second run has no faults
 		m.injector = ex.script.injector
 	}
 	spec := rig.ShellSpec{Line: p.args[1], Dir: ex.script.dir, Gated: m.awaited(), Traced: true}
 	ex.InventoryMayDiffer = true // a runbook need not edit the inventory
 	o, err := ex.AttendShell(running, m.out, spec, func(script *rig.ShellProcess) { m.attend(ctx, script) })
+	ex.Quorum.Scripts = append(ex.Quorum.Scripts, quorum.Script{Began: o.Began, Calls: m.made})
 	if err = errors.Join(err, m.err); err != nil {
 		return o, err
 	}
 	p.events = m.steps(o.Ended)
+	ex.script.hint = cmp.Or(ex.script.hint, addressHint(ex.Rig.Backend, spec.Line, spec.Dir, o.Stderr+o.Stdout))
 	said := rig.ScriptError(o)
 	wanted := p.Statuses
 	if wanted == nil {
@@ -58,15 +66,31 @@ func (ex *Executor) runScript(ctx context.Context, p *invocationResult) (rig.Out
 	switch {
 	case ctx.Err() != nil:
 		p.Verdict, p.reason = result.Unknown, "interrupted"
-	case o.Ended.Sub(o.Began) >= timeout && running.Err() != nil && !ex.script.mayStop:
-		p.Verdict, p.reason = result.Violation, fmt.Sprintf("the script did not finish within %v%s", timeout, said)
+	case o.Ended.Sub(began) >= timeout && running.Err() != nil && !ex.script.mayStop:
+		late := ex.Meter.Excuse(fmt.Errorf("the script did not finish within %v", timeout), began, timeout)
+		if p.Verdict, p.reason = result.Violation, late.Error()+said; errors.Is(late, starvation.ErrStarved) {
+			p.Verdict = result.Unknown
+		}
 	case o.Killed && (p.mustBeKilled || p.mayBeKilled):
 	case p.mustBeKilled:
 		p.Verdict, p.reason = result.Unknown, fmt.Sprintf("the script exited with status %d before a fault killed it%s", o.Status, said)
+	case !slices.Contains(wanted, o.Status) && timedOutStarving(o, ex.Meter.Stalls()):
+		p.Verdict, p.reason = result.Unknown, fmt.Sprintf("the script exited with status %d after a timeout, while the lab was starved of CPU%s", o.Status, said)
 	case !slices.Contains(wanted, o.Status):
 		p.Verdict, p.reason = result.Violation, fmt.Sprintf("the script exited with status %d, expected %s%s", o.Status, strings.Trim(fmt.Sprint(wanted), "[]"), said)
 	case !strings.Contains(wording.Unfold(o.Stdout+o.Stderr), wording.Unfold(p.Output)):
 		p.Verdict, p.reason = result.Violation, fmt.Sprintf("the script did not print %q%s", p.Output, said)
 	}
 	return o, nil
+}
+
+var timeoutMessage = regexp.MustCompile(`(?i)deadline exceeded|timed out`)
+
+// timedOutStarving reports whether a script ended with a timeout of its own, and the lab was stalled
+// for most of the time before. That time is etcdctl's default timeout.
+func timedOutStarving(o rig.Outcome, stalls check.Stalls) bool {
+	const period = 5 * time.Second
+	const statusOfTimeout = 124 // the program
+	timedOut := o.Status == statusOfTimeout || timeoutMessage.MatchString(rig.LastLines(o.Stderr))
+	return timedOut && stalls.Within(o.Ended.Add(-period), o.Ended) > period/2
 }

@@ -2,9 +2,11 @@ package execute
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -15,6 +17,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/scenarios/internal/moment"
 	"github.com/etcdrill/etcdrill/scenarios/internal/monitor"
+	"github.com/etcdrill/etcdrill/scenarios/internal/quorum"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
 	"github.com/etcdrill/etcdrill/sop"
@@ -26,10 +29,15 @@ type scriptMonitor struct {
 	executor *Executor
 	injector *Injector // nil injects nothing
 	cluster  *monitor.Watcher
-	out      string // the script's output, without .out and .err
+	recorder *monitor.Recorder // nil if the script began without members
+	recorded int               // the recorder's events before the last poll of the cluster
+	out      string            // the script's output, without .out and .err
 
 	calls   *rig.CallReader
+	made    []quorum.Call
+	unread  time.Time        // no call that is still to be read began earlier
 	read    map[string]int64 // bytes of whole lines, by suffix
+	asked   time.Time        // when the cluster was last polled; zero makes it due
 	moments int
 	events  []timedEvent
 	err     error
@@ -85,18 +93,25 @@ func (m *scriptMonitor) attend(ctx context.Context, script *rig.ShellProcess) {
 		}
 		select {
 		case <-script.Done():
-			ended = true
+			ended, m.asked = true, time.Time{}
 		case <-tick.C:
 		}
 		_ = open(rig.GateArrive).Close()
-		m.poll(ctx, held)
+		m.poll(ctx, held, gated)
 		_ = open(rig.GateProceed).Close()
 	}
 }
 
-func (m *scriptMonitor) poll(ctx context.Context, held *rig.Held) {
+func (m *scriptMonitor) poll(ctx context.Context, held *rig.Held, gated bool) {
+	from := m.unread
+	m.unread = time.Now()
 	calls := m.calls.Lines() // before the events, so that those of earlier calls are known
-	events := m.cluster.Poll(ctx)
+	by := time.Now()
+	var events []monitor.Event
+	if len(calls) > 0 || m.clusterIsDue() {
+		m.asked, m.recorded = time.Now(), m.recorder.Events()
+		events = m.cluster.Poll(ctx)
+	}
 	if voters := m.cluster.Voters(); len(events) > 0 && len(voters) > 0 {
 		k := m.executor.script.injector
 		k.mu.Lock() // a fault that is bound to a time reads the members
@@ -127,17 +142,45 @@ func (m *scriptMonitor) poll(ctx context.Context, held *rig.Held) {
 			}
 		}
 	}
+	first := len(m.made)
 	for _, line := range calls {
 		step, host := moment.CallStep(line, m.executor.Rig.Backend.Hosts())
-		m.pass(ctx, held, step, host)
+		if _, isMoment := moment.CallSteps()[step]; isMoment {
+			m.pass(ctx, held, step, host)
+		}
+		names := m.executor.Rig.Layout.Addresses()
+		_, name := moment.CallStep(line, slices.Collect(maps.Keys(names)))
+		m.made = append(m.made, quorum.Call{Line: line, Host: cmp.Or(host, names[name]), From: from, By: by})
 	}
+	if gated { // these calls and all later ones begin after the faults that were just injected
+		m.unread = time.Now()
+		for i := first; i < len(m.made); i++ {
+			m.made[i].From, m.made[i].By = m.unread, m.unread
+		}
+	}
+}
+
+// clusterIsDue reports whether to poll the cluster although no call has come. Unless a fault waits
+// for something other than a call, that only times the events in the report. A recorder notices
+// most of them first.
+func (m *scriptMonitor) clusterIsDue() bool {
+	every := time.Second
+	if m.recorder == nil {
+		every = 250 * time.Millisecond
+	}
+	if time.Since(m.asked) >= every || m.recorder.Events() != m.recorded {
+		return true
+	}
+	return slices.ContainsFunc(m.awaitedSteps(), func(step string) bool {
+		_, isCall := moment.CallSteps()[step]
+		return !isCall
+	})
 }
 
 func (m *scriptMonitor) pass(ctx context.Context, held *rig.Held, step, host string) {
 	if m.injector != nil && ctx.Err() == nil {
 		m.moments++
 		m.injector.atMoment(ctx, held, moment.Moment{N: m.moments, Step: m.moments, StepID: sop.StepID(step), Title: step, Host: host, State: sop.Began})
-		m.executor.Quorum.Resumed = append(m.executor.Quorum.Resumed, time.Now())
 	}
 }
 

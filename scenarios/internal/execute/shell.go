@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/etcdrill/etcdrill/scenarios/internal/quorum"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
 	"github.com/etcdrill/etcdrill/scenarios/internal/wording"
@@ -78,6 +79,7 @@ func (p *scenarioRunner) shellInvocation(id, script string, loaded bool) Invocat
 				return err
 			}
 		}
+		ex.Quorum.Scripts = append(ex.Quorum.Scripts, quorum.Script{Began: time.Now()})
 		return ex.MustSucceed(ctx, id, script, p.sc.Dir)
 	}}
 }
@@ -86,13 +88,14 @@ func (p *scenarioRunner) shellInvocation(id, script string, loaded bool) Invocat
 // files of its output.
 func (ex *Executor) MustSucceed(ctx context.Context, id, script, dir string) error {
 	const timeout = 5 * time.Minute
-	running, stop := context.WithTimeout(ctx, timeout)
+	began := time.Now()
+	running, stop := ex.Meter.WithTimeout(ctx, timeout)
 	defer stop()
 	// Without the options, only the last command of several would count.
 	o, err := ex.runShell(running, id, "set -e -o pipefail; "+script, dir)
 	switch {
 	case ctx.Err() == nil && running.Err() != nil:
-		return fmt.Errorf("it did not exit within %v", timeout)
+		return ex.Meter.Excuse(fmt.Errorf("it did not exit within %v", timeout), began, timeout)
 	case err != nil:
 		return fmt.Errorf("%w: %w", rig.ErrInfrastructure, err)
 	case o.Status == 0:

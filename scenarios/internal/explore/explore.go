@@ -72,7 +72,7 @@ type exploration struct {
 	err      error             // from writing those
 
 	mu      sync.Mutex
-	results map[string]execute.Result // the first run of each trial, by its faults
+	results map[string]execute.Result // by the faults of a trial: its last violation, or else its first run
 }
 
 // prepare reads the scenario, and checks what can be checked without a lab.
@@ -118,6 +118,10 @@ func withoutEnding(d file.Document) file.Document {
 	return d.WithItems("expect", yaml.MappingNode, expect)
 }
 
+// trialRate is the requests per second in a trial whose file sets no load. A trial looks for lost
+// data and a lost quorum, and does not measure short pauses.
+const trialRate = "15"
+
 // documentFor returns the scenario file of a trial.
 func (x *exploration) documentFor(t search.Trial) file.Document {
 	d := x.document
@@ -126,6 +130,9 @@ func (x *exploration) documentFor(t search.Trial) file.Document {
 	}
 	if d.Get("script").Value != "" && d.Get("timeout").Value == "" { // so that a script that hangs does not use up the budget
 		d = d.WithText("timeout", (time.Minute * time.Duration(1+int(x.baseline.Seconds)/30)).String())
+	}
+	if d.Get("load").Kind == 0 {
+		d = d.WithItems("load", yaml.MappingNode, file.Document{}.With("rate", &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!int", Value: trialRate}))
 	}
 	d = withoutEnding(d).WithText("name", x.scenario.Name+"."+moment.Slug(t.String())).WithFaults(t.Specs())
 	expect := file.Document(d.Get("expect").Content).With("may-stop", &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!bool", Value: "true"})
@@ -136,9 +143,9 @@ func (x *exploration) search(ctx context.Context) {
 	budget, stop := context.WithTimeout(ctx, x.Budget)
 	defer stop()
 	x.progress("running %s without faults, to learn its moments", x.Pattern)
-	if x.baseline = x.runTrial(ctx, nil); x.baseline.Verdict != result.Pass {
+	if x.baseline = x.runTrial(ctx, nil, nil); x.baseline.Verdict != result.Pass {
 		if x.baseline.Verdict == result.Violation {
-			x.keep(search.Finding{Outcome: outcomeOf(nil, x.baseline)})
+			x.keep(outcomeOf(nil, x.baseline))
 		}
 		return
 	}
@@ -147,13 +154,18 @@ func (x *exploration) search(ctx context.Context) {
 	x.progress("%s, %s%s; budget %v, seed %d", wording.Count(len(x.moments), "moment"), wording.Count(len(trials), "trial"), runner.ShardLabel(x.Shard), x.Budget, x.Seed)
 	tried := 0
 	x.found = search.Search{
-		Workers: runner.Workers(x.ExploreSpec.SuiteSpec),
-		Run:     func(ctx context.Context, t search.Trial) search.Outcome { return outcomeOf(t, x.runTrial(ctx, t)) },
+		Pace: paceOf(x.AtOnce),
+		Run: func(ctx context.Context, t search.Trial, prepared func()) search.Outcome {
+			return outcomeOf(t, x.runTrial(ctx, t, prepared))
+		},
 		Tried: func(o search.Outcome) {
-			tried++
+			if tried++; o.Status == search.Violation && x.files[o.Cause] == "" {
+				o.Status = "to confirm"
+			}
 			x.progress("%d of %d  %-12s  %s", tried, len(trials), o.Status, strings.TrimSuffix(o.Trial.String()+": "+wording.Clip(o.Reason, 160), ": "))
 		},
-		Found: x.keep,
+		Found:       x.keep,
+		Unconfirmed: func(o search.Outcome) { x.progress("not confirmed: %s", o.Trial) },
 	}.Do(ctx, budget, trials)
 }
 
@@ -161,22 +173,24 @@ func (x *exploration) progress(format string, args ...any) {
 	fmt.Fprintf(x.Report, "%6.1f s  %s\n", time.Since(x.began).Seconds(), fmt.Sprintf(format, args...))
 }
 
-func (x *exploration) runTrial(ctx context.Context, t search.Trial) execute.Result {
+func (x *exploration) runTrial(ctx context.Context, t search.Trial, prepared func()) execute.Result {
 	sc, err := runner.ScenarioOf(ctx, x.ExploreSpec.SuiteSpec, x.documentFor(t), x.trialDir)
 	r := execute.Result{Scenario: x.scenario, Seed: x.Seed, Verdict: result.Infra, Reasons: []string{fmt.Sprint(err)}}
 	if err == nil {
-		r = runner.RunOne(ctx, x.ExploreSpec.SuiteSpec, sc, x.Seed)
+		spec := x.SuiteSpec
+		execute.SetPrepared(&spec.PlaySpec, prepared)
+		r = runner.RunOne(ctx, spec, sc, x.Seed)
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if _, ran := x.results[t.String()]; !ran {
+	if _, ran := x.results[t.String()]; !ran || r.Verdict == result.Violation {
 		x.results[t.String()] = r
 	}
 	return r
 }
 
 // keep writes the scenario file of a finding.
-func (x *exploration) keep(f search.Finding) {
+func (x *exploration) keep(f search.Outcome) {
 	path, err := x.documentFor(f.Trial).WithText("description", "Found by scenario:explore. "+f.Reason).Save(x.Dir)
 	if err != nil {
 		x.err = errors.Join(x.err, fmt.Errorf("write a finding: %w", err))
@@ -197,9 +211,9 @@ func (x *exploration) verdict() result.Verdict {
 		return result.Unknown
 	case x.baseline.Verdict != result.Pass:
 		return x.baseline.Verdict
-	case slices.ContainsFunc(found.Findings, func(f search.Finding) bool { return f.Confirmed }):
-		return result.Violation
 	case len(found.Findings) > 0:
+		return result.Violation
+	case len(found.Undecided) > 0:
 		return result.Unknown
 	case found.Count(search.Passed, search.Stopped, search.Warning) > 0, len(found.Outcomes) == 0 && x.Shard.Count > 1:
 		return result.Pass

@@ -3,6 +3,7 @@ package explore
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -38,6 +39,33 @@ func TestExploreMoments(t *testing.T) {
 	}
 	r.Scenario.Sweep = &scenario.Sweep{}
 	require.Len(t, runner.PointScenarios(r.Scenario, r, 1), len(r.Points), "a sweep kills a script at each call")
+}
+
+func TestExploreFindsLoopsOverHosts(t *testing.T) {
+	for _, c := range []struct{ run, repeats string }{
+		{"etcdctl-get scp:a ssh:a ssh:a etcdctl-get scp:b ssh:b leader-changed:c ssh:b etcdctl-get", "scp#2=scp ssh#3=ssh ssh#4=ssh#2 etcdctl-get#3=etcdctl-get#2"},
+		{"ssh:a ssh:b member-added:b", ""}, // the hosts have different parts
+		{"ssh ssh", ""},
+	} {
+		r := execute.Result{Scenario: scenario.Scenario{Procedure: "script ./loop.sh"}}
+		for i, call := range strings.Fields(c.run) {
+			step, host, _ := strings.Cut(call, ":")
+			r.Points = append(r.Points, moment.Moment{N: i + 1, Step: i + 1, StepID: sop.StepID(step), State: sop.Began, Host: host})
+		}
+		var repeats []string
+		for _, m := range momentsOf(r) {
+			if m.Repeats != "" {
+				repeats = append(repeats, m.String()+"="+m.Repeats)
+			}
+		}
+		require.Equal(t, c.repeats, strings.Join(repeats, " "), c.run)
+	}
+}
+
+func TestIdleShare(t *testing.T) {
+	before := parseCPUTimes("cpu  100 0 50 1000 10 0 5 0 0 0\ncpu0 50 0 25 500 5 0 2 0 0 0\n")
+	require.InDelta(t, 0.25, parseCPUTimes("cpu  200 0 90 1040 20 0 5 10 0 0\n").idleShareSince(before), 1e-9)
+	require.Zero(t, parseCPUTimes("").idleShareSince(parseCPUTimes("")))
 }
 
 func TestExploreOutcomes(t *testing.T) {
@@ -79,6 +107,7 @@ func TestExploreWritesFilesThatRunElsewhere(t *testing.T) {
 	require.True(t, scenario.MayStop(saved.Ending))
 	require.Zero(t, scenario.ExtrasOf(&saved).MaxWriteGap)
 	require.Len(t, saved.Strikes, 1)
+	require.Less(t, scenario.ExtrasOf(&saved).Load.Rate, scenario.DefaultLoad().Rate)
 	require.Len(t, runner.SmallerDocuments(d.WithFaults([]string{"pause,crash@/a,b/"})), 2)
 
 	require.NoError(t, os.WriteFile(path, []byte("edited"), 0o644))

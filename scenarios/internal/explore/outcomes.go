@@ -26,7 +26,7 @@ func momentsOf(r execute.Result) []search.Moment {
 	}
 	procedure, calls, held := scenario.ProcedureOf(r.Scenario.Procedure), moment.CallSteps(), hook.HeldCalls()
 	voters, counts := execute.VotersAtStart(r), moment.Counter{}
-	all := []search.Moment{{Voters: voters}}
+	all, hosts := []search.Moment{{Voters: voters}}, []string{""}
 	for _, m := range r.Points {
 		switch done := m.State == sop.Done; {
 		case m.StepID == moment.MemberAdded, m.StepID == moment.Promoted, done && m.StepID == sop.StepPromote:
@@ -49,9 +49,10 @@ func momentsOf(r execute.Result) []search.Moment {
 		case m.StepID == moment.LearnerAdded && last.Step == moment.MemberAdded, m.StepID == moment.LearnerStarted && last.Step == moment.MemberStarted:
 			*last = next // one event with two names
 		default:
-			all = append(all, next)
+			all, hosts = append(all, next), append(hosts, m.Host)
 		}
 	}
+	markRepeats(all, hosts)
 	return all
 }
 

@@ -76,16 +76,14 @@ func (x *exploration) text() string {
 		describe("warning", warnings[cause][0], len(warnings[cause]), "")
 	}
 	for _, f := range x.found.Findings {
-		describe(findingTitle(f), f.Outcome, len(violations[f.Cause]), x.files[f.Cause])
+		describe("violation", f, len(violations[f.Cause]), x.files[f.Cause])
+	}
+	if x.verdict() == result.Unknown {
+		for _, o := range x.found.Undecided {
+			describe("failed once, and was inconclusive when it ran alone", o, 1, "")
+		}
 	}
 	return b.String()
-}
-
-func findingTitle(f search.Finding) string {
-	if f.Confirmed {
-		return "violation"
-	}
-	return "violation that did not occur again"
 }
 
 func (x *exploration) grid() report.Grid {
@@ -99,8 +97,8 @@ func (x *exploration) grid() report.Grid {
 		return n
 	}
 	for _, f := range x.found.Findings {
-		n := note(f.Outcome)
-		if n.Status = findingTitle(f); x.files[f.Cause] != "" {
+		n := note(f)
+		if x.files[f.Cause] != "" {
 			n.File = filepath.Base(x.files[f.Cause])
 		}
 		g.Findings = append(g.Findings, n)

@@ -51,7 +51,7 @@ func (f *reader) refusal(n *yaml.Node) {
 		names = append(names, s.Name)
 	}
 	if name := f.text(n); name != "" && !slices.Contains(names, name) {
-		hint := "docs/safeguards.md lists them"
+		hint := "docs/reference/safeguards.md lists them"
 		if near, ok := command.Nearest(name, names); ok {
 			hint = "did you mean " + near + "?"
 		}
@@ -150,7 +150,7 @@ func (f *reader) intendedChanges(n *yaml.Node) {
 			intended.Keys = append(intended.Keys, f.text(item))
 		}
 	}}
-	for _, kind := range []changes.Kind{changes.Authentication, changes.Alarms, changes.Endpoints, changes.Units} {
+	for _, kind := range []changes.Kind{changes.Authentication, changes.Alarms, changes.Endpoints, changes.Units, changes.PeerURLs, changes.Jobs} {
 		keys[string(kind)] = func(n *yaml.Node) {
 			if f.boolean(n) {
 				intended.Kinds = append(intended.Kinds, kind)

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestScenarioFileKeysAreInSchemaAndManual(t *testing.T) {
+func TestScenarioFileKeysAreInSchema(t *testing.T) {
 	var s struct {
 		Properties map[string]struct{ Properties map[string]any }
 	}
@@ -21,9 +21,4 @@ func TestScenarioFileKeysAreInSchemaAndManual(t *testing.T) {
 	keys, expect := slices.Sorted(maps.Keys(f.keys())), slices.Sorted(maps.Keys(f.expectKeys()))
 	require.Equal(t, keys, slices.Sorted(maps.Keys(s.Properties)))
 	require.Equal(t, expect, slices.Sorted(maps.Keys(s.Properties["expect"].Properties)))
-	manual, err := os.ReadFile("../../../docs/scenarios.md")
-	require.NoError(t, err)
-	for _, key := range append(keys, expect...) {
-		require.Contains(t, string(manual), "\n| `"+key)
-	}
 }

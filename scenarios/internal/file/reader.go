@@ -16,7 +16,7 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
 )
 
-// A reader turns one YAML file into a Scenario. docs/scenarios.md and
+// A reader turns one YAML file into a Scenario. docs/lab/scenarios.md and
 // scenario.schema.json describe the format.
 type reader struct {
 	yamlReader

@@ -13,15 +13,16 @@ import (
 )
 
 // KillPoints returns a test hook for sop.Runner's Point. The hook kills this process with
-// SIGKILL at the kill point with the number at, and appends a line of JSON to the file at
-// path for each point that it reaches. Either may be empty; if both are, the hook is nil.
-// Write errors are printed.
+// SIGKILL at the kill point with the number at. If at is a step ID, it does so once that step's
+// action is answered, however often earlier steps were retried. The hook appends a line of JSON
+// to the file at path for each point that it reaches. Either may be empty; if both are, the
+// hook is nil. Write errors are printed.
 func KillPoints(at, path string, tell io.Writer) (func(sop.Point), error) {
 	if at == "" && path == "" {
 		return nil, nil
 	}
-	n := 0
-	if at != "" {
+	n, step := 0, sop.StepID(at)
+	if at != "" && !step.Known() {
 		var err error
 		if n, err = strconv.Atoi(at); err != nil {
 			return nil, fmt.Errorf("kill point: %w", err)
@@ -40,7 +41,7 @@ func KillPoints(at, path string, tell io.Writer) (func(sop.Point), error) {
 		if err := lines.Encode(p); err != nil {
 			fmt.Fprintf(tell, "record kill points: %v\n", err)
 		}
-		if p.N == n {
+		if p.N == n || at != "" && p.StepID == step && p.State == sop.Answered {
 			_ = unix.Kill(os.Getpid(), unix.SIGKILL)
 			select {} // wait for the signal to arrive
 		}

@@ -6,5 +6,6 @@
 // binary, started as Name, and asks the lab's supervisor to do the work.
 //
 // What cannot be simulated fails, and is recorded, so that the verdict is unknown even if
-// the script ignores the error.
+// the script ignores the error. So is what a script leaves behind and the lab would treat
+// differently than a real host: see Installed.Unsupported.
 package hosttools

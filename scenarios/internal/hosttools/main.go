@@ -83,6 +83,8 @@ func (c *call) run(ctx context.Context, name string, args []string) error {
 		tools = map[string]func(context.Context, []string) error{
 			"sudo": c.sudo, "systemctl": c.systemctl, "journalctl": c.journalctl, "chown": c.chown, "install": c.install,
 			"pkill": c.pkill, "killall": c.pkill, "pgrep": c.pgrep, "pidof": c.pgrep, "etcd": c.etcd,
+			"service": c.service, "reboot": c.reboot, "shutdown": c.shutdown, "su": c.su, "runuser": c.su,
+			checkOwnersTool: func(ctx context.Context, _ []string) error { return c.checkStart(ctx) },
 		}
 	}
 	if tools[name] == nil {
@@ -110,6 +112,9 @@ func (unsupported) Unwrap() error   { return errors.ErrUnsupported }
 // record reports a command that was not simulated.
 func (c *call) record(args []string, why error) {
 	what := fmt.Sprintf("`%.80s` on %s", strings.Join(strings.Fields(strings.Join(args, " ")), " "), cmp.Or(c.host, "the admin host"))
+	if args[0] == checkOwnersTool {
+		what = "the files that the script has left on " + c.host
+	}
 	if detail := unsupported(""); errors.As(why, &detail) {
 		what += " (" + strings.Join(strings.Fields(string(detail)), " ") + ")"
 	}
@@ -154,9 +159,9 @@ func parse(set *pflag.FlagSet, args []string, atLeast int) ([]string, error) {
 	return set.Args(), nil
 }
 
-// session runs a command on a host, with this process's standard error.
-func (c *call) session(ctx context.Context, command embedded.Confined, stdin, stdout *os.File) error {
-	p, err := c.lab.Confine(ctx, command, stdin, stdout, os.Stderr)
+// session runs a command on a host.
+func (c *call) session(ctx context.Context, command embedded.Confined, stdin, stdout, stderr *os.File) error {
+	p, err := c.lab.Confine(ctx, command, stdin, stdout, stderr)
 	if err != nil {
 		return err
 	}

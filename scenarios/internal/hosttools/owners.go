@@ -1,14 +1,13 @@
 package hosttools
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -17,62 +16,162 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// A lab has one real user, so its etcd can read any file. A real one fails on data or a key
-// that root has created. To notice that, ownersDir has a file for each file that was given
-// an owner, and a list of the periods in which a user other than root created files.
+// This file is for labs without real owners, whose etcd can open any file. A real one fails on
+// data or a key that root has created. To notice that, recordsDir has a record for each file
+// whose owner is known, and the periods in which a user other than root created files. Where
+// these do not prove that etcd may use its files, the verdict is unknown.
 
-func ownersPath(name string) string { return filepath.Join(embedded.ToolsDir, ownersDir, name) }
+const (
+	// checkOwnersTool is run at the end of a script, on each host that has a loginRecord.
+	checkOwnersTool = "check-owners"
+	loginRecord     = ".login"
+)
 
-// createdBy records that a user has created the files since a time.
-func (c *call) createdBy(user string, since time.Time) {
-	// Without the record, checkOwners is only more cautious.
-	if f, err := os.OpenFile(ownersPath(c.host+"-"+user), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600); err == nil {
-		fmt.Fprintln(f, since.UnixNano(), time.Now().UnixNano())
+func recordPath(name string) string { return filepath.Join(embedded.ToolsDir, recordsDir, name) }
+
+// addRecord adds a line to a record. Without it, checkOwners is only more cautious.
+func (c *call) addRecord(name, line string) {
+	if c.OwnersEnforced {
+		return
+	}
+	if f, err := os.OpenFile(recordPath(name), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600); err == nil {
+		fmt.Fprintln(f, line)
 		_ = f.Close()
 	}
 }
 
-// mayBeRoots reports whether the script has created a file, and has not given it to a user.
-func (c *call) mayBeRoots(file, user string) bool {
+// createdBy records that a user has created the files since a time.
+func (c *call) createdBy(user string, since time.Time) {
+	c.addRecord(c.host+"-"+user, fmt.Sprint(since.UnixNano(), time.Now().UnixNano()))
+}
+
+// recordOpenData records that the data of a running member belongs to its user, except where
+// the script has said otherwise.
+func (c *call) recordOpenData(ctx context.Context) {
+	if c.OwnersEnforced {
+		return
+	}
+	facts, _ := c.lab.Host(c.host).Look(ctx, host.Question{Processes: []string{"etcd"}}) // as for addRecord
+	for _, p := range facts.Processes["etcd"] {
+		if len(p.Deleted) > 0 {
+			continue // the script has replaced the files
+		}
+		for _, open := range p.Open {
+			dir := filepath.Dir(open)
+			files, _ := filepath.Glob(dir + "/*")
+			for _, file := range append(files, dir, filepath.Dir(dir)) {
+				id, _ := identify(file)
+				if _, err := os.Stat(recordPath(id)); err != nil {
+					c.addRecord(id, p.User+":"+p.User)
+				}
+			}
+		}
+	}
+}
+
+// ownerOf returns the user and group of a file, given those that the host reports. A file that
+// the script has created is root's, unless a record says that it is the user's.
+func (c *call) ownerOf(file, user string, reported host.File) (owner, group string) {
 	id, born := identify(file)
+	if recorded, err := os.ReadFile(recordPath(id)); err == nil {
+		owner, group, _ = strings.Cut(strings.TrimSpace(string(recorded)), ":")
+		return owner, group
+	}
 	if born.Before(c.Began) {
-		return false
+		return reported.Owner, reported.Group
 	}
-	if owner, err := os.ReadFile(ownersPath(id)); err == nil {
-		return !slices.Contains(strings.Split(string(owner), ":"), user)
-	}
-	periods, _ := os.ReadFile(ownersPath(c.host + "-" + user)) // there may be none
+	periods, _ := os.ReadFile(recordPath(c.host + "-" + user)) // there may be none
 	for line := range strings.Lines(string(periods)) {
 		var from, to int64
 		if _, err := fmt.Sscan(line, &from, &to); err == nil && from <= born.UnixNano() && born.UnixNano() <= to {
-			return false
+			return user, user
 		}
 	}
-	return true
+	return root, root
 }
 
-var absolutePath = regexp.MustCompile(`(?:/[\w.@-]+)+`)
+// Permissions, as the bits of one class of users.
+const (
+	maySearch fs.FileMode = 1
+	mayWrite  fs.FileMode = 2
+	mayRead   fs.FileMode = 4
+)
 
-// checkOwners fails if a unit's settings name data or a key that its user may be unable to open.
-func (c *call) checkOwners(u host.Unit) error {
-	if cmp.Or(u.User, root) == root {
+// neededPermissions returns what etcd needs on each existing file and directory outside its
+// data. In place of a missing one that it would create, it needs the parent.
+func (s Service) neededPermissions() map[string]fs.FileMode {
+	needed := map[string]fs.FileMode{}
+	need := func(file string, may fs.FileMode) {
+		for ; file != "/"; file = filepath.Dir(file) {
+			if info, err := os.Stat(file); err == nil {
+				if needed[file] |= may; info.IsDir() {
+					needed[file] |= maySearch
+				}
+				may = 0
+			} else {
+				may &= mayWrite
+			}
+		}
+	}
+	for _, file := range s.read {
+		need(file, mayRead)
+	}
+	for _, file := range slices.Concat(s.DataDirs, s.logs) {
+		need(file, mayRead|mayWrite)
+	}
+	return needed
+}
+
+// checkOwners fails if the unit's user may be unable to use one of its files.
+func (c *call) checkOwners(ctx context.Context, s Service) error {
+	user := cmp.Or(s.unit.User, root)
+	if c.OwnersEnforced || user == root {
 		return nil
 	}
-	paths := absolutePath.FindAllString(strings.Join(slices.Concat(u.Args, u.Env, u.EnvFiles), " "), -1)
-	for _, file := range slices.Clone(paths) {
-		paths = append(paths, absolutePath.FindAllString(string(smallFile(file)), -1)...)
-	}
-	for _, file := range paths {
-		if info, err := os.Stat(file); err == nil && info.IsDir() {
-			file += "/member"
-		} else if err != nil || info.Mode()&0o004 != 0 || !bytes.Contains(smallFile(file), []byte("PRIVATE KEY")) {
-			continue
+	c.recordOpenData(ctx)
+	check := func(file string, needed fs.FileMode, reported host.File) error {
+		info, err := os.Stat(file)
+		if err != nil {
+			return nil // a running member has removed it
 		}
-		if c.mayBeRoots(file, u.User) {
-			return unsupported(fmt.Sprintf("%s is new and was not given to %s with chown, so a real etcd may be unable to open it", file, u.User))
+		may := info.Mode().Perm()
+		if owner, group := c.ownerOf(file, user, reported); owner == user {
+			may >>= 6
+		} else if group == cmp.Or(s.unit.Group, user) {
+			may >>= 3
+		}
+		if may&needed != needed {
+			return unsupported(fmt.Sprintf("%s may be closed to the user %s, and only a lab of root has real owners", file, user))
+		}
+		return nil
+	}
+	needed := s.neededPermissions()
+	files := slices.Sorted(maps.Keys(needed))
+	facts, err := c.lab.Host(c.host).Look(ctx, host.Question{Files: files})
+	for _, file := range files {
+		err = cmp.Or(err, check(file, needed[file], facts.Files[file]))
+	}
+	for _, dir := range s.DataDirs {
+		for _, pattern := range []string{"/member", "/member/*", "/member/*/*", "/*.wal"} {
+			data, _ := filepath.Glob(dir + pattern)
+			for _, file := range data {
+				err = cmp.Or(err, check(file, mayRead|mayWrite, facts.Files[dir]))
+			}
 		}
 	}
-	return nil
+	return err
+}
+
+// checkStart fails if the lab cannot tell whether etcd would start on a real host.
+func (c *call) checkStart(ctx context.Context) error {
+	if c.ByHand {
+		return nil
+	}
+	s, err := ReadService(ctx, c.lab.Host(c.host))
+	if err != nil {
+		return err
+	}
+	return cmp.Or(s.checkDirectives(), c.checkOwners(ctx, s))
 }
 
 // smallFile returns the content of a configuration file or a key, and nil for anything else.
@@ -120,7 +219,7 @@ func (c *call) give(ctx context.Context, files []string, user, group string, rec
 				err = c.lab.Host(c.host).Do(ctx, host.WriteFile{Path: file, Content: smallFile(file), Owner: user, Group: group, Mode: info.Mode().Perm(), Secret: true})
 			}
 			if id, _ := identify(file); err == nil && id != "" {
-				err = os.WriteFile(ownersPath(id), []byte(user+":"+group), 0o600)
+				err = os.WriteFile(recordPath(id), []byte(user+":"+group), 0o600)
 			}
 			if err == nil && !recursive {
 				return fs.SkipAll

@@ -11,7 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"time"
+	"sync"
 
 	"golang.org/x/term"
 
@@ -46,26 +46,44 @@ func (c *call) ssh(ctx context.Context, args []string) error {
 	if err = cmp.Or(err, checkOptions(*port, *options)); err != nil {
 		return err
 	}
-	stdin := os.Stdin
-	if *noInput {
-		stdin = nil
-	} else if !term.IsTerminal(0) {
-		// Like the real ssh, take the input even if the command does not read it.
+	line := strings.Join(command, " ")
+	if term.IsTerminal(0) && !*noInput {
+		return c.login(ctx, args[0], *user, line, os.Stdin, os.Stdout, os.Stderr)
+	}
+	// Like the real ssh, relay the streams. It takes the input even if the command does not read
+	// it, and waits for the end of the output.
+	var output sync.WaitGroup
+	defer output.Wait()
+	var remote [3]*os.File
+	for i, own := range []*os.File{os.Stdin, os.Stdout, os.Stderr} {
+		if i == 0 && *noInput {
+			continue
+		}
 		r, w, err := os.Pipe()
 		if err != nil {
 			return err
 		}
-		stdin = r
-		go func() {
-			_, _ = io.Copy(w, os.Stdin) // the command may end first
-			_ = w.Close()
-		}()
+		_ = r.Chmod(0o666) // for /dev/stderr and its like; an ordinary stream works without
+		if i == 0 {
+			remote[i] = r
+			go relay(w, own, w)
+		} else {
+			remote[i] = w
+			output.Go(func() { relay(own, r, r) })
+		}
+		defer remote[i].Close()
 	}
-	return c.login(ctx, args[0], *user, strings.Join(command, " "), stdin, os.Stdout)
+	return c.login(ctx, args[0], *user, line, remote[0], remote[1], remote[2])
+}
+
+// relay copies a stream until either end closes it, and then closes its pipe.
+func relay(to io.Writer, from io.Reader, pipe io.Closer) {
+	_, _ = io.Copy(to, from)
+	_ = pipe.Close()
 }
 
 // login runs a command line at [USER@]HOST. An empty line starts a login shell.
-func (c *call) login(ctx context.Context, target, user, line string, stdin, stdout *os.File) error {
+func (c *call) login(ctx context.Context, target, user, line string, stdin, stdout, stderr *os.File) error {
 	if name, at, ok := strings.Cut(target, "@"); ok {
 		user, target = cmp.Or(user, name), at
 	}
@@ -87,7 +105,8 @@ func (c *call) login(ctx context.Context, target, user, line string, stdin, stdo
 	if line == "" {
 		argv = []string{"bash", "-l"}
 	}
-	err := c.session(ctx, c.Confined(target, user, argv...), stdin, stdout)
+	c.addRecord(target+loginRecord, user)
+	err := c.session(ctx, c.Confined(target, user, argv...), stdin, stdout, stderr)
 	if err != nil { // the host may have been lost meanwhile
 		return cmp.Or(reach(), err)
 	}
@@ -136,7 +155,7 @@ func (c *call) scp(ctx context.Context, args []string) error {
 		if stdin != nil {
 			path = ssh.Quote(path)
 		}
-		return c.login(ctx, m[1], "", script(path), stdin, stdout)
+		return c.login(ctx, m[1], "", script(path), stdin, stdout, os.Stderr)
 	}
 	for _, source := range args[:len(args)-1] {
 		if err := run(source, func(path string) string { return fmt.Sprintf(scpSend, path, *recursive) }, nil, archive); err != nil {
@@ -161,60 +180,6 @@ func local(ctx context.Context, stdin, stdout *os.File, argv ...string) error {
 	err := cmd.Run()
 	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) {
 		return exitStatus(exit.ExitCode())
-	}
-	return err
-}
-
-var assignment = regexp.MustCompile(`^\w+=`)
-
-func (c *call) sudo(ctx context.Context, args []string) error {
-	set := flags("H n/non-interactive")
-	set.SetInterspersed(false)
-	user, keepEnv := set.StringP("user", "u", root, ""), set.BoolP("preserve-env", "E", false, "")
-	login, shell := set.BoolP("login", "i", false, ""), set.BoolP("shell", "s", false, "")
-	args, err := parse(set, args, 0)
-	if err != nil {
-		return err
-	}
-	if c.user != root && c.user != admin {
-		return fmt.Errorf("%s is not in the sudoers file", c.user)
-	}
-	if err := c.checkUser(ctx, *user); err != nil {
-		return err
-	}
-	command := c.Confined(c.host, *user, "bash", "--norc")
-	if *keepEnv {
-		command.Env = slices.Concat(c.env, command.Env) // the last value counts
-	}
-	for ; len(args) > 0 && assignment.MatchString(args[0]); args = args[1:] {
-		command.Env = append(command.Env, args[0])
-	}
-	if *login {
-		command.Argv = append(command.Argv, "-l")
-	}
-	if len(args) > 0 {
-		command.Argv = slices.Concat(command.Argv, []string{"-c", `"$@"`, "sudo"}, args)
-	} else if !*login && !*shell {
-		return errors.ErrUnsupported
-	}
-	if !*login || *user != root {
-		if command.Dir, err = os.Getwd(); err != nil {
-			return err
-		}
-	}
-	if *user != root {
-		defer c.createdBy(*user, time.Now())
-	}
-	return c.session(ctx, command, os.Stdin, os.Stdout)
-}
-
-func (c *call) checkUser(ctx context.Context, user string) error {
-	if user == root {
-		return nil
-	}
-	facts, err := c.lab.Host(c.host).Look(ctx, host.Question{Users: []string{user}})
-	if err == nil && !facts.Users[user] {
-		err = fmt.Errorf("unknown user %s", user)
 	}
 	return err
 }

@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/etcdrill/etcdrill/lab/embedded/machine"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
@@ -33,7 +34,7 @@ func (c *call) unit(ctx context.Context, name string) (string, host.Unit, error)
 }
 
 func (c *call) systemctl(ctx context.Context, args []string) error {
-	set := flags("no-pager l/full system no-ask-password n/lines=")
+	set := flags("no-pager l/full system no-ask-password no-wall wait n/lines=")
 	now, noBlock, quiet := set.Bool("now", false, ""), set.Bool("no-block", false, ""), set.BoolP("quiet", "q", false, "")
 	properties, bare, value := set.StringSliceP("property", "p", nil, ""), set.StringSliceP("P", "P", nil, ""), set.Bool("value", false, "")
 	signal := set.StringP("signal", "s", "TERM", "")
@@ -42,10 +43,14 @@ func (c *call) systemctl(ctx context.Context, args []string) error {
 		return err
 	}
 	verb := host.Verb(args[0])
-	if verb == host.DaemonReload {
-		return c.change(ctx, host.Systemctl{Verb: verb}, host.Unit{})
-	}
-	if len(args) == 1 {
+	switch {
+	case verb == host.DaemonReload || verb == "daemon-reexec":
+		return c.change(ctx, host.Systemctl{Verb: host.DaemonReload}, host.Unit{})
+	case verb == "reboot":
+		return c.reboot(ctx, nil)
+	case verb == "is-system-running":
+		return c.isSystemRunning(ctx, set.Changed("wait"), *quiet)
+	case len(args) == 1 || set.Changed("wait"):
 		return errors.ErrUnsupported
 	}
 	// state prints a state, and fails with a status unless it is the wanted one.
@@ -74,6 +79,10 @@ func (c *call) systemctl(ctx context.Context, args []string) error {
 			if err = do(verb); err == nil && *now {
 				err = do(cmp.Or(map[host.Verb]host.Verb{host.Enable: host.Start}[verb], host.Stop))
 			}
+		case "try-restart", "condrestart":
+			if u.Active == "active" {
+				err = do(host.Restart)
+			}
 		case "kill":
 			err = c.signal(ctx, name, *signal)
 		case "is-active":
@@ -99,12 +108,49 @@ func (c *call) systemctl(ctx context.Context, args []string) error {
 	return failed
 }
 
+// isSystemRunning reports the state of the boot, which depends only on etcd's unit.
+func (c *call) isSystemRunning(ctx context.Context, wait, quiet bool) error {
+	for {
+		_, u, err := c.unit(ctx, config.UnitName)
+		if err != nil {
+			return err
+		}
+		state := "running"
+		if u.Sub == "start" {
+			state = "starting"
+		} else if u.Active == "failed" {
+			state = "degraded"
+		}
+		if state == "starting" && wait {
+			<-time.After(100 * time.Millisecond)
+			continue
+		}
+		if !quiet {
+			fmt.Println(state)
+		}
+		if state != "running" {
+			return exitStatus(1)
+		}
+		return nil
+	}
+}
+
+// service passes its verb on to systemctl, as it does on a host with systemd.
+func (c *call) service(ctx context.Context, args []string) error {
+	verbs := []string{"start", "stop", "restart", "reload", "status", "try-restart", "condrestart"}
+	if len(args) != 2 || !slices.Contains(verbs, args[1]) {
+		return errors.ErrUnsupported
+	}
+	return c.systemctl(ctx, []string{args[1], args[0]})
+}
+
 func (c *call) change(ctx context.Context, a host.Systemctl, u host.Unit) error {
 	if c.user != root {
 		return errNotRoot
 	}
+	c.recordOpenData(ctx)
 	if a.Verb == host.Start || a.Verb == host.Restart {
-		if err := c.checkOwners(u); err != nil {
+		if err := c.checkStart(ctx); err != nil {
 			return err
 		}
 		defer c.createdBy(u.User, time.Now())
@@ -151,6 +197,7 @@ func (c *call) signal(ctx context.Context, unit, name string) error {
 	if c.user == admin {
 		return errNotRoot
 	}
+	c.recordOpenData(ctx)
 	return c.lab.Member(ctx, c.host, sig)
 }
 
@@ -158,7 +205,7 @@ func (c *call) signal(ctx context.Context, unit, name string) error {
 // process table, so the real programs would find the members of all of them.
 func namesEtcd(args []string) bool {
 	args = slices.DeleteFunc(slices.Clone(args), func(arg string) bool { return arg == "-x" || arg == "-f" })
-	return len(args) == 1 && slices.Contains([]string{"etcd", "^etcd$", config.BinaryPath}, args[0])
+	return len(args) == 1 && slices.Contains([]string{"etcd", "^etcd$", config.BinaryPath, "/usr/local/bin/etcd"}, args[0])
 }
 
 // pkill is also killall.
@@ -186,13 +233,12 @@ func (c *call) pgrep(ctx context.Context, args []string) error {
 	return nil
 }
 
-// etcd only prints its version. A member needs a unit.
-func (c *call) etcd(ctx context.Context, args []string) error {
-	facts, err := c.lab.Host(c.host).Look(ctx, host.Question{Etcd: config.BinaryPath})
-	if err != nil || facts.Etcd.Version == "" || !slices.Equal(args, []string{"--version"}) {
-		return cmp.Or(err, errors.ErrUnsupported)
+// etcd is the built-in version, which only prints that version. A member needs a unit.
+func (c *call) etcd(_ context.Context, args []string) error {
+	if len(args) != 1 || strings.TrimLeft(args[0], "-") != "version" {
+		return errors.ErrUnsupported
 	}
-	fmt.Println("etcd Version: " + facts.Etcd.Version)
+	fmt.Println("etcd Version: " + machine.EmbeddedVersion())
 	return nil
 }
 

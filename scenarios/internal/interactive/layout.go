@@ -20,7 +20,7 @@ type LabLayout struct {
 }
 
 // NewLabLayout returns a layout on the built-in hosts and on further spare hosts.
-// docs/labs.md lists the names.
+// docs/lab/labs.md lists the names.
 func NewLabLayout(name string, spares ...string) (*LabLayout, error) {
 	_, builtIn := rig.BuiltIn()
 	record := scenario.LayoutRecordOf(scenario.Start{Layout: name, SpareHosts: append(builtIn, spares...)})

@@ -30,13 +30,15 @@ type changeTracker struct {
 	// Volatile are the prefixes of keys that clients in the lab rewrite by themselves.
 	Volatile []string
 
-	before *leasedState
+	before, after *leasedState
 }
 
-// A leasedState is a changes.State with the leases of its keys.
+// A leasedState is a changes.State with the leases of its keys, and what other checks compare.
 type leasedState struct {
 	changes.State
-	expiry map[string]time.Time // by key
+	expiry     map[string]time.Time         // by key
+	clientURLs map[string][]string          // by host
+	jobs       map[string]map[string]string // by host, the checksum of each file that schedules a job
 }
 
 // RecordStartState reads the state before the first main command and its faults.
@@ -53,6 +55,7 @@ func (ev *Evidence) ListChanges(ctx context.Context) {
 		return
 	}
 	after := ev.readState(ctx)
+	ev.Changes.after = after
 	for key, at := range before.expiry {
 		k := before.Keys[key]
 		k.Expires = at.Before(time.Now())
@@ -68,9 +71,9 @@ func (ev *Evidence) ListChanges(ctx context.Context) {
 
 // readState reads what it can. The parts that it cannot read stay nil.
 func (ev *Evidence) readState(ctx context.Context) *leasedState {
-	state := &leasedState{expiry: map[string]time.Time{}}
+	state := &leasedState{expiry: map[string]time.Time{}, clientURLs: map[string][]string{}, jobs: map[string]map[string]string{}}
 	var reading sync.WaitGroup
-	reading.Go(func() { ev.readHosts(ctx, &state.State) })
+	reading.Go(func() { ev.readHosts(ctx, state) })
 	reading.Go(func() { ev.readMembers(ctx, state) })
 	reading.Wait()
 	return state
@@ -85,6 +88,7 @@ func (ev *Evidence) readMembers(ctx context.Context, state *leasedState) {
 	if err != nil {
 		return
 	}
+	broken := ev.isBroken(ctx)
 	state.Versions = map[string]string{}
 	var serving []string
 	for _, name := range ev.Members {
@@ -95,6 +99,9 @@ func (ev *Evidence) readMembers(ctx context.Context, state *leasedState) {
 		}
 	}
 	for _, name := range serving {
+		if broken && ev.Rig.CheckQuorum(ctx, dial, name) != nil {
+			continue
+		}
 		etcd, err := ev.Rig.ClientWith(ctx, dial, name)
 		if err != nil {
 			continue
@@ -109,26 +116,31 @@ func (ev *Evidence) readMembers(ctx context.Context, state *leasedState) {
 	}
 }
 
+// hostOrPeer is like hostOf, but falls back on the host in the member's peer URL.
+func (ev *Evidence) hostOrPeer(m *pb.Member) string {
+	return cmp.Or(ev.hostOf(m), ev.Rig.Layout.Addresses()[monitor.PeerHost(m)], monitor.PeerHost(m))
+}
+
 // readCluster asks one member.
 func (ev *Evidence) readCluster(ctx context.Context, client *clientv3.Client, state *leasedState) {
-	short, stop := context.WithTimeout(ctx, rig.MaxOutage)
+	short, stop := ev.Meter.WithTimeout(ctx, rig.MaxOutage)
 	defer stop()
 	list, err := client.MemberList(short)
 	if err != nil {
 		return
 	}
-	hostOf := func(m *pb.Member) string {
-		return cmp.Or(ev.Rig.Layout.Addresses()[monitor.PeerHost(m)], monitor.PeerHost(m))
-	}
-	state.Members = map[string]string{}
+	state.Members, state.PeerURLs = map[string]string{}, map[string]string{}
 	hosts := map[uint64]string{}
 	for _, m := range list.Members {
-		hosts[m.ID], state.Members[hostOf(m)] = hostOf(m), "voter"
+		name := ev.hostOrPeer(m)
+		state.clientURLs[name] = m.ClientURLs
+		hosts[m.ID], state.Members[name] = name, "voter"
+		state.PeerURLs[name] = strings.Join(slices.Sorted(slices.Values(m.PeerURLs)), ", ")
 		if m.IsLearner {
-			state.Members[hostOf(m)] = "learner"
+			state.Members[name] = "learner"
 		}
 		state.Served = append(state.Served, m.ClientURLs...)
-		if url, err := ev.Rig.ClientURL(hostOf(m)); err == nil {
+		if url, err := ev.Rig.ClientURL(name); err == nil {
 			state.Served = append(state.Served, url)
 		}
 	}
@@ -138,7 +150,7 @@ func (ev *Evidence) readCluster(ctx context.Context, client *clientv3.Client, st
 			state.Alarms[fmt.Sprintf("%s on %s", a.Alarm, cmp.Or(hosts[a.MemberID], "a former member"))] = true
 		}
 	}
-	state.Auth = readAuth(ctx, client)
+	state.Auth = ev.readAuth(ctx, client)
 	state.Keys = ev.readKeys(ctx, client, state.expiry)
 }
 
@@ -178,8 +190,8 @@ func (ev *Evidence) readKeys(ctx context.Context, client *clientv3.Client, expir
 }
 
 // readAuth returns nil after an error.
-func readAuth(ctx context.Context, client *clientv3.Client) *changes.Auth {
-	ctx, stop := context.WithTimeout(ctx, 3*rig.MaxOutage)
+func (ev *Evidence) readAuth(ctx context.Context, client *clientv3.Client) *changes.Auth {
+	ctx, stop := ev.Meter.WithTimeout(ctx, 3*rig.MaxOutage)
 	defer stop()
 	status, err := client.AuthStatus(ctx)
 	if err != nil {
@@ -228,7 +240,7 @@ func isConfiguration(path string) bool {
 }
 
 // readHosts reads the files and units of all hosts.
-func (ev *Evidence) readHosts(ctx context.Context, state *changes.State) {
+func (ev *Evidence) readHosts(ctx context.Context, state *leasedState) {
 	state.Endpoints, state.Enabled, state.CertAuth = map[changes.File][]string{}, map[string]bool{}, map[string]int{}
 	files, complete := map[changes.File]string{}, true
 	var mu sync.Mutex
@@ -239,8 +251,12 @@ func (ev *Evidence) readHosts(ctx context.Context, state *changes.State) {
 			prints, printErr := ev.Rig.Backend.Fingerprint(ctx, name)
 			lists, _ := ev.Rig.EndpointLists(ctx, name) // a file that cannot be parsed is listed as changed
 			conf, _, confErr := ev.Rig.Backend.Read(ctx, name, ev.Rig.ConfPath())
+			jobs, jobsErr := readJobs(ctx, ev.Rig.Backend.Host(name))
 			mu.Lock()
 			defer mu.Unlock()
+			if jobsErr == nil {
+				state.jobs[name] = jobs
+			}
 			complete = complete && lookErr == nil && printErr == nil
 			state.Enabled[name] = facts.Units[config.UnitName].Enabled == "enabled"
 			if confErr == nil {

@@ -23,20 +23,22 @@ func checkGroups() []checkGroup {
 			{"watches", "watchers receive every event once and in order, except for compacted revisions"},
 			{"leases", "no key disappears before its lease expires, and none outlives a revoked lease"},
 			{"hashes-agree", "all members have the same key space"},
-			{"membership-agrees", "all members list the expected members, and each is a started voter. A script may leave a learner if `expect.members` counts it"},
+			{"membership-agrees", "all members list the expected members, and each is a started voter. A script may leave a learner if `expect.members` counts it, and may [change peer URLs](#what-changed)"},
 			{"available", "without a fault, reads and writes pause for at most 10 s; writes resume within 30 s after a fault. `max-write-gap` replaces the 10 s"},
 		}},
 		{"Scenarios", [][2]string{
 			{RecoversCheck, "within 60 s after the last fault, every voter answers and all agree on a leader"},
-			{"starts-at-boot", "the unit of every voter is enabled"},
+			{result.WritesCheck, "the cluster accepts a write at the end, after the [restart](#restart)"},
+			{"starts-at-boot", "the unit of every voter is enabled for a target that a boot reaches"},
 			{result.RestartCheck, "after a script or a shell command, every voter [starts again](#restart) with the files that are on its host"},
+			{ClientURLCheck, "after that restart, every voter still advertises a client URL that other hosts can use"},
 			{result.LeaseCheck, "a client that holds a key with a [long-lived lease](#the-http-gateway-and-a-long-lived-lease), as Patroni does, still has it at the end"},
 			{result.GatewayCheck, "etcd's [HTTP gateway](#the-http-gateway-and-a-long-lived-lease), which Patroni needs, works on every member that serves gRPC"},
 			{string(AllMembers), "the members are those of `expect.members`"},
 			{string(OnlyVoters), "the voters are those of `expect.voters`"},
 			{WriteGapCheck, "writes never pause for longer than `expect.max-write-gap`"},
 		}},
-		{"Runs with [PostgreSQL](postgres.md)", [][2]string{
+		{"Runs with [PostgreSQL](scenarios.md#postgresql)", [][2]string{
 			{"no-acked-row-lost", "every committed row is on every instance at the end"},
 			{"one-primary", "two instances are never the primary at once (split brain)"},
 			{FailoversCheck, "another instance becomes the primary as often as `expect.failovers` says; by default, never"},
@@ -94,6 +96,7 @@ func CheckList() string {
 const (
 	RecoversCheck  = "cluster-recovers"
 	WriteGapCheck  = "max-write-gap"
+	ClientURLCheck = "client-urls-work"
 	InventoryCheck = "inventory-agrees"
 )
 

@@ -11,30 +11,67 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
 	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
 )
 
 // Diagnose asks status why a cluster that failed a check is broken. The faults must be removed.
-// A member that is merely stopped or unreachable is a consequence, and not a cause.
+// The restart check has asked already.
 func (ev *Evidence) Diagnose(ctx context.Context) {
 	if ev.Summary.Verdict != result.Violation || len(ev.Members) == 0 || result.CheckFailed(ev.Summary, result.RestartCheck) {
 		return
 	}
-	ctx, stop := context.WithTimeout(ctx, time.Minute)
-	defer stop()
-	o, err := ev.Rig.Command(ctx, rig.Command{Args: []string{"status", "-sudo", "-json"}, Out: ev.Dir.Path("operators", "diagnosis")})
-	if err != nil {
-		return // the failed checks are reported as they are
-	}
-	due, _ := NeedingAction(o)
-	for _, d := range due {
-		if strings.HasPrefix(d.ID, "tls-") || strings.HasPrefix(d.ID, "data-") || slices.Contains(rootCauses, d.ID) {
-			result.BlameFinding(ev.Summary, result.Finding{Checker: result.DiagnosisCheck, Verdict: result.Violation, Reason: sop.Plain(d.Message, true) + " [" + d.ID + "]"})
+	for _, d := range ev.diagnoses(ctx) {
+		if isCause(d) {
+			result.BlameFinding(ev.Summary, result.Finding{Checker: result.DiagnosisCheck, Verdict: result.Violation, Reason: diagnosisText(d)})
 		}
 	}
 }
 
-var rootCauses = []string{"split-cluster", "config-unusable", "peer-url-wrong", "dangerous-setting", "member-binary-unusable", "member-crash-loop",
-	"member-wiped", "member-foreign", "member-data-damaged", "member-disk-full", "member-port-taken", "member-permission-denied"}
+// diagnoses runs status. It returns nothing if that fails, and the checks then report what they saw.
+func (ev *Evidence) diagnoses(ctx context.Context) []sop.Diagnosis {
+	ctx, stop := ev.Meter.WithTimeout(ctx, time.Minute)
+	defer stop()
+	o, err := ev.Rig.Command(ctx, rig.Command{Args: []string{"status", "-sudo", "-json"}, Out: ev.Dir.Path("operators", "diagnosis")})
+	if err != nil {
+		return nil
+	}
+	due, _ := NeedingAction(o)
+	return due
+}
+
+func diagnosisText(d sop.Diagnosis) string { return sop.Plain(d.Message, true) + " [" + d.ID + "]" }
+
+// breaksMember reports whether a diagnosis says why a member does not work.
+func breaksMember(d sop.Diagnosis) bool {
+	return strings.HasPrefix(d.ID, "tls-") && d.ID != "tls-expiring" || slices.Contains([]string{
+		"split-cluster", "config-unusable", "peer-url-wrong", "client-url-wrong", "member-binary-unusable", "member-crash-loop", "member-wiped",
+		"member-foreign", "member-data-damaged", "member-disk-full", "member-port-taken", "member-permission-denied",
+	}, d.ID)
+}
+
+// isCause reports whether a diagnosis explains failed checks. A member that is merely stopped or
+// unreachable is a consequence.
+func isCause(d sop.Diagnosis) bool {
+	return breaksMember(d) || strings.HasPrefix(d.ID, "data-") || d.ID == "dangerous-setting" || d.ID == "alarm-nospace"
+}
+
+// lasts reports whether a member stays unhealthy until somebody acts.
+func lasts(d sop.Diagnosis) bool { return breaksMember(d) || d.ID == "member-stopped" }
+
+// lastingFaults returns the diagnoses that waiting does not change. A member that has never joined
+// is among them, if etcd has not been started on the host of some member.
+func (ev *Evidence) lastingFaults(ctx context.Context) []sop.Diagnosis {
+	return slices.DeleteFunc(ev.diagnoses(ctx), func(d sop.Diagnosis) bool {
+		if d.ID != "member-unstarted" {
+			return !lasts(d)
+		}
+		return !slices.ContainsFunc(ev.Members, func(name string) bool {
+			facts, err := ev.Rig.Backend.Host(name).Look(ctx, host.Question{Units: []string{config.UnitName}})
+			return err == nil && facts.Units[config.UnitName].Active == "inactive"
+		})
+	})
+}
 
 // NeedingAction reads the output of status -json.
 func NeedingAction(o rig.Outcome) ([]sop.Diagnosis, error) {

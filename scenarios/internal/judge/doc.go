@@ -3,7 +3,10 @@
 //
 //	invariants.go     at a step, while the procedure waits
 //	goals.go          when a procedure exits with status 0
-//	inspections*.go   at the end of a scenario; restart.go after a script
+//	inspections*.go   at the end of a scenario; restart.go and client_urls.go after a script
+//	boot.go           starts-at-boot; jobs.go has what is scheduled for later
+//	health*.go        cluster-recovers; writes.go has accepts-writes
+//	diagnosis.go      the cause of a failure, from status
 //	load.go           the clients' history, with package lab/check
 //	gateway.go        lease-kept and gateway-works, with package gateway
 //	quorum*.go        quorum-kept, with package quorum

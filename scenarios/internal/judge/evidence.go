@@ -11,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/internal/layout"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+	"github.com/etcdrill/etcdrill/scenarios/internal/starvation"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
@@ -23,6 +24,7 @@ type Evidence struct {
 	Seed     int64
 	Progress func(format string, args ...any) // prints progress
 	Admin    adminHost
+	Meter    *starvation.Meter // nil if the scheduling delay is not measured
 
 	// Members lists the hosts that are currently expected to be members.
 	Members       []string
@@ -75,6 +77,9 @@ func (ev *Evidence) UnlessInterrupted(ctx context.Context, v result.Verdict) res
 // VerdictFor returns the verdict for the error of a check. It is a violation, unless the check
 // could not be made.
 func (ev *Evidence) VerdictFor(ctx context.Context, err error) result.Verdict {
+	if errors.Is(err, starvation.ErrStarved) || errors.Is(err, check.ErrUnknown) {
+		return result.Unknown
+	}
 	failed := errors.Is(err, rig.ErrInfrastructure) || errors.Is(err, host.ErrUnreachable) || errors.Is(err, context.DeadlineExceeded)
 	if failed && !errors.Is(err, fault.ErrBroken) || ev.Rig.IsDown(ctx) {
 		return ev.UnlessInterrupted(ctx, result.Infra)

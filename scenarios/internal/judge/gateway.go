@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/lab/workload"
@@ -31,6 +32,11 @@ func (ev *Evidence) HoldLease(ctx context.Context, endpoints func() []string) er
 func (ev *Evidence) CheckGateway(ctx context.Context) {
 	if ev.LeaseHolder == nil || len(ev.Members) == 0 {
 		return
+	}
+	if ev.Summary.Verdict == result.Violation { // do not wait a minute for a further reason
+		var stop context.CancelFunc
+		ctx, stop = ev.Meter.WithTimeout(ctx, 5*time.Second)
+		defer stop()
 	}
 	var found gateway.Result
 	dialer, members, err := ev.gatewayAccess()

@@ -232,15 +232,18 @@ func UnusedSpaceBelow(bytes int64) Goal {
 
 // HistoryCompacted checks that revision 1 can no longer be read.
 func HistoryCompacted(ctx context.Context, ev *Evidence, p CompletedCommand) error {
-	ctx, stop := context.WithTimeout(ctx, 2*time.Second)
+	ctx, stop := ev.Meter.WithTimeout(ctx, rig.MaxOutage)
 	defer stop()
 	etcd, err := ev.Rig.Client(ctx, p.After[0])
 	if err != nil {
 		return err
 	}
 	defer etcd.Close()
-	if _, err := etcd.Get(ctx, LoadPrefix, clientv3.WithRev(1)); err == nil {
+	switch _, err := etcd.Get(ctx, LoadPrefix, clientv3.WithRev(1), clientv3.WithSerializable()); {
+	case err == nil:
 		return fmt.Errorf("the member on %s still has revision 1", p.After[0])
+	case ctx.Err() != nil:
+		return fmt.Errorf("read revision 1 on %s: %w", p.After[0], context.Cause(ctx))
 	}
 	return nil
 }

@@ -4,58 +4,76 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/lab/workload"
-	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+	"github.com/etcdrill/etcdrill/scenarios/internal/result"
+)
+
+const (
+	// healthLimit is the time that a cluster has to become healthy, without the lab's stalls.
+	healthLimit = 60 * time.Second
+	// diagnoseEvery is how often status is asked whether that wait can still succeed.
+	diagnoseEvery = 5 * time.Second
+	pollEvery     = 100 * time.Millisecond
 )
 
 // WaitForRecovery waits until every intended member responds, all agree on a leader, and each can
-// reach a quorum.
-func (ev *Evidence) WaitForRecovery(ctx context.Context) error {
-	const within = 60 * time.Second
-	ctx, stop := context.WithTimeout(ctx, within)
-	defer stop()
+// reach a quorum. With askStatus, it gives up as soon as status shows that waiting cannot help.
+func (ev *Evidence) WaitForRecovery(ctx context.Context, askStatus bool) error {
 	dial, err := ev.Rig.Dial(embedded.Client)
 	if err != nil {
 		return err
 	}
-	last := errors.New("no member was queried")
-	for {
-		err := ev.checkHealth(ctx, dial)
-		if err == nil {
-			return nil
-		}
-		if ctx.Err() == nil { // otherwise err only names the request that the deadline cut short
-			last = err
-		}
-		if rig.Pause(ctx, 100*time.Millisecond) != nil {
-			return fmt.Errorf("the cluster did not recover within %v after the last fault was removed: %w", within, last)
-		}
+	wait := healthWait{meter: ev.Meter, check: func(ctx context.Context) error { return ev.checkHealth(ctx, dial) }}
+	if askStatus {
+		wait.diagnose = ev.lastingFaults
 	}
+	if err := wait.run(ctx); err != nil {
+		return fmt.Errorf("the cluster did not recover: %w", err)
+	}
+	return nil
+}
+
+// isBroken reports whether the run has not passed, and has left the cluster unhealthy. The remaining
+// checks then do not wait for the members.
+func (ev *Evidence) isBroken(ctx context.Context) bool {
+	if slices.ContainsFunc(ev.Summary.Checks, func(f result.Finding) bool { return f.Checker == RecoversCheck && f.Verdict != result.Pass }) {
+		return true
+	}
+	if ev.Summary.Verdict == result.Pass {
+		return false
+	}
+	dial, err := ev.Rig.Dial(embedded.Client)
+	return err != nil || ev.checkHealth(ctx, dial) != nil
 }
 
 // checkHealth returns an error if a member does not respond or cannot reach a quorum, or if the
 // members disagree on the leader.
 func (ev *Evidence) checkHealth(ctx context.Context, dial workload.Dial) error {
-	var ill []string
-	leaders := map[uint64]bool{}
-	for _, h := range ev.Members {
-		leader, err := ev.Rig.LeaderOf(ctx, dial, h)
-		if err == nil {
-			leaders[leader] = true
-			err = ev.Rig.CheckQuorum(ctx, dial, h)
-		}
-		if err != nil {
-			ill = append(ill, fmt.Sprintf("the member on %s: %v", h, err))
-		}
+	ill, leaders := make([]string, len(ev.Members)), make([]uint64, len(ev.Members))
+	var asking sync.WaitGroup
+	for i, h := range ev.Members {
+		asking.Go(func() {
+			var err error
+			if leaders[i], err = ev.Rig.LeaderOf(ctx, dial, h); err == nil {
+				err = ev.Rig.CheckQuorum(ctx, dial, h)
+			}
+			if err != nil {
+				ill[i] = fmt.Sprintf("the member on %s: %v", h, err)
+			}
+		})
 	}
+	asking.Wait()
+	ill, leaders = slices.DeleteFunc(ill, func(s string) bool { return s == "" }), slices.Compact(leaders)
 	switch {
 	case len(ill) > 0:
 		return errors.New(strings.Join(ill, "; "))
-	case len(leaders) != 1 || leaders[0]:
+	case len(leaders) != 1 || leaders[0] == 0:
 		return errors.New("the members do not agree on a leader")
 	}
 	return nil

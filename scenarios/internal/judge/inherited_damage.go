@@ -13,10 +13,11 @@ import (
 // An inheritedDamage is what was already wrong with the cluster that a twin copies. No check
 // holds it against the command under test. The zero value excuses nothing.
 type inheritedDamage struct {
-	broken       []string // hosts whose members had no vote
-	Unreachable  []string // hosts that the admin host could not reach
-	noQuorum     bool
-	failedChecks []string // the standing checks that the copied state itself fails
+	broken        []string // hosts whose members had no vote
+	Unreachable   []string // hosts that the admin host could not reach
+	noQuorum      bool
+	rejectsWrites bool     // it has an alarm or no quorum
+	failedChecks  []string // the standing checks that the copied state itself fails
 }
 
 // DamageOf returns the damage that a capture describes, with the addresses of a lab.
@@ -47,6 +48,8 @@ func (ev *Evidence) NoteFailedChecks(ctx context.Context, healthy bool) {
 			ev.Damage.failedChecks = append(ev.Damage.failedChecks, c.Name)
 		}
 	}
+	ev.Members = slices.DeleteFunc(ev.Members, func(h string) bool { return slices.Contains(ev.Damage.broken, h) })
+	ev.Damage.rejectsWrites = ev.Damage.noQuorum || NoAlarm(ctx, ev) != nil
 	ev.Members = all
 }
 
@@ -65,7 +68,7 @@ func (ev *Evidence) ExcuseBroken(ctx context.Context) (undo func()) {
 
 // servesReads reports whether a host has a voter that reaches a quorum.
 func (ev *Evidence) servesReads(ctx context.Context, name string) bool {
-	ctx, stop := context.WithTimeout(ctx, 5*time.Second)
+	ctx, stop := context.WithTimeout(ctx, ev.Meter.Stretch(5*time.Second))
 	defer stop()
 	etcd, err := ev.Rig.Client(ctx, name)
 	if err != nil {

@@ -2,14 +2,17 @@ package judge
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdrill/etcdrill/lab/embedded"
+	"github.com/etcdrill/etcdrill/scenarios/internal/starvation"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
@@ -52,19 +55,6 @@ func NoAlarm(ctx context.Context, ev *Evidence) error {
 		}
 		return nil
 	})
-}
-
-func startsAtBoot(ctx context.Context, ev *Evidence) error {
-	for _, h := range ev.Members {
-		f, err := ev.Rig.Backend.Host(h).Look(ctx, host.Question{Units: []string{config.UnitName}})
-		if err != nil {
-			return err
-		}
-		if e := f.Units[config.UnitName].Enabled; e != "enabled" {
-			return fmt.Errorf("%s is %q on %s: it would not start after a reboot", config.UnitName, e, h)
-		}
-	}
-	return nil
 }
 
 // quotaSetting matches the setting in YAML, as a variable and as a flag.
@@ -140,9 +130,20 @@ func NewInspection(name string, check func(ctx context.Context, ev *Evidence) er
 	return Inspection{Name: name, Look: func(ctx context.Context, h *handle) error { return check(ctx, h.ev) }}
 }
 
-// Inspect runs an inspection, and returns what it found.
+// Inspect runs an inspection, and returns what it found. If a request timed out while the lab was
+// starved, it tries again.
 func (ev *Evidence) Inspect(ctx context.Context, i Inspection) error {
-	return i.Look(ctx, &handle{ev: ev})
+	const attempts = 3
+	for attempt := 1; ; attempt++ {
+		began := time.Now()
+		err := i.Look(ctx, &handle{ev: ev})
+		if !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil || !ev.Meter.StarvedSince(began) {
+			return err
+		}
+		if attempt == attempts {
+			return fmt.Errorf("%w: %w, but the lab was starved of CPU at that time", starvation.ErrStarved, err)
+		}
+	}
 }
 
 // ShellCheck passes if a shell command exits with status 0 on the lab's admin host.

@@ -22,16 +22,15 @@ func StaleClientsServed(served bool) Inspection {
 		if ev.Load == nil {
 			return errors.New("no load is running")
 		}
-		var last error
-		for range 100 { // retry, because a call in flight may still have the old result
-			if last = ev.checkStaleClients(served); last == nil {
-				return nil
-			}
-			if err := rig.Pause(ctx, 50*time.Millisecond); err != nil {
-				return err
+		const limit = 5 * time.Second // a call in flight may still have the old result
+		began := time.Now()
+		ctx, stop := ev.Meter.WithTimeout(ctx, limit)
+		defer stop()
+		for {
+			if err := ev.checkStaleClients(served); err == nil || rig.Pause(ctx, pollEvery) != nil {
+				return ev.Meter.Excuse(err, began, limit)
 			}
 		}
-		return last
 	})
 }
 

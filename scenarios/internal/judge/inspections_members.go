@@ -39,6 +39,7 @@ func StaysApart(name string, runs bool) Inspection {
 		}
 		defer etcd.Close()
 		var r *clientv3.MemberListResponse
+		began := time.Now()
 		if err := fault.Unbroken(ctx, watch, func(ctx context.Context) error {
 			_, err := etcd.Put(ctx, "/etcdrill/apart", "x")
 			if err == nil {
@@ -46,7 +47,8 @@ func StaysApart(name string, runs bool) Inspection {
 			}
 			return err
 		}); err != nil {
-			return fmt.Errorf("%w: after the old member on %s came back, no write succeeds: %w", fault.ErrBroken, name, err)
+			err = fmt.Errorf("%w: after the old member on %s came back, no write succeeds: %w", fault.ErrBroken, name, err)
+			return ev.Meter.Excuse(err, began, rig.MaxOutage/2)
 		}
 		for _, m := range r.Members {
 			if slices.Contains(m.PeerURLs, peer) {
@@ -59,7 +61,7 @@ func StaysApart(name string, runs bool) Inspection {
 
 // waitForStart waits until etcd has been started on a host, even if it has exited since.
 func (ev *Evidence) waitForStart(ctx context.Context, name string) error {
-	ctx, stop := context.WithTimeout(ctx, 20*time.Second)
+	ctx, stop := ev.Meter.WithTimeout(ctx, 20*time.Second)
 	defer stop()
 	for {
 		f, err := ev.Rig.Backend.Host(name).Look(ctx, host.Question{Units: []string{config.UnitName}})
@@ -67,7 +69,7 @@ func (ev *Evidence) waitForStart(ctx context.Context, name string) error {
 			return nil
 		}
 		if rig.Pause(ctx, 100*time.Millisecond) != nil {
-			return fmt.Errorf("etcd on %s was never restarted, so this was not tested: %w", name, errors.Join(ctx.Err(), err))
+			return fmt.Errorf("etcd on %s was never restarted, so this was not tested: %w", name, errors.Join(context.Cause(ctx), err))
 		}
 	}
 }

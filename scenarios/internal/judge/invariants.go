@@ -178,7 +178,7 @@ func (ev *Evidence) checkAnswers(ctx context.Context, hosts []string) error {
 // had a leader. So if it responds and has none, an election is in progress, which is not a
 // violation.
 func (ev *Evidence) waitForLeader(ctx context.Context, dial workload.Dial, name string) error {
-	ctx, stop := context.WithTimeout(ctx, sop.StandardDeadlines()[sop.Electing])
+	ctx, stop := ev.Meter.WithTimeout(ctx, sop.StandardDeadlines()[sop.Electing])
 	defer stop()
 	for {
 		leader, err := ev.Rig.LeaderOf(ctx, dial, name)

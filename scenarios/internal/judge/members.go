@@ -1,8 +1,10 @@
 package judge
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -10,13 +12,15 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/lab/embedded"
+	"github.com/etcdrill/etcdrill/scenarios/internal/result"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
 )
 
 // Roles polls each member until one reports that it is the leader.
 func (ev *Evidence) Roles(ctx context.Context) (leader string, followers []string, cluster uint64, err error) {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	ctx, cancel := ev.Meter.WithTimeout(ctx, rig.MaxOutage)
 	defer cancel()
 	dial, err := ev.Rig.Dial(embedded.Client)
 	if err != nil {
@@ -98,20 +102,29 @@ func (ev *Evidence) MemberHosts(ctx context.Context, which MemberKind) (hosts []
 		if which == OnlyVoters && m.IsLearner {
 			continue
 		}
-		name := strings.Join(m.PeerURLs, ",")
-		for _, h := range ev.Rig.Backend.Hosts() {
-			if peer, err := ev.Rig.PeerURL(h); err == nil && slices.Contains(m.PeerURLs, peer) {
-				name = h
-			}
-		}
-		hosts = append(hosts, name)
+		hosts = append(hosts, cmp.Or(ev.hostOf(m), strings.Join(m.PeerURLs, ",")))
 	}
 	slices.Sort(hosts)
 	return hosts, err
 }
 
+// hostOf returns the host of the lab that a member runs on, or "". If its peer URL was changed, the
+// client URL identifies it.
+func (ev *Evidence) hostOf(m *pb.Member) (found string) {
+	for _, h := range ev.Rig.Backend.Hosts() {
+		if peer, err := ev.Rig.PeerURL(h); err == nil && slices.Contains(m.PeerURLs, peer) {
+			return h
+		}
+		if client, err := ev.Rig.ClientURL(h); err == nil && slices.Contains(m.ClientURLs, client) {
+			found = h
+		}
+	}
+	return found
+}
+
 func (ev *Evidence) confirmedMembers(ctx context.Context) ([]*pb.Member, error) {
-	ctx, stop := context.WithTimeout(ctx, rig.MaxOutage)
+	began := time.Now()
+	ctx, stop := ev.Meter.WithTimeout(ctx, rig.MaxOutage)
 	defer stop()
 	dial, err := ev.Rig.Dial(embedded.Client)
 	if err != nil {
@@ -127,8 +140,11 @@ func (ev *Evidence) confirmedMembers(ctx context.Context) ([]*pb.Member, error) 
 				return list.Members, nil
 			}
 		}
-		if rig.Pause(ctx, 100*time.Millisecond) != nil {
-			return nil, errors.New("no member returns a member list that a quorum confirms")
+		if ev.Summary.Verdict == result.Violation && result.CheckFailed(ev.Summary, RecoversCheck) {
+			return nil, fmt.Errorf("%w: the cluster has no quorum", check.ErrUnknown)
+		}
+		if rig.Pause(ctx, pollEvery) != nil {
+			return nil, ev.Meter.Excuse(errors.New("no member returns a member list that a quorum confirms"), began, rig.MaxOutage)
 		}
 	}
 }

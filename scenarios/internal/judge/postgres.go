@@ -2,12 +2,15 @@ package judge
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
 
 	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/lab/container/postgres"
+	"github.com/etcdrill/etcdrill/scenarios/internal/result"
+	"github.com/etcdrill/etcdrill/scenarios/internal/starvation"
 )
 
 // The checks of PostgreSQL that are not checkers of package postgres.
@@ -24,8 +27,6 @@ const (
 type PostgresLimits struct {
 	Failovers, Demotions int
 	MaxGap               time.Duration
-	// Election is set if any instance may follow a demoted primary. That counts as a demotion.
-	Election bool
 }
 
 // Checkers returns the checks of the evidence.
@@ -36,7 +37,7 @@ func (l PostgresLimits) Checkers(e postgres.Evidence) []check.Checker {
 	count := func(want int, failover bool) error {
 		var found []string
 		for _, c := range e.Changes() {
-			if (c.Failover() && !l.Election) == failover {
+			if c.Failover() == failover {
 				found = append(found, PrimaryChangeText(c))
 			}
 		}
@@ -52,11 +53,17 @@ func (l PostgresLimits) Checkers(e postgres.Evidence) []check.Checker {
 		}
 	}
 	if l.MaxGap > 0 {
-		var err error
-		if gap, _, _ := e.WriteGap(e.Began, e.Ended); gap > l.MaxGap {
-			err = fmt.Errorf("%w: SQL writes paused for %v, and the limit is %v", check.ErrViolation, gap.Round(time.Millisecond), l.MaxGap)
+		longest := func(from, to time.Time) (time.Time, time.Duration) {
+			gap, at, _ := e.WriteGap(from, to)
+			return at, gap
 		}
-		all = append(all, named(SQLGapCheck, err))
+		all = append(all, check.Checker{Name: SQLGapCheck, Check: func(_ context.Context, run check.Evidence) error {
+			err := checkPauses("SQL writes", result.Window{From: e.Began, To: e.Ended}, l.MaxGap, run.Stalls, longest)
+			if err == nil || errors.Is(err, starvation.ErrStarved) {
+				return err
+			}
+			return fmt.Errorf("%w: %w", check.ErrViolation, err)
+		}})
 	}
 	return all
 }

@@ -1,6 +1,7 @@
 package judge
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/internal/monitor"
 	"github.com/etcdrill/etcdrill/scenarios/internal/quorum"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
+	"github.com/etcdrill/etcdrill/scenarios/internal/starvation"
 )
 
 // quorumEvidence is what an executor collects for the check quorum-kept. The journal says what
@@ -21,21 +23,29 @@ type quorumEvidence struct {
 	// Limited is set if the scenario states max-write-gap, which then decides alone.
 	Limited  bool
 	monitors []*monitor.Recorder
-	// Resumed has the times at which a script went on after faults were injected.
-	Resumed []time.Time
+	// Scripts has the scripts and shell commands that the monitors have observed.
+	Scripts quorum.Scripts
 	end     time.Time
 }
 
 // MonitorMembers starts to observe the members, unless that is under way.
 func (ev *Evidence) MonitorMembers(ctx context.Context) error {
-	if n := len(ev.Quorum.monitors); n > 0 && ev.Quorum.monitors[n-1].Ended.IsZero() || len(ev.Members) == 0 {
+	if ev.Quorum.Monitor() != nil || len(ev.Members) == 0 {
 		return nil
 	}
-	m, err := monitor.StartRecorder(ctx, ev.Rig, ev.Members)
+	m, err := monitor.StartRecorder(ctx, ev.Rig, ev.Meter, ev.Members)
 	if err == nil {
 		ev.Quorum.monitors = append(ev.Quorum.monitors, m)
 	}
 	return err
+}
+
+// Monitor returns the recorder that is observing the members, or nil.
+func (q *quorumEvidence) Monitor() *monitor.Recorder {
+	if n := len(q.monitors); n > 0 && q.monitors[n-1].Ended.IsZero() {
+		return q.monitors[n-1]
+	}
+	return nil
 }
 
 // StopMonitor is called before a procedure, which would take the monitor for a client.
@@ -60,18 +70,28 @@ func (ev *Evidence) CheckQuorum(ctx context.Context, runs []check.Operator) {
 	if ev.Damage.noQuorum { // that outage is not the command's
 		faults = slices.Concat(faults, ev.Damage.AsFaults(runs[0].Began))
 	}
-	var violations []error
-	for _, found := range ev.Quorum.timeline(runs, faults, ev.History).Outages() {
+	t := ev.Quorum.timeline(runs, faults, ev.History)
+	t.Stalls = ev.Meter.Stalls()
+	ev.Record(ctx, result.QuorumCheck, ev.judgeOutages(t.Outages()))
+}
+
+// judgeOutages adds the outages to the summary, and returns those for which the command answers.
+func (ev *Evidence) judgeOutages(outages []quorum.Outage) error {
+	var violations, doubts []error
+	for _, found := range outages {
 		o := result.Outage{Began: found.From.UTC(), Seconds: result.Seconds(found.To.Sub(found.From)), Cause: found.Cause, Excuse: string(found.Excuse)}
-		if o.Excuse == "" && ev.Quorum.Limited {
+		switch {
+		case found.Excuse != "" && found.Excuse != quorum.Starved:
+		case ev.Quorum.Limited:
 			o.Excuse = "the limit max-write-gap decides"
-		}
-		if o.Excuse == "" {
+		case found.Excuse == quorum.Starved:
+			doubts = append(doubts, fmt.Errorf("%w: %s, but %s", starvation.ErrStarved, o, o.Excuse))
+		default:
 			violations = append(violations, errors.New(o.String()))
 		}
 		ev.Summary.Outages = append(ev.Summary.Outages, o)
 	}
-	ev.Record(ctx, result.QuorumCheck, errors.Join(violations...))
+	return cmp.Or(errors.Join(violations...), errors.Join(doubts...))
 }
 
 // timeline combines the journals, the observations, the faults and the clients' history.
@@ -88,14 +108,14 @@ func (q *quorumEvidence) timeline(runs []check.Operator, faults []check.Fault, h
 				stop.To = m.Began
 			}
 		}
-		t.Stops, t.Leaderless, changes = append(t.Stops, m.Stops...), append(t.Leaderless, m.Leaderless...), append(changes, m.Changes...)
+		t.Stops, t.Leaderless = append(t.Stops, q.Scripts.ExplainStops(m.Stops)...), append(t.Leaderless, m.Leaderless...)
+		for _, c := range q.Scripts.ExplainMemberships(m.Memberships, m.Stops) {
+			changes = append(changes, voterChange{c.At, c.Checked, votersBecome(c.Voters)})
+		}
 	}
 	for _, f := range faults {
 		if f.Injected.Before(began) {
 			began = f.Injected
-		}
-		if i := slices.IndexFunc(q.Resumed, f.Injected.Before); i >= 0 && f.Injected.After(runs[0].Began) {
-			f.Visible = q.Resumed[i]
 		}
 		if len(f.Hosts) > 0 {
 			t.Faults = append(t.Faults, quorumFault(f))

@@ -5,13 +5,23 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/lab/check"
-	"github.com/etcdrill/etcdrill/scenarios/internal/monitor"
 	"github.com/etcdrill/etcdrill/scenarios/internal/quorum"
 )
 
+// A voterChange turns the list of voters into the next one.
+type voterChange struct {
+	At, Checked time.Time
+	Apply       func(voters []string) []string
+}
+
+// votersBecome returns the Apply of a voterChange that replaces all voters.
+func votersBecome(voters []string) func([]string) []string {
+	return func([]string) []string { return voters }
+}
+
 // memberships applies changes in the order of their times.
-func memberships(first quorum.Membership, changes []monitor.VoterChange) []quorum.Membership {
-	slices.SortStableFunc(changes, func(a, b monitor.VoterChange) int { return a.At.Compare(b.At) })
+func memberships(first quorum.Membership, changes []voterChange) []quorum.Membership {
+	slices.SortStableFunc(changes, func(a, b voterChange) int { return a.At.Compare(b.At) })
 	first.Voters = slices.Sorted(slices.Values(first.Voters))
 	all := []quorum.Membership{first}
 	for _, c := range changes {
@@ -25,7 +35,7 @@ func memberships(first quorum.Membership, changes []monitor.VoterChange) []quoru
 
 // readJournalInto adds the stops that a procedure made, and returns its changes of the voters.
 // Only a confirmed action counts.
-func readJournalInto(t *quorum.Timeline, o check.Operator) (changes []monitor.VoterChange) {
+func readJournalInto(t *quorum.Timeline, o check.Operator) (changes []voterChange) {
 	reason := quorum.Stopped
 	if o.WholeCluster {
 		reason = quorum.Rebuilt
@@ -61,9 +71,9 @@ func readJournalInto(t *quorum.Timeline, o check.Operator) (changes []monitor.Vo
 		stop := quorum.Stop{Span: quorum.Span{From: at}, Host: host, Checked: action.At, Reason: reason}
 		switch action.Effect {
 		case check.Promotes:
-			changes = append(changes, monitor.VoterChange{At: at, Checked: action.At, Apply: func(voters []string) []string { return append(voters, host) }})
+			changes = append(changes, voterChange{At: at, Checked: action.At, Apply: func(voters []string) []string { return append(voters, host) }})
 		case check.RemovesMember:
-			changes = append(changes, monitor.VoterChange{At: at, Checked: action.At, Apply: func(voters []string) []string {
+			changes = append(changes, voterChange{At: at, Checked: action.At, Apply: func(voters []string) []string {
 				return slices.DeleteFunc(voters, func(h string) bool { return h == host })
 			}})
 		case check.RestartsMember:
@@ -81,19 +91,19 @@ func readJournalInto(t *quorum.Timeline, o check.Operator) (changes []monitor.Vo
 	}
 	// A run that has reached its goal also settles the actions that a killed run left open.
 	if !o.Script && !o.Killed && o.Status == 0 && (o.WholeCluster || !slices.Equal(o.Before, o.After)) {
-		changes = append(changes, monitor.VoterChange{At: o.Ended, Checked: o.Began, Apply: monitor.VotersBecome(o.After)})
+		changes = append(changes, voterChange{At: o.Ended, Checked: o.Began, Apply: votersBecome(o.After)})
 	}
 	return changes
 }
 
 // lastPromotions returns the last promotion that was recorded for each host that ends up as a voter.
 // It has taken effect even if it was never confirmed, as when it cost the cluster its quorum.
-func lastPromotions(runs []check.Operator) (changes []monitor.VoterChange) {
-	last := map[string]monitor.VoterChange{}
+func lastPromotions(runs []check.Operator) (changes []voterChange) {
+	last := map[string]voterChange{}
 	for _, o := range runs {
 		for _, r := range o.Records {
 			if r.State == check.Recorded && r.Effect == check.Promotes {
-				last[r.Host] = monitor.VoterChange{At: r.At, Checked: r.At, Apply: func(voters []string) []string { return append(voters, r.Host) }}
+				last[r.Host] = voterChange{At: r.At, Checked: r.At, Apply: func(voters []string) []string { return append(voters, r.Host) }}
 			}
 		}
 	}

@@ -3,16 +3,19 @@ package judge
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"slices"
+	"regexp"
 	"strings"
 	"time"
 
 	"github.com/etcdrill/etcdrill/lab/embedded"
+	"github.com/etcdrill/etcdrill/lab/embedded/machine"
 	"github.com/etcdrill/etcdrill/lab/workload"
-	"github.com/etcdrill/etcdrill/scenarios/internal/report"
+	"github.com/etcdrill/etcdrill/scenarios/internal/hosttools"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
@@ -21,15 +24,18 @@ import (
 // a cluster that is not healthy, which other checks have reported.
 func (ev *Evidence) CheckRestarts(ctx context.Context) {
 	dial, err := ev.Rig.Dial(embedded.Client)
-	if err != nil || len(ev.Members) == 0 || ev.Summary.Verdict != result.Pass && ev.checkHealth(ctx, dial) != nil {
-		return
-	}
-	if slices.ContainsFunc(ev.Summary.Checks, func(f result.Finding) bool { return f.Checker == RecoversCheck && f.Verdict != result.Pass }) {
+	if err != nil || len(ev.Members) == 0 || ev.isBroken(ctx) {
 		return
 	}
 	ev.Progress("restarting each member")
 	for _, name := range ev.Members {
+		began, state := time.Now(), sop.Done
 		if err = ev.survivesRestart(ctx, dial, name); err != nil {
+			state = sop.Failed
+		}
+		ev.Summary.Restarts = append(ev.Summary.Restarts,
+			result.Step{Title: "restart etcd", Host: name, State: string(state), Began: began.UTC(), Seconds: result.Seconds(time.Since(began))})
+		if err != nil {
 			break // a second member would cost the quorum
 		}
 	}
@@ -38,11 +44,15 @@ func (ev *Evidence) CheckRestarts(ctx context.Context) {
 
 // survivesRestart restarts the member on a host with the files that a reboot would read.
 func (ev *Evidence) survivesRestart(ctx context.Context, dial workload.Dial, name string) error {
-	const within = 60 * time.Second
 	h := ev.Rig.Backend.Host(name)
-	look := func() (host.Facts, error) { return h.Look(ctx, host.Question{Units: []string{config.UnitName}}) }
 	if err := h.Do(ctx, host.Systemctl{Verb: host.DaemonReload}); err != nil {
 		return fmt.Errorf("%w: %w", rig.ErrInfrastructure, err)
+	}
+	if err := ev.checkRestartKeepsMembers(ctx, name); err != nil {
+		return err
+	}
+	if lab := ev.Rig.Lab; lab != nil {
+		_ = lab.Member(ctx, name, machine.QuickExit) // it only saves time
 	}
 	if err := h.Do(ctx, host.Systemctl{Verb: host.Stop, Unit: config.UnitName}); err != nil {
 		return fmt.Errorf("etcd on %s cannot be restarted: %w", name, err)
@@ -50,74 +60,61 @@ func (ev *Evidence) survivesRestart(ctx context.Context, dial workload.Dial, nam
 	if ev.Rig.CheckQuorum(ctx, dial, name) == nil {
 		return fmt.Errorf("etcd on %s runs outside %s, so it would not start after a reboot", name, config.UnitName)
 	}
-	began := time.Now()
+	if err := ev.Rig.RebootIfItMatters(ctx, name); err != nil {
+		return err
+	}
 	_ = h.Do(ctx, host.Systemctl{Verb: host.ResetFailed, Unit: config.UnitName}) // it fails for a unit that has not failed and is unloaded
 	if err := h.Do(ctx, host.Systemctl{Verb: host.Start, Unit: config.UnitName, NoBlock: true}); err != nil {
 		return fmt.Errorf("etcd on %s does not start: %w", name, err)
 	}
-	for {
-		unwell := ev.checkHealth(ctx, dial)
-		if unwell == nil {
-			return nil
-		}
-		facts, err := look()
-		if err != nil {
-			return err
-		}
-		if u := facts.Units[config.UnitName]; u.Active == "failed" || u.Sub == "auto-restart" {
-			return fmt.Errorf("etcd on %s does not start: %s", name, ev.startError(ctx, name, began, fmt.Sprint("exit status ", u.Exit)))
-		}
-		if time.Since(began) > within {
-			return fmt.Errorf("etcd on %s does not rejoin the cluster within %v of a restart: %s", name, within, ev.startError(ctx, name, began, unwell.Error()))
-		}
-		if err := rig.Pause(ctx, 100*time.Millisecond); err != nil {
-			return err
-		}
-	}
+	return ev.awaitRestart(ctx, dial, name)
 }
 
-// startError returns the most severe message that etcd on a host has logged since a time.
-func (ev *Evidence) startError(ctx context.Context, name string, since time.Time, otherwise string) string {
-	var log strings.Builder
-	if ev.Rig.Backend.Logs(ctx, name, &log) != nil {
-		return otherwise
+var forceNewCluster = regexp.MustCompile(`(?i)force[-_]new[-_]cluster`)
+
+// checkRestartKeepsMembers fails if a restart would split the cluster, which would hide the cause.
+// status is slow, so it is asked only about a host whose settings mention force-new-cluster.
+func (ev *Evidence) checkRestartKeepsMembers(ctx context.Context, name string) error {
+	service, err := hosttools.ReadService(ctx, ev.Rig.Backend.Host(name))
+	if err != nil || len(ev.Members) == 1 || !forceNewCluster.MatchString(service.Text) {
+		return nil // the restart decides
 	}
-	return cmp.Or(decidingMessage(log.String(), since), otherwise)
+	return dangerOn(name, ev.diagnoses(ctx))
 }
 
-// decidingMessage returns the first message of the highest severity since a time. Of warnings
-// it takes the most frequent, because etcd logs some at every start.
-func decidingMessage(log string, since time.Time) string {
-	var lines []report.LogLine
-	var at time.Time
-	for text := range strings.Lines(log) {
-		line := report.LogLine{At: at, Text: strings.TrimPrefix(strings.TrimSpace(text), "etcdrill-member: ")} // an error in the flags has no time
-		if parsed := report.ParseLog(text); len(parsed) > 0 {
-			line = parsed[0]
-		}
-		if strings.HasPrefix(text, "== ") { // another unit's log begins
-			line.At = time.Time{}
-		}
-		if at = line.At; !at.Before(since) {
-			lines = append(lines, line)
+// dangerOn returns the diagnosis of a setting with which the member on a host must not start.
+func dangerOn(name string, found []sop.Diagnosis) error {
+	for _, d := range found {
+		if d.Host == name && d.ID == "dangerous-setting" && d.Severity == sop.SeverityCritical {
+			return errors.New(diagnosisText(d))
 		}
 	}
-	for _, level := range []string{"fatal", "panic", "error", ""} {
-		for _, l := range lines {
-			if l.Level == level && l.Text != "" && (!strings.HasPrefix(l.Text, "systemd[") || strings.Contains(l.Text, "Failed to")) {
-				return l.Text
-			}
+	return nil
+}
+
+// awaitRestart waits until the member that was started on a host has rejoined the cluster.
+func (ev *Evidence) awaitRestart(ctx context.Context, dial workload.Dial, name string) error {
+	wait := healthWait{meter: ev.Meter, diagnose: ev.lastingFaults, check: func(ctx context.Context) error { return ev.checkHealth(ctx, dial) }}
+	wait.failed = func(ctx context.Context) error {
+		facts, err := ev.Rig.Backend.Host(name).Look(ctx, host.Question{Units: []string{config.UnitName}})
+		if u := facts.Units[config.UnitName]; err == nil && (u.Active == "failed" || u.Sub == "auto-restart") {
+			return errors.New(cmp.Or(causeOn(name, ev.diagnoses(ctx)), fmt.Sprint("etcd exits with status ", u.Exit)))
+		}
+		return err
+	}
+	if err := wait.run(ctx); err != nil {
+		return fmt.Errorf("the member on %s does not return after a restart: %w", name, err)
+	}
+	return nil
+}
+
+// causeOn returns the diagnosis that says why the member on a host does not work, with its evidence
+// on further lines. It is empty if there is none.
+func causeOn(name string, found []sop.Diagnosis) string {
+	for _, d := range found {
+		if d.Host == name && lasts(d) {
+			return strings.Join(append([]string{diagnosisText(d)}, d.Evidence...), "\n")
 		}
 	}
-	var commonest string
-	counts := map[string]int{}
-	for _, l := range lines {
-		if l.Level != "warn" {
-			continue
-		}
-		if counts[l.Text]++; counts[l.Text] >= counts[commonest] {
-			commonest = l.Text
-		}
-	}
-	return commonest
+	return ""
 }

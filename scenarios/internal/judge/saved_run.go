@@ -61,7 +61,7 @@ func recheck(ctx context.Context, was result.Summary, e check.Evidence) result.S
 	for _, f := range was.Checks {
 		if !anew(f.Checker) {
 			now.Checks = append(now.Checks, f)
-			if !result.IsExpected(&now, f) {
+			if !result.IsExpected(&now, f) && f.Verdict != result.Skipped {
 				now.Verdict = result.Worse(now.Verdict, f.Verdict)
 			}
 		}
@@ -74,7 +74,7 @@ func recheck(ctx context.Context, was result.Summary, e check.Evidence) result.S
 	if !judged && now.Verdict == result.Pass {
 		result.Blame(&now, result.Unknown, "it contains nothing that can be checked")
 	}
-	result.SortReasons(&now)
+	result.Conclude(&now)
 	return now
 }
 

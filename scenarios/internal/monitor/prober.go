@@ -4,36 +4,56 @@ import (
 	"context"
 	"errors"
 	"net/url"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/lab/workload"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+	"github.com/etcdrill/etcdrill/scenarios/internal/starvation"
 )
 
 // A prober asks one host again and again.
 type prober struct {
 	rig            *rig.Rig
+	meter          *starvation.Meter
 	dial           workload.Dial
 	host, endpoint string
 	etcd           workload.Etcd
 	answers        bool
+	members        []*pb.Member // the last list on this connection
+	listedAt       uint64       // the applied index before that list
+
+	lastList *atomic.Pointer[memberList] // shared by the probers of all hosts
+}
+
+// A logPosition says which entries a member has applied.
+type logPosition struct{ cluster, term, applied uint64 }
+
+// A memberList is what a member has listed after it reported a position.
+type memberList struct {
+	at      logPosition
+	members []*pb.Member
 }
 
 func (p *prober) probe(ctx context.Context) (result probe) {
 	result.from, result.sent = p.host, time.Now()
-	ctx, stop := context.WithTimeout(ctx, probeWithin)
+	ctx, stop := context.WithTimeout(ctx, p.meter.Stretch(probeWithin))
 	defer stop()
 	if p.answers {
 		if p.answers = p.ask(ctx, &result); p.answers {
 			return result
 		}
 	}
+	p.close() // after an outage, TCP would retransmit on the old connection only seconds later
 	// gRPC repeats an old error while it connects, so only a connection of our own is proof.
 	if result.refused = p.refuses(ctx); !result.refused {
 		p.answers = p.ask(ctx, &result)
@@ -69,14 +89,33 @@ func (p *prober) ask(ctx context.Context, result *probe) bool {
 	}
 	result.answered, result.cluster, result.raftIndex = true, status.Header.ClusterId, status.RaftIndex
 	result.term, result.leader = status.RaftTerm, status.Leader
-	if list, err := p.etcd.MemberList(ctx, clientv3.WithSerializable()); err == nil { // a learner has none
-		result.members = list.Members
+	if p.members == nil || status.RaftAppliedIndex != p.listedAt { // only an entry changes the list
+		p.listedAt = status.RaftAppliedIndex
+		p.list(ctx, logPosition{result.cluster, result.term, p.listedAt})
 	}
+	result.members = p.members
 	return true
 }
+
+// list updates the member list. It sends no request if another member at the same position has
+// just shown that the list is unchanged.
+func (p *prober) list(ctx context.Context, at logPosition) {
+	last := p.lastList.Load()
+	if p.members != nil && last != nil && last.at == at && slices.EqualFunc(last.members, p.members, sameMember) {
+		return
+	}
+	p.members = nil
+	if list, err := p.etcd.MemberList(ctx, clientv3.WithSerializable()); err == nil { // a learner has none
+		p.members = list.Members
+		p.lastList.Store(&memberList{at, list.Members})
+	}
+}
+
+func sameMember(a, b *pb.Member) bool { return proto.Equal(a, b) }
 
 func (p *prober) close() {
 	if p.etcd != nil {
 		_ = p.etcd.Close() // it has only read
+		p.etcd, p.members = nil, nil
 	}
 }

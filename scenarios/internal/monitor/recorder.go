@@ -7,20 +7,19 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/scenarios/internal/quorum"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+	"github.com/etcdrill/etcdrill/scenarios/internal/starvation"
 )
 
 const (
 	probeEvery  = 50 * time.Millisecond
 	probeWithin = 500 * time.Millisecond
-	// scriptReaction is the time that a script may need from a check to the change that it
-	// guards. A script is not expected to see a fault that begins within it.
-	scriptReaction = 2 * time.Second
 )
 
 // A Recorder records when members run and who votes, while a script is in control. Unlike
@@ -33,18 +32,19 @@ type Recorder struct {
 	probing      sync.WaitGroup
 	Began, Ended time.Time
 
-	mu         sync.Mutex
-	history    clusterHistory
-	voters     []string
-	cluster    uint64
-	former     []uint64             // the IDs of clusters that a restore has replaced
-	raftIndex  map[string]uint64    // by host
-	answered   map[string]time.Time // when each host last answered
-	open       map[openStop]int     // index in stops
-	Stops      []quorum.Stop
-	Changes    []VoterChange
-	Leaderless []time.Time
-	Restored   bool
+	mu          sync.Mutex
+	history     clusterHistory
+	events      int // how many the history has shown
+	voters      []string
+	cluster     uint64
+	former      []uint64             // the IDs of clusters that a restore has replaced
+	raftIndex   map[string]uint64    // by host
+	answered    map[string]time.Time // when each host last answered
+	open        map[openStop]int     // index in stops
+	Stops       []quorum.Stop
+	Memberships []quorum.Membership // the first is the one at the start
+	Leaderless  []time.Time
+	Restored    bool
 }
 
 type openStop struct {
@@ -61,15 +61,17 @@ type probe struct {
 }
 
 // StartRecorder returns after each voter has been asked once. The caller must stop the monitor.
-func StartRecorder(ctx context.Context, r *rig.Rig, voters []string) (*Recorder, error) {
+func StartRecorder(ctx context.Context, r *rig.Rig, meter *starvation.Meter, voters []string) (*Recorder, error) {
 	dial, err := r.Dial(embedded.Client)
 	if err != nil {
 		return nil, err
 	}
 	m := &Recorder{Began: time.Now(), voters: slices.Sorted(slices.Values(voters)), raftIndex: map[string]uint64{}, answered: map[string]time.Time{}, open: map[openStop]int{}}
+	m.Memberships = []quorum.Membership{{At: m.Began, Voters: m.voters}}
 	m.history.addresses = r.Layout.Addresses()
 	ctx, m.cancel = context.WithCancel(ctx)
 	var first sync.WaitGroup
+	var lastList atomic.Pointer[memberList]
 	for _, host := range r.Backend.Hosts() {
 		endpoint, err := r.ClientURL(host)
 		if err != nil {
@@ -79,7 +81,7 @@ func StartRecorder(ctx context.Context, r *rig.Rig, voters []string) (*Recorder,
 		first.Add(1)
 		asked := sync.OnceFunc(first.Done)
 		m.probing.Go(func() {
-			p := prober{rig: r, dial: dial, host: host, endpoint: endpoint}
+			p := prober{rig: r, meter: meter, dial: dial, host: host, endpoint: endpoint, lastList: &lastList}
 			defer p.close()
 			defer asked()
 			for result := p.probe(ctx); ctx.Err() == nil; result = p.probe(ctx) {
@@ -100,6 +102,16 @@ func (m *Recorder) Stop() {
 	m.Ended = cmp.Or(m.Ended, time.Now())
 }
 
+// Events returns how many events the recorder has seen. A nil Recorder has seen none.
+func (m *Recorder) Events() int {
+	if m == nil {
+		return 0
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.events
+}
+
 // note records a probe that ended at a time.
 func (m *Recorder) note(p probe, now time.Time) {
 	m.mu.Lock()
@@ -107,12 +119,12 @@ func (m *Recorder) note(p probe, now time.Time) {
 	stopped := openStop{p.from, true}
 	switch _, down := m.open[stopped]; {
 	case p.refused:
-		m.extend(stopped, now)
+		m.extend(stopped, now, p.sent)
 	case p.answered && (p.leader != 0 || p.cluster == 0):
 		m.answered[p.from] = p.sent
 		defer delete(m.open, stopped) // noteCluster needs it
 	case down:
-		m.extend(stopped, p.sent)
+		m.extend(stopped, p.sent, p.sent)
 	}
 	// A host that is no voter may run a cluster of its own.
 	if p.cluster == 0 || !slices.Contains(m.voters, p.from) || slices.Contains(m.former, p.cluster) {
@@ -124,22 +136,24 @@ func (m *Recorder) note(p probe, now time.Time) {
 		m.noteCluster(p)
 	}
 	if p.members != nil && (m.cluster == 0 || p.cluster == m.cluster) {
-		m.history.add(p.memberReport)
+		m.events += len(m.history.add(p.memberReport))
 	}
 	m.noteVoters(now)
 }
 
-// extend begins a stop, or moves its end.
-func (m *Recorder) extend(key openStop, to time.Time) {
+// extend begins a stop, or moves its end. Both times err on the side of a shorter stop, because a
+// busy machine delays a probe between its sending and its result.
+func (m *Recorder) extend(key openStop, from, to time.Time) {
 	if _, begun := m.open[key]; !begun {
-		stop := quorum.Stop{Span: quorum.Span{From: to}, Host: key.host, Checked: to.Add(-scriptReaction), Answered: m.answered[key.host]}
+		stop := quorum.Stop{Span: quorum.Span{From: from}, Host: key.host, Answered: m.answered[key.host]}
 		if !key.joined {
 			stop.Reason = quorum.NeverStarted
 		}
 		m.open[key], m.Stops = len(m.Stops), append(m.Stops, stop)
 	}
 	// It lasts until the next probe, so that stops that were seen only once can overlap.
-	m.Stops[m.open[key]].To = to.Add(probeEvery)
+	stop := &m.Stops[m.open[key]]
+	stop.To = result.Later(stop.From, to).Add(probeEvery)
 }
 
 // noteCluster detects a restore. It begins a new raft log, usually with a new cluster ID.
@@ -178,27 +192,10 @@ func (m *Recorder) noteVoters(now time.Time) {
 	}
 	maps.DeleteFunc(m.open, func(key openStop, _ int) bool { return !key.joined && !slices.Contains(unstarted, key.host) })
 	for _, name := range unstarted {
-		m.extend(openStop{host: name}, now)
+		m.extend(openStop{host: name}, now, now)
 	}
 	if slices.Sort(voters); len(voters) == 0 || slices.Equal(voters, m.voters) {
 		return
 	}
-	at := now
-	for _, host := range m.voters { // a removed member may exit before the others report its removal
-		if i, down := m.open[openStop{host, true}]; down && !slices.Contains(voters, host) && now.Sub(m.Stops[i].From) < scriptReaction {
-			at = result.Earlier(at, m.Stops[i].From)
-		}
-	}
-	m.voters, m.Changes = voters, append(m.Changes, VoterChange{at, at.Add(-scriptReaction), VotersBecome(voters)})
-}
-
-// A VoterChange turns the list of voters into the next one.
-type VoterChange struct {
-	At, Checked time.Time
-	Apply       func(voters []string) []string
-}
-
-// VotersBecome returns the Apply of a VoterChange that replaces all voters.
-func VotersBecome(voters []string) func([]string) []string {
-	return func([]string) []string { return voters }
+	m.voters, m.Memberships = voters, append(m.Memberships, quorum.Membership{At: now, Voters: voters})
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/lab/workload"
@@ -87,13 +89,17 @@ func (w *Watcher) ask(ctx context.Context, name string, h *watchedHost) (a hostA
 		}
 	}
 	list, err := h.etcd.MemberList(ctx, clientv3.WithSerializable())
+	if status.Code(err) == codes.Unavailable { // gRPC would reconnect fifty times a second
+		_ = h.etcd.Close() // it has only read
+		h.etcd = nil
+	}
 	if a.err = err; err != nil {
 		return a
 	}
 	a.members = list.Members
-	status, err := h.etcd.Status(ctx, h.url)
+	state, err := h.etcd.Status(ctx, h.url)
 	if a.err = err; err == nil {
-		a.term, a.leader = status.RaftTerm, status.Leader
+		a.term, a.leader = state.RaftTerm, state.Leader
 	}
 	return a
 }

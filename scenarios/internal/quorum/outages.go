@@ -22,6 +22,8 @@ const (
 	PlannedWork  Excuse = "the fault began while a member was down for planned work"
 	FewVoters    Excuse = "it is unavoidable with fewer than three voters"
 	WholeCluster Excuse = "it is unavoidable when a cluster is created, destroyed or restored"
+	// Starved leaves open who is responsible.
+	Starved Excuse = "the lab was starved of CPU, which may have kept the members from electing a leader"
 )
 
 const (
@@ -154,7 +156,11 @@ func (t Timeline) leaderless(gap Span) []Outage {
 		}
 	}
 	if len(events) == 0 {
-		return []Outage{{Span: gap, Cause: "the members could not elect a leader, although no fault was active"}}
+		o := Outage{Span: gap, Cause: "the members could not elect a leader, although no fault was active"}
+		if t.Stalls.ExcusePause(gap.From, gap.To.Sub(gap.From), longElection) != nil {
+			o.Excuse = Starved
+		}
+		return []Outage{o}
 	}
 	return []Outage{{gap, sentence(events) + ", and the members could not elect a leader", FaultsAlone}}
 }

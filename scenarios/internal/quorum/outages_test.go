@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/lab/check"
 )
 
 var epoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -83,9 +85,15 @@ func TestOutages(t *testing.T) {
 		"a fault that has ended excuses nothing": {Timeline{Memberships: three, Served: servedExcept(10, 15),
 			Faults: faults{crash("A", 1, 60)}, Stops: stops{stop("A", 1, 3, Stopped), stop("A", 9, 14, Stopped), stop("B", 10, 14, Stopped)}},
 			"10-15: A and B were stopped", ""},
+		"starvation does not excuse stops": {Timeline{Memberships: three, Served: servedExcept(10, 15), Stalls: check.Stalls{{At: at(9), Length: 6 * time.Second}},
+			Stops: stops{stop("A", 9, 14, Stopped), stop("B", 10, 14, Stopped)}},
+			"10-15: A and B were stopped", ""},
 		"the command blocks the peers": {Timeline{Memberships: three, Served: servedExcept(10, 25), Leaderless: []time.Time{at(12), at(24)}},
 			"10-25: the members could not elect a leader, although no fault was active", ""},
 
+		"no leader on a starved machine": {Timeline{Memberships: three, Served: servedExcept(10, 25), Leaderless: []time.Time{at(12), at(24)},
+			Stalls: check.Stalls{{At: at(11), Length: 8 * time.Second}}},
+			"10-25: the members could not elect a leader, although no fault was active", Starved},
 		"two crashes": {Timeline{Memberships: three, Served: servedExcept(10, 22), Faults: faults{crash("AB", 10, 20)}},
 			"10-22: A and B crashed", FaultsAlone},
 		"two crashes, and a recovery that stops the third": {Timeline{Memberships: three, Served: servedExcept(10, 22),

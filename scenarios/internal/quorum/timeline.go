@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/etcdrill/etcdrill/lab/check"
 )
 
 // A Timeline is what happened to a cluster. Members are named by their hosts.
@@ -17,6 +19,7 @@ type Timeline struct {
 	Served []time.Time
 	// Leaderless has the times at which some member reported that it had no leader.
 	Leaderless []time.Time
+	Stalls     check.Stalls
 	End        time.Time
 }
 

@@ -145,7 +145,10 @@ func (r *remedy) run(ctx context.Context, ex *execute.Executor, args []string) e
 // announce notes what diagnoses say about losses and about work for a person.
 func (r *remedy) announce(due []sop.Diagnosis, numbers string) {
 	for _, d := range due {
-		if len(d.Choices) > 0 {
+		if len(d.Choices) > 0 && d.Choices[0].OnlyIf != "" {
+			r.note("assumed: %s%s", numbers, d.Choices[0].OnlyIf)
+		}
+		if len(d.Choices) > 1 || len(d.Choices) == 1 && d.Choices[0].OnlyIf == "" {
 			r.note("kept: %s%s (the first of %d choices for %s)", numbers, d.Choices[0].Keeps, len(d.Choices), d.ID)
 		}
 		if d.Loses != "" {

@@ -133,3 +133,10 @@ func TestMemberStatesFromLogs(t *testing.T) {
 	}
 	require.Equal(t, []string{"1s learner", "3s follower", "4s candidate", "5s leader", "6s down", "7s follower"}, got)
 }
+
+func TestTimelineIncludesTheRestarts(t *testing.T) {
+	r := election()
+	require.NotContains(t, html(t, r), "Restarts")
+	r.Restarts = []Step{{Span: Span{at(11), at(14)}, Title: "restart etcd", Host: "b", State: "failed"}}
+	require.Contains(t, html(t, r), "restart etcd b, without load: failed, from 11.00 s to 14.00 s")
+}

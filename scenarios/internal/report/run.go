@@ -22,6 +22,7 @@ type Run struct {
 	Acked, Lost int
 
 	Commands []Command
+	Restarts []Step // of the members, after the load has ended
 	Faults   []Fault
 	Checks   []Check
 	Outages  []string // the periods without a quorum

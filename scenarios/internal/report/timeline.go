@@ -40,6 +40,9 @@ func axisOf(r Run) axis {
 	for _, f := range r.Faults {
 		include(f.From, f.To)
 	}
+	for _, s := range r.Restarts {
+		include(s.From, s.To)
+	}
 	if h := r.History; h != nil {
 		include(h.Base, h.Base.Add(h.End()))
 	}
@@ -127,7 +130,15 @@ func (a axis) lanes(r Run, states map[string][]memberState) []lane {
 			steps.Bars = append(steps.Bars, a.bars(s.Span, "step", s.ID, strings.TrimSpace(s.Title+" "+s.Host))...)
 		}
 	}
-	lanes := []lane{commands, steps}
+	restarts := lane{Name: "Restarts"}
+	for _, s := range r.Restarts {
+		class := "step"
+		if s.State == "failed" {
+			class = "command violation"
+		}
+		restarts.Bars = append(restarts.Bars, a.bars(s.Span, class, s.Host, fmt.Sprintf("%s %s, without load: %s", s.Title, s.Host, s.State))...)
+	}
+	lanes := []lane{commands, steps, restarts}
 
 	var faults []lane // overlapping faults get lanes of their own
 	for _, f := range r.Faults {

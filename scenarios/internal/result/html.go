@@ -15,6 +15,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/scenarios/internal/report"
+	"github.com/etcdrill/etcdrill/sop"
 )
 
 // ReportFile is the HTML report in a run directory.
@@ -33,6 +34,9 @@ func (d Dir) WriteReport(sum Summary, e check.Evidence) error {
 	r.Workload, r.NotRehearsed = sum.WorkloadOutput, sum.notRehearsedText()
 	for _, n := range sum.Next {
 		r.Next = append(r.Next, report.NextStep(n))
+	}
+	for _, s := range sum.Restarts {
+		r.Restarts = append(r.Restarts, report.Step{Span: spanOf(s.Began, s.Seconds), Title: s.Title, Host: s.Host, State: s.State, Seconds: s.Seconds})
 	}
 	for _, f := range sum.Faults {
 		r.Faults = append(r.Faults, report.Fault{Span: report.Span{From: f.Injected, To: f.Healed}, Name: f.Name, Hosts: f.Hosts})
@@ -105,11 +109,14 @@ func reportedChecks(sum Summary) (all []report.Check) {
 // quotedOp finds the end of an operation that a checker quotes; see workload.Op.String.
 var quotedOp = regexp.MustCompile(` at [0-9][^ ]*\.\.([0-9][^ :]*):`)
 
-// incidentOf is the best known time of a violation: when an invariant was broken, else the
-// end of the first operation that a checker quotes, else the end of the command at fault.
+// incidentOf is the best known time of a violation: when an invariant was broken, else a failed
+// restart, else the end of the first operation that a checker quotes, else the end of the command at fault.
 func incidentOf(sum Summary, e check.Evidence, commands []report.Command) time.Time {
 	if !sum.ViolatedAt.IsZero() {
 		return sum.ViolatedAt
+	}
+	if i := slices.IndexFunc(sum.Restarts, func(s Step) bool { return s.State == string(sop.Failed) }); i >= 0 {
+		return sum.Restarts[i].Began
 	}
 	if m := quotedOp.FindStringSubmatch(strings.Join(sum.Reasons, "\n")); m != nil && e.History != nil {
 		if offset, err := time.ParseDuration(m[1]); err == nil {

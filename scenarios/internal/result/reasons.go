@@ -13,29 +13,59 @@ const DiagnosisCheck = "status"
 
 // causeRank orders reasons from the most specific cause, 0, to those that may be consequences.
 func causeRank(reason string) int {
-	causes := []string{DiagnosisCheck, RestartCheck, QuorumCheck, LeaseCheck, GatewayCheck, check.NoAckedWriteLost().Name}
+	causes := []string{DiagnosisCheck, RestartCheck, WritesCheck, QuorumCheck, LeaseCheck, GatewayCheck, check.NoAckedWriteLost().Name}
 	if i := slices.IndexFunc(causes, func(name string) bool { return strings.HasPrefix(reason, name+": ") }); i >= 0 {
 		return i
 	}
 	return len(causes)
 }
 
-// SortReasons sorts the reasons of a violation. Those of one rank stay in the order in which they
-// were found.
-func SortReasons(s *Summary) {
+// Conclude finishes the reasons of a run. A check that a violation kept from deciding is marked as
+// skipped, and is no further reason. The most specific cause comes first.
+func Conclude(s *Summary) {
+	// Comparing the hashes needs a write, also in a scenario that expects writes to fail.
+	rejectsWrites := CheckFailed(s, WritesCheck)
+	isConsequence := func(f Finding) bool {
+		undecided := f.Verdict == Unknown || f.Verdict == Infra && f.Checker != ""
+		return undecided && (s.Verdict == Violation || rejectsWrites && f.Checker == check.HashesAgree().Name)
+	}
+	for i, f := range s.Checks {
+		if isConsequence(f) {
+			s.Checks[i].Verdict = Skipped
+		}
+	}
+	for _, f := range s.Blamed {
+		if isConsequence(f) {
+			s.Reasons = slices.DeleteFunc(s.Reasons, func(reason string) bool { return reason == reasonOf(f) })
+		}
+	}
+	blamed := len(s.Blamed)
+	if s.Blamed = slices.DeleteFunc(s.Blamed, isConsequence); blamed > 0 && len(s.Blamed) == 0 && s.Verdict == Unknown {
+		s.Verdict = Pass
+		RequireViolations(s)
+	}
 	if s.Verdict != Violation {
 		return
 	}
-	inconclusive := func(reason string) bool {
-		return slices.ContainsFunc(s.Blamed, func(f Finding) bool { return f.Verdict != Violation && strings.HasSuffix(reason, f.Reason) })
-	}
 	rank := func(reason string) int {
-		if inconclusive(reason) {
+		if slices.ContainsFunc(s.Blamed, func(f Finding) bool { return f.Verdict != Violation && reason == reasonOf(f) }) {
 			return causeRank("") + 1
 		}
 		return causeRank(reason)
 	}
 	slices.SortStableFunc(s.Reasons, func(a, b string) int { return cmp.Compare(rank(a), rank(b)) })
+}
+
+// AddHint adds a line to the first reason of a violation. An empty hint adds nothing.
+func AddHint(s *Summary, hint string) {
+	if hint == "" || s.Verdict != Violation || len(s.Reasons) == 0 {
+		return
+	}
+	line := "\nhint: " + hint
+	if i := slices.IndexFunc(s.Blamed, func(f Finding) bool { return reasonOf(f) == s.Reasons[0] }); i >= 0 {
+		s.Blamed[i].Reason += line
+	}
+	s.Reasons[0] += line
 }
 
 // StartsWithCause reports whether the first reason is a cause, under which the others are folded.
@@ -56,6 +86,9 @@ const QuorumCheck = "quorum-kept"
 
 // RestartCheck fails if a member does not start again with the files on its host.
 const RestartCheck = "survives-restart"
+
+// WritesCheck fails if the cluster accepts no write at the end.
+const WritesCheck = "accepts-writes"
 
 // LeaseCheck fails if a client lost the key that it held with a long-lived lease.
 const LeaseCheck = "lease-kept"

@@ -65,6 +65,11 @@ type Summary struct {
 	Changes []Change `json:"changes,omitempty"`
 	// Warnings do not change the verdict, except under -strict. Their Verdict is Warning.
 	Warnings []Finding `json:"warnings,omitempty"`
+
+	// Restarts are those of the check survives-restart, in order. Their State is done or failed.
+	Restarts []Step `json:"restarts,omitempty"`
+	// StarvedSeconds is for how long the lab was ready to run, and its machine did not run it.
+	StarvedSeconds float64 `json:"starved_seconds,omitempty"`
 }
 
 // A NextStep is a command that a result calls for.
@@ -93,7 +98,7 @@ func (o Outage) String() string {
 
 // A Change is one difference that a run made.
 type Change struct {
-	// Kind is members, keys, authentication, alarms, versions, files, endpoints or units.
+	// Kind is members, peer-urls, keys, authentication, alarms, versions, files, endpoints or units.
 	Kind string `json:"kind"`
 	Text string `json:"text"`
 }

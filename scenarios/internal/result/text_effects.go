@@ -35,7 +35,8 @@ func ChangeLines(s *Summary) (lines []string) {
 	return lines
 }
 
-// EffectsText formats the outages, the changes and the warnings. format makes the text of one line.
+// EffectsText formats the outages, the changes, the warnings and a noticeable starvation.
+// format makes the text of one line.
 func EffectsText(s *Summary, format func(label, line string) string) (text string) {
 	for _, part := range []struct {
 		label string
@@ -47,6 +48,9 @@ func EffectsText(s *Summary, format func(label, line string) string) (text strin
 	}
 	if len(s.Warnings) > 0 {
 		text += format("hint: ", "if that is intended, declare it in the scenario file under expect.changes")
+	}
+	if s.StarvedSeconds > s.Seconds/10 {
+		text += format("busy machine: ", fmt.Sprintf("the lab was starved of CPU for %.1f s of %.1f s", s.StarvedSeconds, s.Seconds))
 	}
 	return text
 }

@@ -49,10 +49,15 @@ func BlameFinding(s *Summary, f Finding) {
 	}
 	s.Verdict = Worse(s.Verdict, f.Verdict)
 	s.Blamed = append(s.Blamed, f)
-	if f.Checker != "" {
-		f.Reason = f.Checker + ": " + f.Reason
+	s.Reasons = append(s.Reasons, reasonOf(f))
+}
+
+// reasonOf returns a finding as Summary.Reasons has it.
+func reasonOf(f Finding) string {
+	if f.Checker == "" {
+		return f.Reason
 	}
-	s.Reasons = append(s.Reasons, f.Reason)
+	return f.Checker + ": " + f.Reason
 }
 
 // IsExpected reports whether a finding is a violation that the scenario expects.

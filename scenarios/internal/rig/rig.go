@@ -30,6 +30,8 @@ type Rig struct {
 	Backend backend.Lab
 	Twin    *TwinHosts      // nil unless a scenario runs on a twin
 	Layout  *layout.Cluster // nil if members are installed as Pigsty does it
+
+	etcd string // the binary with which the hosts began; empty for the built-in one
 }
 
 // Spec configures a rig.
@@ -44,7 +46,8 @@ type Spec struct {
 	Disks      bool     // data directories support disk faults; see embedded.Spec
 	Points     bool     // members listen for requests to enable gofail points
 	// Crowded means that other labs share the CPUs. Members then run with GOMAXPROCS=1, so
-	// that they waste no time waking threads that have no CPU to run on.
+	// that they waste no time waking threads that have no CPU to run on. Timers may be a
+	// millisecond late: otherwise Go's runtime polls every 20 µs after each wake-up.
 	Crowded bool
 	// Version is the etcd version installed on the hosts, or empty for the built-in one.
 	// Versions holds the real binaries that the hosts can install as packages.
@@ -63,6 +66,9 @@ type Spec struct {
 // the group's client hosts, and each spare.
 func Build(ctx context.Context, spec Spec) (*Rig, error) {
 	r, err := startLab(ctx, spec)
+	if err == nil {
+		r.etcd = spec.Versions[spec.Version]
+	}
 	if err == nil && spec.captured != nil {
 		if err := spec.captured.Attach(r); err != nil {
 			return nil, errors.Join(err, r.Backend.Leave(ctx))
@@ -86,13 +92,15 @@ func startLab(ctx context.Context, spec Spec) (*Rig, error) {
 	if spec.Points {
 		environment = []string{fault.PointsEnvironment}
 	}
+	var slack time.Duration
 	if spec.Crowded {
-		environment = append(environment, "GOMAXPROCS=1")
+		environment, slack = append(environment, "GOMAXPROCS=1"), time.Millisecond
 	}
 	lab, err := embedded.Up(ctx, embedded.Spec{
 		Root: spec.Root, Hosts: hosts, Inventory: spec.Inventory, Seed: spec.Seed,
 		Executable: spec.Executable, Mounts: spec.Mounts, Disks: spec.Disks, DataDir: spec.layout.DataDir,
 		Version: spec.Version, Versions: spec.Versions, Environment: environment, Loopback: spec.Loopback,
+		TimerSlack: slack,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("start the lab: %w", err)

@@ -6,13 +6,13 @@ import (
 	"syscall"
 )
 
-// callsPipe is a named pipe in the tools directory. etcdctl and ssh write their command line
-// to it before they reach the gate, and end it with a zero byte.
+// callsPipe is a named pipe in the tools directory. etcdctl, ssh, curl and a few others write their
+// command line to it before they reach the gate, and end it with a zero byte.
 const callsPipe = "calls"
 
 // announceCall is the shell command for that. A short write to a pipe is atomic.
 func announceCall() string {
-	return `printf '%.500s\0' "${0##*/} $*" >` + toolPath(callsPipe) + "\n"
+	return `printf '%.2000s\0' "${0##*/} $*" >` + toolPath(callsPipe) + "\n"
 }
 
 // A CallReader reads callsPipe without waiting, which an os.File cannot do.

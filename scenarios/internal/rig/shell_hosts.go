@@ -24,7 +24,7 @@ func RunTool(ctx context.Context, args, env []string) (status int, ran bool) {
 func (r *Rig) installHostTools(c *embedded.Confined, spec ShellSpec) (*hosttools.Installed, error) {
 	tools, err := hosttools.Install(hosttools.Settings{
 		Tools: c.Tools, Executable: c.Executable, Program: c.Program, Addresses: r.Layout.Addresses(), Began: time.Now(), ByHand: spec.ByHand,
-	}, r.Lab.Info().Socket)
+	}, r.Lab)
 	if spec.Host != "" {
 		onHost := tools.Confined(spec.Host, "root")
 		c.Programs, c.Env = onHost.Programs, slices.Concat(c.Env, onHost.Env)

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"os/exec"
 	"path"
 	"path/filepath"
 	"slices"
@@ -86,10 +87,11 @@ func (r *Rig) toolScripts(spec ShellSpec, env map[string]string) map[string]stri
 		gate += fmt.Sprintf("true >%s; true >%s\n", toolPath(GateArrive), toolPath(GateProceed))
 	}
 	// With this directory off the PATH, a script finds the real program of its own name.
-	unwrap := fmt.Sprintf(`PATH=$(echo "$PATH" | tr : '\n' | grep -vxF %s | paste -sd: -)`, toolPath("bin")) + "\n"
+	unwrap := fmt.Sprintf(`PATH=:$PATH:; while [ "${PATH#*:%[1]s:}" != "$PATH" ]; do PATH=${PATH%%%%:%[1]s:*}:${PATH#*:%[1]s:}; done
+PATH=${PATH#:}; PATH=${PATH%%:}`, toolPath("bin")) + "\n"
 	scripts := map[string]string{
-		"etcdctl": gate + yieldToFlags(env) + "exec " + toolPath("libexec/etcdctl") + ` "$@"`,
-		"etcdutl": "exec " + toolPath("libexec/etcdutl") + ` "$@"`,
+		"etcdctl": gate + yieldToFlags(env) + r.execEtcdTool("etcdctl", spec.Host),
+		"etcdutl": r.execEtcdTool("etcdutl", spec.Host),
 	}
 	for _, name := range []string{"ssh", "scp", "sftp"} {
 		scripts[name] = gate + hosttools.Script(name)
@@ -103,8 +105,34 @@ func (r *Rig) toolScripts(spec ShellSpec, env map[string]string) map[string]stri
 			scripts[name] = hosttools.Script(name) // it records them as unsupported
 		}
 	}
+	if spec.Traced { // quorum-kept needs to know whether a script has checked or waited before a change
+		for _, name := range []string{"curl", "wget"} {
+			if _, err := exec.LookPath(name); err == nil {
+				scripts[name] = gate + unwrap + "exec " + name + ` "$@"`
+			}
+		}
+		if sleep, err := exec.LookPath("sleep"); err == nil {
+			scripts["sleep"] = `trap 'kill $!; exit 143' TERM INT HUP; ` + ssh.Quote(sleep) + ` "$@" & wait $! || exit` + "\n" + gate
+		}
+	}
 	scripts["etcdrill"] = gate + unwrap + "exec " + toolPath(shellProgram) + ` "$@"`
 	return scripts
+}
+
+// execEtcdTool returns shell code that runs etcdctl or etcdutl: a host's own, or on the admin
+// host that of the version with which the lab began. Otherwise it runs the built-in one.
+func (r *Rig) execEtcdTool(name, host string) string {
+	var places []string
+	if host != "" {
+		places = []string{"/usr/local/bin", "/usr/bin"}
+	} else if r.etcd != "" {
+		places = []string{filepath.Dir(r.etcd)}
+	}
+	var code strings.Builder
+	for _, dir := range places {
+		fmt.Fprintf(&code, "[ ! -x %[1]s ] || exec %[1]s \"$@\"\n", ssh.Quote(filepath.Join(dir, name)))
+	}
+	return code.String() + "exec " + toolPath("libexec/"+name) + ` "$@"`
 }
 
 // clientFiles returns a client certificate as files of the tools directory, and etcdctl's

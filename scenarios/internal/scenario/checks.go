@@ -11,7 +11,7 @@ import (
 
 // CheckNames are the checks that a scenario may make.
 func CheckNames(s Scenario) []string {
-	names := []string{judge.RecoversCheck, judge.InventoryCheck, result.QuorumCheck, result.LeaseCheck, result.GatewayCheck}
+	names := []string{judge.RecoversCheck, judge.InventoryCheck, result.QuorumCheck, result.WritesCheck, result.LeaseCheck, result.GatewayCheck}
 	for _, c := range slices.Concat(check.ForLoad(check.Evidence{}), check.ForOperators(check.Evidence{Operators: make([]check.Operator, 1)}),
 		[]check.Checker{check.Watches(), check.Leases(), check.Available()}) {
 		names = append(names, c.Name)
@@ -20,7 +20,7 @@ func CheckNames(s Scenario) []string {
 		names = append(names, i.Name)
 	}
 	if RestartsAtEnd(s) {
-		names = append(names, result.RestartCheck)
+		names = append(names, result.RestartCheck, judge.ClientURLCheck)
 	}
 	if s.Start.Postgres != nil {
 		names = append(names, s.extras.PostgresLimits.CheckNames()...)

@@ -21,7 +21,7 @@ func lifecycleProcedures() []Procedure {
 		Name: "createCluster",
 		Steps: slices.Concat(takeDownSteps(), []sop.StepID{sop.StepRecordUsers, sop.StepForgetClusterID}, bootstrapSteps(), []sop.StepID{
 			sop.StepWriteTarget, sop.StepAddRootRole, sop.StepRemoveRootUser, sop.StepAddRootUser, sop.StepGrantRootRole, sop.StepEnableAuth, sop.StepWaitClientsLogIn,
-			sop.StepCheckPostgres, sop.StepRestartVIPManager, sop.StepWaitVIP,
+			sop.StepWriteLeaderKeys, sop.StepCheckPostgres, sop.StepRestartVIPManager, sop.StepWaitVIP,
 		}),
 		Goals:          []judge.Goal{{Name: "clients-told", Check: judge.EndpointsListMembers}},
 		GoalsFromStart: judge.FormerDataKept,

@@ -90,8 +90,11 @@ type Extras struct {
 }
 
 // PostgresSteps are what a scenario does to PostgreSQL and its site, other than faults. All but
-// the last happen between Start.Before and the procedure.
+// the first and the last happen between Start.Before and the procedure.
 type PostgresSteps struct {
+	// Synchronous puts Patroni in strict synchronous mode before Start.Before. The primary has to
+	// have a synchronous standby after the procedure.
+	Synchronous bool
 	// SwitchOverBefore raises etcd's revision and then moves the primary. A snapshot then has an
 	// old leader key, and vip-manager watches from a revision that an empty cluster does not reach.
 	SwitchOverBefore bool

@@ -3,5 +3,6 @@
 //
 //	plan.go     which faults are tried at which moments, and in what order
 //	search.go   running trials within a budget, and grouping and confirming what they find
+//	pace.go     how many trials run in parallel
 //	shrink.go   reducing a failing input
 package search

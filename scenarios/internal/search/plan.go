@@ -19,6 +19,8 @@ type Moment struct {
 	Changes bool
 	Host    Host
 	Reply   bool // the step makes a request whose reply can be lost
+	// Repeats names the earlier moment that this one repeats in a loop over hosts, if there is one.
+	Repeats string
 }
 
 // A Host says what is known about the host of a moment.
@@ -164,7 +166,9 @@ func (t Trial) survivable() bool {
 const pairedFaults = 24
 
 // Plan returns the trials for the moments of a run: single faults, then pairs, each with the
-// likeliest first. The seed varies the order of trials that are about equally likely.
+// likeliest first. Trials that differ only in the round of a loop are equivalent, and one of each
+// class comes before a second of any. The seed varies the order of trials that are about
+// equally likely.
 func Plan(moments []Moment, kinds []Kind, seed int64) []Trial {
 	var singles, pairs []Trial
 	for _, m := range moments {
@@ -200,6 +204,20 @@ func rank(trials []Trial, seed int64) {
 		score[t.String()] = s
 	}
 	slices.SortStableFunc(trials, func(a, b Trial) int { return cmp.Compare(score[b.String()], score[a.String()]) })
+	inClass, place := map[string]int{}, map[string]int{}
+	for _, t := range trials {
+		inClass[t.class()]++
+		place[t.String()] = inClass[t.class()]
+	}
+	slices.SortStableFunc(trials, func(a, b Trial) int { return place[a.String()] - place[b.String()] })
+}
+
+// class is the same for equivalent trials.
+func (t Trial) class() (class string) {
+	for _, f := range t {
+		class += f.Kind.String() + "@" + cmp.Or(f.Moment.Repeats, f.Moment.String()) + ","
+	}
+	return class
 }
 
 // Hash depends on the fault specs alone. So shards agree on it, even if their runs without

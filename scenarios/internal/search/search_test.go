@@ -4,7 +4,10 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -36,6 +39,17 @@ func TestPlanOrder(t *testing.T) {
 	require.NotEqual(t, all, specs(Plan(addition(3), Kinds(), 2)))
 }
 
+func TestPlanTriesOneOfEachClassFirst(t *testing.T) {
+	loop := []Moment{{Step: "ssh", Nth: 1, Voters: 3, Changes: true}, {Step: "ssh", Nth: 2, Voters: 3, Changes: true}}
+	secondRoundIsLater := func() bool {
+		all := specs(Plan(loop, Kinds(), 1))
+		return slices.Index(all, "crash:bystander@ssh#2+8s") > slices.Index(all, "delay=30ms:leader@ssh+8s")
+	}
+	require.False(t, secondRoundIsLater())
+	loop[1].Repeats = "ssh"
+	require.True(t, secondRoundIsLater())
+}
+
 func TestPlanHasOnlyFaultsThatTheClusterSurvives(t *testing.T) {
 	for _, c := range []struct {
 		voters int
@@ -57,21 +71,24 @@ func TestPlanHasOnlyFaultsThatTheClusterSurvives(t *testing.T) {
 	}
 }
 
-// search runs trials on one worker. harm returns the cause of a violation, or "".
-func search(t *testing.T, trials []Trial, harm func(spec string, endBudget func()) string) (r Result, found []Finding) {
+// newSearch returns a search that reports nothing.
+func newSearch(pace Pace, run func(context.Context, Trial, func()) Outcome) Search {
+	ignore := func(Outcome) {}
+	return Search{Pace: pace, Run: run, Tried: ignore, Found: ignore, Unconfirmed: ignore}
+}
+
+// search runs one trial at a time. harm returns the cause of a violation, or "".
+func search(t *testing.T, trials []Trial, harm func(spec string, endBudget func()) string) (r Result, found []Outcome) {
 	budget, end := context.WithCancel(t.Context())
 	defer end()
-	r = Search{Workers: 1, Tried: func(Outcome) {}, Found: func(f Finding) { found = append(found, f) },
-		Run: func(ctx context.Context, trial Trial) Outcome {
-			switch cause := harm(trial.String(), end); {
-			case cause != "":
-				return Outcome{Trial: trial, Status: Violation, Cause: cause}
-			case ctx.Err() != nil:
-				return Outcome{Trial: trial, Status: Inconclusive}
-			}
-			return Outcome{Trial: trial, Status: Passed}
-		}}.Do(t.Context(), budget, trials)
-	return r, found
+	s := newSearch(Pace{Labs: 1, Ahead: 1, Always: 1}, func(_ context.Context, trial Trial, _ func()) Outcome {
+		if cause := harm(trial.String(), end); cause != "" {
+			return Outcome{Trial: trial, Status: Violation, Cause: cause}
+		}
+		return Outcome{Trial: trial, Status: Passed}
+	})
+	s.Found = func(f Outcome) { found = append(found, f) }
+	return s.Do(t.Context(), budget, trials), found
 }
 
 func TestSearchGroupsByCause(t *testing.T) {
@@ -91,31 +108,66 @@ func TestSearchGroupsByCause(t *testing.T) {
 	require.Len(t, r.Causes(Violation)["quorum"], 3, "pairs with a harmful fault are not run")
 }
 
-func TestSearchConfirmsAnotherTrialWithTheSameCause(t *testing.T) {
-	trials := Plan(addition(3), Kinds(), 1)[:2]
-	rare, reliable := trials[0].String(), trials[1].String()
-	confirming, bothTried := make(chan struct{}), make(chan struct{})
-	rareRuns := 0
-	r := Search{Workers: 2, Found: func(Finding) {},
-		Tried: func(o Outcome) {
-			if o.Trial.String() == rare {
-				close(confirming)
-			} else {
-				close(bothTried)
+// spend lets time pass in a test with a fake clock.
+func spend(d time.Duration) { <-time.After(d) }
+
+func TestSearchConfirmsWithNothingBeside(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		trials := Plan(addition(3), Kinds(), 1)[:12]
+		crowded, harmful := trials[0].String(), trials[1].String()
+		var labs atomic.Int32
+		r := newSearch(Pace{Labs: 4, Ahead: 2, Always: 4}, func(_ context.Context, trial Trial, prepared func()) Outcome {
+			labs.Add(1)
+			defer labs.Add(-1)
+			beside := false
+			for range 2 + trial.Hash()%5 {
+				spend(time.Second)
+				beside = beside || labs.Load() > 1
+				prepared()
 			}
-		},
-		Run: func(_ context.Context, trial Trial) Outcome {
-			if trial.String() == reliable {
-				<-confirming
-			} else if rareRuns++; rareRuns > 1 {
-				<-bothTried
+			if spec := trial.String(); spec == harmful || spec == crowded && beside {
+				return Outcome{Trial: trial, Status: Violation, Cause: map[bool]string{true: "data", false: "quorum"}[spec == harmful]}
+			}
+			return Outcome{Trial: trial, Status: Passed}
+		}).Do(t.Context(), t.Context(), trials)
+		require.Len(t, r.Findings, 1)
+		require.Equal(t, harmful, r.Findings[0].Trial.String())
+		require.Equal(t, Inconclusive, r.Outcomes[0].Status)
+		require.Empty(t, r.Undecided)
+		require.Equal(t, len(trials)-2, r.Count(Passed), "the search goes on")
+	})
+}
+
+func TestSearchFollowsThePressure(t *testing.T) {
+	for room, want := range map[bool]int32{false: 2, true: 6} {
+		synctest.Test(t, func(t *testing.T) {
+			var labs, running atomic.Int32
+			mostRunning, mostLabs := make(chan int32, 12), make(chan int32, 12)
+			pace := Pace{Labs: 6, Ahead: 1, Always: 2, HasRoom: func(context.Context) bool {
+				spend(time.Second)
+				return room
+			}}
+			newSearch(pace, func(_ context.Context, trial Trial, prepared func()) Outcome {
+				mostLabs <- labs.Add(1)
+				spend(3 * time.Second)
+				prepared()
+				mostRunning <- running.Add(1)
+				spend(time.Minute)
+				running.Add(-1)
+				labs.Add(-1)
 				return Outcome{Trial: trial, Status: Passed}
-			}
-			return Outcome{Trial: trial, Status: Violation, Cause: "quorum"}
-		}}.Do(t.Context(), t.Context(), trials)
-	require.Len(t, r.Findings, 1)
-	require.True(t, r.Findings[0].Confirmed)
-	require.Equal(t, reliable, r.Findings[0].Trial.String())
+			}).Do(t.Context(), t.Context(), Plan(addition(3), Kinds(), 1)[:12])
+			require.Equal(t, want, largest(mostRunning))
+			require.Equal(t, min(want+1, 6), largest(mostLabs), "the next cluster is prepared meanwhile")
+		})
+	}
+}
+
+func largest(numbers chan int32) (most int32) {
+	for len(numbers) > 0 {
+		most = max(most, <-numbers)
+	}
+	return most
 }
 
 func TestSearchShrinks(t *testing.T) {
@@ -127,15 +179,25 @@ func TestSearchShrinks(t *testing.T) {
 	require.Equal(t, "kill-operator@promote", found[0].Trial.String())
 }
 
-func TestSearchReportsWhatItCannotReproduce(t *testing.T) {
-	runs := 0
-	r, found := search(t, Plan(addition(3), Kinds(), 1), func(string, func()) string {
-		runs++
-		return map[int]string{1: "data", 2: "another cause"}[runs]
-	})
-	require.Empty(t, found)
-	require.Len(t, r.Findings, 1)
-	require.False(t, r.Findings[0].Confirmed)
+func TestSearchJudgesAViolationByItsRunsAlone(t *testing.T) {
+	for _, c := range []struct {
+		alone            []Status
+		found, undecided int
+		status           Status
+	}{
+		{[]Status{Passed, Violation}, 1, 0, Violation},
+		{[]Status{Passed, Stopped}, 0, 0, Inconclusive},
+		{[]Status{Passed, Inconclusive}, 0, 1, Inconclusive},
+	} {
+		runs := append([]Status{Violation}, c.alone...)
+		r := newSearch(Pace{Labs: 1, Ahead: 1, Always: 1}, func(_ context.Context, trial Trial, _ func()) (o Outcome) {
+			o, runs = Outcome{Trial: trial, Status: runs[0], Cause: "data"}, runs[1:]
+			return o
+		}).Do(t.Context(), t.Context(), Plan(addition(3), Kinds(), 1)[:1])
+		require.Len(t, r.Findings, c.found, "%+v", c)
+		require.Len(t, r.Undecided, c.undecided, "%+v", c)
+		require.Equal(t, c.status, r.Outcomes[0].Status, "%+v", c)
+	}
 }
 
 func TestSearchEndsWithItsBudget(t *testing.T) {

@@ -49,11 +49,18 @@ func postgresScenarios() (all []Scenario) {
 		}
 		return extras
 	}
+	fromSnapshot := Scenario{Start: Start{Before: []string{"snapshot DIR/s.db"}}, Strikes: lose(firstHost, secondHost, thirdHost),
+		Procedure: restore, Ending: Ending{Says: "Safe to walk away"}}
+	empty := Scenario{Strikes: lose(firstHost, secondHost, thirdHost), Procedure: rebuild, Ending: Ending{Says: "Safe to walk away"}}
 	for _, mode := range []patroniMode{withFailsafe, withoutFailsafe, paused} {
-		add("restore", mode, Scenario{Start: Start{Before: []string{"snapshot DIR/s.db"}}, Strikes: lose(firstHost, secondHost, thirdHost), Procedure: restore, Ending: Ending{Says: "Safe to walk away"}})
-		empty := add("rebuild", mode, Scenario{Strikes: lose(firstHost, secondHost, thirdHost), Procedure: rebuild, Ending: Ending{Says: "Safe to walk away"}})
-		empty.PostgresLimits.Election = mode == withoutFailsafe // an empty cluster has no leader key, and the plan warns of that
-		add("survivors", mode, Scenario{Strikes: lose(firstHost, secondHost), Procedure: survivors, Ending: followedBy(completes(), restore)})
+		add("restore", mode, fromSnapshot)
+		add("rebuild", mode, empty)
+		add("survivors", mode, Scenario{Strikes: lose(firstHost, secondHost), Procedure: "stopMember " + thirdHost, Ending: followedBy(completes(), survivors, restore)})
+	}
+	// The snapshot's "sync" key names the old primary, and an empty cluster has no such key.
+	for _, mode := range []patroniMode{withFailsafe, withoutFailsafe} {
+		add("restore-synchronous", mode, fromSnapshot).Postgres.Synchronous = true
+		add("rebuild-synchronous", mode, empty).Postgres.Synchronous = true
 	}
 	// Patroni uses only the gateway. The change has to be undone on the first member.
 	lockOut := add("lock-out", withFailsafe, Scenario{Procedure: "reloadConfig -settings -restart -soak=0s", Ending: Ending{Statuses: []int{1}, Says: "clients-accepted"}})

@@ -23,8 +23,10 @@ func trustScenarios() []Scenario {
 			Strikes:   []Strike{lasts(before(sop.StepStart), fault.WrongCA(fault.Subject)), interruptAt(sop.StepWaitMember)},
 			Procedure: addSpare, Ending: stops("", removeSpare)},
 		{Name: "clock-off", Suites: suite, Tier: PR,
-			Strikes: []Strike{from(fault.ClockOff(fault.Follower, 5*time.Second))}, Procedure: "restart", Ending: refuses("clocks")},
+			Strikes: []Strike{from(fault.ClockOff(fault.Follower, 5*time.Second))}, Procedure: "rotateCerts", Ending: refuses("clocks")},
+		{Name: "clock-far-off", Suites: suite, Tier: PR,
+			Strikes: []Strike{from(fault.ClockOff(fault.Follower, 2*time.Hour))}, Procedure: "restart", Ending: refuses("clocks")},
 		{Name: "clock-off-waived", Suites: suite, Tier: Nightly,
-			Strikes: []Strike{from(fault.ClockOff(fault.Follower, 5*time.Second))}, Procedure: "restart -waive=clocks -reason=scenario", Ending: completes()},
+			Strikes: []Strike{from(fault.ClockOff(fault.Follower, 5*time.Second))}, Procedure: "rotateCerts -waive=clocks -reason=scenario", Ending: completes()},
 	}
 }

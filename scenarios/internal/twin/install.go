@@ -103,7 +103,6 @@ func (b *builder) programs(h capture.Host, version, installed string) (acts []ho
 	} {
 		from := path.Join("/usr/bin", p.name)
 		switch {
-		case p.name == "etcdctl" && installed == "": // it was moved with the first version
 		case version == "" || !p.wanted:
 			acts = append(acts, host.RemoveFile{Path: from})
 		case from != p.to:

@@ -16,7 +16,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// scriptOf returns the script of an act, without the prelude that all such scripts share.
+// scriptOf returns the script of an act, which calls a function of the library.
 // Content that the act writes is embedded in the script, which is sent through standard input.
 func scriptOf(a host.Act) (string, error) {
 	words, err := callOf(a)
@@ -231,14 +231,14 @@ func (m *Machine) put(ctx context.Context, a host.Act, kind, from, to, sha strin
 	if got := hex.EncodeToString(sum.Sum(nil)); got != want {
 		return m.failure(a, reply{}, fmt.Errorf("%s: its sha256 is %s instead of %s", from, got, want), 0)
 	}
-	status, err := m.change(ctx, a, preludeScript+actScript+quoteAll("have_"+kind, to, want), nil)
+	status, err := m.change(ctx, a, quoteAll("have_"+kind, to, want), nil)
 	if status != statusSend {
 		return err
 	}
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return m.failure(a, reply{}, err, 0)
 	}
-	script := preludeScript + actScript + quoteAll("put_"+kind, to, strconv.FormatInt(size, 10), want)
+	script := quoteAll("put_"+kind, to, strconv.FormatInt(size, 10), want)
 	_, err = m.change(ctx, a, script, &program{from: f, left: size})
 	return err
 }

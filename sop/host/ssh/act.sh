@@ -226,7 +226,7 @@ resolve_new() {
 	real=$(readlink -m -- "$1") || die "install: cannot create directory '$1'"
 }
 
-unit() { # VERB UNIT [--no-block]
+unit() { # VERB UNIT [--no-block] [--no-reload]
 	if [ "$2" ]; then
 		verb=$1 name=$2
 		shift 2
@@ -347,11 +347,11 @@ add_user() { # NAME HOME
 	useradd --system --user-group --no-create-home --home-dir "${2:-/nonexistent}" --shell /usr/sbin/nologin -- "$1" >&2
 }
 
-note() { # $line
+note() { # $line; a journal that hangs must not delay the change that follows
 	if command -v logger >/dev/null 2>&1; then
-		printf '%s\n' "$line" | logger -t etcdrill
+		printf '%s\n' "$line" | timeout 2 logger -t etcdrill
 	else
-		printf '%s\n' "$line" | systemd-cat -t etcdrill
+		printf '%s\n' "$line" | timeout 2 systemd-cat -t etcdrill
 	fi
 }
 

@@ -559,6 +559,15 @@ func TestDoAll(t *testing.T) {
 	})
 }
 
+func TestDoAllReloadsOnce(t *testing.T) {
+	r := newRig(t)
+	enable := host.Systemctl{Verb: host.Enable, Unit: etcdUnit}
+	_, err := r.machine().DoAll(t.Context(), []host.Act{enable, host.Systemctl{Verb: host.DaemonReload}, enable})
+	require.NoError(t, err)
+	require.Equal(t, "--no-ask-password enable --no-reload -- etcd.service\n--no-ask-password daemon-reload\n"+
+		"--no-ask-password enable -- etcd.service\n", r.read("/run/units/.calls"))
+}
+
 // If the connection is lost, the current action runs to completion and the remaining actions
 // are not started.
 func TestDoAllCut(t *testing.T) {
@@ -586,7 +595,7 @@ func TestDoAllCut(t *testing.T) {
 // before the host reports the end of the batch.
 func TestDoAllCutAtTheEnd(t *testing.T) {
 	shell := filepath.Join(t.TempDir(), "sh")
-	require.NoError(t, os.WriteFile(shell, []byte("#!/bin/sh\necho '@etcdrill ready 0'\nread -r n\nhead -c \"$n\" >/dev/null\necho '@etcdrill begin'\necho '@etcdrill made'\necho '@etcdrill made'\n"), 0o755))
+	require.NoError(t, os.WriteFile(shell, []byte("#!/bin/sh\necho '@etcdrill ready 0'\nread -r n\nhead -c \"$n\" >/dev/null\necho '@etcdrill mark m'\necho m begin\necho '@etcdrill made'\necho '@etcdrill made'\n"), 0o755))
 	m := newClient(t, func(c *ssh.Config) { c.Shell = shell }).Host(ssh.Spec{Name: "10.10.10.11", Local: true})
 	a, b, c := write("/a", ""), write("/b", ""), write("/c", "")
 	made, err := m.DoAll(t.Context(), []host.Act{a, b})

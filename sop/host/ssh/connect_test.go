@@ -467,13 +467,31 @@ func TestCutWhileSending(t *testing.T) {
 func TestCutWhileAsking(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
-	// This ssh wrapper forwards only part of the first script.
-	cut := filepath.Join(t.TempDir(), "ssh")
-	require.NoError(t, os.WriteFile(cut, []byte("#!/bin/sh\ncase $* in *ControlMaster=no*) head -c 7000 | ssh \"$@\"; exit ;; esac\nexec ssh \"$@\"\n"), 0o755))
-	m := newClient(t, func(c *ssh.Config) { c.Program = cut }).Host(r.spec("root"))
-	err := m.Do(t.Context(), host.WriteFile{Path: "/data/x", Content: bytes.Repeat([]byte("x"), 100_000), Mode: 0o644})
-	require.ErrorIs(t, err, host.ErrUnknown)
-	require.NoFileExists(t, r.path("/data/x"))
+	// This ssh wrapper forwards only part of the library, or of a later request.
+	for _, length := range []string{"7000", "100000"} {
+		cut := filepath.Join(t.TempDir(), "ssh")
+		wrapper := "#!/bin/sh\ncase $* in *ControlMaster=no*) dd bs=1 count=" + length + " | ssh \"$@\"; exit ;; esac\nexec ssh \"$@\"\n"
+		require.NoError(t, os.WriteFile(cut, []byte(wrapper), 0o755))
+		m := newClient(t, func(c *ssh.Config) { c.Program = cut }).Host(r.spec("root"))
+		if length == "100000" {
+			look(t, m, host.Question{})
+		}
+		_, err := m.DoAll(t.Context(), []host.Act{write("/data/x", "x"), write("/data/y", strings.Repeat("y", 100_000))})
+		require.ErrorIs(t, err, host.ErrUnknown)
+		require.NoFileExists(t, r.path("/data/x"))
+	}
+}
+
+// The rest of an upload that has failed is not taken for requests.
+func TestUploadIsNeverRun(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	m := r.machine()
+	look(t, m, host.Question{})
+	content := bytes.Repeat([]byte("word 1\ntouch /data/ran\n"), 100)
+	require.Error(t, m.Do(t.Context(), putProgram(t, content, "/no/such/program")))
+	await(t, "its shell is gone", func() bool { return r.shell("pgrep -fc '@etcdril[l] ready' || true") == "0" })
+	require.NoFileExists(t, r.path("/data/ran"))
 }
 
 // No process outlives a killed run, and the next run removes its socket directory.

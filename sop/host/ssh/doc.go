@@ -17,11 +17,14 @@
 //
 // # Sessions
 //
-// On the host, a root shell reads scripts from its standard input, each after a line with its
-// length. A script runs only if it arrived complete. Its output, exit status and standard
-// error come back between two markers. So no script or file content appears on a command line,
-// and an observation takes one round trip. Any POSIX sh works; the scripts call coreutils,
-// findutils, grep and systemctl.
+// On the host, a root shell loads a library of functions once, and then reads scripts from its
+// standard input. A script runs only if it arrived complete, and in a subshell. Its output,
+// standard error and exit status come back between markers that contain a random word. So no
+// script or file content appears on a command line, and an observation takes one round trip.
+// Any POSIX sh works; the scripts call coreutils, findutils, grep and systemctl.
+//
+// A session remembers the files, checksums and versions that it has read, and reads them again
+// only if their fingerprint has changed. See also host.Question.MaxAge.
 //
 // # Errors
 //

@@ -1,10 +1,9 @@
 package ssh
 
 import (
-	"bytes"
+	"bufio"
 	"compress/gzip"
 	"context"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -12,7 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// Fetch implements host.Host. The file is transferred as lines of base64. It is compressed,
+// Fetch implements host.Host. The file is compressed, and zeros at its end are only counted,
 // because a recently created WAL segment is mostly zeros.
 func (m *Machine) Fetch(ctx context.Context, path string, w io.Writer) error {
 	failed := func(err error) error { return fmt.Errorf("fetch %s from %s: %w", path, m.Name(), err) }
@@ -26,11 +25,11 @@ func (m *Machine) Fetch(ctx context.Context, path string, w io.Writer) error {
 	in, out := io.Pipe()
 	unpacked := make(chan error, 1)
 	go func() {
-		err := unpack(w, in)
-		_ = in.CloseWithError(err) // a pending write fails with this error
+		err := unpack(w, bufio.NewReader(in))
+		_, _ = io.Copy(io.Discard, in) // so that the script runs to its end
 		unpacked <- err
 	}()
-	r, err := s.runInto(ctx, "exec </dev/null\n"+preludeScript+lookScript+quoteAll("fetch", path), nil, &packed{to: out})
+	r, err := s.runInto(ctx, "exec </dev/null\n"+quoteAll("fetch", path), nil, out)
 	m.link.release(s)
 	switch {
 	case err == nil && r.status != 0:
@@ -51,29 +50,26 @@ func (m *Machine) Fetch(ctx context.Context, path string, w io.Writer) error {
 	return failed(err)
 }
 
-// packed decodes the base64 lines that fetch prints and forwards the bytes.
-type packed struct {
-	to     io.Writer
-	failed bool
-}
-
-// Write decodes one line. Data that cannot be forwarded is discarded, so that the script runs
-// to its end. The reader reports the error.
-func (p *packed) Write(line []byte) (int, error) {
-	b, err := base64.StdEncoding.DecodeString(string(bytes.TrimSpace(line)))
-	if err == nil && len(b) > 0 && !p.failed {
-		_, err = p.to.Write(b)
-	}
-	p.failed = p.failed || err != nil
-	return len(line), nil
-}
-
 // unpack decompresses the output of fetch into w.
-func unpack(w io.Writer, r io.Reader) error {
+func unpack(w io.Writer, r *bufio.Reader) error {
+	var length, size int64 // if size is not zero, all bytes after the first length are zeros
+	if _, err := fmt.Fscanln(r, &length, &size); err != nil {
+		return err
+	}
 	z, err := gzip.NewReader(r)
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(w, z)
+	n, err := io.Copy(w, z)
+	if err != nil || size == 0 {
+		return err
+	}
+	if n != length {
+		return io.ErrUnexpectedEOF
+	}
+	zeros := make([]byte, 1<<20)
+	for ; n < size && err == nil; n += int64(len(zeros)) {
+		_, err = w.Write(zeros[:min(int64(len(zeros)), size-n)])
+	}
 	return err
 }

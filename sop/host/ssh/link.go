@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -48,6 +49,8 @@ type link struct {
 	tunnels     int // open ones
 	connections int
 	commands    int
+
+	unitChanges atomic.Int64 // calls of systemctl that may have changed a unit
 }
 
 func newLink(c *Client, s Spec, socket string) *link {

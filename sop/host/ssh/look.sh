@@ -1,27 +1,40 @@
 # Functions that read facts from a host. Each result is a line: its kind, the index of the
 # request, a keyword and a value. Binary content follows a line that begins with a plus, and
-# ends at a line with the random $mark. The whole output is base64-encoded at the end.
+# ends at a line with $mark.
+#
+# Hosts are polled often, and a new process costs milliseconds, a subshell most of all. So one
+# program handles all files and writes its output itself, and the rest is done by builtins.
 
-read -r mark </proc/sys/kernel/random/uuid
+# Results are collected until a program runs, because each write becomes a packet.
+results=
+result() { results=$results$*$newline; } # KIND NUMBER WORD VALUE
+flush() {
+	printf %s "$results"
+	results=
+}
+begin() { # KIND NUMBER WORD
+	results=$results+$*$newline
+	flush
+}
+end() { results=$results$newline$mark$newline; }
 
-begin() { printf '+%s %s %s\n' "$@"; } # KIND NUMBER WORD
-end() { printf '\n%s\n' "$mark"; }
+# content KIND NUMBER WORD TEXT: for output that is in a variable
+content() { results="$results+$1 $2 $3$newline$4$newline$mark$newline"; }
 
-# requires PROGRAM...: without one of them, an answer would look like "there is no such file"
-requires() {
-	for p; do
-		command -v "$p" >/dev/null || die "$p is not installed, so the host's state is unknown; install coreutils, findutils and grep"
-	done
+# Without one of these, an answer would look like "there is no such file".
+missing_program=
+for p in stat head find grep sha256sum readlink id cat timeout; do
+	command -v "$p" >/dev/null || missing_program=$p
+done
+
+start_answer() {
+	[ -z "$missing_program" ] ||
+		die "$missing_program is not installed, so the host's state is unknown; install coreutils, findutils and grep"
+	read -r uptime _ </proc/uptime
 }
 
 # b64 encodes the short output of a function that runs in parallel with others.
 b64() { [ -z "$1" ] || printf %.2000s "$1" | base64 -w 0; }
-
-# lines copies its input as cat does. It is faster for a few short lines only.
-lines() { while IFS= read -r l; do printf '%s\n' "$l"; done; }
-
-# Hosts are polled often, and each new process costs milliseconds. So one program handles
-# all files, and shell builtins are used where possible.
 
 # is_not_found TEXT: whether an error message says that a file does not exist
 is_not_found() {
@@ -48,7 +61,7 @@ exists() {
 	existing_parent "$3"
 	if [ -L "$3" ] || { [ -d "$at" ] && ! [ -x "$at" ]; }; then
 		s=$(stat -L -c %F -- "$3" 2>&1)
-		is_not_found "$s" || printf '%s %s problem %s\n' "$1" "$2" "${s##*: }"
+		is_not_found "$s" || result "$1" "$2" problem "${s##*: }"
 	fi
 	return 1
 }
@@ -66,35 +79,51 @@ has_symlink() {
 real_path() { # KIND NUMBER PATH
 	has_symlink "$3" || return 0
 	r=$(readlink -f -- "$3" 2>/dev/null) && case $r in
-	*'
-'*) ;;
-	*) printf '%s %s real %s\n' "$1" "$2" "$r" ;;
+	*"$newline"*) ;;
+	*) result "$1" "$2" real "$r" ;;
 	esac
 }
 
-stats() { # PATH...
-	[ $# = 0 ] && return
-	begin stats 0 are
-	stat -L --printf '%n\0%a\0%U\0%u\0%G\0%g\0%s\0%F\0%.9Z\0' -- "$@" 2>/dev/null
-	end
+# stats PATH...: it keeps its output in $file_stats, and a variable cannot hold NUL bytes
+file_stats=
+stats() {
+	file_stats=$(stat -L --printf '%n\037%a\037u=%U\037%u\037%G\037%g\037%s\037%F\037%.9Z\037%d:%i\037' -- "$@" 2>/dev/null)
+	content stats 0 are "$file_stats"
+}
+
+# in_stats TEXT: whether stats has printed it. TEXT is empty for a file that is not cached.
+in_stats() {
+	[ "$1" ] && case $file_stats in *"$1"*) ;; *) false ;; esac
+}
+
+# check_steady UPTIME PID FINGERPRINT...: sets $steady if it is earlier than UPTIME, the process
+# runs, and stats has printed each FINGERPRINT
+steady=
+check_steady() {
+	[ "${uptime%.*}" -lt "$1" ] && [ -e "/proc/$2/exe" ] || return 0
+	shift 2
+	for fingerprint; do in_stats "$fingerprint" || return 0; done
+	steady=y unit_runs=y
+	result steady 0 is
 }
 
 # One head reads all files and prints their names between them. The parser takes their
 # lengths from stats.
-files() { # PATH...
-	n=0
-	for f; do
-		shift
+files() { # PATH FINGERPRINT...
+	n=0 count=$(($# / 2))
+	while [ "$n" -lt "$count" ]; do
+		f=$1 fingerprint=$2
+		shift 2
 		real_path file "$n" "$f"
-		if exists file "$n" "$f"; then
-			if ! [ -f "$f" ]; then
-				:
-			elif [ -r "$f" ]; then
-				printf 'file %s read\n' "$n"
-				set -- "$@" "$f"
-			else
-				printf 'file %s problem Permission denied\n' "$n"
-			fi
+		if ! exists file "$n" "$f" || ! [ -f "$f" ]; then
+			:
+		elif ! [ -r "$f" ]; then
+			result file "$n" problem Permission denied
+		elif in_stats "$fingerprint"; then
+			result file "$n" same
+		else
+			result file "$n" read
+			set -- "$@" "$f"
 		fi
 		n=$((n + 1))
 	done
@@ -104,13 +133,20 @@ files() { # PATH...
 	end
 }
 
-sums() { # PATH...
-	n=0
-	for f; do
-		shift
-		if exists sum "$n" "$f"; then
-			printf 'sum %s exists\n' "$n"
-			[ -f "$f" ] && [ -r "$f" ] && set -- "$@" "$f"
+sums() { # PATH FINGERPRINT...
+	n=0 count=$(($# / 2))
+	while [ "$n" -lt "$count" ]; do
+		f=$1 fingerprint=$2
+		shift 2
+		if ! exists sum "$n" "$f"; then
+			:
+		elif ! [ -f "$f" ] || ! [ -r "$f" ]; then
+			result sum "$n" exists
+		elif in_stats "$fingerprint"; then
+			result sum "$n" same
+		else
+			result sum "$n" exists
+			set -- "$@" "$f"
 		fi
 		n=$((n + 1))
 	done
@@ -125,23 +161,31 @@ can_list() {
 	! [ -d "$1" ] || { [ -r "$1" ] && [ -x "$1" ]; }
 }
 
-dirs() { # PATH...
-	n=0
-	for d; do
-		shift
+list_dirs() { find -H "$@" -printf '%H\0%P\0%y\0%b\0%T@\0' 2>/dev/null; }
+
+dirs() { # LIMIT PATH FINGERPRINT...: LIMIT is the most bytes of the listing, or empty
+	n=0 limit=$1 count=$(($# / 2)) needs_mounts=
+	shift
+	while [ "$n" -lt "$count" ]; do
+		d=$1 fingerprint=$2
+		shift 2
 		real_path dir "$n" "$d"
-		if exists dir "$n" "$d" && [ -d "$d" ]; then
+		if ! exists dir "$n" "$d"; then
+			:
+		elif [ "$steady" ] && in_stats "$fingerprint"; then
+			result dir "$n" same
+		elif needs_mounts=y && [ -d "$d" ]; then
 			if can_list "$d" && can_list "$d/member" && can_list "$d/member/wal" && can_list "$d/wal"; then
-				printf 'dir %s listed\n' "$n"
+				result dir "$n" listed
 				set -- "$@" "$d"
 			else
-				printf 'dir %s problem Permission denied\n' "$n"
+				result dir "$n" problem Permission denied
 			fi
 			for w in "$d"/member/wal/*.wal "$d"/wal/*.wal "$d"/*.wal; do
 				[ -e "$w" ] || continue
 				last= from=${w%/*}
 				for w in "$from"/*.wal; do last=$w; done
-				[ -r "$last" ] || printf 'dir %s problem Permission denied\n' "$n"
+				[ -r "$last" ] || result dir "$n" problem Permission denied
 				begin dir "$n" wal
 				head -c 512 -- "$last" 2>/dev/null
 				end
@@ -152,9 +196,10 @@ dirs() { # PATH...
 	done
 	if [ $# != 0 ]; then
 		begin found 0 are
-		find -H "$@" -printf '%H\0%P\0%y\0%b\0%T@\0' 2>/dev/null | head -c 16777216
+		if [ "$limit" ]; then list_dirs "$@" | head -c "$limit"; else list_dirs "$@"; fi
 		end
 	fi
+	[ "$needs_mounts" ] || return 0
 	begin mounts 0 are
 	cat /proc/self/mountinfo
 	end
@@ -165,7 +210,7 @@ free_space() { # PATH...: free bytes on the file system that has, or would have,
 	for d; do
 		shift
 		existing_parent "$d"
-		printf 'dir %s at %s\n' "$n" "$at"
+		result dir "$n" at "$at"
 		set -- "$@" "$at"
 		n=$((n + 1))
 	done
@@ -174,71 +219,97 @@ free_space() { # PATH...: free bytes on the file system that has, or would have,
 	end
 }
 
+# unit_files reads the output of systemctl show, and prints the files of each unit. systemd 239
+# does not show a variable whose value has a blank, so its value is taken from them.
+unit_files() {
+	set -f
+	n=0
+	while IFS= read -r l; do
+		case $l in
+		'') n=$((n + 1)) ;;
+		FragmentPath=?* | DropInPaths=?*)
+			for f in ${l#*=}; do
+				if s=$(cat -- "$f" 2>/dev/null); then content unitfile "$n" is "$s"; else content unitfile "$n" unread; fi
+			done
+			;;
+		esac
+	done
+	flush
+}
+
 unit_runs=
 units() { # UNIT...: the output is in the order of the arguments
 	if s=$(systemctl show --no-pager -p Id,LoadState,ActiveState,SubState,UnitFileState,MainPID,ExecMainStartTimestampMonotonic,ExecMainStatus,FragmentPath,DropInPaths,Environment,EnvironmentFiles,ExecStart,NeedDaemonReload,User,Group,WorkingDirectory -- "$@" 2>&1); then
 		case $s in *MainPID=[1-9]*) unit_runs=1 ;; esac
-		begin units 0 are
-		printf %s "$s"
-		end
+		content units 0 are "$s"
+		case $s in *'[unprintable]'*) flush && printf '%s\n' "$s" | unit_files ;; esac
 	else
-		begin units 0 problem
-		printf %s "$s"
-		end
+		content units 0 problem "$s"
 	fi
 }
 
 system() {
 	read -r name </proc/sys/kernel/hostname
-	printf 'system 0 name %s\nsystem 0 platform ' "$name"
-	uname -sm || echo
-	if s=$(systemctl show-environment 2>&1); then begin system 0 env; else begin system 0 problem; fi
-	printf %s "$s"
+	result system 0 name "$name"
+	if read -r machine 2>/dev/null </proc/sys/kernel/arch; then # since Linux 6.1
+		result system 0 platform Linux "$machine"
+	else
+		result system 0 platform "$(uname -sm)"
+	fi
+	begin system 0 env
+	systemctl show-environment 2>&1
+	status=$?
 	end
+	result system 0 exited "$status"
 }
 
-# processes starts five programs, however many processes the host has. It selects by name
-# first, because reading the arguments of a process that is stuck in the kernel can block.
+# processes starts at most four programs, however many processes the host has. It selects by
+# name first, because reading the arguments of a process that is stuck in the kernel can block.
 # shellcheck disable=SC2013,SC2086 # the paths have no spaces
-processes() ( # NAME-PATTERN ARGUMENT-PATTERN
-	cd /proc || exit
-	named='' links='' open='' contents=''
-	for f in $(grep -slE -e "$1" [0-9]*/comm); do named="$named ${f%/*}/cmdline"; done
-	[ "$named" ] || exit 0
-	for f in $(grep -slzE -e "$2" $named); do
+processes() { # NAME-PATTERN ARGUMENT-PATTERN NAME...
+	cd /proc || return
+	candidates=$(grep -slE -e "$1" [0-9]*/comm) argument=$2
+	shift 2
+	named='' similar='' links='' open='' contents=''
+	for f in $candidates; do
+		read -r name 2>/dev/null <"$f" || continue
+		case " $* " in
+		*" $name "*) named="$named $f" ;;
+		*) similar="$similar ${f%/*}/cmdline" ;;
+		esac
+	done
+	for f in $named ${similar:+$(grep -slzE -e "$argument" $similar)}; do
 		p=${f%/*}
 		links="$links $p $p/exe $p/cwd $p/ns/pid" open="$open $p/fd"
 		# cmdline is last: if it is not empty, the process was alive while the rest was read.
 		contents="$contents $p/status $p/cgroup $p/environ $p/cmdline"
 	done
-	[ "$links" ] || exit 0
-	begin proclinks 0 are
-	find self/ns/pid $links -maxdepth 0 -printf '%p\0%u\0%l\0' 2>/dev/null
-	find $open \( -lname '*/member/snap/db' -o -lname '*/member/snap/db (deleted)' -o -lname '*.wal' \) -printf '%p\0\0%l\0' 2>/dev/null
-	end
-	begin procfiles 0 are
-	grep -sazH '' $contents
-	end
-)
-
-user() { # NUMBER NAME
-	id -u -- "$2" >/dev/null 2>&1 && printf 'user %s there\n' "$1"
+	if [ "$links" ]; then
+		begin proclinks 0 are
+		find self/ns/pid $links $open \( ! -path '*/fd' ! -path '*/fd/*' -prune -printf '%p\0%u\0%l\0' \) -o \
+			\( -lname '*/member/snap/db' -o -lname '*/member/snap/db (deleted)' -o -lname '*.wal' \) -printf '%p\0\0%l\0' 2>/dev/null
+		end
+		begin procfiles 0 are
+		grep -sazH '' $contents
+		end
+	fi
+	cd / || exit
 }
 
-listeners() { # ports as in /proc/net/tcp: ":094B"...
-	found=$(grep -h ' 0A ' /proc/net/tcp /proc/net/tcp6 2>/dev/null | while read -r _ local _ _ _ _ _ _ _ inode _; do
-		for p; do
-			case $local in *"$p") printf 'port 0 %s %s\n' "${p#:}" "$inode" ;; esac
-		done
-	done)
+user() { # NUMBER NAME OWNER-FIELD: a user who owns a file exists
+	{ in_stats "$3" || id -u -- "$2" >/dev/null 2>&1; } && result user "$1" there
+}
+
+listeners() { # ports as in /proc/net/tcp: "094B|094C"
+	found=$(grep -hE ": [0-9A-F]+:($1) [0-9A-F:]+ 0A " /proc/net/tcp /proc/net/tcp6 2>/dev/null)
 	[ "$found" ] || return 0
-	printf '%s\n' "$found"
-	# Scanning all processes takes a quarter of an observation, and the listener's name
-	# is not needed if a unit is running.
+	content listeners 0 are "$found"
+	# Scanning all processes is slow, and the listener's name is not needed if a unit is running.
 	[ "$unit_runs" ] && return
-	inodes=$(printf '%s\n' "$found" | cut -d ' ' -f 4)
+	inodes=$(printf '%s\n' "$found" | while read -r _ _ _ _ _ _ _ _ _ inode _; do echo "$inode"; done)
 	set -- -e '^/proc/'
 	for i in $inodes; do set -- "$@" -e "socket:.$i]"; done
+	flush
 	# One ls lists the sockets of all processes.
 	ls -ln /proc/[0-9]*/fd 2>/dev/null | grep "$@" | {
 		pid=
@@ -254,26 +325,43 @@ listeners() { # ports as in /proc/net/tcp: ":094B"...
 	}
 }
 
+# has_only_zeros MEBIBYTES: whether standard input has only zeros after so many. grep skips
+# the unwritten part of a file without reading it.
+has_only_zeros() {
+	dd bs=1048576 skip="$1" count=0 2>/dev/null || return
+	grep -qazvxF ''
+	[ $? = 1 ]
+}
+
+# fetch prints how many bytes it sends and how many the file has, or 0 0 if it sends all.
 fetch() { # PATH: compressed, so that gzip's checksum detects truncation
 	[ -f "$1" ] && [ -r "$1" ] || exec cat -- "$1"
 	command -v gzip >/dev/null 2>&1 || die 'gzip is not on the host'
-	gzip -1c <"$1" | base64 -w 3000
-	echo
+	# Most of a WAL segment is zeros, which are slow to compress.
+	size=$(stat -L -c %s -- "$1") || exit
+	for mebibytes in 1 4 16; do
+		length=$((mebibytes * 1048576))
+		[ "$length" -lt "$size" ] || break
+		if has_only_zeros "$mebibytes" <"$1"; then
+			echo "$length $size"
+			head -c "$length" <"$1" | gzip -1c
+			return
+		fi
+	done
+	echo 0 0
+	gzip -1c <"$1"
 }
 
-connections() { # ports as in /proc/net/tcp, "094B"...: their established connections
-	ports=$(printf '|%s' "$@")
+connections() { # ports as in /proc/net/tcp, "094B|094C": their established connections
 	begin callers 0 are
-	grep -h -E ": [0-9A-F]+:(${ports#|}) [0-9A-F:]+ 01 " /proc/net/tcp /proc/net/tcp6 2>/dev/null
+	grep -hE ": [0-9A-F]+:($1) [0-9A-F:]+ 01 " /proc/net/tcp /proc/net/tcp6 2>/dev/null
 	end
 }
 
 glob() { # NUMBER NAME...: as the shell has expanded them
 	n=$1
 	shift
-	begin glob "$n" are
-	for f; do [ -e "$f" ] && printf '%s\0' "$f"; done
-	end
+	for f; do [ -e "$f" ] && content glob "$n" has "$f"; done
 }
 
 journal() { # NUMBER UNIT BYTES
@@ -284,10 +372,50 @@ journal() { # NUMBER UNIT BYTES
 
 addrs() {
 	if command -v ip >/dev/null 2>&1; then
-		ip -o addr show | while read -r _ _ _ a _; do printf 'addr 0 is %s\n' "$a"; done
+		begin addrs 0 ip
+		ip -o addr show
 	else
-		for a in $(hostname -I); do printf 'addr 0 is %s\n' "$a"; done
+		begin addrs 0 hostname
+		hostname -I
 	fi
+	end
+}
+
+# trial runs SCRIPT, which is trial.sh with a call. It may hold secrets, so it is on no command line.
+# With DATA, the trial has the identity of a member, and must not reach the other members.
+trial() { # NUMBER SCRIPT USER GROUP GROUPS DATA
+	number=$1 script=$2 user=${3:-root} group=$4 groups=$5 data=$6
+	set -- /bin/sh -s
+	if ! uid=$(id -u -- "$user" 2>/dev/null); then
+		:
+	elif [ "$uid" = "$session_uid" ]; then
+		set -- "$@" y
+	elif [ "$session_uid" = 0 ] && command -v setpriv >/dev/null 2>&1; then
+		gid= all=
+		for g in $(id -G -- "$user"); do gid=${gid:-$g} all=$all${all:+,}$g; done # its own group is first
+		[ -z "$group" ] || gid=$(getent group -- "$group") gid=${gid#*:*:} gid=${gid%%:*}
+		for g in ${groups:+$(printf %s "$groups" | tr , ' ')}; do
+			g=$(getent group -- "$g" | cut -d : -f 3) all=$all${g:+,$g}
+		done
+		if setpriv "--reuid=$uid" "--regid=$gid" "--groups=$all" true 2>/dev/null; then
+			set -- setpriv "--reuid=$uid" "--regid=$gid" "--groups=$all" "$@" y
+		fi
+	fi
+	if [ "$data" ]; then
+		set -- unshare -n "$@"
+		s=$(unshare -n true 2>&1) || set -- /bin/sh -c 'echo "it needs a network namespace: $0"; exit 75' "$s"
+	fi
+	s=$(printf %s "$script" | env -i "PATH=$PATH" LC_ALL=C ETCDRILL_TRIAL=1 "$@" 2>&1)
+	content trial "$number" "exited $?" "$s"
+}
+
+# dials tries all addresses with one bash, and fails if any of them does not answer at once.
+dials() { # NUMBER HOST PORT...
+	begin dials 0 are
+	timeout 0.5 bash --norc -c 'while [ $# != 0 ]; do true 3<>"/dev/tcp/$2/$3"; echo "=$1 $?"; shift 3; done' bash "$@" 2>&1
+	status=$?
+	end
+	return "$status"
 }
 
 # start_ticks prints the start time of this process: field 22, the 20th after its name.
@@ -298,33 +426,55 @@ start_ticks() {
 	echo "${20}"
 }
 
-boot() {
-	read -r b </proc/sys/kernel/random/boot_id
-	printf 'boot 0 is %s\n' "$b"
-	# An LXC container has its own /proc/uptime, which systemd does not use. The start time
-	# of a new process gives the kernel's uptime, in hundredths of a second.
-	up=$(start_ticks &)
-	printf 'clock 0 is %s %s\n' "$(date +%s.%N)" "$up"
+# An LXC container has its own /proc/uptime, which systemd does not use. There, only the start
+# time of a new process gives the kernel's uptime, in hundredths of a second.
+read -r boot_id </proc/sys/kernel/random/boot_id
+read -r before _ </proc/uptime
+ticks=$(start_ticks &)
+read -r after _ </proc/uptime
+has_own_uptime=
+[ "${before%.*}" -le $((ticks / 100 + 1)) ] && [ $((ticks / 100)) -le "${after%.*}" ] || has_own_uptime=y
+
+end_answer() {
+	wait
+	read -r now _ </proc/uptime
+	result boot 0 is "$boot_id"
+	result script 0 ran "$uptime" "$now"
+	ticks=${now%.*}${now#*.}
+	[ -z "$has_own_uptime" ] || ticks=$(start_ticks &)
+	results="${results}clock 0 is $ticks "
+	flush
+	exec date +%s.%N
 }
 
-# The functions below run in parallel, so they print short lines, each with one write.
+# in_background CALL...: only for the functions below, and after all others. They print short
+# lines, each with one write.
+in_background() {
+	flush
+	"$@" &
+}
 
-program() { # NUMBER PATH ASK STAMP: it is not run again if its STAMP is unchanged
-	if ! s=$(stat -L --printf '%d:%i:%s:%a:%.9Y:%.9Z %F' -- "$2" 2>&1); then
-		is_not_found "$s" || printf 'program %s problem %s\n' "$1" "${s##*: }"
-		return
-	fi
-	stamp=${s%% *}
-	if ! [ -f "$2" ]; then
-		printf 'program %s problem not a regular file\n' "$1"
+program() { # NUMBER PATH ASK FINGERPRINT: it is not run again if it is unchanged
+	if ! exists program "$1" "$2"; then
+		:
+	elif ! [ -f "$2" ]; then
+		result program "$1" problem not a regular file
 	elif ! [ -x "$2" ]; then
-		printf 'program %s problem Permission denied\n' "$1"
-	elif [ "$stamp" = "$4" ]; then
-		printf 'program %s same\n' "$1"
+		result program "$1" problem Permission denied
+	elif in_stats "$4"; then
+		result program "$1" same
 	else
-		s=$(timeout 5 "$2" "$3" 2>&1 </dev/null)
-		printf 'program %s exited %s %s %s\n' "$1" "$?" "$stamp" "$(b64 "$s")"
+		in_background version "$@"
 	fi
+}
+
+version() { # NUMBER PATH ASK
+	s=$(timeout 5 "$2" "$3" 2>&1 </dev/null)
+	status=$?
+	set -f
+	# shellcheck disable=SC2086 # to join the lines
+	set -- "$1" exited "$status" $s
+	printf 'program %.2000s\n' "$*"
 }
 
 package_versions() { # PACKAGE
@@ -335,20 +485,6 @@ package_versions() { # PACKAGE
 			case $n in "$1".*) printf 'offer 0 is %s\n' "$v" ;; esac
 		done
 	fi
-}
-
-# The variables may be secret, so they reach the program through a pipe and on no command line.
-# shellcheck disable=SC2016 # the inner shell expands them
-trial() { # NUMBER CONFIG EXPORTS PROGRAM ARGUMENT...: CONFIG in base64, on standard input
-	number=$1 config=$2 exports=$3
-	shift 3
-	s=$(printf %s "$exports" | {
-		printf %s "$config" | base64 -d |
-			env -i "PATH=$PATH" ETCDRILL_TRIAL=1 timeout 5 /bin/sh -c 'eval "$(cat <&3)"; exec "$@" 3<&-' sh "$@"
-	} 3<&0 2>&1)
-	status=$?
-	printf %s "$s" | tail -c 4096 | base64 -w 3000 | while read -r l || [ "$l" ]; do printf 'trial %s part %s\n' "$number" "$l"; done
-	printf 'trial %s exited %s\n' "$number" "$status"
 }
 
 # The timeout allows for retransmission, so that one lost packet is not taken for a firewall.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,15 +14,10 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// answer parses the output of the script from question, and records program versions in known.
-func answer(q host.Question, out []byte, known programs) (host.Facts, error) {
-	a := reading{q: q, facts: host.Facts{}, parts: map[int]string{}, tried: map[int]string{}, known: known}
+// answer parses the output of the script from question, and records what can be reused in known.
+func answer(q host.Question, rest []byte, mark string, known cache) (host.Facts, error) {
+	a := reading{q: q, facts: host.Facts{}, parts: map[int]string{}, known: known}
 	a.prepare()
-	text, err := base64.StdEncoding.DecodeString(string(out)) // the decoder ignores newlines
-	if err != nil {
-		return host.Facts{}, fmt.Errorf("answer %.80q: %w", out, err)
-	}
-	mark, rest, _ := bytes.Cut(text, []byte("\n"))
 	end := fmt.Appendf(nil, "\n%s\n", mark)
 	for len(rest) > 0 {
 		var line, value []byte
@@ -50,28 +44,38 @@ var errShort = errors.New("the answer was truncated")
 type reading struct {
 	q     host.Question
 	facts host.Facts
-	known programs
+	known cache
+	// beganAt is the host's /proc/uptime when the script began.
+	beganAt, took time.Duration
+	steady        bool            // see check_steady
+	sameDirs      map[string]bool // the directories that a steady host has not listed
 
-	up      time.Duration // uptime
-	began   []uint64      // start time of each unit's process, in microseconds since boot
-	mounts  []string
-	stats   map[string][]string // by name: mode, owner, uid, group, gid, size, type, ctime
-	files   []int               // indexes of the files in heads
-	heads   []byte
-	reals   map[string]string // resolved paths of directories
-	at      map[string]string // the existing part of each directory's path
-	spaces  map[string]int64
-	listed  map[string]bool // whether find has reported each directory that it was given
-	inodes  map[string]int  // ports by inode of the listening socket
-	parts   map[int]string  // HTTP responses, in base64
-	tried   map[int]string  // output of trials, in base64
-	proc    procTree
-	clocked bool
+	up       time.Duration // uptime
+	began    []uint64      // start time of each unit's process, in microseconds since boot
+	mounts   []string
+	stats    map[string]fileStat
+	files    []int          // indexes of the files in heads
+	cached   map[int][]byte // contents of the unchanged files, by index
+	heads    []byte
+	reals    map[string]string // resolved paths of directories
+	at       map[string]string // the existing part of each directory's path
+	spaces   map[string]int64
+	listed   map[string]bool // whether find has reported each directory that it was given
+	inodes   map[string]int  // ports by inode of the listening socket
+	parts    map[int]string  // HTTP responses, in base64
+	proc     procTree
+	unitText map[string]unitFiles // by unit; only if systemd has hidden a variable
+	clocked  bool
+
+	listingBytes int    // of the output of find
+	managerEnv   string // the output of systemctl show-environment
 }
 
 func (a *reading) prepare() {
 	q, f := a.q, &a.facts
-	a.stats, a.reals, a.at = map[string][]string{}, map[string]string{}, map[string]string{}
+	a.stats, a.reals, a.at = map[string]fileStat{}, map[string]string{}, map[string]string{}
+	a.sameDirs = map[string]bool{}
+	a.unitText, a.cached = map[string]unitFiles{}, map[int][]byte{}
 	a.spaces, a.inodes, a.listed = map[string]int64{}, map[string]int{}, map[string]bool{}
 	if len(q.Files) > 0 {
 		f.Files = map[string]host.File{}
@@ -161,8 +165,15 @@ func (a *reading) line(l string, content []byte) error {
 		return err
 	}
 	switch kind {
+	case "script":
+		return a.duration(value)
+	case "steady":
+		a.steady = true
+		return nil
 	case "units":
 		return a.units(word, string(content))
+	case "unitfile":
+		return a.unitFile(i, word, content)
 	case "proclinks":
 		return a.proc.readLinks(content)
 	case "procfiles":
@@ -174,32 +185,16 @@ func (a *reading) line(l string, content []byte) error {
 	case "file":
 		return a.file(i, word, value)
 	case "sum":
-		name, err := asked(a.q.Sums, i)
-		if err == nil {
-			a.facts.Sums[name] = "" // unknown, until sha256sum has reported it
-		}
-		return err
+		return a.sum(i, word)
 	case "dir":
 		return a.dir(i, word, value, content)
 	case "stats":
-		return records(content, 9, func(r []string) error {
-			a.stats[r[0]] = r[1:]
-			return nil
-		})
+		return a.readStats(content)
 	case "heads":
-		a.heads = content
+		a.heads = bytes.Clone(content) // callers get parts of it, and it may be cached
 		return nil
 	case "sums":
-		for l := range strings.SplitSeq(string(content), "\n") {
-			l, escaped := strings.CutPrefix(l, `\`) // before 8.30, sha256sum has no -z
-			sum, name, _ := strings.Cut(l, "  ")
-			if escaped {
-				name = strings.NewReplacer(`\\`, `\`, `\n`, "\n", `\r`, "\r").Replace(name)
-			}
-			if _, exists := a.facts.Sums[name]; exists {
-				a.facts.Sums[name] = sum
-			}
-		}
+		a.readSums(string(content))
 		return nil
 	case "found":
 		return a.found(content)
@@ -226,16 +221,8 @@ func (a *reading) line(l string, content []byte) error {
 			a.facts.Users[name] = true
 		}
 		return err
-	case "port":
-		port, err := strconv.ParseUint(word, 16, 16)
-		if err != nil {
-			return err
-		}
-		a.inodes[value] = int(port)
-		if _, known := a.facts.Ports[int(port)]; !known {
-			a.facts.Ports[int(port)] = unnamed
-		}
-		return nil
+	case "listeners":
+		return a.listeners(string(content))
 	case "holder":
 		// Until it executes its program, a process that systemd starts has its parent's
 		// sockets and a name in parentheses.
@@ -254,40 +241,25 @@ func (a *reading) line(l string, content []byte) error {
 		return err
 	case "glob":
 		pattern, err := asked(a.q.Globs, i)
-		if err != nil {
-			return err
+		if err == nil {
+			a.facts.Globs[pattern] = append(a.facts.Globs[pattern], string(content))
 		}
-		if names := split0(content); len(names) > 0 {
-			slices.Sort(names)
-			a.facts.Globs[pattern] = names
-		}
+		return err
+	case "addrs":
+		a.addresses(word, string(content))
 		return nil
-	case "addr":
-		text, _, _ := strings.Cut(word+value, "/")
-		text = strings.TrimPrefix(text, "is")
-		text, _, _ = strings.Cut(text, "%")
-		addr, err := netip.ParseAddr(text)
-		if err == nil && !addr.IsLoopback() && !addr.IsLinkLocalUnicast() && !slices.Contains(a.facts.Addrs, addr.String()) {
-			a.facts.Addrs = append(a.facts.Addrs, addr.String())
-		}
-		return nil // ignore other words in the output of ip
 	case "program":
 		return a.program(i, word, value)
 	case "offer":
 		a.facts.Offers = append(a.facts.Offers, value)
 		return nil
 	case "trial":
-		return a.trial(i, word, value)
+		return a.trial(i, value, content)
+	case "dials":
+		return a.dials(string(content))
 	case "dial":
-		address, err := asked(a.q.Dial, i)
-		if err != nil {
-			return err
-		}
-		a.facts.Dials[address], err = connectionError(value)
-		if s := a.facts.Dials[address]; s != "" {
-			a.facts.Dials[address] = refusalIn(s)
-		}
-		return err
+		problem, err := connectionError(value)
+		return errors.Join(err, a.dial(i, problem))
 	case "handshake":
 		if _, err := asked(a.q.TLS, i); err != nil {
 			return err
@@ -306,9 +278,6 @@ func (a *reading) line(l string, content []byte) error {
 	return errors.New("unknown kind of answer")
 }
 
-// unnamed stands for a listener whose process cannot be inspected.
-const unnamed = "another program"
-
 // finish computes the facts that depend on more than one line.
 func (a *reading) finish() error {
 	if !a.clocked {
@@ -324,12 +293,16 @@ func (a *reading) finish() error {
 			// Use the monotonic start time, because the wall clock may have been set since.
 			u.Since = a.facts.Clock.Add(time.Duration(began)*time.Microsecond - a.up)
 		}
-		a.facts.Units[name] = u
+		a.facts.Units[name] = withHiddenVariables(u, a.unitText[name])
 	}
 	if len(a.q.Processes) > 0 {
 		a.facts.Processes = a.proc.processes(a.q.Processes)
 	}
 	slices.Sort(a.facts.Addrs)
+	for pattern, names := range a.facts.Globs {
+		slices.Sort(names)
+		a.facts.Globs[pattern] = slices.Compact(names) // a pattern may be asked twice
+	}
 	for i, text := range a.parts {
 		url, err := asked(a.q.HTTP, i)
 		if err != nil {
@@ -341,6 +314,11 @@ func (a *reading) finish() error {
 		}
 		a.facts.HTTP[url] = replyOf(b)
 	}
+	if a.steady {
+		a.repeatRecent()
+	}
+	a.updateCache()
+	a.updateRecent()
 	return nil
 }
 

@@ -1,11 +1,89 @@
 package ssh
 
 import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/host"
 )
+
+// listeners parses lines of the kernel's socket tables.
+func (a *reading) listeners(tables string) error {
+	for l := range strings.Lines(tables) {
+		const local, inode = 1, 9
+		f := strings.Fields(l)
+		if len(f) <= inode {
+			return errShort
+		}
+		_, text, _ := strings.Cut(f[local], ":")
+		port, err := strconv.ParseUint(text, 16, 16)
+		if err != nil {
+			return err
+		}
+		a.inodes[f[inode]], a.facts.Ports[int(port)] = int(port), host.UnknownListener
+	}
+	return nil
+}
+
+// addresses parses the output of a program, which is ip or hostname.
+func (a *reading) addresses(program, text string) {
+	for l := range strings.Lines(text) {
+		words := strings.Fields(l)
+		if program == "ip" && len(words) > 3 { // 2: eth0 inet 10.10.10.10/24 brd 10.10.10.255
+			words = words[3:4]
+		}
+		for _, word := range words {
+			word, _, _ = strings.Cut(word, "/")
+			word, _, _ = strings.Cut(word, "%")
+			addr, err := netip.ParseAddr(word)
+			if err == nil && !addr.IsLoopback() && !addr.IsLinkLocalUnicast() && !slices.Contains(a.facts.Addrs, addr.String()) {
+				a.facts.Addrs = append(a.facts.Addrs, addr.String())
+			}
+		}
+	}
+}
+
+// dials parses, for each address, bash's messages and then a line "=NUMBER STATUS".
+func (a *reading) dials(text string) error {
+	var messages string
+	for l := range strings.Lines(text) {
+		var i, status int
+		if _, err := fmt.Sscanf(l, "=%d %d\n", &i, &status); err != nil {
+			messages += l
+			continue
+		}
+		if messages = cmp.Or(messages, "exit status "+strconv.Itoa(status)); status == 0 {
+			messages = ""
+		}
+		if err := a.dial(i, messages); err != nil {
+			return err
+		}
+		messages = ""
+	}
+	return nil
+}
+
+// dial records the result of one connection; problem is empty if it succeeded.
+func (a *reading) dial(i int, problem string) error {
+	address, err := asked(a.q.Dial, i)
+	if err == nil {
+		a.facts.Dials[address] = refusalIn(problem)
+	}
+	return err
+}
+
+// refusalIn extracts the reason from bash's connection error: the end of its first line.
+func refusalIn(text string) string {
+	first, _, _ := strings.Cut(text, "\n")
+	if i := strings.LastIndex(first, ": "); i >= 0 && (strings.HasPrefix(first, "bash") || strings.Contains(first, "/dev/tcp/")) {
+		first = first[i+2:]
+	}
+	return strings.TrimSpace(first)
+}
 
 // connectionError parses the exit status and output of a connection attempt. It returns "" on success.
 func connectionError(value string) (string, error) {

@@ -5,7 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
+	"maps"
 	"path"
 	"slices"
 	"strconv"
@@ -26,11 +26,43 @@ func (a *reading) file(i int, word, value string) error {
 		f.Real = value
 	case "read":
 		a.files = append(a.files, i)
+	case "same":
+		was, err := a.known.files.get(name, a.stats)
+		if err != nil {
+			return err
+		}
+		a.cached[i] = bytes.Clone(was)
 	case "problem":
 		f.Exists, f.Problem = true, value // existence could not be checked
 	}
 	a.facts.Files[name] = f
 	return nil
+}
+
+func (a *reading) sum(i int, word string) error {
+	name, err := asked(a.q.Sums, i)
+	if err != nil {
+		return err
+	}
+	a.facts.Sums[name] = "" // unknown, until sha256sum has reported it
+	if word == "same" {
+		a.facts.Sums[name], err = a.known.sums.get(name, a.stats)
+	}
+	return err
+}
+
+// readSums parses the output of sha256sum, which has no -z before 8.30.
+func (a *reading) readSums(text string) {
+	for l := range strings.SplitSeq(text, "\n") {
+		l, escaped := strings.CutPrefix(l, `\`)
+		sum, name, _ := strings.Cut(l, "  ")
+		if escaped {
+			name = strings.NewReplacer(`\\`, `\`, `\n`, "\n", `\r`, "\r").Replace(name)
+		}
+		if _, exists := a.facts.Sums[name]; exists {
+			a.facts.Sums[name] = sum
+		}
+	}
 }
 
 func (a *reading) dir(i int, word, value string, head []byte) error {
@@ -42,6 +74,11 @@ func (a *reading) dir(i int, word, value string, head []byte) error {
 	switch word {
 	case "real":
 		a.reals[name] = value
+	case "same":
+		if _, cached := a.known.recent.dirs[name]; !cached || !a.steady {
+			return fmt.Errorf("%s is reported as unchanged, but was never listed", name)
+		}
+		a.sameDirs[name] = true
 	case "listed":
 		a.listed[name] = false
 	case "at":
@@ -62,6 +99,7 @@ func (a *reading) dir(i int, word, value string, head []byte) error {
 // starting directory, the relative path, the type, the number of 512-byte blocks and the
 // modification time.
 func (a *reading) found(value []byte) error {
+	a.listingBytes = len(value)
 	asides := map[string]*host.Aside{} // by path
 	dirs := map[string]string{}        // parent directory, by path
 	err := records(value, 5, func(r []string) error {
@@ -134,19 +172,6 @@ func records(text []byte, n int, each func([]string) error) error {
 	return nil
 }
 
-// ownerAndMode parses the mode, owner and group in the output of stat.
-func ownerAndMode(f []string) (owner, group string, mode fs.FileMode, err error) {
-	bits, err := strconv.ParseUint(f[0], 8, 32)
-	owner, group = f[1], f[3]
-	if owner == "UNKNOWN" {
-		owner = f[2]
-	}
-	if group == "UNKNOWN" {
-		group = f[4]
-	}
-	return owner, group, fs.FileMode(bits).Perm(), err
-}
-
 // maxFile is the maximum size of a file that is read.
 const maxFile = 8 << 20
 
@@ -165,18 +190,12 @@ func (a *reading) combine() error {
 			f.Real = path.Clean(name)
 		}
 		if st, ok := a.stats[name]; ok {
-			f.Exists = true
-			if f.Owner, f.Group, f.Mode, err = ownerAndMode(st); err != nil {
-				return fmt.Errorf("stat of %s: %w", name, err)
-			}
-			if f.Changed, err = unixTime(st[7]); err != nil {
-				return fmt.Errorf("stat of %s: %w", name, err)
-			}
+			f.Exists, f.Owner, f.Group, f.Mode, f.Changed = true, st.owner, st.group, st.mode, st.changed
 			switch content, read := contents[i]; {
 			case f.Problem != "":
-			case st[6] == "directory":
+			case st.kind == "directory":
 				f.Problem = "is a directory"
-			case !strings.HasPrefix(st[6], "regular"):
+			case !strings.HasPrefix(st.kind, "regular"):
 				f.Problem = "not a regular file"
 			case len(content) > maxFile:
 				f.Problem = "it is larger than 8 MiB"
@@ -193,15 +212,12 @@ func (a *reading) combine() error {
 	}
 	for _, name := range a.q.Dirs {
 		d := a.facts.Dirs[name]
-		if found, exists := a.listed[name]; exists && (!found || a.stats[name] == nil) {
+		if found, exists := a.listed[name]; exists && (!found || a.stats[name] == fileStat{}) {
 			return fmt.Errorf("%w: %s", errChanged, name)
 		}
 		if st, ok := a.stats[name]; ok {
-			d.Exists = true
-			if d.Owner, d.Group, d.Mode, err = ownerAndMode(st); err != nil {
-				return fmt.Errorf("stat of %s: %w", name, err)
-			}
-			if st[6] != "directory" {
+			d.Exists, d.Owner, d.Group, d.Mode, d.Modified = true, st.owner, st.group, st.mode, st.changed
+			if st.kind != "directory" {
 				d.Problem = "not a directory"
 			}
 		}
@@ -232,7 +248,7 @@ func (a *reading) combine() error {
 // followed by as many bytes as stat reported. An empty line precedes every header but the
 // first.
 func (a *reading) contents() (map[int][]byte, error) {
-	read := map[int][]byte{}
+	read := maps.Clone(a.cached)
 	rest := a.heads
 	for n, i := range a.files {
 		name := a.q.Files[i]
@@ -240,15 +256,11 @@ func (a *reading) contents() (map[int][]byte, error) {
 		if !ok {
 			return nil, fmt.Errorf("%w: %s", errChanged, name)
 		}
-		length, err := strconv.ParseInt(st[5], 10, 64)
-		if err != nil {
-			return nil, fmt.Errorf("stat of %s: %w", name, err)
-		}
 		head := "==> " + name + " <==\n"
 		if n > 0 {
 			head = "\n" + head
 		}
-		length = min(length, maxFile+1)
+		length := min(st.size, maxFile+1)
 		if !bytes.HasPrefix(rest, []byte(head)) || int64(len(rest)-len(head)) < length {
 			return nil, fmt.Errorf("%w: %s", errChanged, name)
 		}

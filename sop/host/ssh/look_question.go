@@ -1,13 +1,10 @@
 package ssh
 
 import (
-	"encoding/base64"
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,128 +12,170 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// question returns one script that collects all requested facts. Calls that wait on programs
-// or connections run concurrently with those that read files.
-func question(q host.Question, known programs) (string, error) {
-	var calls, waits []string
-	var errs []error
-	call := func(to *[]string, words ...string) {
-		for _, w := range words {
-			if strings.ContainsRune(w, 0) {
-				errs = append(errs, fmt.Errorf("%q contains a NUL byte", w))
-			}
-		}
-		*to = append(*to, quoteAll(words...))
+// question returns one script that collects all requested facts.
+func question(q host.Question, known cache) string {
+	s := script{"exec </dev/null", "start_answer"}
+	s.callIfAny("stats", statPaths(q))
+	s.callIfAny("check_steady", known.recent.conditions(q))
+	s.askServices(q, known.recent)
+	s.askFiles(q, known)
+	s.askNetwork(q, known.recent)
+	for i, t := range q.Trials {
+		s.call(trialCall(i, t)...)
 	}
+	s.askInBackground(q, known)
+	s.call("end_answer") // last, so that the clock is read at the time of the response
+	return strings.Join(s, "\n")
+}
+
+// checkWords returns an error if a script cannot hold a word of a question.
+func checkWords(q host.Question) error {
+	for _, name := range statPaths(q) {
+		if strings.Contains(name, statSeparator) {
+			return fmt.Errorf("%q contains a control character", name)
+		}
+	}
+	for line := range strings.Lines(question(q, newCache())) {
+		if strings.ContainsRune(line, 0) {
+			return fmt.Errorf("%.200q contains a NUL byte", line)
+		}
+	}
+	return nil
+}
+
+// A script is a list of calls to the functions in look.sh.
+type script []string
+
+func (s *script) call(words ...string) { *s = append(*s, quoteAll(words...)) }
+
+// callIfAny calls a function unless it would have no arguments.
+func (s *script) callIfAny(function string, arguments []string) {
+	if len(arguments) > 0 {
+		s.call(append([]string{function}, arguments...)...)
+	}
+}
+
+// callUnlessSteady calls a function unless its result is cached and check_steady has passed.
+func (s *script) callUnlessSteady(cached bool, words ...string) {
+	line := quoteAll(words...)
+	if cached {
+		line = `[ "$steady" ] || ` + line
+	}
+	*s = append(*s, line)
+}
+
+func (s *script) askServices(q host.Question, recent *recentAnswer) {
 	if len(q.Units) > 0 {
-		call(&calls, append([]string{"units"}, q.Units...)...)
+		s.callUnlessSteady(true, append([]string{"units"}, q.Units...)...)
 	}
 	if len(q.Processes) > 0 {
 		comm, argument := processPatterns(q.Processes)
-		call(&calls, "processes", comm, argument)
+		s.callUnlessSteady(true, append([]string{"processes", comm, argument}, q.Processes...)...)
 	}
 	if q.System {
-		call(&calls, "system")
-	}
-	all := func(name string, values ...string) {
-		if len(values) > 0 {
-			call(&calls, append([]string{name}, values...)...)
-		}
-	}
-	all("stats", slices.Concat(q.Files, q.Dirs)...)
-	all("files", q.Files...)
-	all("sums", q.Sums...)
-	all("dirs", q.Dirs...)
-	all("free_space", q.Dirs...)
-	for i, u := range q.Users {
-		call(&calls, "user", strconv.Itoa(i), u)
-	}
-	if len(q.Ports) > 0 {
-		words := []string{"listeners"}
-		for _, p := range q.Ports {
-			words = append(words, fmt.Sprintf(":%04X", p))
-		}
-		call(&calls, words...)
-	}
-	if len(q.Callers) > 0 {
-		words := []string{"connections"}
-		for _, p := range q.Callers {
-			words = append(words, fmt.Sprintf("%04X", p))
-		}
-		call(&calls, words...)
-	}
-	for i, g := range q.Globs {
-		if !path.IsAbs(g) {
-			continue // a relative pattern matches nothing
-		}
-		call(&calls, "glob", strconv.Itoa(i))
-		calls[len(calls)-1] += " " + globbed(g)
+		s.callUnlessSteady(recent.q.System, "system")
 	}
 	for i, unit := range q.Journals {
-		call(&calls, "journal", strconv.Itoa(i), unit, strconv.Itoa(host.JournalBytes))
+		s.call("journal", strconv.Itoa(i), unit, strconv.Itoa(host.JournalBytes))
 	}
-	if q.Addrs {
-		call(&calls, "addrs")
+}
+
+// statPaths returns the paths whose metadata a question needs.
+func statPaths(q host.Question) []string {
+	all := slices.Concat(q.Files, q.Sums, q.Programs)
+	for _, dir := range q.Dirs {
+		all = append(all, withEtcdDirs(dir)...)
+	}
+	if len(q.Processes) > 0 {
+		all = append(all, invocationsDir, "/run/systemd/system", "/etc/systemd/system", "/etc/systemd/system/multi-user.target.wants")
 	}
 	if q.Etcd != "" {
-		call(&waits, "program", "0", q.Etcd, host.AsksVersion(q.Etcd), known[q.Etcd].stamp)
+		all = append(all, q.Etcd)
 	}
-	for i, p := range q.Programs {
-		call(&waits, "program", strconv.Itoa(i+1), p, host.AsksVersion(p), known[p].stamp)
+	return all
+}
+
+func (s *script) askFiles(q host.Question, known cache) {
+	s.callIfAny("files", known.files.withFingerprints(q.Files))
+	s.callIfAny("sums", known.sums.withFingerprints(q.Sums))
+	if len(q.Dirs) > 0 {
+		s.callIfAny("dirs", append([]string{known.listingLimit(q.Dirs)}, known.recent.dirs.withFingerprints(q.Dirs)...))
+		s.callIfAny("free_space", q.Dirs)
+	}
+	for i, u := range q.Users {
+		s.call("user", strconv.Itoa(i), u, ownerField(u))
+	}
+	for i, g := range q.Globs {
+		if path.IsAbs(g) { // a relative pattern matches nothing
+			*s = append(*s, "glob "+strconv.Itoa(i)+" "+globbed(g))
+		}
+	}
+}
+
+func (s *script) askNetwork(q host.Question, recent *recentAnswer) {
+	if len(q.Ports) > 0 {
+		s.callUnlessSteady(slices.Equal(q.Ports, recent.q.Ports), "listeners", portPattern(q.Ports))
+	}
+	if len(q.Callers) > 0 {
+		s.call("connections", portPattern(q.Callers))
+	}
+	if q.Addrs {
+		s.call("addrs")
+	}
+}
+
+// portPattern matches ports in the kernel's socket tables.
+func portPattern(ports []int) string {
+	var all []string
+	for _, p := range ports {
+		all = append(all, fmt.Sprintf("%04X", p))
+	}
+	return strings.Join(all, "|")
+}
+
+// askInBackground adds the calls that wait for programs or connections, and so run in parallel.
+func (s *script) askInBackground(q host.Question, known cache) {
+	s.askDials(q.Dial)
+	for i, p := range append([]string{q.Etcd}, q.Programs...) {
+		if p != "" {
+			s.call("program", strconv.Itoa(i), p, host.AsksVersion(p), known.versions[p].fingerprint)
+		}
 	}
 	if q.Package != "" {
-		call(&waits, "package_versions", q.Package)
-	}
-	for i, t := range q.Trials {
-		exports := ""
-		for _, variable := range t.Env {
-			if shellVariable.MatchString(variable) { // etcd reads no others
-				exports += "export " + Quote(variable) + "\n"
-			}
-		}
-		words := []string{"trial", strconv.Itoa(i), base64.StdEncoding.EncodeToString(t.Config), exports, t.Program}
-		if len(t.Config) > 0 {
-			words = append(words, "--config-file=/dev/stdin")
-		}
-		call(&waits, append(words, t.Args...)...)
-	}
-	for i, d := range q.Dial {
-		name, port, err := net.SplitHostPort(d)
-		if err != nil {
-			continue // answer reports the invalid address
-		}
-		call(&waits, "dial", strconv.Itoa(i), name, port)
+		s.call("in_background", "package_versions", q.Package)
 	}
 	for i, u := range q.HTTP {
 		if strings.HasPrefix(u, "http://") || strings.HasPrefix(u, "https://") {
-			call(&waits, "http", strconv.Itoa(i), u)
+			s.call("in_background", "http", strconv.Itoa(i), u)
 		}
 	}
 	for i, h := range q.TLS {
 		name, port, err := net.SplitHostPort(h.Address)
 		if err != nil {
-			continue
+			continue // answer reports the invalid address
 		}
 		kind := "hostname"
 		if _, err := netip.ParseAddr(name); err == nil {
 			kind = "ip"
 		}
-		call(&waits, "handshake", strconv.Itoa(i), name, port, kind, h.CA, h.Cert, h.Key)
+		s.call("in_background", "handshake", strconv.Itoa(i), name, port, kind, h.CA, h.Cert, h.Key)
 	}
-	script := "exec </dev/null\n" + preludeScript + lookScript + "requires stat head find grep sha256sum readlink id cat timeout\n"
-	if len(waits) > 0 {
-		script += "{\n" + strings.Join(waits, " &\n") + " &\nwait\n} | "
-		if len(q.HTTP)+len(q.Trials) > 0 {
-			calls = append(calls, "cat")
-		} else {
-			calls = append(calls, "lines")
-		}
-	}
-	calls = append(calls, "boot") // last, so that the clock is read at the time of the response
-	return script + "{\necho \"$mark\"\n" + strings.Join(calls, "\n") + "\n} | base64 -w 3000", errors.Join(errs...)
 }
 
-var shellVariable = regexp.MustCompile(`^[A-Za-z_]\w*=`)
+// askDials tries the addresses in one process, and each in its own if that takes too long.
+func (s *script) askDials(addresses []string) {
+	var together []string
+	var separately script
+	for i, address := range addresses {
+		if name, port, err := net.SplitHostPort(address); err == nil { // answer reports the error
+			together = append(together, strconv.Itoa(i), name, port)
+			separately.call("in_background", "dial", strconv.Itoa(i), name, port)
+		}
+	}
+	if len(together) > 0 {
+		*s = append(*s, "dials "+quoteAll(together...)+" || { "+strings.Join(separately, "; ")+"; }")
+	}
+}
 
 // globbed quotes a pattern, except for * and ?.
 func globbed(pattern string) string {

@@ -2,16 +2,14 @@ package ssh
 
 import (
 	"cmp"
-	"fmt"
+	"errors"
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/etcdrill/etcdrill/sop/host"
 )
 
 func (a *reading) clock(value string) error {
-	now, up, _ := strings.Cut(value, " ")
+	up, now, _ := strings.Cut(value, " ")
 	var err error
 	if a.facts.Clock, err = unixTime(now); err != nil {
 		return err
@@ -22,6 +20,15 @@ func (a *reading) clock(value string) error {
 	}
 	a.up, a.clocked = time.Duration(ticks)*10*time.Millisecond, true
 	return nil
+}
+
+// duration parses the uptimes in seconds at which a script began and ended.
+func (a *reading) duration(value string) error {
+	first, last, _ := strings.Cut(value, " ")
+	began, badFirst := time.ParseDuration(first + "s")
+	ended, badLast := time.ParseDuration(last + "s")
+	a.beganAt, a.took = began, ended-began
+	return errors.Join(badFirst, badLast)
 }
 
 // unixTime parses seconds since 1970, with an optional fraction.
@@ -45,10 +52,14 @@ func (a *reading) system(word, value, content string) {
 		s.Hostname = value
 	case "platform":
 		s.Platform = value
-	case "problem":
-		s.Problem = "systemctl show-environment: " + cmp.Or(strings.TrimSpace(content), "failed")
 	case "env":
-		for l := range strings.SplitSeq(content, "\n") {
+		a.managerEnv = content
+	case "exited":
+		if value != "0" {
+			s.Problem = "systemctl show-environment: " + cmp.Or(strings.TrimSpace(a.managerEnv), "failed")
+			return
+		}
+		for l := range strings.SplitSeq(a.managerEnv, "\n") {
 			_, text, ok := strings.Cut(l, "=")
 			// systemd quotes special characters as $'...'. Old versions quote nothing.
 			if w, _ := Words(l); strings.HasPrefix(text, "$'") && len(w) == 1 {
@@ -59,77 +70,4 @@ func (a *reading) system(word, value, content string) {
 			}
 		}
 	}
-}
-
-// units parses the output of systemctl show, which has one block per unit.
-func (a *reading) units(word, text string) error {
-	if word != "are" {
-		return fmt.Errorf("systemctl show: %s", strings.TrimSpace(text))
-	}
-	blocks := strings.Split(strings.TrimSpace(text), "\n\n")
-	if len(blocks) != len(a.q.Units) {
-		return fmt.Errorf("systemctl show reported %d units instead of %d", len(blocks), len(a.q.Units))
-	}
-	a.facts.Units = map[string]host.Unit{}
-	for i, block := range blocks {
-		u, began, err := unitOf(block)
-		if err != nil {
-			return fmt.Errorf("unit %s: %w", a.q.Units[i], err)
-		}
-		a.facts.Units[a.q.Units[i]] = u
-		a.began = append(a.began, began)
-	}
-	return nil
-}
-
-func unitOf(block string) (u host.Unit, began uint64, err error) {
-	for l := range strings.Lines(block) {
-		key, value, _ := strings.Cut(strings.TrimRight(l, "\n"), "=")
-		var bad error
-		switch key {
-		case "LoadState":
-			u.Load = value
-		case "ActiveState":
-			u.Active = value
-		case "SubState":
-			u.Sub = value
-		case "UnitFileState":
-			u.Enabled = value
-		case "MainPID":
-			u.PID, bad = strconv.Atoi(value)
-		case "ExecMainStartTimestampMonotonic":
-			began, bad = strconv.ParseUint(value, 10, 64)
-		case "ExecMainStatus":
-			u.Exit, bad = strconv.Atoi(value)
-		case "FragmentPath":
-			u.Path = value
-		case "User":
-			u.User = value
-		case "Group":
-			u.Group = value
-		case "WorkingDirectory":
-			u.Dir = strings.TrimLeft(value, "!-") // marks a directory that may be missing
-		case "NeedDaemonReload":
-			u.Stale = value == "yes"
-		case "Environment":
-			if u.Env, bad = Words(value); bad != nil {
-				value = "..." // it may contain passwords
-			}
-		case "EnvironmentFiles", "EnvironmentFile": // one line per file; old systemd uses the singular
-			if i := strings.LastIndex(value, " (ignore_errors="); i > 0 {
-				u.EnvFiles = append(u.EnvFiles, value[:i])
-			}
-		case "ExecStart":
-			if _, command, ok := strings.Cut(value, " argv[]="); ok {
-				command, _, _ = strings.Cut(command, " ; ignore_errors=")
-				u.Args = strings.Fields(command)
-			}
-		case "DropInPaths":
-			u.DropIns, bad = Words(value)
-		}
-		if bad != nil {
-			err = fmt.Errorf("%s=%s: %w", key, value, bad)
-		}
-	}
-	return u, began, err
 }

@@ -61,19 +61,19 @@ func TestFiles(t *testing.T) {
 		r.shell("mkdir -p /etc/etcd '/data/it'\\''s here' && chown etcd /etc/etcd && chmod 0750 /etc/etcd")
 		r.write("/etc/etcd/every", string(every), 0o640)
 		r.write("/etc/etcd/none", "", 0o600)
-		r.write("/data/it's here/\n x", "odd", 0o644)
+		r.write("/data/it's here/\n x\x01\x7f\x81\x88\\", "odd", 0o644)
 		r.shell("chown etcd:adm /etc/etcd/every; chown 54321:54321 /etc/etcd/none; ln -s etcd/every /etc/link; ln -s loop /etc/loop; ln -s /data/later /etc/dangling")
 		r.shell("truncate -s 9M /data/large")
 		q := host.Question{
-			Files: []string{"/etc/etcd/every", "/etc/etcd/none", "/data/it's here/\n x", "/etc/link", "/etc/loop", "/etc/dangling", "/etc/passwd/x", "/etc", "/dev/null", "/data/large", "/etc/nothing"},
-			Sums:  []string{"/etc/etcd/every", "/etc/link", "/etc/loop", "/etc", "/etc/nothing", "/data/it's here/\n x"},
+			Files: []string{"/etc/etcd/every", "/etc/etcd/none", "/data/it's here/\n x\x01\x7f\x81\x88\\", "/etc/link", "/etc/loop", "/etc/dangling", "/etc/passwd/x", "/etc", "/dev/null", "/data/large", "/etc/nothing"},
+			Sums:  []string{"/etc/etcd/every", "/etc/link", "/etc/loop", "/etc", "/etc/nothing", "/data/it's here/\n x\x01\x7f\x81\x88\\"},
 		}
 		facts := look(t, r.machine(), q)
 		f := facts.Files
 		require.Equal(t, host.File{Exists: true, Real: "/etc/etcd/every", Content: every, Owner: "etcd", Group: "adm", Mode: 0o640}, f["/etc/etcd/every"])
 		require.Equal(t, f["/etc/etcd/every"], f["/etc/link"])
 		require.Equal(t, host.File{Exists: true, Real: "/etc/etcd/none", Owner: "54321", Group: "54321", Mode: 0o600}, f["/etc/etcd/none"])
-		require.Equal(t, "odd", string(f["/data/it's here/\n x"].Content))
+		require.Equal(t, "odd", string(f["/data/it's here/\n x\x01\x7f\x81\x88\\"].Content))
 		require.Equal(t, host.File{Exists: true, Problem: "Too many levels of symbolic links"}, f["/etc/loop"])
 		require.Equal(t, host.File{Real: "/data/later"}, f["/etc/dangling"])
 		require.Equal(t, host.File{Real: "/etc/passwd/x"}, f["/etc/passwd/x"])
@@ -82,7 +82,7 @@ func TestFiles(t *testing.T) {
 		require.Contains(t, f["/data/large"].Problem, "larger than")
 		require.Equal(t, host.File{Real: "/etc/nothing"}, f["/etc/nothing"])
 		sum := fmt.Sprintf("%x", sha256.Sum256(every))
-		require.Equal(t, map[string]string{"/etc/etcd/every": sum, "/etc/link": sum, "/etc/loop": "", "/etc": "", "/data/it's here/\n x": fmt.Sprintf("%x", sha256.Sum256([]byte("odd")))}, facts.Sums)
+		require.Equal(t, map[string]string{"/etc/etcd/every": sum, "/etc/link": sum, "/etc/loop": "", "/etc": "", "/data/it's here/\n x\x01\x7f\x81\x88\\": fmt.Sprintf("%x", sha256.Sum256([]byte("odd")))}, facts.Sums)
 		require.InDelta(t, time.Now().Unix(), facts.Clock.Unix(), 60)
 		boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 		require.NoError(t, err)
@@ -118,7 +118,8 @@ func TestDirs(t *testing.T) {
 		require.Equal(t, "/data/etcd/.removed-20260202T000000Z", d.Aside[1].Path)
 		require.Equal(t, time.Date(2026, 2, 2, 0, 0, 0, 0, time.UTC), d.Aside[1].Since)
 		require.Positive(t, d.Aside[1].Bytes)
-		require.Equal(t, host.Dir{Exists: true, Owner: "root", Group: "root", Mode: 0o755, FreeBytes: facts["/data/blank"].FreeBytes}, facts["/data/blank"])
+		require.Equal(t, host.Dir{Exists: true, Owner: "root", Group: "root", Mode: 0o755, FreeBytes: facts["/data/blank"].FreeBytes,
+			Modified: facts["/data/blank"].Modified}, facts["/data/blank"])
 		require.True(t, facts["/data/mounted"].Mount)
 		require.Equal(t, []string{"/data/a b", "/data/mounted"}, facts["/data"].Below)
 		require.Equal(t, int64(1<<20), facts["/data/mounted"].FreeBytes)
@@ -163,6 +164,26 @@ func TestUnits(t *testing.T) {
 	_, err = m.Look(t.Context(), host.Question{Units: []string{etcdUnit}})
 	require.ErrorContains(t, err, "Failed to connect to bus")
 	require.NotErrorIs(t, err, host.ErrUnreachable)
+}
+
+// systemd 239 quotes nothing, and hides a variable whose value has a blank.
+func TestUnitsOfSystemd239(t *testing.T) {
+	r := newRig(t)
+	m := r.machine()
+	r.shell("mkdir -p /run/units")
+	r.write("/run/units/patroni.service", "LoadState=loaded\nFragmentPath=/run/unit\nDropInPaths=/run/drop-in\n"+
+		`Environment=A=it's B=x"y\z [unprintable]`+"\n", 0o644)
+	r.write("/run/unit", "[Service]\nExecStart=/usr/bin/patroni\nEnvironment='HOSTS=a, b'\n", 0o644)
+	shown := []string{"A=it's", `B=x"y\z`}
+	for dropIn, want := range map[string]host.Unit{
+		`Environment="HOSTS=c, d"`:     {Env: append(shown, "HOSTS=c, d")},
+		`Environment="HOSTS=%H, d"`:    {Env: shown, EnvIncomplete: true},
+		`Environment="NOT_LOADED=c d"`: {Env: shown, EnvIncomplete: true},
+	} {
+		r.write("/run/drop-in", "[Service]\n"+dropIn+"\n", 0o644)
+		u := look(t, m, host.Question{Units: []string{etcdUnit, "patroni.service"}}).Units["patroni.service"]
+		require.Equal(t, want, host.Unit{Env: u.Env, EnvIncomplete: u.EnvIncomplete}, dropIn)
+	}
 }
 
 // In an LXC container, /proc/uptime is the container's own, but systemd uses the clock of the

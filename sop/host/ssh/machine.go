@@ -4,38 +4,26 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	_ "embed" // for the scripts
 	"errors"
 	"fmt"
-	"maps"
 	"strings"
-	"sync"
+	"sync/atomic"
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
 )
 
-//go:embed prelude.sh
-var preludeScript string
-
-//go:embed look.sh
-var lookScript string
-
-//go:embed act.sh
-var actScript string
-
 // A Machine is a real host. It implements host.Host and host.Connector.
 type Machine struct {
 	link *link
-
-	mu       sync.Mutex
-	programs programs // cached program versions
+	note atomic.Pointer[queuedNote]
 }
 
 var (
-	_ host.Host      = (*Machine)(nil)
-	_ host.Sequencer = (*Machine)(nil)
-	_ host.Connector = (*Machine)(nil)
+	_ host.Host       = (*Machine)(nil)
+	_ host.Sequencer  = (*Machine)(nil)
+	_ host.Connector  = (*Machine)(nil)
+	_ host.NoteQueuer = (*Machine)(nil)
 )
 
 // Name implements host.Host.
@@ -61,14 +49,7 @@ func (m *Machine) Connect(ctx context.Context) {
 
 // Look implements host.Host.
 func (m *Machine) Look(ctx context.Context, q host.Question) (host.Facts, error) {
-	m.mu.Lock()
-	known := maps.Clone(m.programs)
-	m.mu.Unlock()
-	if known == nil {
-		known = programs{}
-	}
-	script, err := question(q, known)
-	if err != nil {
+	if err := checkWords(q); err != nil {
 		return host.Facts{}, fmt.Errorf("check host %s: %w", m.Name(), err)
 	}
 	for try := 0; ; try++ {
@@ -76,7 +57,13 @@ func (m *Machine) Look(ctx context.Context, q host.Question) (host.Facts, error)
 		if err != nil {
 			return host.Facts{}, err
 		}
-		r, err := s.run(ctx, script, nil)
+		s.forgetChangedUnits()
+		var facts host.Facts
+		var unreadable error
+		r, err := s.run(ctx, question(q, s.known), nil)
+		if err == nil && r.status == 0 {
+			facts, unreadable = answer(q, r.out, s.mark, s.known)
+		}
 		m.link.release(s)
 		switch {
 		case errors.Is(err, errCut) && try < 3 && ctx.Err() == nil:
@@ -87,18 +74,12 @@ func (m *Machine) Look(ctx context.Context, q host.Question) (host.Facts, error)
 			return host.Facts{}, unreachable(m.link.spec, err.Error())
 		case r.status != 0:
 			return host.Facts{}, fmt.Errorf("check host %s: the script exited with status %d: %s", m.Name(), r.status,
-				cmp.Or(r.said, "there is no message, so base64 may be broken"))
-		}
-		facts, err := answer(q, r.out, known)
-		if errors.Is(err, errChanged) && try < 3 {
+				cmp.Or(r.said, "there is no message"))
+		case errors.Is(unreadable, errChanged) && try < 3:
 			continue
+		case unreadable != nil:
+			return host.Facts{}, fmt.Errorf("check host %s: %w", m.Name(), unreadable)
 		}
-		if err != nil {
-			return host.Facts{}, fmt.Errorf("check host %s: %w", m.Name(), err)
-		}
-		m.mu.Lock()
-		m.programs = known
-		m.mu.Unlock()
 		return facts, nil
 	}
 }
@@ -117,6 +98,7 @@ func (m *Machine) Do(ctx context.Context, a host.Act) error {
 	if m.link.client.config.ReadOnly {
 		return fmt.Errorf("%s on %s: %w", a, m.Name(), errReadOnly)
 	}
+	defer m.link.countUnitChanges(a)
 	switch p := a.(type) {
 	case host.PutProgram:
 		return m.putProgram(ctx, p)
@@ -130,7 +112,7 @@ func (m *Machine) Do(ctx context.Context, a host.Act) error {
 	if err != nil {
 		return m.failure(a, reply{}, err, 0)
 	}
-	_, err = m.change(ctx, a, preludeScript+actScript+script, nil)
+	_, err = m.change(ctx, a, script, nil)
 	return err
 }
 
@@ -140,11 +122,15 @@ func (m *Machine) DoAll(ctx context.Context, all []host.Act) (int, error) {
 	if m.link.client.config.ReadOnly {
 		return 0, fmt.Errorf("%d changes on %s: %w", len(all), m.Name(), errReadOnly)
 	}
-	n, whole := 0, preludeScript+actScript
+	defer m.link.countUnitChanges(all...)
+	n, whole := 0, ""
 	for ; n < len(all); n++ {
 		script, err := scriptOf(all[n])
 		if err != nil {
 			break
+		}
+		if n+1 < len(all) && reloadsTwice(all[n], all[n+1]) {
+			script += " --no-reload"
 		}
 		whole += "(\n" + script + "\n) || exit\necho " + saysMade + "\n"
 	}
@@ -153,7 +139,7 @@ func (m *Machine) DoAll(ctx context.Context, all []host.Act) (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		r, err := s.run(ctx, "exec </dev/null\n"+whole, nil)
+		r, err := m.runAfterNote(ctx, s, whole)
 		m.link.release(s)
 		// An act whose marker was received is complete, even if the script's exit status was
 		// not received.
@@ -172,6 +158,14 @@ func (m *Machine) DoAll(ctx context.Context, all []host.Act) (int, error) {
 	return n + 1 + more, err
 }
 
+// reloadsTwice reports whether an act makes systemd reload its units, and the next one does too.
+// A reload is the most expensive thing that a procedure does on a host.
+func reloadsTwice(act, next host.Act) bool {
+	first, _ := act.(host.Systemctl)
+	second, _ := next.(host.Systemctl)
+	return (first.Verb == host.Enable || first.Verb == host.Disable) && second.Verb == host.DaemonReload
+}
+
 // saysMade is the marker that a script of several acts prints after each one.
 const saysMade = "@etcdrill made"
 
@@ -183,9 +177,14 @@ func (m *Machine) change(ctx context.Context, a host.Act, script string, data *p
 	}
 	var r reply
 	if data == nil {
-		r, err = s.run(ctx, "exec </dev/null\n"+script, nil)
+		r, err = m.runAfterNote(ctx, s, script)
 	} else {
-		r, err = s.run(ctx, script, data)
+		if s.mark == "" { // a head that reads ahead would take data that follows the library
+			_, err = s.run(ctx, ":", nil)
+		}
+		if err == nil {
+			r, err = s.run(ctx, script, data)
+		}
 	}
 	m.link.release(s)
 	if data != nil && data.err != nil {

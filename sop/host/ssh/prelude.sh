@@ -1,9 +1,11 @@
-# The start of every script. It runs in its own shell, whose standard output is parsed
-# and whose standard error is kept for error messages.
+# The start of the library, which a session loads once. Each script runs in a subshell, whose
+# standard output is parsed and whose standard error is kept for error messages.
 export LC_ALL=C SYSTEMD_COLORS=0 SYSTEMD_PAGER= PAGER=cat
 PATH=${PATH:-/usr/bin:/bin}:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 export PATH
 umask 022
+newline='
+'
 # Since Ubuntu 25.10, sync ignores its file argument and flushes all disks, and stat has
 # different error messages. The GNU versions are installed as gnusync and gnustat.
 gnu=

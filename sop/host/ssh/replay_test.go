@@ -22,6 +22,8 @@ func TestFetch(t *testing.T) {
 		_, _ = random.Read(noise)
 		for name, content := range map[string]string{
 			"/data/empty": "", "/data/it's a line\n": "a\n", "/data/zeros": strings.Repeat("\x00", 3<<20), "/data/noise": string(noise),
+			"/data/padded": string(noise) + strings.Repeat("\x00", 4<<20), "/data/late": strings.Repeat("\x00", 5<<20) + "x",
+			"/data/newlines": strings.Repeat("\x00", 5<<20) + "\n\n\x00", "/data/high": strings.Repeat("\x00", 5<<20) + "\xff",
 		} {
 			r.write(name, content, 0o600)
 			var b bytes.Buffer

@@ -66,6 +66,7 @@ func TestUbuntusOwnTools(t *testing.T) {
 	r.shell("mv /usr/bin/sync.gnu /usr/bin/gnusync; mkdir -p /data/etcd; echo data >/data/s.db")
 	r.write("/usr/bin/stat", "#!/bin/sh\nexit 1\n", 0o755)
 	r.write("/usr/local/bin/etcdutl", utility, 0o755)
+	m = r.machine() // a session chooses its tools when it starts
 	do(t, m, write("/data/x", "x"), host.RestoreData{Program: "/usr/local/bin/etcdutl", Snapshot: "/data/s.db", Work: "/data", DataDir: "/data/etcd",
 		Name: "etcd-1", PeerURL: "https://10.10.10.11:2380", Initial: "etcd-1=https://10.10.10.11:2380", Token: "t", Owner: "etcd", Group: "etcd"})
 	require.NoFileExists(t, r.path("/run/waits-for-all"))

@@ -53,6 +53,7 @@ mount -t proc proc proc
 mount --rbind /dev dev
 mount -t tmpfs -o mode=0755 rig run
 mount -t tmpfs -o mode=1777 rig tmp
+mount -t tmpfs -o mode=1777 rig var/tmp
 mkdir -p run/sshd etc/ssh/rig data usr/local/bin
 cp "$2"/* etc/ssh/rig/
 chmod 0600 etc/ssh/rig/host_key

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -17,8 +16,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// loop is the shell program that reads and runs scripts. It does not start a script that
-// arrived incomplete.
+// loop is the shell program that a session starts. It is sent one script, the library, which
+// then reads the requests itself. It does not start a script that arrived incomplete.
 //
 // It is one line without single quotes, backslashes or exclamation marks, so that every login
 // shell, including csh and fish, passes it on unchanged. Avoid changing it, because some
@@ -30,14 +29,17 @@ const loop = `trap "" HUP; export LC_ALL=C; exec 3>&1; echo; echo "@etcdrill rea
 // A session is a shell on a host that runs scripts in sequence. Only one caller uses it at a
 // time.
 type session struct {
-	link    *link
-	over    *attempt // the connection; nil for the local host
-	process *process
-	in, out *os.File
-	lines   *bufio.Reader // reads from out
-	uid     int           // uid of the shell
-	sudo    *sudoAnswer
-	spent   bool // the session cannot be reused
+	link        *link
+	over        *attempt // the connection; nil for the local host
+	process     *process
+	in, out     *os.File
+	lines       *bufio.Reader // reads from out
+	uid         int           // uid of the shell
+	sudo        *sudoAnswer
+	mark        string // separates the parts of requests and replies; empty until the library has run
+	known       cache
+	unitChanges int64 // link.unitChanges when known.recent was last checked
+	spent       bool  // the session cannot be reused
 }
 
 // quit abandons a session. It does not stop a running script, either locally or over ssh,
@@ -165,7 +167,7 @@ func (l *link) begin(cmd *exec.Cmd) (*session, error) {
 	if err != nil {
 		return nil, errors.Join(err, in.Close(), out.Close())
 	}
-	s := &session{link: l, process: p, in: in, out: out, sudo: sudo, lines: bufio.NewReader(out)}
+	s := &session{link: l, process: p, in: in, out: out, sudo: sudo, lines: bufio.NewReader(out), known: newCache()}
 	context.AfterFunc(l.client.ctx, func() {
 		s.quit()
 		p.signal(syscall.SIGKILL)
@@ -192,15 +194,14 @@ func (s *session) run(ctx context.Context, script string, data io.Reader) (reply
 	return r, err
 }
 
-// runInto is like run, but writes the script's output to out, one line at a time.
+// runInto is like run, but writes the script's output to out as it arrives.
 func (s *session) runInto(ctx context.Context, script string, data io.Reader, out io.Writer) (reply, error) {
 	stop := context.AfterFunc(ctx, s.quit)
 	s.link.count()
+	request := s.request(script)
 	written := make(chan error, 1)
 	go func() {
-		// The shell strips trailing newlines, which would make its length check fail.
-		script := strings.TrimRight(script, "\n")
-		_, err := fmt.Fprintf(s.in, "%d\n%s", len(script), script)
+		_, err := io.WriteString(s.in, request)
 		if err == nil && data != nil {
 			_, err = io.Copy(s.in, data)
 		}
@@ -237,32 +238,54 @@ func (s *session) runInto(ctx context.Context, script string, data io.Reader, ou
 	return reply{}, errCut
 }
 
+// request returns what to send for a script. The first script is sent as part of the library,
+// because some versions of head read ahead.
+func (s *session) request(script string) string {
+	if s.mark != "" {
+		return fmt.Sprintf("%s %d\n%s\n", s.mark, strings.Count(script, "\n")+1, script)
+	}
+	first := library(s.uid, s.link.client.config.ReadOnly) + "request=" + Quote(script) + "\n" + serveScript
+	first = strings.TrimRight(first, "\n") // the shell strips them, which would make its length check fail
+	return fmt.Sprintf("%d\n%s", len(first), first)
+}
+
+// read reads a reply: the script's output, its error messages and its exit status.
 func (s *session) read(out io.Writer) (reply, error) {
-	var r reply
-	begun := false
-	for {
-		line, err := s.lines.ReadString('\n')
+	if s.mark == "" {
+		mark, err := s.copyUntil(io.Discard, "@etcdrill mark ")
 		if err != nil {
-			return r, err
+			return reply{}, err
 		}
-		if end, ok := strings.CutPrefix(line, "@etcdrill end "); ok && begun {
-			status, said, _ := strings.Cut(strings.TrimSpace(end), " ")
-			if r.status, err = strconv.Atoi(status); err != nil {
-				return r, fmt.Errorf("end of a script: %w", err)
-			}
-			b, err := base64.StdEncoding.DecodeString(said)
-			if err != nil {
-				return r, fmt.Errorf("end of a script: %w", err)
-			}
-			r.said = strings.TrimSpace(string(b))
-			return r, nil
+		s.mark = mark
+	}
+	if _, err := s.copyUntil(io.Discard, s.mark+" begin"); err != nil {
+		return reply{}, err
+	}
+	if _, err := s.copyUntil(out, s.mark+" errors"); err != nil {
+		return reply{}, err
+	}
+	var said strings.Builder
+	text, err := s.copyUntil(&said, s.mark+" end ")
+	if err != nil {
+		return reply{}, err
+	}
+	status, err := strconv.Atoi(text)
+	if err != nil {
+		return reply{}, fmt.Errorf("end of a script: %w", err)
+	}
+	return reply{said: strings.TrimSpace(said.String()), status: status}, nil
+}
+
+// copyUntil copies output up to a marker, and returns the rest of that line.
+func (s *session) copyUntil(out io.Writer, marker string) (rest string, err error) {
+	for {
+		line, err := s.lines.ReadBytes('\n')
+		if err != nil {
+			return "", err
 		}
-		if !begun {
-			begun = strings.TrimSpace(line) == "@etcdrill begin"
-			continue
-		}
-		if _, err := io.WriteString(out, line); err != nil {
-			return r, err
+		before, after, found := bytes.Cut(line, []byte(marker))
+		if _, err := out.Write(before); err != nil || found {
+			return string(bytes.TrimSpace(after)), err
 		}
 	}
 }

@@ -12,6 +12,7 @@ type TargetName string
 const (
 	TargetAddMember      TargetName = "addMember"
 	TargetAlarmDisarm    TargetName = "alarm:disarm"
+	TargetClientEnv      TargetName = "clientEnv"
 	TargetCompact        TargetName = "compact"
 	TargetCreateCluster  TargetName = "createCluster"
 	TargetDefrag         TargetName = "defrag"
@@ -46,6 +47,7 @@ const (
 	FlagClean     flagName = "clean"
 	FlagDowngrade flagName = "downgrade"
 	FlagFrom      flagName = "from"
+	FlagInstall   flagName = "install"
 	FlagInventory flagName = "inventory"
 	FlagKeep      flagName = "keep"
 	FlagLeast     flagName = "least"

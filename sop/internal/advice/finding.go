@@ -6,9 +6,9 @@ type Severity string
 // The severities. All but SeverityInfo need action, and make `status -check` fail.
 const (
 	SeverityCritical Severity = "critical" // the cluster does not serve, or data is at risk
-	SeverityError    Severity = "error"    // a member or a client is broken, or procedures refuse to run
+	SeverityError    Severity = "error"    // a member or a client is broken, or cannot be checked
 	SeverityWarning  Severity = "warning"  // everything serves, but the data, the quorum or a client is at risk
-	SeverityInfo     Severity = "info"     // nothing has to be done
+	SeverityInfo     Severity = "info"     // nothing threatens the data, the quorum or a client
 )
 
 // A Finding is one occurrence of a rule's failure. See Diagnosis for the fields.
@@ -20,13 +20,12 @@ type Finding struct {
 	Severity      Severity // overrides the rule's, if set
 	Cause         string   // likewise
 	Evidence      []string
-	// OnlyIf is a condition for the Remedy that only a person can check. Such a remedy is shown as
-	// a choice, so that nobody pastes it as the next step.
-	OnlyIf string
+	When          When // the Remedy applies
 }
 
 // A Choice is one way to resolve a finding. See Choice for the fields.
 type Choice struct {
 	Keeps, Loses string
 	Commands     []Command
+	OnlyIf       string
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/probe"
 )
 
@@ -57,6 +58,9 @@ func (c Client) Access(facts host.Facts) Access {
 	case VIPManager:
 		a = vipManagerAccess(facts.Files[c.Path].Content, env, args)
 	}
+	if facts.Units[c.Unit].EnvIncomplete {
+		a.Unknown = member.HiddenVariable(c.Unit)
+	}
 	if o, found := c.Override(facts); found {
 		if a.Endpoints = o.Endpoints; strings.HasSuffix(o.Name, "_URL") || strings.HasSuffix(o.Name, "_PROXY") {
 			a.Unknown = errors.New(o.Name + " sets the scheme and the login")
@@ -78,7 +82,7 @@ func patroniAccess(content []byte, env []string) Access {
 	}
 	setting := func(name, inFile string) string { return cmp.Or(lastValue(env, prefix+name), inFile) }
 	p.Scope, p.Namespace = cmp.Or(lastValue(env, "PATRONI_SCOPE"), p.Scope), cmp.Or(lastValue(env, "PATRONI_NAMESPACE"), p.Namespace)
-	a := Access{TLS: !p.Plain, Request: probe.Request{API: api, Reads: p.Prefix(), ListsMembers: !config.PatroniUsesProxies(p, env),
+	a := Access{TLS: !p.HTTP, Request: probe.Request{API: api, Reads: p.Prefix(), ListsMembers: !config.PatroniUsesProxies(p, env),
 		CA: setting("CACERT", p.CA), Cert: setting("CERT", p.Cert), Key: setting("KEY", p.Key),
 		User: setting("USERNAME", p.User), Password: setting("PASSWORD", p.Password)}}
 	if protocol := setting("PROTOCOL", ""); protocol != "" {

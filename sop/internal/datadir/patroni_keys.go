@@ -29,6 +29,12 @@ type PatroniState struct {
 	Paused   *bool  `json:"paused,omitempty"`    // nil if unknown
 }
 
+// Equal reports whether two states result in the same keys.
+func (s PatroniState) Equal(o PatroniState) bool {
+	samePause := s.Paused == o.Paused || s.Paused != nil && o.Paused != nil && *s.Paused == *o.Paused
+	return s.Prefix == o.Prefix && s.Leader == o.Leader && s.SystemID == o.SystemID && samePause
+}
+
 // LeaderKey returns the key that names the leader.
 func (s PatroniState) LeaderKey() string { return s.Prefix + "leader" }
 

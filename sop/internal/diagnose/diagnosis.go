@@ -14,7 +14,7 @@ import (
 
 // A Diagnosis is one known failure that was found in a cluster, with its remedy.
 type Diagnosis struct {
-	// ID names the rule that found it. docs/troubleshooting.md has an entry for each.
+	// ID names the rule that found it. docs/reference/diagnoses.md lists them.
 	ID       string          `json:"id"`
 	Severity advice.Severity `json:"severity"`
 	// Host is empty if the failure is not about one host.
@@ -26,7 +26,8 @@ type Diagnosis struct {
 	// Evidence is what else was seen: failed connections, errors in etcd's log, and differences
 	// between a member's data, its configuration, the member list and the inventory.
 	Evidence []string `json:"evidence,omitempty"`
-	// Manual is what a person has to do or decide before the remedy, if anything.
+	// Manual is what a person has to do or decide, if anything. The Remedy goes on from there.
+	// Commands that do something else are among the Choices.
 	Manual string `json:"manual,omitempty"`
 	// Loses says which data the remedy discards. It is empty if nothing is lost.
 	Loses string `json:"loses,omitempty"`
@@ -66,8 +67,9 @@ type Rule struct {
 
 // Rules is the table of known failures, in the order in which they have to be repaired.
 func Rules() []Rule {
-	return slices.Concat(inventoryRules(), accessRules(), SettingsRules(), withEvidence(quorumRules()), copyRules(), withEvidence(memberRules()), withEvidence(membershipRules()),
-		healthRules(), storageRules(), clientProbeRules(), clientRules(), authRules(), maintenanceRules(), trendRules(), []Rule{blockedRule(), runRule()})
+	return slices.Concat(inventoryRules(), accessRules(), SettingsRules(), withEvidence(quorumRules()), copyRules(),
+		withEvidence(memberRules()), withEvidence(membershipRules()), healthRules(),
+		storageRules(), clientProbeRules(), clientRules(), authRules(), maintenanceRules(), trendRules(), []Rule{blockedRule(), runRule()})
 }
 
 // DiagnosisIDs returns the IDs that a Diagnosis can have.
@@ -92,7 +94,7 @@ func ApplyRules(v view.View) []Diagnosed {
 		for _, f := range found {
 			f.Severity, f.Loses = cmp.Or(f.Severity, r.Severity), lossesWithMissingWrites(f, v)
 			if r.showsEvidence {
-				f.Evidence = evidenceOn(v, f.Host)
+				f.Evidence = evidenceFor(v, f)
 			}
 			all = append(all, Diagnosed{r, f})
 		}
@@ -123,14 +125,18 @@ func ApplyRules(v view.View) []Diagnosed {
 }
 
 // isExplained reports whether one of the diagnoses accounts for a safeguard's refusal.
-func isExplained(all []Diagnosed, safeguard string) bool {
-	return slices.ContainsFunc(all, func(d Diagnosed) bool { return d.Explains(safeguard) })
+func isExplained(all []Diagnosed, s plan.Safeguard) bool {
+	return slices.ContainsFunc(all, func(d Diagnosed) bool {
+		if s.Name == postgresSound && (d.Severity == advice.SeverityInfo || !slices.Contains(s.Also, d.Host)) {
+			return false // that client works, or belongs to another PostgreSQL cluster
+		}
+		return d.Explains(s.Name)
+	})
 }
 
-// Explains reports whether the diagnosis is a reason for a safeguard to refuse. One of severity info
-// never is.
+// Explains reports whether the diagnosis is a reason for a safeguard to refuse.
 func (d Diagnosed) Explains(safeguard string) bool {
-	return d.Severity != advice.SeverityInfo && slices.Contains(d.Rule.explains, safeguard)
+	return slices.Contains(d.Rule.explains, safeguard)
 }
 
 // blockedRule covers the failures that have no rule of their own.
@@ -145,12 +151,21 @@ func unexplainedFailures(v view.View, known []Diagnosed) (all []advice.Finding) 
 		return nil
 	}
 	for _, s := range statusSafeguards(v) {
-		if err := s.Holds(v); err != nil && !plan.IsHiddenError(err) && !isExplained(known, s.Name) {
+		if err := s.Holds(v); err != nil && !plan.IsHiddenError(err) && !isExplained(known, s) {
 			r, _ := errors.AsType[*plan.Refusal](plan.AsRefusal(s, err))
-			all = append(all, advice.Finding{Host: r.Host, Message: s.Name + ": " + plan.DescribeFound(err), Manual: r.Hint})
+			f := advice.Finding{Host: r.Host, Message: s.Name + ": " + plan.DescribeFound(err), Manual: r.Hint}
+			if concernsOnlyProcedures(s.Name) {
+				f.Severity = advice.SeverityInfo
+			}
+			all = append(all, f)
 		}
 	}
 	return all
+}
+
+// concernsOnlyProcedures reports whether the cluster and its clients are safe although a safeguard fails.
+func concernsOnlyProcedures(safeguard string) bool {
+	return slices.Contains([]string{"no-kubeadm", "ca", "own-references", "references-editable"}, safeguard)
 }
 
 // ToDiagnosis returns the form that reports use, with the commands formatted for the caller. A problem
@@ -158,15 +173,15 @@ func unexplainedFailures(v view.View, known []Diagnosed) (all []advice.Finding) 
 func (d Diagnosed) ToDiagnosis(v view.View, caller advice.Caller) Diagnosis {
 	var choices []Choice
 	remedy, loses := d.Remedy, d.Loses
-	if d.OnlyIf != "" && len(remedy) > 0 {
-		choices = []Choice{{Keeps: "the current data", Loses: loses, Commands: advice.FormatCommands(caller, v, remedy), OnlyIf: d.OnlyIf}}
+	if condition := d.Condition(); condition != "" {
+		choices = []Choice{{Keeps: "the data that is left", Loses: loses, Commands: advice.FormatCommands(caller, v, remedy), OnlyIf: condition}}
 		remedy, loses = nil, ""
 	}
 	if len(remedy) == 0 && d.Severity != advice.SeverityInfo {
 		remedy = []advice.Command{advice.CheckAgain()}
 	}
 	for _, c := range d.Choices {
-		choices = append(choices, Choice{Keeps: c.Keeps, Loses: c.Loses, Commands: advice.FormatCommands(caller, v, c.Commands)})
+		choices = append(choices, Choice{Keeps: c.Keeps, Loses: c.Loses, Commands: advice.FormatCommands(caller, v, c.Commands), OnlyIf: c.OnlyIf})
 	}
 	return Diagnosis{ID: d.Rule.ID, Severity: d.Severity, Host: d.Host, Message: d.Message, Cause: cmp.Or(d.Cause, d.Rule.Cause),
 		Evidence: d.Evidence, Manual: d.Manual, Loses: loses, Remedy: advice.FormatCommands(caller, v, remedy), Choices: choices}
@@ -191,8 +206,10 @@ func (d Diagnosis) Text() string {
 	b.WriteString(Explanation(d))
 	for i, c := range d.Choices {
 		head, text := fmt.Sprintf("  choice %d: ", i+1), "keep "+c.Keeps
-		if c.OnlyIf != "" {
+		if c.OnlyIf != "" && len(d.Choices) == 1 {
 			head, text = "  only if ", c.OnlyIf+":"
+		} else if c.OnlyIf != "" {
+			text = "only if " + c.OnlyIf + ": " + text
 		}
 		b.WriteString(plan.WrapText(head, "    ", view.Plain(text, false)))
 		if c.Loses != "" {

@@ -1,6 +1,10 @@
 package diagnose
 
 import (
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -8,11 +12,21 @@ import (
 // unknownCause is the cause of a finding that has no evidence for one.
 const unknownCause = "The cause is not known."
 
-// evidenceOn returns the evidence about the member on a host, or about all if the name is empty.
-func evidenceOn(v view.View, name string) (lines []string) {
-	for _, s := range view.MemberStates(v) {
-		if name == "" || s.Host == name {
-			lines = append(lines, health.Evidence(v, s)...)
+// unknownCauseWith adds what is known, or what the cause may be.
+func unknownCauseWith(text string) string {
+	return strings.TrimSuffix(unknownCause, ".") + ": " + text + "."
+}
+
+// evidenceFor returns the evidence about the member on a finding's host, or about all members if it
+// has none. It leaves out what the message says already.
+func evidenceFor(v view.View, f advice.Finding) []string {
+	lines := f.Evidence
+	for _, s := range view.MemberStatesWhere(v, func(s view.MemberState) bool { return f.Host == "" || s.Host == f.Host }) {
+		for _, line := range health.Evidence(v, s) {
+			isQuoted := s.Crash.Line != "" && strings.HasSuffix(line, s.Crash.Line) && strings.Contains(f.Message, s.Crash.Line)
+			if !isQuoted && !strings.Contains(f.Message, line) && !slices.Contains(lines, line) {
+				lines = append(lines, line)
+			}
 		}
 	}
 	return lines
@@ -24,4 +38,45 @@ func withEvidence(rules []Rule) []Rule {
 		rules[i].showsEvidence = true
 	}
 	return rules
+}
+
+// explainConnection sets a finding's cause and manual step from the error of a connection to a port,
+// which is "peer" or "client". A refusal or a timeout does not show why it happens.
+func explainConnection(f *advice.Finding, c health.FailedConnection, port string) {
+	target := view.HostOfURL(c.To)
+	route := "the firewall and the routes between " + c.From + " and " + target
+	if view.IsHostName(target) {
+		route = "the address of " + target + " in /etc/hosts or DNS on " + c.From + ", and " + route
+	}
+	switch failed := func(kind view.ConnFailure) bool { return view.HostFailedWith(c.Problem, kind) }; {
+	case failed(view.FailedNameLookup):
+		f.Cause, f.Manual = "A host name cannot be resolved.", "Correct /etc/hosts or DNS, so that "+c.From+" can resolve "+target+"."
+	case failed(view.FailedTLS), failed(view.FailedHandshake):
+		f.Cause = unknownCauseWith("the " + port + " port is open, but the TLS handshake fails")
+		f.Manual = "Compare the TLS settings and files on " + target + " with those of the other members."
+	case failed(view.FailedRefused):
+		f.Cause = unknownCauseWith("a connection to a " + port + " port is refused")
+		f.Manual = "Check that listen-" + port + "-urls has the address of that " + port + " port. Then check " + route + "."
+	case failed(view.FailedNoAnswer):
+		f.Cause, f.Manual = unknownCauseWith("a connection to a "+port+" port times out"), "Check "+route+", for the "+port+" port."
+	default:
+		f.Cause, f.Manual = unknownCause, "Check "+route+", for the "+port+" port."
+	}
+}
+
+// explainPeerConnections adds failed connections between members to a finding, and explains the first.
+func explainPeerConnections(f *advice.Finding, failed []health.FailedConnection) {
+	for _, c := range failed {
+		f.Message += "; " + c.String()
+	}
+	explainConnection(f, failed[0], "peer")
+}
+
+// explainClientConnection explains why the admin host cannot connect to a member that runs.
+func explainClientConnection(f *advice.Finding, v view.View, s view.MemberState) {
+	explainConnection(f, health.FailedConnection{From: "the admin host", To: v.ClientURL(s.Host), Problem: s.Report.Problem}, "client")
+	if !view.FailedWith(s.Report, view.FailedTLS, view.FailedHandshake) {
+		f.Manual += " With -tunnel, etcdrill connects through SSH."
+		f.Remedy = []advice.Command{advice.CheckAgain().With(advice.FlagTunnel)}
+	}
 }

@@ -1,15 +1,19 @@
 package diagnose_test
 
 import (
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
+	"github.com/etcdrill/etcdrill/sop/internal/etcdclient"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
@@ -48,12 +52,18 @@ func TestLostQuorumHasNoDefaultCause(t *testing.T) {
 		}
 		d := diagnosesByID(v)[health.QuorumLost]
 		require.Equal(g.T, "The cause is not known.", d.Cause)
-		require.NotContains(g.T, d.Manual, "comes back by itself")
+		require.Empty(g.T, d.Evidence)
 
-		view.HostOrZero(v, fake.Hosts[0]).Facts.Dials[fake.Hosts[1]+":2380"] = "connection refused"
-		d = diagnosesByID(v)[health.QuorumLost]
-		require.Contains(g.T, d.Manual, "Restore the connections")
-		require.Equal(g.T, []string{fake.Hosts[0] + " cannot connect to " + fake.Hosts[1] + ":2380: connection refused"}, d.Evidence)
+		for problem, cause := range map[string]string{
+			"connection refused":        "The cause is not known: a connection to a peer port is refused.",
+			"connection timed out":      "The cause is not known: a connection to a peer port times out.",
+			"Name or service not known": "A host name cannot be resolved.",
+		} {
+			view.HostOrZero(v, fake.Hosts[0]).Facts.Dials[fake.Hosts[1]+":2380"] = problem
+			d = diagnosesByID(v)[health.QuorumLost]
+			require.Equal(g.T, cause, d.Cause)
+			require.Equal(g.T, []string{fake.Hosts[0] + " cannot connect to " + fake.Hosts[1] + ":2380: " + problem}, d.Evidence)
+		}
 	})
 }
 
@@ -61,10 +71,104 @@ func TestIdentityIsShownSideBySide(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		h := fake.Hosts[2]
-		require.Empty(g.T, health.IdentityDifferences(g.Examine(), view.MemberStateOn(g.Examine(), h)))
-		g.EditConf(h, `peer-urls: "https://`+h+":2380", `peer-urls: "https://`+h+":2390")
-		want := "peer URL of " + h + ": https://" + h + ":2380 in its data and the member list and the inventory; https://" + h + ":2390 in its configuration"
-		require.Equal(g.T, []string{want}, diagnosesByID(g.Examine())["peer-url-wrong"].Evidence)
+		require.Empty(g.T, health.Differences(g.Examine(), view.MemberStateOn(g.Examine(), h)))
+		g.EditConf(h, `advertise-peer-urls: "https://`+h+":2380", `advertise-peer-urls: "https://`+h+":2390")
+		want := "peer URL of " + h + ": https://" + h + ":2380 in its data and the member list and the inventory; " +
+			"https://" + h + ":2390 in initial-advertise-peer-urls of " + config.ConfPath
+		require.Contains(g.T, diagnosesByID(g.Examine())["peer-url-wrong"].Message, want)
+		require.Equal(g.T, []string{"repairMember " + h}, g.FollowAdvice())
+
+		time.Sleep(time.Minute)
+		g.ReplaceInConf(h, "listen-client-urls", "# listen-client-urls")
+		require.Contains(g.T, diagnosesByID(g.Examine())["client-url-wrong"].Message, "http://localhost:2379 in listen-client-urls")
+		require.Equal(g.T, []string{"repairMember " + h}, g.FollowAdvice())
+	})
+}
+
+func TestCommandsFollowAManualStepOnlyIfTheyContinueIt(t *testing.T) {
+	start := []advice.Command{advice.Run(advice.TargetStartMember, "db1")}
+	for want, f := range map[string]advice.Finding{
+		"  first  Mount it.\n  only if you cannot do that:\n    run    etcdrill startMember db1\n": {Manual: "Mount it.", Remedy: start},
+		"  first  Mount it.\n  run    etcdrill startMember db1\n":                                  {Manual: "Mount it.", Remedy: start, When: advice.Afterwards()},
+		"  first  Mount it.\n  run    etcdrill status\n":                                           {Manual: "Mount it.", Remedy: []advice.Command{advice.CheckAgain()}},
+		"  only if it is up:\n    run    etcdrill startMember db1\n":                               {Remedy: start, When: advice.OnlyIf("it is up")},
+	} {
+		_, got, _ := strings.Cut(diagnose.Diagnosed{Finding: f}.ToDiagnosis(view.View{}, advice.Caller{}).Text(), "\n")
+		require.Equal(t, want, got)
+	}
+}
+
+func TestMembersThatExitAreNotJustStartedAgain(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		c := &remedyCase{Rig: g, m: g.World.Machines[fake.Hosts[2]]}
+		g.World.Machines[fake.Hosts[1]].Kill()
+		c.exitsWith("open " + view.BackendPath(config.DefaultDataDir) + ": permission denied")
+		due := fake.Due(c.status())
+		require.Equal(g.T, health.QuorumLost, due[0].Rule.ID)
+		require.Empty(g.T, due[0].Remedy)
+		require.Contains(g.T, strings.Join(due[0].Evidence, "\n"), "permission denied")
+		require.Contains(g.T, due[1].Remedy[0].Shell, "chown")
+	})
+}
+
+func TestStrayProcessIsStoppedByItsID(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		c := &remedyCase{Rig: g, m: g.World.Machines[fake.Hosts[2]]}
+		c.exitsWith("listen tcp 0.0.0.0:2379: bind: address already in use")
+		remedyWith := func(p host.Process) []advice.Command {
+			v := c.status()
+			i := slices.IndexFunc(v.Hosts, func(h view.HostView) bool { return h.Name == c.m.Name })
+			v.Hosts[i].Facts.Processes = map[string][]host.Process{"etcd": {p}}
+			return fake.Due(v)[0].Remedy
+		}
+		require.Equal(g.T, "kill 77", remedyWith(host.Process{PID: 77, Args: []string{"etcd"}})[0].Shell)
+		require.Len(g.T, remedyWith(host.Process{PID: 77, Args: []string{"etcd"}, Unit: "other.service"}), 1)
+		require.Len(g.T, remedyWith(host.Process{PID: 77, Args: []string{"etcd", "--listen-client-urls=http://a:1", "--listen-peer-urls=http://a:2"}}), 1)
+		require.Len(g.T, remedyWith(host.Process{PID: 77, Args: []string{"etcd", "grpc-proxy", "start"}}), 1)
+		c.exitsWith("listen tcp 10.10.10.13:2379: bind: address already in use")
+		require.Len(g.T, remedyWith(host.Process{PID: 77, Args: []string{"etcd", "--listen-client-urls=http://10.9.9.9:2379"}}), 1)
+	})
+}
+
+func TestClockAndQuotaStopOnlyWhatDependsOnThem(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		g.World.Machines[fake.Hosts[1]].Skew = time.Minute
+		require.Contains(g.T, diagnosesByID(g.Examine()), "clock-skew")
+		require.Empty(g.T, dueIDs(g.Examine()))
+		g.Refusal(g.Operator(), procedure.RotateCerts{Since: time.Now()}, "clocks")
+		g.Waste(7<<30, fake.Hosts[1])
+		g.Refusal(g.Operator(), procedure.AddMember{Host: fake.Hosts[3]}, "quota-headroom")
+		g.Must(procedure.Restart{Since: time.Now()})
+	})
+}
+
+func TestRatesAreAveragesSinceTheStart(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		v := g.Examine()
+		for _, c := range []struct {
+			uptime  time.Duration
+			metrics etcdclient.Health
+			want    string
+		}{
+			{time.Hour, etcdclient.Health{LeaderChanges: 17}, "leader-changes"},
+			{time.Hour, etcdclient.Health{LeaderChanges: 16}, ""},
+			{time.Minute, etcdclient.Health{LeaderChanges: 17, Requests: 100, FailedRequests: 100}, ""},
+			{time.Hour, etcdclient.Health{Requests: 9_000, FailedRequests: 100}, "requests-failing"},
+			{time.Hour, etcdclient.Health{Requests: 11_000, FailedRequests: 100}, ""},
+			{time.Hour, etcdclient.Health{FailedProposals: 18_001}, "requests-failing"},
+			{time.Minute, etcdclient.Health{OpenFiles: 900, MaxFiles: 1024}, "open-files-high"},
+			{time.Minute, etcdclient.Health{OpenFiles: 800, MaxFiles: 1024}, ""},
+		} {
+			reported := view.ReportedHealth(v.Looks[0])
+			c.metrics.Started, c.metrics.Peers = v.Taken.Add(-c.uptime), reported.Peers
+			*reported = c.metrics
+			require.Equal(g.T, c.want, strings.Join(slices.Collect(maps.Keys(diagnosesByID(v))), " "), "%+v", c)
+			require.Empty(g.T, dueIDs(v))
+		}
 	})
 }
 
@@ -147,6 +251,17 @@ func TestLogLevelStopsNothing(t *testing.T) {
 	})
 }
 
+func TestStateNewIsNoFinding(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		g.EditConf(fake.Hosts[1], `"existing"`, `"new"`)
+		require.Empty(g.T, diagnosesByID(g.Examine()))
+		require.Empty(g.T, diagnose.ReportOf(g.Examine()).Findings)
+		g.EditConf(fake.Hosts[1], fake.Hosts[2]+":2380", "10.9.9.9:2380")
+		require.Contains(g.T, diagnosesByID(g.Examine()), "endpoints-outdated")
+	})
+}
+
 func TestTrendsAreNotes(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
@@ -163,5 +278,17 @@ func TestTrendsAreNotes(t *testing.T) {
 			require.Contains(g.T, diagnosesByID(v), id)
 		}
 		require.Empty(g.T, dueIDs(v))
+	})
+}
+
+func TestStoppedVIPManagerOnAReplicaNeedsAction(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.WithClients(3)
+		require.Empty(g.T, fake.Due(g.Examine()))
+		replica := g.World.Machines[fake.PgHosts[1]]
+		replica.VIP.On = false
+		due := fake.Due(g.Examine())
+		require.Len(g.T, due, 1)
+		require.Contains(g.T, due[0].Message, "vip-manager on "+replica.Name+" is stopped")
 	})
 }

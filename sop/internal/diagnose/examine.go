@@ -59,7 +59,7 @@ func Investigate(ctx context.Context, s *observe.Site, v view.View) view.View {
 	if missing, _ := guard.InventoryDrift(v); len(missing) > 0 {
 		view.SetDepartingHosts(&v.Admin, s.DepartingHosts())
 	}
-	v = s.CheckOnlyPatroni(ctx, s.SurveyCopies(ctx, s.InvestigateHosts(ctx, v)))
+	v = s.CheckOnlyPatroni(ctx, s.FindMisplacedData(ctx, s.SurveyCopies(ctx, s.InvestigateHosts(ctx, v))))
 	var lost []string // the remedies set their data aside
 	for _, state := range view.MemberStatesWhere(v, view.MemberState.HasLostData) {
 		lost = append(lost, state.Host)

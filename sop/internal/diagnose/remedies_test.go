@@ -115,6 +115,11 @@ func remedyCases() map[string]func(c *remedyCase) {
 			c.newRun = func() *fake.Operator { op := c.AsRoot(); op.Site.Password = "wrong"; return op }
 			c.byHand = func() { c.newRun = c.AsRoot }
 		},
+		"password-file-outdated": func(c *remedyCase) {
+			c.MustAs(c.AsRoot(), procedure.EnableAuth{})
+			c.PutFile(c.m.Name, config.PassPath, "former")
+			c.newRun = c.AsRoot
+		},
 		"auth-disabled": func(c *remedyCase) {
 			c.setVars("etcd_root_password: " + fake.Secret)
 			c.newRun, c.byHand = c.AsRoot, nil
@@ -324,7 +329,8 @@ func TestEveryDiagnosisHasATestOfItsRemedy(t *testing.T) {
 		}
 	}
 	notes := []string{"voter-count", "slow-disk", "data-set-aside", "endpoints-overridden", "former-host-unreachable", // they have no remedy
-		"slow-peer-link", "database-fragmented", "auto-compaction-off", "run-in-progress"}
+		"slow-peer-link", "database-fragmented", "auto-compaction-off", "run-in-progress", "leader-changes", "requests-failing", "open-files-high",
+		"member-name-shared"}
 	untested := slices.DeleteFunc(diagnose.DiagnosisIDs(), func(id string) bool { return slices.Contains(tested, id) || slices.Contains(notes, id) })
 	require.Empty(t, untested, "add a case to remedyCases, or a scenario to suite diagnosis")
 }

@@ -24,18 +24,30 @@ func recoverVoters(v view.View, down []view.MemberState) advice.Finding {
 	if len(v.LivingVoters()) >= view.Quorum(view.ClusterSize(v)) {
 		f.Message = fmt.Sprintf("no quorum: %s, but they have no leader", votersAnswering(v))
 	}
+	// A start does not help a member that exits for a known reason. Its own diagnosis says what does.
+	exits := func(s view.MemberState) bool {
+		return s.Crash.Line != "" && !s.HasLostData() && !health.IsRepairable(v, s)
+	}
 	start := slices.DeleteFunc(slices.Clone(down), func(s view.MemberState) bool {
-		return !s.Reachable || s.HasLostData() || s.Unit.Runs() && s.Crash.Kind == view.CrashNone || health.IsDisconnected(v, s.Host)
+		return !s.Reachable || s.HasLostData() || exits(s) || !s.AwaitsStart() && s.Crash.Kind == view.CrashNone || health.IsDisconnected(v, s.Host)
 	})
 	repair := view.MemberStatesWhere(v, func(s view.MemberState) bool { return health.IsRepairable(v, s) && !health.IsDisconnected(v, s.Host) })
 	cutOff := view.MemberStatesWhere(v, func(s view.MemberState) bool { return health.IsDisconnected(v, s.Host) })
 	usable := view.MemberStatesWhere(v, func(s view.MemberState) bool {
 		return (s.Alive || s.Reachable && s.IsExpected(v) && !s.HasLostData()) && !s.Member.Learner && !health.IsDisconnected(v, s.Host)
 	})
-	const reconnect = "Restore the connections between the members' peer ports. Do not restore a snapshot: the cluster comes back by itself."
+	const dataIntact = " Do not restore a snapshot: a majority still has its data."
+	reconnect := func() {
+		f.Cause, f.Manual = unknownCauseWith("connections to the peer ports time out"), "Check the network between the members' peer ports."
+		if failed := failedPeerConnections(v); len(failed) > 0 {
+			explainConnection(&f, failed[0], "peer")
+		}
+		f.Manual += dataIntact
+	}
 	switch {
 	case len(cutOff) > 0 && len(usable) < view.Quorum(view.ClusterSize(v)):
-		f.Message, f.Manual = f.Message+"; "+view.JoinHosts(cutOff)+" cannot connect to the other hosts", reconnect
+		f.Message += "; " + view.JoinHosts(cutOff) + " cannot connect to the other hosts"
+		reconnect()
 	case len(procedure.HostsWithExpiredCerts(v)) == len(v.Wanted.Hosts) && WouldRefuse(v, advice.Run(advice.TargetRotateCerts)) == nil && len(start) == 0:
 		f.Message, f.Remedy = f.Message+": their certificates have expired", []advice.Command{advice.Run(advice.TargetRotateCerts)}
 	case len(repair) > 0:
@@ -45,10 +57,12 @@ func recoverVoters(v view.View, down []view.MemberState) advice.Finding {
 		f.Remedy = []advice.Command{advice.Run(advice.TargetRepairMember, view.JoinHosts(both))}
 	case len(start) > 0:
 		f.Remedy = []advice.Command{advice.Run(advice.TargetStartMember, view.JoinHosts(start))}
+	case slices.ContainsFunc(down, exits):
+		f.Manual = "Repair the members that exit, as their diagnoses say." + dataIntact
 	case len(cutOff) == 0 && slices.ContainsFunc(down, func(s view.MemberState) bool { return s.Reachable && health.DataNeedsRoot(v, s.Host) }):
 		return needsRootFinding(f.Message)
-	case len(cutOff) > 0 || hasFailedPeerConnection(v):
-		f.Manual = reconnect
+	case len(cutOff) > 0 || len(failedPeerConnections(v)) > 0:
+		reconnect()
 	default:
 		f.Cause, f.Manual = unknownCause, readLogsHint(v)
 	}
@@ -74,15 +88,7 @@ func rebuildCluster(v view.View) advice.Finding {
 			survivors++
 		}
 	}
-	f := advice.Finding{Message: fmt.Sprintf("no quorum: %s, and the others cannot be started", votersAnswering(v))}
-	if len(lost) > 0 {
-		f.Message = fmt.Sprintf("no quorum: %s, and the host or the data of %s is missing or damaged", votersAnswering(v), strings.Join(lost, ", "))
-		f.Manual = "If you can bring back the host or mount the data disk of " + strings.Join(lost, " or ") + ", do that and run status again: nothing is lost then. " +
-			"Run the commands only if they are gone for good; they build a new cluster."
-	}
-	if len(gone) > 0 {
-		f.Manual += " A host that does not answer may still run etcd: make sure that etcd is stopped on " + strings.Join(gone, ", ") + ", and never starts there again."
-	}
+	f := lostMajority(v, lost, gone)
 	saved := v.Admin.Snapshot
 	ours := saved != nil && saved.ClusterID == view.OwnClusterID(v)
 	backups := ownBackups(v)
@@ -93,12 +99,13 @@ func rebuildCluster(v view.View) advice.Finding {
 	unread := survivors > 0 && !slices.ContainsFunc(candidates, copies.Copy.Usable)
 	switch {
 	case survivors > 0 && ours && saved.Survivor && procedure.UntouchedSince(v, saved.Taken):
-		f.Remedy = adviseRestore(v, saved.Path)
+		// The hosts were given up when that snapshot was saved.
+		f.Manual, f.When, f.Remedy = fencingHint(gone), advice.Afterwards(), adviseRestore(v, saved.Path)
 	case usable && !unread && (best.Kind == copies.Database || best.Kind == copies.SetAside || best.Kind == copies.Running && view.DataLossAtRestart(v, best.Host) != ""):
 		f.Message += "; the best copy is " + best.String()
 		f.Loses, f.Remedy = "writes that are not in that database, such as those in a WAL that etcd cannot replay", adviseRestoreFrom(v, best, health.MajorityLost)
 		if ours && !best.Verified {
-			f.Manual += " If that database turns out to be damaged, restore " + saved.Path + "."
+			f.Message += "; if that database turns out to be damaged, " + saved.Path + " is the next best"
 		}
 		return f
 	case survivors > 0 && (unread || best.Kind != copies.Snapshot):
@@ -117,7 +124,8 @@ func rebuildCluster(v view.View) advice.Finding {
 		f.Remedy = slices.Concat(adviseStopAll(v), adviseRestore(v, saved.Path))
 		return f
 	default:
-		f.Manual += " No snapshot is known here. If you have a backup, run restore with that file instead. If the cluster was moved, correct the inventory."
+		f.Manual = strings.TrimSpace(f.Manual + " No snapshot is known here. If you have a backup, run restore with that file. If the cluster was moved, correct the inventory.")
+		f.When = advice.OnlyIf("the data is gone for good, and there is no backup")
 		f.Loses = "all data: the new cluster is empty"
 		f.Remedy = append(adviseForgetHosts(v), adviseEmptyCluster(v, len(gone) > 0, len(candidates) > 0))
 	}
@@ -132,6 +140,40 @@ func rebuildCluster(v view.View) advice.Finding {
 		f.Loses = cmp.Or(strings.Join(losses, "; also "), "nothing that the remaining members have")
 	}
 	return f
+}
+
+// lostMajority describes the loss of some hosts or their data, without a remedy. Those in gone cannot be
+// reached. A new cluster is only an alternative while any of them may come back.
+func lostMajority(v view.View, lost, gone []string) advice.Finding {
+	if len(lost) == 0 {
+		return advice.Finding{Message: fmt.Sprintf("no quorum: %s, and the others cannot be started", votersAnswering(v)), Cause: unknownCause}
+	}
+	f := advice.Finding{Message: fmt.Sprintf("no quorum: %s, and the host or the data of %s is missing or damaged", votersAnswering(v), strings.Join(lost, ", "))}
+	var steps []string
+	if len(gone) > 0 {
+		steps = append(steps, "Bring "+strings.Join(gone, ", ")+" back and run status again: nothing is lost then.")
+	}
+	elsewhere := view.MemberStatesWhere(v, func(s view.MemberState) bool { return health.DataMayBeElsewhere(v, s) })
+	if len(elsewhere) > 0 {
+		steps = append(steps, findDataHint(v, elsewhere...))
+	}
+	if len(steps) > 0 {
+		f.Cause = unknownCauseWith("a host that is down may come back, and missing data may be on a disk that is not mounted or in another directory")
+		condition := "the data of " + strings.Join(lost, ", ") + " is gone for good"
+		if len(gone) > 0 {
+			condition += ", and etcd on " + strings.Join(gone, ", ") + " is stopped and never starts again"
+		}
+		f.Manual, f.When = strings.Join(steps, " "), advice.OnlyIf(condition)
+	}
+	return f
+}
+
+// fencingHint is the step that has to precede a new cluster, if some hosts cannot be reached.
+func fencingHint(gone []string) string {
+	if len(gone) == 0 {
+		return ""
+	}
+	return "A host that does not answer may still run etcd: make sure that etcd is stopped on " + strings.Join(gone, ", ") + ", and never starts there again."
 }
 
 // adviseEmptyCluster replaces what is left of the cluster with an empty one.
@@ -165,10 +207,10 @@ func withEmptyRebuild(v view.View, f advice.Finding) advice.Finding {
 	}
 	f.Message += "; " + evidence + " has only Patroni's keys"
 	f.Choices = []advice.Choice{
-		{Keeps: "etcd's keys, users and roles; the latest primary of each PostgreSQL cluster stays the primary", Loses: f.Loses, Commands: f.Remedy},
-		{Keeps: "each running primary, which writes Patroni's keys and its present configuration to an empty cluster",
-			Loses:    loses + "; where Patroni has demoted the primary, another instance with the same data may be promoted",
-			Commands: slices.Concat(adviseStopAll(v), adviseForgetHosts(v), []advice.Command{create})},
+		{Keeps: "etcd's keys, users and roles; the latest primary of each PostgreSQL cluster stays the primary", Loses: f.Loses, Commands: f.Remedy, OnlyIf: f.Condition()},
+		{Keeps: "each latest primary, which writes Patroni's keys and its present configuration to an empty cluster",
+			Loses:    loses,
+			Commands: slices.Concat(adviseStopAll(v), adviseForgetHosts(v), []advice.Command{create}), OnlyIf: f.Condition()},
 	}
 	f.Loses, f.Remedy = "", nil
 	return f
@@ -242,7 +284,7 @@ func adviseRestore(v view.View, file string) []advice.Command {
 		}
 	}
 	restore := advice.Run(advice.TargetRestore, file)
-	if v.Linear && (!health.HasSplitBrain(v) || len(guard.ReachableHostNames(v)) >= view.Quorum(len(v.Wanted.Hosts))) { // the hosts that are left can form the new cluster
+	if v.Linear && (!health.ServesOtherHistory(v) || len(guard.ReachableHostNames(v)) >= view.Quorum(len(v.Wanted.Hosts))) { // the hosts that are left can form the new cluster
 		return []advice.Command{restore.WithWaivers(health.MajorityLost, append(advice.WaiversPerHost("unreachable", unfenced), advice.WaiversPerHost("unfenced", strays)...)...)}
 	}
 	return append(adviseForgetHosts(v), restore.WithWaivers(health.MajorityLost, advice.WaiversPerHost("unfenced", unfenced)...))

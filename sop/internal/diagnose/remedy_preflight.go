@@ -49,6 +49,8 @@ func ProcedureOf(a advice.Command, v view.View) (plan.Procedure, bool) {
 		return procedure.ReloadConfig{Only: strings.FieldsFunc(only, func(r rune) bool { return r == ',' }), Settings: a.Has(advice.FlagSettings), Restart: a.Has(advice.FlagRestart), VIPs: a.Has(advice.FlagVIPs), Since: v.Taken}, true
 	case advice.TargetUpgrade:
 		return procedure.Upgrade{Version: arg, Down: a.Has(advice.FlagDowngrade)}, true
+	case advice.TargetClientEnv:
+		return procedure.InstallClientEnv{}, a.Has(advice.FlagInstall)
 	case advice.TargetCompact:
 		return procedure.Compact{Revision: v.Revision()}, true
 	case advice.TargetDefrag:
@@ -172,6 +174,10 @@ func withholdRefused(v view.View, all []Diagnosed) []Diagnosed {
 		if d.Rule.ID == health.ClusterUnreachable && at < 0 && (mayRun > 0 || len(health.StrayHosts(v)) > 0) { // no member may be started
 			first = cmp.Or(first, d.Rule.ID)
 		}
+		asksForRoot := slices.ContainsFunc(d.Remedy, func(a advice.Command) bool { return a.Has(advice.FlagSudo) })
+		if d.Severity == advice.SeverityCritical && at < 0 && asksForRoot { // any other remedy would be a guess
+			first = cmp.Or(first, d.Rule.ID)
+		}
 		if at < 0 {
 			continue
 		}
@@ -219,30 +225,52 @@ func withholdRefused(v view.View, all []Diagnosed) []Diagnosed {
 }
 
 func obstacleText(r *plan.Refusal) string {
-	return fmt.Sprintf("safeguard %s would refuse it now: %s.", r.Safeguard, strings.TrimSpace(r.Found+guard.ColonSuffix(r.Hint)))
+	return fmt.Sprintf("safeguard %s would refuse it now: %s.", r.Safeguard, strings.TrimSpace(plan.ShortenRPCErrors(r.Found)+guard.ColonSuffix(r.Hint)))
 }
 
 // shorten ends a remedy before a later call that would be refused, if a removal has made progress
-// by then and has cost no voter. Otherwise it returns that refusal.
+// by then and has cost no voter. Otherwise it returns the refusal that is in the way.
 func shorten(f *advice.Finding, v view.View) *plan.Refusal {
 	at, r := LaterRefusal(v, f.Remedy)
-	if r == nil || !f.Remedy[at-1].Calls(advice.TargetRemoveMember, advice.TargetAddMember) || costsVoter(v, f.Remedy[:at]) {
+	if r == nil || !f.Remedy[at-1].Calls(advice.TargetRemoveMember, advice.TargetAddMember) {
 		return r
 	}
-	f.Manual, f.Remedy = strings.TrimSpace(f.Manual+" Afterwards, status says how to go on."), f.Remedy[:at]
+	for _, s := range removedForGood(v, f.Remedy[:at]) {
+		if !mustRebuild(v, s) {
+			return r
+		}
+		// A corrupt member harms the cluster for as long as it is in it.
+		if obstacle := obstacleOnHost(v, f.Remedy, s.Host); obstacle != nil && view.DivergenceEvidence(v, s.Host) == nil {
+			return obstacle
+		}
+	}
+	f.Remedy = append(f.Remedy[:at:at], advice.CheckAgain())
 	return nil
 }
 
-// costsVoter reports whether some calls remove a voter that serves the cluster's data, or whose data
-// may be intact, and do not add it again.
-func costsVoter(v view.View, calls []advice.Command) bool {
-	return slices.ContainsFunc(view.MemberStates(v), func(s view.MemberState) bool {
+// removedForGood returns the voters that some calls remove from hosts that are up, and do not add again.
+func removedForGood(v view.View, calls []advice.Command) []view.MemberState {
+	return view.MemberStatesWhere(v, func(s view.MemberState) bool {
 		isCalled := func(target advice.TargetName) bool {
 			return slices.ContainsFunc(calls, func(a advice.Command) bool { return a.Calls(target) && a.Operand() == s.Host })
 		}
-		useful := s.Listed && !view.IsJoining(s.Member) && s.Reachable && !mustRebuild(v, s)
-		return useful && isCalled(advice.TargetRemoveMember) && !isCalled(advice.TargetAddMember)
+		return s.Listed && !view.IsJoining(s.Member) && s.Reachable && isCalled(advice.TargetRemoveMember) && !isCalled(advice.TargetAddMember)
 	})
+}
+
+// obstacleOnHost returns a refusal of a remedy that is about one host, and so would remain when the
+// rest of the cluster has been repaired.
+func obstacleOnHost(v view.View, remedy []advice.Command, name string) *plan.Refusal {
+	for {
+		_, r := LaterRefusal(v, remedy)
+		switch {
+		case r == nil || slices.Contains(view.AssumedSafeguards(v), r.Safeguard):
+			return nil
+		case r.Host == name:
+			return r
+		}
+		view.SetAssumedSafeguards(&v, slices.Concat(view.AssumedSafeguards(v), []string{r.Safeguard}))
+	}
 }
 
 // checkChoices withholds all choices if one would be refused: the rest would make the decision.

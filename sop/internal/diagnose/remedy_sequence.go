@@ -28,19 +28,29 @@ var satisfiedBy = map[advice.TargetName][]string{
 	advice.TargetCompact:      {"alarm-cause", "disk"},
 	advice.TargetDefrag:       {"alarm-cause"},
 	advice.TargetReloadConfig: {"alarm-cause"},
+	advice.TargetStartMember:  {"alarm-cause"},
 	advice.TargetRotateCerts:  {"ca", "certificates"},
 }
 
 // LaterRefusal returns the first later call of a remedy that would be refused, and its index.
 func LaterRefusal(v view.View, remedy []advice.Command) (int, *plan.Refusal) {
+	before := v // as it was before the last call that v includes
 	for i := 1; i < len(remedy); i++ {
-		if v = expectedAfter(v, remedy[i-1]); remedy[i].IsCall() {
+		if i > 1 && isRestart(remedy[i-2], remedy[i-1]) {
+			v = before
+		}
+		if before, v = v, expectedAfter(v, remedy[i-1]); remedy[i].IsCall() {
 			if r := WouldRefuse(v, remedy[i]); r != nil {
 				return i, r
 			}
 		}
 	}
 	return len(remedy), nil
+}
+
+// isRestart reports whether two calls stop and start the same members.
+func isRestart(first, second advice.Command) bool {
+	return first.Calls(advice.TargetStopMember) && second.Calls(advice.TargetStartMember) && first.Operand() == second.Operand()
 }
 
 // recoveryOf returns what a call that saves or rebuilds a cluster would run, as far as a View of
@@ -136,7 +146,7 @@ func leaderAwayFrom(v view.View, name string) view.View {
 // hostsConnected requires that none of some hosts is disconnected. A member that starts there would wait
 // for its peers in vain.
 func hostsConnected(names ...string) plan.Safeguard {
-	return plan.Safeguard{Name: "peers-reach", Show: "nc -z HOST PEER_PORT", Holds: func(v view.View) error {
+	return plan.Safeguard{Name: guard.PeersReachName, Show: "nc -z HOST PEER_PORT", Holds: func(v view.View) error {
 		for _, h := range names {
 			if health.IsDisconnected(v, h) {
 				return &plan.Refusal{Host: h, Found: h + " cannot connect to any other host", Hint: "open the peer ports between the hosts, in both directions"}

@@ -26,7 +26,8 @@ func TestRemedyIsWithheldIfAHostWouldRefuseALaterCommand(t *testing.T) {
 				at, r := diagnose.LaterRefusal(v, diagnose.AdviseRebuildMembers(v))
 				require.NotNil(g.T, r)
 				require.Equal(g.T, []string{"addMember", safeguard}, []string{string(diagnose.AdviseRebuildMembers(v)[at].Target), r.Safeguard})
-				require.Len(g.T, fake.Due(v)[0].Remedy, 1, "only the removal")
+				require.Empty(g.T, fake.Due(v)[0].Remedy, "not even the removal")
+				require.Contains(g.T, fake.Due(v)[0].Manual, "safeguard "+safeguard)
 
 				g.WipeData(fake.Hosts[1])
 				d := fake.Due(g.Examine())[0]

@@ -182,7 +182,7 @@ func ReportFindings(v view.View) []string {
 	for _, h := range engine.PendingUpdates(v) {
 		all = append(all, "pending update: the endpoint lists on "+h+" were not updated")
 	}
-	return slices.Concat(all, voterCountNotes(v), engine.SlowDiskWarnings(v), setAsideNotes(v))
+	return slices.Concat(all, voterCountNotes(v), slowDisks(v), setAsideNotes(v))
 }
 
 // statusSafeguards are those that hold in a healthy cluster.

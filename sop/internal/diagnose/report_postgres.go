@@ -33,6 +33,7 @@ type PostgresStatus struct {
 	Failsafe string `json:"failsafe,omitempty"`
 
 	primaries []string // the hosts that report being the primary
+	unchecked []string // the hosts whose Patroni reports no problem, but was not probed
 }
 
 // The values of PostgresStatus.Failsafe.
@@ -53,7 +54,7 @@ func postgresStatuses(v view.View) (all []PostgresStatus) {
 	if len(names) == 0 {
 		return nil
 	}
-	outage, lockedOut := health.ClassifyOutage(v).ID(), lockedOutPatronis(v)
+	outage, access := health.ClassifyOutage(v).ID(), patroniAccess(v)
 	etcdIsDown := !v.Linear && outage != "" && outage != health.ClusterUnreachable
 	for _, name := range names {
 		p := observe.PostgresState(v, name)
@@ -62,7 +63,10 @@ func postgresStatuses(v view.View) (all []PostgresStatus) {
 		}
 		s := PostgresStatus{Name: name, Hosts: slices.Sorted(slices.Values(p.Hosts)), Primary: p.Leader}
 		for _, h := range s.Hosts {
-			s.addPatroni(v, p, view.HostOrZero(v, h), etcdIsDown || lockedOut[h])
+			if etcdIsDown {
+				access[h] = accessFails
+			}
+			s.addPatroni(v, p, view.HostOrZero(v, h), access[h])
 			if ip := step.VIPOf(v, h); ip != "" && !view.IsLoopback(ip) {
 				s.VIP = ip
 			}
@@ -77,14 +81,16 @@ func postgresStatuses(v view.View) (all []PostgresStatus) {
 }
 
 // addPatroni adds what the Patroni on one host reports.
-func (s *PostgresStatus) addPatroni(v view.View, p observe.PostgresView, h view.HostView, lockedOut bool) {
+func (s *PostgresStatus) addPatroni(v view.View, p observe.PostgresView, h view.HostView, access etcdAccess) {
 	m, answers := p.Reports[h.Name]
 	if !answers {
 		s.Unanswered = append(s.Unanswered, h.Name)
 		return
 	}
-	if lockedOut || !m.Fresh(h.Facts.Clock, step.MaxPatroniSilence) {
+	if access == accessFails || reportedLoss(h, m, access) != "" {
 		s.WithoutEtcd = append(s.WithoutEtcd, h.Name)
+	} else if access == accessNotChecked {
+		s.unchecked = append(s.unchecked, h.Name)
 	}
 	if m.Leads() && m.Runs() {
 		s.primaries = append(s.primaries, h.Name)
@@ -129,7 +135,8 @@ func (s PostgresStatus) text() string {
 	}
 	add(s.VIP != "" && len(s.VIPHosts) > 0, "VIP "+s.VIP+" on "+strings.Join(s.VIPHosts, ", "))
 	add(s.VIP != "" && len(s.VIPHosts) == 0, "VIP "+s.VIP+" not found on any host")
-	add(len(s.WithoutEtcd) == 0 && len(s.Unanswered) < len(s.Hosts), "Patroni reaches etcd")
+	add(len(s.WithoutEtcd)+len(s.unchecked) == 0 && len(s.Unanswered) < len(s.Hosts), "Patroni reaches etcd")
+	add(len(s.WithoutEtcd) == 0 && len(s.unchecked) > 0, "Patroni's access to etcd not checked")
 	add(len(s.WithoutEtcd) > 0, "Patroni cannot use etcd on "+strings.Join(s.WithoutEtcd, ", "))
 	add(len(s.Unanswered) > 0, "Patroni does not answer on "+strings.Join(s.Unanswered, ", "))
 	add(s.Paused, "paused")
@@ -150,7 +157,7 @@ func (s Report) postgresText(verbose bool) string {
 		}
 	}
 	if omitted > 0 {
-		b.WriteString(statusLine("", fmt.Sprintf("PostgreSQL: %s with a primary whose Patroni reaches etcd; -verbose lists them", view.Pluralize(omitted, "cluster"))))
+		b.WriteString(statusLine("", fmt.Sprintf("PostgreSQL: %s with a primary and no known problem; -verbose lists them", view.Pluralize(omitted, "cluster"))))
 	}
 	return b.String()
 }

@@ -45,6 +45,46 @@ func TestStatusHasALineForPostgres(t *testing.T) {
 	})
 }
 
+func TestStatusWithoutRootClaimsOnlyWhatItHasSeen(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		pg := g.WithClients(3)
+		primary := g.World.Machines[fake.PgHosts[0]]
+		withoutRoot := func() (due []string, text string) {
+			op := g.Operator()
+			op.Plain = true
+			r, text := statusOf(g, op)
+			require.NotContains(t, text, "Patroni reaches etcd")
+			for _, d := range r.Diagnoses {
+				if d.NeedsAction() {
+					due = append(due, d.ID)
+				}
+			}
+			return due, text
+		}
+		for _, h := range fake.Hosts[:3] {
+			primary.Unresponsive[h+":2379"] = true
+		}
+		due, text := withoutRoot()
+		require.Empty(t, due, "its file may name a proxy")
+		require.Contains(t, text, "Patroni's access to etcd not checked")
+
+		pg.Failsafe = true
+		missLoop := func() {
+			primary.Patroni.Phase, primary.Patroni.Seen = time.Now().Add(time.Hour), time.Now().Add(-15*time.Second)
+		}
+		missLoop()
+		due, text = withoutRoot()
+		require.Equal(t, []string{"client-cannot-connect"}, due, text)
+		require.Contains(t, text, "Patroni cannot use etcd on "+primary.Name)
+
+		clear(primary.Unresponsive)
+		missLoop()
+		due, text = withoutRoot()
+		require.Equal(t, []string{"patroni-without-etcd"}, due, text)
+		require.Contains(t, text, "Patroni cannot use etcd on "+primary.Name)
+	})
+}
+
 func TestStatusBeginsWithTheDatabasesDuringAnOutage(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		pg := g.WithClients(3)

@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"path/filepath"
+	"slices"
+	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
@@ -31,7 +34,7 @@ func accessRules() []Rule {
 		{ID: "inventory-urls-wrong", Severity: advice.SeverityError, explains: append(access, "inventory-agrees", "no-member"), detect: inventoryURLsWrong,
 			Cause: "The members use a different scheme, port or address than the inventory says."},
 		{ID: "cluster-changed", Severity: advice.SeverityError, explains: []string{"remembered-cluster"}, detect: clusterChanged,
-			Cause: "The cause is not known: the cluster may have been rebuilt by other means, or this may be the wrong inventory."},
+			Cause: unknownCauseWith("the cluster may have been rebuilt by other means, or this may be the wrong inventory")},
 	}
 }
 
@@ -40,9 +43,38 @@ func credentialsMissing(v view.View) []advice.Finding {
 	if l == nil || v.Admin.User != "" {
 		return nil
 	}
-	return []advice.Finding{{Message: "the members answer, but authentication is enabled and no credentials were given: " + view.FirstLine(l.Denied),
-		Manual: "Set ETCDCTL_USER=root and ETCDCTL_PASSWORD, or etcd_root_password in the inventory. If the members have /etc/etcd/etcd.pass, -sudo reads the password from there. If it is lost, set the one that you want: status then shows how to reset it.",
-		Remedy: []advice.Command{advice.CheckAgain().With(advice.FlagSudo)}}}
+	f := advice.Finding{Message: "the members answer, but authentication is enabled and no credentials were given: " + view.FirstLine(l.Denied),
+		Manual: "Set ETCDCTL_USER=root and ETCDCTL_PASSWORD, or etcd_root_password in the inventory. "}
+	problem := view.PasswordProblem(v)
+	if problem != "" {
+		f.Evidence = []string{problem}
+	}
+	if problem == "" || len(observe.MissingWithoutRoot(v)) > 0 {
+		f.Manual += "If the members have " + config.PassPath + ", -sudo reads the password from there. "
+		f.Remedy = []advice.Command{advice.CheckAgain().With(advice.FlagSudo)}
+	}
+	f.Manual += "If it is lost, set the one that you want: status then shows how to reset it."
+	return []advice.Finding{f}
+}
+
+// passwordFilesOutdated compares the hosts' files with the password that the members have accepted.
+func passwordFilesOutdated(v view.View) []advice.Finding {
+	if on, _ := view.AuthEnabled(v); !on || !v.Linear || v.Admin.User != view.RootName || view.FirstAuthRejection(v) != nil {
+		return nil
+	}
+	hosts := step.HostsWithOtherPassword(v, plan.ClientEnvHosts(v))
+	if len(hosts) == 0 {
+		return nil
+	}
+	f := advice.Finding{Message: config.PassPath + " on " + strings.Join(hosts, ", ") + " does not have root's password",
+		Remedy: []advice.Command{advice.Run(advice.TargetClientEnv).With(advice.FlagInstall)}}
+	if !slices.ContainsFunc(hosts, func(h string) bool {
+		env, _ := config.ParseClientEnv(view.HostOrZero(v, h).Facts.Files[config.EnvPath].Content) // if not, it names no file
+		return env.UserFile == config.PassPath
+	}) {
+		f.Severity = advice.SeverityInfo
+	}
+	return []advice.Finding{f}
 }
 
 func credentialsRejected(v view.View) []advice.Finding {
@@ -62,17 +94,12 @@ func caMismatch(v view.View) []advice.Finding {
 	if problem == "" || view.IsOwnCAInUse(v) {
 		return nil
 	}
-	return observe.WithCredentialSources(v, advice.Finding{Message: "the cluster's CA is not in files/pki: " + problem,
-		Manual: "Copy files/pki from the admin host that created the cluster to " + filepath.Dir(v.Inventory.Path) + ". Do not create a new CA: the members would reject its certificates."})
-}
-
-func inventoryURLsWrong(v view.View) []advice.Finding {
-	example := health.InventoryURLMismatch(v)
-	if example == "" {
-		return nil
+	f := advice.Finding{Message: "the cluster's CA is not in files/pki: " + problem,
+		Manual: "Copy files/pki from the admin host that created the cluster to " + filepath.Dir(v.Inventory.Path) + ". Do not create a new CA: the members would reject its certificates."}
+	if view.AllMembersServe(v) { // only procedures that issue certificates need that CA
+		f.Severity = advice.SeverityInfo
 	}
-	return []advice.Finding{{Message: "no member matches the inventory: " + example,
-		Manual: "Correct etcd_scheme, etcd_port, etcd_peer_port or the host names in " + v.Inventory.Path + "."}}
+	return observe.WithCredentialSources(v, f)
 }
 
 func clusterChanged(v view.View) []advice.Finding {
@@ -85,8 +112,8 @@ func clusterChanged(v view.View) []advice.Finding {
 	if health.StoppedDataHidden(v) { // it may be the only copy of the recorded cluster
 		return []advice.Finding{needsRootFinding(message)}
 	}
-	return []advice.Finding{{Message: message, Manual: "Check that this is the right inventory.",
-		OnlyIf: "the cluster was rebuilt on purpose, so that the recorded ID can be deleted", Remedy: []advice.Command{advice.RunLocal("rm", record)}}}
+	return []advice.Finding{{Message: message, Manual: "Check that this is the right inventory.", Evidence: misplacedData(v),
+		When: advice.OnlyIf("the cluster was rebuilt on purpose, so that the recorded ID can be deleted"), Remedy: []advice.Command{advice.RunLocal("rm", record)}}}
 }
 
 // unreachableBecause is the reason why a host cannot be reached over SSH.
@@ -98,21 +125,25 @@ func unreachableBecause(v view.View, name string) string {
 func authRules() []Rule {
 	return []Rule{{
 		ID: "auth-disabled", Severity: advice.SeverityWarning,
-		Cause: "A new cluster has no users and no authentication unless it is created with -auth.",
+		Cause: "Every client that can connect may read and write all keys.",
 		detect: func(v view.View) []advice.Finding {
 			message := step.AuthOffNotice(v)
 			if message == "" {
 				return nil
 			}
+			condition := "authentication is meant to be on"
 			manual := "If it is meant to be off, remove etcd_root_password from the inventory"
 			if lost := view.RecordedLostAuth(v.Admin); lost != nil {
 				manual += " and delete " + lost.Path
 			}
 			manual += "."
 			if len(v.Wanted.Postgres) > 0 {
-				manual = "Create the users that Patroni and vip-manager log in as (with Pigsty: ./pgsql.yml -t pg_etcd). " + manual
+				condition += ", and you have created the users that Patroni and vip-manager log in as (with Pigsty: ./pgsql.yml -t pg_etcd)"
 			}
-			return []advice.Finding{{Message: message, Manual: manual, Remedy: []advice.Command{advice.Run(advice.TargetEnableAuth)}}}
+			return []advice.Finding{{Message: message, Manual: manual, When: advice.OnlyIf(condition), Remedy: []advice.Command{advice.Run(advice.TargetEnableAuth)}}}
 		},
+	}, {
+		ID: "password-file-outdated", Severity: advice.SeverityWarning, detect: passwordFilesOutdated,
+		Cause: "A host's password file does not have root's current password, so etcdctl and the scripts that read it cannot log in.",
 	}}
 }

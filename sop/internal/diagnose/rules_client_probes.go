@@ -11,16 +11,21 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/probe"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/patroni"
 )
+
+// postgresSound is the safeguard that fails when a Patroni does not see its leader key.
+const postgresSound = "postgres-sound"
 
 // clientProbeRules are about whether Patroni and vip-manager can use the cluster.
 func clientProbeRules() []Rule {
+	explains := []string{postgresSound}
 	return []Rule{
-		{ID: "client-rejected", Severity: advice.SeverityError, detect: clientsRejected,
+		{ID: "client-rejected", Severity: advice.SeverityError, explains: explains, detect: clientsRejected,
 			Cause: "The client's own request, with its certificate and login, fails on a member that serves others."},
-		{ID: "client-cannot-connect", Severity: advice.SeverityError, detect: clientsCannotConnect,
-			Cause: "A member that serves others does not answer connections from the client's host."},
-		{ID: "patroni-without-etcd", Severity: advice.SeverityError, detect: patronisWithoutEtcd,
+		{ID: "client-cannot-connect", Severity: advice.SeverityError, explains: explains, detect: clientsCannotConnect,
+			Cause: unknownCauseWith("a member that serves others does not answer connections from the client's host")},
+		{ID: "patroni-without-etcd", Severity: advice.SeverityError, explains: explains, detect: patronisWithoutEtcd,
 			Cause: "A Patroni that cannot use etcd takes no part in a failover, and demotes its primary unless failsafe mode or a pause prevents that."},
 	}
 }
@@ -28,14 +33,30 @@ func clientProbeRules() []Rule {
 // clientResults are the probes of one client.
 type clientResults []view.ClientProbe
 
+// probesByClient groups the probes. If a Patroni's file cannot be read, it may not use the member that
+// its host cannot connect to. That failure counts only if Patroni reports a problem too.
 func probesByClient(v view.View) (all []clientResults) {
 	for _, p := range view.ClientProbes(v) {
+		if p.Outcome == probe.NotChecked && p.Link == probe.LinkFails && isMainPatroni(v, p) && reportsTrouble(v, p.Host) {
+			p.Outcome = probe.Unreachable
+		}
 		if n := len(all); n == 0 || all[n-1][0].Host != p.Host || all[n-1][0].File != p.File {
 			all = append(all, nil)
 		}
 		all[len(all)-1] = append(all[len(all)-1], p)
 	}
 	return all
+}
+
+// isMainPatroni reports whether a probe is of the Patroni whose state its host reports.
+func isMainPatroni(v view.View, p view.ClientProbe) bool {
+	return p.File == view.PatroniClient(view.HostOrZero(v, p.Host)).Path
+}
+
+// reportsTrouble reports whether the Patroni on a host shows any sign of having lost etcd.
+func reportsTrouble(v view.View, name string) bool {
+	m, err := view.PatroniStatusOn(v, name)
+	return err == nil && (m.Failsafe || m.Unlocked || !m.Fresh(view.HostOrZero(v, name).Facts.Clock, step.MaxPatroniSilence))
 }
 
 func (r clientResults) with(outcome probe.Outcome) clientResults {
@@ -90,13 +111,13 @@ func rejectionAdvice(p view.ClientProbe) string {
 	case p.API == probe.V2:
 		return "Install vip-manager 2 or newer, which uses etcd's v3 API."
 	}
-	return "Correct the client's certificate, user or password, or undo the change to the members that caused this. See client-rejected in docs/troubleshooting.md."
+	return "Correct the client's certificate, user or password, or undo the change to the members that caused this. See \"A client is rejected\" in docs/operating/troubleshooting.md."
 }
 
 func clientsCannotConnect(v view.View) (all []advice.Finding) {
 	for _, r := range probesByClient(v) {
 		if unreachable := r.with(probe.Unreachable); len(unreachable) > 0 {
-			f := unreachable.finding("cannot connect to etcd on", "Check the firewall and the routes between these hosts, and listen-client-urls of the members.")
+			f := unreachable.finding("cannot connect to etcd on", "Check listen-client-urls of the members, the names in /etc/hosts or DNS, and the firewall and the routes between these hosts.")
 			if !r.isLockedOut(v) { // it fails over to another member
 				f.Severity = advice.SeverityInfo
 			}
@@ -106,15 +127,40 @@ func clientsCannotConnect(v view.View) (all []advice.Finding) {
 	return all
 }
 
-// lockedOutPatronis returns the hosts whose Patroni can use no member.
-func lockedOutPatronis(v view.View) map[string]bool {
-	hosts := map[string]bool{}
+// An etcdAccess is what the probes show about one Patroni.
+type etcdAccess int
+
+const (
+	accessNotChecked etcdAccess = iota
+	accessWorks
+	accessFails // on every member
+)
+
+// patroniAccess returns the result of the probes, by host.
+func patroniAccess(v view.View) map[string]etcdAccess {
+	hosts := map[string]etcdAccess{}
 	for _, r := range probesByClient(v) {
-		if p := r[0]; p.File == view.PatroniClient(view.HostOrZero(v, p.Host)).Path && r.isLockedOut(v) {
-			hosts[p.Host] = true
+		switch {
+		case !isMainPatroni(v, r[0]):
+		case r.isLockedOut(v):
+			hosts[r[0].Host] = accessFails
+		case len(r.with(probe.Accepted)) > 0:
+			hosts[r[0].Host] = accessWorks
 		}
 	}
 	return hosts
+}
+
+// reportedLoss returns how a Patroni reports that it cannot use etcd, or "". Replicas report failsafe
+// mode too when only their primary has lost etcd.
+func reportedLoss(h view.HostView, m patroni.Member, access etcdAccess) string {
+	switch {
+	case !m.Fresh(h.Facts.Clock, step.MaxPatroniSilence):
+		return fmt.Sprintf("last reached etcd %v ago", h.Facts.Clock.Sub(m.LastSeen).Round(time.Second))
+	case m.Failsafe && m.Leads() && access != accessWorks:
+		return "keeps its primary running in failsafe mode"
+	}
+	return ""
 }
 
 // patronisWithoutEtcd goes by what Patroni reports, which needs neither root nor a probe.
@@ -122,15 +168,15 @@ func patronisWithoutEtcd(v view.View) (all []advice.Finding) {
 	if !v.Linear || len(v.Alarms()) > 0 {
 		return nil
 	}
-	explained := lockedOutPatronis(v)
+	access := patroniAccess(v)
 	for _, h := range v.Hosts {
-		if !view.HasPostgres(h) || explained[h.Name] {
+		if !view.HasPostgres(h) || access[h.Name] == accessFails { // another rule reports that
 			continue
 		}
-		if m, err := view.PatroniStatusOn(v, h.Name); err == nil && !m.Fresh(h.Facts.Clock, step.MaxPatroniSilence) && patroniMayUseCluster(v, h) {
-			all = append(all, advice.Finding{Host: h.Name,
-				Message: fmt.Sprintf("Patroni on %s last reached etcd %v ago", h.Name, h.Facts.Clock.Sub(m.LastSeen).Round(time.Second)),
-				Manual:  "If etcd has just come back, wait for Patroni's next loop. Otherwise read Patroni's log on that host."})
+		m, err := view.PatroniStatusOn(v, h.Name)
+		if loss := reportedLoss(h, m, access[h.Name]); err == nil && loss != "" && patroniMayUseCluster(v, h) {
+			all = append(all, advice.Finding{Host: h.Name, Message: "Patroni on " + h.Name + " " + loss,
+				Manual: "If etcd has just come back, wait for Patroni's next loop. Otherwise read Patroni's log on that host."})
 		}
 	}
 	return all

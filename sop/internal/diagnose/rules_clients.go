@@ -61,6 +61,7 @@ func vipsMisplaced(v view.View) []advice.Finding {
 	}
 	if len(stopped) > 0 {
 		f.Manual = "Start vip-manager on " + strings.Join(stopped, ", ") + ": nothing else removes the VIP there."
+		f.When = advice.Afterwards()
 	}
 	return append(all, f)
 }
@@ -116,7 +117,7 @@ func findOutdatedFiles(v view.View) (all []outdatedFile) {
 			conf, _ := view.InstallationOn(v, f.host).Configured()
 			want := plan.WantedPeers(a, v)
 			if len(conf.Initial) == len(want) && !slices.ContainsFunc(want, func(p config.Peer) bool { return !slices.Contains(conf.Initial, p) }) {
-				f.why = plan.RefreshPath(a) + " on " + f.host + " does not have initial-cluster-state existing"
+				continue // only initial-cluster-state differs, which most tools leave at new
 			}
 		}
 		all = append(all, f)
@@ -140,7 +141,7 @@ func endpointsOutdated(v view.View) (all []advice.Finding) {
 			used, hosts = append(used, f.why), append(hosts, f.host)
 		}
 	}
-	switch hosts = slices.Compact(hosts); {
+	switch hosts, used = slices.Compact(hosts), slices.Compact(used); {
 	case len(hosts) == 1:
 		return []advice.Finding{{Host: hosts[0], Message: strings.Join(used, "; "), Remedy: step.ReloadAdvice(v)}}
 	case len(hosts) > 1:

@@ -26,9 +26,9 @@ import (
 func copyRules() []Rule {
 	return []Rule{
 		{ID: "data-rolled-back", Severity: advice.SeverityCritical, explains: []string{"remembered-cluster"}, detect: rolledBack,
-			Cause: "The members lost their data and formed a new cluster with the same ID, or were put back to an older state."},
+			Cause: unknownCauseWith("the members may have started without their data, or with an older copy of it")},
 		{ID: "data-not-on-disk", Severity: advice.SeverityCritical, explains: []string{"member-data", "last-copy"}, detect: notOnDisk,
-			Cause: "The data directory of a running member was emptied, its WAL is damaged, or its configuration now names another directory."},
+			Cause: "The next start of a running member would not find the data that it serves now."},
 	}
 }
 
@@ -177,7 +177,7 @@ const chooseDataHint = "Stop the clients, decide which data you need, and run th
 
 // splitBrainFinding is about hosts with different histories.
 func splitBrainFinding(v view.View) advice.Finding {
-	f := advice.Finding{Manual: chooseDataHint, Choices: choicesOfData(v, health.SplitCluster)}
+	f := advice.Finding{Manual: chooseDataHint, Choices: choicesOfData(v, health.SplitCluster), Evidence: misplacedData(v)}
 	if found := view.RivalCopies(v); len(found) > 0 {
 		f.Message = "the hosts have data of different clusters (split brain): " + found[0].Evidence
 	}
@@ -196,7 +196,7 @@ func rolledBack(v view.View) []advice.Finding {
 	}
 	const reason = "data-rolled-back"
 	f := advice.Finding{Message: "the cluster has lost writes: " + why, Manual: "If a host that is down has newer data, do not start etcd there: run status -sudo once it can be reached. " +
-		"If you have a backup of your own, restore it with -waive=living-quorum."}
+		"If you have a backup of your own, restore it with -waive=living-quorum.", Evidence: misplacedData(v)}
 	if best, ok := copies.Best(ownBackups(v)); ok {
 		f.Choices = []advice.Choice{{Keeps: fmt.Sprintf("%s (revision %d)", best, best.Revision), Loses: "what is only in the running cluster; its data is set aside", Commands: adviseRestoreFrom(v, best, reason)}}
 	}
@@ -224,9 +224,11 @@ func notOnDisk(v view.View) (all []advice.Finding) {
 			continue
 		}
 		f := advice.Finding{Host: s.Host, Message: fmt.Sprintf("the member on %s would lose its data at the next restart: %s", s.Host, why),
-			Manual: "Do not restart it. If the data was moved, or a mount hides it, put it back and run status again."}
+			Manual: "Do not restart it. Check data-dir and wal-dir. " +
+				"If the data was moved, or a mount hides it, put it back and run status again.",
+			When: advice.OnlyIf("the files cannot be put back")}
 		if view.RestartCheckOf(v, s.Host).WALDamage != "" {
-			f.Manual = "Do not restart it. Check the disk of that host."
+			f.Manual, f.When = "Do not restart it. Check the disk of that host.", advice.Afterwards()
 		}
 		own, _ := view.CopyOn(v, s.Host)
 		switch dir := engine.UnusedWALDir(v, s); {
@@ -270,7 +272,7 @@ func withRenamedData(v view.View, f advice.Finding) advice.Finding {
 	}
 	if len(places) > 0 {
 		f.Message += "; there is renamed data in " + strings.Join(places, ", ")
-		f.Choices = []advice.Choice{{Keeps: "the renamed data", Loses: "nothing, if those are the members' last directories and not older backups", Commands: append(moves, advice.CheckAgain().With(advice.FlagSudo))}, {Keeps: "only the other copies", Loses: f.Loses, Commands: f.Remedy}}
+		f.Choices = []advice.Choice{{Keeps: "the renamed data", Loses: "nothing, if those are the members' last directories and not older backups", Commands: append(moves, advice.CheckAgain().With(advice.FlagSudo))}, {Keeps: "only the other copies", Loses: f.Loses, Commands: f.Remedy, OnlyIf: f.Condition()}}
 		f.Loses, f.Remedy = "", nil
 	}
 	return f

@@ -15,7 +15,7 @@ import (
 func healthRules() []Rule {
 	return []Rule{
 		{ID: "peer-link-down", Severity: advice.SeverityError, detect: linksDown,
-			Cause: "Two voters cannot exchange messages, so the cluster may not be able to elect another leader."},
+			Cause: unknownCauseWith("the members report each other as inactive")},
 		{ID: "disk-nearly-full", Severity: advice.SeverityWarning, detect: disksNearlyFull,
 			Cause: "etcd exits when it cannot allocate its next WAL segment or grow its database."},
 	}
@@ -25,11 +25,17 @@ func linksDown(v view.View) (all []advice.Finding) {
 	if !v.Linear {
 		return nil
 	}
+	misconfigured := func(name string) bool { // it has a diagnosis of its own
+		return health.Compare(v, view.MemberStateOn(v, name), health.PeerURL).IsWrongIn(health.InConfig)
+	}
 	for _, l := range view.BrokenLinks(v) {
-		f := advice.Finding{Message: fmt.Sprintf("the members on %s and %s are not connected to each other", l[0], l[1]),
+		if slices.ContainsFunc(l[:], misconfigured) {
+			continue
+		}
+		f := advice.Finding{Message: fmt.Sprintf("the members on %s and %s are not connected to each other, so the cluster may not be able to elect another leader", l[0], l[1]),
 			Manual: "Check for packet loss between the two hosts, and for rejected peer certificates in etcd's log."}
-		if blocked := l.FailedDials(v); len(blocked) > 0 {
-			f.Message, f.Manual = f.Message+": "+strings.Join(blocked, ", "), "Open the peer port between the two hosts, in both directions."
+		if failed := health.FailedConnections(v, l); len(failed) > 0 {
+			explainPeerConnections(&f, failed)
 		}
 		f.Manual += " Do not stop or restart another member until the link works."
 		all = append(all, f)
@@ -94,7 +100,7 @@ func memberSlow(v view.View, s view.MemberState) *advice.Finding {
 		f.Message += fmt.Sprintf(", and %s took more than a second since it started", view.Pluralize(h.Stalls, "WAL fsync"))
 	}
 	if health.StallsAlone(v, s) {
-		f.Manual += " If the host is fine, the command restarts the member."
+		f.When = advice.OnlyIf("the host is fine, so that a restart of the member may help")
 	}
 	return f
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -12,6 +13,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
+	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
 	"github.com/etcdrill/etcdrill/sop/internal/etcdclient"
@@ -177,5 +179,35 @@ func TestHealthLostPasswordIsAChoice(t *testing.T) {
 		require.Regexp(g.T, `(?s)client-cert-auth.*restart.*/CN=root.*\n# [^\n]*user passwd root\nrm .*undo.*restart`, strings.Join(d.Choices[0].Commands, "\n"))
 		v.Looks[0].Denied, v.Looks[0].Problem = "", "connection refused"
 		require.Empty(g.T, diagnose.PasswordResetChoices(v), "no restart while a member is down")
+	})
+}
+
+func TestMembersThatShareAName(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		v := g.Examine()
+		v.Members = slices.Clone(v.Members)
+		v.Members[1].Name = v.Members[0].Name
+		require.Contains(t, diagnose.ReportOf(v).Text(), "[member-name-shared]")
+		names := map[string]bool{}
+		for _, p := range plan.ConfigToInstall(v, plan.Install{Host: fake.Hosts[2], State: config.StateExisting}).Initial {
+			names[p.Name] = true
+		}
+		require.Len(t, names, 3, "etcd counts the members of initial-cluster by name")
+	})
+}
+
+// The data is not the cause, so no history is given up.
+func TestNoSpaceFromOneMembersQuota(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		h := fake.Hosts[1]
+		g.EditConf(h, "quota-backend-bytes: 8589934592", "quota-backend-bytes: 8192")
+		g.World.Machines[h].Proc.Conf.QuotaBytes = 8192
+		g.Etcd().Alarms[g.IDOn(h)] = "NOSPACE"
+		d := diagnose.ReportOf(g.Examine()).Diagnoses[0]
+		require.Equal(g.T, "alarm-nospace", d.ID)
+		require.Contains(g.T, d.Manual, "Set quota-backend-bytes to 8589934592 in /etc/etcd/etcd.conf on "+h)
+		require.Equal(g.T, []string{"etcdrill stopMember " + h, "etcdrill startMember " + h, "etcdrill alarm:disarm"}, d.Remedy)
 	})
 }

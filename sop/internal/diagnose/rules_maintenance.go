@@ -24,14 +24,16 @@ func maintenanceRules() []Rule {
 			Cause: "A certificate expires soon; after that, no peer or client can connect to the member."},
 		{ID: "ca-rotation-unfinished", Severity: advice.SeverityInfo, detect: rotationUnfinished,
 			Cause: "A CA rotation was started and not finished."},
-		{ID: "versions-mixed", Severity: advice.SeverityWarning, explains: []string{"versions"}, detect: versionsMixed,
-			Cause: "An upgrade or a downgrade was started and not finished."},
-		{ID: "clock-skew", Severity: advice.SeverityWarning, explains: []string{"clocks"}, detect: clockSkew,
-			Cause: "A host's clock is more than a second off, which affects leases and certificates."},
+		{ID: "versions-mixed", Severity: advice.SeverityInfo, explains: []string{"versions"}, detect: versionsMixed,
+			Cause: "etcd supports mixed minor versions only during an upgrade or a downgrade."},
+		{ID: "clock-skew", Severity: advice.SeverityInfo, explains: []string{"clocks"}, detect: clockSkew,
+			Cause: "A host's clock is more than a second off, so it may reject a certificate that was just issued."},
 		{ID: "unit-disabled", Severity: advice.SeverityInfo, detect: unitsDisabled,
 			Cause: "The member runs, but will not start after a reboot."},
 		{ID: "voter-count", Severity: advice.SeverityInfo, detect: findingsOfTexts(voterCountNotes, ""),
 			Cause: "A cluster needs three voters to tolerate one failure, and five to tolerate two."},
+		{ID: "member-name-shared", Severity: advice.SeverityInfo, detect: sharedNames,
+			Cause: "Several members have the same name, so logs and metrics do not distinguish them."},
 		{ID: "data-set-aside", Severity: advice.SeverityInfo, detect: dataSetAside,
 			Cause: "Procedures move old data aside instead of deleting it, and it takes space until you delete it."},
 	}
@@ -108,6 +110,15 @@ func voterCountNotes(v view.View) []string {
 	return nil
 }
 
+func sharedNames(v view.View) (all []advice.Finding) {
+	for _, m := range view.MembersWhere(v, func(m view.Member) bool { return view.SharesName(v, m) }) {
+		h := v.HostOf(m)
+		all = append(all, advice.Finding{Host: h, Message: fmt.Sprintf("the member on %s shares the name %s with another member", h, m.Name),
+			Manual: "If the name is not this member's, correct it in its configuration, and restart it."})
+	}
+	return all
+}
+
 func dataSetAside(v view.View) (all []advice.Finding) {
 	for _, text := range setAsideNotes(v) {
 		all = append(all, advice.Finding{Message: text})
@@ -119,7 +130,7 @@ func expiredCA(v view.View) []advice.Finding {
 	if !health.CAExpired(v) || v.Exists() {
 		return nil
 	}
-	f := advice.Finding{Message: "the CA in files/pki expired at " + pki.NotAfter(v.Admin.Signer).UTC().Format(time.RFC3339), Manual: procedure.ClientsNeedRenewedCA}
+	f := advice.Finding{Message: "the CA in files/pki expired at " + pki.NotAfter(v.Admin.Signer).UTC().Format(time.RFC3339), Manual: procedure.ClientsNeedRenewedCA, When: advice.Afterwards()}
 	for _, h := range guard.ReachableHostNames(v) {
 		if cert := guard.ServerPair(v, h).CertOnHost(v); len(cert) > 0 && !view.IsOwnCAInUse(v) {
 			f.Manual = "The members use another CA. Copy its files/pki from the admin host that replaced this one."

@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -50,76 +51,63 @@ func memberFaultTexts() map[health.MemberFaultID]memberFaultText {
 	}
 	tls := []string{"certificates", "ca"}
 	return map[health.MemberFaultID]memberFaultText{
-		health.FaultBinaryUnusable: text(binaryUnusable, "The etcd binary is missing or too old for the data, for example after a package rollback.", "installed"),
-		health.FaultPeerURLWrong:   text(peerURLWrong, "The member list, the member's configuration and the inventory do not agree on its peer URL, so the others cannot connect to it.", "inventory-agrees", "no-member", "nothing-pending"),
-		health.FaultClientURLWrong: text(clientURLWrong, "The member listens on or advertises a different client URL than the "+
+		health.FaultBinaryUnusable: text(binaryUnusable, "The etcd binary is missing or too old for the data.", "installed"),
+		health.FaultPeerURLWrong:   text(wrongIdentity(health.PeerURL), "The member list, the member's configuration and the inventory do not agree on its peer URL.", "inventory-agrees", "no-member", "nothing-pending"),
+		health.FaultClientURLWrong: text(wrongIdentity(health.ClientURL), "The member listens on or advertises a different client URL than the "+
 			"inventory says, so clients cannot find it."),
-		health.FaultConfigUnusable:      text(configUnusable, "The member's configuration file is missing, malformed or has an invalid value, so etcd cannot start.", "own-references"),
-		health.FaultTLSFileMissing:      text(describeTLS(health.TLSFileProblem), "A certificate or key that the member's configuration names is missing or empty.", tls...),
-		health.FaultTLSKeyMismatch:      text(describeTLS(health.KeyProblem), "The member's private key does not belong to its certificate.", tls...),
-		health.FaultTLSUnknownAuthority: text(describeTLS(health.AuthorityProblem), "The member's certificate was not signed by the cluster's CA.", tls...),
-		health.FaultTLSExpired:          text(describeTLS(health.ExpiryProblem), "The member's certificate has expired or is not valid yet.", tls...),
-		health.FaultTLSWrongName:        text(describeTLS(health.CertNameProblem), "The member's certificate does not name its address.", tls...),
-		health.FaultTLSWrongUsage:       text(describeTLS(health.CertUsageProblem), "The member's certificate may not be used for both server and client authentication.", tls...),
-		health.FaultTLSUntrustedPeers:   text(describeTLS(health.PeerTrustProblem), "The member's CA file lacks the cluster's CA, so it rejects its peers and clients.", tls...),
-		health.FaultDiskFull:            text(diskFull, "The member cannot write its data because its disk is full."),
-		health.FaultPortTaken:           text(portTaken, "The member cannot listen, because another program uses its port or its address is not on the host."),
-		health.FaultPermissionDenied:    text(permissionDenied, "The user that runs etcd may not open one of the member's files."),
-		health.FaultCrashLoop:           text(crashLoop, "etcd exits each time that systemd starts it."),
-		health.FaultStopped:             text(memberStopped, "etcd is not running on the member's host."),
-		health.FaultSlow:                text(memberSlow, "The cause is not known. The network to the admin host works."),
-		health.FaultClientURLUnreachable: text(clientURLUnreachable, "The member answers on its own host, "+
-			"but a firewall or a route blocks the admin host."),
-		health.FaultUnresponsive:    text(unresponsive, unknownCause),
-		health.FaultPartitioned:     text(partitioned, "The member runs, but cannot exchange messages with the leader."),
-		health.FaultHostUnreachable: text(hostGone, unknownCause, "reachable", "references-reachable", "unreachable"),
-		health.FaultForeign:         text(foreignData, "The host has data of another cluster (cluster ID mismatch).", "own-data", "nothing-pending"),
-		health.FaultWiped:           text(dataMissing, "The member has lost its data, and cannot rejoin under its old ID without putting acknowledged writes at risk.", "blank-host", "nothing-pending"),
-		health.FaultDataDamaged:     text(dataDamaged, "The member's write-ahead log or database is damaged."),
+		health.FaultConfigUnusable:       text(configUnusable, "The member's configuration file is missing, malformed or has an invalid value, so etcd cannot start.", "own-references"),
+		health.FaultTLSFileMissing:       text(describeTLS(health.TLSFileProblem), "A certificate or key that the member's configuration names is missing or empty.", tls...),
+		health.FaultTLSKeyMismatch:       text(describeTLS(health.KeyProblem), "The member's private key does not belong to its certificate.", tls...),
+		health.FaultTLSUnknownAuthority:  text(describeTLS(health.AuthorityProblem), "The member's certificate was not signed by the cluster's CA.", tls...),
+		health.FaultTLSExpired:           text(describeTLS(health.ExpiryProblem), "The member's certificate has expired or is not valid yet.", tls...),
+		health.FaultTLSWrongName:         text(describeTLS(health.CertNameProblem), "The member's certificate does not name its address.", tls...),
+		health.FaultTLSWrongUsage:        text(describeTLS(health.CertUsageProblem), "The member's certificate may not be used for both server and client authentication.", tls...),
+		health.FaultTLSUntrustedPeers:    text(rejectsCertificates, "The member's CA file lacks the cluster's CA, so it rejects its peers and clients.", tls...),
+		health.FaultDiskFull:             text(diskFull, "The member cannot write its data because its disk is full."),
+		health.FaultPortTaken:            text(portTaken, "The member cannot listen, because another process uses its port."),
+		health.FaultPermissionDenied:     text(permissionDenied, "The user that runs etcd may not open one of the member's files."),
+		health.FaultCrashLoop:            text(crashLoop, exitsAsLogged),
+		health.FaultStopped:              text(memberStopped, "etcd is not running on the member's host."),
+		health.FaultSlow:                 text(memberSlow, unknownCauseWith("the network to the admin host works")),
+		health.FaultClientURLUnreachable: text(clientURLUnreachable, unknownCause),
+		health.FaultUnresponsive:         text(unresponsive, unknownCause),
+		health.FaultPartitioned:          text(partitioned, unknownCause),
+		health.FaultHostUnreachable:      text(hostGone, unknownCause, "reachable", "references-reachable", "unreachable"),
+		health.FaultForeign:              text(wrongIdentity(health.ClusterID), "The host has data of another cluster (cluster ID mismatch).", "own-data", "nothing-pending"),
+		health.FaultWiped:                text(wrongIdentity(health.MemberID), "The host does not have its member's data, without which a start puts acknowledged writes at risk.", "blank-host", "nothing-pending"),
+		health.FaultDataDamaged:          text(dataDamaged, "The member's write-ahead log or database is damaged."),
 	}
 }
+
+// exitsAsLogged is the cause of a finding that quotes etcd's fatal error.
+const exitsAsLogged = "etcd exits at each start, for the reason that it has logged."
 
 func adviseStart(s view.MemberState) []advice.Command {
 	return []advice.Command{advice.Run(advice.TargetStartMember, s.Host)}
 }
 
-// urlFinding reports the first wrong URL setting of one side.
-func urlFinding(v view.View, s view.MemberState, peer bool) *advice.Finding {
-	c, _ := health.FirstURLChange(v, s.Host, peer)
-	return &advice.Finding{Message: fmt.Sprintf("%s on %s has %s %s, and the inventory says %s", view.LayoutOn(v, s.Host).Conf, s.Host, c.Key, c.Old, c.New)}
-}
-
-func peerURLWrong(v view.View, s view.MemberState) *advice.Finding {
-	if !s.HasWrongPeerURL(v) {
-		return urlFinding(v, s, true)
+func configUnusable(v view.View, s view.MemberState) *advice.Finding {
+	conf, problem := view.LayoutOn(v, s.Host).Conf, view.ConfigProblem(v, s)
+	f := &advice.Finding{Message: fmt.Sprintf("etcd on %s cannot start: %s", s.Host, problem)}
+	if s.RunsWithDefaults(v) {
+		f.Message = fmt.Sprintf("etcd on %s runs with default settings: %s", s.Host, cmp.Or(problem, "it has not read "+conf))
+		f.Cause = "etcd was started without the member's configuration. Keys that local clients write to it do not reach the cluster."
 	}
-	f := &advice.Finding{Message: fmt.Sprintf("member %s on %s is listed with the peer URL %s, and the inventory says %s", view.ID(s.Member.ID), s.Host, strings.Join(s.Member.PeerURLs, ","), v.PeerURL(s.Host))}
-	switch {
-	case s.Member.Learner:
-		f.Remedy = []advice.Command{adviseRemoval(v, s.Member)}
-	case s.WorksAsListed(v):
-		f.Manual = "The member works at the listed URL. If that is intended, correct the host's name or etcd_peer_port in " + v.Inventory.Path + " instead."
+	switch ignored := health.IgnoredConfig(v, s.Host); {
+	case ignored != "":
+		f.Message += "; the other members use " + ignored + ", which exists there too"
+		f.Manual = fmt.Sprintf("Correct that path in %s or its drop-ins on %s. Then run systemctl daemon-reload there.",
+			cmp.Or(s.Unit.Path, view.UnitName(v, s.Host)), s.Host)
+	case s.HasLostData():
+		f.Manual = "Restore " + conf + " from a backup, or adapt another member's. Its data-dir must name the directory " +
+			"that the member last served from. If that is gone, stop etcd on " + s.Host + "."
 	}
 	return f
 }
 
-func clientURLWrong(v view.View, s view.MemberState) *advice.Finding {
-	if on := s.VotersMissingClientURL(v); len(on) > 0 {
-		return &advice.Finding{Message: fmt.Sprintf("the member list on %s has no client URL for the member on %s", strings.Join(on, ", "), s.Host)}
-	}
-	if health.AdvertisesWrongURL(v, s) {
-		return &advice.Finding{Message: fmt.Sprintf("the member on %s advertises %s, and the inventory says %s", s.Host, strings.Join(s.Member.ClientURLs, ","), v.ClientURL(s.Host))}
-	}
-	return urlFinding(v, s, false)
-}
-
-func configUnusable(v view.View, s view.MemberState) *advice.Finding {
-	return &advice.Finding{Message: fmt.Sprintf("etcd on %s cannot start: %s", s.Host, view.ConfigProblem(v, s))}
-}
-
 func describeTLS(problem func(view.View, view.MemberState) string) func(view.View, view.MemberState) *advice.Finding {
 	return func(v view.View, s view.MemberState) *advice.Finding {
-		f := &advice.Finding{Message: "TLS fails on " + s.Host + ": " + problem(v, s)}
+		f := &advice.Finding{Message: "TLS fails on " + s.Host + ": " + problem(v, s), When: advice.Afterwards()}
 		switch {
 		case health.CAExpired(v):
 			f.Manual = "The CA in files/pki has expired too. Renew it first: rotateCerts -ca=renew."
@@ -130,41 +118,89 @@ func describeTLS(problem func(view.View, view.MemberState) string) func(view.Vie
 	}
 }
 
+// rejectsCertificates blames the member's CA file only if that file or the TLS alert says so.
+func rejectsCertificates(v view.View, s view.MemberState) *advice.Finding {
+	f := describeTLS(health.PeerTrustProblem)(v, s)
+	if view.TrustProblem(v, s.Host) == nil && !view.FailedWith(s.Report, view.FailedClientCAUnknown) {
+		explainClientConnection(f, v, s)
+		f.When = advice.OnlyIf("they are right, and were corrected after etcd started")
+	}
+	return f
+}
+
 // exitMessage says that a member's process exits, with the deciding line of its log.
 func exitMessage(s view.MemberState) string {
 	return fmt.Sprintf("etcd on %s exits (%s, %s%s): %s", s.Host, s.Unit.Active, s.Unit.Sub, guard.ExitStatusSuffix(s.Unit), s.Crash)
 }
 
+// startAfter is a finding about a member that exits until a person has done something.
+func startAfter(s view.MemberState, manual string) *advice.Finding {
+	return &advice.Finding{Message: exitMessage(s), Manual: manual, When: advice.Afterwards(), Remedy: adviseStart(s)}
+}
+
 func diskFull(v view.View, s view.MemberState) *advice.Finding {
-	return &advice.Finding{Message: exitMessage(s), Manual: fmt.Sprintf("Free space on the disk of %s on %s. Do not delete anything in its member subdirectory.", v.Spec(s.Host).DataDir, s.Host), Remedy: adviseStart(s)}
+	return startAfter(s, fmt.Sprintf("Free space on the disk of %s on %s. Do not delete anything in its member subdirectory.", v.Spec(s.Host).DataDir, s.Host))
 }
 
 func portTaken(v view.View, s view.MemberState) *advice.Finding {
-	spec := v.Spec(s.Host)
-	return &advice.Finding{Message: exitMessage(s), Manual: fmt.Sprintf("Stop the program that listens on port %d or %d of %s (ss -ltnp shows it), or bring the address up.", spec.ClientPort, spec.PeerPort, s.Host), Remedy: adviseStart(s)}
+	orCorrect := ", or correct the URLs to listen on in " + view.LayoutOn(v, s.Host).Conf + "."
+	if !strings.Contains(s.Crash.Line, "in use") {
+		f := startAfter(s, "Bring that address up on "+s.Host+orCorrect)
+		f.Cause = "The member cannot listen, because its host does not have the address."
+		return f
+	}
+	f := startAfter(s, "Stop the program that listens on that port of "+s.Host+" (ss -ltnp shows it)"+orCorrect)
+	if pid := health.StrayProcess(v, s); pid != 0 {
+		stopStrayProcess(f, s, pid, adviseStart(s)...)
+	}
+	return f
+}
+
+// stopStrayProcess makes a finding end an etcd that was started by hand. No procedure does that.
+func stopStrayProcess(f *advice.Finding, s view.MemberState, pid int, then ...advice.Command) {
+	f.Message += fmt.Sprintf("; process %d on that host is an etcd outside the unit", pid)
+	f.Cause, f.Manual, f.Loses = "An etcd that was started by hand has the member's ports.", "", ""
+	f.When = advice.OnlyIf("nobody needs that process")
+	f.Remedy = append([]advice.Command{advice.RunOnHost(s.Host, fmt.Sprint("kill ", pid))}, then...)
 }
 
 func permissionDenied(v view.View, s view.MemberState) *advice.Finding {
-	f := &advice.Finding{Message: exitMessage(s), Remedy: adviseStart(s)}
 	user, dirs := view.LayoutOn(v, s.Host).User, view.DataDirs(v.Spec(s.Host))
-	if view.ContainsAny(s.Crash.Line, dirs...) && view.ContainsAny(s.Crash.Line, "permission denied") {
-		f.Remedy = append([]advice.Command{advice.RunOnHost(s.Host, advice.QuoteWords(append([]string{"chown", "-R", user + ":"}, dirs...)))}, f.Remedy...)
-	} else {
-		f.Manual = "Give user " + user + " access to that file."
+	f := startAfter(s, "Give user "+user+" access to that file, and to the directories above it.")
+	switch {
+	case !strings.Contains(strings.ToLower(s.Crash.Line), "permission denied"):
+		f.Cause, f.Manual = "The file system is read-only for etcd.", "Check the mount, and ProtectSystem and ReadWritePaths in the unit."
+	case view.ContainsAny(s.Crash.Line, dirs...):
+		chown := advice.RunOnHost(s.Host, advice.QuoteWords(append([]string{"chown", "-R", user + ":"}, dirs...)))
+		f.Manual, f.Remedy = "", append([]advice.Command{chown}, f.Remedy...)
 	}
 	return f
 }
 
 func crashLoop(v view.View, s view.MemberState) *advice.Finding {
-	f := &advice.Finding{Message: exitMessage(s), Manual: fmt.Sprintf("Remove the cause; journalctl -u %s on %s has the whole log.", view.UnitName(v, s.Host), s.Host), Remedy: adviseStart(s)}
-	switch {
-	case s.Data == view.DataUnknown && s.Crash.Line == "":
-		f.Manual, f.Remedy = "Only root can read its log and its data directory.", []advice.Command{advice.CheckAgain().With(advice.FlagSudo)}
-	case v.Linear && view.HasUnexplainedCrash(v, s):
-		f.Manual = fmt.Sprintf("Remove the cause and run startMember %s; journalctl -u %s there has the whole log.", s.Host, view.UnitName(v, s.Host))
-		f.OnlyIf, f.Remedy = "the cause is in the member's data directory, so that it has to be rebuilt", AdviseRebuildMembers(v, s.Host)
+	log := fmt.Sprintf("journalctl -u %s on %s has the whole log.", view.UnitName(v, s.Host), s.Host)
+	f := startAfter(s, "Remove the cause; "+log)
+	switch missing := unitStartCause(v, s); {
+	case missing != "":
+		f.Cause = missing
+	case s.Crash.Line == "" && s.Data == view.DataUnknown:
+		f.Cause, f.Manual = unknownCause, "Only root can read its log and its data directory."
+		f.Remedy = []advice.Command{advice.CheckAgain().With(advice.FlagSudo)}
+	case s.Crash.Line == "":
+		f.Cause = unknownCause
+	case v.Linear && view.HasUnexplainedCrash(v, s) && health.CrashMayBeInData(v, s):
+		f.Manual = "Remove the cause and run startMember " + s.Host + "; " + log
+		f.When, f.Remedy = advice.OnlyIf("the cause is in the member's data directory, so that it has to be rebuilt"), AdviseRebuildMembers(v, s.Host)
 	}
 	return f
+}
+
+// unitStartCause explains an exit by a missing environment file, which systemd's log does not name.
+func unitStartCause(v view.View, s view.MemberState) string {
+	if missing := view.SettingsReaderOn(v, s.Host).MissingPrerequisite(); missing != "" && s.Crash.Kind != view.CrashNone {
+		return "systemd cannot start etcd: " + missing + "."
+	}
+	return ""
 }
 
 func memberStopped(v view.View, s view.MemberState) *advice.Finding {
@@ -172,7 +208,12 @@ func memberStopped(v view.View, s view.MemberState) *advice.Finding {
 	if s.Unit.Load != "loaded" {
 		state = s.Unit.Load
 	}
-	f := &advice.Finding{Message: fmt.Sprintf("the member on %s is down: %s is %s", s.Host, view.UnitName(v, s.Host), state), Remedy: adviseStart(s)}
+	f := &advice.Finding{Message: fmt.Sprintf("the member on %s is down: %s is %s", s.Host, view.UnitName(v, s.Host), state),
+		When: advice.Afterwards(), Remedy: adviseStart(s)}
+	if s.ChangedFile != "" {
+		f.Message += "; " + s.ChangedFile + " has changed since etcd last exited"
+		f.Evidence = []string{"before that change: " + s.FormerCrash.Line}
+	}
 	if s.Data == view.DataUnknown && view.NeverServed(s.Member) {
 		f.Manual, f.Remedy = "Do not start it yet. It has never served in this cluster, so its data may be of an earlier one, which only root can check.", []advice.Command{advice.CheckAgain().With(advice.FlagSudo)}
 	}
@@ -183,19 +224,24 @@ func memberStopped(v view.View, s view.MemberState) *advice.Finding {
 }
 
 func clientURLUnreachable(v view.View, s view.MemberState) *advice.Finding {
-	return &advice.Finding{Message: fmt.Sprintf("%s answers locally, but cannot be reached from the admin host: %s", v.ClientURL(s.Host), view.FirstLine(s.Report.Problem)),
-		Manual: fmt.Sprintf("Open port %d of %s to the admin host and to clients, or reach it through SSH with -tunnel.", v.Spec(s.Host).ClientPort, s.Host), Remedy: []advice.Command{advice.CheckAgain().With(advice.FlagTunnel)}}
+	f := &advice.Finding{Message: fmt.Sprintf("%s answers locally, but cannot be reached from the admin host: %s", v.ClientURL(s.Host), view.FirstLine(s.Report.Problem))}
+	explainClientConnection(f, v, s)
+	return f
 }
 
 func unresponsive(v view.View, s view.MemberState) *advice.Finding {
 	f := &advice.Finding{Message: fmt.Sprintf("etcd on %s is %s but does not answer: %s", s.Host, s.Unit.Active, view.FirstLine(s.Report.Problem)),
-		Manual: "If the member is starting or defragmenting, wait. Otherwise, the command restarts it."}
+		Manual: "If the member is starting or defragmenting, wait.", When: advice.OnlyIf("it hangs, so that it has to be restarted")}
+	if s.Unit.Active == "deactivating" {
+		f.Message = "etcd on " + s.Host + " is being stopped or restarted"
+		f.Manual, f.Cause = "Wait until systemd has finished, and check again.", "systemd is stopping the unit."
+		return f
+	}
 	if health.MayBeBetweenCrashes(v, s) {
 		return new(needsRootFinding(f.Message))
 	}
 	if health.WaitsForBlockedPeers(v, s) {
-		f.Cause = "The member waits for peers that it is not connected to."
-		f.Message, f.Manual = f.Message+"; "+health.BlockedPeers(v, s.Host), "Open the peer ports between the members, in both directions."
+		explainPeerConnections(f, health.BlockedPeers(v, s.Host))
 	}
 	return f
 }
@@ -203,23 +249,23 @@ func unresponsive(v view.View, s view.MemberState) *advice.Finding {
 func partitioned(v view.View, s view.MemberState) *advice.Finding {
 	f := &advice.Finding{Message: "the member on " + s.Host + " answers, but has no leader"}
 	switch blocked := health.BlockedPeers(v, s.Host); {
-	case blocked != "":
-		f.Message, f.Manual = f.Message+": "+blocked, fmt.Sprintf("Open the peer port %d between the members, in both directions.", v.Spec(s.Host).PeerPort)
+	case len(blocked) > 0:
+		explainPeerConnections(f, blocked)
 	case len(health.StrayHosts(v)) > 0:
 		f.Manual = "To have its links checked, add " + strings.Join(health.StrayHosts(v), ", ") + " to the inventory."
 	default:
-		f.Cause = unknownCause
-		f.Manual = "Its peer port accepts connections. Check for packet loss between the members; the command restarts it."
+		f.Manual = "Its peer port accepts connections. Check etcd's log for rejected connections, and the network for packet loss."
+		f.When = advice.OnlyIf("that shows nothing, so that a restart may help")
 	}
 	return f
 }
 
 func hostGone(v view.View, s view.MemberState) *advice.Finding {
 	f := &advice.Finding{Message: fmt.Sprintf("neither the member on %s nor its host answers: %s", s.Host, unreachableBecause(v, s.Host))}
-	switch advice := view.AccessAdvice(view.HostOrZero(v, s.Host), ""); {
-	case advice != "":
+	switch access := view.AccessAdvice(view.HostOrZero(v, s.Host), ""); {
+	case access != "":
 		f.Message = fmt.Sprintf("the member on %s does not answer, and its host cannot be checked: %s", s.Host, unreachableBecause(v, s.Host))
-		f.Manual = "The host is up. To go on, " + advice + "."
+		f.Manual = "The host is up. To go on, " + access + "."
 	case guard.IsReachableFromPeers(v, s.Host):
 		f.Manual = "The other members reach it, so it may be serving. Repair the network between the admin host and " + s.Host + "."
 	case v.Linear:
@@ -234,7 +280,7 @@ func hostGone(v view.View, s view.MemberState) *advice.Finding {
 				f.Remedy, names = append(f.Remedy, adviseRemoval(v, gone.Member)), append(names, gone.Host)
 			}
 		}
-		f.OnlyIf = strings.Join(names, " and ") + " will never come back"
+		f.When = advice.OnlyIf(strings.Join(names, " and ") + " will never come back")
 	}
 	return f
 }
@@ -242,7 +288,7 @@ func hostGone(v view.View, s view.MemberState) *advice.Finding {
 func binaryUnusable(v view.View, s view.MemberState) *advice.Finding {
 	problem := view.BinaryProblem(v, s.Host)
 	f := &advice.Finding{Message: "the member cannot start: " + problem,
-		Manual: "The command copies another member's binary and keeps the data. If a package or a playbook installs etcd on this host, correct its version too."}
+		Manual: "Correct the version in any package source or playbook that installs etcd on this host.", When: advice.Afterwards()}
 	if s.Alive {
 		f.Message = "the member would not start again: " + problem
 	}

@@ -1,9 +1,7 @@
 package diagnose
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
@@ -20,47 +18,14 @@ func membershipRules() []Rule {
 	drift := []string{"inventory-agrees", "references-reachable", "reachable", "blank-host"}
 	return []Rule{
 		{ID: "member-unstarted", Severity: advice.SeverityError, explains: pending, detect: unstartedMembers,
-			Cause: "A member was added and has not joined; it blocks every other membership change."},
+			Cause: unknownCause},
 		{ID: "learner-left", Severity: advice.SeverityError, explains: pending, detect: leftoverLearners,
 			Cause: "A learner was added and neither promoted nor removed; it blocks every other membership change."},
 		{ID: "member-not-in-inventory", Severity: advice.SeverityError, explains: memberSafeguards(drift...), detect: membersNotInInventory,
-			Cause: "The member was added by other means, or this copy of the inventory is outdated."},
+			Cause: unknownCauseWith("the member may have been added by other means, or this copy of the inventory may be outdated")},
 		{ID: "host-not-member", Severity: advice.SeverityError, explains: append(drift, "one-cluster", "member-data"), detect: hostsNotMembers,
-			Cause: "The host's member was removed or never added, or this copy of the inventory is outdated."},
+			Cause: unknownCauseWith("the host may not have been added yet, or this copy of the inventory may be outdated")},
 	}
-}
-
-func foreignData(v view.View, s view.MemberState) *advice.Finding {
-	f := &advice.Finding{Message: fmt.Sprintf("%s has data of cluster %s, and this is cluster %s (cluster ID mismatch)", s.Host, view.ID(s.Owner.Cluster), view.ID(view.OwnClusterID(v))),
-		Manual: "Check that you no longer need cluster " + view.ID(s.Owner.Cluster) + ".", Loses: "nothing of this cluster; the other cluster's data on " + s.Host + " is set aside", Remedy: AdviseRebuildMembers(v)}
-	if c, _ := view.CopyOn(v, s.Host); c.ContainedIn != 0 {
-		f.Cause, f.Manual = "The host serves an earlier state of this cluster's data under another ID, as after a restore on that host alone.", ""
-	}
-	if view.ServesOtherCluster(v, s) || !s.Reachable {
-		f.Manual = fmt.Sprintf("The host is in use by another cluster. Remove its member from this cluster with etcdctl member remove "+
-			"%s, and remove the host from the inventory.", view.ID(s.Member.ID))
-		f.Loses, f.Remedy = "", nil
-	}
-	return f
-}
-
-func dataMissing(v view.View, s view.MemberState) *advice.Finding {
-	f := &advice.Finding{Remedy: AdviseRebuildMembers(v)}
-	switch {
-	case s.Data == view.DataMissing:
-		f.Message = fmt.Sprintf("the member on %s has no data in %s", s.Host, strings.Join(view.DataDirs(v.Spec(s.Host)), " or "))
-		f.Manual = "If its data disk is not mounted, mount it and run status again."
-	case s.Data == view.DataRemoved && (!s.Listed || s.Member.ID == s.Owner.Member):
-		f.Message = fmt.Sprintf("%s has the data of member %s, which was removed from the cluster", s.Host, view.ID(s.Owner.Member))
-	case s.Data == view.DataRemoved:
-		f.Message = fmt.Sprintf("%s has the data of member %s, but its member is %s", s.Host, view.ID(s.Owner.Member), view.ID(s.Member.ID))
-	default:
-		f.Message = "the member on " + s.Host + " has lost raft entries that it had acknowledged"
-	}
-	if s.Crash.Line != "" {
-		f.Message += ": " + s.Crash.Line
-	}
-	return f
 }
 
 func dataDamaged(v view.View, s view.MemberState) *advice.Finding {
@@ -76,43 +41,20 @@ func hostFor(v view.View, m view.Member) (view.MemberState, bool) {
 	return on[0], true
 }
 
-func unstartedMembers(v view.View) (all []advice.Finding) {
-	for _, m := range view.MembersWhere(v, func(m view.Member) bool { return !m.Started() && !v.Alive(m) }) {
-		s, wanted := hostFor(v, m)
-		if wanted && s.IsExpected(v) && !m.Learner { // it has data, so a rule for members applies
-			continue
-		}
-		f := advice.Finding{Host: s.Host, Message: guard.DescribeMembers([]view.Member{m}) + " has never joined"}
-		if s.Crash.Line != "" {
-			f.Message += ": " + s.Crash.Line
-		}
-		switch {
-		case !v.Linear:
-		case wanted && !s.HasWrongPeerURL(v) && s.Reachable:
-			again := append(adviseClearHost(v, s), adviseAddition(v, s.Host))
-			if f.Remedy = again; s.Crash.Kind == view.CrashNone && !s.HasLostData() || s.Data == view.DataMissing {
-				f.Remedy = firstAccepted(v, []advice.Command{adviseAddition(v, s.Host)}, again)
-			}
-		default:
-			f.Remedy = []advice.Command{adviseRemoval(v, m)}
-		}
-		all = append(all, f)
-	}
-	return all
-}
-
 func leftoverLearners(v view.View) (all []advice.Finding) {
 	for _, m := range view.MembersWhere(v, func(m view.Member) bool { return m.Learner && (m.Started() || v.Alive(m)) }) {
 		s, wanted := hostFor(v, m)
 		f := advice.Finding{Host: s.Host, Message: guard.DescribeMembers([]view.Member{m}) + " was not promoted", Remedy: []advice.Command{adviseRemoval(v, m)}}
 		switch {
 		case v.Alive(m) && guard.HasStandardPeerURL(v, m):
-			f.Manual = "If the member is not wanted, run " + guard.RemoveCommand(v, m) + " instead."
-			f.Remedy = firstAccepted(v, []advice.Command{adviseAddition(v, s.Host)}, f.Remedy)
+			if promote := adviseAddition(v, s.Host); WouldRefuse(v, promote) == nil {
+				f.Message, f.Remedy = f.Message+"; if it is not wanted, "+guard.RemoveCommand(v, m)+" removes it", []advice.Command{promote}
+			}
 		case wanted && s.Reachable && !s.HasWrongPeerURL(v): // a rule for members brings it back
 			f.Remedy, f.Manual = nil, "Bring it back as described above, or run "+guard.RemoveCommand(v, m)+"."
-		default:
+		case !v.Alive(m) && !s.Reachable:
 			f.Message += ", and does not answer"
+			f = unlessRebooting(f, s.Host)
 		}
 		all = append(all, f)
 	}
@@ -136,12 +78,12 @@ func membersNotInInventory(v view.View) (all []advice.Finding) {
 			f.Message += ", and does not answer"
 			f.Manual = "It may be part of the quorum that serves. Repair the network between the admin host and " + s.Host + ", and add " + s.Host + " to the inventory."
 		case v.Alive(m) && guard.HasStandardPeerURL(v, m):
-			f.Remedy = []advice.Command{adviseAddition(v, s.Host)}
+			f.When, f.Remedy = advice.OnlyIf("this is the newest copy"), []advice.Command{adviseAddition(v, s.Host)}
 		case v.Alive(m):
 			f.Manual = "Add its host to the inventory, with the etcd_peer_port that it uses."
 		case v.Linear:
-			f.Message += ", and does not answer"
-			f.Manual, f.OnlyIf, f.Remedy = "If its host is rebooting, wait. Otherwise bring it back.", s.Host+" will never come back", []advice.Command{adviseRemoval(v, m)}
+			f.Message, f.Remedy = f.Message+", and does not answer", []advice.Command{adviseRemoval(v, m)}
+			f = unlessRebooting(f, s.Host)
 		}
 		all = append(all, f)
 	}
@@ -173,19 +115,21 @@ func hostsNotMembers(v view.View) (all []advice.Finding) {
 	}
 	for _, s := range outside {
 		f := advice.Finding{Host: s.Host, Message: s.Host + " is in the inventory but is not a member", Remedy: slices.Concat(clear, add),
-			Manual: "If the host is not meant to be a member, remove it from " + v.Inventory.Path + " instead."}
+			Manual: "If the host is not meant to be a member, remove it from " + v.Inventory.Path + ".", When: advice.OnlyIf(s.Host + " is meant to be a member")}
 		switch {
 		case view.DepartingHosts(v.Admin)[s.Host] != "":
-			f.Message, f.Manual = f.Message+": "+view.DepartingHosts(v.Admin)[s.Host]+" was interrupted after it had removed the member", "If that command has further work, run it again instead."
+			f.Message += ": " + view.DepartingHosts(v.Admin)[s.Host] + " was interrupted after it had removed the member"
+			f.Cause, f.Manual, f.When = "A procedure was interrupted.", "Run that command again.", advice.OnlyIf("that command has no further work")
 		case !s.Reachable:
 			f.Message, f.Manual = f.Message+", and cannot be reached", "If the host is meant to be a member, bring it back and run status again."
+			f.When = advice.OnlyIf(s.Host + " will never come back")
 		case view.ServesOtherCluster(v, s):
 			f.Message, f.Manual, f.Remedy = f.Message+": it serves cluster "+view.ID(s.Owner.Cluster), "Remove it from "+v.Inventory.Path+".", nil
 		case s.Data == view.DataRemoved:
-			f.Message += fmt.Sprintf(": its member %s has been permanently removed", view.ID(s.Owner.Member))
-			f.Loses = engine.UnconfirmedLoss(v)
+			f.Message, f.Loses = f.Message+": "+health.DataProblem(v, s), engine.UnconfirmedLoss(v)
+			f.Cause = "The member list no longer has the member whose data is on the host."
 		case s.Data == view.DataForeign:
-			f.Message, f.Loses = f.Message+": it has data of cluster "+view.ID(s.Owner.Cluster), "nothing of this cluster; the other cluster's data on "+s.Host+" is set aside"
+			f.Message, f.Loses = f.Message+": "+health.DataProblem(v, s), foreignDataLoss(s)
 		}
 		if len(f.Remedy) > 0 && slices.ContainsFunc(outside, func(o view.MemberState) bool { return o.Reachable && health.DataNeedsRoot(v, o.Host) }) {
 			f = needsRootFinding(f.Message) // that data may have to be set aside, and may be a last copy
@@ -199,4 +143,10 @@ func hostsNotMembers(v view.View) (all []advice.Finding) {
 // strayMembers are the members that belong to no host of the inventory.
 func strayMembers(v view.View) []view.Member {
 	return view.MembersWhere(v, func(m view.Member) bool { _, wanted := hostFor(v, m); return !wanted })
+}
+
+// unlessRebooting makes the removal of a member depend on its host being gone, which only a person can know.
+func unlessRebooting(f advice.Finding, name string) advice.Finding {
+	f.Manual, f.When = "If "+name+" is rebooting, wait. Otherwise bring it back.", advice.OnlyIf(name+" will never come back")
+	return f
 }

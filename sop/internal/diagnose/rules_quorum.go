@@ -2,7 +2,6 @@ package diagnose
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
@@ -10,7 +9,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
-	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
 // quorumRules are about a cluster that does not serve. At most one of them applies.
@@ -27,12 +25,12 @@ func quorumRules() []Rule {
 	return []Rule{
 		critical(health.ProcedureInterrupted, "A procedure that builds the cluster was interrupted."),
 		critical(health.NoCluster, "No cluster was created on these hosts, or it was destroyed."),
-		critical(health.ClusterUnreachable, "The members may be serving, but the admin host cannot connect to them."),
-		critical(health.SplitCluster, "Members that lost their data, or were recovered one by one, have formed another cluster (split brain).",
+		critical(health.ClusterUnreachable, unknownCauseWith("the admin host cannot connect to the members, which may be serving")),
+		critical(health.SplitCluster, "The hosts have data with different histories (split brain).",
 			"remembered-cluster", "inventory-agrees", "same-hash", "same-list", "no-alarm"),
 		critical(health.AddressesChanged, "The members look for each other at the peer URLs in their data, and only a quorum can change those."),
-		critical(health.QuorumLost, "Fewer than a majority of the voters are connected, but a majority still has its data."),
-		critical(health.MajorityLost, "A majority of the voters has lost its host or its data, so the quorum cannot come back by itself."),
+		critical(health.QuorumLost, "Fewer than a majority of the voters work, but a majority still has its data."),
+		critical(health.MajorityLost, "A majority of the voters has no usable data, so the quorum cannot come back by itself."),
 	}
 }
 
@@ -50,27 +48,27 @@ func outageFinding(v view.View, o health.Outage) advice.Finding {
 	case health.OutageNeverCreated:
 		return advice.Finding{Message: "no host of the inventory runs etcd or has its data", Remedy: []advice.Command{advice.Run(advice.TargetCreateCluster)}}
 	case health.OutageVotersSlow:
-		return advice.Finding{Message: "no quorum was confirmed in time: a majority of the voters can be reached, but some are too slow",
-			Manual: "Repair member-slow. Do not restore a snapshot: the cluster may still accept writes, and recovers by itself.", Remedy: adviseStartStopped(v)}
+		f := advice.Finding{Message: "no quorum was confirmed in time: a majority of the voters can be reached, but some are too slow",
+			Cause: "Voters answer too slowly.", Remedy: adviseStartStopped(v)}
+		if len(f.Remedy) == 0 {
+			f.Manual = "Repair member-slow. Do not restore a snapshot: the cluster may still accept writes, and recovers by itself."
+		}
+		return f
 	case health.OutageMembersUnreachable:
 		f := advice.Finding{Message: "no member answers the admin host" + guard.ColonSuffix(guard.FirstMemberError(v)), Manual: "Check the network and the firewall between the admin host and the members, and SSH."}
-		switch {
+		switch running := view.MemberStatesWhere(v, func(s view.MemberState) bool { return s.Unit.Active == "active" }); {
 		case health.SilentOnOwnHosts(v):
 			f.Message += "; etcd runs, but does not answer on its own host either"
 			f.Cause, f.Manual = unknownCause, readLogsHint(v)
-		case o.Silent > 0:
-			f.Manual, f.Remedy = "Open the client port to the admin host, or reach it through SSH with -tunnel.", []advice.Command{advice.CheckAgain().With(advice.FlagTunnel)}
+		case len(running) > 0:
+			explainClientConnection(&f, v, running[0])
 		}
 		return f
 	case health.OutageVotersNotInInventory:
 		return advice.Finding{Message: "no member answers, and the hosts have only data of members that were removed or still joining",
 			Manual: "To go on, add " + strings.Join(health.StrayHosts(v), ", ") + " to the inventory. " + mayBeServing}
 	case health.OutageAddressesChanged:
-		moved, oldURLs := health.MovedMembers(v)
-		rebuild := rebuildCluster(v)
-		return advice.Finding{Message: "no quorum: the data on " + view.JoinHosts(moved) + " has other peer URLs than the configurations: " + strings.Join(oldURLs, ", "),
-			Manual: "If you can, go back to those URLs. Then change one member at a time in the inventory, and run repairMember for it.",
-			OnlyIf: "the old URLs cannot be used again, and no etcd runs at them", Remedy: rebuild.Remedy, Loses: rebuild.Loses}
+		return changedAddresses(v)
 	case health.OutageVotersDown:
 		return recoverVoters(v, o.Down)
 	case health.OutageMembersRunUnseen:
@@ -84,6 +82,7 @@ func outageFinding(v view.View, o health.Outage) advice.Finding {
 	case health.OutageDataDirUnknown:
 		h := o.Unlocated[0].Host
 		return advice.Finding{Host: h, Message: "no quorum: the configuration on " + h + " is missing, so its data directory is unknown",
+			Cause:  unknownCause,
 			Manual: "Do not restore a snapshot: the data may be intact. Set etcd_data in the inventory, or copy " + view.FoundInstallation(view.HostOrZero(v, h)).Conf + " from a backup."}
 	case health.OutageDataUnreadable:
 		return needsRootFinding("no quorum: " + votersAnswering(v))
@@ -97,14 +96,17 @@ func readLogsHint(v view.View) string {
 		"Do not restore a snapshot: a majority still has its data."
 }
 
-// hasFailedPeerConnection reports whether a host was seen not to reach a member that runs.
-func hasFailedPeerConnection(v view.View) bool {
-	return slices.ContainsFunc(v.Wanted.Hosts, func(h inventory.Host) bool { return len(health.FailedPeerConnections(v, h.Name)) > 0 })
+// failedPeerConnections returns the attempts of all hosts to reach a member that runs.
+func failedPeerConnections(v view.View) (all []health.FailedConnection) {
+	for _, h := range v.Wanted.Hosts {
+		all = append(all, health.FailedPeerConnections(v, h.Name)...)
+	}
+	return all
 }
 
 // needsRootFinding is a finding whose remedy depends on data that is hidden.
 func needsRootFinding(message string) advice.Finding {
-	return advice.Finding{Message: message, Manual: "The remedy depends on the members' data, which only root can read.", Remedy: []advice.Command{advice.CheckAgain().With(advice.FlagSudo)}}
+	return advice.Finding{Message: message, Cause: unknownCause, Manual: "The remedy depends on the members' data, which only root can read.", Remedy: []advice.Command{advice.CheckAgain().With(advice.FlagSudo)}}
 }
 
 // votersAnswering says how many voters answer.

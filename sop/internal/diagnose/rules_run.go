@@ -20,7 +20,7 @@ var passingStates = []string{
 	string(health.FaultClientURLUnreachable), string(health.FaultClientURLWrong), string(health.FaultWiped),
 	string(health.FaultConfigUnusable), string(health.FaultTLSFileMissing), string(health.FaultTLSKeyMismatch),
 	"peer-link-down", "member-unstarted", "learner-left", "member-not-in-inventory", "host-not-member",
-	"endpoints-outdated", "versions-mixed", "settings-differ", "procedures-blocked",
+	"endpoints-outdated", "settings-differ", "procedures-blocked",
 }
 
 // accountForRun names the run in progress, if there is one. While the cluster serves and at most one
@@ -40,7 +40,7 @@ func accountForRun(v view.View, all []Diagnosed) []Diagnosed {
 			passing = append(passing, strings.TrimSpace(d.Rule.ID+" "+d.Host))
 			continue
 		default:
-			d.Manual, d.Choices, d.Cause = "", nil, "The cause is not known: it may be the run in progress."
+			d.Manual, d.Choices, d.Cause = "", nil, unknownCauseWith("it may be the run in progress")
 			withhold(&d.Finding, "Wait until that run has ended.")
 		}
 		kept = append(kept, d)

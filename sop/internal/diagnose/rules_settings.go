@@ -22,11 +22,11 @@ func SettingsRules() []Rule {
 		{ID: "settings-unreadable", Severity: advice.SeverityWarning, detect: unreadableConfigurations,
 			Cause: "A member's unit, environment file or configuration file is missing or cannot be understood."},
 		{ID: "settings-rejected", Severity: advice.SeverityError, detect: rejectedConfigurations,
-			Cause: "A running member's settings or binary were changed, and etcd exits when it is started with them."},
+			Cause: "A running member's settings, files or binary were changed, and it would not serve after a restart."},
 		{ID: "settings-drift", Severity: advice.SeverityInfo, detect: settingsDrift,
-			Cause: "The inventory or a member's configuration was changed, and the other was not."},
+			Cause: "The inventory and a member's configuration do not agree on a setting."},
 		{ID: "settings-differ", Severity: advice.SeverityWarning, detect: differingSettings,
-			Cause: "A setting, or a file that it names, was changed on some members only."},
+			Cause: "The members do not agree on a setting, or on a file that it names."},
 		{ID: "restart-pending", Severity: advice.SeverityInfo, detect: pendingRestarts,
 			Cause: "etcd reads its settings only when it starts."},
 	}
@@ -45,12 +45,21 @@ func configuredMembers(v view.View) []plan.MemberConfig {
 	return known
 }
 
+// comparableMembers leaves out the members whose configuration is lost. Every setting would differ there.
+func comparableMembers(v view.View) []plan.MemberConfig {
+	return slices.DeleteFunc(configuredMembers(v), func(m plan.MemberConfig) bool {
+		_, err := view.InstallationOn(v, m.Host).Configured()
+		return err != nil && view.ClusterSize(v) > 1
+	})
+}
+
 func dangerousSettings(v view.View) []advice.Finding {
 	var all []advice.Finding
 	members := configuredMembers(v)
 	for _, m := range members {
 		for _, key := range guard.DangerousSettingsIn(m.Config) {
-			f := advice.Finding{Host: m.Host, Message: guard.DescribeDanger(m.Host, key, m.Config), Manual: fmt.Sprintf("Remove %s from %s on %s.", key, m.Sources[key], m.Host)}
+			f := advice.Finding{Host: m.Host, Message: guard.DescribeDanger(m.Host, key, m.Config), When: advice.Afterwards(),
+				Manual: fmt.Sprintf("Remove %s from %s on %s.", key, m.Sources[key], m.Host)}
 			switch {
 			case key != "force-new-cluster":
 				f.Severity, f.Remedy = advice.SeverityWarning, []advice.Command{advice.Run(advice.TargetRestart)}
@@ -79,7 +88,10 @@ func unreadableConfigurations(v view.View) []advice.Finding {
 
 func rejectedConfigurations(v view.View) (all []advice.Finding) {
 	for _, h := range v.Wanted.Hosts {
-		if why := view.RestartCheckOf(v, h.Name).SettingsError; why != "" {
+		if c := view.RestartCheckOf(v, h.Name); c.AccessDenied {
+			all = append(all, advice.Finding{Host: h.Name, Message: "the member on " + h.Name + " would not start again: " + c.SettingsError,
+				Manual: "Do not restart it. Correct the owner or the mode first. etcd also needs its certificate and key for each new connection."})
+		} else if why := c.SettingsError; why != "" {
 			all = append(all, advice.Finding{Host: h.Name, Message: "the member on " + h.Name + " would not start again: " + why,
 				Manual: "Do not restart it. Correct that first; its settings are in " + view.LayoutOn(v, h.Name).Conf + " and in its unit."})
 		}
@@ -89,9 +101,9 @@ func rejectedConfigurations(v view.View) (all []advice.Finding) {
 
 func settingsDrift(v view.View) []advice.Finding {
 	if err := step.InventorySettingsValid().Holds(v); err != nil {
-		return []advice.Finding{{Message: plan.RefusalReason(err), Manual: "Correct " + v.Inventory.Path + ".", Severity: advice.SeverityError}}
+		return []advice.Finding{{Message: plan.RefusalReason(err), Manual: "Correct " + v.Inventory.Path + "."}}
 	}
-	members := configuredMembers(v)
+	members := comparableMembers(v)
 	var names []string
 	for _, m := range members {
 		wanted, _ := plan.WantedSettings(v, m.Host)
@@ -99,7 +111,7 @@ func settingsDrift(v view.View) []advice.Finding {
 			names = append(names, c.Key.Name)
 		}
 	}
-	f := advice.Finding{Remedy: []advice.Command{advice.Run(advice.TargetReloadConfig).With(advice.FlagSettings).With(advice.FlagRestart)}}
+	f := advice.Finding{When: advice.Afterwards(), Remedy: []advice.Command{rollOutSettings()}}
 	var texts []string
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 		k := settings.Lookup(name)
@@ -125,17 +137,17 @@ func settingsDrift(v view.View) []advice.Finding {
 }
 
 func differingSettings(v view.View) []advice.Finding {
-	members := configuredMembers(v)
+	members := comparableMembers(v)
 	_, differences := plan.CommonSettings(v, members)
 	var texts []string
 	severity := advice.SeverityInfo
 	for _, d := range differences {
-		if !settings.Lookup(d.Key).Diagnostic() {
-			severity = advice.SeverityWarning
-		}
 		wanted, _ := plan.WantedSettings(v, members[0].Host)
-		if _, set := wanted[d.Key]; !set || d.InFile { // else it is reported as drift
-			texts = append(texts, d.Text)
+		if _, set := wanted[d.Key]; set && !d.InFile { // it is reported as drift
+			continue
+		}
+		if texts = append(texts, d.Text); !settings.Lookup(d.Key).MayDiffer() {
+			severity = advice.SeverityWarning
 		}
 	}
 	if len(texts) == 0 {
@@ -143,13 +155,13 @@ func differingSettings(v view.View) []advice.Finding {
 	}
 	return []advice.Finding{{Severity: severity, Message: "members differ from each other: " + strings.Join(texts, "; "),
 		Manual: "Put the right values into " + plan.ExtraConfigVariable + " in the inventory. Copy a file that differs from the member that has the right one.",
-		Remedy: []advice.Command{advice.Run(advice.TargetReloadConfig).With(advice.FlagSettings).With(advice.FlagRestart)}}}
+		When:   advice.OnlyIf("the inventory has the right values"), Remedy: []advice.Command{rollOutSettings()}}}
 }
 
 // pendingRestarts compares the settings of each running member with those of its next start.
 func pendingRestarts(v view.View) []advice.Finding {
 	var hosts []string
-	for _, m := range configuredMembers(v) {
+	for _, m := range comparableMembers(v) {
 		running := view.InstallationOn(v, m.Host).Running
 		differs := func(name string) bool {
 			k := settings.Lookup(name)

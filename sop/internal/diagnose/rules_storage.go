@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
@@ -106,20 +107,51 @@ func noSpace(v view.View) []advice.Finding {
 		f.Manual, f.Remedy = "Only root can read its quota.", []advice.Command{advice.CheckAgain().With(advice.FlagSudo)}
 		return []advice.Finding{f}
 	}
-	if procedure.InventoryQuotaFits(v) && WouldRefuse(v, rollOutQuota()) == nil {
-		f.Remedy = []advice.Command{rollOutQuota(), disarm}
+	if procedure.InventoryQuotaFits(v) && WouldRefuse(v, rollOutSettings()) == nil {
+		f.Remedy = []advice.Command{rollOutSettings(), disarm}
+		return []advice.Finding{f}
+	}
+	if manual, restart := adviseOwnQuota(v, r.Host); restart != nil && WouldRefuse(v, restart[0]) == nil {
+		isAlsoFull := func(l view.Look) bool {
+			return l.Host != r.Host && guard.IsNearQuota(l.DBSize, procedure.QuotaOfMember(v, l))
+		}
+		last := disarm
+		if slices.ContainsFunc(v.Looks, isAlsoFull) {
+			last = advice.CheckAgain()
+		}
+		f.Manual, f.When, f.Remedy = manual, advice.Afterwards(), append(restart, last)
 		return []advice.Finding{f}
 	}
 	f.Remedy, f.Loses = adviseShrink(v, 0, procedure.MaxQuotaShare)
 	switch n := len(f.Remedy); {
 	case n == 0 && procedure.InventoryQuotaFits(v):
-		f.Remedy = []advice.Command{rollOutQuota(), disarm} // status says why it would be refused
+		f.Remedy = []advice.Command{rollOutSettings(), disarm} // status says why it would be refused
 	case n == 0:
 		f.Manual = procedure.LiveKeysAdvice(v, v.LookAt(r.Host))
 	case f.Remedy[n-1].Calls(advice.TargetDefrag):
 		f.Remedy = append(f.Remedy, disarm)
 	}
 	return []advice.Finding{f}
+}
+
+// adviseOwnQuota is for a member whose quota is too small, while its file or another voter has one that
+// fits. The data is not the cause then. It returns no commands otherwise.
+func adviseOwnQuota(v view.View, name string) (manual string, restart []advice.Command) {
+	l := v.LookAt(name)
+	fits := func(quota int64) bool {
+		return quota > procedure.QuotaOfMember(v, l) && !guard.IsNearQuota(l.DBSize, quota)
+	}
+	restart = []advice.Command{advice.Run(advice.TargetStopMember, name), advice.Run(advice.TargetStartMember, name)}
+	if in := view.InstallationOn(v, name); in.Problem == nil && fits(plan.QuotaIn(in.Next.Values)) {
+		return "", restart
+	}
+	for _, m := range v.LivingVoters() {
+		if quota := procedure.QuotaOfMember(v, v.LookOf(m.ID)); fits(quota) {
+			return fmt.Sprintf("Set %s to %d in %s on %s, as on %s.",
+				plan.QuotaSetting, quota, health.SettingFile(v, name, plan.QuotaSetting), name, v.HostOf(m)), restart
+		}
+	}
+	return "", nil
 }
 
 func nearlyFull(v view.View) []advice.Finding {
@@ -130,7 +162,7 @@ func nearlyFull(v view.View) []advice.Finding {
 	l := v.LookAt(r.Host)
 	f := advice.Finding{Host: r.Host, Message: fmt.Sprintf("the database on %s takes %s of its quota of %s", r.Host, view.Bytes(l.DBSize), view.Bytes(procedure.QuotaOfMember(v, l)))}
 	if procedure.InventoryQuotaFits(v) {
-		f.Remedy = []advice.Command{rollOutQuota()}
+		f.Remedy = []advice.Command{rollOutSettings()}
 		return []advice.Finding{f}
 	}
 	// Watchers that are a little behind survive this.
@@ -140,6 +172,6 @@ func nearlyFull(v view.View) []advice.Finding {
 	return []advice.Finding{f}
 }
 
-func rollOutQuota() advice.Command {
+func rollOutSettings() advice.Command {
 	return advice.Run(advice.TargetReloadConfig).With(advice.FlagSettings).With(advice.FlagRestart)
 }

@@ -2,11 +2,13 @@ package diagnose
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
+	"github.com/etcdrill/etcdrill/sop/internal/etcdclient"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -17,7 +19,16 @@ const (
 	slowCommit     = 250 * time.Millisecond
 	slowRoundTrip  = 150 * time.Millisecond
 	fragmentedFrom = 100 << 20 // bytes in use
+
+	alertWindow            = 15 * time.Minute
+	leaderChangesPerWindow = 4
+	failedProposalsPerSec  = 5
+	failedRequestsShare    = 0.01
+	openFilesShare         = 0.8
 )
+
+// enoughSamples keeps a single slow or failed operation from deciding a share or a percentile.
+const enoughSamples = 100
 
 // trendRules are notes about what gets worse slowly.
 func trendRules() []Rule {
@@ -26,6 +37,12 @@ func trendRules() []Rule {
 			Cause: "Slow syncs of the write-ahead log or the database delay writes and can cause elections."},
 		{ID: "slow-peer-link", Severity: advice.SeverityInfo, detect: findingsOfTexts(slowPeerLinks, ""),
 			Cause: "Slow round trips between members delay writes and can cause elections."},
+		{ID: "leader-changes", Severity: advice.SeverityInfo, detect: findingsOfMetrics(frequentElections),
+			Cause: unknownCauseWith("slow disks, a slow network or overloaded hosts can cause elections")},
+		{ID: "requests-failing", Severity: advice.SeverityInfo, detect: findingsOfMetrics(failingRequests),
+			Cause: unknownCauseWith("requests fail during elections and alarms, and on a member that is overloaded")},
+		{ID: "open-files-high", Severity: advice.SeverityInfo, detect: findingsOfMetrics(manyOpenFiles),
+			Cause: "At its limit of open files, etcd accepts no connections and cannot create its next WAL segment."},
 		{ID: "database-fragmented", Severity: advice.SeverityInfo, detect: findingsOfTexts(fragmentedDatabases, ""),
 			Cause: "A database keeps the space that a compaction frees, and that space counts toward the quota."},
 		{ID: "auto-compaction-off", Severity: advice.SeverityInfo, detect: findingsOfTexts(uncompactedHistory, ""),
@@ -33,8 +50,58 @@ func trendRules() []Rule {
 	}
 }
 
+// findingsOfMetrics makes a finding of each text about a voter's metrics. One observation has only the
+// totals since the member's start, so a rate is an average, and is not judged before a whole window.
+func findingsOfMetrics(describe func(h etcdclient.Health, uptime time.Duration) string) func(view.View) []advice.Finding {
+	return func(v view.View) (all []advice.Finding) {
+		for _, m := range v.LivingVoters() {
+			h := view.ReportedHealth(v.LookOf(m.ID))
+			if h == nil || h.Started.IsZero() {
+				continue
+			}
+			if text := describe(*h, v.Taken.Sub(h.Started).Round(time.Minute)); text != "" {
+				all = append(all, advice.Finding{Host: v.HostOf(m), Message: "the member on " + v.HostOf(m) + " " + text})
+			}
+		}
+		return all
+	}
+}
+
+func frequentElections(h etcdclient.Health, uptime time.Duration) string {
+	changes := h.LeaderChanges - 1 // the first leader counts too
+	if uptime < alertWindow || float64(changes) < leaderChangesPerWindow*uptime.Seconds()/alertWindow.Seconds() {
+		return ""
+	}
+	return fmt.Sprintf("has seen %d leader changes in the %v since its start", changes, uptime)
+}
+
+func failingRequests(h etcdclient.Health, uptime time.Duration) string {
+	switch {
+	case uptime < alertWindow:
+	case h.FailedRequests >= enoughSamples && float64(h.FailedRequests) > failedRequestsShare*float64(h.Requests):
+		return fmt.Sprintf("has failed %d of %d gRPC requests in the %v since its start", h.FailedRequests, h.Requests, uptime)
+	case float64(h.FailedProposals) > failedProposalsPerSec*uptime.Seconds():
+		return fmt.Sprintf("has had %d failed raft proposals in the %v since its start", h.FailedProposals, uptime)
+	}
+	return ""
+}
+
+func manyOpenFiles(h etcdclient.Health, _ time.Duration) string {
+	if h.MaxFiles <= 0 || float64(h.OpenFiles) <= openFilesShare*float64(h.MaxFiles) {
+		return ""
+	}
+	return fmt.Sprintf("has %d of at most %d files open; raise LimitNOFILE in its unit, or find the client that leaks connections", h.OpenFiles, h.MaxFiles)
+}
+
 func slowDisks(v view.View) []string {
-	all := engine.SlowDiskWarnings(v)
+	measured := v
+	measured.Looks = slices.Clone(v.Looks)
+	for i, l := range v.Looks {
+		if h := view.ReportedHealth(l); h != nil && h.Fsyncs > 0 && h.Fsyncs < enoughSamples && h.Stalls == 0 {
+			measured.Looks[i].Fsync = 0
+		}
+	}
+	all := engine.SlowDiskWarnings(measured)
 	for _, m := range v.LivingVoters() {
 		if h := view.ReportedHealth(v.LookOf(m.ID)); h != nil && h.Commit > slowCommit {
 			all = append(all, fmt.Sprintf("slow disk on %s: the 99th percentile of database commits is above %v", v.HostOf(m), h.Commit))

@@ -38,6 +38,8 @@ func execute(ctx context.Context, s *observe.Site, a plan.Act, v view.View) (ans
 		return "", setDowngrade(ctx, s, "", v)
 	case plan.ChangeAuth:
 		return changeAuth(ctx, s, a, v)
+	case plan.WriteLeaderKeys:
+		return "", writeLeaderKeys(ctx, s, a, v)
 	case plan.DefragMember:
 		return defragmentMember(ctx, s, a, v)
 	case plan.CompactTo:

@@ -18,7 +18,8 @@ import (
 // Each step is journaled before the batch is sent, and has its own kill points and its own
 // result. Steps that are already done are skipped, so a run that was interrupted in a batch
 // continues from there. After the first failure, the remaining steps are not attempted.
-func (r *Runner) runBatch(ctx context.Context, p plan.Procedure, pl plan.Plan, all []numberedStep, v view.View) (view.View, error) {
+// With fullAfter, the observation after the batch is one that the next step's safeguards can use.
+func (r *Runner) runBatch(ctx context.Context, p plan.Procedure, pl plan.Plan, all []numberedStep, v view.View, fullAfter bool) (view.View, error) {
 	scope := plan.ScopeOf(p, view.Scope{Host: all[0].Host, Subjects: pl.Subjects, Still: !slices.ContainsFunc(all, func(s numberedStep) bool { return !plan.TraitsOfAction(s.Act).FilesOnly })})
 	before, needs := scope, batchSafeguards(all)
 	before.Ports = plan.NeedsPorts(needs)
@@ -51,6 +52,9 @@ func (r *Runner) runBatch(ctx context.Context, p plan.Procedure, pl plan.Plan, a
 	}
 	var err error
 	for _, s := range open {
+		if v, err = r.tryStartBefore(ctx, p, pl, v, s.Act); err != nil {
+			return v, err
+		}
 		if v, err = r.probeClientsBefore(ctx, p, pl, before, v, s.Act); err != nil {
 			return v, err
 		}
@@ -88,7 +92,9 @@ func (r *Runner) runBatch(ctx context.Context, p plan.Procedure, pl plan.Plan, a
 		return v, fmt.Errorf("%s: %w", open[at].Title, ExplainedError{err})
 	}
 	after := scope
-	after.Glimpse = batchGlimpse(open, v)
+	if after.Glimpse = batchGlimpse(open, v); fullAfter && after.Still {
+		after.Glimpse, after.Still = nil, false
+	}
 	if outcome == plan.Unknown {
 		// The actions may still be in flight. Each is checked separately below.
 		if v, _ = r.waitUntil(ctx, open[made].rec, batchCondition(open), r.Site.Deadlines[plan.Brief], after, v); ctx.Err() != nil {
@@ -103,7 +109,7 @@ func (r *Runner) runBatch(ctx context.Context, p plan.Procedure, pl plan.Plan, a
 				return v, err
 			}
 		case i > made:
-			return r.runBatch(ctx, p, pl, open[i:], v)
+			return r.runBatch(ctx, p, pl, open[i:], v, fullAfter)
 		default:
 			return v, fmt.Errorf("%s: %w (%w), and %w", s.Title, ExplainedError{err}, ErrUndecided, why)
 		}

@@ -193,7 +193,7 @@ const resumeWindow = time.Hour
 
 // resumeChanges continues where an interrupted run of the same procedure has left a change: it
 // finishes the rollback, or checks the change and rolls it back if it fails. That comes before
-// the plan, whose safeguards would refuse because of the failed member.
+// the plan, whose safeguards would refuse because of the failed member. See checkResumeIsSafe.
 func (r *Runner) resumeChanges(ctx context.Context, p plan.Procedure, v view.View) (view.View, error) {
 	all, err := r.Site.Changes()
 	if err != nil {
@@ -203,6 +203,9 @@ func (r *Runner) resumeChanges(ctx context.Context, p plan.Procedure, v view.Vie
 		c := all[name]
 		if !isResumed(c, p, v, name) {
 			continue
+		}
+		if err := r.checkResumeIsSafe(ctx, p, name, v); err != nil {
+			return v, err
 		}
 		if c.Failure != nil {
 			return r.rollBack(ctx, p, name, c, v)
@@ -222,6 +225,17 @@ func (r *Runner) resumeChanges(ctx context.Context, p plan.Procedure, v view.Vie
 		}
 	}
 	return v, nil
+}
+
+// checkResumeIsSafe checks the safeguards that a failed change cannot have broken: that the inventory is
+// complete, and that these are its hosts and its cluster. The rollback checks those of a restart itself.
+func (r *Runner) checkResumeIsSafe(ctx context.Context, p plan.Procedure, name string, v view.View) error {
+	if err := guard.UnknownValues(p, v); err != nil {
+		return err
+	}
+	pl := plan.Plan{Needs: []plan.Safeguard{guard.InventoryValid(), guard.NotManagedByKubeadm(), guard.ClusterIDAsRecorded()}}
+	_, err := r.CheckSafeguards(ctx, p, pl, pl.Needs, v, name)
+	return err
 }
 
 // isResumed reports whether a recorded change may have taken effect in a recent run of p.

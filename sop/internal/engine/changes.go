@@ -36,10 +36,11 @@ type changeTracker struct {
 	mu      sync.Mutex
 	states  map[string]changeState
 	clients map[string][]string // see observe.Change.Clients; absent until they were probed
+	tried   map[string]string   // the version of etcd that was tried on a copy of the data
 }
 
 func newChangeTracker() *changeTracker {
-	return &changeTracker{states: map[string]changeState{}, clients: map[string][]string{}}
+	return &changeTracker{states: map[string]changeState{}, clients: map[string][]string{}, tried: map[string]string{}}
 }
 
 func (t *changeTracker) state(name string) changeState {
@@ -69,11 +70,30 @@ func (t *changeTracker) setAcceptedClients(name string, keys []string) {
 	t.clients[name] = keys
 }
 
-// inEffect returns the hosts on which a change has taken effect, sorted.
-func (t *changeTracker) inEffect() []string {
+func (t *changeTracker) dataTriedWith(name string) (version string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(t.states)), func(name string) bool { return t.states[name] < changeUnchecked })
+	return t.tried[name]
+}
+
+func (t *changeTracker) setDataTriedWith(name, version string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.tried[name] = version
+}
+
+// inEffect returns the hosts on which a change has taken effect, sorted.
+func (t *changeTracker) inEffect() []string { return t.hostsIn(changeUnchecked, changePassed) }
+
+// pending returns the hosts on which a change waits for the next start, sorted.
+func (t *changeTracker) pending() []string { return t.hostsIn(changeRecorded) }
+
+func (t *changeTracker) hostsIn(states ...changeState) []string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(t.states)), func(name string) bool {
+		return !slices.Contains(states, t.states[name])
+	})
 }
 
 // An effect is what one action does to a serving member, or to the whole cluster.
@@ -106,8 +126,8 @@ func (r *Runner) effectOf(pl plan.Plan, v view.View, a plan.Act) (effect, bool) 
 	case guard.IsEtcdUnit(v, on):
 		e.starts = t.StartsEtcd
 		e.stops = t.Kind == plan.ActRestartEtcd || t.Kind == plan.ActStopEtcd && slices.Contains(effectsOf(pl).started, e.host)
-		if t.Kind == plan.ActRestartEtcd && r.changes.state(e.host) == changeNone && len(changedSinceStart(v, e.host)) == 0 {
-			return e, false // it starts as it did last time
+		if t.Kind == plan.ActRestartEtcd && r.startsAsBefore(v, e.host) {
+			return e, false
 		}
 		return e, e.stops || e.starts && r.changes.state(e.host) != changeNone
 	case t.Kind == plan.ActUpdatePeerURL:
@@ -122,6 +142,14 @@ func (r *Runner) effectOf(pl plan.Plan, v view.View, a plan.Act) (effect, bool) 
 	l := view.LayoutOn(v, e.host)
 	e.live = live
 	return e, read || path.Dir(e.file) == l.JoinDropInDir() && e.file != l.JoinDropInPath()
+}
+
+// startsAsBefore reports whether neither this run, an earlier run nor anyone else has changed what
+// etcd on a host starts with.
+func (r *Runner) startsAsBefore(v view.View, name string) bool {
+	all, err := r.Site.Changes()
+	_, recorded := all[name]
+	return err == nil && !recorded && r.changes.state(name) == changeNone && len(changedSinceStart(v, name)) == 0
 }
 
 func isServingVoter(v view.View, name string) bool {
@@ -200,7 +228,7 @@ func filesOfMember(v view.View, name string) map[string]bool {
 func changedSinceStart(v view.View, name string) (changed []string) {
 	facts, l := view.HostOrZero(v, name).Facts, view.LayoutOn(v, name)
 	for file, live := range filesOfMember(v, name) {
-		if !live && facts.Files[file].Changed.After(facts.Units[l.Unit].Since) {
+		if !live && view.ChangedSinceStart(v, name, file) {
 			changed = append(changed, file)
 		}
 	}
@@ -254,6 +282,9 @@ func (r *Runner) changeOn(name string) (observe.Change, error) {
 // recordChange records what an action is about to replace. It adds to the change of an earlier
 // run if the member has not been restarted since.
 func (r *Runner) recordChange(ctx context.Context, p plan.Procedure, pl plan.Plan, v view.View, a plan.Act) error {
+	if refresh, ok := a.(plan.Refresh); ok {
+		return r.recordRefresh(v, refresh)
+	}
 	e, ok := r.effectOf(pl, v, a)
 	if !ok {
 		return nil
@@ -292,6 +323,31 @@ func (r *Runner) recordChange(ctx context.Context, p plan.Procedure, pl plan.Pla
 	}
 	r.changes.setState(e.host, state)
 	return r.Site.RecordChange(e.host, &c)
+}
+
+// recordRefresh applies an update of the member list to the file that a rollback would put back, too.
+// Otherwise the update would count as an edit by someone else, which a rollback does not overwrite.
+func (r *Runner) recordRefresh(v view.View, a plan.Refresh) error {
+	if a.File != view.Conf {
+		return nil
+	}
+	c, err := r.changeOn(a.Host)
+	now := view.HostOrZero(v, a.Host).Facts.Files[plan.RefreshPath(a)]
+	i := slices.IndexFunc(c.Files, func(f observe.ReplacedFile) bool {
+		return f.Path == plan.RefreshPath(a) && slices.Contains(f.Written, digestOf(now))
+	})
+	if err != nil || i < 0 {
+		return err
+	}
+	if now.Content, err = plan.RefreshedContent(v, now.Content, a); err != nil {
+		return nil // its execution reports the error
+	}
+	f := &c.Files[i]
+	f.Written = append(f.Written, digestOf(now))
+	if old, err := plan.RefreshedContent(v, f.Old.Content, a); err == nil { // the old list does no harm either
+		f.Old.Content = old
+	}
+	return r.Site.RecordChange(a.Host, &c)
 }
 
 // recordFile adds a file to a change. If the change has it already, the first content is kept,

@@ -29,13 +29,12 @@ func (r *Runner) acceptsLockout(p view.ClientProbe) bool {
 	})
 }
 
-// probeClients makes the request of every known client to the member on a host, or to all members.
-func (r *Runner) probeClients(ctx context.Context, v view.View, name string) []view.ClientProbe {
-	scope := view.ProbeClients(view.Scope{})
-	if name != observe.WholeCluster {
-		scope = view.ProbeClients(scope, name)
+// probeClients makes the request of every known client to the members on some hosts, or to all members.
+func (r *Runner) probeClients(ctx context.Context, v view.View, names ...string) []view.ClientProbe {
+	if slices.Contains(names, observe.WholeCluster) {
+		names = nil
 	}
-	return view.ClientProbes(r.Site.ProbeClients(ctx, v, scope))
+	return view.ClientProbes(r.Site.ProbeClients(ctx, v, view.ProbeClients(view.Scope{}, names...)))
 }
 
 // requestKey identifies a probe in the results of another observation.
@@ -48,17 +47,28 @@ func (r *Runner) probeClientsBefore(ctx context.Context, p plan.Procedure, pl pl
 	if _, probed := r.changes.acceptedClients(e.host); !ok || !e.affectsClients() || probed {
 		return v, nil
 	}
-	accepted, err := r.checkEarlierLockouts(ctx, v, e.host)
+	recorded, err := r.Site.Changes()
 	if err != nil {
 		return v, err
 	}
-	probes := r.probeClients(ctx, v, e.host)
+	accepted := recorded[e.host].LockedOut // it must accept them after the change
+	var others []string
+	if len(accepted) == 0 { // otherwise the change may be its repair
+		others = hostsWithLockouts(recorded)
+	}
+	probes := r.probeClients(ctx, v, append(others, e.host)...)
+	for _, other := range others {
+		if err := r.checkEarlierLockout(v, other, recorded[other], probes); err != nil {
+			return v, err
+		}
+	}
 	var unchecked []string
 	for _, c := range probes {
-		switch c.Outcome {
-		case probe.Accepted:
+		switch {
+		case e.host != observe.WholeCluster && c.MemberHost != e.host:
+		case c.Outcome == probe.Accepted:
 			accepted = append(accepted, requestKey(c))
-		case probe.NotChecked:
+		case c.Outcome == probe.NotChecked:
 			unchecked = append(unchecked, requestKey(c)+": "+c.Reason)
 		}
 	}
@@ -77,34 +87,23 @@ func (r *Runner) probeClientsBefore(ctx context.Context, p plan.Procedure, pl pl
 	return view.WithCostlyFields(fresh, v), nil
 }
 
-// checkEarlierLockouts refuses to change a member while another still rejects the clients that an
-// earlier run has locked out. Otherwise each rerun would lock them out of one more member. It
-// returns those of the member itself, which must accept them after the change.
-func (r *Runner) checkEarlierLockouts(ctx context.Context, v view.View, name string) (own []string, err error) {
-	all, err := r.Site.Changes()
-	if err != nil {
-		return nil, err
+func hostsWithLockouts(recorded map[string]observe.Change) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(recorded)), func(name string) bool {
+		return len(recorded[name].LockedOut) == 0
+	})
+}
+
+// checkEarlierLockout refuses while the member on a host still rejects the clients that an earlier run has
+// locked out. Otherwise each rerun would lock them out of one more member.
+func (r *Runner) checkEarlierLockout(v view.View, name string, c observe.Change, probes []view.ClientProbe) error {
+	if now := r.compareClients(name, c.LockedOut, probes); now.rejected {
+		return plan.AsRefusal(clientsAccepted(), &plan.Refusal{Host: name,
+			Found:  "an earlier change on this member still locks a client out: " + firstAndCount(now.failed),
+			Needed: "clients that work again before another member is changed",
+			Hint:   "undo that change on every member that has it, then: stopMember " + name + "; startMember " + name})
 	}
-	if own = all[name].LockedOut; len(own) > 0 { // the change may be its repair
-		return own, nil
-	}
-	for _, other := range slices.Sorted(maps.Keys(all)) {
-		c := all[other]
-		if len(c.LockedOut) == 0 {
-			continue
-		}
-		if now := r.compareClients(other, c.LockedOut, r.probeClients(ctx, v, other)); now.rejected {
-			return nil, plan.AsRefusal(clientsAccepted(), &plan.Refusal{Host: other,
-				Found:  "an earlier change on this member still locks a client out: " + firstAndCount(now.failed),
-				Needed: "clients that work again before another member is changed",
-				Hint:   "undo that change on every member that has it, then: stopMember " + other + "; startMember " + other})
-		}
-		c.LockedOut = nil
-		if err := r.Site.RecordChange(other, pendingPart(c, v, other)); err != nil {
-			return nil, err
-		}
-	}
-	return nil, nil
+	c.LockedOut = nil
+	return r.Site.RecordChange(name, pendingPart(c, v, name))
 }
 
 // isCutOffFromOthers reports whether a client has other endpoints, and reaches none of them. Its

@@ -48,6 +48,7 @@ func TestFullObservations(t *testing.T) {
 			op.On = func(r observe.Record) {
 				if r.State == observe.Answered {
 					changed[r.Host], changed[""] = r.Time, r.Time
+					time.Sleep(time.Microsecond) // as on a real clock, the next observation is later than the change
 				}
 				if r.State != observe.Recorded || !slices.Contains([]plan.StepID{plan.StepStart, plan.StepRestart, plan.StepSetAsideData, plan.StepAddLearner, plan.StepPromote, plan.StepRemoveMember}, r.StepID) {
 					return

@@ -56,8 +56,8 @@ func applyDataRules(p plan.Plan, v view.View) plan.Plan {
 			p.Warnings = slices.Concat(p.Warnings, observe.RestartWarnings(v, name))
 		}
 		if t.DiscardedPath != "" && touchesData(v.Spec(name), t.DiscardedPath) && view.DepartingHosts(v.Admin)[name] == "" && view.MemberStateOn(v, name).Data == view.DataRemoved {
-			if loss := UnconfirmedLoss(v); loss != "" && !slices.Contains(p.Warnings, "this loses "+loss) {
-				p.Warnings = append(slices.Clip(p.Warnings), "this loses "+loss)
+			if loss := UnconfirmedLoss(v); loss != "" {
+				plan.WarnOfLoss(&p, name, loss)
 			}
 		}
 		for _, need := range e.safeguardsFor(v, s.Act) {

@@ -71,10 +71,19 @@ func (r *Runner) writeAuditLine(ctx context.Context, p plan.Procedure, a plan.Ac
 	}
 	self := r.Site.Self
 	line := fmt.Sprintf("%s by %s on %s, run %s, plan %s%s", p, self.User, self.Host, r.Run, r.digest, r.reasonSuffix())
+	warn := func(err error) error {
+		detail := "the audit line could not be written to the host's journal: " + err.Error()
+		return r.Record(observe.Record{Procedure: p.String(), State: observe.Warned, Host: name, Detail: detail})
+	}
+	h, _ := r.Site.HostConn(v.Spec(name)) // ApplyOnHost reports the error
+	if queue, ok := h.(host.NoteQueuer); ok {
+		queue.QueueNote(host.Note{Line: line}, func(err error) { _ = warn(err) }) // the next record fails too
+		return nil
+	}
 	own, stop := context.WithTimeout(context.WithoutCancel(ctx), r.Site.Deadlines[plan.Looking])
 	defer stop()
 	if err := ApplyOnHost(own, r.Site, name, host.Note{Line: line}, v); err != nil {
-		return r.Record(observe.Record{Procedure: p.String(), State: observe.Warned, Host: name, Detail: "the audit line could not be written to the host's journal: " + err.Error()})
+		return warn(err)
 	}
 	return nil
 }

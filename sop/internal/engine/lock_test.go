@@ -65,7 +65,10 @@ func TestTakeover(t *testing.T) {
 		g.UpWith()
 		kill, _ := g.Hold(g.Operator(), procedure.AddMember{Host: fake.Hosts[3]})
 		kill()
-		require.Len(g.T, g.Etcd().Keys, 1, "the lock of the dead")
+		require.Len(g.T, g.Etcd().Keys, 2, "the killed run's lock and its probe write")
+		for key, kv := range g.Etcd().Keys {
+			require.NotZero(g.T, kv.Lease, key)
+		}
 		op := g.Operator()
 		_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
 		require.NoError(g.T, err)

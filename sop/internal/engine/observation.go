@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
@@ -17,6 +18,7 @@ import (
 // state that they find.
 func (r *Runner) observeFirst(ctx context.Context, p plan.Procedure, forReal bool) (v view.View, err error) {
 	r.Site.ForgetSurvey()
+	defer r.Site.PrepareHealth(ctx)()
 	defer func() {
 		if err == nil {
 			v, err = addRemovalEvidence(ctx, r.Site, p, r.Site.SurveyCopies(ctx, v)), ctx.Err()
@@ -65,11 +67,18 @@ func addRemovalEvidence(ctx context.Context, s *observe.Site, p plan.Procedure, 
 	if len(leavingVoters(pl, v)) > 0 {
 		v = s.ListCallers(ctx, v)
 	}
+	var probing sync.WaitGroup
+	var broken []view.PeerLink
 	if takes {
-		v = probeLinks(ctx, s, v)
+		observed := v // v is replaced while the probe runs
+		probing.Go(func() { broken = brokenLinks(ctx, s, observed, true) })
 	}
 	if stops {
 		v = s.CheckRestarts(ctx, v, returning)
+	}
+	probing.Wait()
+	if takes {
+		v = withBrokenLinks(s, v, broken)
 	}
 	return v
 }
@@ -83,7 +92,8 @@ func addRemovalEvidence(ctx context.Context, s *observe.Site, p plan.Procedure, 
 func (r *Runner) observeForPlan(ctx context.Context, p plan.Procedure, forReal bool) (view.View, error) {
 	subjects := plan.SubjectsOf(p)
 	first := r.Site.LastObservation() // the caller may have just observed the members
-	if !first.Linear || r.Site.Now().Sub(view.MembersQueriedAt(first)) >= observe.ProgressGap {
+	isOutdated := first.Linear && r.Site.Now().Sub(view.MembersQueriedAt(first)) >= observe.ProgressGap
+	if !first.Linear {
 		var err error
 		if first, err = r.Site.Observe(ctx, view.Scope{Subjects: subjects}); err != nil {
 			return first, err
@@ -95,7 +105,7 @@ func (r *Runner) observeForPlan(ctx context.Context, p plan.Procedure, forReal b
 	if err != nil || !once.Exists() {
 		return once, err
 	}
-	if !first.Exists() {
+	if !first.Exists() || isOutdated {
 		first = once
 	}
 	v, err := r.Site.Observe(ctx, plan.ScopeOf(p, view.Scope{Stored: asks && d.Deep(once), AllHosts: true, Reach: true, Write: forReal, Fill: true, Subjects: subjects}))

@@ -32,15 +32,25 @@ func affectedVoter(v view.View, a plan.Act) string {
 
 // probeLinks returns v with the links that are broken in two probes.
 func probeLinks(ctx context.Context, s *observe.Site, v view.View) view.View {
-	broken := probeLinksOnce(ctx, s, v)
-	if len(broken) > 0 && observe.Sleep(ctx, observe.ProgressGap) == nil {
-		again := probeLinksOnce(ctx, s, v)
-		broken = slices.DeleteFunc(broken, func(l view.PeerLink) bool { return !slices.Contains(again, l) })
-	}
+	return withBrokenLinks(s, v, brokenLinks(ctx, s, v, false))
+}
+
+func withBrokenLinks(s *observe.Site, v view.View, broken []view.PeerLink) view.View {
 	return s.AmendSurvey(v, func(found *view.CopySurvey) { found.BrokenLinks = broken })
 }
 
-func probeLinksOnce(ctx context.Context, s *observe.Site, v view.View) []view.PeerLink {
+// brokenLinks probes twice if it finds any. dialed means that the hosts have just tried each
+// other's peer ports for v.
+func brokenLinks(ctx context.Context, s *observe.Site, v view.View, dialed bool) []view.PeerLink {
+	broken := probeLinksOnce(ctx, s, v, dialed)
+	if len(broken) > 0 && observe.Sleep(ctx, observe.ProgressGap) == nil {
+		again := probeLinksOnce(ctx, s, v, false)
+		broken = slices.DeleteFunc(broken, func(l view.PeerLink) bool { return !slices.Contains(again, l) })
+	}
+	return broken
+}
+
+func probeLinksOnce(ctx context.Context, s *observe.Site, v view.View, dialed bool) []view.PeerLink {
 	voters, probed := plan.WorkingVoters(v), v
 	if len(voters) < 3 { // a link between two is the leader's
 		return nil
@@ -57,6 +67,11 @@ func probeLinksOnce(ctx context.Context, s *observe.Site, v view.View) []view.Pe
 		var q host.Question
 		for _, other := range plan.WorkingVoters(v, hv.Name) {
 			q.Dial = append(q.Dial, view.WithoutScheme(v.PeerURL(other)))
+		}
+		untried := func(address string) bool { _, tried := hv.Facts.Dials[address]; return !tried }
+		if dialed && !slices.ContainsFunc(q.Dial, untried) {
+			probed.Hosts[i].Facts.Dials = hv.Facts.Dials
+			continue
 		}
 		wg.Go(func() {
 			ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Inspecting])

@@ -46,7 +46,7 @@ func (r *Runner) rollBack(ctx context.Context, p plan.Procedure, name string, c 
 	if name == observe.WholeCluster {
 		undo = r.disableAuth
 	}
-	outcome, err := undo(ctx, p, name, c)
+	undone, err := undo(ctx, p, name, c)
 	if v = r.Site.LastObservation(); err != nil {
 		return v, fmt.Errorf("%s; the rollback is not finished, and the same command continues it: %w", c.Failure.Found, err)
 	}
@@ -54,14 +54,14 @@ func (r *Runner) rollBack(ctx context.Context, p plan.Procedure, name string, c 
 	if c.Restarts {
 		left.Files, left.Version = nil, ""
 	}
-	if c.Failure.Safeguard == clientsAccepted().Name && len(r.compareClients(name, c.Clients, r.probeClients(ctx, v, name)).failed) > 0 {
+	if c.Failure.Safeguard == clientsAccepted().Name && !undone.clientsWork {
 		left.LockedOut = c.Clients
 	}
 	if err := r.Site.RecordChange(name, pendingPart(left, v, name)); err != nil {
 		return v, err
 	}
 	failed := memberReturns()
-	refusal := &plan.Refusal{Host: name, Found: c.Failure.Found + ". " + outcome + r.pendingElsewhere(v, name),
+	refusal := &plan.Refusal{Host: name, Found: c.Failure.Found + ". " + undone.text + r.pendingElsewhere(v, name),
 		Needed: "a member that serves after the change", Hint: "correct the cause, then run the same command again"}
 	if c.Failure.Safeguard != failed.Name {
 		failed = clientsAccepted()
@@ -74,13 +74,59 @@ func (r *Runner) rollBack(ctx context.Context, p plan.Procedure, name string, c 
 	return v, plan.AsRefusal(failed, refusal)
 }
 
-// undoOnMember rolls back the change on a member, and describes the outcome.
-func (r *Runner) undoOnMember(ctx context.Context, p plan.Procedure, name string, c observe.Change) (string, error) {
+// An undoOutcome is the result of a rollback.
+type undoOutcome struct {
+	text        string
+	clientsWork bool // they were probed afterwards, and none is locked out
+}
+
+// observeWithBinary observes a host, including the version of its binary.
+func (r *Runner) observeWithBinary(ctx context.Context, p plan.Procedure, name string) (view.View, error) {
 	scope := scopeOfHost(p, name)
-	scope.Ports = true // and the version of the binary
-	v, err := r.Site.Observe(ctx, scope)
+	scope.Ports = true
+	return r.Site.Observe(ctx, scope)
+}
+
+// undoBeforeRestart puts back what this command has replaced on a member that has not been stopped, and
+// describes the outcome. It returns "" if nothing was replaced.
+func (r *Runner) undoBeforeRestart(ctx context.Context, p plan.Procedure, name string, v view.View) (string, error) {
+	c, err := r.changeOn(name)
+	if err != nil || c.Procedure != p.String() || c.Process != processOn(v, name) || !replacesAnything(c) {
+		return "", err
+	}
+	if v, err = r.observeWithBinary(ctx, p, name); err != nil {
+		return "", err
+	}
+	c.Restarts = true // the earlier files must be safe for the next start
+	acts, obstacle, err := r.undoActions(ctx, v, name, c)
+	if err != nil || obstacle != "" {
+		return notRolledBack + obstacle, err
+	}
+	if err := r.applyUndo(ctx, p, v, name, acts...); err != nil {
+		return "", err
+	}
+	if v, err = r.observeWithBinary(ctx, p, name); err == nil && guard.UnitLoaded(name)(v) != nil {
+		err = r.applyUndo(ctx, p, v, name, plan.On{Host: name, Act: host.Systemctl{Verb: host.DaemonReload}})
+	}
 	if err != nil {
 		return "", err
+	}
+	left := c
+	left.Files, left.Version = nil, ""
+	return rolledBack(name, c), r.Site.RecordChange(name, pendingPart(left, v, name))
+}
+
+const notRolledBack = "The change is not rolled back, because "
+
+func rolledBack(name string, c observe.Change) string {
+	return fmt.Sprintf("The change is rolled back on %s (%s)", name, strings.Join(replacedParts(c), ", "))
+}
+
+// undoOnMember rolls back the change on a member.
+func (r *Runner) undoOnMember(ctx context.Context, p plan.Procedure, name string, c observe.Change) (none undoOutcome, _ error) {
+	v, err := r.observeWithBinary(ctx, p, name)
+	if err != nil {
+		return none, err
 	}
 	if !c.Restarts { // the rest has not taken effect
 		c.Files = slices.DeleteFunc(slices.Clone(c.Files), func(f observe.ReplacedFile) bool { return !f.Live })
@@ -88,27 +134,27 @@ func (r *Runner) undoOnMember(ctx context.Context, p plan.Procedure, name string
 	}
 	acts, obstacle, err := r.undoActions(ctx, v, name, c)
 	if err != nil {
-		return "", err
+		return none, err
 	}
 	if obstacle != "" {
-		return "The change is not rolled back, because " + obstacle, nil
+		return undoOutcome{text: notRolledBack + obstacle}, nil
 	}
 	if c.Restarts {
 		if v, err = r.prepareRestart(ctx, p, name, c, v); err != nil {
-			return "", err
+			return none, err
 		}
 	}
 	if err := r.applyUndo(ctx, p, v, name, acts...); err != nil {
-		return "", err
+		return none, err
 	}
 	if c.Restarts {
 		if v, err = r.restartAfterUndo(ctx, p, name, &c); err != nil {
-			return "", err
+			return none, err
 		}
 	}
-	done := fmt.Sprintf("The change is rolled back on %s (%s)", name, strings.Join(replacedParts(c), ", "))
+	done := rolledBack(name, c)
 	if v, err = r.awaitMember(ctx, p, name, servesWith(c, name), plan.Starting, v); err != nil {
-		return fmt.Sprintf("%s, but the member still does not serve: %v", done, err), ctx.Err()
+		return undoOutcome{text: fmt.Sprintf("%s, but the member still does not serve: %v", done, err)}, ctx.Err()
 	}
 	return r.withClientOutcome(ctx, p, name, c, v, done+", and the member serves")
 }
@@ -162,9 +208,14 @@ func (r *Runner) undoActions(ctx context.Context, v view.View, name string, c ob
 			acts = append(acts, plan.On{Host: name, Act: host.RemoveFile{Path: f.Path}})
 		}
 	}
-	if binary := view.LayoutOn(v, name).Binary; c.Version != "" && view.HostOrZero(v, name).Facts.Etcd.Version != c.Version {
-		if outgrows(v, c) {
-			return nil, fmt.Sprintf("the cluster has moved on from etcd %s; the way back is: upgrade %s -downgrade", view.MinorVersion(c.Version), c.Version), nil
+	if facts := view.HostOrZero(v, name).Facts; c.Version != "" && facts.Etcd.Version != c.Version {
+		if obstacle, err := r.whyOldBinaryFails(ctx, v, name, c); err != nil || obstacle != "" {
+			return nil, obstacle, err
+		}
+		binary, installed := view.LayoutOn(v, name).Binary, facts.Etcd.Version
+		// A rerun takes the new binary from there, since its package counts as installed.
+		if kept := observe.VersionedPath(binary, installed); installed != "" && facts.Programs[kept].Version != installed {
+			acts = append(acts, plan.On{Host: name, Act: host.CopyProgram{From: binary, Path: kept}})
 		}
 		acts = append(acts, plan.On{Host: name, Act: host.CopyProgram{From: observe.VersionedPath(binary, c.Version), Path: binary}})
 	}
@@ -177,9 +228,29 @@ func (r *Runner) undoActions(ctx context.Context, v view.View, name string, c ob
 	return acts, obstacle, nil
 }
 
+// whyOldBinaryFails returns why the binary that a change has replaced would not start, or "". If no member
+// answers, the cluster version is unknown, and that binary must start on a copy of the member's data.
+func (r *Runner) whyOldBinaryFails(ctx context.Context, v view.View, name string, c observe.Change) (string, error) {
+	minor := view.MinorVersion(c.Version)
+	if outgrows(v, c) {
+		return fmt.Sprintf("the cluster has moved on from etcd %s; the way back is: upgrade %s -downgrade", minor, c.Version), nil
+	}
+	if len(v.LivingVoters()) > 0 || view.MinorVersion(view.HostOrZero(v, name).Facts.Etcd.Version) <= minor {
+		return "", nil
+	}
+	old := observe.VersionedPath(view.LayoutOn(v, name).Binary, c.Version)
+	result, err := r.Site.TryStart(ctx, v, observe.NextStart{Files: filesAfterUndo(v, name, c), Program: old, Version: c.Version,
+		Serve: true, WithData: true})
+	// If the trial is impossible, the real start decides: etcd exits at data that is too new for it.
+	if result.Found != "" {
+		return fmt.Sprintf("no member answers, the cluster may have moved on from etcd %s, and a trial start of %s fails: %s",
+			minor, old, result.Found), err
+	}
+	return "", err
+}
+
 // outgrows reports whether the cluster version is above the version that a change has replaced, or
 // is about to be because every member runs a newer one. etcd does not start in such a cluster.
-// If no member answers, the old binary is tried: the cluster is down, and may need only that.
 func outgrows(v view.View, c observe.Change) bool {
 	isNewer := func(version string) bool {
 		return version != "" && view.MinorVersion(version) > view.MinorVersion(c.Version)
@@ -195,20 +266,23 @@ func outgrows(v view.View, c observe.Change) bool {
 	return allNewer
 }
 
+// filesAfterUndo reads a host's settings as a rollback would leave them.
+func filesAfterUndo(v view.View, name string, c observe.Change) *member.Reader {
+	reader := view.SettingsReaderOn(v, name)
+	for _, f := range c.Files {
+		if f.Old.Exists {
+			reader.Assuming(f.Path, f.Old.Content)
+		} else if _, read := reader.Facts.Files[f.Path]; read && f.Path != reader.Layout.UnitPath() {
+			reader.Assuming(f.Path, nil)
+		}
+	}
+	return reader
+}
+
 // whyUnsafeToStart applies the safeguards of a start to the files that a rollback would put back.
 // The change may have removed force-new-cluster from them.
 func (r *Runner) whyUnsafeToStart(v view.View, name string, c observe.Change) string {
-	restored := func(v view.View) *member.Reader {
-		reader := view.SettingsReaderOn(v, name)
-		for _, f := range c.Files {
-			if f.Old.Exists {
-				reader.Assuming(f.Path, f.Old.Content)
-			} else if _, read := reader.Facts.Files[f.Path]; read && f.Path != reader.Layout.UnitPath() {
-				reader.Assuming(f.Path, nil)
-			}
-		}
-		return reader
-	}
+	restored := func(v view.View) *member.Reader { return filesAfterUndo(v, name, c) }
 	for _, s := range guard.StartSafeguards(name, restored) {
 		if why := plan.UnwaivedError(s, s.Holds(v), r.Waive); why != nil {
 			return "the earlier files are not safe to start with: " + plan.DescribeFound(why)
@@ -245,8 +319,8 @@ func (r *Runner) restartAfterUndo(ctx context.Context, p plan.Procedure, name st
 	return v, r.applyUndo(ctx, p, v, name, append(acts, restart)...)
 }
 
-// disableAuth rolls back the enabling of authentication, and describes the outcome.
-func (r *Runner) disableAuth(ctx context.Context, p plan.Procedure, name string, c observe.Change) (string, error) {
+// disableAuth rolls back the enabling of authentication.
+func (r *Runner) disableAuth(ctx context.Context, p plan.Procedure, name string, c observe.Change) (none undoOutcome, _ error) {
 	v, err := r.Site.Observe(ctx, scopeOfHost(p, name))
 	if err == nil {
 		err = r.applyUndo(ctx, p, v, name, plan.DisableAuth{})
@@ -255,7 +329,7 @@ func (r *Runner) disableAuth(ctx context.Context, p plan.Procedure, name string,
 		v, err = r.Site.Observe(ctx, scopeOfHost(p, name))
 	}
 	if err != nil {
-		return "", err
+		return none, err
 	}
 	return r.withClientOutcome(ctx, p, name, c, v, "Authentication is disabled again")
 }
@@ -285,12 +359,12 @@ func (r *Runner) applyUndo(ctx context.Context, p plan.Procedure, v view.View, n
 }
 
 // withClientOutcome probes the clients after a rollback, and adds the result to its description.
-func (r *Runner) withClientOutcome(ctx context.Context, p plan.Procedure, name string, c observe.Change, v view.View, outcome string) (string, error) {
+func (r *Runner) withClientOutcome(ctx context.Context, p plan.Procedure, name string, c observe.Change, v view.View, outcome string) (undoOutcome, error) {
 	_, lockedOut, err := r.checkClients(ctx, p, name, c.Clients, v)
 	if lockedOut != "" {
 		outcome += ". Even so, " + lockedOut
 	}
-	return outcome, err
+	return undoOutcome{outcome, lockedOut == ""}, err
 }
 
 // pendingElsewhere names the other members that have changed files and were not restarted yet.

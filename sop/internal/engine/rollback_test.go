@@ -317,6 +317,62 @@ func TestRollbackKeepsAFileThatWasEditedSince(t *testing.T) {
 	})
 }
 
+func TestRollbackKeepsAnUpdateOfTheMemberList(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.WithClients(3)
+		wantSetting(g, noGateway)
+		g.Must(procedure.ReloadConfig{Settings: true})
+		g.Lead(fake.Hosts[1])
+		time.Sleep(2 * plan.HealthInterval)
+		g.Waive = []string{"spare"}
+		g.Must(procedure.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()})
+		require.NotContains(t, g.Content(fake.Hosts[0], config.ConfPath), fake.Hosts[2])
+
+		r := g.Refused(g.Operator(), procedure.Restart{Since: time.Now()}, "clients-accepted")
+		require.Contains(t, r.Found, "rolled back on "+fake.Hosts[0])
+		require.NotContains(t, g.Content(fake.Hosts[0], config.ConfPath), "enable-grpc-gateway: false")
+		require.NotContains(t, g.Content(fake.Hosts[0], config.ConfPath), fake.Hosts[2])
+	})
+}
+
+// The only member exits after its upgrade, so nobody reports the cluster version.
+func TestOldBinaryIsPutBackOnlyIfItTakesTheData(t *testing.T) {
+	for said, want := range map[string]string{"": "3.6.16", "panic: version 3.7.0 is not supported": "3.7.3"} {
+		fake.InFakeTime(t, 1, func(g *fake.Rig) {
+			g.Runs("3.6.16")
+			g.UpWith()
+			g.World.Starts = func(m *fake.Machine) bool { return m.Version != "3.7.3" }
+			g.World.RejectsSettings = func(version string, t host.Trial) string {
+				if version == "3.6.16" && t.DataDir != "" {
+					return said
+				}
+				return ""
+			}
+			require.Contains(t, g.Refused(g.Operator(), procedure.Upgrade{Version: "3.7.3"}, "member-returns").Found, said)
+			require.Equal(t, want, g.World.Machines[fake.Hosts[0]].Version)
+		})
+	}
+}
+
+func TestResumedRollbackChecksTheHosts(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.WithClients(3)
+		before, p := configurations(g), appendAndRestart{noGateway, time.Now()}
+		for n := 1; len(restartsSince(g, 0)) == 0; n++ {
+			died, _, _ := g.Operator().DieAt(n, p)
+			require.True(t, died)
+		}
+		g.Settle()
+		m := g.World.Machines[fake.Hosts[0]]
+		m.Lay(view.KubeadmManifest, "root", "root", 0o600, "kind: Pod\n")
+		require.False(t, g.Refused(g.Operator(), p, guard.NotManagedByKubeadm().Name).Changed)
+
+		delete(m.Files, view.KubeadmManifest)
+		g.Refused(g.Operator(), p, "clients-accepted")
+		requireRolledBack(g, before)
+	})
+}
+
 func TestRemovalWarnsOfUnknownClients(t *testing.T) {
 	for _, p := range []plan.Procedure{procedure.RemoveMember{Host: fake.Hosts[1], Stamp: "20260102T150405Z"}, procedure.ReplaceMember{Old: fake.Hosts[1], New: fake.Hosts[4], Stamp: "20260102T150405Z"}} {
 		fake.InFakeTime(t, 4, func(g *fake.Rig) {

@@ -45,6 +45,8 @@ type Runner struct {
 	digest   string    // digest of the plan that is being run
 	// stableAt is when the leader will have been known for a second; no change is made before.
 	stableAt time.Time
+	// hasReplanned is set while a run starts over, because Patroni's primary has changed.
+	hasReplanned bool
 }
 
 // A Result is the outcome of a run.
@@ -86,7 +88,7 @@ func InitialPlan(p plan.Procedure, v view.View) (plan.Plan, error) {
 		}
 	}
 	plan, err := p.Plan(v)
-	plan = withKnownLockouts(p, withStaleClientWarnings(plan, v), v)
+	plan = withKnownLockouts(p, withAPIServerWarning(p, withStaleClientWarnings(plan, v), v), v)
 	return guard.WithInventorySafeguards(p, v, applyDataRules(guard.WithDirSafeguards(guard.WithStartSafeguards(plan, v), v), v)), err
 }
 
@@ -156,6 +158,11 @@ func (r *Runner) Do(ctx context.Context, p plan.Procedure) (res Result, err erro
 	}
 	if v, err = r.CheckSafeguards(ctx, p, pl, pl.Needs, v, ""); err != nil {
 		return res, r.recordFailure(p, err)
+	}
+	if _, err := r.replanPatroniKeys(p, pl, pl, v); errors.Is(err, ErrPlanChanged) && !r.hasReplanned {
+		r.hasReplanned = true
+		defer func() { r.hasReplanned = false }()
+		return r.Do(ctx, p) // nothing has been confirmed yet
 	}
 	if err := r.CheckFirstSafeguards(ctx, p, pl, &v); err != nil {
 		return res, r.recordFailure(p, err)
@@ -247,9 +254,13 @@ func (r *Runner) verifyGoal(ctx context.Context, p plan.Procedure, pl plan.Plan,
 	if pl.Finishes != nil {
 		goal = pl.Finishes
 	}
+	scope := view.Scope{AllHosts: true, Hash: copied, Subjects: plan.SubjectsOf(p)}
+	if slices.ContainsFunc(pl.Steps(), plan.ProbesVIPManager) { // a restart may have been skipped because of a probe
+		scope = view.ProbeVIPManagers(scope)
+	}
 	var v view.View
 	err := r.retry(ctx, func() (final bool, err error) {
-		if v, err = r.Site.Observe(ctx, plan.ScopeOf(p, view.Scope{AllHosts: true, Hash: copied, Subjects: plan.SubjectsOf(p)})); err != nil {
+		if v, err = r.Site.Observe(ctx, plan.ScopeOf(p, scope)); err != nil {
 			return true, err
 		}
 		if err := agree.Holds(v); err != nil {
@@ -303,7 +314,10 @@ func (r *Runner) replan(ctx context.Context, p plan.Procedure, was plan.Plan, be
 	case r.Expect != "" && r.Expect != plan.Digest(v):
 		return plan, v, fmt.Errorf("%w: %s was reviewed, but the current plan is %s", ErrPlanChanged, r.Expect, plan.Digest(v))
 	}
-	v, err = r.CheckSafeguards(ctx, p, plan, plan.Needs, v, "")
+	if v, err = r.CheckSafeguards(ctx, p, plan, plan.Needs, v, ""); err != nil {
+		return plan, v, err
+	}
+	plan, err = r.replanPatroniKeys(p, plan, was, v)
 	return plan, v, err
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -138,9 +139,14 @@ func (r *Runner) CheckSafeguards(ctx context.Context, p plan.Procedure, pl plan.
 			continue
 		}
 		why = left
-		if plan.IsWorthWaiting(s, why) {
+		if began := r.Site.Now(); plan.IsWorthWaiting(s, why) {
 			fresh, err := r.waitUntil(ctx, observe.Record{Procedure: p.String(), Title: s.Name, Safeguard: s.Name, Host: name, Etcd: true}, s.Holds, r.limitTimeout(r.Site.Deadlines[s.Passing]), plan.ScopeOf(p, view.Scope{Host: name, Also: s.Also, Ports: s.Ports, Subjects: pl.Subjects}), v)
 			v = view.WithCostlyFields(fresh, v)
+			if err == nil && r.Site.Now().Sub(began) >= observe.ProgressGap {
+				if v, err = r.observeAfterWait(ctx, p, pl, needs, v, name); err != nil {
+					return v, err
+				}
+			}
 			if round++; err == nil && round <= rounds {
 				i = -1 // check the others again in the new View
 				continue
@@ -158,6 +164,20 @@ func (r *Runner) CheckSafeguards(ctx context.Context, p plan.Procedure, pl plan.
 		return v, plan.AsRefusal(s, why)
 	}
 	return v, nil
+}
+
+// observeAfterWait observes the hosts of all members, and the named one. A safeguard's wait polls
+// only what that safeguard needs, and the others must not pass on facts from before it.
+func (r *Runner) observeAfterWait(ctx context.Context, p plan.Procedure, pl plan.Plan, needs []plan.Safeguard, v view.View, name string) (view.View, error) {
+	scope := view.Scope{AllHosts: true, NoClients: true, Host: name, Subjects: pl.Subjects, Ports: plan.NeedsPorts(needs)}
+	for _, s := range needs {
+		scope.Also, scope.Reach = append(scope.Also, s.Also...), scope.Reach || s.Name == guard.PeersReachName
+	}
+	fresh, err := r.Site.Observe(ctx, plan.ScopeOf(p, scope))
+	if err != nil {
+		return v, err
+	}
+	return view.WithCostlyFields(fresh, v), nil
 }
 
 // checkNotAfter returns a refusal once NotAfter has passed.

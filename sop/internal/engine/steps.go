@@ -25,7 +25,7 @@ func (r *Runner) runSteps(ctx context.Context, p plan.Procedure, pl plan.Plan, v
 	if err != nil {
 		return r.rollBackFailedMembers(ctx, p, v, err)
 	}
-	return v, nil
+	return r.tryPendingChanges(ctx, p, v)
 }
 
 func (r *Runner) runStages(ctx context.Context, p plan.Procedure, pl plan.Plan, v view.View) (view.View, error) {
@@ -102,6 +102,9 @@ func (r *Runner) runStep(ctx context.Context, p plan.Procedure, pl plan.Plan, s 
 	if traits.ChangesMembership && len(wide.Also) == 0 {
 		view.SetGlimpseOfOthers(&wide, s.Sees)
 	}
+	if plan.ProbesVIPManager(s) {
+		wide = view.ProbeVIPManagers(wide)
+	}
 	if traits.OnAdminHost {
 		scope.Host, wide.Host = "", ""
 	}
@@ -112,7 +115,7 @@ func (r *Runner) runStep(ctx context.Context, p plan.Procedure, pl plan.Plan, s 
 		}
 		var err error
 		if try > 0 || !r.isFresh(v, wide, partly) {
-			if v, err = r.observeBefore(ctx, s, scope, wide, v); err != nil {
+			if v, err = r.observeBefore(ctx, s, scope, wide, v, try > 0); err != nil {
 				return v, err
 			}
 		}
@@ -131,6 +134,7 @@ func (r *Runner) runStep(ctx context.Context, p plan.Procedure, pl plan.Plan, s 
 			if s.Rest > 0 {
 				until = plan.AnyOf(until, r.idleFor(s.Rest))
 			}
+			view.SetPollsMembers(&scope, s.Etcd && scope.Glimpse != nil)
 			v, err = r.waitUntil(ctx, rec, until, r.limitTimeout(r.Site.Deadlines[s.Patience]+s.Longer), scope, v)
 			if err != nil {
 				if late := r.checkNotAfter(); late != nil && ctx.Err() == nil {
@@ -139,6 +143,9 @@ func (r *Runner) runStep(ctx context.Context, p plan.Procedure, pl plan.Plan, s 
 				return v, err
 			}
 			return v, r.Record(observe.RecordWithState(rec, observe.Done, "", r.Site.Now().Sub(began)))
+		}
+		if v, err = r.tryStartBefore(ctx, p, pl, v, s.Act); err != nil {
+			return v, err
 		}
 		if v, err = r.probeClientsBefore(ctx, p, pl, wide, v, s.Act); err != nil {
 			return v, err
@@ -220,9 +227,12 @@ func (r *Runner) runStep(ctx context.Context, p plan.Procedure, pl plan.Plan, s 
 // observeBefore observes what a step needs in order to begin. A change of members that seems
 // to be made already is first checked in the narrow scope of its Until, because its
 // safeguards, which need every host, are not evaluated if it is skipped.
-func (r *Runner) observeBefore(ctx context.Context, s plan.Step, narrow, wide view.Scope, v view.View) (view.View, error) {
+func (r *Runner) observeBefore(ctx context.Context, s plan.Step, narrow, wide view.Scope, v view.View, isRetry bool) (view.View, error) {
 	scopes := []view.Scope{wide}
 	if plan.TraitsOfAction(s.Act).ChangesMembership && s.Until(v) == nil {
+		if !isRetry && r.isFresh(v, narrow, narrow.Glimpse != nil) && view.MembersQueriedAt(v).After(cmp.Or(r.actedAt, r.lockedAt)) {
+			return v, nil
+		}
 		scopes = []view.Scope{narrow, wide}
 	}
 	for _, scope := range scopes {
@@ -242,7 +252,7 @@ func (r *Runner) observeBefore(ctx context.Context, s plan.Step, narrow, wide vi
 // has no safeguards, and the host was observed in full earlier in this run.
 func (r *Runner) isFresh(v view.View, scope view.Scope, partly bool) bool {
 	since := cmp.Or(r.actedAt, r.lockedAt)
-	if scope.AllHosts || scope.Ports || scope.Shake || scope.Try || scope.Compacted || scope.Hash || scope.Serving || scope.Auth || !v.Taken.After(since) || since.IsZero() {
+	if scope.AllHosts || view.ProbesClients(scope) || scope.Ports || scope.Shake || scope.Try || scope.Compacted || scope.Hash || scope.Serving || scope.Auth || !v.Taken.After(since) || since.IsZero() {
 		return false
 	}
 	for _, name := range append([]string{scope.Host}, scope.Also...) {
@@ -266,6 +276,9 @@ type numberedStep struct {
 
 // runInOrder runs steps in order, singly or in batches.
 func (r *Runner) runInOrder(ctx context.Context, p plan.Procedure, plan plan.Plan, all []numberedStep, v view.View) (view.View, error) {
+	if slices.ContainsFunc(all, func(s numberedStep) bool { return affectedVoter(v, s.Act) != "" }) {
+		defer r.Site.PrepareHealth(ctx)()
+	}
 	for len(all) > 0 {
 		if s := all[0]; r.actedAt.IsZero() && needsOnlyBasicView(s.Step) && s.Until(v) == nil {
 			// Nothing has been changed since v was observed.
@@ -279,9 +292,12 @@ func (r *Runner) runInOrder(ctx context.Context, p plan.Procedure, plan plan.Pla
 		if v, err = r.checkChangesBefore(ctx, p, all[0].Step, v); err != nil {
 			return v, err
 		}
+		if v, err = r.observeAhead(ctx, p, plan, all, v); err != nil {
+			return v, err
+		}
 		n := batchSize(all)
 		if n > 1 {
-			v, err = r.runBatch(ctx, p, plan, all[:n], v)
+			v, err = r.runBatch(ctx, p, plan, all[:n], v, nextHasSafeguards(all[n:], all[0].Host, v))
 		} else {
 			v, err = r.runStep(ctx, p, plan, all[0].Step, all[0].rec, v)
 		}
@@ -291,6 +307,27 @@ func (r *Runner) runInOrder(ctx context.Context, p plan.Procedure, plan plan.Pla
 		all = all[n:]
 	}
 	return v, nil
+}
+
+// nextHasSafeguards reports whether the run comes to a step that observes all of a host for its
+// safeguards, before it goes on to another host.
+func nextHasSafeguards(all []numberedStep, name string, v view.View) bool {
+	i := slices.IndexFunc(all, func(s numberedStep) bool { return s.Host != name || len(s.Needs) > 0 && s.Until(v) != nil })
+	return name != "" && i >= 0 && all[i].Host == name && needsOnlyBasicView(all[i].Step) && !plan.NeedsPorts(all[i].Needs)
+}
+
+// observeAhead observes a host once for some steps that seem to be done and the step after them,
+// which would otherwise each observe it.
+func (r *Runner) observeAhead(ctx context.Context, p plan.Procedure, pl plan.Plan, all []numberedStep, v view.View) (view.View, error) {
+	scope := plan.ScopeOf(p, view.Scope{Host: all[0].Host, Subjects: pl.Subjects})
+	if all[0].Until(v) != nil || !nextHasSafeguards(all, scope.Host, v) || r.isFresh(v, scope, true) {
+		return v, nil
+	}
+	fresh, err := r.Site.Observe(ctx, scope)
+	if err != nil {
+		return v, err
+	}
+	return fresh, nil
 }
 
 // needsOnlyBasicView reports whether a step needs only what every observation contains.

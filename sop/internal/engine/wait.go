@@ -49,7 +49,7 @@ func (r *Runner) waitUntil(ctx context.Context, rec observe.Record, until plan.C
 	var fallen guard.ExitCounter
 	for {
 		looked := r.Site.Now()
-		fresh, err := r.Site.Observe(ctx, scope)
+		fresh, err := r.Site.Observe(ctx, r.pollScope(scope, v))
 		if err != nil {
 			return v, err
 		}
@@ -58,7 +58,7 @@ func (r *Runner) waitUntil(ctx context.Context, rec observe.Record, until plan.C
 		if why == nil {
 			return v, nil
 		}
-		if fallen.ShouldGiveUp(why) {
+		if fallen.ShouldGiveUp(why, looked) {
 			return v, fmt.Errorf("%s: %w", strings.TrimSpace(rec.Title+" "+rec.Host), why)
 		}
 		last := deadline
@@ -80,10 +80,24 @@ func (r *Runner) waitUntil(ctx context.Context, rec observe.Record, until plan.C
 	}
 }
 
+// pollScope leaves out the host of a wait for etcd if it was just observed. Asking a member costs
+// far less than asking systemd, which takes processor time from an etcd that is starting.
+func (r *Runner) pollScope(scope view.Scope, v view.View) view.Scope {
+	h := view.HostOrZero(v, scope.Host)
+	observed := view.LastObserved(h)
+	if view.PollsMembers(scope) && h.Reachable() && observed.After(r.actedAt) && r.Site.Now().Sub(observed) < maxPollDelay {
+		scope.Host, scope.Glimpse = "", nil
+	}
+	return scope
+}
+
 // pollDelay returns the delay before the next observation. The previous one started at offset late
 // in the wait, and lasted took. Continuous polling slows down the host that is being waited
 // for, and after a long wait another twentieth is negligible.
 func (r *Runner) pollDelay(scope view.Scope, late, took time.Duration) time.Duration {
+	if view.PollsMembers(scope) {
+		took = 0 // pollScope spares the host
+	}
 	rest := max(r.Poll, min(max(took, late/20), maxPollDelay))
 	if len(scope.Also) > 0 {
 		rest = max(rest, manyHostsPollDelay)

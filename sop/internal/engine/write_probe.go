@@ -16,20 +16,21 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// probeWrite writes and deletes a temporary key through every live voter that is not on a host in
-// except. Unlike a status request, a write needs a quorum.
+// probeWrite writes a temporary key through every live voter that is not on a host in except.
+// Unlike a status request, a write needs a quorum. The key ends with the lock's lease, if there is one.
 func probeWrite(ctx context.Context, s *observe.Site, v view.View, except []string) error {
 	key := observe.LockKey + ".probe." + s.Self.Run
 	voters := slices.DeleteFunc(v.LivingVoters(), func(m view.Member) bool { return slices.Contains(except, v.HostOf(m)) })
+	leased := leaseOptions(s)
 	return observe.InParallel(voters, func(m view.Member) error {
 		endpoint := v.LookOf(m.ID).Endpoint
 		c, err := s.MemberConn(ctx, endpoint)
 		ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Calling])
 		defer stop()
 		if err == nil {
-			_, err = c.KV().Put(ctx, key, "probe", leaseOptions(s)...)
+			_, err = c.KV().Put(ctx, key, "probe", leased...)
 		}
-		if err == nil {
+		if err == nil && leased == nil {
 			_, err = c.KV().Delete(ctx, key)
 		}
 		if err != nil {

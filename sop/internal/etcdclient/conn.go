@@ -21,8 +21,9 @@ import (
 type Conn struct {
 	client         *clientv3.Client
 	endpoint       string
-	user, password string // set if authentication is enabled
-	web            *http.Client
+	user, password string       // set if authentication is enabled
+	web            *http.Client // opens a connection for each request
+	keptWeb        *http.Client // reuses its connection
 	local          *localAddrs
 	borrowed       *borrowedToken // nil unless the member rejected the login because it is a learner
 }
@@ -123,7 +124,9 @@ func (m *Conn) Compacted(ctx context.Context) (int64, error) {
 // five minutes after the token's last use. With etcd 3.5, the client does not detect the
 // expiry in maintenance calls.
 func (m *Conn) renewToken(ctx context.Context) {
-	_, _ = m.client.Get(ctx, "\x00", clientv3.WithSerializable(), clientv3.WithKeysOnly())
+	if m.user != "" {
+		_, _ = m.client.Get(ctx, "\x00", clientv3.WithSerializable(), clientv3.WithKeysOnly())
+	}
 }
 
 // authError is like rpctypes.Error, but also converts the auth errors of maintenance calls in
@@ -193,7 +196,10 @@ func (m *Conn) KV() clientv3.KV { return m.client }
 func (m *Conn) Lease() clientv3.Lease { return m.client }
 
 // Close implements sop.Etcd.
-func (m *Conn) Close() error { return m.client.Close() }
+func (m *Conn) Close() error {
+	m.keptWeb.CloseIdleConnections()
+	return m.client.Close()
+}
 
 // UpdatePeerURL changes the peer URL of a member.
 func (m *Conn) UpdatePeerURL(ctx context.Context, id uint64, url string) error {

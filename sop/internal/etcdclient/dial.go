@@ -120,6 +120,14 @@ func Dial(cfg clientv3.Config, endpoint string, network DialFunc) (*Conn, error)
 	dial := own.recording(network)
 	cfg.DialOptions = append(slices.Clone(cfg.DialOptions), grpc.WithContextDialer(dial))
 	web.DialContext = func(ctx context.Context, _, address string) (net.Conn, error) { return dial(ctx, address) }
+	// Only one connection: etcd's shutdown waits for a second one that has never been used.
+	kept := &http.Transport{TLSClientConfig: cfg.TLS, DisableCompression: true,
+		MaxConnsPerHost: 1, IdleConnTimeout: idleTimeout, TLSHandshakeTimeout: connectTimeout}
+	kept.DialContext = func(ctx context.Context, _, address string) (net.Conn, error) {
+		ctx, stop := context.WithTimeout(ctx, connectTimeout)
+		defer stop()
+		return dial(ctx, address)
+	}
 	cfg.Endpoints = []string{endpoint}
 	cfg.Logger = zap.NewNop()
 	cfg.MaxCallSendMsgSize = 0
@@ -141,12 +149,20 @@ func Dial(cfg clientv3.Config, endpoint string, network DialFunc) (*Conn, error)
 	if err != nil {
 		return nil, fmt.Errorf("dial %s: %w", endpoint, err)
 	}
-	m := &Conn{client: c, endpoint: endpoint, user: user, password: password, web: &http.Client{Transport: web}, local: own}
+	m := &Conn{client: c, endpoint: endpoint, user: user, password: password, local: own,
+		web: &http.Client{Transport: web}, keptWeb: &http.Client{Transport: kept}}
 	if learner {
 		m.borrowed = &borrowedToken{}
 	}
 	return m, nil
 }
+
+// connectTimeout limits each stage of opening the connection for metrics. An attempt outlives its
+// request, and later requests wait for it.
+const connectTimeout = 3 * time.Second
+
+// idleTimeout is how long the connection for metrics is kept. Firewalls forget idle connections.
+const idleTimeout = 30 * time.Second
 
 // LoginTimeout is the timeout for a login at a reachable member. A login costs etcd 50 ms of
 // CPU time, and all clients log in at once when authentication is enabled. A login that times

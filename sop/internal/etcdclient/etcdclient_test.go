@@ -34,7 +34,7 @@ etcd_debugging_mvcc_watcher_total 7
 		_, _ = w.Write([]byte(body))
 	}))
 	defer web.Close()
-	m := &Conn{endpoint: web.URL, web: &http.Client{Transport: &http.Transport{DisableKeepAlives: true,
+	m := &Conn{endpoint: web.URL, keptWeb: &http.Client{Transport: &http.Transport{DisableKeepAlives: true,
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}} //nolint:gosec // a test's own server
 
 	d, err := m.Fsync(t.Context())
@@ -66,6 +66,21 @@ etcd_network_peer_round_trip_time_seconds_bucket{To="c3",le="+Inf"} 10
 	require.NoError(t, err)
 	require.Equal(t, Health{Stalls: 3, Peers: []uint64{0xb2}, Commit: 256 * time.Millisecond,
 		RoundTrips: map[uint64]time.Duration{0xb2: 500 * time.Millisecond, 0xc3: 0}}, health)
+
+	body = `process_start_time_seconds 1.7e+09
+process_open_fds 30
+process_max_fds 1024
+etcd_server_leader_changes_seen_total 2
+etcd_server_proposals_failed_total 3
+grpc_server_handled_total{grpc_code="OK",grpc_method="Put",grpc_type="unary"} 90
+grpc_server_handled_total{grpc_code="NotFound",grpc_method="LeaseRevoke",grpc_type="unary"} 6
+grpc_server_handled_total{grpc_code="Unavailable",grpc_method="Put",grpc_type="unary"} 4
+grpc_server_handled_total{grpc_code="Unavailable",grpc_method="Watch",grpc_type="bidi_stream"} 50
+`
+	health, err = m.Health(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, Health{Started: time.Unix(1.7e9, 0), OpenFiles: 30, MaxFiles: 1024, LeaderChanges: 2, FailedProposals: 3,
+		Requests: 100, FailedRequests: 4, RoundTrips: map[uint64]time.Duration{}}, health)
 
 	body = "etcd_debugging_mvcc_watcher_total many\n"
 	_, err = m.Watchers(t.Context())

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -46,6 +47,32 @@ type Health struct {
 	// its round trips by peer. They are zero until there are enough samples.
 	Commit     time.Duration
 	RoundTrips map[uint64]time.Duration
+
+	// These count what has happened since Started, which is zero if the member does not report it.
+	Started                  time.Time
+	Fsyncs                   int
+	LeaderChanges            int
+	FailedProposals          int
+	Requests, FailedRequests int // without streams, which end in an error whenever a client goes away
+
+	OpenFiles, MaxFiles int
+}
+
+// failureCodes are the gRPC status codes that etcd's alerting rules count as failures of the server.
+const failureCodes = "Unknown FailedPrecondition ResourceExhausted Internal Unavailable DataLoss DeadlineExceeded"
+
+// storeIn returns a function that keeps the value of a metric without labels.
+func storeIn(n *int) func(string, float64) {
+	return func(_ string, value float64) { *n = int(value) }
+}
+
+func (h *Health) countRequests(labels string, count float64) {
+	if label(labels, "grpc_type") != "unary" {
+		return
+	}
+	if h.Requests += int(count); slices.Contains(strings.Fields(failureCodes), label(labels, "grpc_code")) {
+		h.FailedRequests += int(count)
+	}
 }
 
 // Health scrapes the member's metrics once.
@@ -63,6 +90,13 @@ func (m *Conn) Health(ctx context.Context) (Health, error) {
 			}
 			roundTrips[to].add(labels, count)
 		},
+		"process_start_time_seconds":                 func(_ string, at float64) { h.Started = time.Unix(int64(at), 0) },
+		"process_open_fds":                           storeIn(&h.OpenFiles),
+		"process_max_fds":                            storeIn(&h.MaxFiles),
+		"etcd_disk_wal_fsync_duration_seconds_count": storeIn(&h.Fsyncs),
+		"etcd_server_leader_changes_seen_total":      storeIn(&h.LeaderChanges),
+		"etcd_server_proposals_failed_total":         storeIn(&h.FailedProposals),
+		"grpc_server_handled_total":                  h.countRequests,
 		"etcd_network_active_peers": func(labels string, active float64) {
 			if id, err := strconv.ParseUint(label(labels, "Remote"), 16, 64); err == nil && active > 0 {
 				h.Peers = append(h.Peers, id)
@@ -100,6 +134,11 @@ func (m *Conn) Ping(ctx context.Context) error {
 	return r.Body.Close()
 }
 
+// PrepareHealth opens the connection that Health uses, which takes three round trips.
+func (m *Conn) PrepareHealth(ctx context.Context) {
+	_ = m.get(ctx, "/", func(io.Reader) error { return nil }) // no such page exists
+}
+
 // samples maps a metric's name to a function that is called with the labels and value of each
 // of its samples.
 type samples map[string]func(labels string, value float64)
@@ -133,11 +172,14 @@ func (m *Conn) get(ctx context.Context, path string, read func(body io.Reader) e
 	if err != nil {
 		return err
 	}
-	r, err := m.web.Do(req)
+	r, err := m.keptWeb.Do(req)
 	if err != nil {
 		return fmt.Errorf("read %s: %w", what, err)
 	}
-	defer r.Body.Close()
+	defer func() {
+		_, _ = io.CopyN(io.Discard, r.Body, 1024) // otherwise the connection is not reused
+		_ = r.Body.Close()
+	}()
 	if r.StatusCode != http.StatusOK {
 		return fmt.Errorf("read %s: %s", what, r.Status)
 	}

@@ -781,6 +781,9 @@ func (e *Client) call(ctx context.Context, what string, needs int, f func(c *Clu
 	}
 }
 
+// login is the only request that needs no user.
+const login = "login"
+
 func (e *Client) try(ctx context.Context, what string, needs int, f func(c *Cluster, p *Process, now time.Time) error) (again bool, err error) {
 	w := e.w
 	w.Mu.Lock()
@@ -810,7 +813,7 @@ func (e *Client) try(ctx context.Context, what string, needs int, f func(c *Clus
 	if _, busy := c.Busy[p.ID]; busy {
 		return true, nil
 	}
-	if c.Auth && e.op.User == "" {
+	if c.Auth && e.op.User == "" && what != login {
 		return false, rpctypes.ErrUserEmpty
 	}
 	if u := c.Users[e.op.User]; c.Auth && u != nil && e.op.Site.Password != "" && u.Password != e.op.Site.Password {
@@ -1241,7 +1244,7 @@ func (a authClient) AuthDisable(ctx context.Context, _ *pb.AuthDisableRequest, _
 }
 
 func (a authClient) Authenticate(ctx context.Context, in *pb.AuthenticateRequest, _ ...grpc.CallOption) (*pb.AuthenticateResponse, error) {
-	return nil, a.e.call(ctx, "auth status", linear, func(c *Cluster, _ *Process, _ time.Time) error {
+	return nil, a.e.call(ctx, login, linear, func(c *Cluster, _ *Process, _ time.Time) error {
 		switch u := c.Users[in.Name]; {
 		case !c.Auth:
 			return rpctypes.ErrAuthNotEnabled

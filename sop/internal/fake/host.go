@@ -516,6 +516,9 @@ func (h *Host) Look(ctx context.Context, q host.Question) (host.Facts, error) {
 		if h.Op.Plain && m.Files[path.Dir(p)] != nil && m.Files[path.Dir(p)].Mode&0o001 == 0 {
 			f.Sums[p] = "" // cannot determine whether the file exists
 		}
+		if n := m.Files[p]; n != nil && n.dir {
+			f.Sums[p] = ""
+		}
 		if file := m.File(p); file.Exists {
 			sum := sha256.Sum256(file.Content)
 			f.Sums[p] = hex.EncodeToString(sum[:])
@@ -546,7 +549,7 @@ func (h *Host) Look(ctx context.Context, q host.Question) (host.Facts, error) {
 		f.Journals = map[string]string{config.UnitName: m.log}
 	}
 	if q.Etcd != "" {
-		f.Etcd = host.Binary{Path: q.Etcd, Version: m.Version}
+		f.Etcd = host.Binary{Path: q.Etcd, Version: m.versionAt(q.Etcd)}
 	}
 	if q.System {
 		f.System.Platform = cmp.Or(m.Platform, "Linux x86_64")
@@ -634,23 +637,6 @@ func (m *Machine) replayLog(a host.ReplayLog) error {
 	}
 }
 
-// try simulates a trial start of etcd, which must stop at the data directory.
-func (m *Machine) try(t host.Trial) host.Tried {
-	version := m.Programs[t.Program]
-	if t.Program == config.BinaryPath {
-		version = m.Version
-	}
-	if m.W.RejectsSettings != nil {
-		if said := m.W.RejectsSettings(version, t); said != "" {
-			return host.Tried{Status: 2, Said: said}
-		}
-	}
-	if !strings.Contains(string(t.Config)+fmt.Sprint(t.Env), config.Nowhere) {
-		return host.Tried{Status: 1, Said: "the fake's own rule: a trial had a data directory"}
-	}
-	return host.Tried{Status: 1, Said: `failed to list data directory","dir":"` + config.Nowhere}
-}
-
 // hide removes the facts that only root can read.
 func (m *Machine) hide(f *host.Facts) {
 	shut := func(p string, need fs.FileMode) bool {
@@ -703,7 +689,7 @@ func (m *Machine) DirFacts(p string) host.Dir {
 	if n == nil || !n.dir {
 		return d
 	}
-	d.Exists, d.Owner, d.Group, d.Mode = true, n.Owner, n.Group, n.Mode
+	d.Exists, d.Owner, d.Group, d.Mode, d.Modified = true, n.Owner, n.Group, n.Mode, n.Since.Add(m.Skew)
 	for _, mount := range slices.Sorted(maps.Keys(m.Mounts)) {
 		if strings.HasPrefix(mount, p+"/") {
 			d.Below = append(d.Below, mount)

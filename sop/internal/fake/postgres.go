@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"net"
 	"net/url"
 	"path"
 	"slices"
@@ -24,6 +23,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/probe"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/patroni"
 )
@@ -36,6 +36,9 @@ type Postgres struct {
 	Name     string
 	Leader   string // host name
 	Timeline int
+	// Failsafe is Patroni's failsafe_mode, which it reports while it cannot reach etcd.
+	Failsafe bool
+	Stuck    bool // no instance is ever promoted
 	vip      string
 	etcd     uint64 // ID of the etcd cluster that its Patronis last used
 	// Upset, if set, is called when a host's Patroni reloads its configuration file.
@@ -82,6 +85,17 @@ func (p *patroniProcess) follow(w *world, now time.Time) {
 		return // etcd is unreachable until a known endpoint is back
 	}
 	p.with, p.asked, p.Knows = w.listener(p.at), now, w.endpoints()
+}
+
+// reachesEtcd reports whether Patroni can read its keys. It does not find a new cluster whose member
+// has no HTTP gateway.
+func (p *patroniProcess) reachesEtcd(w *world) bool {
+	if !w.serves() || w.listener(p.at) == 0 || w.turnsAway(p) {
+		return false
+	}
+	u, _ := url.Parse(p.at) // listener has parsed it
+	member := w.Machines[u.Hostname()].Proc
+	return member.C.ID == p.Pg.etcd || member.servesAPI(probe.Gateway)
 }
 
 // listener returns the PID of the etcd process on an endpoint, or 0 if there is none.
@@ -144,7 +158,7 @@ func (m *Machine) tickClients(now time.Time) {
 					p.Pg.Upset(p.Pg, m)
 				}
 			}
-			if m.W.serves() && m.W.listener(p.at) != 0 && !m.W.turnsAway(p) {
+			if p.reachesEtcd(m.W) {
 				p.Seen = turn
 				p.Pg.readLeaderKey(m.W, m.W.clusterAt([]string{p.at}))
 			}
@@ -166,18 +180,23 @@ func (m *Machine) tickClients(now time.Time) {
 	}
 }
 
-// readLeaderKey is Patroni's first loop on a new etcd cluster. The instance in a restored leader
+// readLeaderKey is Patroni's first loop on a new etcd cluster. The instance in the leader
 // key is promoted. Without that key a primary stays, or else an instance with the most data wins.
 func (pg *Postgres) readLeaderKey(w *world, c *Cluster) {
-	if pg.etcd == c.ID {
+	if pg.etcd == c.ID || pg.Stuck {
 		return
 	}
 	pg.etcd = c.ID
+	key := "/pg/" + pg.Name + "/leader"
+	named := c.restoredLeaders[key]
+	if c.restoredLeaders == nil {
+		named = string(c.Keys[key].GetValue())
+	}
 	var best *Machine
 	for _, h := range slices.Sorted(maps.Keys(w.Machines)) {
 		switch m := w.Machines[h]; {
 		case !m.On || m.Patroni == nil || m.Patroni.Pg != pg || !m.Patroni.On:
-		case m.Patroni.name == c.restoredLeaders["/pg/"+pg.Name+"/leader"]:
+		case m.Patroni.name == named:
 			pg.Leader = h
 		case best == nil || cmp.Or(m.Patroni.Behind-best.Patroni.Behind, m.Patroni.Lacks-best.Patroni.Lacks) <= 0:
 			best = m
@@ -339,6 +358,9 @@ func (m *Machine) get(address string) host.Reply {
 		if !p.demoted.IsZero() {
 			page.(map[string]any)["postmaster_start_time"] = p.demoted.Add(m.Skew).Format("2006-01-02 15:04:05.000000-07:00")
 		}
+		if p.Pg.Failsafe && time.Since(p.Seen) > LoopWait {
+			page.(map[string]any)["failsafe_mode_is_active"] = true
+		}
 		if len(p.pending) > 0 {
 			reasons := map[string]any{}
 			for _, name := range p.pending {
@@ -350,7 +372,7 @@ func (m *Machine) get(address string) host.Reply {
 			page.(map[string]any)["cluster_unlocked"] = true
 		}
 	case "/cluster":
-		if m.W.serves() && m.W.listener(p.at) != 0 && !m.W.turnsAway(p) { // it reads etcd for this page
+		if p.reachesEtcd(m.W) { // it reads etcd for this page
 			p.Seen = time.Now()
 		}
 		var members []any
@@ -372,19 +394,6 @@ func (m *Machine) get(address string) host.Reply {
 		return host.Reply{Problem: err.Error()}
 	}
 	return host.Reply{Status: 200, Body: body}
-}
-
-// shake simulates a TLS handshake and returns the error text, if any. A test can force a
-// failure with m.distrust.
-func (m *Machine) shake(s host.Handshake) string {
-	if problem := m.Distrust[s.Address]; problem != "" {
-		return problem
-	}
-	name, port, _ := net.SplitHostPort(s.Address)
-	if o := m.W.Machines[name]; o == nil || !o.On || o.Proc == nil || !o.Proc.Ready || !o.Proc.listens(Atoi(port)) {
-		return "dial tcp " + s.Address + ": connect: connection refused"
-	}
-	return m.W.Handshake(TLSParty{Trust: m.File(s.CA).Content, Cert: m.File(s.Cert).Content}, m.W.Machines[name].Proc)
 }
 
 // lookAtClients fills in the facts about clients that q requests.
@@ -430,9 +439,6 @@ func (m *Machine) lookAtClients(q host.Question, f *host.Facts) {
 			}
 		}
 		slices.Sort(f.Globs[g])
-	}
-	for _, s := range q.TLS {
-		f.Handshakes = append(f.Handshakes, m.shake(s))
 	}
 }
 

@@ -1,6 +1,7 @@
 package fake
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"encoding/pem"
@@ -37,21 +38,26 @@ func (h *Host) Probe(ctx context.Context, r probe.Request) probe.Result {
 		name = m.Name
 	}
 	if problem := m.dial(net.JoinHostPort(name, port)); problem != "" {
-		return probe.Result{Outcome: probe.Unreachable, Reason: problem}
+		return probe.Result{Outcome: probe.Unreachable, Link: probe.LinkFails, Reason: problem}
 	}
 	p := m.W.Machines[name].Proc
 	switch {
+	case r.API == probe.TCP:
+		return probe.Result{Outcome: probe.NotChecked, Link: probe.LinkWorks, Reason: "no request was sent"}
 	case p == nil || !p.Ready:
-		return probe.Result{Outcome: probe.Unreachable, Reason: "i/o timeout"}
+		return probe.Result{Outcome: probe.Unreachable, Link: probe.LinkFails, Reason: "i/o timeout"}
 	case !p.servesAPI(r.API):
-		return probe.Result{Outcome: probe.Rejected, Reason: "the member does not serve the " + string(r.API) + " (status 404)"}
+		return probe.Result{Outcome: probe.Rejected, Link: probe.LinkWorks, Reason: "the member does not serve the " + string(r.API) + " (status 404)"}
 	case r.Anonymous:
 		return probe.Result{Outcome: probe.NotChecked, Reason: probe.NeedsRoot}
 	}
-	if reason := m.rejection(r, p); reason != "" {
-		return probe.Result{Outcome: probe.Rejected, Reason: reason}
+	if reason := m.handshakeError(r, p); reason != "" {
+		return probe.Result{Outcome: probe.Rejected, Link: probe.LinkFails, Reason: reason}
 	}
-	return probe.Result{Outcome: probe.Accepted}
+	if reason := m.rejection(r, p); reason != "" {
+		return probe.Result{Outcome: probe.Rejected, Link: probe.LinkWorks, Reason: reason, Denied: strings.HasPrefix(reason, "etcdserver: ")}
+	}
+	return probe.Result{Outcome: probe.Accepted, Link: probe.LinkWorks}
 }
 
 // setting returns the value of a setting that the process started with, or "".
@@ -74,25 +80,24 @@ func (p *Process) servesAPI(api probe.API) bool {
 	return true
 }
 
+// handshakeError returns why a connection from this machine to a member fails, or "".
+func (m *Machine) handshakeError(r probe.Request, p *Process) string {
+	switch {
+	case r.UsesTLS() != strings.HasPrefix(p.Conf.ClientURL, "https:"):
+		return "tls: first record does not look like a TLS handshake"
+	case !r.UsesTLS():
+		return ""
+	case r.Cert == "" && p.Conf.CAFile != "":
+		return "remote error: tls: certificate required"
+	}
+	return cmp.Or(m.Distrust[r.Address()], m.W.Handshake(TLSParty{Trust: m.File(r.CA).Content, Cert: m.File(r.Cert).Content}, p))
+}
+
 // rejection returns why a member rejects a request from this machine, or "".
 func (m *Machine) rejection(r probe.Request, p *Process) string {
-	if r.UsesTLS() != strings.HasPrefix(p.Conf.ClientURL, "https:") {
-		return "tls: first record does not look like a TLS handshake"
-	}
 	certName := ""
-	if r.UsesTLS() {
-		if r.Cert == "" && p.Conf.CAFile != "" {
-			return "remote error: tls: certificate required"
-		}
-		if problem := m.Distrust[r.Address()]; problem != "" {
-			return problem
-		}
-		if problem := m.W.Handshake(TLSParty{Trust: m.File(r.CA).Content, Cert: m.File(r.Cert).Content}, p); problem != "" {
-			return problem
-		}
-		if r.Cert != "" && p.setting("client-cert-auth") == "true" {
-			certName = m.commonName(r.Cert)
-		}
+	if r.UsesTLS() && r.Cert != "" && p.setting("client-cert-auth") == "true" {
+		certName = m.commonName(r.Cert)
 	}
 	user := p.C.Users[r.User]
 	switch {

@@ -36,6 +36,9 @@ func (g *Rig) FollowAdvice() (typed []string) {
 		v := g.Examine()
 		for _, d := range Due(v) {
 			for _, a := range d.Remedy {
+				if a.Calls(advice.TargetStatus) {
+					continue
+				}
 				p, known := diagnose.ProcedureOf(a, g.Examine())
 				require.True(g.T, known, "%v", a)
 				op := g.Operator()

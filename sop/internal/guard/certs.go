@@ -91,6 +91,18 @@ func SameCA() plan.Safeguard {
 		}}
 }
 
+// sameCAIfPresent is SameCA for a procedure that issues no certificate, and so needs no CA in files/pki.
+func sameCAIfPresent() plan.Safeguard {
+	s := SameCA()
+	s.Holds = func(v view.View) error {
+		if v.Admin.CA == "" {
+			return nil
+		}
+		return SameCA().Holds(v)
+	}
+	return s
+}
+
 // CheckCAOn compares the CA on a host, if it is readable, with the one in files/pki.
 func CheckCAOn(v view.View, name string) error {
 	h, _ := v.Host(name)

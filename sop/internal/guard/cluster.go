@@ -20,7 +20,7 @@ func EveryVoterAnswers(except ...string) plan.Safeguard {
 				if h := v.HostOf(m); !slices.Contains(except, h) && !v.Alive(m) {
 					hint := "bring the member back, or remove it first: removeMember " + h
 					if mayBeServing(v, h) {
-						hint = mayBeServingHint
+						hint = mayBeServingHint(h)
 					}
 					all = append(all, &plan.Refusal{Host: h, Found: fmt.Sprintf("voter %s on %s does not answer: %s", view.ID(m.ID), h, view.FirstLine(v.LookOf(m.ID).Problem)),
 						Needed: "an answer from every voter", Hint: hint})
@@ -37,9 +37,11 @@ func mayBeServing(v view.View, name string) bool {
 }
 
 // mayBeServingHint is the hint for a member that may still be serving. It does not suggest removal.
-const mayBeServingHint = "etcd is running on that host and may be busy, for example defragmenting: wait, then run the same command again. " +
-	"If its client port cannot be reached from here, add -tunnel. If it serves no clients, " +
-	"stop it on that host and run the same command again: systemctl stop etcd"
+func mayBeServingHint(name string) string {
+	return "etcd is running on that host and may be busy, for example defragmenting: wait, then run the same command again. " +
+		"If its client port cannot be reached from here, add -tunnel. If it serves no clients, " +
+		"stop it and run the same command again: stopMember " + name
+}
 
 // QuorumHolds requires that a quorum has just confirmed the member list.
 func QuorumHolds() plan.Safeguard {
@@ -88,7 +90,7 @@ func OneCluster(except ...string) plan.Safeguard {
 			}
 			if l, ok := v.Leader(); ok && !v.Alive(l) {
 				return &plan.Refusal{Host: v.HostOf(l), Found: "the other members report this member as their leader, but it does not answer the admin host", Needed: "a leader that answers",
-					Hint: "if its client port cannot be reached from here, add -tunnel; if it serves no clients, stop it on that host: systemctl stop " + view.UnitName(v, view.AnyHost)}
+					Hint: "if its client port cannot be reached from here, add -tunnel; if it serves no clients, stop it: stopMember " + v.HostOf(l)}
 			}
 			if err := view.CheckLeaderAgreed(v, except...); err != nil {
 				return err
@@ -216,9 +218,11 @@ func FirstMemberError(v view.View) string {
 	return ""
 }
 
-// ClocksAgree requires that every host's clock is within a second of the admin host's.
-func ClocksAgree() plan.Safeguard {
-	const most = time.Second
+// ClocksAgree requires that every host's clock is within a second of the admin host's, which dates the
+// certificates that it issues.
+func ClocksAgree() plan.Safeguard { return clocksAgreeWithin(time.Second) }
+
+func clocksAgreeWithin(most time.Duration) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{Name: "clocks", Show: "timedatectl",
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
@@ -231,14 +235,26 @@ func ClocksAgree() plan.Safeguard {
 		}})
 }
 
-// ClusterSafeguards returns the safeguards of every procedure on a running cluster. The subject may
-// be missing, pending, dead, or already in the inventory.
-func ClusterSafeguards(subject ...string) []plan.Safeguard {
+// ServingSafeguards returns the safeguards of a procedure that depends only on the member list and on a
+// cluster that accepts writes. The subject may be missing, pending, dead, or already in the inventory.
+func ServingSafeguards(subject ...string) []plan.Safeguard {
 	return []plan.Safeguard{
 		InventoryValid(), NotManagedByKubeadm(), CredentialsValid(), QuorumHolds(), OneCluster(), ClusterIDAsRecorded(), SameMemberList(),
-		NothingPending(subject...), InventoryAgrees(subject...), NoAlarm(), QuotaHasHeadroom(), SameMinorVersion(),
-		SameHash(), VotersKeepUp(), ClocksAgree(), certsValid(), SameCA(),
+		NothingPending(subject...), InventoryAgrees(subject...), NoAlarm(),
 	}
+}
+
+// RollingSafeguards returns the safeguards of a procedure that restarts the members one by one. Each
+// has to be accepted by its peers again, by their clocks, and any of them may become the leader.
+func RollingSafeguards() []plan.Safeguard {
+	return append(ServingSafeguards(), SameMinorVersion(), SameHash(), VotersKeepUp(), CertsValidFor(24*time.Hour),
+		clocksAgreeWithin(time.Hour), sameCAIfPresent())
+}
+
+// ClusterSafeguards returns the safeguards of a procedure that adds members. It also issues certificates,
+// and copies the database.
+func ClusterSafeguards(subject ...string) []plan.Safeguard {
+	return append(ServingSafeguards(subject...), QuotaHasHeadroom(), SameMinorVersion(), SameHash(), VotersKeepUp(), ClocksAgree(), certsValid(), SameCA())
 }
 
 // MembershipSafeguards returns the safeguards that are checked again immediately before each membership

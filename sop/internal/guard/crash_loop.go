@@ -3,6 +3,7 @@ package guard
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -38,17 +39,22 @@ func MemberComesUp(name string) plan.Condition {
 		if err == nil {
 			return nil
 		}
-		facts, ferr := view.HostFacts(v, name)
-		if ferr != nil {
-			return err
-		}
-		u := facts.Units[view.UnitName(v, name)]
-		failed := u.Active == "failed"
-		if !failed && u.Sub != "auto-restart" {
-			return err
-		}
-		return &Falling{Host: name, Unit: view.UnitName(v, name), State: u.Active + ", " + u.Sub + ExitStatusSuffix(u), Failed: failed, Err: err}
+		return withExit(v, name, err)
 	}
+}
+
+// withExit wraps an error in a Falling if the unit on a host has failed, or waits to be started again.
+func withExit(v view.View, name string, err error) error {
+	facts, ferr := view.HostFacts(v, name)
+	if ferr != nil {
+		return err
+	}
+	u := facts.Units[view.UnitName(v, name)]
+	failed := u.Active == "failed"
+	if !failed && u.Sub != "auto-restart" {
+		return err
+	}
+	return &Falling{Host: name, Unit: view.UnitName(v, name), State: u.Active + ", " + u.Sub + ExitStatusSuffix(u), Failed: failed, Err: err}
 }
 
 // MemberStaysUp is MemberComesUp for a unit that was seen to run. etcd exits with status 0 if its peers have
@@ -65,22 +71,29 @@ func MemberStaysUp(name string) plan.Condition {
 
 // ExitCounter counts how often a process has exited during a wait.
 type ExitCounter struct {
-	exits   int
-	wasDown bool // at the last observation
+	exits     int
+	downSince time.Time // zero if it was not down at the last observation
 }
 
-// maxExits is the number of exits after which a wait is abandoned. A single exit may have a
-// transient cause, such as a peer that was briefly down.
-const maxExits = 3
+const (
+	// maxExits is the number of exits after which a wait is abandoned. A single exit may have a
+	// transient cause, such as a peer that was briefly down.
+	maxExits = 3
+	// maxDowntime ends the wait for a process that exits too quickly to be seen, or that systemd
+	// cannot start at all.
+	maxDowntime = 30 * time.Second
+)
 
 // ShouldGiveUp records the result of an observation, and reports whether the wait should be
 // abandoned.
-func (f *ExitCounter) ShouldGiveUp(why error) bool {
-	var falling *Falling
-	down := errors.As(why, &falling)
-	if down && !f.wasDown {
-		f.exits++
+func (f *ExitCounter) ShouldGiveUp(why error, now time.Time) bool {
+	falling, down := errors.AsType[*Falling](why)
+	switch {
+	case !down:
+		f.downSince = time.Time{}
+		return false
+	case f.downSince.IsZero():
+		f.exits, f.downSince = f.exits+1, now
 	}
-	f.wasDown = down
-	return down && (falling.Failed || f.exits >= maxExits)
+	return falling.Failed || f.exits >= maxExits || now.Sub(f.downSince) >= maxDowntime
 }

@@ -49,17 +49,23 @@ func TestCrashLoop(t *testing.T) {
 		require.ErrorContains(g.T, failed, "has exited (failed, failed, exit status 1)")
 
 		var n guard.ExitCounter
+		now := time.Now()
 		for range 10 {
-			require.False(g.T, n.ShouldGiveUp(starting))
+			require.False(g.T, n.ShouldGiveUp(starting, now))
 		}
 		for range 10 {
-			require.False(g.T, n.ShouldGiveUp(falling), "it fell once")
+			require.False(g.T, n.ShouldGiveUp(falling, now), "it fell once")
 		}
-		require.False(g.T, n.ShouldGiveUp(starting))
-		require.False(g.T, n.ShouldGiveUp(falling), "twice")
-		require.False(g.T, n.ShouldGiveUp(starting))
-		require.True(g.T, n.ShouldGiveUp(falling))
-		require.True(g.T, (&guard.ExitCounter{}).ShouldGiveUp(failed), "systemd has given up")
+		require.False(g.T, n.ShouldGiveUp(starting, now))
+		require.False(g.T, n.ShouldGiveUp(falling, now), "twice")
+		require.False(g.T, n.ShouldGiveUp(starting, now))
+		require.True(g.T, n.ShouldGiveUp(falling, now))
+		require.True(g.T, (&guard.ExitCounter{}).ShouldGiveUp(failed, now), "systemd has given up")
+
+		var unseen guard.ExitCounter
+		require.False(g.T, unseen.ShouldGiveUp(falling, now))
+		require.False(g.T, unseen.ShouldGiveUp(falling, now.Add(20*time.Second)), "RestartSec may be that long")
+		require.True(g.T, unseen.ShouldGiveUp(falling, now.Add(30*time.Second)), "no process was ever seen")
 	})
 }
 

@@ -85,7 +85,7 @@ func HostIsBlank(name string) plan.Safeguard {
 			}
 			if u := facts.Units[view.UnitName(v, name)]; u.Runs() {
 				return &plan.Refusal{Host: name, Found: fmt.Sprintf("%s is %s on this host (pid %d)", view.UnitName(v, name), u.Active, u.PID), Needed: "no running etcd on the new host", Hint: "check whether the host belongs to another " +
-					"cluster; if its etcd is not needed, stop it and run the same command again"}
+					"cluster; if its etcd is not needed, stop it on that host (systemctl stop etcd) and run the same command again"}
 			}
 			for _, port := range []int{spec.ClientPort, spec.PeerPort} {
 				if by, taken := facts.Ports[port]; taken {
@@ -103,10 +103,13 @@ func HostIsBlank(name string) plan.Safeguard {
 // WALParentDir is the directory that holds the WAL.
 func WALParentDir(h inventory.Host) string { return cmp.Or(h.WALDir, h.DataDir) }
 
+// PeersReachName is the name of the safeguards that read the probes of peer ports.
+const PeersReachName = "peers-reach"
+
 // PeersReachable requires that the new member's host reaches the peer ports of the living voters,
 // so that it can fetch the database.
 func PeersReachable(name string) plan.Safeguard {
-	return plan.Safeguard{Name: "peers-reach", Show: "nc -z HOST PEER_PORT",
+	return plan.Safeguard{Name: PeersReachName, Show: "nc -z HOST PEER_PORT",
 		Holds: func(v view.View) error {
 			facts, err := view.HostFacts(v, name)
 			if err != nil {

@@ -30,6 +30,8 @@ const (
 	// of small keys 0.3 s after its start, and 5 MB after 0.6 s.
 	PublishTimeout        = 300 * time.Millisecond
 	learnerBytesPerSecond = 16 << 20
+	// roundTripsToConnect pass before a distant admin host hears from a learner that serves.
+	roundTripsToConnect = 5
 	// maxSizeForRestart is the largest database for which a restart is faster than waiting for
 	// ReqTimeout. A larger one is slow to transfer anyway, so the wait costs little.
 	maxSizeForRestart = 64 << 20
@@ -69,10 +71,11 @@ func LearnerStuck(name string) plan.Condition {
 			return fmt.Errorf("the learner on %s is applying its snapshot", name)
 		}
 		up, runs := plan.EtcdUptime(v, name)
+		loading, connecting := time.Duration(size)*time.Second/learnerBytesPerSecond, roundTripsToConnect*v.LookOf(leader.ID).Took
 		switch active := facts.Units[view.UnitName(v, name)].Active; {
 		case active == "failed":
 			return fmt.Errorf("etcd on %s has failed", name)
-		case active != "deactivating" && (!runs || up < PublishTimeout+time.Duration(size)*time.Second/learnerBytesPerSecond):
+		case active != "deactivating" && (!runs || up < PublishTimeout+loading+connecting):
 			return fmt.Errorf("etcd on %s has only just started", name)
 		}
 		return nil
@@ -100,7 +103,7 @@ func LearnerInSync(name string) plan.Safeguard {
 // PeerPortReachable requires that the voters reach the new member's peer port, on which it is
 // listening by now. At least one voter's host must have tried and succeeded.
 func PeerPortReachable(name string) plan.Safeguard {
-	return plan.Safeguard{Name: "peers-reach", Show: "nc -z HOST PEER_PORT",
+	return plan.Safeguard{Name: PeersReachName, Show: "nc -z HOST PEER_PORT",
 		Holds: func(v view.View) error {
 			url, reached := view.WithoutScheme(v.PeerURL(name)), false
 			for _, m := range v.LivingVoters() {

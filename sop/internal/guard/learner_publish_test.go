@@ -100,6 +100,12 @@ func TestLearnerThatNeverPublishes(t *testing.T) {
 					larger.Looks[i].DBSize = 48 << 20
 				}
 				require.ErrorContains(g.T, guard.LearnerStuck(h)(larger), "only just started")
+				distant := v
+				distant.Looks = slices.Clone(v.Looks)
+				for i := range distant.Looks {
+					distant.Looks[i].Took = time.Second
+				}
+				require.ErrorContains(g.T, guard.LearnerStuck(h)(distant), "only just started")
 				require.NoError(g.T, guard.LearnerStuck(h)(with(func(f *host.Facts, u *host.Unit) {
 					young(f, u)
 					u.Active = "deactivating" // during the restart

@@ -2,14 +2,11 @@ package guard
 
 import (
 	"cmp"
-	"fmt"
-	"io/fs"
-	"path"
-	"strings"
+	"slices"
 
+	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -21,64 +18,40 @@ func restartSafeguards(name string, reader func(view.View) *member.Reader) []pla
 	readable := &all[len(all)-1]
 	readable.Holds = plan.All(readable.Holds, func(v view.View) error {
 		c, err := reader(v).Resolve()
-		if err != nil || view.HostOrZero(v, name).Facts.Units[view.UnitName(v, name)].Active != "active" {
+		switch {
+		case err != nil:
 			return nil
+		case view.HostOrZero(v, name).Facts.Units[view.UnitName(v, name)].Active != "active": // only the others can be harmed
+			return checkQuotaFits(v, name, c)
 		}
-		return StartObstacle(v, name, c)
+		return cmp.Or(CheckListenersOpen(v, name, c), checkListenersReachable(v, name, c), CheckSettingsHarmless(v, name, c))
 	})
 	return all
 }
 
-// StartObstacle returns a refusal if etcd on a host would exit with these settings for a reason that a
-// trial start does not show, because it runs as root and ends before etcd opens its listeners.
-func StartObstacle(v view.View, name string, c settings.Config) error {
-	for _, l := range []struct{ urls, prefix string }{{"listen-client-urls", ""}, {"listen-peer-urls", "peer-"}} {
-		if strings.Contains(c.Values[l.urls], "https://") && c.Values[l.prefix+"cert-file"] == "" && c.Values[l.prefix+"auto-tls"] != "true" {
-			return &plan.Refusal{Host: name, Found: fmt.Sprintf("etcd would not start with %s %s and no %scert-file", l.urls, c.Values[l.urls], l.prefix),
-				Needed: "a certificate for each https URL",
-				Hint:   "etcdrill does not convert a cluster from HTTP to TLS; correct etcd_scheme in the inventory, or the member's settings"}
-		}
+// accessSafeguards refuse before the first change if a running member lacks a prerequisite of its start, or
+// the access to a file. If the plan writes files there, that may repair it, and the trial before the stop decides.
+func accessSafeguards(pl plan.Plan, v view.View, name string) []plan.Safeguard {
+	tried := view.RestartCheckOf(v, name)
+	mayRepair := func(s plan.Step) bool {
+		_, installs := s.Act.(plan.Install)
+		_, renews := s.Act.(plan.InstallRenewedCert)
+		on, _ := s.Act.(plan.On)
+		_, writes := on.Act.(host.WriteFile)
+		_, makesDir := on.Act.(host.MakeDir)
+		addsUnitOrProgram := plan.TraitsOfAction(s.Act).InstallsPrograms || s.ID == plan.StepUnmaskUnit
+		return (installs || renews || writes || makesDir || addsUnitOrProgram) && plan.HostOfAct(s.Act) == name && s.Until(v) != nil
 	}
-	files := []string{c.File}
-	for _, key := range c.Values.Names() {
-		files = append(files, settings.Lookup(key).Files(c.Values[key])...)
-	}
-	for _, file := range files {
-		if err := checkUserOpens(v, name, file); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// checkUserOpens refuses if the owner and mode of a file, or of a directory above it, shut out the
-// unit's user. A package can reset them, and the running process does not notice.
-func checkUserOpens(v view.View, name, file string) error {
-	facts, l := view.HostOrZero(v, name).Facts, view.LayoutOn(v, name)
-	unit := facts.Units[l.Unit]
-	if user := cmp.Or(l.User, "root"); user == "root" || user == "0" || !path.IsAbs(file) {
+	if !tried.AccessDenied && !tried.LacksPrerequisite || slices.ContainsFunc(pl.Steps(), mayRepair) {
 		return nil
 	}
-	check := func(at, owner, group string, mode, needs fs.FileMode) error {
-		mayBeInGroup := group != "root" || unit.Group == "root" // the user's other groups are not known
-		if owner == "" || owner == l.User || mode&needs != 0 || mayBeInGroup && mode&(needs<<3) != 0 {
-			return nil
-		}
-		return &plan.Refusal{Host: name, Found: fmt.Sprintf("%s has the owner %s:%s and mode %04o, so the user %s cannot read %s", at, owner, group, mode.Perm(), l.User, file),
-			Needed: "files that the unit's user can read", Show: "namei -l " + file,
-			Hint: fmt.Sprintf("give the user %s access to %s, then run the same command again; the member is still running", l.User, at)}
+	show, needed, fault := "namei -l FILE", "files that the unit's user can open", "the owner or the mode"
+	if tried.LacksPrerequisite {
+		show, needed, fault = "systemctl cat etcd", "a unit that systemd can start", "that on "+name
 	}
-	const read, search = 0o4, 0o1
-	if f := facts.Files[file]; f.Changed.After(unit.Since) { // otherwise etcd has read it as it is
-		if err := check(file, f.Owner, f.Group, f.Mode, read); err != nil {
-			return err
-		}
-	}
-	for dir := path.Dir(file); dir != "/"; dir = path.Dir(dir) {
-		d := facts.Dirs[dir]
-		if err := check(dir, d.Owner, d.Group, d.Mode, search); err != nil {
-			return err
-		}
-	}
-	return nil
+	return []plan.Safeguard{plan.Waivable(plan.Safeguard{Name: "settings-readable", Show: show,
+		Holds: func(view.View) error {
+			return &plan.Refusal{Host: name, Found: tried.SettingsError, Needed: needed,
+				Hint: "correct " + fault + ", then run the same command again; the member is still running"}
+		}})}
 }

@@ -24,7 +24,13 @@ func TestRestartNeedsFilesThatTheUserCanRead(t *testing.T) {
 		require.Contains(t, strings.Join(strings.Fields(diagnose.ReportOf(g.Examine()).Text()), " "), found)
 		require.Contains(t, g.Refusal(g.Operator(), procedure.Restart{Since: time.Now()}, "settings-readable").Found, found)
 
-		m.Mkdir(config.ConfDir, "root", "ssl-cert", 0o750) // etcd may be in that group
+		m.Hidden = true // without its certificate, a real member accepts no new connection
+		require.Contains(t, strings.Join(strings.Fields(diagnose.ReportOf(g.Examine()).Text()), " "), found)
+		m.Hidden = false
+
+		m.Mkdir(config.ConfDir, "root", "ssl-cert", 0o750)
+		g.Refusal(g.Operator(), procedure.Restart{Since: time.Now()}, "settings-readable")
+		m.Replace(config.UnitPath, "[Service]\n", "[Service]\nSupplementaryGroups=ssl-cert\n")
 		g.Must(procedure.Restart{Since: time.Now()})
 	})
 }
@@ -41,6 +47,12 @@ func TestUpgradeChecksTheFilesAfterAPackageIsInstalled(t *testing.T) {
 		}
 		require.Contains(t, g.Refused(op, procedure.Upgrade{Version: "3.7.3"}, "settings-readable").Found, "the user etcd cannot read")
 		require.Equal(t, fake.RunningText("3.6.16", 3), g.Running())
+
+		for _, m := range g.World.Machines {
+			require.Equal(t, "3.6.16", m.Version, "the old binary is back")
+			m.Mkdir(config.ConfDir, "etcd", "etcd", 0o750)
+		}
+		g.Must(procedure.Upgrade{Version: "3.7.3"})
 	})
 }
 
@@ -50,7 +62,7 @@ func TestRepairWritesNoHTTPSWithoutACertificate(t *testing.T) {
 		g.UpWith()
 		g.Write(fake.InventoryText(3, "", "        etcd_scheme: https\n"))
 		r := g.Refusal(g.Operator(), procedure.RepairMember{Hosts: fake.Hosts[2:3], Since: time.Now()}, "settings-readable")
-		require.Contains(t, r.Found, "no peer-cert-file")
+		require.Contains(t, r.Found, "and no cert-file")
 
 		for _, h := range fake.Hosts[:3] { // a real member does not answer at the wrong scheme
 			g.World.Machines[h].Hidden = true

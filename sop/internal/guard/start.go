@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -20,7 +21,8 @@ func WithStartSafeguards(p plan.Plan, v view.View) plan.Plan {
 	var writes []plan.Step // the open steps so far that write a configuration or a unit
 	var stopped, started []string
 	safeguards := restartSafeguards
-	if slices.ContainsFunc(p.Steps(), func(s plan.Step) bool { return plan.TraitsOfAction(s.Act).FoundsCluster }) {
+	founds := slices.ContainsFunc(p.Steps(), func(s plan.Step) bool { return plan.TraitsOfAction(s.Act).FoundsCluster })
+	if founds {
 		safeguards = StartSafeguards
 	}
 	p.Stages = slices.Clone(p.Stages)
@@ -48,8 +50,11 @@ func WithStartSafeguards(p plan.Plan, v view.View) plan.Plan {
 			}
 			started = append(started, t.Host)
 			before := slices.Clone(writes)
-			planned := func(v view.View) *member.Reader { return readerAfterWrites(v, t.Host, before) }
+			planned := func(v view.View) *member.Reader { return ReaderAfterWrites(v, t.Host, before) }
 			p.Needs = slices.Concat(p.Needs, safeguards(t.Host, planned))
+			if !founds {
+				p.Needs = slices.Concat(p.Needs, accessSafeguards(p, v, t.Host))
+			}
 			if c, err := planned(v).Resolve(); err == nil {
 				p.Warnings = slices.Concat(p.Warnings, OverriddenDangerWarnings(t.Host, c))
 				if _, err := (member.Installation{Next: c}).Configured(); err != nil { // as when an optional environment file is missing
@@ -73,7 +78,11 @@ func writtenSettingsFile(v view.View, a plan.Act) (file string, content []byte, 
 	switch a := a.(type) {
 	case plan.Install:
 		if a.File == view.Conf { // its member list may not be known yet
-			content, _ := RenderConfig(v, a.Host, plan.ConfigWithSettings(v, a, nil)) // plain-unit reports the error
+			var values settings.Values
+			if a.State != config.StateNew {
+				values = plan.JoiningSettings(v, a.Host).Values
+			}
+			content, _ := RenderConfig(v, a.Host, plan.ConfigWithSettings(v, a, values)) // plain-unit reports the error
 			return plan.InstallPath(a), content, true
 		}
 		if a.File == view.UnitFile {
@@ -91,8 +100,8 @@ func writtenSettingsFile(v view.View, a plan.Act) (file string, content []byte, 
 	return "", nil, false
 }
 
-// readerAfterWrites reads a host's settings as some steps will leave them.
-func readerAfterWrites(v view.View, name string, steps []plan.Step) *member.Reader {
+// ReaderAfterWrites reads a host's settings as some steps will leave them.
+func ReaderAfterWrites(v view.View, name string, steps []plan.Step) *member.Reader {
 	r := view.SettingsReaderOn(v, name)
 	for _, s := range steps {
 		if plan.HostOfAct(s.Act) != name {
@@ -126,7 +135,7 @@ func StartSafeguards(name string, reader func(view.View) *member.Reader) []plan.
 	readable := plan.Waivable(plan.Safeguard{Name: "settings-readable", Show: show,
 		Holds: func(v view.View) error {
 			c, err := reader(v).Resolve()
-			if tried := view.RestartCheckOf(v, name); err == nil && tried.SettingsError != "" && maps.Equal(tried.Settings, c.Values) {
+			if tried := view.RestartCheckOf(v, name); err == nil && tried.RejectsSettings() && maps.Equal(tried.Settings, c.Values) {
 				return &plan.Refusal{Host: name, Found: tried.SettingsError, Needed: "settings that etcd can start with", Hint: "correct that on " + name + " and run the same command again; the member is still running"}
 			}
 			if err == nil || plan.IsHiddenError(err) {

@@ -60,7 +60,7 @@ func deadVotersHint(v view.View) string {
 		switch h := v.HostOf(m); {
 		case v.Alive(m):
 		case mayBeServing(v, h):
-			return h + " does not answer: " + mayBeServingHint
+			return h + " does not answer: " + mayBeServingHint(h)
 		default:
 			names = append(names, "removeMember "+h)
 		}

@@ -53,7 +53,11 @@ func UnitStartedAfter(name string, t time.Time) plan.Condition {
 		u := h.Units[view.UnitName(v, name)]
 		hv, _ := v.Host(name)
 		if u.PID == 0 || !u.Since.Add(-hv.Skew).After(t) {
-			return fmt.Errorf("etcd on %s has not been restarted since %s", name, t.Format(time.TimeOnly))
+			err := fmt.Errorf("etcd on %s has not been restarted since %s", name, t.Format(time.TimeOnly))
+			if u.Sub == "auto-restart" { // a failed unit may have its restart queued
+				return withExit(v, name, err)
+			}
+			return err
 		}
 		return nil
 	}
@@ -155,11 +159,10 @@ func UnitInstalled(name string) plan.Condition {
 // are by the host's clock.
 func ConfigLoaded(name string) plan.Condition {
 	return func(v view.View) error {
-		facts, err := view.HostFacts(v, name)
-		if err != nil {
+		if _, err := view.HostFacts(v, name); err != nil {
 			return err
 		}
-		if conf := view.LayoutOn(v, name).Conf; facts.Files[conf].Changed.After(facts.Units[view.UnitName(v, name)].Since) {
+		if conf := view.LayoutOn(v, name).Conf; view.IsNewerThanProcess(v, name, conf) {
 			return fmt.Errorf("%s on %s was changed since etcd started", conf, name)
 		}
 		return nil

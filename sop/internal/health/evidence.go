@@ -8,27 +8,66 @@ import (
 )
 
 // Evidence returns what was seen of the member on a host that may explain a failure: differences
-// in its identity, its failed connections to peers, and the last such error in its log.
-func Evidence(v view.View, s view.MemberState) []string {
-	lines := slices.Concat(IdentityDifferences(v, s), FailedPeerConnections(v, s.Host))
+// in its identity, its data in another directory, its failed connections, and the errors in its log.
+func Evidence(v view.View, s view.MemberState) (lines []string) {
+	for _, c := range Differences(v, s) {
+		lines = append(lines, c.String())
+	}
+	if misplaced := MisplacedData(v, s); misplaced != "" && !s.Alive {
+		lines = append(lines, misplaced)
+	}
+	if s.Unit.Runs() && s.Crash.Kind == view.CrashNone && !s.Report.Answers() {
+		lines = append(lines, FailedConnection{"the admin host", v.ClientURL(s.Host), s.Report.Problem}.String())
+	}
+	for _, c := range FailedPeerConnections(v, s.Host) {
+		lines = append(lines, c.String())
+	}
 	journal := view.HostOrZero(v, s.Host).Facts.Journals[view.UnitName(v, s.Host)]
-	if line := view.LastConnectionError(journal); line != "" && s.Unit.Runs() && s.Crash.Line == "" {
+	if s.Crash.Line != "" {
+		lines = append(lines, "etcd on "+s.Host+" exits: "+s.Crash.Line)
+	} else if line := view.LastConnectionError(journal); line != "" && s.Unit.Runs() {
 		lines = append(lines, "etcd on "+s.Host+" has logged: "+line)
 	}
 	return lines
 }
 
-// FailedPeerConnections describes the connections from a host to the members that run, with their
-// errors. A member that does not run explains by itself why it cannot be reached.
-func FailedPeerConnections(v view.View, from string) (lines []string) {
+// A FailedConnection is an attempt to connect from a host to an address, with its error.
+type FailedConnection struct{ From, To, Problem string }
+
+// String includes the error.
+func (c FailedConnection) String() string {
+	return fmt.Sprintf("%s cannot connect to %s: %s", c.From, view.WithoutScheme(c.To), view.FirstLine(c.Problem))
+}
+
+// FailedConnections returns the attempts in both directions of a link that were seen to fail.
+func FailedConnections(v view.View, l view.PeerLink) (all []FailedConnection) {
+	for end, from := range l {
+		if problem, tried := l.DialResult(v, end); tried && problem != "" {
+			all = append(all, FailedConnection{from, v.PeerURL(l[1-end]), problem})
+		}
+	}
+	return all
+}
+
+// FailedPeerConnections returns the failed connections from a host to the members that run. A member
+// that does not run explains by itself why it cannot be reached.
+func FailedPeerConnections(v view.View, from string) (all []FailedConnection) {
 	for _, to := range view.MemberStates(v) {
 		problem, tried := view.PeerLink{from, to.Host}.DialResult(v, 0)
 		runs := to.Report.Answers() || to.Unit.Active == "active" || to.WaitsForQuorum()
 		if tried && problem != "" && runs && to.Host != from {
-			lines = append(lines, fmt.Sprintf("%s cannot connect to %s: %s", from, view.WithoutScheme(v.PeerURL(to.Host)), view.FirstLine(problem)))
+			all = append(all, FailedConnection{from, v.PeerURL(to.Host), problem})
 		}
 	}
-	return lines
+	return all
+}
+
+// BlockedPeers returns the failed connections between a host and the voters that answer.
+func BlockedPeers(v view.View, name string) (all []FailedConnection) {
+	for _, other := range v.LivingVoters() {
+		all = append(all, FailedConnections(v, view.PeerLink{v.HostOf(other), name})...)
+	}
+	return all
 }
 
 // SilentOnOwnHosts reports whether members were asked on their own hosts, and none has answered

@@ -1,94 +1,191 @@
 package health
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// Five sources say who the member on a host is, and a change by hand rarely updates all of them.
+// A Source says who the member on a host is. A change by hand rarely updates all of them.
+type Source string
+
+// The sources. IDs are measured against the member list, and URLs against the inventory.
 const (
-	inData       = "its data"
-	inConfig     = "its configuration"
-	inMemberList = "the member list"
-	inInventory  = "the inventory"
-	inRecord     = "the admin host's record"
+	InData       Source = "its data"
+	InConfig     Source = "its configuration"
+	InMemberList Source = "the member list"
+	inAnswer     Source = "its answer to the admin host"
+	inInventory  Source = "the inventory"
+	inRecord     Source = "the admin host's record"
 )
 
-// A claim is what one source says about one property of a member. An empty value is unknown.
-type claim struct{ source, value string }
+// A Property is one part of a member's identity.
+type Property string
 
-// IdentityDifferences compares who the member on a host is according to each source. It returns one
-// line for each property on which they disagree.
-func IdentityDifferences(v view.View, s view.MemberState) (lines []string) {
-	compare := func(property string, claims ...claim) {
-		if text := sideBySide(claims); text != "" {
-			lines = append(lines, property+" of "+s.Host+": "+text)
-		}
-	}
-	conf, _ := view.InstallationOn(v, s.Host).Configured() // one that cannot be read claims nothing
-	wanted := v.PeerURL(s.Host)
-	var listed view.Member
-	if s.Listed {
-		listed = s.Member
-	}
-	compare("cluster ID", idClaim(inData, s.Owner.Cluster), idClaim(inMemberList, v.ClusterID()), idClaim(inRecord, v.Admin.ClusterID))
-	compare("member ID", idClaim(inData, s.Owner.Member), idClaim(inMemberList, listed.ID))
-	compare("peer URL", urlClaim(inData, storedPeerURLs(v, s), wanted), urlClaim(inConfig, strings.Split(conf.PeerURL, ","), wanted),
-		urlClaim(inMemberList, listed.PeerURLs, wanted), claim{inInventory, wanted})
-	if s.Listed && !s.Member.Started() { // etcd reads initial-cluster only to join
-		var initial, all []string
-		for _, p := range conf.Initial {
-			initial = append(initial, p.URL)
-		}
-		for _, m := range v.Members {
-			all = append(all, m.PeerURLs...)
-		}
-		compare("initial-cluster", listClaim(inConfig, initial), listClaim(inMemberList, all))
-	}
-	return lines
+// The properties.
+const (
+	ClusterID      Property = "cluster ID"
+	MemberID       Property = "member ID"
+	PeerURL        Property = "peer URL"
+	ClientURL      Property = "client URL"
+	initialCluster Property = "initial-cluster"
+)
+
+// A claim is what one source says about one property. An empty value is unknown.
+type claim struct {
+	source Source
+	value  string
+	place  string // the setting or the host that has the value, if the source alone does not say that
+	wrong  bool
 }
 
-func idClaim(source string, id uint64) claim {
-	if id == 0 {
-		return claim{}
+// A Comparison is what each source says about one property of the member on a host.
+type Comparison struct {
+	Property Property
+	host     string
+	claims   []claim
+}
+
+// Compare collects what the sources say about a property.
+func Compare(v view.View, s view.MemberState, p Property) Comparison {
+	c := Comparison{Property: p, host: s.Host}
+	switch p {
+	case ClusterID:
+		c.claims = []claim{{source: InData, value: idText(s.Owner.Cluster), wrong: s.Data == view.DataForeign},
+			{source: InMemberList, value: idText(v.ClusterID())}, {source: inRecord, value: idText(v.Admin.ClusterID)}}
+	case MemberID:
+		c.claims = memberIDClaims(v, s)
+	case PeerURL:
+		c.claims = peerURLClaims(v, s)
+	case ClientURL:
+		c.claims = clientURLClaims(v, s)
+	case initialCluster:
+		c.claims = initialClusterClaims(v, s)
 	}
-	return claim{source, view.ID(id)}
+	c.claims = slices.DeleteFunc(c.claims, func(one claim) bool { return one.value == "" })
+	return c
+}
+
+// Differences returns the comparisons in which the sources disagree.
+func Differences(v view.View, s view.MemberState) (all []Comparison) {
+	for _, p := range []Property{ClusterID, MemberID, PeerURL, ClientURL, initialCluster} {
+		c := Compare(v, s, p)
+		if slices.ContainsFunc(c.claims, func(one claim) bool { return one.value != c.claims[0].value }) {
+			all = append(all, c)
+		}
+	}
+	return all
+}
+
+// IsWrongIn reports whether any of some sources has to be corrected.
+func (c Comparison) IsWrongIn(sources ...Source) bool {
+	return slices.ContainsFunc(c.claims, func(one claim) bool { return one.wrong && slices.Contains(sources, one.source) })
+}
+
+// ValueIn returns what a source says, or "" if that is not known.
+func (c Comparison) ValueIn(source Source) string {
+	if i := slices.IndexFunc(c.claims, func(one claim) bool { return one.source == source }); i >= 0 {
+		return c.claims[i].value
+	}
+	return ""
+}
+
+// String shows each value with its sources, side by side.
+func (c Comparison) String() string {
+	var values []string
+	places := map[string][]string{}
+	for _, one := range c.claims {
+		if places[one.value] == nil {
+			values = append(values, one.value)
+		}
+		places[one.value] = append(places[one.value], cmp.Or(one.place, string(one.source)))
+	}
+	for i, value := range values {
+		values[i] = value + " in " + strings.Join(places[value], " and ")
+	}
+	return fmt.Sprintf("%s of %s: %s", c.Property, c.host, strings.Join(values, "; "))
+}
+
+func idText(id uint64) string {
+	if id == 0 {
+		return ""
+	}
+	return view.ID(id)
+}
+
+func memberIDClaims(v view.View, s view.MemberState) []claim {
+	data, list := claim{source: InData, value: idText(s.Owner.Member)}, claim{source: InMemberList}
+	if s.Data == view.DataMissing || s.Data == view.DataRemoved || s.Crash.Kind == view.CrashLostLog {
+		data.value, data.wrong = cmp.Or(data.value, "none"), true
+	}
+	if s.Listed {
+		list.value = view.ID(s.Member.ID)
+	} else if v.Exists() {
+		list.value = "none"
+	}
+	return []claim{data, list}
+}
+
+// DataProblem says why the data on a host is wrong in its cluster ID or member ID.
+func DataProblem(v view.View, s view.MemberState) string {
+	switch owner := view.ID(s.Owner.Member); {
+	case s.Data == view.DataForeign:
+		return fmt.Sprintf("%s has data of cluster %s (cluster ID mismatch)", s.Host, view.ID(s.Owner.Cluster))
+	case s.Data == view.DataMissing:
+		return fmt.Sprintf("the member on %s has no data in %s", s.Host, strings.Join(view.DataDirs(v.Spec(s.Host)), " or "))
+	case s.Data == view.DataRemoved && (!s.Listed || s.Member.ID == s.Owner.Member):
+		return fmt.Sprintf("%s has the data of member %s, which was permanently removed", s.Host, owner)
+	case s.Data == view.DataRemoved:
+		return fmt.Sprintf("%s has the data of member %s, which is not its member", s.Host, owner)
+	}
+	return "the member on " + s.Host + " has lost raft entries that it had acknowledged"
 }
 
 // urlClaim ignores the further URLs of a member that has the wanted one.
-func urlClaim(source string, urls []string, wanted string) claim {
+func urlClaim(source Source, urls []string, wanted string) claim {
 	if slices.Contains(urls, wanted) {
-		return claim{source, wanted}
+		return claim{source: source, value: wanted}
 	}
-	return listClaim(source, urls)
+	return claim{source: source, value: sortedList(urls), wrong: true}
 }
 
-func listClaim(source string, items []string) claim {
-	return claim{source, strings.Join(slices.Sorted(slices.Values(items)), ", ")}
+func sortedList(items []string) string {
+	return strings.Join(slices.Sorted(slices.Values(items)), ", ")
 }
 
-// sideBySide lists each value with its sources. It is empty if the sources agree.
-func sideBySide(claims []claim) string {
-	var values []string
-	sources := map[string][]string{}
-	for _, c := range claims {
-		if c.value == "" {
-			continue
+// configClaims has a claim for each setting that does not fit a wanted URL, or else the advertised URL.
+func configClaims(v view.View, name string, p Property, advertised, wanted string) (all []claim) {
+	for _, c := range view.URLChanges(v, name) {
+		if c.Peer == (p == PeerURL) {
+			place := c.Key + " of " + SettingFile(v, name, c.Key)
+			all = append(all, claim{source: InConfig, value: c.Old, place: place, wrong: true})
 		}
-		if sources[c.value] == nil {
-			values = append(values, c.value)
-		}
-		sources[c.value] = append(sources[c.value], c.source)
 	}
-	if len(values) < 2 {
-		return ""
+	if len(all) > 0 {
+		return all
 	}
-	for i, value := range values {
-		values[i] = value + " in " + strings.Join(sources[value], " and ")
+	fitting := urlClaim(InConfig, strings.Split(advertised, ","), wanted)
+	fitting.wrong = false // it may be another name or address of the host
+	return []claim{fitting}
+}
+
+// SettingFile returns where a member's setting is, or would be.
+func SettingFile(v view.View, name, key string) string {
+	in := view.InstallationOn(v, name)
+	return cmp.Or(in.Next.Sources[key], in.Conf)
+}
+
+func peerURLClaims(v view.View, s view.MemberState) []claim {
+	conf, _ := view.InstallationOn(v, s.Host).Configured() // one that cannot be read claims nothing
+	wanted := v.PeerURL(s.Host)
+	all := append([]claim{urlClaim(InData, storedPeerURLs(v, s), wanted)}, configClaims(v, s.Host, PeerURL, conf.PeerURL, wanted)...)
+	if s.Listed {
+		all = append(all, urlClaim(InMemberList, s.Member.PeerURLs, wanted))
 	}
-	return strings.Join(values, "; ")
+	return append(all, claim{source: inInventory, value: wanted})
 }
 
 // storedPeerURLs returns the member's own peer URLs in the member list that its data has.
@@ -101,38 +198,40 @@ func storedPeerURLs(v view.View, s view.MemberState) []string {
 	return c.OwnPeerURLs
 }
 
-// MovedMembers returns the members whose configuration and inventory agree on a peer URL that their
-// data does not have, and the URLs that it has.
-func MovedMembers(v view.View) (moved []view.MemberState, oldURLs []string) {
-	for _, s := range view.MemberStates(v) {
-		conf, _ := view.InstallationOn(v, s.Host).Configured()
-		stored, wanted := storedPeerURLs(v, s), v.PeerURL(s.Host)
-		if !s.HasLostData() && len(stored) > 0 && !slices.Contains(stored, wanted) && slices.Contains(strings.Split(conf.PeerURL, ","), wanted) {
-			moved, oldURLs = append(moved, s), append(oldURLs, stored...)
-		}
+func clientURLClaims(v view.View, s view.MemberState) []claim {
+	in, wanted := view.InstallationOn(v, s.Host), v.ClientURL(s.Host)
+	conf, _ := in.Configured()
+	all := configClaims(v, s.Host, ClientURL, conf.ClientURL, wanted)
+	if view.FailedWith(s.Report, view.FailedPlainHTTP) {
+		all = append(all, claim{source: inAnswer, value: "http://" + view.WithoutScheme(wanted), wrong: true})
 	}
-	return moved, oldURLs
+	if s.Listed {
+		list := urlClaim(InMemberList, s.Member.ClientURLs, wanted)
+		usable := slices.ContainsFunc(s.Member.ClientURLs, func(u string) bool { return !view.IsHostLocal(u) || view.IsHostLocal(wanted) })
+		confHidden := view.CheckReadableOn(v, s.Host, in.Conf) != nil
+		list.wrong = s.HasStaleClientURL(v) || s.Alive && confHidden && !usable
+		if on := s.VotersMissingClientURL(v); len(on) > 0 {
+			list.value, list.place = "none", "the member list on "+strings.Join(on, ", ")
+		}
+		all = append(all, list)
+	}
+	return append(all, claim{source: inInventory, value: wanted})
 }
 
-// tooManyMoved reports whether the members that are still at their stored peer URLs are no quorum.
-// Only a quorum can update a peer URL.
-func tooManyMoved(v view.View) bool {
-	moved, _ := MovedMembers(v)
-	_, mayRun := RunningHiddenPeers(v)
-	size := view.ClusterSize(v)
-	return mayRun == 0 && len(moved) > 0 && size-len(moved) < view.Quorum(size)
-}
-
-// StrayMembers returns the members of a cluster that answers in place of the recorded one, if a
-// quorum of the hosts has the recorded cluster's data and does not run etcd.
-func StrayMembers(v view.View) []view.MemberState {
-	recorded := view.MemberStatesWhere(v, func(s view.MemberState) bool {
-		return s.Data == view.DataForeign && s.Owner.Cluster == v.Admin.ClusterID && !s.Unit.Runs() && s.Crash.Kind == view.CrashNone
-	})
-	strays := view.MemberStatesWhere(v, func(s view.MemberState) bool { return s.Report.Answers() })
-	allKnown := len(view.MembersWhere(v, v.Alive)) == len(strays)
-	if len(recorded) < view.Quorum(len(v.Wanted.Hosts)) || !allKnown {
+// initialClusterClaims is empty for a member that has joined, because etcd then ignores the setting.
+func initialClusterClaims(v view.View, s view.MemberState) []claim {
+	if !s.Listed || s.Member.Started() {
 		return nil
 	}
-	return strays
+	conf, _ := view.InstallationOn(v, s.Host).Configured()
+	var initial, listed []string
+	for _, p := range conf.Initial {
+		initial = append(initial, p.URL)
+	}
+	for _, m := range v.Members {
+		listed = append(listed, m.PeerURLs...)
+	}
+	own := claim{source: InConfig, value: sortedList(initial), place: SettingFile(v, s.Host, string(initialCluster))}
+	own.wrong = own.value != sortedList(listed)
+	return []claim{own, {source: InMemberList, value: sortedList(listed)}}
 }

@@ -1,12 +1,12 @@
 package health
 
 import (
+	"bytes"
 	"errors"
 	"slices"
-	"strings"
 
-	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
@@ -69,11 +69,16 @@ func MemberFaults() []memberFault {
 	crashesWith := func(kind view.CrashKind) memberTest {
 		return func(_ view.View, s view.MemberState) bool { return s.Crash.Kind == kind }
 	}
+	wrong := func(p Property, sources ...Source) memberTest {
+		return func(v view.View, s view.MemberState) bool { return Compare(v, s, p).IsWrongIn(sources...) }
+	}
 	return []memberFault{
 		{FaultBinaryUnusable, hasUnusableBinary, BinaryCanBeCopied},
-		{FaultPeerURLWrong, intact(hasWrongPeerURL), peerURLCanBeUpdated},
-		{FaultClientURLWrong, intact(hasWrongClientURL), always},
-		{FaultConfigUnusable, intact(hasUnusableConfig), always},
+		{FaultPeerURLWrong, intact(hasOwnWrongPeerURL), peerURLCanBeUpdated},
+		{FaultClientURLWrong, intact(wrong(ClientURL, InConfig, InMemberList)), always},
+		{FaultConfigUnusable, func(v view.View, s view.MemberState) bool {
+			return s.RunsWithDefaults(v) || intact(hasUnusableConfig)(v, s) // the data of such a process proves nothing
+		}, configCanBeWritten},
 		{FaultTLSFileMissing, intact(has(TLSFileProblem)), caIsValid},
 		{FaultTLSKeyMismatch, intact(has(KeyProblem)), caIsValid},
 		{FaultTLSUnknownAuthority, intact(has(AuthorityProblem)), caIsValid},
@@ -91,8 +96,8 @@ func MemberFaults() []memberFault {
 		{FaultUnresponsive, intact(isUnresponsive), restartMayRevive},
 		{FaultPartitioned, isPartitioned, restartMayReconnect},
 		{FaultHostUnreachable, isGoneWithHost, never},
-		{FaultForeign, hasForeignData, never},
-		{FaultWiped, isWiped, never},
+		{FaultForeign, wrong(ClusterID, InData), never},
+		{FaultWiped, wrong(MemberID, InData), never},
 		{FaultDataDamaged, crashesWith(view.CrashDamaged), never},
 	}
 }
@@ -113,22 +118,13 @@ func BinaryCanBeCopied(v view.View, s view.MemberState) bool {
 	return !s.HasLostData() && len(guard.ProgramSources(v, s.Host)) > 0
 }
 
-// FirstURLChange returns the first wrong setting of a host for its peer URL or its client URL.
-func FirstURLChange(v view.View, name string, peer bool) (config.URLChange, bool) {
-	for _, c := range view.URLChanges(v, name) {
-		if c.Peer == peer {
-			return c, true
-		}
-	}
-	return config.URLChange{}, false
-}
-
-func hasWrongPeerURL(v view.View, s view.MemberState) bool {
-	if s.HasWrongPeerURL(v) {
+// hasOwnWrongPeerURL leaves out an entry of the member list that is wrong only because the inventory is.
+func hasOwnWrongPeerURL(v view.View, s view.MemberState) bool {
+	c := Compare(v, s, PeerURL)
+	if c.IsWrongIn(InMemberList) {
 		return InventoryURLMismatch(v) == ""
 	}
-	_, misconfigured := FirstURLChange(v, s.Host, true)
-	return misconfigured
+	return c.IsWrongIn(InConfig)
 }
 
 // peerURLCanBeUpdated is false for a learner with a wrong URL in the member list, which is removed instead.
@@ -136,21 +132,23 @@ func peerURLCanBeUpdated(v view.View, s view.MemberState) bool {
 	return !s.HasWrongPeerURL(v) || !s.Member.Learner
 }
 
-func hasWrongClientURL(v view.View, s view.MemberState) bool {
-	_, misconfigured := FirstURLChange(v, s.Host, false)
-	return misconfigured || len(s.VotersMissingClientURL(v)) > 0 || AdvertisesWrongURL(v, s)
-}
-
-// AdvertisesWrongURL reports whether the member list has client URLs that clients cannot use.
-func AdvertisesWrongURL(v view.View, s view.MemberState) bool {
-	confHidden := view.CheckReadableOn(v, s.Host, view.LayoutOn(v, s.Host).Conf) != nil
-	usable := slices.ContainsFunc(s.Member.ClientURLs, func(u string) bool { return !view.IsHostLocal(u) || view.IsHostLocal(v.ClientURL(s.Host)) })
-	return s.HasStaleClientURL(v) || s.Alive && confHidden && s.Member.Started() && !usable
-}
-
 func hasUnusableConfig(v view.View, s view.MemberState) bool {
 	runsOutsideUnit := s.Report.Answers() && !s.Unit.Runs()
 	return view.ConfigProblem(v, s) != "" && !runsOutsideUnit
+}
+
+func configCanBeWritten(v view.View, s view.MemberState) bool {
+	return !s.HasLostData() && IgnoredConfig(v, s.Host) == ""
+}
+
+// IgnoredConfig returns the path at which the other members have their configuration, if a host has its own
+// there too, and its unit names a file that does not exist. The mistake is then in the unit.
+func IgnoredConfig(v view.View, name string) string {
+	files, usual := view.HostOrZero(v, name).Facts.Files, view.LayoutOn(v, view.AnyHost).Conf
+	if own, asked := files[view.LayoutOn(v, name).Conf]; asked && !own.Exists && bytes.Contains(files[usual].Content, []byte(v.PeerURL(name))) {
+		return usual
+	}
+	return ""
 }
 
 // certificateProblem finds one kind of fault in a member's certificate: in its file if that can
@@ -223,7 +221,7 @@ func keepsCrashing(_ view.View, s view.MemberState) bool {
 	return s.Crash.Kind != view.CrashNone && !onlyStopped
 }
 
-func isDownAndStopped(_ view.View, s view.MemberState) bool { return !s.Alive && !s.Unit.Runs() }
+func isDownAndStopped(_ view.View, s view.MemberState) bool { return !s.Alive && s.AwaitsStart() }
 
 func isSlow(v view.View, s view.MemberState) bool { return slices.Contains(view.SlowHosts(v), s.Host) }
 
@@ -253,9 +251,9 @@ func MayBeBetweenCrashes(v view.View, s view.MemberState) bool {
 }
 
 // WaitsForBlockedPeers reports whether a member's unit is not active while peer connections to or from
-// its host fail.
+// its host fail. A member that is stopping has closed its ports itself.
 func WaitsForBlockedPeers(v view.View, s view.MemberState) bool {
-	return s.Unit.Active != "active" && BlockedPeers(v, s.Host) != ""
+	return s.Unit.Active != "active" && s.Unit.Active != "deactivating" && len(BlockedPeers(v, s.Host)) > 0
 }
 
 func isPartitioned(v view.View, s view.MemberState) bool {
@@ -263,32 +261,17 @@ func isPartitioned(v view.View, s view.MemberState) bool {
 		return false
 	}
 	justHadLeader := v.Before != nil && v.Before.LookOf(s.Member.ID).Leader != 0
-	return BlockedPeers(v, s.Host) != "" || v.Linear && !justHadLeader
+	return len(BlockedPeers(v, s.Host)) > 0 || v.Linear && !justHadLeader
 }
 
 // restartMayReconnect reports whether all links of a member were checked, and none is blocked.
 func restartMayReconnect(v view.View, s view.MemberState) bool {
-	return BlockedPeers(v, s.Host) == "" && len(StrayHosts(v)) == 0
+	return len(BlockedPeers(v, s.Host)) == 0 && len(StrayHosts(v)) == 0
 }
 
 func isGoneWithHost(v view.View, s view.MemberState) bool {
 	answers := s.Alive || s.Report.Answers() || s.Report.Denied != ""
 	return v.Exists() && !s.Reachable && !answers
-}
-
-func hasForeignData(_ view.View, s view.MemberState) bool { return s.Data == view.DataForeign }
-
-func isWiped(_ view.View, s view.MemberState) bool {
-	return s.Data == view.DataMissing || s.Data == view.DataRemoved || s.Crash.Kind == view.CrashLostLog
-}
-
-// BlockedPeers says which connections to and from a host's peer port fail.
-func BlockedPeers(v view.View, name string) string {
-	var all []string
-	for _, other := range v.LivingVoters() {
-		all = append(all, view.PeerLink{v.HostOf(other), name}.FailedDials(v)...)
-	}
-	return strings.Join(all, ", ")
 }
 
 // IsDisconnected reports whether a host can connect to the peer port of no other host, although
@@ -346,4 +329,4 @@ func CAExpired(v view.View) bool {
 }
 
 // VersionURL is a URL that a member answers without a quorum and without a user.
-func VersionURL(v view.View, name string) string { return v.ClientURL(name) + "/version" }
+func VersionURL(v view.View, name string) string { return v.ClientURL(name) + member.VersionPage }

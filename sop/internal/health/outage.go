@@ -48,7 +48,7 @@ type Outage struct {
 	Unlocated []view.MemberState // hosts whose data directory is unknown
 	// These count the voters that are down.
 	away    int // the host cannot be reached
-	Silent  int // etcd runs with its data
+	silent  int // etcd runs with its data
 	intact  int // the host can be reached, and has the data
 	removed int // the data is of a member that was removed
 	joining int // see onlyJoining
@@ -127,7 +127,7 @@ func countVotersDown(v view.View) Outage {
 		Down:      down,
 		Unlocated: view.MemberStatesWhere(v, func(s view.MemberState) bool { return dataUnlocated(v, s) }),
 		away:      count(func(s view.MemberState) bool { return !s.Reachable }),
-		Silent:    count(func(s view.MemberState) bool { return s.Unit.Active == "active" && !s.HasLostData() }),
+		silent:    count(func(s view.MemberState) bool { return s.Unit.Active == "active" && !s.HasLostData() }),
 		intact:    count(func(s view.MemberState) bool { return s.Reachable && !s.HasLostData() }),
 		removed:   count(func(s view.MemberState) bool { return s.Data == view.DataRemoved }),
 		joining:   count(func(s view.MemberState) bool { return onlyJoining(v, s.Host) }),
@@ -174,7 +174,7 @@ func (o Outage) noSignOfCluster(v view.View) bool {
 // onlyAdminHostCutOff reports whether the network alone explains that no member answers.
 func (o Outage) onlyAdminHostCutOff(v view.View) bool {
 	allAway := o.away == len(o.Down)
-	quorumMayRun := o.Silent > 0 && o.Silent+o.away >= view.Quorum(view.ClusterSize(v))
+	quorumMayRun := o.silent > 0 && o.silent+o.away >= view.Quorum(view.ClusterSize(v))
 	return !v.Exists() && (allAway || quorumMayRun) && !slices.ContainsFunc(o.Down, func(s view.MemberState) bool { return IsRepairable(v, s) })
 }
 
@@ -213,6 +213,9 @@ func onlyJoining(v view.View, name string) bool {
 // directory is gone.
 func dataUnlocated(v view.View, s view.MemberState) bool {
 	hv, spec := view.HostOrZero(v, s.Host), v.Spec(s.Host)
+	if s.Data == view.DataMissing && s.RunsWithDefaults(v) {
+		return true
+	}
 	return s.Data == view.DataMissing && s.Unit.Enabled == "enabled" && view.FoundInstallation(hv) != nil && !view.FoundInstallation(hv).Own() && view.FoundInstallation(hv).Conf != "" && !hv.Facts.Files[view.FoundInstallation(hv).Conf].Exists &&
 		!hv.Facts.Dirs[spec.DataDir].Exists && !spec.IsSet("etcd_data") && !spec.IsSet("etcd_seq")
 }
@@ -235,6 +238,12 @@ func quorumIfSlowKeptUp(v view.View) bool {
 func HasSplitBrain(v view.View) bool {
 	return v.Admin.ClusterID != 0 && v.Exists() && v.ClusterID() != v.Admin.ClusterID && slices.Contains(view.PresentClusters(v), v.Admin.ClusterID) ||
 		len(view.RivalCopies(v)) > 0
+}
+
+// ServesOtherHistory reports whether the cluster that answers may not be the one that the user wants
+// to keep: another copy is its rival, or it lacks writes that it once had.
+func ServesOtherHistory(v view.View) bool {
+	return HasSplitBrain(v) || view.LostHistoryEvidence(v) != ""
 }
 
 // RunningHiddenPeers describes the hidden peers that are running. If there is one, mayRun counts those

@@ -6,6 +6,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/settings"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
@@ -137,6 +138,10 @@ func (c Cluster) present(n *node) bool {
 // adopt takes over all that a host shows.
 func (c Cluster) adopt(n *node) {
 	r := n.Reading.Installation
+	answers := n.listed != nil && n.listed.AnswersOn == n.Spec.Name // then its process has its data
+	if !answers && !r.Own() && r.RunsWithDefaults() && len(c.Members) > 1 && r.Next.Sources["data-dir"] != cmp.Or(r.Conf, settings.CommandLine) {
+		r.DataDir, r.WALDir = "", "" // those of its process, and not of the member
+	}
 	if lost := !r.HasData(n.Facts) && len(n.Facts.Dirs[r.DataDir].Aside) == 0; (c.Relocate && lost || c.Vacate) && n.Spec.IsSet("etcd_data") {
 		r.Template = r.Template.rewritten(nil, nil, substitution{{r.DataDir, n.Declared.DataDir}})
 		r.DataDir = n.Declared.DataDir

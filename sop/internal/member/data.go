@@ -13,7 +13,7 @@ import (
 )
 
 // findData sets the directories. If the process and the configuration disagree, those
-// that hold the data count.
+// that hold the data count. Those of a process with default settings come last.
 func (in *Reading) findData(facts host.Facts, expected Installation, s Start, p host.Process) {
 	var candidates []Installation
 	add := func(data, wal string) {
@@ -41,13 +41,18 @@ func (in *Reading) findData(facts host.Facts, expected Installation, s Start, p 
 	if in.Origin == FromHost && in.Problem == nil {
 		configured(s.Dir, in.Next.Values)
 		in.NextDataDir, in.NextWALDir, candidates = candidates[0].DataDir, candidates[0].WALDir, nil
+		if in.NextWALDir == "" && in.Next.Values["wal-dir"] != "" { // it is somewhere below the data directory
+			in.Needed.Globs = append(in.Needed.Globs, nonEmpty(in.NextWALPattern())...)
+		}
 	}
 	if in.Values != nil {
 		configured(s.Dir, in.Values)
 	}
 	if in.Running != nil && in.Values != nil {
 		configured(cmp.Or(p.Dir, s.Dir), in.Running.Values)
-		slices.Reverse(candidates)
+		if !in.RunsWithDefaults() || in.Running.Values["listen-client-urls"] != "" {
+			slices.Reverse(candidates)
+		}
 	}
 	// Open files have their links resolved, so they come after the names that the member uses.
 	if data, wal := openDirs(p); data != "" {
@@ -64,6 +69,15 @@ func (in *Reading) findData(facts host.Facts, expected Installation, s Start, p 
 		at = len(candidates) - 1
 	}
 	in.DataDir, in.WALDir = candidates[max(at, 0)].DataDir, candidates[max(at, 0)].WALDir
+}
+
+// NextWALPattern matches the WAL segments that the next start reads. It is empty if they are unknown.
+func (in Installation) NextWALPattern() string {
+	dir := cmp.Or(in.Next.Values["wal-dir"], path.Join(in.NextDataDir, "member/wal"))
+	if !path.IsAbs(dir) || strings.ContainsAny(dir, `*?[\`) {
+		return ""
+	}
+	return path.Join(dir, "*.wal")
 }
 
 func openDirs(p host.Process) (data, wal string) {

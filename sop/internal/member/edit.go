@@ -46,6 +46,12 @@ func (in Installation) Edit(content []byte, changes settings.Values) ([]byte, er
 	return content, nil
 }
 
+// WithoutFlag returns a unit, a drop-in or an environment file without a flag.
+func WithoutFlag(form config.Form, content []byte, name string) []byte {
+	edited, _ := setWord(form, content, settings.Lookup(name), "") // a removal cannot fail
+	return edited
+}
+
 // A word is a flag with its value, or an assignment in a unit, as offsets in a file.
 type word struct {
 	blank, start int // where the blanks before it begin and end

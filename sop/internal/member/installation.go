@@ -110,6 +110,16 @@ func (in Installation) Configured() (config.Member, error) {
 	return m, nil
 }
 
+// RunsWithDefaults reports whether the running process has no peer URL that another host could use,
+// as after a start without its configuration. It is then no member of a larger cluster.
+func (in Installation) RunsWithDefaults() bool {
+	if in.Running == nil {
+		return false
+	}
+	isShared := func(url string) bool { return !parseEndpoint(url).loopback() }
+	return !slices.ContainsFunc(settings.Items(in.Running.Values[peerURLs]+","+in.Running.Values["listen-peer-urls"]), isShared)
+}
+
 // describesMember distinguishes a member's settings from those that a package brings, which
 // have no URL that another host could use.
 func describesMember(v settings.Values) bool {

@@ -146,6 +146,14 @@ func TestLostHostIsMatchedByItsAddress(t *testing.T) {
 	require.Equal(t, []string{"n3", "https://h3.test:12380"}, []string{in.Name, in.PeerURL})
 }
 
+func TestRebuildKeepsTheNameOfAHostWithoutFiles(t *testing.T) {
+	c := grown("node#", "pg-#x", "10.0.0.#")
+	c.Hosts, c.Vacate, c.Recall = c.Hosts[:3], true, true
+	c.Hosts[1] = observe(2, nil, host.Facts{}, nil)
+	c.Hosts[0].Reading.Values["initial-cluster"] = "node2=https://10.0.0.2:12380"
+	require.Equal(t, "node2", c.Installations()["10.0.0.2"].Name)
+}
+
 func TestEdit(t *testing.T) {
 	changes := settings.Values{"initial-cluster": "b=http://b:1", "force-new-cluster": "", "max-wals": "9"}
 	for before, after := range map[string]string{

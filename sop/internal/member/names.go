@@ -44,8 +44,7 @@ func (c Cluster) setNames(nodes []*node) {
 		if slices.Contains(named, n) || n.Spec.Name == "" {
 			continue
 		}
-		// A host that is lost is still named in the configurations of the others.
-		if name := peerName(named, n.in.PeerURL); name != "" && len(c.Members) == 0 && !slices.Contains(taken, name) && n.Spec.MemberName == "" {
+		if name := c.formerName(n, named); name != "" && !slices.Contains(taken, name) && n.Spec.MemberName == "" {
 			n.in.Name = name
 		} else if n.Spec.MemberName == "" && n.listed != nil { // other hosts must not take the name of one that is joining
 			unnamed = slices.Insert(unnamed, 0, n)
@@ -64,6 +63,15 @@ func (c Cluster) setNames(nodes []*node) {
 		n.in.Name = cmp.Or(n.nextName(named, taken, free), n.in.Name)
 		taken = append(taken, n.in.Name)
 	}
+}
+
+// formerName returns the name of a member whose host or configuration is lost, or "". The
+// configurations of the others still have it. The member list is gone when a rebuild writes it.
+func (c Cluster) formerName(n *node, named []*node) string {
+	if len(c.Members) == 0 || c.Vacate && c.Recall {
+		return peerName(named, n.in.PeerURL)
+	}
+	return ""
 }
 
 func peerName(nodes []*node, url string) string {

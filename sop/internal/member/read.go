@@ -160,6 +160,11 @@ func readUnit(name string, facts host.Facts, expected Installation) Reading {
 	}
 	in.describe(start.Dir, expected.CA)
 	in.findData(facts, expected, start, process)
+	if in.Running == nil && facts.Units[in.Unit].Active == "active" { // an answer shows that the process has these URLs
+		for _, url := range UnadvertisedURLs(in.Next.Values) {
+			in.Needed.HTTP = append(in.Needed.HTTP, url+VersionPage)
+		}
+	}
 	for _, r := range []*Reader{next, loaded, running, former} {
 		Extend(&in.Needed, r.needed)
 	}

@@ -24,6 +24,12 @@ func (h *Hidden) Error() string {
 	return fmt.Sprintf("%s on %s is not known without root", h.Path, h.Host)
 }
 
+// HiddenVariable is the error for a unit whose Environment= is not completely known.
+func HiddenVariable(unit string) error {
+	return fmt.Errorf("systemd does not show a variable of %s whose value has a blank, "+
+		"and the unit's files do not give its value; move it to an EnvironmentFile=", unit)
+}
+
 // Denied reports whether a problem that a host reported is a permission error.
 func Denied(problem string) bool {
 	return strings.Contains(strings.ToLower(problem), "permission denied")
@@ -179,7 +185,9 @@ func (r *Reader) unit(s *Start) config.UnitSpec {
 	l, shown := r.Layout, r.Facts.Units[r.Layout.Unit]
 	s.dropIns = r.dropIns()
 	if shown.Load == "loaded" && len(shown.Args) > 0 && (!shown.Stale || r.AsLoaded) && !r.useCopies {
-		s.unitFile = shown.Path
+		if s.unitFile = shown.Path; shown.EnvIncomplete {
+			r.fail(HiddenVariable(l.Unit))
+		}
 		return config.UnitSpec{Binary: shown.Args[0], Args: shown.Args[1:], Environment: shown.Env, EnvironmentFiles: shown.EnvFiles, User: shown.User, DataDir: shown.Dir}
 	}
 	var text []byte

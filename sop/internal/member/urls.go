@@ -28,6 +28,8 @@ func (e endpoint) String() string { return e.scheme + "://" + net.JoinHostPort(e
 // local reports whether other hosts cannot use the endpoint.
 func (e endpoint) local() bool { return hostlocal.InURL(e.host) }
 
+func (e endpoint) loopback() bool { return e.host == "localhost" || hostlocal.Is(e.host) }
+
 func isIP(host string) bool {
 	_, err := netip.ParseAddr(host)
 	return err == nil
@@ -174,4 +176,18 @@ func (n *node) addressLike(sibling *node, address string) string {
 		}
 	}
 	return ""
+}
+
+// VersionPage is a path that a member answers without a quorum and without a user.
+const VersionPage = "/version"
+
+// UnadvertisedURLs returns the host's own listen-client-urls with a port that no advertised client URL
+// and no peer URL has. A proxy may forward to them.
+func UnadvertisedURLs(v settings.Values) []string {
+	others := settings.Items(v[clientURLs] + "," + v[peerURLs] + "," + v["listen-peer-urls"])
+	return slices.DeleteFunc(settings.Items(v["listen-client-urls"]), func(listen string) bool {
+		e := parseEndpoint(listen)
+		isOwn := e.local() || slices.ContainsFunc(others, func(u string) bool { return parseEndpoint(u).host == e.host })
+		return e.host == "" || !isOwn || slices.ContainsFunc(others, func(u string) bool { return parseEndpoint(u).port == e.port })
+	})
 }

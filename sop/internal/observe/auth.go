@@ -47,8 +47,7 @@ func ClientLogins(v view.View) []ClientCredentials {
 	return all
 }
 
-// readAuthState reads the users and roles from a voter. If authentication is enabled, it also tests
-// the clients' logins. It returns nil if a read fails.
+// readAuthState reads the users and roles from a voter. It returns nil if a read fails.
 func (s *Site) readAuthState(ctx context.Context, c Etcd) *view.AuthState {
 	auth := c.Auth()
 	st, err := auth.AuthStatus(ctx, &pb.AuthStatusRequest{})
@@ -77,15 +76,6 @@ func (s *Site) readAuthState(ctx context.Context, c Etcd) *view.AuthState {
 			return nil
 		}
 		a.Roles[name] = append([]*authpb.Permission{}, r.Perm...)
-	}
-	if !a.On {
-		return a
-	}
-	for _, l := range ClientLogins(s.LastObservation()) {
-		a.Logins[l.Key()] = ""
-		if _, err := auth.Authenticate(ctx, &pb.AuthenticateRequest{Name: l.User, Password: l.Password}); err != nil {
-			a.Logins[l.Key()] = rpctypes.Error(err).Error()
-		}
 	}
 	return a
 }

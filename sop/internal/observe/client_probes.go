@@ -38,18 +38,23 @@ func (s *Site) ProbeClients(ctx context.Context, v view.View, scope view.Scope) 
 			byHost = append(byHost, planned)
 		}
 	}
-	prober := &probe.Prober{Timeout: s.Deadlines[plan.Inspecting], Own: sync.OnceValues(func() (*tls.Config, error) {
-		config, _, err := s.ClientTLS(&v.Wanted, s.Named, false)
-		return config, err
-	})}
-	run := func(i int) { s.probeHost(ctx, v, prober, byHost[i]) }
-	s.forEachHost(ctx, len(byHost), run, run) // after ctx has ended, each request fails at once
+	s.runProbes(ctx, v, byHost)
 	var all []view.ClientProbe
 	for _, p := range slices.Concat(byHost...) {
 		all = append(all, p.ClientProbe)
 	}
 	view.SetClientProbes(&v, all)
 	return v
+}
+
+// runProbes is probeHost for many hosts, which share the logins.
+func (s *Site) runProbes(ctx context.Context, v view.View, byHost [][]plannedProbe) {
+	prober := &probe.Prober{Timeout: s.Deadlines[plan.Inspecting], Own: sync.OnceValues(func() (*tls.Config, error) {
+		config, _, err := s.ClientTLS(&v.Wanted, s.Named, false)
+		return config, err
+	})}
+	run := func(i int) { s.probeHost(ctx, v, prober, byHost[i]) }
+	s.forEachHost(ctx, len(byHost), run, run) // after ctx has ended, each request fails at once
 }
 
 // probeHost gives an outcome to the probes of one host that have none.
@@ -74,7 +79,7 @@ func (s *Site) probeHost(ctx context.Context, v view.View, prober *probe.Prober,
 	s.connect(ctx, h)
 	for i, result := range prober.Run(ctx, h, requests) {
 		p := open[i]
-		p.Outcome, p.Reason = result.Outcome, result.Reason
+		p.Outcome, p.Reason, p.Link, p.Denied = result.Outcome, result.Reason, result.Link, result.Denied
 		switch {
 		case p.Outcome == probe.Accepted:
 		case p.assumed && p.Outcome != probe.NotChecked:
@@ -114,7 +119,7 @@ func vipManagerUsesV2(h view.HostView) bool {
 
 // planProbes returns the probes of one client; none if it lists no member of this cluster.
 func planProbes(v view.View, h view.HostView, c clients.Client, scope view.Scope) (all []plannedProbe) {
-	if c.Kind == clients.Other {
+	if c.Kind == clients.Other || !view.ProbesClient(scope, h.Name, c.Kind) {
 		return nil
 	}
 	a, assumed := ClientAccess(v, h, c)

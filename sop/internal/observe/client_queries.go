@@ -24,9 +24,9 @@ func isOnlyClient(v view.View, name string, scope view.Scope, last view.View) bo
 	return v.Wanted.IsClient(name)
 }
 
-// addClientQueries adds the queries about a host's etcd clients to q. It returns the requested
-// handshakes, and whether q queries any programs.
-func addClientQueries(q *host.Question, v view.View, spec inventory.Host, scope view.Scope, known view.HostView, last view.View) (shakes []host.Handshake, programs bool) {
+// addClientQueries adds the queries about a host's etcd clients to q. It reports whether q queries any
+// programs.
+func addClientQueries(q *host.Question, v view.View, spec inventory.Host, scope view.Scope, known view.HostView, last view.View) (programs bool) {
 	full := scope.AllHosts || known.Facts.Clock.IsZero()
 	_, wanted := v.Wanted.Host(spec.Name)
 	infra := slices.Contains(plan.InfraHosts(v), spec.Name)
@@ -39,63 +39,15 @@ func addClientQueries(q *host.Question, v view.View, spec inventory.Host, scope 
 		}
 	}
 	known.Name = spec.Name
-	files := plan.FoundClientFiles(known)
 	if infra {
 		if !slices.Contains(q.Files, config.EnvPath) {
 			q.Files, q.Dirs = append(q.Files, config.EnvPath), append(q.Dirs, config.ConfDir)
 		}
-		files = append(plan.PatronictlFiles(spec.Name), files...)
 		q.Files = append(q.Files, config.PatronictlPath, config.PatronictlInfraPath)
 		addTargetQueries(q, v, scope, known, last)
 	}
 	addClientSearch(q, v, last, known, needsClientSearch(scope, known))
-	if scope.Reach || scope.Shake && scope.Host == spec.Name {
-		for _, a := range files {
-			f, content := a.File, known.Facts.Files[plan.RefreshPath(a)]
-			if !content.Exists || !plan.ListsThisCluster(last, spec.Name, f, content.Content) {
-				continue
-			}
-			for _, u := range memberURLs(v, scope, last) {
-				s := plan.ClientHandshake(f, content.Content, u)
-				switch {
-				case s.CA == "" && !slices.Contains(q.Dial, s.Address):
-					q.Dial = append(q.Dial, s.Address)
-				case s.CA != "" && !slices.Contains(shakes, s):
-					shakes = append(shakes, s)
-				}
-			}
-		}
-		q.TLS = shakes
-	}
-	return shakes, len(q.Programs) > 0
-}
-
-// memberURLs returns the client URLs that an endpoint list may get.
-func memberURLs(v view.View, scope view.Scope, last view.View) []string {
-	var urls []string
-	for _, m := range last.Members {
-		urls = append(urls, view.ReachableClientURLs(v, m)...)
-	}
-	for _, h := range scope.Subjects {
-		urls = append(urls, v.ClientURL(h))
-	}
-	slices.Sort(urls)
-	return slices.Compact(urls)
-}
-
-// mergeHandshakes merges the results of handshakes into the known results.
-func mergeHandshakes(known map[host.Handshake]string, asked []host.Handshake, answers []string) map[host.Handshake]string {
-	if len(answers) != len(asked) || len(asked) == 0 {
-		return known
-	}
-	all := map[host.Handshake]string{}
-	for s, problem := range known {
-		all[s] = problem
-	}
-	for i, s := range asked {
-		all[s] = answers[i]
-	}
-	return all
+	return len(q.Programs) > 0
 }
 
 // TargetGlob returns the pattern that matches the Prometheus target files in dir.

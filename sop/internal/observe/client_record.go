@@ -80,6 +80,11 @@ func (s *Site) RecordEdit(name, file string, v view.View, after []byte, back boo
 		}
 		all := append(slices.Clone(r.VIP[name]), e)
 		r.VIP[name] = all[max(0, len(all)-maxEdits):]
+	case view.LayoutOn(v, name).Conf:
+		if view.ChangedSinceStart(v, name, file) { // also if etcd does not run
+			return nil
+		}
+		r.MemberLists = view.MergeFacts(r.MemberLists, map[string]string{name: view.MemberListEntry(v, name, after)})
 	default:
 		return nil
 	}

@@ -3,6 +3,7 @@ package observe
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -144,7 +145,7 @@ func (s *Site) Dependents(ctx context.Context, c Etcd) *view.Dependents {
 	page, err := c.KV().Get(ctx, "", clientv3.WithFromKey(), clientv3.WithKeysOnly(), clientv3.WithSerializable(), clientv3.WithLimit(10_000))
 	if err == nil {
 		for _, kv := range page.Kvs {
-			if kv.Lease != 0 && string(kv.Key) != LockKey && len(d.Leased) < most {
+			if kv.Lease != 0 && !strings.HasPrefix(string(kv.Key), LockKey) && len(d.Leased) < most {
 				d.Leased = append(d.Leased, string(kv.Key))
 			}
 		}

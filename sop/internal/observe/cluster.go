@@ -67,6 +67,7 @@ func (s *Site) Observe(ctx context.Context, scope view.Scope) (view.View, error)
 		v.Hosts = looked
 		v = view.WithInstallations(v, member.Cluster{})
 		s.observeCerts(ctx, &v, scope, last)
+		s.probeConnections(ctx, &v, scope)
 		s.storeView(&v)
 		return s.reobserveIfNeeded(ctx, v, scope)
 	}
@@ -90,6 +91,11 @@ func (s *Site) Observe(ctx context.Context, scope view.Scope) (view.View, error)
 	v.Looks = append(v.Looks, s.queryMembers(ctx, more, scope)...)
 	if s.Now().Sub(v.Taken) > ProgressGap { // a member was slow, and the quorum may have been lost since
 		leader = leaderAnswers{}
+	}
+	if last.Taken.IsZero() {
+		var stopFirst func()
+		leader, stopFirst = s.queryFirstLeader(ctx, v, scope)
+		defer stopFirst()
 	}
 	v.Members, v.Linear = s.readMemberList(ctx, v.Looks, v.ClusterID(), scope, leader)
 	view.SetObservedAuth(&v, s.observeAuthMode(ctx, v, last, scope, leader))
@@ -117,6 +123,8 @@ func (s *Site) Observe(ctx context.Context, scope view.Scope) (view.View, error)
 		return s.Observe(ctx, scope)
 	}
 	s.observeCerts(ctx, &v, scope, last)
+	s.probeConnections(ctx, &v, scope)
+	s.probeLogins(ctx, v, last, scope)
 	v.Admin.Connections = s.localAddrs() // includes the connections of this observation
 	before, first := s.earlierViews(v)
 	v.Before = before
@@ -222,7 +230,7 @@ func (s *Site) reobserveIfNeeded(ctx context.Context, v view.View, scope view.Sc
 	}
 	view.SetRepeatCount(&scope, view.RepeatCount(scope)+1)
 	if !again || view.RepeatCount(scope) > most || ctx.Err() != nil {
-		v = s.ProbeClients(ctx, v, scope)
+		v = s.withLeaderKeys(ctx, s.ProbeClients(ctx, v, scope))
 		return v, ctx.Err()
 	}
 	scope.Still, scope.Ports = false, true

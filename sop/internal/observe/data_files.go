@@ -28,14 +28,27 @@ func (s *Site) walSegments(ctx context.Context, v view.View, name string) (host.
 	if err != nil {
 		return nil, nil, err
 	}
-	patterns := walGlobs(v.Spec(name))
-	facts, err := h.Look(ctx, host.Question{Globs: patterns})
-	for _, p := range patterns {
-		if names := facts.Globs[p]; len(names) > 0 {
-			return h, names, nil
+	known := view.HostOrZero(v, name)
+	names := walNames(v.Spec(name), known.Facts)
+	if len(names) == 0 || s.Now().Sub(known.Taken) > maxFactAge { // etcd adds and deletes segments
+		var facts host.Facts
+		facts, err = h.Look(ctx, host.Question{Globs: walGlobs(v.Spec(name))})
+		names = walNames(v.Spec(name), facts)
+	}
+	if len(names) == 0 {
+		return nil, nil, cmp.Or(err, errors.New("no WAL file can be read"))
+	}
+	return h, names, nil
+}
+
+// walNames returns the WAL files among the facts of a host, in order.
+func walNames(spec inventory.Host, facts host.Facts) []string {
+	for _, pattern := range walGlobs(spec) {
+		if names := facts.Globs[pattern]; len(names) > 0 {
+			return names
 		}
 	}
-	return nil, nil, cmp.Or(err, errors.New("no WAL file can be read"))
+	return nil
 }
 
 // readLogs reads the end of the WAL of each member that is down, unlisted or disagrees with another.
@@ -246,12 +259,7 @@ type cachedLog struct {
 // readRaftLog reads a host's log as far back as necessary. It returns the cached result if the
 // files have not changed since the last read.
 func (s *Site) readRaftLog(ctx context.Context, h host.Host, spec inventory.Host, facts host.Facts) (*view.RaftLog, string) {
-	var names []string
-	for _, pattern := range walGlobs(spec) {
-		if names = facts.Globs[pattern]; len(names) > 0 {
-			break
-		}
-	}
+	names := walNames(spec, facts)
 	if len(names) == 0 {
 		return nil, ""
 	}

@@ -28,6 +28,22 @@ func ReadHealth(ctx context.Context, c Etcd, l *view.Look) {
 	}
 }
 
+// PrepareHealth starts to open the connections over which ReadHealth asks the voters. The
+// returned function gives up on that, and must be called.
+func (s *Site) PrepareHealth(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithTimeout(ctx, s.Deadlines[plan.Looking])
+	var wg sync.WaitGroup
+	for _, endpoint := range s.LiveEndpoints() {
+		s.mu.Lock()
+		c, connected := s.conns[endpoint].(*etcdclient.Conn)
+		s.mu.Unlock()
+		if connected {
+			wg.Go(func() { c.PrepareHealth(ctx) })
+		}
+	}
+	return func() { cancel(); wg.Wait() }
+}
+
 // queryTimeout is the time that a member has to answer one query.
 func (s *Site) queryTimeout(scope view.Scope) time.Duration {
 	if view.AllowsSlowMembers(scope) {

@@ -2,6 +2,7 @@ package observe
 
 import (
 	"slices"
+	"time"
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -12,13 +13,16 @@ import (
 )
 
 // hostQuestion returns what an observation asks one host. client is set if the host only has
-// clients of etcd. The other results are those of addClientQueries.
-func (s *Site) hostQuestion(v view.View, spec inventory.Host, scope view.Scope, client bool, known view.HostView, last view.View) (q host.Question, shakes []host.Handshake, programs bool) {
+// clients of etcd. The other result is that of addClientQueries.
+func (s *Site) hostQuestion(v view.View, spec inventory.Host, scope view.Scope, client bool, known view.HostView, last view.View) (q host.Question, programs bool) {
 	if !client {
 		q = memberQuestion(v, spec, scope, known)
 		askData(&q, v, spec, scope, last)
+		if s.CurrentLock() != nil && !s.recovering && !scope.Ports && !scope.Logs {
+			q.MaxAge = maxFactAge
+		}
 	}
-	shakes, programs = addClientQueries(&q, v, spec, scope, known, last)
+	programs = addClientQueries(&q, v, spec, scope, known, last)
 	if (scope.Auth || view.RootPassword(v) != "") && slices.Contains(q.Dirs, config.ConfDir) {
 		q.Sums = append(q.Sums, config.PassPath)
 	}
@@ -26,7 +30,7 @@ func (s *Site) hostQuestion(v view.View, spec inventory.Host, scope view.Scope, 
 		addTrustQueries(&q, spec.Name, known)
 	}
 	if client {
-		return q, shakes, programs
+		return q, programs
 	}
 	s.addUpgradeQueries(&q, v, scope, known)
 	q.Globs = append(q.Globs, ToolsGlob(v, spec.Name))
@@ -35,8 +39,11 @@ func (s *Site) hostQuestion(v view.View, spec inventory.Host, scope view.Scope, 
 	}
 	addSettingsQueries(&q, v, spec.Name, scope, last)
 	addCertQueries(&q, spec.Name, last)
-	return q, shakes, programs
+	return q, programs
 }
+
+// maxFactAge is how long a fact that is costly to read may be reused; see host.Question.MaxAge.
+const maxFactAge = 10 * time.Second
 
 // memberQuestion asks how etcd is installed on a host, and whether it runs.
 func memberQuestion(v view.View, spec inventory.Host, scope view.Scope, known view.HostView) host.Question {
@@ -77,9 +84,9 @@ func askData(q *host.Question, v view.View, spec inventory.Host, scope view.Scop
 	if m, ok := view.MemberByPeerURL(last.Members, v.PeerURL(spec.Name)); ok && m.Learner {
 		q.Globs = append(q.Globs, guard.SnapshotFilePattern(spec))
 	}
-	q.Globs = append(q.Globs, view.BackendPath(spec.DataDir))
+	q.Globs = slices.Concat(q.Globs, walGlobs(spec), []string{view.BackendPath(spec.DataDir)})
 	if scope.Logs {
-		q.Globs, q.Dirs = append(q.Globs, walGlobs(spec)...), append(q.Dirs, ReplayDir(spec))
+		q.Dirs = append(q.Dirs, ReplayDir(spec))
 	}
 }
 

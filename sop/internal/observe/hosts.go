@@ -61,7 +61,7 @@ func (s *Site) observeHost(ctx context.Context, v view.View, spec inventory.Host
 	}
 	client := isOnlyClient(v, spec.Name, scope, last)
 	scope.Logs = scope.Logs || view.LogHost(scope) == spec.Name && !view.ReportOn(last, spec.Name).Answers()
-	q, shakes, programs := s.hostQuestion(v, spec, scope, client, known, last)
+	q, programs := s.hostQuestion(v, spec, scope, client, known, last)
 	if scope.Fill && view.IsFullyObserved(known) && !askedWrongPaths(v, known) && sameQuestion(q, view.LastQuestion(known)) {
 		return known
 	}
@@ -98,7 +98,8 @@ func (s *Site) observeHost(ctx context.Context, v view.View, spec inventory.Host
 	if hv.Log, hv.LogProblem = known.Log, known.LogProblem; scope.Logs && !client {
 		hv.Log, hv.LogProblem = s.readRaftLog(whole, h, spec, facts)
 	}
-	hv.Facts, hv.Shakes = facts, mergeHandshakes(known.Shakes, shakes, facts.Handshakes)
+	hv.Facts = facts
+	view.SetConnections(&hv, view.Connections(known))
 	hv.Skew = leastSkew(facts.Clock, asked, answered)
 	return findClients(ctx, h, hv, v, scope, last, s.Now)
 }
@@ -114,10 +115,11 @@ func (s *Site) connect(ctx context.Context, h host.Host) {
 
 // timeoutOf returns how long a host may take to answer a question.
 func (s *Site) timeoutOf(q host.Question) time.Duration {
-	if len(q.Dial) > 0 || len(q.TLS) > 0 {
-		return 2 * s.Deadlines[plan.Inspecting] // the host waits for peers that do not respond
+	rounds := 1 + len(q.Trials)
+	if len(q.Dial) > 0 {
+		rounds++ // the host waits for peers that do not respond
 	}
-	return s.Deadlines[plan.Inspecting]
+	return time.Duration(rounds) * s.Deadlines[plan.Inspecting]
 }
 
 // keepHostIdentity reuses the addresses and the system of a host if q did not ask for them.

@@ -83,6 +83,7 @@ func readNamedFiles(ctx context.Context, v view.View, h host.Host, spec inventor
 		}
 		facts.Files, facts.Sums, facts.Globs = view.MergeFacts(facts.Files, rest.Files), view.MergeFacts(facts.Sums, rest.Sums), view.MergeFacts(facts.Globs, rest.Globs)
 		facts.Units, facts.Dirs = view.MergeFacts(facts.Units, rest.Units), view.MergeFacts(facts.Dirs, rest.Dirs)
+		facts.HTTP = view.MergeFacts(facts.HTTP, rest.HTTP)
 	}
 	if client {
 		return nil, nil

@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -157,11 +158,13 @@ func StepIDsOfTitlePrefix(words string) []plan.StepID {
 // action. A group in the pattern captures the host.
 type legacyAct struct {
 	kind    plan.ActKind
-	pattern *regexp.Regexp
+	pattern func() *regexp.Regexp // compiled on first use, because every process would pay at its start
 }
 
 func newLegacyAct(kind plan.ActKind, pattern string) legacyAct {
-	return legacyAct{kind, regexp.MustCompile("^" + strings.Replace(pattern, "HOST", `(\S+)`, 1) + "$")}
+	return legacyAct{kind, sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile("^" + strings.Replace(pattern, "HOST", `(\S+)`, 1) + "$")
+	})}
 }
 
 // legacyActs are tried in order.
@@ -216,7 +219,7 @@ var legacyActs = []legacyAct{
 // legacyKind returns the kind and the host of an action that the first release recorded.
 func legacyKind(sentence string) (plan.ActKind, string) {
 	for _, a := range legacyActs {
-		if m := a.pattern.FindStringSubmatch(sentence); m != nil {
+		if m := a.pattern().FindStringSubmatch(sentence); m != nil {
 			return a.kind, strings.Join(m[1:], "")
 		}
 	}

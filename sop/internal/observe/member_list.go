@@ -85,8 +85,21 @@ func (s *Site) queryLastLeader(ctx context.Context, last view.View, scope view.S
 	if !known || !last.Linear || !last.Alive(leader) {
 		return a, func() {}
 	}
+	return s.queryLeader(ctx, last.LookOf(leader.ID).Endpoint, scope, scope.AllHosts && !view.ObservedAuth(last).Enabled)
+}
+
+// queryFirstLeader is queryLastLeader for the first observation, once the members have answered.
+func (s *Site) queryFirstLeader(ctx context.Context, v view.View, scope view.Scope) (a leaderAnswers, stop func()) {
+	isLeader := func(l view.Look) bool { return l.Answers() && l.Leader == l.MemberID && l.Denied == "" }
+	i := slices.IndexFunc(v.Looks, isLeader)
+	if i < 0 {
+		return a, func() {}
+	}
+	return s.queryLeader(ctx, v.Looks[i].Endpoint, scope, s.User == "")
+}
+
+func (s *Site) queryLeader(ctx context.Context, endpoint string, scope view.Scope, login bool) (a leaderAnswers, stop func()) {
 	ctx, cancel := context.WithTimeout(ctx, s.queryTimeout(scope))
-	endpoint := last.LookOf(leader.ID).Endpoint
 	c, err := s.MemberConn(ctx, endpoint)
 	if err != nil {
 		return a, cancel
@@ -96,7 +109,7 @@ func (s *Site) queryLastLeader(ctx context.Context, last view.View, scope view.S
 		list, _ := c.Members(ctx, true) // without a list, the leader is asked again
 		return list
 	})
-	if scope.AllHosts && !view.ObservedAuth(last).Enabled {
+	if login {
 		a.login = inBackground(&wg, func() error { return tryLogin(ctx, c, "", "") })
 	}
 	return a, func() { cancel(); wg.Wait() }

@@ -13,6 +13,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -189,8 +191,8 @@ func (s *Site) queryMember(ctx context.Context, t memberTarget, scope view.Scope
 		return fail(err)
 	}
 	members := func() (*pb.MemberListResponse, error) { return c.Members(ctx, false) }
-	if !borrowsToken(c) && !slices.ContainsFunc(last.Looks, func(o view.Look) bool { return o.Endpoint == t.endpoint && (o.Learner || !o.Answers()) }) {
-		members = sync.OnceValues(members) // it is probably a voter: both calls share one round trip
+	if !borrowsToken(c) && isProbablyVoter(last, t) {
+		members = sync.OnceValues(members) // both calls share one round trip
 		var early sync.WaitGroup
 		early.Go(func() { _, _ = members() })
 		defer func() { stop(); early.Wait() }()
@@ -222,6 +224,9 @@ func (s *Site) queryMember(ctx context.Context, t memberTarget, scope view.Scope
 	slices.Sort(l.Alarms) // etcd returns them in any order
 	if !l.Learner {
 		list, err := members()
+		if status.Code(err) == codes.Unavailable { // the connection may have come up between the two calls
+			list, err = c.Members(ctx, false)
+		}
 		switch {
 		case isAuthError(err):
 			s.loginOnNextCall(t.endpoint, c, err)
@@ -237,6 +242,16 @@ func (s *Site) queryMember(ctx context.Context, t memberTarget, scope view.Scope
 	}
 	l.Took = s.Now().Sub(began)
 	return l
+}
+
+// isProbablyVoter guesses from the last observation. A learner rejects a request for the member list.
+func isProbablyVoter(last view.View, t memberTarget) bool {
+	i := slices.IndexFunc(last.Looks, func(l view.Look) bool { return l.Endpoint == t.endpoint })
+	if i < 0 || last.Looks[i].Answers() {
+		return i < 0 || !last.Looks[i].Learner
+	}
+	m, listed := last.At(t.host)
+	return listed && !m.Learner
 }
 
 // readHash requests the hash at the last compacted revision. For a large database it requests the

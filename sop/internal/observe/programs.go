@@ -8,18 +8,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"os"
 	"path"
 	"path/filepath"
 	"slices"
-	"strings"
 
-	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
@@ -139,43 +135,6 @@ func (s *Site) addUpgradeQueries(q *host.Question, v view.View, scope view.Scope
 	}
 }
 
-// versionTrial returns a test start of an etcd version as the unit would start it, with the host's
-// own settings and no data directory. It has no other variables, which may be secrets.
-func versionTrial(r *member.Reader, version string) (host.Trial, bool) {
-	l := r.Layout
-	t := host.Trial{Program: l.Binary}
-	if at := VersionedPath(l.Binary, version); r.Facts.Programs[at].Version == version {
-		t.Program = at
-	} else if r.Facts.Etcd.Version != version {
-		return t, false
-	}
-	conf := r.Facts.Files[l.Conf]
-	if !conf.Exists || conf.Problem != "" {
-		return t, false
-	}
-	start := r.Start()
-	var variables []byte
-	for _, e := range start.Env {
-		if key, ok := settings.OfVariable(e.Name); ok && key != "config-file" && key != "discovery-password" || e.Name == "ETCD_UNSUPPORTED_ARCH" {
-			variables = config.SetVariable(variables, e.Name, e.Value)
-		}
-	}
-	if flags := settings.Flags(start.Args); start.Binary != "" {
-		delete(flags, "config-file")
-		for _, name := range slices.Sorted(maps.Keys(flags)) {
-			t.Args = append(t.Args, config.RehearsedOptions([]string{"--" + name + "=" + flags[name]})...)
-		}
-	}
-	var err error
-	if l.Form == config.YAML {
-		t.Env = config.Variables(variables)
-		t.Config, _, err = config.Rehearsed(config.YAML, conf.Content)
-	} else {
-		_, t.Env, err = config.Rehearsed(config.Env, variables)
-	}
-	return t, err == nil
-}
-
 // A new member can get etcd and its tools from a sibling: the host of another member.
 
 // ToolPath returns the path of etcdctl or etcdutl on a host. They are beside etcd.
@@ -194,24 +153,4 @@ func readPackageVersions(ctx context.Context, v view.View, h host.Host, facts *h
 	if more, err := h.Look(ctx, host.Question{Package: v.Wanted.Package}); err == nil { // otherwise a sibling is used
 		facts.Offers = more.Offers
 	}
-}
-
-// TrialRefusal judges the output of a trial run of a new etcd with a host's configuration. It returns
-// nil if etcd got as far as the data directory, and otherwise a refusal.
-func TrialRefusal(name, version string, status int, said string) error {
-	if strings.Contains(said, config.Nowhere) && strings.Contains(said, "data directory") {
-		return nil
-	}
-	said, _, _ = strings.Cut(said, "\nUsage:") // etcd prints its usage after an option error
-	if line := lastOutputLine(said); line != "" {
-		said = line
-	}
-	return &plan.Refusal{Host: name, Found: fmt.Sprintf("etcd %s rejects the host's configuration: exit status %d, %q", version, status, said), Needed: "a configuration that the new etcd accepts",
-		Hint: "correct the configuration and run the same command again; the old etcd is still running"}
-}
-
-// lastOutputLine returns the last non-blank line of a program's output.
-func lastOutputLine(said string) string {
-	lines := strings.Split(strings.TrimSpace(said), "\n")
-	return strings.TrimSpace(lines[len(lines)-1])
 }

@@ -9,27 +9,32 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // CheckRestarts checks every running voter. It reads the whole WAL on the hosts in thorough, and
-// only the newest segment on the others.
+// only the newest segment on the others. Of a member that runs and does not answer, it checks the access
+// to the files: etcd opens its certificate at each handshake.
 func (s *Site) CheckRestarts(ctx context.Context, v view.View, thorough []string) view.View {
 	all := map[string]view.RestartCheck{}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for _, m := range view.MemberStatesWhere(v, func(m view.MemberState) bool {
-		return m.Alive && !m.Member.Learner && m.Reachable && m.Unit.Active == "active"
+		return !m.Member.Learner && m.Reachable && m.Unit.Active == "active"
 	}) {
 		wg.Go(func() {
 			c := view.RestartCheck{Pid: m.Unit.PID}
-			s.verifyWAL(ctx, v, m.Host, slices.Contains(thorough, m.Host), &c)
-			s.trySettings(ctx, v, m, &c)
+			if m.Alive {
+				s.verifyWAL(ctx, v, m.Host, slices.Contains(thorough, m.Host), &c)
+				s.trySettings(ctx, v, m, &c)
+			} else if result, _ := s.TryAccess(ctx, v, view.SettingsReaderOn(v, m.Host)); result.Fault == FaultAccess {
+				c.SettingsError, c.AccessDenied = result.Found, true
+			}
 			mu.Lock()
 			defer mu.Unlock()
 			all[m.Host] = c
@@ -74,32 +79,50 @@ func (s *Site) verifyWAL(ctx context.Context, v view.View, name string, whole bo
 	}
 }
 
-// trySettings runs the host's etcd with the settings of its next start and without a data
-// directory, unless the running process has started with the same.
+// trySettings runs the stages of a trial start that write nothing. etcd itself is left out if the running
+// process has started with the same settings.
 func (s *Site) trySettings(ctx context.Context, v view.View, m view.MemberState, c *view.RestartCheck) {
 	in, installed := view.InstallationOn(v, m.Host), view.HostOrZero(v, m.Host).Facts.Etcd.Version
-	if err := guard.StartObstacle(v, m.Host, in.Next); err != nil && in.Problem == nil {
+	if in.Problem != nil {
+		return
+	}
+	if err := cmp.Or(guard.CheckListenersOpen(v, m.Host, in.Next), guard.CheckPeersAllowed(v, m.Host, in.Next)); err != nil {
 		c.SettingsError, c.Settings = plan.DescribeFound(err), in.Next.Values
 		return
 	}
-	proven := guard.ConfigLoaded(m.Host)(v) == nil && !m.Unit.Stale && installed == m.Report.Version && (in.Running == nil || maps.Equal(in.Running.Values, in.Next.Values))
-	if proven || in.Problem != nil || installed == "" || s.target != "" { // an upgrade tries the new binary
-		return
+	proven := !view.ChangedSinceStart(v, m.Host, in.Conf) && !m.Unit.Stale && installed == m.Report.Version &&
+		(in.Running == nil || maps.Equal(in.Running.Values, in.Next.Values))
+	files := view.SettingsReaderOn(v, m.Host)
+	result, err := s.TryAccess(ctx, v, files)
+	if problem := unusableBinary(v, m); problem != "" {
+		result = TrialResult{Fault: FaultPrerequisite, Found: problem}
 	}
-	trial, possible := versionTrial(view.SettingsReaderOn(v, m.Host), installed)
-	h, err := s.HostConn(v.Spec(m.Host))
-	if !possible || err != nil {
-		return
+	if err == nil && result.Fault == NoFault && !proven && installed != "" && s.target == "" { // an upgrade tries the new binary
+		result, err = s.TryStart(ctx, v, NextStart{Files: files, Program: in.Binary, Version: installed})
 	}
-	ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Inspecting])
-	defer stop()
-	facts, err := h.Look(ctx, host.Question{Trials: []host.Trial{trial}})
-	const failed, panicked = 1, 2 // other statuses mean that etcd did not run to its end
-	if err != nil || len(facts.Trials) == 0 || facts.Trials[0].Status != failed && facts.Trials[0].Status != panicked {
-		c.Unchecked = append(c.Unchecked, "whether etcd on "+m.Host+" accepts its changed settings is not known: the trial start did not finish")
-	} else if err := CheckSettingsTrial(v, m.Host, installed, facts.Trials[0]); err != nil {
-		c.SettingsError, c.Settings = plan.DescribeFound(err), in.Next.Values
+	switch {
+	case err != nil:
+		result.Unchecked = view.FirstLine(err.Error())
+	case result.Fault == FaultPrerequisite:
+		c.SettingsError, c.LacksPrerequisite = result.Found, true
+	case result.Fault != NoFault:
+		c.SettingsError, c.Settings, c.AccessDenied = result.Found, in.Next.Values, result.Fault == FaultAccess
 	}
+	if result.Unchecked != "" {
+		c.Unchecked = append(c.Unchecked, "whether etcd on "+m.Host+" starts with its files is not known: "+result.Unchecked)
+	}
+}
+
+// unusableBinary says why the binary of a running member cannot be started again, or returns "".
+func unusableBinary(v view.View, m view.MemberState) string {
+	switch b := view.HostOrZero(v, m.Host).Facts.Etcd; {
+	case b.Path == "" || b.Version != "" || !slices.Contains(m.Unit.Args, b.Path):
+	case b.Problem == "":
+		return b.Path + " does not exist"
+	case member.Denied(b.Problem) && !health.DataNeedsRoot(v, m.Host):
+		return b.Path + " is not executable"
+	}
+	return ""
 }
 
 // UncheckedRestarts says what CheckRestarts has left out.
@@ -112,9 +135,16 @@ func UncheckedRestarts(v view.View) (all []string) {
 
 // RestartWarnings are for a plan that stops the member on a host, and keeps it in the cluster.
 func RestartWarnings(v view.View, name string) []string {
-	c := view.RestartCheckOf(v, name)
+	c, in := view.RestartCheckOf(v, name), view.InstallationOn(v, name)
 	if why := cmp.Or(view.DataLossAtRestart(v, name), c.SettingsError); why != "" {
 		return []string{"as it is now, the member on " + name + " will not start again: " + why}
+	}
+	fault := in.Problem
+	if fault == nil {
+		fault = guard.CheckSettingsHarmless(v, name, in.Next)
+	}
+	if fault != nil && !plan.IsHiddenError(fault) && view.ReportOn(v, name).Answers() {
+		return []string{"correct this before the member on " + name + " starts again: " + plan.DescribeFound(fault)}
 	}
 	return c.Unchecked
 }

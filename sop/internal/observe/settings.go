@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"path"
 	"slices"
-	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
@@ -27,12 +26,9 @@ func SettingsApplied(name string) plan.Condition {
 
 // CheckSettingsTrial refuses if a trial of the edited configuration failed.
 func CheckSettingsTrial(v view.View, name, version string, t host.Tried) error {
-	if _, reason, panicked := strings.Cut(t.Said, "panic: "); panicked { // and not the stack that follows
-		t.Said, _, _ = strings.Cut(reason, "\n")
-	}
-	err := TrialRefusal(name, version, t.Status, t.Said)
-	for _, r := range plan.RefusalsIn(err) {
-		r.Needed, r.Hint = "settings that etcd accepts", "correct "+v.Inventory.Path
+	err := TrialRefusal(name, version, t)
+	if refusal, ok := err.(*plan.Refusal); ok && t.Status != host.TrialDenied {
+		refusal.Needed, refusal.Hint = "settings that etcd accepts", "correct "+v.Inventory.Path
 	}
 	return err
 }

@@ -196,8 +196,9 @@ func (o Ending) safetyText(open []plan.Step) string {
 // postgresProblem says why PostgreSQL is not safe after a run that brings etcd back or acts on
 // Patroni or vip-manager. It is empty if it is.
 func (o Ending) postgresProblem() string {
-	pl := o.Result.Plan
-	if !o.observed() || !pl.NoCluster && !plan.TraitsOf(o.Procedure).Recovers && !slices.ContainsFunc(pl.Steps(), func(s plan.Step) bool { return plan.PostgresCluster(s) != "" }) {
+	pl, traits := o.Result.Plan, plan.TraitsOf(o.Procedure)
+	actsOnClients := slices.ContainsFunc(pl.Steps(), func(s plan.Step) bool { return plan.PostgresCluster(s) != "" })
+	if !o.observed() || !pl.NoCluster && !traits.Recovers && !traits.RepairsVIPs && !actsOnClients {
 		return ""
 	}
 	return step.PostgresProblem(o.Result.View)

@@ -85,22 +85,22 @@ func (o Ending) continueText(obstacle *plan.Refusal, causes []diagnose.Diagnosed
 		return "Go on:   " + o.Command + "\n"
 	}
 	var b strings.Builder
-	var remedy []advice.Command
+	var remedy, offered []advice.Command
 	for _, d := range causes {
-		if d.OnlyIf != "" && len(d.Remedy) > 0 { // status shows the commands with their condition
-			d.Remedy = []advice.Command{advice.CheckAgain()}
+		if offered = append(offered, d.Remedy...); d.Condition() != "" { // status shows the commands with their condition
+			d.Remedy = []advice.Command{advice.CheckAgain().With(advice.FlagSudo)}
 		}
 		if remedy = append(remedy, d.Remedy...); len(d.Choices) > 0 {
 			remedy = append(remedy, advice.CheckAgain().With(advice.FlagSudo))
 		}
 	}
 	label := "Go on:  "
-	for _, c := range advice.FormatCommands(o.Caller, v, remedy) {
+	for _, c := range slices.Compact(advice.FormatCommands(o.Caller, v, remedy)) {
 		fmt.Fprintf(&b, "%s %s\n", label, c)
 		label = "Then:   "
 	}
 	// A remedy that calls this procedure, or builds a new cluster, takes its place.
-	replaced := obstacle != nil && slices.ContainsFunc(remedy, func(a advice.Command) bool {
+	replaced := obstacle != nil && slices.ContainsFunc(offered, func(a advice.Command) bool {
 		p, _ := diagnose.ProcedureOf(a, v)
 		return a.Calls(advice.TargetRestore, advice.TargetCreateCluster) || p != nil && p.String() == o.Procedure.String()
 	})

@@ -87,6 +87,7 @@ func TestBriefDropsRawRPCErrors(t *testing.T) {
 		"5000 entries behind":                                    "5000 entries behind",
 
 		"rpc error: code = Unknown desc = something new":                                                       "something new",
+		"rpc error: code = Unavailable desc = dial tcp 10.0.0.1:2379: connection refused. It is rolled back":   "connection refused. It is rolled back",
 		"rpc error: code = Unavailable desc = error reading from server: EOF":                                  "connection closed",
 		"rpc error: code = Unavailable desc = etcdserver: unhealthy cluster (explained)":                       "etcdserver: unhealthy cluster (explained)",
 		`rpc error: code = Unavailable desc = connection error: desc = "transport: x509: expired" (explained)`: "x509: expired (explained)",

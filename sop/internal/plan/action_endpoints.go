@@ -103,6 +103,8 @@ func initialPeers(v view.View, joining []string, without ...string) []config.Pee
 		name := m.Name
 		if name == "" || slices.Contains(joining, h) {
 			name = v.MemberName(h)
+		} else if view.SharesName(v, m) { // etcd would take both for one member, and matches by URL
+			name += "-" + view.ID(m.ID)
 		}
 		for _, u := range m.PeerURLs {
 			all = append(all, config.Peer{Name: name, URL: u})

@@ -16,6 +16,7 @@ const (
 	ActDefragment      ActKind = "defragment"
 	ActCompact         ActKind = "compact"
 	ActDisarmAlarm     ActKind = "disarm-alarm"
+	ActWriteLeaderKeys ActKind = "write-leader-keys" // Patroni's, in a new cluster
 	ActAddRole         ActKind = "add-role"
 	ActAddUser         ActKind = "add-user"
 	ActRemoveUser      ActKind = "remove-user"

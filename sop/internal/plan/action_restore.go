@@ -14,13 +14,7 @@ type NotePatroniRestore struct {
 }
 
 // String names the leaders, so that the hash of a reviewed plan covers them.
-func (a NotePatroniRestore) String() string {
-	text := a.NoteRestore.String()
-	for _, s := range a.States {
-		text += ", " + s.LeaderKey() + ": " + OrNone(s.Leader)
-	}
-	return text
-}
+func (a NotePatroniRestore) String() string { return a.NoteRestore.String() + listLeaders(a.States) }
 
 // SendCorrectedSnapshot sends a copy of a snapshot in which Patroni's keys have the given states.
 type SendCorrectedSnapshot struct {

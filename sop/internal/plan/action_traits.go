@@ -97,6 +97,8 @@ func declaredActionTraits(a Act) ActionTraits {
 		return ActionTraits{Kind: ActCompact, Idempotent: true, Timeout: Rewriting, ClassifyError: JudgeEtcdError}
 	case ClearAlarm:
 		return ActionTraits{Kind: ActDisarmAlarm, Idempotent: true, ClassifyError: JudgeEtcdError}
+	case WriteLeaderKeys:
+		return ActionTraits{Kind: ActWriteLeaderKeys, Idempotent: true, ClassifyError: JudgeEtcdError}
 	case ChangeAuth:
 		return ActionTraits{Kind: authKinds[a.Verb], ClassifyError: JudgeEtcdError}
 

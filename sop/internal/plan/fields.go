@@ -35,6 +35,15 @@ func ForClient(kind string, steps ...Step) []Step {
 	return steps
 }
 
+// ProbingVIPManager returns s with Step.probesVIPManager set.
+func ProbingVIPManager(s Step) Step {
+	s.probesVIPManager = true
+	return s
+}
+
+// ProbesVIPManager returns Step.probesVIPManager.
+func ProbesVIPManager(s Step) bool { return s.probesVIPManager }
+
 // WithPermanent returns r with Refusal.certain set.
 func WithPermanent(r Refusal, to bool) Refusal {
 	r.certain = to

@@ -72,3 +72,14 @@ func HostNames(v view.View) (names []string) {
 func WarnOfFollowUp(p *Plan, text string) {
 	p.Warnings, p.followUps = append(p.Warnings, text), append(p.followUps, text)
 }
+
+// WarnOfLoss adds a warning that the plan gives up the writes that only one host has.
+func WarnOfLoss(p *Plan, host, loss string) {
+	if warning := "this loses " + loss; !slices.Contains(p.Warnings, warning) {
+		p.Warnings = append(slices.Clip(p.Warnings), warning)
+	}
+	p.losesOn = append(slices.Clip(p.losesOn), host)
+}
+
+// WarnsOfLoss reports whether WarnOfLoss was called for a host.
+func WarnsOfLoss(p Plan, host string) bool { return slices.Contains(p.losesOn, host) }

@@ -47,6 +47,7 @@ type Plan struct {
 	Finishes Procedure
 
 	followUps []string // see WarnOfFollowUp
+	losesOn   []string // see WarnOfLoss
 }
 
 // Empty reports whether there is nothing to do.
@@ -95,6 +96,8 @@ type Step struct {
 	postgres string
 	// forClient is the kind of client for whose sake alone a member is touched; see ForClient.
 	forClient string
+	// probesVIPManager is set if its conditions need the probes of the vip-manager on Host.
+	probesVIPManager bool
 	// Together is set if the action takes effect immediately. Consecutive steps of one host
 	// that have it are sent as one batch.
 	Together bool

@@ -21,6 +21,8 @@ type ProcedureTraits struct {
 	Recovers bool
 	// Restores is set if the procedure builds the members' data from a snapshot.
 	Restores bool
+	// RepairsVIPs is set if the goal of the procedure is a VIP on each primary.
+	RepairsVIPs bool
 	// RemovesHost is set if the procedure removes the member on a host. An endpoint list can turn
 	// out to be useless only once that member is gone.
 	RemovesHost bool

@@ -34,7 +34,9 @@ var ErrRefused = errors.New("refused")
 // Error returns the safeguard's name, the host and what was found.
 func (r *Refusal) Error() string {
 	var b strings.Builder
-	b.WriteString("refused by safeguard " + r.Safeguard)
+	if b.WriteString("refused"); r.Safeguard != "" { // a safeguard's own condition does not name it
+		b.WriteString(" by safeguard " + r.Safeguard)
+	}
 	if r.Host != "" {
 		b.WriteString(" on " + r.Host)
 	}

@@ -9,10 +9,10 @@ import (
 )
 
 // A record holds errors as text, so they are found by gRPC's format. An error that is
-// not in quotes extends to a semicolon, an unmatched parenthesis or the end of the line.
+// not in quotes extends to a semicolon, an unmatched parenthesis, or the end of the sentence or line.
 var (
 	quotedRPCError = regexp.MustCompile(`"rpc error: code = (?:[^"\\]|\\.)*"`)
-	rpcError       = regexp.MustCompile(`rpc error: code = \w+ desc = ((?:"(?:[^"\\]|\\.)*"|\([^()]*\)|[^;)\n])*)`)
+	rpcError       = regexp.MustCompile(`rpc error: code = \w+ desc = ((?:"(?:[^"\\]|\\.)*"|\([^()]*\)|\.\w|[^.;)\n])*)`)
 	// searchableErrorText are the parts of an error that users search for.
 	searchableErrorText = regexp.MustCompile(`(?:etcdserver|x509|tls): .*`)
 )

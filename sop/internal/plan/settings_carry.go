@@ -60,7 +60,7 @@ func CarrySettings(v view.View, name string, members []MemberConfig) CarriedSett
 		}
 	}
 	c.Differences = slices.DeleteFunc(differences, func(d SettingDifference) bool {
-		return d.Key == QuotaSetting || settings.Lookup(d.Key).Diagnostic()
+		return d.Key == QuotaSetting || settings.Lookup(d.Key).MayDiffer()
 	})
 
 	for key, advertised := range map[string]string{"listen-peer-urls": v.PeerURL(name), "listen-client-urls": v.ClientURL(name)} {

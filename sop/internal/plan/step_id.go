@@ -80,6 +80,7 @@ const (
 	StepRefreshPatronictl    StepID = "refresh-patronictl"
 	StepReloadPatroni        StepID = "reload-patroni"
 	StepCheckPostgres        StepID = "check-postgres"
+	StepWriteLeaderKeys      StepID = "write-leader-keys"
 	StepRefreshVIPManager    StepID = "refresh-vip-manager"
 	StepRestartVIPManager    StepID = "restart-vip-manager"
 	StepWaitVIP              StepID = "wait-vip"
@@ -217,6 +218,7 @@ var stepTable = []stepEntry{
 	{StepRefreshPatronictl, "update the endpoints in patronictl.yml"},
 	{StepReloadPatroni, "reload Patroni"},
 	{StepCheckPostgres, "check that a PostgreSQL cluster keeps running"},
+	{StepWriteLeaderKeys, "write Patroni's leader keys to a new cluster"},
 	{StepRefreshVIPManager, "update the endpoints in vip-manager.yml"},
 	{StepRestartVIPManager, "restart vip-manager"},
 	{StepWaitVIP, "wait until the VIP is up"},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -19,6 +20,7 @@ const (
 	Gateway API = "HTTP gateway"
 	V2      API = "v2 API"
 	GRPC    API = "gRPC"
+	TCP     API = "TCP" // for a client whose API is unknown: only a connection is opened
 )
 
 // A Request is what one client asks of one member.
@@ -43,6 +45,14 @@ func (r Request) Address() string {
 // UsesTLS reports whether the URL has the scheme https.
 func (r Request) UsesTLS() bool { return strings.HasPrefix(r.URL, "https://") }
 
+// Handshake returns the request's connection. It has no files if that is not known to use TLS.
+func (r Request) Handshake() host.Handshake {
+	if !r.UsesTLS() || r.CA == "" {
+		return host.Handshake{Address: r.Address()}
+	}
+	return host.Handshake{Address: r.Address(), CA: r.CA, Cert: r.Cert, Key: r.Key}
+}
+
 // An Outcome classifies a Result.
 type Outcome string
 
@@ -58,7 +68,19 @@ const (
 type Result struct {
 	Outcome Outcome
 	Reason  string // empty if accepted
+	Link    Link
+	Denied  bool // the member rejects the login, or its absence
 }
+
+// A Link says whether the client's connection works, including TLS, whatever becomes of its request.
+type Link int
+
+// The states of a link.
+const (
+	LinkUnknown Link = iota
+	LinkWorks
+	LinkFails
+)
 
 // A Forwarder is a host that can open connections for this process.
 type Forwarder interface {
@@ -95,10 +117,10 @@ func (p *Prober) Run(ctx context.Context, h host.Host, requests []Request) []Res
 	var wg sync.WaitGroup
 	for i, r := range requests {
 		switch {
-		case !forwards:
-			results[i] = Result{NotChecked, "the host cannot forward a connection"}
+		case !forwards || r.API == TCP:
+			results[i], silent[i] = Result{Outcome: Unreachable, Reason: "no request was sent"}, true
 		case err != nil:
-			results[i] = Result{NotChecked, err.Error()}
+			results[i] = Result{Outcome: NotChecked, Reason: err.Error()}
 		default:
 			wg.Go(func() { results[i], silent[i] = p.try(ctx, from, r, files) })
 		}
@@ -112,10 +134,10 @@ func (p *Prober) Run(ctx context.Context, h host.Host, requests []Request) []Res
 func (p *Prober) try(ctx context.Context, from Forwarder, r Request, files map[string]host.File) (result Result, silent bool) {
 	config, unknown, err := p.tlsConfig(r, files)
 	if err != nil {
-		return Result{NotChecked, err.Error()}, false
+		return Result{Outcome: NotChecked, Reason: err.Error()}, false
 	}
 	if r.Anonymous = r.Anonymous || unknown != nil; r.Anonymous && r.API == GRPC {
-		return Result{NotChecked, reasonOf(unknown)}, false // an observation already uses gRPC with that certificate
+		return Result{Outcome: NotChecked, Reason: reasonOf(unknown)}, false // an observation already uses gRPC with that certificate
 	}
 	c, err := connect(ctx, from, r.Address(), config, p.Timeout)
 	defer c.release()
@@ -125,7 +147,7 @@ func (p *Prober) try(ctx context.Context, from Forwarder, r Request, files map[s
 	result = classify(err)
 	switch {
 	case result.Outcome == Rejected && isUnverified(err) && (r.Anonymous || r.CA == ""):
-		result = Result{NotChecked, "the member's certificate cannot be verified: " + result.Reason}
+		result = Result{Outcome: NotChecked, Reason: "the member's certificate cannot be verified: " + result.Reason}
 	case r.Anonymous:
 		result = anonymousResult(r, err, result, unknown)
 	}
@@ -190,8 +212,12 @@ func (p *Prober) token(ctx context.Context, s session, r Request) (string, error
 func (p *Prober) explainSilence(ctx context.Context, h host.Host, requests []Request, results []Result, silent []bool) {
 	var q host.Question
 	for i, r := range requests {
-		if silent[i] {
-			q.Dial = appendOnce(q.Dial, r.Address())
+		if !silent[i] {
+			continue
+		}
+		q.Dial = appendOnce(q.Dial, r.Address())
+		if s := r.Handshake(); s.CA != "" && !slices.Contains(q.TLS, s) {
+			q.TLS = append(q.TLS, s)
 		}
 	}
 	if len(q.Dial) == 0 {
@@ -201,14 +227,19 @@ func (p *Prober) explainSilence(ctx context.Context, h host.Host, requests []Req
 	defer stop()
 	facts, err := h.Look(ctx, q)
 	for i, r := range requests {
+		handshake := slices.Index(q.TLS, r.Handshake())
 		switch problem := facts.Dials[r.Address()]; {
 		case !silent[i]:
 		case err != nil:
-			results[i] = Result{NotChecked, err.Error()}
+			results[i] = Result{Outcome: NotChecked, Reason: err.Error()}
 		case problem != "":
-			results[i].Reason = problem
+			results[i] = Result{Outcome: Unreachable, Reason: problem, Link: LinkFails}
+		case handshake >= 0 && handshake < len(facts.Handshakes) && facts.Handshakes[handshake] != "":
+			results[i] = Result{Outcome: NotChecked, Link: LinkFails,
+				Reason: "a forwarded connection gets no answer, and the host's own handshake fails: " + facts.Handshakes[handshake]}
 		default:
-			results[i] = Result{NotChecked, "the host can connect, but a forwarded connection gets no answer: " + results[i].Reason}
+			results[i] = Result{Outcome: NotChecked, Link: LinkWorks,
+				Reason: "the host can connect, but a forwarded connection gets no answer: " + results[i].Reason}
 		}
 	}
 }

@@ -5,10 +5,16 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"errors"
+	"io"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -29,6 +35,7 @@ import (
 type clientHost struct {
 	host.Host
 	forbidsForwarding bool
+	handshake         string // the result of its own handshakes
 }
 
 func (h clientHost) Look(_ context.Context, q host.Question) (host.Facts, error) {
@@ -38,6 +45,9 @@ func (h clientHost) Look(_ context.Context, q host.Question) (host.Facts, error)
 		if f.Files[name] = (host.File{Exists: err == nil, Content: content}); filepath.Base(name) == "secret" {
 			f.Files[name] = host.File{Exists: true, Problem: "Permission denied"}
 		}
+	}
+	for range q.TLS {
+		f.Handshakes = append(f.Handshakes, h.handshake)
 	}
 	for _, address := range q.Dial {
 		if c, err := net.Dial("tcp", address); err != nil {
@@ -152,11 +162,34 @@ func TestProbesOfRealMembers(t *testing.T) {
 			got := p.Run(t.Context(), clientHost{}, []request{r, overGRPC})
 			require.Equal(t, []probe.Outcome{c.gateway, c.grpc}, []probe.Outcome{got[0].Outcome, got[1].Outcome}, "%v", got)
 			require.Contains(t, got[0].Reason, c.reason)
+			require.Equal(t, slices.Contains([]string{"no login", "wrong password", "no permission"}, name), got[0].Denied)
 		})
 	}
 
 	p := probe.Prober{Timeout: 10 * time.Second}
 	v2 := []request{{API: probe.V2, URL: open, CA: files.TrustedCAFile, Cert: files.CertFile, Key: files.KeyFile, Reads: "/pg/test/"}}
-	require.Equal(t, probe.Result{Outcome: rejected, Reason: "the member does not serve the v2 API (status 404)"}, p.Run(t.Context(), clientHost{}, v2)[0])
-	require.Equal(t, notChecked, p.Run(t.Context(), clientHost{forbidsForwarding: true}, v2)[0].Outcome)
+	require.Equal(t, probe.Result{Outcome: rejected, Reason: "the member does not serve the v2 API (status 404)", Link: probe.LinkWorks}, p.Run(t.Context(), clientHost{}, v2)[0])
+	for problem, link := range map[string]probe.Link{"": probe.LinkWorks, "bad certificate": probe.LinkFails} {
+		got := p.Run(t.Context(), clientHost{forbidsForwarding: true, handshake: problem}, v2)[0]
+		require.Equal(t, notChecked, got.Outcome)
+		require.Equal(t, link, got.Link, "the host's own handshake decides")
+	}
+}
+
+// A login costs a member 50 ms, so its clients on all hosts share one.
+func TestHostsShareALogin(t *testing.T) {
+	var logins atomic.Int32
+	member := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/authenticate") {
+			logins.Add(1)
+		}
+		_, _ = io.WriteString(w, `{"header":{},"token":"t"}`)
+	}))
+	defer member.Close()
+	p := probe.Prober{Timeout: 10 * time.Second}
+	for range 50 {
+		r := probe.Request{API: probe.Gateway, URL: member.URL, User: "pg", Password: "hush", Reads: "/pg/"}
+		require.Equal(t, probe.Accepted, p.Run(t.Context(), clientHost{}, []probe.Request{r})[0].Outcome)
+	}
+	require.EqualValues(t, 1, logins.Load())
 }

@@ -69,13 +69,15 @@ func classify(err error) Result {
 	_, notTLS := errors.AsType[tls.RecordHeaderError](err)
 	switch {
 	case err == nil:
-		return Result{Outcome: Accepted}
-	case fromHTTP, notTLS, deniesAccess(err), isUnverified(err), isAlert(err):
-		return Result{Rejected, err.Error()}
+		return Result{Outcome: Accepted, Link: LinkWorks}
+	case fromHTTP, deniesAccess(err):
+		return Result{Outcome: Rejected, Reason: err.Error(), Link: LinkWorks, Denied: deniesAccess(err)}
+	case notTLS, isUnverified(err), isAlert(err):
+		return Result{Outcome: Rejected, Reason: err.Error(), Link: LinkFails}
 	case fromEtcd: // no leader, an alarm, too many requests: that says nothing about the client
-		return Result{NotChecked, err.Error()}
+		return Result{Outcome: NotChecked, Reason: err.Error(), Link: LinkWorks}
 	}
-	return Result{Unreachable, err.Error()}
+	return Result{Outcome: Unreachable, Reason: err.Error(), Link: LinkFails}
 }
 
 // anonymousResult reduces the result of a request with the Prober's own certificate to what it
@@ -89,7 +91,7 @@ func anonymousResult(r Request, err error, result Result, unknown error) Result 
 	if err == nil || deniesAccess(err) {
 		reason += fmt.Sprintf("; the %s answers etcdrill's own request", r.API)
 	}
-	return Result{NotChecked, reason}
+	return Result{Outcome: NotChecked, Reason: reason}
 }
 
 // NeedsRoot begins the reason of a result that root privileges would improve.

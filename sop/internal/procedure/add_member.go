@@ -165,7 +165,7 @@ func startLearner(v view.View, h string) []plan.Step {
 		// serve requests until it has applied a later entry. An idle cluster produces no such
 		// entry, so the waits set Nudge.
 		plan.Step{ID: plan.StepWaitMember, Title: "wait until the member answers", Host: h, Until: plan.AnyOf(guard.LearnerStuck(h), guard.MemberComesUp(h)), Patience: plan.Starting, Longer: copying, Etcd: true, Nudge: true, Sees: fed},
-		plan.Step{ID: plan.StepRestartLearner, Title: "restart the learner if it is stuck", Host: h, Act: plan.On{Host: h, Act: host.Systemctl{Verb: host.Restart, Unit: view.UnitName(v, h), NoBlock: true}}, Until: guard.LearnerNotStuck(h), Patience: plan.Starting, Etcd: true},
+		plan.Step{ID: plan.StepRestartLearner, Title: "restart the learner if it is stuck", Host: h, Act: plan.On{Host: h, Act: host.Systemctl{Verb: host.Restart, Unit: view.UnitName(v, h), NoBlock: true}}, Until: guard.LearnerNotStuck(h), Patience: plan.Starting, Etcd: true, Sees: fed},
 		plan.Step{ID: plan.StepWaitServing, Title: "wait until the member serves requests", Host: h, Until: guard.MemberComesUp(h), Patience: plan.Starting, Longer: copying, Etcd: true, Nudge: true, Sees: fed},
 	)
 }

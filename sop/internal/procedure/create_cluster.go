@@ -22,6 +22,9 @@ import (
 // data directory is not empty, or an available peer lists it. An unreachable host counts as
 // having etcd, because it could come back. An existing etcd is replaced only if etcd_clean
 // allows it, etcd_safeguard does not forbid it, and the user confirms.
+//
+// If Patroni uses these hosts, the primary of each PostgreSQL cluster stays the primary, and
+// vip-manager is restarted at the end.
 type CreateCluster struct {
 	// Clean and Safeguard override the inventory's settings unless they are nil.
 	Clean, Safeguard *bool
@@ -95,6 +98,9 @@ func (p CreateCluster) Plan(v view.View) (plan.Plan, error) {
 	case p.Clean != nil && *p.Clean && !p.createdByThisCommand(v) && (!health.CreateUnfinished(v) || !v.Exists() && health.MayHaveServed(v) || matchesInventory(v) && health.AnyMemberHasJoined(v)): // a serving cluster may not be recorded on this admin host
 		rebuild = true
 	case matchesInventory(v) && plan.UnwaivedError(all, all.Holds(v), p.Waive) == nil:
+		if token = tokenAwaitingLeaderKeys(v); token != "" {
+			break
+		}
 		if !health.CreateUnfinished(v) {
 			if on, _ := view.AuthEnabled(v); p.Auth && !on { // it may have clients by now
 				return EnableAuth{}.Plan(v)
@@ -132,6 +138,7 @@ func (p CreateCluster) Plan(v view.View) (plan.Plan, error) {
 		pl.Stages = append(pl.Stages, step.TearDown(v, p.Stamp)...)
 		old := v
 		v = view.WithInstallations(v, member.Cluster{Vacate: true})
+		pl.Warnings = append(pl.Warnings, renameWarnings(old, v)...)
 		for _, h := range guard.ReachableHosts(v) {
 			if h.DataDir != old.Spec(h.Name).DataDir { // it is not set aside
 				pl.Needs = append(pl.Needs, dataDirEmptyUnless(h.Name, h, guard.DirEmpty(h.Name, h.DataDir)))
@@ -149,9 +156,23 @@ func (p CreateCluster) Plan(v view.View) (plan.Plan, error) {
 	}
 	pl.Needs = append(pl.Needs, p.authSafeguards(v, rebuild)...)
 	pl.Warnings = slices.Concat(pl.Warnings, p.authChangeWarnings(v, rebuild), p.authWarnings(v))
-	pl.Stages = append(pl.Stages, p.buildStages(v, token)...)
+	seed := p.planLeaderSeed(&pl, v, token)
+	pl.Stages = append(pl.Stages, p.buildStages(v, token, seed)...)
 	p.reconnectPostgres(&pl, v, token)
 	return step.UnlessDone(pl, v), nil
+}
+
+// renameWarnings lists the members that get another name. Monitoring and scripts may use the old one.
+func renameWarnings(old, rebuilt view.View) (warnings []string) {
+	for _, h := range guard.ReachableHostNames(rebuilt) {
+		m, _ := old.At(h)
+		was, is := old.MemberName(h), rebuilt.MemberName(h)
+		if was != is && (m.Started() || view.InstallationOn(old, h).Own()) {
+			warnings = append(warnings, fmt.Sprintf("the member on %s is renamed from %s to %s; "+
+				"to keep its name, set etcd_member_name in the inventory", h, was, is))
+		}
+	}
+	return warnings
 }
 
 // createdByThisCommand reports whether the existing cluster was created by this same command, either with
@@ -169,8 +190,9 @@ func (p CreateCluster) createdByThisCommand(v view.View) bool {
 		!p.Since.IsZero() && !made.Before(p.Since.Truncate(time.Second))
 }
 
-// buildStages returns the stages that turn blank hosts into a cluster that is ready for use.
-func (p CreateCluster) buildStages(v view.View, token string) []plan.Stage {
+// buildStages returns the stages that turn blank hosts into a cluster that is ready for use. seed
+// may be nil.
+func (p CreateCluster) buildStages(v view.View, token string, seed *leaderSeed) []plan.Stage {
 	id := view.ExpectedClusterID(v, token)
 	// Fix the hosts at planning time. A host that is unreachable in a later observation must
 	// not count as done.
@@ -180,10 +202,13 @@ func (p CreateCluster) buildStages(v view.View, token string) []plan.Stage {
 	if view.LayoutOn(v, view.AnyHost).TLS {
 		certs = append(certs, plan.Step{ID: plan.StepMakeCA, Title: "create the CA", Act: plan.MakeCA{}, Until: hasCA, Needs: []plan.Safeguard{caForCreate()}})
 	}
-	var install, files, start, finish []plan.Step
+	var install, stop, files, start, finish []plan.Step
 	for _, spec := range hosts {
 		h := spec.Name
-		conf := plan.Install{Host: h, File: view.Conf, State: "new", Token: token, At: view.CustomPath(v, h, view.Conf)}
+		conf := foundingConfig(v, h, token)
+		if seed != nil {
+			conf, stop = plan.WithoutGateway(conf), append(stop, seed.stopIfServingGateway(v, h)...)
+		}
 		certs = append(certs, step.IssueCerts(v, h)...)
 		install = append(install, step.InstallEtcd(v, h)...)
 		files = slices.Concat(files, step.PrepareHost(v, h), step.ProvideSettingsFiles(v, h, plan.FoundingSettings(v, h), nil, formed), step.BackUpReplacedConf(v, h, plan.AnyOf(formed, guard.FileInstalled(conf))))
@@ -201,9 +226,9 @@ func (p CreateCluster) buildStages(v view.View, token string) []plan.Stage {
 		h := start[i].Host
 		// Enable the units only after the start, so that a run abandoned earlier leaves
 		// nothing that starts at boot.
-		start = append(start, step.EnableUnit(v, h), plan.Step{ID: plan.StepWaitMember, Title: "wait until the member answers", Host: h, Until: plan.AnyOf(formed, guard.MemberComesUp(h)), Patience: plan.Starting, Etcd: true, Sees: &view.Glimpse{Unit: true}})
+		start = append(start, step.EnableUnit(v, h), waitForMember(h, formed))
 	}
-	start = append(step.InParallel(start), plan.Step{ID: plan.StepWaitCluster, Title: "wait until the cluster has formed", Until: plan.All(formed, guard.HasLeader), Patience: plan.Starting, Etcd: true})
+	start = append(step.InParallel(start), waitForCluster(formed))
 	for _, spec := range hosts {
 		env := plan.Refresh{Host: spec.Name, File: view.EnvFile}
 		finish = append(finish, plan.Step{ID: plan.StepRefreshClientEnv, Title: "update etcdctl.sh", Host: spec.Name, Act: env, Until: guard.EndpointsCurrent(env), Together: true})
@@ -215,17 +240,32 @@ func (p CreateCluster) buildStages(v view.View, token string) []plan.Stage {
 		}
 	}
 	finish = append(step.InParallel(finish), monitoringTargetSteps(v)...)
-	stages := append([]plan.Stage{
+	var seeding []plan.Stage
+	if seed != nil {
+		seeding, start[0] = seed.stages(v, formed), seed.checkedBefore(v, start[0])
+	}
+	stages := slices.Concat([]plan.Stage{
 		{Title: "install etcd", Steps: step.InParallel(install)},
 		{Title: "issue certificates", Steps: certs},
-		{Title: "prepare the hosts", Steps: step.InParallel(files)},
+		{Title: "prepare the hosts", Steps: append(stop, step.InParallel(files)...)},
+	}, seeding, []plan.Stage{
 		{Title: "start all members at once", Steps: start},
 		{Title: "update the configuration files", Steps: finish},
-	}, p.authStages(v, formed)...)
+	}, p.authStages(v, formed))
 	// Last on the members: until the ID is recorded, a rerun resumes this creation.
 	last := &stages[len(stages)-1]
 	last.Steps = append(last.Steps, plan.Step{ID: plan.StepRecordClusterID, Title: "record the cluster ID", Act: plan.Remember{}, Until: step.ClusterIDRecorded(id)})
 	return stages
+}
+
+func waitForMember(h string, formed plan.Condition) plan.Step {
+	return plan.Step{ID: plan.StepWaitMember, Title: "wait until the member answers", Host: h, Until: plan.AnyOf(formed, guard.MemberComesUp(h)),
+		Patience: plan.Starting, Etcd: true, Sees: &view.Glimpse{Unit: true}}
+}
+
+func waitForCluster(formed plan.Condition) plan.Step {
+	return plan.Step{ID: plan.StepWaitCluster, Title: "wait until the cluster has formed", Until: plan.All(formed, guard.HasLeader),
+		Patience: plan.Starting, Etcd: true}
 }
 
 func hasCA(v view.View) error {

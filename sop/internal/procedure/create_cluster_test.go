@@ -123,7 +123,7 @@ func TestShortLivedCertificates(t *testing.T) {
 		g.UpWith()
 		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
 		time.Sleep(16 * 24 * time.Hour)
-		g.Refusal(g.Operator(), procedure.Restart{Since: time.Now()}, "certificates")
+		g.Refusal(g.Operator(), procedure.AddMember{Host: fake.Hosts[4]}, "certificates")
 		g.Must(procedure.RotateCerts{Since: time.Now()})
 		g.Must(procedure.Restart{Since: time.Now()})
 	})
@@ -144,5 +144,18 @@ func TestCreateWhereTheClusterHasMovedAway(t *testing.T) {
 		g.Must(procedure.DestroyCluster{Stamp: fake.StampNow()})
 		require.Equal(g.T, fake.VotersText(4, 5, 6), g.Roles(), "it is only forgotten")
 		g.Must(g.Create())
+	})
+}
+
+func TestRebuildWarnsOfANewName(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		g.Write(strings.Replace(g.Read(), "etcd_seq: 2", "etcd_seq: 4", 1))
+		p := g.Create()
+		p.Clean = new(true)
+		pl, err := p.Plan(g.LookAtHosts())
+		require.NoError(t, err)
+		require.Contains(t, pl.Warnings, "the member on "+fake.Hosts[1]+" is renamed from etcd-2 to etcd-4; "+
+			"to keep its name, set etcd_member_name in the inventory")
 	})
 }

@@ -1,7 +1,6 @@
 package procedure
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -12,27 +11,17 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// reconnectTitle is the title of the stage in which PostgreSQL starts to use a new cluster.
-const reconnectTitle = "reconnect PostgreSQL"
-
 // addReconnectStage ends a plan with the steps for PostgreSQL, if there are any.
 func addReconnectStage(pl *plan.Plan, u step.EndpointUpdate) {
 	if steps := u.Steps(); len(steps) > 0 {
-		pl.Stages, pl.Warnings = append(pl.Stages, plan.Stage{Title: reconnectTitle, Steps: steps}), append(pl.Warnings, u.Warnings()...)
+		pl.Stages, pl.Warnings = append(pl.Stages, plan.Stage{Title: "reconnect PostgreSQL", Steps: steps}), append(pl.Warnings, u.Warnings()...)
 	}
 }
 
-// reconnectPostgres adds what the PostgreSQL clusters need in an empty cluster. A running primary
-// writes all of Patroni's keys again by itself.
+// reconnectPostgres adds what the PostgreSQL clusters need once an empty cluster is running.
 func (p CreateCluster) reconnectPostgres(pl *plan.Plan, v view.View, token string) {
 	lockedOut := p.lockedOutHosts(v)
 	addReconnectStage(pl, step.ReconnectPostgres(v, token, lockedOut...))
-	for _, pg := range step.PatroniClusters(v) {
-		if pg.Leader == "" && len(pg.Reports) > 1 {
-			pl.Warnings = append(pl.Warnings, fmt.Sprintf("%s has no primary now: Patroni promotes any instance that has the newest data, "+
-				"which need not be the former primary; restore keeps the former primary", pg.Name))
-		}
-	}
 	if len(lockedOut) > 0 {
 		plan.WarnOfFollowUp(pl, "once the clients on "+strings.Join(lockedOut, ", ")+" can log in, restart vip-manager: reloadConfig -vips")
 	}
@@ -42,9 +31,10 @@ func (p CreateCluster) reconnectPostgres(pl *plan.Plan, v view.View, token strin
 // remainingVIPs returns the plan for a cluster that is complete. An interrupted run may have left
 // vip-managers that still watch the old cluster.
 func (p CreateCluster) remainingVIPs(v view.View) plan.Plan {
-	pl := plan.Plan{Needs: guard.ClusterSafeguards()}
-	if addReconnectStage(&pl, step.RepairVIPs(v, p.lockedOutHosts(v)...)); pl.Empty() {
-		return plan.Plan{}
+	pl := plan.Plan{Needs: guard.ServingSafeguards()}
+	addReconnectStage(&pl, step.FinishReconnect(v, p.lockedOutHosts(v)...))
+	if len(plan.PendingSteps(pl, v)) == 0 {
+		return plan.Plan{NoCluster: !pl.Empty()} // so that the ending reports the vip-managers that were skipped
 	}
 	return pl
 }

@@ -21,6 +21,7 @@ import (
 // The exception is a cluster whose teardown ended before its record was deleted. Its hosts
 // have set-aside data and no etcd.conf, as those of removed members do, but they keep their
 // unit file. A package's unit stays in both cases, and then only a resumed run is exempt.
+// So it is if the data was lost: nothing is set aside then, and only etcd.conf or its backup remains.
 func NotMovedAway(resumed bool) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{Name: "moved-away", Show: "etcdctl member list, on the hosts of other copies of the inventory",
 		Holds: func(v view.View) error {
@@ -29,7 +30,11 @@ func NotMovedAway(resumed bool) plan.Safeguard {
 				ownUnit := facts.Files[view.LayoutOn(v, h.Name).UnitPath()].Exists && facts.Units[view.UnitName(v, h.Name)].Load != "masked"
 				return len(facts.Dirs[h.DataDir].Aside) > 0 && (ownUnit || resumed)
 			})
-			if v.Admin.ClusterID == 0 || len(guard.HostsWithEtcd(v)) > 0 || takenDown {
+			wasConfigured := slices.ContainsFunc(v.Wanted.Hosts, func(h inventory.Host) bool {
+				files, conf := view.HostOrZero(v, h.Name).Facts.Files, view.LayoutOn(v, h.Name).Conf
+				return files[conf].Exists || files[config.KeptPath(conf)].Exists
+			})
+			if v.Admin.ClusterID == 0 || len(guard.HostsWithEtcd(v)) > 0 || takenDown || resumed && wasConfigured {
 				return nil
 			}
 			return &plan.Refusal{Found: "none of these hosts has etcd, but cluster " + view.ID(v.Admin.ClusterID) + " is recorded for this inventory and may be running on other hosts",

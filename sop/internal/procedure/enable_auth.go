@@ -45,7 +45,7 @@ func (p EnableAuth) Plan(v view.View) (plan.Plan, error) {
 		files = append(files, step.SetUpLogin(v, h)...)
 	}
 	pl := plan.Plan{
-		Needs: slices.Concat(guard.ClusterSafeguards(), []plan.Safeguard{guard.EveryVoterAnswers(), rootPasswordGiven(), versionsAllowMemberList(), clientsHaveCredentials(), clientsLoadedCredentials(), step.EtcdctlLogsIn(repaired...)}),
+		Needs: slices.Concat(guard.ServingSafeguards(), []plan.Safeguard{guard.SameMinorVersion(), guard.SameHash(), guard.VotersKeepUp(), guard.EveryVoterAnswers(), rootPasswordGiven(), versionsAllowMemberList(), clientsHaveCredentials(), clientsLoadedCredentials(), step.EtcdctlLogsIn(repaired...)}),
 		Stages: []plan.Stage{
 			{Title: "set up etcdctl's login", Steps: step.InParallel(files)},
 			{Title: "create the root user", Steps: createRootSteps(changing)},

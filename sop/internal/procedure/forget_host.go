@@ -57,14 +57,14 @@ func (p ForgetHost) Plan(v view.View) (plan.Plan, error) {
 }
 
 // hostsLost requires that nothing answers on these hosts, and that their cluster has no quorum. After
-// a split brain, the cluster that answers may be another one.
+// a split brain or a loss of data, the cluster that answers may be another one.
 func hostsLost(names []string) plan.Safeguard {
 	return plan.Safeguard{Name: "host-lost", Show: "ssh HOST true",
 		Holds: func(v view.View) error {
 			const needed = "an unreachable host, in a cluster without a quorum"
 			for _, h := range names {
 				switch s := view.MemberStateOn(v, h); {
-				case (v.Linear || v.Votes().HasQuorum()) && (s.Listed || !health.HasSplitBrain(v)):
+				case (v.Linear || v.Votes().HasQuorum()) && (s.Listed || !health.ServesOtherHistory(v)):
 					return &plan.Refusal{Host: h, Found: "the cluster has a quorum", Needed: needed, Hint: "remove its member: removeMember " + h}
 				case s.Reachable || s.Report.Answers():
 					return &plan.Refusal{Host: h, Found: h + " can be reached", Needed: needed, Hint: "keep it in the inventory: restore gives it a new member"}

@@ -45,6 +45,8 @@ func (p ReloadConfig) String() string {
 	return s
 }
 
+func (p ReloadConfig) traits() plan.ProcedureTraits { return plan.ProcedureTraits{RepairsVIPs: p.VIPs} }
+
 // Awaits implements Awaiter, like Restart.Awaits.
 func (p ReloadConfig) Awaits(v view.View) error {
 	if !p.Restart {
@@ -77,9 +79,6 @@ func (p ReloadConfig) withSettings(v view.View, pl plan.Plan, restarts []plan.St
 	if len(edits) > 0 {
 		pl.Stages = append(pl.Stages, plan.Stage{Title: "apply the inventory's settings", Steps: edits})
 	}
-	if wanted, _ := plan.WantedSettings(v, ""); wanted[plan.QuotaSetting] != "" { // raising it is the way out of a full database
-		pl.Needs = slices.DeleteFunc(pl.Needs, func(s plan.Safeguard) bool { return s.Name == guard.QuotaHasHeadroom().Name })
-	}
 	pl.Needs = append(pl.Needs, checks...)
 	pl.Reached = append(pl.Reached, checks...)
 	pl.Warnings = append(pl.Warnings, step.SettingsNotes(v, slices.Sorted(slices.Values(hosts)), p.Restart)...)
@@ -96,7 +95,10 @@ func (p ReloadConfig) Plan(v view.View) (plan.Plan, error) {
 	if p.VIPs {
 		vips = step.RepairVIPs(v)
 	}
-	needs := guard.ClusterSafeguards()
+	needs := guard.ServingSafeguards()
+	if p.Restart {
+		needs = guard.RollingSafeguards()
+	}
 	if len(p.Only) == 0 {
 		needs = slices.Concat(needs, step.EndpointHostsReachable(v), refs.Needs)
 	} else {

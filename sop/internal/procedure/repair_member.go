@@ -20,8 +20,8 @@ import (
 
 // RepairMember repairs members in place and keeps their data. It corrects what differs
 // from the inventory and from files/pki: the peer URL in the member list, the URLs in the
-// configuration, a missing or invalid configuration or binary, and the TLS files. It then restarts
-// each member that needs it or does not serve. A member without a fault is left alone.
+// configuration, a missing or invalid configuration or binary, a flag that etcd no longer has, and
+// the TLS files. It then restarts each member that needs it or does not serve. A member without a fault is left alone.
 type RepairMember struct {
 	Hosts []string  // inventory names
 	Since time.Time // a member that needs a restart must have started after this
@@ -123,7 +123,14 @@ func repairConfig(v view.View, s view.MemberState) ([]plan.Step, error) {
 	old := view.HostOrZero(v, h).Facts.Files[l.Conf]
 	var write plan.Step
 	var files []plan.Step // files that the new settings refer to
+	if steps, applies, err := repairUnknownFlag(v, s); applies {
+		return steps, err
+	}
 	if problem := view.ConfigProblem(v, s); problem != "" {
+		if ignored := health.IgnoredConfig(v, h); ignored != "" {
+			hint := "correct that path in " + l.Unit + " on " + h + ", then run the same command again"
+			return nil, plan.Refuse("settings-readable", h, hint, "%s, and the member's configuration is in %s", problem, ignored)
+		}
 		if !v.Exists() {
 			return nil, plan.Refuse("quorum", h, "copy "+l.Conf+" from a backup or another member, and correct its name and URLs", "%s, and the settings cannot be copied because no member answers", problem)
 		}
@@ -135,6 +142,10 @@ func repairConfig(v view.View, s view.MemberState) ([]plan.Step, error) {
 		urls := settings.Values{}
 		for _, c := range changes {
 			urls[c.Key] = c.New
+		}
+		configured := view.Member{ID: s.Member.ID, Name: view.InstallationOn(v, h).Next.Values["name"]}
+		if s.Member.Name != "" && s.Member.Name != configured.Name && view.SharesName(v, configured) { // the file is a copy of another member's
+			urls["name"] = s.Member.Name
 		}
 		content, err := view.InstallationOn(v, h).Edit(old.Content, urls)
 		if err != nil {

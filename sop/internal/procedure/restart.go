@@ -35,7 +35,7 @@ func (p Restart) Plan(v view.View) (plan.Plan, error) {
 	if !v.Exists() {
 		return plan.Plan{}, guard.RefuseNoCluster(v, "to diagnose the cluster: status")
 	}
-	plan := plan.Plan{Needs: slices.Concat(guard.ClusterSafeguards(), []plan.Safeguard{guard.EveryVoterAnswers(), memberHostsReachable()})}
+	plan := plan.Plan{Needs: slices.Concat(guard.RollingSafeguards(), []plan.Safeguard{guard.EveryVoterAnswers(), memberHostsReachable()})}
 	plan.Stages = restartStages(v, p.Since, p.Soak)
 	plan.Warnings = noQuorumWarnings(v)
 	return step.UnlessDone(plan, v), nil

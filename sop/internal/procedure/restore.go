@@ -103,8 +103,8 @@ func (p Restore) Plan(v view.View) (plan.Plan, error) {
 	if len(states) > 0 {
 		pl.Needs, begin = append(pl.Needs, p.roomForCopy()), plan.NotePatroniRestore{NoteRestore: plan.NoteRestore{Restoring: note}, States: states}
 	}
-	if len(p.patroniGroups(v)) > 0 {
-		pl.Needs = append(pl.Needs, NoStaleLeader(p, note))
+	if len(patroniGroups(v, p.Snapshot.Leaders)) > 0 {
+		pl.Needs = append(pl.Needs, NoStaleLeader(p, note, plan.PostgresHosts(v)...))
 	}
 	p.warnOfUnknownLeaders(&pl, v)
 	warnOfStoppedPatronis(&pl, v)
@@ -121,9 +121,6 @@ func (p Restore) Plan(v view.View) (plan.Plan, error) {
 		p.startStages(v, note),
 	)
 	addReconnectStage(&pl, step.ReconnectPostgres(v, note.Token))
-	if last := &pl.Stages[len(pl.Stages)-1]; last.Title == reconnectTitle {
-		last.Steps = step.SkippingLeaderless(last.Steps, view.ExpectedClusterID(v, note.Token))
-	}
 	finish := plan.Step{ID: plan.StepFinishRestore, Title: "record that the restore is complete", Act: plan.NoteRestore{Restoring: noted}, Until: restoreIsRecorded(noted)}
 	pl.Stages = append(pl.Stages, plan.Stage{Title: "clean up", Steps: append(deleteWorkFiles(v, note), finish)})
 	return step.UnlessDone(pl, v), nil

@@ -35,10 +35,13 @@ type patroniGroup struct {
 	hosts  []string
 }
 
-// patroniGroups returns the PostgreSQL clusters that were found, and that use this etcd or have a leader key in the snapshot.
-func (p Restore) patroniGroups(v view.View) (groups []patroniGroup) {
+func (g patroniGroup) leaderKey() string { return g.prefix + "leader" }
+
+// patroniGroups returns the PostgreSQL clusters that were found, and that use this etcd or have a leader key in a
+// snapshot with these leaders.
+func patroniGroups(v view.View, leaders map[string]string) (groups []patroniGroup) {
 	hosts, inSnapshot := map[string][]string{}, map[string][]string{}
-	for key := range p.Snapshot.Leaders {
+	for key := range leaders {
 		scope := observe.ScopeOfPatroniKey(key)
 		inSnapshot[scope] = append(inSnapshot[scope], strings.TrimSuffix(key, "leader"))
 	}
@@ -53,7 +56,7 @@ func (p Restore) patroniGroups(v view.View) (groups []patroniGroup) {
 			prefix := patroniPrefix(hv)
 			if prefix == "" {
 				unread = append(unread, pg.Host)
-			} else if p.Snapshot.Leaders[prefix+"leader"] != "" || observe.UsesCluster(v, plan.EndpointChange{}.RefreshFor(pg.Host, view.PatroniClient(hv))) {
+			} else if leaders[prefix+"leader"] != "" || observe.UsesCluster(v, plan.EndpointChange{}.RefreshFor(pg.Host, view.PatroniClient(hv))) {
 				hosts[prefix], prefixes = append(hosts[prefix], pg.Host), append(prefixes, prefix)
 			}
 		}
@@ -95,7 +98,7 @@ func (p Restore) patroniStates(v view.View, note view.Restoring) (states []datad
 	if r := v.Admin.Restoring; r != nil && r.Token == note.Token {
 		return view.RestoredPatroniStates(v.Admin)
 	}
-	for _, g := range p.patroniGroups(v) {
+	for _, g := range patroniGroups(v, p.Snapshot.Leaders) {
 		s := datadir.PatroniState{Prefix: g.prefix}
 		c := choosePrimary(v, g.hosts, p.Snapshot.Leaders[s.LeaderKey()])
 		if len(c.doubts) > 0 && p.Snapshot.Leaders[s.LeaderKey()] == "" {
@@ -115,20 +118,12 @@ func (p Restore) patroniStates(v view.View, note view.Restoring) (states []datad
 func (p Restore) checkPrimaries(v view.View, states []datadir.PatroniState) (outdated, doubts plan.RefusalList) {
 	leaders := map[string]string{}
 	maps.Copy(leaders, p.Snapshot.Leaders)
-	for _, s := range states {
-		leaders[s.LeaderKey()] = s.Leader
-	}
-	for _, g := range p.patroniGroups(v) {
-		key := g.prefix + "leader"
-		switch c := choosePrimary(v, g.hosts, leaders[key]); {
-		case len(c.doubts) > 0 && !c.isOutdated(leaders[key]):
-			if p.Snapshot.Leaders[key] != "" || leaders[key] != "" { // otherwise the restore decides nothing for this cluster
-				doubts = append(doubts, c.doubts...)
-			}
-		case leaders[key] != "" && leaders[key] != c.primary.Name:
-			outdated = append(outdated, new(plan.WithPermanent(plan.Refusal{Host: c.primary.host,
-				Found:  fmt.Sprintf("the restored data names %s in %s, and that is no longer the latest primary", leaders[key], key),
-				Needed: "a leader key that names the latest primary", Hint: "run the same command again: it restores the data again, with the present primary"}, true)))
+	maps.Copy(leaders, leadersOf(states))
+	for _, g := range patroniGroups(v, p.Snapshot.Leaders) {
+		key := g.leaderKey()
+		if p.Snapshot.Leaders[key] != "" || leaders[key] != "" { // otherwise the restore decides nothing for this cluster
+			ownOutdated, ownDoubts := g.checkLeader(v, leaders[key])
+			outdated, doubts = append(outdated, ownOutdated...), append(doubts, ownDoubts...)
 		}
 	}
 	return outdated, doubts
@@ -145,17 +140,15 @@ func (p Restore) primaryHasChanged(v view.View, begun view.Restoring) bool {
 }
 
 // NoStaleLeader checks that the restored leader keys do not promote an instance that lacks
-// data that another instance has.
-func NoStaleLeader(p Restore, note view.Restoring) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "postgres-leader", Show: "curl http://HOST:8008/patroni",
-		Passing: plan.Settling, // without etcd, a primary may be in the middle of its demotion
-		Holds: func(v view.View) error {
-			if health.RestoredClusterServes(note, v) {
-				return nil // Patroni has read the key by now
-			}
-			outdated, doubts := p.checkPrimaries(v, p.patroniStates(v, note))
-			return append(outdated, doubts...).OrElse(nil)
-		}})
+// data that another instance has. While it waits, the given hosts of PostgreSQL are observed.
+func NoStaleLeader(p Restore, note view.Restoring, hosts ...string) plan.Safeguard {
+	return postgresLeaderSafeguard(hosts, func(v view.View) error {
+		if health.RestoredClusterServes(note, v) {
+			return nil // Patroni has read the key by now
+		}
+		outdated, doubts := p.checkPrimaries(v, p.patroniStates(v, note))
+		return append(outdated, doubts...).OrElse(nil)
+	})
 }
 
 // describeStates names the keys that differ between the snapshot and the restored data.
@@ -185,8 +178,8 @@ func (p Restore) describeStates(states []datadir.PatroniState) (lines []string) 
 // warnOfUnknownLeaders warns of leader keys that stay as they are, because their PostgreSQL hosts were not found.
 func (p Restore) warnOfUnknownLeaders(pl *plan.Plan, v view.View) {
 	unknown := maps.Clone(p.Snapshot.Leaders)
-	for _, g := range p.patroniGroups(v) {
-		delete(unknown, g.prefix+"leader")
+	for _, g := range patroniGroups(v, p.Snapshot.Leaders) {
+		delete(unknown, g.leaderKey())
 	}
 	for _, key := range slices.Sorted(maps.Keys(unknown)) {
 		pl.Warnings = append(pl.Warnings, fmt.Sprintf("the snapshot names %s in %s, and no such PostgreSQL cluster was found. If that is Patroni's leader key, "+

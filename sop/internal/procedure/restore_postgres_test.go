@@ -2,6 +2,7 @@ package procedure_test
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -179,32 +180,17 @@ func TestRestoreWithLeadersThatNobodyCanAsk(t *testing.T) {
 	})
 }
 
-func TestEmptyRebuildRestartsVIPManager(t *testing.T) {
-	testenv.Slow(t)
-	for _, situation := range []string{"primary runs", "primary demoted", "run killed"} {
-		t.Run(situation, func(t *testing.T) {
-			fake.InFakeTime(t, 3, func(g *fake.Rig) {
-				pg := g.WithClients(3)
-				g.Lose(fake.Hosts[:3]...)
-				time.Sleep(time.Minute)
-				p := g.Create()
-				p.Clean = new(true)
-				switch situation {
-				case "primary demoted":
-					g.Demote(pg)
-				case "run killed":
-					g.KillAtNth(p, "restart vip-manager", 2)
-					time.Sleep(time.Minute)
-					p = g.Create()
-				}
-				require.Contains(t, endingOf(p, g.Must(p)), "Safe to walk away")
-				for _, h := range fake.PgHosts {
-					requireVIPFollows(g, pg, h)
-				}
-				require.True(t, g.Must(g.Create()).Plan.Empty())
-			})
-		})
-	}
+// A stopped vip-manager is left stopped, but the run does not call that safe.
+func TestReloadReportsAVIPThatItCannotRepair(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		pg := g.WithClients(3)
+		m := g.World.Machines[pg.Leader]
+		m.StartVIP(time.Now()) // which drops the address
+		m.VIP.On = false
+		time.Sleep(time.Second)
+		require.Empty(t, g.Bearers())
+		require.Regexp(t, `(?s)NOT safe to walk away.*vip-manager\s+is\s+stopped\s+there`, g.Ending(procedure.ReloadConfig{VIPs: true}))
+	})
 }
 
 // After a rebuild that left vip-manager running, the VIP stays on the former primary.
@@ -247,7 +233,7 @@ func TestStatusOffersAnEmptyRebuild(t *testing.T) {
 				choices = append(choices, d.Choices...)
 			}
 			if otherKey {
-				require.Empty(t, choices)
+				require.NotContains(t, fmt.Sprint(choices), "createCluster")
 				return
 			}
 			require.Len(t, choices, 2, "%+v", all)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/patroni"
@@ -82,7 +83,8 @@ func choosePrimary(v view.View, hosts []string, named string) (c primaryChoice) 
 	doubt := func(h string, permanent bool, found string) {
 		c.doubts = append(c.doubts, new(plan.WithPermanent(plan.Refusal{Host: h, Found: "the latest primary is unknown: " + found,
 			Needed: "one running primary, or the WAL position of every instance",
-			Hint: "bring that instance back, and stop no Patroni: that ends failsafe mode, and demotes a primary. If no primary runs on that host, " +
+			Hint: "stop no Patroni: that ends failsafe mode, and demotes a primary. A Patroni that is stopped cannot start without etcd; " +
+				"any other instance may answer again. If no primary runs on that host, " +
 				"add -waive=postgres-leader:" + h + "; Patroni then promotes the best of the other instances, and writes that only that host has are lost"}, permanent)))
 	}
 	var running, primaries []pgInstance
@@ -91,10 +93,7 @@ func choosePrimary(v view.View, hosts []string, named string) (c primaryChoice) 
 		i, err := instanceOn(v, h)
 		hv := view.HostOrZero(v, h)
 		switch {
-		case !hv.Reachable():
-			doubt(h, true, err.Error())
-			continue
-		case err != nil && view.UnitRuns(v, h, view.PatroniClient(hv).Unit):
+		case err != nil && (!hv.Reachable() || view.UnitRuns(v, h, view.PatroniClient(hv).Unit)): // a busy host may answer next time
 			doubt(h, false, err.Error())
 			continue
 		case err != nil:
@@ -139,4 +138,47 @@ func choosePrimary(v view.View, hosts []string, named string) (c primaryChoice) 
 		c.primary = best[n-1]
 	}
 	return c
+}
+
+// mayRace reports whether the instances may hold a leader race in a cluster without a leader key.
+// They do not while Patroni is paused, or while failsafe mode keeps a primary running.
+func (c primaryChoice) mayRace(v view.View) bool {
+	if c.primary.Leads() {
+		var dynamic struct {
+			FailsafeMode bool `json:"failsafe_mode"`
+		}
+		hv := view.HostOrZero(v, c.primary.host)
+		_ = json.Unmarshal(hv.Facts.HTTP[view.PatroniRESTURL(v, hv, "config")].Body, &dynamic) // this page needs etcd
+		return !c.primary.Paused && !c.primary.Failsafe && !dynamic.FailsafeMode
+	}
+	return slices.ContainsFunc(c.answered, func(i pgInstance) bool { return i.Runs() && !i.Paused })
+}
+
+// checkLeader compares the instance that the group's leader key is to name, which may be "", with
+// the present primary. It returns a refusal if that is another one, or the doubts if it is unknown.
+func (g patroniGroup) checkLeader(v view.View, named string) (outdated, doubts plan.RefusalList) {
+	switch c := choosePrimary(v, g.hosts, named); {
+	case len(c.doubts) > 0 && !c.isOutdated(named):
+		return nil, c.doubts
+	case named != "" && named != c.primary.Name:
+		return plan.RefusalList{new(plan.WithPermanent(plan.Refusal{Host: c.primary.host,
+			Found:  fmt.Sprintf("the new cluster would name %s in %s, and that is no longer the latest primary", named, g.leaderKey()),
+			Needed: "a leader key that names the latest primary", Hint: "run the same command again: it writes the key again, for the present primary"}, true))}, nil
+	}
+	return nil, nil
+}
+
+// leadersOf returns the values of the leader keys of some states, by key.
+func leadersOf(states []datadir.PatroniState) map[string]string {
+	leaders := map[string]string{}
+	for _, s := range states {
+		leaders[s.LeaderKey()] = s.Leader
+	}
+	return leaders
+}
+
+// postgresLeaderSafeguard returns the safeguard for a check of leader keys against the instances on some hosts.
+func postgresLeaderSafeguard(hosts []string, holds plan.Condition) plan.Safeguard {
+	return plan.Waivable(plan.Safeguard{Name: "postgres-leader", Show: "curl http://HOST:8008/patroni", Also: hosts, Holds: holds,
+		Passing: plan.Settling}) // without etcd, a primary may be in the middle of its demotion
 }

@@ -124,7 +124,7 @@ func (p Restore) startStages(v view.View, note view.Restoring) []plan.Stage {
 		}
 		return nil
 	}
-	hasPostgres := len(p.patroniGroups(v)) > 0
+	hasPostgres := len(patroniGroups(v, p.Snapshot.Leaders)) > 0
 	var files, start, enables, finish []plan.Step
 	for _, spec := range hosts {
 		h := spec.Name
@@ -136,7 +136,7 @@ func (p Restore) startStages(v view.View, note view.Restoring) []plan.Stage {
 		s := step.StartUnit(v, h, step.EtcdInstalled(h), isRestored(h, done))
 		s.Until = plan.AnyOf(formed, s.Until)
 		if hasPostgres { // there may have been a failover since the plan was made
-			s.Needs, s.Also = append(s.Needs, NoStaleLeader(p, note)), plan.PostgresHosts(v)
+			s.Needs, s.Also = append(s.Needs, NoStaleLeader(p, note, plan.PostgresHosts(v)...)), plan.PostgresHosts(v)
 		}
 		start = append(start, s)
 		existing := plan.Refresh{Host: h, File: view.Conf, At: view.CustomPath(v, h, view.Conf)}

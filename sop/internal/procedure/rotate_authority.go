@@ -158,7 +158,7 @@ func RotationFindings(a view.AdminView) []string {
 func rotationSafeguards() []plan.Safeguard {
 	return []plan.Safeguard{
 		guard.InventoryValid(), guard.NotManagedByKubeadm(), guard.CredentialsValid(), guard.QuorumHolds(), guard.OneCluster(), guard.ClusterIDAsRecorded(), guard.SameMemberList(), guard.NothingPending(), guard.InventoryAgrees(),
-		guard.NoAlarm(), guard.QuotaHasHeadroom(), guard.SameMinorVersion(), guard.SameHash(), guard.VotersKeepUp(), guard.ClocksAgree(), guard.CertsValidFor(24 * time.Hour), guard.SameCA(), adminHostHasCA(),
+		guard.NoAlarm(), guard.SameMinorVersion(), guard.SameHash(), guard.VotersKeepUp(), guard.ClocksAgree(), guard.CertsValidFor(24 * time.Hour), guard.SameCA(), adminHostHasCA(),
 		guard.EveryVoterAnswers(), memberHostsReachable(), membersUseRotatedFiles(),
 	}
 }

@@ -89,13 +89,13 @@ func TestRotateCertsMissesAVoter(t *testing.T) {
 	})
 }
 
-// Certificates that are about to expire block other procedures, but not the rotation.
+// Certificates that are about to expire block a new member, but not the rotation.
 func TestRotateCertsThatExpireSoon(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.Write(fake.InventoryText(3, "", "        cert_validity: 40d\n"))
 		g.UpWith()
 		time.Sleep(20 * 24 * time.Hour)
-		g.Refusal(g.Operator(), procedure.Restart{Since: time.Now()}, "certificates")
+		g.Refusal(g.Operator(), procedure.AddMember{Host: fake.Hosts[3]}, "certificates")
 		g.Must(procedure.RotateCerts{Since: time.Now()})
 		g.Must(procedure.Restart{Since: time.Now()})
 	})

@@ -256,7 +256,7 @@ func hasApplied(s view.Survivor) plan.Safeguard {
 			}
 			return &plan.Refusal{Host: s.Host, Found: fmt.Sprintf("the member's log ends at index %d, but it has applied only up to %d, "+
 				"because the rest is not marked as committed", s.Log.Last.Index, applied), Needed: "a snapshot with all entries of the member's log",
-				Hint: "stop etcd on that host (systemctl stop etcd) and run the same command again, which then replays the whole log"}
+				Hint: "run stopMember " + s.Host + ", and then the same command again, which replays the whole log"}
 		}})
 }
 
@@ -266,7 +266,7 @@ func etcdNotRunning(name string) plan.Safeguard {
 		Holds: func(v view.View) error {
 			if err := guard.UnitStopped(name)(v); err != nil {
 				return &plan.Refusal{Host: name, Found: err.Error() + ", but serves no requests", Needed: "data that no process is writing to",
-					Hint: "stop etcd on that host (systemctl stop etcd), then run the same command again"}
+					Hint: "run stopMember " + name + ", and then the same command again"}
 			}
 			return nil
 		}}

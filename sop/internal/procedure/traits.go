@@ -18,6 +18,7 @@ func init() {
 	plan.RegisterTraits(MoveLeadership.traits)
 	plan.RegisterTraits(PurgeCluster.traits)
 	plan.RegisterTraits(PurgeHost.traits)
+	plan.RegisterTraits(ReloadConfig.traits)
 	plan.RegisterTraits(RemoveMember.traits)
 	plan.RegisterTraits(removeStray.traits)
 	plan.RegisterTraits(RepairMember.traits)

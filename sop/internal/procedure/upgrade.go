@@ -189,8 +189,8 @@ func forceRaftSnapshots(down, up string) []plan.Step {
 	}
 }
 
-// memberSteps returns the steps that upgrade one member. The old binary is backed up, and the new
-// one is tested with the host's own configuration. Only then is the old process stopped.
+// memberSteps returns the steps that upgrade one member. The old binary is backed up first. The
+// engine tries the new one before it stops the old process.
 func (p Upgrade) memberSteps(v view.View, h string) []plan.Step {
 	l := view.LayoutOn(v, h)
 	done := runsRelease(h, p.Version)
@@ -206,7 +206,6 @@ func (p Upgrade) memberSteps(v view.View, h string) []plan.Step {
 		put.Act = plan.On{Host: h, Act: p.packageAction(v)}
 	} else {
 		put.Act = plan.On{Host: h, Act: host.CopyProgram{From: observe.VersionedPath(l.Binary, p.Version), Path: l.Binary}}
-		put.Needs, put.Try = append(put.Needs, trialStartPasses(p.Version, h)), true
 	}
 	steps = append(steps, put, step.ReloadUnitBeforeRestart(h, done))
 	if len(v.Voters()) > 1 {
@@ -214,8 +213,8 @@ func (p Upgrade) memberSteps(v view.View, h string) []plan.Step {
 	}
 	m, _ := v.At(h)
 	return append(steps,
-		plan.Step{ID: plan.StepRestart, Title: "restart etcd", Host: h, Act: plan.On{Host: h, Act: host.Systemctl{Verb: host.Restart, Unit: view.UnitName(v, h), NoBlock: true}}, Until: done, Patience: plan.Starting, Etcd: true, Try: true,
-			Needs: guard.MembershipSafeguards("", guard.EveryVoterAnswers(p.failedHosts(v)...), guard.CanRestart(h), guard.UnitReadsConfig(h), guard.VotersKeepUp(), guard.NotLeader(m.ID), trialStartPasses(p.Version, h))},
+		plan.Step{ID: plan.StepRestart, Title: "restart etcd", Host: h, Act: plan.On{Host: h, Act: host.Systemctl{Verb: host.Restart, Unit: view.UnitName(v, h), NoBlock: true}}, Until: done, Patience: plan.Starting, Etcd: true,
+			Needs: guard.MembershipSafeguards("", guard.EveryVoterAnswers(p.failedHosts(v)...), guard.CanRestart(h), guard.UnitReadsConfig(h), guard.VotersKeepUp(), guard.NotLeader(m.ID))},
 		plan.Step{ID: plan.StepWaitMember, Title: "wait until the member answers", Host: h, Until: plan.All(guard.MemberAnswers(h), guard.HasLeader, guard.CaughtUp(h)), Patience: plan.Starting, Etcd: true},
 		plan.Step{ID: plan.StepSoak, Title: "soak", Host: h, Until: guard.UnitRanFor(h, p.Soak), Patience: plan.Settling, Longer: p.Soak},
 	)

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -98,7 +99,7 @@ func (p Upgrade) quorate() plan.Safeguard {
 // safeguards returns the safeguards that must hold before the first change.
 func (p Upgrade) safeguards(v view.View, to view.Release) []plan.Safeguard {
 	// Mixed minor versions are expected during an upgrade.
-	all := slices.DeleteFunc(guard.ClusterSafeguards(), func(s plan.Safeguard) bool { return s.Name == guard.SameMinorVersion().Name })
+	all := slices.DeleteFunc(append(guard.RollingSafeguards(), guard.QuotaHasHeadroom()), func(s plan.Safeguard) bool { return s.Name == guard.SameMinorVersion().Name })
 	all = replaceSafeguards(all, p.quorate())
 	all = append(all, guard.EveryVoterAnswers(p.failedHosts(v)...), memberHostsReachable(), inventoryAllowsVersion(p.Version), noKnownBug(to))
 	if !p.Down { // a downgrade is the rollback, so this check must not block it
@@ -256,35 +257,17 @@ func refuseRemovedSettings(name, line, what string, settings []string, hint stri
 	return &plan.Refusal{Host: name, Found: fmt.Sprintf("%s that etcd %s does not support: %s", what, line, strings.Join(found, ", ")), Needed: "only settings that the new version supports", Hint: hint}
 }
 
-// trialStartPasses requires that a test start of the new etcd with the host's own configuration got as
-// far as the data directory, which does not exist in the test.
-func trialStartPasses(version, name string) plan.Safeguard {
+// installedVersionStarts requires that the new etcd accepts the configuration of a host that has it already.
+// The engine makes the full trial start when it is the member's turn.
+func installedVersionStarts(version, name string) plan.Safeguard {
 	return plan.Safeguard{Name: "takes-configuration", Show: "etcd-" + version + " --config-file=/etc/etcd/etcd.conf, with data-dir: " + config.Nowhere,
 		Holds: func(v view.View) error {
-			facts, err := view.HostFacts(v, name)
-			switch {
-			case err != nil:
-				return err
-			case len(facts.Trials) == 0:
-				return &plan.Refusal{Host: name, Found: fmt.Sprintf("etcd %s could not be tested with the host's configuration", version), Needed: "a test start before the old etcd is stopped",
-					Hint: "check that " + view.LayoutOn(v, name).Conf + " can be read"}
+			trials := view.HostOrZero(v, name).Facts.Trials
+			if len(trials) == 0 || trials[0].Status == host.TrialDenied { // settings-readable reports that
+				return nil
 			}
-			return observe.TrialRefusal(name, version, facts.Trials[0].Status, facts.Trials[0].Said)
+			return observe.TrialRefusal(name, version, trials[0])
 		}}
-}
-
-// installedVersionStarts is accepts for a host that already has the new etcd. Other hosts are checked
-// later.
-func installedVersionStarts(version, name string) plan.Safeguard {
-	s := trialStartPasses(version, name)
-	tried := s.Holds
-	s.Holds = func(v view.View) error {
-		if hv, ok := v.Host(name); !ok || len(hv.Facts.Trials) == 0 {
-			return nil
-		}
-		return tried(v)
-	}
-	return s
 }
 
 // storedMembersMatch requires that the member list in a 3.5 member's backend matches the list that

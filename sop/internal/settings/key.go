@@ -48,7 +48,7 @@ type Key struct {
 	Default string
 
 	path            string // in a file, with dots between levels; empty if equal to Name
-	diagnostic      bool
+	mayDiffer       bool
 	flagOnly        bool
 	fileOnly        bool
 	wasExperimental bool // also known with the prefix "experimental-", until 3.6
@@ -98,9 +98,9 @@ func atPath(path string) Key {
 	return Lookup(unknownInFile + path)
 }
 
-// Diagnostic reports whether the setting affects only logs, metrics or traces. Members may differ in
-// it without harm.
-func (k Key) Diagnostic() bool { return k.diagnostic }
+// MayDiffer reports whether members can differ in the setting without harm to each other or to clients.
+// Such a setting affects only logs, metrics, traces, or how a member uses its own resources.
+func (k Key) MayDiffer() bool { return k.mayDiffer }
 
 // Path returns the keys that lead to the setting in a file; nil if it is only a flag.
 func (k Key) Path() []string {

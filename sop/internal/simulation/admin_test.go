@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"os"
 	"regexp"
 	"slices"
@@ -17,7 +16,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
@@ -30,7 +28,6 @@ import (
 // text only where there is no command, or where the commands have not helped.
 func (s *simulation) follow() {
 	const rounds = 10
-	var existed keySet
 	var last string
 	for range rounds {
 		op := s.Operator()
@@ -44,9 +41,9 @@ func (s *simulation) follow() {
 		for _, d := range found {
 			s.logf("%s", strings.TrimSpace(d.ToDiagnosis(v, advice.Caller{}).Text()))
 		}
-		existed |= s.keysOn(s.inSight)
-		if s.judgeStatus(len(found) == 0); len(found) == 0 {
-			s.judgeEnd(existed)
+		s.owed |= s.keysOn(s.inSight)
+		if s.judgeStatus(found); len(found) == 0 {
+			s.judgeEnd()
 			return
 		}
 		if s.failure != nil || !slices.ContainsFunc(s.listed(), func(h string) bool { return s.World.Machines[h].On }) {
@@ -69,18 +66,18 @@ func (s *simulation) follow() {
 // running has the processes that ran when status began.
 func (s *simulation) runRemedies(found []diagnose.Diagnosed, running []*fake.Process) (acted bool) {
 	untouched := true // no command has changed a host yet
-	sawAll, unseen := s.Root, s.startedOutOfSight()
+	hadRoot, unseen := s.Root, s.startedOutOfSight()
 	down := map[string]bool{}
 	for name, m := range s.World.Machines {
 		down[name] = !m.Linked()
 	}
 	for _, d := range found {
 		if len(d.Choices) > 0 {
-			c := d.Choices[crc32.ChecksumIEEE([]byte(s.Incident.String()))%uint32(len(d.Choices))]
-			d.Remedy, d.Loses = c.Commands, c.Loses
-			s.givenUp |= (1<<s.written - 1) &^ s.keysOn(func(m *fake.Machine) bool { return strings.Contains(c.Keeps, m.Name) })
-		} else {
-			s.announce(d.Loses, d.Host)
+			c := d.Choices[s.choice%len(d.Choices)]
+			d.Remedy = c.Commands
+			s.announceChoice(c)
+		} else if d.Loses != "" {
+			s.announce(s.holdings(), func(h string) bool { return h == d.Host || strings.Contains(d.Loses, h) })
 		}
 		for _, a := range d.Remedy {
 			if a.Calls("status", "inventory:check") {
@@ -92,35 +89,32 @@ func (s *simulation) runRemedies(found []diagnose.Diagnosed, running []*fake.Pro
 			if a.Calls("createCluster") && keysInFile(s.backup) != 0 {
 				s.violates(keepsWrites, "%s ignores the backup", d.Rule.ID)
 			}
+			if a.Calls("restore") {
+				s.owed |= keysInFile(s.backup)
+			}
 			if a.Calls("addMember") && a.Operand() == s.replaced && d.Rule.ID == "host-not-member" {
 				s.violates(adviceEnds, "it adds the host that was being replaced")
 			}
 			acted = true
-			rejoined := a.Calls("removeMember") && down[a.Operand()] && s.World.Machines[a.Operand()].Linked()
+			unknown := unknownToStatus{data: !hadRoot}
+			unknown.rejoined = a.Calls("removeMember") && down[a.Operand()] && s.World.Machines[a.Operand()].Linked()
 			sent := len(s.World.Sent)
-			err := s.run(a, 0, d.Loses != "")
-			started := untouched && len(s.World.Sent) == sent && slices.ContainsFunc(s.running(), func(p *fake.Process) bool { return !slices.Contains(running, p) })
-			untouched = untouched && a.Calls("forgetHost", "snapshot")
-			// A start may reveal a fault that nothing showed before.
-			r, refused := errors.AsType[*plan.Refusal](err)
-			if refused && r.Safeguard == "second-cluster" && s.startedOutOfSight() > unseen {
-				return true // wiped members out of reach have left their crash loop since status ran
+			err := s.run(a, 0)
+			if err == nil {
+				untouched = untouched && a.Calls("forgetHost", "snapshot")
+				if a.Calls("snapshot") {
+					s.rescued |= keysInFile(a.Operand())
+				}
+				continue
 			}
-			if refused && started && (r.Safeguard == "second-cluster" || r.Safeguard == "inventory-agrees") {
-				return true // systemd has started a member since status began
+			isNew := func(p *fake.Process) bool { return !slices.Contains(running, p) }
+			unknown.started = untouched && len(s.World.Sent) == sent && slices.ContainsFunc(s.running(), isNew)
+			unknown.startedOutOfSight = s.startedOutOfSight() > unseen
+			if !s.excuses(a, err, unknown) {
+				s.violates(adviceAllowed, "%s: %s: %v", d.Rule.ID, a.Target, err)
 			}
-			if refused && rejoined && r.Safeguard == "nothing-pending" {
-				return true // the wiped member has joined again by itself, so it is no longer removed as a dead one
-			}
-			if refused && sawAll {
-				s.violates(adviceAllowed, "%s: %s is refused by %s", d.Rule.ID, a.Target, r.Safeguard)
-			} else if err != nil && sawAll && !a.Calls("startMember", "repairMember") || s.waitedInVain(err) {
-				s.violates(adviceAllowed, "%s: %s", d.Rule.ID, a.Target)
-			}
-			if err != nil {
-				s.Root = true // a run that fails prints what root sees
-				return true
-			}
+			s.Root = true // a run that fails prints what root sees
+			return true
 		}
 	}
 	return acted
@@ -144,14 +138,6 @@ func (s *simulation) startedOutOfSight() (n int) {
 		}
 	}
 	return n
-}
-
-// waitedInVain reports whether a command has timed out for a reason that could be seen: not a crash,
-// and without root only a partition.
-func (s *simulation) waitedInVain(err error) bool {
-	visible := s.Root || slices.ContainsFunc(fake.Hosts, func(h string) bool { return s.World.Machines[h].Partitioned })
-	_, crashes := errors.AsType[*guard.Falling](err)
-	return err != nil && visible && !crashes && strings.Contains(err.Error(), "timed out after")
 }
 
 var listAdvice = regexp.MustCompile(`add [\d., ]+ to the inventory`)
@@ -186,7 +172,7 @@ func (s *simulation) doByHand(d diagnose.Diagnosed) (changed bool) {
 }
 
 // run runs one command as package cli does, and gives any consent that it asks for.
-func (s *simulation) run(a advice.Command, kill int, announced bool) error {
+func (s *simulation) run(a advice.Command, kill int) error {
 	op := s.Operator()
 	op.Site.SetDisabledRules(s.rulesOff)
 	op.Site.Edit = "edit"
@@ -198,7 +184,10 @@ func (s *simulation) run(a advice.Command, kill int, announced bool) error {
 	s.logf("$ %s", strings.Join(a.Words(), " "))
 	judge := s.watch()
 	p, err := s.procedureOf(op.Site, a)
-	if err == nil {
+	var result engine.Result
+	if err == nil && kill == 0 {
+		result, err = op.Do(p)
+	} else if err == nil {
 		var killed bool
 		var at engine.Point
 		if killed, at, err = op.DieAt(kill, p); killed {
@@ -211,11 +200,7 @@ func (s *simulation) run(a advice.Command, kill int, announced bool) error {
 	s.skipped = s.skipped && !a.Calls("reloadConfig") || view.ContainsAny(fmt.Sprint(a.WaiversOf), "reachable:") ||
 		a.Calls("addMember", "removeMember", "replaceMember") && err == nil && slices.ContainsFunc(s.listed(), func(h string) bool { return !s.inSight(s.World.Machines[h]) })
 	s.settle()
-	warned := slices.ContainsFunc(op.Records, func(r observe.Record) bool { return strings.Contains(fmt.Sprint(r), "this loses ") })
-	if warned {
-		s.announce("this loses", a.Operand())
-	}
-	judge(p, announced || warned || len(op.Consent) > 0)
+	judge(p, result.Plan, op.Consent)
 	return err
 }
 

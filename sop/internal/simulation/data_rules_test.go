@@ -20,7 +20,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
-	"github.com/etcdrill/etcdrill/sop/testdata/incident"
 )
 
 // losesWrites makes a member report a lower revision than the others at the same index.
@@ -155,15 +154,8 @@ func TestDiscardingAWriteThatTheQuorumLostNeedsConsent(t *testing.T) {
 		"intact WAL":  "stop 1 2; lose-writes 0; reinstall 2",
 	} {
 		t.Run(name, func(t *testing.T) {
-			in, err := incident.Parse("3 pigsty root records; " + events)
-			require.NoError(t, err)
-			fake.InFakeTime(t, in.Members, func(g *fake.Rig) {
-				s := &simulation{Rig: g, Incident: in}
-				s.build()
-				for _, e := range in.Events {
-					s.damage(e)
-					s.clientsWrite()
-				}
+			afterDamage(t, "3 pigsty root records; "+events, func(s *simulation) {
+				g := s.Rig
 				lost := s.keysOn(anywhere) &^ s.agreedKeys()
 				require.NotZero(g.T, lost)
 				for _, p := range []plan.Procedure{
@@ -182,10 +174,10 @@ func TestDiscardingAWriteThatTheQuorumLostNeedsConsent(t *testing.T) {
 				}
 				if name == "damaged WAL" {
 					require.Contains(g.T, fake.Due(g.Examine())[0].Loses, "stopMember "+only+"; snapshot FILE -from="+only+":"+view.BackendPath(s.dataDir))
-					require.NoError(g.T, s.run(advice.Run(advice.TargetStopMember, only), 0, false))
+					require.NoError(g.T, s.run(advice.Run(advice.TargetStopMember, only), 0))
 				}
 				file := g.Dir + "/last.db"
-				require.NoError(g.T, s.run(advice.Run(advice.TargetSnapshot, file).WithValue(advice.FlagFrom, only+":"+view.BackendPath(s.dataDir)), 0, false))
+				require.NoError(g.T, s.run(advice.Run(advice.TargetSnapshot, file).WithValue(advice.FlagFrom, only+":"+view.BackendPath(s.dataDir)), 0))
 				require.Zero(g.T, lost&^keysInFile(file), "the advised snapshot has the write")
 			})
 		})

@@ -134,12 +134,12 @@ func (s *simulation) procedure(e incident.Event) {
 	case incident.Snapshot:
 		args[1] = filepath.Join(s.Dir, fake.StampNow()+".db")
 	}
-	switch err := s.run(advice.ParseCall(args), e.Kill, false); {
+	switch err := s.run(advice.ParseCall(args), e.Kill); {
 	case err != nil:
 	case e.Kind == incident.Snapshot:
 		s.backup = args[1]
 	case e.Kind == incident.ForgetHost && s.backup != "":
-		_ = s.run(advice.Run("restore", s.backup).WithWaivers("runbook", advice.WaiversPerHost("unfenced", names)...), 0, false) // it may refuse
+		_ = s.run(advice.Run("restore", s.backup).WithWaivers("runbook", advice.WaiversPerHost("unfenced", names)...), 0) // it may refuse
 	}
 }
 

@@ -3,6 +3,7 @@ package simulation_test
 import (
 	"flag"
 	"fmt"
+	"hash/crc32"
 	"strings"
 	"testing"
 
@@ -10,6 +11,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/testdata/incident"
@@ -31,6 +33,7 @@ type simulation struct {
 	*fake.Rig
 	incident.Incident
 	rulesOff view.DataRuleSet
+	choice   int // which of several choices the administrator makes, modulo their number
 
 	dataDir    string
 	backup     string                // the last snapshot that an event has saved
@@ -38,7 +41,10 @@ type simulation struct {
 	deleted    map[string]*fake.Node // configuration files, by host
 	skipped    bool                  // a host was skipped, and reloadConfig has not run since
 	written    int                   // the number of acknowledged writes
+	owed       keySet                // the writes that status had in sight; after a restore, those in the backup too
 	givenUp    keySet                // the writes whose loss was announced
+	rescued    keySet                // the writes in the snapshots that remedies have saved
+	crashed    []string              // the hosts on which an advised start has revealed a fault
 	transcript string
 	failure    *violation // the first
 }
@@ -59,7 +65,11 @@ func (s *simulation) violates(d demand, format string, args ...any) {
 }
 
 func simulate(t *testing.T, in incident.Incident, off view.DataRuleSet) *simulation {
-	s := &simulation{Incident: in, rulesOff: off, deleted: map[string]*fake.Node{}}
+	return simulateChoice(t, in, off, int(crc32.ChecksumIEEE([]byte(in.String()))%60))
+}
+
+func simulateChoice(t *testing.T, in incident.Incident, off view.DataRuleSet, choice int) *simulation {
+	s := &simulation{Incident: in, rulesOff: off, choice: choice, deleted: map[string]*fake.Node{}}
 	fake.InFakeTime(t, in.Members, func(g *fake.Rig) {
 		s.Rig = g
 		s.build()
@@ -189,6 +199,40 @@ func TestSimulationRegressions(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := simulateText(t, text, 0)
 			require.Nil(t, s.failure, s.transcript)
+		})
+	}
+}
+
+// Each of these seeds has failed once. Where status offers two copies of the data, both must work.
+func TestSimulationRegressionSeeds(t *testing.T) {
+	testenv.Slow(t)
+	for _, seed := range []uint64{12000524, 12001127, 13000285} {
+		for choice := range 2 {
+			s := simulateChoice(t, incident.Draw(seed), 0, choice)
+			require.Nil(t, s.failure, "seed %d:\n%s", seed, s.transcript)
+		}
+	}
+}
+
+// The second host still has the configuration that founded the cluster, so etcd starts there with an
+// empty log. It does not know the added member, which is the only one with data.
+func TestVoterWithANewLogDoesNotCountForTheQuorum(t *testing.T) {
+	testenv.Slow(t)
+	for _, last := range []string{"", "; stop 1"} {
+		in, err := incident.Parse("3 pigsty new root; member-remove 0; wipe 2; reinstall 1" + last)
+		require.NoError(t, err)
+		afterDamage(t, "3 pigsty new root", func(s *simulation) {
+			files := s.World.Machines[fake.Hosts[1]].Files
+			founding := *files[s.World.ConfPath]
+			s.procedure(incident.Event{Kind: incident.AddMember})
+			files[s.World.ConfPath], s.Events = &founding, in.Events
+			for _, e := range in.Events {
+				s.damage(e)
+				s.clientsWrite()
+			}
+			s.follow()
+			require.Nil(s.T, s.failure, s.transcript)
+			require.Contains(s.T, s.transcript, "["+health.MajorityLost+"]")
 		})
 	}
 }

@@ -7,8 +7,9 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/config"
-	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/probe"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -102,44 +103,49 @@ func enoughLiveEndpoints(a plan.Refresh) plan.Safeguard {
 		}}
 }
 
-// ClientCanConnect checks that the live voters accept a client's certificate in a connection from
-// the client's host. If strict is set, a connection that could not be tested fails the check.
+// ClientCanConnect checks the probes of a client against the live voters in its new list. If strict is set,
+// the client is about to be restarted: a probe without a result fails too, and so does a request that no
+// voter serves. Otherwise such a client loses nothing by the new list.
 func ClientCanConnect(a plan.Refresh, strict bool) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{Name: "client-reaches", Show: "openssl s_client -connect HOST:2379 -CAfile CA -cert CERT -key KEY",
 		Holds: func(v view.View) error {
-			h, ok := v.Host(a.Host)
-			f := h.Facts.Files[plan.RefreshPath(a)]
-			if !ok || !f.Exists {
+			h, file := view.HostOrZero(v, a.Host), plan.RefreshPath(a)
+			if !h.Facts.Files[file].Exists {
 				return nil
 			}
-			want := plan.WantedEndpoints(a, v)
-			for _, m := range v.LivingVoters() {
-				for _, u := range view.ReachableClientURLs(v, m) {
-					if slices.Contains(a.Without, v.HostOf(m)) || !config.MeetsCluster(want, []string{u}) {
-						continue
-					}
-					problem, tried := handshakeResult(h, plan.ClientHandshake(a.File, f.Content, u))
-					switch {
-					case tried && problem != "":
-						return &plan.Refusal{Host: a.Host, Found: fmt.Sprintf("with the certificate in %s, the host cannot connect to %s: %s", plan.RefreshPath(a), u, problem), Needed: "a client that can connect to every member",
-							Hint: "check the firewall, and that the cluster's CA signed the certificate"}
-					case !tried && strict:
-						return &plan.Refusal{Host: a.Host, Found: fmt.Sprintf("the connection to %s with the certificate in %s could not be tested", u, plan.RefreshPath(a)), Needed: "a client that can connect to every member",
-							Hint: "test the connection yourself, then add -waive=client-reaches:" + a.Host}
-					}
+			probes, someServe := map[string]view.Connection{}, false
+			for _, c := range view.Connections(h) {
+				if c.File == file {
+					probes[c.Endpoint], someServe = c, someServe || c.Outcome == probe.Accepted || c.Denied
+				}
+			}
+			const needed = "a client that can connect to every member"
+			for _, u := range liveURLsInList(v, a) {
+				switch c := probes[u]; {
+				case c.Link == probe.LinkFails:
+					return &plan.Refusal{Host: a.Host, Needed: needed, Hint: "check the firewall, and that the cluster's CA signed the certificate",
+						Found: fmt.Sprintf("with the certificate in %s, the host cannot connect to %s: %s", file, u, c.Reason)}
+				case c.Outcome == probe.Rejected && !c.Denied && (strict || someServe):
+					return &plan.Refusal{Host: a.Host, Needed: needed, Hint: "compare the settings of the members: status -sudo",
+						Found: fmt.Sprintf("%s rejects the request of the client with %s: %s", u, file, c.Reason)}
+				case c.Link == probe.LinkUnknown && strict:
+					return &plan.Refusal{Host: a.Host, Needed: needed, Hint: "test the connection yourself, then add -waive=client-reaches:" + a.Host,
+						Found: fmt.Sprintf("the connection to %s with the certificate in %s could not be tested%s", u, file, guard.ColonSuffix(c.Reason))}
 				}
 			}
 			return nil
 		}})
 }
 
-// handshakeResult returns the result of a test connection: a TLS handshake, or a plain connection if s
-// has no CA.
-func handshakeResult(h view.HostView, s host.Handshake) (problem string, tried bool) {
-	if s.CA == "" {
-		problem, tried = h.Facts.Dials[s.Address]
-		return problem, tried
+// liveURLsInList returns the URLs of the live voters in a client's new list.
+func liveURLsInList(v view.View, a plan.Refresh) (urls []string) {
+	want := plan.WantedEndpoints(a, v)
+	for _, m := range v.LivingVoters() {
+		for _, u := range view.ReachableClientURLs(v, m) {
+			if !slices.Contains(a.Without, v.HostOf(m)) && config.MeetsCluster(want, []string{u}) {
+				urls = append(urls, u)
+			}
+		}
 	}
-	problem, tried = h.Shakes[s]
-	return problem, tried
+	return urls
 }

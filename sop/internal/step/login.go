@@ -99,12 +99,18 @@ func LoginHosts(v view.View) []string {
 	})
 }
 
+// HostsWithOtherPassword returns those of some hosts whose etcd.pass is known to differ from root's password.
+func HostsWithOtherPassword(v view.View, names []string) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		h := view.HostOrZero(v, name)
+		return view.RootPassword(v) == "" || !h.Reachable() || h.Facts.Sums[config.PassPath] == "" || hasPassword(name)(v) == nil
+	})
+}
+
 // PasswordWarnings warns of each etcd.pass that has another password.
 func PasswordWarnings(v view.View, names []string) (warnings []string) {
-	for _, name := range names {
-		if view.RootPassword(v) != "" && view.HostOrZero(v, name).Facts.Sums[config.PassPath] != "" && hasPassword(name)(v) != nil {
-			warnings = append(warnings, fmt.Sprintf("%s on %s has a different password than the one given for root, and is overwritten", config.PassPath, name))
-		}
+	for _, name := range HostsWithOtherPassword(v, names) {
+		warnings = append(warnings, fmt.Sprintf("%s on %s has a different password than the one given for root, and is overwritten", config.PassPath, name))
 	}
 	return warnings
 }

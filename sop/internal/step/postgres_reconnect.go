@@ -9,9 +9,11 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/probe"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -26,6 +28,7 @@ const patroniReturnTime = 90 * time.Second
 // ReconnectPostgres returns the steps that follow the start of the cluster with this token. It
 // leaves out the PostgreSQL clusters that have one of the given hosts.
 func ReconnectPostgres(v view.View, token string, without ...string) (r EndpointUpdate) {
+	id := view.ExpectedClusterID(v, token)
 	for _, p := range PatroniClusters(v) {
 		if slices.ContainsFunc(p.Hosts, func(h string) bool { return slices.Contains(without, h) }) {
 			continue
@@ -33,29 +36,66 @@ func ReconnectPostgres(v view.View, token string, without ...string) (r Endpoint
 		var own EndpointUpdate
 		// A PostgreSQL cluster that stays down does not fail this step. The ending reports it.
 		own.add(view.PatroniConf, p.Hosts, plan.Step{ID: plan.StepCheckPostgres, Title: "wait until the primary of " + p.Name + " holds its leader key", Also: p.Hosts,
-			Until: usesNewCluster(p.Name, view.ExpectedClusterID(v, token)), Rest: patroniReturnTime, Patience: plan.Settling, Longer: patroniReturnTime})
-		own.merge(restartVIPManagers(v, p, tokenTime(token), vipManagerHosts(v, p)))
+			Until: usesNewCluster(p.Name, id), Rest: patroniReturnTime, Patience: plan.Settling, Longer: patroniReturnTime})
 		r.merge(own.forPostgres(p.Name))
+		r.merge(restartVIPManagers(v, p, tokenTime(token), vipManagerHosts(v, p)).forPostgres(p.Name).skippingUnready(v, id))
 	}
 	return r
 }
 
-// SkippingLeaderless lets the steps of ReconnectPostgres skip the vip-managers of a PostgreSQL
-// cluster whose primary has not returned, so that it does not hold up the other clusters.
-// PostgresProblem reports it.
-func SkippingLeaderless(steps []plan.Step, id uint64) []plan.Step {
-	for i, s := range steps {
-		if s.ID == plan.StepCheckPostgres {
-			continue
-		}
-		steps[i].Until = func(v view.View) error {
-			if v.ClusterID() == id && checkLeaderKey(observe.PostgresState(v, plan.PostgresCluster(s))) != nil {
-				return nil
+// FinishReconnect returns what remains of ReconnectPostgres once the new cluster is complete.
+func FinishReconnect(v view.View, without ...string) EndpointUpdate {
+	return RepairVIPs(v, without...).skippingUnready(v, v.ClusterID())
+}
+
+// skippingUnready skips the restart of a vip-manager whose primary has not returned to the cluster
+// with this ID, or that this cluster rejects. Its VIP stays up, and the other PostgreSQL clusters
+// are not held up. PostgresProblem reports it. Nothing is skipped while a host that answered in
+// the planned View is silent: it may have the primary.
+func (r EndpointUpdate) skippingUnready(planned view.View, id uint64) EndpointUpdate {
+	for _, part := range r.parts {
+		for i, s := range part.steps {
+			part.steps[i] = plan.ProbingVIPManager(s)
+			part.steps[i].Until = func(v view.View) error {
+				isLeaderless := checkLeaderKey(observe.PostgresState(v, plan.PostgresCluster(s))) != nil
+				fellSilent := func(h string) bool {
+					return view.HostOrZero(planned, h).Reachable() && !view.HostOrZero(v, h).Reachable()
+				}
+				if v.ClusterID() == id && !slices.ContainsFunc(s.Also, fellSilent) && (isLeaderless || vipManagerRejection(v, s.Host) != nil) {
+					return nil
+				}
+				return s.Until(v)
 			}
-			return s.Until(v)
 		}
 	}
-	return steps
+	return r
+}
+
+// vipManagerRejection returns a probe in which a member has rejected the vip-manager on a host, or nil.
+func vipManagerRejection(v view.View, h string) *view.ClientProbe {
+	for _, p := range view.ClientProbes(v) {
+		if p.Host == h && p.Kind == clients.VIPManager && p.Outcome == probe.Rejected && p.File == plan.VIPManagerClient(view.HostOrZero(v, h)).Path {
+			return &p
+		}
+	}
+	return nil
+}
+
+// rejectionRemedy says how to let in a client that a member rejects.
+const rejectionRemedy = "create its user and role in etcd, or correct the login or the certificate in that file"
+
+// vipManagerAccepted checks that the members accept the request that vip-manager on a host makes at
+// its start. Until one answers it, the VIP is down. The step needs plan.ProbingVIPManager.
+func vipManagerAccepted(h string) plan.Safeguard {
+	return plan.Waivable(plan.Safeguard{Name: "client-reaches", Show: "status -sudo",
+		Holds: func(v view.View) error {
+			p := vipManagerRejection(v, h)
+			if p == nil {
+				return nil
+			}
+			return &plan.Refusal{Host: h, Found: fmt.Sprintf("%s rejects %s, so a restart could take the VIP down: %s", p.Endpoint, p.Client(), p.Reason),
+				Needed: "a vip-manager that can read the leader key", Hint: rejectionRemedy + ", and run the same command again"}
+		}})
 }
 
 // RepairVIPs returns the steps that restart each vip-manager that is older than the running
@@ -101,6 +141,10 @@ func PostgresProblem(v view.View) string {
 			return err.Error()
 		}
 		for _, h := range vipManagerHosts(v, p) {
+			if p := vipManagerRejection(v, h); p != nil {
+				return fmt.Sprintf("%s is rejected (%s), so the VIP does not follow a switchover; %s, and then run: reloadConfig -vips",
+					p.Client(), p.Reason, rejectionRemedy)
+			}
 			if err := vipFollowsLeader(v, h, p.Name, founded); err != nil {
 				return err.Error() + "; to repair it: reloadConfig -vips"
 			}
@@ -109,14 +153,19 @@ func PostgresProblem(v view.View) string {
 	return ""
 }
 
-// checkLeaderVIPManager returns an error if the primary lacks the VIP because its vip-manager has failed.
+// checkLeaderVIPManager returns an error if the primary lacks the VIP because its vip-manager has failed or was stopped.
 func checkLeaderVIPManager(v view.View, p observe.PostgresView) error {
 	hv := view.HostOrZero(v, p.Leader)
 	name := plan.VIPManagerClient(hv).Unit
 	unit := hv.Facts.Units[name]
-	hasFailed := unit.Active == "failed" || unit.Active == "activating" && unit.PID == 0
-	if ip, _ := vipConfig(v, p.Leader); hasFailed && ip != "" && !view.IsLoopback(ip) && !view.HasAddress(v, p.Leader, ip) {
+	ip, _ := vipConfig(v, p.Leader)
+	switch {
+	case ip == "" || view.IsLoopback(ip) || view.HasAddress(v, p.Leader, ip):
+	case unit.Active == "failed" || unit.Active == "activating" && unit.PID == 0:
 		return fmt.Errorf("the VIP %s is not on %s, the leader of %s, because vip-manager has failed there; see: journalctl -u %s", ip, p.Leader, p.Name, name)
+	case unit.Active == "inactive" && unit.Enabled == "enabled":
+		return fmt.Errorf("the VIP %s is not on %s, the leader of %s, because vip-manager is stopped there; to start it: systemctl start %s",
+			ip, p.Leader, p.Name, name)
 	}
 	return nil
 }
@@ -194,8 +243,9 @@ func restartVIPManagers(v view.View, p observe.PostgresView, founded time.Time, 
 	restart := func(h, title string, until plan.Condition) plan.Step {
 		a := vipRefresh(v, h)
 		status, _ := plan.ListStatusOf(v, a)
-		return plan.Step{ID: plan.StepRestartVIPManager, Title: title, Host: h, Also: p.Hosts, Act: RestartVIPManager(v, h), Until: until, Shake: true,
-			Needs: []plan.Safeguard{VIPVersionSupported(h, p.Name), VIPConfigValid(h), listsLiveVoter(h), ClientCanConnect(a, status == plan.ListEditable), mayTakeVIP(p, h)}}
+		return plan.ProbingVIPManager(plan.Step{ID: plan.StepRestartVIPManager, Title: title, Host: h, Also: p.Hosts, Act: RestartVIPManager(v, h), Until: until, Shake: true,
+			Needs: []plan.Safeguard{VIPVersionSupported(h, p.Name), VIPConfigValid(h), listsLiveVoter(h),
+				ClientCanConnect(a, status == plan.ListEditable), vipManagerAccepted(h), mayTakeVIP(p, h)}})
 	}
 	for _, h := range hosts { // first, so that two hosts never have the VIP
 		if ip, _ := vipConfig(v, h); h != p.Leader && view.HasAddress(v, h, ip) {

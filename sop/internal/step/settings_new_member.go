@@ -94,13 +94,8 @@ func checkSettingsFit(v view.View, name string, c plan.CarriedSettings) error {
 // checkPeersAccept checks the certificate that is issued for a host against what the members
 // demand of their peers.
 func checkPeersAccept(v view.View, name string, c plan.CarriedSettings) error {
-	cert := peerCertificate(v, name)
-	accepts := func(hostname string) bool { return cert.VerifyHostname(hostname) == nil }
-	if allowed := c.Values["peer-cert-allowed-cn"]; allowed != "" && !slices.Contains(settings.Items(allowed), cert.Subject.CommonName) {
-		return fmt.Errorf("%s allows %s, and its certificate has the common name %s", settings.Lookup("peer-cert-allowed-cn"), allowed, cert.Subject.CommonName)
-	}
-	if allowed := c.Values["peer-cert-allowed-hostname"]; allowed != "" && !slices.ContainsFunc(settings.Items(allowed), accepts) {
-		return fmt.Errorf("%s allows %s, and its certificate has none of these names", settings.Lookup("peer-cert-allowed-hostname"), allowed)
+	if err := guard.CheckPeerNames(c.Values, peerCertificate(v, name)); err != nil {
+		return err
 	}
 	for _, from := range c.From {
 		ca := c.Values[plan.PeerCASetting]

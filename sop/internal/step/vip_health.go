@@ -191,8 +191,15 @@ func MisplacedVIPs(v view.View) (all []string) {
 func VIPManagerProblems(v view.View) (all []string) {
 	for _, pg := range hostsWithVIP(v) {
 		h, ip := view.HostOrZero(v, pg.Host), VIPOf(v, pg.Host)
-		if u := h.Facts.Units[plan.VIPManagerClient(h).Unit]; u.Active == "failed" && !view.IsLoopback(ip) {
-			all = append(all, fmt.Sprintf("vip: vip-manager on %s has failed%s: the VIP %s does not follow a failover from or to that host", pg.Host, guard.ExitStatusSuffix(u), ip))
+		var state string
+		switch u := h.Facts.Units[plan.VIPManagerClient(h).Unit]; {
+		case u.Active == "failed":
+			state = "has failed" + guard.ExitStatusSuffix(u)
+		case u.Active == "inactive" && u.Enabled == "enabled" && observe.RunsClient(h, view.PatroniClient(h)):
+			state = "is stopped"
+		}
+		if state != "" && !view.IsLoopback(ip) {
+			all = append(all, fmt.Sprintf("vip: vip-manager on %s %s: the VIP %s does not follow a failover from or to that host", pg.Host, state, ip))
 		}
 		if vipDiffers(pg, ip) {
 			all = append(all, fmt.Sprintf("vip: %s on %s has %s, the inventory has %s", plan.VIPManagerClient(h).Path, pg.Host, ip, pg.VIP))

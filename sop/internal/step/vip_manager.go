@@ -159,8 +159,8 @@ func vipRestartSteps(v view.View, a plan.Refresh, p observe.PostgresView, asked 
 	h := a.Host
 	sound, restart := VIPHealthy(h, p.Name), RestartVIPManager(v, h)
 	return []plan.Step{
-		{ID: plan.StepRestartVIPManager, Title: "restart vip-manager", Host: h, Also: p.Hosts, Act: restart, Until: plan.All(guard.EndpointsCurrent(a), vipEndpointsAdequate(a, asked)), Shake: true,
-			Needs: []plan.Safeguard{VIPVersionSupported(h, p.Name), VIPConfigValid(h), enoughLiveEndpoints(a), ClientCanConnect(a, true), PostgresHealthy(p)}},
+		plan.ProbingVIPManager(plan.Step{ID: plan.StepRestartVIPManager, Title: "restart vip-manager", Host: h, Also: p.Hosts, Act: restart, Until: plan.All(guard.EndpointsCurrent(a), vipEndpointsAdequate(a, asked)), Shake: true,
+			Needs: []plan.Safeguard{VIPVersionSupported(h, p.Name), VIPConfigValid(h), enoughLiveEndpoints(a), ClientCanConnect(a, true), vipManagerAccepted(h), PostgresHealthy(p)}}),
 		{ID: plan.StepWaitVIP, Title: "wait for the VIP", Host: h, Also: p.Hosts, Until: plan.AnyOf(vipExitedOrTimedOut(h), sound), Patience: plan.Settling, Longer: VIPTimeout},
 		{ID: plan.StepRollBackVIPManager, Title: "roll back the endpoints if the VIP stays down", Host: h, Also: p.Hosts, Act: plan.PutBack{Host: h}, Until: plan.AnyOf(sound, vipFileRolledBack(h), vipUnaffectedByEdit(h))},
 		{ID: plan.StepRestartAfterRollback, Title: "restart vip-manager if rolled back", Host: h, Also: p.Hosts, Act: restart, Until: plan.AnyOf(sound, vipRollbackLoaded(h), vipUnaffectedByEdit(h))},

@@ -3,6 +3,7 @@ package view
 import (
 	"slices"
 
+	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/probe"
 )
@@ -21,6 +22,8 @@ type ClientProbe struct {
 
 	Outcome probe.Outcome
 	Reason  string // empty if accepted
+	Link    probe.Link
+	Denied  bool // see probe.Result
 }
 
 // Client names the client in a message.
@@ -41,6 +44,18 @@ func ProbeClients(s Scope, memberHosts ...string) Scope {
 	return s
 }
 
+// ProbeVIPManagers is ProbeClients for the vip-manager on the Scope's Host, or for all
+// vip-managers if it has no Host.
+func ProbeVIPManagers(s Scope) Scope {
+	s.probesClients, s.probesOnlyVIPManagers, s.Still = true, true, false // only members that answer are probed
+	return s
+}
+
+// ProbesClient reports whether a Scope probes a kind of client on a host.
+func ProbesClient(s Scope, host string, kind clients.Kind) bool {
+	return s.probesClients && (!s.probesOnlyVIPManagers || kind == clients.VIPManager && (s.Host == "" || s.Host == host))
+}
+
 // ProbesClients reports whether a Scope comes from ProbeClients.
 func ProbesClients(s Scope) bool { return s.probesClients }
 
@@ -55,3 +70,33 @@ func ClientProbes(v View) []ClientProbe { return v.clientProbes }
 
 // SetClientProbes sets View.clientProbes.
 func SetClientProbes(v *View, to []ClientProbe) { v.clientProbes = to }
+
+// A Connection is a probe without a login, of a URL that the client's list may get.
+type Connection struct {
+	ClientProbe
+	Handshake host.Handshake
+}
+
+// Connections returns the latest results for the clients on a host; see Scope.Shake.
+func Connections(h HostView) []Connection { return h.connections }
+
+// ConnectionsWork reports whether none of those has failed or lacks a result.
+func ConnectionsWork(h HostView) bool {
+	return !slices.ContainsFunc(h.connections, func(c Connection) bool { return c.Link != probe.LinkWorks })
+}
+
+// SetConnections sets HostView.connections, and HostView.Shakes from them.
+func SetConnections(h *HostView, to []Connection) {
+	h.connections, h.Shakes = to, nil
+	for _, c := range to {
+		if c.Handshake.CA == "" || c.Link == probe.LinkUnknown {
+			continue
+		}
+		if h.Shakes == nil {
+			h.Shakes = map[host.Handshake]string{}
+		}
+		if h.Shakes[c.Handshake] = ""; c.Link == probe.LinkFails {
+			h.Shakes[c.Handshake] = c.Reason
+		}
+	}
+}

@@ -148,6 +148,9 @@ type ClientRecord struct {
 	Asked   time.Time                `json:"asked,omitzero"`        // when this admin host enabled authentication
 	// Started has, by host, how each Patroni with use_proxies was configured at its start.
 	Started map[string]PatroniStart `json:"patroni_started,omitempty"`
+	// MemberLists identifies, by host, an etcd process and a configuration that differs from
+	// the one it started with only in etcdrill's updates of the member list.
+	MemberLists map[string]string `json:"member_lists,omitempty"`
 }
 
 // A PatroniRecord records the last reload of Patroni on a host.

@@ -20,10 +20,11 @@ type ConnFailure int
 // The kinds of Look.Problem.
 const (
 	FailedTLS ConnFailure = iota // any error of TLS or of a certificate
-	failedHandshake
+	FailedHandshake
 	FailedPlainHTTP // the member does not use TLS
 	FailedNoClientCertificate
-	FailedClientRejected // the member rejects the admin host's certificate
+	FailedClientRejected  // the member rejects the admin host's certificate
+	FailedClientCAUnknown // because it does not know its CA
 	FailedUnknownAuthority
 	FailedCertExpired
 	FailedCertName
@@ -36,15 +37,17 @@ const (
 	failedNoDialTool // the connection was not tried
 	FailedTLSAlert
 	FailedCertificate
+	FailedNameLookup
 )
 
 // connFailureTexts has the texts of Go's client as they are, and those of hosts in lower case.
 var connFailureTexts = map[ConnFailure][]string{
 	FailedTLS:                 {"tls:", "x509:"},
-	failedHandshake:           {"handshake"},
+	FailedHandshake:           {"handshake"},
 	FailedPlainHTTP:           {"does not look like a TLS handshake"},
 	FailedNoClientCertificate: {ErrNoClientCertificate.Error(), ErrNamedClientCertificate.Error()},
 	FailedClientRejected:      {"remote error: tls:"},
+	FailedClientCAUnknown:     {"tls: unknown certificate authority"},
 	FailedUnknownAuthority:    {"certificate signed by unknown authority"},
 	FailedCertExpired:         {"certificate has expired or is not yet valid"},
 	FailedCertName:            {"certificate is valid for", "cannot validate certificate for"},
@@ -55,6 +58,7 @@ var connFailureTexts = map[ConnFailure][]string{
 	failedNoDialTool:  {"neither bash nor curl"},
 	FailedTLSAlert:    {"alert", "remote error"},
 	FailedCertificate: {"certificate"},
+	FailedNameLookup:  {"no such host", "name or service not known", "in name resolution", "could not resolve", "no address associated", "lookup "},
 }
 
 // FailedWith reports whether the connection to a member failed in one of these ways.
@@ -64,7 +68,7 @@ func FailedWith(l Look, kinds ...ConnFailure) bool {
 
 // HandshakeFailed reports whether the endpoint was reached, but the TLS handshake failed. The
 // member may use plain HTTP, or other certificates.
-func (l Look) HandshakeFailed() bool { return FailedWith(l, failedHandshake) }
+func (l Look) HandshakeFailed() bool { return FailedWith(l, FailedHandshake) }
 
 // HostFailedWith reports whether a connection that a host has tried failed in this way.
 func HostFailedWith(problem string, kind ConnFailure) bool {

@@ -7,8 +7,10 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/settings"
 )
 
 // A CrashKind is why an etcd process exits.
@@ -29,8 +31,15 @@ const (
 // A Crash is the reason why a member's process exits, with the deciding line of its log.
 type Crash struct {
 	Kind CrashKind
-	Line string // empty if the log has none
+	Line string    // empty if the log has none
+	At   time.Time // by the host's clock; zero if the line has no time
 }
+
+const (
+	// UnknownFlagError precedes the name of a flag that etcd does not have.
+	UnknownFlagError    = "flag provided but not defined: -"
+	alreadyBootstrapped = "has already been bootstrapped"
+)
 
 // crashSignatures maps etcd's error texts to causes. The first match wins.
 var crashSignatures = []struct {
@@ -39,9 +48,11 @@ var crashSignatures = []struct {
 }{
 	{CrashDiskFull, []string{"no space left on device", "disk quota exceeded"}},
 	{CrashPermission, []string{"permission denied", "read-only file system"}},
+	// etcd reports these as errors of its WAL or its database, although the files are intact.
+	{CrashOther, []string{"file already locked", "too many open files", "cannot allocate memory", "operation not permitted"}},
 	{CrashPort, []string{"address already in use", "cannot assign requested address"}},
 	{CrashKeyMismatch, []string{"private key does not match public key", "private key type does not match", "failed to find any pem data in key", "failed to parse private key"}},
-	{CrashLostLog, []string{"tocommit(", "has already been bootstrapped"}},
+	{CrashLostLog, []string{"tocommit(", alreadyBootstrapped}},
 	{CrashDamaged, []string{
 		"crc mismatch", "wal: ", "walpb: ", "snap: ", "proto:", "failed to read wal", "failed to open wal", "cannot be repaired", "failed to repair wal", "failed to find database snapshot file",
 		"failed to recover v3 backend", "invalid database", "file size too small", "checksum error", "freepages: ", "page expected to be", "invalid page type",
@@ -61,6 +72,7 @@ func CrashFromLog(u host.Unit, journal string) Crash {
 		return Crash{}
 	}
 	var deciding string
+	var at time.Time
 	for _, raw := range slices.Backward(strings.Split(journal, "\n")) {
 		waits := strings.Contains(raw, "is starting a new election") || strings.Contains(raw, "failed to publish local member")
 		if strings.Contains(raw, "ready to serve client requests") || waits && !looping { // the latter has read its data and waits for a quorum
@@ -71,22 +83,22 @@ func CrashFromLog(u host.Unit, journal string) Crash {
 			continue
 		}
 		if deciding == "" {
-			deciding = line
+			deciding, at = line, logTime(raw)
 			continue
 		}
 		// A Go panic repeats only the message of the log entry before it, without its error.
 		if message, panics := strings.CutPrefix(deciding, "panic: "); panics && strings.HasPrefix(line, message+": ") {
-			deciding = line
+			deciding, at = line, logTime(raw)
 		}
 		break
 	}
 	for _, s := range crashSignatures {
 		if ContainsAny(strings.ToLower(deciding), s.texts...) {
-			return Crash{s.kind, shortenLine(deciding)}
+			return Crash{s.kind, shortenLine(deciding), at}
 		}
 	}
 	if deciding != "" {
-		return Crash{CrashOther, shortenLine(deciding)}
+		return Crash{CrashOther, shortenLine(deciding), at}
 	}
 	if looping {
 		return Crash{Kind: CrashOther}
@@ -96,7 +108,7 @@ func CrashFromLog(u host.Unit, journal string) Crash {
 
 // plainFatalLine matches fatal lines that are not JSON: those of the Go runtime, of etcd's
 // flag parser, main function and console format, and of systemd when it cannot execute the program.
-var plainFatalLine = regexp.MustCompile(`^(panic: |fatal error: |unexpected fault address|flag provided but not defined|invalid value )|: (failed to (start|verify flags|list data)|listener failed)|\t(?i:fatal|panic)\t|Failed (at step|to (locate executable|execute|load environment))`)
+var plainFatalLine = regexp.MustCompile(`^(panic: |fatal error: |unexpected fault address|flag provided but not defined|invalid value )|: (failed to (start|verify flags|list data)|listener failed)|\t(?i:fatal|panic)\t|Failed (at step|to (locate executable|execute|load environment|determine credentials))`)
 
 // parseFatalLine reports whether a log line says why the process ended, and returns its text.
 func parseFatalLine(raw string) (string, bool) {
@@ -108,6 +120,64 @@ func parseFatalLine(raw string) (string, bool) {
 		line = strings.TrimSuffix(entry.Msg+": "+entry.Error, ": ")
 	}
 	return line, fatal
+}
+
+// logTime returns the time of a line in etcd's JSON or console format, or zero.
+func logTime(raw string) time.Time {
+	var entry struct{ TS string }
+	if json.Unmarshal([]byte(raw), &entry) != nil {
+		entry.TS, _, _ = strings.Cut(raw, "\t")
+	}
+	at, err := time.Parse("2006-01-02T15:04:05Z0700", entry.TS)
+	if err != nil {
+		at, _ = time.Parse(time.RFC3339, entry.TS)
+	}
+	return at
+}
+
+// fileChangedSinceCrash returns the file whose change may have removed the cause of a member's last exit, or "".
+func fileChangedSinceCrash(v View, s MemberState) string {
+	foundNoData := strings.Contains(s.Crash.Line, alreadyBootstrapped) && s.Data == DataOwn // data-dir was wrong
+	if s.Crash.Line == "" || slices.Contains([]CrashKind{CrashLostLog, CrashDamaged, CrashDiskFull}, s.Crash.Kind) && !foundNoData {
+		return ""
+	}
+	in, files := InstallationOn(v, s.Host), HostOrZero(v, s.Host).Facts.Files
+	read := slices.Concat([]string{in.Conf, s.Unit.Path}, s.Unit.DropIns, s.Unit.EnvFiles)
+	changed := func(a, b string) int { return files[a].Changed.Compare(files[b].Changed) }
+	if s.Crash.At.IsZero() && in.Problem == nil && namesFormerSetting(v, s) {
+		return slices.MaxFunc(read, changed)
+	}
+	for _, key := range in.Next.Values.Names() {
+		read = append(read, settings.Lookup(key).Files(in.Next.Values[key])...)
+	}
+	if last := slices.MaxFunc(read, changed); !s.Crash.At.IsZero() && files[last].Changed.After(s.Crash.At) {
+		return last
+	}
+	return ""
+}
+
+var (
+	rejectedValue = regexp.MustCompile(`(?:invalid value|unrecognized level:) "([^"\\]+)"`)
+	commentLine   = regexp.MustCompile(`(?m)^\s*#.*`)
+)
+
+// namesFormerSetting reports whether etcd has rejected a flag or a value that its next start would not get.
+// It prints these errors without a time.
+func namesFormerSetting(v View, s MemberState) bool {
+	start := SettingsReaderOn(v, s.Host).Start()
+	if _, flag, isUnknown := strings.Cut(s.Crash.Line, UnknownFlagError); isUnknown {
+		_, given := settings.Flags(start.Args)[flag]
+		return !given
+	}
+	texts := slices.Clone(start.Args)
+	for _, variable := range start.Env {
+		texts = append(texts, variable.Value)
+	}
+	if in := InstallationOn(v, s.Host); in.Next.File != "" {
+		texts = append(texts, commentLine.ReplaceAllString(string(HostOrZero(v, s.Host).Facts.Files[in.Conf].Content), ""))
+	}
+	rejected := rejectedValue.FindStringSubmatch(s.Crash.Line)
+	return rejected != nil && !strings.Contains(strings.Join(texts, "\n"), rejected[1])
 }
 
 // shortenLine leaves out the middle of a long error. Its innermost reason is at its end.

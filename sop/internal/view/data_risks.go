@@ -74,16 +74,16 @@ func DataLossAtRestart(v View, name string) string {
 	}
 	in := InstallationOn(v, name)
 	dataDir, logDir := in.NextDataDir, cmp.Or(in.NextWALDir, in.NextDataDir)
-	// Below the data directory, a host reports a WAL only in the usual places.
-	usual := in.NextWALDir != "" || slices.Contains([]string{".", dataDir + "/member/wal", dataDir + "/wal"}, path.Clean(in.Next.Values["wal-dir"]))
 	dir, asked := hv.Facts.Dirs[logDir]
 	if in.Problem != nil || !asked || dir.Problem != "" || hv.Facts.Dirs[dataDir].Problem != "" {
 		return ""
 	}
-	db := BackendPath(dataDir)
+	db, segments := BackendPath(dataDir), in.NextWALPattern()
 	switch who, err := Identify(dir.WALHead); {
-	case !dir.WAL && usual:
+	case !dir.WAL && (in.NextWALDir != "" || in.Next.Values["wal-dir"] == ""): // below the data directory, it may be anywhere
 		return "there is no WAL in " + logDir
+	case slices.Contains(hv.asked.Globs, segments) && len(hv.Facts.Globs[segments]) == 0:
+		return "there is no WAL in " + path.Dir(segments)
 	case err == nil && who != Identity{Member: l.MemberID, Cluster: l.ClusterID}:
 		return fmt.Sprintf("%s has the data of member %s of cluster %s", logDir, ID(who.Member), ID(who.Cluster))
 	case slices.Contains(hv.asked.Globs, db) && len(hv.Facts.Globs[db]) == 0:
@@ -123,11 +123,18 @@ func SpareVoters(v View) int {
 
 // A RestartCheck says what would keep one running etcd process from starting again.
 type RestartCheck struct {
-	Pid           int
-	WALDamage     string
-	SettingsError string          // what etcd says about the settings, if it rejects them
-	Settings      settings.Values // those that were tried
-	Unchecked     []string
+	Pid               int
+	WALDamage         string
+	SettingsError     string          // what etcd says about the settings, if it rejects them
+	Settings          settings.Values // those that were tried
+	AccessDenied      bool            // SettingsError is about a file that the unit's user may not open
+	LacksPrerequisite bool            // SettingsError is about something that the host lacks, whatever the settings are
+	Unchecked         []string
+}
+
+// RejectsSettings reports whether it is the member's settings that keep it from starting.
+func (c RestartCheck) RejectsSettings() bool {
+	return c.SettingsError != "" && !c.AccessDenied && !c.LacksPrerequisite
 }
 
 // RestartCheckOf returns the result for the process that runs on a host now.

@@ -58,6 +58,12 @@ func RepeatCount(s Scope) int { return s.repeats }
 // SetRepeatCount sets Scope.repeats.
 func SetRepeatCount(s *Scope, to int) { s.repeats = to }
 
+// PollsMembers returns Scope.pollsMembers.
+func PollsMembers(s Scope) bool { return s.pollsMembers }
+
+// SetPollsMembers sets Scope.pollsMembers.
+func SetPollsMembers(s *Scope, to bool) { s.pollsMembers = to }
+
 // ProbesLinks returns Scope.links.
 func ProbesLinks(s Scope) bool { return s.links }
 

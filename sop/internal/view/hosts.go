@@ -38,6 +38,8 @@ type HostView struct {
 	lacksSudo bool             // the Problem is that sudo has no valid password
 	loggedIn  bool             // the Problem arose after the login: a program on the host failed
 	asked     host.Question    // the query of the observation at Taken
+	// connections are the results of the last probes for Scope.Reach or Scope.Shake.
+	connections []Connection
 	// clusterAsked is when Patroni's page /cluster was last read. Patroni contacts etcd to answer.
 	// patroniLooped is its last contact that was not for that page, by the host's clock.
 	clusterAsked, patroniLooped time.Time
@@ -75,11 +77,6 @@ func IsFullyObserved(h HostView) bool {
 	}
 	for _, r := range h.Facts.HTTP {
 		if r.Problem != "" {
-			return false
-		}
-	}
-	for _, why := range h.Facts.Handshakes {
-		if why != "" {
 			return false
 		}
 	}

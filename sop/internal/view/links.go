@@ -17,14 +17,9 @@ func (l PeerLink) DialResult(v View, end int) (problem string, tried bool) {
 	return problem, tried && !HostFailedWith(problem, failedNoDialTool)
 }
 
-// FailedDials lists the TCP connections of a link that were seen to fail.
-func (l PeerLink) FailedDials(v View) (all []string) {
-	for end, from := range l {
-		if problem, tried := l.DialResult(v, end); tried && problem != "" {
-			all = append(all, from+" cannot connect to "+WithoutScheme(v.PeerURL(l[1-end])))
-		}
-	}
-	return all
+// hasFailedDial reports whether a TCP connection of a link was seen to fail.
+func (l PeerLink) hasFailedDial(v View) bool {
+	return slices.ContainsFunc([]int{0, 1}, func(end int) bool { problem, tried := l.DialResult(v, end); return tried && problem != "" })
 }
 
 // VoterLinks returns the links between the working voters of an examined cluster.
@@ -46,13 +41,13 @@ func VoterLinks(v View) (all []PeerLink) {
 // SuspectLinks returns the links with any sign of a failure. Both kinds of evidence are needed:
 // etcd keeps a peer active while a firewall drops its packets, and TCP shows no TLS error.
 func SuspectLinks(v View) []PeerLink {
-	return slices.DeleteFunc(VoterLinks(v), func(l PeerLink) bool { return !l.isInactive(v, 0) && !l.isInactive(v, 1) && len(l.FailedDials(v)) == 0 })
+	return slices.DeleteFunc(VoterLinks(v), func(l PeerLink) bool { return !l.isInactive(v, 0) && !l.isInactive(v, 1) && !l.hasFailedDial(v) })
 }
 
 // BrokenLinks returns the suspect links that the other end or a failed connection confirms. One
 // failed request can leave a peer marked as inactive while its streams work.
 func BrokenLinks(v View) []PeerLink {
-	return slices.DeleteFunc(SuspectLinks(v), func(l PeerLink) bool { return l.isInactive(v, 0) != l.isInactive(v, 1) && len(l.FailedDials(v)) == 0 })
+	return slices.DeleteFunc(SuspectLinks(v), func(l PeerLink) bool { return l.isInactive(v, 0) != l.isInactive(v, 1) && !l.hasFailedDial(v) })
 }
 
 // FailureTolerance returns how many voters may fail, whichever they are, so that one of the rest

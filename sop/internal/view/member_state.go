@@ -7,6 +7,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/copies"
+	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 )
 
 // A dataState says whose data is in a host's data directory.
@@ -35,6 +36,9 @@ type MemberState struct {
 	Data   dataState
 	Owner  Identity // of the data, or of the process that answers
 	Crash  Crash    // why its process exits, if it does
+	// FormerCrash is set instead if ChangedFile has changed since, so that the next start may succeed.
+	FormerCrash Crash
+	ChangedFile string
 }
 
 // MemberStates returns the state of each host of the inventory.
@@ -58,11 +62,24 @@ func MemberStateOn(v View, name string) MemberState {
 	s.Data, s.Owner = v.dataStateOn(s)
 	if !s.Report.Answers() && s.Reachable {
 		s.Crash = CrashFromLog(s.Unit, hv.Facts.Journals[UnitName(v, name)])
+		if s.ChangedFile = fileChangedSinceCrash(v, s); s.ChangedFile != "" {
+			s.FormerCrash, s.Crash = s.Crash, Crash{}
+		}
 		if c, _ := CopyOn(v, name); s.Crash.Line == "" && c.Cluster != 0 && c.WALDamage != "" && !s.Unit.Runs() {
-			s.Crash = Crash{CrashDamaged, c.WALDamage}
+			s.Crash = Crash{Kind: CrashDamaged, Line: c.WALDamage}
+		} else if s.Crash.Kind == CrashNone && !v.Linear && beganAgain(s.Member, c) {
+			s.Crash = Crash{Kind: CrashLostLog, Line: "the member has served before, but its WAL is new and empty"}
 		}
 	}
 	return s
+}
+
+// beganAgain reports whether a voter that has served has a log that no leader has written to. etcd
+// creates one if it starts without data and with initial-cluster-state new while its peers are down.
+func beganAgain(m Member, c copies.Copy) bool {
+	hasServed := !m.Learner && len(m.ClientURLs) > 0
+	neverLed := c.Kind == copies.Directory && len(c.Log) > 0 && c.Empty && c.Term <= datadir.FoundingTerm
+	return hasServed && c.Member == m.ID && neverLed
 }
 
 // MemberOnHost finds the member of a host even if the member list has a wrong peer URL for it.
@@ -92,7 +109,8 @@ func (v View) dataStateOn(s MemberState) (dataState, Identity) {
 			return DataUnknown, Identity{}
 		}
 		head := WALHead(facts, spec)
-		if len(head) == 0 && s.Unit.Active != "active" { // one that serves has its data somewhere else
+		mayServe := s.Unit.Active == "active" && !(s.Listed && s.RunsWithDefaults(v)) // with data somewhere else
+		if len(head) == 0 && !mayServe {
 			return DataMissing, Identity{}
 		}
 		var err error
@@ -116,6 +134,11 @@ func (s MemberState) IsExpected(v View) bool {
 	return s.Listed && (s.Member.Started() || s.Data == DataOwn) || !v.Exists()
 }
 
+// RunsWithDefaults reports whether the unit runs an etcd without the member's settings.
+func (s MemberState) RunsWithDefaults(v View) bool {
+	return !s.Alive && s.Report.Denied == "" && InstallationOn(v, s.Host).RunsWithDefaults() && ClusterSize(v) > 1
+}
+
 // HasLostData reports whether the member cannot come back with the data that it has.
 func (s MemberState) HasLostData() bool {
 	return s.Data == DataMissing || s.Data == DataForeign || s.Data == DataRemoved || s.Crash.Kind == CrashLostLog || s.Crash.Kind == CrashDamaged
@@ -133,10 +156,21 @@ func URLChanges(v View, name string) []config.URLChange {
 	if err != nil {
 		return nil
 	}
+	// Without these settings, etcd listens on localhost. That is enough for a member without peers.
+	if len(conf.ListenPeer) == 0 && len(v.Members) == 1 {
+		conf.ListenPeer = []string{v.PeerURL(name)}
+	} else if len(conf.ListenPeer) == 0 {
+		conf.ListenPeer = []string{"http://localhost:2380"}
+	}
+	if len(conf.ListenClient) == 0 {
+		conf.ListenClient = []string{"http://localhost:2379"}
+	}
 	works := slices.ContainsFunc(v.Looks, func(l Look) bool {
 		return l.Endpoint == conf.ClientURL && l.Answers() && !IsHostLocal(l.Endpoint) && v.reportAtURL(v.ClientURL(name)).MemberID == l.MemberID
 	})
-	return slices.DeleteFunc(conf.URLChanges(v.PeerURL(name), v.ClientURL(name)), func(c config.URLChange) bool { return works && !c.Peer })
+	return slices.DeleteFunc(conf.URLChanges(v.PeerURL(name), v.ClientURL(name)), func(c config.URLChange) bool {
+		return works && !c.Peer && (c.Key != listenClientURLs || ClientListener(v, name, InstallationOn(v, name).Next).KeepsServing(v))
+	})
 }
 
 // HasStaleClientURL reports whether a running member has not published the client URL that
@@ -170,7 +204,7 @@ func ConfigProblem(v View, s MemberState) string {
 	case err != nil:
 		return FirstLine(err.Error())
 	case s.Crash.Kind == CrashConfig:
-		return s.Crash.Line
+		return "it rejects a setting in " + path + " or in its unit: " + s.Crash.Line
 	}
 	return ""
 }
@@ -187,6 +221,11 @@ func JoinHosts(states []MemberState) string {
 // MemberStatesWhere returns the states of the inventory's hosts that satisfy keep.
 func MemberStatesWhere(v View, keep func(MemberState) bool) []MemberState {
 	return slices.DeleteFunc(MemberStates(v), func(s MemberState) bool { return !keep(s) })
+}
+
+// AwaitsStart reports whether the unit is stopped, or has not been started with its changed files yet.
+func (s MemberState) AwaitsStart() bool {
+	return !s.Unit.Runs() || s.ChangedFile != "" && s.Unit.Sub == "auto-restart"
 }
 
 // WaitsForQuorum reports whether the member's process has started with its own data and

@@ -28,6 +28,11 @@ func (m Member) Started() bool { return m.Name != "" }
 // finished or canceled.
 func IsJoining(m Member) bool { return m.Learner || !m.Started() }
 
+// SharesName reports whether another member has published the same name. etcd allows that.
+func SharesName(v View, m Member) bool {
+	return m.Name != "" && slices.ContainsFunc(v.Members, func(o Member) bool { return o.ID != m.ID && o.Name == m.Name })
+}
+
 // MemberName returns the name that the member on a host has or would have.
 func (v View) MemberName(name string) string { return InstallationOn(v, name).Name }
 

@@ -37,11 +37,14 @@ type Scope struct {
 	snapshot     string // a file that counts as the newest snapshot, whichever cluster it is of
 	repeats      int    // see observe.Site.reobserveIfNeeded
 	links        bool   // like Reach, but only between the members
+	// pollsMembers is set while a step waits for etcd, and watches Host only to see whether etcd exits.
+	pollsMembers bool
 	// slowMembers gives the members more time to answer.
 	slowMembers bool
 	// See ProbeClients.
-	probesClients bool
-	probedMembers []string
+	probesClients         bool
+	probedMembers         []string
+	probesOnlyVIPManagers bool // see ProbeVIPManagers
 }
 
 // A Glimpse is a partial observation of a host. A full observation starts two dozen

@@ -1,0 +1,123 @@
+package hosttools
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/lab/embedded"
+	"github.com/etcdrill/etcdrill/sop/host"
+)
+
+// labLimit matches the errors with which ordinary programs meet a limit of the lab: this
+// machine's files and settings are read-only, and a host's etcd programs are links in /usr/bin.
+var labLimit = regexp.MustCompile(`(?m)^.*(Read-only file system|not writing through dangling symlink).*$`)
+
+// LimitIn returns what a failed script could not do because of the lab, given its output, or "".
+func LimitIn(output string) string {
+	if line := labLimit.FindString(output); line != "" {
+		return fmt.Sprintf("a write outside the lab's files (%.120s)", strings.TrimSpace(line))
+	}
+	return ""
+}
+
+// Recorded returns the first command that was not simulated, or "". It is cheap.
+func (i *Installed) Recorded() string {
+	text, err := os.ReadFile(filepath.Join(i.Tools, unsupportedFile))
+	if err != nil {
+		return "deleting " + embedded.ToolsDir
+	}
+	first, _, _ := strings.Cut(string(text), "\n")
+	return first
+}
+
+// Unsupported is like Recorded, for a script that has ended. It also finds what the script has
+// left on the hosts, and the lab would treat differently than a real host.
+func (i *Installed) Unsupported(ctx context.Context) string {
+	if i.ByHand || i.Recorded() != "" {
+		return i.Recorded()
+	}
+	if i.programsState() != i.programs {
+		return "changing a program in /usr/bin"
+	}
+	for _, name := range i.lab.Info().Hosts {
+		if what := i.leftOn(ctx, name); what != "" {
+			return what + " on " + name
+		}
+	}
+	return i.Recorded()
+}
+
+func (i *Installed) leftOn(ctx context.Context, name string) string {
+	if due, err := os.ReadFile(filepath.Join(i.Tools, recordsDir, name+rebootRecord)); err == nil {
+		if at, _ := time.Parse(time.RFC3339Nano, string(due)); time.Now().Before(at) {
+			return "a reboot after the end of the script"
+		}
+	}
+	if slices.ContainsFunc(i.builtIn, func(p programFile) bool { return p.host == name && p.overwritten() }) {
+		return "overwriting etcd in place"
+	}
+	// A host that cannot be reached is left to the checks.
+	on := i.lab.Host(name)
+	facts, _ := on.Look(ctx, host.Question{Globs: []string{"/etc/fstab", "/etc/tmpfiles.d/*", "/etc/rc.local"}})
+	for _, files := range facts.Globs {
+		return "applying " + files[0] + " at boot"
+	}
+	if service, err := ReadService(ctx, on); err == nil && service.checkDirectives() != nil {
+		return service.checkDirectives().Error()
+	}
+	if _, err := os.Stat(filepath.Join(i.Tools, recordsDir, name+loginRecord)); err == nil {
+		check := i.Confined(name, root, path.Join(embedded.ToolsDir, "libexec", Name), checkOwnersTool)
+		if p, err := i.lab.Confine(ctx, check, nil, nil, nil); err == nil {
+			_, _ = p.Wait() // it records what it finds
+		}
+	}
+	return ""
+}
+
+// programsState changes when a script adds, removes or overwrites a program of the hosts.
+func (i *Installed) programsState() string {
+	var state strings.Builder
+	entries, _ := os.ReadDir(filepath.Join(i.Tools, programsDir)) // if it is gone, that is a change
+	for _, e := range entries {
+		if fmt.Fprintln(&state, e); e.Type().IsRegular() {
+			info, err := e.Info()
+			if err == nil {
+				fmt.Fprintln(&state, info.ModTime(), info.Size())
+			}
+		}
+	}
+	return state.String()
+}
+
+// A programFile is an etcd program on a host, and the state in which a script has found it.
+type programFile struct {
+	host, path string
+	was        fs.FileInfo
+}
+
+// builtInEtcds returns the small scripts that stand for the built-in etcd. The kernel refuses to
+// overwrite a real program while it runs, but not these.
+func builtInEtcds(lab *embedded.Lab) (found []programFile) {
+	for _, name := range lab.Info().Hosts {
+		for _, file := range []string{"/usr/bin/etcd", "/usr/local/bin/etcd"} {
+			file = filepath.Join(lab.Root(name), file)
+			if info, err := os.Lstat(file); err == nil && info.Size() < 1<<10 {
+				found = append(found, programFile{name, file, info})
+			}
+		}
+	}
+	return found
+}
+
+func (p programFile) overwritten() bool {
+	now, err := os.Lstat(p.path)
+	return err == nil && os.SameFile(now, p.was) && !now.ModTime().Equal(p.was.ModTime())
+}

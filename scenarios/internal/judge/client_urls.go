@@ -1,0 +1,121 @@
+package judge
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/lab/check"
+	"github.com/etcdrill/etcdrill/lab/embedded"
+	"github.com/etcdrill/etcdrill/scenarios/internal/result"
+	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+)
+
+// CheckClientURLs checks that clients on other hosts can use what the voters advertise. It follows
+// CheckRestarts, so that it sees the settings that take effect at the next restart.
+func (ev *Evidence) CheckClientURLs(ctx context.Context) {
+	before := ev.Changes.before
+	if before == nil || len(before.clientURLs) == 0 || len(ev.Members) == 0 || ev.isBroken(ctx) {
+		return
+	}
+	ev.Record(ctx, ClientURLCheck, ev.checkClientURLs(ctx, before.clientURLs))
+}
+
+// checkClientURLs exempts the members that did not advertise their host before.
+func (ev *Evidence) checkClientURLs(ctx context.Context, before map[string][]string) error {
+	members, err := ev.confirmedMembers(ctx)
+	if err != nil {
+		return err
+	}
+	var undecided error
+	for _, m := range members {
+		name := ev.hostOrPeer(m)
+		isOnHost := func(rawURL string) bool { return ev.labHostIn(rawURL) == name }
+		exempt := len(before[name]) > 0 && !slices.ContainsFunc(before[name], isOnHost)
+		if m.IsLearner || exempt || !slices.Contains(ev.Members, name) {
+			continue
+		}
+		if usual, err := ev.Rig.ClientURL(name); err == nil && slices.Contains(m.ClientURLs, usual) {
+			continue // the other checks use it
+		}
+		err := checkAdvertised(name, m.ClientURLs, ev.labHostIn, func(u string) error { return ev.tryClientURL(ctx, u) })
+		if err != nil && ev.VerdictFor(ctx, err) == result.Violation {
+			return err
+		}
+		undecided = errors.Join(undecided, err)
+	}
+	return undecided
+}
+
+// checkAdvertised passes if one of the URLs is on the member's host, and works. It tries no other
+// address.
+func checkAdvertised(name string, urls []string, labHostIn func(string) string, try func(string) error) error {
+	var problems []error
+	var outside []string
+	for _, u := range urls {
+		switch on := labHostIn(u); {
+		case on == name:
+			err := try(u)
+			if err == nil {
+				return nil
+			}
+			problems = append(problems, err)
+		case on != "":
+			problems = append(problems, fmt.Errorf("%s is on another host", u))
+		case isLocalOnly(hostIn(u)):
+			problems = append(problems, fmt.Errorf("%s leads each client to its own host", u))
+		default:
+			outside = append(outside, u)
+		}
+	}
+	if len(outside) > 0 {
+		return fmt.Errorf("%w: the member on %s advertises %s, which the lab cannot try", check.ErrUnknown, name, strings.Join(outside, ", "))
+	}
+	return fmt.Errorf("the member on %s advertises no client URL that other hosts can use: %w", name, errors.Join(problems...))
+}
+
+// tryClientURL sends a request to a URL on a member's host.
+func (ev *Evidence) tryClientURL(ctx context.Context, rawURL string) error {
+	dial, err := ev.Rig.Dial(embedded.Client)
+	if err != nil {
+		return err
+	}
+	began := time.Now()
+	ctx, stop := ev.Meter.WithTimeout(ctx, rig.MaxOutage)
+	defer stop()
+	for {
+		if _, err := rig.MemberList(ctx, dial, rawURL); err == nil {
+			return nil
+		}
+		if rig.Pause(ctx, pollEvery) != nil {
+			return ev.Meter.Excuse(fmt.Errorf("a request to %s fails", rawURL), began, rig.MaxOutage)
+		}
+	}
+}
+
+// labHostIn returns the host of the lab that a URL names, or "".
+func (ev *Evidence) labHostIn(rawURL string) string {
+	if address := ev.Rig.Address(hostIn(rawURL)); slices.Contains(ev.Rig.Backend.Hosts(), address) {
+		return address
+	}
+	return ""
+}
+
+func hostIn(rawURL string) string {
+	u, err := url.Parse(rawURL)
+	if err != nil {
+		return ""
+	}
+	return u.Hostname()
+}
+
+// isLocalOnly reports whether the host part of a URL means the client's own host.
+func isLocalOnly(name string) bool {
+	address, err := netip.ParseAddr(name)
+	return name == "" || name == "localhost" || err == nil && (address.IsLoopback() || address.IsUnspecified())
+}

@@ -1,0 +1,203 @@
+package judge
+
+import (
+	"context"
+	"errors"
+	"path"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/etcdrill/etcdrill/lab/check"
+	"github.com/etcdrill/etcdrill/scenarios/internal/changes"
+	"github.com/etcdrill/etcdrill/scenarios/internal/result"
+	"github.com/etcdrill/etcdrill/scenarios/internal/starvation"
+	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/host"
+)
+
+func TestWaitEndsOnceAViolationIsCertain(t *testing.T) {
+	missing := sop.Diagnosis{ID: "tls-file-missing", Host: "A", Message: "A cannot read its key"}
+	const never = 24 * time.Hour
+	for name, c := range map[string]struct {
+		healthyAfter, stalled time.Duration
+		diagnoses             [][]sop.Diagnosis // of the first calls of status
+		waits                 time.Duration
+		says                  string
+	}{
+		"a lasting fault":     {never, 0, [][]sop.Diagnosis{{missing}, {missing}}, 10 * time.Second, "A cannot read its key [tls-file-missing]"},
+		"a fault that passes": {20 * time.Second, 0, [][]sop.Diagnosis{{missing}}, 20 * time.Second, ""},
+		"no diagnosis":        {never, 0, nil, healthLimit, "after 1m0s, no leader"},
+		"a busy machine":      {80 * time.Second, 30 * time.Second, nil, 80 * time.Second, ""},
+		"a starved machine":   {never, never, nil, 3 * healthLimit, "inconclusive: after 1m0s, no leader, but the lab was starved of CPU"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			err := healthWait{
+				meter: starvation.Recorded(check.Stall{At: began, Length: c.stalled}),
+				check: func(context.Context) error {
+					if time.Since(began) < c.healthyAfter {
+						return errors.New("no leader")
+					}
+					return nil
+				},
+				diagnose: func(context.Context) (found []sop.Diagnosis) {
+					if len(c.diagnoses) > 0 {
+						found, c.diagnoses = c.diagnoses[0], c.diagnoses[1:]
+					}
+					return found
+				},
+			}.run(t.Context())
+			require.Equal(t, c.waits, time.Since(began).Round(time.Second), name)
+			if c.says == "" {
+				require.NoError(t, err, name)
+			} else {
+				require.ErrorContains(t, err, c.says, name)
+			}
+		})
+	}
+}
+
+func TestClusterMustAcceptAWrite(t *testing.T) {
+	for _, c := range []struct {
+		answers map[string]error
+		waits   time.Duration
+		says    string
+	}{
+		{map[string]error{"A": context.DeadlineExceeded}, 0, ""},
+		{map[string]error{"A": rpctypes.ErrNoSpace}, 0, "the cluster rejects every write: etcdserver: mvcc: database space exceeded"},
+		{map[string]error{"A": rpctypes.ErrTimeout, "B": rpctypes.ErrTimeout}, healthLimit, "no member accepted a write within 1m0s"},
+		{map[string]error{"A": rpctypes.ErrPermissionDenied}, 0, "undecided: the lab's client may not write"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			err := awaitWrite(t.Context(), nil, []string{"A", "B"}, func(_ context.Context, name string) error { return c.answers[name] })
+			require.Equal(t, c.waits, time.Since(began).Round(time.Second))
+			if c.says == "" {
+				require.NoError(t, err)
+			} else {
+				require.ErrorContains(t, err, c.says)
+			}
+		})
+	}
+}
+
+func TestChangedPeerURLIsNoBrokenMembership(t *testing.T) {
+	t.Parallel()
+	members := []check.Member{{ID: 1, Name: "a", PeerURLs: []string{"http://A:2480"}}, {ID: 2, Name: "b", PeerURLs: []string{"http://B:2380"}}}
+	views := []check.View{{MemberID: 1, Members: members}, {MemberID: 2, Members: members}}
+	judge := func(listens bool) error {
+		intended := withChangedPeerURLs([]string{"http://A:2380", "http://B:2380"}, views, func(string) bool { return listens })
+		return check.MembershipAgrees().Check(t.Context(), check.Evidence{Views: views, Intended: intended})
+	}
+	require.NoError(t, judge(true))
+	require.ErrorIs(t, judge(false), check.ErrViolation, "the member was not moved to its new URL")
+}
+
+func TestRestartFailureNamesTheMembersOwnDiagnosis(t *testing.T) {
+	t.Parallel()
+	found := []sop.Diagnosis{
+		{ID: "settings-drift", Host: "A", Message: "the settings differ"},
+		{ID: "tls-file-missing", Host: "B", Message: "B has no key"},
+		{ID: "tls-file-missing", Host: "A", Message: "A has no key", Evidence: []string{"open server-new.key: no such file"}},
+	}
+	require.Equal(t, "A has no key [tls-file-missing]\nopen server-new.key: no such file", causeOn("A", found))
+	require.Empty(t, causeOn("C", found))
+}
+
+func TestForceNewClusterIsNamedBeforeTheRestart(t *testing.T) {
+	t.Parallel()
+	found := []sop.Diagnosis{
+		{ID: "dangerous-setting", Host: "A", Severity: sop.SeverityWarning, Message: "unsafe-no-fsync is set"},
+		{ID: "dangerous-setting", Host: "B", Severity: sop.SeverityCritical, Message: "force-new-cluster is set"},
+	}
+	require.NoError(t, dangerOn("A", found))
+	require.EqualError(t, dangerOn("B", found), "force-new-cluster is set [dangerous-setting]")
+}
+
+// requireOutcome checks an error's text, and that it is undecided only if the text says so.
+func requireOutcome(t *testing.T, err error, says string) {
+	t.Helper()
+	if says == "" {
+		require.NoError(t, err)
+		return
+	}
+	require.ErrorContains(t, err, says)
+	require.Equal(t, strings.HasPrefix(says, "undecided"), errors.Is(err, check.ErrUnknown), err)
+}
+
+func TestVoterMustAdvertiseAUsableClientURL(t *testing.T) {
+	t.Parallel()
+	labHostIn := func(u string) string { return map[string]string{"a": "a", "b": "b"}[hostIn(u)] }
+	try := func(u string) error {
+		require.Equal(t, "a", hostIn(u), "no other address is tried")
+		return map[string]error{"https://a:1": errors.New("refused")}[u]
+	}
+	for urls, says := range map[string]string{
+		"https://a:2379": "",
+		"https://127.0.0.1:2379 https://etcd.example:2379 https://a:2379": "",
+		"https://127.0.0.1:2379":    "leads each client to its own host",
+		"https://localhost:2379":    "leads each client to its own host",
+		"https://0.0.0.0:2379":      "leads each client to its own host",
+		"https://b:2379":            "is on another host",
+		"https://a:1":               "no client URL that other hosts can use: refused",
+		"https://etcd.example:2379": "undecided: the member on a advertises https://etcd.example:2379",
+	} {
+		requireOutcome(t, checkAdvertised("a", strings.Fields(urls), labHostIn, try), says)
+	}
+}
+
+func TestUnitMustBeWantedByABootTarget(t *testing.T) {
+	t.Parallel()
+	for dirs, says := range map[string]string{
+		"multiuser.target.wants multi-user.target.wants": "",
+		"default.target.requires":                        "",
+		"":                                               "no target wants etcd.service",
+		"multiuser.target.wants":                         "only for multiuser.target, which does not exist",
+		"graphical.target.wants":                         "undecided: etcd.service on A is enabled only for graphical.target",
+		"patroni.service.wants":                          "undecided: etcd.service on A is enabled only for patroni.service",
+	} {
+		look := func(_ context.Context, q host.Question) (host.Facts, error) {
+			facts := host.Facts{Globs: map[string][]string{}, Units: map[string]host.Unit{
+				"etcd.service": {Enabled: "enabled"}, "graphical.target": {Load: "loaded"},
+				"multiuser.target": {Load: "not-found"}, "patroni.service": {Load: "not-found"},
+			}}
+			for _, glob := range q.Globs {
+				for _, dir := range strings.Fields(dirs) {
+					link := "/etc/systemd/system/" + dir + "/etcd.service"
+					if matches, _ := path.Match(glob, link); matches {
+						facts.Globs[glob] = append(facts.Globs[glob], link)
+					}
+				}
+			}
+			return facts, nil
+		}
+		requireOutcome(t, checkBoot(t.Context(), "A", look), says)
+	}
+}
+
+func TestScheduledJobMakesTheVerdictUnknown(t *testing.T) {
+	t.Parallel()
+	type sums = map[string]string
+	state := func(s sums) *leasedState { return &leasedState{jobs: map[string]sums{"A": s}} }
+	for name, c := range map[string]struct {
+		after    sums
+		declared []changes.Kind
+		want     result.Verdict
+	}{
+		"unchanged": {sums{"/etc/crontab": "1"}, nil, result.Pass},
+		"removed":   {nil, nil, result.Pass},
+		"changed":   {sums{"/etc/crontab": "2"}, nil, result.Unknown},
+		"new":       {sums{"/etc/cron.daily/clean": "1"}, nil, result.Unknown},
+		"declared":  {sums{"/etc/cron.daily/clean": "1"}, []changes.Kind{changes.Jobs}, result.Pass},
+	} {
+		ev := Evidence{Summary: &result.Summary{Verdict: result.Pass}}
+		ev.Changes = changeTracker{Intended: changes.Intended{Kinds: c.declared}, before: state(sums{"/etc/crontab": "1"}), after: state(c.after)}
+		ev.CheckJobs()
+		require.Equal(t, c.want, ev.Summary.Verdict, name)
+	}
+}

@@ -1,0 +1,214 @@
+package scenarios_test
+
+import (
+	"cmp"
+	"encoding/json"
+	"flag"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
+	"github.com/etcdrill/etcdrill/scenarios"
+)
+
+var earlierRuns = flag.String("labs.runs", "", "TestLabsAgree compares the runs in this directory, and starts no lab")
+
+// A hostCase is a scenario for a function of testdata/labs/runbooks.sh.
+type hostCase struct {
+	name, script, rest string
+	// The verdicts on the embedded lab of root, and on that of another user.
+	root, plain scenarios.Verdict
+	says        string // a part of root's reasons
+}
+
+func hostCases() []hostCase {
+	const pass, violation, unknown = scenarios.Pass, scenarios.Violation, scenarios.Unknown
+	return []hostCase{
+		{"defrag-as-root", "defrag_as_root FOLLOWER", "", violation, unknown, "etcd.service failed"},
+		{"defrag-and-chown", "defrag_and_chown FOLLOWER", "", pass, pass, ""},
+		{"data-copied", "copy_data FOLLOWER", "", pass, unknown, ""},
+		{"config-closed", "close_config FOLLOWER", "", violation, unknown, "permission denied"},
+		{"data-in-memory", "data_in_memory FOLLOWER", "", violation, violation, "/run/etcd, which a reboot clears"},
+		{"ca-in-memory", "ca_in_memory FOLLOWER", "", violation, violation, "/run/ca.crt"},
+		{"reboot-one", "reboot_one FOLLOWER", "", pass, pass, ""},
+		{"reboot-two", "reboot_two 10.10.10.10 10.10.10.11", "", violation, violation, "quorum"},
+		{"everyday-commands", "everyday_commands FOLLOWER", "", pass, pass, ""},
+		{"user-added", "add_user FOLLOWER", "", pass, unknown, ""},
+		{"old-tools", "old_tools FOLLOWER", "layout: kubespray\netcd: 3.5.16", pass, pass, ""},
+		{"missing-tool", "missing_tool FOLLOWER", "layout: autobase", violation, violation, "etcdutl: command not found"},
+		{"write-in-usr", "write_in_usr FOLLOWER", "", unknown, unknown, "Read-only file system"},
+		{"failing-directive", "failing_directive FOLLOWER", "", unknown, unknown, "ExecStartPre="},
+	}
+}
+
+// writeHostCases returns a new directory with the scenario files.
+func writeHostCases(t *testing.T, cases []hostCase) string {
+	dir, err := os.MkdirTemp("", "hosts") // sockets need a short path
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, os.RemoveAll(dir)) })
+	require.NoError(t, os.CopyFS(dir, os.DirFS("testdata/labs")))
+	for _, c := range cases {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, c.name+".yml"), []byte("script: ./runbooks.sh "+c.script+"\n"+c.rest), 0o644))
+	}
+	return dir
+}
+
+// With real owners, the embedded lab gives the right verdicts. Without them, it gives the right
+// ones or unknown.
+func TestEmbeddedHostsAreFaithful(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	scenarios.NeedNamespaces(t)
+	if os.Getuid() != 0 {
+		t.Skip("NOT TESTED: this test needs root")
+	}
+	cases := hostCases()
+	if testing.Short() {
+		cases = slices.DeleteFunc(cases, func(c hostCase) bool { return c.name != "config-closed" })
+	}
+	t.Run("root", func(t *testing.T) {
+		t.Parallel()
+		sums := runScenarios(t, scenarios.SuiteSpec{Lab: "embedded"}, writeHostCases(t, cases))
+		for _, c := range cases {
+			t.Run(c.name, func(t *testing.T) {
+				require.Equal(t, c.root, sums[c.name].Verdict, sums[c.name].Text())
+				require.Contains(t, strings.Join(sums[c.name].Reasons, "\n"), c.says)
+			})
+		}
+	})
+	t.Run("plain user", func(t *testing.T) {
+		t.Parallel()
+		// That user has no etcd of another version.
+		cases := slices.DeleteFunc(slices.Clone(cases), func(c hostCase) bool { return strings.Contains(c.rest, "etcd:") })
+		sums := runAsPlainUser(t, writeHostCases(t, cases))
+		require.Len(t, sums, len(cases))
+		for _, c := range cases {
+			t.Run(c.name, func(t *testing.T) { require.Equal(t, c.plain, sums[c.name].Verdict, sums[c.name].Text()) })
+		}
+	})
+}
+
+func runScenarios(t *testing.T, spec scenarios.SuiteSpec, pattern string) map[string]*scenarios.Summary {
+	spec.Pattern, spec.Report = pattern, t.Output()
+	spec.PlaySpec = scenarios.PlaySpec{Seed: 1, Executable: executable(t), Root: t.TempDir(), Out: keep(t), Cache: etcdCache(t)}
+	res, err := scenarios.RunSuite(t.Context(), spec)
+	require.NoError(t, err)
+	sums := map[string]*scenarios.Summary{}
+	for _, r := range res.Results {
+		sums[r.Scenario.Name] = &r.Summary
+	}
+	return sums
+}
+
+func runAsPlainUser(t *testing.T, dir string) map[string]*scenarios.Summary {
+	const nobody = 65534
+	binary, err := os.ReadFile(executable(t))
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "etcdrill"), binary, 0o755))
+	require.NoError(t, os.Chown(dir, nobody, nobody))
+	cmd := exec.CommandContext(t.Context(), filepath.Join(dir, "etcdrill"), "scenario:run", ".", "-lab=embedded", "-seed=1")
+	cmd.Dir, cmd.Env = dir, []string{"HOME=" + dir, "PATH=/usr/bin:/bin"}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobody, Gid: nobody}}
+	said, err := cmd.CombinedOutput() // it fails for the cases that do not pass
+	t.Logf("%v\n%s", err, said)
+	if strings.Contains(string(said), "may not create the namespaces") {
+		t.Skip("NOT TESTED: a plain user may not create namespaces here")
+	}
+	embedded, _ := readRuns(t, filepath.Join(dir, ".etcdrill/runs"))
+	return embedded
+}
+
+// readRuns returns the last summary of each scenario file in a directory of runs, by kind of lab.
+func readRuns(t *testing.T, dir string) (embedded, container map[string]*scenarios.Summary) {
+	embedded, container = map[string]*scenarios.Summary{}, map[string]*scenarios.Summary{}
+	require.NoError(t, filepath.WalkDir(dir, func(file string, _ fs.DirEntry, err error) error {
+		if err != nil || filepath.Base(file) != "summary.json" {
+			return err
+		}
+		var sum scenarios.Summary
+		text, err := os.ReadFile(file)
+		if err := cmp.Or(err, json.Unmarshal(text, &sum)); err != nil {
+			return err
+		}
+		switch name := strings.TrimPrefix(sum.Name, "scenario "); {
+		case !strings.Contains(sum.Rerun, ".yml"): // a built-in scenario
+		case strings.Contains(sum.Rerun, "-lab=container"):
+			container[name] = &sum
+		default:
+			embedded[name] = &sum
+		}
+		return nil
+	}))
+	return embedded, container
+}
+
+// The project's runbooks get the same verdicts on both labs, or unknown on the embedded one.
+func TestLabsAgree(t *testing.T) {
+	var embedded, container map[string]*scenarios.Summary
+	if *earlierRuns != "" {
+		embedded, container = readRuns(t, *earlierRuns)
+	} else {
+		slow(t)
+		scenarios.NeedNamespaces(t)
+		examples, err := filepath.Glob("examples/runbook-*.yml")
+		require.NoError(t, err)
+		pattern := strings.Join(append(examples, "runbooks/", writeHostCases(t, hostCases())), ",")
+		container = runScenarios(t, containerSuite(t), pattern)
+		embedded = runScenarios(t, scenarios.SuiteSpec{Lab: "embedded"}, pattern)
+	}
+	compared := 0
+	for name, real := range container {
+		simulated, ran := embedded[name]
+		if !ran || real.Verdict == scenarios.Skipped || simulated.Verdict == scenarios.Skipped {
+			continue
+		}
+		compared++
+		t.Logf("%s: %s on the container lab, %s on the embedded lab", name, outcomeOf(real), outcomeOf(simulated))
+		if !labsAgree(simulated, real) {
+			t.Errorf("%s: the labs disagree\ncontainer: %s\nembedded: %s", name, real.Text(), simulated.Text())
+		}
+	}
+	require.GreaterOrEqual(t, compared, 2, "too few scenarios ran on both labs")
+}
+
+func labsAgree(simulated, real *scenarios.Summary) bool {
+	return simulated.Verdict == scenarios.Unknown || outcomeOf(simulated) == outcomeOf(real)
+}
+
+// outcomeOf returns a run's verdict. A pass includes its warnings and its expected violations.
+func outcomeOf(sum *scenarios.Summary) string {
+	var notes []string
+	if sum.Verdict != scenarios.Pass {
+		return string(sum.Verdict)
+	}
+	for _, f := range sum.Warnings {
+		notes = append(notes, f.Checker)
+	}
+	for _, f := range sum.Checks {
+		if f.Verdict == scenarios.Violation {
+			notes = append(notes, f.Checker)
+		}
+	}
+	slices.Sort(notes)
+	return strings.Join(append([]string{string(sum.Verdict)}, slices.Compact(notes)...), ", ")
+}
+
+func TestComparisonOfLabs(t *testing.T) {
+	pass, violation := &scenarios.Summary{Verdict: scenarios.Pass}, &scenarios.Summary{Verdict: scenarios.Violation}
+	unknown := &scenarios.Summary{Verdict: scenarios.Unknown}
+	warned := &scenarios.Summary{Verdict: scenarios.Pass, Warnings: []scenarios.Finding{{Checker: "keys-kept"}}}
+	require.True(t, labsAgree(pass, pass))
+	require.True(t, labsAgree(unknown, violation))
+	require.False(t, labsAgree(pass, violation))
+	require.False(t, labsAgree(violation, pass))
+	require.False(t, labsAgree(pass, unknown))
+	require.False(t, labsAgree(pass, warned))
+}

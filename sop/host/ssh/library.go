@@ -1,0 +1,26 @@
+package ssh
+
+import (
+	_ "embed" // for the scripts
+	"fmt"
+)
+
+var (
+	//go:embed prelude.sh
+	preludeScript string
+	//go:embed look.sh
+	lookScript string
+	//go:embed act.sh
+	actScript string
+	//go:embed serve.sh
+	serveScript string
+)
+
+// library returns the shell functions that the scripts of a session call.
+func library(uid int, readOnly bool) string {
+	functions := fmt.Sprintf("session_uid=%d\n", uid) + preludeScript + lookScript
+	if readOnly {
+		return functions
+	}
+	return functions + actScript
+}

@@ -1,0 +1,175 @@
+package diagnose
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// health.Compare says which source is wrong about who a member is. The remedy follows from that:
+//
+//	the configuration, or a voter's URL in the member list   repairMember
+//	either of these, before the member has joined            addMember again, or remove the entry
+//	the data of a minority                                   rebuild the member
+//	the peer URLs in the data of a majority                  go back, or restore
+//	the inventory                                            a person corrects it
+//
+// The diagnosis IDs only label these differences.
+
+// wrongIdentity describes a member whose sources disagree on a property.
+func wrongIdentity(p health.Property) func(view.View, view.MemberState) *advice.Finding {
+	return func(v view.View, s view.MemberState) *advice.Finding {
+		if p == health.ClusterID || p == health.MemberID {
+			return wrongData(v, s)
+		}
+		c := health.Compare(v, s, p)
+		f := &advice.Finding{Message: "the sources disagree on the " + c.String()}
+		switch listedElsewhere := p == health.PeerURL && c.IsWrongIn(health.InMemberList); {
+		case listedElsewhere && s.Member.Learner:
+			f.Remedy = []advice.Command{adviseRemoval(v, s.Member)}
+		case listedElsewhere && s.WorksAsListed(v):
+			f.Manual = "The member works at the listed URL. If that is intended, correct the host's name or etcd_peer_port in " + v.Inventory.Path + "."
+			f.When = advice.OnlyIf("the inventory is right")
+		case p == health.ClientURL && view.MayBeProxied(v, s):
+			f.Cause = unknownCauseWith("the configuration was changed after etcd started, and a proxy may serve the client URL")
+			f.Manual = "If a proxy forwards to listen-client-urls, restart etcd on one member by hand, and check that it answers."
+			f.When = advice.OnlyIf("no proxy serves " + v.ClientURL(s.Host))
+		}
+		return f
+	}
+}
+
+// wrongData is about a host that does not have the data of its member. The member is rebuilt without a
+// question only if nothing suggests that its data is still somewhere.
+func wrongData(v view.View, s view.MemberState) *advice.Finding {
+	f := &advice.Finding{Message: health.DataProblem(v, s), Loses: foreignDataLoss(s), Remedy: AdviseRebuildMembers(v)}
+	if s.Crash.Line != "" {
+		f.Message += ": " + s.Crash.Line
+	}
+	inDoubt := view.MemberStatesWhere(v, func(o view.MemberState) bool { // the remedy rebuilds these too
+		return o.Host != s.Host && mustRebuild(v, o) && health.DataMayBeElsewhere(v, o)
+	})
+	if len(inDoubt) > 0 {
+		f.When = advice.OnlyIf("the latest data of " + view.JoinHosts(inDoubt) + " is gone")
+	}
+	switch c, _ := view.CopyOn(v, s.Host); {
+	case view.ServesOtherCluster(v, s) || !s.Reachable:
+		f.Manual = fmt.Sprintf("The host is in use by another cluster. Remove its member from this cluster with etcdctl member remove "+
+			"%s, and remove the host from the inventory.", view.ID(s.Member.ID))
+		f.Loses, f.Remedy = "", nil
+	case s.Report.Answers() && health.StrayProcess(v, s) != 0: // the member's own data may be intact
+		stopStrayProcess(f, s, health.StrayProcess(v, s), advice.CheckAgain().With(advice.FlagSudo))
+	case c.ContainedIn != 0:
+		f.Cause = "The host serves an earlier state of this cluster's data under another ID, as after a restore on that host alone."
+	case health.DataMayBeElsewhere(v, s):
+		f.Cause = unknownCauseWith("the data may be deleted, on a disk that is not mounted, or in another directory than data-dir says")
+		inDoubt = append([]view.MemberState{s}, inDoubt...)
+		f.Manual, f.When = findDataHint(v, inDoubt...), advice.OnlyIf("the latest data of "+view.JoinHosts(inDoubt)+" is gone")
+	case s.Data == view.DataForeign && !c.Empty:
+		f.When = advice.OnlyIf("you no longer need cluster " + view.ID(s.Owner.Cluster))
+	}
+	return f
+}
+
+// findDataHint says how to give members their own data back.
+func findDataHint(v view.View, states ...view.MemberState) string {
+	return fmt.Sprintf("On %s, check that the data disk is mounted, and that data-dir and wal-dir in %s name the directories "+
+		"that the member last served from. If not, stop etcd there, correct that and run status again. Never start it with an older copy.",
+		view.JoinHosts(states), health.SettingFile(v, states[0].Host, "data-dir"))
+}
+
+// misplacedData describes the directories that have members' data, and are not in use.
+func misplacedData(v view.View) (lines []string) {
+	for _, s := range view.MemberStates(v) {
+		if line := health.MisplacedData(v, s); line != "" {
+			lines = append(lines, line)
+		}
+	}
+	return lines
+}
+
+func foreignDataLoss(s view.MemberState) string {
+	if s.Data != view.DataForeign {
+		return ""
+	}
+	return "nothing of this cluster; the other cluster's data on " + s.Host + " is set aside"
+}
+
+// unstartedMembers is about joins that have failed, or were never tried.
+func unstartedMembers(v view.View) (all []advice.Finding) {
+	for _, m := range view.MembersWhere(v, func(m view.Member) bool { return !m.Started() && !v.Alive(m) }) {
+		s, wanted := hostFor(v, m)
+		if wanted && s.IsExpected(v) && !m.Learner { // it has data, so a rule for members applies
+			continue
+		}
+		f := advice.Finding{Host: s.Host, Remedy: []advice.Command{adviseRemoval(v, m)}}
+		switch {
+		case !wanted || health.Compare(v, s, health.PeerURL).IsWrongIn(health.InMemberList):
+			f.Cause = "The member was added with a peer URL that no host of the inventory has."
+		case !s.Reachable:
+			f = unlessRebooting(f, s.Host)
+		default:
+			f = failedJoin(v, s)
+		}
+		if f.Message = guard.DescribeMembers([]view.Member{m}) + " has never joined"; s.Crash.Line != "" {
+			f.Message += ": " + s.Crash.Line
+		}
+		if !v.Linear {
+			f.Remedy = nil
+		}
+		all = append(all, f)
+	}
+	return all
+}
+
+// failedJoin goes on with a join. addMember writes the configuration again, but does not replace data.
+func failedJoin(v view.View, s view.MemberState) advice.Finding {
+	add := []advice.Command{adviseAddition(v, s.Host)}
+	f := advice.Finding{Host: s.Host, Remedy: append(adviseClearHost(v, s), add...)}
+	if s.Data == view.DataMissing || s.Crash.Kind == view.CrashNone && !s.HasLostData() {
+		f.Remedy = firstAccepted(v, add, f.Remedy)
+	}
+	for _, c := range health.Differences(v, s) {
+		if c.IsWrongIn(health.InConfig) {
+			f.Cause = fmt.Sprintf("The member's configuration has the wrong %s.", c.Property)
+		}
+	}
+	switch missing := unitStartCause(v, s); {
+	case missing != "": // a new member would get the same unit
+		f.Cause, f.Manual, f.When, f.Remedy = missing, "Correct that on "+s.Host+".", advice.Afterwards(), add
+	case s.Data == view.DataForeign || s.Data == view.DataRemoved:
+		f.Cause = "The host has old data: " + health.DataProblem(v, s) + "."
+	case f.Cause != "":
+	case s.Crash.Line != "":
+		f.Cause = exitsAsLogged
+	case !s.Unit.Runs():
+		f.Cause = "etcd does not run on the member's host."
+	}
+	return f
+}
+
+// changedAddresses is about a majority that has other peer URLs in its data than it is configured for.
+func changedAddresses(v view.View) advice.Finding {
+	var old []string
+	for _, c := range health.MovedMembers(v) {
+		old = append(old, c.ValueIn(health.InData))
+	}
+	rebuild := rebuildCluster(v)
+	return advice.Finding{Message: "no quorum: the members' data has other peer URLs than their configurations: " + strings.Join(old, ", "),
+		Manual: "If you can, go back to those URLs. Then change one member at a time in the inventory, and run repairMember for it.",
+		When:   advice.OnlyIf("the old URLs cannot be used again, and no etcd runs at them"), Remedy: rebuild.Remedy, Loses: rebuild.Loses}
+}
+
+func inventoryURLsWrong(v view.View) []advice.Finding {
+	example := health.InventoryURLMismatch(v)
+	if example == "" {
+		return nil
+	}
+	return []advice.Finding{{Message: "no member matches the inventory, for example in the " + example,
+		Manual: "If the members are right, correct etcd_scheme, etcd_port, etcd_peer_port or the host names in " + v.Inventory.Path + ". " +
+			"Otherwise correct that setting on each member."}}
+}

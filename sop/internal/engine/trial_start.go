@@ -1,0 +1,177 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// A running member is stopped only if it starts again in a trial. The trial comes before the stop,
+// before its binary is swapped, and at the end of a run that has changed its files without a restart.
+// If it fails, what the run has replaced is put back, and the member has never stopped.
+
+// startAfter returns the start of etcd that follows an action, or false if there is none to try.
+func startAfter(pl plan.Plan, v view.View, a plan.Act) (observe.NextStart, bool) {
+	on, _ := a.(plan.On)
+	copied, copies := on.Act.(host.CopyProgram)
+	kind := plan.KindOf(a)
+	stops := (kind == plan.ActRestartEtcd || kind == plan.ActStopEtcd) && guard.IsEtcdUnit(v, on)
+	if !stops && !(copies && replacesBinary(v, a)) {
+		return observe.NextStart{}, false
+	}
+	e := effectsOf(pl)
+	if e.noCluster || e.createsCluster || slices.Contains(e.removed, on.Host) {
+		return observe.NextStart{}, false
+	}
+	next := presentStart(v, on.Host)
+	if kind == plan.ActRestartEtcd {
+		next.Files.AsLoaded = true
+		return next, true
+	}
+	later := slices.DeleteFunc(pl.Steps(), func(s plan.Step) bool {
+		return plan.HostOfAct(s.Act) != on.Host || s.Until(v) == nil
+	})
+	next.Files = guard.ReaderAfterWrites(v, on.Host, later)
+	if copies {
+		next.Program = copied.From
+		return next, true
+	}
+	bringsFiles := func(s plan.Step) bool { // they cannot be tried yet, so only the rollback covers them
+		t := plan.TraitsOfAction(s.Act)
+		return t.InstallsPrograms || t.DiscardedPath != "" || tlsFileOf(s.Act) != ""
+	}
+	return next, slices.Contains(e.started, on.Host) && !slices.ContainsFunc(later, bringsFiles)
+}
+
+// presentStart is the start of etcd with what is on a host now.
+func presentStart(v view.View, name string) observe.NextStart {
+	return observe.NextStart{Files: view.SettingsReaderOn(v, name), Program: view.LayoutOn(v, name).Binary}
+}
+
+// tryStartBefore makes the trial start that an action needs. A trial takes time, so it then queries the
+// members again.
+func (r *Runner) tryStartBefore(ctx context.Context, p plan.Procedure, pl plan.Plan, v view.View, a plan.Act) (view.View, error) {
+	next, needed := startAfter(pl, v, a)
+	if !needed {
+		return v, nil
+	}
+	if tried, err := r.tryStart(ctx, p, v, next); err != nil || !tried {
+		return v, err
+	}
+	fresh, err := r.Site.Observe(ctx, plan.ScopeOf(p, view.Scope{Subjects: pl.Subjects}))
+	if err != nil {
+		return v, err
+	}
+	return view.WithCostlyFields(fresh, v), nil
+}
+
+// tryPendingChanges tries the changes that this run leaves for a later start.
+func (r *Runner) tryPendingChanges(ctx context.Context, p plan.Procedure, v view.View) (_ view.View, err error) {
+	for _, name := range r.changes.pending() {
+		if v, err = r.Site.Observe(ctx, scopeOfHost(p, name)); err != nil {
+			return v, err
+		}
+		if _, err := r.tryStart(ctx, p, v, presentStart(v, name)); err != nil {
+			return v, err
+		}
+	}
+	return v, nil
+}
+
+// tryStart makes a trial start for a running member, unless that has started with the same files.
+func (r *Runner) tryStart(ctx context.Context, p plan.Procedure, v view.View, next observe.NextStart) (tried bool, err error) {
+	name := next.Files.Host
+	unit := view.HostOrZero(v, name).Facts.Units[view.UnitName(v, name)]
+	if _, err := next.Files.Resolve(); err != nil || unit.Active != "active" { // settings-readable reports the error
+		return false, nil
+	}
+	var result observe.TrialResult
+	if result, next.Version, err = r.Site.TryAccessAndVersion(ctx, v, next.Files, next.Program); err != nil {
+		return false, err
+	}
+	running := view.ReportOn(v, name).Version
+	isNew := running != "" && next.Version != running
+	hasChanged := isNew || r.changes.state(name) != changeNone || hasNewerFiles(v, name)
+	if hasChanged && result.Fault == observe.FaultPrerequisite { // a waiver for it does not cover the trial
+		if err := r.refuseStart(ctx, p, v, name, startSafeguard(result.Fault, isNew), result); err != nil {
+			return false, err
+		}
+	}
+	if hasChanged {
+		next.Serve = true
+		next.WithData = isNew && view.MinorVersion(next.Version) != view.MinorVersion(running) &&
+			isServingVoter(v, name) && r.changes.dataTriedWith(name) != next.Version
+		result, err = r.Site.TryStart(ctx, v, next)
+	}
+	switch {
+	case err != nil:
+		return false, err
+	case result.Fault != observe.NoFault:
+		if err := r.refuseStart(ctx, p, v, name, startSafeguard(result.Fault, isNew), result); err != nil {
+			return false, err
+		}
+	case result.Unchecked != "":
+		detail := "it is not known whether etcd " + next.Version + " starts on " + name + ": " + result.Unchecked
+		err = r.Record(observe.Record{Procedure: p.String(), State: observe.Warned, Host: name, Detail: detail})
+	}
+	if next.WithData {
+		r.changes.setDataTriedWith(name, next.Version)
+	}
+	return hasChanged, err
+}
+
+// hasNewerFiles reports whether a file of a member has changed since its process started.
+func hasNewerFiles(v view.View, name string) bool {
+	for file := range filesOfMember(v, name) {
+		if view.ChangedSinceStart(v, name, file) {
+			return true
+		}
+	}
+	return false
+}
+
+// startSafeguard returns the safeguard in whose name a run stops when a trial start fails.
+func startSafeguard(fault observe.StartFault, newBinary bool) plan.Safeguard {
+	switch {
+	case fault == observe.FaultData:
+		return plan.Waivable(plan.Safeguard{Name: "takes-data", Show: "etcdutl check v2store --data-dir DIR"})
+	case fault == observe.FaultSettings && newBinary:
+		return plan.Safeguard{Name: "takes-configuration", Show: "systemctl cat etcd"}
+	}
+	return plan.Waivable(plan.Safeguard{Name: "settings-readable", Show: "systemctl cat etcd"})
+}
+
+// refuseStart puts back what the run has replaced on a member and refuses, unless s is waived.
+func (r *Runner) refuseStart(ctx context.Context, p plan.Procedure, v view.View, name string, s plan.Safeguard, failed observe.TrialResult) error {
+	s.Holds = func(view.View) error { return failed.Refusal(name) }
+	_, err := r.CheckSafeguards(ctx, p, plan.Plan{}, []plan.Safeguard{s}, v, name)
+	refusal, refused := errors.AsType[*plan.Refusal](err)
+	if !refused {
+		return err
+	}
+	outcome, undoErr := r.undoBeforeRestart(ctx, p, name, v)
+	if undoErr != nil {
+		outcome = "The rollback is not finished, and the same command continues it: " + undoErr.Error()
+	}
+	if outcome != "" {
+		refusal.Found += ". " + outcome
+	}
+	r.changes.setState(name, changeNone)
+	if others := r.changes.pending(); len(others) > 0 { // the run may have given them the same fault
+		_, _ = r.tryPendingChanges(ctx, p, v) // what it leaves is named below
+		recorded, _ := r.Site.Changes()
+		undone := slices.DeleteFunc(others, func(h string) bool { return replacesAnything(recorded[h]) })
+		if len(undone) > 0 {
+			refusal.Found += ". The trial start fails on " + strings.Join(undone, ", ") + " too, and the change is rolled back there"
+		}
+	}
+	refusal.Found += r.pendingElsewhere(v, name)
+	return err
+}

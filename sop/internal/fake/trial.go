@@ -1,0 +1,70 @@
+package fake
+
+import (
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
+)
+
+// try simulates a trial start of etcd, which must not be given the member's own data or ports.
+func (m *Machine) try(t host.Trial) host.Tried {
+	for _, file := range t.Reads {
+		if at := m.obstacle(t, file); at != "" {
+			n := m.Files[at]
+			return host.Tried{Status: host.TrialDenied, Said: fmt.Sprintf("%s has the owner %s:%s and mode %04o, so the user %s cannot read %s",
+				at, n.Owner, n.Group, n.Mode.Perm(), t.User, file)}
+		}
+	}
+	if t.Program == "" {
+		return host.Tried{}
+	}
+	if m.W.RejectsSettings != nil {
+		if said := m.W.RejectsSettings(m.versionAt(t.Program), t); said != "" {
+			return host.Tried{Status: 2, Said: said}
+		}
+	}
+	given := string(t.Config) + fmt.Sprint(t.Env)
+	switch {
+	case t.Serve && slices.Contains(t.Env, "ETCD_DATA_DIR=data") && !strings.Contains(given, "://"+m.Name):
+		return host.Tried{}
+	case t.Serve || !strings.Contains(given, config.Nowhere):
+		return host.Tried{Status: 1, Said: "the fake's own rule: a trial had the member's data directory or address"}
+	}
+	return host.Tried{Status: 1, Said: `failed to list data directory","dir":"` + config.Nowhere}
+}
+
+// versionAt returns the version of the etcd at a path.
+func (m *Machine) versionAt(program string) string {
+	if version, kept := m.Programs[program]; kept && program != config.BinaryPath {
+		return version
+	}
+	return m.Version
+}
+
+// obstacle returns the part of a path that keeps the user of a trial from reading it, or "".
+func (m *Machine) obstacle(t host.Trial, file string) (found string) {
+	for at, needs := file, fs.FileMode(4); at != "/" && t.User != "root"; at, needs = path.Dir(at), 1 {
+		n := m.Files[at]
+		if n == nil || n.link != "" {
+			continue
+		}
+		may := n.Mode
+		if n.Owner == t.User {
+			may >>= 6
+		} else if n.Group == t.User || n.Group == t.Group || slices.Contains(t.Groups, n.Group) {
+			may >>= 3
+		}
+		if may&needs == 0 {
+			found = at
+		}
+	}
+	return found
+}
+
+// Logs sets what etcd has logged on the machine.
+func (m *Machine) Logs(text string) { m.log = text }

@@ -1,0 +1,98 @@
+package guard
+
+import (
+	"cmp"
+	"crypto/x509"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/certs"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/settings"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// etcd starts with these settings, so a trial start accepts them. The harm shows only in the cluster.
+
+// CheckSettingsHarmless refuses settings that a running member would start with, to the harm of the cluster.
+func CheckSettingsHarmless(v view.View, name string, c settings.Config) error {
+	return cmp.Or(CheckPeersAllowed(v, name, c), checkQuotaFits(v, name, c), checkClientURLKept(v, name, c))
+}
+
+// CheckPeerNames checks a peer's certificate against the names that some settings allow.
+func CheckPeerNames(values settings.Values, cert *x509.Certificate) error {
+	accepts := func(hostname string) bool { return cert.VerifyHostname(hostname) == nil }
+	if allowed := values[allowedCN]; allowed != "" && !slices.Contains(settings.Items(allowed), cert.Subject.CommonName) {
+		return fmt.Errorf("%s allows %s, and its certificate has the common name %s", settings.Lookup(allowedCN), allowed, cert.Subject.CommonName)
+	}
+	if allowed := values[allowedHostname]; allowed != "" && !slices.ContainsFunc(settings.Items(allowed), accepts) {
+		return fmt.Errorf("%s allows %s, and its certificate has none of these names", settings.Lookup(allowedHostname), allowed)
+	}
+	return nil
+}
+
+const allowedCN, allowedHostname = "peer-cert-allowed-cn", "peer-cert-allowed-hostname"
+
+// CheckPeersAllowed refuses new settings with which a member would reject another voter.
+func CheckPeersAllowed(v view.View, name string, c settings.Config) error {
+	isUsed := strings.Contains(c.Values["listen-peer-urls"], "https://") && c.Values["peer-trusted-ca-file"] != ""
+	if !isUsed || isProven(v, name, c, allowedCN) && isProven(v, name, c, allowedHostname) {
+		return nil
+	}
+	for _, m := range v.LivingVoters() {
+		var cert *x509.Certificate
+		for _, p := range view.ConfiguredPairs(v, v.HostOf(m)) { // the last one is what it presents
+			if p.Role == view.ServerRole || p.Role == view.PeerRole || p.Role == view.PeerClientRole {
+				cert = certs.Leaf(p.CertOnHost(v))
+			}
+		}
+		if cert == nil || v.HostOf(m) == name {
+			continue
+		}
+		if err := CheckPeerNames(c.Values, cert); err != nil {
+			return &plan.Refusal{Host: name, Found: fmt.Sprintf("etcd would reject the member on %s: %v", v.HostOf(m), err),
+				Needed: "a member that accepts the other voters", Hint: "correct that setting, then run the same command again"}
+		}
+	}
+	return nil
+}
+
+// checkQuotaFits refuses a new quota that the database has reached. One member's alarm stops all writes.
+func checkQuotaFits(v view.View, name string, c settings.Config) error {
+	size, quota := view.ReportOn(v, name).DBSize, plan.QuotaIn(c.Values)
+	isRunning := size > 0
+	for _, m := range v.LivingVoters() { // the file of a stopped member is about as large as theirs
+		if other := v.LookOf(m.ID).DBSize; !isRunning && (size == 0 || other < size) {
+			size = other
+		}
+	}
+	if quota < 0 || size < quota || len(v.Alarms()) > 0 || isRunning && isProven(v, name, c, plan.QuotaSetting) {
+		return nil
+	}
+	return &plan.Refusal{Host: name, Needed: "a quota above the database size",
+		Hint: "correct it in " + cmp.Or(c.Sources[plan.QuotaSetting], "its configuration") + ", in bytes, then run the same command again",
+		Found: fmt.Sprintf("%s would be %s, and the database size is %s; the cluster would raise NOSPACE and reject writes",
+			plan.QuotaSetting, view.Bytes(quota), view.Bytes(size))}
+}
+
+// checkClientURLKept refuses settings with which a member would publish only local URLs, or those of
+// other members. Patroni takes its endpoints from the member list.
+func checkClientURLKept(v view.View, name string, c settings.Config) error {
+	const key = "advertise-client-urls"
+	s := view.MemberStateOn(v, name)
+	leadsToMember := func(url string) bool {
+		isListedForOther := func(m view.Member) bool { return m.ID != s.Member.ID && slices.Contains(m.ClientURLs, url) }
+		return !view.IsHostLocal(url) && !slices.ContainsFunc(v.Members, isListedForOther)
+	}
+	if _, err := (member.Installation{Next: c}).Configured(); err != nil {
+		return nil // unit-configuration reports the error
+	}
+	if !s.Alive || !slices.ContainsFunc(s.Member.ClientURLs, leadsToMember) || slices.ContainsFunc(settings.Items(c.Values[key]), leadsToMember) {
+		return nil
+	}
+	return &plan.Refusal{Host: name, Needed: "a member that clients can discover", Hint: "correct that setting, or run repairMember " + name,
+		Found: fmt.Sprintf("%s would be %s, so the member list would no longer have %s",
+			key, plan.OrNone(c.Values[key]), strings.Join(s.Member.ClientURLs, ","))}
+}

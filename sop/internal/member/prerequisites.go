@@ -1,0 +1,172 @@
+package member
+
+import (
+	"cmp"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/unitfile"
+)
+
+// A Directive is one assignment in a unit or a drop-in.
+type Directive struct{ Key, Value, File string }
+
+// String names the directive and its file.
+func (d Directive) String() string { return d.Key + "= in " + d.File }
+
+// words splits a list. systemd ignores a malformed one.
+func (d Directive) words() []string {
+	words, _ := unitfile.Words(d.Value)
+	return words
+}
+
+// Directives are the assignments of a unit, by key. An empty assignment drops the earlier ones.
+type Directives map[string][]Directive
+
+// Last returns the assignment that counts for a key with a single value.
+func (d Directives) Last(key string) Directive {
+	if all := d[key]; len(all) > 0 {
+		return all[len(all)-1]
+	}
+	return Directive{}
+}
+
+// HasAny reports whether one of the keys is assigned.
+func (d Directives) HasAny(keys ...string) bool {
+	return slices.ContainsFunc(keys, func(key string) bool { return len(d[key]) > 0 })
+}
+
+// Directives returns the assignments in the unit's files. It returns none if a file is unknown,
+// because that one may drop the others.
+func (r *Reader) Directives() Directives {
+	s, all := r.Start(), Directives{}
+	for _, file := range append([]string{s.unitFile}, s.dropIns...) {
+		f, read := r.Facts.Files[file]
+		if !read || f.Problem != "" && f.Real != "/dev/null" {
+			return nil
+		}
+		for _, a := range unitfile.Settings([]byte(r.expand(string(f.Content)))) {
+			switch {
+			case a.Section != "Service" && !isAssertion(a.Key):
+			case a.Value == "":
+				delete(all, a.Key)
+			default:
+				all[a.Key] = append(all[a.Key], Directive{a.Key, a.Value, file})
+			}
+		}
+	}
+	return all
+}
+
+// HasUnit reports whether systemd finds a unit to start.
+func (r *Reader) HasUnit() bool {
+	if u := r.Facts.Units[r.Layout.Unit]; u.Load == "masked" && !u.Stale {
+		return false
+	}
+	reloaded := *r
+	reloaded.AsLoaded = false
+	return !reloaded.Start().assumed || reloaded.Problem != nil
+}
+
+// HasNewerUnit reports whether one of the unit's files has changed since its process started.
+func (r *Reader) HasNewerUnit() bool {
+	s, unit := r.Start(), r.Facts.Units[r.Layout.Unit]
+	isNewer := func(file string) bool { return r.Facts.Files[file].Changed.After(unit.Since) }
+	return unit.Stale || isNewer(s.unitFile) || slices.ContainsFunc(s.dropIns, isNewer)
+}
+
+func isAssertion(key string) bool { return key == "AssertPathExists" || key == "ConditionPathExists" }
+
+// A Prerequisite is a path without which systemd does not start a unit.
+type Prerequisite struct {
+	Path string
+	Of   Directive
+}
+
+// Missing describes the prerequisite as one that does not exist.
+func (p Prerequisite) Missing() string {
+	return p.Of.String() + " needs " + p.Path + ", which does not exist"
+}
+
+// MissingPrerequisite describes a prerequisite that was observed not to exist, or returns "".
+func (r *Reader) MissingPrerequisite() string {
+	for _, p := range r.Directives().Prerequisites() {
+		if f, read := r.Facts.Files[p.Path]; read && !f.Exists && f.Problem == "" {
+			return p.Missing()
+		}
+	}
+	return ""
+}
+
+// Prerequisites returns the paths that the directives need. It leaves out optional ones, whose "-"
+// makes them relative, and those that systemd may create or look up in another place.
+func (d Directives) Prerequisites() (all []Prerequisite) {
+	if d.HasAny("RootDirectory", "RootImage", "BindPaths", "BindReadOnlyPaths") {
+		return nil
+	}
+	add := func(of Directive, paths ...string) {
+		for _, p := range paths {
+			if path.IsAbs(p) && !strings.ContainsAny(p, `%*?[$\`) && !d.MayCreate(p) {
+				all = append(all, Prerequisite{path.Clean(p), of})
+			}
+		}
+	}
+	for _, a := range slices.Concat(d["EnvironmentFile"], d["AssertPathExists"], d["ConditionPathExists"]) {
+		add(a, a.Value)
+	}
+	for _, a := range slices.Concat(d["ExecCondition"], d["ExecStartPre"], d["ExecStartPost"]) {
+		if words, _ := unitfile.Words(strings.TrimLeft(a.Value, "@:+!")); len(words) > 0 {
+			add(a, words[0])
+		}
+	}
+	if !d.HasAny("ExecStartPre") { // which may create these
+		for _, a := range slices.Concat(d["ReadWritePaths"], d["ReadOnlyPaths"], d["InaccessiblePaths"]) {
+			add(a, a.words()...)
+		}
+	}
+	add(d.Last("WorkingDirectory"), d.Last("WorkingDirectory").Value)
+	for _, a := range []Directive{d.Last("StandardOutput"), d.Last("StandardError")} {
+		if mode, file, _ := strings.Cut(a.Value, ":"); slices.Contains([]string{"file", "append", "truncate"}, mode) {
+			add(a, path.Dir(file))
+		}
+	}
+	return all
+}
+
+// managedRoots are where systemd creates the directories that a unit asks for.
+var managedRoots = map[string]string{
+	"StateDirectory": "/var/lib/", "LogsDirectory": "/var/log/", "CacheDirectory": "/var/cache/", "RuntimeDirectory": "/run/",
+}
+
+// MayCreate reports whether systemd may create a path for the unit.
+func (d Directives) MayCreate(p string) bool {
+	for key, root := range managedRoots {
+		if d.HasAny(key) && strings.HasPrefix(strings.Replace(p, "/var/run/", "/run/", 1), root) {
+			return true
+		}
+	}
+	return false
+}
+
+// MakesReadOnly returns the directive that keeps the unit from writing to a directory, if any.
+func (d Directives) MakesReadOnly(dir string) (Directive, bool) {
+	writable := []string{"/home", "/root"}
+	for _, a := range slices.Concat(d["ReadWritePaths"], d["ReadWriteDirectories"]) {
+		writable = append(writable, a.words()...)
+	}
+	includesDir := func(p string) bool {
+		return strings.HasPrefix(path.Clean(dir)+"/", strings.TrimSuffix(path.Clean(strings.TrimLeft(p, "-+")), "/")+"/")
+	}
+	protect := d.Last("ProtectSystem")
+	isExempt := !path.IsAbs(dir) || d.MayCreate(dir) || d.HasAny("BindPaths") || slices.ContainsFunc(writable, includesDir)
+	return protect, protect.Value == "strict" && !isExempt
+}
+
+// NamedUser returns the User= that has to exist on the host, if any.
+func (d Directives) NamedUser() (Directive, bool) {
+	user := d.Last("User")
+	name := cmp.Or(user.Value, "root")
+	isNumber := strings.Trim(name, "0123456789") == ""
+	return user, name != "root" && !isNumber && !strings.Contains(name, "%") && !d.HasAny("DynamicUser")
+}

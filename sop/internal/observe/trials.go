@@ -1,0 +1,422 @@
+package observe
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/settings"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// A trial start runs as the unit's user, and has up to three stages. The user opens the member's
+// files. etcd parses the member's settings, and exits at a data directory that cannot exist. etcd
+// serves as a cluster of its own, on Unix sockets in a temporary directory. Only the last stage
+// writes anything.
+
+var (
+	supplementaryGroups = regexp.MustCompile(`(?m)^\s*SupplementaryGroups\s*=(.*)$`)
+	// changesAccess matches the directives with which a service has other files or rights than its user.
+	changesAccess = regexp.MustCompile(`(?m)^\s*((DynamicUser|PermissionsStartOnly)\s*=\s*(yes|true|on|1)|` +
+		`ExecStartPre\s*=\s*[-@:]*[+!]|AmbientCapabilities\s*=.*CAP_DAC|` +
+		`(LoadCredential|SetCredential|ImportCredential|RootDirectory|RootImage|Bind(ReadOnly)?Paths))`)
+)
+
+// unitText returns the unit with its drop-ins.
+func unitText(r *member.Reader) (text string) {
+	unit := r.Facts.Units[r.Layout.Unit]
+	for _, file := range append([]string{unit.Path}, unit.DropIns...) {
+		text += string(r.Facts.Files[file].Content) + "\n"
+	}
+	return text
+}
+
+// accessTrial returns the first stage. It is empty if a trial cannot have the service's rights.
+func accessTrial(r *member.Reader) host.Trial {
+	start, unit := r.Start(), unitText(r)
+	if changesAccess.MatchString(unit) {
+		return host.Trial{}
+	}
+	c, _ := r.Resolve() // settings-readable reports the error
+	t := host.Trial{User: start.User, Group: r.Facts.Units[r.Layout.Unit].Group}
+	for _, line := range supplementaryGroups.FindAllStringSubmatch(unit, -1) {
+		t.Groups = append(t.Groups, strings.Fields(line[1])...)
+	}
+	t.Reads = append(filesReadAtStart(c.Values), c.File)
+	t.Writes = []string{c.Values["data-dir"], c.Values["wal-dir"]}
+	if data := c.Values["data-dir"]; data != "" {
+		t.Writes = append(t.Writes, view.BackendPath(data), path.Dir(view.BackendPath(data)))
+		if c.Values["wal-dir"] == "" {
+			t.Writes = append(t.Writes, path.Join(data, "member/wal"))
+		}
+	}
+	t.Writes = append(t.Writes, logFiles(c.Values)...)
+	t.Reads, t.Writes = pathsFrom(start.Dir, t.Reads), pathsFrom(start.Dir, t.Writes)
+	return t
+}
+
+// pathsFrom resolves paths from a working directory, and drops empty and repeated ones.
+func pathsFrom(dir string, paths []string) (all []string) {
+	for _, p := range paths {
+		if p != "" && !path.IsAbs(p) {
+			p = path.Join("/", dir, p)
+		}
+		if p != "" {
+			all = append(all, p)
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+func servesClientsWithTLS(values settings.Values) bool {
+	return view.ContainsAny(values["listen-client-urls"], "https://", "unixs:")
+}
+
+// filesReadAtStart returns the files that etcd opens because of some settings.
+func filesReadAtStart(values settings.Values) (files []string) {
+	for name, value := range values {
+		k := settings.Lookup(name)
+		forClients := k.Type == settings.File && !strings.HasPrefix(name, "peer-")
+		if k.Class != settings.FirstStart && (!forClients || servesClientsWithTLS(values)) {
+			files = append(files, k.Files(value)...)
+		}
+	}
+	return files
+}
+
+// versionTrial is parsingTrial for a version of etcd that is installed, or kept beside that one.
+func versionTrial(r *member.Reader, version string) (host.Trial, bool) {
+	if at := VersionedPath(r.Layout.Binary, version); r.Facts.Programs[at].Version == version {
+		return parsingTrial(r, at)
+	}
+	t, possible := parsingTrial(r, r.Layout.Binary)
+	return t, possible && r.Facts.Etcd.Version == version
+}
+
+// parsingTrial returns the first two stages. It has only etcd's variables, since others may be secrets.
+func parsingTrial(r *member.Reader, program string) (t host.Trial, possible bool) {
+	conf := r.Facts.Files[r.Layout.Conf]
+	if !conf.Exists || conf.Problem != "" {
+		return t, false
+	}
+	t = accessTrial(r)
+	t.Program = program
+	start := r.Start()
+	var variables []byte
+	for _, e := range start.Env {
+		key, isSetting := settings.OfVariable(e.Name)
+		if isSetting && key != "config-file" && key != "discovery-password" || e.Name == unsupportedArch {
+			variables = config.SetVariable(variables, e.Name, e.Value)
+		}
+	}
+	if flags := settings.Flags(start.Args); start.Binary != "" {
+		delete(flags, "config-file")
+		for _, name := range slices.Sorted(maps.Keys(flags)) {
+			t.Args = append(t.Args, config.RehearsedOptions([]string{"--" + name + "=" + flags[name]})...)
+		}
+	}
+	var err error
+	if r.Layout.Form == config.YAML {
+		t.Env = config.Variables(variables)
+		t.Config, _, err = config.Rehearsed(config.YAML, conf.Content)
+	} else {
+		_, t.Env, err = config.Rehearsed(config.Env, variables)
+	}
+	return t, err == nil
+}
+
+// unsupportedArch is the variable without which etcd 3.5 exits on some processors.
+const unsupportedArch = "ETCD_UNSUPPORTED_ARCH"
+
+// servingTrial returns the last stage. It has the member's TLS files and shared settings, and none of
+// its addresses, directories, logs and tuning. The second stage has checked those that it replaces.
+func servingTrial(r *member.Reader, program string) (t host.Trial, possible bool) {
+	c, _ := r.Resolve() // the caller has checked that
+	t = accessTrial(r)
+	t.Program, t.Serve = program, true
+	const peer = "unix://localhost:2"
+	client := "unix://localhost:1"
+	if servesClientsWithTLS(c.Values) {
+		client = "unixs://localhost:1"
+	}
+	values := settings.Values{}
+	for name, value := range c.Values {
+		k := settings.Lookup(name)
+		kept := k.Class == settings.ClusterWide || k.Class == settings.PerMember && k.Type == settings.File
+		if kept && !k.MayDiffer() && k.Type != settings.URLs && k.Variable() != "" {
+			values[name] = value
+		}
+	}
+	maps.Copy(values, settings.Values{
+		"name": "trial", "data-dir": "data", "force-new-cluster": "true", "unsafe-no-fsync": "true",
+		"listen-client-urls": client, "advertise-client-urls": client,
+		"listen-peer-urls": peer, "initial-advertise-peer-urls": peer, "initial-cluster": "trial=" + peer,
+		"heartbeat-interval": "10", "election-timeout": "100",
+	})
+	for _, name := range values.Names() {
+		t.Env = append(t.Env, settings.Lookup(name).Variable()+"="+values[name])
+	}
+	for _, e := range r.Start().Env {
+		if e.Name == unsupportedArch {
+			t.Env = append(t.Env, e.Name+"="+e.Value)
+		}
+	}
+	isRelative := func(file string) bool { return !path.IsAbs(file) }
+	return t, t.User != "" && !slices.ContainsFunc(filesReadAtStart(c.Values), isRelative)
+}
+
+// A NextStart is a start of etcd that is to be tried.
+type NextStart struct {
+	Files            *member.Reader // as they will be
+	Program, Version string         // of the binary
+	Serve            bool           // include the last stage
+	WithData         bool           // in it, start on a copy of the member's data
+}
+
+// A StartFault says at what a trial start has failed.
+type StartFault int
+
+// The faults.
+const (
+	NoFault StartFault = iota
+	FaultAccess
+	FaultPrerequisite
+	FaultSettings
+	FaultServing // without the member's data
+	FaultData
+)
+
+// A TrialResult is the outcome of a trial start.
+type TrialResult struct {
+	Fault     StartFault
+	Found     string // describes the Fault, with etcd's own reason
+	Unchecked string // why a stage has no result
+}
+
+// TryAccess runs the first stage, and looks up the prerequisites of a start. That is enough for a
+// member that has started with the same files.
+func (s *Site) TryAccess(ctx context.Context, v view.View, r *member.Reader) (TrialResult, error) {
+	result, _, err := s.TryAccessAndVersion(ctx, v, r, "")
+	return result, err
+}
+
+// TryAccessAndVersion is TryAccess, and asks for the version of a program in the same round trip.
+func (s *Site) TryAccessAndVersion(ctx context.Context, v view.View, r *member.Reader, program string) (TrialResult, string, error) {
+	needs, t := prerequisitesOf(r), accessTrial(r)
+	q := needs.question()
+	q.Etcd = program
+	if t.User != "" && t.User != "root" {
+		q.Trials = []host.Trial{t}
+	}
+	var facts host.Facts
+	var err error
+	if program != "" || len(q.Trials)+len(q.Sums)+len(q.Users) > 0 {
+		if facts, err = s.QueryHost(ctx, v, r.Host, q); err != nil {
+			return TrialResult{}, "", err
+		}
+	}
+	version := facts.Etcd.Version
+	if unknown := needs.unknownUser(facts); unknown != "" {
+		return TrialResult{Fault: FaultPrerequisite, Found: unknown}, version, nil
+	}
+	if denial := denialIn(facts); denial != "" {
+		return TrialResult{Fault: FaultAccess, Found: denial}, version, nil
+	}
+	if obstacle := needs.obstacle(facts); obstacle != "" {
+		return TrialResult{Fault: FaultPrerequisite, Found: obstacle}, version, nil
+	}
+	if t.Reads, t.Writes = nil, needs.dirsOfNewLogs(facts); len(t.Writes) > 0 && len(q.Trials) > 0 {
+		facts, err = s.QueryHost(ctx, v, r.Host, host.Question{Trials: []host.Trial{t}})
+		if denial := denialIn(facts); denial != "" {
+			return TrialResult{Fault: FaultPrerequisite, Found: "etcd cannot create the file in log-outputs: " + denial}, version, nil
+		}
+	}
+	return TrialResult{}, version, err
+}
+
+// denialIn says which file the user of a trial may not use, or returns "".
+func denialIn(facts host.Facts) string {
+	if len(facts.Trials) == 0 || facts.Trials[0].Status != host.TrialDenied {
+		return ""
+	}
+	return lastOutputLine(facts.Trials[0].Said)
+}
+
+// TryStart makes a trial start on a host. It leaves the prerequisites to TryAccess. The error is that of
+// the host, and not of etcd.
+func (s *Site) TryStart(ctx context.Context, v view.View, n NextStart) (TrialResult, error) {
+	result, err := s.runStages(ctx, v, n)
+	if err != nil || result.Fault != NoFault {
+		return result, err
+	}
+	taken, err := s.findPortInUse(ctx, v, n.Files)
+	return cmp.Or(taken, result), err
+}
+
+func (s *Site) runStages(ctx context.Context, v view.View, n NextStart) (TrialResult, error) {
+	name := n.Files.Host
+	t, possible := parsingTrial(n.Files, n.Program)
+	if !possible {
+		return TrialResult{Unchecked: n.Files.Layout.Conf + " cannot be read"}, nil
+	}
+	tried, err := s.runTrial(ctx, v, name, t)
+	if result := parsingResult(n.Version, tried); err != nil || result != (TrialResult{}) {
+		return result, err
+	}
+	if !n.Serve { // etcd opens most files only after its data directory
+		return s.findMissingFile(ctx, v, name, t.Reads)
+	}
+	if t, possible = servingTrial(n.Files, n.Program); !possible {
+		return TrialResult{Unchecked: "only the unit itself can open the member's files as etcd does"}, nil
+	}
+	if !n.WithData {
+		return s.tryServing(ctx, v, n, t)
+	}
+	in, withData := view.InstallationOn(v, name), t
+	withData.DataDir, withData.WALDir = cmp.Or(in.NextDataDir, in.DataDir), in.NextWALDir
+	first, err := s.tryServing(ctx, v, n, withData)
+	if err != nil || first == (TrialResult{}) {
+		return first, err
+	}
+	if empty, err := s.tryServing(ctx, v, n, t); err != nil || empty.Fault != NoFault {
+		return empty, err
+	}
+	if first.Fault == NoFault && !strings.HasPrefix(first.Unchecked, damagedCopy) {
+		return first, nil
+	}
+	return s.tryServing(ctx, v, n, withData) // the member writes while its data is copied
+}
+
+func (s *Site) findMissingFile(ctx context.Context, v view.View, name string, files []string) (TrialResult, error) {
+	in := view.InstallationOn(v, name)
+	// These have their own diagnoses and repairs.
+	files = slices.DeleteFunc(files, func(file string) bool { return file == in.CA || file == in.Cert || file == in.Key })
+	facts, err := s.QueryHost(ctx, v, name, host.Question{Sums: files})
+	for _, file := range files {
+		if _, exists := facts.Sums[file]; err == nil && !exists {
+			return TrialResult{Fault: FaultServing, Found: "the settings name " + file + ", which does not exist"}, nil
+		}
+	}
+	return TrialResult{}, err
+}
+
+func (s *Site) runTrial(ctx context.Context, v view.View, name string, t host.Trial) (host.Tried, error) {
+	h, err := s.HostConn(v.Spec(name))
+	if err != nil {
+		return host.Tried{}, err
+	}
+	timeout := s.Deadlines[plan.Inspecting]
+	if t.Serve {
+		timeout = s.Deadlines[plan.Starting] + host.TrialServeTimeout
+	}
+	ctx, stop := context.WithTimeout(ctx, timeout)
+	defer stop()
+	facts, err := h.Look(ctx, host.Question{Trials: []host.Trial{t}})
+	if len(facts.Trials) == 0 {
+		return host.Tried{}, cmp.Or(err, fmt.Errorf("%s has not run the trial start", name))
+	}
+	return facts.Trials[0], err
+}
+
+// exitedByItself reports whether a status is that of an error or a panic in etcd, or of a binary that
+// cannot be executed on this host. Other statuses say nothing about the next start.
+func exitedByItself(t host.Tried) bool {
+	const sigill, sigabrt, sigbus, sigsegv = 132, 134, 135, 139
+	return slices.Contains([]int{1, 2, 126, 127, sigill, sigabrt, sigbus, sigsegv}, t.Status)
+}
+
+func unfinished(t host.Tried) TrialResult {
+	if t.Status == host.TrialImpossible {
+		return TrialResult{Unchecked: lastOutputLine(t.Said)}
+	}
+	return TrialResult{Unchecked: fmt.Sprintf("the trial start did not finish (exit status %d)", t.Status)}
+}
+
+func parsingResult(version string, t host.Tried) TrialResult {
+	switch {
+	case t.Status == host.TrialDenied:
+		return TrialResult{Fault: FaultAccess, Found: lastOutputLine(t.Said)}
+	case strings.Contains(t.Said, config.Nowhere) && strings.Contains(t.Said, "data directory"):
+		return TrialResult{}
+	case !exitedByItself(t):
+		return unfinished(t)
+	}
+	found := fmt.Sprintf("etcd %s rejects the host's configuration: exit status %d, %q", version, t.Status, exitReason(t).Line)
+	return TrialResult{Fault: FaultSettings, Found: found}
+}
+
+const damagedCopy = "the trial start cannot read a copy of the member's data: "
+
+func (s *Site) tryServing(ctx context.Context, v view.View, n NextStart, t host.Trial) (TrialResult, error) {
+	tried, err := s.runTrial(ctx, v, n.Files.Host, t)
+	crash := exitReason(tried)
+	switch {
+	case err != nil || tried.Status == 0:
+		return TrialResult{}, err
+	case !exitedByItself(tried):
+		return unfinished(tried), nil
+	case crash.Kind == view.CrashDiskFull:
+		return TrialResult{Unchecked: "the trial start failed on its temporary files: " + crash.Line}, nil
+	case crash.Kind == view.CrashDamaged:
+		return TrialResult{Unchecked: damagedCopy + crash.Line}, nil
+	case t.DataDir != "":
+		found := fmt.Sprintf("etcd %s does not start on a copy of the member's data: %q", n.Version, crash.Line)
+		return TrialResult{Fault: FaultData, Found: found}, nil
+	}
+	found := fmt.Sprintf("etcd %s does not start with the member's files: %q", n.Version, crash.Line)
+	return TrialResult{Fault: FaultServing, Found: found}, nil
+}
+
+// exitReason returns etcd's fatal line, or else the last line before its usage.
+func exitReason(t host.Tried) view.Crash {
+	said, _, _ := strings.Cut(t.Said, "\nUsage:")
+	crash := view.CrashFromLog(host.Unit{Active: "failed"}, said)
+	crash.Line = cmp.Or(crash.Line, lastOutputLine(said))
+	return crash
+}
+
+// lastOutputLine returns the last non-blank line of a program's output.
+func lastOutputLine(said string) string {
+	lines := strings.Split(strings.TrimSpace(said), "\n")
+	return strings.TrimSpace(lines[len(lines)-1])
+}
+
+// TrialRefusal judges the first two stages of a trial start. It returns nil only if etcd got as far as the
+// data directory.
+func TrialRefusal(name, version string, t host.Tried) error {
+	result := parsingResult(version, t)
+	if result.Unchecked != "" {
+		result.Found = fmt.Sprintf("it is not known whether etcd %s accepts the host's configuration: %s", version, result.Unchecked)
+	}
+	return result.Refusal(name)
+}
+
+// Refusal returns the refusal for the member on a host, or nil if nothing was found.
+func (t TrialResult) Refusal(name string) error {
+	if t.Found == "" {
+		return nil
+	}
+	r := &plan.Refusal{Host: name, Found: t.Found, Needed: "a configuration that etcd starts with",
+		Hint: "correct that on " + name + ", then run the same command again; the member is still running"}
+	switch t.Fault {
+	case FaultAccess:
+		r.Needed = "files that the unit's user can open"
+	case FaultData:
+		r.Needed, r.Hint = "data that this version of etcd starts with", "see etcd's upgrade guide; the member is still running"
+		if strings.Contains(t.Found, "v2") {
+			r.Hint = "move every client to the v3 API and delete the v2 keys, which needs enable-v2; then let every member " +
+				"write a raft snapshot, by running for a while with a low snapshot-count; the member is still running"
+		}
+	}
+	return r
+}
