@@ -191,7 +191,8 @@ func TestUnreachable(t *testing.T) {
 			t.Cleanup(func() { require.NoError(t, os.Chmod(r.key, 0o600)) })
 		}, nil, "UNPROTECTED PRIVATE KEY", "chmod 600"},
 		{"option of no ssh", "root", nil, argument("-o NoSuchOption=yes"), "Bad configuration option", "by hand: ssh "},
-		{"jump host gone", "root", nil, argument(fmt.Sprintf("-o ProxyCommand='nc -z 127.0.0.1 %d'", freePort(t))), "closed", "by hand"},
+		// The proxy reads ssh's greeting before it exits. Otherwise ssh may report a broken pipe.
+		{"jump host gone", "root", nil, argument("-o ProxyCommand='sed -n q'"), "closed", "by hand"},
 		{"sudo wants a password", "plain", needSudo, nil, "a password is required", "NOPASSWD"},
 		{"no such user to become", "dba", needSudo, func(h *inventory.Host) { h.BecomeUser = "mallory" }, "unknown user", "by hand"},
 		{"sudo is not there", "dba", func(*testing.T) { r.shell("rm -f /usr/bin/sudo") }, nil, "sudo: not found", "install sudo there"},
