@@ -116,6 +116,7 @@ type Question struct {
 	// Callers are TCP ports whose connected clients to report.
 	Callers []int    `json:",omitempty"`
 	Users   []string `json:",omitempty"` // users whose existence to check
+	Groups  []string `json:",omitempty"` // groups whose existence to check
 	Etcd    string   `json:",omitempty"` // path of the etcd binary whose version to report, usually /usr/bin/etcd
 	Dial    []string `json:",omitempty"` // "address:port" pairs to dial over TCP from the host
 	// Programs are paths of programs whose version to report, as --version prints it.
@@ -226,6 +227,8 @@ type Facts struct {
 	Users   map[string]bool   `json:",omitempty"`
 	Dials   map[string]string `json:",omitempty"` // "" on success, otherwise the error text
 	Etcd    Binary            `json:",omitzero"`
+	// MissingGroups are those of Question.Groups that are known not to exist.
+	MissingGroups []string `json:",omitempty"`
 
 	Programs   map[string]Binary   `json:",omitempty"` // absent if the program is missing
 	Offers     []string            `json:",omitempty"` // versions of Package, in the package manager's format

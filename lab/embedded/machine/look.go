@@ -72,6 +72,11 @@ func (m *Machine) Look(ctx context.Context, q host.Question) (host.Facts, error)
 			_, facts.Users[user] = m.root.account(passwdFile, user)
 		}
 	}
+	for _, group := range q.Groups {
+		if _, exists := m.root.account(groupFile, group); !exists {
+			facts.MissingGroups = append(facts.MissingGroups, group)
+		}
+	}
 	if q.Etcd != "" {
 		facts.Etcd = m.binary(ctx, q.Etcd)
 	}

@@ -300,6 +300,11 @@ user() { # NUMBER NAME OWNER-FIELD: a user who owns a file exists
 	{ in_stats "$3" || id -u -- "$2" >/dev/null 2>&1; } && result user "$1" there
 }
 
+group() { # NUMBER NAME: getent has status 2 for an unknown name
+	getent group -- "$2" >/dev/null 2>&1
+	[ $? != 2 ] || result group "$1" missing
+}
+
 listeners() { # ports as in /proc/net/tcp: "094B|094C"
 	found=$(grep -hE ": [0-9A-F]+:($1) [0-9A-F:]+ 0A " /proc/net/tcp /proc/net/tcp6 2>/dev/null)
 	[ "$found" ] || return 0

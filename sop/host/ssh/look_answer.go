@@ -221,6 +221,12 @@ func (a *reading) line(l string, content []byte) error {
 			a.facts.Users[name] = true
 		}
 		return err
+	case "group":
+		name, err := asked(a.q.Groups, i)
+		if err == nil {
+			a.facts.MissingGroups = append(a.facts.MissingGroups, name)
+		}
+		return err
 	case "listeners":
 		return a.listeners(string(content))
 	case "holder":

@@ -105,6 +105,9 @@ func (s *script) askFiles(q host.Question, known cache) {
 	for i, u := range q.Users {
 		s.call("user", strconv.Itoa(i), u, ownerField(u))
 	}
+	for i, g := range q.Groups {
+		s.call("group", strconv.Itoa(i), g)
+	}
 	for i, g := range q.Globs {
 		if path.IsAbs(g) { // a relative pattern matches nothing
 			*s = append(*s, "glob "+strconv.Itoa(i)+" "+globbed(g))

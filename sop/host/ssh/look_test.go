@@ -213,6 +213,7 @@ func TestPortsUsersProgramsNames(t *testing.T) {
 		free := freePort(t)
 		q := host.Question{
 			Ports: []int{free, r.port}, Callers: []int{free, r.port}, Users: []string{"etcd", "root", "mallory"}, Etcd: "/usr/bin/etcd",
+			Groups:   []string{"root", "etdc"},
 			Programs: []string{"/usr/bin/etcdctl", "/usr/bin/patroni", "/usr/bin/mute", "/usr/bin/weak", "/usr/bin/nothing", "/usr/bin"},
 			Globs:    []string{"/pg/conf/a-*.yml", "/pg/*/a-?.yml", "/pg/conf/a[1].yml", "/pg/conf/.a*", "/pg/conf/a[*.yml", "/pg/conf/b*", "conf/*"},
 		}
@@ -221,6 +222,7 @@ func TestPortsUsersProgramsNames(t *testing.T) {
 		require.NotEmpty(t, facts.Callers[r.port], "who asks is connected")
 		require.Empty(t, facts.Callers[free])
 		require.Equal(t, map[string]bool{"etcd": true, "root": true, "mallory": false}, facts.Users)
+		require.Equal(t, []string{"etdc"}, facts.MissingGroups)
 		require.Equal(t, host.Binary{Path: "/usr/bin/etcd", Version: "3.7.3"}, facts.Etcd)
 		require.Equal(t, map[string]host.Binary{
 			"/usr/bin/etcdctl": {Path: "/usr/bin/etcdctl", Version: "3.7.3"},

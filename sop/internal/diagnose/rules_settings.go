@@ -88,7 +88,7 @@ func unreadableConfigurations(v view.View) []advice.Finding {
 
 func rejectedConfigurations(v view.View) (all []advice.Finding) {
 	for _, h := range v.Wanted.Hosts {
-		if c := view.RestartCheckOf(v, h.Name); c.AccessDenied {
+		if c := view.RestartCheckOf(v, h.Name); c.Fault == view.FaultAccess {
 			all = append(all, advice.Finding{Host: h.Name, Message: "the member on " + h.Name + " would not start again: " + c.SettingsError,
 				Manual: "Do not restart it. Correct the owner or the mode first. etcd also needs its certificate and key for each new connection."})
 		} else if why := c.SettingsError; why != "" {

@@ -99,7 +99,7 @@ func (r *Runner) tryStart(ctx context.Context, p plan.Procedure, v view.View, ne
 	running := view.ReportOn(v, name).Version
 	isNew := running != "" && next.Version != running
 	hasChanged := isNew || r.changes.state(name) != changeNone || hasNewerFiles(v, name)
-	if hasChanged && result.Fault == observe.FaultPrerequisite { // a waiver for it does not cover the trial
+	if hasChanged && result.Fault == view.FaultPrerequisite { // a waiver for it does not cover the trial
 		if err := r.refuseStart(ctx, p, v, name, startSafeguard(result.Fault, isNew), result); err != nil {
 			return false, err
 		}
@@ -113,7 +113,7 @@ func (r *Runner) tryStart(ctx context.Context, p plan.Procedure, v view.View, ne
 	switch {
 	case err != nil:
 		return false, err
-	case result.Fault != observe.NoFault:
+	case result.Fault != view.NoFault:
 		if err := r.refuseStart(ctx, p, v, name, startSafeguard(result.Fault, isNew), result); err != nil {
 			return false, err
 		}
@@ -138,11 +138,11 @@ func hasNewerFiles(v view.View, name string) bool {
 }
 
 // startSafeguard returns the safeguard in whose name a run stops when a trial start fails.
-func startSafeguard(fault observe.StartFault, newBinary bool) plan.Safeguard {
+func startSafeguard(fault view.StartFault, newBinary bool) plan.Safeguard {
 	switch {
-	case fault == observe.FaultData:
+	case fault == view.FaultData:
 		return plan.Waivable(plan.Safeguard{Name: "takes-data", Show: "etcdutl check v2store --data-dir DIR"})
-	case fault == observe.FaultSettings && newBinary:
+	case fault == view.FaultSettings && newBinary:
 		return plan.Safeguard{Name: "takes-configuration", Show: "systemctl cat etcd"}
 	}
 	return plan.Waivable(plan.Safeguard{Name: "settings-readable", Show: "systemctl cat etcd"})

@@ -542,6 +542,11 @@ func (h *Host) Look(ctx context.Context, q host.Question) (host.Facts, error) {
 	for _, u := range q.Users {
 		f.Users[u] = m.Users[u]
 	}
+	for _, g := range q.Groups {
+		if !m.Users[g] { // each user has a group of the same name
+			f.MissingGroups = append(f.MissingGroups, g)
+		}
+	}
 	for _, d := range q.Dial {
 		f.Dials[d] = m.dial(d)
 	}

@@ -42,11 +42,11 @@ func accessSafeguards(pl plan.Plan, v view.View, name string) []plan.Safeguard {
 		addsUnitOrProgram := plan.TraitsOfAction(s.Act).InstallsPrograms || s.ID == plan.StepUnmaskUnit
 		return (installs || renews || writes || makesDir || addsUnitOrProgram) && plan.HostOfAct(s.Act) == name && s.Until(v) != nil
 	}
-	if !tried.AccessDenied && !tried.LacksPrerequisite || slices.ContainsFunc(pl.Steps(), mayRepair) {
+	if tried.Fault != view.FaultAccess && tried.Fault != view.FaultPrerequisite || slices.ContainsFunc(pl.Steps(), mayRepair) {
 		return nil
 	}
 	show, needed, fault := "namei -l FILE", "files that the unit's user can open", "the owner or the mode"
-	if tried.LacksPrerequisite {
+	if tried.Fault == view.FaultPrerequisite {
 		show, needed, fault = "systemctl cat etcd", "a unit that systemd can start", "that on "+name
 	}
 	return []plan.Safeguard{plan.Waivable(plan.Safeguard{Name: "settings-readable", Show: show,

@@ -39,7 +39,9 @@ func ClientCertificateProblem(v view.View) string {
 	}
 	hasData := slices.ContainsFunc(view.MemberStates(v), func(s view.MemberState) bool { return s.Data != view.DataMissing })
 	lacksCA := slices.ContainsFunc(guard.ReachableHostNames(v), func(h string) bool { return view.TrustProblem(v, h) != nil })
-	lacksAccess := slices.ContainsFunc(guard.ReachableHostNames(v), func(h string) bool { return view.RestartCheckOf(v, h).AccessDenied })
+	lacksAccess := slices.ContainsFunc(guard.ReachableHostNames(v), func(h string) bool {
+		return view.RestartCheckOf(v, h).Fault == view.FaultAccess
+	})
 	if !hasData || lacksCA || lacksAccess {
 		return ""
 	}

@@ -1,7 +1,6 @@
 package member
 
 import (
-	"cmp"
 	"path"
 	"slices"
 	"strings"
@@ -163,10 +162,43 @@ func (d Directives) MakesReadOnly(dir string) (Directive, bool) {
 	return protect, protect.Value == "strict" && !isExempt
 }
 
-// NamedUser returns the User= that has to exist on the host, if any.
-func (d Directives) NamedUser() (Directive, bool) {
-	user := d.Last("User")
-	name := cmp.Or(user.Value, "root")
-	isNumber := strings.Trim(name, "0123456789") == ""
-	return user, name != "root" && !isNumber && !strings.Contains(name, "%") && !d.HasAny("DynamicUser")
+// namedAccounts returns one Directive for each user or group in some assignments. It leaves out
+// those that need no entry on the host.
+func (d Directives) namedAccounts(assignments ...Directive) (all []Directive) {
+	for _, a := range assignments {
+		for _, name := range a.words() {
+			isNumber := strings.Trim(name, "0123456789") == ""
+			if name != "root" && !isNumber && !strings.Contains(name, "%") && !d.HasAny("DynamicUser") {
+				all = append(all, Directive{a.Key, name, a.File})
+			}
+		}
+	}
+	return all
+}
+
+// RequiredUsers returns the User= that has to exist on the host, if any.
+func (d Directives) RequiredUsers() []Directive { return d.namedAccounts(d.Last("User")) }
+
+// RequiredGroups returns one Directive for each group that has to exist on the host.
+func (d Directives) RequiredGroups() []Directive {
+	return d.namedAccounts(append([]Directive{d.Last("Group")}, d["SupplementaryGroups"]...)...)
+}
+
+// SupplementaryGroups returns the groups that the service has besides those of its user.
+func (d Directives) SupplementaryGroups() (names []string) {
+	for _, a := range d["SupplementaryGroups"] {
+		names = append(names, a.words()...)
+	}
+	return names
+}
+
+// ChangesAccess reports whether the service has other files or rights than its user.
+func (d Directives) ChangesAccess() bool {
+	isOn := func(key string) bool { return slices.Contains([]string{"yes", "true", "on", "1"}, d.Last(key).Value) }
+	isPrivileged := func(a Directive) bool { return strings.IndexAny(strings.TrimLeft(a.Value, "-@:"), "+!") == 0 }
+	ignoresModes := func(a Directive) bool { return strings.Contains(a.Value, "CAP_DAC") }
+	return isOn("DynamicUser") || isOn("PermissionsStartOnly") ||
+		slices.ContainsFunc(d["ExecStartPre"], isPrivileged) || slices.ContainsFunc(d["AmbientCapabilities"], ignoresModes) ||
+		d.HasAny("LoadCredential", "LoadCredentialEncrypted", "SetCredential", "SetCredentialEncrypted", "ImportCredential",
+			"RootDirectory", "RootImage", "BindPaths", "BindReadOnlyPaths")
 }

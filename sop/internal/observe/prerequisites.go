@@ -22,6 +22,7 @@ type prerequisites struct {
 	// defect is what the unit's files alone show to be wrong, if anything.
 	defect string
 	paths  []member.Prerequisite // that are not known to exist
+	groups []member.Directive    // likewise
 	logs   []string              // that etcd creates itself
 	// makesLogDir is set if etcd also creates the directory of a log.
 	makesLogDir bool
@@ -33,6 +34,9 @@ func prerequisitesOf(r *member.Reader) (p prerequisites) {
 	p.paths = slices.DeleteFunc(p.unit.Prerequisites(), func(needed member.Prerequisite) bool {
 		hasOwnRule := needed.Path == r.Layout.Conf || needed.Path == path.Clean(c.Values["data-dir"])
 		return hasOwnRule || r.Facts.Files[needed.Path].Exists || r.Facts.Dirs[needed.Path].Exists
+	})
+	p.groups = slices.DeleteFunc(p.unit.RequiredGroups(), func(group member.Directive) bool {
+		return group.Value == r.Facts.Dirs[path.Clean(c.Values["data-dir"])].Group
 	})
 	if p.unit != nil && !p.unit.HasAny("ExecStartPre", "RootDirectory", "RootImage", "BindPaths") {
 		p.logs = slices.DeleteFunc(logFiles(c.Values), func(log string) bool {
@@ -63,18 +67,28 @@ func (p prerequisites) question() (q host.Question) {
 	for _, log := range p.logs {
 		q.Sums, q.Globs = append(q.Sums, path.Dir(log)), append(q.Globs, log)
 	}
-	if user, named := p.unit.NamedUser(); named {
-		q.Users = []string{user.Value}
+	for _, user := range p.unit.RequiredUsers() {
+		q.Users = append(q.Users, user.Value)
+	}
+	for _, group := range p.groups {
+		q.Groups = append(q.Groups, group.Value)
 	}
 	slices.Sort(q.Sums)
 	q.Sums = slices.Compact(q.Sums)
 	return q
 }
 
-// unknownUser describes a user that the answer to the question lacks, or returns "".
-func (p prerequisites) unknownUser(answer host.Facts) string {
-	if user, named := p.unit.NamedUser(); named && !answer.Users[user.Value] {
-		return fmt.Sprintf("%s names %s, and the host has no such user", user, user.Value)
+// unknownAccount describes a user or a group that the answer to the question lacks, or returns "".
+func (p prerequisites) unknownAccount(answer host.Facts) string {
+	for _, user := range p.unit.RequiredUsers() {
+		if !answer.Users[user.Value] {
+			return fmt.Sprintf("%s names %s, and the host has no such user", user, user.Value)
+		}
+	}
+	for _, group := range p.groups {
+		if slices.Contains(answer.MissingGroups, group.Value) {
+			return fmt.Sprintf("%s names %s, and the host has no such group", group, group.Value)
+		}
 	}
 	return ""
 }
@@ -127,7 +141,7 @@ func (s *Site) findPortInUse(ctx context.Context, v view.View, r *member.Reader)
 		holder := facts.Ports[a.Port]
 		mayBeMember := holder == host.UnknownListener || strings.Contains(holder, "etcd") || strings.HasPrefix(path.Base(r.Layout.Binary), holder)
 		if holder != "" && !mayBeMember && (a.IsWildcard() || facts.Dials[a.String()] == "") {
-			return TrialResult{Fault: FaultServing, Found: fmt.Sprintf("%s has %s, and %s listens on that port", a.Key, a.URL, holder)}, nil
+			return TrialResult{Fault: view.FaultServing, Found: fmt.Sprintf("%s has %s, and %s listens on that port", a.Key, a.URL, holder)}, nil
 		}
 	}
 	return TrialResult{}, err

@@ -32,8 +32,8 @@ func (s *Site) CheckRestarts(ctx context.Context, v view.View, thorough []string
 			if m.Alive {
 				s.verifyWAL(ctx, v, m.Host, slices.Contains(thorough, m.Host), &c)
 				s.trySettings(ctx, v, m, &c)
-			} else if result, _ := s.TryAccess(ctx, v, view.SettingsReaderOn(v, m.Host)); result.Fault == FaultAccess {
-				c.SettingsError, c.AccessDenied = result.Found, true
+			} else if result, _ := s.TryAccess(ctx, v, view.SettingsReaderOn(v, m.Host)); result.Fault == view.FaultAccess {
+				c.Fault, c.SettingsError = result.Fault, result.Found
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -87,7 +87,7 @@ func (s *Site) trySettings(ctx context.Context, v view.View, m view.MemberState,
 		return
 	}
 	if err := cmp.Or(guard.CheckListenersOpen(v, m.Host, in.Next), guard.CheckPeersAllowed(v, m.Host, in.Next)); err != nil {
-		c.SettingsError, c.Settings = plan.DescribeFound(err), in.Next.Values
+		c.Fault, c.SettingsError, c.Settings = view.FaultSettings, plan.DescribeFound(err), in.Next.Values
 		return
 	}
 	proven := !view.ChangedSinceStart(v, m.Host, in.Conf) && !m.Unit.Stale && installed == m.Report.Version &&
@@ -95,18 +95,18 @@ func (s *Site) trySettings(ctx context.Context, v view.View, m view.MemberState,
 	files := view.SettingsReaderOn(v, m.Host)
 	result, err := s.TryAccess(ctx, v, files)
 	if problem := unusableBinary(v, m); problem != "" {
-		result = TrialResult{Fault: FaultPrerequisite, Found: problem}
+		result = TrialResult{Fault: view.FaultPrerequisite, Found: problem}
 	}
-	if err == nil && result.Fault == NoFault && !proven && installed != "" && s.target == "" { // an upgrade tries the new binary
+	if err == nil && result.Fault == view.NoFault && !proven && installed != "" && s.target == "" { // an upgrade tries the new binary
 		result, err = s.TryStart(ctx, v, NextStart{Files: files, Program: in.Binary, Version: installed})
 	}
 	switch {
 	case err != nil:
 		result.Unchecked = view.FirstLine(err.Error())
-	case result.Fault == FaultPrerequisite:
-		c.SettingsError, c.LacksPrerequisite = result.Found, true
-	case result.Fault != NoFault:
-		c.SettingsError, c.Settings, c.AccessDenied = result.Found, in.Next.Values, result.Fault == FaultAccess
+	case result.Fault == view.FaultPrerequisite:
+		c.Fault, c.SettingsError = result.Fault, result.Found
+	case result.Fault != view.NoFault:
+		c.Fault, c.SettingsError, c.Settings = result.Fault, result.Found, in.Next.Values
 	}
 	if result.Unchecked != "" {
 		c.Unchecked = append(c.Unchecked, "whether etcd on "+m.Host+" starts with its files is not known: "+result.Unchecked)

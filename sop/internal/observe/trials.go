@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -23,34 +22,14 @@ import (
 // serves as a cluster of its own, on Unix sockets in a temporary directory. Only the last stage
 // writes anything.
 
-var (
-	supplementaryGroups = regexp.MustCompile(`(?m)^\s*SupplementaryGroups\s*=(.*)$`)
-	// changesAccess matches the directives with which a service has other files or rights than its user.
-	changesAccess = regexp.MustCompile(`(?m)^\s*((DynamicUser|PermissionsStartOnly)\s*=\s*(yes|true|on|1)|` +
-		`ExecStartPre\s*=\s*[-@:]*[+!]|AmbientCapabilities\s*=.*CAP_DAC|` +
-		`(LoadCredential|SetCredential|ImportCredential|RootDirectory|RootImage|Bind(ReadOnly)?Paths))`)
-)
-
-// unitText returns the unit with its drop-ins.
-func unitText(r *member.Reader) (text string) {
-	unit := r.Facts.Units[r.Layout.Unit]
-	for _, file := range append([]string{unit.Path}, unit.DropIns...) {
-		text += string(r.Facts.Files[file].Content) + "\n"
-	}
-	return text
-}
-
 // accessTrial returns the first stage. It is empty if a trial cannot have the service's rights.
 func accessTrial(r *member.Reader) host.Trial {
-	start, unit := r.Start(), unitText(r)
-	if changesAccess.MatchString(unit) {
+	start, unit := r.Start(), r.Directives()
+	if unit.ChangesAccess() {
 		return host.Trial{}
 	}
 	c, _ := r.Resolve() // settings-readable reports the error
-	t := host.Trial{User: start.User, Group: r.Facts.Units[r.Layout.Unit].Group}
-	for _, line := range supplementaryGroups.FindAllStringSubmatch(unit, -1) {
-		t.Groups = append(t.Groups, strings.Fields(line[1])...)
-	}
+	t := host.Trial{User: start.User, Group: r.Facts.Units[r.Layout.Unit].Group, Groups: unit.SupplementaryGroups()}
 	t.Reads = append(filesReadAtStart(c.Values), c.File)
 	t.Writes = []string{c.Values["data-dir"], c.Values["wal-dir"]}
 	if data := c.Values["data-dir"]; data != "" {
@@ -183,22 +162,9 @@ type NextStart struct {
 	WithData         bool           // in it, start on a copy of the member's data
 }
 
-// A StartFault says at what a trial start has failed.
-type StartFault int
-
-// The faults.
-const (
-	NoFault StartFault = iota
-	FaultAccess
-	FaultPrerequisite
-	FaultSettings
-	FaultServing // without the member's data
-	FaultData
-)
-
 // A TrialResult is the outcome of a trial start.
 type TrialResult struct {
-	Fault     StartFault
+	Fault     view.StartFault
 	Found     string // describes the Fault, with etcd's own reason
 	Unchecked string // why a stage has no result
 }
@@ -220,25 +186,25 @@ func (s *Site) TryAccessAndVersion(ctx context.Context, v view.View, r *member.R
 	}
 	var facts host.Facts
 	var err error
-	if program != "" || len(q.Trials)+len(q.Sums)+len(q.Users) > 0 {
+	if program != "" || len(q.Trials)+len(q.Sums)+len(q.Users)+len(q.Groups) > 0 {
 		if facts, err = s.QueryHost(ctx, v, r.Host, q); err != nil {
 			return TrialResult{}, "", err
 		}
 	}
 	version := facts.Etcd.Version
-	if unknown := needs.unknownUser(facts); unknown != "" {
-		return TrialResult{Fault: FaultPrerequisite, Found: unknown}, version, nil
+	if unknown := needs.unknownAccount(facts); unknown != "" {
+		return TrialResult{Fault: view.FaultPrerequisite, Found: unknown}, version, nil
 	}
 	if denial := denialIn(facts); denial != "" {
-		return TrialResult{Fault: FaultAccess, Found: denial}, version, nil
+		return TrialResult{Fault: view.FaultAccess, Found: denial}, version, nil
 	}
 	if obstacle := needs.obstacle(facts); obstacle != "" {
-		return TrialResult{Fault: FaultPrerequisite, Found: obstacle}, version, nil
+		return TrialResult{Fault: view.FaultPrerequisite, Found: obstacle}, version, nil
 	}
 	if t.Reads, t.Writes = nil, needs.dirsOfNewLogs(facts); len(t.Writes) > 0 && len(q.Trials) > 0 {
 		facts, err = s.QueryHost(ctx, v, r.Host, host.Question{Trials: []host.Trial{t}})
 		if denial := denialIn(facts); denial != "" {
-			return TrialResult{Fault: FaultPrerequisite, Found: "etcd cannot create the file in log-outputs: " + denial}, version, nil
+			return TrialResult{Fault: view.FaultPrerequisite, Found: "etcd cannot create the file in log-outputs: " + denial}, version, nil
 		}
 	}
 	return TrialResult{}, version, err
@@ -256,7 +222,7 @@ func denialIn(facts host.Facts) string {
 // the host, and not of etcd.
 func (s *Site) TryStart(ctx context.Context, v view.View, n NextStart) (TrialResult, error) {
 	result, err := s.runStages(ctx, v, n)
-	if err != nil || result.Fault != NoFault {
+	if err != nil || result.Fault != view.NoFault {
 		return result, err
 	}
 	taken, err := s.findPortInUse(ctx, v, n.Files)
@@ -288,10 +254,10 @@ func (s *Site) runStages(ctx context.Context, v view.View, n NextStart) (TrialRe
 	if err != nil || first == (TrialResult{}) {
 		return first, err
 	}
-	if empty, err := s.tryServing(ctx, v, n, t); err != nil || empty.Fault != NoFault {
+	if empty, err := s.tryServing(ctx, v, n, t); err != nil || empty.Fault != view.NoFault {
 		return empty, err
 	}
-	if first.Fault == NoFault && !strings.HasPrefix(first.Unchecked, damagedCopy) {
+	if first.Fault == view.NoFault && !strings.HasPrefix(first.Unchecked, damagedCopy) {
 		return first, nil
 	}
 	return s.tryServing(ctx, v, n, withData) // the member writes while its data is copied
@@ -304,7 +270,7 @@ func (s *Site) findMissingFile(ctx context.Context, v view.View, name string, fi
 	facts, err := s.QueryHost(ctx, v, name, host.Question{Sums: files})
 	for _, file := range files {
 		if _, exists := facts.Sums[file]; err == nil && !exists {
-			return TrialResult{Fault: FaultServing, Found: "the settings name " + file + ", which does not exist"}, nil
+			return TrialResult{Fault: view.FaultServing, Found: "the settings name " + file + ", which does not exist"}, nil
 		}
 	}
 	return TrialResult{}, err
@@ -345,14 +311,14 @@ func unfinished(t host.Tried) TrialResult {
 func parsingResult(version string, t host.Tried) TrialResult {
 	switch {
 	case t.Status == host.TrialDenied:
-		return TrialResult{Fault: FaultAccess, Found: lastOutputLine(t.Said)}
+		return TrialResult{Fault: view.FaultAccess, Found: lastOutputLine(t.Said)}
 	case strings.Contains(t.Said, config.Nowhere) && strings.Contains(t.Said, "data directory"):
 		return TrialResult{}
 	case !exitedByItself(t):
 		return unfinished(t)
 	}
 	found := fmt.Sprintf("etcd %s rejects the host's configuration: exit status %d, %q", version, t.Status, exitReason(t).Line)
-	return TrialResult{Fault: FaultSettings, Found: found}
+	return TrialResult{Fault: view.FaultSettings, Found: found}
 }
 
 const damagedCopy = "the trial start cannot read a copy of the member's data: "
@@ -371,10 +337,10 @@ func (s *Site) tryServing(ctx context.Context, v view.View, n NextStart, t host.
 		return TrialResult{Unchecked: damagedCopy + crash.Line}, nil
 	case t.DataDir != "":
 		found := fmt.Sprintf("etcd %s does not start on a copy of the member's data: %q", n.Version, crash.Line)
-		return TrialResult{Fault: FaultData, Found: found}, nil
+		return TrialResult{Fault: view.FaultData, Found: found}, nil
 	}
 	found := fmt.Sprintf("etcd %s does not start with the member's files: %q", n.Version, crash.Line)
-	return TrialResult{Fault: FaultServing, Found: found}, nil
+	return TrialResult{Fault: view.FaultServing, Found: found}, nil
 }
 
 // exitReason returns etcd's fatal line, or else the last line before its usage.
@@ -409,9 +375,9 @@ func (t TrialResult) Refusal(name string) error {
 	r := &plan.Refusal{Host: name, Found: t.Found, Needed: "a configuration that etcd starts with",
 		Hint: "correct that on " + name + ", then run the same command again; the member is still running"}
 	switch t.Fault {
-	case FaultAccess:
+	case view.FaultAccess:
 		r.Needed = "files that the unit's user can open"
-	case FaultData:
+	case view.FaultData:
 		r.Needed, r.Hint = "data that this version of etcd starts with", "see etcd's upgrade guide; the member is still running"
 		if strings.Contains(t.Found, "v2") {
 			r.Hint = "move every client to the v3 API and delete the v2 keys, which needs enable-v2; then let every member " +

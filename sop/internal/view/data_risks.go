@@ -121,20 +121,32 @@ func SpareVoters(v View) int {
 // etcd reads its WAL and its settings only when it starts, so a member can serve for months with a
 // fault that keeps it from starting again.
 
+// A StartFault says at what a trial start has failed.
+type StartFault int
+
+// The faults.
+const (
+	NoFault           StartFault = iota
+	FaultAccess                  // the unit's user may not open a file
+	FaultPrerequisite            // the host lacks something, whatever the settings are
+	FaultSettings                // etcd rejects them
+	FaultServing                 // etcd does not serve, even without the member's data
+	FaultData                    // etcd does not serve with the member's data
+)
+
 // A RestartCheck says what would keep one running etcd process from starting again.
 type RestartCheck struct {
-	Pid               int
-	WALDamage         string
-	SettingsError     string          // what etcd says about the settings, if it rejects them
-	Settings          settings.Values // those that were tried
-	AccessDenied      bool            // SettingsError is about a file that the unit's user may not open
-	LacksPrerequisite bool            // SettingsError is about something that the host lacks, whatever the settings are
-	Unchecked         []string
+	Pid           int
+	WALDamage     string
+	Fault         StartFault
+	SettingsError string          // describes the Fault, with etcd's own reason
+	Settings      settings.Values // those that were tried
+	Unchecked     []string
 }
 
 // RejectsSettings reports whether it is the member's settings that keep it from starting.
 func (c RestartCheck) RejectsSettings() bool {
-	return c.SettingsError != "" && !c.AccessDenied && !c.LacksPrerequisite
+	return c.Fault == FaultSettings || c.Fault == FaultServing
 }
 
 // RestartCheckOf returns the result for the process that runs on a host now.
