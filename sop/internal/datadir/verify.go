@@ -10,8 +10,24 @@ import (
 
 // Verify checks the records in consecutive segments of a running member's WAL. The damage is nil
 // if they are intact, and err says why they could not be read. A record that etcd is writing looks
-// damaged too, so damage counts only if a later call finds the same.
-func Verify(ctx context.Context, fetch Fetch, segments []string) (damage, err error) {
+// damaged too, so damage counts only if it is the same after a call of wait.
+func Verify(ctx context.Context, fetch Fetch, segments []string, wait func() error) (damage, err error) {
+	for range 2 { // such a record is usually complete at the second reading
+		if damage, err = verifyOnce(ctx, fetch, segments); damage == nil {
+			return nil, err
+		}
+	}
+	if err := wait(); err != nil {
+		return nil, err
+	}
+	later, err := verifyOnce(ctx, fetch, segments)
+	if later == nil || later.Error() != damage.Error() {
+		return nil, err
+	}
+	return damage, nil
+}
+
+func verifyOnce(ctx context.Context, fetch Fetch, segments []string) (damage, err error) {
 	r := logReader{verifying: true}
 	for _, name := range segments {
 		in, out := io.Pipe()

@@ -34,12 +34,31 @@ func TestVerify(t *testing.T) {
 		damage, err := Verify(t.Context(), func(_ context.Context, name string, w io.Writer) error {
 			_, err := w.Write(tc.files[slices.Index(names, name)])
 			return errors.Join(err, tc.fails)
-		}, names)
+		}, names, func() error { return nil })
 		require.ErrorIs(t, err, tc.fails)
 		if tc.damage == "" {
 			require.NoError(t, damage)
 		} else {
 			require.ErrorContains(t, damage, tc.damage)
 		}
+	}
+}
+
+func TestVerifyOfARecordThatIsBeingWritten(t *testing.T) {
+	data := []byte("a raft entry")
+	whole := slices.Concat(Frame(crcRecord, nil, 0), Frame(entryRecord, data, crc32.Update(0, castagnoli(), data)))
+	for partialReads, wantWaits := range map[int]int{1: 0, 2: 1} {
+		reads, waits := 0, 0
+		fetch := func(_ context.Context, _ string, w io.Writer) error {
+			content := whole
+			if reads++; reads <= partialReads {
+				content = whole[:len(whole)-9]
+			}
+			_, err := w.Write(content)
+			return err
+		}
+		damage, err := Verify(t.Context(), fetch, []string{"0-0.wal"}, func() error { waits++; return nil })
+		require.NoError(t, errors.Join(damage, err))
+		require.Equal(t, [2]int{partialReads + 1, wantWaits}, [2]int{reads, waits})
 	}
 }

@@ -30,6 +30,7 @@ func TestRestartNeedsFilesThatTheUserCanRead(t *testing.T) {
 
 		m.Mkdir(config.ConfDir, "root", "ssl-cert", 0o750)
 		g.Refusal(g.Operator(), procedure.Restart{Since: time.Now()}, "settings-readable")
+		m.Users["ssl-cert"] = true
 		m.Replace(config.UnitPath, "[Service]\n", "[Service]\nSupplementaryGroups=ssl-cert\n")
 		g.Must(procedure.Restart{Since: time.Now()})
 	})

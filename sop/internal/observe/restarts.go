@@ -62,20 +62,15 @@ func (s *Site) verifyWAL(ctx context.Context, v view.View, name string, whole bo
 		segments = segments[older:]
 		c.Unchecked = append(c.Unchecked, fmt.Sprintf("%s on %s not verified; to verify the whole WAL: restart -plan -sudo", view.Pluralize(older, "older WAL segment"), name))
 	}
-	var first, second error
+	var damage error
 	if err == nil {
-		first, err = datadir.Verify(ctx, h.Fetch, segments)
-	}
-	if first != nil {
-		if err = Sleep(ctx, ProgressGap); err == nil {
-			second, err = datadir.Verify(ctx, h.Fetch, segments)
-		}
+		damage, err = datadir.Verify(ctx, h.Fetch, segments, func() error { return Sleep(ctx, ProgressGap) })
 	}
 	switch {
 	case err != nil:
 		c.Unchecked = append(c.Unchecked, fmt.Sprintf("the WAL on %s was not verified: %s", name, view.FirstLine(err.Error())))
-	case second != nil && second.Error() == first.Error():
-		c.WALDamage = strings.TrimPrefix(second.Error(), view.ErrLog.Error()+": ")
+	case damage != nil:
+		c.WALDamage = strings.TrimPrefix(damage.Error(), view.ErrLog.Error()+": ")
 	}
 }
 
