@@ -37,6 +37,9 @@ func (ev *Evidence) diagnoses(ctx context.Context) []sop.Diagnosis {
 		return nil
 	}
 	due, _ := NeedingAction(o)
+	for i, d := range due { // status has the inventory's names
+		due[i].Host = ev.Rig.Address(d.Host)
+	}
 	return due
 }
 
@@ -51,9 +54,15 @@ func breaksMember(d sop.Diagnosis) bool {
 }
 
 // isCause reports whether a diagnosis explains failed checks. A member that is merely stopped or
-// unreachable is a consequence.
+// unreachable, for no known reason, is a consequence.
 func isCause(d sop.Diagnosis) bool {
-	return breaksMember(d) || strings.HasPrefix(d.ID, "data-") || d.ID == "dangerous-setting" || d.ID == "alarm-nospace"
+	switch d.ID {
+	case "dangerous-setting", "settings-rejected", "alarm-nospace", "addresses-changed", "ca-expired":
+		return true
+	case "member-unstarted", "member-partitioned", "member-unresponsive", "peer-link-down", "client-url-unreachable":
+		return !strings.HasPrefix(d.Cause, "The cause is not known") // status has found evidence for one
+	}
+	return breaksMember(d) || strings.HasPrefix(d.ID, "data-")
 }
 
 // lasts reports whether a member stays unhealthy until somebody acts.

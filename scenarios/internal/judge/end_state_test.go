@@ -106,7 +106,12 @@ func TestRestartFailureNamesTheMembersOwnDiagnosis(t *testing.T) {
 		{ID: "tls-file-missing", Host: "A", Message: "A has no key", Evidence: []string{"open server-new.key: no such file"}},
 	}
 	require.Equal(t, "A has no key [tls-file-missing]\nopen server-new.key: no such file", causeOn("A", found))
-	require.Empty(t, causeOn("C", found))
+	require.Equal(t, "B has no key [tls-file-missing]", causeOn("C", found), "another member's fault can keep it out")
+
+	cutOff := sop.Diagnosis{ID: "member-partitioned", Host: "B", Message: "no such host", Cause: "The cause is not known."}
+	require.Empty(t, causeOn("A", []sop.Diagnosis{cutOff}))
+	cutOff.Cause = "A host name cannot be resolved."
+	require.Equal(t, "no such host [member-partitioned]", causeOn("A", []sop.Diagnosis{cutOff}))
 }
 
 func TestForceNewClusterIsNamedBeforeTheRestart(t *testing.T) {

@@ -22,6 +22,11 @@ type healthWait struct {
 	failed func(context.Context) error
 }
 
+// A diagnosisError is a failure that status has explained.
+type diagnosisError struct{ sop.Diagnosis }
+
+func (e diagnosisError) Error() string { return diagnosisText(e.Diagnosis) }
+
 // run returns nil once the check passes. It gives up after healthLimit, or when status finds the same
 // lasting fault twice in a row.
 func (w healthWait) run(parent context.Context) error {
@@ -47,7 +52,7 @@ func (w healthWait) run(parent context.Context) error {
 			found := w.diagnose(ctx)
 			for _, d := range found {
 				if slices.ContainsFunc(suspected, func(s sop.Diagnosis) bool { return s.ID == d.ID && s.Host == d.Host }) && w.check(ctx) != nil {
-					return errors.New(diagnosisText(d))
+					return diagnosisError{d}
 				}
 			}
 			suspected, asked = found, time.Now()

@@ -1,11 +1,11 @@
 package judge
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -60,14 +60,22 @@ func (ev *Evidence) survivesRestart(ctx context.Context, dial workload.Dial, nam
 	if ev.Rig.CheckQuorum(ctx, dial, name) == nil {
 		return fmt.Errorf("etcd on %s runs outside %s, so it would not start after a reboot", name, config.UnitName)
 	}
-	if err := ev.Rig.RebootIfItMatters(ctx, name); err != nil {
+	cleared, err := ev.Rig.RebootIfItMatters(ctx, name)
+	if err != nil {
 		return err
+	}
+	event := "a restart"
+	if cleared != "" {
+		event = "a reboot, which clears " + cleared
 	}
 	_ = h.Do(ctx, host.Systemctl{Verb: host.ResetFailed, Unit: config.UnitName}) // it fails for a unit that has not failed and is unloaded
 	if err := h.Do(ctx, host.Systemctl{Verb: host.Start, Unit: config.UnitName, NoBlock: true}); err != nil {
-		return fmt.Errorf("etcd on %s does not start: %w", name, err)
+		return fmt.Errorf("etcd on %s does not start after %s: %w", name, event, err)
 	}
-	return ev.awaitRestart(ctx, dial, name)
+	if err := ev.awaitRestart(ctx, dial, name); err != nil {
+		return fmt.Errorf("the member on %s does not return after %s: %w", name, event, err)
+	}
+	return nil
 }
 
 var forceNewCluster = regexp.MustCompile(`(?i)force[-_]new[-_]cluster`)
@@ -98,23 +106,29 @@ func (ev *Evidence) awaitRestart(ctx context.Context, dial workload.Dial, name s
 	wait.failed = func(ctx context.Context) error {
 		facts, err := ev.Rig.Backend.Host(name).Look(ctx, host.Question{Units: []string{config.UnitName}})
 		if u := facts.Units[config.UnitName]; err == nil && (u.Active == "failed" || u.Sub == "auto-restart") {
-			return errors.New(cmp.Or(causeOn(name, ev.diagnoses(ctx)), fmt.Sprint("etcd exits with status ", u.Exit)))
+			return fmt.Errorf("etcd exits with status %d", u.Exit)
 		}
 		return err
 	}
-	if err := wait.run(ctx); err != nil {
-		return fmt.Errorf("the member on %s does not return after a restart: %w", name, err)
+	err := wait.run(ctx)
+	if _, isExplained := errors.AsType[diagnosisError](err); err == nil || isExplained {
+		return err
 	}
-	return nil
+	if cause := causeOn(name, ev.diagnoses(ctx)); cause != "" {
+		return fmt.Errorf("%s\n%w", cause, err)
+	}
+	return err
 }
 
 // causeOn returns the diagnosis that says why the member on a host does not work, with its evidence
-// on further lines. It is empty if there is none.
+// on further lines. The member's own come first. It is empty if there is none.
 func causeOn(name string, found []sop.Diagnosis) string {
-	for _, d := range found {
-		if d.Host == name && lasts(d) {
-			return strings.Join(append([]string{diagnosisText(d)}, d.Evidence...), "\n")
-		}
+	i := slices.IndexFunc(found, func(d sop.Diagnosis) bool { return d.Host == name && (lasts(d) || isCause(d)) })
+	if i < 0 {
+		i = slices.IndexFunc(found, isCause)
 	}
-	return ""
+	if i < 0 {
+		return ""
+	}
+	return strings.Join(append([]string{diagnosisText(found[i])}, found[i].Evidence...), "\n")
 }

@@ -15,21 +15,22 @@ import (
 var volatilePath = regexp.MustCompile(`^/(run|tmp|dev/shm|var/run|var/lock)/`)
 
 // RebootIfItMatters reboots a host whose etcd is stopped, if its unit or settings name a file that
-// a reboot clears. It fails without a reboot if the member's data would be lost.
-func (r *Rig) RebootIfItMatters(ctx context.Context, name string) error {
+// a reboot clears, and returns that file. It fails without a reboot if the member's data would be lost.
+func (r *Rig) RebootIfItMatters(ctx context.Context, name string) (cleared string, err error) {
 	service, err := hosttools.ReadService(ctx, r.Backend.Host(name))
 	if err != nil {
-		return fmt.Errorf("%w: read the settings of etcd on %s: %w", ErrInfrastructure, name, err)
+		return "", fmt.Errorf("%w: read the settings of etcd on %s: %w", ErrInfrastructure, name, err)
 	}
 	if i := slices.IndexFunc(service.DataDirs, volatilePath.MatchString); i >= 0 {
-		return fmt.Errorf("etcd on %s keeps its data in %s, which a reboot clears", name, service.DataDirs[i])
+		return "", fmt.Errorf("etcd on %s keeps its data in %s, which a reboot clears", name, service.DataDirs[i])
 	}
-	if !slices.ContainsFunc(service.Paths, volatilePath.MatchString) {
-		return nil
+	i := slices.IndexFunc(service.Paths, volatilePath.MatchString)
+	if i < 0 {
+		return "", nil
 	}
 	lab := r.Backend.(fault.Powered)
 	if err := cmp.Or(lab.Power(ctx, name, false), lab.Power(ctx, name, true)); err != nil {
-		return fmt.Errorf("%w: reboot %s: %w", ErrInfrastructure, name, err)
+		return "", fmt.Errorf("%w: reboot %s: %w", ErrInfrastructure, name, err)
 	}
-	return nil
+	return service.Paths[i], nil
 }
