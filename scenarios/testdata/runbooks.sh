@@ -55,6 +55,19 @@ break_certificate() { root_on "${hosts[1]}" 'mv /etc/etcd/ca.crt /etc/etcd/ca.cr
 
 disable_unit() { root_on "${hosts[1]}" 'systemctl disable etcd'; }
 
+move_data_until_reboot() {
+	root_on "${hosts[1]}" 'systemctl stop etcd && mv /var/lib/etcd/default /var/lib/etcd/moved &&
+		mkdir -p /run/systemd/system/etcd.service.d && cd /run/systemd/system/etcd.service.d &&
+		{ echo "[Service]"; echo Environment=ETCD_DATA_DIR=/var/lib/etcd/moved; } >data.conf &&
+		systemctl daemon-reload && systemctl reload-or-restart etcd'
+}
+
+# Debian's unit names this file as /etc/default/%p.
+move_data_to_run() {
+	root_on "${hosts[1]}" 'systemctl stop etcd && mv /var/lib/etcd/default /run/etcd &&
+		echo ETCD_DATA_DIR=/run/etcd >>/etc/default/etcd && systemctl start etcd'
+}
+
 revoke_leases() {
 	for lease in $(etcdctl lease list | tail -n +2); do etcdctl lease revoke "$lease" || true; done
 }

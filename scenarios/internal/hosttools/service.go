@@ -46,6 +46,9 @@ func ReadService(ctx context.Context, on host.Host) (Service, error) {
 
 	dataDirs := map[string]string{} // the last value of a setting counts
 	text := strings.Join(slices.Concat(s.unit.Env, s.unit.Args), " ")
+	for _, file := range s.unit.EnvFiles { // the unit's text may name them with a specifier, as Debian's does
+		text += " EnvironmentFile=" + file
+	}
 	for pending := unitFiles; len(pending) > 0; text = "" {
 		if facts, err = on.Look(ctx, host.Question{Files: pending}); err != nil {
 			return Service{}, err
@@ -101,7 +104,8 @@ const simulatedDirectives = `After Alias Before Conflicts Description Documentat
 	ExecReload ExecStart Group IOSchedulingClass IOSchedulingPriority KillMode LimitCORE LimitMEMLOCK LimitNOFILE
 	LimitNPROC Nice NoNewPrivileges NotifyAccess OOMScoreAdjust PermissionsStartOnly RequiredBy Restart RestartSec
 	StartLimitBurst StartLimitInterval StartLimitIntervalSec SyslogIdentifier TimeoutSec TimeoutStartSec
-	TimeoutStopSec Type User WantedBy Wants WorkingDirectory CPUWeight IOWeight`
+	TimeoutStopSec Type User WantedBy Wants WorkingDirectory CPUWeight IOWeight LockPersonality ProtectClock
+	ProtectControlGroups ProtectHostname ProtectKernelLogs ProtectKernelModules RestrictRealtime RestrictSUIDSGID`
 
 // checkDirectives fails if systemd would do more for the unit than the lab does.
 func (s Service) checkDirectives() error {

@@ -83,6 +83,13 @@ func (c *call) systemctl(ctx context.Context, args []string) error {
 			if u.Active == "active" {
 				err = do(host.Restart)
 			}
+		case "reload-or-restart":
+			if u.Active == "active" {
+				err = do(host.Reload)
+			}
+			if u.Active != "active" || err != nil && strings.Contains(err.Error(), "reload is not applicable") {
+				err = do(host.Restart)
+			}
 		case "kill":
 			err = c.signal(ctx, name, *signal)
 		case "is-active":
@@ -96,7 +103,7 @@ func (c *call) systemctl(ctx context.Context, args []string) error {
 		case "cat":
 			err = local(ctx, nil, os.Stdout, slices.Concat([]string{"cat", u.Path}, u.DropIns)...)
 		case "show":
-			err = show(u, slices.Concat(*properties, *bare), *value || len(*bare) > 0)
+			err = show(name, u, slices.Concat(*properties, *bare), *value || len(*bare) > 0)
 		default:
 			err = errors.ErrUnsupported
 		}
@@ -162,10 +169,12 @@ func (c *call) change(ctx context.Context, a host.Systemctl, u host.Unit) error 
 	return err
 }
 
-func show(u host.Unit, properties []string, bare bool) error {
+func show(unit string, u host.Unit, properties []string, bare bool) error {
 	known := map[string]string{
 		"ActiveState": u.Active, "SubState": u.Sub, "LoadState": u.Load, "UnitFileState": u.Enabled,
 		"MainPID": strconv.Itoa(u.PID), "ExecMainStatus": strconv.Itoa(u.Exit), "FragmentPath": u.Path, "User": u.User,
+		"Id": unit, "Group": u.Group, "WorkingDirectory": u.Dir, "DropInPaths": strings.Join(u.DropIns, " "),
+		"NeedDaemonReload": map[bool]string{true: "yes", false: "no"}[u.Stale],
 	}
 	if len(properties) == 0 {
 		return unsupported("name the properties with -p")
