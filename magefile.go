@@ -723,7 +723,7 @@ func (Lab) Logs(
 // Down stops a lab and removes its files.
 func (Lab) Down(
 	ctx context.Context,
-	name *string, // name of the lab; not needed if there is only one
+	name *string, // name of the lab; by default that of INVENTORY, or else the only one
 ) error {
 	return cli.Mage(ctx, "lab:down", name)
 }

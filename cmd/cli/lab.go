@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"runtime"
 	"slices"
 	"strings"
@@ -62,8 +63,8 @@ func allLabs(ctx context.Context) ([]labEntry, error) {
 	return all, nil
 }
 
-// chooseLab returns the lab with a name, or without a name the only one. It returns nil
-// if there is no lab to choose from.
+// chooseLab returns the lab with a name, or without a name that of INVENTORY or the only one. It
+// returns nil if there is no lab to choose from.
 func chooseLab(ctx context.Context, name string) (*labEntry, error) {
 	labs, err := allLabs(ctx)
 	if err != nil {
@@ -80,6 +81,9 @@ func chooseLab(ctx context.Context, name string) (*labEntry, error) {
 	}
 	var names []string
 	for _, l := range labs {
+		if name == "" && l.inventory != "" && l.inventory == os.Getenv(envInventory) {
+			return &l, nil
+		}
 		names = append(names, l.name)
 	}
 	return nil, exitf(sop.ExitUsage, "there are several labs: choose one with -name=%s", strings.Join(names, ", -name="))
