@@ -12,6 +12,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
+	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
@@ -242,4 +243,25 @@ func TestStatusOffersAnEmptyRebuild(t *testing.T) {
 			require.Contains(t, choices[1].Loses, "users")
 		})
 	}
+}
+
+// The last edit of vip-manager's file is from a finished run, and its old list has a removed member.
+func TestResumedRestoreKeepsTheEndpointsOfAnEarlierRun(t *testing.T) {
+	testenv.Slow(t)
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.SpentList()
+		g.Must(procedure.ReloadConfig{})
+		leaderKey(g, "pg-test-1")
+		g.LoseQuorum()
+		primary := g.World.Machines[fake.PgHosts[0]]
+		file := primary.Text(config.VIPManagerPath)
+		primary.VIP.Dies = fake.ClientURLs(1)[0]
+		p := g.Restore(time.Now())
+		_, err := g.Operator().Do(p)
+		require.ErrorContains(t, err, "vip-manager on "+primary.Name+" is failed")
+
+		primary.VIP.Dies = ""
+		require.Regexp(t, "NOT safe to walk away.*vip-manager on "+primary.Name+" has failed", endingOf(p, g.Must(p)))
+		require.Equal(t, file, primary.Text(config.VIPManagerPath))
+	})
 }

@@ -140,6 +140,13 @@ func PostgresProblem(v view.View) string {
 		if err := checkLeaderVIPManager(v, p); err != nil {
 			return err.Error()
 		}
+		for _, h := range p.Hosts {
+			hv := view.HostOrZero(v, h)
+			if unit := plan.VIPManagerClient(hv).Unit; hv.Facts.Units[unit].Active == "failed" && hasOwnVIP(v, h) {
+				return fmt.Sprintf("vip-manager on %s has failed, so the VIP does not follow a switchover; "+
+					"correct the error in its log, and run there: systemctl restart %s", h, unit)
+			}
+		}
 		for _, h := range vipManagerHosts(v, p) {
 			if p := vipManagerRejection(v, h); p != nil {
 				return fmt.Sprintf("%s is rejected (%s), so the VIP does not follow a switchover; %s, and then run: reloadConfig -vips",
@@ -151,6 +158,12 @@ func PostgresProblem(v view.View) string {
 		}
 	}
 	return ""
+}
+
+// hasOwnVIP reports whether the vip-manager on a host is set up for a real VIP and this etcd.
+func hasOwnVIP(v view.View, h string) bool {
+	ip, _ := vipConfig(v, h)
+	return ip != "" && !view.IsLoopback(ip) && observe.UsesCluster(v, vipRefresh(v, h))
 }
 
 // checkLeaderVIPManager returns an error if the primary lacks the VIP because its vip-manager has failed or was stopped.

@@ -129,10 +129,19 @@ func vipUpdate(v view.View, c plan.EndpointChange, p observe.PostgresView) (r En
 	return r
 }
 
-// vipRestartUnfinished reports whether etcdrill has edited the file, vip-manager has failed or started
-// recently, and VIPHealthy does not hold. A run that was interrupted in that state is resumed.
+// lastVIPEdit returns etcdrill's last edit of vip-manager's file on a host, or the zero value.
+func lastVIPEdit(v view.View, name string) view.VIPEdit {
+	edits := v.Admin.Clients.VIP[name]
+	if len(edits) == 0 {
+		return view.VIPEdit{}
+	}
+	return edits[len(edits)-1]
+}
+
+// vipRestartUnfinished reports whether an unfinished run has edited the file, vip-manager has failed or
+// started recently, and VIPHealthy does not hold. A run that was interrupted in that state is resumed.
 func vipRestartUnfinished(v view.View, name, cluster string) bool {
-	if len(v.Admin.Clients.VIP[name]) == 0 || VIPHealthy(name, cluster)(v) == nil {
+	if !lastVIPEdit(v, name).Pending || VIPHealthy(name, cluster)(v) == nil {
 		return false
 	}
 	facts, err := view.HostFacts(v, name)
@@ -158,27 +167,32 @@ func RestartVIPManager(v view.View, h string) plan.Act {
 func vipRestartSteps(v view.View, a plan.Refresh, p observe.PostgresView, asked bool) []plan.Step {
 	h := a.Host
 	sound, restart := VIPHealthy(h, p.Name), RestartVIPManager(v, h)
+	unaffected := vipUnaffectedByEdit(h, vipManagerPID(v, h))
 	return []plan.Step{
 		plan.ProbingVIPManager(plan.Step{ID: plan.StepRestartVIPManager, Title: "restart vip-manager", Host: h, Also: p.Hosts, Act: restart, Until: plan.All(guard.EndpointsCurrent(a), vipEndpointsAdequate(a, asked)), Shake: true,
 			Needs: []plan.Safeguard{VIPVersionSupported(h, p.Name), VIPConfigValid(h), enoughLiveEndpoints(a), ClientCanConnect(a, true), vipManagerAccepted(h), PostgresHealthy(p)}}),
-		{ID: plan.StepWaitVIP, Title: "wait for the VIP", Host: h, Also: p.Hosts, Until: plan.AnyOf(vipExitedOrTimedOut(h), sound), Patience: plan.Settling, Longer: VIPTimeout},
-		{ID: plan.StepRollBackVIPManager, Title: "roll back the endpoints if the VIP stays down", Host: h, Also: p.Hosts, Act: plan.PutBack{Host: h}, Until: plan.AnyOf(sound, vipFileRolledBack(h), vipUnaffectedByEdit(h))},
-		{ID: plan.StepRestartAfterRollback, Title: "restart vip-manager if rolled back", Host: h, Also: p.Hosts, Act: restart, Until: plan.AnyOf(sound, vipRollbackLoaded(h), vipUnaffectedByEdit(h))},
+		{ID: plan.StepWaitVIP, Title: "wait for the VIP", Host: h, Also: p.Hosts, Until: plan.AnyOf(vipExitedOrTimedOut(h, unaffected), sound), Patience: plan.Settling, Longer: VIPTimeout},
+		{ID: plan.StepRollBackVIPManager, Title: "roll back the endpoints if the VIP stays down", Host: h, Also: p.Hosts, Act: plan.PutBack{Host: h}, Until: plan.AnyOf(sound, vipFileRolledBack(h), unaffected)},
+		{ID: plan.StepRestartAfterRollback, Title: "restart vip-manager if rolled back", Host: h, Also: p.Hosts, Act: restart, Until: plan.AnyOf(sound, vipRollbackLoaded(h), unaffected)},
 		{ID: plan.StepCheckVIP, Title: "check that the VIP is up with the new endpoints", Host: h, Also: p.Hosts, Until: plan.All(vipEditKept(a), sound)},
 	}
 }
 
-// vipUnaffectedByEdit holds when no edit by etcdrill can be the reason why the VIP is down: there is no
-// edit, or vip-manager has run with it for a long time. A restore plans the restart while no
-// member is running, and no longer needs it once they are.
-func vipUnaffectedByEdit(name string) plan.Condition {
+// vipUnaffectedByEdit holds when a rollback cannot bring the VIP back: this restart is not the first
+// with the last edit, the old list has no live voter, or vip-manager has run with the edit for a
+// long time. A restore plans the restart while no member is running, and no longer needs it once
+// they are. replacedPID is the process that the restart replaces.
+func vipUnaffectedByEdit(name string, replacedPID int) plan.Condition {
 	return func(v view.View) error {
 		facts, err := view.HostFacts(v, name)
 		if err != nil {
 			return err
 		}
+		edit := lastVIPEdit(v, name)
+		isUntested := edit.Pending || edit.PID != 0 && edit.PID == replacedPID && edit.BootID == facts.BootID
+		canRollBack := edit.Back || plan.CountLiveVotersIn(v, edit.Before, nil) > 0
 		u := facts.Units[plan.VIPManagerClient(view.HostOrZero(v, name)).Unit]
-		if len(v.Admin.Clients.VIP[name]) > 0 && (!u.Runs() || facts.Clock.Sub(u.Since) < RecheckWindow) {
+		if isUntested && canRollBack && (!u.Runs() || facts.Clock.Sub(u.Since) < RecheckWindow) {
 			return fmt.Errorf("vip-manager on %s has not run with the updated endpoints for long enough", name)
 		}
 		return nil
@@ -188,7 +202,7 @@ func vipUnaffectedByEdit(name string) plan.Condition {
 // vipExitedOrTimedOut holds when vip-manager has exited, or has run for VIPTimeout. If it was not
 // started for an edit by etcdrill, its uptime means nothing, and the step waits for its full
 // timeout.
-func vipExitedOrTimedOut(name string) plan.Condition {
+func vipExitedOrTimedOut(name string, unaffected plan.Condition) plan.Condition {
 	return func(v view.View) error {
 		facts, err := view.HostFacts(v, name)
 		if err != nil {
@@ -201,7 +215,7 @@ func vipExitedOrTimedOut(name string) plan.Condition {
 		if up := facts.Clock.Sub(u.Since); up < VIPTimeout {
 			return fmt.Errorf("vip-manager on %s has run for %v of %v", name, up.Round(time.Second), VIPTimeout)
 		}
-		if vipUnaffectedByEdit(name)(v) == nil {
+		if unaffected(v) == nil {
 			return fmt.Errorf("vip-manager on %s may still bring the VIP up", name)
 		}
 		return nil
@@ -211,9 +225,9 @@ func vipExitedOrTimedOut(name string) plan.Condition {
 // vipFileRolledBack holds when the file has been rolled back to the list from before the last edit.
 func vipFileRolledBack(name string) plan.Condition {
 	return func(v view.View) error {
-		edits := v.Admin.Clients.VIP[name]
+		edit := lastVIPEdit(v, name)
 		_, now := vipConfig(v, name)
-		if n := len(edits); n == 0 || !edits[n-1].Back || !config.SameEndpoints(now, edits[n-1].After) {
+		if !edit.Back || !config.SameEndpoints(now, edit.After) {
 			return fmt.Errorf("%s on %s has the new endpoints", plan.VIPManagerClient(view.HostOrZero(v, name)).Path, name)
 		}
 		return nil
