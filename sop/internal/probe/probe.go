@@ -34,6 +34,8 @@ type Request struct {
 	// Anonymous is set if the client's certificate and login are unknown. The request is then
 	// made with the Prober's own certificate, and the client is at best not checked.
 	Anonymous bool
+	// OnHost is set if the client runs directly on its host, and so sees the same files.
+	OnHost bool
 }
 
 // Address returns the host and port of the URL.
@@ -132,6 +134,9 @@ func (p *Prober) Run(ctx context.Context, h host.Host, requests []Request) []Res
 
 // try makes one request. silent is set if not a single byte came back.
 func (p *Prober) try(ctx context.Context, from Forwarder, r Request, files map[string]host.File) (result Result, silent bool) {
+	if name := missingFile(r, files); name != "" {
+		return Result{Outcome: Rejected, Reason: name + " does not exist", Link: LinkFails}, false
+	}
 	config, unknown, err := p.tlsConfig(r, files)
 	if err != nil {
 		return Result{Outcome: NotChecked, Reason: err.Error()}, false

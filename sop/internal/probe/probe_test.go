@@ -145,6 +145,7 @@ func TestProbesOfRealMembers(t *testing.T) {
 		"foreign certificate": {open, func(r *request) { r.Cert, r.Key = foreign.CertFile, foreign.KeyFile }, rejected, rejected, "remote error: tls"},
 		"no certificate":      {open, func(r *request) { r.Cert, r.Key = "", "" }, rejected, rejected, "remote error: tls"},
 		"missing file":        {open, func(r *request) { r.Cert += ".gone" }, notChecked, notChecked, "was not found"},
+		"missing on its host": {open, func(r *request) { r.Cert, r.OnHost = r.Cert+".gone", true }, rejected, rejected, "does not exist"},
 		"no root":             {withAuth, hiddenKey, notChecked, notChecked, "the HTTP gateway answers"},
 		"no root, no gateway": {noGateway, hiddenKey, rejected, notChecked, "does not serve"},
 		"no root, own name":   {withCertAuth, hiddenKey, notChecked, notChecked, probe.NeedsRoot},

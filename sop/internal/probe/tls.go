@@ -32,6 +32,18 @@ func (p *Prober) readTLSFiles(ctx context.Context, h host.Host, requests []Reque
 	return facts.Files, err
 }
 
+// missingFile returns a TLS file that the client needs and certainly lacks, or "".
+func missingFile(r Request, files map[string]host.File) string {
+	for _, name := range []string{r.CA, r.Cert, r.Key} {
+		f, read := files[name]
+		isPrivate := strings.HasPrefix(name, "/run/credentials/") // systemd may mount it for the unit alone
+		if r.OnHost && r.UsesTLS() && !r.Anonymous && read && !f.Exists && f.Problem == "" && !isPrivate {
+			return name
+		}
+	}
+	return ""
+}
+
 // tlsConfig returns the configuration for a request, or nil without TLS. If the client's files
 // cannot be used, it returns the Prober's own, and unknown says why.
 func (p *Prober) tlsConfig(r Request, files map[string]host.File) (config *tls.Config, unknown, err error) {
