@@ -231,6 +231,17 @@ func remedyCases() map[string]func(c *remedyCase) {
 			p.Phase, p.Seen = time.Now().Add(time.Hour), time.Now().Add(-time.Hour) // its loop hangs
 			c.byHand = func() { p.Seen = time.Now() }
 		},
+		"patroni-start-fails": func(c *remedyCase) {
+			c.WithClients(3)
+			p := c.World.Machines[fake.PgHosts[1]].Patroni
+			p.Silent, p.Since = true, time.Now().Add(-time.Minute)
+			c.byHand = func() { p.Silent = false }
+		},
+		"postgres-without-leader": func(c *remedyCase) {
+			pg := c.WithClients(3)
+			pg.Leader = ""
+			c.byHand = func() { pg.Leader = fake.PgHosts[0] }
+		},
 		"vip-misplaced": func(c *remedyCase) {
 			c.WithClients(3)
 			replica := c.World.Machines[fake.PgHosts[1]]

@@ -119,3 +119,17 @@ func TestClientStartedSinceItsFileChangedIsUpToDate(t *testing.T) {
 		require.False(t, r.NeedsAction(), text)
 	})
 }
+
+func TestOldPatroniWithALoginWouldNotStart(t *testing.T) {
+	for version, needsAction := range map[string]bool{"4.0.7": true, "4.0.8": false} {
+		fake.InFakeTime(t, 3, func(g *fake.Rig) {
+			g.WithClients(3)
+			replica := g.World.Machines[fake.PgHosts[1]]
+			replica.Patroni.Version = version
+			replica.Replace(config.PatroniPath, "etcd3:\n", "etcd3:\n  username: pg-test\n  password: hush\n")
+			r, text := statusOf(g, g.Operator())
+			require.Equal(t, needsAction, r.NeedsAction(), text)
+			require.Equal(t, needsAction, strings.Contains(text, "would not start again: it has a login"), text)
+		})
+	}
+}

@@ -27,6 +27,10 @@ func clientProbeRules() []Rule {
 			Cause: unknownCauseWith("a member that serves others does not answer connections from the client's host")},
 		{ID: "patroni-without-etcd", Severity: advice.SeverityError, explains: explains, detect: patronisWithoutEtcd,
 			Cause: "A Patroni that cannot use etcd takes no part in a failover, and demotes its primary unless failsafe mode or a pause prevents that."},
+		{ID: "patroni-start-fails", Severity: advice.SeverityWarning, detect: patroniStartFailures,
+			Cause: unknownCauseWith("Patroni opens its REST API only once it has reached etcd")},
+		{ID: "postgres-without-leader", Severity: advice.SeverityWarning, explains: explains, detect: clustersWithoutLeader,
+			Cause: unknownCauseWith("etcd serves, and no Patroni holds the leader key")},
 	}
 }
 

@@ -1,0 +1,92 @@
+package diagnose
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/patroni"
+)
+
+// These rules go by what the instances of a PostgreSQL cluster report. The probe cannot see such faults.
+
+// patroniStartTime is how long Patroni may take to open its REST API.
+const patroniStartTime = 30 * time.Second
+
+// patroniStartFailures finds the instances that have not got through their start, or that would not.
+func patroniStartFailures(v view.View) (all []advice.Finding) {
+	if !v.Linear || len(v.Alarms()) > 0 {
+		return nil
+	}
+	access := patroniAccess(v)
+	for _, p := range step.PatroniClusters(v) {
+		for _, name := range slices.Sorted(slices.Values(p.Hosts)) {
+			h := view.HostOrZero(v, name)
+			switch {
+			case access[name] == accessFails: // another rule reports that
+			case hasUnusableLogin(v, h, p.Reports[name]):
+				all = append(all, advice.Finding{Host: name,
+					Message: fmt.Sprintf("Patroni %s on %s would not start again: it has a login, and authentication is off", p.Reports[name].Version, name),
+					Cause:   "With etcd 3.6 and later, that needs Patroni " + patroni.FirstToLogIn + ".",
+					Manual:  "Upgrade Patroni, or remove the user from " + view.PatroniClient(h).Path + "."})
+			case len(p.Reports) > 0 && isStuckAtStart(v, h): // a sibling's answer shows that the port is right
+				all = append(all, advice.Finding{Host: name,
+					Message: "Patroni on " + name + " runs, but nothing listens at " + view.PatroniRESTURL(v, h, ""),
+					Manual:  "Read its log on that host: journalctl -u " + view.PatroniClient(h).Unit + "."})
+			}
+		}
+	}
+	return all
+}
+
+// hasUnusableLogin reports whether a Patroni would take "authentication is not enabled" for an error.
+func hasUnusableLogin(v view.View, h view.HostView, m patroni.Member) bool {
+	auth := view.ObservedAuth(v)
+	if !auth.Known || auth.Enabled || m.Version == "" || m.LogsIn() {
+		return false
+	}
+	hasNewMessage := func(l view.Look) bool {
+		release, err := view.ParseRelease(l.Version)
+		return err == nil && release.Compare(view.Release{Major: 3, Minor: 6}) >= 0
+	}
+	a, _ := observe.ClientAccess(v, h, view.PatroniClient(h))
+	return a.Request.User != "" && slices.ContainsFunc(v.Looks, hasNewMessage)
+}
+
+func isStuckAtStart(v view.View, h view.HostView) bool {
+	unit := h.Facts.Units[view.PatroniClient(h).Unit]
+	problem := strings.ToLower(h.Facts.HTTP[view.PatroniRESTURL(v, h, "patroni")].Problem)
+	isRefused := view.ContainsAny(problem, "refused", "couldn't connect", "could not connect")
+	return isRefused && unit.PID != 0 && h.Facts.Clock.Sub(unit.Since) > patroniStartTime
+}
+
+// clustersWithoutLeader finds the PostgreSQL clusters in which every Patroni that answers can use etcd,
+// and sees no leader key.
+func clustersWithoutLeader(v view.View) (all []advice.Finding) {
+	if !v.Linear || len(v.Alarms()) > 0 {
+		return nil
+	}
+	for _, p := range step.PatroniClusters(v) {
+		isLeaderless, isPaused := len(p.Reports) > 0 && p.Leader == "", false
+		for name, m := range p.Reports {
+			isLeaderless = isLeaderless && m.Unlocked && reportedLoss(view.HostOrZero(v, name), m, accessNotChecked) == ""
+			isPaused = isPaused || m.Paused
+		}
+		if !isLeaderless {
+			continue
+		}
+		f := advice.Finding{Message: "PostgreSQL cluster " + p.Name + " has no leader",
+			Manual: "If a failover is in progress, wait for it. Otherwise see patronictl list, and Patroni's logs."}
+		if isPaused {
+			f.Message += ", and is paused"
+			f.Manual = "Start Patroni on the primary's host before you resume. Otherwise a replica is promoted beside the primary."
+		}
+		all = append(all, f)
+	}
+	return all
+}
