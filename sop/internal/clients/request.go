@@ -58,7 +58,6 @@ func (c Client) Access(facts host.Facts) Access {
 	case VIPManager:
 		a = vipManagerAccess(facts.Files[c.Path].Content, env, args)
 	}
-	a.Request.OnHost = c.PID != 0 || startsProgram(facts.Units[c.Unit], c.Kind)
 	if facts.Units[c.Unit].EnvIncomplete {
 		a.Unknown = member.HiddenVariable(c.Unit)
 	}
@@ -68,12 +67,6 @@ func (c Client) Access(facts host.Facts) Access {
 		}
 	}
 	return a
-}
-
-// startsProgram reports whether a unit is in use, and starts a client itself rather than a container.
-func startsProgram(u host.Unit, k Kind) bool {
-	isUsed := u.Runs() || u.Enabled == "enabled"
-	return isUsed && len(u.Args) > 0 && slices.Contains(programs[k], path.Base(u.Args[0]))
 }
 
 var v2Section, v3Section = regexp.MustCompile(`(?m)^etcd:`), regexp.MustCompile(`(?m)^etcd3:`)

@@ -62,7 +62,8 @@ func isStuckAtStart(v view.View, h view.HostView) bool {
 	unit := h.Facts.Units[view.PatroniClient(h).Unit]
 	problem := strings.ToLower(h.Facts.HTTP[view.PatroniRESTURL(v, h, "patroni")].Problem)
 	isRefused := view.ContainsAny(problem, "refused", "couldn't connect", "could not connect")
-	return isRefused && unit.PID != 0 && h.Facts.Clock.Sub(unit.Since) > patroniStartTime
+	knowsPort := view.IsPigstyPostgres(v, h.Name) || view.CheckReadableOn(v, h.Name, view.PatroniClient(h).Path) == nil
+	return knowsPort && isRefused && unit.PID != 0 && h.Facts.Clock.Sub(unit.Since) > patroniStartTime
 }
 
 // clustersWithoutLeader finds the PostgreSQL clusters in which every Patroni that answers can use etcd,

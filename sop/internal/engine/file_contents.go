@@ -93,7 +93,12 @@ func renderRollback(a plan.PutBack, v view.View) (host.WriteFile, error) {
 		return host.WriteFile{}, fmt.Errorf("no edit of %s on %s is recorded", plan.VIPManagerClient(view.HostOrZero(v, a.Host)).Path, a.Host)
 	}
 	f := view.HostOrZero(v, a.Host).Facts.Files[plan.VIPManagerClient(view.HostOrZero(v, a.Host)).Path]
-	content, err := config.EditVIPManager(f.Content, edits[len(edits)-1].Before)
+	last := edits[len(edits)-1]
+	old := last.Before
+	if last.Back { // the rollback was recorded, but not written
+		old = last.After
+	}
+	content, err := config.EditVIPManager(f.Content, old)
 	return host.WriteFile{Path: plan.VIPManagerClient(view.HostOrZero(v, a.Host)).Path, Content: content, Owner: f.Owner, Group: f.Group, Mode: f.Mode, Secret: true}, err
 }
 

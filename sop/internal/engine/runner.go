@@ -142,7 +142,7 @@ func (r *Runner) Do(ctx context.Context, p plan.Procedure) (res Result, err erro
 		}
 		releaseStaleLock(ctx, r.Site, v)
 		if !pl.ReadOnly && v.Exists() { // a killed run may not have done this
-			if err := errors.Join(recordPendingUpdates(r.Site, p, v), r.Site.RecordFinishedUpdates(v)); err != nil {
+			if err := recordPendingUpdates(r.Site, p, v); err != nil {
 				return res, err
 			}
 		}
@@ -198,6 +198,11 @@ func (r *Runner) Do(ctx context.Context, p plan.Procedure) (res Result, err erro
 		}
 	}
 	r.digest = pl.Digest(v)
+	if !pl.ReadOnly { // before a step restarts vip-manager
+		if err := r.recordTestedEdits(v); err != nil {
+			return res, r.recordFailure(p, err)
+		}
+	}
 	if !pl.ReadOnly && v.Exists() { // a host that is unreachable now may be back at the end, and would then seem to use another cluster
 		if err := recordPendingUpdates(r.Site, p, v); err != nil {
 			return res, r.recordFailure(p, err)
@@ -220,7 +225,7 @@ func (r *Runner) Do(ctx context.Context, p plan.Procedure) (res Result, err erro
 		return res, fmt.Errorf("all steps are done, but the final check failed: %w", err)
 	}
 	if !pl.ReadOnly {
-		if err := errors.Join(recordPendingUpdates(r.Site, p, v), r.Site.RecordFinishedUpdates(v)); err != nil {
+		if err := errors.Join(recordPendingUpdates(r.Site, p, v), r.Site.RecordAppliedReloads(v), r.recordTestedEdits(v)); err != nil {
 			return res, err
 		}
 	}

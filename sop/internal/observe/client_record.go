@@ -74,7 +74,7 @@ func (s *Site) RecordEdit(name, file string, v view.View, after []byte, back boo
 			return err
 		}
 		e := view.VIPEdit{BootID: h.Facts.BootID, PID: h.Facts.Units[plan.VIPManagerClient(h).Unit].PID, Before: old, After: next, Back: back,
-			Pending: true, Unread: len(r.VIP[name]) == 0 && VIPFileChangedExternally(h)}
+			Unread: len(r.VIP[name]) == 0 && VIPFileChangedExternally(h)}
 		if r.VIP == nil {
 			r.VIP = map[string][]view.VIPEdit{}
 		}
@@ -91,9 +91,8 @@ func (s *Site) RecordEdit(name, file string, v view.View, after []byte, back boo
 	return s.WriteClientRecord(r)
 }
 
-// RecordFinishedUpdates notes, at the end of a run, the reloads that Patroni has carried out and the
-// edits of vip-manager's file that have done no harm. No later run waits for them or rolls them back.
-func (s *Site) RecordFinishedUpdates(v view.View) error {
+// RecordAppliedReloads notes the reloads that Patroni has carried out, so that no later run waits for them.
+func (s *Site) RecordAppliedReloads(v view.View) error {
 	s.clientMu.Lock()
 	defer s.clientMu.Unlock()
 	r, changed := s.ReadClientRecord(), false
@@ -106,16 +105,25 @@ func (s *Site) RecordFinishedUpdates(v view.View) error {
 			r.Patroni[name] = reload
 		}
 	}
-	for name, edits := range r.VIP {
-		h := view.HostOrZero(v, name)
-		unit := h.Facts.Units[plan.VIPManagerClient(h).Unit]
-		hasExited := unit.Active == "failed" || unit.Sub == "auto-restart"
-		if n := len(edits); n > 0 && edits[n-1].Pending && h.Reachable() && !hasExited {
-			edits[n-1].Pending, changed = false, true
-		}
-	}
 	if !changed {
 		return nil
+	}
+	return s.WriteClientRecord(r)
+}
+
+// RecordTestedEdits notes that vip-manager on some hosts works with the last edit of its file, so
+// that no later run rolls that edit back.
+func (s *Site) RecordTestedEdits(hosts []string) error {
+	if len(hosts) == 0 {
+		return nil
+	}
+	s.clientMu.Lock()
+	defer s.clientMu.Unlock()
+	r := s.ReadClientRecord()
+	for _, name := range hosts {
+		if edits := r.VIP[name]; len(edits) > 0 {
+			edits[len(edits)-1].Tested = true
+		}
 	}
 	return s.WriteClientRecord(r)
 }

@@ -34,8 +34,6 @@ type Request struct {
 	// Anonymous is set if the client's certificate and login are unknown. The request is then
 	// made with the Prober's own certificate, and the client is at best not checked.
 	Anonymous bool
-	// OnHost is set if the client runs directly on its host, and so sees the same files.
-	OnHost bool
 }
 
 // Address returns the host and port of the URL.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -32,12 +33,17 @@ func (p *Prober) readTLSFiles(ctx context.Context, h host.Host, requests []Reque
 	return facts.Files, err
 }
 
-// missingFile returns a TLS file that the client needs and certainly lacks, or "".
+// missingFile returns a TLS file that the client lacks, or "". If the host has none of its files,
+// the client may see them in a container or a private mount.
 func missingFile(r Request, files map[string]host.File) string {
-	for _, name := range []string{r.CA, r.Cert, r.Key} {
+	names := []string{r.CA, r.Cert, r.Key}
+	if !r.UsesTLS() || r.Anonymous || !slices.ContainsFunc(names, func(name string) bool { return files[name].Exists }) {
+		return ""
+	}
+	for _, name := range names {
 		f, read := files[name]
-		isPrivate := strings.HasPrefix(name, "/run/credentials/") // systemd may mount it for the unit alone
-		if r.OnHost && r.UsesTLS() && !r.Anonymous && read && !f.Exists && f.Problem == "" && !isPrivate {
+		isCredential := strings.HasPrefix(name, "/run/credentials/") // systemd may mount it for the unit alone
+		if read && !f.Exists && f.Problem == "" && !isCredential {
 			return name
 		}
 	}

@@ -224,6 +224,57 @@ func TestVIPIsPutBack(t *testing.T) {
 	}
 }
 
+// A rollback whose write has failed is recorded already.
+func TestRetriedVIPRollbackWritesTheOldList(t *testing.T) {
+	testenv.Slow(t)
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.SpentList()
+		m := g.World.Machines[fake.PgHosts[0]]
+		m.VIP.Dies = fake.ClientURLs(2)[0]
+		before := m.Text(config.VIPManagerPath)
+		_, err := g.Operator().Do(procedure.ReloadConfig{})
+		require.ErrorContains(t, err, "was rolled back to its old endpoints")
+
+		// This is the state after a failed write: the new list, and vip-manager has exited.
+		edited, err := config.EditVIPManager([]byte(before), fake.ClientURLs(1, 2, 3))
+		require.NoError(t, err)
+		m.Lay(config.VIPManagerPath, "root", "postgres", 0o600, string(edited))
+		m.StartVIP(time.Now())
+		_, err = g.Operator().Do(procedure.ReloadConfig{})
+		require.ErrorContains(t, err, "was rolled back to its old endpoints")
+		require.Equal(t, before, m.Text(config.VIPManagerPath))
+		require.Equal(t, []string{m.Name}, g.Bearers())
+	})
+}
+
+// An edit that no run has seen in use can be rolled back by a later run.
+func TestDeferredVIPRestartIsRolledBack(t *testing.T) {
+	testenv.Slow(t)
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.WithClients(3)
+		m := g.World.Machines[fake.PgHosts[0]]
+		before := m.Text(config.VIPManagerPath)
+		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		m.VIP.Rejects = "https://" + fake.Hosts[3] + ":2379"
+		_, err := g.Operator().Do(procedure.ReloadConfig{VIPs: true})
+		require.ErrorContains(t, err, "was rolled back to its old endpoints")
+		require.Equal(t, before, m.Text(config.VIPManagerPath))
+	})
+}
+
+func TestFailedVIPManagerIsNotStarted(t *testing.T) {
+	testenv.Slow(t)
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.WithClients(3)
+		m := g.World.Machines[fake.PgHosts[1]]
+		m.VIP.Dies = fake.ClientURLs(1)[0]
+		m.StartVIP(time.Now())
+		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		g.NothingToDo(procedure.ReloadConfig{})
+		require.Contains(t, m.Text(config.VIPManagerPath), fake.Hosts[3])
+	})
+}
+
 // If a check fails after vip-manager's file was written, vip-manager is not restarted. The
 // running process still manages the VIP.
 func TestVIPManagerIsLeftRunning(t *testing.T) {

@@ -138,10 +138,33 @@ func lastVIPEdit(v view.View, name string) view.VIPEdit {
 	return edits[len(edits)-1]
 }
 
-// vipRestartUnfinished reports whether an unfinished run has edited the file, vip-manager has failed or
-// started recently, and VIPHealthy does not hold. A run that was interrupted in that state is resumed.
+// hasUntestedEdit reports whether etcdrill has edited the file of a running vip-manager, and has not
+// seen it work since. Only such an edit can be why it fails.
+func hasUntestedEdit(v view.View, name string) bool {
+	for _, edit := range slices.Backward(v.Admin.Clients.VIP[name]) {
+		if edit.Tested || edit.PID != 0 {
+			return !edit.Tested
+		}
+	}
+	return false
+}
+
+// HostsWithWorkingEdit returns the hosts whose vip-manager has started since an untested edit, and works.
+func HostsWithWorkingEdit(v view.View) (hosts []string) {
+	for _, pg := range v.Wanted.Postgres {
+		edit, h := lastVIPEdit(v, pg.Host), view.HostOrZero(v, pg.Host)
+		isSameProcess := edit.PID == vipManagerPID(v, pg.Host) && edit.BootID == h.Facts.BootID
+		if hasUntestedEdit(v, pg.Host) && !isSameProcess && VIPHealthy(pg.Host, pg.Cluster)(v) == nil {
+			hosts = append(hosts, pg.Host)
+		}
+	}
+	return hosts
+}
+
+// vipRestartUnfinished reports whether there is an untested edit, vip-manager has failed or started
+// recently, and VIPHealthy does not hold. A run that was interrupted in that state is resumed.
 func vipRestartUnfinished(v view.View, name, cluster string) bool {
-	if !lastVIPEdit(v, name).Pending || VIPHealthy(name, cluster)(v) == nil {
+	if !hasUntestedEdit(v, name) || VIPHealthy(name, cluster)(v) == nil {
 		return false
 	}
 	facts, err := view.HostFacts(v, name)
@@ -167,32 +190,30 @@ func RestartVIPManager(v view.View, h string) plan.Act {
 func vipRestartSteps(v view.View, a plan.Refresh, p observe.PostgresView, asked bool) []plan.Step {
 	h := a.Host
 	sound, restart := VIPHealthy(h, p.Name), RestartVIPManager(v, h)
-	unaffected := vipUnaffectedByEdit(h, vipManagerPID(v, h))
 	return []plan.Step{
 		plan.ProbingVIPManager(plan.Step{ID: plan.StepRestartVIPManager, Title: "restart vip-manager", Host: h, Also: p.Hosts, Act: restart, Until: plan.All(guard.EndpointsCurrent(a), vipEndpointsAdequate(a, asked)), Shake: true,
 			Needs: []plan.Safeguard{VIPVersionSupported(h, p.Name), VIPConfigValid(h), enoughLiveEndpoints(a), ClientCanConnect(a, true), vipManagerAccepted(h), PostgresHealthy(p)}}),
-		{ID: plan.StepWaitVIP, Title: "wait for the VIP", Host: h, Also: p.Hosts, Until: plan.AnyOf(vipExitedOrTimedOut(h, unaffected), sound), Patience: plan.Settling, Longer: VIPTimeout},
-		{ID: plan.StepRollBackVIPManager, Title: "roll back the endpoints if the VIP stays down", Host: h, Also: p.Hosts, Act: plan.PutBack{Host: h}, Until: plan.AnyOf(sound, vipFileRolledBack(h), unaffected)},
-		{ID: plan.StepRestartAfterRollback, Title: "restart vip-manager if rolled back", Host: h, Also: p.Hosts, Act: restart, Until: plan.AnyOf(sound, vipRollbackLoaded(h), unaffected)},
+		{ID: plan.StepWaitVIP, Title: "wait for the VIP", Host: h, Also: p.Hosts, Until: plan.AnyOf(vipExitedOrTimedOut(h), sound), Patience: plan.Settling, Longer: VIPTimeout},
+		{ID: plan.StepRollBackVIPManager, Title: "roll back the endpoints if the VIP stays down", Host: h, Also: p.Hosts, Act: plan.PutBack{Host: h}, Until: plan.AnyOf(sound, vipFileRolledBack(h), vipUnaffectedByEdit(h))},
+		{ID: plan.StepRestartAfterRollback, Title: "restart vip-manager if rolled back", Host: h, Also: p.Hosts, Act: restart, Until: plan.AnyOf(sound, vipRollbackLoaded(h), vipUnaffectedByEdit(h))},
 		{ID: plan.StepCheckVIP, Title: "check that the VIP is up with the new endpoints", Host: h, Also: p.Hosts, Until: plan.All(vipEditKept(a), sound)},
 	}
 }
 
-// vipUnaffectedByEdit holds when a rollback cannot bring the VIP back: this restart is not the first
-// with the last edit, the old list has no live voter, or vip-manager has run with the edit for a
-// long time. A restore plans the restart while no member is running, and no longer needs it once
-// they are. replacedPID is the process that the restart replaces.
-func vipUnaffectedByEdit(name string, replacedPID int) plan.Condition {
+// vipUnaffectedByEdit holds when a rollback cannot bring the VIP back: there is no untested edit,
+// the old list has no live voter, or vip-manager has run with the edit for a long time. A restore
+// plans the restart while no member is running, and no longer needs it once they are.
+func vipUnaffectedByEdit(name string) plan.Condition {
 	return func(v view.View) error {
 		facts, err := view.HostFacts(v, name)
 		if err != nil {
 			return err
 		}
 		edit := lastVIPEdit(v, name)
-		isUntested := edit.Pending || edit.PID != 0 && edit.PID == replacedPID && edit.BootID == facts.BootID
-		canRollBack := edit.Back || plan.CountLiveVotersIn(v, edit.Before, nil) > 0
+		inOldList := func(m view.Member) bool { return plan.ListsMember(v, edit.Before, name, m) }
+		canRollBack := hasUntestedEdit(v, name) && (edit.Back || slices.ContainsFunc(v.LivingVoters(), inOldList))
 		u := facts.Units[plan.VIPManagerClient(view.HostOrZero(v, name)).Unit]
-		if isUntested && canRollBack && (!u.Runs() || facts.Clock.Sub(u.Since) < RecheckWindow) {
+		if canRollBack && (!u.Runs() || facts.Clock.Sub(u.Since) < RecheckWindow) {
 			return fmt.Errorf("vip-manager on %s has not run with the updated endpoints for long enough", name)
 		}
 		return nil
@@ -202,7 +223,7 @@ func vipUnaffectedByEdit(name string, replacedPID int) plan.Condition {
 // vipExitedOrTimedOut holds when vip-manager has exited, or has run for VIPTimeout. If it was not
 // started for an edit by etcdrill, its uptime means nothing, and the step waits for its full
 // timeout.
-func vipExitedOrTimedOut(name string, unaffected plan.Condition) plan.Condition {
+func vipExitedOrTimedOut(name string) plan.Condition {
 	return func(v view.View) error {
 		facts, err := view.HostFacts(v, name)
 		if err != nil {
@@ -215,7 +236,7 @@ func vipExitedOrTimedOut(name string, unaffected plan.Condition) plan.Condition 
 		if up := facts.Clock.Sub(u.Since); up < VIPTimeout {
 			return fmt.Errorf("vip-manager on %s has run for %v of %v", name, up.Round(time.Second), VIPTimeout)
 		}
-		if unaffected(v) == nil {
+		if vipUnaffectedByEdit(name)(v) == nil {
 			return fmt.Errorf("vip-manager on %s may still bring the VIP up", name)
 		}
 		return nil

@@ -176,8 +176,8 @@ type VIPEdit struct {
 	// Unread is set if the file was changed outside etcdrill after that process started, so
 	// that the process may use neither list.
 	Unread bool `json:"unread,omitempty"`
-	// Pending is set until a run has finished after the edit.
-	Pending bool `json:"pending,omitempty"`
+	// Tested is set once a run has seen vip-manager work with the edit.
+	Tested bool `json:"tested,omitempty"`
 }
 
 // PatroniStatusOn returns the status that Patroni on a host reports.
