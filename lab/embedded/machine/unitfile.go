@@ -130,14 +130,17 @@ func (t tree) dropIns(name string) []string {
 	return names
 }
 
+// commentLine matches a comment, which may stand between continued lines.
+var commentLine = regexp.MustCompile(`(?m)^[ \t]*[#;].*\n?`)
+
 // read parses one unit file or drop-in. It ignores settings that do not apply to a lab host
 // (limits, ordering, sandboxing).
 func (d *definition) read(text string) error {
 	section := ""
-	text = strings.ReplaceAll(text, "\\\n", " ")
+	text = strings.ReplaceAll(commentLine.ReplaceAllString(text, ""), "\\\n", " ")
 	for line := range strings.Lines(text) {
 		line = strings.TrimSpace(line)
-		if line == "" || line[0] == '#' || line[0] == ';' {
+		if line == "" {
 			continue
 		}
 		if line[0] == '[' {

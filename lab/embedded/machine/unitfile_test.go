@@ -12,3 +12,9 @@ import (
 func TestExpandSubstitutesOnce(t *testing.T) {
 	require.Equal(t, []string{"-${B}-b-${open", "1", "2"}, expand([]string{"-${A}-${B}-${open", "$C"}, []string{"A=${B}", "B=b", "C=1 2"}))
 }
+
+func TestCommentBetweenContinuedLines(t *testing.T) {
+	var d definition
+	require.NoError(t, d.read("[Service]\nExecStart=/usr/bin/etcd \\\n  # why\n  --name=a\n; end"))
+	require.Equal(t, []string{"/usr/bin/etcd", "--name=a"}, d.exec)
+}
