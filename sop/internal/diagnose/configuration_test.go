@@ -178,3 +178,14 @@ func TestStopInProgressIsNotBlamedOnTheNetwork(t *testing.T) {
 		require.NotContains(t, found.Manual, "firewall")
 	})
 }
+
+func TestInvalidSettingIsNotCalledAnOutdatedList(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		time.Sleep(2 * time.Second)
+		g.AddSettings("max-txn-ops: many", fake.Hosts[1])
+		r, text := statusOf(g, g.Operator())
+		require.True(t, r.NeedsAction())
+		require.NotContains(t, text, "endpoints-outdated")
+	})
+}

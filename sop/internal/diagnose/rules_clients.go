@@ -102,11 +102,15 @@ func findOutdatedFiles(v view.View) (all []outdatedFile) {
 		if step.ID == plan.StepRollBackVIPManager || step.ID == plan.StepRestartAfterRollback { // these judge the VIP, not the file
 			continue
 		}
+		if step.ID == plan.StepDaemonReload { // any edit of the unit makes it due
+			continue
+		}
 		if h, ok := v.Host(step.Host); !ok || !h.Reachable() || step.Act == nil {
 			continue
 		}
 		err := step.Until(v)
-		if err == nil || plan.IsHiddenError(err) {
+		isInvalid := step.ID == plan.StepRefreshConfig && view.InstallationOn(v, step.Host).Problem != nil // another rule reports that
+		if err == nil || plan.IsHiddenError(err) || isInvalid {
 			continue
 		}
 		f := outdatedFile{host: step.Host, why: err.Error(), unused: step.ID == plan.StepRefreshConfig}

@@ -144,7 +144,7 @@ func fileChangedSinceCrash(v View, s MemberState) string {
 	in, files := InstallationOn(v, s.Host), HostOrZero(v, s.Host).Facts.Files
 	read := slices.Concat([]string{in.Conf, s.Unit.Path}, s.Unit.DropIns, s.Unit.EnvFiles)
 	changed := func(a, b string) int { return files[a].Changed.Compare(files[b].Changed) }
-	if s.Crash.At.IsZero() && in.Problem == nil && namesFormerSetting(v, s) {
+	if s.Crash.At.IsZero() && in.Problem == nil && (foundNoData || namesFormerSetting(v, s)) {
 		return slices.MaxFunc(read, changed)
 	}
 	for _, key := range in.Next.Values.Names() {
