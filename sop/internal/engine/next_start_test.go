@@ -180,3 +180,26 @@ func TestStopWarnsOfSettingsThatTheNextStartCannotUse(t *testing.T) {
 		})
 	}
 }
+
+// A mistyped path makes a file that is in use look wrong. Replacing it would take the member down.
+func TestRepairKeepsTLSFilesThatAnotherSettingUses(t *testing.T) {
+	for _, c := range []struct {
+		right, wrong, found string
+		count               int
+	}{
+		{config.CAPath, config.ServerKeyPath, "is the CA in", 2},
+		{config.ServerCertPath, "/etc/etcd/other.crt", "and also with /etc/etcd/other.crt", 1},
+	} {
+		fake.InFakeTime(t, 3, func(g *fake.Rig) {
+			g.UpWith()
+			time.Sleep(2 * time.Second)
+			name := fake.Hosts[1]
+			key, conf := g.FileOn(name, config.ServerKeyPath), g.FileOn(name, config.ConfPath)
+			g.PutFile(name, "/etc/etcd/other.crt", g.FileOn(fake.Hosts[0], config.ServerCertPath))
+			g.PutFile(name, config.ConfPath, strings.Replace(conf, c.right, c.wrong, c.count))
+			repair := procedure.RepairMember{Hosts: []string{name}, Since: time.Now()}
+			require.Contains(t, g.Refusal(g.Operator(), repair, "tls-paths").Found, c.found)
+			require.Equal(t, key, g.FileOn(name, config.ServerKeyPath))
+		})
+	}
+}

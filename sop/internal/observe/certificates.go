@@ -23,7 +23,7 @@ import (
 // observeCerts completes an observation with the members' pairs. Their names and paths are
 // known only once the hosts have answered.
 //
-// A private key that is not in files/pki is read only by a procedure that has to know whether
+// A private key that is not in files/pki is read only by a command that has to know whether
 // it matches its certificate, and only its public key is kept.
 func (s *Site) observeCerts(ctx context.Context, v *view.View, scope view.Scope, last view.View) {
 	a := &v.Admin
@@ -46,10 +46,14 @@ func (s *Site) observeCerts(ctx context.Context, v *view.View, scope view.Scope,
 		}
 		q = member.Extend(view.LastQuestionRef(&h), q)
 		certFiles := q.Files
+		// A path that was edited under a running member may name another certificate's key.
+		wasEdited := view.ProbesLinks(scope) && view.ChangedSinceStart(*v, h.Name, view.LayoutOn(*v, h.Name).Conf)
+		isGiven := a.External && !view.HasOwnTLSFiles(*v, h.Name) && scope.Reach
+		needsKeys := view.Recovering(*v) || scope.Serving || wasEdited || isGiven
 		var keys []string
 		for _, p := range pairs {
 			sum := h.Facts.Sums[p.Key]
-			if _, known := view.PublicKeyOf(*v, sum); (sum != "" || slices.Contains(q.Sums, p.Key)) && !known && (view.Recovering(*v) || scope.Serving || a.External && !view.HasOwnTLSFiles(*v, h.Name) && scope.Reach) {
+			if _, known := view.PublicKeyOf(*v, sum); (sum != "" || slices.Contains(q.Sums, p.Key)) && !known && needsKeys {
 				keys = append(keys, p.Key)
 			}
 		}

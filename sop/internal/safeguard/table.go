@@ -177,6 +177,7 @@ var safeguardTopics = []struct {
 		{"ca-key", "the CA's key is in `files/pki`, so certificates can be signed. For a renewal, the CA is valid for 30 more days", ""},
 		{"own-key", "before a certificate is renewed: the member's host has its own certificate and the matching key", ""},
 		{"certificate-given", "if the CA's key is not in `files/pki`, suitable certificates for the hosts are there. Signing requests are written for missing ones", ""},
+		{"tls-paths", "before a repair replaces a TLS file: no other setting needs different content in it, as happens when a path is mistyped", ""},
 		{"certificate-name", "no certificate in `files/pki` has a new member's name but another host's address, as happens when an `etcd_seq` is reused", ""},
 		{"ca-rotation", "the phases of a CA rotation run in order: a CA exists before it signs, and no longer signs when it is retired. `files/pki/ca/next` holds a complete CA", ""},
 		{"named-files", "the CA and certificate files in each member's configuration, for clients and peers, are the inventory's `etcd_ca_file` and `etcd_cert_file`", ""},

@@ -42,14 +42,24 @@ func RepairTLS(v view.View, s view.MemberState) (steps []plan.Step, restart bool
 	if restart = view.TrustProblem(v, h) != nil; restart {
 		writes = append(writes, writeTLSFile(h, view.CACert, view.LayoutOn(v, h).CA))
 	}
-	if view.CertProblem(v, h) != nil || s.Crash.Kind == view.CrashKeyMismatch {
-		steps = issueStep(v, h, guard.CertNamesFree(h))
+	replacesPairs := view.CertProblem(v, h) != nil || s.Crash.Kind == view.CrashKeyMismatch
+	if replacesPairs {
 		for _, p := range view.ManagedPairs(v, h) {
 			writes = append(writes, writePair(p)...)
 		}
 	}
+	var files []string
 	for _, w := range writes {
-		steps = append(steps, WithSafeguards(w, guard.CASignedMember(), guard.CertificatesProvided(h)))
+		if a, ok := w.Act.(plan.Install); ok && w.Until(v) != nil {
+			files = append(files, plan.InstallPath(a))
+		}
+	}
+	oneUse := guard.TLSFilesHaveOneUse(h, files...)
+	if replacesPairs {
+		steps = issueStep(v, h, oneUse, guard.CertNamesFree(h))
+	}
+	for _, w := range writes {
+		steps = append(steps, WithSafeguards(w, oneUse, guard.CASignedMember(), guard.CertificatesProvided(h)))
 	}
 	return steps, restart
 }
