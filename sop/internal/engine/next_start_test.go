@@ -1,6 +1,7 @@
 package engine_test
 
 import (
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -197,8 +198,9 @@ func TestRepairKeepsTLSFilesThatAnotherSettingUses(t *testing.T) {
 			key, conf := g.FileOn(name, config.ServerKeyPath), g.FileOn(name, config.ConfPath)
 			g.PutFile(name, "/etc/etcd/other.crt", g.FileOn(fake.Hosts[0], config.ServerCertPath))
 			g.PutFile(name, config.ConfPath, strings.Replace(conf, c.right, c.wrong, c.count))
-			repair := procedure.RepairMember{Hosts: []string{name}, Since: time.Now()}
-			require.Contains(t, g.Refusal(g.Operator(), repair, "tls-paths").Found, c.found)
+			op, repair := g.Operator(), procedure.RepairMember{Hosts: []string{name}, Since: time.Now()}
+			require.NoError(t, os.Remove(op.Site.PKI.CertPath("etcd-2"))) // as if another tool had issued it
+			require.Contains(t, g.Refusal(op, repair, "tls-paths").Found, c.found)
 			require.Equal(t, key, g.FileOn(name, config.ServerKeyPath))
 		})
 	}
