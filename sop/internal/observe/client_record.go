@@ -80,6 +80,9 @@ func (s *Site) RecordEdit(name, file string, v view.View, after []byte, back boo
 		}
 		all := append(slices.Clone(r.VIP[name]), e)
 		r.VIP[name] = all[max(0, len(all)-maxEdits):]
+		if e.PID != 0 {
+			delete(r.VIPTested, name)
+		}
 	case view.LayoutOn(v, name).Conf:
 		if view.ChangedSinceStart(v, name, file) { // also if etcd does not run
 			return nil
@@ -121,9 +124,7 @@ func (s *Site) RecordTestedEdits(hosts []string) error {
 	defer s.clientMu.Unlock()
 	r := s.ReadClientRecord()
 	for _, name := range hosts {
-		if edits := r.VIP[name]; len(edits) > 0 {
-			edits[len(edits)-1].Tested = true
-		}
+		r.VIPTested = view.MergeFacts(r.VIPTested, map[string]bool{name: true})
 	}
 	return s.WriteClientRecord(r)
 }

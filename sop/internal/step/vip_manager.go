@@ -141,12 +141,8 @@ func lastVIPEdit(v view.View, name string) view.VIPEdit {
 // hasUntestedEdit reports whether etcdrill has edited the file of a running vip-manager, and has not
 // seen it work since. Only such an edit can be why it fails.
 func hasUntestedEdit(v view.View, name string) bool {
-	for _, edit := range slices.Backward(v.Admin.Clients.VIP[name]) {
-		if edit.Tested || edit.PID != 0 {
-			return !edit.Tested
-		}
-	}
-	return false
+	wasRunning := func(edit view.VIPEdit) bool { return edit.PID != 0 }
+	return !v.Admin.Clients.VIPTested[name] && slices.ContainsFunc(v.Admin.Clients.VIP[name], wasRunning)
 }
 
 // HostsWithWorkingEdit returns the hosts whose vip-manager has started since an untested edit, and works.

@@ -151,6 +151,9 @@ type ClientRecord struct {
 	// MemberLists identifies, by host, an etcd process and a configuration that differs from
 	// the one it started with only in etcdrill's updates of the member list.
 	MemberLists map[string]string `json:"member_lists,omitempty"`
+	// VIPTested has the hosts on which a run has seen vip-manager work since the last edit that
+	// was made while it ran.
+	VIPTested map[string]bool `json:"vip_manager_tested,omitempty"`
 }
 
 // A PatroniRecord records the last reload of Patroni on a host.
@@ -176,8 +179,6 @@ type VIPEdit struct {
 	// Unread is set if the file was changed outside etcdrill after that process started, so
 	// that the process may use neither list.
 	Unread bool `json:"unread,omitempty"`
-	// Tested is set once a run has seen vip-manager work with the edit.
-	Tested bool `json:"tested,omitempty"`
 }
 
 // PatroniStatusOn returns the status that Patroni on a host reports.
