@@ -226,6 +226,9 @@ func (s *simulation) followStatus() error {
 		case err != nil:
 			return err
 		case acted, s.sudo != hadSudo:
+		case s.cut && testing.Short() && s.wipedMembersCanElect():
+			s.t.Log("NOT TESTED: what follows the repair of the network depends on who wins an election")
+			return nil
 		case s.cut:
 			s.healNetwork()
 		case due[0].Manual != "" && s.cannotRecover():
@@ -234,6 +237,17 @@ func (s *simulation) followStatus() error {
 		}
 	}
 	return fmt.Errorf("status still needs action after %d rounds", rounds)
+}
+
+// wipedMembersCanElect reports whether members that have started without their data are a quorum.
+func (s *simulation) wipedMembersCanElect() bool {
+	wiped := 0
+	for n := range s.hosts {
+		if s.incident.Wipes(n) {
+			wiped++
+		}
+	}
+	return s.incident.New && wiped > s.incident.Members/2
 }
 
 // apply runs the remedies of a report, and of alternatives the first. It reports whether any
