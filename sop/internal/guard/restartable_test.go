@@ -10,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
@@ -69,5 +70,16 @@ func TestRepairWritesNoHTTPSWithoutACertificate(t *testing.T) {
 			g.World.Machines[h].Hidden = true
 		}
 		g.Refusal(g.Operator(), procedure.RepairMember{Hosts: fake.Hosts[2:3], Since: time.Now()}, "settings-readable")
+	})
+}
+
+func TestTLSPathsAreComparedAsFiles(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		name := fake.Hosts[1]
+		oneUse := guard.TLSFilesHaveOneUse(name, config.ServerKeyPath)
+		require.NoError(t, oneUse.Holds(g.Examine()))
+		g.EditConf(name, config.CAPath, "etc/etcd/./server.key")
+		require.ErrorContains(t, oneUse.Holds(g.Examine()), config.ServerKeyPath+" is the CA in")
 	})
 }

@@ -2,6 +2,7 @@ package guard
 
 import (
 	"fmt"
+	"path"
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -14,7 +15,14 @@ import (
 func TLSFilesHaveOneUse(name string, files ...string) plan.Safeguard {
 	return plan.Safeguard{Name: "tls-paths", Show: "systemctl cat etcd",
 		Holds: func(v view.View) error {
-			values := view.InstallationOn(v, name).Next.Values
+			values, dir := settings.Values{}, view.SettingsReaderOn(v, name).Start().Dir
+			for _, use := range tlsUses() {
+				if file := view.InstallationOn(v, name).Next.Values[use.setting]; path.IsAbs(file) {
+					values[use.setting] = path.Clean(file)
+				} else if file != "" {
+					values[use.setting] = path.Join("/", dir, file)
+				}
+			}
 			for _, file := range files {
 				if conflict := conflictingUses(values, file); conflict != "" {
 					return &plan.Refusal{Host: name, Found: conflict, Needed: "TLS files that can be replaced without breaking another setting",
