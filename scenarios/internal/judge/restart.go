@@ -121,9 +121,9 @@ func (ev *Evidence) awaitRestart(ctx context.Context, dial workload.Dial, name s
 }
 
 // causeOn returns the diagnosis that says why the member on a host does not work, with its evidence
-// on further lines. The member's own come first. It is empty if there is none.
+// on further lines. The member's own fault comes first. It is empty if there is none.
 func causeOn(name string, found []sop.Diagnosis) string {
-	i := slices.IndexFunc(found, func(d sop.Diagnosis) bool { return d.Host == name && (lasts(d) || isCause(d)) })
+	i := slices.IndexFunc(found, func(d sop.Diagnosis) bool { return d.Host == name && lasts(d) })
 	if i < 0 {
 		i = slices.IndexFunc(found, isCause)
 	}
