@@ -88,17 +88,11 @@ func renderTarget(v view.View, a plan.CopyTarget) (host.WriteFile, error) {
 
 // renderRollback returns the action that writes the file with its old endpoints.
 func renderRollback(a plan.PutBack, v view.View) (host.WriteFile, error) {
-	edits := v.Admin.Clients.VIP[a.Host]
-	if len(edits) == 0 {
+	if len(v.Admin.Clients.VIP[a.Host]) == 0 {
 		return host.WriteFile{}, fmt.Errorf("no edit of %s on %s is recorded", plan.VIPManagerClient(view.HostOrZero(v, a.Host)).Path, a.Host)
 	}
 	f := view.HostOrZero(v, a.Host).Facts.Files[plan.VIPManagerClient(view.HostOrZero(v, a.Host)).Path]
-	last := edits[len(edits)-1]
-	old := last.Before
-	if last.Back { // the rollback was recorded, but not written
-		old = last.After
-	}
-	content, err := config.EditVIPManager(f.Content, old)
+	content, err := config.EditVIPManager(f.Content, step.VIPRollbackList(v, a.Host))
 	return host.WriteFile{Path: plan.VIPManagerClient(view.HostOrZero(v, a.Host)).Path, Content: content, Owner: f.Owner, Group: f.Group, Mode: f.Mode, Secret: true}, err
 }
 

@@ -142,7 +142,7 @@ func (r *Runner) Do(ctx context.Context, p plan.Procedure) (res Result, err erro
 		}
 		releaseStaleLock(ctx, r.Site, v)
 		if !pl.ReadOnly && v.Exists() { // a killed run may not have done this
-			if err := recordPendingUpdates(r.Site, p, v); err != nil {
+			if err := errors.Join(recordPendingUpdates(r.Site, p, v), r.recordTestedEdits(v)); err != nil {
 				return res, err
 			}
 		}

@@ -255,6 +255,7 @@ func TestDeferredVIPRestartIsRolledBack(t *testing.T) {
 		m := g.World.Machines[fake.PgHosts[0]]
 		before := m.Text(config.VIPManagerPath)
 		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		g.Must(procedure.AddMember{Host: fake.Hosts[4]})
 		m.VIP.Rejects = "https://" + fake.Hosts[3] + ":2379"
 		_, err := g.Operator().Do(procedure.ReloadConfig{VIPs: true})
 		require.ErrorContains(t, err, "was rolled back to its old endpoints")

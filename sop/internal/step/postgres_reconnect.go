@@ -324,7 +324,7 @@ func listsLiveVoter(h string) plan.Safeguard {
 			return err
 		}
 		endpoints := observe.ClientEndpoints(hv, c)
-		if slices.ContainsFunc(v.LivingVoters(), func(m view.Member) bool { return plan.ListsMember(v, endpoints, h, m) }) {
+		if hasLiveVoter(v, h, endpoints) {
 			return nil
 		}
 		return &plan.Refusal{Host: h, Found: "none of the endpoints of vip-manager answers: " + plan.OrNone(strings.Join(endpoints, ", ")),

@@ -138,6 +138,25 @@ func lastVIPEdit(v view.View, name string) view.VIPEdit {
 	return edits[len(edits)-1]
 }
 
+// VIPRollbackList returns the endpoints that a rollback writes: those from before all the edits
+// that the last edited process has not read.
+func VIPRollbackList(v view.View, name string) []string {
+	last := lastVIPEdit(v, name)
+	if last.Back { // the rollback was recorded, but perhaps not written
+		return last.After
+	}
+	for _, edit := range v.Admin.Clients.VIP[name] {
+		if edit.PID != 0 && edit.PID == last.PID && edit.BootID == last.BootID && !edit.Back && hasLiveVoter(v, name, edit.Before) {
+			return edit.Before
+		}
+	}
+	return last.Before
+}
+
+func hasLiveVoter(v view.View, name string, endpoints []string) bool {
+	return slices.ContainsFunc(v.LivingVoters(), func(m view.Member) bool { return plan.ListsMember(v, endpoints, name, m) })
+}
+
 // hasUntestedEdit reports whether etcdrill has edited the file of a running vip-manager, and has not
 // seen it work since. Only such an edit can be why it fails.
 func hasUntestedEdit(v view.View, name string) bool {
@@ -150,7 +169,12 @@ func HostsWithWorkingEdit(v view.View) (hosts []string) {
 	for _, pg := range v.Wanted.Postgres {
 		edit, h := lastVIPEdit(v, pg.Host), view.HostOrZero(v, pg.Host)
 		isSameProcess := edit.PID == vipManagerPID(v, pg.Host) && edit.BootID == h.Facts.BootID
-		if hasUntestedEdit(v, pg.Host) && !isSameProcess && VIPHealthy(pg.Host, pg.Cluster)(v) == nil {
+		if !hasUntestedEdit(v, pg.Host) || isSameProcess {
+			continue
+		}
+		// Without a leader or a valid file, the place of the VIP shows nothing.
+		ip, _ := vipConfig(v, pg.Host)
+		if ip != "" && observe.PostgresState(v, pg.Cluster).Leader != "" && VIPHealthy(pg.Host, pg.Cluster)(v) == nil {
 			hosts = append(hosts, pg.Host)
 		}
 	}
@@ -205,9 +229,7 @@ func vipUnaffectedByEdit(name string) plan.Condition {
 		if err != nil {
 			return err
 		}
-		edit := lastVIPEdit(v, name)
-		inOldList := func(m view.Member) bool { return plan.ListsMember(v, edit.Before, name, m) }
-		canRollBack := hasUntestedEdit(v, name) && (edit.Back || slices.ContainsFunc(v.LivingVoters(), inOldList))
+		canRollBack := hasUntestedEdit(v, name) && hasLiveVoter(v, name, VIPRollbackList(v, name))
 		u := facts.Units[plan.VIPManagerClient(view.HostOrZero(v, name)).Unit]
 		if canRollBack && (!u.Runs() || facts.Clock.Sub(u.Since) < RecheckWindow) {
 			return fmt.Errorf("vip-manager on %s has not run with the updated endpoints for long enough", name)
