@@ -79,7 +79,7 @@ func TestTLSPathsAreComparedAsFiles(t *testing.T) {
 		name := fake.Hosts[1]
 		oneUse := guard.TLSFilesHaveOneUse(name, config.ServerKeyPath)
 		require.NoError(t, oneUse.Holds(g.Examine()))
-		g.EditConf(name, config.CAPath, "etc/etcd/./server.key")
+		g.EditConf(name, config.CAPath, "../../etc/etcd/server.key")
 		require.ErrorContains(t, oneUse.Holds(g.Examine()), config.ServerKeyPath+" is the CA in")
 	})
 }
