@@ -2,9 +2,9 @@ package guard
 
 import (
 	"fmt"
-	"path"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -17,11 +17,7 @@ func TLSFilesHaveOneUse(name string, files ...string) plan.Safeguard {
 		Holds: func(v view.View) error {
 			values, dir := settings.Values{}, view.SettingsReaderOn(v, name).Start().Dir
 			for _, use := range tlsUses() {
-				if file := view.InstallationOn(v, name).Next.Values[use.setting]; path.IsAbs(file) {
-					values[use.setting] = path.Clean(file)
-				} else if file != "" {
-					values[use.setting] = path.Join("/", dir, file)
-				}
+				values[use.setting] = member.Absolute(dir, view.InstallationOn(v, name).Next.Values[use.setting])
 			}
 			for _, file := range files {
 				if conflict := conflictingUses(values, file); conflict != "" {

@@ -36,7 +36,7 @@ func (in *Reading) findData(facts host.Facts, expected Installation, s Start, p 
 		in.Needed.Dirs = append(in.Needed.Dirs, nonEmpty(data, wal)...)
 	}
 	configured := func(dir string, v settings.Values) {
-		add(absolute(dir, cmp.Or(v["data-dir"], cmp.Or(v["name"], "default")+".etcd")), absolute(dir, v["wal-dir"]))
+		add(Absolute(dir, cmp.Or(v["data-dir"], cmp.Or(v["name"], "default")+".etcd")), Absolute(dir, v["wal-dir"]))
 	}
 	if in.Origin == FromHost && in.Problem == nil {
 		configured(s.Dir, in.Next.Values)

@@ -198,9 +198,9 @@ func (in *Reading) describe(dir, expectedCA string) {
 	if v["cert-file"] == "" {
 		side = "peer-"
 	}
-	in.Cert, in.Key = absolute(dir, v[side+"cert-file"]), absolute(dir, v[side+"key-file"])
+	in.Cert, in.Key = Absolute(dir, v[side+"cert-file"]), Absolute(dir, v[side+"key-file"])
 	// Clients may have a CA of their own. The peers' CA has signed a certificate that serves both.
-	clients, peers := absolute(dir, v["trusted-ca-file"]), absolute(dir, v["peer-trusted-ca-file"])
+	clients, peers := Absolute(dir, v["trusted-ca-file"]), Absolute(dir, v["peer-trusted-ca-file"])
 	if in.CA, in.TLS = cmp.Or(clients, peers), in.Cert != ""; clients != expectedCA && (peers == expectedCA || v["peer-cert-file"] == v["cert-file"]) {
 		in.CA = cmp.Or(peers, clients)
 	}
@@ -238,7 +238,7 @@ func (r *Reader) settingsOf(p host.Process, next settings.Config) *settings.Conf
 		return &next // the usual case, without parsing the file again
 	}
 	c, err := settings.Resolve(s.Process, func(file string) ([]byte, error) {
-		file = absolute(p.Dir, file)
+		file = Absolute(p.Dir, file)
 		f, kept := r.require(file), r.file(config.KeptPath(file))
 		switch {
 		case f.Exists && !f.Changed.After(since):
@@ -257,7 +257,7 @@ func (r *Reader) settingsOf(p host.Process, next settings.Config) *settings.Conf
 // configuration returns the file that has, or would have, the member's own settings.
 func (r *Reader) configuration(s Start, c settings.Config) (string, config.Form) {
 	if c.File != "" {
-		return absolute(s.Dir, c.File), config.YAML
+		return Absolute(s.Dir, c.File), config.YAML
 	}
 	for _, key := range []string{"initial-cluster", peerURLs, clientURLs} {
 		source := c.Sources[key]
@@ -316,7 +316,7 @@ func (r *Reader) template(s Start, c settings.Config) Template {
 			t.Unit = File{s.unitFile, f}
 		}
 	}
-	for _, file := range slices.Concat(s.dropIns, s.envFiles, nonEmpty(absolute(s.Dir, c.File))) {
+	for _, file := range slices.Concat(s.dropIns, s.envFiles, nonEmpty(Absolute(s.Dir, c.File))) {
 		f := r.file(file)
 		foreign := slices.Contains(s.dropIns, file) && (!isDropIn(r.Layout, file) || strings.HasPrefix(path.Base(file), "etcdrill-") || strings.HasPrefix(file, "/run/"))
 		if _, twice := t.File(file); f.Exists && f.Problem == "" && !foreign && !twice {

@@ -94,7 +94,7 @@ func (r *Reader) Resolve() (settings.Config, error) { return r.resolve(r.Start()
 
 func (r *Reader) resolve(s Start) (settings.Config, error) {
 	c, err := settings.Resolve(s.Process, func(file string) ([]byte, error) {
-		f := r.require(absolute(s.Dir, file))
+		f := r.require(Absolute(s.Dir, file))
 		if !f.Exists {
 			return nil, fmt.Errorf("%s does not exist", file)
 		}
@@ -103,8 +103,8 @@ func (r *Reader) resolve(s Start) (settings.Config, error) {
 	return c, cmp.Or(r.Problem, err)
 }
 
-// absolute resolves a path from a process's working directory.
-func absolute(dir, file string) string {
+// Absolute resolves a path from a working directory. An empty path stays empty.
+func Absolute(dir, file string) string {
 	if file == "" {
 		return ""
 	}

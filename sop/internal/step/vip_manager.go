@@ -138,8 +138,8 @@ func lastVIPEdit(v view.View, name string) view.VIPEdit {
 	return edits[len(edits)-1]
 }
 
-// VIPRollbackList returns the endpoints that a rollback writes: those from before all the edits
-// that the last edited process has not read.
+// VIPRollbackList returns the endpoints that a rollback writes. If the file was edited several
+// times under one process, that is the oldest of its former lists that has a live voter.
 func VIPRollbackList(v view.View, name string) []string {
 	last := lastVIPEdit(v, name)
 	if last.Back { // the rollback was recorded, but perhaps not written

@@ -121,7 +121,7 @@ func SpareVoters(v View) int {
 // etcd reads its WAL and its settings only when it starts, so a member can serve for months with a
 // fault that keeps it from starting again.
 
-// A StartFault says at what a trial start has failed.
+// A StartFault says why a trial start failed.
 type StartFault int
 
 // The faults.
