@@ -8,7 +8,8 @@
 //	interface.txt  its targets, arguments, flags, waivers and JSON keys
 //	stored.zip     what it stored: admin/ (inventory, .etcdrill, files/pki), host/ (a
 //	               member's /etc) and run/ (the directory of a scenario run); since cdc751e
-//	               also removed/ (a removed member's /etc) and scenarios/
+//	               also removed/ (a removed member's /etc) and scenarios/. 730d342 has
+//	               only rollback/ and restore/: admin hosts after a killed run
 //	capture.yml    a capture (f3a3c9f, which has no stored.zip: the other format versions did not change)
 //
 // The keys and passwords in stored.zip belong to a lab that no longer exists.

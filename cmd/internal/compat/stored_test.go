@@ -88,8 +88,11 @@ func requireWhole(t *testing.T, storedJSON []byte, value any) {
 }
 
 func TestJournalsOpen(t *testing.T) {
-	const journals = "admin/.etcdrill/runs/*/journal.jsonl"
-	for _, path := range append(find(t, stored(t, "0486b30"), journals), find(t, stored(t, "cdc751e"), journals)...) {
+	var journals []string
+	for _, release := range []string{"0486b30", "cdc751e", "730d342"} {
+		journals = append(journals, find(t, stored(t, release), "*/.etcdrill/runs/*/journal.jsonl")...)
+	}
+	for _, path := range journals {
 		content := read(t, path)
 		records, err := sop.ReadJournal(bytes.NewReader(content))
 		require.NoError(t, err)

@@ -1,0 +1,58 @@
+package compat
+
+import (
+	"bytes"
+	"encoding/json"
+	"path/filepath"
+	"reflect"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/sop"
+)
+
+// The files of 730d342 are the directories of two admin hosts.
+//
+// rollback/ is from the embedded lab. reloadConfig -settings -restart was killed after it had
+// changed max-txn-ops on 10.10.10.10 and restarted that member. No public name reads
+// its record, so TestRollbackRecordOpens is in sop/internal/observe.
+//
+// restore/ was written by the release's engine on the fakes, whose clock starts in 2000. The
+// snapshot s.db names pg-test-1 as Patroni's leader, and pg-test-2 became the primary later.
+// The restore was killed before it sent the snapshot to the second host.
+
+func TestUnfinishedRestoreOpens(t *testing.T) {
+	dir := filepath.Join(stored(t, "730d342"), "restore")
+	now := time.Date(2000, 1, 1, 0, 5, 0, 0, time.UTC)
+	site := offlineSite(dir, now)
+	v, err := site.Observe(t.Context(), sop.Scope{})
+	require.NoError(t, err)
+	restoring := v.Admin.Restoring
+	require.NotNil(t, restoring)
+	require.False(t, restoring.Done)
+
+	var record map[string]json.RawMessage
+	require.NoError(t, json.Unmarshal(read(t, filepath.Join(site.State, "restore.etcd")), &record))
+	delete(record, "patroni") // it is in a private field
+	public, err := json.Marshal(record)
+	require.NoError(t, err)
+	requireWhole(t, public, restoring)
+
+	scopes := reflect.ValueOf(v.Admin).FieldByName("patroniStates")
+	require.Equal(t, 1, scopes.Len())
+	require.Equal(t, "/pg/pg-test/", scopes.Index(0).FieldByName("Prefix").String())
+	require.Equal(t, "pg-test-2", scopes.Index(0).FieldByName("Leader").String())
+	require.False(t, scopes.Index(0).FieldByName("Paused").Elem().Bool())
+
+	saved, err := sop.ReadSnapshot(filepath.Join(dir, "s.db"))
+	require.NoError(t, err)
+	require.Equal(t, saved.SHA256, restoring.SHA256)
+
+	var first sop.Record
+	journal := read(t, find(t, dir, ".etcdrill/runs/*-restore/journal.jsonl")[0])
+	require.NoError(t, json.NewDecoder(bytes.NewReader(journal)).Decode(&first))
+	_, interrupted := site.CutOff(first.Procedure, now)
+	require.True(t, interrupted, "the killed restore is resumed")
+}
