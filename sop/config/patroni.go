@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 )
 
@@ -113,10 +114,13 @@ type Patroni struct {
 	RESTCert        string // certificate of the REST API; empty without TLS
 }
 
-// Prefix returns the prefix of all keys of the Patroni cluster.
+// Prefix returns the prefix of all keys of the Patroni cluster. Like Patroni, it collapses
+// repeated slashes, so the namespace "/" gives "/SCOPE/".
 func (p Patroni) Prefix() string {
-	return "/" + strings.Trim(cmp.Or(p.Namespace, "service"), "/") + "/" + p.Scope + "/"
+	return slashes.ReplaceAllString("/"+cmp.Or(p.Namespace, "service")+"/"+p.Scope, "/") + "/"
 }
+
+var slashes = regexp.MustCompile(`/+`)
 
 // ParsePatroni parses a Patroni file, whether or not the file configures etcd.
 func ParsePatroni(content []byte) (Patroni, error) {

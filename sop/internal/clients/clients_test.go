@@ -50,21 +50,21 @@ func TestFind(t *testing.T) {
 	}{
 		"a package that is not configured": {host.Facts{Units: unit("patroni.service", "/usr/bin/patroni /etc/patroni/config.yml")}, nil},
 		"a usual path": {host.Facts{Files: files{"/etc/patroni/config.yml": conf, "/etc/patroni/notes.yml": file("{")}},
-			[]Client{{Patroni, "/etc/patroni/config.yml", "", 0}}},
+			[]Client{{Kind: Patroni, Path: "/etc/patroni/config.yml"}}},
 		"a stopped instance": {host.Facts{Units: unit("patroni@a.service", "/usr/bin/patroni /srv/a.yml"), Files: files{"/srv/a.yml": conf, "/etc/systemd/system/multi-user.target.wants/patroni@a.service": file("")}},
-			[]Client{{Patroni, "/srv/a.yml", "patroni@a.service", 0}}},
+			[]Client{{Kind: Patroni, Path: "/srv/a.yml", Unit: "patroni@a.service"}}},
 		"a variable": {host.Facts{Units: unit("patroni.service", "/usr/bin/patroni ${CONF}"), Files: files{"/srv/a.yml": conf, "/etc/env": file("CONF=/srv/a.yml")}},
-			[]Client{{Patroni, "/srv/a.yml", "patroni.service", 0}}},
+			[]Client{{Kind: Patroni, Path: "/srv/a.yml", Unit: "patroni.service"}}},
 		"a directory": {host.Facts{Units: unit("patroni.service", "/usr/bin/patroni /srv"), Files: files{"/srv": {Exists: true, Problem: "Is a directory"}, "/srv/a.yml": file("name: x"), "/srv/b.yml": conf}},
-			[]Client{{Patroni, "/srv/b.yml", "patroni.service", 0}}},
+			[]Client{{Kind: Patroni, Path: "/srv/b.yml", Unit: "patroni.service", Dir: "/srv"}}},
 		"a link": {host.Facts{Units: unit("patroni.service", "/usr/bin/patroni /srv/a.yml"), Files: files{"/srv/a.yml": conf, config.PatroniPath: {Exists: true, Real: "/srv/a.yml", Content: conf.Content}}},
 			[]Client{Usual(Patroni)}},
 		"any unit name": {host.Facts{Processes: process("db.service"), Units: unit("db.service", "/bin/sh -c /opt/bin/patroni /srv/pg.yml"), Files: files{"/srv/pg.yml": conf}},
-			[]Client{{Patroni, "/srv/pg.yml", "db.service", 0}}},
+			[]Client{{Kind: Patroni, Path: "/srv/pg.yml", Unit: "db.service"}}},
 		"a supervisor": {host.Facts{Processes: process("supervisor.service"), Units: unit("supervisor.service", "/usr/bin/supervisord"), Files: files{"/srv/pg.yml": conf}},
-			[]Client{{Patroni, "/srv/pg.yml", "", 7}}},
+			[]Client{{Kind: Patroni, Path: "/srv/pg.yml", PID: 7}}},
 		"vip-manager": {host.Facts{Units: unit("vip-manager.service", "/usr/bin/vip-manager --config /srv/vip.yml"), Files: files{"/srv/vip.yml": file("")}},
-			[]Client{{VIPManager, "/srv/vip.yml", "vip-manager.service", 0}}},
+			[]Client{{Kind: VIPManager, Path: "/srv/vip.yml", Unit: "vip-manager.service"}}},
 	} {
 		t.Run(name, func(t *testing.T) { require.Equal(t, c.want, search(c.facts, nil)) })
 	}

@@ -3,6 +3,7 @@ package clients
 import (
 	"bytes"
 	"cmp"
+	"maps"
 	"os"
 	"path"
 	"slices"
@@ -28,6 +29,42 @@ type Client struct {
 	Path string
 	Unit string // empty if no unit is known to read the file
 	PID  int    // of a process that has no unit of its own
+	// Dir is the directory whose files Patroni merges; empty if it reads one file. Path is then
+	// the last of them that lists endpoints.
+	Dir string
+}
+
+// Files returns the client's configuration files, in the order in which it reads them.
+func (c Client) Files(facts host.Facts) []string {
+	if inside := filesIn(facts, c.Dir); len(inside) > 0 {
+		return inside
+	}
+	return []string{c.Path}
+}
+
+// Sources returns what must be read again to know the settings of a client that was found.
+func (c Client) Sources(facts host.Facts) host.Question {
+	q := host.Question{
+		Files: slices.Concat([]string{c.Path}, c.Files(facts), facts.Units[c.Unit].EnvFiles),
+		Units: []string{c.Unit},
+	}
+	if c.Dir != "" {
+		q.Globs = []string{inDirectory(c.Dir)}
+	}
+	return q
+}
+
+// KeepProcesses returns facts.Processes with the clients' processes of an earlier search, for an
+// observation that does not list them.
+func KeepProcesses(facts, earlier host.Facts) map[string][]host.Process {
+	all := map[string][]host.Process{}
+	maps.Copy(all, facts.Processes)
+	for _, name := range slices.Concat(programs[Patroni], programs[VIPManager]) {
+		if known := earlier.Processes[name]; len(known) > 0 {
+			all[name] = known
+		}
+	}
+	return all
 }
 
 // Usual returns where Pigsty has Patroni or vip-manager.
@@ -65,14 +102,24 @@ func Question(facts host.Facts, named []string) host.Question {
 }
 
 // Find returns the clients on a host, those with a unit or process first. A file that has
-// several names is returned once.
+// several names is returned once, unless variables make several Patroni instances of it.
 func Find(facts host.Facts, named []string) (all []Client) {
 	resolved := func(file string) string { return cmp.Or(facts.Files[file].Real, file) }
 	add := func(c Client) {
 		if usual := Usual(c.Kind).Path; resolved(usual) == resolved(c.Path) {
 			c.Path = usual
 		}
-		if !slices.ContainsFunc(all, func(o Client) bool { return resolved(o.Path) == resolved(c.Path) }) {
+		isStarted := c.Unit != "" || c.PID != 0
+		covers := func(o Client) bool {
+			if !slices.ContainsFunc(o.Files(facts), func(file string) bool { return resolved(file) == resolved(c.Path) }) {
+				return false
+			}
+			if c.Kind != Patroni || !isStarted || (c.Unit == o.Unit && c.PID == o.PID) {
+				return true
+			}
+			return c.Patroni(facts).isSameAs(o.Patroni(facts))
+		}
+		if !slices.ContainsFunc(all, covers) {
 			all = append(all, c)
 		}
 	}
@@ -80,13 +127,17 @@ func Find(facts host.Facts, named []string) (all []Client) {
 	for _, k := range []Kind{Patroni, VIPManager} {
 		for _, c := range started(facts, k) {
 			files, u := filesAt(facts, c.Path), facts.Units[c.Unit]
-			c.Path = files[0]
+			if files[0] != c.Path {
+				c.Dir, c.Path = c.Path, files[0]
+			}
 			for _, file := range files { // the last file of a directory wins
 				if kindOf(facts.Files[file].Content) == k {
 					c.Path = file
 				}
 			}
-			if _, overridden := c.Override(facts); exists(c.Path) || u.Runs() || c.PID != 0 || overridden {
+			_, overridden := c.Override(facts)
+			isConfigured := exists(c.Path) || overridden || needsNoFile(c.Env(facts))
+			if isConfigured || u.Runs() || c.PID != 0 {
 				add(c)
 			}
 		}
@@ -112,6 +163,31 @@ func (c Client) Env(facts host.Facts) []string {
 		env = append(env, config.Variables(facts.Files[file].Content)...)
 	}
 	return env
+}
+
+// process returns the client's process, or the zero Process. Of a unit's, it is the first.
+func (c Client) process(facts host.Facts) host.Process {
+	for _, p := range processes(facts, c.Kind) {
+		if p.PID == c.PID || (c.Unit != "" && p.Unit == c.Unit) {
+			return p
+		}
+	}
+	return host.Process{}
+}
+
+// isStartedDirectly reports whether the client has a unit that names the program, and not a script.
+func (c Client) isStartedDirectly(facts host.Facts) bool {
+	binary, _ := commandLine(c.Kind, facts.Units[c.Unit].Args, nil, "")
+	return binary != ""
+}
+
+// startEnv returns the variables of the client's next start. Only its process shows those that a
+// script or a supervisor sets.
+func (c Client) startEnv(facts host.Facts) []string {
+	if c.isStartedDirectly(facts) {
+		return c.Env(facts)
+	}
+	return slices.Concat(c.process(facts).Env, c.Env(facts))
 }
 
 // Override returns the endpoint list that the client's unit sets instead of the file's.
@@ -147,10 +223,20 @@ func inDirectory(dir string) string { return path.Join(dir, "*.y*ml") }
 
 // filesAt returns a file, or the files in it if it is a directory, which Patroni accepts too.
 func filesAt(facts host.Facts, file string) []string {
-	if inside := facts.Globs[inDirectory(file)]; len(inside) > 0 {
+	if inside := filesIn(facts, file); len(inside) > 0 {
 		return inside
 	}
 	return []string{file}
+}
+
+func filesIn(facts host.Facts, dir string) (files []string) {
+	for _, file := range facts.Globs[inDirectory(dir)] {
+		if ext := path.Ext(file); ext == ".yml" || ext == ".yaml" {
+			files = append(files, file)
+		}
+	}
+	slices.Sort(files)
+	return files
 }
 
 func processes(facts host.Facts, k Kind) (all []host.Process) {
@@ -186,7 +272,11 @@ func started(facts host.Facts, k Kind) (all []Client) {
 		if binary, _ := commandLine(k, u.Args, nil, ""); binary != "" || u.PID == p.PID || strings.Contains(p.Unit, string(k)) {
 			c.Unit, c.PID = p.Unit, 0
 		}
-		if _, c.Path = commandLine(k, p.Args, p.Env, p.Dir); c.Path != "" {
+		_, c.Path = commandLine(k, p.Args, p.Env, p.Dir)
+		if c.Path == "" && k == Patroni && needsNoFile(p.Env) {
+			c.Path = Usual(k).Path
+		}
+		if c.Path != "" {
 			all = append(all, c)
 		}
 	}

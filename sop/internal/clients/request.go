@@ -116,11 +116,16 @@ func vipManagerAccess(content []byte, env, args []string) Access {
 }
 
 // lastValue returns the last value that a list of NAME=value gives to a name.
-func lastValue(list []string, name string) (value string) {
-	for _, e := range list {
-		if v, ok := strings.CutPrefix(e, name+"="); ok {
-			value = v
+func lastValue(list []string, name string) string {
+	value, _ := lookup(list, name)
+	return value
+}
+
+func lookup(list []string, name string) (value string, found bool) {
+	for _, e := range slices.Backward(list) {
+		if value, found := strings.CutPrefix(e, name+"="); found {
+			return value, true
 		}
 	}
-	return value
+	return "", false
 }

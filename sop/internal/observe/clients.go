@@ -32,6 +32,24 @@ func ClientEndpoints(h view.HostView, c clients.Client) []string {
 	return endpoints
 }
 
+// InstanceMayUseCluster is false only if an instance is known to use another store or another etcd. Any
+// cluster may be behind a proxy, and a Patroni that lists only removed members may have discovered the others.
+func InstanceMayUseCluster(v view.View, h view.HostView, i clients.PatroniInstance) bool {
+	switch {
+	case i.Unreadable != nil:
+		return true
+	case !i.UsesEtcd():
+		return false
+	case len(i.Etcd.Endpoints) == 0 || i.Etcd.UseProxies:
+		return true
+	}
+	urls := plan.KnownURLs(v, h.Name)
+	for removed := range v.Admin.Removed {
+		urls = append(urls, v.ClientURL(removed))
+	}
+	return config.MeetsCluster(i.Etcd.Endpoints, urls) || slices.ContainsFunc(i.Etcd.Endpoints, view.IsHostLocal)
+}
+
 func needsClientSearch(scope view.Scope, known view.HostView) bool {
 	return scope.AllHosts && !scope.NoClients || known.Facts.Clock.IsZero()
 }
@@ -44,7 +62,7 @@ func addClientSearch(q *host.Question, v, last view.View, h view.HostView, searc
 	}
 	for _, c := range view.FoundClients(h) {
 		u := h.Facts.Units[c.Unit]
-		need.Files, need.Units = slices.Concat(need.Files, []string{c.Path}, u.EnvFiles), append(need.Units, c.Unit)
+		member.Extend(&need, c.Sources(h.Facts))
 		if _, found := c.Override(h.Facts); found { // one of these sets it
 			need.Files = slices.Concat(need.Files, []string{u.Path}, u.DropIns)
 		}
@@ -58,6 +76,9 @@ func addClientSearch(q *host.Question, v, last view.View, h view.HostView, searc
 		}
 		for _, page := range pages {
 			need.HTTP = append(need.HTTP, view.PatroniRESTURL(v, h, page))
+		}
+		for _, i := range view.PatroniInstances(h) {
+			need.HTTP = append(need.HTTP, view.InstanceURL(v, h, i, "patroni"))
 		}
 		if search || len(q.Programs) > 0 { // programs that are left out would be dropped from the facts
 			need.Programs = VIPManagerPaths(h)
@@ -86,6 +107,9 @@ func findClients(ctx context.Context, on host.Host, h view.HostView, v view.View
 	known := view.HostOrZero(last, h.Name)
 	search := needsClientSearch(scope, known)
 	view.SetFoundClients(&h, view.FoundClients(known))
+	if !search && view.HasPostgres(h) {
+		h.Facts.Processes = clients.KeepProcesses(h.Facts, known.Facts)
+	}
 	const depth = 8 // process, unit, environment, directory, pattern, file, REST API, and the result
 	for range depth {
 		if search {

@@ -1,16 +1,10 @@
 package view
 
-//lint:file-ignore ST1005 errors may begin with the name Patroni
-
 import (
 	"cmp"
-	"fmt"
-	"net"
 	"slices"
-	"strconv"
 	"time"
 
-	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/clients"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/patroni"
@@ -71,23 +65,7 @@ func observedPostgres(v View) []inventory.Postgres {
 
 // PatroniRESTURL returns the URL of a page of Patroni's REST API, for a request from its own host.
 func PatroniRESTURL(v View, h HostView, page string) string {
-	p, listed := v.Wanted.PostgresOn(h.Name)
-	address, port, scheme := cmp.Or(inventoryEntry(v, h.Name).IP, h.Name), strconv.Itoa(cmp.Or(p.Port, 8008)), "http"
-	if !listed || !IsPigstyPostgres(v, h.Name) {
-		conf, _ := config.ParsePatroni(h.Facts.Files[PatroniClient(h).Path].Content) // plan.ListStatusOf reports the error
-		p.TLS = p.TLS || conf.RESTCert != ""
-		for _, setting := range []string{conf.RESTConnect, conf.RESTListen} {
-			if at, number, err := net.SplitHostPort(setting); err == nil {
-				if port = number; at != "" && at != "*" && !net.ParseIP(at).IsUnspecified() {
-					address = at
-				}
-			}
-		}
-	}
-	if p.TLS {
-		scheme = "https"
-	}
-	return scheme + "://" + net.JoinHostPort(address, port) + "/" + page
+	return InstanceURL(v, h, ManagedPatroni(h), page)
 }
 
 // A host that leaves the inventory with its member may still run Patroni. So the members' hosts
@@ -183,22 +161,11 @@ type VIPEdit struct {
 
 // PatroniStatusOn returns the status that Patroni on a host reports.
 func PatroniStatusOn(v View, name string) (patroni.Member, error) {
-	facts, err := HostFacts(v, name)
-	if err != nil {
+	if _, err := HostFacts(v, name); err != nil {
 		return patroni.Member{}, err
 	}
-	r, asked := facts.HTTP[PatroniRESTURL(v, HostOrZero(v, name), "patroni")]
-	switch {
-	case !asked:
-		return patroni.Member{}, fmt.Errorf("Patroni on %s was not queried", name)
-	case r.Status == 0:
-		return patroni.Member{}, fmt.Errorf("Patroni on %s does not answer: %s", name, FirstLine(r.Problem))
-	}
-	m, err := patroni.ParseMember(r.Body)
-	if err != nil {
-		return patroni.Member{}, fmt.Errorf("Patroni on %s: status %d: %w", name, r.Status, err)
-	}
-	return m, nil
+	h := HostOrZero(v, name)
+	return statusAt(h, PatroniRESTURL(v, h, "patroni"))
 }
 
 // With etcd3.use_proxies, Patroni never asks for the member list, and a reload does not
@@ -217,6 +184,6 @@ type PatroniStart struct {
 // response or, if there is none, its configuration file.
 func PatroniInstanceOn(v View, h string) (scope, name string) {
 	m, _ := PatroniStatusOn(v, h)
-	f, _ := config.ParsePatroni(HostOrZero(v, h).Facts.Files[PatroniClient(HostOrZero(v, h)).Path].Content)
+	f := ManagedPatroni(HostOrZero(v, h))
 	return cmp.Or(m.Scope, f.Scope), cmp.Or(m.Name, f.Name)
 }
