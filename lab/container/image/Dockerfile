@@ -72,6 +72,24 @@ RUN mkdir -p /etc/postgresql-common \
       postgresql-17 postgresql-client-17 patroni python3-etcd python3-psycopg2 vip-manager2 arping \
  && rm -rf /var/lib/apt/lists/* \
  && systemctl disable patroni.service postgresql.service vip-manager.service
+# Debian testing has a newer Patroni, which is pure Python and needs nothing else
+# from there. Each version is in /opt/patroni/MAJOR.MINOR, and the link "current"
+# selects the one that runs.
+RUN apt-get -o Acquire::Retries=3 update \
+ && mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' 'Codename: trixie' | head -1) \
+ && mkdir /tmp/testing /opt/patroni && cd /tmp/testing \
+ && echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror testing main" > testing.list \
+ && testing="-o Acquire::Retries=3 -o Dir::Etc::SourceList=$PWD/testing.list -o Dir::Etc::SourceParts=/dev/null" \
+ && apt-get $testing update && apt-get $testing download patroni/testing \
+ && dpkg-deb -x patroni_*.deb . \
+ && stable=$(dpkg-query -W -f '${Version}' patroni | cut -d. -f1,2) \
+ && newest=$(dpkg-deb -f patroni_*.deb Version | cut -d. -f1,2) \
+ && module=usr/lib/python3/dist-packages/patroni \
+ && mv /$module /opt/patroni/$stable && mv $module /opt/patroni/$newest \
+ && python3 -m compileall -q /opt/patroni \
+ && ln -s $newest /opt/patroni/newest && ln -s newest /opt/patroni/current && ln -s /opt/patroni/current /$module \
+ && cd / && rm -rf /tmp/testing /var/lib/apt/lists/* \
+ && patroni --version | grep -F " $newest." && patronictl version
 
 FROM postgres AS database
 COPY bin/ /usr/bin/

@@ -14,7 +14,8 @@
 //	evidence.Rows, err = trio.Rows(ctx)
 //	findings := check.Judge(ctx, evidence ...)
 //
-// Each host has PostgreSQL, Patroni and vip-manager from Debian's packages. Patroni keeps
+// Each host has PostgreSQL, Patroni and vip-manager from Debian's packages. Patroni is
+// that of Debian testing, unless [Settings] selects the stable release's. Patroni keeps
 // its leader key in etcd, and vip-manager puts the virtual IP (VIP) on the host that the
 // key names.
 //

@@ -149,6 +149,9 @@ func (c *Cluster) up(ctx context.Context) error {
 		pairs = append(pairs, p)
 	}
 	err := c.each(func(n int, i instance) error {
+		if err := i.selectPatroni(ctx, c.spec.Settings.Version); err != nil {
+			return err
+		}
 		files, err := c.files(i, pairs[n], secrets)
 		if err != nil {
 			return err
@@ -220,6 +223,17 @@ func (c *Cluster) each(do func(n int, i instance) error) error {
 	}
 	running.Wait()
 	return errors.Join(errs...)
+}
+
+// selectPatroni makes one of the image's versions the machine's Patroni. It sets the default too,
+// because an earlier cluster on the machine may have selected another.
+func (i instance) selectPatroni(ctx context.Context, version string) error {
+	const link = `cd /opt/patroni && ls -d "$1" && ln -sfn "$1" current`
+	version = cmp.Or(version, "newest")
+	if _, err := i.Machine.Run(ctx, "sh", "-c", link, "sh", version); err != nil {
+		return fmt.Errorf("select Patroni %s: %w", version, err)
+	}
+	return nil
 }
 
 // install writes the files with one tar stream, and sets their owners by name. With -P, tar

@@ -80,12 +80,12 @@ func TestPauses(t *testing.T) {
 }
 
 func TestParseSettings(t *testing.T) {
-	s, err := ParseSettings("ttl=20", "loop_wait=2", "retry_timeout=3", "failsafe_mode=false")
+	s, err := ParseSettings("ttl=20", "loop_wait=2", "retry_timeout=3", "failsafe_mode=false", "version=4.0")
 	require.NoError(t, err)
-	require.Equal(t, Settings{TTL: 20, LoopWait: 2, RetryTimeout: 3}, s)
+	require.Equal(t, Settings{TTL: 20, LoopWait: 2, RetryTimeout: 3, Version: "4.0"}, s)
 	for pair, says := range map[string]string{
 		"ttl=20": "raise ttl to 30", "ttl=5": "at least 20", "ttl=30s": "whole number of seconds", "ttl": "whole number of seconds",
-		"failsafe_mode=maybe": "true or false", "tll=30": "use one of ttl",
+		"failsafe_mode=maybe": "true or false", "tll=30": "use one of ttl", "version=3.3": "4.0 or 4.1",
 	} {
 		_, err := ParseSettings(pair)
 		require.ErrorContains(t, err, says, pair)

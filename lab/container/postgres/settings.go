@@ -2,24 +2,32 @@ package postgres
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 )
 
 // Settings are the parts of Patroni's dynamic configuration that decide what an outage of etcd
-// does to PostgreSQL. Times are in seconds.
+// does to PostgreSQL, and Patroni's version. Times are in seconds.
 type Settings struct {
 	TTL, LoopWait, RetryTimeout int
 	FailsafeMode                bool
+	// Version is "4.0" or "4.1". The default is the newest, that of Debian testing.
+	Version string
 }
+
+// versions are the versions of Patroni in the lab's image.
+var versions = []string{"4.0", "4.1"}
 
 // DefaultSettings returns the settings of Pigsty's OLTP template.
 func DefaultSettings() Settings {
 	return Settings{TTL: 30, LoopWait: 10, RetryTimeout: 10, FailsafeMode: true}
 }
 
-// SettingNames returns Patroni's names of the settings.
-func SettingNames() []string { return []string{"ttl", "loop_wait", "retry_timeout", "failsafe_mode"} }
+// SettingNames returns the names of the settings. All but "version" are Patroni's.
+func SettingNames() []string {
+	return []string{"ttl", "loop_wait", "retry_timeout", "failsafe_mode", "version"}
+}
 
 // ParseSettings returns the default settings, changed by pairs of the form NAME=VALUE.
 func ParseSettings(pairs ...string) (Settings, error) {
@@ -33,8 +41,15 @@ func ParseSettings(pairs ...string) (Settings, error) {
 	return s, s.Check()
 }
 
-// Set changes the setting that has this name in Patroni.
+// Set changes the setting that has this name in SettingNames.
 func (s *Settings) Set(name, value string) error {
+	if name == "version" {
+		if !slices.Contains(versions, value) {
+			return fmt.Errorf("version is %s, not %q", strings.Join(versions, " or "), value)
+		}
+		s.Version = value
+		return nil
+	}
 	if name == "failsafe_mode" {
 		if value != "true" && value != "false" {
 			return fmt.Errorf("failsafe_mode is true or false, not %q", value)
@@ -69,5 +84,9 @@ func (s Settings) Check() error {
 
 // String lists the settings with Patroni's names.
 func (s Settings) String() string {
-	return fmt.Sprintf("ttl %d, loop_wait %d, retry_timeout %d, failsafe_mode %t", s.TTL, s.LoopWait, s.RetryTimeout, s.FailsafeMode)
+	text := fmt.Sprintf("ttl %d, loop_wait %d, retry_timeout %d, failsafe_mode %t", s.TTL, s.LoopWait, s.RetryTimeout, s.FailsafeMode)
+	if s.Version != "" {
+		text += ", version " + s.Version
+	}
+	return text
 }

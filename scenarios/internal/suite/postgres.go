@@ -62,6 +62,9 @@ func postgresScenarios() (all []Scenario) {
 		add("restore-synchronous", mode, fromSnapshot).Postgres.Synchronous = true
 		add("rebuild-synchronous", mode, empty).Postgres.Synchronous = true
 	}
+	// Debian 13 has Patroni 4.0.
+	add("restore-patroni-4.0", withFailsafe, fromSnapshot)
+	all[len(all)-1].Start.Postgres.Version = "4.0"
 	// Patroni uses only the gateway. The change has to be undone on the first member.
 	lockOut := add("lock-out", withFailsafe, Scenario{Procedure: "reloadConfig -settings -restart -soak=0s", Ending: Ending{Statuses: []int{1}, Says: "clients-accepted"}})
 	lockOut.Postgres.SwitchOverBefore, lockOut.Postgres.Var = false, "etcd_extra_config: {enable-grpc-gateway: false}"
