@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -26,16 +25,19 @@ type failedCheck struct {
 	why       error
 }
 
-// failedChecks evaluates the safeguards that a run checks before its first change. Every form of
-// a dry run reports this one result: the summary, the text, the last lines and the JSON.
-func (p Plan) failedChecks(v view.View, waived []string) (all []failedCheck) {
-	needs := p.Needs
+// FirstCheck returns the safeguards that a run checks before its first change.
+func FirstCheck(p Plan, v view.View) []Safeguard {
 	if p.Empty() {
-		needs = p.Reached
-	} else if first, ok := FirstChange(p, v); ok {
-		needs = slices.Concat(needs, first.Needs)
+		return p.Reached
 	}
-	for _, s := range needs {
+	first, _ := FirstChange(p, v)
+	return slices.Concat(p.Needs, first.Needs)
+}
+
+// failedChecks evaluates the FirstCheck. Every form of a dry run reports this one result: the
+// summary, the text, the last lines and the JSON.
+func (p Plan) failedChecks(v view.View, waived []string) (all []failedCheck) {
+	for _, s := range FirstCheck(p, v) {
 		why := s.Holds(v)
 		if why == nil {
 			continue
@@ -118,9 +120,10 @@ func checksResult(checks []failedCheck) string {
 // leaves out safeguards that may only need time.
 func (p Plan) Objections(v view.View, names ...string) []*Refusal {
 	var all []*Refusal
+	missing := missingWaivers(FirstCheck(p, v), v, names)
 	for _, c := range p.failedChecks(v, names) {
-		if r, ok := errors.AsType[*Refusal](AsRefusal(c.safeguard, c.why)); ok && c.outcome == checkRefuses {
-			all = append(all, r)
+		if c.outcome == checkRefuses {
+			all = append(all, refusalOf(c.safeguard, c.why).withWaivers(missing, names))
 		}
 	}
 	return all

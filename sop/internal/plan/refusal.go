@@ -26,6 +26,9 @@ type Refusal struct {
 	missing []SigningRequest // certificates that an external CA has to sign
 
 	commands []string // for Text: they carry out the Hint
+
+	waivers    []neededWaiver // all that the check needs, this refusal's first
+	hasWaivers bool           // the run was given others
 }
 
 // ErrRefused matches every Refusal in errors.Is.
@@ -116,7 +119,15 @@ func IsCertainRefusal(why error) bool {
 
 // AsRefusal turns the error of a safeguard into a *Refusal that has the safeguard's name, command and
 // risk.
-func AsRefusal(s Safeguard, why error) error {
+func AsRefusal(s Safeguard, why error) error { return refusalOf(s, why) }
+
+func refusalOf(s Safeguard, why error) *Refusal {
+	r := firstRefusalOf(s, why)
+	r.waivers = waiversOf(s, why)
+	return r
+}
+
+func firstRefusalOf(s Safeguard, why error) *Refusal {
 	var already *Refusal
 	if errors.As(why, &already) {
 		r := *already
@@ -140,7 +151,7 @@ func AsRefusal(s Safeguard, why error) error {
 }
 
 // Text formats a refusal: the safeguard and the host, what was found and what is needed,
-// the command that shows it, and the risk of waiving it.
+// the command that shows it, and the waivers that the check needs, with their risks.
 func (r *Refusal) Text() string {
 	var b strings.Builder
 	head := "refused by safeguard " + r.Safeguard
@@ -166,7 +177,10 @@ func (r *Refusal) Text() string {
 		b.WriteString(WrapCommand("  run      ", view.Plain(line, false)))
 	}
 	if r.Risk != "" {
-		row("waiving", fmt.Sprintf("-waive=%s -reason=TEXT skips this check. Risk: %s", r.Safeguard, r.Risk))
+		for _, line := range r.otherFailures() {
+			row("also", line)
+		}
+		row("waiving", r.waivingText())
 	}
 	return strings.ReplaceAll(b.String(), NoBreakSpace, " ")
 }

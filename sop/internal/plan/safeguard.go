@@ -59,15 +59,11 @@ func UnwaivedError(s Safeguard, why error, names []string) error {
 		return nil
 	}
 	all := RefusalsIn(why)
-	for _, r := range all {
-		if !slices.Contains(names, s.Name+":"+r.Host) {
-			return r
-		}
+	isWaived := func(r *Refusal) bool { return slices.Contains(names, s.Name+":"+r.Host) }
+	if !slices.ContainsFunc(all, isWaived) {
+		return why
 	}
-	if len(all) > 0 {
-		return nil
-	}
-	return why
+	return slices.DeleteFunc(slices.Clone(all), isWaived).OrElse(nil)
 }
 
 // AnyOf holds when any of cs holds. Otherwise it returns the error of the last one.
