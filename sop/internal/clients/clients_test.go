@@ -16,7 +16,9 @@ import (
 const patroniFile = "scope: pg\netcd3:\n  hosts: a:2379\n"
 
 // search answers Question from a host's complete facts until it asks for nothing new.
-func search(whole host.Facts, named []string) []Client {
+func search(whole host.Facts, named []string) []Client { return Find(answers(whole, named), named) }
+
+func answers(whole host.Facts, named []string) host.Facts {
 	facts := host.Facts{Files: map[string]host.File{}, Units: map[string]host.Unit{}, Globs: map[string][]string{}, Processes: whole.Processes}
 	for known := -1; known < len(facts.Files)+len(facts.Units)+len(facts.Globs); {
 		known = len(facts.Files) + len(facts.Units) + len(facts.Globs)
@@ -31,7 +33,7 @@ func search(whole host.Facts, named []string) []Client {
 			facts.Globs[pattern] = slices.DeleteFunc(slices.Sorted(maps.Keys(whole.Files)), func(file string) bool { ok, _ := path.Match(pattern, file); return !ok })
 		}
 	}
-	return Find(facts, named)
+	return facts
 }
 
 func TestFind(t *testing.T) {

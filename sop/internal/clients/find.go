@@ -48,10 +48,20 @@ func (c Client) Sources(facts host.Facts) host.Question {
 		Files: slices.Concat([]string{c.Path}, c.Files(facts), facts.Units[c.Unit].EnvFiles),
 		Units: []string{c.Unit},
 	}
+	if c.Kind == Patroni && facts.Units[c.Unit].User != "" { // they may give that user more rights
+		q.Files = append(q.Files, c.unitFiles(facts)...)
+	}
 	if c.Dir != "" {
 		q.Globs = []string{inDirectory(c.Dir)}
 	}
 	return q
+}
+
+func (c Client) unitFiles(facts host.Facts) []string {
+	if unit := facts.Units[c.Unit]; unit.Path != "" {
+		return append([]string{unit.Path}, unit.DropIns...)
+	}
+	return nil
 }
 
 // KeepProcesses returns facts.Processes with the clients' processes of an earlier search, for an

@@ -115,6 +115,23 @@ func PatroniInstances(facts host.Facts, found []Client) (all []PatroniInstance) 
 	return all
 }
 
+// IgnoresLoginVariables reports whether the instance has PATRONI_ETCD3_USERNAME, and Patroni ignores it
+// because no other variable sets a key of etcd3.
+func (i PatroniInstance) IgnoresLoginVariables(facts host.Facts) bool {
+	env := i.startEnv(facts)
+	return lastValue(env, storeVariable("etcd3", "username")) != "" && len(storeSettingsIn(env, "etcd3")) == 0
+}
+
+// HasOldLoginVariables reports whether the instance's unit sets another login than its process has. A
+// reload does not change that.
+func (i PatroniInstance) HasOldLoginVariables(facts host.Facts) bool {
+	running, next := i.process(facts).Env, i.Env(facts)
+	return len(running) > 0 && slices.ContainsFunc([]string{"username", "password"}, func(key string) bool {
+		wanted := lastValue(next, storeVariable("etcd3", key))
+		return wanted != "" && wanted != lastValue(running, storeVariable("etcd3", key))
+	})
+}
+
 func (i PatroniInstance) isSameAs(other PatroniInstance) bool {
 	if i.DataDir != "" && other.DataDir != "" {
 		return i.DataDir == other.DataDir

@@ -1,14 +1,9 @@
 package clients
 
-//lint:file-ignore ST1005 errors may begin with the name Patroni
-
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"os"
-	"path"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -38,58 +33,61 @@ func (a Access) URL(endpoint string) string {
 	return "http://" + endpoint
 }
 
-// Access reads the client's settings from its file, its variables and its options. It has no
-// endpoints if the file cannot be read or parsed.
+// Access reads the client's settings from its files, its variables and its options. It has no
+// endpoints if they cannot be read or parsed.
 func (c Client) Access(facts host.Facts) Access {
-	var env, args []string
-	for _, p := range processes(facts, c.Kind) {
-		if c.PID != 0 && p.PID == c.PID {
-			env, args = p.Env, p.Args
-		}
-	}
-	env, args = slices.Concat(env, c.Env(facts)), slices.Concat(args, facts.Units[c.Unit].Args)
 	var a Access
 	switch c.Kind {
 	case Patroni:
-		a = patroniAccess(facts.Files[c.Path].Content, env)
-		if dir := path.Dir(c.Path); len(facts.Globs[inDirectory(dir)]) > 1 {
-			a.Unknown = fmt.Errorf("Patroni merges the files in %s", dir)
-		}
+		a = c.patroniAccess(facts)
 	case VIPManager:
-		a = vipManagerAccess(facts.Files[c.Path].Content, env, args)
+		args := facts.Units[c.Unit].Args
+		if c.PID != 0 {
+			args = c.process(facts).Args
+		}
+		a = vipManagerAccess(facts.Files[c.Path].Content, c.startEnv(facts), args)
+		if o, found := c.Override(facts); found {
+			a.Endpoints = o.Endpoints
+		}
 	}
 	if facts.Units[c.Unit].EnvIncomplete {
 		a.Unknown = member.HiddenVariable(c.Unit)
 	}
-	if o, found := c.Override(facts); found {
-		if a.Endpoints = o.Endpoints; strings.HasSuffix(o.Name, "_URL") || strings.HasSuffix(o.Name, "_PROXY") {
-			a.Unknown = errors.New(o.Name + " sets the scheme and the login")
-		}
+	return a
+}
+
+var storeAPIs = map[string]probe.API{"etcd3": probe.Gateway, "etcd": probe.V2}
+
+func (c Client) patroniAccess(facts host.Facts) Access {
+	i := c.Patroni(facts)
+	a := Access{Endpoints: i.Etcd.Endpoints, TLS: i.Etcd.TLS}
+	a.Request = probe.Request{
+		API:          storeAPIs[i.Store],
+		Reads:        cmp.Or(i.Prefix, "/"), // patronictl needs no scope
+		ListsMembers: !i.Etcd.UseProxies,
+		CA:           i.Etcd.CA,
+		Cert:         i.Etcd.Cert,
+		Key:          i.Etcd.Key,
+		User:         i.Etcd.User,
+		Password:     i.Etcd.Password,
+		Opener:       i.opener(facts),
+	}
+	if i.Unreadable != nil && !member.Denied(i.Unreadable.Error()) { // without root, the probe is anonymous
+		a.Unknown = i.Unreadable
 	}
 	return a
 }
 
-var v2Section, v3Section = regexp.MustCompile(`(?m)^etcd:`), regexp.MustCompile(`(?m)^etcd3:`)
-
-func patroniAccess(content []byte, env []string) Access {
-	api, prefix := probe.Gateway, "PATRONI_ETCD3_"
-	if _, overridden := config.PatroniOverride(env, false); !overridden && v2Section.Match(content) && !v3Section.Match(content) {
-		api, prefix, content = probe.V2, "PATRONI_ETCD_", v2Section.ReplaceAll(content, []byte("etcd3:")) // both have the same keys
+// opener returns who opens the instance's TLS files. It is unknown if the unit may give other rights.
+func (i PatroniInstance) opener(facts host.Facts) probe.Opener {
+	if i.RunsAs == "" || i.RunsAs == "root" {
+		return probe.Opener{}
 	}
-	p, err := config.ParsePatroni(content)
-	if err != nil {
-		return Access{Unknown: errors.New("the file cannot be parsed")}
+	directives := member.DirectivesIn(i.unitFiles(facts), facts, strings.Clone)
+	if i.Unit != "" && (directives == nil || directives.ChangesServiceAccess()) {
+		return probe.Opener{}
 	}
-	setting := func(name, inFile string) string { return cmp.Or(lastValue(env, prefix+name), inFile) }
-	p.Scope, p.Namespace = cmp.Or(lastValue(env, "PATRONI_SCOPE"), p.Scope), cmp.Or(lastValue(env, "PATRONI_NAMESPACE"), p.Namespace)
-	a := Access{TLS: !p.HTTP, Request: probe.Request{API: api, Reads: p.Prefix(), ListsMembers: !config.PatroniUsesProxies(p, env),
-		CA: setting("CACERT", p.CA), Cert: setting("CERT", p.Cert), Key: setting("KEY", p.Key),
-		User: setting("USERNAME", p.User), Password: setting("PASSWORD", p.Password)}}
-	if protocol := setting("PROTOCOL", ""); protocol != "" {
-		a.TLS = protocol == "https"
-	}
-	a.Endpoints, _ = config.PatroniEndpoints(content) // it may use DNS or another store
-	return a
+	return probe.Opener{User: i.RunsAs, Group: i.RunsAsGroup, Groups: directives.SupplementaryGroups()}
 }
 
 func vipManagerAccess(content []byte, env, args []string) Access {
@@ -106,7 +104,8 @@ func vipManagerAccess(content []byte, env, args []string) Access {
 		CA: setting("etcd-ca-file", m.CA), Cert: setting("etcd-cert-file", m.Cert), Key: setting("etcd-key-file", m.Key),
 		User: setting("etcd-user", m.User), Password: setting("etcd-password", m.Password)}}
 	a.Endpoints, _ = config.VIPManagerEndpoints(content) // it may use another store
-	if a.TLS = a.Request.CA != ""; err != nil {
+	a.TLS = true                                         // also without a CA file
+	if err != nil {
 		a.Unknown = errors.New("the file is incomplete or cannot be parsed")
 	}
 	if a.Request.Password == "" { // etcd's client logs in only with both

@@ -359,10 +359,11 @@ func (c *capturer) clientsOn(v view.View, name string) (all []capture.Client) {
 		}
 		switch found.Kind {
 		case clients.Patroni:
-			p, _ := config.ParsePatroni(file.Content) // an invalid file has no endpoints
-			client.Scope, client.Login, client.TLS = p.Scope, p.User != "", capture.TLS{CA: p.CA, Cert: p.Cert, Key: p.Key}
+			p := found.Patroni(hv.Facts)
+			client.Scope, client.Login = p.Scope, p.Etcd.User != ""
+			client.TLS = capture.TLS{CA: p.Etcd.CA, Cert: p.Etcd.Cert, Key: p.Etcd.Key}
 			timing := capture.Timing{TTL: 30, LoopWait: 10, RetryTimeout: 10} // Patroni's defaults
-			if reply := hv.Facts.HTTP[view.PatroniRESTURL(v, hv, "config")]; reply.Status == 200 && json.Unmarshal(reply.Body, &timing) == nil && min(timing.TTL, timing.LoopWait, timing.RetryTimeout) >= 0 {
+			if reply := hv.Facts.HTTP[view.InstanceURL(v, hv, p, "config")]; reply.Status == 200 && json.Unmarshal(reply.Body, &timing) == nil && min(timing.TTL, timing.LoopWait, timing.RetryTimeout) >= 0 {
 				client.Timing = &timing
 			}
 		case clients.VIPManager:

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -34,6 +35,8 @@ type PostgresStatus struct {
 
 	primaries []string // the hosts that report being the primary
 	unchecked []string // the hosts whose Patroni reports no problem, but was not probed
+	// unconfirmed are the hosts whose Patroni shows neither that it uses etcd nor that it has lost it.
+	unconfirmed []string
 }
 
 // The values of PostgresStatus.Failsafe.
@@ -42,9 +45,10 @@ const failsafeOff, failsafeOn, failsafeActive = "off", "on", "active"
 // patroniMayUseCluster reports whether a host has a Patroni that is not known to use another store.
 func patroniMayUseCluster(v view.View, h view.HostView) bool {
 	c := view.PatroniClient(h)
-	if !slices.Contains(view.FoundClients(h), c) {
-		return false
-	}
+	return slices.Contains(view.FoundClients(h), c) && clientMayUseCluster(v, h, c)
+}
+
+func clientMayUseCluster(v view.View, h view.HostView, c clients.Client) bool {
 	a, assumed := observe.ClientAccess(v, h, c)
 	return assumed || config.MeetsCluster(a.Endpoints, plan.KnownURLs(v, h.Name)) || plan.IsMemberHost(v, h.Name) && slices.ContainsFunc(a.Endpoints, view.IsHostLocal)
 }
@@ -87,9 +91,12 @@ func (s *PostgresStatus) addPatroni(v view.View, p observe.PostgresView, h view.
 		s.Unanswered = append(s.Unanswered, h.Name)
 		return
 	}
-	if access == accessFails || reportedLoss(h, m, access) != "" {
+	switch {
+	case access == accessFails || reportedLoss(h, m, access) != "":
 		s.WithoutEtcd = append(s.WithoutEtcd, h.Name)
-	} else if access == accessNotChecked {
+	case !confirmsAccess(h, m):
+		s.unconfirmed = append(s.unconfirmed, h.Name)
+	case access == accessNotChecked:
 		s.unchecked = append(s.unchecked, h.Name)
 	}
 	if m.Leads() && m.Runs() {
@@ -113,7 +120,7 @@ func (s *PostgresStatus) addPatroni(v view.View, p observe.PostgresView, h view.
 // isNormal reports whether there is nothing to notice about the cluster.
 func (s PostgresStatus) isNormal() bool {
 	return s.Primary != "" && (s.VIP == "" || slices.Equal(s.VIPHosts, []string{s.Primary})) &&
-		len(s.WithoutEtcd)+len(s.Unanswered) == 0 && !s.Paused && s.Failsafe != failsafeActive
+		len(s.WithoutEtcd)+len(s.Unanswered)+len(s.unconfirmed) == 0 && !s.Paused && s.Failsafe != failsafeActive
 }
 
 func (s PostgresStatus) text() string {
@@ -135,7 +142,9 @@ func (s PostgresStatus) text() string {
 	}
 	add(s.VIP != "" && len(s.VIPHosts) > 0, "VIP "+s.VIP+" on "+strings.Join(s.VIPHosts, ", "))
 	add(s.VIP != "" && len(s.VIPHosts) == 0, "VIP "+s.VIP+" not found on any host")
-	add(len(s.WithoutEtcd)+len(s.unchecked) == 0 && len(s.Unanswered) < len(s.Hosts), "Patroni reaches etcd")
+	inDoubt := len(s.WithoutEtcd) + len(s.unchecked) + len(s.unconfirmed)
+	add(inDoubt == 0 && len(s.Unanswered) < len(s.Hosts), "Patroni reaches etcd")
+	add(len(s.unconfirmed) > 0, "Patroni has not recently seen a leader key on "+strings.Join(s.unconfirmed, ", "))
 	add(len(s.WithoutEtcd) == 0 && len(s.unchecked) > 0, "Patroni's access to etcd not checked")
 	add(len(s.WithoutEtcd) > 0, "Patroni cannot use etcd on "+strings.Join(s.WithoutEtcd, ", "))
 	add(len(s.Unanswered) > 0, "Patroni does not answer on "+strings.Join(s.Unanswered, ", "))

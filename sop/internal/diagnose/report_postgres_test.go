@@ -133,3 +133,32 @@ func TestOldPatroniWithALoginWouldNotStart(t *testing.T) {
 		})
 	}
 }
+
+// The probe logs in again, so it works while Patroni's own session does not.
+func TestStatusGoesByPatronisOwnEvidence(t *testing.T) {
+	for name, c := range map[string]struct {
+		silence     time.Duration
+		failsafe    bool
+		want        string
+		isLockedOut bool
+	}{
+		"a late loop":       {26 * time.Second, false, "Patroni has not recently seen a leader key on", false},
+		"no leader key":     {35 * time.Second, false, "sees no leader key, and last reached etcd 3", true},
+		"in failsafe mode":  {35 * time.Second, true, "in failsafe mode, although a new connection with its settings works", true},
+		"after an outage":   {12 * time.Second, true, "Patroni reaches etcd", false},
+		"a loop is not due": {5 * time.Second, false, "Patroni reaches etcd", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			fake.InFakeTime(t, 3, func(g *fake.Rig) {
+				g.WithClients(3).Failsafe = c.failsafe
+				primary := g.World.Machines[fake.PgHosts[0]].Patroni
+				primary.Phase, primary.Seen = time.Now().Add(time.Hour), time.Now().Add(-c.silence)
+				r, text := statusOf(g, g.Operator())
+				require.Contains(g.T, text, c.want)
+				require.Equal(g.T, c.want == "Patroni reaches etcd", strings.Contains(text, "Patroni reaches etcd"), text)
+				require.Equal(g.T, c.isLockedOut, len(r.Postgres[0].WithoutEtcd) > 0, text)
+				require.Equal(g.T, c.isLockedOut, r.NeedsAction(), text)
+			})
+		})
+	}
+}

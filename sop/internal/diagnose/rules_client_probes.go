@@ -110,6 +110,8 @@ func clientsRejected(v view.View) (all []advice.Finding) {
 
 func rejectionAdvice(p view.ClientProbe) string {
 	switch {
+	case p.KeyDenied:
+		return "Let Patroni's user read that file before any member is restarted. A running Patroni works only as long as its open connections last."
 	case p.API == probe.V2 && p.Kind == clients.Patroni:
 		return "Rename the section etcd to etcd3 in the file, on all hosts of this PostgreSQL cluster, and restart Patroni. etcd 3.6 and later have no v2 API."
 	case p.API == probe.V2:
@@ -140,50 +142,94 @@ const (
 	accessFails // on every member
 )
 
-// patroniAccess returns the result of the probes, by host.
+// A clientFile identifies a client by its configuration.
+type clientFile struct{ host, path string }
+
+func accessByFile(v view.View) map[clientFile]etcdAccess {
+	all := map[clientFile]etcdAccess{}
+	for _, r := range probesByClient(v) {
+		switch file := (clientFile{r[0].Host, r[0].File}); {
+		case r.isLockedOut(v):
+			all[file] = accessFails
+		case len(r.with(probe.Accepted)) > 0:
+			all[file] = accessWorks
+		}
+	}
+	return all
+}
+
+// patroniAccess returns the result of the probes for the managed Patroni of each host.
 func patroniAccess(v view.View) map[string]etcdAccess {
 	hosts := map[string]etcdAccess{}
-	for _, r := range probesByClient(v) {
-		switch {
-		case !isMainPatroni(v, r[0]):
-		case r.isLockedOut(v):
-			hosts[r[0].Host] = accessFails
-		case len(r.with(probe.Accepted)) > 0:
-			hosts[r[0].Host] = accessWorks
+	for file, access := range accessByFile(v) {
+		if file.path == view.PatroniClient(view.HostOrZero(v, file.host)).Path {
+			hosts[file.host] = access
 		}
 	}
 	return hosts
 }
 
+// maxLoopTime is the longest time between two reads of etcd by a Patroni that has it. It allows for twice
+// the default loop_wait, because a Patroni without etcd is not asked for its own.
+const maxLoopTime = 25 * time.Second
+
 // reportedLoss returns how a Patroni reports that it cannot use etcd, or "". Replicas report failsafe
-// mode too when only their primary has lost etcd.
+// mode too when only their primary has lost etcd, and a primary still reports it after etcd is back.
 func reportedLoss(h view.HostView, m patroni.Member, access etcdAccess) string {
+	silence := h.Facts.Clock.Sub(m.LastSeen).Round(time.Second)
+	isOverdue := !m.Fresh(h.Facts.Clock, maxLoopTime)
+	mayHaveRecovered := access == accessWorks && !m.Unlocked && !isOverdue
 	switch {
 	case !m.Fresh(h.Facts.Clock, step.MaxPatroniSilence):
-		return fmt.Sprintf("last reached etcd %v ago", h.Facts.Clock.Sub(m.LastSeen).Round(time.Second))
-	case m.Failsafe && m.Leads() && access != accessWorks:
+		return fmt.Sprintf("last reached etcd %v ago", silence)
+	case m.Failsafe && m.Leads() && !mayHaveRecovered:
 		return "keeps its primary running in failsafe mode"
+	case m.Unlocked && isOverdue:
+		return fmt.Sprintf("sees no leader key, and last reached etcd %v ago", silence)
 	}
 	return ""
 }
 
-// patronisWithoutEtcd goes by what Patroni reports, which needs neither root nor a probe.
+// confirmsAccess reports whether a Patroni's own report shows that it uses etcd. The probe cannot show that,
+// because it logs in again and opens a new connection.
+func confirmsAccess(h view.HostView, m patroni.Member) bool {
+	return !m.Unlocked && m.Fresh(h.Facts.Clock, maxLoopTime)
+}
+
+// patronisWithoutEtcd goes by what each instance reports, which needs neither root nor a probe.
 func patronisWithoutEtcd(v view.View) (all []advice.Finding) {
 	if !v.Linear || len(v.Alarms()) > 0 {
 		return nil
 	}
-	access := patroniAccess(v)
+	results := accessByFile(v)
 	for _, h := range v.Hosts {
-		if !view.HasPostgres(h) || access[h.Name] == accessFails { // another rule reports that
-			continue
-		}
-		m, err := view.PatroniStatusOn(v, h.Name)
-		if loss := reportedLoss(h, m, access[h.Name]); err == nil && loss != "" && patroniMayUseCluster(v, h) {
-			all = append(all, advice.Finding{Host: h.Name, Message: "Patroni on " + h.Name + " " + loss,
-				Manual: "If etcd has just come back, wait for Patroni's next loop. Otherwise read Patroni's log on that host."})
+		for _, i := range view.PatroniInstances(h) {
+			access := results[clientFile{h.Name, i.Path}]
+			m, err := view.InstanceStatus(v, h, i)
+			if err != nil || access == accessFails { // other rules report those
+				continue
+			}
+			if loss := reportedLoss(h, m, access); loss != "" && clientMayUseCluster(v, h, i.Client) {
+				all = append(all, lossFinding(h, i, loss, access))
+			}
 		}
 	}
 	return all
+}
+
+func lossFinding(h view.HostView, i clients.PatroniInstance, loss string, access etcdAccess) advice.Finding {
+	name := "Patroni on " + h.Name
+	if i.Client != view.PatroniClient(h) {
+		name += " (" + i.Path + ")"
+	}
+	f := advice.Finding{Host: h.Name, Message: name + " " + loss,
+		Manual: "If etcd has just come back, wait for Patroni's next loop. Otherwise read Patroni's log on that host."}
+	if access == accessWorks {
+		f.Message += ", although a new connection with its settings works"
+		f.Manual += " The process may hold old settings, or a token of the cluster from before a restore. A restart of Patroni " +
+			"ends that, but a restart of any instance demotes a primary that depends on failsafe mode."
+	}
+	return f
 }
 
 // uncheckedClients says which clients could not be probed, apart from those that root could probe.

@@ -62,6 +62,7 @@ func (r *Runner) ExplainFully(ctx context.Context, p plan.Procedure) (plan.Plan,
 	if pl.ReadOnly || !v.Linear {
 		return pl, v, nil
 	}
+	pl.Needs = slices.Concat(pl.Needs, r.patronisCanReconnect(ctx, pl, v))
 	err = r.waitForFreeLock(ctx)
 	if held, ok := errors.AsType[*plan.Refusal](err); ok {
 		pl.Needs = append(slices.Clip(pl.Needs), plan.Safeguard{Name: held.Safeguard, Holds: func(view.View) error { return held }})
@@ -96,6 +97,7 @@ func (r *Runner) CheckFirstSafeguards(ctx context.Context, p plan.Procedure, pl 
 	if !ok {
 		return nil
 	}
+	s.Needs = slices.Concat(s.Needs, r.patronisCanReconnect(ctx, pl, *v))
 	fresh, err := r.CheckSafeguards(ctx, p, pl, s.Needs, *v, s.Host)
 	if err != nil && ctx.Err() == nil && plan.TraitsOfAction(s.Act).ChangesMembership && fresh.Taken.After(v.Taken) {
 		// A safeguard waited, and reachability between the hosts was probed before that
@@ -106,6 +108,54 @@ func (r *Runner) CheckFirstSafeguards(ctx context.Context, p plan.Procedure, pl 
 	}
 	*v = fresh
 	return err
+}
+
+// patronisCanReconnect returns a failing safeguard if the plan ends connections to a member, and a Patroni
+// works only through those that it has open, because its user can no longer read its TLS files.
+func (r *Runner) patronisCanReconnect(ctx context.Context, pl plan.Plan, v view.View) []plan.Safeguard {
+	leader, hasLeader := v.Leader()
+	if !hasLeader || !endsConnections(pl, v) {
+		return nil
+	}
+	atRisk := map[[2]string]bool{} // by host and file
+	for _, h := range v.Hosts {
+		for _, i := range view.PatroniInstances(h) {
+			m, err := view.InstanceStatus(v, h, i)
+			if err == nil && observe.SeesLeaderKey(h, m) && i.Access(h.Facts).Request.Opener.User != "" {
+				atRisk[[2]string{h.Name, i.Path}] = true
+			}
+		}
+	}
+	if len(atRisk) == 0 {
+		return nil
+	}
+	var refusals plan.RefusalList
+	for _, p := range r.probeClients(ctx, v, v.HostOf(leader)) {
+		if p.KeyDenied && atRisk[[2]string{p.Host, p.File}] {
+			refusals = append(refusals, &plan.Refusal{
+				Host:   p.Host,
+				Found:  p.Client() + " could not connect again after this change: " + p.Reason,
+				Needed: "a Patroni that can open a new connection to etcd",
+				Hint:   "let Patroni's user read that file, then run the same command again",
+			})
+		}
+	}
+	if len(refusals) == 0 {
+		return nil
+	}
+	s := clientsAccepted()
+	s.Holds = func(view.View) error { return refusals }
+	return []plan.Safeguard{s}
+}
+
+// endsConnections reports whether a plan has yet to restart or remove a member that serves.
+func endsConnections(pl plan.Plan, v view.View) bool {
+	started := effectsOf(pl).started
+	return slices.ContainsFunc(pl.Steps(), func(s plan.Step) bool {
+		kind := plan.KindOf(s.Act)
+		restarts := kind == plan.ActRestartEtcd || (kind == plan.ActStopEtcd && slices.Contains(started, s.Host))
+		return (restarts || kind == plan.ActRemoveMember) && isServingVoter(v, s.Host) && s.Until(v) != nil
+	})
 }
 
 // checkBeforeAction is guard for use immediately before a change. Observations between file changes do
@@ -139,8 +189,9 @@ func (r *Runner) CheckSafeguards(ctx context.Context, p plan.Procedure, pl plan.
 			continue
 		}
 		why = left
+		holdsOrIsWaived := func(v view.View) error { return plan.UnwaivedError(s, s.Holds(v), r.Waive) }
 		if began := r.Site.Now(); plan.IsWorthWaiting(s, why) {
-			fresh, err := r.waitUntil(ctx, observe.Record{Procedure: p.String(), Title: s.Name, Safeguard: s.Name, Host: name, Etcd: true}, s.Holds, r.limitTimeout(r.Site.Deadlines[s.Passing]), plan.ScopeOf(p, view.Scope{Host: name, Also: s.Also, Ports: s.Ports, Subjects: pl.Subjects}), v)
+			fresh, err := r.waitUntil(ctx, observe.Record{Procedure: p.String(), Title: s.Name, Safeguard: s.Name, Host: name, Etcd: true}, holdsOrIsWaived, r.limitTimeout(r.Site.Deadlines[s.Passing]), plan.ScopeOf(p, view.Scope{Host: name, Also: s.Also, Ports: s.Ports, Subjects: pl.Subjects}), v)
 			v = view.WithCostlyFields(fresh, v)
 			if err == nil && r.Site.Now().Sub(began) >= observe.ProgressGap {
 				if v, err = r.observeAfterWait(ctx, p, pl, needs, v, name); err != nil {
@@ -157,11 +208,15 @@ func (r *Runner) CheckSafeguards(ctx context.Context, p plan.Procedure, pl plan.
 			if late := r.checkNotAfter(); late != nil {
 				return v, late
 			}
-			if again := s.Holds(v); again != nil {
+			if again := holdsOrIsWaived(v); again != nil {
 				why = again
 			}
 		}
-		return v, plan.AsRefusal(s, why)
+		check := needs
+		if r.actedAt.IsZero() { // the plan's safeguards and those of its first change are one check to the user
+			check = slices.Concat(needs, plan.FirstCheck(pl, v))
+		}
+		return v, plan.RefusalOfCheck(s, why, check, v, r.Waive)
 	}
 	return v, nil
 }

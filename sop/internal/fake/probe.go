@@ -33,6 +33,11 @@ func (h *Host) Probe(ctx context.Context, r probe.Request) probe.Result {
 		}
 		r.Anonymous = r.Anonymous || key.Files[r.Key].Problem != ""
 	}
+	if user := r.Opener.User; user != "" && !h.Op.Plain {
+		if t := m.try(host.Trial{User: user, Reads: []string{r.CA, r.Cert, r.Key}}); t.Status == host.TrialDenied {
+			return probe.Result{Outcome: probe.Rejected, Link: probe.LinkFails, Reason: t.Said, KeyDenied: true}
+		}
+	}
 	name, port, _ := net.SplitHostPort(r.Address())
 	if view.IsHostLocal(r.URL) {
 		name = m.Name

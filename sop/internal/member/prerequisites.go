@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/unitfile"
 )
 
@@ -39,13 +40,20 @@ func (d Directives) HasAny(keys ...string) bool {
 // Directives returns the assignments in the unit's files. It returns none if a file is unknown,
 // because that one may drop the others.
 func (r *Reader) Directives() Directives {
-	s, all := r.Start(), Directives{}
-	for _, file := range append([]string{s.unitFile}, s.dropIns...) {
-		f, read := r.Facts.Files[file]
+	s := r.Start()
+	return DirectivesIn(append([]string{s.unitFile}, s.dropIns...), r.Facts, r.expand)
+}
+
+// DirectivesIn reads the files of any unit, after expand has replaced their specifiers. It returns nil if
+// one was not read.
+func DirectivesIn(files []string, facts host.Facts, expand func(string) string) Directives {
+	all := Directives{}
+	for _, file := range files {
+		f, read := facts.Files[file]
 		if !read || f.Problem != "" && f.Real != "/dev/null" {
 			return nil
 		}
-		for _, a := range unitfile.Settings([]byte(r.expand(string(f.Content)))) {
+		for _, a := range unitfile.Settings([]byte(expand(string(f.Content)))) {
 			switch {
 			case a.Section != "Service" && !isAssertion(a.Key):
 			case a.Value == "":
@@ -192,13 +200,20 @@ func (d Directives) SupplementaryGroups() (names []string) {
 	return names
 }
 
-// ChangesAccess reports whether the service has other files or rights than its user.
+// ChangesAccess reports whether the service, or a command before it, has other files or rights than its user.
 func (d Directives) ChangesAccess() bool {
-	isOn := func(key string) bool { return slices.Contains([]string{"yes", "true", "on", "1"}, d.Last(key).Value) }
 	isPrivileged := func(a Directive) bool { return strings.IndexAny(strings.TrimLeft(a.Value, "-@:"), "+!") == 0 }
+	return d.ChangesServiceAccess() || d.isOn("PermissionsStartOnly") || slices.ContainsFunc(d["ExecStartPre"], isPrivileged)
+}
+
+func (d Directives) isOn(key string) bool {
+	return slices.Contains([]string{"yes", "true", "on", "1"}, d.Last(key).Value)
+}
+
+// ChangesServiceAccess reports whether the running service has other files or rights than its user.
+func (d Directives) ChangesServiceAccess() bool {
 	ignoresModes := func(a Directive) bool { return strings.Contains(a.Value, "CAP_DAC") }
-	return isOn("DynamicUser") || isOn("PermissionsStartOnly") ||
-		slices.ContainsFunc(d["ExecStartPre"], isPrivileged) || slices.ContainsFunc(d["AmbientCapabilities"], ignoresModes) ||
+	return d.isOn("DynamicUser") || slices.ContainsFunc(d["AmbientCapabilities"], ignoresModes) ||
 		d.HasAny("LoadCredential", "LoadCredentialEncrypted", "SetCredential", "SetCredentialEncrypted", "ImportCredential",
 			"RootDirectory", "RootImage", "BindPaths", "BindReadOnlyPaths")
 }

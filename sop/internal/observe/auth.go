@@ -9,13 +9,13 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/etcdclient"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// A ClientCredentials holds a client's credentials, as its configuration file has them.
+// A ClientCredentials holds a client's credentials, as its files and variables have them.
 type ClientCredentials struct {
 	Host, Path     string
 	User, Password string
@@ -26,23 +26,25 @@ type ClientCredentials struct {
 // Key identifies the credentials by the host and the file that they come from.
 func (c ClientCredentials) Key() string { return c.Host + ":" + c.Path }
 
-// ClientLogins returns the logins of all clients whose files refer to this cluster.
+// ClientLogins returns the logins of all clients that use this cluster's v3 API, or may do so.
 func ClientLogins(v view.View) []ClientCredentials {
 	var all []ClientCredentials
-	for _, a := range plan.FoundClientFiles(v.Hosts...) {
-		if a.File == plan.OtherClientConf || !UsesCluster(v, a) {
-			continue
+	for _, h := range v.Hosts {
+		for _, c := range view.FoundClients(h) {
+			if c.Kind == clients.Other || !UsesCluster(v, plan.EndpointChange{}.RefreshFor(h.Name, c)) {
+				continue
+			}
+			r := c.Access(h.Facts).Request
+			login := ClientCredentials{Host: h.Name, Path: c.Path, User: r.User, Password: r.Password, Prefix: r.Reads}
+			if c.Kind == clients.Patroni {
+				i := c.Patroni(h.Facts)
+				if i.Unreadable == nil && i.Store != "etcd3" {
+					continue
+				}
+				login.Prefix, login.Writes = i.ScopePrefix, true
+			}
+			all = append(all, login)
 		}
-		c := ClientCredentials{Host: a.Host, Path: plan.RefreshPath(a)}
-		content := view.HostOrZero(v, a.Host).Facts.Files[plan.RefreshPath(a)].Content
-		if a.File == view.PatroniConf {
-			p, _ := config.ParsePatroni(content) // an unparsable file has no user
-			c.User, c.Password, c.Prefix, c.Writes = p.User, p.Password, p.Prefix(), true
-		} else {
-			m, _ := config.ParseVIPManager(content)
-			c.User, c.Password, c.Prefix = m.User, m.Password, m.TriggerKey
-		}
-		all = append(all, c)
 	}
 	return all
 }

@@ -79,7 +79,8 @@ func (s *Site) probeHost(ctx context.Context, v view.View, prober *probe.Prober,
 	s.connect(ctx, h)
 	for i, result := range prober.Run(ctx, h, requests) {
 		p := open[i]
-		p.Outcome, p.Reason, p.Link, p.Denied = result.Outcome, result.Reason, result.Link, result.Denied
+		p.Outcome, p.Reason, p.Link = result.Outcome, result.Reason, result.Link
+		p.Denied, p.KeyDenied = result.Denied, result.KeyDenied
 		switch {
 		case p.Outcome == probe.Accepted:
 		case p.assumed && p.Outcome != probe.NotChecked:
@@ -97,7 +98,7 @@ func ClientAccess(v view.View, h view.HostView, c clients.Client) (a clients.Acc
 	if c.Kind == clients.VIPManager && vipManagerUsesV2(h) {
 		a.Request.API = probe.V2
 	}
-	if view.CheckReadableIn(h.Name, h.Facts, c.Path) == nil {
+	if view.CheckReadableIn(h.Name, h.Facts, c.Files(h.Facts)...) == nil {
 		a.Request.Anonymous = view.CheckReadableIn(h.Name, h.Facts, h.Facts.Units[c.Unit].EnvFiles...) != nil
 		return a, a.Request.Anonymous
 	}

@@ -46,7 +46,7 @@ func addClientQueries(q *host.Question, v view.View, spec inventory.Host, scope 
 		q.Files = append(q.Files, config.PatronictlPath, config.PatronictlInfraPath)
 		addTargetQueries(q, v, scope, known, last)
 	}
-	addClientSearch(q, v, last, known, needsClientSearch(scope, known))
+	addClientSearch(q, v, known, needsClientSearch(scope, known))
 	return len(q.Programs) > 0
 }
 
@@ -99,13 +99,13 @@ func VIPFileChangedExternally(h view.HostView) bool {
 
 // addTrustQueries adds the TLS files of a host's clients to q. It takes their paths from the previous
 // observation.
-func addTrustQueries(q *host.Question, name string, known view.HostView) {
+func addTrustQueries(q *host.Question, known view.HostView) {
 	for _, a := range plan.ClientTLSConfigs(known) {
 		f := known.Facts.Files[plan.RefreshPath(a)]
 		if !f.Exists || f.Problem != "" {
 			continue
 		}
-		c, _ := plan.ParseClientTLS(name, a.File, plan.RefreshPath(a), f.Content)
+		c, _ := plan.ClientTLSOf(known, a)
 		for _, p := range []string{c.CA, c.Cert} {
 			if p != "" && !slices.Contains(q.Files, p) {
 				q.Files = append(q.Files, p)

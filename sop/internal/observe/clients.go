@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/etcd/client/v3"
@@ -27,6 +26,9 @@ func RunsClient(h view.HostView, c clients.Client) bool {
 func ClientEndpoints(h view.HostView, c clients.Client) []string {
 	if o, found := c.Override(h.Facts); found {
 		return o.Endpoints
+	}
+	if c.Kind == clients.Patroni {
+		return c.Patroni(h.Facts).Etcd.Endpoints
 	}
 	endpoints, _ := plan.EndpointsIn(plan.ClientFileKinds[c.Kind], h.Facts.Files[c.Path].Content) // plan.ListStatusOf reports the error
 	return endpoints
@@ -55,7 +57,7 @@ func needsClientSearch(scope view.Scope, known view.HostView) bool {
 }
 
 // addClientSearch adds what is needed about the clients on a host to q, and returns what is new.
-func addClientSearch(q *host.Question, v, last view.View, h view.HostView, search bool) host.Question {
+func addClientSearch(q *host.Question, v view.View, h view.HostView, search bool) host.Question {
 	var need host.Question
 	if search {
 		need = clients.Question(h.Facts, v.Wanted.ClientFiles[h.Name])
@@ -68,15 +70,7 @@ func addClientSearch(q *host.Question, v, last view.View, h view.HostView, searc
 		}
 	}
 	if _, listed := v.Wanted.PostgresOn(h.Name); listed || view.HasPostgres(h) {
-		pages := []string{"patroni"}
-		if search {
-			pages = append(pages, "cluster", "config")
-		} else if !leaderAnswered(last, h.Name) {
-			pages = append(pages, "cluster")
-		}
-		for _, page := range pages {
-			need.HTTP = append(need.HTTP, view.PatroniRESTURL(v, h, page))
-		}
+		need.HTTP = append(need.HTTP, view.PatroniRESTURL(v, h, "patroni")) // readPatroniPages asks for the other pages
 		for _, i := range view.PatroniInstances(h) {
 			need.HTTP = append(need.HTTP, view.InstanceURL(v, h, i, "patroni"))
 		}
@@ -92,18 +86,8 @@ func addClientSearch(q *host.Question, v, last view.View, h view.HostView, searc
 	return more
 }
 
-// leaderAnswered reports whether the leader of a host's PostgreSQL cluster has identified itself.
-func leaderAnswered(v view.View, name string) bool {
-	pg, listed := v.Wanted.PostgresOn(name)
-	if !listed {
-		return false
-	}
-	p := PostgresState(v, pg.Cluster)
-	return p.Reports[p.Leader].Leads() && p.Reports[p.Leader].Runs()
-}
-
 // findClients completes the observation of a host with its clients.
-func findClients(ctx context.Context, on host.Host, h view.HostView, v view.View, scope view.Scope, last view.View, now func() time.Time) view.HostView {
+func findClients(ctx context.Context, on host.Host, h view.HostView, v view.View, scope view.Scope, last view.View) view.HostView {
 	known := view.HostOrZero(last, h.Name)
 	search := needsClientSearch(scope, known)
 	view.SetFoundClients(&h, view.FoundClients(known))
@@ -115,7 +99,7 @@ func findClients(ctx context.Context, on host.Host, h view.HostView, v view.View
 		if search {
 			view.SetFoundClients(&h, rankedClients(h, v.Wanted.ClientFiles[h.Name], last))
 		}
-		more := addClientSearch(view.LastQuestionRef(&h), v, last, h, search)
+		more := addClientSearch(view.LastQuestionRef(&h), v, h, search)
 		if member.AsksNothing(more) {
 			break
 		}
@@ -132,9 +116,8 @@ func findClients(ctx context.Context, on host.Host, h view.HostView, v view.View
 	}
 	view.SetPatroniClusterReadAt(&h, view.PatroniClusterReadAt(known))
 	view.SetPatroniLastLoop(&h, view.PatroniLastLoop(known))
-	if slices.Contains(view.LastQuestion(h).HTTP, view.PatroniRESTURL(v, h, "cluster")) {
-		view.SetPatroniClusterReadAt(&h, now())
-	} else if m, err := patroni.ParseMember(h.Facts.HTTP[view.PatroniRESTURL(v, h, "patroni")].Body); err == nil && reportedAfter(h, m.LastSeen, view.PatroniClusterReadAt(h)) {
+	m, err := patroni.ParseMember(h.Facts.HTTP[view.PatroniRESTURL(v, h, "patroni")].Body)
+	if err == nil && reportedAfter(h, m.LastSeen, view.PatroniClusterReadAt(h)) {
 		view.SetPatroniLastLoop(&h, m.LastSeen)
 	}
 	return h

@@ -66,6 +66,7 @@ func (s *Site) Observe(ctx context.Context, scope view.Scope) (view.View, error)
 		wg.Wait()
 		v.Hosts = looked
 		v = view.WithInstallations(v, member.Cluster{})
+		s.readPatroniPages(ctx, &v, scope, last)
 		s.observeCerts(ctx, &v, scope, last)
 		s.probeConnections(ctx, &v, scope)
 		s.storeView(&v)
@@ -122,6 +123,7 @@ func (s *Site) Observe(ctx context.Context, scope view.Scope) (view.View, error)
 	if s.adoptPassword(ctx, &v, scope) {
 		return s.Observe(ctx, scope)
 	}
+	s.readPatroniPages(ctx, &v, scope, last)
 	s.observeCerts(ctx, &v, scope, last)
 	s.probeConnections(ctx, &v, scope)
 	s.probeLogins(ctx, v, last, scope)

@@ -27,7 +27,7 @@ func (s *Site) hostQuestion(v view.View, spec inventory.Host, scope view.Scope, 
 		q.Sums = append(q.Sums, config.PassPath)
 	}
 	if scope.Trust {
-		addTrustQueries(&q, spec.Name, known)
+		addTrustQueries(&q, known)
 	}
 	if client {
 		return q, programs

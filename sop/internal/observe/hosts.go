@@ -101,7 +101,7 @@ func (s *Site) observeHost(ctx context.Context, v view.View, spec inventory.Host
 	hv.Facts = facts
 	view.SetConnections(&hv, view.Connections(known))
 	hv.Skew = leastSkew(facts.Clock, asked, answered)
-	return findClients(ctx, h, hv, v, scope, last, s.Now)
+	return findClients(ctx, h, hv, v, scope, last)
 }
 
 // connect opens the connection to a host, so that its login does not count against a question.

@@ -105,10 +105,7 @@ func listedLeader(v view.View, p PostgresView) string {
 // ReloadApplied reports whether Patroni's main loop, which applies a reload, has contacted etcd
 // since the reload. A contact that etcdrill's request for /cluster caused counts only after loop_wait.
 func ReloadApplied(v view.View, h view.HostView, m patroni.Member, reloaded time.Time) bool {
-	loopWait := patroni.DefaultLoopWait
-	if d, err := patroni.ParseDynamic(h.Facts.HTTP[view.PatroniRESTURL(v, h, "config")].Body); err == nil {
-		loopWait = d.LoopWait
-	}
+	loopWait := loopWaitOf(v, h, view.ManagedPatroni(h))
 	return reportedAfter(h, view.PatroniLastLoop(h), reloaded) || reportedAfter(h, m.LastSeen, reloaded.Add(loopWait))
 }
 
@@ -123,8 +120,7 @@ func reportedAfter(h view.HostView, reported, than time.Time) bool {
 func PatroniStartOn(v view.View, name string) view.PatroniStart {
 	facts, c := view.HostOrZero(v, name).Facts, view.PatroniClient(view.HostOrZero(v, name))
 	u, f := facts.Units[c.Unit], facts.Files[c.Path]
-	conf, _ := config.ParsePatroni(f.Content) // a file that cannot be parsed sets nothing
-	start := view.PatroniStart{BootID: facts.BootID, PID: u.PID, UseProxies: config.PatroniUsesProxies(conf, c.Env(facts))}
+	start := view.PatroniStart{BootID: facts.BootID, PID: u.PID, UseProxies: c.Patroni(facts).Etcd.UseProxies}
 	if o, found := plan.FindOverride(view.HostOrZero(v, name), c.Path); found {
 		if !o.ChangedAt.After(u.Since) {
 			start.Endpoints = o.Endpoints

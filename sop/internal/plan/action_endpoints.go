@@ -147,7 +147,7 @@ func editPeers(in *member.Installation, content []byte, peers []config.Peer) ([]
 // member only, a running one is preferred.
 func editPatroniEndpoints(v view.View, content []byte, a Refresh) ([]byte, error) {
 	endpoints := WantedEndpoints(a, v)
-	if p, err := config.ParsePatroni(content); err == nil && p.ByURL {
+	if PatroniReading(view.HostOrZero(v, a.Host), RefreshPath(a)).Etcd.ByURL {
 		running := slices.DeleteFunc(slices.Clone(endpoints), func(e string) bool { return CountLiveVotersIn(v, []string{e}, nil) == 0 })
 		endpoints = append(running, slices.DeleteFunc(endpoints, func(e string) bool { return slices.Contains(running, e) })...)
 	}

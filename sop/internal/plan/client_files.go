@@ -3,10 +3,8 @@ package plan
 import (
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/config"
-	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -89,26 +87,6 @@ func PatronictlFiles(name string) []Refresh {
 	return []Refresh{{Host: name, File: view.PatronictlConf, At: config.PatronictlPath}, {Host: name, File: view.PatronictlConf, At: config.PatronictlInfraPath}}
 }
 
-// ClientHandshake returns the connection that a client would make to a member, according to its
-// file. Without a CA, the connection does not use TLS.
-func ClientHandshake(f view.File, content []byte, url string) host.Handshake {
-	s := host.Handshake{Address: view.WithoutScheme(url)}
-	if strings.HasPrefix(url, "http://") {
-		return s
-	}
-	switch f {
-	case view.PatroniConf, view.PatronictlConf:
-		if p, err := config.ParsePatroni(content); err == nil && !p.Plain {
-			s.CA, s.Cert, s.Key = p.CA, p.Cert, p.Key
-		}
-	case view.VIPConf:
-		if m, err := config.ParseVIPManager(content); err == nil {
-			s.CA, s.Cert, s.Key = m.CA, m.Cert, m.Key
-		}
-	}
-	return s
-}
-
 // Clients are searched for when all hosts are observed; other observations read what the last
 // search found. A host is asked again only if its answer names units or files that were not
 // asked for.
@@ -132,11 +110,20 @@ func ClientReading(h view.HostView, file string) clients.Client {
 	return clients.Client{}
 }
 
+// PatroniReading returns the configuration that a file of Patroni or patronictl is part of.
+func PatroniReading(h view.HostView, file string) clients.PatroniInstance {
+	c := ClientReading(h, file)
+	c.Kind, c.Path = clients.Patroni, file
+	return c.Patroni(h.Facts)
+}
+
 // FoundClientFiles returns the files of the clients that were found on some hosts.
 func FoundClientFiles(hosts ...view.HostView) (all []Refresh) {
 	for _, h := range hosts {
 		for _, c := range view.FoundClients(h) {
-			all = append(all, EndpointChange{}.RefreshFor(h.Name, c))
+			if ClientReading(h, c.Path) == c { // several instances may share a file
+				all = append(all, EndpointChange{}.RefreshFor(h.Name, c))
+			}
 		}
 	}
 	return all

@@ -21,18 +21,24 @@ type ClientTLS struct {
 	CA, Cert, Key string // paths; empty if not configured
 }
 
-// ParseClientTLS parses the TLS settings from a client's configuration file.
-func ParseClientTLS(name string, kind view.File, from string, content []byte) (ClientTLS, bool) {
-	c := ClientTLS{Host: name, From: from, Kind: kind}
-	if kind == view.EnvFile {
-		env, err := config.ParseClientEnv(content)
-		if err != nil {
-			return c, false
+// ClientTLSOf returns the TLS settings of the client that reads a file on a host.
+func ClientTLSOf(h view.HostView, a Refresh) (ClientTLS, bool) {
+	c := ClientTLS{Host: h.Name, From: RefreshPath(a), Kind: a.File}
+	switch a.File {
+	case view.EnvFile:
+		if env, err := config.ParseClientEnv(h.Facts.Files[c.From].Content); err == nil {
+			c.CA, c.Cert, c.Key = env.CAFile, env.CertFile, env.KeyFile
 		}
-		c.CA, c.Cert, c.Key = env.CAFile, env.CertFile, env.KeyFile
-	} else {
-		s := ClientHandshake(kind, content, "https://any")
-		c.CA, c.Cert, c.Key = s.CA, s.Cert, s.Key
+	case view.PatroniConf, view.PatronictlConf:
+		e := PatroniReading(h, c.From).Etcd
+		mayUseTLS := e.TLS || (e.CA != "" && !e.ByURL) // the members that it discovers have their own scheme
+		if mayUseTLS {
+			c.CA, c.Cert, c.Key = e.CA, e.Cert, e.Key
+		}
+	case view.VIPConf:
+		if m, err := config.ParseVIPManager(h.Facts.Files[c.From].Content); err == nil {
+			c.CA, c.Cert, c.Key = m.CA, m.Cert, m.Key
+		}
 	}
 	return c, c.CA != "" || c.Cert != ""
 }
@@ -63,7 +69,7 @@ func KnownClients(v view.View) []ClientTLS {
 					continue
 				}
 			}
-			c, ok := ParseClientTLS(name, a.File, RefreshPath(a), f.Content)
+			c, ok := ClientTLSOf(view.HostOrZero(v, name), a)
 			if !ok {
 				continue
 			}

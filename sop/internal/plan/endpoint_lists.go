@@ -100,7 +100,7 @@ func ListStatusOf(v view.View, a Refresh) (listStatus, error) {
 		return ListNotEditable, fmt.Errorf("%s: %w", RefreshPath(a), err)
 	case a.File == OtherClientConf && !config.MeetsCluster(endpoints, KnownURLs(v, a.Host)):
 		return ListForeign, fmt.Errorf("%s lists no member of this cluster", RefreshPath(a))
-	case (listsOnlyLoopback(v, a.Host, endpoints) || usesOwnMember(v, a, f.Content, endpoints)) && IsMemberHost(v, a.Host) && !slices.Contains(a.Without, a.Host):
+	case (listsOnlyLoopback(v, a.Host, endpoints) || usesOwnMember(v, a, endpoints)) && IsMemberHost(v, a.Host) && !slices.Contains(a.Without, a.Host):
 		return listLocalOnly, nil
 	case listsOnlyLoopback(v, a.Host, endpoints) && hadMemberOnHost(v, a):
 		return ListNotEditable, fmt.Errorf("%s lists %s, the member on the same host, which is being removed or has been removed", RefreshPath(a), strings.Join(endpoints, ", "))
@@ -125,13 +125,12 @@ func listsOnlyLoopback(v view.View, name string, endpoints []string) bool {
 
 // usesOwnMember reports whether etcd3.host names the member on Patroni's own host, as in
 // Percona's guide. Patroni discovers the others from it.
-func usesOwnMember(v view.View, a Refresh, content []byte, endpoints []string) bool {
+func usesOwnMember(v view.View, a Refresh, endpoints []string) bool {
 	m, _ := v.At(a.Host)
 	if a.File != view.PatroniConf || len(endpoints) != 1 || !ListsMember(v, endpoints, a.Host, m) {
 		return false
 	}
-	p, err := config.ParsePatroni(content)
-	return err == nil && p.OneHost
+	return PatroniReading(view.HostOrZero(v, a.Host), RefreshPath(a)).Etcd.OneHost
 }
 
 // hadMemberOnHost reports whether the member on a's host is being removed, or was removed by a run

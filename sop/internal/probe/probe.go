@@ -34,6 +34,14 @@ type Request struct {
 	// Anonymous is set if the client's certificate and login are unknown. The request is then
 	// made with the Prober's own certificate, and the client is at best not checked.
 	Anonymous bool
+	// Opener must be allowed to read CA, Cert and Key. The Prober itself reads them as root.
+	Opener Opener
+}
+
+// An Opener is the user as whom a client opens its TLS files for each connection. The zero Opener is not checked.
+type Opener struct {
+	User, Group string
+	Groups      []string // besides the user's own
 }
 
 // Address returns the host and port of the URL.
@@ -70,6 +78,8 @@ type Result struct {
 	Reason  string // empty if accepted
 	Link    Link
 	Denied  bool // the member rejects the login, or its absence
+	// KeyDenied is set if the Opener may not read one of the TLS files. The client's open connections still work.
+	KeyDenied bool
 }
 
 // A Link says whether the client's connection works, including TLS, whatever becomes of its request.
@@ -112,7 +122,7 @@ func (p *Prober) Run(ctx context.Context, h host.Host, requests []Request) []Res
 		return results
 	}
 	from, forwards := h.(Forwarder)
-	files, err := p.readTLSFiles(ctx, h, requests)
+	files, denials, err := p.readTLSFiles(ctx, h, requests)
 	silent := make([]bool, len(requests))
 	var wg sync.WaitGroup
 	for i, r := range requests {
@@ -121,6 +131,8 @@ func (p *Prober) Run(ctx context.Context, h host.Host, requests []Request) []Res
 			results[i], silent[i] = Result{Outcome: Unreachable, Reason: "no request was sent"}, true
 		case err != nil:
 			results[i] = Result{Outcome: NotChecked, Reason: err.Error()}
+		case denials[i] != "":
+			results[i] = Result{Outcome: Rejected, Reason: denials[i], Link: LinkFails, KeyDenied: true}
 		default:
 			wg.Go(func() { results[i], silent[i] = p.try(ctx, from, r, files) })
 		}

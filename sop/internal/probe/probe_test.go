@@ -31,7 +31,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
-// A clientHost is this machine. Only root can read its file "secret".
+// A clientHost is this machine. Only root can read its file "secret", and postgres needs the group ssl-cert.
 type clientHost struct {
 	host.Host
 	forbidsForwarding bool
@@ -45,6 +45,13 @@ func (h clientHost) Look(_ context.Context, q host.Question) (host.Facts, error)
 		if f.Files[name] = (host.File{Exists: err == nil, Content: content}); filepath.Base(name) == "secret" {
 			f.Files[name] = host.File{Exists: true, Problem: "Permission denied"}
 		}
+	}
+	for _, trial := range q.Trials {
+		var tried host.Tried
+		if trial.User == "postgres" && !slices.Contains(trial.Groups, "ssl-cert") {
+			tried = host.Tried{Status: host.TrialDenied, Said: "the user postgres cannot read " + trial.Reads[len(trial.Reads)-1] + "\n"}
+		}
+		f.Trials = append(f.Trials, tried)
 	}
 	for range q.TLS {
 		f.Handshakes = append(f.Handshakes, h.handshake)
@@ -193,4 +200,26 @@ func TestHostsShareALogin(t *testing.T) {
 		require.Equal(t, probe.Accepted, p.Run(t.Context(), clientHost{}, []probe.Request{r})[0].Outcome)
 	}
 	require.EqualValues(t, 1, logins.Load())
+}
+
+func TestClientsOwnUserMustReadItsKey(t *testing.T) {
+	files, config := issue(t)
+	member := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	member.TLS = &tls.Config{Certificates: config.Certificates}
+	member.StartTLS()
+	defer member.Close()
+	as := func(o probe.Opener) probe.Request {
+		return probe.Request{API: probe.Gateway, URL: member.URL, Reads: "/pg/", Opener: o,
+			CA: files.TrustedCAFile, Cert: files.CertFile, Key: files.KeyFile}
+	}
+	p := probe.Prober{Timeout: 10 * time.Second}
+	got := p.Run(t.Context(), clientHost{}, []probe.Request{
+		as(probe.Opener{}),
+		as(probe.Opener{User: "postgres", Groups: []string{"ssl-cert"}}),
+		as(probe.Opener{User: "postgres"}),
+	})
+	accepted := probe.Result{Outcome: probe.Accepted, Link: probe.LinkWorks}
+	denied := probe.Result{Outcome: probe.Rejected, Link: probe.LinkFails, KeyDenied: true,
+		Reason: "the user postgres cannot read " + files.KeyFile}
+	require.Equal(t, []probe.Result{accepted, accepted, denied}, got)
 }

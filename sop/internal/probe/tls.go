@@ -8,29 +8,48 @@ import (
 	"fmt"
 	"net"
 	"path"
+	"reflect"
 	"slices"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// readTLSFiles reads the files that the requests name. They do not become part of a view.
-func (p *Prober) readTLSFiles(ctx context.Context, h host.Host, requests []Request) (map[string]host.File, error) {
+// readTLSFiles reads the files that the requests name. They do not become part of a view. denials says
+// for each request which of them its Opener may not read, or has "".
+func (p *Prober) readTLSFiles(ctx context.Context, h host.Host, requests []Request) (files map[string]host.File, denials []string, err error) {
 	var q host.Question
-	for _, r := range requests {
+	trialOf := map[int]int{}
+	for i, r := range requests {
+		t := host.Trial{User: r.Opener.User, Group: r.Opener.Group, Groups: r.Opener.Groups}
 		for _, name := range []string{r.CA, r.Cert, r.Key} {
 			if r.UsesTLS() && path.IsAbs(name) {
 				q.Files = appendOnce(q.Files, name)
+				t.Reads = appendOnce(t.Reads, name)
 			}
 		}
+		if t.User == "" || len(t.Reads) == 0 {
+			continue
+		}
+		trialOf[i] = slices.IndexFunc(q.Trials, func(other host.Trial) bool { return reflect.DeepEqual(t, other) })
+		if trialOf[i] < 0 {
+			trialOf[i] = len(q.Trials)
+			q.Trials = append(q.Trials, t)
+		}
 	}
+	denials = make([]string, len(requests))
 	if len(q.Files) == 0 {
-		return nil, nil
+		return nil, denials, nil
 	}
 	ctx, stop := context.WithTimeout(ctx, p.Timeout)
 	defer stop()
 	facts, err := h.Look(ctx, q)
-	return facts.Files, err
+	for i, n := range trialOf {
+		if n < len(facts.Trials) && facts.Trials[n].Status == host.TrialDenied {
+			denials[i] = strings.TrimSpace(facts.Trials[n].Said)
+		}
+	}
+	return facts.Files, denials, err
 }
 
 // missingFile returns a TLS file that the client lacks, or "". If the host has none of its files,

@@ -28,8 +28,15 @@ func clientsHaveCredentials() plan.Safeguard {
 			a := view.ReportedAuth(v)
 			var hidden error
 			for _, c := range observe.ClientLogins(v) {
-				if why := view.CheckReadableOn(v, c.Host, c.Path); why != nil {
+				h := view.HostOrZero(v, c.Host)
+				client := plan.ClientReading(h, c.Path)
+				sources := slices.Concat(client.Files(h.Facts), h.Facts.Units[client.Unit].EnvFiles)
+				if why := view.CheckReadableIn(c.Host, h.Facts, sources...); why != nil {
 					hidden = why
+				} else if c.User == "" && client.Patroni(h.Facts).IgnoresLoginVariables(h.Facts) {
+					return &plan.Refusal{Host: c.Host, Needed: "a client that logs in",
+						Found: "Patroni ignores PATRONI_ETCD3_USERNAME unless another PATRONI_ETCD3_ variable is set",
+						Hint:  "also set PATRONI_ETCD3_PROTOCOL and restart Patroni, or put the login in " + c.Path}
 				} else if err := checkClientLogin(c, a, view.AdminPassword(v.Admin)); err != nil {
 					return err
 				}
@@ -46,17 +53,10 @@ func clientsLoadedCredentials() plan.Safeguard {
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
 			for _, c := range observe.ClientLogins(v) {
-				unit := plan.ClientReading(view.HostOrZero(v, c.Host), c.Path).Unit
-				if c.Path == view.PatroniClient(view.HostOrZero(v, c.Host)).Path {
-					h := view.HostOrZero(v, c.Host)
-					if told := v.Admin.Clients.Patroni[c.Host].Told; told.Add(h.Skew).After(h.Facts.Files[c.Path].Changed) {
-						continue
-					}
-				}
-				if step.StartedAfterChange(c.Host, unit, c.Path)(v) == nil {
+				found := whyLoginIsNotLoaded(v, c)
+				if found == "" {
 					continue
 				}
-				found := fmt.Sprintf("%s was started before %s was changed", unit, c.Path)
 				if n := len(all); n > 0 && all[n-1].Host == c.Host {
 					all[n-1].Found += "; " + found
 					continue
@@ -66,6 +66,23 @@ func clientsLoadedCredentials() plan.Safeguard {
 			}
 			return all.OrElse(nil)
 		}})
+}
+
+// whyLoginIsNotLoaded says why a running client may use another login than its settings have, or returns "".
+func whyLoginIsNotLoaded(v view.View, c observe.ClientCredentials) string {
+	h := view.HostOrZero(v, c.Host)
+	client := plan.ClientReading(h, c.Path)
+	if client.Patroni(h.Facts).HasOldLoginVariables(h.Facts) {
+		return client.Unit + " was started before the login in its variables was changed, and needs a restart"
+	}
+	reloaded := v.Admin.Clients.Patroni[c.Host].Told.Add(h.Skew)
+	for _, file := range client.Files(h.Facts) {
+		wasReloaded := client == view.PatroniClient(h) && reloaded.After(h.Facts.Files[file].Changed)
+		if !wasReloaded && step.StartedAfterChange(c.Host, client.Unit, file)(v) != nil {
+			return fmt.Sprintf("%s was started before %s was changed", client.Unit, file)
+		}
+	}
+	return ""
 }
 
 // checkClientLogin returns the reason why a client would be locked out, or nil. The root user is created

@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 )
@@ -320,5 +321,33 @@ func TestEnableAuthWhereTheListIsRootsAlone(t *testing.T) {
 			g.World.Machines[h].Proc.Version = "3.6.9"
 		}
 		require.Contains(g.T, g.Refusal(g.AsRoot(), procedure.EnableAuth{}, "auth-version").Found, "etcd 3.6.9")
+	})
+}
+
+func TestEnableAuthReadsPatronisVariables(t *testing.T) {
+	t.Parallel()
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.WithClients(3)
+		envUsers(g, append([]string{fake.InfraHost}, fake.Hosts[:3]...)...)
+		clientUsers(g, "pg", "pg-secret")
+		grants(g, "pg", "pg-secret", "/pg/", authpb.READWRITE)
+		m := g.World.Machines[fake.PgHosts[1]]
+		m.Replace(config.PatroniPath, "username: 'pg'", "username:")
+		refusalWith := func(env ...string) string {
+			m.Reloaded = map[string]host.Unit{config.PatroniUnit: {Env: env}}
+			pl, v, err := g.AsRoot().Runner.ExplainFully(g.T.Context(), procedure.EnableAuth{})
+			require.NoError(g.T, err)
+			for _, r := range pl.Objections(v) {
+				if r.Safeguard == "client-credentials" {
+					return r.Found
+				}
+			}
+			return ""
+		}
+		const user, protocol = "PATRONI_ETCD3_USERNAME=pg", "PATRONI_ETCD3_PROTOCOL=https"
+		require.Contains(g.T, refusalWith(), "no user and password")
+		require.Contains(g.T, refusalWith(user), "Patroni ignores PATRONI_ETCD3_USERNAME")
+		require.Empty(g.T, refusalWith(user, protocol))
+		require.Contains(g.T, refusalWith(user, protocol, "PATRONI_NAMESPACE=/"), "no permission to readwrite /pg-test/")
 	})
 }

@@ -121,7 +121,7 @@ func (p RotateCerts) unrenewedWarnings(v view.View) []string {
 		}
 	}
 	for _, a := range plan.FoundClientFiles(v.Hosts...) {
-		if c, ok := plan.ParseClientTLS(a.Host, a.File, plan.RefreshPath(a), view.HostOrZero(v, a.Host).Facts.Files[plan.RefreshPath(a)].Content); ok && observe.UsesCluster(v, a) {
+		if c, ok := plan.ClientTLSOf(view.HostOrZero(v, a.Host), a); ok && observe.UsesCluster(v, a) {
 			name(a.Host, c.Cert)
 			if a.File == view.VIPConf && plan.IsMemberFile(v, plan.PEMFile{Host: a.Host, Path: c.Cert}) {
 				all = append(all, fmt.Sprintf("vip-manager on %s uses %s and reads it only at its start; restart it before the old certificate expires", a.Host, c.Cert))

@@ -143,7 +143,7 @@ var safeguardTopics = []struct {
 			"that file keeps the old endpoints until you edit it; this is recorded as a pending update"},
 		{"client-reaches", "each client can connect from its own host, with its own certificate, to the running voters in its new list; and no member rejects a vip-manager that is about to be restarted",
 			"the client may lose access to etcd at its next start"},
-		{"clients-accepted", "after a change to a member, or after authentication is enabled, every known client that worked before still works. Otherwise the change is rolled back",
+		{"clients-accepted", "after a change to a member, or after authentication is enabled, every known client that worked before still works. Otherwise the change is rolled back. Before a restart or a removal, the user of each working Patroni can read its TLS files",
 			"the change stays, and these clients cannot use the changed members; Patroni demotes its primary when it can use none"},
 		{"living-endpoints", "a client's new list has two running voters, or the only voter", ""},
 		{"stale-clients", "before an old member is removed, no client is connected only to it",

@@ -28,7 +28,8 @@ func otherClientsUpdate(v view.View, c plan.EndpointChange) (r EndpointUpdate) {
 			if !further && client.PID == 0 && h.Facts.Files[client.Path].Exists {
 				continue
 			}
-			if further && r.include(v, a) {
+			isFirstReader := plan.ClientReading(h, client.Path) == client
+			if further && isFirstReader && r.include(v, a) {
 				r.add(a.File, []string{h.Name}, refreshStep(a))
 			}
 			switch s, _ := plan.ListStatusOf(v, a); {

@@ -12,7 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
@@ -21,9 +20,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/patroni"
 )
 
-// MaxPatroniSilence is how recently Patroni must have reached etcd. By default, its loop_wait is 10
-// s and its ttl is 30 s.
-const MaxPatroniSilence = 60 * time.Second
+// MaxPatroniSilence is how recently Patroni must have reached etcd.
+const MaxPatroniSilence = observe.MaxPatroniSilence
 
 // RecheckWindow is how long after an action on a client a rerun still checks the result.
 const RecheckWindow = 5 * time.Minute
@@ -200,8 +198,8 @@ func reloadWarnings(v view.View, name string) []string {
 	}
 	var seen []string
 	m, err := view.PatroniStatusOn(v, name)
-	f, ferr := config.ParsePatroni(content)
-	if err == nil && ferr == nil {
+	f := view.ManagedPatroni(h)
+	if err == nil {
 		c, _ := patroni.ParseCluster(h.Facts.HTTP[view.PatroniRESTURL(v, h, "cluster")].Body)
 		differs := func(what, file, runs string) {
 			if file != "" && runs != "" && file != runs {

@@ -20,10 +20,10 @@ type ClientProbe struct {
 	Endpoint   string // URL, as the client uses it
 	MemberHost string
 
-	Outcome probe.Outcome
-	Reason  string // empty if accepted
-	Link    probe.Link
-	Denied  bool // see probe.Result
+	Outcome           probe.Outcome
+	Reason            string // empty if accepted
+	Link              probe.Link
+	Denied, KeyDenied bool // see probe.Result
 }
 
 // Client names the client in a message.
