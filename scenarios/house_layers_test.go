@@ -14,7 +14,7 @@ import (
 var layers = map[string]map[string][]string{
 	"sop": {
 		"view": nil, "plan": {"view"}, "advice": {"plan"}, "guard": {"advice"}, "health": {"guard"},
-		"observe": {"health"}, "step": {"observe"}, "engine": {"step"}, "procedure": {"step"},
+		"observe": {"health"}, "recovery": {"observe"}, "step": {"recovery"}, "engine": {"step"}, "procedure": {"step"},
 		"diagnose": {"engine", "procedure"}, "describe": {"diagnose"}, "output": {"describe"},
 		"fake": {"output"}, "simulation": {"fake"},
 	},

@@ -167,6 +167,7 @@ const (
 	ActGrantRole           = plan.ActGrantRole
 	ActDisableAuth         = plan.ActDisableAuth
 	ActWriteLeaderKeys     = plan.ActWriteLeaderKeys
+	ActResumePatroni       = plan.ActResumePatroni
 	ActEnableAuth          = plan.ActEnableAuth
 	ActSaveSnapshot        = plan.ActSaveSnapshot
 	ActFetchSnapshot       = plan.ActFetchSnapshot
@@ -184,6 +185,7 @@ const (
 	ActRestartEtcd         = plan.ActRestartEtcd
 	ActSystemctl           = plan.ActSystemctl // any other verb, or a client's unit
 	ActReloadPatroni       = plan.ActReloadPatroni
+	ActStartPostgres       = plan.ActStartPostgres
 	ActWriteFile           = plan.ActWriteFile
 	ActRemoveFile          = plan.ActRemoveFile
 	ActMakeDir             = plan.ActMakeDir

@@ -65,6 +65,14 @@ const (
 	StepReloadPatroni        = plan.StepReloadPatroni
 	StepCheckPostgres        = plan.StepCheckPostgres
 	StepWriteLeaderKeys      = plan.StepWriteLeaderKeys
+	StepAddClientUser        = plan.StepAddClientUser
+	StepStartPatroni         = plan.StepStartPatroni
+	StepWaitPatroni          = plan.StepWaitPatroni
+	StepStartPostgres        = plan.StepStartPostgres
+	StepCompareInstances     = plan.StepCompareInstances
+	StepElectPrimary         = plan.StepElectPrimary
+	StepWaitPrimary          = plan.StepWaitPrimary
+	StepResumePatroni        = plan.StepResumePatroni
 	StepRefreshVIPManager    = plan.StepRefreshVIPManager
 	StepRestartVIPManager    = plan.StepRestartVIPManager
 	StepWaitVIP              = plan.StepWaitVIP

@@ -49,7 +49,7 @@ func adoptTwin(ctx context.Context, t *rig.CapturedTwin, ex *Executor) {
 // because the twin is healthy while production would have no live quorum.
 func RestoreInvocation(name string, data *sop.Saved) Invocation {
 	args := []string{"restore", data.Path, "-waive=snapshot-checksum"} // a twin has nothing to lose
-	return Invocation{Args: append(WithWaivers(args, "living-quorum", "snapshot-cluster", "unfenced", "versions"), "-confirm=CONSENT"), Name: name, MayRefuse: true}
+	return Invocation{Args: append(WithWaivers(args, "living-quorum", "snapshot-cluster", "unfenced", "versions", "postgres-leader"), "-confirm=CONSENT"), Name: name, MayRefuse: true}
 }
 
 // WithWaivers returns the command with the named safeguards added to those that it already

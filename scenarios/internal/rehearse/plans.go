@@ -22,7 +22,7 @@ type planComparison struct {
 func (c planComparison) compare(production, twin sop.PlanRecord) (differs string, leftOut []sop.StepRecord) {
 	var wanted, planned []string
 	for _, s := range openSteps(twin) {
-		if h := c.host(s.Host); !stopsByChance(s, h) && !c.onlyLabHasClient(s, h) {
+		if h := c.host(s.Host); !stopsByChance(s, h) && !c.onlyLabHasClient(s, h) && (s.ForClient == "" || c.postgresRuns) {
 			planned = append(planned, comparedAs(s.ID, s.Host))
 		}
 	}
@@ -51,6 +51,8 @@ func (c planComparison) canRun(s sop.StepRecord) bool {
 	switch step, ok := result.ClientStepOf(s.ID); {
 	case !ok:
 		return s.ForClient == "" || c.postgresRuns
+	case s.Host == "":
+		return c.postgresRuns
 	case slices.Contains(c.databases, s.Host):
 		return c.postgresRuns && step.Client != "patronictl"
 	default:

@@ -103,7 +103,8 @@ func twinSetupOf(line string) twinSetup {
 					args[1] = rh.Snapshot.Path
 				}
 				// The file is not of the twin's cluster. Production's preflight has checked these.
-				if main.Args = execute.WithWaivers(args, "snapshot-cluster", "last-copy", "versions"); rh.Captured == nil {
+				// Its instances of PostgreSQL are not in the twin either.
+				if main.Args = execute.WithWaivers(args, "snapshot-cluster", "last-copy", "versions", "postgres-leader"); rh.Captured == nil {
 					main.Args = execute.WithWaivers(main.Args, "living-quorum", "unfenced")
 				}
 				return nil

@@ -21,8 +21,9 @@ func lifecycleProcedures() []Procedure {
 		Name: "createCluster",
 		Steps: slices.Concat(takeDownSteps(), []sop.StepID{sop.StepRecordUsers, sop.StepForgetClusterID}, bootstrapSteps(), []sop.StepID{
 			sop.StepWriteTarget, sop.StepAddRootRole, sop.StepRemoveRootUser, sop.StepAddRootUser, sop.StepGrantRootRole, sop.StepEnableAuth, sop.StepWaitClientsLogIn,
-			sop.StepWriteLeaderKeys, sop.StepCheckPostgres, sop.StepRestartVIPManager, sop.StepWaitVIP,
-		}),
+			sop.StepSendSnapshot, sop.StepRestoreData, sop.StepDeleteWorkDir, sop.StepAddClientUser,
+			sop.StepCheckPostgres, sop.StepRestartVIPManager, sop.StepWaitVIP,
+		}, patroniRecoverySteps()),
 		Goals:          []judge.Goal{{Name: "clients-told", Check: judge.EndpointsListMembers}},
 		GoalsFromStart: judge.FormerDataKept,
 		UpdateMembers:  judge.MembersOfInventory,

@@ -15,10 +15,18 @@ func recoveryProcedures() []Procedure {
 	}, {
 		Name: "restore",
 		Steps: slices.Concat([]sop.StepID{sop.StepBeginRestore}, takeDownSteps(), []sop.StepID{sop.StepSendSnapshot, sop.StepRestoreData},
-			bootstrapSteps(), referenceSteps(), []sop.StepID{sop.StepDeleteWorkDir, sop.StepFinishRestore}),
+			bootstrapSteps(), referenceSteps(), patroniRecoverySteps(), []sop.StepID{sop.StepDeleteWorkDir, sop.StepFinishRestore}),
 		Goals:          []judge.Goal{{Name: "clients-told", Check: judge.EndpointsListMembers}},
 		GoalsFromStart: judge.FormerDataKept,
 		UpdateMembers:  judge.MembersOfInventory,
 		WholeCluster:   true,
 	}}
+}
+
+// patroniRecoverySteps pause Patroni in a new cluster, and resume it.
+func patroniRecoverySteps() []sop.StepID {
+	return []sop.StepID{
+		sop.StepWriteLeaderKeys, sop.StepStartPatroni, sop.StepWaitPatroni, sop.StepStartPostgres,
+		sop.StepCompareInstances, sop.StepElectPrimary, sop.StepWaitPrimary, sop.StepResumePatroni,
+	}
 }

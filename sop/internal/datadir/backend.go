@@ -8,8 +8,10 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"regexp"
 	"slices"
 	"time"
+	"unicode/utf8"
 
 	"go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/authpb"
@@ -34,6 +36,7 @@ type Backend struct {
 	Storage   string              // storage version; empty before 3.6
 	Auth      bool                // authentication is enabled
 	Leaders   map[string]string   // values of leader keys, such as Patroni's
+	Patroni   map[string]string   // values of the keys that describe Patroni's scopes and instances
 
 	sums   map[[2]uint64]uint32 // of each revision; only from FetchBackend
 	writes []write              // to the keys that are counted; only from FetchBackend
@@ -140,6 +143,7 @@ func (b *Backend) readRevision(k, value []byte, live *keyset.Set, uncounted []by
 		b.writes = append(b.writes, writeOf(revision, &kv, deleted))
 	}
 	b.keepLeader(&kv, deleted)
+	b.keepPatroniKey(&kv, deleted)
 	return nil
 }
 
@@ -176,6 +180,22 @@ func (b *Backend) keepLeader(kv *mvccpb.KeyValue, deleted bool) {
 		b.Leaders = map[string]string{}
 	}
 	b.Leaders[string(kv.Key)] = string(kv.Value)
+}
+
+var patroniKey = regexp.MustCompile(`/(config|initialize|failsafe|members/[^/]+)$`)
+
+// keepPatroniKey keeps what a revision says if its key may be one that a recovery of Patroni needs.
+func (b *Backend) keepPatroniKey(kv *mvccpb.KeyValue, deleted bool) {
+	const longest = 1 << 20
+	switch {
+	case !patroniKey.Match(kv.Key):
+	case deleted || len(kv.Value) > longest || !utf8.Valid(kv.Value):
+		delete(b.Patroni, string(kv.Key))
+	case b.Patroni == nil:
+		b.Patroni = map[string]string{string(kv.Key): string(kv.Value)}
+	default:
+		b.Patroni[string(kv.Key)] = string(kv.Value)
+	}
 }
 
 // Admits returns an error if authentication is enabled in a verified database, and a user could

@@ -69,7 +69,7 @@ type Rule struct {
 func Rules() []Rule {
 	return slices.Concat(inventoryRules(), accessRules(), SettingsRules(), withEvidence(quorumRules()), copyRules(),
 		withEvidence(memberRules()), withEvidence(membershipRules()), healthRules(),
-		storageRules(), clientProbeRules(), clientRules(), authRules(), maintenanceRules(), trendRules(), []Rule{blockedRule(), runRule()})
+		storageRules(), clientProbeRules(), clientRules(), authRules(), maintenanceRules(), trendRules(), []Rule{postgresRule(), blockedRule(), runRule()})
 }
 
 // DiagnosisIDs returns the IDs that a Diagnosis can have.
@@ -117,6 +117,7 @@ func ApplyRules(v view.View) []Diagnosed {
 		})
 	}
 	add(blockedRule(), unexplainedFailures(v, all)...)
+	add(postgresRule(), unexplainedPostgresProblems(v, all)...)
 	late := func(d Diagnosed) int {
 		return slices.Index([]advice.Severity{advice.SeverityWarning, advice.SeverityInfo}, d.Severity)
 	}

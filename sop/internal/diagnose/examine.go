@@ -8,6 +8,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -38,6 +39,9 @@ func Examine(ctx context.Context, s *observe.Site) (view.View, error) {
 			view.SetSlowHosts(&v, slices.DeleteFunc(slow, func(h string) bool { return v.LookAt(h).Fsync < time.Second }))
 		}
 	}
+	if v, err = withPausedScopes(ctx, s, v); err != nil {
+		return v, err
+	}
 	if !running && v.Linear {
 		holder, running = s.RemoteRun(ctx)
 	}
@@ -49,6 +53,29 @@ func Examine(ctx context.Context, s *observe.Site) (view.View, error) {
 		view.SetActiveRun(&v.Admin, holder.String())
 	}
 	return v, ctx.Err()
+}
+
+// withPausedScopes adds the scopes that a recovery has left paused, and the data of their instances.
+func withPausedScopes(ctx context.Context, s *observe.Site, v view.View) (view.View, error) {
+	if len(v.Wanted.Postgres) == 0 && view.LastSeed(v.Admin) == nil {
+		return v, nil
+	}
+	if v = observe.AddPausedScopes(ctx, s, v); len(recovery.PausedScopes(v)) == 0 {
+		return v, nil
+	}
+	observe.ReadPostgresData(s, true)
+	defer observe.ReadPostgresData(s, false)
+	hosts, err := s.Observe(ctx, view.Scope{Still: true, Also: plan.PostgresHosts(v)})
+	if err != nil {
+		return v, err
+	}
+	for _, name := range plan.PostgresHosts(v) {
+		at := slices.IndexFunc(v.Hosts, func(h view.HostView) bool { return h.Name == name })
+		if at >= 0 {
+			v.Hosts = slices.Replace(slices.Clone(v.Hosts), at, at+1, view.HostOrZero(hosts, name))
+		}
+	}
+	return v, nil
 }
 
 // Investigate returns v with what is too expensive to collect from a healthy cluster: the

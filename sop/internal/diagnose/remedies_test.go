@@ -237,6 +237,21 @@ func remedyCases() map[string]func(c *remedyCase) {
 			p.Silent, p.Since = true, time.Now().Add(-time.Minute)
 			c.byHand = func() { p.Silent = false }
 		},
+		"postgres-left-paused": func(c *remedyCase) {
+			pg := c.WithClients(3)
+			c.Lose(fake.Hosts[:3]...)
+			time.Sleep(time.Minute)
+			c.Demote(pg)
+			rebuild := c.Create()
+			rebuild.Clean = new(true)
+			c.KillAt(rebuild, "promote it unless it is the primary")
+			time.Sleep(time.Minute)
+		},
+		"postgres-not-safe": func(c *remedyCase) {
+			primary := c.World.Machines[c.WithClients(3).Leader].Patroni
+			primary.On, primary.Down = false, true
+			c.byHand = func() { primary.On, primary.Down = true, false }
+		},
 		"postgres-without-leader": func(c *remedyCase) {
 			pg := c.WithClients(3)
 			pg.Leader = ""

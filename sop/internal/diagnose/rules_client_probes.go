@@ -29,6 +29,8 @@ func clientProbeRules() []Rule {
 			Cause: "A Patroni that cannot use etcd takes no part in a failover, and demotes its primary unless failsafe mode or a pause prevents that."},
 		{ID: "patroni-start-fails", Severity: advice.SeverityWarning, detect: patroniStartFailures,
 			Cause: unknownCauseWith("Patroni opens its REST API only once it has reached etcd")},
+		{ID: "postgres-left-paused", Severity: advice.SeverityError, explains: explains, detect: scopesLeftPaused,
+			Cause: "A restore or a rebuild resumes Patroni only once it can prove which instance has all committed rows."},
 		{ID: "postgres-without-leader", Severity: advice.SeverityWarning, explains: explains, detect: clustersWithoutLeader,
 			Cause: unknownCauseWith("etcd serves, and no Patroni holds the leader key")},
 	}

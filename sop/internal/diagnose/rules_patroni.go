@@ -1,13 +1,18 @@
 package diagnose
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/recovery"
+	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/patroni"
@@ -78,7 +83,8 @@ func clustersWithoutLeader(v view.View) (all []advice.Finding) {
 			isLeaderless = isLeaderless && m.Unlocked && reportedLoss(view.HostOrZero(v, name), m, accessNotChecked) == ""
 			isPaused = isPaused || m.Paused
 		}
-		if !isLeaderless {
+		isLeftPaused := slices.ContainsFunc(recovery.PausedScopes(v), func(s recovery.Paused) bool { return s.Cluster(v) == p.Name })
+		if !isLeaderless || isLeftPaused {
 			continue
 		}
 		f := advice.Finding{Message: "PostgreSQL cluster " + p.Name + " has no leader",
@@ -88,6 +94,54 @@ func clustersWithoutLeader(v view.View) (all []advice.Finding) {
 			f.Manual = "Start Patroni on the primary's host before you resume. Otherwise a replica is promoted beside the primary."
 		}
 		all = append(all, f)
+	}
+	return all
+}
+
+// scopesLeftPaused finds the scopes that a recovery has not resumed.
+func scopesLeftPaused(v view.View) (all []advice.Finding) {
+	for _, p := range recovery.PausedScopes(v) {
+		f := advice.Finding{Message: "PostgreSQL cluster " + p.Name() + " is left paused", Evidence: p.Describe()}
+		if p.IsUnused() {
+			f.Severity = advice.SeverityInfo
+			f.Message += ", and has no instance. If it no longer exists: " + shell.Sprintf("etcdctl del --prefix %s", p.Prefix)
+			all = append(all, f)
+			continue
+		}
+		f.Remedy = []advice.Command{adviseResume(v)}
+		if r, refused := errors.AsType[*plan.Refusal](p.Obstacle(v)); refused {
+			f.Message += ": " + r.Found
+			f.Manual = strings.ToUpper(r.Hint[:1]) + r.Hint[1:] + "."
+		}
+		all = append(all, f)
+	}
+	return all
+}
+
+// adviseResume returns the command that goes on with a recovery. On a running cluster, createCluster
+// does nothing else.
+func adviseResume(v view.View) advice.Command {
+	if file, unfinished := health.UnfinishedRestore(v); unfinished && health.RestoredClusterServes(*v.Admin.Restoring, v) {
+		return advice.Run(advice.TargetRestore, file)
+	}
+	return advice.Run(advice.TargetCreateCluster)
+}
+
+// postgresRule covers what makes a run end as not safe, if no other rule reports it.
+func postgresRule() Rule {
+	return Rule{ID: "postgres-not-safe", Severity: advice.SeverityError,
+		Cause: unknownCauseWith("etcd serves, and the clients of a PostgreSQL cluster cannot rely on it")}
+}
+
+func unexplainedPostgresProblems(v view.View, known []Diagnosed) (all []advice.Finding) {
+	isAboutClients := func(d Diagnosed) bool {
+		return d.Severity != advice.SeverityInfo && (d.Explains(postgresSound) || strings.HasPrefix(d.Rule.ID, "vip-"))
+	}
+	if len(v.Alarms()) > 0 || slices.ContainsFunc(known, isAboutClients) {
+		return nil
+	}
+	for _, problem := range step.PostgresProblems(v) {
+		all = append(all, advice.Finding{Message: problem.Text, Manual: "See patronictl list, and the logs of Patroni and vip-manager."})
 	}
 	return all
 }

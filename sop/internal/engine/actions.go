@@ -38,8 +38,14 @@ func execute(ctx context.Context, s *observe.Site, a plan.Act, v view.View) (ans
 		return "", setDowngrade(ctx, s, "", v)
 	case plan.ChangeAuth:
 		return changeAuth(ctx, s, a, v)
-	case plan.WriteLeaderKeys:
-		return "", writeLeaderKeys(ctx, s, a, v)
+	case plan.AddClientUser:
+		return "", addClientUser(ctx, s, a, v)
+	case plan.StartPostgres:
+		return startPostgres(ctx, s, a, v)
+	case plan.ElectPrimary:
+		return electPrimary(ctx, s, a, v)
+	case plan.ResumePatroni:
+		return resumePatroni(ctx, s, a, v)
 	case plan.DefragMember:
 		return defragmentMember(ctx, s, a, v)
 	case plan.CompactTo:
@@ -71,14 +77,10 @@ func execute(ctx context.Context, s *observe.Site, a plan.Act, v view.View) (ans
 		return view.ID(v.ClusterID()), s.RecordClusterID(v.ClusterID())
 	case plan.NoteRestore:
 		return observe.DescribeLostWrites(a.Restoring), s.WriteRestoreRecord(a.Restoring)
-	case plan.NotePatroniRestore:
-		return observe.DescribeLostWrites(a.Restoring), s.WriteRestoreRecord(a.Restoring, a.States...)
-	case plan.SendCorrectedSnapshot:
-		put, err := s.WithPlainSnapshot(ctx, a.Snapshot, a.States...)
-		if err != nil {
-			return "", err
-		}
-		return "", ApplyOnHost(ctx, s, a.Host, put, v)
+	case plan.RecordSeed:
+		return "", recordSeed(s, a, v)
+	case plan.SendSeededSnapshot:
+		return "", sendSeededSnapshot(ctx, s, a, v)
 	case plan.RecordUsers:
 		return "", s.RecordUsers(a)
 	case plan.CopyProgram:
@@ -93,7 +95,7 @@ func execute(ctx context.Context, s *observe.Site, a plan.Act, v view.View) (ans
 	if plan.TraitsOfAction(a).ChangesHost {
 		w, err := prepareHostAction(ctx, s, a, v)
 		if put, sends := w.(host.PutFile); sends {
-			w, err = s.WithPlainSnapshot(ctx, put)
+			w, err = s.WithPlainSnapshot(ctx, put, nil)
 		}
 		if err != nil {
 			return "", err

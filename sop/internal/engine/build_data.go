@@ -9,13 +9,18 @@ import (
 	"path/filepath"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 func runBuildData(ctx context.Context, a plan.BuildData, s *observe.Site, v view.View) error {
-	plain, err := s.WithPlainSnapshot(ctx, a.Snapshot, a.States...)
+	seed, err := recordedSeed(v, a.SeedToken)
+	if err != nil {
+		return err
+	}
+	plain, err := s.WithPlainSnapshot(ctx, a.Snapshot, seed)
 	if err != nil {
 		return err
 	}
@@ -36,6 +41,14 @@ func runBuildData(ctx context.Context, a plan.BuildData, s *observe.Site, v view
 		return fmt.Errorf("restore the data in %s: %w", dir, err)
 	}
 	placed := a.MoveIntoPlace()
+	if seed != nil {
+		placed.Built += "-" + plan.Digest(fmt.Sprint(plain.SHA256, seed.RaftIndex))
+	}
+	if seed != nil && seed.RaftIndex != 0 {
+		if err := datadir.RaiseRaftIndex(dir, seed.RaftIndex); err != nil {
+			return fmt.Errorf("raise the raft index in %s: %w", dir, err)
+		}
+	}
 	err = fs.WalkDir(os.DirFS(dir), ".", func(name string, e fs.DirEntry, err error) error {
 		if err != nil {
 			return err

@@ -28,6 +28,7 @@ func (r *Runner) observeFirst(ctx context.Context, p plan.Procedure, forReal boo
 	r.Site.SetWaivedSafeguards(r.Waive)
 	r.Site.SetRecovering(traits.Recovers)
 	r.Site.SetRestoring(traits.Restores)
+	observe.ReadPostgresData(r.Site, traits.PausesPatroni)
 	if t, ok := plan.ProcedureAs[plan.VersionTargeter](p); ok {
 		r.Site.SetTargetVersion(t.Target())
 	}

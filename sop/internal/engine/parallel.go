@@ -121,6 +121,21 @@ func (r *Runner) runByCluster(ctx context.Context, p plan.Procedure, pl plan.Pla
 	}, func() { failed.Store(true) })
 }
 
+// runIndependently runs the steps of several PostgreSQL clusters in parallel. A failure ends only the
+// steps of its own cluster.
+func (r *Runner) runIndependently(ctx context.Context, p plan.Procedure, pl plan.Plan, all []numberedStep, v view.View) (view.View, error) {
+	lanes := lanesBy(all, func(s numberedStep) string { return plan.PostgresCluster(s.Step) })
+	run := func(own *Runner, steps []numberedStep) error {
+		_, err := own.runInOrder(ctx, p, pl, steps, v)
+		return err
+	}
+	last, err := r.runLanes(lanes, maxParallelClusters, v, run, func() {})
+	if err == nil || ctx.Err() != nil {
+		return last, err
+	}
+	return observe.AddPausedScopes(ctx, r.Site, last), PostgresError{err}
+}
+
 // runLanes runs at most atOnce lanes in parallel, and calls stop when one fails. If the outcome of
 // a change is unknown, that error is returned together with the first failure.
 func (r *Runner) runLanes(lanes [][]numberedStep, atOnce int, v view.View, run func(*Runner, []numberedStep) error, stop func()) (view.View, error) {

@@ -45,8 +45,6 @@ type Runner struct {
 	digest   string    // digest of the plan that is being run
 	// stableAt is when the leader will have been known for a second; no change is made before.
 	stableAt time.Time
-	// hasReplanned is set while a run starts over, because Patroni's primary has changed.
-	hasReplanned bool
 }
 
 // A Result is the outcome of a run.
@@ -146,6 +144,9 @@ func (r *Runner) Do(ctx context.Context, p plan.Procedure) (res Result, err erro
 				return res, err
 			}
 		}
+		if res.View, err = r.checkPostgres(ctx, p, pl, v); err != nil {
+			return res, r.recordFailure(p, err)
+		}
 		return res, record(observe.Finished, "nothing to do")
 	}
 	if r.Expect != "" && r.Expect != pl.Digest(v) {
@@ -158,11 +159,6 @@ func (r *Runner) Do(ctx context.Context, p plan.Procedure) (res Result, err erro
 	}
 	if v, err = r.CheckSafeguards(ctx, p, pl, pl.Needs, v, ""); err != nil {
 		return res, r.recordFailure(p, err)
-	}
-	if _, err := r.replanPatroniKeys(p, pl, pl, v); errors.Is(err, ErrPlanChanged) && !r.hasReplanned {
-		r.hasReplanned = true
-		defer func() { r.hasReplanned = false }()
-		return r.Do(ctx, p) // nothing has been confirmed yet
 	}
 	if err := r.CheckFirstSafeguards(ctx, p, pl, &v); err != nil {
 		return res, r.recordFailure(p, err)
@@ -233,6 +229,9 @@ func (r *Runner) Do(ctx context.Context, p plan.Procedure) (res Result, err erro
 		if err := record(observe.Warned, "the cluster's revision was not recorded: "+err.Error()); err != nil {
 			return res, err
 		}
+	}
+	if res.View, err = r.checkPostgres(ctx, p, pl, v); err != nil {
+		return res, r.recordFailure(p, err)
 	}
 	end := observe.Record{Procedure: p.String(), State: observe.Finished}
 	if end.Term = agreedTerm(v); end.Term != 0 {
@@ -319,10 +318,7 @@ func (r *Runner) replan(ctx context.Context, p plan.Procedure, was plan.Plan, be
 	case r.Expect != "" && r.Expect != plan.Digest(v):
 		return plan, v, fmt.Errorf("%w: %s was reviewed, but the current plan is %s", ErrPlanChanged, r.Expect, plan.Digest(v))
 	}
-	if v, err = r.CheckSafeguards(ctx, p, plan, plan.Needs, v, ""); err != nil {
-		return plan, v, err
-	}
-	plan, err = r.replanPatroniKeys(p, plan, was, v)
+	v, err = r.CheckSafeguards(ctx, p, plan, plan.Needs, v, "")
 	return plan, v, err
 }
 

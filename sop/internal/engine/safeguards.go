@@ -94,7 +94,7 @@ func (r *Runner) waitForFreeLock(ctx context.Context) error {
 // refusal leaves everything as it was.
 func (r *Runner) CheckFirstSafeguards(ctx context.Context, p plan.Procedure, pl plan.Plan, v *view.View) error {
 	s, ok := plan.FirstChange(pl, *v)
-	if !ok {
+	if !ok || plan.IsIndependent(s) { // the refusal of one PostgreSQL cluster must not hold up the others
 		return nil
 	}
 	s.Needs = slices.Concat(s.Needs, r.patronisCanReconnect(ctx, pl, *v))

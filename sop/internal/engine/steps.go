@@ -43,6 +43,8 @@ func (r *Runner) runStages(ctx context.Context, p plan.Procedure, pl plan.Plan, 
 			next, take := 1, r.runInOrder
 			if all[0].Abreast {
 				take = r.runByHost
+			} else if plan.IsIndependent(all[0].Step) {
+				take = r.runIndependently
 			} else if plan.PostgresCluster(all[0].Step) != "" {
 				take = r.runByCluster
 			}
@@ -83,7 +85,7 @@ const maxUndecidedRetries = 4
 
 func (r *Runner) runStep(ctx context.Context, p plan.Procedure, pl plan.Plan, s plan.Step, rec observe.Record, v view.View) (view.View, error) {
 	traits := plan.TraitsOfAction(s.Act)
-	still := traits.FilesOnly || plan.PostgresCluster(s) != "" && s.Act == nil // many clusters may wait at once
+	still := traits.FilesOnly || plan.PostgresCluster(s) != "" && s.Act == nil && !plan.IsIndependent(s) // many clusters may wait at once
 	scope := plan.ScopeOf(p, view.Scope{Host: s.Host, Also: s.Also, Subjects: pl.Subjects, Still: still, Ports: traits.InstallsPrograms})
 	wide := scope
 	wide.Shake, wide.Try, wide.Hash = s.Shake, s.Try, wide.Hash || s.Hash

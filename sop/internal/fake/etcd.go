@@ -44,10 +44,10 @@ type Cluster struct {
 	// history distinguishes clusters that share an ID. For the first one, it equals the ID.
 	history  uint64
 	restored bool
-	// restoredLeaders are the leader keys of the snapshot that it was restored from.
-	restoredLeaders map[string]string
-	Writes          []ClientWrite     // in its log
-	matched         map[uint64]uint64 // the last term in which each member acknowledged entries
+	// restoredKeys are Patroni's keys in the snapshot that it was restored from.
+	restoredKeys map[string]string
+	Writes       []ClientWrite     // in its log
+	matched      map[uint64]uint64 // the last term in which each member acknowledged entries
 
 	Members  map[uint64]*MemberEntry
 	Removed  map[uint64]time.Time
@@ -1204,6 +1204,13 @@ func (a authClient) RoleAdd(ctx context.Context, in *pb.AuthRoleAddRequest, _ ..
 	})
 }
 
+func (a authClient) RoleGrantPermission(ctx context.Context, in *pb.AuthRoleGrantPermissionRequest, _ ...grpc.CallOption) (*pb.AuthRoleGrantPermissionResponse, error) {
+	return nil, a.change(ctx, func(c *Cluster) error {
+		c.Roles[in.Name] = append(c.Roles[in.Name], in.Perm)
+		return nil
+	})
+}
+
 func (a authClient) UserDelete(ctx context.Context, in *pb.AuthUserDeleteRequest, _ ...grpc.CallOption) (*pb.AuthUserDeleteResponse, error) {
 	return nil, a.change(ctx, func(c *Cluster) error {
 		delete(c.Users, in.Name)
@@ -1279,7 +1286,8 @@ func (k kvClient) Range(ctx context.Context, in *pb.RangeRequest, _ ...grpc.Call
 func (c *Cluster) read(p *Process, in *pb.RangeRequest) *pb.RangeResponse {
 	r := &pb.RangeResponse{Header: c.header(p)}
 	for _, k := range slices.Sorted(maps.Keys(c.Keys)) {
-		if k == string(in.Key) || len(in.RangeEnd) > 0 {
+		isInRange := k >= string(in.Key) && (k < string(in.RangeEnd) || string(in.RangeEnd) == "\x00")
+		if k == string(in.Key) || isInRange {
 			r.Count++
 			if !in.CountOnly {
 				r.Kvs = append(r.Kvs, c.Keys[k])
@@ -1355,6 +1363,8 @@ func (k kvClient) Txn(ctx context.Context, in *pb.TxnRequest, _ ...grpc.CallOpti
 				r.Succeeded = r.Succeeded && kv.CreateRevision == cmp.GetCreateRevision()
 			case pb.Compare_MOD:
 				r.Succeeded = r.Succeeded && kv.ModRevision == cmp.GetModRevision()
+			case pb.Compare_VALUE:
+				r.Succeeded = r.Succeeded && bytes.Equal(kv.Value, cmp.GetValue())
 			default:
 				return fmt.Errorf("the fake knows no comparison %v", cmp.Target)
 			}
@@ -1370,6 +1380,8 @@ func (k kvClient) Txn(ctx context.Context, in *pb.TxnRequest, _ ...grpc.CallOpti
 					return err
 				}
 				r.Responses = append(r.Responses, &pb.ResponseOp{Response: &pb.ResponseOp_ResponsePut{ResponsePut: &pb.PutResponse{}}})
+			case op.GetRequestDeleteRange() != nil:
+				delete(c.Keys, string(op.GetRequestDeleteRange().Key))
 			case op.GetRequestRange() != nil:
 				r.Responses = append(r.Responses, &pb.ResponseOp{Response: &pb.ResponseOp_ResponseRange{ResponseRange: c.read(p, op.GetRequestRange())}})
 			default:

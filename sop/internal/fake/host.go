@@ -22,6 +22,8 @@ import (
 	"sync"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/mvccpb"
+
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
@@ -251,7 +253,7 @@ type Node struct {
 	Since        time.Time
 	Data         *store // of a WAL or a database
 	Damaged      bool
-	leaders      map[string]string // the leader keys of a snapshot
+	keys         map[string]string // see patroniKeysIn
 }
 
 const WantsPath = "/etc/systemd/system/multi-user.target.wants/etcd.service"
@@ -899,10 +901,14 @@ func (m *Machine) Do(a host.Act) error {
 		if err != nil {
 			return err
 		}
+		keys, err := patroniKeysIn(a.From)
+		if err != nil {
+			return err
+		}
 		if d := m.Files[path.Dir(a.Path)]; d == nil || !d.dir {
 			return fmt.Errorf("install: cannot create regular file %q: No such file or directory", a.Path)
 		}
-		m.Files[a.Path] = &Node{Content: fmt.Appendf(nil, "snapshot of revision %d", saved.Revision), Owner: "root", Group: "root", Mode: 0o600, Data: &store{Writes: WritesIn(content)}, leaders: saved.Leaders}
+		m.Files[a.Path] = &Node{Content: fmt.Appendf(nil, "snapshot of revision %d", saved.Revision), Owner: "root", Group: "root", Mode: 0o600, Data: &store{Writes: WritesIn(content)}, keys: keys}
 		return nil
 	case host.RestoreData:
 		return m.restoreData(a)
@@ -947,11 +953,15 @@ func (m *Machine) restoreData(a host.RestoreData) error {
 	}
 	p.C.Revision = int64(Atoi(strings.TrimPrefix(string(snapshot.Content), "snapshot of revision "))) + a.Bump
 	p.C.Compacted = p.C.Revision
-	if p.C.restoredLeaders != nil && !maps.Equal(p.C.restoredLeaders, snapshot.leaders) {
+	if p.C.restoredKeys != nil && !maps.Equal(p.C.restoredKeys, snapshot.keys) {
 		return errors.New("the fake's own rule: members of one cluster are restored with different keys")
 	}
-	p.C.restoredLeaders = map[string]string{}
-	maps.Copy(p.C.restoredLeaders, snapshot.leaders)
+	if p.C.restoredKeys == nil {
+		p.C.restoredKeys = snapshot.keys
+		for key, value := range snapshot.keys {
+			p.C.Keys[key] = &mvccpb.KeyValue{Key: []byte(key), Value: []byte(value), ModRevision: p.C.Revision}
+		}
+	}
 	if m.W.TracksData {
 		p.C.restored = true
 		p.Data.Writes, p.Data.index, p.Data.Revision = snapshot.Data.Writes, foundingIndex, p.C.Revision

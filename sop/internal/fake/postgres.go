@@ -47,25 +47,31 @@ type Postgres struct {
 
 // A patroniProcess is the Patroni daemon on one host.
 type patroniProcess struct {
-	Pg       *Postgres
-	name     string
-	Version  string
-	Restarts int
-	demoted  time.Time // when it restarted PostgreSQL as a replica
-	Since    time.Time
-	On       bool
-	Silent   bool      // its REST API does not respond
-	Read     string    // the configuration file as last read
-	hup      bool      // a reload is pending for the next loop
-	Phase    time.Time // start of the last loop; loops run every LoopWait
-	Seen     time.Time // last successful contact with etcd
-	pending  []string  // parameters that need a restart
-	Behind   int       // number of timelines it is behind
-	Lacks    int       // WAL bytes not yet received
-	Knows    []string  // member endpoints from the last discovery
-	asked    time.Time // time of the last discovery
-	at       string    // the endpoint it is connected to
-	with     int       // PID of the etcd on that endpoint
+	Pg          *Postgres
+	name        string
+	Version     string
+	Restarts    int
+	demoted     time.Time // when it restarted PostgreSQL as a replica
+	Since       time.Time
+	On          bool
+	Down        bool // PostgreSQL is stopped
+	wasPrimary  bool // when it stopped
+	starting    bool // it has not reached etcd since its start, so it has no REST API
+	Paused      bool
+	Config      string // its copy of the dynamic configuration
+	ConfigSaved time.Time
+	Silent      bool      // its REST API does not respond
+	Read        string    // the configuration file as last read
+	hup         bool      // a reload is pending for the next loop
+	Phase       time.Time // start of the last loop; loops run every LoopWait
+	Seen        time.Time // last successful contact with etcd
+	pending     []string  // parameters that need a restart
+	Behind      int       // number of timelines it is behind
+	Lacks       int       // WAL bytes not yet received
+	Knows       []string  // member endpoints from the last discovery
+	asked       time.Time // time of the last discovery
+	at          string    // the endpoint it is connected to
+	with        int       // PID of the etcd on that endpoint
 }
 
 // follow keeps Patroni connected. When its member exits, Patroni's watch immediately moves to
@@ -159,8 +165,8 @@ func (m *Machine) tickClients(now time.Time) {
 				}
 			}
 			if p.reachesEtcd(m.W) {
-				p.Seen = turn
-				p.Pg.readLeaderKey(m.W, m.W.clusterAt([]string{p.at}))
+				p.Seen, p.starting = turn, false
+				m.runLoop(m.W.clusterAt([]string{p.at}))
 			}
 		}
 	}
@@ -180,18 +186,14 @@ func (m *Machine) tickClients(now time.Time) {
 	}
 }
 
-// readLeaderKey is Patroni's first loop on a new etcd cluster. The instance in the leader
+// readLeaderKey is Patroni's first loop on a new etcd cluster without a pause. The instance in the leader
 // key is promoted. Without that key a primary stays, or else an instance with the most data wins.
 func (pg *Postgres) readLeaderKey(w *world, c *Cluster) {
 	if pg.etcd == c.ID || pg.Stuck {
 		return
 	}
 	pg.etcd = c.ID
-	key := "/pg/" + pg.Name + "/leader"
-	named := c.restoredLeaders[key]
-	if c.restoredLeaders == nil {
-		named = string(c.Keys[key].GetValue())
-	}
+	named := string(c.Keys[pg.key("leader")].GetValue())
 	var best *Machine
 	for _, h := range slices.Sorted(maps.Keys(w.Machines)) {
 		switch m := w.Machines[h]; {
@@ -327,6 +329,9 @@ func (m *Machine) clientSystemctl(a host.Systemctl) error {
 		}
 		m.Patroni.hup = true
 		return nil
+	case a.Unit == config.PatroniUnit && m.Patroni != nil && a.Verb == host.Start:
+		m.Patroni.On, m.Patroni.Phase = true, time.Now()
+		return nil
 	case a.Unit == config.VIPManagerUnit && m.VIP != nil && a.Verb == host.Restart:
 		m.StartVIP(time.Now()) // SIGTERM keeps the address; startup removes it
 		return nil
@@ -337,7 +342,7 @@ func (m *Machine) clientSystemctl(a host.Systemctl) error {
 // get simulates Patroni's REST API.
 func (m *Machine) get(address string) host.Reply {
 	u, err := url.Parse(address)
-	if err != nil || m.Patroni == nil || !m.Patroni.On || m.Patroni.Silent || u.Scheme != "http" || u.Port() != "8008" || u.Hostname() != m.Name {
+	if err != nil || m.Patroni == nil || !m.Patroni.On || m.Patroni.Silent || m.Patroni.starting || u.Scheme != "http" || u.Port() != "8008" || u.Hostname() != m.Name {
 		return host.Reply{Problem: "connect: connection refused"}
 	}
 	p := m.Patroni
@@ -352,8 +357,18 @@ func (m *Machine) get(address string) host.Reply {
 	case "/patroni":
 		page = map[string]any{
 			"state": "running", "role": role(m.Name), "timeline": p.Pg.Timeline - p.Behind, "dcs_last_seen": p.Seen.Add(m.Skew).Unix(), "server_version": 170005,
-			"xlog":    map[string]any{"received_location": 5000 - p.Lacks, "replayed_location": 4000},
-			"patroni": map[string]any{"version": p.Version, "scope": p.Pg.Name, "name": p.name},
+			"database_system_identifier": fmt.Sprint(systemID),
+			"xlog":                       map[string]any{"received_location": 5000 - p.Lacks, "replayed_location": 4000},
+			"patroni":                    map[string]any{"version": p.Version, "scope": p.Pg.Name, "name": p.name},
+		}
+		if p.Paused {
+			page.(map[string]any)["pause"] = true
+		}
+		if p.Down {
+			page.(map[string]any)["state"] = "stopped"
+			delete(page.(map[string]any), "xlog")
+		} else if leader := m.W.Machines[p.Pg.Leader]; leader != nil && leader != m && leader.On && !leader.Patroni.Down {
+			page.(map[string]any)["replication_state"] = "streaming"
 		}
 		if !p.demoted.IsZero() {
 			page.(map[string]any)["postmaster_start_time"] = p.demoted.Add(m.Skew).Format("2006-01-02 15:04:05.000000-07:00")
@@ -398,6 +413,7 @@ func (m *Machine) get(address string) host.Reply {
 
 // lookAtClients fills in the facts about clients that q requests.
 func (m *Machine) lookAtClients(q host.Question, f *host.Facts) {
+	m.lookAtPostgresData(q, f)
 	for _, u := range q.HTTP {
 		if f.HTTP == nil {
 			f.HTTP = map[string]host.Reply{}
@@ -500,7 +516,7 @@ func (g *Rig) Postgres(name, vip string, on ...string) *Postgres {
 		m.Users["postgres"] = true
 		instance := fmt.Sprintf("%s-%d", name, i+1)
 		m.Lay(config.PatroniPath, "postgres", "postgres", 0o640, patroniText(name, instance, h, bare))
-		m.Patroni = &patroniProcess{Pg: pg, name: instance, Version: "4.1.4", On: true, Since: now, Phase: now.Add(-time.Duration(i+1) * time.Second), Seen: now, Read: m.Text(config.PatroniPath),
+		m.Patroni = &patroniProcess{Pg: pg, name: instance, Version: "4.1.4", Config: `{"ttl":30}`, On: true, Since: now, Phase: now.Add(-time.Duration(i+1) * time.Second), Seen: now, Read: m.Text(config.PatroniPath),
 			Knows: urls, asked: now, at: urls[len(urls)-1]}
 		m.Patroni.with = g.World.listener(m.Patroni.at)
 		m.Lay(config.VIPManagerPath, "root", "postgres", 0o600, VIPText(name, instance, vip, urls))
@@ -536,6 +552,7 @@ etcd3:
   password: 'hush'
 postgresql:
   connect_address: %s:5432
+  data_dir: /pg/data
 `, scope, name, address, strings.Join(hosts, ","), address)
 }
 

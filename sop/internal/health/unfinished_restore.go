@@ -27,13 +27,7 @@ func RestoreMatchesHosts(r view.Restoring, v view.View) bool {
 // member's data since. That data must not be restored again: a member that returns without the
 // entries that it acknowledged and the votes that it cast corrupts the cluster.
 func lostDataAfterServing(r view.Restoring, v view.View) bool {
-	served := v.ClusterID() == view.ExpectedClusterID(v, r.Token)
-	for _, h := range guard.ReachableHosts(v) {
-		hv, _ := v.Host(h.Name)
-		c, err := view.InstallationOn(v, hv.Name).Configured()
-		served = served || err == nil && c.Token == r.Token // written only after all hosts had their data
-	}
-	return served && slices.ContainsFunc(guard.ReachableHosts(v), func(h inventory.Host) bool {
+	return MayHaveStarted(r, v) && slices.ContainsFunc(guard.ReachableHosts(v), func(h inventory.Host) bool {
 		hv, _ := v.Host(h.Name)
 		if who, err := view.Identify(view.WALHead(hv.Facts, h)); err == nil && slices.Contains(r.Former, who.Cluster) {
 			return false // it was unreachable until now, and never got the new data
@@ -41,6 +35,15 @@ func lostDataAfterServing(r view.Restoring, v view.View) bool {
 		err := HasRestoredData(r, v, h)(v)
 		return err != nil && !plan.IsHiddenError(err)
 	})
+}
+
+// MayHaveStarted reports whether a member of the cluster that this restore creates may have run.
+func MayHaveStarted(r view.Restoring, v view.View) bool {
+	isConfigured := func(name string) bool { // that is done only after all hosts have their data
+		c, err := view.InstallationOn(v, name).Configured()
+		return err == nil && c.Token == r.Token
+	}
+	return v.ClusterID() == view.ExpectedClusterID(v, r.Token) || slices.ContainsFunc(guard.ReachableHostNames(v), isConfigured)
 }
 
 // RestoredClusterServes reports whether the running cluster is the one that this restore creates, and has a

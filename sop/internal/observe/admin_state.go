@@ -75,9 +75,8 @@ func (s *Site) readAdminState(ctx context.Context, v *view.View, scope view.Scop
 	if s.Free != nil {
 		view.SetStateFreeBytes(a, s.Free(s.State))
 	}
-	restoring, states := s.readRestoreRecord()
-	a.Restoring = restoring
-	view.SetRestoredPatroniStates(a, states)
+	a.Restoring = s.readRestoreRecord()
+	view.SetLastSeed(a, s.readSeed())
 	view.SetRecordedLostAuth(a, s.readLostAuth())
 	if a.Removed, a.Added, a.Begun = last.Removed, last.Added, last.Begun; a.Removed == nil {
 		a.Removed, a.Added, a.Begun = s.ReadHistory() // read once: the history before this run
@@ -145,7 +144,7 @@ func (s *Site) RecordClusterID(id uint64) error {
 }
 
 // writeRecord stores a record as JSON in a state file.
-func writeRecord[R view.CertRecord | view.ClientRecord | restoreRecord](s *Site, path string, r R) error {
+func writeRecord[R view.CertRecord | view.ClientRecord | view.Restoring | view.Seed](s *Site, path string, r R) error {
 	b, err := json.MarshalIndent(r, "", "  ")
 	if err != nil {
 		return err
@@ -170,7 +169,7 @@ func (s *Site) WriteStateFile(path string, content []byte) error {
 // ForgetCluster records that the cluster no longer exists, and that no restore is in progress. The
 // next restore starts from the beginning, with a new token.
 func (s *Site) ForgetCluster() error {
-	if r, _ := s.readRestoreRecord(); r != nil && !r.Done {
+	if r := s.readRestoreRecord(); r != nil && !r.Done {
 		r.Done = true
 		if err := s.WriteRestoreRecord(*r); err != nil {
 			return err

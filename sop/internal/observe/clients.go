@@ -74,6 +74,9 @@ func addClientSearch(q *host.Question, v view.View, h view.HostView, search bool
 		for _, i := range view.PatroniInstances(h) {
 			need.HTTP = append(need.HTTP, view.InstanceURL(v, h, i, "patroni"))
 		}
+		if view.ReadsPostgresData(v) {
+			askPostgresData(&need, h)
+		}
 		if search || len(q.Programs) > 0 { // programs that are left out would be dropped from the facts
 			need.Programs = VIPManagerPaths(h)
 		}

@@ -17,6 +17,7 @@ func (s *Site) Observe(ctx context.Context, scope view.Scope) (view.View, error)
 	if err := s.readInventory(ctx, &v, scope); err != nil {
 		return view.View{}, err
 	}
+	view.SetReadsPostgresData(&v, s.readsPostgresData)
 	last := s.LastObservation()
 	view.SetLockCheck(&v, s.beginLockCheck())
 	s.readAdminState(ctx, &v, scope)
@@ -232,7 +233,7 @@ func (s *Site) reobserveIfNeeded(ctx context.Context, v view.View, scope view.Sc
 	}
 	view.SetRepeatCount(&scope, view.RepeatCount(scope)+1)
 	if !again || view.RepeatCount(scope) > most || ctx.Err() != nil {
-		v = s.withLeaderKeys(ctx, s.ProbeClients(ctx, v, scope))
+		v = s.withPausedScopes(ctx, s.ProbeClients(ctx, v, scope))
 		return v, ctx.Err()
 	}
 	scope.Still, scope.Ports = false, true

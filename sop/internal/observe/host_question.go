@@ -81,6 +81,11 @@ func askData(q *host.Question, v view.View, spec inventory.Host, scope view.Scop
 			q.Dirs = append(q.Dirs, RestoreWorkDir(*r, d))
 		}
 	}
+	if seed := view.LastSeed(v.Admin); seed != nil && seed.Empty != nil && view.ReadsPostgresData(v) {
+		for _, d := range view.DataDirs(spec) {
+			q.Dirs = append(q.Dirs, RestoreWorkDir(view.Restoring{Stamp: seed.Stamp}, d))
+		}
+	}
 	if m, ok := view.MemberByPeerURL(last.Members, v.PeerURL(spec.Name)); ok && m.Learner {
 		q.Globs = append(q.Globs, guard.SnapshotFilePattern(spec))
 	}

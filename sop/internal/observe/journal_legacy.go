@@ -38,6 +38,7 @@ var legacyTitles = map[string]plan.StepID{
 	"unmask the unit":                                    plan.StepUnmaskUnit,
 	"let systemd read the unit":                          plan.StepDaemonReload,
 	"install etcd":                                       plan.StepInstallEtcd,
+	"write the leader keys":                              plan.StepWriteLeaderKeys,
 	"install etcdutl":                                    plan.StepInstallEtcdutl,
 	"add the user *":                                     plan.StepAddSystemUser,
 	"make *":                                             plan.StepMakeDir,

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -47,7 +46,9 @@ func (s *Site) CheckOnlyPatroni(ctx context.Context, v view.View) view.View {
 			scopes[scope] = true
 		}
 	}
-	expected := func(key string) bool { return scopes[ScopeOfPatroniKey(key)] || strings.HasPrefix(key, LockKey) }
+	expected := func(key string) bool {
+		return scopes[ScopeOfPatroniKey(key)] || strings.HasPrefix(key, LockKey) || strings.HasPrefix(key, view.PauseKeys)
+	}
 	if only, known := s.memberHasOnly(ctx, v, expected); known {
 		if only {
 			view.SetOnlyPatroniEvidence(&v.Admin, "a remaining member")
@@ -85,40 +86,4 @@ func (s *Site) memberHasOnly(ctx context.Context, v view.View, expected func(key
 		}
 	}
 	return !page.More, true
-}
-
-// withLeaderKeys returns v with Patroni's leader keys, if the cluster is a new one that awaits them.
-func (s *Site) withLeaderKeys(ctx context.Context, v view.View) view.View {
-	if !v.Linear || v.Admin.ClusterID == v.ClusterID() || !slices.ContainsFunc(v.Looks, func(l view.Look) bool {
-		_, awaits := plan.AwaitsLeaderKeys(v, l.Host)
-		return awaits
-	}) {
-		return v
-	}
-	ctx, cancel := context.WithTimeout(ctx, s.Deadlines[plan.Calling])
-	defer cancel()
-	c, err := s.VoterFor(ctx, v, 0)
-	if err != nil {
-		return v
-	}
-	all, err := c.KV().Get(ctx, "", clientv3.WithFromKey()) // it has few other keys, if any
-	if err != nil {
-		return v
-	}
-	keys, ttls := map[string]view.LeaderKey{}, map[int64]time.Duration{0: 0}
-	for _, kv := range all.Kvs {
-		if path.Base(string(kv.Key)) != "leader" {
-			continue
-		}
-		if _, known := ttls[kv.Lease]; !known {
-			lease, err := c.Lease().TimeToLive(ctx, clientv3.LeaseID(kv.Lease))
-			if err != nil {
-				return v
-			}
-			ttls[kv.Lease] = time.Duration(lease.TTL) * time.Second
-		}
-		keys[string(kv.Key)] = view.LeaderKey{Leader: string(kv.Value), TTL: ttls[kv.Lease]}
-	}
-	view.SetLeaderKeys(&v, keys)
-	return v
 }

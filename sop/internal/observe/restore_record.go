@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -59,29 +58,19 @@ func DescribeLostWrites(r view.Restoring) string {
 
 func (s *Site) restoreRecordPath() string { return filepath.Join(s.State, "restore."+s.Group) }
 
-// A restoreRecord is the content of that file.
-type restoreRecord struct {
-	view.Restoring
-	Patroni []datadir.PatroniState `json:"patroni,omitempty"`
-}
-
 // readRestoreRecord reads the record of a restore. It returns nil if there is none.
-func (s *Site) readRestoreRecord() (*view.Restoring, []datadir.PatroniState) {
-	b, err := os.ReadFile(s.restoreRecordPath())
-	if err != nil {
-		return nil, nil
+func (s *Site) readRestoreRecord() *view.Restoring {
+	var r view.Restoring
+	text, err := os.ReadFile(s.restoreRecordPath())
+	if err != nil || json.Unmarshal(text, &r) != nil {
+		return nil
 	}
-	var r restoreRecord
-	if json.Unmarshal(b, &r) != nil {
-		return nil, nil
-	}
-	return &r.Restoring, r.Patroni
+	return &r
 }
 
-// WriteRestoreRecord replaces the record of a restore in the state directory. The states are needed
-// only until the restore is done.
-func (s *Site) WriteRestoreRecord(r view.Restoring, states ...datadir.PatroniState) error {
-	if err := writeRecord(s, s.restoreRecordPath(), restoreRecord{r, states}); err != nil {
+// WriteRestoreRecord replaces the record of a restore in the state directory.
+func (s *Site) WriteRestoreRecord(r view.Restoring) error {
+	if err := writeRecord(s, s.restoreRecordPath(), r); err != nil {
 		return fmt.Errorf("record the restore: %w", err)
 	}
 	return nil

@@ -82,10 +82,11 @@ type Site struct {
 	waived          []string          // see View
 	badDonors       map[string]string // see View; replaced, never modified
 
-	recovering  bool       // see View
-	restores    bool       // see View
-	building    sync.Mutex // held by plan.BuildData
-	backupCache unpackedBackup
+	recovering        bool       // see View
+	restores          bool       // see View
+	readsPostgresData bool       // see ReadPostgresData
+	building          sync.Mutex // held by plan.BuildData
+	backupCache       unpackedBackup
 
 	survey   atomic.Pointer[view.CopySurvey]
 	rulesOff view.DataRuleSet // set only by tests

@@ -17,7 +17,7 @@ const SnapshotsToKeep = 10
 // together. It never returns the snapshot that is being restored.
 func (s *Site) OldSnapshots(last int) []string {
 	var old []string
-	r, _ := s.readRestoreRecord()
+	r := s.readRestoreRecord()
 	present := s.recordedClusterIDs()
 	count := map[uint64]int{} // by cluster ID; former clusters count under 0
 	for _, name := range slices.Backward(GlobIn(s.SnapshotsDir(), "*.db")) {

@@ -10,11 +10,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"reflect"
 	"sync"
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/datadir"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // A backup is a snapshot or a copy of member/snap/db, and either may be compressed with
@@ -79,8 +79,8 @@ func plainSnapshot(ctx context.Context, backup string) (path string, form backup
 type unpackedBackup struct {
 	mu           sync.Mutex
 	backup, path string
-	states       []datadir.PatroniState // that were written to it
-	sum          string                 // its SHA-256
+	token        string // of the seed that was written to it
+	sum          string // its SHA-256
 }
 
 func (u *unpackedBackup) remove() error {
@@ -94,30 +94,30 @@ func (u *unpackedBackup) remove() error {
 	return nil
 }
 
-// WithPlainSnapshot makes put send the plain snapshot of a backup, with Patroni's keys in the given
-// states. That copy is made once for all hosts. The file has a fixed name, so that a run replaces
-// and then removes what a killed one has left.
-func (s *Site) WithPlainSnapshot(ctx context.Context, put host.PutFile, states ...datadir.PatroniState) (host.PutFile, error) {
+// WithPlainSnapshot makes put send the plain snapshot of a backup, with the keys of a seed unless that
+// is nil. The copy is made once for all hosts. The file has a fixed name, so that a run replaces and
+// then removes what a killed one has left.
+func (s *Site) WithPlainSnapshot(ctx context.Context, put host.PutFile, seed *view.Seed) (host.PutFile, error) {
 	u := &s.backupCache
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if plain, err := datadir.IsPlain(put.From); len(states) == 0 && (plain || err != nil) {
-		return put, nil //nolint:nilerr // not a backup: it is sent as it is, and its hash is checked
+	if seed == nil {
+		if plain, err := datadir.IsPlain(put.From); plain || err != nil {
+			return put, nil //nolint:nilerr // not a backup: it is sent as it is, and its hash is checked
+		}
+		seed = &view.Seed{}
 	}
-	if u.backup != put.From || !reflect.DeepEqual(u.states, states) {
-		u.backup, u.path, u.sum = "", filepath.Join(s.State, "unpacked."+s.Group), put.SHA256
-		if isSameFile(put.From, u.path) {
-			u.path = ""
+	if u.path == "" || u.backup != put.From || u.token != seed.Token {
+		work := filepath.Join(s.State, "unpacked."+s.Group)
+		if isSameFile(put.From, work) {
 			return put, fmt.Errorf("%s is etcdrill's work file: move it elsewhere to restore it", put.From)
 		}
-		err := UnpackSnapshot(ctx, put.From, u.path)
-		if err == nil && len(states) > 0 {
-			u.sum, err = correctSnapshot(u.path, put.SHA256, states)
-		}
+		u.backup, u.token, u.path = "", "", work
+		sum, err := writeSeededSnapshot(ctx, put, *seed, work)
 		if err != nil {
-			return put, fmt.Errorf("copy %s: %w", put.From, err)
+			return put, fmt.Errorf("prepare the snapshot in %s: %w", work, err)
 		}
-		u.backup, u.states = put.From, states
+		u.backup, u.token, u.sum = put.From, seed.Token, sum
 	}
 	put.From, put.SHA256 = u.path, u.sum
 	return put, nil
@@ -129,15 +129,25 @@ func isSameFile(a, b string) bool {
 	return errA == nil && errB == nil && os.SameFile(first, second)
 }
 
-// correctSnapshot writes states to the copy of a verified snapshot, and returns the copy's new SHA-256.
-func correctSnapshot(file, verified string, states []datadir.PatroniState) (string, error) {
-	if sum, err := FileSHA256(file); err != nil {
-		return "", err
-	} else if sum != verified {
-		return "", errors.New("it has changed since it was verified")
+// writeSeededSnapshot writes a verified backup, or an empty snapshot, to a file and adds the keys of a
+// seed. It returns the SHA-256 of the result.
+func writeSeededSnapshot(ctx context.Context, backup host.PutFile, seed view.Seed, file string) (sum string, err error) {
+	if seed.Empty != nil {
+		err = datadir.WriteEmptySnapshot(file, *seed.Empty)
+	} else {
+		err = UnpackSnapshot(ctx, backup.From, file)
 	}
-	if err := datadir.WritePatroniStates(file, states); err != nil {
-		return "", fmt.Errorf("correct Patroni's keys: %w", err)
+	if err != nil || seed.Empty == nil && len(seed.Edits) == 0 {
+		return backup.SHA256, err
+	}
+	if sum, err = FileSHA256(file); err != nil {
+		return "", err
+	}
+	if seed.Empty == nil && sum != backup.SHA256 {
+		return "", fmt.Errorf("%s has changed since it was verified", backup.From)
+	}
+	if err := datadir.EditKeys(file, seed.Edits); err != nil {
+		return "", fmt.Errorf("write Patroni's keys: %w", err)
 	}
 	saved, err := VerifySnapshot(file)
 	return saved.FileSHA, err

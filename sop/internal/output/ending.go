@@ -16,6 +16,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -57,12 +58,15 @@ func (o Ending) Text() string {
 	for _, d := range causes {
 		b.WriteString(diagnose.Explanation(d.ToDiagnosis(o.Result.View, o.Caller)))
 	}
+	if o.onlyPostgresRemains() {
+		b.WriteString(pausedScopesText(o.Result.View))
+	}
 	for _, note := range plan.OncePerNote(notes, plan.HostNames(o.Result.View)) {
 		b.WriteString(plan.WrapText("", "  ", note))
 	}
 	open := o.openSteps()
 	b.WriteString(plan.WrapText("", "  ", o.safetyText(open)))
-	if o.Err != nil && o.Result.Changed && len(open) > 0 {
+	if o.Err != nil && o.Result.Changed && len(open) > 0 && !o.onlyPostgresRemains() {
 		s := open[0]
 		what := s.Title
 		if s.Host != "" {
@@ -78,6 +82,18 @@ func (o Ending) Text() string {
 	if o.Err == nil {
 		for _, note := range plan.OncePerNote(engine.FollowUps(o.Procedure, o.Result.Plan, o.Result.View), plan.HostNames(o.Result.View)) {
 			b.WriteString(plan.WrapText("Next: ", "  ", note))
+		}
+	}
+	return b.String()
+}
+
+// pausedScopesText shows the instances of each scope that is left paused.
+func pausedScopesText(v view.View) string {
+	var b strings.Builder
+	for _, p := range recovery.PausedScopes(v) {
+		b.WriteString("The instances of " + p.Name() + ":\n")
+		for _, line := range p.Describe() {
+			b.WriteString(plan.WrapText("  ", "    ", view.Plain(line, false)))
 		}
 	}
 	return b.String()
@@ -153,7 +169,9 @@ func (o Ending) safetyText(open []plan.Step) string {
 		return no + "the goal is reached, but " + risk + "."
 	case down == "" && !o.Result.Changed && risk != "":
 		return no + "nothing was changed, but " + risk + "."
-	case down == "" && o.Err == nil && postgres != "":
+	case down == "" && risk != "":
+		return no + risk + "."
+	case down == "" && postgres != "" && (o.Err == nil || o.onlyPostgresRemains()):
 		return no + "etcd is running, but " + postgres + "."
 	case o.Err == nil && (down == "" && n.Dead == 0 || o.expectsNoCluster()):
 		return yes + "the goal is reached."
@@ -175,6 +193,8 @@ func (o Ending) safetyText(open []plan.Step) string {
 		return no + "nothing was changed, but " + down + "."
 	case !o.observed():
 		return no + "changes were made, and the cluster has not been checked since."
+	case o.onlyPostgresRemains() && len(open) > 0:
+		return no + fmt.Sprintf("etcd is running, but %d steps for PostgreSQL remain.", len(open))
 	case o.Result.Plan.NoCluster && len(open) > 0 && n.HasQuorum():
 		return no + fmt.Sprintf("%d steps remain. Do not rely on the cluster on these hosts until they are done.", len(open))
 	case o.Result.Plan.NoCluster && len(open) > 0:
@@ -193,16 +213,17 @@ func (o Ending) safetyText(open []plan.Step) string {
 	return yes + fmt.Sprintf("%d of %d voters answer, and %d may fail.", n.Alive(), n.Voters, n.Spare())
 }
 
-// postgresProblem says why PostgreSQL is not safe after a run that brings etcd back or acts on
-// Patroni or vip-manager. It is empty if it is.
+// postgresProblem says why a PostgreSQL cluster that the run acts on is not safe. It is empty if all are.
 func (o Ending) postgresProblem() string {
-	pl, traits := o.Result.Plan, plan.TraitsOf(o.Procedure)
-	actsOnClients := slices.ContainsFunc(pl.Steps(), func(s plan.Step) bool { return plan.PostgresCluster(s) != "" })
-	if !o.observed() || !pl.NoCluster && !traits.Recovers && !traits.RepairsVIPs && !actsOnClients {
-		return ""
+	var texts []string
+	for _, p := range step.PostgresProblemsOf(o.Procedure, o.Result.Plan, o.Result.View) {
+		texts = append(texts, p.Text)
 	}
-	return step.PostgresProblem(o.Result.View)
+	return strings.Join(texts, "; ")
 }
+
+// onlyPostgresRemains reports whether the run has failed after its work on etcd was done.
+func (o Ending) onlyPostgresRemains() bool { return errors.As(o.Err, new(engine.PostgresError)) }
 
 // locksOut reports whether this run may have enabled authentication.
 func (o Ending) locksOut() bool {

@@ -79,7 +79,7 @@ func (o Ending) continueText(obstacle *plan.Refusal, causes []diagnose.Diagnosed
 		return "Go on:   " + o.Result.Plan.Consent.ByHand(o.Command) + "\n"
 	case refused && r.Safeguard == plan.ConsentSafeguard:
 		return "Go on:   " + o.Command + " -plan -sudo\n"
-	case o.Err != nil && obstacle == nil && o.Result.Changed:
+	case o.Err != nil && obstacle == nil && o.Result.Changed && !o.onlyPostgresRemains():
 		return "Go on:   " + o.Command + "\n" + manualCommands(open, v)
 	case o.Err != nil && obstacle == nil:
 		return "Go on:   " + o.Command + "\n"
@@ -113,7 +113,7 @@ func (o Ending) continueText(obstacle *plan.Refusal, causes []diagnose.Diagnosed
 // rollbackText returns the lines that say how to roll back, if that is possible now.
 func (o Ending) rollbackText() string {
 	v := o.Result.View
-	if o.Err == nil || o.Result.Plan.GiveUp == "" || !o.Result.Changed && !o.subjectIsJoining() {
+	if o.Err == nil || o.onlyPostgresRemains() || o.Result.Plan.GiveUp == "" || !o.Result.Changed && !o.subjectIsJoining() {
 		return ""
 	}
 	a := advice.ParseCall(strings.Fields(o.Result.Plan.GiveUp))

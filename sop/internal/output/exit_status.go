@@ -32,7 +32,7 @@ func ExitStatus(err error, changed bool) int {
 		return ExitInterrupted
 	case errors.Is(err, view.ErrGround):
 		return ExitInfrastructure
-	case changed:
+	case changed, errors.As(err, new(engine.PostgresError)):
 		return ExitFailed
 	case errors.Is(err, plan.ErrRefused), errors.Is(err, engine.ErrPlanChanged):
 		return ExitRefused

@@ -17,8 +17,6 @@ type Install struct {
 	State string // for Conf: new or existing
 	Token string // for Conf, when the cluster is new
 	At    string // path, if it differs from File.Path
-
-	withoutGateway bool // see WithoutGateway
 }
 
 // InstallPath returns the file's path on the host.
@@ -42,9 +40,6 @@ func (a Install) ByHand(v view.View) []string {
 	switch {
 	case a.File == view.Conf && a.State == "new":
 		line += initialClusterComment(ConfigToInstall(v, a).Initial, a.State) + "; initial-cluster-token: " + a.Token
-		if a.withoutGateway {
-			line += "; " + GatewaySetting + ": false"
-		}
 	case a.File == view.Conf && listed:
 		line += initialClusterComment(ConfigToInstall(v, a).Initial, a.State)
 	case a.File == view.Conf: // etcd reports the member list when the member is added

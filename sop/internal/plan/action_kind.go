@@ -17,6 +17,7 @@ const (
 	ActCompact         ActKind = "compact"
 	ActDisarmAlarm     ActKind = "disarm-alarm"
 	ActWriteLeaderKeys ActKind = "write-leader-keys" // Patroni's, in a new cluster
+	ActResumePatroni   ActKind = "resume-patroni"
 	ActAddRole         ActKind = "add-role"
 	ActAddUser         ActKind = "add-user"
 	ActRemoveUser      ActKind = "remove-user"
@@ -47,6 +48,7 @@ const (
 	ActRestartEtcd       ActKind = "restart-etcd"
 	ActSystemctl         ActKind = "systemctl" // any other verb, or a client's unit
 	ActReloadPatroni     ActKind = "reload-patroni"
+	ActStartPostgres     ActKind = "start-postgres"
 	ActWriteFile         ActKind = "write-file"
 	ActRemoveFile        ActKind = "remove-file"
 	ActMakeDir           ActKind = "make-dir"

@@ -5,7 +5,6 @@ import (
 	"path"
 
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -84,10 +83,10 @@ func (a NoteRestore) ByHand(view.View) []string { return nil }
 // BuildData restores a member's data on the admin host, and sends it to a host that has no
 // etcdutl. The host moves the data into place when all of it has arrived.
 type BuildData struct {
-	Host     string
-	Snapshot host.PutFile // only From and SHA256 are used
-	Data     host.RestoreData
-	States   []datadir.PatroniState // see SendCorrectedSnapshot
+	Host      string
+	Snapshot  host.PutFile // only From and SHA256 are used
+	Data      host.RestoreData
+	SeedToken string // of the recorded seed that the data gets; empty for none
 }
 
 func (a BuildData) String() string {
@@ -111,6 +110,9 @@ func (a BuildData) EtcdutlArgs(snapshot, dir string) []string {
 
 // ByHand implements Act.
 func (a BuildData) ByHand(v view.View) []string {
+	if a.Snapshot.From == "" {
+		return []string{"# by hand, the member starts without data"}
+	}
 	d, local := a.MoveIntoPlace(), a.Data.Name+".etcd"
 	return append([]string{
 		"etcdutl " + shell.Join(a.EtcdutlArgs(a.Snapshot.From, local)...),

@@ -97,8 +97,14 @@ func declaredActionTraits(a Act) ActionTraits {
 		return ActionTraits{Kind: ActCompact, Idempotent: true, Timeout: Rewriting, ClassifyError: JudgeEtcdError}
 	case ClearAlarm:
 		return ActionTraits{Kind: ActDisarmAlarm, Idempotent: true, ClassifyError: JudgeEtcdError}
-	case WriteLeaderKeys:
-		return ActionTraits{Kind: ActWriteLeaderKeys, Idempotent: true, ClassifyError: JudgeEtcdError}
+	case ElectPrimary:
+		return ActionTraits{Kind: ActWriteLeaderKeys, Idempotent: true, ClassifyError: judgeKeyEdit}
+	case ResumePatroni:
+		return ActionTraits{Kind: ActResumePatroni, Idempotent: true, ClassifyError: judgeKeyEdit}
+	case AddClientUser:
+		return ActionTraits{Kind: ActAddUser, Idempotent: true, ClassifyError: JudgeEtcdError}
+	case StartPostgres: // Patroni answers once PostgreSQL runs, so a timeout is no failure
+		return ActionTraits{Kind: ActStartPostgres, Host: a.Host}
 	case ChangeAuth:
 		return ActionTraits{Kind: authKinds[a.Verb], ClassifyError: JudgeEtcdError}
 
@@ -116,7 +122,7 @@ func declaredActionTraits(a Act) ActionTraits {
 			return ActionTraits{Kind: ActForgetClusterID}
 		}
 		return ActionTraits{Kind: ActRecordClusterID}
-	case NoteRestore, NotePatroniRestore:
+	case NoteRestore, RecordSeed:
 		return ActionTraits{Kind: ActRecordRestore, FilesOnly: true}
 	case RecordUsers:
 		return ActionTraits{Kind: ActRecordUsers, FilesOnly: true}
@@ -143,7 +149,7 @@ func declaredActionTraits(a Act) ActionTraits {
 		return fileEditTraits(ActWriteFile, a.Host, nil)
 	case CopyProgram:
 		return declaredActionTraits(On{a.ToHost, host.PutProgram{Path: a.ToPath}})
-	case SendCorrectedSnapshot:
+	case SendSeededSnapshot:
 		return declaredActionTraits(On{a.Host, a.Snapshot})
 	case BuildData:
 		return declaredActionTraits(On{a.Host, a.Data})

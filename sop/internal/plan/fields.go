@@ -35,6 +35,18 @@ func ForClient(kind string, steps ...Step) []Step {
 	return steps
 }
 
+// Independently marks steps of PostgreSQL clusters, so that all clusters run in parallel, and each goes
+// as far as it can.
+func Independently(steps []Step) []Step {
+	for i := range steps {
+		steps[i].independent = true
+	}
+	return steps
+}
+
+// IsIndependent reports whether Independently has marked a step.
+func IsIndependent(s Step) bool { return s.independent }
+
 // ProbingVIPManager returns s with Step.probesVIPManager set.
 func ProbingVIPManager(s Step) Step {
 	s.probesVIPManager = true

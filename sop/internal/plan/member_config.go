@@ -38,9 +38,6 @@ func ConfigToInstall(v view.View, a Install) config.Member {
 	if r := v.Admin.Restoring; r != nil && r.Token == a.Token {
 		values = RestoredSettings(*r, v, a.Host)
 	}
-	if a.withoutGateway {
-		values[GatewaySetting] = "false"
-	}
 	m := ConfigWithSettings(v, a, values)
 	for _, h := range v.Wanted.Hosts {
 		m.Initial = append(m.Initial, config.Peer{Name: v.MemberName(h.Name), URL: v.PeerURL(h.Name)})

@@ -11,7 +11,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/output"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -50,7 +49,7 @@ func TestAdviceHasPatronisOwnURL(t *testing.T) {
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithClients(3)
-		r := plan.Refusal{Host: fake.PgHosts[0], Show: procedure.NoStaleLeader(procedure.Restore{}, view.Restoring{}).Show}
+		r := plan.Refusal{Host: fake.PgHosts[0], Show: "curl http://HOST:8008/patroni"}
 		require.Equal(g.T, "curl http://"+fake.PgHosts[0]+":8008/patroni", output.WithRunnableCommands(r, g.Examine(), advice.Caller{}).Show)
 	})
 }

@@ -94,6 +94,8 @@ type Step struct {
 	Abreast bool
 	// postgres names the PostgreSQL cluster that the step belongs to; see engine.Runner.runByCluster.
 	postgres string
+	// independent is set if the failure of another PostgreSQL cluster does not stop it; see Independently.
+	independent bool
 	// forClient is the kind of client for whose sake alone a member is touched; see ForClient.
 	forClient string
 	// probesVIPManager is set if its conditions need the probes of the vip-manager on Host.

@@ -21,6 +21,8 @@ type ProcedureTraits struct {
 	Recovers bool
 	// Restores is set if the procedure builds the members' data from a snapshot.
 	Restores bool
+	// PausesPatroni is set if the procedure builds a new cluster, in which Patroni starts paused.
+	PausesPatroni bool
 	// RepairsVIPs is set if the goal of the procedure is a VIP on each primary.
 	RepairsVIPs bool
 	// RemovesHost is set if the procedure removes the member on a host. An endpoint list can turn

@@ -81,6 +81,14 @@ const (
 	StepReloadPatroni        StepID = "reload-patroni"
 	StepCheckPostgres        StepID = "check-postgres"
 	StepWriteLeaderKeys      StepID = "write-leader-keys"
+	StepAddClientUser        StepID = "add-client-user"
+	StepStartPatroni         StepID = "start-patroni"
+	StepWaitPatroni          StepID = "wait-patroni"
+	StepStartPostgres        StepID = "start-postgres"
+	StepCompareInstances     StepID = "compare-instances"
+	StepElectPrimary         StepID = "elect-primary"
+	StepWaitPrimary          StepID = "wait-primary"
+	StepResumePatroni        StepID = "resume-patroni"
 	StepRefreshVIPManager    StepID = "refresh-vip-manager"
 	StepRestartVIPManager    StepID = "restart-vip-manager"
 	StepWaitVIP              StepID = "wait-vip"
@@ -218,7 +226,15 @@ var stepTable = []stepEntry{
 	{StepRefreshPatronictl, "update the endpoints in patronictl.yml"},
 	{StepReloadPatroni, "reload Patroni"},
 	{StepCheckPostgres, "check that a PostgreSQL cluster keeps running"},
-	{StepWriteLeaderKeys, "write Patroni's leader keys to a new cluster"},
+	{StepWriteLeaderKeys, "record the keys that a new cluster starts with, which pause Patroni"},
+	{StepAddClientUser, "create the user that Patroni or vip-manager logs in as"},
+	{StepStartPatroni, "start a stopped Patroni whose instance may have the newest data"},
+	{StepWaitPatroni, "wait until Patroni reports the pause"},
+	{StepStartPostgres, "have a paused Patroni start PostgreSQL"},
+	{StepCompareInstances, "wait until the instance with the newest data is known"},
+	{StepElectPrimary, "have that instance take the leader key"},
+	{StepWaitPrimary, "wait until it runs as the primary, and holds that key"},
+	{StepResumePatroni, "end Patroni's pause"},
 	{StepRefreshVIPManager, "update the endpoints in vip-manager.yml"},
 	{StepRestartVIPManager, "restart vip-manager"},
 	{StepWaitVIP, "wait until the VIP is up"},

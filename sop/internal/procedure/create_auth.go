@@ -12,8 +12,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// authStages enable authentication in a new cluster, once formed holds.
-func (p CreateCluster) authStages(v view.View, formed plan.Condition) []plan.Stage {
+// authStages enable authentication in a new cluster, once formed holds. getsUsers is set if the
+// cluster replaces one that Patroni has used.
+func (p CreateCluster) authStages(v view.View, formed plan.Condition, getsUsers bool) []plan.Stage {
 	if !p.Auth {
 		return nil
 	}
@@ -22,7 +23,11 @@ func (p CreateCluster) authStages(v view.View, formed plan.Condition) []plan.Sta
 		files = append(files, step.SetUpLogin(v, h)...)
 	}
 	needs := []plan.Safeguard{guard.QuorumHolds(), guard.OneCluster(), rootPasswordGiven()}
-	steps := append(createRootSteps(needs), enableAuthStep(needs), plan.Step{ID: plan.StepWaitClientsLogIn, Title: "wait until root can log in", Until: ownLoginAccepted, Patience: plan.Electing, Etcd: true})
+	steps := createRootSteps(needs)
+	if getsUsers {
+		steps = append(steps, addClientUsers(v, needs)...)
+	}
+	steps = append(steps, enableAuthStep(needs), plan.Step{ID: plan.StepWaitClientsLogIn, Title: "wait until root can log in", Until: ownLoginAccepted, Patience: plan.Electing, Etcd: true})
 	for i := range steps { // not what a cluster that is being replaced says
 		steps[i].Until = plan.All(formed, steps[i].Until)
 	}
@@ -37,21 +42,24 @@ func (p CreateCluster) authSafeguards(v view.View, rebuild bool) []plan.Safeguar
 	}
 	needs := []plan.Safeguard{rootPasswordGiven()}
 	inUse := slices.ContainsFunc(v.Looks, func(l view.Look) bool { return l.Dependents != nil && l.Dependents.Keys > 0 })
+	if seed := view.LastSeed(v.Admin); seed != nil && view.ExpectedClusterID(v, seed.Token) == v.ClusterID() {
+		inUse = false // those are Patroni's keys, and it is paused until it has its user
+	}
 	if on, _ := view.AuthEnabled(v); inUse && !on && !rebuild {
 		needs = append(needs, clientsHaveCredentials(), clientsLoadedCredentials())
 	}
 	return needs
 }
 
-// authWarnings name the clients that cannot log in to a cluster whose only user is root.
-func (p CreateCluster) authWarnings(v view.View) []string {
+// authWarnings name the clients that cannot log in to the new cluster.
+func (p CreateCluster) authWarnings(v view.View, getsUsers bool) []string {
 	if !p.Auth {
 		return nil
 	}
 	warnings := step.PasswordWarnings(v, guard.ReachableHostNames(v))
 	for _, c := range observe.ClientLogins(v) {
 		switch {
-		case mayLogInAsRoot(v, c):
+		case mayLogInAsRoot(v, c), getsUsers && hasOwnUser(c):
 		case c.User == "" || c.User == view.RootName:
 			warnings = append(warnings, fmt.Sprintf("%s on %s has no valid user and password, so that client is locked out until it gets them", c.Path, c.Host))
 		default:

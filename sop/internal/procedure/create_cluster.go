@@ -23,8 +23,7 @@ import (
 // having etcd, because it could come back. An existing etcd is replaced only if etcd_clean
 // allows it, etcd_safeguard does not forbid it, and the user confirms.
 //
-// If Patroni uses these hosts, the primary of each PostgreSQL cluster stays the primary, and
-// vip-manager is restarted at the end.
+// If Patroni uses these hosts, it comes back paused and is resumed, as after a Restore.
 type CreateCluster struct {
 	// Clean and Safeguard override the inventory's settings unless they are nil.
 	Clean, Safeguard *bool
@@ -53,7 +52,7 @@ func (p CreateCluster) String() string {
 }
 
 func (p CreateCluster) traits() plan.ProcedureTraits {
-	return plan.ProcedureTraits{ChangesVoters: inEveryView, CreatesWithoutAuth: !p.Auth}
+	return plan.ProcedureTraits{ChangesVoters: inEveryView, CreatesWithoutAuth: !p.Auth, PausesPatroni: true}
 }
 
 // Asks implements ScopeWidener.
@@ -98,20 +97,22 @@ func (p CreateCluster) Plan(v view.View) (plan.Plan, error) {
 	case p.Clean != nil && *p.Clean && !p.createdByThisCommand(v) && (!health.CreateUnfinished(v) || !v.Exists() && health.MayHaveServed(v) || matchesInventory(v) && health.AnyMemberHasJoined(v)): // a serving cluster may not be recorded on this admin host
 		rebuild = true
 	case matchesInventory(v) && plan.UnwaivedError(all, all.Holds(v), p.Waive) == nil:
-		if token = tokenAwaitingLeaderKeys(v); token != "" {
-			break
-		}
 		if !health.CreateUnfinished(v) {
 			if on, _ := view.AuthEnabled(v); p.Auth && !on { // it may have clients by now
 				return EnableAuth{}.Plan(v)
 			}
-			return p.remainingVIPs(v), nil
+			return p.remainingPostgres(v), nil
 		}
 		token, _ = health.UnfinishedCreateToken(v)
 	case health.CreateUnfinished(v):
 		token, _ = health.UnfinishedCreateToken(v)
+	case awaitsResume(v): // a member is down, but the others serve
+		return p.remainingPostgres(v), nil
 	default:
 		rebuild = true
+	}
+	if token != p.Token && mustBeginAgain(v, token) {
+		token, rebuild = p.Token, true
 	}
 	if token != p.Token { // otherwise Clean would ask to destroy the cluster that was just completed
 		other := p
@@ -155,10 +156,18 @@ func (p CreateCluster) Plan(v view.View) (plan.Plan, error) {
 		}
 	}
 	pl.Needs = append(pl.Needs, p.authSafeguards(v, rebuild)...)
-	pl.Warnings = slices.Concat(pl.Warnings, p.authChangeWarnings(v, rebuild), p.authWarnings(v))
-	seed := p.planLeaderSeed(&pl, v, token)
-	pl.Stages = append(pl.Stages, p.buildStages(v, token, seed)...)
-	p.reconnectPostgres(&pl, v, token)
+	data, canPause := emptyData(v, token), p.canPause(v, rebuild)
+	if view.SeedOf(v, token) == nil && !data.existsOnSomeHost(v) && len(v.Wanted.Postgres) > 0 {
+		pl.Needs = append(pl.Needs, canPause)
+	}
+	for _, h := range guard.ReachableHostNames(v) {
+		if data.isSeeded {
+			pl.Needs = append(pl.Needs, data.restorable(h))
+		}
+	}
+	pl.Warnings = slices.Concat(pl.Warnings, p.authChangeWarnings(v, rebuild), p.authWarnings(v, data.isSeeded))
+	pl.Stages = append(pl.Stages, p.buildStages(v, data, canPause)...)
+	p.reconnectPostgres(&pl, v, data)
 	return step.UnlessDone(pl, v), nil
 }
 
@@ -190,9 +199,9 @@ func (p CreateCluster) createdByThisCommand(v view.View) bool {
 		!p.Since.IsZero() && !made.Before(p.Since.Truncate(time.Second))
 }
 
-// buildStages returns the stages that turn blank hosts into a cluster that is ready for use. seed
-// may be nil.
-func (p CreateCluster) buildStages(v view.View, token string, seed *leaderSeed) []plan.Stage {
+// buildStages returns the stages that turn blank hosts into a cluster that is ready for use.
+func (p CreateCluster) buildStages(v view.View, data memberData, canPause plan.Safeguard) []plan.Stage {
+	token := data.record.Token
 	id := view.ExpectedClusterID(v, token)
 	// Fix the hosts at planning time. A host that is unreachable in a later observation must
 	// not count as done.
@@ -202,19 +211,21 @@ func (p CreateCluster) buildStages(v view.View, token string, seed *leaderSeed) 
 	if view.LayoutOn(v, view.AnyHost).TLS {
 		certs = append(certs, plan.Step{ID: plan.StepMakeCA, Title: "create the CA", Act: plan.MakeCA{}, Until: hasCA, Needs: []plan.Safeguard{caForCreate()}})
 	}
-	var install, stop, files, start, finish []plan.Step
+	var install, files, start, finish []plan.Step
 	for _, spec := range hosts {
 		h := spec.Name
-		conf := foundingConfig(v, h, token)
-		if seed != nil {
-			conf, stop = plan.WithoutGateway(conf), append(stop, seed.stopIfServingGateway(v, h)...)
-		}
+		conf := plan.Install{Host: h, File: view.Conf, State: config.StateNew, Token: token, At: view.CustomPath(v, h, view.Conf)}
 		certs = append(certs, step.IssueCerts(v, h)...)
 		install = append(install, step.InstallEtcd(v, h)...)
 		files = slices.Concat(files, step.PrepareHost(v, h), step.ProvideSettingsFiles(v, h, plan.FoundingSettings(v, h), nil, formed), step.BackUpReplacedConf(v, h, plan.AnyOf(formed, guard.FileInstalled(conf))))
 		files = append(files, plan.Step{ID: plan.StepWriteConfig, Title: "write etcd.conf", Host: h, Act: conf, Until: plan.AnyOf(formed, guard.FileInstalled(conf)), Together: true})
 		files = append(append(files, step.UnblockStart(v, h)...), reloadForStart(v, h)...)
-		start = append(start, step.StartUnit(v, h, step.EtcdInstalled(h), dataDirEmptyOrOf(h, id)))
+		hasRightData := dataDirEmptyOrOf(h, id)
+		if data.isSeeded {
+			install = append(install, plan.ForClient("patroni", data.installEtcdutl(v, h, data.existsOn(v, h))...)...)
+			hasRightData = isRestored(h, data.existsOn(v, h))
+		}
+		start = append(start, step.StartUnit(v, h, step.EtcdInstalled(h), hasRightData))
 		existing := plan.Refresh{Host: h, File: view.Conf, At: view.CustomPath(v, h, view.Conf)}
 		finish = append(finish, plan.Step{ID: plan.StepSetStateExisting, Title: "set initial-cluster-state to existing", Host: h, Act: existing, Until: plan.All(formed, guard.EndpointsCurrent(existing)), Together: true})
 		finish = append(finish, step.ReloadEditedUnit(v, h)...)
@@ -241,17 +252,21 @@ func (p CreateCluster) buildStages(v view.View, token string, seed *leaderSeed) 
 	}
 	finish = append(step.InParallel(finish), monitoringTargetSteps(v)...)
 	var seeding []plan.Stage
-	if seed != nil {
-		seeding, start[0] = seed.stages(v, formed), seed.checkedBefore(v, start[0])
+	if data.isSeeded {
+		seeding = data.stages(v, canPause)
+		for _, stage := range seeding {
+			plan.ForClient("patroni", stage.Steps...)
+		}
+		finish = append(finish, plan.ForClient("patroni", data.deleteWorkFiles(v)...)...)
 	}
 	stages := slices.Concat([]plan.Stage{
 		{Title: "install etcd", Steps: step.InParallel(install)},
 		{Title: "issue certificates", Steps: certs},
-		{Title: "prepare the hosts", Steps: append(stop, step.InParallel(files)...)},
+		{Title: "prepare the hosts", Steps: step.InParallel(files)},
 	}, seeding, []plan.Stage{
 		{Title: "start all members at once", Steps: start},
 		{Title: "update the configuration files", Steps: finish},
-	}, p.authStages(v, formed))
+	}, p.authStages(v, formed, data.isSeeded))
 	// Last on the members: until the ID is recorded, a rerun resumes this creation.
 	last := &stages[len(stages)-1]
 	last.Steps = append(last.Steps, plan.Step{ID: plan.StepRecordClusterID, Title: "record the cluster ID", Act: plan.Remember{}, Until: step.ClusterIDRecorded(id)})

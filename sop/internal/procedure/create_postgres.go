@@ -1,58 +1,135 @@
 package procedure
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// addReconnectStage ends a plan with the steps for PostgreSQL, if there are any.
-func addReconnectStage(pl *plan.Plan, u step.EndpointUpdate) {
-	if steps := u.Steps(); len(steps) > 0 {
-		pl.Stages, pl.Warnings = append(pl.Stages, plan.Stage{Title: "reconnect PostgreSQL", Steps: steps}), append(pl.Warnings, u.Warnings()...)
+// emptyData returns the data of a cluster without a snapshot. It is seeded only if Patroni needs that.
+// Otherwise the members make their own at their first start.
+func emptyData(v view.View, token string) memberData {
+	created, _ := config.TokenTime(token)
+	d := memberData{record: view.Restoring{Token: token, Stamp: step.Stamp(created), SHA256: "empty"}}
+	if view.SeedOf(v, token) == nil && len(recovery.Scopes(v, view.Saved{})) == 0 {
+		return d
 	}
+	return d.withSeed(v, recovery.HasLogins(v))
+}
+
+// mustBeginAgain reports whether the unfinished cluster with this token cannot be completed safely.
+// Another admin host may have seeded some of its members, or an earlier release has left them without
+// the HTTP gateway.
+func mustBeginAgain(v view.View, token string) bool {
+	d, hosts := emptyData(v, token), guard.ReachableHostNames(v)
+	lacksGateway := func(h string) bool {
+		const setting = "enable-grpc-gateway"
+		values := view.InstallationOn(v, h).Next.Values
+		isFounding := values["initial-cluster-token"] == token && values["initial-cluster-state"] != config.StateExisting
+		return isFounding && values[setting] == "false" && plan.FoundingSettings(v, h)[setting] != "false"
+	}
+	lacksData := func(h string) bool { return d.existsOn(v, h)(v) != nil }
+	revision, _ := newestRevision(v)
+	servesWithoutSeed := v.Linear && revision < observe.Bump
+	return slices.ContainsFunc(hosts, lacksGateway) || d.lacksSeed(v) && slices.ContainsFunc(hosts, lacksData) && !servesWithoutSeed
+}
+
+// canPause is the safeguard that every Patroni can be paused before it reaches the new cluster.
+func (p CreateCluster) canPause(v view.View, rebuild bool) plan.Safeguard {
+	wasInUse := rebuild || v.Admin.ClusterID != 0
+	return recovery.CanPause(view.Saved{}, wasInUse)
 }
 
 // reconnectPostgres adds what the PostgreSQL clusters need once an empty cluster is running.
-func (p CreateCluster) reconnectPostgres(pl *plan.Plan, v view.View, token string) {
-	lockedOut := p.lockedOutHosts(v)
-	addReconnectStage(pl, step.ReconnectPostgres(v, token, lockedOut...))
+func (p CreateCluster) reconnectPostgres(pl *plan.Plan, v view.View, d memberData) {
+	lockedOut := p.lockedOutHosts(v, d.isSeeded)
+	var resume []plan.Step
+	if d.isSeeded || d.lacksSeed(v) {
+		resume = step.ResumeScopes(v, view.ExpectedClusterID(v, d.record.Token), view.Saved{})
+	}
+	announcePause(pl, v, d)
+	addPostgresStage(pl, resume, step.ReconnectPostgres(v, d.record.Token, lockedOut...))
 	if len(lockedOut) > 0 {
 		plan.WarnOfFollowUp(pl, "once the clients on "+strings.Join(lockedOut, ", ")+" can log in, restart vip-manager: reloadConfig -vips")
 	}
 	warnOfStoppedPatronis(pl, v)
 }
 
-// remainingVIPs returns the plan for a cluster that is complete. An interrupted run may have left
-// vip-managers that still watch the old cluster.
-func (p CreateCluster) remainingVIPs(v view.View) plan.Plan {
+// remainingPostgres returns the plan for a cluster that is complete. An earlier recovery may have left
+// scopes paused, or vip-managers that still watch the old cluster.
+func (p CreateCluster) remainingPostgres(v view.View) plan.Plan {
 	pl := plan.Plan{Needs: guard.ServingSafeguards()}
-	addReconnectStage(&pl, step.FinishReconnect(v, p.lockedOutHosts(v)...))
+	var resume []plan.Step
+	if len(recovery.PausedScopes(v)) > 0 {
+		resume = step.ResumeScopes(v, v.ClusterID(), view.Saved{})
+		pl.Needs = []plan.Safeguard{guard.QuorumHolds(), guard.OneCluster(), guard.ClusterIDAsRecorded()}
+	}
+	addPostgresStage(&pl, resume, step.FinishReconnect(v, len(resume) > 0, p.lockedOutHosts(v, true)...))
 	if len(plan.PendingSteps(pl, v)) == 0 {
-		return plan.Plan{NoCluster: !pl.Empty()} // so that the ending reports the vip-managers that were skipped
+		return plan.Plan{NoCluster: !pl.Empty()}
 	}
 	return pl
 }
 
-// lockedOutHosts returns the hosts with a client that cannot log in to a cluster whose only user is root.
-func (p CreateCluster) lockedOutHosts(v view.View) (hosts []string) {
+// awaitsResume reports whether all that is left of a recovery is to resume Patroni.
+func awaitsResume(v view.View) bool {
+	isInUse := func(p recovery.Paused) bool { return !p.IsUnused() }
+	return v.ClusterID() == v.Admin.ClusterID && slices.ContainsFunc(recovery.PausedScopes(v), isInUse)
+}
+
+// lockedOutHosts returns the hosts with a client that cannot log in to the new cluster. getsUsers is
+// set if the users of the clients are created.
+func (p CreateCluster) lockedOutHosts(v view.View, getsUsers bool) (hosts []string) {
 	if !p.Auth {
 		return nil
 	}
 	for _, c := range observe.ClientLogins(v) {
-		if _, isPostgres := v.Wanted.PostgresOn(c.Host); isPostgres && !mayLogInAsRoot(v, c) {
+		_, isPostgres := v.Wanted.PostgresOn(c.Host)
+		if isPostgres && !mayLogInAsRoot(v, c) && !(getsUsers && hasOwnUser(c)) {
 			hosts = append(hosts, c.Host)
 		}
 	}
 	return slices.Compact(hosts)
 }
 
+func hasOwnUser(c observe.ClientCredentials) bool {
+	return c.User != "" && c.User != view.RootName && c.Password != "" && c.Prefix != ""
+}
+
 // mayLogInAsRoot reports whether a client has root's password, or a file that could not be read.
 func mayLogInAsRoot(v view.View, c observe.ClientCredentials) bool {
 	return view.CheckReadableOn(v, c.Host, c.Path) != nil || c.User == view.RootName && c.Password == view.RootPassword(v)
+}
+
+// addClientUsers returns the steps that create the users which Patroni and vip-manager log in as.
+func addClientUsers(v view.View, needs []plan.Safeguard) (steps []plan.Step) {
+	var users []string
+	for _, c := range observe.ClientLogins(v) {
+		if hasOwnUser(c) && !slices.Contains(users, c.User) {
+			users = append(users, c.User)
+		}
+	}
+	for _, user := range users {
+		steps = append(steps, plan.Step{
+			ID:    plan.StepAddClientUser,
+			Title: "add user " + user + ", with access to its keys",
+			Needs: needs,
+			Act:   plan.AddClientUser{User: user},
+			Until: func(v view.View) error {
+				if auth := view.ReportedAuth(v); auth == nil || !slices.Contains(auth.Users[user], user) {
+					return fmt.Errorf("user %s does not have its role yet", user)
+				}
+				return nil
+			},
+		})
+	}
+	return plan.ForClient("patroni", steps...)
 }

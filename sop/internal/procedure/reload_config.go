@@ -113,7 +113,10 @@ func (p ReloadConfig) Plan(v view.View) (plan.Plan, error) {
 		refs, vips = refs.Only(p.Only), vips.Only(p.Only)
 	}
 	pl := plan.Plan{Needs: needs, Reached: []plan.Safeguard{guard.InventoryAgrees()}, Warnings: refs.Warnings(), Stages: []plan.Stage{{Title: "update the endpoint lists", Steps: refs.Steps()}}}
-	addReconnectStage(&pl, vips)
+	if steps := vips.Steps(); len(steps) > 0 {
+		pl.Stages = append(pl.Stages, plan.Stage{Title: "reconnect PostgreSQL", Steps: steps})
+		pl.Warnings = append(pl.Warnings, vips.Warnings()...)
+	}
 	var restarts []plan.Stage
 	if p.Restart {
 		restarts = restartStages(v, p.Since, p.Soak)

@@ -11,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -25,8 +26,8 @@ import (
 // that the old cluster can have reached and is marked as compacted, so that clients that
 // watch from an old revision have to read the keys again.
 //
-// Patroni's keys are corrected in a copy of the snapshot, so that the primary of each PostgreSQL
-// cluster stays the primary, and vip-manager is restarted at the end.
+// Patroni comes back paused. Each PostgreSQL cluster is resumed once the instance with the newest
+// data is its primary, and vip-manager is restarted. One that cannot be resumed makes the run fail.
 //
 // A record on the admin host lets a rerun resume with the same token. A member's data is
 // restored atomically, so each host shows how far the restore got.
@@ -55,7 +56,7 @@ func (p Restore) String() string {
 }
 
 func (p Restore) traits() plan.ProcedureTraits {
-	return plan.ProcedureTraits{Recovers: true, Restores: true, ChangesVoters: func(v view.View) bool {
+	return plan.ProcedureTraits{Recovers: true, Restores: true, PausesPatroni: true, ChangesVoters: func(v view.View) bool {
 		return len(p.droppedHosts(v)) > 0 || len(p.Snapshot.PeerURLs) != len(v.Wanted.Hosts)
 	}}
 }
@@ -77,7 +78,8 @@ func (p Restore) Plan(v view.View) (plan.Plan, error) {
 		return plan.Plan{Warnings: []string{fmt.Sprintf("this snapshot has already been restored (started %s); "+
 			"to restore it again and set aside everything written since: -again", note.Began.UTC().Format("2006-01-02 15:04:05 MST"))}}, nil
 	}
-	states := p.patroniStates(v, note)
+	data := p.data(note).withSeed(v, p.Snapshot.Auth)
+	updates := p.clientUpdates(v, note)
 	goesOn := ""
 	if health.RestoredClusterServes(note, v) {
 		goesOn = fmt.Sprintf("this run only finishes the restore that started %s: the cluster is running, "+
@@ -88,42 +90,56 @@ func (p Restore) Plan(v view.View) (plan.Plan, error) {
 		GiveUp:    "destroyCluster",
 		Stamp:     note.Stamp,
 		Needs: []plan.Safeguard{guard.InventoryValid(), guard.NotManagedByKubeadm(), p.sameCluster(note), guard.AllHostsReachable(), enoughHosts(), noClusterServes(note), p.oldMembersInInventory(note), guard.CredentialsValid(), p.canLogIn(), guard.ClocksAgree(),
-			caForCreate(), p.versionsMatch(), p.fitsQuota(note)},
-		Warnings: slices.Concat([]string{observe.DescribeLostWrites(note)}, AsWarnings(goesOn), p.unpackNotes(), AsWarnings(restartHint(v)), view.LayoutWarnings(v), caExpiryWarnings(v), p.describeStates(states), p.clientUpdates(v, note).Warnings()),
+			caForCreate(), versionsMatch(p.Snapshot), p.fitsQuota(note)},
+		Warnings: slices.Concat([]string{observe.DescribeLostWrites(note)}, AsWarnings(goesOn), p.unpackNotes(), AsWarnings(restartHint(v)), view.LayoutWarnings(v), caExpiryWarnings(v), updates.Warnings()),
 	}
 	for _, h := range guard.ReachableHosts(v) {
-		pl.Needs = append(pl.Needs, step.EtcdInstallable(h.Name), p.restorable(h.Name), p.roomToRestore(h.Name, note), portsFree(h.Name), guard.NoProxy(h.Name))
+		pl.Needs = append(pl.Needs, step.EtcdInstallable(h.Name), data.restorable(h.Name), p.roomToRestore(h.Name, note), portsFree(h.Name), guard.NoProxy(h.Name))
 	}
 	pl.Needs = append(pl.Needs, guard.CertificatesProvided(guard.ReachableHostNames(v)...), guard.CertNamesFree(guard.ReachableHostNames(v)...))
 	pl.Needs = append(pl.Needs, step.RestoreSettingsSafeguards(note, v)...)
 	if p.Snapshot.NoChecksum {
 		pl.Needs = append([]plan.Safeguard{p.hasChecksum()}, pl.Needs...)
 	}
-	var begin plan.Act = plan.NoteRestore{Restoring: note}
-	if len(states) > 0 {
-		pl.Needs, begin = append(pl.Needs, p.roomForCopy()), plan.NotePatroniRestore{NoteRestore: plan.NoteRestore{Restoring: note}, States: states}
+	canPause := recovery.CanPause(p.Snapshot, false)
+	if data.isSeeded && view.SeedOf(v, note.Token) == nil {
+		pl.Needs = append(pl.Needs, p.roomForCopy(), canPause)
 	}
-	if len(patroniGroups(v, p.Snapshot.Leaders)) > 0 {
-		pl.Needs = append(pl.Needs, NoStaleLeader(p, note, plan.PostgresHosts(v)...))
+	if data.lacksSeed(v) {
+		pl.Needs = append(pl.Needs, sameDataForAll(data))
 	}
-	p.warnOfUnknownLeaders(&pl, v)
 	warnOfStoppedPatronis(&pl, v)
 	if pl.Consent = p.consent(v, note); pl.Consent != nil {
 		pl.GiveUp = "" // destroyCluster would affect the old cluster's data, which must be kept
-		pl.Consent.Shown = append(pl.Consent.Shown, p.describeStates(states)...)
 	}
+	announcePause(&pl, v, data)
 	noted := note
 	noted.Done, noted.Ended = true, v.Taken
 	pl.Stages = slices.Concat(
-		[]plan.Stage{{Title: "record which snapshot is being restored", Steps: []plan.Step{{ID: plan.StepBeginRestore, Title: "record which snapshot is being restored", Act: begin, Until: restoreIsRecorded(note)}}}},
+		[]plan.Stage{{Title: "record which snapshot is being restored", Steps: []plan.Step{{ID: plan.StepBeginRestore, Title: "record which snapshot is being restored", Act: plan.NoteRestore{Restoring: note}, Until: restoreIsRecorded(note)}}}},
 		p.fenceStages(v, note),
-		p.dataStages(v, note, states),
+		p.prepareStages(v, data),
+		data.stages(v, canPause),
 		p.startStages(v, note),
 	)
-	addReconnectStage(&pl, step.ReconnectPostgres(v, note.Token))
+	forPostgres, forOthers := updates.SplitByPostgres()
+	pl.Stages = append(pl.Stages, plan.Stage{Title: "update the endpoint lists", Steps: forOthers})
+	resume := step.ResumeScopes(v, view.ExpectedClusterID(v, note.Token), p.Snapshot)
+	addPostgresStage(&pl, resume, step.ReconnectPostgres(v, note.Token), forPostgres...)
 	finish := plan.Step{ID: plan.StepFinishRestore, Title: "record that the restore is complete", Act: plan.NoteRestore{Restoring: noted}, Until: restoreIsRecorded(noted)}
-	pl.Stages = append(pl.Stages, plan.Stage{Title: "clean up", Steps: append(deleteWorkFiles(v, note), finish)})
+	pl.Stages = append(pl.Stages, plan.Stage{Title: "clean up", Steps: append(data.deleteWorkFiles(v), finish)})
 	return step.UnlessDone(pl, v), nil
+}
+
+func (p Restore) data(note view.Restoring) memberData {
+	return memberData{file: p.File, snapshot: p.Snapshot, record: note}
+}
+
+// mustBeginAgain reports whether an unfinished restore has data in which Patroni is not paused, as an
+// earlier release made it. That data cannot be corrected on some members only.
+func (p Restore) mustBeginAgain(v view.View, begun view.Restoring) bool {
+	isInUse := begun.Done || health.RestoredClusterServes(begun, v)
+	return !isInUse && begun.Token != p.Token && p.data(begun).lacksSeed(v)
 }
 
 // AsWarnings returns s as a list of warnings, or nil if s is empty.
@@ -184,7 +200,7 @@ func (p Restore) Unsound() error {
 // record returns the record of this restore. If the run resumes an earlier restore, it returns
 // the existing record.
 func (p Restore) record(v view.View) view.Restoring {
-	if r := v.Admin.Restoring; r != nil && r.SHA256 == p.Snapshot.SHA256 && health.RestoreMatchesHosts(*r, v) && !p.primaryHasChanged(v, *r) && !(p.Again && (r.Done || !r.Again && health.RestoredClusterServes(*r, v)) && observe.RestoreLastActive(*r).Before(p.Since.Truncate(time.Second))) {
+	if r := v.Admin.Restoring; r != nil && r.SHA256 == p.Snapshot.SHA256 && health.RestoreMatchesHosts(*r, v) && !p.mustBeginAgain(v, *r) && !(p.Again && (r.Done || !r.Again && health.RestoredClusterServes(*r, v)) && observe.RestoreLastActive(*r).Before(p.Since.Truncate(time.Second))) {
 		return *r
 	}
 	own := OwnClusterIDs(v)
@@ -207,6 +223,9 @@ func (p Restore) record(v view.View) view.Restoring {
 	}
 	step.RecordRestoreSettings(&note, v)
 	note.Code = plan.ConsentFor(v, "", p.String()).Code
+	if r := v.Admin.Restoring; r != nil && r.SHA256 == note.SHA256 && p.mustBeginAgain(v, *r) && !health.MayHaveStarted(*r, v) {
+		note.Code = r.Code // nothing more is lost than was confirmed
+	}
 	return note
 }
 

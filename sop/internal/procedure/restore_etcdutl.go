@@ -16,15 +16,21 @@ import (
 // If a host lacks it, the etcdutl next to the etcd_binary_from binary is installed there.
 // Failing that, the data is restored on the admin host: see plan.BuildData.
 
-// restoredOnAdmin reports whether the data for a host is restored on the admin host. That
+// isMadeOnAdmin reports whether the data for a host is restored on the admin host. That
 // includes a host whose etcd is still to be installed, since its package may lack etcdutl.
-func restoredOnAdmin(v view.View, h string) bool {
+func (d memberData) isMadeOnAdmin(v view.View, h string) bool {
+	lacksEtcdutl := v.Admin.Utility == nil && plan.All(step.HasEtcdVersion(h), etcdutlFits(h))(v) != nil
+	return d.raisesRaftIndex || lacksEtcdutl && canRestoreOnAdmin(v, h)
+}
+
+// canRestoreOnAdmin reports whether the admin host can make data that the etcd on a host starts from.
+func canRestoreOnAdmin(v view.View, h string) bool {
 	if r, err := view.ParseRelease(view.HostOrZero(v, h).Facts.Etcd.Version); err == nil {
 		if _, supported := view.NewestTested(r.MinorVersion()); !supported {
 			return false
 		}
 	}
-	return view.CanRestoreLocally(v.Admin) && v.Admin.Utility == nil && plan.All(step.HasEtcdVersion(h), etcdutlFits(h))(v) != nil
+	return view.CanRestoreLocally(v.Admin)
 }
 
 // etcdutlFits holds when a host has an etcdutl of the same minor version as its etcd, and that
@@ -60,26 +66,26 @@ func checkCanBumpRevision(version string) error {
 
 // installEtcdutl returns the step that installs etcdutl on a host that lacks it. There is no
 // step if the admin host has no etcdutl to install.
-func (p Restore) installEtcdutl(v view.View, h string, done plan.Condition) []plan.Step {
+func (d memberData) installEtcdutl(v view.View, h string, done plan.Condition) []plan.Step {
 	u := v.Admin.Utility
 	if u == nil {
 		return nil
 	}
 	a := host.PutProgram{From: u.Path, Path: observe.ToolPath(v, h, "etcdutl"), SHA256: u.SHA256}
-	return []plan.Step{{ID: plan.StepInstallEtcdutl, Title: "install etcdutl", Host: h, Act: plan.On{Host: h, Act: a}, Until: plan.AnyOf(done, etcdutlFits(h)), Needs: []plan.Safeguard{p.restorable(h)}}}
+	return []plan.Step{{ID: plan.StepInstallEtcdutl, Title: "install etcdutl", Host: h, Act: plan.On{Host: h, Act: a}, Until: plan.AnyOf(done, etcdutlFits(h)), Needs: []plan.Safeguard{d.restorable(h)}}}
 }
 
 // restorable requires that the host has a suitable etcdutl, that one can be installed, or
 // that the admin host has the space to restore the data.
-func (p Restore) restorable(name string) plan.Safeguard {
+func (d memberData) restorable(name string) plan.Safeguard {
 	return plan.Safeguard{Name: "etcdutl", Show: "etcdutl version",
 		Holds: func(v view.View) error {
 			h, ok := v.Host(name)
 			if !ok || !h.Reachable() {
 				return nil // another safeguard reports this, and can be waived
 			}
-			if restoredOnAdmin(v, name) {
-				return p.roomOnAdmin(v, name)
+			if d.isMadeOnAdmin(v, name) {
+				return d.roomOnAdmin(v, name)
 			}
 			why := etcdutlFits(name)(v)
 			u := v.Admin.Utility
@@ -98,12 +104,16 @@ func (p Restore) restorable(name string) plan.Safeguard {
 		}}
 }
 
-func (p Restore) roomOnAdmin(v view.View, name string) error {
-	need := p.Snapshot.Bytes + guard.WALPreallocation
-	if p.unpackNotes() != nil {
-		need += p.Snapshot.Bytes
+func (d memberData) roomOnAdmin(v view.View, name string) error {
+	need := d.snapshot.Bytes + guard.WALPreallocation
+	if d.isSeeded || d.snapshot.Compressed || d.snapshot.NoChecksum { // a plain copy is made first
+		need += d.snapshot.Bytes
 	}
 	if free := view.StateFreeBytes(v.Admin); free > 0 && free < need {
+		if d.raisesRaftIndex {
+			return &plan.Refusal{Found: fmt.Sprintf("the admin host has only %s free to restore the data", view.Bytes(free)),
+				Needed: view.Bytes(need) + " in .etcdrill/", Hint: "free disk space on the admin host"}
+		}
 		return &plan.Refusal{Host: name, Found: fmt.Sprintf("the host has no suitable etcdutl, and the admin host has only %s free to restore its data", view.Bytes(free)),
 			Needed: view.Bytes(need) + " in .etcdrill/", Hint: "free disk space on the admin host, or install etcdutl on the host"}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -50,134 +51,41 @@ func endingOf(p plan.Procedure, res engine.Result) string {
 	return strings.Join(strings.Fields(output.Ending{Procedure: p, Result: res, Now: time.Now()}.Text()), " ")
 }
 
-func TestRestoreKeepsTheLatestPrimary(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
-	const corrected, elected = "/pg/pg-test/leader is set to the latest primary, pg-test-2", "Patroni elects the primary; /pg/pg-test/leader, "
-	for name, c := range map[string]struct {
-		since func(g *fake.Rig, pg *fake.Postgres, old *fake.Machine)
-		says  string
-	}{
-		"it runs":                   {func(*fake.Rig, *fake.Postgres, *fake.Machine) {}, corrected},
-		"it was demoted":            {func(g *fake.Rig, pg *fake.Postgres, _ *fake.Machine) { g.Demote(pg) }, corrected},
-		"the old one has less data": {func(_ *fake.Rig, pg *fake.Postgres, old *fake.Machine) { pg.Leader, old.Patroni.Lacks = "", 10 }, elected},
-		"the old one is on timeline 1": {func(_ *fake.Rig, pg *fake.Postgres, old *fake.Machine) {
-			pg.Leader, pg.Timeline, old.Patroni.Behind = "", 2, 1
-		}, elected},
-	} {
-		t.Run(name, func(t *testing.T) {
-			fake.InFakeTime(t, 3, func(g *fake.Rig) {
-				pg := loseEtcdAfterSwitchover(g)
-				time.Sleep(time.Minute)
-				c.since(g, pg, g.World.Machines[fake.PgHosts[0]])
-				backup, err := os.ReadFile(g.File())
-				require.NoError(t, err)
-				p := g.Restore(time.Now())
-				res := g.Must(p)
-				require.Contains(t, strings.Join(res.Plan.Warnings, "\n"), c.says)
-				require.Contains(t, strings.Join(res.Plan.Consent.Shown, "\n"), c.says)
-				require.Contains(t, endingOf(p, res), "Safe to walk away")
-				require.NotEqual(t, fake.PgHosts[0], pg.Leader)
-				if c.says == corrected {
-					require.Equal(t, fake.PgHosts[1], pg.Leader)
-				}
-				requireVIPFollows(g, pg, fake.PgHosts[0])
-				after, err := os.ReadFile(g.File())
-				require.NoError(t, err)
-				require.Equal(t, backup, after)
-			})
-		})
-	}
-}
-
-// Without a primary, an instance that cannot be asked may have the newest data.
-func TestRestoreWithAnUnknownPrimary(t *testing.T) {
-	testenv.Slow(t)
-	fake.InFakeTime(t, 3, func(g *fake.Rig) {
-		pg := loseEtcdAfterSwitchover(g)
-		pg.Leader = ""
-		g.World.Machines[fake.PgHosts[1]].PowerOff()
-		r := g.Refusal(g.Operator(), g.Restore(time.Now()), "postgres-leader")
-		require.Equal(t, fake.PgHosts[1], r.Host)
-		op := g.Operator()
-		op.Runner.Waive = []string{"postgres-leader:" + fake.PgHosts[1]}
-		_, err := op.Do(g.Restore(time.Now()))
-		require.NoError(t, err, op.Transcript())
-	})
-}
-
-// The stopped instance was the primary, and may have writes that the others lack.
-func TestRestoreWithAStoppedPrimary(t *testing.T) {
-	testenv.Slow(t)
-	fake.InFakeTime(t, 3, func(g *fake.Rig) {
-		pg := loseEtcdAfterSwitchover(g)
-		pg.Leader = ""
-		g.World.Machines[fake.PgHosts[1]].Patroni.On = false
-		r := g.Refusal(g.Operator(), g.Restore(time.Now()), "postgres-leader")
-		require.Equal(t, fake.PgHosts[1], r.Host)
-		require.Contains(t, r.Found, "Patroni is stopped")
-	})
-}
-
-func TestRestoreDistrustsAPrimaryOnAnOldTimeline(t *testing.T) {
-	testenv.Slow(t)
-	fake.InFakeTime(t, 3, func(g *fake.Rig) {
-		pg := loseEtcdAfterSwitchover(g)
-		pg.Timeline, g.World.Machines[pg.Leader].Patroni.Behind = 2, 1
-		require.Contains(t, g.Refusal(g.Operator(), g.Restore(time.Now()), "postgres-leader").Found, "a later timeline")
-	})
-}
-
 // A rerun gives the remaining members the recorded keys, although it would choose others now. The
 // fake rejects members whose keys differ.
 func TestRestoreResumesWithTheRecordedKeys(t *testing.T) {
 	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		pg := loseEtcdAfterSwitchover(g)
+		backup, err := os.ReadFile(g.File())
+		require.NoError(t, err)
 		began := time.Now()
 		g.KillAtNth(g.Restore(began), "send the snapshot", 2)
-		pg.Leader = "" // nothing shows any more which instance was the primary
+		g.Demote(pg)
 		time.Sleep(time.Minute)
 		g.Must(g.Restore(began))
 		require.Equal(t, fake.PgHosts[1], pg.Leader)
+		after, err := os.ReadFile(g.File())
+		require.NoError(t, err)
+		require.Equal(t, backup, after)
 	})
 }
 
-// A failover during the restore is detected before the members start. The same command then
-// restores the data again.
-func TestRestoreDuringAFailover(t *testing.T) {
+// The last release recorded no seed, and its data does not pause Patroni. It is made again, under the
+// same confirmation code.
+func TestRestoreBeginsAgainWithoutItsSeed(t *testing.T) {
 	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		pg := loseEtcdAfterSwitchover(g)
-		began, op := time.Now(), g.Operator()
-		op.Runner.Point = func(pt engine.Point) {
-			if pt.Title == "restore the data" {
-				pg.Leader = fake.PgHosts[0]
-			}
-		}
-		_, err := op.Do(g.Restore(began))
-		var r *plan.Refusal
-		require.ErrorAs(t, err, &r, op.Transcript())
-		require.Equal(t, "postgres-leader", r.Safeguard)
-		for _, h := range fake.Hosts[:3] {
-			require.Nil(t, g.World.Machines[h].Proc, "no member was started")
-		}
+		began := time.Now()
+		g.KillAtNth(g.Restore(began), "restore the data", 2)
+		begun := *g.Examine().Admin.Restoring
+		require.NoError(t, os.Remove(filepath.Join(g.Operator().Site.State, "seed.etcd.json")))
 		time.Sleep(time.Minute)
-		require.Len(t, g.Must(g.Restore(began)).View.LivingVoters(), 3)
-		require.Equal(t, fake.PgHosts[0], pg.Leader)
-	})
-}
-
-// Keys of PostgreSQL clusters that were not found stay. What the plan suggests to stop is named at the end.
-func TestRestoreWithLeadersThatNobodyCanAsk(t *testing.T) {
-	fake.InFakeTime(t, 3, func(g *fake.Rig) {
-		g.UpWith()
-		leaderKey(g, "pg-test-1")
-		g.LoseQuorum()
-		p := g.Restore(time.Now())
-		res := g.Must(p)
-		require.Regexp(t, "the snapshot names pg-test-1 in /pg/pg-test/leader.*demotes the primary", strings.Join(res.Plan.Warnings, "\n"))
-		require.Contains(t, endingOf(p, res), "systemctl start patroni")
+		res := g.Must(g.Restore(began))
+		require.NotEqual(t, begun.Token, res.View.Admin.Restoring.Token)
+		require.Equal(t, begun.Code, res.Plan.Consent.Code)
+		require.Equal(t, fake.PgHosts[1], pg.Leader)
 	})
 }
 
@@ -261,7 +169,9 @@ func TestResumedRestoreKeepsTheEndpointsOfAnEarlierRun(t *testing.T) {
 		require.ErrorContains(t, err, "vip-manager on "+primary.Name+" is failed")
 
 		primary.VIP.Dies = ""
-		require.Regexp(t, "NOT safe to walk away.*vip-manager on "+primary.Name+" has failed", endingOf(p, g.Must(p)))
+		res, err := g.Operator().Do(p)
+		require.Equal(t, output.ExitFailed, output.ExitStatus(err, res.Changed))
+		require.Regexp(t, "NOT safe to walk away.*vip-manager on "+primary.Name+" has failed", endingOf(p, res))
 		require.Equal(t, file, primary.Text(config.VIPManagerPath))
 	})
 }

@@ -170,13 +170,13 @@ func (p Restore) canLogIn() plan.Safeguard {
 }
 
 // versionsMatch checks that the etcd on the hosts has the snapshot's minor version.
-func (p Restore) versionsMatch() plan.Safeguard {
+func versionsMatch(snapshot view.Saved) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{Name: "versions", Show: "etcd --version",
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
-			was := p.Snapshot.Version
+			was := snapshot.Version
 			if was == "" {
-				was = p.Snapshot.Storage
+				was = snapshot.Storage
 			}
 			for _, h := range guard.ReachableHosts(v) {
 				hv, _ := v.Host(h.Name)
@@ -237,7 +237,7 @@ func (p Restore) roomToRestore(name string, note view.Restoring) plan.Safeguard 
 		}})
 }
 
-// roomForCopy checks that the admin host has space for the copy in which Patroni's keys are corrected.
+// roomForCopy checks that the admin host has space for the copy in which Patroni is paused.
 func (p Restore) roomForCopy() plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{Name: "disk", Show: "df -h .etcdrill",
 		Holds: func(v view.View) error {
@@ -247,6 +247,24 @@ func (p Restore) roomForCopy() plan.Safeguard {
 			}
 			return nil
 		}})
+}
+
+// sameDataForAll checks that no host is left to get data that differs from that of the running members.
+func sameDataForAll(d memberData) plan.Safeguard {
+	return plan.Safeguard{Name: "restored", Show: "ls -A DATA",
+		Holds: func(v view.View) error {
+			for _, h := range guard.ReachableHostNames(v) {
+				if err := d.existsOn(v, h)(v); err != nil && !plan.IsHiddenError(err) && d.lacksSeed(v) {
+					return &plan.Refusal{
+						Host:   h,
+						Found:  "this host has missed a restore that an earlier release began, and its data cannot be made again",
+						Needed: "the same data on every member",
+						Hint:   "remove the member and add it again: removeMember " + h + ", then addMember " + h,
+					}
+				}
+			}
+			return nil
+		}}
 }
 
 // dataDirEmptyUnless checks that the data directory is empty, unless done holds.

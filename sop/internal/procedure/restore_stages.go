@@ -5,12 +5,9 @@ import (
 	"fmt"
 	"path"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
@@ -53,61 +50,27 @@ func (p Restore) fenceStages(v view.View, note view.Restoring) []plan.Stage {
 	return append(stages, plan.Stage{Title: "stop every old member", Steps: stop}, plan.Stage{Title: "set the old data aside", Steps: aside})
 }
 
-// dataStages returns the stages that put everything that a member needs on each host, and restore
-// its data there.
-func (p Restore) dataStages(v view.View, note view.Restoring, states []datadir.PatroniState) []plan.Stage {
-	var install, certs, files, sent, data []plan.Step
+// prepareStages returns the stages that put everything that a member needs on each host, except its data.
+func (p Restore) prepareStages(v view.View, d memberData) []plan.Stage {
+	var install, certs, files []plan.Step
 	if view.LayoutOn(v, view.AnyHost).TLS {
 		certs = append(certs, plan.Step{ID: plan.StepMakeCA, Title: "create the CA", Act: plan.MakeCA{}, Until: hasCA, Needs: []plan.Safeguard{caForCreate()}})
 	}
 	for _, spec := range guard.ReachableHosts(v) {
-		h, done := spec.Name, health.HasRestoredData(note, v, spec)
-		install = append(install, step.InstallEtcd(v, h)...)
-		install = append(install, p.installEtcdutl(v, h, done)...)
-		files = append(files, append(step.IssueCerts(v, h), step.PrepareHost(v, h)...)...)
-		files = append(files, step.ProvideSettingsFiles(v, h, plan.RestoredSettings(note, v, h), note.SettingsFrom, done)...)
+		h, done := spec.Name, health.HasRestoredData(d.record, v, spec)
+		settings := plan.RestoredSettings(d.record, v, h)
+		install = slices.Concat(install, step.InstallEtcd(v, h), d.installEtcdutl(v, h, done))
+		files = slices.Concat(files, step.IssueCerts(v, h), step.PrepareHost(v, h))
+		files = append(files, step.ProvideSettingsFiles(v, h, settings, d.record.SettingsFrom, done)...)
 		if p.Snapshot.Auth && view.RootPassword(v) != "" {
 			files = append(files, step.SetUpLogin(v, h)...)
 		}
-		for _, d := range view.DataDirs(spec) {
-			work := plan.Step{ID: plan.StepMakeDir, Title: "create " + observe.RestoreWorkDir(note, d), Host: h, Act: plan.On{Host: h, Act: host.MakeDir{Path: observe.RestoreWorkDir(note, d), Owner: "root", Group: "root", Mode: 0o700}}, Until: plan.AnyOf(done, guard.IsDirectory(h, observe.RestoreWorkDir(note, d)))}
-			sent = append(sent, work)
-		}
-		put := host.PutFile{From: p.File, Path: path.Join(observe.RestoreWorkDir(note, spec.DataDir), observe.RestoreCopyName(note)), SHA256: p.Snapshot.FileSHA}
-		member := p.restoreAction(v, spec, note, put.Path)
-		restore := plan.Step{ID: plan.StepRestoreData, Title: "restore the data", Host: h, Act: plan.On{Host: h, Act: member}, Until: done, Patience: plan.Saving,
-			Needs: []plan.Safeguard{guard.EtcdStopped(h), p.versionsMatch(), dataDirEmptyUnless(h, spec, done)}}
-		if restoredOnAdmin(v, h) {
-			restore.Act = plan.BuildData{Host: h, Snapshot: put, Data: member, States: states}
-		} else {
-			var send plan.Act = plan.On{Host: h, Act: put}
-			if len(states) > 0 {
-				send = plan.SendCorrectedSnapshot{Host: h, Snapshot: put, States: states}
-			}
-			sent = append(sent, plan.Step{ID: plan.StepSendSnapshot, Title: "send the snapshot", Host: h, Act: send, Until: plan.AnyOf(done, hasSnapshotFile(h, put.Path)), Patience: plan.Saving})
-			restore.Needs = slices.Insert(restore.Needs, 2, hasEtcdutl(h))
-		}
-		data = append(data, restore)
 	}
-	return []plan.Stage{{Title: "install etcd", Steps: install}, {Title: "issue certificates", Steps: certs}, {Title: "prepare the hosts", Steps: files}, {Title: "copy the snapshot to the hosts", Steps: sent}, {Title: "restore the data", Steps: data}}
-}
-
-func (p Restore) restoreAction(v view.View, spec inventory.Host, note view.Restoring, snapshot string) host.RestoreData {
-	kept := step.DataDirectory(v, spec.Name, spec.DataDir)
-	a := host.RestoreData{
-		Program: observe.ToolPath(v, spec.Name, "etcdutl"), Snapshot: snapshot, Work: observe.RestoreWorkDir(note, spec.DataDir), DataDir: spec.DataDir, WALDir: config.LogIn(spec.WALDir),
-		Name: v.MemberName(spec.Name), PeerURL: v.PeerURL(spec.Name), Token: note.Token, Bump: observe.RevisionBump(note),
-		Owner: kept.Owner, Group: kept.Group,
+	return []plan.Stage{
+		{Title: "install etcd", Steps: install},
+		{Title: "issue certificates", Steps: certs},
+		{Title: "prepare the hosts", Steps: files},
 	}
-	if spec.WALDir != "" {
-		a.WALWork = observe.RestoreWorkDir(note, spec.WALDir)
-	}
-	var initial []string
-	for _, h := range v.Wanted.Hosts {
-		initial = append(initial, v.MemberName(h.Name)+"="+v.PeerURL(h.Name))
-	}
-	a.Initial = strings.Join(initial, ",")
-	return a
 }
 
 // startStages returns the stages that configure the members, now that each has its data, and start
@@ -124,7 +87,6 @@ func (p Restore) startStages(v view.View, note view.Restoring) []plan.Stage {
 		}
 		return nil
 	}
-	hasPostgres := len(patroniGroups(v, p.Snapshot.Leaders)) > 0
 	var files, start, enables, finish []plan.Step
 	for _, spec := range hosts {
 		h := spec.Name
@@ -135,9 +97,6 @@ func (p Restore) startStages(v view.View, note view.Restoring) []plan.Stage {
 		enables = append(enables, step.EnableUnit(v, h))
 		s := step.StartUnit(v, h, step.EtcdInstalled(h), isRestored(h, done))
 		s.Until = plan.AnyOf(formed, s.Until)
-		if hasPostgres { // there may have been a failover since the plan was made
-			s.Needs, s.Also = append(s.Needs, NoStaleLeader(p, note, plan.PostgresHosts(v)...)), plan.PostgresHosts(v)
-		}
 		start = append(start, s)
 		existing := plan.Refresh{Host: h, File: view.Conf, At: view.CustomPath(v, h, view.Conf)}
 		finish = append(finish, plan.Step{ID: plan.StepSetStateExisting, Title: "set initial-cluster-state to existing", Host: h, Act: existing, Until: plan.All(formed, guard.EndpointsCurrent(existing))})
@@ -150,7 +109,6 @@ func (p Restore) startStages(v view.View, note view.Restoring) []plan.Stage {
 		{Title: "configure the members", Steps: files},
 		{Title: "start all members at once", Steps: start},
 		{Title: "update the configuration files", Steps: finish},
-		{Title: "update the endpoint lists", Steps: p.clientUpdates(v, note).Steps()},
 	}
 }
 
@@ -181,18 +139,6 @@ func withNewCluster(v view.View, token string) view.View {
 	}
 	slices.SortFunc(v.Members, view.CompareMemberIDs)
 	return v
-}
-
-// deleteWorkFiles returns the steps that delete the restore's temporary files.
-func deleteWorkFiles(v view.View, note view.Restoring) []plan.Step {
-	var steps []plan.Step
-	for _, spec := range guard.ReachableHosts(v) {
-		for _, d := range view.DataDirs(spec) {
-			work := observe.RestoreWorkDir(note, d)
-			steps = append(steps, plan.Step{ID: plan.StepDeleteWorkDir, Title: "delete the copy in " + work, Host: spec.Name, Act: plan.On{Host: spec.Name, Act: host.Delete{Path: work}}, Until: guard.DirGone(spec.Name, work)})
-		}
-	}
-	return steps
 }
 
 // restoreIsRecorded holds when this restore is recorded.

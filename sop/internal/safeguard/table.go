@@ -209,8 +209,11 @@ var safeguardTopics = []struct {
 			"a running cluster is taken down, and the restored cluster lacks everything written after the snapshot"},
 		{"unfenced", "before a restore: every member of the old cluster is on a host of the inventory, where it can be stopped",
 			"an old member that is not stopped keeps answering its clients, and a majority of old members runs as a second cluster (split brain)"},
-		{"postgres-leader", "before a restore or an empty rebuild, and again before its members start: each PostgreSQL cluster has one running primary, or all its Patronis report their WAL position; and the new leader key names the latest primary",
-			"Patroni may promote an instance although another one is the primary or has more data, and transactions that only that one has are lost"},
+		{"postgres-leader", "before a restore or a rebuild: every Patroni can be paused. Before a paused PostgreSQL cluster is started, promoted or resumed: " +
+			"the data of every instance was read, and shows which one has all committed rows. A contradiction cannot be waived",
+			"that host is given up: committed rows that only its instance has are lost"},
+		{"postgres-config", "before a paused PostgreSQL cluster is started, promoted or resumed: its dynamic configuration is the one that it had when etcd was lost",
+			"Patroni applies the configuration as it is, and an outdated standby_cluster rewinds the primary"},
 		{"etcdutl", "the host has an etcdutl of its etcd's minor version, there is one beside `etcd_binary_from`, or the admin host has the space to restore the data", ""},
 		{"restored", "a member of a restored cluster is configured and started only on its restored data", ""},
 		{"last-copy", "a member is not started beside members with another history, and a process whose data is no longer on disk is not stopped unless a quorum or a snapshot has that data",

@@ -67,6 +67,18 @@ func (r EndpointUpdate) Steps() []plan.Step {
 	return all
 }
 
+// SplitByPostgres divides the steps into those of PostgreSQL clusters and the others.
+func (r EndpointUpdate) SplitByPostgres() (postgres, others []plan.Step) {
+	for _, s := range r.Steps() {
+		if plan.PostgresCluster(s) != "" {
+			postgres = append(postgres, s)
+		} else {
+			others = append(others, s)
+		}
+	}
+	return postgres, others
+}
+
 // Only keeps the parts whose kind, or one of whose hosts, is in names.
 func (r EndpointUpdate) Only(names []string) EndpointUpdate {
 	named := func(p updatePart) bool {

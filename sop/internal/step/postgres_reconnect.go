@@ -21,14 +21,17 @@ import (
 // watches it from the old cluster's revision, so it can miss every later change. It is restarted
 // once the primary holds the key: before that, the restart would take the VIP down.
 
-// patroniReturnTime is how long a run waits for Patroni to use a new cluster. It covers the expiry
+// PatroniReturnTime is how long a run waits for Patroni to use a new cluster. It covers the expiry
 // of a leader key, a leader race and a promotion.
-const patroniReturnTime = 90 * time.Second
+const PatroniReturnTime = 90 * time.Second
 
 // ReconnectPostgres returns the steps that follow the start of the cluster with this token. It
 // leaves out the PostgreSQL clusters that have one of the given hosts.
-func ReconnectPostgres(v view.View, token string, without ...string) (r EndpointUpdate) {
-	id := view.ExpectedClusterID(v, token)
+func ReconnectPostgres(v view.View, token string, without ...string) EndpointUpdate {
+	return reconnect(v, view.ExpectedClusterID(v, token), tokenTime(token), without)
+}
+
+func reconnect(v view.View, id uint64, founded time.Time, without []string) (r EndpointUpdate) {
 	for _, p := range PatroniClusters(v) {
 		if slices.ContainsFunc(p.Hosts, func(h string) bool { return slices.Contains(without, h) }) {
 			continue
@@ -36,21 +39,25 @@ func ReconnectPostgres(v view.View, token string, without ...string) (r Endpoint
 		var own EndpointUpdate
 		// A PostgreSQL cluster that stays down does not fail this step. The ending reports it.
 		own.add(view.PatroniConf, p.Hosts, plan.Step{ID: plan.StepCheckPostgres, Title: "wait until the primary of " + p.Name + " holds its leader key", Also: p.Hosts,
-			Until: usesNewCluster(p.Name, id), Rest: patroniReturnTime, Patience: plan.Settling, Longer: patroniReturnTime})
+			Until: usesNewCluster(p.Name, id), Rest: PatroniReturnTime, Patience: plan.Settling, Longer: PatroniReturnTime})
 		r.merge(own.forPostgres(p.Name))
-		r.merge(restartVIPManagers(v, p, tokenTime(token), vipManagerHosts(v, p)).forPostgres(p.Name).skippingUnready(v, id))
+		r.merge(restartVIPManagers(v, p, founded, vipManagerHosts(v, p)).forPostgres(p.Name).skippingUnready(v, id))
 	}
 	return r
 }
 
-// FinishReconnect returns what remains of ReconnectPostgres once the new cluster is complete.
-func FinishReconnect(v view.View, without ...string) EndpointUpdate {
+// FinishReconnect returns what remains of ReconnectPostgres once the new cluster is complete. resumes is
+// set if steps that resume Patroni come first.
+func FinishReconnect(v view.View, resumes bool, without ...string) EndpointUpdate {
+	if resumes {
+		return reconnect(v, v.ClusterID(), foundingTime(v), without)
+	}
 	return RepairVIPs(v, without...).skippingUnready(v, v.ClusterID())
 }
 
 // skippingUnready skips the restart of a vip-manager whose primary has not returned to the cluster
-// with this ID, or that this cluster rejects. Its VIP stays up, and the other PostgreSQL clusters
-// are not held up. PostgresProblem reports it. Nothing is skipped while a host that answered in
+// with this ID, or that cannot use this cluster. Its VIP stays up, and the other PostgreSQL clusters
+// are not held up. PostgresProblems reports it. Nothing is skipped while a host that answered in
 // the planned View is silent: it may have the primary.
 func (r EndpointUpdate) skippingUnready(planned view.View, id uint64) EndpointUpdate {
 	for _, part := range r.parts {
@@ -61,7 +68,8 @@ func (r EndpointUpdate) skippingUnready(planned view.View, id uint64) EndpointUp
 				fellSilent := func(h string) bool {
 					return view.HostOrZero(planned, h).Reachable() && !view.HostOrZero(v, h).Reachable()
 				}
-				if v.ClusterID() == id && !slices.ContainsFunc(s.Also, fellSilent) && (isLeaderless || vipManagerRejection(v, s.Host) != nil) {
+				cannotConnect := vipManagerRejection(v, s.Host) != nil || listsLiveVoter(s.Host).Holds(v) != nil
+				if v.ClusterID() == id && !slices.ContainsFunc(s.Also, fellSilent) && (isLeaderless || cannotConnect) {
 					return nil
 				}
 				return s.Until(v)
@@ -126,40 +134,6 @@ func PatroniClusters(v view.View) (all []observe.PostgresView) {
 	return all
 }
 
-// PostgresProblem says why the clients of a PostgreSQL cluster cannot rely on it yet. It is empty
-// if every primary holds its leader key and has the VIP.
-func PostgresProblem(v view.View) string {
-	founded := foundingTime(v)
-	for _, p := range PatroniClusters(v) {
-		if err := checkLeaderKey(p); err != nil && len(p.Reports) > 0 {
-			if len(vipManagerHosts(v, p)) > 0 {
-				return err.Error() + "; when that is repaired, run: reloadConfig -vips"
-			}
-			return err.Error()
-		}
-		if err := checkLeaderVIPManager(v, p); err != nil {
-			return err.Error()
-		}
-		for _, h := range p.Hosts {
-			hv := view.HostOrZero(v, h)
-			if unit := plan.VIPManagerClient(hv).Unit; hv.Facts.Units[unit].Active == "failed" && hasOwnVIP(v, h) {
-				return fmt.Sprintf("vip-manager on %s has failed, so the VIP does not follow a switchover; "+
-					"correct the error in its log, and run there: systemctl restart %s", h, unit)
-			}
-		}
-		for _, h := range vipManagerHosts(v, p) {
-			if p := vipManagerRejection(v, h); p != nil {
-				return fmt.Sprintf("%s is rejected (%s), so the VIP does not follow a switchover; %s, and then run: reloadConfig -vips",
-					p.Client(), p.Reason, rejectionRemedy)
-			}
-			if err := vipFollowsLeader(v, h, p.Name, founded); err != nil {
-				return err.Error() + "; to repair it: reloadConfig -vips"
-			}
-		}
-	}
-	return ""
-}
-
 // hasOwnVIP reports whether the vip-manager on a host is set up for a real VIP and this etcd.
 func hasOwnVIP(v view.View, h string) bool {
 	ip, _ := vipConfig(v, h)
@@ -203,7 +177,7 @@ func usesNewCluster(cluster string, id uint64) plan.Condition {
 			return fmt.Errorf("cluster %s does not answer yet", view.ID(id))
 		}
 		p := observe.PostgresState(v, cluster)
-		if err := checkLeaderKey(p); err != nil {
+		if err := checkPrimaryServes(v, p); err != nil {
 			return err
 		}
 		seen := p.Reports[p.Leader].LastSeen

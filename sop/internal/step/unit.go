@@ -71,14 +71,6 @@ func UnitHasOwnIdentity(v view.View, a plan.Install) []plan.Safeguard {
 	return []plan.Safeguard{s}
 }
 
-// CanSwitchGateway reports whether a member serves the HTTP gateway with the configuration of an
-// Install, and does not with that of plan.WithoutGateway. It assumes so if only root can tell.
-func CanSwitchGateway(v view.View, a plan.Install) bool {
-	on, onErr := plannedSettings(v, a.Host, plan.ConfigToInstall(v, a))
-	off, offErr := plannedSettings(v, a.Host, plan.ConfigToInstall(v, plan.WithoutGateway(a)))
-	return plan.IsHiddenError(onErr) || offErr == nil && on.Values[plan.GatewaySetting] != "false" && off.Values[plan.GatewaySetting] == "false"
-}
-
 // ReloadEditedUnit returns the step that makes systemd read a configuration that is in a unit.
 func ReloadEditedUnit(v view.View, h string) []plan.Step {
 	if hv, inspected := v.Host(h); view.LayoutOn(v, h).Form != config.Flags || !inspected || !hv.Reachable() {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/copies"
-	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
@@ -72,8 +71,7 @@ type AdminView struct {
 	// Clients records this admin host's changes to Patroni and vip-manager.
 	Clients     ClientRecord
 	clientHosts []ClientHost
-	// patroniStates are what the restore in Restoring writes to its copy of the snapshot.
-	patroniStates []datadir.PatroniState
+	seed        *Seed // see LastSeed
 	// onlyPatroni names what shows that the cluster has only Patroni's keys; empty if nothing does.
 	onlyPatroni string
 	// User is set if there are credentials for a cluster with authentication enabled.
@@ -135,6 +133,8 @@ type Saved struct {
 	// Leaders maps the snapshot's leader keys, such as Patroni's, to the leaders' names. It is
 	// read from the file, so it does not depend on which tool saved the snapshot.
 	Leaders map[string]string `json:"-"`
+
+	patroni map[string]string // see PatroniKeys
 }
 
 // Restoring is the record of a restore in progress. A rerun needs it, because the hosts

@@ -7,7 +7,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/copies"
-	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/etcdclient"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/pki"
@@ -300,12 +299,6 @@ func SetActiveRun(a *AdminView, to string) { a.activeRun = to }
 
 // SetRecordedClientHosts sets AdminView.clientHosts.
 func SetRecordedClientHosts(a *AdminView, to []ClientHost) { a.clientHosts = to }
-
-// RestoredPatroniStates returns AdminView.patroniStates.
-func RestoredPatroniStates(a AdminView) []datadir.PatroniState { return a.patroniStates }
-
-// SetRestoredPatroniStates sets AdminView.patroniStates.
-func SetRestoredPatroniStates(a *AdminView, to []datadir.PatroniState) { a.patroniStates = to }
 
 // OnlyPatroniEvidence returns AdminView.onlyPatroni.
 func OnlyPatroniEvidence(a AdminView) string { return a.onlyPatroni }

@@ -70,8 +70,8 @@ type View struct {
 	examined  bool        // by diagnose.Examine, so the facts about links are current
 	rulesOff  DataRuleSet
 
-	clientProbes []ClientProbe        // see ProbeClients
-	leaderKeys   map[string]LeaderKey // see LeaderKeys
+	clientProbes []ClientProbe // see ProbeClients
+	recovery     recoveryState
 }
 
 // Spec returns a host's inventory entry, or the entry that it would have if it were added to

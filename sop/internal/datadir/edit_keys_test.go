@@ -57,42 +57,48 @@ func readEdited(t *testing.T, file string, keys ...string) (b Backend, live map[
 	return b, live, leased
 }
 
-func TestWritePatroniStates(t *testing.T) {
+func TestEditKeys(t *testing.T) {
 	const prefix = "/service/pg/"
-	keys := [][2]string{{prefix + "sync", "{}"}, {prefix + "failsafe", "{}"}, {prefix + "initialize", "1"}, {prefix + "config", `{"ttl":60}`}, {"/service/other/sync", "{}"}}
-	names := []string{leaderKey}
-	for _, kv := range keys {
-		names = append(names, kv[0])
+	keys := [][2]string{{prefix + "sync", "{}"}, {prefix + "initialize", "1"}, {"/service/other/sync", "{}"}}
+	edits := []KeyEdit{
+		{Key: leaderKey, Value: "pg-3", TTL: 30},
+		{Key: prefix + "initialize", Value: "2"},
+		{Key: prefix + "sync", Delete: true},
+		{Key: prefix + "failover", Delete: true},
 	}
+	names := []string{leaderKey, prefix + "sync"}
 	for _, database := range []string{"3.5/leases", "3.6/compacted", "3.7/restored"} {
 		t.Run(database, func(t *testing.T) {
-			edited := func(s PatroniState) (Backend, map[string]*mvccpb.KeyValue, map[string]bool) {
+			edited := func() (Backend, map[string]*mvccpb.KeyValue, map[string]bool) {
 				file := snapshotWith(t, database, keys...)
-				require.NoError(t, WritePatroniStates(file, []PatroniState{s}))
+				require.NoError(t, EditKeys(file, edits))
 				return readEdited(t, file, names...)
 			}
 			before, was, _ := readEdited(t, snapshotWith(t, database, keys...), names...)
-			state := PatroniState{Prefix: prefix, Leader: "pg-3", SystemID: "2", Paused: new(true)}
-			b, live, leased := edited(state)
+			b, live, leased := edited()
 			require.Equal(t, "pg-3", b.Leaders[leaderKey])
 			require.True(t, leased[leaderKey], "the key expires if that instance is gone")
 			require.NotEqual(t, was[leaderKey].Lease, live[leaderKey].Lease)
 			require.Nil(t, live[prefix+"sync"])
-			require.Equal(t, "2", string(live[prefix+"initialize"].Value))
-			require.JSONEq(t, `{"ttl":60,"pause":true}`, string(live[prefix+"config"].Value))
+			require.Equal(t, "2", b.Patroni[prefix+"initialize"])
 			require.Equal(t, before.Keys-1, b.Keys)
 			require.Equal(t, before.Revision+1, b.Revision)
 			require.False(t, b.Contradicts(before))
 
-			again, _, _ := edited(state)
+			again, _, _ := edited()
 			require.Equal(t, b.sums, again.sums, "every copy has the same revisions")
-
-			b, live, _ = edited(PatroniState{Prefix: prefix})
-			require.Empty(t, b.Leaders)
-			require.Nil(t, live[prefix+"failsafe"])
-			require.Equal(t, before.Keys-3, b.Keys)
 		})
 	}
+}
+
+func TestEmptySnapshot(t *testing.T) {
+	file := tempDatabase(t, []byte("what a killed run has left"))
+	require.NoError(t, WriteEmptySnapshot(file, EmptyCluster{Storage: "3.6.0", Voters: []uint64{1}}))
+	require.NoError(t, EditKeys(file, []KeyEdit{{Key: "/pg/a/config", Value: "{}"}}))
+	b, _, _ := readEdited(t, file)
+	require.Equal(t, map[string]string{"/pg/a/config": "{}"}, b.Patroni)
+	require.Equal(t, "3.6.0", b.Storage)
+	require.EqualValues(t, 2, b.Revision)
 }
 
 func TestHasOnlyKeys(t *testing.T) {

@@ -1,0 +1,52 @@
+package engine
+
+import (
+	"context"
+	"errors"
+
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// A PostgresError ends a run whose work on etcd is done, while a PostgreSQL cluster that it acted on
+// has no primary, is locked out, or was left paused.
+type PostgresError struct{ Cause error }
+
+func (e PostgresError) Error() string { return e.Cause.Error() }
+func (e PostgresError) Unwrap() error { return e.Cause }
+
+// checkPostgres gives the verdict on the PostgreSQL clusters that a run has acted on. After a change,
+// Patroni first gets the time that it needs to return by itself.
+func (r *Runner) checkPostgres(ctx context.Context, p plan.Procedure, pl plan.Plan, v view.View) (view.View, error) {
+	isSafe := func(v view.View) error {
+		for _, problem := range step.PostgresProblemsOf(p, pl, v) {
+			return errors.New(problem.Text)
+		}
+		return nil
+	}
+	if isSafe(v) == nil {
+		return v, nil
+	}
+	if left := step.PatroniReturnTime - r.Site.Now().Sub(r.actedAt); r.hasChanged() && left > 0 {
+		rec := observe.Record{Procedure: p.String(), Title: "check PostgreSQL"}
+		scope := plan.ScopeOf(p, view.ProbeVIPManagers(view.Scope{Also: plan.PostgresHosts(v)}))
+		onlyTimeHelps := func(v view.View) error {
+			for _, problem := range step.PostgresProblemsOf(p, pl, v) {
+				if problem.MayPass {
+					return errors.New(problem.Text)
+				}
+			}
+			return nil
+		}
+		var err error
+		if v, err = r.waitUntil(ctx, rec, onlyTimeHelps, left, scope, v); ctx.Err() != nil {
+			return v, err
+		}
+	}
+	if err := isSafe(v); err != nil {
+		return v, PostgresError{err}
+	}
+	return v, nil
+}

@@ -1,0 +1,192 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"go.etcd.io/etcd/api/v3/authpb"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdrill/etcdrill/sop/internal/datadir"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/probe"
+	"github.com/etcdrill/etcdrill/sop/internal/recovery"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+func recordSeed(s *observe.Site, a plan.RecordSeed, v view.View) error {
+	seed := recovery.NewSeed(v, a.Snapshot)
+	seed.Token, seed.Stamp = a.Token, a.Stamp
+	if a.Snapshot.SHA256 == "" {
+		seed.Empty = emptyCluster(v, a.Token)
+	}
+	if a.RaisesRaftIndex {
+		// No log grows by an entry each microsecond, so this is above every earlier index, even a raised one.
+		seed.RaftIndex = uint64(s.Now().UnixMicro())
+	}
+	return observe.WriteSeed(s, seed)
+}
+
+func emptyCluster(v view.View, token string) *datadir.EmptyCluster {
+	var empty datadir.EmptyCluster
+	for _, h := range v.Wanted.Hosts {
+		empty.Voters = append(empty.Voters, view.ExpectedMemberID(v.PeerURL(h.Name), token))
+	}
+	slices.Sort(empty.Voters)
+	var releases []view.Release
+	for _, h := range guard.ReachableHostNames(v) {
+		if r, err := view.ParseRelease(view.HostOrZero(v, h).Facts.Etcd.Version); err == nil {
+			releases = append(releases, r)
+		}
+	}
+	if len(releases) == 0 {
+		return &empty
+	}
+	oldest := slices.MinFunc(releases, view.Release.Compare)
+	if !view.IsOlderThan36(oldest.String()) {
+		empty.Storage = oldest.MinorVersion() + ".0"
+	}
+	return &empty
+}
+
+func recordedSeed(v view.View, token string) (*view.Seed, error) {
+	seed := view.SeedOf(v, token)
+	if token != "" && seed == nil {
+		return nil, errors.New("the keys of the new cluster are not recorded on this admin host")
+	}
+	return seed, nil
+}
+
+func sendSeededSnapshot(ctx context.Context, s *observe.Site, a plan.SendSeededSnapshot, v view.View) error {
+	seed, err := recordedSeed(v, a.Token)
+	if err != nil {
+		return err
+	}
+	put, err := s.WithPlainSnapshot(ctx, a.Snapshot, seed)
+	if err != nil {
+		return err
+	}
+	return ApplyOnHost(ctx, s, a.Host, put, v)
+}
+
+var errNotPaused = errors.New("the scope is no longer paused")
+
+func startPostgres(ctx context.Context, s *observe.Site, a plan.StartPostgres, v view.View) (string, error) {
+	scope, _ := recovery.PausedScope(v, a.Prefix)
+	instance, found := scope.Instance(a.Host, a.File)
+	if !found {
+		return "", errNotPaused
+	}
+	h, err := s.HostConn(v.Spec(a.Host))
+	if err != nil {
+		return "", err
+	}
+	rest := instance.Config.REST
+	return instance.Describe(), probe.Post(ctx, h, probe.Request{
+		URL:      view.InstanceURL(v, view.HostOrZero(v, a.Host), instance.Config, "restart"),
+		User:     rest.User,
+		Password: rest.Password,
+		Cert:     rest.Cert,
+		Key:      rest.Key,
+	})
+}
+
+func electPrimary(ctx context.Context, s *observe.Site, a plan.ElectPrimary, v view.View) (string, error) {
+	scope, paused := recovery.PausedScope(v, a.Prefix)
+	if !paused {
+		return "", errNotPaused
+	}
+	answer := "chose " + scope.Primary.Name + " from " + strings.Join(scope.Describe(), "; ")
+	return answer, editPausedScope(ctx, s, v, scope, scope.ElectionEdits())
+}
+
+func resumePatroni(ctx context.Context, s *observe.Site, a plan.ResumePatroni, v view.View) (answer string, err error) {
+	scope, paused := recovery.PausedScope(v, a.Prefix)
+	if !paused {
+		return "", errNotPaused
+	}
+	config, keptSlots := scope.ResumedConfig()
+	if len(keptSlots) > 0 {
+		answer = "added to ignore_slots, so that Patroni does not drop them: " + strings.Join(keptSlots, ", ")
+	}
+	edits := []datadir.KeyEdit{
+		{Key: a.Prefix + "config", Value: config},
+		{Key: a.Prefix + "failover", Delete: true},
+		{Key: view.PauseKeys + a.Prefix, Delete: true},
+	}
+	var stillLeads []clientv3.Cmp
+	if !scope.IsStandbyCluster() {
+		stillLeads = append(stillLeads, clientv3.Compare(clientv3.Value(a.Prefix+"leader"), "=", scope.Primary.Name))
+	}
+	return answer, editPausedScope(ctx, s, v, scope, edits, stillLeads...)
+}
+
+// editPausedScope changes keys in one transaction, unless the configuration has changed since it was read.
+func editPausedScope(ctx context.Context, s *observe.Site, v view.View, scope recovery.Paused, edits []datadir.KeyEdit, conditions ...clientv3.Cmp) error {
+	voter, err := s.VoterFor(ctx, v, 0)
+	if err != nil {
+		return err
+	}
+	var ops []clientv3.Op
+	for _, e := range edits {
+		if e.Delete {
+			ops = append(ops, clientv3.OpDelete(e.Key))
+		} else {
+			ops = append(ops, clientv3.OpPut(e.Key, e.Value))
+		}
+	}
+	sameConfig := clientv3.Compare(clientv3.ModRevision(scope.Prefix+"config"), "=", scope.ConfigRevision)
+	reply, err := voter.KV().Txn(ctx).If(append(conditions, sameConfig)...).Then(ops...).Commit()
+	if err == nil && !reply.Succeeded {
+		return fmt.Errorf("%s: %w", scope.Name(), plan.ErrKeysChanged)
+	}
+	return err
+}
+
+// addClientUser can be repeated: it leaves what already exists.
+func addClientUser(ctx context.Context, s *observe.Site, a plan.AddClientUser, v view.View) error {
+	logins := slices.DeleteFunc(observe.ClientLogins(v), func(c observe.ClientCredentials) bool { return c.User != a.User })
+	if len(logins) == 0 {
+		return fmt.Errorf("no client logs in as %s any more", a.User)
+	}
+	// Readers come first: a later grant for the same keys replaces an earlier one, and Patroni's password counts.
+	slices.SortStableFunc(logins, func(a, b observe.ClientCredentials) int {
+		return int(permissionOf(a).PermType) - int(permissionOf(b).PermType)
+	})
+	voter, err := s.VoterFor(ctx, v, 0)
+	if err != nil {
+		return err
+	}
+	auth := voter.Auth()
+	_, err = auth.RoleAdd(ctx, &pb.AuthRoleAddRequest{Name: a.User})
+	if err != nil && !plan.IsEtcdError(err, rpctypes.ErrRoleAlreadyExist) {
+		return rpctypes.Error(err)
+	}
+	for _, login := range logins {
+		grant := &pb.AuthRoleGrantPermissionRequest{Name: a.User, Perm: permissionOf(login)}
+		if _, err := auth.RoleGrantPermission(ctx, grant); err != nil {
+			return rpctypes.Error(err)
+		}
+	}
+	password := logins[len(logins)-1].Password
+	_, err = auth.UserAdd(ctx, &pb.AuthUserAddRequest{Name: a.User, Password: password, Options: &authpb.UserAddOptions{}})
+	if err != nil && !plan.IsEtcdError(err, rpctypes.ErrUserAlreadyExist) {
+		return rpctypes.Error(err)
+	}
+	_, err = auth.UserGrantRole(ctx, &pb.AuthUserGrantRoleRequest{User: a.User, Role: a.User})
+	return rpctypes.Error(err)
+}
+
+func permissionOf(c observe.ClientCredentials) *authpb.Permission {
+	if !c.Writes {
+		return &authpb.Permission{PermType: authpb.READ, Key: []byte(c.Prefix)}
+	}
+	return &authpb.Permission{PermType: authpb.READWRITE, Key: []byte(c.Prefix), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(c.Prefix))}
+}

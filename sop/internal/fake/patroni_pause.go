@@ -1,0 +1,150 @@
+package fake
+
+import (
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"hash/crc32"
+	"path"
+	"slices"
+	"strings"
+
+	"go.etcd.io/bbolt"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/pgdata"
+	"github.com/etcdrill/etcdrill/sop/internal/probe"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// These are the parts of the fake Patroni that a recovery uses: its data directory, and its pause.
+
+const (
+	pgDataDir = "/pg/data"
+	systemID  = 7000000000000000001
+)
+
+// runLoop is one iteration of a Patroni that reaches a cluster.
+func (m *Machine) runLoop(c *Cluster) {
+	p := m.Patroni
+	var config struct{ Pause json.RawMessage }
+	if kv := c.Keys[p.Pg.key("config")]; kv != nil {
+		p.Config = string(kv.Value)
+		_ = json.Unmarshal(kv.Value, &config)
+	}
+	if p.Paused = config.Pause != nil; p.Paused {
+		m.runPausedLoop(c)
+		return
+	}
+	p.Down = false
+	p.Pg.readLeaderKey(m.W, c)
+}
+
+func (pg *Postgres) key(name string) string { return "/pg/" + pg.Name + "/" + name }
+
+// runPausedLoop starts nothing, and promotes only the instance that the key "failover" names.
+func (m *Machine) runPausedLoop(c *Cluster) {
+	p, pg := m.Patroni, m.Patroni.Pg
+	leader := string(c.Keys[pg.key("leader")].GetValue())
+	var failover struct{ Member string }
+	_ = json.Unmarshal(c.Keys[pg.key("failover")].GetValue(), &failover)
+	if failover.Member == p.name && leader == "" && !p.Down && !pg.Stuck {
+		pg.Leader = m.Name
+		delete(c.Keys, pg.key("failover"))
+	}
+	switch isPrimary := pg.Leader == m.Name; {
+	case isPrimary && leader == "":
+		c.Keys[pg.key("leader")] = &mvccpb.KeyValue{Key: []byte(pg.key("leader")), Value: []byte(p.name)}
+	case !isPrimary && leader == p.name:
+		delete(c.Keys, pg.key("leader"))
+	}
+}
+
+// CutPower stops PostgreSQL on every host of a cluster. The Patronis start again, and wait for etcd.
+func (g *Rig) CutPower(pg *Postgres) {
+	for _, m := range g.World.Machines {
+		if p := m.Patroni; p != nil && p.Pg == pg {
+			p.Down, p.wasPrimary, p.starting = true, pg.Leader == m.Name, true
+		}
+	}
+	pg.Leader = ""
+}
+
+// Post implements probe.PostSimulator for Patroni's /restart.
+func (h *Host) Post(ctx context.Context, r probe.Request) error {
+	if err := h.enter(ctx); err != nil {
+		return err
+	}
+	defer h.m.W.Mu.Unlock()
+	p := h.m.Patroni
+	switch {
+	case p == nil || !p.On || p.starting || path.Base(r.URL) != "restart":
+		return errors.New("connection refused")
+	case r.Password != "Patroni.API":
+		return errors.New("status 401")
+	case !p.Down:
+		return errors.New("the fake's own rule: a running PostgreSQL was restarted")
+	}
+	if p.Down = false; p.wasPrimary {
+		p.Pg.Leader = h.m.Name
+	}
+	return nil
+}
+
+// lookAtPostgresData answers the questions about the data directory.
+func (m *Machine) lookAtPostgresData(q host.Question, f *host.Facts) {
+	p := m.Patroni
+	if p == nil || !slices.Contains(q.Files, path.Join(pgDataDir, pgdata.ControlFile)) {
+		return
+	}
+	isPrimary := p.Pg.Leader == m.Name || p.Down && p.wasPrimary
+	files := map[string][]byte{
+		pgdata.ControlFile: controlFile(isPrimary, p.Pg.Timeline-p.Behind),
+		pgdata.ConfigFile:  []byte(p.Config),
+	}
+	if !isPrimary {
+		files["standby.signal"] = nil
+	}
+	for name, content := range files {
+		f.Files[path.Join(pgDataDir, name)] = host.File{Exists: true, Content: content, Changed: p.ConfigSaved}
+	}
+}
+
+func controlFile(isPrimary bool, timeline int) []byte {
+	const inArchiveRecovery, inProduction, end = 5, 6, 288
+	file := make([]byte, end)
+	binary.LittleEndian.PutUint64(file, systemID)
+	binary.LittleEndian.PutUint32(file[8:], 1700)
+	if file[16] = inArchiveRecovery; isPrimary {
+		file[16] = inProduction
+	}
+	binary.LittleEndian.PutUint64(file[32:], 1000)
+	binary.LittleEndian.PutUint32(file[48:], uint32(timeline))
+	return binary.LittleEndian.AppendUint32(file, crc32.Checksum(file, crc32.MakeTable(crc32.Castagnoli)))
+}
+
+// patroniKeysIn returns the keys of Patroni and of a recovery that a snapshot has.
+func patroniKeysIn(snapshot string) (map[string]string, error) {
+	db, err := bbolt.Open(snapshot, 0o600, &bbolt.Options{ReadOnly: true})
+	if err != nil {
+		return nil, err
+	}
+	defer db.Close()
+	keys := map[string]string{}
+	return keys, db.View(func(tx *bbolt.Tx) error {
+		return tx.Bucket([]byte("key")).ForEach(func(revision, value []byte) error {
+			var kv mvccpb.KeyValue
+			_ = proto.Unmarshal(value, &kv) // a record without a key is left out
+			key := string(kv.Key)
+			if strings.HasSuffix(string(revision), "t") && len(revision) > 17 {
+				delete(keys, key)
+			} else if strings.HasPrefix(key, "/pg/") || strings.HasPrefix(key, view.PauseKeys) {
+				keys[key] = string(kv.Value)
+			}
+			return nil
+		})
+	})
+}

@@ -1,0 +1,104 @@
+package observe
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
+	"github.com/etcdrill/etcdrill/sop/internal/pgdata"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+func (s *Site) seedPath() string { return filepath.Join(s.State, "seed."+s.Group+".json") }
+
+// readSeed returns the last recorded seed, or nil if there is none.
+func (s *Site) readSeed() *view.Seed {
+	var seed view.Seed
+	text, err := os.ReadFile(s.seedPath())
+	if err != nil || json.Unmarshal(text, &seed) != nil {
+		return nil
+	}
+	return &seed
+}
+
+// WriteSeed replaces the recorded seed.
+func WriteSeed(s *Site, seed view.Seed) error {
+	if err := writeRecord(s, s.seedPath(), seed); err != nil {
+		return fmt.Errorf("record the keys of the new cluster: %w", err)
+	}
+	return nil
+}
+
+// ReadPostgresData makes all later observations include the data directories of PostgreSQL, and the
+// scopes that a recovery has paused.
+func ReadPostgresData(s *Site, reads bool) { s.readsPostgresData = reads }
+
+// askPostgresData adds the data directories of the instances on a host to a question.
+func askPostgresData(q *host.Question, h view.HostView) {
+	for _, i := range view.PatroniInstances(h) {
+		if i.DataDir != "" {
+			member.Extend(q, pgdata.Question(i.DataDir))
+		}
+	}
+}
+
+// AddPausedScopes returns v with the scopes that a recovery has paused, if they can be read.
+func AddPausedScopes(ctx context.Context, s *Site, v view.View) view.View {
+	if !v.Linear {
+		return v
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.Deadlines[plan.Calling])
+	defer cancel()
+	voter, err := s.VoterFor(ctx, v, 0)
+	if err != nil {
+		return v
+	}
+	records, err := voter.KV().Get(ctx, view.PauseKeys+"/", clientv3.WithPrefix())
+	if err != nil {
+		return v
+	}
+	scopes := make([]view.PausedScope, len(records.Kvs))
+	for n, record := range records.Kvs {
+		scope := &scopes[n]
+		if err := json.Unmarshal(record.Value, &scope.Pause); err != nil {
+			scope.Pause = view.Pause{ConfigDoubt: "the record of the pause cannot be read"}
+		}
+		scope.Prefix = strings.TrimPrefix(string(record.Key), view.PauseKeys)
+		if readScopeKeys(ctx, voter, scope) != nil {
+			return v
+		}
+	}
+	return view.WithPausedScopes(v, scopes)
+}
+
+func readScopeKeys(ctx context.Context, voter Etcd, scope *view.PausedScope) error {
+	keys, err := voter.KV().Get(ctx, scope.Prefix, clientv3.WithPrefix())
+	if err != nil {
+		return err
+	}
+	scope.Keys = map[string]string{}
+	for _, kv := range keys.Kvs {
+		name := strings.TrimPrefix(string(kv.Key), scope.Prefix)
+		scope.Keys[name] = string(kv.Value)
+		if name == "config" {
+			scope.ConfigRevision = kv.ModRevision
+		}
+	}
+	return nil
+}
+
+// withPausedScopes is AddPausedScopes for the observations of a recovery that include hosts of PostgreSQL.
+func (s *Site) withPausedScopes(ctx context.Context, v view.View) view.View {
+	if !s.readsPostgresData || len(v.Wanted.Postgres) == 0 && view.LastSeed(v.Admin) == nil {
+		return v
+	}
+	return AddPausedScopes(ctx, s, v)
+}

@@ -1,0 +1,61 @@
+package pgdata
+
+import (
+	"os"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+)
+
+// The control files were written by PostgreSQL, and the expected values are those of pg_controldata.
+func readControl(t *testing.T, name string) []byte {
+	file, err := os.ReadFile("testdata/" + name + ".control")
+	require.NoError(t, err)
+	return file
+}
+
+func TestParseControl(t *testing.T) {
+	for name, want := range map[string]Control{
+		"15-standby":  {SystemID: "7724891635177134024", InRecovery: true, Timeline: 1, Checkpoint: 0x1500718},
+		"15-promoted": {SystemID: "7724891635177134024", Timeline: 2, Checkpoint: 0x15007F8},
+	} {
+		file := readControl(t, name)
+		got, err := ParseControl(file)
+		require.NoError(t, err)
+		require.Equal(t, want, got, name)
+
+		file[48]++
+		_, err = ParseControl(file)
+		require.Error(t, err)
+		_, err = ParseControl(file[:40])
+		require.Error(t, err)
+	}
+}
+
+func TestRead(t *testing.T) {
+	read := func(names ...string) (Dir, error) {
+		facts := host.Facts{
+			Files: map[string]host.File{"/d/global/pg_control": {Exists: true, Content: readControl(t, "15-promoted")}},
+			Globs: map[string][]string{"/d/pg_wal/*.history": {"/d/pg_wal/0000001A.history"}},
+		}
+		for _, name := range names {
+			facts.Files["/d/"+name] = host.File{Exists: true}
+		}
+		return Read(facts, "/d")
+	}
+	d, err := read(standbySignal, backupLabel)
+	require.NoError(t, err)
+	require.True(t, d.HasData && d.StartsAsStandby)
+	require.Equal(t, 26, d.NewestHistory)
+
+	d, err = read(backupLabel)
+	require.NoError(t, err)
+	require.False(t, d.HasData, "a base backup has the control file of a primary")
+
+	_, err = read(recoverySignal)
+	require.ErrorContains(t, err, "point-in-time")
+	_, err = Read(host.Facts{}, "/d")
+	require.ErrorIs(t, err, ErrNotRead)
+}

@@ -1,0 +1,59 @@
+package procedure
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/recovery"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// A restore and a rebuild bring PostgreSQL back in the same way: see package recovery.
+
+// addPostgresStage ends a plan with the steps for PostgreSQL, if there are any. A cluster whose steps
+// fail does not hold up the others.
+func addPostgresStage(pl *plan.Plan, resume []plan.Step, reconnect step.EndpointUpdate, more ...plan.Step) {
+	steps := slices.Concat(resume, reconnect.Steps(), more)
+	if len(steps) == 0 {
+		return
+	}
+	pl.Stages = append(pl.Stages, plan.Stage{Title: "reconnect PostgreSQL", Steps: plan.Independently(steps)})
+	pl.Warnings = append(pl.Warnings, reconnect.Warnings()...)
+}
+
+// announcePause says in a plan, and in its consent, which scopes the new cluster pauses.
+func announcePause(pl *plan.Plan, v view.View, d memberData) {
+	var names []string
+	for _, s := range recovery.Scopes(v, d.snapshot) {
+		names = append(names, s.Name())
+	}
+	if len(names) == 0 || !d.isSeeded || v.ClusterID() == view.ExpectedClusterID(v, d.record.Token) {
+		return
+	}
+	line := "Patroni of " + strings.Join(names, ", ") + " comes back paused, with its present configuration. " +
+		"It is resumed once the instance with the newest data is the primary, unless it was paused before"
+	pl.Warnings = append(pl.Warnings, line)
+	if pl.Consent != nil {
+		pl.Consent.Shown = append(pl.Consent.Shown, line)
+	}
+	if d.snapshot.Auth && !d.raisesRaftIndex {
+		plan.WarnOfFollowUp(pl, "restart each Patroni that does not reach the new cluster: its token of the old one makes its requests hang")
+	}
+}
+
+// warnOfStoppedPatronis names the Patronis that somebody may have stopped for the recovery.
+func warnOfStoppedPatronis(pl *plan.Plan, v view.View) {
+	for _, name := range plan.PostgresHosts(v) {
+		h := view.HostOrZero(v, name)
+		c := view.PatroniClient(h)
+		isStopped := h.Facts.Units[c.Unit].Load == "loaded" && !observe.RunsClient(h, c)
+		if isStopped && observe.UsesCluster(v, plan.EndpointChange{}.RefreshFor(name, c)) {
+			plan.WarnOfFollowUp(pl, fmt.Sprintf("Patroni is stopped on %s, and is started only if its instance may have the newest data; "+
+				"to start it afterwards: systemctl start %s", name, c.Unit))
+		}
+	}
+}

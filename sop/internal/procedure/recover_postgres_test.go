@@ -1,0 +1,175 @@
+package procedure_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
+	"github.com/etcdrill/etcdrill/sop/internal/engine"
+	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/output"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+)
+
+// inBothRecoveries runs a test with a restore and with a rebuild. The snapshot names the first
+// instance, and the second was the last primary.
+func inBothRecoveries(t *testing.T, test func(g *fake.Rig, pg *fake.Postgres, command func() plan.Procedure)) {
+	for _, name := range []string{"restore", "rebuild"} {
+		t.Run(name, func(t *testing.T) {
+			fake.InFakeTime(t, 3, func(g *fake.Rig) {
+				pg := loseEtcdAfterSwitchover(g)
+				time.Sleep(time.Minute)
+				began := time.Now()
+				test(g, pg, func() plan.Procedure {
+					if name == "restore" {
+						return g.Restore(began)
+					}
+					p := rebuild(g)
+					p.Since = began
+					return p
+				})
+			})
+		})
+	}
+}
+
+func patroniConfig(g *fake.Rig) string { return string(g.Etcd().Keys["/pg/pg-test/config"].GetValue()) }
+
+func requireResumed(g *fake.Rig) {
+	g.T.Helper()
+	require.NotEmpty(g.T, patroniConfig(g))
+	require.NotContains(g.T, patroniConfig(g), "pause")
+}
+
+func TestRecoveryKeepsTheNewestData(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	old, last := fake.PgHosts[0], fake.PgHosts[1]
+	for name, since := range map[string]func(g *fake.Rig, pg *fake.Postgres){
+		"the primary runs":        func(*fake.Rig, *fake.Postgres) {},
+		"the primary was demoted": (*fake.Rig).Demote,
+		"a power cut":             (*fake.Rig).CutPower,
+		"a demotion, and a power cut": func(g *fake.Rig, pg *fake.Postgres) {
+			g.Demote(pg)
+			g.CutPower(pg)
+			g.World.Machines[old].Patroni.Lacks = 10
+		},
+		"a power cut, after which the primary's Patroni stays stopped": func(g *fake.Rig, pg *fake.Postgres) {
+			g.CutPower(pg)
+			g.World.Machines[last].Patroni.On = false
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBothRecoveries(t, func(g *fake.Rig, pg *fake.Postgres, command func() plan.Procedure) {
+				g.World.Machines[last].Patroni.Config = `{"slots":{"cdc":{}}}`
+				g.World.Machines[last].Patroni.ConfigSaved = time.Now()
+				since(g, pg)
+				p := command()
+				res := g.Must(p)
+				require.Contains(t, strings.Join(res.Plan.Consent.Shown, "\n"), "Patroni of pg-test comes back paused")
+				require.Contains(t, endingOf(p, res), "Safe to walk away")
+				require.Equal(t, last, pg.Leader)
+				require.JSONEq(t, `{"slots":{"cdc":{}}}`, patroniConfig(g))
+				require.True(t, g.Must(command()).Plan.Empty())
+			})
+		})
+	}
+}
+
+// mustStayPaused runs a command, and requires that it ends with 1 and that status says why.
+func mustStayPaused(g *fake.Rig, p plan.Procedure, why string) {
+	g.T.Helper()
+	op := g.Operator()
+	res, err := op.Do(p)
+	require.Equal(g.T, output.ExitFailed, output.ExitStatus(err, res.Changed), op.Transcript())
+	ending := strings.Join(strings.Fields(output.Ending{Procedure: p, Result: res, Err: err}.Text()), " ")
+	require.Regexp(g.T, why+".*NOT safe to walk away: etcd is running, but PostgreSQL cluster pg-test is left paused", ending)
+	require.Contains(g.T, patroniConfig(g), "pause")
+	for _, d := range diagnose.Diagnose(g.Examine(), advice.Caller{Embedded: true}) {
+		if d.ID == "postgres-left-paused" {
+			require.Regexp(g.T, why, d.Message)
+			return
+		}
+	}
+	require.Fail(g.T, "status does not report the pause")
+}
+
+func TestRecoveryWithASilentHost(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	last := fake.PgHosts[1]
+	silence := func(g *fake.Rig, pg *fake.Postgres, command func() plan.Procedure) {
+		g.Demote(pg)
+		g.World.Machines[fake.PgHosts[0]].Patroni.Lacks = 10
+		g.World.Machines[last].On = false
+		for range 2 {
+			mustStayPaused(g, command(), last+" cannot be read")
+			require.Empty(t, pg.Leader)
+		}
+	}
+	t.Run("that returns", func(t *testing.T) {
+		inBothRecoveries(t, func(g *fake.Rig, pg *fake.Postgres, command func() plan.Procedure) {
+			silence(g, pg, command)
+			g.World.Machines[last].On = true
+			g.Waive = []string{"postgres-leader:" + last} // it never chooses the primary
+			g.Must(command())
+			require.Equal(t, last, pg.Leader)
+			requireResumed(g)
+		})
+	})
+	t.Run("that is given up", func(t *testing.T) {
+		inBothRecoveries(t, func(g *fake.Rig, pg *fake.Postgres, command func() plan.Procedure) {
+			silence(g, pg, command)
+			g.Waive = []string{"postgres-leader:" + last}
+			g.Must(command())
+			require.Equal(t, fake.PgHosts[0], pg.Leader)
+			requireResumed(g)
+		})
+	})
+}
+
+func TestRecoveryDistrustsAPrimaryOnAnOldTimeline(t *testing.T) {
+	testenv.Slow(t)
+	inBothRecoveries(t, func(g *fake.Rig, pg *fake.Postgres, command func() plan.Procedure) {
+		pg.Timeline, g.World.Machines[pg.Leader].Patroni.Behind = 2, 1
+		g.Waive = []string{"postgres-leader"}
+		mustStayPaused(g, command(), "is on a later timeline")
+		require.NotContains(t, string(g.Etcd().Keys["/pg/pg-test/leader"].GetValue()), "pg-test")
+	})
+}
+
+func TestRecoveryKeepsAnEarlierPause(t *testing.T) {
+	testenv.Slow(t)
+	inBothRecoveries(t, func(g *fake.Rig, _ *fake.Postgres, command func() plan.Procedure) {
+		for _, h := range fake.PgHosts {
+			g.World.Machines[h].Patroni.Config = `{"pause":true}`
+		}
+		g.Must(command())
+		require.JSONEq(t, `{"pause":true}`, patroniConfig(g))
+	})
+}
+
+// The leader key outlives its primary.
+func TestVerdictOnADeadPrimary(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		pg := g.WithClients(3)
+		g.World.Machines[pg.Leader].Patroni.On = false
+		g.World.Machines[pg.Leader].Patroni.Down = true
+		p := procedure.ReloadConfig{VIPs: true}
+		res, err := g.Operator().Do(p)
+		require.ErrorAs(t, err, new(engine.PostgresError))
+		require.Equal(t, output.ExitFailed, output.ExitStatus(err, res.Changed))
+		require.Regexp(t, "NOT safe to walk away.*does not answer, and no replica streams", endingOf(p, res))
+		needsAction := false
+		for _, d := range diagnose.Diagnose(g.Examine(), advice.Caller{Embedded: true}) {
+			needsAction = needsAction || d.NeedsAction()
+		}
+		require.True(t, needsAction)
+	})
+}

@@ -1,0 +1,97 @@
+package recovery
+
+import (
+	"encoding/json"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+)
+
+// pauseMark is the value of "pause" that a recovery writes. Patroni reads it as true. patronictl
+// writes true or removes the setting, so the mark lasts exactly as long as that pause does.
+const pauseMark = `"on"`
+
+// A dynamicConfig is Patroni's dynamic configuration. It is nil if there is no valid one.
+type dynamicConfig map[string]json.RawMessage
+
+func parseConfig(text []byte) (c dynamicConfig) {
+	if json.Unmarshal(text, &c) != nil {
+		return nil
+	}
+	return c
+}
+
+func (c dynamicConfig) String() string {
+	text, _ := json.Marshal(c) // its values were parsed from JSON
+	return string(text)
+}
+
+// with returns a copy with one setting changed, or removed if value is empty.
+func (c dynamicConfig) with(name, value string) dynamicConfig {
+	changed := dynamicConfig{}
+	maps.Copy(changed, c)
+	delete(changed, name)
+	if value != "" {
+		changed[name] = json.RawMessage(value)
+	}
+	return changed
+}
+
+// sameSettings reports whether two configurations differ at most in "pause".
+func (c dynamicConfig) sameSettings(other dynamicConfig) bool {
+	var a, b map[string]any // JSON of any shape
+	_ = json.Unmarshal([]byte(c.with("pause", "").String()), &a)
+	_ = json.Unmarshal([]byte(other.with("pause", "").String()), &b)
+	return reflect.DeepEqual(a, b)
+}
+
+func (c dynamicConfig) text(name string) string {
+	return strings.ToLower(strings.Trim(string(c[name]), `"`))
+}
+
+func (c dynamicConfig) isOn(name string) bool {
+	return slices.Contains([]string{"true", "on", "yes", "1"}, c.text(name))
+}
+
+func (c dynamicConfig) isPausedByRecovery() bool { return string(c["pause"]) == pauseMark }
+
+func (c dynamicConfig) isSynchronous() bool {
+	return c.isOn("synchronous_mode") || c.text("synchronous_mode") == "quorum"
+}
+
+func (c dynamicConfig) isStandbyCluster() bool {
+	source := parseConfig(c["standby_cluster"])
+	return slices.ContainsFunc([]string{"host", "port", "restore_command"}, func(name string) bool {
+		return !slices.Contains([]string{"", "null", "0"}, source.text(name))
+	})
+}
+
+// leaderTTL returns the TTL of a seeded leader key, in seconds. It is at least Patroni's default.
+func (c dynamicConfig) leaderTTL() int64 {
+	var ttl int64
+	_ = json.Unmarshal(c["ttl"], &ttl) // it is optional
+	return max(ttl, 30)
+}
+
+// keepingSlots returns a copy with which Patroni drops none of these replication slots, and the
+// slots that it had to add to ignore_slots for that.
+func (c dynamicConfig) keepingSlots(slots []string) (_ dynamicConfig, added []string) {
+	var ignored []dynamicConfig
+	_ = json.Unmarshal(c["ignore_slots"], &ignored) // it is optional
+	permanent := parseConfig(c["slots"])
+	for _, slot := range slots {
+		isIgnored := slices.ContainsFunc(ignored, func(rule dynamicConfig) bool { return rule.text("name") == slot })
+		if permanent[slot] != nil || isIgnored {
+			continue
+		}
+		name, _ := json.Marshal(slot)
+		ignored = append(ignored, dynamicConfig{"name": name})
+		added = append(added, slot)
+	}
+	if len(added) == 0 {
+		return c, nil
+	}
+	list, _ := json.Marshal(ignored) // its values were parsed from JSON
+	return c.with("ignore_slots", string(list)), added
+}

@@ -1,0 +1,271 @@
+package recovery
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/pgdata"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// A Scope is the instances that share one leader key: a PostgreSQL cluster, or a group of Citus.
+type Scope struct {
+	Prefix string // of its keys, with a final slash
+	// Instances has every instance that the inventory, a host or a key names, and every unreadable
+	// host that may have one.
+	Instances []Instance
+	keys      map[string]string // by their names without the prefix
+}
+
+// Name returns the name that Patroni has for the scope, with the group of Citus if there is one.
+func (s Scope) Name() string {
+	name := observe.ScopeOfPatroniKey(s.Prefix + "leader")
+	if group := path.Base(s.Prefix); group != name {
+		return name + "/" + group
+	}
+	return name
+}
+
+// Hosts returns the hosts that have to be observed for the scope.
+func (s Scope) Hosts(v view.View) (hosts []string) {
+	for _, i := range s.Instances {
+		if _, known := v.Host(i.Host); known && !slices.Contains(hosts, i.Host) {
+			hosts = append(hosts, i.Host)
+		}
+	}
+	return hosts
+}
+
+// Cluster returns the name under which the other steps know the scope's PostgreSQL cluster.
+func (s Scope) Cluster(v view.View) string {
+	for _, i := range s.Instances {
+		pg, listed := v.Wanted.PostgresOn(i.Host)
+		if listed && i.Config.Path == view.PatroniClient(view.HostOrZero(v, i.Host)).Path {
+			return pg.Cluster
+		}
+	}
+	return s.Name()
+}
+
+// Instance returns the instance with this host and configuration file.
+func (s Scope) Instance(host, file string) (Instance, bool) {
+	return find(s.Instances, func(i Instance) bool { return i.Host == host && i.Config.Path == file })
+}
+
+func (s Scope) config() dynamicConfig { return parseConfig([]byte(s.keys["config"])) }
+
+// Scopes returns the scopes that a recovery pauses: those with data on the hosts, and those in the
+// snapshot. A rebuild has no snapshot, and passes the zero value.
+func Scopes(v view.View, snapshot view.Saved) []Scope {
+	site := readSite(v)
+	return slices.DeleteFunc(site.scopes(snapshot), func(s Scope) bool { return !s.exists() })
+}
+
+// exists is false for a cluster that Patroni has yet to create.
+func (s Scope) exists() bool {
+	mayHaveData := func(i Instance) bool { return i.hasData() || i.Unread != nil && i.Config.Prefix != "" }
+	return len(s.keys) > 0 || slices.ContainsFunc(s.Instances, mayHaveData)
+}
+
+// A site is the instances on all hosts.
+type site struct {
+	view     view.View
+	byPrefix map[string][]Instance
+	unplaced []Instance // their scope is unknown
+}
+
+func readSite(v view.View) site {
+	s := site{view: v, byPrefix: map[string][]Instance{}}
+	for _, h := range v.Hosts {
+		if !h.Reachable() && mayHavePatroni(v, h.Name) {
+			silent := fmt.Errorf("the host does not answer (%s)", view.FirstLine(h.Problem))
+			s.unplaced = append(s.unplaced, Instance{Host: h.Name, Unread: silent})
+		}
+		if !h.Reachable() {
+			continue
+		}
+		for _, config := range view.PatroniInstances(h) {
+			i := ReadInstance(v, h, config)
+			switch {
+			case config.Store != "" && !config.UsesEtcd():
+			case config.DataDir == "" && config.Unreadable == nil && !i.Answers(): // Patroni cannot run with that file
+			case config.Prefix != "":
+				s.byPrefix[config.Prefix] = append(s.byPrefix[config.Prefix], i)
+			case i.PatroniRuns || i.Unread != nil || i.hasData():
+				i.Unread = cmp.Or(i.Unread, config.Unreadable)
+				s.unplaced = append(s.unplaced, i)
+			}
+		}
+	}
+	return s
+}
+
+// mayHavePatroni reports whether there is a sign of Patroni for a host that cannot be asked. Without
+// Pigsty's variables, a Patroni beside one member is such a sign for the other members.
+func mayHavePatroni(v view.View, name string) bool {
+	if _, listed := v.Wanted.PostgresOn(name); listed {
+		return true
+	}
+	_, isMember := v.Wanted.Host(name)
+	isFormerHost := slices.ContainsFunc(view.FormerHosts(v), func(c view.ClientHost) bool { return c.Name == name })
+	for _, other := range v.Wanted.Hosts {
+		hasPatroni := len(view.PatroniInstances(view.HostOrZero(v, other.Name))) > 0
+		if (isMember || isFormerHost) && hasPatroni && !view.IsPigstyPostgres(v, other.Name) {
+			return true
+		}
+	}
+	return false
+}
+
+// scopes returns the scopes of the snapshot, and those on the hosts that may use this etcd.
+func (s site) scopes(snapshot view.Saved) (all []Scope) {
+	keys := keysByScope(view.PatroniKeys(snapshot))
+	for prefix, instances := range s.byPrefix {
+		if keys[prefix] == nil && slices.ContainsFunc(instances, s.mayUseCluster) {
+			keys[prefix] = map[string]string{}
+		}
+	}
+	for _, prefix := range slices.Sorted(maps.Keys(keys)) {
+		all = append(all, s.scope(prefix, keys[prefix], namedIn(keys[prefix])))
+	}
+	return all
+}
+
+func (s site) mayUseCluster(i Instance) bool {
+	return observe.InstanceMayUseCluster(s.view, view.HostOrZero(s.view, i.Host), i.Config)
+}
+
+// scope accounts for every instance of one scope. named has the addresses of those that keys name.
+func (s site) scope(prefix string, keys, named map[string]string) Scope {
+	scope := Scope{Prefix: prefix, keys: keys, Instances: slices.Clone(s.byPrefix[prefix])}
+	if slices.ContainsFunc(scope.Instances, s.mayUseCluster) { // the others are in a scope of the same name elsewhere
+		scope.Instances = slices.DeleteFunc(scope.Instances, func(i Instance) bool {
+			return !s.mayUseCluster(i) && named[i.Name] != i.Host
+		})
+	}
+	for _, name := range slices.Sorted(maps.Keys(named)) {
+		if slices.ContainsFunc(scope.Instances, func(i Instance) bool { return i.Name == name }) {
+			continue
+		}
+		host := s.hostAt(named[name])
+		missing, isSilent := find(s.unplaced, func(i Instance) bool { return i.Host == host })
+		if !isSilent {
+			missing = Instance{Host: cmp.Or(host, name), Unread: errNotFound}
+		}
+		missing.Name = name
+		scope.Instances = append(scope.Instances, missing)
+	}
+	for _, i := range s.unplaced {
+		isListed := slices.ContainsFunc(scope.Instances, func(o Instance) bool { return o.Host == i.Host && o.Unread != nil })
+		if !isListed && s.mayBelong(i, scope) {
+			scope.Instances = append(scope.Instances, i)
+		}
+	}
+	return scope
+}
+
+var errNotFound = errors.New("it is named in etcd, but was not found on the hosts of the inventory")
+
+// hostAt returns the inventory's name for an address.
+func (s site) hostAt(address string) string {
+	for _, h := range s.view.Hosts {
+		spec := s.view.Spec(h.Name)
+		if address != "" && (spec.IP == address || spec.Addr == address) {
+			return h.Name
+		}
+	}
+	return address
+}
+
+// mayBelong reports whether an instance whose configuration is unknown may be in a scope.
+func (s site) mayBelong(i Instance, scope Scope) bool {
+	name := observe.ScopeOfPatroniKey(scope.Prefix + "leader")
+	if i.Answers() {
+		return i.Status.Scope == name
+	}
+	if !view.IsPigstyPostgres(s.view, i.Host) {
+		return true
+	}
+	pg, _ := s.view.Wanted.PostgresOn(i.Host)
+	return pg.Cluster == name || pg.Cluster == scope.Cluster(s.view)
+}
+
+// keysByScope divides the keys of a snapshot by scope. Keys that only have the names of Patroni's are left out.
+func keysByScope(keys map[string]string) map[string]map[string]string {
+	scopes := map[string]map[string]string{}
+	for key, value := range keys {
+		prefix, _ := path.Split(key)
+		if path.Base(prefix) == "members" {
+			prefix = strings.TrimSuffix(prefix, "members/")
+		}
+		if scopes[prefix] == nil {
+			scopes[prefix] = map[string]string{}
+		}
+		scopes[prefix][strings.TrimPrefix(key, prefix)] = value
+	}
+	maps.DeleteFunc(scopes, func(_ string, keys map[string]string) bool {
+		hasSystemID := len(keys["initialize"]) >= 10 && strings.Trim(keys["initialize"], "0123456789") == ""
+		return !hasSystemID && len(membersIn(keys)) == 0
+	})
+	return scopes
+}
+
+// membersIn returns the address of each instance that has a key below "members".
+func membersIn(keys map[string]string) map[string]string {
+	members := map[string]string{}
+	for key, value := range keys {
+		var member struct {
+			API string `json:"api_url"`
+		}
+		name, isMember := strings.CutPrefix(key, "members/")
+		if isMember && json.Unmarshal([]byte(value), &member) == nil && member.API != "" {
+			members[name] = addressIn(member.API)
+		}
+	}
+	return members
+}
+
+// namedIn returns the address of each instance that the keys "members" and "failsafe" name.
+func namedIn(keys map[string]string) map[string]string {
+	var failsafe map[string]string
+	_ = json.Unmarshal([]byte(keys["failsafe"]), &failsafe) // it exists only in failsafe mode
+	named := map[string]string{}
+	for name, api := range failsafe {
+		named[name] = addressIn(api)
+	}
+	maps.Copy(named, membersIn(keys))
+	return named
+}
+
+func addressIn(api string) string {
+	u, err := url.Parse(api)
+	if err != nil {
+		return ""
+	}
+	return u.Hostname()
+}
+
+// wasNotRead reports whether the observation left out the data directory, as that of status does.
+func (i Instance) wasNotRead(v view.View) bool {
+	_, err := pgdata.Read(view.HostOrZero(v, i.Host).Facts, i.Config.DataDir)
+	return i.Config.DataDir != "" && errors.Is(err, pgdata.ErrNotRead)
+}
+
+func find(all []Instance, is func(Instance) bool) (Instance, bool) {
+	if at := slices.IndexFunc(all, is); at >= 0 {
+		return all[at], true
+	}
+	return Instance{}, false
+}
+
+func filter(all []Instance, is func(Instance) bool) []Instance {
+	return slices.DeleteFunc(slices.Clone(all), func(i Instance) bool { return !is(i) })
+}

@@ -1,0 +1,137 @@
+package step
+
+//lint:file-ignore ST1005 errors may begin with the name Patroni
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/recovery"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// A PostgresProblem says why the clients of a PostgreSQL cluster cannot rely on it.
+type PostgresProblem struct {
+	Cluster, Text string
+	// MayPass is set if Patroni may repair it by itself.
+	MayPass bool
+}
+
+// PostgresProblems is the verdict on PostgreSQL while etcd serves. The last line of a run, its exit
+// status and status -check all come from it.
+func PostgresProblems(v view.View) (all []PostgresProblem) {
+	if !v.Linear {
+		return nil
+	}
+	isPaused := map[string]bool{}
+	for _, p := range recovery.PausedScopes(v) {
+		if !p.IsUnused() {
+			isPaused[p.Cluster(v)] = true
+			all = append(all, PostgresProblem{Cluster: p.Cluster(v), Text: "PostgreSQL cluster " + p.Name() + " is left paused"})
+		}
+	}
+	for _, name := range PostgresClusters(v) {
+		p := observe.PostgresState(v, name)
+		if isPaused[name] || !hasPatroniOnThisEtcd(v, p) {
+			continue
+		}
+		if err := cmp.Or(checkPrimaryServes(v, p), checkPatronisReachEtcd(v, p)); err != nil {
+			all = append(all, PostgresProblem{Cluster: name, Text: err.Error(), MayPass: true})
+		} else if err := checkVIPManagers(v, p); err != nil {
+			all = append(all, PostgresProblem{Cluster: name, Text: err.Error()})
+		}
+	}
+	return all
+}
+
+// PostgresProblemsOf returns the problems of the clusters that a run acts on. A procedure that brings
+// etcd back, changes its members or updates its clients acts on all of them.
+func PostgresProblemsOf(p plan.Procedure, pl plan.Plan, v view.View) []PostgresProblem {
+	traits := plan.TraitsOf(p)
+	if traits.RemovesCluster || traits.IgnoresClients && !traits.Recovers {
+		return nil
+	}
+	actsOnAll := traits.Recovers || traits.PausesPatroni || traits.RepairsVIPs || traits.ChangesVoters(v) || len(traits.NewMembers(v)) > 0
+	return slices.DeleteFunc(PostgresProblems(v), func(problem PostgresProblem) bool {
+		hasStep := slices.ContainsFunc(pl.Steps(), func(s plan.Step) bool { return plan.PostgresCluster(s) == problem.Cluster })
+		return !actsOnAll && !hasStep
+	})
+}
+
+// hasPatroniOnThisEtcd reports whether a Patroni that uses this etcd answers, or has crashed. A
+// cluster that was stopped on purpose has no problem.
+func hasPatroniOnThisEtcd(v view.View, p observe.PostgresView) bool {
+	return slices.ContainsFunc(p.Hosts, func(name string) bool {
+		h := view.HostOrZero(v, name)
+		c := view.PatroniClient(h)
+		_, answers := p.Reports[name]
+		usesCluster := observe.UsesCluster(v, plan.EndpointChange{}.RefreshFor(name, c))
+		return usesCluster && (answers || h.Facts.Units[c.Unit].Active == "failed")
+	})
+}
+
+// checkPrimaryServes returns an error unless a primary runs, holds the leader key, and can commit.
+func checkPrimaryServes(v view.View, p observe.PostgresView) error {
+	if err := checkLeaderKey(p); err != nil {
+		return err
+	}
+	primary := instanceOn(v, p.Leader)
+	switch {
+	case primary.LacksSyncStandby():
+		return fmt.Errorf("the primary of %s, on %s, cannot commit without a synchronous standby", p.Name, p.Leader)
+	case primary.Runs() && primary.Status.Leads():
+		return nil
+	case primary.Answers():
+		return fmt.Errorf("%s holds the leader key of %s, but does not run as the primary", p.Leader, p.Name)
+	}
+	// The key outlives a crashed primary. A replica that streams shows that it is only out of reach.
+	for _, name := range p.Hosts {
+		replica := instanceOn(v, name)
+		isTooOldToSay := replica.Runs() && replica.Status.Name == ""
+		if replica.Streams() || isTooOldToSay {
+			return nil
+		}
+	}
+	return fmt.Errorf("%s holds the leader key of %s, but does not answer, and no replica streams from it", p.Leader, p.Name)
+}
+
+func instanceOn(v view.View, name string) recovery.Instance {
+	h := view.HostOrZero(v, name)
+	return recovery.ReadInstance(v, h, view.ManagedPatroni(h))
+}
+
+func checkPatronisReachEtcd(v view.View, p observe.PostgresView) error {
+	for _, name := range p.Hosts {
+		if m, answers := p.Reports[name]; answers && !m.Fresh(view.HostOrZero(v, name).Facts.Clock, MaxPatroniSilence) {
+			return fmt.Errorf("Patroni on %s has not reached etcd for more than %v", name, MaxPatroniSilence)
+		}
+	}
+	return nil
+}
+
+// checkVIPManagers returns an error unless the VIP is on the primary, and follows a switchover.
+func checkVIPManagers(v view.View, p observe.PostgresView) error {
+	if err := checkLeaderVIPManager(v, p); err != nil {
+		return err
+	}
+	for _, name := range p.Hosts {
+		h := view.HostOrZero(v, name)
+		if unit := plan.VIPManagerClient(h).Unit; h.Facts.Units[unit].Active == "failed" && hasOwnVIP(v, name) {
+			return fmt.Errorf("vip-manager on %s has failed, so the VIP does not follow a switchover; "+
+				"correct the error in its log, and run there: systemctl restart %s", name, unit)
+		}
+	}
+	for _, name := range vipManagerHosts(v, p) {
+		if rejected := vipManagerRejection(v, name); rejected != nil {
+			return fmt.Errorf("%s is rejected (%s), so the VIP does not follow a switchover; %s, and then run: reloadConfig -vips",
+				rejected.Client(), rejected.Reason, rejectionRemedy)
+		}
+		if err := vipFollowsLeader(v, name, p.Name, foundingTime(v)); err != nil {
+			return fmt.Errorf("%w; to repair it: reloadConfig -vips", err)
+		}
+	}
+	return nil
+}

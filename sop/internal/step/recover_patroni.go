@@ -1,0 +1,199 @@
+package step
+
+//lint:file-ignore ST1005 errors may begin with the name Patroni
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/recovery"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// crashRecoveryTime is how long a run waits for PostgreSQL to start.
+const crashRecoveryTime = 10 * time.Minute
+
+// ResumeScopes returns the steps that resume the paused scopes of the cluster with this ID. Until
+// that cluster runs, they are planned for the scopes that its seed will pause.
+func ResumeScopes(v view.View, id uint64, snapshot view.Saved) (steps []plan.Step) {
+	var scopes []recovery.Scope
+	if _, read := view.PausedScopes(v); read && v.ClusterID() == id {
+		for _, p := range recovery.PausedScopes(v) {
+			if !p.IsUnused() {
+				scopes = append(scopes, p.Scope)
+			}
+		}
+	} else {
+		scopes = recovery.Scopes(v, snapshot)
+	}
+	for _, scope := range scopes {
+		steps = append(steps, pausedScope{scope, id, scope.Hosts(v)}.steps(v)...)
+	}
+	return steps
+}
+
+// A pausedScope makes the steps for one scope. Each of them decides again from a fresh observation.
+type pausedScope struct {
+	recovery.Scope
+	clusterID uint64
+	hosts     []string
+}
+
+func (s pausedScope) steps(v view.View) []plan.Step {
+	var startPatroni, startPostgres []plan.Step
+	for _, i := range s.Instances {
+		if i.Config.Unit != "" && !i.PatroniRuns {
+			startPatroni = append(startPatroni, s.startPatroni(i))
+		}
+		if i.Config.Path != "" {
+			startPostgres = append(startPostgres, s.startPostgres(i))
+		}
+	}
+	steps := slices.Concat(
+		startPatroni,
+		[]plan.Step{s.waitForPatroni()},
+		startPostgres,
+		[]plan.Step{s.waitForPositions(), s.elect(), s.waitForLeader(), s.resume()},
+	)
+	for i := range steps {
+		steps[i].Also = s.hosts
+		plan.SetPostgresCluster(&steps[i], s.Cluster(v))
+	}
+	return plan.ForClient("patroni", steps...)
+}
+
+func (s pausedScope) startPatroni(i recovery.Instance) plan.Step {
+	start := plan.On{Host: i.Host, Act: host.Systemctl{Verb: host.Start, Unit: i.Config.Unit}}
+	return plan.Step{
+		ID:    plan.StepStartPatroni,
+		Title: "start Patroni if its instance is needed",
+		Host:  i.Host,
+		Needs: recovery.Safeguards(s.Prefix),
+		Act:   plan.RestartClient{On: start},
+		Until: s.when(func(p recovery.Paused, _ view.View) error {
+			if now, needed := among(p.Needed(), i); needed && !now.PatroniRuns {
+				return fmt.Errorf("Patroni of %s is stopped", now)
+			}
+			return nil
+		}),
+	}
+}
+
+func (s pausedScope) waitForPatroni() plan.Step {
+	return plan.Step{
+		ID:       plan.StepWaitPatroni,
+		Title:    "wait until Patroni of " + s.Name() + " reports the pause",
+		Until:    s.unlessRefused(func(p recovery.Paused, _ view.View) error { return p.CheckConnected() }),
+		Patience: plan.Settling,
+		Longer:   PatroniReturnTime,
+	}
+}
+
+func (s pausedScope) startPostgres(i recovery.Instance) plan.Step {
+	isDown := func(p recovery.Paused, _ view.View) error {
+		if now, needed := among(p.ToStart, i); !needed || !now.IsStopped() || !now.Status.Paused {
+			return fmt.Errorf("the state of %s has changed", i)
+		}
+		return nil
+	}
+	return plan.Step{
+		ID:    plan.StepStartPostgres,
+		Title: "start PostgreSQL if it may have the newest data",
+		Host:  i.Host,
+		Needs: s.safeguardsWith(isDown),
+		Act:   plan.StartPostgres{Prefix: s.Prefix, Host: i.Host, File: i.Config.Path},
+		Until: s.when(func(p recovery.Paused, _ view.View) error {
+			if now, needed := among(p.ToStart, i); needed {
+				return fmt.Errorf("PostgreSQL of %s is %s", now, plan.OrNone(now.Status.State))
+			}
+			return nil
+		}),
+		Longer: crashRecoveryTime,
+	}
+}
+
+func (s pausedScope) waitForPositions() plan.Step {
+	return plan.Step{
+		ID:       plan.StepCompareInstances,
+		Title:    "find the instance of " + s.Name() + " with the newest data",
+		Until:    s.unlessRefused(isDecided),
+		Patience: plan.Starting,
+	}
+}
+
+func isDecided(p recovery.Paused, v view.View) error {
+	return errors.Join(p.CheckConnected(), p.CheckSteady(v))
+}
+
+func (s pausedScope) elect() plan.Step {
+	return plan.Step{
+		ID:    plan.StepElectPrimary,
+		Title: "promote it unless it is the primary",
+		Needs: s.safeguardsWith(isDecided),
+		Act:   plan.ElectPrimary{Prefix: s.Prefix},
+		Until: s.when(func(p recovery.Paused, _ view.View) error {
+			if len(p.ElectionEdits()) > 0 {
+				return fmt.Errorf("%s has no primary", p.Name())
+			}
+			return nil
+		}),
+	}
+}
+
+func leads(p recovery.Paused, _ view.View) error { return p.CheckLeads() }
+
+func (s pausedScope) waitForLeader() plan.Step {
+	return plan.Step{
+		ID:       plan.StepWaitPrimary,
+		Title:    "wait until it holds the leader key",
+		Until:    s.unlessRefused(leads),
+		Patience: plan.Settling,
+		Longer:   PatroniReturnTime,
+	}
+}
+
+func (s pausedScope) resume() plan.Step {
+	return plan.Step{
+		ID:    plan.StepResumePatroni,
+		Title: "resume Patroni of " + s.Name(),
+		Needs: s.safeguardsWith(leads),
+		Act:   plan.ResumePatroni{Prefix: s.Prefix},
+		Until: s.when(func(p recovery.Paused, _ view.View) error { return fmt.Errorf("%s is paused", p.Name()) }),
+	}
+}
+
+// safeguardsWith returns the safeguards of the scope, and one for the state that an action expects.
+func (s pausedScope) safeguardsWith(state func(recovery.Paused, view.View) error) []plan.Safeguard {
+	return append(recovery.Safeguards(s.Prefix), recovery.StateSafeguard(s.Prefix, s.hosts, state))
+}
+
+// when returns a condition on the scope, which also holds once it is not paused.
+func (s pausedScope) when(holds func(recovery.Paused, view.View) error) plan.Condition {
+	return func(v view.View) error {
+		if _, read := view.PausedScopes(v); !read || v.ClusterID() != s.clusterID {
+			return fmt.Errorf("the keys of cluster %s cannot be read yet", view.ID(s.clusterID))
+		}
+		if p, paused := recovery.PausedScope(v, s.Prefix); paused && !p.IsUnused() {
+			return holds(p, v)
+		}
+		return nil
+	}
+}
+
+// unlessRefused is when for a wait, which is of no use if the next change is refused anyway.
+func (s pausedScope) unlessRefused(holds func(recovery.Paused, view.View) error) plan.Condition {
+	return s.when(func(p recovery.Paused, v view.View) error {
+		if p.Obstacle(v) != nil {
+			return nil
+		}
+		return holds(p, v)
+	})
+}
+
+func among(all []recovery.Instance, i recovery.Instance) (recovery.Instance, bool) {
+	return recovery.Scope{Instances: all}.Instance(i.Host, i.Config.Path)
+}

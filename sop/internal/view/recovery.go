@@ -1,0 +1,93 @@
+package view
+
+import (
+	"github.com/etcdrill/etcdrill/sop/internal/datadir"
+)
+
+// A Seed is what the data of a restored or rebuilt cluster gets before its first start. It is
+// recorded on the admin host, so that all members get the same data, also after an interruption.
+type Seed struct {
+	Token string `json:"token"` // initial-cluster-token of that cluster
+	Stamp string `json:"stamp"` // timestamp in the name of the work directory on the hosts
+	// Empty is set if there is no snapshot to start from.
+	Empty *datadir.EmptyCluster `json:"empty,omitempty"`
+	// RaftIndex is where the log starts; zero to leave that to etcdutl.
+	RaftIndex uint64            `json:"raft_index,omitempty"`
+	Edits     []datadir.KeyEdit `json:"edits,omitempty"`
+	Pauses    []Pause           `json:"pauses,omitempty"` // as they are stored by the Edits
+}
+
+// PauseKeys is the prefix of the keys that hold a Pause. The prefix of its scope follows.
+const PauseKeys = "/etcdrill/paused"
+
+// A Pause is what was known about a Patroni scope when a recovery paused it, and cannot be
+// observed later. It is stored in etcd until the scope is resumed.
+type Pause struct {
+	Prefix string `json:"prefix"`
+	// Named has the address of each instance that the snapshot names.
+	Named map[string]string `json:"named,omitempty"`
+	// HadMembers is set if an instance was running when the snapshot was taken.
+	HadMembers bool `json:"had_members,omitempty"`
+	// Primary is the instance that ran as the primary, or that the outage had demoted.
+	Primary string `json:"primary,omitempty"`
+	// Confirmed is set if it held the leader key, or failsafe mode kept it. Then there is no later primary.
+	Confirmed bool `json:"confirmed,omitempty"`
+	// ConfigDoubt says why the configuration may be outdated; empty if there is no such reason.
+	ConfigDoubt string `json:"config_doubt,omitempty"`
+	// MayHaveNewerConfig are the hosts whose copy of the configuration could not be compared.
+	MayHaveNewerConfig []string `json:"may_have_newer_config,omitempty"`
+}
+
+// A PausedScope is a Pause with the present keys of its scope.
+type PausedScope struct {
+	Pause
+	Keys           map[string]string // by their names without the prefix
+	ConfigRevision int64
+}
+
+// recoveryState is the part of a View about recoveries under Patroni.
+type recoveryState struct {
+	readsData bool // the data directories of PostgreSQL are observed
+	keysRead  bool
+	paused    []PausedScope
+}
+
+// PausedScopes returns the scopes that have a Pause, and whether those keys were read.
+func PausedScopes(v View) (scopes []PausedScope, read bool) {
+	return v.recovery.paused, v.recovery.keysRead
+}
+
+// WithPausedScopes returns v with the scopes that were read from its cluster.
+func WithPausedScopes(v View, scopes []PausedScope) View {
+	v.recovery.paused, v.recovery.keysRead = scopes, true
+	return v
+}
+
+// ReadsPostgresData reports whether an observation includes the data directories of PostgreSQL.
+func ReadsPostgresData(v View) bool { return v.recovery.readsData }
+
+// SetReadsPostgresData sets what ReadsPostgresData returns.
+func SetReadsPostgresData(v *View, reads bool) { v.recovery.readsData = reads }
+
+// LastSeed returns the seed that was last recorded on the admin host, or nil.
+func LastSeed(a AdminView) *Seed { return a.seed }
+
+// SetLastSeed sets what LastSeed returns.
+func SetLastSeed(a *AdminView, s *Seed) { a.seed = s }
+
+// SeedOf returns the recorded seed of the cluster with this token, or nil.
+func SeedOf(v View, token string) *Seed {
+	if s := v.Admin.seed; s != nil && s.Token == token {
+		return s
+	}
+	return nil
+}
+
+// PatroniKeys returns the keys of a snapshot that describe Patroni's scopes and instances.
+func PatroniKeys(s Saved) map[string]string { return s.patroni }
+
+// WithPatroniKeys returns s with the keys that PatroniKeys returns.
+func WithPatroniKeys(s Saved, keys map[string]string) Saved {
+	s.patroni = keys
+	return s
+}
