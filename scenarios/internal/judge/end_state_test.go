@@ -70,6 +70,7 @@ func TestClusterMustAcceptAWrite(t *testing.T) {
 	}{
 		{map[string]error{"A": context.DeadlineExceeded}, 0, ""},
 		{map[string]error{"A": rpctypes.ErrNoSpace}, 0, "the cluster rejects every write: etcdserver: mvcc: database space exceeded"},
+		{map[string]error{"B": rpctypes.ErrNoSpace}, 0, "the cluster rejects every write"},
 		{map[string]error{"A": rpctypes.ErrTimeout, "B": rpctypes.ErrTimeout}, healthLimit, "no member accepted a write within 1m0s"},
 		{map[string]error{"A": rpctypes.ErrPermissionDenied}, 0, "undecided: the lab's client may not write"},
 	} {

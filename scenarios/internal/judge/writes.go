@@ -41,12 +41,14 @@ func (ev *Evidence) CheckWrites(ctx context.Context) {
 	ev.Record(ctx, result.WritesCheck, err)
 }
 
-// awaitWrite tries the members in turn until one accepts a write. An alarm ends the wait at once.
+// awaitWrite tries all members until one has accepted a write. An alarm ends the wait at once. A
+// member checks its own quota, and raises the alarm only when a write is sent to it.
 func awaitWrite(ctx context.Context, meter *starvation.Meter, members []string, write func(ctx context.Context, name string) error) error {
 	began := time.Now()
 	ctx, stop := meter.WithTimeout(ctx, healthLimit)
 	defer stop()
 	var last string
+	accepted := false
 	for i := 0; ; i++ {
 		name := members[i%len(members)]
 		err := write(ctx, name)
@@ -55,13 +57,19 @@ func awaitWrite(ctx context.Context, meter *starvation.Meter, members []string, 
 		}
 		switch {
 		case err == nil:
-			return nil
+			accepted = true
 		case isOneOf(rpctypes.ErrNoSpace, rpctypes.ErrCorrupt):
 			return fmt.Errorf("the cluster rejects every write: %w", err)
 		case isOneOf(rpctypes.ErrUserEmpty, rpctypes.ErrPermissionDenied, rpctypes.ErrAuthFailed):
 			return fmt.Errorf("%w: the lab's client may not write, although others might: %w", check.ErrUnknown, err)
 		case ctx.Err() == nil:
 			last = fmt.Sprintf(": the member on %s: %v", name, err) // as text, because a timeout here is no error of the lab
+		}
+		if (i+1)%len(members) != 0 {
+			continue
+		}
+		if accepted {
+			return nil
 		}
 		if rig.Pause(ctx, pollEvery) != nil {
 			return meter.Excuse(fmt.Errorf("no member accepted a write within %v%s", healthLimit, last), began, healthLimit)
