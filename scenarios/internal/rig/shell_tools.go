@@ -26,9 +26,10 @@ import (
 
 // Files in the tools directory of a shell.
 const (
-	shellRC      = "rc"               // read by bash first
-	shellHosts   = "hosts"            // the host names of a layout
-	shellProgram = "libexec/etcdrill" // the etcdrill binary
+	shellRC        = "rc"               // read by bash first
+	shellHosts     = "hosts"            // the host names of a layout
+	shellSSHConfig = "ssh_config"       // only in a container lab
+	shellProgram   = "libexec/etcdrill" // the etcdrill binary
 )
 
 // toolPath is the path of a file in the tools directory, as the shell sees it.
@@ -56,6 +57,9 @@ func (r *Rig) writeTools(dir string, spec ShellSpec) ([]string, error) {
 		files[shellRC] += "lab_prompt=" + ssh.Quote(where) + `; PS1='$lab_prompt:\w\$ '` + "\n"
 	}
 	files[shellHosts] = r.Layout.HostsFile()
+	if g, ok := r.Backend.(*backend.Container); ok {
+		files[shellSSHConfig] = sshConfigWithNames(g.Lab.Info().SSHConfig, r.Layout.Addresses())
+	}
 	files[shellProgram] = "" // Confine mounts the binary here
 	for name, script := range r.toolScripts(spec, env) {
 		files["bin/"+name] = "#!/bin/sh\n" + script + "\n"
@@ -77,6 +81,17 @@ func (r *Rig) writeTools(dir string, spec ShellSpec) ([]string, error) {
 	return r.environment(Command{Inventory: r.Inventory(), Env: env}), errors.Join(errs...)
 }
 
+// sshConfigWithNames extends the SSH configuration of a container lab, which knows its hosts' keys
+// only by address, with the names that a layout gives them.
+func sshConfigWithNames(labConfig string, addresses map[string]string) string {
+	var b strings.Builder
+	for _, name := range slices.Sorted(maps.Keys(addresses)) {
+		fmt.Fprintf(&b, "Host %s\n  HostName %s\n", name, addresses[name])
+	}
+	fmt.Fprintf(&b, "Host *\n  Include %q\n", labConfig)
+	return b.String()
+}
+
 // toolScripts returns the commands that come first on the PATH of a shell, by name.
 func (r *Rig) toolScripts(spec ShellSpec, env map[string]string) map[string]string {
 	gate := ""
@@ -95,9 +110,9 @@ PATH=${PATH#:}; PATH=${PATH%%:}`, toolPath("bin")) + "\n"
 	}
 	for _, name := range []string{"ssh", "scp", "sftp"} {
 		scripts[name] = gate + hosttools.Script(name)
-		if g, ok := r.Backend.(*backend.Container); ok {
+		if _, ok := r.Backend.(*backend.Container); ok {
 			// Another control socket could be an open connection to production.
-			scripts[name] = gate + unwrap + fmt.Sprintf(`exec %s -F %s -o ControlPath=/run/ssh-%%C "$@"`, name, ssh.Quote(g.Lab.Info().SSHConfig))
+			scripts[name] = gate + unwrap + fmt.Sprintf(`exec %s -F %s -o ControlPath=/run/ssh-%%C "$@"`, name, toolPath(shellSSHConfig))
 		}
 	}
 	if r.Lab != nil {
