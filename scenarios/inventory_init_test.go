@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/scenarios/internal/execute"
 	"github.com/etcdrill/etcdrill/scenarios/internal/layout"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
@@ -20,10 +21,12 @@ import (
 
 // A user with neither an inventory nor files/pki gets to a clean status by pasting what is printed.
 func TestInventoryInit(t *testing.T) {
-	SkipIfShort(t)
+	testenv.Slow(t)
+	t.Parallel()
 	fetching := regexp.MustCompile(`(?m)(mkdir -p|\(umask) (.*\\\n)*.*$`)
 	for _, l := range layout.All() {
 		t.Run(l.Name, func(t *testing.T) {
+			t.Parallel()
 			ctx := t.Context()
 			c, err := runner.StartCluster(ctx, runner.SuiteSpec{PlaySpec: playSpec(t), Report: t.Output()}, scenario.Start{Layout: l.Name})
 			require.NoError(t, err)

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
-	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
@@ -56,7 +55,7 @@ func (o Ending) Text() string {
 		b.WriteString("The current plan is:\n" + o.Result.Plan.Text(o.Result.View))
 	}
 	for _, d := range causes {
-		b.WriteString(diagnose.Explanation(d.ToDiagnosis(o.Result.View, o.Caller)))
+		b.WriteString(o.explain(d))
 	}
 	if o.onlyPostgresRemains() {
 		b.WriteString(pausedScopesText(o.Result.View))

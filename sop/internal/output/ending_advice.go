@@ -68,6 +68,17 @@ func (o Ending) causes(obstacle *plan.Refusal) []diagnose.Diagnosed {
 	return all
 }
 
+// explain describes a cause. Commands that have a condition are left to status, unless they fetch
+// files to the admin host: the description refers to those, and they change no member.
+func (o Ending) explain(d diagnose.Diagnosed) string {
+	diagnosis := d.ToDiagnosis(o.Result.View, o.Caller)
+	fetches := slices.ContainsFunc(d.Remedy, func(c advice.Command) bool { return c.Copy != nil })
+	if fetches && d.Condition() != "" {
+		return diagnosis.Text()
+	}
+	return diagnose.Explanation(diagnosis)
+}
+
 // continueText returns the lines that say how to go on.
 func (o Ending) continueText(obstacle *plan.Refusal, causes []diagnose.Diagnosed, open []plan.Step) string {
 	v := o.Result.View
