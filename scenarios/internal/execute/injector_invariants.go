@@ -2,10 +2,12 @@ package execute
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
+	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/scenarios/internal/moment"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
 	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
@@ -18,17 +20,29 @@ func (k *Injector) checkInvariants(ctx context.Context, m moment.Moment) {
 			continue
 		}
 		// While a fault is active, a violation may be caused by the fault and not by etcdrill.
-		excused := !w.Always && k.faultActive(ctx)
-		if k.countEvaluation(w.Name, excused); excused {
+		if !w.Always && k.faultActive(ctx) {
+			k.countEvaluation(w.Name, true)
 			continue
 		}
-		if err := w.Check(ctx, k.evidence, m, k.subject); err != nil {
+		err := w.Check(ctx, k.evidence, m, k.subject)
+		undecided := errors.Is(err, check.ErrUnknown)
+		k.countEvaluation(w.Name, undecided)
+		switch {
+		case undecided:
+			k.noteUntested(fmt.Sprintf("invariant %s, %s: %v", w.Name, m, err))
+		case err != nil:
 			k.blame(k.evidence.UnlessInterrupted(ctx, result.Violation), fmt.Sprintf("%s, %s: %v", w.Name, m, err))
 		}
 	}
 	if m.State == moment.Scanned {
 		k.blame(result.Violation, "etcdrill requested a hash at revision 0, which blocks writes while the member scans")
 	}
+}
+
+func (k *Injector) noteUntested(what string) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.evidence.NoteUntested(what)
 }
 
 // countEvaluation records that the step of an invariant was reached.

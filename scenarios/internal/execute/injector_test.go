@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/lab/embedded/netswitch"
 	"github.com/etcdrill/etcdrill/lab/fault"
@@ -188,8 +189,19 @@ func TestInvariantsThatWereNeverEvaluatedAreReported(t *testing.T) {
 	}
 	sum := result.Summary{Verdict: result.Pass, Invariants: k.invariantUse()}
 	require.Equal(t, []result.InvariantUse{{Name: "early", Step: "add-learner", Evaluated: 1, Suspended: 0}, {Name: "under-fault", Step: "promote", Evaluated: 0, Suspended: 1}, {Name: "late", Step: "refresh-config", Evaluated: 0, Suspended: 0}}, sum.Invariants)
-	require.Contains(t, wording.Unfold(sum.Text()), "invariant never evaluated: under-fault (a fault was active at step promote) invariant never evaluated: late (step refresh-config was not reached)")
+	require.Contains(t, wording.Unfold(sum.Text()), "invariant never evaluated: under-fault (a fault was active at step promote, or no member answered) invariant never evaluated: late (step refresh-config was not reached)")
 	require.NotContains(t, sum.Text(), "early")
+}
+
+func TestInvariantWithoutAnAnswerIsNotCountedAsEvaluated(t *testing.T) {
+	silent := func(context.Context, *judge.Evidence, moment.Moment, string) error { return check.ErrUnknown }
+	sum := &result.Summary{}
+	k := &Injector{evidence: &judge.Evidence{Summary: sum}, verdict: result.Pass,
+		invariants: []scenario.Invariant{{Name: "silent", At: moment.Before(sop.StepPromote), Check: silent}}}
+	k.checkInvariants(t.Context(), moment.Moment{N: 1, Step: 1, StepID: sop.StepPromote, State: sop.Began})
+	require.Zero(t, k.invariantUse()[0].Evaluated)
+	require.Len(t, sum.Unknown, 1)
+	require.Contains(t, sum.Unknown[0], "invariant silent")
 }
 
 // switchable is a lab in which faults do nothing.

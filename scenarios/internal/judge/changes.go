@@ -56,6 +56,9 @@ func (ev *Evidence) ListChanges(ctx context.Context) {
 	}
 	after := ev.readState(ctx)
 	ev.Changes.after = after
+	if unread := unreadParts(before, after); len(unread) > 0 {
+		ev.NoteUntested("changes of what could not be read before or after the run: " + strings.Join(unread, ", "))
+	}
 	for key, at := range before.expiry {
 		k := before.Keys[key]
 		k.Expires = at.Before(time.Now())
@@ -67,6 +70,27 @@ func (ev *Evidence) ListChanges(ctx context.Context) {
 			ev.Summary.Warnings = append(ev.Summary.Warnings, result.Finding{Checker: c.Kind.Warning(), Verdict: result.Warning, Reason: c.Text})
 		}
 	}
+}
+
+// unreadParts names what cannot be compared. Without members, there is no etcd to read.
+func unreadParts(states ...*leasedState) (unread []string) {
+	for _, s := range states {
+		noCluster := s.Members != nil && len(s.Members) == 0
+		for part, wasRead := range map[string]bool{
+			"members":        s.Members != nil,
+			"keys":           s.Keys != nil || noCluster,
+			"alarms":         s.Alarms != nil || noCluster,
+			"authentication": s.Auth != nil || noCluster,
+			"files":          s.Files != nil,
+			"scheduled jobs": len(s.jobs) == len(s.Enabled), // Enabled has every host
+		} {
+			if !wasRead {
+				unread = append(unread, part)
+			}
+		}
+	}
+	slices.Sort(unread)
+	return slices.Compact(unread)
 }
 
 // readState reads what it can. The parts that it cannot read stay nil.

@@ -32,7 +32,7 @@ func (ev *Evidence) checkClientURLs(ctx context.Context, before map[string][]str
 	if err != nil {
 		return err
 	}
-	var undecided error
+	var unknown error
 	for _, m := range members {
 		name := ev.hostOrPeer(m)
 		isOnHost := func(rawURL string) bool { return ev.labHostIn(rawURL) == name }
@@ -47,9 +47,9 @@ func (ev *Evidence) checkClientURLs(ctx context.Context, before map[string][]str
 		if err != nil && ev.VerdictFor(ctx, err) == result.Violation {
 			return err
 		}
-		undecided = errors.Join(undecided, err)
+		unknown = errors.Join(unknown, err)
 	}
-	return undecided
+	return unknown
 }
 
 // checkAdvertised passes if one of the URLs is on the member's host, and works. It tries no other

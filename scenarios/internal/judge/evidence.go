@@ -3,6 +3,8 @@ package judge
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 
 	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/lab/fault"
@@ -80,11 +82,28 @@ func (ev *Evidence) VerdictFor(ctx context.Context, err error) result.Verdict {
 	if errors.Is(err, starvation.ErrStarved) || errors.Is(err, check.ErrUnknown) {
 		return result.Unknown
 	}
-	failed := errors.Is(err, rig.ErrInfrastructure) || errors.Is(err, host.ErrUnreachable) || errors.Is(err, context.DeadlineExceeded)
-	if failed && !errors.Is(err, fault.ErrBroken) || ev.Rig.IsDown(ctx) {
+	if labFailed(err) || ev.Rig.IsDown(ctx) {
 		return ev.UnlessInterrupted(ctx, result.Infra)
 	}
 	return ev.UnlessInterrupted(ctx, result.Violation)
+}
+
+// labFailed reports whether an error comes from the lab, and not from the cluster.
+func labFailed(err error) bool {
+	failed := errors.Is(err, rig.ErrInfrastructure) || errors.Is(err, host.ErrUnreachable) || errors.Is(err, context.DeadlineExceeded)
+	return failed && !errors.Is(err, fault.ErrBroken)
+}
+
+// undecided returns the error of a check that lacks the facts to pass or to fail.
+func undecided(format string, args ...any) error {
+	return fmt.Errorf("%w: %s", check.ErrUnknown, fmt.Sprintf(format, args...))
+}
+
+// NoteUntested adds something that the run could not check to the summary, once.
+func (ev *Evidence) NoteUntested(what string) {
+	if !slices.Contains(ev.Summary.Unknown, what) {
+		ev.Summary.Unknown = append(ev.Summary.Unknown, what)
+	}
 }
 
 // Record adds the result of a check to the summary.

@@ -9,9 +9,11 @@ import (
 	"strings"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdrill/etcdrill/lab/embedded"
+	"github.com/etcdrill/etcdrill/lab/workload"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/config"
@@ -22,8 +24,8 @@ import (
 // show only that a run did no harm, which is also true of a run that did nothing.
 //
 // A goal is checked with the lab's own tools, because the procedure's conditions are under
-// test. It is checked before any fault is healed, so hosts that are unreachable at that time
-// are skipped.
+// test. It is checked before any fault is healed, so hosts that a fault has made unreachable are
+// skipped. Any other host or member that does not answer leaves the goal undecided.
 type Goal struct {
 	Name  string
 	Check func(ctx context.Context, ev *Evidence, p CompletedCommand) error
@@ -55,15 +57,15 @@ func (p CompletedCommand) Reachable(hosts []string) []string {
 }
 
 // everyHost calls look with the state of etcd's unit, data and files on each of the hosts. It
-// skips unreachable hosts.
-func (ev *Evidence) everyHost(ctx context.Context, hosts []string, look func(name string, f host.Facts) error) error {
+// skips those of the excused hosts that are unreachable.
+func (ev *Evidence) everyHost(ctx context.Context, hosts, excused []string, look func(name string, f host.Facts) error) error {
 	for _, h := range hosts {
 		q := host.Question{Units: []string{config.UnitName}, Dirs: append(ev.Rig.KeyDirs(h), ev.Rig.DataDir(h)), Files: []string{ev.Rig.ConfPath()}}
 		if !ev.Rig.PlainHTTP() {
 			q.Files = append(q.Files, ev.Rig.Paths(h).CA, ev.Rig.Paths(h).Cert)
 		}
 		f, err := ev.Rig.Backend.Host(h).Look(ctx, q)
-		if errors.Is(err, host.ErrUnreachable) {
+		if errors.Is(err, host.ErrUnreachable) && slices.Contains(excused, h) {
 			continue
 		}
 		if err != nil {
@@ -83,7 +85,7 @@ func EndpointsListMembers(ctx context.Context, ev *Evidence, p CompletedCommand)
 	if ev.Rig.Layout != nil { // Patroni stays on the host of a former member
 		hosts = slices.Concat(p.After, ev.formerHosts(p))
 	}
-	return ev.everyHost(ctx, p.Reachable(hosts), func(name string, _ host.Facts) error {
+	return ev.everyHost(ctx, p.Reachable(hosts), nil, func(name string, _ host.Facts) error {
 		lists, err := ev.Rig.EndpointLists(ctx, name)
 		if err == nil && len(lists) == 0 && ev.Rig.Layout == nil {
 			err = fs.ErrNotExist
@@ -123,7 +125,7 @@ func (ev *Evidence) formerHosts(p CompletedCommand) []string {
 
 // FormerRetired checks that no former member is running or would start at the next boot.
 func FormerRetired(ctx context.Context, ev *Evidence, p CompletedCommand) error {
-	return ev.everyHost(ctx, ev.formerHosts(p), func(name string, f host.Facts) error {
+	return ev.everyHost(ctx, ev.formerHosts(p), nil, func(name string, f host.Facts) error {
 		switch unit := f.Units[config.UnitName]; {
 		case f.Dirs[ev.Rig.DataDir(name)].WAL:
 			return fmt.Errorf("the data of the former member on %s is still in %s", name, ev.Rig.DataDir(name))
@@ -137,7 +139,7 @@ func FormerRetired(ctx context.Context, ev *Evidence, p CompletedCommand) error 
 // FormerCannotStart checks that a former member has no configuration to start with. It also
 // checks that the unit is not masked, so that other tools can add the host again.
 func FormerCannotStart(ctx context.Context, ev *Evidence, p CompletedCommand) error {
-	return ev.everyHost(ctx, ev.formerHosts(p), func(name string, f host.Facts) error {
+	return ev.everyHost(ctx, ev.formerHosts(p), nil, func(name string, f host.Facts) error {
 		switch {
 		case f.Files[ev.Rig.ConfPath()].Exists:
 			return fmt.Errorf("the former member on %s still has %s", name, ev.Rig.ConfPath())
@@ -154,7 +156,7 @@ func NothingLeft(ctx context.Context, ev *Evidence, p CompletedCommand) error {
 	if p.Subject != "" {
 		purged = []string{p.Subject}
 	}
-	return ev.everyHost(ctx, p.Reachable(purged), func(name string, f host.Facts) error {
+	return ev.everyHost(ctx, p.Reachable(purged), nil, func(name string, f host.Facts) error {
 		for _, path := range append(ev.Rig.KeyDirs(name), ev.Rig.DataDir(name)) {
 			if d := f.Dirs[path]; len(d.Entries)+len(d.Aside) > 0 {
 				return fmt.Errorf("%s on %s still contains %v, and %d set-aside directories", path, name, d.Entries, len(d.Aside))
@@ -167,7 +169,7 @@ func NothingLeft(ctx context.Context, ev *Evidence, p CompletedCommand) error {
 // FormerDataKept returns the goal that the data which a new cluster replaces is set aside.
 func FormerDataKept(ctx context.Context, ev *Evidence, _ []string) ([]Goal, error) {
 	var had []string
-	err := ev.everyHost(ctx, ev.Members, func(name string, f host.Facts) error {
+	err := ev.everyHost(ctx, ev.Members, ev.Members, func(name string, f host.Facts) error {
 		if f.Dirs[ev.Rig.DataDir(name)].WAL {
 			had = append(had, name)
 		}
@@ -182,13 +184,17 @@ func FormerDataKept(ctx context.Context, ev *Evidence, _ []string) ([]Goal, erro
 // its current value.
 func (ev *Evidence) changedGoal(ctx context.Context, what string, of func(name string, f host.Facts) string) ([]Goal, error) {
 	had := map[string]string{}
-	err := ev.everyHost(ctx, ev.Members, func(name string, f host.Facts) error {
+	err := ev.everyHost(ctx, ev.Members, ev.Members, func(name string, f host.Facts) error {
 		had[name] = of(name, f)
 		return nil
 	})
 	return []Goal{{"new-" + what, func(ctx context.Context, ev *Evidence, p CompletedCommand) error {
-		return ev.everyHost(ctx, p.After, func(name string, f host.Facts) error {
-			if of(name, f) == had[name] {
+		return ev.everyHost(ctx, p.After, p.Unreachable, func(name string, f host.Facts) error {
+			previous, known := had[name]
+			if !known && !slices.Contains(p.Unreachable, name) {
+				return undecided("%s could not be inspected before the run", name)
+			}
+			if known && of(name, f) == previous {
 				return fmt.Errorf("the member on %s still has its previous %s", name, what)
 			}
 			return nil
@@ -206,11 +212,21 @@ func (ev *Evidence) RestartGoals(ctx context.Context) ([]Goal, error) {
 // ElectedAfter returns the goal that an election has taken place since the given raft term.
 func ElectedAfter(term uint64) Goal {
 	return Goal{"leader-moved", func(ctx context.Context, ev *Evidence, _ CompletedCommand) error {
-		if term != 0 && ev.RaftTerm(ctx) == term {
-			return fmt.Errorf("the raft term is still %d", term)
-		}
-		return nil
+		return checkElection(term, ev.RaftTerm(ctx))
 	}}
+}
+
+// checkElection compares two results of RaftTerm.
+func checkElection(before, after uint64) error {
+	switch {
+	case before == 0:
+		return undecided("no member reported its raft term before the run")
+	case after == 0:
+		return undecided("no member reports its raft term")
+	case after <= before:
+		return fmt.Errorf("the raft term is still %d", after)
+	}
+	return nil
 }
 
 // UnusedSpaceBelow returns the goal that every member's database has fewer unused bytes than the
@@ -222,15 +238,32 @@ func UnusedSpaceBelow(bytes int64) Goal {
 			return err
 		}
 		for _, h := range p.After {
-			if r, err := ev.Rig.Status(ctx, dial, h); err == nil && r.DbSize-r.DbSizeInUse >= bytes {
-				return fmt.Errorf("the database on %s has %d bytes, %d of which are in use", h, r.DbSize, r.DbSizeInUse)
+			if err := ev.checkUnusedSpace(ctx, dial, h, bytes, p); err != nil {
+				return err
 			}
 		}
 		return nil
 	}}
 }
 
-// HistoryCompacted checks that revision 1 can no longer be read.
+// checkUnusedSpace checks one member. It waits for a member that is restarting.
+func (ev *Evidence) checkUnusedSpace(ctx context.Context, dial workload.Dial, name string, limit int64, p CompletedCommand) error {
+	ctx, stop := ev.Meter.WithTimeout(ctx, rig.MaxOutage)
+	defer stop()
+	for {
+		r, err := ev.Rig.Status(ctx, dial, name)
+		switch {
+		case err == nil && r.DbSize-r.DbSizeInUse >= limit:
+			return fmt.Errorf("the database on %s has %d bytes, %d of which are in use", name, r.DbSize, r.DbSizeInUse)
+		case err == nil, slices.Contains(p.Unreachable, name):
+			return nil
+		case rig.Pause(ctx, pollEvery) != nil:
+			return undecided("the member on %s does not answer: %v", name, err)
+		}
+	}
+}
+
+// HistoryCompacted checks that etcd reports revision 1 as compacted.
 func HistoryCompacted(ctx context.Context, ev *Evidence, p CompletedCommand) error {
 	ctx, stop := ev.Meter.WithTimeout(ctx, rig.MaxOutage)
 	defer stop()
@@ -239,13 +272,20 @@ func HistoryCompacted(ctx context.Context, ev *Evidence, p CompletedCommand) err
 		return err
 	}
 	defer etcd.Close()
-	switch _, err := etcd.Get(ctx, LoadPrefix, clientv3.WithRev(1), clientv3.WithSerializable()); {
+	return checkCompacted(ctx, etcd, p.After[0])
+}
+
+func checkCompacted(ctx context.Context, etcd workload.Etcd, name string) error {
+	_, err := etcd.Get(ctx, LoadPrefix, clientv3.WithRev(1), clientv3.WithSerializable())
+	switch {
+	case errors.Is(err, rpctypes.ErrCompacted):
+		return nil
 	case err == nil:
-		return fmt.Errorf("the member on %s still has revision 1", p.After[0])
+		return fmt.Errorf("the member on %s still has revision 1", name)
 	case ctx.Err() != nil:
-		return fmt.Errorf("read revision 1 on %s: %w", p.After[0], context.Cause(ctx))
+		return fmt.Errorf("read revision 1 on %s: %w", name, context.Cause(ctx))
 	}
-	return nil
+	return undecided("read revision 1 on %s: %v", name, err)
 }
 
 // RotationGoals requires that every member has other certificates than before. If the trusted CAs

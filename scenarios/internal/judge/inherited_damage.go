@@ -2,11 +2,13 @@ package judge
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
 	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+	"github.com/etcdrill/etcdrill/scenarios/internal/starvation"
 	"github.com/etcdrill/etcdrill/sop/capture"
 )
 
@@ -44,13 +46,19 @@ func (ev *Evidence) NoteFailedChecks(ctx context.Context, healthy bool) {
 	all := ev.Members
 	ev.Members = ev.MembersWithout(ev.Damage.Unreachable...)
 	for _, c := range StandingInspections() {
-		if ev.Inspect(ctx, c) != nil || c.Name == "data-kept" && !healthy {
+		lacksData := c.Name == "data-kept" && !healthy
+		if lacksData || describesCluster(ev.Inspect(ctx, c)) {
 			ev.Damage.failedChecks = append(ev.Damage.failedChecks, c.Name)
 		}
 	}
 	ev.Members = slices.DeleteFunc(ev.Members, func(h string) bool { return slices.Contains(ev.Damage.broken, h) })
-	ev.Damage.rejectsWrites = ev.Damage.noQuorum || NoAlarm(ctx, ev) != nil
+	ev.Damage.rejectsWrites = ev.Damage.noQuorum || errors.As(NoAlarm(ctx, ev), &alarmError{})
 	ev.Members = all
+}
+
+// describesCluster reports whether the error of a check is a finding, and not a failure of the lab.
+func describesCluster(err error) bool {
+	return err != nil && !labFailed(err) && !errors.Is(err, starvation.ErrStarved)
 }
 
 // ExcuseBroken makes the final checks skip the members that were broken from the start and still

@@ -45,12 +45,17 @@ func (ev *Evidence) EveryMember(ctx context.Context, look func(name string, r *c
 	return nil
 }
 
+// An alarmError is an alarm that the member on a host reports.
+type alarmError struct{ host, alarm string }
+
+func (e alarmError) Error() string { return e.host + " says: " + e.alarm }
+
 // NoAlarm checks that no member reports an alarm.
 func NoAlarm(ctx context.Context, ev *Evidence) error {
 	return ev.EveryMember(ctx, func(name string, r *clientv3.StatusResponse) error {
 		for _, e := range r.Errors {
 			if strings.Contains(e, "alarm:") {
-				return fmt.Errorf("%s says: %s", name, e)
+				return alarmError{name, e}
 			}
 		}
 		return nil

@@ -39,11 +39,16 @@ func (ev *Evidence) checkStaleClients(served bool) error {
 	if len(all) == 0 {
 		return errors.New("the load has no stale clients")
 	}
+	var members []string
+	for _, h := range ev.Members {
+		url, err := ev.Rig.ClientURL(h)
+		if err != nil {
+			return err
+		}
+		members = append(members, url)
+	}
 	for _, c := range all {
-		known := slices.ContainsFunc(ev.Members, func(h string) bool {
-			url, err := ev.Rig.ClientURL(h)
-			return err == nil && slices.Contains(c.Knows, url)
-		})
+		known := slices.ContainsFunc(members, func(url string) bool { return slices.Contains(c.Knows, url) })
 		if c.Served != served || known != served {
 			return fmt.Errorf("a client with the endpoints %v: served %v, by %s; one of its endpoints is a member: %v", c.Knows, c.Served, c.Endpoint, known)
 		}

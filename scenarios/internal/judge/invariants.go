@@ -56,7 +56,7 @@ func NotInEndpoints(ctx context.Context, ev *Evidence, _ moment.Moment, subject 
 func IsVoter(ctx context.Context, ev *Evidence, _ moment.Moment, subject string) error {
 	m, ok, err := ev.findMember(ctx, subject)
 	if err != nil {
-		return nil // cannot be determined
+		return undecided("no member list: %v", err)
 	}
 	if !ok || m.IsLearner {
 		return fmt.Errorf("clients are about to be configured with %s, which is not a voter", subject)
@@ -78,7 +78,7 @@ func OneLearner(ctx context.Context, ev *Evidence, _ moment.Moment, subject stri
 	defer etcd.Close()
 	r, err := etcd.MemberList(ctx)
 	if err != nil {
-		return nil // other checks cover availability
+		return undecided("no member list: %v", err)
 	}
 	for _, m := range r.Members {
 		if slices.Contains(m.PeerURLs, peer) {
@@ -113,7 +113,7 @@ func StillRuns(ctx context.Context, ev *Evidence, _ moment.Moment, subject strin
 	}
 	f, err := ev.Rig.Backend.Host(subject).Look(ctx, host.Question{Units: []string{config.UnitName}, Dirs: []string{ev.Rig.DataDir(subject)}})
 	if errors.Is(err, host.ErrUnreachable) {
-		return nil
+		return undecided("%s is unreachable", subject)
 	}
 	if err != nil {
 		return err
@@ -141,10 +141,23 @@ func SubjectIsNotLeader(ctx context.Context, ev *Evidence, _ moment.Moment, subj
 // after etcdrill's last observation.
 func (ev *Evidence) checkNotLeader(ctx context.Context, dial workload.Dial, name string) error {
 	r, err := ev.Rig.Status(ctx, dial, name)
-	if err == nil && r.Leader == r.Header.MemberId && r.RaftTerm <= ev.StartTerm {
+	if err != nil {
+		return ev.checkOtherLeads(ctx, dial, name)
+	}
+	if r.Leader == r.Header.MemberId && r.RaftTerm <= ev.StartTerm {
 		return fmt.Errorf("%s is the leader, and is about to be stopped or removed", name)
 	}
 	return nil
+}
+
+// checkOtherLeads passes if a member on another host than the silent one is the leader.
+func (ev *Evidence) checkOtherLeads(ctx context.Context, dial workload.Dial, silent string) error {
+	for _, name := range ev.MembersWithout(silent) {
+		if leads, _, err := ev.Rig.Role(ctx, dial, name); err == nil && leads {
+			return nil
+		}
+	}
+	return undecided("the member on %s does not answer, and no other is the leader", silent)
 }
 
 // HostIsNotLeader is SubjectIsNotLeader for the host of the step.
@@ -210,7 +223,7 @@ func RestartedAnswer() func(ctx context.Context, ev *Evidence, m moment.Moment, 
 func EndpointsListVoters(ctx context.Context, ev *Evidence, _ moment.Moment, _ string) error {
 	voters, learners, err := ev.Rig.AnsweringMembers(ctx)
 	if err != nil || len(voters) == 0 {
-		return nil // cannot be determined
+		return undecided("no voter answers")
 	}
 	for _, name := range ev.Rig.Backend.Hosts() {
 		lists, err := ev.Rig.EndpointLists(ctx, name)
@@ -244,7 +257,7 @@ func EnoughVoters(ctx context.Context, ev *Evidence, _ moment.Moment, _ string) 
 	voters, _, err := ev.Rig.AnsweringMembers(ctx)
 	const most = 7
 	if err != nil || len(voters) == 0 {
-		return nil // cannot be determined
+		return undecided("no voter answers")
 	}
 	if len(voters) < min(len(ev.Members), 3) || len(voters) > most {
 		return fmt.Errorf("%d voters answer; the cluster had %d", len(voters), len(ev.Members))

@@ -35,6 +35,9 @@ func (ev *Evidence) WriteMarker(ctx context.Context) {
 // CheckDataSetAside checks that a destroyed cluster left its data on its hosts. Each member must have
 // a backend and a WAL, and the WALs of a quorum must contain the last acknowledged marker.
 func (ev *Evidence) CheckDataSetAside(ctx context.Context, hosts []string) error {
+	if ev.marker == "" && len(hosts) > 0 {
+		ev.NoteUntested("the content of the data that was set aside: the cluster accepted no write to look for")
+	}
 	marked := 0
 	for _, name := range hosts {
 		_, spec, err := ev.Rig.InventoryHost(name)

@@ -108,15 +108,15 @@ type InvariantUse struct {
 	Name      string `json:"name"`
 	Step      string `json:"step_id"`
 	Evaluated int    `json:"evaluated"`
-	// Suspended counts how often its step was reached while a fault was active. Most
-	// invariants are not evaluated then.
+	// Suspended counts how often its step was reached while a fault was active, or while the
+	// members did not answer. Most invariants are not evaluated then.
 	Suspended int `json:"suspended"`
 }
 
 // WhyNotEvaluated explains an invariant that was never evaluated.
 func WhyNotEvaluated(u InvariantUse) string {
 	if u.Suspended > 0 {
-		return fmt.Sprintf("%s (a fault was active at step %s)", u.Name, u.Step)
+		return fmt.Sprintf("%s (a fault was active at step %s, or no member answered)", u.Name, u.Step)
 	}
 	return fmt.Sprintf("%s (step %s was not reached)", u.Name, u.Step)
 }
