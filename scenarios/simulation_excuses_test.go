@@ -44,7 +44,7 @@ func (f failedRemedy) excusedBy(in incident.Incident) bool {
 		timedOut := f.Ended.Sub(f.Began) >= sop.StandardDeadlines()[sop.Starting]
 		return f.target == "startMember" && atStart && !timedOut && slices.ContainsFunc(f.exited, in.MayCrash)
 	case sop.ExitRefused: // wiped members have founded a cluster since status ran
-		aboutServingCluster := []string{"second-cluster", "living-quorum", "remembered-cluster", "inventory-agrees"}
+		aboutServingCluster := []string{"second-cluster", "living-quorum", "remembered-cluster", "inventory-agrees", "last-copy"}
 		return slices.Contains(aboutServingCluster, refusedBy(f.Journal)) && in.New && slices.ContainsFunc(f.beganServing, in.Wipes)
 	}
 	return false

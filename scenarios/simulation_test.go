@@ -34,6 +34,7 @@ var (
 // TestSimulation runs the incidents of package sop's simulation on real etcd, and follows status.
 func TestSimulation(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	if !HasNamespaces(t) {
 		t.Skip("NOT TESTED: the simulation needs namespaces")
 	}
@@ -50,7 +51,7 @@ func TestSimulation(t *testing.T) {
 	if *simIncident != "" {
 		in, err := incident.Parse(*simIncident)
 		require.NoError(t, err)
-		run(t, in)
+		t.Run("incident", func(t *testing.T) { run(t, in) })
 		return
 	}
 	for name, text := range map[string]string{ // each has failed once
@@ -226,9 +227,6 @@ func (s *simulation) followStatus() error {
 		case err != nil:
 			return err
 		case acted, s.sudo != hadSudo:
-		case s.cut && testing.Short() && s.wipedMembersCanElect():
-			s.t.Log("NOT TESTED: what follows the repair of the network depends on who wins an election")
-			return nil
 		case s.cut:
 			s.healNetwork()
 		case due[0].Manual != "" && s.cannotRecover():
@@ -237,17 +235,6 @@ func (s *simulation) followStatus() error {
 		}
 	}
 	return fmt.Errorf("status still needs action after %d rounds", rounds)
-}
-
-// wipedMembersCanElect reports whether members that have started without their data are a quorum.
-func (s *simulation) wipedMembersCanElect() bool {
-	wiped := 0
-	for n := range s.hosts {
-		if s.incident.Wipes(n) {
-			wiped++
-		}
-	}
-	return s.incident.New && wiped > s.incident.Members/2
 }
 
 // apply runs the remedies of a report, and of alternatives the first. It reports whether any

@@ -37,7 +37,9 @@ type Copy struct {
 	Hashes         []Hash
 	Log            []datadir.Entries
 
-	Empty       bool     // no client has written to it
+	Empty bool // no client has written to it
+	// UnusedLog is set if the WAL was read, and has no committed request.
+	UnusedLog   bool
 	Removed     bool     // its member's removal is committed in its own WAL
 	Inspected   bool     // there was an attempt to read its files
 	Verified    bool     // its database was read from end to end, and is intact

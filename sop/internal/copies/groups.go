@@ -19,6 +19,14 @@ func Conflicting(c Copy, others []Copy) []Copy {
 	return slices.DeleteFunc(slices.Clone(others), func(o Copy) bool { return !Compare(c, o).Conflict() })
 }
 
+// WithOtherLog returns those of the others that have committed other raft entries than c.
+func WithOtherLog(c Copy, others []Copy) []Copy {
+	return slices.DeleteFunc(slices.Clone(others), func(o Copy) bool {
+		_, differsAt := compareLogs(c, o)
+		return differsAt == 0 || o.Cluster != c.Cluster
+	})
+}
+
 // Outvoting returns a quorum of voters that contradict c and not each other, or nil.
 func Outvoting(c Copy, members []Copy, quorum int) []Copy {
 	for _, g := range Groups(slices.DeleteFunc(Conflicting(c, members), func(o Copy) bool { return !o.Voter })) {

@@ -56,10 +56,16 @@ func Committed(l RaftLog) Entries {
 	return Entries{e.First, e.Sums[:min(uint64(len(e.Sums)), l.Commit-e.First+1)]}
 }
 
-// Unused reports whether a log is that of a member that began without data and has never had a
-// leader.
+// Unused reports whether a log is that of a member that began without data and has never served.
+// It may have had a leader, but has committed no request: the first would announce a member.
 func Unused(l RaftLog) bool {
-	return l.Last.Term <= FoundingTerm && l.Commit <= l.Last.Index && !l.restored
+	if l.Commit > l.Last.Index || l.restored {
+		return false
+	}
+	committed := Committed(l)
+	isWhole := committed.First <= 1 && len(committed.Sums) > 0
+	isRequest := func(sum uint32) bool { return sum != 0 }
+	return l.Last.Term <= FoundingTerm || (isWhole && !slices.ContainsFunc(committed.Sums, isRequest))
 }
 
 // ReadAround returns the committed entries of the segments that contain some indexes. It skips an

@@ -449,6 +449,8 @@ func (c *Cluster) LogOf(id, commit uint64) []byte {
 			data = protowire.AppendBytes(protowire.AppendTag(data, 4, protowire.BytesType), protowire.AppendVarint([]byte{2 << 3, 1, 3 << 3}, removed[fields[2]]))
 		} else if kind == entryRecord && c.w.TracksData {
 			data = protowire.AppendString(protowire.AppendTag(data, 4, protowire.BytesType), view.ID(c.runAt(fields[2]).history))
+		} else if kind == entryRecord {
+			data = protowire.AppendString(protowire.AppendTag(data, 4, protowire.BytesType), "a request")
 		}
 		crc = crc32.Update(crc, castagnoli(), data)
 		b = append(b, datadir.Frame(kind, data, crc)...)

@@ -59,12 +59,13 @@ func (s *Site) readLogs(ctx context.Context, v view.View, found *view.CopySurvey
 	problems := make([]string, len(read))
 	outside := func(c copies.Copy) bool { _, listed := v.ByID(c.Member); return !listed || c.Kind != copies.Running }
 	anyDown := slices.ContainsFunc(read, outside)
+	allInDoubt := (anyDown && !v.Linear) || view.DisagreeOnWhoServed(v)
 	var wg sync.WaitGroup
 	for i := range read {
 		c, hv := &read[i], view.HostOrZero(v, read[i].Host)
 		doubted := hv.Facts.Units[view.UnitName(v, c.Host)].Active != "active" && c.Cluster != 0
 		if c.Kind == copies.Running {
-			doubted = c.Cluster == v.ClusterID() && (outside(*c) || len(copies.Conflicting(*c, members)) > 0 || anyDown && !v.Linear)
+			doubted = c.Cluster == v.ClusterID() && (outside(*c) || len(copies.Conflicting(*c, members)) > 0 || allInDoubt)
 		}
 		if doubted && hv.Reachable() {
 			wg.Go(func() {
@@ -96,6 +97,7 @@ func (s *Site) readLogOf(ctx context.Context, v view.View, c *copies.Copy) error
 	}
 	if c.Log = []datadir.Entries{datadir.Committed(log)}; c.Kind == copies.Directory {
 		c.Term, c.Last, c.Commit, c.Empty = log.Last.Term, log.Last.Index, log.Commit, datadir.Unused(log)
+		c.UnusedLog = c.Empty
 		removal := datadir.OwnRemoval(log)
 		c.RaftSnapshot, c.Unreplayable, c.Removed = datadir.LastSnapshot(log), removal != 0, removal != 0 && removal <= log.Commit
 	}

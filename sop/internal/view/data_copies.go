@@ -95,7 +95,11 @@ func BackupCopies(v View) (all []copies.Copy) {
 func ServingCopy(v View) (copies.Copy, bool) {
 	var best Look
 	for _, m := range v.LivingVoters() {
-		if l := v.LookOf(m.ID); l.Leader != 0 && DivergenceEvidence(v, l.Host) == nil && cmp.Or(cmp.Compare(l.Revision, best.Revision), cmp.Compare(l.Applied, best.Applied)) > 0 {
+		l := v.LookOf(m.ID)
+		// A voter from an earlier history can follow a leader, and have a higher revision.
+		follows := l.Leader != 0 && !listsAsNeverServed(v.LookOf(l.Leader), m.ID)
+		isNewer := cmp.Or(cmp.Compare(l.Revision, best.Revision), cmp.Compare(l.Applied, best.Applied)) > 0
+		if follows && isNewer && DivergenceEvidence(v, l.Host) == nil {
 			best = l
 		}
 	}
@@ -107,11 +111,30 @@ func ServingCopy(v View) (copies.Copy, bool) {
 	if c.Hashes, c.Leader, c.Applied = known.Hashes, known.Leader, known.Applied; v.survey != nil && v.survey.Serving.Cluster == c.Cluster {
 		c = v.survey.Serving
 	}
-	c.Unpublished = nil
+	c.Log, c.Unpublished = slices.Concat(c.Log, known.Log), nil
 	for _, m := range MembersWhere(v, NeverServed) {
 		c.Unpublished = append(c.Unpublished, m.ID)
 	}
 	return c, true
+}
+
+func listsAsNeverServed(l Look, id uint64) bool {
+	m, listed := MemberByID(l.Members, id)
+	return listed && NeverServed(m)
+}
+
+// DisagreeOnWhoServed reports whether one member lists a voter as having served, and another does not.
+// Either the second is behind, or the two have different histories.
+func DisagreeOnWhoServed(v View) bool {
+	for _, l := range v.Looks {
+		for _, m := range l.Members {
+			denies := func(other Look) bool { return other.ClusterID == l.ClusterID && listsAsNeverServed(other, m.ID) }
+			if !m.Learner && !NeverServed(m) && slices.ContainsFunc(v.Looks, denies) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // StoredPeerURLs returns the peer URLs in the databases that were read, if no member answers. If no

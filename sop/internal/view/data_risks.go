@@ -38,7 +38,8 @@ func RivalCopies(v View) (found []RivalCopy) {
 		others = []copies.Copy{serving}
 	}
 	for _, c := range all {
-		for _, o := range others {
+		// raft does not notice different entries of equal terms, so the serving members may differ too.
+		for _, o := range slices.Concat(others, copies.WithOtherLog(c, RunningCopies(v))) {
 			if verdict := copies.Compare(c, o); verdict.Unique && !isSuperseded(v, c, o) && (v.Linear || !isSuperseded(v, o, c) && !o.Empty || o.Cluster == c.Cluster) {
 				found = append(found, RivalCopy{c.Host, verdict.Why})
 				break

@@ -7,7 +7,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/copies"
-	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 )
 
 // A dataState says whose data is in a host's data directory.
@@ -74,12 +73,12 @@ func MemberStateOn(v View, name string) MemberState {
 	return s
 }
 
-// beganAgain reports whether a voter that has served has a log that no leader has written to. etcd
-// creates one if it starts without data and with initial-cluster-state new while its peers are down.
+// beganAgain reports whether a voter that has served has an unused log. etcd creates one if it
+// starts without data and with initial-cluster-state new while its peers are down.
 func beganAgain(m Member, c copies.Copy) bool {
 	hasServed := !m.Learner && len(m.ClientURLs) > 0
-	neverLed := c.Kind == copies.Directory && len(c.Log) > 0 && c.Empty && c.Term <= datadir.FoundingTerm
-	return hasServed && c.Member == m.ID && neverLed
+	unused := c.Kind == copies.Directory && c.UnusedLog && c.Empty
+	return hasServed && c.Member == m.ID && unused
 }
 
 // MemberOnHost finds the member of a host even if the member list has a wrong peer URL for it.
