@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/scenarios"
 )
 
@@ -20,7 +21,7 @@ var (
 
 // TestBench checks the format of the output lines, not the measured values.
 func TestBench(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	t.Parallel()
 	var out bytes.Buffer
 	err := scenarios.Bench(t.Context(), scenarios.BenchSpec{

@@ -51,11 +51,3 @@ func RemoveExecutable() error {
 	}
 	return os.RemoveAll(compiledIn)
 }
-
-// SkipIfShort skips a test that is too slow even for .ci/slow. `go tool mage check` runs it.
-func SkipIfShort(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("NOT TESTED: a slow test; go test without -short runs it")
-	}
-}

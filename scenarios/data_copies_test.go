@@ -20,6 +20,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/lab/etcdutl"
 	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rehearse"
@@ -37,9 +38,7 @@ type incident struct {
 
 func newIncident(t *testing.T, inventory string) incident {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	testenv.Slow(t)
 	in := incident{t, on(buildSpec(t, scenarios.RigSpec{Inventory: []byte(inventory), Executable: scenarios.Executable(t)}))}
 	formed(t, in.ground)
 	return in
@@ -140,6 +139,7 @@ func (in incident) paste(lines []string) (asked string) {
 }
 
 func TestAdviceKeepsTheData(t *testing.T) {
+	t.Parallel()
 	two := strings.Replace(three, "        "+h12+": { etcd_seq: 3 }\n", "", 1)
 	wipedMajority := func(in incident) {
 		in.stop(h10, h11, h12)
@@ -364,6 +364,7 @@ func TestAdviceKeepsTheData(t *testing.T) {
 }
 
 func TestSettingsThatEtcdRejectsStopARestart(t *testing.T) {
+	t.Parallel()
 	in := newIncident(t, three)
 	in.configure(h11, "data-dir:", "log-format: loud\ndata-dir:")
 	r := in.report()
@@ -377,6 +378,7 @@ func TestSettingsThatEtcdRejectsStopARestart(t *testing.T) {
 }
 
 func TestWritesAndCompactionCauseNoFalseAlarm(t *testing.T) {
+	t.Parallel()
 	in := newIncident(t, three)
 	c, err := in.client(h10, h11)
 	require.NoError(t, err)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/lab/workload"
 	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/sop"
@@ -17,13 +18,8 @@ import (
 
 func executable(t *testing.T) string { return scenarios.Executable(t) }
 
-func slow(t *testing.T) {
-	t.Helper()
-	scenarios.SkipIfShort(t)
-}
-
 func TestDrill(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	t.Parallel()
 	out := keep(t)
 	sum, err := scenarios.Drill(t.Context(), scenarios.DrillSpec{Executable: executable(t), Root: t.TempDir(), Out: out, Seed: 7, Rate: testRate, Report: os.Stderr})

@@ -284,7 +284,7 @@ peer-transport-security:
 
 // Like TestHandmadeCluster, with a YAML configuration file and TLS.
 func TestHandmadeYAMLWithTLS(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	t.Parallel()
 	rig := build(t, handmadeYAML, h13)
 	keys := rig.Operator("keys").Site.PKI

@@ -7,12 +7,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/scenarios"
 )
 
 // The text of this script does not show that it removes a member, so it starts before etcd accepts that.
 func TestScriptIsNotRefusedBecauseItsLabIsNew(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	scenarios.NeedNamespaces(t)
 	file := filepath.Join(t.TempDir(), "hidden.yml")
 	require.NoError(t, os.WriteFile(file, []byte(`script: |

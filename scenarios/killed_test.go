@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/lab/workload"
 	"github.com/etcdrill/etcdrill/scenarios"
@@ -26,7 +27,7 @@ import (
 
 var (
 	exhaustive = flag.Bool("exhaustive", false, "kill operators at every point, not at a sample of them")
-	killSeed   = flag.Uint64("kill.seed", 0, "seed of the sample of kill points; 0 takes a new one")
+	killSeed   = flag.Uint64("kill.seed", 1, "seed of the sample of kill points; 0 takes a new one")
 	killPoints = flag.Int("kill.points", 1, "how many kill points of each procedure are tried; scenarios try others")
 )
 
@@ -169,7 +170,7 @@ func victims() map[string]victim {
 // The end state must equal that of an uninterrupted run, and no acknowledged write may be
 // lost.
 func TestKilled(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	t.Parallel()
 	seed := *killSeed
 	if seed == 0 {

@@ -56,7 +56,7 @@ func TestLoopbackLab(t *testing.T) {
 
 // This is how a rehearsal runs on macOS, where Docker's networks are in a virtual machine.
 func TestRehearseOnContainersBehindAGate(t *testing.T) {
-	SkipIfShort(t)
+	testenv.Slow(t)
 	if _, err := container.Answers(t.Context()); err != nil {
 		t.Skip("NOT TESTED: this test needs Docker:", err)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/scenarios/internal/execute"
 	"github.com/etcdrill/etcdrill/scenarios/internal/judge"
 	"github.com/etcdrill/etcdrill/scenarios/internal/runner"
@@ -17,7 +18,7 @@ import (
 )
 
 func TestLikeSiblingsFindsDifferences(t *testing.T) {
-	SkipIfShort(t)
+	testenv.Slow(t)
 	t.Parallel()
 	ctx := t.Context()
 	c, err := runner.StartCluster(ctx, runner.SuiteSpec{PlaySpec: playSpec(t), Report: t.Output()}, scenario.Start{Layout: "hard-way"})

@@ -3,7 +3,6 @@ package scenarios_test
 import (
 	"cmp"
 	"encoding/json"
-	"flag"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -18,8 +17,6 @@ import (
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/scenarios"
 )
-
-var earlierRuns = flag.String("labs.runs", "", "TestLabsAgree compares the runs in this directory, and starts no lab")
 
 // A hostCase is a scenario for a function of testdata/labs/runbooks.sh.
 type hostCase struct {
@@ -62,21 +59,16 @@ func writeHostCases(t *testing.T, cases []hostCase) string {
 }
 
 // With real owners, the embedded lab gives the right verdicts. Without them, it gives the right
-// ones or unknown.
+// ones or unknown. Each part runs many labs at once, so the test runs alone.
 func TestEmbeddedHostsAreFaithful(t *testing.T) {
 	testenv.Slow(t)
-	t.Parallel()
 	scenarios.NeedNamespaces(t)
 	if os.Getuid() != 0 {
 		t.Skip("NOT TESTED: this test needs root")
 	}
 	cases := hostCases()
-	if testing.Short() {
-		cases = slices.DeleteFunc(cases, func(c hostCase) bool { return c.name != "config-closed" })
-	}
+	sums := runScenarios(t, scenarios.SuiteSpec{Lab: "embedded"}, writeHostCases(t, cases))
 	t.Run("root", func(t *testing.T) {
-		t.Parallel()
-		sums := runScenarios(t, scenarios.SuiteSpec{Lab: "embedded"}, writeHostCases(t, cases))
 		for _, c := range cases {
 			t.Run(c.name, func(t *testing.T) {
 				require.Equal(t, c.root, sums[c.name].Verdict, sums[c.name].Text())
@@ -84,8 +76,10 @@ func TestEmbeddedHostsAreFaithful(t *testing.T) {
 			})
 		}
 	})
+	t.Run("container", func(t *testing.T) {
+		requireLabsAgree(t, sums, runScenarios(t, containerSuite(t), writeHostCases(t, cases)))
+	})
 	t.Run("plain user", func(t *testing.T) {
-		t.Parallel()
 		// That user has no etcd of another version.
 		cases := slices.DeleteFunc(slices.Clone(cases), func(c hostCase) bool { return strings.Contains(c.rest, "etcd:") })
 		sums := runAsPlainUser(t, writeHostCases(t, cases))
@@ -122,13 +116,12 @@ func runAsPlainUser(t *testing.T, dir string) map[string]*scenarios.Summary {
 	if strings.Contains(string(said), "may not create the namespaces") {
 		t.Skip("NOT TESTED: a plain user may not create namespaces here")
 	}
-	embedded, _ := readRuns(t, filepath.Join(dir, ".etcdrill/runs"))
-	return embedded
+	return readRuns(t, filepath.Join(dir, ".etcdrill/runs"))
 }
 
-// readRuns returns the last summary of each scenario file in a directory of runs, by kind of lab.
-func readRuns(t *testing.T, dir string) (embedded, container map[string]*scenarios.Summary) {
-	embedded, container = map[string]*scenarios.Summary{}, map[string]*scenarios.Summary{}
+// readRuns returns the last summary of each scenario file in a directory of runs.
+func readRuns(t *testing.T, dir string) map[string]*scenarios.Summary {
+	sums := map[string]*scenarios.Summary{}
 	require.NoError(t, filepath.WalkDir(dir, func(file string, _ fs.DirEntry, err error) error {
 		if err != nil || filepath.Base(file) != "summary.json" {
 			return err
@@ -138,32 +131,25 @@ func readRuns(t *testing.T, dir string) (embedded, container map[string]*scenari
 		if err := cmp.Or(err, json.Unmarshal(text, &sum)); err != nil {
 			return err
 		}
-		switch name := strings.TrimPrefix(sum.Name, "scenario "); {
-		case !strings.Contains(sum.Rerun, ".yml"): // a built-in scenario
-		case strings.Contains(sum.Rerun, "-lab=container"):
-			container[name] = &sum
-		default:
-			embedded[name] = &sum
-		}
+		sums[strings.TrimPrefix(sum.Name, "scenario ")] = &sum
 		return nil
 	}))
-	return embedded, container
+	return sums
 }
 
 // The project's runbooks get the same verdicts on both labs, or unknown on the embedded one.
 func TestLabsAgree(t *testing.T) {
-	var embedded, container map[string]*scenarios.Summary
-	if *earlierRuns != "" {
-		embedded, container = readRuns(t, *earlierRuns)
-	} else {
-		slow(t)
-		scenarios.NeedNamespaces(t)
-		examples, err := filepath.Glob("examples/runbook-*.yml")
-		require.NoError(t, err)
-		pattern := strings.Join(append(examples, "runbooks/", writeHostCases(t, hostCases())), ",")
-		container = runScenarios(t, containerSuite(t), pattern)
-		embedded = runScenarios(t, scenarios.SuiteSpec{Lab: "embedded"}, pattern)
-	}
+	testenv.Slow(t)
+	scenarios.NeedNamespaces(t)
+	examples, err := filepath.Glob("examples/runbook-*.yml")
+	require.NoError(t, err)
+	pattern := strings.Join(append(examples, "runbooks/"), ",")
+	container := runScenarios(t, containerSuite(t), pattern)
+	requireLabsAgree(t, runScenarios(t, scenarios.SuiteSpec{Lab: "embedded"}, pattern), container)
+}
+
+func requireLabsAgree(t *testing.T, embedded, container map[string]*scenarios.Summary) {
+	t.Helper()
 	compared := 0
 	for name, real := range container {
 		simulated, ran := embedded[name]

@@ -16,7 +16,8 @@ import (
 )
 
 func TestLostRootPasswordIsReplaced(t *testing.T) {
-	SkipIfShort(t)
+	testenv.Slow(t)
+	t.Parallel()
 	testenv.NeedPrograms(t, "openssl")
 	NeedNamespaces(t)
 	s, _ := newSimulation(t, incident.Cluster{Members: 3, Layout: incident.Pigsty, Records: true})

@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/sop"
@@ -36,7 +37,7 @@ func (g *ground) fillQuota(t *testing.T, key string) (written int) {
 // cause is gone, only compaction frees space inside the database, and only defragmentation
 // returns that space to the filesystem. The test also covers leadership transfers.
 func TestFullDatabase(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	t.Parallel()
 	const quota = 64 << 20
 	rig := build(t, three+fmt.Sprintf("        etcd_quota_backend_bytes: %d\n", quota))
@@ -149,7 +150,7 @@ func TestHashIsKept(t *testing.T) {
 // A large database is copied to a new member only after the members' data has been compared.
 // The comparison requires a compaction on each member.
 func TestLargeDataIsCompared(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	t.Parallel()
 	rig := build(t, three, h13)
 	g := on(rig)
@@ -171,7 +172,7 @@ func TestLargeDataIsCompared(t *testing.T) {
 
 // A dead member is not skipped: no member is defragmented while one is down.
 func TestDefragmentWithOneDown(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	t.Parallel()
 	rig := build(t, three)
 	g := on(rig)
@@ -202,7 +203,7 @@ func waste(t *testing.T, g *ground, mebibytes int) {
 // Rotation replaces every certificate without restarting a member or closing an existing
 // connection.
 func TestRotateCertificates(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	t.Parallel()
 	rig := build(t, three)
 	g := on(rig)

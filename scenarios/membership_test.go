@@ -79,7 +79,7 @@ func TestGrowAndShrink(t *testing.T) {
 // Dead members can be removed: one whose process is gone or hangs, one whose host is powered
 // off, and one that never started.
 func TestRemoveTheDead(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	t.Parallel()
 	rig := build(t, three, h13, h14)
 	g := on(rig)

@@ -35,6 +35,7 @@ var (
 // TestMistakes makes one mistake by hand in a cluster of real etcd, and judges what etcdrill says and does.
 func TestMistakes(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	if !HasNamespaces(t) {
 		t.Skip("NOT TESTED: the mistakes need namespaces")
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/scenarios/internal/execute"
 	"github.com/etcdrill/etcdrill/scenarios/internal/judge"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
@@ -16,7 +17,7 @@ import (
 
 // TestRowsThatMustFail runs invocations on a real cluster that must not pass.
 func TestRowsThatMustFail(t *testing.T) {
-	SkipIfShort(t)
+	testenv.Slow(t)
 	t.Parallel()
 	red := func(t *testing.T, want result.Verdict, reason string, invocations ...execute.Invocation) *result.Summary {
 		t.Helper()

@@ -82,6 +82,7 @@ func TestLabOfTheManual(t *testing.T) {
 }
 
 func TestProcedureOfTheManual(t *testing.T) {
+	t.Parallel()
 	source, err := os.ReadFile("own_procedure_test.go")
 	require.NoError(t, err)
 	page, err := os.ReadFile("../docs/development/go-procedures.md")
@@ -91,7 +92,7 @@ func TestProcedureOfTheManual(t *testing.T) {
 		require.Contains(t, string(source), "\n\n"+example+"\n")
 	}
 
-	scenarios.SkipIfShort(t)
+	testenv.Slow(t)
 	g := on(buildSpec(t, scenarios.RigSpec{Inventory: []byte(three)}))
 	formed(t, g)
 	other, own := unitOf(t, g.Rig, h10).PID, unitOf(t, g.Rig, h11).PID

@@ -17,6 +17,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sys/unix"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/config"
@@ -46,7 +47,7 @@ const threeAndInfra = `all:
 // state. All cases share one lab, and each is verified to leave it unchanged before the next
 // begins.
 func TestRefusedNewcomers(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	t.Parallel()
 	rig := buildSpec(t, scenarios.RigSpec{Inventory: []byte(three), Spares: []string{h13, h14, h15, h16, h17}})
 	g := on(rig)
@@ -109,7 +110,7 @@ func TestRefusedNewcomers(t *testing.T) {
 
 // Procedures are refused if the inventory or the state on the admin host is wrong.
 func TestRefusedInventories(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	t.Parallel()
 	rig := build(t, three, h13, h14)
 	g := on(rig)
@@ -240,7 +241,7 @@ func TestRefusedInventories(t *testing.T) {
 // Procedures are refused while a host that they must change is powered off, because it could
 // come back.
 func TestRefusedWithoutHosts(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	t.Parallel()
 	rig := build(t, threeAndInfra, h13)
 	g := on(rig)
@@ -270,7 +271,7 @@ func TestRefusedWithoutHosts(t *testing.T) {
 // With one of three voters dead, the votes safeguard refuses to add a member or remove a live
 // one until the dead one is removed.
 func TestRefusedVotes(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	t.Parallel()
 	// A WAL on a separate disk is also set aside.
 	rig := buildSpec(t, scenarios.RigSpec{Inventory: []byte(strings.Replace(three, "etcd_cluster: etcd", "etcd_cluster: etcd\n        etcd_wal_dir: "+walDir, 1)),
@@ -363,7 +364,7 @@ func unwritable(t *testing.T, dir string, f func()) {
 // Only one membership change runs at a time. While one is pending, the only options are to
 // resume or abandon it.
 func TestPending(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	t.Parallel()
 	rig := build(t, three, h13, h14)
 	g := on(rig)
@@ -423,7 +424,7 @@ func TestPending(t *testing.T) {
 
 // An alarm blocks every procedure except the removal of the learner that raised it.
 func TestAlarms(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	t.Parallel()
 	const quota = 16 << 20
 	rig := build(t, strings.Replace(three, "etcd_cluster: etcd", fmt.Sprintf("etcd_cluster: etcd\n        etcd_quota_backend_bytes: %d", quota), 1), h13)
@@ -508,7 +509,7 @@ func TestAlarms(t *testing.T) {
 
 // One host was rebuilt as its own cluster, so two clusters answer on the endpoints of one.
 func TestTwoClusters(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	t.Parallel()
 	rig := build(t, three, h13)
 	g := on(rig)

@@ -41,6 +41,7 @@ var (
 // A state in which no host can be reached has no twin to compare, and is not counted.
 func TestRehearsalsAgree(t *testing.T) {
 	testenv.Slow(t)
+	t.Parallel()
 	if !HasNamespaces(t) {
 		t.Skip("NOT TESTED: the incidents need namespaces")
 	}
@@ -295,7 +296,7 @@ func predictionOf(sum result.Summary, serving []string) runResult {
 
 // The rehearsal of a remedy measures what it loses, and does not repair production.
 func TestRehearseRemedy(t *testing.T) {
-	SkipIfShort(t)
+	testenv.Slow(t)
 	NeedNamespaces(t)
 	t.Parallel()
 	in, err := incident.Parse("3 pigsty root records; stop 0; lose-host 1 2")

@@ -38,7 +38,7 @@ func TestRehearseUnderFaults(t *testing.T) {
 
 // A learner that dies at its promotion stops a cluster of one, and the summary says so.
 func TestRehearseNamesTheLostQuorum(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	t.Parallel()
 	faults, err := scenarios.ParseFaults("crash:learner@promote", "addMember")
 	require.NoError(t, err)

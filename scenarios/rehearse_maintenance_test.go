@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/sop"
 )
@@ -18,7 +19,7 @@ import (
 // A twin is prepared so that a maintenance procedure has work to do on it. If a snapshot is
 // given, the twin also has production's data.
 func TestRehearseMaintenance(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "s.db")
 	t.Run("production", func(t *testing.T) {
@@ -76,7 +77,7 @@ func TestRehearseMaintenance(t *testing.T) {
 // The duration of a defragmentation is measured with the user's own data, including its free
 // space.
 func TestRehearseDefragWithData(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	t.Parallel()
 	rig := build(t, three)
 	done(t, rig, fresh(t, nil, nil))

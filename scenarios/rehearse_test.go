@@ -14,13 +14,14 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/sop"
 )
 
 func TestRehearseAddMember(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	t.Parallel()
 	sum, err := scenarios.Rehearse(t.Context(), scenarios.RehearseSpec{
 		Inventory: []byte(three), Args: []string{"addMember", "10.10.10.13", "-rehearse=true"},
@@ -39,7 +40,7 @@ func TestRehearseAddMember(t *testing.T) {
 }
 
 func TestRehearse(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	t.Parallel()
 	for name, args := range map[string][]string{
 		"create":   {"createCluster"},
@@ -74,7 +75,7 @@ func titles(steps []scenarios.Step) []string {
 // TestRehearseInterrupted interrupts a rehearsal midway. The results so far are saved, the
 // verdict is unknown, and no lab is left.
 func TestRehearseInterrupted(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	t.Parallel()
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
@@ -103,7 +104,7 @@ func (f writerFunc) Write(b []byte) (int, error) { f(b); return len(b), nil }
 // A command that production would refuse does not count as rehearsed, and the report gives the
 // reason.
 func TestRehearseRefused(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	t.Parallel()
 	sum, err := scenarios.Rehearse(t.Context(), scenarios.RehearseSpec{
 		Inventory: []byte(three), Args: []string{"removeMember", "10.10.10.99"},
@@ -117,7 +118,7 @@ func TestRehearseRefused(t *testing.T) {
 // The twin is created with production's members, regardless of the inventory, and then gets
 // production's inventory.
 func TestRehearseTwin(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	t.Parallel()
 	drifted := strings.Replace(three, "10.10.10.12: { etcd_seq: 3 }\n", "10.10.10.12: { etcd_seq: 3 }\n        10.10.10.13: { etcd_seq: 4 }\n", 1)
 	require.NotEqual(t, three, drifted)
@@ -133,7 +134,7 @@ func TestRehearseTwin(t *testing.T) {
 // A twin omits the binaries, packages, versions and keys that exist only in production, and
 // the report lists them.
 func TestRehearseOfWhatOnlyProductionHas(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	t.Parallel()
 	sum, err := scenarios.Rehearse(t.Context(), scenarios.RehearseSpec{
 		Inventory: []byte(three + `        etcd_version: 3.4.30
@@ -158,7 +159,7 @@ func TestRehearseOfWhatOnlyProductionHas(t *testing.T) {
 // An inventory that differs from the member list is not a violation if the run must not edit
 // it.
 func TestRehearseApart(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	t.Parallel()
 	drifted := strings.Replace(three, "10.10.10.12: { etcd_seq: 3 }\n", "10.10.10.12: { etcd_seq: 3 }\n        10.10.10.13: { etcd_seq: 4 }\n", 1)
 	for name, c := range map[string]struct {
@@ -184,7 +185,7 @@ func TestRehearseApart(t *testing.T) {
 // The twin has the data from a snapshot of the real cluster, and the report says what to
 // expect in production.
 func TestRehearseWithData(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	t.Parallel()
 	rig := build(t, three)
 	done(t, rig, fresh(t, nil, nil))
@@ -224,7 +225,7 @@ func TestRehearseWithData(t *testing.T) {
 // Production has authentication enabled, which is Pigsty's default. Its snapshot can be used
 // like any other, and is not modified.
 func TestRehearseWithUsers(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	t.Parallel()
 	rig, _ := withUsers(t, "rehearsed-users")
 	file := filepath.Join(t.TempDir(), "s.db")

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -32,9 +33,8 @@ func (h failsAtWAL) Do(ctx context.Context, a host.Act) error {
 // Every supported etcd starts from data that was restored on the admin host, and that data
 // agrees with what the version's own etcdutl makes.
 func TestRestoreWithoutEtcdutl(t *testing.T) {
-	if testing.Short() {
-		t.Skip("NOT TESTED: restore without etcdutl, which is slow")
-	}
+	testenv.Slow(t)
+	t.Parallel()
 	for _, version := range []string{"", "3.5.35", "3.6.16"} {
 		t.Run(cmp.Or(version, "built in"), func(t *testing.T) {
 			t.Parallel()

@@ -137,7 +137,7 @@ func TestRestore(t *testing.T) {
 
 // A file that is not a valid snapshot of this cluster is refused, and nothing changes.
 func TestRestoreRefusals(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	t.Parallel()
 	rig := build(t, three)
 	g := on(rig)

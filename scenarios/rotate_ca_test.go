@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/pki"
@@ -129,7 +130,7 @@ func during(t *testing.T, do func(), callers ...*caller) {
 // the old CA, one that trusts both, and one with a certificate from the new CA. Each runs
 // during the phase in which it should still work. Every phase is interrupted once.
 func TestRotateCA(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	t.Parallel()
 	rig := build(t, three)
 	done(t, rig, create("ca"))

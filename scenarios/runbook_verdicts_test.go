@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/lab/container"
 	"github.com/etcdrill/etcdrill/scenarios"
 )
@@ -57,7 +58,7 @@ func runbookCases() []runbookCase {
 // Harmful runbooks fail for the right reason, and correct ones pass. Those that use ssh get the same
 // verdicts on both labs.
 func TestRunbookVerdicts(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	scenarios.NeedNamespaces(t)
 	for _, ssh := range []bool{false, true} {
 		t.Run(map[bool]string{false: "embedded", true: "embedded-ssh"}[ssh], func(t *testing.T) { runRunbooks(t, scenarios.SuiteSpec{Lab: "embedded"}, ssh) })

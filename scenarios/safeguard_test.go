@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/config"
@@ -59,7 +60,7 @@ func disagreeing(asked *sop.Consent) with {
 // TestSafeguardTable covers the whole decision table of createCluster, destroyCluster and
 // purgeCluster, with data directories that are mount points.
 func TestSafeguardTable(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	t.Parallel()
 	hosts := []string{h10, h11, h12}
 	rig := buildSpec(t, scenarios.RigSpec{Inventory: []byte(guarded), Spares: []string{h13}, Mounts: []string{config.DefaultDataDir}})
@@ -227,7 +228,7 @@ func snapshots(t *testing.T, rig *scenarios.Rig) []string {
 // A host is powered off while the cluster is rebuilt. It comes back with its old member, which
 // must not disturb the new cluster.
 func TestOldMemberComesBack(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	t.Parallel()
 	rig := build(t, three)
 	g := on(rig)

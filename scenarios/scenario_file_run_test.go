@@ -9,12 +9,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/scenarios"
 )
 
 // runScenarioFiles runs the files of a directory in embedded labs, as a slow and parallel test.
 func runScenarioFiles(t *testing.T, dir string) []scenarios.Result {
-	slow(t)
+	testenv.Slow(t)
 	scenarios.NeedNamespaces(t)
 	t.Parallel()
 	res, err := scenarios.RunSuite(t.Context(), scenarios.SuiteSpec{Pattern: dir,

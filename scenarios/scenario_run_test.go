@@ -83,7 +83,7 @@ func (meddler) Plan(_ context.Context, g *fault.Ground) (fault.Harm, error) {
 
 // A change on a host that is unrelated to the procedure is detected.
 func TestPlayTouchedElsewhere(t *testing.T) {
-	SkipIfShort(t)
+	testenv.Slow(t)
 	t.Parallel()
 	sc := scenario.Scenario{Name: "x", Suites: []string{"removal"}, Tier: scenario.PR, Start: scenario.Start{Spares: 1}, Procedure: "removeMember " + fake.Host12 + " -waive=spare -reason=scenario",
 		Strikes: []scenario.Strike{{At: moment.Before("remove member"), Fault: meddler{fault.InterruptOperator()}}}}

@@ -7,15 +7,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
 // Members that are configured by variables, a drop-in and flags, on real etcd.
 func TestSettingsOfAHandmadeCluster(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it restarts and grows a cluster")
-	}
+	testenv.Slow(t)
 	t.Parallel()
 	const (
 		conf    = "/etc/default/etcd"

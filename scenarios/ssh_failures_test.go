@@ -17,6 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/lab/container"
 	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/sop"
@@ -61,9 +62,7 @@ var siteTurn sync.Mutex
 // Docker, it skips the test with a message.
 func upSite(t *testing.T, inventory string, machines ...container.MachineSpec) *site {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("NOT TESTED: container labs, which take minutes; go test without -short runs them")
-	}
+	testenv.Slow(t)
 	siteTurn.Lock()
 	t.Cleanup(siteTurn.Unlock)
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Minute) // images may have to be built first

@@ -160,7 +160,7 @@ func TestRestoreFromSurvivors(t *testing.T) {
 // A single-member cluster is growing, and its disk fails before the new member is promoted.
 // Only the learner's data is left, and etcd cannot force a new cluster from a learner.
 func TestRestoreFromALearner(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	t.Parallel()
 	for _, version := range []string{"", "3.6.16", "3.5.35"} {
 		t.Run("etcd "+version, func(t *testing.T) {

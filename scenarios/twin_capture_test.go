@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/capture"
@@ -42,7 +43,8 @@ func captureOf(t *testing.T, twin *rig.CapturedTwin, rig *rig.Rig) *capture.Capt
 
 // A capture of a twin shows the state that the twin was built in.
 func TestTwinHasTheCapturedState(t *testing.T) {
-	SkipIfShort(t)
+	testenv.Slow(t)
+	t.Parallel()
 	NeedNamespaces(t)
 	for name, edit := range map[string]func(c *capture.Capture, third *capture.Host){
 		"learner, alarm and authentication": func(c *capture.Capture, third *capture.Host) {
@@ -95,7 +97,7 @@ func TestTwinHasTheCapturedState(t *testing.T) {
 
 // A large twin has the cached hashes that production needs for replaceMember.
 func TestLargeTwinHasCachedHashes(t *testing.T) {
-	SkipIfShort(t)
+	testenv.Slow(t)
 	NeedNamespaces(t)
 	t.Parallel()
 	c, err := capture.Read(storedCapture)
@@ -119,7 +121,7 @@ func TestLargeTwinHasCachedHashes(t *testing.T) {
 }
 
 func TestCaptureHasNoSecrets(t *testing.T) {
-	SkipIfShort(t)
+	testenv.Slow(t)
 	NeedNamespaces(t)
 	t.Parallel()
 	const secret = "hunter2"

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/config"
@@ -27,9 +28,7 @@ func withEtcds(t *testing.T, version string, more ...string) scenarios.RigSpec {
 	if version == "" {
 		return scenarios.RigSpec{Inventory: []byte(three)}
 	}
-	if testing.Short() {
-		t.Skip("NOT TESTED: etcd of other versions, which takes minutes to build the first time")
-	}
+	testenv.Slow(t)
 	versions, err := scenarios.Etcds(t.Context(), etcdCache(t), t.Output(), append(more, version)...)
 	require.NoError(t, err)
 	return scenarios.RigSpec{Inventory: []byte(three), Version: version, Versions: versions}
@@ -190,7 +189,7 @@ func TestRehearseUpgrade(t *testing.T) {
 // If production's etcd version cannot be built, a rehearsal with another version is still
 // useful. That does not apply to an upgrade.
 func TestRehearseWithoutProductionsEtcd(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	t.Parallel()
 	spec := scenarios.RehearseSpec{
 		Inventory: []byte(three), Args: []string{"restart"}, Version: "3.6.16", Cache: "/dev/null/none",

@@ -77,7 +77,7 @@ func withUsers(t *testing.T, token string) (*scenarios.Rig, *ground) {
 
 // With authentication enabled, procedures are refused for every user except etcd's root.
 func TestAuthRefuses(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	t.Parallel()
 	rig, g := withUsers(t, "auth")
 	const reader = "a user who may only read"
@@ -103,7 +103,7 @@ func TestAuthRefuses(t *testing.T) {
 
 // With authentication enabled, procedures work as etcd's root user.
 func TestAuthWorks(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	t.Parallel()
 	rig, _ := withUsers(t, "auth-works")
 	root := as(rig, "root", etcdPassword)
@@ -121,7 +121,7 @@ func TestAuthWorks(t *testing.T) {
 // A snapshot contains its users. A restore requires the snapshot's root credentials and checks
 // them before it changes anything. They work as soon as the restored cluster serves requests.
 func TestRestoreWithUsers(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	t.Parallel()
 	rig, g := withUsers(t, "restored-users")
 	root := as(rig, "root", etcdPassword)

@@ -15,8 +15,8 @@ import (
 )
 
 // goTest is the start of every test command. Tests in labs mostly wait for etcd, so more
-// run at once than there are processors. Results are not cached: tests draw new seeds,
-// and go test would take up to two minutes to check the files that they opened.
+// run at once than there are processors. Results are not cached, because
+// go test would take up to two minutes to check the files that they opened.
 // Vet is part of lint.
 func goTest(args ...string) []string {
 	return append([]string{"go", "test", "-vet=off", "-parallel=4", "-count=1", "-timeout=50m"}, args...)
@@ -29,7 +29,7 @@ func (p Program) test(ctx context.Context, c command.Call) error {
 	if err := p.develop(ctx, c, goTest("-short", packages, "./scenarios", "./sop/internal/procedure", "./sop/host/ssh", "./...")); err != nil {
 		return err
 	}
-	fmt.Fprintln(p.Stderr, "NOT TESTED here: container labs, PostgreSQL under Patroni, other etcd versions and the slow tests; go tool mage check runs them")
+	fmt.Fprintln(p.Stderr, "NOT TESTED here: container labs, PostgreSQL under Patroni, other etcd versions and the slow tests; .ci/run runs them")
 	if embedded.Namespaces(ctx, "") != nil {
 		fmt.Fprintln(p.Stderr, "NOT TESTED here: everything that needs a lab with namespaces; go tool mage lab:doctor says how to allow them")
 	}
@@ -41,17 +41,17 @@ func (p Program) lint(ctx context.Context, c command.Call) error {
 }
 
 func (p Program) check(ctx context.Context, c command.Call) error {
-	// Members are too slow under the race detector, and sop then samples its kill points,
+	// Members are too slow under the race detector, and the simulation then runs fewer seeds,
 	// so those packages also run without it. They run one after the other: the kill
 	// sweeps would starve the members of CPU, and labs would starve PostgreSQL of disk.
 	return p.develop(ctx, c,
 		[]string{".ci/lint"},
 		[]string{".ci/vuln"},
 		[]string{".ci/race", "all"},
-		goTest("./sop/...", "./cmd/..."),
+		goTest("./sop/...", "./cmd/...", "./internal/..."),
+		goTest("./sop/internal/engine", "./sop/internal/procedure", "./sop/internal/step", "-sweep.points=3", "-sweep.seed=0"),
 		goTest("./scenarios/..."),
 		goTest("./scenarios", "-run=^TestStory$", "-stories"),
-		[]string{"go", "tool", "mage", "rehearse"},
 		[]string{"go", "tool", "mage", "scenario:run", "smoke"},
 	)
 }

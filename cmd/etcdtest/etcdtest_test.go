@@ -16,15 +16,10 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdrill/etcdrill/cmd/etcdtest"
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/sop"
 )
-
-func slow(t *testing.T) {
-	if testing.Short() {
-		t.Skip("NOT TESTED: a slow test; go test without -short runs it")
-	}
-}
 
 // A recorder is a test whose failures are expected.
 type recorder struct {
@@ -125,7 +120,7 @@ func TestBadOptionsFailTheTest(t *testing.T) {
 }
 
 func TestOwnCheckFailsTheTest(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	t.Parallel()
 	check := scenarios.NewInspection("mine", func(_ context.Context, c *scenarios.Cluster) error {
 		return fmt.Errorf("%d is too few", len(c.Members()))
@@ -135,7 +130,7 @@ func TestOwnCheckFailsTheTest(t *testing.T) {
 }
 
 func TestAuthenticationAndFaultThatNeverStarts(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	t.Parallel()
 	ctx := t.Context()
 	c := etcdtest.Start(t, etcdtest.WithMembers(1), etcdtest.WithStart(func(s *scenarios.Start) { s.Blank = true }))
@@ -150,7 +145,7 @@ func TestAuthenticationAndFaultThatNeverStarts(t *testing.T) {
 
 // The examples are a user's module: they can use only what is exported, and have no TestMain.
 func TestExamplesInAnotherModule(t *testing.T) {
-	slow(t)
+	testenv.Slow(t)
 	t.Parallel()
 	root, err := filepath.Abs("../..")
 	require.NoError(t, err)

@@ -8,12 +8,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
 )
 
 func TestImportIntoAnotherModule(t *testing.T) {
-	if testing.Short() {
-		t.Skip("NOT TESTED: a slow test; go test without -short runs it")
-	}
+	testenv.Slow(t)
 	dir := compileInAnotherModule(t)
 	env := append(os.Environ(), "XDG_CACHE_HOME="+dir, "INVENTORY=")
 	run := func(status int, line string) (stdout, stderr string) {

@@ -4,7 +4,7 @@
 // A test that lacks a program is skipped with the words NOT TESTED. .ci/run installs every
 // program and sets TESTENV_STRICT, which turns such a skip into a failure.
 //
-// A test that calls Slow runs in .ci/slow, and not in `go tool mage test`.
+// A test that calls Slow runs in .ci/run, and not in `go tool mage test`.
 package testenv
 
 import (
@@ -34,11 +34,10 @@ func Missing(t testing.TB, reason string) {
 }
 
 // Slow skips the test under -short, unless -run selects it. It is for tests that take more than
-// about half a second of CPU time, or wait for many seconds. Call it directly in the Test
-// function: .ci/slow finds the call in the source.
+// about half a second of CPU time, or wait for many seconds. It is the only such marker.
 func Slow(t testing.TB) {
 	t.Helper()
 	if testing.Short() && flag.Lookup("test.run").Value.String() == "" {
-		t.Skip("NOT TESTED: a slow test; .ci/slow runs it")
+		t.Skip("NOT TESTED: a slow test; .ci/run runs it")
 	}
 }

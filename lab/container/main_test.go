@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/lab/container"
 )
 
@@ -69,9 +70,7 @@ func dirs(t testing.TB) (root, cache string) {
 
 func needsDocker(t testing.TB) context.Context {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("NOT TESTED: container labs, which take minutes; go test without -short runs them")
-	}
+	testenv.Slow(t)
 	// Images may have to be built first.
 	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Minute)
 	t.Cleanup(cancel)

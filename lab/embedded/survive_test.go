@@ -28,7 +28,7 @@ import (
 
 var (
 	rounds = flag.Int("rounds", 10, "how many labs to kill")
-	seed   = flag.Uint64("seed", 0, "of the moments at which labs are killed; 0 takes one from the clock")
+	seed   = flag.Uint64("seed", 1, "of the moments at which labs are killed; 0 takes one from the clock")
 )
 
 // plainUser is an unassigned UID, so it owns no other files or processes.

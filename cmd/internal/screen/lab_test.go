@@ -11,13 +11,13 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
 )
 
 // TestInALab runs the real program on a pseudo-terminal. It re-executes itself in the lab.
 func TestInALab(t *testing.T) {
-	if testing.Short() {
-		t.Skip("NOT TESTED: a slow test; go test without -short runs it")
-	}
+	testenv.Slow(t)
 	home, err := os.MkdirTemp("", "screen") // short, for the lab's sockets
 	require.NoError(t, err)
 	t.Cleanup(func() { os.RemoveAll(home) })

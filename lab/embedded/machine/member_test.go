@@ -12,12 +12,12 @@ import (
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"errors"
-	"flag"
 	"fmt"
 	"math/big"
 	"net"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -28,6 +28,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
+	"github.com/etcdrill/etcdrill/lab/container/image"
 	"github.com/etcdrill/etcdrill/lab/embedded/machine"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
@@ -374,18 +375,17 @@ func TestClusterWithCertificates(t *testing.T) {
 	require.Error(t, err, "a client without a certificate is sent away")
 }
 
-// realEtcd is the path of a real etcd binary, which the repository does not include. Usage: go
-// test ./lab/embedded/machine -args -etcd=FILE
-var realEtcd = flag.String("etcd", "", "statically linked etcd to test with, absolute path")
-
+// A member runs a statically linked etcd in place of the one that is linked in.
 func TestRealBinary(t *testing.T) {
-	if *realEtcd == "" {
-		t.Skip("no -etcd given")
-	}
+	testenv.Slow(t)
+	cache, err := os.UserCacheDir()
+	require.NoError(t, err)
+	built, err := image.Etcd(t.Context(), filepath.Join(cache, "etcdrill", "images"), machine.EmbeddedVersion(), runtime.GOARCH, t.Output())
+	require.NoError(t, err)
 	all := places(t, 1, "http")
 	p := all[0]
 	real := newMachine(t, func(c *machine.Config) {
-		c.Name, c.Version, c.Versions = p.ip, "other", map[string]string{"other": *realEtcd}
+		c.Name, c.Version, c.Versions = p.ip, "other", map[string]string{"other": filepath.Join(built, "etcd")}
 	})
 	p.Machine = real
 	p.install(t, []place{p}, "new", "60")

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/lab/workload"
 	"github.com/etcdrill/etcdrill/lab/workload/loopback"
@@ -74,9 +75,7 @@ func saveRun(t *testing.T, spoil func(t *testing.T, ex *Executor)) string {
 
 // Checking a saved run gives the same result as the live run.
 func TestCheckComesToTheSame(t *testing.T) {
-	if testing.Short() {
-		t.Skip("NOT TESTED: a slow test; go test without -short runs it")
-	}
+	testenv.Slow(t)
 	t.Parallel()
 	for name, row := range map[string]struct {
 		spoil  func(t *testing.T, ex *Executor)

@@ -33,9 +33,7 @@ onload = () => {
 }</script>`
 
 func TestLayoutInChromium(t *testing.T) {
-	if testing.Short() {
-		t.Skip("NOT TESTED: the report in a browser; go test without -short runs it")
-	}
+	testenv.Slow(t)
 	testenv.NeedPrograms(t, "chromium")
 	long := hostile()
 	long.Name = strings.Repeat("a-very-long-name", 20)

@@ -36,12 +36,11 @@ const etcdUnit = "etcd.service"
 
 // eachShell runs a test once for each shell that a host may have as sh.
 func eachShell(t *testing.T, test func(t *testing.T, r *rig)) {
-	shells := []string{"dash", "bash"}
-	if testing.Short() {
-		shells = shells[:1]
-	}
-	for _, shell := range shells {
+	for i, shell := range []string{"dash", "bash"} {
 		t.Run(shell, func(t *testing.T) {
+			if i > 0 {
+				testenv.Slow(t)
+			}
 			t.Parallel()
 			testenv.NeedPrograms(t, shell)
 			r := newRig(t)

@@ -39,9 +39,7 @@ func hasReloaded(g *fake.Rig, pg *fake.Postgres) bool {
 
 // The times are those of the fakes' own clock.
 func TestPostgresClustersInParallel(t *testing.T) {
-	if testing.Short() {
-		t.Skip("200 fake hosts take several seconds")
-	}
+	testenv.Slow(t)
 	took := map[int]time.Duration{}
 	for _, n := range []int{1, 100} {
 		fake.InFakeTime(t, 3, func(g *fake.Rig) {

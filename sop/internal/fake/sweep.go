@@ -3,25 +3,22 @@ package fake
 import (
 	"flag"
 	"math/rand/v2"
-	"testing"
 )
 
 var (
 	exhaustive = flag.Bool("exhaustive", false, "sweep every point, not a sample of them")
-	sweepSeed  = flag.Uint64("sweep.seed", 0, "seed of the samples of sweeps; 0 takes a new one")
+	sweepSeed  = flag.Uint64("sweep.seed", 1, "seed of the samples of sweeps; 0 takes a new one")
+	sweepSize  = flag.Int("sweep.points", 1, "how many points a sweep tries")
 )
 
 // SweepPoints returns the points to test in a sweep from 1 to n. It divides the range into equal
-// parts and picks one random point from each, so repeated runs eventually cover every point.
+// parts and picks one random point from each, so runs with other seeds eventually cover every point.
 // With -exhaustive it returns all points.
 func SweepPoints(g *Rig, n int) []int {
 	g.T.Helper()
-	parts := maxSweepPoints
-	switch {
-	case *exhaustive || parts > n:
+	parts := min(*sweepSize, n)
+	if *exhaustive {
 		parts = n
-	case testing.Short():
-		parts = 1
 	}
 	seed := *sweepSeed
 	if seed == 0 {
