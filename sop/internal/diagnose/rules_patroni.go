@@ -91,7 +91,8 @@ func clustersWithoutLeader(v view.View) (all []advice.Finding) {
 			Manual: "If a failover is in progress, wait for it. Otherwise see patronictl list, and Patroni's logs."}
 		if isPaused {
 			f.Message += ", and is paused"
-			f.Manual = "Start Patroni on the primary's host before you resume. Otherwise a replica is promoted beside the primary."
+			f.Manual = "Before you resume, start Patroni on the primary's host, and its PostgreSQL with patronictl restart. " +
+				"Otherwise a replica is promoted, whatever it lacks."
 		}
 		all = append(all, f)
 	}

@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -25,6 +26,13 @@ func (r *Runner) checkPostgres(ctx context.Context, p plan.Procedure, pl plan.Pl
 			return errors.New(problem.Text)
 		}
 		return nil
+	}
+	reportsPause := func(h string) bool {
+		status, _ := view.PatroniStatusOn(v, h)
+		return status.Paused
+	}
+	if slices.ContainsFunc(plan.PostgresHosts(v), reportsPause) { // an earlier recovery may have left that
+		v = observe.AddPausedScopes(ctx, r.Site, v)
 	}
 	if isSafe(v) == nil {
 		return v, nil

@@ -157,7 +157,7 @@ func (p CreateCluster) Plan(v view.View) (plan.Plan, error) {
 	}
 	pl.Needs = append(pl.Needs, p.authSafeguards(v, rebuild)...)
 	data, canPause := emptyData(v, token), p.canPause(v, rebuild)
-	if view.SeedOf(v, token) == nil && !data.existsOnSomeHost(v) && len(v.Wanted.Postgres) > 0 {
+	if data.isYetToBeSeeded(v) {
 		pl.Needs = append(pl.Needs, canPause)
 	}
 	for _, h := range guard.ReachableHostNames(v) {

@@ -44,7 +44,7 @@ func mustBeginAgain(v view.View, token string) bool {
 
 // canPause is the safeguard that every Patroni can be paused before it reaches the new cluster.
 func (p CreateCluster) canPause(v view.View, rebuild bool) plan.Safeguard {
-	wasInUse := rebuild || v.Admin.ClusterID != 0
+	wasInUse := rebuild || v.Admin.ClusterID != 0 || v.Admin.Snapshot != nil
 	return recovery.CanPause(view.Saved{}, wasInUse)
 }
 

@@ -51,6 +51,11 @@ func (d memberData) lacksSeed(v view.View) bool {
 	return !isRecorded && d.existsOnSomeHost(v) && len(recovery.Scopes(v, d.snapshot)) > 0
 }
 
+// isYetToBeSeeded reports whether there are database hosts, and nothing has been decided for them.
+func (d memberData) isYetToBeSeeded(v view.View) bool {
+	return len(v.Wanted.Postgres) > 0 && view.SeedOf(v, d.record.Token) == nil && !d.existsOnSomeHost(v)
+}
+
 func (d memberData) existsOnSomeHost(v view.View) bool {
 	return slices.ContainsFunc(guard.ReachableHosts(v), func(h inventory.Host) bool {
 		hasCopy := hasSnapshotFile(h.Name, d.copyPath(h))(v) == nil

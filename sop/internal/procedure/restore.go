@@ -101,9 +101,12 @@ func (p Restore) Plan(v view.View) (plan.Plan, error) {
 	if p.Snapshot.NoChecksum {
 		pl.Needs = append([]plan.Safeguard{p.hasChecksum()}, pl.Needs...)
 	}
-	canPause := recovery.CanPause(p.Snapshot, false)
-	if data.isSeeded && view.SeedOf(v, note.Token) == nil {
-		pl.Needs = append(pl.Needs, p.roomForCopy(), canPause)
+	canPause := recovery.CanPause(p.Snapshot, true)
+	if data.isSeeded {
+		pl.Needs = append(pl.Needs, p.roomForCopy())
+	}
+	if data.isYetToBeSeeded(v) {
+		pl.Needs = append(pl.Needs, canPause)
 	}
 	if data.lacksSeed(v) {
 		pl.Needs = append(pl.Needs, sameDataForAll(data))

@@ -33,8 +33,13 @@ func Decide(s Scope, pause view.Pause) Decision {
 	}
 	d.Unknown = filter(s.Instances, func(i Instance) bool { return d.mayHaveMoreRows(i, s, pause) })
 	d.ConfigDoubt = pause.ConfigDoubt
-	if d.ConfigDoubt == "" && slices.Contains(pause.MayHaveNewerConfig, d.Primary.Host) {
-		d.ConfigDoubt = fmt.Sprintf("it is that of a replica, because the copy of %s could not be read", d.Primary)
+	mayHaveLed := []Instance{d.Primary}
+	if s.config().isStandbyCluster() { // any of them may have been promoted
+		mayHaveLed = known
+	}
+	wasUnread := func(i Instance) bool { return slices.Contains(pause.MayHaveNewerConfig, i.Host) }
+	if i, found := find(mayHaveLed, wasUnread); found && d.ConfigDoubt == "" {
+		d.ConfigDoubt = fmt.Sprintf("it is that of another instance, because the copy of %s could not be read", i)
 	}
 	return d
 }
@@ -55,10 +60,23 @@ func choose(known []Instance, demoted string) Decision {
 	newest := slices.MaxFunc(known, compareData).possibleTimeline()
 	mayBeNewest := func(i Instance) bool { return i.IsPrimary() && i.possibleTimeline() == newest }
 	if primary, found := find(known, mayBeNewest); found {
-		return checkPrimary(primary, known)
+		return unlessBranched(checkPrimary(primary, known), known, demoted)
 	}
-	// Any other primary has been replaced by a later timeline.
-	return chooseReplica(filter(known, func(i Instance) bool { return !i.IsPrimary() }), demoted)
+	replicas := filter(known, func(i Instance) bool { return !i.IsPrimary() })
+	return unlessBranched(chooseReplica(replicas, demoted), known, demoted)
+}
+
+// unlessBranched doubts the choice of a later timeline if an earlier one has gone on beside it. The
+// later one may be a dead end, as after a promotion by hand.
+func unlessBranched(d Decision, known []Instance, demoted string) Decision {
+	wentOn := func(i Instance) bool {
+		isLonger := i.position() > d.Primary.position() || demoted != "" && i.Name == demoted
+		return i.timeline() < d.Primary.timeline() && isLonger
+	}
+	if i, found := find(known, wentOn); found {
+		return conflict("%s is on the latest timeline, but %s has gone on with an earlier one", d.Primary, i)
+	}
+	return d
 }
 
 // checkPrimary accepts a running or stopped primary unless another instance contradicts it. A primary
@@ -93,8 +111,9 @@ func chooseReplica(replicas []Instance, demoted string) Decision {
 	best := slices.MaxFunc(replicas, func(a, b Instance) int {
 		return cmp.Or(
 			compareData(a, b),
-			compareBool(!a.Status.Tags.NoFailover, !b.Status.Tags.NoFailover),
+			compareBool(a.mayBePromoted(), b.mayBePromoted()),
 			compareBool(wasPrimary(a), wasPrimary(b)),
+			cmp.Compare(len(a.Data.Slots), len(b.Data.Slots)),
 			compareBool(!a.Streams(), !b.Streams()),
 		)
 	})
@@ -109,8 +128,8 @@ func chooseReplica(replicas []Instance, demoted string) Decision {
 	if i, found := find(replicas, func(i Instance) bool { return i.position() == 0 }); found {
 		return conflict("%s reports no WAL position", i)
 	}
-	if best.Status.Tags.NoFailover {
-		return conflict("%s has the newest data, but it has the tag nofailover", best)
+	if !best.mayBePromoted() {
+		return conflict("%s has the newest data, but its tags forbid a promotion", best)
 	}
 	return Decision{Primary: best}
 }
@@ -129,15 +148,16 @@ func (d Decision) mayHaveMoreRows(i Instance, s Scope, pause view.Pause) bool {
 	switch {
 	case i.Unread == nil && i.hasData():
 		return false
-	case i.Unread != nil:
-		isConfirmed := isLastPrimary && pause.Confirmed
-		return !isConfirmed && !d.Primary.feeds(i)
-	case s.config().isStandbyCluster(), isLastPrimary, isRunningPrimary(d.Primary):
+	case isLastPrimary && pause.Confirmed:
 		return false
-	case !i.Data.Exists: // its disk may not be mounted
+	case i.Unread != nil:
+		return !d.Primary.feeds(i)
+	case isRunningPrimary(d.Primary):
+		return false
+	case !i.Data.Exists && !i.isAbsent: // its disk may not be mounted
 		return true
 	}
-	return !d.Primary.IsPrimary()
+	return !s.config().isStandbyCluster() && !isLastPrimary && !d.Primary.IsPrimary()
 }
 
 func conflict(format string, instances ...fmt.Stringer) Decision {

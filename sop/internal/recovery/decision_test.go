@@ -43,7 +43,12 @@ func instance(words string, timeline int, position int64) Instance {
 	if is("feeds") {
 		i.Status.Senders = []Sender{{Name: "b"}}
 	}
-	i.Status.Tags.NoFailover = is("nofailover")
+	if is("nofailover") {
+		i.Status.Tags.Priority = new(0)
+	}
+	if is("slot") {
+		i.Data.Slots = []string{"cdc"}
+	}
 	return i
 }
 
@@ -76,34 +81,39 @@ func TestDecide(t *testing.T) {
 		config string
 		want   string
 	}{
-		"a running primary":        {a: instance("a running primary", 1, 9), b: instance("b stopped replica", 1, 5), want: "primary a"},
-		"a crashed primary":        {a: instance("a stopped primary", 1, 5), b: instance("b running replica", 1, 5), want: "primary a, start a"},
-		"a replaced primary":       {a: instance("a stopped primary", 1, 9), b: instance("b running replica", 2, 5), want: "primary b"},
-		"an old crashed primary":   {a: instance("a stopped primary", 1, 9), b: instance("b stopped primary", 2, 5), want: "primary b, start b"},
-		"a later history file":     {a: instance("a stopped primary", 1, 9), b: instance("b stopped replica heard", 1, 5), want: "start b"},
-		"stopped replicas":         {a: instance("a stopped replica", 1, 5), b: instance("b running replica", 1, 9), want: "start a"},
-		"the most WAL":             {a: instance("a running replica", 1, 5), b: instance("b running replica", 1, 9), pause: demotedA, want: "primary b"},
-		"equal WAL":                {a: instance("a running replica", 1, 9), b: instance("b running replica", 1, 9), pause: view.Pause{Primary: "b"}, want: "primary b"},
-		"a demoted primary":        {a: instance("a running replica", 1, 9), b: instance("b stopped replica", 1, 5), pause: demotedA, want: "primary a"},
-		"a silent host":            {a: instance("a running replica", 1, 9), b: instance("b silent", 0, 0), pause: demotedA, want: "primary a, unknown b"},
-		"an unconfirmed primary":   {a: instance("a running primary", 1, 9), b: instance("b silent", 0, 0), want: "primary a, unknown b"},
-		"a confirmed primary":      {a: instance("a running primary", 1, 9), b: instance("b silent", 0, 0), pause: confirmedA, want: "primary a"},
-		"a silent host streams":    {a: instance("a running primary feeds", 1, 9), b: instance("b silent", 0, 0), want: "primary a"},
-		"a wiped replica":          {a: instance("a stopped primary", 1, 9), b: instance("b empty", 0, 0), want: "primary a, start a"},
-		"a wiped primary":          {a: instance("a running replica", 1, 9), b: instance("b empty", 0, 0), want: "primary a, unknown b"},
-		"a missing disk":           {a: instance("a stopped primary", 1, 9), b: instance("b unmounted", 0, 0), want: "primary a, start a, unknown b"},
-		"two running primaries":    {a: instance("a running primary", 2, 9), b: instance("b running primary", 1, 5), want: "conflict"},
-		"two crashed primaries":    {a: instance("a stopped primary", 1, 9), b: instance("b stopped primary", 1, 5), want: "conflict"},
-		"a stale running primary":  {a: instance("a running primary", 1, 9), b: instance("b stopped replica", 2, 5), want: "conflict"},
-		"a rolled back primary":    {a: instance("a stopped primary", 1, 5), b: instance("b stopped replica", 1, 9), want: "conflict"},
-		"an interrupted rewind":    {a: instance("a stopped primary heard", 1, 9), b: instance("b running replica", 2, 9), want: "conflict"},
-		"another database":         {a: instance("a running primary", 1, 9), b: instance("b stopped replica foreign", 1, 5), want: "conflict"},
-		"no standby.signal":        {a: instance("a stopped replica no-signal", 1, 5), b: instance("b running replica", 1, 9), want: "conflict"},
-		"nofailover has the most":  {a: instance("a running replica nofailover", 1, 9), b: instance("b running replica", 1, 5), want: "conflict"},
-		"a standby cluster":        {a: instance("a stopped replica", 1, 9), b: instance("b running replica", 1, 5), config: standby, want: ""},
-		"a promoted standby":       {a: instance("a stopped primary", 2, 9), b: instance("b running replica", 1, 5), config: standby, want: "conflict"},
-		"the config of a replica":  {a: instance("a stopped primary", 1, 9), b: instance("b empty", 0, 0), pause: view.Pause{MayHaveNewerConfig: []string{"a"}}, want: "primary a, start a, config"},
-		"the config of a snapshot": {a: instance("a running primary", 1, 9), b: instance("b empty", 0, 0), pause: view.Pause{ConfigDoubt: "old"}, want: "primary a, config"},
+		"a running primary":         {a: instance("a running primary", 1, 9), b: instance("b stopped replica", 1, 5), want: "primary a"},
+		"a crashed primary":         {a: instance("a stopped primary", 1, 5), b: instance("b running replica", 1, 5), want: "primary a, start a"},
+		"a replaced primary":        {a: instance("a stopped primary", 1, 5), b: instance("b running replica", 2, 9), want: "primary b"},
+		"an old crashed primary":    {a: instance("a stopped primary", 1, 5), b: instance("b stopped primary", 2, 9), want: "primary b, start b"},
+		"a dead branch":             {a: instance("a stopped primary", 1, 9), b: instance("b stopped primary", 2, 5), want: "conflict"},
+		"a dead branch, when idle":  {a: instance("a running replica", 1, 5), b: instance("b running replica", 2, 9), pause: demotedA, want: "conflict"},
+		"equal WAL, and a slot":     {a: instance("a running replica", 1, 9), b: instance("b running replica slot", 1, 9), want: "primary b"},
+		"demoted, a missing disk":   {a: instance("a running replica", 1, 9), b: instance("b unmounted", 0, 0), pause: demotedA, want: "primary a, unknown b"},
+		"a standby that was unread": {a: instance("a running replica", 2, 9), b: instance("b stopped replica", 1, 5), config: standby, pause: view.Pause{MayHaveNewerConfig: []string{"a"}}, want: "config"},
+		"a later history file":      {a: instance("a stopped primary", 1, 9), b: instance("b stopped replica heard", 1, 5), want: "start b"},
+		"stopped replicas":          {a: instance("a stopped replica", 1, 5), b: instance("b running replica", 1, 9), want: "start a"},
+		"the most WAL":              {a: instance("a running replica", 1, 5), b: instance("b running replica", 1, 9), pause: demotedA, want: "primary b"},
+		"equal WAL":                 {a: instance("a running replica", 1, 9), b: instance("b running replica", 1, 9), pause: view.Pause{Primary: "b"}, want: "primary b"},
+		"a demoted primary":         {a: instance("a running replica", 1, 9), b: instance("b stopped replica", 1, 5), pause: demotedA, want: "primary a"},
+		"a silent host":             {a: instance("a running replica", 1, 9), b: instance("b silent", 0, 0), pause: demotedA, want: "primary a, unknown b"},
+		"an unconfirmed primary":    {a: instance("a running primary", 1, 9), b: instance("b silent", 0, 0), want: "primary a, unknown b"},
+		"a confirmed primary":       {a: instance("a running primary", 1, 9), b: instance("b silent", 0, 0), pause: confirmedA, want: "primary a"},
+		"a silent host streams":     {a: instance("a running primary feeds", 1, 9), b: instance("b silent", 0, 0), want: "primary a"},
+		"a wiped replica":           {a: instance("a stopped primary", 1, 9), b: instance("b empty", 0, 0), want: "primary a, start a"},
+		"a wiped primary":           {a: instance("a running replica", 1, 9), b: instance("b empty", 0, 0), want: "primary a, unknown b"},
+		"a missing disk":            {a: instance("a stopped primary", 1, 9), b: instance("b unmounted", 0, 0), want: "primary a, start a, unknown b"},
+		"two running primaries":     {a: instance("a running primary", 2, 9), b: instance("b running primary", 1, 5), want: "conflict"},
+		"two crashed primaries":     {a: instance("a stopped primary", 1, 9), b: instance("b stopped primary", 1, 5), want: "conflict"},
+		"a stale running primary":   {a: instance("a running primary", 1, 9), b: instance("b stopped replica", 2, 5), want: "conflict"},
+		"a rolled back primary":     {a: instance("a stopped primary", 1, 5), b: instance("b stopped replica", 1, 9), want: "conflict"},
+		"an interrupted rewind":     {a: instance("a stopped primary heard", 1, 9), b: instance("b running replica", 2, 9), want: "conflict"},
+		"another database":          {a: instance("a running primary", 1, 9), b: instance("b stopped replica foreign", 1, 5), want: "conflict"},
+		"no standby.signal":         {a: instance("a stopped replica no-signal", 1, 5), b: instance("b running replica", 1, 9), want: "conflict"},
+		"nofailover has the most":   {a: instance("a running replica nofailover", 1, 9), b: instance("b running replica", 1, 5), want: "conflict"},
+		"a standby cluster":         {a: instance("a stopped replica", 1, 9), b: instance("b running replica", 1, 5), config: standby, want: ""},
+		"a promoted standby":        {a: instance("a stopped primary", 2, 9), b: instance("b running replica", 1, 5), config: standby, want: "conflict"},
+		"the config of a replica":   {a: instance("a stopped primary", 1, 9), b: instance("b empty", 0, 0), pause: view.Pause{MayHaveNewerConfig: []string{"a"}}, want: "primary a, start a, config"},
+		"the config of a snapshot":  {a: instance("a running primary", 1, 9), b: instance("b empty", 0, 0), pause: view.Pause{ConfigDoubt: "old"}, want: "primary a, config"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, instances := range [][]Instance{{c.a, c.b}, {c.b, c.a}} {

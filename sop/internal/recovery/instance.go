@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/clients"
@@ -30,6 +31,10 @@ type Instance struct {
 	Unread error
 
 	configSaved time.Time // by the admin host's clock
+	// mayUseOtherEtcd is set if its endpoints are not those of a member. They may still lead to one.
+	mayUseOtherEtcd bool
+	// isAbsent is set for a database host of the inventory on which no instance was found.
+	isAbsent bool
 }
 
 // A Status is the answer of a Patroni to GET /patroni.
@@ -40,7 +45,8 @@ type Status struct {
 	Replication    string   `json:"replication_state"` // of a replica; older versions lack it
 	Senders        []Sender `json:"replication"`
 	Tags           struct {
-		NoFailover bool `json:"nofailover"`
+		NoFailover *bool `json:"nofailover"`
+		Priority   *int  `json:"failover_priority"`
 	} `json:"tags"`
 }
 
@@ -64,6 +70,8 @@ func ReadInstance(v view.View, h view.HostView, config clients.PatroniInstance) 
 		i.Status = Status{}
 	}
 	i.Name = cmp.Or(i.Status.Name, config.Name)
+
+	i.mayUseOtherEtcd = !observe.InstanceMayUseCluster(v, h, config)
 
 	problem := config.Unreadable
 	if config.DataDir != "" {
@@ -101,6 +109,19 @@ func (i Instance) IsStopped() bool {
 
 // Streams reports whether it receives WAL from another instance.
 func (i Instance) Streams() bool { return i.Status.Replication == "streaming" }
+
+// mayBePromoted reads the tags as Patroni does.
+func (i Instance) mayBePromoted() bool {
+	if tags := i.Status.Tags; tags.NoFailover != nil {
+		return !*tags.NoFailover
+	}
+	return i.Status.Tags.Priority == nil || *i.Status.Tags.Priority > 0
+}
+
+// seesLeaderKey reports whether its Patroni can use some etcd now.
+func (i Instance) seesLeaderKey() bool {
+	return i.Answers() && !i.Status.Unlocked && !i.Status.Failsafe
+}
 
 func (i Instance) hasData() bool { return i.Runs() || i.Data.HasData }
 
@@ -174,6 +195,8 @@ func (i Instance) Describe() string {
 	switch {
 	case i.Unread != nil:
 		return fmt.Sprintf("%s: unknown, because %v", i, i.Unread)
+	case i.isAbsent:
+		return fmt.Sprintf("%s: no instance was found", i)
 	case !i.hasData():
 		return fmt.Sprintf("%s: no data", i)
 	}
@@ -185,4 +208,21 @@ func (i Instance) Describe() string {
 		return fmt.Sprintf("%s: running %s, timeline %d, at %s", i, role, i.timeline(), i.position())
 	}
 	return fmt.Sprintf("%s: stopped %s, timeline %d, at %s or later", i, role, i.timeline(), i.position())
+}
+
+// slotName returns the name of the replication slot that Patroni keeps for the instance.
+func (i Instance) slotName() string {
+	var name strings.Builder
+	for _, c := range strings.ToLower(i.Name) {
+		switch {
+		case c == '-' || c == '.':
+			name.WriteByte('_')
+		case c == '_' || 'a' <= c && c <= 'z' || '0' <= c && c <= '9':
+			name.WriteRune(c)
+		default:
+			fmt.Fprintf(&name, "u%04d", c)
+		}
+	}
+	const longest = 63
+	return name.String()[:min(name.Len(), longest)]
 }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -45,7 +44,7 @@ func PausedScopes(v view.View) (all []Paused) {
 			Decision:       Decide(s, p.Pause),
 			ConfigRevision: p.ConfigRevision,
 			pause:          p.Pause,
-			allGivenUp:     !slices.ContainsFunc(s.Instances, func(i Instance) bool { return !isGivenUp(v, i) }),
+			allGivenUp:     !slices.ContainsFunc(s.Instances, func(i Instance) bool { return !i.isAbsent && !isGivenUp(v, i) }),
 		})
 	}
 	return all
@@ -64,7 +63,10 @@ func PausedScope(v view.View, prefix string) (Paused, bool) {
 // IsUnused reports whether only the keys are left of a scope: no instance was found, and either none
 // has run since the snapshot was taken, or all are given up. It stays paused in case one returns.
 func (p Paused) IsUnused() bool {
-	mayExist := func(i Instance) bool { return !errors.Is(i.Unread, errNotFound) }
+	mayExist := func(i Instance) bool {
+		isStoppedElsewhere := i.mayUseOtherEtcd && !i.PatroniRuns
+		return !errors.Is(i.Unread, errNotFound) && !i.isAbsent && !isStoppedElsewhere
+	}
 	if slices.ContainsFunc(p.Instances, mayExist) {
 		return false
 	}
@@ -79,6 +81,9 @@ func (p Paused) Leader() string { return p.keys["leader"] }
 
 // Needed returns the instances whose Patroni has to act next.
 func (p Paused) Needed() []Instance {
+	if newest := p.newestFirst(); p.IsStandbyCluster() && len(newest) > 0 {
+		return newest[:1] // it can become the standby leader
+	}
 	if len(p.ToStart) > 0 || p.Primary.Host == "" {
 		return p.ToStart
 	}
@@ -109,6 +114,10 @@ func (p Paused) CheckSteady(v view.View) error {
 	}
 	if p.Primary.Host == "" || p.Primary.IsPrimary() {
 		return nil
+	}
+	isFed := slices.ContainsFunc(p.Instances, func(i Instance) bool { return i.feeds(p.Primary) })
+	if p.Primary.Streams() && !isFed {
+		return fmt.Errorf("%s streams from a server that cannot be read, which may be a running primary", p.Primary)
 	}
 	for _, i := range filter(p.Instances, Instance.Runs) {
 		now := view.HostOrZero(v, i.Host)
@@ -173,18 +182,19 @@ func (p Paused) CheckLeads() error {
 	return nil
 }
 
-var notInSlotName = regexp.MustCompile(`[^a-z0-9_]`)
-
 // ResumedConfig returns the configuration without the pause. If it may be outdated, it also keeps
 // Patroni from dropping the slots that it does not name, and returns those.
 func (p Paused) ResumedConfig() (config string, keptSlots []string) {
 	resumed := p.config().with("pause", "")
+	if len(resumed) == 0 { // Patroni would replace an empty one with its own copy, which has the pause
+		resumed = resumed.with("ttl", "30")
+	}
 	if p.ConfigDoubt == "" {
 		return resumed.String(), nil
 	}
 	isTemporary := func(slot string) bool {
 		return strings.HasPrefix(slot, "pg_basebackup") || slices.ContainsFunc(p.Instances, func(i Instance) bool {
-			return notInSlotName.ReplaceAllString(strings.ToLower(i.Name), "_") == slot
+			return i.slotName() == slot
 		})
 	}
 	resumed, keptSlots = resumed.keepingSlots(slices.DeleteFunc(slices.Clone(p.Primary.Data.Slots), isTemporary))

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -95,7 +96,7 @@ func (p Paused) checkNoConflict() error {
 			Needed: "the role and the WAL position of its instances",
 			Hint: "bring its hosts back, or add them to the group patroni in the inventory, and run the same command again. " +
 				"Or check its configuration, see that its primary runs, and then: patronictl resume. " +
-				"If it does not use this etcd, leave its keys paused with -waive=" + leaderSafeguard,
+				"If it does not use this etcd any more, delete its keys: " + shell.Sprintf("etcdctl del --prefix %s", p.Prefix),
 		}
 	}
 	return nil

@@ -69,10 +69,12 @@ func Scopes(v view.View, snapshot view.Saved) []Scope {
 	return slices.DeleteFunc(site.scopes(snapshot), func(s Scope) bool { return !s.exists() })
 }
 
-// exists is false for a cluster that Patroni has yet to create.
+// exists is false for a cluster that Patroni has yet to create, or to take over.
 func (s Scope) exists() bool {
-	mayHaveData := func(i Instance) bool { return i.hasData() || i.Unread != nil && i.Config.Prefix != "" }
-	return len(s.keys) > 0 || slices.ContainsFunc(s.Instances, mayHaveData)
+	hasRun := func(i Instance) bool {
+		return i.Data.Config != nil || i.Runs() || i.Unread != nil && i.Config.Prefix != ""
+	}
+	return len(s.keys) > 0 || slices.ContainsFunc(s.Instances, hasRun)
 }
 
 // A site is the instances on all hosts.
@@ -80,6 +82,7 @@ type site struct {
 	view     view.View
 	byPrefix map[string][]Instance
 	unplaced []Instance // their scope is unknown
+	absent   []Instance
 }
 
 func readSite(v view.View) site {
@@ -92,11 +95,19 @@ func readSite(v view.View) site {
 		if !h.Reachable() {
 			continue
 		}
+		var found []Instance
 		for _, config := range view.PatroniInstances(h) {
 			i := ReadInstance(v, h, config)
-			switch {
+			if isIncomplete := config.DataDir == "" && config.Unreadable == nil && !i.Answers(); !isIncomplete {
+				found = append(found, i)
+			}
+		}
+		if _, listed := v.Wanted.PostgresOn(h.Name); listed && len(found) == 0 {
+			s.absent = append(s.absent, Instance{Host: h.Name, isAbsent: true})
+		}
+		for _, i := range found {
+			switch config := i.Config; {
 			case config.Store != "" && !config.UsesEtcd():
-			case config.DataDir == "" && config.Unreadable == nil && !i.Answers(): // Patroni cannot run with that file
 			case config.Prefix != "":
 				s.byPrefix[config.Prefix] = append(s.byPrefix[config.Prefix], i)
 			case i.PatroniRuns || i.Unread != nil || i.hasData():
@@ -129,7 +140,9 @@ func mayHavePatroni(v view.View, name string) bool {
 func (s site) scopes(snapshot view.Saved) (all []Scope) {
 	keys := keysByScope(view.PatroniKeys(snapshot))
 	for prefix, instances := range s.byPrefix {
-		if keys[prefix] == nil && slices.ContainsFunc(instances, s.mayUseCluster) {
+		// Endpoints may be aliases, so only a Patroni that works without this cluster is known to use another.
+		usesOtherEtcd := !slices.ContainsFunc(instances, listsMember) && slices.ContainsFunc(instances, Instance.seesLeaderKey)
+		if keys[prefix] == nil && !usesOtherEtcd {
 			keys[prefix] = map[string]string{}
 		}
 	}
@@ -139,17 +152,16 @@ func (s site) scopes(snapshot view.Saved) (all []Scope) {
 	return all
 }
 
-func (s site) mayUseCluster(i Instance) bool {
-	return observe.InstanceMayUseCluster(s.view, view.HostOrZero(s.view, i.Host), i.Config)
-}
+func listsMember(i Instance) bool { return !i.mayUseOtherEtcd }
 
 // scope accounts for every instance of one scope. named has the addresses of those that keys name.
 func (s site) scope(prefix string, keys, named map[string]string) Scope {
 	scope := Scope{Prefix: prefix, keys: keys, Instances: slices.Clone(s.byPrefix[prefix])}
-	if slices.ContainsFunc(scope.Instances, s.mayUseCluster) { // the others are in a scope of the same name elsewhere
-		scope.Instances = slices.DeleteFunc(scope.Instances, func(i Instance) bool {
-			return !s.mayUseCluster(i) && named[i.Name] != i.Host
-		})
+	if slices.ContainsFunc(scope.Instances, listsMember) {
+		isInNamesake := func(i Instance) bool { // a scope of the same name in another etcd
+			return i.mayUseOtherEtcd && i.seesLeaderKey() && !i.Status.Paused && named[i.Name] == ""
+		}
+		scope.Instances = slices.DeleteFunc(scope.Instances, isInNamesake)
 	}
 	for _, name := range slices.Sorted(maps.Keys(named)) {
 		if slices.ContainsFunc(scope.Instances, func(i Instance) bool { return i.Name == name }) {
@@ -163,7 +175,7 @@ func (s site) scope(prefix string, keys, named map[string]string) Scope {
 		missing.Name = name
 		scope.Instances = append(scope.Instances, missing)
 	}
-	for _, i := range s.unplaced {
+	for _, i := range slices.Concat(s.unplaced, s.absent) {
 		isListed := slices.ContainsFunc(scope.Instances, func(o Instance) bool { return o.Host == i.Host && o.Unread != nil })
 		if !isListed && s.mayBelong(i, scope) {
 			scope.Instances = append(scope.Instances, i)

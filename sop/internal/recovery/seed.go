@@ -42,6 +42,7 @@ func NewSeed(v view.View, snapshot view.Saved) (seed view.Seed) {
 			// Even an empty value keeps an instance without data from running initdb.
 			datadir.KeyEdit{Key: s.Prefix + "initialize", Value: s.systemID()},
 			s.leaderKey(config, pause, wasPaused),
+			s.statusKey(),
 			// An old "sync" names standbys that have fallen behind, and an old "failover" promotes.
 			datadir.KeyEdit{Key: s.Prefix + "sync", Delete: true},
 			datadir.KeyEdit{Key: s.Prefix + "failover", Delete: true},
@@ -183,6 +184,18 @@ func (s Scope) leaderKey(config dynamicConfig, pause view.Pause, wasPaused bool)
 	return key
 }
 
+// statusKey has the leader keep the slots of the instances that have not returned yet.
+func (s Scope) statusKey() datadir.KeyEdit {
+	slots := []string{}
+	for _, i := range s.Instances {
+		if i.Name != "" {
+			slots = append(slots, i.slotName())
+		}
+	}
+	status, _ := json.Marshal(map[string][]string{"retain_slots": slots}) // it has only strings
+	return datadir.KeyEdit{Key: s.Prefix + "status", Value: string(status)}
+}
+
 // Unpausable returns the hosts whose Patroni could reach a new cluster without being paused, or whose
 // configuration the pause would replace with an empty one. Unreadable hosts count only if wasInUse is
 // set: before the first cluster, they have nothing to lose.
@@ -202,12 +215,12 @@ func Unpausable(v view.View, snapshot view.Saved, wasInUse bool) error {
 			switch {
 			case plan.IsHiddenError(i.Unread):
 				return i.Unread
-			case i.Config.Store == "etcd" && i.hasData():
+			case i.Config.Store == "etcd" && i.Data.Config != nil && !i.mayUseOtherEtcd:
 				refuse(i, fmt.Sprintf("%s uses the v2 API, so it cannot be paused in advance", i))
-			case hasConfig:
+			case hasConfig, !wasInUse && !s.exists():
 			case i.hasData():
 				refuse(i, fmt.Sprintf("the configuration of %s is unknown: %s has no %s", s.Name(), i, pgdata.ConfigFile))
-			case i.Unread != nil && (wasInUse || s.exists()):
+			case i.Unread != nil:
 				refuse(i, fmt.Sprintf("the configuration of %s is unknown. %s", s.Name(), i.Describe()))
 			}
 		}

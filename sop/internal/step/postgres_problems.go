@@ -61,15 +61,16 @@ func PostgresProblemsOf(p plan.Procedure, pl plan.Plan, v view.View) []PostgresP
 	})
 }
 
-// hasPatroniOnThisEtcd reports whether a Patroni that uses this etcd answers, or has crashed. A
-// cluster that was stopped on purpose has no problem.
+// hasPatroniOnThisEtcd reports whether a Patroni that uses this etcd answers, has crashed, or has a
+// database that a recovery has read. Otherwise a cluster that was stopped on purpose has no problem.
 func hasPatroniOnThisEtcd(v view.View, p observe.PostgresView) bool {
 	return slices.ContainsFunc(p.Hosts, func(name string) bool {
 		h := view.HostOrZero(v, name)
 		c := view.PatroniClient(h)
 		_, answers := p.Reports[name]
 		usesCluster := observe.UsesCluster(v, plan.EndpointChange{}.RefreshFor(name, c))
-		return usesCluster && (answers || h.Facts.Units[c.Unit].Active == "failed")
+		hasCrashed := h.Facts.Units[c.Unit].Active == "failed"
+		return usesCluster && (answers || hasCrashed || wasRecovered(v, name))
 	})
 }
 
@@ -96,6 +97,11 @@ func checkPrimaryServes(v view.View, p observe.PostgresView) error {
 		}
 	}
 	return fmt.Errorf("%s holds the leader key of %s, but does not answer, and no replica streams from it", p.Leader, p.Name)
+}
+
+// wasRecovered reports whether a recovery has found a database of Patroni on a host.
+func wasRecovered(v view.View, name string) bool {
+	return view.ReadsPostgresData(v) && instanceOn(v, name).Data.Config != nil
 }
 
 func instanceOn(v view.View, name string) recovery.Instance {

@@ -120,13 +120,15 @@ func RepairVIPs(v view.View, without ...string) (r EndpointUpdate) {
 	return r
 }
 
-// PatroniClusters returns the PostgreSQL clusters in which a Patroni runs that uses this etcd.
+// PatroniClusters returns the PostgreSQL clusters in which a Patroni runs that uses this etcd, or in
+// which a recovery may start one.
 func PatroniClusters(v view.View) (all []observe.PostgresView) {
 	for _, cluster := range PostgresClusters(v) {
 		p := observe.PostgresState(v, cluster)
 		if slices.ContainsFunc(p.Hosts, func(h string) bool {
 			c := view.PatroniClient(view.HostOrZero(v, h))
-			return observe.RunsClient(view.HostOrZero(v, h), c) && observe.UsesCluster(v, plan.EndpointChange{}.RefreshFor(h, c))
+			runs := observe.RunsClient(view.HostOrZero(v, h), c) || wasRecovered(v, h)
+			return runs && observe.UsesCluster(v, plan.EndpointChange{}.RefreshFor(h, c))
 		}) {
 			all = append(all, p)
 		}

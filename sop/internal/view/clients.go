@@ -2,6 +2,7 @@ package view
 
 import (
 	"cmp"
+	"path"
 	"slices"
 	"time"
 
@@ -54,6 +55,9 @@ func observedPostgres(v View) []inventory.Postgres {
 	for i, p := range all {
 		if !IsPigstyPostgres(v, p.Host) {
 			scope, _ := PatroniInstanceOn(v, p.Host)
+			if in := ManagedPatroni(HostOrZero(v, p.Host)); in.Prefix != in.ScopePrefix { // each group of Citus has its own leader
+				scope += "/" + path.Base(in.Prefix)
+			}
 			all[i].Cluster = cmp.Or(scope, p.Cluster)
 		}
 	}
