@@ -89,6 +89,7 @@ type values struct {
 	Port, PatroniPort                   int
 	Replication, Superuser, Rewind      string
 	EtcdUser, EtcdPassword              string
+	Source                              string // "ip,ip" of the cluster that a standby cluster follows
 	Settings
 }
 
@@ -111,6 +112,13 @@ func (c *Cluster) values(i instance, s secrets) (values, error) {
 		hosts = append(hosts, u.Host)
 	}
 	v.Hosts = strings.Join(hosts, ",")
+	if source := c.spec.StandbyOf; source != nil {
+		var addresses []string
+		for _, m := range source.spec.Machines {
+			addresses = append(addresses, m.Host())
+		}
+		v.Source = strings.Join(addresses, ",")
+	}
 	return v, nil
 }
 
@@ -164,6 +172,11 @@ bootstrap:
     primary_start_timeout: 10
     maximum_lag_on_failover: 1048576
     failsafe_mode: {{.FailsafeMode}}
+{{- if .Source}}
+    standby_cluster:
+      host: '{{.Source}}'
+      port: {{.Port}}
+{{- end}}
     postgresql:
       use_slots: true
       use_pg_rewind: true

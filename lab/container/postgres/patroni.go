@@ -133,13 +133,16 @@ func (c *Cluster) Recovered(ctx context.Context) error {
 	return await(ctx, lookEvery, c.Settled)
 }
 
-// leads returns an error if the instance is not a running primary.
+// isLeader reports whether a role is that of a primary, or of a standby cluster's leader.
+func isLeader(role string) bool { return role == "primary" || role == "standby_leader" }
+
+// leads returns an error if the instance is not a running leader.
 func (c *Cluster) leads(ctx context.Context, i instance) error {
 	s := c.state(ctx, i)
 	switch {
 	case s.Problem != "":
 		return errors.New(s.Problem)
-	case s.Role != "primary" || s.State != "running":
+	case !isLeader(s.Role) || s.State != "running":
 		return fmt.Errorf("%s is %s and %s, not a running primary", i.Name, s.Role, s.State)
 	}
 	return nil
@@ -167,7 +170,7 @@ func (c *Cluster) topology(ctx context.Context) (Topology, error) {
 	t := Topology{Replicas: map[string]string{}}
 	for n, r := range replies {
 		name := c.instances[n].Name
-		if r.Role != "primary" {
+		if !isLeader(r.Role) {
 			if _, known := t.Replicas[name]; !known {
 				t.Replicas[name] = r.State
 			}

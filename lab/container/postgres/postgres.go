@@ -53,6 +53,9 @@ type Spec struct {
 	// User and Password are the login of Patroni and vip-manager at etcd; by default, none.
 	User, Password string
 	Settings       Settings // default DefaultSettings
+	// StandbyOf, if set, makes this a standby cluster. Its leader replicates from that cluster,
+	// whose users it shares, and accepts no writes.
+	StandbyOf *Cluster
 	// Generation is the Pigsty version whose file layout is used, 3 or 4. The default is 4.
 	// The layouts differ in the chain of links to Patroni's configuration file.
 	Generation int
@@ -97,6 +100,7 @@ func (s Spec) withDefaults() (Spec, error) {
 type Cluster struct {
 	spec      Spec
 	instances []instance
+	secrets   secrets
 	password  string // of the load's user
 }
 
@@ -132,12 +136,8 @@ func Up(ctx context.Context, spec Spec) (*Cluster, error) {
 }
 
 func (c *Cluster) up(ctx context.Context) error {
-	var secrets secrets
-	for _, s := range []*string{&secrets.replication, &secrets.superuser, &secrets.rewind, &c.password} {
-		var err error
-		if *s, err = c.newSecret(); err != nil {
-			return err
-		}
+	if err := c.choosePasswords(); err != nil {
+		return err
 	}
 	// Issue the certificates sequentially, because Random may not be safe for concurrent use.
 	var pairs []pki.Pair
@@ -152,7 +152,7 @@ func (c *Cluster) up(ctx context.Context) error {
 		if err := i.selectPatroni(ctx, c.spec.Settings.Version); err != nil {
 			return err
 		}
-		files, err := c.files(i, pairs[n], secrets)
+		files, err := c.files(i, pairs[n], c.secrets)
 		if err != nil {
 			return err
 		}
@@ -169,10 +169,13 @@ func (c *Cluster) up(ctx context.Context) error {
 		return err
 	}
 	err = c.each(func(_ int, i instance) error {
-		if i.Name == first.Name {
-			return i.prepareLoad(ctx, c.password)
+		switch {
+		case i.Name != first.Name:
+			return i.start(ctx)
+		case c.spec.StandbyOf != nil: // it has copied the load's table
+			return nil
 		}
-		return i.start(ctx)
+		return i.prepareLoad(ctx, c.password)
 	})
 	if err != nil {
 		return err
@@ -199,6 +202,20 @@ func Remove(ctx context.Context, m Machine) error {
 // Logs writes the logs of Patroni, PostgreSQL and vip-manager on a machine.
 func Logs(ctx context.Context, m Machine, to io.Writer) error {
 	return m.Exec(ctx, nil, to, "sh", "-c", "cat /pg/log/patroni/*.log; journalctl --no-pager -o short-iso-precise -u patroni -u vip-manager")
+}
+
+// choosePasswords sets the passwords of the cluster's users.
+func (c *Cluster) choosePasswords() (err error) {
+	if source := c.spec.StandbyOf; source != nil {
+		c.secrets, c.password = source.secrets, source.password
+		return nil
+	}
+	for _, s := range []*string{&c.secrets.replication, &c.secrets.superuser, &c.secrets.rewind, &c.password} {
+		if *s, err = c.newSecret(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // newSecret returns a password that never needs quoting.
