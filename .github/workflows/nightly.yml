@@ -65,3 +65,26 @@ jobs:
           go-version: "1.26.x"
       - name: Test
         run: sudo env "PATH=$PATH" GOFLAGS=-buildvcs=false go test ${{ matrix.test }} -count=1 -timeout=200m
+  histories: # recovery under real Patroni, with fresh seeds
+    runs-on: ubuntu-24.04
+    timeout-minutes: 150
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26.x"
+      - name: Test
+        run: >-
+          sudo env "PATH=$PATH" GOFLAGS=-buildvcs=false
+          go test ./scenarios/internal/pghistory -v -count=1 -timeout=140m -run TestHistories
+          -history.seed=${{ github.run_id }}00 -history.seeds=36 -history.keep="$PWD/histories"
+      - name: Make the logs readable
+        if: failure()
+        run: sudo chmod -R a+rX histories || true
+      - name: Keep the transcripts and logs
+        if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: histories
+          path: histories/
+          if-no-files-found: ignore

@@ -1,0 +1,203 @@
+package pghistory
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+const (
+	commandTimeout = 6 * time.Minute
+	snapshotFile   = "backup.db"
+	exitRefused    = 3
+	leaderWaiver   = "postgres-leader"
+	// maxRounds limits how often the operator answers a refusal, and how often it runs status.
+	maxRounds = 6
+)
+
+// An operator runs etcdrill, and does what it advises.
+type operator struct {
+	site   *site
+	oracle *oracle
+	binary string
+	dir    string // the working directory
+}
+
+// An outcome is how a command has ended.
+type outcome struct {
+	status         int
+	stdout, stderr string
+}
+
+// etcdrill runs the binary. An exit status other than 0 is not an error.
+func (o *operator) etcdrill(ctx context.Context, args ...string) (outcome, error) {
+	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
+	defer cancel()
+	o.site.log.Print("$ etcdrill ", strings.Join(args, " "))
+	var stdout, stderr bytes.Buffer
+	cmd := exec.CommandContext(ctx, o.binary, args...)
+	cmd.Dir = o.dir
+	cmd.Env = append(os.Environ(), "INVENTORY="+o.site.lab.Info().Inventory)
+	cmd.Stdout = io.MultiWriter(&stdout, o.site.log.Writer())
+	cmd.Stderr = io.MultiWriter(&stderr, o.site.log.Writer())
+	err := cmd.Run()
+	if ctx.Err() != nil {
+		return outcome{}, fmt.Errorf("etcdrill %s has not ended: %w", args[0], ctx.Err())
+	}
+	if _, exited := errors.AsType[*exec.ExitError](err); err != nil && !exited {
+		return outcome{}, err
+	}
+	status := cmd.ProcessState.ExitCode()
+	o.site.log.Printf("%s exits with %d", args[0], status)
+	return outcome{status, stdout.String(), stderr.String()}, nil
+}
+
+// prepare runs a command of the set-up, which has to succeed.
+func (o *operator) prepare(ctx context.Context, args ...string) error {
+	result, err := o.etcdrill(ctx, args...)
+	if err == nil && result.status != 0 {
+		return fmt.Errorf("%s exits with %d:\n%s", args[0], result.status, result.stderr)
+	}
+	return err
+}
+
+// createCluster returns the command that creates the site's etcd cluster.
+func (h history) createCluster(options ...string) []string {
+	if h.auth == on {
+		options = append(options, "-auth")
+	}
+	return append([]string{"createCluster"}, options...)
+}
+
+// recoverSite runs the history's recovery, and then follows status.
+func (o *operator) recoverSite(ctx context.Context) error {
+	command := []string{"restore", filepath.Join(o.dir, snapshotFile)}
+	if o.site.recovery == rebuild {
+		command = o.site.createCluster("-clean=true")
+	}
+	finishReturns, err := o.site.staggerReturns(ctx)
+	if err != nil {
+		return err
+	}
+	first, err := o.insist(ctx, command)
+	if err := errors.Join(err, finishReturns()); err != nil {
+		return err
+	}
+	o.judge(ctx, command, first)
+	if err := o.site.bringBack(ctx); err != nil {
+		return err
+	}
+	hostHasReturned := o.site.silent != noHost && o.site.fate == returns
+	if first.status == exitRefused && hostHasReturned {
+		if _, err := o.follow(ctx, command); err != nil {
+			return err
+		}
+	}
+	return o.followStatus(ctx)
+}
+
+// insist runs a command, and runs it again with the consent and the waivers that a refusal names.
+func (o *operator) insist(ctx context.Context, command []string) (result outcome, err error) {
+	for range maxRounds {
+		result, err = o.etcdrill(ctx, command...)
+		if err != nil {
+			return result, err
+		}
+		if result.status != exitRefused {
+			o.noteWaivers(command)
+			break
+		}
+		next := answerRefusal(command, result.stderr, o.acceptsWaiver)
+		if slices.Equal(next, command) {
+			break
+		}
+		command = next
+	}
+	return result, nil
+}
+
+// acceptsWaiver reports whether the operator gives a waiver: any, except one that gives up a
+// silent host which is expected back, or the data of whichever host.
+func (o *operator) acceptsWaiver(waiver string) bool {
+	i := o.instanceOfWaiver(waiver)
+	expectedBack := i != nil && i.silent && o.site.fate == returns
+	return !expectedBack && waiver != leaderWaiver
+}
+
+// noteWaivers tells the oracle what a command that was not refused has given up.
+func (o *operator) noteWaivers(command []string) {
+	for _, waiver := range waiversIn(strings.Join(command, " ")) {
+		switch i := o.instanceOfWaiver(waiver); {
+		case i == nil:
+		case i.silent:
+			o.oracle.abandoned = i
+		default:
+			o.oracle.report(adviceRecovers, fmt.Errorf("it needs the waiver %s, although that host is up", waiver))
+		}
+	}
+}
+
+// instanceOfWaiver returns the instance whose data a waiver gives up, or nil.
+func (o *operator) instanceOfWaiver(waiver string) *instance {
+	for _, i := range o.site.allInstances() {
+		if waiver == leaderWaiver+":"+i.Host() {
+			return i
+		}
+	}
+	return nil
+}
+
+// follow runs a command to its end, and has the oracle judge it.
+func (o *operator) follow(ctx context.Context, command []string) (outcome, error) {
+	result, err := o.insist(ctx, command)
+	if err == nil {
+		o.judge(ctx, command, result)
+	}
+	return result, err
+}
+
+// judge passes on the success of a command that makes a statement about PostgreSQL.
+func (o *operator) judge(ctx context.Context, command []string, result outcome) {
+	if result.status == 0 && slices.Contains([]string{"restore", "createCluster", "status"}, command[0]) {
+		o.oracle.checkSuccess(ctx, command[0])
+	}
+}
+
+// followStatus runs what status advises, until it passes or has no more advice.
+func (o *operator) followStatus(ctx context.Context) error {
+	followed := map[string]bool{} // advice that has not helped is not followed again
+	for range maxRounds {
+		// A person would give Patroni a moment too. If it lacks etcd, status has to say so.
+		now := time.Now()
+		_ = await(ctx, reconnectTimeout, func() error { return o.site.shop.reachedEtcdAfter(ctx, now) })
+
+		report, err := o.follow(ctx, []string{"status", "-sudo", "-json", "-check"})
+		if err != nil || report.status == 0 {
+			return err
+		}
+		advice, err := adviceIn(report.stdout, o.acceptsWaiver)
+		advice = slices.DeleteFunc(advice, func(r remedy) bool { return followed[fmt.Sprint(r)] })
+		if err != nil || len(advice) == 0 {
+			return err
+		}
+		followed[fmt.Sprint(advice[0])] = true
+		for _, command := range advice[0] {
+			result, err := o.follow(ctx, command)
+			if err != nil {
+				return err
+			}
+			if result.status != 0 {
+				break
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,62 @@
+package pghistory
+
+import (
+	"fmt"
+	"strings"
+)
+
+var (
+	inventoryWords = map[inventoryKind]string{
+		pigsty: "The inventory is Pigsty's.",
+		bare:   "The inventory lists the database hosts without variables.",
+	}
+	placementWords = map[placement]string{
+		ownHost:     "etcd has one member, on a host of its own.",
+		sharedHosts: "etcd has three members, which share their hosts with Patroni.",
+	}
+	shapeWords = map[shape]string{
+		pair:      "The scope shop has two instances.",
+		trio:      "The scope shop has three instances.",
+		twoScopes: "The scope shop has two instances, and the scope other has one.",
+		standby:   "The scope shop has two instances, and is a standby cluster of the scope other.",
+	}
+	eventWords = map[event]string{
+		snapshot:    "A snapshot of etcd is saved.",
+		switchover:  "A switchover moves the leader.",
+		promotion:   "The standby cluster is promoted.",
+		newSlot:     "A permanent slot is added.",
+		lagReplica:  "A replica stops receiving WAL.",
+		stopReplica: "A replica is stopped.",
+		wipeReplica: "A replica loses its data directory.",
+	}
+	disasterWords = map[disaster]string{
+		etcdAlone: "etcd loses its data.",
+		powerCut:  "All hosts lose power, and etcd loses its data.",
+	}
+	fateWords = map[fate]string{
+		returns: "It returns after the first run.",
+		givenUp: "The operator gives it up when a waiver is offered.",
+	}
+)
+
+// inWords describes the history, one sentence on a line.
+func (h history) inWords() string {
+	lines := []string{
+		inventoryWords[h.inventory],
+		placementWords[h.etcd],
+		shapeWords[h.shape],
+		fmt.Sprintf("Replication is %s, failsafe mode is %s, and authentication is %s.", h.mode, h.failsafe, h.auth),
+	}
+	for _, e := range h.events {
+		lines = append(lines, eventWords[e])
+	}
+	lines = append(lines, disasterWords[h.disaster])
+	if h.silent != noHost {
+		lines = append(lines, fmt.Sprintf("The host of a %s is silent. %s", h.silent, fateWords[h.fate]))
+	}
+	lines = append(lines,
+		fmt.Sprintf("The operator begins a %s.", h.recovery),
+		fmt.Sprintf("The instances reach etcd in the order %s.", commas(h.order)),
+	)
+	return strings.Join(lines, "\n")
+}
