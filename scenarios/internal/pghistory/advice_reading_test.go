@@ -29,12 +29,14 @@ func TestAdviceIn(t *testing.T) {
 			{"commands": ["etcdrill restore FILE -waive=postgres-leader:b -reason=lost"]},
 			{"commands": ["etcdrill restore FILE -reason='it is lost'  # again", "etcdrill addMember NEW_HOST"]}
 		]},
+		{"severity": "error", "manual": "Bring it back, or add -waive=postgres-leader:a.", "remedy": ["etcdrill createCluster"]},
 		{"severity": "warning", "remedy": ["ssh -i /cache/etcdrill/key a sudo systemctl start patroni"]}
 	]}`
 	advice, err := adviceIn(report, acceptsAllButB)
 	require.NoError(t, err)
 	require.Equal(t, []remedy{
 		{{"restore", snapshotFile, "-reason=it is lost"}},
+		{{"createCluster", "-waive=postgres-leader:a", "-reason=disaster"}},
 		{{"lab:exec", "ssh -i /cache/etcdrill/key a sudo systemctl start patroni"}},
 	}, advice)
 }

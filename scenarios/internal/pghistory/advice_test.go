@@ -29,22 +29,30 @@ func waiversIn(text string) (waivers []string) {
 // names. The command is unchanged if there is nothing to add.
 func answerRefusal(command []string, output string, accepts func(waiver string) bool) []string {
 	_, refusal, _ := strings.Cut(output, "Error:")
-	waivers := waiversIn(strings.Join(command, " "))
-	given := len(waivers)
-	for _, waiver := range waiversIn(refusal) {
-		hasNarrowerForm := strings.Contains(refusal, waiver+":") // for one host
-		if accepts(waiver) && !hasNarrowerForm && !slices.Contains(waivers, waiver) {
-			waivers = append(waivers, waiver)
-		}
-	}
-	if len(waivers) > given {
-		command = withOption(command, "-waive="+strings.Join(waivers, ","))
-		return withOption(command, "-reason=disaster")
+	if waived := withWaivers(command, refusal, accepts); !slices.Equal(waived, command) {
+		return waived
 	}
 	if consent := consentOption.FindString(refusal); consent != "" && !slices.Contains(command, consent) {
 		return withOption(command, consent)
 	}
 	return command
+}
+
+// withWaivers returns a command with the acceptable waivers that a text names.
+func withWaivers(command []string, text string, accepts func(waiver string) bool) []string {
+	waivers := waiversIn(strings.Join(command, " "))
+	given := len(waivers)
+	for _, waiver := range waiversIn(text) {
+		hasNarrowerForm := strings.Contains(text, waiver+":") // for one host
+		if accepts(waiver) && !hasNarrowerForm && !slices.Contains(waivers, waiver) {
+			waivers = append(waivers, waiver)
+		}
+	}
+	if len(waivers) == given {
+		return command
+	}
+	command = withOption(command, "-waive="+strings.Join(waivers, ","))
+	return withOption(command, "-reason=disaster")
 }
 
 // withOption returns a command with an option of the form -NAME=VALUE, in place of an earlier one.
@@ -62,6 +70,7 @@ func adviceIn(report string, accepts func(waiver string) bool) (advice []remedy,
 	var status struct {
 		Diagnoses []struct {
 			Severity string
+			Manual   string
 			Remedy   []string
 			Choices  []struct{ Commands []string }
 		}
@@ -78,9 +87,13 @@ func adviceIn(report string, accepts func(waiver string) bool) (advice []remedy,
 			alternatives = append(alternatives, c.Commands)
 		}
 		for _, lines := range alternatives {
-			if commands := commandsOf(lines, accepts); len(commands) > 0 {
-				advice = append(advice, commands)
+			commands := commandsOf(lines, accepts)
+			if len(commands) == 0 {
+				continue
 			}
+			last := &commands[len(commands)-1]
+			*last = withWaivers(*last, d.Manual, accepts) // the remedy goes on from the manual step
+			advice = append(advice, commands)
 		}
 	}
 	return advice, nil
