@@ -15,6 +15,11 @@ import (
 )
 
 func main() {
+	for name, value := range container.Environment() {
+		if err := os.Setenv(name, value); err != nil {
+			log.Fatal(err)
+		}
+	}
 	engine, err := container.Answers(context.Background())
 	switch {
 	case errors.Is(err, container.ErrNoDocker):
