@@ -151,8 +151,11 @@ func TestStatusGoesByPatronisOwnEvidence(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			fake.InFakeTime(t, 3, func(g *fake.Rig) {
 				g.WithClients(3).Failsafe = c.failsafe
-				primary := g.World.Machines[fake.PgHosts[0]].Patroni
-				primary.Phase, primary.Seen = time.Now().Add(time.Hour), time.Now().Add(-c.silence)
+				patroni := g.World.Machines[fake.PgHosts[0]].Patroni
+				if name == "after an outage" { // only a replica goes on reporting failsafe mode
+					patroni = g.World.Machines[fake.PgHosts[1]].Patroni
+				}
+				patroni.Phase, patroni.Seen = time.Now().Add(time.Hour), time.Now().Add(-c.silence)
 				r, text := statusOf(g, g.Operator())
 				require.Contains(g.T, text, c.want)
 				require.Equal(g.T, c.want == "Patroni reaches etcd", strings.Contains(text, "Patroni reaches etcd"), text)
