@@ -40,7 +40,7 @@ func answerRefusal(command []string, output string, accepts func(waiver string) 
 
 // withWaivers returns a command with the acceptable waivers that a text names.
 func withWaivers(command []string, text string, accepts func(waiver string) bool) []string {
-	waivers := waiversIn(strings.Join(command, " "))
+	waivers := waiversOf(command)
 	given := len(waivers)
 	for _, waiver := range waiversIn(text) {
 		hasNarrowerForm := strings.Contains(text, waiver+":") // for one host

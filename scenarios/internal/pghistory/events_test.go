@@ -60,7 +60,7 @@ func (sc *scope) switchOver(ctx context.Context) error {
 
 func (sc *scope) promote(ctx context.Context) error {
 	sc.source = nil
-	return sc.leader.change(ctx, http.MethodPatch, "/config", `{"standby_cluster": null}`)
+	return sc.configure(ctx, `{"standby_cluster": null}`)
 }
 
 // addSlot adds a logical slot, or a physical one to a standby cluster, which can have no other.
@@ -70,7 +70,7 @@ func (sc *scope) addSlot(ctx context.Context) error {
 	if sc.source != nil {
 		kind = `{"type": "physical"}`
 	}
-	if err := sc.leader.change(ctx, http.MethodPatch, "/config", fmt.Sprintf(`{"slots": {%q: %s}}`, name, kind)); err != nil {
+	if err := sc.configure(ctx, fmt.Sprintf(`{"slots": {%q: %s}}`, name, kind)); err != nil {
 		return err
 	}
 	ready := "SELECT slot_type = 'physical' OR confirmed_flush_lsn IS NOT NULL " + fromSlot(name)

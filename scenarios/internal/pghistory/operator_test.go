@@ -17,8 +17,8 @@ import (
 const (
 	commandTimeout = 6 * time.Minute
 	snapshotFile   = "backup.db"
+	exitFailed     = 1
 	exitRefused    = 3
-	leaderWaiver   = "postgres-leader"
 	// maxRounds limits how often the operator answers a refusal, and how often it runs status.
 	maxRounds = 6
 )
@@ -87,7 +87,7 @@ func (o *operator) recoverSite(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	first, err := o.insist(ctx, command)
+	first, err := o.insist(ctx, command, exitRefused) // after a failure, status is asked
 	if err := errors.Join(err, finishReturns()); err != nil {
 		return err
 	}
@@ -104,19 +104,22 @@ func (o *operator) recoverSite(ctx context.Context) error {
 	return o.followStatus(ctx)
 }
 
-// insist runs a command, and runs it again with the consent and the waivers that a refusal names.
-func (o *operator) insist(ctx context.Context, command []string) (result outcome, err error) {
+// insist runs a command. While it exits with one of the statuses, insist runs it again with the
+// consent and the waivers that its refusal names.
+func (o *operator) insist(ctx context.Context, command []string, statuses ...int) (result outcome, err error) {
 	for range maxRounds {
+		if err := o.prepareWaivers(ctx, command); err != nil {
+			return result, err
+		}
 		result, err = o.etcdrill(ctx, command...)
 		if err != nil {
 			return result, err
 		}
 		if result.status != exitRefused {
 			o.noteWaivers(command)
-			break
 		}
 		next := answerRefusal(command, result.stderr, o.acceptsWaiver)
-		if slices.Equal(next, command) {
+		if !slices.Contains(statuses, result.status) || slices.Equal(next, command) {
 			break
 		}
 		command = next
@@ -124,40 +127,9 @@ func (o *operator) insist(ctx context.Context, command []string) (result outcome
 	return result, nil
 }
 
-// acceptsWaiver reports whether the operator gives a waiver: any, except one that gives up a
-// silent host which is expected back, or the data of whichever host.
-func (o *operator) acceptsWaiver(waiver string) bool {
-	i := o.instanceOfWaiver(waiver)
-	expectedBack := i != nil && i.silent && o.site.fate == returns
-	return !expectedBack && waiver != leaderWaiver
-}
-
-// noteWaivers tells the oracle what a command that was not refused has given up.
-func (o *operator) noteWaivers(command []string) {
-	for _, waiver := range waiversIn(strings.Join(command, " ")) {
-		switch i := o.instanceOfWaiver(waiver); {
-		case i == nil:
-		case i.silent:
-			o.oracle.abandoned = i
-		default:
-			o.oracle.report(adviceRecovers, fmt.Errorf("it needs the waiver %s, although that host is up", waiver))
-		}
-	}
-}
-
-// instanceOfWaiver returns the instance whose data a waiver gives up, or nil.
-func (o *operator) instanceOfWaiver(waiver string) *instance {
-	for _, i := range o.site.allInstances() {
-		if waiver == leaderWaiver+":"+i.Host() {
-			return i
-		}
-	}
-	return nil
-}
-
 // follow runs a command to its end, and has the oracle judge it.
 func (o *operator) follow(ctx context.Context, command []string) (outcome, error) {
-	result, err := o.insist(ctx, command)
+	result, err := o.insist(ctx, command, exitRefused, exitFailed)
 	if err == nil {
 		o.judge(ctx, command, result)
 	}

@@ -3,6 +3,7 @@ package pghistory
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"slices"
 	"strconv"
 	"sync"
@@ -20,6 +21,7 @@ type scope struct {
 
 	lastRow *atomic.Int64 // shared by all scopes, since rows reach a standby cluster too
 	slots   []slot
+	patches []string // the changes to the dynamic configuration, oldest first
 
 	mu   sync.Mutex
 	rows map[string][]*instance // for each committed row, the instances that are known to have it
@@ -41,6 +43,29 @@ func (sc *scope) healthy() []*instance {
 
 func (sc *scope) healthyReplicas() []*instance {
 	return slices.DeleteFunc(sc.healthy(), func(i *instance) bool { return i == sc.leader })
+}
+
+// configure changes the dynamic configuration.
+func (sc *scope) configure(ctx context.Context, patch string) error {
+	sc.patches = append(sc.patches, patch)
+	return sc.leader.change(ctx, http.MethodPatch, "/config", patch)
+}
+
+// correctConfiguration repeats every change, as a DBA does who is asked to check the configuration.
+func (sc *scope) correctConfiguration(ctx context.Context) error {
+	running := slices.IndexFunc(sc.instances, (*instance).runsPatroni)
+	if running < 0 {
+		return fmt.Errorf("correct the configuration of %s: no Patroni runs", sc.name)
+	}
+	for _, patch := range sc.patches {
+		err := await(ctx, recoveryTimeout, func() error {
+			return sc.instances[running].change(ctx, http.MethodPatch, "/config", patch)
+		})
+		if err != nil {
+			return fmt.Errorf("correct the configuration of %s: %w", sc.name, err)
+		}
+	}
+	return nil
 }
 
 // insert commits a new row through a session, and records it.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log"
-	"net/http"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -243,15 +242,14 @@ func (s *site) setReplicationMode(ctx context.Context) error {
 	if value == "" {
 		return nil
 	}
-	leader := s.shop.leader
-	if err := leader.change(ctx, http.MethodPatch, "/config", `{"synchronous_mode": `+value+`}`); err != nil {
+	if err := s.shop.configure(ctx, `{"synchronous_mode": `+value+`}`); err != nil {
 		return err
 	}
 	if s.shop.source != nil { // the mode takes effect with the promotion
 		return nil
 	}
 	const hasStandby = "SELECT count(*) > 0 FROM pg_stat_replication WHERE sync_state IN ('sync', 'quorum')"
-	return await(ctx, stepTimeout, func() error { return leader.sql.expect(ctx, hasStandby) })
+	return await(ctx, stepTimeout, func() error { return s.shop.leader.sql.expect(ctx, hasStandby) })
 }
 
 // saveLogs writes the logs of each host to dir. A host that is off has to boot for that.
