@@ -117,7 +117,7 @@ func (e ExplainedError) Unwrap() error { return e.Err }
 
 // applyAction journals a change, applies it, and journals the result. Canceling ctx does not interrupt
 // a change in flight, which has its own deadline.
-func (r *Runner) applyAction(ctx context.Context, s plan.Step, rec observe.Record, v view.View) (plan.Outcome, error) {
+func (r *run) applyAction(ctx context.Context, s plan.Step, rec observe.Record, v view.View) (plan.Outcome, error) {
 	traits := plan.TraitsOfAction(s.Act)
 	rec = observe.RecordWithAction(rec, s.Act)
 	if e, ok := s.Act.(plan.Expel); ok {
@@ -125,7 +125,7 @@ func (r *Runner) applyAction(ctx context.Context, s plan.Step, rec observe.Recor
 		rec.Member, rec.MemberName = view.ID(e.ID), m.Name
 	}
 	r.killPoint(rec, observe.Began)
-	if err := r.Record(observe.RecordWithState(rec, observe.Recorded, "", 0)); err != nil {
+	if err := r.record(observe.RecordWithState(rec, observe.Recorded, "", 0)); err != nil {
 		return plan.Rejected, err
 	}
 	if !traits.ReadOnly {
@@ -147,7 +147,7 @@ func (r *Runner) applyAction(ctx context.Context, s plan.Step, rec observe.Recor
 	if err != nil {
 		answer = strings.TrimSpace(answer + " " + observe.Explain(err))
 	}
-	if jerr := r.Record(observe.RecordWithState(rec, observe.Answered, answer, r.Site.Now().Sub(began))); jerr != nil {
+	if jerr := r.record(observe.RecordWithState(rec, observe.Answered, answer, r.Site.Now().Sub(began))); jerr != nil {
 		return plan.Rejected, jerr
 	}
 	r.killPoint(rec, observe.Answered)
@@ -156,7 +156,7 @@ func (r *Runner) applyAction(ctx context.Context, s plan.Step, rec observe.Recor
 
 // actionContext returns a separate context for a change. The failure of a step on another host does
 // not shorten its deadline.
-func (r *Runner) actionContext(ctx context.Context, patience time.Duration) (context.Context, func()) {
+func (r *run) actionContext(ctx context.Context, patience time.Duration) (context.Context, func()) {
 	if run, ok := ctx.Value(runContextKey{}).(context.Context); ok {
 		ctx = run
 	}

@@ -19,105 +19,127 @@ import (
 // result. Steps that are already done are skipped, so a run that was interrupted in a batch
 // continues from there. After the first failure, the remaining steps are not attempted.
 // With fullAfter, the observation after the batch is one that the next step's safeguards can use.
-func (r *Runner) runBatch(ctx context.Context, p plan.Procedure, pl plan.Plan, all []numberedStep, v view.View, fullAfter bool) (view.View, error) {
-	scope := plan.ScopeOf(p, view.Scope{Host: all[0].Host, Subjects: pl.Subjects, Still: !slices.ContainsFunc(all, func(s numberedStep) bool { return !plan.TraitsOfAction(s.Act).FilesOnly })})
-	before, needs := scope, batchSafeguards(all)
-	before.Ports = plan.NeedsPorts(needs)
-	if len(needs) == 0 {
-		before.Glimpse = batchGlimpse(all, v)
-	} else if !view.MembersQueriedAt(v).After(r.actedAt) {
-		before.Still = false // the safeguards need the members' answers too
-	}
+func (r *run) runBatch(ctx context.Context, all []numberedStep, fullAfter bool) error {
+	before := r.scopeBeforeBatch(all)
 	began := r.Site.Now()
 	if err := ctx.Err(); err != nil {
-		return v, err
+		return err
 	}
-	if !r.isFresh(v, before, before.Glimpse != nil) {
-		fresh, err := r.Site.Observe(ctx, before)
-		if err != nil {
-			return v, err
-		}
-		v = fresh
-	}
-	var open []numberedStep
-	for _, s := range all {
-		if s.Until(v) != nil {
-			open = append(open, s)
-		} else if err := r.Record(observe.RecordWithState(s.rec, observe.Skipped, "", r.Site.Now().Sub(began))); err != nil {
-			return v, err
+	if !r.isFresh(before, before.Glimpse != nil) {
+		if err := r.look(ctx, before); err != nil {
+			return err
 		}
 	}
-	if len(open) == 0 {
-		return v, nil
+	open, err := r.skipDone(all, began)
+	if err != nil || len(open) == 0 {
+		return err
 	}
-	var err error
-	for _, s := range open {
-		if v, err = r.tryStartBefore(ctx, p, pl, v, s.Act); err != nil {
-			return v, err
-		}
-		if v, err = r.probeClientsBefore(ctx, p, pl, before, v, s.Act); err != nil {
-			return v, err
-		}
+	if err := r.guardBatch(ctx, open, before); err != nil {
+		return err
 	}
-	if v, err = r.checkBeforeAction(ctx, p, pl, batchSafeguards(open), v, scope.Host); err != nil {
-		return v, err
-	}
-	for _, s := range open {
-		if err := r.checkDataRules(ctx, p, pl, v, s.Act); err != nil {
-			return v, err
-		}
-	}
-	if !pl.NoCluster && !pl.ReadOnly {
-		if err := r.checkLockHeld(ctx, v); err != nil {
-			return v, err
-		}
-	}
-	if err := r.checkNotAfter(); err != nil {
-		return v, err
-	}
-	if err := r.writeAuditLine(ctx, p, open[0].Act, v); err != nil {
-		return v, err
-	}
-	for _, s := range open {
-		if err := r.recordChange(ctx, p, pl, v, s.Act); err != nil {
-			return v, err
-		}
-	}
-	made, outcome, err := r.applyBatch(ctx, open, v)
-	if made < len(open) && outcome == plan.Applied {
-		return v, ctx.Err() // interrupted before the remaining actions were sent
-	}
-	if outcome == plan.Rejected {
+	made, outcome, failure := r.applyBatch(ctx, open, r.view)
+	after := r.scopeAfterBatch(all, open, fullAfter)
+	switch {
+	case outcome == plan.Applied && made < len(open):
+		return ctx.Err() // interrupted before the remaining actions were sent
+	case outcome == plan.Rejected:
 		at := min(made, len(open)-1) // all may have been applied, with only the journal write failing
-		return v, fmt.Errorf("%s: %w", open[at].Title, ExplainedError{err})
-	}
-	after := scope
-	if after.Glimpse = batchGlimpse(open, v); fullAfter && after.Still {
-		after.Glimpse, after.Still = nil, false
-	}
-	if outcome == plan.Unknown {
-		// The actions may still be in flight. Each is checked separately below.
-		if v, _ = r.waitUntil(ctx, open[made].rec, batchCondition(open), r.Site.Deadlines[plan.Brief], after, v); ctx.Err() != nil {
-			return v, fmt.Errorf("%s: %w (%w), and %w", open[made].Title, ExplainedError{err}, ErrUndecided, ctx.Err())
+		return fmt.Errorf("%s: %w", open[at].Title, ExplainedError{failure})
+	case outcome == plan.Unknown:
+		rest, err := r.settleBatch(ctx, open, made, failure, after, began)
+		if err != nil || len(rest) == 0 {
+			return err
 		}
+		return r.runBatch(ctx, rest, fullAfter)
+	}
+	return r.awaitBatch(ctx, open, after, began)
+}
+
+// skipDone journals the steps that are done as skipped, and returns the others.
+func (r *run) skipDone(all []numberedStep, began time.Time) (open []numberedStep, err error) {
+	for _, s := range all {
+		if s.Until(r.view) != nil {
+			open = append(open, s)
+		} else if err := r.recordEnd(s, observe.Skipped, began); err != nil {
+			return nil, err
+		}
+	}
+	return open, nil
+}
+
+// guardBatch is guardStep for a batch.
+func (r *run) guardBatch(ctx context.Context, open []numberedStep, scope view.Scope) error {
+	if err := r.tryAhead(ctx, scope, open...); err != nil {
+		return err
+	}
+	if err := r.requireNow(ctx, batchSafeguards(open), open[0].Host); err != nil {
+		return err
+	}
+	return r.clearToAct(ctx, open...)
+}
+
+// awaitBatch waits for the effect of each action. One observation usually shows them all.
+func (r *run) awaitBatch(ctx context.Context, open []numberedStep, scope view.Scope, began time.Time) error {
+	for i, s := range open {
+		if i == 0 || s.Until(r.view) != nil {
+			if err := r.await(ctx, s.rec, s.Until, r.Site.Deadlines[s.Patience], scope); err != nil {
+				return err
+			}
+		}
+		if err := r.recordEnd(s, observe.Done, began); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// settleBatch finds out what became of a batch in which the outcome of open[made] is unknown. It
+// returns the steps after that one which have to be sent again.
+func (r *run) settleBatch(ctx context.Context, open []numberedStep, made int, failure error, scope view.Scope, began time.Time) (rest []numberedStep, err error) {
+	// The actions may still be in flight. Each is checked separately below.
+	_ = r.await(ctx, open[made].rec, batchCondition(open), r.Site.Deadlines[plan.Brief], scope)
+	if ctx.Err() != nil {
+		return nil, undecidedError(open[made], failure, ctx.Err())
 	}
 	for i, s := range open {
-		switch why := s.Until(v); {
-		case why == nil && (i > 0 || outcome == plan.Unknown):
-		case outcome != plan.Unknown:
-			if v, err = r.waitUntil(ctx, s.rec, s.Until, r.Site.Deadlines[s.Patience], after, v); err != nil {
-				return v, err
-			}
-		case i > made:
-			return r.runBatch(ctx, p, pl, open[i:], v, fullAfter)
-		default:
-			return v, fmt.Errorf("%s: %w (%w), and %w", s.Title, ExplainedError{err}, ErrUndecided, why)
+		switch why := s.Until(r.view); {
+		case why != nil && i > made:
+			return open[i:], nil
+		case why != nil:
+			return nil, undecidedError(s, failure, why)
 		}
-		if err := r.Record(observe.RecordWithState(s.rec, observe.Done, "", r.Site.Now().Sub(began))); err != nil {
-			return v, err
+		if err := r.recordEnd(s, observe.Done, began); err != nil {
+			return nil, err
 		}
 	}
-	return v, nil
+	return nil, nil
+}
+
+// batchScope is the whole host of a batch.
+func (r *run) batchScope(all []numberedStep) view.Scope {
+	affectsMembers := func(s numberedStep) bool { return !plan.TraitsOfAction(s.Act).FilesOnly }
+	return r.scope(view.Scope{Host: all[0].Host, Subjects: r.plan.Subjects, Still: !slices.ContainsFunc(all, affectsMembers)})
+}
+
+func (r *run) scopeBeforeBatch(all []numberedStep) view.Scope {
+	scope, needs := r.batchScope(all), batchSafeguards(all)
+	scope.Ports = plan.NeedsPorts(needs)
+	if len(needs) == 0 {
+		scope.Glimpse = batchGlimpse(all, r.view)
+	} else if !r.membersQueriedSinceChange() {
+		scope.Still = false // the safeguards need the members' answers too
+	}
+	return scope
+}
+
+func (r *run) scopeAfterBatch(all, open []numberedStep, full bool) view.Scope {
+	scope := r.batchScope(all)
+	if full && scope.Still {
+		scope.Still = false
+	} else {
+		scope.Glimpse = batchGlimpse(open, r.view)
+	}
+	return scope
 }
 
 // batchSize returns how many of the next steps form one batch.
@@ -161,7 +183,7 @@ func batchGlimpse(all []numberedStep, v view.View) *view.Glimpse {
 // applyBatch journals the actions, applies them, and journals each result. It returns how many were
 // certainly applied, and the outcome of the next one. Actions that are not yet journaled when
 // ctx is canceled are not applied.
-func (r *Runner) applyBatch(ctx context.Context, all []numberedStep, v view.View) (int, plan.Outcome, error) {
+func (r *run) applyBatch(ctx context.Context, all []numberedStep, v view.View) (int, plan.Outcome, error) {
 	var acts []plan.Act
 	for i, s := range all {
 		if i > 0 && ctx.Err() != nil {
@@ -170,7 +192,7 @@ func (r *Runner) applyBatch(ctx context.Context, all []numberedStep, v view.View
 		s.rec = observe.RecordWithAction(s.rec, s.Act)
 		all[i].rec = s.rec
 		r.killPoint(s.rec, observe.Began)
-		if err := r.Record(observe.RecordWithState(s.rec, observe.Recorded, "", 0)); err != nil {
+		if err := r.record(observe.RecordWithState(s.rec, observe.Recorded, "", 0)); err != nil {
 			return 0, plan.Rejected, err
 		}
 		r.markChanged()
@@ -197,7 +219,7 @@ func (r *Runner) applyBatch(ctx context.Context, all []numberedStep, v view.View
 		default:
 			answer = "not attempted, because " + all[made].Title + " failed"
 		}
-		if jerr := r.Record(observe.RecordWithState(rec, observe.Answered, answer, r.Site.Now().Sub(began))); jerr != nil {
+		if jerr := r.record(observe.RecordWithState(rec, observe.Answered, answer, r.Site.Now().Sub(began))); jerr != nil {
 			return made, plan.Rejected, jerr
 		}
 		r.killPoint(rec, observe.Answered)

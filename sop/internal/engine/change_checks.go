@@ -17,39 +17,39 @@ import (
 
 // checkChangesBefore checks the changes that have taken effect, if the next step goes on to
 // something else. A soak time begins only after the check.
-func (r *Runner) checkChangesBefore(ctx context.Context, p plan.Procedure, next plan.Step, v view.View) (_ view.View, err error) {
+func (r *run) checkChangesBefore(ctx context.Context, next plan.Step) (err error) {
 	t := plan.TraitsOfAction(next.Act)
 	if r.inLane || t.Kind == plan.ActStartEtcd { // a member may need that start for its quorum
-		return v, nil
+		return nil
 	}
 	for _, name := range r.changes.inEffect() {
 		stays := next.Act == nil || name != observe.WholeCluster && (next.Host == name || t.Host == name)
 		switch {
 		case !stays:
-			v, err = r.finishChange(ctx, p, name, v)
+			r.view, err = r.finishChange(ctx, name, r.view)
 		case next.ID == plan.StepSoak || name == observe.WholeCluster:
-			v, err = r.checkChange(ctx, p, name, v)
+			r.view, err = r.checkChange(ctx, name, r.view)
 		}
 		if err != nil {
-			return v, err
+			return err
 		}
 	}
-	return v, nil
+	return nil
 }
 
 // finishChanges is finishChange for every change that has taken effect.
-func (r *Runner) finishChanges(ctx context.Context, p plan.Procedure, v view.View) (_ view.View, err error) {
+func (r *run) finishChanges(ctx context.Context) (err error) {
 	for _, name := range r.changes.inEffect() {
-		if v, err = r.finishChange(ctx, p, name, v); err != nil {
-			return v, err
+		if r.view, err = r.finishChange(ctx, name, r.view); err != nil {
+			return err
 		}
 	}
-	return v, nil
+	return nil
 }
 
 // finishChange checks a change. If it passes, it can no longer be rolled back.
-func (r *Runner) finishChange(ctx context.Context, p plan.Procedure, name string, v view.View) (view.View, error) {
-	v, err := r.checkChange(ctx, p, name, v)
+func (r *run) finishChange(ctx context.Context, name string, v view.View) (view.View, error) {
+	v, err := r.checkChange(ctx, name, v)
 	if err != nil {
 		return v, err
 	}
@@ -64,7 +64,7 @@ func (r *Runner) finishChange(ctx context.Context, p plan.Procedure, name string
 
 // checkChange waits until a changed member serves, and rolls the change back if a client is locked
 // out. rollBackFailedMembers handles a member that does not serve.
-func (r *Runner) checkChange(ctx context.Context, p plan.Procedure, name string, v view.View) (view.View, error) {
+func (r *run) checkChange(ctx context.Context, name string, v view.View) (view.View, error) {
 	if r.changes.state(name) != changeUnchecked {
 		return v, nil
 	}
@@ -73,17 +73,17 @@ func (r *Runner) checkChange(ctx context.Context, p plan.Procedure, name string,
 		return v, err
 	}
 	if name != observe.WholeCluster && (!view.MembersQueriedAt(v).After(r.actedAt) || servesWith(c, name)(v) != nil) {
-		if v, err = r.awaitMember(ctx, p, name, servesWith(c, name), plan.Starting, v); err != nil {
+		if v, err = r.awaitMember(ctx, name, servesWith(c, name), plan.Starting, v); err != nil {
 			return v, err
 		}
 	}
-	v, lockedOut, err := r.checkClients(ctx, p, name, c.Clients, v)
+	v, lockedOut, err := r.checkClients(ctx, name, c.Clients, v)
 	if err != nil {
 		return v, err
 	}
 	if lockedOut != "" {
 		c.Failure = &observe.ChangeFailure{Safeguard: clientsAccepted().Name, Found: lockedOut}
-		return r.rollBack(ctx, p, name, c, v)
+		return r.rollBack(ctx, name, c, v)
 	}
 	r.changes.setState(name, changePassed)
 	if name == observe.WholeCluster { // no later run may disable authentication
@@ -92,13 +92,9 @@ func (r *Runner) checkChange(ctx context.Context, p plan.Procedure, name string,
 	return v, err
 }
 
-func (r *Runner) awaitMember(ctx context.Context, p plan.Procedure, name string, until plan.Condition, timeout plan.Patience, v view.View) (view.View, error) {
-	rec := observe.Record{Procedure: p.String(), Title: "wait for the changed member", Host: name, Etcd: true}
-	return r.waitUntil(ctx, rec, until, r.Site.Deadlines[timeout], scopeOfHost(p, name), v)
-}
-
-func scopeOfHost(p plan.Procedure, name string) view.Scope {
-	return plan.ScopeOf(p, view.Scope{Host: name, Subjects: plan.SubjectsOf(p)})
+func (r *run) awaitMember(ctx context.Context, name string, until plan.Condition, timeout plan.Patience, v view.View) (view.View, error) {
+	rec := observe.Record{Title: "wait for the changed member", Host: name, Etcd: true}
+	return r.waitUntil(ctx, rec, until, r.Site.Deadlines[timeout], r.scopeOfHost(name), v)
 }
 
 // servesWith holds when the member on a host serves, with a new process if the change restarts it.
@@ -126,14 +122,14 @@ func serves(id uint64, name string) plan.Condition {
 
 // rollBackFailedMembers is called when a step has failed. If a member that this run has changed
 // does not serve, it rolls the change back. Otherwise it returns the step's error.
-func (r *Runner) rollBackFailedMembers(ctx context.Context, p plan.Procedure, v view.View, failed error) (view.View, error) {
+func (r *run) rollBackFailedMembers(ctx context.Context, v view.View, failed error) (view.View, error) {
 	if ctx.Err() != nil || errors.Is(failed, plan.ErrRefused) || errors.Is(failed, plan.ErrInterrupted) || errors.Is(failed, ErrUndecided) {
 		return v, failed
 	}
 	var results []error
 	for _, name := range r.changes.inEffect() {
 		var err error
-		if v, err = r.rollBackIfDown(ctx, p, name, v, failed); err != nil {
+		if v, err = r.rollBackIfDown(ctx, name, v, failed); err != nil {
 			results = append(results, err)
 		}
 	}
@@ -145,7 +141,7 @@ func (r *Runner) rollBackFailedMembers(ctx context.Context, p plan.Procedure, v 
 
 // rollBackIfDown rolls back the change on a host if its member does not serve, unless there is
 // another explanation: the host is down, or other members do not serve. It returns nil if it does not.
-func (r *Runner) rollBackIfDown(ctx context.Context, p plan.Procedure, name string, v view.View, failed error) (view.View, error) {
+func (r *run) rollBackIfDown(ctx context.Context, name string, v view.View, failed error) (view.View, error) {
 	c, err := r.changeOn(name)
 	if err != nil || !replacesAnything(c) || !view.HostOrZero(v, name).Reachable() {
 		return v, err
@@ -159,7 +155,7 @@ func (r *Runner) rollBackIfDown(ctx context.Context, p plan.Procedure, name stri
 		timeout = plan.Starting
 	}
 	if !exits(down) {
-		if v, down = r.awaitMember(ctx, p, name, serves(c.Member, name), timeout, v); down == nil || ctx.Err() != nil {
+		if v, down = r.awaitMember(ctx, name, serves(c.Member, name), timeout, v); down == nil || ctx.Err() != nil {
 			return v, ctx.Err()
 		}
 	}
@@ -167,7 +163,7 @@ func (r *Runner) rollBackIfDown(ctx context.Context, p plan.Procedure, name stri
 		return v, nil
 	}
 	c.Failure = &observe.ChangeFailure{Safeguard: memberReturns().Name, Found: r.whyDown(ctx, v, name, serves(c.Member, name)(v))}
-	return r.rollBack(ctx, p, name, c, v)
+	return r.rollBack(ctx, name, c, v)
 }
 
 // othersServe reports whether the cluster has a quorum, and every voter but one is part of it.
@@ -178,7 +174,7 @@ func othersServe(v view.View, except uint64) bool {
 }
 
 // whyDown describes a member that does not serve, with etcd's own reason if its log has one.
-func (r *Runner) whyDown(ctx context.Context, v view.View, name string, down error) string {
+func (r *run) whyDown(ctx context.Context, v view.View, name string, down error) string {
 	unit := view.UnitName(v, name)
 	facts, _ := r.Site.QueryHost(ctx, v, name, host.Question{Units: []string{unit}, Journals: []string{unit}}) // the log is optional
 	if crash := view.CrashFromLog(facts.Units[unit], facts.Journals[unit]); crash.Line != "" {
@@ -194,31 +190,31 @@ const resumeWindow = time.Hour
 // resumeChanges continues where an interrupted run of the same procedure has left a change: it
 // finishes the rollback, or checks the change and rolls it back if it fails. That comes before
 // the plan, whose safeguards would refuse because of the failed member. See checkResumeIsSafe.
-func (r *Runner) resumeChanges(ctx context.Context, p plan.Procedure, v view.View) (view.View, error) {
+func (r *run) resumeChanges(ctx context.Context, v view.View) (view.View, error) {
 	all, err := r.Site.Changes()
 	if err != nil {
 		return v, err
 	}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		c := all[name]
-		if !isResumed(c, p, v, name) {
+		if !isResumed(c, r.procedure, v, name) {
 			continue
 		}
-		if err := r.checkResumeIsSafe(ctx, p, name, v); err != nil {
+		if err := r.checkResumeIsSafe(ctx, name, v); err != nil {
 			return v, err
 		}
 		if c.Failure != nil {
-			return r.rollBack(ctx, p, name, c, v)
+			return r.rollBack(ctx, name, c, v)
 		}
 		r.changes.setAcceptedClients(name, c.Clients)
 		r.changes.setState(name, changeUnchecked)
 		switch unit := view.HostOrZero(v, name).Facts.Units[view.UnitName(v, name)]; {
 		case name == observe.WholeCluster || servesWith(c, name)(v) == nil:
-			_, err = r.checkChange(ctx, p, name, v)
+			_, err = r.checkChange(ctx, name, v)
 		case c.Restarts && (processOn(v, name) == c.Process || unit.Active == "inactive"):
 			r.changes.setState(name, changeRecorded) // the plan still has to start it
 		default:
-			_, err = r.rollBackIfDown(ctx, p, name, v, nil)
+			_, err = r.rollBackIfDown(ctx, name, v, nil)
 		}
 		if err != nil {
 			return r.Site.LastObservation(), err
@@ -229,12 +225,12 @@ func (r *Runner) resumeChanges(ctx context.Context, p plan.Procedure, v view.Vie
 
 // checkResumeIsSafe checks the safeguards that a failed change cannot have broken: that the inventory is
 // complete, and that these are its hosts and its cluster. The rollback checks those of a restart itself.
-func (r *Runner) checkResumeIsSafe(ctx context.Context, p plan.Procedure, name string, v view.View) error {
-	if err := guard.UnknownValues(p, v); err != nil {
+func (r *run) checkResumeIsSafe(ctx context.Context, name string, v view.View) error {
+	if err := guard.UnknownValues(r.procedure, v); err != nil {
 		return err
 	}
 	pl := plan.Plan{Needs: []plan.Safeguard{guard.InventoryValid(), guard.NotManagedByKubeadm(), guard.ClusterIDAsRecorded()}}
-	_, err := r.CheckSafeguards(ctx, p, pl, pl.Needs, v, name)
+	_, err := r.withPlan(pl).checkSafeguards(ctx, pl.Needs, v, name)
 	return err
 }
 

@@ -14,20 +14,11 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// initialPlan is InitialPlan with the warnings that need the admin host's records.
-func (r *Runner) initialPlan(p plan.Procedure, v view.View) (plan.Plan, error) {
-	pl, err := InitialPlan(p, v)
-	if err == nil && !pl.NoCluster {
-		pl.Warnings = slices.Concat(pl.Warnings, r.unfinishedRollbackWarnings(p, v), r.noRollbackWarnings(pl, v))
-	}
-	return pl, err
-}
-
 // unfinishedRollbackWarnings says in a dry run that the real run would finish a rollback instead.
-func (r *Runner) unfinishedRollbackWarnings(p plan.Procedure, v view.View) (warnings []string) {
+func (r *run) unfinishedRollbackWarnings(v view.View) (warnings []string) {
 	recorded, _ := r.Site.Changes() // a real run reports the error
 	for name, c := range recorded {
-		if c.Failure != nil && isResumed(c, p, v, name) {
+		if c.Failure != nil && isResumed(c, r.procedure, v, name) {
 			warnings = append(warnings, "a run takes none of these steps: it finishes an interrupted rollback, which began because "+c.Failure.Found)
 		}
 	}
@@ -49,7 +40,7 @@ func editedSinceRecord(c *observe.Change, h view.HostView) (files []string) {
 }
 
 // noRollbackWarnings warns of restarts that bring a change into effect that etcdrill has not made.
-func (r *Runner) noRollbackWarnings(pl plan.Plan, v view.View) (warnings []string) {
+func (r *run) noRollbackWarnings(pl plan.Plan, v view.View) (warnings []string) {
 	recorded, _ := r.Site.Changes() // a real run reports the error
 	lastWrites := sync.OnceValue(r.Site.LastFileWrites)
 	for _, name := range effectsOf(pl).started {

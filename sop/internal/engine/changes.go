@@ -110,11 +110,11 @@ type effect struct {
 func (e effect) affectsClients() bool { return e.live || e.replacesPeerURL || e.stops || e.starts }
 
 // effectOf returns the effect of an action, or false if there is nothing to check or roll back.
-func (r *Runner) effectOf(pl plan.Plan, v view.View, a plan.Act) (effect, bool) {
+func (r *run) effectOf(v view.View, a plan.Act) (effect, bool) {
 	t := plan.TraitsOfAction(a)
 	e := effect{host: t.Host}
 	switch {
-	case pl.NoCluster:
+	case r.plan.NoCluster:
 		return e, false
 	case t.Kind == plan.ActEnableAuth:
 		return effect{host: observe.WholeCluster, live: true}, true
@@ -125,7 +125,7 @@ func (r *Runner) effectOf(pl plan.Plan, v view.View, a plan.Act) (effect, bool) 
 	switch {
 	case guard.IsEtcdUnit(v, on):
 		e.starts = t.StartsEtcd
-		e.stops = t.Kind == plan.ActRestartEtcd || t.Kind == plan.ActStopEtcd && slices.Contains(effectsOf(pl).started, e.host)
+		e.stops = t.Kind == plan.ActRestartEtcd || t.Kind == plan.ActStopEtcd && slices.Contains(effectsOf(r.plan).started, e.host)
 		if t.Kind == plan.ActRestartEtcd && r.startsAsBefore(v, e.host) {
 			return e, false
 		}
@@ -146,7 +146,7 @@ func (r *Runner) effectOf(pl plan.Plan, v view.View, a plan.Act) (effect, bool) 
 
 // startsAsBefore reports whether neither this run, an earlier run nor anyone else has changed what
 // etcd on a host starts with.
-func (r *Runner) startsAsBefore(v view.View, name string) bool {
+func (r *run) startsAsBefore(v view.View, name string) bool {
 	all, err := r.Site.Changes()
 	_, recorded := all[name]
 	return err == nil && !recorded && r.changes.state(name) == changeNone && len(changedSinceStart(v, name)) == 0
@@ -180,7 +180,7 @@ func replacesBinary(v view.View, a plan.Act) bool {
 
 // writtenFile returns the file that an action writes or removes, and a digest of its new
 // content. An update of an endpoint list is left out: a member reads its list only when it joins.
-func (r *Runner) writtenFile(v view.View, a plan.Act) (file, digest string) {
+func (r *run) writtenFile(v view.View, a plan.Act) (file, digest string) {
 	switch a.(type) {
 	case plan.Install, plan.InstallRenewedCert, plan.EditSettings, plan.EditTrust, plan.On:
 	default:
@@ -274,18 +274,18 @@ func replacesAnything(c observe.Change) bool {
 }
 
 // changeOn returns the recorded change on a host; the zero Change if there is none.
-func (r *Runner) changeOn(name string) (observe.Change, error) {
+func (r *run) changeOn(name string) (observe.Change, error) {
 	all, err := r.Site.Changes()
 	return all[name], err
 }
 
 // recordChange records what an action is about to replace. It adds to the change of an earlier
 // run if the member has not been restarted since.
-func (r *Runner) recordChange(ctx context.Context, p plan.Procedure, pl plan.Plan, v view.View, a plan.Act) error {
+func (r *run) recordChange(ctx context.Context, a plan.Act) error {
 	if refresh, ok := a.(plan.Refresh); ok {
-		return r.recordRefresh(v, refresh)
+		return r.recordRefresh(r.view, refresh)
 	}
-	e, ok := r.effectOf(pl, v, a)
+	e, ok := r.effectOf(r.view, a)
 	if !ok {
 		return nil
 	}
@@ -293,27 +293,27 @@ func (r *Runner) recordChange(ctx context.Context, p plan.Procedure, pl plan.Pla
 	if err != nil {
 		return err
 	}
-	member := view.MemberStateOn(v, e.host).Member
+	member := view.MemberStateOn(r.view, e.host).Member
 	state := r.changes.state(e.host)
 	if state == changeNone {
-		earlier := pendingPart(c, v, e.host)
-		if c = (observe.Change{Member: member.ID, Process: processOn(v, e.host)}); earlier != nil {
+		earlier := pendingPart(c, r.view, e.host)
+		if c = (observe.Change{Member: member.ID, Process: processOn(r.view, e.host)}); earlier != nil {
 			c = *earlier
 		}
 	}
 	switch {
 	case e.file != "":
-		err = r.recordFile(ctx, &c, v, e)
+		err = r.recordFile(ctx, &c, r.view, e)
 	case e.replacesBinary && c.Version == "":
-		c.Version, err = r.keepBinary(ctx, v, e.host)
+		c.Version, err = r.keepBinary(ctx, r.view, e.host)
 	case e.replacesPeerURL && c.PeerURL == "" && len(member.PeerURLs) == 1:
 		c.PeerURL = member.PeerURLs[0]
 	}
 	if err != nil {
 		return fmt.Errorf("prepare the rollback of %q: %w", a, err)
 	}
-	c.Procedure, c.Time, c.Restarts = p.String(), r.Site.Now(), c.Restarts || e.stops || e.starts
-	c.Cluster = v.ClusterID()
+	c.Procedure, c.Time, c.Restarts = r.procedure.String(), r.Site.Now(), c.Restarts || e.stops || e.starts
+	c.Cluster = r.view.ClusterID()
 	c.Clients, _ = r.changes.acceptedClients(e.host)
 	switch {
 	case e.live || e.starts:
@@ -327,7 +327,7 @@ func (r *Runner) recordChange(ctx context.Context, p plan.Procedure, pl plan.Pla
 
 // recordRefresh applies an update of the member list to the file that a rollback would put back, too.
 // Otherwise the update would count as an edit by someone else, which a rollback does not overwrite.
-func (r *Runner) recordRefresh(v view.View, a plan.Refresh) error {
+func (r *run) recordRefresh(v view.View, a plan.Refresh) error {
 	if a.File != view.Conf {
 		return nil
 	}
@@ -352,7 +352,7 @@ func (r *Runner) recordRefresh(v view.View, a plan.Refresh) error {
 
 // recordFile adds a file to a change. If the change has it already, the first content is kept,
 // unless someone else has edited the file since.
-func (r *Runner) recordFile(ctx context.Context, c *observe.Change, v view.View, e effect) error {
+func (r *run) recordFile(ctx context.Context, c *observe.Change, v view.View, e effect) error {
 	now, err := r.readFile(ctx, v, e.host, e.file)
 	if err != nil {
 		return err
@@ -372,7 +372,7 @@ func (r *Runner) recordFile(ctx context.Context, c *observe.Change, v view.View,
 	return nil
 }
 
-func (r *Runner) readFile(ctx context.Context, v view.View, name, file string) (host.File, error) {
+func (r *run) readFile(ctx context.Context, v view.View, name, file string) (host.File, error) {
 	facts, err := r.Site.QueryHost(ctx, v, name, host.Question{Files: []string{file}})
 	if problem := facts.Files[file].Problem; err == nil && problem != "" {
 		err = fmt.Errorf("%s on %s cannot be read: %s", file, name, problem)
@@ -382,7 +382,7 @@ func (r *Runner) readFile(ctx context.Context, v view.View, name, file string) (
 
 // keepBinary makes sure that a host has a copy of the binary that its member runs, and returns
 // its version. The version is empty if that binary is gone already.
-func (r *Runner) keepBinary(ctx context.Context, v view.View, name string) (string, error) {
+func (r *run) keepBinary(ctx context.Context, v view.View, name string) (string, error) {
 	binary, version := view.LayoutOn(v, name).Binary, view.ReportOn(v, name).Version
 	installed := view.HostOrZero(v, name).Facts.Etcd.Version
 	if version == "" { // this run has stopped it
@@ -400,7 +400,7 @@ func (r *Runner) keepBinary(ctx context.Context, v view.View, name string) (stri
 }
 
 // forgetOutdatedChanges deletes the records of earlier runs that no rollback can use any more.
-func (r *Runner) forgetOutdatedChanges(v view.View) error {
+func (r *run) forgetOutdatedChanges(v view.View) error {
 	all, err := r.Site.Changes()
 	for name, c := range all {
 		h, known := v.Host(name)

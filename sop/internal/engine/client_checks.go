@@ -22,7 +22,7 @@ func clientsAccepted() plan.Safeguard {
 var lockoutWaivers = []string{"clients-accepted", "clients-trust", "clients-renewed"}
 
 // acceptsLockout reports whether the run waives the lockout of a client, for the client's host or the member's.
-func (r *Runner) acceptsLockout(p view.ClientProbe) bool {
+func (r *run) acceptsLockout(p view.ClientProbe) bool {
 	return slices.ContainsFunc(r.Waive, func(waiver string) bool {
 		name, on, limited := strings.Cut(waiver, ":")
 		return slices.Contains(lockoutWaivers, name) && (!limited || on == p.Host || name == clientsAccepted().Name && on == p.MemberHost)
@@ -30,7 +30,7 @@ func (r *Runner) acceptsLockout(p view.ClientProbe) bool {
 }
 
 // probeClients makes the request of every known client to the members on some hosts, or to all members.
-func (r *Runner) probeClients(ctx context.Context, v view.View, names ...string) []view.ClientProbe {
+func (r *run) probeClients(ctx context.Context, v view.View, names ...string) []view.ClientProbe {
 	if slices.Contains(names, observe.WholeCluster) {
 		names = nil
 	}
@@ -42,24 +42,24 @@ func requestKey(p view.ClientProbe) string { return p.Client() + " at " + p.Endp
 
 // probeClientsBefore notes which clients work before the first action that can change that. The
 // probes take time, so it then observes the scope again.
-func (r *Runner) probeClientsBefore(ctx context.Context, p plan.Procedure, pl plan.Plan, scope view.Scope, v view.View, a plan.Act) (view.View, error) {
-	e, ok := r.effectOf(pl, v, a)
+func (r *run) probeClientsBefore(ctx context.Context, scope view.Scope, a plan.Act) error {
+	e, ok := r.effectOf(r.view, a)
 	if _, probed := r.changes.acceptedClients(e.host); !ok || !e.affectsClients() || probed {
-		return v, nil
+		return nil
 	}
 	recorded, err := r.Site.Changes()
 	if err != nil {
-		return v, err
+		return err
 	}
 	accepted := recorded[e.host].LockedOut // it must accept them after the change
 	var others []string
 	if len(accepted) == 0 { // otherwise the change may be its repair
 		others = hostsWithLockouts(recorded)
 	}
-	probes := r.probeClients(ctx, v, append(others, e.host)...)
+	probes := r.probeClients(ctx, r.view, append(others, e.host)...)
 	for _, other := range others {
-		if err := r.checkEarlierLockout(v, other, recorded[other], probes); err != nil {
-			return v, err
+		if err := r.checkEarlierLockout(r.view, other, recorded[other], probes); err != nil {
+			return err
 		}
 	}
 	var unchecked []string
@@ -75,16 +75,12 @@ func (r *Runner) probeClientsBefore(ctx context.Context, p plan.Procedure, pl pl
 	slices.Sort(accepted)
 	r.changes.setAcceptedClients(e.host, slices.Compact(accepted))
 	if len(probes) == 0 {
-		return v, nil
+		return nil
 	}
-	if err := r.warnOfClients(p, "the effect of the change cannot be checked for ", unchecked); err != nil {
-		return v, err
+	if err := r.warnOfClients("the effect of the change cannot be checked for ", unchecked); err != nil {
+		return err
 	}
-	fresh, err := r.Site.Observe(ctx, scope)
-	if err != nil {
-		return v, err
-	}
-	return view.WithCostlyFields(fresh, v), nil
+	return r.refresh(ctx, scope)
 }
 
 func hostsWithLockouts(recorded map[string]observe.Change) []string {
@@ -95,7 +91,7 @@ func hostsWithLockouts(recorded map[string]observe.Change) []string {
 
 // checkEarlierLockout refuses while the member on a host still rejects the clients that an earlier run has
 // locked out. Otherwise each rerun would lock them out of one more member.
-func (r *Runner) checkEarlierLockout(v view.View, name string, c observe.Change, probes []view.ClientProbe) error {
+func (r *run) checkEarlierLockout(v view.View, name string, c observe.Change, probes []view.ClientProbe) error {
 	if now := r.compareClients(name, c.LockedOut, probes); now.rejected {
 		return plan.AsRefusal(clientsAccepted(), &plan.Refusal{Host: name,
 			Found:  "an earlier change on this member still locks a client out: " + firstAndCount(now.failed),
@@ -123,7 +119,7 @@ func isCutOffFromOthers(failed view.ClientProbe, all []view.ClientProbe) bool {
 // checkClients probes the clients that worked before a change, and describes those that are
 // locked out now. A rejection counts if it is repeated. A client that gets no answer has until
 // the Brief timeout.
-func (r *Runner) checkClients(ctx context.Context, p plan.Procedure, name string, worked []string, v view.View) (_ view.View, lockedOut string, err error) {
+func (r *run) checkClients(ctx context.Context, name string, worked []string, v view.View) (_ view.View, lockedOut string, err error) {
 	if len(worked) == 0 {
 		return v, "", nil
 	}
@@ -137,7 +133,7 @@ func (r *Runner) checkClients(ctx context.Context, p plan.Procedure, name string
 		if err := observe.Sleep(ctx, manyHostsPollDelay); err != nil {
 			return v, "", err
 		}
-		fresh, err := r.Site.Observe(ctx, scopeOfHost(p, name))
+		fresh, err := r.Site.Observe(ctx, r.scopeOfHost(name))
 		if err != nil {
 			return v, "", err
 		}
@@ -149,10 +145,10 @@ func (r *Runner) checkClients(ctx context.Context, p plan.Procedure, name string
 	if err := ctx.Err(); err != nil { // the probes were cut short
 		return v, "", err
 	}
-	if err := r.warnOfClients(p, "after the change, there is no result for ", now.unchecked); err != nil {
+	if err := r.warnOfClients("after the change, there is no result for ", now.unchecked); err != nil {
 		return v, "", err
 	}
-	if err := r.warnOfClients(p, "waived "+clientsAccepted().Name+": the change locks out ", now.waived); err != nil || len(now.failed) == 0 {
+	if err := r.warnOfClients("waived "+clientsAccepted().Name+": the change locks out ", now.waived); err != nil || len(now.failed) == 0 {
 		return v, "", err
 	}
 	return v, "a client that worked before the change is locked out: " + firstAndCount(now.failed), nil
@@ -164,7 +160,7 @@ type clientResults struct {
 	rejected                  bool // one of the failed requests was answered
 }
 
-func (r *Runner) compareClients(name string, worked []string, probes []view.ClientProbe) (now clientResults) {
+func (r *run) compareClients(name string, worked []string, probes []view.ClientProbe) (now clientResults) {
 	byKey, byClient := make(map[string]view.ClientProbe, len(probes)), map[string][]view.ClientProbe{}
 	for _, c := range probes {
 		byKey[requestKey(c)], byClient[c.Client()] = c, append(byClient[c.Client()], c)
@@ -187,11 +183,11 @@ func (r *Runner) compareClients(name string, worked []string, probes []view.Clie
 	return now
 }
 
-func (r *Runner) warnOfClients(p plan.Procedure, prefix string, requests []string) error {
+func (r *run) warnOfClients(prefix string, requests []string) error {
 	if len(requests) == 0 {
 		return nil
 	}
-	return r.Record(observe.Record{Procedure: p.String(), State: observe.Warned, Detail: prefix + firstAndCount(requests)})
+	return r.record(observe.Record{State: observe.Warned, Detail: prefix + firstAndCount(requests)})
 }
 
 // firstAndCount shortens a list of requests, which may have one for each of thousands of hosts.

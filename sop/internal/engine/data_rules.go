@@ -83,17 +83,17 @@ func applyDataRules(p plan.Plan, v view.View) plan.Plan {
 }
 
 // checkDataRules checks the rules immediately before an action.
-func (r *Runner) checkDataRules(ctx context.Context, p plan.Procedure, pl plan.Plan, v view.View, a plan.Act) error {
-	e := effectsOf(pl)
+func (r *run) checkDataRules(ctx context.Context, v view.View, a plan.Act) error {
+	e := effectsOf(r.plan)
 	e.removed = nil // a member that is still listed now counts
 	if !e.replacesCluster() && affectedVoter(v, a) != "" {
 		// A member that has just restarted needs a moment to connect. The guard reports the rest.
 		_ = r.retry(ctx, func() (final bool, err error) {
 			v = probeLinks(ctx, r.Site, v)
 			return false, e.quorumStaysConnected(a).Holds(v)
-		}, r.retryReporter(p))
+		}, r.reportRetry)
 	}
-	_, err := r.CheckSafeguards(ctx, p, pl, e.safeguardsFor(v, a), v, plan.HostOfAct(a))
+	_, err := r.checkSafeguards(ctx, e.safeguardsFor(v, a), v, plan.HostOfAct(a))
 	return err
 }
 

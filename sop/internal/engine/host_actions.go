@@ -89,11 +89,6 @@ func reloadPatroni(ctx context.Context, s *observe.Site, a plan.TellPatroni, v v
 	return s.WriteClientRecord(r)
 }
 
-// recordTestedEdits records the edits with which a vip-manager is seen to work.
-func (r *Runner) recordTestedEdits(v view.View) error {
-	return r.Site.RecordTestedEdits(step.HostsWithWorkingEdit(v))
-}
-
 func editInventory(s *observe.Site, a plan.EditInventory, v view.View) (string, error) {
 	before, err := plan.SourceInventory(v.Inventory)
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
@@ -12,7 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-func (r *Runner) killPoint(rec observe.Record, state observe.State) {
+func (r *run) killPoint(rec observe.Record, state observe.State) {
 	r.killPointLock.Acquire()
 	defer r.killPointLock.Release()
 	r.killPoints++
@@ -31,10 +32,30 @@ func (r *Runner) Record(rec observe.Record) error {
 	return r.Journal.Append(rec)
 }
 
+// record is Record for the run's procedure.
+func (r *run) record(rec observe.Record) error {
+	rec.Procedure = r.procedure.String()
+	return r.Record(rec)
+}
+
+func (r *run) warn(detail string) error {
+	return r.record(observe.Record{State: observe.Warned, Detail: detail})
+}
+
+// recordEnd journals that a step is done or skipped.
+func (r *run) recordEnd(s numberedStep, state observe.State, began time.Time) error {
+	return r.record(observe.RecordWithState(s.rec, state, "", r.Site.Now().Sub(began)))
+}
+
+// recordWait journals what a step waits for.
+func (r *run) recordWait(s numberedStep, why string) error {
+	return r.record(observe.RecordWithState(s.rec, observe.Waiting, why, 0))
+}
+
 // recordFailure journals the end of a run that failed or was refused. It marks a refusal that came
 // after a change, because such a refusal did not leave everything as it was.
-func (r *Runner) recordFailure(p plan.Procedure, err error) error {
-	rec := observe.Record{Procedure: p.String(), State: observe.Failed}
+func (r *run) recordFailure(err error) error {
+	rec := observe.Record{State: observe.Failed}
 	var ref *plan.Refusal
 	if errors.As(err, &ref) {
 		if ref.Safeguard == guard.CertificateGivenName && !r.hasChanged() {
@@ -44,7 +65,7 @@ func (r *Runner) recordFailure(p plan.Procedure, err error) error {
 		rec.State, rec.Safeguard = observe.Refused, ref.Safeguard
 	}
 	rec.Detail = err.Error()
-	if jerr := r.Record(rec); jerr != nil {
+	if jerr := r.record(rec); jerr != nil {
 		return errors.Join(err, jerr)
 	}
 	return err
@@ -53,7 +74,7 @@ func (r *Runner) recordFailure(p plan.Procedure, err error) error {
 // The audit trail of a run (-reason, lines in the hosts' journals) and its -notAfter limit.
 
 // reasonSuffix returns the suffix that adds the user's reason to a record, if one was given.
-func (r *Runner) reasonSuffix() string {
+func (r *run) reasonSuffix() string {
 	if r.Reason == "" {
 		return ""
 	}
@@ -63,17 +84,17 @@ func (r *Runner) reasonSuffix() string {
 // writeAuditLine writes an audit line to a host's journal before the run's first change on that host.
 // It is called after all safeguards of that change have passed. It is not a step and has no
 // kill point. A failure to write the line is only a warning.
-func (r *Runner) writeAuditLine(ctx context.Context, p plan.Procedure, a plan.Act, v view.View) error {
+func (r *run) writeAuditLine(ctx context.Context, a plan.Act, v view.View) error {
 	t := plan.TraitsOfAction(a)
 	name := t.Host
 	if !t.ChangesHost || !r.markAudited(name) {
 		return nil
 	}
 	self := r.Site.Self
-	line := fmt.Sprintf("%s by %s on %s, run %s, plan %s%s", p, self.User, self.Host, r.Run, r.digest, r.reasonSuffix())
+	line := fmt.Sprintf("%s by %s on %s, run %s, plan %s%s", r.procedure, self.User, self.Host, r.Run, r.digest, r.reasonSuffix())
 	warn := func(err error) error {
 		detail := "the audit line could not be written to the host's journal: " + err.Error()
-		return r.Record(observe.Record{Procedure: p.String(), State: observe.Warned, Host: name, Detail: detail})
+		return r.record(observe.Record{State: observe.Warned, Host: name, Detail: detail})
 	}
 	h, _ := r.Site.HostConn(v.Spec(name)) // ApplyOnHost reports the error
 	if queue, ok := h.(host.NoteQueuer); ok {

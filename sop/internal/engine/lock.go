@@ -172,20 +172,20 @@ func releaseStaleLock(ctx context.Context, s *observe.Site, v view.View) {
 
 // takeLock takes the run lock and makes a probe write through every voter. These are the first
 // writes of a run.
-func (r *Runner) takeLock(ctx context.Context, p plan.Procedure, plan plan.Plan, v view.View) error {
+func (r *run) takeLock(ctx context.Context, v view.View) error {
 	waiting := func(why string) {
-		_ = r.Record(observe.Record{Procedure: p.String(), State: observe.Waiting, Detail: why})
+		_ = r.record(observe.Record{State: observe.Waiting, Detail: why})
 	}
-	where := lockScope{onHosts: plan.NoCluster || !v.Exists() || !v.Votes().HasQuorum(), subjects: plan.Subjects}
+	where := lockScope{onHosts: r.plan.NoCluster || !v.Exists() || !v.Votes().HasQuorum(), subjects: r.plan.Subjects}
 	where.inCluster = v.Exists() && v.Votes().HasQuorum() && v.Linear
 	var err error
 	if where.inCluster && len(v.Alarms()) > 0 {
 		// During an alarm etcd rejects lease grants and puts. Operations that are allowed
 		// then, such as canceling an add, must not wait for the alarm to be cleared.
-		where.onHosts, where.inCluster, where.clusterPending, err = true, false, !plan.NoCluster, checkUnlocked(ctx, r.Site)
+		where.onHosts, where.inCluster, where.clusterPending, err = true, false, !r.plan.NoCluster, checkUnlocked(ctx, r.Site)
 	}
 	if err == nil {
-		err = acquireLock(ctx, r.Site, v, p.String(), where, waiting)
+		err = acquireLock(ctx, r.Site, v, r.procedure.String(), where, waiting)
 	}
 	if err != nil {
 		return lockRefusal(err)
@@ -193,7 +193,7 @@ func (r *Runner) takeLock(ctx context.Context, p plan.Procedure, plan plan.Plan,
 	if where.onHosts {
 		return nil
 	}
-	if err := r.probeVoters(ctx, v, plan.Parting, waiting); err != nil {
+	if err := r.probeVoters(ctx, v, r.plan.Parting, waiting); err != nil {
 		releaseLock(ctx, r.Site)
 		return err
 	}
@@ -226,7 +226,7 @@ func lockRefusal(err error) error {
 // checkLockHeld checks the lock immediately before a change. It skips the check if there is no
 // quorum: if this run has made the cluster unavailable, another etcdrill process cannot change
 // it either.
-func (r *Runner) checkLockHeld(ctx context.Context, v view.View) error {
+func (r *run) checkLockHeld(ctx context.Context, v view.View) error {
 	if !v.Votes().HasQuorum() {
 		return nil
 	}

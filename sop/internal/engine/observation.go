@@ -16,32 +16,32 @@ import (
 // observeFirst makes the first observation of a run. It waits for members that an interrupted run
 // restarted and that are still starting. If that wait times out, the safeguards report the
 // state that they find.
-func (r *Runner) observeFirst(ctx context.Context, p plan.Procedure, forReal bool) (v view.View, err error) {
+func (r *run) observeFirst(ctx context.Context, forReal bool) (v view.View, err error) {
 	r.Site.ForgetSurvey()
 	defer r.Site.PrepareHealth(ctx)()
 	defer func() {
 		if err == nil {
-			v, err = addRemovalEvidence(ctx, r.Site, p, r.Site.SurveyCopies(ctx, v)), ctx.Err()
+			v, err = addRemovalEvidence(ctx, r.Site, r.procedure, r.Site.SurveyCopies(ctx, v)), ctx.Err()
 		}
 	}()
-	traits := plan.TraitsOf(p)
+	traits := plan.TraitsOf(r.procedure)
 	r.Site.SetWaivedSafeguards(r.Waive)
 	r.Site.SetRecovering(traits.Recovers)
 	r.Site.SetRestoring(traits.Restores)
 	observe.ReadPostgresData(r.Site, traits.PausesPatroni)
-	if t, ok := plan.ProcedureAs[plan.VersionTargeter](p); ok {
+	if t, ok := plan.ProcedureAs[plan.VersionTargeter](r.procedure); ok {
 		r.Site.SetTargetVersion(t.Target())
 	}
-	v, err = r.observeForPlan(ctx, p, forReal)
-	a, ok := plan.ProcedureAs[plan.Awaiter](p)
+	v, err = r.observeForPlan(ctx, forReal)
+	a, ok := plan.ProcedureAs[plan.Awaiter](r.procedure)
 	if !ok || !forReal || err != nil || a.Awaits(v) == nil {
 		return v, err
 	}
-	rec := observe.Record{Procedure: p.String(), Title: "wait for members", Etcd: true}
+	rec := observe.Record{Title: "wait for members", Etcd: true}
 	if _, err := r.waitUntil(ctx, rec, a.Awaits, r.Site.Deadlines[plan.Electing], view.Scope{AllHosts: true}, v); ctx.Err() != nil {
 		return v, err
 	}
-	return r.observeForPlan(ctx, p, forReal)
+	return r.observeForPlan(ctx, forReal)
 }
 
 // addRemovalEvidence adds the evidence that only a plan needs that takes a working member or a copy away.
@@ -90,8 +90,8 @@ func addRemovalEvidence(ctx context.Context, s *observe.Site, p plan.Procedure, 
 // An election shows only between two observations that are a second apart. If the cluster
 // is steady, that second cannot change the plan, so it is left to confirmLeader: a
 // refusal or an empty plan does not wait for it.
-func (r *Runner) observeForPlan(ctx context.Context, p plan.Procedure, forReal bool) (view.View, error) {
-	subjects := plan.SubjectsOf(p)
+func (r *run) observeForPlan(ctx context.Context, forReal bool) (view.View, error) {
+	subjects := plan.SubjectsOf(r.procedure)
 	first := r.Site.LastObservation() // the caller may have just observed the members
 	isOutdated := first.Linear && r.Site.Now().Sub(view.MembersQueriedAt(first)) >= observe.ProgressGap
 	if !first.Linear {
@@ -100,16 +100,16 @@ func (r *Runner) observeForPlan(ctx context.Context, p plan.Procedure, forReal b
 			return first, err
 		}
 	}
-	_, lossy := plan.ProcedureAs[plan.Destructive](p)
-	d, asks := plan.ProcedureAs[plan.BackendInspector](p)
-	once, err := r.Site.Observe(ctx, plan.ScopeOf(p, view.Scope{AllHosts: true, Reach: true, Hash: forReal, Who: lossy, Disks: forReal && len(subjects) > 0, Subjects: subjects}))
+	_, lossy := plan.ProcedureAs[plan.Destructive](r.procedure)
+	d, asks := plan.ProcedureAs[plan.BackendInspector](r.procedure)
+	once, err := r.Site.Observe(ctx, r.scope(view.Scope{AllHosts: true, Reach: true, Hash: forReal, Who: lossy, Disks: forReal && len(subjects) > 0, Subjects: subjects}))
 	if err != nil || !once.Exists() {
 		return once, err
 	}
 	if !first.Exists() || isOutdated {
 		first = once
 	}
-	v, err := r.Site.Observe(ctx, plan.ScopeOf(p, view.Scope{Stored: asks && d.Deep(once), AllHosts: true, Reach: true, Write: forReal, Fill: true, Subjects: subjects}))
+	v, err := r.Site.Observe(ctx, r.scope(view.Scope{Stored: asks && d.Deep(once), AllHosts: true, Reach: true, Write: forReal, Fill: true, Subjects: subjects}))
 	if err != nil {
 		return once, err
 	}
@@ -121,14 +121,14 @@ func (r *Runner) observeForPlan(ctx context.Context, p plan.Procedure, forReal b
 		return view.WithCostlyFields(v, once), nil
 	}
 	if forReal {
-		err = r.awaitStableLeader(ctx, p)
+		err = r.awaitStableLeader(ctx)
 	} else {
 		err = observe.Sleep(ctx, r.stableAt.Sub(r.Site.Now()))
 	}
 	if err != nil {
 		return once, err
 	}
-	if v, err = r.Site.Observe(ctx, plan.ScopeOf(p, view.Scope{Subjects: subjects})); err != nil {
+	if v, err = r.Site.Observe(ctx, r.scope(view.Scope{Subjects: subjects})); err != nil {
 		return v, err
 	}
 	return view.WithCostlyFields(v, once), nil
@@ -155,30 +155,13 @@ func agreedTerm(v view.View) uint64 {
 	return v.LookOf(leader.ID).Term
 }
 
-// confirmLeader takes the second observation that survey has left out, and checks that the
-// leader has stayed. It comes before the lock, which is the first write of a run.
-func (r *Runner) confirmLeader(ctx context.Context, p plan.Procedure, pl plan.Plan, v view.View) (view.View, error) {
-	if !view.MembersQueriedAt(v).Before(r.stableAt) {
-		return v, nil
-	}
-	if err := r.awaitStableLeader(ctx, p); err != nil {
-		return v, err
-	}
-	fresh, err := r.Site.Observe(ctx, plan.ScopeOf(p, view.Scope{Subjects: plan.SubjectsOf(p)}))
-	if err != nil {
-		return v, err
-	}
-	needs := slices.DeleteFunc(slices.Clone(pl.Needs), func(s plan.Safeguard) bool { return s.Name != guard.OneCluster().Name })
-	return r.CheckSafeguards(ctx, p, pl, needs, view.WithCostlyFields(fresh, v), "")
-}
-
 // awaitStableLeader waits until the leader was first seen a second ago.
-func (r *Runner) awaitStableLeader(ctx context.Context, p plan.Procedure) error {
+func (r *run) awaitStableLeader(ctx context.Context) error {
 	rest := r.stableAt.Sub(r.Site.Now())
 	if rest <= 0 {
 		return nil
 	}
-	if err := r.Record(observe.Record{Procedure: p.String(), State: observe.Waiting, Etcd: true, Took: rest, Detail: "checking that the leader is stable"}); err != nil {
+	if err := r.record(observe.Record{State: observe.Waiting, Etcd: true, Took: rest, Detail: "checking that the leader is stable"}); err != nil {
 		return err
 	}
 	return observe.Sleep(ctx, rest)
@@ -202,4 +185,45 @@ func TermRecordedAt(s *observe.Site, v view.View) (time.Time, bool) {
 		}
 	}
 	return time.Time{}, false
+}
+
+// confirmLeader takes the second observation that observeForPlan has left out, and checks that the
+// leader has stayed. It comes before the lock, which is the first write of a run.
+func (r *run) confirmLeader(ctx context.Context) error {
+	if !view.MembersQueriedAt(r.view).Before(r.stableAt) {
+		return nil
+	}
+	if err := r.awaitStableLeader(ctx); err != nil {
+		return err
+	}
+	if err := r.refresh(ctx, r.scope(view.Scope{Subjects: plan.SubjectsOf(r.procedure)})); err != nil {
+		return err
+	}
+	isAnother := func(s plan.Safeguard) bool { return s.Name != guard.OneCluster().Name }
+	return r.require(ctx, slices.DeleteFunc(slices.Clone(r.plan.Needs), isAnother), "")
+}
+
+// look replaces the run's view by a new observation.
+func (r *run) look(ctx context.Context, scope view.Scope) error {
+	fresh, err := r.Site.Observe(ctx, scope)
+	if err == nil {
+		r.view = fresh
+	}
+	return err
+}
+
+// refresh is look, but keeps the members' costly answers that the scope does not ask for again.
+func (r *run) refresh(ctx context.Context, scope view.Scope) error {
+	fresh, err := r.Site.Observe(ctx, scope)
+	if err == nil {
+		r.view = view.WithCostlyFields(fresh, r.view)
+	}
+	return err
+}
+
+// scope adds to a scope what the procedure asks of every observation.
+func (r *run) scope(s view.Scope) view.Scope { return plan.ScopeOf(r.procedure, s) }
+
+func (r *run) scopeOfHost(name string) view.Scope {
+	return r.scope(view.Scope{Host: name, Subjects: plan.SubjectsOf(r.procedure)})
 }

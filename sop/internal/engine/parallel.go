@@ -9,12 +9,11 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // Steps that write files on different hosts are independent, and so are the steps of different
 // PostgreSQL clusters. They run in parallel. Each host or cluster has its own lane, in which its
-// steps keep their order. A lane is an ordinary Runner. It shares only the run's account, and
+// steps keep their order. A lane is a copy of the run. It shares only the runState, and
 // keeps its own observations of its hosts.
 
 // A runState is the state that the lanes of a run share.
@@ -73,14 +72,52 @@ func lanesBy(all []numberedStep, key func(numberedStep) string) (lanes [][]numbe
 	return lanes
 }
 
+// inClusterLane reports whether a step belongs to one PostgreSQL cluster.
+func inClusterLane(s plan.Step) bool { return plan.PostgresCluster(s) != "" }
+
+// waitsInLane reports whether a step is one of many that may wait at once.
+func waitsInLane(s plan.Step) bool { return inClusterLane(s) && s.Act == nil && !plan.IsIndependent(s) }
+
+func clusterOf(s numberedStep) string { return plan.PostgresCluster(s.Step) }
+
+// groupSize returns how many of the next steps are scheduled in the same way.
+func groupSize(all []numberedStep) int {
+	differs := func(s numberedStep) bool {
+		return s.Abreast != all[0].Abreast || inClusterLane(s.Step) != inClusterLane(all[0].Step)
+	}
+	if n := slices.IndexFunc(all, differs); n >= 0 {
+		return n
+	}
+	return len(all)
+}
+
+// runGroup runs steps that are scheduled in the same way. Lanes check no changes, so those are checked first.
+func (r *run) runGroup(ctx context.Context, group []numberedStep) error {
+	first := group[0].Step
+	if first.Abreast || inClusterLane(first) {
+		if err := r.finishChanges(ctx); err != nil {
+			return err
+		}
+	}
+	switch {
+	case first.Abreast:
+		return r.runByHost(ctx, group)
+	case plan.IsIndependent(first):
+		return r.runIndependently(ctx, group)
+	case inClusterLane(first):
+		return r.runByCluster(ctx, group)
+	}
+	return r.runInOrder(ctx, group)
+}
+
 // runByHost runs the steps of several hosts in parallel. After the first failure no other step
 // starts, and changes in flight are completed.
-func (r *Runner) runByHost(ctx context.Context, p plan.Procedure, plan plan.Plan, all []numberedStep, v view.View) (view.View, error) {
+func (r *run) runByHost(ctx context.Context, all []numberedStep) error {
 	ctx, stop := context.WithCancel(context.WithValue(ctx, runContextKey{}, ctx))
 	defer stop()
-	return r.runLanes(lanesBy(all, func(s numberedStep) string { return s.Host }), observe.MaxParallelHosts, v, func(own *Runner, steps []numberedStep) error {
-		_, err := own.runInOrder(ctx, p, plan, steps, v)
-		return err
+	lanes := lanesBy(all, func(s numberedStep) string { return s.Host })
+	return r.runLanes(lanes, observe.MaxParallelHosts, func(lane *run, steps []numberedStep) error {
+		return lane.runInOrder(ctx, steps)
 	}, stop)
 }
 
@@ -92,10 +129,10 @@ const maxParallelClusters = 50
 // begun, and then the one with the most changes, each alone, so that a harmful change hits one
 // database. The others follow in parallel. After a failure no other cluster starts. One that has
 // started is completed, because its last steps may roll back a change.
-func (r *Runner) runByCluster(ctx context.Context, p plan.Procedure, pl plan.Plan, all []numberedStep, v view.View) (_ view.View, err error) {
+func (r *run) runByCluster(ctx context.Context, all []numberedStep) error {
 	var alone, lanes [][]numberedStep
-	for _, steps := range lanesBy(all, func(s numberedStep) string { return plan.PostgresCluster(s.Step) }) {
-		if steps[0].Until(v) == nil { // its first file is up to date
+	for _, steps := range lanesBy(all, clusterOf) {
+		if steps[0].Until(r.view) == nil { // its first file is up to date
 			alone = append(alone, steps)
 		} else {
 			lanes = append(lanes, steps)
@@ -104,51 +141,54 @@ func (r *Runner) runByCluster(ctx context.Context, p plan.Procedure, pl plan.Pla
 	slices.SortStableFunc(lanes, func(a, b []numberedStep) int { return len(b) - len(a) })
 	first := min(1, len(lanes))
 	for _, steps := range append(alone, lanes[:first]...) {
-		if v, err = r.runInOrder(ctx, p, pl, steps, v); err != nil {
-			return v, err
+		if err := r.runInOrder(ctx, steps); err != nil {
+			return err
 		}
 	}
 	if len(lanes) == first {
-		return v, nil
+		return nil
 	}
 	var failed atomic.Bool
-	return r.runLanes(lanes[first:], maxParallelClusters, v, func(own *Runner, steps []numberedStep) error {
+	return r.runLanes(lanes[first:], maxParallelClusters, func(lane *run, steps []numberedStep) error {
 		if failed.Load() {
 			return nil
 		}
-		_, err := own.runInOrder(ctx, p, pl, steps, v)
-		return err
+		return lane.runInOrder(ctx, steps)
 	}, func() { failed.Store(true) })
 }
 
 // runIndependently runs the steps of several PostgreSQL clusters in parallel. A failure ends only the
 // steps of its own cluster.
-func (r *Runner) runIndependently(ctx context.Context, p plan.Procedure, pl plan.Plan, all []numberedStep, v view.View) (view.View, error) {
-	lanes := lanesBy(all, func(s numberedStep) string { return plan.PostgresCluster(s.Step) })
-	run := func(own *Runner, steps []numberedStep) error {
-		_, err := own.runInOrder(ctx, p, pl, steps, v)
+func (r *run) runIndependently(ctx context.Context, all []numberedStep) error {
+	err := r.runLanes(lanesBy(all, clusterOf), maxParallelClusters, func(lane *run, steps []numberedStep) error {
+		return lane.runInOrder(ctx, steps)
+	}, func() {})
+	if err == nil || ctx.Err() != nil {
 		return err
 	}
-	last, err := r.runLanes(lanes, maxParallelClusters, v, run, func() {})
-	if err == nil || ctx.Err() != nil {
-		return last, err
-	}
-	return observe.AddPausedScopes(ctx, r.Site, last), PostgresError{err}
+	r.view = observe.AddPausedScopes(ctx, r.Site, r.view)
+	return PostgresError{err}
+}
+
+// newLane returns a copy of the run that keeps its own view and its own time of the last change.
+func (r *run) newLane() *run {
+	runner, lane := *r.Runner, *r
+	lane.Runner, lane.inLane = &runner, true
+	return &lane
 }
 
 // runLanes runs at most atOnce lanes in parallel, and calls stop when one fails. If the outcome of
 // a change is unknown, that error is returned together with the first failure.
-func (r *Runner) runLanes(lanes [][]numberedStep, atOnce int, v view.View, run func(*Runner, []numberedStep) error, stop func()) (view.View, error) {
+func (r *run) runLanes(lanes [][]numberedStep, atOnce int, work func(*run, []numberedStep) error, stop func()) error {
 	var wg sync.WaitGroup
 	var first, unsure, worst sync.Once
 	var failed, undecided error
 	var panicked any // takes precedence over any error
-	runners := make([]*Runner, len(lanes))
+	runners := make([]*run, len(lanes))
 	places := make(observe.Semaphore, atOnce)
 	for i, steps := range lanes {
-		own := *r
-		own.inLane = true
-		runners[i] = &own
+		own := r.newLane()
+		runners[i] = own
 		places.Acquire()
 		wg.Go(func() {
 			defer places.Release()
@@ -158,7 +198,7 @@ func (r *Runner) runLanes(lanes [][]numberedStep, atOnce int, v view.View, run f
 					stop()
 				}
 			}()
-			if err := run(&own, steps); err != nil {
+			if err := work(own, steps); err != nil {
 				first.Do(func() { failed = err })
 				if errors.Is(err, ErrUndecided) {
 					unsure.Do(func() { undecided = err })
@@ -179,8 +219,8 @@ func (r *Runner) runLanes(lanes [][]numberedStep, atOnce int, v view.View, run f
 			r.actedAt = own.actedAt
 		}
 	}
-	if last := r.Site.LastObservation(); last.Taken.After(v.Taken) {
-		v = last // the last observation includes those of all lanes
+	if last := r.Site.LastObservation(); last.Taken.After(r.view.Taken) {
+		r.view = last // the last observation includes those of all lanes
 	}
-	return v, failed
+	return failed
 }

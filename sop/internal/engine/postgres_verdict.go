@@ -20,9 +20,9 @@ func (e PostgresError) Unwrap() error { return e.Cause }
 
 // checkPostgres gives the verdict on the PostgreSQL clusters that a run has acted on. After a change,
 // Patroni first gets the time that it needs to return by itself.
-func (r *Runner) checkPostgres(ctx context.Context, p plan.Procedure, pl plan.Plan, v view.View) (view.View, error) {
+func (r *run) checkPostgres(ctx context.Context, v view.View) (view.View, error) {
 	isSafe := func(v view.View) error {
-		for _, problem := range step.PostgresProblemsOf(p, pl, v) {
+		for _, problem := range step.PostgresProblemsOf(r.procedure, r.plan, v) {
 			return errors.New(problem.Text)
 		}
 		return nil
@@ -38,10 +38,10 @@ func (r *Runner) checkPostgres(ctx context.Context, p plan.Procedure, pl plan.Pl
 		return v, nil
 	}
 	if left := step.PatroniReturnTime - r.Site.Now().Sub(r.actedAt); r.hasChanged() && left > 0 {
-		rec := observe.Record{Procedure: p.String(), Title: "check PostgreSQL"}
-		scope := plan.ScopeOf(p, view.ProbeVIPManagers(view.Scope{Also: plan.PostgresHosts(v)}))
+		rec := observe.Record{Title: "check PostgreSQL"}
+		scope := r.scope(view.ProbeVIPManagers(view.Scope{Also: plan.PostgresHosts(v)}))
 		onlyTimeHelps := func(v view.View) error {
-			for _, problem := range step.PostgresProblemsOf(p, pl, v) {
+			for _, problem := range step.PostgresProblemsOf(r.procedure, r.plan, v) {
 				if problem.MayPass {
 					return errors.New(problem.Text)
 				}

@@ -28,10 +28,10 @@ const gatewayRejectsName = "CommonName of client"
 // rollBack puts back what a failed change has replaced, and returns the refusal that ends the
 // run. Any other error leaves the record, so that the same command finishes the rollback.
 // Runner.NotAfter does not apply: a rollback belongs to the change that it undoes.
-func (r *Runner) rollBack(ctx context.Context, p plan.Procedure, name string, c observe.Change, v view.View) (view.View, error) {
+func (r *run) rollBack(ctx context.Context, name string, c observe.Change, v view.View) (view.View, error) {
 	r.changes.setState(name, changeNone)
 	if r.Site.CurrentLock() == nil { // see resumeChanges
-		if err := r.takeLock(ctx, p, plan.Plan{Parting: []string{name}}, v); err != nil {
+		if err := r.withPlan(plan.Plan{Parting: []string{name}}).takeLock(ctx, v); err != nil {
 			return v, err
 		}
 		defer releaseLock(ctx, r.Site)
@@ -46,7 +46,7 @@ func (r *Runner) rollBack(ctx context.Context, p plan.Procedure, name string, c 
 	if name == observe.WholeCluster {
 		undo = r.disableAuth
 	}
-	undone, err := undo(ctx, p, name, c)
+	undone, err := undo(ctx, name, c)
 	if v = r.Site.LastObservation(); err != nil {
 		return v, fmt.Errorf("%s; the rollback is not finished, and the same command continues it: %w", c.Failure.Found, err)
 	}
@@ -81,20 +81,20 @@ type undoOutcome struct {
 }
 
 // observeWithBinary observes a host, including the version of its binary.
-func (r *Runner) observeWithBinary(ctx context.Context, p plan.Procedure, name string) (view.View, error) {
-	scope := scopeOfHost(p, name)
+func (r *run) observeWithBinary(ctx context.Context, name string) (view.View, error) {
+	scope := r.scopeOfHost(name)
 	scope.Ports = true
 	return r.Site.Observe(ctx, scope)
 }
 
 // undoBeforeRestart puts back what this command has replaced on a member that has not been stopped, and
 // describes the outcome. It returns "" if nothing was replaced.
-func (r *Runner) undoBeforeRestart(ctx context.Context, p plan.Procedure, name string, v view.View) (string, error) {
+func (r *run) undoBeforeRestart(ctx context.Context, name string, v view.View) (string, error) {
 	c, err := r.changeOn(name)
-	if err != nil || c.Procedure != p.String() || c.Process != processOn(v, name) || !replacesAnything(c) {
+	if err != nil || c.Procedure != r.procedure.String() || c.Process != processOn(v, name) || !replacesAnything(c) {
 		return "", err
 	}
-	if v, err = r.observeWithBinary(ctx, p, name); err != nil {
+	if v, err = r.observeWithBinary(ctx, name); err != nil {
 		return "", err
 	}
 	c.Restarts = true // the earlier files must be safe for the next start
@@ -102,11 +102,11 @@ func (r *Runner) undoBeforeRestart(ctx context.Context, p plan.Procedure, name s
 	if err != nil || obstacle != "" {
 		return notRolledBack + obstacle, err
 	}
-	if err := r.applyUndo(ctx, p, v, name, acts...); err != nil {
+	if err := r.applyUndo(ctx, v, name, acts...); err != nil {
 		return "", err
 	}
-	if v, err = r.observeWithBinary(ctx, p, name); err == nil && guard.UnitLoaded(name)(v) != nil {
-		err = r.applyUndo(ctx, p, v, name, plan.On{Host: name, Act: host.Systemctl{Verb: host.DaemonReload}})
+	if v, err = r.observeWithBinary(ctx, name); err == nil && guard.UnitLoaded(name)(v) != nil {
+		err = r.applyUndo(ctx, v, name, plan.On{Host: name, Act: host.Systemctl{Verb: host.DaemonReload}})
 	}
 	if err != nil {
 		return "", err
@@ -123,8 +123,8 @@ func rolledBack(name string, c observe.Change) string {
 }
 
 // undoOnMember rolls back the change on a member.
-func (r *Runner) undoOnMember(ctx context.Context, p plan.Procedure, name string, c observe.Change) (none undoOutcome, _ error) {
-	v, err := r.observeWithBinary(ctx, p, name)
+func (r *run) undoOnMember(ctx context.Context, name string, c observe.Change) (none undoOutcome, _ error) {
+	v, err := r.observeWithBinary(ctx, name)
 	if err != nil {
 		return none, err
 	}
@@ -140,39 +140,39 @@ func (r *Runner) undoOnMember(ctx context.Context, p plan.Procedure, name string
 		return undoOutcome{text: notRolledBack + obstacle}, nil
 	}
 	if c.Restarts {
-		if v, err = r.prepareRestart(ctx, p, name, c, v); err != nil {
+		if v, err = r.prepareRestart(ctx, name, c, v); err != nil {
 			return none, err
 		}
 	}
-	if err := r.applyUndo(ctx, p, v, name, acts...); err != nil {
+	if err := r.applyUndo(ctx, v, name, acts...); err != nil {
 		return none, err
 	}
 	if c.Restarts {
-		if v, err = r.restartAfterUndo(ctx, p, name, &c); err != nil {
+		if v, err = r.restartAfterUndo(ctx, name, &c); err != nil {
 			return none, err
 		}
 	}
 	done := rolledBack(name, c)
-	if v, err = r.awaitMember(ctx, p, name, servesWith(c, name), plan.Starting, v); err != nil {
+	if v, err = r.awaitMember(ctx, name, servesWith(c, name), plan.Starting, v); err != nil {
 		return undoOutcome{text: fmt.Sprintf("%s, but the member still does not serve: %v", done, err)}, ctx.Err()
 	}
-	return r.withClientOutcome(ctx, p, name, c, v, done+", and the member serves")
+	return r.withClientOutcome(ctx, name, c, v, done+", and the member serves")
 }
 
 // prepareRestart checks that the cluster can do without a member that serves, and transfers the
 // leadership away from it. It comes before the first action, so that a refusal undoes nothing.
-func (r *Runner) prepareRestart(ctx context.Context, p plan.Procedure, name string, c observe.Change, v view.View) (view.View, error) {
+func (r *run) prepareRestart(ctx context.Context, name string, c observe.Change, v view.View) (view.View, error) {
 	if serves(c.Member, name)(v) != nil {
 		return v, nil
 	}
-	v, err := r.CheckSafeguards(ctx, p, plan.Plan{}, []plan.Safeguard{guard.CanRestart(name), guard.VotersKeepUp(name)}, v, name)
+	v, err := r.withPlan(plan.Plan{}).checkSafeguards(ctx, []plan.Safeguard{guard.CanRestart(name), guard.VotersKeepUp(name)}, v, name)
 	if err != nil || guard.NotLeader(c.Member).Holds(v) == nil {
 		return v, err
 	}
-	if err := r.applyUndo(ctx, p, v, name, plan.MoveLeader{From: name}); err != nil {
+	if err := r.applyUndo(ctx, v, name, plan.MoveLeader{From: name}); err != nil {
 		return v, err
 	}
-	return r.awaitMember(ctx, p, name, guard.LeaderElsewhere(name), plan.Electing, v)
+	return r.awaitMember(ctx, name, guard.LeaderElsewhere(name), plan.Electing, v)
 }
 
 // replacedParts names what a change has replaced.
@@ -190,7 +190,7 @@ func replacedParts(c observe.Change) (parts []string) {
 }
 
 // undoActions returns the actions that are left of a rollback, or the reason why there is no way back.
-func (r *Runner) undoActions(ctx context.Context, v view.View, name string, c observe.Change) (acts []plan.Act, obstacle string, err error) {
+func (r *run) undoActions(ctx context.Context, v view.View, name string, c observe.Change) (acts []plan.Act, obstacle string, err error) {
 	if !replacesAnything(c) {
 		return nil, "it was made outside of this run, and etcdrill has no earlier version to put back", nil
 	}
@@ -230,7 +230,7 @@ func (r *Runner) undoActions(ctx context.Context, v view.View, name string, c ob
 
 // whyOldBinaryFails returns why the binary that a change has replaced would not start, or "". If no member
 // answers, the cluster version is unknown, and that binary must start on a copy of the member's data.
-func (r *Runner) whyOldBinaryFails(ctx context.Context, v view.View, name string, c observe.Change) (string, error) {
+func (r *run) whyOldBinaryFails(ctx context.Context, v view.View, name string, c observe.Change) (string, error) {
 	minor := view.MinorVersion(c.Version)
 	if outgrows(v, c) {
 		return fmt.Sprintf("the cluster has moved on from etcd %s; the way back is: upgrade %s -downgrade", minor, c.Version), nil
@@ -281,7 +281,7 @@ func filesAfterUndo(v view.View, name string, c observe.Change) *member.Reader {
 
 // whyUnsafeToStart applies the safeguards of a start to the files that a rollback would put back.
 // The change may have removed force-new-cluster from them.
-func (r *Runner) whyUnsafeToStart(v view.View, name string, c observe.Change) string {
+func (r *run) whyUnsafeToStart(v view.View, name string, c observe.Change) string {
 	restored := func(v view.View) *member.Reader { return filesAfterUndo(v, name, c) }
 	for _, s := range guard.StartSafeguards(name, restored) {
 		if why := plan.UnwaivedError(s, s.Holds(v), r.Waive); why != nil {
@@ -293,17 +293,17 @@ func (r *Runner) whyUnsafeToStart(v view.View, name string, c observe.Change) st
 
 // restartAfterUndo restarts a member whose files were put back, and sets c.Process to the process
 // that it stops. A member that serves is not restarted at the cost of the quorum.
-func (r *Runner) restartAfterUndo(ctx context.Context, p plan.Procedure, name string, c *observe.Change) (view.View, error) {
-	v, err := r.Site.Observe(ctx, scopeOfHost(p, name))
+func (r *run) restartAfterUndo(ctx context.Context, name string, c *observe.Change) (view.View, error) {
+	v, err := r.Site.Observe(ctx, r.scopeOfHost(name))
 	if err != nil {
 		return v, err
 	}
 	unit := view.UnitName(v, name)
 	restart := plan.On{Host: name, Act: host.Systemctl{Verb: host.Restart, Unit: unit, NoBlock: true}}
-	if v, err = r.CheckSafeguards(ctx, p, plan.Plan{}, []plan.Safeguard{guard.CanRestart(name)}, v, name); err != nil {
+	if v, err = r.withPlan(plan.Plan{}).checkSafeguards(ctx, []plan.Safeguard{guard.CanRestart(name)}, v, name); err != nil {
 		return v, err
 	}
-	if err := r.checkDataRules(ctx, p, plan.Plan{}, v, restart); err != nil {
+	if err := r.withPlan(plan.Plan{}).checkDataRules(ctx, v, restart); err != nil {
 		return v, err
 	}
 	var acts []plan.Act
@@ -316,27 +316,27 @@ func (r *Runner) restartAfterUndo(ctx context.Context, p plan.Procedure, name st
 	if view.HostOrZero(v, name).Facts.Units[unit].PID != 0 {
 		c.Process = processOn(v, name)
 	}
-	return v, r.applyUndo(ctx, p, v, name, append(acts, restart)...)
+	return v, r.applyUndo(ctx, v, name, append(acts, restart)...)
 }
 
 // disableAuth rolls back the enabling of authentication.
-func (r *Runner) disableAuth(ctx context.Context, p plan.Procedure, name string, c observe.Change) (none undoOutcome, _ error) {
-	v, err := r.Site.Observe(ctx, scopeOfHost(p, name))
+func (r *run) disableAuth(ctx context.Context, name string, c observe.Change) (none undoOutcome, _ error) {
+	v, err := r.Site.Observe(ctx, r.scopeOfHost(name))
 	if err == nil {
-		err = r.applyUndo(ctx, p, v, name, plan.DisableAuth{})
+		err = r.applyUndo(ctx, v, name, plan.DisableAuth{})
 	}
 	if err == nil {
-		v, err = r.Site.Observe(ctx, scopeOfHost(p, name))
+		v, err = r.Site.Observe(ctx, r.scopeOfHost(name))
 	}
 	if err != nil {
 		return none, err
 	}
-	return r.withClientOutcome(ctx, p, name, c, v, "Authentication is disabled again")
+	return r.withClientOutcome(ctx, name, c, v, "Authentication is disabled again")
 }
 
 // applyUndo journals and applies the actions of a rollback. They are not steps of the plan, and
 // have no number.
-func (r *Runner) applyUndo(ctx context.Context, p plan.Procedure, v view.View, name string, acts ...plan.Act) error {
+func (r *run) applyUndo(ctx context.Context, v view.View, name string, acts ...plan.Act) error {
 	for _, a := range acts {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -344,14 +344,14 @@ func (r *Runner) applyUndo(ctx context.Context, p plan.Procedure, v view.View, n
 		if err := r.checkLockHeld(ctx, v); err != nil {
 			return err
 		}
-		if err := r.writeAuditLine(ctx, p, a, v); err != nil {
+		if err := r.writeAuditLine(ctx, a, v); err != nil {
 			return err
 		}
-		rec := observe.Record{Procedure: p.String(), Stage: "roll back the change", Title: a.String(), Host: name}
+		rec := observe.Record{Stage: "roll back the change", Title: a.String(), Host: name}
 		if _, err := r.applyAction(ctx, plan.Step{Act: a}, rec, v); err != nil {
 			return ExplainedError{err}
 		}
-		if err := r.Record(observe.RecordWithState(rec, observe.Done, "", 0)); err != nil {
+		if err := r.record(observe.RecordWithState(rec, observe.Done, "", 0)); err != nil {
 			return err
 		}
 	}
@@ -359,8 +359,8 @@ func (r *Runner) applyUndo(ctx context.Context, p plan.Procedure, v view.View, n
 }
 
 // withClientOutcome probes the clients after a rollback, and adds the result to its description.
-func (r *Runner) withClientOutcome(ctx context.Context, p plan.Procedure, name string, c observe.Change, v view.View, outcome string) (undoOutcome, error) {
-	_, lockedOut, err := r.checkClients(ctx, p, name, c.Clients, v)
+func (r *run) withClientOutcome(ctx context.Context, name string, c observe.Change, v view.View, outcome string) (undoOutcome, error) {
+	_, lockedOut, err := r.checkClients(ctx, name, c.Clients, v)
 	if lockedOut != "" {
 		outcome += ". Even so, " + lockedOut
 	}
@@ -368,7 +368,7 @@ func (r *Runner) withClientOutcome(ctx context.Context, p plan.Procedure, name s
 }
 
 // pendingElsewhere names the other members that have changed files and were not restarted yet.
-func (r *Runner) pendingElsewhere(v view.View, name string) string {
+func (r *run) pendingElsewhere(v view.View, name string) string {
 	all, _ := r.Site.Changes() // it has just been read and written
 	others := slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(h string) bool { return h == name || pendingPart(all[h], v, h) == nil })
 	if len(others) == 0 {

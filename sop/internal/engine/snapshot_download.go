@@ -139,13 +139,13 @@ func RemoveAbandonedDownloads(dir string) {
 type byteProgressKey struct{}
 
 // withByteProgress makes a download record its progress as part of a step.
-func (r *Runner) withByteProgress(ctx context.Context, rec observe.Record) context.Context {
+func (r *run) withByteProgress(ctx context.Context, rec observe.Record) context.Context {
 	return context.WithValue(ctx, byteProgressKey{}, func(done, total int64) {
 		text := view.Bytes(done)
 		if total > 0 {
 			text += " of " + view.Bytes(max(total, done)) // the database may have grown since it was observed
 		}
-		_ = r.Record(observe.RecordWithState(rec, observe.Waiting, text+" received", 0)) // if the journal fails, so does the step's next record
+		_ = r.record(observe.RecordWithState(rec, observe.Waiting, text+" received", 0)) // if the journal fails, so does the step's next record
 	})
 }
 

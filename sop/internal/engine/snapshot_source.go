@@ -109,14 +109,13 @@ type donorError struct {
 func (e donorError) Error() string { return e.err.Error() }
 func (e donorError) Unwrap() error { return e.err }
 
-// recordDonorFailure reports whether err is a donor's first failure, and keeps it for later Views.
-func recordDonorFailure(ctx context.Context, s *observe.Site, err error) (name string, ok bool) {
-	var failed donorError
-	if ctx.Err() != nil || !errors.As(err, &failed) || s.FailedDonors()[failed.host] != "" {
+// ruleOut makes a donorError a setback. It keeps the donor's first failure for later Views.
+func (e donorError) ruleOut(s *observe.Site) (next string, ok bool) {
+	if s.FailedDonors()[e.host] != "" {
 		return "", false
 	}
-	bad := map[string]string{failed.host: view.FirstLine(failed.Error())}
+	bad := map[string]string{e.host: view.FirstLine(e.Error())}
 	maps.Copy(bad, s.FailedDonors())
 	s.SetFailedDonors(bad)
-	return failed.host, true
+	return "the data on " + e.host + " cannot be used, trying another member", true
 }

@@ -57,28 +57,24 @@ func presentStart(v view.View, name string) observe.NextStart {
 
 // tryStartBefore makes the trial start that an action needs. A trial takes time, so it then queries the
 // members again.
-func (r *Runner) tryStartBefore(ctx context.Context, p plan.Procedure, pl plan.Plan, v view.View, a plan.Act) (view.View, error) {
-	next, needed := startAfter(pl, v, a)
+func (r *run) tryStartBefore(ctx context.Context, a plan.Act) error {
+	next, needed := startAfter(r.plan, r.view, a)
 	if !needed {
-		return v, nil
+		return nil
 	}
-	if tried, err := r.tryStart(ctx, p, v, next); err != nil || !tried {
-		return v, err
+	if tried, err := r.tryStart(ctx, r.view, next); err != nil || !tried {
+		return err
 	}
-	fresh, err := r.Site.Observe(ctx, plan.ScopeOf(p, view.Scope{Subjects: pl.Subjects}))
-	if err != nil {
-		return v, err
-	}
-	return view.WithCostlyFields(fresh, v), nil
+	return r.refresh(ctx, r.scope(view.Scope{Subjects: r.plan.Subjects}))
 }
 
 // tryPendingChanges tries the changes that this run leaves for a later start.
-func (r *Runner) tryPendingChanges(ctx context.Context, p plan.Procedure, v view.View) (_ view.View, err error) {
+func (r *run) tryPendingChanges(ctx context.Context, v view.View) (_ view.View, err error) {
 	for _, name := range r.changes.pending() {
-		if v, err = r.Site.Observe(ctx, scopeOfHost(p, name)); err != nil {
+		if v, err = r.Site.Observe(ctx, r.scopeOfHost(name)); err != nil {
 			return v, err
 		}
-		if _, err := r.tryStart(ctx, p, v, presentStart(v, name)); err != nil {
+		if _, err := r.tryStart(ctx, v, presentStart(v, name)); err != nil {
 			return v, err
 		}
 	}
@@ -86,7 +82,7 @@ func (r *Runner) tryPendingChanges(ctx context.Context, p plan.Procedure, v view
 }
 
 // tryStart makes a trial start for a running member, unless that has started with the same files.
-func (r *Runner) tryStart(ctx context.Context, p plan.Procedure, v view.View, next observe.NextStart) (tried bool, err error) {
+func (r *run) tryStart(ctx context.Context, v view.View, next observe.NextStart) (tried bool, err error) {
 	name := next.Files.Host
 	unit := view.HostOrZero(v, name).Facts.Units[view.UnitName(v, name)]
 	if _, err := next.Files.Resolve(); err != nil || unit.Active != "active" { // settings-readable reports the error
@@ -100,7 +96,7 @@ func (r *Runner) tryStart(ctx context.Context, p plan.Procedure, v view.View, ne
 	isNew := running != "" && next.Version != running
 	hasChanged := isNew || r.changes.state(name) != changeNone || hasNewerFiles(v, name)
 	if hasChanged && result.Fault == view.FaultPrerequisite { // a waiver for it does not cover the trial
-		if err := r.refuseStart(ctx, p, v, name, startSafeguard(result.Fault, isNew), result); err != nil {
+		if err := r.refuseStart(ctx, v, name, startSafeguard(result.Fault, isNew), result); err != nil {
 			return false, err
 		}
 	}
@@ -114,12 +110,12 @@ func (r *Runner) tryStart(ctx context.Context, p plan.Procedure, v view.View, ne
 	case err != nil:
 		return false, err
 	case result.Fault != view.NoFault:
-		if err := r.refuseStart(ctx, p, v, name, startSafeguard(result.Fault, isNew), result); err != nil {
+		if err := r.refuseStart(ctx, v, name, startSafeguard(result.Fault, isNew), result); err != nil {
 			return false, err
 		}
 	case result.Unchecked != "":
 		detail := "it is not known whether etcd " + next.Version + " starts on " + name + ": " + result.Unchecked
-		err = r.Record(observe.Record{Procedure: p.String(), State: observe.Warned, Host: name, Detail: detail})
+		err = r.record(observe.Record{State: observe.Warned, Host: name, Detail: detail})
 	}
 	if next.WithData {
 		r.changes.setDataTriedWith(name, next.Version)
@@ -149,14 +145,14 @@ func startSafeguard(fault view.StartFault, newBinary bool) plan.Safeguard {
 }
 
 // refuseStart puts back what the run has replaced on a member and refuses, unless s is waived.
-func (r *Runner) refuseStart(ctx context.Context, p plan.Procedure, v view.View, name string, s plan.Safeguard, failed observe.TrialResult) error {
+func (r *run) refuseStart(ctx context.Context, v view.View, name string, s plan.Safeguard, failed observe.TrialResult) error {
 	s.Holds = func(view.View) error { return failed.Refusal(name) }
-	_, err := r.CheckSafeguards(ctx, p, plan.Plan{}, []plan.Safeguard{s}, v, name)
+	_, err := r.withPlan(plan.Plan{}).checkSafeguards(ctx, []plan.Safeguard{s}, v, name)
 	refusal, refused := errors.AsType[*plan.Refusal](err)
 	if !refused {
 		return err
 	}
-	outcome, undoErr := r.undoBeforeRestart(ctx, p, name, v)
+	outcome, undoErr := r.undoBeforeRestart(ctx, name, v)
 	if undoErr != nil {
 		outcome = "The rollback is not finished, and the same command continues it: " + undoErr.Error()
 	}
@@ -165,7 +161,7 @@ func (r *Runner) refuseStart(ctx context.Context, p plan.Procedure, v view.View,
 	}
 	r.changes.setState(name, changeNone)
 	if others := r.changes.pending(); len(others) > 0 { // the run may have given them the same fault
-		_, _ = r.tryPendingChanges(ctx, p, v) // what it leaves is named below
+		_, _ = r.tryPendingChanges(ctx, v) // what it leaves is named below
 		recorded, _ := r.Site.Changes()
 		undone := slices.DeleteFunc(others, func(h string) bool { return replacesAnything(recorded[h]) })
 		if len(undone) > 0 {

@@ -15,7 +15,7 @@ import (
 
 // retry calls try until it succeeds, its error is final, or the Electing timeout has
 // passed. Before the second attempt it calls tell with the error.
-func (r *Runner) retry(ctx context.Context, try func() (final bool, err error), tell func(why error) error) error {
+func (r *run) retry(ctx context.Context, try func() (final bool, err error), tell func(why error) error) error {
 	late := r.Site.Now().Add(r.Site.Deadlines[plan.Electing])
 	for told := false; ; told = true {
 		final, why := try()
@@ -33,16 +33,9 @@ func (r *Runner) retry(ctx context.Context, try func() (final bool, err error), 
 	}
 }
 
-// retryReporter returns a function that journals why a full observation is repeated.
-func (r *Runner) retryReporter(p plan.Procedure) func(why error) error {
-	return func(why error) error {
-		return r.Record(observe.Record{Procedure: p.String(), State: observe.Waiting, Took: r.Site.Deadlines[plan.Electing], Detail: why.Error() + ": checking again"})
-	}
-}
-
 // waitUntil polls until a condition holds. On a timeout, the error contains the condition's last
 // error.
-func (r *Runner) waitUntil(ctx context.Context, rec observe.Record, until plan.Condition, patience time.Duration, scope view.Scope, v view.View) (view.View, error) {
+func (r *run) waitUntil(ctx context.Context, rec observe.Record, until plan.Condition, patience time.Duration, scope view.Scope, v view.View) (view.View, error) {
 	began := r.Site.Now()
 	deadline := began.Add(patience)
 	var told string
@@ -70,7 +63,7 @@ func (r *Runner) waitUntil(ctx context.Context, rec observe.Record, until plan.C
 		}
 		if text := plan.DescribeFound(why); text != told {
 			told = text
-			if err := r.Record(observe.RecordWithState(rec, observe.Waiting, text, 0)); err != nil {
+			if err := r.record(observe.RecordWithState(rec, observe.Waiting, text, 0)); err != nil {
 				return v, err
 			}
 		}
@@ -82,7 +75,7 @@ func (r *Runner) waitUntil(ctx context.Context, rec observe.Record, until plan.C
 
 // pollScope leaves out the host of a wait for etcd if it was just observed. Asking a member costs
 // far less than asking systemd, which takes processor time from an etcd that is starting.
-func (r *Runner) pollScope(scope view.Scope, v view.View) view.Scope {
+func (r *run) pollScope(scope view.Scope, v view.View) view.Scope {
 	h := view.HostOrZero(v, scope.Host)
 	observed := view.LastObserved(h)
 	if view.PollsMembers(scope) && h.Reachable() && observed.After(r.actedAt) && r.Site.Now().Sub(observed) < maxPollDelay {
@@ -94,7 +87,7 @@ func (r *Runner) pollScope(scope view.Scope, v view.View) view.Scope {
 // pollDelay returns the delay before the next observation. The previous one started at offset late
 // in the wait, and lasted took. Continuous polling slows down the host that is being waited
 // for, and after a long wait another twentieth is negligible.
-func (r *Runner) pollDelay(scope view.Scope, late, took time.Duration) time.Duration {
+func (r *run) pollDelay(scope view.Scope, late, took time.Duration) time.Duration {
 	if view.PollsMembers(scope) {
 		took = 0 // pollScope spares the host
 	}
@@ -118,7 +111,7 @@ const manyHostsPollDelay = 500 * time.Millisecond
 
 // withPeriodicWrites wraps a condition so that it makes a small write periodically until the condition
 // holds.
-func (r *Runner) withPeriodicWrites(ctx context.Context, until plan.Condition) plan.Condition {
+func (r *run) withPeriodicWrites(ctx context.Context, until plan.Condition) plan.Condition {
 	const every = 500 * time.Millisecond
 	last := r.Site.Now()
 	return func(v view.View) error {
@@ -133,7 +126,7 @@ func (r *Runner) withPeriodicWrites(ctx context.Context, until plan.Condition) p
 
 // idleFor holds when this run's last change was at least d ago. A rerun that has made no change
 // yet does not wait.
-func (r *Runner) idleFor(d time.Duration) plan.Condition {
+func (r *run) idleFor(d time.Duration) plan.Condition {
 	return func(view.View) error {
 		if past := r.Site.Now().Sub(r.actedAt); !r.actedAt.IsZero() && past < d {
 			return fmt.Errorf("soak time: %v of %v", past.Round(time.Second), d)
@@ -144,9 +137,24 @@ func (r *Runner) idleFor(d time.Duration) plan.Condition {
 
 // limitTimeout limits a timeout to the time left until NotAfter, because no change could start
 // after it. It is for waits that do not follow from one of this run's changes.
-func (r *Runner) limitTimeout(patience time.Duration) time.Duration {
+func (r *run) limitTimeout(patience time.Duration) time.Duration {
 	if r.NotAfter.IsZero() {
 		return patience
 	}
 	return max(0, min(patience, r.NotAfter.Sub(r.Site.Now())))
+}
+
+// reportRetry journals why a full observation is repeated.
+func (r *run) reportRetry(why error) error {
+	return r.record(observe.Record{
+		State:  observe.Waiting,
+		Took:   r.Site.Deadlines[plan.Electing],
+		Detail: why.Error() + ": checking again",
+	})
+}
+
+// await is waitUntil for the run's view.
+func (r *run) await(ctx context.Context, rec observe.Record, until plan.Condition, patience time.Duration, scope view.Scope) (err error) {
+	r.view, err = r.waitUntil(ctx, rec, until, patience, scope, r.view)
+	return err
 }

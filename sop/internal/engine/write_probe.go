@@ -68,7 +68,7 @@ func advanceRaftLog(ctx context.Context, s *observe.Site) error {
 // probeVoters writes through every voter that will remain. A write that a voter forwards to a leader
 // that has just gone fails only when the voter's own timeout expires. So transient errors are
 // retried until the Electing timeout.
-func (r *Runner) probeVoters(ctx context.Context, v view.View, parting []string, waiting func(why string)) error {
+func (r *run) probeVoters(ctx context.Context, v view.View, parting []string, waiting func(why string)) error {
 	err := r.retry(ctx, func() (final bool, err error) {
 		err = probeWrite(ctx, r.Site, v, parting)
 		return err != nil && !isTransient(err), err

@@ -92,7 +92,7 @@ type Step struct {
 	// Abreast is set if the step does not depend on other hosts. Consecutive steps that
 	// have it run in parallel, in order on each host.
 	Abreast bool
-	// postgres names the PostgreSQL cluster that the step belongs to; see engine.Runner.runByCluster.
+	// postgres names the PostgreSQL cluster that the step belongs to; see runByCluster in package engine.
 	postgres string
 	// independent is set if the failure of another PostgreSQL cluster does not stop it; see Independently.
 	independent bool

@@ -268,11 +268,7 @@ func runCommand(g *fake.Rig, d *datadriven.TestData) string {
 		if err == nil {
 			checkPlanIdentified(g.T, pl)
 			// Run the preflight checks, as a real run does before its first change.
-			op.Runner.Journal = observe.JournalFunc(func(observe.Record) error { return nil })
-			op.Runner.InitState()
-			if v, err = op.Runner.CheckSafeguards(context.Background(), p, pl, pl.Needs, v, ""); err == nil {
-				err = op.Runner.CheckFirstSafeguards(context.Background(), p, pl, &v)
-			}
+			v, err = op.Runner.Guard(context.Background(), p, pl, v)
 		}
 		var r *plan.Refusal
 		switch {

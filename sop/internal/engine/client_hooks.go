@@ -1,0 +1,61 @@
+package engine
+
+import (
+	"context"
+	"errors"
+
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// The phases of a run know no particular client of etcd. They call the hooks in this file.
+
+// recordTestedEdits records the edits with which a vip-manager is seen to work.
+func (r *run) recordTestedEdits(v view.View) error {
+	return r.Site.RecordTestedEdits(step.HostsWithWorkingEdit(v))
+}
+
+// recordClientsBeforeSteps records what the steps may hide. One may restart a vip-manager. A host that
+// is unreachable now may be back at the end, and would then seem to use another cluster.
+func (r *run) recordClientsBeforeSteps() error {
+	if r.plan.ReadOnly {
+		return nil
+	}
+	if err := r.recordTestedEdits(r.view); err != nil {
+		return err
+	}
+	return recordPendingUpdates(r.Site, r.procedure, r.view)
+}
+
+// recordClientsAfterSteps records which clients are up to date.
+func (r *run) recordClientsAfterSteps() error {
+	if r.plan.ReadOnly {
+		return nil
+	}
+	return errors.Join(
+		recordPendingUpdates(r.Site, r.procedure, r.view),
+		r.Site.RecordAppliedReloads(r.view),
+		r.recordTestedEdits(r.view),
+	)
+}
+
+// recordClientsWithoutSteps makes the records that a killed run may not have made.
+func (r *run) recordClientsWithoutSteps() error {
+	if r.plan.ReadOnly || !r.view.Exists() {
+		return nil
+	}
+	return errors.Join(recordPendingUpdates(r.Site, r.procedure, r.view), r.recordTestedEdits(r.view))
+}
+
+// clientSafeguards returns the safeguards that the clients add to those of the first change.
+func (r *run) clientSafeguards(ctx context.Context) []plan.Safeguard {
+	return r.patronisCanReconnect(ctx, r.view)
+}
+
+// judgeClients returns an error if the run would leave a client that it has acted on out of service.
+func (r *run) judgeClients(ctx context.Context) (err error) {
+	r.view, err = r.checkPostgres(ctx, r.view)
+	r.result.View = r.view
+	return err
+}

@@ -1,0 +1,329 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// A run takes one procedure through its phases.
+//
+// The phases and the steps work on the run's view. Waits, checks and rollbacks take a View and
+// return the newer one, because their caller decides whether the run goes on with it.
+type run struct {
+	*Runner
+	procedure plan.Procedure
+	plan      plan.Plan
+	view      view.View // the observation that the next decision is based on
+	result    Result
+	inLane    bool // other steps run in parallel, and changes are checked after all of them
+}
+
+func (r *Runner) newRun(p plan.Procedure) *run { return &run{Runner: r, procedure: p} }
+
+// do is a run from its beginning to its end.
+func (r *run) do(ctx context.Context) error {
+	if err := r.observe(ctx); err != nil {
+		return err
+	}
+	if err := r.resumeAndPlan(ctx); err != nil {
+		return r.recordFailure(err)
+	}
+	if err := r.announce(); err != nil {
+		return err
+	}
+	if r.plan.Empty() {
+		return r.finishWithoutSteps(ctx)
+	}
+	if err := r.guard(ctx); err != nil {
+		return r.recordFailure(err)
+	}
+	if err := r.confirm(); err != nil {
+		return r.recordFailure(err)
+	}
+	if !r.plan.ReadOnly {
+		if err := r.lock(ctx); err != nil {
+			return r.recordFailure(err)
+		}
+		defer releaseLock(ctx, r.Site)
+		if err := r.replan(ctx); err != nil {
+			return r.recordFailure(err)
+		}
+	}
+	before := r.view
+	if err := r.act(ctx); err != nil {
+		return r.planAgainOrFail(ctx, err)
+	}
+	if err := r.verify(ctx, before); err != nil {
+		return fmt.Errorf("all steps are done, but the final check failed: %w", err)
+	}
+	return r.finish(ctx)
+}
+
+// observe reads all that a plan is made from.
+func (r *run) observe(ctx context.Context) (err error) {
+	r.view, err = r.observeFirst(ctx, true)
+	return err
+}
+
+// resumeAndPlan deals with the last change of an interrupted run, and then makes the plan.
+func (r *run) resumeAndPlan(ctx context.Context) (err error) {
+	r.changes = newChangeTracker()
+	if r.result.View, err = r.resumeChanges(ctx, r.view); err != nil {
+		return err
+	}
+	if err := r.makePlan(); err != nil {
+		return err
+	}
+	r.result.Plan = r.plan
+	return nil
+}
+
+// makePlan is InitialPlan with the warnings that need the admin host's records.
+func (r *run) makePlan() (err error) {
+	r.plan, err = InitialPlan(r.procedure, r.view)
+	if err != nil || r.plan.NoCluster {
+		return err
+	}
+	r.plan.Warnings = slices.Concat(r.plan.Warnings,
+		r.unfinishedRollbackWarnings(r.view),
+		r.noRollbackWarnings(r.plan, r.view),
+	)
+	return nil
+}
+
+// announce journals the beginning of the run. If there is something to do, it also checks that
+// this is the reviewed plan, and journals its warnings.
+func (r *run) announce() error {
+	cluster := view.ID(r.view.ClusterID())
+	err := r.record(observe.Record{
+		State:   observe.Began,
+		Cluster: cluster,
+		Term:    agreedTerm(r.view),
+		Token:   step.ClusterToken(r.plan),
+		Detail:  fmt.Sprintf("cluster %s, plan %s", cluster, r.plan.Digest(r.view)) + r.reasonSuffix(),
+	})
+	if err != nil || r.plan.Empty() {
+		return err
+	}
+	if err := r.checkReviewed(); err != nil {
+		return err
+	}
+	return r.warnOfPlan(slices.Concat(r.plan.Warnings, SlowDiskWarnings(r.view)))
+}
+
+// checkReviewed returns ErrPlanChanged if another plan was reviewed.
+func (r *run) checkReviewed() error {
+	if r.Expect == "" {
+		return nil
+	}
+	if digest := r.plan.Digest(r.view); digest != r.Expect {
+		return fmt.Errorf("%w: %s was reviewed, but the current plan is %s", ErrPlanChanged, r.Expect, digest)
+	}
+	return nil
+}
+
+func (r *run) warnOfPlan(warnings []string) error {
+	for _, w := range plan.OncePerNote(warnings, plan.HostNames(r.view)) {
+		if err := r.warn(w); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// guard checks the safeguards of the plan and of its first change, so that a refusal leaves
+// everything as it was.
+func (r *run) guard(ctx context.Context) error {
+	if err := r.require(ctx, r.plan.Needs, ""); err != nil {
+		return err
+	}
+	if err := r.guardFirstChange(ctx); err != nil {
+		return err
+	}
+	return r.checkNotAfter()
+}
+
+// confirm prepares the diff for the inventory, and asks the user to agree to what will be lost.
+func (r *run) confirm() (err error) {
+	if r.result.Patch, err = r.plan.Patch(r.view); err != nil {
+		return err
+	}
+	switch {
+	case r.plan.Consent == nil:
+		return nil
+	case r.Agree == nil:
+		return plan.Refuse("consent", "", "give the code that -plan -sudo shows: -confirm=CODE",
+			"there is no terminal to ask for confirmation")
+	}
+	return r.Agree(*r.plan.Consent)
+}
+
+// lock makes the first writes of a run, once the leader is known to be stable.
+func (r *run) lock(ctx context.Context) error {
+	if err := r.confirmLeader(ctx); err != nil {
+		return err
+	}
+	if err := r.takeLock(ctx, r.view); err != nil {
+		return err
+	}
+	r.lockedAt = r.Site.Now()
+	return nil
+}
+
+// replan observes, plans and guards again while the run holds the lock. Another etcdrill process
+// may have made changes during the wait for confirmation or for the lock.
+func (r *run) replan(ctx context.Context) error {
+	confirmed := r.plan.Consent
+	if err := r.observeUnderLock(ctx); err != nil {
+		return err
+	}
+	if err := r.makePlan(); err != nil {
+		return err
+	}
+	if err := cmp.Or(r.checkConfirmed(confirmed), r.checkReviewed()); err != nil {
+		r.result.Plan, r.result.View = r.plan, r.view // the caller prints the new plan
+		return err
+	}
+	return r.require(ctx, r.plan.Needs, "")
+}
+
+// observeUnderLock observes every host. It retries while one that responded before does not
+// respond, because that host's state is unknown.
+func (r *run) observeUnderLock(ctx context.Context) error {
+	before := r.view
+	scope := r.scope(view.Scope{AllHosts: true, Write: true, Subjects: plan.SubjectsOf(r.procedure)})
+	var failed error
+	_ = r.retry(ctx, func() (final bool, err error) { // the safeguards report a host that stays silent
+		r.view, failed = r.Site.Observe(ctx, scope)
+		return failed != nil, errors.Join(failed, stillReachable(before, r.view))
+	}, r.reportRetry)
+	return errors.Join(failed, ctx.Err())
+}
+
+// stillReachable returns an error for a host that was reachable in v and is not reachable in now.
+func stillReachable(v view.View, now view.View) error {
+	for _, h := range v.Hosts {
+		if _, err := view.HostFacts(now, h.Name); err != nil && h.Reachable() {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkConfirmed returns ErrPlanChanged if the plan loses something else than the user has confirmed.
+func (r *run) checkConfirmed(confirmed *plan.Consent) error {
+	needed := r.plan.Consent
+	if needed == nil || (confirmed != nil && confirmed.Code == needed.Code) {
+		return nil
+	}
+	return fmt.Errorf("%w during the wait for confirmation or for the lock: the confirmation code is now %s",
+		ErrPlanChanged, needed.Code)
+}
+
+// act runs the steps, and rolls back a change after which a member does not serve.
+func (r *run) act(ctx context.Context) (err error) {
+	r.digest = r.plan.Digest(r.view)
+	if err := r.recordClientsBeforeSteps(); err != nil {
+		return err
+	}
+	defer func() { r.result.View = r.view }()
+	if !r.plan.ReadOnly {
+		if err := r.forgetOutdatedChanges(r.view); err != nil {
+			return err
+		}
+	}
+	if failed := r.runStages(ctx); failed != nil {
+		r.view, err = r.rollBackFailedMembers(ctx, r.view, failed)
+		return err
+	}
+	r.view, err = r.tryPendingChanges(ctx, r.view)
+	return err
+}
+
+// A setback is the failure of an action that another plan may avoid.
+type setback interface {
+	error
+	// ruleOut keeps later plans from making the same attempt, and says what happens next. It
+	// returns false if that attempt was ruled out before.
+	ruleOut(s *observe.Site) (next string, ok bool)
+}
+
+// errPlanAgain ends a run after a setback. Do then begins another.
+var errPlanAgain = errors.New("plan again")
+
+// planAgainOrFail ends a run in which a step has failed.
+func (r *run) planAgainOrFail(ctx context.Context, failed error) error {
+	s, isSetback := errors.AsType[setback](failed)
+	if !isSetback || ctx.Err() != nil {
+		return r.recordFailure(failed)
+	}
+	next, ok := s.ruleOut(r.Site)
+	if !ok {
+		return r.recordFailure(failed)
+	}
+	return cmp.Or(r.warn(fmt.Sprintf("%s: %v", next, failed)), errPlanAgain)
+}
+
+// finish records what the steps have achieved, and gives the verdict on the clients.
+func (r *run) finish(ctx context.Context) error {
+	if err := r.recordClientsAfterSteps(); err != nil {
+		return err
+	}
+	if failed := r.Site.RecordProgress(r.view); failed != nil {
+		if err := r.warn("the cluster's revision was not recorded: " + failed.Error()); err != nil {
+			return err
+		}
+	}
+	if err := r.judgeClients(ctx); err != nil {
+		return r.recordFailure(err)
+	}
+	end := observe.Record{State: observe.Finished, Term: agreedTerm(r.view)}
+	if end.Term != 0 {
+		end.Cluster = view.ID(r.view.ClusterID())
+	}
+	return r.record(end)
+}
+
+// finishWithoutSteps ends a run whose plan is empty. It does what a killed run may have left undone.
+func (r *run) finishWithoutSteps(ctx context.Context) error {
+	if err := r.guardEmptyPlan(ctx); err != nil {
+		return r.recordFailure(err)
+	}
+	if err := r.warnOfPlan(r.plan.Warnings); err != nil {
+		return err
+	}
+	if err := r.finishChanges(ctx); err != nil {
+		return r.recordFailure(err)
+	}
+	releaseStaleLock(ctx, r.Site, r.view)
+	if err := r.recordClientsWithoutSteps(); err != nil {
+		return err
+	}
+	if err := r.judgeClients(ctx); err != nil {
+		return r.recordFailure(err)
+	}
+	return r.record(observe.Record{State: observe.Finished, Detail: "nothing to do"})
+}
+
+// guardEmptyPlan checks that an empty plan means that the goal is reached.
+func (r *run) guardEmptyPlan(ctx context.Context) error {
+	if err := r.require(ctx, r.plan.Reached, ""); err != nil {
+		return err
+	}
+	return newMembersAnswer(r.procedure, r.plan, r.view)
+}
+
+// withPlan returns a copy of the run for checks that do not belong to its plan, such as those of a rollback.
+func (r *run) withPlan(pl plan.Plan) *run {
+	other := *r
+	other.plan = pl
+	return &other
+}

@@ -1,0 +1,196 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// MaxPostponedRetries is how often a change that etcd postponed is retried. The first pause is
+// postponement, and each later one is twice as long, 16 s in total. The retries wait for the
+// rest of etcd's HealthInterval, which is short if the run has already waited for most of it.
+// Only etcd knows when its members connected.
+const (
+	MaxPostponedRetries = 6
+	FirstRetryDelay     = 250 * time.Millisecond
+)
+
+// maxUndecidedRetries is how often an idempotent change is retried if its outcome is unknown.
+const maxUndecidedRetries = 4
+
+// runStep observes, guards, acts and waits for one step. A retry begins with the observation.
+func (r *run) runStep(ctx context.Context, s numberedStep) error {
+	scopes := r.scopesOf(s.Step)
+	began := r.Site.Now()
+	for try := 0; ; try++ {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if err := r.observeBefore(ctx, s.Step, scopes, try > 0); err != nil {
+			return err
+		}
+		switch isDone := s.Until(r.view) == nil; {
+		case isDone && try == 0:
+			return r.recordEnd(s, observe.Skipped, began)
+		case isDone:
+			return r.recordEnd(s, observe.Done, began)
+		case s.Act == nil:
+			return r.runWait(ctx, s, scopes.until, began)
+		}
+		if err := r.guardStep(ctx, s, scopes.before); err != nil {
+			return err
+		}
+		outcome, failure := r.applyAction(ctx, s.Step, s.rec, r.view)
+		again, err := r.decideRetry(ctx, s, try, outcome, failure)
+		if err != nil {
+			return err
+		}
+		if !again {
+			return r.awaitEffect(ctx, s, scopes.until, failure, began)
+		}
+	}
+}
+
+// runWait runs a step that has no action.
+func (r *run) runWait(ctx context.Context, s numberedStep, scope view.Scope, began time.Time) error {
+	until := s.Until
+	if s.Nudge {
+		until = r.withPeriodicWrites(ctx, until)
+	}
+	if s.Rest > 0 {
+		until = plan.AnyOf(until, r.idleFor(s.Rest))
+	}
+	view.SetPollsMembers(&scope, s.Etcd && scope.Glimpse != nil)
+	err := r.await(ctx, s.rec, until, r.limitTimeout(r.timeoutOf(s)), scope)
+	switch {
+	case err == nil:
+		return r.recordEnd(s, observe.Done, began)
+	case ctx.Err() != nil:
+		return err
+	}
+	return cmp.Or(r.checkNotAfter(), err)
+}
+
+func (r *run) timeoutOf(s numberedStep) time.Duration { return r.Site.Deadlines[s.Patience] + s.Longer }
+
+// guardStep makes every check that comes before the action of a step.
+func (r *run) guardStep(ctx context.Context, s numberedStep, scope view.Scope) error {
+	if err := r.tryAhead(ctx, scope, s); err != nil {
+		return err
+	}
+	if err := r.requireNow(ctx, s.Needs, s.Host); err != nil {
+		return err
+	}
+	if err := r.probeRemainingVoters(ctx, s); err != nil {
+		return err
+	}
+	if plan.TraitsOfAction(s.Act).ChangesMembership {
+		// The observation waited for hosts, so query the members again for current answers.
+		if err := r.look(ctx, view.Scope{Subjects: r.plan.Subjects}); err != nil {
+			return err
+		}
+		if err := r.require(ctx, s.Needs, s.Host); err != nil {
+			return err
+		}
+	}
+	return r.clearToAct(ctx, s)
+}
+
+// tryAhead makes the trial starts and the client probes that the actions of some steps need. They take
+// time, so they come before the safeguards.
+func (r *run) tryAhead(ctx context.Context, scope view.Scope, steps ...numberedStep) error {
+	for _, s := range steps {
+		if err := r.tryStartBefore(ctx, s.Act); err != nil {
+			return err
+		}
+		if err := r.probeClientsBefore(ctx, scope, s.Act); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// probeRemainingVoters writes through the other voters before one is removed. A voter whose disk has
+// stalled since the run began still responds, but cannot help them to commit.
+func (r *run) probeRemainingVoters(ctx context.Context, s numberedStep) error {
+	name, costsVote := removesVoter(r.view, s.Act)
+	if !costsVote {
+		return nil
+	}
+	parting := append(slices.Clone(r.plan.Parting), name)
+	return r.probeVoters(ctx, r.view, parting, func(why string) { _ = r.recordWait(s, why) })
+}
+
+// clearToAct makes the last checks before the actions of some steps on one host, and records what
+// a rollback needs. The lock and the time are checked after all possible waits.
+func (r *run) clearToAct(ctx context.Context, steps ...numberedStep) error {
+	for _, s := range steps {
+		if err := r.checkDataRules(ctx, r.view, s.Act); err != nil {
+			return err
+		}
+	}
+	if !r.plan.NoCluster && !r.plan.ReadOnly {
+		if err := r.checkLockHeld(ctx, r.view); err != nil {
+			return err
+		}
+	}
+	if err := r.checkNotAfter(); err != nil {
+		return err
+	}
+	if err := r.writeAuditLine(ctx, steps[0].Act, r.view); err != nil {
+		return err
+	}
+	for _, s := range steps {
+		if err := r.recordChange(ctx, s.Act); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// decideRetry says whether to send an action again, and pauses if etcd needs that. It returns an
+// error if the action has failed for good.
+func (r *run) decideRetry(ctx context.Context, s numberedStep, try int, outcome plan.Outcome, failure error) (again bool, err error) {
+	hadNoEffect := outcome == plan.Rejected || outcome == plan.Postponed
+	mayRepeat := plan.TraitsOfAction(s.Act).Idempotent && try < maxUndecidedRetries && ctx.Err() == nil
+	switch {
+	case hadNoEffect && ctx.Err() != nil:
+		return false, fmt.Errorf("%s: %w: %w", s.Title, ctx.Err(), failure)
+	case outcome == plan.Postponed && try < MaxPostponedRetries:
+		pause := FirstRetryDelay << try
+		if err := r.recordWait(s, fmt.Sprintf("etcd answered %q: retrying in %v", failure, pause)); err != nil {
+			return false, err
+		}
+		return true, observe.Sleep(ctx, pause)
+	case hadNoEffect:
+		return false, fmt.Errorf("%s: %w", s.Title, ExplainedError{failure})
+	case outcome == plan.Unknown && mayRepeat:
+		return true, r.recordWait(s, "the outcome is unknown; retrying, because the action is idempotent")
+	}
+	return false, nil
+}
+
+// awaitEffect waits until an observation shows the effect of an action. If that action has returned
+// a failure, its outcome is unknown until then.
+func (r *run) awaitEffect(ctx context.Context, s numberedStep, scope view.Scope, failure error, began time.Time) error {
+	scope.Still = scope.Still || plan.TraitsOfAction(s.Act).ReadOnly
+	err := r.await(ctx, s.rec, s.Until, r.timeoutOf(s), scope)
+	switch {
+	case err == nil:
+		return r.recordEnd(s, observe.Done, began)
+	case failure != nil:
+		return undecidedError(s, failure, err)
+	}
+	return err
+}
+
+// undecidedError says that the action of a step has returned a failure, and why its effect was not seen.
+func undecidedError(s numberedStep, failure, unseen error) error {
+	return fmt.Errorf("%s: %w (%w), and %w", s.Title, ExplainedError{failure}, ErrUndecided, unseen)
+}
