@@ -149,14 +149,14 @@ func (c *Cluster) up(ctx context.Context) error {
 		pairs = append(pairs, p)
 	}
 	err := c.each(func(n int, i instance) error {
-		if err := i.selectPatroni(ctx, c.spec.Settings.Version); err != nil {
-			return err
-		}
 		files, err := c.files(i, pairs[n], c.secrets)
 		if err != nil {
 			return err
 		}
-		return i.install(ctx, c.spec.Clock(), files)
+		if err := i.install(ctx, c.spec.Clock(), files); err != nil {
+			return err
+		}
+		return i.selectPatroni(ctx, c.spec.Settings.Version)
 	})
 	if err != nil {
 		return err
