@@ -22,8 +22,21 @@ func AlarmCause(v view.View, a view.Alarm) error {
 	case "CORRUPT":
 		return corruptAlarmCause(v, a)
 	}
-	return &plan.Refusal{Found: fmt.Sprintf("alarm %q is unknown to etcdrill", a.Kind), Needed: "a NOSPACE or CORRUPT alarm", Hint: "look the alarm up in etcd's release notes, " +
-		"remove its cause, then run: etcdctl alarm disarm"}
+	return &plan.Refusal{
+		Found:  fmt.Sprintf("alarm %q is unknown to etcdrill", a.Kind),
+		Needed: "a NOSPACE or CORRUPT alarm",
+		Hint:   "look the alarm up in etcd's release notes, remove its cause, then run: etcdctl alarm disarm",
+	}
+}
+
+// firstAlarmCause returns the cause of the first alarm that still has one.
+func firstAlarmCause(v view.View, alarms []view.Alarm) error {
+	for _, a := range alarms {
+		if err := AlarmCause(v, a); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // MaxQuotaShare is the largest fraction of its quota that a database may take when NOSPACE is
@@ -34,26 +47,47 @@ const MaxQuotaShare = 0.9
 // database would raise the alarm again.
 func CheckQuotaRoom(v view.View) error {
 	for _, m := range view.MembersByHost(v) {
-		l, h := v.LookOf(m.ID), v.HostOf(m)
+		l := v.LookOf(m.ID)
 		if !l.Answers() {
 			continue // another safeguard reports this
 		}
-		quota := QuotaOfMember(v, l)
-		switch {
-		case quota == 0:
-			return &plan.Refusal{Host: h, Found: fmt.Sprintf("the quota is unknown, and the database size is %s", view.Bytes(l.DBSize)), Needed: "a quota that can be read", Hint: "make " + h + " reachable over SSH; or, " +
-				"if its database is well below its quota: etcdctl alarm disarm"}
-		case float64(l.DBSize) <= MaxQuotaShare*float64(quota):
-			continue
-		case float64(l.DBUsed) <= MaxQuotaShare*float64(quota):
-			return &plan.Refusal{Host: h, Found: fmt.Sprintf("the database takes %s of the quota of %s, and %s of it is in use", view.Bytes(l.DBSize), view.Bytes(quota), view.Bytes(l.DBUsed)),
-				Needed: fmt.Sprintf("at most %.0f %% of the quota", 100*MaxQuotaShare), Hint: "release the unused space: defrag -least=0; to free more, first run compact -keep=N"}
+		if err := checkQuotaRoomOn(v.HostOf(m), l, QuotaOfMember(v, l)); err != nil {
+			return err
 		}
-		return &plan.Refusal{Host: h, Found: fmt.Sprintf("%s of the quota of %s is in use", view.Bytes(l.DBUsed), view.Bytes(quota)),
-			Needed: fmt.Sprintf("at most %.0f %% of the quota", 100*MaxQuotaShare), Hint: "run compact -keep=N, then defrag -least=0. If that is not enough, " +
-				"delete keys, or raise etcd_quota_backend_bytes in the inventory and run reloadConfig -settings -restart"}
 	}
 	return nil
+}
+
+func checkQuotaRoomOn(h string, l view.Look, quota int64) error {
+	limit := MaxQuotaShare * float64(quota)
+	needed := fmt.Sprintf("at most %.0f %% of the quota", 100*MaxQuotaShare)
+	switch {
+	case quota == 0:
+		return &plan.Refusal{
+			Host:   h,
+			Found:  "the quota is unknown, and the database size is " + view.Bytes(l.DBSize),
+			Needed: "a quota that can be read",
+			Hint: "make " + h + " reachable over SSH; or, " +
+				"if its database is well below its quota: etcdctl alarm disarm",
+		}
+	case float64(l.DBSize) <= limit:
+		return nil
+	case float64(l.DBUsed) <= limit:
+		return &plan.Refusal{
+			Host: h,
+			Found: fmt.Sprintf("the database takes %s of the quota of %s, and %s of it is in use",
+				view.Bytes(l.DBSize), view.Bytes(quota), view.Bytes(l.DBUsed)),
+			Needed: needed,
+			Hint:   "release the unused space: defrag -least=0; to free more, first run compact -keep=N",
+		}
+	}
+	return &plan.Refusal{
+		Host:   h,
+		Found:  fmt.Sprintf("%s of the quota of %s is in use", view.Bytes(l.DBUsed), view.Bytes(quota)),
+		Needed: needed,
+		Hint: "run compact -keep=N, then defrag -least=0. If that is not enough, delete keys, " +
+			"or raise etcd_quota_backend_bytes in the inventory and run reloadConfig -settings -restart",
+	}
 }
 
 // QuotaOfMember returns the quota that a member reports, or else the one in its configuration
@@ -69,41 +103,60 @@ func QuotaOfMember(v view.View, l view.Look) int64 {
 // if all voters have the same hash at their newest revision, or if its member has been removed
 // and the others have the same hash at the last compacted revision.
 func corruptAlarmCause(v view.View, a view.Alarm) error {
-	const which = "remove the corrupt member first. It is the one whose hash at the last compacted revision differs from the others': " +
-		"etcdctl endpoint hashkv --cluster --rev=COMPACTED"
-	if _, listed := v.ByID(a.Member); guard.HashesEqual(v) && (!listed || len(v.Voters()) > 1) {
+	const hint = "remove the corrupt member first. It is the one whose hash at the last compacted revision " +
+		"differs from the others': etcdctl endpoint hashkv --cluster --rev=COMPACTED"
+	m, listed := v.ByID(a.Member)
+	switch {
+	case guard.HashesEqual(v) && (!listed || len(v.Voters()) > 1):
 		return nil
+	case a.Member == 0:
+		return &plan.Refusal{
+			Found:  "the members have different data, and no majority has the same hash",
+			Needed: "proof of which member is corrupt",
+			Hint:   hint,
+		}
+	case listed:
+		return &plan.Refusal{
+			Host:   v.HostOf(m),
+			Found:  "member " + view.ID(a.Member) + " has different data than the others and is still a member",
+			Needed: "a new member in its place, with a copy of the other members' data",
+			Hint: fmt.Sprintf("%s. If it is this member: replaceMember %[2]s NEW; "+
+				"without a spare host: removeMember %[2]s, then addMember %[2]s", hint, v.HostOf(m)),
+		}
 	}
-	if a.Member == 0 {
-		return &plan.Refusal{Found: "the members have different data, and no majority has the same hash", Needed: "proof of which member is corrupt", Hint: which}
-	}
-	if m, ok := v.ByID(a.Member); ok {
-		h := v.HostOf(m)
-		return &plan.Refusal{Host: h, Found: fmt.Sprintf("member %s has different data than the others and is still a member", view.ID(a.Member)), Needed: "a new member in its place, with a copy of the other members' data",
-			Hint: fmt.Sprintf("%s. If it is this member: replaceMember %s NEW; without a spare host: removeMember %s, then addMember %s", which, h, h, h)}
-	}
+	return checkRemainingHashes(v)
+}
+
+// checkRemainingHashes checks that the members that remain after a removal have the same hash at the
+// same compacted revision.
+func checkRemainingHashes(v view.View) error {
 	members := v // a removed member still answers for about a second
 	members.Looks = slices.DeleteFunc(slices.Clone(v.Looks), func(l view.Look) bool {
-		_, member := v.ByID(l.MemberID)
-		return !member
+		_, listed := v.ByID(l.MemberID)
+		return !listed
 	})
 	if err := guard.SameHash().Holds(members); err != nil {
 		return err
 	}
-	var first *view.Look
-	for _, m := range v.Voters() {
-		l := v.LookOf(m.ID)
-		if !l.Hashed || first != nil && (l.HashTo != first.HashTo || l.HashSince != first.HashSince) {
-			return &plan.Refusal{Host: v.HostOf(m), Found: "it is unknown whether this member has the same data as the others", Needed: "the same hash on all voters, at the same compacted revision",
-				Hint: restartForHashHint}
+	voters := v.Voters()
+	for _, m := range voters {
+		if l := v.LookOf(m.ID); !l.Hashed || !sameHashRange(l, v.LookOf(voters[0].ID)) {
+			return &plan.Refusal{
+				Host:   v.HostOf(m),
+				Found:  "it is unknown whether this member has the same data as the others",
+				Needed: "the same hash on all voters, at the same compacted revision",
+				Hint:   restartForHashHint,
+			}
 		}
-		first = &l
 	}
 	return nil
 }
 
-// HostOfID returns the host of the member with an ID, or "" if there is no such member.
-func HostOfID(v view.View, id uint64) string {
-	m, _ := v.ByID(id)
-	return v.HostOf(m)
-}
+// sameHashRange reports whether two members have hashed the same range of revisions.
+func sameHashRange(a, b view.Look) bool { return a.HashSince == b.HashSince && a.HashTo == b.HashTo }
+
+// restartForHashHint is the hint for members that hashed different ranges of revisions.
+const restartForHashHint = "etcd cannot compact while this alarm is active. " +
+	"After a restart, members hash the same range of revisions: " +
+	"restart those that have not been restarted, one at a time (systemctl restart etcd), " +
+	"then compare again: etcdctl endpoint hashkv --cluster"

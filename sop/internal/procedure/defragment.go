@@ -114,7 +114,7 @@ func (p Defragment) memberSteps(v view.View, m view.Member, another bool) []plan
 		return slices.Concat([]plan.Safeguard{guard.QuorumHolds(), guard.OneCluster(), guard.SameMemberList(), guard.NothingPending(), noAlarmButNoSpace(), guard.EveryVoterAnswers()}, more)
 	}
 	if len(v.Voters()) > 1 {
-		steps = append(steps, transferLeadership(h, done, needs(hasTransferee(h))...))
+		steps = append(steps, transferIfLeader(h, done, needs(hasTransferee(h))...))
 	}
 	return append(steps,
 		plan.Step{ID: plan.StepDefragment, Title: "defragment", Host: h, Act: plan.DefragMember{Host: h}, Until: done, Patience: plan.Starting, Etcd: true,

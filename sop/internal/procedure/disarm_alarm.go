@@ -25,27 +25,38 @@ func (p DisarmAlarm) Asks(s *view.Scope) { s.Hash = true }
 // Plan implements Procedure.
 func (p DisarmAlarm) Plan(v view.View) (plan.Plan, error) {
 	if !v.Exists() {
-		return plan.Plan{}, guard.RefuseNoCluster(v, "to diagnose the cluster: status")
-	}
-	pl := plan.Plan{
-		Needs: []plan.Safeguard{guard.InventoryValid(), guard.NotManagedByKubeadm(), guard.CredentialsValid(), guard.QuorumHolds(), guard.OneCluster(), guard.ClusterIDAsRecorded(), guard.SameMemberList(), guard.EveryVoterAnswers(), alarmCausesGone()},
-		// A member that does not answer may have an alarm that no other member reports.
-		Reached: []plan.Safeguard{guard.CredentialsValid(), guard.QuorumHolds()},
+		return plan.Plan{}, guard.RefuseNoCluster(v, statusHint)
 	}
 	var steps []plan.Step
 	for _, a := range view.ActiveAlarms(v) {
 		steps = append(steps, disarmStep(v, a))
 	}
-	if len(steps) > 0 {
-		pl.Stages = []plan.Stage{{Title: "disarm", Steps: steps}}
-	}
-	return step.UnlessDone(pl, v), nil
+	return step.UnlessDone(plan.Plan{
+		Needs: clusterServes(guard.EveryVoterAnswers(), alarmCausesGone()),
+		// A member that does not answer may have an alarm that no other member reports.
+		Reached: []plan.Safeguard{guard.CredentialsValid(), guard.QuorumHolds()},
+		Stages:  stageIfAny("disarm", steps...),
+	}, v), nil
 }
 
 // disarmStep returns the step that disarms one alarm.
 func disarmStep(v view.View, a view.Alarm) plan.Step {
-	return plan.Step{ID: plan.StepDisarmAlarm, Title: "disarm " + a.Kind, Host: HostOfID(v, a.Member), Act: plan.ClearAlarm{Alarm: a}, Until: isDisarmed(a), Patience: plan.Electing, Etcd: true, Hash: true,
-		Needs: []plan.Safeguard{guard.QuorumHolds(), guard.OneCluster(), guard.EveryVoterAnswers(), alarmCausesGone()}}
+	return plan.Step{
+		ID:    plan.StepDisarmAlarm,
+		Title: "disarm " + a.Kind,
+		Host:  HostOfID(v, a.Member),
+		Needs: []plan.Safeguard{
+			guard.QuorumHolds(),
+			guard.OneCluster(),
+			guard.EveryVoterAnswers(),
+			alarmCausesGone(),
+		},
+		Act:      plan.ClearAlarm{Alarm: a},
+		Until:    isDisarmed(a),
+		Patience: plan.Electing,
+		Etcd:     true,
+		Hash:     true,
+	}
 }
 
 func isDisarmed(a view.Alarm) plan.Condition {
@@ -59,17 +70,9 @@ func isDisarmed(a view.Alarm) plan.Condition {
 
 // alarmCausesGone requires that the causes of all alarms are gone.
 func alarmCausesGone() plan.Safeguard {
-	return plan.Safeguard{Name: "alarm-cause", Show: "alarm:list",
-		Holds: func(v view.View) error {
-			for _, a := range view.ActiveAlarms(v) {
-				if err := AlarmCause(v, a); err != nil {
-					return err
-				}
-			}
-			return nil
-		}}
+	return plan.Safeguard{
+		Name:  "alarm-cause",
+		Show:  "alarm:list",
+		Holds: func(v view.View) error { return firstAlarmCause(v, view.ActiveAlarms(v)) },
+	}
 }
-
-// restartForHashHint is the hint for members that hashed different ranges of revisions.
-const restartForHashHint = "etcd cannot compact while this alarm is active. After a restart, members hash the same range of revisions: " +
-	"restart those that have not been restarted, one at a time (systemctl restart etcd), then compare again: etcdctl endpoint hashkv --cluster"

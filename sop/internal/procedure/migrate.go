@@ -1,7 +1,7 @@
 package procedure
 
 import (
-	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -33,9 +33,11 @@ type Migrate struct {
 func (p Migrate) String() string { return "migrate " + strings.Join(p.Hosts, ",") }
 
 func (p Migrate) traits() plan.ProcedureTraits {
-	return plan.ProcedureTraits{ChangesVoters: inEveryView, NewMembers: func(v view.View) []string {
-		return slices.DeleteFunc(slices.Clone(p.Hosts), func(h string) bool { return !step.IsNewMember(v, h) })
-	}}
+	return plan.ProcedureTraits{ChangesVoters: inEveryView, NewMembers: p.newMembers}
+}
+
+func (p Migrate) newMembers(v view.View) []string {
+	return slices.DeleteFunc(slices.Clone(p.Hosts), func(h string) bool { return !step.IsNewMember(v, h) })
 }
 
 // Subjects implements MultiHost.
@@ -54,100 +56,172 @@ func (p Migrate) Asks(s *view.Scope) { s.Hash = s.Hash || s.AllHosts }
 // this is a rerun: the migration was started from this admin host, another admin host
 // added one of them within a day, or the inventory lists different hosts.
 func (p Migrate) Refuses(v view.View) error {
-	if validateTargets(p.Hosts) != nil || !v.Exists() || migrationStartedHere(v, p) {
+	if validateTargets(p.Hosts) != nil || !v.Exists() || p.wasStartedHere(v) {
 		return nil
 	}
-	var now []string
+	var voters, wanted []string
 	for _, m := range v.Members {
 		if m.Learner {
 			return nil // a learner must still be removed or promoted
 		}
-		now = append(now, v.HostOf(m))
+		voters = append(voters, v.HostOf(m))
 	}
-	slices.Sort(now)
-	var inFile []string
 	for _, h := range v.Wanted.Hosts {
-		inFile = append(inFile, h.Name)
+		wanted = append(wanted, h.Name)
 	}
-	slices.Sort(inFile)
-	if slices.Equal(now, slices.Sorted(slices.Values(p.Hosts))) && slices.Equal(now, inFile) && !slices.ContainsFunc(now, func(name string) bool { return addedByAnotherAdminHost(v, name) }) {
-		return plan.Refuse("new-hosts", "", "to update the endpoint lists: reloadConfig; to list the members: status", "the voters are on these %d hosts already", len(now))
+	addedElsewhere := func(h string) bool { return addedByAnotherAdminHost(v, h) }
+	if !sameHosts(voters, p.Hosts) || !sameHosts(voters, wanted) || slices.ContainsFunc(voters, addedElsewhere) {
+		return nil
 	}
-	return nil
+	return plan.Refuse("new-hosts", "", "to update the endpoint lists: reloadConfig; "+listMembersHint,
+		"the voters are on these %d hosts already", len(voters))
 }
 
-// migrationStartedHere reports whether a migration to these hosts was started from this admin host.
-func migrationStartedHere(v view.View, p Migrate) bool {
-	want := slices.Sorted(slices.Values(p.Hosts))
-	return slices.ContainsFunc(v.Admin.Begun, func(procedure string) bool {
-		list, ok := strings.CutPrefix(procedure, "migrate ")
-		return ok && slices.Equal(want, slices.Sorted(slices.Values(strings.Split(list, ","))))
-	})
-}
-
-// checkEnoughHosts refuses fewer target hosts than a quorum of the original voters. Voters that an
-// interrupted run is known to have added are not counted, up to the number that such a run can
-// add. The count is also capped at the largest size that a cluster has between migrations.
-func (p Migrate) checkEnoughHosts(v view.View) error {
-	old := v.Voters()
-	need := func() int { return view.Quorum(min(len(old), MaxVoters-2)) }
-	if len(p.Hosts) < need() {
-		begun, came := migrationStartedHere(v, p), len(p.Hosts)
-		old = slices.DeleteFunc(old, func(m view.Member) bool {
-			h := v.HostOf(m)
-			if came == 0 || (!begun || !slices.Contains(p.Hosts, h)) && !guard.WasAddedWithin(v, h, 24*time.Hour) {
-				return false
-			}
-			came--
-			return true
-		})
-	}
-	if len(p.Hosts) < need() {
-		return plan.Refuse("enough-hosts", "", fmt.Sprintf("give at least %d hosts; to shrink the cluster, remove one member at a time: removeMember HOST", need()),
-			"%s given for a cluster of %d members", view.Pluralize(len(p.Hosts), "host"), len(old))
-	}
-	return nil
-}
-
-// Plan implements Procedure.
+// Plan implements Procedure. Its stages are those of a Relocation.
 func (p Migrate) Plan(v view.View) (plan.Plan, error) {
-	if err := validateTargets(p.Hosts); err != nil {
-		return plan.Plan{}, plan.Refuse("valid-hosts", "", "list every host that should have a member, separated by commas", "%v", err)
-	}
-	for _, h := range p.Hosts {
-		if err := view.CheckHostSpelling(v, h); err != nil {
-			return plan.Plan{}, plan.Refuse("valid-hosts", h, "write the hosts exactly as in the inventory", "%v", err)
-		}
+	if err := p.checkHosts(v); err != nil {
+		return plan.Plan{}, err
 	}
 	if !v.Exists() {
-		return plan.Plan{}, guard.RefuseNoCluster(v, cmp.Or(restartHint(v), movedClusterHint(v), "to diagnose the cluster: status; to create a new cluster: createCluster"))
+		return plan.Plan{}, refuseNoClusterToJoin(v)
 	}
-	r := newRelocation(v, p.Hosts, p.Stamp)
-	for _, h := range slices.Concat(r.dead, r.Leaving, r.unwantedLearners) {
-		if _, in := v.Wanted.Host(h); !in { // such a host is not observed, so its state and its dependents are unknown
-			hint := "add the host to " + v.Inventory.Path + " again; migrate removes it from the inventory after it has removed the member"
-			if slices.Contains(r.unwantedLearners, h) {
-				hint = "remove the learner first: removeMember " + h
-			}
-			return plan.Plan{}, plan.Refuse("inventory-agrees", h, hint,
-				"the member on this host would be removed, but the host is not in the inventory")
-		}
+	r := p.relocation(v)
+	if err := checkOldHostsInInventory(v, r); err != nil {
+		return plan.Plan{}, err
 	}
 	if err := p.checkEnoughHosts(v); err != nil {
 		return plan.Plan{}, err
 	}
+	pl := r.plan(v)
+	pl.Needs = append(r.safeguards(v, guard.ClusterSafeguards(r.hosts()...)), pl.Needs...)
+	pl.Warnings = append(pl.Warnings, p.sizeWarnings(v, r)...)
+	pl.Subjects = p.Subjects()
+	pl.GiveUp = r.rollbackCommand(v)
+	return step.UnlessDone(pl, v), nil
+}
+
+func (p Migrate) relocation(v view.View) Relocation {
+	r := newRelocation(v, p.Hosts, p.Stamp)
 	r.clientTimeout = plan.Looking
 	if p.Patient {
 		r.clientTimeout = plan.Following
 	}
-	plan := r.plan(v)
-	plan.Needs = append(r.safeguards(v, guard.ClusterSafeguards(r.hosts()...)), plan.Needs...)
-	plan.Subjects, plan.GiveUp = p.Subjects(), r.rollbackCommand(v)
-	if n := len(p.Hosts); n%2 == 0 {
-		plan.Warnings = append(plan.Warnings, fmt.Sprintf("an even number of voters (%d) tolerates no more failures than one voter fewer", n))
+	return r
+}
+
+// checkHosts refuses target hosts that are invalid or misspelled.
+func (p Migrate) checkHosts(v view.View) error {
+	if err := validateTargets(p.Hosts); err != nil {
+		const hint = "list every host that should have a member, separated by commas"
+		return plan.Refuse("valid-hosts", "", hint, "%v", err)
 	}
-	if is, was := (view.Votes{Voters: len(p.Hosts)}).Spare(), v.Votes().Spare(); is < was && len(r.Joining) > 0 && len(r.Leaving) > len(r.Joining) {
-		plan.Warnings = append(plan.Warnings, fmt.Sprintf("a cluster of %s has a failure tolerance of %d; the current cluster has %d", view.Pluralize(len(p.Hosts), "voter"), is, was))
+	for _, h := range p.Hosts {
+		if err := view.CheckHostSpelling(v, h); err != nil {
+			return plan.Refuse("valid-hosts", h, "write the hosts exactly as in the inventory", "%v", err)
+		}
 	}
-	return step.UnlessDone(plan, v), nil
+	return nil
+}
+
+// validateTargets validates a list of target hosts.
+func validateTargets(hosts []string) error {
+	var seen []string
+	if len(hosts) == 1 && hosts[0] == "" {
+		hosts = nil
+	}
+	for _, h := range hosts {
+		switch err := view.CheckHostName(h); {
+		case h == "":
+			return errors.New("the list of hosts contains an empty name")
+		case err != nil:
+			return err
+		case slices.Contains(seen, h):
+			return fmt.Errorf("%s is given twice", h)
+		}
+		seen = append(seen, h)
+	}
+	if len(seen) == 0 {
+		return errors.New("no host is given")
+	}
+	return nil
+}
+
+// checkOldHostsInInventory refuses to remove a member whose host is not in the inventory. Such a host is
+// not observed, so its state and its dependents are unknown.
+func checkOldHostsInInventory(v view.View, r Relocation) error {
+	for _, h := range slices.Concat(r.dead, r.Leaving, r.unwantedLearners) {
+		if inInventory(v, h) {
+			continue
+		}
+		hint := "add the host to " + v.Inventory.Path + " again; " +
+			"migrate removes it from the inventory after it has removed the member"
+		if slices.Contains(r.unwantedLearners, h) {
+			hint = "remove the learner first: removeMember " + h
+		}
+		return plan.Refuse("inventory-agrees", h, hint,
+			"the member on this host would be removed, but the host is not in the inventory")
+	}
+	return nil
+}
+
+// checkEnoughHosts refuses fewer target hosts than a quorum of the original voters. Their number is
+// capped at the largest size that a cluster has between migrations.
+func (p Migrate) checkEnoughHosts(v view.View) error {
+	voters := p.originalVoters(v)
+	need := view.Quorum(min(voters, MaxVoters-2))
+	if len(p.Hosts) >= need {
+		return nil
+	}
+	hint := fmt.Sprintf("give at least %d hosts; to shrink the cluster, remove one member at a time: "+
+		"removeMember HOST", need)
+	return plan.Refuse("enough-hosts", "", hint,
+		"%s given for a cluster of %d members", view.Pluralize(len(p.Hosts), "host"), voters)
+}
+
+// originalVoters counts the voters without those that an interrupted run is known to have added, up to
+// the number that such a run can add.
+func (p Migrate) originalVoters(v view.View) int {
+	isRerun := p.wasStartedHere(v)
+	added := 0
+	for _, m := range v.Voters() {
+		h := v.HostOf(m)
+		isOwnTarget := isRerun && slices.Contains(p.Hosts, h)
+		if isOwnTarget || guard.WasAddedWithin(v, h, 24*time.Hour) {
+			added++
+		}
+	}
+	return len(v.Voters()) - min(added, len(p.Hosts))
+}
+
+func (p Migrate) sizeWarnings(v view.View, r Relocation) []string {
+	var all []string
+	size := len(p.Hosts)
+	if size%2 == 0 {
+		all = append(all, evenVotersWarning(size))
+	}
+	before, after := v.Votes().Spare(), r.targetTolerance()
+	if after < before && len(r.Joining) > 0 && len(r.Leaving) > len(r.Joining) {
+		all = append(all, fmt.Sprintf("a cluster of %s has a failure tolerance of %d; the current cluster has %d",
+			view.Pluralize(size, "voter"), after, before))
+	}
+	return all
+}
+
+// wasStartedHere reports whether a migration to these hosts was started from this admin host.
+func (p Migrate) wasStartedHere(v view.View) bool {
+	return slices.ContainsFunc(v.Admin.Begun, func(procedure string) bool {
+		list, isMigration := strings.CutPrefix(procedure, "migrate ")
+		return isMigration && sameHosts(p.Hosts, strings.Split(list, ","))
+	})
+}
+
+// addedByAnotherAdminHost reports whether a host has a new member that was not added from this admin host.
+func addedByAnotherAdminHost(v view.View, name string) bool {
+	_, addedHere := v.Admin.Added[name]
+	return !addedHere && step.IsNewMember(v, name)
+}
+
+// sameHosts reports whether two lists have the same hosts, in any order.
+func sameHosts(a, b []string) bool {
+	return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
 }

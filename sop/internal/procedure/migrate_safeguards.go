@@ -1,7 +1,6 @@
 package procedure
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,9 +15,11 @@ import (
 func (r Relocation) safeguards(v view.View, common []plan.Safeguard) []plan.Safeguard {
 	needs := append(common, guard.InventoryWritable(), guard.EveryVoterAnswers(r.dead...))
 	for _, h := range r.Joining {
-		needs = append(needs, slices.DeleteFunc(newMemberSafeguards(v, h), func(s plan.Safeguard) bool {
-			return s.Name == "blank-host" && slices.Contains(r.withOldData, h) // the plan sets the old data aside first
-		})...)
+		forHost := newMemberSafeguards(v, h)
+		if slices.Contains(r.withOldData, h) { // the plan sets the old data aside first
+			forHost = withoutSafeguard(forHost, "blank-host")
+		}
+		needs = append(needs, forHost...)
 	}
 	if len(r.dead) == 0 {
 		for _, h := range r.Joining {
@@ -29,41 +30,49 @@ func (r Relocation) safeguards(v view.View, common []plan.Safeguard) []plan.Safe
 		m, _ := v.At(h)
 		needs = append(needs, guard.CanRemove(m.ID), unreachableForPeers(h))
 	}
-	for _, h := range slices.Concat(r.Leaving, r.dead, r.unwantedLearners, r.leftovers, r.withOldData) {
-		if _, listed := v.At(h); !listed {
+	for _, h := range slices.Concat(r.Leaving, r.removedFirst(), r.leftovers, r.withOldData) {
+		if !hasMember(v, h) {
 			needs = append(needs, guard.NoMemberOnHost(h))
 		}
 	}
-	if len(r.Joining) > 0 && len(r.Leaving) > 0 && guard.TooLargeToHash(v) {
+	if r.replacesLiveVoter() && guard.TooLargeToHash(v) {
 		needs = append(needs, guard.HashesCompared())
 	}
 	needs = append(needs, r.toleratesFailure())
-	return append(needs, step.EndpointHostsReachable(v, slices.Concat(r.Joining, r.dead, r.unwantedLearners)...)...)
+	return append(needs, step.EndpointHostsReachable(v, slices.Concat(r.Joining, r.removedFirst())...)...)
 }
 
 // toleratesFailure checks that the target cluster tolerates one failure, or as many as the cluster does
 // now.
 func (r Relocation) toleratesFailure() plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "spare", Show: "etcdctl endpoint status --cluster",
+	return plan.Waivable(plan.Safeguard{
+		Name: "spare",
+		Show: "etcdctl endpoint status --cluster",
 		Holds: func(v view.View) error {
-			if after := (view.Votes{Voters: len(r.Targets)}); after.Spare() < 1 && after.Spare() < v.Votes().Spare() {
-				return &plan.Refusal{Found: fmt.Sprintf("a cluster of %s tolerates no failure", view.Pluralize(len(r.Targets), "voter")), Needed: "a cluster that still tolerates one failure", Hint: "give one more host, or add -waive=spare"}
+			if r.targetTolerance() >= min(1, v.Votes().Spare()) {
+				return nil
 			}
-			return nil
-		}})
+			return &plan.Refusal{
+				Found:  "a cluster of " + view.Pluralize(len(r.Targets), "voter") + " tolerates no failure",
+				Needed: "a cluster that still tolerates one failure",
+				Hint:   "give one more host, or add -waive=spare",
+			}
+		},
+	})
 }
 
 // keepsTolerance checks that after the removal the cluster tolerates one failure, or as many as
 // before the removal, or as many as the target cluster.
 func (r Relocation) keepsTolerance(id uint64) plan.Safeguard {
 	s := guard.KeepsFailureTolerance(id)
-	lowers := s.Holds
+	holds := s.Holds
 	s.Holds = func(v view.View) error {
-		n := v.Votes()
-		if (view.Votes{Voters: n.Voters - 1, Dead: n.Dead}).Spare() >= min(n.Spare(), view.Votes{Voters: len(r.Targets)}.Spare()) {
+		before := v.Votes()
+		after := view.Votes{Voters: before.Voters - 1, Dead: before.Dead}
+		if after.Spare() >= min(before.Spare(), r.targetTolerance()) {
 			return nil
 		}
-		return lowers(v)
+		return holds(v)
 	}
 	return s
 }
@@ -71,40 +80,34 @@ func (r Relocation) keepsTolerance(id uint64) plan.Safeguard {
 // stillDead checks that a member that is removed first, because it did not respond, has not
 // come back. If it has, the removal must satisfy keepsTolerance.
 func (r Relocation) stillDead(id uint64) plan.Safeguard {
-	s := r.keepsTolerance(id)
-	lowers := s.Holds
-	s.Holds = func(v view.View) error {
-		err := lowers(v)
-		var ref *plan.Refusal
-		if errors.As(err, &ref) {
-			ref.Found = "the member answers again; " + ref.Found
-			ref.Hint = "run the same command again: an available member is removed only after the new one is promoted"
-		}
-		return err
-	}
-	return s
+	return rewordRefusal(r.keepsTolerance(id), func(_ view.View, refusal *plan.Refusal) {
+		refusal.Found = "the member answers again; " + refusal.Found
+		refusal.Hint = "run the same command again: " +
+			"an available member is removed only after the new one is promoted"
+	})
 }
 
 // unreachableForPeers checks that a member that is removed as dead, because it did not respond to
 // etcdrill, is also unreachable for the other members. It may be alive behind a firewall. The
 // check uses the member's own host or, if that is unreachable too, the other members' hosts.
 func unreachableForPeers(name string) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "silent-members", Show: "systemctl status etcd; nc -z HOST PEER_PORT",
+	return plan.Waivable(plan.Safeguard{
+		Name: "silent-members",
+		Show: "systemctl status etcd; nc -z HOST PEER_PORT",
 		Holds: func(v view.View) error {
 			m, listed := v.At(name)
-			h, _ := v.Host(name)
-			lives := guard.IsReachableFromPeers(v, name)
-			if h.Reachable() { // the etcd there may belong to another cluster
-				lives = slices.Contains(guard.UnresponsiveHosts(v), name) && hasClusterData(v, name)
+			mayRun := guard.IsReachableFromPeers(v, name)
+			if view.HostOrZero(v, name).Reachable() { // the etcd there may belong to another cluster
+				mayRun = slices.Contains(guard.UnresponsiveHosts(v), name) && hasClusterData(v, name)
 			}
-			if !listed || v.Alive(m) || !lives {
+			if !listed || v.Alive(m) || !mayRun {
 				return nil
 			}
-			return guard.UnresponsiveRefusals(v, []string{name}, "a member that is unreachable for the other members too").OrElse(nil)
-		}})
+			const needed = "a member that is unreachable for the other members too"
+			return guard.UnresponsiveRefusals(v, []string{name}, needed).OrElse(nil)
+		},
+	})
 }
-
-// --- clients that would lose access ---
 
 // noClientLeftBehind checks that no client is connected only to a member that will be removed. A
 // client that was started with that endpoint alone, and never discovers others, would have no
@@ -118,27 +121,54 @@ func unreachableForPeers(name string) plan.Safeguard {
 // PostgreSQL hosts whose files etcdrill updates are skipped. A separate safeguard checks that
 // Patroni knows the new members, and vip-manager is restarted if none of its endpoints would
 // remain.
-func (r Relocation) noClientLeftBehind(m view.Member, name string, last bool) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "stale-clients", Show: "ss -tn state established sport = :2379", Passing: r.clientTimeout, Also: slices.Concat(r.Leaving, r.Targets),
+func (r Relocation) noClientLeftBehind(m view.Member, name string) plan.Safeguard {
+	return plan.Waivable(plan.Safeguard{
+		Name:    "stale-clients",
+		Show:    "ss -tn state established sport = :2379",
+		Passing: r.clientTimeout,
+		Also:    slices.Concat(r.Leaving, r.Targets),
 		Holds: func(v view.View) error {
 			if guard.MemberGone(m.ID)(v) == nil {
 				return nil
 			}
-			if _, err := view.HostFacts(v, name); err != nil && !v.Alive(m) {
-				return new(plan.WithPermanent(plan.Refusal{Host: name, Found: "the member is down, so its clients cannot be listed: " + err.Error(), Needed: "a list of the member's client connections",
-					Hint: "run the same command again: a member that is down is removed first"}, true))
-			} else if err != nil {
-				return &plan.Refusal{Host: name, Found: "the member's clients cannot be listed: " + err.Error(), Needed: "a list of the member's client connections",
-					Hint: "make the host reachable, or accept that its clients may lose access: -waive=stale-clients"}
+			if err := checkClientsListed(v, m, name); err != nil {
+				return err
 			}
-			if h, _ := v.Host(name); len(view.LastQuestion(h).Callers) == 0 {
-				return fmt.Errorf("the client connections of %s have not been listed yet", name)
-			}
-			found := step.ClientsOnlyOn(v, name, last)
+			found := step.ClientsOnlyOn(v, name, name == r.removedLast())
 			if len(found) == 0 {
 				return nil
 			}
-			return &plan.Refusal{Host: name, Found: "these clients are connected only to this member: " + strings.Join(found, ", "), Needed: "clients that have the endpoints of the remaining members",
-				Hint: "restart the clients with the new endpoints, or accept that they lose access: -waive=stale-clients"}
-		}})
+			return &plan.Refusal{
+				Host:   name,
+				Found:  "these clients are connected only to this member: " + strings.Join(found, ", "),
+				Needed: "clients that have the endpoints of the remaining members",
+				Hint: "restart the clients with the new endpoints, or accept that they lose access: " +
+					"-waive=stale-clients",
+			}
+		},
+	})
+}
+
+// checkClientsListed returns an error unless the View has the client connections of a member.
+func checkClientsListed(v view.View, m view.Member, name string) error {
+	const needed = "a list of the member's client connections"
+	switch _, err := view.HostFacts(v, name); {
+	case err != nil && !v.Alive(m):
+		return permanent(plan.Refusal{
+			Host:   name,
+			Found:  "the member is down, so its clients cannot be listed: " + err.Error(),
+			Needed: needed,
+			Hint:   "run the same command again: a member that is down is removed first",
+		})
+	case err != nil:
+		return &plan.Refusal{
+			Host:   name,
+			Found:  "the member's clients cannot be listed: " + err.Error(),
+			Needed: needed,
+			Hint:   "make the host reachable, or accept that its clients may lose access: -waive=stale-clients",
+		}
+	case len(view.LastQuestion(view.HostOrZero(v, name)).Callers) == 0:
+		return fmt.Errorf("the client connections of %s have not been listed yet", name)
+	}
+	return nil
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
-	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -19,47 +18,61 @@ import (
 // that etcd has dropped without a replacement. Any other flag may stand for something that the member
 // needs, so it refuses with the edit, unless the other members' configuration is the repair.
 func repairUnknownFlag(v view.View, s view.MemberState) (steps []plan.Step, applies bool, err error) {
-	_, rejected, applies := strings.Cut(s.Crash.Line, view.UnknownFlagError)
 	h := s.Host
+	_, rejected, exitsAtFlag := strings.Cut(s.Crash.Line, view.UnknownFlagError)
 	flags := settings.Flags(view.SettingsReaderOn(v, h).Start().Args)
-	if _, given := flags[rejected]; !applies || !given {
+	if _, given := flags[rejected]; !exitsAtFlag || !given {
 		return nil, false, nil
 	}
 	facts, l := view.HostOrZero(v, h).Facts, view.LayoutOn(v, h)
 	file, form := fileWithFlag(facts, l.Unit, rejected)
 	dropped := droppedSettings(facts.Etcd.Version)
 	replacement, wasDropped := dropped[rejected]
+	canCopyConfig := file == l.Conf && form == config.Env && v.Exists()
 	switch {
-	case !wasDropped && file == l.Conf && form == config.Env && v.Exists() && plan.JoiningSettings(v, h).Values[rejected] == "":
+	case !wasDropped && canCopyConfig && plan.JoiningSettings(v, h).Values[rejected] == "":
 		return nil, false, nil
 	case !wasDropped || replacement != "" || file == "":
-		edit := "remove --" + rejected + " or correct its spelling"
-		if replacement != "" {
-			edit = fmt.Sprintf("replace --%s with %s", rejected, replacement)
-		}
-		if file == "" {
-			file = "the command line that systemctl cat " + l.Unit + " shows"
-		}
-		return nil, true, plan.Refuse("settings-readable", h, fmt.Sprintf("in %s on %s, %s; then run the same command again", file, h, edit),
-			"etcd %s does not have the flag --%s", facts.Etcd.Version, rejected)
+		return nil, true, refuseUnknownFlag(v, h, file, rejected, replacement)
+	case flags["enable-v2"] == "true" && !anyMemberHasReached(v, facts.Etcd.Version):
+		return nil, true, refuseV2API(h, file, facts.Etcd.Version)
 	}
-	runsThisMinor := func(version string) bool { return view.MinorVersion(version) >= view.MinorVersion(facts.Etcd.Version) }
-	if flags["enable-v2"] == "true" && !slices.ContainsFunc(v.Versions(), runsThisMinor) {
-		return nil, true, plan.Refuse("settings-readable", h, fmt.Sprintf("on %s, install the former version of etcd again; or, if no client uses "+
-			"the v2 API, remove --enable-v2 in %s. Then run the same command again", h, file),
-			"etcd %s has no v2 API, and starting it would begin an upgrade of the cluster", facts.Etcd.Version)
-	}
-	old := facts.Files[file]
-	content := old.Content
+	content := facts.Files[file].Content
 	for name := range flags { // etcd names only the first
 		if replacement, wasDropped := dropped[name]; wasDropped && replacement == "" {
 			content = member.WithoutFlag(form, content, name)
 		}
 	}
-	write := host.WriteFile{Path: file, Content: content, Owner: old.Owner, Group: old.Group, Mode: old.Mode, Secret: true}
-	return append(step.BackUpFile(plan.StepBackUpConfig, v, h, file, "back up the configuration"), plan.Step{
-		ID: plan.StepWriteConfig, Title: "remove --" + rejected + " from " + file, Host: h,
-		Act: plan.On{Host: h, Act: write}, Until: guard.HasContent(h, file, content)}), true, nil
+	write := writeConf(h, rewriteFile(v, h, file, content), guard.HasContent(h, file, content))
+	write.Title = "remove --" + rejected + " from " + file
+	return backUpAndWrite(v, file, write), true, nil
+}
+
+// anyMemberHasReached reports whether a member runs the minor version of a release, or a later one.
+func anyMemberHasReached(v view.View, release string) bool {
+	return slices.ContainsFunc(v.Versions(), func(running string) bool {
+		return view.MinorVersion(running) >= view.MinorVersion(release)
+	})
+}
+
+func refuseUnknownFlag(v view.View, h, file, flag, replacement string) error {
+	edit := "remove --" + flag + " or correct its spelling"
+	if replacement != "" {
+		edit = fmt.Sprintf("replace --%s with %s", flag, replacement)
+	}
+	if file == "" {
+		file = "the command line that systemctl cat " + view.LayoutOn(v, h).Unit + " shows"
+	}
+	hint := fmt.Sprintf("in %s on %s, %s; then run the same command again", file, h, edit)
+	return plan.Refuse("settings-readable", h, hint,
+		"etcd %s does not have the flag --%s", view.HostOrZero(v, h).Facts.Etcd.Version, flag)
+}
+
+func refuseV2API(h, file, installed string) error {
+	hint := fmt.Sprintf("on %s, install the former version of etcd again; or, if no client uses "+
+		"the v2 API, remove --enable-v2 in %s. Then run the same command again", h, file)
+	return plan.Refuse("settings-readable", h, hint,
+		"etcd %s has no v2 API, and starting it would begin an upgrade of the cluster", installed)
 }
 
 // fileWithFlag returns the last of a unit's files that has a flag; "" if it finds none.

@@ -29,7 +29,10 @@ type ReplaceMember struct {
 func (p ReplaceMember) String() string { return "replaceMember " + p.Old + " " + p.New }
 
 func (p ReplaceMember) traits() plan.ProcedureTraits {
-	return plan.ProcedureTraits{ChangesVoters: inEveryView, NewMembers: func(view.View) []string { return []string{p.New} }}
+	return plan.ProcedureTraits{
+		ChangesVoters: inEveryView,
+		NewMembers:    func(view.View) []string { return []string{p.New} },
+	}
 }
 
 // Subjects implements MultiHost.
@@ -43,6 +46,46 @@ func (p ReplaceMember) Subjects() []string {
 // Asks implements ScopeWidener: the plan depends on the members' hashes.
 func (p ReplaceMember) Asks(s *view.Scope) { s.Hash = s.Hash || s.AllHosts }
 
+// Refuses implements Prechecker. It refuses an unknown old host, and a new host that is
+// already a voter, unless this is a rerun, for example because the new host is missing
+// from the inventory.
+func (p ReplaceMember) Refuses(v view.View) error {
+	if p.validate() != nil || !v.Exists() || slices.Contains(v.Admin.Begun, p.String()) {
+		return nil
+	}
+	m, listed := v.At(p.New)
+	newIsKnownVoter := listed && !m.Learner && inInventory(v, p.New)
+	switch oldIsMember := hasMember(v, p.Old); {
+	case oldIsMember && newIsKnownVoter:
+		return refuseExistingVoter(p.New, m, "to remove the old member: removeMember "+p.Old)
+	case !oldIsMember && !inInventory(v, p.Old) && !hadMember(v, p.Old):
+		return refuseUnknownHost(p.Old, listMembersHint+"; to add a host: addMember "+p.New)
+	}
+	return nil
+}
+
+// Plan implements Procedure. Its stages are those of a Relocation.
+func (p ReplaceMember) Plan(v view.View) (plan.Plan, error) {
+	if err := p.checkHosts(v); err != nil {
+		return plan.Plan{}, err
+	}
+	if !v.Exists() {
+		return plan.Plan{}, guard.RefuseNoCluster(v, statusHint)
+	}
+	r := p.relocation(v)
+	pl := r.plan(v)
+	pl.Subjects = p.Subjects()
+	pl.Needs = append(r.safeguards(v, p.clusterSafeguards(v, r)), pl.Needs...)
+	if len(r.obsoleteAlarms) > 0 {
+		pl.Needs = withoutPostgresLeader(pl.Needs)
+	}
+	pl.Warnings = append(pl.Warnings, p.warnings(v, r)...)
+	if hasMember(v, p.New) && len(r.Leaving) > 0 {
+		pl.GiveUp = "removeMember " + p.New
+	}
+	return step.UnlessDone(pl, v), nil
+}
+
 func (p ReplaceMember) validate() error {
 	for _, h := range []string{p.Old, p.New} {
 		if err := view.CheckHostName(h); err != nil {
@@ -55,81 +98,67 @@ func (p ReplaceMember) validate() error {
 	return nil
 }
 
-// Refuses implements Prechecker. It refuses an unknown old host, and a new host that is
-// already a voter, unless this is a rerun, for example because the new host is missing
-// from the inventory.
-func (p ReplaceMember) Refuses(v view.View) error {
-	if p.validate() != nil || !v.Exists() || slices.Contains(v.Admin.Begun, p.String()) {
-		return nil
+// checkHosts refuses hosts that are invalid, misspelled or the same.
+func (p ReplaceMember) checkHosts(v view.View) error {
+	if h := p.Old; h == p.New && view.CheckHostName(h) == nil {
+		hint := fmt.Sprintf("to rebuild the member on the same host: removeMember %s, then addMember %s", h, h)
+		return plan.Refuse("valid-host", h, hint, "%s cannot replace itself", h)
 	}
-	m, voter := v.At(p.New)
-	voter = voter && !m.Learner
-	_, listed := v.At(p.Old)
-	_, inFile := v.Wanted.Host(p.Old)
-	_, known := v.Wanted.Host(p.New)
-	switch {
-	case voter && listed && known:
-		return plan.Refuse("no-member-yet", p.New, "to remove the old member: removeMember "+p.Old, "the host is already a voter, member %s", view.ID(m.ID))
-	case !listed && !inFile && !hadMember(v, p.Old):
-		return plan.Refuse("known-host", p.Old, "to list the members: status; to add a host: addMember "+p.New, "%s is not in the inventory and is not a member", p.Old)
+	err := cmp.Or(p.validate(), view.CheckHostSpelling(v, p.Old), view.CheckHostSpelling(v, p.New))
+	if err != nil {
+		return plan.Refuse("valid-host", "", "write the hosts exactly as in the inventory", "%v", err)
 	}
 	return nil
 }
 
-// Plan implements Procedure.
-func (p ReplaceMember) Plan(v view.View) (plan.Plan, error) {
-	if p.Old == p.New && view.CheckHostName(p.Old) == nil {
-		return plan.Plan{}, plan.Refuse("valid-host", p.Old, fmt.Sprintf("to rebuild the member on the same host: removeMember %s, then addMember %s", p.Old, p.Old), "%s cannot replace itself", p.Old)
-	}
-	if err := cmp.Or(p.validate(), view.CheckHostSpelling(v, p.Old), view.CheckHostSpelling(v, p.New)); err != nil {
-		return plan.Plan{}, plan.Refuse("valid-host", "", "write the hosts exactly as in the inventory", "%v", err)
-	}
-	if !v.Exists() {
-		return plan.Plan{}, guard.RefuseNoCluster(v, "to diagnose the cluster: status")
-	}
-	to := []string{p.New}
+// relocation returns the move to the present voters' hosts, with the new host in place of the old one.
+func (p ReplaceMember) relocation(v view.View) Relocation {
+	targets := []string{p.New}
 	for _, m := range v.Voters() {
 		if h := v.HostOf(m); h != p.Old && h != p.New {
-			to = append(to, h)
+			targets = append(targets, h)
 		}
 	}
-	wrong, common := view.DivergenceEvidence(v, p.Old), guard.ClusterSafeguards(p.Old, p.New)
-	_, listed := v.At(p.Old)
-	var r Relocation
-	if wrong != nil {
-		r = newRelocation(v, to, p.Stamp, p.Old)
-	} else {
-		r = newRelocation(v, to, p.Stamp)
+	var corrupt []string
+	if isCorrupt(v, p.Old) {
+		corrupt = []string{p.Old}
 	}
-	if wrong != nil || !listed { // a removed member responds for another second, with its wrong hash
-		common = replaceSafeguards(common, sameHashExcept(p.Old))
-	}
-	if !listed {
-		common = append(common, guard.NoMemberOnHost(p.Old))
-	}
+	r := newRelocation(v, targets, p.Stamp, corrupt...)
 	r.obsoleteAlarms = obsoleteAlarms(v, p.Old)
-	common = safeguardsUnderAlarm(v, p.Old, r.obsoleteAlarms, common)
-	r.leftovers = slices.DeleteFunc(r.leftovers, func(h string) bool { return h != p.Old })
-	r.unwantedLearners = slices.DeleteFunc(r.unwantedLearners, func(h string) bool { return h != p.Old }) // a learner on another host stays pending, which refuses the run
-	if len(to) == 1 {
+	isOtherHost := func(h string) bool { return h != p.Old }
+	r.leftovers = slices.DeleteFunc(r.leftovers, isOtherHost)
+	// A learner on another host stays pending, which refuses the run.
+	r.unwantedLearners = slices.DeleteFunc(r.unwantedLearners, isOtherHost)
+	if len(targets) == 1 {
 		r.clientTimeout = plan.Looking
 	}
-	pl := r.plan(v)
-	pl.Subjects = p.Subjects()
-	pl.Needs = append(r.safeguards(v, common), pl.Needs...)
-	if len(r.obsoleteAlarms) > 0 {
-		pl.Needs = withoutPostgresLeader(pl.Needs)
+	return r
+}
+
+// clusterSafeguards returns guard.ClusterSafeguards, adjusted for an old member that is corrupt or gone.
+func (p ReplaceMember) clusterSafeguards(v view.View, r Relocation) []plan.Safeguard {
+	needs := guard.ClusterSafeguards(p.Old, p.New)
+	isRemoved := !hasMember(v, p.Old)
+	if isCorrupt(v, p.Old) || isRemoved { // a removed member responds for another second, with its wrong hash
+		needs = replaceSafeguards(needs, sameHashExcept(p.Old))
 	}
-	if wrong != nil {
-		pl.Warnings = append(pl.Warnings, wrong.Error()+". It is removed first, and none of its data is copied")
-	} else if slices.Contains(r.dead, p.Old) {
-		pl.Warnings = append(pl.Warnings, "the member on "+p.Old+" does not answer: it is removed first, "+
-			"and failure tolerance is reduced until the new member is promoted")
-	} else if why := guard.CheckHashesComparable(v, v.Voters()); why != nil && len(r.Joining) > 0 && len(r.Leaving) > 0 && !guard.TooLargeToHash(v) { // with a large database, the run is refused instead
-		pl.Warnings = append(pl.Warnings, plan.DescribeFound(why)+"; to compare the data first: compact -keep=N")
+	if isRemoved {
+		needs = append(needs, guard.NoMemberOnHost(p.Old))
 	}
-	if _, listed := v.At(p.New); listed && len(r.Leaving) > 0 {
-		pl.GiveUp = "removeMember " + p.New
+	return safeguardsUnderAlarm(v, p.Old, r.obsoleteAlarms, needs)
+}
+
+func (p ReplaceMember) warnings(v view.View, r Relocation) []string {
+	if evidence := view.DivergenceEvidence(v, p.Old); evidence != nil {
+		return []string{evidence.Error() + ". It is removed first, and none of its data is copied"}
 	}
-	return step.UnlessDone(pl, v), nil
+	if slices.Contains(r.dead, p.Old) {
+		return []string{"the member on " + p.Old + " does not answer: it is removed first, " +
+			"and failure tolerance is reduced until the new member is promoted"}
+	}
+	why := guard.CheckHashesComparable(v, v.Voters())
+	if why != nil && r.replacesLiveVoter() && !guard.TooLargeToHash(v) { // a large database is refused instead
+		return []string{plan.DescribeFound(why) + "; to compare the data first: compact -keep=N"}
+	}
+	return nil
 }

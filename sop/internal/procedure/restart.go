@@ -30,27 +30,29 @@ func (p Restart) traits() plan.ProcedureTraits { return plan.ProcedureTraits{Ign
 // Asks implements ScopeWidener.
 func (p Restart) Asks(s *view.Scope) { view.SetToolsOnSubjectsOnly(s, true) }
 
-// Plan implements Procedure.
-func (p Restart) Plan(v view.View) (plan.Plan, error) {
-	if !v.Exists() {
-		return plan.Plan{}, guard.RefuseNoCluster(v, "to diagnose the cluster: status")
-	}
-	plan := plan.Plan{Needs: slices.Concat(guard.RollingSafeguards(), []plan.Safeguard{guard.EveryVoterAnswers(), memberHostsReachable()})}
-	plan.Stages = restartStages(v, p.Since, p.Soak)
-	plan.Warnings = noQuorumWarnings(v)
-	return step.UnlessDone(plan, v), nil
-}
-
 // Awaits implements Awaiter: it waits for a member that an interrupted run has just
 // restarted, instead of treating it as down.
 func (p Restart) Awaits(v view.View) error { return step.RunningMembersAnswer(v) }
+
+// Plan implements Procedure.
+func (p Restart) Plan(v view.View) (plan.Plan, error) {
+	if !v.Exists() {
+		return plan.Plan{}, guard.RefuseNoCluster(v, statusHint)
+	}
+	return step.UnlessDone(plan.Plan{
+		Needs:    append(guard.RollingSafeguards(), allMembersReachable()...),
+		Warnings: noQuorumWarnings(v),
+		Stages:   restartStages(v, p.Since, p.Soak),
+	}, v), nil
+}
 
 // restartStages returns one stage for each member.
 func restartStages(v view.View, since time.Time, soak time.Duration) []plan.Stage {
 	var stages []plan.Stage
 	for _, m := range rollingOrder(v) {
 		h := v.HostOf(m)
-		stages = append(stages, plan.Stage{Title: "restart " + v.MemberName(h), Steps: restartMember(v, h, since, soak)})
+		restarted := plan.All(guard.UnitStartedAfter(h, since), guard.ConfigLoaded(h))
+		stages = append(stages, restartStage(v, h, restarted, soak))
 	}
 	return stages
 }
@@ -71,48 +73,29 @@ func rollingOrder(v view.View) []view.Member {
 	return order
 }
 
-// restartMember returns the steps that restart one member. The leadership is checked when the
-// step runs, not when the plan is made, because it may have moved in between.
-func restartMember(v view.View, h string, since time.Time, soak time.Duration) []plan.Step {
-	return restartUntil(v, h, plan.All(guard.UnitStartedAfter(h, since), guard.ConfigLoaded(h)), soak)
+// restartStage restarts one member, unless done already holds.
+func restartStage(v view.View, h string, done plan.Condition, soak time.Duration) plan.Stage {
+	watchUnit := soakAfterStart(h, soak)
+	watchUnit.Sees = &view.Glimpse{Unit: true}
+	steps := slices.Concat(prepareRestart(v, h, done), step.RestartFollower(v, h, done))
+	return stage("restart "+v.MemberName(h), append(steps, watchUnit)...)
 }
 
-// restartUntil is like restartMember, but skips the restart if done already holds.
-func restartUntil(v view.View, h string, done plan.Condition, soak time.Duration) []plan.Step {
+// prepareRestart makes systemd reread the unit, and transfers the leadership away from the member.
+func prepareRestart(v view.View, h string, done plan.Condition) []plan.Step {
 	steps := []plan.Step{step.ReloadUnitBeforeRestart(h, done)}
 	if len(v.Voters()) > 1 {
-		steps = append(steps, transferLeadership(h, done, guard.MembershipSafeguards("", hasTransferee(h))...))
+		steps = append(steps, transferIfLeader(h, done, guard.MembershipSafeguards("", hasTransferee(h))...))
 	}
-	return append(append(steps, step.RestartFollower(v, h, done)...),
-		plan.Step{ID: plan.StepSoak, Title: "soak", Host: h, Until: guard.UnitRanFor(h, soak), Sees: &view.Glimpse{Unit: true}, Patience: plan.Settling, Longer: soak},
-	)
-}
-
-// transferLeadership returns the step that transfers the leadership away from a member before it becomes
-// busy, if it is the leader by then.
-func transferLeadership(h string, done plan.Condition, needs ...plan.Safeguard) plan.Step {
-	return plan.Step{ID: plan.StepTransferLeader, Title: "transfer the leadership", Host: h, Act: plan.MoveLeader{From: h}, Until: plan.AnyOf(done, guard.LeaderElsewhere(h)), Sees: &view.Glimpse{Unit: true}, Patience: plan.Electing, Etcd: true, Needs: needs}
+	return steps
 }
 
 // noQuorumWarnings returns a warning if the cluster has no quorum while one member restarts.
 func noQuorumWarnings(v view.View) []string {
-	if n := v.Votes(); n.Voters < 3 {
-		return []string{fmt.Sprintf("with %s, the cluster accepts no writes while a member restarts", view.Pluralize(n.Voters, "voter"))}
+	voters := v.Votes().Voters
+	if voters >= 3 {
+		return nil
 	}
-	return nil
-}
-
-// memberHostsReachable checks that every member's host is reachable.
-func memberHostsReachable() plan.Safeguard {
-	return plan.Safeguard{Name: "reachable", Show: "ssh HOST true",
-		Holds: func(v view.View) error {
-			for _, m := range v.Members {
-				name := v.HostOf(m)
-				if h, ok := v.Host(name); !ok || !h.Reachable() {
-					found, remedy := step.WhyUnreachable(v, name)
-					return &plan.Refusal{Host: name, Found: found, Needed: "SSH access to every member's host", Hint: remedy}
-				}
-			}
-			return nil
-		}}
+	return []string{fmt.Sprintf("with %s, the cluster accepts no writes while a member restarts",
+		view.Pluralize(voters, "voter"))}
 }

@@ -228,7 +228,7 @@ func (p RotateAuthority) restartStages(v view.View) []plan.Stage {
 	for _, m := range rollingOrder(v) {
 		h := v.HostOf(m)
 		written := p.bundleWritten(plan.PEMFile{Host: h, Path: view.LayoutOn(v, h).CA})
-		stages = append(stages, plan.Stage{Title: "restart " + v.MemberName(h), Steps: restartUntil(v, h, plan.All(written, step.TrustLoaded(h)), p.Soak)})
+		stages = append(stages, restartStage(v, h, plan.All(written, step.TrustLoaded(h)), p.Soak))
 	}
 	return stages
 }

@@ -32,34 +32,8 @@ func (p StartMember) Plan(v view.View) (plan.Plan, error) {
 	if err != nil {
 		return plan.Plan{}, err
 	}
-	var start []plan.Step
-	for _, h := range p.Hosts {
-		start = append(start, enableUnitSteps(v, h)...)
-		start = append(start, step.StartUnit(v, h))
-	}
-	pl.Stages = append(pl.Stages, plan.Stage{Title: "start etcd", Steps: start}, awaitMembers(v, p.Hosts))
+	addStages(&pl, startMembers(v, p.Hosts), awaitMembers(v, p.Hosts))
 	return step.UnlessDone(pl, v), nil
-}
-
-// checkHosts refuses a list of hosts that is empty, repeats a host, or names one that the
-// inventory does not have.
-func checkHosts(v view.View, names []string) error {
-	hint := "name hosts of the inventory, separated by commas: " + view.JoinHosts(view.MemberStates(v))
-	for i, h := range names {
-		if _, ok := v.Wanted.Host(h); !ok {
-			if slices.Contains(health.StrayHosts(v), h) {
-				hint = "the cluster knows that host, so add " + h + " to the inventory"
-			}
-			return plan.Refuse("known-host", "", hint, "%q is not in group %s of the inventory", h, v.Wanted.Name)
-		}
-		if slices.Contains(names[:i], h) {
-			return plan.Refuse("valid-hosts", h, hint, "%s is given twice", h)
-		}
-	}
-	if len(names) == 0 {
-		return plan.Refuse("valid-hosts", "", hint, "no host is given")
-	}
-	return nil
 }
 
 // beginRecoveryPlan is the beginning of a plan that brings members back.
@@ -67,55 +41,87 @@ func beginRecoveryPlan(v view.View, names []string) (plan.Plan, error) {
 	if err := checkHosts(v, names); err != nil {
 		return plan.Plan{}, err
 	}
-	needs := []plan.Safeguard{guard.InventoryValid(), guard.NotManagedByKubeadm(), guard.HostsReachable(names...), guard.ClusterIDAsRecorded()}
+	needs := []plan.Safeguard{
+		guard.InventoryValid(),
+		guard.NotManagedByKubeadm(),
+		guard.HostsReachable(names...),
+		guard.ClusterIDAsRecorded(),
+	}
 	for _, h := range names {
 		needs = append(needs, guard.HasMemberData(h))
 	}
-	p := plan.Plan{Needs: needs, Reached: needs, NoCluster: !v.Linear, Parting: names}
-	if v.Linear {
-		for _, m := range v.LivingVoters() { // a partitioned voter cannot write, and the others are needed all the more
-			if v.LookOf(m.ID).Leader == 0 {
-				p.Parting = append(slices.Clip(p.Parting), v.HostOf(m))
-			}
-		}
-		return p, nil
+	pl := plan.Plan{Needs: needs, Reached: needs, NoCluster: !v.Linear, Parting: names}
+	if v.Linear { // a partitioned voter cannot write, and the others are needed all the more
+		pl.Parting = slices.Concat(names, votersWithoutLeader(v))
+	} else {
+		pl.Stages = stopMembersWithoutLog(v, names)
 	}
-	// In the election that follows, a member without its log votes for anyone, even for a
-	// member that lacks acknowledged writes.
-	var stop []plan.Step
-	for _, s := range view.MemberStatesWhere(v, func(s view.MemberState) bool { return s.Data == view.DataMissing || s.Crash.Kind == view.CrashLostLog }) {
-		if s.Unit.Runs() && s.IsExpected(v) && !slices.Contains(names, s.Host) {
-			stop = append(stop, step.StopUnit(v, s.Host))
+	return pl, nil
+}
+
+func votersWithoutLeader(v view.View) (hosts []string) {
+	for _, m := range v.LivingVoters() {
+		if v.LookOf(m.ID).Leader == 0 {
+			hosts = append(hosts, v.HostOf(m))
 		}
 	}
-	if len(stop) > 0 {
-		p.Stages = []plan.Stage{{Title: "stop the members that have lost their data", Steps: stop}}
+	return hosts
+}
+
+// stopMembersWithoutLog stops the members that have lost their log. In the election that follows, they
+// would vote for anyone, even for a member that lacks acknowledged writes.
+func stopMembersWithoutLog(v view.View, except []string) []plan.Stage {
+	var steps []plan.Step
+	for _, s := range view.MemberStates(v) {
+		hasLostLog := s.Data == view.DataMissing || s.Crash.Kind == view.CrashLostLog
+		isRunning := s.Unit.Runs() && s.IsExpected(v)
+		if hasLostLog && isRunning && !slices.Contains(except, s.Host) {
+			steps = append(steps, step.StopUnit(v, s.Host))
+		}
 	}
-	return p, nil
+	return stageIfAny("stop the members that have lost their data", steps...)
+}
+
+func startMembers(v view.View, names []string) plan.Stage {
+	var steps []plan.Step
+	for _, h := range names {
+		steps = append(steps, enableUnitSteps(v, h)...)
+		steps = append(steps, step.StartUnit(v, h))
+	}
+	return stage("start etcd", steps...)
 }
 
 // enableUnitSteps lets systemd start the unit, now and at boot.
 func enableUnitSteps(v view.View, h string) []plan.Step {
-	boots := step.EnableUnit(v, h)
-	boots.Until = guard.UnitFileState(h, "enabled", "static", "enabled-runtime", "alias", "indirect", "generated")
+	enable := step.EnableUnit(v, h)
+	enable.Until = guard.UnitFileState(h, "enabled", "static", "enabled-runtime", "alias", "indirect", "generated")
 	return []plan.Step{
 		step.UnmaskUnit(v, h),
 		step.DaemonReload(h),
-		boots,
+		enable,
 		resetFailed(v, h),
 	}
 }
 
 // resetFailed also clears systemd's start limit, which refuses a start after a crash loop.
 func resetFailed(v view.View, h string) plan.Step {
-	notFailed := func(v view.View) error {
+	return plan.Step{
+		ID:    plan.StepResetFailed,
+		Title: "reset the failed unit",
+		Host:  h,
+		Act:   plan.On{Host: h, Act: host.Systemctl{Verb: host.ResetFailed, Unit: view.UnitName(v, h)}},
+		Until: unitNotFailed(h),
+	}
+}
+
+func unitNotFailed(h string) plan.Condition {
+	return func(v view.View) error {
 		facts, err := view.HostFacts(v, h)
 		if err == nil && facts.Units[view.UnitName(v, h)].Active == "failed" {
 			return fmt.Errorf("%s on %s has failed", view.UnitName(v, h), h)
 		}
 		return err
 	}
-	return plan.Step{ID: plan.StepResetFailed, Title: "reset the failed unit", Host: h, Act: plan.On{Host: h, Act: host.Systemctl{Verb: host.ResetFailed, Unit: view.UnitName(v, h)}}, Until: notFailed}
 }
 
 // reloadForStart loads a member's new unit files. It resets the unit if an earlier member
@@ -132,27 +138,41 @@ func reloadForStart(v view.View, h string) []plan.Step {
 // has a quorum, so there is no wait if these members and those that they can reach are too few
 // for one.
 func awaitMembers(v view.View, names []string) plan.Stage {
-	stage := plan.Stage{Title: "wait for the members"}
-	up := view.MemberStatesWhere(v, func(s view.MemberState) bool {
-		return !s.Member.Learner && !health.IsDisconnected(v, s.Host) && (s.Alive || slices.Contains(names, s.Host) || s.WaitsForQuorum())
-	})
-	if !v.Linear && len(up) < view.Quorum(view.ClusterSize(v)) || view.FirstAuthRejection(v) != nil {
-		return stage
+	const title = "wait for the members"
+	if !willHaveQuorum(v, names) || view.FirstAuthRejection(v) != nil {
+		return stage(title)
 	}
+	var steps []plan.Step
 	for _, h := range names {
-		follows := func(v view.View) error {
-			if !v.Linear || view.MemberStateOn(v, h).Report.Leader == 0 {
-				return fmt.Errorf("the member on %s has no leader yet", h)
-			}
-			return nil
-		}
-		step := plan.Step{ID: plan.StepWaitMember, Title: "wait until the member answers", Host: h, Until: plan.All(guard.MemberStaysUp(h), follows), Patience: plan.Starting, Etcd: true, Sees: &view.Glimpse{Unit: true}}
+		serves := plan.All(guard.MemberStaysUp(h), followsLeader(h))
+		wait := waitUntilAnswers(h, serves)
 		if !v.Linear && len(names) > 1 {
-			step.Until, step.Sees, step.Also = unlessOneExits(step.Until, names), nil, names
+			wait.Until = unlessOneExits(serves, names)
+			wait.Also = names
+		} else {
+			wait.Sees = &view.Glimpse{Unit: true}
 		}
-		stage.Steps = append(stage.Steps, step)
+		steps = append(steps, wait)
 	}
-	return stage
+	return stage(title, steps...)
+}
+
+// willHaveQuorum reports whether the cluster has a quorum once the members on some hosts run.
+func willHaveQuorum(v view.View, started []string) bool {
+	voters := view.MemberStatesWhere(v, func(s view.MemberState) bool {
+		willRun := s.Alive || slices.Contains(started, s.Host) || s.WaitsForQuorum()
+		return willRun && !s.Member.Learner && !health.IsDisconnected(v, s.Host)
+	})
+	return v.Linear || len(voters) >= view.Quorum(view.ClusterSize(v))
+}
+
+func followsLeader(h string) plan.Condition {
+	return func(v view.View) error {
+		if !v.Linear || view.MemberStateOn(v, h).Report.Leader == 0 {
+			return fmt.Errorf("the member on %s has no leader yet", h)
+		}
+		return nil
+	}
 }
 
 // unlessOneExits is c, but reports any of the named members that exits. The others may wait for

@@ -27,52 +27,110 @@ func (p StopMember) Plan(v view.View) (plan.Plan, error) {
 	if err := checkHosts(v, p.Hosts); err != nil {
 		return plan.Plan{}, err
 	}
-	// A stray cluster is stopped whole. Safeguard remembered-cluster has to be waived for that.
-	stray := view.JoinHosts(health.StrayMembers(v)) == strings.Join(p.Hosts, ",")
-	var quorum []plan.Safeguard
-	if !stray {
-		quorum = append(quorum, keepsQuorum(p.Hosts))
-	}
-	needs := append([]plan.Safeguard{guard.InventoryValid(), guard.NotManagedByKubeadm(), guard.HostsReachable(p.Hosts...), guard.CredentialsValid(), guard.ClusterIDAsRecorded()}, quorum...)
-	pl := plan.Plan{Needs: needs, Reached: []plan.Safeguard{guard.HostsReachable(p.Hosts...)}, NoCluster: !v.Linear || stray, Parting: p.Hosts}
-	var staying []string
-	for _, m := range v.LivingVoters() {
-		if h := v.HostOf(m); !slices.Contains(p.Hosts, h) {
-			staying = append(staying, h)
-		}
-	}
 	var steps []plan.Step
 	for _, h := range p.Hosts {
-		if s := view.MemberStateOn(v, h); s.Data == view.DataForeign {
-			pl.Needs = append(pl.Needs, guard.DataBelongsToCluster(h))
-		} else if v.Linear && s.Alive && !s.Member.Learner && !stray {
-			steps = append(steps, plan.Step{ID: plan.StepTransferLeader, Title: "transfer the leadership", Host: h, Act: plan.MoveLeader{From: h, To: staying},
-				Until: plan.AnyOf(guard.UnitStopped(h), othersAgreeOnLeader(s.Member.ID, h)), Patience: plan.Electing, Etcd: true, Needs: []plan.Safeguard{hasTransferee(h, staying...)}})
-		}
-		stop := step.WithSafeguards(step.StopUnit(v, h), quorum...)
-		stop.Patience = plan.Starting // systemd kills a process that hangs only after its own timeout
-		steps = append(steps, stop)
+		steps = append(steps, p.transferLeadership(v, h)...)
+		steps = append(steps, p.stop(v, h))
 	}
-	pl.Stages = []plan.Stage{{Title: "stop etcd", Steps: steps}}
-	return step.UnlessDone(pl, v), nil
+	return step.UnlessDone(plan.Plan{
+		Needs:     p.safeguards(v),
+		Reached:   []plan.Safeguard{guard.HostsReachable(p.Hosts...)},
+		NoCluster: !v.Linear || p.stopsStrayCluster(v),
+		Parting:   p.Hosts,
+		Stages:    []plan.Stage{stage("stop etcd", steps...)},
+	}, v), nil
 }
 
-// keepsQuorum: a cluster that serves, or may serve out of our sight, has a quorum without
-// the members on some hosts.
+// stopsStrayCluster reports whether the hosts are those of a stray cluster, which is stopped whole.
+// Safeguard remembered-cluster has to be waived for that.
+func (p StopMember) stopsStrayCluster(v view.View) bool {
+	return view.JoinHosts(health.StrayMembers(v)) == strings.Join(p.Hosts, ",")
+}
+
+// transferLeadership moves the leadership to a voter that keeps running, if the member on h could have it.
+func (p StopMember) transferLeadership(v view.View, h string) []plan.Step {
+	s := view.MemberStateOn(v, h)
+	isOwnLiveVoter := s.Data != view.DataForeign && s.Alive && !s.Member.Learner
+	if !isOwnLiveVoter || !v.Linear || p.stopsStrayCluster(v) {
+		return nil
+	}
+	var staying []string
+	for _, m := range v.LivingVoters() {
+		if other := v.HostOf(m); !slices.Contains(p.Hosts, other) {
+			staying = append(staying, other)
+		}
+	}
+	moved := plan.AnyOf(guard.UnitStopped(h), othersAgreeOnLeader(s.Member.ID, h))
+	transfer := transferLeadership(h, staying, moved, hasTransferee(h, staying...))
+	transfer.Host = h
+	return []plan.Step{transfer}
+}
+
+func (p StopMember) stop(v view.View, h string) plan.Step {
+	s := step.WithSafeguards(step.StopUnit(v, h), p.quorumSafeguards(v)...)
+	s.Patience = plan.Starting // systemd kills a process that hangs only after its own timeout
+	return s
+}
+
+// safeguards returns the safeguards that must hold before the first change.
+func (p StopMember) safeguards(v view.View) []plan.Safeguard {
+	needs := []plan.Safeguard{
+		guard.InventoryValid(),
+		guard.NotManagedByKubeadm(),
+		guard.HostsReachable(p.Hosts...),
+		guard.CredentialsValid(),
+		guard.ClusterIDAsRecorded(),
+	}
+	needs = append(needs, p.quorumSafeguards(v)...)
+	for _, h := range p.Hosts {
+		if view.MemberStateOn(v, h).Data == view.DataForeign {
+			needs = append(needs, guard.DataBelongsToCluster(h))
+		}
+	}
+	return needs
+}
+
+func (p StopMember) quorumSafeguards(v view.View) []plan.Safeguard {
+	if p.stopsStrayCluster(v) {
+		return nil
+	}
+	return []plan.Safeguard{keepsQuorum(p.Hosts)}
+}
+
+// keepsQuorum requires that a cluster that serves, or may serve although the admin host cannot see it,
+// has a quorum without the members on some hosts.
 func keepsQuorum(names []string) plan.Safeguard {
-	return plan.Safeguard{Name: "votes", Show: "etcdctl endpoint status --cluster",
+	isStopped := func(s view.MemberState) bool { return slices.Contains(names, s.Host) }
+	return plan.Safeguard{
+		Name: "votes",
+		Show: "etcdctl endpoint status --cluster",
 		Holds: func(v view.View) error {
-			now := view.MemberStatesWhere(v, func(s view.MemberState) bool {
-				if v.Linear {
-					return s.Alive && !s.Member.Learner && view.CountsForQuorum(v, s.Member)
-				}
-				return (s.Listed || !v.Exists()) && !s.Member.Learner && !s.HasLostData() && (s.Alive || s.Unit.Active == "active")
-			})
-			left := slices.DeleteFunc(slices.Clone(now), func(s view.MemberState) bool { return slices.Contains(names, s.Host) })
-			if need := view.Quorum(view.ClusterSize(v)); (v.Linear || len(now) >= need) && len(left) < need && len(left) < len(now) {
-				return &plan.Refusal{Found: fmt.Sprintf("%d of %d voters would be left", len(left), view.ClusterSize(v)), Needed: fmt.Sprintf("%d running voters", need),
-					Hint: "stop fewer members, or start the stopped ones first"}
+			voters := view.MemberStatesWhere(v, func(s view.MemberState) bool { return mayVote(v, s) })
+			before := len(voters)
+			after := len(slices.DeleteFunc(voters, isStopped))
+			quorum := view.Quorum(view.ClusterSize(v))
+			mayServe := v.Linear || before >= quorum
+			if !mayServe || after >= quorum || after == before {
+				return nil
 			}
-			return nil
-		}}
+			return &plan.Refusal{
+				Found:  fmt.Sprintf("%d of %d voters would be left", after, view.ClusterSize(v)),
+				Needed: fmt.Sprintf("%d running voters", quorum),
+				Hint:   "stop fewer members, or start the stopped ones first",
+			}
+		},
+	}
+}
+
+// mayVote reports whether a member counts for the quorum or, if the cluster does not serve, may count.
+func mayVote(v view.View, s view.MemberState) bool {
+	if s.Member.Learner {
+		return false
+	}
+	if v.Linear {
+		return s.Alive && view.CountsForQuorum(v, s.Member)
+	}
+	mayBeMember := s.Listed || !v.Exists()
+	runs := s.Alive || s.Unit.Active == "active"
+	return mayBeMember && runs && !s.HasLostData()
 }

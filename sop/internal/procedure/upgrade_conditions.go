@@ -1,15 +1,13 @@
 package procedure
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
-
-// --- conditions of an upgrade ---
 
 // installedVersionIs holds when the installed etcd on a host has the given version.
 func installedVersionIs(name, version string) plan.Condition {
@@ -19,7 +17,7 @@ func installedVersionIs(name, version string) plan.Condition {
 			return err
 		}
 		if b := facts.Etcd; b.Version != version {
-			return fmt.Errorf("the version of %s on %s is %s%s", view.LayoutOn(v, name).Binary, name, plan.OrNone(b.Version), guard.ColonSuffix(b.Problem))
+			return wrongVersion(name, view.LayoutOn(v, name).Binary, b.Version, b.Problem)
 		}
 		return nil
 	}
@@ -32,12 +30,21 @@ func stagedVersionIs(name, version string) plan.Condition {
 		if err != nil {
 			return err
 		}
-		at := observe.VersionedPath(view.LayoutOn(v, name).Binary, version)
-		if b := facts.Programs[at]; b.Version != version {
-			return fmt.Errorf("the version of %s on %s is %s%s", at, name, plan.OrNone(b.Version), guard.ColonSuffix(b.Problem))
+		file := stagedPath(v, name, version)
+		if b := facts.Programs[file]; b.Version != version {
+			return wrongVersion(name, file, b.Version, b.Problem)
 		}
 		return nil
 	}
+}
+
+func wrongVersion(h, file, found, problem string) error {
+	return fmt.Errorf("the version of %s on %s is %s%s", file, h, plan.OrNone(found), guard.ColonSuffix(problem))
+}
+
+// hasVersion holds when a host has a version of etcd, installed or next to the installed one.
+func hasVersion(name, version string) plan.Condition {
+	return plan.AnyOf(installedVersionIs(name, version), stagedVersionIs(name, version))
 }
 
 // runsRelease holds when the member on a host responds and runs the given version. A member
@@ -70,19 +77,16 @@ func allRunRelease(version string) plan.Condition {
 // clusterVersionIs holds when every living voter reports the given minor version as the cluster
 // version. From 3.6 on the storage version follows the cluster version, and is used if the
 // cluster version was not queried.
-func clusterVersionIs(line string) plan.Condition {
+func clusterVersionIs(minor string) plan.Condition {
 	return func(v view.View) error {
 		for _, m := range v.LivingVoters() {
 			l := v.LookOf(m.ID)
-			is := l.Cluster
-			if is == "" {
-				is = l.Storage
-			}
-			switch {
-			case is == "":
+			switch reported := cmp.Or(l.Cluster, l.Storage); {
+			case reported == "":
 				return fmt.Errorf("the member on %s reports no cluster version", v.HostOf(m))
-			case view.MinorVersion(is) != line:
-				return fmt.Errorf("the cluster version is %s, according to the member on %s", view.MinorVersion(is), v.HostOf(m))
+			case view.MinorVersion(reported) != minor:
+				return fmt.Errorf("the cluster version is %s, according to the member on %s",
+					view.MinorVersion(reported), v.HostOf(m))
 			}
 		}
 		return nil
@@ -95,7 +99,8 @@ func isDowngrading(v view.View) bool { return notDowngrading(v) != nil }
 func notDowngrading(v view.View) error {
 	for _, l := range v.Looks {
 		if l.Answers() && l.Downgrading {
-			return fmt.Errorf("a downgrade to %s is in progress, according to the member on %s", view.MinorVersion(l.DowngradeTo), l.Host)
+			return fmt.Errorf("a downgrade to %s is in progress, according to the member on %s",
+				view.MinorVersion(l.DowngradeTo), l.Host)
 		}
 	}
 	return nil

@@ -1,0 +1,70 @@
+package procedure
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// Hints that several refusals give.
+const (
+	statusHint         = "to diagnose the cluster: status"
+	statusOrCreateHint = statusHint + "; to create a new cluster: createCluster"
+	listMembersHint    = "to list the members: status"
+)
+
+// refuseNoClusterToJoin refuses to add members when no member answers.
+func refuseNoClusterToJoin(v view.View) error {
+	return guard.RefuseNoCluster(v, cmp.Or(restartHint(v), movedClusterHint(v), statusOrCreateHint))
+}
+
+func refuseInvalidHost(h string, why error) error {
+	return plan.Refuse("valid-host", h, "write the host exactly as in the inventory", "%v", why)
+}
+
+func refuseUnknownHost(h, hint string) error {
+	return plan.Refuse("known-host", h, hint, "%s is not in the inventory and is not a member", h)
+}
+
+func refuseExistingVoter(h string, m view.Member, hint string) error {
+	return plan.Refuse("no-member-yet", h, hint, "the host is already a voter, member %s", view.ID(m.ID))
+}
+
+// checkHosts refuses a list of hosts that is empty, repeats a host, or names one that the
+// inventory does not have.
+func checkHosts(v view.View, names []string) error {
+	hint := "name hosts of the inventory, separated by commas: " + view.JoinHosts(view.MemberStates(v))
+	for i, h := range names {
+		if !inInventory(v, h) {
+			if slices.Contains(health.StrayHosts(v), h) {
+				hint = "the cluster knows that host, so add " + h + " to the inventory"
+			}
+			return plan.Refuse("known-host", "", hint,
+				"%q is not in group %s of the inventory", h, v.Wanted.Name)
+		}
+		if slices.Contains(names[:i], h) {
+			return plan.Refuse("valid-hosts", h, hint, "%s is given twice", h)
+		}
+	}
+	if len(names) == 0 {
+		return plan.Refuse("valid-hosts", "", hint, "no host is given")
+	}
+	return nil
+}
+
+// firstRefusal returns the refusal of the first safeguard that does not hold. It ignores waivers.
+func firstRefusal(v view.View, needs ...plan.Safeguard) error {
+	for _, s := range needs {
+		if err := s.Holds(v); err != nil {
+			return plan.AsRefusal(s, err)
+		}
+	}
+	return nil
+}
+
+// permanent marks a refusal that waiting will not fix.
+func permanent(r plan.Refusal) error { return new(plan.WithPermanent(r, true)) }

@@ -1,0 +1,83 @@
+package procedure
+
+import (
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// restartUnit returns the action that restarts etcd on a host, without waiting for it.
+func restartUnit(v view.View, h string) plan.Act {
+	return plan.On{Host: h, Act: host.Systemctl{Verb: host.Restart, Unit: view.UnitName(v, h), NoBlock: true}}
+}
+
+func restartEtcd(v view.View, h string, done plan.Condition, needs ...plan.Safeguard) plan.Step {
+	return plan.Step{
+		ID:       plan.StepRestart,
+		Title:    "restart etcd",
+		Host:     h,
+		Needs:    needs,
+		Act:      restartUnit(v, h),
+		Until:    done,
+		Patience: plan.Starting,
+		Etcd:     true,
+	}
+}
+
+// waitUntilAnswers waits for the member on a host, until answers holds.
+func waitUntilAnswers(h string, answers plan.Condition) plan.Step {
+	return plan.Step{
+		ID:       plan.StepWaitMember,
+		Title:    "wait until the member answers",
+		Host:     h,
+		Until:    answers,
+		Patience: plan.Starting,
+		Etcd:     true,
+	}
+}
+
+// waitUntilCaughtUp waits until the member on a host answers, has a leader and has caught up with it.
+func waitUntilCaughtUp(h string) plan.Step {
+	return waitUntilAnswers(h, plan.All(guard.MemberAnswers(h), guard.HasLeader, guard.CaughtUp(h)))
+}
+
+// soakAfterStart waits until etcd on a host has run for the soak time.
+func soakAfterStart(h string, soak time.Duration) plan.Step {
+	return plan.Step{
+		ID:       plan.StepSoak,
+		Title:    "soak",
+		Host:     h,
+		Until:    guard.UnitRanFor(h, soak),
+		Patience: plan.Settling,
+		Longer:   soak,
+	}
+}
+
+// soakBeforeChange waits until the run's last change is as old as the soak time. It is skipped if
+// done holds, which is the goal of the next change.
+func soakBeforeChange(h string, soak time.Duration, done plan.Condition) plan.Step {
+	return plan.Step{
+		ID:       plan.StepSoak,
+		Title:    "soak",
+		Host:     h,
+		Until:    done,
+		Rest:     soak,
+		Patience: plan.Settling,
+		Longer:   soak,
+	}
+}
+
+// deleteDir deletes a directory on a host.
+func deleteDir(id plan.StepID, h, dir, title string, needs ...plan.Safeguard) plan.Step {
+	return plan.Step{
+		ID:    id,
+		Title: title,
+		Host:  h,
+		Needs: needs,
+		Act:   plan.On{Host: h, Act: host.Delete{Path: dir}},
+		Until: guard.DirGone(h, dir),
+	}
+}
