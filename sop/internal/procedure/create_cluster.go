@@ -13,7 +13,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
-	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
 // CreateCluster creates the cluster that the inventory describes.
@@ -75,100 +74,158 @@ func (p CreateCluster) Lossy() {}
 // Plan implements Procedure.
 func (p CreateCluster) Plan(v view.View) (plan.Plan, error) {
 	if len(v.Wanted.Hosts) == 0 {
-		return plan.Plan{}, plan.Refuse("inventory-sound", "", "add hosts to that group in the inventory", "group %s has no hosts", v.Wanted.Name)
+		return plan.Plan{}, refuseEmptyGroup(v)
+	}
+	work, token := p.remainingWork(v)
+	switch work {
+	case onlyAuth: // the cluster may have clients by now
+		return EnableAuth{}.Plan(v)
+	case onlyPostgres:
+		return p.remainingPostgres(v), nil
+	}
+	if token != p.Token && mustBeginAgain(v, token) {
+		work, token = rebuildCluster, p.Token
 	}
 	pl := plan.Plan{
 		NoCluster: true,
 		GiveUp:    "destroyCluster",
-		Needs:     []plan.Safeguard{guard.InventoryValid(), guard.NotManagedByKubeadm(), guard.CredentialsValid(), guard.AllHostsReachable(), guard.SingleClusterID(), guard.NoForeignMembers(), guard.NoAbsentPeers(), NotMovedAway(len(p.interrupted) > 0 || !p.Since.IsZero()), guard.ClocksAgree(), caForCreate()},
-	}
-	for _, h := range guard.ReachableHosts(v) {
-		pl.Needs = append(pl.Needs, step.EtcdInstallable(h.Name), portsFree(h.Name), guard.NoProxy(h.Name))
-	}
-	pl.Needs = append(pl.Needs, guard.CertificatesProvided(guard.ReachableHostNames(v)...), guard.CertNamesFree(guard.ReachableHostNames(v)...))
-	pl.Needs = append(pl.Needs, step.NewClusterSafeguards(v)...)
-	pl.Warnings = slices.Concat(caExpiryWarnings(v), inventoryWarnings(v), view.LayoutWarnings(v))
-	token, rebuild, all := p.Token, false, guard.AllHostsReachable()
-	switch at := guard.HostsWithEtcd(v); {
-	case len(at) == 0:
-		if t, begun := health.UnfinishedCreateToken(v); begun && !health.AnyMemberHasJoined(v) && !slices.Contains([]uint64{v.Admin.ClusterID, view.LastSeenCopy(v.Admin).Cluster}, view.ExpectedClusterID(v, t)) {
-			token = t
-		}
-	case p.Clean != nil && *p.Clean && !p.createdByThisCommand(v) && (!health.CreateUnfinished(v) || !v.Exists() && health.MayHaveServed(v) || matchesInventory(v) && health.AnyMemberHasJoined(v)): // a serving cluster may not be recorded on this admin host
-		rebuild = true
-	case matchesInventory(v) && plan.UnwaivedError(all, all.Holds(v), p.Waive) == nil:
-		if !health.CreateUnfinished(v) {
-			if on, _ := view.AuthEnabled(v); p.Auth && !on { // it may have clients by now
-				return EnableAuth{}.Plan(v)
-			}
-			return p.remainingPostgres(v), nil
-		}
-		token, _ = health.UnfinishedCreateToken(v)
-	case health.CreateUnfinished(v):
-		token, _ = health.UnfinishedCreateToken(v)
-	case awaitsResume(v): // a member is down, but the others serve
-		return p.remainingPostgres(v), nil
-	default:
-		rebuild = true
-	}
-	if token != p.Token && mustBeginAgain(v, token) {
-		token, rebuild = p.Token, true
+		Needs:     p.safeguards(v),
+		Warnings:  slices.Concat(caExpiryWarnings(v), inventoryWarnings(v), view.LayoutWarnings(v)),
 	}
 	if token != p.Token { // otherwise Clean would ask to destroy the cluster that was just completed
-		other := p
-		other.Token = token
-		pl.Finishes = other
+		resumed := p
+		resumed.Token = token
+		pl.Finishes = resumed
 	}
+	rebuild := work == rebuildCluster
 	if rebuild {
-		pl.Needs = append(pl.Needs, guard.ClusterIDAsRecorded(), guard.ClusterResponds())
-		err := step.CheckMayReplace(v, p.Clean, p.Safeguard)
-		if err != nil && health.CheckConfigsReadable(v) == nil {
+		var err error
+		if v, err = p.tearDown(&pl, v); err != nil {
 			return plan.Plan{}, err
 		}
-		var r *plan.Refusal
-		if errors.As(err, &r) {
-			// The existing etcd may be from an interrupted createCluster, which would be
-			// resumed. A real run must be able to read the files that show this, or it is
-			// refused.
-			pl.Warnings = append(pl.Warnings, "without root, it is unknown whether the existing etcd may be replaced: "+plan.RefusalReason(err))
-			pl.Needs = append(pl.Needs, plan.Safeguard{Name: r.Safeguard, Show: r.Show, Holds: health.CheckConfigsReadable})
-		}
-		pl.Consent = plan.ConsentFor(v, "set aside", p.String())
-		pl.Consent.Shown = append(pl.Consent.Shown, p.authChangeWarnings(v, rebuild)...)
-		pl.GiveUp = "" // nothing is to be destroyed yet
-		pl.Stages = append(pl.Stages, step.TearDown(v, p.Stamp)...)
-		old := v
-		v = view.WithInstallations(v, member.Cluster{Vacate: true})
-		pl.Warnings = append(pl.Warnings, renameWarnings(old, v)...)
-		for _, h := range guard.ReachableHosts(v) {
-			if h.DataDir != old.Spec(h.Name).DataDir { // it is not set aside
-				pl.Needs = append(pl.Needs, dataDirEmptyUnless(h.Name, h, guard.DirEmpty(h.Name, h.DataDir)))
-			}
-		}
 	}
-	for _, h := range guard.ReachableHosts(v) {
-		pl.Needs = append(pl.Needs, step.UnitHasOwnIdentity(v, plan.Install{Host: h.Name, State: config.StateNew, Token: token})...)
-		for _, d := range view.DataDirs(h) {
-			pl.Needs = append(pl.Needs, guard.DirBelongsToEtcd(h.Name, d))
-		}
-		if hv, _ := v.Host(h.Name); rebuild || len(view.WALHead(hv.Facts, h)) == 0 {
-			pl.Needs = append(pl.Needs, roomForWAL(h.Name))
-		}
-	}
-	pl.Needs = append(pl.Needs, p.authSafeguards(v, rebuild)...)
 	data, canPause := emptyData(v, token), p.canPause(v, rebuild)
-	if data.isYetToBeSeeded(v) {
-		pl.Needs = append(pl.Needs, canPause)
-	}
-	for _, h := range guard.ReachableHostNames(v) {
-		if data.isSeeded {
-			pl.Needs = append(pl.Needs, data.restorable(h))
-		}
-	}
+	pl.Needs = slices.Concat(pl.Needs,
+		founderSafeguards(v, token, rebuild),
+		p.authSafeguards(v, rebuild),
+		seedSafeguards(v, data, canPause),
+	)
 	pl.Warnings = slices.Concat(pl.Warnings, p.authChangeWarnings(v, rebuild), p.authWarnings(v, data.isSeeded))
-	pl.Stages = append(pl.Stages, p.buildStages(v, data, canPause)...)
+	addStages(&pl, p.buildStages(v, data, canPause)...)
 	p.reconnectPostgres(&pl, v, data)
 	return step.UnlessDone(pl, v), nil
+}
+
+// A createWork is what remains for CreateCluster to do.
+type createWork int
+
+const (
+	buildCluster   createWork = iota // on blank hosts, or by resuming an interrupted run
+	rebuildCluster                   // after a teardown of the existing etcd
+	onlyAuth                         // the cluster exists, without authentication
+	onlyPostgres                     // the cluster exists; Patroni may still be paused
+)
+
+// remainingWork decides what to do, and which token the cluster gets: the new one, or that of an
+// interrupted run.
+func (p CreateCluster) remainingWork(v view.View) (work createWork, token string) {
+	earlierToken, wasBegun := health.UnfinishedCreateToken(v)
+	switch {
+	case len(guard.HostsWithEtcd(v)) == 0:
+		if wasBegun && isUnusedToken(v, earlierToken) {
+			return buildCluster, earlierToken
+		}
+		return buildCluster, p.Token
+	case p.mustClean(v):
+		return rebuildCluster, p.Token
+	case health.CreateUnfinished(v):
+		return buildCluster, earlierToken
+	case p.isComplete(v):
+		if on, _ := view.AuthEnabled(v); p.Auth && !on {
+			return onlyAuth, p.Token
+		}
+		return onlyPostgres, p.Token
+	case awaitsResume(v): // a member is down, but the others serve
+		return onlyPostgres, p.Token
+	}
+	return rebuildCluster, p.Token
+}
+
+// isUnusedToken reports whether no cluster is known to have run with a token.
+func isUnusedToken(v view.View, token string) bool {
+	knownIDs := []uint64{v.Admin.ClusterID, view.LastSeenCopy(v.Admin).Cluster}
+	return !health.AnyMemberHasJoined(v) && !slices.Contains(knownIDs, view.ExpectedClusterID(v, token))
+}
+
+// mustClean reports whether Clean asks to replace the existing etcd. A cluster whose creation seems
+// unfinished is replaced too if it may have served: it may just not be recorded on this admin host.
+func (p CreateCluster) mustClean(v view.View) bool {
+	if p.Clean == nil || !*p.Clean || p.createdByThisCommand(v) {
+		return false
+	}
+	mayHaveServed := !v.Exists() && health.MayHaveServed(v)
+	isInUse := matchesInventory(v) && health.AnyMemberHasJoined(v)
+	return !health.CreateUnfinished(v) || mayHaveServed || isInUse
+}
+
+// isComplete reports whether the wanted cluster runs on all hosts, except for unreachable ones that
+// are waived.
+func (p CreateCluster) isComplete(v view.View) bool {
+	reachable := guard.AllHostsReachable()
+	return matchesInventory(v) && plan.UnwaivedError(reachable, reachable.Holds(v), p.Waive) == nil
+}
+
+// matchesInventory reports whether a healthy cluster exists that matches the inventory.
+func matchesInventory(v view.View) bool {
+	return formedAsWanted(v) == nil && guard.HasLeader(v) == nil && len(v.Alarms()) == 0
+}
+
+// createdByThisCommand reports whether the existing cluster was created by this same command, either with
+// this token or in an interrupted run.
+func (p CreateCluster) createdByThisCommand(v view.View) bool {
+	id := v.ClusterID()
+	if id == view.ExpectedClusterID(v, p.Token) {
+		return true
+	}
+	token, found := health.UnfinishedCreateToken(v)
+	if !found || id != view.ExpectedClusterID(v, token) {
+		return false
+	}
+	made, _ := config.TokenTime(token)
+	isRecent := !p.Since.IsZero() && !made.Before(p.Since.Truncate(time.Second))
+	createdIt := func(c interruptedCreate) bool { return c.created(token, id) }
+	return isRecent || slices.ContainsFunc(p.interrupted, createdIt)
+}
+
+// tearDown adds the teardown of the existing etcd to a plan. It returns the View that the rest is planned
+// from, in which the hosts are vacated.
+func (p CreateCluster) tearDown(pl *plan.Plan, v view.View) (view.View, error) {
+	pl.Needs = append(pl.Needs, guard.ClusterIDAsRecorded(), guard.ClusterResponds())
+	err := step.CheckMayReplace(v, p.Clean, p.Safeguard)
+	if err != nil && health.CheckConfigsReadable(v) == nil {
+		return v, err
+	}
+	if r, refused := errors.AsType[*plan.Refusal](err); refused {
+		// The existing etcd may be from an interrupted createCluster, which would be resumed.
+		// A real run must be able to read the files that show this, or it is refused.
+		pl.Warnings = append(pl.Warnings,
+			"without root, it is unknown whether the existing etcd may be replaced: "+plan.RefusalReason(err))
+		readable := plan.Safeguard{Name: r.Safeguard, Show: r.Show, Holds: health.CheckConfigsReadable}
+		pl.Needs = append(pl.Needs, readable)
+	}
+	pl.Consent = plan.ConsentFor(v, "set aside", p.String())
+	pl.Consent.Shown = append(pl.Consent.Shown, p.authChangeWarnings(v, true)...)
+	pl.GiveUp = "" // nothing is to be destroyed yet
+	addStages(pl, step.TearDown(v, p.Stamp)...)
+
+	vacated := view.WithInstallations(v, member.Cluster{Vacate: true})
+	pl.Warnings = append(pl.Warnings, renameWarnings(v, vacated)...)
+	for _, h := range guard.ReachableHosts(vacated) {
+		if h.DataDir != v.Spec(h.Name).DataDir { // it is not set aside
+			pl.Needs = append(pl.Needs, dataDirEmptyUnless(h.Name, h, guard.DirEmpty(h.Name, h.DataDir)))
+		}
+	}
+	return vacated, nil
 }
 
 // renameWarnings lists the members that get another name. Monitoring and scripts may use the old one.
@@ -182,144 +239,4 @@ func renameWarnings(old, rebuilt view.View) (warnings []string) {
 		}
 	}
 	return warnings
-}
-
-// createdByThisCommand reports whether the existing cluster was created by this same command, either with
-// this token or in an interrupted run.
-func (p CreateCluster) createdByThisCommand(v view.View) bool {
-	if v.ClusterID() == view.ExpectedClusterID(v, p.Token) {
-		return true
-	}
-	token, ok := health.UnfinishedCreateToken(v)
-	if !ok || v.ClusterID() != view.ExpectedClusterID(v, token) {
-		return false
-	}
-	made, _ := config.TokenTime(token)
-	return slices.ContainsFunc(p.interrupted, func(c interruptedCreate) bool { return c.created(token, v.ClusterID()) }) ||
-		!p.Since.IsZero() && !made.Before(p.Since.Truncate(time.Second))
-}
-
-// buildStages returns the stages that turn blank hosts into a cluster that is ready for use.
-func (p CreateCluster) buildStages(v view.View, data memberData, canPause plan.Safeguard) []plan.Stage {
-	token := data.record.Token
-	id := view.ExpectedClusterID(v, token)
-	// Fix the hosts at planning time. A host that is unreachable in a later observation must
-	// not count as done.
-	hosts := guard.ReachableHosts(v)
-	formed := formedAs(id, hosts)
-	var certs []plan.Step
-	if view.LayoutOn(v, view.AnyHost).TLS {
-		certs = append(certs, plan.Step{ID: plan.StepMakeCA, Title: "create the CA", Act: plan.MakeCA{}, Until: hasCA, Needs: []plan.Safeguard{caForCreate()}})
-	}
-	var install, files, start, finish []plan.Step
-	for _, spec := range hosts {
-		h := spec.Name
-		conf := plan.Install{Host: h, File: view.Conf, State: config.StateNew, Token: token, At: view.CustomPath(v, h, view.Conf)}
-		certs = append(certs, step.IssueCerts(v, h)...)
-		install = append(install, step.InstallEtcd(v, h)...)
-		files = slices.Concat(files, step.PrepareHost(v, h), step.ProvideSettingsFiles(v, h, plan.FoundingSettings(v, h), nil, formed), step.BackUpReplacedConf(v, h, plan.AnyOf(formed, guard.FileInstalled(conf))))
-		files = append(files, plan.Step{ID: plan.StepWriteConfig, Title: "write etcd.conf", Host: h, Act: conf, Until: plan.AnyOf(formed, guard.FileInstalled(conf)), Together: true})
-		files = append(append(files, step.UnblockStart(v, h)...), reloadForStart(v, h)...)
-		hasRightData := dataDirEmptyOrOf(h, id)
-		if data.isSeeded {
-			install = append(install, plan.ForClient("patroni", data.installEtcdutl(v, h, data.existsOn(v, h))...)...)
-			hasRightData = isRestored(h, data.existsOn(v, h))
-		}
-		start = append(start, step.StartUnit(v, h, step.EtcdInstalled(h), hasRightData))
-		existing := plan.Refresh{Host: h, File: view.Conf, At: view.CustomPath(v, h, view.Conf)}
-		finish = append(finish, plan.Step{ID: plan.StepSetStateExisting, Title: "set initial-cluster-state to existing", Host: h, Act: existing, Until: plan.All(formed, guard.EndpointsCurrent(existing)), Together: true})
-		finish = append(finish, step.ReloadEditedUnit(v, h)...)
-	}
-	for i, n := 0, len(start); i < n; i++ {
-		// Start all members in parallel: with Type=notify, each start blocks until there is a
-		// quorum.
-		start[i].Until = plan.AnyOf(formed, start[i].Until)
-		h := start[i].Host
-		// Enable the units only after the start, so that a run abandoned earlier leaves
-		// nothing that starts at boot.
-		start = append(start, step.EnableUnit(v, h), waitForMember(h, formed))
-	}
-	start = append(step.InParallel(start), waitForCluster(formed))
-	for _, spec := range hosts {
-		env := plan.Refresh{Host: spec.Name, File: view.EnvFile}
-		finish = append(finish, plan.Step{ID: plan.StepRefreshClientEnv, Title: "update etcdctl.sh", Host: spec.Name, Act: env, Until: guard.EndpointsCurrent(env), Together: true})
-	}
-	for _, name := range v.Wanted.InfraHosts {
-		if _, member := v.Wanted.Host(name); !member {
-			env := plan.Refresh{Host: name, File: view.EnvFile}
-			finish = append(finish, plan.Step{ID: plan.StepRefreshClientEnv, Title: "update etcdctl.sh", Host: name, Act: env, Until: step.UnlessUnreachable(v, name, guard.EndpointsCurrent(env))})
-		}
-	}
-	finish = append(step.InParallel(finish), monitoringTargetSteps(v)...)
-	var seeding []plan.Stage
-	if data.isSeeded {
-		seeding = data.stages(v, canPause)
-		for _, stage := range seeding {
-			plan.ForClient("patroni", stage.Steps...)
-		}
-		finish = append(finish, plan.ForClient("patroni", data.deleteWorkFiles(v)...)...)
-	}
-	stages := slices.Concat([]plan.Stage{
-		{Title: "install etcd", Steps: step.InParallel(install)},
-		{Title: "issue certificates", Steps: certs},
-		{Title: "prepare the hosts", Steps: step.InParallel(files)},
-	}, seeding, []plan.Stage{
-		{Title: "start all members at once", Steps: start},
-		{Title: "update the configuration files", Steps: finish},
-	}, p.authStages(v, formed, data.isSeeded))
-	// Last on the members: until the ID is recorded, a rerun resumes this creation.
-	last := &stages[len(stages)-1]
-	last.Steps = append(last.Steps, plan.Step{ID: plan.StepRecordClusterID, Title: "record the cluster ID", Act: plan.Remember{}, Until: step.ClusterIDRecorded(id)})
-	return stages
-}
-
-func waitForMember(h string, formed plan.Condition) plan.Step {
-	return plan.Step{ID: plan.StepWaitMember, Title: "wait until the member answers", Host: h, Until: plan.AnyOf(formed, guard.MemberComesUp(h)),
-		Patience: plan.Starting, Etcd: true, Sees: &view.Glimpse{Unit: true}}
-}
-
-func waitForCluster(formed plan.Condition) plan.Step {
-	return plan.Step{ID: plan.StepWaitCluster, Title: "wait until the cluster has formed", Until: plan.All(formed, guard.HasLeader),
-		Patience: plan.Starting, Etcd: true}
-}
-
-func hasCA(v view.View) error {
-	if v.Admin.CA == "" {
-		return fmt.Errorf("there is no CA in files/pki")
-	}
-	return nil
-}
-
-// formedAsWanted holds when exactly the inventory's hosts are voters and they answer. An
-// unreachable host counts as a member and does not have to answer.
-func formedAsWanted(v view.View) error { return formedOn(v, guard.ReachableHosts(v)) }
-
-// formedAs holds when the cluster answers on the given hosts with the expected ID.
-func formedAs(id uint64, hosts []inventory.Host) plan.Condition {
-	return func(v view.View) error {
-		if v.ClusterID() != id {
-			return fmt.Errorf("cluster %s does not answer yet", view.ID(id))
-		}
-		return formedOn(v, hosts)
-	}
-}
-
-func formedOn(v view.View, hosts []inventory.Host) error {
-	for _, h := range hosts {
-		if err := guard.MemberAnswers(h.Name)(v); err != nil {
-			return err
-		}
-		if err := guard.IsVoter(h.Name)(v); err != nil {
-			return err
-		}
-	}
-	if n := len(v.Members); n != len(v.Wanted.Hosts) {
-		return fmt.Errorf("the cluster has %d members, but the inventory has %d hosts", n, len(v.Wanted.Hosts))
-	}
-	return nil
-}
-
-// matchesInventory reports whether a healthy cluster exists that matches the inventory.
-func matchesInventory(v view.View) bool {
-	return formedAsWanted(v) == nil && guard.HasLeader(v) == nil && len(v.Alarms()) == 0
 }

@@ -9,10 +9,60 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
+
+// safeguards returns the safeguards that do not depend on whether an existing etcd is replaced.
+func (p CreateCluster) safeguards(v view.View) []plan.Safeguard {
+	isResumed := len(p.interrupted) > 0 || !p.Since.IsZero()
+	needs := []plan.Safeguard{
+		guard.InventoryValid(),
+		guard.NotManagedByKubeadm(),
+		guard.CredentialsValid(),
+		guard.AllHostsReachable(),
+		guard.SingleClusterID(),
+		guard.NoForeignMembers(),
+		guard.NoAbsentPeers(),
+		NotMovedAway(isResumed),
+		guard.ClocksAgree(),
+		caForCreate(),
+	}
+	for _, h := range guard.ReachableHostNames(v) {
+		needs = append(needs, step.EtcdInstallable(h), portsFree(h), guard.NoProxy(h))
+	}
+	return slices.Concat(needs, newCertSafeguards(v), step.NewClusterSafeguards(v))
+}
+
+// founderSafeguards returns the safeguards for the unit and the data directories of each new member.
+func founderSafeguards(v view.View, token string, rebuild bool) (needs []plan.Safeguard) {
+	for _, h := range guard.ReachableHosts(v) {
+		conf := plan.Install{Host: h.Name, State: config.StateNew, Token: token}
+		needs = append(needs, step.UnitHasOwnIdentity(v, conf)...)
+		for _, d := range view.DataDirs(h) {
+			needs = append(needs, guard.DirBelongsToEtcd(h.Name, d))
+		}
+		if rebuild || len(view.WALHead(view.HostOrZero(v, h.Name).Facts, h)) == 0 {
+			needs = append(needs, roomForWAL(h.Name))
+		}
+	}
+	return needs
+}
+
+// seedSafeguards returns the safeguards for data that is made before the members start.
+func seedSafeguards(v view.View, data memberData, canPause plan.Safeguard) (needs []plan.Safeguard) {
+	if data.isYetToBeSeeded(v) {
+		needs = append(needs, canPause)
+	}
+	if data.isSeeded {
+		for _, h := range guard.ReachableHostNames(v) {
+			needs = append(needs, data.restorable(h))
+		}
+	}
+	return needs
+}
 
 // NotMovedAway refuses to create a cluster on hosts without etcd while another cluster is
 // recorded. That cluster may run on other hosts: the inventory may be an old copy, or may
@@ -23,25 +73,43 @@ import (
 // unit file. A package's unit stays in both cases, and then only a resumed run is exempt.
 // So it is if the data was lost: nothing is set aside then, and only etcd.conf or its backup remains.
 func NotMovedAway(resumed bool) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "moved-away", Show: "etcdctl member list, on the hosts of other copies of the inventory",
+	return plan.Waivable(plan.Safeguard{
+		Name: "moved-away",
+		Show: "etcdctl member list, on the hosts of other copies of the inventory",
 		Holds: func(v view.View) error {
-			takenDown := !health.AnyMemberHasJoined(v) && slices.ContainsFunc(v.Wanted.Hosts, func(h inventory.Host) bool {
-				facts := view.HostOrZero(v, h.Name).Facts
-				ownUnit := facts.Files[view.LayoutOn(v, h.Name).UnitPath()].Exists && facts.Units[view.UnitName(v, h.Name)].Load != "masked"
-				return len(facts.Dirs[h.DataDir].Aside) > 0 && (ownUnit || resumed)
-			})
-			wasConfigured := slices.ContainsFunc(v.Wanted.Hosts, func(h inventory.Host) bool {
-				files, conf := view.HostOrZero(v, h.Name).Facts.Files, view.LayoutOn(v, h.Name).Conf
-				return files[conf].Exists || files[config.KeptPath(conf)].Exists
-			})
-			if v.Admin.ClusterID == 0 || len(guard.HostsWithEtcd(v)) > 0 || takenDown || resumed && wasConfigured {
+			if v.Admin.ClusterID == 0 || len(guard.HostsWithEtcd(v)) > 0 {
 				return nil
 			}
-			return &plan.Refusal{Found: "none of these hosts has etcd, but cluster " + view.ID(v.Admin.ClusterID) + " is recorded for this inventory and may be running on other hosts",
-				Needed: "no other cluster recorded for this inventory", Hint: "check that " + v.Inventory.Path + " lists that cluster's members. " +
-					"If the record belongs to another inventory in the same directory, give each inventory its own directory. " +
-					"If that cluster no longer exists, delete the record: destroyCluster"}
-		}})
+			if wasTornDown(v, resumed) || (resumed && wasConfigured(v)) {
+				return nil
+			}
+			return &plan.Refusal{
+				Found: "none of these hosts has etcd, but cluster " + view.ID(v.Admin.ClusterID) +
+					" is recorded for this inventory and may be running on other hosts",
+				Needed: "no other cluster recorded for this inventory",
+				Hint: "check that " + v.Inventory.Path + " lists that cluster's members. " +
+					"If the record belongs to another inventory in the same directory, " +
+					"give each inventory its own directory. " +
+					"If that cluster no longer exists, delete the record: destroyCluster",
+			}
+		},
+	})
+}
+
+func wasTornDown(v view.View, resumed bool) bool {
+	return !health.AnyMemberHasJoined(v) && slices.ContainsFunc(v.Wanted.Hosts, func(h inventory.Host) bool {
+		facts := view.HostOrZero(v, h.Name).Facts
+		isMasked := facts.Units[view.UnitName(v, h.Name)].Load == "masked"
+		hasOwnUnit := facts.Files[view.LayoutOn(v, h.Name).UnitPath()].Exists && !isMasked
+		return len(facts.Dirs[h.DataDir].Aside) > 0 && (hasOwnUnit || resumed)
+	})
+}
+
+func wasConfigured(v view.View) bool {
+	return slices.ContainsFunc(v.Wanted.Hosts, func(h inventory.Host) bool {
+		files, conf := view.HostOrZero(v, h.Name).Facts.Files, view.LayoutOn(v, h.Name).Conf
+		return files[conf].Exists || files[config.KeptPath(conf)].Exists
+	})
 }
 
 // roomForWAL requires disk space for a new member's WAL. Data that is set aside first stays on

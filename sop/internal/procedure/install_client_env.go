@@ -19,22 +19,56 @@ func (p InstallClientEnv) String() string { return "clientEnv -install" }
 // Plan implements Procedure.
 func (p InstallClientEnv) Plan(v view.View) (plan.Plan, error) {
 	if len(v.LivingVoters()) == 0 {
-		return plan.Plan{}, plan.Refuse("voters-answer", "", "to diagnose the cluster: status", "no voter answers, so there are no endpoints to install")
+		return plan.Plan{}, plan.Refuse("voters-answer", "", statusHint,
+			"no voter answers, so there are no endpoints to install")
 	}
+	hosts := plan.ClientEnvHosts(v)
 	var steps []plan.Step
-	for _, name := range plan.ClientEnvHosts(v) {
-		write, edit := plan.Install{Host: name, File: view.EnvFile}, plan.Refresh{Host: name, File: view.EnvFile}
-		h, _ := v.Host(name)
-		f := h.Facts.Files[config.EnvPath]
-		if f.Exists && plan.ListsThisCluster(v, name, view.EnvFile, f.Content) {
-			steps = append(steps, step.SetUpLoginIfEnabled(v, name, plan.Step{ID: plan.StepRefreshClientEnv, Title: "update etcdctl.sh", Host: name, Act: edit, Until: step.UnlessUnreachable(v, name, guard.EndpointsCurrent(edit))})...)
-			continue
-		}
-		steps = append(steps, step.SetUpLoginIfEnabled(v, name, plan.Step{ID: plan.StepWriteClientEnv, Title: "write etcdctl.sh", Host: name, Act: write, Until: step.UnlessUnreachable(v, name, guard.FileInstalled(write))})...)
+	for _, h := range hosts {
+		steps = append(steps, step.SetUpLoginIfEnabled(v, h, ifReachable(v, installClientEnv(v, h)))...)
 	}
 	return step.UnlessDone(plan.Plan{
-		Needs:    append([]plan.Safeguard{guard.InventoryValid(), guard.CredentialsValid(), guard.QuorumHolds(), guard.OneCluster(), guard.ClusterIDAsRecorded(), guard.InventoryAgrees()}, step.HostsReachable(plan.ClientEnvHosts(v))...),
+		Needs: append([]plan.Safeguard{
+			guard.InventoryValid(),
+			guard.CredentialsValid(),
+			guard.QuorumHolds(),
+			guard.OneCluster(),
+			guard.ClusterIDAsRecorded(),
+			guard.InventoryAgrees(),
+		}, step.HostsReachable(hosts)...),
 		Warnings: step.LoginWarnings(v),
-		Stages:   []plan.Stage{{Title: "install etcdctl's environment", Steps: steps}},
+		Stages:   []plan.Stage{stage("install etcdctl's environment", steps...)},
 	}, v), nil
+}
+
+func installClientEnv(v view.View, h string) plan.Step {
+	f := view.HostOrZero(v, h).Facts.Files[config.EnvPath]
+	if f.Exists && plan.ListsThisCluster(v, h, view.EnvFile, f.Content) {
+		return updateClientEnv(h)
+	}
+	write := plan.Install{Host: h, File: view.EnvFile}
+	return plan.Step{
+		ID:    plan.StepWriteClientEnv,
+		Title: "write etcdctl.sh",
+		Host:  h,
+		Act:   write,
+		Until: guard.FileInstalled(write),
+	}
+}
+
+func updateClientEnv(h string) plan.Step {
+	edit := plan.Refresh{Host: h, File: view.EnvFile}
+	return plan.Step{
+		ID:    plan.StepRefreshClientEnv,
+		Title: "update etcdctl.sh",
+		Host:  h,
+		Act:   edit,
+		Until: guard.EndpointsCurrent(edit),
+	}
+}
+
+// ifReachable returns s, which is skipped if its host cannot be reached.
+func ifReachable(v view.View, s plan.Step) plan.Step {
+	s.Until = step.UnlessUnreachable(v, s.Host, s.Until)
+	return s
 }

@@ -18,6 +18,49 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
+// safeguards returns the safeguards that must hold before the first change.
+func (p Restore) safeguards(v view.View, data memberData, canPause plan.Safeguard) (needs []plan.Safeguard) {
+	record := data.record
+	if p.Snapshot.NoChecksum {
+		needs = append(needs, p.hasChecksum())
+	}
+	needs = append(needs,
+		guard.InventoryValid(),
+		guard.NotManagedByKubeadm(),
+		p.sameCluster(record),
+		guard.AllHostsReachable(),
+		enoughHosts(),
+		noClusterServes(record),
+		p.oldMembersInInventory(record),
+		guard.CredentialsValid(),
+		p.canLogIn(),
+		guard.ClocksAgree(),
+		caForCreate(),
+		versionsMatch(p.Snapshot),
+		p.fitsQuota(record),
+	)
+	for _, h := range guard.ReachableHostNames(v) {
+		needs = append(needs,
+			step.EtcdInstallable(h),
+			data.restorable(h),
+			p.roomToRestore(h, record),
+			portsFree(h),
+			guard.NoProxy(h),
+		)
+	}
+	needs = slices.Concat(needs, newCertSafeguards(v), step.RestoreSettingsSafeguards(record, v))
+	if data.isSeeded {
+		needs = append(needs, p.roomForCopy())
+	}
+	if data.isYetToBeSeeded(v) {
+		needs = append(needs, canPause)
+	}
+	if data.lacksSeed(v) {
+		needs = append(needs, sameDataForAll(data))
+	}
+	return needs
+}
+
 // sameCluster checks that the snapshot belongs to the cluster that was on these hosts.
 func (p Restore) sameCluster(note view.Restoring) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{Name: "snapshot-cluster", Show: shell.Join("cat", p.File+".json"),

@@ -1,0 +1,91 @@
+package procedure
+
+import (
+	"slices"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// record returns the record of this restore. If the run resumes an earlier restore, it returns
+// the existing record.
+func (p Restore) record(v view.View) view.Restoring {
+	earlier := v.Admin.Restoring
+	if earlier != nil && p.resumes(v, *earlier) {
+		return *earlier
+	}
+	r := view.Restoring{
+		SHA256:   p.Snapshot.SHA256,
+		Revision: p.Snapshot.Revision,
+		Taken:    p.Snapshot.Taken,
+		Token:    p.Token,
+		Stamp:    p.Stamp,
+		Began:    p.Since,
+		Again:    p.Again,
+		Former:   OwnClusterIDs(v),
+		Survivor: p.hasAllSurvivingData(v),
+	}
+	r.Newest, r.Where = newestRevision(v)
+	setRevisionBump(&r, earlier)
+	if id := p.Snapshot.ClusterID; id != 0 && !slices.Contains(r.Former, id) {
+		r.Former = append(slices.Clone(r.Former), id)
+	}
+	step.RecordRestoreSettings(&r, v)
+	r.Code = plan.ConsentFor(v, "", p.String()).Code
+	beginsAgain := earlier != nil && earlier.SHA256 == r.SHA256 && p.mustBeginAgain(v, *earlier)
+	if beginsAgain && !health.MayHaveStarted(*earlier, v) {
+		r.Code = earlier.Code // nothing more is lost than was confirmed
+	}
+	return r
+}
+
+// resumes reports whether this run belongs to an earlier restore.
+func (p Restore) resumes(v view.View, earlier view.Restoring) bool {
+	isSameRestore := earlier.SHA256 == p.Snapshot.SHA256 && health.RestoreMatchesHosts(earlier, v)
+	return isSameRestore && !p.mustBeginAgain(v, earlier) && !p.repeats(v, earlier)
+}
+
+// repeats reports whether Again asks for a new restore in place of an earlier one.
+func (p Restore) repeats(v view.View, earlier view.Restoring) bool {
+	if !p.Again {
+		return false
+	}
+	isOver := earlier.Done || (!earlier.Again && health.RestoredClusterServes(earlier, v))
+	return isOver && observe.RestoreLastActive(earlier).Before(p.Since.Truncate(time.Second))
+}
+
+// mustBeginAgain reports whether an unfinished restore has data in which Patroni is not paused, as an
+// earlier release made it. That data cannot be corrected on some members only.
+func (p Restore) mustBeginAgain(v view.View, begun view.Restoring) bool {
+	isInUse := begun.Done || health.RestoredClusterServes(begun, v)
+	return !isInUse && begun.Token != p.Token && p.data(begun).lacksSeed(v)
+}
+
+// hasAllSurvivingData reports whether the snapshot contains all surviving data. That is so only if no
+// other cluster has replaced its cluster since, and the data has not been written to again.
+func (p Restore) hasAllSurvivingData(v view.View) bool {
+	s := p.Snapshot
+	isOtherCluster := func(id uint64) bool { return id != 0 && id != s.ClusterID }
+	wasReplaced := slices.ContainsFunc(append(view.PresentClusters(v), v.Admin.ClusterID), isOtherCluster)
+	return s.Survivor && !s.Behind && UntouchedSince(v, s.Taken) && !wasReplaced
+}
+
+// setRevisionBump sets how far a restore raises the revision, and how many revisions earlier restores
+// have skipped.
+func setRevisionBump(r, earlier *view.Restoring) {
+	highest := r.Newest
+	if earlier != nil { // no member may be left to report the revisions since that restore
+		raised := earlier.Revision + observe.RevisionBump(*earlier)
+		highest = max(highest, raised+observe.Bump-1)
+		if r.Newest >= raised {
+			byLastRestore := max(0, raised-max(earlier.Revision, r.Revision))
+			byOlderRestores := max(0, earlier.Revision-r.Revision) / observe.Bump * observe.Bump
+			r.Skipped = byLastRestore + byOlderRestores
+		}
+	}
+	r.Bump = observe.Bump * (1 + max(0, highest-r.Revision)/observe.Bump)
+}
