@@ -39,31 +39,43 @@ func (p Compact) Asks(s *view.Scope) { s.Compacted = true }
 // Plan implements Procedure.
 func (p Compact) Plan(v view.View) (plan.Plan, error) {
 	if !v.Exists() {
-		return plan.Plan{}, guard.RefuseNoCluster(v, "to diagnose the cluster: status")
+		return plan.Plan{}, guard.RefuseNoCluster(v, statusHint)
 	}
-	pl := plan.Plan{Needs: []plan.Safeguard{
-		guard.InventoryValid(), guard.NotManagedByKubeadm(), guard.CredentialsValid(), guard.QuorumHolds(), guard.OneCluster(), guard.ClusterIDAsRecorded(), guard.SameMemberList(), noAlarmButNoSpace(), p.revisionExists(), guard.SameHash(), guard.VotersKeepUp(),
-	}}
+	needs := clusterServes(noAlarmButNoSpace(), p.revisionExists(), guard.SameHash(), guard.VotersKeepUp())
 	if p.Revision < 1 {
-		pl.Warnings = []string{fmt.Sprintf("the current revision is %d, so there is no older history to compact", v.Revision())}
-		return pl, nil
+		warning := fmt.Sprintf("the current revision is %d, so there is no older history to compact",
+			v.Revision())
+		return plan.Plan{Needs: needs, Warnings: []string{warning}}, nil
 	}
-	pl.Warnings = p.watchWarnings(v)
-	pl.Stages = []plan.Stage{{Title: "compact", Steps: p.steps()}}
-	return step.UnlessDone(pl, v), nil
+	return step.UnlessDone(plan.Plan{
+		Needs:    needs,
+		Warnings: p.watchWarnings(v),
+		Stages:   []plan.Stage{stage("compact", p.steps()...)},
+	}, v), nil
 }
 
 // steps compacts twice, the second time by one revision. A member counts the space that a
 // compaction freed only at its next write. Under NOSPACE, the second compaction is the only
 // write. Without it, there would be no way to know whether defragmenting is worthwhile.
-func (p Compact) steps() []plan.Step {
-	needs := []plan.Safeguard{guard.QuorumHolds(), guard.OneCluster(), noAlarmButNoSpace(), p.revisionExists()}
-	var steps []plan.Step
+func (p Compact) steps() (steps []plan.Step) {
 	if first := p.Revision - 1; first > 0 {
-		steps = append(steps, plan.Step{ID: plan.StepCompact, Title: "compact", Act: plan.CompactTo{Revision: first, Keep: p.Keep}, Until: compactedTo(first), Patience: plan.Starting, Etcd: true, Needs: needs})
+		steps = append(steps, p.compactTo(first, plan.StepCompact, "compact"))
 	}
-	return append(steps, plan.Step{ID: plan.StepCompactAgain, Title: "compact one more revision to update the size in use", Act: plan.CompactTo(p),
-		Until: compactedTo(p.Revision), Patience: plan.Starting, Etcd: true, Needs: needs})
+	const title = "compact one more revision to update the size in use"
+	return append(steps, p.compactTo(p.Revision, plan.StepCompactAgain, title))
+}
+
+func (p Compact) compactTo(revision int64, id plan.StepID, title string) plan.Step {
+	return plan.Step{
+		ID:    id,
+		Title: title,
+		Needs: []plan.Safeguard{guard.QuorumHolds(), guard.OneCluster(), noAlarmButNoSpace(),
+			p.revisionExists()},
+		Act:      plan.CompactTo{Revision: revision, Keep: p.Keep},
+		Until:    compactedTo(revision),
+		Patience: plan.Starting,
+		Etcd:     true,
+	}
 }
 
 // watchWarnings returns warnings about watches that may depend on the revisions to be compacted.
@@ -71,26 +83,35 @@ func (p Compact) watchWarnings(v view.View) []string {
 	var all []string
 	for _, m := range v.LivingVoters() {
 		if w := v.LookOf(m.ID).Watches; w != nil && w.Open > 0 {
-			all = append(all, fmt.Sprintf("%s has %d open watches, %d of them lagging; etcd cancels a watch that is behind revision %d", v.HostOf(m), w.Open, w.Behind, p.Revision))
+			all = append(all, fmt.Sprintf("%s has %d open watches, %d of them lagging; "+
+				"etcd cancels a watch that is behind revision %d", v.HostOf(m), w.Open, w.Behind, p.Revision))
 		}
 	}
 	slices.Sort(all)
 	if p.Revision == v.Revision() {
-		all = append(all, "no history is kept: a client that watches from a revision it has just read may have to read the keys again")
+		all = append(all, "no history is kept: a client that watches from a revision it has just read may "+
+			"have to read the keys again")
 	}
 	return all
 }
 
 // revisionExists requires that the revision is not newer than the current one.
 func (p Compact) revisionExists() plan.Safeguard {
-	return plan.Safeguard{Name: "past-revision", Show: "etcdctl endpoint status --cluster -w json",
+	return plan.Safeguard{
+		Name: "past-revision",
+		Show: "etcdctl endpoint status --cluster -w json",
 		Holds: func(v view.View) error {
 			if now := v.Revision(); p.Revision > now {
-				return &plan.Refusal{Found: fmt.Sprintf("revision %d is in the future; the current revision is %d", p.Revision, now), Needed: "a revision that is not newer than the current one",
-					Hint: "give an older revision, or use -keep=N"}
+				return &plan.Refusal{
+					Found: fmt.Sprintf("revision %d is in the future; the current revision is %d", p.Revision,
+						now),
+					Needed: "a revision that is not newer than the current one",
+					Hint:   "give an older revision, or use -keep=N",
+				}
 			}
 			return nil
-		}}
+		},
+	}
 }
 
 // compactedTo holds when every available voter has compacted up to the revision.
@@ -98,7 +119,8 @@ func compactedTo(revision int64) plan.Condition {
 	return func(v view.View) error {
 		for _, m := range v.LivingVoters() {
 			if l := v.LookOf(m.ID); l.Compacted < revision {
-				return fmt.Errorf("the key history on %s is not compacted to revision %d yet", v.HostOf(m), revision)
+				return fmt.Errorf("the key history on %s is not compacted to revision %d yet", v.HostOf(m),
+					revision)
 			}
 		}
 		return nil

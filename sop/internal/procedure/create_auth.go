@@ -18,20 +18,16 @@ func (p CreateCluster) authStages(v view.View, formed plan.Condition, getsUsers 
 	if !p.Auth {
 		return nil
 	}
-	var files []plan.Step
-	for _, h := range guard.ReachableHostNames(v) {
-		files = append(files, step.SetUpLogin(v, h)...)
-	}
 	needs := []plan.Safeguard{guard.QuorumHolds(), guard.OneCluster(), rootPasswordGiven()}
 	steps := createRootSteps(needs)
 	if getsUsers {
 		steps = append(steps, addClientUsers(v, needs)...)
 	}
-	steps = append(steps, enableAuthStep(needs), plan.Step{ID: plan.StepWaitClientsLogIn, Title: "wait until root can log in", Until: ownLoginAccepted, Patience: plan.Electing, Etcd: true})
+	steps = append(steps, enableAuthStep(needs), waitForLogins("wait until root can log in", ownLoginAccepted))
 	for i := range steps { // not what a cluster that is being replaced says
 		steps[i].Until = plan.All(formed, steps[i].Until)
 	}
-	return []plan.Stage{{Title: "set up etcdctl's login", Steps: step.InParallel(files)}, {Title: "enable authentication", Steps: steps}}
+	return []plan.Stage{setUpLogins(v, guard.ReachableHostNames(v)), stage("enable authentication", steps...)}
 }
 
 // authSafeguards are the safeguards of -auth. An empty cluster has no clients to lock out, but
@@ -41,7 +37,10 @@ func (p CreateCluster) authSafeguards(v view.View, rebuild bool) []plan.Safeguar
 		return nil
 	}
 	needs := []plan.Safeguard{rootPasswordGiven()}
-	inUse := slices.ContainsFunc(v.Looks, func(l view.Look) bool { return l.Dependents != nil && l.Dependents.Keys > 0 })
+	inUse := slices.ContainsFunc(v.Looks, func(l view.Look) bool {
+		return l.Dependents != nil &&
+			l.Dependents.Keys > 0
+	})
 	if seed := view.LastSeed(v.Admin); seed != nil && view.ExpectedClusterID(v, seed.Token) == v.ClusterID() {
 		inUse = false // those are Patroni's keys, and it is paused until it has its user
 	}
@@ -61,9 +60,12 @@ func (p CreateCluster) authWarnings(v view.View, getsUsers bool) []string {
 		switch {
 		case mayLogInAsRoot(v, c), getsUsers && hasOwnUser(c):
 		case c.User == "" || c.User == view.RootName:
-			warnings = append(warnings, fmt.Sprintf("%s on %s has no valid user and password, so that client is locked out until it gets them", c.Path, c.Host))
+			warnings = append(warnings, fmt.Sprintf("%s on %s has no valid user and password, "+
+				"so that client is locked out until it gets them", c.Path, c.Host))
 		default:
-			warnings = append(warnings, fmt.Sprintf("%s on %s logs in as %s, and is locked out until that user is created (with Pigsty: ./pgsql.yml -t pg_etcd)", c.Path, c.Host, c.User))
+			warnings = append(warnings, fmt.Sprintf("%s on %s logs in as %s, "+
+				"and is locked out until that user is created (with Pigsty: ./pgsql.yml -t pg_etcd)", c.Path,
+				c.Host, c.User))
 		}
 	}
 	return warnings
@@ -81,7 +83,8 @@ func (p CreateCluster) authChangeWarnings(v view.View, rebuild bool) []string {
 	why := step.WhyAuthIsExpected(v, lost)
 	switch {
 	case !p.Auth && why != "":
-		return []string{fmt.Sprintf("authentication is off in the new cluster, although %s. To enable it, add -auth", why)}
+		return []string{fmt.Sprintf("authentication is off in the new cluster, although %s. To enable it, "+
+			"add -auth", why)}
 	case p.Auth && lost != nil:
 		return []string{"the new cluster gets only a new root user; " + step.DescribeLostAuth(lost, v)}
 	}

@@ -21,8 +21,20 @@ func monitoringTargetSteps(v view.View) []plan.Step {
 			}
 			for _, h := range v.Wanted.Hosts {
 				m := config.Scraped{Name: v.MemberName(h.Name), Host: h.Name}
-				a := host.WriteFile{Path: plan.TargetPath(v, dir, m), Content: config.Target(m, v.Wanted.Cluster, view.WithoutScheme(v.ClientURL(h.Name))), Owner: d.Owner, Group: d.Group, Mode: 0o644}
-				steps = append(steps, plan.Step{ID: plan.StepWriteTarget, Title: "write the monitoring target of " + m.Name, Host: name, Act: plan.On{Host: name, Act: a}, Until: isTargetOf(name, a.Path, m)})
+				a := host.WriteFile{
+					Path:    plan.TargetPath(v, dir, m),
+					Content: config.Target(m, v.Wanted.Cluster, view.WithoutScheme(v.ClientURL(h.Name))),
+					Owner:   d.Owner,
+					Group:   d.Group,
+					Mode:    0o644,
+				}
+				steps = append(steps, plan.Step{
+					ID:    plan.StepWriteTarget,
+					Title: "write the monitoring target of " + m.Name,
+					Host:  name,
+					Act:   plan.On{Host: name, Act: a},
+					Until: isTargetOf(name, a.Path, m),
+				})
 			}
 		}
 	}

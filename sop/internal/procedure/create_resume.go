@@ -50,7 +50,7 @@ func ResumeCreate(s *observe.Site, p CreateCluster) (CreateCluster, bool) {
 			used = used || finished
 			continue
 		}
-		if finished || used && s.Now().Sub(first.Time) > grace {
+		if finished || (used && s.Now().Sub(first.Time) > grace) {
 			break
 		}
 		if !slices.ContainsFunc(records, func(r observe.Record) bool { return r.State == observe.Recorded }) {

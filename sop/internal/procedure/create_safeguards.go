@@ -115,11 +115,15 @@ func wasConfigured(v view.View) bool {
 // roomForWAL requires disk space for a new member's WAL. Data that is set aside first stays on
 // the same disk, so it frees nothing.
 func roomForWAL(name string) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "disk", Show: "df -h DATA",
+	return plan.Waivable(plan.Safeguard{
+		Name: "disk",
+		Show: "df -h DATA",
 		Holds: func(v view.View) error {
 			spec := v.Spec(name)
-			return guard.CheckFreeSpace(v, name, map[string]int64{guard.WALParentDir(spec): guard.WALPreallocation}, "", "two WAL segments")
-		}})
+			need := map[string]int64{guard.WALParentDir(spec): guard.WALPreallocation}
+			return guard.CheckFreeSpace(v, name, need, "", "two WAL segments")
+		},
+	})
 }
 
 // inventoryWarnings returns the inventory's warnings, which affect a new cluster. An existing
@@ -141,25 +145,36 @@ func caExpiryWarnings(v view.View) []string {
 	if v.Admin.Signer == nil || !view.LayoutOn(v, view.AnyHost).TLS || ends.Sub(v.Taken) >= guard.MinCertValidity {
 		return nil
 	}
-	return []string{fmt.Sprintf("the CA expires at %s, and the new certificates expire with it; once the cluster is running, "+
+	return []string{fmt.Sprintf("the CA expires at %s, and the new certificates expire with it; "+
+		"once the cluster is running, "+
 		"rotate the CA: rotateCerts -ca=trust", ends.Format(time.RFC3339))}
 }
 
 // caForCreate allows a CA to be created only if no host has one. Otherwise the CA in files/pki
 // must be the one that the members use.
 func caForCreate() plan.Safeguard {
-	return plan.Safeguard{Name: "ca", Show: "ls files/pki/ca; ls /etc/etcd /etc/pki",
+	return plan.Safeguard{
+		Name: "ca",
+		Show: "ls files/pki/ca; ls /etc/etcd /etc/pki",
 		Holds: func(v view.View) error {
 			if !view.LayoutOn(v, view.AnyHost).TLS {
 				return nil
 			}
 			if v.Admin.CAProblem != "" {
-				return &plan.Refusal{Found: v.Admin.CAProblem, Needed: "a valid CA in files/pki, or none at all",
-					Hint: "correct the files, or copy files/pki from the admin host that created the CA"}
+				return &plan.Refusal{
+					Found:  v.Admin.CAProblem,
+					Needed: "a valid CA in files/pki, or none at all",
+					Hint:   "correct the files, or copy files/pki from the admin host that created the CA",
+				}
 			}
 			if ends := pki.NotAfter(v.Admin.Signer); v.Admin.Signer != nil && !v.Taken.Before(ends) {
-				return &plan.Refusal{Found: "the CA in files/pki expired at " + ends.Format(time.RFC3339) + ", and all certificates expired with it", Needed: "a CA that has not expired",
-					Hint: "renew it with its existing key: rotateCerts -ca=renew; status then shows how to install it on existing members"}
+				return &plan.Refusal{
+					Found: "the CA in files/pki expired at " +
+						ends.Format(time.RFC3339) + ", and all certificates expired with it",
+					Needed: "a CA that has not expired",
+					Hint: "renew it with its existing key: rotateCerts -ca=renew; " +
+						"status then shows how to install it on existing members",
+				}
 			}
 			onHost := guard.CheckCAOn
 			if v.Admin.CA == "" {
@@ -174,7 +189,8 @@ func caForCreate() plan.Safeguard {
 				}
 			}
 			return hidden
-		}}
+		},
+	}
 }
 
 // noCAOn checks that a host has no CA certificate yet, so that a CA may be created. Pigsty
@@ -186,9 +202,14 @@ func noCAOn(v view.View, name string) error {
 			return err
 		}
 		if hv.Facts.Files[path].Exists {
-			return &plan.Refusal{Host: name, Found: "the host has the CA certificate " + path + ", but there is no CA in files/pki", Needed: "the CA that signed this host's certificates",
-				Hint: "copy files/pki from the admin host that set up this host. If the CA is permanently lost, move " + path + " away on every host; createCluster then " +
-					"creates a new CA, which all clients must trust"}
+			return &plan.Refusal{
+				Host:   name,
+				Found:  "the host has the CA certificate " + path + ", but there is no CA in files/pki",
+				Needed: "the CA that signed this host's certificates",
+				Hint: "copy files/pki from the admin host that set up this host. " +
+					"If the CA is permanently lost, move " + path + " away on every host; createCluster then " +
+					"creates a new CA, which all clients must trust",
+			}
 		}
 	}
 	return nil
@@ -196,7 +217,9 @@ func noCAOn(v view.View, name string) error {
 
 // portsFree requires that no process other than the host's own etcd listens on etcd's ports.
 func portsFree(name string) plan.Safeguard {
-	return plan.Safeguard{Name: "ports-free", Show: "ss -ltnp",
+	return plan.Safeguard{
+		Name: "ports-free",
+		Show: "ss -ltnp",
 		Holds: func(v view.View) error {
 			facts, err := view.HostFacts(v, name)
 			if err != nil {
@@ -208,17 +231,26 @@ func portsFree(name string) plan.Safeguard {
 			spec := v.Spec(name)
 			for _, port := range []int{spec.ClientPort, spec.PeerPort} {
 				if by, taken := facts.Ports[port]; taken {
-					return &plan.Refusal{Host: name, Found: fmt.Sprintf("port %d is in use by %s (address already in use), and %s is not running", port, by, view.UnitName(v, name)), Needed: "free client and peer ports", Hint: "stop the process that listens on the port"}
+					return &plan.Refusal{
+						Host: name,
+						Found: fmt.Sprintf("port %d is in use by %s (address already in use), "+
+							"and %s is not running", port, by, view.UnitName(v, name)),
+						Needed: "free client and peer ports",
+						Hint:   "stop the process that listens on the port",
+					}
 				}
 			}
 			return nil
-		}}
+		},
+	}
 }
 
 // dataDirEmptyOrOf requires, before a member of a new cluster starts, that its data directory is
 // empty or holds data of this same cluster.
 func dataDirEmptyOrOf(name string, id uint64) plan.Safeguard {
-	return plan.Safeguard{Name: "blank-host", Show: "ls -A DATA",
+	return plan.Safeguard{
+		Name: "blank-host",
+		Show: "ls -A DATA",
 		Holds: func(v view.View) error {
 			facts, err := view.HostFacts(v, name)
 			if err != nil {
@@ -229,15 +261,20 @@ func dataDirEmptyOrOf(name string, id uint64) plan.Safeguard {
 			}
 			for _, path := range view.DataDirs(v.Spec(name)) {
 				d := facts.Dirs[path]
-				if len(guard.DirEntries(d)) == 0 || !d.WAL && guard.HasOnlyInitialFiles(guard.DirEntries(d)) {
+				if len(guard.DirEntries(d)) == 0 || (!d.WAL && guard.HasOnlyInitialFiles(guard.DirEntries(d))) {
 					continue
 				}
 				if who, err := view.Identify(d.WALHead); err == nil && who.Cluster == id {
 					continue
 				}
-				return &plan.Refusal{Host: name, Found: path + " contains data that does not belong to the new cluster", Needed: "an empty data directory",
-					Hint: "move the contents elsewhere, then run the same command again"}
+				return &plan.Refusal{
+					Host:   name,
+					Found:  path + " contains data that does not belong to the new cluster",
+					Needed: "an empty data directory",
+					Hint:   "move the contents elsewhere, then run the same command again",
+				}
 			}
 			return nil
-		}}
+		},
+	}
 }

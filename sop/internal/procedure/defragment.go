@@ -2,7 +2,6 @@ package procedure
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -50,25 +49,32 @@ func (p Defragment) traits() plan.ProcedureTraits { return plan.ProcedureTraits{
 // Plan implements Procedure.
 func (p Defragment) Plan(v view.View) (plan.Plan, error) {
 	if !v.Exists() {
-		return plan.Plan{}, guard.RefuseNoCluster(v, "to diagnose the cluster: status")
+		return plan.Plan{}, guard.RefuseNoCluster(v, statusHint)
 	}
-	pl := plan.Plan{Needs: []plan.Safeguard{
-		guard.InventoryValid(), guard.NotManagedByKubeadm(), guard.CredentialsValid(), guard.QuorumHolds(), guard.OneCluster(), guard.ClusterIDAsRecorded(), guard.SameMemberList(), guard.NothingPending(), guard.InventoryAgrees(),
-		noAlarmButNoSpace(), guard.SameHash(), guard.EveryVoterAnswers(), guard.VotersKeepUp(), versionsDefragmentSafely(),
-	}}
+	pl := plan.Plan{Needs: clusterServes(
+		guard.NothingPending(),
+		guard.InventoryAgrees(),
+		noAlarmButNoSpace(),
+		guard.SameHash(),
+		guard.EveryVoterAnswers(),
+		guard.VotersKeepUp(),
+		versionsDefragmentSafely(),
+	)}
 	for _, m := range rollingOrder(v) {
 		h := v.HostOf(m)
 		pl.Warnings = append(pl.Warnings, p.describeGain(v, m))
 		if p.freesEnough(v.LookOf(m.ID), v) {
 			pl.Needs = append(pl.Needs, roomToDefrag(h))
-			pl.Stages = append(pl.Stages, plan.Stage{Title: "defragment " + v.MemberName(h), Steps: p.memberSteps(v, m, len(pl.Stages) > 0)})
+			addStages(&pl, stage("defragment "+v.MemberName(h), p.memberSteps(v, m, !pl.Empty())...))
 		}
 	}
-	if n := len(v.Voters()); n < 2 && len(pl.Stages) > 0 {
-		pl.Warnings = append(pl.Warnings, "the cluster has only one voter, so it is unavailable during the defragmentation")
-	}
 	if pl.Empty() {
-		return plan.Plan{Warnings: pl.Warnings, Reached: []plan.Safeguard{guard.CredentialsValid(), guard.EveryVoterAnswers()}}, nil
+		reached := []plan.Safeguard{guard.CredentialsValid(), guard.EveryVoterAnswers()}
+		return plan.Plan{Warnings: pl.Warnings, Reached: reached}, nil
+	}
+	if len(v.Voters()) < 2 {
+		pl.Warnings = append(pl.Warnings,
+			"the cluster has only one voter, so it is unavailable during the defragmentation")
 	}
 	return pl, nil
 }
@@ -84,7 +90,11 @@ func (p Defragment) minFreed() int64 { return max(p.Least, LeastEver) }
 // the database is full, or so large that guard.QuotaHasHeadroom refuses.
 func (p Defragment) freesEnough(l view.Look, v view.View) bool {
 	unused := l.DBSize - l.DBUsed
-	return l.Answers() && unused >= p.minFreed() && (float64(unused) >= minUnusedShare*float64(l.DBSize) || len(v.Alarms()) > 0 || guard.IsNearQuota(l.DBSize, QuotaOfMember(v, l)))
+	if !l.Answers() || unused < p.minFreed() {
+		return false
+	}
+	isSparse := float64(unused) >= minUnusedShare*float64(l.DBSize)
+	return isSparse || len(v.Alarms()) > 0 || guard.IsNearQuota(l.DBSize, QuotaOfMember(v, l))
 }
 
 // describeGain describes how much space defragmenting a member would free.
@@ -95,32 +105,44 @@ func (p Defragment) describeGain(v view.View, m view.Member) string {
 	case !l.Answers():
 		return fmt.Sprintf("%s does not answer: %s", v.HostOf(m), view.FirstLine(l.Problem))
 	case p.freesEnough(l, v):
-		return text + fmt.Sprintf("; defragmenting frees about %s, and the member serves no requests meanwhile", view.Bytes(l.DBSize-l.DBUsed))
+		return text + fmt.Sprintf("; defragmenting frees about %s, and the member serves no requests "+
+			"meanwhile", view.Bytes(l.DBSize-l.DBUsed))
 	}
-	return text + fmt.Sprintf("; skipped: defragmenting would free %s, and the minimum is %s and %.0f %%", view.Bytes(l.DBSize-l.DBUsed), view.Bytes(p.minFreed()), 100*minUnusedShare)
+	return text + fmt.Sprintf("; skipped: defragmenting would free %s, and the minimum is %s and %.0f %%",
+		view.Bytes(l.DBSize-l.DBUsed), view.Bytes(p.minFreed()), 100*minUnusedShare)
 }
 
 // memberSteps returns the steps that defragment one member. If another member came before it, they
 // begin with the soak time.
-func (p Defragment) memberSteps(v view.View, m view.Member, another bool) []plan.Step {
+func (p Defragment) memberSteps(v view.View, m view.Member, followsAnother bool) (steps []plan.Step) {
 	h := v.HostOf(m)
-	before := v.LookOf(m.ID)
-	done := p.defragmented(m.ID, before)
-	var steps []plan.Step
-	if another && p.Soak > 0 {
-		steps = append(steps, plan.Step{ID: plan.StepSoak, Title: "soak", Host: h, Until: done, Rest: p.Soak, Patience: plan.Settling, Longer: p.Soak})
-	}
-	needs := func(more ...plan.Safeguard) []plan.Safeguard {
-		return slices.Concat([]plan.Safeguard{guard.QuorumHolds(), guard.OneCluster(), guard.SameMemberList(), guard.NothingPending(), noAlarmButNoSpace(), guard.EveryVoterAnswers()}, more)
+	done := p.defragmented(m.ID, v.LookOf(m.ID))
+	if followsAnother && p.Soak > 0 {
+		steps = append(steps, soakBeforeChange(h, p.Soak, done))
 	}
 	if len(v.Voters()) > 1 {
-		steps = append(steps, transferIfLeader(h, done, needs(hasTransferee(h))...))
+		steps = append(steps, transferIfLeader(h, done, defragmentSafeguards(hasTransferee(h))...))
 	}
-	return append(steps,
-		plan.Step{ID: plan.StepDefragment, Title: "defragment", Host: h, Act: plan.DefragMember{Host: h}, Until: done, Patience: plan.Starting, Etcd: true,
-			Needs: needs(guard.CanRestart(h), guard.VotersKeepUp(), guard.NotLeader(m.ID), roomToDefrag(h))},
-		plan.Step{ID: plan.StepWaitMember, Title: "wait until the member answers", Host: h, Until: plan.All(guard.MemberAnswers(h), guard.HasLeader, guard.CaughtUp(h)), Patience: plan.Starting, Etcd: true},
-	)
+	return append(steps, defragmentMember(h, m.ID, done), waitUntilCaughtUp(h))
+}
+
+func defragmentMember(h string, id uint64, done plan.Condition) plan.Step {
+	needs := defragmentSafeguards(guard.CanRestart(h), guard.VotersKeepUp(), guard.NotLeader(id), roomToDefrag(h))
+	return plan.Step{
+		ID:       plan.StepDefragment,
+		Title:    "defragment",
+		Host:     h,
+		Needs:    needs,
+		Act:      plan.DefragMember{Host: h},
+		Until:    done,
+		Patience: plan.Starting,
+		Etcd:     true,
+	}
+}
+
+// defragmentSafeguards returns the safeguards that are checked before each change, followed by more.
+func defragmentSafeguards(more ...plan.Safeguard) []plan.Safeguard {
+	return append(votersAgree(guard.NothingPending(), noAlarmButNoSpace(), guard.EveryVoterAnswers()), more...)
 }
 
 // defragmented holds when a member's database has shrunk by half of the expected amount, or
@@ -133,7 +155,8 @@ func (p Defragment) defragmented(id uint64, before view.Look) plan.Condition {
 		case !l.Answers():
 			return fmt.Errorf("the member on %s does not answer: %s", v.HostOf(m), view.FirstLine(l.Problem))
 		case p.freesEnough(l, v) && l.DBSize > before.DBSize-(before.DBSize-before.DBUsed)/2:
-			return fmt.Errorf("the database on %s is %s, of which %s is in use", v.HostOf(m), view.Bytes(l.DBSize), view.Bytes(l.DBUsed))
+			return fmt.Errorf("the database on %s is %s, of which %s is in use", v.HostOf(m),
+				view.Bytes(l.DBSize), view.Bytes(l.DBUsed))
 		}
 		return nil
 	}
@@ -145,7 +168,11 @@ func noAlarmButNoSpace() plan.Safeguard {
 	s.Holds = func(v view.View) error {
 		for _, a := range v.Alarms() {
 			if !strings.Contains(a, "NOSPACE") {
-				return &plan.Refusal{Found: "alarm raised: " + a, Needed: "no alarm other than NOSPACE", Hint: "find the corrupt member first: alarm:list"}
+				return &plan.Refusal{
+					Found:  "alarm raised: " + a,
+					Needed: "no alarm other than NOSPACE",
+					Hint:   "find the corrupt member first: alarm:list",
+				}
 			}
 		}
 		return nil
@@ -156,26 +183,40 @@ func noAlarmButNoSpace() plan.Safeguard {
 // versionsDefragmentSafely requires that no member runs a version that applies entries twice after a crash
 // during defragmentation.
 func versionsDefragmentSafely() plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "defrag-version", Show: "etcdctl endpoint status --cluster -w table",
+	return plan.Waivable(plan.Safeguard{
+		Name: "defrag-version",
+		Show: "etcdctl endpoint status --cluster -w table",
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
 			for _, l := range v.Looks {
 				if is, ok := version.Parse(l.Version); ok && is.Line() == "3.5" && is.Before(3, 5, 6) {
-					all = append(all, &plan.Refusal{Host: l.Host, Found: "the member runs etcd " + l.Version, Needed: "etcd 3.5.6 or newer (etcd#14685)", Hint: "upgrade first: upgrade VERSION"})
+					all = append(all, &plan.Refusal{
+						Host:   l.Host,
+						Found:  "the member runs etcd " + l.Version,
+						Needed: "etcd 3.5.6 or newer (etcd#14685)",
+						Hint:   "upgrade first: upgrade VERSION",
+					})
 				}
 			}
 			return all.OrElse(nil)
-		}})
+		},
+	})
 }
 
 // roomToDefrag requires disk space for a second copy of the database.
 func roomToDefrag(name string) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "disk", Show: "df -h DATA",
+	return plan.Waivable(plan.Safeguard{
+		Name: "disk",
+		Show: "df -h DATA",
 		Holds: func(v view.View) error {
 			facts, err := view.HostFacts(v, name)
 			if err != nil {
-				return &plan.Refusal{Host: name, Found: fmt.Sprintf("the free disk space cannot be determined: %v", err), Needed: "room for a second copy of the database",
-					Hint: "restore SSH access to the host, or check the space yourself and add -waive=disk"}
+				return &plan.Refusal{
+					Host:   name,
+					Found:  fmt.Sprintf("the free disk space cannot be determined: %v", err),
+					Needed: "room for a second copy of the database",
+					Hint:   "restore SSH access to the host, or check the space yourself and add -waive=disk",
+				}
 			}
 			m, _ := v.At(name)
 			l, path := v.LookOf(m.ID), v.Spec(name).DataDir
@@ -184,9 +225,15 @@ func roomToDefrag(name string) plan.Safeguard {
 				return &view.Hidden{Host: name, Path: path}
 			}
 			if need := l.DBUsed + l.DBUsed/10; d.FreeBytes < need {
-				return &plan.Refusal{Host: name, Found: fmt.Sprintf("%s are free for %s, and the database has %s in use", view.Bytes(d.FreeBytes), path, view.Bytes(l.DBUsed)),
-					Needed: view.Bytes(need) + ": the size in use plus 10%", Hint: "free disk space on the host first"}
+				return &plan.Refusal{
+					Host: name,
+					Found: fmt.Sprintf("%s are free for %s, and the database has %s in use",
+						view.Bytes(d.FreeBytes), path, view.Bytes(l.DBUsed)),
+					Needed: view.Bytes(need) + ": the size in use plus 10%",
+					Hint:   "free disk space on the host first",
+				}
 			}
 			return nil
-		}})
+		},
+	})
 }

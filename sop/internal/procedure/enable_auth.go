@@ -36,54 +36,133 @@ func (p EnableAuth) Lossy() {}
 // Plan implements Procedure.
 func (p EnableAuth) Plan(v view.View) (plan.Plan, error) {
 	if !v.Exists() {
-		return plan.Plan{}, guard.RefuseNoCluster(v, "to diagnose the cluster: status")
+		return plan.Plan{}, guard.RefuseNoCluster(v, statusHint)
 	}
-	changing := []plan.Safeguard{guard.QuorumHolds(), guard.OneCluster(), guard.EveryVoterAnswers(), rootPasswordGiven(), clientsHaveCredentials()}
-	repaired := step.LoginHosts(v)
-	var files []plan.Step
-	for _, h := range repaired {
-		files = append(files, step.SetUpLogin(v, h)...)
-	}
-	pl := plan.Plan{
-		Needs: slices.Concat(guard.ServingSafeguards(), []plan.Safeguard{guard.SameMinorVersion(), guard.SameHash(), guard.VotersKeepUp(), guard.EveryVoterAnswers(), rootPasswordGiven(), versionsAllowMemberList(), clientsHaveCredentials(), clientsLoadedCredentials(), step.EtcdctlLogsIn(repaired...)}),
+	loginHosts, postgres := step.LoginHosts(v), postgresToWatch(v)
+	return step.UnlessDone(plan.Plan{
+		Needs:    p.safeguards(v, loginHosts, postgres),
+		Warnings: append(p.unknownClientWarnings(v), step.PasswordWarnings(v, loginHosts)...),
 		Stages: []plan.Stage{
-			{Title: "set up etcdctl's login", Steps: step.InParallel(files)},
-			{Title: "create the root user", Steps: createRootSteps(changing)},
-			{Title: "enable authentication", Steps: []plan.Step{
-				enableAuthStep(append(slices.Clone(changing), clientsLoadedCredentials(), step.EtcdctlLogsIn())),
-				{ID: plan.StepWaitClientsLogIn, Title: "wait until all clients can log in", Until: plan.All(ownLoginAccepted, clientLoginsAccepted), Patience: plan.Electing, Etcd: true},
-			}},
+			setUpLogins(v, loginHosts),
+			stage("create the root user", createRootSteps(p.stepSafeguards())...),
+			p.enableAndVerify(postgres),
 		},
-		Warnings: append(p.unknownClientWarnings(v), step.PasswordWarnings(v, repaired)...),
+	}, v), nil
+}
+
+func (p EnableAuth) safeguards(v view.View, loginHosts []string, postgres []observe.PostgresView) []plan.Safeguard {
+	needs := append(guard.ServingSafeguards(),
+		guard.SameMinorVersion(),
+		guard.SameHash(),
+		guard.VotersKeepUp(),
+		guard.EveryVoterAnswers(),
+		rootPasswordGiven(),
+		versionsAllowMemberList(),
+		clientsHaveCredentials(),
+		clientsLoadedCredentials(),
+		step.EtcdctlLogsIn(loginHosts...),
+	)
+	_, newest := view.ReleaseRange(v)
+	needs = append(needs, patronisLogIn(v, newest, true)...)
+	for _, pg := range postgres {
+		needs = append(needs, step.PostgresHealthy(pg))
 	}
-	_, high := view.ReleaseRange(v)
-	pl.Needs = append(pl.Needs, patronisLogIn(v, high, true)...)
-	if authIsEnabled(v) != nil || v.Taken.Sub(v.Admin.Clients.Asked) < step.RecheckWindow {
-		last := &pl.Stages[len(pl.Stages)-1]
-		for _, pg := range dependentPostgres(v) {
-			pl.Needs = append(pl.Needs, step.PostgresHealthy(pg))
-			last.Steps = append(last.Steps, plan.Step{ID: plan.StepCheckPostgres, Title: "check that " + pg.Name + " keeps running", Host: pg.Hosts[len(pg.Hosts)-1], Also: pg.Hosts,
-				Until: postgresKeepsRunning(pg), Patience: plan.Settling, Longer: step.MaxPatroniSilence})
-		}
+	return needs
+}
+
+// stepSafeguards returns the safeguards that are checked before each change in etcd.
+func (p EnableAuth) stepSafeguards() []plan.Safeguard {
+	return []plan.Safeguard{
+		guard.QuorumHolds(),
+		guard.OneCluster(),
+		guard.EveryVoterAnswers(),
+		rootPasswordGiven(),
+		clientsHaveCredentials(),
 	}
-	return step.UnlessDone(pl, v), nil
+}
+
+func setUpLogins(v view.View, hosts []string) plan.Stage {
+	var steps []plan.Step
+	for _, h := range hosts {
+		steps = append(steps, step.SetUpLogin(v, h)...)
+	}
+	return stage("set up etcdctl's login", step.InParallel(steps)...)
+}
+
+func (p EnableAuth) enableAndVerify(postgres []observe.PostgresView) plan.Stage {
+	steps := []plan.Step{
+		enableAuthStep(append(p.stepSafeguards(), clientsLoadedCredentials(), step.EtcdctlLogsIn())),
+		waitForLogins("wait until all clients can log in", plan.All(ownLoginAccepted, clientLoginsAccepted)),
+	}
+	for _, pg := range postgres {
+		steps = append(steps, watchPostgres(pg))
+	}
+	return stage("enable authentication", steps...)
+}
+
+func waitForLogins(title string, accepted plan.Condition) plan.Step {
+	return plan.Step{
+		ID:       plan.StepWaitClientsLogIn,
+		Title:    title,
+		Until:    accepted,
+		Patience: plan.Electing,
+		Etcd:     true,
+	}
+}
+
+func watchPostgres(pg observe.PostgresView) plan.Step {
+	return plan.Step{
+		ID:       plan.StepCheckPostgres,
+		Title:    "check that " + pg.Name + " keeps running",
+		Host:     pg.Hosts[len(pg.Hosts)-1],
+		Also:     pg.Hosts,
+		Until:    postgresKeepsRunning(pg),
+		Patience: plan.Settling,
+		Longer:   step.MaxPatroniSilence,
+	}
+}
+
+// postgresToWatch returns the dependent PostgreSQL clusters, unless authentication was enabled long ago.
+func postgresToWatch(v view.View) []observe.PostgresView {
+	if authIsEnabled(v) == nil && v.Taken.Sub(v.Admin.Clients.Asked) >= step.RecheckWindow {
+		return nil
+	}
+	return dependentPostgres(v)
 }
 
 // createRootSteps create the root user with our password, unless authentication is on already.
 func createRootSteps(needs []plan.Safeguard) []plan.Step {
 	step := func(id plan.StepID, title string, do plan.AuthVerb, done plan.Condition) plan.Step {
-		return plan.Step{ID: id, Title: title, Act: plan.ChangeAuth{Verb: do}, Until: plan.AnyOf(authIsEnabled, done), Patience: plan.Electing, Etcd: true, Needs: slices.Clone(needs)}
+		return plan.Step{
+			ID:       id,
+			Title:    title,
+			Act:      plan.ChangeAuth{Verb: do},
+			Until:    plan.AnyOf(authIsEnabled, done),
+			Patience: plan.Electing,
+			Etcd:     true,
+			Needs:    slices.Clone(needs),
+		}
 	}
 	return []plan.Step{
 		step(plan.StepAddRootRole, "add role root", plan.AddRootRole, hasRole(view.RootName)),
-		step(plan.StepRemoveRootUser, "remove a root user with an unknown password", plan.DropRootUser, lacksUser(view.RootName)),
+		step(plan.StepRemoveRootUser, "remove a root user with an unknown password", plan.DropRootUser,
+			lacksUser(view.RootName)),
 		step(plan.StepAddRootUser, "add user root", plan.AddRootUser, hasUser(view.RootName)),
-		step(plan.StepGrantRootRole, "grant the root role to root", plan.GrantRoot, hasUser(view.RootName, view.RootName)),
+		step(plan.StepGrantRootRole, "grant the root role to root", plan.GrantRoot,
+			hasUser(view.RootName, view.RootName)),
 	}
 }
 
 func enableAuthStep(needs []plan.Safeguard) plan.Step {
-	return plan.Step{ID: plan.StepEnableAuth, Title: "enable authentication", Act: plan.ChangeAuth{Verb: plan.TurnOn}, Until: authIsEnabled, Patience: plan.Electing, Etcd: true, Needs: needs}
+	return plan.Step{
+		ID:       plan.StepEnableAuth,
+		Title:    "enable authentication",
+		Act:      plan.ChangeAuth{Verb: plan.TurnOn},
+		Until:    authIsEnabled,
+		Patience: plan.Electing,
+		Etcd:     true,
+		Needs:    needs,
+	}
 }
 
 // dependentPostgres returns the PostgreSQL clusters whose Patroni instances store their keys in this
@@ -108,7 +187,8 @@ func postgresKeepsRunning(pg observe.PostgresView) plan.Condition {
 			return err
 		}
 		if v.Taken.Sub(v.Admin.Clients.Asked) < step.MaxPatroniSilence {
-			return fmt.Errorf("a Patroni that is locked out stays the leader for up to %v", step.MaxPatroniSilence)
+			return fmt.Errorf("a Patroni that is locked out stays the leader for up to %v",
+				step.MaxPatroniSilence)
 		}
 		if err := goes(v); err != nil {
 			return fmt.Errorf("%w; if Patroni cannot log in, roll back: etcdctl --user=root auth disable", err)
@@ -122,10 +202,12 @@ func (p EnableAuth) unknownClientWarnings(v view.View) []string {
 	if authIsEnabled(v) == nil {
 		return nil
 	}
-	all := []string{"clients that etcdrill does not know are locked out unless they log in; to roll back: etcdctl --user=root auth disable"}
+	all := []string{"clients that etcdrill does not know are locked out unless they log in; to roll back: " +
+		"etcdctl --user=root auth disable"}
 	for _, m := range v.LivingVoters() {
 		if w := v.LookOf(m.ID).Watches; w != nil && w.Open > 0 {
-			all = append(all, fmt.Sprintf("%s has %d open watches; etcd does not report which clients own them", v.HostOf(m), w.Open))
+			all = append(all, fmt.Sprintf("%s has %d open watches; etcd does not report which clients "+
+				"own them", v.HostOf(m), w.Open))
 		}
 	}
 	slices.Sort(all[1:])
@@ -198,7 +280,8 @@ func clientLoginsAccepted(v view.View) error {
 			return fmt.Errorf("the login of user %s from %s on %s has not been tested", c.User, c.Path, c.Host)
 		case problem != "":
 			return fmt.Errorf("user %s cannot log in with the password in %s on %s: %s; "+
-				"correct the file or the password in etcd (etcdctl --user=root user passwd %s), or roll back: etcdctl --user=root auth disable", c.User, c.Path, c.Host, problem, c.User)
+				"correct the file or the password in etcd (etcdctl --user=root user passwd %s), or roll back: "+
+				"etcdctl --user=root auth disable", c.User, c.Path, c.Host, problem, c.User)
 		}
 	}
 	return nil

@@ -17,12 +17,20 @@ import (
 
 // clientsHaveCredentials requires that every known client will be able to log in.
 func clientsHaveCredentials() plan.Safeguard {
-	return plan.Safeguard{Name: "client-credentials", Show: "etcdctl user list; etcdctl role list",
+	return plan.Safeguard{
+		Name: "client-credentials",
+		Show: "etcdctl user list; etcdctl role list",
 		Holds: func(v view.View) error {
 			for _, name := range plan.EndpointListHosts(v) {
 				if h, ok := v.Host(name); !ok || !h.Reachable() {
-					return &plan.Refusal{Host: name, Found: name + " cannot be reached, so the credentials of its clients cannot be checked: " + h.Problem, Needed: "SSH access to every host that has clients",
-						Hint: view.AccessAdvice(h, "bring the host back, or remove it from the inventory if it is permanently gone")}
+					return &plan.Refusal{
+						Host: name,
+						Found: name + " cannot be reached, so the credentials of its clients cannot be " +
+							"checked: " + h.Problem,
+						Needed: "SSH access to every host that has clients",
+						Hint: view.AccessAdvice(h, "bring the host back, "+
+							"or remove it from the inventory if it is permanently gone"),
+					}
 				}
 			}
 			a := view.ReportedAuth(v)
@@ -34,22 +42,30 @@ func clientsHaveCredentials() plan.Safeguard {
 				if why := view.CheckReadableIn(c.Host, h.Facts, sources...); why != nil {
 					hidden = why
 				} else if c.User == "" && client.Patroni(h.Facts).IgnoresLoginVariables(h.Facts) {
-					return &plan.Refusal{Host: c.Host, Needed: "a client that logs in",
-						Found: "Patroni ignores PATRONI_ETCD3_USERNAME unless another PATRONI_ETCD3_ variable is set",
-						Hint:  "also set PATRONI_ETCD3_PROTOCOL and restart Patroni, or put the login in " + c.Path}
+					return &plan.Refusal{
+						Host:   c.Host,
+						Needed: "a client that logs in",
+						Found: "Patroni ignores PATRONI_ETCD3_USERNAME unless another PATRONI_ETCD3_ " +
+							"variable is set",
+						Hint: "also set PATRONI_ETCD3_PROTOCOL and restart Patroni, or put the login in " +
+							c.Path,
+					}
 				} else if err := checkClientLogin(c, a, view.AdminPassword(v.Admin)); err != nil {
 					return err
 				}
 			}
 			return hidden
-		}}
+		},
+	}
 }
 
 // clientsLoadedCredentials requires that clients have loaded the credentials that are in their files.
 // vip-manager reads its file at startup. Patroni also reads it on reload, but only reloads by
 // etcdrill can be detected.
 func clientsLoadedCredentials() plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "clients-told", Show: "systemctl show -p ExecMainStartTimestamp patroni vip-manager",
+	return plan.Waivable(plan.Safeguard{
+		Name: "clients-told",
+		Show: "systemctl show -p ExecMainStartTimestamp patroni vip-manager",
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
 			for _, c := range observe.ClientLogins(v) {
@@ -61,11 +77,17 @@ func clientsLoadedCredentials() plan.Safeguard {
 					all[n-1].Found += "; " + found
 					continue
 				}
-				all = append(all, &plan.Refusal{Host: c.Host, Found: found, Needed: "programs that have loaded their user and password",
-					Hint: "on that host, restart vip-manager and reload Patroni; a reload cannot be detected, so then add -waive=clients-told:" + c.Host})
+				all = append(all, &plan.Refusal{
+					Host:   c.Host,
+					Found:  found,
+					Needed: "programs that have loaded their user and password",
+					Hint: "on that host, restart vip-manager and reload Patroni; " +
+						"a reload cannot be detected, so then add -waive=clients-told:" + c.Host,
+				})
 			}
 			return all.OrElse(nil)
-		}})
+		},
+	})
 }
 
 // whyLoginIsNotLoaded says why a running client may use another login than its settings have, or returns "".
@@ -92,17 +114,36 @@ func checkClientLogin(c observe.ClientCredentials, a *view.AuthState, root strin
 	if c.Writes {
 		wants = "readwrite"
 	}
-	hint := fmt.Sprintf("etcdctl user add %[1]s; etcdctl role add %[1]s; etcdctl role grant-permission --prefix=true %[1]s %[2]s %[3]s; etcdctl user grant-role %[1]s %[1]s", plan.OrNone(c.User), wants, c.Prefix)
+	hint := fmt.Sprintf("etcdctl user add %[1]s; etcdctl role add %[1]s; "+
+		"etcdctl role grant-permission --prefix=true %[1]s %[2]s %[3]s; etcdctl user grant-role %[1]s %[1]s",
+		plan.OrNone(c.User), wants, c.Prefix)
 	lacks := func(format string, args ...any) error {
-		return &plan.Refusal{Host: c.Host, Found: fmt.Sprintf(format, args...), Needed: "a client that logs in as a user with the permissions it needs", Hint: hint}
+		return &plan.Refusal{
+			Host:   c.Host,
+			Found:  fmt.Sprintf(format, args...),
+			Needed: "a client that logs in as a user with the permissions it needs",
+			Hint:   hint,
+		}
 	}
 	switch {
 	case c.User == "" || c.Password == "":
-		return &plan.Refusal{Host: c.Host, Found: c.Path + " has no user and password", Needed: "a client that logs in", Hint: "add a user and password to the file, " +
-			"and reload the client. They are harmless while authentication is off, except for Patroni before " + patroni.FirstToLogIn + ", which must be upgraded first"}
+		return &plan.Refusal{
+			Host:   c.Host,
+			Found:  c.Path + " has no user and password",
+			Needed: "a client that logs in",
+			Hint: "add a user and password to the file, " +
+				"and reload the client. They are harmless while authentication is off, " +
+				"except for Patroni before " + patroni.FirstToLogIn + ", which must be upgraded first",
+		}
 	case c.User == view.RootName && c.Password != root:
-		return &plan.Refusal{Host: c.Host, Found: fmt.Sprintf("%s logs in as root, with a different password than the one root will get", c.Path), Needed: "a client with valid credentials",
-			Hint: "give the client its own user; or use the client's password for root, in ETCDCTL_PASSWORD or in etcd_root_password in the inventory"}
+		return &plan.Refusal{
+			Host: c.Host,
+			Found: fmt.Sprintf("%s logs in as root, with a different password than the one root will get",
+				c.Path),
+			Needed: "a client with valid credentials",
+			Hint: "give the client its own user; or use the client's password for root, " +
+				"in ETCDCTL_PASSWORD or in etcd_root_password in the inventory",
+		}
 	case c.User == view.RootName:
 		return nil
 	case a == nil:
@@ -141,52 +182,72 @@ func PermissionCovers(p *authpb.Permission, key string, all bool) bool {
 	if to == "" {
 		return from == key && !all
 	}
-	return from <= key && (to == "\x00" || to > key && !(all && strings.HasPrefix(to, key)))
+	endsInsidePrefix := all && strings.HasPrefix(to, key)
+	endsAfterKeys := to == "\x00" || (to > key && !endsInsidePrefix)
+	return from <= key && endsAfterKeys
 }
 
 // rootPasswordGiven requires that a password for root was given.
 func rootPasswordGiven() plan.Safeguard {
-	return plan.Safeguard{Name: "root-password", Show: "env | grep -c ETCDCTL_PASSWORD",
+	return plan.Safeguard{
+		Name: "root-password",
+		Show: "env | grep -c ETCDCTL_PASSWORD",
 		Holds: func(v view.View) error {
 			if v.Admin.User == view.RootName {
 				return nil
 			}
-			return &plan.Refusal{Found: "no password for etcd's root user was given", Needed: "a password for root",
-				Hint: guard.CredentialsHint(v)}
-		}}
+			return &plan.Refusal{
+				Found:  "no password for etcd's root user was given",
+				Needed: "a password for root",
+				Hint:   guard.CredentialsHint(v),
+			}
+		},
+	}
 }
 
 // versionsAllowMemberList requires that no member runs a version that allows only root to read the member
 // list. Patroni must read that list.
 func versionsAllowMemberList() plan.Safeguard {
-	return plan.Safeguard{Name: "auth-version", Show: "etcdctl endpoint status --cluster -w table",
+	return plan.Safeguard{
+		Name: "auth-version",
+		Show: "etcdctl endpoint status --cluster -w table",
 		Holds: func(v view.View) error {
 			for _, l := range v.Looks {
 				if slices.Contains([]string{"3.6.9", "3.5.28"}, l.Version) && len(v.Wanted.Postgres) > 0 {
-					return &plan.Refusal{Host: l.Host, Found: "etcd " + l.Version + " allows only root to read the member list (etcd#21516), " +
-						"and Patroni must read it", Needed: "a patch release without that bug",
-						Hint: "upgrade first: upgrade VERSION"}
+					return &plan.Refusal{
+						Host: l.Host,
+						Found: "etcd " + l.Version + " allows only root to read the member list (etcd#21516), " +
+							"and Patroni must read it",
+						Needed: "a patch release without that bug",
+						Hint:   "upgrade first: upgrade VERSION",
+					}
 				}
 			}
 			return nil
-		}}
+		},
+	}
 }
 
 // patronisLogIn requires that every Patroni with a user is compatible with an etcd release.
-// With authentication enabled (asks), etcd 3.5.28 and later return the member list only to
+// With authentication enabled, etcd 3.5.28 and later return the member list only to
 // authenticated clients. With authentication disabled, etcd 3.6 and later report that with a
 // different message, and an older Patroni does not start (patroni#3573, patroni#3525). There
 // is one safeguard per host, so that each can be waived separately.
-func patronisLogIn(v view.View, with view.Release, asks bool) []plan.Safeguard {
-	if with.Compare(view.Release{Major: 3, Minor: 5, Patch: 28}) < 0 || with.MinorVersion() == "3.5" && !asks {
+func patronisLogIn(v view.View, with view.Release, authEnabled bool) []plan.Safeguard {
+	isOld := with.Compare(view.Release{Major: 3, Minor: 5, Patch: 28}) < 0
+	if isOld || (with.MinorVersion() == "3.5" && !authEnabled) {
 		return nil
 	}
 	var all []plan.Safeguard
 	for _, c := range observe.ClientLogins(v) {
-		if c.Path != view.PatroniClient(view.HostOrZero(v, c.Host)).Path || c.User == "" && view.CheckReadableOn(v, c.Host, c.Path) == nil {
+		isPatroni := c.Path == view.PatroniClient(view.HostOrZero(v, c.Host)).Path
+		mayHaveUser := c.User != "" || view.CheckReadableOn(v, c.Host, c.Path) != nil
+		if !isPatroni || !mayHaveUser {
 			continue
 		}
-		all = append(all, plan.Waivable(plan.Safeguard{Name: "patroni-version", Show: "patroni --version",
+		all = append(all, plan.Waivable(plan.Safeguard{
+			Name: "patroni-version",
+			Show: "patroni --version",
 			Holds: func(v view.View) error {
 				m, err := view.PatroniStatusOn(v, c.Host)
 				if err == nil && m.LogsIn() {
@@ -195,14 +256,20 @@ func patronisLogIn(v view.View, with view.Release, asks bool) []plan.Safeguard {
 				if why := view.CheckReadableOn(v, c.Host, c.Path); why != nil {
 					return why
 				}
-				r := &plan.Refusal{Host: c.Host, Found: fmt.Sprintf("Patroni %s on this host logs in to etcd, "+
-					"but is incompatible with authentication in etcd %s", plan.OrNone(m.Version), with),
-					Needed: "Patroni " + patroni.FirstToLogIn + " or newer", Hint: "upgrade Patroni first, replicas before the primary"}
+				r := &plan.Refusal{
+					Host: c.Host,
+					Found: fmt.Sprintf("Patroni %s on this host logs in to etcd, "+
+						"but is incompatible with authentication in etcd %s", plan.OrNone(m.Version), with),
+					Needed: "Patroni " + patroni.FirstToLogIn + " or newer",
+					Hint:   "upgrade Patroni first, replicas before the primary",
+				}
 				if err != nil {
-					r.Found = fmt.Sprintf("it is unknown whether Patroni on this host is compatible with authentication in etcd %s: %v", with, err)
+					r.Found = fmt.Sprintf("it is unknown whether Patroni on this host is compatible with "+
+						"authentication in etcd %s: %v", with, err)
 				}
 				return r
-			}}))
+			},
+		}))
 	}
 	return all
 }

@@ -23,7 +23,8 @@ func (p ForgetHost) String() string { return "forgetHost " + strings.Join(p.Host
 
 // stillInInventory are the hosts that the inventory still has.
 func (p ForgetHost) stillInInventory(v view.View) []string {
-	return slices.DeleteFunc(slices.Clone(p.Hosts), func(h string) bool { return guard.InventoryOmits(h)(v) == nil })
+	return slices.DeleteFunc(slices.Clone(p.Hosts),
+		func(h string) bool { return guard.InventoryOmits(h)(v) == nil })
 }
 
 // Refuses implements Prechecker. It refuses a host that is not in the inventory, unless
@@ -39,37 +40,61 @@ func (p ForgetHost) Refuses(v view.View) error {
 func (p ForgetHost) Plan(v view.View) (plan.Plan, error) {
 	for _, h := range p.Hosts {
 		if advice := plan.ManualRemovalHint(v, h); advice != "" {
-			return plan.Plan{}, plan.Refuse("inventory-writable", h, "edit the inventory yourself; forgetHost changes nothing else", "%s", advice)
+			return plan.Plan{}, plan.Refuse("inventory-writable", h, "edit the inventory yourself; "+
+				"forgetHost changes nothing else", "%s", advice)
 		}
 	}
 	names := p.stillInInventory(v)
 	if len(names) >= len(v.Wanted.Hosts) {
-		return plan.Plan{}, plan.Refuse("enough-hosts", "", "add the hosts of the new cluster to "+v.Inventory.Path+" first", "no host would be left in group %s", v.Wanted.Name)
+		return plan.Plan{}, plan.Refuse("enough-hosts", "", "add the hosts of the new cluster to "+
+			v.Inventory.Path+" first", "no host would be left in group %s", v.Wanted.Name)
 	}
 	var steps []plan.Step
 	for _, h := range names {
 		steps = append(steps, removeFromInventory(h))
 	}
-	plan := plan.Plan{NoCluster: true, Needs: []plan.Safeguard{guard.InventoryValid(), guard.CredentialsValid(), hostsLost(names), guard.InventoryWritable()},
-		Warnings: []string{"etcd must never start on " + strings.Join(names, ", ") + " again: old members could form a second cluster (split brain)"},
-		Stages:   []plan.Stage{{Title: "remove the lost hosts from the inventory", Steps: steps}}}
+	plan := plan.Plan{
+		NoCluster: true,
+		Needs: []plan.Safeguard{
+			guard.InventoryValid(),
+			guard.CredentialsValid(),
+			hostsLost(names),
+			guard.InventoryWritable(),
+		},
+		Warnings: []string{"etcd must never start on " +
+			strings.Join(names, ", ") + " again: old members could form a second cluster (split brain)"},
+		Stages: []plan.Stage{{Title: "remove the lost hosts from the inventory", Steps: steps}},
+	}
 	return step.UnlessDone(plan, v), nil
 }
 
 // hostsLost requires that nothing answers on these hosts, and that their cluster has no quorum. After
 // a split brain or a loss of data, the cluster that answers may be another one.
 func hostsLost(names []string) plan.Safeguard {
-	return plan.Safeguard{Name: "host-lost", Show: "ssh HOST true",
+	return plan.Safeguard{
+		Name: "host-lost",
+		Show: "ssh HOST true",
 		Holds: func(v view.View) error {
 			const needed = "an unreachable host, in a cluster without a quorum"
 			for _, h := range names {
 				switch s := view.MemberStateOn(v, h); {
 				case (v.Linear || v.Votes().HasQuorum()) && (s.Listed || !health.ServesOtherHistory(v)):
-					return &plan.Refusal{Host: h, Found: "the cluster has a quorum", Needed: needed, Hint: "remove its member: removeMember " + h}
+					return &plan.Refusal{
+						Host:   h,
+						Found:  "the cluster has a quorum",
+						Needed: needed,
+						Hint:   "remove its member: removeMember " + h,
+					}
 				case s.Reachable || s.Report.Answers():
-					return &plan.Refusal{Host: h, Found: h + " can be reached", Needed: needed, Hint: "keep it in the inventory: restore gives it a new member"}
+					return &plan.Refusal{
+						Host:   h,
+						Found:  h + " can be reached",
+						Needed: needed,
+						Hint:   "keep it in the inventory: restore gives it a new member",
+					}
 				}
 			}
 			return nil
-		}}
+		},
+	}
 }

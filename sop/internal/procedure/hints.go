@@ -42,6 +42,7 @@ func movedClusterHint(v view.View) string {
 	if v.Admin.ClusterID == 0 || v.Exists() || len(guard.HostsWithEtcd(v)) > 0 {
 		return ""
 	}
-	return "cluster " + view.ID(v.Admin.ClusterID) + " is recorded for this inventory but is not on these hosts: " +
+	return "cluster " + view.ID(v.Admin.ClusterID) + " is recorded for this inventory but is not on these " +
+		"hosts: " +
 		"add the hosts of its current members to the inventory"
 }

@@ -11,7 +11,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
-// What CreateCluster and Restore share: both start the members of a new cluster at once.
+// CreateCluster and Restore share these steps: both start the members of a new cluster, its founders,
+// at once.
 
 func refuseEmptyGroup(v view.View) error {
 	return plan.Refuse("inventory-sound", "", "add hosts to that group in the inventory",

@@ -2,7 +2,6 @@ package procedure
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"path"
 	"regexp"
@@ -46,7 +45,8 @@ func (p PurgeCluster) Plan(v view.View) (plan.Plan, error) {
 		pl.Warnings = append(pl.Warnings, keptKeyWarnings(v, spec.Name)...)
 	}
 	pl.Stages = append(step.SnapshotBeforeTeardown(v, p.Since), step.StopAll(v)...)
-	pl.Stages = append(pl.Stages, plan.Stage{Title: "delete the remaining files", Steps: step.InParallel(wipe)}, step.ForgetCluster("delete the record of the cluster"))
+	pl.Stages = append(pl.Stages, plan.Stage{Title: "delete the remaining files", Steps: step.InParallel(wipe)},
+		step.ForgetCluster("delete the record of the cluster"))
 	if pl = step.UnlessDone(pl, v); !pl.Empty() {
 		pl.Consent = plan.ConsentFor(v, "delete", p.String())
 	}
@@ -55,59 +55,90 @@ func (p PurgeCluster) Plan(v view.View) (plan.Plan, error) {
 
 // maySaveSnapshot is guard.CredentialsValid, with a hint for users who have lost the password.
 func maySaveSnapshot() plan.Safeguard {
-	s := guard.CredentialsValid()
-	known := s.Holds
-	s.Holds = func(v view.View) error {
-		err := known(v)
-		var r *plan.Refusal
-		if errors.As(err, &r) {
-			r.Hint += "; if the password is lost, stop etcd on every host (systemctl stop etcd) and run the same command again, " +
-				"which then saves no snapshot"
-		}
-		return err
-	}
-	return s
+	return rewordRefusal(guard.CredentialsValid(), func(_ view.View, r *plan.Refusal) {
+		r.Hint += "; if the password is lost, stop etcd on every host (systemctl stop etcd) " +
+			"and run the same command again, which then saves no snapshot"
+	})
 }
 
 // purgeSteps returns the steps that delete etcd's remaining files on one host: data, key, unit and
 // environment.
 func purgeSteps(v view.View, h string) []plan.Step {
-	var steps []plan.Step
-	for _, d := range guard.EtcdDirs(v, h) {
-		steps = append(steps, plan.Step{ID: plan.StepDeleteData, Title: "delete the contents of " + d, Host: h, Act: plan.On{Host: h, Act: host.Delete{Path: d}}, Until: guard.DirGone(h, d), Needs: []plan.Safeguard{guard.EtcdStopped(h)}})
-	}
 	l := view.LayoutOn(v, h)
-	whole := ownsConfDir(v, h) && clientUsing(v, h, l.OwnDir()+"/") == ""
-	// The key goes before the configuration that names it. One that is not named for etcd may be
-	// the whole host's.
-	ownKey := view.InstallationOn(v, h).Own() && clientUsing(v, h, l.Key) == "" && (strings.Contains(l.Key, "etcd") || l.Key == v.Spec(h).KeyFile)
-	if l.TLS && ownKey && !(whole && path.Dir(l.Key) == l.OwnDir()) {
-		steps = append(steps, step.WithSafeguards(plan.Step{ID: plan.StepRemoveKey, Title: "remove the key", Host: h, Act: plan.On{Host: h, Act: host.RemoveFile{Path: l.Key}}, Until: checksumAbsent(h, l.Key)}, guard.EtcdStopped(h)))
-	}
-	if d := l.OwnDir(); whole {
-		steps = append(steps, plan.Step{ID: plan.StepDeleteConfigDir, Title: "delete configuration and key", Host: h, Act: plan.On{Host: h, Act: host.Delete{Path: d}}, Until: guard.DirGone(h, d), Needs: []plan.Safeguard{guard.EtcdStopped(h)}})
-	} else {
-		steps = append(steps, step.BackUpConf(v, h)...)
-		steps = append(steps, step.WithSafeguards(step.RemoveFile(plan.StepRemoveConfig, h, l.Conf, "remove the configuration"), guard.EtcdStopped(h)))
-		if guard.PasswordPath(v, h) != "" {
-			gone := func(v view.View) error {
-				if _, err := view.HostFacts(v, h); err != nil || guard.PasswordPath(v, h) == "" {
-					return err
-				}
-				return fmt.Errorf("%s exists on %s", config.PassPath, h)
-			}
-			steps = append(steps, plan.Step{ID: plan.StepRemoveKey, Title: "remove etcd.pass", Host: h, Act: plan.On{Host: h, Act: host.RemoveFile{Path: config.PassPath}}, Until: gone})
-		}
-	}
-	steps = append(steps, step.BackUpUnit(v, h)...)
-	steps = append(steps, step.UnblockStart(v, h)...)
-	steps = append(steps,
-		step.UnmaskUnit(v, h),
-		step.RemoveFile(plan.StepRemoveUnit, h, l.UnitPath(), "remove the unit file"),
-		step.RemoveFile(plan.StepRemoveDropIn, h, l.JoinDropInPath(), "remove the join drop-in"),
-		step.RemoveFile(plan.StepRemoveClientEnv, h, config.EnvPath, "remove etcdctl's environment"),
+	deletesDir := ownsConfDir(v, h) && clientUsing(v, h, l.OwnDir()+"/") == ""
+	steps := slices.Concat(
+		deleteData(v, h),
+		removeKey(v, h, deletesDir), // before the configuration that names it
+		removeConfig(v, h, deletesDir),
+		step.BackUpUnit(v, h),
+		step.UnblockStart(v, h),
+		[]plan.Step{
+			step.UnmaskUnit(v, h),
+			step.RemoveFile(plan.StepRemoveUnit, h, l.UnitPath(), "remove the unit file"),
+			step.RemoveFile(plan.StepRemoveDropIn, h, l.JoinDropInPath(), "remove the join drop-in"),
+			step.RemoveFile(plan.StepRemoveClientEnv, h, config.EnvPath, "remove etcdctl's environment"),
+		},
 	)
 	return append(step.Batched(steps...), step.DaemonReload(h))
+}
+
+func deleteData(v view.View, h string) (steps []plan.Step) {
+	for _, dir := range guard.EtcdDirs(v, h) {
+		title := "delete the contents of " + dir
+		steps = append(steps, deleteDir(plan.StepDeleteData, h, dir, title, guard.EtcdStopped(h)))
+	}
+	return steps
+}
+
+// removeKey removes the member's key, unless it is deleted with its directory. A key that is not named
+// for etcd may be the whole host's, and is kept.
+func removeKey(v view.View, h string, deletesDir bool) []plan.Step {
+	l := view.LayoutOn(v, h)
+	isNamedForEtcd := strings.Contains(l.Key, "etcd") || l.Key == v.Spec(h).KeyFile
+	isOwn := view.InstallationOn(v, h).Own() && clientUsing(v, h, l.Key) == "" && isNamedForEtcd
+	goesWithDir := deletesDir && path.Dir(l.Key) == l.OwnDir()
+	if !l.TLS || !isOwn || goesWithDir {
+		return nil
+	}
+	return []plan.Step{{
+		ID:    plan.StepRemoveKey,
+		Title: "remove the key",
+		Host:  h,
+		Needs: []plan.Safeguard{guard.EtcdStopped(h)},
+		Act:   plan.On{Host: h, Act: host.RemoveFile{Path: l.Key}},
+		Until: checksumAbsent(h, l.Key),
+	}}
+}
+
+// removeConfig deletes the whole configuration directory, or else the configuration and the password.
+func removeConfig(v view.View, h string, deletesDir bool) []plan.Step {
+	l, stopped := view.LayoutOn(v, h), guard.EtcdStopped(h)
+	if deletesDir {
+		return []plan.Step{deleteDir(plan.StepDeleteConfigDir, h, l.OwnDir(), "delete configuration and key",
+			stopped)}
+	}
+	remove := step.RemoveFile(plan.StepRemoveConfig, h, l.Conf, "remove the configuration")
+	steps := append(step.BackUpConf(v, h), step.WithSafeguards(remove, stopped))
+	if guard.PasswordPath(v, h) != "" {
+		steps = append(steps, removePassword(h))
+	}
+	return steps
+}
+
+func removePassword(h string) plan.Step {
+	gone := func(v view.View) error {
+		if _, err := view.HostFacts(v, h); err != nil || guard.PasswordPath(v, h) == "" {
+			return err
+		}
+		return fmt.Errorf("%s exists on %s", config.PassPath, h)
+	}
+	return plan.Step{
+		ID:    plan.StepRemoveKey,
+		Title: "remove etcd.pass",
+		Host:  h,
+		Act:   plan.On{Host: h, Act: host.RemoveFile{Path: config.PassPath}},
+		Until: gone,
+	}
 }
 
 // checksumAbsent holds when a file that is observed only by its checksum does not exist.
@@ -128,10 +159,11 @@ func checksumAbsent(name, path string) plan.Condition {
 // and their copies. Other tools keep more there, such as the only key of the CA.
 func ownsConfDir(v view.View, h string) bool {
 	l := view.LayoutOn(v, h)
-	return l.OwnDir() != "" && !slices.ContainsFunc(view.HostOrZero(v, h).Facts.Dirs[l.OwnDir()].Entries, func(entry string) bool {
-		file := path.Join(l.OwnDir(), backupSuffix.ReplaceAllString(entry, ""))
-		return !slices.Contains([]string{l.Conf, l.CA, l.Cert, l.Key, config.PassPath}, file)
-	})
+	return l.OwnDir() != "" && !slices.ContainsFunc(view.HostOrZero(v, h).Facts.Dirs[l.OwnDir()].Entries,
+		func(entry string) bool {
+			file := path.Join(l.OwnDir(), backupSuffix.ReplaceAllString(entry, ""))
+			return !slices.Contains([]string{l.Conf, l.CA, l.Cert, l.Key, config.PassPath}, file)
+		})
 }
 
 // backupSuffix matches what etcdrill, Ansible, package managers and people append to a copy.

@@ -28,30 +28,48 @@ func (p PurgeHost) Subject() string { return p.Host }
 func (p PurgeHost) Plan(v view.View) (plan.Plan, error) {
 	h := p.Host
 	if err := view.CheckHostName(h); err != nil {
-		return plan.Plan{}, plan.Refuse("valid-host", h, "write the host exactly as in the inventory", "%v", err)
+		return plan.Plan{}, refuseInvalidHost(h, err)
 	}
-	if m, listed := v.At(h); listed {
-		return plan.Plan{}, plan.Refuse("no-member", h, "remove the member first: removeMember "+h, "the host runs member %s of cluster %s", view.ID(m.ID), view.ID(v.ClusterID()))
-	}
-	if s := guard.NoMemberOnHost(h); s.Holds(v) != nil {
-		return plan.Plan{}, plan.AsRefusal(s, s.Holds(v))
-	}
-	if l := v.LookAt(h); l.Answers() {
-		if own := v.ClusterID(); v.Exists() && l.ClusterID != own || !v.Linear && len(l.Members) > 1 {
-			return plan.Plan{}, plan.Refuse("no-member", h, "remove the member from its own cluster first", "member %s of cluster %s answers on this host", view.ID(l.MemberID), view.ID(l.ClusterID))
-		}
+	if err := checkHasNoMember(v, h); err != nil {
+		return plan.Plan{}, err
 	}
 	v = view.WithInstallations(v, member.Cluster{Recall: true})
-	pl := plan.Plan{NoCluster: true, Warnings: append(guard.UnrelatedDirWarnings(v, h), keptKeyWarnings(v, h)...), Subjects: []string{h}, Needs: []plan.Safeguard{guard.HostsReachable(h), guard.NotManagedByKubeadm(), provenNotMember(h), noForeignEtcd(h)}}
-	steps := slices.Concat([]plan.Step{
-		step.DisableUnit(v, h),
-		step.StopUnit(v, h),
-	}, purgeSteps(v, h))
-	pl.Stages = []plan.Stage{{Title: "delete the remaining files", Steps: steps}}
-	if pl = step.UnlessDone(pl, v); !pl.Empty() {
+	steps := append([]plan.Step{step.DisableUnit(v, h), step.StopUnit(v, h)}, purgeSteps(v, h)...)
+	pl := step.UnlessDone(plan.Plan{
+		NoCluster: true,
+		Needs: []plan.Safeguard{
+			guard.HostsReachable(h),
+			guard.NotManagedByKubeadm(),
+			provenNotMember(h),
+			noForeignEtcd(h),
+		},
+		Warnings: append(guard.UnrelatedDirWarnings(v, h), keptKeyWarnings(v, h)...),
+		Subjects: []string{h},
+		Stages:   []plan.Stage{stage("delete the remaining files", steps...)},
+	}, v)
+	if !pl.Empty() {
 		pl.Consent = p.consent(v)
 	}
 	return pl, nil
+}
+
+// checkHasNoMember refuses a host that has a member of this cluster or of another one.
+func checkHasNoMember(v view.View, h string) error {
+	if m, listed := v.At(h); listed {
+		return plan.Refuse("no-member", h, "remove the member first: removeMember "+h,
+			"the host runs member %s of cluster %s", view.ID(m.ID), view.ID(v.ClusterID()))
+	}
+	if err := firstRefusal(v, guard.NoMemberOnHost(h)); err != nil {
+		return err
+	}
+	l := v.LookAt(h)
+	isForeign := v.Exists() && l.ClusterID != v.ClusterID()
+	mayHavePeers := !v.Linear && len(l.Members) > 1
+	if l.Answers() && (isForeign || mayHavePeers) {
+		return plan.Refuse("no-member", h, "remove the member from its own cluster first",
+			"member %s of cluster %s answers on this host", view.ID(l.MemberID), view.ID(l.ClusterID))
+	}
+	return nil
 }
 
 // consent returns the confirmation for the purge. Its code is the ID of the cluster whose data
@@ -83,7 +101,9 @@ func (p PurgeHost) consent(v view.View) *plan.Consent {
 // from this cluster. An etcd without a usable response may be a member of another cluster,
 // with a different CA.
 func noForeignEtcd(name string) plan.Safeguard {
-	return plan.Safeguard{Name: "no-member", Show: "systemctl status etcd; ss -ltnp",
+	return plan.Safeguard{
+		Name: "no-member",
+		Show: "systemctl status etcd; ss -ltnp",
 		Holds: func(v view.View) error {
 			facts, err := view.HostFacts(v, name)
 			if err != nil {
@@ -98,17 +118,24 @@ func noForeignEtcd(name string) plan.Safeguard {
 			if id := view.OwnClusterID(v); id != 0 && who.Cluster == id && v.Linear {
 				return nil // a former member: the linearizable member list does not have it
 			}
-			return &plan.Refusal{Host: name, Found: fmt.Sprintf("etcd is running on this host and may be a member of another cluster (its "+
-				"WAL has cluster ID %s)", view.ID(who.Cluster)),
-				Needed: "a host on which etcd is not running", Hint: "if you are sure that it is not needed, stop it on that host first: systemctl stop etcd"}
-		}}
+			return &plan.Refusal{
+				Host: name,
+				Found: fmt.Sprintf("etcd is running on this host and may be a member of another cluster (its "+
+					"WAL has cluster ID %s)", view.ID(who.Cluster)),
+				Needed: "a host on which etcd is not running",
+				Hint:   "if you are sure that it is not needed, stop it on that host first: systemctl stop etcd",
+			}
+		},
+	}
 }
 
 // provenNotMember checks that a host has no member when no member responds to confirm that. It
 // refuses a host that is in the inventory. It also refuses a host that has this cluster's
 // data, which may be a member's host under another name.
 func provenNotMember(name string) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "no-member", Show: "etcdctl member list",
+	return plan.Waivable(plan.Safeguard{
+		Name: "no-member",
+		Show: "etcdctl member list",
 		Holds: func(v view.View) error {
 			if v.Exists() {
 				return nil
@@ -118,15 +145,28 @@ func provenNotMember(name string) plan.Safeguard {
 				if _, others := guard.AbsentPeers(v); len(v.Wanted.Hosts) == 1 && len(others) == 0 {
 					return nil
 				}
-				return &plan.Refusal{Host: name, Found: "the host is in the inventory, and no member answers to confirm that it has been removed", Needed: needed,
-					Hint: cmp.Or(restartHint(v), "to delete the whole cluster: purgeCluster")}
+				return &plan.Refusal{
+					Host: name,
+					Found: "the host is in the inventory, and no member answers to confirm that it has been " +
+						"removed",
+					Needed: needed,
+					Hint:   cmp.Or(restartHint(v), "to delete the whole cluster: purgeCluster"),
+				}
 			}
 			hv, _ := v.Host(name)
-			if who, err := view.Identify(view.WALHead(hv.Facts, v.Spec(name))); err == nil && slices.Contains(append(view.PresentClusters(v), v.Admin.ClusterID), who.Cluster) {
-				return &plan.Refusal{Host: name, Found: fmt.Sprintf("the host has the data of member %s of this inventory's cluster %s, "+
-					"and no member answers to confirm that it has been removed", view.ID(who.Member), view.ID(who.Cluster)), Needed: needed,
-					Hint: "start etcd on the cluster's hosts, then run the same command again"}
+			who, err := view.Identify(view.WALHead(hv.Facts, v.Spec(name)))
+			ownIDs := append(view.PresentClusters(v), v.Admin.ClusterID)
+			if err == nil && slices.Contains(ownIDs, who.Cluster) {
+				return &plan.Refusal{
+					Host: name,
+					Found: fmt.Sprintf("the host has the data of member %s of this inventory's cluster %s, "+
+						"and no member answers to confirm that it has been removed", view.ID(who.Member),
+						view.ID(who.Cluster)),
+					Needed: needed,
+					Hint:   "start etcd on the cluster's hosts, then run the same command again",
+				}
 			}
 			return nil
-		}})
+		},
+	})
 }

@@ -19,9 +19,11 @@ import (
 type ReloadConfig struct {
 	Only    []string // hosts or kinds of file; empty for all
 	Restart bool     // restart the members afterwards, one at a time
-	VIPs    bool     // restart every vip-manager that runs with a different list, or whose VIP does not follow the leader
-	Since   time.Time
-	Soak    time.Duration
+	// VIPs restarts every vip-manager that runs with a different list, or whose VIP does not follow
+	// the leader.
+	VIPs  bool
+	Since time.Time
+	Soak  time.Duration
 	// Settings also applies the inventory's timing, quota and etcd_extra_config to the
 	// members' configurations.
 	Settings bool
@@ -58,95 +60,134 @@ func (p ReloadConfig) Awaits(v view.View) error {
 // Asks makes each host test-start its etcd with the new settings before the first change.
 func (p ReloadConfig) Asks(s *view.Scope) { s.Try = s.Try || p.Settings && s.AllHosts }
 
-// withSettings adds the inventory's settings to a plan. With a restart, each file is edited
-// just before its member restarts, so that settings which do not work stay on one member.
-func (p ReloadConfig) withSettings(v view.View, pl plan.Plan, restarts []plan.Stage) plan.Plan {
-	var hosts []string
-	var edits []plan.Step
-	checks := []plan.Safeguard{step.InventorySettingsValid(), memberHostsReachable()}
-	for i, m := range rollingOrder(v) {
-		h := v.HostOf(m)
-		if len(p.Only) > 0 && !slices.Contains(p.Only, h) && !slices.Contains(p.Only, string(view.Conf)) {
-			continue
-		}
-		hosts, checks = append(hosts, h), append(checks, step.SettingsEditable(h))
-		if p.Restart {
-			restarts[i].Steps = append(step.ApplySettings(v, h), restarts[i].Steps...)
-		} else {
-			edits = append(edits, step.ApplySettings(v, h)...)
-		}
-	}
-	if len(edits) > 0 {
-		pl.Stages = append(pl.Stages, plan.Stage{Title: "apply the inventory's settings", Steps: edits})
-	}
-	pl.Needs = append(pl.Needs, checks...)
-	pl.Reached = append(pl.Reached, checks...)
-	pl.Warnings = append(pl.Warnings, step.SettingsNotes(v, slices.Sorted(slices.Values(hosts)), p.Restart)...)
-	return pl
-}
-
 // Plan implements Procedure.
 func (p ReloadConfig) Plan(v view.View) (plan.Plan, error) {
 	if !v.Exists() {
-		return plan.Plan{}, guard.RefuseNoCluster(v, "to diagnose the cluster: status")
+		return plan.Plan{}, guard.RefuseNoCluster(v, statusHint)
 	}
-	refs := step.UpdateEndpoints(v, plan.EndpointChange{RestartVIPManagers: p.VIPs})
-	var vips step.EndpointUpdate
-	if p.VIPs {
-		vips = step.RepairVIPs(v)
+	if err := p.checkOnly(v); err != nil {
+		return plan.Plan{}, err
 	}
-	needs := guard.ServingSafeguards()
-	if p.Restart {
-		needs = guard.RollingSafeguards()
+	endpoints, vips := p.updates(v)
+	pl := plan.Plan{
+		Needs:    p.safeguards(v, endpoints),
+		Reached:  []plan.Safeguard{guard.InventoryAgrees()},
+		Warnings: endpoints.Warnings(),
+		Stages:   []plan.Stage{stage("update the endpoint lists", endpoints.Steps()...)},
 	}
-	if len(p.Only) == 0 {
-		needs = slices.Concat(needs, step.EndpointHostsReachable(v), refs.Needs)
-	} else {
-		known := step.EndpointFileKinds()
-		hosts := plan.EndpointListHosts(v)
-		for _, o := range p.Only {
-			if !slices.Contains(known, o) && !slices.Contains(hosts, o) {
-				return plan.Plan{}, plan.Refuse("known-reference", "", "give hosts, or any of these files: "+strings.Join(known, ", "), "-only=%s is neither a host that has an "+
-					"endpoint list nor the name of such a file", o)
-			}
-		}
-		refs, vips = refs.Only(p.Only), vips.Only(p.Only)
-	}
-	pl := plan.Plan{Needs: needs, Reached: []plan.Safeguard{guard.InventoryAgrees()}, Warnings: refs.Warnings(), Stages: []plan.Stage{{Title: "update the endpoint lists", Steps: refs.Steps()}}}
 	if steps := vips.Steps(); len(steps) > 0 {
-		pl.Stages = append(pl.Stages, plan.Stage{Title: "reconnect PostgreSQL", Steps: steps})
+		addStages(&pl, stage("reconnect PostgreSQL", steps...))
 		pl.Warnings = append(pl.Warnings, vips.Warnings()...)
 	}
-	var restarts []plan.Stage
-	if p.Restart {
-		restarts = restartStages(v, p.Since, p.Soak)
-	}
 	if p.Settings {
-		pl = p.withSettings(v, pl, restarts)
+		p.applySettings(&pl, v)
 	}
 	if p.Restart {
-		pl.Needs = append(pl.Needs, guard.EveryVoterAnswers(), memberHostsReachable())
-		pl.Stages = append(pl.Stages, restarts...)
-		pl.Warnings = append(pl.Warnings, noQuorumWarnings(v)...)
+		p.restartMembers(&pl, v)
 	}
 	if p.Settings && InventoryQuotaFits(v) {
 		allowNoSpace(pl)
 	}
-	if pl = step.UnlessDone(pl, v); pl.Empty() {
-		// An empty plan must still warn about files that could not be read or edited.
-		hosts := slices.DeleteFunc(slices.Clone(p.Only), func(o string) bool { return slices.Contains(step.EndpointFileKinds(), o) })
-		for _, s := range append(step.EndpointHostsReachable(v), refs.Needs...) {
-			var why *plan.Refusal
-			if !errors.As(s.Holds(v), &why) || len(hosts) > 0 && len(hosts) == len(p.Only) && !slices.Contains(hosts, why.Host) {
-				continue
-			}
-			switch s.Name {
-			case "references-reachable":
-				pl.Warnings = append(pl.Warnings, plan.RefusalReason(why)+"; its endpoint lists were not checked")
-			case "references-editable":
-				pl.Warnings = append(pl.Warnings, why.Host+": "+plan.RefusalReason(why)+"; the endpoint list is not updated")
-			}
-		}
+	pl = step.UnlessDone(pl, v)
+	if pl.Empty() {
+		pl.Warnings = append(pl.Warnings, p.uncheckedFileWarnings(v, endpoints)...)
 	}
 	return pl, nil
+}
+
+// checkOnly refuses a word in Only that is neither a host with an endpoint list nor a kind of file.
+func (p ReloadConfig) checkOnly(v view.View) error {
+	kinds := step.EndpointFileKinds()
+	for _, word := range p.Only {
+		if !slices.Contains(kinds, word) && !slices.Contains(plan.EndpointListHosts(v), word) {
+			hint := "give hosts, or any of these files: " + strings.Join(kinds, ", ")
+			return plan.Refuse("known-reference", "", hint,
+				"-only=%s is neither a host that has an endpoint list nor the name of such a file", word)
+		}
+	}
+	return nil
+}
+
+func (p ReloadConfig) updates(v view.View) (endpoints, vips step.EndpointUpdate) {
+	endpoints = step.UpdateEndpoints(v, plan.EndpointChange{RestartVIPManagers: p.VIPs})
+	if p.VIPs {
+		vips = step.RepairVIPs(v)
+	}
+	if len(p.Only) > 0 {
+		return endpoints.Only(p.Only), vips.Only(p.Only)
+	}
+	return endpoints, vips
+}
+
+func (p ReloadConfig) safeguards(v view.View, endpoints step.EndpointUpdate) []plan.Safeguard {
+	needs := guard.ServingSafeguards()
+	if p.Restart {
+		needs = guard.RollingSafeguards()
+	}
+	if len(p.Only) > 0 {
+		return needs
+	}
+	return slices.Concat(needs, step.EndpointHostsReachable(v), endpoints.Needs)
+}
+
+// editsSettingsOn reports whether the member on a host gets the inventory's settings.
+func (p ReloadConfig) editsSettingsOn(h string) bool {
+	isSelected := len(p.Only) == 0 || slices.Contains(p.Only, h) || slices.Contains(p.Only, string(view.Conf))
+	return p.Settings && isSelected
+}
+
+// applySettings adds the inventory's settings to a plan. With a restart, restartMembers makes the edits.
+func (p ReloadConfig) applySettings(pl *plan.Plan, v view.View) {
+	var hosts []string
+	var edits []plan.Step
+	checks := []plan.Safeguard{step.InventorySettingsValid(), memberHostsReachable()}
+	for _, m := range rollingOrder(v) {
+		h := v.HostOf(m)
+		if !p.editsSettingsOn(h) {
+			continue
+		}
+		hosts = append(hosts, h)
+		checks = append(checks, step.SettingsEditable(h))
+		if !p.Restart {
+			edits = append(edits, step.ApplySettings(v, h)...)
+		}
+	}
+	slices.Sort(hosts)
+	addStages(pl, stageIfAny("apply the inventory's settings", edits...)...)
+	pl.Needs = append(pl.Needs, checks...)
+	pl.Reached = append(pl.Reached, checks...)
+	pl.Warnings = append(pl.Warnings, step.SettingsNotes(v, hosts, p.Restart)...)
+}
+
+// restartMembers adds a rolling restart. Each file is edited just before its member restarts, so that
+// settings which do not work stay on one member.
+func (p ReloadConfig) restartMembers(pl *plan.Plan, v view.View) {
+	restarts := restartStages(v, p.Since, p.Soak)
+	for i, m := range rollingOrder(v) {
+		if h := v.HostOf(m); p.editsSettingsOn(h) {
+			restarts[i].Steps = append(step.ApplySettings(v, h), restarts[i].Steps...)
+		}
+	}
+	addStages(pl, restarts...)
+	pl.Needs = append(pl.Needs, allMembersReachable()...)
+	pl.Warnings = append(pl.Warnings, noQuorumWarnings(v)...)
+}
+
+// uncheckedFileWarnings warns about files that could not be read or edited, for a plan that is empty.
+func (p ReloadConfig) uncheckedFileWarnings(v view.View, endpoints step.EndpointUpdate) (all []string) {
+	isKind := func(word string) bool { return slices.Contains(step.EndpointFileKinds(), word) }
+	namesOnlyHosts := len(p.Only) > 0 && !slices.ContainsFunc(p.Only, isKind)
+	for _, s := range append(step.EndpointHostsReachable(v), endpoints.Needs...) {
+		why, refused := errors.AsType[*plan.Refusal](s.Holds(v))
+		if !refused || (namesOnlyHosts && !slices.Contains(p.Only, why.Host)) {
+			continue
+		}
+		switch s.Name {
+		case "references-reachable":
+			all = append(all, why.Found+"; its endpoint lists were not checked")
+		case "references-editable":
+			all = append(all, why.Host+": "+why.Found+"; the endpoint list is not updated")
+		}
+	}
+	return all
 }

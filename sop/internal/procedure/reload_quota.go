@@ -15,7 +15,11 @@ import (
 // InventoryQuotaFits reports whether the inventory sets a quota with room for every database.
 func InventoryQuotaFits(v view.View) bool {
 	wanted, _ := plan.WantedSettings(v, view.AnyHost)
-	return wanted[plan.QuotaSetting] != "" && !slices.ContainsFunc(v.Looks, func(l view.Look) bool { return guard.IsNearQuota(l.DBSize, plan.QuotaIn(wanted)) })
+	return wanted[plan.QuotaSetting] != "" &&
+		!slices.ContainsFunc(v.Looks, func(l view.Look) bool {
+			return guard.IsNearQuota(l.DBSize,
+				plan.QuotaIn(wanted))
+		})
 }
 
 // allowNoSpace lets a plan run under NOSPACE alarms, but under no other.
@@ -42,6 +46,7 @@ func onlyNoSpace(v view.View) error {
 
 // LiveKeysAdvice says how to make room if compaction cannot.
 func LiveKeysAdvice(v view.View, l view.Look) string {
-	return fmt.Sprintf("The live keys alone fill the quota. Delete keys, or set etcd_quota_backend_bytes: %d in %s; status then gives the commands that roll it out (reloadConfig -settings -restart).",
+	return fmt.Sprintf("The live keys alone fill the quota. Delete keys, or set etcd_quota_backend_bytes: "+
+		"%d in %s; status then gives the commands that roll it out (reloadConfig -settings -restart).",
 		2*max(l.DBSize, QuotaOfMember(v, l)), v.Inventory.Path)
 }

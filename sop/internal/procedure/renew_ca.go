@@ -14,7 +14,8 @@ import (
 func CARenewable(v view.View) bool { return !v.Admin.External && pki.SelfIssued(v.Admin.Signer) }
 
 // ClientsNeedRenewedCA says what the user must do between the renewal of the CA and repairMember.
-const ClientsNeedRenewedCA = "Copy the renewed files/pki/ca/ca.crt to the clients, and renew their expired certificates, before repairMember: " +
+const ClientsNeedRenewedCA = "Copy the renewed files/pki/ca/ca.crt to the clients, " +
+	"and renew their expired certificates, before repairMember: " +
 	"it restarts the members, which closes the connections that still work."
 
 // planCARenewal is the plan of rotateCerts -ca=renew. It changes only files/pki.
@@ -23,9 +24,12 @@ func planCARenewal(v view.View, stamp string) (plan.Plan, error) {
 	case len(v.Admin.Signer) == 0:
 		return plan.Plan{Reached: []plan.Safeguard{guard.SameCA()}}, nil
 	case !health.CAExpired(v):
-		return plan.Plan{Warnings: []string{"the CA has not expired; to replace it without an outage: rotateCerts -ca=trust"}}, nil
+		return plan.Plan{Warnings: []string{"the CA has not expired; to replace it without an outage: " +
+			"rotateCerts -ca=trust"}}, nil
 	case !CARenewable(v):
-		return plan.Plan{}, plan.Refuse("ca-key", "", "have its issuer renew it, and put the result in files/pki/ca/ca.crt", "the CA is not self-signed, or its key is not in files/pki")
+		return plan.Plan{}, plan.Refuse("ca-key", "", "have its issuer renew it, "+
+			"and put the result in files/pki/ca/ca.crt", "the CA is not self-signed, "+
+			"or its key is not in files/pki")
 	}
 	renewed := func(v view.View) error {
 		if health.CAExpired(v) {
@@ -33,6 +37,15 @@ func planCARenewal(v view.View, stamp string) (plan.Plan, error) {
 		}
 		return nil
 	}
-	return plan.Plan{NoCluster: true, Needs: []plan.Safeguard{guard.InventoryValid(), guard.NotManagedByKubeadm(), guard.ClocksAgree()}, Warnings: []string{ClientsNeedRenewedCA},
-		Stages: []plan.Stage{{Title: "renew the CA", Steps: []plan.Step{{ID: plan.StepMakeCA, Title: string(plan.RenewCAVerb), Act: plan.ChangeCA{Do: plan.RenewCAVerb, Stamp: stamp}, Until: renewed}}}}}, nil
+	return plan.Plan{
+		NoCluster: true,
+		Needs:     []plan.Safeguard{guard.InventoryValid(), guard.NotManagedByKubeadm(), guard.ClocksAgree()},
+		Warnings:  []string{ClientsNeedRenewedCA},
+		Stages: []plan.Stage{{Title: "renew the CA", Steps: []plan.Step{{
+			ID:    plan.StepMakeCA,
+			Title: string(plan.RenewCAVerb),
+			Act:   plan.ChangeCA{Do: plan.RenewCAVerb, Stamp: stamp},
+			Until: renewed,
+		}}}},
+	}, nil
 }

@@ -177,7 +177,8 @@ func (p Restore) consent(v view.View, record view.Restoring) *plan.Consent {
 	c.Shown = append(c.Shown,
 		"snapshot: "+p.File,
 		"taken: "+taken,
-		fmt.Sprintf("revision: %d, %d keys, %s, sha256 %s", s.Revision, s.Keys, view.Bytes(s.Bytes), s.SHA256[:12]),
+		fmt.Sprintf("revision: %d, %d keys, %s, sha256 %s", s.Revision, s.Keys, view.Bytes(s.Bytes),
+			s.SHA256[:12]),
 		"lost: "+observe.DescribeLostWrites(record),
 	)
 	return c

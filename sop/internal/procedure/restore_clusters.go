@@ -13,8 +13,12 @@ import (
 // of the clusters that it was restored from.
 func OwnClusterIDs(v view.View) []uint64 {
 	ids := append(view.PresentClusters(v), v.Admin.ClusterID)
-	if r := v.Admin.Restoring; r != nil && (slices.Contains(ids, view.ExpectedClusterID(v, r.Token)) || !r.Done && health.RestoreMatchesHosts(*r, v)) {
-		ids = append(ids, r.Former...)
+	if r := v.Admin.Restoring; r != nil {
+		isRestored := slices.Contains(ids, view.ExpectedClusterID(v, r.Token))
+		isRestoring := !r.Done && health.RestoreMatchesHosts(*r, v)
+		if isRestored || isRestoring {
+			ids = append(ids, r.Former...)
+		}
 	}
 	return view.SortedIDs(ids)
 }

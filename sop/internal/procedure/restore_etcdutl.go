@@ -20,7 +20,7 @@ import (
 // includes a host whose etcd is still to be installed, since its package may lack etcdutl.
 func (d memberData) isMadeOnAdmin(v view.View, h string) bool {
 	lacksEtcdutl := v.Admin.Utility == nil && plan.All(step.HasEtcdVersion(h), etcdutlFits(h))(v) != nil
-	return d.raisesRaftIndex || lacksEtcdutl && canRestoreOnAdmin(v, h)
+	return d.raisesRaftIndex || (lacksEtcdutl && canRestoreOnAdmin(v, h))
 }
 
 // canRestoreOnAdmin reports whether the admin host can make data that the etcd on a host starts from.
@@ -47,7 +47,8 @@ func etcdutlFits(name string) plan.Condition {
 		case b.Version == "":
 			return fmt.Errorf("there is no usable etcdutl at %s on %s%s", at, name, guard.ColonSuffix(b.Problem))
 		case view.MinorVersion(b.Version) != view.MinorVersion(facts.Etcd.Version):
-			return fmt.Errorf("etcdutl on %s is %s, and etcd is %s", name, b.Version, plan.OrNone(facts.Etcd.Version))
+			return fmt.Errorf("etcdutl on %s is %s, and etcd is %s", name, b.Version,
+				plan.OrNone(facts.Etcd.Version))
 		case checkCanBumpRevision(b.Version) != nil:
 			return fmt.Errorf("etcdutl on %s: %w", name, checkCanBumpRevision(b.Version))
 		}
@@ -59,7 +60,8 @@ func etcdutlFits(name string) plan.Condition {
 func checkCanBumpRevision(version string) error {
 	first := view.Release{Major: 3, Minor: 5, Patch: 10} // etcd pull request 16165
 	if r, err := view.ParseRelease(version); err == nil && r.Compare(first) < 0 {
-		return fmt.Errorf("version %s cannot bump the revision in a restore; that needs %s or newer", version, first)
+		return fmt.Errorf("version %s cannot bump the revision in a restore; that needs %s or newer", version,
+			first)
 	}
 	return nil
 }
@@ -72,13 +74,22 @@ func (d memberData) installEtcdutl(v view.View, h string, done plan.Condition) [
 		return nil
 	}
 	a := host.PutProgram{From: u.Path, Path: observe.ToolPath(v, h, "etcdutl"), SHA256: u.SHA256}
-	return []plan.Step{{ID: plan.StepInstallEtcdutl, Title: "install etcdutl", Host: h, Act: plan.On{Host: h, Act: a}, Until: plan.AnyOf(done, etcdutlFits(h)), Needs: []plan.Safeguard{d.restorable(h)}}}
+	return []plan.Step{{
+		ID:    plan.StepInstallEtcdutl,
+		Title: "install etcdutl",
+		Host:  h,
+		Act:   plan.On{Host: h, Act: a},
+		Until: plan.AnyOf(done, etcdutlFits(h)),
+		Needs: []plan.Safeguard{d.restorable(h)},
+	}}
 }
 
 // restorable requires that the host has a suitable etcdutl, that one can be installed, or
 // that the admin host has the space to restore the data.
 func (d memberData) restorable(name string) plan.Safeguard {
-	return plan.Safeguard{Name: "etcdutl", Show: "etcdutl version",
+	return plan.Safeguard{
+		Name: "etcdutl",
+		Show: "etcdutl version",
 		Holds: func(v view.View) error {
 			h, ok := v.Host(name)
 			if !ok || !h.Reachable() {
@@ -93,15 +104,24 @@ func (d memberData) restorable(name string) plan.Safeguard {
 			case why == nil, u != nil && u.Problem == "":
 				return nil
 			case u != nil:
-				return &plan.Refusal{Host: name, Found: "etcdutl next to etcd_binary_from: " + u.Problem, Needed: "an etcdutl binary to install on the host",
-					Hint: "put etcdutl from the same release next to the binary that etcd_binary_from names"}
+				return &plan.Refusal{
+					Host:   name,
+					Found:  "etcdutl next to etcd_binary_from: " + u.Problem,
+					Needed: "an etcdutl binary to install on the host",
+					Hint:   "put etcdutl from the same release next to the binary that etcd_binary_from names",
+				}
 			case step.HasEtcdVersion(name)(v) != nil && v.Wanted.BinaryFrom == "":
 				return nil // the package may include it; it is checked again before use
 			}
-			return &plan.Refusal{Host: name, Found: why.Error(), Needed: "an etcdutl of the same minor version as etcd",
+			return &plan.Refusal{
+				Host:   name,
+				Found:  why.Error(),
+				Needed: "an etcdutl of the same minor version as etcd",
 				Hint: "install the package that contains etcdutl (etcd-client on Debian), " +
-					"or set etcd_binary_from to an etcd binary that has etcdutl next to it"}
-		}}
+					"or set etcd_binary_from to an etcd binary that has etcdutl next to it",
+			}
+		},
+	}
 }
 
 func (d memberData) roomOnAdmin(v view.View, name string) error {
@@ -111,24 +131,40 @@ func (d memberData) roomOnAdmin(v view.View, name string) error {
 	}
 	if free := view.StateFreeBytes(v.Admin); free > 0 && free < need {
 		if d.raisesRaftIndex {
-			return &plan.Refusal{Found: fmt.Sprintf("the admin host has only %s free to restore the data", view.Bytes(free)),
-				Needed: view.Bytes(need) + " in .etcdrill/", Hint: "free disk space on the admin host"}
+			return &plan.Refusal{
+				Found:  fmt.Sprintf("the admin host has only %s free to restore the data", view.Bytes(free)),
+				Needed: view.Bytes(need) + " in .etcdrill/",
+				Hint:   "free disk space on the admin host",
+			}
 		}
-		return &plan.Refusal{Host: name, Found: fmt.Sprintf("the host has no suitable etcdutl, and the admin host has only %s free to restore its data", view.Bytes(free)),
-			Needed: view.Bytes(need) + " in .etcdrill/", Hint: "free disk space on the admin host, or install etcdutl on the host"}
+		return &plan.Refusal{
+			Host: name,
+			Found: fmt.Sprintf("the host has no suitable etcdutl, and the admin host has only %s free to "+
+				"restore its data", view.Bytes(free)),
+			Needed: view.Bytes(need) + " in .etcdrill/",
+			Hint:   "free disk space on the admin host, or install etcdutl on the host",
+		}
 	}
 	return nil
 }
 
 // hasEtcdutl requires an installed etcdutl that matches etcd's version.
 func hasEtcdutl(name string) plan.Safeguard {
-	return plan.Safeguard{Name: "etcdutl", Show: "etcdutl version", Holds: func(v view.View) error {
-		if err := etcdutlFits(name)(v); err != nil {
-			return &plan.Refusal{Host: name, Found: err.Error(), Needed: "an etcdutl of the same minor version as etcd",
-				Hint: "install it on the host, then run the same command again"}
-		}
-		return nil
-	}}
+	return plan.Safeguard{
+		Name: "etcdutl",
+		Show: "etcdutl version",
+		Holds: func(v view.View) error {
+			if err := etcdutlFits(name)(v); err != nil {
+				return &plan.Refusal{
+					Host:   name,
+					Found:  err.Error(),
+					Needed: "an etcdutl of the same minor version as etcd",
+					Hint:   "install it on the host, then run the same command again",
+				}
+			}
+			return nil
+		},
+	}
 }
 
 // unpackNotes tells how the snapshot that is sent to the hosts is made of the backup.
@@ -145,15 +181,24 @@ func (p Restore) unpackNotes() []string {
 	if p.Snapshot.NoChecksum {
 		commands = append(commands, "openssl dgst -sha256 -binary NEW >> NEW")
 	}
-	return []string{fmt.Sprintf("a plain snapshot of %s is kept in .etcdrill/ while it is sent to the hosts; by hand: %s", view.Bytes(p.Snapshot.Bytes), shell.And(commands...))}
+	return []string{fmt.Sprintf("a plain snapshot of %s is kept in .etcdrill/ while it is sent to the hosts; "+
+		"by hand: %s", view.Bytes(p.Snapshot.Bytes), shell.And(commands...))}
 }
 
 // hasChecksum: the backup is a snapshot, and not a copy of member/snap/db.
 func (p Restore) hasChecksum() plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "snapshot-checksum", Show: shell.Sprintf("etcdutl snapshot status %s", p.File),
+	return plan.Waivable(plan.Safeguard{
+		Name: "snapshot-checksum",
+		Show: shell.Sprintf("etcdutl snapshot status %s", p.File),
 		Holds: func(view.View) error {
-			return &plan.Refusal{Found: fmt.Sprintf("%s is a copy of member/snap/db: it has no checksum. Its structure is intact, with %d keys at revision %d", p.File, p.Snapshot.Keys, p.Snapshot.Revision),
+			return &plan.Refusal{
+				Found: fmt.Sprintf("%s is a copy of member/snap/db: it has no checksum. "+
+					"Its structure is intact, with %d keys at revision %d", p.File, p.Snapshot.Keys,
+					p.Snapshot.Revision),
 				Needed: "a snapshot with its checksum",
-				Hint:   "if a member still has its whole data directory, prefer: snapshot FILE -survivors; to restore this copy: -waive=snapshot-checksum"}
-		}})
+				Hint: "if a member still has its whole data directory, prefer: snapshot FILE -survivors; " +
+					"to restore this copy: -waive=snapshot-checksum",
+			}
+		},
+	})
 }

@@ -3,7 +3,6 @@ package procedure
 import (
 	"cmp"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 
@@ -63,7 +62,9 @@ func (p Restore) safeguards(v view.View, data memberData, canPause plan.Safeguar
 
 // sameCluster checks that the snapshot belongs to the cluster that was on these hosts.
 func (p Restore) sameCluster(note view.Restoring) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "snapshot-cluster", Show: shell.Join("cat", p.File+".json"),
+	return plan.Waivable(plan.Safeguard{
+		Name: "snapshot-cluster",
+		Show: shell.Join("cat", p.File+".json"),
 		Holds: func(v view.View) error {
 			own, s := note.Former, p.Snapshot
 			if begun := v.Admin.Restoring; begun == nil || begun.Token != note.Token {
@@ -73,8 +74,14 @@ func (p Restore) sameCluster(note view.Restoring) plan.Safeguard {
 				if slices.Contains(own, s.ClusterID) {
 					return nil
 				}
-				return &plan.Refusal{Found: fmt.Sprintf("the snapshot belongs to cluster %s, but this inventory's cluster is %s", view.ID(s.ClusterID), joinIDs(own)), Needed: "a snapshot of this cluster", Hint: "check that this is the right file and the " +
-					"right inventory; if a restore of this snapshot was started from another admin host: -waive=snapshot-cluster"}
+				return &plan.Refusal{
+					Found: fmt.Sprintf("the snapshot belongs to cluster %s, "+
+						"but this inventory's cluster is %s", view.ID(s.ClusterID), joinIDs(own)),
+					Needed: "a snapshot of this cluster",
+					Hint: "check that this is the right file and the " +
+						"right inventory; if a restore of this snapshot was started from another admin host: " +
+						"-waive=snapshot-cluster",
+				}
 			}
 			// One of the two cluster IDs is unknown, so compare the snapshot's members
 			// instead.
@@ -83,10 +90,15 @@ func (p Restore) sameCluster(note view.Restoring) plan.Safeguard {
 					return nil
 				}
 			}
-			return &plan.Refusal{Found: fmt.Sprintf("the members in the snapshot are %s, and none of them is on this inventory's hosts", plan.OrNone(strings.Join(s.PeerURLs, ", "))),
-				Needed: "a snapshot of this cluster", Hint: "check that this is the right file and the right inventory; " +
-					"to restore onto hosts that are all new: -waive=snapshot-cluster"}
-		}})
+			return &plan.Refusal{
+				Found: fmt.Sprintf("the members in the snapshot are %s, "+
+					"and none of them is on this inventory's hosts", plan.OrNone(strings.Join(s.PeerURLs, ", "))),
+				Needed: "a snapshot of this cluster",
+				Hint: "check that this is the right file and the right inventory; " +
+					"to restore onto hosts that are all new: -waive=snapshot-cluster",
+			}
+		},
+	})
 }
 
 func joinIDs(ids []uint64) string {
@@ -101,14 +113,24 @@ func joinIDs(ids []uint64) string {
 // being restored. That includes an unrelated cluster that was started on a host that had lost
 // its disk.
 func noClusterServes(note view.Restoring) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "living-quorum", Show: "etcdctl endpoint status --cluster -w table",
+	return plan.Waivable(plan.Safeguard{
+		Name: "living-quorum",
+		Show: "etcdctl endpoint status --cluster -w table",
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
 			own, made := v.ClusterID(), view.ExpectedClusterID(v, note.Token)
 			for _, l := range v.Looks {
-				if _, wanted := v.Wanted.Host(l.Host); wanted && l.Answers() && l.Leader != 0 && l.ClusterID != own && l.ClusterID != made {
-					all = append(all, &plan.Refusal{Host: l.Host, Found: fmt.Sprintf("another cluster, %s, is running on this host, at revision %d", view.ID(l.ClusterID), l.Revision), Needed: "no running cluster on these hosts",
-						Hint: "back up its data if you need it (etcdctl snapshot save), then stop it on that host: systemctl stop etcd"})
+				serves := l.Answers() && l.Leader != 0
+				isOtherCluster := l.ClusterID != own && l.ClusterID != made
+				if inInventory(v, l.Host) && serves && isOtherCluster {
+					all = append(all, &plan.Refusal{
+						Host: l.Host,
+						Found: fmt.Sprintf("another cluster, %s, is running on this host, at revision %d",
+							view.ID(l.ClusterID), l.Revision),
+						Needed: "no running cluster on these hosts",
+						Hint: "back up its data if you need it (etcdctl snapshot save), " +
+							"then stop it on that host: systemctl stop etcd",
+					})
 				}
 			}
 			if own == made {
@@ -121,26 +143,36 @@ func noClusterServes(note view.Restoring) plan.Safeguard {
 				hint := "to roll back to the snapshot anyway: -waive=living-quorum"
 				switch {
 				case n.Dead > 0:
-					hint = "replace the failed member instead of restoring the cluster: removeMember HOST, then addMember HOST"
+					hint = "replace the failed member instead of restoring the cluster: removeMember HOST, " +
+						"then addMember HOST"
 				case newest >= note.Revision+observe.Bump:
-					hint = "the cluster seems to have been restored from this snapshot already, perhaps from another admin host; if so, " +
+					hint = "the cluster seems to have been restored from this snapshot already, " +
+						"perhaps from another admin host; if so, " +
 						"finish with: reloadConfig"
 				}
-				all = append(all, &plan.Refusal{Found: fmt.Sprintf("%d of %d voters of cluster %s answer, at revision %d; the snapshot is at revision %d", n.Alive(), n.Voters, view.ID(v.ClusterID()), newest, note.Revision),
-					Needed: needed, Hint: hint})
+				all = append(all, &plan.Refusal{
+					Found: fmt.Sprintf("%d of %d voters of cluster %s answer, at revision %d; "+
+						"the snapshot is at revision %d", n.Alive(), n.Voters, view.ID(v.ClusterID()), newest,
+						note.Revision),
+					Needed: needed,
+					Hint:   hint,
+				})
 				return all.OrElse(nil)
 			}
 			silent := unresponsiveOldMembers(note, v)
-			if of := cmp.Or(n.Voters, len(v.Wanted.Hosts)); len(silent) == 0 || n.Alive()+len(silent) < view.Quorum(of) {
+			quorum := view.Quorum(cmp.Or(n.Voters, len(v.Wanted.Hosts)))
+			if len(silent) == 0 || n.Alive()+len(silent) < quorum {
 				return all.OrElse(nil)
 			}
 			return append(all, guard.UnresponsiveRefusals(v, silent, needed)...).OrElse(nil)
-		}})
+		},
+	})
 }
 
 // unresponsiveOldMembers returns the hosts of unresponsive members that do not belong to this restore.
 func unresponsiveOldMembers(r view.Restoring, v view.View) []string {
-	return slices.DeleteFunc(guard.UnresponsiveHosts(v), func(h string) bool { return health.HasRestoredData(r, v, v.Spec(h))(v) == nil })
+	return slices.DeleteFunc(guard.UnresponsiveHosts(v),
+		func(h string) bool { return health.HasRestoredData(r, v, v.Spec(h))(v) == nil })
 }
 
 // oldMembersInInventory checks that every member of the old cluster is on a host of the inventory,
@@ -174,8 +206,12 @@ func (p Restore) oldMembersInInventory(note view.Restoring) plan.Safeguard {
 		if len(names) == 0 {
 			return nil
 		}
-		return plan.RefuseOnHosts(names, plan.Refusal{Found: "these members of the old cluster are not in the inventory: " + strings.Join(names, ", "), Needed: "an old cluster that cannot come back",
-			Hint: "stop etcd on those hosts and mask its unit, or make sure that they never come back; then add -waive=unfenced"}).OrElse(nil)
+		return plan.RefuseOnHosts(names, plan.Refusal{
+			Found:  "these members of the old cluster are not in the inventory: " + strings.Join(names, ", "),
+			Needed: "an old cluster that cannot come back",
+			Hint: "stop etcd on those hosts and mask its unit, or make sure that they never come back; " +
+				"then add -waive=unfenced",
+		}).OrElse(nil)
 	}))
 }
 
@@ -186,35 +222,53 @@ func unfenced(holds plan.Condition) plan.Safeguard {
 
 // enoughHosts checks that the reachable hosts form a quorum of the new cluster.
 func enoughHosts() plan.Safeguard {
-	return plan.Safeguard{Name: "votes", Show: "ssh HOST true",
+	return plan.Safeguard{
+		Name: "votes",
+		Show: "ssh HOST true",
 		Holds: func(v view.View) error {
 			n, up := len(v.Wanted.Hosts), len(guard.ReachableHosts(v))
 			if up >= view.Quorum(n) {
 				return nil
 			}
-			return &plan.Refusal{Found: fmt.Sprintf("%d of %d hosts can be reached, and the new cluster needs %d", up, n, view.Quorum(n)), Needed: "a quorum of the new cluster",
-				Hint: "remove the lost hosts from the inventory (forgetHost HOSTS), and add new members once the cluster is running again"}
-		}}
+			return &plan.Refusal{
+				Found: fmt.Sprintf("%d of %d hosts can be reached, and the new cluster needs %d", up, n,
+					view.Quorum(n)),
+				Needed: "a quorum of the new cluster",
+				Hint: "remove the lost hosts from the inventory (forgetHost HOSTS), " +
+					"and add new members once the cluster is running again",
+			}
+		},
+	}
 }
 
 // canLogIn checks that etcdrill can log in to the new cluster. Otherwise it could not verify
 // that all members have started.
 func (p Restore) canLogIn() plan.Safeguard {
-	return plan.Safeguard{Name: "auth", Show: "etcdctl auth status",
+	return plan.Safeguard{
+		Name: "auth",
+		Show: "etcdctl auth status",
 		Holds: func(view.View) error {
 			if p.Denied == "" {
 				return nil
 			}
-			return &plan.Refusal{Found: p.Denied, Needed: "the root credentials from the time of the snapshot",
+			return &plan.Refusal{
+				Found:  p.Denied,
+				Needed: "the root credentials from the time of the snapshot",
 				Hint: "set ETCDCTL_USER=root and ETCDCTL_PASSWORD, or etcd_root_password in the inventory, " +
-					"to the password from the time of the snapshot; the clients' passwords also revert to that time. " +
-					"If the cluster is still running with a different password, change it first: etcdctl --user=root user passwd root"}
-		}}
+					"to the password from the time of the snapshot; the clients' passwords also revert to " +
+					"that time. " +
+					"If the cluster is still running with a different password, change it first: " +
+					"etcdctl --user=root user passwd root",
+			}
+		},
+	}
 }
 
 // versionsMatch checks that the etcd on the hosts has the snapshot's minor version.
 func versionsMatch(snapshot view.Saved) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "versions", Show: "etcd --version",
+	return plan.Waivable(plan.Safeguard{
+		Name: "versions",
+		Show: "etcd --version",
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
 			was := snapshot.Version
@@ -224,34 +278,51 @@ func versionsMatch(snapshot view.Saved) plan.Safeguard {
 			for _, h := range guard.ReachableHosts(v) {
 				hv, _ := v.Host(h.Name)
 				is, what := hv.Facts.Etcd.Version, "the host has etcd "+hv.Facts.Etcd.Version
-				if step.HasEtcdVersion(h.Name)(v) != nil && v.Wanted.Version != "" { // the restore installs that version
+				if step.HasEtcdVersion(h.Name)(v) != nil && v.Wanted.Version != "" { // it will be installed
 					is, what = v.Wanted.Version, "etcd_version requires "+v.Wanted.Version
 				}
 				if is != "" && was != "" && view.MinorVersion(is) != view.MinorVersion(was) {
-					all = append(all, &plan.Refusal{Host: h.Name, Found: fmt.Sprintf("%s, but the snapshot is from etcd %s", what, was), Needed: "the snapshot's minor version on every host",
-						Hint: "install the snapshot's etcd version and set it in etcd_version; upgrade once the cluster is running again"})
+					all = append(all, &plan.Refusal{
+						Host:   h.Name,
+						Found:  fmt.Sprintf("%s, but the snapshot is from etcd %s", what, was),
+						Needed: "the snapshot's minor version on every host",
+						Hint: "install the snapshot's etcd version and set it in etcd_version; " +
+							"upgrade once the cluster is running again",
+					})
 				}
 			}
 			return all.OrElse(nil)
-		}})
+		},
+	})
 }
 
 // fitsQuota checks that the backend fits in the quota. Otherwise etcd would raise NOSPACE
 // immediately.
 func (p Restore) fitsQuota(note view.Restoring) plan.Safeguard {
-	return plan.Safeguard{Name: "quota", Show: "grep quota INVENTORY",
+	return plan.Safeguard{
+		Name: "quota",
+		Show: "grep quota INVENTORY",
 		Holds: func(v view.View) error {
-			if quota := plan.QuotaIn(plan.RestoredSettings(note, v, v.Wanted.Hosts[0].Name)); float64(p.Snapshot.Bytes) > 0.8*float64(quota) {
-				return &plan.Refusal{Found: fmt.Sprintf("the snapshot size is %d bytes, and the quota would be %d", p.Snapshot.Bytes, quota), Needed: "a snapshot of at most 80 % of the quota", Hint: "raise etcd_quota_backend_bytes in the inventory"}
+			quota := plan.QuotaIn(plan.RestoredSettings(note, v, v.Wanted.Hosts[0].Name))
+			if float64(p.Snapshot.Bytes) > 0.8*float64(quota) {
+				return &plan.Refusal{
+					Found: fmt.Sprintf("the snapshot size is %d bytes, and the quota would be %d",
+						p.Snapshot.Bytes, quota),
+					Needed: "a snapshot of at most 80 % of the quota",
+					Hint:   "raise etcd_quota_backend_bytes in the inventory",
+				}
 			}
 			return nil
-		}}
+		},
+	}
 }
 
 // roomToRestore checks that the host has disk space for the snapshot and for the restored
 // data.
 func (p Restore) roomToRestore(name string, note view.Restoring) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "disk", Show: "df -h DATA",
+	return plan.Waivable(plan.Safeguard{
+		Name: "disk",
+		Show: "df -h DATA",
 		Holds: func(v view.View) error {
 			facts, err := view.HostFacts(v, name)
 			if err != nil {
@@ -262,7 +333,7 @@ func (p Restore) roomToRestore(name string, note view.Restoring) plan.Safeguard 
 				return nil
 			}
 			room := map[string]int64{spec.DataDir: 2 * p.Snapshot.Bytes}
-			if hasSnapshotFile(name, path.Join(observe.RestoreWorkDir(note, spec.DataDir), observe.RestoreCopyName(note)))(v) == nil {
+			if hasSnapshotFile(name, p.data(note).copyPath(spec))(v) == nil {
 				room[spec.DataDir] -= p.Snapshot.Bytes // an earlier run has already copied it
 			}
 			room[guard.WALParentDir(spec)] += guard.WALPreallocation
@@ -271,72 +342,103 @@ func (p Restore) roomToRestore(name string, note view.Restoring) plan.Safeguard 
 					return &view.Hidden{Host: name, Path: d}
 				}
 				if free := facts.Dirs[d].FreeBytes; free < room[d] {
-					return &plan.Refusal{Host: name, Found: fmt.Sprintf("%s are free for %s, and the snapshot size is %s", view.Bytes(free), d, view.Bytes(p.Snapshot.Bytes)),
-						Needed: view.Bytes(room[d]) + ": twice the snapshot size, and two WAL segments; data that is set aside stays on the disk", Hint: fmt.Sprintf("free disk space on the host: "+
-							"you can delete %s/made-*, but keep %s, which has the data of the old cluster", observe.RestoreWorkDir(note, d), host.AsidePath(d, note.Stamp))}
+					return &plan.Refusal{
+						Host: name,
+						Found: fmt.Sprintf("%s are free for %s, and the snapshot size is %s", view.Bytes(free),
+							d, view.Bytes(p.Snapshot.Bytes)),
+						Needed: view.Bytes(room[d]) + ": twice the snapshot size, and two WAL segments; " +
+							"data that is set aside stays on the disk",
+						Hint: fmt.Sprintf("free disk space on the host: "+
+							"you can delete %s/made-*, but keep %s, which has the data of the old cluster",
+							observe.RestoreWorkDir(note, d), host.AsidePath(d, note.Stamp)),
+					}
 				}
 			}
 			return nil
-		}})
+		},
+	})
 }
 
 // roomForCopy checks that the admin host has space for the copy in which Patroni is paused.
 func (p Restore) roomForCopy() plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "disk", Show: "df -h .etcdrill",
+	return plan.Waivable(plan.Safeguard{
+		Name: "disk",
+		Show: "df -h .etcdrill",
 		Holds: func(v view.View) error {
 			if free := view.StateFreeBytes(v.Admin); free > 0 && free < p.Snapshot.Bytes {
-				return &plan.Refusal{Found: fmt.Sprintf("the admin host has only %s free for a copy of the snapshot", view.Bytes(free)),
-					Needed: view.Bytes(p.Snapshot.Bytes) + " in .etcdrill/", Hint: "free disk space on the admin host"}
+				return &plan.Refusal{
+					Found: fmt.Sprintf("the admin host has only %s free for a copy of the snapshot",
+						view.Bytes(free)),
+					Needed: view.Bytes(p.Snapshot.Bytes) + " in .etcdrill/",
+					Hint:   "free disk space on the admin host",
+				}
 			}
 			return nil
-		}})
+		},
+	})
 }
 
 // sameDataForAll checks that no host is left to get data that differs from that of the running members.
 func sameDataForAll(d memberData) plan.Safeguard {
-	return plan.Safeguard{Name: "restored", Show: "ls -A DATA",
+	return plan.Safeguard{
+		Name: "restored",
+		Show: "ls -A DATA",
 		Holds: func(v view.View) error {
 			for _, h := range guard.ReachableHostNames(v) {
 				if err := d.existsOn(v, h)(v); err != nil && !plan.IsHiddenError(err) && d.lacksSeed(v) {
 					return &plan.Refusal{
-						Host:   h,
-						Found:  "this host has missed a restore that an earlier release began, and its data cannot be made again",
+						Host: h,
+						Found: "this host has missed a restore that an earlier release began, " +
+							"and its data cannot be made again",
 						Needed: "the same data on every member",
 						Hint:   "remove the member and add it again: removeMember " + h + ", then addMember " + h,
 					}
 				}
 			}
 			return nil
-		}}
+		},
+	}
 }
 
 // dataDirEmptyUnless checks that the data directory is empty, unless done holds.
 func dataDirEmptyUnless(name string, spec inventory.Host, done plan.Condition) plan.Safeguard {
-	return plan.Safeguard{Name: "blank-host", Show: "ls -A DATA",
+	return plan.Safeguard{
+		Name: "blank-host",
+		Show: "ls -A DATA",
 		Holds: func(v view.View) error {
 			if done(v) == nil {
 				return nil
 			}
 			return guard.DirEmpty(name, spec.DataDir)(v)
-		}}
+		},
+	}
 }
 
 // isRestored checks that a member has its restored data before it is configured or started.
 func isRestored(name string, done plan.Condition) plan.Safeguard {
-	return plan.Safeguard{Name: "restored", Show: "ls -A DATA",
+	return plan.Safeguard{
+		Name: "restored",
+		Show: "ls -A DATA",
 		Holds: func(v view.View) error {
 			if err := done(v); err != nil {
-				return &plan.Refusal{Host: name, Found: err.Error(), Needed: "the restored data; without it, the member would start empty", Hint: "run the same command again"}
+				return &plan.Refusal{
+					Host:   name,
+					Found:  err.Error(),
+					Needed: "the restored data; without it, the member would start empty",
+					Hint:   "run the same command again",
+				}
 			}
 			return nil
-		}}
+		},
+	}
 }
 
 // AllStoppable requires that no member serves on a host where a new cluster could not stop it.
 // Advice waives that only for hosts that seem to be gone.
 func AllStoppable() plan.Safeguard {
 	return unfenced(func(v view.View) error {
-		names := slices.DeleteFunc(health.StrayHosts(v), func(h string) bool { return !view.ReportOn(v, h).Answers() })
+		names := slices.DeleteFunc(health.StrayHosts(v),
+			func(h string) bool { return !view.ReportOn(v, h).Answers() })
 		for _, s := range observe.GoneHosts(v) {
 			if guard.IsReachableFromPeers(v, s.Host) && (v.Admin.Restoring == nil || v.Admin.Restoring.Done) {
 				names = append(names, s.Host)
@@ -345,6 +447,9 @@ func AllStoppable() plan.Safeguard {
 		if len(names) == 0 {
 			return nil
 		}
-		return &plan.Refusal{Found: "etcd runs on " + strings.Join(names, ", ") + ", where it cannot be stopped from here", Hint: observe.HiddenPeersHint(v)}
+		return &plan.Refusal{
+			Found: "etcd runs on " + strings.Join(names, ", ") + ", where it cannot be stopped from here",
+			Hint:  observe.HiddenPeersHint(v),
+		}
 	})
 }

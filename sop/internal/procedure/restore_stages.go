@@ -83,7 +83,8 @@ func (p Restore) prepareStages(v view.View, d memberData) []plan.Stage {
 		files = slices.Concat(files,
 			step.IssueCerts(v, h),
 			step.PrepareHost(v, h),
-			step.ProvideSettingsFiles(v, h, plan.RestoredSettings(d.record, v, h), d.record.SettingsFrom, restored),
+			step.ProvideSettingsFiles(v, h, plan.RestoredSettings(d.record, v, h), d.record.SettingsFrom,
+				restored),
 		)
 		if p.Snapshot.Auth && view.RootPassword(v) != "" {
 			files = append(files, step.SetUpLogin(v, h)...)
@@ -104,7 +105,8 @@ func (p Restore) startStages(v view.View, d memberData) []plan.Stage {
 	var configure, start, enable, finish []plan.Step
 	for _, h := range guard.ReachableHostNames(v) {
 		hasData := isRestored(h, d.existsOn(v, h))
-		configure = append(configure, step.WithSafeguards(writeFounderConf(v, h, d.record.Token, formed), hasData))
+		configure = append(configure, step.WithSafeguards(writeFounderConf(v, h, d.record.Token, formed),
+			hasData))
 		configure = slices.Concat(configure, step.UnblockStart(v, h), reloadForStart(v, h))
 		start = append(start, skipIf(formed, step.StartUnit(v, h, step.EtcdInstalled(h), hasData))...)
 		enable = append(enable, step.EnableUnit(v, h))
@@ -156,8 +158,12 @@ func (p Restore) droppedHosts(v view.View) []string {
 func withNewCluster(v view.View, token string) view.View {
 	v.Members = nil
 	for _, h := range v.Wanted.Hosts {
-		v.Members = append(v.Members, view.Member{ID: view.ExpectedMemberID(v.PeerURL(h.Name), token), Name: v.MemberName(h.Name),
-			PeerURLs: []string{v.PeerURL(h.Name)}, ClientURLs: []string{v.ClientURL(h.Name)}})
+		v.Members = append(v.Members, view.Member{
+			ID:         view.ExpectedMemberID(v.PeerURL(h.Name), token),
+			Name:       v.MemberName(h.Name),
+			PeerURLs:   []string{v.PeerURL(h.Name)},
+			ClientURLs: []string{v.ClientURL(h.Name)},
+		})
 	}
 	slices.SortFunc(v.Members, view.CompareMemberIDs)
 	return v
@@ -166,7 +172,7 @@ func withNewCluster(v view.View, token string) view.View {
 // restoreIsRecorded holds when this restore is recorded.
 func restoreIsRecorded(r view.Restoring) plan.Condition {
 	return func(v view.View) error {
-		if n := v.Admin.Restoring; n == nil || n.Token != r.Token || r.Done && !n.Done {
+		if n := v.Admin.Restoring; n == nil || n.Token != r.Token || (r.Done && !n.Done) {
 			return errors.New("the restore is not recorded yet")
 		}
 		return nil

@@ -16,23 +16,33 @@ import (
 // adminHostHasCA requires that files/pki contains the CA and its key.
 func adminHostHasCA() plan.Safeguard {
 	s := guard.CanSignLocally()
-	return plan.Safeguard{Name: "ca-key", Show: s.Show, Holds: func(v view.View) error {
-		if !v.Admin.External {
-			return nil
-		}
-		return &plan.Refusal{Found: "the CA's key is not in files/pki, so certificates are signed externally", Needed: "the CA's key",
-			Hint: "rotate the CA by hand, in three phases. 1: append the new CA's certificate to files/pki/ca/ca.crt, " +
-				"to every member's ca.crt and to every client's CA file, then run restart. 2: " +
-				"put certificates from the new CA into files/pki/etcd and on the hosts. 3: " +
-				"remove the old CA's certificate from all those files, then run restart"}
-	}}
+	return plan.Safeguard{
+		Name: "ca-key",
+		Show: s.Show,
+		Holds: func(v view.View) error {
+			if !v.Admin.External {
+				return nil
+			}
+			return &plan.Refusal{
+				Found:  "the CA's key is not in files/pki, so certificates are signed externally",
+				Needed: "the CA's key",
+				Hint: "rotate the CA by hand, in three phases. 1: append the new CA's certificate to " +
+					"files/pki/ca/ca.crt, " +
+					"to every member's ca.crt and to every client's CA file, then run restart. 2: " +
+					"put certificates from the new CA into files/pki/etcd and on the hosts. 3: " +
+					"remove the old CA's certificate from all those files, then run restart",
+			}
+		},
+	}
 }
 
 // membersUseRotatedFiles requires that each member's configuration names the files that the rotation
 // writes, for client and peer connections. The rotation would not edit any other files that a
 // member uses.
 func membersUseRotatedFiles() plan.Safeguard {
-	return plan.Safeguard{Name: "named-files", Show: "grep -A 9 transport-security /etc/etcd/etcd.conf",
+	return plan.Safeguard{
+		Name: "named-files",
+		Show: "grep -A 9 transport-security /etc/etcd/etcd.conf",
 		Holds: func(v view.View) error {
 			l := view.LayoutOn(v, view.AnyHost)
 			for _, m := range view.MembersByHost(v) {
@@ -43,48 +53,72 @@ func membersUseRotatedFiles() plan.Safeguard {
 				}
 				hv := view.HostOrZero(v, h)
 				if !hv.Facts.Files[file].Exists {
-					continue // the host is unreachable (another safeguard checks that), or etcd is configured by options
+					// The host is unreachable (another safeguard checks that), or etcd is configured by options.
+					continue
 				}
 				conf, err := view.InstallationOn(v, hv.Name).Configured()
 				if err != nil {
-					return &plan.Refusal{Host: h, Found: err.Error(), Needed: "a configuration that can be read", Hint: "correct " + file + " on this host"}
+					return &plan.Refusal{
+						Host:   h,
+						Found:  err.Error(),
+						Needed: "a configuration that can be read",
+						Hint:   "correct " + file + " on this host",
+					}
 				}
 				peer := config.TLSFiles{CAFile: conf.CAFile, CertFile: conf.CertFile}
 				if conf.PeerTLS != nil {
 					peer = *conf.PeerTLS
 				}
 				for _, f := range []struct{ named, given, variable string }{
-					{conf.CAFile, l.CA, "etcd_ca_file"}, {peer.CAFile, l.CA, "etcd_ca_file"}, {conf.CertFile, l.Cert, "etcd_cert_file"}, {peer.CertFile, l.Cert, "etcd_cert_file"},
+					{conf.CAFile, l.CA, "etcd_ca_file"}, {peer.CAFile, l.CA, "etcd_ca_file"},
+					{conf.CertFile, l.Cert, "etcd_cert_file"}, {peer.CertFile, l.Cert, "etcd_cert_file"},
 				} {
 					if f.named != "" && f.named != f.given && !plan.IsManagedCert(v, h, f.named) {
-						return &plan.Refusal{Host: h, Found: fmt.Sprintf("%s uses %s, but the rotation would change %s", file, f.named, f.given), Needed: "the same CA file and certificate for client and peer connections",
-							Hint: fmt.Sprintf("if all members use that file for both, set %s: %s in the inventory; "+
-								"otherwise configure them to use %s, and run restart", f.variable, f.named, f.given)}
+						return &plan.Refusal{
+							Host: h,
+							Found: fmt.Sprintf("%s uses %s, but the rotation would change %s", file, f.named,
+								f.given),
+							Needed: "the same CA file and certificate for client and peer connections",
+							Hint: fmt.Sprintf("if all members use that file for both, set %s: "+
+								"%s in the inventory; "+
+								"otherwise configure them to use %s, and run restart", f.variable, f.named,
+								f.given),
+						}
 					}
 				}
 			}
 			return nil
-		}}
+		},
+	}
 }
 
 // otherClustersRanPhase requires that the other clusters that use the CA in files/pki have also run
 // phase s.
 func otherClustersRanPhase(s view.Stride) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "other-clusters", Show: "grep -l 'rotateCerts -ca=' .etcdrill/runs/*/journal.jsonl",
+	return plan.Waivable(plan.Safeguard{
+		Name: "other-clusters",
+		Show: "grep -l 'rotateCerts -ca=' .etcdrill/runs/*/journal.jsonl",
 		Holds: func(v view.View) error {
 			late := v.Admin.Behind[s]
 			if len(late) == 0 {
 				return nil
 			}
-			return &plan.Refusal{Found: fmt.Sprintf("%s uses the same CA, and %s has not been run for it from this admin host", strings.Join(late, ", "), RotateAuthority{Stride: s}),
-				Needed: "every cluster that uses this CA in the same phase", Hint: fmt.Sprintf("first: CLUSTER=%s etcdrill %s", late[0], RotateAuthority{Stride: s})}
-		}})
+			return &plan.Refusal{
+				Found: fmt.Sprintf("%s uses the same CA, and %s has not been run for it from this admin host",
+					strings.Join(late, ", "), RotateAuthority{Stride: s}),
+				Needed: "every cluster that uses this CA in the same phase",
+				Hint:   fmt.Sprintf("first: CLUSTER=%s etcdrill %s", late[0], RotateAuthority{Stride: s}),
+			}
+		},
+	})
 }
 
 // holdsCA requires that a file of trusted CAs is readable and contains the current signing CA.
 // This confirms that the file belongs to this cluster.
 func holdsCA(f plan.PEMFile) plan.Safeguard {
-	return plan.Safeguard{Name: "trust-file", Show: "openssl crl2pkcs7 -nocrl -certfile FILE | openssl pkcs7 -print_certs -noout",
+	return plan.Safeguard{
+		Name: "trust-file",
+		Show: "openssl crl2pkcs7 -nocrl -certfile FILE | openssl pkcs7 -print_certs -noout",
 		Holds: func(v view.View) error {
 			if h, ok := v.Host(f.Host); !ok || !h.Reachable() {
 				return nil // another safeguard checks reachability
@@ -94,42 +128,71 @@ func holdsCA(f plan.PEMFile) plan.Safeguard {
 			case plan.IsHiddenError(err):
 				return err
 			case err != nil:
-				return &plan.Refusal{Host: f.Host, Found: err.Error(), Needed: "a readable file with the trusted CAs", Hint: "copy files/pki/ca/ca.crt to that path"}
+				return &plan.Refusal{
+					Host:   f.Host,
+					Found:  err.Error(),
+					Needed: "a readable file with the trusted CAs",
+					Hint:   "copy files/pki/ca/ca.crt to that path",
+				}
 			case v.Admin.Signer != nil && !pki.HoldsCerts(text, v.Admin.Signer):
-				return &plan.Refusal{Host: f.Host, Found: fmt.Sprintf("%s does not contain the signing CA, %s", f.Path, step.CAName(v.Admin.Signer)), Needed: "a client that trusts the members",
-					Hint: "check whether the file belongs to another cluster; if not, copy files/pki/ca/ca.crt to that path"}
+				return &plan.Refusal{
+					Host: f.Host,
+					Found: fmt.Sprintf("%s does not contain the signing CA, %s", f.Path,
+						step.CAName(v.Admin.Signer)),
+					Needed: "a client that trusts the members",
+					Hint: "check whether the file belongs to another cluster; if not, " +
+						"copy files/pki/ca/ca.crt to that path",
+				}
 			}
 			return nil
-		}}
+		},
+	}
 }
 
 // membersTrust requires that every member has loaded both CAs.
 func membersTrust() plan.Safeguard {
-	return plan.Safeguard{Name: "members-trust", Show: "grep -c BEGIN /etc/etcd/ca.crt; systemctl show -p ActiveEnterTimestamp etcd",
+	return plan.Safeguard{
+		Name: "members-trust",
+		Show: "grep -c BEGIN /etc/etcd/ca.crt; systemctl show -p ActiveEnterTimestamp etcd",
 		Holds: func(v view.View) error {
 			for _, m := range v.Members {
 				h := v.HostOf(m)
-				err := plan.All(step.TrustsBothCAs(plan.PEMFile{Host: h, Path: view.LayoutOn(v, h).CA}), step.TrustLoaded(h))(v)
+				err := plan.All(step.TrustsBothCAs(plan.PEMFile{Host: h, Path: view.LayoutOn(v, h).CA}),
+					step.TrustLoaded(h))(v)
 				switch {
 				case plan.IsHiddenError(err):
 					return err
 				case err != nil:
-					return &plan.Refusal{Host: h, Found: err.Error(), Needed: "every member trusts both CAs", Hint: "first: rotateCerts -ca=trust"}
+					return &plan.Refusal{
+						Host:   h,
+						Found:  err.Error(),
+						Needed: "every member trusts both CAs",
+						Hint:   "first: rotateCerts -ca=trust",
+					}
 				}
 			}
 			return nil
-		}}
+		},
+	}
 }
 
 // membersRenewed requires that no member presents a certificate from the old CA, now or after
 // it loads the one on its disk.
 func membersRenewed() plan.Safeguard {
-	return plan.Safeguard{Name: "members-renewed", Passing: plan.Looking, Show: "openssl x509 -in /etc/etcd/server.crt -noout -issuer",
+	return plan.Safeguard{
+		Name:    "members-renewed",
+		Passing: plan.Looking,
+		Show:    "openssl x509 -in /etc/etcd/server.crt -noout -issuer",
 		Holds: func(v view.View) error {
 			for _, m := range v.Members {
 				h := v.HostOf(m)
 				lacks := func(found string) error {
-					return new(plan.WithPermanent(plan.Refusal{Host: h, Found: found, Needed: "certificates from the new CA on every member", Hint: "first: rotateCerts -ca=sign"}, true))
+					return new(plan.WithPermanent(plan.Refusal{
+						Host:   h,
+						Found:  found,
+						Needed: "certificates from the new CA on every member",
+						Hint:   "first: rotateCerts -ca=sign",
+					}, true))
 				}
 				text, err := step.PEMContent(v, plan.PEMFile{Host: h, Path: view.LayoutOn(v, h).Cert})
 				shown, _ := pki.Fingerprint(text)
@@ -146,14 +209,17 @@ func membersRenewed() plan.Safeguard {
 				for _, p := range view.ManagedPairs(v, h) {
 					switch {
 					case !pki.SignedBy(p.CertOnHost(v), v.Admin.Signer):
-						return lacks(fmt.Sprintf("%s on this host is not signed by the CA %s", p.Cert, step.CAName(v.Admin.Signer)))
+						return lacks(fmt.Sprintf("%s on this host is not signed by the CA %s", p.Cert,
+							step.CAName(v.Admin.Signer)))
 					case step.KeyIsInPKI(p, v) && !pki.SignedBy(p.StoredCert(v), v.Admin.Signer):
-						return lacks(fmt.Sprintf("the certificate of %s in files/pki/etcd is not signed by the CA %s", p.FileName(v), step.CAName(v.Admin.Signer)))
+						return lacks(fmt.Sprintf("the certificate of %s in files/pki/etcd is not signed by "+
+							"the CA %s", p.FileName(v), step.CAName(v.Admin.Signer)))
 					}
 				}
 			}
 			return nil
-		}}
+		},
+	}
 }
 
 // clientsReachable requires that the client hosts can be observed. Each host can be waived
@@ -164,18 +230,28 @@ func clientsReachable(v view.View) []plan.Safeguard {
 		if plan.IsMemberHost(v, name) {
 			continue
 		}
-		all = append(all, plan.Waivable(plan.Safeguard{Name: "clients-reachable", Show: "ssh HOST true",
+		all = append(all, plan.Waivable(plan.Safeguard{
+			Name: "clients-reachable",
+			Show: "ssh HOST true",
 			Holds: func(v view.View) error {
 				if h, ok := v.Host(name); !ok || !h.Reachable() {
-					return &plan.Refusal{Host: name, Found: name + " cannot be reached: " + h.Problem, Needed: "SSH access to every host that has clients", Hint: view.AccessAdvice(h, "bring the host back") + ", or add -waive=clients-reachable:" + name}
+					return &plan.Refusal{
+						Host:   name,
+						Found:  name + " cannot be reached: " + h.Problem,
+						Needed: "SSH access to every host that has clients",
+						Hint: view.AccessAdvice(h, "bring the host back") +
+							", or add -waive=clients-reachable:" + name,
+					}
 				}
-				for _, a := range plan.ClientTLSConfigs(view.HostOrZero(v, name)) { // the plan has no steps for a client whose file is unreadable
+				// The plan has no steps for a client whose file is unreadable.
+				for _, a := range plan.ClientTLSConfigs(view.HostOrZero(v, name)) {
 					if why := view.CheckReadableOn(v, name, plan.RefreshPath(a)); why != nil {
 						return why
 					}
 				}
 				return nil
-			}}))
+			},
+		}))
 	}
 	return all
 }
@@ -187,14 +263,23 @@ func clientsTrust(v view.View) []plan.Safeguard {
 		if c.CA == "" {
 			continue
 		}
-		all = append(all, plan.Waivable(plan.Safeguard{Name: "clients-trust", Show: "openssl crl2pkcs7 -nocrl -certfile FILE | openssl pkcs7 -print_certs -noout",
+		all = append(all, plan.Waivable(plan.Safeguard{
+			Name: "clients-trust",
+			Show: "openssl crl2pkcs7 -nocrl -certfile FILE | openssl pkcs7 -print_certs -noout",
 			Holds: func(v view.View) error {
-				err := plan.All(step.TrustsBothCAs(plan.PEMFile{Host: c.Host, Path: c.CA}), step.ClientHasLoaded(c, c.CA))(v)
+				err := plan.All(step.TrustsBothCAs(plan.PEMFile{Host: c.Host, Path: c.CA}),
+					step.ClientHasLoaded(c, c.CA))(v)
 				if err == nil || plan.IsHiddenError(err) {
 					return err
 				}
-				return &plan.Refusal{Host: c.Host, Found: err.Error() + " (configured in " + c.From + ")", Needed: "clients that trust both CAs", Hint: "first: rotateCerts -ca=trust"}
-			}}))
+				return &plan.Refusal{
+					Host:   c.Host,
+					Found:  err.Error() + " (configured in " + c.From + ")",
+					Needed: "clients that trust both CAs",
+					Hint:   "first: rotateCerts -ca=trust",
+				}
+			},
+		}))
 	}
 	return all
 }
@@ -208,7 +293,9 @@ func clientsRenewed(v view.View) []plan.Safeguard {
 		if c.Cert == "" {
 			continue
 		}
-		all = append(all, plan.Waivable(plan.Safeguard{Name: "clients-renewed", Show: "openssl x509 -in FILE -noout -issuer",
+		all = append(all, plan.Waivable(plan.Safeguard{
+			Name: "clients-renewed",
+			Show: "openssl x509 -in FILE -noout -issuer",
 			Holds: func(v view.View) error {
 				read := step.ClientHasLoaded(c, c.CA, c.Cert)
 				if c.CA != "" {
@@ -218,9 +305,15 @@ func clientsRenewed(v view.View) []plan.Safeguard {
 				if err == nil || plan.IsHiddenError(err) {
 					return err
 				}
-				return &plan.Refusal{Host: c.Host, Found: err.Error() + " (configured in " + c.From + ")", Needed: "no client with a certificate from the old CA",
-					Hint: "reissue the certificate with the CA in files/pki/ca, or run: rotateCerts -ca=sign -clients"}
-			}}))
+				return &plan.Refusal{
+					Host:   c.Host,
+					Found:  err.Error() + " (configured in " + c.From + ")",
+					Needed: "no client with a certificate from the old CA",
+					Hint: "reissue the certificate with the CA in files/pki/ca, or run: " +
+						"rotateCerts -ca=sign -clients",
+				}
+			},
+		}))
 	}
 	return all
 }
@@ -228,15 +321,21 @@ func clientsRenewed(v view.View) []plan.Safeguard {
 // noUnknownClients requires that no unknown client is connected. The trusted CAs and the
 // certificate of such a client cannot be checked.
 func noUnknownClients() plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "unknown-clients", Show: "ss -tn state established sport = :2379",
+	return plan.Waivable(plan.Safeguard{
+		Name: "unknown-clients",
+		Show: "ss -tn state established sport = :2379",
 		Holds: func(v view.View) error {
 			if all := unknownClientAddresses(v); len(all) > 0 {
-				return &plan.Refusal{Found: strings.Join(all, "; ") + ", and etcdrill has no record of a client there", Needed: "a manual check of those clients",
+				return &plan.Refusal{
+					Found:  strings.Join(all, "; ") + ", and etcdrill has no record of a client there",
+					Needed: "a manual check of those clients",
 					Hint: "give those clients files/pki/ca/ca.crt and, before the old CA is retired, " +
-						"certificates from the first CA in that file; then add -waive=unknown-clients"}
+						"certificates from the first CA in that file; then add -waive=unknown-clients",
+				}
 			}
 			return nil
-		}})
+		},
+	})
 }
 
 // unknownClientWarnings returns a warning for each address of unknown clients, before any phase depends on
@@ -255,7 +354,8 @@ func unknownClientAddresses(v view.View) []string {
 	clients := plan.KnownClients(v)
 	known := func(address string) bool {
 		return slices.ContainsFunc(v.Hosts, func(h view.HostView) bool {
-			named := plan.IsMemberHost(v, h.Name) || slices.ContainsFunc(clients, func(c plan.ClientTLS) bool { return c.Host == h.Name })
+			named := plan.IsMemberHost(v, h.Name) ||
+				slices.ContainsFunc(clients, func(c plan.ClientTLS) bool { return c.Host == h.Name })
 			return named && (h.Name == address || slices.Contains(h.Facts.Addrs, address))
 		})
 	}
@@ -279,20 +379,31 @@ func unknownClientAddresses(v view.View) []string {
 // ownFilesPass requires that etcdrill's own CA file and certificate pass the check do, if they are
 // not from files/pki.
 func ownFilesPass(do func(a view.AdminView) string) plan.Safeguard {
-	return plan.Safeguard{Name: "own-files", Show: "env | grep ETCDCTL_",
+	return plan.Safeguard{
+		Name: "own-files",
+		Show: "env | grep ETCDCTL_",
 		Holds: func(v view.View) error {
 			switch o := v.Admin.Own; {
 			case o.Problem != "":
-				return &plan.Refusal{Found: o.Problem, Needed: "a client certificate for the members",
-					Hint: "correct ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY, or etcd_client_cert and etcd_client_key in the inventory"}
+				return &plan.Refusal{
+					Found:  o.Problem,
+					Needed: "a client certificate for the members",
+					Hint: "correct ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY, " +
+						"or etcd_client_cert and etcd_client_key in the inventory",
+				}
 			default:
 				if found := do(v.Admin); found != "" {
-					return &plan.Refusal{Found: found, Needed: "TLS files with which etcdrill can still connect afterwards",
-						Hint: "update the file, or stop specifying it: etcdrill then issues its own certificate from files/pki"}
+					return &plan.Refusal{
+						Found:  found,
+						Needed: "TLS files with which etcdrill can still connect afterwards",
+						Hint: "update the file, or stop specifying it: " +
+							"etcdrill then issues its own certificate from files/pki",
+					}
 				}
 			}
 			return nil
-		}}
+		},
+	}
 }
 
 func trustsBoth(a view.AdminView) string {
@@ -301,7 +412,8 @@ func trustsBoth(a view.AdminView) string {
 	}
 	for _, ca := range [][]byte{a.Signer, step.OtherCA(a)} {
 		if ca != nil && !pki.HoldsCerts(a.Own.CA, ca) {
-			return fmt.Sprintf("%s, which etcdrill uses to verify the members, does not contain the CA %s", a.Own.Files.CA, step.CAName(ca))
+			return fmt.Sprintf("%s, which etcdrill uses to verify the members, does not contain the CA %s",
+				a.Own.Files.CA, step.CAName(ca))
 		}
 	}
 	return ""
@@ -310,9 +422,11 @@ func trustsBoth(a view.AdminView) string {
 func presentsNewCert(a view.AdminView) string {
 	switch {
 	case a.Own.CA != nil && !pki.HoldsCerts(a.Own.CA, a.Signer):
-		return fmt.Sprintf("%s, which etcdrill uses to verify the members, does not contain the CA %s", a.Own.Files.CA, step.CAName(a.Signer))
+		return fmt.Sprintf("%s, which etcdrill uses to verify the members, does not contain the CA %s",
+			a.Own.Files.CA, step.CAName(a.Signer))
 	case a.Own.Cert != nil && signedByOldCA(a, a.Own.Cert):
-		return fmt.Sprintf("%s, which etcdrill presents to the members, is signed by the CA %s", a.Own.Files.Cert, step.CAName(a.Rotation.Old))
+		return fmt.Sprintf("%s, which etcdrill presents to the members, is signed by the CA %s",
+			a.Own.Files.Cert, step.CAName(a.Rotation.Old))
 	}
 	return ""
 }

@@ -37,31 +37,42 @@ func (p RotateCerts) Asks(s *view.Scope) { s.Serving = true }
 // Plan implements Procedure. It does not refuse for certificates that expire soon, because
 // it is the remedy for them.
 func (p RotateCerts) Plan(v view.View) (plan.Plan, error) {
-	if view.LayoutOn(v, view.AnyHost).TLS && len(HostsWithExpiredCerts(v)) > 0 {
+	if usesTLS(v) && len(HostsWithExpiredCerts(v)) > 0 {
 		return p.planExpired(v), nil
 	}
 	if !v.Exists() {
-		return plan.Plan{}, guard.RefuseNoCluster(v, "to diagnose the cluster: status; only root can check whether the certificates have expired, "+
-			"so a dry run needs -sudo for that")
+		return plan.Plan{}, guard.RefuseNoCluster(v, statusHint+"; only root can check whether "+
+			"the certificates have expired, so a dry run needs -sudo for that")
 	}
-	if !view.LayoutOn(v, view.AnyHost).TLS {
+	if !usesTLS(v) {
 		return plan.Plan{Warnings: []string{"this cluster has no TLS, so there is nothing to renew"}}, nil
 	}
 	pl := plan.Plan{
-		Needs: slices.Concat([]plan.Safeguard{
-			guard.InventoryValid(), guard.NotManagedByKubeadm(), guard.CredentialsValid(), guard.QuorumHolds(), guard.OneCluster(), guard.ClusterIDAsRecorded(), guard.SameMemberList(), guard.NothingPending(), guard.InventoryAgrees(),
-			guard.ClocksAgree(), guard.SameCA(), guard.CanSignLocally(), guard.EveryVoterAnswers(), memberHostsReachable(),
-		}),
-		Reached:  []plan.Safeguard{guard.EveryVoterAnswers(), memberHostsReachable()},
+		Needs:    slices.Concat(p.safeguards(), allMembersReachable(), memberCertsMatchKeys(v)),
+		Reached:  allMembersReachable(),
 		Warnings: p.unrenewedWarnings(v),
 	}
-	for _, m := range rollingOrder(v) {
-		h := v.HostOf(m)
-		pl.Needs = append(pl.Needs, step.CertsMatchKeys(h))
-		fresh := step.RenewedSince(p.Since)
-		pl.Stages = append(pl.Stages, plan.Stage{Title: "renew the certificate of " + v.MemberName(h), Steps: renewMember(v, m, fresh, len(pl.Stages) > 0, p.Soak)})
+	for i, m := range rollingOrder(v) {
+		addStages(&pl, renewMember(v, m, step.RenewedSince(p.Since), i > 0, p.Soak))
 	}
 	return step.UnlessDone(pl, v), nil
+}
+
+func (p RotateCerts) safeguards() []plan.Safeguard {
+	return clusterServes(
+		guard.NothingPending(),
+		guard.InventoryAgrees(),
+		guard.ClocksAgree(),
+		guard.SameCA(),
+		guard.CanSignLocally(),
+	)
+}
+
+func memberCertsMatchKeys(v view.View) (needs []plan.Safeguard) {
+	for _, m := range rollingOrder(v) {
+		needs = append(needs, step.CertsMatchKeys(v.HostOf(m)))
+	}
+	return needs
 }
 
 // HostsWithExpiredCerts returns the hosts whose certificate has expired. Their members keep running, but new
@@ -80,35 +91,65 @@ func HostsWithExpiredCerts(v view.View) []string {
 // expired certificate accepts no connections.
 func (p RotateCerts) planExpired(v view.View) plan.Plan {
 	names := guard.ReachableHostNames(v)
-	pl := plan.Plan{NoCluster: true, Needs: []plan.Safeguard{guard.InventoryValid(), guard.NotManagedByKubeadm(), guard.AllHostsReachable(), guard.ClocksAgree(), caForCreate(), guard.CanSignLocally()},
-		Warnings: []string{"certificates have expired on " + strings.Join(HostsWithExpiredCerts(v), ", ") + ": all are renewed at once, " +
-			"and the members load them without a restart"}}
+	pl := plan.Plan{
+		NoCluster: true,
+		Needs: []plan.Safeguard{
+			guard.InventoryValid(),
+			guard.NotManagedByKubeadm(),
+			guard.AllHostsReachable(),
+			guard.ClocksAgree(),
+			caForCreate(),
+			guard.CanSignLocally(),
+		},
+		Warnings: []string{"certificates have expired on " +
+			strings.Join(HostsWithExpiredCerts(v), ", ") + ": all are renewed at once, " +
+			"and the members load them without a restart"},
+	}
 	var steps []plan.Step
 	for _, h := range names {
 		pl.Needs = append(pl.Needs, step.CertsMatchKeys(h))
 		issue, writes := step.RenewCerts(v, h, step.RenewedSince(p.Since))
 		steps = append(append(steps, issue), writes...)
 	}
-	steps = append(steps, plan.Step{ID: plan.StepWaitCluster, Title: "wait until the members answer", Until: plan.All(guard.QuorumHolds().Holds, guard.HasLeader), Patience: plan.Starting, Etcd: true})
+	steps = append(steps, plan.Step{
+		ID:       plan.StepWaitCluster,
+		Title:    "wait until the members answer",
+		Until:    plan.All(guard.QuorumHolds().Holds, guard.HasLeader),
+		Patience: plan.Starting,
+		Etcd:     true,
+	})
 	pl.Stages = []plan.Stage{{Title: "renew all certificates", Steps: steps}}
 	return pl
 }
 
-// renewMember returns the steps that renew one member's certificates. New ones are issued only
+// renewMember returns the stage that renews one member's certificates. New ones are issued only
 // if the last ones do not satisfy fresh.
-func renewMember(v view.View, m view.Member, fresh func(view.KeyPair) plan.Condition, another bool, soak time.Duration, needs ...plan.Safeguard) []plan.Step {
+func renewMember(v view.View, m view.Member, fresh func(view.KeyPair) plan.Condition,
+	followsAnother bool, soak time.Duration, needs ...plan.Safeguard) plan.Stage {
 	h := v.HostOf(m)
 	issue, writes := step.RenewCerts(v, h, fresh)
 	issue.Needs = slices.Concat([]plan.Safeguard{guard.SameCA()}, issue.Needs, needs)
 	steps := []plan.Step{issue}
-	for i, write := range writes {
-		if i == 0 && another && soak > 0 {
-			steps = append(steps, plan.Step{ID: plan.StepSoak, Title: "soak", Host: h, Until: write.Until, Rest: soak, Patience: plan.Settling, Longer: soak})
-		}
-		write.Needs = slices.Concat([]plan.Safeguard{guard.QuorumHolds(), guard.OneCluster(), guard.SameMemberList(), guard.EveryVoterAnswers()}, write.Needs, needs)
+	if followsAnother && soak > 0 && len(writes) > 0 {
+		steps = append(steps, soakBeforeChange(h, soak, writes[0].Until))
+	}
+	for _, write := range writes {
+		write.Needs = slices.Concat(votersAgree(guard.EveryVoterAnswers()), write.Needs, needs)
 		steps = append(steps, write)
 	}
-	return append(steps, plan.Step{ID: plan.StepWaitCertServed, Title: "wait until the member presents it", Host: h, Until: plan.All(issue.Until, presentsIssuedCert(h), guard.MemberAnswers(h), guard.HasLeader), Patience: plan.Starting, Etcd: true})
+	return stage("renew the certificate of "+v.MemberName(h),
+		append(steps, waitUntilPresented(h, issue.Until))...)
+}
+
+func waitUntilPresented(h string, issued plan.Condition) plan.Step {
+	return plan.Step{
+		ID:       plan.StepWaitCertServed,
+		Title:    "wait until the member presents it",
+		Host:     h,
+		Until:    plan.All(issued, presentsIssuedCert(h), guard.MemberAnswers(h), guard.HasLeader),
+		Patience: plan.Starting,
+		Etcd:     true,
+	}
 }
 
 // unrenewedWarnings returns a warning for each certificate that this procedure does not renew.
@@ -124,7 +165,8 @@ func (p RotateCerts) unrenewedWarnings(v view.View) []string {
 		if c, ok := plan.ClientTLSOf(view.HostOrZero(v, a.Host), a); ok && observe.UsesCluster(v, a) {
 			name(a.Host, c.Cert)
 			if a.File == view.VIPConf && plan.IsMemberFile(v, plan.PEMFile{Host: a.Host, Path: c.Cert}) {
-				all = append(all, fmt.Sprintf("vip-manager on %s uses %s and reads it only at its start; restart it before the old certificate expires", a.Host, c.Cert))
+				all = append(all, fmt.Sprintf("vip-manager on %s uses %s and reads it only at its start; "+
+					"restart it before the old certificate expires", a.Host, c.Cert))
 			}
 		}
 	}

@@ -45,7 +45,8 @@ func (p Snapshot) traits() plan.ProcedureTraits { return plan.ProcedureTraits{On
 
 // Asks implements ScopeWidener: it needs the logs of the members that are compared.
 func (p Snapshot) Asks(s *view.Scope) {
-	if s.Logs = p.Survivors; p.From != "" {
+	s.Logs = p.Survivors
+	if p.From != "" {
 		view.SetLogHost(s, p.From)
 		view.SetChosenSnapshot(s, p.File)
 	}
@@ -61,25 +62,31 @@ func (p Snapshot) saved(v view.View) error {
 
 // Plan implements Procedure.
 func (p Snapshot) Plan(v view.View) (plan.Plan, error) {
-	if p.Exists && p.saved(v) != nil {
+	hasQuorum := v.Linear && v.Votes().HasQuorum()
+	switch {
+	case p.Exists && p.saved(v) != nil:
 		r := plan.Refuse("no-overwriting", "", "give another file name", "%s already exists", p.File)
 		r.Show = shell.Join("ls", "-l", p.File)
 		return plan.Plan{}, r
-	}
-	if p.From != "" {
+	case p.From != "":
 		return p.fromChosen(v)
-	}
-	if p.Survivors && !(v.Linear && v.Votes().HasQuorum()) {
+	case p.Survivors && !hasQuorum:
 		return p.fromSurvivors(v)
 	}
+	return p.fromQuorum(v)
+}
+
+// fromQuorum plans a snapshot from a member that is part of a quorum.
+func (p Snapshot) fromQuorum(v view.View) (plan.Plan, error) {
 	from, err := step.BestSnapshotSource(v)
 	if err != nil {
-		if auth := guard.VotersAcceptCredentials(); auth.Holds(v) != nil {
-			return plan.Plan{}, plan.AsRefusal(auth, auth.Holds(v))
+		if refusal := firstRefusal(v, guard.VotersAcceptCredentials()); refusal != nil {
+			return plan.Plan{}, refusal
 		}
-		return plan.Plan{}, plan.Refuse("voters-answer", "", "to diagnose the cluster: status", "%v", err)
+		return plan.Plan{}, plan.Refuse("voters-answer", "", statusHint, "%v", err)
 	}
-	return p.plan(v, plan.SaveSnapshot{To: p.File, From: v.HostOf(from)}, guard.VotersAcceptCredentials(), guard.ClusterIDAsRecorded(), p.quorate()), nil
+	save := plan.SaveSnapshot{To: p.File, From: v.HostOf(from)}
+	return p.plan(v, save, guard.VotersAcceptCredentials(), guard.ClusterIDAsRecorded(), p.quorumHolds()), nil
 }
 
 // plan returns a plan that saves and verifies the snapshot.
@@ -87,24 +94,56 @@ func (p Snapshot) plan(v view.View, act plan.SaveSnapshot, needs ...plan.Safegua
 	return step.UnlessDone(plan.Plan{
 		Needs:    needs,
 		ReadOnly: true,
-		Stages: []plan.Stage{{Title: "save the snapshot", Steps: []plan.Step{
-			{ID: plan.StepSnapshot, Title: "save and verify", Act: act, Until: p.saved, Patience: plan.Saving, Etcd: true},
-		}}},
+		Stages:   []plan.Stage{stage("save the snapshot", p.saveAndVerify(act))},
 	}, v)
 }
 
-// quorate requires that the cluster has a quorum when the snapshot is taken.
-func (p Snapshot) quorate() plan.Safeguard {
-	return plan.Safeguard{Name: "quorum", Show: "etcdctl endpoint health --cluster", Passing: plan.Electing,
+func (p Snapshot) saveAndVerify(save plan.SaveSnapshot) plan.Step {
+	return plan.Step{
+		ID:       plan.StepSnapshot,
+		Title:    "save and verify",
+		Act:      save,
+		Until:    p.saved,
+		Patience: plan.Saving,
+		Etcd:     true,
+	}
+}
+
+// fetchAndVerify copies a database file from a host. index is its last raft index, or zero if unknown.
+func (p Snapshot) fetchAndVerify(h, file string, index uint64) plan.Step {
+	fetch := plan.BringSnapshot{Host: h, Path: file, To: p.File, Index: index}
+	return plan.Step{
+		ID:       plan.StepFetchSnapshot,
+		Title:    "fetch and verify",
+		Host:     h,
+		Act:      plan.WithCopyChosen(fetch, p.From != ""),
+		Until:    p.saved,
+		Patience: plan.Saving,
+	}
+}
+
+// quorumHolds requires that the cluster has a quorum when the snapshot is taken.
+func (p Snapshot) quorumHolds() plan.Safeguard {
+	return plan.Safeguard{
+		Name:    "quorum",
+		Show:    "etcdctl endpoint health --cluster",
+		Passing: plan.Electing,
 		Holds: func(v view.View) error {
-			n, unheard := v.Votes(), ""
-			if n.HasQuorum() {
-				if v.Linear {
-					return nil
-				}
-				unheard = ", but they do not form a quorum: some are partitioned from the others"
+			n := v.Votes()
+			if n.HasQuorum() && v.Linear {
+				return nil
 			}
-			return new(plan.WithPermanent(plan.Refusal{Found: fmt.Sprintf("%d of %d voters answer%s", n.Alive(), n.Voters, unheard), Needed: fmt.Sprintf("%d available voters", view.Quorum(n.Voters)),
-				Hint: "bring the voters back; if they are permanently lost, save the remaining data: snapshot FILE -survivors"}, !n.HasQuorum()))
-		}}
+			r := plan.Refusal{
+				Found:  fmt.Sprintf("%d of %d voters answer", n.Alive(), n.Voters),
+				Needed: fmt.Sprintf("%d available voters", view.Quorum(n.Voters)),
+				Hint: "bring the voters back; if they are permanently lost, save the remaining data: " +
+					"snapshot FILE -survivors",
+			}
+			if !n.HasQuorum() {
+				return permanent(r)
+			}
+			r.Found += ", but they do not form a quorum: some are partitioned from the others"
+			return &r
+		},
+	}
 }

@@ -22,34 +22,49 @@ func SnapshotSource(p Snapshot) (name, file string) {
 // fromChosen plans a snapshot of the one copy that the user has named. It needs no quorum, and
 // the copy may belong to any cluster.
 func (p Snapshot) fromChosen(v view.View) (plan.Plan, error) {
-	name, file := SnapshotSource(p)
+	h, file := SnapshotSource(p)
 	if p.Survivors {
-		return plan.Plan{}, plan.Refuse("valid-host", "", "leave out one of them", "-from names the copy to save, and -survivors picks one")
+		return plan.Plan{}, plan.Refuse("valid-host", "", "leave out one of them",
+			"-from names the copy to save, and -survivors picks one")
 	}
-	if err := checkHosts(v, []string{name}); err != nil {
+	if err := checkHosts(v, []string{h}); err != nil {
 		return plan.Plan{}, err
 	}
-	l, hv, own := view.ReportOn(v, name), view.HostOrZero(v, name), view.BackendPath(v.Spec(name).DataDir)
-	if file == "" && l.Answers() && !l.Learner {
-		return p.plan(v, plan.WithDonorChosen(plan.SaveSnapshot{To: p.File, From: name, Only: true}, true)), nil
+	if l := view.ReportOn(v, h); file == "" && l.Answers() && !l.Learner {
+		return p.plan(v, plan.WithDonorChosen(plan.SaveSnapshot{To: p.File, From: h, Only: true}, true)), nil
 	}
-	if s := guard.HostsReachable(name); s.Holds(v) != nil {
-		return plan.Plan{}, plan.AsRefusal(s, s.Holds(v))
-	}
-	if file == "" && hv.Log == nil {
-		return plan.Plan{}, plan.Refuse("survivors", name, "to save its database without the WAL: snapshot FILE -from="+name+":"+own,
-			"the member does not answer, and its WAL cannot be read: %s", cmp.Or(hv.LogProblem, "there is none"))
+	if err := firstRefusal(v, guard.HostsReachable(h)); err != nil {
+		return plan.Plan{}, err
 	}
 	if file == "" {
-		plan := p.planReplay(v, view.Survivor{Host: name, Log: *hv.Log}, []plan.Safeguard{guard.NotManagedByKubeadm()})
-		plan.NoCluster, plan.Subjects = true, []string{name}
-		return plan, nil
+		return p.fromStoppedMember(v, h)
 	}
-	fetch := plan.Step{ID: plan.StepFetchSnapshot, Title: "fetch and verify", Host: name, Act: plan.WithCopyChosen(plan.BringSnapshot{Host: name, Path: file, To: p.File}, true), Until: p.saved, Patience: plan.Saving}
-	if file == own {
-		fetch.Needs = []plan.Safeguard{etcdNotRunning(name)}
+	return p.fromDatabaseFile(v, h, file), nil
+}
+
+func (p Snapshot) fromStoppedMember(v view.View, h string) (plan.Plan, error) {
+	hv := view.HostOrZero(v, h)
+	if hv.Log == nil {
+		database := view.BackendPath(v.Spec(h).DataDir)
+		hint := "to save its database without the WAL: snapshot FILE -from=" + h + ":" + database
+		return plan.Plan{}, plan.Refuse("survivors", h, hint,
+			"the member does not answer, and its WAL cannot be read: %s", cmp.Or(hv.LogProblem, "there is none"))
 	}
-	return step.UnlessDone(plan.Plan{ReadOnly: true, Stages: []plan.Stage{{Title: "save the snapshot", Steps: []plan.Step{fetch}}},
-		Warnings: []string{"a database file lacks the last writes that were only in the WAL, and has no checksum of its own, so only its structure is verified"},
-	}, v), nil
+	pl := p.planReplay(v, view.Survivor{Host: h, Log: *hv.Log}, []plan.Safeguard{guard.NotManagedByKubeadm()})
+	pl.NoCluster = true
+	pl.Subjects = []string{h}
+	return pl, nil
+}
+
+func (p Snapshot) fromDatabaseFile(v view.View, h, file string) plan.Plan {
+	fetch := p.fetchAndVerify(h, file, 0)
+	if file == view.BackendPath(v.Spec(h).DataDir) {
+		fetch.Needs = []plan.Safeguard{etcdNotRunning(h)}
+	}
+	return step.UnlessDone(plan.Plan{
+		ReadOnly: true,
+		Warnings: []string{"a database file lacks the last writes that were only in the WAL, " +
+			"and has no checksum of its own, so only its structure is verified"},
+		Stages: []plan.Stage{stage("save the snapshot", fetch)},
+	}, v)
 }

@@ -15,11 +15,12 @@ import (
 // that has lost no writes, then one that serves, and then one whose log can be replayed right now.
 func chooseDonor(v view.View) (view.Survivor, bool) {
 	var ready, blocked []view.Survivor
-	usable := slices.DeleteFunc(v.Survivors(), func(s view.Survivor) bool { return step.WhyDonorExcluded(v, s.Host) != "" })
+	usable := slices.DeleteFunc(v.Survivors(),
+		func(s view.Survivor) bool { return step.WhyDonorExcluded(v, s.Host) != "" })
 	for _, s := range usable {
 		switch {
 		case slices.ContainsFunc(usable, func(o view.Survivor) bool { return hasNewerData(v, o, s) }):
-		case s.Serves || !slices.ContainsFunc(replaySafeguards(v, s), func(n plan.Safeguard) bool { return n.Holds(v) != nil }):
+		case s.Serves || firstRefusal(v, replaySafeguards(v, s)...) == nil:
 			ready = append(ready, s)
 		default:
 			blocked = append(blocked, s)
@@ -35,37 +36,53 @@ func chooseDonor(v view.View) (view.Survivor, bool) {
 
 // hasNewerData reports whether a has writes that b lacks, while a lacks none and b's log is not ahead.
 func hasNewerData(v view.View, a, b view.Survivor) bool {
-	return slices.ContainsFunc(step.WritesMissingOn(v, b.Host), func(r view.RivalCopy) bool { return r.Host == a.Host }) &&
+	return slices.ContainsFunc(step.WritesMissingOn(v, b.Host),
+		func(r view.RivalCopy) bool { return r.Host == a.Host }) &&
 		!step.LogIsAhead(b, a) && len(step.WritesMissingOn(v, a.Host)) == 0
 }
 
 // noSurvivorAhead: no survivor that failed as a donor has more than the one that takes its place.
 func noSurvivorAhead(from view.Survivor) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "survivors", Show: "etcdutl snapshot status DATA/member/snap/db",
+	return plan.Waivable(plan.Safeguard{
+		Name: "survivors",
+		Show: "etcdutl snapshot status DATA/member/snap/db",
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
 			for _, s := range v.Survivors() {
 				if why := view.BadDonors(v)[s.Host]; why != "" && step.LogIsAhead(s, from) {
-					all = append(all, &plan.Refusal{Host: s.Host, Needed: "a usable member whose log is at least as long",
-						Found: fmt.Sprintf("no snapshot could be made of its data (%s); its log ends at %s, and that of the next member, %s, at %s", why, s.Log.Last, from.Host, from.Log.Last),
-						Hint:  "to use " + from.Host + " and lose the difference: -waive=survivors:" + s.Host})
+					all = append(all, &plan.Refusal{
+						Host:   s.Host,
+						Needed: "a usable member whose log is at least as long",
+						Found: fmt.Sprintf("no snapshot could be made of its data (%s); its log ends at %s, "+
+							"and that of the next member, %s, at %s", why, s.Log.Last, from.Host, from.Log.Last),
+						Hint: "to use " + from.Host + " and lose the difference: -waive=survivors:" + s.Host,
+					})
 				}
 			}
 			return all.OrElse(nil)
-		}})
+		},
+	})
 }
 
 // hasAllWrites requires a waiver for each host that has writes that the donor lacks.
 func hasAllWrites(from view.Survivor) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "survivors", Show: "etcdutl snapshot status DATA/member/snap/db",
+	return plan.Waivable(plan.Safeguard{
+		Name: "survivors",
+		Show: "etcdutl snapshot status DATA/member/snap/db",
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
 			for _, r := range step.WritesMissingOn(v, from.Host) {
-				all = append(all, &plan.Refusal{Host: r.Host, Found: r.Evidence, Needed: "a member that has the writes of all the others",
-					Hint: "to compare the copies: status -sudo; to give up the data on one of the two hosts: -waive=survivors:HOST"})
+				all = append(all, &plan.Refusal{
+					Host:   r.Host,
+					Found:  r.Evidence,
+					Needed: "a member that has the writes of all the others",
+					Hint: "to compare the copies: status -sudo; to give up the data on one of the two " +
+						"hosts: -waive=survivors:HOST",
+				})
 			}
 			return all.OrElse(nil)
-		}})
+		},
+	})
 }
 
 // refuseNoDonor refuses when every survivor is excluded.

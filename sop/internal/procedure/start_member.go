@@ -94,7 +94,8 @@ func startMembers(v view.View, names []string) plan.Stage {
 // enableUnitSteps lets systemd start the unit, now and at boot.
 func enableUnitSteps(v view.View, h string) []plan.Step {
 	enable := step.EnableUnit(v, h)
-	enable.Until = guard.UnitFileState(h, "enabled", "static", "enabled-runtime", "alias", "indirect", "generated")
+	enable.Until = guard.UnitFileState(h, "enabled", "static", "enabled-runtime", "alias", "indirect",
+		"generated")
 	return []plan.Step{
 		step.UnmaskUnit(v, h),
 		step.DaemonReload(h),
