@@ -13,7 +13,7 @@ import (
 // they may import. Any other package under internal is a leaf, and imports no layer.
 var layers = map[string]map[string][]string{
 	"sop": {
-		"view": nil, "plan": {"view"}, "advice": {"plan"}, "guard": {"advice"}, "health": {"guard"},
+		"view": nil, "fact": {"view"}, "safeguard": {"fact"}, "plan": {"safeguard"}, "advice": {"plan"}, "guard": {"advice"}, "health": {"guard"},
 		"observe": {"health"}, "recovery": {"observe"}, "step": {"recovery"}, "engine": {"step"}, "procedure": {"step"},
 		"diagnose": {"engine", "procedure"}, "describe": {"diagnose"}, "output": {"describe"},
 		"fake": {"output"}, "simulation": {"fake"},

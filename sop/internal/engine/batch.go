@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -118,28 +119,26 @@ func (r *run) settleBatch(ctx context.Context, open []numberedStep, made int, fa
 // batchScope is the whole host of a batch.
 func (r *run) batchScope(all []numberedStep) view.Scope {
 	affectsMembers := func(s numberedStep) bool { return !plan.TraitsOfAction(s.Act).FilesOnly }
-	return r.scope(view.Scope{Host: all[0].Host, Subjects: r.plan.Subjects, Still: !slices.ContainsFunc(all, affectsMembers)})
+	return r.scope(r.about(all[0].Host), fact.If(!slices.ContainsFunc(all, affectsMembers), fact.MembersAsBefore))
 }
 
 func (r *run) scopeBeforeBatch(all []numberedStep) view.Scope {
-	scope, needs := r.batchScope(all), batchSafeguards(all)
-	scope.Ports = plan.NeedsPorts(needs)
+	needs := batchSafeguards(all)
 	if len(needs) == 0 {
-		scope.Glimpse = batchGlimpse(all, r.view)
-	} else if !r.membersQueriedSinceChange() {
-		scope.Still = false // the safeguards need the members' answers too
+		return fact.Add(r.batchScope(all), fact.Only(batchGlimpse(all, r.view)))
 	}
-	return scope
+	return fact.Add(r.batchScope(all),
+		plan.SafeguardsRead(needs...),
+		fact.If(!r.membersQueriedSinceChange(), fact.MembersAgain),
+	)
 }
 
 func (r *run) scopeAfterBatch(all, open []numberedStep, full bool) view.Scope {
 	scope := r.batchScope(all)
 	if full && scope.Still {
-		scope.Still = false
-	} else {
-		scope.Glimpse = batchGlimpse(open, r.view)
+		return fact.Add(scope, fact.MembersAgain)
 	}
-	return scope
+	return fact.Add(scope, fact.Only(batchGlimpse(open, r.view)))
 }
 
 // batchSize returns how many of the next steps form one batch.

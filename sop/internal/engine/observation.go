@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -38,7 +39,7 @@ func (r *run) observeFirst(ctx context.Context, forReal bool) (v view.View, err 
 		return v, err
 	}
 	rec := observe.Record{Title: "wait for members", Etcd: true}
-	if _, err := r.waitUntil(ctx, rec, a.Awaits, r.Site.Deadlines[plan.Electing], view.Scope{AllHosts: true}, v); ctx.Err() != nil {
+	if _, err := r.waitUntil(ctx, rec, a.Awaits, r.Site.Deadlines[plan.Electing], fact.Scope(fact.EveryHost), v); ctx.Err() != nil {
 		return v, err
 	}
 	return r.observeForPlan(ctx, forReal)
@@ -96,20 +97,27 @@ func (r *run) observeForPlan(ctx context.Context, forReal bool) (view.View, erro
 	isOutdated := first.Linear && r.Site.Now().Sub(view.MembersQueriedAt(first)) >= observe.ProgressGap
 	if !first.Linear {
 		var err error
-		if first, err = r.Site.Observe(ctx, view.Scope{Subjects: subjects}); err != nil {
+		if first, err = r.Site.Observe(ctx, fact.Scope(r.subjects())); err != nil {
 			return first, err
 		}
 	}
 	_, lossy := plan.ProcedureAs[plan.Destructive](r.procedure)
 	d, asks := plan.ProcedureAs[plan.BackendInspector](r.procedure)
-	once, err := r.Site.Observe(ctx, r.scope(view.Scope{AllHosts: true, Reach: true, Hash: forReal, Who: lossy, Disks: forReal && len(subjects) > 0, Subjects: subjects}))
+	once, err := r.Site.Observe(ctx, r.scope(r.subjects(), fact.EveryHost, fact.PeerLinks,
+		fact.If(forReal, fact.Hashes),
+		fact.If(lossy, fact.Dependents),
+		fact.If(forReal && len(subjects) > 0, fact.DiskLatency),
+	))
 	if err != nil || !once.Exists() {
 		return once, err
 	}
 	if !first.Exists() || isOutdated {
 		first = once
 	}
-	v, err := r.Site.Observe(ctx, r.scope(view.Scope{Stored: asks && d.Deep(once), AllHosts: true, Reach: true, Write: forReal, Fill: true, Subjects: subjects}))
+	v, err := r.Site.Observe(ctx, r.scope(r.subjects(), fact.EveryHost, fact.PeerLinks, fact.OnlyMissing,
+		fact.If(asks && d.Deep(once), fact.StoredMembers),
+		fact.If(forReal, fact.InventoryWritable),
+	))
 	if err != nil {
 		return once, err
 	}
@@ -128,7 +136,7 @@ func (r *run) observeForPlan(ctx context.Context, forReal bool) (view.View, erro
 	if err != nil {
 		return once, err
 	}
-	if v, err = r.Site.Observe(ctx, r.scope(view.Scope{Subjects: subjects})); err != nil {
+	if v, err = r.Site.Observe(ctx, r.scope(r.subjects())); err != nil {
 		return v, err
 	}
 	return view.WithCostlyFields(v, once), nil
@@ -196,7 +204,7 @@ func (r *run) confirmLeader(ctx context.Context) error {
 	if err := r.awaitStableLeader(ctx); err != nil {
 		return err
 	}
-	if err := r.refresh(ctx, r.scope(view.Scope{Subjects: plan.SubjectsOf(r.procedure)})); err != nil {
+	if err := r.refresh(ctx, r.scope(r.subjects())); err != nil {
 		return err
 	}
 	isAnother := func(s plan.Safeguard) bool { return s.Name != guard.OneCluster().Name }
@@ -221,9 +229,19 @@ func (r *run) refresh(ctx context.Context, scope view.Scope) error {
 	return err
 }
 
-// scope adds to a scope what the procedure asks of every observation.
-func (r *run) scope(s view.Scope) view.Scope { return plan.ScopeOf(r.procedure, s) }
+// scope returns the union of some facts, and of what the procedure asks of every observation.
+func (r *run) scope(facts ...fact.Fact) view.Scope {
+	return plan.ScopeOf(r.procedure, fact.Scope(facts...))
+}
+
+// subjects are those of the procedure.
+func (r *run) subjects() fact.Fact { return fact.Subjects(plan.SubjectsOf(r.procedure)) }
+
+// about is the host of a step or a check, and the subjects of the plan.
+func (r *run) about(host string) fact.Fact {
+	return fact.All(fact.Host(host), fact.Subjects(r.plan.Subjects))
+}
 
 func (r *run) scopeOfHost(name string) view.Scope {
-	return r.scope(view.Scope{Host: name, Subjects: plan.SubjectsOf(r.procedure)})
+	return r.scope(fact.Host(name), r.subjects())
 }

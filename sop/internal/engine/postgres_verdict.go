@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
@@ -39,7 +40,7 @@ func (r *run) checkPostgres(ctx context.Context, v view.View) (view.View, error)
 	}
 	if left := step.PatroniReturnTime - r.Site.Now().Sub(r.actedAt); r.hasChanged() && left > 0 {
 		rec := observe.Record{Title: "check PostgreSQL"}
-		scope := r.scope(view.ProbeVIPManagers(view.Scope{Also: plan.PostgresHosts(v)}))
+		scope := r.scope(fact.OtherHosts(plan.PostgresHosts(v)...), fact.VIPManagerProbes)
 		onlyTimeHelps := func(v view.View) error {
 			for _, problem := range step.PostgresProblemsOf(r.procedure, r.plan, v) {
 				if problem.MayPass {

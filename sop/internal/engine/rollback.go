@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
@@ -82,9 +83,7 @@ type undoOutcome struct {
 
 // observeWithBinary observes a host, including the version of its binary.
 func (r *run) observeWithBinary(ctx context.Context, name string) (view.View, error) {
-	scope := r.scopeOfHost(name)
-	scope.Ports = true
-	return r.Site.Observe(ctx, scope)
+	return r.Site.Observe(ctx, fact.Add(r.scopeOfHost(name), fact.Ports))
 }
 
 // undoBeforeRestart puts back what this command has replaced on a member that has not been stopped, and

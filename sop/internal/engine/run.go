@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
@@ -199,7 +200,7 @@ func (r *run) replan(ctx context.Context) error {
 // respond, because that host's state is unknown.
 func (r *run) observeUnderLock(ctx context.Context) error {
 	before := r.view
-	scope := r.scope(view.Scope{AllHosts: true, Write: true, Subjects: plan.SubjectsOf(r.procedure)})
+	scope := r.scope(r.subjects(), fact.EveryHost, fact.InventoryWritable)
 	var failed error
 	_ = r.retry(ctx, func() (final bool, err error) { // the safeguards report a host that stays silent
 		r.view, failed = r.Site.Observe(ctx, scope)

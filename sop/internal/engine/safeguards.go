@@ -4,69 +4,95 @@ import (
 	"context"
 	"slices"
 
-	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
+// maxSafeguardWaits ends a check in which two safeguards fail alternately.
+const maxSafeguardWaits = 5
+
 // checkSafeguards checks safeguards, and waits for those that can pass with time.
 func (r *run) checkSafeguards(ctx context.Context, needs []plan.Safeguard, v view.View, name string) (view.View, error) {
-	const rounds = 5 // in case two safeguards fail alternately
-	for i, round := 0, 0; i < len(needs); i++ {
-		s := needs[i]
-		why := s.Holds(v)
-		if why == nil {
-			continue
+	for waits := 0; ; waits++ {
+		s, why, err := r.firstFailing(needs, v, name)
+		if why == nil || err != nil {
+			return v, err
 		}
-		left := plan.UnwaivedError(s, why, r.Waive)
-		if left == nil {
-			if err := r.record(observe.Record{State: observe.Warned, Host: name, Safeguard: s.Name, Detail: "waived " + s.Name + ": " + plan.DescribeFound(why) + r.reasonSuffix()}); err != nil {
+		if !plan.IsWorthWaiting(s, why) {
+			return v, r.refusal(s, why, needs, v)
+		}
+		began := r.Site.Now()
+		v, err = r.waitForSafeguard(ctx, s, v, name)
+		if err == nil && r.Site.Now().Sub(began) >= observe.ProgressGap {
+			if v, err = r.observeAfterWait(ctx, needs, v, name); err != nil {
 				return v, err
 			}
-			continue
 		}
-		why = left
-		holdsOrIsWaived := func(v view.View) error { return plan.UnwaivedError(s, s.Holds(v), r.Waive) }
-		if began := r.Site.Now(); plan.IsWorthWaiting(s, why) {
-			fresh, err := r.waitUntil(ctx, observe.Record{Title: s.Name, Safeguard: s.Name, Host: name, Etcd: true}, holdsOrIsWaived, r.limitTimeout(r.Site.Deadlines[s.Passing]), r.scope(view.Scope{Host: name, Also: s.Also, Ports: s.Ports, Subjects: r.plan.Subjects}), v)
-			v = view.WithCostlyFields(fresh, v)
-			if err == nil && r.Site.Now().Sub(began) >= observe.ProgressGap {
-				if v, err = r.observeAfterWait(ctx, needs, v, name); err != nil {
-					return v, err
-				}
-			}
-			if round++; err == nil && round <= rounds {
-				i = -1 // check the others again in the new View
-				continue
-			}
-			if ctx.Err() != nil {
-				return v, err
-			}
-			if late := r.checkNotAfter(); late != nil {
-				return v, late
-			}
-			if again := holdsOrIsWaived(v); again != nil {
-				why = again
-			}
+		if err == nil && waits < maxSafeguardWaits {
+			continue // check all of them again in the new View
 		}
-		check := needs
-		if r.actedAt.IsZero() { // the plan's safeguards and those of its first change are one check to the user
-			check = slices.Concat(needs, plan.FirstCheck(r.plan, v))
+		if ctx.Err() != nil {
+			return v, err
 		}
-		return v, plan.RefusalOfCheck(s, why, check, v, r.Waive)
+		if late := r.checkNotAfter(); late != nil {
+			return v, late
+		}
+		if now := r.holdsOrIsWaived(s)(v); now != nil {
+			why = now
+		}
+		return v, r.refusal(s, why, needs, v)
 	}
-	return v, nil
+}
+
+// firstFailing returns the first safeguard that fails and is not waived, and why it fails. It journals
+// the waivers that it uses on the way.
+func (r *run) firstFailing(needs []plan.Safeguard, v view.View, name string) (_ plan.Safeguard, why, err error) {
+	for _, s := range needs {
+		found := s.Holds(v)
+		if found == nil {
+			continue
+		}
+		if why := plan.UnwaivedError(s, found, r.Waive); why != nil {
+			return s, why, nil
+		}
+		detail := "waived " + s.Name + ": " + plan.DescribeFound(found) + r.reasonSuffix()
+		if err := r.record(observe.Record{State: observe.Warned, Host: name, Safeguard: s.Name, Detail: detail}); err != nil {
+			return s, nil, err
+		}
+	}
+	return plan.Safeguard{}, nil, nil
+}
+
+func (r *run) holdsOrIsWaived(s plan.Safeguard) plan.Condition {
+	return func(v view.View) error { return plan.UnwaivedError(s, s.Holds(v), r.Waive) }
+}
+
+// waitForSafeguard polls what one safeguard reads.
+func (r *run) waitForSafeguard(ctx context.Context, s plan.Safeguard, v view.View, name string) (view.View, error) {
+	rec := observe.Record{Title: s.Name, Safeguard: s.Name, Host: name, Etcd: true}
+	timeout := r.limitTimeout(r.Site.Deadlines[s.Passing])
+	fresh, err := r.waitUntil(ctx, rec, r.holdsOrIsWaived(s), timeout, r.scope(r.about(name), plan.SafeguardsRead(s)), v)
+	return view.WithCostlyFields(fresh, v), err
+}
+
+// refusal returns the refusal of s, which is one of needs.
+func (r *run) refusal(s plan.Safeguard, why error, needs []plan.Safeguard, v view.View) error {
+	if r.actedAt.IsZero() { // the plan's safeguards and those of its first change are one check to the user
+		needs = slices.Concat(needs, plan.FirstCheck(r.plan, v))
+	}
+	return plan.RefusalOfCheck(s, why, needs, v, r.Waive)
 }
 
 // observeAfterWait observes the hosts of all members, and the named one. A safeguard's wait polls
 // only what that safeguard needs, and the others must not pass on facts from before it.
 func (r *run) observeAfterWait(ctx context.Context, needs []plan.Safeguard, v view.View, name string) (view.View, error) {
-	scope := view.Scope{AllHosts: true, NoClients: true, Host: name, Subjects: r.plan.Subjects, Ports: plan.NeedsPorts(needs)}
-	for _, s := range needs {
-		scope.Also, scope.Reach = append(scope.Also, s.Also...), scope.Reach || s.Name == guard.PeersReachName
-	}
-	fresh, err := r.Site.Observe(ctx, r.scope(scope))
+	fresh, err := r.Site.Observe(ctx, r.scope(r.about(name), fact.MemberHosts,
+		plan.SafeguardsRead(needs...),
+		plan.SafeguardsRecall(needs...), // a new observation of a host replaces the earlier one
+		fact.HashesAsBefore,
+	))
 	if err != nil {
 		return v, err
 	}
@@ -95,7 +121,7 @@ func (r *run) require(ctx context.Context, needs []plan.Safeguard, host string) 
 // before the last change.
 func (r *run) requireNow(ctx context.Context, needs []plan.Safeguard, host string) error {
 	if len(needs) > 0 && !r.membersQueriedSinceChange() {
-		if err := r.refresh(ctx, r.scope(view.Scope{Subjects: r.plan.Subjects})); err != nil {
+		if err := r.refresh(ctx, r.scope(fact.Subjects(r.plan.Subjects))); err != nil {
 			return err
 		}
 	}
@@ -118,7 +144,7 @@ func (r *run) guardFirstChange(ctx context.Context) error {
 		return err
 	}
 	// Reachability between the hosts was probed before the wait. A new member may have started since.
-	scope := view.Scope{Host: s.Host, Also: s.Also, AllHosts: true, Reach: true, NoClients: true, Subjects: r.plan.Subjects}
+	scope := fact.Scope(r.about(s.Host), fact.OtherHosts(plan.OtherHostsOf(s)...), fact.MemberHosts, fact.PeerLinks)
 	if err := r.look(ctx, scope); err != nil {
 		return err
 	}

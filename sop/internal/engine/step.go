@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -66,7 +67,7 @@ func (r *run) runWait(ctx context.Context, s numberedStep, scope view.Scope, beg
 	if s.Rest > 0 {
 		until = plan.AnyOf(until, r.idleFor(s.Rest))
 	}
-	view.SetPollsMembers(&scope, s.Etcd && scope.Glimpse != nil)
+	scope = fact.Add(scope, fact.If(s.Etcd && scope.Glimpse != nil, fact.MostlyMembers))
 	err := r.await(ctx, s.rec, until, r.limitTimeout(r.timeoutOf(s)), scope)
 	switch {
 	case err == nil:
@@ -92,7 +93,7 @@ func (r *run) guardStep(ctx context.Context, s numberedStep, scope view.Scope) e
 	}
 	if plan.TraitsOfAction(s.Act).ChangesMembership {
 		// The observation waited for hosts, so query the members again for current answers.
-		if err := r.look(ctx, view.Scope{Subjects: r.plan.Subjects}); err != nil {
+		if err := r.look(ctx, fact.Scope(fact.Subjects(r.plan.Subjects))); err != nil {
 			return err
 		}
 		if err := r.require(ctx, s.Needs, s.Host); err != nil {
@@ -179,7 +180,7 @@ func (r *run) decideRetry(ctx context.Context, s numberedStep, try int, outcome 
 // awaitEffect waits until an observation shows the effect of an action. If that action has returned
 // a failure, its outcome is unknown until then.
 func (r *run) awaitEffect(ctx context.Context, s numberedStep, scope view.Scope, failure error, began time.Time) error {
-	scope.Still = scope.Still || plan.TraitsOfAction(s.Act).ReadOnly
+	scope = fact.Add(scope, fact.If(plan.TraitsOfAction(s.Act).ReadOnly, fact.MembersAsBefore))
 	err := r.await(ctx, s.rec, s.Until, r.timeoutOf(s), scope)
 	switch {
 	case err == nil:

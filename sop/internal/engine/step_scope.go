@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -17,34 +18,34 @@ type stepScopes struct {
 	partly bool       // a partial observation of the host is enough to begin
 }
 
+// scopesOf returns the union of what a step, its safeguards and its action have declared.
 func (r *run) scopesOf(s plan.Step) stepScopes {
 	traits := plan.TraitsOfAction(s.Act)
-	still := traits.FilesOnly || waitsInLane(s)
-	scope := r.scope(view.Scope{Host: s.Host, Also: s.Also, Subjects: r.plan.Subjects, Still: still, Ports: traits.InstallsPrograms})
-	wide := scope
-	wide.Shake, wide.Try, wide.Hash = s.Shake, s.Try, wide.Hash || s.Hash
-	if traits.ChangesMembership {
-		wide.AllHosts, wide.Reach, wide.NoClients = true, traits.AddsMember, true // its safeguards check the hosts of all members
-		for _, n := range s.Needs {
-			wide.Also = append(slices.Clip(wide.Also), n.Also...)
-		}
+	own := fact.Scope(plan.StepReads(s))
+	hosts := r.scope(
+		r.about(s.Host),
+		fact.OtherHosts(own.Also...),
+		fact.If(traits.FilesOnly || waitsInLane(s), fact.MembersAsBefore),
+		fact.If(traits.InstallsPrograms, fact.Ports),
+	)
+	hosts = fact.Add(hosts, fact.If(traits.OnAdminHost, fact.NoHost))
+	part := observe.StepGlimpse(s, r.view)
+
+	before := fact.Add(hosts, plan.StepReads(s), plan.SafeguardsRead(s.Needs...))
+	if traits.ChangesMembership { // its safeguards check the hosts of all members
+		before = fact.Add(before,
+			fact.MemberHosts,
+			fact.If(traits.AddsMember, fact.PeerLinks),
+			fact.If(len(before.Also) == 0, fact.OfOthersOnly(own.Glimpse)),
+		)
 	}
-	wide.Ports = wide.Ports || plan.NeedsPorts(s.Needs)
-	scope.Glimpse = observe.StepGlimpse(s, r.view)
-	partly := len(s.Needs) == 0 && len(s.Also) == 0 && scope.Glimpse != nil
-	if partly && !wide.Ports && !wide.Shake && !wide.Try {
-		wide.Glimpse = scope.Glimpse
+	partly := part != nil && len(s.Needs) == 0 && len(own.Also) == 0
+	needsWholeHost := !partly || before.Ports || before.Shake || before.Try
+	return stepScopes{
+		before: fact.Add(before, fact.Only(part), fact.If(needsWholeHost, fact.WholeHost)),
+		until:  fact.Add(hosts, fact.Only(part)),
+		partly: partly,
 	}
-	if traits.ChangesMembership && len(wide.Also) == 0 {
-		view.SetGlimpseOfOthers(&wide, s.Sees)
-	}
-	if plan.ProbesVIPManager(s) {
-		wide = view.ProbeVIPManagers(wide)
-	}
-	if traits.OnAdminHost {
-		scope.Host, wide.Host = "", ""
-	}
-	return stepScopes{before: wide, until: scope, partly: partly}
 }
 
 // observeBefore observes what a step needs in order to begin. A change of members that seems
@@ -69,24 +70,23 @@ func (r *run) observeBefore(ctx context.Context, s plan.Step, scopes stepScopes,
 // observeAhead observes a host once for some steps that seem to be done and the step after them,
 // which would otherwise each observe it.
 func (r *run) observeAhead(ctx context.Context, all []numberedStep) error {
-	scope := r.scope(view.Scope{Host: all[0].Host, Subjects: r.plan.Subjects})
+	scope := r.scope(r.about(all[0].Host))
 	if all[0].Until(r.view) != nil || !nextHasSafeguards(all, scope.Host, r.view) || r.isFresh(scope, true) {
 		return nil
 	}
 	return r.look(ctx, scope)
 }
 
-// isFresh reports whether a View that was taken after the last change, or after the lock, already has what the
-// next step needs. If partly is set, a partial observation of the host is enough: the step
+// isFresh reports whether the run's view was taken after the last change, or after the lock, and has what
+// the next step needs. If partly is set, a partial observation of the host is enough: the step
 // has no safeguards, and the host was observed in full earlier in this run.
 func (r *run) isFresh(scope view.Scope, partly bool) bool {
-	v := r.view
 	since := cmp.Or(r.actedAt, r.lockedAt)
-	if scope.AllHosts || view.ProbesClients(scope) || scope.Ports || scope.Shake || scope.Try || scope.Compacted || scope.Hash || scope.Serving || scope.Auth || !v.Taken.After(since) || since.IsZero() {
+	if isCostly(scope) || since.IsZero() || !r.view.Taken.After(since) {
 		return false
 	}
 	for _, name := range append([]string{scope.Host}, scope.Also...) {
-		h, ok := v.Host(name)
+		h, ok := r.view.Host(name)
 		seen := h.Taken
 		if partly {
 			seen = view.LastObserved(h)
@@ -98,14 +98,25 @@ func (r *run) isFresh(scope view.Scope, partly bool) bool {
 	return true
 }
 
+// isCostly reports whether a scope has facts that an earlier observation cannot be assumed to have.
+func isCostly(s view.Scope) bool {
+	ofHosts := s.AllHosts || s.Ports || s.Try
+	ofMembers := s.Compacted || s.Hash || s.Serving || s.Auth
+	ofClients := s.Shake || view.ProbesClients(s)
+	return ofHosts || ofMembers || ofClients
+}
+
 // nextHasSafeguards reports whether the run comes to a step that observes all of a host for its
 // safeguards, before it goes on to another host.
 func nextHasSafeguards(all []numberedStep, name string, v view.View) bool {
 	i := slices.IndexFunc(all, func(s numberedStep) bool { return s.Host != name || len(s.Needs) > 0 && s.Until(v) != nil })
-	return name != "" && i >= 0 && all[i].Host == name && needsOnlyBasicView(all[i].Step) && !plan.NeedsPorts(all[i].Needs)
+	return name != "" && i >= 0 && all[i].Host == name && needsOnlyBasicView(all[i].Step) &&
+		!fact.Scope(plan.SafeguardsRead(all[i].Needs...)).Ports
 }
 
 // needsOnlyBasicView reports whether a step needs only what every observation contains.
 func needsOnlyBasicView(s plan.Step) bool {
-	return len(s.Also) == 0 && !s.Shake && !s.Hash && !s.Try && s.Rest == 0 && !plan.TraitsOfAction(s.Act).ChangesMembership
+	reads := fact.Scope(plan.StepReads(s), plan.SafeguardsRead(s.Needs...))
+	isProbed := reads.Shake || reads.Hash || reads.Try
+	return !isProbed && len(plan.OtherHostsOf(s)) == 0 && s.Rest == 0 && !plan.TraitsOfAction(s.Act).ChangesMembership
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -65,7 +66,7 @@ func (r *run) tryStartBefore(ctx context.Context, a plan.Act) error {
 	if tried, err := r.tryStart(ctx, r.view, next); err != nil || !tried {
 		return err
 	}
-	return r.refresh(ctx, r.scope(view.Scope{Subjects: r.plan.Subjects}))
+	return r.refresh(ctx, r.scope(fact.Subjects(r.plan.Subjects)))
 }
 
 // tryPendingChanges tries the changes that this run leaves for a later start.

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/copies"
+	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -37,13 +38,15 @@ func (r *run) verify(ctx context.Context, before view.View) error {
 	}, r.reportRetry)
 }
 
-// finalScope is what verify observes.
+// finalScope is what verify observes. It repeats the probes because of which a step may have been skipped.
 func (r *run) finalScope() view.Scope {
-	scope := view.Scope{AllHosts: true, Hash: copiesData(r.plan), Subjects: plan.SubjectsOf(r.procedure)}
-	if slices.ContainsFunc(r.plan.Steps(), plan.ProbesVIPManager) { // a step may have been skipped because of a probe
-		scope = view.ProbeVIPManagers(scope)
-	}
-	return r.scope(scope)
+	probesClients := func(s plan.Step) bool { return view.ProbesClients(fact.Scope(plan.StepReads(s))) }
+	return r.scope(
+		r.subjects(),
+		fact.EveryHost,
+		fact.If(copiesData(r.plan), fact.Hashes),
+		fact.If(slices.ContainsFunc(r.plan.Steps(), probesClients), fact.VIPManagerProbes),
+	)
 }
 
 // copiesData reports whether a plan changes which copies of the data there are.

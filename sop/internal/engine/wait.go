@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -79,7 +80,7 @@ func (r *run) pollScope(scope view.Scope, v view.View) view.Scope {
 	h := view.HostOrZero(v, scope.Host)
 	observed := view.LastObserved(h)
 	if view.PollsMembers(scope) && h.Reachable() && observed.After(r.actedAt) && r.Site.Now().Sub(observed) < maxPollDelay {
-		scope.Host, scope.Glimpse = "", nil
+		return fact.Add(scope, fact.NoHost)
 	}
 	return scope
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -18,7 +19,7 @@ import (
 // StepGlimpse is the part of its host that a step has to observe to see that it is done; nil for
 // the whole host.
 func StepGlimpse(s plan.Step, v view.View) *view.Glimpse {
-	return cmp.Or(s.Sees, ActionGlimpse(s.Act, view.LayoutOn(v, s.Host)))
+	return cmp.Or(fact.Scope(plan.StepReads(s)).Glimpse, ActionGlimpse(s.Act, view.LayoutOn(v, s.Host)))
 }
 
 // ActionGlimpse returns what to observe after an action that changes only a known part of a host.

@@ -47,15 +47,6 @@ func Independently(steps []Step) []Step {
 // IsIndependent reports whether Independently has marked a step.
 func IsIndependent(s Step) bool { return s.independent }
 
-// ProbingVIPManager returns s with Step.probesVIPManager set.
-func ProbingVIPManager(s Step) Step {
-	s.probesVIPManager = true
-	return s
-}
-
-// ProbesVIPManager returns Step.probesVIPManager.
-func ProbesVIPManager(s Step) bool { return s.probesVIPManager }
-
 // WithPermanent returns r with Refusal.certain set.
 func WithPermanent(r Refusal, to bool) Refusal {
 	r.certain = to

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -98,8 +99,8 @@ type Step struct {
 	independent bool
 	// forClient is the kind of client for whose sake alone a member is touched; see ForClient.
 	forClient string
-	// probesVIPManager is set if its conditions need the probes of the vip-manager on Host.
-	probesVIPManager bool
+	// reads are the facts that Until reads; see Reading.
+	reads []fact.Fact
 	// Together is set if the action takes effect immediately. Consecutive steps of one host
 	// that have it are sent as one batch.
 	Together bool

@@ -42,11 +42,6 @@ type Safeguard struct {
 	Ports bool
 }
 
-// NeedsPorts reports whether any of the safeguards needs the host's listening ports.
-func NeedsPorts(needs []Safeguard) bool {
-	return slices.ContainsFunc(needs, func(s Safeguard) bool { return s.Ports })
-}
-
 // UnwaivedError returns the part of a safeguard's error that is not waived, or nil if all of it is.
 // A safeguard is waived by its name, or by its name and each host that it refuses for:
 // "references-reachable:10.10.10.9". A waiver for one host does not cover the others, which

@@ -267,6 +267,7 @@ func runCommand(g *fake.Rig, d *datadriven.TestData) string {
 		pl, v, err := op.Runner.Explain(context.Background(), p)
 		if err == nil {
 			checkPlanIdentified(g.T, pl)
+			require.Empty(g.T, fake.UndeclaredReads(pl, v))
 			// Run the preflight checks, as a real run does before its first change.
 			v, err = op.Runner.Guard(context.Background(), p, pl, v)
 		}

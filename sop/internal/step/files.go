@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
@@ -38,7 +39,8 @@ func makeDirs(v view.View, h string) []plan.Step {
 	}
 	if d := observe.WorkingDir(in); d != "" {
 		step := makeDir(h, config.OwnedFile{Path: d, Owner: in.User, Group: in.User, Mode: 0o755})
-		step.Until, step.Sees = guard.GlobMatches(h, d, d), &view.Glimpse{Globs: []string{d}}
+		step.Until = guard.GlobMatches(h, d, d)
+		step = plan.Reading(step, fact.Only(&view.Glimpse{Globs: []string{d}}))
 		steps = append(steps, step)
 	}
 	return steps

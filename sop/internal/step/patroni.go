@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -72,8 +73,14 @@ func patroniUpdate(v view.View, c plan.EndpointChange, p observe.PostgresView) (
 		case !view.UnitRuns(v, h, view.PatroniClient(view.HostOrZero(v, h)).Unit):
 			continue // it reads its file when it starts
 		case stale || isReloadPending(v, h):
-			r.add(view.PatroniConf, []string{h}, plan.Step{ID: plan.StepReloadPatroni, Title: "reload Patroni", Host: h, Also: p.Hosts, Act: plan.TellPatroni{Host: h}, Until: wasReloaded(h, a),
-				Needs: []plan.Safeguard{PostgresHealthy(p)}})
+			r.add(view.PatroniConf, []string{h}, plan.Reading(plan.Step{
+				ID:    plan.StepReloadPatroni,
+				Title: "reload Patroni",
+				Host:  h,
+				Act:   plan.TellPatroni{Host: h},
+				Until: wasReloaded(h, a),
+				Needs: []plan.Safeguard{PostgresHealthy(p)},
+			}, fact.OtherHosts(p.Hosts...)))
 			r.Needs = append(r.Needs, PostgresHealthy(p))
 			r.warn(view.PatroniConf, h, reloadWarnings(v, h)...)
 		case was.Told.IsZero() || v.Taken.Sub(was.Told) > RecheckWindow:
@@ -118,7 +125,14 @@ func wasReloaded(name string, a plan.Refresh) plan.Condition {
 // reads its file at the start of its next loop iteration, up to loop_wait later, and then
 // contacts etcd.
 func waitForPostgres(p observe.PostgresView, told []string) plan.Step {
-	return plan.Step{ID: plan.StepCheckPostgres, Title: "check that " + p.Name + " keeps running", Host: told[len(told)-1], Also: p.Hosts, Until: PostgresKeepsRunning(p, slices.Clone(told)), Patience: plan.Settling, Longer: MaxPatroniSilence / 2}
+	return plan.Reading(plan.Step{
+		ID:       plan.StepCheckPostgres,
+		Title:    "check that " + p.Name + " keeps running",
+		Host:     told[len(told)-1],
+		Until:    PostgresKeepsRunning(p, slices.Clone(told)),
+		Patience: plan.Settling,
+		Longer:   MaxPatroniSilence / 2,
+	}, fact.OtherHosts(p.Hosts...))
 }
 
 // PostgresKeepsRunning holds when every Patroni that responded before still responds, with the same leader

@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -38,8 +39,14 @@ func reconnect(v view.View, id uint64, founded time.Time, without []string) (r E
 		}
 		var own EndpointUpdate
 		// A PostgreSQL cluster that stays down does not fail this step. The ending reports it.
-		own.add(view.PatroniConf, p.Hosts, plan.Step{ID: plan.StepCheckPostgres, Title: "wait until the primary of " + p.Name + " holds its leader key", Also: p.Hosts,
-			Until: usesNewCluster(p.Name, id), Rest: PatroniReturnTime, Patience: plan.Settling, Longer: PatroniReturnTime})
+		own.add(view.PatroniConf, p.Hosts, plan.Reading(plan.Step{
+			ID:       plan.StepCheckPostgres,
+			Title:    "wait until the primary of " + p.Name + " holds its leader key",
+			Until:    usesNewCluster(p.Name, id),
+			Rest:     PatroniReturnTime,
+			Patience: plan.Settling,
+			Longer:   PatroniReturnTime,
+		}, fact.OtherHosts(p.Hosts...)))
 		r.merge(own.forPostgres(p.Name))
 		r.merge(restartVIPManagers(v, p, founded, vipManagerHosts(v, p)).forPostgres(p.Name).skippingUnready(v, id))
 	}
@@ -62,14 +69,15 @@ func FinishReconnect(v view.View, resumes bool, without ...string) EndpointUpdat
 func (r EndpointUpdate) skippingUnready(planned view.View, id uint64) EndpointUpdate {
 	for _, part := range r.parts {
 		for i, s := range part.steps {
-			part.steps[i] = plan.ProbingVIPManager(s)
+			hosts := plan.OtherHostsOf(s)
+			part.steps[i] = plan.Reading(s, fact.VIPManagerProbes)
 			part.steps[i].Until = func(v view.View) error {
 				isLeaderless := checkLeaderKey(observe.PostgresState(v, plan.PostgresCluster(s))) != nil
 				fellSilent := func(h string) bool {
 					return view.HostOrZero(planned, h).Reachable() && !view.HostOrZero(v, h).Reachable()
 				}
 				cannotConnect := vipManagerRejection(v, s.Host) != nil || listsLiveVoter(s.Host).Holds(v) != nil
-				if v.ClusterID() == id && !slices.ContainsFunc(s.Also, fellSilent) && (isLeaderless || cannotConnect) {
+				if v.ClusterID() == id && !slices.ContainsFunc(hosts, fellSilent) && (isLeaderless || cannotConnect) {
 					return nil
 				}
 				return s.Until(v)
@@ -93,7 +101,7 @@ func vipManagerRejection(v view.View, h string) *view.ClientProbe {
 const rejectionRemedy = "create its user and role in etcd, or correct the login or the certificate in that file"
 
 // vipManagerAccepted checks that the members accept the request that vip-manager on a host makes at
-// its start. Until one answers it, the VIP is down. The step needs plan.ProbingVIPManager.
+// its start. Until one answers it, the VIP is down. The step must read fact.VIPManagerProbes.
 func vipManagerAccepted(h string) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{Name: "client-reaches", Show: "status -sudo",
 		Holds: func(v view.View) error {
@@ -232,9 +240,21 @@ func restartVIPManagers(v view.View, p observe.PostgresView, founded time.Time, 
 	restart := func(h, title string, until plan.Condition) plan.Step {
 		a := vipRefresh(v, h)
 		status, _ := plan.ListStatusOf(v, a)
-		return plan.ProbingVIPManager(plan.Step{ID: plan.StepRestartVIPManager, Title: title, Host: h, Also: p.Hosts, Act: RestartVIPManager(v, h), Until: until, Shake: true,
-			Needs: []plan.Safeguard{VIPVersionSupported(h, p.Name), VIPConfigValid(h), listsLiveVoter(h),
-				ClientCanConnect(a, status == plan.ListEditable), vipManagerAccepted(h), mayTakeVIP(p, h)}})
+		return plan.Reading(plan.Step{
+			ID:    plan.StepRestartVIPManager,
+			Title: title,
+			Host:  h,
+			Act:   RestartVIPManager(v, h),
+			Until: until,
+			Needs: []plan.Safeguard{
+				VIPVersionSupported(h, p.Name),
+				VIPConfigValid(h),
+				listsLiveVoter(h),
+				ClientCanConnect(a, status == plan.ListEditable),
+				vipManagerAccepted(h),
+				mayTakeVIP(p, h),
+			},
+		}, fact.OtherHosts(p.Hosts...), fact.VIPManagerProbes)
 	}
 	for _, h := range hosts { // first, so that two hosts never have the VIP
 		if ip, _ := vipConfig(v, h); h != p.Leader && view.HasAddress(v, h, ip) {
@@ -250,7 +270,14 @@ func restartVIPManagers(v view.View, p observe.PostgresView, founded time.Time, 
 				}
 				return vipFollowsLeader(v, h, p.Name, founded)
 			}),
-			plan.Step{ID: plan.StepWaitVIP, Title: "wait for the VIP", Host: h, Also: p.Hosts, Until: VIPHealthy(h, p.Name), Patience: plan.Settling, Longer: VIPTimeout})
+			plan.Reading(plan.Step{
+				ID:       plan.StepWaitVIP,
+				Title:    "wait for the VIP",
+				Host:     h,
+				Until:    VIPHealthy(h, p.Name),
+				Patience: plan.Settling,
+				Longer:   VIPTimeout,
+			}, fact.OtherHosts(p.Hosts...)))
 		if ip, _ := vipConfig(v, h); view.HasAddress(v, h, ip) {
 			r.warn(view.VIPConf, h, fmt.Sprintf("vip-manager on %s is restarted: the VIP %s is down until vip-manager has reconnected to etcd", h, ip))
 		}

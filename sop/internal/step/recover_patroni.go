@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -60,7 +61,7 @@ func (s pausedScope) steps(v view.View) []plan.Step {
 		[]plan.Step{s.waitForPositions(), s.elect(), s.waitForLeader(), s.resume()},
 	)
 	for i := range steps {
-		steps[i].Also = s.hosts
+		steps[i] = plan.Reading(steps[i], fact.OtherHosts(s.hosts...))
 		plan.SetPostgresCluster(&steps[i], s.Cluster(v))
 	}
 	return plan.ForClient("patroni", steps...)

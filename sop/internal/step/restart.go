@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -27,9 +28,24 @@ func RunningMembersAnswer(v view.View) error {
 func RestartFollower(v view.View, h string, done plan.Condition) []plan.Step {
 	m, _ := v.At(h)
 	return []plan.Step{
-		{ID: plan.StepRestart, Title: "restart etcd", Host: h, Act: plan.On{Host: h, Act: host.Systemctl{Verb: host.Restart, Unit: view.UnitName(v, h), NoBlock: true}}, Until: done, Patience: plan.Starting, Etcd: true, Sees: &view.Glimpse{Unit: true},
-			Needs: guard.MembershipSafeguards("", guard.CanRestart(h), guard.EveryVoterAnswers(h), guard.VotersKeepUp(), guard.NotLeader(m.ID))},
-		{ID: plan.StepWaitMember, Title: "wait until the member answers", Host: h, Until: plan.All(guard.MemberComesUp(h), guard.HasLeader, guard.CaughtUp(h)), Patience: plan.Starting, Etcd: true, Sees: &view.Glimpse{Unit: true}},
+		plan.Reading(plan.Step{
+			ID:       plan.StepRestart,
+			Title:    "restart etcd",
+			Host:     h,
+			Act:      plan.On{Host: h, Act: host.Systemctl{Verb: host.Restart, Unit: view.UnitName(v, h), NoBlock: true}},
+			Until:    done,
+			Patience: plan.Starting,
+			Etcd:     true,
+			Needs:    guard.MembershipSafeguards("", guard.CanRestart(h), guard.EveryVoterAnswers(h), guard.VotersKeepUp(), guard.NotLeader(m.ID)),
+		}, fact.OnlyUnit),
+		plan.Reading(plan.Step{
+			ID:       plan.StepWaitMember,
+			Title:    "wait until the member answers",
+			Host:     h,
+			Until:    plan.All(guard.MemberComesUp(h), guard.HasLeader, guard.CaughtUp(h)),
+			Patience: plan.Starting,
+			Etcd:     true,
+		}, fact.OnlyUnit),
 	}
 }
 

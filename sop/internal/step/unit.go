@@ -6,6 +6,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -134,11 +135,26 @@ func EnableUnit(v view.View, h string) plan.Step {
 // once it has a quorum.
 func StartUnit(v view.View, h string, needs ...plan.Safeguard) plan.Step {
 	needs = append(needs, guard.NoProxy(h)) // systemd reports no drop-in until the unit itself exists
-	return plan.Step{ID: plan.StepStart, Title: "start etcd", Host: h, Act: plan.On{Host: h, Act: host.Systemctl{Verb: host.Start, Unit: view.UnitName(v, h), NoBlock: true}}, Until: guard.UnitRunning(h), Sees: &view.Glimpse{Unit: true}, Needs: needs}
+	return plan.Reading(plan.Step{
+		ID:    plan.StepStart,
+		Title: "start etcd",
+		Host:  h,
+		Act:   plan.On{Host: h, Act: host.Systemctl{Verb: host.Start, Unit: view.UnitName(v, h), NoBlock: true}},
+		Until: guard.UnitRunning(h),
+		Needs: needs,
+	}, fact.OnlyUnit)
 }
 
 // StopUnit returns the step that stops etcd on a host and waits until it has stopped. The step has no
 // safeguards.
 func StopUnit(v view.View, h string) plan.Step {
-	return plan.Step{ID: plan.StepStop, Title: "stop etcd", Host: h, Act: plan.On{Host: h, Act: host.Systemctl{Verb: host.Stop, Unit: view.UnitName(v, h), NoBlock: true}}, Until: guard.UnitStopped(h), Sees: &view.Glimpse{Unit: true}, Patience: plan.Electing, Etcd: true}
+	return plan.Reading(plan.Step{
+		ID:       plan.StepStop,
+		Title:    "stop etcd",
+		Host:     h,
+		Act:      plan.On{Host: h, Act: host.Systemctl{Verb: host.Stop, Unit: view.UnitName(v, h), NoBlock: true}},
+		Until:    guard.UnitStopped(h),
+		Patience: plan.Electing,
+		Etcd:     true,
+	}, fact.OnlyUnit)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -211,12 +212,49 @@ func vipRestartSteps(v view.View, a plan.Refresh, p observe.PostgresView, asked 
 	h := a.Host
 	sound, restart := VIPHealthy(h, p.Name), RestartVIPManager(v, h)
 	return []plan.Step{
-		plan.ProbingVIPManager(plan.Step{ID: plan.StepRestartVIPManager, Title: "restart vip-manager", Host: h, Also: p.Hosts, Act: restart, Until: plan.All(guard.EndpointsCurrent(a), vipEndpointsAdequate(a, asked)), Shake: true,
-			Needs: []plan.Safeguard{VIPVersionSupported(h, p.Name), VIPConfigValid(h), enoughLiveEndpoints(a), ClientCanConnect(a, true), vipManagerAccepted(h), PostgresHealthy(p)}}),
-		{ID: plan.StepWaitVIP, Title: "wait for the VIP", Host: h, Also: p.Hosts, Until: plan.AnyOf(vipExitedOrTimedOut(h), sound), Patience: plan.Settling, Longer: VIPTimeout},
-		{ID: plan.StepRollBackVIPManager, Title: "roll back the endpoints if the VIP stays down", Host: h, Also: p.Hosts, Act: plan.PutBack{Host: h}, Until: plan.AnyOf(sound, vipFileRolledBack(h), vipUnaffectedByEdit(h))},
-		{ID: plan.StepRestartAfterRollback, Title: "restart vip-manager if rolled back", Host: h, Also: p.Hosts, Act: restart, Until: plan.AnyOf(sound, vipRollbackLoaded(h), vipUnaffectedByEdit(h))},
-		{ID: plan.StepCheckVIP, Title: "check that the VIP is up with the new endpoints", Host: h, Also: p.Hosts, Until: plan.All(vipEditKept(a), sound)},
+		plan.Reading(plan.Step{
+			ID:    plan.StepRestartVIPManager,
+			Title: "restart vip-manager",
+			Host:  h,
+			Act:   restart,
+			Until: plan.All(guard.EndpointsCurrent(a), vipEndpointsAdequate(a, asked)),
+			Needs: []plan.Safeguard{
+				VIPVersionSupported(h, p.Name),
+				VIPConfigValid(h),
+				enoughLiveEndpoints(a),
+				ClientCanConnect(a, true),
+				vipManagerAccepted(h),
+				PostgresHealthy(p),
+			},
+		}, fact.OtherHosts(p.Hosts...), fact.VIPManagerProbes),
+		plan.Reading(plan.Step{
+			ID:       plan.StepWaitVIP,
+			Title:    "wait for the VIP",
+			Host:     h,
+			Until:    plan.AnyOf(vipExitedOrTimedOut(h), sound),
+			Patience: plan.Settling,
+			Longer:   VIPTimeout,
+		}, fact.OtherHosts(p.Hosts...)),
+		plan.Reading(plan.Step{
+			ID:    plan.StepRollBackVIPManager,
+			Title: "roll back the endpoints if the VIP stays down",
+			Host:  h,
+			Act:   plan.PutBack{Host: h},
+			Until: plan.AnyOf(sound, vipFileRolledBack(h), vipUnaffectedByEdit(h)),
+		}, fact.OtherHosts(p.Hosts...)),
+		plan.Reading(plan.Step{
+			ID:    plan.StepRestartAfterRollback,
+			Title: "restart vip-manager if rolled back",
+			Host:  h,
+			Act:   restart,
+			Until: plan.AnyOf(sound, vipRollbackLoaded(h), vipUnaffectedByEdit(h)),
+		}, fact.OtherHosts(p.Hosts...)),
+		plan.Reading(plan.Step{
+			ID:    plan.StepCheckVIP,
+			Title: "check that the VIP is up with the new endpoints",
+			Host:  h,
+			Until: plan.All(vipEditKept(a), sound),
+		}, fact.OtherHosts(p.Hosts...)),
 	}
 }
 
