@@ -562,16 +562,12 @@ func TestEverySafeguardIsDescribed(t *testing.T) {
 	require.ElementsMatch(t, safeguards(t), described, "list A is what package sop refuses with, list B is sop/internal/safeguard/table.go")
 }
 
-// safeguards returns the names that a refusal can have: those in Safeguard and Refusal
-// literals, the first arguments of plan.Refuse, and the constants that hold a name.
+// safeguards returns the declared names that code other than the declarations uses for a refusal: in
+// Safeguard and Refusal literals, and as the first argument of plan.Refuse.
 func safeguards(t *testing.T) []string {
 	t.Helper()
-	names := map[string]bool{}
-	text := func(x ast.Expr) {
-		if l, ok := x.(*ast.BasicLit); ok && l.Kind == token.STRING {
-			names[strings.Trim(l.Value, "`\"")] = true
-		}
-	}
+	nameOf, used := map[string]string{}, map[string]bool{}
+	var names []ast.Expr
 	for _, f := range sources(t) {
 		if f.test || path.Dir(f.dir) != "sop/internal" {
 			continue
@@ -580,31 +576,41 @@ func safeguards(t *testing.T) []string {
 			switch n := n.(type) {
 			case *ast.CallExpr:
 				if unqualified(n.Fun) == "Refuse" && len(n.Args) > 0 {
-					text(n.Args[0])
+					names = append(names, n.Args[0])
 				}
 			case *ast.CompositeLit:
-				typ := unqualified(n.Type)
-				if typ != "Safeguard" && typ != "Refusal" {
-					break
-				}
-				for _, e := range n.Elts {
-					kv, ok := e.(*ast.KeyValueExpr)
-					if !ok {
-						continue
-					}
-					if key := kv.Key.(*ast.Ident).Name; typ == "Safeguard" && key == "Name" || typ == "Refusal" && key == "Safeguard" {
-						text(kv.Value)
-					}
+				if key, ok := map[string]string{"Safeguard": "Name", "Refusal": "Safeguard"}[unqualified(n.Type)]; ok {
+					names = append(names, valueOfKey(n, key))
 				}
 			case *ast.ValueSpec:
-				if slices.Contains([]string{"ConsentSafeguard", "PeersReachName"}, n.Names[0].Name) {
-					text(n.Values[0])
+				if f.dir == "sop/internal/safeguard" && path.Base(f.path) == "names.go" {
+					nameOf[n.Names[0].Name] = unquote(n.Values[0].(*ast.BasicLit))
 				}
 			}
 			return true
 		})
 	}
-	return slices.Sorted(maps.Keys(names))
+	for _, name := range names {
+		switch name := name.(type) {
+		case *ast.BasicLit:
+			used[unquote(name)] = true
+		case *ast.SelectorExpr:
+			if unqualified(name.X) == "safeguard" {
+				used[nameOf[name.Sel.Name]] = true
+			}
+		}
+	}
+	return slices.Sorted(maps.Keys(used))
+}
+
+// valueOfKey returns the value of a field in a struct literal, or nil.
+func valueOfKey(literal *ast.CompositeLit, key string) ast.Expr {
+	for _, e := range literal.Elts {
+		if kv, ok := e.(*ast.KeyValueExpr); ok && unqualified(kv.Key) == key {
+			return kv.Value
+		}
+	}
+	return nil
 }
 
 // Every command line in a code block is one that etcdrill accepts.

@@ -21,7 +21,7 @@ type Safeguard struct {
 func Safeguards() []Safeguard {
 	var all []Safeguard
 	for _, s := range safeguard.All() {
-		all = append(all, Safeguard(s))
+		all = append(all, Safeguard{Name: s.Name, Topic: s.Topic, Checks: s.Checks, Risk: s.Risk})
 	}
 	return all
 }

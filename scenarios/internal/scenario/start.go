@@ -99,7 +99,7 @@ func (s Start) copyInventory(ctx context.Context, t *rig.Twin) (err error) {
 	}
 	p := config.Pigsty()
 	for _, v := range []struct{ name, value, standard string }{
-		{"etcd_unit", g.Unit, p.Unit}, {"etcd_conf", g.Conf, p.Conf}, {"etcd_user", g.User, p.User},
+		{"etcd_systemd_unit", g.Unit, p.Unit}, {"etcd_conf", g.Conf, p.Conf}, {"etcd_user", g.User, p.User},
 		{"etcd_ca_file", g.CAFile, p.CA}, {"etcd_cert_file", g.CertFile, p.Cert}, {"etcd_key_file", g.KeyFile, p.Key},
 	} {
 		if v.value != "" && v.value != v.standard {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -128,7 +129,7 @@ func ApplyRules(v view.View) []Diagnosed {
 // isExplained reports whether one of the diagnoses accounts for a safeguard's refusal.
 func isExplained(all []Diagnosed, s plan.Safeguard) bool {
 	return slices.ContainsFunc(all, func(d Diagnosed) bool {
-		if s.Name == postgresSound && (d.Severity == advice.SeverityInfo || !slices.Contains(s.Also, d.Host)) {
+		if s.Name == safeguard.PostgresSound && (d.Severity == advice.SeverityInfo || !slices.Contains(s.Also, d.Host)) {
 			return false // that client works, or belongs to another PostgreSQL cluster
 		}
 		return d.Explains(s.Name)
@@ -136,8 +137,8 @@ func isExplained(all []Diagnosed, s plan.Safeguard) bool {
 }
 
 // Explains reports whether the diagnosis is a reason for a safeguard to refuse.
-func (d Diagnosed) Explains(safeguard string) bool {
-	return slices.Contains(d.Rule.explains, safeguard)
+func (d Diagnosed) Explains(name string) bool {
+	return slices.Contains(d.Rule.explains, name)
 }
 
 // blockedRule covers the failures that have no rule of their own.
@@ -165,8 +166,8 @@ func unexplainedFailures(v view.View, known []Diagnosed) (all []advice.Finding) 
 }
 
 // concernsOnlyProcedures reports whether the cluster and its clients are safe although a safeguard fails.
-func concernsOnlyProcedures(safeguard string) bool {
-	return slices.Contains([]string{"no-kubeadm", "ca", "own-references", "references-editable"}, safeguard)
+func concernsOnlyProcedures(name string) bool {
+	return slices.Contains([]string{safeguard.NoKubeadm, safeguard.CA, safeguard.OwnReferences, safeguard.ReferencesEditable}, name)
 }
 
 // ToDiagnosis returns the form that reports use, with the commands formatted for the caller. A problem

@@ -14,6 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -110,7 +111,7 @@ func rebuildCluster(v view.View) advice.Finding {
 		return f
 	case survivors > 0 && (unread || best.Kind != copies.Snapshot):
 		file := rescueFile(v, "survivors")
-		waivers := advice.WaiversPerHost("survivors", slices.Concat(lost, health.StrayHosts(v), onlyInMemory(v, guard.ReachableHostNames(v))))
+		waivers := advice.WaiversPerHost(safeguard.Survivors, slices.Concat(lost, health.StrayHosts(v), onlyInMemory(v, guard.ReachableHostNames(v))))
 		if withLog := slices.DeleteFunc(candidates, func(c copies.Copy) bool { return c.WALDamage != "" }); max(survivors, len(withLog)) >= view.Quorum(min(view.ClusterSize(v), len(v.Wanted.Hosts))) {
 			waivers = append(waivers, "data-quorum")
 		}
@@ -181,10 +182,10 @@ func adviseEmptyCluster(v view.View, hostsGone, dataLeft bool) advice.Command {
 	create := advice.Run(advice.TargetCreateCluster).WithValue(advice.FlagClean, "true")
 	// A cluster that was moved away leaves no enabled unit behind.
 	if v.Admin.ClusterID != 0 && !slices.ContainsFunc(guard.ReachableHostNames(v), func(name string) bool { return guard.MayHaveEtcd(v, name) }) && len(view.MemberStatesWhere(v, func(s view.MemberState) bool { return s.Unit.Enabled == "enabled" })) > 0 {
-		create = create.WithWaivers(health.MajorityLost, "moved-away")
+		create = create.WithWaivers(health.MajorityLost, safeguard.MovedAway)
 	}
 	if (hostsGone || len(health.StrayHosts(v)) > 0) && dataLeft {
-		create = create.WithWaivers(health.MajorityLost, "absent-peers")
+		create = create.WithWaivers(health.MajorityLost, safeguard.AbsentPeers)
 	}
 	return create
 }
@@ -233,7 +234,7 @@ func adviseStopAll(v view.View) (remedy []advice.Command) {
 			}
 		}
 		if len(running) > 0 {
-			remedy = append(remedy, waiveRecordedCluster(v, advice.Run(advice.TargetStopMember, view.JoinHosts(running)).WithWaivers(health.MajorityLost, advice.WaiversPerHost("own-data", foreign)...), health.MajorityLost))
+			remedy = append(remedy, waiveRecordedCluster(v, advice.Run(advice.TargetStopMember, view.JoinHosts(running)).WithWaivers(health.MajorityLost, advice.WaiversPerHost(safeguard.OwnData, foreign)...), health.MajorityLost))
 		}
 	}
 	// Those without data stop first: they could found a cluster once the others are silent.
@@ -285,7 +286,7 @@ func adviseRestore(v view.View, file string) []advice.Command {
 	}
 	restore := advice.Run(advice.TargetRestore, file)
 	if v.Linear && (!health.ServesOtherHistory(v) || len(guard.ReachableHostNames(v)) >= view.Quorum(len(v.Wanted.Hosts))) { // the hosts that are left can form the new cluster
-		return []advice.Command{restore.WithWaivers(health.MajorityLost, append(advice.WaiversPerHost("unreachable", unfenced), advice.WaiversPerHost("unfenced", strays)...)...)}
+		return []advice.Command{restore.WithWaivers(health.MajorityLost, append(advice.WaiversPerHost(safeguard.Unreachable, unfenced), advice.WaiversPerHost(safeguard.Unfenced, strays)...)...)}
 	}
-	return append(adviseForgetHosts(v), restore.WithWaivers(health.MajorityLost, advice.WaiversPerHost("unfenced", unfenced)...))
+	return append(adviseForgetHosts(v), restore.WithWaivers(health.MajorityLost, advice.WaiversPerHost(safeguard.Unfenced, unfenced)...))
 }

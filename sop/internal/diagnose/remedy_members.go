@@ -5,6 +5,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -14,7 +15,7 @@ import (
 func waiveOtherDifferences(v view.View, a advice.Command, subject string, alsoMissing ...string) advice.Command {
 	missing, extra := guard.InventoryDrift(v, subject)
 	if len(missing)+len(extra)+len(alsoMissing) > 0 {
-		return a.WithWaivers("status", "inventory-agrees")
+		return a.WithWaivers("status", safeguard.InventoryAgrees)
 	}
 	return a
 }
@@ -42,10 +43,10 @@ func mustRebuild(v view.View, s view.MemberState) bool {
 func adviseClearHost(v view.View, s view.MemberState, alsoMissing ...string) (remedy []advice.Command) {
 	remove := waiveOtherDifferences(v, step.SkippingClients(v, advice.Run(advice.TargetRemoveMember, s.Host).WithValue(advice.FlagInventory, "none"), s.Host), s.Host, alsoMissing...)
 	if s.Data == view.DataForeign {
-		remove = remove.WithWaivers("status", "own-data:"+s.Host)
+		remove = remove.WithWaivers("status", safeguard.OnHost(safeguard.OwnData, s.Host))
 	}
 	if s.Data == view.DataForeign && s.Report.Answers() {
-		remedy = append(remedy, advice.Run(advice.TargetStopMember, s.Host).WithWaivers("status", "own-data:"+s.Host))
+		remedy = append(remedy, advice.Run(advice.TargetStopMember, s.Host).WithWaivers("status", safeguard.OnHost(safeguard.OwnData, s.Host)))
 	}
 	if s.HasWrongPeerURL(v) {
 		remedy = append(remedy, adviseRemoval(v, s.Member))

@@ -13,6 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -73,7 +74,7 @@ func ProcedureOf(a advice.Command, v view.View) (plan.Procedure, bool) {
 // WouldRefuse returns the refusal that a call would meet now, or nil.
 func WouldRefuse(v view.View, a advice.Command) *plan.Refusal {
 	if !view.Examined(v) { // a procedure's own observation may not have asked for the tools
-		view.SetAssumedSafeguards(&v, slices.Concat(view.AssumedSafeguards(v), []string{"etcdutl"}))
+		view.SetAssumedSafeguards(&v, slices.Concat(view.AssumedSafeguards(v), []string{safeguard.Etcdutl}))
 	}
 	p, ok := ProcedureOf(a, v)
 	if !ok {
@@ -125,7 +126,7 @@ func FirstRefusal(v view.View, needs []plan.Safeguard, waived []string) *plan.Re
 		why := plan.UnwaivedError(s, s.Holds(v), waived)
 		r, refused := errors.AsType[*plan.Refusal](why)
 		if why != nil && view.Examined(v) && s.Passing == plan.Electing { // Examine has already waited for an election
-			if _, led := v.Leader(); refused && r.Host != "" || !led && (v.Linear || s.Name == "quorum") {
+			if _, led := v.Leader(); refused && r.Host != "" || !led && (v.Linear || s.Name == safeguard.Quorum) {
 				r, _ = errors.AsType[*plan.Refusal](plan.AsRefusal(s, why))
 				return r
 			}
@@ -134,7 +135,7 @@ func FirstRefusal(v view.View, needs []plan.Safeguard, waived []string) *plan.Re
 		if !refused || s.Passing != plan.Brief && !plan.IsCertainRefusal(why) && !lasting {
 			continue
 		}
-		if _, observed := v.Host(r.Host); r.Host != "" && !observed && slices.Contains([]string{"reachable", "references-reachable"}, s.Name) {
+		if _, observed := v.Host(r.Host); r.Host != "" && !observed && slices.Contains([]string{safeguard.Reachable, safeguard.ReferencesReachable}, s.Name) {
 			continue
 		}
 		r, _ = errors.AsType[*plan.Refusal](plan.AsRefusal(s, why))

@@ -10,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -20,16 +21,16 @@ import (
 
 // satisfiedBy lists those safeguards by target.
 var satisfiedBy = map[advice.TargetName][]string{
-	advice.TargetStopMember:   {"stopped", "blank-host", "ports-free", "last-copy", "living-quorum", "silent-members", "remembered-cluster"},
-	advice.TargetRemoveMember: {"stopped", "blank-host", "last-copy", "member-data", "known-host", "inventory-agrees"},
-	advice.TargetAddMember:    {"inventory-agrees"},
-	advice.TargetForgetHost:   {"reachable", "unreachable", "references-reachable", "votes", "inventory-agrees"},
-	advice.TargetSnapshot:     {"last-copy"},
-	advice.TargetCompact:      {"alarm-cause", "disk"},
-	advice.TargetDefrag:       {"alarm-cause"},
-	advice.TargetReloadConfig: {"alarm-cause"},
-	advice.TargetStartMember:  {"alarm-cause"},
-	advice.TargetRotateCerts:  {"ca", "certificates"},
+	advice.TargetStopMember:   {safeguard.Stopped, safeguard.BlankHost, safeguard.PortsFree, safeguard.LastCopy, safeguard.LivingQuorum, safeguard.SilentMembers, safeguard.RememberedCluster},
+	advice.TargetRemoveMember: {safeguard.Stopped, safeguard.BlankHost, safeguard.LastCopy, safeguard.MemberData, safeguard.KnownHost, safeguard.InventoryAgrees},
+	advice.TargetAddMember:    {safeguard.InventoryAgrees},
+	advice.TargetForgetHost:   {safeguard.Reachable, safeguard.Unreachable, safeguard.ReferencesReachable, safeguard.Votes, safeguard.InventoryAgrees},
+	advice.TargetSnapshot:     {safeguard.LastCopy},
+	advice.TargetCompact:      {safeguard.AlarmCause, safeguard.Disk},
+	advice.TargetDefrag:       {safeguard.AlarmCause},
+	advice.TargetReloadConfig: {safeguard.AlarmCause},
+	advice.TargetStartMember:  {safeguard.AlarmCause},
+	advice.TargetRotateCerts:  {safeguard.CA, safeguard.Certificates},
 }
 
 // LaterRefusal returns the first later call of a remedy that would be refused, and its index.
@@ -146,7 +147,7 @@ func leaderAwayFrom(v view.View, name string) view.View {
 // hostsConnected requires that none of some hosts is disconnected. A member that starts there would wait
 // for its peers in vain.
 func hostsConnected(names ...string) plan.Safeguard {
-	return plan.Safeguard{Name: guard.PeersReachName, Show: "nc -z HOST PEER_PORT", Holds: func(v view.View) error {
+	return plan.Safeguard{Name: safeguard.PeersReach, Show: "nc -z HOST PEER_PORT", Holds: func(v view.View) error {
 		for _, h := range names {
 			if health.IsDisconnected(v, h) {
 				return &plan.Refusal{Host: h, Found: h + " cannot connect to any other host", Hint: "open the peer ports between the hosts, in both directions"}

@@ -13,6 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -188,7 +189,7 @@ func ReportFindings(v view.View) []string {
 // statusSafeguards are those that hold in a healthy cluster.
 func statusSafeguards(v view.View) []plan.Safeguard {
 	all := slices.Concat(guard.ClusterSafeguards(), []plan.Safeguard{guard.EveryVoterAnswers()}, step.EndpointHostsReachable(v), step.UpdateEndpoints(v, plan.EndpointChange{}).Needs)
-	return slices.DeleteFunc(all, func(s plan.Safeguard) bool { return s.Name == "inventory-sound" })
+	return slices.DeleteFunc(all, func(s plan.Safeguard) bool { return s.Name == safeguard.InventorySound })
 }
 
 // WhyRejected explains why the members reject our requests. It is empty if they accept

@@ -13,27 +13,28 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // accessRules are about the admin host's own way into the cluster. The members may be fine.
 func accessRules() []Rule {
-	access := []string{"quorum", "auth", "same-list", "voters-answer", "ca"}
+	access := []string{safeguard.Quorum, safeguard.Auth, safeguard.SameList, safeguard.VotersAnswer, safeguard.CA}
 	return []Rule{
 		{ID: "credentials-missing", Severity: advice.SeverityError, explains: access, detect: credentialsMissing,
 			Cause: "Authentication is enabled, and no password was given."},
 		{ID: "credentials-rejected", Severity: advice.SeverityError, explains: access, detect: credentialsRejected,
 			Cause: "Authentication is enabled, and the password is wrong or the user lacks the root role."},
-		{ID: "ca-expired", Severity: advice.SeverityCritical, explains: append(access, "certificates", "ca-key"), detect: expiredCA,
+		{ID: "ca-expired", Severity: advice.SeverityCritical, explains: append(access, safeguard.Certificates, safeguard.CAKey), detect: expiredCA,
 			Cause: "No certificate is valid without its CA. Existing connections go on, and new ones fail."},
 		{ID: "client-certificate-unusable", Severity: advice.SeverityError, explains: access, detect: observe.ClientCertificateUnusable,
 			Cause: "The admin host has no client certificate that the members accept."},
-		{ID: "ca-mismatch", Severity: advice.SeverityError, explains: append(access, "certificates"), detect: caMismatch,
+		{ID: "ca-mismatch", Severity: advice.SeverityError, explains: append(access, safeguard.Certificates), detect: caMismatch,
 			Cause: "files/pki next to the inventory does not contain the CA that signed the members' certificates."},
-		{ID: "inventory-urls-wrong", Severity: advice.SeverityError, explains: append(access, "inventory-agrees", "no-member"), detect: inventoryURLsWrong,
+		{ID: "inventory-urls-wrong", Severity: advice.SeverityError, explains: append(access, safeguard.InventoryAgrees, safeguard.NoMember), detect: inventoryURLsWrong,
 			Cause: "The members use a different scheme, port or address than the inventory says."},
-		{ID: "cluster-changed", Severity: advice.SeverityError, explains: []string{"remembered-cluster"}, detect: clusterChanged,
+		{ID: "cluster-changed", Severity: advice.SeverityError, explains: []string{safeguard.RememberedCluster}, detect: clusterChanged,
 			Cause: unknownCauseWith("the cluster may have been rebuilt by other means, or this may be the wrong inventory")},
 	}
 }

@@ -9,17 +9,15 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/probe"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/patroni"
 )
 
-// postgresSound is the safeguard that fails when a Patroni does not see its leader key.
-const postgresSound = "postgres-sound"
-
 // clientProbeRules are about whether Patroni and vip-manager can use the cluster.
 func clientProbeRules() []Rule {
-	explains := []string{postgresSound}
+	explains := []string{safeguard.PostgresSound}
 	return []Rule{
 		{ID: "client-rejected", Severity: advice.SeverityError, explains: explains, detect: clientsRejected,
 			Cause: "The client's own request, with its certificate and login, fails on a member that serves others."},

@@ -9,6 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -16,7 +17,7 @@ import (
 // clientRules are about the files and programs that list the members.
 func clientRules() []Rule {
 	return []Rule{
-		{ID: "update-pending", Severity: advice.SeverityWarning, explains: []string{"references-reachable", "references-editable"}, detect: updatesPending,
+		{ID: "update-pending", Severity: advice.SeverityWarning, explains: []string{safeguard.ReferencesReachable, safeguard.ReferencesEditable}, detect: updatesPending,
 			Cause: "The members were changed while this host could not be updated, so its files list the old ones."},
 		{ID: "endpoints-outdated", Severity: advice.SeverityWarning, detect: endpointsOutdated,
 			Cause: "A file lists endpoints that differ from the cluster's voters."},
@@ -24,7 +25,7 @@ func clientRules() []Rule {
 			Cause: "A client's file lists no current member. Unless it uses another cluster or a proxy, the client cannot reach etcd after its next start."},
 		{ID: "former-host-unreachable", Severity: advice.SeverityInfo, detect: findingsOfTexts(observe.UnreachableFormerHosts, ""),
 			Cause: "The host of a removed member had Patroni or another client, and its files cannot be checked."},
-		{ID: "host-unreachable", Severity: advice.SeverityWarning, explains: []string{"references-reachable", "reachable"}, detect: hostsUnreachable,
+		{ID: "host-unreachable", Severity: advice.SeverityWarning, explains: []string{safeguard.ReferencesReachable, safeguard.Reachable}, detect: hostsUnreachable,
 			Cause: "SSH, sudo or a program on the host fails, so its files cannot be checked or updated."},
 		{ID: "vip-misplaced", Severity: advice.SeverityWarning, detect: vipsMisplaced,
 			Cause: "The virtual IP does not follow the PostgreSQL leader."},
@@ -76,7 +77,7 @@ func updatesPending(v view.View) (all []advice.Finding) {
 		case engine.NeedsManualEdit(v, h):
 			f.Manual = "Edit the list by hand. The voters are " + strings.Join(v.VoterURLs(), ",") + "."
 			for _, s := range step.UpdateEndpoints(v, plan.EndpointChange{}).Needs {
-				if r := FirstRefusal(v, []plan.Safeguard{s}, nil); r != nil && r.Host == h && s.Name == "references-editable" {
+				if r := FirstRefusal(v, []plan.Safeguard{s}, nil); r != nil && r.Host == h && s.Name == safeguard.ReferencesEditable {
 					f.Message += ": " + r.Found
 				}
 			}

@@ -17,6 +17,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -25,9 +26,9 @@ import (
 // copyRules are about a cluster that serves, but has lost data or would at the next restart.
 func copyRules() []Rule {
 	return []Rule{
-		{ID: "data-rolled-back", Severity: advice.SeverityCritical, explains: []string{"remembered-cluster"}, detect: rolledBack,
+		{ID: "data-rolled-back", Severity: advice.SeverityCritical, explains: []string{safeguard.RememberedCluster}, detect: rolledBack,
 			Cause: unknownCauseWith("the members may have started without their data, or with an older copy of it")},
-		{ID: "data-not-on-disk", Severity: advice.SeverityCritical, explains: []string{"member-data", "last-copy"}, detect: notOnDisk,
+		{ID: "data-not-on-disk", Severity: advice.SeverityCritical, explains: []string{safeguard.MemberData, safeguard.LastCopy}, detect: notOnDisk,
 			Cause: "The next start of a running member would not find the data that it serves now."},
 	}
 }
@@ -48,7 +49,7 @@ func adviseRestoreFrom(v view.View, c copies.Copy, reason string) (remedy []advi
 		if s := view.MemberStateOn(v, c.Host); (c.Kind != copies.Running || s.Report.Learner) && c.Kind != copies.SetAside && s.Unit.Runs() {
 			stop := advice.Run(advice.TargetStopMember, c.Host)
 			if s.Data == view.DataForeign {
-				stop = stop.WithWaivers(reason, "own-data:"+c.Host)
+				stop = stop.WithWaivers(reason, safeguard.OnHost(safeguard.OwnData, c.Host))
 			}
 			remedy = append(remedy, waiveRecordedCluster(v, stop, reason))
 		}
@@ -57,7 +58,7 @@ func adviseRestoreFrom(v view.View, c copies.Copy, reason string) (remedy []advi
 	}
 	remedy = append(remedy, adviseRestore(v, file)...)
 	if v.Votes().HasQuorum() || slices.ContainsFunc(v.Looks, func(l view.Look) bool { return l.Leader != 0 }) {
-		remedy[len(remedy)-1] = remedy[len(remedy)-1].WithWaivers(reason, "living-quorum")
+		remedy[len(remedy)-1] = remedy[len(remedy)-1].WithWaivers(reason, safeguard.LivingQuorum)
 	}
 	return remedy
 }
@@ -65,7 +66,7 @@ func adviseRestoreFrom(v view.View, c copies.Copy, reason string) (remedy []advi
 // waiveRecordedCluster lets a call run on a cluster that differs from the admin host's record.
 func waiveRecordedCluster(v view.View, a advice.Command, reason string) advice.Command {
 	if guard.ClusterIDAsRecorded().Holds(v) != nil {
-		return a.WithWaivers(reason, "remembered-cluster")
+		return a.WithWaivers(reason, safeguard.RememberedCluster)
 	}
 	return a
 }

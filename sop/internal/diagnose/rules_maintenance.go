@@ -11,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/version"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -20,13 +21,13 @@ import (
 // maintenanceRules are about a cluster that serves.
 func maintenanceRules() []Rule {
 	return []Rule{
-		{ID: "tls-expiring", Severity: advice.SeverityWarning, explains: []string{"certificates"}, detect: certificatesExpiring,
+		{ID: "tls-expiring", Severity: advice.SeverityWarning, explains: []string{safeguard.Certificates}, detect: certificatesExpiring,
 			Cause: "A certificate expires soon; after that, no peer or client can connect to the member."},
 		{ID: "ca-rotation-unfinished", Severity: advice.SeverityInfo, detect: rotationUnfinished,
 			Cause: "A CA rotation was started and not finished."},
-		{ID: "versions-mixed", Severity: advice.SeverityInfo, explains: []string{"versions"}, detect: versionsMixed,
+		{ID: "versions-mixed", Severity: advice.SeverityInfo, explains: []string{safeguard.Versions}, detect: versionsMixed,
 			Cause: "etcd supports mixed minor versions only during an upgrade or a downgrade."},
-		{ID: "clock-skew", Severity: advice.SeverityInfo, explains: []string{"clocks"}, detect: clockSkew,
+		{ID: "clock-skew", Severity: advice.SeverityInfo, explains: []string{safeguard.Clocks}, detect: clockSkew,
 			Cause: "A host's clock is more than a second off, so it may reject a certificate that was just issued."},
 		{ID: "unit-disabled", Severity: advice.SeverityInfo, detect: unitsDisabled,
 			Cause: "The member runs, but will not start after a reboot."},

@@ -9,12 +9,14 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // memberSafeguards refuse when a member does not work.
 func memberSafeguards(more ...string) []string {
-	return append(more, "voters-answer", "votes", "one-cluster", "same-list", "voters-keep-up", "quorum", "member-data")
+	return append(more, safeguard.VotersAnswer, safeguard.Votes, safeguard.OneCluster, safeguard.SameList, safeguard.VotersKeepUp, safeguard.Quorum, safeguard.MemberData)
 }
 
 // memberRules has one rule for each of health.MemberFaults, in their order.
@@ -49,13 +51,13 @@ func memberFaultTexts() map[health.MemberFaultID]memberFaultText {
 	text := func(describe func(view.View, view.MemberState) *advice.Finding, cause string, explains ...string) memberFaultText {
 		return memberFaultText{describe, cause, memberSafeguards(explains...)}
 	}
-	tls := []string{"certificates", "ca"}
+	tls := []string{safeguard.Certificates, safeguard.CA}
 	return map[health.MemberFaultID]memberFaultText{
-		health.FaultBinaryUnusable: text(binaryUnusable, "The etcd binary is missing or too old for the data.", "installed"),
-		health.FaultPeerURLWrong:   text(wrongIdentity(health.PeerURL), "The member list, the member's configuration and the inventory do not agree on its peer URL.", "inventory-agrees", "no-member", "nothing-pending"),
+		health.FaultBinaryUnusable: text(binaryUnusable, "The etcd binary is missing or too old for the data.", safeguard.Installed),
+		health.FaultPeerURLWrong:   text(wrongIdentity(health.PeerURL), "The member list, the member's configuration and the inventory do not agree on its peer URL.", safeguard.InventoryAgrees, safeguard.NoMember, safeguard.NothingPending),
 		health.FaultClientURLWrong: text(wrongIdentity(health.ClientURL), "The member listens on or advertises a different client URL than the "+
 			"inventory says, so clients cannot find it."),
-		health.FaultConfigUnusable:       text(configUnusable, "The member's configuration file is missing, malformed or has an invalid value, so etcd cannot start.", "own-references"),
+		health.FaultConfigUnusable:       text(configUnusable, "The member's configuration file is missing, malformed or has an invalid value, so etcd cannot start.", safeguard.OwnReferences),
 		health.FaultTLSFileMissing:       text(describeTLS(health.TLSFileProblem), "A certificate or key that the member's configuration names is missing or empty.", tls...),
 		health.FaultTLSKeyMismatch:       text(describeTLS(health.KeyProblem), "The member's private key does not belong to its certificate.", tls...),
 		health.FaultTLSUnknownAuthority:  text(describeTLS(health.AuthorityProblem), "The member's certificate was not signed by the cluster's CA.", tls...),
@@ -72,9 +74,9 @@ func memberFaultTexts() map[health.MemberFaultID]memberFaultText {
 		health.FaultClientURLUnreachable: text(clientURLUnreachable, unknownCause),
 		health.FaultUnresponsive:         text(unresponsive, unknownCause),
 		health.FaultPartitioned:          text(partitioned, unknownCause),
-		health.FaultHostUnreachable:      text(hostGone, unknownCause, "reachable", "references-reachable", "unreachable"),
-		health.FaultForeign:              text(wrongIdentity(health.ClusterID), "The host has data of another cluster (cluster ID mismatch).", "own-data", "nothing-pending"),
-		health.FaultWiped:                text(wrongIdentity(health.MemberID), "The host does not have its member's data, without which a start puts acknowledged writes at risk.", "blank-host", "nothing-pending"),
+		health.FaultHostUnreachable:      text(hostGone, unknownCause, safeguard.Reachable, safeguard.ReferencesReachable, safeguard.Unreachable),
+		health.FaultForeign:              text(wrongIdentity(health.ClusterID), "The host has data of another cluster (cluster ID mismatch).", safeguard.OwnData, safeguard.NothingPending),
+		health.FaultWiped:                text(wrongIdentity(health.MemberID), "The host does not have its member's data, without which a start puts acknowledged writes at risk.", safeguard.BlankHost, safeguard.NothingPending),
 		health.FaultDataDamaged:          text(dataDamaged, "The member's write-ahead log or database is damaged."),
 	}
 }
@@ -218,7 +220,7 @@ func memberStopped(v view.View, s view.MemberState) *advice.Finding {
 		f.Manual, f.Remedy = "Do not start it yet. It has never served in this cluster, so its data may be of an earlier one, which only root can check.", []advice.Command{advice.CheckAgain().With(advice.FlagSudo)}
 	}
 	if s.Unit.Load == "not-found" {
-		f.Manual = "Install the unit again, or correct etcd_unit in the inventory."
+		f.Manual = "Install the unit again, or correct " + varname.SystemdUnit + " in the inventory."
 	}
 	return f
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -14,8 +15,8 @@ import (
 // The diagnoses in this file are repaired by adding or removing members.
 
 func membershipRules() []Rule {
-	pending := memberSafeguards("nothing-pending", "inventory-agrees", "references-reachable", "known-host")
-	drift := []string{"inventory-agrees", "references-reachable", "reachable", "blank-host"}
+	pending := memberSafeguards(safeguard.NothingPending, safeguard.InventoryAgrees, safeguard.ReferencesReachable, safeguard.KnownHost)
+	drift := []string{safeguard.InventoryAgrees, safeguard.ReferencesReachable, safeguard.Reachable, safeguard.BlankHost}
 	return []Rule{
 		{ID: "member-unstarted", Severity: advice.SeverityError, explains: pending, detect: unstartedMembers,
 			Cause: unknownCause},
@@ -23,7 +24,7 @@ func membershipRules() []Rule {
 			Cause: "A learner was added and neither promoted nor removed; it blocks every other membership change."},
 		{ID: "member-not-in-inventory", Severity: advice.SeverityError, explains: memberSafeguards(drift...), detect: membersNotInInventory,
 			Cause: unknownCauseWith("the member may have been added by other means, or this copy of the inventory may be outdated")},
-		{ID: "host-not-member", Severity: advice.SeverityError, explains: append(drift, "one-cluster", "member-data"), detect: hostsNotMembers,
+		{ID: "host-not-member", Severity: advice.SeverityError, explains: append(drift, safeguard.OneCluster, safeguard.MemberData), detect: hostsNotMembers,
 			Cause: unknownCauseWith("the host may not have been added yet, or this copy of the inventory may be outdated")},
 	}
 }
@@ -109,7 +110,7 @@ func hostsNotMembers(v view.View) (all []advice.Finding) {
 		}
 		add = append([]advice.Command{advice.Run(advice.TargetAddMember, s.Host)}, add...)
 		if add[0] = step.SkippingClients(v, add[0], s.Host); len(later) > 0 || slices.ContainsFunc(outside, func(s view.MemberState) bool { return view.ServesOtherCluster(v, s) }) || len(strayMembers(v)) > 0 {
-			add[0] = add[0].WithWaivers("status", "inventory-agrees")
+			add[0] = add[0].WithWaivers("status", safeguard.InventoryAgrees)
 		}
 		later = append(later, s.Host)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -136,7 +137,7 @@ func postgresRule() Rule {
 
 func unexplainedPostgresProblems(v view.View, known []Diagnosed) (all []advice.Finding) {
 	isAboutClients := func(d Diagnosed) bool {
-		return d.Severity != advice.SeverityInfo && (d.Explains(postgresSound) || strings.HasPrefix(d.Rule.ID, "vip-"))
+		return d.Severity != advice.SeverityInfo && (d.Explains(safeguard.PostgresSound) || strings.HasPrefix(d.Rule.ID, "vip-"))
 	}
 	if len(v.Alarms()) > 0 || slices.ContainsFunc(known, isAboutClients) {
 		return nil

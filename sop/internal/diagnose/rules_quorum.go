@@ -8,12 +8,13 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // quorumRules are about a cluster that does not serve. At most one of them applies.
 func quorumRules() []Rule {
-	explains := []string{"quorum", "votes", "voters-answer", "one-cluster", "member-data", "data-quorum", "last-copy", "second-cluster"}
+	explains := []string{safeguard.Quorum, safeguard.Votes, safeguard.VotersAnswer, safeguard.OneCluster, safeguard.MemberData, safeguard.DataQuorum, safeguard.LastCopy, safeguard.SecondCluster}
 	critical := func(id, cause string, more ...string) Rule {
 		return Rule{ID: id, Severity: advice.SeverityCritical, explains: append(more, explains...), Cause: cause, detect: func(v view.View) []advice.Finding {
 			if o := health.ClassifyOutage(v); o.ID() == id {
@@ -27,7 +28,7 @@ func quorumRules() []Rule {
 		critical(health.NoCluster, "No cluster was created on these hosts, or it was destroyed."),
 		critical(health.ClusterUnreachable, unknownCauseWith("the admin host cannot connect to the members, which may be serving")),
 		critical(health.SplitCluster, "The hosts have data with different histories (split brain).",
-			"remembered-cluster", "inventory-agrees", "same-hash", "same-list", "no-alarm"),
+			safeguard.RememberedCluster, safeguard.InventoryAgrees, safeguard.SameHash, safeguard.SameList, safeguard.NoAlarm),
 		critical(health.AddressesChanged, "The members look for each other at the peer URLs in their data, and only a quorum can change those."),
 		critical(health.QuorumLost, "Fewer than a majority of the voters work, but a majority still has its data."),
 		critical(health.MajorityLost, "A majority of the voters has no usable data, so the quorum cannot come back by itself."),

@@ -11,17 +11,18 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // storageRules are about alarms, and about the members' databases.
 func storageRules() []Rule {
 	return []Rule{
-		{ID: "data-corrupt", Severity: advice.SeverityCritical, explains: []string{"no-alarm", "same-hash", "alarm-cause"}, detect: corruptData,
+		{ID: "data-corrupt", Severity: advice.SeverityCritical, explains: []string{safeguard.NoAlarm, safeguard.SameHash, safeguard.AlarmCause}, detect: corruptData,
 			Cause: "A member has different data than the others; while the CORRUPT alarm is active, etcd serves no requests."},
-		{ID: "alarm-nospace", Severity: advice.SeverityCritical, explains: []string{"no-alarm", "quota-headroom", "alarm-cause"}, detect: noSpace,
+		{ID: "alarm-nospace", Severity: advice.SeverityCritical, explains: []string{safeguard.NoAlarm, safeguard.QuotaHeadroom, safeguard.AlarmCause}, detect: noSpace,
 			Cause: "A database has reached its quota, and etcd rejects all writes until the alarm is disarmed."},
-		{ID: "quota-nearly-full", Severity: advice.SeverityWarning, explains: []string{"quota-headroom"}, detect: nearlyFull,
+		{ID: "quota-nearly-full", Severity: advice.SeverityWarning, explains: []string{safeguard.QuotaHeadroom}, detect: nearlyFull,
 			Cause: "A database is above 80 % of its quota; at 100 % etcd rejects all writes."},
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -82,7 +83,7 @@ func (r *run) checkChange(ctx context.Context, name string, v view.View) (view.V
 		return v, err
 	}
 	if lockedOut != "" {
-		c.Failure = &observe.ChangeFailure{Safeguard: clientsAccepted().Name, Found: lockedOut}
+		c.Failure = &observe.ChangeFailure{Safeguard: safeguard.ClientsAccepted, Found: lockedOut}
 		return r.rollBack(ctx, name, c, v)
 	}
 	r.changes.setState(name, changePassed)
@@ -162,7 +163,7 @@ func (r *run) rollBackIfDown(ctx context.Context, name string, v view.View, fail
 	if !view.HostOrZero(v, name).Reachable() || !exits(down) && !othersServe(v, c.Member) {
 		return v, nil
 	}
-	c.Failure = &observe.ChangeFailure{Safeguard: memberReturns().Name, Found: r.whyDown(ctx, v, name, serves(c.Member, name)(v))}
+	c.Failure = &observe.ChangeFailure{Safeguard: safeguard.MemberReturns, Found: r.whyDown(ctx, v, name, serves(c.Member, name)(v))}
 	return r.rollBack(ctx, name, c, v)
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -76,7 +77,7 @@ func (r *run) noRollbackWarnings(pl plan.Plan, v view.View) (warnings []string) 
 func leavingVoters(pl plan.Plan, v view.View) (hosts []string) {
 	for _, s := range pl.Steps() {
 		e, removes := s.Act.(plan.Expel)
-		checked := slices.ContainsFunc(s.Needs, func(n plan.Safeguard) bool { return n.Name == "stale-clients" })
+		checked := slices.ContainsFunc(s.Needs, func(n plan.Safeguard) bool { return n.Name == safeguard.StaleClients })
 		if m, listed := v.ByID(e.ID); removes && listed && !checked && !m.Learner && v.Alive(m) {
 			hosts = append(hosts, v.HostOf(m))
 		}

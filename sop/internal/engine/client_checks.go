@@ -7,25 +7,27 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/probe"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // clientsAccepted is the safeguard in whose name a run stops when a change locks a client out.
 func clientsAccepted() plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "clients-accepted", Show: "status -sudo"})
+	return plan.Waivable(plan.Safeguard{Name: safeguard.ClientsAccepted, Show: "status -sudo"})
 }
 
 // lockoutWaivers are the safeguards by whose waiver the user accepts that a client is locked out.
-var lockoutWaivers = []string{"clients-accepted", "clients-trust", "clients-renewed"}
+var lockoutWaivers = []string{safeguard.ClientsAccepted, safeguard.ClientsTrust, safeguard.ClientsRenewed}
 
 // acceptsLockout reports whether the run waives the lockout of a client, for the client's host or the member's.
 func (r *run) acceptsLockout(p view.ClientProbe) bool {
 	return slices.ContainsFunc(r.Waive, func(waiver string) bool {
 		name, on, limited := strings.Cut(waiver, ":")
-		return slices.Contains(lockoutWaivers, name) && (!limited || on == p.Host || name == clientsAccepted().Name && on == p.MemberHost)
+		return slices.Contains(lockoutWaivers, name) && (!limited || on == p.Host || name == safeguard.ClientsAccepted && on == p.MemberHost)
 	})
 }
 
@@ -96,7 +98,8 @@ func (r *run) checkEarlierLockout(v view.View, name string, c observe.Change, pr
 		return plan.AsRefusal(clientsAccepted(), &plan.Refusal{Host: name,
 			Found:  "an earlier change on this member still locks a client out: " + firstAndCount(now.failed),
 			Needed: "clients that work again before another member is changed",
-			Hint:   "undo that change on every member that has it, then: stopMember " + name + "; startMember " + name})
+			Hint: fmt.Sprintf("undo that change on every member that has it, then: %s %s; %s %s",
+				advice.TargetStopMember, name, advice.TargetStartMember, name)})
 	}
 	c.LockedOut = nil
 	return r.Site.RecordChange(name, pendingPart(c, v, name))
@@ -148,7 +151,7 @@ func (r *run) checkClients(ctx context.Context, name string, worked []string, v 
 	if err := r.warnOfClients("after the change, there is no result for ", now.unchecked); err != nil {
 		return v, "", err
 	}
-	if err := r.warnOfClients("waived "+clientsAccepted().Name+": the change locks out ", now.waived); err != nil || len(now.failed) == 0 {
+	if err := r.warnOfClients("waived "+safeguard.ClientsAccepted+": the change locks out ", now.waived); err != nil || len(now.failed) == 0 {
 		return v, "", err
 	}
 	return v, "a client that worked before the change is locked out: " + firstAndCount(now.failed), nil

@@ -10,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -34,7 +35,7 @@ func startsWithItsData(name string) plan.Safeguard {
 }
 
 func lastCopySafeguard(holds plan.Condition) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "last-copy", Show: "status -sudo", Holds: holds})
+	return plan.Waivable(plan.Safeguard{Name: safeguard.LastCopy, Show: "status -sudo", Holds: holds})
 }
 
 // notOverwritten requires that a member that starts meets no leader with another history.
@@ -76,7 +77,7 @@ func (e PlanEffects) survivesStop(name string) plan.Safeguard {
 
 // NoSecondCluster requires that the members that cannot be stopped from here are no quorum.
 func NoSecondCluster() plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "second-cluster", Show: "nc -z HOST PEER_PORT",
+	return plan.Waivable(plan.Safeguard{Name: safeguard.SecondCluster, Show: "nc -z HOST PEER_PORT",
 		Holds: func(v view.View) error {
 			const needed = "an old cluster that cannot serve"
 			if names := unreachableQuorum(v); names != nil {

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -58,7 +58,7 @@ func (r *run) recordFailure(err error) error {
 	rec := observe.Record{State: observe.Failed}
 	var ref *plan.Refusal
 	if errors.As(err, &ref) {
-		if ref.Safeguard == guard.CertificateGivenName && !r.hasChanged() {
+		if ref.Safeguard == safeguard.CertificateGiven && !r.hasChanged() {
 			writeSigningRequests(r.Site, ref)
 		}
 		ref.Changed = r.hasChanged()

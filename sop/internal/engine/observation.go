@@ -10,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -207,7 +208,7 @@ func (r *run) confirmLeader(ctx context.Context) error {
 	if err := r.refresh(ctx, r.scope(r.subjects())); err != nil {
 		return err
 	}
-	isAnother := func(s plan.Safeguard) bool { return s.Name != guard.OneCluster().Name }
+	isAnother := func(s plan.Safeguard) bool { return s.Name != safeguard.OneCluster }
 	return r.require(ctx, slices.DeleteFunc(slices.Clone(r.plan.Needs), isAnother), "")
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -98,7 +99,7 @@ func probeLinksOnce(ctx context.Context, s *observe.Site, v view.View, dialed bo
 // quorumStaysConnected requires that some voter reaches a quorum without the one that an action takes, and
 // without those that the plan stops for good. Whether enough voters run is checked elsewhere.
 func (e PlanEffects) quorumStaysConnected(a plan.Act) plan.Safeguard {
-	return plan.Safeguard{Name: "votes", Show: "nc -z HOST PEER_PORT", Holds: func(v view.View) error {
+	return plan.Safeguard{Name: safeguard.Votes, Show: "nc -z HOST PEER_PORT", Holds: func(v view.View) error {
 		name, voters := affectedVoter(v, a), len(v.Voters())
 		away := []string{name}
 		switch plan.TraitsOfAction(a).Kind {

@@ -15,12 +15,13 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // memberReturns is the safeguard in whose name a run stops when a changed member does not serve.
 func memberReturns() plan.Safeguard {
-	return plan.Safeguard{Name: "member-returns", Show: "journalctl -u etcd -n 40"}
+	return plan.Safeguard{Name: safeguard.MemberReturns, Show: "journalctl -u etcd -n 40"}
 }
 
 // gatewayRejectsName is part of etcd's error for a certificate with a common name.
@@ -55,7 +56,7 @@ func (r *run) rollBack(ctx context.Context, name string, c observe.Change, v vie
 	if c.Restarts {
 		left.Files, left.Version = nil, ""
 	}
-	if c.Failure.Safeguard == clientsAccepted().Name && !undone.clientsWork {
+	if c.Failure.Safeguard == safeguard.ClientsAccepted && !undone.clientsWork {
 		left.LockedOut = c.Clients
 	}
 	if err := r.Site.RecordChange(name, pendingPart(left, v, name)); err != nil {
@@ -234,7 +235,8 @@ func (r *run) whyOldBinaryFails(ctx context.Context, v view.View, name string, c
 	if outgrows(v, c) {
 		return fmt.Sprintf("the cluster has moved on from etcd %s; the way back is: upgrade %s -downgrade", minor, c.Version), nil
 	}
-	if len(v.LivingVoters()) > 0 || view.MinorVersion(view.HostOrZero(v, name).Facts.Etcd.Version) <= minor {
+	installed := view.HostOrZero(v, name).Facts.Etcd.Version
+	if len(v.LivingVoters()) > 0 || view.CompareMinor(installed, c.Version) <= 0 {
 		return "", nil
 	}
 	old := observe.VersionedPath(view.LayoutOn(v, name).Binary, c.Version)
@@ -251,9 +253,7 @@ func (r *run) whyOldBinaryFails(ctx context.Context, v view.View, name string, c
 // outgrows reports whether the cluster version is above the version that a change has replaced, or
 // is about to be because every member runs a newer one. etcd does not start in such a cluster.
 func outgrows(v view.View, c observe.Change) bool {
-	isNewer := func(version string) bool {
-		return version != "" && view.MinorVersion(version) > view.MinorVersion(c.Version)
-	}
+	isNewer := func(version string) bool { return view.CompareMinor(version, c.Version) > 0 }
 	allNewer := len(v.Members) > 0
 	for _, m := range v.Members {
 		l := v.LookOf(m.ID)

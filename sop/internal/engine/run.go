@@ -10,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -161,7 +162,7 @@ func (r *run) confirm() (err error) {
 	case r.plan.Consent == nil:
 		return nil
 	case r.Agree == nil:
-		return plan.Refuse("consent", "", "give the code that -plan -sudo shows: -confirm=CODE",
+		return plan.Refuse(safeguard.Consent, "", "give the code that -plan -sudo shows: -confirm=CODE",
 			"there is no terminal to ask for confirmation")
 	}
 	return r.Agree(*r.plan.Consent)

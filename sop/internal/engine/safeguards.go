@@ -7,6 +7,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -106,7 +107,7 @@ func (r *run) checkNotAfter() error {
 		return nil
 	}
 	const format = "15:04:05 MST"
-	return plan.Refuse("not-after", "", "run the same command again with a later -notAfter, or without it",
+	return plan.Refuse(safeguard.NotAfter, "", "run the same command again with a later -notAfter, or without it",
 		"it is %s, and -notAfter allows no change to start after %s", now.Format(format), r.NotAfter.In(now.Location()).Format(format))
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -138,11 +139,11 @@ func hasNewerFiles(v view.View, name string) bool {
 func startSafeguard(fault view.StartFault, newBinary bool) plan.Safeguard {
 	switch {
 	case fault == view.FaultData:
-		return plan.Waivable(plan.Safeguard{Name: "takes-data", Show: "etcdutl check v2store --data-dir DIR"})
+		return plan.Waivable(plan.Safeguard{Name: safeguard.TakesData, Show: "etcdutl check v2store --data-dir DIR"})
 	case fault == view.FaultSettings && newBinary:
-		return plan.Safeguard{Name: "takes-configuration", Show: "systemctl cat etcd"}
+		return plan.Safeguard{Name: safeguard.TakesConfiguration, Show: "systemctl cat etcd"}
 	}
-	return plan.Waivable(plan.Safeguard{Name: "settings-readable", Show: "systemctl cat etcd"})
+	return plan.Waivable(plan.Safeguard{Name: safeguard.SettingsReadable, Show: "systemctl cat etcd"})
 }
 
 // refuseStart puts back what the run has replaced on a member and refuses, unless s is waived.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/copies"
 	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
@@ -104,7 +105,8 @@ func newMembersAnswer(p plan.Procedure, pl plan.Plan, v view.View) error {
 			continue // the plan reports that
 		}
 		if err := guard.MemberAnswers(h)(v); err != nil {
-			return fmt.Errorf("the new member counts for the quorum, but is down: %w; start it with startMember %s, or remove it with removeMember %s", err, h, h)
+			return fmt.Errorf("the new member counts for the quorum, but is down: %w; start it with %s %s, or remove it with %s %s",
+				err, advice.TargetStartMember, h, advice.TargetRemoveMember, h)
 		}
 	}
 	return nil

@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -79,7 +80,7 @@ func (r *run) probeVoters(ctx context.Context, v view.View, parting []string, wa
 	if err == nil || ctx.Err() != nil {
 		return err
 	}
-	return &plan.Refusal{Safeguard: "probe-write", Found: err.Error(), Needed: "a successful write through every remaining voter",
+	return &plan.Refusal{Safeguard: safeguard.ProbeWrite, Found: err.Error(), Needed: "a successful write through every remaining voter",
 		Show: "etcdctl put " + observe.LockKey + ".probe x", Hint: "find out why this voter cannot write: status"}
 }
 

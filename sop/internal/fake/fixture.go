@@ -34,6 +34,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
@@ -464,21 +465,21 @@ func (g *Rig) Fingerprint() string {
 
 // Refused runs a procedure and requires this safeguard to refuse it, possibly after some
 // changes.
-func (g *Rig) Refused(op *Operator, p plan.Procedure, safeguard string) *plan.Refusal {
+func (g *Rig) Refused(op *Operator, p plan.Procedure, name string) *plan.Refusal {
 	g.T.Helper()
 	_, err := op.Do(p)
 	var r *plan.Refusal
 	require.ErrorAs(g.T, err, &r, "%s\n%s", p, op.Transcript())
-	require.Equal(g.T, safeguard, r.Safeguard, "%v", err)
-	require.True(g.T, r.Hint != "" || safeguard == plan.ConsentSafeguard, "a refusal says what to do: %+v", r)
+	require.Equal(g.T, name, r.Safeguard, "%v", err)
+	require.True(g.T, r.Hint != "" || name == safeguard.Consent, "a refusal says what to do: %+v", r)
 	return r
 }
 
 // Refusal runs a procedure and requires this safeguard to refuse it before any change.
-func (g *Rig) Refusal(op *Operator, p plan.Procedure, safeguard string) *plan.Refusal {
+func (g *Rig) Refusal(op *Operator, p plan.Procedure, name string) *plan.Refusal {
 	g.T.Helper()
 	before := g.Fingerprint()
-	r := g.Refused(op, p, safeguard)
+	r := g.Refused(op, p, name)
 	require.ErrorIs(g.T, r, plan.ErrRefused)
 	require.NotEmpty(g.T, r.Found)
 	require.False(g.T, r.Changed)

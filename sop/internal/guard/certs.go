@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/certs"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
@@ -28,7 +29,7 @@ func certsValid() plan.Safeguard { return CertsValidFor(MinCertValidity) }
 
 // CertsValidFor is certificates with a given minimum remaining validity.
 func CertsValidFor(left time.Duration) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "certificates", Show: "openssl x509 -in /etc/etcd/server.crt -noout -text",
+	return plan.Waivable(plan.Safeguard{Name: safeguard.Certificates, Show: "openssl x509 -in /etc/etcd/server.crt -noout -text",
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
 			var hidden error
@@ -66,7 +67,7 @@ func CertsValidFor(left time.Duration) plan.Safeguard {
 // SameCA requires that the CA in files/pki is the one that the members use. With a second CA,
 // every new member would be rejected.
 func SameCA() plan.Safeguard {
-	return plan.Safeguard{Name: "ca", Show: "openssl x509 -in files/pki/ca/ca.crt -noout -fingerprint -sha256",
+	return plan.Safeguard{Name: safeguard.CA, Show: "openssl x509 -in files/pki/ca/ca.crt -noout -fingerprint -sha256",
 		Holds: func(v view.View) error {
 			switch {
 			case !view.LayoutOn(v, view.AnyHost).TLS:
@@ -122,14 +123,10 @@ func CheckCAOn(v view.View, name string) error {
 
 // --- external CA ---
 
-// CertificateGivenName is the name of the safeguard whose refusal causes signing requests to be
-// written.
-const CertificateGivenName = "certificate-given"
-
 // CertificatesProvided applies with an external CA. It requires that the hosts' certificates are
 // in files/pki, match their keys, and would be accepted by the members.
 func CertificatesProvided(names ...string) plan.Safeguard {
-	return plan.Safeguard{Name: "certificate-given", Show: "ls files/pki/etcd; openssl x509 -in files/pki/etcd/NAME.crt -noout -text",
+	return plan.Safeguard{Name: safeguard.CertificateGiven, Show: "ls files/pki/etcd; openssl x509 -in files/pki/etcd/NAME.crt -noout -text",
 		Holds: func(v view.View) error {
 			if !v.Admin.External || !view.LayoutOn(v, view.AnyHost).TLS {
 				return nil
@@ -169,7 +166,7 @@ func CertificatesProvided(names ...string) plan.Safeguard {
 // member. A former member's etcd_seq must not be reused, and this detects such reuse before
 // the member is added.
 func CertNamesFree(names ...string) plan.Safeguard {
-	return plan.Safeguard{Name: "certificate-name", Show: "openssl x509 -in files/pki/etcd/NAME.crt -noout -text",
+	return plan.Safeguard{Name: safeguard.CertificateName, Show: "openssl x509 -in files/pki/etcd/NAME.crt -noout -text",
 		Holds: func(v view.View) error {
 			if v.Admin.External || !view.LayoutOn(v, view.AnyHost).TLS {
 				return nil
@@ -236,7 +233,7 @@ func CertsIssued(h string) plan.Condition {
 // CanSignLocally requires that the CA's key is on the admin host, so that certificates can be
 // signed, and that the CA does not expire soon.
 func CanSignLocally() plan.Safeguard {
-	return plan.Safeguard{Name: "ca-key", Show: "ls files/pki/ca/ca.key",
+	return plan.Safeguard{Name: safeguard.CAKey, Show: "ls files/pki/ca/ca.key",
 		Holds: func(v view.View) error {
 			if v.Admin.External {
 				return &plan.Refusal{Found: "the CA's key is not in files/pki, so certificates are signed externally", Needed: "the CA's key",

@@ -7,13 +7,14 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // EveryVoterAnswers requires that each voter responds when it is queried directly. A
 // cluster-wide call hides a dead voter. Members on the hosts in except may be dead.
 func EveryVoterAnswers(except ...string) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "voters-answer", Show: "etcdctl endpoint status --cluster -w table",
+	return plan.Waivable(plan.Safeguard{Name: safeguard.VotersAnswer, Show: "etcdctl endpoint status --cluster -w table",
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
 			for _, m := range v.Voters() {
@@ -45,7 +46,7 @@ func mayBeServingHint(name string) string {
 
 // QuorumHolds requires that a quorum has just confirmed the member list.
 func QuorumHolds() plan.Safeguard {
-	return plan.Safeguard{Name: "quorum", Show: "etcdctl endpoint health --cluster", Passing: plan.Electing,
+	return plan.Safeguard{Name: safeguard.Quorum, Show: "etcdctl endpoint health --cluster", Passing: plan.Electing,
 		Holds: func(v view.View) error {
 			if v.Linear && v.Votes().HasQuorum() {
 				return nil
@@ -67,7 +68,7 @@ func QuorumHolds() plan.Safeguard {
 // leader and the term in two observations. Members on the hosts in except may be partitioned
 // from the others.
 func OneCluster(except ...string) plan.Safeguard {
-	return plan.Safeguard{Name: "one-cluster", Show: "etcdctl endpoint status --cluster -w json", Passing: plan.Electing,
+	return plan.Safeguard{Name: safeguard.OneCluster, Show: "etcdctl endpoint status --cluster -w json", Passing: plan.Electing,
 		Holds: func(v view.View) error {
 			for _, l := range v.Looks {
 				if l.Answers() && l.ClusterID != v.ClusterID() {
@@ -112,7 +113,7 @@ func OneCluster(except ...string) plan.Safeguard {
 
 // ClusterIDAsRecorded requires that the cluster ID is the one recorded for this inventory.
 func ClusterIDAsRecorded() plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "remembered-cluster", Show: "etcdctl endpoint status -w json",
+	return plan.Waivable(plan.Safeguard{Name: safeguard.RememberedCluster, Show: "etcdctl endpoint status -w json",
 		Holds: func(v view.View) error {
 			if r := v.Admin.Restoring; r != nil && !r.Done && v.ClusterID() == view.ExpectedClusterID(v, r.Token) {
 				return nil // created by a restore from this admin host that was interrupted before it recorded the ID
@@ -131,7 +132,7 @@ func ClusterIDAsRecorded() plan.Safeguard {
 
 // SameMemberList requires that every voter reports the same member list.
 func SameMemberList(except ...string) plan.Safeguard {
-	return plan.Safeguard{Name: "same-list", Show: "ETCDCTL_ENDPOINTS=HOST:2379 etcdctl member list -w table", Passing: plan.Looking,
+	return plan.Safeguard{Name: safeguard.SameList, Show: "ETCDCTL_ENDPOINTS=HOST:2379 etcdctl member list -w table", Passing: plan.Looking,
 		Holds: func(v view.View) error {
 			for _, m := range v.LivingVoters() {
 				h, l := v.HostOf(m), v.LookOf(m.ID)
@@ -158,7 +159,7 @@ func equalMember(a, b view.Member) bool {
 
 // SameMinorVersion requires that all members run the same minor version.
 func SameMinorVersion() plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "versions", Show: "etcdctl endpoint status --cluster -w table",
+	return plan.Waivable(plan.Safeguard{Name: safeguard.Versions, Show: "etcdctl endpoint status --cluster -w table",
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
 			var first view.Look
@@ -184,7 +185,7 @@ func SameMinorVersion() plan.Safeguard {
 
 // CredentialsValid requires valid credentials if authentication is enabled.
 func CredentialsValid() plan.Safeguard {
-	return plan.Safeguard{Name: "auth", Show: "etcdctl auth status",
+	return plan.Safeguard{Name: safeguard.Auth, Show: "etcdctl auth status",
 		Holds: func(v view.View) error {
 			for _, l := range v.Looks {
 				if l.Denied != "" {
@@ -204,7 +205,7 @@ func RefuseNoCluster(v view.View, hint string) error {
 	if err := auth.Holds(v); err != nil {
 		return plan.AsRefusal(auth, err)
 	}
-	return plan.Refuse("quorum", "", hint, "no etcd member answers%s", ColonSuffix(FirstMemberError(v)))
+	return plan.Refuse(safeguard.Quorum, "", hint, "no etcd member answers%s", ColonSuffix(FirstMemberError(v)))
 }
 
 // FirstMemberError returns the error of the first member that does not respond. The cause may be on the
@@ -223,7 +224,7 @@ func FirstMemberError(v view.View) string {
 func ClocksAgree() plan.Safeguard { return clocksAgreeWithin(time.Second) }
 
 func clocksAgreeWithin(most time.Duration) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "clocks", Show: "timedatectl",
+	return plan.Waivable(plan.Safeguard{Name: safeguard.Clocks, Show: "timedatectl",
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
 			for _, h := range v.Hosts {

@@ -11,7 +11,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
@@ -80,7 +82,7 @@ func WithDirSafeguards(p plan.Plan, v view.View) plan.Plan {
 
 // DirBelongsToEtcd requires that a directory is etcd's, before it is emptied or given to etcd's user.
 func DirBelongsToEtcd(name, dir string) plan.Safeguard {
-	return plan.Safeguard{Name: "etcd-directory", Show: shell.Join("ls", "-A", dir),
+	return plan.Safeguard{Name: safeguard.EtcdDirectory, Show: shell.Join("ls", "-A", dir),
 		Holds: func(v view.View) error {
 			d := view.HostOrZero(v, name).Facts.Dirs[dir]
 			r := &plan.Refusal{Host: name, Needed: "a directory that only etcd uses"}
@@ -128,7 +130,7 @@ func otherEtcdPID(v view.View, name, dir string) int {
 
 // onlyEtcdData requires that a data directory is not shared with other files.
 func onlyEtcdData(name, dir string) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "shared-directory", Show: shell.Join("ls", "-A", dir),
+	return plan.Waivable(plan.Safeguard{Name: safeguard.SharedDirectory, Show: shell.Join("ls", "-A", dir),
 		Holds: func(v view.View) error {
 			d := view.HostOrZero(v, name).Facts.Dirs[dir]
 			if !member.HoldsData(d) || len(member.OtherFiles(d)) == 0 {
@@ -166,10 +168,10 @@ func installationStaysFindable(v view.View, name string) []plan.Safeguard {
 	g := view.LoadedInventory(v.Inventory).Group
 	spec, _ := g.Host(name)
 	declared := member.Declared(g, spec)
-	after := member.ReadStopped(name, hv.Facts, *in, declared, spec.IsSet("etcd_systemd_unit"))
+	after := member.ReadStopped(name, hv.Facts, *in, declared, spec.IsSet(varname.SystemdUnit))
 	var lost []string
 	for _, f := range member.Fields() {
-		if now := *f.Of(in); now != cmp.Or(*f.Of(&after.Installation), *f.Of(&declared)) && (after.Unit == in.Unit && !after.Own() || f.Variable == "etcd_systemd_unit") {
+		if now := *f.Of(in); now != cmp.Or(*f.Of(&after.Installation), *f.Of(&declared)) && (after.Unit == in.Unit && !after.Own() || f.Variable == varname.SystemdUnit) {
 			lost = append(lost, f.Variable+": "+now)
 		}
 	}
@@ -178,7 +180,7 @@ func installationStaysFindable(v view.View, name string) []plan.Safeguard {
 	}
 	r := &plan.Refusal{Host: name, Found: "once etcd is stopped and disabled, this host no longer shows how it is installed",
 		Needed: "an installation that can be found again after an interruption", Hint: "add to the inventory: " + strings.Join(lost, ", ")}
-	s := plan.Safeguard{Name: "known-layout", Show: "systemctl cat etcd", Holds: func(view.View) error { return r }}
+	s := plan.Safeguard{Name: safeguard.KnownLayout, Show: "systemctl cat etcd", Holds: func(view.View) error { return r }}
 	return []plan.Safeguard{s}
 }
 
@@ -190,10 +192,10 @@ var etcdSettingPattern = regexp.MustCompile(`ETCD_|data-dir|-urls`)
 func configBelongsToEtcd(v view.View, name string) []plan.Safeguard {
 	hv, file := view.HostOrZero(v, name), view.LayoutOn(v, name).Conf
 	content := bytes.TrimSpace(hv.Facts.Files[file].Content)
-	if !v.Spec(name).IsSet("etcd_conf") || len(content) == 0 || etcdSettingPattern.Match(content) || view.FoundInstallation(hv) != nil && view.FoundInstallation(hv).Conf == file {
+	if !v.Spec(name).IsSet(varname.Conf) || len(content) == 0 || etcdSettingPattern.Match(content) || view.FoundInstallation(hv) != nil && view.FoundInstallation(hv).Conf == file {
 		return nil
 	}
 	r := &plan.Refusal{Host: name, Found: "etcd_conf names " + file + ", which has no setting of etcd", Needed: "a configuration of etcd at that path, or no file", Hint: "correct or remove etcd_conf in the inventory"}
-	s := plan.Safeguard{Name: "known-layout", Show: shell.Join("less", file), Holds: func(view.View) error { return r }}
+	s := plan.Safeguard{Name: safeguard.KnownLayout, Show: shell.Join("less", file), Holds: func(view.View) error { return r }}
 	return []plan.Safeguard{s}
 }

@@ -6,12 +6,13 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/copies"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // SameHash requires that no two members contradict each other in their hashes, revisions or logs.
 func SameHash() plan.Safeguard {
-	return plan.Safeguard{Name: "same-hash", Show: "etcdctl endpoint hashkv --cluster --rev=COMPACTED",
+	return plan.Safeguard{Name: safeguard.SameHash, Show: "etcdctl endpoint hashkv --cluster --rev=COMPACTED",
 		Holds: func(v view.View) error {
 			members := view.RunningCopies(v)
 			for i, c := range members {
@@ -38,7 +39,7 @@ func HashesEqual(v view.View) bool {
 // large database. Otherwise SameHash proves nothing. A voter that copied its data from the
 // others within the last day, for example in an interrupted run, need not be compared.
 func HashesCompared() plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "data-compared", Show: "etcdctl endpoint hashkv --cluster --rev=COMPACTED",
+	return plan.Waivable(plan.Safeguard{Name: safeguard.DataCompared, Show: "etcdctl endpoint hashkv --cluster --rev=COMPACTED",
 		Holds: func(v view.View) error {
 			if CheckHashesComparable(v, v.Voters()) == nil { // checked first, because WasAddedWithin computes a hash for each second of the day
 				return nil

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
@@ -16,7 +17,7 @@ import (
 // HostsReachable requires that the hosts can be observed. A host that cannot be observed cannot be
 // changed.
 func HostsReachable(names ...string) plan.Safeguard {
-	return plan.Safeguard{Name: "reachable", Show: "ssh HOST true",
+	return plan.Safeguard{Name: safeguard.Reachable, Show: "ssh HOST true",
 		Holds: func(v view.View) error {
 			for _, name := range names {
 				if h, ok := v.Host(name); !ok || !h.Reachable() {
@@ -31,7 +32,7 @@ func HostsReachable(names ...string) plan.Safeguard {
 // HostIsBlank requires that no etcd runs on the host of a new member and that its ports are
 // free. Its data directory may contain only what the pending member of this cluster wrote.
 func HostIsBlank(name string) plan.Safeguard {
-	return plan.Safeguard{Name: "blank-host", Show: "systemctl status etcd; ss -ltnp; ls -A DATA",
+	return plan.Safeguard{Name: safeguard.BlankHost, Show: "systemctl status etcd; ss -ltnp; ls -A DATA",
 		Holds: func(v view.View) error {
 			facts, err := view.HostFacts(v, name)
 			if err != nil {
@@ -103,13 +104,10 @@ func HostIsBlank(name string) plan.Safeguard {
 // WALParentDir is the directory that holds the WAL.
 func WALParentDir(h inventory.Host) string { return cmp.Or(h.WALDir, h.DataDir) }
 
-// PeersReachName is the name of the safeguards that read the probes of peer ports.
-const PeersReachName = "peers-reach"
-
 // PeersReachable requires that the new member's host reaches the peer ports of the living voters,
 // so that it can fetch the database.
 func PeersReachable(name string) plan.Safeguard {
-	return plan.Safeguard{Name: PeersReachName, Show: "nc -z HOST PEER_PORT",
+	return plan.Safeguard{Name: safeguard.PeersReach, Show: "nc -z HOST PEER_PORT",
 		Holds: func(v view.View) error {
 			facts, err := view.HostFacts(v, name)
 			if err != nil {
@@ -133,7 +131,7 @@ func PeersReachable(name string) plan.Safeguard {
 // NoProxy requires that the unit's environment sets no HTTP proxy, which peer traffic would
 // use.
 func NoProxy(name string) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "no-proxy", Show: "systemctl show -p Environment etcd",
+	return plan.Waivable(plan.Safeguard{Name: safeguard.NoProxy, Show: "systemctl show -p Environment etcd",
 		Holds: func(v view.View) error {
 			facts, err := view.HostFacts(v, name)
 			if err != nil {
@@ -153,7 +151,7 @@ func NoProxy(name string) plan.Safeguard {
 // NotManagedByKubeadm checks that kubeadm does not manage etcd on any of the hosts involved. kubeadm
 // creates, names and removes its members itself, and manages their certificates.
 func NotManagedByKubeadm() plan.Safeguard {
-	return plan.Safeguard{Name: "no-kubeadm", Show: "ls " + view.KubeadmManifest,
+	return plan.Safeguard{Name: safeguard.NoKubeadm, Show: "ls " + view.KubeadmManifest,
 		Holds: func(v view.View) error {
 			refuse := func(name, found string) error {
 				return &plan.Refusal{Host: name, Found: "etcd on this host is managed by kubeadm: " + found, Needed: "an etcd that runs as a systemd service",

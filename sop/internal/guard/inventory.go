@@ -5,13 +5,14 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // InventoryAgrees requires that the inventory and the cluster have the same hosts, apart from
 // those that the procedure changes.
 func InventoryAgrees(except ...string) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "inventory-agrees", Show: "etcdctl member list",
+	return plan.Waivable(plan.Safeguard{Name: safeguard.InventoryAgrees, Show: "etcdctl member list",
 		Holds: func(v view.View) error {
 			missing, extra := InventoryDrift(v, except...)
 			var parts []string
@@ -48,7 +49,7 @@ func InventoryDrift(v view.View, except ...string) (missing, extra []string) {
 // InventoryWritable requires that the inventory file can be edited. This is tested before the
 // first change.
 func InventoryWritable() plan.Safeguard {
-	return plan.Safeguard{Name: "inventory-writable", Show: "ls -l INVENTORY",
+	return plan.Safeguard{Name: safeguard.InventoryWritable, Show: "ls -l INVENTORY",
 		Holds: func(v view.View) error {
 			if v.Inventory.Unwrites != "" {
 				return &plan.Refusal{Found: v.Inventory.Unwrites, Needed: "an inventory that can be edited", Hint: "make the file writable, or use -inventory=patch or -inventory=none"}
@@ -59,7 +60,7 @@ func InventoryWritable() plan.Safeguard {
 
 // InventoryValid requires that the inventory lint found no error.
 func InventoryValid() plan.Safeguard {
-	return plan.Safeguard{Name: "inventory-sound", Show: "inventory:check",
+	return plan.Safeguard{Name: safeguard.InventorySound, Show: "inventory:check",
 		Holds: func(v view.View) error {
 			if len(v.Inventory.Faults) > 0 {
 				return &plan.Refusal{Found: strings.Join(v.Inventory.Faults, "\n"), Needed: "an inventory without errors", Hint: "correct " + v.Inventory.Path}
@@ -103,7 +104,7 @@ func WithInventorySafeguards(p plan.Procedure, v view.View, pl plan.Plan) plan.P
 	return pl
 }
 
-var reachabilitySafeguards = []string{"reachable", "unreachable", "references-reachable"}
+var reachabilitySafeguards = []string{safeguard.Reachable, safeguard.Unreachable, safeguard.ReferencesReachable}
 
 // prependSafeguard puts a safeguard before all others, also where there is nothing to do.
 func prependSafeguard(p plan.Plan, s plan.Safeguard) plan.Plan {
@@ -113,7 +114,7 @@ func prependSafeguard(p plan.Plan, s plan.Safeguard) plan.Plan {
 
 // clientsKnown: the inventory says which hosts are clients, and how they are reached.
 func clientsKnown() plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "inventory-clients", Show: "inventory:check",
+	return plan.Waivable(plan.Safeguard{Name: safeguard.InventoryClients, Show: "inventory:check",
 		Holds: func(v view.View) error {
 			var found []string
 			for _, f := range v.Inventory.Warnings {
@@ -130,7 +131,7 @@ func clientsKnown() plan.Safeguard {
 
 // sudoWorks: no host that answers lacks a valid password for sudo.
 func sudoWorks(names []string) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "sudo", Show: "ssh HOST sudo -n true",
+	return plan.Waivable(plan.Safeguard{Name: safeguard.Sudo, Show: "ssh HOST sudo -n true",
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
 			for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
@@ -97,13 +98,13 @@ func LearnerNotStuck(name string) plan.Condition {
 // member list guarantees that: etcd promotes a learner that was stopped after it had caught
 // up.
 func LearnerInSync(name string) plan.Safeguard {
-	return plan.Safeguard{Name: "learner-alive", Show: "ETCDCTL_ENDPOINTS=HOST:2379 etcdctl endpoint status", Passing: plan.Electing, Holds: LearnerCaughtUp(name)}
+	return plan.Safeguard{Name: safeguard.LearnerAlive, Show: "ETCDCTL_ENDPOINTS=HOST:2379 etcdctl endpoint status", Passing: plan.Electing, Holds: LearnerCaughtUp(name)}
 }
 
 // PeerPortReachable requires that the voters reach the new member's peer port, on which it is
 // listening by now. At least one voter's host must have tried and succeeded.
 func PeerPortReachable(name string) plan.Safeguard {
-	return plan.Safeguard{Name: PeersReachName, Show: "nc -z HOST PEER_PORT",
+	return plan.Safeguard{Name: safeguard.PeersReach, Show: "nc -z HOST PEER_PORT",
 		Holds: func(v view.View) error {
 			url, reached := view.WithoutScheme(v.PeerURL(name)), false
 			for _, m := range v.LivingVoters() {

@@ -8,12 +8,13 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // NotLeader checks that the member to be removed is not the leader.
 func NotLeader(id uint64) plan.Safeguard {
-	return plan.Safeguard{Name: "leader-handed-over", Show: "etcdctl endpoint status --cluster -w table",
+	return plan.Safeguard{Name: safeguard.LeaderHandedOver, Show: "etcdctl endpoint status --cluster -w table",
 		Holds: func(v view.View) error {
 			if l, ok := v.Leader(); ok && l.ID == id && len(v.Voters()) > 1 {
 				return &plan.Refusal{Host: v.HostOf(l), Found: "this member is the leader", Needed: "another member as the leader", Hint: "run the same command again"}
@@ -25,7 +26,7 @@ func NotLeader(id uint64) plan.Safeguard {
 // NoMemberOnHost checks that no member of this cluster is on a host. The member list may have the
 // machine under a different name, address or port than the inventory.
 func NoMemberOnHost(name string) plan.Safeguard {
-	return plan.Safeguard{Name: "no-member", Show: "etcdctl member list",
+	return plan.Safeguard{Name: safeguard.NoMember, Show: "etcdctl member list",
 		Holds: func(v view.View) error {
 			m, lives := view.MemberResidingOn(v, name)
 			if !lives || servesElsewhere(v, m, name) {
@@ -59,7 +60,7 @@ func servesElsewhere(v view.View, m view.Member, name string) bool {
 func DataBelongsToCluster(name string) plan.Safeguard {
 	const hint = "if this host belongs to another cluster, correct the inventory; if a new member started its own cluster by mistake, " +
 		"add -waive=own-data"
-	return plan.Waivable(plan.Safeguard{Name: "own-data", Show: "ETCDCTL_ENDPOINTS=HOST:2379 etcdctl endpoint status -w json",
+	return plan.Waivable(plan.Safeguard{Name: safeguard.OwnData, Show: "ETCDCTL_ENDPOINTS=HOST:2379 etcdctl endpoint status -w json",
 		Holds: func(v view.View) error {
 			facts, err := view.HostFacts(v, name)
 			if err != nil {
@@ -87,7 +88,7 @@ func DataBelongsToCluster(name string) plan.Safeguard {
 
 // EtcdStopped checks that etcd is stopped, so that no data is moved while a process uses it.
 func EtcdStopped(name string) plan.Safeguard {
-	return plan.Safeguard{Name: "stopped", Show: "systemctl is-active etcd; ss -ltnp", Passing: plan.Looking, Ports: true,
+	return plan.Safeguard{Name: safeguard.Stopped, Show: "systemctl is-active etcd; ss -ltnp", Passing: plan.Looking, Ports: true,
 		Holds: func(v view.View) error {
 			if err := UnitStopped(name)(v); err != nil {
 				return err
@@ -108,7 +109,7 @@ func EtcdStopped(name string) plan.Safeguard {
 
 // HasMemberData requires that the host has the data of a current member of this cluster.
 func HasMemberData(name string) plan.Safeguard {
-	return plan.Safeguard{Name: "member-data", Show: "ls -A DATA",
+	return plan.Safeguard{Name: safeguard.MemberData, Show: "ls -A DATA",
 		Holds: func(v view.View) error {
 			s := view.MemberStateOn(v, name)
 			if !s.Reachable || s.Alive {

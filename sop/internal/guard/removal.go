@@ -4,12 +4,13 @@ import (
 	"fmt"
 
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // CanRemove requires that a quorum remains after the removal of a voter, dead or alive.
 func CanRemove(id uint64) plan.Safeguard {
-	return plan.Safeguard{Name: "votes", Show: "etcdctl endpoint status --cluster",
+	return plan.Safeguard{Name: safeguard.Votes, Show: "etcdctl endpoint status --cluster",
 		Holds: func(v view.View) error {
 			m, ok := v.ByID(id)
 			if !ok || m.Learner {
@@ -34,7 +35,7 @@ func CanRemove(id uint64) plan.Safeguard {
 
 // KeepsFailureTolerance requires that the cluster still tolerates one failure after the removal.
 func KeepsFailureTolerance(id uint64) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "spare", Show: "etcdctl endpoint status --cluster",
+	return plan.Waivable(plan.Safeguard{Name: safeguard.Spare, Show: "etcdctl endpoint status --cluster",
 		Holds: func(v view.View) error {
 			m, ok := v.ByID(id)
 			if !ok || m.Learner || !view.CountsForQuorum(v, m) {

@@ -7,6 +7,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -49,7 +50,7 @@ func accessSafeguards(pl plan.Plan, v view.View, name string) []plan.Safeguard {
 	if tried.Fault == view.FaultPrerequisite {
 		show, needed, fault = "systemctl cat etcd", "a unit that systemd can start", "that on "+name
 	}
-	return []plan.Safeguard{plan.Waivable(plan.Safeguard{Name: "settings-readable", Show: show,
+	return []plan.Safeguard{plan.Waivable(plan.Safeguard{Name: safeguard.SettingsReadable, Show: show,
 		Holds: func(view.View) error {
 			return &plan.Refusal{Host: name, Found: tried.SettingsError, Needed: needed,
 				Hint: "correct " + fault + ", then run the same command again; the member is still running"}

@@ -10,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -130,9 +131,9 @@ func StartSafeguards(name string, reader func(view.View) *member.Reader) []plan.
 			return &plan.Refusal{Host: name, Found: DescribeDanger(name, key, c), Needed: "a configuration without " + key, Hint: hint}
 		}
 	}
-	safe := plan.Safeguard{Name: "safe-settings", Show: show, Holds: off("force-new-cluster")}
-	fsync := plan.Waivable(plan.Safeguard{Name: "fsync", Show: show, Holds: off("unsafe-no-fsync")})
-	readable := plan.Waivable(plan.Safeguard{Name: "settings-readable", Show: show,
+	safe := plan.Safeguard{Name: safeguard.SafeSettings, Show: show, Holds: off("force-new-cluster")}
+	fsync := plan.Waivable(plan.Safeguard{Name: safeguard.Fsync, Show: show, Holds: off("unsafe-no-fsync")})
+	readable := plan.Waivable(plan.Safeguard{Name: safeguard.SettingsReadable, Show: show,
 		Holds: func(v view.View) error {
 			c, err := reader(v).Resolve()
 			if tried := view.RestartCheckOf(v, name); err == nil && tried.RejectsSettings() && maps.Equal(tried.Settings, c.Values) {
@@ -180,7 +181,7 @@ func OverriddenDangerWarnings(name string, c settings.Config) []string {
 // UnitReadsConfig requires that the unit starts etcd with the host's configuration. A
 // package may have installed a unit that does not.
 func UnitReadsConfig(name string) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "unit-configuration", Show: "systemctl cat etcd",
+	return plan.Waivable(plan.Safeguard{Name: safeguard.UnitConfiguration, Show: "systemctl cat etcd",
 		Holds: func(v view.View) error {
 			l := view.InstallationOn(v, name)
 			if _, err := l.Configured(); err == nil || l.Problem != nil { // settings-readable reports a Problem

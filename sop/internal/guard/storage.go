@@ -7,13 +7,15 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
 // NoAlarm requires that no member reports an alarm.
 func NoAlarm() plan.Safeguard {
-	return plan.Safeguard{Name: "no-alarm", Show: "etcdctl alarm list",
+	return plan.Safeguard{Name: safeguard.NoAlarm, Show: "etcdctl alarm list",
 		Holds: func(v view.View) error {
 			if a := v.Alarms(); len(a) > 0 {
 				return &plan.Refusal{Found: "alarm raised: " + strings.Join(a, ", "), Needed: "no alarm",
@@ -28,7 +30,7 @@ func IsNearQuota(size, quota int64) bool { return quota > 0 && float64(size) > 0
 
 // QuotaHasHeadroom requires that no backend is above 80% of its quota.
 func QuotaHasHeadroom() plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "quota-headroom", Show: "etcdctl endpoint status --cluster -w table",
+	return plan.Waivable(plan.Safeguard{Name: safeguard.QuotaHeadroom, Show: "etcdctl endpoint status --cluster -w table",
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
 			var hidden error
@@ -65,7 +67,7 @@ const WALPreallocation = 2 * 64 * 1000 * 1000
 // DiskHasSpace requires that the new member's host has space for twice the database size, and
 // for the WAL.
 func DiskHasSpace(name string) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "disk", Show: "df -h DATA",
+	return plan.Waivable(plan.Safeguard{Name: safeguard.Disk, Show: "df -h DATA",
 		Holds: func(v view.View) error {
 			facts, err := view.HostFacts(v, name)
 			if err != nil {
@@ -108,7 +110,7 @@ func CheckFreeSpace(v view.View, name string, room map[string]int64, found, told
 // QuotaFits requires that the new member's quota is not smaller than the members' quotas or
 // their databases. A smaller quota raises NOSPACE for the whole cluster.
 func QuotaFits(name string) plan.Safeguard {
-	return plan.Safeguard{Name: "quota", Show: "grep quota /etc/etcd/etcd.conf",
+	return plan.Safeguard{Name: safeguard.Quota, Show: "grep quota /etc/etcd/etcd.conf",
 		Holds: func(v view.View) error {
 			asked, said := explicitQuota(v.Spec(name))
 			var hidden error
@@ -141,7 +143,7 @@ func QuotaFits(name string) plan.Safeguard {
 }
 
 func explicitQuota(h inventory.Host) (int64, bool) {
-	switch n := h.Vars["etcd_quota_backend_bytes"].(type) {
+	switch n := h.Vars[varname.QuotaBackendBytes].(type) {
 	case int64:
 		return n, true
 	case int:

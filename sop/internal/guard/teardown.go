@@ -7,13 +7,14 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // AllHostsReachable requires that every host is reachable. An unreachable host cannot be fenced,
 // and could come back with its old data.
 func AllHostsReachable() plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "unreachable", Show: "ssh HOST true",
+	return plan.Waivable(plan.Safeguard{Name: safeguard.Unreachable, Show: "ssh HOST true",
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
 			for _, h := range v.Wanted.Hosts {
@@ -36,7 +37,7 @@ func UnresponsiveRefusals(v view.View, on []string, needed string) plan.RefusalL
 // ClusterResponds requires that the cluster to take down responds, so that it can be identified and
 // backed up first. If a quorum responds, the other members need not.
 func ClusterResponds() plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "silent-members", Show: "systemctl status etcd; etcdctl endpoint status",
+	return plan.Waivable(plan.Safeguard{Name: safeguard.SilentMembers, Show: "systemctl status etcd; etcdctl endpoint status",
 		Holds: func(v view.View) error {
 			if silent := UnresponsiveHosts(v); len(silent) > 0 && !v.Votes().HasQuorum() {
 				return UnresponsiveRefusals(v, silent, "an answer from the cluster that would be taken down").OrElse(nil)
@@ -48,7 +49,7 @@ func ClusterResponds() plan.Safeguard {
 // NoForeignMembers requires that all members in the reported member lists are on hosts of the
 // inventory.
 func NoForeignMembers() plan.Safeguard {
-	return plan.Safeguard{Name: "inventory-agrees", Show: "etcdctl member list",
+	return plan.Safeguard{Name: safeguard.InventoryAgrees, Show: "etcdctl member list",
 		Holds: func(v view.View) error {
 			_, extra := InventoryDrift(v)
 			for _, l := range v.Looks {
@@ -69,7 +70,7 @@ func NoForeignMembers() plan.Safeguard {
 // that the members' configurations name. Members that are missing from the inventory may be
 // serving without the others.
 func NoAbsentPeers() plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "absent-peers", Show: "grep -i initial.cluster /etc/etcd/etcd.conf",
+	return plan.Waivable(plan.Safeguard{Name: safeguard.AbsentPeers, Show: "grep -i initial.cluster /etc/etcd/etcd.conf",
 		Holds: func(v view.View) error {
 			if name, peers := AbsentPeers(v); len(peers) > 0 {
 				return &plan.Refusal{Host: name, Found: fmt.Sprintf("no member answers, and the configuration on %s lists members that are "+
@@ -109,7 +110,7 @@ func AbsentPeers(v view.View) (name string, peers []string) {
 
 // SingleClusterID requires that all responding members belong to the same cluster.
 func SingleClusterID() plan.Safeguard {
-	return plan.Safeguard{Name: "one-cluster", Show: "etcdctl endpoint status --cluster -w json",
+	return plan.Safeguard{Name: safeguard.OneCluster, Show: "etcdctl endpoint status --cluster -w json",
 		Holds: func(v view.View) error {
 			for _, l := range v.Looks {
 				if l.Answers() && l.ClusterID != v.ClusterID() {

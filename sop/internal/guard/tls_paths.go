@@ -6,6 +6,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -13,7 +14,7 @@ import (
 // TLSFilesHaveOneUse requires that replacing some TLS files on a host breaks nothing else that
 // the member uses. A file with two uses is usually a mistyped path, which a new file does not repair.
 func TLSFilesHaveOneUse(name string, files ...string) plan.Safeguard {
-	return plan.Safeguard{Name: "tls-paths", Show: "systemctl cat etcd",
+	return plan.Safeguard{Name: safeguard.TLSPaths, Show: "systemctl cat etcd",
 		Holds: func(v view.View) error {
 			values, dir := settings.Values{}, view.SettingsReaderOn(v, name).Start().Dir
 			for _, use := range tlsUses() {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/version"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -14,7 +15,7 @@ import (
 // NothingPending requires that there is no learner and no unstarted member, apart from those
 // on the hosts in except.
 func NothingPending(except ...string) plan.Safeguard {
-	return plan.Safeguard{Name: "nothing-pending", Show: "etcdctl member list",
+	return plan.Safeguard{Name: safeguard.NothingPending, Show: "etcdctl member list",
 		Holds: func(v view.View) error {
 			for _, m := range v.Members {
 				h := v.HostOf(m)
@@ -38,7 +39,7 @@ func NothingPending(except ...string) plan.Safeguard {
 
 // CanPromote requires that a quorum remains with one more voter, even if the new member fails.
 func CanPromote(name string) plan.Safeguard {
-	return plan.Safeguard{Name: "votes", Show: "etcdctl endpoint status --cluster",
+	return plan.Safeguard{Name: safeguard.Votes, Show: "etcdctl endpoint status --cluster",
 		Holds: func(v view.View) error {
 			if m, ok := v.At(name); ok && !m.Learner {
 				return nil
@@ -73,7 +74,7 @@ func deadVotersHint(v view.View) string {
 
 // CanRestart requires that the cluster keeps its quorum while the member restarts.
 func CanRestart(name string) plan.Safeguard {
-	return plan.Safeguard{Name: "votes", Show: "etcdctl endpoint status --cluster",
+	return plan.Safeguard{Name: safeguard.Votes, Show: "etcdctl endpoint status --cluster",
 		Holds: func(v view.View) error {
 			m, ok := v.At(name)
 			if !ok || m.Learner || !v.Alive(m) {
@@ -102,7 +103,7 @@ func SettledToAdd() plan.Safeguard {
 }
 
 func enoughSettled(enough func(v view.View, voters int) int) plan.Safeguard {
-	return plan.Safeguard{Name: "settled", Passing: plan.Settling, Show: "systemctl show -p ActiveEnterTimestamp etcd",
+	return plan.Safeguard{Name: safeguard.Settled, Passing: plan.Settling, Show: "systemctl show -p ActiveEnterTimestamp etcd",
 		Holds: func(v view.View) error {
 			if len(settledVoters(v)) >= enough(v, len(v.Voters())) {
 				return nil
@@ -139,7 +140,7 @@ func requiresAllConnected(v view.View) bool {
 // VotersKeepUp requires that no living voter is far behind the leader or stalled, because a
 // slow voter is as good as dead in the next step. Voters on the hosts in except are exempt.
 func VotersKeepUp(except ...string) plan.Safeguard {
-	return plan.Safeguard{Name: "voters-keep-up", Passing: plan.Settling, Show: "etcdctl endpoint status --cluster -w table",
+	return plan.Safeguard{Name: safeguard.VotersKeepUp, Passing: plan.Settling, Show: "etcdctl endpoint status --cluster -w table",
 		Holds: func(v view.View) error {
 			leader, ok := v.Leader()
 			if !ok {

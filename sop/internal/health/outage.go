@@ -6,6 +6,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -217,7 +218,7 @@ func dataUnlocated(v view.View, s view.MemberState) bool {
 		return true
 	}
 	return s.Data == view.DataMissing && s.Unit.Enabled == "enabled" && view.FoundInstallation(hv) != nil && !view.FoundInstallation(hv).Own() && view.FoundInstallation(hv).Conf != "" && !hv.Facts.Files[view.FoundInstallation(hv).Conf].Exists &&
-		!hv.Facts.Dirs[spec.DataDir].Exists && !spec.IsSet("etcd_data") && !spec.IsSet("etcd_seq")
+		!hv.Facts.Dirs[spec.DataDir].Exists && !spec.IsSet(varname.Data) && !spec.IsSet(varname.Seq)
 }
 
 // NeverCreated reports whether there is no cluster, and none is missing.

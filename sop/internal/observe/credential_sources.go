@@ -14,6 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
@@ -107,7 +108,7 @@ func WithCredentialSources(v view.View, f advice.Finding) []advice.Finding {
 
 // AddCredentialSources does the same for a refusal that these files would resolve.
 func AddCredentialSources(r *plan.Refusal, v view.View, c advice.Caller) {
-	if !slices.Contains([]string{"ca", "ca-key", guard.CertificateGivenName}, r.Safeguard) && health.ClientCertificateProblem(v) == "" {
+	if !slices.Contains([]string{safeguard.CA, safeguard.CAKey, safeguard.CertificateGiven}, r.Safeguard) && health.ClientCertificateProblem(v) == "" {
 		return
 	}
 	if where, commands := credentialsOnHosts(v); where != "" {

@@ -11,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
@@ -54,7 +55,7 @@ func installationQuestion(in *member.Installation) host.Question {
 // discoverInstallation reads the installation in some facts. known is the last discovery, or nil.
 func discoverInstallation(v view.View, spec inventory.Host, facts host.Facts, known *view.Discovery) *view.Discovery {
 	expected := view.InstallationOn(v, spec.Name)
-	d := &view.Discovery{Reading: member.Read(spec.Name, facts, *expected, spec.IsSet("etcd_systemd_unit")), Facts: facts, Assumed: placementOf(expected)}
+	d := &view.Discovery{Reading: member.Read(spec.Name, facts, *expected, spec.IsSet(varname.SystemdUnit)), Facts: facts, Assumed: placementOf(expected)}
 	if known != nil {
 		d.NeededPaths = known.NeededPaths
 	}
@@ -90,7 +91,7 @@ func readNamedFiles(ctx context.Context, v view.View, h host.Host, spec inventor
 	}
 	// Without the configuration, the directory is a guess. Its absence does not show that the
 	// member has no data.
-	if guess := facts.Dirs[spec.DataDir]; found.Opaque && found.DataDir == "" && !guess.Exists && !spec.IsSet("etcd_data") && facts.Units[found.Unit].Enabled == "enabled" {
+	if guess := facts.Dirs[spec.DataDir]; found.Opaque && found.DataDir == "" && !guess.Exists && !spec.IsSet(varname.Data) && facts.Units[found.Unit].Enabled == "enabled" {
 		if guess.Problem = "the unit hides where the data is; set etcd_data"; plan.IsHiddenError(found.Problem) {
 			guess.Problem = guessedDirProblem
 		}

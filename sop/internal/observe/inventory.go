@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/pki"
@@ -139,7 +140,7 @@ func (s *Site) stableInventory(ctx context.Context, known *inventory.Inventory) 
 // member, a certificate, or an earlier host of the same command.
 func (s *Site) entryForNewMember(ctx context.Context, loaded *view.ParsedInventory, name string, seq int) (newMemberEntry, error) {
 	g := loaded.Group
-	if h, ok := g.Host(name); ok && (h.HasSeq || !g.IsSet("etcd_seq")) {
+	if h, ok := g.Host(name); ok && (h.HasSeq || !g.IsSet(varname.Seq)) {
 		return newMemberEntry{Host: h}, nil
 	}
 	numbered := func(member string) (int, bool) {
@@ -192,7 +193,7 @@ func resolveNewMember(ctx context.Context, l *view.ParsedInventory, name string,
 		inv = l.Inventory
 	}
 	m := newMemberEntry{Host: inv.Host(name)}
-	if !m.HasSeq && l.Group.IsSet("etcd_seq") {
+	if !m.HasSeq && l.Group.IsSet(varname.Seq) {
 		m.Seq, m.HasSeq = seq, true
 	}
 	for _, f := range inv.Lint(l.Group.Name) {

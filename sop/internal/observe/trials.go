@@ -167,6 +167,9 @@ type TrialResult struct {
 	Fault     view.StartFault
 	Found     string // describes the Fault, with etcd's own reason
 	Unchecked string // why a stage has no result
+
+	copyIsDamaged bool // the copy of the member's data cannot be read
+	hasV2Data     bool // etcd rejects the data for its v2 store
 }
 
 // TryAccess runs the first stage, and looks up the prerequisites of a start. That is enough for a
@@ -257,7 +260,7 @@ func (s *Site) runStages(ctx context.Context, v view.View, n NextStart) (TrialRe
 	if empty, err := s.tryServing(ctx, v, n, t); err != nil || empty.Fault != view.NoFault {
 		return empty, err
 	}
-	if first.Fault == view.NoFault && !strings.HasPrefix(first.Unchecked, damagedCopy) {
+	if first.Fault == view.NoFault && !first.copyIsDamaged {
 		return first, nil
 	}
 	return s.tryServing(ctx, v, n, withData) // the member writes while its data is copied
@@ -321,8 +324,6 @@ func parsingResult(version string, t host.Tried) TrialResult {
 	return TrialResult{Fault: view.FaultSettings, Found: found}
 }
 
-const damagedCopy = "the trial start cannot read a copy of the member's data: "
-
 func (s *Site) tryServing(ctx context.Context, v view.View, n NextStart, t host.Trial) (TrialResult, error) {
 	tried, err := s.runTrial(ctx, v, n.Files.Host, t)
 	crash := exitReason(tried)
@@ -334,10 +335,11 @@ func (s *Site) tryServing(ctx context.Context, v view.View, n NextStart, t host.
 	case crash.Kind == view.CrashDiskFull:
 		return TrialResult{Unchecked: "the trial start failed on its temporary files: " + crash.Line}, nil
 	case crash.Kind == view.CrashDamaged:
-		return TrialResult{Unchecked: damagedCopy + crash.Line}, nil
+		why := "the trial start cannot read a copy of the member's data: " + crash.Line
+		return TrialResult{Unchecked: why, copyIsDamaged: true}, nil
 	case t.DataDir != "":
 		found := fmt.Sprintf("etcd %s does not start on a copy of the member's data: %q", n.Version, crash.Line)
-		return TrialResult{Fault: view.FaultData, Found: found}, nil
+		return TrialResult{Fault: view.FaultData, Found: found, hasV2Data: strings.Contains(crash.Line, "v2")}, nil
 	}
 	found := fmt.Sprintf("etcd %s does not start with the member's files: %q", n.Version, crash.Line)
 	return TrialResult{Fault: view.FaultServing, Found: found}, nil
@@ -379,7 +381,7 @@ func (t TrialResult) Refusal(name string) error {
 		r.Needed = "files that the unit's user can open"
 	case view.FaultData:
 		r.Needed, r.Hint = "data that this version of etcd starts with", "see etcd's upgrade guide; the member is still running"
-		if strings.Contains(t.Found, "v2") {
+		if t.hasV2Data {
 			r.Hint = "move every client to the v3 API and delete the v2 keys, which needs enable-v2; then let every member " +
 				"write a raft snapshot, by running for a while with a low snapshot-count; the member is still running"
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -134,7 +135,7 @@ func (o Ending) reason(diagnosed bool) string {
 		return strings.TrimPrefix(plan.WrapText(word, "  ", o.Err.Error()), word)
 	}
 	shown := *r
-	if diagnosed && slices.Contains([]string{"quorum", "voters-answer", "nothing-pending", "no-alarm", "member-data"}, r.Safeguard) {
+	if diagnosed && slices.Contains([]string{safeguard.Quorum, safeguard.VotersAnswer, safeguard.NothingPending, safeguard.NoAlarm, safeguard.MemberData}, r.Safeguard) {
 		shown.Hint = ""
 	}
 	if !diagnosed {

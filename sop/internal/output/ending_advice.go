@@ -21,7 +21,7 @@ import (
 func (o Ending) obstacle() *plan.Refusal {
 	v := o.Result.View
 	if r, refused := errors.AsType[*plan.Refusal](o.Err); refused {
-		if r.Safeguard == plan.ConsentSafeguard || r.Safeguard == "not-after" { // the next command line differs
+		if r.Safeguard == safeguard.Consent || r.Safeguard == safeguard.NotAfter { // the next command line differs
 			return nil
 		}
 		return r
@@ -57,7 +57,7 @@ func (o Ending) causes(obstacle *plan.Refusal) []diagnose.Diagnosed {
 	case whyNotServing(v) != "" || guard.DataRisk(v) != "":
 		relevant = func(d diagnose.Diagnosed) bool { return d.Severity == advice.SeverityCritical }
 	case n.Dead > 0 && n.Spare() < 1:
-		relevant = func(d diagnose.Diagnosed) bool { return d.Explains("voters-answer") }
+		relevant = func(d diagnose.Diagnosed) bool { return d.Explains(safeguard.VotersAnswer) }
 	default:
 		return nil
 	}
@@ -86,9 +86,9 @@ func (o Ending) continueText(obstacle *plan.Refusal, causes []diagnose.Diagnosed
 	switch {
 	case errors.Is(o.Err, engine.ErrPlanChanged):
 		return fmt.Sprintf("Go on:   %s -expect=%s   # after you have reviewed it\n", o.Command, o.Result.Plan.Digest(v))
-	case refused && r.Safeguard == plan.ConsentSafeguard && r.Hint == "" && o.Result.Plan.Consent != nil:
+	case refused && r.Safeguard == safeguard.Consent && r.Hint == "" && o.Result.Plan.Consent != nil:
 		return "Go on:   " + o.Result.Plan.Consent.ByHand(o.Command) + "\n"
-	case refused && r.Safeguard == plan.ConsentSafeguard:
+	case refused && r.Safeguard == safeguard.Consent:
 		return "Go on:   " + o.Command + " -plan -sudo\n"
 	case o.Err != nil && obstacle == nil && o.Result.Changed && !o.onlyPostgresRemains():
 		return "Go on:   " + o.Command + "\n" + manualCommands(open, v)
@@ -115,7 +115,7 @@ func (o Ending) continueText(obstacle *plan.Refusal, causes []diagnose.Diagnosed
 		p, _ := diagnose.ProcedureOf(a, v)
 		return a.Calls(advice.TargetRestore, advice.TargetCreateCluster) || p != nil && p.String() == o.Procedure.String()
 	})
-	if obstacle != nil && !replaced && !safeguard.Lasting(obstacle.Safeguard) {
+	if obstacle != nil && !replaced && !safeguard.Named(obstacle.Safeguard).Lasting {
 		fmt.Fprintf(&b, "Later:   %s   # refused by %s until that is repaired\n", o.Command, obstacle.Safeguard)
 	}
 	return b.String()
@@ -137,9 +137,9 @@ func (o Ending) rollbackText() string {
 	}
 	switch {
 	case r == nil:
-	case r.Safeguard == "etcd_clean":
+	case r.Safeguard == safeguard.EtcdClean:
 		a = a.WithValue(advice.FlagClean, "true")
-	case r.Safeguard == "references-reachable":
+	case r.Safeguard == safeguard.ReferencesReachable:
 		a = step.SkippingClients(v, a, a.Operand())
 	}
 	if r != nil {

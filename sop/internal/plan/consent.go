@@ -13,9 +13,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// ConsentSafeguard is the name of the safeguard for the user's confirmation.
-const ConsentSafeguard = "consent"
-
 // Agreement asks the user for confirmation.
 type Agreement struct {
 	// Given is the confirmation code from the command line. It is empty if there was none.
@@ -39,7 +36,7 @@ func (a Agreement) Ask(ctx context.Context, c Consent) error {
 	}
 	const needed = "the confirmation code, which is the cluster ID if there is one"
 	no := func(found string) error {
-		return &Refusal{Safeguard: ConsentSafeguard, Found: found, Needed: needed, Show: safeguard.Show(ConsentSafeguard)}
+		return &Refusal{Safeguard: safeguard.Consent, Found: found, Needed: needed, Show: safeguard.Named(safeguard.Consent).Show}
 	}
 	switch {
 	case c.Code == "":
@@ -49,8 +46,8 @@ func (a Agreement) Ask(ctx context.Context, c Consent) error {
 	case a.Given != "":
 		// Do not reveal the right code after a wrong one. The user might retry with it and
 		// destroy the wrong cluster.
-		return &Refusal{Safeguard: ConsentSafeguard, Found: fmt.Sprintf("-confirm=%s does not match the confirmation code for this cluster", a.Given),
-			Needed: needed, Show: safeguard.Show(ConsentSafeguard), Hint: "check that this is the right inventory; -plan -sudo shows the code"}
+		return &Refusal{Safeguard: safeguard.Consent, Found: fmt.Sprintf("-confirm=%s does not match the confirmation code for this cluster", a.Given),
+			Needed: needed, Show: safeguard.Named(safeguard.Consent).Show, Hint: "check that this is the right inventory; -plan -sudo shows the code"}
 	case a.In == nil:
 		return no("there is no terminal to ask for confirmation")
 	}

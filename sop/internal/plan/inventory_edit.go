@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
@@ -32,7 +33,7 @@ func (p Plan) Patch(v view.View) (string, error) {
 		}
 	}
 	if err != nil {
-		return "", Refuse("inventory-writable", "", "edit the inventory yourself, before or after the run, and add -inventory=none", "%v", err)
+		return "", Refuse(safeguard.InventoryWritable, "", "edit the inventory yourself, before or after the run, and add -inventory=none", "%v", err)
 	}
 	if v.Inventory.Edit != "patch" {
 		return "", nil

@@ -36,7 +36,7 @@ func OtherHostsOf(s Step) []string { return fact.Scope(StepReads(s)).Also }
 func SafeguardsRead(needs ...Safeguard) fact.Fact {
 	var all []fact.Fact
 	for _, s := range needs {
-		all = append(all, safeguard.Reads(s.Name), fact.OtherHosts(s.Also...), fact.If(s.Ports, fact.Ports))
+		all = append(all, fact.All(safeguard.Named(s.Name).Reads...), fact.OtherHosts(s.Also...), fact.If(s.Ports, fact.Ports))
 	}
 	return fact.All(all...)
 }
@@ -45,7 +45,7 @@ func SafeguardsRead(needs ...Safeguard) fact.Fact {
 func SafeguardsRecall(needs ...Safeguard) fact.Fact {
 	var all []fact.Fact
 	for _, s := range needs {
-		all = append(all, safeguard.Recalls(s.Name))
+		all = append(all, fact.All(safeguard.Named(s.Name).Recalls...))
 	}
 	return fact.All(all...)
 }

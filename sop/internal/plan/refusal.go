@@ -78,7 +78,7 @@ func (r RefusalList) OrElse(err error) error {
 
 // Refuse builds a Refusal for a Plan to return.
 func Refuse(name, host, hint, format string, args ...any) *Refusal {
-	return &Refusal{Safeguard: name, Host: host, Hint: hint, Show: safeguard.Show(name), Found: fmt.Sprintf(format, args...)}
+	return &Refusal{Safeguard: name, Host: host, Hint: hint, Show: safeguard.Named(name).Show, Found: fmt.Sprintf(format, args...)}
 }
 
 // RefusalsIn returns the refusals in a safeguard's error; none if it is another kind of error.

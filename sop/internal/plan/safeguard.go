@@ -54,7 +54,7 @@ func UnwaivedError(s Safeguard, why error, names []string) error {
 		return nil
 	}
 	all := RefusalsIn(why)
-	isWaived := func(r *Refusal) bool { return slices.Contains(names, s.Name+":"+r.Host) }
+	isWaived := func(r *Refusal) bool { return slices.Contains(names, safeguard.OnHost(s.Name, r.Host)) }
 	if !slices.ContainsFunc(all, isWaived) {
 		return why
 	}
@@ -76,6 +76,6 @@ func AnyOf(cs ...Condition) Condition {
 
 // Waivable returns a use of a safeguard that may be waived, with its Risk. Not every use may be.
 func Waivable(s Safeguard) Safeguard {
-	s.Risk = safeguard.Risk(s.Name)
+	s.Risk = safeguard.Named(s.Name).Risk
 	return s
 }

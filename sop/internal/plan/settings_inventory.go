@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
@@ -22,9 +23,9 @@ type inventorySetting struct {
 
 func inventoryVariables(v view.View) []inventorySetting {
 	return []inventorySetting{
-		{"etcd_election_timeout", ElectionSetting, int64(v.Wanted.ElectionMs)},
-		{"etcd_heartbeat_interval", HeartbeatSetting, int64(v.Wanted.HeartbeatMs)},
-		{"etcd_quota_backend_bytes", QuotaSetting, v.Wanted.QuotaBytes},
+		{varname.ElectionTimeout, ElectionSetting, int64(v.Wanted.ElectionMs)},
+		{varname.HeartbeatInterval, HeartbeatSetting, int64(v.Wanted.HeartbeatMs)},
+		{varname.QuotaBackendBytes, QuotaSetting, v.Wanted.QuotaBytes},
 	}
 }
 

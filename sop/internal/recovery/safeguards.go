@@ -6,15 +6,12 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // The names of the safeguards.
-const (
-	leaderSafeguard = "postgres-leader"
-	configSafeguard = "postgres-config"
-)
 
 // steadyTime is how long a WAL position has to stay the same.
 const steadyTime = time.Second
@@ -22,7 +19,7 @@ const steadyTime = time.Second
 // CanPause is the safeguard for Unpausable.
 func CanPause(snapshot view.Saved, wasInUse bool) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{
-		Name: leaderSafeguard,
+		Name: safeguard.PostgresLeader,
 		Show: "status -sudo",
 		Holds: func(v view.View) error {
 			err := Unpausable(v, snapshot, wasInUse)
@@ -47,16 +44,16 @@ func Safeguards(prefix string) []plan.Safeguard {
 		}
 	}
 	return []plan.Safeguard{
-		{Name: leaderSafeguard, Show: "patronictl list", Holds: check(Paused.checkNoConflict)},
-		plan.Waivable(plan.Safeguard{Name: leaderSafeguard, Show: "patronictl list", Holds: check(Paused.checkAllRead)}),
-		plan.Waivable(plan.Safeguard{Name: configSafeguard, Show: "patronictl show-config", Holds: check(Paused.checkConfig)}),
+		{Name: safeguard.PostgresLeader, Show: "patronictl list", Holds: check(Paused.checkNoConflict)},
+		plan.Waivable(plan.Safeguard{Name: safeguard.PostgresLeader, Show: "patronictl list", Holds: check(Paused.checkAllRead)}),
+		plan.Waivable(plan.Safeguard{Name: safeguard.PostgresConfig, Show: "patronictl show-config", Holds: check(Paused.checkConfig)}),
 	}
 }
 
 // StateSafeguard checks that a paused scope is still in the state that the steps before have waited for.
 func StateSafeguard(prefix string, hosts []string, holds func(Paused, view.View) error) plan.Safeguard {
 	return plan.Safeguard{
-		Name:    leaderSafeguard,
+		Name:    safeguard.PostgresLeader,
 		Show:    "patronictl list",
 		Also:    hosts,
 		Passing: plan.Settling,
@@ -72,7 +69,7 @@ func StateSafeguard(prefix string, hosts []string, holds func(Paused, view.View)
 
 func isGivenUp(v view.View, i Instance) bool {
 	waived := view.WaivedSafeguards(v)
-	return slices.Contains(waived, leaderSafeguard) || slices.Contains(waived, leaderSafeguard+":"+i.Host)
+	return slices.Contains(waived, safeguard.PostgresLeader) || slices.Contains(waived, safeguard.PostgresLeader+":"+i.Host)
 }
 
 func (p Paused) checkNoConflict() error {

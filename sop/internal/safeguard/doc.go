@@ -1,5 +1,6 @@
-// Package safeguard describes each safeguard once, for refusals, -waive, help and the manual.
+// Package safeguard declares each safeguard once, for the engine, refusals, -waive, help and the manual.
+// Other code names a safeguard by its constant in names.go.
 //
-// The checks themselves are in package sop. A safeguard can be waived only if its row in
-// table.go has a risk.
+// The checks are in the layers above, because one safeguard may have several: each is a
+// plan.Safeguard with the declared name. It can be waived only if its declaration has a risk.
 package safeguard

@@ -1,30 +1,48 @@
 package safeguard
 
-// A Description says what a safeguard checks, and what waiving it risks.
-type Description struct {
-	Name, Topic string
-	Checks      string // Markdown
-	Risk        string // plain text; empty if it cannot be waived
+import "github.com/etcdrill/etcdrill/sop/internal/fact"
+
+// A Declaration is all that the checks of one safeguard have in common.
+type Declaration struct {
+	Name   string
+	Topic  string
+	Checks string // Markdown
+	Risk   string // of waiving it, in plain text; empty if it cannot be waived
+	// Show is a command that shows the problem, for a refusal that a Plan method returns. A
+	// plan.Safeguard has its own.
+	Show string
+	// Lasting is set if it refuses a command for its own arguments. No repair makes the same
+	// command work.
+	Lasting bool
+	// Reads are the costly facts that are observed for it.
+	Reads []fact.Fact
+	// Recalls are those that it reads only if an earlier observation has them.
+	Recalls []fact.Fact
 }
 
 // All lists every safeguard, by topic.
-func All() (all []Description) {
-	for _, topic := range safeguardTopics {
-		for _, s := range topic.safeguards {
-			all = append(all, Description{s.name, topic.name, s.checks, s.risk})
+func All() (all []Declaration) {
+	for _, topic := range topics {
+		for _, d := range topic.safeguards {
+			d.Topic = topic.name
+			all = append(all, d)
 		}
 	}
 	return all
 }
 
-// Risk returns the risk of waiving a safeguard, or "" if it cannot be waived.
-func Risk(name string) string {
-	for _, topic := range safeguardTopics {
-		for _, s := range topic.safeguards {
-			if s.name == name {
-				return s.risk
+// Named returns the declaration of a safeguard. It is empty for one of a user's own.
+func Named(name string) Declaration {
+	for _, topic := range topics {
+		for _, d := range topic.safeguards {
+			if d.Name == name {
+				d.Topic = topic.name
+				return d
 			}
 		}
 	}
-	return ""
+	return Declaration{}
 }
+
+// OnHost returns the waiver of a safeguard for one host.
+func OnHost(name, host string) string { return name + ":" + host }

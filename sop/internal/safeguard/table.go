@@ -1,230 +1,819 @@
 package safeguard
 
-type safeguardText struct{ name, checks, risk string }
+import "github.com/etcdrill/etcdrill/sop/internal/fact"
 
-var safeguardTopics = []struct {
+// topics declares every safeguard, in the order of the manual.
+var topics = []struct {
 	name       string
-	safeguards []safeguardText
+	safeguards []Declaration
 }{
-	{"Inventory and arguments", []safeguardText{
-		{"inventory-sound", "`inventory:check` finds no error, and every file and value for the members can be resolved", ""},
-		{"inventory-clients", "no unreadable file or unresolved value hides clients of etcd, or how to reach them",
-			"clients that the inventory does not show are neither checked nor updated, and may lose access to etcd"},
-		{"inventory-writable", "the inventory can be edited; this is tested before the first change", ""},
-		{"inventory-agrees", "the inventory and the member list name the same hosts, apart from the host that is added or removed. It cannot be waived for `createCluster`, `destroyCluster` or `purgeCluster`",
-			"clients would be given endpoints of hosts that are not members, or would miss some members"},
-		{"remembered-cluster", "the cluster ID is the one that was recorded for this inventory, and the revision has not gone back since the last run",
-			"the procedure would run on a different cluster than the one this inventory was last used with"},
-		{"valid-host", "HOST is an IP address or a host name, written as in the inventory", ""},
-		{"known-host", "HOST is in the inventory or the member list, or was removed from this admin host before. A new leader must be a member, and the argument of `removeMember` must name exactly one member", ""},
-		{"no-member-yet", "HOST is not already a voter. Exceptions: it has never started, it is missing from the inventory, or it was added from this admin host or within a day. The last does not apply to `replaceMember`, which would go on to remove a voter; finish that from another admin host with `removeMember`", ""},
-		{"known-reference", "`-only` names existing hosts or kinds of file", ""},
-		{"valid-hosts", "the hosts of a migration are named, each once", ""},
-		{"new-hosts", "the hosts of a migration are not the current voters, except in a rerun", ""},
-		{"enough-hosts", "a migration has at least as many hosts as the quorum of the old cluster", ""},
-		{"not-after", "no change starts later than `-notAfter`", ""},
-		{"lock", "no other etcdrill process is working on this cluster", ""},
-		{"consent", "the user has confirmed what will be lost", ""},
+	{"Inventory and arguments", []Declaration{
+		{
+			Name:   InventorySound,
+			Checks: "`inventory:check` finds no error, and every file and value for the members can be resolved",
+			Show:   "status",
+		},
+		{
+			Name:   InventoryClients,
+			Checks: "no unreadable file or unresolved value hides clients of etcd, or how to reach them",
+			Risk: "clients that the inventory does not show are neither checked nor updated, and may lose " +
+				"access to etcd",
+		},
+		{
+			Name:   InventoryWritable,
+			Checks: "the inventory can be edited; this is tested before the first change",
+		},
+		{
+			Name: InventoryAgrees,
+			Checks: "the inventory and the member list name the same hosts, apart from the host that is added or " +
+				"removed. It cannot be waived for `createCluster`, `destroyCluster` or `purgeCluster`",
+			Risk: "clients would be given endpoints of hosts that are not members, or would miss some members",
+		},
+		{
+			Name: RememberedCluster,
+			Checks: "the cluster ID is the one that was recorded for this inventory, and the revision has not " +
+				"gone back since the last run",
+			Risk: "the procedure would run on a different cluster than the one this inventory was last used " +
+				"with",
+		},
+		{
+			Name:    ValidHost,
+			Checks:  "HOST is an IP address or a host name, written as in the inventory",
+			Show:    "etcdctl member list",
+			Lasting: true,
+		},
+		{
+			Name: KnownHost,
+			Checks: "HOST is in the inventory or the member list, or was removed from this admin host before. A " +
+				"new leader must be a member, and the argument of `removeMember` must name exactly one member",
+			Show:    "etcdctl member list",
+			Lasting: true,
+		},
+		{
+			Name: NoMemberYet,
+			Checks: "HOST is not already a voter. Exceptions: it has never started, it is missing from the " +
+				"inventory, or it was added from this admin host or within a day. The last does not apply to " +
+				"`replaceMember`, which would go on to remove a voter; finish that from another admin host " +
+				"with `removeMember`",
+			Show:    "etcdctl member list",
+			Lasting: true,
+		},
+		{
+			Name:    KnownReference,
+			Checks:  "`-only` names existing hosts or kinds of file",
+			Show:    "status",
+			Lasting: true,
+		},
+		{
+			Name:    ValidHosts,
+			Checks:  "the hosts of a migration are named, each once",
+			Show:    "etcdctl member list",
+			Lasting: true,
+		},
+		{
+			Name:    NewHosts,
+			Checks:  "the hosts of a migration are not the current voters, except in a rerun",
+			Show:    "etcdctl member list",
+			Lasting: true,
+		},
+		{
+			Name:   EnoughHosts,
+			Checks: "a migration has at least as many hosts as the quorum of the old cluster",
+			Show:   "etcdctl member list",
+		},
+		{
+			Name:   NotAfter,
+			Checks: "no change starts later than `-notAfter`",
+			Show:   "date",
+		},
+		{
+			Name:   Lock,
+			Checks: "no other etcdrill process is working on this cluster",
+		},
+		{
+			Name:   Consent,
+			Checks: "the user has confirmed what will be lost",
+			Show:   "the same command with -plan -sudo",
+		},
 	}},
-	{"Quorum and membership", []safeguardText{
-		{"quorum", "a quorum of voters has just confirmed the member list", ""},
-		{"voters-answer", "every voter answers a direct request. This is not required when a dead voter is removed",
-			"the cluster tolerates fewer failures during the change than its size suggests"},
-		{"one-cluster", "all endpoints report one cluster ID, one leader and one raft term, and that leader has led for at least a second", ""},
-		{"same-list", "all voters report the same member list", ""},
-		{"nothing-pending", "there is no learner or unstarted member other than HOST's, so membership changes one at a time. A pending member can always be removed, and so can a dead voter while there is a learner", ""},
-		{"votes", "a quorum remains after the change, and the links between those voters work", ""},
-		{"spare", "after a removal, the cluster still tolerates one failure",
-			"the cluster will tolerate no failure: one more failed member stops all writes"},
-		{"settled", "a quorum remains after the change even without the members that started less than 5 s ago (etcd's HealthInterval). Before etcd 3.5.30 and 3.6.11, all voters must have run that long before a member is added", ""},
-		{"voters-keep-up", "no running voter that stays is far behind the leader or stalled, for example by a hanging disk", ""},
-		{"leader-handed-over", "the member to remove is not the leader", ""},
-		{"heir", "the requested transferee, or any other running voter, is up to date enough to become the leader", ""},
-		{"learner-alive", "the learner answers now and has been in sync for several consecutive checks", ""},
-		{"probe-write", "a test key can be written through every voter that stays; this is repeated before a running voter is removed", ""},
-		{"silent-members", "no running member is mistaken for dead because it does not answer the admin host, for example behind a firewall. Checked before a cluster without a reachable quorum is taken down, and before `migrate` or `replaceMember` removes a dead member first",
-			"a member that still serves other clients is removed, or its cluster is taken down without a snapshot"},
-		{"member-data", "before a member is started or restarted: its own data is where etcd will read it", ""},
-		{"peer-url", "before a peer URL is updated: the member is a voter, and the inventory matches at least one member", ""},
-		{"host-lost", "for `forgetHost`: nothing answers on the host, and the cluster has no quorum. After a split brain or a loss of writes, a host that is not a member of the serving cluster is accepted too", ""},
+	{"Quorum and membership", []Declaration{
+		{
+			Name:   Quorum,
+			Checks: "a quorum of voters has just confirmed the member list",
+			Show:   "etcdctl endpoint health --cluster",
+		},
+		{
+			Name:   VotersAnswer,
+			Checks: "every voter answers a direct request. This is not required when a dead voter is removed",
+			Risk:   "the cluster tolerates fewer failures during the change than its size suggests",
+			Show:   "etcdctl endpoint status --cluster -w table",
+		},
+		{
+			Name: OneCluster,
+			Checks: "all endpoints report one cluster ID, one leader and one raft term, and that leader has led " +
+				"for at least a second",
+		},
+		{
+			Name:   SameList,
+			Checks: "all voters report the same member list",
+		},
+		{
+			Name: NothingPending,
+			Checks: "there is no learner or unstarted member other than HOST's, so membership changes one at a " +
+				"time. A pending member can always be removed, and so can a dead voter while there is a " +
+				"learner",
+		},
+		{
+			Name:   Votes,
+			Checks: "a quorum remains after the change, and the links between those voters work",
+		},
+		{
+			Name:   Spare,
+			Checks: "after a removal, the cluster still tolerates one failure",
+			Risk:   "the cluster will tolerate no failure: one more failed member stops all writes",
+		},
+		{
+			Name: Settled,
+			Checks: "a quorum remains after the change even without the members that started less than 5 s ago " +
+				"(etcd's HealthInterval). Before etcd 3.5.30 and 3.6.11, all voters must have run that long " +
+				"before a member is added",
+		},
+		{
+			Name: VotersKeepUp,
+			Checks: "no running voter that stays is far behind the leader or stalled, for example by a hanging " +
+				"disk",
+		},
+		{
+			Name:   LeaderHandedOver,
+			Checks: "the member to remove is not the leader",
+		},
+		{
+			Name: Heir,
+			Checks: "the requested transferee, or any other running voter, is up to date enough to become the " +
+				"leader",
+			Show: "etcdctl endpoint status --cluster -w table",
+		},
+		{
+			Name:   LearnerAlive,
+			Checks: "the learner answers now and has been in sync for several consecutive checks",
+		},
+		{
+			Name: ProbeWrite,
+			Checks: "a test key can be written through every voter that stays; this is repeated before a running " +
+				"voter is removed",
+		},
+		{
+			Name: SilentMembers,
+			Checks: "no running member is mistaken for dead because it does not answer the admin host, for " +
+				"example behind a firewall. Checked before a cluster without a reachable quorum is taken " +
+				"down, and before `migrate` or `replaceMember` removes a dead member first",
+			Risk: "a member that still serves other clients is removed, or its cluster is taken down without a " +
+				"snapshot",
+		},
+		{
+			Name:   MemberData,
+			Checks: "before a member is started or restarted: its own data is where etcd will read it",
+		},
+		{
+			Name: PeerURL,
+			Checks: "before a peer URL is updated: the member is a voter, and the inventory matches at least one " +
+				"member",
+		},
+		{
+			Name: HostLost,
+			Checks: "for `forgetHost`: nothing answers on the host, and the cluster has no quorum. After a split " +
+				"brain or a loss of writes, a host that is not a member of the serving cluster is accepted " +
+				"too",
+			Lasting: true,
+		},
 	}},
-	{"Hosts", []safeguardText{
-		{"reachable", "every host that the procedure changes can be reached", ""},
-		{"sudo", "no reachable host lacks a valid password for sudo",
-			"the host is treated as one that is down, although its etcd may be running"},
-		{"clocks", "before members are added, created or restored, and before certificates are issued: no host's clock is off by more than a second",
-			"a host may take a new certificate for one that is not valid yet"},
-		{"etcd-directory", "a directory that is emptied or given to a new cluster is not a system directory, does not belong to another etcd, and has etcd data or no other files", ""},
-		{"known-layout", "`etcd_conf` does not name another program's file. Before a cluster is taken down: each member's unit and paths can still be found when it is stopped and its configuration is removed", ""},
-		{"shared-directory", "a data directory that is emptied has no other files beside etcd's data", "the other files are moved or deleted with etcd's data"},
-		{"blank-host", "no etcd runs on the new host, its ports are free, and its data directory is empty or belongs to this member", ""},
-		{"ports-free", "only the host's own etcd listens on the ports of a new cluster", ""},
-		{"installed", "etcd is installed, in `etcd_version` if that is set, or there is a source to install it from. All hosts of a new cluster have the same minor version before they start", ""},
-		{"newcomer-version", "the new host's etcd has the members' minor version; checked before the member is added, and again after etcd is installed", ""},
-		{"etcd-user", "the user that runs etcd exists before it is given files", ""},
-		{"disk", "there is free space: 128 MB for the WAL of a new cluster; that plus twice the database for a new member; twice the snapshot for a restore; 110 % of the size in use for a defragmentation",
-			"the host may run out of disk space; etcd then crashes or fails to start, even after the old cluster has been stopped"},
-		{"peers-reach", "the new host and the voters can reach each other's peer ports", ""},
-		{"no-proxy", "the unit's environment has no HTTP proxy",
-			"traffic between members goes through the proxy"},
-		{"no-kubeadm", "etcd on these hosts is not a static pod of kubeadm, which manages its members itself", ""},
-		{"plain-unit", "no unit, drop-in or further environment file would give a new or restored member the name, addresses or member list of another", ""},
-		{"stopped", "etcd has stopped and its ports are closed before its data is moved or deleted", ""},
+	{"Hosts", []Declaration{
+		{
+			Name:   Reachable,
+			Checks: "every host that the procedure changes can be reached",
+		},
+		{
+			Name:   Sudo,
+			Checks: "no reachable host lacks a valid password for sudo",
+			Risk:   "the host is treated as one that is down, although its etcd may be running",
+		},
+		{
+			Name: Clocks,
+			Checks: "before members are added, created or restored, and before certificates are issued: no host's " +
+				"clock is off by more than a second",
+			Risk: "a host may take a new certificate for one that is not valid yet",
+		},
+		{
+			Name: EtcdDirectory,
+			Checks: "a directory that is emptied or given to a new cluster is not a system directory, does not " +
+				"belong to another etcd, and has etcd data or no other files",
+		},
+		{
+			Name: KnownLayout,
+			Checks: "`etcd_conf` does not name another program's file. Before a cluster is taken down: each " +
+				"member's unit and paths can still be found when it is stopped and its configuration is " +
+				"removed",
+		},
+		{
+			Name:   SharedDirectory,
+			Checks: "a data directory that is emptied has no other files beside etcd's data",
+			Risk:   "the other files are moved or deleted with etcd's data",
+		},
+		{
+			Name: BlankHost,
+			Checks: "no etcd runs on the new host, its ports are free, and its data directory is empty or belongs " +
+				"to this member",
+			Recalls: []fact.Fact{fact.Ports},
+		},
+		{
+			Name:   PortsFree,
+			Checks: "only the host's own etcd listens on the ports of a new cluster",
+		},
+		{
+			Name: Installed,
+			Checks: "etcd is installed, in `etcd_version` if that is set, or there is a source to install it " +
+				"from. All hosts of a new cluster have the same minor version before they start",
+		},
+		{
+			Name: NewcomerVersion,
+			Checks: "the new host's etcd has the members' minor version; checked before the member is added, and " +
+				"again after etcd is installed",
+		},
+		{
+			Name:   EtcdUser,
+			Checks: "the user that runs etcd exists before it is given files",
+		},
+		{
+			Name: Disk,
+			Checks: "there is free space: 128 MB for the WAL of a new cluster; that plus twice the database for a " +
+				"new member; twice the snapshot for a restore; 110 % of the size in use for a " +
+				"defragmentation",
+			Risk: "the host may run out of disk space; etcd then crashes or fails to start, even after the old " +
+				"cluster has been stopped",
+		},
+		{
+			Name:    PeersReach,
+			Checks:  "the new host and the voters can reach each other's peer ports",
+			Recalls: []fact.Fact{fact.PeerLinks},
+		},
+		{
+			Name:   NoProxy,
+			Checks: "the unit's environment has no HTTP proxy",
+			Risk:   "traffic between members goes through the proxy",
+		},
+		{
+			Name:   NoKubeadm,
+			Checks: "etcd on these hosts is not a static pod of kubeadm, which manages its members itself",
+		},
+		{
+			Name: PlainUnit,
+			Checks: "no unit, drop-in or further environment file would give a new or restored member the name, " +
+				"addresses or member list of another",
+		},
+		{
+			Name:   Stopped,
+			Checks: "etcd has stopped and its ports are closed before its data is moved or deleted",
+		},
 	}},
-	{"Creating and destroying", []safeguardText{
-		{"etcd_safeguard", "`etcd_safeguard` does not protect the cluster; `-safeguard=false` overrides it for one run", ""},
-		{"etcd_clean", "`etcd_clean` allows the cluster to be replaced or taken down; `-clean=true` overrides it for one run", ""},
-		{"unreachable", "all hosts can be reached before a cluster is created, destroyed, purged or restored",
-			"if that host comes back, its old member can disrupt or corrupt the cluster"},
-		{"absent-peers", "before hosts are cleared while no member answers: all peers that their data names are in the inventory, which might be an outdated copy",
-			"members on other hosts may be running; they would form a second cluster (split brain) or lose their quorum"},
-		{"moved-away", "`createCluster` does not create a cluster on empty hosts while another cluster ID is recorded, since that cluster may now run elsewhere",
-			"an empty cluster replaces one that is still running on other hosts"},
-		{"own-data", "the data and the process on a host to clear belong to this cluster",
-			"a member of another cluster is stopped, and its data is set aside"},
-		{"no-member", "a host to purge or clear is in no cluster: the cluster can be queried and does not list it under any name, address or port, and no other cluster's etcd runs there. Only the query can be waived",
-			"the host may hold a member of a cluster that is unreachable now, and that member's data would be deleted"},
+	{"Creating and destroying", []Declaration{
+		{
+			Name:    EtcdSafeguard,
+			Checks:  "`etcd_safeguard` does not protect the cluster; `-safeguard=false` overrides it for one run",
+			Show:    "systemctl status etcd; ls -A DATA",
+			Lasting: true,
+		},
+		{
+			Name: EtcdClean,
+			Checks: "`etcd_clean` allows the cluster to be replaced or taken down; `-clean=true` overrides it for " +
+				"one run",
+			Show:    "systemctl status etcd; ls -A DATA",
+			Lasting: true,
+		},
+		{
+			Name:   Unreachable,
+			Checks: "all hosts can be reached before a cluster is created, destroyed, purged or restored",
+			Risk:   "if that host comes back, its old member can disrupt or corrupt the cluster",
+		},
+		{
+			Name: AbsentPeers,
+			Checks: "before hosts are cleared while no member answers: all peers that their data names are in the " +
+				"inventory, which might be an outdated copy",
+			Risk: "members on other hosts may be running; they would form a second cluster (split brain) or " +
+				"lose their quorum",
+		},
+		{
+			Name: MovedAway,
+			Checks: "`createCluster` does not create a cluster on empty hosts while another cluster ID is " +
+				"recorded, since that cluster may now run elsewhere",
+			Risk: "an empty cluster replaces one that is still running on other hosts",
+		},
+		{
+			Name:   OwnData,
+			Checks: "the data and the process on a host to clear belong to this cluster",
+			Risk:   "a member of another cluster is stopped, and its data is set aside",
+		},
+		{
+			Name: NoMember,
+			Checks: "a host to purge or clear is in no cluster: the cluster can be queried and does not list it " +
+				"under any name, address or port, and no other cluster's etcd runs there. Only the query can " +
+				"be waived",
+			Risk: "the host may hold a member of a cluster that is unreachable now, and that member's data " +
+				"would be deleted",
+			Show: "etcdctl member list",
+		},
 	}},
-	{"Storage and data", []safeguardText{
-		{"no-alarm", "no member reports a NOSPACE or CORRUPT alarm. `defrag`, `compact` and the rollout of a larger quota run despite NOSPACE. `removeMember` and `replaceMember` run despite CORRUPT if the alarm is about a dead member or one whose hash differs from the majority's", ""},
-		{"alarm-cause", "the cause of an alarm is gone. NOSPACE: every database is below 90 % of its quota. CORRUPT: all voters have the same hash at their newest revision, or the affected member has been removed and all voters have the same hash at the same compacted revision", ""},
-		{"past-revision", "the revision to compact to exists", ""},
-		{"defrag-version", "no member runs 3.5.0 to 3.5.5, where a crash during defragmentation makes revisions diverge (etcd#14685)",
-			"a member that crashes during defragmentation applies entries twice, and its revisions then differ from the other members'"},
-		{"quota-headroom", "before members are added or upgraded: no database is above 80 % of its quota",
-			"the quota may be reached in the middle of the procedure, which stops all writes"},
-		{"quota", "a new member's quota is not below the other members'; a snapshot to restore is at most 80 % of the quota", ""},
-		{"quota-after-restart", "the quota in a member's configuration is not below the size of its database", ""},
-		{"same-hash", "no two members contradict each other in their hashes, revisions or logs. For a backup or a leadership transfer it is enough that the member agrees with the majority", ""},
-		{"data-compared", "before `replaceMember` or `migrate` copies a database of more than 128 MiB: every voter reports the hash that `compact` leaves. A restart loses that hash, and computing it again would pause the writes of a large database for seconds",
-			"a voter with corrupt data goes unnoticed, and the new members may copy their data from it"},
+	{"Storage and data", []Declaration{
+		{
+			Name: NoAlarm,
+			Checks: "no member reports a NOSPACE or CORRUPT alarm. `defrag`, `compact` and the rollout of a " +
+				"larger quota run despite NOSPACE. `removeMember` and `replaceMember` run despite CORRUPT if " +
+				"the alarm is about a dead member or one whose hash differs from the majority's",
+		},
+		{
+			Name: AlarmCause,
+			Checks: "the cause of an alarm is gone. NOSPACE: every database is below 90 % of its quota. CORRUPT: " +
+				"all voters have the same hash at their newest revision, or the affected member has been " +
+				"removed and all voters have the same hash at the same compacted revision",
+		},
+		{
+			Name:    PastRevision,
+			Checks:  "the revision to compact to exists",
+			Lasting: true,
+		},
+		{
+			Name: DefragVersion,
+			Checks: "no member runs 3.5.0 to 3.5.5, where a crash during defragmentation makes revisions diverge " +
+				"(etcd#14685)",
+			Risk: "a member that crashes during defragmentation applies entries twice, and its revisions then " +
+				"differ from the other members'",
+		},
+		{
+			Name:   QuotaHeadroom,
+			Checks: "before members are added or upgraded: no database is above 80 % of its quota",
+			Risk:   "the quota may be reached in the middle of the procedure, which stops all writes",
+		},
+		{
+			Name: Quota,
+			Checks: "a new member's quota is not below the other members'; a snapshot to restore is at most 80 % " +
+				"of the quota",
+		},
+		{
+			Name:   QuotaAfterRestart,
+			Checks: "the quota in a member's configuration is not below the size of its database",
+		},
+		{
+			Name: SameHash,
+			Checks: "no two members contradict each other in their hashes, revisions or logs. For a backup or a " +
+				"leadership transfer it is enough that the member agrees with the majority",
+			Recalls: []fact.Fact{fact.Hashes},
+		},
+		{
+			Name: DataCompared,
+			Checks: "before `replaceMember` or `migrate` copies a database of more than 128 MiB: every voter " +
+				"reports the hash that `compact` leaves. A restart loses that hash, and computing it again " +
+				"would pause the writes of a large database for seconds",
+			Risk: "a voter with corrupt data goes unnoticed, and the new members may copy their data from it",
+		},
 	}},
-	{"Settings", []safeguardText{
-		{"safe-settings", "before etcd is started or restarted: its effective configuration does not have `force-new-cluster`", ""},
-		{"fsync", "before etcd is started or restarted: its effective configuration does not have `unsafe-no-fsync`",
-			"the member loses acknowledged writes or corrupts its data if its host crashes"},
-		{"settings-readable", "before etcd is started or restarted: its unit, environment files and configuration file can be read and understood, and a trial start accepts what was changed under a running member. The unit's user can open its files, what the unit names exists, and each https URL has a certificate. The member keeps its URLs, its peers and a quota above its database size",
-			"etcd may not start again, or start with a setting that loses data, such as force-new-cluster"},
-		{"member-returns", "after a change to its files, binary or peer URL, a member that served before serves again. Otherwise the change is rolled back on that member", ""},
-		{"same-settings", "the members agree on their settings and on the files that these name, and a new or restored member can be given them. Settings for logs, metrics and a member's own resources may differ",
-			"the member gets the most frequent value of each setting that can be read and written, and may treat clients or peers differently from the others"},
-		{"inventory-settings", "`etcd_extra_config` has only cluster-wide settings of etcd, with valid values", ""},
-		{"settings-editable", "for `reloadConfig -settings`: the edit takes effect, changes no other setting, and the host's etcd accepts the result", ""},
+	{"Settings", []Declaration{
+		{
+			Name: SafeSettings,
+			Checks: "before etcd is started or restarted: its effective configuration does not have " +
+				"`force-new-cluster`",
+		},
+		{
+			Name: Fsync,
+			Checks: "before etcd is started or restarted: its effective configuration does not have " +
+				"`unsafe-no-fsync`",
+			Risk: "the member loses acknowledged writes or corrupts its data if its host crashes",
+		},
+		{
+			Name: SettingsReadable,
+			Checks: "before etcd is started or restarted: its unit, environment files and configuration file can " +
+				"be read and understood, and a trial start accepts what was changed under a running member. " +
+				"The unit's user can open its files, what the unit names exists, and each https URL has a " +
+				"certificate. The member keeps its URLs, its peers and a quota above its database size",
+			Risk: "etcd may not start again, or start with a setting that loses data, such as force-new-cluster",
+		},
+		{
+			Name: MemberReturns,
+			Checks: "after a change to its files, binary or peer URL, a member that served before serves again. " +
+				"Otherwise the change is rolled back on that member",
+		},
+		{
+			Name: SameSettings,
+			Checks: "the members agree on their settings and on the files that these name, and a new or restored " +
+				"member can be given them. Settings for logs, metrics and a member's own resources may differ",
+			Risk: "the member gets the most frequent value of each setting that can be read and written, and " +
+				"may treat clients or peers differently from the others",
+		},
+		{
+			Name:   InventorySettings,
+			Checks: "`etcd_extra_config` has only cluster-wide settings of etcd, with valid values",
+		},
+		{
+			Name: SettingsEditable,
+			Checks: "for `reloadConfig -settings`: the edit takes effect, changes no other setting, and the " +
+				"host's etcd accepts the result",
+		},
 	}},
-	{"Versions and upgrades", []safeguardText{
-		{"versions", "all members run the same minor version, and no downgrade is in progress. For a restore, the hosts have or will get the snapshot's version",
-			"etcd supports mixed minor versions only during an upgrade, and reads only a database of its own minor version or the previous one"},
-		{"valid-version", "VERSION is a release, such as 3.6.16", ""},
-		{"known-version", "VERSION and the members' versions are 3.5, 3.6 or 3.7", ""},
-		{"not-older", "for an upgrade: no member runs a version newer than VERSION", ""},
-		{"not-newer", "for a downgrade: no member runs a version older than VERSION", ""},
-		{"one-minor", "VERSION is at most one minor version away; the refusal names the version to go to first", ""},
-		{"patch-level", "every member has the fixes that the next minor version needs: 3.5.32 or newer before 3.6, and 3.6.11 or newer before 3.7", ""},
-		{"stored-members", "before 3.6: the member list in each 3.5 member's backend equals the list that it reports. Unstored promotions and leftover members would otherwise appear only after the upgrade (etcd issues 13196, 19557, 20793, 20967)", ""},
-		{"to-be-had", "each host has VERSION, or a package or binary to install it from", ""},
-		{"wanted-version", "`etcd_version` in the inventory does not ask for another version",
-			"a host that is added later gets a different version than the members run"},
-		{"sound-release", "with authentication enabled, VERSION is not 3.5.28 or 3.6.9, which return the member list only to root",
-			"clients that log in as a user other than root cannot read the member list"},
-		{"options-known", "the unit passes no option that VERSION has removed, since etcd would not start", ""},
-		{"unit-configuration", "the unit starts etcd with the member's configuration; a package may have replaced the unit, or an optional environment file may be missing",
-			"etcd starts with its default settings instead of as this member, and may form a new cluster"},
-		{"settings-known", "the configuration has no setting that VERSION has removed",
-			"etcd silently ignores these settings"},
-		{"takes-configuration", "the new etcd accepts the host's configuration, in a trial start before the old one is stopped", ""},
-		{"takes-data", "another minor version of etcd starts on a copy of the member's data, before the old one is stopped",
-			"the member may not start again; the run then puts the old binary back, if etcd allows that"},
+	{"Versions and upgrades", []Declaration{
+		{
+			Name: Versions,
+			Checks: "all members run the same minor version, and no downgrade is in progress. For a restore, the " +
+				"hosts have or will get the snapshot's version",
+			Risk: "etcd supports mixed minor versions only during an upgrade, and reads only a database of its " +
+				"own minor version or the previous one",
+		},
+		{
+			Name:    ValidVersion,
+			Checks:  "VERSION is a release, such as 3.6.16",
+			Show:    "etcdctl endpoint status --cluster -w table",
+			Lasting: true,
+		},
+		{
+			Name:    KnownVersion,
+			Checks:  "VERSION and the members' versions are 3.5, 3.6 or 3.7",
+			Show:    "etcdctl endpoint status --cluster -w table",
+			Lasting: true,
+		},
+		{
+			Name:    NotOlder,
+			Checks:  "for an upgrade: no member runs a version newer than VERSION",
+			Show:    "etcdctl endpoint status --cluster -w table",
+			Lasting: true,
+		},
+		{
+			Name:    NotNewer,
+			Checks:  "for a downgrade: no member runs a version older than VERSION",
+			Show:    "etcdctl endpoint status --cluster -w table",
+			Lasting: true,
+		},
+		{
+			Name:    OneMinor,
+			Checks:  "VERSION is at most one minor version away; the refusal names the version to go to first",
+			Show:    "etcdctl endpoint status --cluster -w table",
+			Lasting: true,
+		},
+		{
+			Name: PatchLevel,
+			Checks: "every member has the fixes that the next minor version needs: 3.5.32 or newer before 3.6, " +
+				"and 3.6.11 or newer before 3.7",
+			Show: "etcdctl endpoint status --cluster -w table",
+		},
+		{
+			Name: StoredMembers,
+			Checks: "before 3.6: the member list in each 3.5 member's backend equals the list that it reports. " +
+				"Unstored promotions and leftover members would otherwise appear only after the upgrade (etcd " +
+				"issues 13196, 19557, 20793, 20967)",
+		},
+		{
+			Name:   ToBeHad,
+			Checks: "each host has VERSION, or a package or binary to install it from",
+		},
+		{
+			Name:   WantedVersion,
+			Checks: "`etcd_version` in the inventory does not ask for another version",
+			Risk:   "a host that is added later gets a different version than the members run",
+		},
+		{
+			Name: SoundRelease,
+			Checks: "with authentication enabled, VERSION is not 3.5.28 or 3.6.9, which return the member list " +
+				"only to root",
+			Risk: "clients that log in as a user other than root cannot read the member list",
+		},
+		{
+			Name:   OptionsKnown,
+			Checks: "the unit passes no option that VERSION has removed, since etcd would not start",
+		},
+		{
+			Name: UnitConfiguration,
+			Checks: "the unit starts etcd with the member's configuration; a package may have replaced the unit, " +
+				"or an optional environment file may be missing",
+			Risk: "etcd starts with its default settings instead of as this member, and may form a new cluster",
+		},
+		{
+			Name:   SettingsKnown,
+			Checks: "the configuration has no setting that VERSION has removed",
+			Risk:   "etcd silently ignores these settings",
+		},
+		{
+			Name: TakesConfiguration,
+			Checks: "the new etcd accepts the host's configuration, in a trial start before the old one is " +
+				"stopped",
+		},
+		{
+			Name: TakesData,
+			Checks: "another minor version of etcd starts on a copy of the member's data, before the old one is " +
+				"stopped",
+			Risk: "the member may not start again; the run then puts the old binary back, if etcd allows that",
+		},
 	}},
-	{"Clients", []safeguardText{
-		{"references-reachable", "every host that has an endpoint list can be reached",
-			"files on that host keep the old endpoints; this is recorded as a pending update, so run reloadConfig when the host is back"},
-		{"own-references", "`etcd.conf` and `etcdctl.sh` can be edited in place; this is tested before the first change", ""},
-		{"references-editable", "the file of each client of this cluster can be read and its endpoints edited in place. A list that overrides the file still has running voters afterwards",
-			"that file keeps the old endpoints until you edit it; this is recorded as a pending update"},
-		{"client-reaches", "each client can connect from its own host, with its own certificate, to the running voters in its new list; and no member rejects a vip-manager that is about to be restarted",
-			"the client may lose access to etcd at its next start"},
-		{"clients-accepted", "after a change to a member, or after authentication is enabled, every known client that worked before still works. Otherwise the change is rolled back. Before a restart or a removal, the user of each working Patroni can read its TLS files",
-			"the change stays, and these clients cannot use the changed members; Patroni demotes its primary when it can use none"},
-		{"living-endpoints", "a client's new list has two running voters, or the only voter", ""},
-		{"stale-clients", "before an old member is removed, no client is connected only to it",
-			"these clients have no working endpoint until they are restarted with the new endpoints"},
-		{"patroni-knows", "before a member that Patroni may use is removed, every Patroni has refreshed its member list since the other members joined. A Patroni with `use_proxies` was started with another running voter",
-			"Patroni knows no remaining member until it is restarted: the primary is demoted, or runs on without etcd"},
-		{"postgres-sound", "before Patroni is reloaded or vip-manager is restarted: the PostgreSQL cluster has a leader, and its Patronis see the leader key",
-			"it cannot be verified that PostgreSQL is unaffected by the change"},
-		{"vip-manager-version", "a vip-manager to restart is version 2 or newer",
-			"vip-manager 1 supports only etcd's v2 API, so it never sees a leader and the VIP stays down"},
-		{"vip-manager-file", "vip-manager's file has everything that it needs to start", ""},
-		{"vip-managers-run", "before each phase of a CA rotation, and before it restarts a vip-manager: no vip-manager of that PostgreSQL cluster has failed",
-			"the next vip-manager may fail too, and leave the VIP up and unmanaged"},
+	{"Clients", []Declaration{
+		{
+			Name:   ReferencesReachable,
+			Checks: "every host that has an endpoint list can be reached",
+			Risk: "files on that host keep the old endpoints; this is recorded as a pending update, so run " +
+				"reloadConfig when the host is back",
+		},
+		{
+			Name:   OwnReferences,
+			Checks: "`etcd.conf` and `etcdctl.sh` can be edited in place; this is tested before the first change",
+		},
+		{
+			Name: ReferencesEditable,
+			Checks: "the file of each client of this cluster can be read and its endpoints edited in place. A " +
+				"list that overrides the file still has running voters afterwards",
+			Risk: "that file keeps the old endpoints until you edit it; this is recorded as a pending update",
+		},
+		{
+			Name: ClientReaches,
+			Checks: "each client can connect from its own host, with its own certificate, to the running voters " +
+				"in its new list; and no member rejects a vip-manager that is about to be restarted",
+			Risk:  "the client may lose access to etcd at its next start",
+			Reads: []fact.Fact{fact.Handshakes},
+		},
+		{
+			Name: ClientsAccepted,
+			Checks: "after a change to a member, or after authentication is enabled, every known client that " +
+				"worked before still works. Otherwise the change is rolled back. Before a restart or a " +
+				"removal, the user of each working Patroni can read its TLS files",
+			Risk: "the change stays, and these clients cannot use the changed members; Patroni demotes its " +
+				"primary when it can use none",
+		},
+		{
+			Name:   LivingEndpoints,
+			Checks: "a client's new list has two running voters, or the only voter",
+		},
+		{
+			Name:   StaleClients,
+			Checks: "before an old member is removed, no client is connected only to it",
+			Risk:   "these clients have no working endpoint until they are restarted with the new endpoints",
+		},
+		{
+			Name: PatroniKnows,
+			Checks: "before a member that Patroni may use is removed, every Patroni has refreshed its member list " +
+				"since the other members joined. A Patroni with `use_proxies` was started with another " +
+				"running voter",
+			Risk: "Patroni knows no remaining member until it is restarted: the primary is demoted, or runs on " +
+				"without etcd",
+		},
+		{
+			Name: PostgresSound,
+			Checks: "before Patroni is reloaded or vip-manager is restarted: the PostgreSQL cluster has a leader, " +
+				"and its Patronis see the leader key",
+			Risk: "it cannot be verified that PostgreSQL is unaffected by the change",
+		},
+		{
+			Name:   VIPManagerVersion,
+			Checks: "a vip-manager to restart is version 2 or newer",
+			Risk:   "vip-manager 1 supports only etcd's v2 API, so it never sees a leader and the VIP stays down",
+		},
+		{
+			Name:   VIPManagerFile,
+			Checks: "vip-manager's file has everything that it needs to start",
+		},
+		{
+			Name: VIPManagersRun,
+			Checks: "before each phase of a CA rotation, and before it restarts a vip-manager: no vip-manager of " +
+				"that PostgreSQL cluster has failed",
+			Risk: "the next vip-manager may fail too, and leave the VIP up and unmanaged",
+		},
 	}},
-	{"Authentication", []safeguardText{
-		{"auth", "if authentication is enabled, the given user may read the member list", ""},
-		{"root-password", "a password for etcd's root user is available", ""},
-		{"client-credentials", "before authentication is enabled: every Patroni and vip-manager has a user and password in its file, and that user exists and may use the client's keys. A client that logs in as root has the password that root will get", ""},
-		{"clients-told", "before authentication is enabled: every Patroni and vip-manager was started, or Patroni was reloaded by etcdrill, after its file last changed",
-			"a program that has not loaded its credentials is locked out; if Patroni loses access to etcd, its PostgreSQL stops accepting writes"},
-		{"env-credentials", "before authentication is enabled: `etcdctl.sh` logs in on every host, or `enableAuth` can update it",
-			"etcdctl on that host needs --user from then on, and scripts that call it fail"},
-		{"patroni-version", "before authentication is enabled, and before an upgrade to etcd 3.5.28 or newer: a Patroni with a user is at least 4.1.1, 4.0.8 or 3.3.9. Older ones do not log in for every request that needs it, and with etcd 3.6 or newer they do not start while authentication is off",
-			"Patroni on that host loses access to etcd, immediately or at its next start, and its PostgreSQL stops accepting writes"},
-		{"auth-version", "if PostgreSQL depends on the cluster, no member runs 3.5.28 or 3.6.9, which return the member list only to root (etcd#21516)", ""},
+	{"Authentication", []Declaration{
+		{
+			Name:   Auth,
+			Checks: "if authentication is enabled, the given user may read the member list",
+		},
+		{
+			Name:   RootPassword,
+			Checks: "a password for etcd's root user is available",
+		},
+		{
+			Name: ClientCredentials,
+			Checks: "before authentication is enabled: every Patroni and vip-manager has a user and password in " +
+				"its file, and that user exists and may use the client's keys. A client that logs in as root " +
+				"has the password that root will get",
+		},
+		{
+			Name: ClientsTold,
+			Checks: "before authentication is enabled: every Patroni and vip-manager was started, or Patroni was " +
+				"reloaded by etcdrill, after its file last changed",
+			Risk: "a program that has not loaded its credentials is locked out; if Patroni loses access to " +
+				"etcd, its PostgreSQL stops accepting writes",
+		},
+		{
+			Name: EnvCredentials,
+			Checks: "before authentication is enabled: `etcdctl.sh` logs in on every host, or `enableAuth` can " +
+				"update it",
+			Risk: "etcdctl on that host needs --user from then on, and scripts that call it fail",
+		},
+		{
+			Name: PatroniVersion,
+			Checks: "before authentication is enabled, and before an upgrade to etcd 3.5.28 or newer: a Patroni " +
+				"with a user is at least 4.1.1, 4.0.8 or 3.3.9. Older ones do not log in for every request " +
+				"that needs it, and with etcd 3.6 or newer they do not start while authentication is off",
+			Risk: "Patroni on that host loses access to etcd, immediately or at its next start, and its " +
+				"PostgreSQL stops accepting writes",
+		},
+		{
+			Name: AuthVersion,
+			Checks: "if PostgreSQL depends on the cluster, no member runs 3.5.28 or 3.6.9, which return the " +
+				"member list only to root (etcd#21516)",
+		},
 	}},
-	{"Certificates", []safeguardText{
-		{"certificates", "each member's certificate is signed by the cluster's CA, names its host, and is valid for 30 more days, or half of `cert_validity` if that is less. One day is enough for a restart, an upgrade or a CA rotation",
-			"peers and clients may reject the member's certificate"},
-		{"ca", "the CA in `files/pki` is the one that the members use, and has not expired when a cluster is created or restored. A restart or an upgrade needs no CA there. A new CA is created only if no host trusts one yet, including `/etc/pki/ca.crt`", ""},
-		{"ca-key", "the CA's key is in `files/pki`, so certificates can be signed. For a renewal, the CA is valid for 30 more days", ""},
-		{"own-key", "before a certificate is renewed: the member's host has its own certificate and the matching key", ""},
-		{"certificate-given", "if the CA's key is not in `files/pki`, suitable certificates for the hosts are there. Signing requests are written for missing ones", ""},
-		{"tls-paths", "before a repair replaces a TLS file: no other setting needs different content in it, as happens when a path is mistyped", ""},
-		{"certificate-name", "no certificate in `files/pki` has a new member's name but another host's address, as happens when an `etcd_seq` is reused", ""},
-		{"ca-rotation", "the phases of a CA rotation run in order: a CA exists before it signs, and no longer signs when it is retired. `files/pki/ca/next` holds a complete CA", ""},
-		{"named-files", "the CA and certificate files in each member's configuration, for clients and peers, are the inventory's `etcd_ca_file` and `etcd_cert_file`", ""},
-		{"trust-file", "each file of trusted CAs on members and clients can be read and contains the signing CA", ""},
-		{"other-clusters", "before a new CA signs or the old one is retired: the inventory's other etcd groups that use `files/pki` have completed the previous phase from this admin host",
-			"the members of that cluster and the admin host no longer trust each other, so etcdrill cannot manage that cluster from here"},
-		{"members-trust", "before a new CA signs: every member has both CAs in its file, and has restarted since", ""},
-		{"members-renewed", "before a CA is retired: every member has and presents a certificate from the new CA", ""},
-		{"clients-reachable", "before each phase of a CA rotation: every host with clients can be reached",
-			"clients on that host are locked out if they trust only the old CA or present a certificate from it"},
-		{"clients-trust", "before a new CA signs: every known client has loaded a trust file with both CAs",
-			"that client cannot connect to members that present a certificate from the new CA"},
-		{"clients-renewed", "before a CA is retired: no known client presents a certificate from it, and each has loaded its current certificate",
-			"that client is locked out once the members stop trusting the old CA"},
-		{"unknown-clients", "before a new CA signs or the old one is retired: no member has a connection from a host without known clients",
-			"clients that trust only the old CA, or present a certificate from it, are locked out"},
-		{"own-files", "the files that `ETCDCTL_CACERT`, `ETCDCTL_CERT` or the inventory name for etcdrill itself meet the same conditions as those of other clients", ""},
+	{"Certificates", []Declaration{
+		{
+			Name: Certificates,
+			Checks: "each member's certificate is signed by the cluster's CA, names its host, and is valid for 30 " +
+				"more days, or half of `cert_validity` if that is less. One day is enough for a restart, an " +
+				"upgrade or a CA rotation",
+			Risk: "peers and clients may reject the member's certificate",
+		},
+		{
+			Name: CA,
+			Checks: "the CA in `files/pki` is the one that the members use, and has not expired when a cluster is " +
+				"created or restored. A restart or an upgrade needs no CA there. A new CA is created only if " +
+				"no host trusts one yet, including `/etc/pki/ca.crt`",
+		},
+		{
+			Name: CAKey,
+			Checks: "the CA's key is in `files/pki`, so certificates can be signed. For a renewal, the CA is " +
+				"valid for 30 more days",
+		},
+		{
+			Name: OwnKey,
+			Checks: "before a certificate is renewed: the member's host has its own certificate and the matching " +
+				"key",
+		},
+		{
+			Name: CertificateGiven,
+			Checks: "if the CA's key is not in `files/pki`, suitable certificates for the hosts are there. " +
+				"Signing requests are written for missing ones",
+		},
+		{
+			Name: TLSPaths,
+			Checks: "before a repair replaces a TLS file: no other setting needs different content in it, as " +
+				"happens when a path is mistyped",
+		},
+		{
+			Name: CertificateName,
+			Checks: "no certificate in `files/pki` has a new member's name but another host's address, as happens " +
+				"when an `etcd_seq` is reused",
+		},
+		{
+			Name: CARotation,
+			Checks: "the phases of a CA rotation run in order: a CA exists before it signs, and no longer signs " +
+				"when it is retired. `files/pki/ca/next` holds a complete CA",
+			Show: "ls -R files/pki/ca",
+		},
+		{
+			Name: NamedFiles,
+			Checks: "the CA and certificate files in each member's configuration, for clients and peers, are the " +
+				"inventory's `etcd_ca_file` and `etcd_cert_file`",
+		},
+		{
+			Name:   TrustFile,
+			Checks: "each file of trusted CAs on members and clients can be read and contains the signing CA",
+		},
+		{
+			Name: OtherClusters,
+			Checks: "before a new CA signs or the old one is retired: the inventory's other etcd groups that use " +
+				"`files/pki` have completed the previous phase from this admin host",
+			Risk: "the members of that cluster and the admin host no longer trust each other, so etcdrill " +
+				"cannot manage that cluster from here",
+		},
+		{
+			Name:   MembersTrust,
+			Checks: "before a new CA signs: every member has both CAs in its file, and has restarted since",
+		},
+		{
+			Name:   MembersRenewed,
+			Checks: "before a CA is retired: every member has and presents a certificate from the new CA",
+		},
+		{
+			Name:   ClientsReachable,
+			Checks: "before each phase of a CA rotation: every host with clients can be reached",
+			Risk: "clients on that host are locked out if they trust only the old CA or present a certificate " +
+				"from it",
+		},
+		{
+			Name:   ClientsTrust,
+			Checks: "before a new CA signs: every known client has loaded a trust file with both CAs",
+			Risk:   "that client cannot connect to members that present a certificate from the new CA",
+		},
+		{
+			Name: ClientsRenewed,
+			Checks: "before a CA is retired: no known client presents a certificate from it, and each has loaded " +
+				"its current certificate",
+			Risk: "that client is locked out once the members stop trusting the old CA",
+		},
+		{
+			Name: UnknownClients,
+			Checks: "before a new CA signs or the old one is retired: no member has a connection from a host " +
+				"without known clients",
+			Risk: "clients that trust only the old CA, or present a certificate from it, are locked out",
+		},
+		{
+			Name: OwnFiles,
+			Checks: "the files that `ETCDCTL_CACERT`, `ETCDCTL_CERT` or the inventory name for etcdrill itself " +
+				"meet the same conditions as those of other clients",
+		},
 	}},
-	{"Backup and restore", []safeguardText{
-		{"no-overwriting", "the file to save a snapshot to does not exist", ""},
-		{"snapshot-room", "the admin host has space for the snapshot that is saved before a change, plus 128 MB",
-			"the admin host's disk may fill up, which would crash any etcd member on that host"},
-		{"snapshot-sound", "the backup is complete: its checksums match, its whole backend is readable and has a revision, and the record beside it describes it", ""},
-		{"snapshot-checksum", "the backup has etcd's checksum, which a copy of `member/snap/db` lacks",
-			"a damaged value cannot be detected, and the last writes, which were only in the member's WAL, are lost"},
-		{"snapshot-cluster", "the snapshot has this cluster's ID, as known from the members, their data or the recorded ID. If no ID is known, its members are on these hosts",
-			"the hosts would serve another cluster's keys to this cluster's clients"},
-		{"living-quorum", "before a restore: no cluster is serving on these hosts",
-			"a running cluster is taken down, and the restored cluster lacks everything written after the snapshot"},
-		{"unfenced", "before a restore: every member of the old cluster is on a host of the inventory, where it can be stopped",
-			"an old member that is not stopped keeps answering its clients, and a majority of old members runs as a second cluster (split brain)"},
-		{"postgres-leader", "before a restore or a rebuild: every Patroni can be paused. Before a paused PostgreSQL cluster is started, promoted or resumed: " +
-			"the data of every instance was read, and shows which one has all committed rows. A contradiction cannot be waived",
-			"that host is given up: committed rows that only its instance has are lost"},
-		{"postgres-config", "before a paused PostgreSQL cluster is started, promoted or resumed: its dynamic configuration is the one that it had when etcd was lost",
-			"Patroni applies the configuration as it is, and an outdated standby_cluster rewinds the primary"},
-		{"etcdutl", "the host has an etcdutl of its etcd's minor version, there is one beside `etcd_binary_from`, or the admin host has the space to restore the data", ""},
-		{"restored", "a member of a restored cluster is configured and started only on its restored data", ""},
-		{"last-copy", "a member is not started beside members with another history, and a process whose data is no longer on disk is not stopped unless a quorum or a snapshot has that data",
-			"acknowledged writes that no other copy has are lost"},
-		{"second-cluster", "before a new cluster is built: no reachable host can connect to old members that are out of the admin host's reach and may form a quorum",
-			"two clusters accept writes at the same time (split brain)"},
-		{"survivors", "for `snapshot -survivors`: the end of every member's log is known. A missing log may be an unmounted disk, so you declare a host's data lost with `-waive=survivors:HOST`. The same waiver gives up a member that is ahead of the one used, or has writes that it lacks",
-			"acknowledged writes that no other member has are lost"},
-		{"data-quorum", "for `snapshot -survivors`: too little data is left for the cluster to start by itself",
-			"a cluster that would recover by itself is replaced by a new one"},
-		{"log-applied", "for `snapshot -survivors`: a running member that provides the snapshot has applied its whole log",
-			"the snapshot lacks the last entries of the member's log, which may have been acknowledged"},
+	{"Backup and restore", []Declaration{
+		{
+			Name:    NoOverwriting,
+			Checks:  "the file to save a snapshot to does not exist",
+			Lasting: true,
+		},
+		{
+			Name:   SnapshotRoom,
+			Checks: "the admin host has space for the snapshot that is saved before a change, plus 128 MB",
+			Risk:   "the admin host's disk may fill up, which would crash any etcd member on that host",
+		},
+		{
+			Name: SnapshotSound,
+			Checks: "the backup is complete: its checksums match, its whole backend is readable and has a " +
+				"revision, and the record beside it describes it",
+			Lasting: true,
+		},
+		{
+			Name:   SnapshotChecksum,
+			Checks: "the backup has etcd's checksum, which a copy of `member/snap/db` lacks",
+			Risk: "a damaged value cannot be detected, and the last writes, which were only in the member's " +
+				"WAL, are lost",
+		},
+		{
+			Name: SnapshotCluster,
+			Checks: "the snapshot has this cluster's ID, as known from the members, their data or the recorded " +
+				"ID. If no ID is known, its members are on these hosts",
+			Risk: "the hosts would serve another cluster's keys to this cluster's clients",
+		},
+		{
+			Name:   LivingQuorum,
+			Checks: "before a restore: no cluster is serving on these hosts",
+			Risk: "a running cluster is taken down, and the restored cluster lacks everything written after the " +
+				"snapshot",
+		},
+		{
+			Name: Unfenced,
+			Checks: "before a restore: every member of the old cluster is on a host of the inventory, where it " +
+				"can be stopped",
+			Risk: "an old member that is not stopped keeps answering its clients, and a majority of old members " +
+				"runs as a second cluster (split brain)",
+		},
+		{
+			Name: PostgresLeader,
+			Checks: "before a restore or a rebuild: every Patroni can be paused. Before a paused PostgreSQL " +
+				"cluster is started, promoted or resumed: the data of every instance was read, and shows " +
+				"which one has all committed rows. A contradiction cannot be waived",
+			Risk: "that host is given up: committed rows that only its instance has are lost",
+		},
+		{
+			Name: PostgresConfig,
+			Checks: "before a paused PostgreSQL cluster is started, promoted or resumed: its dynamic " +
+				"configuration is the one that it had when etcd was lost",
+			Risk: "Patroni applies the configuration as it is, and an outdated standby_cluster rewinds the " +
+				"primary",
+		},
+		{
+			Name: Etcdutl,
+			Checks: "the host has an etcdutl of its etcd's minor version, there is one beside `etcd_binary_from`, " +
+				"or the admin host has the space to restore the data",
+		},
+		{
+			Name:   Restored,
+			Checks: "a member of a restored cluster is configured and started only on its restored data",
+		},
+		{
+			Name: LastCopy,
+			Checks: "a member is not started beside members with another history, and a process whose data is no " +
+				"longer on disk is not stopped unless a quorum or a snapshot has that data",
+			Risk: "acknowledged writes that no other copy has are lost",
+		},
+		{
+			Name: SecondCluster,
+			Checks: "before a new cluster is built: no reachable host can connect to old members that are out of " +
+				"the admin host's reach and may form a quorum",
+			Risk: "two clusters accept writes at the same time (split brain)",
+		},
+		{
+			Name: Survivors,
+			Checks: "for `snapshot -survivors`: the end of every member's log is known. A missing log may be an " +
+				"unmounted disk, so you declare a host's data lost with `-waive=survivors:HOST`. The same " +
+				"waiver gives up a member that is ahead of the one used, or has writes that it lacks",
+			Risk: "acknowledged writes that no other member has are lost",
+		},
+		{
+			Name:   DataQuorum,
+			Checks: "for `snapshot -survivors`: too little data is left for the cluster to start by itself",
+			Risk:   "a cluster that would recover by itself is replaced by a new one",
+		},
+		{
+			Name: LogApplied,
+			Checks: "for `snapshot -survivors`: a running member that provides the snapshot has applied its whole " +
+				"log",
+			Risk: "the snapshot lacks the last entries of the member's log, which may have been acknowledged",
+		},
 	}},
 }

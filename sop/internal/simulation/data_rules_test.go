@@ -18,6 +18,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -55,7 +56,7 @@ func TestEachDataRuleRefusesUnlessSwitchedOff(t *testing.T) {
 			emptied(g)
 			return fake.OneStep(func(v view.View) plan.Step { return step.StopUnit(v, a) })
 		}},
-		{"delete the only copy", 1, plan.RuleKeepCopies, plan.ConsentSafeguard, "quorum-lost", func(g *fake.Rig) plan.Procedure {
+		{"delete the only copy", 1, plan.RuleKeepCopies, safeguard.Consent, "quorum-lost", func(g *fake.Rig) plan.Procedure {
 			g.StopEtcd(a)
 			return fake.OneStep(func(view.View) plan.Step {
 				return plan.Step{ID: plan.StepDeleteData, Title: "delete", Host: a, Act: plan.On{Host: a, Act: host.Delete{Path: config.DefaultDataDir}}, Until: guard.DirGone(a, config.DefaultDataDir)}
@@ -113,7 +114,7 @@ func TestEachDataRuleRefusesUnlessSwitchedOff(t *testing.T) {
 				pl, v, err := op.Runner.Explain(context.Background(), p)
 				require.NoError(g.T, err)
 				require.Nil(g.T, diagnose.RefusalFor(v, p, g.Waive))
-				require.False(g.T, tc.safeguard == plan.ConsentSafeguard && pl.Consent != nil)
+				require.False(g.T, tc.safeguard == safeguard.Consent && pl.Consent != nil)
 			})
 		})
 	}
@@ -167,7 +168,7 @@ func TestDiscardingAWriteThatTheQuorumLostNeedsConsent(t *testing.T) {
 				} {
 					op := g.Operator()
 					op.Runner.Agree = nil
-					g.Refusal(op, p, plan.ConsentSafeguard)
+					g.Refusal(op, p, safeguard.Consent)
 					plan, _, err := op.Runner.Explain(context.Background(), p)
 					require.NoError(g.T, err)
 					require.Contains(g.T, strings.Join(plan.Consent.Shown, "\n"), "LAST COPY: this loses 1 write that the cluster lacks, in the database on "+only, p)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -15,7 +16,7 @@ func SkippingClients(v view.View, a advice.Command, subject string) advice.Comma
 		hv, observed := v.Host(h)
 		return h == subject || observed && hv.Reachable()
 	})
-	return a.WithWaivers("status", advice.WaiversPerHost("references-reachable", away)...)
+	return a.WithWaivers("status", advice.WaiversPerHost(safeguard.ReferencesReachable, away)...)
 }
 
 // ReloadAdvice returns the reloadConfig command, with a waiver for the hosts that cannot be reached.

@@ -8,6 +8,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/certs"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
@@ -77,7 +78,7 @@ func KeyIsInPKI(p view.KeyPair, v view.View) bool {
 
 // CertsMatchKeys requires that the certificates on a host are its own and match their keys.
 func CertsMatchKeys(name string) plan.Safeguard {
-	return plan.Safeguard{Name: "own-key", Show: "openssl x509 -in /etc/etcd/server.crt -noout -pubkey; openssl pkey -in /etc/etcd/server.key -pubout",
+	return plan.Safeguard{Name: safeguard.OwnKey, Show: "openssl x509 -in /etc/etcd/server.crt -noout -pubkey; openssl pkey -in /etc/etcd/server.key -pubout",
 		Holds: func(v view.View) error {
 			facts, err := view.HostFacts(v, name)
 			if err != nil {

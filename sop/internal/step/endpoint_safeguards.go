@@ -10,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/probe"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -26,7 +27,7 @@ func EndpointHostsReachable(v view.View, except ...string) []plan.Safeguard {
 func HostsReachable(names []string) []plan.Safeguard {
 	var all []plan.Safeguard
 	for _, name := range names {
-		all = append(all, plan.Waivable(plan.Safeguard{Name: "references-reachable", Show: "ssh HOST true",
+		all = append(all, plan.Waivable(plan.Safeguard{Name: safeguard.ReferencesReachable, Show: "ssh HOST true",
 			Holds: func(v view.View) error {
 				h, ok := v.Host(name)
 				if ok && h.Reachable() {
@@ -54,7 +55,7 @@ func WhyUnreachable(v view.View, name string) (found, remedy string) {
 // clientFileEditable checks that a client's file can be read, and that its endpoints can be
 // edited automatically.
 func clientFileEditable(a plan.Refresh) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "references-editable", Show: "less " + plan.RefreshPath(a),
+	return plan.Waivable(plan.Safeguard{Name: safeguard.ReferencesEditable, Show: "less " + plan.RefreshPath(a),
 		Holds: func(v view.View) error {
 			s, why := plan.ListStatusOf(v, a)
 			switch {
@@ -75,7 +76,7 @@ func clientFileEditable(a plan.Refresh) plan.Safeguard {
 // ownFileEditable checks that a member's or etcdctl's file can be edited in place. After the
 // membership change it would be too late to find out.
 func ownFileEditable(a plan.Refresh) plan.Safeguard {
-	return plan.Safeguard{Name: "own-references", Show: "less " + plan.RefreshPath(a),
+	return plan.Safeguard{Name: safeguard.OwnReferences, Show: "less " + plan.RefreshPath(a),
 		Holds: func(v view.View) error {
 			h, _ := v.Host(a.Host)
 			f := h.Facts.Files[plan.RefreshPath(a)]
@@ -92,7 +93,7 @@ func ownFileEditable(a plan.Refresh) plan.Safeguard {
 // enoughLiveEndpoints checks that a new endpoint list has two live voters, or one if it lists only
 // one voter.
 func enoughLiveEndpoints(a plan.Refresh) plan.Safeguard {
-	return plan.Safeguard{Name: "living-endpoints", Show: "etcdctl endpoint status --cluster", Passing: plan.Electing,
+	return plan.Safeguard{Name: safeguard.LivingEndpoints, Show: "etcdctl endpoint status --cluster", Passing: plan.Electing,
 		Holds: func(v view.View) error {
 			want := plan.WantedEndpoints(a, v)
 			if n, least := plan.CountLiveVotersIn(v, want, a.Without), min(2, view.CountMembersIn(v, want)); n < least || least == 0 {
@@ -107,7 +108,7 @@ func enoughLiveEndpoints(a plan.Refresh) plan.Safeguard {
 // the client is about to be restarted: a probe without a result fails too, and so does a request that no
 // voter serves. Otherwise such a client loses nothing by the new list.
 func ClientCanConnect(a plan.Refresh, strict bool) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "client-reaches", Show: "openssl s_client -connect HOST:2379 -CAfile CA -cert CERT -key KEY",
+	return plan.Waivable(plan.Safeguard{Name: safeguard.ClientReaches, Show: "openssl s_client -connect HOST:2379 -CAfile CA -cert CERT -key KEY",
 		Holds: func(v view.View) error {
 			h, file := view.HostOrZero(v, a.Host), plan.RefreshPath(a)
 			if !h.Facts.Files[file].Exists {

@@ -9,6 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -108,7 +109,7 @@ func hasUser(name string) plan.Condition {
 // EtcdInstallable checks that the host has the requested etcd, or that there is a source to
 // install it from.
 func EtcdInstallable(name string) plan.Safeguard {
-	return plan.Safeguard{Name: "installed", Show: "etcd --version",
+	return plan.Safeguard{Name: safeguard.Installed, Show: "etcd --version",
 		Holds: func(v view.View) error {
 			h, ok := v.Host(name)
 			if !ok || !h.Reachable() {
@@ -136,7 +137,7 @@ func EtcdInstallable(name string) plan.Safeguard {
 // EtcdInstalled checks that the host has the requested etcd. For a new cluster, it also checks
 // that the other hosts have the same minor version.
 func EtcdInstalled(name string) plan.Safeguard {
-	return plan.Safeguard{Name: "installed", Show: "etcd --version",
+	return plan.Safeguard{Name: safeguard.Installed, Show: "etcd --version",
 		Holds: func(v view.View) error {
 			if err := HasEtcdVersion(name)(v); err != nil {
 				return &plan.Refusal{Host: name, Found: err.Error(), Needed: "an installed etcd",
@@ -160,7 +161,7 @@ func EtcdInstalled(name string) plan.Safeguard {
 // EtcdUserExists checks that the user that runs etcd exists, before files are written with it as
 // their owner.
 func EtcdUserExists(name string) plan.Safeguard {
-	return plan.Safeguard{Name: "etcd-user", Show: "id etcd",
+	return plan.Safeguard{Name: safeguard.EtcdUser, Show: "id etcd",
 		Holds: func(v view.View) error {
 			if err := hasUser(name)(v); err != nil {
 				return &plan.Refusal{Host: name, Found: err.Error(), Needed: "the user that runs etcd", Hint: "install the etcd package, or: useradd --system " + view.LayoutOn(v, name).User}

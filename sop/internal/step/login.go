@@ -11,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -118,7 +119,7 @@ func PasswordWarnings(v view.View, names []string) (warnings []string) {
 // EtcdctlLogsIn requires that etcdctl logs in on every host, or will after the login steps for the
 // hosts in repaired.
 func EtcdctlLogsIn(repaired ...string) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "env-credentials", Show: "grep -c ETCDCTL_USER " + config.EnvPath,
+	return plan.Waivable(plan.Safeguard{Name: safeguard.EnvCredentials, Show: "grep -c ETCDCTL_USER " + config.EnvPath,
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
 			for _, name := range plan.ClientEnvHosts(v) {

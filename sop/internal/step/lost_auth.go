@@ -8,6 +8,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -62,7 +63,7 @@ func WhyAuthIsExpected(v view.View, lost *view.LostAuth) string {
 	switch {
 	case lost != nil:
 		return "the replaced cluster had it on; " + DescribeLostAuth(lost, v)
-	case v.Wanted.RootPassword != "" || v.Wanted.IsSet("etcd_root_password"):
+	case v.Wanted.RootPassword != "" || v.Wanted.IsSet(varname.RootPassword):
 		return "the inventory sets etcd_root_password"
 	}
 	return ""

@@ -17,6 +17,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/patroni"
 )
@@ -189,7 +190,7 @@ func PostgresKeepsRunning(was observe.PostgresView, told []string) plan.Conditio
 // PostgresHealthy checks that the PostgreSQL cluster has a leader and can reach etcd. Only then
 // can a later check show whether a reload or restart did harm.
 func PostgresHealthy(p observe.PostgresView) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "postgres-sound", Show: "patronictl list", Passing: plan.Settling, Also: p.Hosts,
+	return plan.Waivable(plan.Safeguard{Name: safeguard.PostgresSound, Show: "patronictl list", Passing: plan.Settling, Also: p.Hosts,
 		Holds: func(v view.View) error {
 			now := observe.PostgresState(v, p.Name)
 			if now.Problem == "" {

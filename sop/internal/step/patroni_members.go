@@ -11,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/patroni"
@@ -95,7 +96,7 @@ func patronisKnowOthers(v view.View, at string, was []uint64, going ...string) (
 // PatroniKnowsAnother checks that the member to be removed is not the last one that a Patroni knows.
 // was lists the original members.
 func PatroniKnowsAnother(id uint64, was []uint64) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "patroni-knows", Show: "journalctl -u etcd | grep 'ready to serve'", Passing: plan.Following,
+	return plan.Waivable(plan.Safeguard{Name: safeguard.PatroniKnows, Show: "journalctl -u etcd | grep 'ready to serve'", Passing: plan.Following,
 		Holds: func(v view.View) error {
 			m, listed := v.ByID(id)
 			if !listed || !v.Alive(m) {

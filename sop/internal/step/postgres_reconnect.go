@@ -15,6 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/probe"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -103,7 +104,7 @@ const rejectionRemedy = "create its user and role in etcd, or correct the login 
 // vipManagerAccepted checks that the members accept the request that vip-manager on a host makes at
 // its start. Until one answers it, the VIP is down. The step must read fact.VIPManagerProbes.
 func vipManagerAccepted(h string) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "client-reaches", Show: "status -sudo",
+	return plan.Waivable(plan.Safeguard{Name: safeguard.ClientReaches, Show: "status -sudo",
 		Holds: func(v view.View) error {
 			p := vipManagerRejection(v, h)
 			if p == nil {

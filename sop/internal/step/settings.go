@@ -10,13 +10,14 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // InventorySettingsValid requires that the etcd settings in the inventory are valid.
 func InventorySettingsValid() plan.Safeguard {
-	return plan.Safeguard{Name: "inventory-settings", Show: "grep -A 9 etcd_extra_config INVENTORY",
+	return plan.Safeguard{Name: safeguard.InventorySettings, Show: "grep -A 9 etcd_extra_config INVENTORY",
 		Holds: func(v view.View) error {
 			for _, h := range v.Wanted.Hosts {
 				if _, err := plan.WantedSettings(v, h.Name); err != nil {
@@ -67,8 +68,9 @@ func checkSettingsUsable(v view.View, name string, values settings.Values) error
 	}
 	for _, line := range []string{"3.6", "3.7"} {
 		gone := config.Gone(line)
+		isGone := view.CompareMinor(h.Facts.Etcd.Version, line+".0") >= 0
 		for _, key := range wanted.Names() {
-			if instead, removed := gone[key]; removed && wanted[key] != "" && h.Facts.Etcd.Version != "" && view.MinorVersion(h.Facts.Etcd.Version) >= line {
+			if instead, removed := gone[key]; removed && wanted[key] != "" && isGone {
 				return refusal("etcd %s on %s ignores %s; its replacement is %s", h.Facts.Etcd.Version, name, key, plan.OrNone(instead))
 			}
 		}
@@ -89,7 +91,7 @@ func ApplySettings(v view.View, name string) []plan.Step {
 // SettingsEditable requires that the inventory's settings can be written on a host, and that its etcd
 // accepts the result.
 func SettingsEditable(name string) plan.Safeguard {
-	return plan.Safeguard{Name: "settings-editable", Show: "systemctl cat etcd; cat /etc/etcd/etcd.conf",
+	return plan.Safeguard{Name: safeguard.SettingsEditable, Show: "systemctl cat etcd; cat /etc/etcd/etcd.conf",
 		Holds: func(v view.View) error {
 			if observe.SettingsApplied(name)(v) == nil {
 				return nil

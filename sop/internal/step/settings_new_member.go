@@ -12,6 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/pki"
@@ -24,7 +25,7 @@ func SettingsTransferable(name string) plan.Safeguard {
 }
 
 func acceptsSettings(name string, of func(view.View) plan.CarriedSettings) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "same-settings", Show: "status",
+	return plan.Waivable(plan.Safeguard{Name: safeguard.SameSettings, Show: "status",
 		Holds: func(v view.View) error {
 			c := of(v)
 			if len(c.Unknown) > 0 {

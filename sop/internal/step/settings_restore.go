@@ -8,6 +8,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -41,7 +42,7 @@ func restoredSettings(v view.View, name string, members []plan.MemberConfig) pla
 		return plan.CarriedSettings{Values: plan.FoundingSettings(v, name)}
 	}
 	c := plan.CarrySettings(v, name, members)
-	if c.Values[plan.QuotaSetting] == "" && v.Wanted.IsSet("etcd_seq") { // as the current Pigsty would
+	if c.Values[plan.QuotaSetting] == "" && v.Wanted.IsSet(varname.Seq) { // as the current Pigsty would
 		c.Values[plan.QuotaSetting] = plan.FoundingSettings(v, name)[plan.QuotaSetting]
 	}
 	wanted, _ := plan.WantedSettings(v, name) // inventory-settings reports the error

@@ -10,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -18,7 +19,7 @@ func WhyDonorExcluded(v view.View, name string) string {
 	switch {
 	case view.BadDonors(v)[name] != "":
 		return "no snapshot could be made of it"
-	case slices.Contains(view.WaivedSafeguards(v), "survivors:"+name):
+	case slices.Contains(view.WaivedSafeguards(v), safeguard.OnHost(safeguard.Survivors, name)):
 		return "waived"
 	}
 	return ""
@@ -78,7 +79,7 @@ func SnapshotBefore(made plan.Condition, v view.View, not ...string) plan.Step {
 // snapshotFits requires that the admin host has space for a snapshot. It may also be a member's
 // host, and etcd exits if it cannot write its WAL.
 func snapshotFits() plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "snapshot-room", Show: "df -h .etcdrill",
+	return plan.Waivable(plan.Safeguard{Name: safeguard.SnapshotRoom, Show: "df -h .etcdrill",
 		Holds: func(v view.View) error {
 			size, _ := guard.EstimateCopy(v)
 			need := size + guard.WALPreallocation

@@ -10,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -27,13 +28,13 @@ func ForgetCluster(title string) plan.Stage {
 }
 
 // CheckMayReplace applies etcd_safeguard and etcd_clean for createCluster and destroyCluster.
-func CheckMayReplace(v view.View, clean, safeguard *bool) error {
+func CheckMayReplace(v view.View, clean, protected *bool) error {
 	mayClean, guarded := v.Wanted.Clean, v.Wanted.Safeguard
 	if clean != nil {
 		mayClean = *clean
 	}
-	if safeguard != nil {
-		guarded = *safeguard
+	if protected != nil {
+		guarded = *protected
 	}
 	at := guard.HostsWithEtcd(v)
 	exists := "exists"
@@ -42,9 +43,9 @@ func CheckMayReplace(v view.View, clean, safeguard *bool) error {
 	}
 	switch {
 	case guarded:
-		return plan.Refuse("etcd_safeguard", at[0], "the variable protects this cluster; to override it for one run: -safeguard=false", "etcd_safeguard is true, and etcd %s on %s", exists, strings.Join(at, ", "))
+		return plan.Refuse(safeguard.EtcdSafeguard, at[0], "the variable protects this cluster; to override it for one run: -safeguard=false", "etcd_safeguard is true, and etcd %s on %s", exists, strings.Join(at, ", "))
 	case !mayClean:
-		return plan.Refuse("etcd_clean", at[0], "to override it for one run: -clean=true", "etcd_clean is false, and etcd %s on %s", exists, strings.Join(at, ", "))
+		return plan.Refuse(safeguard.EtcdClean, at[0], "to override it for one run: -clean=true", "etcd_clean is false, and etcd %s on %s", exists, strings.Join(at, ", "))
 	}
 	return nil
 }

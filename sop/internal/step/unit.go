@@ -10,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -68,7 +69,7 @@ func UnitHasOwnIdentity(v view.View, a plan.Install) []plan.Safeguard {
 		err = &plan.Refusal{Host: name, Found: err.Error(), Needed: "a unit that takes a member's own settings from " + conf,
 			Hint: "move that setting to " + conf + " on the members, or correct etcd_conf in the inventory"}
 	}
-	s := plan.Safeguard{Name: "plain-unit", Show: "systemctl cat etcd", Holds: func(view.View) error { return err }}
+	s := plan.Safeguard{Name: safeguard.PlainUnit, Show: "systemctl cat etcd", Holds: func(view.View) error { return err }}
 	return []plan.Safeguard{s}
 }
 

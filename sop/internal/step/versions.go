@@ -8,13 +8,14 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // PlannedVersionMatches checks that the etcd that a new member has, or will get according to the
 // inventory, has the members' minor version. It is checked before anything is installed.
 func PlannedVersionMatches(name string) plan.Safeguard {
-	return plan.Safeguard{Name: "newcomer-version", Show: "etcd --version",
+	return plan.Safeguard{Name: safeguard.NewcomerVersion, Show: "etcd --version",
 		Holds: func(v view.View) error {
 			facts, err := view.HostFacts(v, name)
 			if err != nil {
@@ -33,7 +34,7 @@ func PlannedVersionMatches(name string) plan.Safeguard {
 
 // InstalledVersionMatches checks that the etcd on a new member's host has the members' minor version.
 func InstalledVersionMatches(name string) plan.Safeguard {
-	return plan.Safeguard{Name: "newcomer-version", Show: "etcd --version",
+	return plan.Safeguard{Name: safeguard.NewcomerVersion, Show: "etcd --version",
 		Holds: func(v view.View) error {
 			facts, err := view.HostFacts(v, name)
 			if err != nil {

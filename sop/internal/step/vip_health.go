@@ -10,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/version"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
@@ -93,7 +94,7 @@ func checkVIPLocation(v view.View, name, cluster, ip string) error {
 
 // VIPVersionSupported checks that vip-manager is a version that supports etcd's v3 API.
 func VIPVersionSupported(name, cluster string) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "vip-manager-version", Show: "vip-manager --version",
+	return plan.Waivable(plan.Safeguard{Name: safeguard.VIPManagerVersion, Show: "vip-manager --version",
 		Holds: func(v view.View) error {
 			facts, err := view.HostFacts(v, name)
 			if err != nil {
@@ -123,7 +124,7 @@ func VIPVersionSupported(name, cluster string) plan.Safeguard {
 
 // VIPConfigValid checks that vip-manager would accept its current file.
 func VIPConfigValid(name string) plan.Safeguard {
-	return plan.Safeguard{Name: "vip-manager-file", Show: "less " + config.VIPManagerPath,
+	return plan.Safeguard{Name: safeguard.VIPManagerFile, Show: "less " + config.VIPManagerPath,
 		Holds: func(v view.View) error {
 			facts, err := view.HostFacts(v, name)
 			if err != nil {
@@ -141,7 +142,7 @@ func VIPConfigValid(name string) plan.Safeguard {
 // made one exit at startup may make the next one exit too, and there may be no old file to
 // roll back to.
 func VIPManagersRun(p observe.PostgresView) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: "vip-managers-run", Show: "journalctl -u " + config.VIPManagerUnit + " -n 40",
+	return plan.Waivable(plan.Safeguard{Name: safeguard.VIPManagersRun, Show: "journalctl -u " + config.VIPManagerUnit + " -n 40",
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
 			for _, h := range p.Hosts {

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
@@ -76,8 +77,8 @@ func WithInstallations(v View, c member.Cluster) View {
 		if spec.Name != name { // another spelling of an address
 			return
 		}
-		if name == AnyHost && g.IsSet("etcd_scheme") {
-			spec.Vars = map[string]any{"etcd_scheme": g.Scheme}
+		if name == AnyHost && g.IsSet(varname.Scheme) {
+			spec.Vars = map[string]any{varname.Scheme: g.Scheme}
 		}
 		_, inGroup := g.Host(name)
 		h := member.Host{Spec: spec, Outside: !inGroup, Declared: member.Declared(g, spec), Facts: hv.Facts}
@@ -113,7 +114,7 @@ func WithInstallations(v View, c member.Cluster) View {
 	c.Relocate = c.Relocate || !c.Vacate && !c.Recall && (v.restores || v.Admin.Restoring != nil && !v.Admin.Restoring.Done)
 	// Only Pigsty's inventories describe a whole cluster. With others, a new cluster is laid
 	// out as the last one was.
-	c.Recall = c.Recall || !g.IsSet("etcd_seq") && (c.Vacate || !v.Exists()) || c.Relocate
+	c.Recall = c.Recall || !g.IsSet(varname.Seq) && (c.Vacate || !v.Exists()) || c.Relocate
 	c.Addresses = v.addresses
 	c.Reserved = func(name, address string) bool {
 		cert, issued := v.Admin.Issued[name]
@@ -150,14 +151,14 @@ func withInstallationPaths(h inventory.Host, in *member.Installation) inventory.
 type layoutConflict struct{ Host, Variable, declared, found string }
 
 func (c layoutConflict) AffectsData() bool {
-	return c.Variable == "etcd_data" || c.Variable == "etcd_wal_dir"
+	return c.Variable == varname.Data || c.Variable == varname.WALDir
 }
 
 func (c layoutConflict) String() string {
 	switch c.Variable {
-	case "etcd_data":
+	case varname.Data:
 		return fmt.Sprintf("the member on %s has its data in %s, and the inventory says %s", c.Host, c.found, c.declared)
-	case "etcd_wal_dir":
+	case varname.WALDir:
 		return fmt.Sprintf("the member on %s has its WAL in %s, and the inventory says %s", c.Host, cmp.Or(c.found, "its data directory"), c.declared)
 	}
 	return fmt.Sprintf("the member on %s uses %s, and the inventory says %s: %s", c.Host, c.found, c.Variable, c.declared)
@@ -177,7 +178,7 @@ func LayoutConflicts(v View) (all []layoutConflict) {
 			}
 		}
 		if in.Own() && h.MemberName != "" && h.MemberName != in.Name {
-			all = append(all, layoutConflict{h.Name, "etcd_member_name", h.MemberName, in.Name})
+			all = append(all, layoutConflict{h.Name, varname.MemberName, h.MemberName, in.Name})
 		}
 	}
 	return all

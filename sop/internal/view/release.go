@@ -29,6 +29,13 @@ func MinorVersion(text string) string {
 	return text
 }
 
+// CompareMinor compares two versions by MAJOR.MINOR. A text that is no version is older than all that are.
+func CompareMinor(a, b string) int {
+	x, _ := version.Parse(a)
+	y, _ := version.Parse(b)
+	return slices.Compare([]int{x.Major, x.Minor}, []int{y.Major, y.Minor})
+}
+
 // IsOlderThan36 reports whether an etcdctl needs ETCDCTL_API=3, which newer ones warn about
 // at every call. It is false for an unknown version.
 func IsOlderThan36(text string) bool {
