@@ -5,6 +5,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
@@ -145,7 +146,7 @@ func waitUntilLearnerServes(v view.View, h string) []plan.Step {
 // cluster produces no such entry, so the step sets Nudge.
 func waitForCopy(v view.View, h string, id plan.StepID, title string, until plan.Condition) plan.Step {
 	_, copyTime := guard.EstimateCopy(v)
-	return plan.Step{
+	return plan.Reading(plan.Step{
 		ID:       id,
 		Title:    title,
 		Host:     h,
@@ -154,12 +155,11 @@ func waitForCopy(v view.View, h string, id plan.StepID, title string, until plan
 		Longer:   copyTime * transferTimeFactor,
 		Etcd:     true,
 		Nudge:    true,
-		Sees:     unitAndSnapshotFiles(v, h),
-	}
+	}, fact.Only(unitAndSnapshotFiles(v, h)))
 }
 
 func restartStuckLearner(v view.View, h string) plan.Step {
-	return plan.Step{
+	return plan.Reading(plan.Step{
 		ID:       plan.StepRestartLearner,
 		Title:    "restart the learner if it is stuck",
 		Host:     h,
@@ -167,8 +167,7 @@ func restartStuckLearner(v view.View, h string) plan.Step {
 		Until:    guard.LearnerNotStuck(h),
 		Patience: plan.Starting,
 		Etcd:     true,
-		Sees:     unitAndSnapshotFiles(v, h),
-	}
+	}, fact.Only(unitAndSnapshotFiles(v, h)))
 }
 
 func unitAndSnapshotFiles(v view.View, h string) *view.Glimpse {
@@ -181,15 +180,14 @@ func promoteWhenInSync(v view.View, h string) []plan.Step {
 }
 
 func waitUntilInSync(h string) plan.Step {
-	return plan.Step{
+	return plan.Reading(plan.Step{
 		ID:       plan.StepWaitCaughtUp,
 		Title:    "wait until the learner is in sync",
 		Host:     h,
 		Until:    guard.LearnerCaughtUp(h),
 		Patience: plan.CatchUp,
 		Etcd:     true,
-		Sees:     &view.Glimpse{Unit: true},
-	}
+	}, fact.OnlyUnit)
 }
 
 func promote(h string) plan.Step {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -98,7 +99,7 @@ func (p Compact) watchWarnings(v view.View) []string {
 // revisionExists requires that the revision is not newer than the current one.
 func (p Compact) revisionExists() plan.Safeguard {
 	return plan.Safeguard{
-		Name: "past-revision",
+		Name: safeguard.PastRevision,
 		Show: "etcdctl endpoint status --cluster -w json",
 		Holds: func(v view.View) error {
 			if now := v.Revision(); p.Revision > now {

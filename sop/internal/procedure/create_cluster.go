@@ -57,13 +57,13 @@ func (p CreateCluster) traits() plan.ProcedureTraits {
 // Asks implements ScopeWidener.
 func (p CreateCluster) Asks(s *view.Scope) { s.Auth = s.Auth || p.Auth }
 
-func overrideFlags(clean, safeguard *bool) string {
+func overrideFlags(clean, protected *bool) string {
 	var s string
 	if clean != nil {
 		s += fmt.Sprintf(" -clean=%v", *clean)
 	}
-	if safeguard != nil {
-		s += fmt.Sprintf(" -safeguard=%v", *safeguard)
+	if protected != nil {
+		s += fmt.Sprintf(" -safeguard=%v", *protected)
 	}
 	return s
 }

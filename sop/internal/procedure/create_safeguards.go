@@ -9,6 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
@@ -74,7 +75,7 @@ func seedSafeguards(v view.View, data memberData, canPause plan.Safeguard) (need
 // So it is if the data was lost: nothing is set aside then, and only etcd.conf or its backup remains.
 func NotMovedAway(resumed bool) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{
-		Name: "moved-away",
+		Name: safeguard.MovedAway,
 		Show: "etcdctl member list, on the hosts of other copies of the inventory",
 		Holds: func(v view.View) error {
 			if v.Admin.ClusterID == 0 || len(guard.HostsWithEtcd(v)) > 0 {
@@ -116,7 +117,7 @@ func wasConfigured(v view.View) bool {
 // the same disk, so it frees nothing.
 func roomForWAL(name string) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{
-		Name: "disk",
+		Name: safeguard.Disk,
 		Show: "df -h DATA",
 		Holds: func(v view.View) error {
 			spec := v.Spec(name)
@@ -154,7 +155,7 @@ func caExpiryWarnings(v view.View) []string {
 // must be the one that the members use.
 func caForCreate() plan.Safeguard {
 	return plan.Safeguard{
-		Name: "ca",
+		Name: safeguard.CA,
 		Show: "ls files/pki/ca; ls /etc/etcd /etc/pki",
 		Holds: func(v view.View) error {
 			if !view.LayoutOn(v, view.AnyHost).TLS {
@@ -218,7 +219,7 @@ func noCAOn(v view.View, name string) error {
 // portsFree requires that no process other than the host's own etcd listens on etcd's ports.
 func portsFree(name string) plan.Safeguard {
 	return plan.Safeguard{
-		Name: "ports-free",
+		Name: safeguard.PortsFree,
 		Show: "ss -ltnp",
 		Holds: func(v view.View) error {
 			facts, err := view.HostFacts(v, name)
@@ -249,7 +250,7 @@ func portsFree(name string) plan.Safeguard {
 // empty or holds data of this same cluster.
 func dataDirEmptyOrOf(name string, id uint64) plan.Safeguard {
 	return plan.Safeguard{
-		Name: "blank-host",
+		Name: safeguard.BlankHost,
 		Show: "ls -A DATA",
 		Holds: func(v view.View) error {
 			facts, err := view.HostFacts(v, name)

@@ -3,6 +3,7 @@ package procedure
 import (
 	"slices"
 
+	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
@@ -100,8 +101,7 @@ func startFounders(v view.View, data memberData, id uint64, formed plan.Conditio
 
 func waitForMember(h string, formed plan.Condition) plan.Step {
 	s := waitUntilAnswers(h, plan.AnyOf(formed, guard.MemberComesUp(h)))
-	s.Sees = &view.Glimpse{Unit: true}
-	return s
+	return plan.Reading(s, fact.OnlyUnit)
 }
 
 func updateFounderFiles(v view.View, data memberData, formed plan.Condition) plan.Stage {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/version"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -184,7 +185,7 @@ func noAlarmButNoSpace() plan.Safeguard {
 // during defragmentation.
 func versionsDefragmentSafely() plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{
-		Name: "defrag-version",
+		Name: safeguard.DefragVersion,
 		Show: "etcdctl endpoint status --cluster -w table",
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
@@ -206,7 +207,7 @@ func versionsDefragmentSafely() plan.Safeguard {
 // roomToDefrag requires disk space for a second copy of the database.
 func roomToDefrag(name string) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{
-		Name: "disk",
+		Name: safeguard.Disk,
 		Show: "df -h DATA",
 		Holds: func(v view.View) error {
 			facts, err := view.HostFacts(v, name)

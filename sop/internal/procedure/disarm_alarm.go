@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -41,7 +43,7 @@ func (p DisarmAlarm) Plan(v view.View) (plan.Plan, error) {
 
 // disarmStep returns the step that disarms one alarm.
 func disarmStep(v view.View, a view.Alarm) plan.Step {
-	return plan.Step{
+	return plan.Reading(plan.Step{
 		ID:    plan.StepDisarmAlarm,
 		Title: "disarm " + a.Kind,
 		Host:  HostOfID(v, a.Member),
@@ -55,8 +57,7 @@ func disarmStep(v view.View, a view.Alarm) plan.Step {
 		Until:    isDisarmed(a),
 		Patience: plan.Electing,
 		Etcd:     true,
-		Hash:     true,
-	}
+	}, fact.Hashes)
 }
 
 func isDisarmed(a view.Alarm) plan.Condition {
@@ -71,7 +72,7 @@ func isDisarmed(a view.Alarm) plan.Condition {
 // alarmCausesGone requires that the causes of all alarms are gone.
 func alarmCausesGone() plan.Safeguard {
 	return plan.Safeguard{
-		Name:  "alarm-cause",
+		Name:  safeguard.AlarmCause,
 		Show:  "alarm:list",
 		Holds: func(v view.View) error { return firstAlarmCause(v, view.ActiveAlarms(v)) },
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -111,15 +112,14 @@ func waitForLogins(title string, accepted plan.Condition) plan.Step {
 }
 
 func watchPostgres(pg observe.PostgresView) plan.Step {
-	return plan.Step{
+	return plan.Reading(plan.Step{
 		ID:       plan.StepCheckPostgres,
 		Title:    "check that " + pg.Name + " keeps running",
 		Host:     pg.Hosts[len(pg.Hosts)-1],
-		Also:     pg.Hosts,
 		Until:    postgresKeepsRunning(pg),
 		Patience: plan.Settling,
 		Longer:   step.MaxPatroniSilence,
-	}
+	}, fact.OtherHosts(pg.Hosts...))
 }
 
 // postgresToWatch returns the dependent PostgreSQL clusters, unless authentication was enabled long ago.

@@ -10,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/patroni"
@@ -18,7 +19,7 @@ import (
 // clientsHaveCredentials requires that every known client will be able to log in.
 func clientsHaveCredentials() plan.Safeguard {
 	return plan.Safeguard{
-		Name: "client-credentials",
+		Name: safeguard.ClientCredentials,
 		Show: "etcdctl user list; etcdctl role list",
 		Holds: func(v view.View) error {
 			for _, name := range plan.EndpointListHosts(v) {
@@ -64,7 +65,7 @@ func clientsHaveCredentials() plan.Safeguard {
 // etcdrill can be detected.
 func clientsLoadedCredentials() plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{
-		Name: "clients-told",
+		Name: safeguard.ClientsTold,
 		Show: "systemctl show -p ExecMainStartTimestamp patroni vip-manager",
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
@@ -190,7 +191,7 @@ func PermissionCovers(p *authpb.Permission, key string, all bool) bool {
 // rootPasswordGiven requires that a password for root was given.
 func rootPasswordGiven() plan.Safeguard {
 	return plan.Safeguard{
-		Name: "root-password",
+		Name: safeguard.RootPassword,
 		Show: "env | grep -c ETCDCTL_PASSWORD",
 		Holds: func(v view.View) error {
 			if v.Admin.User == view.RootName {
@@ -209,7 +210,7 @@ func rootPasswordGiven() plan.Safeguard {
 // list. Patroni must read that list.
 func versionsAllowMemberList() plan.Safeguard {
 	return plan.Safeguard{
-		Name: "auth-version",
+		Name: safeguard.AuthVersion,
 		Show: "etcdctl endpoint status --cluster -w table",
 		Holds: func(v view.View) error {
 			for _, l := range v.Looks {
@@ -246,7 +247,7 @@ func patronisLogIn(v view.View, with view.Release, authEnabled bool) []plan.Safe
 			continue
 		}
 		all = append(all, plan.Waivable(plan.Safeguard{
-			Name: "patroni-version",
+			Name: safeguard.PatroniVersion,
 			Show: "patroni --version",
 			Holds: func(v view.View) error {
 				m, err := view.PatroniStatusOn(v, c.Host)

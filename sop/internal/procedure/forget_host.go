@@ -7,6 +7,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -40,13 +41,13 @@ func (p ForgetHost) Refuses(v view.View) error {
 func (p ForgetHost) Plan(v view.View) (plan.Plan, error) {
 	for _, h := range p.Hosts {
 		if advice := plan.ManualRemovalHint(v, h); advice != "" {
-			return plan.Plan{}, plan.Refuse("inventory-writable", h, "edit the inventory yourself; "+
+			return plan.Plan{}, plan.Refuse(safeguard.InventoryWritable, h, "edit the inventory yourself; "+
 				"forgetHost changes nothing else", "%s", advice)
 		}
 	}
 	names := p.stillInInventory(v)
 	if len(names) >= len(v.Wanted.Hosts) {
-		return plan.Plan{}, plan.Refuse("enough-hosts", "", "add the hosts of the new cluster to "+
+		return plan.Plan{}, plan.Refuse(safeguard.EnoughHosts, "", "add the hosts of the new cluster to "+
 			v.Inventory.Path+" first", "no host would be left in group %s", v.Wanted.Name)
 	}
 	var steps []plan.Step
@@ -72,7 +73,7 @@ func (p ForgetHost) Plan(v view.View) (plan.Plan, error) {
 // a split brain or a loss of data, the cluster that answers may be another one.
 func hostsLost(names []string) plan.Safeguard {
 	return plan.Safeguard{
-		Name: "host-lost",
+		Name: safeguard.HostLost,
 		Show: "ssh HOST true",
 		Holds: func(v view.View) error {
 			const needed = "an unreachable host, in a cluster without a quorum"

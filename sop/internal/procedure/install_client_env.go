@@ -4,6 +4,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -19,7 +20,7 @@ func (p InstallClientEnv) String() string { return "clientEnv -install" }
 // Plan implements Procedure.
 func (p InstallClientEnv) Plan(v view.View) (plan.Plan, error) {
 	if len(v.LivingVoters()) == 0 {
-		return plan.Plan{}, plan.Refuse("voters-answer", "", statusHint,
+		return plan.Plan{}, plan.Refuse(safeguard.VotersAnswer, "", statusHint,
 			"no voter answers, so there are no endpoints to install")
 	}
 	hosts := plan.ClientEnvHosts(v)

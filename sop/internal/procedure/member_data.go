@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
@@ -101,10 +102,9 @@ func (d memberData) stages(v view.View, canPause plan.Safeguard) []plan.Stage {
 }
 
 func (d memberData) recordSeed(v view.View, canPause plan.Safeguard) plan.Step {
-	record := plan.Step{
+	record := plan.Reading(plan.Step{
 		ID:    plan.StepWriteLeaderKeys,
 		Title: "read the present state of Patroni, and pause it in the new data",
-		Also:  slices.Concat(plan.PostgresHosts(v), guard.ReachableHostNames(v)),
 		Needs: []plan.Safeguard{canPause},
 		Act: plan.RecordSeed{
 			Token:           d.record.Token,
@@ -118,7 +118,7 @@ func (d memberData) recordSeed(v view.View, canPause plan.Safeguard) plan.Step {
 			}
 			return nil
 		},
-	}
+	}, fact.OtherHosts(slices.Concat(plan.PostgresHosts(v), guard.ReachableHostNames(v))...))
 	if len(recovery.Scopes(v, d.snapshot)) == 0 {
 		record.Title = "choose a raft index that makes the clients log in again"
 	}

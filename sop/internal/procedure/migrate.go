@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -73,7 +74,7 @@ func (p Migrate) Refuses(v view.View) error {
 	if !sameHosts(voters, p.Hosts) || !sameHosts(voters, wanted) || slices.ContainsFunc(voters, addedElsewhere) {
 		return nil
 	}
-	return plan.Refuse("new-hosts", "", "to update the endpoint lists: reloadConfig; "+listMembersHint,
+	return plan.Refuse(safeguard.NewHosts, "", "to update the endpoint lists: reloadConfig; "+listMembersHint,
 		"the voters are on these %d hosts already", len(voters))
 }
 
@@ -113,11 +114,11 @@ func (p Migrate) relocation(v view.View) Relocation {
 func (p Migrate) checkHosts(v view.View) error {
 	if err := validateTargets(p.Hosts); err != nil {
 		const hint = "list every host that should have a member, separated by commas"
-		return plan.Refuse("valid-hosts", "", hint, "%v", err)
+		return plan.Refuse(safeguard.ValidHosts, "", hint, "%v", err)
 	}
 	for _, h := range p.Hosts {
 		if err := view.CheckHostSpelling(v, h); err != nil {
-			return plan.Refuse("valid-hosts", h, "write the hosts exactly as in the inventory", "%v", err)
+			return plan.Refuse(safeguard.ValidHosts, h, "write the hosts exactly as in the inventory", "%v", err)
 		}
 	}
 	return nil
@@ -158,7 +159,7 @@ func checkOldHostsInInventory(v view.View, r Relocation) error {
 		if slices.Contains(r.unwantedLearners, h) {
 			hint = "remove the learner first: removeMember " + h
 		}
-		return plan.Refuse("inventory-agrees", h, hint,
+		return plan.Refuse(safeguard.InventoryAgrees, h, hint,
 			"the member on this host would be removed, but the host is not in the inventory")
 	}
 	return nil
@@ -174,7 +175,7 @@ func (p Migrate) checkEnoughHosts(v view.View) error {
 	}
 	hint := fmt.Sprintf("give at least %d hosts; to shrink the cluster, remove one member at a time: "+
 		"removeMember HOST", need)
-	return plan.Refuse("enough-hosts", "", hint,
+	return plan.Refuse(safeguard.EnoughHosts, "", hint,
 		"%s given for a cluster of %d members", view.Pluralize(len(p.Hosts), "host"), voters)
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -46,7 +47,7 @@ func (r Relocation) safeguards(v view.View, common []plan.Safeguard) []plan.Safe
 // now.
 func (r Relocation) toleratesFailure() plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{
-		Name: "spare",
+		Name: safeguard.Spare,
 		Show: "etcdctl endpoint status --cluster",
 		Holds: func(v view.View) error {
 			if r.targetTolerance() >= min(1, v.Votes().Spare()) {
@@ -92,7 +93,7 @@ func (r Relocation) stillDead(id uint64) plan.Safeguard {
 // check uses the member's own host or, if that is unreachable too, the other members' hosts.
 func unreachableForPeers(name string) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{
-		Name: "silent-members",
+		Name: safeguard.SilentMembers,
 		Show: "systemctl status etcd; nc -z HOST PEER_PORT",
 		Holds: func(v view.View) error {
 			m, listed := v.At(name)
@@ -123,7 +124,7 @@ func unreachableForPeers(name string) plan.Safeguard {
 // remain.
 func (r Relocation) noClientLeftBehind(m view.Member, name string) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{
-		Name:    "stale-clients",
+		Name:    safeguard.StaleClients,
 		Show:    "ss -tn state established sport = :2379",
 		Passing: r.clientTimeout,
 		Also:    slices.Concat(r.Leaving, r.Targets),

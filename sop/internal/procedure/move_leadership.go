@@ -9,6 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -55,14 +56,14 @@ func (p MoveLeadership) Plan(v view.View) (plan.Plan, error) {
 func (p MoveLeadership) checkPossible(v view.View) error {
 	switch {
 	case len(v.Voters()) < 2:
-		return plan.Refuse("heir", "", "add a member first: addMember HOST",
+		return plan.Refuse(safeguard.Heir, "", "add a member first: addMember HOST",
 			"the cluster has only one voter, so no other member can become the leader")
 	case p.To != "":
 		return p.checkTargetIsVoter(v)
 	case p.From == "":
 		// An election was in progress. Its winner may be the member that the user wants to
 		// move the leadership away from.
-		return plan.Refuse("heir", "", "run the same command again, or choose the new leader: -to=HOST",
+		return plan.Refuse(safeguard.Heir, "", "run the same command again, or choose the new leader: -to=HOST",
 			"the cluster had no leader when it was checked")
 	}
 	return nil
@@ -75,10 +76,10 @@ func (p MoveLeadership) checkTargetIsVoter(v view.View) error {
 	}
 	m, listed := v.At(p.To)
 	if !listed {
-		return plan.Refuse("known-host", p.To, listMembersHint, "no member is on %s", p.To)
+		return plan.Refuse(safeguard.KnownHost, p.To, listMembersHint, "no member is on %s", p.To)
 	}
 	if m.Learner {
-		return plan.Refuse("heir", p.To, "promote it first: addMember "+p.To,
+		return plan.Refuse(safeguard.Heir, p.To, "promote it first: addMember "+p.To,
 			"member %s is a learner, and a learner cannot become the leader", view.ID(m.ID))
 	}
 	return nil

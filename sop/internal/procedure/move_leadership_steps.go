@@ -5,8 +5,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -29,14 +31,13 @@ func transferLeadership(from string, to []string, moved plan.Condition, needs ..
 func transferIfLeader(h string, done plan.Condition, needs ...plan.Safeguard) plan.Step {
 	s := transferLeadership(h, nil, plan.AnyOf(done, guard.LeaderElsewhere(h)), needs...)
 	s.Host = h
-	s.Sees = &view.Glimpse{Unit: true}
-	return s
+	return plan.Reading(s, fact.OnlyUnit)
 }
 
 // hasTransferee checks that another voter can become the leader.
 func hasTransferee(from string, among ...string) plan.Safeguard {
 	return plan.Safeguard{
-		Name:    "heir",
+		Name:    safeguard.Heir,
 		Show:    "etcdctl endpoint status --cluster -w table",
 		Passing: plan.Electing,
 		Holds: func(v view.View) error {

@@ -6,6 +6,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
@@ -15,7 +16,7 @@ import (
 // at once.
 
 func refuseEmptyGroup(v view.View) error {
-	return plan.Refuse("inventory-sound", "", "add hosts to that group in the inventory",
+	return plan.Refuse(safeguard.InventorySound, "", "add hosts to that group in the inventory",
 		"group %s has no hosts", v.Wanted.Name)
 }
 

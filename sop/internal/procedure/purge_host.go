@@ -9,6 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -56,7 +57,7 @@ func (p PurgeHost) Plan(v view.View) (plan.Plan, error) {
 // checkHasNoMember refuses a host that has a member of this cluster or of another one.
 func checkHasNoMember(v view.View, h string) error {
 	if m, listed := v.At(h); listed {
-		return plan.Refuse("no-member", h, "remove the member first: removeMember "+h,
+		return plan.Refuse(safeguard.NoMember, h, "remove the member first: removeMember "+h,
 			"the host runs member %s of cluster %s", view.ID(m.ID), view.ID(v.ClusterID()))
 	}
 	if err := firstRefusal(v, guard.NoMemberOnHost(h)); err != nil {
@@ -66,7 +67,7 @@ func checkHasNoMember(v view.View, h string) error {
 	isForeign := v.Exists() && l.ClusterID != v.ClusterID()
 	mayHavePeers := !v.Linear && len(l.Members) > 1
 	if l.Answers() && (isForeign || mayHavePeers) {
-		return plan.Refuse("no-member", h, "remove the member from its own cluster first",
+		return plan.Refuse(safeguard.NoMember, h, "remove the member from its own cluster first",
 			"member %s of cluster %s answers on this host", view.ID(l.MemberID), view.ID(l.ClusterID))
 	}
 	return nil
@@ -102,7 +103,7 @@ func (p PurgeHost) consent(v view.View) *plan.Consent {
 // with a different CA.
 func noForeignEtcd(name string) plan.Safeguard {
 	return plan.Safeguard{
-		Name: "no-member",
+		Name: safeguard.NoMember,
 		Show: "systemctl status etcd; ss -ltnp",
 		Holds: func(v view.View) error {
 			facts, err := view.HostFacts(v, name)
@@ -134,7 +135,7 @@ func noForeignEtcd(name string) plan.Safeguard {
 // data, which may be a member's host under another name.
 func provenNotMember(name string) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{
-		Name: "no-member",
+		Name: safeguard.NoMember,
 		Show: "etcdctl member list",
 		Holds: func(v view.View) error {
 			if v.Exists() {

@@ -7,6 +7,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -23,15 +24,15 @@ func refuseNoClusterToJoin(v view.View) error {
 }
 
 func refuseInvalidHost(h string, why error) error {
-	return plan.Refuse("valid-host", h, "write the host exactly as in the inventory", "%v", why)
+	return plan.Refuse(safeguard.ValidHost, h, "write the host exactly as in the inventory", "%v", why)
 }
 
 func refuseUnknownHost(h, hint string) error {
-	return plan.Refuse("known-host", h, hint, "%s is not in the inventory and is not a member", h)
+	return plan.Refuse(safeguard.KnownHost, h, hint, "%s is not in the inventory and is not a member", h)
 }
 
 func refuseExistingVoter(h string, m view.Member, hint string) error {
-	return plan.Refuse("no-member-yet", h, hint, "the host is already a voter, member %s", view.ID(m.ID))
+	return plan.Refuse(safeguard.NoMemberYet, h, hint, "the host is already a voter, member %s", view.ID(m.ID))
 }
 
 // checkHosts refuses a list of hosts that is empty, repeats a host, or names one that the
@@ -43,15 +44,15 @@ func checkHosts(v view.View, names []string) error {
 			if slices.Contains(health.StrayHosts(v), h) {
 				hint = "the cluster knows that host, so add " + h + " to the inventory"
 			}
-			return plan.Refuse("known-host", "", hint,
+			return plan.Refuse(safeguard.KnownHost, "", hint,
 				"%q is not in group %s of the inventory", h, v.Wanted.Name)
 		}
 		if slices.Contains(names[:i], h) {
-			return plan.Refuse("valid-hosts", h, hint, "%s is given twice", h)
+			return plan.Refuse(safeguard.ValidHosts, h, hint, "%s is given twice", h)
 		}
 	}
 	if len(names) == 0 {
-		return plan.Refuse("valid-hosts", "", hint, "no host is given")
+		return plan.Refuse(safeguard.ValidHosts, "", hint, "no host is given")
 	}
 	return nil
 }

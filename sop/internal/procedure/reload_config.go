@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -101,7 +102,7 @@ func (p ReloadConfig) checkOnly(v view.View) error {
 	for _, word := range p.Only {
 		if !slices.Contains(kinds, word) && !slices.Contains(plan.EndpointListHosts(v), word) {
 			hint := "give hosts, or any of these files: " + strings.Join(kinds, ", ")
-			return plan.Refuse("known-reference", "", hint,
+			return plan.Refuse(safeguard.KnownReference, "", hint,
 				"-only=%s is neither a host that has an endpoint list nor the name of such a file", word)
 		}
 	}
@@ -183,9 +184,9 @@ func (p ReloadConfig) uncheckedFileWarnings(v view.View, endpoints step.Endpoint
 			continue
 		}
 		switch s.Name {
-		case "references-reachable":
+		case safeguard.ReferencesReachable:
 			all = append(all, why.Found+"; its endpoint lists were not checked")
-		case "references-editable":
+		case safeguard.ReferencesEditable:
 			all = append(all, why.Host+": "+why.Found+"; the endpoint list is not updated")
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -119,7 +120,7 @@ func refuseAmbiguousHost(v view.View, name string) error {
 	others := slices.DeleteFunc(misaddressedMembers(v, name), func(o view.Member) bool { return o.ID == m.ID })
 	if (listed && len(others) > 0) || len(others) > 1 {
 		hint := "remove the member with the wrong URL by its ID: " + removeCommands(v, others)
-		return plan.Refuse("known-host", name, hint,
+		return plan.Refuse(safeguard.KnownHost, name, hint,
 			"more than one member has a peer URL on %s: %s", name, guard.DescribeMembers(membersOn(v, name)))
 	}
 	if listed {
@@ -129,7 +130,7 @@ func refuseAmbiguousHost(v view.View, name string) error {
 	if !hasResident && len(others) == 1 {
 		hint := "correct etcd_scheme or etcd_peer_port in the inventory, or remove the member by its ID: " +
 			removeCommands(v, others)
-		return plan.Refuse("known-host", name, hint,
+		return plan.Refuse(safeguard.KnownHost, name, hint,
 			"no member has the peer URL %s, but there is %s", v.PeerURL(name), guard.DescribeMembers(others))
 	}
 	if _, wasRemoved := v.Admin.Removed[name]; wasRemoved && step.HasLeftovers(v, name) {
@@ -145,7 +146,7 @@ func refuseMistypedPeerURL(v view.View, name string) error {
 		return nil
 	}
 	hint := "if that peer URL is mistyped, remove the member by its ID: " + removeCommands(v, strays)
-	return plan.Refuse("known-host", name, hint,
+	return plan.Refuse(safeguard.KnownHost, name, hint,
 		"no member has the peer URL %s; these members match no host in the inventory: %s",
 		v.PeerURL(name), guard.DescribeMembers(strays))
 }

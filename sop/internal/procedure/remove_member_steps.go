@@ -1,6 +1,7 @@
 package procedure
 
 import (
+	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
@@ -43,8 +44,7 @@ func removeVoter(v view.View, m view.Member, to []string, more ...plan.Safeguard
 func transferBeforeRemoval(id uint64, h string, to []string) plan.Step {
 	moved := plan.AnyOf(guard.MemberGone(id), othersAgreeOnLeader(id, h))
 	s := transferLeadership(h, to, moved, guard.MembershipSafeguards(h, hasTransferee(h, to...))...)
-	s.Sees = &view.Glimpse{Unit: true}
-	return s
+	return plan.Reading(s, fact.OnlyUnit)
 }
 
 func removeFromMemberList(remove plan.Expel, needs ...plan.Safeguard) plan.Step {

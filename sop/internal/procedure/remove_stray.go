@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -36,13 +37,13 @@ func (p removeStray) Refuses(v view.View) error {
 	}
 	matches := MembersMatching(v, p.argument)
 	if len(matches) <= 1 {
-		return plan.Refuse("known-host", "", listMembersHint, "no member has the ID or peer URL %s", p.argument)
+		return plan.Refuse(safeguard.KnownHost, "", listMembersHint, "no member has the ID or peer URL %s", p.argument)
 	}
 	var commands []string
 	for _, m := range matches {
 		commands = append(commands, "removeMember "+view.ID(m.ID))
 	}
-	return plan.Refuse("known-host", "", "name one of them by its ID: "+strings.Join(commands, ", or: "),
+	return plan.Refuse(safeguard.KnownHost, "", "name one of them by its ID: "+strings.Join(commands, ", or: "),
 		"%s is ambiguous: %s", p.argument, guard.DescribeMembers(matches))
 }
 
@@ -139,7 +140,7 @@ func hostsWithDataOf(v view.View, m view.Member) []string {
 // stillJoining checks that the member has not become a running voter since the plan was made.
 func stillJoining(id uint64) plan.Safeguard {
 	return plan.Safeguard{
-		Name: "nothing-pending",
+		Name: safeguard.NothingPending,
 		Show: "etcdctl member list",
 		Holds: func(v view.View) error {
 			if m, listed := v.ByID(id); !listed || view.IsJoining(m) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -150,7 +151,7 @@ func DescribeHashes(v view.View, name string) (found, hint string) {
 // Otherwise the removal would leave a cluster that accepts no writes.
 func othersAgreeOnHash(id uint64, alarms []view.Alarm) plan.Safeguard {
 	return plan.Safeguard{
-		Name: "alarm-cause",
+		Name: safeguard.AlarmCause,
 		Show: "alarm:list",
 		Holds: func(v view.View) error {
 			v.Members = slices.DeleteFunc(slices.Clone(v.Members), func(m view.Member) bool { return m.ID == id })

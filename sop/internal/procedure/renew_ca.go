@@ -6,6 +6,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
@@ -27,7 +28,7 @@ func planCARenewal(v view.View, stamp string) (plan.Plan, error) {
 		return plan.Plan{Warnings: []string{"the CA has not expired; to replace it without an outage: " +
 			"rotateCerts -ca=trust"}}, nil
 	case !CARenewable(v):
-		return plan.Plan{}, plan.Refuse("ca-key", "", "have its issuer renew it, "+
+		return plan.Plan{}, plan.Refuse(safeguard.CAKey, "", "have its issuer renew it, "+
 			"and put the result in files/pki/ca/ca.crt", "the CA is not self-signed, "+
 			"or its key is not in files/pki")
 	}

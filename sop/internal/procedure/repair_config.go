@@ -10,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -35,12 +36,12 @@ func replaceConfig(v view.View, h, problem string) ([]plan.Step, error) {
 	l := view.LayoutOn(v, h)
 	if ignored := health.IgnoredConfig(v, h); ignored != "" {
 		hint := "correct that path in " + l.Unit + " on " + h + ", then run the same command again"
-		return nil, plan.Refuse("settings-readable", h, hint,
+		return nil, plan.Refuse(safeguard.SettingsReadable, h, hint,
 			"%s, and the member's configuration is in %s", problem, ignored)
 	}
 	if !v.Exists() {
 		hint := "copy " + l.Conf + " from a backup or another member, and correct its name and URLs"
-		return nil, plan.Refuse("quorum", h, hint,
+		return nil, plan.Refuse(safeguard.Quorum, h, hint,
 			"%s, and the settings cannot be copied because no member answers", problem)
 	}
 	conf, joining := joinConf(v, h), plan.JoiningSettings(v, h)
@@ -66,7 +67,7 @@ func correctURLs(v view.View, s view.MemberState, changes []config.URLChange) ([
 	}
 	content, err := view.InstallationOn(v, h).Edit(view.HostOrZero(v, h).Facts.Files[conf].Content, edits)
 	if err != nil {
-		return nil, plan.Refuse("own-references", h, "correct the URLs by hand", "%v", err)
+		return nil, plan.Refuse(safeguard.OwnReferences, h, "correct the URLs by hand", "%v", err)
 	}
 	corrected := func(v view.View) error {
 		if !bytes.Equal(view.HostOrZero(v, h).Facts.Files[conf].Content, content) {

@@ -10,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -51,7 +52,7 @@ func repairUnknownFlag(v view.View, s view.MemberState) (steps []plan.Step, appl
 // anyMemberHasReached reports whether a member runs the minor version of a release, or a later one.
 func anyMemberHasReached(v view.View, release string) bool {
 	return slices.ContainsFunc(v.Versions(), func(running string) bool {
-		return view.MinorVersion(running) >= view.MinorVersion(release)
+		return view.CompareMinor(running, release) >= 0
 	})
 }
 
@@ -64,14 +65,14 @@ func refuseUnknownFlag(v view.View, h, file, flag, replacement string) error {
 		file = "the command line that systemctl cat " + view.LayoutOn(v, h).Unit + " shows"
 	}
 	hint := fmt.Sprintf("in %s on %s, %s; then run the same command again", file, h, edit)
-	return plan.Refuse("settings-readable", h, hint,
+	return plan.Refuse(safeguard.SettingsReadable, h, hint,
 		"etcd %s does not have the flag --%s", view.HostOrZero(v, h).Facts.Etcd.Version, flag)
 }
 
 func refuseV2API(h, file, installed string) error {
 	hint := fmt.Sprintf("on %s, install the former version of etcd again; or, if no client uses "+
 		"the v2 API, remove --enable-v2 in %s. Then run the same command again", h, file)
-	return plan.Refuse("settings-readable", h, hint,
+	return plan.Refuse(safeguard.SettingsReadable, h, hint,
 		"etcd %s has no v2 API, and starting it would begin an upgrade of the cluster", installed)
 }
 
@@ -95,7 +96,7 @@ func droppedSettings(version string) map[string]string {
 	all := map[string]string{}
 	for _, minor := range []string{"3.6", "3.7"} {
 		for name, replacement := range config.Gone(minor) {
-			if view.MinorVersion(version) >= minor {
+			if view.CompareMinor(version, minor) >= 0 {
 				all[name] = replacement
 			}
 		}

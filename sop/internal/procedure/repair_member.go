@@ -10,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -133,7 +134,7 @@ func repairPeerURL(v view.View, s view.MemberState) []plan.Step {
 // members.
 func peerURLMayChange(name string) plan.Safeguard {
 	return plan.Safeguard{
-		Name: "peer-url",
+		Name: safeguard.PeerURL,
 		Show: "etcdctl member list",
 		Holds: func(v view.View) error {
 			switch s := view.MemberStateOn(v, name); {
@@ -166,7 +167,7 @@ func repairBinary(v view.View, h string) ([]plan.Step, error) {
 		return nil, nil
 	}
 	if len(sources) == 0 {
-		return nil, plan.Refuse("installed", h, "install the version that the members run",
+		return nil, plan.Refuse(safeguard.Installed, h, "install the version that the members run",
 			"%s, and no member on the same platform has the right version to copy", problem)
 	}
 	from, binary := sources[0], view.LayoutOn(v, h).Binary

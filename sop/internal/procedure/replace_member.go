@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -102,11 +103,11 @@ func (p ReplaceMember) validate() error {
 func (p ReplaceMember) checkHosts(v view.View) error {
 	if h := p.Old; h == p.New && view.CheckHostName(h) == nil {
 		hint := fmt.Sprintf("to rebuild the member on the same host: removeMember %s, then addMember %s", h, h)
-		return plan.Refuse("valid-host", h, hint, "%s cannot replace itself", h)
+		return plan.Refuse(safeguard.ValidHost, h, hint, "%s cannot replace itself", h)
 	}
 	err := cmp.Or(p.validate(), view.CheckHostSpelling(v, p.Old), view.CheckHostSpelling(v, p.New))
 	if err != nil {
-		return plan.Refuse("valid-host", "", "write the hosts exactly as in the inventory", "%v", err)
+		return plan.Refuse(safeguard.ValidHost, "", "write the hosts exactly as in the inventory", "%v", err)
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
@@ -76,7 +77,7 @@ func rollingOrder(v view.View) []view.Member {
 // restartStage restarts one member, unless done already holds.
 func restartStage(v view.View, h string, done plan.Condition, soak time.Duration) plan.Stage {
 	watchUnit := soakAfterStart(h, soak)
-	watchUnit.Sees = &view.Glimpse{Unit: true}
+	watchUnit = plan.Reading(watchUnit, fact.OnlyUnit)
 	steps := slices.Concat(prepareRestart(v, h, done), step.RestartFollower(v, h, done))
 	return stage("restart "+v.MemberName(h), append(steps, watchUnit)...)
 }

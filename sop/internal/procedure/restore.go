@@ -11,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -120,7 +121,7 @@ func (p Restore) Unsound() error {
 	if p.Problem == "" {
 		return nil
 	}
-	r := plan.Refuse("snapshot-sound", "", "use another snapshot, or another copy of this one", "%s", p.Problem)
+	r := plan.Refuse(safeguard.SnapshotSound, "", "use another snapshot, or another copy of this one", "%s", p.Problem)
 	r.Show = shell.Sprintf("ls -l %s; etcdutl snapshot status %s", p.File, p.File)
 	r.Needed = "a complete snapshot saved by etcdrill or etcdctl, or a copy of member/snap/db; " +
 		"either may be compressed with gzip"

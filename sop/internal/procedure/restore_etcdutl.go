@@ -7,6 +7,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -88,7 +89,7 @@ func (d memberData) installEtcdutl(v view.View, h string, done plan.Condition) [
 // that the admin host has the space to restore the data.
 func (d memberData) restorable(name string) plan.Safeguard {
 	return plan.Safeguard{
-		Name: "etcdutl",
+		Name: safeguard.Etcdutl,
 		Show: "etcdutl version",
 		Holds: func(v view.View) error {
 			h, ok := v.Host(name)
@@ -151,7 +152,7 @@ func (d memberData) roomOnAdmin(v view.View, name string) error {
 // hasEtcdutl requires an installed etcdutl that matches etcd's version.
 func hasEtcdutl(name string) plan.Safeguard {
 	return plan.Safeguard{
-		Name: "etcdutl",
+		Name: safeguard.Etcdutl,
 		Show: "etcdutl version",
 		Holds: func(v view.View) error {
 			if err := etcdutlFits(name)(v); err != nil {
@@ -188,7 +189,7 @@ func (p Restore) unpackNotes() []string {
 // hasChecksum: the backup is a snapshot, and not a copy of member/snap/db.
 func (p Restore) hasChecksum() plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{
-		Name: "snapshot-checksum",
+		Name: safeguard.SnapshotChecksum,
 		Show: shell.Sprintf("etcdutl snapshot status %s", p.File),
 		Holds: func(view.View) error {
 			return &plan.Refusal{

@@ -11,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -63,7 +64,7 @@ func (p Restore) safeguards(v view.View, data memberData, canPause plan.Safeguar
 // sameCluster checks that the snapshot belongs to the cluster that was on these hosts.
 func (p Restore) sameCluster(note view.Restoring) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{
-		Name: "snapshot-cluster",
+		Name: safeguard.SnapshotCluster,
 		Show: shell.Join("cat", p.File+".json"),
 		Holds: func(v view.View) error {
 			own, s := note.Former, p.Snapshot
@@ -114,7 +115,7 @@ func joinIDs(ids []uint64) string {
 // its disk.
 func noClusterServes(note view.Restoring) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{
-		Name: "living-quorum",
+		Name: safeguard.LivingQuorum,
 		Show: "etcdctl endpoint status --cluster -w table",
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
@@ -217,13 +218,13 @@ func (p Restore) oldMembersInInventory(note view.Restoring) plan.Safeguard {
 
 // unfenced is the safeguard against members of an old cluster that a new one cannot stop.
 func unfenced(holds plan.Condition) plan.Safeguard {
-	return plan.Safeguard{Name: "unfenced", Show: "etcdctl member list", Holds: holds}
+	return plan.Safeguard{Name: safeguard.Unfenced, Show: "etcdctl member list", Holds: holds}
 }
 
 // enoughHosts checks that the reachable hosts form a quorum of the new cluster.
 func enoughHosts() plan.Safeguard {
 	return plan.Safeguard{
-		Name: "votes",
+		Name: safeguard.Votes,
 		Show: "ssh HOST true",
 		Holds: func(v view.View) error {
 			n, up := len(v.Wanted.Hosts), len(guard.ReachableHosts(v))
@@ -245,7 +246,7 @@ func enoughHosts() plan.Safeguard {
 // that all members have started.
 func (p Restore) canLogIn() plan.Safeguard {
 	return plan.Safeguard{
-		Name: "auth",
+		Name: safeguard.Auth,
 		Show: "etcdctl auth status",
 		Holds: func(view.View) error {
 			if p.Denied == "" {
@@ -267,7 +268,7 @@ func (p Restore) canLogIn() plan.Safeguard {
 // versionsMatch checks that the etcd on the hosts has the snapshot's minor version.
 func versionsMatch(snapshot view.Saved) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{
-		Name: "versions",
+		Name: safeguard.Versions,
 		Show: "etcd --version",
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
@@ -300,7 +301,7 @@ func versionsMatch(snapshot view.Saved) plan.Safeguard {
 // immediately.
 func (p Restore) fitsQuota(note view.Restoring) plan.Safeguard {
 	return plan.Safeguard{
-		Name: "quota",
+		Name: safeguard.Quota,
 		Show: "grep quota INVENTORY",
 		Holds: func(v view.View) error {
 			quota := plan.QuotaIn(plan.RestoredSettings(note, v, v.Wanted.Hosts[0].Name))
@@ -321,7 +322,7 @@ func (p Restore) fitsQuota(note view.Restoring) plan.Safeguard {
 // data.
 func (p Restore) roomToRestore(name string, note view.Restoring) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{
-		Name: "disk",
+		Name: safeguard.Disk,
 		Show: "df -h DATA",
 		Holds: func(v view.View) error {
 			facts, err := view.HostFacts(v, name)
@@ -362,7 +363,7 @@ func (p Restore) roomToRestore(name string, note view.Restoring) plan.Safeguard 
 // roomForCopy checks that the admin host has space for the copy in which Patroni is paused.
 func (p Restore) roomForCopy() plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{
-		Name: "disk",
+		Name: safeguard.Disk,
 		Show: "df -h .etcdrill",
 		Holds: func(v view.View) error {
 			if free := view.StateFreeBytes(v.Admin); free > 0 && free < p.Snapshot.Bytes {
@@ -381,7 +382,7 @@ func (p Restore) roomForCopy() plan.Safeguard {
 // sameDataForAll checks that no host is left to get data that differs from that of the running members.
 func sameDataForAll(d memberData) plan.Safeguard {
 	return plan.Safeguard{
-		Name: "restored",
+		Name: safeguard.Restored,
 		Show: "ls -A DATA",
 		Holds: func(v view.View) error {
 			for _, h := range guard.ReachableHostNames(v) {
@@ -403,7 +404,7 @@ func sameDataForAll(d memberData) plan.Safeguard {
 // dataDirEmptyUnless checks that the data directory is empty, unless done holds.
 func dataDirEmptyUnless(name string, spec inventory.Host, done plan.Condition) plan.Safeguard {
 	return plan.Safeguard{
-		Name: "blank-host",
+		Name: safeguard.BlankHost,
 		Show: "ls -A DATA",
 		Holds: func(v view.View) error {
 			if done(v) == nil {
@@ -417,7 +418,7 @@ func dataDirEmptyUnless(name string, spec inventory.Host, done plan.Condition) p
 // isRestored checks that a member has its restored data before it is configured or started.
 func isRestored(name string, done plan.Condition) plan.Safeguard {
 	return plan.Safeguard{
-		Name: "restored",
+		Name: safeguard.Restored,
 		Show: "ls -A DATA",
 		Holds: func(v view.View) error {
 			if err := done(v); err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/pki"
@@ -108,7 +109,7 @@ func (p RotateAuthority) Plan(v view.View) (plan.Plan, error) {
 // checkPhase refuses a phase that does not match the current state of the rotation.
 func (p RotateAuthority) checkPhase(a view.AdminView) error {
 	refuse := func(hint, format string, args ...any) error {
-		return plan.Refuse("ca-rotation", "", hint, format, args...)
+		return plan.Refuse(safeguard.CARotation, "", hint, format, args...)
 	}
 	r := a.Rotation
 	hasNext, hasOld := r.Next != nil, r.Old != nil

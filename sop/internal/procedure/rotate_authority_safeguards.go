@@ -8,6 +8,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/pki"
@@ -17,7 +18,7 @@ import (
 func adminHostHasCA() plan.Safeguard {
 	s := guard.CanSignLocally()
 	return plan.Safeguard{
-		Name: "ca-key",
+		Name: safeguard.CAKey,
 		Show: s.Show,
 		Holds: func(v view.View) error {
 			if !v.Admin.External {
@@ -41,7 +42,7 @@ func adminHostHasCA() plan.Safeguard {
 // member uses.
 func membersUseRotatedFiles() plan.Safeguard {
 	return plan.Safeguard{
-		Name: "named-files",
+		Name: safeguard.NamedFiles,
 		Show: "grep -A 9 transport-security /etc/etcd/etcd.conf",
 		Holds: func(v view.View) error {
 			l := view.LayoutOn(v, view.AnyHost)
@@ -96,7 +97,7 @@ func membersUseRotatedFiles() plan.Safeguard {
 // phase s.
 func otherClustersRanPhase(s view.Stride) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{
-		Name: "other-clusters",
+		Name: safeguard.OtherClusters,
 		Show: "grep -l 'rotateCerts -ca=' .etcdrill/runs/*/journal.jsonl",
 		Holds: func(v view.View) error {
 			late := v.Admin.Behind[s]
@@ -117,7 +118,7 @@ func otherClustersRanPhase(s view.Stride) plan.Safeguard {
 // This confirms that the file belongs to this cluster.
 func holdsCA(f plan.PEMFile) plan.Safeguard {
 	return plan.Safeguard{
-		Name: "trust-file",
+		Name: safeguard.TrustFile,
 		Show: "openssl crl2pkcs7 -nocrl -certfile FILE | openssl pkcs7 -print_certs -noout",
 		Holds: func(v view.View) error {
 			if h, ok := v.Host(f.Host); !ok || !h.Reachable() {
@@ -152,7 +153,7 @@ func holdsCA(f plan.PEMFile) plan.Safeguard {
 // membersTrust requires that every member has loaded both CAs.
 func membersTrust() plan.Safeguard {
 	return plan.Safeguard{
-		Name: "members-trust",
+		Name: safeguard.MembersTrust,
 		Show: "grep -c BEGIN /etc/etcd/ca.crt; systemctl show -p ActiveEnterTimestamp etcd",
 		Holds: func(v view.View) error {
 			for _, m := range v.Members {
@@ -180,7 +181,7 @@ func membersTrust() plan.Safeguard {
 // it loads the one on its disk.
 func membersRenewed() plan.Safeguard {
 	return plan.Safeguard{
-		Name:    "members-renewed",
+		Name:    safeguard.MembersRenewed,
 		Passing: plan.Looking,
 		Show:    "openssl x509 -in /etc/etcd/server.crt -noout -issuer",
 		Holds: func(v view.View) error {
@@ -231,7 +232,7 @@ func clientsReachable(v view.View) []plan.Safeguard {
 			continue
 		}
 		all = append(all, plan.Waivable(plan.Safeguard{
-			Name: "clients-reachable",
+			Name: safeguard.ClientsReachable,
 			Show: "ssh HOST true",
 			Holds: func(v view.View) error {
 				if h, ok := v.Host(name); !ok || !h.Reachable() {
@@ -264,7 +265,7 @@ func clientsTrust(v view.View) []plan.Safeguard {
 			continue
 		}
 		all = append(all, plan.Waivable(plan.Safeguard{
-			Name: "clients-trust",
+			Name: safeguard.ClientsTrust,
 			Show: "openssl crl2pkcs7 -nocrl -certfile FILE | openssl pkcs7 -print_certs -noout",
 			Holds: func(v view.View) error {
 				err := plan.All(step.TrustsBothCAs(plan.PEMFile{Host: c.Host, Path: c.CA}),
@@ -294,7 +295,7 @@ func clientsRenewed(v view.View) []plan.Safeguard {
 			continue
 		}
 		all = append(all, plan.Waivable(plan.Safeguard{
-			Name: "clients-renewed",
+			Name: safeguard.ClientsRenewed,
 			Show: "openssl x509 -in FILE -noout -issuer",
 			Holds: func(v view.View) error {
 				read := step.ClientHasLoaded(c, c.CA, c.Cert)
@@ -322,7 +323,7 @@ func clientsRenewed(v view.View) []plan.Safeguard {
 // certificate of such a client cannot be checked.
 func noUnknownClients() plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{
-		Name: "unknown-clients",
+		Name: safeguard.UnknownClients,
 		Show: "ss -tn state established sport = :2379",
 		Holds: func(v view.View) error {
 			if all := unknownClientAddresses(v); len(all) > 0 {
@@ -380,7 +381,7 @@ func unknownClientAddresses(v view.View) []string {
 // not from files/pki.
 func ownFilesPass(do func(a view.AdminView) string) plan.Safeguard {
 	return plan.Safeguard{
-		Name: "own-files",
+		Name: safeguard.OwnFiles,
 		Show: "env | grep ETCDCTL_",
 		Holds: func(v view.View) error {
 			switch o := v.Admin.Own; {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -115,11 +116,10 @@ func (p RotateAuthority) vipRestarts(v view.View, signed ...plan.PEMFile) []plan
 			}
 			loaded := p.hasLoadedNewFiles(v, clients[i], signed)
 			steps = append(steps,
-				plan.Step{
+				plan.Reading(plan.Step{
 					ID:    plan.StepRestartVIPManager,
 					Title: "restart vip-manager",
 					Host:  h,
-					Also:  pg.Hosts,
 					Needs: []plan.Safeguard{
 						step.VIPVersionSupported(h, cluster),
 						step.VIPConfigValid(h),
@@ -129,18 +129,16 @@ func (p RotateAuthority) vipRestarts(v view.View, signed ...plan.PEMFile) []plan
 					},
 					Act:   step.RestartVIPManager(v, h),
 					Until: loaded,
-					Shake: true,
-				},
-				plan.Step{
+				}, fact.OtherHosts(pg.Hosts...)),
+				plan.Reading(plan.Step{
 					ID:    plan.StepWaitVIP,
 					Title: "wait for the VIP",
 					Host:  h,
-					Also:  pg.Hosts,
 					Until: plan.All(loaded, plan.AnyOf(notStartedRecently(h, unit),
 						step.VIPHealthy(h, cluster))),
 					Patience: plan.Settling,
 					Longer:   step.VIPTimeout,
-				},
+				}, fact.OtherHosts(pg.Hosts...)),
 			)
 		}
 	}
@@ -197,13 +195,12 @@ func (p RotateAuthority) handshakeSteps(v view.View) []plan.Step {
 			continue
 		}
 		reaches := step.ClientCanConnect(plan.Refresh{Host: c.Host, File: c.Kind, At: c.From}, false)
-		steps = append(steps, plan.Step{
+		steps = append(steps, plan.Reading(plan.Step{
 			ID:    plan.StepCheckClientTLS,
 			Title: "test TLS with " + string(c.Kind),
 			Host:  c.Host,
 			Until: plan.All(step.NewCASigns, reaches.Holds),
-			Shake: true,
-		})
+		}, fact.Handshakes))
 	}
 	return steps
 }

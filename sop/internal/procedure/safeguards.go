@@ -6,6 +6,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -38,7 +39,7 @@ func allMembersReachable() []plan.Safeguard {
 // memberHostsReachable checks that every member's host is reachable.
 func memberHostsReachable() plan.Safeguard {
 	return plan.Safeguard{
-		Name: "reachable",
+		Name: safeguard.Reachable,
 		Show: "ssh HOST true",
 		Holds: func(v view.View) error {
 			for _, m := range v.Members {

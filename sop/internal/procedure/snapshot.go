@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -65,7 +66,7 @@ func (p Snapshot) Plan(v view.View) (plan.Plan, error) {
 	hasQuorum := v.Linear && v.Votes().HasQuorum()
 	switch {
 	case p.Exists && p.saved(v) != nil:
-		r := plan.Refuse("no-overwriting", "", "give another file name", "%s already exists", p.File)
+		r := plan.Refuse(safeguard.NoOverwriting, "", "give another file name", "%s already exists", p.File)
 		r.Show = shell.Join("ls", "-l", p.File)
 		return plan.Plan{}, r
 	case p.From != "":
@@ -83,7 +84,7 @@ func (p Snapshot) fromQuorum(v view.View) (plan.Plan, error) {
 		if refusal := firstRefusal(v, guard.VotersAcceptCredentials()); refusal != nil {
 			return plan.Plan{}, refusal
 		}
-		return plan.Plan{}, plan.Refuse("voters-answer", "", statusHint, "%v", err)
+		return plan.Plan{}, plan.Refuse(safeguard.VotersAnswer, "", statusHint, "%v", err)
 	}
 	save := plan.SaveSnapshot{To: p.File, From: v.HostOf(from)}
 	return p.plan(v, save, guard.VotersAcceptCredentials(), guard.ClusterIDAsRecorded(), p.quorumHolds()), nil
@@ -125,7 +126,7 @@ func (p Snapshot) fetchAndVerify(h, file string, index uint64) plan.Step {
 // quorumHolds requires that the cluster has a quorum when the snapshot is taken.
 func (p Snapshot) quorumHolds() plan.Safeguard {
 	return plan.Safeguard{
-		Name:    "quorum",
+		Name:    safeguard.Quorum,
 		Show:    "etcdctl endpoint health --cluster",
 		Passing: plan.Electing,
 		Holds: func(v view.View) error {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -24,7 +25,7 @@ func SnapshotSource(p Snapshot) (name, file string) {
 func (p Snapshot) fromChosen(v view.View) (plan.Plan, error) {
 	h, file := SnapshotSource(p)
 	if p.Survivors {
-		return plan.Plan{}, plan.Refuse("valid-host", "", "leave out one of them",
+		return plan.Plan{}, plan.Refuse(safeguard.ValidHost, "", "leave out one of them",
 			"-from names the copy to save, and -survivors picks one")
 	}
 	if err := checkHosts(v, []string{h}); err != nil {
@@ -47,7 +48,7 @@ func (p Snapshot) fromStoppedMember(v view.View, h string) (plan.Plan, error) {
 	if hv.Log == nil {
 		database := view.BackendPath(v.Spec(h).DataDir)
 		hint := "to save its database without the WAL: snapshot FILE -from=" + h + ":" + database
-		return plan.Plan{}, plan.Refuse("survivors", h, hint,
+		return plan.Plan{}, plan.Refuse(safeguard.Survivors, h, hint,
 			"the member does not answer, and its WAL cannot be read: %s", cmp.Or(hv.LogProblem, "there is none"))
 	}
 	pl := p.planReplay(v, view.Survivor{Host: h, Log: *hv.Log}, []plan.Safeguard{guard.NotManagedByKubeadm()})

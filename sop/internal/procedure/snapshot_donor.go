@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -44,7 +45,7 @@ func hasNewerData(v view.View, a, b view.Survivor) bool {
 // noSurvivorAhead: no survivor that failed as a donor has more than the one that takes its place.
 func noSurvivorAhead(from view.Survivor) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{
-		Name: "survivors",
+		Name: safeguard.Survivors,
 		Show: "etcdutl snapshot status DATA/member/snap/db",
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
@@ -67,7 +68,7 @@ func noSurvivorAhead(from view.Survivor) plan.Safeguard {
 // hasAllWrites requires a waiver for each host that has writes that the donor lacks.
 func hasAllWrites(from view.Survivor) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{
-		Name: "survivors",
+		Name: safeguard.Survivors,
 		Show: "etcdutl snapshot status DATA/member/snap/db",
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
@@ -96,7 +97,7 @@ func refuseNoDonor(v view.View) error {
 		}
 		found = append(found, s.Host+": "+why)
 	}
-	return plan.Refuse("survivors", "", hint, "no member's data can be used (%s)", strings.Join(found, "; "))
+	return plan.Refuse(safeguard.Survivors, "", hint, "no member's data can be used (%s)", strings.Join(found, "; "))
 }
 
 // deleteFailedReplays deletes what failed replays have left on hosts other than the donor's.

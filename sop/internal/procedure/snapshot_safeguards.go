@@ -10,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -19,7 +20,7 @@ import (
 // data.
 func walEndKnown(name string) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{
-		Name: "survivors",
+		Name: safeguard.Survivors,
 		Show: "systemctl status etcd; ls -A DATA",
 		Holds: func(v view.View) error {
 			const needed = "access to the data of every member that may be ahead of the others"
@@ -66,7 +67,7 @@ func walEndKnown(name string) plan.Safeguard {
 // all that was found.
 func missingDataConfirmed() plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{
-		Name: "survivors",
+		Name: safeguard.Survivors,
 		Show: "findmnt; ls -A DATA",
 		Holds: func(v view.View) error {
 			names := slices.DeleteFunc(view.LastKnownHosts(v), func(name string) bool {
@@ -104,7 +105,7 @@ func moveBackHint(v view.View, names ...string) string {
 // otherwise.
 func oneClusterInData() plan.Safeguard {
 	return plan.Safeguard{
-		Name: "one-cluster",
+		Name: safeguard.OneCluster,
 		Show: "ls -A DATA",
 		Holds: func(v view.View) error {
 			if view.LostClusterID(v) != 0 {
@@ -140,7 +141,7 @@ func oneClusterInData() plan.Safeguard {
 // quorumIsLost requires that too few members have data for the cluster to recover by itself.
 func quorumIsLost() plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{
-		Name: "data-quorum",
+		Name: safeguard.DataQuorum,
 		Show: "systemctl status etcd; ls -A DATA",
 		Holds: func(v view.View) error {
 			n := len(view.LastKnownHosts(v))
@@ -174,7 +175,7 @@ func quorumIsLost() plan.Safeguard {
 // complete.
 func hasApplied(s view.Survivor) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{
-		Name: "log-applied",
+		Name: safeguard.LogApplied,
 		Show: "ETCDCTL_ENDPOINTS=HOST:2379 etcdctl endpoint status -w json",
 		Holds: func(v view.View) error {
 			applied := v.LookAt(s.Host).Applied
@@ -196,7 +197,7 @@ func hasApplied(s view.Survivor) plan.Safeguard {
 // etcdNotRunning requires that etcd is not running on the data that will be copied.
 func etcdNotRunning(name string) plan.Safeguard {
 	return plan.Safeguard{
-		Name: "stopped",
+		Name: safeguard.Stopped,
 		Show: "systemctl is-active etcd",
 		Holds: func(v view.View) error {
 			if err := guard.UnitStopped(name)(v); err != nil {
@@ -216,7 +217,7 @@ func etcdNotRunning(name string) plan.Safeguard {
 // has already replayed it.
 func roomToReplay(name, replayed string) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{
-		Name: "disk",
+		Name: safeguard.Disk,
 		Show: "df -h DATA",
 		Holds: func(v view.View) error {
 			facts, err := view.HostFacts(v, name)

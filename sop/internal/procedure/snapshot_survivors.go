@@ -11,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -42,7 +43,7 @@ func (p Snapshot) fromSurvivors(v view.View) (plan.Plan, error) {
 				return plan.Plan{}, plan.AsRefusal(n, err)
 			}
 		}
-		return plan.Plan{}, plan.Refuse("survivors", "",
+		return plan.Plan{}, plan.Refuse(safeguard.Survivors, "",
 			cmp.Or(moveBackHint(v, view.LastKnownHosts(v)...), "mount the members' data disks, "+
 				"or restore an earlier snapshot: restore FILE"), "no host has member data")
 	}

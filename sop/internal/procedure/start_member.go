@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -149,9 +150,9 @@ func awaitMembers(v view.View, names []string) plan.Stage {
 		wait := waitUntilAnswers(h, serves)
 		if !v.Linear && len(names) > 1 {
 			wait.Until = unlessOneExits(serves, names)
-			wait.Also = names
+			wait = plan.Reading(wait, fact.OtherHosts(names...))
 		} else {
-			wait.Sees = &view.Glimpse{Unit: true}
+			wait = plan.Reading(wait, fact.OnlyUnit)
 		}
 		steps = append(steps, wait)
 	}

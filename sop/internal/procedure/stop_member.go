@@ -8,6 +8,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -102,7 +103,7 @@ func (p StopMember) quorumSafeguards(v view.View) []plan.Safeguard {
 func keepsQuorum(names []string) plan.Safeguard {
 	isStopped := func(s view.MemberState) bool { return slices.Contains(names, s.Host) }
 	return plan.Safeguard{
-		Name: "votes",
+		Name: safeguard.Votes,
 		Show: "etcdctl endpoint status --cluster",
 		Holds: func(v view.View) error {
 			voters := view.MemberStatesWhere(v, func(s view.MemberState) bool { return mayVote(v, s) })

@@ -2,6 +2,7 @@ package procedure
 
 import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -10,7 +11,7 @@ import (
 func (p Upgrade) targetRelease(v view.View) (view.Release, error) {
 	to, err := view.ParseRelease(p.Version)
 	if err != nil {
-		return to, plan.Refuse("valid-version", "", "give an etcd release, such as 3.6.16", "%v", err)
+		return to, plan.Refuse(safeguard.ValidVersion, "", "give an etcd release, such as 3.6.16", "%v", err)
 	}
 	if err := checkVersionsSupported(v, to); err != nil {
 		return to, err
@@ -26,7 +27,7 @@ func checkVersionsSupported(v view.View, to view.Release) error {
 	if _, known := view.NewestTested(to.MinorVersion()); !known {
 		const hint = "give a release of 3.5, 3.6 or 3.7; " +
 			"etcdrill knows the upgrade path and its hazards only for those"
-		return plan.Refuse("known-version", "", hint, "etcd %s is not a supported minor version", to)
+		return plan.Refuse(safeguard.KnownVersion, "", hint, "etcd %s is not a supported minor version", to)
 	}
 	for _, m := range v.LivingVoters() {
 		running := v.LookOf(m.ID).Version
@@ -34,12 +35,12 @@ func checkVersionsSupported(v view.View, to view.Release) error {
 		if _, known := view.NewestTested(r.MinorVersion()); err != nil || !known {
 			const hint = "if it is older than 3.5, upgrade to 3.5 by hand with etcd's upgrade guide; " +
 				"etcdrill can upgrade from there"
-			return plan.Refuse("known-version", v.HostOf(m), hint,
+			return plan.Refuse(safeguard.KnownVersion, v.HostOf(m), hint,
 				"the member runs etcd %s, which is not a supported minor version", plan.OrNone(running))
 		}
 	}
 	if low, _ := view.ReleaseRange(v); low == (view.Release{}) {
-		return plan.Refuse("voters-answer", "", statusHint, "no voter reports its version")
+		return plan.Refuse(safeguard.VotersAnswer, "", statusHint, "no voter reports its version")
 	}
 	return nil
 }
@@ -50,11 +51,11 @@ func (p Upgrade) checkDowngradePath(v view.View, to view.Release) error {
 	patchesLowerMinor := low.MinorVersion() != high.MinorVersion() && to.MinorVersion() == low.MinorVersion()
 	switch {
 	case to.Compare(low) > 0 && !patchesLowerMinor:
-		return plan.Refuse("not-newer", "", "to upgrade: upgrade "+p.Version,
+		return plan.Refuse(safeguard.NotNewer, "", "to upgrade: upgrade "+p.Version,
 			"-downgrade needs an older version, and the oldest member runs %s", low)
 	case to.MinorsUpTo(high) > 1:
 		first, _ := view.NewestTested(view.Release{Major: high.Major, Minor: high.Minor - 1}.MinorVersion())
-		return plan.Refuse("one-minor", "", "first: upgrade "+first.String()+" -downgrade",
+		return plan.Refuse(safeguard.OneMinor, "", "first: upgrade "+first.String()+" -downgrade",
 			"%s and %s are %d minor versions apart, and etcd downgrades one minor version at a time",
 			high, to, to.MinorsUpTo(high))
 	}
@@ -70,9 +71,9 @@ func (p Upgrade) checkUpgradePath(v view.View, to view.Release) error {
 		if isMixed && to.Compare(low) > 0 && to.MinorVersion() != low.MinorVersion() {
 			hint = "first: upgrade " + high.String()
 		}
-		return plan.Refuse("not-older", "", hint, "%s is older than %s, which a member runs", to, high)
+		return plan.Refuse(safeguard.NotOlder, "", hint, "%s is older than %s, which a member runs", to, high)
 	case low.MinorsUpTo(to) > 1:
-		return plan.Refuse("one-minor", "", "first: upgrade "+low.NextUpgrade().String(),
+		return plan.Refuse(safeguard.OneMinor, "", "first: upgrade "+low.NextUpgrade().String(),
 			"%s and %s are %d minor versions apart, and etcd upgrades one minor version at a time",
 			low, to, low.MinorsUpTo(to))
 	}
@@ -94,7 +95,7 @@ func checkPatchLevels(v view.View, to, high view.Release) error {
 		if high.MinorVersion() != r.MinorVersion() { // the members on the newer minor version are downgraded
 			hint += " -downgrade"
 		}
-		return plan.Refuse("patch-level", v.HostOf(m), hint,
+		return plan.Refuse(safeguard.PatchLevel, v.HostOf(m), hint,
 			"the member runs %s; every member must run %s or newer before the upgrade to %s, "+
 				"because older releases can store promoted members as learners and keep removed members "+
 				"in their database (etcd issues 19557, 20793, 20967)", r, minimum, to.MinorVersion())

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -60,7 +61,7 @@ func (p Upgrade) quorumHolds() plan.Safeguard {
 // isAvailable requires that a host has the version, or that there is a source to install it from.
 func isAvailable(version, name string) plan.Safeguard {
 	return plan.Safeguard{
-		Name: "to-be-had",
+		Name: safeguard.ToBeHad,
 		Show: "etcd --version; apt-cache madison etcd",
 		Holds: func(v view.View) error {
 			facts, err := view.HostFacts(v, name)
@@ -118,7 +119,7 @@ func refuseUnavailable(v view.View, name, version, found string) error {
 // inventoryAllowsVersion requires that the inventory does not specify another version.
 func inventoryAllowsVersion(version string) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{
-		Name: "wanted-version",
+		Name: safeguard.WantedVersion,
 		Show: "grep etcd_version INVENTORY",
 		Holds: func(v view.View) error {
 			if v.Wanted.Version == "" || v.Wanted.Version == version {
@@ -136,7 +137,7 @@ func inventoryAllowsVersion(version string) plan.Safeguard {
 // noKnownBug requires that the version has no known bug that affects this cluster.
 func noKnownBug(to view.Release) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{
-		Name: "sound-release",
+		Name: safeguard.SoundRelease,
 		Show: "etcdctl auth status",
 		Holds: func(v view.View) error {
 			if !view.MemberListNeedsRoot(to) || !authSeemsEnabled(v) {
@@ -164,7 +165,7 @@ func authSeemsEnabled(v view.View) bool {
 // The configuration may have changed since the last start.
 func quotaAfterRestart(name string) plan.Safeguard {
 	return plan.Safeguard{
-		Name: "quota-after-restart",
+		Name: safeguard.QuotaAfterRestart,
 		Show: "grep quota /etc/etcd/etcd.conf; etcdctl endpoint status --cluster -w table",
 		Holds: func(v view.View) error {
 			conf := view.LayoutOn(v, name).Conf
@@ -188,7 +189,7 @@ func quotaAfterRestart(name string) plan.Safeguard {
 func optionsKnown(name, minor string) plan.Safeguard {
 	const hint = "remove these options from the unit; etcd does not start with them"
 	return plan.Safeguard{
-		Name: "options-known",
+		Name: safeguard.OptionsKnown,
 		Show: "systemctl cat etcd",
 		Holds: func(v view.View) error {
 			options := slices.Sorted(maps.Keys(settings.Flags(view.SettingsReaderOn(v, name).Start().Args)))
@@ -203,7 +204,7 @@ func settingsKnown(name, minor string) plan.Safeguard {
 	const hint = "remove the settings or use their replacements, which the running etcd also supports, " +
 		"then run: restart"
 	return plan.Waivable(plan.Safeguard{
-		Name: "settings-known",
+		Name: safeguard.SettingsKnown,
 		Show: "cat /etc/etcd/etcd.conf",
 		Holds: func(v view.View) error {
 			conf := view.LayoutOn(v, name).Conf
@@ -259,7 +260,7 @@ func refuseRemovedSettings(name, minor, what string, keys []string, hint string)
 // The engine makes the full trial start when it is the member's turn.
 func installedVersionStarts(version, name string) plan.Safeguard {
 	return plan.Safeguard{
-		Name: "takes-configuration",
+		Name: safeguard.TakesConfiguration,
 		Show: "etcd-" + version + " --config-file=/etc/etcd/etcd.conf, with data-dir: " + config.Nowhere,
 		Holds: func(v view.View) error {
 			trials := view.HostOrZero(v, name).Facts.Trials
@@ -275,7 +276,7 @@ func installedVersionStarts(version, name string) plan.Safeguard {
 // it reports. From 3.6 on, etcd uses the list in the backend.
 func storedMembersMatch(id uint64) plan.Safeguard {
 	return plan.Safeguard{
-		Name: "stored-members",
+		Name: safeguard.StoredMembers,
 		Show: "etcdctl snapshot save FILE; bbolt get FILE members ID",
 		Holds: func(v view.View) error {
 			l, h := v.LookOf(id), HostOfID(v, id)

@@ -68,7 +68,7 @@ func checkSettingsUsable(v view.View, name string, values settings.Values) error
 	}
 	for _, line := range []string{"3.6", "3.7"} {
 		gone := config.Gone(line)
-		isGone := view.CompareMinor(h.Facts.Etcd.Version, line+".0") >= 0
+		isGone := view.CompareMinor(h.Facts.Etcd.Version, line) >= 0
 		for _, key := range wanted.Names() {
 			if instead, removed := gone[key]; removed && wanted[key] != "" && isGone {
 				return refusal("etcd %s on %s ignores %s; its replacement is %s", h.Facts.Etcd.Version, name, key, plan.OrNone(instead))

@@ -11,6 +11,6 @@ import (
 func TestCompareMinor(t *testing.T) {
 	assert.Positive(t, view.CompareMinor("3.10.0", "3.6.5"), "as texts, these have the other order")
 	assert.Negative(t, view.CompareMinor("3.5.21", "3.6.0"))
-	assert.Zero(t, view.CompareMinor("3.6.1", "3.6.14"))
+	assert.Zero(t, view.CompareMinor("3.6", "3.6.14"))
 	assert.Negative(t, view.CompareMinor("", "3.4.0"))
 }
