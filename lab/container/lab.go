@@ -13,7 +13,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/moby/moby/api/types/container"
@@ -22,6 +21,7 @@ import (
 	"github.com/moby/moby/client"
 	"github.com/testcontainers/testcontainers-go"
 
+	"github.com/etcdrill/etcdrill/internal/parallel"
 	"github.com/etcdrill/etcdrill/lab/container/image"
 	"github.com/etcdrill/etcdrill/lab/internal/address"
 )
@@ -326,18 +326,7 @@ func inLab(m mapping, host string) string {
 // each calls do for all elements, a few in parallel, and joins the errors.
 func each[T any](all []T, do func(T) error) error {
 	const atOnce = 4
-	var wait sync.WaitGroup
-	errs := make([]error, len(all))
-	free := make(chan struct{}, atOnce)
-	for i, x := range all {
-		free <- struct{}{}
-		wait.Go(func() {
-			errs[i] = do(x)
-			<-free
-		})
-	}
-	wait.Wait()
-	return errors.Join(errs...)
+	return errors.Join(parallel.Errors(atOnce, all, do)...)
 }
 
 // start creates and starts a machine's container.

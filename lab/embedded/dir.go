@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/lab/shelf"
 )
 
@@ -217,16 +218,7 @@ func waitDead(ctx context.Context, alive *os.File) error {
 }
 
 // pause waits for one tick, or until ctx ends.
-func pause(ctx context.Context) error {
-	t := time.NewTimer(tick)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
+func pause(ctx context.Context) error { return wait.Sleep(ctx, tick) }
 
 // readInfo reads the Info that was saved when the lab was created.
 func readInfo(dir string) (Info, error) {

@@ -65,9 +65,9 @@ const probeRefused = 77
 // probe runs inside new namespaces. AppArmor on Ubuntu lets them be made, and then denies
 // everything in them.
 func probe() int {
-	route, err := openRTNetlink()
+	links, err := openNetwork()
 	if err == nil {
-		err = cmp.Or(unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""), route.do(addBridge(bridgeName, bridge)))
+		err = cmp.Or(unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""), links.addBridge())
 	}
 	if err != nil {
 		fmt.Print(err)
@@ -236,9 +236,9 @@ func examine(args []string) int {
 	record("private /proc", false, "none needed: labs work without it",
 		"mounted", unix.Mount("proc", "/proc", "proc", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, ""))
 
-	route, err := openRTNetlink()
+	links, err := openNetwork()
 	if err == nil {
-		err = route.do(addBridge(bridgeName, bridge))
+		err = links.addBridge()
 	}
 	if !record("bridge", true, "modprobe bridge; else "+stripped, "created", err) {
 		return 1
@@ -249,14 +249,14 @@ func examine(args []string) int {
 	if !record("host namespaces", true, "sysctl -w user.max_net_namespaces=10000", "two created", err) {
 		return 1
 	}
-	err = route.do(a.plug(bridge), b.plug(bridge))
+	err = links.plug(bridge, a, b)
 	for _, n := range []*node{a, b} {
 		if err == nil {
 			err = n.furnish([]*node{a, b})
 		}
 	}
 	if err == nil {
-		err = route.awaitUp(ctx, a.port, b.port)
+		err = links.awaitUp(ctx, a, b)
 	}
 	if !record("veth pairs", true, "modprobe veth", "two created, with the addresses "+a.name+" and "+b.name, err) {
 		return 1
@@ -267,7 +267,7 @@ func examine(args []string) int {
 		fmt.Sprintf("TCP round trip in %v", took), err) {
 		return 1
 	}
-	took, err = exchangeOverSwitch(ctx, route, a, b)
+	took, err = exchangeOverSwitch(ctx, links, a, b)
 	record("packets over the switch", false, "network faults need packet sockets (CAP_NET_RAW in the lab); process faults work without them",
 		fmt.Sprintf("TCP round trip in %v", took), err)
 
@@ -356,10 +356,10 @@ func exchange(ctx context.Context, from, to *node) (time.Duration, error) {
 }
 
 // exchangeOverSwitch is exchange with both hosts on a switch.
-func exchangeOverSwitch(ctx context.Context, route *rtnetlink, a, b *node) (took time.Duration, err error) {
+func exchangeOverSwitch(ctx context.Context, links network, a, b *node) (took time.Duration, err error) {
 	sw := netswitch.New(1)
 	defer func() { err = errors.Join(err, sw.Close()) }()
-	if err := route.do(setMaster(a.port, 0), setMaster(b.port, 0)); err != nil {
+	if err := links.setMaster(noBridge, a, b); err != nil {
 		return 0, err
 	}
 	for _, n := range []*node{a, b} {

@@ -75,7 +75,7 @@ func (s *supervisor) rule(l netswitch.Link, r netswitch.Rule) error {
 // caller must hold s.mu.
 func (s *supervisor) takeOff() error {
 	var ports []netswitch.Port
-	var messages []message
+	var powered []*node
 	for _, n := range s.nodes {
 		if !n.powered() {
 			continue
@@ -88,9 +88,9 @@ func (s *supervisor) takeOff() error {
 			return err
 		}
 		ports = append(ports, p)
-		messages = append(messages, setMaster(n.port, 0))
+		powered = append(powered, n)
 	}
-	if err := s.route.do(messages...); err != nil {
+	if err := s.network.setMaster(noBridge, powered...); err != nil {
 		return fmt.Errorf("take hosts off the bridge: %w", err)
 	}
 	for _, p := range ports {
@@ -104,13 +104,13 @@ func (s *supervisor) takeOff() error {
 // putBack moves all hosts back to the bridge. As in takeOff, it connects them before it
 // disconnects them from the switch, so that no frame is lost. The caller must hold s.mu.
 func (s *supervisor) putBack() error {
-	var messages []message
+	var powered []*node
 	for _, n := range s.nodes {
 		if n.powered() {
-			messages = append(messages, setMaster(n.port, bridge))
+			powered = append(powered, n)
 		}
 	}
-	if err := s.route.do(messages...); err != nil {
+	if err := s.network.setMaster(bridge, powered...); err != nil {
 		return fmt.Errorf("put hosts back on the bridge: %w", err)
 	}
 	for _, n := range s.nodes {
@@ -211,7 +211,7 @@ func (s *supervisor) powerOff(n *node) error {
 			return err
 		}
 	}
-	if err := s.route.do(delLink(n.port)); err != nil {
+	if err := s.network.LinkDel(linkAt(n.port)); err != nil {
 		return fmt.Errorf("unplug %s: %w", n.name, err)
 	}
 	space, err := os.Readlink(fmt.Sprintf("/proc/self/fd/%d", n.ns.Fd()))
@@ -242,9 +242,9 @@ func (s *supervisor) powerOn(ctx context.Context, n *node) error {
 func (s *supervisor) replug(n *node) error {
 	master := bridge
 	if len(s.rules) > 0 {
-		master = 0
+		master = noBridge
 	}
-	if err := s.route.do(n.plug(master)); err != nil {
+	if err := s.network.plug(master, n); err != nil {
 		return fmt.Errorf("plug %s in: %w", n.name, err)
 	}
 	if err := n.furnish(s.nodes); err != nil {
@@ -259,7 +259,7 @@ func (s *supervisor) replug(n *node) error {
 			return err
 		}
 	}
-	return s.route.awaitUp(s.ctx, n.port)
+	return s.network.awaitUp(s.ctx, n)
 }
 
 // killIn kills all processes in a network namespace. space is the namespace's name in /proc.

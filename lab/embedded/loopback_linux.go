@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/etcdrill/etcdrill/internal/parallel"
 )
 
 // guard is the main function of the parent of a loopback lab's supervisor. The two do
@@ -68,7 +70,7 @@ func (s *supervisor) upOnLoopback() error {
 	if s.proc, err = os.Open("/proc"); err != nil {
 		return fmt.Errorf("open /proc: %w", err)
 	}
-	return s.each(func(n *node) error {
+	return parallel.Each(s.nodes, func(n *node) error {
 		n.lab = &s.charter.Info
 		return errors.Join(n.open(s.ctx), s.settle(n))
 	})

@@ -18,13 +18,15 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// Interface indexes. They are assigned explicitly, so that none needs to be looked up. They
-// are high because kernels add their own tunnel devices to every new namespace.
+// Interface indexes in the lab's namespace. They are assigned explicitly, so that none needs to be
+// looked up. They are high because kernels add their own tunnel devices to every new namespace.
 const (
-	loopback   = 1
-	ethIndex   = 100 // eth0 in every host
-	bridge     = 100 // in the lab's namespace
-	firstPort  = 101 // in the lab's namespace, one per host
+	noBridge  = 0
+	bridge    = 100
+	firstPort = 101 // one per host
+)
+
+const (
 	ethName    = "eth0"
 	bridgeName = "lab"
 )
@@ -57,13 +59,13 @@ type node struct {
 	shuttingDown atomic.Bool  // it accepts no logins
 	powerChanges int          // counts requests to switch it; guarded by supervisor.mu
 
-	mu     sync.Mutex
-	on     bool
-	life   context.Context // cancelled at power off
-	end    context.CancelFunc
-	thread *thread
-	route  *rtnetlink // of the host's namespace
-	ns     *os.File   // the host's namespace
+	mu      sync.Mutex
+	on      bool
+	life    context.Context // cancelled at power off
+	end     context.CancelFunc
+	thread  *thread
+	network network  // of the host's namespace
+	ns      *os.File // the host's namespace
 }
 
 // open creates the host's network namespace and a thread inside it.
@@ -78,7 +80,7 @@ func (n *node) open(ctx context.Context) error {
 			return fmt.Errorf("make network namespace of %s: %w", n.name, err)
 		}
 		var err error
-		if n.route, err = openRTNetlink(); err != nil {
+		if n.network, err = openNetwork(); err != nil {
 			return err
 		}
 		if n.ns, err = os.Open("/proc/thread-self/ns/net"); err != nil {
@@ -95,29 +97,38 @@ func (n *node) open(ctx context.Context) error {
 	return nil
 }
 
-// plug returns the message that creates the host's link and attaches it to the bridge master,
-// or to no bridge if master is 0. It must be sent in the lab's own namespace.
-func (n *node) plug(master int) message {
-	return addVeth(n.portName(), n.port, master, ethName, ethIndex, n.mac, int(n.ns.Fd()))
-}
-
 // furnish brings up the interfaces in the host's namespace, and adds its addresses and a route
 // to every peer. There is no other route, so a connection to an address outside the lab fails
 // immediately.
 func (n *node) furnish(peers []*node) error {
-	messages := []message{linkUp(loopback), linkUp(ethIndex)}
-	for _, a := range n.addrs {
-		messages = append(messages, addAddress(ethIndex, a))
+	if err := n.configureLinks(peers); err != nil {
+		return fmt.Errorf("set up network of %s: %w", n.name, err)
+	}
+	return nil
+}
+
+func (n *node) configureLinks(peers []*node) error {
+	if _, err := n.network.bringUp("lo"); err != nil {
+		return err
+	}
+	eth, err := n.network.bringUp(ethName)
+	if err != nil {
+		return err
+	}
+	for _, own := range n.addrs {
+		if err := n.network.addAddress(eth, own); err != nil {
+			return err
+		}
 		for _, p := range peers {
-			for _, b := range p.addrs {
-				if p != n && a.Is4() == b.Is4() {
-					messages = append(messages, addRoute(ethIndex, b, a))
+			for _, other := range p.addrs {
+				if p == n || own.Is4() != other.Is4() {
+					continue
+				}
+				if err := n.network.addRoute(eth, other, own); err != nil {
+					return err
 				}
 			}
 		}
-	}
-	if err := n.route.do(messages...); err != nil {
-		return fmt.Errorf("set up network of %s: %w", n.name, err)
 	}
 	return nil
 }
@@ -135,7 +146,7 @@ func (n *node) close() {
 // release drops the references to the namespace, which is destroyed with its last process and
 // socket.
 func (n *node) release() {
-	n.route.close()
+	n.network.Close()
 	_ = n.ns.Close()
 }
 

@@ -22,6 +22,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/etcdrill/etcdrill/internal/parallel"
 	"github.com/etcdrill/etcdrill/lab/embedded/netswitch"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
@@ -69,7 +70,7 @@ type supervisor struct {
 	dir     string
 	alive   *os.File // the lab's lock
 	proc    *os.File // /proc of the machine outside the lab
-	route   *rtnetlink
+	network network
 	nodes   []*node
 	byName  map[string]*node
 	ctx     context.Context
@@ -207,38 +208,33 @@ func (s *supervisor) upInNamespaces() error {
 	if err := s.mounts(); err != nil {
 		return err
 	}
-	if s.route, err = openRTNetlink(); err != nil {
+	if s.network, err = openNetwork(); err != nil {
 		return err
 	}
 	// Set up the files in parallel: they take longer than the network and do not depend on it.
 	settled := make(chan error, 1)
-	go func() { settled <- s.each(s.settle) }()
+	go func() { settled <- parallel.Each(s.nodes, s.settle) }()
 	// Since Linux 6.1 each host can have its own TCP connection table. Otherwise, listing
 	// connections scans the table of the whole machine, whose size depends on its memory.
 	_ = os.WriteFile("/proc/sys/net/ipv4/tcp_child_ehash_entries", []byte("16384"), 0)
-	if err := s.each(func(n *node) error { return n.open(s.ctx) }); err != nil {
+	if err := parallel.Each(s.nodes, func(n *node) error { return n.open(s.ctx) }); err != nil {
 		return err
 	}
-	messages := []message{addBridge(bridgeName, bridge)}
-	for _, n := range s.nodes {
-		messages = append(messages, n.plug(bridge))
+	if err := s.network.addBridge(); err != nil {
+		return fmt.Errorf("connect the lab's hosts: %w", err)
 	}
-	if err := s.route.do(messages...); err != nil {
+	if err := s.network.plug(bridge, s.nodes...); err != nil {
 		return fmt.Errorf("connect the lab's hosts: %w", err)
 	}
 	// Exempt the lab's bridge if this machine filters bridged frames.
 	for _, name := range []string{"iptables", "ip6tables", "arptables"} {
 		_ = os.WriteFile("/proc/sys/net/bridge/bridge-nf-call-"+name, []byte("0"), 0)
 	}
-	if err := s.each(func(n *node) error { return n.furnish(s.nodes) }); err != nil {
+	if err := parallel.Each(s.nodes, func(n *node) error { return n.furnish(s.nodes) }); err != nil {
 		return err
 	}
 	s.wired = true
-	ports := make([]int, 0, len(s.nodes))
-	for _, n := range s.nodes {
-		ports = append(ports, n.port)
-	}
-	if err := s.route.awaitUp(s.ctx, ports...); err != nil {
+	if err := s.network.awaitUp(s.ctx, s.nodes...); err != nil {
 		return err
 	}
 	return <-settled
@@ -254,17 +250,6 @@ func (s *supervisor) mounts() error {
 		s.say("cannot mount a private /proc: %v", err)
 	}
 	return nil
-}
-
-// each calls do for all hosts in parallel and joins the errors.
-func (s *supervisor) each(do func(*node) error) error {
-	errs := make([]error, len(s.nodes))
-	var all sync.WaitGroup
-	for i, n := range s.nodes {
-		all.Go(func() { errs[i] = do(n) })
-	}
-	all.Wait()
-	return errors.Join(errs...)
 }
 
 // spawn starts a command inside a host. The caller waits for it.

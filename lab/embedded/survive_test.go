@@ -330,7 +330,7 @@ func ground(t *testing.T) []string {
 	interfaces, err := net.Interfaces()
 	require.NoError(t, err)
 	for _, i := range interfaces {
-		if strings.HasPrefix(i.Name, "port") || i.Name == bridgeName || i.Index >= ethIndex && i.Name == ethName {
+		if strings.HasPrefix(i.Name, "port") || i.Name == bridgeName || i.Name == ethName {
 			all = append(all, i.Name)
 		}
 	}

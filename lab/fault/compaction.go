@@ -9,6 +9,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
@@ -99,7 +100,7 @@ func (w waste) awaitCounted(ctx context.Context, g *Ground, name string, used in
 	}
 	defer c.Close()
 	bytes := int64(w.mebibytes) << 20
-	return poll(ctx, 50*time.Millisecond, func() error {
+	return wait.Poll(ctx, 50*time.Millisecond, func() error {
 		s, err := c.Status(ctx, g.clientURL(name))
 		if err == nil && s.DbSize >= bytes && s.DbSizeInUse < used+bytes/2 {
 			return nil

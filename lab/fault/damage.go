@@ -16,6 +16,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/lab/workload"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -248,7 +249,7 @@ func (t *damageTarget) changeMembers(ctx context.Context, change func(context.Co
 			if !ok {
 				return errors.New("this client cannot change members")
 			}
-			return poll(ctx, 100*time.Millisecond, func() error {
+			return wait.Poll(ctx, 100*time.Millisecond, func() error {
 				list, err := c.MemberList(ctx)
 				if err != nil {
 					return err

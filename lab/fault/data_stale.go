@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
@@ -127,7 +128,7 @@ func (i image) Plan(ctx context.Context, g *Ground) (Harm, error) {
 func awaitProcess(ctx context.Context, g *Ground, name string) error {
 	ctx, stop := context.WithTimeout(ctx, 20*time.Second)
 	defer stop()
-	return poll(ctx, 10*time.Millisecond, func() error {
+	return wait.Poll(ctx, 10*time.Millisecond, func() error {
 		if !running(ctx, g.Lab, name) {
 			return fmt.Errorf("etcd on %s was not started again", name)
 		}
@@ -139,7 +140,7 @@ func awaitProcess(ctx context.Context, g *Ground, name string) error {
 func awaitAnswer(ctx context.Context, g *Ground, name string) error {
 	ctx, stop := context.WithTimeout(ctx, time.Minute)
 	defer stop()
-	if err := poll(ctx, 50*time.Millisecond, func() error { return g.Cast.Answers(ctx, name) }); err != nil {
+	if err := wait.Poll(ctx, 50*time.Millisecond, func() error { return g.Cast.Answers(ctx, name) }); err != nil {
 		return fmt.Errorf("the member on %s did not come back: %w", name, err)
 	}
 	return nil

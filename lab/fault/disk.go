@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/lab/embedded/baddisk"
 )
 
@@ -155,5 +156,5 @@ func (p powerLoss) Plan(ctx context.Context, g *Ground) (Harm, error) {
 func awaitBite(ctx context.Context, h Harm) {
 	ctx, stop := context.WithTimeout(ctx, 5*time.Second)
 	defer stop()
-	_ = poll(ctx, 5*time.Millisecond, func() error { return h.Bit(ctx) })
+	_ = wait.Poll(ctx, 5*time.Millisecond, func() error { return h.Bit(ctx) })
 }

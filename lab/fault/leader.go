@@ -8,6 +8,8 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdrill/etcdrill/internal/wait"
 )
 
 // Lead transfers the leadership to a role's host, so that the leader is known. It is
@@ -72,7 +74,7 @@ func (unseat) Plan(ctx context.Context, g *Ground) (Harm, error) {
 func seated(ctx context.Context, g *Ground, hosts []string) (leader string, followers []string, err error) {
 	ctx, stop := context.WithTimeout(ctx, patience)
 	defer stop()
-	err = poll(ctx, 50*time.Millisecond, func() (err error) {
+	err = wait.Poll(ctx, 50*time.Millisecond, func() (err error) {
 		for _, h := range hosts {
 			if leader, followers, err = seatedAt(ctx, g, h); leader != "" {
 				return nil

@@ -11,6 +11,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
@@ -159,7 +160,7 @@ func disarm(ctx context.Context, g *Ground, name string) error {
 // awaitAlarm waits until every voter reports a NOSPACE alarm.
 func awaitAlarm(ctx context.Context, g *Ground, voters []string) error {
 	for _, name := range voters {
-		err := poll(ctx, 50*time.Millisecond, func() error {
+		err := wait.Poll(ctx, 50*time.Millisecond, func() error {
 			if told, err := alarmed(ctx, g, name); !told {
 				return errors.Join(fmt.Errorf("the member on %s does not report the alarm", name), err)
 			}

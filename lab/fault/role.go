@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
@@ -180,7 +181,7 @@ func (t Troupe) led(ctx context.Context) (leader string, followers []string, err
 	ctx, stop := context.WithTimeout(ctx, patience)
 	defer stop()
 	var unanswered error
-	err = poll(ctx, 50*time.Millisecond, func() error {
+	err = wait.Poll(ctx, 50*time.Millisecond, func() error {
 		var latest uint64
 		members := sorted(t.Members())
 		for _, h := range members {

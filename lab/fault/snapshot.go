@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
@@ -57,7 +58,7 @@ func (a awaitedSnapshot) Probe(g *Ground) error {
 
 func (a awaitedSnapshot) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	return onAll(ctx, g, a.who, 30*time.Second, func(ctx context.Context, hosts []string) error {
-		return poll(ctx, 10*time.Millisecond, func() error {
+		return wait.Poll(ctx, 10*time.Millisecond, func() error {
 			log, err := logged(g.Lab.(Files), hosts[0])
 			if err != nil || !receives(log) {
 				return errors.Join(fmt.Errorf("the member on %s is not receiving a snapshot", hosts[0]), err)

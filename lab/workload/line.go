@@ -2,7 +2,6 @@ package workload
 
 import (
 	"bufio"
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -10,7 +9,6 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 )
@@ -39,82 +37,63 @@ type endLine struct {
 	End trailer `json:"end"`
 }
 
+type callLine struct {
+	Call     uint64        `json:"call"`
+	At       time.Duration `json:"t_ns"`
+	Client   int           `json:"client"`
+	Op       string        `json:"op"`
+	Key      string        `json:"key,omitempty"`
+	Value    string        `json:"value,omitempty"`
+	Expect   int64         `json:"expect,omitempty"`
+	Lease    int64         `json:"lease,omitempty"`
+	Endpoint string        `json:"endpoint,omitempty"`
+}
+
+type replyLine struct {
+	Reply       uint64        `json:"reply"`
+	At          time.Duration `json:"t_ns"`
+	Outcome     string        `json:"outcome"`
+	Revision    int64         `json:"revision,omitempty"`
+	ModRevision int64         `json:"mod_revision,omitempty"`
+	Value       string        `json:"value,omitempty"`
+	Prev        string        `json:"prev,omitempty"`
+	Done        bool          `json:"done,omitempty"`
+	Lease       int64         `json:"lease,omitempty"`
+	TTL         int64         `json:"ttl,omitempty"`
+	Error       string        `json:"error,omitempty"`
+}
+
 // appendCall appends the line of a call, with its newline.
 func appendCall(b []byte, id uint64, o *Op) []byte {
-	b = append(b, `{"call":`...)
-	b = strconv.AppendUint(b, id, 10)
-	b = append(b, `,"t_ns":`...)
-	b = strconv.AppendInt(b, int64(o.Call), 10)
-	b = append(b, `,"client":`...)
-	b = strconv.AppendInt(b, int64(o.Client), 10)
-	b = append(b, `,"op":"`...)
-	b = append(b, o.Kind.String()...)
-	b = append(b, '"')
-	b = appendText(b, "key", o.Key)
+	l := callLine{
+		Call: id, At: o.Call, Client: o.Client, Op: o.Kind.String(),
+		Key: o.Key, Expect: o.Expect, Endpoint: o.Endpoint,
+	}
 	if o.Kind == Put || o.Kind == Txn {
-		b = appendText(b, "value", o.Value)
+		l.Value = o.Value
 	}
-	b = appendNumber(b, "expect", o.Expect)
 	if o.Kind != Grant {
-		b = appendNumber(b, "lease", o.Lease)
+		l.Lease = o.Lease
 	}
-	b = appendText(b, "endpoint", o.Endpoint)
-	return append(b, "}\n"...)
+	return appendLine(b, l)
 }
 
 // appendReply appends the line of a reply, with its newline.
 func appendReply(b []byte, id uint64, o *Op) []byte {
-	b = append(b, `{"reply":`...)
-	b = strconv.AppendUint(b, id, 10)
-	b = append(b, `,"t_ns":`...)
-	b = strconv.AppendInt(b, int64(o.Return), 10)
-	b = append(b, `,"outcome":"`...)
-	b = append(b, o.Outcome.String()...)
-	b = append(b, '"')
-	b = appendNumber(b, "revision", o.Revision)
-	b = appendNumber(b, "mod_revision", o.ModRevision)
-	if o.Kind == Get || o.Kind == SerializableGet {
-		b = appendText(b, "value", o.Value)
+	l := replyLine{
+		Reply: id, At: o.Return, Outcome: o.Outcome.String(), Revision: o.Revision,
+		ModRevision: o.ModRevision, Prev: o.Prev, Done: o.Done, TTL: o.TTL, Error: o.Error,
 	}
-	b = appendText(b, "prev", o.Prev)
-	if o.Done {
-		b = append(b, `,"done":true`...)
+	switch o.Kind {
+	case Get, SerializableGet:
+		l.Value = o.Value
+	case Grant:
+		l.Lease = o.Lease
 	}
-	if o.Kind == Grant {
-		b = appendNumber(b, "lease", o.Lease)
-	}
-	b = appendNumber(b, "ttl", o.TTL)
-	b = appendText(b, "error", o.Error)
-	return append(b, "}\n"...)
+	return appendLine(b, l)
 }
 
-func appendNumber(b []byte, name string, n int64) []byte {
-	if n == 0 {
-		return b
-	}
-	b = append(append(append(b, `,"`...), name...), `":`...)
-	return strconv.AppendInt(b, n, 10)
-}
-
-func appendText(b []byte, name, s string) []byte {
-	if s == "" {
-		return b
-	}
-	b = append(append(append(b, `,"`...), name...), `":`...)
-	for i := range len(s) {
-		if c := s[i]; c < ' ' || c > '~' || c == '"' || c == '\\' {
-			quoted, err := json.Marshal(s)
-			if err != nil {
-				panic(fmt.Sprintf("encode %q: %v", s, err)) // unreachable: every string can be encoded
-			}
-			return append(b, quoted...)
-		}
-	}
-	b = append(b, '"')
-	return append(append(b, s...), '"')
-}
-
-// appendLine appends any other line, with its newline. The values passed to it can always be
+// appendLine appends a line, with its newline. The values passed to it can always be
 // encoded as JSON.
 func appendLine(b []byte, v any) []byte {
 	text, err := json.Marshal(v)
@@ -211,125 +190,6 @@ type line struct {
 
 	Mark *string  `json:"mark"`
 	End  *trailer `json:"end"`
-
-	// Storage that scan points Call, Reply and At to.
-	call, reply uint64
-	at          time.Duration
-}
-
-// scan parses a line written by appendCall or appendReply without the JSON decoder, because
-// these lines make up most of a history. It returns false for any other line, which the JSON
-// decoder must then parse or reject.
-func (l *line) scan(b []byte) bool {
-	if len(b) < 2 || b[0] != '{' || b[len(b)-1] != '}' {
-		return false
-	}
-	for b = b[1:]; ; b = b[1:] { // skip the brace or the comma
-		name, rest, ok := scanText(b)
-		if !ok || len(rest) == 0 || rest[0] != ':' {
-			return false
-		}
-		if b, ok = l.field(string(name), rest[1:]); !ok || len(b) == 0 {
-			return false
-		}
-		if b[0] == '}' {
-			return len(b) == 1 && (l.Call != nil || l.Reply != nil)
-		}
-		if b[0] != ',' {
-			return false
-		}
-	}
-}
-
-// field parses the value of a field and returns the remaining input.
-func (l *line) field(name string, b []byte) (rest []byte, ok bool) {
-	var number int64
-	var text []byte
-	switch {
-	case len(b) > 0 && b[0] == '"':
-		text, rest, ok = scanText(b)
-	case name == "done" && bytes.HasPrefix(b, []byte("true")):
-		l.Done = true
-		return b[len("true"):], true
-	default:
-		number, rest, ok = scanNumber(b)
-	}
-	if !ok {
-		return nil, false
-	}
-	isText := text != nil
-	switch name {
-	case "call":
-		l.call, l.Call = uint64(number), &l.call
-	case "reply":
-		l.reply, l.Reply = uint64(number), &l.reply
-	case "t_ns":
-		l.at, l.At = time.Duration(number), &l.at
-	case "client":
-		l.Client = int(number)
-	case "expect":
-		l.Expect = number
-	case "lease":
-		l.Lease = number
-	case "revision":
-		l.Revision = number
-	case "mod_revision":
-		l.ModRevision = number
-	case "ttl":
-		l.TTL = number
-	case "op":
-		return rest, isText && l.Op.UnmarshalText(text) == nil
-	case "outcome":
-		return rest, isText && l.Outcome.UnmarshalText(text) == nil
-	case "key":
-		l.Key = string(text)
-		return rest, isText
-	case "value":
-		l.Value = string(text)
-		return rest, isText
-	case "prev":
-		l.Prev = string(text)
-		return rest, isText
-	case "error":
-		l.Error = string(text)
-		return rest, isText
-	case "endpoint":
-		l.Endpoint = string(text)
-		return rest, isText
-	default:
-		return nil, false
-	}
-	return rest, !isText
-}
-
-// scanText parses a string of printable ASCII characters without escapes. On success, text is
-// never nil.
-func scanText(b []byte) (text, rest []byte, ok bool) {
-	if len(b) == 0 || b[0] != '"' {
-		return nil, nil, false
-	}
-	for i := 1; i < len(b); i++ {
-		switch c := b[i]; {
-		case c == '"':
-			return b[1:i], b[i+1:], true
-		case c == '\\', c < ' ', c > '~':
-			return nil, nil, false
-		}
-	}
-	return nil, nil, false
-}
-
-// scanNumber parses a non-negative integer of at most 18 digits.
-func scanNumber(b []byte) (n int64, rest []byte, ok bool) {
-	const most = 18 // digits that always fit in an int64
-	i := 0
-	for ; i < len(b) && b[i] >= '0' && b[i] <= '9'; i++ {
-		n = n*10 + int64(b[i]-'0')
-	}
-	if i == 0 || i > most || i > 1 && b[0] == '0' {
-		return 0, nil, false
-	}
-	return n, b[i:], true
 }
 
 // reader builds a history from its lines.
@@ -353,11 +213,8 @@ func (r *reader) once(s string) string {
 func (r *reader) line(text []byte) error {
 	r.now = line{}
 	l := &r.now
-	if !l.scan(text) {
-		r.now = line{}
-		if err := json.Unmarshal(text, l); err != nil {
-			return err
-		}
+	if err := json.Unmarshal(text, l); err != nil {
+		return err
 	}
 	h := r.h
 	if l.End != nil {

@@ -123,13 +123,3 @@ func (c *client) post(ctx context.Context, endpoint, path string, r request) (re
 	}
 	return reply, &httpError{status: res.StatusCode, message: reply.Message, fromGateway: bytes.HasPrefix(body, []byte("{"))}
 }
-
-// pause waits for d. It returns false if ctx ends first.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
@@ -57,14 +58,14 @@ func Hold(ctx context.Context, d workload.Dialer, members []string, endpoints fu
 		if err == nil {
 			break
 		}
-		if errors.Is(err, ErrUnavailable) || time.Since(began) > recoveryTime || !pause(ctx, retryInterval) {
+		if errors.Is(err, ErrUnavailable) || time.Since(began) > recoveryTime || wait.Sleep(ctx, retryInterval) != nil {
 			return nil, err
 		}
 	}
 	ctx, h.cancel = context.WithCancel(ctx)
 	go func() {
 		defer close(h.done)
-		for pause(ctx, renewInterval) {
+		for wait.Sleep(ctx, renewInterval) == nil {
 			h.renew(ctx, endpoints())
 		}
 	}()

@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
@@ -74,7 +75,7 @@ func compare(ctx context.Context, overGRPC, overHTTP func() error, retryFor time
 				return true, err
 			}
 		}
-		if !pause(ctx, retryInterval) {
+		if wait.Sleep(ctx, retryInterval) != nil {
 			return false, nil
 		}
 	}

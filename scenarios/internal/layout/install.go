@@ -2,15 +2,14 @@ package layout
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io/fs"
 	"path"
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 
+	"github.com/etcdrill/etcdrill/internal/parallel"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
@@ -22,7 +21,7 @@ func (c *Cluster) Install(ctx context.Context, reach func(address string) host.H
 	if err != nil {
 		return fmt.Errorf("issue certificates: %w", err)
 	}
-	if err := inParallel(c.Hosts(), func(h Host) error {
+	if err := parallel.Each(c.Hosts(), func(h Host) error {
 		acts, err := c.setUp(ctx, reach(h.Address), h)
 		if err == nil {
 			_, err = host.DoAll(ctx, reach(h.Address), append(acts, certificates[h]...))
@@ -31,20 +30,10 @@ func (c *Cluster) Install(ctx context.Context, reach func(address string) host.H
 	}); err != nil {
 		return err
 	}
-	return inParallel(c.Members, func(h Host) error {
+	return parallel.Each(c.Members, func(h Host) error {
 		_, err := host.DoAll(ctx, reach(h.Address), []host.Act{host.Systemctl{Verb: host.Enable, Unit: Unit}, host.Systemctl{Verb: host.Start, Unit: Unit}})
 		return err
 	})
-}
-
-func inParallel(hosts []Host, do func(Host) error) error {
-	errs := make([]error, len(hosts))
-	var all sync.WaitGroup
-	for i, h := range hosts {
-		all.Go(func() { errs[i] = do(h) })
-	}
-	all.Wait()
-	return errors.Join(errs...)
 }
 
 // setUp returns the actions that give a host its programs, users and files.

@@ -11,6 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
+	"github.com/etcdrill/etcdrill/internal/parallel"
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
@@ -80,7 +81,7 @@ func addUser(ctx context.Context, etcd *clientv3.Client, scope string) error {
 // contain that index, and a request with a token from the future hangs.
 func age(ctx context.Context, etcd *clientv3.Client) error {
 	const writers, writesOfEach = 50, 40
-	return inParallel(make([]struct{}, writers), func(struct{}) error {
+	return parallel.Each(make([]struct{}, writers), func(struct{}) error {
 		for range writesOfEach {
 			if _, err := etcd.Put(ctx, "/age", ""); err != nil {
 				return fmt.Errorf("age the cluster: %w", err)

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/parallel"
 	"github.com/etcdrill/etcdrill/lab/container"
 )
 
@@ -27,7 +28,7 @@ rm -r /data/etcd/member`
 			return err
 		}
 	}
-	err := inParallel(s.members, func(m *container.Machine) error {
+	err := parallel.Each(s.members, func(m *container.Machine) error {
 		_, err := m.Run(ctx, "sh", "-ec", loseData)
 		return err
 	})
@@ -41,7 +42,7 @@ rm -r /data/etcd/member`
 			return err
 		}
 	}
-	return inParallel(s.allInstances(), func(i *instance) error {
+	return parallel.Each(s.allInstances(), func(i *instance) error {
 		switch {
 		case i.silent:
 			return nil
@@ -95,7 +96,7 @@ func (sc *scope) checkFailsafeMembers(ctx context.Context) error {
 }
 
 func (s *site) crashInstances(ctx context.Context) error {
-	return inParallel(s.allInstances(), func(i *instance) error {
+	return parallel.Each(s.allInstances(), func(i *instance) error {
 		if i.stopped {
 			return nil
 		}
@@ -156,7 +157,7 @@ func (s *site) staggerReturns(ctx context.Context) (finish func() error, err err
 			waiting = append(waiting, i)
 		}
 	}
-	if err := inParallel(waiting, func(i *instance) error { return i.block(ctx, etcdTraffic) }); err != nil {
+	if err := parallel.Each(waiting, func(i *instance) error { return i.block(ctx, etcdTraffic) }); err != nil {
 		return nil, err
 	}
 	staggering, hurry := context.WithCancel(ctx)
@@ -190,7 +191,7 @@ func (i *instance) awaitHeadStart(ctx context.Context) {
 
 // bringBack boots a silent host that is meant to return, and starts a stopped Patroni.
 func (s *site) bringBack(ctx context.Context) error {
-	return inParallel(s.shop.instances, func(i *instance) error {
+	return parallel.Each(s.shop.instances, func(i *instance) error {
 		switch {
 		case i.silent && s.fate == returns:
 			s.log.Printf("the host of %s returns", i.name)

@@ -25,7 +25,7 @@ import (
 var (
 	firstSeed = flag.Uint64("history.seed", 0, "first seed; by default, two fixed seeds run")
 	seedCount = flag.Uint64("history.seeds", 1, "how many seeds run, from -history.seed on")
-	parallel  = flag.Int("history.parallel", 3, "how many histories run at once")
+	atOnce    = flag.Int("history.parallel", 3, "how many histories run at once")
 	replay    = flag.String("history.replay", "", "run this history in place of seeds")
 	keep      = flag.String("history.keep", "", "directory for the transcripts and logs of all histories; by default, only those of failures are kept")
 	binary    = flag.String("etcdrill", "", "the etcdrill binary under test; compiled when empty")
@@ -55,7 +55,7 @@ func TestHistories(t *testing.T) {
 		return
 	}
 	var running sync.WaitGroup
-	slots := make(chan struct{}, max(*parallel, 1))
+	slots := make(chan struct{}, max(*atOnce, 1))
 	for _, seed := range seeds() {
 		slots <- struct{}{}
 		running.Go(func() {

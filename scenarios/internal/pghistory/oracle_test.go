@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/etcdrill/etcdrill/internal/parallel"
 )
 
 // A property is what the oracle requires. Its text describes a violation.
@@ -120,7 +122,7 @@ func (o *oracle) checkSuccess(ctx context.Context, command string) {
 
 // checkEnd judges the site after the last advice.
 func (o *oracle) checkEnd(ctx context.Context) {
-	_ = inParallel(o.site.scopes(), func(sc *scope) error {
+	_ = parallel.Each(o.site.scopes(), func(sc *scope) error {
 		if sc.hasDataLeft() {
 			if err := sc.awaitRecovery(ctx); err != nil {
 				o.report(adviceRecovers, err)

@@ -11,12 +11,12 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/etcdrill/etcdrill/internal/parallel"
 	"github.com/etcdrill/etcdrill/lab/container"
 	"github.com/etcdrill/etcdrill/lab/container/image"
 	"github.com/etcdrill/etcdrill/lab/container/postgres"
@@ -174,7 +174,7 @@ func (s *site) startScopes(ctx context.Context) (err error) {
 	if err := s.setReplicationMode(ctx); err != nil {
 		return err
 	}
-	return inParallel(s.scopes(), func(sc *scope) error { return sc.commitEverywhere(ctx) })
+	return parallel.Each(s.scopes(), func(sc *scope) error { return sc.commitEverywhere(ctx) })
 }
 
 func (s *site) startScope(ctx context.Context, name string, ca *pki.CA, source *postgres.Cluster) (*scope, *postgres.Cluster, error) {
@@ -255,7 +255,7 @@ func (s *site) setReplicationMode(ctx context.Context) error {
 // saveLogs writes the logs of each host to dir. A host that is off has to boot for that.
 func (s *site) saveLogs(ctx context.Context, dir string) error {
 	const script = "cat /pg/log/patroni/*.log 2>&1; journalctl --no-pager -o short-iso-precise -u patroni -u vip-manager -u etcd"
-	return inParallel(s.lab.Machines(), func(m *container.Machine) error {
+	return parallel.Each(s.lab.Machines(), func(m *container.Machine) error {
 		if err := m.Power(ctx, true); err != nil {
 			return err
 		}
@@ -275,14 +275,4 @@ func (s *site) remove(ctx context.Context) error {
 		}
 	}
 	return s.lab.Down(ctx)
-}
-
-func inParallel[T any](all []T, do func(T) error) error {
-	errs := make([]error, len(all))
-	var running sync.WaitGroup
-	for n, one := range all {
-		running.Go(func() { errs[n] = do(one) })
-	}
-	running.Wait()
-	return errors.Join(errs...)
 }

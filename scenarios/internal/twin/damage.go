@@ -12,6 +12,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdrill/etcdrill/internal/parallel"
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/lab/embedded/netswitch"
 	"github.com/etcdrill/etcdrill/lab/fault"
@@ -91,7 +92,7 @@ func (b *builder) takeDown(ctx context.Context) error {
 	others := b.where(func(h capture.Host) bool {
 		return runsAtFirst(h) && !keepsRunning(h) && (h.Member == nil || h.Member.Learner)
 	})
-	if err := inParallel(others, func(h capture.Host) error { return b.do(ctx, h, systemctl(host.Stop)) }); err != nil {
+	if err := parallel.Each(others, func(h capture.Host) error { return b.do(ctx, h, systemctl(host.Stop)) }); err != nil {
 		return err
 	}
 	voters := b.inOrderOfFailure()
@@ -114,12 +115,12 @@ func (b *builder) takeDown(ctx context.Context) error {
 	} else if b.Alarmed() {
 		b.note("the alarms: they cannot be raised without a quorum")
 	}
-	return inParallel(stops[len(first):], func(h capture.Host) error { return b.do(ctx, h, systemctl(host.Stop)) })
+	return parallel.Each(stops[len(first):], func(h capture.Host) error { return b.do(ctx, h, systemctl(host.Stop)) })
 }
 
 // damage brings the data, the files and the unit of each host into their state.
 func (b *builder) damage(ctx context.Context) error {
-	return inParallel(b.where(func(h capture.Host) bool { return h.Installation != nil }), func(h capture.Host) error {
+	return parallel.Each(b.where(func(h capture.Host) bool { return h.Installation != nil }), func(h capture.Host) error {
 		if err := b.damageData(ctx, h); err != nil {
 			return fmt.Errorf("%s: %w", h.Name, err)
 		}
@@ -219,7 +220,7 @@ func (b *builder) runAlone(ctx context.Context, h capture.Host, s capture.Settin
 
 // disconnect does what makes hosts unreachable, and so comes last.
 func (b *builder) disconnect(ctx context.Context) error {
-	return inParallel(b.Hosts, func(h capture.Host) error {
+	return parallel.Each(b.Hosts, func(h capture.Host) error {
 		address := b.lab.Here(h.Address)
 		err := b.partition(ctx, h)
 		if lab, ok := b.lab.Lab.(fault.Members); ok && err == nil && h.Service == capture.Hung && keepsRunning(h) {
@@ -273,7 +274,7 @@ func (b *builder) cut(ctx context.Context, one, other string, ports []int, what 
 // settle waits until each running voter knows whether it has a leader, and each failing unit has
 // failed. What does not happen in time shows when the diagnoses are compared.
 func (b *builder) settle(ctx context.Context) error {
-	_ = inParallel(b.Hosts, func(h capture.Host) error {
+	_ = parallel.Each(b.Hosts, func(h capture.Host) error {
 		return retry(ctx, timeout/3, func(ctx context.Context) error {
 			if h.Service == capture.Failing && h.Reach == "" {
 				facts, err := b.on(h).Look(ctx, host.Question{Units: []string{config.UnitName}})

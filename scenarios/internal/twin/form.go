@@ -19,6 +19,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdrill/etcdrill/internal/parallel"
 	"github.com/etcdrill/etcdrill/lab/workload"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/capture"
@@ -78,10 +79,10 @@ func (b *builder) ask(ctx context.Context, do request) error {
 // found starts the first members.
 func (b *builder) found(ctx context.Context) error {
 	founders := b.where(founds)
-	if err := inParallel(founders, func(h capture.Host) error { return b.do(ctx, h, b.restore(h, founders)...) }); err != nil {
+	if err := parallel.Each(founders, func(h capture.Host) error { return b.do(ctx, h, b.restore(h, founders)...) }); err != nil {
 		return err
 	}
-	return inParallel(founders, func(h capture.Host) error { return b.do(ctx, h, systemctl(host.Start)) })
+	return parallel.Each(founders, func(h capture.Host) error { return b.do(ctx, h, systemctl(host.Start)) })
 }
 
 // restore returns the actions that give a first member the data of the snapshot, if there is one.
@@ -176,7 +177,7 @@ func (b *builder) fill(ctx context.Context) error {
 // compact returns when each voter has finished a compaction. etcd also waits for that before it
 // answers that the revision is compacted already.
 func (b *builder) compact(ctx context.Context, revision int64) error {
-	return inParallel(b.inOrderOfFailure(), func(h capture.Host) error {
+	return parallel.Each(b.inOrderOfFailure(), func(h capture.Host) error {
 		return retry(ctx, timeout, func(ctx context.Context) error {
 			return b.once(ctx, h, func(ctx context.Context, c *clientv3.Client) error {
 				_, err := c.Compact(ctx, revision, clientv3.WithCompactPhysical())

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/parallel"
 	"github.com/etcdrill/etcdrill/scenarios/internal/layout"
 	"github.com/etcdrill/etcdrill/sop/capture"
 	"github.com/etcdrill/etcdrill/sop/config"
@@ -50,7 +51,7 @@ func has(h capture.Host, part capture.Part) bool { return slices.Contains(h.Has,
 
 // install gives each host what it has in the end, and what its member needs to run at first.
 func (b *builder) install(ctx context.Context) error {
-	return inParallel(b.where(func(h capture.Host) bool { return h.Installation != nil }), func(h capture.Host) error {
+	return parallel.Each(b.where(func(h capture.Host) bool { return h.Installation != nil }), func(h capture.Host) error {
 		in, runs := h.Installation, runsAtFirst(h)
 		version := cmp.Or(h.Running, h.Version)
 		if runs || h.Service != "" && h.Service != capture.Masked { // the unit must start the lab's etcd, whichever path the capture names
@@ -279,7 +280,7 @@ func (b *builder) finalSettings(h capture.Host) capture.Settings {
 
 // writeFinalFiles gives the hosts the captured files, which running members do not read.
 func (b *builder) writeFinalFiles(ctx context.Context) error {
-	return inParallel(b.Hosts, func(h capture.Host) error {
+	return parallel.Each(b.Hosts, func(h capture.Host) error {
 		acts, err := b.clientFiles(h)
 		if err != nil || h.Installation == nil {
 			return cmp.Or(err, b.do(ctx, h, acts...))

@@ -359,16 +359,6 @@ func (b *builder) do(ctx context.Context, h capture.Host, acts ...host.Act) erro
 	return err
 }
 
-func inParallel(hosts []capture.Host, do func(capture.Host) error) error {
-	errs := make([]error, len(hosts))
-	var all sync.WaitGroup
-	for i, h := range hosts {
-		all.Go(func() { errs[i] = do(h) })
-	}
-	all.Wait()
-	return errors.Join(errs...)
-}
-
 func systemctl(verb host.Verb) host.Act { return host.Systemctl{Verb: verb, Unit: config.UnitName} }
 
 // startInBackground does not wait until etcd is ready, which it may never be.

@@ -1,0 +1,33 @@
+// Package wait pauses and polls, for as long as a context allows.
+//
+// Code that waits for a condition calls Poll, or Sleep in a loop of its own if it must also stop
+// on an error. Nothing here reads the clock, so both work under testing/synctest.
+package wait
+
+import (
+	"context"
+	"time"
+)
+
+// Sleep waits for d. If ctx is done first, it returns the context's error.
+func Sleep(ctx context.Context, d time.Duration) error {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-t.C:
+		return nil
+	}
+}
+
+// Poll calls check immediately, and then after each pause, until it returns nil. If ctx is done
+// first, Poll returns the last error from check.
+func Poll(ctx context.Context, pause time.Duration, check func() error) error {
+	for {
+		err := check()
+		if err == nil || Sleep(ctx, pause) != nil {
+			return err
+		}
+	}
+}
