@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"maps"
 	"net/url"
 	"path"
@@ -89,8 +88,7 @@ func readSite(v view.View) site {
 	s := site{view: v, byPrefix: map[string][]Instance{}}
 	for _, h := range v.Hosts {
 		if !h.Reachable() && mayHavePatroni(v, h.Name) {
-			silent := fmt.Errorf("the host does not answer (%s)", view.FirstLine(h.Problem))
-			s.unplaced = append(s.unplaced, Instance{Host: h.Name, Unread: silent})
+			s.unplaced = append(s.unplaced, Instance{Host: h.Name, Unread: errSilent})
 		}
 		if !h.Reachable() {
 			continue
@@ -184,7 +182,10 @@ func (s site) scope(prefix string, keys, named map[string]string) Scope {
 	return scope
 }
 
-var errNotFound = errors.New("it is named in etcd, but was not found on the hosts of the inventory")
+var (
+	errSilent   = errors.New("the host does not answer")
+	errNotFound = errors.New("it is named in etcd, but was not found on the hosts of the inventory")
+)
 
 // hostAt returns the inventory's name for an address.
 func (s site) hostAt(address string) string {
