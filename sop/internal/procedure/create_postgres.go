@@ -66,23 +66,7 @@ func (p CreateCluster) reconnectPostgres(pl *plan.Plan, v view.View, d memberDat
 // remainingPostgres returns the plan for a cluster that is complete. An earlier recovery may have left
 // scopes paused, or vip-managers that still watch the old cluster.
 func (p CreateCluster) remainingPostgres(v view.View) plan.Plan {
-	pl := plan.Plan{Needs: guard.ServingSafeguards()}
-	var resume []plan.Step
-	if len(recovery.PausedScopes(v)) > 0 {
-		resume = step.ResumeScopes(v, v.ClusterID(), view.Saved{})
-		pl.Needs = []plan.Safeguard{guard.QuorumHolds(), guard.OneCluster(), guard.ClusterIDAsRecorded()}
-	}
-	addPostgresStage(&pl, resume, step.FinishReconnect(v, len(resume) > 0, p.lockedOutHosts(v, true)...))
-	if len(plan.PendingSteps(pl, v)) == 0 {
-		return plan.Plan{NoCluster: !pl.Empty()}
-	}
-	return pl
-}
-
-// awaitsResume reports whether all that is left of a recovery is to resume Patroni.
-func awaitsResume(v view.View) bool {
-	isInUse := func(p recovery.Paused) bool { return !p.IsUnused() }
-	return v.ClusterID() == v.Admin.ClusterID && slices.ContainsFunc(recovery.PausedScopes(v), isInUse)
+	return finishRecovery{command: p.String(), lockedOut: p.lockedOutHosts(v, true)}.plan(v)
 }
 
 // lockedOutHosts returns the hosts with a client that cannot log in to the new cluster. getsUsers is

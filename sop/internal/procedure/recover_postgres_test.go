@@ -123,6 +123,17 @@ func TestRecoveryWithASilentHost(t *testing.T) {
 			requireResumed(g)
 		})
 	})
+	t.Run("that returns after a member has lost its data", func(t *testing.T) {
+		inBothRecoveries(t, func(g *fake.Rig, pg *fake.Postgres, command func() plan.Procedure) {
+			silence(g, pg, command)
+			g.Lose(fake.Hosts[0])
+			time.Sleep(time.Minute)
+			g.World.Machines[last].On = true
+			g.Must(command())
+			require.Equal(t, last, pg.Leader)
+			require.NotContains(t, patroniConfig(g), "pause")
+		})
+	})
 	t.Run("that is given up", func(t *testing.T) {
 		inBothRecoveries(t, func(g *fake.Rig, pg *fake.Postgres, command func() plan.Procedure) {
 			silence(g, pg, command)

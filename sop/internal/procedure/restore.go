@@ -82,6 +82,9 @@ func (p Restore) Plan(v view.View) (plan.Plan, error) {
 	if record.Done && health.RestoredClusterServes(record, v) {
 		return plan.Plan{Warnings: []string{alreadyRestoredWarning(record)}}, nil
 	}
+	if p.leftPostgresPaused(v, record) {
+		return finishRecovery{command: p.String()}.plan(v), nil
+	}
 	data := p.data(record).withSeed(v, p.Snapshot.Auth)
 	canPause := recovery.CanPause(p.Snapshot, true)
 	endpoints := p.clientUpdates(v, record)
@@ -110,6 +113,14 @@ func (p Restore) Plan(v view.View) (plan.Plan, error) {
 	addPostgresStage(&pl, resume, step.ReconnectPostgres(v, record.Token), forPostgres...)
 	addStages(&pl, finishRestore(v, data))
 	return step.UnlessDone(pl, v), nil
+}
+
+// leftPostgresPaused reports whether an earlier run of this restore has left a scope paused, and its
+// record no longer fits the members, as after the return of a host that has lost its data.
+func (p Restore) leftPostgresPaused(v view.View, record view.Restoring) bool {
+	begun := v.Admin.Restoring
+	isSameRestore := begun != nil && begun.SHA256 == p.Snapshot.SHA256 && !begun.Done && !p.Again
+	return isSameRestore && begun.Token != record.Token && awaitsResume(v)
 }
 
 func (p Restore) data(note view.Restoring) memberData {
