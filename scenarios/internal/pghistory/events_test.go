@@ -102,6 +102,7 @@ func (sc *scope) cutReplication(ctx context.Context, replica *instance) error {
 
 // wipe leaves Patroni stopped until the disaster, because it would copy the data again.
 func (sc *scope) wipe(ctx context.Context, replica *instance) error {
+	replica.wiped = true
 	isWiped := func(i *instance) bool { return i == replica }
 	for row, holders := range sc.rows {
 		sc.record(row, slices.DeleteFunc(holders, isWiped)...)

@@ -50,6 +50,7 @@ type instance struct {
 	impairment event // empty while it receives rows
 	stopped    bool  // the history has stopped its Patroni
 	silent     bool  // its host is powered off
+	wiped      bool  // its data directory was emptied
 }
 
 // runsPatroni reports whether the history has left Patroni running.

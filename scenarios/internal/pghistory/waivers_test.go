@@ -44,6 +44,7 @@ func (o *operator) noteWaivers(command []string) {
 		case i == nil:
 		case i.silent:
 			o.oracle.abandoned = i
+		case i.wiped && o.site.silent == primaryHost: // nothing that is left shows which of the two led last
 		default:
 			o.oracle.report(adviceRecovers, fmt.Errorf("it needs the waiver %s, although that host is up", waiver))
 		}

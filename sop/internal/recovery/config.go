@@ -38,11 +38,15 @@ func (c dynamicConfig) with(name, value string) dynamicConfig {
 	return changed
 }
 
-// sameSettings reports whether two configurations differ at most in "pause".
+// sameSettings reports whether two configurations differ at most in the pause, and in the timeouts
+// that Patroni corrects in its own copy.
 func (c dynamicConfig) sameSettings(other dynamicConfig) bool {
+	for _, name := range []string{"pause", "ttl", "loop_wait", "retry_timeout"} {
+		c, other = c.with(name, ""), other.with(name, "")
+	}
 	var a, b map[string]any // JSON of any shape
-	_ = json.Unmarshal([]byte(c.with("pause", "").String()), &a)
-	_ = json.Unmarshal([]byte(other.with("pause", "").String()), &b)
+	_ = json.Unmarshal([]byte(c.String()), &a)
+	_ = json.Unmarshal([]byte(other.String()), &b)
 	return reflect.DeepEqual(a, b)
 }
 

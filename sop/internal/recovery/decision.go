@@ -35,7 +35,7 @@ func Decide(s Scope, pause view.Pause) Decision {
 	d.ConfigDoubt = pause.ConfigDoubt
 	mayHaveLed := []Instance{d.Primary}
 	if s.config().isStandbyCluster() { // any of them may have been promoted
-		mayHaveLed = known
+		mayHaveLed = slices.Concat(known, d.Unknown)
 	}
 	wasUnread := func(i Instance) bool { return slices.Contains(pause.MayHaveNewerConfig, i.Host) }
 	if i, found := find(mayHaveLed, wasUnread); found && d.ConfigDoubt == "" {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -89,6 +90,7 @@ func TestDecide(t *testing.T) {
 		"a dead branch, when idle":  {a: instance("a running replica", 1, 5), b: instance("b running replica", 2, 9), pause: demotedA, want: "conflict"},
 		"equal WAL, and a slot":     {a: instance("a running replica", 1, 9), b: instance("b running replica slot", 1, 9), want: "primary b"},
 		"demoted, a missing disk":   {a: instance("a running replica", 1, 9), b: instance("b unmounted", 0, 0), pause: demotedA, want: "primary a, unknown b"},
+		"a silent standby":          {a: instance("a stopped replica", 1, 5), b: instance("b silent", 0, 0), config: standby, pause: view.Pause{MayHaveNewerConfig: []string{"b"}}, want: "unknown b, config"},
 		"a standby that was unread": {a: instance("a running replica", 2, 9), b: instance("b stopped replica", 1, 5), config: standby, pause: view.Pause{MayHaveNewerConfig: []string{"a"}}, want: "config"},
 		"a later history file":      {a: instance("a stopped primary", 1, 9), b: instance("b stopped replica heard", 1, 5), want: "start b"},
 		"stopped replicas":          {a: instance("a stopped replica", 1, 5), b: instance("b running replica", 1, 9), want: "start a"},
@@ -134,6 +136,20 @@ func TestADoubtedConfigDropsNoSlot(t *testing.T) {
 	config, kept := p.ResumedConfig()
 	require.JSONEq(t, `{"slots":{"known":{}},"ignore_slots":[{"name":"cdc"}]}`, config)
 	require.Equal(t, []string{"cdc"}, kept)
+}
+
+func TestASnapshotMayHaveANewerConfigThanAStoppedInstance(t *testing.T) {
+	stopped := instance("a stopped replica", 1, 5)
+	stopped.Status, stopped.Data.Config, stopped.configSaved = Status{}, []byte(`{"slots":{}}`), time.Unix(100, 0)
+	scope := Scope{Instances: []Instance{stopped}, keys: map[string]string{"config": `{"slots":{"cdc":{}}}`}}
+
+	config, doubts := scope.presentConfig(view.View{}, time.Unix(50, 0))
+	require.JSONEq(t, `{"slots":{}}`, config.String())
+	require.Empty(t, doubts.ConfigDoubt)
+
+	config, doubts = scope.presentConfig(view.View{}, time.Unix(150, 0))
+	require.JSONEq(t, `{"slots":{"cdc":{}}}`, config.String())
+	require.NotEmpty(t, doubts.ConfigDoubt)
 }
 
 func TestScopesOfASnapshot(t *testing.T) {

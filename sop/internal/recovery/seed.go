@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/pgdata"
@@ -19,7 +20,7 @@ const placeholder = "etcdrill-recovery"
 // NewSeed returns a seed with the keys that pause every scope. The caller sets its other fields.
 func NewSeed(v view.View, snapshot view.Saved) (seed view.Seed) {
 	for _, s := range Scopes(v, snapshot) {
-		config, pause := s.presentConfig(v)
+		config, pause := s.presentConfig(v, snapshot.Taken)
 		pause.Prefix = s.Prefix
 		pause.Named = namedIn(s.keys)
 		pause.HadMembers = len(membersIn(s.keys)) > 0
@@ -86,7 +87,7 @@ func (s Scope) systemID() string {
 
 // presentConfig returns the dynamic configuration that the scope had last, and the doubts about it.
 // Each Patroni overwrites its own copy once it reaches the new cluster, so this is the last chance.
-func (s Scope) presentConfig(v view.View) (config dynamicConfig, doubts view.Pause) {
+func (s Scope) presentConfig(v view.View, snapshotTaken time.Time) (config dynamicConfig, doubts view.Pause) {
 	copies := filter(s.newestFirst(), func(i Instance) bool { return parseConfig(i.Data.Config) != nil })
 	if len(copies) == 0 {
 		config = s.config()
@@ -95,7 +96,7 @@ func (s Scope) presentConfig(v view.View) (config dynamicConfig, doubts view.Pau
 			doubts.ConfigDoubt = "no " + pgdata.ConfigFile + " could be read, so it is empty"
 		}
 	} else {
-		config, doubts = s.compareCopies(v, copies)
+		config, doubts = s.compareCopies(v, copies, snapshotTaken)
 	}
 	_, hasRunningPrimary := find(s.Instances, isRunningPrimary)
 	if doubts.ConfigDoubt != "" && hasRunningPrimary { // even when paused, replicas are rewound to that source
@@ -105,7 +106,7 @@ func (s Scope) presentConfig(v view.View) (config dynamicConfig, doubts view.Pau
 }
 
 // compareCopies returns the configuration of the first instance, and the doubts about it.
-func (s Scope) compareCopies(v view.View, copies []Instance) (config dynamicConfig, doubts view.Pause) {
+func (s Scope) compareCopies(v view.View, copies []Instance, snapshotTaken time.Time) (config dynamicConfig, doubts view.Pause) {
 	source := copies[0]
 	if live, found := find(copies, Instance.Answers); found && live.configSaved.After(source.configSaved) {
 		source = live
@@ -131,6 +132,11 @@ func (s Scope) compareCopies(v view.View, copies []Instance) (config dynamicConf
 		case other == nil && !isCurrent:
 			doubts.MayHaveNewerConfig = append(doubts.MayHaveNewerConfig, i.Host)
 		}
+	}
+	snapshotIsNewer := s.config() != nil && snapshotTaken.After(source.configSaved) && !s.config().sameSettings(config)
+	if snapshotIsNewer && !isCurrent {
+		doubts.ConfigDoubt = fmt.Sprintf("it is the one in the snapshot, because the copy of %s is older", source)
+		return s.config(), doubts
 	}
 	return config, doubts
 }
