@@ -4,7 +4,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/output"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 )
@@ -13,28 +13,28 @@ import (
 // and stops if it fails, so no change goes unrecorded.
 //
 //	Append(Record) error
-type Journal = observe.Journal
+type Journal = journal.Journal
 
 // JournalFunc adapts a function to the Journal interface.
-type JournalFunc = observe.JournalFunc
+type JournalFunc = journal.JournalFunc
 
 // Tee appends to several journals. The first is authoritative: it is written first, and
 // the others do not get a record that it failed to store.
-func Tee(first Journal, others ...Journal) Journal { return observe.Tee(first, others...) }
+func Tee(first Journal, others ...Journal) Journal { return journal.Tee(first, others...) }
 
 // A FileJournal stores records as JSON lines. Actions that are about to run, and the end
 // of a run, are synced to disk before Append returns. A machine crash may lose the other
 // lines, which only describe what can be observed again.
-type FileJournal = observe.FileJournal
+type FileJournal = journal.FileJournal
 
 // OpenJournal opens a journal for appending, or creates it. Only the owner can read the
 // file.
-func OpenJournal(path string) (*FileJournal, error) { return observe.OpenJournal(path) }
+func OpenJournal(path string) (*FileJournal, error) { return journal.OpenJournal(path) }
 
 // ReadJournal reads the records of a journal. It ignores a last line that a crash has
 // truncated, because that action never ran. Records of the first release get the step IDs,
 // action kinds and other fields that their text implies.
-func ReadJournal(r io.Reader) ([]Record, error) { return observe.ReadJournal(r) }
+func ReadJournal(r io.Reader) ([]Record, error) { return journal.ReadJournal(r) }
 
 // A Terminal is a Journal that prints plain lines for people: one for each finished
 // step, each reason to wait, and each warning.
@@ -58,24 +58,24 @@ func JSONLines(w io.Writer) Journal { return output.JSONLines(w) }
 //	Title     string
 //	Host      string
 //	Detail    string
-type Record = observe.Record
+type Record = journal.Record
 
 // A State is the state of a step or a run in a Record.
-type State = observe.State
+type State = journal.State
 
 // The states of a Record.
 const (
-	Began    = observe.Began    // a run or a stage has started
-	Skipped  = observe.Skipped  // the step's condition already holds
-	Waiting  = observe.Waiting  // Detail is the reason
-	Recorded = observe.Recorded // the action is about to be sent
-	Sent     = observe.Sent     // sent; the response has not been examined yet
-	Answered = observe.Answered // Detail is the response
-	Done     = observe.Done     // the step's condition holds now
-	Warned   = observe.Warned
-	Refused  = observe.Refused
-	Failed   = observe.Failed
-	Finished = observe.Finished // the run has reached its goal
+	Began    = journal.Began    // a run or a stage has started
+	Skipped  = journal.Skipped  // the step's condition already holds
+	Waiting  = journal.Waiting  // Detail is the reason
+	Recorded = journal.Recorded // the action is about to be sent
+	Sent     = journal.Sent     // sent; the response has not been examined yet
+	Answered = journal.Answered // Detail is the response
+	Done     = journal.Done     // the step's condition holds now
+	Warned   = journal.Warned
+	Refused  = journal.Refused
+	Failed   = journal.Failed
+	Finished = journal.Finished // the run has reached its goal
 )
 
 // A PlanRecord is the machine-readable form of a plan.

@@ -7,11 +7,14 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/describe"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/output"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
@@ -88,18 +91,18 @@ func (s *Site) CutOff(proc string, now time.Time) (time.Time, bool) {
 
 // StepIDOfTitle returns the ID of the step that had this title in the first release.
 // The variable rest of a title may be left out: "remove member" is enough.
-func StepIDOfTitle(title string) (StepID, bool) { return observe.StepIDOfTitle(title) }
+func StepIDOfTitle(title string) (StepID, bool) { return journal.StepIDOfTitle(title) }
 
 // StepIDsOfTitlePrefix returns, sorted, the IDs of all steps whose title in the first
 // release was these words or began with them: "refresh" gives the ID of each step that
 // updates an endpoint list. A step that no longer exists brings its successor along.
-func StepIDsOfTitlePrefix(words string) []StepID { return observe.StepIDsOfTitlePrefix(words) }
+func StepIDsOfTitlePrefix(words string) []StepID { return journal.StepIDsOfTitlePrefix(words) }
 
 // A PlanJournal is a Journal that wants to know the steps in advance, to show progress.
-type PlanJournal = observe.PlanJournal
+type PlanJournal = journal.PlanJournal
 
 // RunStamp formats a time for the names of runs and snapshots, so that they sort by time.
-func RunStamp(t time.Time) string { return observe.RunStamp(t) }
+func RunStamp(t time.Time) string { return journal.RunStamp(t) }
 
 // Dependents asks a voter which clients use the cluster. It only reads, and needs no
 // quorum.
@@ -110,7 +113,7 @@ func (s *Site) Dependents(ctx context.Context, c Etcd) *Dependents {
 // Bump is added to the newest revision of a snapshot, several times if the cluster had
 // been restored before. A cluster with a thousand writes per second needs eleven days for
 // that many revisions.
-const Bump = observe.Bump
+const Bump = view.Bump
 
 // A Meter measures how long a run waited for etcd: the time during which at least one
 // request to a member, or a handshake, was in progress. Under load, that is most of the
@@ -124,20 +127,20 @@ func NewMeter(now func() time.Time) *Meter { return observe.NewMeter(now) }
 // in a cluster that is restored from a snapshot. It returns nil if authentication is off
 // in the snapshot.
 func SnapshotAdmits(path string, user string, password string) error {
-	return observe.SnapshotAdmits(path, user, password)
+	return snapshotfile.SnapshotAdmits(path, user, password)
 }
 
 // ReadSnapshot verifies a backup and adds what is recorded beside it. Without a record it
 // is not known where and when it was taken. The backup is a snapshot or a copy of
 // member/snap/db, and may be compressed with gzip; see Saved.Compressed and
 // Saved.NoChecksum. Those forms need room for a temporary copy in os.TempDir.
-func ReadSnapshot(path string) (Saved, error) { return observe.ReadSnapshot(path) }
+func ReadSnapshot(path string) (Saved, error) { return snapshotfile.ReadSnapshot(path) }
 
 // UnpackSnapshot writes the plain snapshot of a backup to a file that only its owner can
 // read: decompressed, and with a checksum if the backup has none. It does not verify the
 // backup; ReadSnapshot does.
 func UnpackSnapshot(ctx context.Context, backup string, to string) error {
-	return observe.UnpackSnapshot(ctx, backup, to)
+	return snapshotfile.UnpackSnapshot(ctx, backup, to)
 }
 
 // MakeStateDir creates a state directory (.etcdrill) and its .gitignore, if they are
@@ -254,17 +257,17 @@ type Restoring = view.Restoring
 type OwnFiles = view.OwnFiles
 
 // Bytes formats a size with its unit.
-func Bytes(n int64) string { return view.Bytes(n) }
+func Bytes(n int64) string { return textfmt.Bytes(n) }
 
 // ParseBytes parses a size such as 4096, 64MiB or 1GiB.
-func ParseBytes(text string) (int64, error) { return view.ParseBytes(text) }
+func ParseBytes(text string) (int64, error) { return textfmt.ParseBytes(text) }
 
 // A Survivor is a member that still has its data.
 type Survivor = view.Survivor
 
 // Plain escapes the control characters in a text, so that a terminal does not act on
 // them. With ascii it also escapes everything outside ASCII. Newlines and tabs stay.
-func Plain(s string, ascii bool) string { return view.Plain(s, ascii) }
+func Plain(s string, ascii bool) string { return textfmt.Plain(s, ascii) }
 
 // A Program is an executable on the admin host.
 type Program = view.Program

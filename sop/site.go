@@ -10,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/capture"
 	"github.com/etcdrill/etcdrill/sop/internal/describe"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
@@ -148,13 +149,13 @@ func Self() Holder { return engine.Self() }
 // The lock keeps two etcdrill runs apart, with two limits. etcd has no membership call
 // that is conditional on a key, so a call that was sent before the lock was lost cannot be
 // fenced. And Ansible does not take the lock.
-const LockKey = observe.LockKey
+const LockKey = view.LockKey
 
 // LockTTL is how long the lock remains after the process that holds it has died.
 const LockTTL = plan.LockTTL
 
 // RunName returns the name of a run's directory. The names sort by start time.
-func RunName(began time.Time, p Procedure) string { return observe.RunName(began, p) }
+func RunName(began time.Time, p Procedure) string { return journal.RunName(began, p) }
 
 // FreeBytes returns the free space on the filesystem that holds a path, or would hold it.
 // It returns zero if that is unknown.

@@ -5,8 +5,8 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/snapshotfile"
 )
 
 // Examine observes a cluster for Diagnose. If a member seems to have a problem, it
@@ -96,7 +96,7 @@ type Database = procedure.Database
 // the backend in it can be read from end to end. The revision is that of the newest key
 // in it, and Keys counts the live keys, without etcdrill's own. A damaged file gives
 // ErrSnapshot. ReadSnapshot also takes other forms of a backup.
-func VerifySnapshot(path string) (Saved, error) { return observe.VerifySnapshot(path) }
+func VerifySnapshot(path string) (Saved, error) { return snapshotfile.VerifySnapshot(path) }
 
 // ErrSnapshot means that a file is not a valid snapshot.
-var ErrSnapshot = observe.ErrSnapshot
+var ErrSnapshot = snapshotfile.ErrSnapshot

@@ -5,6 +5,7 @@
 package parallel
 
 import (
+	"cmp"
 	"errors"
 
 	"golang.org/x/sync/errgroup"
@@ -15,6 +16,9 @@ const NoLimit = -1
 
 // Each calls do for all elements at once, and joins the errors.
 func Each[T any](all []T, do func(T) error) error { return errors.Join(Errors(NoLimit, all, do)...) }
+
+// FirstError is like Each, but returns only the error of the first element that has one.
+func FirstError[T any](all []T, do func(T) error) error { return cmp.Or(Errors(NoLimit, all, do)...) }
 
 // Errors calls do for all elements, at most limit at a time, and returns the result of each call.
 func Errors[T any](limit int, all []T, do func(T) error) []error {
@@ -30,3 +34,13 @@ func Errors[T any](limit int, all []T, do func(T) error) []error {
 	_ = calls.Wait() // the errors are in errs
 	return errs
 }
+
+// A Semaphore is a lock that one goroutine holds at a time. It is not a mutex, because its holder may
+// block for a long time.
+type Semaphore chan struct{}
+
+// Acquire blocks until the semaphore is free, and takes it.
+func (b Semaphore) Acquire() { b <- struct{}{} }
+
+// Release frees the semaphore. Only its holder may call it.
+func (b Semaphore) Release() { <-b }

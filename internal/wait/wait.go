@@ -31,3 +31,10 @@ func Poll(ctx context.Context, pause time.Duration, check func() error) error {
 		}
 	}
 }
+
+// WithTimeout runs call with a context that is canceled after d.
+func WithTimeout[T any](ctx context.Context, d time.Duration, call func(context.Context) (T, error)) (T, error) {
+	ctx, stop := context.WithTimeout(ctx, d)
+	defer stop()
+	return call(ctx)
+}

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 )
 
 // A Flag is a command-line option, written -name=value.
@@ -89,7 +89,7 @@ func positive(name string) Flag {
 
 func size(name string) Flag {
 	return Flag{Name: name, Type: "string", Check: func(v string) error {
-		_, err := view.ParseBytes(v)
+		_, err := textfmt.ParseBytes(v)
 		return err
 	}}
 }

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/sop/internal/unitfile"
+	"github.com/etcdrill/etcdrill/sop/internal/unitsyntax"
 )
 
 // UnitSpec holds the settings of etcd's systemd unit. Unit uses Pigsty's value for a zero
@@ -85,14 +85,14 @@ func systemdWord(s string) string {
 
 // ParseUnit parses a systemd unit that runs etcd. Drop-ins may be appended to it.
 func ParseUnit(content []byte) (UnitSpec, error) {
-	environment, err := unitfile.Environment(content)
+	environment, err := unitsyntax.Environment(content)
 	if err != nil {
 		return UnitSpec{}, fmt.Errorf("read unit file: Environment: %w", err)
 	}
 	u := UnitSpec{Environment: environment}
 	var command string
 	commands := 0
-	for _, s := range unitfile.Settings(content) {
+	for _, s := range unitsyntax.Settings(content) {
 		if s.Section != "Service" {
 			continue
 		}
@@ -128,7 +128,7 @@ func ParseUnit(content []byte) (UnitSpec, error) {
 	default:
 		return UnitSpec{}, fmt.Errorf("read unit file: it has %d ExecStart commands", commands)
 	}
-	words, err := unitfile.Words(strings.TrimLeft(command, "-@:+!|"))
+	words, err := unitsyntax.Words(strings.TrimLeft(command, "-@:+!|"))
 	if err != nil {
 		return UnitSpec{}, fmt.Errorf("read unit file: ExecStart: %w", err)
 	}
@@ -162,7 +162,7 @@ func configured(words []string) (args []string, conf string) {
 // evaluate.
 func InShell(args []string, program string) []string {
 	line := strings.Join(args, " ")
-	words, err := unitfile.Words(line)
+	words, err := unitsyntax.Words(line)
 	if err != nil {
 		words = strings.Fields(line)
 	}
@@ -197,7 +197,7 @@ func (u UnitSpec) Options(file []byte) []string {
 	for _, arg := range u.Args {
 		if name, alone := strings.CutPrefix(arg, "$"); alone && !strings.HasPrefix(name, "{") {
 			value, _ := variableIn(env, name)
-			words, err := unitfile.Words(value)
+			words, err := unitsyntax.Words(value)
 			if err != nil {
 				words = strings.Fields(value)
 			}

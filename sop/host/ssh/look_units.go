@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/unitfile"
+	"github.com/etcdrill/etcdrill/sop/internal/unitsyntax"
 )
 
 // units parses the output of systemctl show, which has one block per unit.
@@ -128,7 +128,7 @@ func withHiddenVariables(u host.Unit, files unitFiles) host.Unit {
 	if len(shown) == len(u.Env) {
 		return u
 	}
-	written, err := unitfile.Environment(files.text)
+	written, err := unitsyntax.Environment(files.text)
 	var hidden []string
 	for _, v := range written {
 		name, _, _ := strings.Cut(v, "=")

@@ -14,6 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -45,7 +46,7 @@ func Capture(ctx context.Context, s *observe.Site, subjects ...string) (*capture
 	if c.withOutsiders, err = s.Observe(ctx, view.Scope{AllHosts: true, Who: true, Subjects: outside}); err != nil {
 		return nil, err
 	}
-	twin, err := view.LoadedInventory(v.Inventory).Inventory.Twin(ctx, v.Wanted.Name, subjects...)
+	twin, err := view.InventoryExtrasOf(&v.Inventory).LoadedInventory.Inventory.Twin(ctx, v.Wanted.Name, subjects...)
 	if err == nil {
 		err = c.SetInventory(twin)
 	}
@@ -176,7 +177,7 @@ func (c *capturer) describeAdmin(s *observe.Site) {
 	}
 	for _, name := range observe.GlobIn(s.RunsDir(), "*/journal.jsonl") {
 		records := s.ReadOwnRun(name)
-		if id := observe.ClusterOfRun(records); len(records) == 0 || id != 0 && from.ClusterID != 0 && id != from.ClusterID {
+		if id := journal.ClusterOfRun(records); len(records) == 0 || id != 0 && from.ClusterID != 0 && id != from.ClusterID {
 			continue
 		}
 		run := summarizeRun(records)
@@ -193,16 +194,16 @@ func (c *capturer) describeAdmin(s *observe.Site) {
 	a.Runs = a.Runs[max(0, len(a.Runs)-most):]
 }
 
-func summarizeRun(records []observe.Record) capture.Run {
+func summarizeRun(records []journal.Record) capture.Run {
 	run := capture.Run{Procedure: records[0].Procedure, Began: wholeSeconds(records[0].Time)}
 	if strings.ContainsFunc(run.Procedure, func(r rune) bool { return r > 'z' || strings.ContainsRune("/\\'\"()[]%+@*", r) }) { // it names a file
 		run.Procedure, _, _ = strings.Cut(run.Procedure, " ")
 	}
 	for _, r := range records {
 		switch {
-		case r.State == observe.Finished:
+		case r.State == journal.Finished:
 			run.Interrupted = ""
-		case r.State != observe.Recorded:
+		case r.State != journal.Recorded:
 		case r.ActKind == plan.ActAddLearner && r.ActHost != "":
 			run.Interrupted, run.Added = cmp.Or(string(r.StepID), "unknown"), append(run.Added, r.ActHost)
 		case r.ActKind == plan.ActRemoveMember && r.ActHost != "":

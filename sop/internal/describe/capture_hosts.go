@@ -16,7 +16,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
@@ -36,7 +35,7 @@ func (c *capturer) addHost(v view.View, name string) *capture.Host {
 		h.Hostname = hv.Facts.System.Hostname
 	}
 	peer := view.HostOfURL(v.PeerURL(name))
-	candidates := slices.Concat([]string{name, v.Spec(name).IP, peer, hv.Listen, v.Spec(name).Addr}, view.ResolvedAddresses(v)[peer], hv.Facts.Addrs)
+	candidates := slices.Concat([]string{name, v.Spec(name).IP, peer, hv.Listen, v.Spec(name).Addr}, view.ExtrasOf(&v).ResolvedAddresses[peer], hv.Facts.Addrs)
 	if i := slices.IndexFunc(candidates, isAddress); i >= 0 {
 		h.Address = candidates[i]
 	}
@@ -104,13 +103,13 @@ func (c *capturer) assumeInstalled(h *capture.Host, s view.MemberState) {
 		return tried && problem == ""
 	}
 	connected := func(l view.Look) bool {
-		return view.ReportedHealth(l) != nil && slices.Contains(view.ReportedHealth(l).Peers, s.Member.ID)
+		return view.LookExtrasOf(&l).ReportedHealth != nil && slices.Contains(view.LookExtrasOf(&l).ReportedHealth.Peers, s.Member.ID)
 	}
 	switch {
 	case s.Report.Answers():
 		h.Reach = capture.NoSSH
 	case slices.ContainsFunc(c.v.Hosts, reached), s.Listed && c.v.Linear && slices.ContainsFunc(c.v.Looks, connected),
-		view.Survey(c.v) != nil && slices.ContainsFunc(view.Survey(c.v).HiddenPeers, func(p view.HiddenPeer) bool { return p.Host == h.Name && p.ReachableFrom != "" }):
+		view.ExtrasOf(&c.v).Survey != nil && slices.ContainsFunc(view.ExtrasOf(&c.v).Survey.HiddenPeers, func(p view.HiddenPeer) bool { return p.Host == h.Name && p.ReachableFrom != "" }):
 		h.Reach = capture.Hidden
 	}
 	if h.Member == nil || h.Member.Unstarted {
@@ -352,8 +351,8 @@ func (c *capturer) clientsOn(v view.View, name string) (all []capture.Client) {
 			add(capture.Client{Kind: "patronictl", Path: file}, endpoints)
 		}
 	}
-	for _, found := range view.FoundClients(hv) {
-		client, file := capture.Client{Kind: string(found.Kind), Path: found.Path, Runs: observe.RunsClient(hv, found)}, hv.Facts.Files[found.Path]
+	for _, found := range view.HostExtrasOf(&hv).FoundClients {
+		client, file := capture.Client{Kind: string(found.Kind), Path: found.Path, Runs: view.RunsClient(hv, found)}, hv.Facts.Files[found.Path]
 		if file.Problem != "" {
 			c.noteUnknown("a client's file on %s, which could not be read", name)
 		}
@@ -370,10 +369,10 @@ func (c *capturer) clientsOn(v view.View, name string) (all []capture.Client) {
 			m, _ := config.ParseVIPManager(file.Content)
 			client.Login, client.TLS = m.User != "", capture.TLS{CA: m.CA, Cert: m.Cert, Key: m.Key}
 		}
-		add(client, observe.ClientEndpoints(hv, found))
+		add(client, plan.ClientEndpoints(hv, found))
 	}
 	for _, dir := range v.Wanted.TargetDirs {
-		if len(hv.Facts.Globs[observe.TargetGlob(dir)]) > 0 {
+		if len(hv.Facts.Globs[view.TargetGlob(dir)]) > 0 {
 			c.noteUnknown("the monitoring targets on %s", name)
 		}
 	}

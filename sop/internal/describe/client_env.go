@@ -96,7 +96,7 @@ func CheckClient(ctx context.Context, s *observe.Site, v view.View) ([]string, e
 	if len(voters) == 0 {
 		return nil, fmt.Errorf("no voter answers%s", guard.ColonSuffix(guard.FirstMemberError(v)))
 	}
-	key := observe.LockKey + ".check." + s.Self.Run
+	key := view.LockKey + ".check." + s.Self.Run
 	var told []string
 	for _, m := range voters {
 		endpoint := v.LookOf(m.ID).Endpoint

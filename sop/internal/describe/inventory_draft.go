@@ -11,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/survey"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
@@ -43,7 +44,7 @@ func DraftInventory(ctx context.Context, s *observe.Site, from inventory.Host, u
 		return "", "", fmt.Errorf("find the cluster of %s: %w", from.Name, err)
 	}
 	for _, w := range c.Warnings {
-		notes += plan.WrapText("warning: ", "  ", view.Plain(w, false))
+		notes += textfmt.WrapText("warning: ", "  ", textfmt.Plain(w, false))
 	}
 	var sources []advice.CredentialSource
 	var v view.View // only for the connection settings in commands
@@ -56,9 +57,9 @@ func DraftInventory(ctx context.Context, s *observe.Site, from inventory.Host, u
 			if len(commands) > 0 {
 				where += " Nothing was copied. To fetch the files:"
 			}
-			notes += plan.WrapText("", "", view.Plain("The cluster uses TLS. "+where, false))
+			notes += textfmt.WrapText("", "", textfmt.Plain("The cluster uses TLS. "+where, false))
 			for _, line := range advice.FormatCommands(caller, v, commands) {
-				notes += "  " + view.Plain(line, false) + "\n"
+				notes += "  " + textfmt.Plain(line, false) + "\n"
 			}
 		}
 	}

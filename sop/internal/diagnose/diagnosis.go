@@ -10,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -213,19 +214,19 @@ func (d Diagnosis) Text() string {
 		} else if c.OnlyIf != "" {
 			text = "only if " + c.OnlyIf + ": " + text
 		}
-		b.WriteString(plan.WrapText(head, "    ", view.Plain(text, false)))
+		b.WriteString(textfmt.WrapText(head, "    ", textfmt.Plain(text, false)))
 		if c.Loses != "" {
-			b.WriteString(plan.WrapText("    loses  ", strings.Repeat(" ", 11), view.Plain(c.Loses, false)))
+			b.WriteString(textfmt.WrapText("    loses  ", strings.Repeat(" ", 11), textfmt.Plain(c.Loses, false)))
 		}
 		for _, line := range c.Commands {
-			b.WriteString(plan.WrapCommand("    run    ", view.Plain(line, false)))
+			b.WriteString(textfmt.WrapCommand("    run    ", textfmt.Plain(line, false)))
 		}
 	}
 	if len(d.Choices) > 0 {
 		return b.String()
 	}
 	for _, c := range d.Remedy {
-		b.WriteString(plan.WrapCommand("  run    ", view.Plain(c, false)))
+		b.WriteString(textfmt.WrapCommand("  run    ", textfmt.Plain(c, false)))
 	}
 	return b.String()
 }
@@ -237,7 +238,7 @@ func Explanation(d Diagnosis) string {
 	if !d.NeedsAction() {
 		mark = "- "
 	}
-	b.WriteString(plan.WrapText(mark, "  ", view.Plain(plan.ShortenRPCErrors(d.Message), false)+" ["+d.ID+"]"))
+	b.WriteString(textfmt.WrapText(mark, "  ", textfmt.Plain(plan.ShortenRPCErrors(d.Message), false)+" ["+d.ID+"]"))
 	if !d.NeedsAction() && len(d.Remedy) == 0 {
 		return b.String()
 	}
@@ -247,7 +248,7 @@ func Explanation(d Diagnosis) string {
 	}
 	for _, row := range append(rows, [2]string{"first", d.Manual}, [2]string{"loses", d.Loses}) {
 		if row[1] != "" {
-			b.WriteString(plan.WrapText(fmt.Sprintf("  %-7s", row[0]), strings.Repeat(" ", 9), view.Plain(row[1], false)))
+			b.WriteString(textfmt.WrapText(fmt.Sprintf("  %-7s", row[0]), strings.Repeat(" ", 9), textfmt.Plain(row[1], false)))
 		}
 	}
 	return b.String()

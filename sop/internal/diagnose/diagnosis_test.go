@@ -13,6 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/output"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -181,8 +182,8 @@ func TestEndingOffersNoRefusedCommand(t *testing.T) {
 		g.Must(procedure.StartMember{Hosts: fake.Hosts[2:3]})
 
 		op := g.Operator()
-		op.On = func(r observe.Record) {
-			if r.StepID == plan.StepAddLearner && r.State == observe.Done {
+		op.On = func(r journal.Record) {
+			if r.StepID == plan.StepAddLearner && r.State == journal.Done {
 				g.World.Machines[fake.Hosts[1]].PowerOff()
 				g.World.Machines[fake.Hosts[2]].PowerOff()
 			}

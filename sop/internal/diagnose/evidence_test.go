@@ -163,7 +163,7 @@ func TestRatesAreAveragesSinceTheStart(t *testing.T) {
 			{time.Minute, etcdclient.Health{OpenFiles: 900, MaxFiles: 1024}, "open-files-high"},
 			{time.Minute, etcdclient.Health{OpenFiles: 800, MaxFiles: 1024}, ""},
 		} {
-			reported := view.ReportedHealth(v.Looks[0])
+			reported := view.LookExtrasOf(&v.Looks[0]).ReportedHealth
 			c.metrics.Started, c.metrics.Peers = v.Taken.Add(-c.uptime), reported.Peers
 			*reported = c.metrics
 			require.Equal(g.T, c.want, strings.Join(slices.Collect(maps.Keys(diagnosesByID(v))), " "), "%+v", c)
@@ -182,7 +182,7 @@ func TestRecordedClusterThatAnswersNeedsNoRoot(t *testing.T) {
 				v.Looks[i].ClusterID++
 			}
 		}
-		view.SetSurvey(&v, &view.CopySurvey{})
+		view.ExtrasOf(&v).Survey = &view.CopySurvey{}
 		require.Contains(g.T, diagnosesByID(v), health.SplitCluster)
 		require.NotContains(g.T, diagnosesByID(v), "cluster-changed")
 	})
@@ -272,7 +272,7 @@ func TestTrendsAreNotes(t *testing.T) {
 		}
 		v := g.Examine()
 		v.Looks[0].DBUsed, v.Looks[0].DBSize = 200<<20, 500<<20
-		metrics := view.ReportedHealth(v.Looks[0])
+		metrics := view.LookExtrasOf(&v.Looks[0]).ReportedHealth
 		metrics.Commit, metrics.RoundTrips = time.Second, map[uint64]time.Duration{v.Looks[1].MemberID: time.Second}
 		for _, id := range []string{"auto-compaction-off", "database-fragmented", "slow-disk", "slow-peer-link"} {
 			require.Contains(g.T, diagnosesByID(v), id)

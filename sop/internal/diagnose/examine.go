@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -17,26 +18,30 @@ import (
 // collects the evidence of Investigate. It changes nothing.
 func Examine(ctx context.Context, s *observe.Site) (view.View, error) {
 	holder, running := s.LocalRun()
-	v, err := s.Observe(ctx, view.WithProbesLinks(view.Scope{AllHosts: true, Hash: true, Disks: true}, true))
+	everything := view.Scope{AllHosts: true, Hash: true, Disks: true}
+	view.ScopeExtrasOf(&everything).ProbesLinks = true
+	v, err := s.Observe(ctx, everything)
 	if err != nil {
 		return v, err
 	}
-	view.SetExamined(&v, true)
+	view.ExtrasOf(&v).Examined = true
 	slow := s.SlowHosts(ctx, v)
 	if len(slow) > 0 || v.Exists() && (!v.Linear || view.CheckLeaderAgreed(v) != nil || len(view.SuspectLinks(v)) > 0 || guard.SameMemberList().Holds(v) != nil) {
-		if err := observe.Sleep(ctx, observe.ProgressGap); err != nil {
+		if err := wait.Sleep(ctx, observe.ProgressGap); err != nil {
 			return v, err
 		}
-		again, err := s.Observe(ctx, view.WithAllowsSlowMembers(view.Scope{Disks: true}, len(slow) > 0))
+		members := view.Scope{Disks: true}
+		view.ScopeExtrasOf(&members).AllowsSlowMembers = len(slow) > 0
+		again, err := s.Observe(ctx, members)
 		if err != nil {
 			return v, err
 		}
 		v = view.WithCostlyFields(again, v)
-		view.SetExamined(&v, true)
-		if view.SetSlowHosts(&v, slow); !view.AllMembersServe(v) {
-			view.SetSlowHosts(&v, append(slow, s.SlowHosts(ctx, v)...))
+		view.ExtrasOf(&v).Examined = true
+		if view.ExtrasOf(&v).SlowHosts = slow; !view.AllMembersServe(v) {
+			view.ExtrasOf(&v).SlowHosts = append(slow, s.SlowHosts(ctx, v)...)
 		} else if s.Now().Sub(again.Taken) < s.Deadlines[plan.Looking] { // one late answer is not a failure
-			view.SetSlowHosts(&v, slices.DeleteFunc(slow, func(h string) bool { return v.LookAt(h).Fsync < time.Second }))
+			view.ExtrasOf(&v).SlowHosts = slices.DeleteFunc(slow, func(h string) bool { return v.LookAt(h).Fsync < time.Second })
 		}
 	}
 	if v, err = withPausedScopes(ctx, s, v); err != nil {
@@ -50,7 +55,7 @@ func Examine(ctx context.Context, s *observe.Site) (view.View, error) {
 		holder, running = s.LocalRun()
 	}
 	if running && s.CurrentLock() == nil {
-		view.SetActiveRun(&v.Admin, holder.String())
+		view.AdminExtrasOf(&v.Admin).ActiveRun = holder.String()
 	}
 	return v, ctx.Err()
 }
@@ -84,7 +89,7 @@ func withPausedScopes(ctx context.Context, s *observe.Site, v view.View) (view.V
 // compares the copies of the data, and checks that the members would start again.
 func Investigate(ctx context.Context, s *observe.Site, v view.View) view.View {
 	if missing, _ := guard.InventoryDrift(v); len(missing) > 0 {
-		view.SetDepartingHosts(&v.Admin, s.DepartingHosts())
+		view.AdminExtrasOf(&v.Admin).DepartingHosts = s.DepartingHosts()
 	}
 	v = s.CheckOnlyPatroni(ctx, s.FindMisplacedData(ctx, s.SurveyCopies(ctx, s.InvestigateHosts(ctx, v))))
 	var lost []string // the remedies set their data aside

@@ -12,7 +12,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
@@ -193,7 +192,7 @@ func adviseEmptyCluster(v view.View, hostsGone, dataLeft bool) advice.Command {
 // withEmptyRebuild makes a restore one of two choices, if the cluster has only Patroni's keys.
 // Patroni writes those again, so Pigsty recommends an empty cluster.
 func withEmptyRebuild(v view.View, f advice.Finding) advice.Finding {
-	evidence := view.OnlyPatroniEvidence(v.Admin)
+	evidence := view.AdminExtrasOf(&v.Admin).OnlyPatroniEvidence
 	if evidence == "" || !slices.ContainsFunc(f.Remedy, func(a advice.Command) bool { return a.Calls(advice.TargetRestore) }) {
 		return f
 	}
@@ -201,7 +200,7 @@ func withEmptyRebuild(v view.View, f advice.Finding) advice.Finding {
 		_, exists := view.CopyOn(v, s.Host)
 		return exists && s.Data != view.DataForeign
 	})
-	create := adviseEmptyCluster(v, len(observe.GoneHosts(v)) > 0, dataLeft)
+	create := adviseEmptyCluster(v, len(view.GoneHosts(v)) > 0, dataLeft)
 	loses := "etcd's users and roles, if it has any"
 	if step.AuthToBeLost(v) != nil || v.Admin.Snapshot != nil && v.Admin.Snapshot.Auth {
 		create, loses = create.With(advice.FlagAuth), "etcd's users and roles other than root: Patroni is locked out until you create its user again"
@@ -255,7 +254,7 @@ func adviseStopAll(v view.View) (remedy []advice.Command) {
 }
 
 func adviseForgetHosts(v view.View) []advice.Command {
-	if gone := observe.GoneHosts(v); len(gone) > 0 {
+	if gone := view.GoneHosts(v); len(gone) > 0 {
 		return []advice.Command{advice.Run(advice.TargetForgetHost, view.JoinHosts(gone))}
 	}
 	return nil
@@ -264,7 +263,7 @@ func adviseForgetHosts(v view.View) []advice.Command {
 // adviseRestore restores a snapshot on the hosts that are left.
 func adviseRestore(v view.View, file string) []advice.Command {
 	unfenced := health.StrayHosts(v)
-	for _, s := range observe.GoneHosts(v) {
+	for _, s := range view.GoneHosts(v) {
 		unfenced = append(unfenced, s.Host)
 	}
 	var peers []string

@@ -73,8 +73,8 @@ func ProcedureOf(a advice.Command, v view.View) (plan.Procedure, bool) {
 
 // WouldRefuse returns the refusal that a call would meet now, or nil.
 func WouldRefuse(v view.View, a advice.Command) *plan.Refusal {
-	if !view.Examined(v) { // a procedure's own observation may not have asked for the tools
-		view.SetAssumedSafeguards(&v, slices.Concat(view.AssumedSafeguards(v), []string{safeguard.Etcdutl}))
+	if !view.ExtrasOf(&v).Examined { // a procedure's own observation may not have asked for the tools
+		view.ExtrasOf(&v).AssumedSafeguards = slices.Concat(view.ExtrasOf(&v).AssumedSafeguards, []string{safeguard.Etcdutl})
 	}
 	p, ok := ProcedureOf(a, v)
 	if !ok {
@@ -82,8 +82,8 @@ func WouldRefuse(v view.View, a advice.Command) *plan.Refusal {
 		if r := FirstRefusal(v, needs, a.WaiversOf); r != nil || p == nil {
 			return r
 		}
-		view.SetWaivedSafeguards(&v, a.WaiversOf)
-		return RefusalFor(v, p, view.WaivedSafeguards(v))
+		view.ExtrasOf(&v).WaivedSafeguards = a.WaiversOf
+		return RefusalFor(v, p, view.ExtrasOf(&v).WaivedSafeguards)
 	}
 	if a.Calls(advice.TargetStartMember, advice.TargetRepairMember, advice.TargetAddMember) {
 		needs := []plan.Safeguard{hostsConnected(strings.Split(a.Operand(), ",")...)}
@@ -103,7 +103,7 @@ func WouldRefuse(v view.View, a advice.Command) *plan.Refusal {
 // RefusalFor returns the refusal that a procedure would meet before its first change, or nil.
 func RefusalFor(v view.View, p plan.Procedure, waived []string) *plan.Refusal {
 	pl, err := engine.InitialPlan(p, v)
-	if r, refused := errors.AsType[*plan.Refusal](err); refused && !slices.Contains(view.AssumedSafeguards(v), r.Safeguard) {
+	if r, refused := errors.AsType[*plan.Refusal](err); refused && !slices.Contains(view.ExtrasOf(&v).AssumedSafeguards, r.Safeguard) {
 		return r
 	}
 	if pl.Empty() {
@@ -120,18 +120,18 @@ func RefusalFor(v view.View, p plan.Procedure, waived []string) *plan.Refusal {
 // time may repair, what only root can see, and hosts that were not observed.
 func FirstRefusal(v view.View, needs []plan.Safeguard, waived []string) *plan.Refusal {
 	for _, s := range needs {
-		if slices.Contains(view.AssumedSafeguards(v), s.Name) {
+		if slices.Contains(view.ExtrasOf(&v).AssumedSafeguards, s.Name) {
 			continue
 		}
 		why := plan.UnwaivedError(s, s.Holds(v), waived)
 		r, refused := errors.AsType[*plan.Refusal](why)
-		if why != nil && view.Examined(v) && s.Passing == plan.Electing { // Examine has already waited for an election
+		if why != nil && view.ExtrasOf(&v).Examined && s.Passing == plan.Electing { // Examine has already waited for an election
 			if _, led := v.Leader(); refused && r.Host != "" || !led && (v.Linear || s.Name == safeguard.Quorum) {
 				r, _ = errors.AsType[*plan.Refusal](plan.AsRefusal(s, why))
 				return r
 			}
 		}
-		lasting := view.Examined(v) && s.Name == guard.SameMemberList().Name // Examine has checked that twice
+		lasting := view.ExtrasOf(&v).Examined && s.Name == guard.SameMemberList().Name // Examine has checked that twice
 		if !refused || s.Passing != plan.Brief && !plan.IsCertainRefusal(why) && !lasting {
 			continue
 		}
@@ -265,12 +265,12 @@ func obstacleOnHost(v view.View, remedy []advice.Command, name string) *plan.Ref
 	for {
 		_, r := LaterRefusal(v, remedy)
 		switch {
-		case r == nil || slices.Contains(view.AssumedSafeguards(v), r.Safeguard):
+		case r == nil || slices.Contains(view.ExtrasOf(&v).AssumedSafeguards, r.Safeguard):
 			return nil
 		case r.Host == name:
 			return r
 		}
-		view.SetAssumedSafeguards(&v, slices.Concat(view.AssumedSafeguards(v), []string{r.Safeguard}))
+		view.ExtrasOf(&v).AssumedSafeguards = slices.Concat(view.ExtrasOf(&v).AssumedSafeguards, []string{r.Safeguard})
 	}
 }
 

@@ -110,7 +110,7 @@ func removedBy(v view.View, a advice.Command) (view.Member, bool) {
 
 // expectedAfter returns the members and answers that are left after a call.
 func expectedAfter(v view.View, a advice.Command) view.View {
-	view.SetAssumedSafeguards(&v, slices.Concat(view.AssumedSafeguards(v), satisfiedBy[a.Target]))
+	view.ExtrasOf(&v).AssumedSafeguards = slices.Concat(view.ExtrasOf(&v).AssumedSafeguards, satisfiedBy[a.Target])
 	var gone []view.MemberState
 	switch {
 	case a.Calls(advice.TargetRemoveMember):
@@ -135,7 +135,7 @@ func leaderAwayFrom(v view.View, name string) view.View {
 	}
 	v.Looks = slices.Clone(v.Looks)
 	v.Before = nil
-	view.SetFirstView(&v, nil)
+	view.ExtrasOf(&v).FirstView = nil
 	for i, l := range v.Looks {
 		if l.Leader == leader.ID {
 			v.Looks[i].Leader = next.ID

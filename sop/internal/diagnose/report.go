@@ -15,6 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -94,7 +95,7 @@ func ReportFor(v view.View, caller advice.Caller) Report {
 		if _, ok := v.At(h.Name); !ok {
 			ms := MemberStatus{Host: h.Name, Role: "no member", Unit: unitState(v, h.Name)}
 			if l := v.LookAt(h.Name); !l.Answers() {
-				ms.Problem = view.FirstLine(l.Problem)
+				ms.Problem = textfmt.FirstLine(l.Problem)
 			}
 			if view.FirstAuthRejection(v) != nil && !v.Exists() {
 				ms.Role = "unknown"
@@ -129,7 +130,7 @@ func memberStatus(v view.View, m view.Member, leader, head uint64) MemberStatus 
 	case !m.Started():
 		ms.Role, ms.Lag = "unstarted", 0
 	case !l.Answers():
-		ms.Role, ms.Problem, ms.Lag = "dead", view.FirstLine(l.Problem), 0
+		ms.Role, ms.Problem, ms.Lag = "dead", textfmt.FirstLine(l.Problem), 0
 	case m.Learner:
 		ms.Role = "learner"
 	case m.ID == leader:
@@ -207,7 +208,7 @@ func setAsideNotes(v view.View) []string {
 	for _, h := range v.Hosts {
 		for _, d := range view.DataDirs(v.Spec(h.Name)) {
 			for _, a := range h.Facts.Dirs[d].Aside {
-				all = append(all, fmt.Sprintf("set aside on %s: %s, %s, %v old", h.Name, a.Path, view.Bytes(a.Bytes), v.Taken.Sub(a.Since).Round(time.Minute)))
+				all = append(all, fmt.Sprintf("set aside on %s: %s, %s, %v old", h.Name, a.Path, textfmt.Bytes(a.Bytes), v.Taken.Sub(a.Since).Round(time.Minute)))
 			}
 		}
 	}
@@ -216,3 +217,9 @@ func setAsideNotes(v view.View) []string {
 
 // NeedsAction reports whether any diagnosis does.
 func (s Report) NeedsAction() bool { return slices.ContainsFunc(s.Diagnoses, Diagnosis.NeedsAction) }
+
+// WithHosts returns a report with other hosts.
+func WithHosts(r Report, to []string) Report {
+	r.hosts = to
+	return r
+}

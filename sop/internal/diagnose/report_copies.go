@@ -11,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -41,8 +42,8 @@ func copyStatuses(v view.View) (rows []CopyStatus) {
 	if !serves {
 		reference = bestOfOneCluster(v, all)
 	}
-	if view.LastSeenCopy(v.Admin).Cluster != 0 {
-		all = append(all, view.LastSeenCopy(v.Admin))
+	if view.AdminExtrasOf(&v.Admin).LastSeenCopy.Cluster != 0 {
+		all = append(all, view.AdminExtrasOf(&v.Admin).LastSeenCopy)
 	}
 	known := func(id uint64) string { return strings.TrimLeft(view.ID(id), "0") }
 	for _, c := range all {
@@ -53,7 +54,7 @@ func copyStatuses(v view.View) (rows []CopyStatus) {
 		}
 		var notes []string
 		if c.Verified {
-			notes = append(notes, "intact, "+view.Pluralize(c.Keys, "key"))
+			notes = append(notes, "intact, "+textfmt.Pluralize(c.Keys, "key"))
 		} else if c.Damage != "" {
 			notes = append(notes, "damaged: "+c.Damage)
 		}
@@ -78,7 +79,7 @@ func bestOfOneCluster(v view.View, all []copies.Copy) copies.Copy {
 
 // uncheckedData says what could not be checked about the data.
 func uncheckedData(v view.View) (all []string) {
-	if view.Survey(v) == nil {
+	if view.ExtrasOf(&v).Survey == nil {
 		return nil
 	}
 	voters := slices.DeleteFunc(view.RunningCopies(v), func(c copies.Copy) bool { return !c.Voter })
@@ -94,16 +95,16 @@ func uncheckedData(v view.View) (all []string) {
 		all = append(all, "the data on "+strings.Join(unhashed, ", ")+" was compared only by revision: there is no comparable hash until the next compaction")
 	}
 	for _, h := range v.Wanted.Hosts {
-		if unchecked := observe.WritesCheckOf(v, h.Name).Unchecked; unchecked != "" {
+		if unchecked := view.WritesCheckOf(v, h.Name).Unchecked; unchecked != "" {
 			all = append(all, unchecked)
 		}
 	}
-	return slices.Concat(all, view.Survey(v).Unchecked, observe.UncheckedRestarts(v))
+	return slices.Concat(all, view.ExtrasOf(&v).Survey.Unchecked, observe.UncheckedRestarts(v))
 }
 
 // hiddenData says for which running voters only root can see the data.
 func hiddenData(v view.View) []string {
-	if view.Survey(v) == nil {
+	if view.ExtrasOf(&v).Survey == nil {
 		return nil
 	}
 	var hidden []string
@@ -129,9 +130,9 @@ func copyTable(rows []CopyStatus) string {
 	number := func(n uint64) string { return strings.TrimLeft(strconv.FormatUint(n, 10), "0") }
 	for _, c := range rows {
 		for i, cell := range []string{cmp.Or(c.Host, "admin host"), c.Kind, c.ClusterID, number(c.Term), number(c.Index), number(uint64(c.Revision)), c.Relation} {
-			table[i] = append(table[i], view.Plain(orDash(cell), false))
+			table[i] = append(table[i], textfmt.Plain(orDash(cell), false))
 		}
-		notes = append(notes, view.Plain(c.Path+guard.ColonSuffix(c.Integrity), false))
+		notes = append(notes, textfmt.Plain(c.Path+guard.ColonSuffix(c.Integrity), false))
 	}
 	return formatTable(table, []string{"CLUSTER", "TERM", "INDEX", "KIND", "REVISION", "RELATION"}, notes)
 }

@@ -24,7 +24,7 @@ func TestStatusTakesTheReferenceCopyFromTheCurrentCluster(t *testing.T) {
 		g.Settle()
 		v, err := diagnose.Examine(g.T.Context(), g.Operator().Site)
 		require.NoError(t, err)
-		view.Survey(v).SetAside = []copies.Copy{{Kind: copies.SetAside, Host: fake.Hosts[0], Path: "/data/etcd/old", Cluster: 7, Term: 90, Last: 900, Commit: 900}}
+		view.ExtrasOf(&v).Survey.SetAside = []copies.Copy{{Kind: copies.SetAside, Host: fake.Hosts[0], Path: "/data/etcd/old", Cluster: 7, Term: 90, Last: 900, Commit: 900}}
 		relations := map[string]string{}
 		for _, c := range diagnose.ReportOf(v).Copies {
 			relations[c.Host] = c.Relation

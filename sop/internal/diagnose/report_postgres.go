@@ -12,6 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -45,7 +46,7 @@ const failsafeOff, failsafeOn, failsafeActive = "off", "on", "active"
 // patroniMayUseCluster reports whether a host has a Patroni that is not known to use another store.
 func patroniMayUseCluster(v view.View, h view.HostView) bool {
 	c := view.PatroniClient(h)
-	return slices.Contains(view.FoundClients(h), c) && clientMayUseCluster(v, h, c)
+	return slices.Contains(view.HostExtrasOf(&h).FoundClients, c) && clientMayUseCluster(v, h, c)
 }
 
 func clientMayUseCluster(v view.View, h view.HostView, c clients.Client) bool {
@@ -61,7 +62,7 @@ func postgresStatuses(v view.View) (all []PostgresStatus) {
 	outage, access := health.ClassifyOutage(v).ID(), patroniAccess(v)
 	etcdIsDown := !v.Linear && outage != "" && outage != health.ClusterUnreachable
 	for _, name := range names {
-		p := observe.PostgresState(v, name)
+		p := health.PostgresState(v, name)
 		if !slices.ContainsFunc(p.Hosts, func(h string) bool { return patroniMayUseCluster(v, view.HostOrZero(v, h)) }) {
 			continue
 		}
@@ -85,7 +86,7 @@ func postgresStatuses(v view.View) (all []PostgresStatus) {
 }
 
 // addPatroni adds what the Patroni on one host reports.
-func (s *PostgresStatus) addPatroni(v view.View, p observe.PostgresView, h view.HostView, access etcdAccess) {
+func (s *PostgresStatus) addPatroni(v view.View, p health.PostgresView, h view.HostView, access etcdAccess) {
 	m, answers := p.Reports[h.Name]
 	if !answers {
 		s.Unanswered = append(s.Unanswered, h.Name)
@@ -166,7 +167,7 @@ func (s Report) postgresText(verbose bool) string {
 		}
 	}
 	if omitted > 0 {
-		b.WriteString(statusLine("", fmt.Sprintf("PostgreSQL: %s with a primary and no known problem; -verbose lists them", view.Pluralize(omitted, "cluster"))))
+		b.WriteString(statusLine("", fmt.Sprintf("PostgreSQL: %s with a primary and no known problem; -verbose lists them", textfmt.Pluralize(omitted, "cluster"))))
 	}
 	return b.String()
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -37,7 +38,9 @@ func (s Report) Format(place string, verbose bool) string {
 	return strings.Join(slices.DeleteFunc(blocks, func(b string) bool { return b == "" }), "\n")
 }
 
-func statusLine(mark, text string) string { return plan.WrapText(mark, "  ", view.Plain(text, false)) }
+func statusLine(mark, text string) string {
+	return textfmt.WrapText(mark, "  ", textfmt.Plain(text, false))
+}
 
 func (s Report) snapshotText() string {
 	if s.Snapshot == nil {
@@ -111,7 +114,7 @@ func (s Report) quorumText() string {
 		quorum = "NO QUORUM"
 	}
 	return statusLine("", fmt.Sprintf("%s: %d of %d voters alive, %d more may fail, leader %s, etcd %s",
-		quorum, s.Alive, s.Voters, max(s.Spare, 0), plan.OrNone(s.Leader), plan.OrNone(strings.Join(s.Versions, ", "))))
+		quorum, s.Alive, s.Voters, max(s.Spare, 0), textfmt.OrNone(s.Leader), textfmt.OrNone(strings.Join(s.Versions, ", "))))
 }
 
 // nextText says whether anything needs action, and what to do first. It repeats a remedy only
@@ -122,7 +125,7 @@ func (s Report) nextText() string {
 	case s.Diagnoses == nil && len(s.Findings) > 0: // stored by an older version
 		return ""
 	case len(due) == 0 && len(s.needRoot) > 0 && s.asRoot != "":
-		return "Nothing that was checked needs action.\n" + plan.WrapCommand("Full check: ", view.Plain(s.asRoot, false))
+		return "Nothing that was checked needs action.\n" + textfmt.WrapCommand("Full check: ", textfmt.Plain(s.asRoot, false))
 	case len(due) == 0 && len(s.Unknown) > 0:
 		return "Nothing that was checked needs action.\n"
 	case len(due) == 0:
@@ -136,7 +139,7 @@ func (s Report) nextText() string {
 	if first.Manual != "" || first.Loses != "" || len(first.Choices) > 0 || len(first.Remedy) != 1 {
 		return text + statusLine("Next: ", "follow the first diagnosis above that is marked with !")
 	}
-	return text + plan.WrapCommand("Next: ", view.Plain(first.Remedy[0], false))
+	return text + textfmt.WrapCommand("Next: ", textfmt.Plain(first.Remedy[0], false))
 }
 
 // memberTable formats one row for each member.
@@ -144,10 +147,10 @@ func memberTable(members []MemberStatus) string {
 	table := []column{{"HOST"}, {"ID"}, {"NAME"}, {"ROLE"}, {"VERSION"}, {"LAG"}, {"DB"}, {"UNIT"}}
 	var notes []string
 	for _, m := range members {
-		notes = append(notes, view.Plain(plan.ShortenRPCErrors(m.Problem), false))
+		notes = append(notes, textfmt.Plain(plan.ShortenRPCErrors(m.Problem), false))
 		unit := strings.TrimSuffix(m.Unit, ", enabled") // only the unusual is worth the room
-		for i, cell := range []string{m.Host, m.ID, m.Name, m.Role, m.Version, strconv.FormatUint(m.Lag, 10), view.Bytes(m.DBSize), unit} {
-			table[i] = append(table[i], view.Plain(orDash(cell), false))
+		for i, cell := range []string{m.Host, m.ID, m.Name, m.Role, m.Version, strconv.FormatUint(m.Lag, 10), textfmt.Bytes(m.DBSize), unit} {
+			table[i] = append(table[i], textfmt.Plain(orDash(cell), false))
 		}
 	}
 	return formatTable(table, []string{"UNIT", "ID", "NAME", "VERSION", "DB", "LAG", "ROLE"}, notes)

@@ -15,6 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -44,9 +45,9 @@ func credentialsMissing(v view.View) []advice.Finding {
 	if l == nil || v.Admin.User != "" {
 		return nil
 	}
-	f := advice.Finding{Message: "the members answer, but authentication is enabled and no credentials were given: " + view.FirstLine(l.Denied),
+	f := advice.Finding{Message: "the members answer, but authentication is enabled and no credentials were given: " + textfmt.FirstLine(l.Denied),
 		Manual: "Set ETCDCTL_USER=root and ETCDCTL_PASSWORD, or etcd_root_password in the inventory. "}
-	problem := view.PasswordProblem(v)
+	problem := view.ExtrasOf(&v).PasswordProblem
 	if problem != "" {
 		f.Evidence = []string{problem}
 	}
@@ -83,7 +84,7 @@ func credentialsRejected(v view.View) []advice.Finding {
 	if l == nil || v.Admin.User == "" {
 		return nil
 	}
-	return []advice.Finding{{Message: fmt.Sprintf("the member on %s does not accept user %s as an administrator: %s", l.Host, v.Admin.User, view.FirstLine(l.Denied)),
+	return []advice.Finding{{Message: fmt.Sprintf("the member on %s does not accept user %s as an administrator: %s", l.Host, v.Admin.User, textfmt.FirstLine(l.Denied)),
 		Manual: "Correct ETCDCTL_USER and ETCDCTL_PASSWORD, or etcd_root_password in the inventory.", Choices: PasswordResetChoices(v)}}
 }
 
@@ -119,7 +120,7 @@ func clusterChanged(v view.View) []advice.Finding {
 
 // unreachableBecause is the reason why a host cannot be reached over SSH.
 func unreachableBecause(v view.View, name string) string {
-	return view.FirstLine(cmp.Or(view.HostOrZero(v, name).Problem, "it is not in the inventory"))
+	return textfmt.FirstLine(cmp.Or(view.HostOrZero(v, name).Problem, "it is not in the inventory"))
 }
 
 // authRules are about whether authentication is enabled as intended.
@@ -134,7 +135,7 @@ func authRules() []Rule {
 			}
 			condition := "authentication is meant to be on"
 			manual := "If it is meant to be off, remove etcd_root_password from the inventory"
-			if lost := view.RecordedLostAuth(v.Admin); lost != nil {
+			if lost := view.AdminExtrasOf(&v.Admin).RecordedLostAuth; lost != nil {
 				manual += " and delete " + lost.Path
 			}
 			manual += "."

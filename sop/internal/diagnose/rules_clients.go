@@ -7,10 +7,10 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -23,7 +23,7 @@ func clientRules() []Rule {
 			Cause: "A file lists endpoints that differ from the cluster's voters."},
 		{ID: "endpoints-without-member", Severity: advice.SeverityWarning, detect: step.ListsWithoutMember,
 			Cause: "A client's file lists no current member. Unless it uses another cluster or a proxy, the client cannot reach etcd after its next start."},
-		{ID: "former-host-unreachable", Severity: advice.SeverityInfo, detect: findingsOfTexts(observe.UnreachableFormerHosts, ""),
+		{ID: "former-host-unreachable", Severity: advice.SeverityInfo, detect: findingsOfTexts(view.UnreachableFormerHosts, ""),
 			Cause: "The host of a removed member had Patroni or another client, and its files cannot be checked."},
 		{ID: "host-unreachable", Severity: advice.SeverityWarning, explains: []string{safeguard.ReferencesReachable, safeguard.Reachable}, detect: hostsUnreachable,
 			Cause: "SSH, sudo or a program on the host fails, so its files cannot be checked or updated."},
@@ -161,7 +161,7 @@ func hostsUnreachable(v view.View) (all []advice.Finding) {
 	for _, h := range v.Hosts {
 		_, wanted := v.Wanted.Host(h.Name)
 		if !h.Reachable() && !plan.IsFormerHost(v, h.Name) && (!wanted || !v.Exists() || view.MemberStateOn(v, h.Name).Alive) && !slices.Contains(engine.PendingUpdates(v), h.Name) {
-			all = append(all, advice.Finding{Host: h.Name, Message: h.Name + " cannot be reached: " + view.FirstLine(h.Problem),
+			all = append(all, advice.Finding{Host: h.Name, Message: h.Name + " cannot be reached: " + textfmt.FirstLine(h.Problem),
 				Manual: "To go on, " + view.AccessAdvice(h, "repair SSH access to the host. If it is permanently gone, remove it from "+v.Inventory.Path) + "."})
 		}
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
@@ -210,7 +209,7 @@ func ownBackups(v view.View) []copies.Copy {
 	own := procedure.OwnClusterIDs(v)
 	if id := view.OwnClusterID(v); id != 0 {
 		own = []uint64{id}
-	} else if seen := view.LastSeenCopy(v.Admin).Cluster; len(own) == 0 && seen != 0 {
+	} else if seen := view.AdminExtrasOf(&v.Admin).LastSeenCopy.Cluster; len(own) == 0 && seen != 0 {
 		own = []uint64{seen}
 	}
 	return slices.DeleteFunc(view.BackupCopies(v), func(c copies.Copy) bool {
@@ -285,7 +284,7 @@ func lossesWithMissingWrites(f advice.Finding, v view.View) string {
 	losses := []string{f.Loses}
 	for _, a := range f.Remedy {
 		if a.Calls(advice.TargetRemoveMember) {
-			losses = append(losses, observe.MissingWrites(v, a.Operand()))
+			losses = append(losses, view.MissingWrites(v, a.Operand()))
 		}
 	}
 	return strings.Join(slices.DeleteFunc(losses, func(loss string) bool { return loss == "" }), "; also ")

@@ -8,6 +8,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -47,7 +48,7 @@ func disksNearlyFull(v view.View) (all []advice.Finding) {
 	for _, s := range view.MemberStatesWhere(v, func(s view.MemberState) bool { return s.Alive }) {
 		for _, dir := range view.DataDirs(v.Spec(s.Host)) {
 			if free, known := freeSpace(v, s.Host, dir); known && free < guard.WALPreallocation {
-				all = append(all, advice.Finding{Host: s.Host, Message: fmt.Sprintf("only %s are free for %s on %s, and two WAL segments need %s", view.Bytes(free), dir, s.Host, view.Bytes(guard.WALPreallocation)),
+				all = append(all, advice.Finding{Host: s.Host, Message: fmt.Sprintf("only %s are free for %s on %s, and two WAL segments need %s", textfmt.Bytes(free), dir, s.Host, textfmt.Bytes(guard.WALPreallocation)),
 					Manual: "Free space on that disk, or enlarge it. Do not delete etcd's own files, and do not defragment: that needs more space."})
 			}
 		}
@@ -63,8 +64,8 @@ func freeSpace(v view.View, h, dir string) (bytes int64, known bool) {
 // uncheckedHealth says what healthRules could not check.
 func uncheckedHealth(v view.View) (all []string) {
 	var noMetrics, noSpace []string
-	for _, s := range view.MemberStatesWhere(v, func(s view.MemberState) bool { return view.Examined(v) && s.Alive && !s.Member.Learner }) {
-		if view.ReportedHealth(s.Report) == nil {
+	for _, s := range view.MemberStatesWhere(v, func(s view.MemberState) bool { return view.ExtrasOf(&v).Examined && s.Alive && !s.Member.Learner }) {
+		if view.LookExtrasOf(&s.Report).ReportedHealth == nil {
 			noMetrics = append(noMetrics, s.Host)
 		}
 		if slices.ContainsFunc(view.DataDirs(v.Spec(s.Host)), func(dir string) bool { _, known := freeSpace(v, s.Host, dir); return !known }) {
@@ -95,9 +96,9 @@ const slowMemberHint = "Check for a slow disk (iostat -x 1, and \"slow fdatasync
 
 func memberSlow(v view.View, s view.MemberState) *advice.Finding {
 	f := &advice.Finding{Message: "the member on " + s.Host + " can be reached, but answers too slowly", Manual: slowMemberHint}
-	if h := view.ReportedHealth(s.Report); h != nil && h.Stalls > 0 {
+	if h := view.LookExtrasOf(&s.Report).ReportedHealth; h != nil && h.Stalls > 0 {
 		f.Cause = "The member waits for its disk."
-		f.Message += fmt.Sprintf(", and %s took more than a second since it started", view.Pluralize(h.Stalls, "WAL fsync"))
+		f.Message += fmt.Sprintf(", and %s took more than a second since it started", textfmt.Pluralize(h.Stalls, "WAL fsync"))
 	}
 	if health.StallsAlone(v, s) {
 		f.When = advice.OnlyIf("the host is fine, so that a restart of the member may help")

@@ -13,6 +13,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
+	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
@@ -52,9 +53,9 @@ func TestHealthNeedsLinksAndSpace(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		rejected := g.Examine()
-		view.ReportedHealth(rejected.LookAt(fake.Hosts[1])).Peers = nil
+		view.HealthIn(rejected.LookAt(fake.Hosts[1])).Peers = nil
 		require.Empty(g.T, dueIDs(rejected), "one end is not enough")
-		view.ReportedHealth(rejected.LookAt(fake.Hosts[2])).Peers = nil
+		view.HealthIn(rejected.LookAt(fake.Hosts[2])).Peers = nil
 		require.Equal(g.T, []view.PeerLink{{fake.Hosts[1], fake.Hosts[2]}}, view.BrokenLinks(rejected))
 
 		g.World.Machines[fake.Hosts[1]].Unresponsive[fake.Hosts[2]+":2380"] = true
@@ -73,7 +74,7 @@ type slowEtcd struct {
 }
 
 func (e slowEtcd) Status(ctx context.Context) (*pb.StatusResponse, error) {
-	if err := observe.Sleep(ctx, e.delay); err != nil {
+	if err := wait.Sleep(ctx, e.delay); err != nil {
 		return nil, err
 	}
 	return e.Client.Status(ctx)

@@ -39,7 +39,7 @@ func DataDirDiffers(v view.View) []advice.Finding { return contradictionFindings
 func LayoutDiffers(v view.View) []advice.Finding {
 	all := contradictionFindings(v, false)
 	for _, h := range v.Wanted.Hosts {
-		if found := view.FoundInstallation(view.HostOrZero(v, h.Name)); found != nil && !found.Own() && !found.Opaque && len(found.Others) > 0 {
+		if found := view.DiscoveryOn(v, h.Name); found != nil && !found.Own() && !found.Opaque && len(found.Others) > 0 {
 			all = append(all, advice.Finding{Host: h.Name, Severity: advice.SeverityWarning, Message: fmt.Sprintf("%s on %s has no member, but there is one in %s", found.Unit, h.Name, strings.Join(found.Others, " and in ")),
 				Manual: "If that is this cluster's member, set etcd_systemd_unit to its unit in " + v.Inventory.Path + ".", Remedy: []advice.Command{advice.Run(advice.TargetInventoryCheck)}})
 		}

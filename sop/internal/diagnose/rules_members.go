@@ -8,8 +8,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -172,7 +172,7 @@ func permissionDenied(v view.View, s view.MemberState) *advice.Finding {
 	switch {
 	case !strings.Contains(strings.ToLower(s.Crash.Line), "permission denied"):
 		f.Cause, f.Manual = "The file system is read-only for etcd.", "Check the mount, and ProtectSystem and ReadWritePaths in the unit."
-	case view.ContainsAny(s.Crash.Line, dirs...):
+	case textfmt.ContainsAny(s.Crash.Line, dirs...):
 		chown := advice.RunOnHost(s.Host, advice.QuoteWords(append([]string{"chown", "-R", user + ":"}, dirs...)))
 		f.Manual, f.Remedy = "", append([]advice.Command{chown}, f.Remedy...)
 	}
@@ -226,13 +226,13 @@ func memberStopped(v view.View, s view.MemberState) *advice.Finding {
 }
 
 func clientURLUnreachable(v view.View, s view.MemberState) *advice.Finding {
-	f := &advice.Finding{Message: fmt.Sprintf("%s answers locally, but cannot be reached from the admin host: %s", v.ClientURL(s.Host), view.FirstLine(s.Report.Problem))}
+	f := &advice.Finding{Message: fmt.Sprintf("%s answers locally, but cannot be reached from the admin host: %s", v.ClientURL(s.Host), textfmt.FirstLine(s.Report.Problem))}
 	explainClientConnection(f, v, s)
 	return f
 }
 
 func unresponsive(v view.View, s view.MemberState) *advice.Finding {
-	f := &advice.Finding{Message: fmt.Sprintf("etcd on %s is %s but does not answer: %s", s.Host, s.Unit.Active, view.FirstLine(s.Report.Problem)),
+	f := &advice.Finding{Message: fmt.Sprintf("etcd on %s is %s but does not answer: %s", s.Host, s.Unit.Active, textfmt.FirstLine(s.Report.Problem)),
 		Manual: "If the member is starting or defragmenting, wait.", When: advice.OnlyIf("it hangs, so that it has to be restarted")}
 	if s.Unit.Active == "deactivating" {
 		f.Message = "etcd on " + s.Host + " is being stopped or restarted"
@@ -277,7 +277,7 @@ func hostGone(v view.View, s view.MemberState) *advice.Finding {
 				"starting there and run status -sudo."
 		}
 		var names []string
-		for _, gone := range observe.GoneHosts(v) {
+		for _, gone := range view.GoneHosts(v) {
 			if gone.Listed && !guard.IsReachableFromPeers(v, gone.Host) && view.AccessAdvice(view.HostOrZero(v, gone.Host), "") == "" {
 				f.Remedy, names = append(f.Remedy, adviseRemoval(v, gone.Member)), append(names, gone.Host)
 			}

@@ -100,7 +100,7 @@ func hostsNotMembers(v view.View) (all []advice.Finding) {
 	var later []string
 	for _, s := range slices.Backward(outside) {
 		switch {
-		case !s.Reachable, view.DepartingHosts(v.Admin)[s.Host] != "":
+		case !s.Reachable, view.AdminExtrasOf(&v.Admin).DepartingHosts[s.Host] != "":
 			clear = append(clear, waiveOtherDifferences(v, step.SkippingClients(v, advice.Run(advice.TargetRemoveMember, s.Host), s.Host), s.Host))
 			continue
 		case view.ServesOtherCluster(v, s):
@@ -118,8 +118,8 @@ func hostsNotMembers(v view.View) (all []advice.Finding) {
 		f := advice.Finding{Host: s.Host, Message: s.Host + " is in the inventory but is not a member", Remedy: slices.Concat(clear, add),
 			Manual: "If the host is not meant to be a member, remove it from " + v.Inventory.Path + ".", When: advice.OnlyIf(s.Host + " is meant to be a member")}
 		switch {
-		case view.DepartingHosts(v.Admin)[s.Host] != "":
-			f.Message += ": " + view.DepartingHosts(v.Admin)[s.Host] + " was interrupted after it had removed the member"
+		case view.AdminExtrasOf(&v.Admin).DepartingHosts[s.Host] != "":
+			f.Message += ": " + view.AdminExtrasOf(&v.Admin).DepartingHosts[s.Host] + " was interrupted after it had removed the member"
 			f.Cause, f.Manual, f.When = "A procedure was interrupted.", "Run that command again.", advice.OnlyIf("that command has no further work")
 		case !s.Reachable:
 			f.Message, f.Manual = f.Message+", and cannot be reached", "If the host is meant to be a member, bring it back and run status again."

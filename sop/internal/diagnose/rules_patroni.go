@@ -15,6 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/patroni"
 )
@@ -52,7 +53,7 @@ func patroniStartFailures(v view.View) (all []advice.Finding) {
 
 // hasUnusableLogin reports whether a Patroni would take "authentication is not enabled" for an error.
 func hasUnusableLogin(v view.View, h view.HostView, m patroni.Member) bool {
-	auth := view.ObservedAuth(v)
+	auth := view.ExtrasOf(&v).ObservedAuth
 	if !auth.Known || auth.Enabled || m.Version == "" || m.LogsIn() {
 		return false
 	}
@@ -67,7 +68,7 @@ func hasUnusableLogin(v view.View, h view.HostView, m patroni.Member) bool {
 func isStuckAtStart(v view.View, h view.HostView) bool {
 	unit := h.Facts.Units[view.PatroniClient(h).Unit]
 	problem := strings.ToLower(h.Facts.HTTP[view.PatroniRESTURL(v, h, "patroni")].Problem)
-	isRefused := view.ContainsAny(problem, "refused", "couldn't connect", "could not connect")
+	isRefused := textfmt.ContainsAny(problem, "refused", "couldn't connect", "could not connect")
 	knowsPort := view.IsPigstyPostgres(v, h.Name) || view.CheckReadableOn(v, h.Name, view.PatroniClient(h).Path) == nil
 	return knowsPort && isRefused && unit.PID != 0 && h.Facts.Clock.Sub(unit.Since) > patroniStartTime
 }

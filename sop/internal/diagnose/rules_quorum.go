@@ -7,7 +7,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -41,7 +40,7 @@ func outageFinding(v view.View, o health.Outage) advice.Finding {
 	switch o.Cause {
 	case health.OutageRestoreUnfinished:
 		file, _ := health.UnfinishedRestore(v)
-		return advice.Finding{Message: "the restore of " + file + " was not finished", Loses: observe.DescribeLostWrites(*v.Admin.Restoring), Remedy: adviseRestore(v, file)}
+		return advice.Finding{Message: "the restore of " + file + " was not finished", Loses: view.DescribeLostWrites(*v.Admin.Restoring), Remedy: adviseRestore(v, file)}
 	case health.OutageSplitBrain:
 		return splitBrainFinding(v)
 	case health.OutageCreateUnfinished:
@@ -74,7 +73,7 @@ func outageFinding(v view.View, o health.Outage) advice.Finding {
 		return recoverVoters(v, o.Down)
 	case health.OutageMembersRunUnseen:
 		unseen, mayRun := health.RunningHiddenPeers(v)
-		f := advice.Finding{Message: unseen, Manual: "To go on, " + observe.HiddenPeersHint(v) + ". " + mayBeServing}
+		f := advice.Finding{Message: unseen, Manual: "To go on, " + health.HiddenPeersHint(v) + ". " + mayBeServing}
 		// A member outside the inventory may have removed these, and a quorum out of sight may overwrite them.
 		if len(health.StrayHosts(v)) == 0 && mayRun < view.Quorum(view.ClusterSize(v)) {
 			f.Remedy = recoverVoters(v, o.Down).Remedy
@@ -84,7 +83,7 @@ func outageFinding(v view.View, o health.Outage) advice.Finding {
 		h := o.Unlocated[0].Host
 		return advice.Finding{Host: h, Message: "no quorum: the configuration on " + h + " is missing, so its data directory is unknown",
 			Cause:  unknownCause,
-			Manual: "Do not restore a snapshot: the data may be intact. Set etcd_data in the inventory, or copy " + view.FoundInstallation(view.HostOrZero(v, h)).Conf + " from a backup."}
+			Manual: "Do not restore a snapshot: the data may be intact. Set etcd_data in the inventory, or copy " + view.DiscoveryOn(v, h).Conf + " from a backup."}
 	case health.OutageDataUnreadable:
 		return needsRootFinding("no quorum: " + votersAnswering(v))
 	}

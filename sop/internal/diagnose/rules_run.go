@@ -26,7 +26,7 @@ var passingStates = []string{
 // accountForRun names the run in progress, if there is one. While the cluster serves and at most one
 // voter is down, it leaves out what such a run causes. It offers no remedy: the lock would refuse it.
 func accountForRun(v view.View, all []Diagnosed) []Diagnosed {
-	holder := view.ActiveRun(v.Admin)
+	holder := view.AdminExtrasOf(&v.Admin).ActiveRun
 	if holder == "" {
 		return all
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -161,7 +162,7 @@ func nearlyFull(v view.View) []advice.Finding {
 		return nil
 	}
 	l := v.LookAt(r.Host)
-	f := advice.Finding{Host: r.Host, Message: fmt.Sprintf("the database on %s takes %s of its quota of %s", r.Host, view.Bytes(l.DBSize), view.Bytes(procedure.QuotaOfMember(v, l)))}
+	f := advice.Finding{Host: r.Host, Message: fmt.Sprintf("the database on %s takes %s of its quota of %s", r.Host, textfmt.Bytes(l.DBSize), textfmt.Bytes(procedure.QuotaOfMember(v, l)))}
 	if procedure.InventoryQuotaFits(v) {
 		f.Remedy = []advice.Command{rollOutSettings()}
 		return []advice.Finding{f}

@@ -11,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/etcdclient"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -55,7 +56,7 @@ func trendRules() []Rule {
 func findingsOfMetrics(describe func(h etcdclient.Health, uptime time.Duration) string) func(view.View) []advice.Finding {
 	return func(v view.View) (all []advice.Finding) {
 		for _, m := range v.LivingVoters() {
-			h := view.ReportedHealth(v.LookOf(m.ID))
+			h := view.HealthIn(v.LookOf(m.ID))
 			if h == nil || h.Started.IsZero() {
 				continue
 			}
@@ -97,13 +98,13 @@ func slowDisks(v view.View) []string {
 	measured := v
 	measured.Looks = slices.Clone(v.Looks)
 	for i, l := range v.Looks {
-		if h := view.ReportedHealth(l); h != nil && h.Fsyncs > 0 && h.Fsyncs < enoughSamples && h.Stalls == 0 {
+		if h := view.LookExtrasOf(&l).ReportedHealth; h != nil && h.Fsyncs > 0 && h.Fsyncs < enoughSamples && h.Stalls == 0 {
 			measured.Looks[i].Fsync = 0
 		}
 	}
 	all := engine.SlowDiskWarnings(measured)
 	for _, m := range v.LivingVoters() {
-		if h := view.ReportedHealth(v.LookOf(m.ID)); h != nil && h.Commit > slowCommit {
+		if h := view.HealthIn(v.LookOf(m.ID)); h != nil && h.Commit > slowCommit {
 			all = append(all, fmt.Sprintf("slow disk on %s: the 99th percentile of database commits is above %v", v.HostOf(m), h.Commit))
 		}
 	}
@@ -112,7 +113,7 @@ func slowDisks(v view.View) []string {
 
 func slowPeerLinks(v view.View) (all []string) {
 	for _, from := range v.LivingVoters() {
-		h := view.ReportedHealth(v.LookOf(from.ID))
+		h := view.HealthIn(v.LookOf(from.ID))
 		for _, to := range v.Voters() {
 			if h != nil && h.RoundTrips[to.ID] > slowRoundTrip {
 				all = append(all, fmt.Sprintf("the 99th percentile of round trips from %s to %s is above %v", v.HostOf(from), v.HostOf(to), h.RoundTrips[to.ID]))
@@ -125,7 +126,7 @@ func slowPeerLinks(v view.View) (all []string) {
 func fragmentedDatabases(v view.View) (all []string) {
 	for _, m := range v.LivingVoters() {
 		if l := v.LookOf(m.ID); l.DBUsed > fragmentedFrom && l.DBUsed < l.DBSize/2 {
-			all = append(all, fmt.Sprintf("the database on %s uses %s of its %s; defrag frees the rest", v.HostOf(m), view.Bytes(l.DBUsed), view.Bytes(l.DBSize)))
+			all = append(all, fmt.Sprintf("the database on %s uses %s of its %s; defrag frees the rest", v.HostOf(m), textfmt.Bytes(l.DBUsed), textfmt.Bytes(l.DBSize)))
 		}
 	}
 	return all

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 )
 
 // A column of a table has its heading as the first cell.
@@ -28,7 +28,7 @@ func formatTable(table []column, movable, notes []string) string {
 		for _, c := range table {
 			total += c.width() + gap
 		}
-		return total <= plan.LineWidth
+		return total <= textfmt.LineWidth
 	}
 	var moved []column
 	for _, heading := range movable {
@@ -65,7 +65,7 @@ func formatTable(table []column, movable, notes []string) string {
 		}
 		for _, note := range []string{strings.Join(more, "; "), notes[row-1]} {
 			if note != "" {
-				b.WriteString(plan.WrapText("  ", "  ", note))
+				b.WriteString(textfmt.WrapText("  ", "  ", note))
 			}
 		}
 	}

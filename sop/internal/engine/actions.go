@@ -6,7 +6,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -76,7 +78,7 @@ func execute(ctx context.Context, s *observe.Site, a plan.Act, v view.View) (ans
 		}
 		return view.ID(v.ClusterID()), s.RecordClusterID(v.ClusterID())
 	case plan.NoteRestore:
-		return observe.DescribeLostWrites(a.Restoring), s.WriteRestoreRecord(a.Restoring)
+		return view.DescribeLostWrites(a.Restoring), s.WriteRestoreRecord(a.Restoring)
 	case plan.RecordSeed:
 		return "", recordSeed(s, a, v)
 	case plan.SendSeededSnapshot:
@@ -117,21 +119,21 @@ func (e ExplainedError) Unwrap() error { return e.Err }
 
 // applyAction journals a change, applies it, and journals the result. Canceling ctx does not interrupt
 // a change in flight, which has its own deadline.
-func (r *run) applyAction(ctx context.Context, s plan.Step, rec observe.Record, v view.View) (plan.Outcome, error) {
+func (r *run) applyAction(ctx context.Context, s plan.Step, rec journal.Record, v view.View) (plan.Outcome, error) {
 	traits := plan.TraitsOfAction(s.Act)
-	rec = observe.RecordWithAction(rec, s.Act)
+	rec = journal.RecordWithAction(rec, s.Act)
 	if e, ok := s.Act.(plan.Expel); ok {
 		m, _ := v.ByID(e.ID)
 		rec.Member, rec.MemberName = view.ID(e.ID), m.Name
 	}
-	r.killPoint(rec, observe.Began)
-	if err := r.record(observe.RecordWithState(rec, observe.Recorded, "", 0)); err != nil {
+	r.killPoint(rec, journal.Began)
+	if err := r.record(journal.RecordWithState(rec, journal.Recorded, "", 0)); err != nil {
 		return plan.Rejected, err
 	}
 	if !traits.ReadOnly {
 		r.markChanged()
 	}
-	r.killPoint(rec, observe.Recorded)
+	r.killPoint(rec, journal.Recorded)
 	began := r.Site.Now()
 	timeout := r.Site.Deadlines[traits.Timeout]
 	own, done := r.actionContext(ctx, timeout)
@@ -142,15 +144,15 @@ func (r *run) applyAction(ctx context.Context, s plan.Step, rec observe.Record, 
 	answer, err := execute(own, r.Site, s.Act, v)
 	done()
 	r.actedAt = r.Site.Now()
-	r.killPoint(rec, observe.Sent)
+	r.killPoint(rec, journal.Sent)
 	outcome := traits.ClassifyError(err)
 	if err != nil {
 		answer = strings.TrimSpace(answer + " " + observe.Explain(err))
 	}
-	if jerr := r.record(observe.RecordWithState(rec, observe.Answered, answer, r.Site.Now().Sub(began))); jerr != nil {
+	if jerr := r.record(journal.RecordWithState(rec, journal.Answered, answer, r.Site.Now().Sub(began))); jerr != nil {
 		return plan.Rejected, jerr
 	}
-	r.killPoint(rec, observe.Answered)
+	r.killPoint(rec, journal.Answered)
 	return outcome, err
 }
 
@@ -162,7 +164,7 @@ func (r *run) actionContext(ctx context.Context, patience time.Duration) (contex
 	}
 	own, stop := context.WithTimeout(context.WithoutCancel(ctx), patience)
 	hurry := context.AfterFunc(ctx, func() {
-		if observe.Sleep(own, r.Site.Deadlines[plan.Acting]) == nil {
+		if wait.Sleep(own, r.Site.Deadlines[plan.Acting]) == nil {
 			stop() // once the run is canceled, even a slow action gets only the Acting timeout
 		}
 	})

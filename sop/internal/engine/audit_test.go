@@ -13,7 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/output"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
@@ -68,7 +68,7 @@ func TestNoteThatCannotBeWritten(t *testing.T) {
 		require.NoError(t, err)
 		told := 0
 		for _, r := range op.Records {
-			if r.State == observe.Warned && strings.Contains(r.Detail, "the audit line could not be written to the host's journal: logger:") {
+			if r.State == journal.Warned && strings.Contains(r.Detail, "the audit line could not be written to the host's journal: logger:") {
 				told++
 			}
 		}
@@ -113,12 +113,12 @@ func TestNotAfter(t *testing.T) {
 			op := cut.Operator()
 			op.Runner.NotAfter = time.Now().Add(after)
 			sent := map[int]time.Time{}
-			op.On = func(r observe.Record) {
+			op.On = func(r journal.Record) {
 				switch r.State {
-				case observe.Recorded:
+				case journal.Recorded:
 					require.True(g.T, r.Time.Before(op.Runner.NotAfter), "%s %s began too late", r.Title, r.Host)
 					sent[r.Step] = r.Time
-				case observe.Answered:
+				case journal.Answered:
 					delete(sent, r.Step)
 				}
 			}

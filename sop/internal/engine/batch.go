@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/fact"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -61,7 +62,7 @@ func (r *run) skipDone(all []numberedStep, began time.Time) (open []numberedStep
 	for _, s := range all {
 		if s.Until(r.view) != nil {
 			open = append(open, s)
-		} else if err := r.recordEnd(s, observe.Skipped, began); err != nil {
+		} else if err := r.recordEnd(s, journal.Skipped, began); err != nil {
 			return nil, err
 		}
 	}
@@ -87,7 +88,7 @@ func (r *run) awaitBatch(ctx context.Context, open []numberedStep, scope view.Sc
 				return err
 			}
 		}
-		if err := r.recordEnd(s, observe.Done, began); err != nil {
+		if err := r.recordEnd(s, journal.Done, began); err != nil {
 			return err
 		}
 	}
@@ -109,7 +110,7 @@ func (r *run) settleBatch(ctx context.Context, open []numberedStep, made int, fa
 		case why != nil:
 			return nil, undecidedError(s, failure, why)
 		}
-		if err := r.recordEnd(s, observe.Done, began); err != nil {
+		if err := r.recordEnd(s, journal.Done, began); err != nil {
 			return nil, err
 		}
 	}
@@ -188,14 +189,14 @@ func (r *run) applyBatch(ctx context.Context, all []numberedStep, v view.View) (
 		if i > 0 && ctx.Err() != nil {
 			break
 		}
-		s.rec = observe.RecordWithAction(s.rec, s.Act)
+		s.rec = journal.RecordWithAction(s.rec, s.Act)
 		all[i].rec = s.rec
-		r.killPoint(s.rec, observe.Began)
-		if err := r.record(observe.RecordWithState(s.rec, observe.Recorded, "", 0)); err != nil {
+		r.killPoint(s.rec, journal.Began)
+		if err := r.record(journal.RecordWithState(s.rec, journal.Recorded, "", 0)); err != nil {
 			return 0, plan.Rejected, err
 		}
 		r.markChanged()
-		r.killPoint(s.rec, observe.Recorded)
+		r.killPoint(s.rec, journal.Recorded)
 		acts = append(acts, s.Act)
 	}
 	began := r.Site.Now()
@@ -209,7 +210,7 @@ func (r *run) applyBatch(ctx context.Context, all []numberedStep, v view.View) (
 	}
 	for i := range acts {
 		rec := all[i].rec
-		r.killPoint(rec, observe.Sent)
+		r.killPoint(rec, journal.Sent)
 		var answer string
 		switch {
 		case i < made:
@@ -218,10 +219,10 @@ func (r *run) applyBatch(ctx context.Context, all []numberedStep, v view.View) (
 		default:
 			answer = "not attempted, because " + all[made].Title + " failed"
 		}
-		if jerr := r.record(observe.RecordWithState(rec, observe.Answered, answer, r.Site.Now().Sub(began))); jerr != nil {
+		if jerr := r.record(journal.RecordWithState(rec, journal.Answered, answer, r.Site.Now().Sub(began))); jerr != nil {
 			return made, plan.Rejected, jerr
 		}
-		r.killPoint(rec, observe.Answered)
+		r.killPoint(rec, journal.Answered)
 	}
 	return made, outcome, err
 }

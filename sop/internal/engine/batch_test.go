@@ -15,7 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/output"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/inventory"
@@ -112,8 +112,8 @@ func TestBatchLosesItsConnection(t *testing.T) {
 			} else {
 				require.NoError(g.T, err, op.Transcript())
 				for i, r := range op.Records {
-					if r.State == observe.Recorded {
-						require.Equal(g.T, observe.Answered, nextOf(op.Records[i:]).State, op.Transcript())
+					if r.State == journal.Recorded {
+						require.Equal(g.T, journal.Answered, nextOf(op.Records[i:]).State, op.Transcript())
 					}
 				}
 			}
@@ -140,7 +140,7 @@ func TestBatchFails(t *testing.T) {
 		require.ErrorContains(g.T, err, "write server.crt: ")
 		said := map[string]string{}
 		for _, r := range op.Records {
-			if r.State == observe.Answered {
+			if r.State == journal.Answered {
 				said[r.Title] = r.Detail
 			}
 		}
@@ -159,9 +159,9 @@ func TestBatchWithoutAnAnswer(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		op := g.Operator()
-		op.On = func(r observe.Record) {
-			if r.Title == "enable the unit" && r.State == observe.Answered {
-				op.Runner.Journal = observe.JournalFunc(func(observe.Record) error { return errors.New("No space left on device") })
+		op.On = func(r journal.Record) {
+			if r.Title == "enable the unit" && r.State == journal.Answered {
+				op.Runner.Journal = journal.JournalFunc(func(journal.Record) error { return errors.New("No space left on device") })
 			}
 		}
 		_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})

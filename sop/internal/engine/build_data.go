@@ -12,6 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -24,7 +25,7 @@ func runBuildData(ctx context.Context, a plan.BuildData, s *observe.Site, v view
 	if err != nil {
 		return err
 	}
-	if sum, err := observe.FileSHA256(plain.From); err != nil {
+	if sum, err := snapshotfile.FileSHA256(plain.From); err != nil {
 		return err
 	} else if sum != plain.SHA256 {
 		return fmt.Errorf("%s has changed since it was verified", a.Snapshot.From)
@@ -57,7 +58,7 @@ func runBuildData(ctx context.Context, a plan.BuildData, s *observe.Site, v view
 		if e.IsDir() {
 			return ApplyOnHost(ctx, s, a.Host, host.MakeDir{Path: to, Owner: "root", Group: "root", Mode: 0o700}, v)
 		}
-		sum, err := observe.FileSHA256(from)
+		sum, err := snapshotfile.FileSHA256(from)
 		if err != nil {
 			return err
 		}

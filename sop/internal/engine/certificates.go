@@ -114,7 +114,7 @@ func changeCA(s *observe.Site, a plan.ChangeCA) (string, error) {
 // adds instructions to the refusal. It writes only to files/pki.
 func writeSigningRequests(s *observe.Site, r *plan.Refusal) {
 	var paths []string
-	for _, m := range plan.SigningRequests(r) {
+	for _, m := range plan.RefusalExtrasOf(r).SigningRequests {
 		path, err := s.PKI.RequestLike(s.Random, m.Name, m.Template)
 		if err != nil {
 			r.Hint += fmt.Sprintf("; the signing request could not be written: %v", err)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
@@ -73,7 +74,7 @@ func (r *run) checkChange(ctx context.Context, name string, v view.View) (view.V
 	if err != nil {
 		return v, err
 	}
-	if name != observe.WholeCluster && (!view.MembersQueriedAt(v).After(r.actedAt) || servesWith(c, name)(v) != nil) {
+	if name != observe.WholeCluster && (!view.ExtrasOf(&v).MembersQueriedAt.After(r.actedAt) || servesWith(c, name)(v) != nil) {
 		if v, err = r.awaitMember(ctx, name, servesWith(c, name), plan.Starting, v); err != nil {
 			return v, err
 		}
@@ -94,7 +95,7 @@ func (r *run) checkChange(ctx context.Context, name string, v view.View) (view.V
 }
 
 func (r *run) awaitMember(ctx context.Context, name string, until plan.Condition, timeout plan.Patience, v view.View) (view.View, error) {
-	rec := observe.Record{Title: "wait for the changed member", Host: name, Etcd: true}
+	rec := journal.Record{Title: "wait for the changed member", Host: name, Etcd: true}
 	return r.waitUntil(ctx, rec, until, r.Site.Deadlines[timeout], r.scopeOfHost(name), v)
 }
 

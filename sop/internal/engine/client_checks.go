@@ -7,11 +7,14 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/probe"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -133,7 +136,7 @@ func (r *run) checkClients(ctx context.Context, name string, worked []string, v 
 		if len(now.failed)+len(now.unchecked) == 0 || now.rejected && wasRejected || !r.Site.Now().Before(deadline) {
 			break
 		}
-		if err := observe.Sleep(ctx, manyHostsPollDelay); err != nil {
+		if err := wait.Sleep(ctx, manyHostsPollDelay); err != nil {
 			return v, "", err
 		}
 		fresh, err := r.Site.Observe(ctx, r.scopeOfHost(name))
@@ -190,7 +193,7 @@ func (r *run) warnOfClients(prefix string, requests []string) error {
 	if len(requests) == 0 {
 		return nil
 	}
-	return r.record(observe.Record{State: observe.Warned, Detail: prefix + firstAndCount(requests)})
+	return r.record(journal.Record{State: journal.Warned, Detail: prefix + firstAndCount(requests)})
 }
 
 // firstAndCount shortens a list of requests, which may have one for each of thousands of hosts.
@@ -198,5 +201,5 @@ func firstAndCount(requests []string) string {
 	if len(requests) == 1 {
 		return requests[0]
 	}
-	return fmt.Sprintf("%s (and %s)", requests[0], view.Pluralize(len(requests)-1, "other request"))
+	return fmt.Sprintf("%s (and %s)", requests[0], textfmt.Pluralize(len(requests)-1, "other request"))
 }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -45,12 +45,12 @@ func TestFullObservations(t *testing.T) {
 				return countingHost{h, &full}, err
 			}
 			changed, checked := map[string]time.Time{}, 0 // by host; under "" the last change anywhere
-			op.On = func(r observe.Record) {
-				if r.State == observe.Answered {
+			op.On = func(r journal.Record) {
+				if r.State == journal.Answered {
 					changed[r.Host], changed[""] = r.Time, r.Time
 					time.Sleep(time.Microsecond) // as on a real clock, the next observation is later than the change
 				}
-				if r.State != observe.Recorded || !slices.Contains([]plan.StepID{plan.StepStart, plan.StepRestart, plan.StepSetAsideData, plan.StepAddLearner, plan.StepPromote, plan.StepRemoveMember}, r.StepID) {
+				if r.State != journal.Recorded || !slices.Contains([]plan.StepID{plan.StepStart, plan.StepRestart, plan.StepSetAsideData, plan.StepAddLearner, plan.StepPromote, plan.StepRemoveMember}, r.StepID) {
 					return
 				}
 				for _, h := range op.Site.LastObservation().Hosts {

@@ -55,7 +55,7 @@ func applyDataRules(p plan.Plan, v view.View) plan.Plan {
 		if (t.Kind == plan.ActStopEtcd || t.Kind == plan.ActRestartEtcd) && !e.confirmed && !slices.Contains(e.removed, name) {
 			p.Warnings = slices.Concat(p.Warnings, observe.RestartWarnings(v, name))
 		}
-		if t.DiscardedPath != "" && touchesData(v.Spec(name), t.DiscardedPath) && view.DepartingHosts(v.Admin)[name] == "" && view.MemberStateOn(v, name).Data == view.DataRemoved {
+		if t.DiscardedPath != "" && touchesData(v.Spec(name), t.DiscardedPath) && view.AdminExtrasOf(&v.Admin).DepartingHosts[name] == "" && view.MemberStateOn(v, name).Data == view.DataRemoved {
 			if loss := UnconfirmedLoss(v); loss != "" {
 				plan.WarnOfLoss(&p, name, loss)
 			}
@@ -72,7 +72,7 @@ func applyDataRules(p plan.Plan, v view.View) plan.Plan {
 		}
 	}
 	for _, name := range emptiedBy(v, open) {
-		if unchecked := observe.WritesCheckOf(v, name).Unchecked; unchecked != "" {
+		if unchecked := view.WritesCheckOf(v, name).Unchecked; unchecked != "" {
 			p.Warnings = append(slices.Clip(p.Warnings), unchecked)
 		}
 	}
@@ -154,8 +154,8 @@ func (e PlanEffects) extendConsent(v view.View, given *plan.Consent, open []plan
 		case !exists && view.CheckReadableOn(v, h, view.DataDirs(v.Spec(h))...) == nil:
 		case why != "":
 			lines = append(lines, fmt.Sprintf("LAST COPY: %s may have writes that the cluster lacks: %s", h, why))
-		case observe.MissingWrites(v, h) != "":
-			lines = append(lines, "LAST COPY: this loses "+observe.MissingWrites(v, h))
+		case view.MissingWrites(v, h) != "":
+			lines = append(lines, "LAST COPY: this loses "+view.MissingWrites(v, h))
 		case !e.ClusterRemains(v, emptied...), deletes && exists && c.Cluster != v.ClusterID():
 			if deletes || given == nil || view.DataLossAtRestart(v, h) != "" { // other data that is set aside can be moved back
 				sole = append(sole, h)

@@ -8,7 +8,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/copies"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -93,7 +92,7 @@ func NoSecondCluster() plan.Safeguard {
 			for _, m := range v.Voters() {
 				voters = append(slices.Clip(voters), v.PeerURL(v.HostOf(m)))
 			}
-			hidden := slices.DeleteFunc(slices.Clone(view.Survey(v).HiddenPeers), func(p view.HiddenPeer) bool { // a spare host has no vote
+			hidden := slices.DeleteFunc(slices.Clone(view.ExtrasOf(&v).Survey.HiddenPeers), func(p view.HiddenPeer) bool { // a spare host has no vote
 				return p.Refused && p.ReachableFrom == "" && voters != nil && !slices.Contains(voters, v.PeerURL(p.Host))
 			})
 			size := len(hidden) + len(view.MemberStatesWhere(v, func(s view.MemberState) bool {
@@ -105,7 +104,7 @@ func NoSecondCluster() plan.Safeguard {
 				return nil
 			}
 			return &plan.Refusal{Found: evidence + "; they may have a quorum", Needed: needed,
-				Hint: observe.HiddenPeersHint(v) + ", or stop etcd there, then run status"}
+				Hint: health.HiddenPeersHint(v) + ", or stop etcd there, then run status"}
 		}})
 }
 

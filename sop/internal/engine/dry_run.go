@@ -5,7 +5,8 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/internal/wait"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -95,7 +96,7 @@ func (r *run) locksCluster() bool { return !r.plan.ReadOnly && r.view.Linear }
 
 // withoutJournal returns a Runner for the same checks that records nothing.
 func (r *Runner) withoutJournal() *Runner {
-	return &Runner{Site: r.Site, Waive: r.Waive, Poll: r.Poll, Journal: observe.JournalFunc(func(observe.Record) error { return nil }), runState: newRunState()}
+	return &Runner{Site: r.Site, Waive: r.Waive, Poll: r.Poll, Journal: journal.JournalFunc(func(journal.Record) error { return nil }), runState: newRunState()}
 }
 
 // waitForFreeLock reads the lock in the cluster without taking it. Like a real run, it waits for the
@@ -106,7 +107,7 @@ func (r *run) waitForFreeLock(ctx context.Context) error {
 		if _, held := errors.AsType[*Locked](err); !held || r.Site.Now().After(late) {
 			return lockRefusal(err)
 		}
-		if err := observe.Sleep(ctx, manyHostsPollDelay); err != nil {
+		if err := wait.Sleep(ctx, manyHostsPollDelay); err != nil {
 			return err
 		}
 	}

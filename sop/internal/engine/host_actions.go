@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
@@ -84,7 +85,7 @@ func reloadPatroni(ctx context.Context, s *observe.Site, a plan.TellPatroni, v v
 		r.Patroni = map[string]view.PatroniRecord{}
 	}
 	pg, _ := v.Wanted.PostgresOn(a.Host)
-	was := observe.PostgresState(v, pg.Cluster)
+	was := health.PostgresState(v, pg.Cluster)
 	r.Patroni[a.Host] = view.PatroniRecord{Told: s.Now().UTC(), Sum: hex.EncodeToString(sum[:]), Leader: was.Leader, Timeline: was.Timeline}
 	return s.WriteClientRecord(r)
 }

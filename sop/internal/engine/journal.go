@@ -7,13 +7,14 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-func (r *run) killPoint(rec observe.Record, state observe.State) {
+func (r *run) killPoint(rec journal.Record, state journal.State) {
 	r.killPointLock.Acquire()
 	defer r.killPointLock.Release()
 	r.killPoints++
@@ -24,7 +25,7 @@ func (r *run) killPoint(rec observe.Record, state observe.State) {
 
 // Record appends rec to the journal, with the time, the run and the next sequence number. It is safe
 // for concurrent use.
-func (r *Runner) Record(rec observe.Record) error {
+func (r *Runner) Record(rec journal.Record) error {
 	r.journalLock.Acquire()
 	defer r.journalLock.Release()
 	r.seq++
@@ -33,36 +34,36 @@ func (r *Runner) Record(rec observe.Record) error {
 }
 
 // record is Record for the run's procedure.
-func (r *run) record(rec observe.Record) error {
+func (r *run) record(rec journal.Record) error {
 	rec.Procedure = r.procedure.String()
 	return r.Record(rec)
 }
 
 func (r *run) warn(detail string) error {
-	return r.record(observe.Record{State: observe.Warned, Detail: detail})
+	return r.record(journal.Record{State: journal.Warned, Detail: detail})
 }
 
 // recordEnd journals that a step is done or skipped.
-func (r *run) recordEnd(s numberedStep, state observe.State, began time.Time) error {
-	return r.record(observe.RecordWithState(s.rec, state, "", r.Site.Now().Sub(began)))
+func (r *run) recordEnd(s numberedStep, state journal.State, began time.Time) error {
+	return r.record(journal.RecordWithState(s.rec, state, "", r.Site.Now().Sub(began)))
 }
 
 // recordWait journals what a step waits for.
 func (r *run) recordWait(s numberedStep, why string) error {
-	return r.record(observe.RecordWithState(s.rec, observe.Waiting, why, 0))
+	return r.record(journal.RecordWithState(s.rec, journal.Waiting, why, 0))
 }
 
 // recordFailure journals the end of a run that failed or was refused. It marks a refusal that came
 // after a change, because such a refusal did not leave everything as it was.
 func (r *run) recordFailure(err error) error {
-	rec := observe.Record{State: observe.Failed}
+	rec := journal.Record{State: journal.Failed}
 	var ref *plan.Refusal
 	if errors.As(err, &ref) {
 		if ref.Safeguard == safeguard.CertificateGiven && !r.hasChanged() {
 			writeSigningRequests(r.Site, ref)
 		}
 		ref.Changed = r.hasChanged()
-		rec.State, rec.Safeguard = observe.Refused, ref.Safeguard
+		rec.State, rec.Safeguard = journal.Refused, ref.Safeguard
 	}
 	rec.Detail = err.Error()
 	if jerr := r.record(rec); jerr != nil {
@@ -94,7 +95,7 @@ func (r *run) writeAuditLine(ctx context.Context, a plan.Act, v view.View) error
 	line := fmt.Sprintf("%s by %s on %s, run %s, plan %s%s", r.procedure, self.User, self.Host, r.Run, r.digest, r.reasonSuffix())
 	warn := func(err error) error {
 		detail := "the audit line could not be written to the host's journal: " + err.Error()
-		return r.record(observe.Record{State: observe.Warned, Host: name, Detail: detail})
+		return r.record(journal.Record{State: journal.Warned, Host: name, Detail: detail})
 	}
 	h, _ := r.Site.HostConn(v.Spec(name)) // ApplyOnHost reports the error
 	if queue, ok := h.(host.NoteQueuer); ok {
@@ -118,5 +119,5 @@ type Point struct {
 	ActKind plan.ActKind
 	Title   string
 	Host    string
-	State   observe.State // Began, Recorded, Sent or Answered
+	State   journal.State // Began, Recorded, Sent or Answered
 }

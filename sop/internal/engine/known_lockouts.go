@@ -25,7 +25,7 @@ func withKnownLockouts(p plan.Procedure, pl plan.Plan, v view.View) plan.Plan {
 	}
 	var refusals plan.RefusalList
 	for _, h := range v.Hosts {
-		for _, c := range view.FoundClients(h) {
+		for _, c := range view.HostExtrasOf(&h).FoundClients {
 			a, assumed := observe.ClientAccess(v, h, c)
 			if assumed || !slices.ContainsFunc(v.Members, func(m view.Member) bool { return plan.ListsMember(v, a.Endpoints, h.Name, m) }) {
 				continue

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
@@ -56,8 +56,8 @@ func TestLinkThatBreaksDuringARestartEndsIt(t *testing.T) {
 		g.UpWith()
 		g.Lead(fake.Hosts[0])
 		leader, op := g.World.Machines[fake.Hosts[0]].Proc, g.Operator()
-		op.On = func(r observe.Record) {
-			if r.StepID == plan.StepRestart && r.State == observe.Done && r.Host == fake.Hosts[2] {
+		op.On = func(r journal.Record) {
+			if r.StepID == plan.StepRestart && r.State == journal.Done && r.Host == fake.Hosts[2] {
 				cutLink(g, fake.Hosts[1], fake.Hosts[2])
 			}
 		}

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/platform"
@@ -175,7 +176,7 @@ func releaseStaleLock(ctx context.Context, s *observe.Site, v view.View) {
 // writes of a run.
 func (r *run) takeLock(ctx context.Context, v view.View) error {
 	waiting := func(why string) {
-		_ = r.record(observe.Record{State: observe.Waiting, Detail: why})
+		_ = r.record(journal.Record{State: journal.Waiting, Detail: why})
 	}
 	where := lockScope{onHosts: r.plan.NoCluster || !v.Exists() || !v.Votes().HasQuorum(), subjects: r.plan.Subjects}
 	where.inCluster = v.Exists() && v.Votes().HasQuorum() && v.Linear
@@ -210,10 +211,10 @@ func lockRefusal(err error) error {
 	switch {
 	case errors.As(err, &held):
 		return &plan.Refusal{Safeguard: safeguard.Lock, Found: err.Error(), Needed: "one etcdrill run at a time",
-			Show: "etcdctl get " + observe.LockKey, Hint: "wait until the other run has finished, then run the same command again"}
+			Show: "etcdctl get " + view.LockKey, Hint: "wait until the other run has finished, then run the same command again"}
 	case errors.Is(err, errLockWithoutLease):
-		return &plan.Refusal{Safeguard: safeguard.Lock, Found: errLockWithoutLease.Error(), Needed: "no other key with the lock's name", Show: "etcdctl get " + observe.LockKey,
-			Hint: "a copy of another cluster's keys can contain it; delete it (etcdctl del " + observe.LockKey + "), then run the same command again"}
+		return &plan.Refusal{Safeguard: safeguard.Lock, Found: errLockWithoutLease.Error(), Needed: "no other key with the lock's name", Show: "etcdctl get " + view.LockKey,
+			Hint: "a copy of another cluster's keys can contain it; delete it (etcdctl del " + view.LockKey + "), then run the same command again"}
 	case errors.Is(err, host.ErrClaimed):
 		return &plan.Refusal{Safeguard: safeguard.Lock, Found: err.Error(), Needed: "one etcdrill run at a time",
 			Show: "cat " + host.LockPath, Hint: "wait until the other run has finished; if you are sure that it has ended, run rm " + host.LockPath + " on that host"}
@@ -232,7 +233,7 @@ func (r *run) checkLockHeld(ctx context.Context, v view.View) error {
 		return nil
 	}
 	// The check that came with v is enough, unless something has happened or been waited for since.
-	if view.LockCheck(v) != nil && v.Taken.After(r.actedAt) && view.LockCheck(v)() == nil && r.Site.Now().Sub(v.Taken) < observe.ProgressGap {
+	if view.ExtrasOf(&v).LockCheck != nil && v.Taken.After(r.actedAt) && view.ExtrasOf(&v).LockCheck() == nil && r.Site.Now().Sub(v.Taken) < observe.ProgressGap {
 		return nil
 	}
 	return r.Site.CheckLock(ctx)

@@ -12,12 +12,14 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // errLockWithoutLease means that the lock's key was copied or written by another program.
-var errLockWithoutLease = errors.New("the key " + observe.LockKey + " has no lease, so it does not belong to a run on this cluster and never expires")
+var errLockWithoutLease = errors.New("the key " + view.LockKey + " has no lease, so it does not belong to a run on this cluster and never expires")
 
 // acquireLockKey creates the lock key with a lease. If the key's holder has the same host, boot
 // and lock file as this run, that holder has exited, and the key is taken over immediately.
@@ -36,7 +38,7 @@ func acquireLockKey(ctx context.Context, s *observe.Site, l *observe.RunLock, se
 		}
 		if l.Lease != 0 {
 			// Renew the lease: it was granted before the wait, and must last for the run.
-			_, err := observe.WithTimeout(ctx, s.Deadlines[plan.Calling], func(ctx context.Context) (*clientv3.LeaseKeepAliveResponse, error) {
+			_, err := wait.WithTimeout(ctx, s.Deadlines[plan.Calling], func(ctx context.Context) (*clientv3.LeaseKeepAliveResponse, error) {
 				return c.Lease().KeepAliveOnce(ctx, l.Lease)
 			})
 			switch {
@@ -47,7 +49,7 @@ func acquireLockKey(ctx context.Context, s *observe.Site, l *observe.RunLock, se
 			}
 		}
 		if l.Lease == 0 {
-			g, err := observe.WithTimeout(ctx, s.Deadlines[plan.Calling], func(ctx context.Context) (*clientv3.LeaseGrantResponse, error) {
+			g, err := wait.WithTimeout(ctx, s.Deadlines[plan.Calling], func(ctx context.Context) (*clientv3.LeaseGrantResponse, error) {
 				return c.Lease().Grant(ctx, int64(plan.LockTTL/time.Second))
 			})
 			if err != nil {
@@ -72,7 +74,7 @@ func acquireLockKey(ctx context.Context, s *observe.Site, l *observe.RunLock, se
 		}
 		lastTTL = ttl
 		waiting(fmt.Sprintf("the lock of %s, which expires in %d s unless its holder renews it", holder, max(ttl, 0)))
-		if err := observe.Sleep(ctx, 500*time.Millisecond); err != nil {
+		if err := wait.Sleep(ctx, 500*time.Millisecond); err != nil {
 			return err
 		}
 	}
@@ -83,9 +85,9 @@ func acquireLockKey(ctx context.Context, s *observe.Site, l *observe.RunLock, se
 func tryLockKey(ctx context.Context, s *observe.Site, c observe.Etcd, l *observe.RunLock, value string, self observe.Holder) (observe.Holder, clientv3.LeaseID, error) {
 	ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Calling])
 	defer stop()
-	put := clientv3.OpPut(observe.LockKey, value, clientv3.WithLease(l.Lease))
-	r, err := c.KV().Txn(ctx).If(clientv3.Compare(clientv3.CreateRevision(observe.LockKey), "=", 0)).
-		Then(put).Else(clientv3.OpGet(observe.LockKey)).Commit()
+	put := clientv3.OpPut(view.LockKey, value, clientv3.WithLease(l.Lease))
+	r, err := c.KV().Txn(ctx).If(clientv3.Compare(clientv3.CreateRevision(view.LockKey), "=", 0)).
+		Then(put).Else(clientv3.OpGet(view.LockKey)).Commit()
 	if err != nil {
 		return observe.Holder{}, 0, err
 	}
@@ -106,7 +108,7 @@ func tryLockKey(ctx context.Context, s *observe.Site, c observe.Etcd, l *observe
 	if claimToken(other) != claimToken(self) {
 		return other, clientv3.LeaseID(kv.Lease), nil
 	}
-	r, err = c.KV().Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(observe.LockKey), "=", kv.ModRevision)).Then(put).Commit()
+	r, err = c.KV().Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(view.LockKey), "=", kv.ModRevision)).Then(put).Commit()
 	if err != nil {
 		return observe.Holder{}, 0, err
 	}
@@ -119,7 +121,7 @@ func tryLockKey(ctx context.Context, s *observe.Site, c observe.Etcd, l *observe
 }
 
 func leaseTTL(ctx context.Context, s *observe.Site, c observe.Etcd, lease clientv3.LeaseID) (int64, error) {
-	r, err := observe.WithTimeout(ctx, s.Deadlines[plan.Calling], func(ctx context.Context) (*clientv3.LeaseTimeToLiveResponse, error) {
+	r, err := wait.WithTimeout(ctx, s.Deadlines[plan.Calling], func(ctx context.Context) (*clientv3.LeaseTimeToLiveResponse, error) {
 		return c.Lease().TimeToLive(ctx, lease)
 	})
 	if errors.Is(err, rpctypes.ErrLeaseNotFound) {
@@ -138,7 +140,7 @@ func keepLeaseAlive(s *observe.Site, l *observe.RunLock) {
 	go func() {
 		defer close(l.Done)
 		for {
-			if observe.Sleep(ctx, plan.LockTTL/5) != nil {
+			if wait.Sleep(ctx, plan.LockTTL/5) != nil {
 				return
 			}
 			if err := renewLease(ctx, s, l.Lease); errors.Is(err, rpctypes.ErrLeaseNotFound) {
@@ -156,7 +158,7 @@ func renewLease(ctx context.Context, s *observe.Site, lease clientv3.LeaseID) er
 	for _, endpoint := range s.LiveEndpoints() {
 		c, err := s.MemberConn(ctx, endpoint)
 		if err == nil {
-			_, err = observe.WithTimeout(ctx, time.Second, func(ctx context.Context) (*clientv3.LeaseKeepAliveResponse, error) {
+			_, err = wait.WithTimeout(ctx, time.Second, func(ctx context.Context) (*clientv3.LeaseKeepAliveResponse, error) {
 				return c.Lease().KeepAliveOnce(ctx, lease)
 			})
 		}
@@ -175,8 +177,8 @@ func checkUnlocked(ctx context.Context, s *observe.Site) error {
 	if err != nil {
 		return fmt.Errorf("check the lock: %w", err)
 	}
-	r, err := observe.WithTimeout(ctx, s.Deadlines[plan.Calling], func(ctx context.Context) (*clientv3.GetResponse, error) {
-		return c.KV().Get(ctx, observe.LockKey)
+	r, err := wait.WithTimeout(ctx, s.Deadlines[plan.Calling], func(ctx context.Context) (*clientv3.GetResponse, error) {
+		return c.KV().Get(ctx, view.LockKey)
 	})
 	switch {
 	case plan.IsEtcdError(err, rpctypes.ErrCorrupt):

@@ -12,6 +12,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/etcdrill/etcdrill/internal/parallel"
+	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -38,7 +40,7 @@ func lockExclusively(ctx context.Context, f *os.File) (err error) {
 			break
 		}
 		_ = unix.Flock(fd, unix.LOCK_UN)
-		if err := observe.Sleep(ctx, pause); err != nil {
+		if err := wait.Sleep(ctx, pause); err != nil {
 			return err
 		}
 	}
@@ -123,7 +125,7 @@ func lockHosts(ctx context.Context, s *observe.Site, l *observe.RunLock, v view.
 	first := min(1, len(self.Claims))
 	for _, names := range [][]string{self.Claims[:first], self.Claims[first:]} {
 		l.LockedHosts = append(l.LockedHosts, names...) // even if an answer is lost
-		if err := observe.InParallel(names, take); err != nil {
+		if err := parallel.FirstError(names, take); err != nil {
 			return err
 		}
 	}

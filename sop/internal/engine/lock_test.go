@@ -15,6 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
@@ -126,7 +127,7 @@ func TestLockLost(t *testing.T) {
 		op := g.Operator()
 		n := 0
 		op.Runner.Point = func(p engine.Point) {
-			if p.Title == "add to the inventory" && p.State == observe.Answered {
+			if p.Title == "add to the inventory" && p.State == journal.Answered {
 				g.World.Mu.Lock()
 				for id := range g.World.Clusters[g.OnlyID()].Leases {
 					g.World.Clusters[g.OnlyID()].Revoke(id)
@@ -147,12 +148,12 @@ func TestLockWithoutALease(t *testing.T) {
 		g.UpWith()
 		c := g.Etcd()
 		g.World.Mu.Lock()
-		err := c.Put(&pb.PutRequest{Key: []byte(observe.LockKey), Value: []byte(`{"user":"dba"}`)})
+		err := c.Put(&pb.PutRequest{Key: []byte(view.LockKey), Value: []byte(`{"user":"dba"}`)})
 		g.World.Mu.Unlock()
 		require.NoError(g.T, err)
 		r := g.Refused(g.Operator(), procedure.AddMember{Host: fake.Hosts[3]}, "lock")
 		require.False(g.T, r.Changed)
-		require.Contains(g.T, r.Hint, "etcdctl del "+observe.LockKey)
+		require.Contains(g.T, r.Hint, "etcdctl del "+view.LockKey)
 	})
 }
 
@@ -204,7 +205,7 @@ func TestLockAfterAnAlarm(t *testing.T) {
 		op := g.Operator()
 		met := false
 		op.Runner.Point = func(p engine.Point) {
-			if p.Title == "add as learner" && p.State == observe.Began {
+			if p.Title == "add as learner" && p.State == journal.Began {
 				met = true
 				second := g.Other()
 				_, err := second.Do(procedure.MoveLeadership{From: fake.Hosts[0]})
@@ -236,8 +237,8 @@ func TestLockIsKept(t *testing.T) {
 		g.World.Mu.Lock()
 		c := g.World.Clusters[g.OnlyID()]
 		require.Len(g.T, c.Keys, 1)
-		require.Contains(g.T, c.Keys, observe.LockKey)
-		require.Contains(g.T, string(c.Keys[observe.LockKey].Value), "addMember")
+		require.Contains(g.T, c.Keys, view.LockKey)
+		require.Contains(g.T, string(c.Keys[view.LockKey].Value), "addMember")
 		g.World.Mu.Unlock()
 		require.NoError(g.T, <-done)
 		require.NotContains(g.T, op.Transcript(), "lost")

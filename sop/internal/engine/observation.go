@@ -6,8 +6,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
@@ -39,7 +41,7 @@ func (r *run) observeFirst(ctx context.Context, forReal bool) (v view.View, err 
 	if !ok || !forReal || err != nil || a.Awaits(v) == nil {
 		return v, err
 	}
-	rec := observe.Record{Title: "wait for members", Etcd: true}
+	rec := journal.Record{Title: "wait for members", Etcd: true}
 	if _, err := r.waitUntil(ctx, rec, a.Awaits, r.Site.Deadlines[plan.Electing], fact.Scope(fact.EveryHost), v); ctx.Err() != nil {
 		return v, err
 	}
@@ -95,7 +97,7 @@ func addRemovalEvidence(ctx context.Context, s *observe.Site, p plan.Procedure, 
 func (r *run) observeForPlan(ctx context.Context, forReal bool) (view.View, error) {
 	subjects := plan.SubjectsOf(r.procedure)
 	first := r.Site.LastObservation() // the caller may have just observed the members
-	isOutdated := first.Linear && r.Site.Now().Sub(view.MembersQueriedAt(first)) >= observe.ProgressGap
+	isOutdated := first.Linear && r.Site.Now().Sub(view.ExtrasOf(&first).MembersQueriedAt) >= observe.ProgressGap
 	if !first.Linear {
 		var err error
 		if first, err = r.Site.Observe(ctx, fact.Scope(r.subjects())); err != nil {
@@ -132,7 +134,7 @@ func (r *run) observeForPlan(ctx context.Context, forReal bool) (view.View, erro
 	if forReal {
 		err = r.awaitStableLeader(ctx)
 	} else {
-		err = observe.Sleep(ctx, r.stableAt.Sub(r.Site.Now()))
+		err = wait.Sleep(ctx, r.stableAt.Sub(r.Site.Now()))
 	}
 	if err != nil {
 		return once, err
@@ -170,10 +172,10 @@ func (r *run) awaitStableLeader(ctx context.Context) error {
 	if rest <= 0 {
 		return nil
 	}
-	if err := r.record(observe.Record{State: observe.Waiting, Etcd: true, Took: rest, Detail: "checking that the leader is stable"}); err != nil {
+	if err := r.record(journal.Record{State: journal.Waiting, Etcd: true, Took: rest, Detail: "checking that the leader is stable"}); err != nil {
 		return err
 	}
-	return observe.Sleep(ctx, rest)
+	return wait.Sleep(ctx, rest)
 }
 
 // TermRecordedAt returns when the last run recorded the term that the cluster is still in.
@@ -183,7 +185,7 @@ func TermRecordedAt(s *observe.Site, v view.View) (time.Time, bool) {
 	// A cluster that was created again can have the ID and the term of its predecessor.
 	up, known := plan.EtcdUptime(v, v.HostOf(leader))
 	for _, name := range slices.Backward(observe.GlobIn(s.RunsDir(), "*/journal.jsonl")) {
-		records := slices.DeleteFunc(s.ReadOwnRun(name), func(r observe.Record) bool { return r.Term == 0 })
+		records := slices.DeleteFunc(s.ReadOwnRun(name), func(r journal.Record) bool { return r.Term == 0 })
 		for _, r := range records {
 			if known && r.Cluster == view.ID(v.ClusterID()) && r.Term == agreedTerm(v) && v.Taken.Sub(r.Time) <= up {
 				return r.Time, true
@@ -199,7 +201,7 @@ func TermRecordedAt(s *observe.Site, v view.View) (time.Time, bool) {
 // confirmLeader takes the second observation that observeForPlan has left out, and checks that the
 // leader has stayed. It comes before the lock, which is the first write of a run.
 func (r *run) confirmLeader(ctx context.Context) error {
-	if !view.MembersQueriedAt(r.view).Before(r.stableAt) {
+	if !view.ExtrasOf(&r.view).MembersQueriedAt.Before(r.stableAt) {
 		return nil
 	}
 	if err := r.awaitStableLeader(ctx); err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -21,7 +22,7 @@ func untilFirstChange(op *fake.Operator) time.Duration {
 	began := time.Now()
 	_, err := op.Do(procedure.Restart{Since: began})
 	require.NoError(op.Rig.T, err, op.Transcript())
-	return op.Records[slices.IndexFunc(op.Records, func(r observe.Record) bool { return r.State == observe.Recorded })].Time.Sub(began)
+	return op.Records[slices.IndexFunc(op.Records, func(r journal.Record) bool { return r.State == journal.Recorded })].Time.Sub(began)
 }
 
 func TestDecidedOutcomesDoNotWait(t *testing.T) {
@@ -47,8 +48,8 @@ func TestFirstChangeNeedsStableLeader(t *testing.T) {
 		"no journal":                  {func(g *fake.Rig, op *fake.Operator) { require.NoError(g.T, os.RemoveAll(op.Site.RunsDir())) }, observe.ProgressGap},
 		"election since the last run": {func(g *fake.Rig, _ *fake.Operator) { g.Lead(fake.Hosts[1]); time.Sleep(time.Second) }, observe.ProgressGap},
 		"election during the preflight checks": {func(g *fake.Rig, op *fake.Operator) {
-			op.On = func(r observe.Record) {
-				if r.State == observe.Began && r.Step == 0 {
+			op.On = func(r journal.Record) {
+				if r.State == journal.Began && r.Step == 0 {
 					g.Lead(fake.Hosts[1])
 				}
 			}

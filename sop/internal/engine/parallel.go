@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/etcdrill/etcdrill/internal/parallel"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 )
@@ -18,19 +19,19 @@ import (
 
 // A runState is the state that the lanes of a run share.
 type runState struct {
-	journalLock observe.Semaphore // guards journal writes and the fields below
+	journalLock parallel.Semaphore // guards journal writes and the fields below
 	seq         int
 	changed     bool
 	audited     map[string]bool
 
-	killPointLock observe.Semaphore // serializes kill points
+	killPointLock parallel.Semaphore // serializes kill points
 	killPoints    int
 
 	changes *changeTracker
 }
 
 func newRunState() *runState {
-	return &runState{journalLock: make(observe.Semaphore, 1), killPointLock: make(observe.Semaphore, 1), audited: map[string]bool{}, changes: newChangeTracker()}
+	return &runState{journalLock: make(parallel.Semaphore, 1), killPointLock: make(parallel.Semaphore, 1), audited: map[string]bool{}, changes: newChangeTracker()}
 }
 
 // markAudited marks a host as noted, and reports whether it was not marked before.
@@ -73,12 +74,14 @@ func lanesBy(all []numberedStep, key func(numberedStep) string) (lanes [][]numbe
 }
 
 // inClusterLane reports whether a step belongs to one PostgreSQL cluster.
-func inClusterLane(s plan.Step) bool { return plan.PostgresCluster(s) != "" }
+func inClusterLane(s plan.Step) bool { return plan.StepExtrasOf(&s).PostgresCluster != "" }
 
 // waitsInLane reports whether a step is one of many that may wait at once.
-func waitsInLane(s plan.Step) bool { return inClusterLane(s) && s.Act == nil && !plan.IsIndependent(s) }
+func waitsInLane(s plan.Step) bool {
+	return inClusterLane(s) && s.Act == nil && !plan.StepExtrasOf(&s).Independent
+}
 
-func clusterOf(s numberedStep) string { return plan.PostgresCluster(s.Step) }
+func clusterOf(s numberedStep) string { return plan.StepExtrasOf(&s.Step).PostgresCluster }
 
 // groupSize returns how many of the next steps are scheduled in the same way.
 func groupSize(all []numberedStep) int {
@@ -102,7 +105,7 @@ func (r *run) runGroup(ctx context.Context, group []numberedStep) error {
 	switch {
 	case first.Abreast:
 		return r.runByHost(ctx, group)
-	case plan.IsIndependent(first):
+	case plan.StepExtrasOf(&first).Independent:
 		return r.runIndependently(ctx, group)
 	case inClusterLane(first):
 		return r.runByCluster(ctx, group)
@@ -185,7 +188,7 @@ func (r *run) runLanes(lanes [][]numberedStep, atOnce int, work func(*run, []num
 	var failed, undecided error
 	var panicked any // takes precedence over any error
 	runners := make([]*run, len(lanes))
-	places := make(observe.Semaphore, atOnce)
+	places := make(parallel.Semaphore, atOnce)
 	for i, steps := range lanes {
 		own := r.newLane()
 		runners[i] = own

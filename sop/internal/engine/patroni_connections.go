@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -20,7 +20,7 @@ func (r *run) patronisCanReconnect(ctx context.Context, v view.View) []plan.Safe
 	for _, h := range v.Hosts {
 		for _, i := range view.PatroniInstances(h) {
 			m, err := view.InstanceStatus(v, h, i)
-			if err == nil && observe.SeesLeaderKey(h, m) && i.Access(h.Facts).Request.Opener.User != "" {
+			if err == nil && health.SeesLeaderKey(h, m) && i.Access(h.Facts).Request.Opener.User != "" {
 				atRisk[[2]string{h.Name, i.Path}] = true
 			}
 		}

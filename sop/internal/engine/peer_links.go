@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
@@ -44,7 +45,7 @@ func withBrokenLinks(s *observe.Site, v view.View, broken []view.PeerLink) view.
 // other's peer ports for v.
 func brokenLinks(ctx context.Context, s *observe.Site, v view.View, dialed bool) []view.PeerLink {
 	broken := probeLinksOnce(ctx, s, v, dialed)
-	if len(broken) > 0 && observe.Sleep(ctx, observe.ProgressGap) == nil {
+	if len(broken) > 0 && wait.Sleep(ctx, observe.ProgressGap) == nil {
 		again := probeLinksOnce(ctx, s, v, false)
 		broken = slices.DeleteFunc(broken, func(l view.PeerLink) bool { return !slices.Contains(again, l) })
 	}
@@ -58,7 +59,7 @@ func probeLinksOnce(ctx context.Context, s *observe.Site, v view.View, dialed bo
 	}
 	probed.Hosts = slices.Clone(v.Hosts)
 	probed.Looks = slices.Clone(v.Looks)
-	view.SetExamined(&probed, true)
+	view.ExtrasOf(&probed).Examined = true
 	var wg sync.WaitGroup
 	for i, hv := range v.Hosts {
 		h, err := s.HostConn(v.Spec(hv.Name))
@@ -82,7 +83,7 @@ func probeLinksOnce(ctx context.Context, s *observe.Site, v view.View, dialed bo
 		})
 	}
 	for i, l := range v.Looks {
-		if view.SetReportedHealth(&probed.Looks[i], nil); l.Answers() && slices.Contains(voters, l.Host) {
+		if view.LookExtrasOf(&probed.Looks[i]).ReportedHealth = nil; l.Answers() && slices.Contains(voters, l.Host) {
 			wg.Go(func() {
 				ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Looking])
 				defer stop()

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/internal/fact"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
@@ -39,7 +40,7 @@ func (r *run) checkPostgres(ctx context.Context, v view.View) (view.View, error)
 		return v, nil
 	}
 	if left := step.PatroniReturnTime - r.Site.Now().Sub(r.actedAt); r.hasChanged() && left > 0 {
-		rec := observe.Record{Title: "check PostgreSQL"}
+		rec := journal.Record{Title: "check PostgreSQL"}
 		scope := r.scope(fact.OtherHosts(plan.PostgresHosts(v)...), fact.VIPManagerProbes)
 		onlyTimeHelps := func(v view.View) error {
 			for _, problem := range step.PostgresProblemsOf(r.procedure, r.plan, v) {

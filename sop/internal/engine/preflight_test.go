@@ -8,7 +8,7 @@ import (
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/output"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
@@ -60,7 +60,7 @@ func TestDeadNewMemberFailsTheRun(t *testing.T) {
 		g.Settle()
 		p, op := procedure.AddMember{Host: fake.Hosts[3]}, g.Operator()
 		op.Runner.Point = func(at engine.Point) {
-			if at.StepID == plan.StepRemoveDropIn && at.State == observe.Began {
+			if at.StepID == plan.StepRemoveDropIn && at.State == journal.Began {
 				g.StopEtcd(p.Host)
 			}
 		}

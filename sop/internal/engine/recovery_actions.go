@@ -152,12 +152,12 @@ func editPausedScope(ctx context.Context, s *observe.Site, v view.View, scope re
 
 // addClientUser can be repeated: it leaves what already exists.
 func addClientUser(ctx context.Context, s *observe.Site, a plan.AddClientUser, v view.View) error {
-	logins := slices.DeleteFunc(observe.ClientLogins(v), func(c observe.ClientCredentials) bool { return c.User != a.User })
+	logins := slices.DeleteFunc(plan.ClientLogins(v), func(c plan.ClientCredentials) bool { return c.User != a.User })
 	if len(logins) == 0 {
 		return fmt.Errorf("no client logs in as %s any more", a.User)
 	}
 	// Readers come first: a later grant for the same keys replaces an earlier one, and Patroni's password counts.
-	slices.SortStableFunc(logins, func(a, b observe.ClientCredentials) int {
+	slices.SortStableFunc(logins, func(a, b plan.ClientCredentials) int {
 		return int(permissionOf(a).PermType) - int(permissionOf(b).PermType)
 	})
 	voter, err := s.VoterFor(ctx, v, 0)
@@ -184,7 +184,7 @@ func addClientUser(ctx context.Context, s *observe.Site, a plan.AddClientUser, v
 	return rpctypes.Error(err)
 }
 
-func permissionOf(c observe.ClientCredentials) *authpb.Permission {
+func permissionOf(c plan.ClientCredentials) *authpb.Permission {
 	if !c.Writes {
 		return &authpb.Permission{PermType: authpb.READ, Key: []byte(c.Prefix)}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -214,10 +215,10 @@ func (r *run) undoActions(ctx context.Context, v view.View, name string, c obser
 		}
 		binary, installed := view.LayoutOn(v, name).Binary, facts.Etcd.Version
 		// A rerun takes the new binary from there, since its package counts as installed.
-		if kept := observe.VersionedPath(binary, installed); installed != "" && facts.Programs[kept].Version != installed {
+		if kept := view.VersionedPath(binary, installed); installed != "" && facts.Programs[kept].Version != installed {
 			acts = append(acts, plan.On{Host: name, Act: host.CopyProgram{From: binary, Path: kept}})
 		}
-		acts = append(acts, plan.On{Host: name, Act: host.CopyProgram{From: observe.VersionedPath(binary, c.Version), Path: binary}})
+		acts = append(acts, plan.On{Host: name, Act: host.CopyProgram{From: view.VersionedPath(binary, c.Version), Path: binary}})
 	}
 	if m, _ := v.ByID(c.Member); c.PeerURL != "" && !slices.Contains(m.PeerURLs, c.PeerURL) {
 		acts = append(acts, plan.RestorePeerURL{ID: c.Member, Host: name, URL: c.PeerURL})
@@ -239,7 +240,7 @@ func (r *run) whyOldBinaryFails(ctx context.Context, v view.View, name string, c
 	if len(v.LivingVoters()) > 0 || view.CompareMinor(installed, c.Version) <= 0 {
 		return "", nil
 	}
-	old := observe.VersionedPath(view.LayoutOn(v, name).Binary, c.Version)
+	old := view.VersionedPath(view.LayoutOn(v, name).Binary, c.Version)
 	result, err := r.Site.TryStart(ctx, v, observe.NextStart{Files: filesAfterUndo(v, name, c), Program: old, Version: c.Version,
 		Serve: true, WithData: true})
 	// If the trial is impossible, the real start decides: etcd exits at data that is too new for it.
@@ -346,11 +347,11 @@ func (r *run) applyUndo(ctx context.Context, v view.View, name string, acts ...p
 		if err := r.writeAuditLine(ctx, a, v); err != nil {
 			return err
 		}
-		rec := observe.Record{Stage: "roll back the change", Title: a.String(), Host: name}
+		rec := journal.Record{Stage: "roll back the change", Title: a.String(), Host: name}
 		if _, err := r.applyAction(ctx, plan.Step{Act: a}, rec, v); err != nil {
 			return ExplainedError{err}
 		}
-		if err := r.record(observe.RecordWithState(rec, observe.Done, "", 0)); err != nil {
+		if err := r.record(journal.RecordWithState(rec, journal.Done, "", 0)); err != nil {
 			return err
 		}
 	}

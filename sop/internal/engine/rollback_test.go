@@ -17,7 +17,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -254,8 +254,8 @@ func TestLockoutDoesNotSpreadByReruns(t *testing.T) {
 // onFirstRestart returns an operator that calls do when the first member has been restarted.
 func onFirstRestart(g *fake.Rig, do func()) *fake.Operator {
 	op, once := g.Operator(), sync.OnceFunc(do)
-	op.On = func(r observe.Record) {
-		if r.StepID == plan.StepRestart && r.State == observe.Done {
+	op.On = func(r journal.Record) {
+		if r.StepID == plan.StepRestart && r.State == journal.Done {
 			once()
 		}
 	}
@@ -307,8 +307,8 @@ func TestRollbackKeepsAFileThatWasEditedSince(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithClients(3)
 		op := g.Operator()
-		op.On = func(r observe.Record) {
-			if r.StepID == plan.StepRestart && r.State == observe.Done {
+		op.On = func(r journal.Record) {
+			if r.StepID == plan.StepRestart && r.State == journal.Done {
 				g.World.Machines[r.Host].Replace(config.ConfPath, noGateway, noGateway+"# a colleague\n")
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/internal/fact"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
@@ -105,8 +106,8 @@ func (r *run) makePlan() (err error) {
 // this is the reviewed plan, and journals its warnings.
 func (r *run) announce() error {
 	cluster := view.ID(r.view.ClusterID())
-	err := r.record(observe.Record{
-		State:   observe.Began,
+	err := r.record(journal.Record{
+		State:   journal.Began,
 		Cluster: cluster,
 		Term:    agreedTerm(r.view),
 		Token:   step.ClusterToken(r.plan),
@@ -287,7 +288,7 @@ func (r *run) finish(ctx context.Context) error {
 	if err := r.judgeClients(ctx); err != nil {
 		return r.recordFailure(err)
 	}
-	end := observe.Record{State: observe.Finished, Term: agreedTerm(r.view)}
+	end := journal.Record{State: journal.Finished, Term: agreedTerm(r.view)}
 	if end.Term != 0 {
 		end.Cluster = view.ID(r.view.ClusterID())
 	}
@@ -312,7 +313,7 @@ func (r *run) finishWithoutSteps(ctx context.Context) error {
 	if err := r.judgeClients(ctx); err != nil {
 		return r.recordFailure(err)
 	}
-	return r.record(observe.Record{State: observe.Finished, Detail: "nothing to do"})
+	return r.record(journal.Record{State: journal.Finished, Detail: "nothing to do"})
 }
 
 // guardEmptyPlan checks that an empty plan means that the goal is reached.

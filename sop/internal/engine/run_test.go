@@ -17,7 +17,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/output"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
@@ -55,7 +55,7 @@ func TestJournalIsTruthful(t *testing.T) {
 			defer op.Mu.Unlock()
 			n := 0
 			for _, r := range op.Records {
-				if r.State == observe.Recorded {
+				if r.State == journal.Recorded {
 					n++
 				}
 			}
@@ -80,22 +80,22 @@ func TestJournalIsTruthful(t *testing.T) {
 		require.NoError(g.T, err)
 		require.Empty(g.T, untold)
 		records := op.Records
-		require.Equal(g.T, observe.Began, records[0].State)
-		require.Equal(g.T, observe.Finished, records[len(records)-1].State)
+		require.Equal(g.T, journal.Began, records[0].State)
+		require.Equal(g.T, journal.Finished, records[len(records)-1].State)
 		for i, r := range records {
 			require.Equal(g.T, i+1, r.Seq)
 			require.Equal(g.T, p.String(), r.Procedure)
 			require.False(g.T, r.Time.IsZero())
-			if r.State == observe.Recorded {
+			if r.State == journal.Recorded {
 				require.NotEmpty(g.T, r.Act)
-				require.Equal(g.T, observe.Answered, nextOf(records[i:]).State)
+				require.Equal(g.T, journal.Answered, nextOf(records[i:]).State)
 			}
 		}
 		// If the journal cannot be written, the run stops before the change.
 		op = g.Operator()
 		full := errors.New("no space left on device")
-		op.Runner.Journal = observe.JournalFunc(func(r observe.Record) error {
-			if r.State == observe.Recorded {
+		op.Runner.Journal = journal.JournalFunc(func(r journal.Record) error {
+			if r.State == journal.Recorded {
 				return full
 			}
 			return nil
@@ -302,7 +302,7 @@ func TestInterrupted(t *testing.T) {
 					at = p
 					op.Mu.Lock()
 					for _, r := range op.Records {
-						if r.State == observe.Recorded {
+						if r.State == journal.Recorded {
 							inFlight++
 						}
 					}
@@ -317,9 +317,9 @@ func TestInterrupted(t *testing.T) {
 			}
 			recorded := 0
 			for i, r := range op.Records {
-				if r.State == observe.Recorded {
+				if r.State == journal.Recorded {
 					recorded++
-					require.Equal(g.T, observe.Answered, nextOf(op.Records[i:]).State, "%+v", at)
+					require.Equal(g.T, journal.Answered, nextOf(op.Records[i:]).State, "%+v", at)
 				}
 			}
 			require.LessOrEqual(g.T, recorded, inFlight+lanes, "no change after those in flight: %+v\n%s", at, op.Transcript())
@@ -331,13 +331,13 @@ func TestInterrupted(t *testing.T) {
 }
 
 // nextOf returns the next record that belongs to the same step as records[0].
-func nextOf(records []observe.Record) observe.Record {
+func nextOf(records []journal.Record) journal.Record {
 	for _, r := range records[1:] {
 		if r.Step == records[0].Step {
 			return r
 		}
 	}
-	return observe.Record{}
+	return journal.Record{}
 }
 
 // With -expect, a run proceeds only if its plan has the digest of the reviewed plan.
@@ -378,8 +378,8 @@ func TestEndingOfARebuild(t *testing.T) {
 				ctx, interrupt := context.WithCancel(context.Background())
 				defer interrupt()
 				op := g.Operator()
-				op.On = func(r observe.Record) {
-					if r.State == observe.Recorded && r.Title == title {
+				op.On = func(r journal.Record) {
+					if r.State == journal.Recorded && r.Title == title {
 						interrupt()
 					}
 				}
@@ -432,8 +432,8 @@ func TestHostAwayForAMoment(t *testing.T) {
 		g.UpWith()
 		op := g.Operator()
 		away := 0
-		op.On = func(r observe.Record) {
-			if r.Title != "write etcd.conf" || r.State != observe.Answered {
+		op.On = func(r journal.Record) {
+			if r.Title != "write etcd.conf" || r.State != journal.Answered {
 				return
 			}
 			away++

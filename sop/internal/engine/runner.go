@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -14,7 +15,7 @@ import (
 // A Runner runs procedures on a Site.
 type Runner struct {
 	Site    *observe.Site
-	Journal observe.Journal
+	Journal journal.Journal
 	Run     string // identifies the run in the journal and the lock
 	// Waive names the safeguards to skip.
 	Waive []string
@@ -95,3 +96,6 @@ func (r *Runner) Do(ctx context.Context, p plan.Procedure) (Result, error) {
 		return run.result, err
 	}
 }
+
+// PlanDigest returns the digest of the plan that a runner is running.
+func PlanDigest(r *Runner) string { return r.digest }

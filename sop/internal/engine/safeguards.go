@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/internal/fact"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
@@ -59,7 +60,7 @@ func (r *run) firstFailing(needs []plan.Safeguard, v view.View, name string) (_ 
 			return s, why, nil
 		}
 		detail := "waived " + s.Name + ": " + plan.DescribeFound(found) + r.reasonSuffix()
-		if err := r.record(observe.Record{State: observe.Warned, Host: name, Safeguard: s.Name, Detail: detail}); err != nil {
+		if err := r.record(journal.Record{State: journal.Warned, Host: name, Safeguard: s.Name, Detail: detail}); err != nil {
 			return s, nil, err
 		}
 	}
@@ -72,7 +73,7 @@ func (r *run) holdsOrIsWaived(s plan.Safeguard) plan.Condition {
 
 // waitForSafeguard polls what one safeguard reads.
 func (r *run) waitForSafeguard(ctx context.Context, s plan.Safeguard, v view.View, name string) (view.View, error) {
-	rec := observe.Record{Title: s.Name, Safeguard: s.Name, Host: name, Etcd: true}
+	rec := journal.Record{Title: s.Name, Safeguard: s.Name, Host: name, Etcd: true}
 	timeout := r.limitTimeout(r.Site.Deadlines[s.Passing])
 	fresh, err := r.waitUntil(ctx, rec, r.holdsOrIsWaived(s), timeout, r.scope(r.about(name), plan.SafeguardsRead(s)), v)
 	return view.WithCostlyFields(fresh, v), err
@@ -129,12 +130,14 @@ func (r *run) requireNow(ctx context.Context, needs []plan.Safeguard, host strin
 	return r.require(ctx, needs, host)
 }
 
-func (r *run) membersQueriedSinceChange() bool { return view.MembersQueriedAt(r.view).After(r.actedAt) }
+func (r *run) membersQueriedSinceChange() bool {
+	return view.ExtrasOf(&r.view).MembersQueriedAt.After(r.actedAt)
+}
 
 // guardFirstChange checks the safeguards of the first change before anything is changed.
 func (r *run) guardFirstChange(ctx context.Context) error {
 	s, ok := plan.FirstChange(r.plan, r.view)
-	if !ok || plan.IsIndependent(s) { // the refusal of one lane must not hold up the others
+	if !ok || plan.StepExtrasOf(&s).Independent { // the refusal of one lane must not hold up the others
 		return nil
 	}
 	needs := slices.Concat(s.Needs, r.clientSafeguards(ctx))

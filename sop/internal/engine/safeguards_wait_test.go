@@ -11,7 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -23,8 +23,8 @@ func TestHostsAreObservedAgainAfterASafeguardHasWaited(t *testing.T) {
 		g.UpWith()
 		g.Must(procedure.Restart{Since: time.Now()}) // the voters have not been connected for long enough
 		op, waited := g.Operator(), false
-		op.On = func(r observe.Record) {
-			if r.State == observe.Waiting && r.Safeguard != "" && !waited {
+		op.On = func(r journal.Record) {
+			if r.State == journal.Waiting && r.Safeguard != "" && !waited {
 				waited = true
 				g.PutFile(fake.Hosts[3], "/data/etcd/precious", "x")
 			}

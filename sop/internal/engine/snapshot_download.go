@@ -13,7 +13,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/etcdrill/etcdrill/sop/internal/datadir"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/snapshotfile"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -54,13 +57,13 @@ func StartDownload(ctx context.Context, path string, expected int64, send func(c
 // the complete file, so that is read once, while the last bytes are synced.
 func (d *download) receive(ctx context.Context, send func(context.Context, io.Writer) error) (view.Saved, error) {
 	file, sum := &backgroundSync{File: d.part}, datadir.NewTrailerCheck()
-	err := send(ctx, io.MultiWriter(&observe.SyncingWriter{File: file}, sum, byteCounter{&d.received}))
+	err := send(ctx, io.MultiWriter(&snapshotfile.SyncingWriter{File: file}, sum, byteCounter{&d.received}))
 	if err == nil {
 		err = file.Sync()
 	}
 	var saved view.Saved
 	if err == nil {
-		saved, err = observe.DescribeSnapshot(d.part, sum, false)
+		saved, err = snapshotfile.DescribeSnapshot(d.part, sum, false)
 	}
 	if err = errors.Join(err, file.wait()); err != nil {
 		return view.Saved{}, err
@@ -139,13 +142,13 @@ func RemoveAbandonedDownloads(dir string) {
 type byteProgressKey struct{}
 
 // withByteProgress makes a download record its progress as part of a step.
-func (r *run) withByteProgress(ctx context.Context, rec observe.Record) context.Context {
+func (r *run) withByteProgress(ctx context.Context, rec journal.Record) context.Context {
 	return context.WithValue(ctx, byteProgressKey{}, func(done, total int64) {
-		text := view.Bytes(done)
+		text := textfmt.Bytes(done)
 		if total > 0 {
-			text += " of " + view.Bytes(max(total, done)) // the database may have grown since it was observed
+			text += " of " + textfmt.Bytes(max(total, done)) // the database may have grown since it was observed
 		}
-		_ = r.record(observe.RecordWithState(rec, observe.Waiting, text+" received", 0)) // if the journal fails, so does the step's next record
+		_ = r.record(journal.RecordWithState(rec, journal.Waiting, text+" received", 0)) // if the journal fails, so does the step's next record
 	})
 }
 

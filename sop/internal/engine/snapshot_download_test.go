@@ -16,12 +16,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
+	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/snapshotfile"
 )
 
 // A slowDonor sends a snapshot in four parts, after a pause of a little over a second each.
@@ -43,7 +46,7 @@ func (d slowDonor) Snapshot(ctx context.Context) (io.ReadCloser, error) {
 	r, w := io.Pipe()
 	go func() {
 		for part := range slices.Chunk(all, len(all)/4+1) {
-			if observe.Sleep(ctx, 1100*time.Millisecond) == nil {
+			if wait.Sleep(ctx, 1100*time.Millisecond) == nil {
 				_, _ = w.Write(part)
 			}
 		}
@@ -71,7 +74,7 @@ func TestSnapshotRecordsItsProgress(t *testing.T) {
 		require.NoError(g.T, err)
 		var progress []string
 		for _, r := range op.Records {
-			if r.StepID == plan.StepSnapshot && r.State == observe.Waiting {
+			if r.StepID == plan.StepSnapshot && r.State == journal.Waiting {
 				require.Regexp(g.T, `^[0-9.]+ (B|KiB) of [0-9.]+ .iB received$`, r.Detail)
 				progress = append(progress, r.Detail)
 			}
@@ -105,11 +108,11 @@ func TestSnapshotOverlapsWithEarlierSteps(t *testing.T) {
 						require.NotEqual(g.T, plan.StepSnapshot, p.StepID)
 						require.EqualValues(g.T, 1, downloads.Load(), "the download has begun")
 						time.Sleep(c.pause)
-					case p.StepID == plan.StepSnapshot && p.State == observe.Recorded:
+					case p.StepID == plan.StepSnapshot && p.State == journal.Recorded:
 						require.Empty(g.T, kept, "nothing is kept before the journal has the step")
-					case (p.StepID == plan.StepTransferLeader || p.StepID == plan.StepRemoveMember) && p.State == observe.Began:
+					case (p.StepID == plan.StepTransferLeader || p.StepID == plan.StepRemoveMember) && p.State == journal.Began:
 						require.Len(g.T, kept, 1)
-						_, err := observe.ReadSnapshot(kept[0])
+						_, err := snapshotfile.ReadSnapshot(kept[0])
 						require.NoError(g.T, err)
 						checked++
 					}
@@ -187,7 +190,7 @@ func TestFreelistMustMatchTheTree(t *testing.T) {
 		body := slices.Clone(sound)
 		damage(body[freelist:])
 		_, err := fake.ReadBackup(t, t.TempDir(), fake.WithSum(body))
-		require.ErrorIs(t, err, observe.ErrSnapshot)
+		require.ErrorIs(t, err, snapshotfile.ErrSnapshot)
 		require.ErrorContains(t, err, want)
 	}
 }

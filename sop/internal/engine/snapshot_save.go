@@ -13,8 +13,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -34,7 +36,7 @@ func saveSnapshot(ctx context.Context, s *observe.Site, a plan.SaveSnapshot, v v
 		saved, err = d.commit()
 	}
 	if err != nil {
-		if a.Only && !plan.DonorChosen(a) && errors.Is(err, observe.ErrSnapshot) {
+		if a.Only && !plan.DonorChosen(a) && errors.Is(err, snapshotfile.ErrSnapshot) {
 			err = donorError{a.From, err}
 		}
 		return "", fmt.Errorf("save snapshot from %s: %w", d.from.Endpoint, err)
@@ -72,7 +74,7 @@ func downloadSnapshot(ctx context.Context, s *observe.Site, a plan.SaveSnapshot,
 		if err := PruneSnapshots(s, observe.SnapshotsToKeep-1); err != nil { // first, because the disk may be full afterwards
 			return nil, err
 		}
-		path = filepath.Join(s.SnapshotsDir(), observe.RunStamp(s.Now())+".db")
+		path = filepath.Join(s.SnapshotsDir(), journal.RunStamp(s.Now())+".db")
 	}
 	d := &memberDownload{from: from, cluster: from.ClusterID, members: v.IDs()}
 	dial := s.MemberConn
@@ -115,7 +117,7 @@ func recordSnapshot(s *observe.Site, saved view.Saved, path string, elsewhere bo
 		// Record it in the snapshots directory too, so that it counts like one that is stored
 		// there.
 		if err := os.MkdirAll(s.SnapshotsDir(), 0o700); err == nil {
-			name := observe.RunStamp(s.Now()) + ".elsewhere.json"
+			name := journal.RunStamp(s.Now()) + ".elsewhere.json"
 			if abs, err := filepath.Abs(path); err == nil {
 				saved.Path = abs
 				if b, err := json.MarshalIndent(saved, "", "  "); err == nil {

@@ -21,7 +21,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -79,7 +79,7 @@ func TestSnapshotsTakeConstantMemoryAndFewPasses(t *testing.T) {
 		passes float64
 		read   func() (view.Saved, error)
 	}{
-		{"restore reads the checksum and the tree", 2, func() (view.Saved, error) { return observe.ReadSnapshot(source) }},
+		{"restore reads the checksum and the tree", 2, func() (view.Saved, error) { return snapshotfile.ReadSnapshot(source) }},
 		{"a download reads its source and the tree", 2, func() (view.Saved, error) {
 			d, err := engine.StartDownload(t.Context(), filepath.Join(dir, "saved"), size, func(_ context.Context, w io.Writer) error {
 				f, err := os.Open(source)

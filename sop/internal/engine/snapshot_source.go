@@ -12,10 +12,13 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -44,15 +47,15 @@ func snapshotFromBackend(ctx context.Context, s *observe.Site, a plan.BringSnaps
 		saved, err = d.Wait(ctx)
 	}
 	if err == nil && a.Index == 0 { // no etcd has read this file
-		_, err = datadir.ReadBackend(d.part, saved.Bytes-sha256.Size, observe.LockKey, true)
+		_, err = datadir.ReadBackend(d.part, saved.Bytes-sha256.Size, view.LockKey, true)
 	}
 	if err == nil && saved.Index < a.Index {
-		err = fmt.Errorf("%w: its applied index is %d instead of %d", observe.ErrSnapshot, saved.Index, a.Index)
+		err = fmt.Errorf("%w: its applied index is %d instead of %d", snapshotfile.ErrSnapshot, saved.Index, a.Index)
 	}
 	if err == nil {
 		saved, err = d.commit()
 	}
-	if errors.Is(err, observe.ErrSnapshot) && !plan.CopyChosen(a) {
+	if errors.Is(err, snapshotfile.ErrSnapshot) && !plan.CopyChosen(a) {
 		err = donorError{a.Host, err}
 	}
 	if err != nil {
@@ -87,7 +90,7 @@ func pickSnapshotSource(ctx context.Context, s *observe.Site, a plan.SaveSnapsho
 	for _, m := range all {
 		c, err := s.MemberConn(ctx, v.LookOf(m.ID).Endpoint)
 		if err == nil {
-			_, err = observe.WithTimeout(ctx, s.Deadlines[plan.Looking], func(ctx context.Context) (*pb.MemberListResponse, error) { return c.Members(ctx, true) })
+			_, err = wait.WithTimeout(ctx, s.Deadlines[plan.Looking], func(ctx context.Context) (*pb.MemberListResponse, error) { return c.Members(ctx, true) })
 		}
 		if err == nil {
 			return v.LookOf(m.ID), nil
@@ -114,7 +117,7 @@ func (e donorError) ruleOut(s *observe.Site) (next string, ok bool) {
 	if s.FailedDonors()[e.host] != "" {
 		return "", false
 	}
-	bad := map[string]string{e.host: view.FirstLine(e.Error())}
+	bad := map[string]string{e.host: textfmt.FirstLine(e.Error())}
 	maps.Copy(bad, s.FailedDonors())
 	s.SetFailedDonors(bad)
 	return "the data on " + e.host + " cannot be used, trying another member", true

@@ -7,8 +7,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/internal/fact"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -38,9 +39,9 @@ func (r *run) runStep(ctx context.Context, s numberedStep) error {
 		}
 		switch isDone := s.Until(r.view) == nil; {
 		case isDone && try == 0:
-			return r.recordEnd(s, observe.Skipped, began)
+			return r.recordEnd(s, journal.Skipped, began)
 		case isDone:
-			return r.recordEnd(s, observe.Done, began)
+			return r.recordEnd(s, journal.Done, began)
 		case s.Act == nil:
 			return r.runWait(ctx, s, scopes.until, began)
 		}
@@ -71,7 +72,7 @@ func (r *run) runWait(ctx context.Context, s numberedStep, scope view.Scope, beg
 	err := r.await(ctx, s.rec, until, r.limitTimeout(r.timeoutOf(s)), scope)
 	switch {
 	case err == nil:
-		return r.recordEnd(s, observe.Done, began)
+		return r.recordEnd(s, journal.Done, began)
 	case ctx.Err() != nil:
 		return err
 	}
@@ -168,7 +169,7 @@ func (r *run) decideRetry(ctx context.Context, s numberedStep, try int, outcome 
 		if err := r.recordWait(s, fmt.Sprintf("etcd answered %q: retrying in %v", failure, pause)); err != nil {
 			return false, err
 		}
-		return true, observe.Sleep(ctx, pause)
+		return true, wait.Sleep(ctx, pause)
 	case hadNoEffect:
 		return false, fmt.Errorf("%s: %w", s.Title, ExplainedError{failure})
 	case outcome == plan.Unknown && mayRepeat:
@@ -184,7 +185,7 @@ func (r *run) awaitEffect(ctx context.Context, s numberedStep, scope view.Scope,
 	err := r.await(ctx, s.rec, s.Until, r.timeoutOf(s), scope)
 	switch {
 	case err == nil:
-		return r.recordEnd(s, observe.Done, began)
+		return r.recordEnd(s, journal.Done, began)
 	case failure != nil:
 		return undecidedError(s, failure, err)
 	}

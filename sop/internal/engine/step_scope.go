@@ -56,7 +56,7 @@ func (r *run) observeBefore(ctx context.Context, s plan.Step, scopes stepScopes,
 		return nil
 	}
 	if plan.TraitsOfAction(s.Act).ChangesMembership && s.Until(r.view) == nil {
-		membersAreFresh := view.MembersQueriedAt(r.view).After(cmp.Or(r.actedAt, r.lockedAt))
+		membersAreFresh := view.ExtrasOf(&r.view).MembersQueriedAt.After(cmp.Or(r.actedAt, r.lockedAt))
 		if !isRetry && membersAreFresh && r.isFresh(scopes.until, scopes.until.Glimpse != nil) {
 			return nil
 		}

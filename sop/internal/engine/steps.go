@@ -4,19 +4,19 @@ import (
 	"context"
 	"slices"
 
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 )
 
 // A numberedStep is a step with its journal record.
 type numberedStep struct {
 	plan.Step
-	rec observe.Record
+	rec journal.Record
 }
 
 // runStages runs the steps of the plan, and checks the changes that are left unchecked after the last.
 func (r *run) runStages(ctx context.Context) error {
-	observe.AnnouncePlan(r.Journal, r.plan)
+	journal.AnnouncePlan(r.Journal, r.plan)
 	ctx, stop := prefetchSnapshot(ctx, r.Site, r.plan, r.view)
 	defer stop()
 	for _, stage := range numberSteps(r.plan) {
@@ -41,7 +41,7 @@ func numberSteps(pl plan.Plan) [][]numberedStep {
 	for i, stage := range pl.Stages {
 		for _, s := range stage.Steps {
 			n++
-			rec := observe.Record{
+			rec := journal.Record{
 				Step: n, Of: of, Stage: stage.Title,
 				StepID: s.ID, Title: s.Title, Host: s.Host, Etcd: s.Etcd,
 			}
@@ -54,7 +54,7 @@ func numberSteps(pl plan.Plan) [][]numberedStep {
 // completeLock takes the lock in the cluster, if an alarm has prevented that so far.
 func (r *run) completeLock(ctx context.Context) error {
 	return lockRefusal(acquirePendingLock(ctx, r.Site, r.view, func(why string) {
-		_ = r.record(observe.Record{State: observe.Waiting, Detail: why}) // the next record fails too
+		_ = r.record(journal.Record{State: journal.Waiting, Detail: why}) // the next record fails too
 	}))
 }
 
@@ -78,7 +78,7 @@ func (r *run) runNext(ctx context.Context, all []numberedStep) (int, error) {
 	s := all[0]
 	nothingHasChanged := r.actedAt.IsZero()
 	if nothingHasChanged && needsOnlyBasicView(s.Step) && s.Until(r.view) == nil {
-		return 1, r.record(observe.RecordWithState(s.rec, observe.Skipped, "", 0))
+		return 1, r.record(journal.RecordWithState(s.rec, journal.Skipped, "", 0))
 	}
 	if err := r.checkChangesBefore(ctx, s.Step); err != nil {
 		return 0, err

@@ -36,7 +36,7 @@ func prepareTLSWrite(ctx context.Context, s *observe.Site, a plan.Act, w host.Wr
 	if err != nil {
 		return w, err
 	}
-	if old.Exists && !bytes.Equal(old.Content, w.Content) && !slices.Contains(view.RecordedCerts(v.Admin).Written, plan.Digest(string(old.Content))) {
+	if old.Exists && !bytes.Equal(old.Content, w.Content) && !slices.Contains(view.AdminExtrasOf(&v.Admin).RecordedCerts.Written, plan.Digest(string(old.Content))) {
 		if err := ApplyOnHost(ctx, s, name, step.BackupAction(w.Path, old), v); err != nil {
 			return w, fmt.Errorf("back up %s: %w", w.Path, err)
 		}
@@ -65,7 +65,7 @@ func prepareTLSWrite(ctx context.Context, s *observe.Site, a plan.Act, w host.Wr
 func readTLSFile(ctx context.Context, s *observe.Site, v view.View, name, file string) (host.File, error) {
 	h := view.HostOrZero(v, name)
 	f, known := h.Facts.Files[file]
-	if _, exists := h.Facts.Sums[file]; !known && (exists || !slices.Contains(view.LastQuestion(h).Sums, file)) {
+	if _, exists := h.Facts.Sums[file]; !known && (exists || !slices.Contains(view.HostExtrasOf(&h).LastQuestion.Sums, file)) {
 		facts, err := s.QueryHost(ctx, v, name, host.Question{Files: []string{file}})
 		if err != nil {
 			return f, err

@@ -9,6 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
@@ -90,7 +91,7 @@ func (r *run) tryStart(ctx context.Context, v view.View, next observe.NextStart)
 	if _, err := next.Files.Resolve(); err != nil || unit.Active != "active" { // settings-readable reports the error
 		return false, nil
 	}
-	var result observe.TrialResult
+	var result guard.TrialResult
 	if result, next.Version, err = r.Site.TryAccessAndVersion(ctx, v, next.Files, next.Program); err != nil {
 		return false, err
 	}
@@ -117,7 +118,7 @@ func (r *run) tryStart(ctx context.Context, v view.View, next observe.NextStart)
 		}
 	case result.Unchecked != "":
 		detail := "it is not known whether etcd " + next.Version + " starts on " + name + ": " + result.Unchecked
-		err = r.record(observe.Record{State: observe.Warned, Host: name, Detail: detail})
+		err = r.record(journal.Record{State: journal.Warned, Host: name, Detail: detail})
 	}
 	if next.WithData {
 		r.changes.setDataTriedWith(name, next.Version)
@@ -147,7 +148,7 @@ func startSafeguard(fault view.StartFault, newBinary bool) plan.Safeguard {
 }
 
 // refuseStart puts back what the run has replaced on a member and refuses, unless s is waived.
-func (r *run) refuseStart(ctx context.Context, v view.View, name string, s plan.Safeguard, failed observe.TrialResult) error {
+func (r *run) refuseStart(ctx context.Context, v view.View, name string, s plan.Safeguard, failed guard.TrialResult) error {
 	s.Holds = func(view.View) error { return failed.Refusal(name) }
 	_, err := r.withPlan(plan.Plan{}).checkSafeguards(ctx, []plan.Safeguard{s}, v, name)
 	refusal, refused := errors.AsType[*plan.Refusal](err)

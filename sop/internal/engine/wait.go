@@ -7,9 +7,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -28,7 +29,7 @@ func (r *run) retry(ctx context.Context, try func() (final bool, err error), tel
 				return err
 			}
 		}
-		if stopped := observe.Sleep(ctx, r.Poll); stopped != nil {
+		if stopped := wait.Sleep(ctx, r.Poll); stopped != nil {
 			return errors.Join(stopped, why)
 		}
 	}
@@ -36,7 +37,7 @@ func (r *run) retry(ctx context.Context, try func() (final bool, err error), tel
 
 // waitUntil polls until a condition holds. On a timeout, the error contains the condition's last
 // error.
-func (r *run) waitUntil(ctx context.Context, rec observe.Record, until plan.Condition, patience time.Duration, scope view.Scope, v view.View) (view.View, error) {
+func (r *run) waitUntil(ctx context.Context, rec journal.Record, until plan.Condition, patience time.Duration, scope view.Scope, v view.View) (view.View, error) {
 	began := r.Site.Now()
 	deadline := began.Add(patience)
 	var told string
@@ -64,11 +65,11 @@ func (r *run) waitUntil(ctx context.Context, rec observe.Record, until plan.Cond
 		}
 		if text := plan.DescribeFound(why); text != told {
 			told = text
-			if err := r.record(observe.RecordWithState(rec, observe.Waiting, text, 0)); err != nil {
+			if err := r.record(journal.RecordWithState(rec, journal.Waiting, text, 0)); err != nil {
 				return v, err
 			}
 		}
-		if err := observe.Sleep(ctx, r.pollDelay(scope, looked.Sub(began), r.Site.Now().Sub(looked))); err != nil {
+		if err := wait.Sleep(ctx, r.pollDelay(scope, looked.Sub(began), r.Site.Now().Sub(looked))); err != nil {
 			return v, err
 		}
 	}
@@ -79,7 +80,7 @@ func (r *run) waitUntil(ctx context.Context, rec observe.Record, until plan.Cond
 func (r *run) pollScope(scope view.Scope, v view.View) view.Scope {
 	h := view.HostOrZero(v, scope.Host)
 	observed := view.LastObserved(h)
-	if view.PollsMembers(scope) && h.Reachable() && observed.After(r.actedAt) && r.Site.Now().Sub(observed) < maxPollDelay {
+	if view.ScopeExtrasOf(&scope).PollsMembers && h.Reachable() && observed.After(r.actedAt) && r.Site.Now().Sub(observed) < maxPollDelay {
 		return fact.Add(scope, fact.NoHost)
 	}
 	return scope
@@ -89,7 +90,7 @@ func (r *run) pollScope(scope view.Scope, v view.View) view.Scope {
 // in the wait, and lasted took. Continuous polling slows down the host that is being waited
 // for, and after a long wait another twentieth is negligible.
 func (r *run) pollDelay(scope view.Scope, late, took time.Duration) time.Duration {
-	if view.PollsMembers(scope) {
+	if view.ScopeExtrasOf(&scope).PollsMembers {
 		took = 0 // pollScope spares the host
 	}
 	rest := max(r.Poll, min(max(took, late/20), maxPollDelay))
@@ -147,15 +148,15 @@ func (r *run) limitTimeout(patience time.Duration) time.Duration {
 
 // reportRetry journals why a full observation is repeated.
 func (r *run) reportRetry(why error) error {
-	return r.record(observe.Record{
-		State:  observe.Waiting,
+	return r.record(journal.Record{
+		State:  journal.Waiting,
 		Took:   r.Site.Deadlines[plan.Electing],
 		Detail: why.Error() + ": checking again",
 	})
 }
 
 // await is waitUntil for the run's view.
-func (r *run) await(ctx context.Context, rec observe.Record, until plan.Condition, patience time.Duration, scope view.Scope) (err error) {
+func (r *run) await(ctx context.Context, rec journal.Record, until plan.Condition, patience time.Duration, scope view.Scope) (err error) {
 	r.view, err = r.waitUntil(ctx, rec, until, patience, scope, r.view)
 	return err
 }

@@ -11,6 +11,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/etcdrill/etcdrill/internal/parallel"
+	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
@@ -20,10 +22,10 @@ import (
 // probeWrite writes a temporary key through every live voter that is not on a host in except.
 // Unlike a status request, a write needs a quorum. The key ends with the lock's lease, if there is one.
 func probeWrite(ctx context.Context, s *observe.Site, v view.View, except []string) error {
-	key := observe.LockKey + ".probe." + s.Self.Run
+	key := view.LockKey + ".probe." + s.Self.Run
 	voters := slices.DeleteFunc(v.LivingVoters(), func(m view.Member) bool { return slices.Contains(except, v.HostOf(m)) })
 	leased := leaseOptions(s)
-	return observe.InParallel(voters, func(m view.Member) error {
+	return parallel.FirstError(voters, func(m view.Member) error {
 		endpoint := v.LookOf(m.ID).Endpoint
 		c, err := s.MemberConn(ctx, endpoint)
 		ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Calling])
@@ -57,8 +59,8 @@ func advanceRaftLog(ctx context.Context, s *observe.Site) error {
 	if err != nil {
 		return fmt.Errorf("write to the cluster: %w", err)
 	}
-	_, err = observe.WithTimeout(ctx, s.Deadlines[plan.Calling], func(ctx context.Context) (*clientv3.DeleteResponse, error) {
-		return c.KV().Delete(ctx, observe.LockKey+".probe."+s.Self.Run)
+	_, err = wait.WithTimeout(ctx, s.Deadlines[plan.Calling], func(ctx context.Context) (*clientv3.DeleteResponse, error) {
+		return c.KV().Delete(ctx, view.LockKey+".probe."+s.Self.Run)
 	})
 	if err != nil {
 		return fmt.Errorf("write to the cluster: %w", err)
@@ -81,7 +83,7 @@ func (r *run) probeVoters(ctx context.Context, v view.View, parting []string, wa
 		return err
 	}
 	return &plan.Refusal{Safeguard: safeguard.ProbeWrite, Found: err.Error(), Needed: "a successful write through every remaining voter",
-		Show: "etcdctl put " + observe.LockKey + ".probe x", Hint: "find out why this voter cannot write: status"}
+		Show: "etcdctl put " + view.LockKey + ".probe x", Hint: "find out why this voter cannot write: status"}
 }
 
 // removesVoter reports whether an action removes a voter that counts toward the quorum, and

@@ -100,7 +100,7 @@ func OnlyUnit(s *view.Scope) { s.Glimpse = &view.Glimpse{Unit: true} }
 
 // OfOthersOnly is Only for the hosts other than the Host.
 func OfOthersOnly(part *view.Glimpse) Fact {
-	return func(s *view.Scope) { view.SetGlimpseOfOthers(s, part) }
+	return func(s *view.Scope) { view.ScopeExtrasOf(s).GlimpseOfOthers = part }
 }
 
 // NoHost leaves out the Host.
@@ -119,4 +119,4 @@ func HashesAsBefore(s *view.Scope) { s.Hash = false }
 func MembersAgain(s *view.Scope) { s.Still = false }
 
 // MostlyMembers marks a wait for etcd, which watches the Host only to see whether etcd exits.
-func MostlyMembers(s *view.Scope) { view.SetPollsMembers(s, true) }
+func MostlyMembers(s *view.Scope) { view.ScopeExtrasOf(s).PollsMembers = true }

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/sop/config"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 )
 
@@ -60,7 +60,7 @@ func (g *Rig) ReferencesName(seqs ...int) {
 }
 
 // checkIdentified is applied to every record of every run on the fake cluster.
-func checkIdentified(t testing.TB, r observe.Record) {
+func checkIdentified(t testing.TB, r journal.Record) {
 	if r.Step > 0 && !r.StepID.Known() {
 		t.Errorf("step %q has the unknown ID %q", r.Title, r.StepID)
 	}

@@ -17,7 +17,6 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/etcdrill/etcdrill/sop/config"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -64,7 +63,7 @@ func (s store) database() ([]byte, error) {
 		keys, last = append(keys, &mvccpb.KeyValue{Key: fmt.Appendf(nil, "/write/%d@%d;", w.Key, w.Revision), Value: []byte("x"), ModRevision: w.Revision}), w.Revision
 	}
 	if s.Revision > last {
-		keys = append(keys, &mvccpb.KeyValue{Key: []byte(observe.LockKey), ModRevision: s.Revision})
+		keys = append(keys, &mvccpb.KeyValue{Key: []byte(view.LockKey), ModRevision: s.Revision})
 	}
 	members := map[string]string{}
 	for _, m := range s.members {

@@ -27,6 +27,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/etcdclient"
@@ -766,7 +767,7 @@ func (e *Client) call(ctx context.Context, what string, needs int, f func(c *Clu
 	if e.op.Dead.Load() {
 		return ErrKilled
 	}
-	if err := observe.Sleep(ctx, latency); err != nil {
+	if err := wait.Sleep(ctx, latency); err != nil {
 		return gone(ctx)
 	}
 	for {
@@ -774,7 +775,7 @@ func (e *Client) call(ctx context.Context, what string, needs int, f func(c *Clu
 		if !again {
 			return err
 		}
-		if observe.Sleep(ctx, 20*time.Millisecond) != nil {
+		if wait.Sleep(ctx, 20*time.Millisecond) != nil {
 			return gone(ctx)
 		}
 		if e.op.Dead.Load() {
@@ -847,7 +848,7 @@ func (e *Client) try(ctx context.Context, what string, needs int, f func(c *Clus
 	if trouble.Late > 0 {
 		w.Mu.Unlock()
 		unlock = func() {}
-		if observe.Sleep(ctx, trouble.Late) != nil {
+		if wait.Sleep(ctx, trouble.Late) != nil {
 			return false, gone(ctx)
 		}
 	}

@@ -31,6 +31,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
@@ -127,9 +128,9 @@ type Operator struct {
 	Dead    atomic.Bool
 	Plain   bool // not root on the hosts; only observes
 	Mu      sync.Mutex
-	Records []observe.Record
+	Records []journal.Record
 	Consent []plan.Consent
-	On      func(observe.Record) // called for each journal record
+	On      func(journal.Record) // called for each journal record
 }
 
 // Operator creates a run that confirms every prompt.
@@ -173,10 +174,10 @@ func (g *Rig) OperatorAt(dir, name string) *Operator {
 
 // Journal keeps the records in memory and in a file that the next run reads. It does not sync
 // the file.
-func (op *Operator) Journal(p plan.Procedure) observe.Journal {
+func (op *Operator) Journal(p plan.Procedure) journal.Journal {
 	verb, _, _ := strings.Cut(p.String(), " ")
 	dir := filepath.Join(op.Site.RunsDir(), op.Runner.Run+"-"+verb)
-	return observe.JournalFunc(func(r observe.Record) error {
+	return journal.JournalFunc(func(r journal.Record) error {
 		if op.Dead.Load() {
 			return ErrKilled
 		}

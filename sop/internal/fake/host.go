@@ -24,9 +24,10 @@ import (
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
+	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -482,7 +483,7 @@ func (h *Host) enter(ctx context.Context) error {
 	if h.Op.Dead.Load() {
 		return ErrKilled
 	}
-	if err := observe.Sleep(ctx, latency); err != nil {
+	if err := wait.Sleep(ctx, latency); err != nil {
 		return fmt.Errorf("%w: %w", host.ErrUnreachable, err)
 	}
 	h.m.W.Mu.Lock()
@@ -808,7 +809,7 @@ func (h *Host) settle(ctx context.Context, verb host.Verb) error {
 		default:
 			return nil
 		}
-		if err := observe.Sleep(ctx, 50*time.Millisecond); err != nil {
+		if err := wait.Sleep(ctx, 50*time.Millisecond); err != nil {
 			return fmt.Errorf("%w: %w", host.ErrUnknown, err)
 		}
 	}
@@ -897,7 +898,7 @@ func (m *Machine) Do(a host.Act) error {
 		if sum := sha256.Sum256(content); err != nil || hex.EncodeToString(sum[:]) != a.SHA256 {
 			return fmt.Errorf("sha256 of %s is not %s: %w", a.From, a.SHA256, err)
 		}
-		saved, err := observe.VerifySnapshot(a.From)
+		saved, err := snapshotfile.VerifySnapshot(a.From)
 		if err != nil {
 			return err
 		}

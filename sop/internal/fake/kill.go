@@ -8,7 +8,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -49,7 +49,7 @@ func (g *Rig) KillAtNth(p plan.Procedure, title string, n int) {
 	g.T.Helper()
 	op := g.Operator()
 	op.Runner.Point = func(pt engine.Point) {
-		if pt.State == observe.Began && pt.Title == title {
+		if pt.State == journal.Began && pt.Title == title {
 			n--
 		}
 		if n == 0 {

@@ -16,6 +16,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -105,7 +106,7 @@ func (g *Rig) Restore(since time.Time) procedure.Restore {
 	token, err := config.NewRestoreToken(time.Now(), rand.NewChaCha8(seed))
 	require.NoError(g.T, err)
 	p := procedure.Restore{File: g.File(), Since: since, Token: token, Stamp: StampNow()}
-	if p.Snapshot, err = observe.ReadSnapshot(p.File); err != nil {
+	if p.Snapshot, err = snapshotfile.ReadSnapshot(p.File); err != nil {
 		p.Problem = err.Error()
 	}
 	return p
@@ -139,5 +140,5 @@ func ReadBackup(t testing.TB, dir string, content []byte) (view.Saved, error) {
 	t.Helper()
 	path := filepath.Join(dir, "backup")
 	require.NoError(t, os.WriteFile(path, content, 0o600))
-	return observe.ReadSnapshot(path)
+	return snapshotfile.ReadSnapshot(path)
 }

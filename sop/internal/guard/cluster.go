@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -23,7 +24,7 @@ func EveryVoterAnswers(except ...string) plan.Safeguard {
 					if mayBeServing(v, h) {
 						hint = mayBeServingHint(h)
 					}
-					all = append(all, &plan.Refusal{Host: h, Found: fmt.Sprintf("voter %s on %s does not answer: %s", view.ID(m.ID), h, view.FirstLine(v.LookOf(m.ID).Problem)),
+					all = append(all, &plan.Refusal{Host: h, Found: fmt.Sprintf("voter %s on %s does not answer: %s", view.ID(m.ID), h, textfmt.FirstLine(v.LookOf(m.ID).Problem)),
 						Needed: "an answer from every voter", Hint: hint})
 				}
 			}
@@ -58,9 +59,11 @@ func QuorumHolds() plan.Safeguard {
 					hint = fmt.Sprintf("the voter on %s was added but never started: start etcd there with initial-cluster-state set to existing", v.HostOf(m))
 				}
 			}
-			return new(plan.WithPermanent(plan.Refusal{ // otherwise a leader is about to be elected
+			r := &plan.Refusal{
 				Found:  fmt.Sprintf("%d of %d voters answer, and no quorum confirms the member list", n.Alive(), n.Voters),
-				Needed: fmt.Sprintf("%d available voters", view.Quorum(n.Voters)), Hint: hint + "; the membership cannot be changed without a quorum"}, !n.HasQuorum()))
+				Needed: fmt.Sprintf("%d available voters", view.Quorum(n.Voters)), Hint: hint + "; the membership cannot be changed without a quorum"}
+			plan.RefusalExtrasOf(r).Permanent = !n.HasQuorum() // otherwise a leader is about to be elected
+			return r
 		}}
 }
 
@@ -77,9 +80,9 @@ func OneCluster(except ...string) plan.Safeguard {
 						hint = fmt.Sprintf("if that host now belongs to another cluster, run etcdctl member remove %s, "+
 							"remove the host from the inventory, then run reloadConfig", view.ID(m.ID))
 					}
-					return new(plan.WithPermanent(plan.Refusal{Host: l.Host, Found: fmt.Sprintf("%s belongs to cluster %s, but the other members "+
+					return new(plan.Permanently(plan.Refusal{Host: l.Host, Found: fmt.Sprintf("%s belongs to cluster %s, but the other members "+
 						"belong to %s (cluster ID mismatch)", l.Endpoint, view.ID(l.ClusterID), view.ID(v.ClusterID())),
-						Needed: "one cluster ID on all endpoints", Hint: hint}, true))
+						Needed: "one cluster ID on all endpoints", Hint: hint}))
 				}
 			}
 			for _, m := range v.Voters() {
@@ -96,7 +99,7 @@ func OneCluster(except ...string) plan.Safeguard {
 			if err := view.CheckLeaderAgreed(v, except...); err != nil {
 				return err
 			}
-			if b := cmp.Or(v.Before, view.FirstView(v)); b != nil {
+			if b := cmp.Or(v.Before, view.ExtrasOf(&v).FirstView); b != nil {
 				was, ok := b.Leader()
 				is, _ := v.Leader()
 				switch then, now := b.LookOf(was.ID).Term, v.LookOf(is.ID).Term; {
@@ -213,7 +216,7 @@ func RefuseNoCluster(v view.View, hint string) error {
 func FirstMemberError(v view.View) string {
 	for _, l := range v.Looks {
 		if l.Problem != "" {
-			return view.FirstLine(l.Problem)
+			return textfmt.FirstLine(l.Problem)
 		}
 	}
 	return ""
@@ -277,8 +280,8 @@ func UnresponsiveHosts(v view.View) []string {
 // CredentialsHint says how to provide root's password.
 func CredentialsHint(v view.View) string {
 	hint := "set ETCDCTL_USER=root and ETCDCTL_PASSWORD, or etcd_root_password in the inventory"
-	if view.PasswordProblem(v) != "" {
-		hint += " (" + view.PasswordProblem(v) + ")"
+	if view.ExtrasOf(&v).PasswordProblem != "" {
+		hint += " (" + view.ExtrasOf(&v).PasswordProblem + ")"
 	}
 	return hint
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -115,9 +115,9 @@ func TestAddAfterFullDisk(t *testing.T) {
 		g.Write(fake.InventoryText(3, "", "        etcd_wal_dir: /wal/etcd\n"))
 		g.UpWith()
 		op := g.Operator()
-		op.On = func(r observe.Record) {
-			if r.Title == "reload systemd's unit files" && r.State == observe.Done { // the next step would start etcd
-				op.Runner.Journal = observe.JournalFunc(func(observe.Record) error { return plan.ErrInterrupted })
+		op.On = func(r journal.Record) {
+			if r.Title == "reload systemd's unit files" && r.State == journal.Done { // the next step would start etcd
+				op.Runner.Journal = journal.JournalFunc(func(journal.Record) error { return plan.ErrInterrupted })
 			}
 		}
 		_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
@@ -156,9 +156,9 @@ func TestLearnerComesUpMeanwhile(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		op := g.Operator()
-		op.On = func(r observe.Record) {
-			if r.Title == "wait until the learner is in sync" && (r.State == observe.Done || r.State == observe.Skipped) {
-				op.Runner.Journal = observe.JournalFunc(func(observe.Record) error { return plan.ErrInterrupted })
+		op.On = func(r journal.Record) {
+			if r.Title == "wait until the learner is in sync" && (r.State == journal.Done || r.State == journal.Skipped) {
+				op.Runner.Journal = journal.JournalFunc(func(journal.Record) error { return plan.ErrInterrupted })
 			}
 		}
 		_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
@@ -176,8 +176,8 @@ func TestLearnerComesUpMeanwhile(t *testing.T) {
 		p.Ready, p.Joined = false, time.Now().Add(8*time.Second)
 		g.World.Mu.Unlock()
 		op = g.Operator()
-		op.On = func(r observe.Record) {
-			if r.State == observe.Waiting && r.Title == "learner-alive" {
+		op.On = func(r journal.Record) {
+			if r.State == journal.Waiting && r.Title == "learner-alive" {
 				deaf(false)
 			}
 		}

@@ -94,7 +94,7 @@ func DirBelongsToEtcd(name, dir string) plan.Safeguard {
 				r.Found = inventory.CheckDataDir(dir).Error()
 				r.Hint = "stop etcd on this host, move its data to a directory of its own, set that as its data-dir, and start it again"
 			case isOtherClustersUnit(v, name):
-				r.Found = fmt.Sprintf("%s is for a member of another cluster, with the peer URL %s", view.UnitName(v, name), view.FoundInstallation(view.HostOrZero(v, name)).PeerURL)
+				r.Found = fmt.Sprintf("%s is for a member of another cluster, with the peer URL %s", view.UnitName(v, name), view.DiscoveryOn(v, name).PeerURL)
 				r.Hint = "correct etcd_peer_port, or give this cluster its own etcd_systemd_unit, etcd_conf and etcd_data"
 			case otherEtcdPID(v, name, dir) != 0:
 				r.Found = fmt.Sprintf("%s is in use by an etcd that %s does not run (pid %d)", dir, view.UnitName(v, name), otherEtcdPID(v, name, dir))
@@ -110,7 +110,7 @@ func DirBelongsToEtcd(name, dir string) plan.Safeguard {
 func isOtherClustersUnit(v view.View, name string) bool {
 	hv, spec := view.HostOrZero(v, name), v.Spec(name)
 	who, err := view.Identify(view.WALHead(hv.Facts, spec))
-	return err == nil && who.Cluster != view.OwnClusterID(v) && view.FoundInstallation(hv) != nil && view.FoundInstallation(hv).PeerURL != "" && !strings.HasSuffix(view.FoundInstallation(hv).PeerURL, fmt.Sprint(":", spec.PeerPort))
+	return err == nil && who.Cluster != view.OwnClusterID(v) && view.HostExtrasOf(&hv).FoundInstallation != nil && view.HostExtrasOf(&hv).FoundInstallation.PeerURL != "" && !strings.HasSuffix(view.HostExtrasOf(&hv).FoundInstallation.PeerURL, fmt.Sprint(":", spec.PeerPort))
 }
 
 // otherEtcdPID returns the PID of an etcd outside the member's unit that has files open in a
@@ -165,7 +165,7 @@ func installationStaysFindable(v view.View, name string) []plan.Safeguard {
 	if in.Origin != member.FromHost || plan.IsHiddenError(in.Problem) || in.Template.From != name && in.Template.From != "" { // siblings show the layout
 		return nil
 	}
-	g := view.LoadedInventory(v.Inventory).Group
+	g := view.InventoryExtrasOf(&v.Inventory).LoadedInventory.Group
 	spec, _ := g.Host(name)
 	declared := member.Declared(g, spec)
 	after := member.ReadStopped(name, hv.Facts, *in, declared, spec.IsSet(varname.SystemdUnit))
@@ -192,7 +192,7 @@ var etcdSettingPattern = regexp.MustCompile(`ETCD_|data-dir|-urls`)
 func configBelongsToEtcd(v view.View, name string) []plan.Safeguard {
 	hv, file := view.HostOrZero(v, name), view.LayoutOn(v, name).Conf
 	content := bytes.TrimSpace(hv.Facts.Files[file].Content)
-	if !v.Spec(name).IsSet(varname.Conf) || len(content) == 0 || etcdSettingPattern.Match(content) || view.FoundInstallation(hv) != nil && view.FoundInstallation(hv).Conf == file {
+	if !v.Spec(name).IsSet(varname.Conf) || len(content) == 0 || etcdSettingPattern.Match(content) || view.HostExtrasOf(&hv).FoundInstallation != nil && view.HostExtrasOf(&hv).FoundInstallation.Conf == file {
 		return nil
 	}
 	r := &plan.Refusal{Host: name, Found: "etcd_conf names " + file + ", which has no setting of etcd", Needed: "a configuration of etcd at that path, or no file", Hint: "correct or remove etcd_conf in the inventory"}

@@ -11,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -74,7 +75,7 @@ func checkQuotaFits(v view.View, name string, c settings.Config) error {
 	return &plan.Refusal{Host: name, Needed: "a quota above the database size",
 		Hint: "correct it in " + cmp.Or(c.Sources[plan.QuotaSetting], "its configuration") + ", in bytes, then run the same command again",
 		Found: fmt.Sprintf("%s would be %s, and the database size is %s; the cluster would raise NOSPACE and reject writes",
-			plan.QuotaSetting, view.Bytes(quota), view.Bytes(size))}
+			plan.QuotaSetting, textfmt.Bytes(quota), textfmt.Bytes(size))}
 }
 
 // checkClientURLKept refuses settings with which a member would publish only local URLs, or those of
@@ -94,5 +95,5 @@ func checkClientURLKept(v view.View, name string, c settings.Config) error {
 	}
 	return &plan.Refusal{Host: name, Needed: "a member that clients can discover", Hint: "correct that setting, or run repairMember " + name,
 		Found: fmt.Sprintf("%s would be %s, so the member list would no longer have %s",
-			key, plan.OrNone(c.Values[key]), strings.Join(s.Member.ClientURLs, ","))}
+			key, textfmt.OrNone(c.Values[key]), strings.Join(s.Member.ClientURLs, ","))}
 }

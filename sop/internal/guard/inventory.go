@@ -72,17 +72,17 @@ func InventoryValid() plan.Safeguard {
 // UnknownValues refuses every change while the inventory leaves something unknown
 // about a member: a plan would have defaults in its place.
 func UnknownValues(p plan.Procedure, v view.View) error {
-	if plan.TraitsOf(p).OnlySaves || len(view.UnresolvedValues(v.Inventory)) == 0 {
+	if plan.TraitsOf(p).OnlySaves || len(view.InventoryExtrasOf(&v.Inventory).UnresolvedValues) == 0 {
 		return nil
 	}
-	return plan.AsRefusal(InventoryValid(), &plan.Refusal{Found: strings.Join(view.UnresolvedValues(v.Inventory), "\n"), Show: "inventory:check",
+	return plan.AsRefusal(InventoryValid(), &plan.Refusal{Found: strings.Join(view.InventoryExtrasOf(&v.Inventory).UnresolvedValues, "\n"), Show: "inventory:check",
 		Needed: "an inventory whose files and values can all be resolved", Hint: "follow the advice in parentheses, then run the same command again"})
 }
 
 // WithInventorySafeguards adds to a plan what the state of the inventory asks for.
 func WithInventorySafeguards(p plan.Procedure, v view.View, pl plan.Plan) plan.Plan {
 	if plan.TraitsOf(p).OnlySaves {
-		for _, text := range view.UnresolvedValues(v.Inventory) {
+		for _, text := range view.InventoryExtrasOf(&v.Inventory).UnresolvedValues {
 			pl.Warnings = append(slices.Clip(pl.Warnings), "unknown in the inventory: "+text)
 		}
 		return pl
@@ -135,7 +135,7 @@ func sudoWorks(names []string) plan.Safeguard {
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
 			for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
-				if h := view.HostOrZero(v, name); view.LacksSudo(h) {
+				if h := view.HostOrZero(v, name); view.HostExtrasOf(&h).LacksSudo {
 					all = append(all, &plan.Refusal{Host: name, Found: h.Problem, Needed: "root privileges on the host", Hint: view.SudoHint})
 				}
 			}

@@ -126,3 +126,25 @@ func PeerPortReachable(name string) plan.Safeguard {
 			return nil
 		}}
 }
+
+// LearnerCaughtUp holds when the learner on a host answers and was at most MaxLag entries behind the
+// leader in each of the last observations. It always holds for a voter.
+func LearnerCaughtUp(name string) plan.Condition {
+	return func(v view.View) error {
+		m, ok := v.At(name)
+		if ok && !m.Learner {
+			return nil
+		}
+		if err := MemberAnswers(name)(v); err != nil {
+			return err
+		}
+		lags := v.Lags[m.ID]
+		if len(lags) < LagSamples {
+			return fmt.Errorf("the learner on %s answers (check %d of %d)", name, len(lags), LagSamples)
+		}
+		if worst := slices.Max(lags); worst > plan.MaxLag {
+			return fmt.Errorf("the learner on %s was up to %d entries behind the leader in the last %d checks; at most %d are allowed", name, worst, len(lags), plan.MaxLag)
+		}
+		return nil
+	}
+}

@@ -12,7 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -44,7 +44,7 @@ func TestPublishedWithinASnapshot(t *testing.T) {
 				require.Equal(g.T, fake.VotersText(1, 2, 3, 4), g.Roles())
 				again := 0
 				for _, r := range op.Records {
-					if r.State == observe.Recorded && r.Title == "restart the learner if it is stuck" {
+					if r.State == journal.Recorded && r.Title == "restart the learner if it is stuck" {
 						require.Equal(g.T, "systemctl restart etcd.service on "+fake.Hosts[3], r.Act)
 						again++
 					}

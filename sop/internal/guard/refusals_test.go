@@ -15,7 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
@@ -284,9 +284,9 @@ func TestRefusals(t *testing.T) {
 func TestRefusalsInTheMiddle(t *testing.T) {
 	testenv.Slow(t)
 	m := func(g *fake.Rig, i int) *fake.Machine { return g.World.Machines[fake.Hosts[i]] }
-	after := func(title, host string, do func(g *fake.Rig)) func(g *fake.Rig, r observe.Record) {
-		return func(g *fake.Rig, r observe.Record) {
-			if r.State == observe.Done && r.Title == title && (host == "" || r.Host == host) {
+	after := func(title, host string, do func(g *fake.Rig)) func(g *fake.Rig, r journal.Record) {
+		return func(g *fake.Rig, r journal.Record) {
+			if r.State == journal.Done && r.Title == title && (host == "" || r.Host == host) {
 				do(g)
 			}
 		}
@@ -301,7 +301,7 @@ func TestRefusalsInTheMiddle(t *testing.T) {
 		blank     bool // there is no cluster yet
 		leader    int
 		prepare   func(g *fake.Rig)
-		event     func(g *fake.Rig, r observe.Record)
+		event     func(g *fake.Rig, r journal.Record)
 		procedure func(g *fake.Rig) plan.Procedure
 		safeguard string
 		never     string // a change that must not be sent
@@ -384,7 +384,7 @@ func TestRefusalsInTheMiddle(t *testing.T) {
 				}
 				op := g.Operator()
 				if c.event != nil {
-					op.On = func(r observe.Record) { c.event(g, r) }
+					op.On = func(r journal.Record) { c.event(g, r) }
 				}
 				from := len(g.World.Sent)
 				_, err := op.Do(c.procedure(g))

@@ -11,7 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 )
@@ -42,8 +42,8 @@ func TestUpgradeChecksTheFilesAfterAPackageIsInstalled(t *testing.T) {
 		g.Runs("3.6.16")
 		g.UpWith()
 		op := g.Operator()
-		op.On = func(r observe.Record) {
-			if r.StepID == plan.StepInstallRelease && r.State == observe.Answered {
+		op.On = func(r journal.Record) {
+			if r.StepID == plan.StepInstallRelease && r.State == journal.Answered {
 				g.World.Machines[r.Host].Mkdir(config.ConfDir, "root", "root", 0o750)
 			}
 		}

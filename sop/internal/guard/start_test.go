@@ -13,8 +13,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
@@ -92,8 +92,8 @@ func TestDangerousSettingThatAppearsDuringARun(t *testing.T) {
 		g.UpWith()
 		g.Lead(fake.Hosts[2])
 		op, pid := g.Operator(), g.World.Machines[fake.Hosts[2]].Proc.Pid
-		op.On = func(r observe.Record) {
-			if r.StepID == plan.StepRestart && r.Host == fake.Hosts[0] && r.State == observe.Done {
+		op.On = func(r journal.Record) {
+			if r.StepID == plan.StepRestart && r.Host == fake.Hosts[0] && r.State == journal.Done {
 				g.AddSettings("force-new-cluster: true", fake.Hosts[2])
 			}
 		}

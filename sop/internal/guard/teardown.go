@@ -8,6 +8,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -29,7 +30,7 @@ func AllHostsReachable() plan.Safeguard {
 
 // UnresponsiveRefusals returns the refusals for members that are running but do not respond.
 func UnresponsiveRefusals(v view.View, on []string, needed string) plan.RefusalList {
-	return plan.RefuseOnHosts(on, plan.Refusal{Found: fmt.Sprintf("etcd is running on %s and does not answer the admin host, but it may still serve other clients: %s", strings.Join(on, ", "), view.FirstLine(v.LookAt(on[0]).Problem)),
+	return plan.RefuseOnHosts(on, plan.Refusal{Found: fmt.Sprintf("etcd is running on %s and does not answer the admin host, but it may still serve other clients: %s", strings.Join(on, ", "), textfmt.FirstLine(v.LookAt(on[0]).Problem)),
 		Needed: needed, Hint: "if its client port cannot be reached from here, add -tunnel; if it serves no clients, " +
 			"stop it on that host: systemctl stop etcd"})
 }

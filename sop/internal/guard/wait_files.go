@@ -236,3 +236,14 @@ func ColonSuffix(problem string) string {
 	}
 	return ": " + problem
 }
+
+// SettingsApplied holds when a host's configuration has the inventory's settings.
+func SettingsApplied(name string) plan.Condition {
+	return func(v view.View) error {
+		_, changes, err := plan.PendingSettingChanges(v, name)
+		if err == nil && len(changes) > 0 {
+			err = fmt.Errorf("%s on %s differs from the inventory", changes[0].Key, name)
+		}
+		return err
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -54,7 +55,7 @@ func MemberAnswers(name string) plan.Condition {
 		l := v.LookOf(m.ID)
 		switch {
 		case !l.Answers():
-			return fmt.Errorf("member on %s does not answer: %s", name, view.FirstLine(l.Problem))
+			return fmt.Errorf("member on %s does not answer: %s", name, textfmt.FirstLine(l.Problem))
 		case l.MemberID != m.ID:
 			return fmt.Errorf("member %s answers on %s, but the member list has %s at that address", view.ID(l.MemberID), name, view.ID(m.ID))
 		case l.ClusterID != v.ClusterID():
@@ -72,28 +73,6 @@ func MemberStarted(name string) plan.Condition {
 			return nil
 		}
 		return fmt.Errorf("the member on %s has not started yet", name)
-	}
-}
-
-// LearnerCaughtUp holds when the learner on a host answers and was at most MaxLag entries behind the
-// leader in each of the last observations. It always holds for a voter.
-func LearnerCaughtUp(name string) plan.Condition {
-	return func(v view.View) error {
-		m, ok := v.At(name)
-		if ok && !m.Learner {
-			return nil
-		}
-		if err := MemberAnswers(name)(v); err != nil {
-			return err
-		}
-		lags := v.Lags[m.ID]
-		if len(lags) < LagSamples {
-			return fmt.Errorf("the learner on %s answers (check %d of %d)", name, len(lags), LagSamples)
-		}
-		if worst := slices.Max(lags); worst > plan.MaxLag {
-			return fmt.Errorf("the learner on %s was up to %d entries behind the leader in the last %d checks; at most %d are allowed", name, worst, len(lags), plan.MaxLag)
-		}
-		return nil
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -13,7 +14,7 @@ func EveryAttemptFails(v view.View, kinds ...view.ConnFailure) (problem string) 
 	for _, s := range view.MemberStates(v) {
 		switch {
 		case view.FailedWith(s.Report, kinds...):
-			problem = view.FirstLine(s.Report.Problem)
+			problem = textfmt.FirstLine(s.Report.Problem)
 		case s.Report.Answers() || view.FailedWith(s.Report, view.FailedTLS):
 			return ""
 		}

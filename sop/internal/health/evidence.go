@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -36,7 +37,7 @@ type FailedConnection struct{ From, To, Problem string }
 
 // String includes the error.
 func (c FailedConnection) String() string {
-	return fmt.Sprintf("%s cannot connect to %s: %s", c.From, view.WithoutScheme(c.To), view.FirstLine(c.Problem))
+	return fmt.Sprintf("%s cannot connect to %s: %s", c.From, view.WithoutScheme(c.To), textfmt.FirstLine(c.Problem))
 }
 
 // FailedConnections returns the attempts in both directions of a link that were seen to fail.

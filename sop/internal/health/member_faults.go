@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
@@ -158,7 +159,7 @@ func certificateProblem(v view.View, s view.MemberState, kind error, failures ..
 	case errors.Is(err, kind):
 		return err.Error()
 	case err == nil && view.FailedWith(s.Report, failures...):
-		return view.FirstLine(s.Report.Problem)
+		return textfmt.FirstLine(s.Report.Problem)
 	}
 	return ""
 }
@@ -209,7 +210,7 @@ func PeerTrustProblem(v view.View, s view.MemberState) string {
 		return err.Error()
 	}
 	if view.FailedWith(s.Report, view.FailedClientRejected) {
-		return view.FirstLine(s.Report.Problem)
+		return textfmt.FirstLine(s.Report.Problem)
 	}
 	return ""
 }
@@ -223,11 +224,13 @@ func keepsCrashing(_ view.View, s view.MemberState) bool {
 
 func isDownAndStopped(_ view.View, s view.MemberState) bool { return !s.Alive && s.AwaitsStart() }
 
-func isSlow(v view.View, s view.MemberState) bool { return slices.Contains(view.SlowHosts(v), s.Host) }
+func isSlow(v view.View, s view.MemberState) bool {
+	return slices.Contains(view.ExtrasOf(&v).SlowHosts, s.Host)
+}
 
 // StallsAlone reports whether a slow member does not answer, while the others serve at full speed.
 func StallsAlone(v view.View, s view.MemberState) bool {
-	return !s.Alive && v.Linear && !slices.ContainsFunc(view.SlowHosts(v), func(h string) bool { return h != s.Host })
+	return !s.Alive && v.Linear && !slices.ContainsFunc(view.ExtrasOf(&v).SlowHosts, func(h string) bool { return h != s.Host })
 }
 
 func answersOnlyLocally(v view.View, s view.MemberState) bool {

@@ -217,7 +217,7 @@ func dataUnlocated(v view.View, s view.MemberState) bool {
 	if s.Data == view.DataMissing && s.RunsWithDefaults(v) {
 		return true
 	}
-	return s.Data == view.DataMissing && s.Unit.Enabled == "enabled" && view.FoundInstallation(hv) != nil && !view.FoundInstallation(hv).Own() && view.FoundInstallation(hv).Conf != "" && !hv.Facts.Files[view.FoundInstallation(hv).Conf].Exists &&
+	return s.Data == view.DataMissing && s.Unit.Enabled == "enabled" && view.HostExtrasOf(&hv).FoundInstallation != nil && !view.HostExtrasOf(&hv).FoundInstallation.Own() && view.HostExtrasOf(&hv).FoundInstallation.Conf != "" && !hv.Facts.Files[view.HostExtrasOf(&hv).FoundInstallation.Conf].Exists &&
 		!hv.Facts.Dirs[spec.DataDir].Exists && !spec.IsSet(varname.Data) && !spec.IsSet(varname.Seq)
 }
 
@@ -229,9 +229,9 @@ func NeverCreated(v view.View) bool {
 // quorumIfSlowKeptUp reports whether there would be a quorum if the slow members kept up.
 func quorumIfSlowKeptUp(v view.View) bool {
 	up := view.MemberStatesWhere(v, func(s view.MemberState) bool {
-		return !s.Member.Learner && (s.Alive || slices.Contains(view.SlowHosts(v), s.Host))
+		return !s.Member.Learner && (s.Alive || slices.Contains(view.ExtrasOf(&v).SlowHosts, s.Host))
 	})
-	return len(view.SlowHosts(v)) > 0 && len(up) >= view.Quorum(view.ClusterSize(v))
+	return len(view.ExtrasOf(&v).SlowHosts) > 0 && len(up) >= view.Quorum(view.ClusterSize(v))
 }
 
 // HasSplitBrain reports whether the cluster that answers is not the recorded one, while a host
@@ -250,11 +250,11 @@ func ServesOtherHistory(v view.View) bool {
 // RunningHiddenPeers describes the hidden peers that are running. If there is one, mayRun counts those
 // that are not known to be stopped.
 func RunningHiddenPeers(v view.View) (evidence string, mayRun int) {
-	if view.Survey(v) == nil {
+	if view.ExtrasOf(&v).Survey == nil {
 		return "", 0
 	}
 	var links []string
-	for _, p := range view.Survey(v).HiddenPeers {
+	for _, p := range view.ExtrasOf(&v).Survey.HiddenPeers {
 		if p.ReachableFrom != "" {
 			links = append(links, p.ReachableFrom+" can connect to "+view.WithoutScheme(v.PeerURL(p.Host)))
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -62,5 +63,5 @@ func CrashMayBeInData(v view.View, s view.MemberState) bool {
 	for _, key := range in.Next.Values.Names() {
 		signs = append(signs, settings.Lookup(key).Files(in.Next.Values[key])...)
 	}
-	return !view.ContainsAny(s.Crash.Line, signs...)
+	return !textfmt.ContainsAny(s.Crash.Line, signs...)
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/unitfile"
+	"github.com/etcdrill/etcdrill/sop/internal/unitsyntax"
 )
 
 // A Directive is one assignment in a unit or a drop-in.
@@ -17,7 +17,7 @@ func (d Directive) String() string { return d.Key + "= in " + d.File }
 
 // words splits a list. systemd ignores a malformed one.
 func (d Directive) words() []string {
-	words, _ := unitfile.Words(d.Value)
+	words, _ := unitsyntax.Words(d.Value)
 	return words
 }
 
@@ -53,7 +53,7 @@ func DirectivesIn(files []string, facts host.Facts, expand func(string) string) 
 		if !read || f.Problem != "" && f.Real != "/dev/null" {
 			return nil
 		}
-		for _, a := range unitfile.Settings([]byte(expand(string(f.Content)))) {
+		for _, a := range unitsyntax.Settings([]byte(expand(string(f.Content)))) {
 			switch {
 			case a.Section != "Service" && !isAssertion(a.Key):
 			case a.Value == "":
@@ -123,7 +123,7 @@ func (d Directives) Prerequisites() (all []Prerequisite) {
 		add(a, a.Value)
 	}
 	for _, a := range slices.Concat(d["ExecCondition"], d["ExecStartPre"], d["ExecStartPost"]) {
-		if words, _ := unitfile.Words(strings.TrimLeft(a.Value, "@:+!")); len(words) > 0 {
+		if words, _ := unitsyntax.Words(strings.TrimLeft(a.Value, "@:+!")); len(words) > 0 {
 			add(a, words[0])
 		}
 	}

@@ -10,7 +10,9 @@ import (
 	"go.etcd.io/etcd/client/v3"
 	"golang.org/x/sys/unix"
 
+	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // LocalRun returns the run that holds the lock file on this admin host.
@@ -28,12 +30,12 @@ func (s *Site) LocalRun() (h Holder, found bool) {
 // RemoteRun returns the run that holds the lock in the cluster, unless LocalRun can judge it. A run
 // that was killed counts until its lease expires.
 func (s *Site) RemoteRun(ctx context.Context) (h Holder, found bool) {
-	r, err := WithTimeout(ctx, s.Deadlines[plan.Looking], func(ctx context.Context) (*clientv3.GetResponse, error) {
+	r, err := wait.WithTimeout(ctx, s.Deadlines[plan.Looking], func(ctx context.Context) (*clientv3.GetResponse, error) {
 		c, err := s.AnyVoter(ctx)
 		if err != nil {
 			return nil, err
 		}
-		return c.KV().Get(ctx, LockKey)
+		return c.KV().Get(ctx, view.LockKey)
 	})
 	if err != nil || len(r.Kvs) == 0 || r.Kvs[0].Lease == 0 || json.Unmarshal(r.Kvs[0].Value, &h) != nil {
 		return Holder{}, false

@@ -14,7 +14,7 @@ const etcHosts = "/etc/hosts"
 
 // memberAddresses resolves the host names in the member list, each once in a run.
 func (s *Site) memberAddresses(ctx context.Context, v view.View) map[string][]string {
-	all := view.ResolvedAddresses(v)
+	all := view.ExtrasOf(&v).ResolvedAddresses
 	for _, m := range v.Members {
 		for _, u := range m.PeerURLs {
 			name := view.HostOfURL(u)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
@@ -24,11 +25,11 @@ func TestJournalsOfAnotherGroup(t *testing.T) {
 	began := now.Add(-time.Minute)
 	for i, p := range []plan.Procedure{procedure.MoveLeadership{From: fake.Hosts[0]}, procedure.Restart{}, procedure.RemoveMember{Host: fake.Hosts[1]}} {
 		s := &observe.Site{State: dir, Group: "b", Now: func() time.Time { return began }}
-		file, err := s.BeginRun(observe.RunName(began.Add(time.Duration(i)), p))
+		file, err := s.BeginRun(journal.RunName(began.Add(time.Duration(i)), p))
 		require.NoError(t, err)
 		r := &engine.Runner{Site: s, Journal: file}
 		r.InitState()
-		require.NoError(t, r.Record(observe.Record{Procedure: p.String(), State: observe.Recorded}))
+		require.NoError(t, r.Record(journal.Record{Procedure: p.String(), State: journal.Recorded}))
 		require.NoError(t, file.Close())
 	}
 	for group, own := range map[string]bool{"a": false, "b": true} {

@@ -9,45 +9,10 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"github.com/etcdrill/etcdrill/sop/internal/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/etcdclient"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
-
-// A ClientCredentials holds a client's credentials, as its files and variables have them.
-type ClientCredentials struct {
-	Host, Path     string
-	User, Password string
-	Prefix         string // prefix of its keys; for a read-only client, its only key
-	Writes         bool
-}
-
-// Key identifies the credentials by the host and the file that they come from.
-func (c ClientCredentials) Key() string { return c.Host + ":" + c.Path }
-
-// ClientLogins returns the logins of all clients that use this cluster's v3 API, or may do so.
-func ClientLogins(v view.View) []ClientCredentials {
-	var all []ClientCredentials
-	for _, h := range v.Hosts {
-		for _, c := range view.FoundClients(h) {
-			if c.Kind == clients.Other || !UsesCluster(v, plan.EndpointChange{}.RefreshFor(h.Name, c)) {
-				continue
-			}
-			r := c.Access(h.Facts).Request
-			login := ClientCredentials{Host: h.Name, Path: c.Path, User: r.User, Password: r.Password, Prefix: r.Reads}
-			if c.Kind == clients.Patroni {
-				i := c.Patroni(h.Facts)
-				if i.Unreadable == nil && i.Store != "etcd3" {
-					continue
-				}
-				login.Prefix, login.Writes = i.ScopePrefix, true
-			}
-			all = append(all, login)
-		}
-	}
-	return all
-}
 
 // readAuthState reads the users and roles from a voter. It returns nil if a read fails.
 func (s *Site) readAuthState(ctx context.Context, c Etcd) *view.AuthState {
@@ -87,7 +52,7 @@ func (s *Site) readAuthState(ctx context.Context, c Etcd) *view.AuthState {
 func (s *Site) observeAuthMode(ctx context.Context, v, last view.View, scope view.Scope, leader leaderAnswers) view.AuthStatus {
 	var was view.AuthStatus
 	if v.Exists() && v.ClusterID() == last.ClusterID() {
-		was = view.ObservedAuth(last)
+		was = view.ExtrasOf(&last).ObservedAuth
 	}
 	enabled := view.AuthStatus{Enabled: true, Known: true, Users: was.Users}
 	switch {

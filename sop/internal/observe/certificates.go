@@ -28,7 +28,7 @@ import (
 func (s *Site) observeCerts(ctx context.Context, v *view.View, scope view.Scope, last view.View) {
 	a := &v.Admin
 	a.Issued, a.KeySums, a.Unusable, a.IssuedAt = maps.Clone(a.Issued), maps.Clone(a.KeySums), maps.Clone(a.Unusable), maps.Clone(a.IssuedAt)
-	view.SetPublicKeys(v, view.PublicKeys(last))
+	view.ExtrasOf(v).PublicKeys = view.ExtrasOf(&last).PublicKeys
 	for i, h := range v.Hosts {
 		if isOnlyClient(*v, h.Name, scope, last) {
 			continue
@@ -44,12 +44,12 @@ func (s *Site) observeCerts(ctx context.Context, v *view.View, scope view.Scope,
 		if !h.Reachable() || !scopeIncludes(scope, h.Name, false) {
 			continue
 		}
-		q = member.Extend(view.LastQuestionRef(&h), q)
+		q = member.Extend(&view.HostExtrasOf(&h).LastQuestion, q)
 		certFiles := q.Files
 		// A path that was edited under a running member may name another certificate's key.
-		wasEdited := view.ProbesLinks(scope) && view.ChangedSinceStart(*v, h.Name, view.LayoutOn(*v, h.Name).Conf)
+		wasEdited := view.ScopeExtrasOf(&scope).ProbesLinks && view.ChangedSinceStart(*v, h.Name, view.LayoutOn(*v, h.Name).Conf)
 		isGiven := a.External && !view.HasOwnTLSFiles(*v, h.Name) && scope.Reach
-		needsKeys := view.Recovering(*v) || scope.Serving || wasEdited || isGiven
+		needsKeys := view.ExtrasOf(v).Recovering || scope.Serving || wasEdited || isGiven
 		var keys []string
 		for _, p := range pairs {
 			sum := h.Facts.Sums[p.Key]
@@ -62,7 +62,7 @@ func (s *Site) observeCerts(ctx context.Context, v *view.View, scope view.Scope,
 		}
 		facts, err := s.QueryHost(ctx, *v, h.Name, q)
 		if err != nil {
-			v.Hosts[i] = view.WithFoundInstallation(view.HostView{Name: h.Name, Taken: h.Taken, Problem: err.Error()}, view.FoundInstallation(h))
+			v.Hosts[i] = failedHost(h, err)
 			continue
 		}
 		for _, file := range certFiles {
@@ -73,7 +73,7 @@ func (s *Site) observeCerts(ctx context.Context, v *view.View, scope view.Scope,
 			if key, err := certs.ParseKey(facts.Files[file].Content); err == nil {
 				public = key.Public()
 			}
-			view.SetPublicKeys(v, view.MergeFacts(view.PublicKeys(*v), map[string]crypto.PublicKey{fmt.Sprintf("%x", sha256.Sum256(facts.Files[file].Content)): public}))
+			view.ExtrasOf(v).PublicKeys = view.MergeFacts(view.ExtrasOf(v).PublicKeys, map[string]crypto.PublicKey{fmt.Sprintf("%x", sha256.Sum256(facts.Files[file].Content)): public})
 		}
 		h.Facts.Sums = view.MergeFacts(h.Facts.Sums, facts.Sums)
 		v.Hosts[i] = h

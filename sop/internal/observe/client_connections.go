@@ -40,7 +40,7 @@ func (s *Site) probeConnections(ctx context.Context, v *view.View, scope view.Sc
 // planConnections returns a probe for each client file on a host and each running voter. Without a quorum
 // a member does not answer reads, so there are none.
 func planConnections(v view.View, h view.HostView) (all []plannedProbe) {
-	found := view.FoundClients(h)
+	found := view.HostExtrasOf(&h).FoundClients
 	for _, a := range plan.PatronictlFiles(h.Name) {
 		if !slices.ContainsFunc(found, func(c clients.Client) bool { return c.Path == a.At }) {
 			found = append(slices.Clip(found), clients.Client{Kind: clients.Patroni, Path: a.At})
@@ -73,8 +73,8 @@ func (s *Site) probeLogins(ctx context.Context, v, last view.View, scope view.Sc
 	if a == nil || !a.On || !scope.Auth {
 		return
 	}
-	logins := ClientLogins(v)
-	if was := view.ReportedAuth(last); was != nil && !scope.AllHosts && !slices.ContainsFunc(logins, func(l ClientCredentials) bool {
+	logins := plan.ClientLogins(v)
+	if was := view.ReportedAuth(last); was != nil && !scope.AllHosts && !slices.ContainsFunc(logins, func(l plan.ClientCredentials) bool {
 		problem, tried := was.Logins[l.Key()]
 		return !tried || problem != ""
 	}) {
@@ -82,7 +82,7 @@ func (s *Site) probeLogins(ctx context.Context, v, last view.View, scope view.Sc
 		return
 	}
 	for _, p := range view.ClientProbes(s.ProbeClients(ctx, v, view.ProbeClients(view.Scope{}))) {
-		key := ClientCredentials{Host: p.Host, Path: p.File}.Key()
+		key := plan.ClientCredentials{Host: p.Host, Path: p.File}.Key()
 		if p.Denied || p.Outcome == probe.Accepted && a.Logins[key] == "" {
 			a.Logins[key] = p.Reason
 		}
@@ -94,7 +94,7 @@ func (s *Site) probeLogins(ctx context.Context, v, last view.View, scope view.Sc
 	}
 }
 
-func (s *Site) loginProblem(ctx context.Context, v view.View, l ClientCredentials) string {
+func (s *Site) loginProblem(ctx context.Context, v view.View, l plan.ClientCredentials) string {
 	ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Looking])
 	defer stop()
 	c, err := s.VoterFor(ctx, v, 0)

@@ -31,7 +31,7 @@ func (s *Site) ProbeClients(ctx context.Context, v view.View, scope view.Scope) 
 	var byHost [][]plannedProbe
 	for _, h := range v.Hosts {
 		var planned []plannedProbe
-		for _, c := range view.FoundClients(h) {
+		for _, c := range view.HostExtrasOf(&h).FoundClients {
 			planned = append(planned, planProbes(v, h, c, scope)...)
 		}
 		if len(planned) > 0 {
@@ -110,7 +110,7 @@ func ClientAccess(v view.View, h view.HostView, c clients.Client) (a clients.Acc
 }
 
 func vipManagerUsesV2(h view.HostView) bool {
-	for _, path := range VIPManagerPaths(h) {
+	for _, path := range plan.VIPManagerPaths(h) {
 		if is, known := version.Parse(h.Facts.Programs[path].Version); known {
 			return is.Before(2, 0, 0)
 		}
@@ -166,5 +166,5 @@ func urlsUsedFor(v view.View, on string, a clients.Access, m view.Member) (urls 
 // isIdle reports whether a client neither runs nor starts at boot. A host's only Patroni may be
 // started in a way that cannot be seen.
 func isIdle(h view.HostView, c clients.Client) bool {
-	return !RunsClient(h, c) && h.Facts.Units[c.Unit].Enabled != "enabled" && (c.Unit != "" || c != view.PatroniClient(h))
+	return !view.RunsClient(h, c) && h.Facts.Units[c.Unit].Enabled != "enabled" && (c.Unit != "" || c != view.PatroniClient(h))
 }

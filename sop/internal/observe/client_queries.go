@@ -3,7 +3,6 @@ package observe
 import (
 	"path"
 	"slices"
-	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -30,12 +29,12 @@ func addClientQueries(q *host.Question, v view.View, spec inventory.Host, scope 
 	full := scope.AllHosts || known.Facts.Clock.IsZero()
 	_, wanted := v.Wanted.Host(spec.Name)
 	infra := slices.Contains(plan.InfraHosts(v), spec.Name)
-	if (infra || wanted) && !view.ToolsOnSubjectsOnly(scope) || slices.Contains(scope.Subjects, spec.Name) {
+	if (infra || wanted) && !view.ScopeExtrasOf(&scope).ToolsOnSubjectsOnly || slices.Contains(scope.Subjects, spec.Name) {
 		if full || scope.Ports {
 			q.Programs = append(q.Programs, config.EtcdctlPath)
 		}
 		if wanted && (full || scope.Ports) {
-			q.Programs = append(q.Programs, ToolPath(v, spec.Name, "etcdutl"))
+			q.Programs = append(q.Programs, view.ToolPath(v, spec.Name, "etcdutl"))
 		}
 	}
 	known.Name = spec.Name
@@ -49,9 +48,6 @@ func addClientQueries(q *host.Question, v view.View, spec inventory.Host, scope 
 	addClientSearch(q, v, known, needsClientSearch(scope, known))
 	return len(q.Programs) > 0
 }
-
-// TargetGlob returns the pattern that matches the Prometheus target files in dir.
-func TargetGlob(dir string) string { return path.Join(dir, "*.yml") }
 
 // addTargetQueries adds the queries for the existing target files to q. The contents of a directory
 // are known from the previous observation.
@@ -68,8 +64,8 @@ func addTargetQueries(q *host.Question, v view.View, scope view.Scope, known vie
 	}
 	slices.Sort(names)
 	for _, dir := range v.Wanted.TargetDirs {
-		q.Globs, q.Dirs = append(q.Globs, TargetGlob(dir)), append(q.Dirs, dir)
-		paths := known.Facts.Globs[TargetGlob(dir)]
+		q.Globs, q.Dirs = append(q.Globs, view.TargetGlob(dir)), append(q.Dirs, dir)
+		paths := known.Facts.Globs[view.TargetGlob(dir)]
 		for _, n := range slices.Compact(slices.Clone(names)) {
 			if p := path.Join(dir, n+".yml"); n != "" && !slices.Contains(paths, p) {
 				paths = append(slices.Clone(paths), p)
@@ -77,24 +73,6 @@ func addTargetQueries(q *host.Question, v view.View, scope view.Scope, known vie
 		}
 		q.Files = append(q.Files, paths...)
 	}
-}
-
-// VIPManagerPaths returns the possible paths of the program. vip-manager2 is from Debian's package
-// of version 2 and newer.
-func VIPManagerPaths(h view.HostView) []string {
-	usual := []string{config.VIPManagerBin, config.VIPManagerBin + "2"}
-	// The program is run as root, so only the unit may name it, and not a process.
-	if args := h.Facts.Units[plan.VIPManagerClient(h).Unit].Args; len(args) > 0 && path.IsAbs(args[0]) && strings.HasPrefix(path.Base(args[0]), "vip-manager") {
-		return append([]string{args[0]}, usual...)
-	}
-	return usual
-}
-
-// VIPFileChangedExternally reports whether vip-manager's file was changed while it was running: by hand,
-// by a playbook, or by etcdrill on another admin host.
-func VIPFileChangedExternally(h view.HostView) bool {
-	u := h.Facts.Units[plan.VIPManagerClient(h).Unit]
-	return u.PID != 0 && !u.Since.IsZero() && h.Facts.Files[plan.VIPManagerClient(h).Path].Changed.After(u.Since)
 }
 
 // addTrustQueries adds the TLS files of a host's clients to q. It takes their paths from the previous
@@ -112,10 +90,4 @@ func addTrustQueries(q *host.Question, known view.HostView) {
 			}
 		}
 	}
-}
-
-// UsesCluster reports whether a client's file lists this cluster, or may do so.
-func UsesCluster(v view.View, a plan.Refresh) bool {
-	s, _ := plan.ListStatusOf(v, a)
-	return s != plan.ListAbsent && s != plan.ListForeign
 }

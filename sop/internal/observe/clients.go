@@ -11,46 +11,12 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/patroni"
 )
-
-// RunsClient reports whether a client has a process or a running unit on a host.
-func RunsClient(h view.HostView, c clients.Client) bool {
-	return c.PID != 0 || h.Facts.Units[c.Unit].Runs()
-}
-
-// ClientEndpoints returns the endpoints that a client uses at its next start.
-func ClientEndpoints(h view.HostView, c clients.Client) []string {
-	if o, found := c.Override(h.Facts); found {
-		return o.Endpoints
-	}
-	if c.Kind == clients.Patroni {
-		return c.Patroni(h.Facts).Etcd.Endpoints
-	}
-	endpoints, _ := plan.EndpointsIn(plan.ClientFileKinds[c.Kind], h.Facts.Files[c.Path].Content) // plan.ListStatusOf reports the error
-	return endpoints
-}
-
-// InstanceMayUseCluster is false only if an instance is known to use another store or another etcd. Any
-// cluster may be behind a proxy, and a Patroni that lists only removed members may have discovered the others.
-func InstanceMayUseCluster(v view.View, h view.HostView, i clients.PatroniInstance) bool {
-	switch {
-	case i.Unreadable != nil:
-		return true
-	case !i.UsesEtcd():
-		return false
-	case len(i.Etcd.Endpoints) == 0 || i.Etcd.UseProxies:
-		return true
-	}
-	urls := plan.KnownURLs(v, h.Name)
-	for removed := range v.Admin.Removed {
-		urls = append(urls, v.ClientURL(removed))
-	}
-	return config.MeetsCluster(i.Etcd.Endpoints, urls) || slices.ContainsFunc(i.Etcd.Endpoints, view.IsHostLocal)
-}
 
 func needsClientSearch(scope view.Scope, known view.HostView) bool {
 	return scope.AllHosts && !scope.NoClients || known.Facts.Clock.IsZero()
@@ -62,7 +28,7 @@ func addClientSearch(q *host.Question, v view.View, h view.HostView, search bool
 	if search {
 		need = clients.Question(h.Facts, v.Wanted.ClientFiles[h.Name])
 	}
-	for _, c := range view.FoundClients(h) {
+	for _, c := range view.HostExtrasOf(&h).FoundClients {
 		u := h.Facts.Units[c.Unit]
 		member.Extend(&need, c.Sources(h.Facts))
 		if _, found := c.Override(h.Facts); found { // one of these sets it
@@ -78,7 +44,7 @@ func addClientSearch(q *host.Question, v view.View, h view.HostView, search bool
 			askPostgresData(&need, h)
 		}
 		if search || len(q.Programs) > 0 { // programs that are left out would be dropped from the facts
-			need.Programs = VIPManagerPaths(h)
+			need.Programs = plan.VIPManagerPaths(h)
 		}
 		need.Addrs = true
 	}
@@ -93,22 +59,22 @@ func addClientSearch(q *host.Question, v view.View, h view.HostView, search bool
 func findClients(ctx context.Context, on host.Host, h view.HostView, v view.View, scope view.Scope, last view.View) view.HostView {
 	known := view.HostOrZero(last, h.Name)
 	search := needsClientSearch(scope, known)
-	view.SetFoundClients(&h, view.FoundClients(known))
+	view.HostExtrasOf(&h).FoundClients = view.HostExtrasOf(&known).FoundClients
 	if !search && view.HasPostgres(h) {
 		h.Facts.Processes = clients.KeepProcesses(h.Facts, known.Facts)
 	}
 	const depth = 8 // process, unit, environment, directory, pattern, file, REST API, and the result
 	for range depth {
 		if search {
-			view.SetFoundClients(&h, rankedClients(h, v.Wanted.ClientFiles[h.Name], last))
+			view.HostExtrasOf(&h).FoundClients = rankedClients(h, v.Wanted.ClientFiles[h.Name], last)
 		}
-		more := addClientSearch(view.LastQuestionRef(&h), v, h, search)
+		more := addClientSearch(&view.HostExtrasOf(&h).LastQuestion, v, h, search)
 		if member.AsksNothing(more) {
 			break
 		}
 		rest, err := on.Look(ctx, more)
 		if err != nil {
-			return view.WithFoundInstallation(view.HostView{Name: h.Name, Taken: h.Taken, Problem: err.Error()}, view.FoundInstallation(h))
+			return failedHost(h, err)
 		}
 		f := &h.Facts
 		f.Files, f.Units, f.Globs = view.MergeFacts(f.Files, rest.Files), view.MergeFacts(f.Units, rest.Units), view.MergeFacts(f.Globs, rest.Globs)
@@ -117,11 +83,11 @@ func findClients(ctx context.Context, on host.Host, h view.HostView, v view.View
 			f.Addrs = rest.Addrs
 		}
 	}
-	view.SetPatroniClusterReadAt(&h, view.PatroniClusterReadAt(known))
-	view.SetPatroniLastLoop(&h, view.PatroniLastLoop(known))
+	view.HostExtrasOf(&h).PatroniClusterReadAt = view.HostExtrasOf(&known).PatroniClusterReadAt
+	view.HostExtrasOf(&h).PatroniLastLoop = view.HostExtrasOf(&known).PatroniLastLoop
 	m, err := patroni.ParseMember(h.Facts.HTTP[view.PatroniRESTURL(v, h, "patroni")].Body)
-	if err == nil && reportedAfter(h, m.LastSeen, view.PatroniClusterReadAt(h)) {
-		view.SetPatroniLastLoop(&h, m.LastSeen)
+	if err == nil && health.ReportedAfter(h, m.LastSeen, view.HostExtrasOf(&h).PatroniClusterReadAt) {
+		view.HostExtrasOf(&h).PatroniLastLoop = m.LastSeen
 	}
 	return h
 }
@@ -130,7 +96,7 @@ func findClients(ctx context.Context, on host.Host, h view.HostView, v view.View
 func rankedClients(h view.HostView, named []string, last view.View) []clients.Client {
 	var first, rest []clients.Client
 	for _, c := range clients.Find(h.Facts, named) {
-		if c.Unit != "" && config.MeetsCluster(ClientEndpoints(h, c), plan.KnownURLs(last, h.Name)) {
+		if c.Unit != "" && config.MeetsCluster(plan.ClientEndpoints(h, c), plan.KnownURLs(last, h.Name)) {
 			first = append(first, c)
 		} else {
 			rest = append(rest, c)
@@ -155,7 +121,7 @@ func (s *Site) Dependents(ctx context.Context, c Etcd) *view.Dependents {
 	page, err := c.KV().Get(ctx, "", clientv3.WithFromKey(), clientv3.WithKeysOnly(), clientv3.WithSerializable(), clientv3.WithLimit(10_000))
 	if err == nil {
 		for _, kv := range page.Kvs {
-			if kv.Lease != 0 && !strings.HasPrefix(string(kv.Key), LockKey) && len(d.Leased) < most {
+			if kv.Lease != 0 && !strings.HasPrefix(string(kv.Key), view.LockKey) && len(d.Leased) < most {
 				d.Leased = append(d.Leased, string(kv.Key))
 			}
 		}

@@ -15,7 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -114,7 +114,7 @@ func TestClientsFoundByProcess(t *testing.T) {
 			}
 			_, err := op.Do(p)
 			require.NoError(t, err, op.Transcript())
-			require.False(t, slices.ContainsFunc(op.Records, func(r observe.Record) bool { return r.ActKind == plan.ActRestartEtcd }))
+			require.False(t, slices.ContainsFunc(op.Records, func(r journal.Record) bool { return r.ActKind == plan.ActRestartEtcd }))
 		}
 		reloads := slices.DeleteFunc(slices.Clone(g.World.Sent[from:]), func(s string) bool { return !strings.Contains(s, "reload patroni") })
 		require.Len(t, reloads, 2)

@@ -9,6 +9,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/internal/copies"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -17,18 +18,18 @@ import (
 
 // AmendSurvey returns v with a changed copy of its survey, which later Views share.
 func (s *Site) AmendSurvey(v view.View, change func(*view.CopySurvey)) view.View {
-	amended := *cmp.Or(view.Survey(v), &view.CopySurvey{})
+	amended := *cmp.Or(view.ExtrasOf(&v).Survey, &view.CopySurvey{})
 	change(&amended)
-	view.SetSurvey(&v, &amended)
-	s.survey.Store(view.Survey(v))
+	view.ExtrasOf(&v).Survey = &amended
+	s.survey.Store(view.ExtrasOf(&v).Survey)
 	return v
 }
 
 // SurveyCopies returns v with a new view.CopySurvey. It changes nothing.
 func (s *Site) SurveyCopies(ctx context.Context, v view.View) view.View {
-	view.SetSurvey(&v, nil)
-	found := &view.CopySurvey{OnHosts: view.HostCopies(v), LastSeen: view.LastSeenCopy(v.Admin)}
-	view.SetSurvey(&v, found)
+	view.ExtrasOf(&v).Survey = nil
+	found := &view.CopySurvey{OnHosts: view.HostCopies(v), LastSeen: view.AdminExtrasOf(&v.Admin).LastSeenCopy}
+	view.ExtrasOf(&v).Survey = found
 	running := runningCopies(found, v)
 	s.confirmLeaders(ctx, v, running)
 	s.confirmRevisions(ctx, v, running, nil)
@@ -211,7 +212,7 @@ func (s *Site) hashAtCommonRevision(ctx context.Context, v view.View, voters []*
 	hashed := hashAll()
 	again := hashed
 	// A hash can change while a compaction deletes old revisions, so a mismatch has to last.
-	if len(copies.Groups(hashed)) > 1 && Sleep(ctx, ProgressGap) == nil {
+	if len(copies.Groups(hashed)) > 1 && wait.Sleep(ctx, ProgressGap) == nil {
 		again = hashAll()
 	}
 	for i, c := range voters {
@@ -230,7 +231,7 @@ func (s *Site) findRestoredCopies(ctx context.Context, v view.View, found *view.
 		return
 	}
 	hashOn := func(name string, revision int64) (copies.Hash, error) {
-		return WithTimeout(ctx, s.Deadlines[plan.Looking], func(ctx context.Context) (copies.Hash, error) {
+		return wait.WithTimeout(ctx, s.Deadlines[plan.Looking], func(ctx context.Context) (copies.Hash, error) {
 			c, err := s.MemberConn(ctx, view.ReportOn(v, name).Endpoint)
 			if err != nil {
 				return copies.Hash{}, err

@@ -91,7 +91,7 @@ func credentialsOnHosts(v view.View) (where string, commands []advice.Command) {
 	for _, name := range guard.ReachableHostNames(v) {
 		sources = append(sources, advice.CredentialSource{Host: name, Installation: view.InstallationOn(v, name), Facts: view.HostOrZero(v, name).Facts})
 	}
-	return FetchCredentials(sources, view.PKIDir(v.Admin), !v.Exists())
+	return FetchCredentials(sources, view.AdminExtrasOf(&v.Admin).PKIDir, !v.Exists())
 }
 
 // WithCredentialSources adds to a finding where the missing files are.
@@ -113,7 +113,7 @@ func AddCredentialSources(r *plan.Refusal, v view.View, c advice.Caller) {
 	}
 	if where, commands := credentialsOnHosts(v); where != "" {
 		r.Hint = strings.TrimPrefix(r.Hint+". "+where, ". ")
-		plan.SetHintCommands(r, advice.FormatCommands(c, v, commands))
+		plan.RefusalExtrasOf(r).HintCommands = advice.FormatCommands(c, v, commands)
 	}
 }
 

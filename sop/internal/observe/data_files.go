@@ -18,6 +18,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/snapshotfile"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
@@ -70,7 +72,7 @@ func (s *Site) readLogs(ctx context.Context, v view.View, found *view.CopySurvey
 		if doubted && hv.Reachable() {
 			wg.Go(func() {
 				if err := s.readLogOf(ctx, v, c); err != nil {
-					problems[i] = fmt.Sprintf("the WAL on %s was not compared: %s", c.Host, view.FirstLine(err.Error()))
+					problems[i] = fmt.Sprintf("the WAL on %s was not compared: %s", c.Host, textfmt.FirstLine(err.Error()))
 				}
 			})
 		}
@@ -128,7 +130,7 @@ func (s *Site) readClusterPosition(ctx context.Context, v view.View, found *view
 		found.Serving.Log, err = datadir.ReadAround(ctx, h.Fetch, segments, ends)
 	}
 	if err != nil {
-		found.Unchecked = append(found.Unchecked, fmt.Sprintf("the WAL on %s was not compared: %s", serving.Host, view.FirstLine(err.Error())))
+		found.Unchecked = append(found.Unchecked, fmt.Sprintf("the WAL on %s was not compared: %s", serving.Host, textfmt.FirstLine(err.Error())))
 	}
 }
 
@@ -147,7 +149,7 @@ func (s *Site) readDatabases(ctx context.Context, v view.View, found *view.CopyS
 				continue
 			}
 			if err := s.readDatabaseOf(ctx, v, &list[i], databases); err != nil {
-				found.Unchecked = append(found.Unchecked, fmt.Sprintf("%s on %s was not verified: %s", c.Path, c.Host, view.FirstLine(err.Error())))
+				found.Unchecked = append(found.Unchecked, fmt.Sprintf("%s on %s was not verified: %s", c.Path, c.Host, textfmt.FirstLine(err.Error())))
 			}
 		}
 	}
@@ -204,9 +206,9 @@ func (s *Site) readDatabaseOf(ctx context.Context, v view.View, c *copies.Copy, 
 	}
 	ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Inspecting])
 	defer stop()
-	b, err := datadir.FetchBackend(ctx, h.Fetch, c.Path, LockKey)
-	if errors.Is(err, ErrSnapshot) {
-		c.Damage = strings.TrimPrefix(err.Error(), ErrSnapshot.Error()+": ")
+	b, err := datadir.FetchBackend(ctx, h.Fetch, c.Path, view.LockKey)
+	if errors.Is(err, snapshotfile.ErrSnapshot) {
+		c.Damage = strings.TrimPrefix(err.Error(), snapshotfile.ErrSnapshot.Error()+": ")
 		return nil
 	}
 	if err != nil {
@@ -234,10 +236,6 @@ func (s *Site) readDatabaseOf(ctx context.Context, v view.View, c *copies.Copy, 
 	c.Empty = b.Revision == 0 && (c.Empty || c.Kind != copies.Directory || len(c.Log) > 0 && b.Index >= c.Last)
 	return nil
 }
-
-// ReplayDir is the directory for the copy of a member's data. It is among the set-aside
-// directories, so that it is not mistaken for live data.
-func ReplayDir(h inventory.Host) string { return host.AsidePath(h.DataDir, "replay") }
 
 // --- reading a log ---
 

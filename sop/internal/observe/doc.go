@@ -1,7 +1,8 @@
 // Package observe reads the members, the hosts and the inventory, and builds a View from them.
-// A Site holds the connections. The package also owns the state on the admin host: the journals,
-// the records that later runs read, and the snapshots directory.
+// A Site holds the connections. It also reads and writes the state directory on the admin host;
+// those methods are in the files state_*.go.
 //
-// It may write that state. An observation must not change a member, or the data or configuration
-// on a host. The package does not plan or execute steps, and knows no concrete procedure.
+// An observation must not change a member, or the data or configuration on a host. The package does
+// not plan or execute steps, and knows no concrete procedure. Queries that need only a View are in
+// the packages view, plan, guard and health.
 package observe

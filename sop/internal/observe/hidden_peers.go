@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -18,11 +17,11 @@ import (
 // cannot. It asks only if the recorded cluster shows no quorum, or does not list such a host: a
 // member that was forced to form its own cluster keeps the cluster ID.
 func (s *Site) probeHiddenPeers(ctx context.Context, v view.View) []view.HiddenPeer {
-	if v.Linear && cmp.Or(v.Admin.ClusterID, v.ClusterID()) == v.ClusterID() && !slices.ContainsFunc(GoneHosts(v), func(s view.MemberState) bool { return !s.Listed }) {
+	if v.Linear && cmp.Or(v.Admin.ClusterID, v.ClusterID()) == v.ClusterID() && !slices.ContainsFunc(view.GoneHosts(v), func(s view.MemberState) bool { return !s.Listed }) {
 		return nil
 	}
 	names := health.StrayHosts(v)
-	for _, gone := range GoneHosts(v) {
+	for _, gone := range view.GoneHosts(v) {
 		names = append(names, gone.Host)
 	}
 	var peers []view.HiddenPeer
@@ -58,15 +57,4 @@ func (s *Site) probeHiddenPeers(ctx context.Context, v view.View) []view.HiddenP
 		}
 	}
 	return peers
-}
-
-// HiddenPeersHint says how to bring the running members that are out of reach under control.
-func HiddenPeersHint(v view.View) string {
-	running := slices.DeleteFunc(health.StrayHosts(v), func(h string) bool {
-		return !view.ReportOn(v, h).Answers() && (view.Survey(v) == nil || !slices.ContainsFunc(view.Survey(v).HiddenPeers, func(p view.HiddenPeer) bool { return p.Host == h && p.ReachableFrom != "" }))
-	})
-	if len(running) > 0 {
-		return "add " + strings.Join(running, ", ") + " to the inventory"
-	}
-	return "repair the network between the admin host and those hosts"
 }

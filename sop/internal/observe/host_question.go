@@ -33,8 +33,8 @@ func (s *Site) hostQuestion(v view.View, spec inventory.Host, scope view.Scope, 
 		return q, programs
 	}
 	s.addUpgradeQueries(&q, v, scope, known)
-	q.Globs = append(q.Globs, ToolsGlob(v, spec.Name))
-	if scope.Reach || view.ProbesLinks(scope) {
+	q.Globs = append(q.Globs, view.ToolsGlob(v, spec.Name))
+	if scope.Reach || view.ScopeExtrasOf(&scope).ProbesLinks {
 		askPeerPorts(&q, v, spec, scope)
 	}
 	addSettingsQueries(&q, v, spec.Name, scope, last)
@@ -50,8 +50,8 @@ func memberQuestion(v view.View, spec inventory.Host, scope view.Scope, known vi
 	l := view.LayoutOn(v, spec.Name)
 	q := host.Question{Files: []string{view.KubeadmManifest, config.EnvPath}, Processes: []string{member.Program}}
 	member.Extend(&q, installationQuestion(view.InstallationOn(v, spec.Name)))
-	if view.FoundInstallation(known) != nil {
-		member.Extend(&q, view.FoundInstallation(known).NeededPaths)
+	if view.HostExtrasOf(&known).FoundInstallation != nil {
+		member.Extend(&q, view.HostExtrasOf(&known).FoundInstallation.NeededPaths)
 	}
 	if l.TLS && v.Admin.CA == "" { // only needed before a CA is created
 		q.Files = append(q.Files, config.InfraCAPath)
@@ -78,12 +78,12 @@ func memberQuestion(v view.View, spec inventory.Host, scope view.Scope, known vi
 func askData(q *host.Question, v view.View, spec inventory.Host, scope view.Scope, last view.View) {
 	if r := v.Admin.Restoring; r != nil && !r.Done {
 		for _, d := range view.DataDirs(spec) {
-			q.Dirs = append(q.Dirs, RestoreWorkDir(*r, d))
+			q.Dirs = append(q.Dirs, view.RestoreWorkDir(*r, d))
 		}
 	}
 	if seed := view.LastSeed(v.Admin); seed != nil && seed.Empty != nil && view.ReadsPostgresData(v) {
 		for _, d := range view.DataDirs(spec) {
-			q.Dirs = append(q.Dirs, RestoreWorkDir(view.Restoring{Stamp: seed.Stamp}, d))
+			q.Dirs = append(q.Dirs, view.RestoreWorkDir(view.Restoring{Stamp: seed.Stamp}, d))
 		}
 	}
 	if m, ok := view.MemberByPeerURL(last.Members, v.PeerURL(spec.Name)); ok && m.Learner {
@@ -91,7 +91,7 @@ func askData(q *host.Question, v view.View, spec inventory.Host, scope view.Scop
 	}
 	q.Globs = slices.Concat(q.Globs, walGlobs(spec), []string{view.BackendPath(spec.DataDir)})
 	if scope.Logs {
-		q.Dirs = append(q.Dirs, ReplayDir(spec))
+		q.Dirs = append(q.Dirs, view.ReplayDir(spec))
 	}
 }
 

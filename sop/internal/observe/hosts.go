@@ -44,7 +44,7 @@ func hostsToObserve(v view.View, scope view.Scope, last view.View) []inventory.H
 func (s *Site) observeHost(ctx context.Context, v view.View, spec inventory.Host, scope view.Scope) view.HostView {
 	last := s.LastObservation()
 	known, _ := last.Host(spec.Name)
-	part := view.GlimpseOfOthers(scope)
+	part := view.ScopeExtrasOf(&scope).GlimpseOfOthers
 	if spec.Name == scope.Host {
 		part = scope.Glimpse
 	}
@@ -53,19 +53,20 @@ func (s *Site) observeHost(ctx context.Context, v view.View, spec inventory.Host
 			return hv
 		}
 	}
-	hv := view.WithFoundInstallation(view.HostView{Name: spec.Name, Taken: s.Now()}, view.FoundInstallation(known))
+	hv := view.HostView{Name: spec.Name, Taken: s.Now()}
+	view.HostExtrasOf(&hv).FoundInstallation = view.HostExtrasOf(&known).FoundInstallation
 	h, err := s.HostConn(spec)
 	if err != nil {
 		hv.Problem = err.Error()
 		return hv
 	}
 	client := isOnlyClient(v, spec.Name, scope, last)
-	scope.Logs = scope.Logs || view.LogHost(scope) == spec.Name && !view.ReportOn(last, spec.Name).Answers()
+	scope.Logs = scope.Logs || view.ScopeExtrasOf(&scope).LogHost == spec.Name && !view.ReportOn(last, spec.Name).Answers()
 	q, programs := s.hostQuestion(v, spec, scope, client, known, last)
-	if scope.Fill && view.IsFullyObserved(known) && !askedWrongPaths(v, known) && sameQuestion(q, view.LastQuestion(known)) {
+	if scope.Fill && view.IsFullyObserved(known) && !askedWrongPaths(v, known) && sameQuestion(q, view.HostExtrasOf(&known).LastQuestion) {
 		return known
 	}
-	view.SetLastQuestion(&hv, q)
+	view.HostExtrasOf(&hv).LastQuestion = q
 	s.connect(ctx, h)
 	whole := ctx
 	ctx, stop := context.WithTimeout(ctx, s.timeoutOf(q))
@@ -74,18 +75,18 @@ func (s *Site) observeHost(ctx context.Context, v view.View, spec inventory.Host
 	facts, err := h.Look(ctx, q)
 	if err != nil {
 		hv.Problem = err.Error()
-		view.SetLacksSudo(&hv, errors.Is(err, host.ErrSudoPassword))
-		view.SetLoggedIn(&hv, !errors.Is(err, host.ErrUnreachable) && ctx.Err() == nil)
+		view.HostExtrasOf(&hv).LacksSudo = errors.Is(err, host.ErrSudoPassword)
+		view.HostExtrasOf(&hv).LoggedIn = !errors.Is(err, host.ErrUnreachable) && ctx.Err() == nil
 		return hv
 	}
 	answered := s.Now()
 	keepHostIdentity(&facts, known.Facts, q)
-	found, err := readNamedFiles(ctx, v, h, spec, client, view.FoundInstallation(known), &facts, view.LastQuestionRef(&hv))
+	found, err := readNamedFiles(ctx, v, h, spec, client, view.HostExtrasOf(&known).FoundInstallation, &facts, &view.HostExtrasOf(&hv).LastQuestion)
 	if err != nil {
 		hv.Problem = err.Error()
 		return hv
 	}
-	view.SetFoundInstallation(&hv, found)
+	view.HostExtrasOf(&hv).FoundInstallation = found
 	keepUnaskedFacts(&facts, known.Facts, q, scope, programs)
 	if hv.Listen = known.Listen; q.Etcd != "" && view.IsHostName(view.HostOfURL(v.PeerURL(spec.Name))) {
 		if hv.Listen = cmp.Or(spec.IP, spec.Name); !slices.Contains(facts.Addrs, hv.Listen) {
@@ -205,7 +206,9 @@ func scopeIncludes(s view.Scope, name string, client bool) bool {
 	return s.AllHosts && (!client || !s.NoClients) || s.Host == name || slices.Contains(s.Also, name)
 }
 
-// GoneHosts are the hosts of the inventory that answer neither SSH nor as a member.
-func GoneHosts(v view.View) []view.MemberState {
-	return view.MemberStatesWhere(v, func(s view.MemberState) bool { return !s.Reachable && !s.Report.Answers() })
+// failedHost returns the view of a host on which a query has failed. It keeps only the installation.
+func failedHost(h view.HostView, err error) view.HostView {
+	failed := view.HostView{Name: h.Name, Taken: h.Taken, Problem: err.Error()}
+	view.HostExtrasOf(&failed).FoundInstallation = view.HostExtrasOf(&h).FoundInstallation
+	return failed
 }

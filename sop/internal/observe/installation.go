@@ -2,10 +2,8 @@ package observe
 
 import (
 	"context"
-	"path"
 	"reflect"
 	"slices"
-	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -26,7 +24,7 @@ func installationQuestion(in *member.Installation) host.Question {
 		Units: []string{in.Unit},
 		Files: append([]string{in.JoinDropInPath(), in.PackagedUnitPath()}, in.Template.Optional...),
 		Globs: member.UnitPatterns(),
-		Dirs:  slices.Concat(in.DataDirs(), []string{config.ConfDir, in.JoinDropInDir()}, InstallationDirs(in)),
+		Dirs:  slices.Concat(in.DataDirs(), []string{config.ConfDir, in.JoinDropInDir()}, view.InstallationDirs(in)),
 	}
 	files := []string{in.Conf, in.UnitPath()}
 	for _, f := range in.Template.Files {
@@ -34,7 +32,7 @@ func installationQuestion(in *member.Installation) host.Question {
 	}
 	for _, file := range files {
 		if file != "" {
-			q.Files, q.Globs = append(q.Files, file, config.KeptPath(file)), append(q.Globs, EarlierCopiesGlob(file))
+			q.Files, q.Globs = append(q.Files, file, config.KeptPath(file)), append(q.Globs, view.EarlierCopiesGlob(file))
 		}
 	}
 	if in.TLS {
@@ -43,7 +41,7 @@ func installationQuestion(in *member.Installation) host.Question {
 	if in.Form == config.Env || in.Form == config.Flags {
 		q.Files = append(q.Files, member.StartBlock(in.Layout))
 	}
-	if dir := WorkingDir(in); dir != "" {
+	if dir := view.WorkingDir(in); dir != "" {
 		q.Globs = append(q.Globs, dir)
 	}
 	if in.PeerURL != "" && view.IsHostName(view.HostOfURL(in.PeerURL)) {
@@ -115,28 +113,3 @@ func sameQuestion(a, b host.Question) bool {
 
 // A new or restored member gets the files of its installation's template: its own former
 // files, or a sibling's.
-
-// systemDirs exist on every host, and are too large to list.
-var systemDirs = []string{".", "/", "/etc", "/opt", "/srv", "/data", "/root", "/etc/systemd/system", "/lib/systemd/system", "/usr/lib/systemd/system"}
-
-// InstallationDirs returns the directories of an installation's files, parents first.
-func InstallationDirs(in *member.Installation) []string {
-	all := append(in.Dirs(), in.OwnDir())
-	for _, f := range in.Template.Files {
-		all = append(all, path.Dir(f.Path))
-	}
-	slices.Sort(all)
-	return slices.DeleteFunc(slices.Compact(all), func(d string) bool { return d == "" || slices.Contains(systemDirs, d) })
-}
-
-// WorkingDir returns the working directory of the template's unit, if it is a further one.
-func WorkingDir(in *member.Installation) string {
-	u, _ := config.ParseUnit(in.Template.Unit.Content) // without a unit there is none
-	if dir := path.Clean(u.DataDir); path.IsAbs(dir) && !strings.ContainsAny(dir, "%*?") && !strings.HasPrefix(in.DataDir+"/", strings.TrimSuffix(dir, "/")+"/") {
-		return dir
-	}
-	return ""
-}
-
-// EarlierCopiesGlob is the pattern of the copies that later ones have displaced.
-func EarlierCopiesGlob(file string) string { return config.KeptPath(file) + ".*" }

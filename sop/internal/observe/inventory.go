@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/internal/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
@@ -34,7 +35,7 @@ func addInventoryFindings(f *view.InventoryFile, findings []inventory.Finding) {
 			continue
 		}
 		if f.Faults = append(f.Faults, finding.String()); finding.Unresolved {
-			view.SetUnresolvedValues(f, append(view.UnresolvedValues(*f), finding.String()))
+			view.InventoryExtrasOf(f).UnresolvedValues = append(view.InventoryExtrasOf(f).UnresolvedValues, finding.String())
 		}
 	}
 }
@@ -51,20 +52,21 @@ func (s *Site) readInventory(ctx context.Context, v *view.View, scope view.Scope
 
 func (s *Site) fillInventory(ctx context.Context, v *view.View, scope view.Scope) error {
 	last := s.LastObservation()
-	loaded, err := s.currentInventory(ctx, cmp.Or(view.LoadedInventory(last.Inventory), s.preloaded))
+	loaded, err := s.currentInventory(ctx, cmp.Or(view.InventoryExtrasOf(&last.Inventory).LoadedInventory, s.preloaded))
 	if err != nil {
 		return err
 	}
-	if !scope.AllHosts && view.HasSubjects(last, scope.Subjects) && loaded == view.LoadedInventory(last.Inventory) {
+	if !scope.AllHosts && view.HasSubjects(last, scope.Subjects) && loaded == view.InventoryExtrasOf(&last.Inventory).LoadedInventory {
 		v.Wanted, v.Newcomers, v.Inventory = last.Wanted, last.Newcomers, last.Inventory
 		return nil
 	}
 	v.Wanted = *loaded.Group
-	v.Inventory = view.WithLoadedInventory(view.InventoryFile{Path: s.Inventory, Content: loaded.Inventory.Bytes(), Edit: cmp.Or(s.Edit, "edit")}, loaded)
+	v.Inventory = view.InventoryFile{Path: s.Inventory, Content: loaded.Inventory.Bytes(), Edit: cmp.Or(s.Edit, "edit")}
+	view.InventoryExtrasOf(&v.Inventory).LoadedInventory = loaded
 	addInventoryFindings(&v.Inventory, loaded.Findings)
-	if view.LoadedInventory(last.Inventory) != nil && len(view.UnresolvedValues(last.Inventory)) == 0 && len(view.UnresolvedValues(v.Inventory)) > 0 {
+	if view.InventoryExtrasOf(&last.Inventory).LoadedInventory != nil && len(view.InventoryExtrasOf(&last.Inventory).UnresolvedValues) == 0 && len(view.InventoryExtrasOf(&v.Inventory).UnresolvedValues) > 0 {
 		// A running plan must not continue with defaults in place of the unknown values.
-		return fmt.Errorf("the inventory has changed and now has unknown values: %s", strings.Join(view.UnresolvedValues(v.Inventory), "; "))
+		return fmt.Errorf("the inventory has changed and now has unknown values: %s", strings.Join(view.InventoryExtrasOf(&v.Inventory).UnresolvedValues, "; "))
 	}
 	least := loaded.Group.NextSeq()
 	for _, name := range scope.Subjects {
@@ -124,7 +126,7 @@ func (s *Site) stableInventory(ctx context.Context, known *inventory.Inventory) 
 		return inv, nil
 	}
 	for range most {
-		if stopped := Sleep(ctx, pause); stopped != nil {
+		if stopped := wait.Sleep(ctx, pause); stopped != nil {
 			return nil, stopped
 		}
 		if err == nil && !inv.Changed() {

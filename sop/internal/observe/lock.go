@@ -10,15 +10,10 @@ import (
 
 	"go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
-
-// LockKey is the key of a cluster's lock, which has a lease of LockTTL.
-//
-// The lock keeps two etcdrill runs apart, with two limits. etcd has no membership call
-// that is conditional on a key, so a call that was sent before the lock was lost cannot be
-// fenced. And Ansible does not take the lock.
-const LockKey = "/etcdrill/lock"
 
 // A Holder identifies the process that holds a lock.
 type Holder struct {
@@ -80,8 +75,8 @@ func (s *Site) CheckLock(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("check the lock: %w", err)
 	}
-	r, err := WithTimeout(ctx, s.Deadlines[plan.Calling], func(ctx context.Context) (*clientv3.GetResponse, error) {
-		return c.KV().Get(ctx, LockKey)
+	r, err := wait.WithTimeout(ctx, s.Deadlines[plan.Calling], func(ctx context.Context) (*clientv3.GetResponse, error) {
+		return c.KV().Get(ctx, view.LockKey)
 	})
 	if err != nil {
 		return fmt.Errorf("check the lock: %w", err)

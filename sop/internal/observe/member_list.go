@@ -85,7 +85,7 @@ func (s *Site) queryLastLeader(ctx context.Context, last view.View, scope view.S
 	if !known || !last.Linear || !last.Alive(leader) {
 		return a, func() {}
 	}
-	return s.queryLeader(ctx, last.LookOf(leader.ID).Endpoint, scope, scope.AllHosts && !view.ObservedAuth(last).Enabled)
+	return s.queryLeader(ctx, last.LookOf(leader.ID).Endpoint, scope, scope.AllHosts && !view.ExtrasOf(&last).ObservedAuth.Enabled)
 }
 
 // queryFirstLeader is queryLastLeader for the first observation, once the members have answered.

@@ -11,7 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/output"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -25,7 +25,7 @@ func TestHashesAreComparedAfterwards(t *testing.T) {
 		c.Compacted = 1
 		op := g.Operator()
 		op.Runner.Point = func(p engine.Point) {
-			if p.Title == "promote to voter" && p.State == observe.Answered {
+			if p.Title == "promote to voter" && p.State == journal.Answered {
 				for id, e := range c.Members {
 					if view.HostOfURL(e.PeerURL) == fake.Hosts[3] {
 						c.Hashes[id] = 1

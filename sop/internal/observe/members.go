@@ -16,6 +16,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/etcdrill/etcdrill/internal/parallel"
+	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -73,19 +75,19 @@ func (s *Site) queryDetails(ctx context.Context, v *view.View, scope view.Scope)
 			voters = append(voters, l)
 		}
 	}
-	reading, large := make(Semaphore, 1), guard.TooLargeToHash(*v)
+	reading, large := make(parallel.Semaphore, 1), guard.TooLargeToHash(*v)
 	var wg sync.WaitGroup
 	for _, l := range voters {
 		wg.Go(func() { s.queryDetailsOf(ctx, l, scope, user, large, reading) })
 	}
 	wg.Wait()
-	if scope.Auth || scope.Who && view.ObservedAuth(*v).Enabled { // use the first voter that responds
+	if scope.Auth || scope.Who && view.ExtrasOf(v).ObservedAuth.Enabled { // use the first voter that responds
 		for _, l := range voters {
 			if c, err := s.MemberConn(ctx, l.Endpoint); err == nil {
 				asking, stop := context.WithTimeout(ctx, s.Deadlines[plan.Looking])
 				l.Auth = s.readAuthState(asking, c)
 				if stop(); l.Auth != nil {
-					view.ObservedAuthRef(v).Users = slices.Sorted(maps.Keys(l.Auth.Users))
+					view.ExtrasOf(v).ObservedAuth.Users = slices.Sorted(maps.Keys(l.Auth.Users))
 					break
 				}
 			}
@@ -104,7 +106,7 @@ func (s *Site) queryDetails(ctx context.Context, v *view.View, scope view.Scope)
 }
 
 // queryDetailsOf queries one voter. It holds reading while the voter reads its database.
-func (s *Site) queryDetailsOf(ctx context.Context, l *view.Look, scope view.Scope, user, large bool, reading Semaphore) {
+func (s *Site) queryDetailsOf(ctx context.Context, l *view.Look, scope view.Scope, user, large bool, reading parallel.Semaphore) {
 	c, err := s.MemberConn(ctx, l.Endpoint)
 	if err != nil {
 		return
@@ -122,7 +124,7 @@ func (s *Site) queryDetailsOf(ctx context.Context, l *view.Look, scope view.Scop
 	if scope.Stored || scope.Hash {
 		var unknown error
 		if scope.Hash { // it reads no database, so all voters are asked at once
-			l.Compacted, unknown = WithTimeout(ctx, s.Deadlines[plan.Looking], c.Compacted)
+			l.Compacted, unknown = wait.WithTimeout(ctx, s.Deadlines[plan.Looking], c.Compacted)
 		}
 		reading.Acquire()
 		if scope.Stored {
@@ -163,7 +165,7 @@ func (s *Site) queryMember(ctx context.Context, t memberTarget, scope view.Scope
 	missed, slow := s.timedOut[t.endpoint]
 	last := s.lastView
 	s.mu.Unlock()
-	if slow && !scope.AllHosts && !view.AllowsSlowMembers(scope) { // do not wait the full timeout at every poll
+	if slow && !scope.AllHosts && !view.ScopeExtrasOf(&scope).AllowsSlowMembers { // do not wait the full timeout at every poll
 		patience = missed.nextTimeout(patience)
 		const again = 2 * time.Second
 		i := slices.IndexFunc(last.Looks, func(o view.Look) bool { return o.Endpoint == t.endpoint })

@@ -9,29 +9,10 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/copies"
 	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/snapshotfile"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
-
-// WritesCheckOf returns the result for a host, which is zero if there was nothing to compare.
-func WritesCheckOf(v view.View, name string) view.WritesCheck {
-	if view.Survey(v) == nil {
-		return view.WritesCheck{}
-	}
-	return view.Survey(v).Writes[name]
-}
-
-// MissingWrites names the writes that the database on a host has and the cluster lacks, or returns "".
-func MissingWrites(v view.View, name string) string {
-	missing := WritesCheckOf(v, name).Missing
-	if missing == 0 {
-		return ""
-	}
-	save := "snapshot FILE -from=" + name + ":" + view.BackendPath(v.Spec(name).DataDir)
-	if view.MemberStateOn(v, name).Unit.Runs() { // in a crash loop
-		save = "stopMember " + name + "; " + save
-	}
-	return fmt.Sprintf("%s that the cluster lacks, in the database on %s; to save that copy first: %s", view.Pluralize(missing, "write"), name, save)
-}
 
 // CheckWrites compares the databases on some hosts with that of the serving cluster. Running
 // members are left out, because their hashes are compared.
@@ -49,7 +30,7 @@ func (s *Site) CheckWrites(ctx context.Context, v view.View, names []string) vie
 		}
 		missing, err := s.countMissingWrites(ctx, v, c, view.ReportOn(v, serving.Host))
 		if all[name] = (view.WritesCheck{Missing: missing}); err != nil {
-			all[name] = view.WritesCheck{Unchecked: fmt.Sprintf("the database on %s was not compared with the cluster's: %s", name, view.FirstLine(err.Error()))}
+			all[name] = view.WritesCheck{Unchecked: fmt.Sprintf("the database on %s was not compared with the cluster's: %s", name, textfmt.FirstLine(err.Error()))}
 		}
 	}
 	return s.AmendSurvey(v, func(found *view.CopySurvey) { found.Writes = all })
@@ -65,14 +46,14 @@ func (s *Site) countMissingWrites(ctx context.Context, v view.View, c copies.Cop
 	}
 	ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Inspecting])
 	defer stop()
-	own, err := datadir.FetchBackend(ctx, h.Fetch, c.Path, LockKey)
-	if errors.Is(err, ErrSnapshot) || err == nil && own.Revision == 0 {
+	own, err := datadir.FetchBackend(ctx, h.Fetch, c.Path, view.LockKey)
+	if errors.Is(err, snapshotfile.ErrSnapshot) || err == nil && own.Revision == 0 {
 		return 0, nil // no write could be restored from it
 	}
 	if err != nil {
 		return 0, err
 	}
-	cluster, err := datadir.FetchBackend(ctx, s.fetchCommitted, serving.Endpoint, LockKey)
+	cluster, err := datadir.FetchBackend(ctx, s.fetchCommitted, serving.Endpoint, view.LockKey)
 	if err != nil {
 		return 0, err
 	}

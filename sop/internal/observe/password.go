@@ -15,6 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcdclient"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
@@ -22,13 +23,13 @@ import (
 // adoptPassword switches to the password in the members' etcd.pass once a password is
 // needed and none was given. It reports whether it did.
 func (s *Site) adoptPassword(ctx context.Context, v *view.View, scope view.Scope) bool {
-	if !scope.Auth && !view.ObservedAuth(*v).Enabled {
+	if !scope.Auth && !view.ExtrasOf(v).ObservedAuth.Enabled {
 		return false
 	}
 	adopted := s.useMembersPassword(ctx, *v)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	view.SetPasswordProblem(v, s.passwordProblem)
+	view.ExtrasOf(v).PasswordProblem = s.passwordProblem
 	return adopted
 }
 
@@ -127,7 +128,7 @@ func (s *Site) readPasswordFile(ctx context.Context, spec inventory.Host) (strin
 	f := facts.Files[config.PassPath]
 	switch {
 	case err != nil:
-		return "", fmt.Errorf("%s on %s cannot be read: %s", config.PassPath, spec.Name, view.FirstLine(err.Error()))
+		return "", fmt.Errorf("%s on %s cannot be read: %s", config.PassPath, spec.Name, textfmt.FirstLine(err.Error()))
 	case view.IsPermissionProblem(f.Problem):
 		return "", fmt.Errorf("%s on %s cannot be read without root", config.PassPath, spec.Name)
 	case f.Problem != "":

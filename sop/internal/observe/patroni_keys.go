@@ -2,9 +2,7 @@ package observe
 
 import (
 	"context"
-	"path"
 	"slices"
-	"strconv"
 	"strings"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -13,26 +11,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
-
-// patroniKeyNames are the keys that Patroni has below a cluster's prefix, other than those in a directory.
-var patroniKeyNames = []string{"config", "failover", "failsafe", "history", "initialize", "leader", "status", "sync"}
-
-// ScopeOfPatroniKey returns the scope that a key belongs to, or "" if Patroni has no key of that
-// name. The scope follows Patroni's namespace, which can be anything. With Citus, the number of a
-// group follows the scope.
-func ScopeOfPatroniKey(key string) string {
-	of := path.Dir(key)
-	switch {
-	case path.Base(of) == "members", path.Base(of) == "optime" && path.Base(key) == "leader":
-		of = path.Dir(of)
-	case !slices.Contains(patroniKeyNames, path.Base(key)):
-		return ""
-	}
-	if _, err := strconv.Atoi(path.Base(of)); err == nil {
-		of = path.Dir(of)
-	}
-	return path.Base(of)
-}
 
 // CheckOnlyPatroni notes in the View of a cluster without a quorum whether all its keys are those of
 // the PostgreSQL clusters that were found. It asks a member, or else reads the newest snapshot.
@@ -47,18 +25,18 @@ func (s *Site) CheckOnlyPatroni(ctx context.Context, v view.View) view.View {
 		}
 	}
 	expected := func(key string) bool {
-		return scopes[ScopeOfPatroniKey(key)] || strings.HasPrefix(key, LockKey) || strings.HasPrefix(key, view.PauseKeys)
+		return scopes[view.ScopeOfPatroniKey(key)] || strings.HasPrefix(key, view.LockKey) || strings.HasPrefix(key, view.PauseKeys)
 	}
 	if only, known := s.memberHasOnly(ctx, v, expected); known {
 		if only {
-			view.SetOnlyPatroniEvidence(&v.Admin, "a remaining member")
+			view.AdminExtrasOf(&v.Admin).OnlyPatroniEvidence = "a remaining member"
 		}
 		return v
 	}
 	const largest = 1 << 30 // status has to stay quick
 	if saved := v.Admin.Snapshot; saved != nil && saved.ClusterID == view.OwnClusterID(v) && saved.Bytes <= largest {
 		if only, err := datadir.HasOnlyKeys(saved.Path, expected); only && err == nil {
-			view.SetOnlyPatroniEvidence(&v.Admin, "the last snapshot")
+			view.AdminExtrasOf(&v.Admin).OnlyPatroniEvidence = "the last snapshot"
 		}
 	}
 	return v

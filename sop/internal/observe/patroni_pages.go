@@ -6,10 +6,8 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
-	"github.com/etcdrill/etcdrill/sop/patroni"
 )
 
 // Patroni answers /patroni from memory, but needs etcd for /cluster and /config. Without etcd, each such
@@ -17,26 +15,8 @@ import (
 // gone. A replica without a free thread misses the primary's POST /failsafe, and the primary is demoted.
 // So those pages are requested only here, after the members and /patroni have answered.
 
-// MaxPatroniSilence is how recently Patroni must have reached etcd. By default, its loop_wait is 10 s and
-// its ttl is 30 s.
-const MaxPatroniSilence = 60 * time.Second
-
 // loopSlack allows for the time that Patroni's loop takes, and for the rounding of dcs_last_seen.
 const loopSlack = 2 * time.Second
-
-// SeesLeaderKey reports whether an instance's last read of etcd succeeded and showed a leader key. Patroni
-// forgets the key when a read fails.
-func SeesLeaderKey(h view.HostView, m patroni.Member) bool {
-	return !m.Unlocked && !m.Failsafe && m.Fresh(h.Facts.Clock, MaxPatroniSilence)
-}
-
-// loopWaitOf returns an instance's loop_wait as it last reported it, or the default.
-func loopWaitOf(v view.View, h view.HostView, i clients.PatroniInstance) time.Duration {
-	if d, err := patroni.ParseDynamic(h.Facts.HTTP[view.InstanceURL(v, h, i, "config")].Body); err == nil {
-		return d.LoopWait
-	}
-	return patroni.DefaultLoopWait
-}
 
 // readPatroniPages adds /cluster and /config to the hosts that this observation has inspected.
 func (s *Site) readPatroniPages(ctx context.Context, v *view.View, scope view.Scope, last view.View) {
@@ -45,7 +25,7 @@ func (s *Site) readPatroniPages(ctx context.Context, v *view.View, scope view.Sc
 	}
 	var inspected []int
 	for n, h := range v.Hosts {
-		if h.Reachable() && !h.Taken.Before(v.Taken) && len(view.LastQuestion(h).HTTP) > 0 {
+		if h.Reachable() && !h.Taken.Before(v.Taken) && len(view.HostExtrasOf(&h).LastQuestion.HTTP) > 0 {
 			inspected = append(inspected, n)
 		}
 	}
@@ -70,7 +50,7 @@ func (s *Site) readPagesOn(ctx context.Context, v view.View, h *view.HostView, i
 		facts, err := s.QueryHost(ctx, v, h.Name, host.Question{HTTP: urls})
 		h.Facts.HTTP = view.MergeFacts(h.Facts.HTTP, facts.HTTP)
 		if cluster := view.PatroniRESTURL(v, *h, "cluster"); slices.Contains(urls, cluster) {
-			view.SetPatroniClusterReadAt(h, s.Now())
+			view.HostExtrasOf(h).PatroniClusterReadAt = s.Now()
 			if err != nil { // the earlier page must not pass for a new one
 				h.Facts.HTTP = withoutKeys(h.Facts.HTTP, []string{cluster})
 			}
@@ -89,8 +69,8 @@ func harmlessPages(v view.View, h view.HostView, isFull bool) (urls []string) {
 		return nil
 	}
 	managed := view.ManagedPatroni(h)
-	if m, err := view.PatroniStatusOn(v, h.Name); err == nil && SeesLeaderKey(h, m) {
-		if m.Fresh(h.Facts.Clock, loopWaitOf(v, h, managed)+loopSlack) {
+	if m, err := view.PatroniStatusOn(v, h.Name); err == nil && health.SeesLeaderKey(h, m) {
+		if m.Fresh(h.Facts.Clock, health.LoopWaitOf(v, h, managed)+loopSlack) {
 			urls = append(urls, view.InstanceURL(v, h, managed, "cluster"))
 		}
 		if isFull {
@@ -101,7 +81,7 @@ func harmlessPages(v view.View, h view.HostView, isFull bool) (urls []string) {
 		if !isFull || i.Client == managed.Client {
 			continue
 		}
-		if m, err := view.InstanceStatus(v, h, i); err == nil && SeesLeaderKey(h, m) {
+		if m, err := view.InstanceStatus(v, h, i); err == nil && health.SeesLeaderKey(h, m) {
 			urls = append(urls, view.InstanceURL(v, h, i, "config"))
 		}
 	}
@@ -114,6 +94,6 @@ func leaderAnswered(v view.View, name string) bool {
 	if !listed {
 		return false
 	}
-	p := PostgresState(v, pg.Cluster)
+	p := health.PostgresState(v, pg.Cluster)
 	return p.Reports[p.Leader].Leads() && p.Reports[p.Leader].Runs()
 }

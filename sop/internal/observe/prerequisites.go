@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -122,7 +123,7 @@ func (p prerequisites) dirsOfNewLogs(answer host.Facts) (dirs []string) {
 }
 
 // findPortInUse looks for another program at a port that the member does not use yet.
-func (s *Site) findPortInUse(ctx context.Context, v view.View, r *member.Reader) (TrialResult, error) {
+func (s *Site) findPortInUse(ctx context.Context, v view.View, r *member.Reader) (guard.TrialResult, error) {
 	c, _ := r.Resolve() // the caller has checked that
 	m := view.MemberStateOn(v, r.Host).Member
 	added := slices.DeleteFunc(view.ListenAddresses(c), func(a view.ListenAddress) bool {
@@ -130,7 +131,7 @@ func (s *Site) findPortInUse(ctx context.Context, v view.View, r *member.Reader)
 		return known && value == c.Values[a.Key] || slices.ContainsFunc(slices.Concat(m.ClientURLs, m.PeerURLs), a.HasPortOf)
 	})
 	if len(added) == 0 || len(m.ClientURLs) == 0 { // without the member list, a proxy may be at the port
-		return TrialResult{}, nil
+		return guard.TrialResult{}, nil
 	}
 	var q host.Question
 	for _, a := range added {
@@ -141,8 +142,8 @@ func (s *Site) findPortInUse(ctx context.Context, v view.View, r *member.Reader)
 		holder := facts.Ports[a.Port]
 		mayBeMember := holder == host.UnknownListener || strings.Contains(holder, "etcd") || strings.HasPrefix(path.Base(r.Layout.Binary), holder)
 		if holder != "" && !mayBeMember && (a.IsWildcard() || facts.Dials[a.String()] == "") {
-			return TrialResult{Fault: view.FaultServing, Found: fmt.Sprintf("%s has %s, and %s listens on that port", a.Key, a.URL, holder)}, nil
+			return guard.TrialResult{Fault: view.FaultServing, Found: fmt.Sprintf("%s has %s, and %s listens on that port", a.Key, a.URL, holder)}, nil
 		}
 	}
-	return TrialResult{}, err
+	return guard.TrialResult{}, err
 }

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path"
 	"path/filepath"
 	"slices"
 
@@ -19,11 +18,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
-
-// HasInstallSource reports whether the inventory says where etcd comes from.
-func HasInstallSource(v view.View) bool {
-	return v.Wanted.BinaryFrom != "" || v.Wanted.PackageSet || v.Wanted.PackageVersion != ""
-}
 
 // localBinaries inspects the binaries that are to be copied to hosts: etcd, and the etcdutl in
 // the same directory.
@@ -68,12 +62,12 @@ func (s *Site) localProgram(path string) *view.Program {
 	if err != nil {
 		return fail(err)
 	}
-	view.SetProgramSize(&p, st.Size())
-	view.SetProgramModified(&p, st.ModTime())
+	view.ProgramExtrasOf(&p).Size = st.Size()
+	view.ProgramExtrasOf(&p).Modified = st.ModTime()
 	s.mu.Lock()
 	last := s.programCache[p.Path]
 	s.mu.Unlock()
-	if last.Path == p.Path && view.ProgramSize(last) == view.ProgramSize(p) && view.ProgramModified(last).Equal(view.ProgramModified(p)) {
+	if last.Path == p.Path && view.ProgramExtrasOf(&last).Size == view.ProgramExtrasOf(&p).Size && view.ProgramExtrasOf(&last).Modified.Equal(view.ProgramExtrasOf(&p).Modified) {
 		return &last
 	}
 	head := make([]byte, 2)
@@ -104,11 +98,6 @@ const (
 	zipMagic  = "PK"
 )
 
-// VersionedPath is the path at which a version of a program is kept next to the one in use.
-func VersionedPath(program, version string) string {
-	return path.Join(path.Dir(program), path.Base(program)+"-"+version)
-}
-
 // --- host queries ---
 
 // addUpgradeQueries adds to a host query what an upgrade needs: which etcd versions are on the host
@@ -120,7 +109,7 @@ func (s *Site) addUpgradeQueries(q *host.Question, v view.View, scope view.Scope
 	l := view.LayoutOn(v, known.Name)
 	if q.Etcd != "" {
 		for _, version := range []string{s.target, known.Facts.Etcd.Version} {
-			if at := VersionedPath(l.Binary, version); version != "" && !slices.Contains(q.Programs, at) {
+			if at := view.VersionedPath(l.Binary, version); version != "" && !slices.Contains(q.Programs, at) {
 				q.Programs = append(q.Programs, at)
 			}
 		}
@@ -137,17 +126,9 @@ func (s *Site) addUpgradeQueries(q *host.Question, v view.View, scope view.Scope
 
 // A new member can get etcd and its tools from a sibling: the host of another member.
 
-// ToolPath returns the path of etcdctl or etcdutl on a host. They are beside etcd.
-func ToolPath(v view.View, h, tool string) string {
-	return path.Join(path.Dir(view.LayoutOn(v, h).Binary), tool)
-}
-
-// ToolsGlob matches the tools on a host. Listing them starts no program there.
-func ToolsGlob(v view.View, h string) string { return ToolPath(v, h, "etcd?tl") }
-
 // readPackageVersions adds to the facts of a host without etcd which packages it can install.
 func readPackageVersions(ctx context.Context, v view.View, h host.Host, facts *host.Facts) {
-	if facts.Etcd.Version != "" || len(facts.Offers) > 0 || HasInstallSource(v) {
+	if facts.Etcd.Version != "" || len(facts.Offers) > 0 || view.HasInstallSource(v) {
 		return
 	}
 	if more, err := h.Look(ctx, host.Question{Package: v.Wanted.Package}); err == nil { // otherwise a sibling is used

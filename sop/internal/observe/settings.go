@@ -1,9 +1,7 @@
 package observe
 
 import (
-	"fmt"
 	"path"
-	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
@@ -13,29 +11,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// SettingsApplied holds when a host's configuration has the inventory's settings.
-func SettingsApplied(name string) plan.Condition {
-	return func(v view.View) error {
-		_, changes, err := plan.PendingSettingChanges(v, name)
-		if err == nil && len(changes) > 0 {
-			err = fmt.Errorf("%s on %s differs from the inventory", changes[0].Key, name)
-		}
-		return err
-	}
-}
-
-// CheckSettingsTrial refuses if a trial of the edited configuration failed.
-func CheckSettingsTrial(v view.View, name, version string, t host.Tried) error {
-	err := TrialRefusal(name, version, t)
-	if refusal, ok := err.(*plan.Refusal); ok && t.Status != host.TrialDenied {
-		refusal.Needed, refusal.Hint = "settings that etcd accepts", "correct "+v.Inventory.Path
-	}
-	return err
-}
-
 // settingsTrial starts a host's etcd with the edited configuration and no data directory.
 func settingsTrial(v view.View, name string) (host.Trial, bool) {
-	if SettingsApplied(name)(v) == nil {
+	if guard.SettingsApplied(name)(v) == nil {
 		return host.Trial{}, false
 	}
 	w, _, err := guard.EditedSettingsFile(plan.EditSettings{Host: name}, v)
@@ -49,7 +27,7 @@ func settingsTrial(v view.View, name string) (host.Trial, bool) {
 // settingsQuestion asks for the checksums of the files that some settings name, for the CA
 // files among them, and whether the directories of their logs exist.
 func settingsQuestion(v view.View, name string, values settings.Values) host.Question {
-	q := host.Question{Globs: LogDirs(values)}
+	q := host.Question{Globs: view.LogDirs(values)}
 	for _, f := range plan.SettingFiles(view.LayoutOn(v, name), values) {
 		if !path.IsAbs(f.Path) {
 			continue
@@ -78,15 +56,4 @@ func addSettingsQueries(q *host.Question, v view.View, name string, scope view.S
 			q.Trials = append(q.Trials, t)
 		}
 	}
-}
-
-// LogDirs are the directories of the log files in some settings.
-func LogDirs(values settings.Values) []string {
-	var all []string
-	for _, output := range settings.Items(values["log-outputs"]) {
-		if dir := path.Dir(output); path.IsAbs(output) && dir != "/dev" && !slices.Contains(all, dir) {
-			all = append(all, dir)
-		}
-	}
-	return all
 }

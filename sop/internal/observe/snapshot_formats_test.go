@@ -21,7 +21,8 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/snapshotfile"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // memberDB returns a member/snap/db as etcd writes it, with one revision for each write,
@@ -81,7 +82,7 @@ func TestSnapshotCountsLiveUserKeys(t *testing.T) {
 		{[]string{"a", "a", "b", "a"}, 2},
 		{[]string{"a", "b", "-a"}, 1},
 		{[]string{"a", "-a", "a"}, 1},
-		{[]string{observe.LockKey, observe.LockKey + ".probe.run", "-" + observe.LockKey + ".probe.run"}, 0},
+		{[]string{view.LockKey, view.LockKey + ".probe.run", "-" + view.LockKey + ".probe.run"}, 0},
 	} {
 		saved, err := fake.ReadBackup(t, t.TempDir(), fake.WithSum(memberDB(t, c.writes...)))
 		require.NoError(t, err, "a snapshot without live keys can be restored too")
@@ -103,7 +104,7 @@ func TestRecordOfTheFirstReleaseStillOpens(t *testing.T) {
 	// gzip leaves the record under the old name. One that is about another file is ignored.
 	for cluster, content := range map[uint64][]byte{77: db, 0: memberDB(t, "b")} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "backup.gz"), compress(t, fake.WithSum(content)), 0o600))
-		saved, err = observe.ReadSnapshot(filepath.Join(dir, "backup.gz"))
+		saved, err = snapshotfile.ReadSnapshot(filepath.Join(dir, "backup.gz"))
 		require.NoError(t, err)
 		require.Equal(t, cluster, saved.ClusterID)
 	}
@@ -145,7 +146,7 @@ func TestDamagedBackupsSayWhatIsWrong(t *testing.T) {
 		"copy with a damaged key":  {overwritten(db, bytes.Index(db, []byte("key-100"))-2, "\xff\xff"), "revision 102 is damaged"},
 	} {
 		_, err := fake.ReadBackup(t, dir, c.content)
-		require.ErrorIs(t, err, observe.ErrSnapshot, name)
+		require.ErrorIs(t, err, snapshotfile.ErrSnapshot, name)
 		require.ErrorContains(t, err, c.says, name)
 	}
 	left, err := os.ReadDir(temp)
@@ -162,7 +163,7 @@ func TestDamagedCopiesNeverCrash(t *testing.T) {
 		damaged := slices.Clone(db)
 		damaged[4096*random.IntN(len(db)/4096)+random.IntN(96)] = byte(random.IntN(256)) // headers and offsets
 		if _, err := fake.ReadBackup(t, dir, damaged); err != nil {
-			require.ErrorIs(t, err, observe.ErrSnapshot)
+			require.ErrorIs(t, err, snapshotfile.ErrSnapshot)
 			refused++
 		}
 	}
@@ -197,7 +198,7 @@ func TestRestoreTakesEveryForm(t *testing.T) {
 				res := g.Must(g.Restore(began))
 				require.Contains(t, res.Plan.Text(res.View), c.byHand)
 				require.Equal(t, fake.VotersText(1, 2, 3), g.Roles())
-				require.GreaterOrEqual(t, g.Etcd().Revision, int64(3+observe.Bump))
+				require.GreaterOrEqual(t, g.Etcd().Revision, int64(3+view.Bump))
 				require.NoFileExists(t, unpacked)
 				g.NothingToDo(g.Restore(time.Now()))
 			})

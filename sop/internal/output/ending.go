@@ -18,6 +18,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -62,10 +63,10 @@ func (o Ending) Text() string {
 		b.WriteString(pausedScopesText(o.Result.View))
 	}
 	for _, note := range plan.OncePerNote(notes, plan.HostNames(o.Result.View)) {
-		b.WriteString(plan.WrapText("", "  ", note))
+		b.WriteString(textfmt.WrapText("", "  ", note))
 	}
 	open := o.openSteps()
-	b.WriteString(plan.WrapText("", "  ", o.safetyText(open)))
+	b.WriteString(textfmt.WrapText("", "  ", o.safetyText(open)))
 	if o.Err != nil && o.Result.Changed && len(open) > 0 && !o.onlyPostgresRemains() {
 		s := open[0]
 		what := s.Title
@@ -75,13 +76,13 @@ func (o Ending) Text() string {
 		if more := len(open) - 1; more > 0 {
 			what += fmt.Sprintf(", and %d more", more)
 		}
-		b.WriteString(plan.WrapText("", "  ", "Pending: "+what))
+		b.WriteString(textfmt.WrapText("", "  ", "Pending: "+what))
 	}
 	b.WriteString(o.continueText(obstacle, causes, open))
 	b.WriteString(o.rollbackText())
 	if o.Err == nil {
 		for _, note := range plan.OncePerNote(engine.FollowUps(o.Procedure, o.Result.Plan, o.Result.View), plan.HostNames(o.Result.View)) {
-			b.WriteString(plan.WrapText("Next: ", "  ", note))
+			b.WriteString(textfmt.WrapText("Next: ", "  ", note))
 		}
 	}
 	return b.String()
@@ -93,7 +94,7 @@ func pausedScopesText(v view.View) string {
 	for _, p := range recovery.PausedScopes(v) {
 		b.WriteString("The instances of " + p.Name() + ":\n")
 		for _, line := range p.Describe() {
-			b.WriteString(plan.WrapText("  ", "    ", view.Plain(line, false)))
+			b.WriteString(textfmt.WrapText("  ", "    ", textfmt.Plain(line, false)))
 		}
 	}
 	return b.String()
@@ -132,7 +133,7 @@ func (o Ending) reason(diagnosed bool) string {
 		}
 		// The front end prints this prefix.
 		const word = "Error: "
-		return strings.TrimPrefix(plan.WrapText(word, "  ", o.Err.Error()), word)
+		return strings.TrimPrefix(textfmt.WrapText(word, "  ", o.Err.Error()), word)
 	}
 	shown := *r
 	if diagnosed && slices.Contains([]string{safeguard.Quorum, safeguard.VotersAnswer, safeguard.NothingPending, safeguard.NoAlarm, safeguard.MemberData}, r.Safeguard) {

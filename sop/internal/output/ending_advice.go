@@ -13,6 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 )
 
 // The last lines of a run say how to go on and how to give up. They use the rules of status.
@@ -144,7 +145,7 @@ func (o Ending) rollbackText() string {
 	}
 	if r != nil {
 		if r = diagnose.WouldRefuse(v, a); r != nil {
-			return plan.WrapText("", "  ", fmt.Sprintf("A rollback with %s is not possible now. Safeguard %s would refuse it: %s", a.Target, r.Safeguard, r.Found))
+			return textfmt.WrapText("", "  ", fmt.Sprintf("A rollback with %s is not possible now. Safeguard %s would refuse it: %s", a.Target, r.Safeguard, r.Found))
 		}
 	}
 	text := "Give up: " + advice.FormatCommand(o.Caller, v, a) + "\n"

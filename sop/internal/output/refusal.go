@@ -10,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -44,7 +45,7 @@ func withProgram(text, program string) string {
 			return b.String() + text
 		}
 		call := targetAndArguments.FindString(text[at[2]:])
-		b.WriteString(text[:at[2]] + strings.ReplaceAll(program+call, " ", plan.NoBreakSpace))
+		b.WriteString(text[:at[2]] + strings.ReplaceAll(program+call, " ", textfmt.NoBreakSpace))
 		text = text[at[2]+len(call):]
 	}
 }

@@ -12,8 +12,9 @@ import (
 	"unicode"
 
 	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -46,28 +47,28 @@ func NewTerminal(w io.Writer, tty bool, zone *time.Location) *Terminal {
 
 // Append implements Journal. If the output is closed, the error is ErrInterrupted,
 // which stops the run.
-func (t *Terminal) Append(r observe.Record) error {
-	if r.Stage != "" && r.Stage != t.stage && (r.State != observe.Skipped || t.Verbose) {
+func (t *Terminal) Append(r journal.Record) error {
+	if r.Stage != "" && r.Stage != t.stage && (r.State != journal.Skipped || t.Verbose) {
 		t.stage = r.Stage
 		t.line("== ", r.Stage)
 	}
-	if !t.Verbose && (r.State == observe.Waiting || r.State == observe.Answered) {
+	if !t.Verbose && (r.State == journal.Waiting || r.State == journal.Answered) {
 		r.Detail = r.Brief()
 	}
 	say := func(s string) { t.line(t.head(r), s) }
 	switch r.State {
-	case observe.Began:
+	case journal.Began:
 		t.warned = nil
 		say(r.Procedure + ": " + r.Detail)
-	case observe.Skipped:
+	case journal.Skipped:
 		if t.Verbose {
 			say("skipped: " + r.Subject())
 		}
-	case observe.Recorded:
+	case journal.Recorded:
 		if t.Verbose {
 			say("starting: " + cmp.Or(r.Act, r.Subject()))
 		}
-	case observe.Answered:
+	case journal.Answered:
 		const short = 64
 		delete(t.answers, r.Step)
 		if len(r.Detail) > short || strings.Contains(r.Detail, "\n") {
@@ -75,13 +76,13 @@ func (t *Terminal) Append(r observe.Record) error {
 		} else if r.Detail != "" {
 			t.answers[r.Step] = r.Detail
 		}
-	case observe.Waiting:
+	case journal.Waiting:
 		key := waitKey(r)
 		if last, printed := t.waits[key]; !printed || r.Time.Sub(last) >= repeatWait {
 			t.waits[key] = r.Time
 			say("waiting: " + r.Detail)
 		}
-	case observe.Done:
+	case journal.Done:
 		text := r.Subject()
 		if answer, ok := t.answers[r.Step]; ok {
 			text += ": " + answer
@@ -91,19 +92,19 @@ func (t *Terminal) Append(r observe.Record) error {
 			text += fmt.Sprintf(" (%.1fs)", took.Seconds())
 		}
 		say(text)
-	case observe.Warned:
+	case journal.Warned:
 		if !slices.Contains(t.warned, r.Detail) {
 			t.warned = append(t.warned, r.Detail)
 			say("warning: " + r.Detail)
 		}
-	case observe.Finished:
+	case journal.Finished:
 		say(r.Procedure + ": " + cmp.Or(r.Detail, "done"))
 	} // an Ending reports refusals and failures
 	return t.failed
 }
 
 // waitKey identifies the reason for a wait within its step, ignoring numbers.
-func waitKey(r observe.Record) string {
+func waitKey(r journal.Record) string {
 	return fmt.Sprintln(r.Step, r.Title, r.Host) + strings.Map(func(c rune) rune {
 		if unicode.IsDigit(c) {
 			return -1
@@ -112,7 +113,7 @@ func waitKey(r observe.Record) string {
 	}, r.Detail)
 }
 
-func (t *Terminal) head(r observe.Record) string {
+func (t *Terminal) head(r journal.Record) string {
 	h := r.Time.In(t.zone).Format("15:04:05 MST ")
 	if r.Of > 0 {
 		w := len(strconv.Itoa(r.Of))
@@ -127,7 +128,7 @@ func (t *Terminal) line(head, s string) {
 		if i > 0 {
 			head = indent // a text of several lines, such as a diff, keeps them
 		}
-		t.print(plan.WrapText(head, indent, view.Plain(part, !t.tty)))
+		t.print(textfmt.WrapText(head, indent, textfmt.Plain(part, !t.tty)))
 	}
 }
 
@@ -141,9 +142,9 @@ func (t *Terminal) print(s string) {
 }
 
 // JSONLines returns a Journal for programs, which writes one JSON record per line.
-func JSONLines(w io.Writer) observe.Journal {
+func JSONLines(w io.Writer) journal.Journal {
 	enc := json.NewEncoder(w)
-	return observe.JournalFunc(func(r observe.Record) error {
+	return journal.JournalFunc(func(r journal.Record) error {
 		if err := enc.Encode(r); err != nil {
 			return fmt.Errorf("%w: cannot write the output: %w", plan.ErrInterrupted, err)
 		}
@@ -156,10 +157,10 @@ func JSONLines(w io.Writer) observe.Journal {
 func Header(v view.View, place string) string {
 	s := fmt.Sprintf("%s %s, cluster %s", place, v.Inventory.Path, v.Wanted.Cluster)
 	if !v.Exists() {
-		return plan.WrapText("", "  ", s+": "+cmp.Or(diagnose.WhyRejected(v), "no member answers"))
+		return textfmt.WrapText("", "  ", s+": "+cmp.Or(diagnose.WhyRejected(v), "no member answers"))
 	}
 	n := v.Votes()
-	s += fmt.Sprintf(" (%s), etcd %s, %d of %d voters alive, ", view.ID(v.ClusterID()), plan.OrNone(strings.Join(v.Versions(), ", ")), n.Alive(), n.Voters)
+	s += fmt.Sprintf(" (%s), etcd %s, %d of %d voters alive, ", view.ID(v.ClusterID()), textfmt.OrNone(strings.Join(v.Versions(), ", ")), n.Alive(), n.Voters)
 	switch spare := view.SpareVoters(v); {
 	case !n.HasQuorum():
 		s += "NO QUORUM"
@@ -181,5 +182,5 @@ func Header(v view.View, place string) string {
 	if alarms := v.Alarms(); len(alarms) > 0 {
 		s += ", ALARM " + strings.Join(alarms, ", ")
 	}
-	return plan.WrapText("", "  ", s)
+	return textfmt.WrapText("", "  ", s)
 }

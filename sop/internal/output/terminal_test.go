@@ -12,14 +12,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/output"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 )
 
 // printedFor returns the terminal output for the records, which it timestamps one second apart.
-func printedFor(t *testing.T, tty bool, records ...observe.Record) string {
+func printedFor(t *testing.T, tty bool, records ...journal.Record) string {
 	t.Helper()
 	var b strings.Builder
 	term := output.NewTerminal(&b, tty, time.UTC)
@@ -31,19 +31,19 @@ func printedFor(t *testing.T, tty bool, records ...observe.Record) string {
 	return b.String()
 }
 
-func steps() []observe.Record {
+func steps() []journal.Record {
 	const h = "10.10.10.13"
-	return []observe.Record{
-		{State: observe.Began, Procedure: "addMember " + h, Detail: "cluster 1f, plan abc"},
-		{State: observe.Skipped, Step: 1, Of: 12, Stage: "announce as learner", Title: "save a snapshot"},
-		{State: observe.Recorded, Step: 2, Of: 12, Stage: "announce as learner", Title: "add as learner"},
-		{State: observe.Answered, Step: 2, Of: 12, Stage: "announce as learner", Title: "add as learner", Detail: "member 2f"},
-		{State: observe.Done, Step: 2, Of: 12, Stage: "announce as learner", Title: "add as learner", Took: 420 * time.Millisecond},
-		{State: observe.Waiting, Step: 3, Of: 12, Stage: "promote to voter", Title: "wait until caught up", Host: h, Detail: "5000 entries behind"},
-		{State: observe.Waiting, Step: 3, Of: 12, Stage: "promote to voter", Title: "wait until caught up", Host: h, Detail: "4000 entries behind"},
-		{State: observe.Done, Step: 3, Of: 12, Stage: "promote to voter", Title: "wait until caught up", Host: h, Took: 10 * time.Millisecond},
-		{State: observe.Warned, Detail: "an even number of voters bears no more failures than one less, which is one thing to think of"},
-		{State: observe.Finished, Procedure: "addMember " + h},
+	return []journal.Record{
+		{State: journal.Began, Procedure: "addMember " + h, Detail: "cluster 1f, plan abc"},
+		{State: journal.Skipped, Step: 1, Of: 12, Stage: "announce as learner", Title: "save a snapshot"},
+		{State: journal.Recorded, Step: 2, Of: 12, Stage: "announce as learner", Title: "add as learner"},
+		{State: journal.Answered, Step: 2, Of: 12, Stage: "announce as learner", Title: "add as learner", Detail: "member 2f"},
+		{State: journal.Done, Step: 2, Of: 12, Stage: "announce as learner", Title: "add as learner", Took: 420 * time.Millisecond},
+		{State: journal.Waiting, Step: 3, Of: 12, Stage: "promote to voter", Title: "wait until caught up", Host: h, Detail: "5000 entries behind"},
+		{State: journal.Waiting, Step: 3, Of: 12, Stage: "promote to voter", Title: "wait until caught up", Host: h, Detail: "4000 entries behind"},
+		{State: journal.Done, Step: 3, Of: 12, Stage: "promote to voter", Title: "wait until caught up", Host: h, Took: 10 * time.Millisecond},
+		{State: journal.Warned, Detail: "an even number of voters bears no more failures than one less, which is one thing to think of"},
+		{State: journal.Finished, Procedure: "addMember " + h},
 	}
 }
 
@@ -62,11 +62,11 @@ func TestTerminal(t *testing.T) {
 
 // Steps of a batch are all recorded before the first is done.
 func TestTerminalPrintsEachStepOnce(t *testing.T) {
-	var records []observe.Record
-	for _, state := range []observe.State{observe.Recorded, observe.Answered, observe.Done} {
+	var records []journal.Record
+	for _, state := range []journal.State{journal.Recorded, journal.Answered, journal.Done} {
 		for i, title := range []string{"write ca.crt", "write server.key"} {
-			r := observe.Record{State: state, Step: i + 1, Of: 2, Title: title}
-			if state == observe.Answered {
+			r := journal.Record{State: state, Step: i + 1, Of: 2, Title: title}
+			if state == journal.Answered {
 				r.Detail = "written"
 			}
 			records = append(records, r)
@@ -92,12 +92,12 @@ func TestBriefDropsRawRPCErrors(t *testing.T) {
 		"rpc error: code = Unavailable desc = etcdserver: unhealthy cluster (explained)":                       "etcdserver: unhealthy cluster (explained)",
 		`rpc error: code = Unavailable desc = connection error: desc = "transport: x509: expired" (explained)`: "x509: expired (explained)",
 	} {
-		require.Equal(t, want, observe.Record{Detail: raw}.Brief())
+		require.Equal(t, want, journal.Record{Detail: raw}.Brief())
 	}
 }
 
 func TestTerminalKeepsRawErrorsForVerbose(t *testing.T) {
-	wait := observe.Record{State: observe.Waiting, Detail: fake.RefusedRPC}
+	wait := journal.Record{State: journal.Waiting, Detail: fake.RefusedRPC}
 	require.Equal(t, "18:49:00 UTC waiting: connection refused\n", printedFor(t, false, wait))
 	var b strings.Builder
 	term := output.NewTerminal(&b, false, time.UTC)
@@ -111,9 +111,9 @@ func TestTerminalKeepsRawErrorsForVerbose(t *testing.T) {
 }
 
 func TestTerminalWaits(t *testing.T) {
-	var records []observe.Record
+	var records []journal.Record
 	for i := range 25 {
-		records = append(records, observe.Record{State: observe.Waiting, Step: 1, Of: 1, Title: "wait", Detail: "entries behind: " + strings.Repeat("9", 1+i%3)})
+		records = append(records, journal.Record{State: journal.Waiting, Step: 1, Of: 1, Title: "wait", Detail: "entries behind: " + strings.Repeat("9", 1+i%3)})
 	}
 	require.Equal(t, 3, strings.Count(printedFor(t, false, records...), "waiting"), "once, and again every ten seconds")
 	records[13].Detail = "it does not answer"
@@ -123,17 +123,17 @@ func TestTerminalWaits(t *testing.T) {
 }
 
 func TestTerminalWarnsOnce(t *testing.T) {
-	began := observe.Record{State: observe.Began}
-	spare := observe.Record{State: observe.Warned, Detail: "waived spare: none may fail"}
-	even := observe.Record{State: observe.Warned, Detail: "an even number of voters"}
+	began := journal.Record{State: journal.Began}
+	spare := journal.Record{State: journal.Warned, Detail: "waived spare: none may fail"}
+	even := journal.Record{State: journal.Warned, Detail: "an even number of voters"}
 	require.Equal(t, 2, strings.Count(printedFor(t, false, began, spare, even, spare), "warning"))
 	require.Equal(t, 2, strings.Count(printedFor(t, false, began, spare, began, spare), "warning"), "each run tells its own")
 }
 
 func TestTerminalLinesFit(t *testing.T) {
 	long := strings.Repeat("a long reason ", 12)
-	records := append(steps(), observe.Record{State: observe.Answered, Step: 4, Of: 12, Title: "promote", Detail: long},
-		observe.Record{State: observe.Waiting, Step: 4, Of: 12, Title: "promote", Detail: long})
+	records := append(steps(), journal.Record{State: journal.Answered, Step: 4, Of: 12, Title: "promote", Detail: long},
+		journal.Record{State: journal.Waiting, Step: 4, Of: 12, Title: "promote", Detail: long})
 	for _, tty := range []bool{false, true} {
 		for line := range strings.SplitSeq(printedFor(t, tty, records...), "\n") {
 			require.LessOrEqual(t, utf8.RuneCountInString(line), 80, line)
@@ -144,11 +144,11 @@ func TestTerminalLinesFit(t *testing.T) {
 // Output from a host cannot move the cursor, and is escaped to ASCII unless the caller allows
 // other characters.
 func TestPlain(t *testing.T) {
-	require.Equal(t, `\x1b[2J\ufffdx\u00fc`, view.Plain("\x1b[2J\ufffdx\u00fc", true))
-	require.Equal(t, `\x1b[2Jxü`, view.Plain("\x1b[2Jxü", false))
-	require.Equal(t, `\xff\r`, view.Plain("\xff\r", false))
-	require.Equal(t, "a\n\tb", view.Plain("a\n\tb", true))
-	out := printedFor(t, false, observe.Record{State: observe.Waiting, Step: 1, Detail: "\x1b]0;owned\aü"})
+	require.Equal(t, `\x1b[2J\ufffdx\u00fc`, textfmt.Plain("\x1b[2J\ufffdx\u00fc", true))
+	require.Equal(t, `\x1b[2Jxü`, textfmt.Plain("\x1b[2Jxü", false))
+	require.Equal(t, `\xff\r`, textfmt.Plain("\xff\r", false))
+	require.Equal(t, "a\n\tb", textfmt.Plain("a\n\tb", true))
+	out := printedFor(t, false, journal.Record{State: journal.Waiting, Step: 1, Detail: "\x1b]0;owned\aü"})
 	for _, r := range out {
 		require.True(t, r == '\n' || r >= ' ' && r < 0x7f, "%q", out)
 	}
@@ -157,18 +157,18 @@ func TestPlain(t *testing.T) {
 func FuzzPlain(f *testing.F) {
 	f.Add("\x1b[0m ü \xff\n")
 	f.Fuzz(func(t *testing.T, s string) {
-		for _, r := range view.Plain(s, true) {
+		for _, r := range textfmt.Plain(s, true) {
 			require.True(t, r == '\n' || r == '\t' || r >= ' ' && r < 0x7f)
 		}
-		again := view.Plain(s, false)
-		require.Equal(t, again, view.Plain(again, false))
+		again := textfmt.Plain(s, false)
+		require.Equal(t, again, textfmt.Plain(again, false))
 	})
 }
 
 // A closed terminal interrupts the run.
 func TestTerminalGone(t *testing.T) {
-	for _, j := range []observe.Journal{output.NewTerminal(fake.BrokenPipe{}, false, time.UTC), output.JSONLines(fake.BrokenPipe{})} {
-		err := j.Append(observe.Record{State: observe.Began})
+	for _, j := range []journal.Journal{output.NewTerminal(fake.BrokenPipe{}, false, time.UTC), output.JSONLines(fake.BrokenPipe{})} {
+		err := j.Append(journal.Record{State: journal.Began})
 		require.ErrorIs(t, err, plan.ErrInterrupted)
 		require.ErrorIs(t, err, io.ErrClosedPipe)
 		require.Equal(t, 130, output.ExitStatus(err, true))
@@ -183,7 +183,7 @@ func TestJSONLines(t *testing.T) {
 	}
 	lines := strings.Split(strings.TrimSpace(b.String()), "\n")
 	require.Len(t, lines, len(steps()))
-	var r observe.Record
+	var r journal.Record
 	require.NoError(t, json.Unmarshal([]byte(lines[3]), &r))
 	require.Equal(t, steps()[3], r)
 }

@@ -119,3 +119,21 @@ func (a BuildData) ByHand(v view.View) []string {
 		shell.Sprintf("tar -cf - -C %s member | ", local) + CommandOnHost(v, a.Host, shell.Sprintf("mkdir -p %[1]s && tar -xf - -C %[1]s", d.Built)),
 	}, On{a.Host, d}.ByHand(v)...)
 }
+
+// DonorChosen reports whether the user has chosen the member that gives the snapshot.
+func DonorChosen(s SaveSnapshot) bool { return s.chosen }
+
+// WithDonorChosen marks a snapshot as one from a member that the user has chosen.
+func WithDonorChosen(s SaveSnapshot, chosen bool) SaveSnapshot {
+	s.chosen = chosen
+	return s
+}
+
+// CopyChosen reports whether the user has chosen the copy of the data.
+func CopyChosen(b BringSnapshot) bool { return b.chosen }
+
+// WithCopyChosen marks a snapshot as one of a copy that the user has chosen.
+func WithCopyChosen(b BringSnapshot, chosen bool) BringSnapshot {
+	b.chosen = chosen
+	return b
+}

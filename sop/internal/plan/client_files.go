@@ -104,8 +104,8 @@ func VIPManagerClient(h view.HostView) clients.Client {
 
 // ClientReading returns the client that reads a file, or the zero Client.
 func ClientReading(h view.HostView, file string) clients.Client {
-	if i := slices.IndexFunc(view.FoundClients(h), func(c clients.Client) bool { return c.Path == file }); i >= 0 {
-		return view.FoundClients(h)[i]
+	if i := slices.IndexFunc(view.HostExtrasOf(&h).FoundClients, func(c clients.Client) bool { return c.Path == file }); i >= 0 {
+		return view.HostExtrasOf(&h).FoundClients[i]
 	}
 	return clients.Client{}
 }
@@ -120,7 +120,7 @@ func PatroniReading(h view.HostView, file string) clients.PatroniInstance {
 // FoundClientFiles returns the files of the clients that were found on some hosts.
 func FoundClientFiles(hosts ...view.HostView) (all []Refresh) {
 	for _, h := range hosts {
-		for _, c := range view.FoundClients(h) {
+		for _, c := range view.HostExtrasOf(&h).FoundClients {
 			if ClientReading(h, c.Path) == c { // several instances may share a file
 				all = append(all, EndpointChange{}.RefreshFor(h.Name, c))
 			}

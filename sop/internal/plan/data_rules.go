@@ -10,7 +10,7 @@ const (
 )
 
 // RuleApplies reports whether none of the data rules in r is disabled in the view.
-func RuleApplies(r view.DataRuleSet, v view.View) bool { return view.DisabledRules(v)&r == 0 }
+func RuleApplies(r view.DataRuleSet, v view.View) bool { return view.ExtrasOf(&v).DisabledRules&r == 0 }
 
 // IsDistrusted reports whether the member on a host must not provide a snapshot or become the leader.
 func IsDistrusted(v view.View, name string) bool {

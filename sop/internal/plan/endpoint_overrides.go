@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -23,7 +24,7 @@ type EndpointOverride struct {
 }
 
 func (o EndpointOverride) String() string {
-	names := OrNone(strings.Join(o.Endpoints, ", "))
+	names := textfmt.OrNone(strings.Join(o.Endpoints, ", "))
 	if strings.HasSuffix(o.Name, "_SRV") {
 		names = "endpoints from DNS"
 	}

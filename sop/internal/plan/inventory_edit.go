@@ -69,8 +69,8 @@ func ManualRemovalHint(v view.View, host string) string {
 
 // SourceInventory returns the parsed inventory. A View that was not created by a Site has only Content.
 func SourceInventory(f view.InventoryFile) (*inventory.Inventory, error) {
-	if view.LoadedInventory(f) != nil {
-		return view.LoadedInventory(f).Inventory, nil
+	if view.InventoryExtrasOf(&f).LoadedInventory != nil {
+		return view.InventoryExtrasOf(&f).LoadedInventory.Inventory, nil
 	}
 	return inventory.Parse(f.Path, f.Content)
 }

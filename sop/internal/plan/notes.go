@@ -83,3 +83,6 @@ func WarnOfLoss(p *Plan, host, loss string) {
 
 // WarnsOfLoss reports whether WarnOfLoss was called for a host.
 func WarnsOfLoss(p Plan, host string) bool { return slices.Contains(p.losesOn, host) }
+
+// FollowUpWarnings returns the warnings that WarnOfFollowUp has added.
+func FollowUpWarnings(p Plan) []string { return p.followUps }

@@ -93,10 +93,6 @@ type Step struct {
 	// Abreast is set if the step does not depend on other hosts. Consecutive steps that
 	// have it run in parallel, in order on each host.
 	Abreast bool
-	// postgres names the PostgreSQL cluster that the step belongs to; see runByCluster in package engine.
-	postgres string
-	// independent is set if the failure of another PostgreSQL cluster does not stop it; see Independently.
-	independent bool
 	// forClient is the kind of client for whose sake alone a member is touched; see ForClient.
 	forClient string
 	// reads are the facts that Until reads; see Reading.
@@ -117,6 +113,8 @@ type Step struct {
 	Hash bool
 	// Try is set if they need a test start of the new etcd with Host's configuration.
 	Try bool
+
+	extras StepExtras
 }
 
 // ErrInterrupted means that a signal, or the loss of the terminal, stopped a run before its
@@ -126,4 +124,21 @@ var ErrInterrupted = errors.New("interrupted")
 // PendingSteps returns the steps of a plan whose postcondition does not hold in v.
 func PendingSteps(p Plan, v view.View) []Step {
 	return slices.DeleteFunc(p.Steps(), func(s Step) bool { return s.Until(v) == nil })
+}
+
+// ForClient marks steps on a member that are planned only because a kind of client is running.
+func ForClient(kind string, steps ...Step) []Step {
+	for i := range steps {
+		steps[i].forClient = kind
+	}
+	return steps
+}
+
+// Independently marks steps of PostgreSQL clusters, so that all clusters run in parallel, and each goes
+// as far as it can.
+func Independently(steps []Step) []Step {
+	for i := range steps {
+		steps[i].extras.Independent = true
+	}
+	return steps
 }

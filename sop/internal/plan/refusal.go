@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -22,13 +23,10 @@ type Refusal struct {
 	Hint      string // what to do instead
 	Changed   bool   // the run had already made changes before it was refused
 
-	certain bool             // waiting will not fix it
-	missing []SigningRequest // certificates that an external CA has to sign
-
-	commands []string // for Text: they carry out the Hint
-
 	waivers    []neededWaiver // all that the check needs, this refusal's first
 	hasWaivers bool           // the run was given others
+
+	extras RefusalExtras
 }
 
 // ErrRefused matches every Refusal in errors.Is.
@@ -114,7 +112,7 @@ func DescribeFound(why error) string {
 // IsCertainRefusal reports whether an error is a Refusal that waiting will not fix.
 func IsCertainRefusal(why error) bool {
 	var ref *Refusal
-	return errors.As(why, &ref) && ref.certain
+	return errors.As(why, &ref) && ref.extras.Permanent
 }
 
 // AsRefusal turns the error of a safeguard into a *Refusal that has the safeguard's name, command and
@@ -164,7 +162,7 @@ func (r *Refusal) Text() string {
 	b.WriteString(head + "\n")
 	row := func(name, s string) {
 		if s != "" {
-			b.WriteString(WrapText(fmt.Sprintf("  %-8s ", name), strings.Repeat(" ", 11), s))
+			b.WriteString(textfmt.WrapText(fmt.Sprintf("  %-8s ", name), strings.Repeat(" ", 11), s))
 		}
 	}
 	row("found", r.Found)
@@ -173,8 +171,8 @@ func (r *Refusal) Text() string {
 		fmt.Fprintf(&b, "  %-8s %s\n", "see", r.Show)
 	}
 	row("instead", r.Hint)
-	for _, line := range r.commands {
-		b.WriteString(WrapCommand("  run      ", view.Plain(line, false)))
+	for _, line := range r.extras.HintCommands {
+		b.WriteString(textfmt.WrapCommand("  run      ", textfmt.Plain(line, false)))
 	}
 	if r.Risk != "" {
 		for _, line := range r.otherFailures() {
@@ -182,7 +180,7 @@ func (r *Refusal) Text() string {
 		}
 		row("waiving", r.waivingText())
 	}
-	return strings.ReplaceAll(b.String(), NoBreakSpace, " ")
+	return strings.ReplaceAll(b.String(), textfmt.NoBreakSpace, " ")
 }
 
 // RefusalReason is the text of an error without the name of its safeguard.
@@ -204,4 +202,10 @@ type SigningRequest struct {
 func IsHiddenError(err error) bool {
 	var h *view.Hidden
 	return errors.As(err, &h)
+}
+
+// Permanently marks a refusal as one that waiting will not end.
+func Permanently(r Refusal) Refusal {
+	r.extras.Permanent = true
+	return r
 }

@@ -33,7 +33,7 @@ func (p AddMember) traits() plan.ProcedureTraits {
 func (p AddMember) Subject() string { return p.Host }
 
 // Asks implements ScopeWidener.
-func (p AddMember) Asks(s *view.Scope) { view.SetToolsOnSubjectsOnly(s, true) }
+func (p AddMember) Asks(s *view.Scope) { view.ScopeExtrasOf(s).ToolsOnSubjectsOnly = true }
 
 // Refuses implements Prechecker. It refuses a host that is already a voter, unless the
 // member has never started, was added from this admin host or within a day, or is missing

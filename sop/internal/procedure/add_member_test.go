@@ -12,7 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -50,7 +50,7 @@ func TestGiveUpAnAdd(t *testing.T) {
 					before := g.Read()
 					op := g.Operator()
 					op.Runner.Point = func(p engine.Point) {
-						if p.Title == at && p.State == observe.Began {
+						if p.Title == at && p.State == journal.Began {
 							op.Dead.Store(true)
 							fake.Abandon(op.Site)
 							panic(fake.KilledAt{Point: p})
@@ -204,7 +204,7 @@ func TestLongJoin(t *testing.T) {
 		m := g.World.Machines[fake.Hosts[3]]
 		op := g.Operator()
 		op.Runner.Point = func(p engine.Point) {
-			if p.Title == "start etcd" && p.State == observe.Began {
+			if p.Title == "start etcd" && p.State == journal.Began {
 				delete(m.Files, config.JoinDropInPath)
 				m.Reload()
 			}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -65,7 +66,7 @@ func checkQuotaRoomOn(h string, l view.Look, quota int64) error {
 	case quota == 0:
 		return &plan.Refusal{
 			Host:   h,
-			Found:  "the quota is unknown, and the database size is " + view.Bytes(l.DBSize),
+			Found:  "the quota is unknown, and the database size is " + textfmt.Bytes(l.DBSize),
 			Needed: "a quota that can be read",
 			Hint: "make " + h + " reachable over SSH; or, " +
 				"if its database is well below its quota: etcdctl alarm disarm",
@@ -76,14 +77,14 @@ func checkQuotaRoomOn(h string, l view.Look, quota int64) error {
 		return &plan.Refusal{
 			Host: h,
 			Found: fmt.Sprintf("the database takes %s of the quota of %s, and %s of it is in use",
-				view.Bytes(l.DBSize), view.Bytes(quota), view.Bytes(l.DBUsed)),
+				textfmt.Bytes(l.DBSize), textfmt.Bytes(quota), textfmt.Bytes(l.DBUsed)),
 			Needed: needed,
 			Hint:   "release the unused space: defrag -least=0; to free more, first run compact -keep=N",
 		}
 	}
 	return &plan.Refusal{
 		Host:   h,
-		Found:  fmt.Sprintf("%s of the quota of %s is in use", view.Bytes(l.DBUsed), view.Bytes(quota)),
+		Found:  fmt.Sprintf("%s of the quota of %s is in use", textfmt.Bytes(l.DBUsed), textfmt.Bytes(quota)),
 		Needed: needed,
 		Hint: "run compact -keep=N, then defrag -least=0. If that is not enough, delete keys, " +
 			"or raise etcd_quota_backend_bytes in the inventory and run reloadConfig -settings -restart",

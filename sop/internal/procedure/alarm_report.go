@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -50,7 +51,7 @@ func AlarmsOf(v view.View) AlarmReport {
 		l := v.LookOf(m.ID)
 		d := Database{Host: v.HostOf(m), Size: l.DBSize, Used: l.DBUsed, Quota: QuotaOfMember(v, l)}
 		if !l.Answers() {
-			d = Database{Host: v.HostOf(m), Problem: view.FirstLine(l.Problem)}
+			d = Database{Host: v.HostOf(m), Problem: textfmt.FirstLine(l.Problem)}
 		}
 		r.Databases = append(r.Databases, d)
 	}
@@ -70,12 +71,12 @@ func (r AlarmReport) Text() string {
 			b.WriteString("  its cause is gone; to clear it: alarm:disarm\n")
 			continue
 		}
-		b.WriteString(plan.WrapText("  cause:   ", "           ", strings.TrimSpace(a.On+" "+a.Cause)))
-		b.WriteString(plan.WrapText("  instead: ", "           ", a.Remedy))
+		b.WriteString(textfmt.WrapText("  cause:   ", "           ", strings.TrimSpace(a.On+" "+a.Cause)))
+		b.WriteString(textfmt.WrapText("  instead: ", "           ", a.Remedy))
 	}
 	fmt.Fprintf(&b, "\n%-15s %10s %10s %10s\n", "HOST", "DB", "IN USE", "QUOTA")
 	for _, d := range r.Databases {
-		quota := view.Bytes(d.Quota)
+		quota := textfmt.Bytes(d.Quota)
 		if d.Quota == 0 {
 			quota = "?"
 		}
@@ -83,7 +84,7 @@ func (r AlarmReport) Text() string {
 			fmt.Fprintf(&b, "%-15s %s\n", d.Host, d.Problem)
 			continue
 		}
-		fmt.Fprintf(&b, "%-15s %10s %10s %10s\n", d.Host, view.Bytes(d.Size), view.Bytes(d.Used), quota)
+		fmt.Fprintf(&b, "%-15s %10s %10s %10s\n", d.Host, textfmt.Bytes(d.Size), textfmt.Bytes(d.Used), quota)
 	}
 	return b.String()
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -56,7 +55,7 @@ func (p CreateCluster) authWarnings(v view.View, getsUsers bool) []string {
 		return nil
 	}
 	warnings := step.PasswordWarnings(v, guard.ReachableHostNames(v))
-	for _, c := range observe.ClientLogins(v) {
+	for _, c := range plan.ClientLogins(v) {
 		switch {
 		case mayLogInAsRoot(v, c), getsUsers && hasOwnUser(c):
 		case c.User == "" || c.User == view.RootName:
@@ -74,7 +73,7 @@ func (p CreateCluster) authWarnings(v view.View, getsUsers bool) []string {
 // authChangeWarnings says what createCluster is about to do to authentication, if that is
 // worth a warning.
 func (p CreateCluster) authChangeWarnings(v view.View, rebuild bool) []string {
-	lost := view.RecordedLostAuth(v.Admin)
+	lost := view.AdminExtrasOf(&v.Admin).RecordedLostAuth
 	if rebuild {
 		lost = cmp.Or(step.AuthToBeLost(v), lost)
 	} else if on, _ := view.AuthEnabled(v); on {

@@ -153,7 +153,7 @@ func (p CreateCluster) remainingWork(v view.View) (work createWork, token string
 
 // isUnusedToken reports whether no cluster is known to have run with a token.
 func isUnusedToken(v view.View, token string) bool {
-	knownIDs := []uint64{v.Admin.ClusterID, view.LastSeenCopy(v.Admin).Cluster}
+	knownIDs := []uint64{v.Admin.ClusterID, view.AdminExtrasOf(&v.Admin).LastSeenCopy.Cluster}
 	return !health.AnyMemberHasJoined(v) && !slices.Contains(knownIDs, view.ExpectedClusterID(v, token))
 }
 

@@ -7,7 +7,6 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
@@ -38,7 +37,7 @@ func mustBeginAgain(v view.View, token string) bool {
 	}
 	lacksData := func(h string) bool { return d.existsOn(v, h)(v) != nil }
 	revision, _ := newestRevision(v)
-	servesWithoutSeed := v.Linear && revision < observe.Bump
+	servesWithoutSeed := v.Linear && revision < view.Bump
 	return slices.ContainsFunc(hosts, lacksGateway) || d.lacksSeed(v) && slices.ContainsFunc(hosts, lacksData) && !servesWithoutSeed
 }
 
@@ -75,7 +74,7 @@ func (p CreateCluster) lockedOutHosts(v view.View, getsUsers bool) (hosts []stri
 	if !p.Auth {
 		return nil
 	}
-	for _, c := range observe.ClientLogins(v) {
+	for _, c := range plan.ClientLogins(v) {
 		_, isPostgres := v.Wanted.PostgresOn(c.Host)
 		if isPostgres && !mayLogInAsRoot(v, c) && !(getsUsers && hasOwnUser(c)) {
 			hosts = append(hosts, c.Host)
@@ -84,19 +83,19 @@ func (p CreateCluster) lockedOutHosts(v view.View, getsUsers bool) (hosts []stri
 	return slices.Compact(hosts)
 }
 
-func hasOwnUser(c observe.ClientCredentials) bool {
+func hasOwnUser(c plan.ClientCredentials) bool {
 	return c.User != "" && c.User != view.RootName && c.Password != "" && c.Prefix != ""
 }
 
 // mayLogInAsRoot reports whether a client has root's password, or a file that could not be read.
-func mayLogInAsRoot(v view.View, c observe.ClientCredentials) bool {
+func mayLogInAsRoot(v view.View, c plan.ClientCredentials) bool {
 	return view.CheckReadableOn(v, c.Host, c.Path) != nil || c.User == view.RootName && c.Password == view.RootPassword(v)
 }
 
 // addClientUsers returns the steps that create the users which Patroni and vip-manager log in as.
 func addClientUsers(v view.View, needs []plan.Safeguard) (steps []plan.Step) {
 	var users []string
-	for _, c := range observe.ClientLogins(v) {
+	for _, c := range plan.ClientLogins(v) {
 		if hasOwnUser(c) && !slices.Contains(users, c.User) {
 			users = append(users, c.User)
 		}

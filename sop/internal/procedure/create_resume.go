@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 )
 
@@ -45,7 +46,7 @@ func ResumeCreate(s *observe.Site, p CreateCluster) (CreateCluster, bool) {
 		if len(records) == 0 {
 			continue
 		}
-		first, finished := records[0], records[len(records)-1].State == observe.Finished
+		first, finished := records[0], records[len(records)-1].State == journal.Finished
 		if !strings.HasPrefix(first.Procedure, verb) {
 			used = used || finished
 			continue
@@ -53,13 +54,13 @@ func ResumeCreate(s *observe.Site, p CreateCluster) (CreateCluster, bool) {
 		if finished || (used && s.Now().Sub(first.Time) > grace) {
 			break
 		}
-		if !slices.ContainsFunc(records, func(r observe.Record) bool { return r.State == observe.Recorded }) {
+		if !slices.ContainsFunc(records, func(r journal.Record) bool { return r.State == journal.Recorded }) {
 			continue
 		}
-		c := interruptedCreate{previousCluster: observe.ClusterOfRun(records)}
+		c := interruptedCreate{previousCluster: journal.ClusterOfRun(records)}
 		stamp, _, _ := strings.Cut(first.Run, "-")
 		c.began, _ = time.Parse("20060102T150405.000Z", stamp) // see RunStamp; else no token matches
-		if i := slices.IndexFunc(records, func(r observe.Record) bool { return r.Token != "" }); i >= 0 {
+		if i := slices.IndexFunc(records, func(r journal.Record) bool { return r.Token != "" }); i >= 0 {
 			c.token = records[i].Token
 		}
 		runs, cleaned = append(runs, c), cleaned || strings.Contains(first.Procedure, " -clean=true")

@@ -13,7 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -31,7 +31,7 @@ func killAtTheEnd(g *fake.Rig, p plan.Procedure) {
 	g.T.Helper()
 	op := g.Operator()
 	op.Runner.Point = func(pt engine.Point) {
-		if pt.StepID == plan.StepRecordClusterID && pt.State == observe.Answered {
+		if pt.StepID == plan.StepRecordClusterID && pt.State == journal.Answered {
 			op.Dead.Store(true)
 			fake.Abandon(op.Site)
 			panic(fake.KilledAt{Point: pt})
@@ -113,14 +113,14 @@ func TestCreateCleanResumesAJournalOfTheFirstRelease(t *testing.T) {
 			if !madeIt { // the cluster is from the same second, but was there when the run began
 				before = g.OnlyID()
 			}
-			run := observe.RunStamp(began.Add(900*time.Millisecond)) + "-createCluster"
+			run := journal.RunStamp(began.Add(900*time.Millisecond)) + "-createCluster"
 			at, err := json.Marshal(began.Add(2 * time.Second))
 			require.NoError(t, err)
 			head := fmt.Sprintf(`{"time":%s,"run":%q,"group":"etcd","procedure":"createCluster -clean=true",`, at, run)
-			journal := head + `"seq":1,"state":"began","detail":"cluster ` + view.ID(before) + `, plan 0123456789ab"}` + "\n" +
+			lines := head + `"seq":1,"state":"began","detail":"cluster ` + view.ID(before) + `, plan 0123456789ab"}` + "\n" +
 				head + `"seq":2,"step":1,"title":"save a snapshot","state":"recorded","act":"save and verify a snapshot"}` + "\n"
 			require.NoError(t, os.MkdirAll(filepath.Join(runs, run), 0o700))
-			require.NoError(t, os.WriteFile(filepath.Join(runs, run, "journal.jsonl"), []byte(journal), 0o600))
+			require.NoError(t, os.WriteFile(filepath.Join(runs, run, "journal.jsonl"), []byte(lines), 0o600))
 			if madeIt {
 				keeps(g, first.Token)
 				return

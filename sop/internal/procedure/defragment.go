@@ -9,6 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/version"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -101,16 +102,16 @@ func (p Defragment) freesEnough(l view.Look, v view.View) bool {
 // describeGain describes how much space defragmenting a member would free.
 func (p Defragment) describeGain(v view.View, m view.Member) string {
 	l := v.LookOf(m.ID)
-	text := fmt.Sprintf("%s: %s of %s are in use", v.HostOf(m), view.Bytes(l.DBUsed), view.Bytes(l.DBSize))
+	text := fmt.Sprintf("%s: %s of %s are in use", v.HostOf(m), textfmt.Bytes(l.DBUsed), textfmt.Bytes(l.DBSize))
 	switch {
 	case !l.Answers():
-		return fmt.Sprintf("%s does not answer: %s", v.HostOf(m), view.FirstLine(l.Problem))
+		return fmt.Sprintf("%s does not answer: %s", v.HostOf(m), textfmt.FirstLine(l.Problem))
 	case p.freesEnough(l, v):
 		return text + fmt.Sprintf("; defragmenting frees about %s, and the member serves no requests "+
-			"meanwhile", view.Bytes(l.DBSize-l.DBUsed))
+			"meanwhile", textfmt.Bytes(l.DBSize-l.DBUsed))
 	}
 	return text + fmt.Sprintf("; skipped: defragmenting would free %s, and the minimum is %s and %.0f %%",
-		view.Bytes(l.DBSize-l.DBUsed), view.Bytes(p.minFreed()), 100*minUnusedShare)
+		textfmt.Bytes(l.DBSize-l.DBUsed), textfmt.Bytes(p.minFreed()), 100*minUnusedShare)
 }
 
 // memberSteps returns the steps that defragment one member. If another member came before it, they
@@ -154,10 +155,10 @@ func (p Defragment) defragmented(id uint64, before view.Look) plan.Condition {
 		l := v.LookOf(id)
 		switch m, _ := v.ByID(id); {
 		case !l.Answers():
-			return fmt.Errorf("the member on %s does not answer: %s", v.HostOf(m), view.FirstLine(l.Problem))
+			return fmt.Errorf("the member on %s does not answer: %s", v.HostOf(m), textfmt.FirstLine(l.Problem))
 		case p.freesEnough(l, v) && l.DBSize > before.DBSize-(before.DBSize-before.DBUsed)/2:
 			return fmt.Errorf("the database on %s is %s, of which %s is in use", v.HostOf(m),
-				view.Bytes(l.DBSize), view.Bytes(l.DBUsed))
+				textfmt.Bytes(l.DBSize), textfmt.Bytes(l.DBUsed))
 		}
 		return nil
 	}
@@ -229,8 +230,8 @@ func roomToDefrag(name string) plan.Safeguard {
 				return &plan.Refusal{
 					Host: name,
 					Found: fmt.Sprintf("%s are free for %s, and the database has %s in use",
-						view.Bytes(d.FreeBytes), path, view.Bytes(l.DBUsed)),
-					Needed: view.Bytes(need) + ": the size in use plus 10%",
+						textfmt.Bytes(d.FreeBytes), path, textfmt.Bytes(l.DBUsed)),
+					Needed: textfmt.Bytes(need) + ": the size in use plus 10%",
 					Hint:   "free disk space on the host first",
 				}
 			}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -51,7 +51,7 @@ func (p EnableAuth) Plan(v view.View) (plan.Plan, error) {
 	}, v), nil
 }
 
-func (p EnableAuth) safeguards(v view.View, loginHosts []string, postgres []observe.PostgresView) []plan.Safeguard {
+func (p EnableAuth) safeguards(v view.View, loginHosts []string, postgres []health.PostgresView) []plan.Safeguard {
 	needs := append(guard.ServingSafeguards(),
 		guard.SameMinorVersion(),
 		guard.SameHash(),
@@ -90,7 +90,7 @@ func setUpLogins(v view.View, hosts []string) plan.Stage {
 	return stage("set up etcdctl's login", step.InParallel(steps)...)
 }
 
-func (p EnableAuth) enableAndVerify(postgres []observe.PostgresView) plan.Stage {
+func (p EnableAuth) enableAndVerify(postgres []health.PostgresView) plan.Stage {
 	steps := []plan.Step{
 		enableAuthStep(append(p.stepSafeguards(), clientsLoadedCredentials(), step.EtcdctlLogsIn())),
 		waitForLogins("wait until all clients can log in", plan.All(ownLoginAccepted, clientLoginsAccepted)),
@@ -111,7 +111,7 @@ func waitForLogins(title string, accepted plan.Condition) plan.Step {
 	}
 }
 
-func watchPostgres(pg observe.PostgresView) plan.Step {
+func watchPostgres(pg health.PostgresView) plan.Step {
 	return plan.Reading(plan.Step{
 		ID:       plan.StepCheckPostgres,
 		Title:    "check that " + pg.Name + " keeps running",
@@ -123,7 +123,7 @@ func watchPostgres(pg observe.PostgresView) plan.Step {
 }
 
 // postgresToWatch returns the dependent PostgreSQL clusters, unless authentication was enabled long ago.
-func postgresToWatch(v view.View) []observe.PostgresView {
+func postgresToWatch(v view.View) []health.PostgresView {
 	if authIsEnabled(v) == nil && v.Taken.Sub(v.Admin.Clients.Asked) >= step.RecheckWindow {
 		return nil
 	}
@@ -167,10 +167,10 @@ func enableAuthStep(needs []plan.Safeguard) plan.Step {
 
 // dependentPostgres returns the PostgreSQL clusters whose Patroni instances store their keys in this
 // cluster.
-func dependentPostgres(v view.View) []observe.PostgresView {
-	var all []observe.PostgresView
+func dependentPostgres(v view.View) []health.PostgresView {
+	var all []health.PostgresView
 	for _, cluster := range step.PostgresClusters(v) {
-		pg := observe.PostgresState(v, cluster)
+		pg := health.PostgresState(v, cluster)
 		if slices.ContainsFunc(step.PatroniHosts(v), func(h string) bool { return slices.Contains(pg.Hosts, h) }) {
 			all = append(all, pg)
 		}
@@ -180,7 +180,7 @@ func dependentPostgres(v view.View) []observe.PostgresView {
 
 // postgresKeepsRunning holds when PostgreSQL keeps running with authentication enabled. A Patroni that is
 // locked out stays the leader until its lease expires, so the check waits that long.
-func postgresKeepsRunning(pg observe.PostgresView) plan.Condition {
+func postgresKeepsRunning(pg health.PostgresView) plan.Condition {
 	goes := step.PostgresKeepsRunning(pg, nil)
 	return func(v view.View) error {
 		if err := authIsEnabled(v); err != nil {
@@ -274,7 +274,7 @@ func clientLoginsAccepted(v view.View) error {
 	if a == nil {
 		return authIsEnabled(v)
 	}
-	for _, c := range observe.ClientLogins(v) {
+	for _, c := range plan.ClientLogins(v) {
 		switch problem, tried := a.Logins[c.Key()]; {
 		case !tried:
 			return fmt.Errorf("the login of user %s from %s on %s has not been tested", c.User, c.Path, c.Host)

@@ -8,10 +8,10 @@ import (
 	"go.etcd.io/etcd/api/v3/authpb"
 
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/patroni"
 )
@@ -36,7 +36,7 @@ func clientsHaveCredentials() plan.Safeguard {
 			}
 			a := view.ReportedAuth(v)
 			var hidden error
-			for _, c := range observe.ClientLogins(v) {
+			for _, c := range plan.ClientLogins(v) {
 				h := view.HostOrZero(v, c.Host)
 				client := plan.ClientReading(h, c.Path)
 				sources := slices.Concat(client.Files(h.Facts), h.Facts.Units[client.Unit].EnvFiles)
@@ -51,7 +51,7 @@ func clientsHaveCredentials() plan.Safeguard {
 						Hint: "also set PATRONI_ETCD3_PROTOCOL and restart Patroni, or put the login in " +
 							c.Path,
 					}
-				} else if err := checkClientLogin(c, a, view.AdminPassword(v.Admin)); err != nil {
+				} else if err := checkClientLogin(c, a, view.AdminExtrasOf(&v.Admin).Password); err != nil {
 					return err
 				}
 			}
@@ -69,7 +69,7 @@ func clientsLoadedCredentials() plan.Safeguard {
 		Show: "systemctl show -p ExecMainStartTimestamp patroni vip-manager",
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
-			for _, c := range observe.ClientLogins(v) {
+			for _, c := range plan.ClientLogins(v) {
 				found := whyLoginIsNotLoaded(v, c)
 				if found == "" {
 					continue
@@ -92,7 +92,7 @@ func clientsLoadedCredentials() plan.Safeguard {
 }
 
 // whyLoginIsNotLoaded says why a running client may use another login than its settings have, or returns "".
-func whyLoginIsNotLoaded(v view.View, c observe.ClientCredentials) string {
+func whyLoginIsNotLoaded(v view.View, c plan.ClientCredentials) string {
 	h := view.HostOrZero(v, c.Host)
 	client := plan.ClientReading(h, c.Path)
 	if client.Patroni(h.Facts).HasOldLoginVariables(h.Facts) {
@@ -110,14 +110,14 @@ func whyLoginIsNotLoaded(v view.View, c observe.ClientCredentials) string {
 
 // checkClientLogin returns the reason why a client would be locked out, or nil. The root user is created
 // with the given password, regardless of any earlier one.
-func checkClientLogin(c observe.ClientCredentials, a *view.AuthState, root string) error {
+func checkClientLogin(c plan.ClientCredentials, a *view.AuthState, root string) error {
 	wants := "read"
 	if c.Writes {
 		wants = "readwrite"
 	}
 	hint := fmt.Sprintf("etcdctl user add %[1]s; etcdctl role add %[1]s; "+
 		"etcdctl role grant-permission --prefix=true %[1]s %[2]s %[3]s; etcdctl user grant-role %[1]s %[1]s",
-		plan.OrNone(c.User), wants, c.Prefix)
+		textfmt.OrNone(c.User), wants, c.Prefix)
 	lacks := func(format string, args ...any) error {
 		return &plan.Refusal{
 			Host:   c.Host,
@@ -240,7 +240,7 @@ func patronisLogIn(v view.View, with view.Release, authEnabled bool) []plan.Safe
 		return nil
 	}
 	var all []plan.Safeguard
-	for _, c := range observe.ClientLogins(v) {
+	for _, c := range plan.ClientLogins(v) {
 		isPatroni := c.Path == view.PatroniClient(view.HostOrZero(v, c.Host)).Path
 		mayHaveUser := c.User != "" || view.CheckReadableOn(v, c.Host, c.Path) != nil
 		if !isPatroni || !mayHaveUser {
@@ -260,7 +260,7 @@ func patronisLogIn(v view.View, with view.Release, authEnabled bool) []plan.Safe
 				r := &plan.Refusal{
 					Host: c.Host,
 					Found: fmt.Sprintf("Patroni %s on this host logs in to etcd, "+
-						"but is incompatible with authentication in etcd %s", plan.OrNone(m.Version), with),
+						"but is incompatible with authentication in etcd %s", textfmt.OrNone(m.Version), with),
 					Needed: "Patroni " + patroni.FirstToLogIn + " or newer",
 					Hint:   "upgrade Patroni first, replicas before the primary",
 				}

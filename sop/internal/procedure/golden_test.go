@@ -17,7 +17,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -300,7 +300,7 @@ func runCommand(g *fake.Rig, d *datadriven.TestData) string {
 		title = strings.ReplaceAll(title, "_", " ")
 		var at engine.Point
 		op.Runner.Point = func(pt engine.Point) {
-			if pt.State == observe.Began && pt.Title == title {
+			if pt.State == journal.Began && pt.Title == title {
 				at = pt
 				op.Dead.Store(true)
 				fake.Abandon(op.Site)

@@ -22,7 +22,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -67,8 +67,8 @@ func TestDefragmentLosesTheLeader(t *testing.T) {
 		g.Waste(500<<20, fake.Hosts[:3]...)
 		time.Sleep(time.Second)
 		op := g.Operator()
-		op.On = func(r observe.Record) {
-			if r.Title == "defragment" && r.Host == fake.Hosts[1] && r.State == observe.Recorded {
+		op.On = func(r journal.Record) {
+			if r.Title == "defragment" && r.Host == fake.Hosts[1] && r.State == journal.Recorded {
 				time.AfterFunc(fake.DefragTime/2, func() { g.World.Machines[fake.Hosts[0]].Kill() })
 			}
 		}
@@ -97,8 +97,8 @@ func TestDefragmentBeginsToPay(t *testing.T) {
 		g.Lead(fake.Hosts[0])
 		g.Waste(500<<20, fake.Hosts[1])
 		op := g.Operator()
-		op.On = func(r observe.Record) {
-			if r.Title == "defragment" && r.State == observe.Done {
+		op.On = func(r journal.Record) {
+			if r.Title == "defragment" && r.State == journal.Done {
 				g.Waste(500<<20, fake.Hosts[2])
 			}
 		}
@@ -121,7 +121,7 @@ func TestDefragmentWithoutAnAnswer(t *testing.T) {
 		g.Waste(500<<20, fake.Hosts[1])
 		op := g.Operator()
 		op.Runner.Point = func(p engine.Point) {
-			if p.State == observe.Recorded && p.Title == "defragment" {
+			if p.State == journal.Recorded && p.Title == "defragment" {
 				time.AfterFunc(time.Second, func() {
 					op.Dead.Store(true)
 					fake.Abandon(op.Site)

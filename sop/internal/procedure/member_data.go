@@ -11,7 +11,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
@@ -70,7 +69,7 @@ func (d memberData) existsOn(planned view.View, name string) plan.Condition {
 }
 
 func (d memberData) copyPath(spec inventory.Host) string {
-	return path.Join(observe.RestoreWorkDir(d.record, spec.DataDir), observe.RestoreCopyName(d.record))
+	return path.Join(view.RestoreWorkDir(d.record, spec.DataDir), view.RestoreCopyName(d.record))
 }
 
 // seedToken returns the token by which actions find the seed, or "" if there is none.
@@ -127,7 +126,7 @@ func (d memberData) recordSeed(v view.View, canPause plan.Safeguard) plan.Step {
 
 func (d memberData) makeWorkDirs(v view.View, spec inventory.Host) (steps []plan.Step) {
 	for _, dir := range view.DataDirs(spec) {
-		work := observe.RestoreWorkDir(d.record, dir)
+		work := view.RestoreWorkDir(d.record, dir)
 		steps = append(steps, plan.Step{
 			ID:    plan.StepMakeDir,
 			Title: "create " + work,
@@ -184,21 +183,21 @@ func (d memberData) restoreAction(v view.View, spec inventory.Host) host.Restore
 	}
 	dataDir := step.DataDirectory(v, spec.Name, spec.DataDir)
 	a := host.RestoreData{
-		Program:  observe.ToolPath(v, spec.Name, "etcdutl"),
+		Program:  view.ToolPath(v, spec.Name, "etcdutl"),
 		Snapshot: d.copyPath(spec),
-		Work:     observe.RestoreWorkDir(d.record, spec.DataDir),
+		Work:     view.RestoreWorkDir(d.record, spec.DataDir),
 		DataDir:  spec.DataDir,
 		WALDir:   config.LogIn(spec.WALDir),
 		Name:     v.MemberName(spec.Name),
 		PeerURL:  v.PeerURL(spec.Name),
 		Initial:  strings.Join(initial, ","),
 		Token:    d.record.Token,
-		Bump:     observe.RevisionBump(d.record),
+		Bump:     view.RevisionBump(d.record),
 		Owner:    dataDir.Owner,
 		Group:    dataDir.Group,
 	}
 	if spec.WALDir != "" {
-		a.WALWork = observe.RestoreWorkDir(d.record, spec.WALDir)
+		a.WALWork = view.RestoreWorkDir(d.record, spec.WALDir)
 	}
 	return a
 }
@@ -207,7 +206,7 @@ func (d memberData) restoreAction(v view.View, spec inventory.Host) host.Restore
 func (d memberData) deleteWorkFiles(v view.View) (steps []plan.Step) {
 	for _, spec := range guard.ReachableHosts(v) {
 		for _, dir := range view.DataDirs(spec) {
-			work := observe.RestoreWorkDir(d.record, dir)
+			work := view.RestoreWorkDir(d.record, dir)
 			steps = append(steps, plan.Step{
 				ID:    plan.StepDeleteWorkDir,
 				Title: "delete the copy in " + work,

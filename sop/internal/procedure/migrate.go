@@ -11,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -176,7 +177,7 @@ func (p Migrate) checkEnoughHosts(v view.View) error {
 	hint := fmt.Sprintf("give at least %d hosts; to shrink the cluster, remove one member at a time: "+
 		"removeMember HOST", need)
 	return plan.Refuse(safeguard.EnoughHosts, "", hint,
-		"%s given for a cluster of %d members", view.Pluralize(len(p.Hosts), "host"), voters)
+		"%s given for a cluster of %d members", textfmt.Pluralize(len(p.Hosts), "host"), voters)
 }
 
 // originalVoters counts the voters without those that an interrupted run is known to have added, up to
@@ -203,7 +204,7 @@ func (p Migrate) sizeWarnings(v view.View, r Relocation) []string {
 	before, after := v.Votes().Spare(), r.targetTolerance()
 	if after < before && len(r.Joining) > 0 && len(r.Leaving) > len(r.Joining) {
 		all = append(all, fmt.Sprintf("a cluster of %s has a failure tolerance of %d; the current cluster has %d",
-			view.Pluralize(size, "voter"), after, before))
+			textfmt.Pluralize(size, "voter"), after, before))
 	}
 	return all
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -162,7 +163,7 @@ func (r Relocation) estimate(v view.View) string {
 	total := copyTime + time.Duration(additions)*perAddition + time.Duration(removals)*guard.TimePerRemoval
 	return fmt.Sprintf("about %v: a snapshot of %s at %s per second, %s at %v each, %s at %v each",
 		total.Round(time.Second),
-		view.Bytes(size), view.Bytes(guard.CopyBytesPerSecond),
-		view.Pluralize(additions, "new member"), perAddition.Round(time.Second),
-		view.Pluralize(removals, "removal"), guard.TimePerRemoval)
+		textfmt.Bytes(size), textfmt.Bytes(guard.CopyBytesPerSecond),
+		textfmt.Pluralize(additions, "new member"), perAddition.Round(time.Second),
+		textfmt.Pluralize(removals, "removal"), guard.TimePerRemoval)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -54,7 +55,7 @@ func (r Relocation) toleratesFailure() plan.Safeguard {
 				return nil
 			}
 			return &plan.Refusal{
-				Found:  "a cluster of " + view.Pluralize(len(r.Targets), "voter") + " tolerates no failure",
+				Found:  "a cluster of " + textfmt.Pluralize(len(r.Targets), "voter") + " tolerates no failure",
 				Needed: "a cluster that still tolerates one failure",
 				Hint:   "give one more host, or add -waive=spare",
 			}
@@ -168,7 +169,7 @@ func checkClientsListed(v view.View, m view.Member, name string) error {
 			Needed: needed,
 			Hint:   "make the host reachable, or accept that its clients may lose access: -waive=stale-clients",
 		}
-	case len(view.LastQuestion(view.HostOrZero(v, name)).Callers) == 0:
+	case len(view.HostExtrasOf(new(view.HostOrZero(v, name))).LastQuestion.Callers) == 0:
 		return fmt.Errorf("the client connections of %s have not been listed yet", name)
 	}
 	return nil

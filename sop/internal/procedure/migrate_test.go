@@ -13,7 +13,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -41,8 +41,8 @@ func moved(g *fake.Rig, seqs ...int) {
 // watchOver checks after each action how many voters may fail, the numbers of voters and
 // learners, and the clients' endpoint lists.
 func watchOver(g *fake.Rig, op *fake.Operator, least int) {
-	op.On = func(r observe.Record) {
-		if r.State != observe.Answered {
+	op.On = func(r journal.Record) {
+		if r.State != journal.Answered {
 			return
 		}
 		g.World.Mu.Lock()
@@ -110,7 +110,7 @@ func TestMigrate(t *testing.T) {
 				movedAs(g, c.to, len(c.from), seqs)
 				led := 0
 				for _, r := range op.Records {
-					if r.State == observe.Answered && r.Title == "transfer the leadership" {
+					if r.State == journal.Answered && r.Title == "transfer the leadership" {
 						led++
 					}
 				}
@@ -262,8 +262,8 @@ func TestMigrateGoesOnLater(t *testing.T) {
 				g.KillAt(fake.To(4, 5, 6), title)
 				time.Sleep(3 * 24 * time.Hour)
 				op, began := g.Operator(), time.Now()
-				op.On = func(r observe.Record) {
-					if r.State == observe.Recorded && (r.Title == "promote to voter" || strings.HasPrefix(r.Title, "remove member ")) {
+				op.On = func(r journal.Record) {
+					if r.State == journal.Recorded && (r.Title == "promote to voter" || strings.HasPrefix(r.Title, "remove member ")) {
 						require.True(g.T, op.Site.NewestSnapshot(0).Taken.After(began), r.Title)
 					}
 				}
@@ -365,8 +365,8 @@ func TestMigrateClientsLeftBehind(t *testing.T) {
 		g.UpWith()
 		connect(g)
 		op := g.Operator()
-		op.On = func(r observe.Record) {
-			if r.State == observe.Waiting && r.Title == "stale-clients" { // the clients restart with the new endpoints
+		op.On = func(r journal.Record) {
+			if r.State == journal.Waiting && r.Title == "stale-clients" { // the clients restart with the new endpoints
 				g.World.Mu.Lock()
 				defer g.World.Mu.Unlock()
 				for _, h := range fake.Hosts[:3] {
@@ -418,8 +418,8 @@ func TestMigrateStaleClientsOutOfSight(t *testing.T) {
 		}
 		var told []string
 		op := g.Operator()
-		op.On = func(r observe.Record) {
-			if r.State != observe.Waiting || r.Title != "stale-clients" || !strings.Contains(r.Detail, "10.10.10.50") && !strings.Contains(r.Detail, "cannot be inspected") {
+		op.On = func(r journal.Record) {
+			if r.State != journal.Waiting || r.Title != "stale-clients" || !strings.Contains(r.Detail, "10.10.10.50") && !strings.Contains(r.Detail, "cannot be inspected") {
 				return
 			}
 			told = append(told, r.Detail)
@@ -704,8 +704,8 @@ func TestMigrateFromOneThatDiesMidway(t *testing.T) {
 		g.UpWith()
 		g.Lead(fake.Hosts[0])
 		op := g.Operator()
-		op.On = func(r observe.Record) {
-			if r.State == observe.Answered && r.Title == "transfer the leadership" {
+		op.On = func(r journal.Record) {
+			if r.State == journal.Answered && r.Title == "transfer the leadership" {
 				g.World.Machines[fake.Hosts[1]].PowerOff()
 			}
 		}

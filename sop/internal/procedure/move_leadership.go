@@ -11,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -101,7 +102,7 @@ func (p MoveLeadership) targetReady(from string) plan.Safeguard {
 	s.Holds = func(v view.View) error {
 		m, _ := v.At(p.To)
 		if !v.Alive(m) {
-			problem := view.FirstLine(v.LookOf(m.ID).Problem)
+			problem := textfmt.FirstLine(v.LookOf(m.ID).Problem)
 			return permanent(plan.Refusal{
 				Host:   p.To,
 				Found:  fmt.Sprintf("voter %s does not answer: %s", view.ID(m.ID), problem),

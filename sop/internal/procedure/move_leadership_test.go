@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 )
 
@@ -61,7 +61,7 @@ func TestMoveLeaderCutOff(t *testing.T) {
 				break
 			}
 			p, ok := procedure.CutOffMove(g.Operator().Site, time.Now())
-			require.Equal(g.T, at.State != observe.Began, ok, "%+v", at)
+			require.Equal(g.T, at.State != journal.Began, ok, "%+v", at)
 			if ok {
 				require.Equal(g.T, procedure.MoveLeadership{From: fake.Hosts[0]}, p)
 			}

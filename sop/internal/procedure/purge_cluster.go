@@ -172,7 +172,7 @@ var backupSuffix = regexp.MustCompile(`(\.etcdrill.*|(\.[0-9][0-9.@:-]*)?~|\.(ba
 // clientUsing returns a client's configuration on a host that names a path, or "".
 func clientUsing(v view.View, h, file string) string {
 	hv := view.HostOrZero(v, h)
-	for _, c := range view.FoundClients(hv) {
+	for _, c := range view.HostExtrasOf(&hv).FoundClients {
 		if bytes.Contains(hv.Facts.Files[c.Path].Content, []byte(file)) {
 			return c.Path
 		}

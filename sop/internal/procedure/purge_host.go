@@ -11,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -81,14 +82,14 @@ func (p PurgeHost) consent(v view.View) *plan.Consent {
 	left := []string{p.String(), v.Inventory.Path}
 	for _, path := range guard.EtcdDirs(v, p.Host) {
 		d := hv.Facts.Dirs[path]
-		line := fmt.Sprintf("%s: %s", path, view.Bytes(d.UsedBytes))
+		line := fmt.Sprintf("%s: %s", path, textfmt.Bytes(d.UsedBytes))
 		if who, err := view.Identify(d.WALHead); err == nil {
 			c.Code = view.ID(who.Cluster)
 			line += fmt.Sprintf(", member %s of cluster %s", view.ID(who.Member), view.ID(who.Cluster))
 		}
 		c.Shown = append(c.Shown, line)
 		for _, a := range d.Aside {
-			c.Shown = append(c.Shown, fmt.Sprintf("%s: %s, set aside", a.Path, view.Bytes(a.Bytes)))
+			c.Shown = append(c.Shown, fmt.Sprintf("%s: %s, set aside", a.Path, textfmt.Bytes(a.Bytes)))
 			left = append(left, a.Path)
 		}
 	}

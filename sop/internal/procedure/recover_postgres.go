@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
@@ -83,8 +82,8 @@ func warnOfStoppedPatronis(pl *plan.Plan, v view.View) {
 	for _, name := range plan.PostgresHosts(v) {
 		h := view.HostOrZero(v, name)
 		c := view.PatroniClient(h)
-		isStopped := h.Facts.Units[c.Unit].Load == "loaded" && !observe.RunsClient(h, c)
-		if isStopped && observe.UsesCluster(v, plan.EndpointChange{}.RefreshFor(name, c)) {
+		isStopped := h.Facts.Units[c.Unit].Load == "loaded" && !view.RunsClient(h, c)
+		if isStopped && plan.UsesCluster(v, plan.EndpointChange{}.RefreshFor(name, c)) {
 			plan.WarnOfFollowUp(pl, fmt.Sprintf("Patroni is stopped on %s, and is started only if its instance may have the newest data; "+
 				"to start it afterwards: systemctl start %s", name, c.Unit))
 		}

@@ -68,4 +68,4 @@ func firstRefusal(v view.View, needs ...plan.Safeguard) error {
 }
 
 // permanent marks a refusal that waiting will not fix.
-func permanent(r plan.Refusal) error { return new(plan.WithPermanent(r, true)) }
+func permanent(r plan.Refusal) error { return new(plan.Permanently(r)) }

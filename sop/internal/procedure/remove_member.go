@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -37,7 +37,7 @@ type RemoveMember struct {
 }
 
 // String implements Procedure.
-func (p RemoveMember) String() string { return observe.RemoveMemberTitle(p.Host) }
+func (p RemoveMember) String() string { return journal.RemoveMemberTitle(p.Host) }
 
 func (p RemoveMember) traits() plan.ProcedureTraits {
 	return plan.ProcedureTraits{
@@ -52,7 +52,7 @@ func (p RemoveMember) Subject() string { return p.Host }
 // Asks implements ScopeWidener: the plan depends on the members' hashes.
 func (p RemoveMember) Asks(s *view.Scope) {
 	s.Hash = s.Hash || s.AllHosts
-	view.SetToolsOnSubjectsOnly(s, true)
+	view.ScopeExtrasOf(s).ToolsOnSubjectsOnly = true
 }
 
 // Refuses implements Prechecker. It refuses an unknown host, unless it was removed from
@@ -189,7 +189,7 @@ func (r hostRemoval) checkOwnData(v view.View) error {
 		return nil
 	}
 	own := guard.DataBelongsToCluster(r.host)
-	return plan.UnwaivedError(own, own.Holds(v), view.WaivedSafeguards(v))
+	return plan.UnwaivedError(own, own.Holds(v), view.ExtrasOf(&v).WaivedSafeguards)
 }
 
 func (r hostRemoval) warnings(v view.View) []string {

@@ -14,7 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -24,7 +24,7 @@ import (
 func order(op *fake.Operator) string {
 	var all []string
 	for _, r := range op.Records {
-		if r.State == observe.Answered && (strings.HasPrefix(r.Title, "add as learner") || strings.HasPrefix(r.Title, "promote") || strings.HasPrefix(r.Title, "remove member") || strings.HasPrefix(r.Title, "disarm")) {
+		if r.State == journal.Answered && (strings.HasPrefix(r.Title, "add as learner") || strings.HasPrefix(r.Title, "promote") || strings.HasPrefix(r.Title, "remove member") || strings.HasPrefix(r.Title, "disarm")) {
 			verb, _, _ := strings.Cut(r.Title, " ")
 			all = append(all, verb)
 		}
@@ -118,8 +118,8 @@ func TestReplaceOneThatComesBack(t *testing.T) {
 		m.Kill()
 		time.Sleep(6 * time.Second)
 		op := g.Operator()
-		op.On = func(r observe.Record) {
-			if r.State == observe.Done && r.Title == "save a snapshot" {
+		op.On = func(r journal.Record) {
+			if r.State == journal.Done && r.Title == "save a snapshot" {
 				g.World.Mu.Lock()
 				m.Start(time.Now())
 				g.World.Mu.Unlock()

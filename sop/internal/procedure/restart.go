@@ -10,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -29,7 +30,7 @@ func (p Restart) String() string { return "restart" }
 func (p Restart) traits() plan.ProcedureTraits { return plan.ProcedureTraits{IgnoresClients: true} }
 
 // Asks implements ScopeWidener.
-func (p Restart) Asks(s *view.Scope) { view.SetToolsOnSubjectsOnly(s, true) }
+func (p Restart) Asks(s *view.Scope) { view.ScopeExtrasOf(s).ToolsOnSubjectsOnly = true }
 
 // Awaits implements Awaiter: it waits for a member that an interrupted run has just
 // restarted, instead of treating it as down.
@@ -98,5 +99,5 @@ func noQuorumWarnings(v view.View) []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("with %s, the cluster accepts no writes while a member restarts",
-		view.Pluralize(voters, "voter"))}
+		textfmt.Pluralize(voters, "voter"))}
 }

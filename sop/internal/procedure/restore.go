@@ -8,12 +8,12 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
@@ -140,7 +140,7 @@ func (p Restore) Unsound() error {
 }
 
 func (p Restore) warnings(v view.View, record view.Restoring, endpoints step.EndpointUpdate) []string {
-	all := []string{observe.DescribeLostWrites(record)}
+	all := []string{view.DescribeLostWrites(record)}
 	if health.RestoredClusterServes(record, v) {
 		all = append(all, fmt.Sprintf("this run only finishes the restore that started %s: "+
 			"the cluster is running, and data written since then is kept; "+
@@ -189,9 +189,9 @@ func (p Restore) consent(v view.View, record view.Restoring) *plan.Consent {
 	c.Shown = append(c.Shown,
 		"snapshot: "+p.File,
 		"taken: "+taken,
-		fmt.Sprintf("revision: %d, %d keys, %s, sha256 %s", s.Revision, s.Keys, view.Bytes(s.Bytes),
+		fmt.Sprintf("revision: %d, %d keys, %s, sha256 %s", s.Revision, s.Keys, textfmt.Bytes(s.Bytes),
 			s.SHA256[:12]),
-		"lost: "+observe.DescribeLostWrites(record),
+		"lost: "+view.DescribeLostWrites(record),
 	)
 	return c
 }

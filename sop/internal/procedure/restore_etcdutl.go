@@ -5,11 +5,11 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -31,7 +31,7 @@ func canRestoreOnAdmin(v view.View, h string) bool {
 			return false
 		}
 	}
-	return view.CanRestoreLocally(v.Admin)
+	return view.AdminExtrasOf(&v.Admin).CanRestoreLocally
 }
 
 // etcdutlFits holds when a host has an etcdutl of the same minor version as its etcd, and that
@@ -42,14 +42,14 @@ func etcdutlFits(name string) plan.Condition {
 		if err != nil {
 			return err
 		}
-		at := observe.ToolPath(v, name, "etcdutl")
+		at := view.ToolPath(v, name, "etcdutl")
 		b := facts.Programs[at]
 		switch {
 		case b.Version == "":
 			return fmt.Errorf("there is no usable etcdutl at %s on %s%s", at, name, guard.ColonSuffix(b.Problem))
 		case view.MinorVersion(b.Version) != view.MinorVersion(facts.Etcd.Version):
 			return fmt.Errorf("etcdutl on %s is %s, and etcd is %s", name, b.Version,
-				plan.OrNone(facts.Etcd.Version))
+				textfmt.OrNone(facts.Etcd.Version))
 		case checkCanBumpRevision(b.Version) != nil:
 			return fmt.Errorf("etcdutl on %s: %w", name, checkCanBumpRevision(b.Version))
 		}
@@ -74,7 +74,7 @@ func (d memberData) installEtcdutl(v view.View, h string, done plan.Condition) [
 	if u == nil {
 		return nil
 	}
-	a := host.PutProgram{From: u.Path, Path: observe.ToolPath(v, h, "etcdutl"), SHA256: u.SHA256}
+	a := host.PutProgram{From: u.Path, Path: view.ToolPath(v, h, "etcdutl"), SHA256: u.SHA256}
 	return []plan.Step{{
 		ID:    plan.StepInstallEtcdutl,
 		Title: "install etcdutl",
@@ -130,19 +130,19 @@ func (d memberData) roomOnAdmin(v view.View, name string) error {
 	if d.isSeeded || d.snapshot.Compressed || d.snapshot.NoChecksum { // a plain copy is made first
 		need += d.snapshot.Bytes
 	}
-	if free := view.StateFreeBytes(v.Admin); free > 0 && free < need {
+	if free := view.AdminExtrasOf(&v.Admin).StateFreeBytes; free > 0 && free < need {
 		if d.raisesRaftIndex {
 			return &plan.Refusal{
-				Found:  fmt.Sprintf("the admin host has only %s free to restore the data", view.Bytes(free)),
-				Needed: view.Bytes(need) + " in .etcdrill/",
+				Found:  fmt.Sprintf("the admin host has only %s free to restore the data", textfmt.Bytes(free)),
+				Needed: textfmt.Bytes(need) + " in .etcdrill/",
 				Hint:   "free disk space on the admin host",
 			}
 		}
 		return &plan.Refusal{
 			Host: name,
 			Found: fmt.Sprintf("the host has no suitable etcdutl, and the admin host has only %s free to "+
-				"restore its data", view.Bytes(free)),
-			Needed: view.Bytes(need) + " in .etcdrill/",
+				"restore its data", textfmt.Bytes(free)),
+			Needed: textfmt.Bytes(need) + " in .etcdrill/",
 			Hint:   "free disk space on the admin host, or install etcdutl on the host",
 		}
 	}
@@ -183,7 +183,7 @@ func (p Restore) unpackNotes() []string {
 		commands = append(commands, "openssl dgst -sha256 -binary NEW >> NEW")
 	}
 	return []string{fmt.Sprintf("a plain snapshot of %s is kept in .etcdrill/ while it is sent to the hosts; "+
-		"by hand: %s", view.Bytes(p.Snapshot.Bytes), shell.And(commands...))}
+		"by hand: %s", textfmt.Bytes(p.Snapshot.Bytes), shell.And(commands...))}
 }
 
 // hasChecksum: the backup is a snapshot, and not a copy of member/snap/db.

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/health"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -55,7 +54,7 @@ func (p Restore) repeats(v view.View, earlier view.Restoring) bool {
 		return false
 	}
 	isOver := earlier.Done || (!earlier.Again && health.RestoredClusterServes(earlier, v))
-	return isOver && observe.RestoreLastActive(earlier).Before(p.Since.Truncate(time.Second))
+	return isOver && view.RestoreLastActive(earlier).Before(p.Since.Truncate(time.Second))
 }
 
 // mustBeginAgain reports whether an unfinished restore has data in which Patroni is not paused, as an
@@ -79,13 +78,13 @@ func (p Restore) hasAllSurvivingData(v view.View) bool {
 func setRevisionBump(r, earlier *view.Restoring) {
 	highest := r.Newest
 	if earlier != nil { // no member may be left to report the revisions since that restore
-		raised := earlier.Revision + observe.RevisionBump(*earlier)
-		highest = max(highest, raised+observe.Bump-1)
+		raised := earlier.Revision + view.RevisionBump(*earlier)
+		highest = max(highest, raised+view.Bump-1)
 		if r.Newest >= raised {
 			byLastRestore := max(0, raised-max(earlier.Revision, r.Revision))
-			byOlderRestores := max(0, earlier.Revision-r.Revision) / observe.Bump * observe.Bump
+			byOlderRestores := max(0, earlier.Revision-r.Revision) / view.Bump * view.Bump
 			r.Skipped = byLastRestore + byOlderRestores
 		}
 	}
-	r.Bump = observe.Bump * (1 + max(0, highest-r.Revision)/observe.Bump)
+	r.Bump = view.Bump * (1 + max(0, highest-r.Revision)/view.Bump)
 }

@@ -9,11 +9,11 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
@@ -93,7 +93,7 @@ func (p Restore) sameCluster(note view.Restoring) plan.Safeguard {
 			}
 			return &plan.Refusal{
 				Found: fmt.Sprintf("the members in the snapshot are %s, "+
-					"and none of them is on this inventory's hosts", plan.OrNone(strings.Join(s.PeerURLs, ", "))),
+					"and none of them is on this inventory's hosts", textfmt.OrNone(strings.Join(s.PeerURLs, ", "))),
 				Needed: "a snapshot of this cluster",
 				Hint: "check that this is the right file and the right inventory; " +
 					"to restore onto hosts that are all new: -waive=snapshot-cluster",
@@ -146,7 +146,7 @@ func noClusterServes(note view.Restoring) plan.Safeguard {
 				case n.Dead > 0:
 					hint = "replace the failed member instead of restoring the cluster: removeMember HOST, " +
 						"then addMember HOST"
-				case newest >= note.Revision+observe.Bump:
+				case newest >= note.Revision+view.Bump:
 					hint = "the cluster seems to have been restored from this snapshot already, " +
 						"perhaps from another admin host; if so, " +
 						"finish with: reloadConfig"
@@ -345,13 +345,13 @@ func (p Restore) roomToRestore(name string, note view.Restoring) plan.Safeguard 
 				if free := facts.Dirs[d].FreeBytes; free < room[d] {
 					return &plan.Refusal{
 						Host: name,
-						Found: fmt.Sprintf("%s are free for %s, and the snapshot size is %s", view.Bytes(free),
-							d, view.Bytes(p.Snapshot.Bytes)),
-						Needed: view.Bytes(room[d]) + ": twice the snapshot size, and two WAL segments; " +
+						Found: fmt.Sprintf("%s are free for %s, and the snapshot size is %s", textfmt.Bytes(free),
+							d, textfmt.Bytes(p.Snapshot.Bytes)),
+						Needed: textfmt.Bytes(room[d]) + ": twice the snapshot size, and two WAL segments; " +
 							"data that is set aside stays on the disk",
 						Hint: fmt.Sprintf("free disk space on the host: "+
 							"you can delete %s/made-*, but keep %s, which has the data of the old cluster",
-							observe.RestoreWorkDir(note, d), host.AsidePath(d, note.Stamp)),
+							view.RestoreWorkDir(note, d), host.AsidePath(d, note.Stamp)),
 					}
 				}
 			}
@@ -366,11 +366,11 @@ func (p Restore) roomForCopy() plan.Safeguard {
 		Name: safeguard.Disk,
 		Show: "df -h .etcdrill",
 		Holds: func(v view.View) error {
-			if free := view.StateFreeBytes(v.Admin); free > 0 && free < p.Snapshot.Bytes {
+			if free := view.AdminExtrasOf(&v.Admin).StateFreeBytes; free > 0 && free < p.Snapshot.Bytes {
 				return &plan.Refusal{
 					Found: fmt.Sprintf("the admin host has only %s free for a copy of the snapshot",
-						view.Bytes(free)),
-					Needed: view.Bytes(p.Snapshot.Bytes) + " in .etcdrill/",
+						textfmt.Bytes(free)),
+					Needed: textfmt.Bytes(p.Snapshot.Bytes) + " in .etcdrill/",
 					Hint:   "free disk space on the admin host",
 				}
 			}
@@ -440,7 +440,7 @@ func AllStoppable() plan.Safeguard {
 	return unfenced(func(v view.View) error {
 		names := slices.DeleteFunc(health.StrayHosts(v),
 			func(h string) bool { return !view.ReportOn(v, h).Answers() })
-		for _, s := range observe.GoneHosts(v) {
+		for _, s := range view.GoneHosts(v) {
 			if guard.IsReachableFromPeers(v, s.Host) && (v.Admin.Restoring == nil || v.Admin.Restoring.Done) {
 				names = append(names, s.Host)
 			}
@@ -450,7 +450,7 @@ func AllStoppable() plan.Safeguard {
 		}
 		return &plan.Refusal{
 			Found: "etcd runs on " + strings.Join(names, ", ") + ", where it cannot be stopped from here",
-			Hint:  observe.HiddenPeersHint(v),
+			Hint:  health.HiddenPeersHint(v),
 		}
 	})
 }

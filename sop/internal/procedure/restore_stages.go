@@ -10,7 +10,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -122,7 +121,7 @@ func (p Restore) startStages(v view.View, d memberData) []plan.Stage {
 }
 
 func revisionIsBumped(record view.Restoring) plan.Condition {
-	bump := observe.RevisionBump(record)
+	bump := view.RevisionBump(record)
 	return func(v view.View) error {
 		for _, m := range v.LivingVoters() {
 			if l := v.LookOf(m.ID); l.Revision < record.Revision+bump {

@@ -20,9 +20,10 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -235,7 +236,7 @@ func TestRestoreRisesEachTime(t *testing.T) {
 			require.NoError(t, err, op.Transcript())
 			require.Greater(t, g.Etcd().Revision, seen)
 			if serves {
-				require.Contains(t, res.Plan.Warnings[0], fmt.Sprintf("the writes of %d revisions,", seen-p.Snapshot.Revision-observe.Bump), "and not those that were skipped")
+				require.Contains(t, res.Plan.Warnings[0], fmt.Sprintf("the writes of %d revisions,", seen-p.Snapshot.Revision-view.Bump), "and not those that were skipped")
 			}
 		}
 	})
@@ -516,11 +517,11 @@ func TestLeadersOfASnapshot(t *testing.T) {
 		kv("/service/a/leader", "a-2"), kv("/pg/b/leader", ""), kv("/pg/d/leader", strings.Repeat("x", 1000)))
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(file, b, 0o600))
-	saved, err := observe.ReadSnapshot(file)
+	saved, err := snapshotfile.ReadSnapshot(file)
 	require.NoError(t, err)
 	require.Equal(t, map[string]string{"/service/a/leader": "a-2", "/pg/c/0/leader": "c-1"}, saved.Leaders)
 	for key, scope := range map[string]string{"/service/a/leader": "a", "/pg/c/0/leader": "c", "/pg/b/members/b-1": "b", "/pg/b/optime/leader": "b", "/pg/b/other": ""} {
-		require.Equal(t, scope, observe.ScopeOfPatroniKey(key), key)
+		require.Equal(t, scope, view.ScopeOfPatroniKey(key), key)
 	}
 }
 
@@ -545,7 +546,7 @@ func TestRestoreWaitsForTheVIP(t *testing.T) {
 				m.Addrs[fake.VIP], m.VIP.Rejects = false, m.VIP.List[0]
 				op := g.Operator()
 				op.Runner.Point = func(pt engine.Point) {
-					if pt.Title == "record the cluster ID" && pt.State == observe.Answered {
+					if pt.Title == "record the cluster ID" && pt.State == journal.Answered {
 						time.AfterFunc(20*time.Second, func() {
 							g.World.Mu.Lock()
 							defer g.World.Mu.Unlock()

@@ -6,7 +6,8 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
@@ -46,7 +47,7 @@ func Strides() []string {
 
 // String implements Procedure.
 func (p RotateAuthority) String() string {
-	s := observe.RotateAuthorityTitle(p.Stride)
+	s := journal.RotateAuthorityTitle(p.Stride)
 	if p.Clients {
 		s += " -clients"
 	}
@@ -165,7 +166,7 @@ func vipManagersRunning(v view.View) []plan.Safeguard {
 	clients := plan.KnownClients(v)
 	var all []plan.Safeguard
 	for _, cluster := range step.PostgresClusters(v) {
-		pg := observe.PostgresState(v, cluster)
+		pg := health.PostgresState(v, cluster)
 		isItsVIPManager := func(c plan.ClientTLS) bool {
 			return c.Kind == view.VIPConf && slices.Contains(pg.Hosts, c.Host)
 		}

@@ -188,12 +188,12 @@ func membersRenewed() plan.Safeguard {
 			for _, m := range v.Members {
 				h := v.HostOf(m)
 				lacks := func(found string) error {
-					return new(plan.WithPermanent(plan.Refusal{
+					return new(plan.Permanently(plan.Refusal{
 						Host:   h,
 						Found:  found,
 						Needed: "certificates from the new CA on every member",
 						Hint:   "first: rotateCerts -ca=sign",
-					}, true))
+					}))
 				}
 				text, err := step.PEMContent(v, plan.PEMFile{Host: h, Path: view.LayoutOn(v, h).Cert})
 				shown, _ := pki.Fingerprint(text)

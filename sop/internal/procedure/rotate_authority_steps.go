@@ -7,7 +7,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -106,7 +106,7 @@ func (p RotateAuthority) vipRestarts(v view.View, signed ...plan.PEMFile) []plan
 	clients := plan.KnownClients(v)
 	var steps []plan.Step
 	for _, cluster := range step.PostgresClusters(v) {
-		pg := observe.PostgresState(v, cluster)
+		pg := health.PostgresState(v, cluster)
 		for _, h := range step.VIPOrder(v, pg) {
 			conf := plan.EndpointChange{}.RefreshFor(h, plan.VIPManagerClient(view.HostOrZero(v, h)))
 			isOwn := func(c plan.ClientTLS) bool { return c.Host == h && c.From == plan.RefreshPath(conf) }

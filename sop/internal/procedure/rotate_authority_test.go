@@ -20,7 +20,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/pki"
@@ -283,7 +283,7 @@ func TestRotateCAOfTwoClusters(t *testing.T) {
 		other := func(s view.Stride) { // records a phase of etcd-b on this admin host
 			op := g.Operator()
 			j := op.Journal(procedure.RotateAuthority{Stride: s})
-			for _, r := range []observe.Record{{State: observe.Began, Detail: "cluster b0b, plan 0"}, {State: observe.Finished}} {
+			for _, r := range []journal.Record{{State: journal.Began, Detail: "cluster b0b, plan 0"}, {State: journal.Finished}} {
 				r.Procedure = procedure.RotateAuthority{Stride: s}.String()
 				require.NoError(g.T, j.Append(r))
 			}

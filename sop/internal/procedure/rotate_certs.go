@@ -8,7 +8,6 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -162,7 +161,7 @@ func (p RotateCerts) unrenewedWarnings(v view.View) []string {
 		}
 	}
 	for _, a := range plan.FoundClientFiles(v.Hosts...) {
-		if c, ok := plan.ClientTLSOf(view.HostOrZero(v, a.Host), a); ok && observe.UsesCluster(v, a) {
+		if c, ok := plan.ClientTLSOf(view.HostOrZero(v, a.Host), a); ok && plan.UsesCluster(v, a) {
 			name(a.Host, c.Cert)
 			if a.File == view.VIPConf && plan.IsMemberFile(v, plan.PEMFile{Host: a.Host, Path: c.Cert}) {
 				all = append(all, fmt.Sprintf("vip-manager on %s uses %s and reads it only at its start; "+

@@ -16,6 +16,7 @@ import (
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
@@ -78,8 +79,8 @@ func TestRotateCertsMissesAVoter(t *testing.T) {
 		g.UpWith()
 		time.Sleep(time.Hour)
 		op := g.Operator()
-		op.On = func(r observe.Record) {
-			if r.State == observe.Answered && r.Title == "issue the certificate" {
+		op.On = func(r journal.Record) {
+			if r.State == journal.Answered && r.Title == "issue the certificate" {
 				g.World.Machines[fake.Hosts[(slices.Index(fake.Hosts, r.Host)+1)%3]].PowerOff()
 			}
 		}

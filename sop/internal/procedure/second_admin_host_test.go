@@ -13,7 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 )
@@ -168,8 +168,8 @@ func TestInventoryIsSavedMeanwhile(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		op := g.Operator()
-		op.On = func(r observe.Record) {
-			if r.State != observe.Done || r.Title != "start etcd" {
+		op.On = func(r journal.Record) {
+			if r.State != journal.Done || r.Title != "start etcd" {
 				return
 			}
 			text := g.Read() + "# he was here\n"

@@ -48,8 +48,8 @@ func (p Snapshot) traits() plan.ProcedureTraits { return plan.ProcedureTraits{On
 func (p Snapshot) Asks(s *view.Scope) {
 	s.Logs = p.Survivors
 	if p.From != "" {
-		view.SetLogHost(s, p.From)
-		view.SetChosenSnapshot(s, p.File)
+		view.ScopeExtrasOf(s).LogHost = p.From
+		view.ScopeExtrasOf(s).ChosenSnapshot = p.File
 	}
 }
 

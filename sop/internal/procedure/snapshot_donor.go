@@ -50,7 +50,7 @@ func noSurvivorAhead(from view.Survivor) plan.Safeguard {
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
 			for _, s := range v.Survivors() {
-				if why := view.BadDonors(v)[s.Host]; why != "" && step.LogIsAhead(s, from) {
+				if why := view.ExtrasOf(&v).BadDonors[s.Host]; why != "" && step.LogIsAhead(s, from) {
 					all = append(all, &plan.Refusal{
 						Host:   s.Host,
 						Needed: "a usable member whose log is at least as long",
@@ -91,7 +91,7 @@ func refuseNoDonor(v view.View) error {
 	var found []string
 	hint := "restore an earlier snapshot: restore FILE"
 	for _, s := range v.Survivors() {
-		why := view.BadDonors(v)[s.Host]
+		why := view.ExtrasOf(&v).BadDonors[s.Host]
 		if why == "" {
 			why, hint = "waived", "the data of a waived host is not used: leave out -waive=survivors:"+s.Host
 		}

@@ -8,11 +8,11 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -91,7 +91,7 @@ func moveBackHint(v view.View, names ...string) string {
 	for _, name := range names {
 		dir := v.Spec(name).DataDir
 		for _, a := range slices.Backward(view.HostOrZero(v, name).Facts.Dirs[dir].Aside) {
-			if a.Path != observe.ReplayDir(v.Spec(name)) {
+			if a.Path != view.ReplayDir(v.Spec(name)) {
 				return fmt.Sprintf("data was set aside on %s, in %s; to use it, "+
 					"move it back and then run the same command again: %s", name, a.Path,
 					plan.CommandOnHost(v, name, shell.Sprintf("mv %s/member %s/", a.Path, dir)))
@@ -235,8 +235,8 @@ func roomToReplay(name, replayed string) plan.Safeguard {
 			if free := facts.Dirs[spec.DataDir].FreeBytes; free < need {
 				return &plan.Refusal{
 					Host: name,
-					Found: fmt.Sprintf("%s are free for %s, which uses %s", view.Bytes(free), spec.DataDir,
-						view.Bytes(need)),
+					Found: fmt.Sprintf("%s are free for %s, which uses %s", textfmt.Bytes(free), spec.DataDir,
+						textfmt.Bytes(need)),
 					Needed: "room for a copy of the data",
 					Hint: "free disk space on the host, " +
 						"but keep the data that was set aside: it may contain writes that no member has",

@@ -9,7 +9,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
@@ -105,7 +104,7 @@ func describeSurvivors(v view.View, all []view.Survivor, best int) []string {
 
 // replayedFile is the backend that a replay of a survivor's log leaves on its host.
 func replayedFile(v view.View, s view.Survivor) string {
-	return path.Join(observe.ReplayDir(v.Spec(s.Host)),
+	return path.Join(view.ReplayDir(v.Spec(s.Host)),
 		fmt.Sprintf("replayed-%x-%x.db", s.Log.Last.Term, s.Log.Last.Index))
 }
 
@@ -119,7 +118,7 @@ func replaySafeguards(v view.View, s view.Survivor) []plan.Safeguard {
 }
 
 func deleteReplayDir(spec inventory.Host) plan.Step {
-	work := observe.ReplayDir(spec)
+	work := view.ReplayDir(spec)
 	return deleteDir(plan.StepDeleteWorkDir, spec.Name, work, "delete the copy in "+work)
 }
 
@@ -138,7 +137,7 @@ func (p Snapshot) planReplay(v view.View, from view.Survivor, needs []plan.Safeg
 }
 
 func (p Snapshot) makeReplayDir(v view.View, from view.Survivor) plan.Step {
-	h, work := from.Host, observe.ReplayDir(v.Spec(from.Host))
+	h, work := from.Host, view.ReplayDir(v.Spec(from.Host))
 	return plan.Step{
 		ID:    plan.StepMakeDir,
 		Title: "create " + work,
@@ -153,7 +152,7 @@ func (p Snapshot) replay(v view.View, from view.Survivor) plan.Step {
 	replay := host.ReplayLog{
 		Program: view.LayoutOn(v, spec.Name).Binary,
 		DataDir: spec.DataDir,
-		Work:    observe.ReplayDir(spec),
+		Work:    view.ReplayDir(spec),
 		Segment: tail.Segment,
 		Offset:  tail.Offset,
 		Record:  tail.Records,

@@ -14,8 +14,8 @@ import (
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -128,7 +128,7 @@ func TestSnapshotOfSurvivors(t *testing.T) {
 		require.Contains(t, res.Plan.Warnings[0], fake.Hosts[4]+" is the source of the snapshot: its log ends at term 2, index ")
 		require.Contains(t, strings.Join(res.Plan.Warnings, "\n"), fake.Hosts[3]+" has a log that ends at term 2, index ")
 		require.Contains(t, strings.Join(res.Plan.Warnings, "\n"), "the last 2 entries of that log are not marked as committed, but are kept")
-		saved, err := observe.ReadSnapshot(g.File())
+		saved, err := snapshotfile.ReadSnapshot(g.File())
 		require.NoError(t, err)
 		require.True(t, saved.Survivor)
 		require.EqualValues(t, 9, saved.Revision)
@@ -221,7 +221,7 @@ func TestSurvivorThatRuns(t *testing.T) {
 		op := g.Operator()
 		_, err := op.Do(g.Survivors(time.Now()))
 		require.NoError(t, err, op.Transcript())
-		saved, err := observe.ReadSnapshot(g.File())
+		saved, err := snapshotfile.ReadSnapshot(g.File())
 		require.NoError(t, err)
 		require.Equal(t, "https://"+fake.Hosts[4]+":2379", saved.From)
 		require.NoError(t, os.Remove(g.File()))
@@ -234,7 +234,7 @@ func TestSurvivorThatRuns(t *testing.T) {
 		op = g.Operator()
 		_, err = op.Do(g.Survivors(time.Now()))
 		require.NoError(t, err, op.Transcript())
-		saved, err = observe.ReadSnapshot(g.File())
+		saved, err = snapshotfile.ReadSnapshot(g.File())
 		require.NoError(t, err)
 		require.Equal(t, "the data on "+fake.Hosts[4], saved.From)
 	})

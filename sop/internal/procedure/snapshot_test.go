@@ -14,8 +14,10 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -30,7 +32,7 @@ func TestSnapshot(t *testing.T) {
 		res := g.Must(p)
 		require.Len(g.T, g.World.Sent, from, "a snapshot changes nothing, and takes no lock")
 		require.False(g.T, res.Changed)
-		saved, err := observe.VerifySnapshot(file)
+		saved, err := snapshotfile.VerifySnapshot(file)
 		require.NoError(g.T, err)
 		require.Equal(g.T, 3, saved.Keys)
 		require.Equal(g.T, int64(4), saved.Revision)
@@ -53,20 +55,20 @@ func TestSnapshotAmongOthers(t *testing.T) {
 		early.Site.Now = func() time.Time { return time.Now().Add(8 * time.Hour) }
 		_, err := early.Do(procedure.Snapshot{File: g.File(), Since: early.Site.Now()})
 		require.NoError(g.T, err, early.Transcript())
-		for i, state := range []observe.State{observe.Recorded, observe.Answered} {
+		for i, state := range []journal.State{journal.Recorded, journal.Answered} {
 			op := g.Operator()
-			op.On = func(r observe.Record) {
+			op.On = func(r journal.Record) {
 				if r.Title == "save a snapshot" && r.State == state {
 					other, err := json.Marshal(view.Saved{Taken: r.Time.Add(time.Duration(i-1) * time.Millisecond), ClusterID: 1})
 					require.NoError(g.T, err)
-					require.NoError(g.T, os.WriteFile(filepath.Join(op.Site.SnapshotsDir(), observe.RunStamp(r.Time.Add(time.Second))+".db.json"), other, 0o600))
+					require.NoError(g.T, os.WriteFile(filepath.Join(op.Site.SnapshotsDir(), journal.RunStamp(r.Time.Add(time.Second))+".db.json"), other, 0o600))
 				}
 			}
 			began := time.Now()
 			_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3+i]})
 			require.NoError(g.T, err, op.Transcript())
 			require.Less(g.T, time.Since(began), time.Minute)
-			require.True(g.T, slices.ContainsFunc(op.Records, func(r observe.Record) bool { return r.Title == "save a snapshot" && r.State == observe.Done }), op.Transcript())
+			require.True(g.T, slices.ContainsFunc(op.Records, func(r journal.Record) bool { return r.Title == "save a snapshot" && r.State == journal.Done }), op.Transcript())
 		}
 	})
 }

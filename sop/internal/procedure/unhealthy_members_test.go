@@ -10,7 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -152,8 +152,8 @@ func TestDiskHangsMeanwhile(t *testing.T) {
 			}
 			op := g.Operator()
 			op.Runner.Waive = []string{"spare"} // one of three voters is removed
-			op.On = func(r observe.Record) {
-				if r.State == observe.Done && r.Title == c.title && r.Host == c.host {
+			op.On = func(r journal.Record) {
+				if r.State == journal.Done && r.Title == c.title && r.Host == c.host {
 					hang(g, fake.Hosts[1])
 				}
 			}

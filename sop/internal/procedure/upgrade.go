@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -157,7 +156,7 @@ func (p Upgrade) rollbackCommand(v view.View) string {
 // does not start. Such a cluster can be changed only on its hosts. It returns hint if there is
 // no such member, or if the previous binary was not kept.
 func (p Upgrade) manualRollback(v view.View, hint string) string {
-	kept := observe.VersionedPath(view.LayoutOn(v, view.AnyHost).Binary, p.Version)
+	kept := view.VersionedPath(view.LayoutOn(v, view.AnyHost).Binary, p.Version)
 	for _, h := range guard.ReachableHostNames(v) {
 		if p.Down && !v.LookAt(h).Answers() && stagedVersionIs(h, p.Version)(v) == nil {
 			return fmt.Sprintf("on %s: install -m 0755 %s %s && systemctl restart %s",

@@ -6,6 +6,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -39,7 +40,7 @@ func stagedVersionIs(name, version string) plan.Condition {
 }
 
 func wrongVersion(h, file, found, problem string) error {
-	return fmt.Errorf("the version of %s on %s is %s%s", file, h, plan.OrNone(found), guard.ColonSuffix(problem))
+	return fmt.Errorf("the version of %s on %s is %s%s", file, h, textfmt.OrNone(found), guard.ColonSuffix(problem))
 }
 
 // hasVersion holds when a host has a version of etcd, installed or next to the installed one.

@@ -3,6 +3,7 @@ package procedure
 import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -36,7 +37,7 @@ func checkVersionsSupported(v view.View, to view.Release) error {
 			const hint = "if it is older than 3.5, upgrade to 3.5 by hand with etcd's upgrade guide; " +
 				"etcdrill can upgrade from there"
 			return plan.Refuse(safeguard.KnownVersion, v.HostOf(m), hint,
-				"the member runs etcd %s, which is not a supported minor version", plan.OrNone(running))
+				"the member runs etcd %s, which is not a supported minor version", textfmt.OrNone(running))
 		}
 	}
 	if low, _ := view.ReleaseRange(v); low == (view.Release{}) {

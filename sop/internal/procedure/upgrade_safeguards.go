@@ -10,10 +10,10 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -93,7 +93,7 @@ func checkAdminBinary(v view.View, name, version string) error {
 		return &plan.Refusal{
 			Host: name,
 			Found: fmt.Sprintf("the sha256 of %s is %s, but etcd_binary_sha256 is %s",
-				b.Path, b.SHA256, plan.OrNone(v.Wanted.BinarySHA256)),
+				b.Path, b.SHA256, textfmt.OrNone(v.Wanted.BinarySHA256)),
 			Needed: "a binary that matches etcd_binary_sha256",
 			Hint: "compare both with the checksum of the etcd release, " +
 				"and correct etcd_binary_from or etcd_binary_sha256",
@@ -173,7 +173,7 @@ func quotaAfterRestart(name string) plan.Safeguard {
 				return &plan.Refusal{
 					Host: name,
 					Found: fmt.Sprintf("the member's configuration sets a quota of %s, "+
-						"but its database size is %s", view.Bytes(quota), view.Bytes(size)),
+						"but its database size is %s", textfmt.Bytes(quota), textfmt.Bytes(size)),
 					Needed: "a quota above the size of the database",
 					Hint: "raise the quota in " + conf + ", or compact and defragment first; " +
 						"otherwise the member raises NOSPACE for the whole cluster when it restarts",
@@ -267,7 +267,7 @@ func installedVersionStarts(version, name string) plan.Safeguard {
 			if len(trials) == 0 || trials[0].Status == host.TrialDenied { // settings-readable reports that
 				return nil
 			}
-			return observe.TrialRefusal(name, version, trials[0])
+			return guard.TrialRefusal(name, version, trials[0])
 		},
 	}
 }
@@ -288,7 +288,7 @@ func storedMembersMatch(id uint64) plan.Safeguard {
 			case l.Stored.Problem != "":
 				return refuseUnreadMemberList(h, "cannot be read: "+l.Stored.Problem)
 			}
-			err := observe.CompareStoredMembers(*l.Stored, v.Members)
+			err := guard.CompareStoredMembers(*l.Stored, v.Members)
 			if err == nil {
 				return nil
 			}

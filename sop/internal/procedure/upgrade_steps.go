@@ -3,7 +3,6 @@ package procedure
 import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -37,7 +36,7 @@ func (p Upgrade) copyBinary(v view.View, h string) plan.Step {
 
 // stagedPath returns where a host keeps a version of etcd, next to the installed one.
 func stagedPath(v view.View, h, version string) string {
-	return observe.VersionedPath(view.LayoutOn(v, h).Binary, version)
+	return view.VersionedPath(view.LayoutOn(v, h).Binary, version)
 }
 
 func (p Upgrade) backUpBinary(v view.View, h string) []plan.Step {

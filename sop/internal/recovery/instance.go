@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/clients"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/pgdata"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/patroni"
 )
@@ -59,7 +59,7 @@ type Sender struct {
 
 // ReadInstance returns the state of an instance that was found on a host.
 func ReadInstance(v view.View, h view.HostView, config clients.PatroniInstance) Instance {
-	i := Instance{Host: h.Name, Config: config, PatroniRuns: observe.RunsClient(h, config.Client)}
+	i := Instance{Host: h.Name, Config: config, PatroniRuns: view.RunsClient(h, config.Client)}
 	if member, err := view.InstanceStatus(v, h, config); err == nil {
 		reply := h.Facts.HTTP[view.InstanceURL(v, h, config, "patroni")]
 		_ = json.Unmarshal(reply.Body, &i.Status) // a field of another type stays empty
@@ -71,7 +71,7 @@ func ReadInstance(v view.View, h view.HostView, config clients.PatroniInstance) 
 	}
 	i.Name = cmp.Or(i.Status.Name, config.Name)
 
-	i.mayUseOtherEtcd = !observe.InstanceMayUseCluster(v, h, config)
+	i.mayUseOtherEtcd = !plan.InstanceMayUseCluster(v, h, config)
 
 	problem := config.Unreadable
 	if config.DataDir != "" {

@@ -212,7 +212,7 @@ func (s Scope) Describe() (lines []string) {
 // Obstacle returns the first safeguard's refusal that keeps the scope paused, or nil if there is none.
 func (p Paused) Obstacle(v view.View) error {
 	for _, s := range Safeguards(p.Prefix) {
-		if err := plan.UnwaivedError(s, s.Holds(v), view.WaivedSafeguards(v)); err != nil {
+		if err := plan.UnwaivedError(s, s.Holds(v), view.ExtrasOf(&v).WaivedSafeguards); err != nil {
 			return plan.AsRefusal(s, err)
 		}
 	}

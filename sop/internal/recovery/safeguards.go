@@ -68,7 +68,7 @@ func StateSafeguard(prefix string, hosts []string, holds func(Paused, view.View)
 }
 
 func isGivenUp(v view.View, i Instance) bool {
-	waived := view.WaivedSafeguards(v)
+	waived := view.ExtrasOf(&v).WaivedSafeguards
 	return slices.Contains(waived, safeguard.PostgresLeader) || slices.Contains(waived, safeguard.PostgresLeader+":"+i.Host)
 }
 

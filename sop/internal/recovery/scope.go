@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/pgdata"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -26,7 +25,7 @@ type Scope struct {
 
 // Name returns the name that Patroni has for the scope, with the group of Citus if there is one.
 func (s Scope) Name() string {
-	name := observe.ScopeOfPatroniKey(s.Prefix + "leader")
+	name := view.ScopeOfPatroniKey(s.Prefix + "leader")
 	if group := path.Base(s.Prefix); group != name {
 		return name + "/" + group
 	}
@@ -200,7 +199,7 @@ func (s site) hostAt(address string) string {
 
 // mayBelong reports whether an instance whose configuration is unknown may be in a scope.
 func (s site) mayBelong(i Instance, scope Scope) bool {
-	name := observe.ScopeOfPatroniKey(scope.Prefix + "leader")
+	name := view.ScopeOfPatroniKey(scope.Prefix + "leader")
 	if i.Answers() {
 		return i.Status.Scope == name
 	}

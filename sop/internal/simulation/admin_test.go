@@ -19,6 +19,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/snapshotfile"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/testdata/incident"
 )
@@ -155,15 +157,15 @@ func (s *simulation) doByHand(d diagnose.Diagnosed) (changed bool) {
 			s.logf("%s is added to the inventory", name)
 			changed = true
 		}
-		if m.Hidden && view.ContainsAny(strings.ToLower(d.Manual), "between the admin host and", "repair ssh access") {
+		if m.Hidden && textfmt.ContainsAny(strings.ToLower(d.Manual), "between the admin host and", "repair ssh access") {
 			m.Hidden, m.Reach, changed = false, true, true
 			s.logf("the admin host reaches %s again", name)
 		}
-		if m.Files[s.World.ConfPath] == nil && s.deleted[name] != nil && view.ContainsAny(d.Manual, "copy "+s.World.ConfPath+" from a backup") {
+		if m.Files[s.World.ConfPath] == nil && s.deleted[name] != nil && textfmt.ContainsAny(d.Manual, "copy "+s.World.ConfPath+" from a backup") {
 			m.Files[s.World.ConfPath], changed = s.deleted[name], true
 			s.logf("the configuration on %s is put back", name)
 		}
-		if m.Partitioned && view.ContainsAny(d.Manual, "peer port") {
+		if m.Partitioned && textfmt.ContainsAny(d.Manual, "peer port") {
 			m.Partitioned, changed = false, true
 			s.logf("the peers reach %s again", name)
 		}
@@ -197,7 +199,7 @@ func (s *simulation) run(a advice.Command, kill int) error {
 	if err != nil {
 		s.logf("  %v", err)
 	}
-	s.skipped = s.skipped && !a.Calls("reloadConfig") || view.ContainsAny(fmt.Sprint(a.WaiversOf), "reachable:") ||
+	s.skipped = s.skipped && !a.Calls("reloadConfig") || textfmt.ContainsAny(fmt.Sprint(a.WaiversOf), "reachable:") ||
 		a.Calls("addMember", "removeMember", "replaceMember") && err == nil && slices.ContainsFunc(s.listed(), func(h string) bool { return !s.inSight(s.World.Machines[h]) })
 	s.settle()
 	judge(p, result.Plan, op.Consent)
@@ -230,7 +232,7 @@ func (s *simulation) procedureOf(site *observe.Site, a advice.Command) (plan.Pro
 		_, p.Survivors = a.Flag("survivors")
 		return p, nil
 	case "restore":
-		saved, err := observe.ReadSnapshot(a.Operand())
+		saved, err := snapshotfile.ReadSnapshot(a.Operand())
 		p := s.Restore(time.Now())
 		p.File, p.Snapshot, p.Problem = a.Operand(), saved, ""
 		_, p.Again = a.Flag("again")

@@ -12,7 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/testdata/incident"
 )
@@ -39,7 +39,7 @@ const replayWork = config.DefaultDataDir + "/.removed-replay"
 
 func savedFrom(g *fake.Rig, name string) view.Saved {
 	g.T.Helper()
-	saved, err := observe.ReadSnapshot(g.File())
+	saved, err := snapshotfile.ReadSnapshot(g.File())
 	require.NoError(g.T, err)
 	require.Equal(g.T, "the data on "+name, saved.From)
 	for _, h := range fake.Hosts[:3] {

@@ -31,7 +31,7 @@ func RenewCerts(v view.View, h string, fresh func(view.KeyPair) plan.Condition) 
 // LastRenewal returns the pair's last renewal, if that can replace the certificate on the host.
 // Otherwise it returns the certificate on the host, without a time.
 func LastRenewal(p view.KeyPair, v view.View) view.RenewedCert {
-	r, current := view.RecordedCerts(v.Admin).Renewed[p.FileName(v)], certs.Leaf(p.CertOnHost(v))
+	r, current := view.AdminExtrasOf(&v.Admin).RecordedCerts.Renewed[p.FileName(v)], certs.Leaf(p.CertOnHost(v))
 	if c := certs.Leaf(r.Cert); current == nil || !certs.HasKey(c, current.PublicKey) || !certs.Covers(c, current) || p.CheckCert(v, r.Cert, v.Admin.CACert, 0) != nil {
 		return view.RenewedCert{Cert: pki.First(p.CertOnHost(v))}
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 )
@@ -169,8 +169,8 @@ func TestDebtsOfAMigration(t *testing.T) {
 		away.Reach = false
 		op := g.Operator()
 		op.Runner.Waive = []string{"references-editable:" + fake.PgHosts[1], "references-reachable:" + fake.InfraHost}
-		op.On = func(r observe.Record) {
-			if r.State == observe.Answered && r.Title == "transfer the leadership" {
+		op.On = func(r journal.Record) {
+			if r.State == journal.Answered && r.Title == "transfer the leadership" {
 				g.World.Mu.Lock()
 				away.Reach = true
 				g.World.Mu.Unlock()

@@ -19,7 +19,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
@@ -293,8 +293,8 @@ func TestVIPManagerIsLeftRunning(t *testing.T) {
 			fake.InFakeTime(t, 3, func(g *fake.Rig) {
 				g.SpentList()
 				op := g.Operator()
-				op.On = func(r observe.Record) {
-					if r.State == observe.Done && r.StepID == plan.StepRefreshVIPManager {
+				op.On = func(r journal.Record) {
+					if r.State == journal.Done && r.StepID == plan.StepRefreshVIPManager {
 						spoil(g, g.World.Machines[r.Host])
 					}
 				}
@@ -536,7 +536,7 @@ func TestClientOfTheMemberOnItsHost(t *testing.T) {
 		require.Equal(g.T, string(text), m.Text(config.PatroniPath))
 		v, err := g.Operator().Site.Observe(context.Background(), view.Scope{AllHosts: true})
 		require.NoError(g.T, err)
-		require.True(g.T, slices.ContainsFunc(observe.ClientLogins(v), func(c observe.ClientCredentials) bool { return c.Key() == own+":"+config.PatroniPath }), "it needs a user as others do")
+		require.True(g.T, slices.ContainsFunc(plan.ClientLogins(v), func(c plan.ClientCredentials) bool { return c.Key() == own+":"+config.PatroniPath }), "it needs a user as others do")
 		require.True(g.T, slices.ContainsFunc(plan.KnownClients(v), func(c plan.ClientTLS) bool { return c.Host == own && c.Kind == view.PatroniConf }), "it has to trust a new CA as others do")
 
 		p := procedure.RemoveMember{Host: own, Stamp: fake.StampNow()}
@@ -581,8 +581,8 @@ func TestFailoverBeforeTheReload(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		pg := g.WithClients(3)
 		op := g.Operator()
-		op.On = func(r observe.Record) {
-			if r.State == observe.Done && r.Title == "promote to voter" {
+		op.On = func(r journal.Record) {
+			if r.State == journal.Done && r.Title == "promote to voter" {
 				g.World.Mu.Lock()
 				pg.Leader, pg.Timeline = fake.PgHosts[1], 2
 				g.World.Mu.Unlock()

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -22,7 +23,7 @@ func ClientsOnlyOn(v view.View, name string, surplus bool) (found []string) {
 	}
 	for from, n := range ClientConnections(v, name) {
 		if n > most[from] && (surplus || most[from] == 0) && !isManagedClient(v, from) {
-			found = append(found, fmt.Sprintf("%s (%s)", from, view.Pluralize(n-most[from], "connection")))
+			found = append(found, fmt.Sprintf("%s (%s)", from, textfmt.Pluralize(n-most[from], "connection")))
 		}
 	}
 	slices.Sort(found)

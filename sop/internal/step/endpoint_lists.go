@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -43,7 +43,7 @@ func (r *EndpointUpdate) merge(o EndpointUpdate) {
 func (r EndpointUpdate) forPostgres(cluster string) EndpointUpdate {
 	for _, p := range r.parts {
 		for i := range p.steps {
-			plan.SetPostgresCluster(&p.steps[i], cluster)
+			plan.StepExtrasOf(&p.steps[i]).PostgresCluster = cluster
 		}
 	}
 	return r
@@ -70,7 +70,7 @@ func (r EndpointUpdate) Steps() []plan.Step {
 // SplitByPostgres divides the steps into those of PostgreSQL clusters and the others.
 func (r EndpointUpdate) SplitByPostgres() (postgres, others []plan.Step) {
 	for _, s := range r.Steps() {
-		if plan.PostgresCluster(s) != "" {
+		if plan.StepExtrasOf(&s).PostgresCluster != "" {
 			postgres = append(postgres, s)
 		} else {
 			others = append(others, s)
@@ -110,7 +110,7 @@ func UpdateEndpoints(v view.View, c plan.EndpointChange) EndpointUpdate {
 	}
 	r.merge(patronictlUpdate(v, c))
 	for _, cluster := range PostgresClusters(v) {
-		p := observe.PostgresState(v, cluster)
+		p := health.PostgresState(v, cluster)
 		r.merge(patroniUpdate(v, c, p).forPostgres(cluster))
 		r.merge(vipUpdate(v, c, p).forPostgres(cluster))
 	}

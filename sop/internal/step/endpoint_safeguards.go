@@ -44,7 +44,7 @@ func HostsReachable(names []string) []plan.Safeguard {
 // WhyUnreachable returns the reason why a host cannot be used, and the remedy. A host that is only
 // in the member list was never contacted.
 func WhyUnreachable(v view.View, name string) (found, remedy string) {
-	if h, tried := v.Host(name); view.LacksSudo(h) {
+	if h, tried := v.Host(name); view.HostExtrasOf(&h).LacksSudo {
 		return h.Problem, view.SudoHint
 	} else if tried {
 		return name + " cannot be reached: " + h.Problem, view.AccessAdvice(h, "bring the host back")

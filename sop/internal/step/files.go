@@ -12,7 +12,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -21,7 +20,7 @@ import (
 func makeDirs(v view.View, h string) []plan.Step {
 	in := view.InstallationOn(v, h)
 	var steps []plan.Step
-	for _, d := range observe.InstallationDirs(in) {
+	for _, d := range view.InstallationDirs(in) {
 		dir := config.OwnedFile{Path: d, Owner: "root", Group: "root", Mode: 0o755}
 		if like := view.HostOrZero(v, in.Template.From).Facts.Dirs[d]; like.Exists && like.Owner != "" {
 			dir.Owner, dir.Group, dir.Mode = view.LocalOwner(in, h, like.Owner), view.LocalOwner(in, h, like.Group), like.Mode
@@ -37,7 +36,7 @@ func makeDirs(v view.View, h string) []plan.Step {
 	for _, d := range in.DataDirs() {
 		steps = append(steps, WithSafeguards(makeDir(h, DataDirectory(v, h, d)), EtcdUserExists(h)))
 	}
-	if d := observe.WorkingDir(in); d != "" {
+	if d := view.WorkingDir(in); d != "" {
 		step := makeDir(h, config.OwnedFile{Path: d, Owner: in.User, Group: in.User, Mode: 0o755})
 		step.Until = guard.GlobMatches(h, d, d)
 		step = plan.Reading(step, fact.Only(&view.Glimpse{Globs: []string{d}}))
@@ -115,7 +114,7 @@ func BackUpFile(id plan.StepID, v view.View, h, file, title string, or ...plan.C
 		return []plan.Step{step}
 	}
 	backup := BackupAction(file, earlier)
-	return []plan.Step{{ID: id, Title: strings.Replace(title, "back up", "back up the previous backup of", 1), Host: h, Act: plan.On{Host: h, Act: backup}, Until: plan.AnyOf(step.Until, guard.GlobMatches(h, observe.EarlierCopiesGlob(file), backup.Path))}, step}
+	return []plan.Step{{ID: id, Title: strings.Replace(title, "back up", "back up the previous backup of", 1), Host: h, Act: plan.On{Host: h, Act: backup}, Until: plan.AnyOf(step.Until, guard.GlobMatches(h, view.EarlierCopiesGlob(file), backup.Path))}, step}
 }
 
 // BackupAction copies a file to a name that is made from its content, so that it replaces no

@@ -7,9 +7,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -51,7 +51,7 @@ func installAction(v view.View, h string) (plan.Act, error) {
 	facts, binary := view.HostOrZero(v, h).Facts, view.LayoutOn(v, h).Binary
 	packagePath := slices.Contains([]string{config.BinaryPath, "/bin/etcd"}, binary)
 	// An etcd that is already there belongs to the package manager.
-	if observe.HasInstallSource(v) || len(siblings) == 0 || packagePath && (facts.Etcd.Version != "" || view.IsOffered(version, facts.Offers)) {
+	if view.HasInstallSource(v) || len(siblings) == 0 || packagePath && (facts.Etcd.Version != "" || view.IsOffered(version, facts.Offers)) {
 		return plan.On{Host: h, Act: pkg}, nil
 	}
 	if sources := guard.ProgramSources(v, h); len(sources) > 0 {
@@ -62,7 +62,7 @@ func installAction(v view.View, h string) (plan.Act, error) {
 		noPackage = "a package would not install " + binary
 	}
 	return plan.On{Host: h, Act: pkg}, &plan.Refusal{Host: h, Needed: "a source of etcd " + version,
-		Found: fmt.Sprintf("%s, and no member on the same platform (%s) has the right version to copy", noPackage, plan.OrNone(facts.System.Platform)),
+		Found: fmt.Sprintf("%s, and no member on the same platform (%s) has the right version to copy", noPackage, textfmt.OrNone(facts.System.Platform)),
 		Hint:  "install etcd at " + binary + " on the host, or set etcd_package, or etcd_binary_from and etcd_binary_sha256"}
 }
 
@@ -126,7 +126,7 @@ func EtcdInstallable(name string) plan.Safeguard {
 			case b.Problem != "":
 				return &plan.Refusal{Host: name, Found: "etcd_binary_from: " + b.Problem, Needed: "an etcd binary to install on the host", Hint: "correct etcd_binary_from"}
 			case b.SHA256 != g.BinarySHA256:
-				return &plan.Refusal{Host: name, Found: fmt.Sprintf("the sha256 of %s is %s, but etcd_binary_sha256 is %s", b.Path, b.SHA256, plan.OrNone(g.BinarySHA256)),
+				return &plan.Refusal{Host: name, Found: fmt.Sprintf("the sha256 of %s is %s, but etcd_binary_sha256 is %s", b.Path, b.SHA256, textfmt.OrNone(g.BinarySHA256)),
 					Needed: "a binary that matches etcd_binary_sha256", Hint: "compare both with the checksum of the etcd release, " +
 						"and correct etcd_binary_from or etcd_binary_sha256"}
 			}
@@ -170,11 +170,11 @@ func EtcdUserExists(name string) plan.Safeguard {
 		}}
 }
 
-// HasTool holds when a tool exists at its observe.ToolPath on a host.
+// HasTool holds when a tool exists at its view.ToolPath on a host.
 func HasTool(h, tool string) plan.Condition {
 	return func(v view.View) error {
 		facts, err := view.HostFacts(v, h)
-		if at := observe.ToolPath(v, h, tool); err == nil && !slices.Contains(facts.Globs[observe.ToolsGlob(v, h)], at) {
+		if at := view.ToolPath(v, h, tool); err == nil && !slices.Contains(facts.Globs[view.ToolsGlob(v, h)], at) {
 			err = fmt.Errorf("%s does not exist on %s", at, h)
 		}
 		return err
@@ -195,7 +195,7 @@ func installTools(v view.View, h string, skip plan.Condition) []plan.Step {
 	}{{"etcdctl", plan.StepInstallEtcdctl}, {"etcdutl", plan.StepInstallEtcdutl}} {
 		i := slices.IndexFunc(sources, func(o view.HostView) bool { return HasTool(o.Name, tool.name)(v) == nil })
 		if has := HasTool(h, tool.name); i >= 0 && has(v) != nil {
-			a := plan.CopyProgram{FromHost: sources[i].Name, FromPath: observe.ToolPath(v, sources[i].Name, tool.name), ToHost: h, ToPath: observe.ToolPath(v, h, tool.name)}
+			a := plan.CopyProgram{FromHost: sources[i].Name, FromPath: view.ToolPath(v, sources[i].Name, tool.name), ToHost: h, ToPath: view.ToolPath(v, h, tool.name)}
 			steps = append(steps, plan.Step{ID: tool.step, Title: "install " + tool.name, Host: h, Act: a, Until: plan.AnyOf(skip, has)})
 		}
 	}

@@ -12,11 +12,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
+	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/inventory"
@@ -233,7 +233,7 @@ type slowHost struct {
 
 func (h slowHost) Do(ctx context.Context, a host.Act) error {
 	if _, ok := a.(host.InstallPackage); ok {
-		if err := observe.Sleep(ctx, h.takes); err != nil {
+		if err := wait.Sleep(ctx, h.takes); err != nil {
 			return fmt.Errorf("%w: %w", host.ErrUnknown, err)
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -25,7 +24,7 @@ func AuthToBeLost(v view.View) *view.LostAuth {
 	if !on {
 		return nil
 	}
-	return &view.LostAuth{Users: view.ObservedAuth(v).Users}
+	return &view.LostAuth{Users: view.ExtrasOf(&v).ObservedAuth.Users}
 }
 
 // recordAuth is the stage that records the users of a cluster before it is stopped.
@@ -35,7 +34,7 @@ func recordAuth(v view.View) []plan.Stage {
 		return nil
 	}
 	recorded := func(v view.View) error {
-		if r := view.RecordedLostAuth(v.Admin); r == nil || len(lost.Users) > 0 && !slices.Equal(r.Users, lost.Users) {
+		if r := view.AdminExtrasOf(&v.Admin).RecordedLostAuth; r == nil || len(lost.Users) > 0 && !slices.Equal(r.Users, lost.Users) {
 			return errors.New("the users are not recorded yet")
 		}
 		return nil
@@ -49,7 +48,7 @@ func DescribeLostAuth(l *view.LostAuth, v view.View) string {
 		return "these users are lost, with their roles: " + strings.Join(l.Users, ", ")
 	}
 	users := []string{view.RootName}
-	for _, c := range observe.ClientLogins(v) {
+	for _, c := range plan.ClientLogins(v) {
 		if c.User != "" && !slices.Contains(users, c.User) {
 			users = append(users, c.User)
 		}
@@ -72,7 +71,7 @@ func WhyAuthIsExpected(v view.View, lost *view.LostAuth) string {
 // AuthOffNotice describes a running cluster whose authentication is unexpectedly off. It
 // is empty for any other.
 func AuthOffNotice(v view.View) string {
-	why := WhyAuthIsExpected(v, view.RecordedLostAuth(v.Admin))
+	why := WhyAuthIsExpected(v, view.AdminExtrasOf(&v.Admin).RecordedLostAuth)
 	if on, known := view.AuthEnabled(v); on || !known || why == "" {
 		return ""
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -58,7 +57,7 @@ func targetsUpdate(v view.View, c plan.EndpointChange) (r EndpointUpdate) {
 					r.add(view.Targets, []string{name}, plan.Step{ID: plan.StepWriteTarget, Title: "write the monitoring target of " + plan.ScrapedMember(v, h).Name, Host: name, Act: a, Until: hasTarget(a)})
 				}
 			}
-			for _, p := range facts.Globs[observe.TargetGlob(dir)] {
+			for _, p := range facts.Globs[view.TargetGlob(dir)] {
 				if isStaleTarget(v, p, facts.Files[p], c.Without) {
 					r.add(view.Targets, []string{name}, RemoveFile(plan.StepRemoveTarget, name, p, "remove the monitoring target "+path.Base(p)))
 				}

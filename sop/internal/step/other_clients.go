@@ -10,7 +10,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -22,7 +21,7 @@ import (
 // the user has to attend to.
 func otherClientsUpdate(v view.View, c plan.EndpointChange) (r EndpointUpdate) {
 	for _, h := range v.Hosts {
-		for _, client := range view.FoundClients(h) {
+		for _, client := range view.HostExtrasOf(&h).FoundClients {
 			a := c.RefreshFor(h.Name, client)
 			further := client != view.PatroniClient(h) && client != plan.VIPManagerClient(h)
 			if !further && client.PID == 0 && h.Facts.Files[client.Path].Exists {
@@ -33,7 +32,7 @@ func otherClientsUpdate(v view.View, c plan.EndpointChange) (r EndpointUpdate) {
 				r.add(a.File, []string{h.Name}, refreshStep(a))
 			}
 			switch s, _ := plan.ListStatusOf(v, a); {
-			case s == plan.ListAbsent && observe.RunsClient(h, client):
+			case s == plan.ListAbsent && view.RunsClient(h, client):
 				r.warn(a.File, h.Name, fmt.Sprintf("%s runs on %s, but %s does not exist there; if it uses this cluster, name its file in etcd_client_files", client.Kind, h.Name, client.Path))
 			case s == plan.ListAbsent:
 				r.warn(a.File, h.Name, fmt.Sprintf("%s in etcd_client_files does not exist on %s", client.Path, h.Name))
@@ -42,7 +41,7 @@ func otherClientsUpdate(v view.View, c plan.EndpointChange) (r EndpointUpdate) {
 			}
 		}
 	}
-	r.warn(view.PatroniConf, "", observe.UnreachableFormerHosts(v)...)
+	r.warn(view.PatroniConf, "", view.UnreachableFormerHosts(v)...)
 	return r
 }
 
@@ -59,8 +58,8 @@ func ListsWithoutMember(v view.View) (all []advice.Finding) {
 	}
 	elsewhere := sync.OnceValue(func() []string { return otherClusterURLs(v) })
 	for _, h := range v.Hosts {
-		for _, c := range view.FoundClients(h) {
-			endpoints := observe.ClientEndpoints(h, c)
+		for _, c := range view.HostExtrasOf(&h).FoundClients {
+			endpoints := plan.ClientEndpoints(h, c)
 			if len(endpoints) == 0 || slices.ContainsFunc(v.Members, func(m view.Member) bool { return plan.ListsMember(v, endpoints, h.Name, m) }) ||
 				slices.Contains(v.Admin.Debts, h.Name) || config.MeetsCluster(endpoints, elsewhere()) {
 				continue

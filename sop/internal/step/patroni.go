@@ -15,24 +15,25 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/patroni"
 )
 
 // MaxPatroniSilence is how recently Patroni must have reached etcd.
-const MaxPatroniSilence = observe.MaxPatroniSilence
+const MaxPatroniSilence = health.MaxPatroniSilence
 
 // RecheckWindow is how long after an action on a client a rerun still checks the result.
 const RecheckWindow = 5 * time.Minute
 
 // unlistedInstances warns about the instances of a PostgreSQL cluster that Patroni reports on
 // hosts that etcdrill does not know.
-func unlistedInstances(v view.View, p observe.PostgresView) (warnings []string) {
+func unlistedInstances(v view.View, p health.PostgresView) (warnings []string) {
 	h := view.HostOrZero(v, p.Hosts[0])
-	if view.IsPigstyPostgres(v, h.Name) || !observe.UsesCluster(v, plan.EndpointChange{}.RefreshFor(h.Name, view.PatroniClient(h))) {
+	if view.IsPigstyPostgres(v, h.Name) || !plan.UsesCluster(v, plan.EndpointChange{}.RefreshFor(h.Name, view.PatroniClient(h))) {
 		return nil
 	}
 	c, _ := patroni.ParseCluster(h.Facts.HTTP[view.PatroniRESTURL(v, h, "cluster")].Body) // no answer lists no instance
@@ -55,7 +56,7 @@ func PostgresClusters(v view.View) []string {
 }
 
 // patroniUpdate returns the updates of Patroni's files in one PostgreSQL cluster.
-func patroniUpdate(v view.View, c plan.EndpointChange, p observe.PostgresView) (r EndpointUpdate) {
+func patroniUpdate(v view.View, c plan.EndpointChange, p health.PostgresView) (r EndpointUpdate) {
 	r.warn(view.PatroniConf, "", unlistedInstances(v, p)...)
 	var reloaded []string
 	checked := 0
@@ -125,7 +126,7 @@ func wasReloaded(name string, a plan.Refresh) plan.Condition {
 // waitForPostgres returns a step that waits until PostgreSQL is seen to run as before. Patroni
 // reads its file at the start of its next loop iteration, up to loop_wait later, and then
 // contacts etcd.
-func waitForPostgres(p observe.PostgresView, told []string) plan.Step {
+func waitForPostgres(p health.PostgresView, told []string) plan.Step {
 	return plan.Reading(plan.Step{
 		ID:       plan.StepCheckPostgres,
 		Title:    "check that " + p.Name + " keeps running",
@@ -139,9 +140,9 @@ func waitForPostgres(p observe.PostgresView, told []string) plan.Step {
 // PostgresKeepsRunning holds when every Patroni that responded before still responds, with the same leader
 // and timeline, and has reached etcd since it was reloaded. The baseline is the leader just
 // before the first reload, because no reload can have caused an earlier change.
-func PostgresKeepsRunning(was observe.PostgresView, told []string) plan.Condition {
+func PostgresKeepsRunning(was health.PostgresView, told []string) plan.Condition {
 	return func(v view.View) error {
-		was, is := was, observe.PostgresState(v, was.Name)
+		was, is := was, health.PostgresState(v, was.Name)
 		for _, h := range told {
 			if at := v.Admin.Clients.Patroni[h]; at.Told.After(was.ObservedAt) {
 				was.Leader, was.Timeline = at.Leader, at.Timeline
@@ -149,7 +150,7 @@ func PostgresKeepsRunning(was observe.PostgresView, told []string) plan.Conditio
 			}
 		}
 		if was.Leader != "" && is.Leader != was.Leader {
-			return fmt.Errorf("%s was the leader of %s; now the leader is %s", was.Leader, was.Name, plan.OrNone(is.Leader))
+			return fmt.Errorf("%s was the leader of %s; now the leader is %s", was.Leader, was.Name, textfmt.OrNone(is.Leader))
 		}
 		for _, h := range was.Hosts {
 			if _, ok := was.Reports[h]; !ok {
@@ -179,7 +180,7 @@ func PostgresKeepsRunning(was observe.PostgresView, told []string) plan.Conditio
 			if reload.Owed || reload.Told.IsZero() {
 				return fmt.Errorf("Patroni on %s has not been reloaded yet", h)
 			}
-			if !reload.Applied && !m.LastSeen.IsZero() && !observe.ReloadApplied(v, hv, m, reload.Told) {
+			if !reload.Applied && !m.LastSeen.IsZero() && !health.ReloadApplied(v, hv, m, reload.Told) {
 				return fmt.Errorf("Patroni on %s has not contacted etcd since it was reloaded", h)
 			}
 		}
@@ -189,10 +190,10 @@ func PostgresKeepsRunning(was observe.PostgresView, told []string) plan.Conditio
 
 // PostgresHealthy checks that the PostgreSQL cluster has a leader and can reach etcd. Only then
 // can a later check show whether a reload or restart did harm.
-func PostgresHealthy(p observe.PostgresView) plan.Safeguard {
+func PostgresHealthy(p health.PostgresView) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{Name: safeguard.PostgresSound, Show: "patronictl list", Passing: plan.Settling, Also: p.Hosts,
 		Holds: func(v view.View) error {
-			now := observe.PostgresState(v, p.Name)
+			now := health.PostgresState(v, p.Name)
 			if now.Problem == "" {
 				return nil
 			}

@@ -9,7 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
@@ -38,8 +38,8 @@ const PatroniAsks = 10*30*time.Second + 10*time.Second
 func PatroniHosts(v view.View) (names []string) {
 	for _, p := range v.Wanted.Postgres {
 		h := view.HostOrZero(v, p.Host)
-		if slices.ContainsFunc(view.FoundClients(h), func(c clients.Client) bool {
-			return c.Kind == clients.Patroni && observe.RunsClient(h, c) && (plan.ListsThisCluster(v, h.Name, view.PatroniConf, h.Facts.Files[c.Path].Content) || config.MeetsCluster(observe.ClientEndpoints(h, c), plan.KnownURLs(v, h.Name)))
+		if slices.ContainsFunc(view.HostExtrasOf(&h).FoundClients, func(c clients.Client) bool {
+			return c.Kind == clients.Patroni && view.RunsClient(h, c) && (plan.ListsThisCluster(v, h.Name, view.PatroniConf, h.Facts.Files[c.Path].Content) || config.MeetsCluster(plan.ClientEndpoints(h, c), plan.KnownURLs(v, h.Name)))
 		}) {
 			names = append(names, p.Host)
 		}
@@ -146,7 +146,7 @@ func staticPatroniHosts(v view.View) (names []string) {
 		if !view.UnitRuns(v, p.Host, view.PatroniClient(view.HostOrZero(v, p.Host)).Unit) {
 			continue
 		}
-		start := observe.PatroniStartOn(v, p.Host)
+		start := health.PatroniStartOn(v, p.Host)
 		ours := slices.Contains(PatroniHosts(v), p.Host) || slices.ContainsFunc(v.Members, func(m view.Member) bool { return plan.ListsMember(v, start.Endpoints, p.Host, m) })
 		if start.UseProxies && ours {
 			names = append(names, p.Host)
@@ -161,7 +161,7 @@ func staticPatroniHosts(v view.View) (names []string) {
 func staticPatronisKeepVoter(v view.View, leaving view.Member) error {
 	var all plan.RefusalList
 	for _, name := range staticPatroniHosts(v) {
-		endpoints := observe.PatroniStartOn(v, name).Endpoints
+		endpoints := health.PatroniStartOn(v, name).Endpoints
 		knows := func(m view.Member) bool { return plan.ListsMember(v, endpoints, name, m) }
 		found := "Patroni on this host has use_proxies set and does not discover members. "
 		switch {
@@ -174,9 +174,9 @@ func staticPatronisKeepVoter(v view.View, leaving view.Member) error {
 		}
 		c := view.PatroniClient(view.HostOrZero(v, name))
 		unit := strings.TrimSuffix(c.Unit, ".service")
-		all = append(all, new(plan.WithPermanent(plan.Refusal{Host: name, Found: found, Needed: "a Patroni that was started with the endpoint of a remaining member",
+		all = append(all, new(plan.Permanently(plan.Refusal{Host: name, Found: found, Needed: "a Patroni that was started with the endpoint of a remaining member",
 			Show: shell.Sprintf("systemctl show -p ExecMainStartTimestamp %s; stat -L %s", unit, c.Path),
-			Hint: "restart Patroni on this host (systemctl restart " + unit + "; on a primary, switch over first), then run the same command again"}, true)))
+			Hint: "restart Patroni on this host (systemctl restart " + unit + "; on a primary, switch over first), then run the same command again"})))
 	}
 	return all.OrElse(nil)
 }

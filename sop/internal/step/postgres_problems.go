@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -34,7 +34,7 @@ func PostgresProblems(v view.View) (all []PostgresProblem) {
 		}
 	}
 	for _, name := range PostgresClusters(v) {
-		p := observe.PostgresState(v, name)
+		p := health.PostgresState(v, name)
 		if isPaused[name] || !hasPatroniOnThisEtcd(v, p) {
 			continue
 		}
@@ -56,26 +56,26 @@ func PostgresProblemsOf(p plan.Procedure, pl plan.Plan, v view.View) []PostgresP
 	}
 	actsOnAll := traits.Recovers || traits.PausesPatroni || traits.RepairsVIPs || traits.ChangesVoters(v) || len(traits.NewMembers(v)) > 0
 	return slices.DeleteFunc(PostgresProblems(v), func(problem PostgresProblem) bool {
-		hasStep := slices.ContainsFunc(pl.Steps(), func(s plan.Step) bool { return plan.PostgresCluster(s) == problem.Cluster })
+		hasStep := slices.ContainsFunc(pl.Steps(), func(s plan.Step) bool { return plan.StepExtrasOf(&s).PostgresCluster == problem.Cluster })
 		return !actsOnAll && !hasStep
 	})
 }
 
 // hasPatroniOnThisEtcd reports whether a Patroni that uses this etcd answers, has crashed, or has a
 // database that a recovery has read. Otherwise a cluster that was stopped on purpose has no problem.
-func hasPatroniOnThisEtcd(v view.View, p observe.PostgresView) bool {
+func hasPatroniOnThisEtcd(v view.View, p health.PostgresView) bool {
 	return slices.ContainsFunc(p.Hosts, func(name string) bool {
 		h := view.HostOrZero(v, name)
 		c := view.PatroniClient(h)
 		_, answers := p.Reports[name]
-		usesCluster := observe.UsesCluster(v, plan.EndpointChange{}.RefreshFor(name, c))
+		usesCluster := plan.UsesCluster(v, plan.EndpointChange{}.RefreshFor(name, c))
 		hasCrashed := h.Facts.Units[c.Unit].Active == "failed"
 		return usesCluster && (answers || hasCrashed || wasRecovered(v, name))
 	})
 }
 
 // checkPrimaryServes returns an error unless a primary runs, holds the leader key, and can commit.
-func checkPrimaryServes(v view.View, p observe.PostgresView) error {
+func checkPrimaryServes(v view.View, p health.PostgresView) error {
 	if err := checkLeaderKey(p); err != nil {
 		return err
 	}
@@ -109,7 +109,7 @@ func instanceOn(v view.View, name string) recovery.Instance {
 	return recovery.ReadInstance(v, h, view.ManagedPatroni(h))
 }
 
-func checkPatronisReachEtcd(v view.View, p observe.PostgresView) error {
+func checkPatronisReachEtcd(v view.View, p health.PostgresView) error {
 	for _, name := range p.Hosts {
 		if m, answers := p.Reports[name]; answers && !m.Fresh(view.HostOrZero(v, name).Facts.Clock, MaxPatroniSilence) {
 			return fmt.Errorf("Patroni on %s has not reached etcd for more than %v", name, MaxPatroniSilence)
@@ -119,7 +119,7 @@ func checkPatronisReachEtcd(v view.View, p observe.PostgresView) error {
 }
 
 // checkVIPManagers returns an error unless the VIP is on the primary, and follows a switchover.
-func checkVIPManagers(v view.View, p observe.PostgresView) error {
+func checkVIPManagers(v view.View, p health.PostgresView) error {
 	if err := checkLeaderVIPManager(v, p); err != nil {
 		return err
 	}

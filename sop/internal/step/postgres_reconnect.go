@@ -12,10 +12,11 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/probe"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -73,7 +74,7 @@ func (r EndpointUpdate) skippingUnready(planned view.View, id uint64) EndpointUp
 			hosts := plan.OtherHostsOf(s)
 			part.steps[i] = plan.Reading(s, fact.VIPManagerProbes)
 			part.steps[i].Until = func(v view.View) error {
-				isLeaderless := checkLeaderKey(observe.PostgresState(v, plan.PostgresCluster(s))) != nil
+				isLeaderless := checkLeaderKey(health.PostgresState(v, plan.StepExtrasOf(&s).PostgresCluster)) != nil
 				fellSilent := func(h string) bool {
 					return view.HostOrZero(planned, h).Reachable() && !view.HostOrZero(v, h).Reachable()
 				}
@@ -131,13 +132,13 @@ func RepairVIPs(v view.View, without ...string) (r EndpointUpdate) {
 
 // PatroniClusters returns the PostgreSQL clusters in which a Patroni runs that uses this etcd, or in
 // which a recovery may start one.
-func PatroniClusters(v view.View) (all []observe.PostgresView) {
+func PatroniClusters(v view.View) (all []health.PostgresView) {
 	for _, cluster := range PostgresClusters(v) {
-		p := observe.PostgresState(v, cluster)
+		p := health.PostgresState(v, cluster)
 		if slices.ContainsFunc(p.Hosts, func(h string) bool {
 			c := view.PatroniClient(view.HostOrZero(v, h))
-			runs := observe.RunsClient(view.HostOrZero(v, h), c) || wasRecovered(v, h)
-			return runs && observe.UsesCluster(v, plan.EndpointChange{}.RefreshFor(h, c))
+			runs := view.RunsClient(view.HostOrZero(v, h), c) || wasRecovered(v, h)
+			return runs && plan.UsesCluster(v, plan.EndpointChange{}.RefreshFor(h, c))
 		}) {
 			all = append(all, p)
 		}
@@ -148,11 +149,11 @@ func PatroniClusters(v view.View) (all []observe.PostgresView) {
 // hasOwnVIP reports whether the vip-manager on a host is set up for a real VIP and this etcd.
 func hasOwnVIP(v view.View, h string) bool {
 	ip, _ := vipConfig(v, h)
-	return ip != "" && !view.IsLoopback(ip) && observe.UsesCluster(v, vipRefresh(v, h))
+	return ip != "" && !view.IsLoopback(ip) && plan.UsesCluster(v, vipRefresh(v, h))
 }
 
 // checkLeaderVIPManager returns an error if the primary lacks the VIP because its vip-manager has failed or was stopped.
-func checkLeaderVIPManager(v view.View, p observe.PostgresView) error {
+func checkLeaderVIPManager(v view.View, p health.PostgresView) error {
 	hv := view.HostOrZero(v, p.Leader)
 	name := plan.VIPManagerClient(hv).Unit
 	unit := hv.Facts.Units[name]
@@ -170,7 +171,7 @@ func checkLeaderVIPManager(v view.View, p observe.PostgresView) error {
 
 // checkLeaderKey returns an error unless a primary holds the leader key. It ignores the replicas,
 // which report failsafe mode for another ttl after etcd is back.
-func checkLeaderKey(p observe.PostgresView) error {
+func checkLeaderKey(p health.PostgresView) error {
 	if p.Leader == "" {
 		return fmt.Errorf("PostgreSQL cluster %s does not have a single primary", p.Name)
 	}
@@ -187,7 +188,7 @@ func usesNewCluster(cluster string, id uint64) plan.Condition {
 		if v.ClusterID() != id {
 			return fmt.Errorf("cluster %s does not answer yet", view.ID(id))
 		}
-		p := observe.PostgresState(v, cluster)
+		p := health.PostgresState(v, cluster)
 		if err := checkPrimaryServes(v, p); err != nil {
 			return err
 		}
@@ -205,10 +206,10 @@ func usesNewCluster(cluster string, id uint64) plan.Condition {
 
 // mayTakeVIP is PostgresHealthy for a restart of vip-manager on a host, in a cluster that has just
 // been without etcd. The leader's vip-manager adds the VIP, so no other host may have it.
-func mayTakeVIP(p observe.PostgresView, h string) plan.Safeguard {
+func mayTakeVIP(p health.PostgresView, h string) plan.Safeguard {
 	s := PostgresHealthy(p)
 	s.Holds = func(v view.View) error {
-		now := observe.PostgresState(v, p.Name)
+		now := health.PostgresState(v, p.Name)
 		ip, _ := vipConfig(v, h)
 		for _, other := range p.Hosts {
 			if h == now.Leader && other != h && !view.IsLoopback(ip) && view.HasAddress(v, other, ip) {
@@ -226,9 +227,9 @@ func mayTakeVIP(p observe.PostgresView, h string) plan.Safeguard {
 }
 
 // vipManagerHosts returns the hosts on which a vip-manager runs that uses this etcd, in the order of restarts.
-func vipManagerHosts(v view.View, p observe.PostgresView) []string {
+func vipManagerHosts(v view.View, p health.PostgresView) []string {
 	return slices.DeleteFunc(VIPOrder(v, p), func(h string) bool {
-		return !view.UnitRuns(v, h, plan.VIPManagerClient(view.HostOrZero(v, h)).Unit) || !observe.UsesCluster(v, vipRefresh(v, h))
+		return !view.UnitRuns(v, h, plan.VIPManagerClient(view.HostOrZero(v, h)).Unit) || !plan.UsesCluster(v, vipRefresh(v, h))
 	})
 }
 
@@ -237,7 +238,7 @@ func vipRefresh(v view.View, h string) plan.Refresh {
 }
 
 // restartVIPManagers returns the steps that restart vip-manager on some hosts, unless it follows the leader by then.
-func restartVIPManagers(v view.View, p observe.PostgresView, founded time.Time, hosts []string) (r EndpointUpdate) {
+func restartVIPManagers(v view.View, p health.PostgresView, founded time.Time, hosts []string) (r EndpointUpdate) {
 	restart := func(h, title string, until plan.Condition) plan.Step {
 		a := vipRefresh(v, h)
 		status, _ := plan.ListStatusOf(v, a)
@@ -295,7 +296,7 @@ func vipManagerPID(v view.View, h string) int {
 func vipNotOnReplica(h, cluster string) plan.Condition {
 	return func(v view.View) error {
 		ip, _ := vipConfig(v, h)
-		if leader := observe.PostgresState(v, cluster).Leader; leader != "" && leader != h && !view.IsLoopback(ip) && view.HasAddress(v, h, ip) {
+		if leader := health.PostgresState(v, cluster).Leader; leader != "" && leader != h && !view.IsLoopback(ip) && view.HasAddress(v, h, ip) {
 			return fmt.Errorf("the VIP %s is on %s, but %s is the leader of %s", ip, h, leader, cluster)
 		}
 		return nil
@@ -327,11 +328,11 @@ func listsLiveVoter(h string) plan.Safeguard {
 		if err := view.CheckReadableOn(v, h, c.Path); err != nil {
 			return err
 		}
-		endpoints := observe.ClientEndpoints(hv, c)
+		endpoints := plan.ClientEndpoints(hv, c)
 		if hasLiveVoter(v, h, endpoints) {
 			return nil
 		}
-		return &plan.Refusal{Host: h, Found: "none of the endpoints of vip-manager answers: " + plan.OrNone(strings.Join(endpoints, ", ")),
+		return &plan.Refusal{Host: h, Found: "none of the endpoints of vip-manager answers: " + textfmt.OrNone(strings.Join(endpoints, ", ")),
 			Needed: "an available voter in its endpoint list", Hint: "update the list: reloadConfig -vips"}
 	}
 	return s

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -62,7 +63,7 @@ func (s pausedScope) steps(v view.View) []plan.Step {
 	)
 	for i := range steps {
 		steps[i] = plan.Reading(steps[i], fact.OtherHosts(s.hosts...))
-		plan.SetPostgresCluster(&steps[i], s.Cluster(v))
+		plan.StepExtrasOf(&steps[i]).PostgresCluster = s.Cluster(v)
 	}
 	return plan.ForClient("patroni", steps...)
 }
@@ -109,7 +110,7 @@ func (s pausedScope) startPostgres(i recovery.Instance) plan.Step {
 		Act:   plan.StartPostgres{Prefix: s.Prefix, Host: i.Host, File: i.Config.Path},
 		Until: s.when(func(p recovery.Paused, _ view.View) error {
 			if now, needed := among(p.ToStart, i); needed {
-				return fmt.Errorf("PostgreSQL of %s is %s", now, plan.OrNone(now.Status.State))
+				return fmt.Errorf("PostgreSQL of %s is %s", now, textfmt.OrNone(now.Status.State))
 			}
 			return nil
 		}),

@@ -8,10 +8,10 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -71,7 +71,7 @@ func checkSettingsUsable(v view.View, name string, values settings.Values) error
 		isGone := view.CompareMinor(h.Facts.Etcd.Version, line) >= 0
 		for _, key := range wanted.Names() {
 			if instead, removed := gone[key]; removed && wanted[key] != "" && isGone {
-				return refusal("etcd %s on %s ignores %s; its replacement is %s", h.Facts.Etcd.Version, name, key, plan.OrNone(instead))
+				return refusal("etcd %s on %s ignores %s; its replacement is %s", h.Facts.Etcd.Version, name, key, textfmt.OrNone(instead))
 			}
 		}
 	}
@@ -80,7 +80,7 @@ func checkSettingsUsable(v view.View, name string, values settings.Values) error
 
 // ApplySettings are the steps that give the member on a host the inventory's settings.
 func ApplySettings(v view.View, name string) []plan.Step {
-	applied := observe.SettingsApplied(name)
+	applied := guard.SettingsApplied(name)
 	if applied(v) == nil {
 		return ReloadEditedUnit(v, name)
 	}
@@ -93,7 +93,7 @@ func ApplySettings(v view.View, name string) []plan.Step {
 func SettingsEditable(name string) plan.Safeguard {
 	return plan.Safeguard{Name: safeguard.SettingsEditable, Show: "systemctl cat etcd; cat /etc/etcd/etcd.conf",
 		Holds: func(v view.View) error {
-			if observe.SettingsApplied(name)(v) == nil {
+			if guard.SettingsApplied(name)(v) == nil {
 				return nil
 			}
 			_, values, err := guard.EditedSettingsFile(plan.EditSettings{Host: name}, v)
@@ -104,11 +104,11 @@ func SettingsEditable(name string) plan.Safeguard {
 				return err
 			}
 			if size := v.LookAt(name).DBSize; guard.IsNearQuota(size, plan.QuotaIn(values)) {
-				return &plan.Refusal{Host: name, Found: fmt.Sprintf("%s would be %s, and the database size on %s is %s; the cluster would soon raise NOSPACE", plan.QuotaSetting, view.Bytes(plan.QuotaIn(values)), name, view.Bytes(size)),
+				return &plan.Refusal{Host: name, Found: fmt.Sprintf("%s would be %s, and the database size on %s is %s; the cluster would soon raise NOSPACE", plan.QuotaSetting, textfmt.Bytes(plan.QuotaIn(values)), name, textfmt.Bytes(size)),
 					Needed: "a database of at most 80 % of the quota", Hint: "raise etcd_quota_backend_bytes in " + v.Inventory.Path}
 			}
 			if h := view.HostOrZero(v, name); len(h.Facts.Trials) > 0 {
-				return observe.CheckSettingsTrial(v, name, h.Facts.Etcd.Version, h.Facts.Trials[0])
+				return guard.CheckSettingsTrial(v, name, h.Facts.Etcd.Version, h.Facts.Trials[0])
 			}
 			return nil
 		}}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
@@ -143,7 +142,7 @@ func ProvideSettingsFiles(v view.View, name string, values settings.Values, from
 		}
 		steps = append(steps, plan.Step{ID: plan.StepCopyNamedFile, Title: "copy " + f.Path + " for " + f.Key, Host: name, Act: plan.CopyFile{From: holder, To: name, Path: f.Path}, Until: plan.AnyOf(done, same)})
 	}
-	for _, dir := range observe.LogDirs(values) {
+	for _, dir := range view.LogDirs(values) {
 		user := view.LayoutOn(v, name).User
 		steps = append(steps, plan.Step{ID: plan.StepMakeDir, Title: "create " + dir, Host: name, Act: plan.On{Host: name, Act: host.MakeDir{Path: dir, Owner: user, Group: user, Mode: 0o750}}, Until: plan.AnyOf(done, guard.GlobMatches(name, dir, dir))})
 	}

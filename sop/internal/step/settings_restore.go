@@ -25,9 +25,9 @@ func formerMemberConfigs(v view.View) (known []plan.MemberConfig, unknown []erro
 		case in.Problem != nil && hv.Facts.Files[in.Conf].Exists:
 			unknown = append(unknown, plan.RefuseUnknownSettings(name, in.Problem))
 		case in.Origin == member.FromHost:
-			known = append(known, plan.MemberConfig{Host: name, Config: settings.Config{Values: view.FoundInstallation(hv).Values}})
+			known = append(known, plan.MemberConfig{Host: name, Config: settings.Config{Values: view.HostExtrasOf(&hv).FoundInstallation.Values}})
 		case in.Origin == member.FromCopies:
-			copies = append(copies, plan.MemberConfig{Host: name, Config: settings.Config{Values: view.FoundInstallation(hv).Values}})
+			copies = append(copies, plan.MemberConfig{Host: name, Config: settings.Config{Values: view.HostExtrasOf(&hv).FoundInstallation.Values}})
 		}
 	}
 	if len(known) == 0 {

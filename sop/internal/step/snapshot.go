@@ -11,15 +11,16 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // WhyDonorExcluded says why the data on a host is not used; empty if it may be.
 func WhyDonorExcluded(v view.View, name string) string {
 	switch {
-	case view.BadDonors(v)[name] != "":
+	case view.ExtrasOf(&v).BadDonors[name] != "":
 		return "no snapshot could be made of it"
-	case slices.Contains(view.WaivedSafeguards(v), safeguard.OnHost(safeguard.Survivors, name)):
+	case slices.Contains(view.ExtrasOf(&v).WaivedSafeguards, safeguard.OnHost(safeguard.Survivors, name)):
 		return "waived"
 	}
 	return ""
@@ -84,8 +85,8 @@ func snapshotFits() plan.Safeguard {
 			size, _ := guard.EstimateCopy(v)
 			need := size + guard.WALPreallocation
 			if room := v.Admin.Room; room > 0 && room < need {
-				return &plan.Refusal{Found: fmt.Sprintf("the admin host has %s free for a snapshot, and the database size is %s", view.Bytes(room), view.Bytes(size)),
-					Needed: view.Bytes(need) + ": the database size, and two WAL segments for an etcd member that may run on the admin host", Hint: "free disk space on the admin host, " +
+				return &plan.Refusal{Found: fmt.Sprintf("the admin host has %s free for a snapshot, and the database size is %s", textfmt.Bytes(room), textfmt.Bytes(size)),
+					Needed: textfmt.Bytes(need) + ": the database size, and two WAL segments for an etcd member that may run on the admin host", Hint: "free disk space on the admin host, " +
 						"for example by deleting old snapshots in .etcdrill/snapshots"}
 			}
 			return nil

@@ -8,9 +8,10 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/version"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
@@ -50,7 +51,7 @@ func VIPHealthy(name, cluster string) plan.Condition {
 		}
 		u := facts.Units[plan.VIPManagerClient(view.HostOrZero(v, name)).Unit]
 		if u.Active != "active" || u.PID == 0 {
-			return fmt.Errorf("vip-manager on %s is %s (%s)%s", name, plan.OrNone(u.Active), plan.OrNone(u.Sub), guard.ExitStatusSuffix(u))
+			return fmt.Errorf("vip-manager on %s is %s (%s)%s", name, textfmt.OrNone(u.Active), textfmt.OrNone(u.Sub), guard.ExitStatusSuffix(u))
 		}
 		if up := facts.Clock.Sub(u.Since); up < vipSettleTime {
 			return fmt.Errorf("vip-manager on %s has run for %v of %v", name, up.Round(time.Second), vipSettleTime)
@@ -68,7 +69,7 @@ func checkVIPLocation(v view.View, name, cluster, ip string) error {
 	if ip == "" || view.IsLoopback(ip) {
 		return nil
 	}
-	p := observe.PostgresState(v, cluster)
+	p := health.PostgresState(v, cluster)
 	var bear []string
 	for _, h := range p.Hosts {
 		if view.HasAddress(v, h, ip) {
@@ -101,7 +102,7 @@ func VIPVersionSupported(name, cluster string) plan.Safeguard {
 				return err
 			}
 			reported, where := "", ""
-			for _, path := range observe.VIPManagerPaths(view.HostOrZero(v, name)) {
+			for _, path := range plan.VIPManagerPaths(view.HostOrZero(v, name)) {
 				if b, ok := facts.Programs[path]; ok && reported == "" {
 					reported, where = b.Version, path
 				}
@@ -141,7 +142,7 @@ func VIPConfigValid(name string) plan.Safeguard {
 // VIPManagersRun checks that no vip-manager of a PostgreSQL cluster has failed. The error that
 // made one exit at startup may make the next one exit too, and there may be no old file to
 // roll back to.
-func VIPManagersRun(p observe.PostgresView) plan.Safeguard {
+func VIPManagersRun(p health.PostgresView) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{Name: safeguard.VIPManagersRun, Show: "journalctl -u " + config.VIPManagerUnit + " -n 40",
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
@@ -196,7 +197,7 @@ func VIPManagerProblems(v view.View) (all []string) {
 		switch u := h.Facts.Units[plan.VIPManagerClient(h).Unit]; {
 		case u.Active == "failed":
 			state = "has failed" + guard.ExitStatusSuffix(u)
-		case u.Active == "inactive" && u.Enabled == "enabled" && observe.RunsClient(h, view.PatroniClient(h)):
+		case u.Active == "inactive" && u.Enabled == "enabled" && view.RunsClient(h, view.PatroniClient(h)):
 			state = "is stopped"
 		}
 		if state != "" && !view.IsLoopback(ip) {

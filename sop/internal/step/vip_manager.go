@@ -10,8 +10,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -51,7 +52,7 @@ func vipEndpointsGuessed(v view.View, name string) bool {
 	}
 	edits := v.Admin.Clients.VIP[name]
 	if len(edits) == 0 {
-		return observe.VIPFileChangedExternally(view.HostOrZero(v, name))
+		return plan.VIPFileChangedExternally(view.HostOrZero(v, name))
 	}
 	return edits[0].Unread && edits[0].PID == facts.Units[plan.VIPManagerClient(view.HostOrZero(v, name)).Unit].PID && edits[0].BootID == facts.BootID
 }
@@ -76,10 +77,10 @@ func vipEndpointsAdequate(a plan.Refresh, asked bool) plan.Condition {
 			return fmt.Errorf("the endpoints that vip-manager on %s uses are unknown: %s was changed outside etcdrill after it started", a.Host, plan.VIPManagerClient(view.HostOrZero(v, a.Host)).Path)
 		}
 		if n, least := plan.CountLiveVotersIn(v, runs, a.Without), min(2, len(want)); n < least {
-			return fmt.Errorf("vip-manager on %s runs with %s, %d of which are available", a.Host, plan.OrNone(strings.Join(runs, ", ")), n)
+			return fmt.Errorf("vip-manager on %s runs with %s, %d of which are available", a.Host, textfmt.OrNone(strings.Join(runs, ", ")), n)
 		}
 		if asked && !config.SameEndpoints(runs, want) {
-			return fmt.Errorf("vip-manager on %s runs with %s", a.Host, plan.OrNone(strings.Join(runs, ", ")))
+			return fmt.Errorf("vip-manager on %s runs with %s", a.Host, textfmt.OrNone(strings.Join(runs, ", ")))
 		}
 		return nil
 	}
@@ -87,7 +88,7 @@ func vipEndpointsAdequate(a plan.Refresh, asked bool) plan.Condition {
 
 // VIPOrder returns the hosts of a PostgreSQL cluster, with the host that holds the VIP last. If that
 // is a replica, it comes first: it has to release the VIP before the leader takes it.
-func VIPOrder(v view.View, p observe.PostgresView) []string {
+func VIPOrder(v view.View, p health.PostgresView) []string {
 	rank := func(h string) int {
 		switch ip, _ := vipConfig(v, h); {
 		case !view.HasAddress(v, h, ip):
@@ -103,7 +104,7 @@ func VIPOrder(v view.View, p observe.PostgresView) []string {
 }
 
 // vipUpdate returns the updates of vip-manager's files in one PostgreSQL cluster.
-func vipUpdate(v view.View, c plan.EndpointChange, p observe.PostgresView) (r EndpointUpdate) {
+func vipUpdate(v view.View, c plan.EndpointChange, p health.PostgresView) (r EndpointUpdate) {
 	for _, h := range VIPOrder(v, p) {
 		a := c.RefreshFor(h, plan.VIPManagerClient(view.HostOrZero(v, h)))
 		if !r.include(v, a) {
@@ -175,7 +176,7 @@ func HostsWithWorkingEdit(v view.View) (hosts []string) {
 		}
 		// Without a leader or a valid file, the place of the VIP shows nothing.
 		ip, _ := vipConfig(v, pg.Host)
-		if ip != "" && observe.PostgresState(v, pg.Cluster).Leader != "" && VIPHealthy(pg.Host, pg.Cluster)(v) == nil {
+		if ip != "" && health.PostgresState(v, pg.Cluster).Leader != "" && VIPHealthy(pg.Host, pg.Cluster)(v) == nil {
 			hosts = append(hosts, pg.Host)
 		}
 	}
@@ -208,7 +209,7 @@ func RestartVIPManager(v view.View, h string) plan.Act {
 
 // vipRestartSteps returns the steps that restart vip-manager, and that roll the edit back if the
 // VIP does not come up.
-func vipRestartSteps(v view.View, a plan.Refresh, p observe.PostgresView, asked bool) []plan.Step {
+func vipRestartSteps(v view.View, a plan.Refresh, p health.PostgresView, asked bool) []plan.Step {
 	h := a.Host
 	sound, restart := VIPHealthy(h, p.Name), RestartVIPManager(v, h)
 	return []plan.Step{

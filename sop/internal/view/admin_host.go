@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/config"
-	"github.com/etcdrill/etcdrill/sop/internal/copies"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
@@ -21,7 +20,6 @@ type AdminView struct {
 	// CA is the fingerprint of the CA in files/pki; empty if there is none. CAProblem says
 	// what is wrong with it.
 	CA, CAProblem string
-	pkiDir        pki.Dir
 	CACert        []byte
 	// Signer is only the certificate of the signing CA. CACert may also contain other trusted
 	// CAs.
@@ -44,11 +42,8 @@ type AdminView struct {
 	Unusable map[string]string
 	// KeySums are the SHA-256 sums of their keys, in hex.
 	KeySums map[string]string
-	certs   CertRecord
 	// Snapshot is the newest verified snapshot; nil if there is none.
 	Snapshot *Saved
-	// seen is how far the cluster was at the end of the last run.
-	seen copies.Copy
 	// Room is the bytes available for the next snapshot, including those of old snapshots that
 	// are deleted first; zero if unknown.
 	Room int64
@@ -59,38 +54,24 @@ type AdminView struct {
 	// Begun are the procedures that were started earlier on this admin host, as they were
 	// typed.
 	Begun []string
-	// departing is set by diagnose.Investigate; see observe.Site.DepartingHosts.
-	departing map[string]string
-	// activeRun describes the run that holds the cluster's lock; only diagnose.Examine sets it.
-	activeRun string
 	// Connections are the local addresses of etcdrill's own connections to members, as
 	// "address:port".
 	Connections []string
 	// Debts are the hosts with a pending update of their endpoint lists.
 	Debts []string
 	// Clients records this admin host's changes to Patroni and vip-manager.
-	Clients     ClientRecord
-	clientHosts []ClientHost
-	seed        *Seed // see LastSeed
-	// onlyPatroni names what shows that the cluster has only Patroni's keys; empty if nothing does.
-	onlyPatroni string
+	Clients ClientRecord
+	seed    *Seed // see LastSeed
 	// User is set if there are credentials for a cluster with authentication enabled.
 	User string
-	// password is that user's password, used to check whether a client has the same one. It is
-	// never printed.
-	password string
-	// lostAuth is the record of a replaced cluster's users; nil when there is none.
-	lostAuth *LostAuth
 	// Binary is the etcd binary to install on hosts; nil if the inventory names none. Utility
 	// is the etcdutl next to it; nil if there is none.
 	Binary, Utility *Program
-	// restores is set if a member's data can be restored here: see Site.Etcdutl.
-	restores bool
-	// stateFree is the free space for Site.State, in bytes; zero if it is unknown.
-	stateFree int64
 	// Restoring is the last restore that was started on this admin host; nil if there was
 	// none.
 	Restoring *Restoring
+
+	extras AdminExtras
 }
 
 // A Program is an executable on the admin host.
@@ -100,8 +81,7 @@ type Program struct {
 	Problem string // why it cannot be read
 	Version string // as it prints it on the admin host; empty if it could not be run
 
-	size     int64
-	modified time.Time
+	extras ProgramExtras
 }
 
 // Saved describes a verified snapshot.
@@ -209,8 +189,7 @@ type InventoryFile struct {
 	Faults   []string
 	Warnings []inventory.Finding // includes notes
 
-	unresolved []string // those Faults that leave a value unknown
-	loaded     *ParsedInventory
+	extras InventoryExtras
 }
 
 // A ParsedInventory is a parsed inventory, with the values derived from it.
@@ -238,4 +217,9 @@ type OwnFiles struct {
 	Files    ClientFiles
 	CA, Cert []byte
 	Problem  string
+}
+
+// HasInstallSource reports whether the inventory says where etcd comes from.
+func HasInstallSource(v View) bool {
+	return v.Wanted.BinaryFrom != "" || v.Wanted.PackageSet || v.Wanted.PackageVersion != ""
 }

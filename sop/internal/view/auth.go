@@ -37,7 +37,7 @@ func AuthEnabled(v View) (on, known bool) {
 	if a := ReportedAuth(v); a != nil {
 		return a.On, true
 	}
-	return v.authMode.Enabled, v.authMode.Known
+	return v.extras.ObservedAuth.Enabled, v.extras.ObservedAuth.Known
 }
 
 // A new cluster starts without authentication and without users. So that this does not
@@ -52,8 +52,8 @@ type LostAuth struct {
 
 // RootPassword is root's password, or "" if it is not known.
 func RootPassword(v View) string {
-	if v.Admin.User == RootName && v.Admin.password != "" {
-		return v.Admin.password
+	if v.Admin.User == RootName && v.Admin.extras.Password != "" {
+		return v.Admin.extras.Password
 	}
 	return v.Wanted.RootPassword
 }

@@ -92,7 +92,7 @@ func ManagedPairs(v View, h string) []KeyPair {
 // what an earlier member has left there.
 func HasOwnTLSFiles(v View, h string) bool {
 	m, _ := v.At(h)
-	return m.Started() || v.recovering
+	return m.Started() || v.extras.Recovering
 }
 
 // certSiblings returns the hosts whose TLS files are the model for those of h.

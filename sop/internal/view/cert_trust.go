@@ -67,6 +67,6 @@ func PublicKeyOf(v View, sum string) (key crypto.PublicKey, known bool) {
 			}
 		}
 	}
-	key, known = v.publicKeys[sum]
+	key, known = v.extras.PublicKeys[sum]
 	return key, known
 }

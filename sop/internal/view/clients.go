@@ -13,8 +13,8 @@ import (
 
 // ManagedClient returns the Patroni or vip-manager of a host that etcdrill reloads, restarts and checks.
 func ManagedClient(h HostView, k clients.Kind) clients.Client {
-	if i := slices.IndexFunc(h.clients, func(c clients.Client) bool { return c.Kind == k }); i >= 0 {
-		return h.clients[i]
+	if i := slices.IndexFunc(h.extras.FoundClients, func(c clients.Client) bool { return c.Kind == k }); i >= 0 {
+		return h.extras.FoundClients[i]
 	}
 	return clients.Usual(k)
 }
@@ -24,7 +24,7 @@ func PatroniClient(h HostView) clients.Client { return ManagedClient(h, clients.
 
 // HasPostgres reports whether Patroni or vip-manager was found on a host.
 func HasPostgres(h HostView) bool {
-	return slices.ContainsFunc(h.clients, func(c clients.Client) bool { return c.Kind != clients.Other })
+	return slices.ContainsFunc(h.extras.FoundClients, func(c clients.Client) bool { return c.Kind != clients.Other })
 }
 
 // IsPigstyPostgres reports whether Pigsty's variables describe the PostgreSQL on a host.
@@ -93,9 +93,9 @@ type ClientHost struct {
 
 // FormerHosts returns the recorded hosts that the inventory no longer has as members or clients.
 func FormerHosts(v View) []ClientHost {
-	return slices.DeleteFunc(slices.Clone(v.Admin.clientHosts), func(c ClientHost) bool {
+	return slices.DeleteFunc(slices.Clone(v.Admin.extras.RecordedClientHosts), func(c ClientHost) bool {
 		_, member := v.Wanted.Host(c.Name)
-		return member || v.Inventory.loaded.Group.IsClient(c.Name)
+		return member || v.Inventory.extras.LoadedInventory.Group.IsClient(c.Name)
 	})
 }
 
@@ -103,7 +103,7 @@ func FormerHosts(v View) []ClientHost {
 func withFormerHosts(v View) inventory.Group {
 	g := v.Wanted
 	for _, c := range FormerHosts(v) {
-		spec := v.Inventory.loaded.Inventory.Host(c.Name)
+		spec := v.Inventory.extras.LoadedInventory.Inventory.Host(c.Name)
 		if spec.Line == 0 { // it is in no other group either
 			spec.Addr, spec.SSHUser, spec.SSHPort, spec.SSHKey = c.Addr, c.User, c.Port, c.Key
 			spec.Connection, spec.Become, spec.BecomeUser = c.Connection, c.Become, c.BecomeUser
@@ -190,4 +190,9 @@ func PatroniInstanceOn(v View, h string) (scope, name string) {
 	m, _ := PatroniStatusOn(v, h)
 	f := ManagedPatroni(HostOrZero(v, h))
 	return cmp.Or(m.Scope, f.Scope), cmp.Or(m.Name, f.Name)
+}
+
+// RunsClient reports whether a client has a process or a running unit on a host.
+func RunsClient(h HostView, c clients.Client) bool {
+	return c.PID != 0 || h.Facts.Units[c.Unit].Runs()
 }

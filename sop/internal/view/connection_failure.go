@@ -4,6 +4,8 @@ import (
 	"errors"
 	"slices"
 	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 )
 
 // The errors of Site.ClientTLS begin with one of these.
@@ -63,7 +65,7 @@ var connFailureTexts = map[ConnFailure][]string{
 
 // FailedWith reports whether the connection to a member failed in one of these ways.
 func FailedWith(l Look, kinds ...ConnFailure) bool {
-	return slices.ContainsFunc(kinds, func(k ConnFailure) bool { return ContainsAny(l.Problem, connFailureTexts[k]...) })
+	return slices.ContainsFunc(kinds, func(k ConnFailure) bool { return textfmt.ContainsAny(l.Problem, connFailureTexts[k]...) })
 }
 
 // HandshakeFailed reports whether the endpoint was reached, but the TLS handshake failed. The
@@ -72,5 +74,5 @@ func (l Look) HandshakeFailed() bool { return FailedWith(l, FailedHandshake) }
 
 // HostFailedWith reports whether a connection that a host has tried failed in this way.
 func HostFailedWith(problem string, kind ConnFailure) bool {
-	return ContainsAny(strings.ToLower(problem), connFailureTexts[kind]...)
+	return textfmt.ContainsAny(strings.ToLower(problem), connFailureTexts[kind]...)
 }

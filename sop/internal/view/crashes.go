@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 )
 
 // A CrashKind is why an etcd process exits.
@@ -93,7 +94,7 @@ func CrashFromLog(u host.Unit, journal string) Crash {
 		break
 	}
 	for _, s := range crashSignatures {
-		if ContainsAny(strings.ToLower(deciding), s.texts...) {
+		if textfmt.ContainsAny(strings.ToLower(deciding), s.texts...) {
 			return Crash{s.kind, shortenLine(deciding), at}
 		}
 	}
@@ -194,14 +195,14 @@ func shortenLine(line string) string {
 // not read past the member's start, or the last election that succeeded.
 func LastConnectionError(journal string) string {
 	for _, raw := range slices.Backward(strings.Split(journal, "\n")) {
-		if ContainsAny(raw, "elected leader", "starting etcd server") {
+		if textfmt.ContainsAny(raw, "elected leader", "starting etcd server") {
 			break
 		}
 		var entry struct{ Level, Msg, Error string }
 		if json.Unmarshal([]byte(raw), &entry) != nil || entry.Level != "warn" {
 			continue
 		}
-		if line := strings.TrimSuffix(entry.Msg+": "+entry.Error, ": "); ContainsAny(line, "dial tcp", "tls:", "x509:", "mismatch") {
+		if line := strings.TrimSuffix(entry.Msg+": "+entry.Error, ": "); textfmt.ContainsAny(line, "dial tcp", "tls:", "x509:", "mismatch") {
 			return shortenLine(line)
 		}
 	}

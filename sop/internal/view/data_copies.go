@@ -6,14 +6,15 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/copies"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 )
 
 // withSurveyResult returns what the survey has found out about a copy, if it is still the same copy.
 func withSurveyResult(v View, c copies.Copy) copies.Copy {
-	if v.survey == nil {
+	if v.extras.Survey == nil {
 		return c
 	}
-	for _, o := range v.survey.OnHosts {
+	for _, o := range v.extras.Survey.OnHosts {
 		if o.Host == c.Host && o.Cluster == c.Cluster && o.Member == c.Member && (o.Kind == copies.Running) == (c.Kind == copies.Running) {
 			o.Voter, o.Hashes = c.Voter, slices.Concat(c.Hashes, o.Hashes)
 			return o
@@ -58,7 +59,7 @@ func CopyOn(v View, name string) (copies.Copy, bool) {
 		return copies.Copy{}, false
 	case err != nil:
 		c.Kind, c.WALDamage = copies.Database, "the WAL is missing or has no valid header"
-	case exits.Kind == CrashDamaged && ContainsAny(strings.ToLower(exits.Line), "wal", "crc", "proto:", "failed to recover v3 backend", "does not match with snapshot"):
+	case exits.Kind == CrashDamaged && textfmt.ContainsAny(strings.ToLower(exits.Line), "wal", "crc", "proto:", "failed to recover v3 backend", "does not match with snapshot"):
 		c.Kind, c.WALDamage = copies.Database, exits.Line
 	}
 	return withSurveyResult(v, c), true
@@ -85,8 +86,8 @@ func BackupCopies(v View) (all []copies.Copy) {
 	if s := v.Admin.Snapshot; s != nil {
 		all = append(all, copies.Copy{Kind: copies.Snapshot, Path: s.Path, Cluster: s.ClusterID, Last: s.Index, Commit: s.Index, Revision: s.Revision, Keys: s.Keys, Verified: true})
 	}
-	if v.survey != nil {
-		all = append(all, v.survey.SetAside...)
+	if v.extras.Survey != nil {
+		all = append(all, v.extras.Survey.SetAside...)
 	}
 	return all
 }
@@ -108,8 +109,8 @@ func ServingCopy(v View) (copies.Copy, bool) {
 	}
 	c := runningCopy(v, best)
 	known := withSurveyResult(v, c)
-	if c.Hashes, c.Leader, c.Applied = known.Hashes, known.Leader, known.Applied; v.survey != nil && v.survey.Serving.Cluster == c.Cluster {
-		c = v.survey.Serving
+	if c.Hashes, c.Leader, c.Applied = known.Hashes, known.Leader, known.Applied; v.extras.Survey != nil && v.extras.Survey.Serving.Cluster == c.Cluster {
+		c = v.extras.Survey.Serving
 	}
 	c.Log, c.Unpublished = slices.Concat(c.Log, known.Log), nil
 	for _, m := range MembersWhere(v, NeverServed) {
@@ -140,13 +141,13 @@ func DisagreeOnWhoServed(v View) bool {
 // StoredPeerURLs returns the peer URLs in the databases that were read, if no member answers. If no
 // host has data, it returns those in the cluster's newest snapshot.
 func StoredPeerURLs(v View) (urls []string) {
-	if v.survey == nil || v.Exists() {
+	if v.extras.Survey == nil || v.Exists() {
 		return nil
 	}
-	for _, c := range v.survey.OnHosts {
+	for _, c := range v.extras.Survey.OnHosts {
 		urls = append(urls, c.Peers...)
 	}
-	if s := v.Admin.Snapshot; s != nil && len(v.survey.OnHosts) == 0 && s.ClusterID == cmp.Or(v.Admin.ClusterID, v.Admin.seen.Cluster) {
+	if s := v.Admin.Snapshot; s != nil && len(v.extras.Survey.OnHosts) == 0 && s.ClusterID == cmp.Or(v.Admin.ClusterID, v.Admin.extras.LastSeenCopy.Cluster) {
 		return s.PeerURLs
 	}
 	return urls
@@ -155,10 +156,10 @@ func StoredPeerURLs(v View) (urls []string) {
 // StoredVoterURLs returns the peer URLs of the voters in the best database, if no member answers and
 // that database was read. The inventory may be ahead of the member list, or behind it.
 func StoredVoterURLs(v View) []string {
-	if v.survey == nil || v.Exists() {
+	if v.extras.Survey == nil || v.Exists() {
 		return nil
 	}
-	own := slices.DeleteFunc(slices.Clone(v.survey.OnHosts), func(c copies.Copy) bool {
+	own := slices.DeleteFunc(slices.Clone(v.extras.Survey.OnHosts), func(c copies.Copy) bool {
 		return v.Admin.ClusterID != 0 && c.Cluster != v.Admin.ClusterID
 	})
 	best, usable := copies.Best(own)

@@ -83,11 +83,11 @@ func DataLossAtRestart(v View, name string) string {
 	switch who, err := Identify(dir.WALHead); {
 	case !dir.WAL && (in.NextWALDir != "" || in.Next.Values["wal-dir"] == ""): // below the data directory, it may be anywhere
 		return "there is no WAL in " + logDir
-	case slices.Contains(hv.asked.Globs, segments) && len(hv.Facts.Globs[segments]) == 0:
+	case slices.Contains(hv.extras.LastQuestion.Globs, segments) && len(hv.Facts.Globs[segments]) == 0:
 		return "there is no WAL in " + path.Dir(segments)
 	case err == nil && who != Identity{Member: l.MemberID, Cluster: l.ClusterID}:
 		return fmt.Sprintf("%s has the data of member %s of cluster %s", logDir, ID(who.Member), ID(who.Cluster))
-	case slices.Contains(hv.asked.Globs, db) && len(hv.Facts.Globs[db]) == 0:
+	case slices.Contains(hv.extras.LastQuestion.Globs, db) && len(hv.Facts.Globs[db]) == 0:
 		return db + " does not exist"
 	}
 	for _, p := range hv.Facts.Processes[member.Program] {
@@ -152,10 +152,10 @@ func (c RestartCheck) RejectsSettings() bool {
 
 // RestartCheckOf returns the result for the process that runs on a host now.
 func RestartCheckOf(v View, name string) RestartCheck {
-	if v.survey == nil || v.survey.Restarts[name].Pid != HostOrZero(v, name).Facts.Units[UnitName(v, name)].PID {
+	if v.extras.Survey == nil || v.extras.Survey.Restarts[name].Pid != HostOrZero(v, name).Facts.Units[UnitName(v, name)].PID {
 		return RestartCheck{}
 	}
-	return v.survey.Restarts[name]
+	return v.extras.Survey.Restarts[name]
 }
 
 // A quorum that agrees does not prove that the cluster has every write: a voter that has lost some
@@ -171,8 +171,8 @@ type WritesCheck struct {
 // LostHistoryEvidence returns the evidence that the serving cluster has lost history since the last run.
 func LostHistoryEvidence(v View) string {
 	serving, ok := ServingCopy(v)
-	if !ok || !serving.Current || v.survey.LastSeen.Cluster != serving.Cluster {
+	if !ok || !serving.Current || v.extras.Survey.LastSeen.Cluster != serving.Cluster {
 		return ""
 	}
-	return copies.Compare(v.survey.LastSeen, serving).Why
+	return copies.Compare(v.extras.Survey.LastSeen, serving).Why
 }

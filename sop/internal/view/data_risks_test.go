@@ -12,7 +12,7 @@ import (
 // twoHistories is a cluster of three in which member 1 has the earlier history. Members 2 and 3
 // were wiped, and have never seen it serve.
 func twoHistories(leader uint64) View {
-	v := View{Linear: true, survey: &CopySurvey{}}
+	v := View{Linear: true, extras: Extras{Survey: &CopySurvey{}}}
 	for id := range uint64(3) {
 		v.Members = append(v.Members, Member{ID: id + 1, Name: fmt.Sprint("etcd-", id+1), ClientURLs: []string{fmt.Sprint("https://", id+1)}})
 	}
@@ -40,7 +40,7 @@ func TestRivalsDoNotDependOnWhoLeads(t *testing.T) {
 		v.Looks = v.Looks[:2] // no majority outvotes member 1
 		for i, c := range RunningCopies(v) {
 			c.Log = []datadir.Entries{{First: 7, Sums: []uint32{uint32(i + 1)}}}
-			v.survey.OnHosts = append(v.survey.OnHosts, c)
+			v.extras.Survey.OnHosts = append(v.extras.Survey.OnHosts, c)
 		}
 		require.Contains(t, RivalEvidenceOn(v, "etcd-1"), "different raft entries at index 7", "leader %d", leader)
 	}

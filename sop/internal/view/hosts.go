@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 )
 
@@ -33,24 +32,18 @@ type HostView struct {
 	Log        *RaftLog
 	LogProblem string
 
-	found     *Discovery       // the last one, also if the host is unreachable now; nil for a client
-	clients   []clients.Client // see observe.findClients
-	lacksSudo bool             // the Problem is that sudo has no valid password
-	loggedIn  bool             // the Problem arose after the login: a program on the host failed
-	asked     host.Question    // the query of the observation at Taken
 	// connections are the results of the last probes for Scope.Reach or Scope.Shake.
 	connections []Connection
-	// clusterAsked is when Patroni's page /cluster was last read. Patroni contacts etcd to answer.
-	// patroniLooped is its last contact that was not for that page, by the host's clock.
-	clusterAsked, patroniLooped time.Time
+
+	extras HostExtras
 }
 
 // AccessAdvice says how to repair the Problem of a host. ifDown is the advice if SSH fails.
 func AccessAdvice(h HostView, ifDown string) string {
 	switch {
-	case h.lacksSudo:
+	case h.extras.LacksSudo:
 		return SudoHint
-	case h.loggedIn:
+	case h.extras.LoggedIn:
 		return "install or repair the program that fails on the host (SSH works)"
 	}
 	return ifDown
@@ -85,7 +78,7 @@ func IsFullyObserved(h HostView) bool {
 
 // Host returns the observation of one host.
 func (v View) Host(name string) (HostView, bool) {
-	if i, ok := v.hostAt[name]; ok && i < len(v.Hosts) && v.Hosts[i].Name == name {
+	if i, ok := v.extras.HostIndex[name]; ok && i < len(v.Hosts) && v.Hosts[i].Name == name {
 		return v.Hosts[i], true
 	}
 	for _, h := range v.Hosts {
@@ -163,3 +156,20 @@ func HasAddress(v View, name, ip string) bool {
 
 // SudoHint is the advice for a host on which sudo asks for a password.
 const SudoHint = "give the password for sudo with -askBecomePass, or as ansible_become_password in the inventory"
+
+// GoneHosts are the hosts of the inventory that answer neither SSH nor as a member.
+func GoneHosts(v View) []MemberState {
+	return MemberStatesWhere(v, func(s MemberState) bool { return !s.Reachable && !s.Report.Answers() })
+}
+
+// UnreachableFormerHosts describes the former hosts that cannot be reached. They do not stop a
+// procedure, because a removed member's host is often gone for good.
+func UnreachableFormerHosts(v View) (all []string) {
+	for _, c := range FormerHosts(v) {
+		if !HostOrZero(v, c.Name).Reachable() {
+			all = append(all, fmt.Sprintf("%s has left the inventory and cannot be reached, so the endpoint lists of its clients are not updated; "+
+				"run reloadConfig when it is back, or delete %s if it is permanently gone", c.Name, c.RecordPath))
+		}
+	}
+	return all
+}

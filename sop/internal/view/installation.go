@@ -23,15 +23,15 @@ const AnyHost = ""
 // InstallationOn returns how etcd is installed on a host, or would be. It is the only source
 // of a member's unit, paths, name and URLs. The result must not be changed.
 func InstallationOn(v View, name string) *member.Installation {
-	if in, ok := v.installations[name]; ok {
+	if in, ok := v.extras.Installations[name]; ok {
 		return in
 	}
 	in := member.Declared(&v.Wanted, v.Spec(name))
-	if usual, ok := v.installations[AnyHost]; ok {
+	if usual, ok := v.extras.Installations[AnyHost]; ok {
 		in.Layout = usual.Layout
 	}
 	in.Problem = fmt.Errorf("%s was not inspected", name)
-	if v.installations == nil { // a View that no Site has made
+	if v.extras.Installations == nil { // a View that no Site has made
 		in.Next, in.Problem = newSettingsReader(v, name, in.Layout).Resolve()
 	}
 	return &in
@@ -64,10 +64,10 @@ func newSettingsReader(v View, name string, l config.Layout) *member.Reader {
 // WithInstallations returns v with the installations that its hosts and its member list
 // show. Of c, the caller may set Recall, Relocate or Vacate.
 func WithInstallations(v View, c member.Cluster) View {
-	if v.Inventory.loaded == nil {
+	if v.Inventory.extras.LoadedInventory == nil {
 		return v
 	}
-	declared := View{Wanted: *v.Inventory.loaded.Group, Newcomers: v.Newcomers}
+	declared := View{Wanted: *v.Inventory.extras.LoadedInventory.Group, Newcomers: v.Newcomers}
 	g := &declared.Wanted
 	add := func(name string) {
 		if slices.ContainsFunc(c.Hosts, func(h member.Host) bool { return h.Spec.Name == name }) {
@@ -82,15 +82,15 @@ func WithInstallations(v View, c member.Cluster) View {
 		}
 		_, inGroup := g.Host(name)
 		h := member.Host{Spec: spec, Outside: !inGroup, Declared: member.Declared(g, spec), Facts: hv.Facts}
-		if previous := v.installations[name]; previous != nil {
+		if previous := v.extras.Installations[name]; previous != nil {
 			h.Previous = *previous
 		}
-		if hv.found != nil {
-			h.Reading = hv.found.Reading
+		if hv.extras.FoundInstallation != nil {
+			h.Reading = hv.extras.FoundInstallation.Reading
 		}
 		if _, err := HostFacts(v, name); err != nil {
-			if h.Reading.Next, h.Reading.Running, h.Reading.Problem = (settings.Config{}), nil, err; hv.found != nil {
-				h.Facts = hv.found.Facts // its paths have not changed because it is down
+			if h.Reading.Next, h.Reading.Running, h.Reading.Problem = (settings.Config{}), nil, err; hv.extras.FoundInstallation != nil {
+				h.Facts = hv.extras.FoundInstallation.Facts // its paths have not changed because it is down
 			}
 		}
 		c.Hosts = append(c.Hosts, h)
@@ -99,7 +99,7 @@ func WithInstallations(v View, c member.Cluster) View {
 		add(h.Name)
 	}
 	for _, h := range v.Hosts {
-		if h.found != nil {
+		if h.extras.FoundInstallation != nil {
 			add(h.Name)
 		}
 	}
@@ -111,24 +111,24 @@ func WithInstallations(v View, c member.Cluster) View {
 		}
 		c.Members = append(c.Members, listed)
 	}
-	c.Relocate = c.Relocate || !c.Vacate && !c.Recall && (v.restores || v.Admin.Restoring != nil && !v.Admin.Restoring.Done)
+	c.Relocate = c.Relocate || !c.Vacate && !c.Recall && (v.extras.Restoring || v.Admin.Restoring != nil && !v.Admin.Restoring.Done)
 	// Only Pigsty's inventories describe a whole cluster. With others, a new cluster is laid
 	// out as the last one was.
 	c.Recall = c.Recall || !g.IsSet(varname.Seq) && (c.Vacate || !v.Exists()) || c.Relocate
-	c.Addresses = v.addresses
+	c.Addresses = v.extras.ResolvedAddresses
 	c.Reserved = func(name, address string) bool {
 		cert, issued := v.Admin.Issued[name]
 		return issued && !pki.IssuedTo(cert, address)
 	}
-	v.installations = c.Installations()
+	v.extras.Installations = c.Installations()
 
-	usual := withInstallationPaths(inventory.Host{}, v.installations[AnyHost])
+	usual := withInstallationPaths(inventory.Host{}, v.extras.Installations[AnyHost])
 	v.Wanted = *g
 	v.Wanted.ClientPort, v.Wanted.PeerPort, v.Wanted.DataDir, v.Wanted.WALDir = usual.ClientPort, usual.PeerPort, usual.DataDir, usual.WALDir
 	v.Wanted.Scheme, _, _ = strings.Cut(v.PeerURL(AnyHost), ":")
 	v.Wanted.Hosts = nil
 	for _, h := range g.Hosts {
-		v.Wanted.Hosts = append(v.Wanted.Hosts, withInstallationPaths(h, v.installations[h.Name]))
+		v.Wanted.Hosts = append(v.Wanted.Hosts, withInstallationPaths(h, v.extras.Installations[h.Name]))
 	}
 	v.Wanted = withFormerHosts(v)
 	v.Wanted.Postgres = observedPostgres(v)
@@ -166,10 +166,10 @@ func (c layoutConflict) String() string {
 
 // LayoutConflicts compares the variables that the inventory sets with the members' hosts.
 func LayoutConflicts(v View) (all []layoutConflict) {
-	if v.Inventory.loaded == nil {
+	if v.Inventory.extras.LoadedInventory == nil {
 		return nil
 	}
-	g := v.Inventory.loaded.Group
+	g := v.Inventory.extras.LoadedInventory.Group
 	for _, h := range g.Hosts {
 		in, declared := InstallationOn(v, h.Name), member.Declared(g, h)
 		for _, f := range member.Fields() {
@@ -220,3 +220,6 @@ const (
 	KubeadmDataDir  = "/var/lib/etcd"
 	KubeletUnit     = "kubelet.service"
 )
+
+// DiscoveryOn returns what was last found of the installation on a host, or nil.
+func DiscoveryOn(v View, name string) *Discovery { return HostOrZero(v, name).extras.FoundInstallation }

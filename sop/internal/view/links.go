@@ -7,7 +7,7 @@ type PeerLink [2]string
 
 // isInactive reports whether the member at one end of a link, 0 or 1, says that it is down.
 func (l PeerLink) isInactive(v View, end int) bool {
-	h := v.LookAt(l[end]).health
+	h := v.LookAt(l[end]).extras.ReportedHealth
 	return h != nil && !slices.Contains(h.Peers, v.LookAt(l[1-end]).MemberID)
 }
 
@@ -24,7 +24,7 @@ func (l PeerLink) hasFailedDial(v View) bool {
 
 // VoterLinks returns the links between the working voters of an examined cluster.
 func VoterLinks(v View) (all []PeerLink) {
-	if !v.examined {
+	if !v.extras.Examined {
 		return nil
 	}
 	voters := MemberStatesWhere(v, func(s MemberState) bool {

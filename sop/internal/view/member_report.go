@@ -49,7 +49,7 @@ type Look struct {
 	Served     string        // fingerprint of the certificate that it presents; empty if not queried
 	Watches    *Watches      // open on this member; nil if not queried or not reported
 
-	health *etcdclient.Health // nil if not queried or not reported
+	extras LookExtras
 }
 
 // Watches counts the open watches of a member.
@@ -223,3 +223,6 @@ func ReportOn(v View, name string) Look {
 	}
 	return v.LookAt(name)
 }
+
+// HealthIn returns the metrics in a member's report; nil if they were not queried or not reported.
+func HealthIn(l Look) *etcdclient.Health { return l.extras.ReportedHealth }

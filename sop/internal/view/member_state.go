@@ -7,6 +7,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/copies"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 )
 
 // A dataState says whose data is in a host's data directory.
@@ -197,11 +198,11 @@ func ConfigProblem(v View, s MemberState) string {
 	hv, path := HostOrZero(v, s.Host), LayoutOn(v, s.Host).Conf
 	f, asked := hv.Facts.Files[path]
 	switch _, err := InstallationOn(v, hv.Name).Configured(); {
-	case !asked || f.Problem != "" || hv.found != nil && hv.found.Opaque:
+	case !asked || f.Problem != "" || hv.extras.FoundInstallation != nil && hv.extras.FoundInstallation.Opaque:
 	case !f.Exists:
 		return path + " does not exist"
 	case err != nil:
-		return FirstLine(err.Error())
+		return textfmt.FirstLine(err.Error())
 	case s.Crash.Kind == CrashConfig:
 		return "it rejects a setting in " + path + " or in its unit: " + s.Crash.Line
 	}

@@ -9,12 +9,13 @@ import (
 	"strconv"
 
 	"github.com/etcdrill/etcdrill/sop/internal/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/patroni"
 )
 
 // PatroniInstances returns every Patroni that was found on a host, running or stopped.
 func PatroniInstances(h HostView) []clients.PatroniInstance {
-	return clients.PatroniInstances(h.Facts, h.clients)
+	return clients.PatroniInstances(h.Facts, h.extras.FoundClients)
 }
 
 // ManagedPatroni returns the configuration of PatroniClient.
@@ -74,7 +75,7 @@ func statusAt(h HostView, url string) (patroni.Member, error) {
 	case !asked:
 		return patroni.Member{}, fmt.Errorf("Patroni on %s was not queried", h.Name)
 	case r.Status == 0:
-		return patroni.Member{}, fmt.Errorf("Patroni on %s does not answer: %s", h.Name, FirstLine(r.Problem))
+		return patroni.Member{}, fmt.Errorf("Patroni on %s does not answer: %s", h.Name, textfmt.FirstLine(r.Problem))
 	}
 	m, err := patroni.ParseMember(r.Body)
 	if err != nil {

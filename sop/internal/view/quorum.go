@@ -103,7 +103,7 @@ func (v Votes) Restart() Verdict {
 // one. Its vote does not count.
 func IsPartitioned(v View, m Member) bool {
 	leader, led := v.Leader()
-	before := cmp.Or(v.Before, v.first)
+	before := cmp.Or(v.Before, v.extras.FirstView)
 	return led && v.Alive(m) && !m.Learner && m.ID != leader.ID && v.LookOf(m.ID).Leader == 0 && (before == nil || IsPartitioned(*before, m))
 }
 

@@ -29,22 +29,12 @@ type Scope struct {
 	// Other facts about the host keep their old values.
 	Glimpse *Glimpse
 
-	ofOthers *Glimpse // like Glimpse, for the hosts other than Host
-	// subjectTools limits to the Subjects the hosts on which etcdctl and etcdutl are run to
-	// learn their versions.
-	subjectTools bool
-	logOn        string // like Logs, for one host
-	snapshot     string // a file that counts as the newest snapshot, whichever cluster it is of
-	repeats      int    // see observe.Site.reobserveIfNeeded
-	links        bool   // like Reach, but only between the members
-	// pollsMembers is set while a step waits for etcd, and watches Host only to see whether etcd exits.
-	pollsMembers bool
-	// slowMembers gives the members more time to answer.
-	slowMembers bool
 	// See ProbeClients.
 	probesClients         bool
 	probedMembers         []string
 	probesOnlyVIPManagers bool // see ProbeVIPManagers
+
+	extras ScopeExtras
 }
 
 // A Glimpse is a partial observation of a host. A full observation starts two dozen

@@ -1,7 +1,6 @@
 package view
 
 import (
-	"crypto"
 	"crypto/sha1"
 	"encoding/binary"
 	"errors"
@@ -9,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
@@ -42,36 +40,10 @@ type View struct {
 	// changed; nil at first.
 	Before *View
 
-	// first is the first observation, which stands in for Before during the first second.
-	first *View
-
-	hostAt map[string]int // where each host is in Hosts; only a hint, since callers may change Hosts
-
-	installations map[string]*member.Installation // by host
-	addresses     map[string][]string             // of the host names in the member list
-
-	lockCheck       func() error // see observe.Site.beginLockCheck
-	asked           time.Time    // when the members were queried; before Taken if only hosts were inspected
-	authMode        AuthStatus   // see AuthEnabled
-	passwordProblem string       // why the members' etcd.pass could not be used
-	// waived are the safeguards that the run waives, for plans that depend on them.
-	waived []string
-	// assumed are the safeguards that the earlier commands of a remedy satisfy; see diagnose.expectedAfter.
-	assumed []string
-	// recovering is set during a restore or a repair; see plan.ProcedureTraits.Recovers.
-	recovering bool
-	restores   bool // the procedure is a restore
-	// publicKeys belong to the key files that were read on hosts, by their SHA-256 sums.
-	publicKeys map[string]crypto.PublicKey
-	// badDonors says, by host, why this run could not make a snapshot of the data there.
-	badDonors map[string]string
-	survey    *CopySurvey // nil if the copies were not surveyed
-	slow      []string    // see observe.Site.SlowHosts; only diagnose.Examine sets it
-	examined  bool        // by diagnose.Examine, so the facts about links are current
-	rulesOff  DataRuleSet
-
 	clientProbes []ClientProbe // see ProbeClients
 	recovery     recoveryState
+
+	extras Extras
 }
 
 // Spec returns a host's inventory entry, or the entry that it would have if it were added to
@@ -82,7 +54,7 @@ func (v View) Spec(name string) inventory.Host {
 	}
 	for _, h := range v.Newcomers {
 		if h.Name == name {
-			return withInstallationPaths(h, v.installations[name])
+			return withInstallationPaths(h, v.extras.Installations[name])
 		}
 	}
 	spec := inventory.Host{Name: name, Addr: name, Become: true, Connection: "ssh"}
@@ -90,7 +62,7 @@ func (v View) Spec(name string) inventory.Host {
 		spec = h
 	}
 	spec.ClientPort, spec.PeerPort, spec.DataDir, spec.WALDir = v.Wanted.ClientPort, v.Wanted.PeerPort, v.Wanted.DataDir, v.Wanted.WALDir
-	return withInstallationPaths(spec, v.installations[name])
+	return withInstallationPaths(spec, v.extras.Installations[name])
 }
 
 // IsSubject reports whether a host is a subject of the observation.

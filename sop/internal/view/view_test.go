@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
@@ -70,12 +71,12 @@ func TestClusterIDOfMost(t *testing.T) {
 
 func TestParseBytes(t *testing.T) {
 	for text, want := range map[string]int64{"0": 0, "4096": 4096, "64MiB": 64 << 20, "1GiB": 1 << 30, "2KiB": 2 << 10} {
-		n, err := view.ParseBytes(text)
+		n, err := textfmt.ParseBytes(text)
 		require.NoError(t, err, text)
 		require.Equal(t, want, n)
 	}
 	for _, text := range []string{"", "-1", "1.5GiB", "GiB", "1 GiB", "1G", "9999999999GiB"} {
-		_, err := view.ParseBytes(text)
+		_, err := textfmt.ParseBytes(text)
 		require.Error(t, err, text)
 	}
 }

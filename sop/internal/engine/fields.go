@@ -1,4 +1,0 @@
-package engine
-
-// PlanDigest returns Runner.digest.
-func PlanDigest(r *Runner) string { return r.digest }

@@ -1,0 +1,156 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/patroni"
+)
+
+// A PostgresView is the state of a PostgreSQL cluster, as its Patroni instances report it.
+type PostgresView struct {
+	Name         string
+	ObservedAt   time.Time // time of the observation
+	Hosts        []string  // all hosts: replicas first, the leader last
+	Leader       string    // host; "" if unknown, or if several claim to be the leader
+	Timeline     int       // the leader's; 0 when unknown
+	Reports      map[string]patroni.Member
+	Unresponsive map[string]error // why a host did not respond
+	Problem      string           // a problem of the cluster as a whole
+}
+
+// PostgresState returns the state of one PostgreSQL cluster.
+func PostgresState(v view.View, cluster string) PostgresView {
+	p := PostgresView{Name: cluster, ObservedAt: v.Taken, Reports: map[string]patroni.Member{}, Unresponsive: map[string]error{}}
+	var leaders, wanted []string
+	for _, h := range v.Wanted.PostgresOf(cluster) {
+		p.Hosts = append(p.Hosts, h.Host)
+		if h.Role == "primary" {
+			wanted = append(wanted, h.Host)
+		}
+		m, err := view.PatroniStatusOn(v, h.Host)
+		if err != nil {
+			p.Unresponsive[h.Host] = err
+			continue
+		}
+		p.Reports[h.Host] = m
+		if m.Leads() && m.Runs() {
+			leaders = append(leaders, h.Host)
+		}
+	}
+	switch len(leaders) {
+	case 1:
+		p.Leader = leaders[0]
+	case 0:
+		p.Leader = listedLeader(v, p)
+		if p.Leader == "" && len(p.Reports) > 0 {
+			p.Problem = "there is no leader in " + cluster
+		}
+	default:
+		p.Problem = fmt.Sprintf("%s each report being the leader of %s", strings.Join(leaders, " and "), cluster)
+	}
+	p.Timeline = p.Reports[p.Leader].Timeline
+	for _, h := range p.Hosts {
+		if m, ok := p.Reports[h]; ok && p.Problem == "" && (m.Failsafe || m.Unlocked) {
+			p.Problem = fmt.Sprintf("Patroni on %s does not see the leader key of %s in etcd", h, cluster)
+		}
+	}
+	last := func(h string) bool { return h == p.Leader || p.Leader == "" && slices.Contains(wanted, h) }
+	slices.SortStableFunc(p.Hosts, func(a, b string) int {
+		switch {
+		case last(a) == last(b):
+			return 0
+		case last(a):
+			return 1
+		}
+		return -1
+	})
+	return p
+}
+
+// listedLeader returns the leader's host according to what the instances have read from etcd.
+// The leader's own Patroni may not respond.
+func listedLeader(v view.View, p PostgresView) string {
+	for _, h := range p.Hosts {
+		hv := view.HostOrZero(v, h)
+		if !hv.Reachable() || view.HostExtrasOf(&hv).PatroniClusterReadAt.Before(hv.Taken) { // the page is of an earlier observation
+			continue
+		}
+		c, err := patroni.ParseCluster(hv.Facts.HTTP[view.PatroniRESTURL(v, hv, "cluster")].Body)
+		if err != nil || c.Leader == "" {
+			continue
+		}
+		for _, l := range c.Members {
+			if l.Name != c.Leader {
+				continue
+			}
+			for _, other := range p.Hosts {
+				if m, ok := p.Reports[other]; l.Host == other || ok && m.Name == l.Name {
+					return other
+				}
+			}
+			if !view.IsPigstyPostgres(v, h) {
+				return l.Host // the inventory need not list every database host
+			}
+		}
+	}
+	return ""
+}
+
+// ReloadApplied reports whether Patroni's main loop, which applies a reload, has contacted etcd
+// since the reload. A contact that etcdrill's request for /cluster caused counts only after loop_wait.
+func ReloadApplied(v view.View, h view.HostView, m patroni.Member, reloaded time.Time) bool {
+	loopWait := LoopWaitOf(v, h, view.ManagedPatroni(h))
+	return ReportedAfter(h, view.HostExtrasOf(&h).PatroniLastLoop, reloaded) || ReportedAfter(h, m.LastSeen, reloaded.Add(loopWait))
+}
+
+// ReportedAfter reports whether a time that Patroni reports, in whole seconds by its host's clock, is
+// after a time of the admin host.
+func ReportedAfter(h view.HostView, reported, than time.Time) bool {
+	return reported.After(than.Add(h.Skew).Truncate(time.Second))
+}
+
+// LoopWaitOf returns an instance's loop_wait as it last reported it, or the default.
+func LoopWaitOf(v view.View, h view.HostView, i clients.PatroniInstance) time.Duration {
+	if d, err := patroni.ParseDynamic(h.Facts.HTTP[view.InstanceURL(v, h, i, "config")].Body); err == nil {
+		return d.LoopWait
+	}
+	return patroni.DefaultLoopWait
+}
+
+// PatroniStartOn returns what is known about the start of the Patroni on a host. Its
+// endpoints are unknown if somebody else has changed their source since.
+func PatroniStartOn(v view.View, name string) view.PatroniStart {
+	facts, c := view.HostOrZero(v, name).Facts, view.PatroniClient(view.HostOrZero(v, name))
+	u, f := facts.Units[c.Unit], facts.Files[c.Path]
+	start := view.PatroniStart{BootID: facts.BootID, PID: u.PID, UseProxies: c.Patroni(facts).Etcd.UseProxies}
+	if o, found := plan.FindOverride(view.HostOrZero(v, name), c.Path); found {
+		if !o.ChangedAt.After(u.Since) {
+			start.Endpoints = o.Endpoints
+		}
+		return start
+	}
+	if was, ok := v.Admin.Clients.Started[name]; ok && was.BootID == start.BootID && was.PID == start.PID {
+		return was
+	}
+	if !f.Changed.After(u.Since) {
+		start.Endpoints, _ = config.PatroniEndpoints(f.Content)
+	}
+	return start
+}
+
+// MaxPatroniSilence is how recently Patroni must have reached etcd. By default, its loop_wait is 10 s and
+// its ttl is 30 s.
+const MaxPatroniSilence = 60 * time.Second
+
+// SeesLeaderKey reports whether an instance's last read of etcd succeeded and showed a leader key. Patroni
+// forgets the key when a read fails.
+func SeesLeaderKey(h view.HostView, m patroni.Member) bool {
+	return !m.Unlocked && !m.Failsafe && m.Fresh(h.Facts.Clock, MaxPatroniSilence)
+}

@@ -1,0 +1,179 @@
+package observe
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// maxEdits is how many edits are kept per host. A process that is older than all of them is
+// assumed to use the endpoints from before the oldest one.
+const maxEdits = 32
+
+// ClientRecordPath returns the file in the state directory that holds this group's view.ClientRecord.
+func (s *Site) ClientRecordPath() string { return filepath.Join(s.State, "clients."+s.Group+".json") }
+
+// ReadClientRecord reads the record. An unreadable record counts as empty. The processes are then
+// assumed to use the current contents of their files.
+func (s *Site) ReadClientRecord() view.ClientRecord {
+	var r view.ClientRecord
+	b, err := os.ReadFile(s.ClientRecordPath())
+	if err != nil || json.Unmarshal(b, &r) != nil {
+		return view.ClientRecord{}
+	}
+	return r
+}
+
+// WriteClientRecord replaces the record of the clients' endpoints.
+func (s *Site) WriteClientRecord(r view.ClientRecord) error {
+	if err := writeRecord(s, s.ClientRecordPath(), r); err != nil {
+		return fmt.Errorf("record the clients' endpoints: %w", err)
+	}
+	return nil
+}
+
+// RecordEdit records an edit that is about to be made. back means that it rolls back the
+// previous edit.
+func (s *Site) RecordEdit(name, file string, v view.View, after []byte, back bool) error {
+	s.clientMu.Lock()
+	defer s.clientMu.Unlock()
+	h, _ := v.Host(name)
+	r := s.ReadClientRecord()
+	switch file {
+	case view.PatroniClient(h).Path:
+		if bytes.Equal(h.Facts.Files[view.PatroniClient(h).Path].Content, after) {
+			return nil
+		}
+		if r.Patroni == nil {
+			r.Patroni = map[string]view.PatroniRecord{}
+		}
+		p := r.Patroni[name]
+		p.Owed = true
+		r.Patroni[name] = p
+		if start := health.PatroniStartOn(v, name); start.UseProxies && start.PID != 0 {
+			r.Started = view.MergeFacts(r.Started, map[string]view.PatroniStart{name: start})
+		}
+	case plan.VIPManagerClient(h).Path:
+		old, err := config.VIPManagerEndpoints(h.Facts.Files[plan.VIPManagerClient(h).Path].Content)
+		if err != nil {
+			return err
+		}
+		next, err := config.VIPManagerEndpoints(after)
+		if err != nil {
+			return err
+		}
+		e := view.VIPEdit{BootID: h.Facts.BootID, PID: h.Facts.Units[plan.VIPManagerClient(h).Unit].PID, Before: old, After: next, Back: back,
+			Unread: len(r.VIP[name]) == 0 && plan.VIPFileChangedExternally(h)}
+		if r.VIP == nil {
+			r.VIP = map[string][]view.VIPEdit{}
+		}
+		all := append(slices.Clone(r.VIP[name]), e)
+		r.VIP[name] = all[max(0, len(all)-maxEdits):]
+		if e.PID != 0 {
+			delete(r.VIPTested, name)
+		}
+	case view.LayoutOn(v, name).Conf:
+		if view.ChangedSinceStart(v, name, file) { // also if etcd does not run
+			return nil
+		}
+		r.MemberLists = view.MergeFacts(r.MemberLists, map[string]string{name: view.MemberListEntry(v, name, after)})
+	default:
+		return nil
+	}
+	return s.WriteClientRecord(r)
+}
+
+// RecordAppliedReloads notes the reloads that Patroni has carried out, so that no later run waits for them.
+func (s *Site) RecordAppliedReloads(v view.View) error {
+	s.clientMu.Lock()
+	defer s.clientMu.Unlock()
+	r, changed := s.ReadClientRecord(), false
+	for name, reload := range r.Patroni {
+		if reload.Applied || reload.Told.IsZero() {
+			continue
+		}
+		if m, err := view.PatroniStatusOn(v, name); err == nil && health.ReloadApplied(v, view.HostOrZero(v, name), m, reload.Told) {
+			reload.Applied, changed = true, true
+			r.Patroni[name] = reload
+		}
+	}
+	if !changed {
+		return nil
+	}
+	return s.WriteClientRecord(r)
+}
+
+// RecordTestedEdits notes that vip-manager on some hosts works with the last edit of its file, so
+// that no later run rolls that edit back.
+func (s *Site) RecordTestedEdits(hosts []string) error {
+	if len(hosts) == 0 {
+		return nil
+	}
+	s.clientMu.Lock()
+	defer s.clientMu.Unlock()
+	r := s.ReadClientRecord()
+	for _, name := range hosts {
+		r.VIPTested = view.MergeFacts(r.VIPTested, map[string]bool{name: true})
+	}
+	return s.WriteClientRecord(r)
+}
+
+func (s *Site) clientHostsDir() string { return filepath.Join(s.State, "client-hosts."+s.Group) }
+
+// ReadClientHosts returns the recorded client hosts. It skips records that are unreadable or invalid.
+func (s *Site) ReadClientHosts() (all []view.ClientHost) {
+	for _, file := range GlobIn(s.clientHostsDir(), "*.json") {
+		c := view.ClientHost{RecordPath: file}
+		if b, err := os.ReadFile(file); err == nil && json.Unmarshal(b, &c) == nil && view.CheckHostName(c.Name) == nil {
+			all = append(all, c)
+		}
+	}
+	return all
+}
+
+// RecordClientHosts updates the records of the reachable hosts.
+func (s *Site) RecordClientHosts(v view.View) error {
+	for _, h := range v.Hosts {
+		if !h.Reachable() {
+			continue
+		}
+		file := filepath.Join(s.clientHostsDir(), url.PathEscape(h.Name)+".json")
+		if view.IsPigstyPostgres(v, h.Name) || !slices.ContainsFunc(plan.FoundClientFiles(h), func(a plan.Refresh) bool { return plan.UsesCluster(v, a) }) {
+			if err := os.Remove(file); err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return err
+			}
+			continue
+		}
+		spec, inGroup := v.Wanted.Host(h.Name)
+		if !inGroup {
+			continue
+		}
+		c := view.ClientHost{Name: h.Name, Addr: spec.Addr, User: spec.SSHUser, Port: spec.SSHPort, Key: spec.SSHKey, Connection: spec.Connection,
+			Become: spec.Become, BecomeUser: spec.BecomeUser, SSHArgs: map[string]string{}, Files: v.Wanted.ClientFiles[h.Name]}
+		for _, name := range []string{"ansible_ssh_args", "ansible_ssh_common_args", "ansible_ssh_extra_args"} {
+			if args, ok := spec.Vars[name].(string); ok && args != "" {
+				if !bytes.Contains(v.Inventory.Content, []byte(args)) {
+					args = "" // it may come from a vault
+				}
+				c.SSHArgs[name] = args
+			}
+		}
+		b, err := json.MarshalIndent(c, "", "  ")
+		if err = cmp.Or(err, os.MkdirAll(filepath.Dir(file), 0o700), s.WriteStateFile(file, b)); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,98 @@
+package observe
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/copies"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// A progressRecord is how far a cluster was at the end of the last run. None of these numbers ever
+// decreases, so a cluster with the same ID and a lower one has lost its history.
+type progressRecord struct {
+	Cluster  uint64 `json:"cluster_id"`
+	Term     uint64 `json:"term"`
+	Index    uint64 `json:"raft_index"`
+	Revision int64  `json:"revision"`
+}
+
+func (s *Site) progressPath() string { return filepath.Join(s.State, "last-seen."+s.Group) }
+
+// readProgress reads the record. Without one, the newest snapshot of a serving cluster stands in.
+func (s *Site) readProgress(newest *view.Saved) copies.Copy {
+	var r progressRecord
+	if b, err := os.ReadFile(s.progressPath()); err == nil && json.Unmarshal(b, &r) == nil {
+		return copies.Copy{Kind: copies.Seen, Cluster: r.Cluster, Term: r.Term, Commit: r.Index, Revision: r.Revision}
+	}
+	if newest != nil && !newest.Survivor && len(newest.Members) > 0 {
+		return copies.Copy{Kind: copies.Seen, Cluster: newest.ClusterID, Commit: newest.Index}
+	}
+	return copies.Copy{}
+}
+
+// RecordProgress updates the record after a run. Only a waiver accepts a cluster that went back.
+func (s *Site) RecordProgress(v view.View) error {
+	c, ok := view.ServingCopy(v)
+	if same := guard.ClusterIDAsRecorded(); !ok || len(view.RivalCopies(v)) > 0 || plan.UnwaivedError(same, same.Holds(v), view.ExtrasOf(&v).WaivedSafeguards) != nil {
+		return nil
+	}
+	// A run that began without a quorum has not compared the cluster with the record.
+	if c.Current = true; view.LostHistoryEvidence(v) == "" && copies.Compare(view.AdminExtrasOf(&v.Admin).LastSeenCopy, c).Relation == copies.Diverged {
+		return nil
+	}
+	b, err := json.Marshal(progressRecord{c.Cluster, c.Term, c.Commit, c.Revision})
+	if err != nil {
+		return err
+	}
+	return s.WriteStateFile(s.progressPath(), b)
+}
+
+func (s *Site) certRecordPath() string {
+	return filepath.Join(s.State, "certificates."+s.Group+".json")
+}
+
+func (s *Site) readCertRecord() (r view.CertRecord) {
+	if b, err := os.ReadFile(s.certRecordPath()); err != nil || json.Unmarshal(b, &r) != nil {
+		return view.CertRecord{}
+	}
+	return r
+}
+
+// UpdateCertRecord reads the certificate record, applies update and writes it back. It is safe for
+// concurrent use.
+func (s *Site) UpdateCertRecord(update func(*view.CertRecord)) error {
+	s.adminMu.Lock() // hosts are prepared in parallel
+	defer s.adminMu.Unlock()
+	r := s.readCertRecord()
+	update(&r)
+	if err := writeRecord(s, s.certRecordPath(), r); err != nil {
+		return fmt.Errorf("record the certificates: %w", err)
+	}
+	return nil
+}
+
+// LostAuthPath returns the file in the state directory that RecordUsers writes.
+func (s *Site) LostAuthPath() string { return filepath.Join(s.State, "lost-users."+s.Group) }
+
+// readLostAuth returns the record, or nil if there is none.
+func (s *Site) readLostAuth() *view.LostAuth {
+	content, err := os.ReadFile(s.LostAuthPath())
+	if err != nil {
+		return nil
+	}
+	return &view.LostAuth{Users: strings.FieldsFunc(string(content), func(r rune) bool { return r == '\n' }), Path: s.LostAuthPath()}
+}
+
+// ForgetLostAuth removes the record. One that stays is ignored while authentication is on.
+func (s *Site) ForgetLostAuth() { _ = os.Remove(s.LostAuthPath()) }
+
+// RecordUsers writes the names of etcd users to LostAuthPath, one per line.
+func (s *Site) RecordUsers(a plan.RecordUsers) error {
+	return s.WriteStateFile(s.LostAuthPath(), []byte(strings.Join(a.Users, "\n")))
+}

@@ -1,0 +1,106 @@
+package plan_test
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/output"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+func TestEveryFormOfADryRunAgrees(t *testing.T) {
+	t.Parallel()
+	fails := func(why error) plan.Condition { return func(view.View) error { return why } }
+	open := fails(errors.New("not done"))
+	for _, tc := range []struct {
+		name          string
+		need          plan.Safeguard
+		waived        []string
+		summary, body string
+		record        plan.PlanRecord
+	}{
+		{"holds", plan.Safeguard{Holds: fails(nil)}, nil, "no safeguard refuses it now", "", plan.PlanRecord{}},
+		{"refuses", plan.Safeguard{Holds: open}, nil, "REFUSED now, by x", "! x would refuse now", plan.PlanRecord{Refused: []string{"x"}}},
+		{"may pass with time", plan.Safeguard{Holds: open, Passing: plan.Settling}, nil, "would wait for x", "! x fails now, and a run would wait", plan.PlanRecord{Awaited: []string{"x"}}},
+		{"will not pass with time", plan.Safeguard{Holds: fails(new(plan.Permanently(plan.Refusal{}))), Passing: plan.Settling}, nil, "REFUSED now, by x", "! x would refuse now", plan.PlanRecord{Refused: []string{"x"}}},
+		{"waived", plan.Safeguard{Holds: open, Risk: "some"}, []string{"x"}, "only waived safeguards fail", "! x fails, and is waived", plan.PlanRecord{}},
+		{"needs root", plan.Safeguard{Holds: fails(&view.Hidden{})}, nil, "some need root", "? x: ", plan.PlanRecord{NeedRoot: []string{"x"}}},
+	} {
+		tc.need.Name = "x"
+		wait, change := plan.Step{Until: open}, plan.Step{Until: open, Act: plan.EditInventory{}}
+		guarded := change
+		guarded.Needs = []plan.Safeguard{tc.need}
+		for of, p := range map[string]plan.Plan{
+			"the plan":         {Needs: guarded.Needs, Stages: []plan.Stage{{Steps: []plan.Step{change}}}},
+			"the first change": {Stages: []plan.Stage{{Steps: []plan.Step{wait, guarded}}}},
+		} {
+			t.Run(tc.name+" for "+of, func(t *testing.T) {
+				var v view.View
+				view.ExtrasOf(&v).WaivedSafeguards = tc.waived
+				require.Contains(t, p.Summary(v, tc.waived...), tc.summary)
+				require.Contains(t, p.Verdict(v, tc.waived...), tc.summary)
+				require.Contains(t, p.Text(v), tc.body)
+				rec := p.Record("p", v, tc.waived...)
+				require.Equal(t, tc.record, plan.PlanRecord{Refused: rec.Refused, Awaited: rec.Awaited, NeedRoot: rec.NeedRoot})
+				require.Len(t, p.Objections(v, tc.waived...), len(rec.Refused))
+			})
+		}
+	}
+}
+
+func TestEmptyPlanReportsWhatARunWouldRefuse(t *testing.T) {
+	t.Parallel()
+	plan := plan.Plan{Reached: []plan.Safeguard{{Name: "x", Holds: func(view.View) error { return errors.New("a host is down") }}}}
+	require.Contains(t, plan.Text(view.View{}), "! x would refuse now: a host is down")
+	require.Len(t, plan.Objections(view.View{}), 1)
+}
+
+func TestFullDryRunPredictsTheRefusal(t *testing.T) {
+	t.Parallel()
+	add := procedure.AddMember{Host: fake.Hosts[3]}
+	for safeguard, prepare := range map[string]func(*fake.Rig) (undo func()){
+		"lock": func(g *fake.Rig) func() {
+			kill, _ := g.Hold(g.Other(), add)
+			return kill
+		},
+		"same-hash": func(g *fake.Rig) func() {
+			g.Corrupt(fake.Hosts[2])
+			return func() {}
+		},
+	} {
+		t.Run(safeguard, func(t *testing.T) {
+			fake.InFakeTime(t, 3, func(g *fake.Rig) {
+				g.UpWith()
+				g.Settle()
+				defer prepare(g)()
+				before := g.Fingerprint()
+				plan, v, err := g.Operator().Runner.ExplainFully(g.T.Context(), add)
+				require.NoError(g.T, err)
+				require.Contains(g.T, plan.Record("", v).Refused, safeguard)
+				require.Equal(g.T, before, g.Fingerprint())
+			})
+		})
+	}
+}
+
+func TestRunEndsWithWhatIsLeftToDo(t *testing.T) {
+	t.Parallel()
+	fake.InFakeTime(t, 4, func(g *fake.Rig) {
+		g.UpWith()
+		ending := func(p plan.Procedure) string {
+			res, err := g.Operator().Do(p)
+			require.NoError(g.T, err)
+			return output.Ending{Procedure: p, Result: res}.Text()
+		}
+		require.Regexp(g.T, `Safe to walk away.*\nNext: [^:]*:\s+rotateCerts\s+-ca=sign\n$`, ending(procedure.RotateAuthority{Stride: view.Trust, Stamp: fake.StampNow()}))
+		g.World.Machines[fake.Hosts[3]].PowerOff()
+		time.Sleep(6 * time.Second)
+		require.Regexp(g.T, `Safe to walk away.*\nNext: [^:]*run\s+purgeHost\s+`+fake.Hosts[3], ending(procedure.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()}))
+	})
+}

@@ -1,0 +1,25 @@
+package plan
+
+// The types below have aliases in package sop, so each of their exported fields is public and must be
+// kept. What only the layers need is in one private struct for each type, its extras.
+
+// StepExtras are the fields of a Step that are not public.
+type StepExtras struct {
+	// PostgresCluster names the PostgreSQL cluster that the step belongs to; see runByCluster in package engine.
+	PostgresCluster string
+	// Independent is set if the failure of another PostgreSQL cluster does not stop it; see Independently.
+	Independent bool
+}
+
+// StepExtrasOf returns the extras of s, to read or to change them.
+func StepExtrasOf(s *Step) *StepExtras { return &s.extras }
+
+// RefusalExtras are the fields of a Refusal that are not public.
+type RefusalExtras struct {
+	Permanent       bool             // waiting will not fix it
+	SigningRequests []SigningRequest // certificates that an external CA has to sign
+	HintCommands    []string         // for Text: they carry out the Hint
+}
+
+// RefusalExtrasOf returns the extras of r, to read or to change them.
+func RefusalExtrasOf(r *Refusal) *RefusalExtras { return &r.extras }

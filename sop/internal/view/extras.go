@@ -1,0 +1,134 @@
+package view
+
+import (
+	"crypto"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/copies"
+	"github.com/etcdrill/etcdrill/sop/internal/etcdclient"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
+	"github.com/etcdrill/etcdrill/sop/pki"
+)
+
+// The types below have aliases in package sop, so each of their exported fields is public and must be
+// kept. What only the layers need is in one private struct for each type, its extras.
+
+// Extras are the fields of a View that are not public.
+type Extras struct {
+	// FirstView is the first observation, which stands in for Before during the first second.
+	FirstView         *View
+	HostIndex         map[string]int                  // where each host is in Hosts; only a hint, since callers may change Hosts
+	Installations     map[string]*member.Installation // by host
+	ResolvedAddresses map[string][]string             // of the host names in the member list
+	LockCheck         func() error                    // see observe.Site.beginLockCheck
+	MembersQueriedAt  time.Time                       // when the members were queried; before Taken if only hosts were inspected
+	ObservedAuth      AuthStatus                      // see AuthEnabled
+	PasswordProblem   string                          // why the members' etcd.pass could not be used
+	// WaivedSafeguards are the safeguards that the run waives, for plans that depend on them.
+	WaivedSafeguards []string
+	// AssumedSafeguards are the safeguards that the earlier commands of a remedy satisfy; see diagnose.expectedAfter.
+	AssumedSafeguards []string
+	// Recovering is set during a restore or a repair; see plan.ProcedureTraits.Recovers.
+	Recovering bool
+	Restoring  bool // the procedure is a restore
+	// PublicKeys belong to the key files that were read on hosts, by their SHA-256 sums.
+	PublicKeys map[string]crypto.PublicKey
+	// BadDonors says, by host, why this run could not make a snapshot of the data there.
+	BadDonors     map[string]string
+	Survey        *CopySurvey // nil if the copies were not surveyed
+	SlowHosts     []string    // see observe.Site.SlowHosts; only diagnose.Examine sets it
+	Examined      bool        // by diagnose.Examine, so the facts about links are current
+	DisabledRules DataRuleSet
+}
+
+// ExtrasOf returns the extras of v, to read or to change them.
+func ExtrasOf(v *View) *Extras { return &v.extras }
+
+// HostExtras are the fields of a HostView that are not public.
+type HostExtras struct {
+	FoundInstallation *Discovery       // the last one, also if the host is unreachable now; nil for a client
+	FoundClients      []clients.Client // see observe.findClients
+	LacksSudo         bool             // the Problem is that sudo has no valid password
+	LoggedIn          bool             // the Problem arose after the login: a program on the host failed
+	LastQuestion      host.Question    // the query of the observation at Taken
+	// PatroniClusterReadAt is when Patroni's page /cluster was last read. Patroni contacts etcd to answer.
+	// PatroniLastLoop is its last contact that was not for that page, by the host's clock.
+	PatroniClusterReadAt, PatroniLastLoop time.Time
+}
+
+// HostExtrasOf returns the extras of h, to read or to change them.
+func HostExtrasOf(h *HostView) *HostExtras { return &h.extras }
+
+// AdminExtras are the fields of an AdminView that are not public.
+type AdminExtras struct {
+	PKIDir        pki.Dir
+	RecordedCerts CertRecord
+	// LastSeenCopy is how far the cluster was at the end of the last run.
+	LastSeenCopy copies.Copy
+	// DepartingHosts is set by diagnose.Investigate; see observe.Site.DepartingHosts.
+	DepartingHosts map[string]string
+	// ActiveRun describes the run that holds the cluster's lock; only diagnose.Examine sets it.
+	ActiveRun           string
+	RecordedClientHosts []ClientHost
+	// OnlyPatroniEvidence names what shows that the cluster has only Patroni's keys; empty if nothing does.
+	OnlyPatroniEvidence string
+	// Password is that of AdminView.User, used to check whether a client has the same one. It is
+	// never printed.
+	Password string
+	// RecordedLostAuth is the record of a replaced cluster's users; nil when there is none.
+	RecordedLostAuth *LostAuth
+	// CanRestoreLocally is set if a member's data can be restored here: see Site.Etcdutl.
+	CanRestoreLocally bool
+	// StateFreeBytes is the free space for Site.State, in bytes; zero if it is unknown.
+	StateFreeBytes int64
+}
+
+// AdminExtrasOf returns the extras of a, to read or to change them.
+func AdminExtrasOf(a *AdminView) *AdminExtras { return &a.extras }
+
+// ScopeExtras are the fields of a Scope that are not public.
+type ScopeExtras struct {
+	GlimpseOfOthers *Glimpse // like Glimpse, for the hosts other than Host
+	// ToolsOnSubjectsOnly limits to the Subjects the hosts on which etcdctl and etcdutl are run to
+	// learn their versions.
+	ToolsOnSubjectsOnly bool
+	LogHost             string // like Logs, for one host
+	ChosenSnapshot      string // a file that counts as the newest snapshot, whichever cluster it is of
+	RepeatCount         int    // see observe.Site.reobserveIfNeeded
+	ProbesLinks         bool   // like Reach, but only between the members
+	// PollsMembers is set while a step waits for etcd, and watches Host only to see whether etcd exits.
+	PollsMembers bool
+	// AllowsSlowMembers gives the members more time to answer.
+	AllowsSlowMembers bool
+}
+
+// ScopeExtrasOf returns the extras of s, to read or to change them.
+func ScopeExtrasOf(s *Scope) *ScopeExtras { return &s.extras }
+
+// LookExtras are the fields of a Look that are not public.
+type LookExtras struct {
+	ReportedHealth *etcdclient.Health // nil if not queried or not reported
+}
+
+// LookExtrasOf returns the extras of l, to read or to change them.
+func LookExtrasOf(l *Look) *LookExtras { return &l.extras }
+
+// InventoryExtras are the fields of an InventoryFile that are not public.
+type InventoryExtras struct {
+	UnresolvedValues []string // those Faults that leave a value unknown
+	LoadedInventory  *ParsedInventory
+}
+
+// InventoryExtrasOf returns the extras of i, to read or to change them.
+func InventoryExtrasOf(i *InventoryFile) *InventoryExtras { return &i.extras }
+
+// ProgramExtras are the fields of a Program that are not public.
+type ProgramExtras struct {
+	Size     int64
+	Modified time.Time
+}
+
+// ProgramExtrasOf returns the extras of p, to read or to change them.
+func ProgramExtrasOf(p *Program) *ProgramExtras { return &p.extras }
