@@ -20,11 +20,11 @@ func Reading(s Step, facts ...fact.Fact) Step {
 func StepReads(s Step) fact.Fact {
 	return fact.All(
 		fact.OtherHosts(s.Also...),
-		fact.If(s.Sees != nil, fact.Only(s.Sees)),
 		fact.If(s.Shake, fact.Handshakes),
 		fact.If(s.Hash, fact.Hashes),
 		fact.If(s.Try, fact.Trial),
 		fact.All(s.reads...),
+		fact.If(s.Sees != nil, fact.Only(s.Sees)), // last, because a user may set it on a built-in step
 	)
 }
 
