@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
@@ -121,9 +122,17 @@ func (p pause) Plan(ctx context.Context, g *Ground) (Harm, error) {
 				return err
 			}
 		}
-		// A stopped process accepts connections but does not respond.
-		err := g.Cast.Answers(ctx, hosts[0])
-		silent = err != nil
+		// A stopped process accepts connections but does not respond. On a busy machine, its
+		// other threads go on until the one that got the signal is scheduled.
+		const tries, pause = 40, 25 * time.Millisecond
+		for range tries {
+			if silent = g.Cast.Answers(ctx, hosts[0]) != nil; silent {
+				break
+			}
+			if err := wait.Sleep(ctx, pause); err != nil {
+				return err
+			}
+		}
 		return nil
 	}
 	h.Bit = func(context.Context) error {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"path/filepath"
-	"reflect"
 	"testing"
 	"time"
 
@@ -35,16 +34,12 @@ func TestUnfinishedRestoreOpens(t *testing.T) {
 
 	var record map[string]json.RawMessage
 	require.NoError(t, json.Unmarshal(read(t, filepath.Join(site.State, "restore.etcd")), &record))
-	delete(record, "patroni") // it is in a private field
+	// The leaders that were chosen in advance could lose rows, so they are not used. Data that has
+	// them is made again: see TestRestoreBeginsAgainWithoutItsSeed in sop/internal/procedure.
+	delete(record, "patroni")
 	public, err := json.Marshal(record)
 	require.NoError(t, err)
 	requireWhole(t, public, restoring)
-
-	scopes := reflect.ValueOf(v.Admin).FieldByName("patroniStates")
-	require.Equal(t, 1, scopes.Len())
-	require.Equal(t, "/pg/pg-test/", scopes.Index(0).FieldByName("Prefix").String())
-	require.Equal(t, "pg-test-2", scopes.Index(0).FieldByName("Leader").String())
-	require.False(t, scopes.Index(0).FieldByName("Paused").Elem().Bool())
 
 	saved, err := sop.ReadSnapshot(filepath.Join(dir, "s.db"))
 	require.NoError(t, err)

@@ -28,7 +28,7 @@ func checkGroups() []checkGroup {
 		}},
 		{"Scenarios", [][2]string{
 			{RecoversCheck, "within 60 s after the last fault, every voter answers and all agree on a leader"},
-			{result.WritesCheck, "the cluster accepts a write at the end, after the [restart](#restart)"},
+			{result.WritesCheck, "the cluster accepts a write at the end, after the [restart](#restart), and a write to each member raises no alarm"},
 			{"starts-at-boot", "the unit of every voter is enabled for a target that a boot reaches"},
 			{result.RestartCheck, "after a script or a shell command, every voter [starts again](#restart) with the files that are on its host"},
 			{ClientURLCheck, "after that restart, every voter still advertises a client URL that other hosts can use"},
