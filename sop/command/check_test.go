@@ -248,6 +248,7 @@ func TestWaivable(t *testing.T) {
 	paths, err := filepath.Glob("../internal/*/*.go")
 	require.NoError(t, err)
 	functions := map[string]ast.Node{}
+	constants := map[string]string{} // of package safeguard
 	var waivable []ast.Expr
 	for _, path := range paths {
 		if strings.HasSuffix(path, "_test.go") || strings.Contains(path, "/fake/") {
@@ -259,6 +260,12 @@ func TestWaivable(t *testing.T) {
 			switch n := n.(type) {
 			case *ast.FuncDecl:
 				functions[n.Name.Name] = n
+			case *ast.ValueSpec:
+				for i, value := range n.Values {
+					if literal, ok := value.(*ast.BasicLit); ok && file.Name.Name == "safeguard" {
+						constants[n.Names[i].Name], _ = strconv.Unquote(literal.Value)
+					}
+				}
 			case *ast.CallExpr:
 				if typeName(n.Fun) == "Waivable" {
 					waivable = append(waivable, n.Args[0])
@@ -276,9 +283,8 @@ func TestWaivable(t *testing.T) {
 			source = functions[typeName(call.Fun)]
 		}
 		for n := range ast.Preorder(source) {
-			if literal, ok := safeguardField(n, "Name").(*ast.BasicLit); ok {
-				name, _ := strconv.Unquote(literal.Value)
-				names = append(names, name)
+			if constant, ok := safeguardField(n, "Name").(*ast.SelectorExpr); ok {
+				names = append(names, constants[constant.Sel.Name])
 				break
 			}
 		}

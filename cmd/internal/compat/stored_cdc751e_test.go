@@ -29,7 +29,7 @@ func TestRecordsOfAuthenticationOpen(t *testing.T) {
 	requireWhole(t, read(t, filepath.Join(site.State, "clients.etcd.json")), v.Admin.Clients)
 
 	// The lost users are printed only while a cluster runs.
-	lost := reflect.ValueOf(v.Admin).FieldByName("lostAuth")
+	lost := reflect.ValueOf(v.Admin).FieldByName("extras").FieldByName("RecordedLostAuth")
 	require.False(t, lost.IsNil())
 	require.Equal(t, "root", lost.Elem().FieldByName("Users").Index(0).String())
 
