@@ -133,7 +133,7 @@ func adviseResume(v view.View) advice.Command {
 // postgresRule covers what makes a run end as not safe, if no other rule reports it.
 func postgresRule() Rule {
 	return Rule{ID: "postgres-not-safe", Severity: advice.SeverityError,
-		Cause: unknownCauseWith("etcd serves, and the clients of a PostgreSQL cluster cannot rely on it")}
+		Cause: "etcd serves, but the clients of a PostgreSQL cluster cannot rely on it."}
 }
 
 func unexplainedPostgresProblems(v view.View, known []Diagnosed) (all []advice.Finding) {

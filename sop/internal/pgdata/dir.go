@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -20,12 +22,15 @@ const (
 	recoverySignal = "recovery.signal"
 	recoveryConf   = "recovery.conf" // before PostgreSQL 12
 	backupLabel    = "backup_label"
+	settings       = "postgresql.conf" // Patroni writes primary_conninfo there
 
 	histories = "pg_wal/*.history"
 	slots     = "pg_replslot/*"
 )
 
-var files = []string{ControlFile, ConfigFile, standbySignal, recoverySignal, recoveryConf, backupLabel}
+var files = []string{ControlFile, ConfigFile, standbySignal, recoverySignal, recoveryConf, backupLabel, settings}
+
+var upstreamHost = regexp.MustCompile(`(?m)^primary_conninfo *= *'(?:.* )?host=([^ ',]+)`)
 
 // A Dir describes a data directory.
 type Dir struct {
@@ -38,6 +43,8 @@ type Dir struct {
 	// NewestHistory is the newest timeline that the instance has heard of. It need not be on it.
 	NewestHistory int
 	Slots         []string
+	// Upstream is the address that a standby is set up to stream from; empty if there is none.
+	Upstream string
 	// Config is Patroni's copy of its dynamic configuration; nil if there is none.
 	Config      []byte
 	ConfigSaved time.Time // by the host's clock
@@ -83,6 +90,10 @@ func Read(facts host.Facts, dir string) (Dir, error) {
 	}
 	for _, slot := range facts.Globs[path.Join(dir, slots)] {
 		d.Slots = append(d.Slots, path.Base(slot))
+	}
+
+	if found := upstreamHost.FindSubmatch(slices.Concat(file(recoveryConf).Content, file(settings).Content)); found != nil && d.StartsAsStandby {
+		d.Upstream = string(found[1])
 	}
 
 	isUnusedCopy := file(backupLabel).Exists && !d.StartsAsStandby

@@ -41,13 +41,14 @@ func TestRead(t *testing.T) {
 			Globs: map[string][]string{"/d/pg_wal/*.history": {"/d/pg_wal/0000001A.history"}},
 		}
 		for _, name := range names {
-			facts.Files["/d/"+name] = host.File{Exists: true}
+			facts.Files["/d/"+name] = host.File{Exists: true, Content: []byte("port = 1\nprimary_conninfo = 'user=r host=10.0.0.2 port=5432'\n")}
 		}
 		return Read(facts, "/d")
 	}
-	d, err := read(standbySignal, backupLabel)
+	d, err := read(standbySignal, backupLabel, settings)
 	require.NoError(t, err)
 	require.True(t, d.HasData && d.StartsAsStandby)
+	require.Equal(t, "10.0.0.2", d.Upstream)
 	require.Equal(t, 26, d.NewestHistory)
 
 	d, err = read(backupLabel)

@@ -134,6 +134,14 @@ func TestRecoveryWithASilentHost(t *testing.T) {
 			require.NotContains(t, patroniConfig(g), "pause")
 		})
 	})
+	t.Run("that is removed from the inventory", func(t *testing.T) {
+		inBothRecoveries(t, func(g *fake.Rig, pg *fake.Postgres, command func() plan.Procedure) {
+			silence(g, pg, command)
+			g.Write(fake.WithPostgres(3, []string{fake.InfraHost}, map[string][]string{"pg-test": fake.PgHosts[:1]}))
+			mustStayPaused(g, command(), last+" cannot be read")
+			require.Empty(t, pg.Leader)
+		})
+	})
 	t.Run("that is given up", func(t *testing.T) {
 		inBothRecoveries(t, func(g *fake.Rig, pg *fake.Postgres, command func() plan.Procedure) {
 			silence(g, pg, command)

@@ -152,6 +152,15 @@ func TestASnapshotMayHaveANewerConfigThanAStoppedInstance(t *testing.T) {
 	require.NotEmpty(t, doubts.ConfigDoubt)
 }
 
+func TestTheUpstreamOfAReplicaIsAnInstance(t *testing.T) {
+	replica := instance("a running replica", 1, 5)
+	replica.Data.Upstream = "10.0.0.2"
+	s := site{byPrefix: map[string][]Instance{"/pg/a/": {replica}}}
+	unknown := Decide(s.scope("/pg/a/", nil, nil, nil), view.Pause{}).Unknown
+	require.Len(t, unknown, 1)
+	require.Equal(t, "10.0.0.2", unknown[0].Host)
+}
+
 func TestScopesOfASnapshot(t *testing.T) {
 	snapshot := view.WithPatroniKeys(view.Saved{}, map[string]string{
 		"/shop/initialize":        "7000000000000000001",

@@ -38,7 +38,7 @@ func PausedScopes(v view.View) (all []Paused) {
 		}
 		named := namedIn(p.Keys)
 		maps.Copy(named, p.Named)
-		s := site.scope(p.Prefix, p.Keys, named)
+		s := site.scope(p.Prefix, p.Keys, named, p.Hosts)
 		all = append(all, Paused{
 			Scope:          s,
 			Decision:       Decide(s, p.Pause),

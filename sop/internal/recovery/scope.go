@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"maps"
+	"net"
 	"net/url"
 	"path"
 	"slices"
@@ -144,15 +145,16 @@ func (s site) scopes(snapshot view.Saved) (all []Scope) {
 		}
 	}
 	for _, prefix := range slices.Sorted(maps.Keys(keys)) {
-		all = append(all, s.scope(prefix, keys[prefix], namedIn(keys[prefix])))
+		all = append(all, s.scope(prefix, keys[prefix], namedIn(keys[prefix]), nil))
 	}
 	return all
 }
 
 func listsMember(i Instance) bool { return !i.mayUseOtherEtcd }
 
-// scope accounts for every instance of one scope. named has the addresses of those that keys name.
-func (s site) scope(prefix string, keys, named map[string]string) Scope {
+// scope accounts for every instance of one scope. named has the addresses of those that keys name,
+// and remembered the hosts that the scope had when it was paused.
+func (s site) scope(prefix string, keys, named map[string]string, remembered []string) Scope {
 	scope := Scope{Prefix: prefix, keys: keys, Instances: slices.Clone(s.byPrefix[prefix])}
 	if slices.ContainsFunc(scope.Instances, listsMember) {
 		isInNamesake := func(i Instance) bool { // a scope of the same name in another etcd
@@ -178,12 +180,35 @@ func (s site) scope(prefix string, keys, named map[string]string) Scope {
 			scope.Instances = append(scope.Instances, i)
 		}
 	}
+	for _, host := range slices.Concat(remembered, s.upstreamsOf(scope)) {
+		isListed := slices.ContainsFunc(scope.Instances, func(i Instance) bool { return i.Host == host })
+		h, observed := s.view.Host(host)
+		if wasRead := observed && h.Reachable(); !isListed && !wasRead {
+			scope.Instances = append(scope.Instances, Instance{Host: host, Unread: errNotFound})
+		}
+	}
 	return scope
+}
+
+// upstreamsOf returns the hosts that the replicas of a scope are set up to stream from, unless an
+// instance advertises that address. Such a host may have the primary, and be in no other source.
+func (s site) upstreamsOf(scope Scope) (hosts []string) {
+	for _, i := range scope.Instances {
+		isAdvertised := slices.ContainsFunc(scope.Instances, func(o Instance) bool {
+			address, _, _ := net.SplitHostPort(o.Config.PostgresConnect)
+			return address == i.Data.Upstream
+		})
+		followsOtherCluster := parseConfig(i.Data.Config).isStandbyCluster()
+		if i.Data.Upstream != "" && !isAdvertised && !followsOtherCluster {
+			hosts = append(hosts, s.hostAt(i.Data.Upstream))
+		}
+	}
+	return hosts
 }
 
 var (
 	errSilent   = errors.New("the host does not answer")
-	errNotFound = errors.New("it is named in etcd, but was not found on the hosts of the inventory")
+	errNotFound = errors.New("it was not found on the hosts of the inventory")
 )
 
 // hostAt returns the inventory's name for an address.

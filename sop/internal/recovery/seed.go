@@ -23,7 +23,9 @@ func NewSeed(v view.View, snapshot view.Saved) (seed view.Seed) {
 		config, pause := s.presentConfig(v, snapshot.Taken)
 		pause.Prefix = s.Prefix
 		pause.Named = namedIn(s.keys)
-		pause.HadMembers = len(membersIn(s.keys)) > 0
+		pause.Hosts = s.hostsToRemember(v, config)
+		hasOwnData := func(i Instance) bool { return i.hasData() && listsMember(i) }
+		pause.HadMembers = len(membersIn(s.keys)) > 0 || slices.ContainsFunc(s.Instances, hasOwnData)
 		pause.Primary, pause.Confirmed = s.lastPrimary()
 
 		record := datadir.KeyEdit{Key: view.PauseKeys + s.Prefix}
@@ -50,6 +52,30 @@ func NewSeed(v view.View, snapshot view.Saved) (seed view.Seed) {
 		)
 	}
 	return seed
+}
+
+// hostsToRemember returns the hosts of the instances, and those of a recovery that this one replaces.
+func (s Scope) hostsToRemember(v view.View, config dynamicConfig) (hosts []string) {
+	for _, i := range s.Instances {
+		if !i.isAbsent {
+			hosts = append(hosts, i.Host)
+		}
+	}
+	hosts = append(hosts, s.unfinishedPause(v, config).Hosts...)
+	slices.Sort(hosts)
+	return slices.Compact(hosts)
+}
+
+// unfinishedPause returns the record of the recovery whose pause a configuration has, or the zero value.
+func (s Scope) unfinishedPause(v view.View, config dynamicConfig) view.Pause {
+	if last := view.LastSeed(v.Admin); last != nil && config.isPausedByRecovery() {
+		for _, earlier := range last.Pauses {
+			if earlier.Prefix == s.Prefix {
+				return earlier
+			}
+		}
+	}
+	return view.Pause{}
 }
 
 // newestFirst returns the instances with data. A primary comes before the replicas on its timeline.
@@ -112,13 +138,8 @@ func (s Scope) compareCopies(v view.View, copies []Instance, snapshotTaken time.
 		source = live
 	}
 	config = parseConfig(source.Data.Config)
-	if last := view.LastSeed(v.Admin); last != nil && config.isPausedByRecovery() { // the copy is from that recovery
-		for _, earlier := range last.Pauses {
-			if earlier.Prefix == s.Prefix {
-				doubts.ConfigDoubt, doubts.MayHaveNewerConfig = earlier.ConfigDoubt, slices.Clone(earlier.MayHaveNewerConfig)
-			}
-		}
-	}
+	earlier := s.unfinishedPause(v, config)
+	doubts.ConfigDoubt, doubts.MayHaveNewerConfig = earlier.ConfigDoubt, slices.Clone(earlier.MayHaveNewerConfig)
 	// A Patroni cannot open its REST API without etcd. One that answers has run until etcd was lost.
 	isCurrent := slices.ContainsFunc(copies, func(i Instance) bool {
 		return i.Answers() && parseConfig(i.Data.Config).sameSettings(config)

@@ -26,7 +26,9 @@ type Pause struct {
 	Prefix string `json:"prefix"`
 	// Named has the address of each instance that the snapshot names.
 	Named map[string]string `json:"named,omitempty"`
-	// HadMembers is set if an instance was running when the snapshot was taken.
+	// Hosts had an instance, or could not be read. They still count after they have left the inventory.
+	Hosts []string `json:"hosts,omitempty"`
+	// HadMembers is set if an instance had data, or was running when the snapshot was taken.
 	HadMembers bool `json:"had_members,omitempty"`
 	// Primary is the instance that ran as the primary, or that the outage had demoted.
 	Primary string `json:"primary,omitempty"`
