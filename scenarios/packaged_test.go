@@ -125,7 +125,8 @@ func lookedAt(t *testing.T, s *site) {
 		require.Contains(t, said, name)
 		require.Contains(t, said, s.host(h))
 	}
-	require.Contains(t, said, "etcd 3.5.16, 3 of 3 voters alive, 1 more may fail")
+	require.Contains(t, said, "quorum: 3 of 3 voters alive, 1 more may fail")
+	require.Contains(t, said, "etcd 3.5.16")
 }
 
 // grownByApt adds a host that uses apt. Installing the package must not start etcd. The new
