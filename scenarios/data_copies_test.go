@@ -44,6 +44,12 @@ func newIncident(t *testing.T, inventory string) incident {
 	return in
 }
 
+// giveToEtcd gives the files in a data directory the owner of that directory.
+func (in incident) giveToEtcd(name string) {
+	dir := in.file(name, "")
+	require.NoError(in.t, exec.Command("chown", "-R", "--reference="+dir, dir).Run())
+}
+
 func (in incident) file(name, below string) string {
 	return filepath.Join(in.Lab.Root(name), config.DefaultDataDir, below)
 }
@@ -230,6 +236,7 @@ func TestAdviceKeepsTheData(t *testing.T) {
 			in.remove(h12, "member")
 			require.NoError(in.t, etcdutl.Run([]string{"snapshot", "restore", file, "--data-dir=" + in.file(h12, ""), "--name=default",
 				"--initial-cluster=default=http://localhost:2380", "--initial-advertise-peer-urls=http://localhost:2380"}))
+			in.giveToEtcd(h12)
 			in.start(h12)
 			in.put(h10, "new") // the others have a leader
 		}},
@@ -275,6 +282,7 @@ func TestAdviceKeepsTheData(t *testing.T) {
 		{"replaced under the only member", one, "data-not-on-disk", "", "", "old", func(in incident) {
 			in.remove(h10, "member/snap/db")
 			require.NoError(in.t, os.WriteFile(in.file(h10, "member/snap/db"), nil, 0o600))
+			in.giveToEtcd(h10)
 		}},
 		{"a copy of another member's data", three, "member-wiped", "", "", "old", func(in incident) {
 			in.stop(h12, h11)

@@ -376,7 +376,7 @@ func (g *Rig) Dump() string {
 		}
 		slices.Sort(members)
 		fmt.Fprintf(&b, "cluster: remembered %v, quorum %v, led %v, alarms %v\n%s\n", strings.TrimSpace(string(known)) == view.ID(c.ID), c.quorum(), c.Leader != 0, c.Alarms, strings.Join(members, "\n"))
-		for k := range c.Keys {
+		for _, k := range slices.Sorted(maps.Keys(c.Keys)) {
 			fmt.Fprintf(&b, "  key %s\n", k)
 		}
 	}

@@ -255,6 +255,7 @@ func Unpausable(v view.View, snapshot view.Saved, wasInUse bool) error {
 	for _, i := range site.unplaced {
 		switch {
 		case placed[i.Host] || !wasInUse:
+		case snapshot.SHA256 != "" && !view.IsPigstyPostgres(v, i.Host): // no source names a scope for it
 		case plan.IsHiddenError(i.Unread):
 			return i.Unread
 		default:

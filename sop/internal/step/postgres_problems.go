@@ -18,6 +18,8 @@ type PostgresProblem struct {
 	Cluster, Text string
 	// MayPass is set if Patroni may repair it by itself.
 	MayPass bool
+	// onlyAfterSwitchover is set if the clients are served until the primary changes.
+	onlyAfterSwitchover bool
 }
 
 // PostgresProblems is the verdict on PostgreSQL while etcd serves. The last line of a run, its exit
@@ -40,8 +42,10 @@ func PostgresProblems(v view.View) (all []PostgresProblem) {
 		}
 		if err := cmp.Or(checkPrimaryServes(v, p), checkPatronisReachEtcd(v, p)); err != nil {
 			all = append(all, PostgresProblem{Cluster: name, Text: err.Error(), MayPass: true})
-		} else if err := checkVIPManagers(v, p); err != nil {
+		} else if err := checkLeaderVIPManager(v, p); err != nil {
 			all = append(all, PostgresProblem{Cluster: name, Text: err.Error()})
+		} else if err := checkVIPManagers(v, p); err != nil {
+			all = append(all, PostgresProblem{Cluster: name, Text: err.Error(), onlyAfterSwitchover: true})
 		}
 	}
 	return all
@@ -54,10 +58,11 @@ func PostgresProblemsOf(p plan.Procedure, pl plan.Plan, v view.View) []PostgresP
 	if traits.RemovesCluster || traits.IgnoresClients && !traits.Recovers {
 		return nil
 	}
-	actsOnAll := traits.Recovers || traits.PausesPatroni || traits.RepairsVIPs || traits.ChangesVoters(v) || len(traits.NewMembers(v)) > 0
+	answersForVIPs := traits.Recovers || traits.PausesPatroni || traits.RepairsVIPs
+	actsOnAll := answersForVIPs || traits.ChangesVoters(v) || len(traits.NewMembers(v)) > 0
 	return slices.DeleteFunc(PostgresProblems(v), func(problem PostgresProblem) bool {
 		hasStep := slices.ContainsFunc(pl.Steps(), func(s plan.Step) bool { return plan.StepExtrasOf(&s).PostgresCluster == problem.Cluster })
-		return !actsOnAll && !hasStep
+		return (!actsOnAll && !hasStep) || (problem.onlyAfterSwitchover && !answersForVIPs)
 	})
 }
 
@@ -118,11 +123,8 @@ func checkPatronisReachEtcd(v view.View, p health.PostgresView) error {
 	return nil
 }
 
-// checkVIPManagers returns an error unless the VIP is on the primary, and follows a switchover.
+// checkVIPManagers returns an error unless the VIP follows a switchover.
 func checkVIPManagers(v view.View, p health.PostgresView) error {
-	if err := checkLeaderVIPManager(v, p); err != nil {
-		return err
-	}
 	for _, name := range p.Hosts {
 		h := view.HostOrZero(v, name)
 		if unit := plan.VIPManagerClient(h).Unit; h.Facts.Units[unit].Active == "failed" && hasOwnVIP(v, name) {
