@@ -23,12 +23,7 @@ func (e PostgresError) Unwrap() error { return e.Cause }
 // checkPostgres gives the verdict on the PostgreSQL clusters that a run has acted on. After a change,
 // Patroni first gets the time that it needs to return by itself.
 func (r *run) checkPostgres(ctx context.Context, v view.View) (view.View, error) {
-	isSafe := func(v view.View) error {
-		for _, problem := range step.PostgresProblemsOf(r.procedure, r.plan, v) {
-			return errors.New(problem.Text)
-		}
-		return nil
-	}
+	isSafe := r.hasNoProblem(func(step.PostgresProblem) bool { return true })
 	reportsPause := func(h string) bool {
 		status, _ := view.PatroniStatusOn(v, h)
 		return status.Paused
@@ -42,16 +37,9 @@ func (r *run) checkPostgres(ctx context.Context, v view.View) (view.View, error)
 	if left := step.PatroniReturnTime - r.Site.Now().Sub(r.actedAt); r.hasChanged() && left > 0 {
 		rec := journal.Record{Title: "check PostgreSQL"}
 		scope := r.scope(fact.OtherHosts(plan.PostgresHosts(v)...), fact.VIPManagerProbes)
-		onlyTimeHelps := func(v view.View) error {
-			for _, problem := range step.PostgresProblemsOf(r.procedure, r.plan, v) {
-				if problem.MayPass {
-					return errors.New(problem.Text)
-				}
-			}
-			return nil
-		}
+		hasSettled := r.hasNoProblem(func(p step.PostgresProblem) bool { return p.MayPass })
 		var err error
-		if v, err = r.waitUntil(ctx, rec, onlyTimeHelps, left, scope, v); ctx.Err() != nil {
+		if v, err = r.waitUntil(ctx, rec, hasSettled, left, scope, v); ctx.Err() != nil {
 			return v, err
 		}
 	}
@@ -59,4 +47,15 @@ func (r *run) checkPostgres(ctx context.Context, v view.View) (view.View, error)
 		return v, PostgresError{err}
 	}
 	return v, nil
+}
+
+// hasNoProblem holds while PostgreSQL has none of the problems that count.
+func (r *run) hasNoProblem(counts func(step.PostgresProblem) bool) plan.Condition {
+	return func(v view.View) error {
+		problems := step.PostgresProblemsOf(r.procedure, r.plan, v)
+		if i := slices.IndexFunc(problems, counts); i >= 0 {
+			return errors.New(problems[i].Text)
+		}
+		return nil
+	}
 }

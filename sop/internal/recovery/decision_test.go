@@ -161,6 +161,29 @@ func TestTheUpstreamOfAReplicaIsAnInstance(t *testing.T) {
 	require.Equal(t, "10.0.0.2", unknown[0].Host)
 }
 
+// The primary's host answers, but its Patroni is stopped and its configuration is not found.
+func TestAHostThatShowsNoInstanceMayHaveMoreRows(t *testing.T) {
+	const former = "10.0.0.2"
+	v := view.View{Hosts: []view.HostView{{Name: former}}}
+	replica := instance("a running replica", 1, 5)
+	streaming := replica
+	streaming.Data.Upstream = former
+	for name, c := range map[string]struct {
+		instance   Instance
+		remembered []string
+	}{
+		"the pause remembers it":    {replica, []string{former}},
+		"a replica has it upstream": {streaming, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := site{view: v, byPrefix: map[string][]Instance{"/pg/a/": {c.instance}}}
+			unknown := Decide(s.scope("/pg/a/", nil, nil, c.remembered), view.Pause{}).Unknown
+			require.Len(t, unknown, 1)
+			require.Equal(t, former+": no instance was found", unknown[0].Describe())
+		})
+	}
+}
+
 func TestScopesOfASnapshot(t *testing.T) {
 	snapshot := view.WithPatroniKeys(view.Saved{}, map[string]string{
 		"/shop/initialize":        "7000000000000000001",

@@ -33,7 +33,7 @@ type Instance struct {
 	configSaved time.Time // by the admin host's clock
 	// mayUseOtherEtcd is set if its endpoints are not those of a member. They may still lead to one.
 	mayUseOtherEtcd bool
-	// isAbsent is set for a database host of the inventory on which no instance was found.
+	// isAbsent is set for a host that should have an instance, answers, and shows none.
 	isAbsent bool
 }
 

@@ -70,7 +70,8 @@ func (p Paused) IsUnused() bool {
 	if slices.ContainsFunc(p.Instances, mayExist) {
 		return false
 	}
-	return p.allGivenUp || !p.pause.HadMembers && len(membersIn(p.keys)) == 0
+	hasRunSinceSnapshot := p.pause.HadMembers || len(membersIn(p.keys)) > 0
+	return p.allGivenUp || !hasRunSinceSnapshot
 }
 
 // IsStandbyCluster reports whether the scope follows another cluster, and so has no primary.

@@ -71,7 +71,8 @@ func Scopes(v view.View, snapshot view.Saved) []Scope {
 // exists is false for a cluster that Patroni has yet to create, or to take over.
 func (s Scope) exists() bool {
 	hasRun := func(i Instance) bool {
-		return i.Data.Config != nil || i.Runs() || i.Unread != nil && i.Config.Prefix != ""
+		mayHaveData := i.Unread != nil && i.Config.Prefix != ""
+		return i.Data.Config != nil || i.Runs() || mayHaveData
 	}
 	return len(s.keys) > 0 || slices.ContainsFunc(s.Instances, hasRun)
 }
@@ -182,12 +183,19 @@ func (s site) scope(prefix string, keys, named map[string]string, remembered []s
 	}
 	for _, host := range slices.Concat(remembered, s.upstreamsOf(scope)) {
 		isListed := slices.ContainsFunc(scope.Instances, func(i Instance) bool { return i.Host == host })
-		h, observed := s.view.Host(host)
-		if wasRead := observed && h.Reachable(); !isListed && !wasRead {
-			scope.Instances = append(scope.Instances, Instance{Host: host, Unread: errNotFound})
+		if !isListed {
+			scope.Instances = append(scope.Instances, s.missingOn(host))
 		}
 	}
 	return scope
+}
+
+// missingOn stands for an instance that a host may have, although none was found there.
+func (s site) missingOn(host string) Instance {
+	if h, observed := s.view.Host(host); observed && h.Reachable() {
+		return Instance{Host: host, isAbsent: true}
+	}
+	return Instance{Host: host, Unread: errNotFound}
 }
 
 // upstreamsOf returns the hosts that the replicas of a scope are set up to stream from, unless an
