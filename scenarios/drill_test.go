@@ -3,6 +3,7 @@ package scenarios_test
 import (
 	"encoding/json"
 	"flag"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -22,12 +23,18 @@ func TestDrill(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	out := keep(t)
-	sum, err := scenarios.Drill(t.Context(), scenarios.DrillSpec{Executable: executable(t), Root: t.TempDir(), Out: out, Seed: 7, Rate: testRate, Report: os.Stderr})
+	var printed strings.Builder
+	sum, err := scenarios.Drill(t.Context(), scenarios.DrillSpec{Executable: executable(t), Root: t.TempDir(), Out: out, Seed: 7, Rate: testRate, Report: io.MultiWriter(os.Stderr, &printed)})
 	require.NoError(t, err)
 	require.Equal(t, scenarios.Pass, sum.Verdict, sum.Reasons)
 	require.Zero(t, sum.LostWrites)
 	require.Positive(t, sum.AckedWrites)
 	require.Positive(t, sum.MaxWriteGapMS)
+	require.Regexp(t, `\npass: \d+ acknowledged writes, 0 lost.*\nreport: \S+/report.html\n$`, printed.String())
+	require.Regexp(t, `(?s)\nmigrate +pass .*\nrestore +pass `, printed.String())
+	for _, p := range sum.Procedures {
+		require.Contains(t, printed.String(), "\n"+p.Name+"  ", "the table does not cut a name")
+	}
 
 	run := filepath.Join(out, ".etcdrill", "runs", "latest")
 	page, err := os.ReadFile(filepath.Join(run, "report.html"))

@@ -36,8 +36,8 @@ func OpenJournal(path string) (*FileJournal, error) { return journal.OpenJournal
 // action kinds and other fields that their text implies.
 func ReadJournal(r io.Reader) ([]Record, error) { return journal.ReadJournal(r) }
 
-// A Terminal is a Journal that prints plain lines for people: one for each finished
-// step, each reason to wait, and each warning.
+// A Terminal is a Journal that prints plain lines for people: one for each stage, each reason
+// to wait, each result and each warning. With Verbose it prints every step.
 type Terminal = output.Terminal
 
 // NewTerminal writes progress to w, with times in zone. Characters outside ASCII are

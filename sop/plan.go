@@ -20,8 +20,8 @@ type Procedure = plan.Procedure
 //	Subjects []string    // hosts to inspect before every change; empty for all
 //	ReadOnly bool        // nothing is changed, so no lock is taken
 //
-// Empty reports whether there is nothing to do, Steps returns all steps in order, and Text
-// formats the plan as a dry run prints it.
+// Empty reports whether there is nothing to do, and Steps returns all steps in order. Summary
+// formats the plan as a dry run prints it, and Details as it does with -verbose.
 type Plan = plan.Plan
 
 // A Stage is a group of steps under one title, such as "add as learner".

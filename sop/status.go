@@ -62,6 +62,11 @@ type Diagnosis = diagnose.Diagnosis
 // DiagnosisIDs returns the IDs that a Diagnosis can have.
 func DiagnosisIDs() []string { return diagnose.DiagnosisIDs() }
 
+// DescribeDiagnosis returns the usual severity and the cause of the diagnosis with an ID.
+func DescribeDiagnosis(id string) (severity Severity, cause string, found bool) {
+	return diagnose.DescribeDiagnosis(id)
+}
+
 // A Choice is one of the ways to resolve a Diagnosis.
 type Choice = diagnose.Choice
 

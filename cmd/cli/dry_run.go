@@ -37,9 +37,14 @@ func (s *session) showPlan(ctx context.Context, p sop.Procedure) error {
 			return fail(err)
 		}
 	} else {
-		fmt.Fprintf(s.Stdout, "plan of %s (dry run: nothing is changed)\n", p)
-		fmt.Fprint(s.Stdout, plan.Summary(v, r.Waive...), plan.Text(v), patch, s.planEnding(plan, v))
+		hint := "; details: -verbose"
+		if s.call.Bool("verbose") || plan.Empty() {
+			hint = ""
+		}
+		fmt.Fprintf(s.Stdout, "plan of %s (dry run: nothing is changed%s)\n", p, hint)
+		fmt.Fprint(s.Stdout, s.planText(plan, v), patch, s.planEnding(plan, v))
 		if refusals := plan.Objections(v, r.Waive...); len(refusals) > 0 {
+			refusals[0].Found = "" // the plan says it
 			fmt.Fprint(s.Stderr, "\nA run would be "+s.ending(p, res, refusals[0]))
 		}
 	}
@@ -49,13 +54,20 @@ func (s *session) showPlan(ctx context.Context, p sop.Procedure) error {
 	return nil
 }
 
-// planEnding returns the result of a dry run, and the commands that can follow it.
+// planText is the plan for a reviewer, or with -verbose every step with its manual command.
+func (s *session) planText(plan sop.Plan, v sop.View) string {
+	if s.call.Bool("verbose") || plan.Empty() {
+		return plan.Details(v, waived(s.call)...)
+	}
+	return plan.Summary(v, waived(s.call)...)
+}
+
+// planEnding returns the commands that can follow a dry run.
 func (s *session) planEnding(plan sop.Plan, v sop.View) string {
 	if plan.Empty() {
 		return ""
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "\nresult: %s\n", plan.Verdict(v, waived(s.call)...))
 	if !s.call.Bool("sudo") {
 		fmt.Fprintf(&b, "full check: %s\n", s.dryRunCommand(true))
 	}

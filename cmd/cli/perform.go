@@ -80,10 +80,11 @@ func (s *session) run(ctx context.Context, p sop.Procedure) error {
 	defer file.Close()
 	s.site.Self.Run = run
 	progress, endProgress := s.display()
+	var warned printedWarnings
 	r := sop.Runner{
-		Site: s.site, Journal: sop.Tee(file, progress, s.hooks.gate), Run: run,
+		Site: s.site, Journal: sop.Tee(file, progress, &warned, s.hooks.gate), Run: run,
 		Waive: waived(s.call), Expect: s.call.Text("expect"), Reason: s.call.Text("reason"), NotAfter: notAfter,
-		Agree: func(c sop.Consent) error { return s.confirm(ctx, c) },
+		Agree: func(c sop.Consent) error { return s.confirm(ctx, c, warned) },
 		Poll:  50 * time.Millisecond, Point: s.hooks.point,
 	}
 	res, err := r.Do(ctx, p)

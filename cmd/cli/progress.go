@@ -2,6 +2,8 @@ package cli
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/etcdrill/etcdrill/cmd/internal/screen"
@@ -24,8 +26,26 @@ func (s *session) display() (j sop.Journal, end func(error)) {
 	return lines, func(error) {}
 }
 
-// confirm asks for consent, on the terminal if there is one.
-func (s *session) confirm(ctx context.Context, c sop.Consent) error {
+// printedWarnings is a Journal that keeps the warnings that the progress of a run has shown.
+type printedWarnings []string
+
+func (w *printedWarnings) Append(r sop.Record) error {
+	if r.State == sop.Warned && !r.FollowUp {
+		*w = append(*w, r.Detail)
+	}
+	return nil
+}
+
+// contain reports whether a line is one of the warnings, with or without a label before it.
+func (w printedWarnings) contain(line string) bool {
+	return slices.ContainsFunc(w, func(warning string) bool { return strings.HasSuffix(line, warning) })
+}
+
+// confirm asks for consent, on the terminal if there is one. It does not repeat the warnings above it.
+func (s *session) confirm(ctx context.Context, c sop.Consent, warned printedWarnings) error {
+	if !s.call.Bool("json") {
+		c.Shown = slices.DeleteFunc(slices.Clone(c.Shown), warned.contain)
+	}
 	agreement := sop.Agreement{Given: s.call.Text("confirm"), Out: s.Stderr}
 	if isTerminal(s.Stdin) {
 		agreement.In = s.Stdin

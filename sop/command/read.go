@@ -83,6 +83,7 @@ func (p *reader) line() error {
 		return nil
 	}
 	var previous Target
+	var start int // where the previous call begins
 	for len(p.rest) > 0 {
 		words := p.rest
 		t, err := p.target()
@@ -92,13 +93,17 @@ func (p *reader) line() error {
 		case asksForHelp(p.rest):
 			p.Request = Request{Calls: []Call{helpCall(t.Name)}, Words: []string{"help", "-topic=" + t.Name}}
 			return nil
+		case len(p.Calls) > 0 && previous.Name == "rehearse" && t.has("rehearse"):
+			return misplacedRehearsal(words)
+		case len(p.Calls) > 0 && t.Name == "rehearse" && previous.has("rehearse"):
+			return misplacedRehearsal(slices.Concat(all[start:len(all)-len(words)], p.rest))
 		case len(p.Calls) > 0 && (t.Alone || previous.Alone):
 			return wrong("%s and %s cannot be on one command line: run them one after the other", previous.Name, t.Name)
 		}
 		if err := p.call(t); err != nil {
 			return orForeignCommand(words, wrong("%s: %v\n%s", t.Name, err, t.usage()))
 		}
-		previous = t
+		previous, start = t, len(all)-len(words)
 	}
 	return nil
 }

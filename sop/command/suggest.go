@@ -38,6 +38,12 @@ func orForeignCommand(words []string, err error) error {
 	return err
 }
 
+// misplacedRehearsal is the error for the target rehearse beside the words of a procedure.
+func misplacedRehearsal(procedure []string) error {
+	words := slices.DeleteFunc(slices.Clone(procedure), func(w string) bool { return strings.TrimLeft(w, "-") == "rehearse" })
+	return wrong("the target rehearse is the drill, and takes no procedure. To rehearse this one, write:\n  %s -rehearse", Quoted(words...))
+}
+
 const inventoryAdvice = "to choose the inventory, set INVENTORY=FILE in the environment"
 
 // foreignOption returns the advice for an option of another tool, or "" if t has no equivalent.

@@ -41,6 +41,21 @@ func TestErrorsSayWhatToType(t *testing.T) {
 	require.NoError(t, Check([]string{"snapshot", "save"}, Targets()), "save is the name of a file")
 }
 
+func TestRehearseBesideAProcedure(t *testing.T) {
+	for line, want := range map[string]string{
+		"rehearse addMember h":                   "addMember h -rehearse",
+		"rehearse -seed=1 status":                "status -rehearse",
+		"rehearse restart -soak=1s -rehearse":    "restart -soak=1s -rehearse",
+		"-t 5m removeMember h rehearse -verbose": "removeMember h -verbose -rehearse",
+	} {
+		err := Check(strings.Fields(line), Targets())
+		require.ErrorIs(t, err, ErrUsage, line)
+		_, advised, _ := strings.Cut(err.Error(), "\n  ")
+		require.Equal(t, want, advised)
+		require.NoError(t, Check(strings.Fields(advised), Targets()))
+	}
+}
+
 func TestSuggestedCommandsExist(t *testing.T) {
 	for typed, ours := range foreignCommands {
 		require.NoError(t, Check(strings.Fields(ours), Targets()), typed)

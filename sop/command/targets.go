@@ -71,7 +71,7 @@ func query(name, help string, own ...Flag) Target {
 // procedure gives a target with its own flags, followed by those of every procedure.
 func procedure(name, help string, own ...Flag) Target {
 	return onCluster(name, help, own...).with(
-		boolean("plan").about("dry run: show the steps and change nothing"),
+		boolean("plan").about("dry run: show what would change, and change nothing"),
 		beside(boolean("sudo"), "plan").about("with -plan: read all that the real run reads, also what only root can").addedIn(4),
 		boolean("rehearse").about("run it under load on a twin of the cluster in a lab"),
 		beside(text("fault"), "rehearse").about("with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list"),
@@ -83,7 +83,7 @@ func procedure(name, help string, own ...Flag) Target {
 		Flag{Name: "expect", Type: "string", Check: digest}.about("hash of the reviewed plan; any other plan is refused"),
 		Flag{Name: "notAfter", Type: "string", Check: moment}.about("start no change after this time: HH:MM today, or RFC 3339"),
 		askBecomePass(),
-		boolean("verbose").about("print every step and raw gRPC errors as plain lines, also on a terminal"),
+		boolean("verbose").about("print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands"),
 	)
 }
 

@@ -73,7 +73,7 @@ func clusterTargets() []Target {
 			boolean("sudo").about("also read what only root can: data directories, certificates and logs"),
 			askBecomePass(),
 			boolean("rehearse").about("run the whole remedy on a twin of the cluster in a lab, and report what is kept and lost; reads as -sudo does").addedIn(3),
-			boolean("verbose").about("also list each file that only root can read").addedIn(4),
+			boolean("verbose").about("also list each file that only root can read, and keep raw gRPC errors").addedIn(4),
 			rehearsalLab(),
 		),
 		target("inventory:check", "prints the members, clients and variables of the inventory with their origin, and contacts no host",

@@ -58,8 +58,8 @@ const aboutExitStatuses = "If several apply, 4 takes precedence over 130, and 13
 
 // commonOptions are the flags that most procedures have, with what their declarations leave out.
 var commonOptions = map[string]string{
-	"plan": "Each step is shown with the command that does it by hand. Without `-sudo`, " +
-		"facts that only root can read are marked with a question mark",
+	"plan": "It shows the stages, the diff of each edited file, and what restarts. " +
+		"Without `-sudo`, it leaves out what only root can read",
 	"sudo":          "",
 	"rehearse":      "The real cluster is only read",
 	"fault":         "",

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/command"
 )
 
@@ -37,20 +38,27 @@ func Overview(targets []command.Target, called string) string {
 	return h.text()
 }
 
-// manualURL is where the pages are for a user who has only the program.
-const manualURL = "https://github.com/etcdrill/etcdrill/blob/main/docs/"
+// manualDir is where the pages are: in a clone, in an archive, and below /usr/share/doc/etcdrill.
+const manualDir = "docs/"
 
-// Topic describes a target or a safeguard. Its error is command.ErrUsage.
+// Topic describes a target, a safeguard or a diagnosis. Its error is command.ErrUsage.
 func Topic(name string, targets []command.Target, called string) (string, error) {
 	t, err := command.Find(name, targets)
 	if err == nil {
 		return targetHelp(t, called), nil
 	}
+	var texts []string // a safeguard and a diagnosis can have the same name
 	all := command.Safeguards()
 	if i := slices.IndexFunc(all, func(s command.Safeguard) bool { return s.Name == name }); i >= 0 {
-		return safeguardHelp(all[i]), nil
+		texts = append(texts, safeguardHelp(all[i]))
 	}
-	return "", err
+	if id := strings.Trim(name, "[]"); slices.Contains(sop.DiagnosisIDs(), id) { // status prints it in brackets
+		texts = append(texts, diagnosisHelp(id, called))
+	}
+	if len(texts) == 0 {
+		return "", err
+	}
+	return strings.Join(texts, "\n"), nil
 }
 
 func targetHelp(t command.Target, called string) string {
@@ -67,7 +75,7 @@ func targetHelp(t command.Target, called string) string {
 	h.table("Options", own)
 	h.table("Common options", common)
 	if see := pages[t.Name].see; see != "" {
-		h.paragraph("Manual: " + manualURL + see)
+		h.paragraph("Manual: " + manualDir + see)
 	}
 	return h.text()
 }
@@ -80,7 +88,25 @@ func safeguardHelp(s command.Safeguard) string {
 	} else {
 		h.paragraph(fmt.Sprintf("To skip it, add -waive=%s -reason=TEXT. The risk: %s.", s.Name, s.Risk))
 	}
-	h.paragraph("Manual: " + manualURL + "reference/safeguards.md")
+	h.paragraph("Manual: " + manualDir + "reference/safeguards.md")
+	return h.text()
+}
+
+// severities says what each severity of a diagnosis means.
+var severities = map[sop.Severity]string{
+	sop.SeverityCritical: "the cluster does not serve, or data is at risk",
+	sop.SeverityError:    "a member or a client is broken, or cannot be checked",
+	sop.SeverityWarning:  "everything serves, but the data, the quorum or a client is at risk",
+	sop.SeverityInfo:     "nothing has to be done",
+}
+
+func diagnosisHelp(id, called string) string {
+	severity, cause, _ := sop.DescribeDiagnosis(id)
+	var h help
+	h.paragraph(fmt.Sprintf("Diagnosis %s: %s", id, cause))
+	h.paragraph(fmt.Sprintf("Its usual severity is %s: %s.", severity, severities[severity]))
+	h.section("To see the evidence and the repair commands for your cluster", called+"status -sudo")
+	h.paragraph("Manual: " + manualDir + "operating/troubleshooting.md")
 	return h.text()
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/command"
 )
 
@@ -75,6 +76,18 @@ func TestHelpOfASafeguard(t *testing.T) {
 	require.Contains(t, text, "cannot be waived")
 	_, err = Topic("fly", command.Targets(), "")
 	require.ErrorIs(t, err, command.ErrUsage)
+}
+
+func TestHelpOfADiagnosis(t *testing.T) {
+	for _, id := range sop.DiagnosisIDs() {
+		text, err := Topic(id, command.Targets(), "etcdrill ")
+		require.NoError(t, err)
+		require.Contains(t, text, "Diagnosis "+id+": ")
+		require.Regexp(t, `severity is \w+: \w`, text)
+	}
+	text, err := Topic("[quorum-lost]", command.Targets(), "etcdrill ")
+	require.NoError(t, err)
+	require.Contains(t, text, "Fewer than a majority of the voters work")
 }
 
 func TestCompletion(t *testing.T) {

@@ -234,7 +234,7 @@ var pages = map[string]page{
 
 	"help": {
 		group:    program,
-		examples: []string{"etcdrill help", "etcdrill help addMember", "etcdrill help spare # a safeguard that refused a run"},
+		examples: []string{"etcdrill help", "etcdrill help addMember", "etcdrill help spare # a safeguard that refused a run", "etcdrill help quorum-lost # a diagnosis of status"},
 	},
 	"version": {group: program, examples: []string{"etcdrill version"}},
 	"completion": {

@@ -10,7 +10,10 @@ import (
 	"strings"
 	"time"
 
+	"go.etcd.io/etcd/client/v3"
+
 	"github.com/etcdrill/etcdrill/lab/embedded/machine"
+	"github.com/etcdrill/etcdrill/lab/fault"
 	"github.com/etcdrill/etcdrill/lab/workload"
 	"github.com/etcdrill/etcdrill/scenarios/internal/execute"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
@@ -32,32 +35,35 @@ type DrillSpec struct {
 	Machines rig.MachineSpec
 }
 
+// drillBaseline is how long the load runs alone before each command of the drill.
+const drillBaseline = 500 * time.Millisecond
+
 // drillInvocations returns the invocations of the standard drill.
 func drillInvocations() []execute.Invocation {
 	const refused = 3
-	const blink = 300 * time.Millisecond // about as long as these commands take
 	dies := &rig.Kill{StepID: sop.StepStart, State: sop.Answered}
 	invocations := []execute.Invocation{
 		{Command: "createCluster"},
-		{Command: "createCluster", Name: "createCluster again", Output: "nothing to do", Untouched: true},
-		{Command: "createCluster -clean=true -safeguard=true", Name: "createCluster over it, safeguarded", Status: refused, Output: "safeguard", Untouched: true},
-		{Command: "destroyCluster -safeguard=true", Name: "destroyCluster, safeguarded", Status: refused, Output: "safeguard", Untouched: true},
-		{Command: "destroyCluster -confirm=abad1dea", Name: "destroyCluster, wrong consent", Status: refused, Output: "consent", Untouched: true},
+		{Command: "createCluster", Name: "createCluster again: no change", Output: "nothing to do", Untouched: true},
+		{Command: "createCluster -clean=true -safeguard=true", Name: "createCluster over it: refused", Status: refused, Output: "safeguard", Untouched: true},
+		{Command: "destroyCluster -safeguard=true", Name: "destroyCluster, protected: refused", Status: refused, Output: "safeguard", Untouched: true},
+		{Command: "destroyCluster -confirm=abad1dea", Name: "destroyCluster, wrong code: refused", Status: refused, Output: "consent", Untouched: true},
 
-		{Command: "status", UnderLoad: true, Quiet: blink, Output: "leader"},
-		{Command: "clientEnv", UnderLoad: true, Quiet: blink, Check: checkClientEnv},
-		{Command: "clientEnv -check=true", UnderLoad: true, Quiet: blink, Output: "put, get and delete"},
-		{Command: "addMember 10.10.10.13", UnderLoad: true},
-		{Command: "addMember 10.10.10.14", UnderLoad: true},
-		{Command: "reloadConfig -restart=true", UnderLoad: true},
+		{Command: "status", UnderLoad: true, Output: "leader"},
+		{Command: "clientEnv", UnderLoad: true, Check: checkClientEnv},
+		{Command: "clientEnv -check=true", Name: "clientEnv -check", UnderLoad: true, Output: "put, get and delete"},
+		{Command: "addMember 10.10.10.13", Name: "addMember, killed", UnderLoad: true, Kill: dies},
+		{Command: "addMember 10.10.10.13", Name: "addMember again: resumes", UnderLoad: true},
 		{Command: "removeMember LEADER", Name: "removeMember of the leader", UnderLoad: true},
 		{Command: "purgeHost LEFT -confirm=CONSENT", Name: "purgeHost of the removed leader", UnderLoad: true},
-		{Command: "snapshot DIR/snapshot.db", Name: "snapshot", UnderLoad: true, Check: checkSnapshot},
-		{Command: "addMember 10.10.10.15", Name: "addMember 10.10.10.15, killed", UnderLoad: true, Kill: dies},
-		{Command: "addMember 10.10.10.15", Name: "addMember 10.10.10.15 again", UnderLoad: true},
-		{Command: "restart", UnderLoad: true},
+		{Command: "migrate 10.10.10.13,10.10.10.14,10.10.10.15", Name: "migrate", UnderLoad: true},
+		{Command: "reloadConfig -restart=true", Name: "reloadConfig -restart", UnderLoad: true},
 
-		{Command: "destroyCluster -safeguard=true", Name: "destroyCluster, safeguarded again", Status: refused, Output: "safeguard", Untouched: true},
+		// The load has stopped, so the restore must bring back every write.
+		{Command: "snapshot DIR/snapshot.db", Name: "snapshot", Check: checkSnapshot},
+		{Command: "restore DIR/snapshot.db -waive=living-quorum -reason=drill -confirm=CLUSTERID", Name: "restore",
+			Output: "no write is known to be lost", Check: checkRestored},
+
 		{Command: "destroyCluster -confirm=CLUSTERID", Name: "destroyCluster"},
 		{Command: "purgeCluster -confirm=CONSENT", Name: "purgeCluster"},
 	}
@@ -82,7 +88,8 @@ func Drill(ctx context.Context, spec DrillSpec) (result.Summary, error) {
 	}
 	inventory, spares := rig.BuiltIn()
 	return execute.RunSpec{
-		Name: "drill", Rerun: rerun, Seed: spec.Seed, Out: spec.Out, Report: spec.Report, Quiet: execute.QuietWindow,
+		Name: "drill", Rerun: rerun, Seed: spec.Seed, Out: spec.Out, Report: spec.Report, Quiet: drillBaseline,
+		Text:    drillText,
 		Profile: workload.Profile{Rate: spec.Rate},
 		Rig:     rig.Spec{Root: spec.Root, Executable: spec.Executable, Inventory: inventory, Group: "etcd", Spares: spares, Seed: spec.Seed},
 		Limits: []string{
@@ -128,4 +135,35 @@ func checkSnapshot(_ context.Context, ex *execute.Executor, _ rig.Outcome) error
 		err = fmt.Errorf("snapshot %s contains no keys", saved.Path)
 	}
 	return err
+}
+
+// checkRestored checks that each member has as many keys as the snapshot.
+func checkRestored(ctx context.Context, ex *execute.Executor, _ rig.Outcome) error {
+	saved, err := sop.VerifySnapshot(filepath.Join(string(ex.Dir), "snapshot.db"))
+	if err != nil {
+		return err
+	}
+	for _, h := range ex.Members {
+		keys, err := countKeys(ctx, ex, h)
+		if err != nil {
+			return fmt.Errorf("count the keys on %s: %w", h, err)
+		}
+		if keys != int64(saved.Keys) {
+			return fmt.Errorf("%w: the member on %s has %d keys, and the snapshot has %d", fault.ErrBroken, h, keys, saved.Keys)
+		}
+	}
+	return nil
+}
+
+func countKeys(ctx context.Context, ex *execute.Executor, name string) (int64, error) {
+	etcd, err := ex.Rig.Client(ctx, name)
+	if err != nil {
+		return 0, err
+	}
+	defer etcd.Close()
+	all, err := etcd.Get(ctx, "", clientv3.WithFromKey(), clientv3.WithCountOnly())
+	if err != nil {
+		return 0, err
+	}
+	return all.Count, nil
 }

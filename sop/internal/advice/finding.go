@@ -21,6 +21,13 @@ type Finding struct {
 	Cause         string   // likewise
 	Evidence      []string
 	When          When // the Remedy applies
+	Depends       Dependence
+}
+
+// A Dependence names the diagnosis that has to be repaired before a finding gets a remedy of its own.
+type Dependence struct {
+	On        string // the ID of that diagnosis; empty if there is none
+	OwnManual string // the finding's Manual, without the advice to wait
 }
 
 // A Choice is one way to resolve a finding. See Choice for the fields.

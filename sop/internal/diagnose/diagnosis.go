@@ -3,14 +3,11 @@ package diagnose
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -81,6 +78,16 @@ func DiagnosisIDs() []string {
 		ids = append(ids, r.ID)
 	}
 	return ids
+}
+
+// DescribeDiagnosis returns the usual severity and the cause of the diagnosis with an ID.
+func DescribeDiagnosis(id string) (severity advice.Severity, cause string, found bool) {
+	for _, r := range Rules() {
+		if r.ID == id {
+			return r.Severity, r.Cause, true
+		}
+	}
+	return "", "", false
 }
 
 // A Diagnosed is a finding with the rule that found it.
@@ -193,8 +200,12 @@ func (d Diagnosed) ToDiagnosis(v view.View, caller advice.Caller) Diagnosis {
 // Diagnose returns the known failures that a View shows, in the order in which to repair
 // them. The commands of their remedies are written for the caller's shell.
 func Diagnose(v view.View, caller advice.Caller) []Diagnosis {
+	return toDiagnoses(ApplyRules(v), v, caller)
+}
+
+func toDiagnoses(found []Diagnosed, v view.View, caller advice.Caller) []Diagnosis {
 	all := []Diagnosis{}
-	for _, d := range ApplyRules(v) {
+	for _, d := range found {
 		all = append(all, d.ToDiagnosis(v, caller))
 	}
 	return all
@@ -202,54 +213,3 @@ func Diagnose(v view.View, caller advice.Caller) []Diagnosis {
 
 // NeedsAction reports whether somebody has to do something about it.
 func (d Diagnosis) NeedsAction() bool { return d.Severity != advice.SeverityInfo }
-
-// Text formats a Diagnosis in 80 columns. The commands can be pasted as they are.
-func (d Diagnosis) Text() string {
-	var b strings.Builder
-	b.WriteString(Explanation(d))
-	for i, c := range d.Choices {
-		head, text := fmt.Sprintf("  choice %d: ", i+1), "keep "+c.Keeps
-		if c.OnlyIf != "" && len(d.Choices) == 1 {
-			head, text = "  only if ", c.OnlyIf+":"
-		} else if c.OnlyIf != "" {
-			text = "only if " + c.OnlyIf + ": " + text
-		}
-		b.WriteString(textfmt.WrapText(head, "    ", textfmt.Plain(text, false)))
-		if c.Loses != "" {
-			b.WriteString(textfmt.WrapText("    loses  ", strings.Repeat(" ", 11), textfmt.Plain(c.Loses, false)))
-		}
-		for _, line := range c.Commands {
-			b.WriteString(textfmt.WrapCommand("    run    ", textfmt.Plain(line, false)))
-		}
-	}
-	if len(d.Choices) > 0 {
-		return b.String()
-	}
-	for _, c := range d.Remedy {
-		b.WriteString(textfmt.WrapCommand("  run    ", textfmt.Plain(c, false)))
-	}
-	return b.String()
-}
-
-// Explanation is Text without the commands.
-func Explanation(d Diagnosis) string {
-	var b strings.Builder
-	mark := "! "
-	if !d.NeedsAction() {
-		mark = "- "
-	}
-	b.WriteString(textfmt.WrapText(mark, "  ", textfmt.Plain(plan.ShortenRPCErrors(d.Message), false)+" ["+d.ID+"]"))
-	if !d.NeedsAction() && len(d.Remedy) == 0 {
-		return b.String()
-	}
-	rows := [][2]string{{"cause", d.Cause}}
-	for _, line := range d.Evidence {
-		rows = append(rows, [2]string{"seen", line})
-	}
-	for _, row := range append(rows, [2]string{"first", d.Manual}, [2]string{"loses", d.Loses}) {
-		if row[1] != "" {
-			b.WriteString(textfmt.WrapText(fmt.Sprintf("  %-7s", row[0]), strings.Repeat(" ", 9), textfmt.Plain(row[1], false)))
-		}
-	}
-	return b.String()
-}

@@ -56,6 +56,7 @@ func TestRemediesHealTheCluster(t *testing.T) {
 				g.UpWith()
 				tc.breaks(g)
 				v := g.Examine()
+				fake.RequireSaidOnce(g.T, diagnose.ReportOf(v).Format("PROD", false))
 				var first string
 				if found := fake.Due(v); len(found) > 0 {
 					first = found[0].Rule.ID

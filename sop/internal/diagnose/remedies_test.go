@@ -326,6 +326,7 @@ func TestRemedyEndsItsDiagnosis(t *testing.T) {
 				c := &remedyCase{Rig: g, m: g.World.Machines[fake.Hosts[2]], newRun: g.Operator}
 				prepare(c)
 				v := c.status()
+				fake.RequireSaidOnce(g.T, diagnose.ReportOf(v).Format("PROD", false))
 				named := func(d diagnose.Diagnosed) bool { return d.Rule.ID == strings.Split(id, "/")[0] }
 				i := slices.IndexFunc(diagnose.ApplyRules(v), named)
 				require.NotEqual(g.T, -1, i, diagnose.ReportOf(v).Text())

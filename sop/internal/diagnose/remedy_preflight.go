@@ -158,14 +158,15 @@ func firstAccepted(v view.View, remedies ...[]advice.Command) []advice.Command {
 // withholdRefused removes each remedy that would be refused now, or that follows one after
 // which the cluster has other members. The next status offers it again.
 func withholdRefused(v view.View, all []Diagnosed) []Diagnosed {
-	var first string // ID of the diagnosis that all later ones wait for
-	var offered []string
-	var starting string // ID of a diagnosis whose remedy starts a member; its data is compared only then
+	var first string                 // ID of the diagnosis that all later ones wait for
+	offeredBy := map[string]string{} // the ID of the diagnosis that has a remedy, by that remedy
+	var starting string              // ID of a diagnosis whose remedy starts a member; its data is compared only then
 	_, mayRun := health.RunningHiddenPeers(v)
 	for i := range all {
 		d := &all[i]
 		at := slices.IndexFunc(d.Remedy, func(a advice.Command) bool { return a.IsCall() && !a.Calls(advice.TargetStatus) })
 		if len(d.Choices) > 0 && first != "" && first != d.Rule.ID {
+			d.Depends = advice.Dependence{On: first, OwnManual: "You may have to choose between the copies afterwards."}
 			d.Choices, d.Manual = nil, "Repair "+first+" first; status then says whether you have to choose between the copies."
 		}
 		if len(d.Choices) > 0 {
@@ -206,8 +207,10 @@ func withholdRefused(v view.View, all []Diagnosed) []Diagnosed {
 		}
 		switch {
 		case first != "":
+			d.Depends = advice.Dependence{On: first, OwnManual: d.Manual}
 			withhold(&d.Finding, "Repair "+first+" first; status then says whether this still needs "+named+".")
-		case slices.Contains(offered, fmt.Sprint(d.Remedy)):
+		case offeredBy[fmt.Sprint(d.Remedy)] != "":
+			d.Depends = advice.Dependence{On: offeredBy[fmt.Sprint(d.Remedy)], OwnManual: d.Manual}
 			withhold(&d.Finding, "The commands above repair this too.")
 		case r != nil:
 			withhold(&d.Finding, "The remedy is "+named+", but "+obstacleText(r))
@@ -216,7 +219,7 @@ func withholdRefused(v view.View, all []Diagnosed) []Diagnosed {
 		})):
 			first = d.Rule.ID
 		default:
-			offered = append(offered, fmt.Sprint(d.Remedy), fmt.Sprint(d.Remedy[:1]))
+			offeredBy[fmt.Sprint(d.Remedy)], offeredBy[fmt.Sprint(d.Remedy[:1])] = d.Rule.ID, d.Rule.ID
 			if d.Remedy[at].Calls(advice.TargetStartMember, advice.TargetRepairMember) {
 				starting = d.Rule.ID
 			}

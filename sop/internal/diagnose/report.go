@@ -10,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
@@ -55,6 +56,10 @@ type Report struct {
 	asRoot   string   // the command that checks it; empty if this was that command
 
 	hasHiddenClients bool // needRoot includes clients
+	lacksCredentials bool // the members answer, but reject the admin host's user
+	isLockedOut      bool // the members may serve others, but cannot be asked from the admin host
+
+	dependences map[diagnosisKey]dependence
 }
 
 // A MemberStatus is one line of a Report.
@@ -69,6 +74,9 @@ type MemberStatus struct {
 	Unit    string `json:"unit,omitempty"`
 	Problem string `json:"problem,omitempty"`
 }
+
+// roleUnknown is the role of a host when no member can be asked for the member list.
+const roleUnknown = "unknown"
 
 // ReportOf summarizes a View, with remedies for the default Caller.
 func ReportOf(v view.View) Report { return ReportFor(v, advice.Caller{}) }
@@ -97,8 +105,8 @@ func ReportFor(v view.View, caller advice.Caller) Report {
 			if l := v.LookAt(h.Name); !l.Answers() {
 				ms.Problem = textfmt.FirstLine(l.Problem)
 			}
-			if view.FirstAuthRejection(v) != nil && !v.Exists() {
-				ms.Role = "unknown"
+			if !v.Exists() && !health.NeverCreated(v) { // there is no member list to look it up in
+				ms.Role = roleUnknown
 			}
 			s.Members = append(s.Members, ms)
 		}
@@ -107,7 +115,11 @@ func ReportFor(v view.View, caller advice.Caller) Report {
 	for _, f := range v.Inventory.Warnings {
 		s.Warnings = append(s.Warnings, f.String())
 	}
-	s.Findings, s.Diagnoses, s.Copies = ReportFindings(v), Diagnose(v, caller), copyStatuses(v)
+	found := ApplyRules(v)
+	s.Diagnoses, s.dependences = toDiagnoses(found, v, caller), dependences(found)
+	s.Findings, s.Copies = ReportFindings(v), copyStatuses(v)
+	s.lacksCredentials = view.FirstAuthRejection(v) != nil && !v.Exists()
+	s.isLockedOut = health.AdminHostLockedOut(v)
 	s.Postgres = postgresStatuses(v)
 	s.PostgresImpact = postgresImpact(v, s.Postgres)
 	hiddenClients, otherClients := uncheckedClients(v)

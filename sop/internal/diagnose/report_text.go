@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -12,29 +13,30 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// Text formats the whole status in 80 columns. Only a single word, such as a path, can be wider.
-func (s Report) Text() string { return s.Format("", true) }
+// Text formats the whole status in 80 columns. Only a command or a single word, such as a path, can be wider.
+func (s Report) Text() string { return s.format("", true, false) }
 
 // Format is Text after the place, which is PROD or LAB. Unless verbose is set, it does not list
-// what only root can read.
-func (s Report) Format(place string, verbose bool) string {
+// what only root can read. With verbose, it keeps raw gRPC errors.
+func (s Report) Format(place string, verbose bool) string { return s.format(place, verbose, verbose) }
+
+func (s Report) format(place string, listsAll, rawErrors bool) string {
 	head := strings.TrimSpace(fmt.Sprintf("%s %s, cluster %s", place, s.Inventory, s.Group))
 	if s.ClusterID != "" {
 		head += " (" + s.ClusterID + ")"
 	}
-	blocks := []string{statusLine("", head)}
-	var impact strings.Builder
+	overview := statusLine("", head)
 	for _, text := range s.PostgresImpact {
-		impact.WriteString(statusLine("", text))
+		overview += statusLine("", text)
 	}
-	blocks = append(blocks, impact.String())
-	if len(s.Members) > 0 {
-		blocks = append(blocks, memberTable(s.Members))
-	}
+	w := &findingWriter{hosts: s.hosts, dependences: s.dependences, rawErrors: rawErrors, allEvidence: listsAll}
+	overview += s.membersText(w, listsAll)
 	if len(s.Copies) > 0 {
-		blocks = append(blocks, copyTable(s.Copies))
+		overview += "\n" + copyTable(s.Copies) + "\n"
 	}
-	blocks = append(blocks, s.postgresText(verbose), s.snapshotText()+s.notesText(verbose), s.diagnosesText(true), s.quorumText()+s.nextText())
+	overview += s.postgresText(listsAll) + s.snapshotText() + s.notesText(w, listsAll)
+	due := w.group(slices.DeleteFunc(slices.Clone(s.Diagnoses), func(d Diagnosis) bool { return !d.NeedsAction() }))
+	blocks := []string{strings.TrimRight(overview, "\n") + "\n", w.format(due), s.quorumText() + s.nextText(due)}
 	return strings.Join(slices.DeleteFunc(blocks, func(b string) bool { return b == "" }), "\n")
 }
 
@@ -54,17 +56,17 @@ func (s Report) snapshotText() string {
 }
 
 // notesText lists what needs no action.
-func (s Report) notesText(verbose bool) string {
+func (s Report) notesText(w *findingWriter, verbose bool) string {
 	var b strings.Builder
 	list := func(mark string, notes []string) {
 		for _, note := range plan.OncePerNote(notes, s.hosts) {
-			b.WriteString(statusLine(mark, note))
+			b.WriteString(statusLine(mark, w.clean(note)))
 		}
 	}
 	if s.Diagnoses == nil { // a Report that was stored by an older version
 		list("! ", s.Findings)
 	}
-	b.WriteString(s.diagnosesText(false))
+	b.WriteString(w.format(w.group(slices.DeleteFunc(slices.Clone(s.Diagnoses), Diagnosis.NeedsAction))))
 	list("- ", s.Warnings)
 	unknown := s.Unknown
 	if !verbose && len(s.needRoot) > 0 {
@@ -78,34 +80,12 @@ func (s Report) notesText(verbose bool) string {
 	return b.String()
 }
 
-// diagnosesText lists the diagnoses that need action, or the others. Neighbors that have the same
-// advice are merged if they differ only in their host.
-func (s Report) diagnosesText(needAction bool) string {
-	var b strings.Builder
-	rest := slices.DeleteFunc(slices.Clone(s.Diagnoses), func(d Diagnosis) bool { return d.NeedsAction() != needAction })
-	for len(rest) > 0 {
-		d := rest[0]
-		var messages []string
-		for len(rest) > 0 && rest[0].adviceText() == d.adviceText() {
-			messages, rest = append(messages, rest[0].Message), rest[1:]
-		}
-		for _, d.Message = range plan.OncePerNote(messages, s.hosts) {
-			b.WriteString(d.Text())
-		}
-	}
-	return b.String()
-}
-
-// adviceText is Text without the message.
-func (d Diagnosis) adviceText() string {
-	d.Message = ""
-	return d.Text()
-}
-
 func (s Report) quorumText() string {
 	switch {
-	case slices.ContainsFunc(s.Members, func(m MemberStatus) bool { return m.Role == "unknown" }):
+	case s.lacksCredentials:
 		return "quorum not known: the members require credentials\n"
+	case s.isLockedOut:
+		return "quorum not known: the members cannot be asked from this host\n"
 	case s.Voters == 0:
 		return "quorum not known: no etcd member answers\n"
 	}
@@ -117,10 +97,8 @@ func (s Report) quorumText() string {
 		quorum, s.Alive, s.Voters, max(s.Spare, 0), textfmt.OrNone(s.Leader), textfmt.OrNone(strings.Join(s.Versions, ", "))))
 }
 
-// nextText says whether anything needs action, and what to do first. It repeats a remedy only
-// if that is one command, which is safe to run without reading the diagnosis.
-func (s Report) nextText() string {
-	due := slices.DeleteFunc(slices.Clone(s.Diagnoses), func(d Diagnosis) bool { return !d.NeedsAction() })
+// nextText says whether anything needs action. The findings above it have the commands.
+func (s Report) nextText(due []*finding) string {
 	switch {
 	case s.Diagnoses == nil && len(s.Findings) > 0: // stored by an older version
 		return ""
@@ -132,26 +110,55 @@ func (s Report) nextText() string {
 		return "Nothing needs action.\n"
 	}
 	var ids []string
-	for _, d := range due {
-		ids = append(ids, d.ID)
+	for _, f := range due {
+		ids = append(ids, f.id())
 	}
-	text, first := statusLine("", "Needs action: "+strings.Join(slices.Compact(ids), ", ")), due[0]
-	if first.Manual != "" || first.Loses != "" || len(first.Choices) > 0 || len(first.Remedy) != 1 {
-		return text + statusLine("Next: ", "follow the first diagnosis above that is marked with !")
+	text := "Needs action: " + strings.Join(slices.Compact(ids), ", then ")
+	if slices.ContainsFunc(due, func(f *finding) bool { return len(f.consequences) > 0 }) {
+		text += "; then run status again"
 	}
-	return text + textfmt.WrapCommand("Next: ", textfmt.Plain(first.Remedy[0], false))
+	return statusLine("", text)
+}
+
+// membersText is the table of the members, and why some do not answer. Unless listsAll is set, it
+// leaves out the reasons that a diagnosis gives.
+func (s Report) membersText(w *findingWriter, listsAll bool) string {
+	var states, problems []string
+	for _, m := range s.Members {
+		states = append(states, m.Host+": role "+m.Role+", unit "+cmp.Or(unitText(m), "unknown"))
+		isDiagnosed := slices.ContainsFunc(s.Diagnoses, func(d Diagnosis) bool {
+			return strings.Contains(w.clean(d.Message), w.clean(m.Problem)) || d.Host == m.Host && d.NeedsAction() && !listsAll
+		})
+		if m.Problem != "" && !isDiagnosed {
+			problems = append(problems, m.Host+": "+w.clean(m.Problem))
+		}
+	}
+	var b strings.Builder
+	if slices.ContainsFunc(s.Members, func(m MemberStatus) bool { return m.Role != roleUnknown }) {
+		b.WriteString(memberTable(s.Members))
+	} else { // the table would have nothing else
+		problems = append(states, problems...)
+	}
+	for _, note := range plan.OncePerNote(problems, s.hosts) {
+		b.WriteString(statusLine("", note))
+	}
+	return b.String()
 }
 
 // memberTable formats one row for each member.
 func memberTable(members []MemberStatus) string {
 	table := []column{{"HOST"}, {"ID"}, {"NAME"}, {"ROLE"}, {"VERSION"}, {"LAG"}, {"DB"}, {"UNIT"}}
-	var notes []string
 	for _, m := range members {
-		notes = append(notes, textfmt.Plain(plan.ShortenRPCErrors(m.Problem), false))
-		unit := strings.TrimSuffix(m.Unit, ", enabled") // only the unusual is worth the room
-		for i, cell := range []string{m.Host, m.ID, m.Name, m.Role, m.Version, strconv.FormatUint(m.Lag, 10), textfmt.Bytes(m.DBSize), unit} {
+		lag, size := strconv.FormatUint(m.Lag, 10), textfmt.Bytes(m.DBSize)
+		if m.Version == "" { // it did not answer
+			lag, size = "", ""
+		}
+		for i, cell := range []string{m.Host, m.ID, m.Name, m.Role, m.Version, lag, size, unitText(m)} {
 			table[i] = append(table[i], textfmt.Plain(orDash(cell), false))
 		}
 	}
-	return formatTable(table, []string{"UNIT", "ID", "NAME", "VERSION", "DB", "LAG", "ROLE"}, notes)
+	return formatTable(table, []string{"UNIT", "ID", "NAME", "VERSION", "DB", "LAG", "ROLE"}, make([]string, len(members)))
 }
+
+// unitText leaves out that a unit is enabled: only the unusual is worth the room.
+func unitText(m MemberStatus) string { return strings.TrimSuffix(m.Unit, ", enabled") }

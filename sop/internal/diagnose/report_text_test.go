@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -27,7 +28,11 @@ func TestStatusFits80Columns(t *testing.T) {
 			Diagnoses: []diagnose.Diagnosis{{ID: "member-down", Message: long, Cause: long, Remedy: []string{"etcdrill startMember " + long}}},
 		}.Text()
 		for line := range strings.SplitSeq(text, "\n") {
-			require.LessOrEqual(t, len(line), 80, text)
+			width := textfmt.LineWidth
+			if strings.HasPrefix(line, "  run ") {
+				width = textfmt.CommandWidth
+			}
+			require.LessOrEqual(t, len(line), width, text)
 		}
 		for _, fact := range []string{host, "91bc3c398fb3c146", "etcd-1", "follower", "123456", "900.0 MiB", "disabled", "unreachable", "connection refused"} {
 			require.Contains(t, text, fact)
@@ -38,7 +43,7 @@ func TestStatusFits80Columns(t *testing.T) {
 
 func TestWrappedRemedyMeansTheSameToAShell(t *testing.T) {
 	command := `A=/a/rather/long/path/to/the/inventory/pigsty.yml printf '[%s]' restore /var/backups/etcd/snapshot.db ` +
-		`'-reason=most  voters # are lost' "it's \"so\"" a\ b 'don'\''t' -waive=unreachable:10.10.10.11   # ` + strings.Repeat("a long; comment ", 9)
+		`'-reason=most  voters # are lost' "it's \"so\"" a\ b 'don'\''t' ` + strings.Repeat("-waive=unreachable:10.10.10.11 ", 3) + `  # ` + strings.Repeat("a long; comment ", 9)
 	_, pasted, _ := strings.Cut(diagnose.Diagnosis{Remedy: []string{command}}.Text(), "  run ")
 	require.Contains(t, pasted, " \\\n")
 	want, err := exec.CommandContext(t.Context(), "sh", "-c", command).CombinedOutput()

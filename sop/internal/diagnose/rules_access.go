@@ -140,7 +140,8 @@ func authRules() []Rule {
 			}
 			manual += "."
 			if len(v.Wanted.Postgres) > 0 {
-				condition += ", and you have created the users that Patroni and vip-manager log in as (with Pigsty: ./pgsql.yml -t pg_etcd)"
+				condition += ", and you have created the users that Patroni and vip-manager log in as" +
+					view.OnPigstySite(v, " (with Pigsty: ./pgsql.yml -t pg_etcd)")
 			}
 			return []advice.Finding{{Message: message, Manual: manual, When: advice.OnlyIf(condition), Remedy: []advice.Command{advice.Run(advice.TargetEnableAuth)}}}
 		},

@@ -41,6 +41,7 @@ func accountForRun(v view.View, all []Diagnosed) []Diagnosed {
 			continue
 		default:
 			d.Manual, d.Choices, d.Cause = "", nil, unknownCauseWith("it may be the run in progress")
+			d.Depends = advice.Dependence{}
 			withhold(&d.Finding, "Wait until that run has ended.")
 		}
 		kept = append(kept, d)

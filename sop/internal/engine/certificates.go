@@ -123,8 +123,8 @@ func writeSigningRequests(s *observe.Site, r *plan.Refusal) {
 		paths = append(paths, path)
 	}
 	r.Hint = fmt.Sprintf("have the CA sign these requests for server and client authentication, with the requested names: %s. "+
-		"Save each certificate as %s, where its key already is, and run the same command again. If it is Pigsty's own CA, "+
-		"restore files/pki/ca/ca.key instead",
+		"Save each certificate as %s, where its key already is, and run the same command again. If the CA's key was in "+
+		"files/pki, restore files/pki/ca/ca.key instead",
 		strings.Join(paths, ", "), s.PKI.CertPath("NAME"))
 }
 

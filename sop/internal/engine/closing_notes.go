@@ -29,7 +29,7 @@ func setAsideNotes(p plan.Plan, v view.View) []string {
 			}
 		}
 	}
-	if len(notes) > 0 {
+	if len(notes) > 0 && view.IsPigstySite(v) {
 		notes = append(notes, "Pigsty's etcd-rm.yml deletes the data directory, including what was set aside in it. To keep that data, copy it elsewhere first.")
 	}
 	return notes

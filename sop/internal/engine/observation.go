@@ -25,6 +25,7 @@ func (r *run) observeFirst(ctx context.Context, forReal bool) (v view.View, err 
 	defer r.Site.PrepareHealth(ctx)()
 	defer func() {
 		if err == nil {
+			v = r.Site.FindOwnRevisions(ctx, v)
 			v, err = addRemovalEvidence(ctx, r.Site, r.procedure, r.Site.SurveyCopies(ctx, v)), ctx.Err()
 		}
 	}()

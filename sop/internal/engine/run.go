@@ -134,8 +134,11 @@ func (r *run) checkReviewed() error {
 }
 
 func (r *run) warnOfPlan(warnings []string) error {
-	for _, w := range plan.OncePerNote(warnings, plan.HostNames(r.view)) {
-		if err := r.warn(w); err != nil {
+	hosts := plan.HostNames(r.view)
+	followUps := plan.OncePerNote(plan.FollowUpWarnings(r.plan), hosts)
+	for _, w := range plan.OncePerNote(warnings, hosts) {
+		isFollowUp := !r.plan.Empty() && slices.Contains(followUps, w)
+		if err := r.record(journal.Record{State: journal.Warned, Detail: w, FollowUp: isFollowUp}); err != nil {
 			return err
 		}
 	}
@@ -208,6 +211,7 @@ func (r *run) observeUnderLock(ctx context.Context) error {
 		r.view, failed = r.Site.Observe(ctx, scope)
 		return failed != nil, errors.Join(failed, stillReachable(before, r.view))
 	}, r.reportRetry)
+	r.view = r.Site.FindOwnRevisions(ctx, r.view)
 	return errors.Join(failed, ctx.Err())
 }
 

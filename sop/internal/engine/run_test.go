@@ -355,7 +355,7 @@ func TestExpect(t *testing.T) {
 		require.ErrorIs(g.T, err, engine.ErrPlanChanged)
 		require.Equal(g.T, before, g.Fingerprint())
 		text := output.Ending{Procedure: p, Err: err, Result: res, Command: "x"}.Text()
-		require.Contains(g.T, text, plan.Text(v), "it can be reviewed")
+		require.Contains(g.T, text, plan.Summary(v), "it can be reviewed")
 		require.Contains(g.T, text, "Go on:   x -expect="+plan.Digest(v)+" ")
 		op = g.Operator()
 		op.Runner.Expect = plan.Digest(v)

@@ -33,6 +33,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/output"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
@@ -274,6 +275,17 @@ func (op *Operator) Transcript() string {
 		fmt.Fprintf(&b, "%3d %s %-9s %s %s %s %s\n", r.Step, r.Time.Format("15:04:05.000"), r.State, r.Title, r.Host, r.Act, r.Detail)
 	}
 	return b.String()
+}
+
+// Printed returns what the run prints without a terminal.
+func (op *Operator) Printed(p plan.Procedure, res engine.Result, err error) string {
+	var b strings.Builder
+	terminal := output.NewTerminal(&b, false, time.UTC)
+	terminal.Planned(res.Plan)
+	for _, r := range op.Records {
+		_ = terminal.Append(r) // a strings.Builder does not fail
+	}
+	return b.String() + output.Ending{Procedure: p, Result: res, Err: err, Command: p.String()}.Text()
 }
 
 // StampNow returns the current time as a procedure's Stamp.

@@ -157,7 +157,7 @@ func CertificatesProvided(names ...string) plan.Safeguard {
 			r.Found = strings.Join(found, "; ") + "; no certificate can be issued, because the CA's key is not in files/pki"
 			r.Needed = "files/pki/etcd/NAME.crt and NAME.key for each member, valid for server and client authentication and signed by " +
 				"the CA in files/pki/ca/ca.crt"
-			r.Hint = "have the certificates signed by the CA; if it is Pigsty's own CA, restore files/pki/ca/ca.key"
+			r.Hint = "have the certificates signed by the CA; if its key was in files/pki, restore files/pki/ca/ca.key"
 			return &r
 		}}
 }

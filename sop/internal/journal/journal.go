@@ -54,6 +54,8 @@ type Record struct {
 	// Safeguard names the safeguard that is waited for (state Waiting), was waived
 	// (Warned) or refused the run (Refused).
 	Safeguard string `json:"safeguard,omitempty"`
+	// FollowUp is set on a warning about what to do after the run. An Ending prints it.
+	FollowUp bool `json:"follow_up,omitempty"`
 	// Cluster is the cluster ID in hexadecimal, and Term the raft term of its leader, in the
 	// records that begin and finish a run.
 	Cluster string `json:"cluster,omitempty"`

@@ -44,6 +44,9 @@ func (s *Site) ClientTLS(g *inventory.Group, named view.ClientFiles, own bool) (
 		c, err := s.issueOneDayCert(ca, named.CA)
 		return c, "issued for a day by the CA in " + string(s.PKI), err
 	}
+	if errors.Is(err, pki.ErrNoCA) { // the advice below replaces its own
+		err = fmt.Errorf("%w in %s", pki.ErrNoCA, filepath.Dir(s.PKI.CACertPath()))
+	}
 	tried = append(tried, err)
 	candidates := []view.ClientFiles{}
 	if errors.Is(err, pki.ErrHalfCA) {
@@ -70,8 +73,13 @@ func (s *Site) ClientTLS(g *inventory.Group, named view.ClientFiles, own bool) (
 	for _, err := range tried {
 		why = append(why, err.Error())
 	}
-	return nil, "", fmt.Errorf("%w: %s; or specify a client certificate with ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY, or in the inventory with etcd_client_cert and etcd_client_key", view.ErrNoClientCertificate, strings.Join(why, "; "))
+	// Reports show only the first line of an error, and have advice of their own.
+	return nil, "", fmt.Errorf("%w: %s\n%s The inventory can name one with etcd_client_cert and etcd_client_key.",
+		view.ErrNoClientCertificate, strings.Join(why, "; "), clientCertificateAdvice)
 }
+
+const clientCertificateAdvice = "Copy files/pki from the admin host that created the cluster, or name a client certificate " +
+	"with ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY."
 
 // InventoryClient returns the client TLS files that the inventory specifies, as absolute
 // paths.

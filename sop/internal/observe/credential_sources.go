@@ -125,5 +125,5 @@ func ClientCertificateUnusable(v view.View) []advice.Finding {
 		return nil
 	}
 	return WithCredentialSources(v, advice.Finding{Message: "no member can be queried: " + problem,
-		Manual: "Copy files/pki from the admin host that created the cluster, or name a valid client certificate with ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY."})
+		Manual: clientCertificateAdvice})
 }

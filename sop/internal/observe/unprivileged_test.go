@@ -31,7 +31,7 @@ func TestPlanWithoutRoot(t *testing.T) {
 		require.Empty(g.T, pl.Objections(v))
 		text := pl.Text(v)
 		require.NotContains(g.T, text, "would refuse")
-		require.Regexp(g.T, `steps +\d+ to do, \d+ already satisfied, \d+ unknown without root\n`, pl.Summary(v))
+		require.Regexp(g.T, `edit /etc/etcd/etcd.conf\s+\(not\s+known\s+without\s+root\)`, pl.Summary(v))
 		require.Contains(g.T, pl.Summary(v), "some need root")
 		require.Regexp(g.T, `\? certificates: /etc/etcd/server.crt on 10.10.10.1[123] is not known without root; a run checks it before the first change\n`, text)
 		require.Contains(g.T, text, "? quota: /etc/etcd/etcd.conf on ")

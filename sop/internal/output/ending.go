@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
@@ -46,6 +47,7 @@ type Ending struct {
 func (o Ending) Text() string {
 	var b strings.Builder
 	notes := engine.ClosingNotes(o.Procedure, o.Result.Plan, o.Result.View) // of the plan that was carried out
+	followUps := o.followUps()
 	o.Result.Plan = RemainingPlan(o)
 	o.Caller.Prefix = cmp.Or(o.Caller.Prefix, o.Prefix)
 	obstacle := o.obstacle()
@@ -54,11 +56,9 @@ func (o Ending) Text() string {
 		b.WriteString(o.reason(len(causes) > 0))
 	}
 	if errors.Is(o.Err, engine.ErrPlanChanged) { // -plan without -sudo may never show this plan
-		b.WriteString("The current plan is:\n" + o.Result.Plan.Text(o.Result.View))
+		b.WriteString("The current plan is:\n" + o.currentPlanText())
 	}
-	for _, d := range causes {
-		b.WriteString(o.explain(d))
-	}
+	b.WriteString(diagnose.Explain(causes, o.Result.View, o.Caller))
 	if o.onlyPostgresRemains() {
 		b.WriteString(pausedScopesText(o.Result.View))
 	}
@@ -78,14 +78,35 @@ func (o Ending) Text() string {
 		}
 		b.WriteString(textfmt.WrapText("", "  ", "Pending: "+what))
 	}
-	b.WriteString(o.continueText(obstacle, causes, open))
+	b.WriteString(o.continueText(obstacle, causes))
 	b.WriteString(o.rollbackText())
-	if o.Err == nil {
-		for _, note := range plan.OncePerNote(engine.FollowUps(o.Procedure, o.Result.Plan, o.Result.View), plan.HostNames(o.Result.View)) {
-			b.WriteString(textfmt.WrapText("Next: ", "  ", note))
-		}
+	label := "Next: "
+	if o.Err != nil {
+		label = "When it is done: "
+	}
+	for _, note := range plan.OncePerNote(followUps, plan.HostNames(o.Result.View)) {
+		b.WriteString(textfmt.WrapText(label, "  ", note))
 	}
 	return b.String()
+}
+
+// followUps say what is left to the user. A Terminal leaves those warnings to the Ending.
+func (o Ending) followUps() []string {
+	switch {
+	case o.Err == nil:
+		return engine.FollowUps(o.Procedure, o.Result.Plan, o.Result.View)
+	case o.Result.Changed:
+		return plan.FollowUpWarnings(o.Result.Plan)
+	}
+	return nil
+}
+
+// currentPlanText is the plan as a dry run prints it.
+func (o Ending) currentPlanText() string {
+	if o.Result.Plan.Empty() {
+		return o.Result.Plan.Text(o.Result.View)
+	}
+	return o.Result.Plan.Summary(o.Result.View, o.Waive...)
 }
 
 // pausedScopesText shows the instances of each scope that is left paused.
@@ -258,14 +279,12 @@ func whyNotServing(v view.View) string {
 
 // manualCommands returns the manual commands for the open steps. If there are many, it prefers
 // those that change the membership, where a mistake costs most.
-func manualCommands(open []plan.Step, v view.View) string {
+func manualCommands(p plan.Plan, v view.View) string {
 	const most = 4
 	var all, members []string
-	for _, s := range open {
-		if s.Act == nil {
-			continue
-		}
-		lines := s.Act.ByHand(v)
+	open, commands := plan.ManualCommands(p, v)
+	for i, s := range open {
+		lines := commands[i]
 		all = append(all, lines...)
 		if plan.TraitsOfAction(s.Act).ChangesMembership {
 			members = append(members, lines...)
@@ -284,7 +303,7 @@ func manualCommands(open []plan.Step, v view.View) string {
 		fmt.Fprintf(&b, "         $ %s\n", c)
 	}
 	if more := len(all) - len(shown); more > 0 {
-		fmt.Fprintf(&b, "         and %d more, which -plan lists in order\n", more)
+		fmt.Fprintf(&b, "         and %d more, which -plan -verbose lists in order\n", more)
 	}
 	return b.String()
 }

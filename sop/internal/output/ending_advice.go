@@ -69,19 +69,8 @@ func (o Ending) causes(obstacle *plan.Refusal) []diagnose.Diagnosed {
 	return all
 }
 
-// explain describes a cause. Commands that have a condition are left to status, unless they fetch
-// files to the admin host: the description refers to those, and they change no member.
-func (o Ending) explain(d diagnose.Diagnosed) string {
-	diagnosis := d.ToDiagnosis(o.Result.View, o.Caller)
-	fetches := slices.ContainsFunc(d.Remedy, func(c advice.Command) bool { return c.Copy != nil })
-	if fetches && d.Condition() != "" {
-		return diagnosis.Text()
-	}
-	return diagnose.Explanation(diagnosis)
-}
-
 // continueText returns the lines that say how to go on.
-func (o Ending) continueText(obstacle *plan.Refusal, causes []diagnose.Diagnosed, open []plan.Step) string {
+func (o Ending) continueText(obstacle *plan.Refusal, causes []diagnose.Diagnosed) string {
 	v := o.Result.View
 	r, refused := errors.AsType[*plan.Refusal](o.Err)
 	switch {
@@ -92,7 +81,7 @@ func (o Ending) continueText(obstacle *plan.Refusal, causes []diagnose.Diagnosed
 	case refused && r.Safeguard == safeguard.Consent:
 		return "Go on:   " + o.Command + " -plan -sudo\n"
 	case o.Err != nil && obstacle == nil && o.Result.Changed && !o.onlyPostgresRemains():
-		return "Go on:   " + o.Command + "\n" + manualCommands(open, v)
+		return "Go on:   " + o.Command + "\n" + manualCommands(o.Result.Plan, v)
 	case o.Err != nil && obstacle == nil:
 		return "Go on:   " + o.Command + "\n"
 	}
@@ -151,7 +140,7 @@ func (o Ending) rollbackText() string {
 	text := "Give up: " + advice.FormatCommand(o.Caller, v, a) + "\n"
 	if p, ok := diagnose.ProcedureOf(a, v); ok && !a.Calls(advice.TargetReloadConfig, advice.TargetMigrate, advice.TargetDestroyCluster) {
 		if pl, err := p.Plan(v); err == nil {
-			text += manualCommands(plan.PendingSteps(pl, v), v)
+			text += manualCommands(pl, v)
 		}
 	}
 	return text

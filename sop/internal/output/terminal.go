@@ -21,22 +21,23 @@ import (
 // repeatWait is how often a wait is printed again if only its numbers change.
 const repeatWait = 10 * time.Second
 
-// A Terminal is a Journal that prints plain lines for people: one for each finished
-// step, each reason to wait, and each warning.
+// A Terminal is a Journal that prints plain lines for people: one for each stage, each reason
+// to wait, each result and each warning. It leaves a warning about what to do afterwards to the Ending.
 type Terminal struct {
-	// Verbose keeps raw gRPC errors, and also prints each action when it starts and each
-	// skipped step.
+	// Verbose prints each step, when it starts and when it ends, and keeps raw gRPC errors.
 	Verbose bool
 
 	w    io.Writer
 	tty  bool
 	zone *time.Location
 
-	stage   string
-	waits   map[string]time.Time // when each reason was last printed, by waitKey
-	warned  []string             // the warnings that were printed in this run
-	answers map[int]string       // short answers by step, to be printed when the step ends
-	failed  error
+	stage     string
+	positions []stagePosition      // by Record.Step - 1; empty if the plan is not known
+	waits     map[string]time.Time // when each reason was last printed, by waitKey
+	warned    []string             // the warnings that were printed in this run
+	said      textfmt.Said
+	answers   map[int]string // by step, to be printed when the step ends
+	failed    error
 }
 
 // NewTerminal writes progress to w, with times in zone. Characters outside ASCII are
@@ -48,26 +49,49 @@ func NewTerminal(w io.Writer, tty bool, zone *time.Location) *Terminal {
 // Append implements Journal. If the output is closed, the error is ErrInterrupted,
 // which stops the run.
 func (t *Terminal) Append(r journal.Record) error {
-	if r.Stage != "" && r.Stage != t.stage && (r.State != journal.Skipped || t.Verbose) {
+	switch {
+	case r.State == journal.Began:
+		t.warned, t.said = nil, textfmt.Said{}
+		t.line(t.clock(r), r.Procedure+": "+r.Detail)
+	case r.State == journal.Finished:
+		t.line(t.clock(r), r.Procedure+": "+cmp.Or(r.Detail, "done"))
+	case r.State == journal.Warned:
+		t.warn(r)
+	case t.Verbose:
+		t.appendByStep(r)
+	default:
+		t.appendByStage(r)
+	} // an Ending reports refusals and failures
+	return t.failed
+}
+
+func (t *Terminal) warn(r journal.Record) {
+	if r.FollowUp {
+		return
+	}
+	if !t.Verbose {
+		r.Detail = r.Brief()
+	}
+	if text := t.said.Fresh(r.Detail); text != "" {
+		t.warned = append(t.warned, r.Detail)
+		t.line(t.clock(r), "warning: "+text)
+	}
+}
+
+func (t *Terminal) wasWarned(text string) bool { return slices.Contains(t.warned, text) }
+
+// appendByStep prints every record of a step.
+func (t *Terminal) appendByStep(r journal.Record) {
+	if r.Stage != "" && r.Stage != t.stage {
 		t.stage = r.Stage
 		t.line("== ", r.Stage)
 	}
-	if !t.Verbose && (r.State == journal.Waiting || r.State == journal.Answered) {
-		r.Detail = r.Brief()
-	}
 	say := func(s string) { t.line(t.head(r), s) }
 	switch r.State {
-	case journal.Began:
-		t.warned = nil
-		say(r.Procedure + ": " + r.Detail)
 	case journal.Skipped:
-		if t.Verbose {
-			say("skipped: " + r.Subject())
-		}
+		say("skipped: " + r.Subject())
 	case journal.Recorded:
-		if t.Verbose {
-			say("starting: " + cmp.Or(r.Act, r.Subject()))
-		}
+		say("starting: " + cmp.Or(r.Act, r.Subject()))
 	case journal.Answered:
 		const short = 64
 		delete(t.answers, r.Step)
@@ -77,9 +101,7 @@ func (t *Terminal) Append(r journal.Record) error {
 			t.answers[r.Step] = r.Detail
 		}
 	case journal.Waiting:
-		key := waitKey(r)
-		if last, printed := t.waits[key]; !printed || r.Time.Sub(last) >= repeatWait {
-			t.waits[key] = r.Time
+		if t.isWaitDue(r) {
 			say("waiting: " + r.Detail)
 		}
 	case journal.Done:
@@ -92,15 +114,17 @@ func (t *Terminal) Append(r journal.Record) error {
 			text += fmt.Sprintf(" (%.1fs)", took.Seconds())
 		}
 		say(text)
-	case journal.Warned:
-		if !slices.Contains(t.warned, r.Detail) {
-			t.warned = append(t.warned, r.Detail)
-			say("warning: " + r.Detail)
-		}
-	case journal.Finished:
-		say(r.Procedure + ": " + cmp.Or(r.Detail, "done"))
-	} // an Ending reports refusals and failures
-	return t.failed
+	}
+}
+
+// isWaitDue reports whether a wait has a new reason, or was last printed long ago.
+func (t *Terminal) isWaitDue(r journal.Record) bool {
+	key := waitKey(r)
+	if last, printed := t.waits[key]; printed && r.Time.Sub(last) < repeatWait {
+		return false
+	}
+	t.waits[key] = r.Time
+	return true
 }
 
 // waitKey identifies the reason for a wait within its step, ignoring numbers.
@@ -113,8 +137,10 @@ func waitKey(r journal.Record) string {
 	}, r.Detail)
 }
 
+func (t *Terminal) clock(r journal.Record) string { return r.Time.In(t.zone).Format("15:04:05 MST ") }
+
 func (t *Terminal) head(r journal.Record) string {
-	h := r.Time.In(t.zone).Format("15:04:05 MST ")
+	h := t.clock(r)
 	if r.Of > 0 {
 		w := len(strconv.Itoa(r.Of))
 		h += fmt.Sprintf("%*d/%d ", w, r.Step, r.Of)

@@ -23,6 +23,7 @@ func printedFor(t *testing.T, tty bool, records ...journal.Record) string {
 	t.Helper()
 	var b strings.Builder
 	term := output.NewTerminal(&b, tty, time.UTC)
+	term.Planned(plan.Plan{Stages: []plan.Stage{{Steps: make([]plan.Step, 2)}, {Steps: make([]plan.Step, 1)}, {Steps: make([]plan.Step, 2)}}})
 	at := time.Date(2026, 11, 23, 18, 49, 0, 0, time.UTC)
 	for i, r := range records {
 		r.Time = at.Add(time.Duration(i) * time.Second)
@@ -37,11 +38,14 @@ func steps() []journal.Record {
 		{State: journal.Began, Procedure: "addMember " + h, Detail: "cluster 1f, plan abc"},
 		{State: journal.Skipped, Step: 1, Of: 12, Stage: "announce as learner", Title: "save a snapshot"},
 		{State: journal.Recorded, Step: 2, Of: 12, Stage: "announce as learner", Title: "add as learner"},
-		{State: journal.Answered, Step: 2, Of: 12, Stage: "announce as learner", Title: "add as learner", Detail: "member 2f"},
+		{State: journal.Answered, Step: 2, Of: 12, Stage: "announce as learner", Title: "add as learner", Detail: "member 2f", ActKind: plan.ActAddLearner},
 		{State: journal.Done, Step: 2, Of: 12, Stage: "announce as learner", Title: "add as learner", Took: 420 * time.Millisecond},
 		{State: journal.Waiting, Step: 3, Of: 12, Stage: "promote to voter", Title: "wait until caught up", Host: h, Detail: "5000 entries behind"},
 		{State: journal.Waiting, Step: 3, Of: 12, Stage: "promote to voter", Title: "wait until caught up", Host: h, Detail: "4000 entries behind"},
 		{State: journal.Done, Step: 3, Of: 12, Stage: "promote to voter", Title: "wait until caught up", Host: h, Took: 10 * time.Millisecond},
+		{State: journal.Skipped, Step: 4, Of: 12, Stage: "update the lists", Title: "update etcd.conf"},
+		{State: journal.Skipped, Step: 5, Of: 12, Stage: "update the lists", Title: "update etcdctl.sh"},
+		{State: journal.Warned, Detail: "afterwards run: reloadConfig", FollowUp: true},
 		{State: journal.Warned, Detail: "an even number of voters bears no more failures than one less, which is one thing to think of"},
 		{State: journal.Finished, Procedure: "addMember " + h},
 	}
@@ -49,14 +53,13 @@ func steps() []journal.Record {
 
 func TestTerminal(t *testing.T) {
 	require.Equal(t, `18:49:00 UTC addMember 10.10.10.13: cluster 1f, plan abc
-== announce as learner
-18:49:04 UTC  2/12 add as learner: member 2f (0.4s)
-== promote to voter
-18:49:05 UTC  3/12 waiting: 5000 entries behind
-18:49:07 UTC  3/12 10.10.10.13: wait until caught up
-18:49:08 UTC warning: an even number of voters bears no more failures than one
+18:49:02 UTC 1/3 announce as learner
+18:49:05 UTC 2/3 promote to voter
+18:49:05 UTC   waiting: 5000 entries behind
+18:49:09 UTC 3/3 update the lists (nothing to change)
+18:49:11 UTC warning: an even number of voters bears no more failures than one
              less, which is one thing to think of
-18:49:09 UTC addMember 10.10.10.13: done
+18:49:12 UTC addMember 10.10.10.13: done
 `, printedFor(t, false, steps()...))
 }
 
@@ -73,7 +76,7 @@ func TestTerminalPrintsEachStepOnce(t *testing.T) {
 		}
 	}
 	for _, tty := range []bool{false, true} {
-		require.Equal(t, "18:49:04 UTC 1/2 write ca.crt: written\n18:49:05 UTC 2/2 write server.key: written\n", printedFor(t, tty, records...))
+		require.Equal(t, "18:49:04 UTC   write ca.crt: written\n18:49:05 UTC   write server.key: written\n", printedFor(t, tty, records...))
 	}
 }
 
@@ -98,14 +101,14 @@ func TestBriefDropsRawRPCErrors(t *testing.T) {
 
 func TestTerminalKeepsRawErrorsForVerbose(t *testing.T) {
 	wait := journal.Record{State: journal.Waiting, Detail: fake.RefusedRPC}
-	require.Equal(t, "18:49:00 UTC waiting: connection refused\n", printedFor(t, false, wait))
+	require.Equal(t, "18:49:00 UTC   waiting: connection refused\n", printedFor(t, false, wait))
 	var b strings.Builder
 	term := output.NewTerminal(&b, false, time.UTC)
 	term.Verbose = true
 	for _, r := range append(steps(), wait) {
 		require.NoError(t, term.Append(r))
 	}
-	for _, want := range []string{fake.RefusedRPC, "skipped: save a snapshot", "starting: add as learner"} {
+	for _, want := range []string{fake.RefusedRPC, "skipped: save a snapshot", "starting: add as learner", "2/12 add as learner: member 2f (0.4s)"} {
 		require.Contains(t, strings.Join(strings.Fields(b.String()), " "), want)
 	}
 }
@@ -119,7 +122,7 @@ func TestTerminalWaits(t *testing.T) {
 	records[13].Detail = "it does not answer"
 	require.Equal(t, 4, strings.Count(printedFor(t, false, records...), "waiting"), "another reason is told at once")
 	records[0].Step, records[1].Step = 1, 2
-	require.Contains(t, printedFor(t, false, records[:2]...), "2/1 waiting")
+	require.Equal(t, 2, strings.Count(printedFor(t, false, records[:2]...), "waiting"), "each step has its own wait")
 }
 
 func TestTerminalWarnsOnce(t *testing.T) {

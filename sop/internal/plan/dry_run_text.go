@@ -12,130 +12,84 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// The marks of a step in the text of a plan.
-const (
-	markPending = "-"
-	markDone    = "="
-	markUnknown = "?" // only root can check it
-)
+// legend explains the marks that Text uses.
+const legend = "  - to do     = already satisfied: skipped unless an earlier step changes that\n" +
+	"  $ the equivalent manual command     ? unknown without root     ! check fails\n"
 
-func markOf(s Step, v view.View) string {
-	switch err := s.Until(v); {
-	case err == nil:
-		return markDone
-	case IsHiddenError(err):
-		return markUnknown
-	}
-	return markPending
-}
-
-// Summary describes a plan in a few lines, and explains the marks that Text uses. It is
-// empty for an empty plan. Waived names the safeguards that the run would skip.
-func (p Plan) Summary(v view.View, waived ...string) string {
+// Details is Text with a legend before it, and with the last lines of Summary after it.
+func (p Plan) Details(v view.View, waived ...string) string {
+	view.ExtrasOf(&v).WaivedSafeguards = waived
 	if p.Empty() {
-		return ""
+		return p.Text(v)
 	}
-	var hosts []string
-	marks := map[string]int{}
-	for _, s := range p.Steps() {
-		mark := markOf(s, v)
-		marks[mark]++
-		if act := TraitsOfAction(s.Act); mark != markDone && act.Host != "" && !act.ReadOnly {
-			hosts = append(hosts, act.Host)
-		}
-	}
-	var b strings.Builder
-	row := func(name, text string) {
-		if text != "" {
-			b.WriteString(textfmt.WrapText(fmt.Sprintf("  %-10s", name), strings.Repeat(" ", 12), text))
-		}
-	}
-	steps := fmt.Sprintf("%d to do, %d already satisfied", marks[markPending], marks[markDone])
-	if n := marks[markUnknown]; n > 0 {
-		steps += fmt.Sprintf(", %d unknown without root", n)
-	}
-	var stages []string
-	for _, s := range p.Stages {
-		stages = append(stages, s.Title)
-	}
-	row("stages", joinFirstFew(stages, "; "))
-	row("steps", steps)
-	slices.Sort(hosts)
-	row("hosts", joinFirstFew(slices.Compact(hosts), ", "))
-	checks := p.failedChecks(v, waived)
-	row("checks", checksResult(checks))
-	if skipped := safeguardsWith(checkWaived, checks); len(skipped) > 0 {
-		row("waived", "failing, but skipped by -waive: "+strings.Join(skipped, ", "))
-	}
-	if p.Consent != nil {
-		row("confirm", "required: the run asks for a code, or takes it from -confirm")
-	}
-	b.WriteString("\n  - to do     = already satisfied: skipped unless an earlier step changes that\n" +
-		"  $ the equivalent manual command     ? unknown without root     ! check fails\n\n")
-	return b.String()
+	return legend + p.Text(v) + p.outcomeText(v, markSteps(p, v), p.failedChecks(v, waived))
 }
 
-// joinFirstFew joins the start of a list, and counts the rest.
-func joinFirstFew(items []string, separator string) string {
-	const most = 6
-	if len(items) > most+1 {
-		items = append(items[:most:most], fmt.Sprintf("and %d more", len(items)-most))
-	}
-	return strings.Join(items, separator)
-}
-
-// Text formats the plan for people: numbered stages, and under each the steps with their
-// IDs, safeguards and equivalent manual commands. Summary explains the marks.
+// Text formats the plan in full: numbered stages, and under each the steps with their IDs,
+// safeguards and equivalent manual commands. Details explains the marks.
 func (p Plan) Text(v view.View) string {
 	var b strings.Builder
 	if names := safeguardNames(p.Needs); names != "" && !p.Empty() {
 		b.WriteString(textfmt.WrapList("   preflight checks: ", names))
 	}
-	var checks []string
-	for _, c := range p.failedChecks(v, view.ExtrasOf(&v).WaivedSafeguards) {
-		checks = append(checks, c.text())
-	}
-	for _, c := range OncePerNote(checks, HostNames(v)) {
-		fmt.Fprintf(&b, "   %s\n", c)
-	}
-	for _, w := range OncePerNote(p.Warnings, HostNames(v)) {
-		fmt.Fprintf(&b, "   warning: %s\n", w)
+	for _, note := range p.notes(v, p.failedChecks(v, view.ExtrasOf(&v).WaivedSafeguards)) {
+		fmt.Fprintf(&b, "   %s\n", note)
 	}
 	if p.Empty() {
 		return b.String() + "nothing to do\n"
 	}
-	if p.Expected != "" {
-		b.WriteString(textfmt.WrapList("   expected: ", p.Expected))
-	}
-	for i, stage := range p.Stages {
-		title := stage.Title
-		if slices.ContainsFunc(stage.Steps, func(s Step) bool { return s.Abreast && s.Host != stage.Steps[0].Host }) {
+	for i, steps := range markSteps(p, v) {
+		title := p.Stages[i].Title
+		if slices.ContainsFunc(steps, func(s markedStep) bool { return s.Abreast && s.Host != steps[0].Host }) {
 			title += " (hosts in parallel)"
 		}
 		fmt.Fprintf(&b, "%2d %s\n", i+1, title)
-		for _, s := range stage.Steps {
-			mark := markOf(s, v)
-			line := fmt.Sprintf("   %s %s", mark, s.Title)
-			if s.Host != "" {
-				line = fmt.Sprintf("   %s %-15s %s", mark, s.Host, s.Title)
-			}
-			if s.ID != "" {
-				line += " [" + string(s.ID) + "]"
-			}
-			b.WriteString(line + "\n")
-			if names := safeguardNames(s.Needs); names != "" {
-				b.WriteString(textfmt.WrapList("       needs ", names))
-			}
-			if s.Act != nil {
-				for _, c := range s.Act.ByHand(v) {
-					fmt.Fprintf(&b, "       $ %s\n", c)
-				}
-				if d, ok := s.Act.(interface{ Diff(v view.View) string }); ok && mark == markPending {
-					for line := range strings.Lines(d.Diff(v)) {
-						b.WriteString("         " + line)
-					}
-				}
-			}
+		for _, s := range steps {
+			b.WriteString(s.text(v))
+		}
+	}
+	return b.String()
+}
+
+// notes returns the failed checks, the warnings and the expected duration, each once.
+func (p Plan) notes(v view.View, checks []failedCheck) (notes []string) {
+	for _, c := range checks {
+		notes = append(notes, c.text())
+	}
+	notes = OncePerNote(notes, HostNames(v))
+	var said textfmt.Said
+	for _, w := range OncePerNote(p.Warnings, HostNames(v)) {
+		if w = said.Fresh(w); w != "" {
+			notes = append(notes, "warning: "+w)
+		}
+	}
+	if p.Expected != "" && !p.Empty() {
+		notes = append(notes, "expected: "+p.Expected)
+	}
+	return notes
+}
+
+// text is a step with its safeguards, its manual commands and its diff.
+func (s markedStep) text(v view.View) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "   %s ", s.mark)
+	if s.Host != "" {
+		fmt.Fprintf(&b, "%-15s ", s.Host)
+	}
+	b.WriteString(s.Title)
+	if s.ID != "" {
+		b.WriteString(" [" + string(s.ID) + "]")
+	}
+	b.WriteString("\n")
+	if names := safeguardNames(s.Needs); names != "" {
+		b.WriteString(textfmt.WrapList("       needs ", names))
+	}
+	for _, c := range s.manualCommands(v) {
+		fmt.Fprintf(&b, "       $ %s\n", c)
+	}
+	if d, ok := s.Act.(differ); ok && s.mark == markPending {
+		for line := range strings.Lines(d.Diff(v)) {
+			b.WriteString("         " + line)
 		}
 	}
 	return b.String()

@@ -18,7 +18,7 @@ func TestPlanWithAFailingSafeguard(t *testing.T) {
 	}}}
 	t.Run("the summary names a waiver that takes effect", func(t *testing.T) {
 		require.NotContains(t, p.Summary(v, "spare"), "waived")
-		require.Contains(t, p.Summary(v, "voters-answer", "spare"), "  waived    failing, but skipped by -waive: voters-answer\n")
+		require.Contains(t, p.Summary(v, "voters-answer", "spare"), "! voters-answer fails, and is waived: ")
 	})
 	t.Run("the text has no raw gRPC error", func(t *testing.T) {
 		require.Contains(t, p.Text(v), "! voters-answer would refuse now: no answer: connection refused\n")

@@ -17,10 +17,7 @@ var listableHost = regexp.MustCompile(`^(?:\x00: |[^\x00]* (?:on|of|from) \x00)[
 // OncePerNote merges the notes that differ only in their host, and drops repeated ones. The
 // order stays, and no fact is lost. All output that lists notes passes through it.
 func OncePerNote(notes, hosts []string) []string {
-	isHost := map[string]bool{}
-	for _, h := range hosts {
-		isHost[h] = true
-	}
+	isHost := hostSet(hosts)
 	var patterns []string
 	hostsOf := map[string][]string{}
 	for _, note := range notes {
@@ -42,6 +39,19 @@ func OncePerNote(notes, hosts []string) []string {
 		}
 	}
 	return merged
+}
+
+func hostSet(hosts []string) map[string]bool {
+	isHost := map[string]bool{}
+	for _, h := range hosts {
+		isHost[h] = true
+	}
+	return isHost
+}
+
+// DifferOnlyInHost reports whether OncePerNote would merge two notes.
+func DifferOnlyInHost(a, b string, hosts []string) bool {
+	return len(OncePerNote([]string{a, b}, hosts)) == 1
 }
 
 // markHost replaces the first host that a note names with hostMark, wherever it is a whole word.
@@ -67,8 +77,8 @@ func HostNames(v view.View) (names []string) {
 	return names
 }
 
-// WarnOfFollowUp adds a warning that names a command for after the run. A run that reaches its
-// goal repeats it in its last lines.
+// WarnOfFollowUp adds a warning that names a command for after the run. A run prints it in its
+// last lines.
 func WarnOfFollowUp(p *Plan, text string) {
 	p.Warnings, p.followUps = append(p.Warnings, text), append(p.followUps, text)
 }

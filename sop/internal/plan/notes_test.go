@@ -28,21 +28,22 @@ func TestOncePerNote(t *testing.T) {
 	}
 }
 
-func TestStatusEndsWithTheNextCommand(t *testing.T) {
+func TestStatusEndsWithWhatNeedsAction(t *testing.T) {
 	t.Parallel()
 	down := func(host string) diagnose.Diagnosis {
 		return diagnose.Diagnosis{ID: "down", Severity: advice.SeverityError, Message: "etcd on " + host + " is down", Remedy: []string{"etcdrill repair"}}
 	}
 	r := diagnose.WithHosts(diagnose.Report{Voters: 5, Alive: 3, Quorum: true, Diagnoses: []diagnose.Diagnosis{down("db1"), down("db2")}}, []string{"db1", "db2"})
 	require.Contains(t, r.Text(), "! etcd on db1, db2 is down [down]\n")
-	require.Regexp(t, `\nquorum: 3 of 5 .*\nNeeds action: down\nNext: etcdrill repair\n$`, r.Text())
+	require.Regexp(t, `\nquorum: 3 of 5 .*\nNeeds action: down\n$`, r.Text())
+	require.Equal(t, 1, strings.Count(r.Text(), "etcdrill repair"))
 
 	require.Contains(t, diagnose.Report{}.Text(), "Nothing needs action.")
 	require.Contains(t, diagnose.Report{Unknown: []string{"the WAL"}}.Text(), "Nothing that was checked needs action.")
 
 	r.Diagnoses[0].Loses = "a write"
 	require.Contains(t, r.Text(), "! etcd on db2 is down [down]\n")
-	require.NotContains(t, r.Text(), "Next: etcdrill", "a command that loses data stands only beside that warning")
+	require.Contains(t, r.Text(), "  loses  a write\n  run    etcdrill repair\n", "a command that loses data stands beside that warning")
 }
 
 func TestAdviceHasPatronisOwnURL(t *testing.T) {

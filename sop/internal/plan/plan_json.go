@@ -40,15 +40,13 @@ func (p Plan) Record(name string, v view.View, waived ...string) PlanRecord {
 	}
 	checks := p.failedChecks(v, waived)
 	rec.Refused, rec.Awaited, rec.NeedRoot = safeguardsWith(checkRefuses, checks), safeguardsWith(checkWaits, checks), safeguardsWith(checkNeedsRoot, checks)
-	for _, stage := range p.Stages {
-		for _, s := range stage.Steps {
-			sr := StepRecord{Stage: stage.Title, ID: s.ID, ActKind: KindOf(s.Act), Title: s.Title, Host: s.Host, Holds: s.Until(v) == nil, ForClient: s.forClient}
+	for i, steps := range markSteps(p, v) {
+		for _, s := range steps {
+			sr := StepRecord{Stage: p.Stages[i].Title, ID: s.ID, ActKind: KindOf(s.Act), Title: s.Title, Host: s.Host, Holds: s.Until(v) == nil, ForClient: s.forClient}
 			for _, n := range s.Needs {
 				sr.Needs = append(sr.Needs, n.Name)
 			}
-			if s.Act != nil {
-				sr.ByHand = s.Act.ByHand(v)
-			}
+			sr.ByHand = s.manualCommands(v)
 			rec.Steps = append(rec.Steps, sr)
 		}
 	}

@@ -63,8 +63,8 @@ func (p CreateCluster) authWarnings(v view.View, getsUsers bool) []string {
 				"so that client is locked out until it gets them", c.Path, c.Host))
 		default:
 			warnings = append(warnings, fmt.Sprintf("%s on %s logs in as %s, "+
-				"and is locked out until that user is created (with Pigsty: ./pgsql.yml -t pg_etcd)", c.Path,
-				c.Host, c.User))
+				"and is locked out until that user is created%s", c.Path, c.Host, c.User,
+				view.OnPigstySite(v, " (with Pigsty: ./pgsql.yml -t pg_etcd)")))
 		}
 	}
 	return warnings

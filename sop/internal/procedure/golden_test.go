@@ -31,6 +31,7 @@ import (
 //	cut addMember H before=promote_to_voter     kill the run before that step
 //	done removeMember H                         run it to completion
 //	plan addMember H [waive=(NAME,NAME)]        print its plan or its refusal
+//	review addMember H                          print the summary of its plan, as -plan does
 //	references addMember H                      print only the endpoint list stage of its plan
 //	client host=H [patroni=LIST] [vip=LIST] [runs=LIST] [version=V] [off] [leads]
 //	                                            change the state of a PostgreSQL host
@@ -46,7 +47,7 @@ import (
 // log entries. An unheard host does not know that its last entries are committed. A host that
 // is off has no power. A pending host is in the member list and has never started.
 //
-// Member IDs are printed as ID-OF-HOST.
+// Member IDs are printed as ID-OF-HOST. No plan and no run may print a sentence twice.
 func TestPlans(t *testing.T) {
 	t.Parallel()
 	datadriven.Walk(t, "../../testdata/plan", func(t *testing.T, path string) {
@@ -263,11 +264,16 @@ func runCommand(g *fake.Rig, d *datadriven.TestData) string {
 		op = g.AsRoot()
 	}
 	switch d.Cmd {
-	case "plan", "references":
+	case "plan", "review", "references":
 		pl, v, err := op.Runner.Explain(context.Background(), p)
 		if err == nil {
 			checkPlanIdentified(g.T, pl)
 			require.Empty(g.T, fake.UndeclaredReads(pl, v))
+			fake.RequireSaidOnce(g.T, pl.Summary(v, g.Waive...))
+			fake.RequireSaidOnce(g.T, pl.Details(v, g.Waive...))
+			if d.Cmd == "review" {
+				return pl.Summary(v, g.Waive...)
+			}
 			// Run the preflight checks, as a real run does before its first change.
 			v, err = op.Runner.Guard(context.Background(), p, pl, v)
 		}
@@ -326,8 +332,9 @@ func runCommand(g *fake.Rig, d *datadriven.TestData) string {
 		}
 		return fmt.Sprintf("killed before %s%s\n", at.Title, where) + rolesByHost(g)
 	case "done":
-		_, err := op.Do(p)
+		res, err := op.Do(p)
 		require.NoError(g.T, err, op.Transcript())
+		fake.RequireSaidOnce(g.T, op.Printed(p, res, err))
 		time.Sleep(6 * time.Second)
 		return rolesByHost(g)
 	}

@@ -80,7 +80,7 @@ func (p Restore) Plan(v view.View) (plan.Plan, error) {
 	v = view.WithInstallations(v, member.Cluster{Relocate: true})
 	record := p.record(v)
 	if record.Done && health.RestoredClusterServes(record, v) {
-		return plan.Plan{Warnings: []string{alreadyRestoredWarning(record)}}, nil
+		return plan.Plan{Warnings: []string{p.alreadyRestoredWarning(record)}}, nil
 	}
 	if p.leftPostgresPaused(v, record) {
 		return finishRecovery{command: p.String()}.plan(v), nil
@@ -144,7 +144,7 @@ func (p Restore) warnings(v view.View, record view.Restoring, endpoints step.End
 	if health.RestoredClusterServes(record, v) {
 		all = append(all, fmt.Sprintf("this run only finishes the restore that started %s: "+
 			"the cluster is running, and data written since then is kept; "+
-			"to restore the snapshot again and set that data aside: -again", formatUTC(record.Began)))
+			"to restore the snapshot again and set that data aside: %s", formatUTC(record.Began), p.howToRepeat()))
 	}
 	return slices.Concat(all,
 		p.unpackNotes(),
@@ -155,9 +155,18 @@ func (p Restore) warnings(v view.View, record view.Restoring, endpoints step.End
 	)
 }
 
-func alreadyRestoredWarning(record view.Restoring) string {
+// howToRepeat says how to restore the snapshot once more. With Again, this run has only resumed an
+// interrupted one.
+func (p Restore) howToRepeat() string {
+	if p.Again {
+		return "run the same command after this run"
+	}
+	return "-again"
+}
+
+func (p Restore) alreadyRestoredWarning(record view.Restoring) string {
 	return fmt.Sprintf("this snapshot has already been restored (started %s); "+
-		"to restore it again and set aside everything written since: -again", formatUTC(record.Began))
+		"to restore it again and set aside everything written since: %s", formatUTC(record.Began), p.howToRepeat())
 }
 
 func formatUTC(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 MST") }

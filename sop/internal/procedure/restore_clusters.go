@@ -43,10 +43,6 @@ func UntouchedSince(v view.View, t time.Time) bool {
 // newestRevision returns the newest revision that any member reports, with or without a
 // quorum, and that member's host.
 func newestRevision(v view.View) (newest int64, where string) {
-	for _, l := range v.Looks {
-		if l.Answers() && l.Revision > newest {
-			newest, where = l.Revision, l.Host
-		}
-	}
-	return newest, where
+	l := view.NewestReport(v)
+	return l.Revision, l.Host
 }

@@ -30,6 +30,7 @@ func (p Restore) record(v view.View) view.Restoring {
 	}
 	r.Newest, r.Where = newestRevision(v)
 	setRevisionBump(&r, earlier)
+	discountOwnRevisions(&r, view.ExtrasOf(&v).OwnRevisions)
 	if id := p.Snapshot.ClusterID; id != 0 && !slices.Contains(r.Former, id) {
 		r.Former = append(slices.Clone(r.Former), id)
 	}
@@ -71,6 +72,18 @@ func (p Restore) hasAllSurvivingData(v view.View) bool {
 	isOtherCluster := func(id uint64) bool { return id != 0 && id != s.ClusterID }
 	wasReplaced := slices.ContainsFunc(append(view.PresentClusters(v), v.Admin.ClusterID), isOtherCluster)
 	return s.Survivor && !s.Behind && UntouchedSince(v, s.Taken) && !wasReplaced
+}
+
+// discountOwnRevisions keeps the revisions of etcdrill's lock from counting as lost writes.
+func discountOwnRevisions(r *view.Restoring, own []int64) {
+	for r.Newest > r.Revision && slices.Contains(own, r.Newest) {
+		r.Newest--
+	}
+	for _, revision := range own {
+		if revision > r.Revision && revision < r.Newest {
+			r.Own++
+		}
+	}
 }
 
 // setRevisionBump sets how far a restore raises the revision, and how many revisions earlier restores

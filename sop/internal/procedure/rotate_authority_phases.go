@@ -121,7 +121,7 @@ func postgresCAWarnings(v view.View, files []plan.PEMFile) (warnings []string) {
 	for _, f := range files {
 		if slices.ContainsFunc(v.Wanted.Postgres, func(pg inventory.Postgres) bool { return pg.Host == f.Host }) {
 			warnings = append(warnings, fmt.Sprintf("PostgreSQL may also use %s on %s to verify its own clients "+
-				"(ssl_ca_file, as in Pigsty): after its next reload, "+
+				"(ssl_ca_file): after its next reload, "+
 				"it rejects client certificates from the old CA", f.Path, f.Host))
 		}
 	}

@@ -156,11 +156,10 @@ func (p Upgrade) rollbackCommand(v view.View) string {
 // does not start. Such a cluster can be changed only on its hosts. It returns hint if there is
 // no such member, or if the previous binary was not kept.
 func (p Upgrade) manualRollback(v view.View, hint string) string {
-	kept := view.VersionedPath(view.LayoutOn(v, view.AnyHost).Binary, p.Version)
 	for _, h := range guard.ReachableHostNames(v) {
 		if p.Down && !v.LookAt(h).Answers() && stagedVersionIs(h, p.Version)(v) == nil {
 			return fmt.Sprintf("on %s: install -m 0755 %s %s && systemctl restart %s",
-				h, kept, view.LayoutOn(v, h).Binary, view.UnitName(v, h))
+				h, stagedPath(v, h, p.Version), view.LayoutOn(v, h).Binary, view.UnitName(v, h))
 		}
 	}
 	return hint

@@ -6,8 +6,11 @@ import (
 	"unicode/utf8"
 )
 
-// LineWidth is the maximum line width.
+// LineWidth is the maximum width of a line of prose.
 const LineWidth = 80
+
+// CommandWidth is the maximum width of a command. One that is on a single line is easier to copy.
+const CommandWidth = 200
 
 // WrapText breaks a text at 80 columns, between words.
 func WrapText(head, indent, s string) string {
@@ -33,10 +36,10 @@ func WrapText(head, indent, s string) string {
 	return strings.TrimRight(b.String(), " ") + "\n"
 }
 
-// WrapCommand breaks a shell command at 80 columns with backslashes, so that it can still
+// WrapCommand breaks a shell command at CommandWidth with backslashes, so that it can still
 // be pasted. Quoted text is never broken, and a trailing comment gets its own lines.
 func WrapCommand(head, command string) string {
-	if utf8.RuneCountInString(head+command) <= LineWidth || strings.Contains(command, "\n") {
+	if utf8.RuneCountInString(head+command) <= CommandWidth || strings.Contains(command, "\n") {
 		return head + command + "\n"
 	}
 	indent := strings.Repeat(" ", len(head))
@@ -48,7 +51,7 @@ func WrapCommand(head, command string) string {
 			comment = WrapText(indent, indent+"# ", command[at[0]:])
 			break
 		}
-		if i > 0 && utf8.RuneCountInString(line+" "+word+` \`) > LineWidth {
+		if i > 0 && utf8.RuneCountInString(line+" "+word+` \`) > CommandWidth {
 			b.WriteString(line + " \\\n")
 			line = indent + "  "
 		} else if i > 0 {

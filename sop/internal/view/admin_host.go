@@ -132,13 +132,15 @@ type Restoring struct {
 	// Former lists the clusters that the new one replaces: the one that was on the hosts, the
 	// snapshot's, and their predecessors.
 	Former []uint64 `json:"former"`
-	// Newest is the newest revision that was seen before the restore, or zero if none was.
-	// Where is the host that had it.
+	// Newest is the newest revision that was seen before the restore, without those of etcdrill's
+	// lock, or zero if none was. Where is the host that had it.
 	Newest int64  `json:"newest_seen"`
 	Where  string `json:"seen_on,omitempty"`
 	// Skipped is how many revisions between the snapshot's and the newest were never
 	// written, because an earlier restore bumped the revision.
 	Skipped int64 `json:"skipped,omitempty"`
+	// Own is how many of them changed only etcdrill's lock or its probes.
+	Own int64 `json:"own,omitempty"`
 	// Survivor is set if the snapshot comes from the most advanced remaining member.
 	Survivor bool `json:"survivor,omitempty"`
 	Done     bool `json:"done"`

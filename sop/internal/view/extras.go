@@ -33,6 +33,8 @@ type Extras struct {
 	// Recovering is set during a restore or a repair; see plan.ProcedureTraits.Recovers.
 	Recovering bool
 	Restoring  bool // the procedure is a restore
+	// OwnRevisions changed only etcdrill's lock or its probes; see observe.Site.FindOwnRevisions.
+	OwnRevisions []int64
 	// PublicKeys belong to the key files that were read on hosts, by their SHA-256 sums.
 	PublicKeys map[string]crypto.PublicKey
 	// BadDonors says, by host, why this run could not make a snapshot of the data there.

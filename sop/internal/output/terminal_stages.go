@@ -1,0 +1,90 @@
+package output
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+)
+
+// A stagePosition says where a step is in its plan.
+type stagePosition struct {
+	number, of int
+	isLastStep bool // of its stage
+}
+
+// Planned lets the Terminal number the stages. It implements PlanJournal.
+func (t *Terminal) Planned(p plan.Plan) {
+	t.positions, t.stage = nil, ""
+	for i, stage := range p.Stages {
+		for j := range stage.Steps {
+			t.positions = append(t.positions, stagePosition{i + 1, len(p.Stages), j == len(stage.Steps)-1})
+		}
+	}
+}
+
+// appendByStage prints the record of a step or a wait, if it begins a stage or a wait, or has a result.
+func (t *Terminal) appendByStage(r journal.Record) {
+	t.beginStage(r)
+	const under = "  "
+	switch r.State {
+	case journal.Waiting:
+		if text, isDue := t.waitText(r); isDue {
+			t.line(t.clock(r)+under, "waiting: "+text)
+		}
+	case journal.Answered:
+		t.answers[r.Step] = ""
+		if !slices.Contains(routineAnswers, r.ActKind) {
+			t.answers[r.Step] = r.Brief()
+		}
+	case journal.Done:
+		answer := t.answers[r.Step]
+		delete(t.answers, r.Step)
+		if answer == "" || t.wasWarned(answer) {
+			return
+		}
+		if text := t.said.Fresh(r.Subject() + ": " + answer); text != "" {
+			t.line(t.clock(r)+under, text)
+		}
+	}
+}
+
+// routineAnswers are the actions whose answers only name a member.
+var routineAnswers = []plan.ActKind{
+	plan.ActAddLearner, plan.ActPromote, plan.ActRemoveMember, plan.ActTransferLeader, plan.ActIssueCert,
+}
+
+// beginStage prints the title of a stage at its first step that does something, or else at its end.
+func (t *Terminal) beginStage(r journal.Record) {
+	title := r.Stage
+	var at stagePosition
+	if r.Step > 0 && r.Step <= len(t.positions) {
+		at = t.positions[r.Step-1]
+		title = fmt.Sprintf("%d/%d %s", at.number, at.of, r.Stage)
+	}
+	isSkipped := r.State == journal.Skipped
+	if r.Stage == "" || title == t.stage || isSkipped && !at.isLastStep {
+		return
+	}
+	t.stage = title
+	if isSkipped {
+		title += " (nothing to change)"
+	}
+	t.line(t.clock(r), title)
+}
+
+// waitText returns the line of a wait. A reason that was given before, for another step, is not repeated.
+func (t *Terminal) waitText(r journal.Record) (text string, isDue bool) {
+	r.Detail = r.Brief()
+	if !t.isWaitDue(r) {
+		return "", false
+	}
+	if text = t.said.Fresh(r.Detail); text != "" {
+		return text, true
+	}
+	if r.Step == 0 {
+		return "as above", true
+	}
+	return r.Subject() + " (as above)", true
+}

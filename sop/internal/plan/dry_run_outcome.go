@@ -1,0 +1,159 @@
+package plan
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// outcomeText returns the last lines of a dry run. They follow from the plan's actions alone.
+func (p Plan) outcomeText(v view.View, stages [][]markedStep, checks []failedCheck) string {
+	var acts []Act
+	for _, s := range slices.Concat(stages...) {
+		if s.Act != nil && s.mark != markDone {
+			acts = append(acts, s.Act)
+		}
+	}
+	restarts, stops := interruptedServices(acts)
+	restarts = textfmt.OrNone(restarts)
+	if hosts := reloadedPatronis(acts); len(hosts) > 0 {
+		restarts += "; Patroni is reloaded on " + joinFirstFew(hosts)
+	}
+	var b strings.Builder
+	for _, row := range [][2]string{
+		{"restarts: ", restarts},
+		{"stops: ", stops},
+		{"PostgreSQL: ", postgresEffect(v, acts)},
+		{"result: ", checksResult(checks)},
+	} {
+		if row[1] != "" {
+			b.WriteString(textfmt.WrapText(row[0], "  ", textfmt.Plain(row[1], false)))
+		}
+	}
+	return b.String()
+}
+
+func reloadedPatronis(acts []Act) (hosts []string) {
+	for _, a := range acts {
+		if KindOf(a) == ActReloadPatroni {
+			hosts = appendNew(hosts, HostOfAct(a))
+		}
+	}
+	return hosts
+}
+
+// systemctlOf returns the call of systemctl that an action makes, if any.
+func systemctlOf(a Act) (call host.Systemctl, isClient bool) {
+	if client, ok := a.(RestartClient); ok {
+		call, _ = client.Act.(host.Systemctl)
+		return call, true
+	}
+	on, _ := a.(On)
+	call, _ = on.Act.(host.Systemctl)
+	return call, KindOf(a) == ActSystemctl
+}
+
+// interruptedServices lists the services that some actions restart, and those that they leave stopped.
+func interruptedServices(acts []Act) (restarts, stops string) {
+	type service struct{ name, host string }
+	var order []service
+	runsAgain := map[service]bool{}
+	for _, a := range acts {
+		call, isClient := systemctlOf(a)
+		s := service{"etcd", HostOfAct(a)}
+		if isClient {
+			s.name = strings.TrimSuffix(call.Unit, ".service")
+		}
+		_, wasInterrupted := runsAgain[s]
+		interrupts := call.Verb == host.Stop || call.Verb == host.Restart
+		if interrupts && !wasInterrupted {
+			order = append(order, s)
+		}
+		if interrupts || call.Verb == host.Start && wasInterrupted {
+			runsAgain[s] = call.Verb != host.Stop
+		}
+	}
+	list := func(again bool) string {
+		var names []string
+		hostsOf := map[string][]string{}
+		for _, s := range order {
+			if runsAgain[s] == again {
+				names = appendNew(names, s.name)
+				hostsOf[s.name] = append(hostsOf[s.name], s.host)
+			}
+		}
+		for i, name := range names {
+			names[i] += " on " + joinFirstFew(hostsOf[name])
+		}
+		return strings.Join(names, "; ")
+	}
+	return list(true), list(false)
+}
+
+// postgresEffect says what some actions mean for the PostgreSQL clusters that use etcd.
+func postgresEffect(v view.View, acts []Act) string {
+	var clusters []string
+	for _, p := range v.Wanted.Postgres {
+		clusters = appendNew(clusters, p.Cluster)
+	}
+	if len(clusters) == 0 {
+		return "no Patroni is known to use this cluster"
+	}
+	has := func(kind ActKind) bool {
+		return slices.ContainsFunc(acts, func(a Act) bool { return KindOf(a) == kind })
+	}
+	const demotion = "; without failsafe mode, Patroni demotes the primary if that outlasts its retry_timeout"
+	var effect string
+	switch {
+	case !v.Votes().HasQuorum():
+		effect = "no failover is possible until etcd has a quorum"
+	case losesQuorum(v, acts):
+		effect = "etcd loses its quorum, so no failover is possible" + demotion
+	default:
+		effect = "etcd keeps its quorum, so the primary keeps running"
+	}
+	if has(ActEnableAuth) {
+		effect += "; Patroni has to log in from then on"
+	}
+	if has(ActStartPostgres) || has(ActWriteLeaderKeys) {
+		effect += "; if no primary runs, the instance with the newest data becomes the primary"
+	}
+	return joinFirstFew(clusters) + ": " + effect
+}
+
+// losesQuorum reports whether fewer than a majority of the voters run at some time during some actions.
+func losesQuorum(v view.View, acts []Act) bool {
+	runs := map[string]bool{} // by the host of each voter
+	for _, m := range v.Voters() {
+		runs[v.HostOf(m)] = v.Alive(m)
+	}
+	for _, a := range acts {
+		t := TraitsOfAction(a)
+		_, isVoter := runs[t.Host]
+		pausesMember := t.Kind == ActRestartEtcd || t.Kind == ActDefragment
+		switch {
+		case t.Kind == ActPromote:
+			runs[t.Host] = true
+		case t.Kind == ActRemoveMember:
+			delete(runs, t.Host)
+		case isVoter && (t.Kind == ActStopEtcd || pausesMember):
+			runs[t.Host] = false
+		}
+		running := 0
+		for _, isRunning := range runs {
+			if isRunning {
+				running++
+			}
+		}
+		if running < view.Quorum(len(runs)) {
+			return true
+		}
+		if isVoter && (t.StartsEtcd || pausesMember) {
+			runs[t.Host] = true
+		}
+	}
+	return false
+}

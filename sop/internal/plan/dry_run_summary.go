@@ -1,0 +1,177 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// Summary describes a plan for a reviewer: the stages, what changes on which host, what restarts,
+// what that means for PostgreSQL, and whether a run would be refused. It is empty for an empty
+// plan. Waived names the safeguards that the run would skip.
+func (p Plan) Summary(v view.View, waived ...string) string {
+	if p.Empty() {
+		return ""
+	}
+	checks := p.failedChecks(v, waived)
+	failing := slices.DeleteFunc(slices.Clone(checks), func(c failedCheck) bool { return c.outcome == checkNeedsRoot })
+	var b strings.Builder
+	for _, note := range p.notes(v, failing) {
+		b.WriteString(textfmt.WrapText("", "  ", textfmt.Plain(note, false)))
+	}
+	stages := markSteps(p, v)
+	for _, group := range groupStages(p, v, stages) {
+		b.WriteString(group.text())
+	}
+	return b.String() + p.outcomeText(v, stages, checks)
+}
+
+// A stageGroup is one stage, or the stages that do the same for one host after another.
+type stageGroup struct {
+	title   string // with hostMark
+	numbers []string
+	hosts   []string // of the titles
+	changes []*changeGroup
+}
+
+// A changeGroup is what some steps do on one host.
+type changeGroup struct {
+	host   string   // empty for the cluster and the admin host
+	titles []string // of steps that edit no file, or of the one step that edits one
+	edit   fileEdit
+}
+
+func (c *changeGroup) isEdit() bool { return c.edit.path != "" || len(c.edit.changes) > 0 }
+
+// groupStages returns the stages with the steps that would change something.
+func groupStages(p Plan, v view.View, stages [][]markedStep) (groups []*stageGroup) {
+	isHost := hostSet(slices.Concat(HostNames(v), p.Subjects))
+	edits := editReader{view: v, changed: hostStates{}}
+	for i, stage := range p.Stages {
+		title, name := markHost(stage.Title, isHost)
+		if !slices.ContainsFunc(stages[i], func(s markedStep) bool { return s.mark != markDone }) {
+			title += " (nothing to change)"
+		}
+		at := slices.IndexFunc(groups, func(g *stageGroup) bool { return g.title == title })
+		if at < 0 {
+			at, groups = len(groups), append(groups, &stageGroup{title: title})
+		}
+		g := groups[at]
+		g.numbers = append(g.numbers, strconv.Itoa(i+1))
+		g.hosts = appendNew(g.hosts, name)
+		for _, s := range stages[i] {
+			if s.Act != nil && s.mark != markDone && !isLeftToDetails(s.Step) {
+				g.add(stage, s, edits.editOf(s.Step))
+			}
+		}
+	}
+	return groups
+}
+
+// isLeftToDetails reports whether a step only serves the one beside it, or is named in the last lines.
+func isLeftToDetails(s Step) bool {
+	call, _ := systemctlOf(s.Act)
+	servesAnother := call.Verb == host.DaemonReload || call.Verb == host.ResetFailed || s.ID == StepMakeDropInDir
+	return servesAnother || KindOf(s.Act) == ActReloadPatroni
+}
+
+// add lists a step under its host, unless the title of its stage says the same.
+func (g *stageGroup) add(stage Stage, s markedStep, edit fileEdit) {
+	change := &changeGroup{host: s.Host, titles: []string{s.Title}, edit: edit}
+	if edit.path != "" {
+		change.titles = []string{"edit " + edit.path}
+	}
+	if s.mark == markUnknown {
+		change.titles[0] += " (not known without root)"
+	}
+	if !change.isEdit() && s.Host == "" && strings.HasPrefix(stage.Title, s.Title) {
+		return
+	}
+	at := slices.IndexFunc(g.changes, func(c *changeGroup) bool {
+		isSameFile := c.edit.path != "" && c.edit.path == edit.path
+		return c.host == s.Host && (isSameFile || !c.isEdit() && !change.isEdit())
+	})
+	if at < 0 {
+		g.changes = append(g.changes, change)
+		return
+	}
+	c := g.changes[at]
+	c.titles = appendNew(c.titles, change.titles...)
+	c.edit.changes = appendNew(c.edit.changes, edit.changes...)
+}
+
+// text lists the changes under the title. Hosts that get the same change share its lines.
+func (g *stageGroup) text() string {
+	title := strings.ReplaceAll(g.title, hostMark, strings.Join(g.hosts, ", "))
+	if len(g.numbers) > 1 {
+		title += " (in turn: stages " + strings.Join(g.numbers, ", ") + ")"
+	}
+	var b strings.Builder
+	b.WriteString(textfmt.WrapText(fmt.Sprintf("%2s ", g.numbers[0]), "   ", textfmt.Plain(title, false)))
+	var order []string
+	hostsOf := map[string][]string{}
+	for _, c := range g.changes {
+		text := strings.Join(append([]string{joinTitles(c.titles)}, c.edit.changes...), "\n")
+		order = appendNew(order, text)
+		hostsOf[text] = appendNew(hostsOf[text], c.host)
+	}
+	for _, text := range order {
+		lines := strings.Split(textfmt.Plain(text, false), "\n")
+		if hosts := hostsOf[text]; len(hosts) > 0 && !sameHosts(hosts, g.hosts) {
+			lines[0] = joinFirstFew(hosts) + ": " + lines[0]
+		}
+		b.WriteString(textfmt.WrapText("     ", "       ", lines[0]))
+		for _, line := range lines[1:] {
+			b.WriteString("       " + line + "\n")
+		}
+	}
+	return b.String()
+}
+
+func sameHosts(a, b []string) bool {
+	return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
+}
+
+// joinTitles joins the titles of steps. Neighbors that begin with the same verb share it.
+func joinTitles(titles []string) string {
+	var b strings.Builder
+	var previous string
+	for _, title := range titles {
+		verb, object, _ := strings.Cut(title, " ")
+		switch {
+		case verb == previous && object != "":
+			b.WriteString(", " + object)
+		case previous != "":
+			b.WriteString("; " + title)
+		default:
+			b.WriteString(title)
+		}
+		previous = cmp.Or(verb, previous)
+	}
+	return b.String()
+}
+
+// joinFirstFew joins the start of a list of hosts, and counts the rest.
+func joinFirstFew(hosts []string) string {
+	const most = 8
+	if len(hosts) > most+1 {
+		return fmt.Sprintf("%s and %d more", strings.Join(hosts[:most], ", "), len(hosts)-most)
+	}
+	return strings.Join(hosts, ", ")
+}
+
+// appendNew appends the items that are neither empty nor in the list.
+func appendNew(list []string, items ...string) []string {
+	for _, item := range items {
+		if item != "" && !slices.Contains(list, item) {
+			list = append(list, item)
+		}
+	}
+	return list
+}

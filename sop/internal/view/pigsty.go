@@ -1,0 +1,21 @@
+package view
+
+import (
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
+)
+
+// IsPigstySite reports whether the inventory numbers its members as Pigsty does, and the members have
+// Pigsty's layout. Only then does advice name Pigsty's playbooks.
+func IsPigstySite(v View) bool {
+	layout := LayoutOn(v, AnyHost)
+	return v.Wanted.IsSet(varname.Seq) && layout.Conf == config.Pigsty().Conf && layout.Form == config.YAML
+}
+
+// OnPigstySite returns a text that is true only on a site of Pigsty, and "" elsewhere.
+func OnPigstySite(v View, text string) string {
+	if IsPigstySite(v) {
+		return text
+	}
+	return ""
+}
