@@ -33,7 +33,7 @@ func CreateCluster(
 	clean *bool, // whether an existing cluster may be cleared; overrides etcd_clean
 	safeguard *bool, // whether an existing cluster is protected; overrides etcd_safeguard
 	auth *bool, // enable authentication in the new cluster
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -43,7 +43,7 @@ func CreateCluster(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
@@ -56,7 +56,7 @@ func DestroyCluster(
 	ctx context.Context,
 	clean *bool, // whether an existing cluster may be cleared; overrides etcd_clean
 	safeguard *bool, // whether an existing cluster is protected; overrides etcd_safeguard
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -66,7 +66,7 @@ func DestroyCluster(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
@@ -77,7 +77,7 @@ func DestroyCluster(
 // PurgeCluster stops the whole cluster and deletes all its data.
 func PurgeCluster(
 	ctx context.Context,
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -87,7 +87,7 @@ func PurgeCluster(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
@@ -99,7 +99,7 @@ func PurgeCluster(
 func PurgeHost(
 	ctx context.Context,
 	host string, // inventory name of the host
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -109,7 +109,7 @@ func PurgeHost(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
@@ -122,7 +122,7 @@ func ClientEnv(
 	ctx context.Context,
 	install *bool, // write /etc/profile.d/etcdctl.sh on the hosts; -plan and -rehearse apply to this
 	check *bool, // put, get and delete a test key through every voter
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -132,7 +132,7 @@ func ClientEnv(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
@@ -146,7 +146,7 @@ func ReloadConfig(
 	settings *bool, // also apply the inventory's timing, quota and etcd_extra_config to the members
 	restart *bool, // restart the members afterwards, one at a time
 	vips *bool, // restart each vip-manager that has an old list, or whose VIP does not follow the primary
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -156,7 +156,7 @@ func ReloadConfig(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
@@ -169,7 +169,7 @@ func ReloadConfig(
 func AddMember(
 	ctx context.Context,
 	host string, // inventory name of the host
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -179,7 +179,7 @@ func AddMember(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
@@ -192,7 +192,7 @@ func AddMember(
 func RemoveMember(
 	ctx context.Context,
 	host string, // inventory name of the host, or the ID, name or peer URL of a member
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -202,7 +202,7 @@ func RemoveMember(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
@@ -217,7 +217,7 @@ func ReplaceMember(
 	ctx context.Context,
 	old string, // inventory name of the host to remove
 	new string, // inventory name of the host to add
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -227,7 +227,7 @@ func ReplaceMember(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
@@ -242,7 +242,7 @@ func Migrate(
 	ctx context.Context,
 	hosts string, // inventory names of all members afterwards, comma separated; some may be members already
 	stale *string, // what to do about clients that know only old members: wait (default), refuse or ignore
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -252,7 +252,7 @@ func Migrate(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
@@ -265,7 +265,7 @@ func Migrate(
 // Restart restarts the members one at a time, the leader last.
 func Restart(
 	ctx context.Context,
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -275,7 +275,7 @@ func Restart(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
@@ -289,7 +289,7 @@ func Upgrade(
 	ctx context.Context,
 	version string, // a release such as 3.6.16; one minor version at a time
 	downgrade *bool, // go to an older version, or roll back an upgrade
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -299,7 +299,7 @@ func Upgrade(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
@@ -312,7 +312,7 @@ func Upgrade(
 func MoveLeader(
 	ctx context.Context,
 	to *string, // inventory name of the new leader; by default the most up-to-date follower
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -322,7 +322,7 @@ func MoveLeader(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
@@ -334,7 +334,7 @@ func MoveLeader(
 func Defrag(
 	ctx context.Context,
 	least *string, // skip a member that would free less than this (100MiB)
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -344,7 +344,7 @@ func Defrag(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
@@ -358,7 +358,7 @@ func Compact(
 	ctx context.Context,
 	revision *int, // the oldest revision to keep
 	keep *int, // instead of -revision: how many of the latest revisions to keep
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -368,7 +368,7 @@ func Compact(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
@@ -391,7 +391,7 @@ func (Alarm) List(
 // Disarm disarms the alarms whose cause is gone.
 func (Alarm) Disarm(
 	ctx context.Context,
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -401,7 +401,7 @@ func (Alarm) Disarm(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
@@ -414,7 +414,7 @@ func RotateCerts(
 	ctx context.Context,
 	ca *string, // phase of replacing the CA: trust, then sign, then retire; abandon rolls back before sign; renew extends a CA that has expired
 	clients *bool, // with -ca=sign: also reissue client certificates that servers use too
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -424,7 +424,7 @@ func RotateCerts(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
@@ -436,7 +436,7 @@ func RotateCerts(
 // EnableAuth enables authentication.
 func EnableAuth(
 	ctx context.Context,
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -446,7 +446,7 @@ func EnableAuth(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
@@ -459,7 +459,7 @@ func Snapshot(
 	ctx context.Context,
 	file string, // file to write; it must not exist
 	survivors *bool, // without a quorum: copy the data of the most advanced member
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -469,7 +469,7 @@ func Snapshot(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	from *string, // save one copy: HOST for its member, running or stopped, or HOST:PATH for a database file
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
@@ -482,7 +482,7 @@ func Restore(
 	ctx context.Context,
 	file string, // a snapshot saved by etcdrill or etcdctl, or a copy of member/snap/db; either may be compressed with gzip
 	again *bool, // restore a snapshot that was restored here before
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -492,7 +492,7 @@ func Restore(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
@@ -504,7 +504,7 @@ func Restore(
 func StartMember(
 	ctx context.Context,
 	hosts string, // inventory names of the hosts, comma separated
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -512,7 +512,7 @@ func StartMember(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
@@ -525,7 +525,7 @@ func StartMember(
 func StopMember(
 	ctx context.Context,
 	hosts string, // inventory names of the hosts, comma separated
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -533,7 +533,7 @@ func StopMember(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
@@ -546,7 +546,7 @@ func StopMember(
 func RepairMember(
 	ctx context.Context,
 	hosts string, // inventory names of the hosts, comma separated
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -554,7 +554,7 @@ func RepairMember(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
@@ -567,7 +567,7 @@ func RepairMember(
 func ForgetHost(
 	ctx context.Context,
 	hosts string, // inventory names of the hosts, comma separated
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -575,7 +575,7 @@ func ForgetHost(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	sudo *bool, // with -plan: read all that the real run reads, also what only root can
@@ -593,7 +593,7 @@ func Status(
 	sudo *bool, // also read what only root can: data directories, certificates and logs
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	rehearse *bool, // run the whole remedy on a twin of the cluster in a lab, and report what is kept and lost; reads as -sudo does
-	verbose *bool, // also list each file that only root can read
+	verbose *bool, // also list each file that only root can read, and keep raw gRPC errors
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
 	return cli.Mage(ctx, "status", tunnel, json, check, sudo, askBecomePass, rehearse, verbose, lab)
@@ -834,10 +834,10 @@ func (Scenario) Check(
 	return cli.Mage(ctx, "scenario:check", dir)
 }
 
-// Help lists the targets by purpose, or describes one target or safeguard.
+// Help lists the targets by purpose, or describes one target, safeguard or diagnosis.
 func Help(
 	ctx context.Context,
-	topic *string, // name of a target or of a safeguard
+	topic *string, // name of a target or of a safeguard, or the ID of a diagnosis
 ) error {
 	return cli.Mage(ctx, "help", topic)
 }

@@ -19,7 +19,7 @@ func CreateCluster(
 	clean *bool, // whether an existing cluster may be cleared; overrides etcd_clean
 	safeguard *bool, // whether an existing cluster is protected; overrides etcd_safeguard
 	auth *bool, // enable authentication in the new cluster
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -29,7 +29,7 @@ func CreateCluster(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 ) error {
 	return cli.MageImported(ctx, "createCluster", clean, safeguard, auth, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
@@ -40,7 +40,7 @@ func DestroyCluster(
 	ctx context.Context,
 	clean *bool, // whether an existing cluster may be cleared; overrides etcd_clean
 	safeguard *bool, // whether an existing cluster is protected; overrides etcd_safeguard
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -50,7 +50,7 @@ func DestroyCluster(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 ) error {
 	return cli.MageImported(ctx, "destroyCluster", clean, safeguard, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
@@ -59,7 +59,7 @@ func DestroyCluster(
 // PurgeCluster stops the whole cluster and deletes all its data.
 func PurgeCluster(
 	ctx context.Context,
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -69,7 +69,7 @@ func PurgeCluster(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 ) error {
 	return cli.MageImported(ctx, "purgeCluster", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
@@ -79,7 +79,7 @@ func PurgeCluster(
 func PurgeHost(
 	ctx context.Context,
 	host string, // inventory name of the host
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -89,7 +89,7 @@ func PurgeHost(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 ) error {
 	return cli.MageImported(ctx, "purgeHost", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
@@ -100,7 +100,7 @@ func ClientEnv(
 	ctx context.Context,
 	install *bool, // write /etc/profile.d/etcdctl.sh on the hosts; -plan and -rehearse apply to this
 	check *bool, // put, get and delete a test key through every voter
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -110,7 +110,7 @@ func ClientEnv(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 ) error {
 	return cli.MageImported(ctx, "clientEnv", install, check, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
 }
@@ -122,7 +122,7 @@ func ReloadConfig(
 	settings *bool, // also apply the inventory's timing, quota and etcd_extra_config to the members
 	restart *bool, // restart the members afterwards, one at a time
 	vips *bool, // restart each vip-manager that has an old list, or whose VIP does not follow the primary
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -132,7 +132,7 @@ func ReloadConfig(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
@@ -143,7 +143,7 @@ func ReloadConfig(
 func AddMember(
 	ctx context.Context,
 	host string, // inventory name of the host
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -153,7 +153,7 @@ func AddMember(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
@@ -164,7 +164,7 @@ func AddMember(
 func RemoveMember(
 	ctx context.Context,
 	host string, // inventory name of the host, or the ID, name or peer URL of a member
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -174,7 +174,7 @@ func RemoveMember(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
@@ -186,7 +186,7 @@ func ReplaceMember(
 	ctx context.Context,
 	old string, // inventory name of the host to remove
 	new string, // inventory name of the host to add
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -196,7 +196,7 @@ func ReplaceMember(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
@@ -208,7 +208,7 @@ func Migrate(
 	ctx context.Context,
 	hosts string, // inventory names of all members afterwards, comma separated; some may be members already
 	stale *string, // what to do about clients that know only old members: wait (default), refuse or ignore
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -218,7 +218,7 @@ func Migrate(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
@@ -228,7 +228,7 @@ func Migrate(
 // Restart restarts the members one at a time, the leader last.
 func Restart(
 	ctx context.Context,
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -238,7 +238,7 @@ func Restart(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
@@ -250,7 +250,7 @@ func Upgrade(
 	ctx context.Context,
 	version string, // a release such as 3.6.16; one minor version at a time
 	downgrade *bool, // go to an older version, or roll back an upgrade
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -260,7 +260,7 @@ func Upgrade(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
@@ -271,7 +271,7 @@ func Upgrade(
 func MoveLeader(
 	ctx context.Context,
 	to *string, // inventory name of the new leader; by default the most up-to-date follower
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -281,7 +281,7 @@ func MoveLeader(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
 	return cli.MageImported(ctx, "moveLeader", to, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot)
@@ -291,7 +291,7 @@ func MoveLeader(
 func Defrag(
 	ctx context.Context,
 	least *string, // skip a member that would free less than this (100MiB)
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -301,7 +301,7 @@ func Defrag(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
@@ -313,7 +313,7 @@ func Compact(
 	ctx context.Context,
 	revision *int, // the oldest revision to keep
 	keep *int, // instead of -revision: how many of the latest revisions to keep
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -323,7 +323,7 @@ func Compact(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
 	return cli.MageImported(ctx, "compact", revision, keep, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot)
@@ -344,7 +344,7 @@ func (Alarm) List(
 // Disarm disarms the alarms whose cause is gone.
 func (Alarm) Disarm(
 	ctx context.Context,
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -354,7 +354,7 @@ func (Alarm) Disarm(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
 	return cli.MageImported(ctx, "alarm:disarm", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot)
@@ -365,7 +365,7 @@ func RotateCerts(
 	ctx context.Context,
 	ca *string, // phase of replacing the CA: trust, then sign, then retire; abandon rolls back before sign; renew extends a CA that has expired
 	clients *bool, // with -ca=sign: also reissue client certificates that servers use too
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -375,7 +375,7 @@ func RotateCerts(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
@@ -385,7 +385,7 @@ func RotateCerts(
 // EnableAuth enables authentication.
 func EnableAuth(
 	ctx context.Context,
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -395,7 +395,7 @@ func EnableAuth(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 ) error {
 	return cli.MageImported(ctx, "enableAuth", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot)
@@ -406,7 +406,7 @@ func Snapshot(
 	ctx context.Context,
 	file string, // file to write; it must not exist
 	survivors *bool, // without a quorum: copy the data of the most advanced member
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -416,7 +416,7 @@ func Snapshot(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 ) error {
 	return cli.MageImported(ctx, "snapshot", file, survivors, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
 }
@@ -426,7 +426,7 @@ func Restore(
 	ctx context.Context,
 	file string, // a snapshot saved by etcdrill or etcdctl, or a copy of member/snap/db; either may be compressed with gzip
 	again *bool, // restore a snapshot that was restored here before
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
@@ -436,7 +436,7 @@ func Restore(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
 ) error {
 	return cli.MageImported(ctx, "restore", file, again, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
@@ -446,7 +446,7 @@ func Restore(
 func StartMember(
 	ctx context.Context,
 	hosts string, // inventory names of the hosts, comma separated
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -454,7 +454,7 @@ func StartMember(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 ) error {
 	return cli.MageImported(ctx, "startMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
 }
@@ -463,7 +463,7 @@ func StartMember(
 func StopMember(
 	ctx context.Context,
 	hosts string, // inventory names of the hosts, comma separated
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -471,7 +471,7 @@ func StopMember(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 ) error {
 	return cli.MageImported(ctx, "stopMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
 }
@@ -480,7 +480,7 @@ func StopMember(
 func RepairMember(
 	ctx context.Context,
 	hosts string, // inventory names of the hosts, comma separated
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -488,7 +488,7 @@ func RepairMember(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 ) error {
 	return cli.MageImported(ctx, "repairMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
 }
@@ -497,7 +497,7 @@ func RepairMember(
 func ForgetHost(
 	ctx context.Context,
 	hosts string, // inventory names of the hosts, comma separated
-	plan *bool, // dry run: show the steps and change nothing
+	plan *bool, // dry run: show what would change, and change nothing
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	waive *string, // names of safeguards to skip, comma separated
 	reason *string, // a ticket or a sentence for the journals; required with -waive
@@ -505,7 +505,7 @@ func ForgetHost(
 	expect *string, // hash of the reviewed plan; any other plan is refused
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	verbose *bool, // print every step and raw gRPC errors as plain lines, also on a terminal
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 ) error {
 	return cli.MageImported(ctx, "forgetHost", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
 }

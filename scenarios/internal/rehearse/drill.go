@@ -47,7 +47,7 @@ func drillInvocations() []execute.Invocation {
 		{Command: "createCluster", Name: "createCluster again: no change", Output: "nothing to do", Untouched: true},
 		{Command: "createCluster -clean=true -safeguard=true", Name: "createCluster over it: refused", Status: refused, Output: "safeguard", Untouched: true},
 		{Command: "destroyCluster -safeguard=true", Name: "destroyCluster, protected: refused", Status: refused, Output: "safeguard", Untouched: true},
-		{Command: "destroyCluster -confirm=abad1dea", Name: "destroyCluster, wrong code: refused", Status: refused, Output: "consent", Untouched: true},
+		{Command: "destroyCluster -confirm=abad1dea", Name: "destroyCluster, bad code: refused", Status: refused, Output: "consent", Untouched: true},
 
 		{Command: "status", UnderLoad: true, Output: "leader"},
 		{Command: "clientEnv", UnderLoad: true, Check: checkClientEnv},

@@ -12,9 +12,6 @@ import (
 func drillText(sum result.Summary) string {
 	var b strings.Builder
 	b.WriteString(drillTable(sum.Procedures) + "\n")
-	for _, line := range result.OutageLines(&sum) {
-		b.WriteString(wording.Fold("outage: ", line))
-	}
 	for _, line := range result.WarningLines(&sum) {
 		b.WriteString(wording.Fold("warning: ", line))
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -34,6 +35,7 @@ type Terminal struct {
 	stage     string
 	positions []stagePosition      // by Record.Step - 1; empty if the plan is not known
 	waits     map[string]time.Time // when each reason was last printed, by waitKey
+	lastWait  string               // the reason that was printed last in this stage
 	warned    []string             // the warnings that were printed in this run
 	said      textfmt.Said
 	answers   map[int]string // by step, to be printed when the step ends
@@ -66,7 +68,7 @@ func (t *Terminal) Append(r journal.Record) error {
 }
 
 func (t *Terminal) warn(r journal.Record) {
-	if r.FollowUp {
+	if r.FollowUp || t.repeatsWaiver(r) {
 		return
 	}
 	if !t.Verbose {
@@ -76,6 +78,16 @@ func (t *Terminal) warn(r journal.Record) {
 		t.warned = append(t.warned, r.Detail)
 		t.line(t.clock(r), "warning: "+text)
 	}
+}
+
+// plainNumber matches a number that is a word of its own, and so no part of an address.
+var plainNumber = regexp.MustCompile(` \d+([ ,;:]|$)`)
+
+// repeatsWaiver reports whether a waived safeguard has failed again, with other numbers at most.
+func (t *Terminal) repeatsWaiver(r journal.Record) bool {
+	withoutNumbers := func(text string) string { return plainNumber.ReplaceAllString(text, " ") }
+	isSame := func(earlier string) bool { return withoutNumbers(earlier) == withoutNumbers(r.Detail) }
+	return r.Safeguard != "" && slices.ContainsFunc(t.warned, isSame)
 }
 
 func (t *Terminal) wasWarned(text string) bool { return slices.Contains(t.warned, text) }

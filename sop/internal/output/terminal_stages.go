@@ -67,7 +67,7 @@ func (t *Terminal) beginStage(r journal.Record) {
 	if r.Stage == "" || title == t.stage || isSkipped && !at.isLastStep {
 		return
 	}
-	t.stage = title
+	t.stage, t.lastWait = title, ""
 	if isSkipped {
 		title += " (nothing to change)"
 	}
@@ -77,9 +77,12 @@ func (t *Terminal) beginStage(r journal.Record) {
 // waitText returns the line of a wait. A reason that was given before, for another step, is not repeated.
 func (t *Terminal) waitText(r journal.Record) (text string, isDue bool) {
 	r.Detail = r.Brief()
-	if !t.isWaitDue(r) {
+	_, isRepeated := t.waits[waitKey(r)]
+	continuesLast := r.Detail == t.lastWait && !isRepeated // the next step waits for the same
+	if !t.isWaitDue(r) || continuesLast {
 		return "", false
 	}
+	t.lastWait = r.Detail
 	if text = t.said.Fresh(r.Detail); text != "" {
 		return text, true
 	}

@@ -133,6 +133,14 @@ func TestTerminalWarnsOnce(t *testing.T) {
 	require.Equal(t, 2, strings.Count(printedFor(t, false, began, spare, began, spare), "warning"), "each run tells its own")
 }
 
+func TestTerminalNamesAWaiverOnceForEachHost(t *testing.T) {
+	waived := func(found string) journal.Record {
+		return journal.Record{State: journal.Warned, Safeguard: "x", Detail: "waived x: " + found}
+	}
+	printed := printedFor(t, false, waived("10.0.0.1 has revision 7"), waived("10.0.0.1 has revision 8"), waived("10.0.0.2 has revision 8"))
+	require.Equal(t, 2, strings.Count(printed, "warning"), printed)
+}
+
 func TestTerminalLinesFit(t *testing.T) {
 	long := strings.Repeat("a long reason ", 12)
 	records := append(steps(), journal.Record{State: journal.Answered, Step: 4, Of: 12, Title: "promote", Detail: long},
