@@ -1,4 +1,4 @@
-# What a release consists of. Run it through .ci/release, which also writes dist/completions.
+# What a release consists of. Run it through .ci/release, which also writes dist/completions and dist/_manual.
 version: 2
 project_name: etcdrill
 dist: dist/release
@@ -18,11 +18,9 @@ archives:
     formats: [tar.gz]
     wrap_in_directory: true
     files:
-      - LICENSE
-      - README*.md
-      - docs
+      - { src: dist/_manual, dst: . }
       - { src: dist/completions/*, dst: completions, strip_parent: true }
-  # The names under which earlier releases published their binaries.
+  # The bare programs, for a download without unpacking.
   - id: binaries
     formats: [binary]
     name_template: "etcdrill-{{ .Os }}-{{ .Arch }}"
@@ -36,8 +34,7 @@ nfpms:
     license: Apache-2.0
     section: admin
     contents:
-      - { src: docs, dst: /usr/share/doc/etcdrill/docs, type: tree }
-      - { src: README.md, dst: /usr/share/doc/etcdrill/README.md }
+      - { src: dist/_manual, dst: /usr/share/doc/etcdrill, type: tree }
       - { src: LICENSE, dst: /usr/share/doc/etcdrill/copyright }
       - { src: dist/completions/etcdrill.bash, dst: /usr/share/bash-completion/completions/etcdrill }
       - { src: dist/completions/etcdrill.fish, dst: /usr/share/fish/vendor_completions.d/etcdrill.fish }

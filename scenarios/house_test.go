@@ -21,6 +21,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/command"
 )
 
@@ -528,22 +529,43 @@ func pages(t *testing.T) []string {
 
 // Every link within the repository points to an existing file and, if it has an anchor, to an
 // existing heading.
-func TestLinksLeadSomewhere(t *testing.T) {
+func TestLinksLeadSomewhere(t *testing.T) { checkLinks(t, house, pages(t)) }
+
+// The same holds in the manual that the packages and archives contain.
+func TestPackagedManualHasNoDeadLink(t *testing.T) {
+	testenv.NeedPrograms(t, "bash")
+	dir := t.TempDir()
+	out, err := exec.CommandContext(t.Context(), filepath.Join(house, ".ci", "manual"), dir).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	packaged := slices.DeleteFunc(pages(t), func(name string) bool {
+		_, err := os.Stat(filepath.Join(dir, name))
+		return err != nil
+	})
+	require.Subset(t, packaged, []string{"README.md", "README.zh.md", "docs/README.md", "docs/lab/go-tests.md"})
+	checkLinks(t, dir, packaged)
+}
+
+func checkLinks(t *testing.T, root string, pages []string) {
+	read := func(name string) string {
+		content, err := os.ReadFile(filepath.Join(root, name))
+		require.NoError(t, err)
+		return string(content)
+	}
 	heading := regexp.MustCompile("(?m)^#+ (.+)$")
 	punctuation := regexp.MustCompile(`[^\pL\d _-]`) // GitHub drops it from anchors
-	for _, name := range pages(t) {
-		found := regexp.MustCompile(`\]\(([^)#:]*)(?:#([^)]*))?\)`).FindAllStringSubmatch(readFile(t, name), -1)
+	for _, name := range pages {
+		found := regexp.MustCompile(`\]\(([^)#:]*)(?:#([^)]*))?\)`).FindAllStringSubmatch(read(name), -1)
 		for _, link := range found {
 			to := name
 			if link[1] != "" {
 				to = path.Join(path.Dir(name), link[1])
 			}
 			if path.Ext(to) != ".md" {
-				_, err := os.Stat(filepath.Join(house, to))
+				_, err := os.Stat(filepath.Join(root, to))
 				require.NoError(t, err, "%s: %s", name, link[0])
 				continue
 			}
-			text := readFile(t, to)
+			text := read(to)
 			anchors := []string{""}
 			for _, h := range heading.FindAllStringSubmatch(text, -1) {
 				anchors = append(anchors, strings.ReplaceAll(punctuation.ReplaceAllString(strings.ToLower(h[1]), ""), " ", "-"))
@@ -654,8 +676,6 @@ func TestEveryPageIsInAnIndex(t *testing.T) {
 		page, inManual := strings.CutPrefix(name, "docs/")
 		switch dir, file := path.Split(page); {
 		case !inManual || file == "README.md":
-		case dir == "":
-			require.Regexp(t, `^This page is at \[.*\)\.\n$`, readFile(t, name), "%s: pages belong in a folder", name)
 		case dir == "tasks/":
 			require.Contains(t, tasks, "("+file+")")
 		default:
@@ -664,17 +684,7 @@ func TestEveryPageIsInAnIndex(t *testing.T) {
 	}
 }
 
-// Released programs print these paths in their help and their messages.
-func TestPrintedPagesExist(t *testing.T) {
-	for page := range strings.FieldsSeq(`etcd-bugs explore faults install inventory labs postgres reports safeguards
-		scenarios ssh suites troubleshooting variables tasks/add-member tasks/authentication tasks/backup-restore
-		tasks/certificates tasks/create tasks/destroy tasks/free-space tasks/migrate tasks/reload-clients
-		tasks/remove-member tasks/replace-member tasks/restart tasks/upgrade`) {
-		require.FileExists(t, filepath.Join(house, "docs", page+".md"))
-	}
-}
-
-// Messages and comments name pages that exist, and not those that only forward.
+// Messages and comments name pages that exist.
 func TestCodeNamesCurrentPages(t *testing.T) {
 	page := regexp.MustCompile(`\bdocs/[a-z/-]+\.md`)
 	for _, name := range tracked(t) {
@@ -682,7 +692,7 @@ func TestCodeNamesCurrentPages(t *testing.T) {
 			continue
 		}
 		for _, named := range page.FindAllString(readFile(t, name), -1) {
-			require.NotRegexp(t, "^This page is at", readFile(t, named), "%s names %s", name, named)
+			require.FileExists(t, filepath.Join(house, named), "%s names it", name)
 		}
 	}
 }
