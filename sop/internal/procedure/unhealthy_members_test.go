@@ -116,7 +116,7 @@ func TestCutOffIsAsGoodAsDead(t *testing.T) {
 		cutOff(g, fake.Hosts[0])
 		v := g.Look()
 		require.Equal(g.T, view.Votes{Voters: 3, Dead: 1}, v.Votes())
-		require.Contains(g.T, diagnose.ReportOf(v).Text(), "it is partitioned from them")
+		require.Regexp(g.T, `it\s+is\s+partitioned\s+from\s+them`, diagnose.ReportOf(v).Text())
 		r := g.Refusal(g.Operator(), procedure.AddMember{Host: fake.Hosts[3]}, "one-cluster")
 		require.Equal(g.T, fake.Hosts[0], r.Host)
 		require.Contains(g.T, r.Hint, "removeMember "+fake.Hosts[0])
