@@ -74,7 +74,7 @@ func (s *Site) ClientTLS(g *inventory.Group, named view.ClientFiles, own bool) (
 		why = append(why, err.Error())
 	}
 	// Reports show only the first line of an error, and have advice of their own.
-	return nil, "", fmt.Errorf("%w: %s\n%s The inventory can name one with etcd_client_cert and etcd_client_key.",
+	return nil, "", fmt.Errorf("%w: %s\n%s The inventory can name one with etcd_client_cert and etcd_client_key",
 		view.ErrNoClientCertificate, strings.Join(why, "; "), clientCertificateAdvice)
 }
 
