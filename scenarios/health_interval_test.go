@@ -11,19 +11,25 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios"
 )
 
-// The text of this script does not show that it removes a member, so it starts before etcd accepts that.
+// etcd refuses to add a member in the first five seconds of any other. These scripts do not retry.
 func TestScriptIsNotRefusedBecauseItsLabIsNew(t *testing.T) {
 	testenv.Slow(t)
 	scenarios.NeedNamespaces(t)
-	file := filepath.Join(t.TempDir(), "hidden.yml")
-	require.NoError(t, os.WriteFile(file, []byte(`script: |
-  verb=remove
-  id=$(etcdctl member list | grep -F //10.10.10.12: | cut -d, -f1)
-  etcdctl --endpoints=https://10.10.10.10:2379 member $verb $id
-expect: {voters: 2}
-`), 0o644))
-	res, err := scenarios.RunSuite(t.Context(), scenarios.SuiteSpec{Pattern: file, Lab: "embedded",
-		PlaySpec: scenarios.PlaySpec{Seed: 1, Executable: executable(t), Root: t.TempDir(), Out: keep(t)}})
-	require.NoError(t, err)
-	require.Equal(t, scenarios.Pass, res.Verdict, res.Results[0].Summary.Text())
+	const addsLearner = `script: etcdctl member add spare --learner --peer-urls=http://10.10.10.13:2380
+hosts: [10.10.10.13]
+expect: {members: 4, voters: 3}
+`
+	setups := map[string]string{
+		"created":   "",
+		"layout":    "layout: percona",
+		"restarted": "before: [shell: for n in 10 11 12; do ssh 10.10.10.$n sudo systemctl restart etcd; done]",
+	}
+	dir := t.TempDir()
+	for name, setup := range setups {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name+".yml"), []byte(addsLearner+setup), 0o644))
+	}
+	sums := runScenarios(t, scenarios.SuiteSpec{Lab: "embedded"}, dir)
+	for name := range setups {
+		require.Equal(t, scenarios.Pass, sums[name].Verdict, sums[name].Text())
+	}
 }

@@ -49,8 +49,7 @@ type Executor struct {
 	Dial workload.Dial
 
 	Results    []invocationResult
-	lastChange time.Time   // time of the last change to a member
-	early      *earlyStart // nil always waits for the HealthInterval
+	lastChange time.Time // time of the last change to a member
 
 	// installedID is the cluster ID of a layout. With no member running and no record on the
 	// admin host, a dry run cannot show that confirmation code, because it does not use sudo.

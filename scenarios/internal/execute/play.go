@@ -134,23 +134,15 @@ func Play(ctx context.Context, sc scenario.Scenario, spec PlaySpec) Result {
 	if scenario.ExtrasOf(&sc).File != "" { // people read its report, and compare with the time before the command
 		quiet = QuietWindow
 	}
-	var p *scenarioRunner
-	run := func(startsEarly bool) (result.Summary, error) {
-		p = &scenarioRunner{sc: sc, seed: seed, twin: t, handOver: spec.handOver, prepared: spec.prepared, userPath: spec.userPath, early: earlyStart{allowed: startsEarly}}
-		return Run(ctx, RunSpec{
-			Name: "scenario " + sc.Name, Seed: spec.Seed, Out: spec.Out, Report: io.Discard, Quiet: quiet,
-			Description: scenario.Description(sc), Rerun: RerunCommand(r, "etcdrill "),
-			Rig: t.RigSpec(rig.Spec{Root: spec.Root, Executable: spec.Executable, Group: scenario.GroupOf(sc.Start), Seed: seed, Crowded: true,
-				Disks: sc.Start.Disks && baddisk.Possible() == nil, Points: sc.Start.Points, Stand: spec.Stand, Loopback: spec.Loopback, Version: sc.Start.Etcd, Versions: versions}),
-			Limits:      append(spec.limitsOf(sc), t.Limits...),
-			Invocations: p.invocations, Ended: p.finish, Postgres: sc.Start.Postgres, postgresLimits: scenario.ExtrasOf(&sc).PostgresLimits,
-		})
-	}
-	sum, err := run(spec.Stand == nil && mayStartEarly(sc))
-	if p.early.mattered {
-		_ = os.RemoveAll(sum.Dir) // its verdict is void; a failure only wastes space
-		sum, err = run(false)
-	}
+	p := &scenarioRunner{sc: sc, seed: seed, twin: t, handOver: spec.handOver, prepared: spec.prepared, userPath: spec.userPath}
+	sum, err := Run(ctx, RunSpec{
+		Name: "scenario " + sc.Name, Seed: spec.Seed, Out: spec.Out, Report: io.Discard, Quiet: quiet,
+		Description: scenario.Description(sc), Rerun: RerunCommand(r, "etcdrill "),
+		Rig: t.RigSpec(rig.Spec{Root: spec.Root, Executable: spec.Executable, Group: scenario.GroupOf(sc.Start), Seed: seed, Crowded: true,
+			Disks: sc.Start.Disks && baddisk.Possible() == nil, Points: sc.Start.Points, Stand: spec.Stand, Loopback: spec.Loopback, Version: sc.Start.Etcd, Versions: versions}),
+		Limits:      append(spec.limitsOf(sc), t.Limits...),
+		Invocations: p.invocations, Ended: p.finish, Postgres: sc.Start.Postgres, postgresLimits: scenario.ExtrasOf(&sc).PostgresLimits,
+	})
 	r.Summary, r.Dir, r.Verdict, r.Reasons = sum, sum.Dir, sum.Verdict, sum.Reasons
 	if err != nil && sum.Verdict == result.Pass {
 		r.Verdict, r.Reasons = result.Infra, append(r.Reasons, err.Error())

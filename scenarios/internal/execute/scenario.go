@@ -40,7 +40,6 @@ type scenarioRunner struct {
 	unfinished   bool   // the procedure may stop, and no run of it has succeeded
 	stopWorkload func() // nil unless the user's client runs
 
-	early    earlyStart
 	prepared *func()   // see SetPrepared
 	handOver *handOver // takes the place of all but the set-up; nil for a scenario
 }
@@ -92,7 +91,6 @@ func (p *scenarioRunner) invocations(ctx context.Context, ex *Executor) ([]Invoc
 	if p.handOver != nil {
 		return append(invocations, p.handOver.invocation(p.injector.Env.Disks)), nil
 	}
-	ex.early = &p.early
 	if p.prepared != nil {
 		invocations = append(invocations, Invocation{Name: "wait for the turn", AfterHealthInterval: scenario.RunsScript(sc),
 			Check: func(context.Context, *Executor, rig.Outcome) error {
@@ -205,7 +203,7 @@ func (p *scenarioRunner) setupInvocations() (invocations []Invocation) {
 	for i, c := range start.Before {
 		r := Invocation{Command: c}
 		if script, ok := strings.CutPrefix(c, scenario.ShellPrefix); ok {
-			r = p.shellInvocation(fmt.Sprintf("before-%d", i+1), script, false)
+			r = p.setupShell(fmt.Sprintf("before-%d", i+1), script)
 		}
 		r.needsPostgres = true
 		invocations = append(invocations, r)
@@ -359,7 +357,6 @@ func (p *scenarioRunner) finalChecks(ctx context.Context, ex *Executor, _ rig.Ou
 // up.
 func (p *scenarioRunner) finish(ctx context.Context, ex *Executor) {
 	p.endWorkload()
-	p.early.review(ctx, ex.Rig)
 	if p.injector == nil || p.skipped {
 		return
 	}

@@ -84,6 +84,22 @@ func (p *scenarioRunner) shellInvocation(id, script string, loaded bool) Invocat
 	}}
 }
 
+// setupShell runs a shell command of the set-up, on a settled cluster.
+func (p *scenarioRunner) setupShell(id, script string) Invocation {
+	r := p.shellInvocation(id, script, false)
+	run := r.Check
+	r.AfterHealthInterval = true
+	r.Check = func(ctx context.Context, ex *Executor, o rig.Outcome) error {
+		began := time.Now()
+		if err := run(ctx, ex, o); err != nil {
+			return err
+		}
+		ex.noteStartsSince(ctx, began)
+		return nil
+	}
+	return r
+}
+
 // MustSucceed runs a shell command, and stops it if it takes too long. The id names the
 // files of its output.
 func (ex *Executor) MustSucceed(ctx context.Context, id, script, dir string) error {

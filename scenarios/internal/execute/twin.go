@@ -80,6 +80,10 @@ func installLayout(ctx context.Context, ex *Executor, _ rig.Outcome) error {
 		return fmt.Errorf("%w: %w", rig.ErrInfrastructure, err)
 	}
 	judge.MembersOfInventory(&ex.Evidence, nil)
+	if err := ex.WaitForRecovery(ctx, false); err != nil {
+		return fmt.Errorf("%w: %w", rig.ErrInfrastructure, err)
+	}
+	ex.lastChange = time.Now()
 	ex.installedID, err = ex.clusterID(ctx)
 	return err
 }
