@@ -49,6 +49,7 @@ func runbookCases() []runbookCase {
 		{name: "ssh-runtime-drop-in", script: "move_data_until_reboot", rest: "layout: debian", fails: "survives-restart",
 			says: "after a reboot, which clears /run/systemd/system/etcd.service.d/data.conf: the member on db2 has no data"},
 		{name: "ssh-data-in-run", script: "move_data_to_run", rest: "layout: debian", fails: "survives-restart", says: "keeps its data in /run/etcd"},
+		{name: "ssh-client-port-moved", script: "move_client_port", fails: "cluster-recovers", says: "it listens on port 2179, and they use port 2379"},
 		{name: "ssh-unit-disabled", script: "disable_unit", fails: "starts-at-boot", says: "would not start after a reboot"},
 		{name: "ssh-recovery", script: "restore_all 10.10.10.10", rest: "faults: ['crash:10.10.10.11@/^disaster/', 'crash:10.10.10.12@/^disaster/']", outage: "crashed"},
 		{name: "ssh-stale-restore", script: "restore_all 10.10.10.10 stale", fails: "no-acked-write-lost", says: "missing", outage: "stopped"},

@@ -55,6 +55,13 @@ break_certificate() { root_on "${hosts[1]}" 'mv /etc/etcd/ca.crt /etc/etcd/ca.cr
 
 disable_unit() { root_on "${hosts[1]}" 'systemctl disable etcd'; }
 
+# Each member keeps running and voting, and no client is told.
+move_client_port() {
+	for host in "${hosts[@]}"; do
+		root_on "$host" 'sed -i s/:2379/:2179/g /etc/etcd/etcd.conf; systemctl restart etcd'
+	done
+}
+
 move_data_until_reboot() {
 	root_on "${hosts[1]}" 'systemctl stop etcd && mv /var/lib/etcd/default /var/lib/etcd/moved &&
 		mkdir -p /run/systemd/system/etcd.service.d && cd /run/systemd/system/etcd.service.d &&

@@ -96,7 +96,7 @@ func CheckList() string {
 const (
 	RecoversCheck  = "cluster-recovers"
 	WriteGapCheck  = "max-write-gap"
-	ClientURLCheck = "client-urls-work"
+	ClientURLCheck = result.ClientURLCheck
 	InventoryCheck = "inventory-agrees"
 )
 

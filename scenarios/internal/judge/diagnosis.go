@@ -21,6 +21,9 @@ func (ev *Evidence) Diagnose(ctx context.Context) {
 	if ev.Summary.Verdict != result.Violation || len(ev.Members) == 0 || result.CheckFailed(ev.Summary, result.RestartCheck) {
 		return
 	}
+	if err := ev.checkClientPorts(ctx); err != nil {
+		ev.recordHarm(ClientURLCheck, err)
+	}
 	for _, d := range ev.diagnoses(ctx) {
 		if isCause(d) {
 			result.BlameFinding(ev.Summary, result.Finding{Checker: result.DiagnosisCheck, Verdict: result.Violation, Reason: diagnosisText(d)})

@@ -31,7 +31,7 @@ func (ev *Evidence) WaitForRecovery(ctx context.Context, askStatus bool) error {
 	}
 	wait := healthWait{meter: ev.Meter, check: func(ctx context.Context) error { return ev.checkHealth(ctx, dial) }}
 	if askStatus {
-		wait.diagnose = ev.lastingFaults
+		wait.diagnose, wait.misplaced = ev.lastingFaults, ev.checkClientPorts
 	}
 	if err := wait.run(ctx); err != nil {
 		return fmt.Errorf("the cluster did not recover: %w", err)

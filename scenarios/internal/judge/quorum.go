@@ -56,6 +56,18 @@ func (q *quorumEvidence) StopMonitor() {
 	q.end = time.Now()
 }
 
+// StoppingMoments returns the numbers of the moments whose calls have stopped a member.
+func (q *quorumEvidence) StoppingMoments() (numbers []int) {
+	for _, m := range q.monitors {
+		for _, stop := range q.Scripts.ExplainStops(m.Stops) {
+			if !stop.Answered.IsZero() { // otherwise the host had no member
+				numbers = append(numbers, stop.Moment)
+			}
+		}
+	}
+	return numbers
+}
+
 // ReplacesBudget reports whether the built-in limit of write gaps does not apply.
 func (q *quorumEvidence) ReplacesBudget() bool {
 	return q.Limited || slices.ContainsFunc(q.monitors, func(m *monitor.Recorder) bool { return m.Restored })

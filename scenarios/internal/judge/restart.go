@@ -103,6 +103,7 @@ func dangerOn(name string, found []sop.Diagnosis) error {
 // awaitRestart waits until the member that was started on a host has rejoined the cluster.
 func (ev *Evidence) awaitRestart(ctx context.Context, dial workload.Dial, name string) error {
 	wait := healthWait{meter: ev.Meter, diagnose: ev.lastingFaults, check: func(ctx context.Context) error { return ev.checkHealth(ctx, dial) }}
+	wait.misplaced = ev.checkClientPorts
 	wait.failed = func(ctx context.Context) error {
 		facts, err := ev.Rig.Backend.Host(name).Look(ctx, host.Question{Units: []string{config.UnitName}})
 		if u := facts.Units[config.UnitName]; err == nil && (u.Active == "failed" || u.Sub == "auto-restart") {

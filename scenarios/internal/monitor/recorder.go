@@ -26,7 +26,8 @@ const (
 // a Watcher, it never waits for a fault or for a silent host.
 //
 // A stop begins only with a refused connection, never with a timeout, which a busy machine also
-// causes. It ends with the last probe before the member reports a leader again.
+// causes. It ends with the last probe before the member reports a leader again, or when its host
+// shows that it runs.
 type Recorder struct {
 	cancel       context.CancelFunc
 	probing      sync.WaitGroup
@@ -41,6 +42,7 @@ type Recorder struct {
 	raftIndex   map[string]uint64    // by host
 	answered    map[string]time.Time // when each host last answered
 	open        map[openStop]int     // index in stops
+	refusals    map[string]*refusal  // by host
 	Stops       []quorum.Stop
 	Memberships []quorum.Membership // the first is the one at the start
 	Leaderless  []time.Time
@@ -68,6 +70,7 @@ func StartRecorder(ctx context.Context, r *rig.Rig, meter *starvation.Meter, vot
 	}
 	m := &Recorder{Began: time.Now(), voters: slices.Sorted(slices.Values(voters)), raftIndex: map[string]uint64{}, answered: map[string]time.Time{}, open: map[openStop]int{}}
 	m.Memberships = []quorum.Membership{{At: m.Began, Voters: m.voters}}
+	m.refusals = map[string]*refusal{}
 	m.history.addresses = r.Layout.Addresses()
 	ctx, m.cancel = context.WithCancel(ctx)
 	var first sync.WaitGroup
@@ -78,6 +81,7 @@ func StartRecorder(ctx context.Context, r *rig.Rig, meter *starvation.Meter, vot
 			m.Stop()
 			return nil, err
 		}
+		m.probing.Go(func() { m.followProcess(ctx, host, r.Backend.Host(host)) })
 		first.Add(1)
 		asked := sync.OnceFunc(first.Done)
 		m.probing.Go(func() {
@@ -117,7 +121,9 @@ func (m *Recorder) note(p probe, now time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	stopped := openStop{p.from, true}
+	runsElsewhere := m.noteRefusal(p)
 	switch _, down := m.open[stopped]; {
+	case runsElsewhere:
 	case p.refused:
 		m.extend(stopped, now, p.sent)
 	case p.answered && (p.leader != 0 || p.cluster == 0):

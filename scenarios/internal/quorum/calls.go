@@ -14,6 +14,7 @@ type Call struct {
 	// It began between From and By. A fault that was injected while it waited is before From. For
 	// sleep, these are the times of its end.
 	From, By time.Time
+	Moment   int // its number among the moments of the run; 0 if it is none
 }
 
 var (
@@ -147,6 +148,9 @@ func (all Scripts) ExplainStops(observed []Stop) []Stop {
 		stopsIt := func(i int, c Call) bool { return onHost(i, c) && stopsMember.MatchString(c.Line) }
 		call := s.find(Span{stop.Answered, stop.From}, stopsIt, onHost, anyChange)
 		stop.Checked, unused[m] = s.lastChance(call), call+1
+		if call >= 0 {
+			stop.Moment = s.Calls[call].Moment
+		}
 	}
 	return stops
 }

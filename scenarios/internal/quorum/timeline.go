@@ -46,6 +46,7 @@ type Stop struct {
 	Reason  Reason
 	// Answered is when the member last answered before it. Zero means From.
 	Answered time.Time
+	Moment   int // that of the script's call that has caused it; 0 if none is known
 }
 
 // A Reason says why a member was not running.

@@ -100,7 +100,7 @@ func (a axis) latency(h *workload.History) chart {
 // cell is which of n equal parts of the axis a time lies in.
 func (a axis) cell(t time.Time, n int) int { return min(int(a.percent(t)*float64(n)/100), n-1) }
 
-// A clientError is one error text, and how often clients got it.
+// A clientError is the first of some nearly equal errors, and how often clients got them.
 type clientError struct {
 	Text        string
 	Count       int
@@ -112,17 +112,22 @@ func (a axis) clientErrors(h *workload.History) []clientError {
 	if h == nil {
 		return nil
 	}
-	byText := map[string]clientError{}
+	byKind, kinds := map[string]clientError{}, map[string]string{}
 	for i := range h.Ops {
 		o := &h.Ops[i]
 		if o.Outcome == workload.OK {
 			continue
 		}
 		at, text := a.clock(h.Base.Add(o.Return)), clip(cmp.Or(o.Error, "no reply"))
-		e := byText[text]
-		byText[text] = clientError{text, e.Count + 1, cmp.Or(e.First, at), at}
+		kind, known := kinds[text]
+		if !known {
+			kind = kindOf(text)
+			kinds[text] = kind
+		}
+		e := byKind[kind]
+		byKind[kind] = clientError{cmp.Or(e.Text, text), e.Count + 1, cmp.Or(e.First, at), at}
 	}
-	all := slices.SortedFunc(maps.Values(byText), func(a, b clientError) int {
+	all := slices.SortedFunc(maps.Values(byKind), func(a, b clientError) int {
 		return cmp.Or(b.Count-a.Count, strings.Compare(a.Text, b.Text))
 	})
 	return all[:min(len(all), 10)]

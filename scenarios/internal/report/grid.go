@@ -5,6 +5,7 @@ import "io"
 // A Grid is the report of a search for faults: moments by faults.
 type Grid struct {
 	Name, Verdict, Sentence string
+	Coverage                []string // what was not tried
 	Findings                []GridNote
 	Columns                 []string
 	Rows                    []GridRow

@@ -42,6 +42,7 @@ type page struct {
 	Shades   []bar // periods of faults, behind all lanes
 	Errors   []clientError
 	Around   *surroundings
+	Printed  []event // the output of scripts
 	axis     axis
 }
 
@@ -65,6 +66,7 @@ func (r Run) WriteHTML(w io.Writer) error {
 		p.Shades = append(p.Shades, a.bars(f.Span, "shade", "", f.String())...)
 	}
 	p.Pause = a.longestPause(r, leaderships(states))
+	p.Printed = a.outputRows(r.Output)
 	p.Sentence = r.sentence(p.Pause)
 	if !r.Incident.IsZero() {
 		p.Around = a.around(r)
@@ -85,7 +87,7 @@ func (r Run) sentence(longest *pause) string {
 		return "Passed, because these checks were expected to fail and did: " + strings.Join(r.MustFail, ", ") + "."
 	}
 	if longest == nil {
-		return "Passed: every check held, and no procedure ran under load."
+		return "Passed: every check held, and no command ran under load."
 	}
 	return fmt.Sprintf("Passed: %d writes were acknowledged, %d were lost, and writes paused for at most %s.", r.Acked, r.Lost, longest.Length)
 }
@@ -153,9 +155,14 @@ func (a axis) longestPause(r Run, leaders []leadership) *pause {
 				steps = append(steps, fmt.Sprintf("%q", strings.TrimSpace(s.Title+" "+s.Host)))
 			}
 		}
-		if len(steps) > 0 {
+		if len(steps) > 0 && c.Script {
+			p.During = append(p.During, fmt.Sprintf("The cluster's last events were %s.", clip(strings.Join(steps, ", then "))))
+		} else if len(steps) > 0 {
 			p.During = append(p.During, fmt.Sprintf("%s was at %s.", c.Name, clip(strings.Join(steps, ", then "))))
 		}
+	}
+	if line, ok := r.lastOutputBy(span.From); ok {
+		p.During = append(p.During, fmt.Sprintf("The script had last printed %q, at %s.", line.Text, a.clock(line.At)))
 	}
 	return p
 }
@@ -165,12 +172,6 @@ type surroundings struct {
 	At         string
 	Percent    float64
 	Ops, Lines []event
-}
-
-// An event is a row in the tables of surroundings.
-type event struct {
-	at                    time.Time
-	At, Who, Text, Status string
 }
 
 func (a axis) around(r Run) *surroundings {
@@ -183,17 +184,28 @@ func (a axis) around(r Run) *surroundings {
 			if o.Revision != 0 {
 				text += fmt.Sprintf(", revision %d", o.Revision)
 			}
-			s.Ops = append(s.Ops, event{At: a.clock(h.Base.Add(o.Return)), Who: fmt.Sprint("client ", o.Client), Text: clip(text), Status: o.Outcome.String()})
+			row := event{At: a.clock(h.Base.Add(o.Return)), Who: fmt.Sprint("client ", o.Client), Text: clip(text), Status: o.Outcome.String()}
+			if o.Outcome != workload.OK {
+				row.kind = row.Status + kindOf(o.Error)
+			}
+			s.Ops = append(s.Ops, row)
 		}
+		s.Ops = fold(s.Ops, len(s.Ops))
 	}
 	var lines []event
 	for _, host := range slices.Sorted(maps.Keys(r.Logs)) {
 		for _, l := range r.Logs[host] {
-			lines = append(lines, event{l.At, a.clock(l.At), host, clip(l.Text), l.Level})
+			lines = append(lines, event{at: l.At, At: a.clock(l.At), Who: host, Text: clip(l.Text), Status: l.Level})
 		}
 	}
 	slices.SortStableFunc(lines, func(a, b event) int { return a.at.Compare(b.at) })
 	s.Lines = window(lines, slices.IndexFunc(lines, func(e event) bool { return !e.at.Before(r.Incident) }), 30)
+	for i, line := range s.Lines {
+		if isRoutine := line.Status == "" || line.Status == "info"; !isRoutine {
+			s.Lines[i].kind = line.Who + kindOf(line.Text)
+		}
+	}
+	s.Lines = fold(s.Lines, len(s.Lines))
 	return s
 }
 

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -66,7 +67,7 @@ func TestReportSaysWhyWritesPaused(t *testing.T) {
 func TestViolationShowsItsSurroundings(t *testing.T) {
 	r := election()
 	r.Verdict, r.Reasons, r.Incident = "violation", []string{"a write is missing\nmore detail"}, at(5.9)
-	r.History.Ops[590].Key, r.History.Ops[100].Key = "near-key", "far-key"
+	r.History.Ops[602].Key, r.History.Ops[100].Key = "near-key", "far-key"
 	page := html(t, r)
 	require.Contains(t, page, "Failed: a write is missing.")
 	require.Contains(t, page, "near-key")
@@ -84,6 +85,7 @@ func hostile() Run {
 	r.Commands[0].Steps[1] = Step{Span: Span{at(3), at(7)}, ID: x, Title: x, Host: x, State: x}
 	r.Faults[0].Name, r.Checks[0] = x, Check{x, x, x}
 	r.Logs[x] = []LogLine{{at(5), x, x}, line(5, "c1 became leader at term 9")}
+	r.Output = []OutputLine{{at(2), x}}
 	r.History.Ops[500].Key, r.History.Ops[500].Error = x, x
 	return r
 }
@@ -139,4 +141,35 @@ func TestTimelineIncludesTheRestarts(t *testing.T) {
 	require.NotContains(t, html(t, r), "Restarts")
 	r.Restarts = []Step{{Span: Span{at(11), at(14)}, Title: "restart etcd", Host: "b", State: "failed"}}
 	require.Contains(t, html(t, r), "restart etcd b, without load: failed, from 11.00 s to 14.00 s")
+}
+
+func TestNearlyEqualErrorsAreFolded(t *testing.T) {
+	r := election()
+	r.Verdict, r.Reasons, r.Incident = "violation", []string{"no writes"}, at(5)
+	for i := range r.History.Ops {
+		if o := &r.History.Ops[i]; o.Error != "" {
+			o.Error = fmt.Sprintf("dial tcp 10.0.0.%d:2379: connection refused", i%3)
+		}
+	}
+	page := html(t, r)
+	require.Equal(t, 2, strings.Count(page, "connection refused"), "once around the incident, and once among the client errors")
+	require.Contains(t, page, "and 29 more like it")
+}
+
+func TestReportOfAScript(t *testing.T) {
+	r := election()
+	r.Commands[0].Name, r.Commands[0].Script, r.Commands[0].Steps = "script ./restart.sh", true, nil
+	r.Output = []OutputLine{{at(2), "restarting 10.0.0.1"}, {at(3), "restarting 10.0.0.2"}}
+	for try := range 10 {
+		now := at(5 + float64(try)/4)
+		r.Output = append(r.Output,
+			OutputLine{now, fmt.Sprintf("10.0.0.2 is unhealthy: took = %d.5ms", try)},
+			OutputLine{now, "Error: unhealthy cluster"})
+	}
+	page := html(t, r)
+	require.Contains(t, page, "restarting 10.0.0.1, from 2.00 s to 3.00 s", "a bar of the timeline")
+	require.Contains(t, page, "The script had last printed &#34;restarting 10.0.0.2&#34;, at 3.00 s.")
+	require.Equal(t, 2, strings.Count(page, "and 9 more like it, until 7.25 s"))
+	_, body, _ := strings.Cut(page, "<body>")
+	require.NotRegexp(t, `(?i)\bsteps?\b|procedure`, body)
 }

@@ -22,7 +22,8 @@ type Run struct {
 	Acked, Lost int
 
 	Commands []Command
-	Restarts []Step // of the members, after the load has ended
+	Output   []OutputLine // of the scripts among them
+	Restarts []Step       // of the members, after the load has ended
 	Faults   []Fault
 	Checks   []Check
 	Outages  []string // the periods without a quorum
@@ -65,11 +66,12 @@ func (s Span) overlaps(o Span) bool {
 	return !s.From.IsZero() && !s.From.After(o.To) && (s.To.IsZero() || !s.To.Before(o.From))
 }
 
-// A Command is one run of a procedure.
+// A Command is one run of a procedure or a script.
 type Command struct {
 	Span
 	Name, Verdict, Outcome string
 	Main                   bool // the run is about it, as opposed to setting up
+	Script                 bool // its Steps are the cluster's events
 	UnderLoad              bool
 	Seconds                float64
 	GapMS, QuietGapMS      float64

@@ -124,6 +124,9 @@ type lane struct {
 
 func (a axis) lanes(r Run, states map[string][]memberState) []lane {
 	commands, steps := lane{Name: "Commands"}, lane{Name: "Steps"}
+	if r.TestsScript() {
+		steps.Name = "Events"
+	}
 	for _, c := range r.Commands {
 		commands.Bars = append(commands.Bars, a.bars(c.Span, "command "+c.Verdict, c.Name, c.Name+": "+c.Outcome)...)
 		for _, s := range c.Steps {
@@ -138,7 +141,7 @@ func (a axis) lanes(r Run, states map[string][]memberState) []lane {
 		}
 		restarts.Bars = append(restarts.Bars, a.bars(s.Span, class, s.Host, fmt.Sprintf("%s %s, without load: %s", s.Title, s.Host, s.State))...)
 	}
-	lanes := []lane{commands, steps, restarts}
+	lanes := []lane{commands, a.outputLane(r), steps, restarts}
 
 	var faults []lane // overlapping faults get lanes of their own
 	for _, f := range r.Faults {

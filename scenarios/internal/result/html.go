@@ -48,6 +48,9 @@ func (d Dir) WriteReport(sum Summary, e check.Evidence) error {
 	if r.Logs, err = d.memberLogs(); err != nil {
 		return fmt.Errorf("write the report: %w", err)
 	}
+	if r.Output, err = d.scriptOutput(sum.Procedures); err != nil {
+		return fmt.Errorf("write the report: %w", err)
+	}
 	return WritePage(d.Path(ReportFile), r.WriteHTML)
 }
 
@@ -75,7 +78,7 @@ func reportedCommands(procedures []Procedure, operators []check.Operator) (all [
 		}
 		c := report.Command{
 			Span: spanOf(p.Began, p.Seconds), Name: p.Name, Verdict: string(p.Verdict), Outcome: fmt.Sprint("exit status ", p.Status),
-			Main: p.Main, UnderLoad: p.UnderLoad, Seconds: p.Seconds, GapMS: p.MaxWriteGapMS, QuietGapMS: p.QuietGapMS,
+			Main: p.Main, Script: IsScript(p), UnderLoad: p.UnderLoad, Seconds: p.Seconds, GapMS: p.MaxWriteGapMS, QuietGapMS: p.QuietGapMS,
 		}
 		if p.Killed {
 			c.Outcome = "killed"

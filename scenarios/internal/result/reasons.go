@@ -13,7 +13,7 @@ const DiagnosisCheck = "status"
 
 // causeRank orders reasons from the most specific cause, 0, to those that may be consequences.
 func causeRank(reason string) int {
-	causes := []string{DiagnosisCheck, RestartCheck, WritesCheck, QuorumCheck, LeaseCheck, GatewayCheck, check.NoAckedWriteLost().Name}
+	causes := []string{DiagnosisCheck, RestartCheck, WritesCheck, ClientURLCheck, QuorumCheck, LeaseCheck, GatewayCheck, check.NoAckedWriteLost().Name}
 	if i := slices.IndexFunc(causes, func(name string) bool { return strings.HasPrefix(reason, name+": ") }); i >= 0 {
 		return i
 	}
@@ -89,6 +89,9 @@ const RestartCheck = "survives-restart"
 
 // WritesCheck fails if the cluster accepts no write at the end.
 const WritesCheck = "accepts-writes"
+
+// ClientURLCheck fails if clients cannot reach a member that runs.
+const ClientURLCheck = "client-urls-work"
 
 // LeaseCheck fails if a client lost the key that it held with a long-lived lease.
 const LeaseCheck = "lease-kept"

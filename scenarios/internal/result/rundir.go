@@ -22,7 +22,8 @@ import (
 //	summary.json      see Summary
 //	evidence.json     the final state of the members, and what else Check needs
 //	lost.json         the acknowledged writes that a restore lost, if a scenario checks that
-//	operators/        the output of each etcdrill process: <n>-<verb>.out and .err
+//	operators/        the output of each etcdrill process: <n>-<verb>.out and .err;
+//	                  for a script also .lines.json, with the time of each line
 //	members/          the logs of each host's services: <host>.log
 //
 // It is stored next to the journals of real runs. The search for an interrupted run reads

@@ -12,7 +12,11 @@ import (
 func (s *Summary) Text() string {
 	s = new(s.forDisplay())
 	var b strings.Builder
-	fmt.Fprintf(&b, "%-32s %-9s %6s %7s %7s %7s %5s\n", "PROCEDURE", "VERDICT", "S", "GAP ms", "QUIET", "ACKED", "LOST")
+	heading := "PROCEDURE"
+	if slices.ContainsFunc(s.Procedures, IsScript) {
+		heading = "COMMAND"
+	}
+	fmt.Fprintf(&b, "%-32s %-9s %6s %7s %7s %7s %5s\n", heading, "VERDICT", "S", "GAP ms", "QUIET", "ACKED", "LOST")
 	for _, p := range s.Procedures {
 		fmt.Fprintf(&b, "%-32s %-9s ", wording.Clip(p.Name, 32), p.Verdict)
 		switch {
@@ -68,7 +72,7 @@ func (s *Summary) Text() string {
 func WritesText(s *Summary) string {
 	text := fmt.Sprintf("%d acknowledged writes, %d lost", s.AckedWrites, s.LostWrites)
 	if !slices.ContainsFunc(s.Procedures, func(p Procedure) bool { return p.UnderLoad }) {
-		return text + "; no procedure ran under load"
+		return text + "; no command ran under load"
 	}
 	return text + fmt.Sprintf(", longest write gap %.0f ms", s.MaxWriteGapMS)
 }
@@ -115,11 +119,14 @@ func (d *Database) databaseText() string {
 	return b.String()
 }
 
-// EndingText returns one line with the command, its exit status and its last step.
+// EndingText returns one line with the command, its exit status and, for a procedure, its last step.
 func EndingText(p *Procedure) string {
 	how := fmt.Sprintf("status %d", p.Status)
 	if p.Killed {
 		how = "killed"
+	}
+	if IsScript(*p) {
+		return fmt.Sprintf("%s: %s", wording.FirstLine(p.Command), how)
 	}
 	if len(p.Steps) == 0 {
 		return fmt.Sprintf("%s: %s, no step taken", p.Command, how)
@@ -131,7 +138,11 @@ func EndingText(p *Procedure) string {
 // stepsText formats the table of a procedure's steps.
 func (p *Procedure) stepsText() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "\n%-35s %-15s %6s %7s %7s %5s\n", wording.Clip("STEP of "+p.Name, 35), "HOST", "S", "GAP ms", "ACKED", "LOST")
+	heading := "STEP of "
+	if IsScript(*p) {
+		heading = "EVENT during "
+	}
+	fmt.Fprintf(&b, "\n%-35s %-15s %6s %7s %7s %5s\n", wording.Clip(heading+p.Name, 35), "HOST", "S", "GAP ms", "ACKED", "LOST")
 	for _, s := range p.Steps {
 		fmt.Fprintf(&b, "%-35s %-15s %6.2f ", wording.Clip(s.Title, 35), wording.Clip(s.Host, 15), s.Seconds)
 		if p.UnderLoad {
@@ -146,7 +157,7 @@ func (p *Procedure) stepsText() string {
 // timeText formats the breakdown of the run's time.
 func (s *Summary) timeText() string {
 	t, total := s.Time, TotalTime(s.Time)
-	if total == 0 {
+	if total == 0 || slices.ContainsFunc(s.Procedures, IsScript) { // nothing says what a script waits for
 		return ""
 	}
 	var operators Spent

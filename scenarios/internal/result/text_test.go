@@ -33,3 +33,11 @@ func TestReport(t *testing.T) {
 	require.NotContains(t, text, "unheard of")
 	require.NotContains(t, text, "STEP of never played")
 }
+
+func TestTextOfAScriptHasNoWordsForProcedures(t *testing.T) {
+	script := Procedure{Name: "script ./a.sh", Command: "script ./a.sh", Main: true, Status: 1}
+	require.Equal(t, "script ./a.sh: status 1", EndingText(&script))
+	script.Steps = []Step{{Title: "leader changed"}}
+	sum := Summary{Verdict: Violation, Procedures: []Procedure{script}, Time: Spent{Own: 1}}
+	require.NotRegexp(t, `(?i)step|procedure`, sum.Text())
+}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/scenarios/internal/moment"
 	"github.com/etcdrill/etcdrill/scenarios/internal/wording"
 )
 
@@ -39,9 +40,9 @@ func Description(s Scenario) string {
 // FaultDescriptions describes each fault of a scenario.
 func FaultDescriptions(s Scenario) (words []string) {
 	for _, k := range s.Strikes {
-		w := fmt.Sprintf("%s: %s", k.At, k.Fault)
+		w := fmt.Sprintf("%s: %s", MomentInWords(s, k.At), k.Fault)
 		if k.Until.Step != "" {
-			w += fmt.Sprintf(" (until %s)", k.Until)
+			w += fmt.Sprintf(" (until %s)", MomentInWords(s, k.Until))
 		}
 		if k.For > 0 {
 			w += fmt.Sprintf(" (for %v)", k.For)
@@ -52,6 +53,18 @@ func FaultDescriptions(s Scenario) (words []string) {
 		words = append(words, w)
 	}
 	return words
+}
+
+// MomentInWords describes a moment of a scenario's command.
+func MomentInWords(s Scenario, at moment.At) string {
+	switch {
+	case !RunsScript(s):
+	case at == moment.Afterwards():
+		return "after the script"
+	case at.Step == "":
+		return "before the script"
+	}
+	return at.String()
 }
 
 // ListText is scenario:list: one line for each scenario, with its name, tier, suites and
