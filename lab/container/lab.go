@@ -351,7 +351,8 @@ func (l *Lab) start(ctx context.Context, x MachineInfo, user, host keyPair, labe
 			ConfigModifier: func(c *container.Config) { c.Hostname = hostname(l.info.Subnet, addr) },
 			HostConfigModifier: func(h *container.HostConfig) {
 				h.NetworkMode = container.NetworkMode(l.info.Network)
-				h.CapAdd = []string{"SYS_ADMIN", "NET_ADMIN", "SYS_PTRACE"} // the last lets root read /proc/PID/environ
+				// Root needs SYS_PTRACE to read /proc/PID/environ, and SYS_NICE for renice and ionice.
+				h.CapAdd = []string{"SYS_ADMIN", "NET_ADMIN", "SYS_PTRACE", "SYS_NICE"}
 				h.SecurityOpt = []string{"seccomp=unconfined", "apparmor=unconfined"}
 				// A reboot from inside exits the container, which must then restart. A
 				// container stopped from outside must stay off.

@@ -4,8 +4,10 @@
 //	run.go, executor.go   Run builds the lab; the Executor runs each Invocation
 //	play.go, scenario.go  Play turns a scenario into invocations
 //	injector*.go          faults, and the invariants at each moment
-//	script*.go, shell.go  a user's runbook and shell commands
-//	health_interval.go    when a script has to wait for etcd's HealthInterval
+//	script*.go, shell*.go a user's runbook and shell commands
+//	lab_limit.go          the verdict of a script that needs what its lab lacks
+//	health_interval.go    the wait for a settled cluster before a script
+//	turn.go               a cluster that is prepared before its faults are known
 //	load.go, postgres.go  the clients
 //	collect.go            what the checkers get; summarize.go measures each command
 //	cluster*.go           Cluster, for Go tests and users' checks

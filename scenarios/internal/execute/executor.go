@@ -42,7 +42,8 @@ type Executor struct {
 	// is empty, they do not log in.
 	user     string
 	script   scriptSettings
-	userPath string // see PlaySpec
+	userPath string   // see PlaySpec
+	limit    labLimit // the one that a script or a shell command has met
 
 	Postgres *postgresRun // nil if the run has no PostgreSQL
 	// Dial, if not nil, replaces the rig's connections for the workload.
@@ -61,7 +62,8 @@ type Executor struct {
 
 // runAll runs invocations in order. It skips all invocations after the first that does not pass.
 func (ex *Executor) runAll(ctx context.Context, invocations []Invocation) {
-	for i, r := range invocations {
+	for i := 0; i < len(invocations); i++ {
+		r := invocations[i]
 		if r.SkipIf != nil && r.SkipIf() {
 			continue
 		}
@@ -83,6 +85,8 @@ func (ex *Executor) runAll(ctx context.Context, invocations []Invocation) {
 		ex.Results = append(ex.Results, p)
 		if p.Verdict != result.Pass {
 			result.Blame(ex.Summary, p.Verdict, "%s: %s", r.Title(), p.reason)
+		} else if r.followedBy != nil {
+			invocations = append(invocations, r.followedBy()...)
 		}
 	}
 	ex.Quorum.StopMonitor()

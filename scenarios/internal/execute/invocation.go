@@ -59,6 +59,8 @@ type Invocation struct {
 	Main      bool // the command under test; the report lists its steps
 	// goals returns the conditions that must hold if the process exits with status 0.
 	goals func(args []string) []judge.Goal
+	// followedBy returns further invocations, once this one has passed.
+	followedBy func() []Invocation
 	// SkipIf, if it returns true when the invocation is reached, causes the invocation to be skipped.
 	SkipIf func() bool
 	// Check runs additional checks on the outcome.

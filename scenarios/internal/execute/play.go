@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/etcdrill/etcdrill/lab/container/image"
@@ -37,9 +38,11 @@ type PlaySpec struct {
 	// Loopback makes each embedded lab one without namespaces; see embedded.Spec.
 	Loopback bool
 
-	handOver *handOver // set by StartCluster
-	prepared *func()   // see SetPrepared; a pointer, because PlaySpec has to stay comparable
-	userPath string    // PATH of the user's shell commands; empty is the system's
+	handOver *handOver   // set by StartCluster
+	turn     *Turn       // a pointer, because PlaySpec has to stay comparable
+	fallback *sync.Mutex // see SetFallback
+	limit    string      // see AsFallback
+	userPath string      // PATH of the user's shell commands; empty is the system's
 }
 
 // labFlag returns the flag that makes a command run on the same kind of lab.
@@ -51,6 +54,14 @@ func (spec PlaySpec) labFlag() string {
 		return " -lab=loopback"
 	}
 	return ""
+}
+
+// fallbackNote says why a scenario runs on the container lab. It is empty if the user chose the lab.
+func (spec PlaySpec) fallbackNote() string {
+	if spec.limit == "" {
+		return ""
+	}
+	return "container, because " + spec.limit
 }
 
 // FaultFilter returns the filter for the faults that this kind of lab can inject.
@@ -77,8 +88,12 @@ type Result struct {
 	Points   []moment.Moment   // the points that the procedure reached
 	Remains  map[string]string // the final state, for a sweep
 
-	lab    string // the flag that selects the kind of lab, with a leading space
-	voters int    // at the start of the procedure
+	lab        string // the flag that selects the kind of lab, with a leading space
+	voters     int    // at the start of the procedure
+	limit      string // see LimitOf
+	fallback   string // see FallbackOf
+	missedTurn bool   // see MissedTurn
+	stopping   []int  // see StoppingMoments
 }
 
 // Struck is the result of one Strike of a scenario.
@@ -96,7 +111,7 @@ type Struck struct {
 func Play(ctx context.Context, sc scenario.Scenario, spec PlaySpec) Result {
 	began := time.Now()
 	sc = scenario.ExpandSwarm(sc, spec.Seed, FaultFilter(spec))
-	r := Result{Scenario: sc, Seed: spec.Seed, Verdict: result.Skipped, lab: spec.labFlag()}
+	r := Result{Scenario: sc, Seed: spec.Seed, Verdict: result.Skipped, lab: spec.labFlag(), fallback: spec.fallbackNote()}
 	end := func(v result.Verdict, format string, args ...any) Result {
 		r.Verdict, r.Seconds = v, result.Seconds(time.Since(began))
 		r.Reasons = append(r.Reasons, fmt.Sprintf(format, args...))
@@ -134,15 +149,18 @@ func Play(ctx context.Context, sc scenario.Scenario, spec PlaySpec) Result {
 	if scenario.ExtrasOf(&sc).File != "" { // people read its report, and compare with the time before the command
 		quiet = QuietWindow
 	}
-	p := &scenarioRunner{sc: sc, seed: seed, twin: t, handOver: spec.handOver, prepared: spec.prepared, userPath: spec.userPath}
+	p := &scenarioRunner{sc: sc, seed: seed, twin: t, spec: spec}
+	name, description, rerun := p.labels()
 	sum, err := Run(ctx, RunSpec{
-		Name: "scenario " + sc.Name, Seed: spec.Seed, Out: spec.Out, Report: io.Discard, Quiet: quiet,
-		Description: scenario.Description(sc), Rerun: RerunCommand(r, "etcdrill "),
+		Name: name, Seed: spec.Seed, Out: spec.Out, Report: io.Discard, Quiet: quiet,
+		Description: description, Rerun: rerun,
 		Rig: t.RigSpec(rig.Spec{Root: spec.Root, Executable: spec.Executable, Group: scenario.GroupOf(sc.Start), Seed: seed, Crowded: true,
 			Disks: sc.Start.Disks && baddisk.Possible() == nil, Points: sc.Start.Points, Stand: spec.Stand, Loopback: spec.Loopback, Version: sc.Start.Etcd, Versions: versions}),
 		Limits:      append(spec.limitsOf(sc), t.Limits...),
 		Invocations: p.invocations, Ended: p.finish, Postgres: sc.Start.Postgres, postgresLimits: scenario.ExtrasOf(&sc).PostgresLimits,
 	})
+	r.Scenario, r.limit, r.stopping = p.sc, p.limit(), p.stoppingMoments()
+	r.missedTurn = p.spec.turn != nil
 	r.Summary, r.Dir, r.Verdict, r.Reasons = sum, sum.Dir, sum.Verdict, sum.Reasons
 	if err != nil && sum.Verdict == result.Pass {
 		r.Verdict, r.Reasons = result.Infra, append(r.Reasons, err.Error())
@@ -155,6 +173,16 @@ func Play(ctx context.Context, sc scenario.Scenario, spec PlaySpec) Result {
 	}
 	r.Seconds = result.Seconds(time.Since(began))
 	return r
+}
+
+// labels returns the name and the description of the run, and the command that reproduces it.
+func (p *scenarioRunner) labels() (name, description, rerun string) {
+	description = scenario.Description(p.sc)
+	if note := p.spec.fallbackNote(); note != "" {
+		description += ". Lab: " + note
+	}
+	r := Result{Scenario: p.sc, Seed: p.spec.Seed, lab: p.spec.labFlag()}
+	return "scenario " + p.sc.Name, description, RerunCommand(r, "etcdrill ")
 }
 
 // limitsOf lists what a scenario does not test on this kind of lab.

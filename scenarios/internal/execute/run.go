@@ -135,7 +135,7 @@ func (ex *Executor) runOnLab(ctx context.Context, spec RunSpec) error {
 	if spec.Ended != nil {
 		spec.Ended(ctx, ex)
 	}
-	ex.voidIfUnsupported()
+	ex.voidIfLimited()
 	if ex.Env["ETCDRILL_MUTANT"] == "" { // a mutant's status proves nothing
 		ex.Diagnose(ctx)
 	}

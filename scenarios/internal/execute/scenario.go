@@ -32,22 +32,49 @@ type scenarioRunner struct {
 	seed     int64
 	twin     *rig.Twin // the lab's inventory and data
 	injector *Injector
-	userPath string
-	skipped  bool // the lab does not support one of the faults
+	spec     PlaySpec
+	executor *Executor // nil if the lab did not start
+	skipped  bool      // the lab does not support one of the faults
 	remains  map[string]string
 
 	voters       int    // at the start of the procedure
 	unfinished   bool   // the procedure may stop, and no run of it has succeeded
 	stopWorkload func() // nil unless the user's client runs
-
-	prepared *func()   // see SetPrepared
-	handOver *handOver // takes the place of all but the set-up; nil for a scenario
 }
 
 func (p *scenarioRunner) extras() *scenario.Extras { return scenario.ExtrasOf(&p.sc) }
 
 // invocations returns the commands of the scenario, in order.
 func (p *scenarioRunner) invocations(ctx context.Context, ex *Executor) ([]Invocation, error) {
+	p.executor = ex
+	if start := p.sc.Start; start.Layout != "" {
+		if err := ex.Rig.UseLayout(scenario.LayoutRecordOf(start)); errors.Is(err, errors.ErrUnsupported) {
+			result.Blame(ex.Summary, result.Skipped, "%v", err)
+			return nil, nil
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	if err := p.configure(ex); err != nil || p.skipped {
+		return nil, err
+	}
+	dirs, err := p.twin.DataDirs(ex.Rig)
+	if err != nil {
+		return nil, err
+	}
+	ex.Rig.Twin = &rig.TwinHosts{Renamed: p.extras().Renamed, DataDirs: dirs}
+	setup := p.setupInvocations()
+	switch {
+	case p.spec.handOver != nil: // it takes the place of all but the set-up
+		return append(setup, p.spec.handOver.invocation(p.injector.Env.Disks)), nil
+	case p.spec.turn != nil:
+		return append(setup, p.turnInvocation(ex)), nil
+	}
+	return append(setup, p.commandInvocations(ex)...), nil
+}
+
+// configure gives the executor the scenario's load, faults and expectations.
+func (p *scenarioRunner) configure(ex *Executor) error {
 	sc := p.sc
 	ex.Profile = scenario.DefaultLoad()
 	if p.extras().Load != nil {
@@ -62,42 +89,25 @@ func (p *scenarioRunner) invocations(ctx context.Context, ex *Executor) ([]Invoc
 	if sc.Patience > 0 {
 		ex.Env["ETCDRILL_ELECTING"] = sc.Patience.String()
 	}
-	if sc.Start.Layout != "" {
-		if err := ex.Rig.UseLayout(scenario.LayoutRecordOf(sc.Start)); errors.Is(err, errors.ErrUnsupported) {
-			result.Blame(ex.Summary, result.Skipped, "%v", err)
-			return nil, nil
-		} else if err != nil {
-			return nil, err
-		}
-	}
 	if err := p.prepareFaults(ex); err != nil || p.skipped {
-		return nil, err
+		return err
 	}
-	dirs, err := p.twin.DataDirs(ex.Rig)
-	if err != nil {
-		return nil, err
-	}
-	ex.Rig.Twin, ex.Summary.ExpectedViolations = &rig.TwinHosts{Renamed: p.extras().Renamed, DataDirs: dirs}, p.extras().Violations
+	ex.Summary.ExpectedViolations = p.extras().Violations
 	ex.WastedBytes = int64(sc.Start.Waste) << 20
 	ex.Quorum.Limited = p.extras().MaxWriteGap > 0
 	ex.Changes.Off, ex.Changes.Intended = p.extras().File == "" && !scenario.RunsScript(sc), p.extras().IntendedChanges
+	p.injector.invariants = scenario.ProcedureOf(sc.Procedure).Invariants
+	return nil
+}
+
+// commandInvocations returns the command under test, and all that follows it.
+func (p *scenarioRunner) commandInvocations(ex *Executor) (invocations []Invocation) {
+	sc := p.sc
 	procedure := scenario.ProcedureOf(sc.Procedure)
-	p.injector.invariants = procedure.Invariants
 	loaded := !sc.Quiet && !sc.Ending.Untouched && !sc.Start.Blank && p.twin.Serves()
 	audited := ex.Rig.Lab != nil // auditing is too slow on the container lab
 	// With a snapshot, all members copy the data on one disk, so gaps have no built-in limit.
 	available := p.twin.Data == nil
-	invocations := p.setupInvocations()
-	if p.handOver != nil {
-		return append(invocations, p.handOver.invocation(p.injector.Env.Disks)), nil
-	}
-	if p.prepared != nil {
-		invocations = append(invocations, Invocation{Name: "wait for the turn", AfterHealthInterval: scenario.RunsScript(sc),
-			Check: func(context.Context, *Executor, rig.Outcome) error {
-				(*p.prepared)()
-				return nil
-			}})
-	}
 	var typedArgs []string
 	var own []judge.Goal
 	goals := func(args []string) []judge.Goal {
@@ -168,7 +178,7 @@ func (p *scenarioRunner) invocations(ctx context.Context, ex *Executor) ([]Invoc
 	if scenario.DiagnosisOf(sc.Ending) != nil { // the last command was status
 		invocations[len(invocations)-1].Check = p.followRemedies
 	}
-	return append(invocations, Invocation{Name: "wait for the cluster to recover", UnderLoad: loaded, Quiet: quietBeforeScenario, Check: p.finalChecks}), nil
+	return append(invocations, Invocation{Name: "wait for the cluster to recover", UnderLoad: loaded, Quiet: quietBeforeScenario, Check: p.finalChecks})
 }
 
 // setupInvocations create the cluster that the scenario starts with.
@@ -222,8 +232,9 @@ func (p *scenarioRunner) prepareFaults(ex *Executor) (err error) {
 	if p.injector, err = ex.NewInjector(sc.Strikes, scenario.SubjectOf(strings.Fields(sc.Procedure)), p.seed); err != nil {
 		return err
 	}
-	ex.userPath = p.userPath
+	ex.userPath = p.spec.userPath
 	ex.script = scriptSettings{dir: sc.Dir, timeout: p.extras().ScriptTimeout, mayStop: scenario.MayStop(sc.Ending), injector: p.injector}
+	ex.script.isFallback = p.spec.limit != ""
 	ex.injectedFaults, ex.unreachable = p.injector.faults, p.injector.unreachable
 	p.injector.Env.Disks = sc.Start.Disks && (ex.Rig.Lab == nil || baddisk.Possible() == nil)
 	p.injector.Env.Points = sc.Start.Points && ex.Rig.Lab != nil
@@ -399,7 +410,7 @@ func (p *scenarioRunner) faultResults(v result.Verdict) []Struck {
 		st.Role = strings.Join(roles, ", ")
 		if k.injected && k.wound != nil && k.noEffect == nil {
 			st.Verdict = v
-			st.Detail = fmt.Sprintf("%s, %s, %s", k.wound, k.At, k.wound.When())
+			st.Detail = fmt.Sprintf("%s, %s, %s", k.wound, scenario.MomentInWords(p.sc, k.At), k.wound.When())
 		}
 		all = append(all, st)
 	}
@@ -411,4 +422,19 @@ func (p *scenarioRunner) points() []moment.Moment {
 		return nil
 	}
 	return slices.Clone(p.injector.visited)
+}
+
+// limit says which limit of the lab has made the verdict unknown, if one has.
+func (p *scenarioRunner) limit() string {
+	if p.executor == nil || p.executor.limit.What == "" {
+		return ""
+	}
+	return p.executor.limit.String()
+}
+
+func (p *scenarioRunner) stoppingMoments() []int {
+	if p.executor == nil {
+		return nil
+	}
+	return p.executor.Quorum.StoppingMoments()
 }

@@ -28,9 +28,9 @@ type scriptSettings struct {
 	timeout  time.Duration // 0 is defaultScriptTimeout
 	mayStop  bool          // the timeout is one more way to stop
 	injector *Injector
-	// unsupported says what the embedded lab could not simulate for a shell command.
-	unsupported string
-	hint        string // a possible cause of a violation; see addressHint
+	hint     string // a possible cause of a violation; see addressHint
+	// isFallback is set if the user did not choose the lab, and so cannot be expected to know its addresses.
+	isFallback bool
 }
 
 // runScript runs an invocation's script, injects its faults, and judges how it ended. The voters
@@ -46,6 +46,7 @@ func (ex *Executor) runScript(ctx context.Context, p *invocationResult) (rig.Out
 	running, stop := ex.Meter.WithTimeout(ctx, timeout)
 	defer stop()
 	m := &scriptMonitor{executor: ex, cluster: w, recorder: ex.Quorum.Monitor(), out: ex.Dir.Path(p.out), unread: began}
+	m.output = newOutputReader(m.out)
 	if p.Main { // a second run has no faults
 		m.injector = ex.script.injector
 	}
@@ -58,6 +59,10 @@ func (ex *Executor) runScript(ctx context.Context, p *invocationResult) (rig.Out
 	}
 	p.events = m.steps(o.Ended)
 	ex.script.hint = cmp.Or(ex.script.hint, addressHint(ex.Rig.Backend, spec.Line, spec.Dir, o.Stderr+o.Stdout))
+	if ex.script.isFallback && ex.script.hint != "" {
+		what := "the script's addresses: " + ex.script.hint
+		ex.noteLimit(labLimit{Limit: rig.Limit{What: what, Optional: true}, lab: rig.ContainerLab, at: o.Began})
+	}
 	said := rig.ScriptError(o)
 	wanted := p.Statuses
 	if wanted == nil {

@@ -1,10 +1,8 @@
 package execute
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"io"
 	"maps"
 	"os"
@@ -35,9 +33,9 @@ type scriptMonitor struct {
 
 	calls   *rig.CallReader
 	made    []quorum.Call
-	unread  time.Time        // no call that is still to be read began earlier
-	read    map[string]int64 // bytes of whole lines, by suffix
-	asked   time.Time        // when the cluster was last polled; zero makes it due
+	unread  time.Time // no call that is still to be read began earlier
+	output  *outputReader
+	asked   time.Time // when the cluster was last polled; zero makes it due
 	moments int
 	events  []timedEvent
 	err     error
@@ -145,12 +143,15 @@ func (m *scriptMonitor) poll(ctx context.Context, held *rig.Held, gated bool) {
 	first := len(m.made)
 	for _, line := range calls {
 		step, host := moment.CallStep(line, m.executor.Rig.Backend.Hosts())
-		if _, isMoment := moment.CallSteps()[step]; isMoment {
+		call := quorum.Call{Line: line, From: from, By: by}
+		if _, isMoment := moment.CallSteps()[step]; isMoment && m.injector != nil {
 			m.pass(ctx, held, step, host)
+			call.Moment = m.moments
 		}
 		names := m.executor.Rig.Layout.Addresses()
 		_, name := moment.CallStep(line, slices.Collect(maps.Keys(names)))
-		m.made = append(m.made, quorum.Call{Line: line, Host: cmp.Or(host, names[name]), From: from, By: by})
+		call.Host = cmp.Or(host, names[name])
+		m.made = append(m.made, call)
 	}
 	if gated { // these calls and all later ones begin after the faults that were just injected
 		m.unread = time.Now()
@@ -189,31 +190,12 @@ func (m *scriptMonitor) newLines() (lines []string) {
 	if m.err != nil || !m.awaited() {
 		return nil
 	}
-	if m.read == nil {
-		m.read = map[string]int64{}
-	}
-	for _, suffix := range []string{".out", ".err"} {
-		text, err := readFrom(m.out+suffix, m.read[suffix])
-		m.err = errors.Join(m.err, err)
-		text = text[:bytes.LastIndexByte(text, '\n')+1]
-		m.read[suffix] += int64(len(text))
-		for line := range strings.Lines(string(text)) {
-			lines = append(lines, strings.TrimRight(line, "\r\n"))
-		}
+	var text string
+	text, m.err = m.output.next(false)
+	for line := range strings.Lines(text) {
+		lines = append(lines, strings.TrimRight(line, "\r\n"))
 	}
 	return lines
-}
-
-func readFrom(path string, offset int64) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	if _, err := f.Seek(offset, io.SeekStart); err != nil {
-		return nil, err
-	}
-	return io.ReadAll(f)
 }
 
 // steps are the cluster's events as the steps of a report. Each lasts until the next.

@@ -53,19 +53,25 @@ func (ex *Executor) AttendShell(ctx context.Context, out string, spec rig.ShellS
 		return o, fmt.Errorf("%w: start %s: %w", rig.ErrInfrastructure, strings.TrimSpace(spec.Line), err)
 	}
 	var attending sync.WaitGroup
+	var output []result.OutputLine
 	attending.Go(p.KillIfUnsupported)
+	attending.Go(func() { output = timeOutput(out, p.Done()) })
 	if attend != nil {
 		attending.Go(func() { attend(p) })
 	}
 	o.Status, err = p.WaitAndRelease(ctx)
 	o.Ended, o.CPU, o.Killed = time.Now(), p.CPU(), o.Status == 128+int(syscall.SIGKILL)
 	attending.Wait()
-	if p.Unsupported != "" {
-		ex.script.unsupported = cmp.Or(ex.script.unsupported, "the embedded lab does not support "+p.Unsupported+"; use the container lab: add lab: container, and run with -lab=container")
-		err = errors.Join(err, errors.New(ex.script.unsupported))
+	if spec.Traced {
+		err = errors.Join(err, result.WriteJSON(out+result.TimedOutputSuffix, output))
 	}
 	if err = errors.Join(err, rig.ReadOutput(&o, out)); err != nil {
 		return o, fmt.Errorf("%w: %w", rig.ErrInfrastructure, err)
+	}
+	limit := ex.limitOf(p, o, output)
+	ex.noteLimit(limit)
+	if p.Unsupported != "" { // the command was killed, so nothing that follows can be judged
+		return o, fmt.Errorf("%w: %s", rig.ErrInfrastructure, limit.reason())
 	}
 	return o, nil
 }
@@ -118,18 +124,4 @@ func (ex *Executor) MustSucceed(ctx context.Context, id, script, dir string) err
 		return nil
 	}
 	return fmt.Errorf("exit status %d: %s", o.Status, cmp.Or(rig.LastLines(o.Stdout+o.Stderr), "no output"))
-}
-
-// voidIfUnsupported replaces the verdict of a run in which a command was not simulated. What
-// the checks found may be the lab's doing.
-func (ex *Executor) voidIfUnsupported() {
-	if ex.script.unsupported != "" {
-		ex.Summary.Verdict, ex.Summary.Blamed, ex.Summary.Reasons, ex.Summary.Warnings = result.Pass, nil, nil, nil
-		for i, p := range ex.Results {
-			if p.Verdict == result.Infra { // AttendShell has returned the same as an error
-				ex.Results[i].Verdict, ex.Results[i].reason = result.Unknown, ex.script.unsupported
-			}
-		}
-		result.Blame(ex.Summary, result.Unknown, "%s", ex.script.unsupported)
-	}
 }

@@ -2,5 +2,6 @@
 // writes a scenario file for each cause of violations.
 //
 // Package search decides which faults to try, and package runner runs each trial. This package
-// translates between them (outcomes.go), and writes the report.
+// translates between them (cluster.go, outcomes.go), and reports what was found and what was
+// not tried (report.go, coverage.go).
 package explore

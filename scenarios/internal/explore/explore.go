@@ -45,31 +45,75 @@ func Explore(ctx context.Context, spec ExploreSpec) (_ result.Verdict, err error
 	if err := x.prepare(ctx); err != nil {
 		return "", err
 	}
+	defer func() {
+		if x.Stand != nil {
+			err = errors.Join(err, rig.RemoveStand(ctx, x.Stand))
+		}
+	}()
+	x.began = time.Now()
+	x.deadline = x.began.Add(x.Budget - min(x.Budget/20, timeToStop))
 	if x.Lab == rig.ContainerLab {
-		if x.Stand, err = runner.NewStand(ctx, x.Machines, []scenario.Scenario{x.scenario}, x.Report); err != nil {
+		if err := x.useContainers(ctx); err != nil {
 			return "", err
 		}
-		defer func() { err = errors.Join(err, rig.RemoveStand(ctx, x.Stand)) }()
-		x.AtOnce = 1 // there is only one lab
 	}
-	x.began = time.Now()
 	x.search(ctx)
+	if x.needsContainers() {
+		x.fallBack(ctx)
+	}
 	return x.verdict(), errors.Join(x.err, x.report())
+}
+
+// timeToStop is the part of the budget that is kept for stopping the last trials and removing their labs.
+const timeToStop = 3 * time.Second
+
+// useContainers starts the container lab for all runs. That may build its images, so the budget
+// does not count it.
+func (x *exploration) useContainers(ctx context.Context) (err error) {
+	began := time.Now()
+	if x.Stand, err = runner.NewStand(ctx, x.Machines, []scenario.Scenario{x.scenario}, x.Report); err != nil {
+		return err
+	}
+	x.AtOnce = 1 // there is only one lab
+	x.deadline = x.deadline.Add(time.Since(began))
+	return nil
+}
+
+// needsContainers reports whether the run without faults has met a limit of a lab that the user did not choose.
+func (x *exploration) needsContainers() bool {
+	anyLab := execute.FallbackLock(x.PlaySpec) != nil && scenario.ExtrasOf(&x.scenario).Lab == ""
+	return anyLab && x.Stand == nil && execute.LimitOf(x.baseline) != ""
+}
+
+// fallBack starts the search again on the container lab.
+func (x *exploration) fallBack(ctx context.Context) {
+	limit := execute.LimitOf(x.baseline)
+	x.progress("%s; trying the container lab", limit)
+	if err := x.useContainers(ctx); err != nil {
+		x.baseline = runner.WithoutFallback(x.baseline, err.Error())
+		return
+	}
+	x.PlaySpec = execute.AsFallback(x.PlaySpec, x.Stand, limit)
+	x.search(ctx)
 }
 
 // An exploration is the state of Explore.
 type exploration struct {
 	ExploreSpec
 	scenario scenario.Scenario
-	document file.Document // of the scenario, without its faults
-	trialDir string        // has the scenario file of each trial
+	document file.Document     // of the scenario, without its faults
+	setup    scenario.Scenario // what that document says
+	trialDir string            // has the scenario file of each trial
 	began    time.Time
+	deadline time.Time // of the last trial
 
-	baseline execute.Result // the run without faults
-	moments  []search.Moment
-	found    search.Result
-	files    map[string]string // the scenario files of findings, by cause
-	err      error             // from writing those
+	baseline        execute.Result // the run without faults
+	baselineTooSlow bool           // the budget has ended it
+	firstFinding    time.Duration  // since began
+	moments         []search.Moment
+	found           search.Result
+	files           map[string]string // the scenario files of findings, by cause
+	err             error             // from writing those
 
 	mu      sync.Mutex
 	results map[string]execute.Result // by the faults of a trial: its last violation, or else its first run
@@ -108,7 +152,10 @@ func (x *exploration) prepare(ctx context.Context) error {
 	if err := os.MkdirAll(trials, 0o700); err != nil {
 		return err
 	}
-	x.trialDir, err = os.MkdirTemp(trials, x.scenario.Name+"-")
+	if x.trialDir, err = os.MkdirTemp(trials, x.scenario.Name+"-"); err != nil {
+		return err
+	}
+	x.setup, err = x.scenarioFor(ctx, nil)
 	return err
 }
 
@@ -139,58 +186,87 @@ func (x *exploration) documentFor(t search.Trial) file.Document {
 	return d.WithItems("expect", yaml.MappingNode, expect)
 }
 
+// search runs the scenario without faults, and then the trials.
 func (x *exploration) search(ctx context.Context) {
-	budget, stop := context.WithTimeout(ctx, x.Budget)
+	budget, stop := context.WithDeadline(ctx, x.deadline)
 	defer stop()
-	x.progress("running %s without faults, to learn its moments", x.Pattern)
-	if x.baseline = x.runTrial(ctx, nil, nil); x.baseline.Verdict != result.Pass {
-		if x.baseline.Verdict == result.Violation {
-			x.keep(outcomeOf(nil, x.baseline))
-		}
-		return
-	}
-	x.moments = momentsOf(x.baseline)
-	trials := slices.DeleteFunc(search.Plan(x.moments, scenario.SupportedKinds(execute.FaultFilter(x.ExploreSpec.SuiteSpec.PlaySpec)), x.Seed), func(t search.Trial) bool { return !runner.ShardOwns(x.Shard, int(t.Hash()>>33)) })
-	x.progress("%s, %s%s; budget %v, seed %d", wording.Count(len(x.moments), "moment"), wording.Count(len(trials), "trial"), runner.ShardLabel(x.Shard), x.Budget, x.Seed)
-	tried := 0
+	planned, tried := 0, 0
 	x.found = search.Search{
-		Pace: paceOf(x.AtOnce),
-		Run: func(ctx context.Context, t search.Trial, prepared func()) search.Outcome {
-			return outcomeOf(t, x.runTrial(ctx, t, prepared))
+		Pace:    paceOf(x.AtOnce),
+		Prepare: x.prepareCluster,
+		Plan: func(ctx context.Context) []search.Trial {
+			trials := x.plan(ctx)
+			planned = len(trials)
+			return trials
 		},
 		Tried: func(o search.Outcome) {
-			if tried++; o.Status == search.Violation && x.files[o.Cause] == "" {
+			tried++
+			if o.Status == search.Violation && x.files[o.Cause] == "" {
 				o.Status = "to confirm"
 			}
-			x.progress("%d of %d  %-12s  %s", tried, len(trials), o.Status, strings.TrimSuffix(o.Trial.String()+": "+wording.Clip(o.Reason, 160), ": "))
+			x.progress("%d of %d  %-12s  %s", tried, planned, o.Status, strings.TrimSuffix(o.Trial.String()+": "+wording.Clip(o.Reason, 160), ": "))
 		},
 		Found:       x.keep,
 		Unconfirmed: func(o search.Outcome) { x.progress("not confirmed: %s", o.Trial) },
-	}.Do(ctx, budget, trials)
+	}.Do(budget)
+}
+
+// plan runs the scenario without faults, and returns the shard's trials. There are none unless it passes.
+func (x *exploration) plan(ctx context.Context) []search.Trial {
+	x.progress("running %s without faults, to learn its moments", x.Pattern)
+	spec := x.SuiteSpec
+	execute.SetFallback(&spec.PlaySpec, nil) // the whole search falls back instead
+	x.baseline = runner.RunOne(ctx, spec, x.setup, x.Seed)
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) && x.baseline.Verdict != result.Pass {
+		x.baseline.Verdict, x.baseline.Reasons = result.Unknown, []string{"the budget ended during this run"}
+		x.baselineTooSlow = true
+	}
+	if x.baseline.Verdict == result.Violation {
+		x.keep(outcomeOf(nil, x.baseline))
+	}
+	if x.baseline.Verdict != result.Pass {
+		return nil
+	}
+	x.moments = momentsOf(x.baseline)
+	kinds := scenario.SupportedKinds(execute.FaultFilter(x.PlaySpec))
+	ofOtherShard := func(t search.Trial) bool { return !runner.ShardOwns(x.Shard, int(t.Hash()>>33)) }
+	trials := slices.DeleteFunc(search.Plan(x.moments, kinds, x.Seed), ofOtherShard)
+	x.progress("%s, %s%s; budget %v, seed %d", wording.Count(len(x.moments), "moment"), wording.Count(len(trials), "trial"), runner.ShardLabel(x.Shard), x.Budget, x.Seed)
+	return trials
 }
 
 func (x *exploration) progress(format string, args ...any) {
 	fmt.Fprintf(x.Report, "%6.1f s  %s\n", time.Since(x.began).Seconds(), fmt.Sprintf(format, args...))
 }
 
-func (x *exploration) runTrial(ctx context.Context, t search.Trial, prepared func()) execute.Result {
-	sc, err := runner.ScenarioOf(ctx, x.ExploreSpec.SuiteSpec, x.documentFor(t), x.trialDir)
-	r := execute.Result{Scenario: x.scenario, Seed: x.Seed, Verdict: result.Infra, Reasons: []string{fmt.Sprint(err)}}
-	if err == nil {
-		spec := x.SuiteSpec
-		execute.SetPrepared(&spec.PlaySpec, prepared)
-		r = runner.RunOne(ctx, spec, sc, x.Seed)
+func (x *exploration) scenarioFor(ctx context.Context, t search.Trial) (scenario.Scenario, error) {
+	return runner.ScenarioOf(ctx, x.SuiteSpec, x.documentFor(t), x.trialDir)
+}
+
+func (x *exploration) notRun(err error) execute.Result {
+	return execute.Result{Scenario: x.scenario, Seed: x.Seed, Verdict: result.Infra, Reasons: []string{err.Error()}}
+}
+
+// conclude keeps the result of a trial, and classifies it. An interruption can cause most
+// violations, but not those of lost data or a lost quorum, which it only keeps from being checked.
+func (x *exploration) conclude(ctx context.Context, t search.Trial, r execute.Result) search.Outcome {
+	o := outcomeOf(t, r)
+	lostSomething := o.Cause == result.QuorumCheck || o.Cause == lostWriteCheck
+	if ctx.Err() != nil && !lostSomething {
+		removeRun(r)
+		return search.Outcome{Trial: t, Status: search.NotTried}
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if _, ran := x.results[t.String()]; !ran || r.Verdict == result.Violation {
 		x.results[t.String()] = r
 	}
-	return r
+	return o
 }
 
 // keep writes the scenario file of a finding.
 func (x *exploration) keep(f search.Outcome) {
+	x.firstFinding = cmp.Or(x.firstFinding, time.Since(x.began))
 	path, err := x.documentFor(f.Trial).WithText("description", "Found by scenario:explore. "+f.Reason).Save(x.Dir)
 	if err != nil {
 		x.err = errors.Join(x.err, fmt.Errorf("write a finding: %w", err))
@@ -204,7 +280,7 @@ func (x *exploration) keep(f search.Outcome) {
 	x.progress("found: %s", path)
 }
 
-// verdict is a pass only if a fault took effect, and every violation would have been reported.
+// verdict is a pass only if a fault took effect, and no trial has failed.
 func (x *exploration) verdict() result.Verdict {
 	switch found := x.found; {
 	case x.baseline.Verdict == result.Skipped:
@@ -213,7 +289,7 @@ func (x *exploration) verdict() result.Verdict {
 		return x.baseline.Verdict
 	case len(found.Findings) > 0:
 		return result.Violation
-	case len(found.Undecided) > 0:
+	case found.Count(search.Unconfirmed) > 0:
 		return result.Unknown
 	case found.Count(search.Passed, search.Stopped, search.Warning) > 0, len(found.Outcomes) == 0 && x.Shard.Count > 1:
 		return result.Pass

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -124,4 +125,41 @@ func selected(t *testing.T, spec runner.SuiteSpec) scenario.Scenario {
 	require.Len(t, all, 1)
 	require.NoError(t, all[0].Check())
 	return all[0]
+}
+
+// explored returns a search whose trials have ended with these statuses. The others were not tried.
+func explored(statuses ...search.Status) *exploration {
+	crash, pause := search.Kinds()[0], search.Kinds()[1]
+	x := &exploration{baseline: execute.Result{Verdict: result.Pass}, results: map[string]execute.Result{}, began: time.Now()}
+	x.moments = []search.Moment{{}, {Step: "ssh", Nth: 1}, {Step: "ssh", Nth: 2}}
+	for _, kind := range []search.Kind{crash, pause} {
+		for _, m := range x.moments {
+			x.found.Outcomes = append(x.found.Outcomes, search.Outcome{Trial: search.Trial{{Kind: kind, Moment: m}}, Status: search.NotTried})
+		}
+	}
+	for i, status := range statuses {
+		x.found.Outcomes[i].Status = status
+		x.results[x.found.Outcomes[i].Trial.String()] = execute.Result{Verdict: result.Pass}
+	}
+	return x
+}
+
+func TestPassSaysWhatItCovers(t *testing.T) {
+	x := explored(search.Passed, search.Stopped, search.Inconclusive)
+	require.Equal(t, result.Pass, x.verdict())
+	require.Equal(t, "covers 2 of 6 trials", x.headline())
+	require.Subset(t, x.coverage(), []string{"steps not tried: ssh#2", "faults not tried: pause:bystander", "trials: 2 did no harm, 1 had no result"})
+	junit, err := x.suiteResult().JUnit(x.SuiteSpec)
+	require.NoError(t, err)
+	require.Contains(t, string(junit), "covers 2 of 6 trials")
+}
+
+func TestUnconfirmedViolationIsUnknown(t *testing.T) {
+	x := explored(search.Passed, search.Unconfirmed, search.Passed)
+	require.Equal(t, result.Unknown, x.verdict())
+	require.Contains(t, x.headline(), "1 failed and could not be confirmed")
+	require.Contains(t, x.text(), "not confirmed, in 1 trial\n  fault: crash:bystander@ssh+8s")
+	junit, err := x.suiteResult().JUnit(x.SuiteSpec)
+	require.NoError(t, err)
+	require.Contains(t, string(junit), `errors="1"`)
 }

@@ -44,6 +44,7 @@ func momentsOf(r execute.Result) []search.Moment {
 			host = search.NoHost
 		}
 		next := search.Moment{Step: at.Step, Nth: nth, Voters: voters, Changes: changing || calls[at.Step] || m.StepID == moment.LearnerAdded, Host: host, Reply: held[m.StepID] != ""}
+		next.StopsMember = at.Step == "ssh" && slices.Contains(execute.StoppingMoments(r), m.N)
 		switch last := &all[len(all)-1]; {
 		case again, repeatsCall(all, next.Step):
 		case m.StepID == moment.LearnerAdded && last.Step == moment.MemberAdded, m.StepID == moment.LearnerStarted && last.Step == moment.MemberStarted:
@@ -102,13 +103,15 @@ func outcomeOf(t search.Trial, r execute.Result) search.Outcome {
 	return o
 }
 
+const lostWriteCheck = "no-acked-write-lost"
+
 // gravest returns the violation of a run that the others are most likely to follow from.
 func gravest(blamed []result.Finding) (result.Finding, bool) {
 	violations := slices.DeleteFunc(slices.Clone(blamed), func(f result.Finding) bool { return f.Verdict != result.Violation })
 	if len(violations) == 0 {
 		return result.Finding{}, false
 	}
-	rising := []string{judge.RecoversCheck, result.RestartCheck, result.QuorumCheck, "no-acked-write-lost"}
+	rising := []string{judge.RecoversCheck, result.RestartCheck, result.QuorumCheck, lostWriteCheck}
 	return slices.MaxFunc(violations, func(a, b result.Finding) int {
 		return slices.Index(rising, a.Checker) - slices.Index(rising, b.Checker)
 	}), true

@@ -15,10 +15,10 @@ import (
 // paceOf returns the pace for a number of parallel trials. With 0, the pressure on the CPUs decides.
 func paceOf(atOnce int) search.Pace {
 	if atOnce > 0 {
-		return search.Pace{Labs: atOnce, Ahead: atOnce, Always: atOnce}
+		return search.Pace{Ahead: atOnce, Always: atOnce, Most: atOnce}
 	}
 	cpus := runtime.GOMAXPROCS(0)
-	return search.Pace{Labs: 5 * cpus, Ahead: cpus, Always: cpus, HasRoom: hasRoom}
+	return search.Pace{Ahead: cpus + 1, Always: cpus, Most: 4 * cpus, HasRoom: hasRoom}
 }
 
 // hasRoom observes the machine for a second. It has room if the CPUs were idle for a fifth of that,

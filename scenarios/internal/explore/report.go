@@ -32,29 +32,19 @@ func (x *exploration) report() error {
 		errs = append(errs, result.WritePage(page, x.grid().WriteHTML))
 		text += "\ngrid: " + page + "\n"
 	}
-	text += fmt.Sprintf("\n%s: %s\n", x.verdict(), x.counts())
-	_, err := io.WriteString(x.Report, text)
+	conclusion := fmt.Sprintf("\n%s: %s\n", x.verdict(), x.headline())
+	for _, line := range x.coverage() {
+		conclusion += wording.Fold("  ", line)
+	}
+	_, err := io.WriteString(x.Report, text+conclusion)
 	if x.JUnit != "" {
 		errs = append(errs, runner.WriteJUnit(x.suiteResult(), x.SuiteSpec))
 	}
 	if x.Markdown != "" { // an indented block cannot be closed by the text in it
 		errs = append(errs, result.WriteFile(x.Markdown, fmt.Appendf(nil, "### etcdrill explore %s: %s\n%s\n",
-			runner.MarkdownText(x.Pattern+runner.ShardLabel(x.Shard)), x.verdict(), strings.ReplaceAll(runner.Clean(text), "\n", "\n    "))))
+			runner.MarkdownText(x.Pattern+runner.ShardLabel(x.Shard)), x.verdict(), strings.ReplaceAll(runner.Clean(conclusion+text), "\n", "\n    "))))
 	}
 	return errors.Join(append(errs, err)...)
-}
-
-func (x *exploration) counts() string {
-	if x.baseline.Verdict != result.Pass {
-		return "the scenario does not pass without faults, so no fault was tried"
-	}
-	n, all := x.found.Count, len(x.found.Outcomes)
-	text := fmt.Sprintf("%d of %d trials were run and %d were not: %d did no harm, %d gave a warning, %d failed, %d were inconclusive, in %.0f s, seed %d",
-		all-n(search.NotTried), all, n(search.NotTried), n(search.Passed, search.Stopped), n(search.Warning), n(search.Violation), n(search.Inconclusive), time.Since(x.began).Seconds(), x.Seed)
-	if all > 0 && n(search.NotTried) == all {
-		text += "; raise -budget"
-	}
-	return text
 }
 
 // text describes the warnings, and then the findings.
@@ -78,16 +68,15 @@ func (x *exploration) text() string {
 	for _, f := range x.found.Findings {
 		describe("violation", f, len(violations[f.Cause]), x.files[f.Cause])
 	}
-	if x.verdict() == result.Unknown {
-		for _, o := range x.found.Undecided {
-			describe("failed once, and was inconclusive when it ran alone", o, 1, "")
-		}
+	unconfirmed := x.found.Causes(search.Unconfirmed)
+	for _, cause := range slices.Sorted(maps.Keys(unconfirmed)) {
+		describe("not confirmed", unconfirmed[cause][0], len(unconfirmed[cause]), "")
 	}
 	return b.String()
 }
 
 func (x *exploration) grid() report.Grid {
-	g := report.Grid{Name: "explore " + x.Pattern + runner.ShardLabel(x.Shard), Verdict: string(x.verdict()), Sentence: x.counts()}
+	g := report.Grid{Name: "explore " + x.Pattern + runner.ShardLabel(x.Shard), Verdict: string(x.verdict()), Sentence: x.headline(), Coverage: x.coverage()}
 	dir, _ := filepath.Abs(x.Dir) // links are then absolute
 	note := func(o search.Outcome) report.GridNote {
 		n := report.GridNote{GridCell: report.GridCell{Status: string(o.Status), Reason: o.Reason}, Faults: o.Trial.String()}
@@ -112,7 +101,7 @@ func (x *exploration) grid() report.Grid {
 		}
 	}
 	for _, m := range x.moments {
-		g.Rows = append(g.Rows, report.GridRow{Moment: cmp.Or(m.String(), "before the start")})
+		g.Rows = append(g.Rows, report.GridRow{Moment: cmp.Or(m.String(), beforeStart)})
 	}
 	for _, k := range search.Kinds() {
 		if !slices.ContainsFunc(x.moments, func(m search.Moment) bool { return cells[search.Fault{Kind: k, Moment: m}].Status != "" }) {
@@ -127,7 +116,7 @@ func (x *exploration) grid() report.Grid {
 }
 
 // suiteResult lists the runs for JUnit. A trial that shows nothing does not fail the search,
-// so it counts as skipped.
+// so it counts as skipped. One more skipped test stands for the trials that did not run.
 func (x *exploration) suiteResult() *runner.SuiteResult {
 	res := &runner.SuiteResult{Verdict: x.verdict(), Seed: x.Seed, Seconds: result.Seconds(time.Since(x.began)), Results: []execute.Result{x.baseline}}
 	for _, o := range x.found.Outcomes {
@@ -139,8 +128,16 @@ func (x *exploration) suiteResult() *runner.SuiteResult {
 			r.Verdict = result.Skipped
 		case search.Warning:
 			r.Verdict = result.Pass
+		case search.Unconfirmed:
+			r.Verdict, r.Reasons = result.Unknown, []string{o.Reason}
 		}
 		res.Results = append(res.Results, r)
+	}
+	if x.found.Count(search.NotTried) > 0 {
+		rest := execute.SkippedResult(x.PlaySpec, x.scenario, x.Seed, "the search "+x.headline())
+		rest.Scenario.Name += ".not-tried"
+		rest.Reasons = append(rest.Reasons, x.coverage()...)
+		res.Results = append(res.Results, rest)
 	}
 	return res
 }

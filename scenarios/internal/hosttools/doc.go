@@ -7,5 +7,6 @@
 //
 // What cannot be simulated fails, and is recorded, so that the verdict is unknown even if
 // the script ignores the error. So is what a script leaves behind and the lab would treat
-// differently than a real host: see Installed.Unsupported.
+// differently than a real host: see Installed.Unsupported. So is a privilege that the lab's root
+// lacks: see denials.go.
 package hosttools

@@ -25,6 +25,7 @@ const (
 	settingsFile    = "hosts.json"
 	socketFile      = "control.sock"
 	unsupportedFile = "unsupported" // one line for each command that was not simulated
+	deniedFile      = "denied"      // see denials.go
 	programsDir     = "programs"    // /usr/bin of the hosts
 	recordsDir      = "records"     // see owners.go and reboot.go
 )
@@ -54,7 +55,7 @@ const ownerTools = "chgrp chown getfacl groupadd groups id install namei setfacl
 
 // missingTools are recorded as unsupported even if this machine does not have them.
 const missingTools = `apt apt-cache apt-get at aws batch cfssl chronyc crictl crontab dnf docker dpkg etcdrill
-	firewall-cmd halt hostnamectl ip iptables kubeadm kubectl lsof mail mount nft patronictl poweroff ps psql python3
+	firewall-cmd halt hostnamectl ip iptables kubeadm kubectl lsof mail mount nft patronictl poweroff psql python3
 	rpm scp ssh sysctl systemd-run timedatectl ufw yum`
 
 // etcdPrograms are those that each host has of its own, if it has them.
@@ -82,6 +83,7 @@ func Install(s Settings, lab *embedded.Lab) (*Installed, error) {
 	settings, err := json.Marshal(s)
 	errs = append(errs,
 		err, os.WriteFile(at(settingsFile), settings, 0o600), os.WriteFile(at(unsupportedFile), nil, 0o600),
+		os.WriteFile(at(deniedFile), nil, 0o600),
 		os.Link(lab.Info().Socket, at(socketFile)), os.Symlink(path.Base(s.Program), at("libexec", Name)),
 		os.Mkdir(at(programsDir), 0o700), os.Mkdir(at(recordsDir), 0o700),
 		writeScript(at("libexec", "etcd"), Script("etcd")),
@@ -89,6 +91,7 @@ func Install(s Settings, lab *embedded.Lab) (*Installed, error) {
 	// All users of the hosts need these. The lab's directory keeps this machine's users out.
 	for name, mode := range map[string]fs.FileMode{
 		".": 0o755, "libexec": 0o755, programsDir: 0o755, settingsFile: 0o644, unsupportedFile: 0o666, socketFile: 0o666,
+		deniedFile: 0o666,
 	} {
 		errs = append(errs, os.Chmod(at(name), mode))
 	}
@@ -127,7 +130,7 @@ const unsupportedProgram = ".unsupported"
 // scripts returns the code of the hosts' programs that are scripts, by name.
 func (s Settings) scripts() map[string]string {
 	scripts := map[string]string{unsupportedProgram: Script(`"${0##*/}"`)}
-	for _, name := range strings.Fields("journalctl killall pgrep pidof pkill reboot runuser service shutdown su sudo systemctl") {
+	for _, name := range strings.Fields("journalctl killall pgrep pidof pkill ps reboot runuser service shutdown su sudo systemctl") {
 		scripts[name] = Script(name)
 	}
 	// No daemon listens, so the messages are dropped. Reading them back is unsupported.

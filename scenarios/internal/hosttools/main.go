@@ -82,7 +82,7 @@ func (c *call) run(ctx context.Context, name string, args []string) error {
 	if c.host != "" {
 		tools = map[string]func(context.Context, []string) error{
 			"sudo": c.sudo, "systemctl": c.systemctl, "journalctl": c.journalctl, "chown": c.chown, "install": c.install,
-			"pkill": c.pkill, "killall": c.pkill, "pgrep": c.pgrep, "pidof": c.pgrep, "etcd": c.etcd,
+			"pkill": c.pkill, "killall": c.pkill, "pgrep": c.pgrep, "pidof": c.pgrep, "ps": c.ps, "etcd": c.etcd,
 			"service": c.service, "reboot": c.reboot, "shutdown": c.shutdown, "su": c.su, "runuser": c.su,
 			checkOwnersTool: func(ctx context.Context, _ []string) error { return c.checkStart(ctx) },
 		}
@@ -119,9 +119,15 @@ func (c *call) record(args []string, why error) {
 		what += " (" + strings.Join(strings.Fields(string(detail)), " ") + ")"
 	}
 	fmt.Fprintf(os.Stderr, "the embedded lab does not support %s; use the container lab\n", what)
-	// Installed.Recorded reports a missing file.
-	if f, err := os.OpenFile(path.Join(embedded.ToolsDir, unsupportedFile), os.O_WRONLY|os.O_APPEND, 0); err == nil {
-		fmt.Fprintln(f, what)
+	recordLimit(what)
+}
+
+// recordLimit makes the verdict unknown. Installed.Recorded reports a missing file.
+func recordLimit(what string) { appendLine(path.Join(embedded.ToolsDir, unsupportedFile), what) }
+
+func appendLine(file, line string) {
+	if f, err := os.OpenFile(file, os.O_WRONLY|os.O_APPEND, 0); err == nil {
+		fmt.Fprintln(f, line)
 		_ = f.Close()
 	}
 }
@@ -161,6 +167,17 @@ func parse(set *pflag.FlagSet, args []string, atLeast int) ([]string, error) {
 
 // session runs a command on a host.
 func (c *call) session(ctx context.Context, command embedded.Confined, stdin, stdout, stderr *os.File) error {
+	if c.switchesRoot(command) && !c.ByHand {
+		scanned, err := scanStream(stderr, func(line string) { c.noteDenial(command, line) })
+		if err != nil {
+			return err
+		}
+		defer scanned.close()
+		if sameFile(stdout, stderr) { // keep their order
+			stdout = scanned.write
+		}
+		stderr = scanned.write
+	}
 	p, err := c.lab.Confine(ctx, command, stdin, stdout, stderr)
 	if err != nil {
 		return err

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -15,18 +14,6 @@ import (
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
-
-// labLimit matches the errors with which ordinary programs meet a limit of the lab: this
-// machine's files and settings are read-only, and a host's etcd programs are links in /usr/bin.
-var labLimit = regexp.MustCompile(`(?m)^.*(Read-only file system|not writing through dangling symlink).*$`)
-
-// LimitIn returns what a failed script could not do because of the lab, given its output, or "".
-func LimitIn(output string) string {
-	if line := labLimit.FindString(output); line != "" {
-		return fmt.Sprintf("a write outside the lab's files (%.120s)", strings.TrimSpace(line))
-	}
-	return ""
-}
 
 // Recorded returns the first command that was not simulated, or "". It is cheap.
 func (i *Installed) Recorded() string {

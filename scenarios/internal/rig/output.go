@@ -16,8 +16,8 @@ var (
 	ansibleFailure = regexp.MustCompile(`^(?:fatal|failed): \[([^\]]*)\].*? => (\{.*)$`)
 )
 
-// outputLines returns the lines of a command's output as a terminal would show them.
-func outputLines(output string) (lines []string) {
+// OutputLines returns the lines of a command's output as a terminal would show them.
+func OutputLines(output string) (lines []string) {
 	for line := range strings.Lines(terminalCode.ReplaceAllString(output, "")) {
 		line = strings.TrimRight(line, " \r\n")
 		if line = strings.TrimSpace(line[strings.LastIndexByte(line, '\r')+1:]); line != "" && !progressLine.MatchString(line) {
@@ -29,7 +29,7 @@ func outputLines(output string) (lines []string) {
 
 // LastLines returns the end of a command's output.
 func LastLines(output string) string {
-	lines := outputLines(output)
+	lines := OutputLines(output)
 	return strings.Join(lines[max(0, len(lines)-6):], "\n")
 }
 
@@ -51,7 +51,7 @@ func ScriptError(o Outcome) string {
 func failedTask(output string) string {
 	var task string
 	var failures []string
-	lines := outputLines(output)
+	lines := OutputLines(output)
 	for i, line := range lines {
 		if m := ansibleTask.FindStringSubmatch(line); m != nil {
 			task = m[1]
@@ -59,7 +59,7 @@ func failedTask(output string) string {
 			var result struct{ Msg, Stderr string }
 			// The result may continue on further lines. If it is not JSON, the task's name has to do.
 			_ = json.NewDecoder(strings.NewReader(m[2] + strings.Join(lines[i+1:min(i+200, len(lines))], "\n"))).Decode(&result)
-			why := outputLines(cmp.Or(result.Stderr, result.Msg))
+			why := OutputLines(cmp.Or(result.Stderr, result.Msg))
 			failures = append(failures, strings.Join(append([]string{"Ansible task \"" + task + "\" failed on " + m[1]}, why[max(0, len(why)-1):]...), ": "))
 		} else if line == "...ignoring" && len(failures) > 0 {
 			failures = failures[:len(failures)-1]

@@ -36,7 +36,6 @@ type ShellProcess struct {
 	*embedded.Process
 	Tools   string // its tools directory on this machine
 	release func() error
-	stderr  string // the file that receives it, if a verdict depends on the command
 
 	hostTools   *hosttools.Installed // nil on a container lab
 	Unsupported string               // what hostTools could not simulate; set by WaitAndRelease
@@ -60,9 +59,6 @@ func (r *Rig) StartShell(ctx context.Context, spec ShellSpec) (_ *ShellProcess, 
 		files.release()
 		return errors.Join(closeLab(), os.RemoveAll(tools))
 	}}
-	if spec.Stderr != nil && !spec.ByHand {
-		p.stderr = spec.Stderr.Name()
-	}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, p.release())
@@ -120,9 +116,6 @@ func (p *ShellProcess) WaitAndRelease(ctx context.Context) (int, error) {
 	status, err := p.Wait()
 	if p.hostTools != nil {
 		p.Unsupported = p.hostTools.Unsupported(context.WithoutCancel(ctx))
-		if said, _ := os.ReadFile(p.stderr); status != 0 {
-			p.Unsupported = cmp.Or(p.Unsupported, hosttools.LimitIn(string(said)))
-		}
 	}
 	return status, errors.Join(append(errs, err, p.release())...)
 }

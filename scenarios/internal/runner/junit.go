@@ -60,6 +60,10 @@ func (res *SuiteResult) JUnit(spec SuiteSpec) ([]byte, error) {
 		if r.Dir != "" {
 			c.Properties = append(c.Properties, junitProperty{"kept", r.Dir})
 		}
+		if note := execute.FallbackOf(r); note != "" {
+			c.Properties = append(c.Properties, junitProperty{"lab", Clean(note)})
+			c.Out = Clean(fallbackText(r))
+		}
 		why := &junitReason{Type: string(r.Verdict), Text: Clean(strings.Join(r.Reasons, "\n"))}
 		if len(r.Reasons) > 0 {
 			why.Message = Clean(r.Reasons[0])

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/scenarios/internal/execute"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
 	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
 	"github.com/etcdrill/etcdrill/scenarios/internal/wording"
@@ -31,6 +32,9 @@ func (res *SuiteResult) markdown(spec SuiteSpec) string {
 			}
 			if warnings := result.WarningLines(&r.Summary); verdict == result.Pass && len(warnings) > 0 {
 				note = "warning: " + strings.Join(warnings, "; ")
+			}
+			if lab := execute.FallbackOf(r); lab != "" {
+				note = strings.TrimPrefix(note+"; lab: "+lab, "; ")
 			}
 			fmt.Fprintf(&table, "| %s | %s | %s | %.0f s | %s |\n", verdict, MarkdownText(r.Scenario.Name), load, r.Seconds, MarkdownText(wording.Clip(note, 200)))
 			if verdict != result.Pass && verdict != result.Skipped {

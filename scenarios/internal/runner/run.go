@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"runtime"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/etcdrill/etcdrill/lab/container"
@@ -133,8 +134,12 @@ func RunSuite(ctx context.Context, spec SuiteSpec) (res SuiteResult, err error) 
 	return spec.runSelected(ctx, picked)
 }
 
-// ChooseLab determines the kind of lab.
+// ChooseLab determines the kind of lab. If the spec names none, scripts may fall back to the
+// container lab.
 func ChooseLab(ctx context.Context, spec *SuiteSpec) (err error) {
+	if spec.Lab == "" && !spec.Loopback {
+		execute.SetFallback(&spec.PlaySpec, &sync.Mutex{})
+	}
 	if spec.Loopback {
 		spec.Lab = cmp.Or(spec.Lab, rig.LoopbackLab)
 	}
@@ -191,7 +196,7 @@ func RunOne(ctx context.Context, spec SuiteSpec, sc scenario.Scenario, seed int6
 	}
 	one := spec.PlaySpec
 	one.Seed = seed
-	return execute.Play(ctx, sc, one)
+	return spec.play(ctx, sc, one)
 }
 
 // checkPrerequisites returns an error if this machine lacks something that a scenario needs: namespaces for

@@ -33,7 +33,7 @@ func (spec SuiteSpec) failsLike(ctx context.Context, r execute.Result) func(scen
 		}
 		still := false
 		for try := 0; try < shrinkTries && !still && ctx.Err() == nil; try++ {
-			still = failsAs(execute.Play(ctx, s, one), r)
+			still = failsAs(spec.play(ctx, s, one), r)
 		}
 		if still {
 			outcome = "still fails"

@@ -14,6 +14,9 @@ import (
 // resultLine formats a result in one line.
 func resultLine(r execute.Result) string {
 	s := fmt.Sprintf("%-9s  %s", r.Verdict, r.Scenario.Name)
+	if execute.FallbackOf(r) != "" {
+		s += " (container lab)"
+	}
 	if why := FirstReason(r); why != "" {
 		return s + ": " + why
 	}
@@ -38,10 +41,19 @@ func FirstReason(r execute.Result) string {
 	return why
 }
 
+// fallbackText is the line that says why a scenario ran on the container lab, or "".
+func fallbackText(r execute.Result) string {
+	if note := execute.FallbackOf(r); note != "" {
+		return result.Indented("lab: ", note)
+	}
+	return ""
+}
+
 // successText describes a result that passed.
 func successText(r execute.Result) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "\n%s  %s\n", r.Verdict, r.Scenario.Name)
+	b.WriteString(fallbackText(r))
 	if r.Summary.AckedWrites > 0 {
 		fmt.Fprintf(&b, "  writes: %d acknowledged, %d lost, longest gap %.0f ms\n", r.Summary.AckedWrites, r.Summary.LostWrites, r.Summary.MaxWriteGapMS)
 	}
@@ -74,6 +86,7 @@ func Failure(r execute.Result, prefix string) string {
 			fmt.Fprintf(&b, "  why: %s\n", strings.ReplaceAll(why, "\n", "\n       | "))
 		}
 	}
+	b.WriteString(fallbackText(r))
 	if d := r.Summary.Database; d != nil {
 		fmt.Fprintf(&b, "  %s\n", result.DatabaseSentence(d))
 	}

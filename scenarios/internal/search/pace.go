@@ -1,57 +1,62 @@
 package search
 
-import (
-	"context"
-	"sync"
-	"sync/atomic"
-)
+import "context"
 
-// A Pace limits how many trials run in parallel. A trial first prepares its cluster, which mostly
-// waits. It then waits for its turn, so that it starts as soon as the machine has room.
+// A Pace limits how many trials run in parallel.
 type Pace struct {
-	Labs   int // the most trials that exist at a time
-	Ahead  int // the most trials that prepare their cluster or wait for their turn
+	// Ahead is how many clusters are prepared before a trial needs them. Preparing one mostly waits.
+	Ahead  int
 	Always int // so many trials may run however busy the machine is
+	Most   int // the most trials that run at a time
 	// HasRoom observes the machine for a moment, and reports whether it can take another trial.
 	HasRoom func(context.Context) bool
 }
 
-// A pacer enforces Ahead and Always.
-type pacer struct {
-	Pace
-	ahead     chan struct{}
-	admitting sync.Mutex // so that each observation admits one trial
-	running   atomic.Int32
+// A Cluster is ready for one trial. Either Run or Discard must be called, once.
+type Cluster interface {
+	// Run returns the status NotTried if ctx has cut the trial short.
+	Run(ctx context.Context, t Trial) Outcome
+	Discard()
 }
 
-func newPacer(p Pace) *pacer { return &pacer{Pace: p, ahead: make(chan struct{}, p.Ahead)} }
+// A pool prepares clusters in the background. It belongs to one goroutine.
+type pool struct {
+	prepare func() Cluster
+	ready   chan Cluster
+	size    int // the clusters that are ready or being prepared
+}
 
-// pace calls trial when it may prepare its cluster. The function prepared returns when it may run.
-// A trial may call that again, or not at all.
-func (p *pacer) pace(ctx context.Context, trial func(prepared func())) {
-	p.ahead <- struct{}{}
-	admitted := false
-	trial(func() {
-		if !admitted {
-			p.admit(ctx)
-			admitted = true
-			<-p.ahead
-		}
-	})
-	if admitted {
-		p.running.Add(-1)
-	} else {
-		<-p.ahead
+// fill starts to prepare clusters until the pool has so many.
+func (p *pool) fill(size int) {
+	for ; p.size < size; p.size++ {
+		go func() { p.ready <- p.prepare() }()
 	}
 }
 
-func (p *pacer) admit(ctx context.Context) {
-	p.admitting.Lock()
-	defer p.admitting.Unlock()
-	for ctx.Err() == nil && int(p.running.Load()) >= p.Always {
-		if p.HasRoom(ctx) {
-			break
-		}
+// take waits for a cluster. It returns nil if ctx ends first.
+func (p *pool) take(ctx context.Context) Cluster {
+	if ctx.Err() != nil {
+		return nil
 	}
-	p.running.Add(1)
+	p.fill(1)
+	select {
+	case c := <-p.ready:
+		p.size--
+		return c
+	case <-ctx.Done():
+		return nil
+	}
+}
+
+// putBack returns the cluster that was taken last.
+func (p *pool) putBack(c Cluster) {
+	p.size++
+	p.ready <- c
+}
+
+// discard removes all clusters.
+func (p *pool) discard() {
+	for ; p.size > 0; p.size-- {
+		(<-p.ready).Discard()
+	}
 }

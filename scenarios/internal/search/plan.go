@@ -1,11 +1,9 @@
 package search
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 )
@@ -17,8 +15,10 @@ type Moment struct {
 	Voters int    // the number of voters at that time
 	// Changes is set if the cluster changes at this moment, or has just changed.
 	Changes bool
-	Host    Host
-	Reply   bool // the step makes a request whose reply can be lost
+	// StopsMember is set for a script's call during which a member stopped.
+	StopsMember bool
+	Host        Host
+	Reply       bool // the step makes a request whose reply can be lost
 	// Repeats names the earlier moment that this one repeats in a loop over hosts, if there is one.
 	Repeats string
 }
@@ -46,7 +46,9 @@ func (m Moment) String() string {
 func (m Moment) likelihood() float64 {
 	switch {
 	case m.Step == "":
-		return 1.1
+		return 1.4 // every command could have seen such a fault
+	case m.StopsMember:
+		return 1.2
 	case m.Changes:
 		return 1 / (0.8 + 0.2*float64(m.Nth))
 	}
@@ -75,12 +77,13 @@ const duration = "8s"
 
 // Kinds returns the faults that a cluster recovers from by itself. A search tries them in turn,
 // and a swarm draws from them. A runbook most often overlooks a member that it does not work
-// on, so those come first.
+// on, so those are the likeliest. etcd refuses changes while a member has crashed, but not in the
+// first seconds of a pause.
 func Kinds() []Kind {
 	stopping := func(name, target string, likelihood float64) Kind { return Kind{name, target, likelihood, true, true} }
 	return []Kind{
-		stopping("crash", "bystander", 1),
-		stopping("pause", "bystander", 0.85),
+		stopping("crash", "bystander", 0.85),
+		stopping("pause", "bystander", 1),
 		stopping("pause", target, 0.7),
 		stopping("crash", "leader", 0.6),
 		{Name: KillOperator, likelihood: 0.55},
@@ -162,13 +165,11 @@ func (t Trial) survivable() bool {
 	return !slices.ContainsFunc(stopping, func(f Fault) bool { return len(stopping) > (f.Moment.Voters-1)/2 })
 }
 
-// pairedFaults is how many of the likeliest single faults are combined into pairs.
+// pairedFaults is how many of the first single faults are combined into pairs.
 const pairedFaults = 24
 
-// Plan returns the trials for the moments of a run: single faults, then pairs, each with the
-// likeliest first. Trials that differ only in the round of a loop are equivalent, and one of each
-// class comes before a second of any. The seed varies the order of trials that are about
-// equally likely.
+// Plan returns the trials for the moments of a run: single faults, then pairs, each sorted by
+// inOrder. The seed varies the order of trials that are about equally likely.
 func Plan(moments []Moment, kinds []Kind, seed int64) []Trial {
 	var singles, pairs []Trial
 	for _, m := range moments {
@@ -178,7 +179,7 @@ func Plan(moments []Moment, kinds []Kind, seed int64) []Trial {
 			}
 		}
 	}
-	rank(singles, seed)
+	singles = inOrder(singles, seed)
 	for i, first := range singles[:min(len(singles), pairedFaults)] {
 		for _, second := range singles[:i] {
 			t := Trial{first[0], second[0]}
@@ -190,34 +191,7 @@ func Plan(moments []Moment, kinds []Kind, seed int64) []Trial {
 			}
 		}
 	}
-	rank(pairs, seed)
-	return append(singles, pairs...)
-}
-
-func rank(trials []Trial, seed int64) {
-	score := map[string]float64{}
-	for _, t := range trials {
-		s := 1 + 0.1*rand.New(rand.NewPCG(uint64(seed), t.Hash())).Float64()
-		for _, f := range t {
-			s *= f.Kind.likelihood * f.Moment.likelihood()
-		}
-		score[t.String()] = s
-	}
-	slices.SortStableFunc(trials, func(a, b Trial) int { return cmp.Compare(score[b.String()], score[a.String()]) })
-	inClass, place := map[string]int{}, map[string]int{}
-	for _, t := range trials {
-		inClass[t.class()]++
-		place[t.String()] = inClass[t.class()]
-	}
-	slices.SortStableFunc(trials, func(a, b Trial) int { return place[a.String()] - place[b.String()] })
-}
-
-// class is the same for equivalent trials.
-func (t Trial) class() (class string) {
-	for _, f := range t {
-		class += f.Kind.String() + "@" + cmp.Or(f.Moment.Repeats, f.Moment.String()) + ","
-	}
-	return class
+	return append(singles, inOrder(pairs, seed)...)
 }
 
 // Hash depends on the fault specs alone. So shards agree on it, even if their runs without

@@ -4,98 +4,58 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
-
-// A Status is how a trial ended.
-type Status string
-
-// The statuses.
-const (
-	NotTried     Status = "not tried"
-	Passed       Status = "pass"
-	Stopped      Status = "stopped" // the command stopped without harm, and a second run finished
-	Warning      Status = "warning"
-	Violation    Status = "violation"
-	Inconclusive Status = "inconclusive"
-)
-
-// An Outcome is the result of one run of a trial.
-type Outcome struct {
-	Trial  Trial
-	Status Status
-	Cause  string // of a violation or a warning; the same for all runs that fail in the same way
-	Reason string
-	Report string // path of the run's report, if there is one
-}
 
 // A Search runs trials.
 type Search struct {
 	Pace Pace
-	// Run runs a trial. It calls prepared when the cluster is ready, and goes on when that returns.
-	Run func(ctx context.Context, t Trial, prepared func()) Outcome
+	// Prepare creates a cluster for any trial. It returns early if ctx ends.
+	Prepare func(ctx context.Context) Cluster
+	// Plan returns the trials. The first clusters are prepared while it runs.
+	Plan func(ctx context.Context) []Trial
 	// Tried is called after each trial of the plan, Found for each finding, and Unconfirmed for each
 	// violation that did not occur again. The calls do not overlap.
 	Tried, Found, Unconfirmed func(Outcome)
 }
 
-// A Result has one outcome for each trial, in the order of the plan.
-type Result struct {
-	Outcomes []Outcome
-	// Findings has one violation for each cause: that of the smallest trial that failed when it
-	// ran alone.
-	Findings []Outcome
-	// Undecided has the violations that could be neither confirmed nor dismissed, because their
-	// trials were inconclusive when they ran alone.
-	Undecided []Outcome
-}
-
-// Count returns the number of outcomes with one of the statuses.
-func (r Result) Count(statuses ...Status) (n int) {
-	for _, o := range r.Outcomes {
-		if slices.Contains(statuses, o.Status) {
-			n++
-		}
-	}
-	return n
-}
-
-// Causes groups the outcomes that have a status by their cause.
-func (r Result) Causes(status Status) map[string][]Outcome {
-	groups := map[string][]Outcome{}
-	for _, o := range r.Outcomes {
-		if o.Status == status {
-			groups[o.Cause] = append(groups[o.Cause], o)
-		}
-	}
-	return groups
-}
-
-// confirmations is how often a trial must do no harm alone before its violation is dismissed.
+// confirmations is how often a trial runs alone before its violation counts as Unconfirmed.
 const confirmations = 2
 
 type searching struct {
 	Search
+	pool    pool
+	running atomic.Int32
+	ended   chan struct{} // signals that running has fallen
+
 	mu       sync.Mutex
 	result   Result
-	next     int
+	waiting  []int // the outcomes whose trials have not started
 	finished int
 	took     time.Duration // by the finished trials, in all
 	suspects []int         // the outcomes that wait for their confirmation
 }
 
-// Do starts the trials in order, as long as an average one would end within budget. A trial that
-// has started is finished unless ctx ends, because the harmful ones take longest.
+// Do starts the trials in order, as long as an average one would end before the deadline of ctx.
+// When ctx ends, it stops the trials that still run.
 //
-// After a violation with a new cause, no trial starts until the others have ended and the violation
-// was run again alone. That too is finished after the budget.
-func (s Search) Do(ctx, budget context.Context, trials []Trial) Result {
-	x := &searching{Search: s}
-	for _, t := range trials {
+// A violation with a new cause may be the doing of the labs beside it. So the other trials are
+// stopped, and start again after the trial of the violation has run alone.
+func (s Search) Do(ctx context.Context) Result {
+	x := &searching{Search: s, ended: make(chan struct{}, 1)}
+	preparing, stopPreparing := context.WithCancel(ctx)
+	x.pool.prepare = func() Cluster { return s.Prepare(preparing) }
+	x.pool.ready = make(chan Cluster, s.Pace.Ahead+1)
+	defer x.pool.discard()
+	defer stopPreparing()
+	x.pool.fill(s.Pace.Ahead)
+	for i, t := range s.Plan(ctx) {
 		x.result.Outcomes = append(x.result.Outcomes, Outcome{Trial: t, Status: NotTried})
+		x.waiting = append(x.waiting, i)
 	}
 	for {
-		x.runUntilSuspect(ctx, budget)
+		x.runUntilSuspect(ctx)
 		if len(x.suspects) == 0 {
 			return x.result
 		}
@@ -106,94 +66,148 @@ func (s Search) Do(ctx, budget context.Context, trials []Trial) Result {
 	}
 }
 
-// runUntilSuspect runs trials in parallel. When it returns, none is running or being prepared.
-func (x *searching) runUntilSuspect(ctx, budget context.Context) {
-	pacer := newPacer(x.Pace)
-	var workers sync.WaitGroup
-	for range x.Pace.Labs {
-		workers.Go(func() {
-			for more := true; more; {
-				pacer.pace(ctx, func(prepared func()) { more = x.runNext(ctx, budget, prepared) })
+// runUntilSuspect runs trials in parallel. When it returns, none is running.
+func (x *searching) runUntilSuspect(budget context.Context) {
+	ctx, stop := context.WithCancel(budget)
+	defer stop()
+	var trials sync.WaitGroup
+	defer trials.Wait()
+	for x.startable(ctx) > 0 {
+		cluster := x.pool.take(ctx)
+		if cluster == nil {
+			return
+		}
+		x.awaitRoom(ctx)
+		i, ok := x.take(ctx)
+		if !ok {
+			x.pool.putBack(cluster)
+			return
+		}
+		x.pool.fill(min(x.Pace.Ahead, x.startable(ctx)))
+		x.running.Add(1)
+		trials.Go(func() {
+			defer x.release()
+			began := time.Now()
+			o := cluster.Run(ctx, x.result.Outcomes[i].Trial)
+			if o.Status == NotTried {
+				x.requeue(budget, i)
+			} else if isSuspect := x.record(i, o, time.Since(began)); isSuspect {
+				stop()
 			}
 		})
 	}
-	workers.Wait()
 }
 
-// runNext runs the next trial. It reports false if none may start.
-func (x *searching) runNext(ctx, budget context.Context, prepared func()) bool {
-	i, t := x.take(budget)
-	if t == nil {
-		return false
+// awaitRoom waits until another trial may start, or ctx ends.
+func (x *searching) awaitRoom(ctx context.Context) {
+	for ctx.Err() == nil {
+		switch running := int(x.running.Load()); {
+		case running < x.Pace.Always:
+			return
+		case running >= x.Pace.Most:
+			<-x.ended
+		case x.Pace.HasRoom(ctx):
+			return
+		}
 	}
-	began := time.Now()
-	o := x.Run(ctx, t, prepared)
-	if ctx.Err() != nil && o.Status == Inconclusive {
-		return false // it was cut short
+}
+
+func (x *searching) release() {
+	x.running.Add(-1)
+	select {
+	case x.ended <- struct{}{}:
+	default:
 	}
+}
+
+// startable returns the number of waiting trials, or 0 if none is likely to end in time. It drops
+// those with a fault that is harmful by itself.
+func (x *searching) startable(ctx context.Context) int {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	average := x.took / time.Duration(max(x.finished, 1))
+	end, limited := ctx.Deadline()
+	if tooLate := limited && time.Until(end) < average; tooLate || ctx.Err() != nil {
+		return 0
+	}
+	for _, o := range x.result.Outcomes {
+		if o.Status == Violation && len(o.Trial) == 1 {
+			hasFault := func(i int) bool { return slices.Contains(x.result.Outcomes[i].Trial, o.Trial[0]) }
+			x.waiting = slices.DeleteFunc(x.waiting, hasFault)
+		}
+	}
+	return len(x.waiting)
+}
+
+// take returns the index of the next trial, if one may start.
+func (x *searching) take(ctx context.Context) (i int, ok bool) {
+	if x.startable(ctx) == 0 {
+		return 0, false
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	i, x.waiting = x.waiting[0], x.waiting[1:]
+	return i, true
+}
+
+// requeue gives a trial that was cut short its place in the order again.
+func (x *searching) requeue(budget context.Context, i int) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if budget.Err() != nil {
+		x.result.CutShort++
+	}
+	x.waiting = append(x.waiting, i)
+	slices.Sort(x.waiting)
+}
+
+// record keeps the outcome of a trial. It reports whether that has to be confirmed.
+func (x *searching) record(i int, o Outcome, took time.Duration) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.result.Outcomes[i] = o
-	x.finished, x.took = x.finished+1, x.took+time.Since(began)
+	x.finished++
+	x.took += took
 	x.Tried(o)
-	if o.Status == Violation && !x.isFound(o.Cause) {
-		x.suspects = append(x.suspects, i)
+	if o.Status != Violation || x.isFound(o.Cause) {
+		return false
 	}
+	x.suspects = append(x.suspects, i)
 	return true
-}
-
-// take returns the next trial, or nil. It skips one with a fault that is harmful by itself.
-func (x *searching) take(budget context.Context) (int, Trial) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	all := x.result.Outcomes
-	for len(x.suspects) == 0 && x.fits(budget) && x.next < len(all) {
-		i := x.next
-		x.next++
-		if !slices.ContainsFunc(all, func(o Outcome) bool {
-			return o.Status == Violation && len(o.Trial) == 1 && slices.Contains(all[i].Trial, o.Trial[0])
-		}) {
-			return i, all[i].Trial
-		}
-	}
-	return 0, nil
-}
-
-// fits reports whether another trial is likely to end within the budget.
-func (x *searching) fits(budget context.Context) bool {
-	end, limited := budget.Deadline()
-	return budget.Err() == nil && (!limited || time.Until(end) >= x.took/time.Duration(max(x.finished, 1)))
 }
 
 func (x *searching) isFound(cause string) bool {
 	return slices.ContainsFunc(x.result.Findings, func(f Outcome) bool { return f.Cause == cause })
 }
 
-// confirm runs the trial of a violation again, alone. A violation that does not occur again
-// becomes inconclusive: the other labs may have caused it.
+// confirm runs the trial of a violation again, alone.
 func (x *searching) confirm(ctx context.Context, o *Outcome) {
 	if x.isFound(o.Cause) {
 		return
 	}
-	harmless := 0
-	for range confirmations {
-		switch again := x.runAlone(ctx, o.Trial); again.Status {
-		case Violation:
-			if *o = again; !x.isFound(again.Cause) {
-				smallest := x.shrink(ctx, again)
-				x.result.Findings = append(x.result.Findings, smallest)
-				x.Found(smallest)
-			}
+	why := "it failed once, but not when it ran alone: "
+	for try := range confirmations {
+		again := x.runAlone(ctx, o.Trial)
+		if again.Status == Violation {
+			*o = again
+			x.addFinding(ctx, again)
 			return
-		case Passed, Stopped, Warning:
-			harmless++
+		}
+		if again.Status == NotTried && try == 0 {
+			why = "it failed once, and there was no time to run it again: "
 		}
 	}
-	if harmless < confirmations {
-		x.result.Undecided = append(x.result.Undecided, *o)
-	}
-	o.Status, o.Reason = Inconclusive, "it failed once, but not when it ran alone: "+o.Reason
+	o.Status, o.Reason = Unconfirmed, why+o.Reason
 	x.Unconfirmed(*o)
+}
+
+func (x *searching) addFinding(ctx context.Context, confirmed Outcome) {
+	if x.isFound(confirmed.Cause) {
+		return
+	}
+	smallest := x.shrink(ctx, confirmed)
+	x.result.Findings = append(x.result.Findings, smallest)
+	x.Found(smallest)
 }
 
 // shrink returns the outcome of the smallest part of a trial that fails with the same cause.
@@ -212,9 +226,11 @@ func (x *searching) shrink(ctx context.Context, failed Outcome) Outcome {
 	return failed
 }
 
+// runAlone runs a trial with only idle clusters beside it: it does not refill the pool.
 func (x *searching) runAlone(ctx context.Context, t Trial) Outcome {
-	if ctx.Err() != nil {
-		return Outcome{Trial: t, Status: Inconclusive}
+	cluster := x.pool.take(ctx)
+	if cluster == nil {
+		return Outcome{Trial: t, Status: NotTried}
 	}
-	return x.Run(ctx, t, func() {})
+	return cluster.Run(ctx, t)
 }
