@@ -12,8 +12,8 @@ inputs:
     description: The inventory for scenarios that name none. By default, the built-in one.
     default: ""
   lab:
-    description: The kind of lab, embedded or container.
-    default: embedded
+    description: The kind of lab, embedded or container. By default, the embedded lab, and the container lab for a script that needs it.
+    default: ""
   shard:
     description: The part to run, as I/N, such as 2/4.
     default: 1/1

@@ -11,7 +11,7 @@ fail() {
 [[ $INPUT_SUDO =~ ^(true|false)$ ]] || fail "the input sudo must be true or false"
 [[ ${INPUT_STRICT:=false} =~ ^(true|false)$ ]] || fail "the input strict must be true or false"
 # These three go into the outputs, which have one line each.
-[[ $INPUT_LAB =~ ^[a-z]+$ ]] || fail "the input lab must be embedded or container"
+[[ $INPUT_LAB =~ ^[a-z]*$ ]] || fail "the input lab must be embedded or container"
 [[ $INPUT_SHARD =~ ^[0-9]+/[0-9]+$ ]] || fail "the input shard must be I/N, such as 2/4"
 [[ $INPUT_ARTIFACT =~ ^[A-Za-z0-9._-]*$ ]] || fail "the input artifact may contain only letters, digits, dots, hyphens and underscores"
 
@@ -21,7 +21,7 @@ mkdir "$results"
 {
 	echo "results=$results"
 	echo "junit=$results/junit.xml"
-	echo "artifact=${INPUT_ARTIFACT:+$INPUT_ARTIFACT-$INPUT_LAB-${INPUT_SHARD/\//-of-}}"
+	echo "artifact=${INPUT_ARTIFACT:+$INPUT_ARTIFACT-${INPUT_LAB:-embedded}-${INPUT_SHARD/\//-of-}}"
 } >>"$GITHUB_OUTPUT"
 
 etcdrill=$INPUT_ETCDRILL
@@ -50,7 +50,7 @@ if [ -n "${INPUT_EXPLORE:-}" ]; then
 fi
 status=0
 "${as[@]}" "$etcdrill" "${command[@]}" ${INPUT_INVENTORY:+"-inventory=$INPUT_INVENTORY"} \
-	"-lab=$INPUT_LAB" "-shard=$INPUT_SHARD" "-seed=$INPUT_SEED" "${strict[@]}" \
+	${INPUT_LAB:+"-lab=$INPUT_LAB"} "-shard=$INPUT_SHARD" "-seed=$INPUT_SEED" "${strict[@]}" \
 	"-junit=$results/junit.xml" "-markdown=$results/summary.md" 2>&1 | tee "$work/log" || status=$?
 
 if [ ${#as[@]} -gt 0 ]; then
