@@ -12,7 +12,7 @@ import (
 )
 
 // raisesPriority needs a privilege that the root of the embedded lab lacks.
-const raisesPriority = `script: ssh 10.10.10.10 'sudo ionice -c2 -n0 -p $(pgrep -x etcd)'`
+const raisesPriority = `ssh 10.10.10.10 'sudo ionice -c2 -n0 -p $(pgrep -x etcd)'`
 
 // runFiles runs scenario files, given by name, and returns their results and the JUnit file.
 func runFiles(t *testing.T, spec scenarios.SuiteSpec, files map[string]string) (map[string]scenarios.Result, string) {
@@ -45,8 +45,9 @@ func TestScriptFallsBackToTheContainerLab(t *testing.T) {
 	spec := containerSuite(t)
 	spec.Lab = ""
 	results, junit := runFiles(t, spec, map[string]string{
-		"any-lab":    raisesPriority,
-		"chosen-lab": raisesPriority + "\nlab: embedded",
+		// The run on the embedded lab must not leave its lock behind.
+		"any-lab":    "script: mkdir lock || exit; trap 'rmdir lock' EXIT; " + raisesPriority + " || sleep 60",
+		"chosen-lab": "lab: embedded\nscript: " + raisesPriority,
 	})
 	require.Equal(t, scenarios.Pass, results["any-lab"].Verdict, results["any-lab"].Reasons)
 	require.Contains(t, results["any-lab"].Summary.Rerun, "-lab=container")

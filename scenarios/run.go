@@ -38,6 +38,9 @@ func RunSuite(ctx context.Context, spec SuiteSpec) (SuiteResult, error) {
 //	Prefix           string         what precedes a target in the commands that the report suggests
 //	UnusedInventory  string         the value of INVENTORY, which the report says is ignored
 //
+// If Lab is empty, a scenario whose script meets a limit of the embedded lab runs again on a
+// container lab. That needs Machines, Docker, and the variables of container.Environment.
+//
 // The method Select returns the scenarios that would run, and starts no lab.
 type SuiteSpec = runner.SuiteSpec
 

@@ -53,6 +53,9 @@ func momentsOf(r execute.Result) []search.Moment {
 			all, hosts = append(all, next), append(hosts, m.Host)
 		}
 	}
+	for i := len(all) - 1; slices.Contains(moment.EventNames(), all[i].Step); i-- {
+		all[i].AfterLastCall = true
+	}
 	markRepeats(all, hosts)
 	return all
 }

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/etcdrill/etcdrill/lab/embedded"
 )
 
 // The default columns of ps, ps -f, ps x and ps u.
@@ -157,6 +159,9 @@ func (r psRequest) table(processes []process) string {
 // ps lists the processes of this host. The real program would list those of the whole lab.
 func (c *call) ps(ctx context.Context, args []string) error {
 	request, err := parsePS(args)
+	if err != nil && c.ByHand {
+		return local(ctx, nil, os.Stdout, append([]string{embedded.MachineDir + "/usr/bin/ps"}, args...)...)
+	}
 	if err != nil {
 		return err
 	}

@@ -2,9 +2,9 @@ package rig
 
 import (
 	"context"
-	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/etcdrill/etcdrill/lab/embedded"
@@ -39,18 +39,23 @@ func (r *Rig) installHostTools(c *embedded.Confined, spec ShellSpec) (*hosttools
 }
 
 // KillIfUnsupported ends a command as soon as it has used what the embedded lab cannot
-// simulate, because nothing that follows can be judged.
+// simulate, because nothing that follows can be judged. It sends SIGTERM first: the script may
+// run again on the container lab, and must not find its own lock file then.
 func (p *ShellProcess) KillIfUnsupported() {
+	const timeToCleanUp = 3 * time.Second
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
+	signal := syscall.SIGTERM
 	for p.hostTools != nil {
 		select {
 		case <-p.Done():
 			return
 		case <-tick.C:
-			if p.hostTools.Recorded() != "" {
-				_ = p.Signal(os.Kill) // it may have ended
-			}
+		}
+		if p.hostTools.Recorded() != "" {
+			_ = p.Signal(signal) // it may have ended
+			signal = syscall.SIGKILL
+			tick.Reset(timeToCleanUp)
 		}
 	}
 }

@@ -98,7 +98,8 @@ func Failure(r execute.Result, prefix string) string {
 		fmt.Fprintf(&b, "  report: %s\n  files: %s\n", result.Dir(r.Dir).Path(result.ReportFile), r.Dir)
 	}
 	for _, p := range r.Summary.Procedures {
-		if p.Output != "" {
+		preparesScript := scenario.RunsScript(r.Scenario) && !result.IsScript(p) && p.Verdict == result.Pass
+		if p.Output != "" && !preparesScript {
 			fmt.Fprintf(&b, "        %s.err: %s\n", p.Output, result.EndingText(&p))
 		}
 	}

@@ -21,3 +21,17 @@ func TestInvariantsThatNoScenarioEvaluatedAreReported(t *testing.T) {
 	require.Contains(t, text, "NEVER EVALUATED addMember: invariant late (step refresh-config was not reached)\n")
 	require.Equal(t, 1, strings.Count(text, "NEVER EVALUATED"))
 }
+
+func TestFailureOfAScriptHasNoWordsForProcedures(t *testing.T) {
+	const command = "script ./a.sh"
+	faults, err := scenario.ParseFaults("crash:leader", command)
+	require.NoError(t, err)
+	r := execute.Result{Scenario: scenario.Scenario{Procedure: command, Strikes: faults}, Verdict: result.Violation}
+	r.Summary.Procedures = []result.Procedure{
+		{Command: "createCluster", Output: "01", Verdict: result.Pass},
+		{Command: command, Output: "02", Verdict: result.Violation, Status: 1},
+	}
+	text := Failure(r, "")
+	require.Contains(t, text, "02.err: script ./a.sh: status 1")
+	require.NotRegexp(t, "step|procedure", text)
+}

@@ -17,8 +17,10 @@ type Moment struct {
 	Changes bool
 	// StopsMember is set for a script's call during which a member stopped.
 	StopsMember bool
-	Host        Host
-	Reply       bool // the step makes a request whose reply can be lost
+	// AfterLastCall is set for an event after which a script makes no call. It may have ended by then.
+	AfterLastCall bool
+	Host          Host
+	Reply         bool // the step makes a request whose reply can be lost
 	// Repeats names the earlier moment that this one repeats in a loop over hosts, if there is one.
 	Repeats string
 }
@@ -129,7 +131,7 @@ func (f Fault) String() string {
 func (f Fault) possible() bool {
 	switch k, m := f.Kind, f.Moment; {
 	case k.Name == KillOperator:
-		return m.Step != ""
+		return m.Step != "" && !m.AfterLastCall
 	case k.Name == loseReply:
 		return m.Reply
 	case k.Name == unreachable && k.Target == target:
