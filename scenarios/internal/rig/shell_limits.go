@@ -47,9 +47,9 @@ func limitSigns(kind string) []limitSign {
 	}
 	return append(signs,
 		limitSign{"a privilege of root", noPrivilege, true},
-		limitSign{"a package", noPackage, false},
-		limitSign{"a program", noProgram, false},
-		limitSign{"a unit", noUnit, false},
+		limitSign{"this package", noPackage, false},
+		limitSign{"this program", noProgram, false},
+		limitSign{"this unit", noUnit, false},
 	)
 }
 

@@ -9,12 +9,12 @@ import (
 
 func TestLimitsOfTheContainerLab(t *testing.T) {
 	for line, want := range map[string]string{
-		"bash: line 1: rsync: command not found":                             "a program",
-		"sudo: crontab: command not found":                                   "a program",
-		"sh: 1: jq: not found":                                               "a program",
-		"env: ‘ruby’: No such file or directory":                             "a program",
-		"E: Unable to locate package etcd-server":                            "a package",
-		"Failed to restart patroni.service: Unit patroni.service not found.": "a unit",
+		"bash: line 1: rsync: command not found":                             "this program",
+		"sudo: crontab: command not found":                                   "this program",
+		"sh: 1: jq: not found":                                               "this program",
+		"env: ‘ruby’: No such file or directory":                             "this program",
+		"E: Unable to locate package etcd-server":                            "this package",
+		"Failed to restart patroni.service: Unit patroni.service not found.": "this unit",
 		`sysctl: permission denied on key "vm.swappiness"`:                   "a privilege of root",
 		"tee: /sys/block/sda/queue/scheduler: Read-only file system":         "a write outside the lab's files",
 		"curl: (6) Could not resolve host: github.com":                       "access to the internet",

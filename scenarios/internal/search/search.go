@@ -1,6 +1,7 @@
 package search
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -31,13 +32,12 @@ type searching struct {
 
 	mu       sync.Mutex
 	result   Result
-	waiting  []int // the outcomes whose trials have not started
-	finished int
-	took     time.Duration // by the finished trials, in all
+	waiting  []int         // the outcomes whose trials have not started
+	fastest  time.Duration // of the finished trials
 	suspects []int         // the outcomes that wait for their confirmation
 }
 
-// Do starts the trials in order, as long as an average one would end before the deadline of ctx.
+// Do starts the trials in order, as long as the fastest so far would end before the deadline of ctx.
 // When ctx ends, it stops the trials that still run.
 //
 // A violation with a new cause may be the doing of the labs beside it. So the other trials are
@@ -120,14 +120,13 @@ func (x *searching) release() {
 	}
 }
 
-// startable returns the number of waiting trials, or 0 if none is likely to end in time. It drops
+// startable returns the number of waiting trials, or 0 if none can end in time. It drops
 // those with a fault that is harmful by itself.
 func (x *searching) startable(ctx context.Context) int {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	average := x.took / time.Duration(max(x.finished, 1))
 	end, limited := ctx.Deadline()
-	if tooLate := limited && time.Until(end) < average; tooLate || ctx.Err() != nil {
+	if tooLate := limited && time.Until(end) < x.fastest; tooLate || ctx.Err() != nil {
 		return 0
 	}
 	for _, o := range x.result.Outcomes {
@@ -166,8 +165,7 @@ func (x *searching) record(i int, o Outcome, took time.Duration) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.result.Outcomes[i] = o
-	x.finished++
-	x.took += took
+	x.fastest = min(cmp.Or(x.fastest, took), took)
 	x.Tried(o)
 	if o.Status != Violation || x.isFound(o.Cause) {
 		return false
