@@ -37,7 +37,7 @@ func TestExploreMoments(t *testing.T) {
 	for _, trial := range search.Plan(moments, search.Kinds(), 1) {
 		_, err := scenario.ParseFaults(trial.String(), r.Scenario.Procedure)
 		require.NoError(t, err)
-		require.NotEqual(t, "kill-operator@promoted", trial.String(), "the script may have ended")
+		require.NotRegexp(t, `(kill-operator|unreachable:\w+)@promoted`, trial.String(), "the script may have ended")
 	}
 	r.Scenario.Sweep = &scenario.Sweep{}
 	require.Len(t, runner.PointScenarios(r.Scenario, r, 1), len(r.Points), "a sweep kills a script at each call")

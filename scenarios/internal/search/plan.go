@@ -130,8 +130,10 @@ func (f Fault) String() string {
 // possible reports whether the moment has what the fault needs.
 func (f Fault) possible() bool {
 	switch k, m := f.Kind, f.Moment; {
+	case m.AfterLastCall && (k.Name == KillOperator || k.Name == unreachable):
+		return false
 	case k.Name == KillOperator:
-		return m.Step != "" && !m.AfterLastCall
+		return m.Step != ""
 	case k.Name == loseReply:
 		return m.Reply
 	case k.Name == unreachable && k.Target == target:
