@@ -199,6 +199,7 @@ const (
 	ActInstallProgram      = plan.ActInstallProgram // a binary or a package
 	ActAddSystemUser       = plan.ActAddSystemUser
 	ActSendFile            = plan.ActSendFile
+	ActCopyData            = plan.ActCopyData
 	ActRestoreData         = plan.ActRestoreData
 	ActReplayLog           = plan.ActReplayLog
 	ActHostLock            = plan.ActHostLock // takes or releases a host's lock

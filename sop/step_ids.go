@@ -41,6 +41,9 @@ const (
 	StepAddSystemUser        = plan.StepAddSystemUser
 	StepMakeDir              = plan.StepMakeDir
 	StepWriteConfig          = plan.StepWriteConfig
+	StepCopyData             = plan.StepCopyData
+	StepBeginRollout         = plan.StepBeginRollout
+	StepFinishRollout        = plan.StepFinishRollout
 	StepEditSettings         = plan.StepEditSettings
 	StepCopyNamedFile        = plan.StepCopyNamedFile
 	StepSetStateExisting     = plan.StepSetStateExisting

@@ -13,7 +13,7 @@ import (
 
 // An Act is a value that describes one change on one host. The set is closed: WriteFile,
 // RemoveFile, MakeDir, Systemctl, SetAside, Delete, Claim, Release, PutProgram, CopyProgram,
-// PutFile, RestoreData, ReplayLog, InstallPackage, AddUser and Note.
+// PutFile, RestoreData, ReplayLog, CopyDir, InstallPackage, AddUser and Note.
 type Act interface {
 	// String describes the act, in the imperative and in lower case.
 	String() string
@@ -163,6 +163,17 @@ type ReplayLog struct {
 	Path   string // resulting backend; an existing file is assumed to be the result
 }
 
+// CopyDir copies a directory to another place on the same host, with its modes and modification
+// times, and follows symbolic links. The copy is made in Work, compared with the original, and renamed
+// into place. Whatever was at Path is kept in Work. The original is only read.
+type CopyDir struct {
+	From  string
+	Path  string // its parent must exist
+	Work  string // is created, and removed if it stays empty; on Path's filesystem
+	Owner string // of the copy
+	Group string
+}
+
 // InstallPackage installs a package with apt or dnf, whichever the host has, without starting
 // its services. An installed package is left unchanged unless Version specifies another
 // version.
@@ -194,6 +205,7 @@ func (CopyProgram) act()    {}
 func (PutFile) act()        {}
 func (RestoreData) act()    {}
 func (ReplayLog) act()      {}
+func (CopyDir) act()        {}
 func (InstallPackage) act() {}
 func (AddUser) act()        {}
 func (Note) act()           {}
@@ -209,6 +221,7 @@ func (a PutProgram) String() string  { return "install program " + a.Path }
 func (a PutFile) String() string     { return "put " + a.Path }
 func (a RestoreData) String() string { return "restore the data in " + a.DataDir }
 func (a ReplayLog) String() string   { return "bring a copy of " + a.DataDir + " to the end of its log" }
+func (a CopyDir) String() string     { return "copy directory " + a.From + " to " + a.Path }
 func (a AddUser) String() string     { return "add user " + a.Name }
 func (a Note) String() string        { return "write a line to the host's journal" }
 func (a CopyProgram) String() string { return "copy program " + a.From + " to " + a.Path }
@@ -365,6 +378,14 @@ func (a ReplayLog) flags(data string) []string {
 const Serves = "ready to serve client requests"
 
 // Commands implements Act.
+func (a CopyDir) Commands() []string {
+	return []string{
+		shell.Sprintf("test ! -e %[2]s && cp -aLT %[1]s %[2]s", a.From, a.Path),
+		shell.Sprintf("diff -r %[1]s %[2]s && sync -f %[2]s", a.From, a.Path),
+	}
+}
+
+// Commands implements Act.
 func (a InstallPackage) Commands() []string {
 	if a.Version == "" {
 		return []string{shell.Sprintf("apt-get install -y --no-install-recommends %[1]s   # or: dnf install -y %[1]s", a.Package)}
@@ -433,6 +454,8 @@ func Unmarshal(data []byte) (Act, error) {
 		return decode[RestoreData](e.Act)
 	case "replay-log":
 		return decode[ReplayLog](e.Act)
+	case "copy-dir":
+		return decode[CopyDir](e.Act)
 	case "install-package":
 		return decode[InstallPackage](e.Act)
 	case "add-user":
@@ -484,6 +507,8 @@ func kindOf(a Act) (string, bool) {
 		return "restore-data", true
 	case ReplayLog:
 		return "replay-log", true
+	case CopyDir:
+		return "copy-dir", true
 	case InstallPackage:
 		return "install-package", true
 	case AddUser:

@@ -58,6 +58,8 @@ func (m *Machine) Do(ctx context.Context, a host.Act) error {
 		err = m.restoreData(ctx, a)
 	case host.ReplayLog:
 		err = m.replayLog(ctx, a)
+	case host.CopyDir:
+		err = m.copyDir(a)
 	case host.InstallPackage:
 		err = m.installPackage(a)
 	case host.AddUser:

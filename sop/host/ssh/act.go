@@ -114,6 +114,9 @@ func callOf(a host.Act) ([]string, error) {
 			bad = append(bad, absolute(p))
 		}
 		return []string{"replay_log", a.Program, a.DataDir, a.WALDir, a.Work, a.Segment, strconv.FormatInt(a.Offset, 10), a.Path}, errors.Join(bad...)
+	case host.CopyDir:
+		call := []string{"copy_dir", a.From, a.Path, a.Work, or(a.Owner, "root"), or(a.Group, "root")}
+		return call, errors.Join(deep(a.From), deep(a.Path), deep(a.Work))
 	case host.AddUser:
 		if a.Name == "" || strings.ContainsAny(a.Name, ":\n/ ") || strings.HasPrefix(a.Name, "-") {
 			return nil, fmt.Errorf("useradd: invalid user name '%s'", a.Name)

@@ -199,6 +199,32 @@ replay_log() {
 	sync -- "${to%/*}" || exit 1
 }
 
+# copy_dir FROM PATH WORK OWNER GROUP: each call has its own scratch directory, because an
+# interrupted one may still be running.
+copy_dir() {
+	from=$1 to=$2 work=$3
+	check_owner "$4" "$5"
+	[ -d "$from" ] || die "cp: cannot stat '$from': No such directory"
+	[ "$(readlink -m -- "$from")" != "$(readlink -m -- "$to")" ] || die "cp: '$from' and '$to' are the same file"
+	[ -d "$work" ] || mkdir -m 0700 -- "$work" || exit 1
+	scratch=$(mktemp -d -- "$work/copy-XXXXXX") || exit 1
+	trap 'rm -rf -- "$scratch/new"; rmdir -- "$scratch" "$work" 2>/dev/null' EXIT
+	cp -aLT -- "$from" "$scratch/new" && chown -R -- "$4:$5" "$scratch/new" || exit 1
+	find "$scratch/new" -exec "${gnu}sync" -- {} + || exit 1
+	copied=$(sums_in "$scratch/new") && original=$(sums_in "$from") || exit 1
+	[ "$copied" = "$original" ] || die "the copy of '$from' differs from the original"
+	if [ -e "$to" ] || [ -L "$to" ]; then
+		mv -T -- "$to" "$scratch/replaced" || exit 1
+	fi
+	mv -T -- "$scratch/new" "$to" || exit 1
+	sync -- "${to%/*}" || exit 1
+}
+
+sums_in() { # DIRECTORY: prints the name and the checksum of each file, sorted
+	sums=$(cd -- "$1" && find -L . -type f -exec sha256sum -- {} +) || return
+	printf '%s\n' "$sums" | sort
+}
+
 have_program() { # PATH SHA256: status 3 when it has to be sent
 	[ -f "$1" ] || exit 3
 	got=$(sha256sum <"$1") || exit 3

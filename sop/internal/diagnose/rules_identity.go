@@ -7,6 +7,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -167,9 +169,17 @@ func changedAddresses(v view.View) advice.Finding {
 func inventoryURLsWrong(v view.View) []advice.Finding {
 	example := health.InventoryURLMismatch(v)
 	if example == "" {
-		return nil
+		return notRolledOut(v, varname.Port, varname.PeerPort)
 	}
-	return []advice.Finding{{Message: "no member matches the inventory, for example in the " + example,
+	f := advice.Finding{
+		Message: "no member matches the inventory, for example in the " + example,
 		Manual: "If the members are right, correct etcd_scheme, etcd_port, etcd_peer_port or the host names in " + v.Inventory.Path + ". " +
-			"Otherwise correct that setting on each member."}}
+			"To move the members to other addresses, use migrate.",
+	}
+	for _, h := range v.Wanted.Hosts {
+		if scheme, differs := view.OtherScheme(v, h.Name); differs {
+			f.Manual = "Set etcd_scheme: " + scheme + " in " + v.Inventory.Path + ". " + procedure.SchemeIsKept + "."
+		}
+	}
+	return []advice.Finding{f}
 }

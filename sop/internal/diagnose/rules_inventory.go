@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -19,6 +21,8 @@ func inventoryRules() []Rule {
 			Cause: "A member keeps its data in a different directory than the inventory says."},
 		{ID: "layout-differs", Severity: advice.SeverityInfo, detect: LayoutDiffers,
 			Cause: "A member has another unit, user, name or path than the inventory says."},
+		{ID: "rollout-unfinished", Severity: advice.SeverityWarning, detect: unfinishedRollouts,
+			Cause: "A change of ports or directories was interrupted, or a client still needs an old port."},
 	}
 }
 
@@ -32,12 +36,42 @@ func unknownClients(v view.View) (all []advice.Finding) {
 }
 
 // DataDirDiffers finds the conflicts between the inventory and a host that affect where the data is.
-func DataDirDiffers(v view.View) []advice.Finding { return contradictionFindings(v, true) }
+func DataDirDiffers(v view.View) []advice.Finding {
+	return append(notRolledOut(v, varname.Data, varname.WALDir), contradictionFindings(v, true)...)
+}
+
+// notRolledOut returns one finding for the changes of some variables, with both ways to end it. Without a
+// quorum nothing can be rolled out.
+func notRolledOut(v view.View, variables ...string) []advice.Finding {
+	changes := view.PendingChangesOf(v, variables...)
+	if len(changes) == 0 || !v.Linear {
+		return nil
+	}
+	return []advice.Finding{{
+		Severity: advice.SeverityWarning,
+		Message:  "a change is not rolled out: " + strings.Join(view.DescribeChanges(changes), "; "),
+		Cause:    "The inventory asks for something else than the members have.",
+		Manual:   "If the members are right, put their values in " + v.Inventory.Path + ".",
+		When:     advice.OnlyIf("the inventory is right"),
+		Remedy:   []advice.Command{rollOutSettings()},
+	}}
+}
+
+func unfinishedRollouts(v view.View) []advice.Finding {
+	hosts := procedure.UnfinishedRollouts(v)
+	if len(hosts) == 0 || !v.Linear || len(view.PendingChanges(v)) > 0 {
+		return nil
+	}
+	return []advice.Finding{{
+		Message: "an old port is still open, or old data is not set aside, on " + strings.Join(hosts, ", "),
+		Remedy:  []advice.Command{rollOutSettings()},
+	}}
+}
 
 // LayoutDiffers finds the other conflicts between the inventory and a host's installation, and hosts
 // whose member is in another unit.
 func LayoutDiffers(v view.View) []advice.Finding {
-	all := contradictionFindings(v, false)
+	all := append(notRolledOut(v, varname.MemberName), contradictionFindings(v, false)...)
 	for _, h := range v.Wanted.Hosts {
 		if found := view.DiscoveryOn(v, h.Name); found != nil && !found.Own() && !found.Opaque && len(found.Others) > 0 {
 			all = append(all, advice.Finding{Host: h.Name, Severity: advice.SeverityWarning, Message: fmt.Sprintf("%s on %s has no member, but there is one in %s", found.Unit, h.Name, strings.Join(found.Others, " and in ")),
@@ -49,7 +83,8 @@ func LayoutDiffers(v view.View) []advice.Finding {
 
 func contradictionFindings(v view.View, aboutData bool) (all []advice.Finding) {
 	for _, c := range view.LayoutConflicts(v) {
-		if c.AffectsData() == aboutData {
+		canBeRolledOut := v.Linear && (c.AffectsData() || c.Variable == varname.MemberName)
+		if c.AffectsData() == aboutData && !canBeRolledOut {
 			all = append(all, advice.Finding{Host: c.Host, Message: c.String(), Remedy: []advice.Command{advice.Run(advice.TargetInventoryCheck)},
 				Manual: "Correct or remove " + c.Variable + " in the inventory or its group_vars and host_vars. Procedures follow the host, but a new member gets the inventory's value."})
 		}

@@ -123,6 +123,12 @@ func describeTLS(problem func(view.View, view.MemberState) string) func(view.Vie
 // rejectsCertificates blames the member's CA file only if that file or the TLS alert says so.
 func rejectsCertificates(v view.View, s view.MemberState) *advice.Finding {
 	f := describeTLS(health.PeerTrustProblem)(v, s)
+	if view.HasUnloadedCA(v, s) {
+		f.Message = fmt.Sprintf("etcd on %s needs a restart: it has not loaded %s, which changed after it started",
+			s.Host, strings.Join(view.UnloadedCAFiles(v, s.Host), " and "))
+		f.Cause = "etcd reads its CA file only when it starts, so it still rejects certificates of the new CA."
+		return f
+	}
 	if view.TrustProblem(v, s.Host) == nil && !view.FailedWith(s.Report, view.FailedClientCAUnknown) {
 		explainClientConnection(f, v, s)
 		f.When = advice.OnlyIf("they are right, and were corrected after etcd started")
@@ -215,6 +221,10 @@ func memberStopped(v view.View, s view.MemberState) *advice.Finding {
 	if s.ChangedFile != "" {
 		f.Message += "; " + s.ChangedFile + " has changed since etcd last exited"
 		f.Evidence = []string{"before that change: " + s.FormerCrash.Line}
+	}
+	if s.CauseGone != "" {
+		f.Message += "; " + s.CauseGone
+		f.Evidence = []string{"when etcd last exited: " + s.FormerCrash.Line}
 	}
 	if s.Data == view.DataUnknown && view.NeverServed(s.Member) {
 		f.Manual, f.Remedy = "Do not start it yet. It has never served in this cluster, so its data may be of an earlier one, which only root can check.", []advice.Command{advice.CheckAgain().With(advice.FlagSudo)}

@@ -167,12 +167,13 @@ func pendingRestarts(v view.View) []advice.Finding {
 			k := settings.Lookup(name)
 			return k.Class == settings.ClusterWide && !k.Equal(running.Values[name], m.Values[name])
 		}
-		if running != nil && slices.ContainsFunc(slices.Concat(running.Values.Names(), m.Values.Names()), differs) {
+		hasNewSettings := running != nil && slices.ContainsFunc(slices.Concat(running.Values.Names(), m.Values.Names()), differs)
+		if hasNewSettings || view.ReportOn(v, m.Host).Answers() && len(view.UnloadedCAFiles(v, m.Host)) > 0 {
 			hosts = append(hosts, m.Host)
 		}
 	}
 	if len(hosts) == 0 {
 		return nil
 	}
-	return []advice.Finding{{Message: "settings were changed after etcd started on " + strings.Join(hosts, ", "), Remedy: []advice.Command{advice.Run(advice.TargetRestart)}}}
+	return []advice.Finding{{Message: "settings or CA files were changed after etcd started on " + strings.Join(hosts, ", "), Remedy: []advice.Command{advice.Run(advice.TargetRestart)}}}
 }

@@ -52,7 +52,7 @@ func trendRules() []Rule {
 }
 
 // findingsOfMetrics makes a finding of each text about a voter's metrics. One observation has only the
-// totals since the member's start, so a rate is an average, and is not judged before a whole window.
+// totals since the member's start, so a rate is an average over at least a whole window.
 func findingsOfMetrics(describe func(h etcdclient.Health, uptime time.Duration) string) func(view.View) []advice.Finding {
 	return func(v view.View) (all []advice.Finding) {
 		for _, m := range v.LivingVoters() {
@@ -70,10 +70,10 @@ func findingsOfMetrics(describe func(h etcdclient.Health, uptime time.Duration) 
 
 func frequentElections(h etcdclient.Health, uptime time.Duration) string {
 	changes := h.LeaderChanges - 1 // the first leader counts too
-	if uptime < alertWindow || float64(changes) < leaderChangesPerWindow*uptime.Seconds()/alertWindow.Seconds() {
+	if float64(changes) < leaderChangesPerWindow*max(uptime, alertWindow).Seconds()/alertWindow.Seconds() {
 		return ""
 	}
-	return fmt.Sprintf("has seen %d leader changes in the %v since its start", changes, uptime)
+	return fmt.Sprintf("has seen %d leader changes in the %v since its start", changes, max(uptime, time.Minute))
 }
 
 func failingRequests(h etcdclient.Health, uptime time.Duration) string {

@@ -27,7 +27,7 @@ func execute(ctx context.Context, s *observe.Site, a plan.Act, v view.View) (ans
 	case plan.Expel:
 		return removeMember(ctx, s, a, v)
 	case plan.UpdatePeerURL:
-		return "", setPeerURL(ctx, s, a.ID, v.PeerURL(a.Host), v)
+		return "", setPeerURL(ctx, s, a.ID, a.URL, v)
 	case plan.RestorePeerURL:
 		return "", setPeerURL(ctx, s, a.ID, a.URL, v)
 	case plan.DisableAuth:

@@ -14,6 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/probe"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -72,7 +73,7 @@ func (r *run) probeClientsBefore(ctx context.Context, scope view.Scope, a plan.A
 		switch {
 		case e.host != observe.WholeCluster && c.MemberHost != e.host:
 		case c.Outcome == probe.Accepted:
-			accepted = append(accepted, requestKey(c))
+			accepted = append(accepted, requestsAfterChange(r.view, c)...)
 		case c.Outcome == probe.NotChecked:
 			unchecked = append(unchecked, requestKey(c)+": "+c.Reason)
 		}
@@ -86,6 +87,18 @@ func (r *run) probeClientsBefore(ctx context.Context, scope view.Scope, a plan.A
 		return err
 	}
 	return r.refresh(ctx, scope)
+}
+
+// requestsAfterChange returns the requests that must work after a change, because a probe works before
+// it. A client that discovers the members uses a new port as soon as it is advertised.
+func requestsAfterChange(v view.View, p view.ClientProbe) []string {
+	in := view.InstallationOn(v, p.MemberHost)
+	advertisesWanted := slices.Contains(settings.Items(in.Next.Values["advertise-client-urls"]), in.Wanted.ClientURL)
+	discovered := p
+	if p.Discovers && in.Wanted.ClientURL != in.ClientURL && advertisesWanted {
+		discovered.Endpoint = in.Wanted.ClientURL
+	}
+	return []string{requestKey(p), requestKey(discovered)}
 }
 
 func hostsWithLockouts(recorded map[string]observe.Change) []string {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"path"
 	"slices"
 	"strings"
 
@@ -200,8 +199,9 @@ func emptiedBy(v view.View, steps []plan.Step) (names []string) {
 
 // touchesData reports whether discarding a path takes files of a member's data with it.
 func touchesData(spec inventory.Host, discarded string) bool {
-	within := func(p, dir string) bool { return strings.HasPrefix(path.Clean(p)+"/", path.Clean(dir)+"/") }
-	return slices.ContainsFunc(view.DataDirs(spec), func(d string) bool { return within(d, discarded) || within(discarded, d) })
+	return slices.ContainsFunc(view.DataDirs(spec), func(d string) bool {
+		return view.IsWithin(d, discarded) || view.IsWithin(discarded, d)
+	})
 }
 
 // describeBackup says which snapshot is left after the plan.

@@ -40,6 +40,9 @@ func lastCopySafeguard(holds plan.Condition) plan.Safeguard {
 // notOverwritten requires that a member that starts meets no leader with another history.
 func (e PlanEffects) notOverwritten(name string) plan.Safeguard {
 	return lastCopySafeguard(func(v view.View) error {
+		if err := checkNewestDirectory(v, name); err != nil {
+			return err
+		}
 		own, _ := view.CopyOn(v, name)
 		why := ""
 		if v.Linear {
@@ -58,6 +61,20 @@ func (e PlanEffects) notOverwritten(name string) plan.Safeguard {
 		return &plan.Refusal{Host: name, Found: why + "; the leader would overwrite one of the copies", Needed: "members with one history",
 			Hint: "to save this copy: snapshot FILE -from=" + name + "; to choose between the copies: status -sudo"}
 	})
+}
+
+// checkNewestDirectory refuses a start from the older end of an unfinished move.
+func checkNewestDirectory(v view.View, name string) error {
+	why := view.NewerDataElsewhere(v, name, view.InstallationOn(v, name).Next.Values)
+	if why == "" {
+		return nil
+	}
+	return &plan.Refusal{
+		Host:   name,
+		Found:  why + ", from which etcd would start",
+		Needed: "a member that starts with its latest data",
+		Hint:   "set data-dir and wal-dir in " + view.LayoutOn(v, name).Conf + " to the directories that it has used last",
+	}
 }
 
 // survivesStop requires that data that exists only in a process is also somewhere else.

@@ -17,6 +17,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -120,6 +121,9 @@ func (r *run) undoBeforeRestart(ctx context.Context, name string, v view.View) (
 const notRolledBack = "The change is not rolled back, because "
 
 func rolledBack(name string, c observe.Change) string {
+	if !replacesAnything(c) {
+		return "etcd was started again on " + name
+	}
 	return fmt.Sprintf("The change is rolled back on %s (%s)", name, strings.Join(replacedParts(c), ", "))
 }
 
@@ -132,6 +136,9 @@ func (r *run) undoOnMember(ctx context.Context, name string, c observe.Change) (
 	if !c.Restarts { // the rest has not taken effect
 		c.Files = slices.DeleteFunc(slices.Clone(c.Files), func(f observe.ReplacedFile) bool { return !f.Live })
 		c.Version, c.PeerURL = "", ""
+	}
+	if v, err = r.stopWritingToCopy(ctx, name, c, v); err != nil {
+		return none, err
 	}
 	acts, obstacle, err := r.undoActions(ctx, v, name, c)
 	if err != nil {
@@ -158,6 +165,25 @@ func (r *run) undoOnMember(ctx context.Context, name string, c observe.Change) (
 		return undoOutcome{text: fmt.Sprintf("%s, but the member still does not serve: %v", done, err)}, ctx.Err()
 	}
 	return r.withClientOutcome(ctx, name, c, v, done+", and the member serves")
+}
+
+// stopWritingToCopy stops a member that has failed in a new data directory, if it may go back to the
+// old one. It must not write to the new one after the two were compared.
+func (r *run) stopWritingToCopy(ctx context.Context, name string, c observe.Change, v view.View) (view.View, error) {
+	restored, _ := filesAfterUndo(v, name, c).Resolve() // whyUnsafeToStart reports the error
+	present := view.InstallationOn(v, name).Next
+	movesBack := len(view.RolloutOn(v, name).Moves) > 0 &&
+		!slices.Equal(view.PathsInUse(v, name, restored.Values), view.PathsInUse(v, name, present.Values))
+	if !movesBack || serves(c.Member, name)(v) == nil || view.NewerDataElsewhere(v, name, restored.Values) != "" {
+		return v, nil
+	}
+	if err := r.applyUndo(ctx, v, name, step.StopUnit(v, name).Act); err != nil {
+		return v, err
+	}
+	if v, err := r.awaitMember(ctx, name, guard.UnitStopped(name), plan.Starting, v); err != nil {
+		return v, err
+	}
+	return r.observeWithBinary(ctx, name)
 }
 
 // prepareRestart checks that the cluster can do without a member that serves, and transfers the
@@ -192,7 +218,7 @@ func replacedParts(c observe.Change) (parts []string) {
 
 // undoActions returns the actions that are left of a rollback, or the reason why there is no way back.
 func (r *run) undoActions(ctx context.Context, v view.View, name string, c observe.Change) (acts []plan.Act, obstacle string, err error) {
-	if !replacesAnything(c) {
+	if !replacesAnything(c) && !isLeftStopped(v, name, c) {
 		return nil, "it was made outside of this run, and etcdrill has no earlier version to put back", nil
 	}
 	for _, f := range slices.Backward(c.Files) {
@@ -283,6 +309,10 @@ func filesAfterUndo(v view.View, name string, c observe.Change) *member.Reader {
 // The change may have removed force-new-cluster from them.
 func (r *run) whyUnsafeToStart(v view.View, name string, c observe.Change) string {
 	restored := func(v view.View) *member.Reader { return filesAfterUndo(v, name, c) }
+	earlier, _ := restored(v).Resolve() // settings-readable reports the error
+	if why := view.NewerDataElsewhere(v, name, earlier.Values); why != "" {
+		return "the member would forget writes that it has acknowledged: " + why
+	}
 	for _, s := range guard.StartSafeguards(name, restored) {
 		if why := plan.UnwaivedError(s, s.Holds(v), r.Waive); why != nil {
 			return "the earlier files are not safe to start with: " + plan.DescribeFound(why)

@@ -68,9 +68,15 @@ func InitialPlan(p plan.Procedure, v view.View) (plan.Plan, error) {
 			return plan.Plan{}, err
 		}
 	}
-	plan, err := p.Plan(v)
-	plan = withKnownLockouts(p, withAPIServerWarning(p, withStaleClientWarnings(plan, v), v), v)
-	return guard.WithInventorySafeguards(p, v, applyDataRules(guard.WithDirSafeguards(guard.WithStartSafeguards(plan, v), v), v)), err
+	pl, err := p.Plan(v)
+	pl = withStaleClientWarnings(pl, v)
+	pl = withAPIServerWarning(p, pl, v)
+	pl = withKnownLockouts(p, pl, v)
+	pl = guard.WithStartSafeguards(pl, v)
+	pl = withEndpointsKept(pl, v)
+	pl = guard.WithDirSafeguards(pl, v)
+	pl = applyDataRules(pl, v)
+	return guard.WithInventorySafeguards(p, v, pl), err
 }
 
 // InitState creates the state that the lanes of a run share, unless an earlier run has.

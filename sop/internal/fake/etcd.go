@@ -158,7 +158,17 @@ func urlPort(url string) int {
 }
 
 func (p *Process) listens(port int) bool {
-	return urlPort(p.Conf.PeerURL) == port || p.Ready && urlPort(p.Conf.ClientURL) == port
+	return hasPort(port, p.Conf.PeerURL, p.Conf.ListenPeer) || p.Ready && p.servesClientsOn(port)
+}
+
+func (p *Process) servesClientsOn(port int) bool {
+	return hasPort(port, p.Conf.ClientURL, p.Conf.ListenClient)
+}
+
+// hasPort reports whether a member has a port as its advertised one, or beside that.
+func hasPort(port int, advertised string, listen []string) bool {
+	listens := func(port int) bool { return slices.Contains(view.PortsIn(strings.Join(listen, ",")), port) }
+	return urlPort(advertised) == port || listens(urlPort(advertised)) && listens(port)
 }
 
 // End terminates the process. A leader that is stopped gracefully transfers its leadership.
@@ -803,7 +813,7 @@ func (e *Client) try(ctx context.Context, what string, needs int, f func(c *Clus
 		return hang()
 	}
 	p := m.Proc
-	if p == nil || !p.Booted || urlPort(p.Conf.ClientURL) != urlPort(e.endpoint) {
+	if p == nil || !p.Booted || !p.servesClientsOn(urlPort(e.endpoint)) {
 		return false, status.Error(codes.Unavailable, fmt.Sprintf(`connection error: desc = "transport: Error while dialing: dial tcp %s: connect: connection refused"`, view.WithoutScheme(e.endpoint)))
 	}
 	if !p.Ready {
@@ -939,6 +949,17 @@ func (e *Client) AddLearner(ctx context.Context, url string) (r *pb.MemberAddRes
 		return nil
 	})
 	return r, err
+}
+
+func (e *Client) UpdatePeerURL(ctx context.Context, id uint64, url string) error {
+	return e.call(ctx, "update", linear, func(c *Cluster, _ *Process, _ time.Time) error {
+		if c.Members[id] == nil {
+			return rpctypes.ErrMemberNotFound
+		}
+		c.Members[id].PeerURL = url
+		c.Head++
+		return nil
+	})
 }
 
 func (e *Client) Promote(ctx context.Context, id uint64) error {

@@ -915,6 +915,8 @@ func (m *Machine) Do(a host.Act) error {
 		return m.restoreData(a)
 	case host.ReplayLog:
 		return m.replayLog(a)
+	case host.CopyDir:
+		return m.copyDir(a)
 	case host.Note:
 		m.Notes = append(slices.Clip(m.Notes), a.Line)
 		return nil
@@ -923,6 +925,22 @@ func (m *Machine) Do(a host.Act) error {
 		return nil
 	}
 	return fmt.Errorf("unknown act %T", a)
+}
+
+func (m *Machine) copyDir(a host.CopyDir) error {
+	switch {
+	case m.Files[a.From] == nil || m.Files[path.Dir(a.Path)] == nil:
+		return errors.New("no such file or directory")
+	case m.Proc != nil:
+		return errors.New("the fake's own rule: data was copied under a running etcd")
+	}
+	for _, p := range m.Under(a.Path) {
+		delete(m.Files, p)
+	}
+	for _, p := range append(m.Under(a.From), a.From) {
+		m.Files[a.Path+strings.TrimPrefix(p, a.From)] = m.Files[p]
+	}
+	return nil
 }
 
 // UtilityPath is the path of etcdutl.
@@ -996,7 +1014,8 @@ func (m *Machine) setAside(a host.SetAside) error {
 	if len(move) == 0 {
 		return nil
 	}
-	if m.Proc != nil {
+	inUse := func(dir string) bool { return view.IsWithin(dir, a.Path) || view.IsWithin(a.Path, dir) }
+	if p := m.Proc; p != nil && (!p.Ready || inUse(path.Dir(view.BackendPath(p.Conf.DataDir))) || inUse(p.walDir())) {
 		return errors.New("the fake's own rule: data was moved away under a running etcd")
 	}
 	if below := m.DirFacts(a.Path).Below; len(below) > 0 {

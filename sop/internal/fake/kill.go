@@ -80,6 +80,21 @@ func always(p plan.Procedure) func(*Rig) func() plan.Procedure {
 	return func(*Rig) func() plan.Procedure { return func() plan.Procedure { return p } }
 }
 
+// Ask sets variables for all hosts of the inventory.
+func (g *Rig) Ask(variables string) { g.Beside("group_vars/all.yml", variables+"\n") }
+
+// AskOf sets variables for one host.
+func (g *Rig) AskOf(name, variables string) { g.Beside("host_vars/"+name+".yml", variables+"\n") }
+
+// RollOut returns the procedure that gives the members what the inventory asks for.
+func RollOut() procedure.ReloadConfig {
+	return procedure.ReloadConfig{Settings: true, Restart: true, Since: time.Now()}
+}
+
+func asks(variables string) func(*Rig) { return func(g *Rig) { g.UpWith(); g.Ask(variables) } }
+
+func rollingOut(g *Rig) func() plan.Procedure { return always(RollOut())(g) }
+
 func remove(host string) func(*Rig) func() plan.Procedure {
 	return func(*Rig) func() plan.Procedure {
 		return func() plan.Procedure { return procedure.RemoveMember{Host: host, Stamp: StampNow()} }
@@ -146,6 +161,11 @@ func Sweeps() []sweep {
 		}, Procedure: func(g *Rig) func() plan.Procedure {
 			return always(procedure.ReloadConfig{Restart: true, Since: time.Now()})(g)
 		}},
+		{Name: "roll out the peer port", Hosts: 3, Prepare: asks("etcd_peer_port: 2180"), Procedure: rollingOut},
+		{Name: "roll out the client port", Hosts: 3, Prepare: func(g *Rig) { g.WithClients(3); g.Ask("etcd_port: 2179") }, Procedure: rollingOut},
+		{Name: "roll out the data directory", Hosts: 3, Prepare: asks("etcd_data: /srv/etcd"), Procedure: rollingOut},
+		{Name: "roll out the WAL directory", Hosts: 3, Prepare: asks("etcd_wal_dir: /wal/etcd"), Procedure: rollingOut},
+		{Name: "roll out a name", Hosts: 3, Prepare: func(g *Rig) { g.UpWith(); g.AskOf(Hosts[1], "etcd_member_name: second") }, Procedure: rollingOut},
 		{Name: "give up an unstarted one", Hosts: 3, Prepare: func(g *Rig) {
 			g.UpWith()
 			g.KillAt(procedure.AddMember{Host: Hosts[3]}, "write etcd.conf")

@@ -250,8 +250,9 @@ func ServingSafeguards(subject ...string) []plan.Safeguard {
 
 // RollingSafeguards returns the safeguards of a procedure that restarts the members one by one. Each
 // has to be accepted by its peers again, by their clocks, and any of them may become the leader.
-func RollingSafeguards() []plan.Safeguard {
-	return append(ServingSafeguards(), SameMinorVersion(), SameHash(), VotersKeepUp(), CertsValidFor(24*time.Hour),
+// The inventory may list the hosts in spare without a member.
+func RollingSafeguards(spare ...string) []plan.Safeguard {
+	return append(ServingSafeguards(spare...), SameMinorVersion(), SameHash(), VotersKeepUp(), CertsValidFor(24*time.Hour),
 		clocksAgreeWithin(time.Hour), sameCAIfPresent())
 }
 

@@ -65,10 +65,10 @@ func WithDirSafeguards(p plan.Plan, v view.View) plan.Plan {
 			var needs []plan.Safeguard
 			switch a := on.Act.(type) {
 			case host.SetAside:
-				needs = []plan.Safeguard{DirBelongsToEtcd(on.Host, a.Path), onlyEtcdData(on.Host, a.Path)}
+				needs = MayBeEmptied(on.Host, a.Path)
 			case host.Delete:
 				if plan.TraitsOfAction(on).Kind == plan.ActDelete && s.ID != plan.StepDeleteConfigDir {
-					needs = []plan.Safeguard{DirBelongsToEtcd(on.Host, a.Path), onlyEtcdData(on.Host, a.Path)}
+					needs = MayBeEmptied(on.Host, a.Path)
 				}
 			}
 			if len(needs) > 0 && s.Until(v) != nil {
@@ -126,6 +126,11 @@ func otherEtcdPID(v view.View, name, dir string) int {
 		}
 	}
 	return 0
+}
+
+// MayBeEmptied returns the safeguards of a step that empties a data directory.
+func MayBeEmptied(name, dir string) []plan.Safeguard {
+	return []plan.Safeguard{DirBelongsToEtcd(name, dir), onlyEtcdData(name, dir)}
 }
 
 // onlyEtcdData requires that a data directory is not shared with other files.

@@ -132,7 +132,7 @@ func EditedSettingsFile(a plan.EditSettings, v view.View) (host.WriteFile, setti
 		return w, nil, &plan.Refusal{Host: a.Host, Found: fmt.Sprintf(format, args...), Needed: "settings that can be edited in " + l.Conf,
 			Hint: "change it by hand on " + a.Host + ", then run the same command again"}
 	}
-	before, changes, err := plan.PendingSettingChanges(v, a.Host)
+	before, changes, err := a.Changes(v)
 	if err != nil {
 		return w, nil, err
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -91,6 +92,9 @@ func WithInventorySafeguards(p plan.Procedure, v view.View, pl plan.Plan) plan.P
 	if s := clientsKnown(); !plan.TraitsOf(p).IgnoresClients && s.Holds(v) != nil {
 		pl = prependSafeguard(pl, s)
 	}
+	if s := portsRolledOut(pl, v); s.Holds(v) != nil {
+		pl = prependSafeguard(pl, s)
+	}
 	// A host that only lacks a password must not be taken for a dead one.
 	hosts := slices.Clone(pl.Subjects)
 	if slices.ContainsFunc(slices.Concat(pl.Needs, pl.Reached), func(s plan.Safeguard) bool { return slices.Contains(reachabilitySafeguards, s.Name) }) {
@@ -102,6 +106,48 @@ func WithInventorySafeguards(p plan.Procedure, v view.View, pl plan.Plan) plan.P
 		pl = prependSafeguard(pl, s)
 	}
 	return pl
+}
+
+// portsRolledOut refuses some plans while the inventory has other ports than the members. A new member
+// would get the settings of the old ports. And if no member has the inventory's peer port, the inventory may be
+// that of a second cluster on the same hosts, so that this one must not lose a member or its data.
+func portsRolledOut(pl plan.Plan, v view.View) plan.Safeguard {
+	has := func(is func(plan.ActionTraits) bool) bool {
+		return slices.ContainsFunc(pl.Steps(), func(s plan.Step) bool { return is(plan.TraitsOfAction(s.Act)) })
+	}
+	adds := has(func(t plan.ActionTraits) bool { return t.Kind == plan.ActAddLearner })
+	discards := has(func(t plan.ActionTraits) bool {
+		return t.Kind == plan.ActRemoveMember || t.Kind == plan.ActSetAside && t.DiscardedPath != "" || t.Kind == plan.ActDelete
+	})
+	pending := view.PendingChangesOf(v, varname.Port, varname.PeerPort)
+	members := view.MemberStatesWhere(v, func(s view.MemberState) bool { return s.Listed || s.Data == view.DataOwn })
+	mayBeOtherCluster := len(view.PendingChangesOf(v, varname.PeerPort)) >= len(members)
+	return plan.Safeguard{
+		Name: safeguard.InventoryAgrees,
+		Show: "etcdctl member list",
+		Holds: func(view.View) error {
+			if len(pending) == 0 || !adds && !(discards && mayBeOtherCluster) {
+				return nil
+			}
+			return &plan.Refusal{
+				Found:  strings.Join(view.DescribeChanges(pending), "; "),
+				Needed: "an inventory with the members' ports",
+				Hint: "roll the change out with reloadConfig -settings -restart, or take it back in " + v.Inventory.Path +
+					". A second cluster on these hosts needs its own etcd_systemd_unit, etcd_conf and etcd_data",
+			}
+		},
+	}
+}
+
+// SpareHosts returns the hosts of the inventory that have no member, and no sign of one.
+func SpareHosts(v view.View) (names []string) {
+	for _, s := range view.MemberStates(v) {
+		hasTraces := s.Report.Answers() || s.Unit.Runs() || s.Data == view.DataOwn
+		if v.Linear && !s.Listed && !hasTraces {
+			names = append(names, s.Host)
+		}
+	}
+	return names
 }
 
 var reachabilitySafeguards = []string{safeguard.Reachable, safeguard.Unreachable, safeguard.ReferencesReachable}

@@ -238,11 +238,14 @@ func ColonSuffix(problem string) string {
 }
 
 // SettingsApplied holds when a host's configuration has the inventory's settings.
-func SettingsApplied(name string) plan.Condition {
+func SettingsApplied(name string) plan.Condition { return Edited(plan.EditSettings{Host: name}) }
+
+// Edited holds when an edit of a member's settings has nothing left to change.
+func Edited(a plan.EditSettings) plan.Condition {
 	return func(v view.View) error {
-		_, changes, err := plan.PendingSettingChanges(v, name)
+		_, changes, err := a.Changes(v)
 		if err == nil && len(changes) > 0 {
-			err = fmt.Errorf("%s on %s differs from the inventory", changes[0].Key, name)
+			err = fmt.Errorf("%s on %s differs from the inventory", changes[0].Key, a.Host)
 		}
 		return err
 	}

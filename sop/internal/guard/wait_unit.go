@@ -169,6 +169,16 @@ func ConfigLoaded(name string) plan.Condition {
 	}
 }
 
+// SettingsLoaded is ConfigLoaded without etcdrill's own updates of the member list.
+func SettingsLoaded(name string) plan.Condition {
+	return func(v view.View) error {
+		if view.HostOrZero(v, name).Reachable() && !view.ChangedSinceStart(v, name, view.LayoutOn(v, name).Conf) {
+			return nil
+		}
+		return ConfigLoaded(name)(v)
+	}
+}
+
 // NotMasked holds when etcd's unit on a host is not masked, so that systemd may start it.
 func NotMasked(name string) plan.Condition {
 	return func(v view.View) error {

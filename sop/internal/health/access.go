@@ -43,7 +43,8 @@ func ClientCertificateProblem(v view.View) string {
 	lacksAccess := slices.ContainsFunc(guard.ReachableHostNames(v), func(h string) bool {
 		return view.RestartCheckOf(v, h).Fault == view.FaultAccess
 	})
-	if !hasData || lacksCA || lacksAccess {
+	needsRestart := len(view.MemberStatesWhere(v, func(s view.MemberState) bool { return view.HasUnloadedCA(v, s) })) > 0
+	if !hasData || lacksCA || lacksAccess || needsRestart {
 		return ""
 	}
 	return problem

@@ -1,6 +1,8 @@
 package health
 
 import (
+	"slices"
+
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -28,11 +30,20 @@ func InventoryURLMismatch(v view.View) (example string) {
 // that their data does not have.
 func MovedMembers(v view.View) (moved []Comparison) {
 	for _, s := range view.MemberStatesWhere(v, func(s view.MemberState) bool { return !s.HasLostData() }) {
-		if c := Compare(v, s, PeerURL); c.IsWrongIn(InData) && c.ValueIn(InConfig) == c.ValueIn(inInventory) {
+		c := Compare(v, s, PeerURL)
+		hasMoved := c.IsWrongIn(InData) && c.ValueIn(InConfig) == c.ValueIn(inInventory)
+		if hasMoved && !listensDuringRollout(v, s.Host, c.ValueIn(InData)) {
 			moved = append(moved, c)
 		}
 	}
 	return moved
+}
+
+// listensDuringRollout reports whether a member whose peer port changes still has a former peer URL.
+func listensDuringRollout(v view.View, name, former string) bool {
+	port := view.EndpointPort(former)
+	listened := view.PortsIn(view.InstallationOn(v, name).Next.Values["listen-peer-urls"])
+	return view.AtPort(v.PeerURL(name), port) == former && slices.Contains(listened, port)
 }
 
 // tooManyMoved reports whether the members that are still at their stored peer URLs are no quorum.

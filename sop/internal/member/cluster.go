@@ -41,7 +41,8 @@ type Listed struct {
 	Name       string // empty until the member has started
 	PeerURLs   []string
 	ClientURLs []string
-	AnswersOn  string // inventory name of the host, if it is known
+	AnswersOn  string   // inventory name of the host, if it is known
+	AnswersAt  []string // the URLs at which it has answered
 }
 
 // Declared returns the installation that the inventory alone gives a host.
@@ -54,7 +55,9 @@ func Declared(g *inventory.Group, h inventory.Host) Installation {
 	if l.Form = config.Form(cmp.Or(g.ConfForm, string(config.FormOf(l.Conf)))); l.Form == config.Flags {
 		l.Conf = l.UnitPath()
 	}
-	return Installation{Layout: l, Name: g.MemberName(h), DataDir: h.DataDir, WALDir: h.WALDir, PeerURL: g.PeerURL(h), ClientURL: g.ClientURL(h)}
+	in := Installation{Layout: l, Name: g.MemberName(h), DataDir: h.DataDir, WALDir: h.WALDir, PeerURL: g.PeerURL(h), ClientURL: g.ClientURL(h)}
+	in.Wanted = Wanted{Name: in.Name, PeerURL: in.PeerURL, ClientURL: in.ClientURL}
+	return in
 }
 
 // A Field is a part of an Installation that a layout variable can set.
@@ -116,6 +119,7 @@ func (c Cluster) Installations() map[string]*Installation {
 		}
 		n.in.Next, n.in.Problem, n.in.Running = n.Reading.Next, n.Reading.Problem, n.Reading.Running
 		n.in.NextDataDir, n.in.NextWALDir = n.Reading.NextDataDir, n.Reading.NextWALDir
+		n.in.Wanted, n.in.Rollout = n.wanted(), readRollout(n.Facts.Files[RolloutPath(n.in.Layout)])
 		all[n.Spec.Name] = &n.in
 	}
 	return all

@@ -52,6 +52,29 @@ func WithoutFlag(form config.Form, content []byte, name string) []byte {
 	return edited
 }
 
+// WithoutFlagOnly is WithoutFlag, but keeps a unit's variable for the same setting.
+func WithoutFlagOnly(form config.Form, content []byte, name string) []byte {
+	return withoutWords(form, content, name, true)
+}
+
+// WithoutVariable returns a unit, a drop-in or an environment file without the variable of a setting.
+func WithoutVariable(form config.Form, content []byte, name string) []byte {
+	if form == config.Env {
+		return config.SetVariable(content, settings.Lookup(name).Variable(), "")
+	}
+	return withoutWords(form, content, name, false)
+}
+
+func withoutWords(form config.Form, content []byte, name string, flags bool) []byte {
+	for _, w := range slices.Backward(findSetting(form, content, settings.Lookup(name))) {
+		if isFlag := content[w.start] == '-'; isFlag == flags {
+			from, to := removal(content, w)
+			content = slices.Concat(content[:from], content[to:])
+		}
+	}
+	return content
+}
+
 // A word is a flag with its value, or an assignment in a unit, as offsets in a file.
 type word struct {
 	blank, start int // where the blanks before it begin and end

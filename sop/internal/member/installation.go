@@ -42,6 +42,11 @@ type Installation struct {
 	// Running has the settings of the running process; nil if none runs or they are unknown.
 	Running *settings.Config
 
+	// Wanted is what the inventory asks for. It differs from the fields above until that is rolled out.
+	Wanted Wanted
+	// Rollout is the host's record of a change that has begun.
+	Rollout Rollout
+
 	// Template has the files that the host should have.
 	Template Template
 }

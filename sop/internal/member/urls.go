@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/hostlocal"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 )
 
 // An endpoint is a parsed URL. It is zero for one that is not valid.
@@ -75,18 +76,19 @@ func (c Cluster) match(nodes []*node) {
 }
 
 // setURLs sets where each member is expected. Scheme and ports are those of most members,
-// so that one damaged configuration stands out, unless the inventory sets them.
+// so that one damaged configuration stands out, unless the inventory sets them. A member that
+// works at another port than the inventory's is expected there until the change is rolled out.
 func (c Cluster) setURLs(nodes, siblings []*node) {
 	for _, side := range []struct {
 		portVariable, listen string
 		url                  func(*Installation) *string
 		listed               func(*Listed) []string
 	}{
-		{"etcd_peer_port", "listen-peer-urls", func(in *Installation) *string { return &in.PeerURL }, func(m *Listed) []string { return m.PeerURLs }},
-		{"etcd_port", "listen-client-urls", func(in *Installation) *string { return &in.ClientURL }, func(m *Listed) []string { return m.ClientURLs }},
+		{varname.PeerPort, "listen-peer-urls", func(in *Installation) *string { return &in.PeerURL }, func(m *Listed) []string { return m.PeerURLs }},
+		{varname.Port, "listen-client-urls", func(in *Installation) *string { return &in.ClientURL }, func(m *Listed) []string { return m.ClientURLs }},
 	} {
 		var schemes, ports []string
-		addresses := map[*node]string{}
+		addresses, workingPorts := map[*node]string{}, map[*node]string{}
 		for _, n := range nodes {
 			declared := parseEndpoint(*side.url(&n.Declared))
 			var urls []string
@@ -105,6 +107,9 @@ func (c Cluster) setURLs(nodes, siblings []*node) {
 					ports = append(ports, e.port)
 				}
 			}
+			if c.worksAt(n, e, side.listen, siblings) {
+				workingPorts[n] = e.port
+			}
 			twice := slices.ContainsFunc(siblings, func(o *node) bool { return o != n && *side.url(&o.Reading.Installation) == e.String() })
 			if !e.local() && (c.has(n, e.host) || !isIP(e.host) && (n.listed != nil || !twice)) {
 				addresses[n] = e.host
@@ -122,6 +127,8 @@ func (c Cluster) setURLs(nodes, siblings []*node) {
 			}
 			if !n.Spec.IsSet(side.portVariable) {
 				e.port = majority(ports, e.port)
+			} else {
+				e.port = cmp.Or(workingPorts[n], e.port)
 			}
 			if address, known := addresses[n]; known {
 				e.host = address
@@ -143,6 +150,31 @@ func (c Cluster) setURLs(nodes, siblings []*node) {
 	for _, n := range nodes {
 		n.in.TLS = (!autoTLS || n.Spec.IsSet("etcd_scheme")) && (strings.HasPrefix(n.in.PeerURL, "https:") || strings.HasPrefix(n.in.ClientURL, "https:"))
 	}
+}
+
+// worksAt reports whether a member serves an endpoint, or would if it ran. It is false for a new cluster.
+func (c Cluster) worksAt(n *node, e endpoint, listenKey string, siblings []*node) bool {
+	if c.Vacate || c.Relocate || !n.present || e.port == "" {
+		return false
+	}
+	hasPort := func(url string) bool { return parseEndpoint(url).port == e.port }
+	listen := settings.Items(n.Reading.Values[listenKey])
+	mayListen := len(listen) == 0 || slices.ContainsFunc(listen, hasPort)
+	if n.listed != nil {
+		return mayListen || slices.ContainsFunc(n.listed.AnswersAt, hasPort)
+	}
+	return mayListen && n.hasKnownPeerURL(siblings)
+}
+
+// hasKnownPeerURL stands in for the member list. Without a witness, the configuration may be damaged,
+// or that of another cluster's member.
+func (n *node) hasKnownPeerURL(siblings []*node) bool {
+	witnesses := siblings
+	if len(siblings) > 1 {
+		witnesses = slices.DeleteFunc(slices.Clone(siblings), func(s *node) bool { return s == n })
+	}
+	hasWantedPort := PortOf(n.Reading.PeerURL) == PortOf(n.Declared.PeerURL)
+	return hasWantedPort || peerName(witnesses, n.Reading.PeerURL) != ""
 }
 
 // majority is mostFrequent with a value that wins a tie, or if there is no other.

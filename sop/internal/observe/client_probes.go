@@ -133,7 +133,7 @@ func planProbes(v view.View, h view.HostView, c clients.Client, scope view.Scope
 		}
 		for _, url := range urlsUsedFor(v, h.Name, a, m) {
 			p := plannedProbe{request: a.Request, member: m, assumed: assumed, ClientProbe: view.ClientProbe{Host: h.Name, Kind: c.Kind, File: c.Path,
-				API: a.Request.API, Idle: isIdle(h, c), Endpoint: url, MemberHost: v.HostOf(m), Outcome: probe.NotChecked}}
+				API: a.Request.API, Idle: isIdle(h, c), Discovers: a.Request.ListsMembers, Endpoint: url, MemberHost: v.HostOf(m), Outcome: probe.NotChecked}}
 			switch p.request.URL = url; {
 			case a.Unknown != nil:
 				p.Reason = a.Unknown.Error()

@@ -60,10 +60,11 @@ func memberQuestion(v view.View, spec inventory.Host, scope view.Scope, known vi
 	// the last observation.
 	if scope.AllHosts || scope.Ports || known.Facts.Clock.IsZero() || askedWrongPaths(v, known) {
 		q.Ports, q.Users, q.Etcd = []int{spec.ClientPort, spec.PeerPort}, []string{l.User}, l.Binary
+		q.Ports = withPorts(q.Ports, view.RolloutClientPorts(v, spec.Name), view.RolloutPeerPorts(v, spec.Name))
 		q.Addrs, q.System = true, true
 	}
 	if scope.Trust || slices.Contains(scope.Also, spec.Name) { // expensive: the kernel scans a table whose size grows with its memory
-		q.Callers = []int{spec.ClientPort}
+		q.Callers = withPorts([]int{spec.ClientPort}, view.RolloutClientPorts(v, spec.Name))
 	}
 	if spec.DataDir == view.KubeadmDataDir {
 		q.Units = append(q.Units, view.KubeletUnit)
@@ -72,6 +73,16 @@ func memberQuestion(v view.View, spec inventory.Host, scope view.Scope, known vi
 		q.Journals = []string{l.Unit} // the log shows why etcd exits
 	}
 	return q
+}
+
+// withPorts adds the ports that a list does not have yet.
+func withPorts(ports []int, more ...[]int) []int {
+	for _, port := range slices.Concat(more...) {
+		if !slices.Contains(ports, port) {
+			ports = append(ports, port)
+		}
+	}
+	return ports
 }
 
 // askData asks for the files in a member's data directories.
@@ -99,7 +110,10 @@ func askData(q *host.Question, v view.View, spec inventory.Host, scope view.Scop
 func askPeerPorts(q *host.Question, v view.View, spec inventory.Host, scope view.Scope) {
 	for _, other := range v.Wanted.Hosts {
 		if other.Name != spec.Name {
-			q.Dial = append(q.Dial, view.WithoutScheme(v.PeerURL(other.Name)))
+			in := view.InstallationOn(v, other.Name)
+			for _, u := range slices.Compact([]string{in.PeerURL, in.Wanted.PeerURL}) {
+				q.Dial = append(q.Dial, view.WithoutScheme(u))
+			}
 		}
 	}
 	for _, h := range scope.Subjects {

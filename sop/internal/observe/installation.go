@@ -2,6 +2,7 @@ package observe
 
 import (
 	"context"
+	"path"
 	"reflect"
 	"slices"
 
@@ -33,6 +34,15 @@ func installationQuestion(in *member.Installation) host.Question {
 	for _, file := range files {
 		if file != "" {
 			q.Files, q.Globs = append(q.Files, file, config.KeptPath(file)), append(q.Globs, view.EarlierCopiesGlob(file))
+		}
+	}
+	if in.Conf != "" {
+		q.Files = append(q.Files, member.RolloutPath(in.Layout))
+	}
+	for _, m := range slices.Concat(in.Rollout.Moves, in.Wanted.Moves) {
+		q.Dirs = append(q.Dirs, m.From.Dir, m.From.Path, m.To.Dir, m.To.Path)
+		if parent := path.Dir(m.To.Path); view.IsWithin(parent, m.To.Dir) {
+			q.Dirs = append(q.Dirs, parent)
 		}
 	}
 	if in.TLS {

@@ -22,6 +22,8 @@ type Refresh struct {
 	Without []string // hosts whose members are omitted
 	With    []string // hosts whose members will be voters by then
 	At      string   // path, if it differs from File.Path
+	// AsWanted lists the members with the inventory's ports and names, which they will have by then.
+	AsWanted bool
 }
 
 // RefreshPath returns the file's path on the host.
@@ -75,8 +77,23 @@ func WantedEndpoints(a Refresh, v view.View) []string {
 	for _, h := range a.With {
 		urls = append(urls, v.ClientURL(h))
 	}
+	for _, m := range v.Voters() {
+		for i, u := range urls {
+			if a.AsWanted && slices.Contains(view.ReachableClientURLs(v, m), u) {
+				urls[i] = atWantedPort(v, v.HostOf(m), u)
+			}
+		}
+	}
 	slices.Sort(urls)
 	return slices.Compact(urls)
+}
+
+// atWantedPort returns what becomes of a client URL of the member on a host.
+func atWantedPort(v view.View, name, url string) string {
+	if !slices.Contains(view.RolloutClientPorts(v, name), view.EndpointPort(url)) {
+		return url
+	}
+	return view.AtPort(url, view.EndpointPort(view.InstallationOn(v, name).Wanted.ClientURL))
 }
 
 // WantedPeers returns the members that an etcd.conf must list.
@@ -85,6 +102,12 @@ func WantedPeers(a Refresh, v view.View) []config.Peer {
 	for _, h := range a.With {
 		if !slices.ContainsFunc(all, func(p config.Peer) bool { return p.URL == v.PeerURL(h) }) {
 			all = append(all, config.Peer{Name: v.MemberName(h), URL: v.PeerURL(h)})
+		}
+	}
+	for _, h := range v.Wanted.Hosts {
+		in := view.InstallationOn(v, h.Name)
+		if i := slices.Index(all, config.Peer{Name: in.Name, URL: in.PeerURL}); a.AsWanted && i >= 0 {
+			all[i] = config.Peer{Name: in.Wanted.Name, URL: in.Wanted.PeerURL}
 		}
 	}
 	sortPeers(all)
@@ -153,11 +176,19 @@ func editPatroniEndpoints(v view.View, content []byte, a Refresh) ([]byte, error
 	}
 	have, _ := config.PatroniEndpoints(content) // EditPatroni reports the error
 	for _, m := range v.Members {               // a member that is listed by its host's name stays so
-		at := slices.IndexFunc(endpoints, func(e string) bool { return slices.Contains(view.ReachableClientURLs(v, m), e) })
+		var urls, hostNames []string
 		for _, name := range view.URLsNamingMember(v, m, a.Host) {
-			if at >= 0 && slices.Contains(have, name) && !config.MeetsCluster(have, view.ReachableClientURLs(v, m)) {
-				endpoints[at] = strings.TrimSuffix(endpoints[at], view.WithoutScheme(endpoints[at])) + name
+			if view.WithoutScheme(name) == name {
+				hostNames = append(hostNames, name)
+			} else if !view.IsHostLocal(name) {
+				urls = append(urls, name)
 			}
+		}
+		at := slices.IndexFunc(endpoints, func(e string) bool { return slices.Contains(urls, e) })
+		listed := slices.IndexFunc(hostNames, func(name string) bool { return slices.Contains(have, name) })
+		if at >= 0 && listed >= 0 && !config.MeetsCluster(have, urls) {
+			scheme := strings.TrimSuffix(endpoints[at], view.WithoutScheme(endpoints[at]))
+			endpoints[at] = scheme + view.AtPort(hostNames[listed], view.EndpointPort(endpoints[at]))
 		}
 	}
 	return config.EditPatroni(content, endpoints)

@@ -64,6 +64,7 @@ const (
 	ActSendFile          ActKind = "send-file"
 	ActRestoreData       ActKind = "restore-data"
 	ActReplayLog         ActKind = "replay-log"
+	ActCopyData          ActKind = "copy-data"
 	ActHostLock          ActKind = "host-lock" // takes or releases a host's lock
 	ActHostLog           ActKind = "host-log"  // writes a line to a host's journal
 )

@@ -112,10 +112,10 @@ func (a Remember) String() string {
 // ByHand implements Act.
 func (a Remember) ByHand(view.View) []string { return nil }
 
-// UpdatePeerURL gives a member the peer URL that the inventory has for its host.
+// UpdatePeerURL gives a member another peer URL in the member list.
 type UpdatePeerURL struct {
-	ID   uint64
-	Host string
+	ID        uint64
+	Host, URL string
 }
 
 func (a UpdatePeerURL) String() string {
@@ -123,8 +123,8 @@ func (a UpdatePeerURL) String() string {
 }
 
 // ByHand implements Act.
-func (a UpdatePeerURL) ByHand(v view.View) []string {
-	return []string{"etcdctl member update " + view.ID(a.ID) + " " + QuoteArgument("--peer-urls="+v.PeerURL(a.Host))}
+func (a UpdatePeerURL) ByHand(view.View) []string {
+	return []string{"etcdctl member update " + view.ID(a.ID) + " " + QuoteArgument("--peer-urls="+a.URL)}
 }
 
 // A PeerURLUpdater is an Etcd that can change a member's peer URL.

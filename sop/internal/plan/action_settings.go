@@ -47,10 +47,36 @@ func PendingSettingChanges(v view.View, name string) (settings.Config, []setting
 	return c, SettingChanges(c.Values, wanted), nil
 }
 
-// EditSettings applies the inventory's settings to the configuration file on a host.
-type EditSettings struct{ Host string }
+// EditSettings changes settings in the configuration file on a host, and keeps every other byte.
+type EditSettings struct {
+	Host string
+	// Values are the new ones; an empty one removes its setting. Nil stands for the inventory's settings.
+	Values settings.Values
+}
 
-func (a EditSettings) String() string { return "apply the inventory's settings on " + a.Host }
+func (a EditSettings) String() string {
+	if a.Values == nil {
+		return "apply the inventory's settings on " + a.Host
+	}
+	return "set " + strings.Join(a.Values.Names(), ", ") + " on " + a.Host
+}
+
+// Changes returns the present settings, and what the action changes in them. With Values, the present
+// ones need not be valid.
+func (a EditSettings) Changes(v view.View) (settings.Config, []settingChange, error) {
+	if a.Values == nil {
+		return PendingSettingChanges(v, a.Host)
+	}
+	c, err := view.SettingsOn(v, a.Host)
+	if err != nil && len(c.Values) == 0 {
+		return c, nil, RefuseUnknownSettings(a.Host, err)
+	}
+	have := WithOverrides(c.Values, nil)
+	for _, name := range c.Invalid {
+		have[name] = "(invalid)"
+	}
+	return c, SettingChanges(have, a.Values), nil
+}
 
 // ByHand implements Act.
 func (a EditSettings) ByHand(v view.View) []string {
@@ -59,7 +85,7 @@ func (a EditSettings) ByHand(v view.View) []string {
 
 // Diff lists the settings that change. It quotes no other line, as the file may hold secrets.
 func (a EditSettings) Diff(v view.View) string {
-	_, changes, _ := PendingSettingChanges(v, a.Host)
+	_, changes, _ := a.Changes(v)
 	var b strings.Builder
 	for _, c := range changes {
 		if c.from != "" {
@@ -71,3 +97,7 @@ func (a EditSettings) Diff(v view.View) string {
 	}
 	return b.String()
 }
+
+// SetAsideOldData sets aside a directory from which a member's data has moved. It discards no copy of
+// the data, because the member has all of it in its new directory.
+type SetAsideOldData struct{ On }

@@ -157,6 +157,8 @@ func declaredActionTraits(a Act) ActionTraits {
 		return ActionTraits{Kind: ActWriteFile, Host: a.To, ChangesHost: true, FilesOnly: true}
 	case RestartClient:
 		return ActionTraits{Kind: ActSystemctl, Host: a.Host, ChangesHost: true, FilesOnly: true}
+	case SetAsideOldData:
+		return ActionTraits{Kind: ActSetAside, Host: a.Host, ChangesHost: true, FilesOnly: true}
 	case PutBack:
 		return fileEditTraits(ActRollBackEndpoints, a.Host, nil)
 	case WritePassword:
@@ -227,6 +229,8 @@ func hostActionTraits(a host.Act) ActionTraits {
 		return ActionTraits{Kind: ActRestoreData, FoundsCluster: true, CopiesData: true, FilesOnly: true, Timeout: Saving}
 	case host.ReplayLog:
 		return ActionTraits{Kind: ActReplayLog, CopiesData: true, FilesOnly: true, Timeout: Saving}
+	case host.CopyDir:
+		return ActionTraits{Kind: ActCopyData, CopiesData: true, FilesOnly: true, Timeout: Saving}
 	case host.Systemctl:
 		return systemctlTraits(a)
 	case host.Claim, host.Release:

@@ -27,6 +27,7 @@ type EndpointChange struct {
 	With               []string // hosts whose members will be voters by then
 	Departing          []string // hosts in without on which etcdctl's environment is still updated
 	RestartVIPManagers bool     // restart every vip-manager that runs with a different list
+	AsWanted           bool     // see Refresh
 	NewCluster         bool     // no member runs yet, so a list that stays the same needs no restart
 }
 
@@ -117,9 +118,9 @@ func ListStatusOf(v view.View, a Refresh) (listStatus, error) {
 // loopback address. That does not show which other members the client can reach, or whether it
 // can use TLS, so such a list must be edited by hand.
 func listsOnlyLoopback(v view.View, name string, endpoints []string) bool {
-	port := fmt.Sprintf(":%d", v.Spec(name).ClientPort)
+	ports := append([]int{v.Spec(name).ClientPort}, view.RolloutClientPorts(v, name)...)
 	return len(endpoints) > 0 && !slices.ContainsFunc(endpoints, func(e string) bool {
-		return !view.IsHostLocal(e) || view.IsWildcard(e) || !strings.HasSuffix(e, port)
+		return !view.IsHostLocal(e) || view.IsWildcard(e) || !slices.Contains(ports, view.EndpointPort(e))
 	})
 }
 
@@ -152,7 +153,7 @@ func CountLiveVotersIn(v view.View, endpoints, without []string) (n int) {
 
 // RefreshFor returns the action that applies the change to a client's file.
 func (c EndpointChange) RefreshFor(name string, client clients.Client) Refresh {
-	a := Refresh{Host: name, File: ClientFileKinds[client.Kind], Without: c.Without, With: c.With}
+	a := Refresh{Host: name, File: ClientFileKinds[client.Kind], Without: c.Without, With: c.With, AsWanted: c.AsWanted}
 	if client.Path != a.File.Path() {
 		a.At = client.Path
 	}

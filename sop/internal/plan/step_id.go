@@ -66,6 +66,9 @@ const (
 	StepRemoveUnit       StepID = "remove-unit"
 	StepRemoveKey        StepID = "remove-key"
 	StepSetAsideData     StepID = "set-aside-data"
+	StepCopyData         StepID = "copy-data"
+	StepBeginRollout     StepID = "begin-rollout"
+	StepFinishRollout    StepID = "finish-rollout"
 	StepDeleteData       StepID = "delete-data"
 	StepDeleteConfigDir  StepID = "delete-config-dir"
 )
@@ -202,7 +205,7 @@ var stepTable = []stepEntry{
 	{StepAddSystemUser, "create the system user that runs etcd"},
 	{StepMakeDir, "create a directory"},
 	{StepWriteConfig, "write etcd.conf"},
-	{StepEditSettings, "apply the inventory's settings to etcd.conf"},
+	{StepEditSettings, "change settings in the configuration"},
 	{StepCopyNamedFile, "copy a file that a setting names from another member"},
 	{StepSetStateExisting, "set initial-cluster-state to existing"},
 	{StepWriteUnit, "write the systemd unit"},
@@ -215,6 +218,9 @@ var stepTable = []stepEntry{
 	{StepRemoveUnit, "remove the systemd unit"},
 	{StepRemoveKey, "remove the member's private key"},
 	{StepSetAsideData, "move the member's data aside"},
+	{StepCopyData, "copy the member's data to its new directory, and verify the copy"},
+	{StepBeginRollout, "record on the host which ports and directories change"},
+	{StepFinishRollout, "remove that record"},
 	{StepDeleteData, "delete the member's data"},
 	{StepDeleteConfigDir, "empty the configuration directory"},
 

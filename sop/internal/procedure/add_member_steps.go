@@ -91,13 +91,13 @@ func joinConf(v view.View, h string) plan.Install {
 
 func writeJoinConf(v view.View, h string, joined plan.Condition) plan.Step {
 	conf := joinConf(v, h)
-	return writeConf(h, conf, plan.AnyOf(joined, guard.FileInstalled(conf)))
+	return writeConf(v, h, conf, plan.AnyOf(joined, guard.FileInstalled(conf)))
 }
 
-func writeConf(h string, write plan.Act, written plan.Condition) plan.Step {
+func writeConf(v view.View, h string, write plan.Act, written plan.Condition) plan.Step {
 	return plan.Step{
 		ID:    plan.StepWriteConfig,
-		Title: "write etcd.conf",
+		Title: "write " + view.ConfName(v, h),
 		Host:  h,
 		Act:   write,
 		Until: written,

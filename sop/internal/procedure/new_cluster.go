@@ -57,7 +57,7 @@ func writeFounderConf(v view.View, h, token string, formed plan.Condition) plan.
 		Token: token,
 		At:    view.CustomPath(v, h, view.Conf),
 	}
-	return writeConf(h, conf, plan.AnyOf(formed, guard.FileInstalled(conf)))
+	return writeConf(v, h, conf, plan.AnyOf(formed, guard.FileInstalled(conf)))
 }
 
 // skipIf returns the steps, each of which also counts as done when done holds.

@@ -26,7 +26,8 @@ type ReloadConfig struct {
 	Since time.Time
 	Soak  time.Duration
 	// Settings also applies the inventory's timing, quota and etcd_extra_config to the
-	// members' configurations.
+	// members' configurations. With Restart and without Only, it also rolls out the
+	// inventory's ports, data directories and member names.
 	Settings bool
 }
 
@@ -63,28 +64,35 @@ func (p ReloadConfig) Asks(s *view.Scope) { s.Try = s.Try || p.Settings && s.All
 
 // Plan implements Procedure.
 func (p ReloadConfig) Plan(v view.View) (plan.Plan, error) {
-	if !v.Exists() {
-		return plan.Plan{}, guard.RefuseNoCluster(v, statusHint)
-	}
-	if err := p.checkOnly(v); err != nil {
+	if err := p.check(v); err != nil {
 		return plan.Plan{}, err
 	}
-	endpoints, vips := p.updates(v)
+	var change rollout
+	if p.rollsOut() {
+		change = newRollout(v, p.Since, p.Soak)
+	}
+	endpoints, vips := p.updates(v, change)
 	pl := plan.Plan{
 		Needs:    p.safeguards(v, endpoints),
-		Reached:  []plan.Safeguard{guard.InventoryAgrees()},
+		Reached:  []plan.Safeguard{guard.InventoryAgrees(p.ignoredHosts(v)...)},
 		Warnings: endpoints.Warnings(),
-		Stages:   []plan.Stage{stage("update the endpoint lists", endpoints.Steps()...)},
 	}
+	updateClients := []plan.Stage{stage("update the endpoint lists", endpoints.Steps()...)}
 	if steps := vips.Steps(); len(steps) > 0 {
-		addStages(&pl, stage("reconnect PostgreSQL", steps...))
+		updateClients = append(updateClients, stage("reconnect PostgreSQL", steps...))
 		pl.Warnings = append(pl.Warnings, vips.Warnings()...)
 	}
+	if change.changesLists() {
+		pl.Stages = slices.Concat(change.moveData(v), change.applyAndOpen(v), updateClients, change.closeOldPorts(v))
+	} else {
+		pl.Stages = slices.Concat(change.moveData(v), updateClients, change.applyAndOpen(v))
+	}
+	addStages(&pl, change.finish(v)...)
 	if p.Settings {
 		p.applySettings(&pl, v)
 	}
 	if p.Restart {
-		p.restartMembers(&pl, v)
+		p.restartMembers(&pl, v, change)
 	}
 	if p.Settings && InventoryQuotaFits(v) {
 		allowNoSpace(pl)
@@ -94,6 +102,27 @@ func (p ReloadConfig) Plan(v view.View) (plan.Plan, error) {
 		pl.Warnings = append(pl.Warnings, p.uncheckedFileWarnings(v, endpoints)...)
 	}
 	return pl, nil
+}
+
+// rollsOut reports whether the members get the inventory's ports, directories and names.
+func (p ReloadConfig) rollsOut() bool { return p.Settings && p.Restart && len(p.Only) == 0 }
+
+// ignoredHosts returns the hosts that the inventory may list without a member.
+func (p ReloadConfig) ignoredHosts(v view.View) []string {
+	if !p.Restart {
+		return nil
+	}
+	return guard.SpareHosts(v)
+}
+
+func (p ReloadConfig) check(v view.View) error {
+	if err := checkScheme(v); err != nil && p.Settings {
+		return err
+	}
+	if !v.Exists() {
+		return guard.RefuseNoCluster(v, statusHint)
+	}
+	return p.checkOnly(v)
 }
 
 // checkOnly refuses a word in Only that is neither a host with an endpoint list nor a kind of file.
@@ -109,8 +138,11 @@ func (p ReloadConfig) checkOnly(v view.View) error {
 	return nil
 }
 
-func (p ReloadConfig) updates(v view.View) (endpoints, vips step.EndpointUpdate) {
-	endpoints = step.UpdateEndpoints(v, plan.EndpointChange{RestartVIPManagers: p.VIPs})
+func (p ReloadConfig) updates(v view.View, change rollout) (endpoints, vips step.EndpointUpdate) {
+	endpoints = step.UpdateEndpoints(v, plan.EndpointChange{
+		AsWanted:           change.changesLists(),
+		RestartVIPManagers: p.VIPs || change.changesClientPorts(),
+	})
 	if p.VIPs {
 		vips = step.RepairVIPs(v)
 	}
@@ -123,7 +155,7 @@ func (p ReloadConfig) updates(v view.View) (endpoints, vips step.EndpointUpdate)
 func (p ReloadConfig) safeguards(v view.View, endpoints step.EndpointUpdate) []plan.Safeguard {
 	needs := guard.ServingSafeguards()
 	if p.Restart {
-		needs = guard.RollingSafeguards()
+		needs = guard.RollingSafeguards(p.ignoredHosts(v)...)
 	}
 	if len(p.Only) > 0 {
 		return needs
@@ -158,11 +190,23 @@ func (p ReloadConfig) applySettings(pl *plan.Plan, v view.View) {
 	pl.Needs = append(pl.Needs, checks...)
 	pl.Reached = append(pl.Reached, checks...)
 	pl.Warnings = append(pl.Warnings, step.SettingsNotes(v, hosts, p.Restart)...)
+	for _, text := range view.DescribeChanges(view.PendingChanges(v)) {
+		if !p.rollsOut() {
+			text += "; only reloadConfig -settings -restart, without -only, rolls that out"
+		}
+		pl.Warnings = append(pl.Warnings, text)
+	}
 }
 
 // restartMembers adds a rolling restart. Each file is edited just before its member restarts, so that
 // settings which do not work stay on one member.
-func (p ReloadConfig) restartMembers(pl *plan.Plan, v view.View) {
+func (p ReloadConfig) restartMembers(pl *plan.Plan, v view.View, change rollout) {
+	pl.Needs = append(pl.Needs, guard.EveryVoterAnswers(change.stoppedHosts(v)...), memberHostsReachable())
+	pl.Warnings = append(pl.Warnings, noQuorumWarnings(v)...)
+	if p.rollsOut() { // its rounds have the restarts
+		pl.Needs = append(pl.Needs, change.safeguards(v)...)
+		return
+	}
 	restarts := restartStages(v, p.Since, p.Soak)
 	for i, m := range rollingOrder(v) {
 		if h := v.HostOf(m); p.editsSettingsOn(h) {
@@ -170,8 +214,6 @@ func (p ReloadConfig) restartMembers(pl *plan.Plan, v view.View) {
 		}
 	}
 	addStages(pl, restarts...)
-	pl.Needs = append(pl.Needs, allMembersReachable()...)
-	pl.Warnings = append(pl.Warnings, noQuorumWarnings(v)...)
 }
 
 // uncheckedFileWarnings warns about files that could not be read or edited, for a plan that is empty.

@@ -1,12 +1,11 @@
 package procedure
 
 import (
-	"bytes"
 	"fmt"
+	"regexp"
 	"slices"
+	"strings"
 
-	"github.com/etcdrill/etcdrill/sop/config"
-	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -16,19 +15,69 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// repairConfig corrects the URLs in a member's configuration, or writes a new file if the
-// present one is missing or etcd rejects it. The old file is kept as a copy.
+// repairConfig edits the settings that are wrong. It writes a new file only if the present one is
+// missing, or no single setting is to blame. The old file is kept as a copy.
 func repairConfig(v view.View, s view.MemberState) ([]plan.Step, error) {
 	if steps, applies, err := repairUnknownFlag(v, s); applies {
 		return steps, err
 	}
-	if problem := view.ConfigProblem(v, s); problem != "" {
+	if steps := repairConflicts(v, s.Host); len(steps) > 0 {
+		return steps, nil
+	}
+	problem := view.ConfigProblem(v, s)
+	edit := plan.EditSettings{Host: s.Host, Values: correctURLs(v, s)}
+	if problem != "" {
+		edit.Values = correctValues(v, s)
+	}
+	_, _, err := guard.EditedSettingsFile(edit, v)
+	switch {
+	case problem != "" && (len(edit.Values) == 0 || err != nil):
 		return replaceConfig(v, s.Host, problem)
+	case len(edit.Values) == 0:
+		return nil, nil
+	case err != nil:
+		return nil, plan.Refuse(safeguard.OwnReferences, s.Host, "correct the URLs by hand", "%s", plan.DescribeFound(err))
 	}
-	if changes := view.URLChanges(v, s.Host); len(changes) > 0 {
-		return correctURLs(v, s, changes)
+	write := step.EditSettings(v, edit, "correct "+strings.Join(edit.Values.Names(), ", "))[0]
+	write.ID = plan.StepWriteConfig
+	return backUpAndWrite(v, view.LayoutOn(v, s.Host).Conf, write), nil
+}
+
+// correctURLs returns the URLs that the configuration should have, and the name if the file is a copy of
+// another member's.
+func correctURLs(v view.View, s view.MemberState) settings.Values {
+	values := settings.Values{}
+	for _, c := range view.URLChanges(v, s.Host) {
+		values[c.Key] = c.New
 	}
-	return nil, nil
+	configured := view.Member{ID: s.Member.ID, Name: view.InstallationOn(v, s.Host).Next.Values["name"]}
+	hasOtherName := s.Member.Name != "" && s.Member.Name != configured.Name
+	if len(values) > 0 && hasOtherName && view.SharesName(v, configured) {
+		values["name"] = s.Member.Name
+	}
+	return values
+}
+
+// correctValues returns the other members' values for the settings that etcd rejects: those that are
+// invalid by themselves, or else those that differ from the others and that etcd's error names.
+func correctValues(v view.View, s view.MemberState) settings.Values {
+	values, c := settings.Values{}, view.InstallationOn(v, s.Host).Next
+	if !v.Exists() {
+		return values
+	}
+	usual := plan.RenderedSettings(plan.ConfigToInstall(v, joinConf(v, s.Host)))
+	for _, name := range c.Invalid {
+		values[name] = usual[name]
+	}
+	if len(values) > 0 || s.Crash.Kind != view.CrashConfig {
+		return values
+	}
+	for _, name := range slices.Concat(c.Values.Names(), usual.Names()) {
+		if k := settings.Lookup(name); strings.Contains(s.Crash.Line, name) && !k.Equal(c.Values[name], usual[name]) {
+			values[name] = usual[name]
+		}
+	}
+	return values
 }
 
 // replaceConfig writes a new configuration, with the other members' settings.
@@ -45,7 +94,7 @@ func replaceConfig(v view.View, h, problem string) ([]plan.Step, error) {
 			"%s, and the settings cannot be copied because no member answers", problem)
 	}
 	conf, joining := joinConf(v, h), plan.JoiningSettings(v, h)
-	write := writeConf(h, conf, guard.FileInstalled(conf))
+	write := writeConf(v, h, conf, guard.FileInstalled(conf))
 	write.Needs = append([]plan.Safeguard{step.SettingsTransferable(h)}, step.UnitHasOwnIdentity(v, conf)...)
 	return slices.Concat(
 		step.ProvideSettingsFiles(v, h, joining.Values, joining.From, write.Until),
@@ -53,42 +102,33 @@ func replaceConfig(v view.View, h, problem string) ([]plan.Step, error) {
 	), nil
 }
 
-// correctURLs edits the URLs in the configuration, and the name if the file is a copy of another member's.
-func correctURLs(v view.View, s view.MemberState, changes []config.URLChange) ([]plan.Step, error) {
-	h, conf := s.Host, view.LayoutOn(v, s.Host).Conf
-	edits := settings.Values{}
-	for _, c := range changes {
-		edits[c.Key] = c.New
+// keyPattern matches the name of a setting, a variable or a directive, in any form of configuration.
+var keyPattern = regexp.MustCompile(`(?m)^[ \t]*([A-Za-z][\w-]*)[ \t]*[=:]|[ \t]--([a-z][a-z0-9-]*)`)
+
+func keysIn(content []byte) (keys []string) {
+	for _, m := range keyPattern.FindAllSubmatch(content, -1) {
+		keys = withNew(keys, string(m[1])+string(m[2]))
 	}
-	configured := view.Member{ID: s.Member.ID, Name: view.InstallationOn(v, h).Next.Values["name"]}
-	hasOtherName := s.Member.Name != "" && s.Member.Name != configured.Name
-	if hasOtherName && view.SharesName(v, configured) {
-		edits["name"] = s.Member.Name
-	}
-	content, err := view.InstallationOn(v, h).Edit(view.HostOrZero(v, h).Facts.Files[conf].Content, edits)
-	if err != nil {
-		return nil, plan.Refuse(safeguard.OwnReferences, h, "correct the URLs by hand", "%v", err)
-	}
-	corrected := func(v view.View) error {
-		if !bytes.Equal(view.HostOrZero(v, h).Facts.Files[conf].Content, content) {
-			return fmt.Errorf("%s on %s has %s %s", conf, h, changes[0].Key, changes[0].Old)
-		}
-		return nil
-	}
-	return backUpAndWrite(v, conf, writeConf(h, rewriteFile(v, h, conf, content), corrected)), nil
+	return keys
 }
 
-// rewriteFile returns the action that gives a file new content, and keeps its owner and mode.
-func rewriteFile(v view.View, h, file string, content []byte) plan.Act {
-	old := view.HostOrZero(v, h).Facts.Files[file]
-	return plan.On{Host: h, Act: host.WriteFile{
-		Path:    file,
-		Content: content,
-		Owner:   old.Owner,
-		Group:   old.Group,
-		Mode:    old.Mode,
-		Secret:  true,
-	}}
+// droppedSettingsWarnings names what a configuration has, and the one that replaces it does not. The
+// values may be secrets.
+func droppedSettingsWarnings(v view.View, steps []plan.Step) (warnings []string) {
+	for _, s := range steps {
+		a, installs := s.Act.(plan.Install)
+		if !installs || a.File != view.Conf {
+			continue
+		}
+		content, err := guard.WantedContent(v, a)
+		old, kept := view.HostOrZero(v, a.Host).Facts.Files[plan.InstallPath(a)], keysIn(content)
+		dropped := slices.DeleteFunc(keysIn(old.Content), func(key string) bool { return slices.Contains(kept, key) })
+		if err == nil && len(dropped) > 0 {
+			warnings = append(warnings, fmt.Sprintf("%s on %s is replaced by one like the other members', which does not have: %s",
+				plan.InstallPath(a), a.Host, strings.Join(dropped, ", ")))
+		}
+	}
+	return warnings
 }
 
 func backUpAndWrite(v view.View, file string, write plan.Step) []plan.Step {

@@ -44,9 +44,43 @@ func repairUnknownFlag(v view.View, s view.MemberState) (steps []plan.Step, appl
 			content = member.WithoutFlag(form, content, name)
 		}
 	}
-	write := writeConf(h, rewriteFile(v, h, file, content), guard.HasContent(h, file, content))
-	write.Title = "remove --" + rejected + " from " + file
-	return backUpAndWrite(v, file, write), true, nil
+	return removeFromFile(v, h, "--"+rejected, file, content), true, nil
+}
+
+// removeFromFile returns the steps that give a file the content that it has without something.
+func removeFromFile(v view.View, h, removed, file string, content []byte) []plan.Step {
+	old := view.HostOrZero(v, h).Facts.Files[file]
+	a := host.WriteFile{Path: file, Content: content, Owner: old.Owner, Group: old.Group, Mode: old.Mode, Secret: true}
+	write := writeConf(v, h, plan.On{Host: h, Act: a}, guard.HasContent(h, file, content))
+	write.Title = "remove " + removed + " from " + file
+	return backUpAndWrite(v, file, write)
+}
+
+// repairConflicts repairs a member that has settings both as flags and as variables. The form of its
+// configuration decides which stay. It handles one file, and returns no steps if it finds none.
+func repairConflicts(v view.View, h string) []plan.Step {
+	in, facts := view.InstallationOn(v, h), view.HostOrZero(v, h).Facts
+	u := facts.Units[in.Unit]
+	for _, file := range slices.Concat(u.EnvFiles, u.DropIns, []string{u.Path}) {
+		form, content := config.Flags, facts.Files[file].Content
+		if slices.Contains(u.EnvFiles, file) {
+			form = config.Env
+		}
+		var removed []string
+		for _, name := range in.Next.Conflicts {
+			word, edited := "--"+name, member.WithoutFlagOnly(form, content, name)
+			if in.Form == config.Flags {
+				word, edited = settings.Lookup(name).Variable(), member.WithoutVariable(form, content, name)
+			}
+			if len(edited) < len(content) {
+				removed, content = append(removed, word), edited
+			}
+		}
+		if len(removed) > 0 {
+			return removeFromFile(v, h, strings.Join(removed, ", "), file, content)
+		}
+	}
+	return nil
 }
 
 // anyMemberHasReached reports whether a member runs the minor version of a release, or a later one.

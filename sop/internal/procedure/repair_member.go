@@ -44,6 +44,7 @@ func (p RepairMember) Plan(v view.View) (plan.Plan, error) {
 		if err != nil {
 			return plan.Plan{}, err
 		}
+		pl.Warnings = append(pl.Warnings, droppedSettingsWarnings(v, steps)...)
 		addStages(&pl, stage("repair "+v.MemberName(h), steps...))
 		if v.Linear { // one at a time
 			addStages(&pl, awaitMembers(v, []string{h}))
@@ -67,7 +68,7 @@ func (p RepairMember) repair(v view.View, s view.MemberState) ([]plan.Step, erro
 	}
 	tlsFiles, tlsNeedsRestart := step.RepairTLS(v, s)
 	steps := slices.Concat(binary, repairPeerURL(v, s), conf, tlsFiles)
-	hasOldSettings := len(conf) > 0 || tlsNeedsRestart || s.HasStaleClientURL(v)
+	hasOldSettings := len(conf) > 0 || tlsNeedsRestart || s.HasStaleClientURL(v) || view.HasUnloadedCA(v, s)
 	if hasOldSettings || !s.Unit.Runs() || isStuck(v, s, len(tlsFiles) > 0) {
 		steps = append(steps, p.restart(v, s)...)
 	}
@@ -119,15 +120,8 @@ func repairPeerURL(v view.View, s view.MemberState) []plan.Step {
 	if s.WorksAsListed(v) { // the update disconnects it until its restart
 		needs = append(needs, keepsQuorum([]string{s.Host}))
 	}
-	return []plan.Step{{
-		ID:       plan.StepUpdatePeerURL,
-		Title:    "update the peer URL",
-		Needs:    needs,
-		Act:      plan.UpdatePeerURL{ID: s.Member.ID, Host: s.Host},
-		Until:    guard.MemberListed(s.Host),
-		Patience: plan.Electing,
-		Etcd:     true,
-	}}
+	a := plan.UpdatePeerURL{ID: s.Member.ID, Host: s.Host, URL: v.PeerURL(s.Host)}
+	return []plan.Step{updatePeerURL(a, needs...)}
 }
 
 // peerURLMayChange checks that the member is a voter, and that the inventory matches the other

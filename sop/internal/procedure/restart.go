@@ -42,7 +42,7 @@ func (p Restart) Plan(v view.View) (plan.Plan, error) {
 		return plan.Plan{}, guard.RefuseNoCluster(v, statusHint)
 	}
 	return step.UnlessDone(plan.Plan{
-		Needs:    append(guard.RollingSafeguards(), allMembersReachable()...),
+		Needs:    append(guard.RollingSafeguards(guard.SpareHosts(v)...), allMembersReachable()...),
 		Warnings: noQuorumWarnings(v),
 		Stages:   restartStages(v, p.Since, p.Soak),
 	}, v), nil

@@ -124,6 +124,7 @@ const (
 	ClientReaches       = "client-reaches"
 	ClientsAccepted     = "clients-accepted"
 	LivingEndpoints     = "living-endpoints"
+	PortUnused          = "port-unused"
 	StaleClients        = "stale-clients"
 	PatroniKnows        = "patroni-knows"
 	PostgresSound       = "postgres-sound"

@@ -206,7 +206,8 @@ var topics = []struct {
 		{
 			Name: EtcdDirectory,
 			Checks: "a directory that is emptied or given to a new cluster is not a system directory, does not " +
-				"belong to another etcd, and has etcd data or no other files",
+				"belong to another etcd, and has etcd data or no other files. One that data moves to is empty, " +
+				"outside the old one, and outlasts a reboot",
 		},
 		{
 			Name: KnownLayout,
@@ -227,7 +228,7 @@ var topics = []struct {
 		},
 		{
 			Name:   PortsFree,
-			Checks: "only the host's own etcd listens on the ports of a new cluster",
+			Checks: "only the host's own etcd listens on the ports of a new cluster, or on a member's new ports",
 		},
 		{
 			Name: Installed,
@@ -247,13 +248,13 @@ var topics = []struct {
 			Name: Disk,
 			Checks: "there is free space: 128 MB for the WAL of a new cluster; that plus twice the database for a " +
 				"new member; twice the snapshot for a restore; 110 % of the size in use for a " +
-				"defragmentation",
+				"defragmentation; the data and 128 MB for a move to another directory",
 			Risk: "the host may run out of disk space; etcd then crashes or fails to start, even after the old " +
 				"cluster has been stopped",
 		},
 		{
 			Name:    PeersReach,
-			Checks:  "the new host and the voters can reach each other's peer ports",
+			Checks:  "the new host and the voters can reach each other's peer ports; the voters reach a new peer port",
 			Recalls: []fact.Fact{fact.PeerLinks},
 		},
 		{
@@ -546,15 +547,22 @@ var topics = []struct {
 			Checks: "a client's new list has two running voters, or the only voter",
 		},
 		{
-			Name:   StaleClients,
-			Checks: "before an old member is removed, no client is connected only to it",
-			Risk:   "these clients have no working endpoint until they are restarted with the new endpoints",
+			Name: PortUnused,
+			Checks: "before a member closes a client port: each known client that lists it has two other running " +
+				"voters. In a rollout, no known client lists it at all",
+			Risk: "these clients lose that endpoint; Patroni demotes its primary when it has none left",
+		},
+		{
+			Name: StaleClients,
+			Checks: "before an old member is removed, no client is connected only to it. Before an old port is " +
+				"closed, no unknown client is connected to it",
+			Risk: "these clients have no working endpoint until they are restarted with the new endpoints",
 		},
 		{
 			Name: PatroniKnows,
 			Checks: "before a member that Patroni may use is removed, every Patroni has refreshed its member list " +
 				"since the other members joined. A Patroni with `use_proxies` was started with another " +
-				"running voter",
+				"running voter. Before the last old port is closed, every Patroni has left it",
 			Risk: "Patroni knows no remaining member until it is restarted: the primary is demoted, or runs on " +
 				"without etcd",
 		},

@@ -42,6 +42,10 @@ type Config struct {
 	File string
 	// Ignored are the flags and variables that have no effect because of File.
 	Ignored *Config
+	// Invalid names the settings whose values etcd rejects. They are not in Values.
+	Invalid []string
+	// Conflicts names the settings that are both a flag and a variable.
+	Conflicts []string
 }
 
 func newConfig() Config { return Config{Values: Values{}, Sources: map[string]string{}} }
@@ -68,6 +72,7 @@ func Resolve(p Process, read func(file string) ([]byte, error)) (Config, error) 
 	for _, name := range flags.Names() {
 		if given.Values[name] != "" {
 			errs = append(errs, fmt.Errorf("etcd exits because %s is both a flag and a variable in %s", name, given.Sources[name]))
+			given.Conflicts = append(given.Conflicts, name)
 		}
 		given.set(name, flags[name], CommandLine)
 	}
@@ -75,6 +80,7 @@ func Resolve(p Process, read func(file string) ([]byte, error)) (Config, error) 
 		text, err := Lookup(name).Parse(given.Values[name])
 		if err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", given.Sources[name], err))
+			given.Invalid = append(given.Invalid, name)
 		}
 		given.set(name, text, given.Sources[name])
 	}
@@ -139,7 +145,7 @@ func Flags(args []string) map[string]string {
 
 // readFile uses etcd's YAML library, so that "yes", repeated keys and anchors mean
 // what they mean to etcd.
-func (c Config) readFile(content []byte) error {
+func (c *Config) readFile(content []byte) error {
 	text, err := yaml.YAMLToJSON(content)
 	if err != nil {
 		return fmt.Errorf("not valid YAML: %w", err)
@@ -157,6 +163,9 @@ func (c Config) readFile(content []byte) error {
 		k := atPath(path)
 		text, err := k.parseValue(value)
 		c.set(k.Name, text, c.File)
+		if err != nil {
+			c.Invalid = append(c.Invalid, k.Name)
+		}
 		return err
 	})
 }

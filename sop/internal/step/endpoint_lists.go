@@ -100,8 +100,12 @@ func UpdateEndpoints(v view.View, c plan.EndpointChange) EndpointUpdate {
 			if f == view.Conf && goes || f == view.Conf && !slices.Contains(c.With, name) && !plan.IsMemberHost(v, name) {
 				continue
 			}
-			a := plan.Refresh{Host: name, File: f, Without: c.Without, With: c.With, At: view.CustomPath(v, name, f)}
-			r.add(f, []string{name}, plan.Step{ID: plan.RefreshStepIDs[f], Title: "update " + string(f), Host: name, Act: a, Until: UnlessUnreachable(v, name, guard.EndpointsCurrent(a)), Abreast: true, Together: true})
+			a := plan.Refresh{Host: name, File: f, Without: c.Without, With: c.With, AsWanted: c.AsWanted, At: view.CustomPath(v, name, f)}
+			title := "update " + string(f)
+			if f == view.Conf {
+				title = "update " + view.ConfName(v, name)
+			}
+			r.add(f, []string{name}, plan.Step{ID: plan.RefreshStepIDs[f], Title: title, Host: name, Act: a, Until: UnlessUnreachable(v, name, guard.EndpointsCurrent(a)), Abreast: true, Together: true})
 			r.Needs = append(r.Needs, ownFileEditable(a))
 			if f == view.Conf {
 				r.add(f, []string{name}, ReloadEditedUnit(v, name)...)
@@ -173,7 +177,7 @@ func refreshStep(a plan.Refresh) plan.Step {
 func patronictlUpdate(v view.View, c plan.EndpointChange) (r EndpointUpdate) {
 	for _, name := range plan.InfraHosts(v) {
 		for _, a := range plan.PatronictlFiles(name) {
-			a.Without, a.With = c.Without, c.With
+			a.Without, a.With, a.AsWanted = c.Without, c.With, c.AsWanted
 			if r.include(v, a) {
 				r.add(view.PatronictlConf, []string{name}, refreshStep(a))
 			}

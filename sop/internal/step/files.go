@@ -27,17 +27,17 @@ func makeDirs(v view.View, h string) []plan.Step {
 		} else if d == in.OwnDir() {
 			dir = in.Place(config.ConfDirectory())
 		}
-		step := WithSafeguards(makeDir(h, dir), EtcdUserExists(h))
+		step := WithSafeguards(MakeDir(h, dir), EtcdUserExists(h))
 		if d != in.OwnDir() { // others may use it too
 			step.Until = guard.IsDirectory(h, d)
 		}
 		steps = append(steps, step)
 	}
 	for _, d := range in.DataDirs() {
-		steps = append(steps, WithSafeguards(makeDir(h, DataDirectory(v, h, d)), EtcdUserExists(h)))
+		steps = append(steps, WithSafeguards(MakeDir(h, DataDirectory(v, h, d)), EtcdUserExists(h)))
 	}
 	if d := view.WorkingDir(in); d != "" {
-		step := makeDir(h, config.OwnedFile{Path: d, Owner: in.User, Group: in.User, Mode: 0o755})
+		step := MakeDir(h, config.OwnedFile{Path: d, Owner: in.User, Group: in.User, Mode: 0o755})
 		step.Until = guard.GlobMatches(h, d, d)
 		step = plan.Reading(step, fact.Only(&view.Glimpse{Globs: []string{d}}))
 		steps = append(steps, step)
@@ -135,7 +135,8 @@ func PrepareHost(v view.View, h string) []plan.Step {
 		Batched(plan.Step{ID: plan.StepWriteClientEnv, Title: "write etcdctl's environment", Host: h, Act: env, Until: plan.AnyOf(guard.FileExists(h, config.EnvPath), guard.FileInstalled(env))}))
 }
 
-func makeDir(h string, d config.OwnedFile) plan.Step {
+// MakeDir returns the step that creates a directory with its owner and mode.
+func MakeDir(h string, d config.OwnedFile) plan.Step {
 	return plan.Step{ID: plan.StepMakeDir, Title: "create " + d.Path, Host: h, Act: plan.On{Host: h, Act: host.MakeDir{Path: d.Path, Owner: d.Owner, Group: d.Group, Mode: d.Mode}}, Until: guard.DirExists(h, d)}
 }
 

@@ -9,6 +9,8 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -52,6 +54,9 @@ func targetsUpdate(v view.View, c plan.EndpointChange) (r EndpointUpdate) {
 		}
 		for _, dir := range v.Wanted.TargetDirs {
 			for _, h := range voters {
+				if c.AsWanted {
+					r.add(view.Targets, []string{name}, moveTarget(v, name, dir, h)...)
+				}
 				a := plan.CopyTarget{Host: name, Dir: dir, Member: h}
 				if _, ok := plan.TargetTemplateMember(v, a); ok {
 					r.add(view.Targets, []string{name}, plan.Step{ID: plan.StepWriteTarget, Title: "write the monitoring target of " + plan.ScrapedMember(v, h).Name, Host: name, Act: a, Until: hasTarget(a)})
@@ -65,6 +70,38 @@ func targetsUpdate(v view.View, c plan.EndpointChange) (r EndpointUpdate) {
 		}
 	}
 	return r
+}
+
+// moveTarget gives the target of the member on h the wanted port and name.
+func moveTarget(v view.View, on, dir, h string) (steps []plan.Step) {
+	in := view.InstallationOn(v, h)
+	wanted := config.Scraped{Name: in.Wanted.Name, Host: h}
+	to := plan.TargetPath(v, dir, wanted)
+	for _, name := range slices.Concat([]string{in.Name}, view.RolloutOn(v, h).Names) {
+		old := config.Scraped{Name: name, Host: h}
+		from := plan.TargetPath(v, dir, old)
+		f := view.HostOrZero(v, on).Facts.Files[from]
+		content, err := config.TargetLike(f.Content, old, wanted)
+		if err != nil { // there is no such target
+			continue
+		}
+		text, address := string(content), view.WithoutScheme(in.Wanted.ClientURL)
+		for _, port := range view.RolloutClientPorts(v, h) {
+			text = member.ReplaceWord(text, view.AtPort(address, port), address)
+		}
+		write := host.WriteFile{Path: to, Content: []byte(text), Owner: f.Owner, Group: f.Group, Mode: f.Mode}
+		steps = append(steps, plan.Step{
+			ID:    plan.StepWriteTarget,
+			Title: "write the monitoring target of " + wanted.Name,
+			Host:  on,
+			Act:   plan.On{Host: on, Act: write},
+			Until: guard.HasContent(on, to, write.Content),
+		})
+		if from != to {
+			return append(steps, RemoveFile(plan.StepRemoveTarget, on, from, "remove the monitoring target "+path.Base(from)))
+		}
+	}
+	return steps
 }
 
 // isStaleTarget reports whether a file is the target of a member that is being removed, or that

@@ -3,7 +3,6 @@ package step
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/config"
@@ -84,8 +83,14 @@ func ApplySettings(v view.View, name string) []plan.Step {
 	if applied(v) == nil {
 		return ReloadEditedUnit(v, name)
 	}
-	edit := plan.Step{ID: plan.StepEditSettings, Title: "apply the inventory's settings", Host: name, Act: plan.EditSettings{Host: name}, Until: applied}
-	return slices.Concat(BackUpConf(v, name, applied), []plan.Step{edit}, ReloadEditedUnit(v, name))
+	return append(BackUpConf(v, name, applied), ApplyInventory(v, name)...)
+}
+
+// ApplyInventory is ApplySettings without the backup.
+func ApplyInventory(v view.View, name string) []plan.Step {
+	steps := EditSettings(v, plan.EditSettings{Host: name}, "")
+	steps[0].Title = "apply the inventory's settings"
+	return steps
 }
 
 // SettingsEditable requires that the inventory's settings can be written on a host, and that its etcd
@@ -133,4 +138,28 @@ func SettingsNotes(v view.View, hosts []string, restarts bool) []string {
 		notes = append(notes, "etcd reads its settings only when it starts; to roll them out: restart")
 	}
 	return notes
+}
+
+// EditSettings returns the steps that change some settings of a member. The title says why.
+func EditSettings(v view.View, a plan.EditSettings, why string) []plan.Step {
+	edit := plan.Step{
+		ID:    plan.StepEditSettings,
+		Title: "edit " + view.ConfName(v, a.Host) + ": " + why,
+		Host:  a.Host,
+		Act:   a,
+		Until: guard.Edited(a),
+	}
+	return append([]plan.Step{edit}, ReloadEditedUnit(v, a.Host)...)
+}
+
+// EditPossible requires that an edit of a member's settings has the intended effect.
+func EditPossible(a plan.EditSettings) plan.Safeguard {
+	return plan.Safeguard{
+		Name: safeguard.SettingsEditable,
+		Show: "systemctl cat etcd",
+		Holds: func(v view.View) error {
+			_, _, err := guard.EditedSettingsFile(a, v)
+			return err
+		},
+	}
 }

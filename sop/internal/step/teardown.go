@@ -99,7 +99,7 @@ func StopAll(v view.View) []plan.Stage {
 // RemoveOldConf returns the steps after which a stopped member cannot start.
 func RemoveOldConf(v view.View, h string) []plan.Step {
 	block := blockStart(v, h)
-	steps := slices.Concat(block, BackUpConf(v, h), []plan.Step{RemoveFile(plan.StepRemoveConfig, h, view.LayoutOn(v, h).Conf, "remove the old etcd.conf")})
+	steps := slices.Concat(block, BackUpConf(v, h), []plan.Step{RemoveFile(plan.StepRemoveConfig, h, view.LayoutOn(v, h).Conf, "remove the old "+view.ConfName(v, h))})
 	if len(block) > 0 {
 		steps = append(steps, DaemonReload(h))
 	}

@@ -6,6 +6,8 @@ const (
 	MemberName        = "etcd_member_name"
 	Data              = "etcd_data"
 	WALDir            = "etcd_wal_dir"
+	Port              = "etcd_port"
+	PeerPort          = "etcd_peer_port"
 	ElectionTimeout   = "etcd_election_timeout"
 	HeartbeatInterval = "etcd_heartbeat_interval"
 	QuotaBackendBytes = "etcd_quota_backend_bytes"

@@ -16,6 +16,8 @@ type ClientProbe struct {
 	API  probe.API
 	// Idle is set if the client neither runs nor starts at boot.
 	Idle bool
+	// Discovers is set if the client goes on to use the URLs that the members advertise.
+	Discovers bool
 
 	Endpoint   string // URL, as the client uses it
 	MemberHost string

@@ -157,6 +157,42 @@ func fileChangedSinceCrash(v View, s MemberState) string {
 	return ""
 }
 
+// listenError matches the address in an error of bind.
+var listenError = regexp.MustCompile(`listen tcp (\S+): bind: `)
+
+// whyCauseIsGone checks the last error of a member that systemd has given up against the host as it is
+// now. It returns "" unless the host shows that the cause has gone. A member that is restarted again
+// and again needs no such check, because its last error is recent.
+func whyCauseIsGone(v View, s MemberState) string {
+	if s.Unit.Active != "failed" {
+		return ""
+	}
+	h := HostOrZero(v, s.Host)
+	switch bind := listenError.FindStringSubmatch(s.Crash.Line); {
+	case s.Crash.Kind == CrashDiskFull && hasSpaceAgain(v, s):
+		return "the disk has free space again"
+	case s.Crash.Kind != CrashPort || bind == nil:
+	case strings.Contains(s.Crash.Line, "in use"):
+		port := EndpointPort(bind[1])
+		if _, isTaken := h.Facts.Ports[port]; !isTaken && slices.Contains(h.extras.LastQuestion.Ports, port) {
+			return fmt.Sprintf("port %d is free again", port)
+		}
+	case slices.Contains(h.Facts.Addrs, HostOfURL(bind[1])):
+		return "the host has the address " + HostOfURL(bind[1]) + " again"
+	}
+	return ""
+}
+
+// hasSpaceAgain reports whether the error is about a data directory that has room for a copy of its
+// content and for two WAL segments.
+func hasSpaceAgain(v View, s MemberState) bool {
+	const twoSegments = 128_000_000
+	return strings.Contains(s.Crash.Line, "no space left") && slices.ContainsFunc(DataDirs(v.Spec(s.Host)), func(dir string) bool {
+		d := HostOrZero(v, s.Host).Facts.Dirs[dir]
+		return strings.Contains(s.Crash.Line, dir+"/") && d.FreeBytes > d.UsedBytes+twoSegments
+	})
+}
+
 var (
 	rejectedValue = regexp.MustCompile(`(?:invalid value|unrecognized level:) "([^"\\]+)"`)
 	commentLine   = regexp.MustCompile(`(?m)^\s*#.*`)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/config"
@@ -106,8 +105,11 @@ func WithInstallations(v View, c member.Cluster) View {
 	add(AnyHost)
 	for _, m := range v.Members {
 		listed := member.Listed{Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs}
-		if i := slices.IndexFunc(v.Looks, func(l Look) bool { return l.Answers() && l.MemberID == m.ID }); i >= 0 {
-			listed.AnswersOn = v.Looks[i].Host
+		for _, l := range slices.Backward(v.Looks) {
+			if l.Answers() && l.MemberID == m.ID {
+				listed.AnswersOn = l.Host
+				listed.AnswersAt = append(listed.AnswersAt, l.Endpoint)
+			}
 		}
 		c.Members = append(c.Members, listed)
 	}
@@ -137,12 +139,9 @@ func WithInstallations(v View, c member.Cluster) View {
 
 // withInstallationPaths returns an inventory entry with the directories and ports of an installation.
 func withInstallationPaths(h inventory.Host, in *member.Installation) inventory.Host {
-	port := func(url string) int {
-		n, _ := strconv.Atoi(url[strings.LastIndex(url, ":")+1:]) // every URL has one
-		return n
-	}
 	if in != nil {
-		h.DataDir, h.WALDir, h.ClientPort, h.PeerPort = in.DataDir, in.WALDir, port(in.ClientURL), port(in.PeerURL)
+		h.DataDir, h.WALDir = in.DataDir, in.WALDir
+		h.ClientPort, h.PeerPort = member.PortOf(in.ClientURL), member.PortOf(in.PeerURL)
 	}
 	return h
 }

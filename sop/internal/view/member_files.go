@@ -1,6 +1,7 @@
 package view
 
 import (
+	"cmp"
 	"path"
 
 	"github.com/etcdrill/etcdrill/sop/config"
@@ -81,6 +82,9 @@ func OwnedFileOn(v View, name string, f File) config.OwnedFile {
 	o.Secret = in.Form != config.YAML // it may have other programs' variables
 	return o
 }
+
+// ConfName names a member's configuration in a step's title.
+func ConfName(v View, name string) string { return cmp.Or(CustomPath(v, name, Conf), string(Conf)) }
 
 // LocalOwner translates a user or group of a template. Only root and etcd's user are known
 // to exist on another host.

@@ -36,9 +36,10 @@ type MemberState struct {
 	Data   dataState
 	Owner  Identity // of the data, or of the process that answers
 	Crash  Crash    // why its process exits, if it does
-	// FormerCrash is set instead if ChangedFile has changed since, so that the next start may succeed.
-	FormerCrash Crash
-	ChangedFile string
+	// FormerCrash is set instead if the next start may succeed: ChangedFile has changed since, or
+	// CauseGone says what else has.
+	FormerCrash            Crash
+	ChangedFile, CauseGone string
 }
 
 // MemberStates returns the state of each host of the inventory.
@@ -63,6 +64,8 @@ func MemberStateOn(v View, name string) MemberState {
 	if !s.Report.Answers() && s.Reachable {
 		s.Crash = CrashFromLog(s.Unit, hv.Facts.Journals[UnitName(v, name)])
 		if s.ChangedFile = fileChangedSinceCrash(v, s); s.ChangedFile != "" {
+			s.FormerCrash, s.Crash = s.Crash, Crash{}
+		} else if s.CauseGone = whyCauseIsGone(v, s); s.CauseGone != "" {
 			s.FormerCrash, s.Crash = s.Crash, Crash{}
 		}
 		if c, _ := CopyOn(v, name); s.Crash.Line == "" && c.Cluster != 0 && c.WALDamage != "" && !s.Unit.Runs() {
@@ -169,8 +172,19 @@ func URLChanges(v View, name string) []config.URLChange {
 		return l.Endpoint == conf.ClientURL && l.Answers() && !IsHostLocal(l.Endpoint) && v.reportAtURL(v.ClientURL(name)).MemberID == l.MemberID
 	})
 	return slices.DeleteFunc(conf.URLChanges(v.PeerURL(name), v.ClientURL(name)), func(c config.URLChange) bool {
+		if isAheadOfMemberList(v, name, conf, c) {
+			return true
+		}
 		return works && !c.Peer && (c.Key != listenClientURLs || ClientListener(v, name, InstallationOn(v, name).Next).KeepsServing(v))
 	})
+}
+
+// isAheadOfMemberList reports whether a setting advertises the wanted port during a rollout.
+func isAheadOfMemberList(v View, name string, conf config.Member, c config.URLChange) bool {
+	wanted := InstallationOn(v, name).Wanted
+	misfits := func(other config.URLChange) bool { return other.Key == c.Key }
+	isListener := strings.HasPrefix(c.Key, "listen-")
+	return !isListener && !slices.ContainsFunc(conf.URLChanges(wanted.PeerURL, wanted.ClientURL), misfits)
 }
 
 // HasStaleClientURL reports whether a running member has not published the client URL that

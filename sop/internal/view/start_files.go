@@ -3,6 +3,7 @@ package view
 import (
 	"crypto/sha256"
 	"fmt"
+	"slices"
 )
 
 // IsNewerThanProcess reports whether a file has changed since etcd on a host started.
@@ -25,4 +26,26 @@ func ChangedSinceStart(v View, name, file string) bool {
 func MemberListEntry(v View, name string, conf []byte) string {
 	facts := HostOrZero(v, name).Facts
 	return fmt.Sprintf("%s %d %x", facts.BootID, facts.Units[UnitName(v, name)].PID, sha256.Sum256(conf))
+}
+
+// UnloadedCAFiles returns the CA files that have changed since etcd on a host started. etcd reads its own
+// certificate at each handshake, and the CAs that it trusts only at its start.
+func UnloadedCAFiles(v View, name string) (files []string) {
+	if HostOrZero(v, name).Facts.Units[UnitName(v, name)].Active != "active" {
+		return nil
+	}
+	for _, key := range []string{"trusted-ca-file", "peer-trusted-ca-file"} {
+		file := InstallationOn(v, name).Next.Values[key]
+		if file != "" && IsNewerThanProcess(v, name, file) && !slices.Contains(files, file) {
+			files = append(files, file)
+		}
+	}
+	return files
+}
+
+// HasUnloadedCA reports whether a member rejects the admin host, and would trust it after a restart.
+func HasUnloadedCA(v View, s MemberState) bool {
+	isRejected := FailedWith(s.Report, FailedClientRejected)
+	trustsOwnCA := IsOwnCAInUse(v) && TrustProblem(v, s.Host) == nil
+	return isRejected && trustsOwnCA && len(UnloadedCAFiles(v, s.Host)) > 0
 }

@@ -66,12 +66,30 @@ func URLsNamingMember(v View, m Member, on string) []string {
 			}
 		}
 	}
+	advertised := slices.Clone(urls)
+	for _, port := range RolloutClientPorts(v, v.HostOf(m)) {
+		for _, u := range advertised {
+			urls = append(urls, AtPort(u, port))
+		}
+	}
 	for _, u := range m.ClientURLs {
 		if IsHostLocal(u) && (IsWildcard(u) || v.HostOf(m) == on) {
 			urls = append(urls, u)
 		}
 	}
 	return urls
+}
+
+// AtPort returns a URL or a host:port with another port.
+func AtPort(endpoint string, port int) string {
+	return endpoint[:strings.LastIndexByte(endpoint, ':')+1] + strconv.Itoa(port)
+}
+
+// EndpointPort returns the port of a URL or of host:port, or 0.
+func EndpointPort(endpoint string) int {
+	text := strings.TrimSuffix(endpoint[strings.LastIndexByte(endpoint, ':')+1:], "/")
+	port, _ := strconv.Atoi(text) // it may have none
+	return port
 }
 
 // CountMembersIn counts the members that a list of our own making names. One member may have

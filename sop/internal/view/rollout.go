@@ -1,0 +1,175 @@
+package view
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
+	"github.com/etcdrill/etcdrill/sop/internal/settings"
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
+)
+
+// A PendingChange is a value of the inventory that a member does not have, and that can be rolled out.
+type PendingChange struct{ Host, Variable, Present, Wanted string }
+
+// PendingChanges compares the members with the inventory.
+func PendingChanges(v View) (all []PendingChange) {
+	port := func(url string) string { return strconv.Itoa(member.PortOf(url)) }
+	for _, h := range v.Wanted.Hosts {
+		in := InstallationOn(v, h.Name)
+		add := func(variable, present, wanted string) {
+			if present != wanted {
+				all = append(all, PendingChange{h.Name, variable, present, wanted})
+			}
+		}
+		add(varname.Port, port(in.ClientURL), port(in.Wanted.ClientURL))
+		add(varname.PeerPort, port(in.PeerURL), port(in.Wanted.PeerURL))
+		add(varname.MemberName, in.Name, in.Wanted.Name)
+		for _, m := range in.Wanted.Moves {
+			switch {
+			case m.To.Path == member.DatabaseDir(m.To.Dir):
+				add(varname.Data, m.From.Dir, m.To.Dir)
+			case h.IsSet(varname.WALDir):
+				add(varname.WALDir, m.From.Path, m.To.Dir)
+			}
+		}
+	}
+	return all
+}
+
+// PendingChangesOf returns the pending changes of some variables.
+func PendingChangesOf(v View, variables ...string) []PendingChange {
+	return slices.DeleteFunc(PendingChanges(v), func(c PendingChange) bool {
+		return !slices.Contains(variables, c.Variable)
+	})
+}
+
+// DescribeChanges returns one sentence for each change, with the hosts that have it.
+func DescribeChanges(changes []PendingChange) (all []string) {
+	var distinct []PendingChange
+	hosts := map[PendingChange][]string{}
+	for _, c := range changes {
+		name := c.Host
+		c.Host = ""
+		if hosts[c] == nil {
+			distinct = append(distinct, c)
+		}
+		hosts[c] = append(hosts[c], name)
+	}
+	for _, c := range distinct {
+		all = append(all, fmt.Sprintf("%s is %s in the inventory, and %s on %s",
+			c.Variable, c.Wanted, c.Present, strings.Join(hosts[c], ", ")))
+	}
+	return all
+}
+
+// RolloutOn returns the record of the rollout that has begun on a host. It ignores one that an earlier
+// member has left there.
+func RolloutOn(v View, name string) member.Rollout {
+	r := InstallationOn(v, name).Rollout
+	if r.Member == 0 {
+		return r
+	}
+	if m, listed := MemberOnHost(v, name); listed && m.ID != r.Member {
+		return member.Rollout{}
+	}
+	return r
+}
+
+// RolloutClientPorts returns the ports at which clients may know a member whose client port changes.
+func RolloutClientPorts(v View, name string) []int {
+	in := InstallationOn(v, name)
+	return rolloutPorts(RolloutOn(v, name).ClientPorts, in.ClientURL, in.Wanted.ClientURL)
+}
+
+// RolloutPeerPorts is RolloutClientPorts for the peer port.
+func RolloutPeerPorts(v View, name string) []int {
+	in := InstallationOn(v, name)
+	return rolloutPorts(RolloutOn(v, name).PeerPorts, in.PeerURL, in.Wanted.PeerURL)
+}
+
+func rolloutPorts(recorded []int, present, wanted string) []int {
+	if present == wanted {
+		return recorded
+	}
+	all := append([]int{member.PortOf(present), member.PortOf(wanted)}, recorded...)
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// PortsIn returns the ports of a list of URLs.
+func PortsIn(list string) (ports []int) {
+	for _, url := range settings.Items(list) {
+		if port := member.PortOf(url); port != 0 && !slices.Contains(ports, port) {
+			ports = append(ports, port)
+		}
+	}
+	return ports
+}
+
+// PathsInUse returns the directories from which etcd reads its database and its WAL with some settings.
+func PathsInUse(v View, name string, values settings.Values) []string {
+	workingDir := SettingsReaderOn(v, name).Start().Dir
+	dataDir := values["data-dir"]
+	if dataDir == "" {
+		dataDir = values["name"] + ".etcd"
+	}
+	dataDir = member.Absolute(workingDir, dataDir)
+	walDir := member.DefaultWALDir(dataDir)
+	if values["wal-dir"] != "" {
+		walDir = member.Absolute(workingDir, values["wal-dir"])
+	}
+	return []string{member.DatabaseDir(dataDir), walDir}
+}
+
+// IsWithin reports whether a path is a directory, or is below it.
+func IsWithin(file, dir string) bool {
+	return strings.HasPrefix(path.Clean(file)+"/", path.Clean(dir)+"/")
+}
+
+// IsOlderCopy reports whether a directory lacks writes that another has. A copy keeps the modification
+// times of the original, in whole seconds on some file systems.
+func IsOlderCopy(copied, original host.Dir) bool {
+	written := original.Changed
+	if copied.Changed.Nanosecond() == 0 {
+		written = written.Truncate(time.Second)
+	}
+	return copied.Changed.Before(written)
+}
+
+// NewerDataElsewhere says which directory of a move has later writes than the one that etcd reads with
+// some settings, or returns "". A member that starts from the older one forgets what it has acknowledged.
+func NewerDataElsewhere(v View, name string, values settings.Values) string {
+	moves := RolloutOn(v, name).Moves
+	if len(moves) == 0 {
+		return ""
+	}
+	dirs, inUse := HostOrZero(v, name).Facts.Dirs, PathsInUse(v, name, values)
+	for _, m := range moves {
+		used, other := m.From.Path, m.To.Path
+		if slices.Contains(inUse, other) {
+			used, other = other, used
+		}
+		if slices.Contains(inUse, used) && IsOlderCopy(dirs[used], dirs[other]) {
+			return fmt.Sprintf("%s has later writes than %s", other, used)
+		}
+	}
+	return ""
+}
+
+// OtherScheme returns the scheme of a member's configuration, if etcd_scheme asks for the other one.
+func OtherScheme(v View, name string) (scheme string, differs bool) {
+	in := InstallationOn(v, name)
+	conf, err := in.Configured()
+	if err != nil || !v.Spec(name).IsSet(varname.Scheme) {
+		return "", false
+	}
+	wanted, _, _ := strings.Cut(in.ClientURL, "://")
+	scheme, _, _ = strings.Cut(conf.ClientURL, "://")
+	return scheme, scheme != "" && !strings.Contains(conf.ClientURL, wanted+"://")
+}
