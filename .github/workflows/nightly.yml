@@ -50,6 +50,7 @@ jobs:
         test:
           - ./scenarios -run TestSimulation -sim.seed=${{ github.run_id }} -sim.seeds=30 # incidents, on real etcd
           - ./scenarios -run TestMistakes -mistake.seed=${{ github.run_id }}00 -mistake.seeds=66 # mistakes by hand, on real etcd
+          - ./scenarios -run TestWishes -mistake.seed=${{ github.run_id }}00 -mistake.seeds=30 # changes of the inventory
           - ./scenarios -run TestRehearsalsAgree -rehearsal.seed=${{ github.run_id }} -rehearsal.seeds=60 # against real runs
           - ./scenarios -run 'TestLabsAgree|TestEmbeddedHostsAreFaithful' # runbooks, on both labs
           - ./scenarios -run TestKnownEtcdBugs -etcd-bugs # docs/development/suites.md

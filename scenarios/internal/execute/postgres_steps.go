@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"strings"
 
 	"github.com/etcdrill/etcdrill/scenarios/internal/judge"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
@@ -48,12 +49,13 @@ func postgresInvocations(steps scenario.PostgresSteps) (all []Invocation) {
 		return ex.Postgres.Database.Hears(ctx)
 	})
 	add(steps.Pause, "pause Patroni", func(ctx context.Context, ex *Executor) error { return ex.Postgres.Database.SetPause(ctx, true) })
-	add(steps.Var != "", "set "+steps.Var, func(_ context.Context, ex *Executor) error {
+	add(steps.Var != "", "set "+strings.ReplaceAll(steps.Var, "\n", ", "), func(_ context.Context, ex *Executor) error {
 		content, err := os.ReadFile(ex.Rig.Inventory())
 		if err != nil {
 			return err
 		}
-		return os.WriteFile(ex.Rig.Inventory(), clusterVariable.ReplaceAll(content, []byte("${0}\n${1}"+steps.Var)), 0o600)
+		indented := strings.ReplaceAll("${0}\n"+steps.Var, "\n", "\n${1}")
+		return os.WriteFile(ex.Rig.Inventory(), clusterVariable.ReplaceAll(content, []byte(indented)), 0o600)
 	})
 	return all
 }

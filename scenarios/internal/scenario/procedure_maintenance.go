@@ -21,7 +21,7 @@ func maintenanceProcedures() []Procedure {
 		Restarts: true,
 	}, {
 		Name:       "reloadConfig",
-		Steps:      slices.Concat(referenceSteps(), []sop.StepID{sop.StepBackUpConfig, sop.StepEditSettings}, rollingSteps()),
+		Steps:      slices.Concat(referenceSteps(), []sop.StepID{sop.StepBackUpConfig, sop.StepEditSettings}, rollingSteps(), rolloutSteps()),
 		Invariants: rollingInvariants(),
 		Goals:      []judge.Goal{{Name: "clients-told", Check: judge.EndpointsListMembers}},
 		Restarts:   true,
@@ -79,5 +79,13 @@ func rollingInvariants() []Invariant {
 		{Name: "others-answer", At: moment.Before(sop.StepRestart), Check: judge.AllAnswer},
 		{Name: "restarted-answer", At: moment.Before(sop.StepRestart), Check: judge.RestartedAnswer(), Always: true},
 		{Name: "followers-first", At: moment.Before(sop.StepRestart), Check: judge.HostIsNotLeader},
+	}
+}
+
+// rolloutSteps are those that change ports, directories and names.
+func rolloutSteps() []sop.StepID {
+	return []sop.StepID{
+		sop.StepBeginRollout, sop.StepMakeDir, sop.StepStop, sop.StepCopyData, sop.StepResetFailed, sop.StepStart,
+		sop.StepSetAsideData, sop.StepUpdatePeerURL, sop.StepFinishRollout,
 	}
 }

@@ -68,5 +68,9 @@ func postgresScenarios() (all []Scenario) {
 	// Patroni uses only the gateway. The change has to be undone on the first member.
 	lockOut := add("lock-out", withFailsafe, Scenario{Procedure: "reloadConfig -settings -restart -soak=0s", Ending: Ending{Statuses: []int{1}, Says: "clients-accepted"}})
 	lockOut.Postgres.SwitchOverBefore, lockOut.Postgres.Var = false, "etcd_extra_config: {enable-grpc-gateway: false}"
+	// Without failsafe mode, any gap in Patroni's access to etcd shows as a demotion.
+	ports := add("ports", withoutFailsafe, Scenario{Procedure: "reloadConfig -settings -restart -soak=0s", Ending: Ending{Says: "Safe to walk away"}})
+	ports.Postgres.SwitchOverBefore, ports.Postgres.Var = false, "etcd_port: 2179\netcd_peer_port: 2180"
+	ports.PostgresLimits = judge.PostgresLimits{MaxGap: 2 * time.Second}
 	return all
 }

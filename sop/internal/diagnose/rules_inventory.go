@@ -50,10 +50,9 @@ func notRolledOut(v view.View, variables ...string) []advice.Finding {
 	return []advice.Finding{{
 		Severity: advice.SeverityWarning,
 		Message:  "a change is not rolled out: " + strings.Join(view.DescribeChanges(changes), "; "),
-		Cause:    "The inventory asks for something else than the members have.",
-		Manual:   "If the members are right, put their values in " + v.Inventory.Path + ".",
-		When:     advice.OnlyIf("the inventory is right"),
-		Remedy:   []advice.Command{rollOutSettings()},
+		Cause: "The inventory has other values than the members. If it is right, roll them out. " +
+			"If the members are right, put their values in " + v.Inventory.Path + ".",
+		Remedy: []advice.Command{rollOutSettings()},
 	}}
 }
 

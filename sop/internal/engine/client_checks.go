@@ -73,7 +73,7 @@ func (r *run) probeClientsBefore(ctx context.Context, scope view.Scope, a plan.A
 		switch {
 		case e.host != observe.WholeCluster && c.MemberHost != e.host:
 		case c.Outcome == probe.Accepted:
-			accepted = append(accepted, requestsAfterChange(r.view, c)...)
+			accepted = append(accepted, requestKey(afterChange(r.view, c)))
 		case c.Outcome == probe.NotChecked:
 			unchecked = append(unchecked, requestKey(c)+": "+c.Reason)
 		}
@@ -89,16 +89,15 @@ func (r *run) probeClientsBefore(ctx context.Context, scope view.Scope, a plan.A
 	return r.refresh(ctx, scope)
 }
 
-// requestsAfterChange returns the requests that must work after a change, because a probe works before
-// it. A client that discovers the members uses a new port as soon as it is advertised.
-func requestsAfterChange(v view.View, p view.ClientProbe) []string {
+// afterChange returns the request that must work after a change, because a probe works before it. A
+// client that discovers the members uses a new port as soon as it is advertised.
+func afterChange(v view.View, p view.ClientProbe) view.ClientProbe {
 	in := view.InstallationOn(v, p.MemberHost)
 	advertisesWanted := slices.Contains(settings.Items(in.Next.Values["advertise-client-urls"]), in.Wanted.ClientURL)
-	discovered := p
-	if p.Discovers && in.Wanted.ClientURL != in.ClientURL && advertisesWanted {
-		discovered.Endpoint = in.Wanted.ClientURL
+	if p.Discovers && p.Endpoint == in.ClientURL && advertisesWanted {
+		p.Endpoint = in.Wanted.ClientURL
 	}
-	return []string{requestKey(p), requestKey(discovered)}
+	return p
 }
 
 func hostsWithLockouts(recorded map[string]observe.Change) []string {

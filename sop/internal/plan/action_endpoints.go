@@ -169,13 +169,20 @@ func editPeers(in *member.Installation, content []byte, peers []config.Peer) ([]
 // editPatroniEndpoints updates the endpoints in a Patroni file. Where the file has room for one
 // member only, a running one is preferred.
 func editPatroniEndpoints(v view.View, content []byte, a Refresh) ([]byte, error) {
+	have, _ := config.PatroniEndpoints(content) // EditPatroni reports the error
+	if followsOwnPort(v, a, have) {
+		for _, e := range have {
+			address := view.WithoutScheme(e)
+			content = []byte(member.ReplaceWord(string(content), address, atWantedPort(v, a.Host, address)))
+		}
+		return content, nil
+	}
 	endpoints := WantedEndpoints(a, v)
 	if PatroniReading(view.HostOrZero(v, a.Host), RefreshPath(a)).Etcd.ByURL {
 		running := slices.DeleteFunc(slices.Clone(endpoints), func(e string) bool { return CountLiveVotersIn(v, []string{e}, nil) == 0 })
 		endpoints = append(running, slices.DeleteFunc(endpoints, func(e string) bool { return slices.Contains(running, e) })...)
 	}
-	have, _ := config.PatroniEndpoints(content) // EditPatroni reports the error
-	for _, m := range v.Members {               // a member that is listed by its host's name stays so
+	for _, m := range v.Members { // a member that is listed by its host's name stays so
 		var urls, hostNames []string
 		for _, name := range view.URLsNamingMember(v, m, a.Host) {
 			if view.WithoutScheme(name) == name {

@@ -40,7 +40,8 @@ func ListsThisCluster(v view.View, name string, f view.File, content []byte) boo
 		return true
 	}
 	endpoints, err := EndpointsIn(f, content)
-	return err == nil && config.MeetsCluster(endpoints, KnownURLs(v, name))
+	return err == nil && (config.MeetsCluster(endpoints, KnownURLs(v, name)) ||
+		followsOwnPort(v, Refresh{Host: name, File: f, AsWanted: true}, endpoints))
 }
 
 // KnownURLs returns the client URLs that mean this cluster in a host's files. For a former host, or
@@ -101,7 +102,8 @@ func ListStatusOf(v view.View, a Refresh) (listStatus, error) {
 		return ListNotEditable, fmt.Errorf("%s: %w", RefreshPath(a), err)
 	case a.File == OtherClientConf && !config.MeetsCluster(endpoints, KnownURLs(v, a.Host)):
 		return ListForeign, fmt.Errorf("%s lists no member of this cluster", RefreshPath(a))
-	case (listsOnlyLoopback(v, a.Host, endpoints) || usesOwnMember(v, a, endpoints)) && IsMemberHost(v, a.Host) && !slices.Contains(a.Without, a.Host):
+	case followsOwnPort(v, a, endpoints):
+	case staysWithOwnMember(v, a, endpoints):
 		return listLocalOnly, nil
 	case listsOnlyLoopback(v, a.Host, endpoints) && hadMemberOnHost(v, a):
 		return ListNotEditable, fmt.Errorf("%s lists %s, the member on the same host, which is being removed or has been removed", RefreshPath(a), strings.Join(endpoints, ", "))
@@ -112,6 +114,18 @@ func ListStatusOf(v view.View, a Refresh) (listStatus, error) {
 		return ListNotEditable, fmt.Errorf("%s: %w", RefreshPath(a), err)
 	}
 	return ListEditable, nil
+}
+
+// staysWithOwnMember reports whether a client is meant to list only the member on its own host.
+func staysWithOwnMember(v view.View, a Refresh, endpoints []string) bool {
+	listsOnlyOwn := listsOnlyLoopback(v, a.Host, endpoints) || usesOwnMember(v, a, endpoints)
+	return listsOnlyOwn && IsMemberHost(v, a.Host) && !slices.Contains(a.Without, a.Host)
+}
+
+// followsOwnPort reports whether such a client is a Patroni whose member changes its port.
+func followsOwnPort(v view.View, a Refresh, endpoints []string) bool {
+	changesPort := a.AsWanted && len(view.RolloutClientPorts(v, a.Host)) > 0
+	return changesPort && a.File == view.PatroniConf && staysWithOwnMember(v, a, endpoints)
 }
 
 // listsOnlyLoopback reports whether endpoints lists only the member on the client's own host, by a

@@ -1,0 +1,241 @@
+package scenarios
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
+	"github.com/etcdrill/etcdrill/lab/embedded"
+	"github.com/etcdrill/etcdrill/lab/workload"
+	"github.com/etcdrill/etcdrill/scenarios/internal/layout"
+	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/testdata/incident"
+)
+
+// TestWishes changes the inventory of a healthy cluster of real etcd, and follows status. It takes the
+// seeds of TestMistakes.
+func TestWishes(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	if !HasNamespaces(t) {
+		t.Skip("NOT TESTED: the wishes need namespaces")
+	}
+	for seed := *firstMistake; seed < *firstMistake+*mistakeSeeds; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			w := drawWish(t, seed)
+			t.Logf("layout %s: %+v", w.layout, w.wanted)
+			w.run()
+		})
+	}
+}
+
+// wanted is what a wish puts in the inventory. A zero field leaves its variable unset.
+type wanted struct {
+	clientPort, peerPort int
+	dataDir, walDir      string
+	renamed              string // a host
+}
+
+const wishedName = "renamed"
+
+// A wish is a mistake without an edit on the hosts.
+type wish struct {
+	mistake
+	wanted
+	dial   workload.Dial
+	oldDir string // of the data
+}
+
+// drawWish builds a healthy cluster. The seeds take the layouts and the kinds of change in turn, and
+// add each other kind by chance.
+func drawWish(t *testing.T, seed uint64) *wish {
+	random := rand.New(rand.NewPCG(seed, 2))
+	layouts := append(layout.All(), layout.Layout{}) // the last is Pigsty's
+	l := layouts[seed%uint64(len(layouts))]
+	w := &wish{mistake: mistake{layout: cmp.Or(l.Name, "pigsty")}}
+	w.simulation = simulationOf(t, l.Name, incident.Cluster{New: random.IntN(2) == 0, Records: random.IntN(2) == 0})
+	kinds := []func(){
+		func() { w.clientPort = 2179 },
+		func() { w.peerPort = 2180 },
+		func() { w.dataDir = "/srv/moved" },
+		func() { w.walDir = "/srv/log" },
+		func() { w.renamed = pick(random, w.members()...) },
+	}
+	for i, add := range kinds {
+		if uint64(i) == seed%uint64(len(kinds)) || random.IntN(3) == 0 {
+			add()
+		}
+	}
+	w.oldDir = w.Rig.DataDir(w.hosts[0])
+	var err error
+	w.dial, err = w.Rig.Dial(embedded.Client)
+	require.NoError(t, err)
+	return w
+}
+
+func (w *wish) members() []string { return w.hosts[:mistakeMembers] }
+
+func (w *wish) run() {
+	ctx, stop := context.WithCancel(w.t.Context())
+	defer stop()
+	clients := w.startClients(ctx)
+	w.editInventory()
+	w.report = w.status()
+	require.True(w.t, w.report.NeedsAction(), "status does not show the change")
+
+	last, err := w.followAdvice()
+	require.NoError(w.t, err, last.Stdout+last.Stderr)
+	stop()
+	clients.running.Wait()
+	require.Empty(w.t, clients.failures)
+	after := w.status()
+	require.False(w.t, after.NeedsAction(), after.Text())
+	for _, h := range w.members() {
+		w.requireReached(h, clients.written)
+	}
+}
+
+// editInventory uses host_vars, which win over the variables of every layout's groups.
+func (w *wish) editInventory() {
+	dir := filepath.Join(filepath.Dir(w.Rig.Inventory()), "host_vars")
+	require.NoError(w.t, os.MkdirAll(dir, 0o755))
+	for _, h := range w.members() {
+		var text strings.Builder
+		set := func(isWanted bool, variable, value string) {
+			if isWanted {
+				fmt.Fprintf(&text, "%s: %s\n", variable, value)
+			}
+		}
+		set(w.clientPort != 0, "etcd_port", fmt.Sprint(w.clientPort))
+		set(w.peerPort != 0, "etcd_peer_port", fmt.Sprint(w.peerPort))
+		set(w.dataDir != "", "etcd_data", w.dataDir)
+		set(w.walDir != "", "etcd_wal_dir", w.walDir)
+		set(w.renamed == h, "etcd_member_name", wishedName)
+		require.NoError(w.t, os.WriteFile(filepath.Join(dir, w.Rig.ListedAs(h)+".yml"), []byte(text.String()), 0o644))
+	}
+}
+
+// request makes a request on a connection of its own, so that no old port is in use between requests.
+func (w *wish) request(url string, do func(context.Context, *clientv3.Client) error) error {
+	ctx, stop := context.WithTimeout(w.t.Context(), 2*time.Second)
+	defer stop()
+	c, err := w.dial(ctx, url)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return do(ctx, c.(*clientv3.Client))
+}
+
+// wishClients are a client that discovers the members, as Patroni does, and those of the lists on the hosts.
+type wishClients struct {
+	running  sync.WaitGroup
+	written  keySet
+	failures []string
+}
+
+func (w *wish) startClients(ctx context.Context) *wishClients {
+	clients := &wishClients{written: keySet{}}
+	var known []string
+	for _, h := range w.members() {
+		url, err := w.Rig.ClientURL(h)
+		require.NoError(w.t, err)
+		known = append(known, url)
+	}
+	write := func(ctx context.Context, c *clientv3.Client) error {
+		key := fmt.Sprint(simPrefix, "wish-", len(clients.written), "/")
+		if _, err := c.Put(ctx, key, ""); err != nil {
+			return err
+		}
+		clients.written[key] = true
+		list, err := c.MemberList(ctx)
+		if err != nil {
+			return err
+		}
+		known = nil
+		for _, m := range list.Members {
+			known = append(known, m.ClientURLs...)
+		}
+		return nil
+	}
+	check := func(who string, endpoints func() []string) {
+		works := func(url string) bool { return w.request(url, write) == nil }
+		if !w.until(electionLimit, func() bool { return slices.ContainsFunc(endpoints(), works) }) {
+			clients.failures = append(clients.failures, fmt.Sprintf("%s cannot write to any of %v", who, endpoints()))
+		}
+	}
+	clients.running.Go(func() {
+		for rig.Pause(ctx, 300*time.Millisecond) == nil {
+			check("a client that discovers the members", func() []string { return known })
+			for _, list := range w.sharedLists() {
+				check(list.Path, func() []string { return w.endpointsIn(list.Path) })
+			}
+		}
+	})
+	return clients
+}
+
+// sharedLists returns the first host's lists of all members.
+func (w *wish) sharedLists() []rig.EndpointList {
+	lists, _ := w.Rig.EndpointLists(w.t.Context(), w.hosts[0]) // the final check of status finds a damaged one
+	return slices.DeleteFunc(lists, func(l rig.EndpointList) bool { return l.Single })
+}
+
+func (w *wish) endpointsIn(file string) []string {
+	for _, l := range w.sharedLists() {
+		if l.Path == file {
+			return l.URLs
+		}
+	}
+	return nil
+}
+
+// requireReached checks a member with its own answers and files.
+func (w *wish) requireReached(h string, written keySet) {
+	old, err := w.Rig.ClientURL(h)
+	require.NoError(w.t, err)
+	url := old[:strings.LastIndexByte(old, ':')+1] + fmt.Sprint(cmp.Or(w.clientPort, 2379))
+	require.NoError(w.t, w.request(url, func(ctx context.Context, c *clientv3.Client) error {
+		stored, err := c.Get(ctx, simPrefix, clientv3.WithPrefix())
+		if err != nil {
+			return err
+		}
+		keys := keySet{}
+		for _, kv := range stored.Kvs {
+			keys[string(kv.Key)] = true
+		}
+		require.Empty(w.t, written.without(keys))
+		require.Empty(w.t, w.confirmed.without(keys))
+		list, err := c.MemberList(ctx)
+		for i := 0; err == nil && i < len(list.Members); i++ {
+			if m := list.Members[i]; m.ID == list.Header.MemberId {
+				require.True(w.t, strings.HasSuffix(m.PeerURLs[0], fmt.Sprint(":", cmp.Or(w.peerPort, 2380))), m.PeerURLs)
+				require.Equal(w.t, w.renamed == h, m.Name == wishedName, m.Name)
+			}
+		}
+		return err
+	}))
+
+	oldDir := w.oldDir
+	logDir := cmp.Or(w.walDir, w.dataDir, oldDir)
+	facts, err := w.Rig.Lab.Host(h).Look(w.t.Context(), host.Question{Ports: []int{2379, 2380}, Dirs: []string{oldDir, logDir}})
+	require.NoError(w.t, err)
+	require.Equal(w.t, w.clientPort == 0, facts.Ports[2379] != "", "the old client port")
+	require.Equal(w.t, w.peerPort == 0, facts.Ports[2380] != "", "the old peer port")
+	require.True(w.t, facts.Dirs[logDir].WAL, logDir)
+	require.Equal(w.t, logDir == oldDir, facts.Dirs[oldDir].WAL, oldDir)
+}
