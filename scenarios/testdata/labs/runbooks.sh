@@ -42,9 +42,18 @@ reboot_one() {
 	ssh "$1" 'test ! -e /var/lock/mark && rm /var/tmp/mark'
 }
 
+# How long a reboot takes differs between labs and machines. So etcd stays stopped after it, until a
+# write has failed. If the reboots stop nothing, that write works, and the runbook passes.
 reboot_two() {
+	local -A boots
+	for host; do
+		boots[$host]=$(ssh "$host" cat /proc/sys/kernel/random/boot_id)
+		ssh "$host" sudo systemctl disable etcd
+	done
 	for host; do ssh "$host" sudo reboot || true; done
-	for host; do until_ok ssh -o ConnectTimeout=2 "$host" systemctl is-active etcd; done
+	for host; do until_ok ssh -o ConnectTimeout=2 "$host" "! grep -q ${boots[$host]} /proc/sys/kernel/random/boot_id"; done
+	etcdctl --command-timeout=5s put /rebooted yes || true
+	for host; do until_ok ssh "$host" 'sudo systemctl enable etcd && sudo systemctl --no-block start etcd'; done
 	healthy
 }
 
