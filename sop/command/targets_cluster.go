@@ -25,7 +25,7 @@ func clusterTargets() []Target {
 		),
 		procedure("reloadConfig", "updates every file that lists the endpoints",
 			each("only", anyElement).about("only these hosts or kinds of file, comma separated: 10.10.10.10, etcd.conf, etcdctl.sh, patroni.yml, vip-manager.yml, patronictl.yml, targets, client-files"),
-			boolean("settings").about("also apply the inventory's timing, quota and etcd_extra_config to the members"),
+			boolean("settings").about("also apply the inventory's timing, quota and etcd_extra_config to the members; with -restart, also its ports, data directories and names"),
 			boolean("restart").about("restart the members afterwards, one at a time"),
 			boolean("vips").about("restart each vip-manager that has an old list, or whose VIP does not follow the primary"),
 		).with(soak, data),

@@ -61,7 +61,7 @@ const (
 // Variables lists all known variables, in the order of Reference.
 var Variables = []Variable{
 	{"etcd_seq", "", "host", "the member's number: an integer from 0, unique, and never reused; on every member or on none", aSeq},
-	{"etcd_member_name", "", "host", "name of a new member; overrides the name that etcdrill would choose", aName},
+	{"etcd_member_name", "", "host", "name of the member; overrides the name that etcdrill would choose", aName},
 	{"etcd_access_address", "", "host", "kubespray: IP address in a new member's URLs; only in a group without `etcd_seq`", anyValue},
 	{"access_ip", "", "host", "kubespray: the same, as the second choice", anyValue},
 	{"ip", "", "host", "kubespray: the same, as the third choice", anyValue},

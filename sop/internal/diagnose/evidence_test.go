@@ -112,11 +112,41 @@ func TestMembersThatExitAreNotJustStartedAgain(t *testing.T) {
 	})
 }
 
+// systemd has given the member up, so its last error may be old.
+func TestLoggedCauseIsCheckedAgainstTheHost(t *testing.T) {
+	for message, c := range map[string]struct {
+		cause, remove func(m *fake.Machine)
+		id            string
+	}{
+		"listen tcp 0.0.0.0:2379: bind: address already in use": {
+			cause:  func(m *fake.Machine) { m.Listeners[2379] = "nginx" },
+			remove: func(m *fake.Machine) { delete(m.Listeners, 2379) },
+			id:     "member-port-taken",
+		},
+		"write /data/etcd/member/wal/0.tmp: no space left on device": {
+			cause:  func(m *fake.Machine) { m.Free = 1 << 20 },
+			remove: func(m *fake.Machine) { m.Free = 10 << 30 },
+			id:     "member-disk-full",
+		},
+	} {
+		fake.InFakeTime(t, 3, func(g *fake.Rig) {
+			g.UpWith()
+			broken := &remedyCase{Rig: g, m: g.World.Machines[fake.Hosts[2]]}
+			broken.exitsWith(message)
+			c.cause(broken.m)
+			require.Equal(g.T, []string{c.id}, dueIDs(broken.status()))
+			c.remove(broken.m)
+			require.Equal(g.T, []string{"member-stopped"}, dueIDs(broken.status()))
+		})
+	}
+}
+
 func TestStrayProcessIsStoppedByItsID(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		c := &remedyCase{Rig: g, m: g.World.Machines[fake.Hosts[2]]}
 		c.exitsWith("listen tcp 0.0.0.0:2379: bind: address already in use")
+		c.m.Listeners[2379] = "etcd"
 		remedyWith := func(p host.Process) []advice.Command {
 			v := c.status()
 			i := slices.IndexFunc(v.Hosts, func(h view.HostView) bool { return h.Name == c.m.Name })
@@ -156,7 +186,8 @@ func TestRatesAreAveragesSinceTheStart(t *testing.T) {
 		}{
 			{time.Hour, etcdclient.Health{LeaderChanges: 17}, "leader-changes"},
 			{time.Hour, etcdclient.Health{LeaderChanges: 16}, ""},
-			{time.Minute, etcdclient.Health{LeaderChanges: 17, Requests: 100, FailedRequests: 100}, ""},
+			{time.Minute, etcdclient.Health{LeaderChanges: 4, Requests: 100, FailedRequests: 100}, ""},
+			{time.Minute, etcdclient.Health{LeaderChanges: 5}, "leader-changes"},
 			{time.Hour, etcdclient.Health{Requests: 9_000, FailedRequests: 100}, "requests-failing"},
 			{time.Hour, etcdclient.Health{Requests: 11_000, FailedRequests: 100}, ""},
 			{time.Hour, etcdclient.Health{FailedProposals: 18_001}, "requests-failing"},

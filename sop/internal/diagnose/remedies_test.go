@@ -105,6 +105,10 @@ func remedyCases() map[string]func(c *remedyCase) {
 		"data-dir-differs":     func(c *remedyCase) { c.setVars("etcd_data: /data/other") },
 		"layout-differs":       func(c *remedyCase) { c.setVars("etcd_conf: /etc/etcd/other.conf") },
 		"inventory-urls-wrong": func(c *remedyCase) { c.setVars("etcd_peer_port: 2390") },
+		"rollout-unfinished": func(c *remedyCase) {
+			c.Ask("etcd_peer_port: 2390")
+			c.KillAt(fake.RollOut(), "edit etcd.conf: close the old ports")
+		},
 		"inventory-clients-unknown": func(c *remedyCase) {
 			c.Write(c.Read() + "    web: { hosts: { 10.9.9.9: } }\n")
 			c.Beside("group_vars/web.yml", fake.EncryptedVars)

@@ -276,3 +276,15 @@ func TestRepairEditsOnlyTheWrongSetting(t *testing.T) {
 		require.Contains(g.T, strings.Join(warnings, "\n"), "does not have: log-level")
 	})
 }
+
+// The old members' settings have the old ports in their URLs.
+func TestRestoreWithPortsThatAreNotRolledOut(t *testing.T) {
+	t.Parallel()
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		g.LoseQuorum()
+		g.Ask("etcd_port: 2179")
+		g.Must(g.Restore(time.Now()))
+		require.NotContains(g.T, g.Content(fake.Hosts[0], config.ConfPath), ":2379")
+	})
+}
