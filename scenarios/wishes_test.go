@@ -67,7 +67,7 @@ func drawWish(t *testing.T, seed uint64) *wish {
 	layouts := append(layout.All(), layout.Layout{}) // the last is Pigsty's
 	l := layouts[seed%uint64(len(layouts))]
 	w := &wish{mistake: mistake{layout: cmp.Or(l.Name, "pigsty")}}
-	w.simulation = simulationOf(t, l.Name, incident.Cluster{New: random.IntN(2) == 0, Records: random.IntN(2) == 0})
+	w.simulation = simulationOf(t, l.Name, incident.Cluster{New: random.IntN(2) == 0, Records: true})
 	kinds := []func(){
 		func() { w.clientPort = 2179 },
 		func() { w.peerPort = 2180 },

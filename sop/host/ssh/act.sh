@@ -200,12 +200,13 @@ replay_log() {
 }
 
 # copy_dir FROM PATH WORK OWNER GROUP: each call has its own scratch directory, because an
-# interrupted one may still be running.
+# interrupted one may still be running. That one gives up if a later call has made its copy.
 copy_dir() {
 	from=$1 to=$2 work=$3
 	check_owner "$4" "$5"
 	[ -d "$from" ] || die "cp: cannot stat '$from': No such directory"
 	[ "$(readlink -m -- "$from")" != "$(readlink -m -- "$to")" ] || die "cp: '$from' and '$to' are the same file"
+	before=$(stat -c %i -- "$to" 2>/dev/null)
 	[ -d "$work" ] || mkdir -m 0700 -- "$work" || exit 1
 	scratch=$(mktemp -d -- "$work/copy-XXXXXX") || exit 1
 	trap 'rm -rf -- "$scratch/new"; rmdir -- "$scratch" "$work" 2>/dev/null' EXIT
@@ -213,6 +214,7 @@ copy_dir() {
 	find "$scratch/new" -exec "${gnu}sync" -- {} + || exit 1
 	copied=$(sums_in "$scratch/new") && original=$(sums_in "$from") || exit 1
 	[ "$copied" = "$original" ] || die "the copy of '$from' differs from the original"
+	[ "$before" = "$(stat -c %i -- "$to" 2>/dev/null)" ] || die "'$to' was replaced during the copy"
 	if [ -e "$to" ] || [ -L "$to" ]; then
 		mv -T -- "$to" "$scratch/replaced" || exit 1
 	fi

@@ -137,3 +137,25 @@ func TestReplayLogBehindLinks(t *testing.T) {
 		require.Equal(t, before, sums())
 	})
 }
+
+func TestCopyDir(t *testing.T) {
+	t.Parallel()
+	eachShell(t, func(t *testing.T, r *rig) {
+		m := r.machine()
+		r.write("/data/old/wal/it's 0.wal", "log", 0o600)
+		r.write("/data/new/wal/earlier.wal", "earlier", 0o600)
+		a := host.CopyDir{From: "/data/old/wal", Path: "/data/new/wal", Work: host.AsidePath("/data/new", "copy")}
+		require.NoError(t, m.Do(t.Context(), a))
+
+		replaced := a.Work + "/*/replaced/*"
+		facts, err := m.Look(t.Context(), host.Question{Dirs: []string{a.From, a.Path}, Globs: []string{replaced}})
+		require.NoError(t, err)
+		require.Equal(t, []string{"it's 0.wal"}, facts.Dirs[a.Path].Entries)
+		require.Equal(t, "log", string(facts.Dirs[a.Path].WALHead))
+		require.Equal(t, facts.Dirs[a.From].Changed, facts.Dirs[a.Path].Changed)
+		require.Len(t, facts.Globs[replaced], 1, "what was there is kept")
+
+		a.Path = a.From
+		require.ErrorContains(t, m.Do(t.Context(), a), "are the same file")
+	})
+}

@@ -162,13 +162,8 @@ func differingSettings(v view.View) []advice.Finding {
 func pendingRestarts(v view.View) []advice.Finding {
 	var hosts []string
 	for _, m := range comparableMembers(v) {
-		running := view.InstallationOn(v, m.Host).Running
-		differs := func(name string) bool {
-			k := settings.Lookup(name)
-			return k.Class == settings.ClusterWide && !k.Equal(running.Values[name], m.Values[name])
-		}
-		hasNewSettings := running != nil && slices.ContainsFunc(slices.Concat(running.Values.Names(), m.Values.Names()), differs)
-		if hasNewSettings || view.ReportOn(v, m.Host).Answers() && len(view.UnloadedCAFiles(v, m.Host)) > 0 {
+		hasNewCA := view.ReportOn(v, m.Host).Answers() && len(view.UnloadedCAFiles(v, m.Host)) > 0
+		if hasNewCA || view.HasUnloadedSettings(v, m.Host) {
 			hosts = append(hosts, m.Host)
 		}
 	}

@@ -25,9 +25,10 @@ func (r *run) checkChangesBefore(ctx context.Context, next plan.Step) (err error
 		return nil
 	}
 	for _, name := range r.changes.inEffect() {
-		stays := next.Act == nil || name != observe.WholeCluster && (next.Host == name || t.Host == name)
+		isOnSameMember := name != observe.WholeCluster && (next.Host == name || t.Host == name)
+		continuesChange := next.Act == nil || isOnSameMember
 		switch {
-		case !stays:
+		case !continuesChange || t.CommitsChange:
 			r.view, err = r.finishChange(ctx, name, r.view)
 		case next.ID == plan.StepSoak || name == observe.WholeCluster:
 			r.view, err = r.checkChange(ctx, name, r.view)
@@ -123,15 +124,19 @@ func serves(id uint64, name string) plan.Condition {
 }
 
 // rollBackFailedMembers is called when a step has failed. If a member that this run has changed
-// does not serve, it rolls the change back. Otherwise it returns the step's error.
+// does not serve, or is still stopped, it rolls the change back. Otherwise it returns the step's error.
 func (r *run) rollBackFailedMembers(ctx context.Context, v view.View, failed error) (view.View, error) {
-	if ctx.Err() != nil || errors.Is(failed, plan.ErrRefused) || errors.Is(failed, plan.ErrInterrupted) || errors.Is(failed, ErrUndecided) {
+	if ctx.Err() != nil || errors.Is(failed, plan.ErrInterrupted) {
 		return v, failed
 	}
 	var results []error
+	mayBeCausedByChange := !errors.Is(failed, plan.ErrRefused) && !errors.Is(failed, ErrUndecided)
 	for _, name := range r.changes.inEffect() {
 		var err error
-		if v, err = r.rollBackIfDown(ctx, name, v, failed); err != nil {
+		if mayBeCausedByChange {
+			v, err = r.rollBackIfDown(ctx, name, v, failed)
+		}
+		if err != nil {
 			results = append(results, err)
 		}
 	}
@@ -151,7 +156,7 @@ func (r *run) rollBackFailedMembers(ctx context.Context, v view.View, failed err
 // isLeftStopped reports whether a run has stopped a member for a change, and has not started it again.
 func isLeftStopped(v view.View, name string, c observe.Change) bool {
 	h := view.HostOrZero(v, name)
-	return c.Restarts && h.Reachable() && h.Facts.Units[view.UnitName(v, name)].Active == "inactive"
+	return c.Restarts && h.Reachable() && !h.Facts.Units[view.UnitName(v, name)].Runs()
 }
 
 // rollBackIfDown rolls back the change on a host if its member does not serve, unless there is

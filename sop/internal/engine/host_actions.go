@@ -55,6 +55,8 @@ func resolveHostAction(s *observe.Site, a plan.Act, v view.View) (host.Act, erro
 		return renderResigned(s, a, v)
 	case plan.RestartClient:
 		return a.Act, nil
+	case plan.RecordCopies:
+		return a.Write(v), nil
 	case plan.SetAsideOldData:
 		return a.Act, nil
 	case plan.On:

@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -8,6 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
 // InventoryAgrees requires that the inventory and the cluster have the same hosts, apart from
@@ -95,6 +97,9 @@ func WithInventorySafeguards(p plan.Procedure, v view.View, pl plan.Plan) plan.P
 	if s := portsRolledOut(pl, v); s.Holds(v) != nil {
 		pl = prependSafeguard(pl, s)
 	}
+	if s := notSecondCluster(); !pl.Empty() && s.Holds(v) != nil {
+		pl = prependSafeguard(pl, s)
+	}
 	// A host that only lacks a password must not be taken for a dead one.
 	hosts := slices.Clone(pl.Subjects)
 	if slices.ContainsFunc(slices.Concat(pl.Needs, pl.Reached), func(s plan.Safeguard) bool { return slices.Contains(reachabilitySafeguards, s.Name) }) {
@@ -137,6 +142,37 @@ func portsRolledOut(pl plan.Plan, v view.View) plan.Safeguard {
 			}
 		},
 	}
+}
+
+// notSecondCluster refuses an inventory that may describe a second cluster on the same hosts, and lacks
+// only a unit of its own. Such an inventory has not been used with this cluster, and gives a member two
+// other ports, and another data directory or name.
+func notSecondCluster() plan.Safeguard {
+	return plan.Waivable(plan.Safeguard{
+		Name: safeguard.RememberedCluster,
+		Show: "etcdctl member list",
+		Holds: func(v view.View) error {
+			pending := view.PendingChanges(v)
+			isUnrelated := func(h inventory.Host) bool {
+				differs := func(variable string) bool {
+					return slices.ContainsFunc(pending, func(c view.PendingChange) bool { return c.Host == h.Name && c.Variable == variable })
+				}
+				hasOtherName := h.HasSeq && v.Wanted.MemberName(h) != v.MemberName(h.Name)
+				return differs(varname.Port) && differs(varname.PeerPort) && (differs(varname.Data) || hasOtherName)
+			}
+			hasBegun := func(h inventory.Host) bool { return view.RolloutOn(v, h.Name).Member != 0 }
+			if v.Admin.ClusterID != 0 || slices.ContainsFunc(v.Wanted.Hosts, hasBegun) || !slices.ContainsFunc(v.Wanted.Hosts, isUnrelated) {
+				return nil
+			}
+			return &plan.Refusal{
+				Found: fmt.Sprintf("this inventory has not been used with cluster %s, and may describe another one: %s",
+					view.ID(v.ClusterID()), strings.Join(view.DescribeChanges(pending), "; ")),
+				Needed: "an inventory that is known to be this cluster's",
+				Hint: "a second cluster needs its own etcd_systemd_unit and etcd_conf; " +
+					"if this is the right cluster, change one port at a time, or add -waive=remembered-cluster",
+			}
+		},
+	})
 }
 
 // SpareHosts returns the hosts of the inventory that have no member, and no sign of one.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -42,6 +43,9 @@ type Rollout struct {
 	ClientPorts []int    `json:"client_ports,omitempty"` // the former ones and the new one
 	PeerPorts   []int    `json:"peer_ports,omitempty"`   // likewise
 	Moves       []Move   `json:"moves,omitempty"`
+	// Copied has, by the path of each copy, when its original was last written to. A copy with a later
+	// write has been in use.
+	Copied map[string]time.Time `json:"copied,omitempty"`
 	// Damage says why the file cannot be parsed.
 	Damage error `json:"-"`
 }
@@ -56,10 +60,10 @@ func readRollout(f host.File) (r Rollout) {
 	return r
 }
 
-// Content returns the content of the file.
-func (r Rollout) Content() []byte {
-	text, _ := json.Marshal(r) // it has only numbers and strings
-	return append(text, '\n')
+// Write returns the action that stores the record.
+func (r Rollout) Write(l config.Layout) host.WriteFile {
+	text, _ := json.Marshal(r) // it has only numbers, strings and times of files
+	return host.WriteFile{Path: RolloutPath(l), Content: append(text, '\n'), Owner: "root", Group: "root", Mode: 0o644}
 }
 
 // PlacesOf returns both ends of some moves.

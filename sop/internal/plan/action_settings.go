@@ -3,8 +3,11 @@ package plan
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"strings"
+	"time"
 
+	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -101,3 +104,24 @@ func (a EditSettings) Diff(v view.View) string {
 // SetAsideOldData sets aside a directory from which a member's data has moved. It discards no copy of
 // the data, because the member has all of it in its new directory.
 type SetAsideOldData struct{ On }
+
+// RecordCopies notes in the record of a rollout which writes the copies of a stopped member's data will have.
+type RecordCopies struct{ Host string }
+
+func (a RecordCopies) String() string { return "record the state of the data on " + a.Host }
+
+// ByHand implements Act.
+func (RecordCopies) ByHand(view.View) []string { return nil }
+
+// Write returns the record's new version.
+func (a RecordCopies) Write(v view.View) host.WriteFile {
+	record := view.RolloutOn(v, a.Host)
+	copied := map[string]time.Time{}
+	maps.Copy(copied, record.Copied)
+	for _, m := range view.InstallationOn(v, a.Host).Wanted.Moves {
+		delete(copied, m.From.Path) // it is the original now
+		copied[m.To.Path] = view.HostOrZero(v, a.Host).Facts.Dirs[m.From.Path].Changed.UTC()
+	}
+	record.Copied = copied
+	return record.Write(view.LayoutOn(v, a.Host))
+}

@@ -45,6 +45,9 @@ type ActionTraits struct {
 	// FilesOnly is set if the action cannot affect a running member, so that no member
 	// has to be polled before or after it.
 	FilesOnly bool
+	// CommitsChange is set if the action relies on the last change of a member, which then can no
+	// longer be rolled back.
+	CommitsChange bool
 	// ReadOnly is set if the action only saves a snapshot. It does not count as a change
 	// and may be interrupted.
 	ReadOnly bool
@@ -144,7 +147,9 @@ func declaredActionTraits(a Act) ActionTraits {
 	case InstallRenewedCert:
 		return declaredActionTraits(a.Install)
 	case Refresh:
-		return fileEditTraits(ActRefreshEndpoints, a.Host, a.reobserve())
+		t := fileEditTraits(ActRefreshEndpoints, a.Host, a.reobserve())
+		t.CommitsChange = a.AsWanted
+		return t
 	case EditSettings:
 		return fileEditTraits(ActWriteFile, a.Host, nil)
 	case CopyProgram:
@@ -158,7 +163,9 @@ func declaredActionTraits(a Act) ActionTraits {
 	case RestartClient:
 		return ActionTraits{Kind: ActSystemctl, Host: a.Host, ChangesHost: true, FilesOnly: true}
 	case SetAsideOldData:
-		return ActionTraits{Kind: ActSetAside, Host: a.Host, ChangesHost: true, FilesOnly: true}
+		return ActionTraits{Kind: ActSetAside, Host: a.Host, ChangesHost: true, FilesOnly: true, CommitsChange: true}
+	case RecordCopies:
+		return fileEditTraits(ActWriteFile, a.Host, nil)
 	case PutBack:
 		return fileEditTraits(ActRollBackEndpoints, a.Host, nil)
 	case WritePassword:

@@ -21,8 +21,8 @@ func repairConfig(v view.View, s view.MemberState) ([]plan.Step, error) {
 	if steps, applies, err := repairUnknownFlag(v, s); applies {
 		return steps, err
 	}
-	if steps := repairConflicts(v, s.Host); len(steps) > 0 {
-		return steps, nil
+	if steps, err := repairConflicts(v, s.Host); len(steps) > 0 || err != nil {
+		return steps, err
 	}
 	problem := view.ConfigProblem(v, s)
 	edit := plan.EditSettings{Host: s.Host, Values: correctURLs(v, s)}

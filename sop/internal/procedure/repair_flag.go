@@ -58,8 +58,15 @@ func removeFromFile(v view.View, h, removed, file string, content []byte) []plan
 
 // repairConflicts repairs a member that has settings both as flags and as variables. The form of its
 // configuration decides which stay. It handles one file, and returns no steps if it finds none.
-func repairConflicts(v view.View, h string) []plan.Step {
+func repairConflicts(v view.View, h string) ([]plan.Step, error) {
 	in, facts := view.InstallationOn(v, h), view.HostOrZero(v, h).Facts
+	for _, name := range []string{"data-dir", "wal-dir", "name"} { // they decide which data etcd starts with
+		if variable := in.Next.Conflicts[name]; variable != "" && variable != in.Next.Values[name] {
+			hint := "on " + h + ", remove the one that the member has not run with, then run the same command again"
+			return nil, plan.Refuse(safeguard.SettingsReadable, h, hint, "--%s is %s, and %s is %s",
+				name, in.Next.Values[name], settings.Lookup(name).Variable(), variable)
+		}
+	}
 	u := facts.Units[in.Unit]
 	for _, file := range slices.Concat(u.EnvFiles, u.DropIns, []string{u.Path}) {
 		form, content := config.Flags, facts.Files[file].Content
@@ -67,7 +74,7 @@ func repairConflicts(v view.View, h string) []plan.Step {
 			form = config.Env
 		}
 		var removed []string
-		for _, name := range in.Next.Conflicts {
+		for _, name := range in.Next.Conflicts.Names() {
 			word, edited := "--"+name, member.WithoutFlagOnly(form, content, name)
 			if in.Form == config.Flags {
 				word, edited = settings.Lookup(name).Variable(), member.WithoutVariable(form, content, name)
@@ -77,10 +84,10 @@ func repairConflicts(v view.View, h string) []plan.Step {
 			}
 		}
 		if len(removed) > 0 {
-			return removeFromFile(v, h, strings.Join(removed, ", "), file, content)
+			return removeFromFile(v, h, strings.Join(removed, ", "), file, content), nil
 		}
 	}
-	return nil
+	return nil, nil
 }
 
 // anyMemberHasReached reports whether a member runs the minor version of a release, or a later one.

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -80,7 +79,7 @@ func (c memberChange) identitySettings(v view.View) settings.Values {
 	in, values := view.InstallationOn(v, c.host), settings.Values{}
 	if len(c.record.Names) > 0 {
 		values["name"] = c.wanted.Name
-		if in.Next.Values["data-dir"] == "" && len(c.wanted.Moves) == 0 {
+		if in.Next.Values["data-dir"] == "" && c.directorySettings(v)["data-dir"] == "" {
 			values["data-dir"] = in.DataDir // etcd's default has the name in it
 		}
 	}
@@ -269,7 +268,7 @@ func (c memberChange) recordPath(v view.View) string {
 
 // begin writes the record, unless the host has it.
 func (c memberChange) begin(v view.View) []plan.Step {
-	write := host.WriteFile{Path: c.recordPath(v), Content: c.record.Content(), Owner: "root", Group: "root", Mode: 0o644}
+	write := c.record.Write(view.LayoutOn(v, c.host))
 	written := guard.HasContent(c.host, write.Path, write.Content)
 	if !c.hasRecord() || written(v) == nil {
 		return nil

@@ -103,7 +103,20 @@ func (c memberChange) stop(v view.View) []plan.Step {
 	return append(prepareRestart(v, h, stop.Until), stop)
 }
 
-func (c memberChange) copyData(v view.View) (steps []plan.Step) {
+func (c memberChange) copyData(v view.View) []plan.Step {
+	record := plan.RecordCopies{Host: c.host}
+	isRecorded := func(v view.View) error {
+		write := record.Write(v)
+		return guard.HasContent(c.host, write.Path, write.Content)(v)
+	}
+	steps := []plan.Step{{
+		ID:    plan.StepBeginRollout,
+		Title: "record the state of the data",
+		Host:  c.host,
+		Needs: append([]plan.Safeguard{guard.EtcdStopped(c.host)}, c.targetSafeguards()...),
+		Act:   record,
+		Until: plan.AnyOf(c.hasMoved(), plan.All(guard.UnitStopped(c.host), isRecorded)),
+	}}
 	for _, m := range c.wanted.Moves {
 		owner := step.DataDirectory(v, c.host, m.To.Dir)
 		steps = append(steps, plan.Step{
@@ -209,14 +222,45 @@ func servesWithout(h, dir string) plan.Safeguard {
 }
 
 // moveSafeguards check the old and the new directories before the first member is stopped.
-func (c memberChange) moveSafeguards(v view.View) (needs []plan.Safeguard) {
+func (c memberChange) moveSafeguards(v view.View) []plan.Safeguard {
+	needs := c.targetSafeguards()
 	for _, m := range c.wanted.Moves {
-		needs = append(needs, mayMoveTo(c, m), guard.DirBelongsToEtcd(c.host, m.To.Dir), copyFits(c, m.To.Dir))
+		needs = append(needs, guard.DirBelongsToEtcd(c.host, m.To.Dir), copyFits(c, m.To.Dir))
+	}
+	if len(c.wanted.Moves) > 0 {
+		needs = append(needs, onlyDirectoriesChange(c.host))
 	}
 	for _, dir := range c.unusedDirs(v) {
 		needs = append(needs, guard.MayBeEmptied(c.host, dir)...)
 	}
 	return needs
+}
+
+func (c memberChange) targetSafeguards() (needs []plan.Safeguard) {
+	for _, m := range c.wanted.Moves {
+		needs = append(needs, mayMoveTo(c, m))
+	}
+	return needs
+}
+
+// onlyDirectoriesChange refuses settings that would first take effect in the new directory, where they
+// could not be rolled back.
+func onlyDirectoriesChange(h string) plan.Safeguard {
+	return plan.Safeguard{
+		Name: safeguard.SettingsEditable,
+		Show: "status -sudo",
+		Holds: func(v view.View) error {
+			if !view.HasUnloadedSettings(v, h) {
+				return nil
+			}
+			return &plan.Refusal{
+				Host:   h,
+				Found:  "the configuration has settings that the running member has not loaded",
+				Needed: "a member that has run with its settings before its data moves",
+				Hint:   "run restart, and then the same command again",
+			}
+		},
+	}
 }
 
 // volatileDirs are emptied by a reboot or by systemd's cleanup. The inventory's lint rejects /run and /dev.
@@ -243,6 +287,12 @@ func mayMoveTo(c memberChange, m member.Move) plan.Safeguard {
 				r.Found = fmt.Sprintf("one of %s and %s is inside the other", m.From.Dir, m.To.Dir)
 			case slices.ContainsFunc(volatileDirs, isBelow):
 				r.Found = m.To.Dir + " is for temporary files, which may not outlast a reboot"
+			case len(dirs[m.From.Dir].Below) > 0:
+				r.Found = fmt.Sprintf("a disk is mounted at %s, inside %s", dirs[m.From.Dir].Below[0], m.From.Dir)
+				r.Needed, r.Hint = "an old directory that can be emptied", "if it has the WAL, move only that first, with etcd_wal_dir; then unmount it"
+			case view.CopyWasUsed(v, c.host, m.To.Path):
+				r.Found = fmt.Sprintf("the member has already run in %s, and its configuration names %s again", m.To.Dir, m.From.Dir)
+				r.Hint = "put the directory that has its latest data in the configuration, and empty the other one"
 			case !isOwnCopy && (member.HoldsData(dirs[m.To.Dir]) || len(dirs[m.To.Path].Entries) > 0):
 				r.Found = m.To.Dir + " already has data of etcd"
 				r.Hint = "move that data elsewhere; if it is a link to " + m.From.Dir + ", put that path in " + v.Inventory.Path

@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
@@ -182,6 +183,21 @@ func TestOtherPortsProtectTheCluster(t *testing.T) {
 		} {
 			g.Refusal(g.Operator(), p, safeguard.InventoryAgrees)
 		}
+		require.NoError(g.T, g.Operator().Site.ForgetCluster())
+		g.Ask("etcd_port: 2479\netcd_peer_port: 2480\netcd_data: /data/second")
+		g.Refusal(g.Operator(), fake.RollOut(), safeguard.RememberedCluster)
+	})
+}
+
+// All steps are on one host, and each round is still a change of its own.
+func TestOnlyMemberIsRolledBackToTheLastRound(t *testing.T) {
+	t.Parallel()
+	fake.InFakeTime(t, 1, func(g *fake.Rig) {
+		g.UpWith()
+		g.Ask("etcd_port: 2179\netcd_data: /srv/etcd")
+		g.World.Starts = func(m *fake.Machine) bool { return !strings.Contains(m.Proc.Conf.ClientURL, ":2179") }
+		require.Contains(g.T, g.Refused(g.Operator(), fake.RollOut(), safeguard.MemberReturns).Found, "the member serves")
+		require.Equal(g.T, "/srv/etcd", g.Conf(fake.Hosts[0]).DataDir)
 	})
 }
 
@@ -213,7 +229,29 @@ func TestMoveNeverStartsFromTheOlderCopy(t *testing.T) {
 			g.EditConf(first, newDir, config.DefaultDataDir)
 			g.StopEtcd(first)
 			refusal := g.Refusal(g.Operator(), procedure.StartMember{Hosts: []string{first}}, safeguard.LastCopy)
-			require.Contains(g.T, refusal.Found, "has later writes")
+			require.Contains(g.T, refusal.Found, "has writes that")
+		})
+	})
+	t.Run("a playbook also starts the member there", func(t *testing.T) {
+		move(t, func(g *fake.Rig) {
+			g.KillAt(fake.RollOut(), "set aside /data/etcd")
+			g.EditConf(first, newDir, config.DefaultDataDir)
+			g.StopEtcd(first)
+			g.OnHost(first, host.Systemctl{Verb: host.Start, Unit: config.UnitName})
+			g.Settle()
+			require.Contains(g.T, g.Refused(g.Operator(), fake.RollOut(), safeguard.EtcdDirectory).Found, "has already run in")
+		})
+	})
+	t.Run("a refusal does not leave the member stopped", func(t *testing.T) {
+		move(t, func(g *fake.Rig) {
+			op := g.Operator()
+			op.Runner.Point = func(p engine.Point) {
+				if strings.HasPrefix(p.Title, "copy ") {
+					op.Runner.NotAfter = time.Now()
+				}
+			}
+			require.Contains(g.T, g.Refused(op, fake.RollOut(), safeguard.MemberReturns).Found, "-notAfter")
+			require.Equal(g.T, config.DefaultDataDir, dataDir(g))
 		})
 	})
 	t.Run("a member that cannot start goes back", func(t *testing.T) {

@@ -44,8 +44,8 @@ type Config struct {
 	Ignored *Config
 	// Invalid names the settings whose values etcd rejects. They are not in Values.
 	Invalid []string
-	// Conflicts names the settings that are both a flag and a variable.
-	Conflicts []string
+	// Conflicts has the variable's value of each setting that is both a flag and a variable.
+	Conflicts Values
 }
 
 func newConfig() Config { return Config{Values: Values{}, Sources: map[string]string{}} }
@@ -68,11 +68,12 @@ func Resolve(p Process, read func(file string) ([]byte, error)) (Config, error) 
 		}
 	}
 	var errs []error
-	flags := Values(Flags(p.Args))
+	flags, conflicts := Values(Flags(p.Args)), Values{}
 	for _, name := range flags.Names() {
 		if given.Values[name] != "" {
 			errs = append(errs, fmt.Errorf("etcd exits because %s is both a flag and a variable in %s", name, given.Sources[name]))
-			given.Conflicts = append(given.Conflicts, name)
+			conflicts[name] = given.Values[name]
+			given.Conflicts = conflicts
 		}
 		given.set(name, flags[name], CommandLine)
 	}

@@ -142,8 +142,14 @@ func IsOlderCopy(copied, original host.Dir) bool {
 	return copied.Changed.Before(written)
 }
 
-// NewerDataElsewhere says which directory of a move has later writes than the one that etcd reads with
-// some settings, or returns "". A member that starts from the older one forgets what it has acknowledged.
+// CopyWasUsed reports whether etcd has written to a copy that a rollout has made on a host.
+func CopyWasUsed(v View, name, dir string) bool {
+	made, isCopy := RolloutOn(v, name).Copied[dir]
+	return isCopy && HostOrZero(v, name).Facts.Dirs[dir].Changed.After(made)
+}
+
+// NewerDataElsewhere says which directory of a move has writes that the one lacks which etcd reads with
+// some settings, or returns "". A member that starts without them forgets what it has acknowledged.
 func NewerDataElsewhere(v View, name string, values settings.Values) string {
 	moves := RolloutOn(v, name).Moves
 	if len(moves) == 0 {
@@ -155,8 +161,8 @@ func NewerDataElsewhere(v View, name string, values settings.Values) string {
 		if slices.Contains(inUse, other) {
 			used, other = other, used
 		}
-		if slices.Contains(inUse, used) && IsOlderCopy(dirs[used], dirs[other]) {
-			return fmt.Sprintf("%s has later writes than %s", other, used)
+		if slices.Contains(inUse, used) && (IsOlderCopy(dirs[used], dirs[other]) || CopyWasUsed(v, name, other)) {
+			return fmt.Sprintf("%s has writes that %s lacks", other, used)
 		}
 	}
 	return ""

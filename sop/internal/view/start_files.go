@@ -4,6 +4,8 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"slices"
+
+	"github.com/etcdrill/etcdrill/sop/internal/settings"
 )
 
 // IsNewerThanProcess reports whether a file has changed since etcd on a host started.
@@ -48,4 +50,15 @@ func HasUnloadedCA(v View, s MemberState) bool {
 	isRejected := FailedWith(s.Report, FailedClientRejected)
 	trustsOwnCA := IsOwnCAInUse(v) && TrustProblem(v, s.Host) == nil
 	return isRejected && trustsOwnCA && len(UnloadedCAFiles(v, s.Host)) > 0
+}
+
+// HasUnloadedSettings reports whether a running member is known to have other cluster-wide settings than
+// its next start.
+func HasUnloadedSettings(v View, name string) bool {
+	in := InstallationOn(v, name)
+	differs := func(key string) bool {
+		k := settings.Lookup(key)
+		return k.Class == settings.ClusterWide && !k.Equal(in.Running.Values[key], in.Next.Values[key])
+	}
+	return in.Running != nil && slices.ContainsFunc(slices.Concat(in.Running.Values.Names(), in.Next.Values.Names()), differs)
 }
