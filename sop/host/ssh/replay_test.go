@@ -142,6 +142,7 @@ func TestCopyDir(t *testing.T) {
 	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {
 		m := r.machine()
+		r.shell("mkdir -p /data/old/wal /data/new/wal")
 		r.write("/data/old/wal/it's 0.wal", "log", 0o600)
 		r.write("/data/new/wal/earlier.wal", "earlier", 0o600)
 		a := host.CopyDir{From: "/data/old/wal", Path: "/data/new/wal", Work: host.AsidePath("/data/new", "copy")}

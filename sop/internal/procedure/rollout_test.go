@@ -264,7 +264,8 @@ func TestMoveNeverStartsFromTheOlderCopy(t *testing.T) {
 	})
 	t.Run("a member that has run there does not go back", func(t *testing.T) {
 		move(t, func(g *fake.Rig) {
-			g.KillAt(fake.RollOut(), "set aside /data/etcd")
+			g.KillAt(fake.RollOut(), "start etcd")
+			g.OnHost(first, host.Systemctl{Verb: host.Start, Unit: config.UnitName})
 			g.World.Starts = func(m *fake.Machine) bool { return m.Name != first }
 			g.World.Machines[first].Kill()
 			g.Settle()
