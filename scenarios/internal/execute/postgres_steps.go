@@ -54,6 +54,9 @@ func postgresInvocations(steps scenario.PostgresSteps) (all []Invocation) {
 		if err != nil {
 			return err
 		}
+		if err := ex.Rig.KeepClientURLs(ex.Members); err != nil {
+			return err
+		}
 		indented := strings.ReplaceAll("${0}\n"+steps.Var, "\n", "\n${1}")
 		return os.WriteFile(ex.Rig.Inventory(), clusterVariable.ReplaceAll(content, []byte(indented)), 0o600)
 	})

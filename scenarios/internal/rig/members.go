@@ -40,7 +40,23 @@ func (r *Rig) Status(ctx context.Context, dial workload.Dial, name string) (*cli
 	if err != nil {
 		return nil, err
 	}
-	return statusOf(ctx, dial, url)
+	status, err := statusOf(ctx, dial, url)
+	if former := r.formerClientURLs[name]; err != nil && former != "" && former != url {
+		return statusOf(ctx, dial, former)
+	}
+	return status, err
+}
+
+// KeepClientURLs is called before the inventory changes. Status then also finds a member that has not
+// moved to its new port yet.
+func (r *Rig) KeepClientURLs(hosts []string) (err error) {
+	r.formerClientURLs = map[string]string{}
+	for _, h := range hosts {
+		if r.formerClientURLs[h], err = r.ClientURL(h); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // statusOf requests a member's status. After a timeout of one second it retries once with a

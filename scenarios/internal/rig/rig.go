@@ -33,6 +33,8 @@ type Rig struct {
 	Layout  *layout.Cluster // nil if members are installed as Pigsty does it
 
 	etcd string // the binary with which the hosts began; empty for the built-in one
+
+	formerClientURLs map[string]string // by host; see KeepClientURLs
 }
 
 // Spec configures a rig.
