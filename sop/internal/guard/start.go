@@ -20,7 +20,7 @@ import (
 // also checked before the first change, on the files as the plan will leave them.
 func WithStartSafeguards(p plan.Plan, v view.View) plan.Plan {
 	var writes []plan.Step // the open steps so far that write a configuration or a unit
-	var stopped, started []string
+	var stopped, started, relisted []string
 	safeguards := restartSafeguards
 	founds := slices.ContainsFunc(p.Steps(), func(s plan.Step) bool { return plan.TraitsOfAction(s.Act).FoundsCluster })
 	if founds {
@@ -37,6 +37,9 @@ func WithStartSafeguards(p plan.Plan, v view.View) plan.Plan {
 			if t.Kind == plan.ActStopEtcd && s.Until(v) != nil {
 				stopped = append(stopped, t.Host)
 			}
+			if update, ok := s.Act.(plan.UpdatePeerURL); ok && update.URL != v.PeerURL(t.Host) {
+				relisted = append(relisted, t.Host) // a later start can be checked only against the new URL
+			}
 			if on, ok := s.Act.(plan.On); !ok || !t.StartsEtcd || !IsEtcdUnit(v, on) {
 				continue
 			}
@@ -46,7 +49,8 @@ func WithStartSafeguards(p plan.Plan, v view.View) plan.Plan {
 				return r
 			}
 			p.Stages[i].Steps[j].Needs = slices.Concat(s.Needs, safeguards(t.Host, now))
-			if s.Until(v) == nil && !slices.Contains(stopped, t.Host) || slices.Contains(started, t.Host) {
+			isDone := s.Until(v) == nil && !slices.Contains(stopped, t.Host)
+			if isDone || slices.Contains(started, t.Host) || slices.Contains(relisted, t.Host) {
 				continue
 			}
 			started = append(started, t.Host)
