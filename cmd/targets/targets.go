@@ -119,7 +119,7 @@ func ClientEnv(
 func ReloadConfig(
 	ctx context.Context,
 	only *string, // only these hosts or kinds of file, comma separated: 10.10.10.10, etcd.conf, etcdctl.sh, patroni.yml, vip-manager.yml, patronictl.yml, targets, client-files
-	settings *bool, // also apply the inventory's timing, quota and etcd_extra_config to the members
+	settings *bool, // also apply the inventory's timing, quota and etcd_extra_config to the members; with -restart, also its ports, data directories and names
 	restart *bool, // restart the members afterwards, one at a time
 	vips *bool, // restart each vip-manager that has an old list, or whose VIP does not follow the primary
 	plan *bool, // dry run: show what would change, and change nothing
