@@ -62,8 +62,8 @@ type Diagnosis = diagnose.Diagnosis
 // DiagnosisIDs returns the IDs that a Diagnosis can have.
 func DiagnosisIDs() []string { return diagnose.DiagnosisIDs() }
 
-// DescribeDiagnosis returns the usual severity and the cause of the diagnosis with an ID.
-func DescribeDiagnosis(id string) (severity Severity, cause string, found bool) {
+// DescribeDiagnosis returns the usual severity and the meaning of the diagnosis with an ID.
+func DescribeDiagnosis(id string) (severity Severity, meaning string, found bool) {
 	return diagnose.DescribeDiagnosis(id)
 }
 

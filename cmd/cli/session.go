@@ -243,7 +243,9 @@ func (s *session) close() {
 func (s *session) locate(ctx context.Context, scope sop.Scope) (sop.View, error) {
 	v, err := s.site.Observe(ctx, scope)
 	plainHTTP := slices.ContainsFunc(v.Looks, sop.Look.HandshakeFailed)
-	if err != nil || v.Exists() || scope.AllHosts || v.Wanted.IsSet("etcd_seq") && v.Admin.CA != "" && !plainHTTP {
+	isPigstySite := v.Wanted.IsSet("etcd_seq") && v.Admin.CA != "" && !plainHTTP
+	mayHaveOtherPort := v.Wanted.IsSet("etcd_port") // the inventory's may not be rolled out yet
+	if err != nil || v.Exists() || scope.AllHosts || isPigstySite && !mayHaveOtherPort {
 		return v, err
 	}
 	scope.AllHosts, scope.NoClients = true, true

@@ -56,9 +56,25 @@ func Topic(name string, targets []command.Target, called string) (string, error)
 		texts = append(texts, diagnosisHelp(id, called))
 	}
 	if len(texts) == 0 {
-		return "", err
+		return "", withSimilarDiagnoses(err, name)
 	}
 	return strings.Join(texts, "\n"), nil
+}
+
+// withSimilarDiagnoses adds the diagnoses that share a word with an unknown topic to its error.
+func withSimilarDiagnoses(err error, topic string) error {
+	words := slices.DeleteFunc(strings.Split(topic, "-"), func(word string) bool { return len(word) < 4 })
+	var similar []string
+	for _, id := range sop.DiagnosisIDs() {
+		isInID := func(word string) bool { return slices.Contains(strings.Split(id, "-"), word) }
+		if slices.ContainsFunc(words, isInID) {
+			similar = append(similar, id)
+		}
+	}
+	if len(similar) == 0 {
+		return err
+	}
+	return fmt.Errorf("%w\nDiagnoses with a similar name: %s", err, strings.Join(similar, ", "))
 }
 
 func targetHelp(t command.Target, called string) string {
@@ -101,9 +117,9 @@ var severities = map[sop.Severity]string{
 }
 
 func diagnosisHelp(id, called string) string {
-	severity, cause, _ := sop.DescribeDiagnosis(id)
+	severity, meaning, _ := sop.DescribeDiagnosis(id)
 	var h help
-	h.paragraph(fmt.Sprintf("Diagnosis %s: %s", id, cause))
+	h.paragraph(fmt.Sprintf("Diagnosis %s: %s", id, meaning))
 	h.paragraph(fmt.Sprintf("Its usual severity is %s: %s.", severity, severities[severity]))
 	h.section("To see the evidence and the repair commands for your cluster", called+"status -sudo")
 	h.paragraph("Manual: " + manualDir + "operating/troubleshooting.md")

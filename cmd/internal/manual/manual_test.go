@@ -83,6 +83,7 @@ func TestHelpOfADiagnosis(t *testing.T) {
 		text, err := Topic(id, command.Targets(), "etcdrill ")
 		require.NoError(t, err)
 		require.Contains(t, text, "Diagnosis "+id+": ")
+		require.NotContains(t, text, id+": The cause is not known", "it must first say what was seen")
 		require.Regexp(t, `severity is \w+: \w`, text)
 	}
 	text, err := Topic("[quorum-lost]", command.Targets(), "etcdrill ")
@@ -118,4 +119,10 @@ func TestCompletion(t *testing.T) {
 		slices.Sort(got[:len(got)-1])
 		require.Equal(t, want, got, line)
 	}
+}
+
+func TestHelpNamesSimilarDiagnoses(t *testing.T) {
+	_, err := Topic("no-quorum", command.Targets(), "etcdrill ")
+	require.ErrorIs(t, err, command.ErrUsage)
+	require.ErrorContains(t, err, "quorum-lost")
 }

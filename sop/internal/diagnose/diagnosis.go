@@ -80,11 +80,11 @@ func DiagnosisIDs() []string {
 	return ids
 }
 
-// DescribeDiagnosis returns the usual severity and the cause of the diagnosis with an ID.
-func DescribeDiagnosis(id string) (severity advice.Severity, cause string, found bool) {
+// DescribeDiagnosis returns the usual severity and the meaning of the diagnosis with an ID.
+func DescribeDiagnosis(id string) (severity advice.Severity, meaning string, found bool) {
 	for _, r := range Rules() {
 		if r.ID == id {
-			return r.Severity, r.Cause, true
+			return r.Severity, r.Description(), true
 		}
 	}
 	return "", "", false

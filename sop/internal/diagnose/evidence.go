@@ -66,10 +66,27 @@ func explainConnection(f *advice.Finding, c health.FailedConnection, port string
 
 // explainPeerConnections adds failed connections between members to a finding, and explains the first.
 func explainPeerConnections(f *advice.Finding, failed []health.FailedConnection) {
-	for _, c := range failed {
-		f.Message += "; " + c.String()
-	}
 	explainConnection(f, failed[0], "peer")
+	f.Message += "; " + failed[0].String()
+	var alike []string
+	for _, c := range failed[1:] {
+		if failsAlike(c, failed[0]) {
+			alike = append(alike, c.From+" to "+view.HostOfURL(c.To))
+		} else {
+			f.Message += "; " + c.String()
+		}
+	}
+	if len(alike) > 0 {
+		f.Message += "; the same from " + strings.Join(alike, ", from ")
+	}
+}
+
+// failsAlike reports whether two connections have the same error, apart from the address in it.
+func failsAlike(a, b health.FailedConnection) bool {
+	withoutAddress := func(c health.FailedConnection) string {
+		return strings.ReplaceAll(c.Problem, view.HostOfURL(c.To), "")
+	}
+	return withoutAddress(a) == withoutAddress(b)
 }
 
 // explainClientConnection explains why the admin host cannot connect to a member that runs.

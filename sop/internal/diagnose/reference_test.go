@@ -18,7 +18,7 @@ These are the findings of ` + "`status`" + `, in the order in which they are rep
 [Troubleshooting](../operating/troubleshooting.md) explains them. Every severity but ` + "`info` makes `-check` fail" + `.
 A finding is milder than its row if it threatens nothing, and names a cause if there is evidence for one.
 
-| ID | severity | cause |
+| ID | severity | meaning |
 |---|---|---|
 `
 
@@ -27,7 +27,7 @@ func TestReference(t *testing.T) {
 	const page = "../../../docs/reference/diagnoses.md"
 	want := referenceIntroduction
 	for _, r := range diagnose.Rules() {
-		want += fmt.Sprintf("| `%s` | %s | %s |\n", r.ID, r.Severity, r.Cause)
+		want += fmt.Sprintf("| `%s` | %s | %s |\n", r.ID, r.Severity, r.Description())
 	}
 	if flag.Lookup("rewrite").Value.String() == "true" {
 		require.NoError(t, os.WriteFile(page, []byte(want), 0o644))

@@ -99,9 +99,17 @@ func (s Report) quorumText() string {
 
 // nextText says whether anything needs action. The findings above it have the commands.
 func (s Report) nextText(due []*finding) string {
+	var unfinished []string
+	for _, d := range s.Diagnoses {
+		if strings.HasSuffix(d.ID, "-pending") || strings.HasSuffix(d.ID, "-unfinished") {
+			unfinished = append(unfinished, d.ID)
+		}
+	}
 	switch {
 	case s.Diagnoses == nil && len(s.Findings) > 0: // stored by an older version
 		return ""
+	case len(due) == 0 && len(unfinished) > 0 && len(s.needRoot) == 0:
+		return statusLine("", "Nothing is urgent, but a change is not finished: "+strings.Join(slices.Compact(unfinished), ", "))
 	case len(due) == 0 && len(s.needRoot) > 0 && s.asRoot != "":
 		return "Nothing that was checked needs action.\n" + textfmt.WrapCommand("Full check: ", textfmt.Plain(s.asRoot, false))
 	case len(due) == 0 && len(s.Unknown) > 0:

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -38,7 +37,7 @@ func setAsideNotes(p plan.Plan, v view.View) []string {
 // ClosingNotes are the facts that the last lines of a run must not leave out, whether
 // or not it reached its goal. v is the last observation.
 func ClosingNotes(p plan.Procedure, pl plan.Plan, v view.View) []string {
-	notes := append(setAsideNotes(pl, v), guard.ManualInventoryEdits(pl, v)...)
+	notes := setAsideNotes(pl, v)
 	if plan.TraitsOf(p).CreatesWithoutAuth {
 		if notice := step.AuthOffNotice(v); notice != "" {
 			notes = append(notes, "Warning: "+notice+". To turn it on, run enableAuth.")

@@ -90,7 +90,10 @@ func WithInventorySafeguards(p plan.Procedure, v view.View, pl plan.Plan) plan.P
 		}
 		return pl
 	}
-	pl.Warnings = append(slices.Clip(pl.Warnings), ManualInventoryEdits(pl, v)...)
+	pl.Warnings = slices.Clip(pl.Warnings)
+	for _, edit := range manualInventoryEdits(pl, v) {
+		plan.WarnOfFollowUp(&pl, edit)
+	}
 	if s := clientsKnown(); !plan.TraitsOf(p).IgnoresClients && s.Holds(v) != nil {
 		pl = prependSafeguard(pl, s)
 	}
@@ -225,12 +228,12 @@ func sudoWorks(names []string) plan.Safeguard {
 		}})
 }
 
-// ManualInventoryEdits describes the edits of the inventory that a plan leaves to the user.
-func ManualInventoryEdits(p plan.Plan, v view.View) (notes []string) {
+// manualInventoryEdits describes the edits of the inventory that a plan leaves to the user.
+func manualInventoryEdits(p plan.Plan, v view.View) (notes []string) {
 	for _, s := range p.Steps() {
 		if a, ok := s.Act.(plan.EditInventory); ok && a.Remove {
 			if advice := plan.ManualRemovalHint(v, a.Host); advice != "" {
-				notes = append(notes, "Once its member is removed, edit the inventory yourself: "+advice+".")
+				notes = append(notes, "edit the inventory yourself, after the member is removed: "+advice)
 			}
 		}
 	}

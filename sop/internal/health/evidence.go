@@ -26,10 +26,18 @@ func Evidence(v view.View, s view.MemberState) (lines []string) {
 	journal := view.HostOrZero(v, s.Host).Facts.Journals[view.UnitName(v, s.Host)]
 	if s.Crash.Line != "" {
 		lines = append(lines, "etcd on "+s.Host+" exits: "+s.Crash.Line)
-	} else if line := view.LastConnectionError(journal); line != "" && s.Unit.Runs() {
+	} else if line := view.LastConnectionError(journal); line != "" && s.Unit.Runs() && !isOutdated(v, s, line) {
 		lines = append(lines, "etcd on "+s.Host+" has logged: "+line)
 	}
 	return lines
+}
+
+// isOutdated reports whether a logged TLS error cannot be the present cause: the member's connections
+// to its peers now fail before the handshake.
+func isOutdated(v view.View, s view.MemberState, logged string) bool {
+	timesOut := func(c FailedConnection) bool { return view.HostFailedWith(c.Problem, view.FailedNoAnswer) }
+	isAboutTLS := textfmt.ContainsAny(logged, "tls:", "x509:")
+	return isAboutTLS && s.Report.Answers() && slices.ContainsFunc(FailedPeerConnections(v, s.Host), timesOut)
 }
 
 // A FailedConnection is an attempt to connect from a host to an address, with its error.

@@ -40,7 +40,8 @@ func isInUse(v view.View, name, dir string) bool {
 		return slices.ContainsFunc(p.Open, func(file string) bool { return path.Ext(file) == ".wal" && strings.HasPrefix(file, dir+"/") })
 	}
 	isAlias := facts.Dirs[used].WAL && facts.Dirs[used].Changed.Equal(facts.Dirs[dir].Changed)
-	return dir == used || isAlias || slices.ContainsFunc(facts.Processes[member.Program], isOpen)
+	isNamed := dir == used || dir == path.Join(used, "member", "wal")
+	return isNamed || isAlias || slices.ContainsFunc(facts.Processes[member.Program], isOpen)
 }
 
 // DataMayBeElsewhere reports whether a member may only seem to have lost its data, because a disk is not

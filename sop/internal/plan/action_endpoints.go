@@ -51,7 +51,8 @@ func (a Refresh) ByHand(v view.View) []string {
 	case OtherClientConf:
 		line += "   # " + strings.Join(WantedEndpoints(a, v), ",")
 	default:
-		line += initialClusterComment(WantedPeers(a, v), "existing")
+		form := view.LayoutOn(v, a.Host).Form
+		line += initialClusterComment(form, initialCluster(WantedPeers(a, v)), "existing")
 	}
 	return []string{CommandOnHost(v, a.Host, line)}
 }

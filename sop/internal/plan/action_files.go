@@ -6,6 +6,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -37,24 +38,45 @@ func (a Install) ByHand(v view.View) []string {
 	o := view.OwnedFileOn(v, a.Host, a.File)
 	line := shell.Sprintf("install -o %s -g %s -m %04o NEW %s", o.Owner, o.Group, o.Mode, o.Path)
 	_, listed := v.At(a.Host)
-	switch {
-	case a.File == view.Conf && a.State == "new":
-		line += initialClusterComment(ConfigToInstall(v, a).Initial, a.State) + "; initial-cluster-token: " + a.Token
-	case a.File == view.Conf && listed:
-		line += initialClusterComment(ConfigToInstall(v, a).Initial, a.State)
-	case a.File == view.Conf: // etcd reports the member list when the member is added
-		line += "   # initial-cluster: as printed by member add; initial-cluster-state: " + a.State
+	if a.File == view.Conf {
+		members := "as printed by member add"
+		if listed || a.State == "new" {
+			members = initialCluster(ConfigToInstall(v, a).Initial)
+		}
+		form := view.LayoutOn(v, a.Host).Form
+		line += initialClusterComment(form, members, a.State)
+		if a.State == "new" {
+			line += "; " + spellSetting(form, "initial-cluster-token", a.Token)
+		}
 	}
 	return []string{CommandOnHost(v, a.Host, line)}
 }
 
-// initialClusterComment returns a shell comment with the initial-cluster settings for an etcd.conf.
-func initialClusterComment(peers []config.Peer, state string) string {
+// initialCluster returns the value of initial-cluster.
+func initialCluster(peers []config.Peer) string {
 	var all []string
 	for _, p := range peers {
 		all = append(all, p.Name+"="+p.URL)
 	}
-	return "   # initial-cluster: " + strings.Join(all, ",") + "; initial-cluster-state: " + state
+	return strings.Join(all, ",")
+}
+
+// initialClusterComment returns a shell comment with the initial-cluster settings.
+func initialClusterComment(form config.Form, members, state string) string {
+	return "   # " + spellSetting(form, "initial-cluster", members) +
+		"; " + spellSetting(form, "initial-cluster-state", state)
+}
+
+// spellSetting writes a setting as a configuration of that form has it.
+func spellSetting(form config.Form, name, value string) string {
+	switch form {
+	case config.Env:
+		return settings.Key{Name: name}.Variable() + "=" + value
+	case config.Flags:
+		return "--" + name + "=" + value
+	default:
+		return name + ": " + value
+	}
 }
 
 // CopyProgram copies a program from one host to another, through the admin host.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -98,6 +99,8 @@ func (a EditInventory) ByHand(v view.View) []string {
 	entry := "add " + a.Host
 	if h := v.Spec(a.Host); h.HasSeq {
 		entry = fmt.Sprintf("%s: { etcd_seq: %d }", a.Host, h.Seq)
+	} else if name := v.MemberName(a.Host); name != a.Host {
+		entry = fmt.Sprintf("%s: { %s: %s }", a.Host, varname.MemberName, name)
 	}
 	return []string{shell.Comment(shell.Sprintf("vi %s", v.Inventory.Path), "group "+v.Wanted.Name+": "+entry)}
 }

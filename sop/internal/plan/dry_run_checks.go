@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -37,9 +38,11 @@ func FirstCheck(p Plan, v view.View) []Safeguard {
 // failedChecks evaluates the FirstCheck. Every form of a dry run reports this one result: the
 // summary, the text, the last lines and the JSON.
 func (p Plan) failedChecks(v view.View, waived []string) (all []failedCheck) {
-	for _, s := range FirstCheck(p, v) {
+	check := FirstCheck(p, v)
+	isConsequence := followsFromUnreachableHost(check, v)
+	for _, s := range check {
 		why := s.Holds(v)
-		if why == nil {
+		if why == nil || isConsequence(s, why) {
 			continue
 		}
 		c := failedCheck{safeguard: s, why: UnwaivedError(s, why, waived)}
@@ -56,6 +59,24 @@ func (p Plan) failedChecks(v view.View, waived []string) (all []failedCheck) {
 		}
 	}
 	return all
+}
+
+// followsFromUnreachableHost returns a test for the failures of a check that only repeat why one of its
+// hosts cannot be reached. No waiver gets a run past that, so they tell the user nothing more.
+func followsFromUnreachableHost(check []Safeguard, v view.View) func(Safeguard, error) bool {
+	var problems []string
+	for _, s := range check {
+		if s.Name != safeguard.Reachable || s.Risk != "" {
+			continue
+		}
+		for _, r := range RefusalsIn(s.Holds(v)) {
+			problems = appendNew(problems, view.HostOrZero(v, r.Host).Problem)
+		}
+	}
+	return func(s Safeguard, why error) bool {
+		isQuoted := func(problem string) bool { return strings.Contains(why.Error(), problem) }
+		return s.Name != safeguard.Reachable && slices.ContainsFunc(problems, isQuoted)
+	}
 }
 
 // FirstChange returns the first step that would act.

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/output"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
@@ -103,4 +104,19 @@ func TestRunEndsWithWhatIsLeftToDo(t *testing.T) {
 		time.Sleep(6 * time.Second)
 		require.Regexp(g.T, `Safe to walk away.*\nNext: [^:]*run\s+purgeHost\s+`+fake.Hosts[3], ending(procedure.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()}))
 	})
+}
+
+func TestAnUnreachableHostIsReportedOnce(t *testing.T) {
+	t.Parallel()
+	const problem = "no such host"
+	v := view.View{Hosts: []view.HostView{{Name: "node9", Problem: problem}}}
+	disk := plan.Safeguard{Name: "disk", Risk: "some", Holds: func(view.View) error {
+		return errors.New("node9 cannot be inspected: " + problem)
+	}}
+	other := plan.Safeguard{Name: "other", Risk: "some", Holds: func(view.View) error {
+		return errors.New("another cause")
+	}}
+	p := plan.Plan{Reached: []plan.Safeguard{other, guard.HostsReachable("node9"), disk}}
+	require.Equal(t, []string{"other", "reachable"}, p.Record("p", v).Refused)
+	require.NotContains(t, p.Objections(v)[0].Text(), "disk")
 }

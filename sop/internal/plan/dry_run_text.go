@@ -59,7 +59,7 @@ func (p Plan) notes(v view.View, checks []failedCheck) (notes []string) {
 	notes = OncePerNote(notes, HostNames(v))
 	var said textfmt.Said
 	for _, w := range OncePerNote(p.Warnings, HostNames(v)) {
-		if w = said.Fresh(w); w != "" {
+		if w = said.Fresh(ShortenRPCErrors(w)); w != "" {
 			notes = append(notes, "warning: "+w)
 		}
 	}

@@ -39,6 +39,8 @@ func TestStatusEndsWithWhatNeedsAction(t *testing.T) {
 	require.Equal(t, 1, strings.Count(r.Text(), "etcdrill repair"))
 
 	require.Contains(t, diagnose.Report{}.Text(), "Nothing needs action.")
+	pending := diagnose.Report{Diagnoses: []diagnose.Diagnosis{{ID: "restart-pending", Severity: "info"}}}
+	require.Contains(t, pending.Text(), "a change is not finished: restart-pending")
 	require.Contains(t, diagnose.Report{Unknown: []string{"the WAL"}}.Text(), "Nothing that was checked needs action.")
 
 	r.Diagnoses[0].Loses = "a write"

@@ -49,11 +49,14 @@ func RefusalOfCheck(failed Safeguard, why error, check []Safeguard, v view.View,
 
 // missingWaivers returns the waivers that a check needs besides the given ones.
 func missingWaivers(check []Safeguard, v view.View, given []string) (all []neededWaiver) {
+	isConsequence := followsFromUnreachableHost(check, v)
 	for _, s := range check {
 		if s.Risk == "" {
 			continue
 		}
-		if left := UnwaivedError(s, s.Holds(v), given); !IsHiddenError(left) { // otherwise root is the remedy
+		left := UnwaivedError(s, s.Holds(v), given)
+		needsRoot := IsHiddenError(left)
+		if left != nil && !needsRoot && !isConsequence(s, left) {
 			all = append(all, waiversOf(s, left)...)
 		}
 	}

@@ -81,7 +81,7 @@ func (r AlarmReport) Text() string {
 			quota = "?"
 		}
 		if d.Problem != "" {
-			fmt.Fprintf(&b, "%-15s %s\n", d.Host, d.Problem)
+			fmt.Fprintf(&b, "%-15s %s\n", d.Host, "does not answer: "+plan.ShortenRPCErrors(d.Problem))
 			continue
 		}
 		fmt.Fprintf(&b, "%-15s %10s %10s %10s\n", d.Host, textfmt.Bytes(d.Size), textfmt.Bytes(d.Used), quota)

@@ -762,6 +762,7 @@ var topics = []struct {
 			Checks: "before a restore: no cluster is serving on these hosts",
 			Risk: "a running cluster is taken down, and the restored cluster lacks everything written after the " +
 				"snapshot",
+			Lasting: true,
 		},
 		{
 			Name: Unfenced,
