@@ -232,12 +232,8 @@ func (p Program) containerUp(ctx context.Context, want labRequest) (labEntry, er
 	if err != nil {
 		return labEntry{}, err
 	}
-	engine, err := container.Answers(ctx)
-	if err != nil {
+	if _, err := container.Answers(ctx); err != nil {
 		return labEntry{}, err
-	}
-	if named := os.Getenv(envDocker); named != "" && named != engine {
-		return labEntry{}, fmt.Errorf("the Docker engine at DOCKER_HOST=%s does not answer; to use the one at %s, unset DOCKER_HOST", named, engine)
 	}
 	spec := container.Spec{Root: root, Cache: cache, Name: want.name, Inventory: want.inventory, Keep: true, Started: time.Now(), Progress: p.Stderr}
 	for _, h := range sortedSet(slices.Concat(want.hosts, want.databases)) {

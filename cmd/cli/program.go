@@ -27,7 +27,6 @@ const (
 	envCert      = "ETCDCTL_CERT"
 	envKey       = "ETCDCTL_KEY"
 	envEtcd      = "ETCDRILL_ETCD"
-	envDocker    = "DOCKER_HOST"
 	envInside    = "ETCDRILL_INSIDE" // control socket of the lab that this process runs in
 	envCalled    = "ETCDRILL_CALLED" // how the user called the process outside that lab
 )

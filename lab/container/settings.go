@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 
 	"github.com/moby/moby/client"
@@ -60,6 +61,12 @@ func connect(ctx context.Context) (engine, error) {
 	if _, err := e.docker.Ping(ctx, client.PingOptions{}); err != nil {
 		return engine{}, errors.Join(fmt.Errorf("%w (%w)", ErrNoDocker, err), e.close())
 	}
+	// testcontainers goes on to the next engine if the one that the user has named is silent.
+	if named, found := os.Getenv("DOCKER_HOST"), e.docker.DaemonHost(); named != "" && named != found {
+		why := fmt.Errorf("%w (DOCKER_HOST=%s does not answer; to use the engine at %s, unset DOCKER_HOST)",
+			ErrNoDocker, named, found)
+		return engine{}, errors.Join(why, e.close())
+	}
 	r, err := e.docker.Info(ctx, client.InfoOptions{})
 	if err != nil {
 		return engine{}, errors.Join(fmt.Errorf("get information about the Docker engine: %w", err), e.close())
@@ -91,9 +98,8 @@ type silent struct{}
 
 func (silent) Printf(string, ...any) {}
 
-// Answers returns the address of the Docker engine that labs use. That is the first engine
-// that responds, which may not be the one in DOCKER_HOST. The error wraps ErrNoDocker if none
-// responds, or says why the engine is unusable.
+// Answers returns the address of the Docker engine that labs use. The error wraps ErrNoDocker
+// if it does not respond, or says why the engine is unusable.
 func Answers(ctx context.Context) (engine string, err error) {
 	e, err := connect(ctx)
 	if err != nil {

@@ -269,7 +269,7 @@ func (k *Injector) verdictOnFaults() (result.Verdict, string) {
 		case !p.injected && k.swept && k.wasSkipped(p.At.Step):
 			return result.Skipped, fmt.Sprintf("the trigger %s was not reached: this run did not need that step", p.At)
 		case !p.injected:
-			return result.Unknown, fmt.Sprintf("%s was never triggered: the run did not reach %s; it reached %s", p.Fault, p.At, k.reachedSteps())
+			return result.Unknown, fmt.Sprintf("%s was never triggered (%s); the steps that the run reached: %s", p.Fault, p.At, k.reachedSteps())
 		case p.noEffect != nil:
 			return result.Unknown, p.noEffect.Error()
 		}

@@ -44,7 +44,25 @@ func ScriptError(o Outcome) string {
 	if end == headline {
 		return ": " + headline
 	}
-	return ": " + headline + "\n" + end
+	stdout, stderr := foldRepeats(LastLines(o.Stdout)), foldRepeats(LastLines(o.Stderr))
+	if stdout != "" && stderr != "" { // their order is not known here
+		stdout, stderr = "(standard output)\n"+stdout, "(standard error)\n"+stderr
+	}
+	return ": " + headline + "\n" + strings.TrimSpace(stdout+"\n"+stderr)
+}
+
+// foldRepeats shows a line that follows itself once.
+func foldRepeats(text string) string {
+	var lines []string
+	var previous string
+	for line := range strings.SplitSeq(text, "\n") {
+		if line != "" && line == previous {
+			lines[len(lines)-1] = line + " (repeated)"
+			continue
+		}
+		lines, previous = append(lines, line), line
+	}
+	return strings.Join(lines, "\n")
 }
 
 // failedTask describes the last Ansible task that failed and was not ignored, if there is one.

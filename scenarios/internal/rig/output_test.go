@@ -21,3 +21,9 @@ func TestAScriptsFailureStartsWithItsError(t *testing.T) {
 		require.Equal(t, want, headline)
 	}
 }
+
+func TestScriptErrorKeepsTheStreamsApart(t *testing.T) {
+	o := Outcome{Stdout: "starting\ngiving up\n", Stderr: strings.Repeat("failed\n", 25)}
+	want := ": failed\n(standard output)\nstarting\ngiving up\n(standard error)\nfailed (repeated)"
+	require.Equal(t, want, ScriptError(o))
+}
