@@ -102,9 +102,9 @@ func remedyCases() map[string]func(c *remedyCase) {
 	const year = 365 * 24 * time.Hour
 	return map[string]func(c *remedyCase){
 		"inventory-error":      func(c *remedyCase) { c.setVars("etcd_election_timeout: soon") },
-		"data-dir-differs":     func(c *remedyCase) { c.setVars("etcd_data: /data/other") },
+		"data-dir-differs":     func(c *remedyCase) { c.Ask("etcd_data: /data/other") },
 		"layout-differs":       func(c *remedyCase) { c.setVars("etcd_conf: /etc/etcd/other.conf") },
-		"inventory-urls-wrong": func(c *remedyCase) { c.setVars("etcd_peer_port: 2390") },
+		"inventory-urls-wrong": func(c *remedyCase) { c.Ask("etcd_peer_port: 2390") },
 		"rollout-unfinished": func(c *remedyCase) {
 			c.Ask("etcd_peer_port: 2390")
 			c.KillAt(fake.RollOut(), "edit etcd.conf: close the old ports")
