@@ -92,7 +92,7 @@ func TestRemoveSetsAsideTheMembersOwnData(t *testing.T) {
 				g.Waive = []string{"spare"}
 				v, err := g.Operator().Site.Observe(g.T.Context(), view.Scope{AllHosts: true})
 				require.NoError(g.T, err)
-				require.Contains(g.T, fmt.Sprint(diagnose.DataDirDiffers(v)), "has its data in /data/etcd, and the inventory says /srv/etcd")
+				require.Contains(g.T, fmt.Sprint(diagnose.DataDirDiffers(v)), "etcd_data is /srv/etcd in the inventory, and /data/etcd on")
 				op, p := g.Operator(), procedure.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()}
 				if killAt != "" {
 					g.KillAt(p, killAt)

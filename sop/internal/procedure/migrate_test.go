@@ -319,9 +319,9 @@ func TestMigrateFromOtherPeerURLs(t *testing.T) {
 			}
 			op := g.Operator()
 			op.Runner.Waive = []string{"voters-answer"}
-			r := g.Refusal(op, fake.To(4, 5, 6), "no-member")
-			require.Contains(g.T, r.Found, "its peer URL is https://"+r.Host+":12380")
-			require.Contains(g.T, r.Hint, "etcd_peer_port")
+			r := g.Refusal(op, fake.To(4, 5, 6), "inventory-agrees")
+			require.Contains(g.T, r.Found, "etcd_peer_port is 2380 in the inventory, and 12380 on")
+			require.Contains(g.T, r.Hint, "reloadConfig -settings -restart")
 		})
 	}
 }
