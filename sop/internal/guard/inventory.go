@@ -178,8 +178,12 @@ func notSecondCluster() plan.Safeguard {
 	})
 }
 
-// SpareHosts returns the hosts of the inventory that have no member, and no sign of one.
+// SpareHosts returns the hosts of the inventory that have no member, and no sign of one. An inventory
+// that lacks a member is outdated, and so has no spare hosts.
 func SpareHosts(v view.View) (names []string) {
+	if _, unlisted := InventoryDrift(v); len(unlisted) > 0 {
+		return nil
+	}
 	for _, s := range view.MemberStates(v) {
 		hasTraces := s.Report.Answers() || s.Unit.Runs() || s.Data == view.DataOwn
 		if v.Linear && !s.Listed && !hasTraces {
