@@ -168,7 +168,8 @@ func TestRehearseApart(t *testing.T) {
 		want      scenarios.Verdict
 	}{
 		"told to":                {three, []string{"addMember", "10.10.10.13", "-inventory=patch"}, scenarios.Pass},
-		"a host is none already": {drifted, []string{"restart"}, scenarios.Unknown}, // refused, as in production
+		"a host is none already": {drifted, []string{"removeMember", h12}, scenarios.Unknown}, // refused, as in production
+		"a spare host":           {drifted, []string{"restart", "-soak=0s"}, scenarios.Pass},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
