@@ -62,10 +62,7 @@ func writeHostCases(t *testing.T, cases []hostCase) string {
 // ones or unknown. Each part runs many labs at once, so the test runs alone.
 func TestEmbeddedHostsAreFaithful(t *testing.T) {
 	testenv.Slow(t)
-	scenarios.NeedNamespaces(t)
-	if os.Getuid() != 0 {
-		t.Skip("NOT TESTED: this test needs root")
-	}
+	needRootLab(t)
 	cases := hostCases()
 	sums := runScenarios(t, scenarios.SuiteSpec{Lab: "embedded"}, writeHostCases(t, cases))
 	t.Run("root", func(t *testing.T) {

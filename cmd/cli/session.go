@@ -245,7 +245,8 @@ func (s *session) locate(ctx context.Context, scope sop.Scope) (sop.View, error)
 	plainHTTP := slices.ContainsFunc(v.Looks, sop.Look.HandshakeFailed)
 	isPigstySite := v.Wanted.IsSet("etcd_seq") && v.Admin.CA != "" && !plainHTTP
 	mayHaveOtherPort := v.Wanted.IsSet("etcd_port") // the inventory's may not be rolled out yet
-	if err != nil || v.Exists() || scope.AllHosts || isPigstySite && !mayHaveOtherPort {
+	hasKnownEndpoints := isPigstySite && !mayHaveOtherPort
+	if err != nil || v.Exists() || scope.AllHosts || hasKnownEndpoints {
 		return v, err
 	}
 	scope.AllHosts, scope.NoClients = true, true

@@ -55,7 +55,7 @@ break_certificate() { root_on "${hosts[1]}" 'mv /etc/etcd/ca.crt /etc/etcd/ca.cr
 
 disable_unit() { root_on "${hosts[1]}" 'systemctl disable etcd'; }
 
-# Each member keeps running and voting, and no client is told.
+# All members keep running and voting, but the script does not update the clients.
 move_client_port() {
 	for host in "${hosts[@]}"; do
 		root_on "$host" 'sed -i s/:2379/:2179/g /etc/etcd/etcd.conf; systemctl restart etcd'

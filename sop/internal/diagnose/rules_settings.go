@@ -170,5 +170,8 @@ func pendingRestarts(v view.View) []advice.Finding {
 	if len(hosts) == 0 {
 		return nil
 	}
-	return []advice.Finding{{Message: "settings or CA files were changed after etcd started on " + strings.Join(hosts, ", "), Remedy: []advice.Command{advice.Run(advice.TargetRestart)}}}
+	return []advice.Finding{{
+		Message: "settings or CA files were changed after etcd started on " + strings.Join(hosts, ", "),
+		Remedy:  []advice.Command{advice.Run(advice.TargetRestart)},
+	}}
 }

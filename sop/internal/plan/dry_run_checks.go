@@ -62,7 +62,7 @@ func (p Plan) failedChecks(v view.View, waived []string) (all []failedCheck) {
 }
 
 // followsFromUnreachableHost returns a test for the failures of a check that only repeat why one of its
-// hosts cannot be reached. No waiver gets a run past that, so they tell the user nothing more.
+// hosts cannot be reached. That refusal cannot be waived, so the other failures are not reported.
 func followsFromUnreachableHost(check []Safeguard, v view.View) func(Safeguard, error) bool {
 	var problems []string
 	for _, s := range check {

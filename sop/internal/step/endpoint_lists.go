@@ -105,7 +105,15 @@ func UpdateEndpoints(v view.View, c plan.EndpointChange) EndpointUpdate {
 			if f == view.Conf {
 				title = "update " + view.ConfName(v, name)
 			}
-			r.add(f, []string{name}, plan.Step{ID: plan.RefreshStepIDs[f], Title: title, Host: name, Act: a, Until: UnlessUnreachable(v, name, guard.EndpointsCurrent(a)), Abreast: true, Together: true})
+			r.add(f, []string{name}, plan.Step{
+				ID:       plan.RefreshStepIDs[f],
+				Title:    title,
+				Host:     name,
+				Act:      a,
+				Until:    UnlessUnreachable(v, name, guard.EndpointsCurrent(a)),
+				Abreast:  true,
+				Together: true,
+			})
 			r.Needs = append(r.Needs, ownFileEditable(a))
 			if f == view.Conf {
 				r.add(f, []string{name}, ReloadEditedUnit(v, name)...)
