@@ -86,6 +86,7 @@ func configure(t testing.TB, start scenarios.Start, options []Option) settings {
 			os.Setenv(name, value)
 		}
 	}
+	container.RequireEngine(os.Getenv("DOCKER_HOST"))
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Logf("etcdtest: WithSeed(%d) repeats the random choices; go test -artifacts keeps the logs in %s", s.Seed, s.Out)

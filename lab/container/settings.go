@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strings"
+	"sync/atomic"
 
 	"github.com/moby/moby/client"
 	"github.com/testcontainers/testcontainers-go"
@@ -22,6 +22,24 @@ import (
 // unavailable without a registry. Heal does the cleanup instead.
 func Environment() map[string]string {
 	return map[string]string{"TESTCONTAINERS_RYUK_DISABLED": "true"}
+}
+
+// requiredEngine is the address that RequireEngine was given.
+var requiredEngine atomic.Pointer[string]
+
+// RequireEngine makes this process use no other Docker engine than the one at an address. Pass
+// the value of DOCKER_HOST: if that engine is silent, testcontainers goes on to the local one,
+// and keeps its choice for the whole process. An empty address allows any engine.
+func RequireEngine(address string) { requiredEngine.Store(&address) }
+
+// checkRequiredEngine returns an error if the engine that was found is not the required one.
+func checkRequiredEngine(found string) error {
+	required := requiredEngine.Load()
+	if required == nil || *required == "" || *required == found {
+		return nil
+	}
+	return fmt.Errorf("%w (DOCKER_HOST=%s does not answer; to use the engine at %s, unset DOCKER_HOST)",
+		ErrNoDocker, *required, found)
 }
 
 var (
@@ -61,11 +79,8 @@ func connect(ctx context.Context) (engine, error) {
 	if _, err := e.docker.Ping(ctx, client.PingOptions{}); err != nil {
 		return engine{}, errors.Join(fmt.Errorf("%w (%w)", ErrNoDocker, err), e.close())
 	}
-	// testcontainers goes on to the next engine if the one that the user has named is silent.
-	if named, found := os.Getenv("DOCKER_HOST"), e.docker.DaemonHost(); named != "" && named != found {
-		why := fmt.Errorf("%w (DOCKER_HOST=%s does not answer; to use the engine at %s, unset DOCKER_HOST)",
-			ErrNoDocker, named, found)
-		return engine{}, errors.Join(why, e.close())
+	if err := checkRequiredEngine(e.docker.DaemonHost()); err != nil {
+		return engine{}, errors.Join(err, e.close())
 	}
 	r, err := e.docker.Info(ctx, client.InfoOptions{})
 	if err != nil {

@@ -20,6 +20,7 @@ func main() {
 			log.Fatal(err)
 		}
 	}
+	container.RequireEngine(os.Getenv("DOCKER_HOST"))
 	engine, err := container.Answers(context.Background())
 	switch {
 	case errors.Is(err, container.ErrNoDocker):
