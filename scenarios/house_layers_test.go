@@ -13,10 +13,10 @@ import (
 // they may import. Any other package under internal is a leaf, and imports no layer.
 var layers = map[string]map[string][]string{
 	"sop": {
-		"view": nil, "fact": {"view"}, "safeguard": {"fact"}, "plan": {"safeguard"}, "advice": {"plan"},
-		"guard": {"advice"}, "health": {"guard"}, "recovery": {"health"}, "step": {"recovery"},
-		"snapshotfile": {"view"}, "journal": {"plan"}, "observe": {"health", "journal", "snapshotfile"},
-		"engine": {"step", "observe"}, "procedure": {"step", "observe"},
+		"view": nil, "fact": {"view"}, "safeguard": {"fact"}, "plan": {"safeguard"},
+		"guard": {"plan"}, "health": {"guard"}, "recovery": {"health"}, "step": {"recovery"},
+		"snapshotfile": {"view"}, "journal": {"plan"}, "statedir": {"health", "journal", "snapshotfile"},
+		"observe": {"statedir"}, "engine": {"step", "observe"}, "procedure": {"step", "journal", "snapshotfile"},
 		"diagnose": {"engine", "procedure"}, "describe": {"diagnose"}, "output": {"describe"},
 		"fake": {"output"}, "simulation": {"fake"},
 	},

@@ -2,6 +2,7 @@ package sop
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/config"
@@ -13,6 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/snapshotfile"
+	"github.com/etcdrill/etcdrill/sop/internal/statedir"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -86,7 +88,8 @@ func Explain(err error) string { return observe.Explain(err) }
 // within the hour before now, and has not been finished since. A rerun resumes from that
 // time.
 func (s *Site) CutOff(proc string, now time.Time) (time.Time, bool) {
-	return s.inner().CutOff(proc, now)
+	target, _, _ := strings.Cut(proc, " ")
+	return s.inner().StateDir().HistoryOf(target).InterruptedAt(proc, now)
 }
 
 // StepIDOfTitle returns the ID of the step that had this title in the first release.
@@ -146,7 +149,7 @@ func UnpackSnapshot(ctx context.Context, backup string, to string) error {
 // MakeStateDir creates a state directory (.etcdrill) and its .gitignore, if they are
 // missing. The directory usually lies in the git checkout that holds the inventory, and
 // its snapshots contain every key. An existing .gitignore is left as it is.
-func MakeStateDir(dir string) error { return observe.MakeStateDir(dir) }
+func MakeStateDir(dir string) error { return statedir.Make(dir) }
 
 // Header is the first line of output: the inventory, the cluster and its health. The
 // place is PROD or LAB.
@@ -193,7 +196,7 @@ func SubjectsOf(p Procedure) []string { return plan.SubjectsOf(p) }
 // interrupted after its action was recorded, within the hour before now. That transfer may
 // have happened, and must not be repeated.
 func (s *Site) CutOffMove(now time.Time) (MoveLeadership, bool) {
-	return procedure.CutOffMove(s.inner(), now)
+	return procedure.InterruptedMove(s.inner().StateDir().HistoryOf("moveLeader"), now)
 }
 
 // PatroniAsks is how often Patroni reloads the member list by default, plus one iteration

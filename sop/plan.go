@@ -64,7 +64,7 @@ type Safeguard = plan.Safeguard
 //	Host      string // empty for the cluster
 //	Found     string // what was found
 //	Needed    string // what is required
-//	Hint      string // what to do instead
+//	Hint      string // what to do instead; commands of etcdrill are between backquotes
 //	Changed   bool   // the run had already made changes
 type Refusal = plan.Refusal
 

@@ -66,10 +66,10 @@ func (s *Site) ClientTLS(g *inventory.Group, named ClientFiles, own bool) (*tls.
 
 // BeginRun opens the journal of a run, and points the symlink runs/latest to the run's
 // directory.
-func (s *Site) BeginRun(run string) (*FileJournal, error) { return s.inner().BeginRun(run) }
+func (s *Site) BeginRun(run string) (*FileJournal, error) { return s.inner().StateDir().BeginRun(run) }
 
 // RunsDir returns the directory of the journals. It has one subdirectory for each run.
-func (s *Site) RunsDir() string { return s.inner().RunsDir() }
+func (s *Site) RunsDir() string { return s.inner().StateDir().RunsDir() }
 
 // FindPassword looks for root's password in the members' etcd.pass, if the Site has
 // DialAs and no Password. Observe does that by itself for a running cluster.
@@ -94,7 +94,7 @@ func (s *Site) Observe(ctx context.Context, scope Scope) (View, error) {
 // A run counts as interrupted until a createCluster has finished. Once it is an hour old,
 // any later run that finished ends it too: the cluster has then been taken into use.
 func (s *Site) ResumeCreate(p CreateCluster) (CreateCluster, bool) {
-	return procedure.ResumeCreate(s.inner(), p)
+	return procedure.ResumeCreate(p, s.inner().StateDir().History(), s.inner().Now())
 }
 
 // Removal returns the procedure that removes what the user named: a host, or a member by its
@@ -105,7 +105,7 @@ func (s *Site) ResumeCreate(p CreateCluster) (CreateCluster, bool) {
 // RemoveMember. Any other member is only taken off the member list: its peer URL may be
 // mistyped and lead to an unrelated machine.
 func (s *Site) Removal(ctx context.Context, word string, stamp string) (Procedure, error) {
-	return procedure.Removal(ctx, s.inner(), word, stamp)
+	return procedure.Removal(ctx, s.inner().Observe, s.inner().StateDir().History(), word, stamp)
 }
 
 // ErrNothingToCapture means that neither a host nor a member can be reached.

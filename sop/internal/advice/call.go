@@ -5,36 +5,6 @@ import (
 	"strings"
 )
 
-// A TargetName is a target of etcdrill that advice can call.
-type TargetName string
-
-// The targets that advice calls, spelled as on the command line.
-const (
-	TargetAddMember      TargetName = "addMember"
-	TargetAlarmDisarm    TargetName = "alarm:disarm"
-	TargetClientEnv      TargetName = "clientEnv"
-	TargetCompact        TargetName = "compact"
-	TargetCreateCluster  TargetName = "createCluster"
-	TargetDefrag         TargetName = "defrag"
-	TargetDestroyCluster TargetName = "destroyCluster"
-	TargetEnableAuth     TargetName = "enableAuth"
-	TargetForgetHost     TargetName = "forgetHost"
-	TargetInventoryCheck TargetName = "inventory:check"
-	TargetMigrate        TargetName = "migrate"
-	TargetPurgeCluster   TargetName = "purgeCluster"
-	TargetReloadConfig   TargetName = "reloadConfig"
-	TargetRemoveMember   TargetName = "removeMember"
-	TargetRepairMember   TargetName = "repairMember"
-	TargetRestart        TargetName = "restart"
-	TargetRestore        TargetName = "restore"
-	TargetRotateCerts    TargetName = "rotateCerts"
-	TargetSnapshot       TargetName = "snapshot"
-	TargetStartMember    TargetName = "startMember"
-	TargetStatus         TargetName = "status"
-	TargetStopMember     TargetName = "stopMember"
-	TargetUpgrade        TargetName = "upgrade"
-)
-
 // A flagName is a flag of a target, without its dash.
 type flagName string
 
@@ -45,12 +15,14 @@ const (
 	FlagAuth      flagName = "auth"
 	FlagCA        flagName = "ca"
 	FlagClean     flagName = "clean"
+	FlagClients   flagName = "clients"
 	FlagDowngrade flagName = "downgrade"
 	FlagFrom      flagName = "from"
 	FlagInstall   flagName = "install"
 	FlagInventory flagName = "inventory"
 	FlagKeep      flagName = "keep"
 	FlagLeast     flagName = "least"
+	FlagPlan      flagName = "plan"
 	FlagOnly      flagName = "only"
 	flagReason    flagName = "reason"
 	FlagRestart   flagName = "restart"
@@ -131,6 +103,9 @@ func (a Command) Has(name flagName) bool {
 func (a Command) Title() string {
 	return strings.Join(append([]string{string(a.Target)}, a.Operands...), " ")
 }
+
+// String returns a call without the program: "removeMember 10.10.10.11".
+func (a Command) String() string { return QuoteWords(a.Words()) }
 
 // Words returns the command line of a call, without quotes.
 func (a Command) Words() []string {

@@ -5,15 +5,13 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 func TestCallIsPrintedWithItsWaiversLast(t *testing.T) {
 	base := Run(TargetSnapshot, "a b.db").WithWaivers("first", "survivors:h1").With(FlagSurvivors)
 	more := base.WithWaivers("second", "data-quorum").WithValue(FlagFrom, "h2")
-	require.Equal(t, "etcdrill snapshot 'a b.db' -survivors -waive=survivors:h1 -reason=first", FormatCommand(Caller{}, view.View{}, base))
-	require.Equal(t, "etcdrill snapshot 'a b.db' -survivors -from=h2 -waive=survivors:h1,data-quorum -reason=second -tunnel", FormatCommand(Caller{Tunnel: true}, view.View{}, more))
+	require.Equal(t, "etcdrill snapshot 'a b.db' -survivors -waive=survivors:h1 -reason=first", Caller{}.Line(base))
+	require.Equal(t, "etcdrill snapshot 'a b.db' -survivors -from=h2 -waive=survivors:h1,data-quorum -reason=second -tunnel", Caller{Tunnel: true}.Line(more))
 }
 
 func TestParsedCallKeepsItsWords(t *testing.T) {

@@ -2,11 +2,9 @@ package advice
 
 import (
 	"cmp"
-	"fmt"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/internal/shell"
 )
 
 // A Caller describes how the user reaches a cluster, so that advice can be pasted into
@@ -28,29 +26,8 @@ type Caller struct {
 	LabHosts string
 }
 
-// FormatCommands writes advice as command lines. The result is never nil.
-func FormatCommands(c Caller, v view.View, all []Command) []string {
-	lines := []string{}
-	for _, a := range all {
-		lines = append(lines, FormatCommand(c, v, a))
-	}
-	return lines
-}
-
-// FormatCommand returns a command as a line that the caller can paste into a shell.
-func FormatCommand(c Caller, v view.View, a Command) string {
-	switch {
-	case a.Copy != nil:
-		return a.Copy.command(v, c)
-	case a.Connects && c.Embedded:
-		return "# with lab:exec: " + a.Shell
-	case a.Shell != "" && a.Host == "":
-		return a.Shell
-	case a.Shell != "" && !c.Embedded:
-		return plan.CommandOnHost(v, a.Host, a.Shell)
-	case a.Shell != "":
-		return fmt.Sprintf("# on %s: %s", a.Host, a.Shell)
-	}
+// Line returns a call as this caller has to type it.
+func (c Caller) Line(a Command) string {
 	words := a.Words()
 	if c.Tunnel && !a.Has(FlagTunnel) {
 		words = append(words, FlagTunnel.String())
@@ -69,7 +46,15 @@ func FormatCommand(c Caller, v view.View, a Command) string {
 func QuoteWords(words []string) string {
 	quoted := make([]string, len(words))
 	for i, w := range words {
-		quoted[i] = plan.QuoteArgument(w)
+		quoted[i] = QuoteArgument(w)
 	}
 	return strings.Join(quoted, " ")
+}
+
+// QuoteArgument quotes a word for the shell, or the value of a flag.
+func QuoteArgument(word string) string {
+	if name, value, ok := strings.Cut(word, "="); ok && strings.HasPrefix(name, "-") {
+		return name + "=" + QuoteArgument(value)
+	}
+	return shell.Quote(word)
 }

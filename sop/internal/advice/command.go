@@ -1,14 +1,10 @@
 package advice
 
 import (
-	"os"
-	"path/filepath"
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // An admin host without the cluster's CA or a client certificate can often get them from the
@@ -28,23 +24,10 @@ type RemoteFile struct {
 	From, To string
 }
 
-// command makes a copy that only the user can read.
-func (f RemoteFile) command(v view.View, c Caller) string {
-	read := plan.CommandOnHost(v, f.Source.Host, QuoteWords([]string{"cat", f.From}))
-	if c.Embedded { // its hosts are directories, by name or by address
-		root := filepath.Join(c.LabHosts, f.Source.Host)
-		if _, err := os.Stat(root); err != nil && len(f.Source.Facts.Addrs) > 0 {
-			root = filepath.Join(c.LabHosts, f.Source.Facts.Addrs[0])
-		}
-		read = QuoteWords([]string{"cat", filepath.Join(root, f.From)})
-	}
-	return "(umask 077; " + read + " > " + plan.QuoteArgument(f.To) + ")"
-}
-
 // A Command is one command of a remedy: a call of etcdrill, or a shell command on a host
 // or on the admin host.
 type Command struct {
-	// These describe a call of etcdrill. FormatCommand turns them into text.
+	// These describe a call of etcdrill. Caller.Line turns them into text.
 	Target    TargetName // empty if the advice is no call
 	Operands  []string
 	flags     []callFlag
@@ -62,14 +45,6 @@ func RunOnHost(name, line string) Command { return Command{Host: name, Shell: li
 
 // RunLocal advises a command on the admin host. The words are quoted when they are printed.
 func RunLocal(words ...string) Command { return Command{Shell: QuoteWords(words)} }
-
-// Run advises a call of etcdrill. Add flags with Command.With and Command.WithValue.
-func Run(target TargetName, operands ...string) Command {
-	return Command{Target: target, Operands: operands}
-}
-
-// CheckAgain advises to run status once more.
-func CheckAgain() Command { return Run(TargetStatus) }
 
 // Calls reports whether the advice is a call of one of these targets.
 func (a Command) Calls(targets ...TargetName) bool { return slices.Contains(targets, a.Target) }

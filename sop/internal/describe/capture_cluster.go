@@ -175,11 +175,7 @@ func (c *capturer) describeAdmin(s *observe.Site) {
 	if r := from.Restoring; r != nil && !r.Done {
 		c.noteUnknown("the record and the work directories of the interrupted restore")
 	}
-	for _, name := range observe.GlobIn(s.RunsDir(), "*/journal.jsonl") {
-		records := s.ReadOwnRun(name)
-		if id := journal.ClusterOfRun(records); len(records) == 0 || id != 0 && from.ClusterID != 0 && id != from.ClusterID {
-			continue
-		}
+	for _, records := range s.StateDir().History().OfCluster(from.ClusterID) {
 		run := summarizeRun(records)
 		if run.Interrupted == "" { // it has finished what earlier runs began
 			for i := range a.Runs {

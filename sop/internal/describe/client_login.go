@@ -40,7 +40,7 @@ func LoginFor(s *observe.Site, v view.View, own, save bool) ClientLogin {
 			return login
 		}
 	}
-	private, _ := filepath.Abs(filepath.Join(s.State, "root-password."+s.Group))
+	private, _ := filepath.Abs(s.StateDir().File("root-password"))
 	files := []string{private}
 	if own {
 		files = []string{config.PassPath, private}
@@ -58,7 +58,7 @@ func LoginFor(s *observe.Site, v view.View, own, save bool) ClientLogin {
 	if !save {
 		return login
 	}
-	if err := s.WriteStateFile(private, []byte(s.Password)); err != nil {
+	if err := s.StateDir().WriteFile(private, []byte(s.Password)); err != nil {
 		login.Note = fmt.Sprintf("authentication is enabled, and the password could not be saved for etcdctl (%v): set ETCDCTL_USER=root and ETCDCTL_PASSWORD", err)
 		return login
 	}

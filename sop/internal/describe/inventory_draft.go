@@ -58,7 +58,7 @@ func DraftInventory(ctx context.Context, s *observe.Site, from inventory.Host, u
 				where += " Nothing was copied. To fetch the files:"
 			}
 			notes += textfmt.WrapText("", "", textfmt.Plain("The cluster uses TLS. "+where, false))
-			for _, line := range advice.FormatCommands(caller, v, commands) {
+			for _, line := range plan.FormatCommands(caller, v, commands) {
 				notes += "  " + textfmt.Plain(line, false) + "\n"
 			}
 		}

@@ -66,7 +66,7 @@ func TestEtcdWithDefaultSettingsIsNoSecondCluster(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		c := healthyCase(g, runsWithDefaults)
 		c.m.Hidden = true
-		require.NoError(t, os.Remove(g.Operator().Site.ClusterIDPath()))
+		require.NoError(t, os.Remove(g.Operator().Site.StateDir().ClusterIDPath()))
 		requireAdvice := func(message string, remedy ...advice.Command) {
 			t.Helper()
 			due := fake.Due(c.status())

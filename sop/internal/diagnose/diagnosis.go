@@ -163,7 +163,7 @@ func unexplainedFailures(v view.View, known []Diagnosed) (all []advice.Finding) 
 	for _, s := range statusSafeguards(v) {
 		if err := s.Holds(v); err != nil && !plan.IsHiddenError(err) && !isExplained(known, s) {
 			r, _ := errors.AsType[*plan.Refusal](plan.AsRefusal(s, err))
-			f := advice.Finding{Host: r.Host, Message: s.Name + ": " + plan.DescribeFound(err), Manual: r.Hint}
+			f := advice.Finding{Host: r.Host, Message: s.Name + ": " + plan.DescribeFound(err), Manual: advice.PlainHint(r.Hint)}
 			if concernsOnlyProcedures(s.Name) {
 				f.Severity = advice.SeverityInfo
 			}
@@ -184,17 +184,17 @@ func (d Diagnosed) ToDiagnosis(v view.View, caller advice.Caller) Diagnosis {
 	var choices []Choice
 	remedy, loses := d.Remedy, d.Loses
 	if condition := d.Condition(); condition != "" {
-		choices = []Choice{{Keeps: "the data that is left", Loses: loses, Commands: advice.FormatCommands(caller, v, remedy), OnlyIf: condition}}
+		choices = []Choice{{Keeps: "the data that is left", Loses: loses, Commands: plan.FormatCommands(caller, v, remedy), OnlyIf: condition}}
 		remedy, loses = nil, ""
 	}
 	if len(remedy) == 0 && d.Severity != advice.SeverityInfo {
 		remedy = []advice.Command{advice.CheckAgain()}
 	}
 	for _, c := range d.Choices {
-		choices = append(choices, Choice{Keeps: c.Keeps, Loses: c.Loses, Commands: advice.FormatCommands(caller, v, c.Commands), OnlyIf: c.OnlyIf})
+		choices = append(choices, Choice{Keeps: c.Keeps, Loses: c.Loses, Commands: plan.FormatCommands(caller, v, c.Commands), OnlyIf: c.OnlyIf})
 	}
 	return Diagnosis{ID: d.Rule.ID, Severity: d.Severity, Host: d.Host, Message: d.Message, Cause: cmp.Or(d.Cause, d.Rule.Cause),
-		Evidence: d.Evidence, Manual: d.Manual, Loses: loses, Remedy: advice.FormatCommands(caller, v, remedy), Choices: choices}
+		Evidence: d.Evidence, Manual: d.Manual, Loses: loses, Remedy: plan.FormatCommands(caller, v, remedy), Choices: choices}
 }
 
 // Diagnose returns the known failures that a View shows, in the order in which to repair

@@ -89,7 +89,7 @@ func withPausedScopes(ctx context.Context, s *observe.Site, v view.View) (view.V
 // compares the copies of the data, and checks that the members would start again.
 func Investigate(ctx context.Context, s *observe.Site, v view.View) view.View {
 	if missing, _ := guard.InventoryDrift(v); len(missing) > 0 {
-		view.AdminExtrasOf(&v.Admin).DepartingHosts = s.DepartingHosts()
+		view.AdminExtrasOf(&v.Admin).DepartingHosts = s.StateDir().History().DepartingHosts()
 	}
 	v = s.CheckOnlyPatroni(ctx, s.FindMisplacedData(ctx, s.SurveyCopies(ctx, s.InvestigateHosts(ctx, v))))
 	var lost []string // the remedies set their data aside

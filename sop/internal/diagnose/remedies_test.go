@@ -134,7 +134,7 @@ func remedyCases() map[string]func(c *remedyCase) {
 			require.NoError(c.T, other.Save(fake.NewCA(c.Rig, "other")))
 			c.withSite(func(s *observe.Site) { s.PKI = other })
 		},
-		"cluster-changed": func(c *remedyCase) { require.NoError(c.T, c.Operator().Site.RecordClusterID(1)) },
+		"cluster-changed": func(c *remedyCase) { require.NoError(c.T, c.Operator().Site.StateDir().RecordClusterID(1)) },
 		"cluster-unreachable": func(c *remedyCase) {
 			c.connectionsFail("no route to host")
 			lockedOut := c.newRun

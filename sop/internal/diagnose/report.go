@@ -127,7 +127,7 @@ func ReportFor(v view.View, caller advice.Caller) Report {
 	s.hasHiddenClients = len(hiddenClients) > 0
 	s.Unknown = slices.Concat(s.needRoot, otherClients, uncheckedData(v), uncheckedHealth(v))
 	if !caller.Sudo {
-		s.asRoot = advice.FormatCommand(caller, v, advice.CheckAgain().With(advice.FlagSudo))
+		s.asRoot = plan.FormatCommand(caller, v, advice.CheckAgain().With(advice.FlagSudo))
 	}
 	return s
 }
@@ -209,7 +209,7 @@ func statusSafeguards(v view.View) []plan.Safeguard {
 // them, or if no member answers.
 func WhyRejected(v view.View) string {
 	if r, ok := guard.CredentialsValid().Holds(v).(*plan.Refusal); ok && !v.Exists() { //nolint:errorlint // Holds does not wrap it
-		return fmt.Sprintf("authentication is enabled and no valid credentials were given: %s; %s", r.Found, r.Hint)
+		return fmt.Sprintf("authentication is enabled and no valid credentials were given: %s; %s", r.Found, advice.PlainHint(r.Hint))
 	}
 	return ""
 }

@@ -49,10 +49,10 @@ func leftoverLearners(v view.View) (all []advice.Finding) {
 		switch {
 		case v.Alive(m) && guard.HasStandardPeerURL(v, m):
 			if promote := adviseAddition(v, s.Host); WouldRefuse(v, promote) == nil {
-				f.Message, f.Remedy = f.Message+"; if it is not wanted, "+guard.RemoveCommand(v, m)+" removes it", []advice.Command{promote}
+				f.Message, f.Remedy = f.Message+"; if it is not wanted, "+guard.RemoveCommand(v, m).String()+" removes it", []advice.Command{promote}
 			}
 		case wanted && s.Reachable && !s.HasWrongPeerURL(v): // a rule for members brings it back
-			f.Remedy, f.Manual = nil, "Bring it back as described above, or run "+guard.RemoveCommand(v, m)+"."
+			f.Remedy, f.Manual = nil, "Bring it back as described above, or run "+guard.RemoveCommand(v, m).String()+"."
 		case !v.Alive(m) && !s.Reachable:
 			f.Message += ", and does not answer"
 			f = unlessRebooting(f, s.Host)

@@ -114,7 +114,8 @@ func scopesLeftPaused(v view.View) (all []advice.Finding) {
 		f.Remedy = []advice.Command{adviseResume(v)}
 		if r, refused := errors.AsType[*plan.Refusal](p.Obstacle(v)); refused {
 			f.Message += ": " + r.Found
-			f.Manual = strings.ToUpper(r.Hint[:1]) + r.Hint[1:] + "."
+			hint := advice.PlainHint(r.Hint)
+			f.Manual = strings.ToUpper(hint[:1]) + hint[1:] + "."
 		}
 		all = append(all, f)
 	}

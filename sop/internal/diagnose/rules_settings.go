@@ -129,7 +129,7 @@ func settingsDrift(v view.View) []advice.Finding {
 	}
 	for _, m := range members {
 		for _, r := range plan.RefusalsIn(step.SettingsEditable(m.Host).Holds(v)) {
-			f.Manual = fmt.Sprintf("Resolve this: %s; %s.", r.Found, r.Hint)
+			f.Manual = fmt.Sprintf("Resolve this: %s; %s.", r.Found, advice.PlainHint(r.Hint))
 		}
 	}
 	f.Message = "members differ from the inventory: " + strings.Join(texts, "; ")

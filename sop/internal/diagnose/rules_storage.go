@@ -60,7 +60,7 @@ func corruptData(v view.View) (all []advice.Finding) {
 			found, hint := procedure.DescribeHashes(v, f.Host)
 			f.Message, f.Manual = f.Message+"; "+found, hint
 		default:
-			f.Message, f.Manual = f.Message+": "+r.Found, r.Hint
+			f.Message, f.Manual = f.Message+": "+r.Found, advice.PlainHint(r.Hint)
 		}
 		all = append(all, f)
 	}

@@ -74,17 +74,17 @@ func execute(ctx context.Context, s *observe.Site, a plan.Act, v view.View) (ans
 		return changeCA(s, a)
 	case plan.Remember:
 		if a.Forget {
-			return "", s.ForgetCluster()
+			return "", s.StateDir().ForgetCluster()
 		}
-		return view.ID(v.ClusterID()), s.RecordClusterID(v.ClusterID())
+		return view.ID(v.ClusterID()), s.StateDir().RecordClusterID(v.ClusterID())
 	case plan.NoteRestore:
-		return view.DescribeLostWrites(a.Restoring), s.WriteRestoreRecord(a.Restoring)
+		return view.DescribeLostWrites(a.Restoring), s.StateDir().WriteRestoreRecord(a.Restoring)
 	case plan.RecordSeed:
 		return "", recordSeed(s, a, v)
 	case plan.SendSeededSnapshot:
 		return "", sendSeededSnapshot(ctx, s, a, v)
 	case plan.RecordUsers:
-		return "", s.RecordUsers(a)
+		return "", s.StateDir().RecordUsers(a)
 	case plan.CopyProgram:
 		return "", runCopyProgram(ctx, a, s, v)
 	case plan.BuildData:

@@ -86,7 +86,7 @@ func TestWaiverKeepsItsReason(t *testing.T) {
 		_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
 		require.NoError(g.T, err)
 		require.Regexp(g.T, `waived clocks: .*by 3s.*, reason: CHG-8`, op.Transcript())
-		names, err := filepath.Glob(filepath.Join(op.Site.RunsDir(), op.Runner.Run+"-*", "journal.jsonl"))
+		names, err := filepath.Glob(filepath.Join(op.Site.StateDir().RunsDir(), op.Runner.Run+"-*", "journal.jsonl"))
 		require.NoError(g.T, err)
 		require.Len(g.T, names, 1)
 		kept, err := os.ReadFile(names[0])

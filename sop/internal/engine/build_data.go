@@ -33,7 +33,7 @@ func runBuildData(ctx context.Context, a plan.BuildData, s *observe.Site, v view
 	// The directory has a fixed name, so that a run removes what a killed one has left.
 	s.BuildMutex().Lock()
 	defer s.BuildMutex().Unlock()
-	dir := filepath.Join(s.State, "restored."+s.Group)
+	dir := s.StateDir().File("restored")
 	if err := os.RemoveAll(dir); err != nil {
 		return err
 	}

@@ -81,7 +81,7 @@ func renewCert(s *observe.Site, a plan.RenewCert, v view.View) (string, error) {
 		renewed[name] = view.RenewedCert{Cert: cert, At: s.Now()}
 		done = append(done, fmt.Sprintf("%s, until %s", name, pki.NotAfter(cert).Format(time.DateOnly)))
 	}
-	return strings.Join(done, "; "), s.UpdateCertRecord(func(r *view.CertRecord) { r.Renewed = view.MergeFacts(r.Renewed, renewed) })
+	return strings.Join(done, "; "), s.StateDir().UpdateCertRecord(func(r *view.CertRecord) { r.Renewed = view.MergeFacts(r.Renewed, renewed) })
 }
 
 func changeCA(s *observe.Site, a plan.ChangeCA) (string, error) {

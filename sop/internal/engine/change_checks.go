@@ -11,9 +11,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/journal"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/statedir"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -25,12 +25,12 @@ func (r *run) checkChangesBefore(ctx context.Context, next plan.Step) (err error
 		return nil
 	}
 	for _, name := range r.changes.inEffect() {
-		isOnSameMember := name != observe.WholeCluster && (next.Host == name || t.Host == name)
+		isOnSameMember := name != statedir.WholeCluster && (next.Host == name || t.Host == name)
 		continuesChange := next.Act == nil || isOnSameMember
 		switch {
 		case !continuesChange || t.CommitsChange:
 			r.view, err = r.finishChange(ctx, name, r.view)
-		case next.ID == plan.StepSoak || name == observe.WholeCluster:
+		case next.ID == plan.StepSoak || name == statedir.WholeCluster:
 			r.view, err = r.checkChange(ctx, name, r.view)
 		}
 		if err != nil {
@@ -62,7 +62,7 @@ func (r *run) finishChange(ctx context.Context, name string, v view.View) (view.
 	}
 	r.changes.setState(name, changeNone)
 	c.LockedOut = nil // the check included them
-	return v, r.Site.RecordChange(name, pendingPart(c, v, name))
+	return v, r.Site.StateDir().RecordChange(name, pendingPart(c, v, name))
 }
 
 // checkChange waits until a changed member serves, and rolls the change back if a client is locked
@@ -75,7 +75,7 @@ func (r *run) checkChange(ctx context.Context, name string, v view.View) (view.V
 	if err != nil {
 		return v, err
 	}
-	if name != observe.WholeCluster && (!view.ExtrasOf(&v).MembersQueriedAt.After(r.actedAt) || servesWith(c, name)(v) != nil) {
+	if name != statedir.WholeCluster && (!view.ExtrasOf(&v).MembersQueriedAt.After(r.actedAt) || servesWith(c, name)(v) != nil) {
 		if v, err = r.awaitMember(ctx, name, servesWith(c, name), plan.Starting, v); err != nil {
 			return v, err
 		}
@@ -85,12 +85,12 @@ func (r *run) checkChange(ctx context.Context, name string, v view.View) (view.V
 		return v, err
 	}
 	if lockedOut != "" {
-		c.Failure = &observe.ChangeFailure{Safeguard: safeguard.ClientsAccepted, Found: lockedOut}
+		c.Failure = &statedir.ChangeFailure{Safeguard: safeguard.ClientsAccepted, Found: lockedOut}
 		return r.rollBack(ctx, name, c, v)
 	}
 	r.changes.setState(name, changePassed)
-	if name == observe.WholeCluster { // no later run may disable authentication
-		err = r.Site.RecordChange(name, nil)
+	if name == statedir.WholeCluster { // no later run may disable authentication
+		err = r.Site.StateDir().RecordChange(name, nil)
 	}
 	return v, err
 }
@@ -101,7 +101,7 @@ func (r *run) awaitMember(ctx context.Context, name string, until plan.Condition
 }
 
 // servesWith holds when the member on a host serves, with a new process if the change restarts it.
-func servesWith(c observe.Change, name string) plan.Condition {
+func servesWith(c statedir.Change, name string) plan.Condition {
 	return func(v view.View) error {
 		if c.Restarts && processOn(v, name) == c.Process {
 			return fmt.Errorf("etcd on %s has not been restarted yet", name)
@@ -142,7 +142,7 @@ func (r *run) rollBackFailedMembers(ctx context.Context, v view.View, failed err
 	}
 	for _, name := range r.changes.pending() {
 		if c, err := r.changeOn(name); err == nil && isLeftStopped(v, name, c) {
-			c.Failure = &observe.ChangeFailure{Safeguard: safeguard.MemberReturns, Found: failed.Error()}
+			c.Failure = &statedir.ChangeFailure{Safeguard: safeguard.MemberReturns, Found: failed.Error()}
 			v, err = r.rollBack(ctx, name, c, v)
 			results = append(results, err)
 		}
@@ -154,7 +154,7 @@ func (r *run) rollBackFailedMembers(ctx context.Context, v view.View, failed err
 }
 
 // isLeftStopped reports whether a run has stopped a member for a change, and has not started it again.
-func isLeftStopped(v view.View, name string, c observe.Change) bool {
+func isLeftStopped(v view.View, name string, c statedir.Change) bool {
 	h := view.HostOrZero(v, name)
 	return c.Restarts && h.Reachable() && !h.Facts.Units[view.UnitName(v, name)].Runs()
 }
@@ -182,7 +182,7 @@ func (r *run) rollBackIfDown(ctx context.Context, name string, v view.View, fail
 	if !view.HostOrZero(v, name).Reachable() || !exits(down) && !othersServe(v, c.Member) {
 		return v, nil
 	}
-	c.Failure = &observe.ChangeFailure{Safeguard: safeguard.MemberReturns, Found: r.whyDown(ctx, v, name, serves(c.Member, name)(v))}
+	c.Failure = &statedir.ChangeFailure{Safeguard: safeguard.MemberReturns, Found: r.whyDown(ctx, v, name, serves(c.Member, name)(v))}
 	return r.rollBack(ctx, name, c, v)
 }
 
@@ -211,7 +211,7 @@ const resumeWindow = time.Hour
 // finishes the rollback, or checks the change and rolls it back if it fails. That comes before
 // the plan, whose safeguards would refuse because of the failed member. See checkResumeIsSafe.
 func (r *run) resumeChanges(ctx context.Context, v view.View) (view.View, error) {
-	all, err := r.Site.Changes()
+	all, err := r.Site.StateDir().Changes()
 	if err != nil {
 		return v, err
 	}
@@ -229,7 +229,7 @@ func (r *run) resumeChanges(ctx context.Context, v view.View) (view.View, error)
 		r.changes.setAcceptedClients(name, c.Clients)
 		r.changes.setState(name, changeUnchecked)
 		switch unit := view.HostOrZero(v, name).Facts.Units[view.UnitName(v, name)]; {
-		case name == observe.WholeCluster || servesWith(c, name)(v) == nil:
+		case name == statedir.WholeCluster || servesWith(c, name)(v) == nil:
 			_, err = r.checkChange(ctx, name, v)
 		case c.Restarts && (processOn(v, name) == c.Process || unit.Active == "inactive"):
 			r.changes.setState(name, changeRecorded) // the plan still has to start it
@@ -255,18 +255,18 @@ func (r *run) checkResumeIsSafe(ctx context.Context, name string, v view.View) e
 }
 
 // isResumed reports whether a recorded change may have taken effect in a recent run of p.
-func isResumed(c observe.Change, p plan.Procedure, v view.View, name string) bool {
+func isResumed(c statedir.Change, p plan.Procedure, v view.View, name string) bool {
 	switch {
 	case c.Procedure != p.String() || v.Taken.Sub(c.Time) > resumeWindow:
 		return false
 	case v.ClusterID() != 0 && v.ClusterID() != c.Cluster:
 		return false
-	case name == observe.WholeCluster:
+	case name == statedir.WholeCluster:
 		a := view.ReportedAuth(v)
 		return v.ClusterID() != 0 && (a == nil || a.On)
 	}
 	if h, known := v.Host(name); !known || !h.Reachable() || memberIsGone(c, v) {
 		return false
 	}
-	return c.Restarts || slices.ContainsFunc(c.Files, func(f observe.ReplacedFile) bool { return f.Live })
+	return c.Restarts || slices.ContainsFunc(c.Files, func(f statedir.ReplacedFile) bool { return f.Live })
 }

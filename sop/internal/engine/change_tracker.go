@@ -11,9 +11,9 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
+	"github.com/etcdrill/etcdrill/sop/internal/statedir"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -35,7 +35,7 @@ const (
 type changeTracker struct {
 	mu      sync.Mutex
 	states  map[string]changeState
-	clients map[string][]string // see observe.Change.Clients; absent until they were probed
+	clients map[string][]string // see statedir.Change.Clients; absent until they were probed
 	tried   map[string]string   // the version of etcd that was tried on a copy of the data
 }
 
@@ -100,7 +100,7 @@ func (t *changeTracker) hostsIn(states ...changeState) []string {
 type effect struct {
 	host    string
 	file    string // the file that it writes or removes
-	written string // see observe.ReplacedFile.Written
+	written string // see statedir.ReplacedFile.Written
 	live    bool   // it takes effect without a restart
 
 	replacesBinary, replacesPeerURL, stops, starts bool
@@ -117,7 +117,7 @@ func (r *run) effectOf(v view.View, a plan.Act) (effect, bool) {
 	case r.plan.NoCluster:
 		return e, false
 	case t.Kind == plan.ActEnableAuth:
-		return effect{host: observe.WholeCluster, live: true}, true
+		return effect{host: statedir.WholeCluster, live: true}, true
 	case t.Host == "" || r.changes.state(t.Host) == changeNone && !isServingVoter(v, t.Host):
 		return e, false
 	}
@@ -147,7 +147,7 @@ func (r *run) effectOf(v view.View, a plan.Act) (effect, bool) {
 // startsAsBefore reports whether neither this run, an earlier run nor anyone else has changed what
 // etcd on a host starts with.
 func (r *run) startsAsBefore(v view.View, name string) bool {
-	all, err := r.Site.Changes()
+	all, err := r.Site.StateDir().Changes()
 	_, recorded := all[name]
 	return err == nil && !recorded && r.changes.state(name) == changeNone && len(changedSinceStart(v, name)) == 0
 }
@@ -247,14 +247,14 @@ func processOn(v view.View, name string) string {
 
 // pendingPart returns the part of a change that waits for the member's next start, and a lockout
 // that it has left. It returns nil if there is neither.
-func pendingPart(c observe.Change, v view.View, name string) *observe.Change {
-	if name == observe.WholeCluster || memberIsGone(c, v) {
+func pendingPart(c statedir.Change, v view.View, name string) *statedir.Change {
+	if name == statedir.WholeCluster || memberIsGone(c, v) {
 		return nil
 	}
 	if c.Process != processOn(v, name) {
 		c.Files, c.Version, c.Process = nil, "", processOn(v, name)
 	}
-	c.Files = slices.DeleteFunc(slices.Clone(c.Files), func(f observe.ReplacedFile) bool { return f.Live })
+	c.Files = slices.DeleteFunc(slices.Clone(c.Files), func(f statedir.ReplacedFile) bool { return f.Live })
 	c.Restarts, c.Clients, c.Failure = false, nil, nil
 	c.PeerURL = "" // the member list has the new one already
 	if !replacesAnything(c) && len(c.LockedOut) == 0 {
@@ -264,18 +264,18 @@ func pendingPart(c observe.Change, v view.View, name string) *observe.Change {
 }
 
 // memberIsGone reports whether the member of a change has been removed from the cluster.
-func memberIsGone(c observe.Change, v view.View) bool {
+func memberIsGone(c statedir.Change, v view.View) bool {
 	_, listed := v.ByID(c.Member)
 	return v.Linear && !listed
 }
 
-func replacesAnything(c observe.Change) bool {
+func replacesAnything(c statedir.Change) bool {
 	return len(c.Files) > 0 || c.Version != "" || c.PeerURL != ""
 }
 
 // changeOn returns the recorded change on a host; the zero Change if there is none.
-func (r *run) changeOn(name string) (observe.Change, error) {
-	all, err := r.Site.Changes()
+func (r *run) changeOn(name string) (statedir.Change, error) {
+	all, err := r.Site.StateDir().Changes()
 	return all[name], err
 }
 
@@ -297,7 +297,7 @@ func (r *run) recordChange(ctx context.Context, a plan.Act) error {
 	state := r.changes.state(e.host)
 	if state == changeNone {
 		earlier := pendingPart(c, r.view, e.host)
-		if c = (observe.Change{Member: member.ID, Process: processOn(r.view, e.host)}); earlier != nil {
+		if c = (statedir.Change{Member: member.ID, Process: processOn(r.view, e.host)}); earlier != nil {
 			c = *earlier
 		}
 	}
@@ -322,7 +322,7 @@ func (r *run) recordChange(ctx context.Context, a plan.Act) error {
 		state = changeRecorded
 	}
 	r.changes.setState(e.host, state)
-	return r.Site.RecordChange(e.host, &c)
+	return r.Site.StateDir().RecordChange(e.host, &c)
 }
 
 // recordRefresh applies an update of the member list to the file that a rollback would put back, too.
@@ -333,7 +333,7 @@ func (r *run) recordRefresh(v view.View, a plan.Refresh) error {
 	}
 	c, err := r.changeOn(a.Host)
 	now := view.HostOrZero(v, a.Host).Facts.Files[plan.RefreshPath(a)]
-	i := slices.IndexFunc(c.Files, func(f observe.ReplacedFile) bool {
+	i := slices.IndexFunc(c.Files, func(f statedir.ReplacedFile) bool {
 		return f.Path == plan.RefreshPath(a) && slices.Contains(f.Written, digestOf(now))
 	})
 	if err != nil || i < 0 {
@@ -347,17 +347,17 @@ func (r *run) recordRefresh(v view.View, a plan.Refresh) error {
 	if old, err := plan.RefreshedContent(v, f.Old.Content, a); err == nil { // the old list does no harm either
 		f.Old.Content = old
 	}
-	return r.Site.RecordChange(a.Host, &c)
+	return r.Site.StateDir().RecordChange(a.Host, &c)
 }
 
 // recordFile adds a file to a change. If the change has it already, the first content is kept,
 // unless someone else has edited the file since.
-func (r *run) recordFile(ctx context.Context, c *observe.Change, v view.View, e effect) error {
+func (r *run) recordFile(ctx context.Context, c *statedir.Change, v view.View, e effect) error {
 	now, err := r.readFile(ctx, v, e.host, e.file)
 	if err != nil {
 		return err
 	}
-	i := slices.IndexFunc(c.Files, func(f observe.ReplacedFile) bool { return f.Path == e.file })
+	i := slices.IndexFunc(c.Files, func(f statedir.ReplacedFile) bool { return f.Path == e.file })
 	if i >= 0 && slices.Contains(c.Files[i].Written, digestOf(now)) {
 		c.Files[i].Written = append(c.Files[i].Written, e.written)
 		return nil
@@ -368,7 +368,7 @@ func (r *run) recordFile(ctx context.Context, c *observe.Change, v view.View, e 
 	if _, needed := filesOfMember(v, e.host)[e.file]; !now.Exists && needed && e.file != view.LayoutOn(v, e.host).UnitPath() {
 		return nil // the member could not start without it either
 	}
-	c.Files = append(c.Files, observe.ReplacedFile{Path: e.file, Old: now, Written: []string{e.written}, Live: e.live})
+	c.Files = append(c.Files, statedir.ReplacedFile{Path: e.file, Old: now, Written: []string{e.written}, Live: e.live})
 	return nil
 }
 
@@ -401,12 +401,12 @@ func (r *run) keepBinary(ctx context.Context, v view.View, name string) (string,
 
 // forgetOutdatedChanges deletes the records of earlier runs that no rollback can use any more.
 func (r *run) forgetOutdatedChanges(v view.View) error {
-	all, err := r.Site.Changes()
+	all, err := r.Site.StateDir().Changes()
 	for name, c := range all {
 		h, known := v.Host(name)
 		awaitsRollback := c.Failure != nil && v.Taken.Sub(c.Time) <= resumeWindow
 		if err == nil && !awaitsRollback && r.changes.state(name) == changeNone && (!known || h.Reachable() || memberIsGone(c, v)) {
-			err = r.Site.RecordChange(name, pendingPart(c, v, name))
+			err = r.Site.StateDir().RecordChange(name, pendingPart(c, v, name))
 		}
 	}
 	return err

@@ -8,16 +8,16 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/statedir"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // unfinishedRollbackWarnings says in a dry run that the real run would finish a rollback instead.
 func (r *run) unfinishedRollbackWarnings(v view.View) (warnings []string) {
-	recorded, _ := r.Site.Changes() // a real run reports the error
+	recorded, _ := r.Site.StateDir().Changes() // a real run reports the error
 	for name, c := range recorded {
 		if c.Failure != nil && isResumed(c, r.procedure, v, name) {
 			warnings = append(warnings, "a run takes none of these steps: it finishes an interrupted rollback, which began because "+c.Failure.Found)
@@ -28,7 +28,7 @@ func (r *run) unfinishedRollbackWarnings(v view.View) (warnings []string) {
 }
 
 // editedSinceRecord returns the files of a change that no longer have the content that it gave them.
-func editedSinceRecord(c *observe.Change, h view.HostView) (files []string) {
+func editedSinceRecord(c *statedir.Change, h view.HostView) (files []string) {
 	if c == nil {
 		return nil
 	}
@@ -42,8 +42,10 @@ func editedSinceRecord(c *observe.Change, h view.HostView) (files []string) {
 
 // noRollbackWarnings warns of restarts that bring a change into effect that etcdrill has not made.
 func (r *run) noRollbackWarnings(pl plan.Plan, v view.View) (warnings []string) {
-	recorded, _ := r.Site.Changes() // a real run reports the error
-	lastWrites := sync.OnceValue(r.Site.LastFileWrites)
+	recorded, _ := r.Site.StateDir().Changes() // a real run reports the error
+	lastWrites := sync.OnceValue(func() map[string]time.Time {
+		return r.Site.StateDir().History().LastFileWrites()
+	})
 	for _, name := range effectsOf(pl).started {
 		restarts := func(s plan.Step) bool {
 			on, _ := s.Act.(plan.On)
@@ -57,7 +59,7 @@ func (r *run) noRollbackWarnings(pl plan.Plan, v view.View) (warnings []string) 
 			if file == view.LayoutOn(v, name).Binary {
 				return c != nil && c.Version != ""
 			}
-			isRecorded := c != nil && slices.ContainsFunc(c.Files, func(f observe.ReplacedFile) bool { return f.Path == file })
+			isRecorded := c != nil && slices.ContainsFunc(c.Files, func(f statedir.ReplacedFile) bool { return f.Path == file })
 			return isRecorded || h.Facts.Files[file].Changed.Add(-h.Skew).Before(lastWrites()[name].Add(time.Second))
 		})
 		for _, file := range editedSinceRecord(c, h) {

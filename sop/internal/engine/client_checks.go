@@ -10,18 +10,18 @@ import (
 	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/journal"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/probe"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
+	"github.com/etcdrill/etcdrill/sop/internal/statedir"
 	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // clientsAccepted is the safeguard in whose name a run stops when a change locks a client out.
 func clientsAccepted() plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: safeguard.ClientsAccepted, Show: "status -sudo"})
+	return plan.Waivable(plan.Safeguard{Name: safeguard.ClientsAccepted, Show: advice.StatusAsRoot().String()})
 }
 
 // lockoutWaivers are the safeguards by whose waiver the user accepts that a client is locked out.
@@ -37,7 +37,7 @@ func (r *run) acceptsLockout(p view.ClientProbe) bool {
 
 // probeClients makes the request of every known client to the members on some hosts, or to all members.
 func (r *run) probeClients(ctx context.Context, v view.View, names ...string) []view.ClientProbe {
-	if slices.Contains(names, observe.WholeCluster) {
+	if slices.Contains(names, statedir.WholeCluster) {
 		names = nil
 	}
 	return view.ClientProbes(r.Site.ProbeClients(ctx, v, view.ProbeClients(view.Scope{}, names...)))
@@ -53,7 +53,7 @@ func (r *run) probeClientsBefore(ctx context.Context, scope view.Scope, a plan.A
 	if _, probed := r.changes.acceptedClients(e.host); !ok || !e.affectsClients() || probed {
 		return nil
 	}
-	recorded, err := r.Site.Changes()
+	recorded, err := r.Site.StateDir().Changes()
 	if err != nil {
 		return err
 	}
@@ -71,7 +71,7 @@ func (r *run) probeClientsBefore(ctx context.Context, scope view.Scope, a plan.A
 	var unchecked []string
 	for _, c := range probes {
 		switch {
-		case e.host != observe.WholeCluster && c.MemberHost != e.host:
+		case e.host != statedir.WholeCluster && c.MemberHost != e.host:
 		case c.Outcome == probe.Accepted:
 			accepted = append(accepted, requestKey(afterChange(r.view, c)))
 		case c.Outcome == probe.NotChecked:
@@ -100,7 +100,7 @@ func afterChange(v view.View, p view.ClientProbe) view.ClientProbe {
 	return p
 }
 
-func hostsWithLockouts(recorded map[string]observe.Change) []string {
+func hostsWithLockouts(recorded map[string]statedir.Change) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(recorded)), func(name string) bool {
 		return len(recorded[name].LockedOut) == 0
 	})
@@ -108,7 +108,7 @@ func hostsWithLockouts(recorded map[string]observe.Change) []string {
 
 // checkEarlierLockout refuses while the member on a host still rejects the clients that an earlier run has
 // locked out. Otherwise each rerun would lock them out of one more member.
-func (r *run) checkEarlierLockout(v view.View, name string, c observe.Change, probes []view.ClientProbe) error {
+func (r *run) checkEarlierLockout(v view.View, name string, c statedir.Change, probes []view.ClientProbe) error {
 	if now := r.compareClients(name, c.LockedOut, probes); now.rejected {
 		return plan.AsRefusal(clientsAccepted(), &plan.Refusal{Host: name,
 			Found:  "an earlier change on this member still locks a client out: " + firstAndCount(now.failed),
@@ -117,7 +117,7 @@ func (r *run) checkEarlierLockout(v view.View, name string, c observe.Change, pr
 				advice.TargetStopMember, name, advice.TargetStartMember, name)})
 	}
 	c.LockedOut = nil
-	return r.Site.RecordChange(name, pendingPart(c, v, name))
+	return r.Site.StateDir().RecordChange(name, pendingPart(c, v, name))
 }
 
 // isCutOffFromOthers reports whether a client has other endpoints, and reaches none of them. Its
@@ -158,7 +158,7 @@ func (r *run) checkClients(ctx context.Context, name string, worked []string, v 
 		v = fresh
 	}
 	if len(now.failed) > 0 && !now.rejected { // the other members are the control
-		now = r.compareClients(name, worked, r.probeClients(ctx, v, observe.WholeCluster))
+		now = r.compareClients(name, worked, r.probeClients(ctx, v, statedir.WholeCluster))
 	}
 	if err := ctx.Err(); err != nil { // the probes were cut short
 		return v, "", err
@@ -189,7 +189,7 @@ func (r *run) compareClients(name string, worked []string, probes []view.ClientP
 			now.unchecked = append(now.unchecked, key+": its host does not answer, or that is no longer a member's endpoint")
 		case c.Outcome == probe.Accepted:
 		case c.Outcome == probe.NotChecked,
-			c.Outcome == probe.Unreachable && name == observe.WholeCluster, // authentication silences no member
+			c.Outcome == probe.Unreachable && name == statedir.WholeCluster, // authentication silences no member
 			c.Outcome == probe.Unreachable && isCutOffFromOthers(c, byClient[c.Client()]):
 			now.unchecked = append(now.unchecked, key+": "+c.Reason)
 		case r.acceptsLockout(c):

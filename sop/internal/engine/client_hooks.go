@@ -13,7 +13,7 @@ import (
 
 // recordTestedEdits records the edits with which a vip-manager is seen to work.
 func (r *run) recordTestedEdits(v view.View) error {
-	return r.Site.RecordTestedEdits(step.HostsWithWorkingEdit(v))
+	return r.Site.StateDir().RecordTestedEdits(step.HostsWithWorkingEdit(v))
 }
 
 // recordClientsBeforeSteps records what the steps may hide. One may restart a vip-manager. A host that
@@ -35,7 +35,7 @@ func (r *run) recordClientsAfterSteps() error {
 	}
 	return errors.Join(
 		recordPendingUpdates(r.Site, r.procedure, r.view),
-		r.Site.RecordAppliedReloads(r.view),
+		r.Site.StateDir().RecordAppliedReloads(r.view),
 		r.recordTestedEdits(r.view),
 	)
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -40,7 +41,7 @@ func ClosingNotes(p plan.Procedure, pl plan.Plan, v view.View) []string {
 	notes := setAsideNotes(pl, v)
 	if plan.TraitsOf(p).CreatesWithoutAuth {
 		if notice := step.AuthOffNotice(v); notice != "" {
-			notes = append(notes, "Warning: "+notice+". To turn it on, run enableAuth.")
+			notes = append(notes, fmt.Sprintf("Warning: %s. To turn it on, run %s.", notice, advice.TargetEnableAuth))
 		}
 	}
 	return notes

@@ -88,15 +88,14 @@ func changeAuth(ctx context.Context, s *observe.Site, a plan.ChangeAuth, v view.
 	case plan.GrantRoot:
 		_, err = auth.UserGrantRole(ctx, &pb.AuthUserGrantRoleRequest{User: view.RootName, Role: view.RootName})
 	case plan.TurnOn:
-		r := s.ReadClientRecord()
-		r.Asked = s.Now().UTC()
-		if err := s.WriteClientRecord(r); err != nil {
+		noteTime := func(r *view.ClientRecord) { r.Asked = s.Now().UTC() }
+		if err := s.StateDir().UpdateClientRecord(noteTime); err != nil {
 			return "", err
 		}
 		_, err = auth.AuthEnable(ctx, &pb.AuthEnableRequest{})
 		_ = s.Close() // existing connections have no user; new ones log in
 		if err == nil {
-			s.ForgetLostAuth()
+			s.StateDir().ForgetLostAuth()
 		}
 	}
 	return "", rpctypes.Error(err)

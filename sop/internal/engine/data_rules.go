@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -67,7 +68,9 @@ func applyDataRules(p plan.Plan, v view.View) plan.Plan {
 	}
 	if len(open) > 0 && !e.confirmed {
 		for _, r := range view.RivalCopies(v) {
-			p.Warnings = append(slices.Clip(p.Warnings), "the hosts do not have the same data: "+r.Evidence+"; to compare the copies: status")
+			warning := fmt.Sprintf("the hosts do not have the same data: %s; to compare the copies: %s",
+				r.Evidence, advice.Status())
+			p.Warnings = append(slices.Clip(p.Warnings), warning)
 		}
 	}
 	for _, name := range emptiedBy(v, open) {

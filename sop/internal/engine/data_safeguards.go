@@ -1,10 +1,10 @@
 package engine
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/copies"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
@@ -19,9 +19,13 @@ func startsWithItsData(name string) plan.Safeguard {
 	stopped := s.Holds
 	s.Holds = func(v view.View) error {
 		if why := view.DataLossAtRestart(v, name); why != "" {
-			hint := "do not stop it; save its data with snapshot FILE, and status -sudo shows how to repair it"
+			hint := advice.Hint("do not stop it; save its data with %s, and %s shows how to repair it",
+				advice.Snapshot(), advice.StatusAsRoot())
 			if view.RestartCheckOf(v, name).WALDamage != "" { // status reads only the newest segment
-				hint = fmt.Sprintf("save its data with snapshot FILE; then restore that file or, if the other voters are a quorum: stopMember %[1]s; removeMember %[1]s -inventory=none; addMember %[1]s", name)
+				hint = advice.Hint("save its data with %s; then restore that file or, "+
+					"if the other voters are a quorum: %s; %s; %s",
+					advice.Snapshot(), advice.StopMember(name),
+					advice.RemoveMember(name).WithValue(advice.FlagInventory, "none"), advice.AddMember(name))
 			}
 			return &plan.Refusal{Host: name, Found: "the member is running, but would start again without its data: " + why, Needed: "the member's own data where its next start reads it", Hint: hint}
 		}
@@ -34,7 +38,7 @@ func startsWithItsData(name string) plan.Safeguard {
 }
 
 func lastCopySafeguard(holds plan.Condition) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: safeguard.LastCopy, Show: "status -sudo", Holds: holds})
+	return plan.Waivable(plan.Safeguard{Name: safeguard.LastCopy, Show: advice.StatusAsRoot().String(), Holds: holds})
 }
 
 // notOverwritten requires that a member that starts meets no leader with another history.
@@ -59,7 +63,8 @@ func (e PlanEffects) notOverwritten(name string) plan.Safeguard {
 			return nil
 		}
 		return &plan.Refusal{Host: name, Found: why + "; the leader would overwrite one of the copies", Needed: "members with one history",
-			Hint: "to save this copy: snapshot FILE -from=" + name + "; to choose between the copies: status -sudo"}
+			Hint: advice.Hint("to save this copy: %s; to choose between the copies: %s",
+				advice.Snapshot().WithValue(advice.FlagFrom, name), advice.StatusAsRoot())}
 	})
 }
 
@@ -85,7 +90,7 @@ func (e PlanEffects) survivesStop(name string) plan.Safeguard {
 			return nil
 		}
 		return &plan.Refusal{Host: name, Found: "the member's data exists only as long as its process runs: " + why, Needed: "a quorum of other voters with the data, or a snapshot of its last revision",
-			Hint: "save its data first: snapshot FILE -from=" + name}
+			Hint: advice.Hint("save its data first: %s", advice.Snapshot().WithValue(advice.FlagFrom, name))}
 	})
 }
 
@@ -121,7 +126,7 @@ func NoSecondCluster() plan.Safeguard {
 				return nil
 			}
 			return &plan.Refusal{Found: evidence + "; they may have a quorum", Needed: needed,
-				Hint: health.HiddenPeersHint(v) + ", or stop etcd there, then run status"}
+				Hint: health.HiddenPeersHint(v) + advice.Hint(", or stop etcd there, then run %s", advice.Status())}
 		}})
 }
 
@@ -164,7 +169,7 @@ func (e PlanEffects) sourceAgrees(a plan.Act) plan.Safeguard {
 			}
 		}
 		if len(named) > 0 && !slices.ContainsFunc(named, func(h string) bool { return !plan.IsDistrusted(v, h) }) {
-			return &plan.Refusal{Host: named[0], Found: view.DivergenceEvidence(v, named[0]).Error(), Needed: "a member that has the majority's data", Hint: "to rebuild that member: status"}
+			return &plan.Refusal{Host: named[0], Found: view.DivergenceEvidence(v, named[0]).Error(), Needed: "a member that has the majority's data", Hint: advice.Hint("to rebuild that member: %s", advice.Status())}
 		}
 		return guard.IgnoringReports(guard.SameHash(), func(v view.View, l view.Look) bool {
 			_, listed := v.ByID(l.MemberID)

@@ -33,13 +33,13 @@ func resolveHostAction(s *observe.Site, a plan.Act, v view.View) (host.Act, erro
 		if err != nil {
 			return nil, err
 		}
-		return w, s.RecordEdit(a.Host, w.Path, v, w.Content, false)
+		return w, s.StateDir().RecordEdit(a.Host, w.Path, v, w.Content, false)
 	case plan.PutBack:
 		w, err := renderRollback(a, v)
 		if err != nil {
 			return nil, err
 		}
-		return w, s.RecordEdit(a.Host, w.Path, v, w.Content, true)
+		return w, s.StateDir().RecordEdit(a.Host, w.Path, v, w.Content, true)
 	case plan.WritePassword:
 		return renderPassword(a, v)
 	case plan.AddLogin:
@@ -82,16 +82,17 @@ func reloadPatroni(ctx context.Context, s *observe.Site, a plan.TellPatroni, v v
 		return err
 	}
 	sum := sha256.Sum256(h.Facts.Files[view.PatroniClient(h).Path].Content)
-	s.ClientRecordMutex().Lock()
-	defer s.ClientRecordMutex().Unlock()
-	r := s.ReadClientRecord()
-	if r.Patroni == nil {
-		r.Patroni = map[string]view.PatroniRecord{}
-	}
 	pg, _ := v.Wanted.PostgresOn(a.Host)
 	was := health.PostgresState(v, pg.Cluster)
-	r.Patroni[a.Host] = view.PatroniRecord{Told: s.Now().UTC(), Sum: hex.EncodeToString(sum[:]), Leader: was.Leader, Timeline: was.Timeline}
-	return s.WriteClientRecord(r)
+	reload := view.PatroniRecord{
+		Told:     s.Now().UTC(),
+		Sum:      hex.EncodeToString(sum[:]),
+		Leader:   was.Leader,
+		Timeline: was.Timeline,
+	}
+	return s.StateDir().UpdateClientRecord(func(r *view.ClientRecord) {
+		r.Patroni = view.MergeFacts(r.Patroni, map[string]view.PatroniRecord{a.Host: reload})
+	})
 }
 
 func editInventory(s *observe.Site, a plan.EditInventory, v view.View) (string, error) {

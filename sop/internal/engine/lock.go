@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"os/user"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"sync"
@@ -157,7 +156,7 @@ func releaseLockParts(ctx context.Context, s *observe.Site, l *observe.RunLock) 
 // releaseStaleLock releases the lock of a run on this admin host that was killed after its last change,
 // when no other work remains.
 func releaseStaleLock(ctx context.Context, s *observe.Site, v view.View) {
-	f, err := os.OpenFile(filepath.Join(s.State, "operator."+s.Group), os.O_RDWR, 0)
+	f, err := os.OpenFile(s.StateDir().LockPath(), os.O_RDWR, 0)
 	if err != nil {
 		return
 	}
@@ -200,7 +199,7 @@ func (r *run) takeLock(ctx context.Context, v view.View) error {
 		return err
 	}
 	if v.Admin.ClusterID != v.ClusterID() { // first contact, or the user has accepted this cluster ID
-		return r.Site.RecordClusterID(v.ClusterID())
+		return r.Site.StateDir().RecordClusterID(v.ClusterID())
 	}
 	return nil
 }

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	"go.etcd.io/etcd/client/v3"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
@@ -193,7 +193,7 @@ func checkUnlocked(ctx context.Context, s *observe.Site) error {
 		return fmt.Errorf("read the lock: %w", err)
 	}
 	self := s.Self
-	path := filepath.Join(s.State, "operator."+s.Group)
+	path := s.StateDir().LockPath()
 	if f, err := os.Open(path); err == nil {
 		self.Inode = inodeOf(f)
 		f.Close()

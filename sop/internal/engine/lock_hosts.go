@@ -17,6 +17,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/statedir"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -48,10 +49,10 @@ func lockExclusively(ctx context.Context, f *os.File) (err error) {
 }
 
 func acquireLockFile(ctx context.Context, s *observe.Site, l *observe.RunLock, self *observe.Holder) error {
-	if err := observe.MakeStateDir(s.State); err != nil {
+	if err := statedir.Make(s.State); err != nil {
 		return fmt.Errorf("take the lock: %w", err)
 	}
-	path := filepath.Join(s.State, "operator."+s.Group)
+	path := s.StateDir().LockPath()
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return fmt.Errorf("take the lock: %w", err)

@@ -185,8 +185,8 @@ func TermRecordedAt(s *observe.Site, v view.View) (time.Time, bool) {
 	leader, _ := v.Leader()
 	// A cluster that was created again can have the ID and the term of its predecessor.
 	up, known := plan.EtcdUptime(v, v.HostOf(leader))
-	for _, name := range slices.Backward(observe.GlobIn(s.RunsDir(), "*/journal.jsonl")) {
-		records := slices.DeleteFunc(s.ReadOwnRun(name), func(r journal.Record) bool { return r.Term == 0 })
+	for _, run := range slices.Backward(s.StateDir().History()) {
+		records := slices.DeleteFunc(run, func(r journal.Record) bool { return r.Term == 0 })
 		for _, r := range records {
 			if known && r.Cluster == view.ID(v.ClusterID()) && r.Term == agreedTerm(v) && v.Taken.Sub(r.Time) <= up {
 				return r.Time, true

@@ -28,7 +28,7 @@ func untilFirstChange(op *fake.Operator) time.Duration {
 func TestDecidedOutcomesDoNotWait(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
-		require.NoError(g.T, os.RemoveAll(g.Operator().Site.RunsDir()))
+		require.NoError(g.T, os.RemoveAll(g.Operator().Site.StateDir().RunsDir()))
 		began := time.Now()
 		_, _, err := g.Operator().Runner.Explain(g.T.Context(), procedure.AddMember{Host: fake.Hosts[3]})
 		require.NoError(g.T, err)
@@ -45,7 +45,7 @@ func TestFirstChangeNeedsStableLeader(t *testing.T) {
 		least   time.Duration // zero: it does not wait
 	}{
 		"term is in the last journal": {func(*fake.Rig, *fake.Operator) {}, 0},
-		"no journal":                  {func(g *fake.Rig, op *fake.Operator) { require.NoError(g.T, os.RemoveAll(op.Site.RunsDir())) }, observe.ProgressGap},
+		"no journal":                  {func(g *fake.Rig, op *fake.Operator) { require.NoError(g.T, os.RemoveAll(op.Site.StateDir().RunsDir())) }, observe.ProgressGap},
 		"election since the last run": {func(g *fake.Rig, _ *fake.Operator) { g.Lead(fake.Hosts[1]); time.Sleep(time.Second) }, observe.ProgressGap},
 		"election during the preflight checks": {func(g *fake.Rig, op *fake.Operator) {
 			op.On = func(r journal.Record) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -120,6 +121,6 @@ func (e PlanEffects) quorumStaysConnected(a plan.Act) plan.Safeguard {
 			}
 		}
 		return &plan.Refusal{Host: name, Found: fmt.Sprintf("without this member no voter would reach a quorum: there is no connection between %s", strings.Join(down, ", nor between ")),
-			Needed: "a quorum of voters that are connected to each other", Hint: "open the peer ports between those hosts, in both directions; to check the links: status"}
+			Needed: "a quorum of voters that are connected to each other", Hint: advice.Hint("open the peer ports between those hosts, in both directions; to check the links: %s", advice.Status())}
 	}}
 }

@@ -21,8 +21,8 @@ func recordPendingUpdates(s *observe.Site, p plan.Procedure, v view.View) error 
 	if !v.Exists() {
 		return nil // without members there is no list to compare with
 	}
-	v.Admin.Removed, _, _ = s.ReadHistory() // include this run's removals: a file may list no other members
-	if err := s.RecordClientHosts(v); err != nil {
+	v.Admin.Removed, _, _ = s.StateDir().History().OfCluster(s.StateDir().RecordedClusterID()).Memberships() // include this run's removals: a file may list no other members
+	if err := s.StateDir().RecordClientHosts(v); err != nil {
 		return fmt.Errorf("record the hosts that have clients: %w", err)
 	}
 	pending := PendingUpdates(v)
@@ -38,9 +38,9 @@ func recordPendingUpdates(s *observe.Site, p plan.Procedure, v view.View) error 
 		return nil
 	}
 	if len(pending) == 0 {
-		return os.Remove(s.PendingUpdatesPath())
+		return os.Remove(s.StateDir().PendingUpdatesPath())
 	}
-	if err := s.WriteStateFile(s.PendingUpdatesPath(), []byte(strings.Join(pending, "\n"))); err != nil {
+	if err := s.StateDir().WriteFile(s.StateDir().PendingUpdatesPath(), []byte(strings.Join(pending, "\n"))); err != nil {
 		return fmt.Errorf("record the pending updates: %w", err)
 	}
 	return nil

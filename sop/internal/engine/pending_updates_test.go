@@ -18,7 +18,7 @@ func TestPendingUpdatesAreNeverFalse(t *testing.T) {
 		g.WithClients(3)
 		away := g.World.Machines[fake.PgHosts[1]]
 		away.Reach = false
-		pending := g.Operator().Site.ReadPendingUpdates
+		pending := g.Operator().Site.StateDir().ReadPendingUpdates
 		g.Must(procedure.Restart{Since: time.Now()})
 		require.Empty(g.T, pending(), "a restart changes no endpoint")
 
@@ -29,9 +29,9 @@ func TestPendingUpdatesAreNeverFalse(t *testing.T) {
 		require.Equal(g.T, []string{"reloadConfig"}, g.FollowAdvice())
 		require.Empty(g.T, pending())
 
-		require.NoError(g.T, os.WriteFile(g.Operator().Site.PendingUpdatesPath(), []byte(fake.PgHosts[1]+"\n10.9.9.9\n"), 0o600))
+		require.NoError(g.T, os.WriteFile(g.Operator().Site.StateDir().PendingUpdatesPath(), []byte(fake.PgHosts[1]+"\n10.9.9.9\n"), 0o600))
 		require.Empty(g.T, fake.Due(g.Examine()), "one is up to date, and the other is no client any more")
-		require.NoError(g.T, os.Remove(g.Operator().Site.PendingUpdatesPath()))
+		require.NoError(g.T, os.Remove(g.Operator().Site.StateDir().PendingUpdatesPath()))
 
 		away.Reach = false
 		g.Must(procedure.DestroyCluster{Clean: new(true), Stamp: fake.StampNow()})

@@ -31,7 +31,7 @@ func recordSeed(s *observe.Site, a plan.RecordSeed, v view.View) error {
 		// No log grows by an entry each microsecond, so this is above every earlier index, even a raised one.
 		seed.RaftIndex = uint64(s.Now().UnixMicro())
 	}
-	return observe.WriteSeed(s, seed)
+	return s.StateDir().WriteSeed(seed)
 }
 
 func emptyCluster(v view.View, token string) *datadir.EmptyCluster {

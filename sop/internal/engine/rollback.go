@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/journal"
@@ -17,6 +18,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/statedir"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -32,7 +34,7 @@ const gatewayRejectsName = "CommonName of client"
 // rollBack puts back what a failed change has replaced, and returns the refusal that ends the
 // run. Any other error leaves the record, so that the same command finishes the rollback.
 // Runner.NotAfter does not apply: a rollback belongs to the change that it undoes.
-func (r *run) rollBack(ctx context.Context, name string, c observe.Change, v view.View) (view.View, error) {
+func (r *run) rollBack(ctx context.Context, name string, c statedir.Change, v view.View) (view.View, error) {
 	r.changes.setState(name, changeNone)
 	if r.Site.CurrentLock() == nil { // see resumeChanges
 		if err := r.withPlan(plan.Plan{Parting: []string{name}}).takeLock(ctx, v); err != nil {
@@ -43,11 +45,11 @@ func (r *run) rollBack(ctx context.Context, name string, c observe.Change, v vie
 			return v, cmp.Or(err, errors.New("another run has dealt with the interrupted change; run the same command again"))
 		}
 	}
-	if err := r.Site.RecordChange(name, &c); err != nil {
+	if err := r.Site.StateDir().RecordChange(name, &c); err != nil {
 		return v, err
 	}
 	undo := r.undoOnMember
-	if name == observe.WholeCluster {
+	if name == statedir.WholeCluster {
 		undo = r.disableAuth
 	}
 	undone, err := undo(ctx, name, c)
@@ -61,7 +63,7 @@ func (r *run) rollBack(ctx context.Context, name string, c observe.Change, v vie
 	if c.Failure.Safeguard == safeguard.ClientsAccepted && !undone.clientsWork {
 		left.LockedOut = c.Clients
 	}
-	if err := r.Site.RecordChange(name, pendingPart(left, v, name)); err != nil {
+	if err := r.Site.StateDir().RecordChange(name, pendingPart(left, v, name)); err != nil {
 		return v, err
 	}
 	failed := memberReturns()
@@ -115,12 +117,12 @@ func (r *run) undoBeforeRestart(ctx context.Context, name string, v view.View) (
 	}
 	left := c
 	left.Files, left.Version = nil, ""
-	return rolledBack(name, c), r.Site.RecordChange(name, pendingPart(left, v, name))
+	return rolledBack(name, c), r.Site.StateDir().RecordChange(name, pendingPart(left, v, name))
 }
 
 const notRolledBack = "The change is not rolled back, because "
 
-func rolledBack(name string, c observe.Change) string {
+func rolledBack(name string, c statedir.Change) string {
 	if !replacesAnything(c) {
 		return "etcd was started again on " + name
 	}
@@ -128,13 +130,13 @@ func rolledBack(name string, c observe.Change) string {
 }
 
 // undoOnMember rolls back the change on a member.
-func (r *run) undoOnMember(ctx context.Context, name string, c observe.Change) (none undoOutcome, _ error) {
+func (r *run) undoOnMember(ctx context.Context, name string, c statedir.Change) (none undoOutcome, _ error) {
 	v, err := r.observeWithBinary(ctx, name)
 	if err != nil {
 		return none, err
 	}
 	if !c.Restarts { // the rest has not taken effect
-		c.Files = slices.DeleteFunc(slices.Clone(c.Files), func(f observe.ReplacedFile) bool { return !f.Live })
+		c.Files = slices.DeleteFunc(slices.Clone(c.Files), func(f statedir.ReplacedFile) bool { return !f.Live })
 		c.Version, c.PeerURL = "", ""
 	}
 	if v, err = r.stopWritingToCopy(ctx, name, c, v); err != nil {
@@ -169,7 +171,7 @@ func (r *run) undoOnMember(ctx context.Context, name string, c observe.Change) (
 
 // stopWritingToCopy stops a member that has failed in a new data directory, if it may go back to the
 // old one. It must not write to the new one after the two were compared.
-func (r *run) stopWritingToCopy(ctx context.Context, name string, c observe.Change, v view.View) (view.View, error) {
+func (r *run) stopWritingToCopy(ctx context.Context, name string, c statedir.Change, v view.View) (view.View, error) {
 	restored, _ := filesAfterUndo(v, name, c).Resolve() // whyUnsafeToStart reports the error
 	present := view.InstallationOn(v, name).Next
 	movesBack := len(view.RolloutOn(v, name).Moves) > 0 &&
@@ -188,7 +190,7 @@ func (r *run) stopWritingToCopy(ctx context.Context, name string, c observe.Chan
 
 // prepareRestart checks that the cluster can do without a member that serves, and transfers the
 // leadership away from it. It comes before the first action, so that a refusal undoes nothing.
-func (r *run) prepareRestart(ctx context.Context, name string, c observe.Change, v view.View) (view.View, error) {
+func (r *run) prepareRestart(ctx context.Context, name string, c statedir.Change, v view.View) (view.View, error) {
 	if serves(c.Member, name)(v) != nil {
 		return v, nil
 	}
@@ -203,7 +205,7 @@ func (r *run) prepareRestart(ctx context.Context, name string, c observe.Change,
 }
 
 // replacedParts names what a change has replaced.
-func replacedParts(c observe.Change) (parts []string) {
+func replacedParts(c statedir.Change) (parts []string) {
 	for _, f := range c.Files {
 		parts = append(parts, f.Path)
 	}
@@ -217,7 +219,7 @@ func replacedParts(c observe.Change) (parts []string) {
 }
 
 // undoActions returns the actions that are left of a rollback, or the reason why there is no way back.
-func (r *run) undoActions(ctx context.Context, v view.View, name string, c observe.Change) (acts []plan.Act, obstacle string, err error) {
+func (r *run) undoActions(ctx context.Context, v view.View, name string, c statedir.Change) (acts []plan.Act, obstacle string, err error) {
 	if !replacesAnything(c) && !isLeftStopped(v, name, c) {
 		return nil, "it was made outside of this run, and etcdrill has no earlier version to put back", nil
 	}
@@ -257,10 +259,10 @@ func (r *run) undoActions(ctx context.Context, v view.View, name string, c obser
 
 // whyOldBinaryFails returns why the binary that a change has replaced would not start, or "". If no member
 // answers, the cluster version is unknown, and that binary must start on a copy of the member's data.
-func (r *run) whyOldBinaryFails(ctx context.Context, v view.View, name string, c observe.Change) (string, error) {
+func (r *run) whyOldBinaryFails(ctx context.Context, v view.View, name string, c statedir.Change) (string, error) {
 	minor := view.MinorVersion(c.Version)
 	if outgrows(v, c) {
-		return fmt.Sprintf("the cluster has moved on from etcd %s; the way back is: upgrade %s -downgrade", minor, c.Version), nil
+		return fmt.Sprintf("the cluster has moved on from etcd %s; the way back is: %s", minor, advice.Downgrade(c.Version)), nil
 	}
 	installed := view.HostOrZero(v, name).Facts.Etcd.Version
 	if len(v.LivingVoters()) > 0 || view.CompareMinor(installed, c.Version) <= 0 {
@@ -279,7 +281,7 @@ func (r *run) whyOldBinaryFails(ctx context.Context, v view.View, name string, c
 
 // outgrows reports whether the cluster version is above the version that a change has replaced, or
 // is about to be because every member runs a newer one. etcd does not start in such a cluster.
-func outgrows(v view.View, c observe.Change) bool {
+func outgrows(v view.View, c statedir.Change) bool {
 	isNewer := func(version string) bool { return view.CompareMinor(version, c.Version) > 0 }
 	allNewer := len(v.Members) > 0
 	for _, m := range v.Members {
@@ -293,7 +295,7 @@ func outgrows(v view.View, c observe.Change) bool {
 }
 
 // filesAfterUndo reads a host's settings as a rollback would leave them.
-func filesAfterUndo(v view.View, name string, c observe.Change) *member.Reader {
+func filesAfterUndo(v view.View, name string, c statedir.Change) *member.Reader {
 	reader := view.SettingsReaderOn(v, name)
 	for _, f := range c.Files {
 		if f.Old.Exists {
@@ -307,7 +309,7 @@ func filesAfterUndo(v view.View, name string, c observe.Change) *member.Reader {
 
 // whyUnsafeToStart applies the safeguards of a start to the files that a rollback would put back.
 // The change may have removed force-new-cluster from them.
-func (r *run) whyUnsafeToStart(v view.View, name string, c observe.Change) string {
+func (r *run) whyUnsafeToStart(v view.View, name string, c statedir.Change) string {
 	restored := func(v view.View) *member.Reader { return filesAfterUndo(v, name, c) }
 	earlier, _ := restored(v).Resolve() // settings-readable reports the error
 	if why := view.NewerDataElsewhere(v, name, earlier.Values); why != "" {
@@ -323,7 +325,7 @@ func (r *run) whyUnsafeToStart(v view.View, name string, c observe.Change) strin
 
 // restartAfterUndo restarts a member whose files were put back, and sets c.Process to the process
 // that it stops. A member that serves is not restarted at the cost of the quorum.
-func (r *run) restartAfterUndo(ctx context.Context, name string, c *observe.Change) (view.View, error) {
+func (r *run) restartAfterUndo(ctx context.Context, name string, c *statedir.Change) (view.View, error) {
 	v, err := r.Site.Observe(ctx, r.scopeOfHost(name))
 	if err != nil {
 		return v, err
@@ -350,7 +352,7 @@ func (r *run) restartAfterUndo(ctx context.Context, name string, c *observe.Chan
 }
 
 // disableAuth rolls back the enabling of authentication.
-func (r *run) disableAuth(ctx context.Context, name string, c observe.Change) (none undoOutcome, _ error) {
+func (r *run) disableAuth(ctx context.Context, name string, c statedir.Change) (none undoOutcome, _ error) {
 	v, err := r.Site.Observe(ctx, r.scopeOfHost(name))
 	if err == nil {
 		err = r.applyUndo(ctx, v, name, plan.DisableAuth{})
@@ -389,7 +391,7 @@ func (r *run) applyUndo(ctx context.Context, v view.View, name string, acts ...p
 }
 
 // withClientOutcome probes the clients after a rollback, and adds the result to its description.
-func (r *run) withClientOutcome(ctx context.Context, name string, c observe.Change, v view.View, outcome string) (undoOutcome, error) {
+func (r *run) withClientOutcome(ctx context.Context, name string, c statedir.Change, v view.View, outcome string) (undoOutcome, error) {
 	_, lockedOut, err := r.checkClients(ctx, name, c.Clients, v)
 	if lockedOut != "" {
 		outcome += ". Even so, " + lockedOut
@@ -399,7 +401,7 @@ func (r *run) withClientOutcome(ctx context.Context, name string, c observe.Chan
 
 // pendingElsewhere names the other members that have changed files and were not restarted yet.
 func (r *run) pendingElsewhere(v view.View, name string) string {
-	all, _ := r.Site.Changes() // it has just been read and written
+	all, _ := r.Site.StateDir().Changes() // it has just been read and written
 	others := slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(h string) bool { return h == name || pendingPart(all[h], v, h) == nil })
 	if len(others) == 0 {
 		return ""

@@ -284,7 +284,7 @@ func (r *run) finish(ctx context.Context) error {
 	if err := r.recordClientsAfterSteps(); err != nil {
 		return err
 	}
-	if failed := r.Site.RecordProgress(r.view); failed != nil {
+	if failed := r.Site.StateDir().RecordProgress(r.view); failed != nil {
 		if err := r.warn("the cluster's revision was not recorded: " + failed.Error()); err != nil {
 			return err
 		}

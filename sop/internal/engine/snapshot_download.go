@@ -14,8 +14,8 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/journal"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/snapshotfile"
+	"github.com/etcdrill/etcdrill/sop/internal/statedir"
 	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -129,7 +129,7 @@ func (d *download) Discard() {
 
 // RemoveAbandonedDownloads removes the partial snapshots that killed runs left in a directory.
 func RemoveAbandonedDownloads(dir string) {
-	for _, name := range observe.GlobIn(dir, "*.db"+PartSuffix) {
+	for _, name := range statedir.GlobIn(dir, "*.db"+PartSuffix) {
 		if f, err := os.Open(name); err == nil {
 			if unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) == nil {
 				_ = os.Remove(name) // it only takes space

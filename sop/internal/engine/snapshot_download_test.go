@@ -25,6 +25,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/snapshotfile"
+	"github.com/etcdrill/etcdrill/sop/internal/statedir"
 )
 
 // A slowDonor sends a snapshot in four parts, after a pause of a little over a second each.
@@ -101,7 +102,7 @@ func TestSnapshotOverlapsWithEarlierSteps(t *testing.T) {
 				op := g.Operator()
 				downloads, checked := withSlowDonors(op, c.failFirst), 0
 				op.Runner.Point = func(p engine.Point) {
-					kept := observe.GlobIn(op.Site.SnapshotsDir(), "*.db")
+					kept := statedir.GlobIn(op.Site.StateDir().SnapshotsDir(), "*.db")
 					switch {
 					case p.N == 1:
 						synctest.Wait()
@@ -121,7 +122,7 @@ func TestSnapshotOverlapsWithEarlierSteps(t *testing.T) {
 				require.NoError(g.T, err)
 				require.NotZero(g.T, checked)
 				require.Equal(g.T, c.downloads, downloads.Load())
-				require.Empty(g.T, observe.GlobIn(op.Site.SnapshotsDir(), "*"+engine.PartSuffix))
+				require.Empty(g.T, statedir.GlobIn(op.Site.StateDir().SnapshotsDir(), "*"+engine.PartSuffix))
 			})
 		})
 	}
@@ -136,13 +137,13 @@ func TestRunThatStopsEarlyLeavesNoDownload(t *testing.T) {
 		defer interrupt()
 		op.Runner.Point = func(p engine.Point) {
 			if p.N == 1 {
-				require.Len(g.T, observe.GlobIn(op.Site.SnapshotsDir(), "*"+engine.PartSuffix), 1)
+				require.Len(g.T, statedir.GlobIn(op.Site.StateDir().SnapshotsDir(), "*"+engine.PartSuffix), 1)
 				interrupt()
 			}
 		}
 		_, err := op.DoCtx(ctx, procedure.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()})
 		require.ErrorIs(g.T, err, context.Canceled)
-		require.Empty(g.T, observe.GlobIn(op.Site.SnapshotsDir(), "*"))
+		require.Empty(g.T, statedir.GlobIn(op.Site.StateDir().SnapshotsDir(), "*"))
 	})
 }
 
@@ -156,7 +157,7 @@ func TestOnlyAbandonedDownloadsAreRemoved(t *testing.T) {
 	require.NoError(t, err)
 	defer d.Discard()
 	engine.RemoveAbandonedDownloads(dir)
-	require.Equal(t, []string{filepath.Join(dir, "running.db.part")}, observe.GlobIn(dir, "*"))
+	require.Equal(t, []string{filepath.Join(dir, "running.db.part")}, statedir.GlobIn(dir, "*"))
 }
 
 func TestTrailerCheckTakesWritesOfAnySize(t *testing.T) {

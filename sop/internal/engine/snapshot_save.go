@@ -17,6 +17,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/snapshotfile"
+	"github.com/etcdrill/etcdrill/sop/internal/statedir"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -67,14 +68,14 @@ func downloadSnapshot(ctx context.Context, s *observe.Site, a plan.SaveSnapshot,
 	}
 	path := a.To
 	if path == "" {
-		if err := os.MkdirAll(s.SnapshotsDir(), 0o700); err != nil {
+		if err := os.MkdirAll(s.StateDir().SnapshotsDir(), 0o700); err != nil {
 			return nil, fmt.Errorf("save snapshot: %w", err)
 		}
-		RemoveAbandonedDownloads(s.SnapshotsDir())
-		if err := PruneSnapshots(s, observe.SnapshotsToKeep-1); err != nil { // first, because the disk may be full afterwards
+		RemoveAbandonedDownloads(s.StateDir().SnapshotsDir())
+		if err := PruneSnapshots(s, statedir.SnapshotsToKeep-1); err != nil { // first, because the disk may be full afterwards
 			return nil, err
 		}
-		path = filepath.Join(s.SnapshotsDir(), journal.RunStamp(s.Now())+".db")
+		path = filepath.Join(s.StateDir().SnapshotsDir(), journal.RunStamp(s.Now())+".db")
 	}
 	d := &memberDownload{from: from, cluster: from.ClusterID, members: v.IDs()}
 	dial := s.MemberConn
@@ -116,17 +117,17 @@ func recordSnapshot(s *observe.Site, saved view.Saved, path string, elsewhere bo
 	if elsewhere {
 		// Record it in the snapshots directory too, so that it counts like one that is stored
 		// there.
-		if err := os.MkdirAll(s.SnapshotsDir(), 0o700); err == nil {
+		if err := os.MkdirAll(s.StateDir().SnapshotsDir(), 0o700); err == nil {
 			name := journal.RunStamp(s.Now()) + ".elsewhere.json"
 			if abs, err := filepath.Abs(path); err == nil {
 				saved.Path = abs
 				if b, err := json.MarshalIndent(saved, "", "  "); err == nil {
-					_ = os.WriteFile(filepath.Join(s.SnapshotsDir(), name), b, 0o600) // best effort
+					_ = os.WriteFile(filepath.Join(s.StateDir().SnapshotsDir(), name), b, 0o600) // best effort
 				}
 			}
 		}
 	}
-	if err := PruneSnapshots(s, observe.SnapshotsToKeep); err != nil {
+	if err := PruneSnapshots(s, statedir.SnapshotsToKeep); err != nil {
 		return "", err
 	}
 	return fmt.Sprintf("revision %d, %d keys, %d bytes, sha256 %s", saved.Revision, saved.Keys, saved.Bytes, saved.SHA256[:12]), nil
@@ -134,7 +135,7 @@ func recordSnapshot(s *observe.Site, saved view.Saved, path string, elsewhere bo
 
 // PruneSnapshots removes old snapshots from the admin host's snapshots directory.
 func PruneSnapshots(s *observe.Site, last int) error {
-	for _, name := range s.OldSnapshots(last) {
+	for _, name := range s.StateDir().OldSnapshots(last) {
 		err := os.Remove(name)
 		if jerr := os.Remove(name + ".json"); !errors.Is(jerr, fs.ErrNotExist) {
 			err = errors.Join(err, jerr)

@@ -54,7 +54,7 @@ func prepareTLSWrite(ctx context.Context, s *observe.Site, a plan.Act, w host.Wr
 		w.Owner, w.Group, w.Mode = like.Owner, like.Group, like.Mode
 	}
 	w.Secret = w.Secret || bytes.Contains(w.Content, []byte("PRIVATE KEY"))
-	return w, s.UpdateCertRecord(func(r *view.CertRecord) {
+	return w, s.StateDir().UpdateCertRecord(func(r *view.CertRecord) {
 		if sum := plan.Digest(string(w.Content)); !slices.Contains(r.Written, sum) {
 			r.Written = append(r.Written, sum)
 		}

@@ -165,7 +165,7 @@ func (r *run) refuseStart(ctx context.Context, v view.View, name string, s plan.
 	r.changes.setState(name, changeNone)
 	if others := r.changes.pending(); len(others) > 0 { // the run may have given them the same fault
 		_, _ = r.tryPendingChanges(ctx, v) // what it leaves is named below
-		recorded, _ := r.Site.Changes()
+		recorded, _ := r.Site.StateDir().Changes()
 		undone := slices.DeleteFunc(others, func(h string) bool { return replacesAnything(recorded[h]) })
 		if len(undone) > 0 {
 			refusal.Found += ". The trial start fails on " + strings.Join(undone, ", ") + " too, and the change is rolled back there"

@@ -7,12 +7,13 @@ import (
 	"slices"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	"go.etcd.io/etcd/client/v3"
+	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/etcdrill/etcdrill/internal/parallel"
 	"github.com/etcdrill/etcdrill/internal/wait"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
@@ -83,7 +84,7 @@ func (r *run) probeVoters(ctx context.Context, v view.View, parting []string, wa
 		return err
 	}
 	return &plan.Refusal{Safeguard: safeguard.ProbeWrite, Found: err.Error(), Needed: "a successful write through every remaining voter",
-		Show: "etcdctl put " + view.LockKey + ".probe x", Hint: "find out why this voter cannot write: status"}
+		Show: "etcdctl put " + view.LockKey + ".probe x", Hint: advice.Hint("find out why this voter cannot write: %s", advice.Status())}
 }
 
 // removesVoter reports whether an action removes a voter that counts toward the quorum, and

@@ -177,7 +177,7 @@ func (g *Rig) OperatorAt(dir, name string) *Operator {
 // the file.
 func (op *Operator) Journal(p plan.Procedure) journal.Journal {
 	verb, _, _ := strings.Cut(p.String(), " ")
-	dir := filepath.Join(op.Site.RunsDir(), op.Runner.Run+"-"+verb)
+	dir := filepath.Join(op.Site.StateDir().RunsDir(), op.Runner.Run+"-"+verb)
 	return journal.JournalFunc(func(r journal.Record) error {
 		if op.Dead.Load() {
 			return ErrKilled
@@ -485,6 +485,7 @@ func (g *Rig) Refused(op *Operator, p plan.Procedure, name string) *plan.Refusal
 	require.ErrorAs(g.T, err, &r, "%s\n%s", p, op.Transcript())
 	require.Equal(g.T, name, r.Safeguard, "%v", err)
 	require.True(g.T, r.Hint != "" || name == safeguard.Consent, "a refusal says what to do: %+v", r)
+	CheckHint(g.T, r.Hint)
 	return r
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/certs"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
@@ -53,7 +54,7 @@ func CertsValidFor(left time.Duration) plan.Safeguard {
 						hint := fmt.Sprintf("compare %s and %s on this host with those of the other members, "+
 							"and correct them before etcd restarts: with the wrong files the member may not rejoin", caFile, p.Cert)
 						if p.CheckCert(v, crt.Content, ca.Content, 0) == nil {
-							hint = "renew the certificate: rotateCerts"
+							hint = advice.Hint("renew the certificate: %s", advice.Run(advice.TargetRotateCerts))
 						}
 						all = append(all, &plan.Refusal{Host: name, Found: err.Error(), Needed: "a certificate that is signed by the cluster's " +
 							"CA and does not expire soon", Hint: hint})
@@ -242,7 +243,7 @@ func CanSignLocally() plan.Safeguard {
 			}
 			if ends := pki.NotAfter(v.Admin.Signer); v.Admin.Signer != nil && ends.Sub(v.Taken) < MinCertValidity {
 				return &plan.Refusal{Found: fmt.Sprintf("the CA expires at %s, and new certificates would expire with it", ends.Format(time.RFC3339)), Needed: "a CA that is valid for at least 30 more days",
-					Hint: "rotate the CA: rotateCerts -ca=trust, then -ca=sign, then -ca=retire"}
+					Hint: advice.Hint("rotate the CA: %s, then -ca=sign, then -ca=retire", advice.RotateCA(view.Trust))}
 			}
 			return nil
 		}}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
@@ -20,7 +21,7 @@ func EveryVoterAnswers(except ...string) plan.Safeguard {
 			var all plan.RefusalList
 			for _, m := range v.Voters() {
 				if h := v.HostOf(m); !slices.Contains(except, h) && !v.Alive(m) {
-					hint := "bring the member back, or remove it first: removeMember " + h
+					hint := advice.Hint("bring the member back, or remove it first: %s", advice.RemoveMember(h))
 					if mayBeServing(v, h) {
 						hint = mayBeServingHint(h)
 					}
@@ -42,7 +43,7 @@ func mayBeServing(v view.View, name string) bool {
 func mayBeServingHint(name string) string {
 	return "etcd is running on that host and may be busy, for example defragmenting: wait, then run the same command again. " +
 		"If its client port cannot be reached from here, add -tunnel. If it serves no clients, " +
-		"stop it and run the same command again: stopMember " + name
+		advice.Hint("stop it and run the same command again: %s", advice.StopMember(name))
 }
 
 // QuorumHolds requires that a quorum has just confirmed the member list.
@@ -53,7 +54,7 @@ func QuorumHolds() plan.Safeguard {
 				return nil
 			}
 			n := v.Votes()
-			hint := "bring the missing voters back first (status shows how)"
+			hint := advice.Hint("bring the missing voters back first (%s shows how)", advice.Status())
 			for _, m := range v.Voters() {
 				if !m.Started() { // for example after a member add without --learner to a one-member cluster
 					hint = fmt.Sprintf("the voter on %s was added but never started: start etcd there with initial-cluster-state set to existing", v.HostOf(m))
@@ -77,8 +78,8 @@ func OneCluster(except ...string) plan.Safeguard {
 				if l.Answers() && l.ClusterID != v.ClusterID() {
 					hint := ""
 					if m, listed := v.At(l.Host); listed {
-						hint = fmt.Sprintf("if that host now belongs to another cluster, run etcdctl member remove %s, "+
-							"remove the host from the inventory, then run reloadConfig", view.ID(m.ID))
+						hint = fmt.Sprintf("if that host now belongs to another cluster, run etcdctl member remove %s, ", view.ID(m.ID)) +
+							advice.Hint("remove the host from the inventory, then run %s", advice.ReloadConfig())
 					}
 					return new(plan.Permanently(plan.Refusal{Host: l.Host, Found: fmt.Sprintf("%s belongs to cluster %s, but the other members "+
 						"belong to %s (cluster ID mismatch)", l.Endpoint, view.ID(l.ClusterID), view.ID(v.ClusterID())),
@@ -89,12 +90,14 @@ func OneCluster(except ...string) plan.Safeguard {
 				if h := v.HostOf(m); !slices.Contains(except, h) && view.IsPartitioned(v, m) {
 					return &plan.Refusal{Host: h, Found: fmt.Sprintf("the voter on %s answers but has no leader, while the others have one: "+
 						"it is partitioned from them", h), Needed: "the same leader on all voters",
-						Hint: "check its peer port and its log: journalctl -u " + view.UnitName(v, h) + "; or remove it first: removeMember " + h}
+						Hint: "check its peer port and its log: journalctl -u " + view.UnitName(v, h) +
+							advice.Hint("; or remove it first: %s", advice.RemoveMember(h))}
 				}
 			}
 			if l, ok := v.Leader(); ok && !v.Alive(l) {
 				return &plan.Refusal{Host: v.HostOf(l), Found: "the other members report this member as their leader, but it does not answer the admin host", Needed: "a leader that answers",
-					Hint: "if its client port cannot be reached from here, add -tunnel; if it serves no clients, stop it: stopMember " + v.HostOf(l)}
+					Hint: advice.Hint("if its client port cannot be reached from here, add -tunnel; "+
+						"if it serves no clients, stop it: %s", advice.StopMember(v.HostOf(l)))}
 			}
 			if err := view.CheckLeaderAgreed(v, except...); err != nil {
 				return err
@@ -127,7 +130,7 @@ func ClusterIDAsRecorded() plan.Safeguard {
 						"Inventories in the same directory share the recorded cluster ID, so give each its own directory"}
 			}
 			if why := view.LostHistoryEvidence(v); why != "" {
-				return &plan.Refusal{Found: "the cluster has the recorded ID, but has lost writes: " + why, Needed: "the same cluster as before", Hint: "to compare the copies of the data: status -sudo"}
+				return &plan.Refusal{Found: "the cluster has the recorded ID, but has lost writes: " + why, Needed: "the same cluster as before", Hint: advice.Hint("to compare the copies of the data: %s", advice.StatusAsRoot())}
 			}
 			return nil
 		}})
@@ -171,12 +174,12 @@ func SameMinorVersion() plan.Safeguard {
 					continue
 				}
 				if l.Downgrading {
-					all = append(all, &plan.Refusal{Host: l.Host, Found: "a downgrade is in progress", Needed: "no downgrade in progress", Hint: "to finish it: upgrade VERSION -downgrade; " +
-						"to return to the newer version: upgrade VERSION"})
+					all = append(all, &plan.Refusal{Host: l.Host, Found: "a downgrade is in progress", Needed: "no downgrade in progress", Hint: advice.Hint("to finish it: %s; to return to the newer version: %s",
+						advice.Downgrade("VERSION"), advice.Upgrade("VERSION"))})
 				}
 				if first.Version != "" && view.MinorVersion(l.Version) != view.MinorVersion(first.Version) {
 					all = append(all, &plan.Refusal{Host: l.Host, Found: fmt.Sprintf("%s runs %s, %s runs %s", l.Host, l.Version, first.Host, first.Version),
-						Needed: "one minor version on all members", Hint: "finish the upgrade first: upgrade VERSION"})
+						Needed: "one minor version on all members", Hint: advice.Hint("finish the upgrade first: %s", advice.Upgrade("VERSION"))})
 				}
 				if first.Version == "" {
 					first = l

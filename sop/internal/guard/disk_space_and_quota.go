@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
@@ -20,7 +21,9 @@ func NoAlarm() plan.Safeguard {
 		Holds: func(v view.View) error {
 			if a := v.Alarms(); len(a) > 0 {
 				return &plan.Refusal{Found: "alarm raised: " + strings.Join(a, ", "), Needed: "no alarm",
-					Hint: "for NOSPACE, run compact, then defrag, then alarm:disarm; for CORRUPT, first find the corrupt member: status"}
+					Hint: advice.Hint("for NOSPACE, run %s, then %s, then %s; for CORRUPT, first find the corrupt member: %s",
+						advice.Run(advice.TargetCompact), advice.Run(advice.TargetDefrag),
+						advice.Run(advice.TargetAlarmDisarm), advice.Status())}
 			}
 			return nil
 		}}
@@ -45,7 +48,7 @@ func QuotaHasHeadroom() plan.Safeguard {
 				}
 				if l.Answers() && IsNearQuota(l.DBSize, quota) {
 					all = append(all, &plan.Refusal{Host: l.Host, Found: fmt.Sprintf("the database uses %d bytes of its quota of %d", l.DBSize, quota), Needed: "at most 80% of the quota in use",
-						Hint: "free space first: compact -keep=N, then defrag"})
+						Hint: advice.Hint("free space first: %s, then %s", advice.Compact(), advice.Run(advice.TargetDefrag))})
 				}
 			}
 			return all.OrElse(hidden)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/certs"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -93,7 +94,7 @@ func checkClientURLKept(v view.View, name string, c settings.Config) error {
 	if !s.Alive || !slices.ContainsFunc(s.Member.ClientURLs, leadsToMember) || slices.ContainsFunc(settings.Items(c.Values[key]), leadsToMember) {
 		return nil
 	}
-	return &plan.Refusal{Host: name, Needed: "a member that clients can discover", Hint: "correct that setting, or run repairMember " + name,
+	return &plan.Refusal{Host: name, Needed: "a member that clients can discover", Hint: advice.Hint("correct that setting, or run %s", advice.RepairMember(name)),
 		Found: fmt.Sprintf("%s would be %s, so the member list would no longer have %s",
 			key, textfmt.OrNone(c.Values[key]), strings.Join(s.Member.ClientURLs, ","))}
 }

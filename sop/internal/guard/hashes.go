@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/copies"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
@@ -18,7 +19,7 @@ func SameHash() plan.Safeguard {
 			for i, c := range members {
 				if others := copies.Conflicting(c, members[:i]); len(others) > 0 {
 					return &plan.Refusal{Host: c.Host, Found: copies.Compare(c, others[0]).Why + ": the data is corrupt on at least one of them",
-						Needed: "the same data on all members", Hint: "find the corrupt member before any data is copied from it: status"}
+						Needed: "the same data on all members", Hint: advice.Hint("find the corrupt member before any data is copied from it: %s", advice.Status())}
 				}
 			}
 			return nil
@@ -61,7 +62,9 @@ func CheckHashesComparable(v view.View, voters []view.Member) error {
 	var first *view.Look
 	for _, m := range voters {
 		l := v.LookOf(m.ID)
-		why, hint := l.Unhashed, "etcd computes a hash when it compacts: run compact -keep=N, then run the same command again"
+		why := l.Unhashed
+		hint := advice.Hint("etcd computes a hash when it compacts: run %s, then run the same command again",
+			advice.Compact())
 		switch {
 		case why != "" && !view.CachesHashes(l.Version):
 			hint = "upgrade to a newer patch release first, or add -waive=data-compared"

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
@@ -43,7 +44,8 @@ func HostIsBlank(name string) plan.Safeguard {
 			hidden := view.CheckReadableIn(name, facts, view.DataDirs(spec)...)
 			if listed && hidden == nil && m.Started() && len(view.WALHead(facts, spec)) == 0 && !facts.Units[view.UnitName(v, name)].Runs() {
 				return &plan.Refusal{Host: name, Found: fmt.Sprintf("member %s has run on this host before, and its data is missing", view.ID(m.ID)), Needed: "the member's own data, or a new member in its place",
-					Hint: fmt.Sprintf("removeMember %s, then addMember %s: a member that restarts without its raft log corrupts the cluster", name, name)}
+					Hint: advice.Hint("%s, then %s: a member that restarts without its raft log corrupts the cluster",
+						advice.RemoveMember(name), advice.AddMember(name))}
 			}
 			for _, path := range view.DataDirs(spec) {
 				d := facts.Dirs[path]
@@ -68,13 +70,14 @@ func HostIsBlank(name string) plan.Safeguard {
 				case listed && d.WAL && err == nil && own.Member == m.ID && own.Cluster == v.ClusterID():
 					continue
 				case err == nil && d.WAL:
-					hint := "if the data is no longer needed, delete it: purgeHost " + name
+					hint := advice.Hint("if the data is no longer needed, delete it: %s", advice.Run(advice.TargetPurgeHost, name))
 					if own.Cluster == view.OwnClusterID(v) {
-						hint = fmt.Sprintf("to set the data aside: removeMember %s; %s", name, hint)
+						hint = advice.Hint("to set the data aside: %s; ", advice.RemoveMember(name)) + hint
 					}
 					return &plan.Refusal{Host: name, Found: fmt.Sprintf("%s contains the data of member %s of cluster %s", path, view.ID(own.Member), view.ID(own.Cluster)), Needed: "an empty data directory", Hint: hint}
 				}
-				hint := "move the contents elsewhere, or delete them if they are no longer needed: purgeHost " + name
+				hint := advice.Hint("move the contents elsewhere, or delete them if they are no longer needed: %s",
+					advice.Run(advice.TargetPurgeHost, name))
 				if isUnrelatedDir(d) {
 					hint = "move these files elsewhere, or set etcd_data for this host to another directory"
 				}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/varname"
@@ -63,7 +64,7 @@ func InventoryWritable() plan.Safeguard {
 
 // InventoryValid requires that the inventory lint found no error.
 func InventoryValid() plan.Safeguard {
-	return plan.Safeguard{Name: safeguard.InventorySound, Show: "inventory:check",
+	return plan.Safeguard{Name: safeguard.InventorySound, Show: string(advice.TargetInventoryCheck),
 		Holds: func(v view.View) error {
 			if len(v.Inventory.Faults) > 0 {
 				return &plan.Refusal{Found: strings.Join(v.Inventory.Faults, "\n"), Needed: "an inventory without errors", Hint: "correct " + v.Inventory.Path}
@@ -78,7 +79,7 @@ func UnknownValues(p plan.Procedure, v view.View) error {
 	if plan.TraitsOf(p).OnlySaves || len(view.InventoryExtrasOf(&v.Inventory).UnresolvedValues) == 0 {
 		return nil
 	}
-	return plan.AsRefusal(InventoryValid(), &plan.Refusal{Found: strings.Join(view.InventoryExtrasOf(&v.Inventory).UnresolvedValues, "\n"), Show: "inventory:check",
+	return plan.AsRefusal(InventoryValid(), &plan.Refusal{Found: strings.Join(view.InventoryExtrasOf(&v.Inventory).UnresolvedValues, "\n"), Show: string(advice.TargetInventoryCheck),
 		Needed: "an inventory whose files and values can all be resolved", Hint: "follow the advice in parentheses, then run the same command again"})
 }
 
@@ -140,7 +141,7 @@ func portsRolledOut(pl plan.Plan, v view.View) plan.Safeguard {
 			return &plan.Refusal{
 				Found:  strings.Join(view.DescribeChanges(pending), "; "),
 				Needed: "an inventory with the members' ports",
-				Hint: "roll the change out with reloadConfig -settings -restart, or take it back in " + v.Inventory.Path +
+				Hint: advice.Hint("roll the change out with %s, or take it back in ", advice.RollOut()) + v.Inventory.Path +
 					". A second cluster on these hosts needs its own etcd_systemd_unit, etcd_conf and etcd_data",
 			}
 		},
@@ -203,7 +204,7 @@ func prependSafeguard(p plan.Plan, s plan.Safeguard) plan.Plan {
 
 // clientsKnown: the inventory says which hosts are clients, and how they are reached.
 func clientsKnown() plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: safeguard.InventoryClients, Show: "inventory:check",
+	return plan.Waivable(plan.Safeguard{Name: safeguard.InventoryClients, Show: string(advice.TargetInventoryCheck),
 		Holds: func(v view.View) error {
 			var found []string
 			for _, f := range v.Inventory.Warnings {
@@ -236,8 +237,8 @@ func sudoWorks(names []string) plan.Safeguard {
 func manualInventoryEdits(p plan.Plan, v view.View) (notes []string) {
 	for _, s := range p.Steps() {
 		if a, ok := s.Act.(plan.EditInventory); ok && a.Remove {
-			if advice := plan.ManualRemovalHint(v, a.Host); advice != "" {
-				notes = append(notes, "edit the inventory yourself, after the member is removed: "+advice)
+			if manual := plan.ManualRemovalHint(v, a.Host); manual != "" {
+				notes = append(notes, "edit the inventory yourself, after the member is removed: "+manual)
 			}
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -32,13 +33,14 @@ func NoMemberOnHost(name string) plan.Safeguard {
 			if !lives || servesElsewhere(v, m, name) {
 				return nil
 			}
-			hint := "to remove the member, give its host as the member list has it: removeMember " + v.HostOf(m)
+			hint := advice.Hint("to remove the member, give its host as the member list has it: %s",
+				advice.RemoveMember(v.HostOf(m)))
 			if !HasStandardPeerURL(v, m) {
-				hint = "to remove the member, give its ID: " + RemoveCommand(v, m)
+				hint = advice.Hint("to remove the member, give its ID: %s", RemoveCommand(v, m))
 			}
 			if _, inFile := v.Wanted.Host(name); inFile {
 				hint = "correct the inventory: the host's name, etcd_peer_port and etcd_scheme must match the URL in the member list; " +
-					"if the member's URL is the wrong one: " + RemoveCommand(v, m)
+					advice.Hint("if the member's URL is the wrong one: %s", RemoveCommand(v, m))
 			}
 			return &plan.Refusal{Host: name, Found: fmt.Sprintf("member %s of cluster %s runs on this host, but its peer URL is %s, not %s", view.ID(m.ID), view.ID(v.ClusterID()), strings.Join(m.PeerURLs, ","), v.PeerURL(name)),
 				Needed: "a host without a member", Hint: hint}

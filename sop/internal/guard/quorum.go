@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/version"
@@ -28,10 +29,10 @@ func NothingPending(except ...string) plan.Safeguard {
 				}
 				if !HasStandardPeerURL(v, m) {
 					return &plan.Refusal{Host: h, Found: fmt.Sprintf("%s has not finished joining, and the peer URL of that host should be %s", DescribeMembers([]view.Member{m}), v.PeerURL(h)), Needed: "one membership change at a time",
-						Hint: "remove it with: " + RemoveCommand(v, m)}
+						Hint: advice.Hint("remove it with: %s", RemoveCommand(v, m))}
 				}
 				return &plan.Refusal{Host: h, Found: fmt.Sprintf("%s %s on %s has not finished joining", what, view.ID(m.ID), h), Needed: "one membership change at a time",
-					Hint: fmt.Sprintf("to finish adding it: addMember %s; to cancel: removeMember %s", h, h)}
+					Hint: advice.Hint("to finish adding it: %s; to cancel: %s", advice.AddMember(h), advice.RemoveMember(h))}
 			}
 			return nil
 		}}
@@ -63,7 +64,7 @@ func deadVotersHint(v view.View) string {
 		case mayBeServing(v, h):
 			return h + " does not answer: " + mayBeServingHint(h)
 		default:
-			names = append(names, "removeMember "+h)
+			names = append(names, advice.Hint("%s", advice.RemoveMember(h)))
 		}
 	}
 	if len(names) == 0 {
@@ -85,7 +86,7 @@ func CanRestart(name string) plan.Safeguard {
 				return nil
 			}
 			return &plan.Refusal{Host: name, Found: fmt.Sprintf("%d of %d voters are down; restarting this one would lose the quorum", n.Dead, n.Voters),
-				Needed: "a quorum without the member that restarts", Hint: "first bring back the member that is down (status shows how)"}
+				Needed: "a quorum without the member that restarts", Hint: advice.Hint("first bring back the member that is down (%s shows how)", advice.Status())}
 		}}
 }
 

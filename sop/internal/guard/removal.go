@@ -3,6 +3,7 @@ package guard
 import (
 	"fmt"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -18,7 +19,7 @@ func CanRemove(id uint64) plan.Safeguard {
 			}
 			n := v.Votes()
 			if n.Voters == 1 {
-				return &plan.Refusal{Host: v.HostOf(m), Found: "this member is the last voter", Needed: "at least one remaining voter", Hint: "to take the cluster down: destroyCluster"}
+				return &plan.Refusal{Host: v.HostOf(m), Found: "this member is the last voter", Needed: "at least one remaining voter", Hint: advice.Hint("to take the cluster down: %s", advice.Run(advice.TargetDestroyCluster))}
 			}
 			verdict, left := n.RemoveLiving(), view.Votes{Voters: n.Voters - 1, Dead: n.Dead}
 			if !view.CountsForQuorum(v, m) {
@@ -44,13 +45,13 @@ func KeepsFailureTolerance(id uint64) plan.Safeguard {
 			n := v.Votes()
 			if n.RemoveLiving() == view.Allowed && view.FailureTolerance(plan.WorkingVoters(v, v.HostOf(m)), plan.KnownBrokenLinks(v), view.Quorum(n.Voters-1)) == 0 {
 				return &plan.Refusal{Host: v.HostOf(m), Found: "links between the remaining voters are broken, so the cluster would tolerate no failure",
-					Needed: "a cluster that still tolerates one failure", Hint: "repair the links first (status shows them), or add -waive=spare"}
+					Needed: "a cluster that still tolerates one failure", Hint: advice.Hint("repair the links first (%s shows them), or add -waive=spare", advice.Status())}
 			}
 			if n.RemoveLiving() != view.NoSpare {
 				return nil
 			}
 			return &plan.Refusal{Host: v.HostOf(m), Found: fmt.Sprintf("with %d voters left, %d of them available, the cluster would tolerate no failure", n.Voters-1, n.Alive()-1),
-				Needed: "a cluster that still tolerates one failure", Hint: "add a member first (addMember HOST), or add -waive=spare"}
+				Needed: "a cluster that still tolerates one failure", Hint: advice.Hint("add a member first (%s), or add -waive=spare", advice.AddMember("HOST"))}
 		}})
 }
 
@@ -65,7 +66,9 @@ func SettledToRemove(id uint64) plan.Safeguard {
 }
 
 // RemoveCommand returns the command that removes m and no other member.
-func RemoveCommand(v view.View, m view.Member) string { return "removeMember " + RemovalOperand(v, m) }
+func RemoveCommand(v view.View, m view.Member) advice.Command {
+	return advice.RemoveMember(RemovalOperand(v, m))
+}
 
 // RemovalOperand names a member for removeMember: by its host if the inventory has it, or else by its ID.
 func RemovalOperand(v view.View, m view.Member) string {

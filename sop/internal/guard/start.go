@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
@@ -130,7 +131,8 @@ func StartSafeguards(name string, reader func(view.View) *member.Reader) []plan.
 			}
 			hint := fmt.Sprintf("remove it from %s on %s, then run the same command again", c.Sources[key], name)
 			if m, ok := v.At(name); ok && v.Alive(m) && key == "force-new-cluster" && c.Sources[key] == view.LayoutOn(v, name).Conf {
-				hint += "; this removes it and applies the inventory's settings there: reloadConfig -settings -only=" + name
+				hint += advice.Hint("; this removes it and applies the inventory's settings there: %s",
+					advice.ReloadConfig().With(advice.FlagSettings).WithValue(advice.FlagOnly, name))
 			}
 			return &plan.Refusal{Host: name, Found: DescribeDanger(name, key, c), Needed: "a configuration without " + key, Hint: hint}
 		}
@@ -193,6 +195,8 @@ func UnitReadsConfig(name string) plan.Safeguard {
 			}
 			u := view.HostOrZero(v, name).Facts.Units[l.Unit]
 			return &plan.Refusal{Host: name, Found: fmt.Sprintf("%s starts etcd without the member's configuration", u.Path), Needed: "a unit that starts etcd with its configuration",
-				Hint: "if " + l.Conf + " is missing: repairMember " + name + "; if a package has replaced the unit, install yours as " + l.UnitPath() + ", then run the same command again; the old etcd keeps running meanwhile"}
+				Hint: "if " + l.Conf + advice.Hint(" is missing: %s; ", advice.RepairMember(name)) +
+					"if a package has replaced the unit, install yours as " + l.UnitPath() +
+					", then run the same command again; the old etcd keeps running meanwhile"}
 		}})
 }

@@ -7,7 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"go.etcd.io/etcd/client/v3"
+	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sys/unix"
 
 	"github.com/etcdrill/etcdrill/internal/wait"
@@ -17,7 +17,7 @@ import (
 
 // LocalRun returns the run that holds the lock file on this admin host.
 func (s *Site) LocalRun() (h Holder, found bool) {
-	f, err := os.Open(s.lockFilePath())
+	f, err := os.Open(s.StateDir().LockPath())
 	if err != nil {
 		return Holder{}, false
 	}
@@ -40,8 +40,6 @@ func (s *Site) RemoteRun(ctx context.Context) (h Holder, found bool) {
 	if err != nil || len(r.Kvs) == 0 || r.Kvs[0].Lease == 0 || json.Unmarshal(r.Kvs[0].Value, &h) != nil {
 		return Holder{}, false
 	}
-	path, _ := filepath.Abs(s.lockFilePath()) // without a path, the holder counts as remote
+	path, _ := filepath.Abs(s.StateDir().LockPath()) // without a path, the holder counts as remote
 	return h, h.Host != s.Self.Host || h.File != path
 }
-
-func (s *Site) lockFilePath() string { return filepath.Join(s.State, "operator."+s.Group) }

@@ -14,6 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/statedir"
 )
 
 // Two clusters in one inventory share a journal directory. A run that was interrupted, removed
@@ -25,7 +26,7 @@ func TestJournalsOfAnotherGroup(t *testing.T) {
 	began := now.Add(-time.Minute)
 	for i, p := range []plan.Procedure{procedure.MoveLeadership{From: fake.Hosts[0]}, procedure.Restart{}, procedure.RemoveMember{Host: fake.Hosts[1]}} {
 		s := &observe.Site{State: dir, Group: "b", Now: func() time.Time { return began }}
-		file, err := s.BeginRun(journal.RunName(began.Add(time.Duration(i)), p))
+		file, err := s.StateDir().BeginRun(journal.RunName(began.Add(time.Duration(i)), p))
 		require.NoError(t, err)
 		r := &engine.Runner{Site: s, Journal: file}
 		r.InitState()
@@ -34,28 +35,28 @@ func TestJournalsOfAnotherGroup(t *testing.T) {
 	}
 	for group, own := range map[string]bool{"a": false, "b": true} {
 		s := &observe.Site{State: dir, Group: group, Now: time.Now}
-		_, moved := procedure.CutOffMove(s, now)
+		_, moved := procedure.InterruptedMove(s.StateDir().HistoryOf("moveLeader"), now)
 		require.Equal(t, own, moved)
-		_, restarted := s.CutOff("restart", now)
+		_, restarted := s.StateDir().HistoryOf("restart").InterruptedAt("restart", now)
 		require.Equal(t, own, restarted)
-		removed, _, begun := s.ReadHistory()
+		removed, _, begun := s.StateDir().History().Memberships()
 		require.Equal(t, own, len(removed) == 1)
 		require.Equal(t, own, len(begun) == 3)
 	}
-	for _, name := range observe.GlobIn((&observe.Site{State: dir}).RunsDir(), "*/journal.jsonl") {
+	for _, name := range statedir.GlobIn(statedir.Dir{Path: dir}.RunsDir(), "*/journal.jsonl") {
 		text, err := os.ReadFile(name)
 		require.NoError(t, err)
 		require.NoError(t, os.WriteFile(name, []byte(strings.Replace(string(text), `"group":"b",`, "", 1)), 0o600))
 	}
-	_, moved := procedure.CutOffMove(&observe.Site{State: dir, Group: "a"}, now)
+	_, moved := procedure.InterruptedMove(statedir.Dir{Path: dir, Group: "a"}.HistoryOf("moveLeader"), now)
 	require.True(t, moved)
 }
 
 // A failed write leaves the previous content intact.
 func TestWhatIsNotedIsWhole(t *testing.T) {
 	s := &observe.Site{State: t.TempDir()}
-	require.NoError(t, s.RecordClusterID(0xa1))
-	require.NoError(t, os.Mkdir(s.ClusterIDPath()+".part", 0o700)) // fails the write, like a full disk
-	require.Error(t, s.RecordClusterID(0xb2))
-	require.EqualValues(t, 0xa1, s.RecordedClusterID())
+	require.NoError(t, s.StateDir().RecordClusterID(0xa1))
+	require.NoError(t, os.Mkdir(s.StateDir().ClusterIDPath()+".part", 0o700)) // fails the write, like a full disk
+	require.Error(t, s.StateDir().RecordClusterID(0xb2))
+	require.EqualValues(t, 0xa1, s.StateDir().RecordedClusterID())
 }

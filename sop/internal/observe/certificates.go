@@ -17,6 +17,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/certs"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
+	"github.com/etcdrill/etcdrill/sop/internal/statedir"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -114,7 +115,7 @@ func (s *Site) readIssuedCerts(a *view.AdminView, name string) {
 
 // issuedCertNames returns the names of the members for which certificates were issued.
 func (s *Site) issuedCertNames() []string {
-	paths := GlobIn(filepath.Dir(s.PKI.CertPath("")), "*.crt")
+	paths := statedir.GlobIn(filepath.Dir(s.PKI.CertPath("")), "*.crt")
 	for i, p := range paths {
 		paths[i] = strings.TrimSuffix(filepath.Base(p), ".crt")
 	}

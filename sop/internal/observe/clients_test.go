@@ -190,6 +190,6 @@ func TestClientsFoundAreRecordedWithoutResolvedSSHArguments(t *testing.T) {
 		g.UpWith()
 		g.World.Machines[fake.Hosts[0]].Lay(config.PatroniPath, "root", "root", 0o600, "etcd3:\n  host: "+fake.Hosts[0]+":2379\n")
 		g.Must(procedure.ReloadConfig{})
-		require.Equal(t, map[string]string{"ansible_ssh_common_args": "", "ansible_ssh_extra_args": "-o Compression=yes"}, g.Operator().Site.ReadClientHosts()[0].SSHArgs)
+		require.Equal(t, map[string]string{"ansible_ssh_common_args": "", "ansible_ssh_extra_args": "-o Compression=yes"}, g.Operator().Site.StateDir().ReadClientHosts()[0].SSHArgs)
 	})
 }

@@ -75,7 +75,7 @@ func FetchCredentials(sources []advice.CredentialSource, dir pki.Dir, client boo
 			"skip its command if it must stay on that host.", caKey(s))
 		fetch(caKey(s), dir.CAKeyPath())
 	case slices.ContainsFunc(sources, func(s advice.CredentialSource) bool { return s.Facts.Dirs[path.Dir(s.Installation.CA)].Problem != "" }):
-		where += " Only root can see whether the CA's key is beside it: status -sudo."
+		where += fmt.Sprintf(" Only root can see whether the CA's key is beside it: %s.", advice.StatusAsRoot())
 	default:
 		where += " The CA's key was not seen beside it on any member. Without that key, etcdrill writes signing requests for new certificates."
 	}
@@ -113,7 +113,7 @@ func AddCredentialSources(r *plan.Refusal, v view.View, c advice.Caller) {
 	}
 	if where, commands := credentialsOnHosts(v); where != "" {
 		r.Hint = strings.TrimPrefix(r.Hint+". "+where, ". ")
-		plan.RefusalExtrasOf(r).HintCommands = advice.FormatCommands(c, v, commands)
+		plan.RefusalExtrasOf(r).HintCommands = plan.FormatCommands(c, v, commands)
 	}
 }
 

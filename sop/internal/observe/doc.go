@@ -1,6 +1,5 @@
 // Package observe reads the members, the hosts and the inventory, and builds a View from them.
-// A Site holds the connections. It also reads and writes the state directory on the admin host;
-// those methods are in the files state_*.go.
+// A Site holds the connections.
 //
 // An observation must not change a member, or the data or configuration on a host. The package does
 // not plan or execute steps, and knows no concrete procedure. Queries that need only a View are in

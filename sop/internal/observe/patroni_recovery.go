@@ -3,9 +3,6 @@ package observe
 import (
 	"context"
 	"encoding/json"
-	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -16,26 +13,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
-
-func (s *Site) seedPath() string { return filepath.Join(s.State, "seed."+s.Group+".json") }
-
-// readSeed returns the last recorded seed, or nil if there is none.
-func (s *Site) readSeed() *view.Seed {
-	var seed view.Seed
-	text, err := os.ReadFile(s.seedPath())
-	if err != nil || json.Unmarshal(text, &seed) != nil {
-		return nil
-	}
-	return &seed
-}
-
-// WriteSeed replaces the recorded seed.
-func WriteSeed(s *Site, seed view.Seed) error {
-	if err := writeRecord(s, s.seedPath(), seed); err != nil {
-		return fmt.Errorf("record the keys of the new cluster: %w", err)
-	}
-	return nil
-}
 
 // ReadPostgresData makes all later observations include the data directories of PostgreSQL, and the
 // scopes that a recovery has paused.

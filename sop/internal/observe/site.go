@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/pki"
@@ -86,7 +87,7 @@ type Site struct {
 	restores          bool       // see View
 	readsPostgresData bool       // see ReadPostgresData
 	building          sync.Mutex // held by plan.BuildData
-	backupCache       unpackedBackup
+	plainSnapshot     snapshotfile.PlainCopy
 
 	survey   atomic.Pointer[view.CopySurvey]
 	rulesOff view.DataRuleSet // set only by tests
@@ -94,8 +95,6 @@ type Site struct {
 	passwordSearched bool   // the members' etcd.pass was read
 	passwordProblem  string // why that gave no password
 
-	changesMu   sync.Mutex // held while a Change is recorded
-	clientMu    sync.Mutex // held while the ClientRecord is changed
 	adminMu     sync.Mutex // held while the admin host's state is read
 	admin       view.AdminView
 	adminCached bool // admin is still current
@@ -105,7 +104,7 @@ type Site struct {
 func (s *Site) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	errs := []error{s.backupCache.remove()}
+	errs := []error{s.plainSnapshot.Remove()}
 	for _, c := range s.conns {
 		errs = append(errs, c.Close())
 	}

@@ -71,6 +71,3 @@ func (s *Site) ForgetSurvey() { s.survey.Store(nil) }
 
 // BuildMutex is held while a member's data is built on the admin host.
 func (s *Site) BuildMutex() sync.Locker { return &s.building }
-
-// ClientRecordMutex is held while the ClientRecord is changed.
-func (s *Site) ClientRecordMutex() sync.Locker { return &s.clientMu }

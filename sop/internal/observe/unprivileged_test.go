@@ -155,7 +155,7 @@ func TestCodeThatOnlyRootSees(t *testing.T) {
 		}
 		time.Sleep(2 * time.Second)
 		for _, p := range []plan.Procedure{procedure.PurgeHost{Host: fake.Hosts[3]}, procedure.PurgeCluster{}} {
-			require.NoError(t, g.Operator().Site.ForgetCluster())
+			require.NoError(t, g.Operator().Site.StateDir().ForgetCluster())
 			plan, _, err := g.Plain().Runner.Explain(context.Background(), p)
 			require.NoError(t, err)
 			require.Equal(t, "purge   # prints the confirmation code (reading it needs root) and asks for it", plan.Consent.ByHand("purge"))

@@ -96,7 +96,7 @@ func (o Ending) continueText(obstacle *plan.Refusal, causes []diagnose.Diagnosed
 		}
 	}
 	label := "Go on:  "
-	for _, c := range slices.Compact(advice.FormatCommands(o.Caller, v, remedy)) {
+	for _, c := range slices.Compact(plan.FormatCommands(o.Caller, v, remedy)) {
 		fmt.Fprintf(&b, "%s %s\n", label, c)
 		label = "Then:   "
 	}
@@ -119,7 +119,7 @@ func (o Ending) rollbackText() string {
 	}
 	a := advice.ParseCall(strings.Fields(o.Result.Plan.GiveUp))
 	if !o.observed() {
-		return "Give up: " + advice.FormatCommand(o.Caller, v, a) + "\n"
+		return "Give up: " + plan.FormatCommand(o.Caller, v, a) + "\n"
 	}
 	var r *plan.Refusal
 	if len(v.Hosts) > 0 { // safeguards need the facts of the hosts
@@ -137,7 +137,7 @@ func (o Ending) rollbackText() string {
 			return textfmt.WrapText("", "  ", fmt.Sprintf("A rollback with %s is not possible now. Safeguard %s would refuse it: %s", a.Target, r.Safeguard, r.Found))
 		}
 	}
-	text := "Give up: " + advice.FormatCommand(o.Caller, v, a) + "\n"
+	text := "Give up: " + plan.FormatCommand(o.Caller, v, a) + "\n"
 	if p, ok := diagnose.ProcedureOf(a, v); ok && !a.Calls(advice.TargetReloadConfig, advice.TargetMigrate, advice.TargetDestroyCluster) {
 		if pl, err := p.Plan(v); err == nil {
 			text += manualCommands(pl, v)

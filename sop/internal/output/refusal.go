@@ -31,36 +31,20 @@ func WithRunnableCommands(r plan.Refusal, v view.View, c advice.Caller) *plan.Re
 			}
 		}
 	}
-	program := cmp.Or(c.Prefix, "etcdrill ")
-	r.Show, r.Hint = withProgram(r.Show, program), withProgram(r.Hint, program)
+	r.Hint = advice.ExpandCalls(r.Hint, func(call string) string { return onOneLine(c, call) })
+	if advice.IsCall(r.Show) {
+		r.Show = onOneLine(c, r.Show)
+	}
 	return &r
 }
 
-// withProgram puts the program before each call of a target, and keeps the call on one line.
-func withProgram(text, program string) string {
-	var b strings.Builder
-	for {
-		at := targetCall.FindStringSubmatchIndex(text)
-		if at == nil {
-			return b.String() + text
-		}
-		call := targetAndArguments.FindString(text[at[2]:])
-		b.WriteString(text[:at[2]] + strings.ReplaceAll(program+call, " ", textfmt.NoBreakSpace))
-		text = text[at[2]+len(call):]
-	}
+// onOneLine puts the program before a call, and keeps the line from being wrapped.
+func onOneLine(c advice.Caller, call string) string {
+	return strings.ReplaceAll(cmp.Or(c.Prefix, "etcdrill ")+call, " ", textfmt.NoBreakSpace)
 }
 
-var (
-	// defaultUnit matches Pigsty's unit in a command of systemd.
-	defaultUnit = regexp.MustCompile(`(\b(?:systemctl|journalctl)(?: [\w-]+){1,3}? )etcd($|[ ;,)])`)
-	// targetCall matches a target where a command begins. A target that is also an English
-	// word must be followed by an argument, or by the end of the clause.
-	targetCall = regexp.MustCompile(`(?:^|: |; |\brun |\bthen |\bwith |\()(` +
-		`(?:[a-z]+(?:Member|Cluster|Host|Config|Certs|Leader|Auth|Env)|alarm:\w+|inventory:check)\b|` +
-		`(?:status|snapshot|restore|restart|migrate|upgrade|compact|defrag)(?:$|[;,.)]| -| \d| FILE| VERSION| HOST| shows))`)
-	// targetAndArguments matches a call up to the end of its clause.
-	targetAndArguments = regexp.MustCompile(`^(?:[^;,.)]|[,.]\S)*`)
-)
+// defaultUnit matches Pigsty's unit in a command of systemd.
+var defaultUnit = regexp.MustCompile(`(\b(?:systemctl|journalctl)(?: [\w-]+){1,3}? )etcd($|[ ;,)])`)
 
 // placeholders gives the quoted values for the words of a Safeguard's Show. For a refusal that is
 // about the whole cluster, host is empty, and the group's values apply.

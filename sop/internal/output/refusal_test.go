@@ -1,15 +1,11 @@
 package output_test
 
 import (
-	"os"
-	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
@@ -48,47 +44,22 @@ func TestRefusalUsesTheClustersOwnPaths(t *testing.T) {
 func TestRefusalNamesTheProgram(t *testing.T) {
 	v := fake.ClusterView(3, 0, 0)
 	require.Equal(t, "see etcdrill alarm:list", printed(plan.Refusal{Show: "alarm:list"}, v, ""))
-	for _, want := range []string{
-		"to diagnose the cluster: @status",
-		"@removeMember 10.10.10.11, then @addMember 10.10.10.11",
-		"upgrade first: @upgrade VERSION",
-		"run @compact -keep=N, then @defrag",
-		"add a member first (@addMember HOST)",
-		"restart the clients; then restart etcd on every host",
-		"if an earlier addMember or removeMember is unfinished, run it again",
-		"back up its data (etcdctl snapshot save)",
-		"restore SSH access to the host",
+	const prefix = "INVENTORY='$1.yml' mage etcd:"
+	for hint, want := range map[string]string{
+		advice.Hint("run %s, then %s", advice.Compact(), advice.Status()):  "run @compact -keep=N, then @status",
+		advice.Hint("first (%s)", advice.AddMember("HOST")):                "first (@addMember HOST)",
+		advice.Hint("%s", advice.Run(advice.TargetRestore, "it's `a`.db")): `@restore 'it'\''s ` + "`a`.db'",
+		"restart the clients; then restart etcd; then check the status":    "restart the clients; then restart etcd; then check the status",
+		"edit /srv/`hostname`/pigsty.yml":                                  "edit /srv/`hostname`/pigsty.yml",
 	} {
-		const prefix = "INVENTORY='$1.yml' mage etcd:"
-		require.Equal(t, "instead "+strings.ReplaceAll(want, "@", prefix), printed(plan.Refusal{Hint: strings.ReplaceAll(want, "@", "")}, v, prefix))
+		require.Equal(t, "instead "+strings.ReplaceAll(want, "@", prefix), printed(plan.Refusal{Hint: hint}, v, prefix))
 	}
-}
-
-// The parser accepts every command that a refusal of the golden plans recommends.
-func TestRecommendedCommandsAreComplete(t *testing.T) {
-	files, err := filepath.Glob("../../testdata/plan/*.txt")
-	require.NoError(t, err)
-	hints, calls := regexp.MustCompile(`(?m)^  hint +(.*)`), regexp.MustCompile(`@((?:[^;,.:)]|[,.:]\S)*)`)
-	checked := 0
-	for _, file := range files {
-		text, err := os.ReadFile(file)
-		require.NoError(t, err)
-		for _, hint := range hints.FindAllStringSubmatch(string(text), -1) {
-			for _, call := range calls.FindAllStringSubmatch(printed(plan.Refusal{Hint: hint[1]}, fake.ClusterView(3, 0, 0), "@"), -1) {
-				line, _, _ := strings.Cut(strings.ReplaceAll(call[1], "=N", "=1"), " shows ")
-				if err := command.Check(strings.Fields(line), command.Targets()); err != nil {
-					t.Errorf("%s: %s\n%v", file, hint[1], err)
-				}
-				checked++
-			}
-		}
-	}
-	require.NotZero(t, checked)
 }
 
 func TestRefusalKeepsACommandOnOneLine(t *testing.T) {
 	const prefix = "INVENTORY=/home/dba/clusters/production/pigsty.yml etcdrill "
-	r := &plan.Refusal{Safeguard: "valid-host", Hint: "to move all three members: migrate 10.0.0.1,10.0.0.2,10.0.0.3 -plan; then check"}
+	migrate := advice.Run(advice.TargetMigrate, "10.0.0.1,10.0.0.2,10.0.0.3").With(advice.FlagPlan)
+	r := &plan.Refusal{Safeguard: "valid-host", Hint: advice.Hint("to move all three members: %s; then check", migrate)}
 	text := output.Ending{Procedure: planned{}, Err: r, Prefix: prefix}.Text()
 	require.Contains(t, text, prefix+"migrate 10.0.0.1,10.0.0.2,10.0.0.3 -plan;\n")
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -127,7 +128,7 @@ func (a UpdatePeerURL) String() string {
 
 // ByHand implements Act.
 func (a UpdatePeerURL) ByHand(view.View) []string {
-	return []string{"etcdctl member update " + view.ID(a.ID) + " " + QuoteArgument("--peer-urls="+a.URL)}
+	return []string{"etcdctl member update " + view.ID(a.ID) + " " + advice.QuoteArgument("--peer-urls="+a.URL)}
 }
 
 // A PeerURLUpdater is an Etcd that can change a member's peer URL.

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -136,12 +135,4 @@ func safeguardNames(needs []Safeguard) string {
 func Digest(text string) string {
 	sum := sha256.Sum256([]byte(text))
 	return hex.EncodeToString(sum[:6])
-}
-
-// QuoteArgument quotes a word for the shell, or the value of a flag.
-func QuoteArgument(word string) string {
-	if name, value, ok := strings.Cut(word, "="); ok && strings.HasPrefix(name, "-") {
-		return name + "=" + QuoteArgument(value)
-	}
-	return shell.Quote(word)
 }

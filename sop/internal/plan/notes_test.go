@@ -61,5 +61,5 @@ func TestAdviceAsksForTheSudoPasswordAgain(t *testing.T) {
 	t.Parallel()
 	advised := []advice.Command{advice.CheckAgain(), advice.CheckAgain().With(advice.FlagSudo), advice.Run(advice.TargetRestart), advice.Run(advice.TargetInventoryCheck)}
 	require.Equal(t, []string{"etcdrill status", "etcdrill status -sudo -askBecomePass", "etcdrill restart -askBecomePass", "etcdrill inventory:check"},
-		advice.FormatCommands(advice.Caller{AskBecomePass: true}, view.View{}, advised))
+		plan.FormatCommands(advice.Caller{AskBecomePass: true}, view.View{}, advised))
 }

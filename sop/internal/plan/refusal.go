@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -20,7 +21,7 @@ type Refusal struct {
 	Needed    string // what is required
 	Show      string // a command that shows the problem
 	Risk      string // the risk of waiving it; empty if it cannot be waived
-	Hint      string // what to do instead
+	Hint      string // what to do instead; commands of etcdrill are between backquotes
 	Changed   bool   // the run had already made changes before it was refused
 
 	waivers    []neededWaiver // all that the check needs, this refusal's first
@@ -141,9 +142,11 @@ func firstRefusalOf(s Safeguard, why error) *Refusal {
 		return &Refusal{Safeguard: s.Name, Host: h.Host, Found: h.Path + " cannot be read by the current user on this host", Needed: "root privileges, for a run that makes changes",
 			Show: s.Show, Risk: s.Risk, Hint: "use sudo (ansible_become: true), or log in as root"}
 	}
-	r := &Refusal{Safeguard: s.Name, Found: fmt.Sprint(why), Show: s.Show, Risk: s.Risk, Hint: "to diagnose the cluster: status"}
+	r := &Refusal{Safeguard: s.Name, Found: fmt.Sprint(why), Show: s.Show, Risk: s.Risk}
+	r.Hint = advice.Hint("to diagnose the cluster: %s", advice.Status())
 	if s.Passing != Brief {
-		r.Hint = "the wait for this condition timed out; check it with status, then run the same command again"
+		r.Hint = advice.Hint("the wait for this condition timed out; check it with %s, then run the same command again",
+			advice.Status())
 	}
 	return r
 }
@@ -170,7 +173,7 @@ func (r *Refusal) Text() string {
 	if r.Show != "" {
 		fmt.Fprintf(&b, "  %-8s %s\n", "see", r.Show)
 	}
-	row("instead", r.Hint)
+	row("instead", advice.PlainHint(r.Hint))
 	for _, line := range r.extras.HintCommands {
 		b.WriteString(textfmt.WrapCommand("  run      ", textfmt.Plain(line, false)))
 	}

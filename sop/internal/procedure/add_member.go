@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
@@ -45,8 +46,9 @@ func (p AddMember) Refuses(v view.View) error {
 		return nil
 	}
 	m, _ := v.At(h)
-	return refuseExistingVoter(h, m, "to replace the member, remove it first: removeMember "+h+
-		"; to update the endpoint lists: reloadConfig")
+	return refuseExistingVoter(h, m, advice.Hint(
+		"to replace the member, remove it first: %s; to update the endpoint lists: %s",
+		advice.RemoveMember(h), advice.ReloadConfig()))
 }
 
 // Plan implements Procedure.
@@ -63,7 +65,7 @@ func (p AddMember) Plan(v view.View) (plan.Plan, error) {
 		Needs:    p.safeguards(v, endpoints),
 		Warnings: p.warnings(v, endpoints),
 		Subjects: []string{h},
-		GiveUp:   "removeMember " + h,
+		GiveUp:   advice.RemoveMember(h).String(),
 		Stages: []plan.Stage{
 			stage("add as learner", installAndAddLearner(v, h)...),
 			stage("add to the inventory", addToInventory(h)),

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
@@ -79,15 +80,17 @@ func checkQuotaRoomOn(h string, l view.Look, quota int64) error {
 			Found: fmt.Sprintf("the database takes %s of the quota of %s, and %s of it is in use",
 				textfmt.Bytes(l.DBSize), textfmt.Bytes(quota), textfmt.Bytes(l.DBUsed)),
 			Needed: needed,
-			Hint:   "release the unused space: defrag -least=0; to free more, first run compact -keep=N",
+			Hint: advice.Hint("release the unused space: %s; to free more, first run %s",
+				defragEverything(), advice.Compact()),
 		}
 	}
 	return &plan.Refusal{
 		Host:   h,
 		Found:  fmt.Sprintf("%s of the quota of %s is in use", textfmt.Bytes(l.DBUsed), textfmt.Bytes(quota)),
 		Needed: needed,
-		Hint: "run compact -keep=N, then defrag -least=0. If that is not enough, delete keys, " +
-			"or raise etcd_quota_backend_bytes in the inventory and run reloadConfig -settings -restart",
+		Hint: advice.Hint("run %s, then %s. If that is not enough, delete keys, "+
+			"or raise etcd_quota_backend_bytes in the inventory and run %s",
+			advice.Compact(), defragEverything(), advice.RollOut()),
 	}
 }
 
@@ -117,12 +120,13 @@ func corruptAlarmCause(v view.View, a view.Alarm) error {
 			Hint:   hint,
 		}
 	case listed:
+		h := v.HostOf(m)
 		return &plan.Refusal{
-			Host:   v.HostOf(m),
+			Host:   h,
 			Found:  "member " + view.ID(a.Member) + " has different data than the others and is still a member",
 			Needed: "a new member in its place, with a copy of the other members' data",
-			Hint: fmt.Sprintf("%s. If it is this member: replaceMember %[2]s NEW; "+
-				"without a spare host: removeMember %[2]s, then addMember %[2]s", hint, v.HostOf(m)),
+			Hint: hint + advice.Hint(". If it is this member: %s; without a spare host: %s, then %s",
+				advice.Run(advice.TargetReplaceMember, h, "NEW"), advice.RemoveMember(h), advice.AddMember(h)),
 		}
 	}
 	return checkRemainingHashes(v)
@@ -161,3 +165,8 @@ const restartForHashHint = "etcd cannot compact while this alarm is active. " +
 	"After a restart, members hash the same range of revisions: " +
 	"restart those that have not been restarted, one at a time (systemctl restart etcd), " +
 	"then compare again: etcdctl endpoint hashkv --cluster"
+
+// defragEverything advises to defragment every member, however little it would gain.
+func defragEverything() advice.Command {
+	return advice.Run(advice.TargetDefrag).WithValue(advice.FlagLeast, "0")
+}

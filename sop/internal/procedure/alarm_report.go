@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -43,7 +44,7 @@ func AlarmsOf(v view.View) AlarmReport {
 	for _, a := range view.ActiveAlarms(v) {
 		s := AlarmStatus{Kind: a.Kind, Member: view.ID(a.Member), Host: HostOfID(v, a.Member)}
 		if why, ok := AlarmCause(v, a).(*plan.Refusal); ok { //nolint:errorlint // cause does not wrap it
-			s.Cause, s.On, s.Remedy = why.Found, why.Host, why.Hint
+			s.Cause, s.On, s.Remedy = why.Found, why.Host, advice.PlainHint(why.Hint)
 		}
 		r.Alarms = append(r.Alarms, s)
 	}
@@ -68,7 +69,7 @@ func (r AlarmReport) Text() string {
 	for _, a := range r.Alarms {
 		fmt.Fprintf(&b, "! %s, member %s %s\n", a.Kind, a.Member, a.Host)
 		if a.Cause == "" {
-			b.WriteString("  its cause is gone; to clear it: alarm:disarm\n")
+			fmt.Fprintf(&b, "  its cause is gone; to clear it: %s\n", advice.TargetAlarmDisarm)
 			continue
 		}
 		b.WriteString(textfmt.WrapText("  cause:   ", "           ", strings.TrimSpace(a.On+" "+a.Cause)))

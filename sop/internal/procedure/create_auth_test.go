@@ -173,7 +173,7 @@ func TestRebuildSaysThatAuthIsLost(t *testing.T) {
 				require.Equal(t, []string{"authentication is off, although " + lost}, authDiagnoses(v))
 
 				require.Empty(t, authDiagnoses(g.MustAs(withoutPassword(g), procedure.EnableAuth{}).View))
-				require.NoFileExists(t, op.Site.LostAuthPath())
+				require.NoFileExists(t, op.Site.StateDir().LostAuthPath())
 			})
 		})
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
@@ -88,7 +89,7 @@ func (p CreateCluster) Plan(v view.View) (plan.Plan, error) {
 	}
 	pl := plan.Plan{
 		NoCluster: true,
-		GiveUp:    "destroyCluster",
+		GiveUp:    string(advice.TargetDestroyCluster),
 		Needs:     p.safeguards(v),
 		Warnings:  slices.Concat(caExpiryWarnings(v), inventoryWarnings(v), view.LayoutWarnings(v)),
 	}

@@ -40,7 +40,7 @@ func TestCreateCleanFromAnotherAdminHost(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		first := g.OnlyID()
-		require.NoError(t, g.Operator().Site.ForgetCluster())
+		require.NoError(t, g.Operator().Site.StateDir().ForgetCluster())
 		p := g.Create()
 		p.Clean = &yes
 		op := g.Operator()

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
@@ -57,7 +58,8 @@ func (p CreateCluster) reconnectPostgres(pl *plan.Plan, v view.View, d memberDat
 	announcePause(pl, v, d)
 	addPostgresStage(pl, resume, step.ReconnectPostgres(v, d.record.Token, lockedOut...))
 	if len(lockedOut) > 0 {
-		plan.WarnOfFollowUp(pl, "once the clients on "+strings.Join(lockedOut, ", ")+" can log in, restart vip-manager: reloadConfig -vips")
+		plan.WarnOfFollowUp(pl, fmt.Sprintf("once the clients on %s can log in, restart vip-manager: %s",
+			strings.Join(lockedOut, ", "), advice.ReloadConfig().With(advice.FlagVIPs)))
 	}
 	warnOfStoppedPatronis(pl, v)
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/journal"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 )
 
 // An interruptedCreate is an interrupted run of createCluster, as its journal has it.
@@ -34,27 +33,23 @@ func (c interruptedCreate) created(token string, id uint64) bool {
 //
 // A run counts as interrupted until a createCluster has finished. Once it is an hour old,
 // any later run that finished ends it too: the cluster has then been taken into use.
-func ResumeCreate(s *observe.Site, p CreateCluster) (CreateCluster, bool) {
+func ResumeCreate(p CreateCluster, history journal.History, now time.Time) (CreateCluster, bool) {
 	if p.Clean == nil || !*p.Clean {
 		return p, false
 	}
 	const verb, grace = "createCluster", time.Hour
 	var runs []interruptedCreate
 	var cleaned, used bool
-	for _, name := range slices.Backward(observe.GlobIn(s.RunsDir(), "*/journal.jsonl")) { // they begin with their time
-		records := s.ReadOwnRun(name)
-		if len(records) == 0 {
-			continue
-		}
-		first, finished := records[0], records[len(records)-1].State == journal.Finished
+	for _, records := range slices.Backward(history) {
+		first, finished := records[0], journal.HasFinished(records)
 		if !strings.HasPrefix(first.Procedure, verb) {
 			used = used || finished
 			continue
 		}
-		if finished || (used && s.Now().Sub(first.Time) > grace) {
+		if finished || (used && now.Sub(first.Time) > grace) {
 			break
 		}
-		if !slices.ContainsFunc(records, func(r journal.Record) bool { return r.State == journal.Recorded }) {
+		if !journal.HasActed(records) {
 			continue
 		}
 		c := interruptedCreate{previousCluster: journal.ClusterOfRun(records)}

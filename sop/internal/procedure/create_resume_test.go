@@ -23,7 +23,7 @@ import (
 func clean(g *fake.Rig) (procedure.CreateCluster, bool) {
 	yes, p := true, g.Create()
 	p.Clean = &yes
-	return procedure.ResumeCreate(g.Operator().Site, p)
+	return procedure.ResumeCreate(p, g.Operator().Site.StateDir().History(), g.Operator().Site.Now())
 }
 
 // killAtTheEnd kills a run right after its last change.
@@ -107,7 +107,7 @@ func TestCreateCleanResumesAJournalOfTheFirstRelease(t *testing.T) {
 		fake.InFakeTime(t, 3, func(g *fake.Rig) {
 			began, first := time.Now(), g.Create()
 			g.Must(first)
-			runs := g.Operator().Site.RunsDir()
+			runs := g.Operator().Site.StateDir().RunsDir()
 			require.NoError(t, os.RemoveAll(runs))
 			before := uint64(0xabc)
 			if !madeIt { // the cluster is from the same second, but was there when the run began

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -91,7 +92,8 @@ func NotMovedAway(resumed bool) plan.Safeguard {
 				Hint: "check that " + v.Inventory.Path + " lists that cluster's members. " +
 					"If the record belongs to another inventory in the same directory, " +
 					"give each inventory its own directory. " +
-					"If that cluster no longer exists, delete the record: destroyCluster",
+					advice.Hint("If that cluster no longer exists, delete the record: %s",
+						advice.Run(advice.TargetDestroyCluster)),
 			}
 		},
 	})
@@ -148,7 +150,7 @@ func caExpiryWarnings(v view.View) []string {
 	}
 	return []string{fmt.Sprintf("the CA expires at %s, and the new certificates expire with it; "+
 		"once the cluster is running, "+
-		"rotate the CA: rotateCerts -ca=trust", ends.Format(time.RFC3339))}
+		"rotate the CA: %s", ends.Format(time.RFC3339), advice.RotateCA(view.Trust))}
 }
 
 // caForCreate allows a CA to be created only if no host has one. Otherwise the CA in files/pki
@@ -173,8 +175,9 @@ func caForCreate() plan.Safeguard {
 					Found: "the CA in files/pki expired at " +
 						ends.Format(time.RFC3339) + ", and all certificates expired with it",
 					Needed: "a CA that has not expired",
-					Hint: "renew it with its existing key: rotateCerts -ca=renew; " +
-						"status then shows how to install it on existing members",
+					Hint: advice.Hint("renew it with its existing key: %s; "+
+						"%s then shows how to install it on existing members",
+						advice.RotateCA(plan.RenewCAPhase), advice.Status()),
 				}
 			}
 			onHost := guard.CheckCAOn
@@ -208,8 +211,9 @@ func noCAOn(v view.View, name string) error {
 				Found:  "the host has the CA certificate " + path + ", but there is no CA in files/pki",
 				Needed: "the CA that signed this host's certificates",
 				Hint: "copy files/pki from the admin host that set up this host. " +
-					"If the CA is permanently lost, move " + path + " away on every host; createCluster then " +
-					"creates a new CA, which all clients must trust",
+					"If the CA is permanently lost, move " + path + " away on every host; " +
+					advice.Hint("%s then creates a new CA, which all clients must trust",
+						advice.Run(advice.TargetCreateCluster)),
 			}
 		}
 	}

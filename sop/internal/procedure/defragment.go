@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
@@ -196,7 +197,7 @@ func versionsDefragmentSafely() plan.Safeguard {
 						Host:   l.Host,
 						Found:  "the member runs etcd " + l.Version,
 						Needed: "etcd 3.5.6 or newer (etcd#14685)",
-						Hint:   "upgrade first: upgrade VERSION",
+						Hint:   advice.Hint("upgrade first: %s", advice.Upgrade("VERSION")),
 					})
 				}
 			}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -73,7 +74,7 @@ func isDisarmed(a view.Alarm) plan.Condition {
 func alarmCausesGone() plan.Safeguard {
 	return plan.Safeguard{
 		Name:  safeguard.AlarmCause,
-		Show:  "alarm:list",
+		Show:  string(advice.TargetAlarmList),
 		Holds: func(v view.View) error { return firstAlarmCause(v, view.ActiveAlarms(v)) },
 	}
 }

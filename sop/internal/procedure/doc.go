@@ -4,7 +4,7 @@
 //
 // A procedure turns a View into a Plan, from the steps of package step and the safeguards of
 // package guard. Its Plan method reads nothing but the View and changes nothing. It must not
-// import package engine, which runs the plan. What lower layers may know about a procedure is in
-// its traits; see traits.go. Only Removal, ResumeCreate and CutOffMove use a Site: they choose a
-// procedure before it is planned.
+// import package engine, which runs the plan, or package observe. What lower layers may know about a procedure is in
+// its traits; see traits.go. Removal, ResumeCreate and InterruptedMove choose a procedure before it
+// is planned, from the history of earlier runs.
 package procedure

@@ -7,6 +7,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/authpb"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
@@ -220,7 +221,7 @@ func versionsAllowMemberList() plan.Safeguard {
 						Found: "etcd " + l.Version + " allows only root to read the member list (etcd#21516), " +
 							"and Patroni must read it",
 						Needed: "a patch release without that bug",
-						Hint:   "upgrade first: upgrade VERSION",
+						Hint:   advice.Hint("upgrade first: %s", advice.Upgrade("VERSION")),
 					}
 				}
 			}

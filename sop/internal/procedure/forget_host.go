@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -40,9 +41,10 @@ func (p ForgetHost) Refuses(v view.View) error {
 // Plan implements Procedure.
 func (p ForgetHost) Plan(v view.View) (plan.Plan, error) {
 	for _, h := range p.Hosts {
-		if advice := plan.ManualRemovalHint(v, h); advice != "" {
-			return plan.Plan{}, plan.Refuse(safeguard.InventoryWritable, h, "edit the inventory yourself; "+
-				"forgetHost changes nothing else", "%s", advice)
+		if manual := plan.ManualRemovalHint(v, h); manual != "" {
+			return plan.Plan{}, plan.Refuse(safeguard.InventoryWritable, h, advice.Hint(
+				"edit the inventory yourself; %s changes nothing else", advice.Run(advice.TargetForgetHost)),
+				"%s", manual)
 		}
 	}
 	names := p.stillInInventory(v)
@@ -84,7 +86,7 @@ func hostsLost(names []string) plan.Safeguard {
 						Host:   h,
 						Found:  "the cluster has a quorum",
 						Needed: needed,
-						Hint:   "remove its member: removeMember " + h,
+						Hint:   advice.Hint("remove its member: %s", advice.RemoveMember(h)),
 					}
 				case s.Reachable || s.Report.Answers():
 					return &plan.Refusal{

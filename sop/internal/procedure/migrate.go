@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
@@ -75,7 +76,8 @@ func (p Migrate) Refuses(v view.View) error {
 	if !sameHosts(voters, p.Hosts) || !sameHosts(voters, wanted) || slices.ContainsFunc(voters, addedElsewhere) {
 		return nil
 	}
-	return plan.Refuse(safeguard.NewHosts, "", "to update the endpoint lists: reloadConfig; "+listMembersHint,
+	hint := advice.Hint("to update the endpoint lists: %s; ", advice.ReloadConfig()) + listMembersHint
+	return plan.Refuse(safeguard.NewHosts, "", hint,
 		"the voters are on these %d hosts already", len(voters))
 }
 
@@ -158,7 +160,7 @@ func checkOldHostsInInventory(v view.View, r Relocation) error {
 		hint := "add the host to " + v.Inventory.Path + " again; " +
 			"migrate removes it from the inventory after it has removed the member"
 		if slices.Contains(r.unwantedLearners, h) {
-			hint = "remove the learner first: removeMember " + h
+			hint = advice.Hint("remove the learner first: %s", advice.RemoveMember(h))
 		}
 		return plan.Refuse(safeguard.InventoryAgrees, h, hint,
 			"the member on this host would be removed, but the host is not in the inventory")
@@ -174,8 +176,8 @@ func (p Migrate) checkEnoughHosts(v view.View) error {
 	if len(p.Hosts) >= need {
 		return nil
 	}
-	hint := fmt.Sprintf("give at least %d hosts; to shrink the cluster, remove one member at a time: "+
-		"removeMember HOST", need)
+	hint := fmt.Sprintf("give at least %d hosts; ", need) +
+		advice.Hint("to shrink the cluster, remove one member at a time: %s", advice.RemoveMember("HOST"))
 	return plan.Refuse(safeguard.EnoughHosts, "", hint,
 		"%s given for a cluster of %d members", textfmt.Pluralize(len(p.Hosts), "host"), voters)
 }

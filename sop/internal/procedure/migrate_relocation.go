@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
@@ -152,7 +153,7 @@ func (r Relocation) rollbackCommand(v view.View) string {
 		return ""
 	}
 	slices.Sort(old)
-	return "migrate " + strings.Join(old, ",")
+	return advice.Run(advice.TargetMigrate, strings.Join(old, ",")).String()
 }
 
 // estimate describes the estimated duration, based on the size of the database.

@@ -264,7 +264,7 @@ func TestMigrateGoesOnLater(t *testing.T) {
 				op, began := g.Operator(), time.Now()
 				op.On = func(r journal.Record) {
 					if r.State == journal.Recorded && (r.Title == "promote to voter" || strings.HasPrefix(r.Title, "remove member ")) {
-						require.True(g.T, op.Site.NewestSnapshot(0).Taken.After(began), r.Title)
+						require.True(g.T, op.Site.StateDir().NewestSnapshot(0, op.Site.Now()).Taken.After(began), r.Title)
 					}
 				}
 				_, err := op.Do(fake.To(4, 5, 6))

@@ -2,12 +2,12 @@ package procedure
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
@@ -57,7 +57,7 @@ func (p MoveLeadership) Plan(v view.View) (plan.Plan, error) {
 func (p MoveLeadership) checkPossible(v view.View) error {
 	switch {
 	case len(v.Voters()) < 2:
-		return plan.Refuse(safeguard.Heir, "", "add a member first: addMember HOST",
+		return plan.Refuse(safeguard.Heir, "", advice.Hint("add a member first: %s", advice.AddMember("HOST")),
 			"the cluster has only one voter, so no other member can become the leader")
 	case p.To != "":
 		return p.checkTargetIsVoter(v)
@@ -80,7 +80,7 @@ func (p MoveLeadership) checkTargetIsVoter(v view.View) error {
 		return plan.Refuse(safeguard.KnownHost, p.To, listMembersHint, "no member is on %s", p.To)
 	}
 	if m.Learner {
-		return plan.Refuse(safeguard.Heir, p.To, "promote it first: addMember "+p.To,
+		return plan.Refuse(safeguard.Heir, p.To, advice.Hint("promote it first: %s", advice.AddMember(p.To)),
 			"member %s is a learner, and a learner cannot become the leader", view.ID(m.ID))
 	}
 	return nil
@@ -115,7 +115,7 @@ func (p MoveLeadership) targetReady(from string) plan.Safeguard {
 				Host:   p.To,
 				Found:  "this voter is not connected to a quorum",
 				Needed: "a voter that reaches a quorum",
-				Hint:   "to check the links: status",
+				Hint:   advice.Hint("to check the links: %s", advice.Status()),
 			})
 		}
 		return checkLag(v, m)
@@ -137,19 +137,15 @@ func checkLag(v view.View, m view.Member) error {
 	return nil
 }
 
-// CutOffMove returns the last leadership transfer without a transferee that was
+// InterruptedMove returns the last leadership transfer without a transferee that was
 // interrupted after its action was recorded, within the hour before now. That transfer may
-// have happened, and must not be repeated.
-func CutOffMove(s *observe.Site, now time.Time) (MoveLeadership, bool) {
-	journals := observe.GlobIn(s.RunsDir(), "*-moveLeader*/journal.jsonl") // names sort by start time
-	for _, name := range slices.Backward(journals) {
-		records := s.ReadOwnRun(name)
-		if len(records) == 0 {
-			continue
-		}
-		from, hasNoTarget := strings.CutPrefix(records[0].Procedure, "moveLeader from ")
-		_, wasInterrupted := s.CutOff(records[0].Procedure, now)
-		return MoveLeadership{From: from}, hasNoTarget && wasInterrupted
+// have happened, and must not be repeated. The history is that of moveLeader.
+func InterruptedMove(history journal.History, now time.Time) (MoveLeadership, bool) {
+	if len(history) == 0 {
+		return MoveLeadership{}, false
 	}
-	return MoveLeadership{}, false
+	last := history[len(history)-1][0].Procedure
+	from, hasNoTarget := strings.CutPrefix(last, "moveLeader from ")
+	_, wasInterrupted := history.InterruptedAt(last, now)
+	return MoveLeadership{From: from}, hasNoTarget && wasInterrupted
 }

@@ -51,7 +51,7 @@ func TestMoveLeaderCutOff(t *testing.T) {
 		g.Lead(fake.Hosts[0])
 		time.Sleep(time.Second)
 		op := g.Operator()
-		_, ok := procedure.CutOffMove(op.Site, time.Now())
+		_, ok := procedure.InterruptedMove(op.Site.StateDir().HistoryOf("moveLeader"), time.Now())
 		require.False(g.T, ok)
 		for n := 1; ; n++ {
 			op = g.Operator()
@@ -60,13 +60,13 @@ func TestMoveLeaderCutOff(t *testing.T) {
 			if !died {
 				break
 			}
-			p, ok := procedure.CutOffMove(g.Operator().Site, time.Now())
+			p, ok := procedure.InterruptedMove(g.Operator().Site.StateDir().HistoryOf("moveLeader"), time.Now())
 			require.Equal(g.T, at.State != journal.Began, ok, "%+v", at)
 			if ok {
 				require.Equal(g.T, procedure.MoveLeadership{From: fake.Hosts[0]}, p)
 			}
 		}
-		_, ok = procedure.CutOffMove(g.Operator().Site, time.Now())
+		_, ok = procedure.InterruptedMove(g.Operator().Site.StateDir().HistoryOf("moveLeader"), time.Now())
 		require.False(g.T, ok, "it was finished")
 		require.Equal(g.T, []string{fake.Hosts[0]}, g.Did("move"), "once")
 	})

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -58,7 +59,8 @@ func (p PurgeHost) Plan(v view.View) (plan.Plan, error) {
 // checkHasNoMember refuses a host that has a member of this cluster or of another one.
 func checkHasNoMember(v view.View, h string) error {
 	if m, listed := v.At(h); listed {
-		return plan.Refuse(safeguard.NoMember, h, "remove the member first: removeMember "+h,
+		hint := advice.Hint("remove the member first: %s", advice.RemoveMember(h))
+		return plan.Refuse(safeguard.NoMember, h, hint,
 			"the host runs member %s of cluster %s", view.ID(m.ID), view.ID(v.ClusterID()))
 	}
 	if err := firstRefusal(v, guard.NoMemberOnHost(h)); err != nil {
@@ -152,7 +154,8 @@ func provenNotMember(name string) plan.Safeguard {
 					Found: "the host is in the inventory, and no member answers to confirm that it has been " +
 						"removed",
 					Needed: needed,
-					Hint:   cmp.Or(restartHint(v), "to delete the whole cluster: purgeCluster"),
+					Hint: cmp.Or(restartHint(v),
+						advice.Hint("to delete the whole cluster: %s", advice.Run(advice.TargetPurgeCluster))),
 				}
 			}
 			hv, _ := v.Host(name)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -12,10 +13,10 @@ import (
 )
 
 // Hints that several refusals give.
-const (
-	statusHint         = "to diagnose the cluster: status"
-	statusOrCreateHint = statusHint + "; to create a new cluster: createCluster"
-	listMembersHint    = "to list the members: status"
+var (
+	statusHint         = advice.Hint("to diagnose the cluster: %s", advice.Status())
+	statusOrCreateHint = statusHint + advice.Hint("; to create a new cluster: %s", advice.Run(advice.TargetCreateCluster))
+	listMembersHint    = advice.Hint("to list the members: %s", advice.Status())
 )
 
 // refuseNoClusterToJoin refuses to add members when no member answers.

@@ -2,10 +2,12 @@ package procedure
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
@@ -192,7 +194,7 @@ func (p ReloadConfig) applySettings(pl *plan.Plan, v view.View) {
 	pl.Warnings = append(pl.Warnings, step.SettingsNotes(v, hosts, p.Restart)...)
 	for _, text := range view.DescribeChanges(view.PendingChanges(v)) {
 		if !p.rollsOut() {
-			text += "; only reloadConfig -settings -restart, without -only, rolls that out"
+			text += fmt.Sprintf("; only %s, without -only, rolls that out", advice.RollOut())
 		}
 		pl.Warnings = append(pl.Warnings, text)
 	}

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -77,7 +79,8 @@ func (p RemoveMember) Plan(v view.View) (plan.Plan, error) {
 		return plan.Plan{}, refuseInvalidHost(h, err)
 	}
 	if !v.Exists() {
-		hint := cmp.Or(restartHint(v), statusHint+"; to take the whole cluster down: destroyCluster")
+		takeDown := advice.Hint("; to take the whole cluster down: %s", advice.Run(advice.TargetDestroyCluster))
+		hint := cmp.Or(restartHint(v), statusHint+takeDown)
 		return plan.Plan{}, guard.RefuseNoCluster(v, hint)
 	}
 	r := newHostRemoval(v, h)
@@ -173,7 +176,8 @@ func (p RemoveMember) retireHost(pl *plan.Plan, v view.View, r hostRemoval) {
 		p.keepHost = true
 		pl.Finishes = p
 		plan.WarnOfFollowUp(pl, fmt.Sprintf("%s is left unchanged: %s; to stop etcd there and set that data "+
-			"aside afterwards: removeMember %s -waive=own-data -reason=TEXT", h, plan.RefusalReason(why), h))
+			"aside afterwards: %s", h, plan.RefusalReason(why),
+			advice.RemoveMember(h).WithWaivers("TEXT", safeguard.OwnData)))
 	}
 	livesOnHost := r.listed && guard.HasStandardPeerURL(v, r.member)
 	if !p.keepHost && (livesOnHost || step.HasLeftovers(v, h)) {
@@ -200,7 +204,7 @@ func (r hostRemoval) warnings(v view.View) []string {
 	}
 	if evidence := view.DivergenceEvidence(v, r.host); evidence != nil {
 		all = append(all, fmt.Sprintf("%v. It is treated as a failed member, and none of its data is copied; "+
-			"to add it again afterwards: addMember %s", evidence, r.host))
+			"to add it again afterwards: %s", evidence, advice.AddMember(r.host)))
 	}
 	return all
 }
@@ -211,7 +215,7 @@ func evenVotersWarning(voters int) string {
 
 func warnOfUnreachableHost(pl *plan.Plan, h string) {
 	plan.WarnOfFollowUp(pl, fmt.Sprintf("%s cannot be reached, so its etcd is not stopped and its data is "+
-		"left in place; run purgeHost %s when the host is back", h, h))
+		"left in place; run %s when the host is back", h, advice.Run(advice.TargetPurgeHost, h)))
 }
 
 // rollbackCommand returns the command that rolls back an interrupted removal. Until the member is
@@ -222,11 +226,11 @@ func (r hostRemoval) rollbackCommand(v view.View) string {
 	case len(r.alarms) > 0:
 		return ""
 	case r.listed && !view.IsJoining(r.member):
-		return "reloadConfig"
+		return advice.ReloadConfig().String()
 	case r.listed && !guard.HasStandardPeerURL(v, r.member):
 		return ""
 	case !r.listed && step.HasLeftovers(v, r.host):
 		return ""
 	}
-	return "addMember " + r.host
+	return advice.AddMember(r.host).String()
 }

@@ -6,13 +6,17 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
+
+// An Observer observes the cluster once.
+type Observer func(context.Context, view.Scope) (view.View, error)
 
 // Removal returns the procedure that removes what the user named: a host, or a member by its
 // ID, name or peer URL. A host of the inventory takes precedence over a member of the same
@@ -21,10 +25,10 @@ import (
 // A member that is listed under the peer URL of a host of the inventory is removed with
 // RemoveMember. Any other member is only taken off the member list: its peer URL may be
 // mistyped and lead to an unrelated machine.
-func Removal(ctx context.Context, s *observe.Site, word, stamp string) (plan.Procedure, error) {
-	v, err := s.Observe(ctx, view.Scope{})
+func Removal(ctx context.Context, observe Observer, history journal.History, word, stamp string) (plan.Procedure, error) {
+	v, err := observe(ctx, view.Scope{})
 	if err == nil && !inInventory(v, word) && !v.Exists() { // the hosts' files say where the members listen
-		v, err = s.Observe(ctx, view.Scope{AllHosts: true, NoClients: true})
+		v, err = observe(ctx, view.Scope{AllHosts: true, NoClients: true})
 	}
 	if err != nil {
 		return nil, err
@@ -32,7 +36,7 @@ func Removal(ctx context.Context, s *observe.Site, word, stamp string) (plan.Pro
 	if inInventory(v, word) || len(MembersMatching(v, word)) > 0 {
 		return RemovalOf(v, word, stamp), nil
 	}
-	last, found := s.LastRemoval(word)
+	last, found := history.OfCluster(v.Admin.ClusterID).LastRemoval(word)
 	switch {
 	case !found:
 		return RemovalOf(v, word, stamp), nil
@@ -154,7 +158,7 @@ func refuseMistypedPeerURL(v view.View, name string) error {
 func removeCommands(v view.View, members []view.Member) string {
 	var all []string
 	for _, m := range members {
-		all = append(all, guard.RemoveCommand(v, m))
+		all = append(all, advice.Hint("%s", guard.RemoveCommand(v, m)))
 	}
 	return strings.Join(all, ", or: ")
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
@@ -41,7 +42,7 @@ func (p removeStray) Refuses(v view.View) error {
 	}
 	var commands []string
 	for _, m := range matches {
-		commands = append(commands, "removeMember "+view.ID(m.ID))
+		commands = append(commands, advice.Hint("%s", advice.RemoveMember(view.ID(m.ID))))
 	}
 	return plan.Refuse(safeguard.KnownHost, "", "name one of them by its ID: "+strings.Join(commands, ", or: "),
 		"%s is ambiguous: %s", p.argument, guard.DescribeMembers(matches))
@@ -60,7 +61,7 @@ func (p removeStray) Plan(v view.View) (plan.Plan, error) {
 		" belongs to no host of the inventory: etcd is not stopped and no data is set aside"}}
 	for _, h := range hostsWithDataOf(v, m) {
 		plan.WarnOfFollowUp(&pl,
-			fmt.Sprintf("its data is on %s; to stop etcd there afterwards: removeMember %s", h, h))
+			fmt.Sprintf("its data is on %s; to stop etcd there afterwards: %s", h, advice.RemoveMember(h)))
 	}
 	if view.IsJoining(m) {
 		removePendingStray(&pl, v, m)
@@ -95,7 +96,7 @@ func removePendingStray(pl *plan.Plan, v view.View, m view.Member) {
 func removeStrayVoter(pl *plan.Plan, v view.View, m view.Member) {
 	h := v.HostOf(m)
 	pl.Parting = append(hostsWithDataOf(v, m), h)
-	pl.GiveUp = "reloadConfig"
+	pl.GiveUp = advice.ReloadConfig().String()
 	pl.Needs = hostRemoval{host: h, member: m, listed: true}.clusterSafeguards(v)
 	pl.Needs = replaceSafeguards(pl.Needs, guard.InventoryAgrees(pl.Parting...), guard.NothingElsePending(m))
 
@@ -109,7 +110,7 @@ func removeStrayVoter(pl *plan.Plan, v view.View, m view.Member) {
 
 	if sharesAddress(v, m) {
 		plan.WarnOfFollowUp(pl, "another member has the same address, so the endpoint lists are not changed; "+
-			"afterwards run: reloadConfig")
+			"afterwards run: "+advice.ReloadConfig().String())
 	} else {
 		pl.Needs = append(pl.Needs, step.EndpointHostsReachable(v, pl.Parting...)...)
 		endpoints := step.UpdateEndpoints(v, plan.EndpointChange{Without: []string{h}})

@@ -29,7 +29,7 @@ func announces(g *fake.Rig, id uint64, peerURL string, learner bool) {
 // removal is "removeMember word" as the command line builds it.
 func removal(g *fake.Rig, word string) plan.Procedure {
 	g.T.Helper()
-	p, err := procedure.Removal(context.Background(), g.Operator().Site, word, fake.StampNow())
+	p, err := procedure.Removal(context.Background(), g.Operator().Site.Observe, g.Operator().Site.StateDir().History(), word, fake.StampNow())
 	require.NoError(g.T, err)
 	return p
 }
@@ -44,7 +44,7 @@ func removesStray(g *fake.Rig, word string) {
 		require.Contains(g.T, fake.Hosts[:3], spec.Name)
 		return reach(spec)
 	}
-	p, err := procedure.Removal(context.Background(), op.Site, word, fake.StampNow())
+	p, err := procedure.Removal(context.Background(), op.Site.Observe, op.Site.StateDir().History(), word, fake.StampNow())
 	require.NoError(g.T, err)
 	_, err = op.Do(p)
 	require.NoError(g.T, err, op.Transcript())

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
@@ -108,8 +109,8 @@ func noAlarmUnlessProved(name string, known []view.Alarm) plan.Safeguard {
 // DescribeHashes describes the voters' hashes when they do not prove that the member on a host is
 // the corrupt one. The hint says how to get the proof.
 func DescribeHashes(v view.View, name string) (found, hint string) {
-	const compactHint = "etcd cannot compact while this alarm is active: run etcdctl alarm disarm, " +
-		"immediately run compact -keep=N, then run the same command again"
+	compactHint := advice.Hint("etcd cannot compact while this alarm is active: run etcdctl alarm disarm, "+
+		"immediately run %s, then run the same command again", advice.Compact())
 	own := v.LookAt(name)
 	var reports []string
 	hashes := map[uint32]bool{}
@@ -122,7 +123,7 @@ func DescribeHashes(v view.View, name string) (found, hint string) {
 		case evidence != nil && h == name:
 			return evidence.Error(), "another alarm is raised too: alarm:list"
 		case evidence != nil:
-			return evidence.Error(), "remove that member instead: removeMember " + h
+			return evidence.Error(), advice.Hint("remove that member instead: %s", advice.RemoveMember(h))
 		case !l.Hashed:
 			reports = append(reports, h+" has no hash")
 			sameRange = false
@@ -144,7 +145,7 @@ func DescribeHashes(v view.View, name string) (found, hint string) {
 		return found + "; the difference is in data that was written after that revision", compactHint
 	}
 	return found + "; no majority of voters has the same hash",
-		"restore a snapshot from before the corruption: restore FILE"
+		advice.Hint("restore a snapshot from before the corruption: %s", advice.Restore())
 }
 
 // othersAgreeOnHash checks that the alarms about a member can be disarmed once it is removed.
@@ -152,7 +153,7 @@ func DescribeHashes(v view.View, name string) (found, hint string) {
 func othersAgreeOnHash(id uint64, alarms []view.Alarm) plan.Safeguard {
 	return plan.Safeguard{
 		Name: safeguard.AlarmCause,
-		Show: "alarm:list",
+		Show: string(advice.TargetAlarmList),
 		Holds: func(v view.View) error {
 			v.Members = slices.DeleteFunc(slices.Clone(v.Members), func(m view.Member) bool { return m.ID == id })
 			v.Looks = slices.DeleteFunc(slices.Clone(v.Looks), func(l view.Look) bool { return l.MemberID == id })

@@ -3,6 +3,7 @@ package procedure
 import (
 	"errors"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -26,7 +27,7 @@ func planCARenewal(v view.View, stamp string) (plan.Plan, error) {
 		return plan.Plan{Reached: []plan.Safeguard{guard.SameCA()}}, nil
 	case !health.CAExpired(v):
 		return plan.Plan{Warnings: []string{"the CA has not expired; to replace it without an outage: " +
-			"rotateCerts -ca=trust"}}, nil
+			advice.RotateCA(view.Trust).String()}}, nil
 	case !CARenewable(v):
 		return plan.Plan{}, plan.Refuse(safeguard.CAKey, "", "have its issuer renew it, "+
 			"and put the result in files/pki/ca/ca.crt", "the CA is not self-signed, "+

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
@@ -58,9 +59,9 @@ func (p ReplaceMember) Refuses(v view.View) error {
 	newIsKnownVoter := listed && !m.Learner && inInventory(v, p.New)
 	switch oldIsMember := hasMember(v, p.Old); {
 	case oldIsMember && newIsKnownVoter:
-		return refuseExistingVoter(p.New, m, "to remove the old member: removeMember "+p.Old)
+		return refuseExistingVoter(p.New, m, advice.Hint("to remove the old member: %s", advice.RemoveMember(p.Old)))
 	case !oldIsMember && !inInventory(v, p.Old) && !hadMember(v, p.Old):
-		return refuseUnknownHost(p.Old, listMembersHint+"; to add a host: addMember "+p.New)
+		return refuseUnknownHost(p.Old, listMembersHint+advice.Hint("; to add a host: %s", advice.AddMember(p.New)))
 	}
 	return nil
 }
@@ -82,7 +83,7 @@ func (p ReplaceMember) Plan(v view.View) (plan.Plan, error) {
 	}
 	pl.Warnings = append(pl.Warnings, p.warnings(v, r)...)
 	if hasMember(v, p.New) && len(r.Leaving) > 0 {
-		pl.GiveUp = "removeMember " + p.New
+		pl.GiveUp = advice.RemoveMember(p.New).String()
 	}
 	return step.UnlessDone(pl, v), nil
 }
@@ -102,7 +103,8 @@ func (p ReplaceMember) validate() error {
 // checkHosts refuses hosts that are invalid, misspelled or the same.
 func (p ReplaceMember) checkHosts(v view.View) error {
 	if h := p.Old; h == p.New && view.CheckHostName(h) == nil {
-		hint := fmt.Sprintf("to rebuild the member on the same host: removeMember %s, then addMember %s", h, h)
+		hint := advice.Hint("to rebuild the member on the same host: %s, then %s",
+			advice.RemoveMember(h), advice.AddMember(h))
 		return plan.Refuse(safeguard.ValidHost, h, hint, "%s cannot replace itself", h)
 	}
 	err := cmp.Or(p.validate(), view.CheckHostSpelling(v, p.Old), view.CheckHostSpelling(v, p.New))
@@ -159,7 +161,7 @@ func (p ReplaceMember) warnings(v view.View, r Relocation) []string {
 	}
 	why := guard.CheckHashesComparable(v, v.Voters())
 	if why != nil && r.replacesLiveVoter() && !guard.TooLargeToHash(v) { // a large database is refused instead
-		return []string{plan.DescribeFound(why) + "; to compare the data first: compact -keep=N"}
+		return []string{plan.DescribeFound(why) + "; to compare the data first: " + advice.Compact().String()}
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
@@ -105,7 +106,7 @@ func (p Restore) Plan(v view.View) (plan.Plan, error) {
 		),
 	}
 	if pl.Consent == nil { // otherwise it would affect the old cluster's data, which must be kept
-		pl.GiveUp = "destroyCluster"
+		pl.GiveUp = string(advice.TargetDestroyCluster)
 	}
 	warnOfStoppedPatronis(&pl, v)
 	announcePause(&pl, v, data)

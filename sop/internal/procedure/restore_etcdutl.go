@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
@@ -197,8 +198,9 @@ func (p Restore) hasChecksum() plan.Safeguard {
 					"Its structure is intact, with %d keys at revision %d", p.File, p.Snapshot.Keys,
 					p.Snapshot.Revision),
 				Needed: "a snapshot with its checksum",
-				Hint: "if a member still has its whole data directory, prefer: snapshot FILE -survivors; " +
-					"to restore this copy: -waive=snapshot-checksum",
+				Hint: advice.Hint("if a member still has its whole data directory, prefer: %s; "+
+					"to restore this copy: -waive=",
+					advice.Snapshot().With(advice.FlagSurvivors)) + safeguard.SnapshotChecksum,
 			}
 		},
 	})

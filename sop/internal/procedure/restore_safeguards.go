@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -144,12 +145,12 @@ func noClusterServes(note view.Restoring) plan.Safeguard {
 				hint := "to roll back to the snapshot anyway: -waive=living-quorum"
 				switch {
 				case n.Dead > 0:
-					hint = "replace the failed member instead of restoring the cluster: removeMember HOST, " +
-						"then addMember HOST"
+					hint = advice.Hint("replace the failed member instead of restoring the cluster: %s, then %s",
+						advice.RemoveMember("HOST"), advice.AddMember("HOST"))
 				case newest >= note.Revision+view.Bump:
 					hint = "the cluster seems to have been restored from this snapshot already, " +
 						"perhaps from another admin host; if so, " +
-						"finish with: reloadConfig"
+						advice.Hint("finish with: %s", advice.ReloadConfig())
 				}
 				all = append(all, &plan.Refusal{
 					Found: fmt.Sprintf("%d of %d voters of cluster %s answer, at revision %d; "+
@@ -235,8 +236,9 @@ func enoughHosts() plan.Safeguard {
 				Found: fmt.Sprintf("%d of %d hosts can be reached, and the new cluster needs %d", up, n,
 					view.Quorum(n)),
 				Needed: "a quorum of the new cluster",
-				Hint: "remove the lost hosts from the inventory (forgetHost HOSTS), " +
+				Hint: advice.Hint("remove the lost hosts from the inventory (%s), "+
 					"and add new members once the cluster is running again",
+					advice.Run(advice.TargetForgetHost, "HOSTS")),
 			}
 		},
 	}
@@ -392,7 +394,8 @@ func sameDataForAll(d memberData) plan.Safeguard {
 						Found: "this host has missed a restore that an earlier release began, " +
 							"and its data cannot be made again",
 						Needed: "the same data on every member",
-						Hint:   "remove the member and add it again: removeMember " + h + ", then addMember " + h,
+						Hint: advice.Hint("remove the member and add it again: %s, then %s",
+							advice.RemoveMember(h), advice.AddMember(h)),
 					}
 				}
 			}

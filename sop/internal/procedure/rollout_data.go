@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -248,7 +249,7 @@ func (c memberChange) targetSafeguards() (needs []plan.Safeguard) {
 func onlyDirectoriesChange(h string) plan.Safeguard {
 	return plan.Safeguard{
 		Name: safeguard.SettingsEditable,
-		Show: "status -sudo",
+		Show: advice.StatusAsRoot().String(),
 		Holds: func(v view.View) error {
 			if !view.HasUnloadedSettings(v, h) {
 				return nil
@@ -257,7 +258,7 @@ func onlyDirectoriesChange(h string) plan.Safeguard {
 				Host:   h,
 				Found:  "the configuration has settings that the running member has not loaded",
 				Needed: "a member that has run with its settings before its data moves",
-				Hint:   "run restart, and then the same command again",
+				Hint:   advice.Hint("run %s, and then the same command again", advice.Restart()),
 			}
 		},
 	}

@@ -183,7 +183,7 @@ func TestOtherPortsProtectTheCluster(t *testing.T) {
 		} {
 			g.Refusal(g.Operator(), p, safeguard.InventoryAgrees)
 		}
-		require.NoError(g.T, g.Operator().Site.ForgetCluster())
+		require.NoError(g.T, g.Operator().Site.StateDir().ForgetCluster())
 		g.Ask("etcd_port: 2479\netcd_peer_port: 2480\netcd_data: /data/second")
 		g.Refusal(g.Operator(), fake.RollOut(), safeguard.RememberedCluster)
 	})

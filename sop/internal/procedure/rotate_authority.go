@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/journal"
@@ -123,7 +124,7 @@ func (p RotateAuthority) checkPhase(a view.AdminView) error {
 			"%s", a.RotationProblem)
 	case hasNext && hasOld && !pki.HoldsCerts(a.Signer, r.Old) && !pki.HoldsCerts(a.Signer, r.Next):
 		return refuse("move files/pki/ca/next elsewhere, and finish the previous rotation first: "+
-			"rotateCerts -ca=sign, then -ca=retire",
+			advice.Hint("%s, then -ca=retire", advice.RotateCA(view.Sign)),
 			"files/pki/ca/next contains a third CA, %s, while %s is the signing CA and %s is still trusted",
 			step.CAName(r.Next), step.CAName(a.Signer), step.CAName(r.Old))
 	case introducesNext && !pki.SelfIssued(r.Next):
@@ -131,12 +132,13 @@ func (p RotateAuthority) checkPhase(a view.AdminView) error {
 			"the CA %s in files/pki/ca/next is an intermediate CA, "+
 				"and clients such as Patroni trust it only if they also have its root CA", step.CAName(r.Next))
 	case p.Stride == view.Sign && !hasNext && !hasOld:
-		return refuse("start one: rotateCerts -ca=trust", "no CA rotation is in progress")
+		return refuse(advice.Hint("start one: %s", advice.RotateCA(view.Trust)), "no CA rotation is in progress")
 	case p.Stride == view.Retire && hasNext:
-		return refuse("to continue: rotateCerts -ca=sign; to cancel the rotation: rotateCerts -ca=abandon",
+		return refuse(advice.Hint("to continue: %s; to cancel the rotation: %s",
+			advice.RotateCA(view.Sign), advice.RotateCA(view.Abandon)),
 			"the CA %s is not the signing CA yet", step.CAName(r.Next))
 	case p.Stride == view.Abandon && hasOld:
-		return refuse("to continue: rotateCerts -ca=sign, then -ca=retire",
+		return refuse(advice.Hint("to continue: %s, then -ca=retire", advice.RotateCA(view.Sign)),
 			"the CA %s is already the signing CA, so the rotation cannot be cancelled", step.CAName(a.Signer))
 	}
 	return nil
@@ -183,11 +185,10 @@ func (p RotateAuthority) nextPhaseNote(v view.View) []string {
 	switch {
 	case p.Stride == view.Trust && r.Next != nil:
 		return []string{"both CAs are trusted; once all other clients have files/pki/ca/ca.crt, " +
-			"continue with: rotateCerts -ca=sign"}
+			"continue with: " + advice.RotateCA(view.Sign).String()}
 	case r.Old != nil && p.Stride != view.Retire:
 		return []string{fmt.Sprintf("the CA %s is still trusted; once no client presents a certificate that "+
-			"it signed, continue with: "+
-			"rotateCerts -ca=retire", step.CAName(r.Old))}
+			"it signed, continue with: %s", step.CAName(r.Old), advice.RotateCA(view.Retire))}
 	}
 	return nil
 }
@@ -201,12 +202,12 @@ func RotationFindings(a view.AdminView) []string {
 		return nil
 	case a.Rotation.Next != nil:
 		return []string{fmt.Sprintf("CA: the rotation to %s is in progress: "+
-			"continue with rotateCerts -ca=trust and -ca=sign, "+
-			"or cancel it with -ca=abandon", step.CAName(comes))}
+			"continue with %s and -ca=sign, "+
+			"or cancel it with -ca=abandon", step.CAName(comes), advice.RotateCA(view.Trust))}
 	default:
 		return []string{fmt.Sprintf("CA: %s is the signing CA, and %s is still trusted: "+
-			"finish the rotation with rotateCerts -ca=sign and -ca=retire", step.CAName(comes),
-			step.CAName(goes))}
+			"finish the rotation with %s and -ca=retire", step.CAName(comes),
+			step.CAName(goes), advice.RotateCA(view.Sign))}
 	}
 }
 

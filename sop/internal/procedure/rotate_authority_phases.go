@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -65,7 +66,7 @@ func (p RotateAuthority) clientCertsToReissue(v view.View) (files []plan.PEMFile
 		case pki.Serves(text) && !p.Clients:
 			warnings = append(warnings, fmt.Sprintf("%s on %s is also a server certificate, for example of "+
 				"PostgreSQL, whose clients would have to trust the new CA, so it is not changed. "+
-				"Reissue it yourself, or run: rotateCerts -ca=sign -clients", f.Path, f.Host))
+				"Reissue it yourself, or run: %s", f.Path, f.Host, advice.RotateCA(view.Sign).With(advice.FlagClients)))
 			continue
 		case pki.Serves(text):
 			warnings = append(warnings, fmt.Sprintf("%s on %s is also a server certificate: after its next "+

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
@@ -29,9 +30,9 @@ func adminHostHasCA() plan.Safeguard {
 				Needed: "the CA's key",
 				Hint: "rotate the CA by hand, in three phases. 1: append the new CA's certificate to " +
 					"files/pki/ca/ca.crt, " +
-					"to every member's ca.crt and to every client's CA file, then run restart. 2: " +
+					advice.Hint("to every member's ca.crt and to every client's CA file, then run %s. 2: ", advice.Restart()) +
 					"put certificates from the new CA into files/pki/etcd and on the hosts. 3: " +
-					"remove the old CA's certificate from all those files, then run restart",
+					advice.Hint("remove the old CA's certificate from all those files, then run %s", advice.Restart()),
 			}
 		},
 	}
@@ -78,12 +79,12 @@ func membersUseRotatedFiles() plan.Safeguard {
 						return &plan.Refusal{
 							Host: h,
 							Found: fmt.Sprintf("%s uses %s, but the rotation would change %s", file, f.named,
-								f.given),
+								f.given) + advice.Hint(", and run %s", advice.Restart()),
 							Needed: "the same CA file and certificate for client and peer connections",
 							Hint: fmt.Sprintf("if all members use that file for both, set %s: "+
 								"%s in the inventory; "+
-								"otherwise configure them to use %s, and run restart", f.variable, f.named,
-								f.given),
+								"otherwise configure them to use %s", f.variable, f.named,
+								f.given) + advice.Hint(", and run %s", advice.Restart()),
 						}
 					}
 				}
@@ -168,7 +169,7 @@ func membersTrust() plan.Safeguard {
 						Host:   h,
 						Found:  err.Error(),
 						Needed: "every member trusts both CAs",
-						Hint:   "first: rotateCerts -ca=trust",
+						Hint:   advice.Hint("first: %s", advice.RotateCA(view.Trust)),
 					}
 				}
 			}
@@ -192,7 +193,7 @@ func membersRenewed() plan.Safeguard {
 						Host:   h,
 						Found:  found,
 						Needed: "certificates from the new CA on every member",
-						Hint:   "first: rotateCerts -ca=sign",
+						Hint:   advice.Hint("first: %s", advice.RotateCA(view.Sign)),
 					}))
 				}
 				text, err := step.PEMContent(v, plan.PEMFile{Host: h, Path: view.LayoutOn(v, h).Cert})
@@ -277,7 +278,7 @@ func clientsTrust(v view.View) []plan.Safeguard {
 					Host:   c.Host,
 					Found:  err.Error() + " (configured in " + c.From + ")",
 					Needed: "clients that trust both CAs",
-					Hint:   "first: rotateCerts -ca=trust",
+					Hint:   advice.Hint("first: %s", advice.RotateCA(view.Trust)),
 				}
 			},
 		}))
@@ -310,8 +311,8 @@ func clientsRenewed(v view.View) []plan.Safeguard {
 					Host:   c.Host,
 					Found:  err.Error() + " (configured in " + c.From + ")",
 					Needed: "no client with a certificate from the old CA",
-					Hint: "reissue the certificate with the CA in files/pki/ca, or run: " +
-						"rotateCerts -ca=sign -clients",
+					Hint: advice.Hint("reissue the certificate with the CA in files/pki/ca, or run: %s",
+						advice.RotateCA(view.Sign).With(advice.FlagClients)),
 				}
 			},
 		}))
@@ -344,7 +345,8 @@ func noUnknownClients() plan.Safeguard {
 func unknownClientWarnings(v view.View) []string {
 	var all []string
 	for _, s := range unknownClientAddresses(v) {
-		all = append(all, s+": give the clients there files/pki/ca/ca.crt before you run rotateCerts -ca=sign")
+		all = append(all, s+": give the clients there files/pki/ca/ca.crt before you run "+
+			advice.RotateCA(view.Sign).String())
 	}
 	return all
 }

@@ -111,7 +111,7 @@ func TestGoesOnFromAnotherAdminHostWithTheSameInventory(t *testing.T) {
 func unaware(g *fake.Rig) *fake.Operator {
 	g.T.Helper()
 	op := g.Other()
-	require.NoError(g.T, os.RemoveAll(op.Site.RunsDir()))
+	require.NoError(g.T, os.RemoveAll(op.Site.StateDir().RunsDir()))
 	return op
 }
 

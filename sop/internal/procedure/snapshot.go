@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
@@ -138,7 +139,7 @@ func (p Snapshot) quorumHolds() plan.Safeguard {
 				Found:  fmt.Sprintf("%d of %d voters answer", n.Alive(), n.Voters),
 				Needed: fmt.Sprintf("%d available voters", view.Quorum(n.Voters)),
 				Hint: "bring the voters back; if they are permanently lost, save the remaining data: " +
-					"snapshot FILE -survivors",
+					advice.Hint("%s", advice.Snapshot().With(advice.FlagSurvivors)),
 			}
 			if !n.HasQuorum() {
 				return permanent(r)

@@ -5,6 +5,7 @@ import (
 	"path"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
@@ -47,7 +48,8 @@ func (p Snapshot) fromStoppedMember(v view.View, h string) (plan.Plan, error) {
 	hv := view.HostOrZero(v, h)
 	if hv.Log == nil {
 		database := view.BackendPath(v.Spec(h).DataDir)
-		hint := "to save its database without the WAL: snapshot FILE -from=" + h + ":" + database
+		hint := advice.Hint("to save its database without the WAL: %s",
+			advice.Snapshot().WithValue(advice.FlagFrom, h+":"+database))
 		return plan.Plan{}, plan.Refuse(safeguard.Survivors, h, hint,
 			"the member does not answer, and its WAL cannot be read: %s", cmp.Or(hv.LogProblem, "there is none"))
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
@@ -77,8 +78,8 @@ func hasAllWrites(from view.Survivor) plan.Safeguard {
 					Host:   r.Host,
 					Found:  r.Evidence,
 					Needed: "a member that has the writes of all the others",
-					Hint: "to compare the copies: status -sudo; to give up the data on one of the two " +
-						"hosts: -waive=survivors:HOST",
+					Hint: advice.Hint("to compare the copies: %s; ", advice.StatusAsRoot()) +
+						"to give up the data on one of the two hosts: -waive=survivors:HOST",
 				})
 			}
 			return all.OrElse(nil)
@@ -89,7 +90,7 @@ func hasAllWrites(from view.Survivor) plan.Safeguard {
 // refuseNoDonor refuses when every survivor is excluded.
 func refuseNoDonor(v view.View) error {
 	var found []string
-	hint := "restore an earlier snapshot: restore FILE"
+	hint := advice.Hint("restore an earlier snapshot: %s", advice.Restore())
 	for _, s := range v.Survivors() {
 		why := view.ExtrasOf(&v).BadDonors[s.Host]
 		if why == "" {

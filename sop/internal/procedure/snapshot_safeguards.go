@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -114,8 +115,8 @@ func oneClusterInData() plan.Safeguard {
 					return &plan.Refusal{
 						Found:  found[0].Evidence,
 						Needed: "data with one history",
-						Hint: "to compare the copies: status -sudo; to save one of them: " +
-							"snapshot FILE -from=HOST",
+						Hint: advice.Hint("to compare the copies: %s; to save one of them: %s",
+							advice.StatusAsRoot(), advice.Snapshot().WithValue(advice.FlagFrom, "HOST")),
 					}
 				}
 				return nil
@@ -187,8 +188,8 @@ func hasApplied(s view.Survivor) plan.Safeguard {
 				Found: fmt.Sprintf("the member's log ends at index %d, but it has applied only up to %d, "+
 					"because the rest is not marked as committed", s.Log.Last.Index, applied),
 				Needed: "a snapshot with all entries of the member's log",
-				Hint: "run stopMember " + s.Host + ", and then the same command again, " +
-					"which replays the whole log",
+				Hint: advice.Hint("run %s, and then the same command again, "+
+					"which replays the whole log", advice.StopMember(s.Host)),
 			}
 		},
 	})
@@ -205,7 +206,7 @@ func etcdNotRunning(name string) plan.Safeguard {
 					Host:   name,
 					Found:  err.Error() + ", but serves no requests",
 					Needed: "data that no process is writing to",
-					Hint:   "run stopMember " + name + ", and then the same command again",
+					Hint:   advice.Hint("run %s, and then the same command again", advice.StopMember(name)),
 				}
 			}
 			return nil

@@ -7,11 +7,11 @@ import (
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
@@ -44,7 +44,7 @@ func (p Snapshot) fromSurvivors(v view.View) (plan.Plan, error) {
 		}
 		return plan.Plan{}, plan.Refuse(safeguard.Survivors, "",
 			cmp.Or(moveBackHint(v, view.LastKnownHosts(v)...), "mount the members' data disks, "+
-				"or restore an earlier snapshot: restore FILE"), "no host has member data")
+				advice.Hint("or restore an earlier snapshot: %s", advice.Restore())), "no host has member data")
 	}
 	needs = append(needs, missingDataConfirmed(), noSurvivorAhead(from), hasAllWrites(from))
 	var pl plan.Plan
@@ -62,7 +62,7 @@ func (p Snapshot) fromSurvivors(v view.View) (plan.Plan, error) {
 		best := slices.IndexFunc(all, func(s view.Survivor) bool { return s.Host == from.Host })
 		pl.Warnings = append(pl.Warnings, describeSurvivors(v, all, best)...)
 		plan.WarnOfFollowUp(&pl, "writes that none of these members has are lost; "+
-			"to create a cluster from the snapshot: restore "+shell.Quote(p.File))
+			"to create a cluster from the snapshot: "+advice.Run(advice.TargetRestore, p.File).String())
 	}
 	return pl, nil
 }

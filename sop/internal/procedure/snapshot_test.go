@@ -18,6 +18,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/snapshotfile"
+	"github.com/etcdrill/etcdrill/sop/internal/statedir"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -61,7 +62,7 @@ func TestSnapshotAmongOthers(t *testing.T) {
 				if r.Title == "save a snapshot" && r.State == state {
 					other, err := json.Marshal(view.Saved{Taken: r.Time.Add(time.Duration(i-1) * time.Millisecond), ClusterID: 1})
 					require.NoError(g.T, err)
-					require.NoError(g.T, os.WriteFile(filepath.Join(op.Site.SnapshotsDir(), journal.RunStamp(r.Time.Add(time.Second))+".db.json"), other, 0o600))
+					require.NoError(g.T, os.WriteFile(filepath.Join(op.Site.StateDir().SnapshotsDir(), journal.RunStamp(r.Time.Add(time.Second))+".db.json"), other, 0o600))
 				}
 			}
 			began := time.Now()
@@ -77,19 +78,19 @@ func TestSnapshotAmongOthers(t *testing.T) {
 // snapshots of another. Clusters that no longer exist share one limit.
 func TestKeepSnapshots(t *testing.T) {
 	s := &observe.Site{State: t.TempDir(), Group: "a"}
-	require.NoError(t, os.MkdirAll(s.SnapshotsDir(), 0o700))
+	require.NoError(t, os.MkdirAll(s.StateDir().SnapshotsDir(), 0o700))
 	for group, id := range map[string]uint64{"a": 0xa, "b": 0xb} {
 		require.NoError(t, os.WriteFile(filepath.Join(s.State, "cluster-id."+group), []byte(view.ID(id)+"\n"), 0o600))
 	}
 	for i, of := range []uint64{0xb, 0xc, 0xd, 0xe, 0xa, 0xa, 0xa, 0xa} {
-		name := filepath.Join(s.SnapshotsDir(), fmt.Sprintf("%d.db", i))
+		name := filepath.Join(s.StateDir().SnapshotsDir(), fmt.Sprintf("%d.db", i))
 		beside, err := json.Marshal(view.Saved{ClusterID: of})
 		require.NoError(t, err)
 		require.NoError(t, os.WriteFile(name, nil, 0o600))
 		require.NoError(t, os.WriteFile(name+".json", beside, 0o600))
 	}
 	require.NoError(t, engine.PruneSnapshots(s, 2))
-	left, err := filepath.Glob(filepath.Join(s.SnapshotsDir(), "*.db"))
+	left, err := filepath.Glob(filepath.Join(s.StateDir().SnapshotsDir(), "*.db"))
 	require.NoError(t, err)
 	for i := range left {
 		left[i] = filepath.Base(left[i])
@@ -114,18 +115,18 @@ func TestRoomForASnapshot(t *testing.T) {
 		p := procedure.AddMember{Host: fake.Hosts[3]}
 		r := g.Refusal(free(size+guard.WALPreallocation-1), p, "snapshot-room")
 		require.Contains(t, r.Found, "the admin host has")
-		for i := range observe.SnapshotsToKeep {
+		for i := range statedir.SnapshotsToKeep {
 			require.NoError(t, os.WriteFile(filepath.Join(kept, fmt.Sprintf("1999010%dT000000.000Z.db", i)), []byte("old"), 0o600))
 		}
 		op := free(size + guard.WALPreallocation - 1)
 		g.World.Hazards = func(_, what string) fake.Fault {
 			if what == "snapshot" {
-				require.Len(t, observe.GlobIn(kept, "*.db"), observe.SnapshotsToKeep-1)
+				require.Len(t, statedir.GlobIn(kept, "*.db"), statedir.SnapshotsToKeep-1)
 			}
 			return fake.Fault{}
 		}
 		_, err := op.Do(p)
 		require.NoError(t, err, op.Transcript())
-		require.Len(t, observe.GlobIn(kept, "*.db"), observe.SnapshotsToKeep)
+		require.Len(t, statedir.GlobIn(kept, "*.db"), statedir.SnapshotsToKeep)
 	})
 }

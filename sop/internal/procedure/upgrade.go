@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
@@ -129,8 +130,9 @@ func (p Upgrade) warnings(v view.View, to view.Release) []string {
 	switch {
 	case !p.Down && low.MinorsUpTo(to) > 0:
 		all = append(all, fmt.Sprintf("once the last member runs %s, the cluster version becomes %s; "+
-			"after that, the only rollback is: upgrade %s -downgrade; "+
-			"so the run cannot roll back the last member by itself", p.Version, to.MinorVersion(), low))
+			"after that, the only rollback is: %s; "+
+			"so the run cannot roll back the last member by itself",
+			p.Version, to.MinorVersion(), advice.Downgrade(low.String())))
 	case !p.Down && isDowngrading(v):
 		all = append(all, "a downgrade is in progress and will be cancelled")
 	}
@@ -145,11 +147,11 @@ func (p Upgrade) rollbackCommand(v view.View) string {
 	low, high := view.ReleaseRange(v)
 	switch {
 	case p.Down:
-		return "upgrade " + high.String()
+		return advice.Upgrade(high.String()).String()
 	case low.String() == p.Version:
 		return ""
 	}
-	return "upgrade " + low.String() + " -downgrade"
+	return advice.Downgrade(low.String()).String()
 }
 
 // manualRollback returns the manual rollback for a cluster that lost its quorum because the new etcd

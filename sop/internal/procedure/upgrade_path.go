@@ -1,6 +1,7 @@
 package procedure
 
 import (
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
@@ -52,11 +53,11 @@ func (p Upgrade) checkDowngradePath(v view.View, to view.Release) error {
 	patchesLowerMinor := low.MinorVersion() != high.MinorVersion() && to.MinorVersion() == low.MinorVersion()
 	switch {
 	case to.Compare(low) > 0 && !patchesLowerMinor:
-		return plan.Refuse(safeguard.NotNewer, "", "to upgrade: upgrade "+p.Version,
+		return plan.Refuse(safeguard.NotNewer, "", advice.Hint("to upgrade: %s", advice.Upgrade(p.Version)),
 			"-downgrade needs an older version, and the oldest member runs %s", low)
 	case to.MinorsUpTo(high) > 1:
 		first, _ := view.NewestTested(view.Release{Major: high.Major, Minor: high.Minor - 1}.MinorVersion())
-		return plan.Refuse(safeguard.OneMinor, "", "first: upgrade "+first.String()+" -downgrade",
+		return plan.Refuse(safeguard.OneMinor, "", advice.Hint("first: %s", advice.Downgrade(first.String())),
 			"%s and %s are %d minor versions apart, and etcd downgrades one minor version at a time",
 			high, to, to.MinorsUpTo(high))
 	}
@@ -67,14 +68,14 @@ func (p Upgrade) checkUpgradePath(v view.View, to view.Release) error {
 	low, high := view.ReleaseRange(v)
 	switch {
 	case to.Compare(high) < 0:
-		hint := "to downgrade: upgrade " + p.Version + " -downgrade"
+		hint := advice.Hint("to downgrade: %s", advice.Downgrade(p.Version))
 		isMixed := low.MinorVersion() != high.MinorVersion()
 		if isMixed && to.Compare(low) > 0 && to.MinorVersion() != low.MinorVersion() {
-			hint = "first: upgrade " + high.String()
+			hint = advice.Hint("first: %s", advice.Upgrade(high.String()))
 		}
 		return plan.Refuse(safeguard.NotOlder, "", hint, "%s is older than %s, which a member runs", to, high)
 	case low.MinorsUpTo(to) > 1:
-		return plan.Refuse(safeguard.OneMinor, "", "first: upgrade "+low.NextUpgrade().String(),
+		return plan.Refuse(safeguard.OneMinor, "", advice.Hint("first: %s", advice.Upgrade(low.NextUpgrade().String())),
 			"%s and %s are %d minor versions apart, and etcd upgrades one minor version at a time",
 			low, to, low.MinorsUpTo(to))
 	}
@@ -92,11 +93,11 @@ func checkPatchLevels(v view.View, to, high view.Release) error {
 		if r.MinorsUpTo(to) != 1 || r.Compare(minimum) >= 0 {
 			continue
 		}
-		hint := "first: upgrade " + r.NextUpgrade().String()
+		first := advice.Upgrade(r.NextUpgrade().String())
 		if high.MinorVersion() != r.MinorVersion() { // the members on the newer minor version are downgraded
-			hint += " -downgrade"
+			first = first.With(advice.FlagDowngrade)
 		}
-		return plan.Refuse(safeguard.PatchLevel, v.HostOf(m), hint,
+		return plan.Refuse(safeguard.PatchLevel, v.HostOf(m), advice.Hint("first: %s", first),
 			"the member runs %s; every member must run %s or newer before the upgrade to %s, "+
 				"because older releases can store promoted members as learners and keep removed members "+
 				"in their database (etcd issues 19557, 20793, 20967)", r, minimum, to.MinorVersion())

@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
@@ -148,7 +149,7 @@ func noKnownBug(to view.Release) plan.Safeguard {
 				Found: fmt.Sprintf("authentication is enabled, "+
 					"and etcd %s allows only root to read the member list (etcd#21516)", to),
 				Needed: "a release without that bug",
-				Hint:   "upgrade " + better.String(),
+				Hint:   advice.Hint("%s", advice.Upgrade(better.String())),
 			}
 		},
 	})
@@ -201,8 +202,8 @@ func optionsKnown(name, minor string) plan.Safeguard {
 // settingsKnown requires that the configuration has no setting that the new etcd does not
 // support. etcd would silently ignore it.
 func settingsKnown(name, minor string) plan.Safeguard {
-	const hint = "remove the settings or use their replacements, which the running etcd also supports, " +
-		"then run: restart"
+	hint := advice.Hint("remove the settings or use their replacements, which the running etcd also supports, "+
+		"then run: %s", advice.Restart())
 	return plan.Waivable(plan.Safeguard{
 		Name: safeguard.SettingsKnown,
 		Show: "cat /etc/etcd/etcd.conf",
@@ -296,7 +297,7 @@ func storedMembersMatch(id uint64) plan.Safeguard {
 				Host:   h,
 				Found:  err.Error(),
 				Needed: "the same members in the database as in the member list",
-				Hint: "once all members run 3.5.32 or newer, run: restart. At startup, " +
+				Hint: advice.Hint("once all members run 3.5.32 or newer, run: %s. At startup, ", advice.Restart()) +
 					"each member writes its own entry to every database and repairs its own database. " +
 					"The upgrade to that release alone corrects only later changes",
 			}

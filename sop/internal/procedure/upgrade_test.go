@@ -16,10 +16,10 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/output"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/statedir"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -263,7 +263,7 @@ func TestUpgradeReadsBackendsBesideItsState(t *testing.T) {
 			if what == "snapshot" {
 				asked++
 				for _, dir := range []string{temp, g.Dir, filepath.Join(g.Dir, ".etcdrill")} {
-					left = append(left, observe.GlobIn(dir, "*stored*")...)
+					left = append(left, statedir.GlobIn(dir, "*stored*")...)
 				}
 			}
 			return fake.Fault{}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
@@ -20,7 +21,7 @@ const steadyTime = time.Second
 func CanPause(snapshot view.Saved, wasInUse bool) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{
 		Name: safeguard.PostgresLeader,
-		Show: "status -sudo",
+		Show: advice.StatusAsRoot().String(),
 		Holds: func(v view.View) error {
 			err := Unpausable(v, snapshot, wasInUse)
 			for _, r := range plan.RefusalsIn(err) {

@@ -1,6 +1,9 @@
 package safeguard
 
-import "github.com/etcdrill/etcdrill/sop/internal/fact"
+import (
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/fact"
+)
 
 // topics declares every safeguard, in the order of the manual.
 var topics = []struct {
@@ -11,7 +14,7 @@ var topics = []struct {
 		{
 			Name:   InventorySound,
 			Checks: "`inventory:check` finds no error, and every file and value for the members can be resolved",
-			Show:   "status",
+			Show:   advice.Status().String(),
 		},
 		{
 			Name:   InventoryClients,
@@ -61,7 +64,7 @@ var topics = []struct {
 		{
 			Name:    KnownReference,
 			Checks:  "`-only` names existing hosts or kinds of file",
-			Show:    "status",
+			Show:    advice.Status().String(),
 			Lasting: true,
 		},
 		{

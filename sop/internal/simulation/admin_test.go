@@ -209,7 +209,7 @@ func (s *simulation) run(a advice.Command, kill int) error {
 func (s *simulation) procedureOf(site *observe.Site, a advice.Command) (plan.Procedure, error) {
 	switch a.Target {
 	case "removeMember":
-		return procedure.Removal(context.Background(), site, a.Operand(), fake.StampNow())
+		return procedure.Removal(context.Background(), site.Observe, site.StateDir().History(), a.Operand(), fake.StampNow())
 	case "replaceMember":
 		return procedure.ReplaceMember{Old: a.Operand(), New: a.Operands[1], Stamp: fake.StampNow()}, nil
 	case "forgetHost":
@@ -223,7 +223,7 @@ func (s *simulation) procedureOf(site *observe.Site, a advice.Command) (plan.Pro
 			p.Clean = new(true)
 		}
 		p.Waive = a.WaiversOf
-		p, _ = procedure.ResumeCreate(site, p)
+		p, _ = procedure.ResumeCreate(p, site.StateDir().History(), site.Now())
 		return p, nil
 	case "snapshot":
 		_, err := os.Stat(a.Operand())

@@ -43,7 +43,7 @@ func (s *simulation) build() {
 	site := s.Operator().Site
 	require.NoError(s.T, os.RemoveAll(site.State))
 	if s.Records {
-		require.NoError(s.T, site.RecordProgress(s.Examine()))
+		require.NoError(s.T, site.StateDir().RecordProgress(s.Examine()))
 		require.NoError(s.T, os.WriteFile(filepath.Join(site.State, "cluster-id.etcd"), []byte(view.ID(s.Etcd().ID)+"\n"), 0o600))
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/certs"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -93,7 +94,7 @@ func CertsMatchKeys(name string) plan.Safeguard {
 					err = fmt.Errorf("%s: %w", p.Cert, pki.ErrNotValidFor)
 				}
 				if err != nil {
-					return &plan.Refusal{Host: name, Found: err.Error(), Needed: "the member's certificate and its key on the host", Hint: "replace them: repairMember " + name}
+					return &plan.Refusal{Host: name, Found: err.Error(), Needed: "the member's certificate and its key on the host", Hint: advice.Hint("replace them: %s", advice.RepairMember(name))}
 				}
 			}
 			return nil

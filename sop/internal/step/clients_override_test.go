@@ -130,7 +130,7 @@ func TestOverriddenVIPManagerIsRestartedByHand(t *testing.T) {
 		require.NoError(g.T, err, op.Transcript())
 		require.Equal(g.T, fake.ClientURLs(2, 3), m.VIP.List)
 		require.Equal(g.T, []string{fake.PgHosts[0]}, g.Bearers())
-		_, err = os.Stat(g.Operator().Site.PendingUpdatesPath())
+		_, err = os.Stat(g.Operator().Site.StateDir().PendingUpdatesPath())
 		require.ErrorIs(g.T, err, os.ErrNotExist, "nothing is owed")
 	})
 }
@@ -178,14 +178,14 @@ func TestDebtsOfAMigration(t *testing.T) {
 		}
 		_, err := op.Do(fake.To(4, 5, 6))
 		require.NoError(g.T, err, op.Transcript())
-		require.ElementsMatch(g.T, []string{fake.InfraHost, fake.PgHosts[1]}, g.Operator().Site.ReadPendingUpdates())
+		require.ElementsMatch(g.T, []string{fake.InfraHost, fake.PgHosts[1]}, g.Operator().Site.StateDir().ReadPendingUpdates())
 		require.Contains(g.T, g.LookedAt(), "pending update: the endpoint lists on "+fake.PgHosts[1])
 		m.Reloaded = nil
 		g.Must(procedure.ReloadConfig{})
-		require.Empty(g.T, g.Operator().Site.ReadPendingUpdates())
+		require.Empty(g.T, g.Operator().Site.StateDir().ReadPendingUpdates())
 
-		require.NoError(g.T, os.WriteFile(g.Operator().Site.PendingUpdatesPath(), []byte(fake.Hosts[0]+"\n"), 0o600))
+		require.NoError(g.T, os.WriteFile(g.Operator().Site.StateDir().PendingUpdatesPath(), []byte(fake.Hosts[0]+"\n"), 0o600))
 		g.Must(procedure.ReloadConfig{})
-		require.Empty(g.T, g.Operator().Site.ReadPendingUpdates())
+		require.Empty(g.T, g.Operator().Site.StateDir().ReadPendingUpdates())
 	})
 }

@@ -158,7 +158,7 @@ func TestUnknownRunningListIsReplaced(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithClients(3)
 		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
-		require.NoError(g.T, os.Remove(g.Operator().Site.ClientRecordPath()))
+		require.NoError(g.T, os.Remove(g.Operator().Site.StateDir().ClientRecordPath()))
 		g.NothingToDo(procedure.ReloadConfig{})
 		p := procedure.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()}
 		g.Must(p)
@@ -467,7 +467,7 @@ func TestUnreachableClientIsADebt(t *testing.T) {
 func TestDebtsWithNothingToDo(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithClients(3)
-		debts := g.Operator().Site.ReadPendingUpdates
+		debts := g.Operator().Site.StateDir().ReadPendingUpdates
 		m := g.World.Machines[fake.PgHosts[1]]
 		m.Reach = false
 		for range 2 {
@@ -476,11 +476,11 @@ func TestDebtsWithNothingToDo(t *testing.T) {
 			_, err := op.Do(procedure.AddMember{Host: fake.Hosts[3]})
 			require.NoError(g.T, err, op.Transcript())
 			require.Equal(g.T, []string{fake.PgHosts[1]}, debts())
-			require.NoError(g.T, os.Remove(op.Site.PendingUpdatesPath())) // as if the run had been killed before recording it
+			require.NoError(g.T, os.Remove(op.Site.StateDir().PendingUpdatesPath())) // as if the run had been killed before recording it
 		}
 		m.Reach = true
 		g.Must(procedure.ReloadConfig{})
-		require.NoError(g.T, os.WriteFile(g.Operator().Site.PendingUpdatesPath(), []byte(fake.PgHosts[1]+"\n"), 0o600))
+		require.NoError(g.T, os.WriteFile(g.Operator().Site.StateDir().PendingUpdatesPath(), []byte(fake.PgHosts[1]+"\n"), 0o600))
 		require.True(g.T, g.Must(procedure.ReloadConfig{}).Plan.Empty())
 		require.Empty(g.T, debts())
 	})

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -78,7 +79,7 @@ func NoClientLists(name string, ports []int) plan.Safeguard {
 func noClientLists(name string, ports []int, isExempt func(clientList, view.View, view.Member) bool) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{
 		Name: safeguard.PortUnused,
-		Show: "status -sudo",
+		Show: advice.StatusAsRoot().String(),
 		Holds: func(v view.View) error {
 			m, _ := view.MemberOnHost(v, name)
 			var all plan.RefusalList
@@ -109,7 +110,7 @@ func ClientListsKnown() plan.Safeguard {
 	}
 	return plan.Waivable(plan.Safeguard{
 		Name: safeguard.PortUnused,
-		Show: "status -sudo",
+		Show: advice.StatusAsRoot().String(),
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
 			for _, name := range plan.PostgresHosts(v) {

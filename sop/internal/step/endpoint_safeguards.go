@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/probe"
@@ -127,7 +128,7 @@ func ClientCanConnect(a plan.Refresh, strict bool) plan.Safeguard {
 					return &plan.Refusal{Host: a.Host, Needed: needed, Hint: "check the firewall, and that the cluster's CA signed the certificate",
 						Found: fmt.Sprintf("with the certificate in %s, the host cannot connect to %s: %s", file, u, c.Reason)}
 				case c.Outcome == probe.Rejected && !c.Denied && (strict || someServe):
-					return &plan.Refusal{Host: a.Host, Needed: needed, Hint: "compare the settings of the members: status -sudo",
+					return &plan.Refusal{Host: a.Host, Needed: needed, Hint: advice.Hint("compare the settings of the members: %s", advice.StatusAsRoot()),
 						Found: fmt.Sprintf("%s rejects the request of the client with %s: %s", u, file, c.Reason)}
 				case c.Link == probe.LinkUnknown && strict:
 					return &plan.Refusal{Host: a.Host, Needed: needed, Hint: "test the connection yourself, then add -waive=client-reaches:" + a.Host,

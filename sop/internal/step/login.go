@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
@@ -46,7 +47,7 @@ func LoginWarnings(v view.View) []string {
 		return nil
 	}
 	return []string{"authentication is enabled and root's password is not known, so " + config.PassPath + " is not written; to write it later, " +
-		guard.CredentialsHint(v) + ", and run clientEnv -install"}
+		guard.CredentialsHint(v) + ", and run " + installClientEnv().String()}
 }
 
 // hasPassword holds when etcd.pass on a host has root's password. Only its checksum is
@@ -133,11 +134,17 @@ func EtcdctlLogsIn(repaired ...string) plan.Safeguard {
 				case slices.Contains(repaired, name):
 				case env.UserFile == "":
 					all = append(all, &plan.Refusal{Host: name, Found: config.EnvPath + " gives etcdctl no user, and etcdrill did not write it", Needed: "an etcdctl that logs in",
-						Hint: "add -waive=env-credentials:" + name + "; afterwards clientEnv -install gives that host root's password in " + config.PassPath})
+						Hint: "add -waive=env-credentials:" + name +
+							advice.Hint("; afterwards %s gives that host root's password in ", installClientEnv()) + config.PassPath})
 				case hasPassword(name)(v) != nil:
 					all = append(all, &plan.Refusal{Host: name, Found: config.PassPath + " does not have root's password", Needed: "an etcdctl that logs in", Hint: "run the same command again"})
 				}
 			}
 			return all.OrElse(nil)
 		}})
+}
+
+// installClientEnv advises to write the environment of etcdctl on the hosts.
+func installClientEnv() advice.Command {
+	return advice.Run(advice.TargetClientEnv).With(advice.FlagInstall)
 }

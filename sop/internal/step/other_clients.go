@@ -75,7 +75,8 @@ func ListsWithoutMember(v view.View) (all []advice.Finding) {
 				f.Severity = advice.SeverityInfo
 				fallthrough
 			default:
-				f.Manual = "If this client uses this cluster and no proxy, put one of " + strings.Join(v.VoterURLs(), ",") + " in its list, and run reloadConfig."
+				f.Manual = fmt.Sprintf("If this client uses this cluster and no proxy, put one of %s in its list, and run %s.",
+					strings.Join(v.VoterURLs(), ","), advice.ReloadConfig())
 			}
 			all = append(all, f)
 		}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
@@ -134,11 +135,11 @@ func checkVIPManagers(v view.View, p health.PostgresView) error {
 	}
 	for _, name := range vipManagerHosts(v, p) {
 		if rejected := vipManagerRejection(v, name); rejected != nil {
-			return fmt.Errorf("%s is rejected (%s), so the VIP does not follow a switchover; %s, and then run: reloadConfig -vips",
-				rejected.Client(), rejected.Reason, rejectionRemedy)
+			return fmt.Errorf("%s is rejected (%s), so the VIP does not follow a switchover; %s, and then run: %s",
+				rejected.Client(), rejected.Reason, rejectionRemedy, advice.ReloadConfig().With(advice.FlagVIPs))
 		}
 		if err := vipFollowsLeader(v, name, p.Name, foundingTime(v)); err != nil {
-			return fmt.Errorf("%w; to repair it: reloadConfig -vips", err)
+			return fmt.Errorf("%w; to repair it: %s", err, advice.ReloadConfig().With(advice.FlagVIPs))
 		}
 	}
 	return nil

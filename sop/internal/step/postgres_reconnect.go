@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
@@ -105,7 +106,7 @@ const rejectionRemedy = "create its user and role in etcd, or correct the login 
 // vipManagerAccepted checks that the members accept the request that vip-manager on a host makes at
 // its start. Until one answers it, the VIP is down. The step must read fact.VIPManagerProbes.
 func vipManagerAccepted(h string) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: safeguard.ClientReaches, Show: "status -sudo",
+	return plan.Waivable(plan.Safeguard{Name: safeguard.ClientReaches, Show: advice.StatusAsRoot().String(),
 		Holds: func(v view.View) error {
 			p := vipManagerRejection(v, h)
 			if p == nil {
@@ -333,7 +334,7 @@ func listsLiveVoter(h string) plan.Safeguard {
 			return nil
 		}
 		return &plan.Refusal{Host: h, Found: "none of the endpoints of vip-manager answers: " + textfmt.OrNone(strings.Join(endpoints, ", ")),
-			Needed: "an available voter in its endpoint list", Hint: "update the list: reloadConfig -vips"}
+			Needed: "an available voter in its endpoint list", Hint: advice.Hint("update the list: %s", advice.ReloadConfig().With(advice.FlagVIPs))}
 	}
 	return s
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
@@ -135,7 +136,7 @@ func SettingsNotes(v view.View, hosts []string, restarts bool) []string {
 		notes = append(notes, text+" on "+strings.Join(on[text], ", "))
 	}
 	if len(notes) > 0 && !restarts {
-		notes = append(notes, "etcd reads its settings only when it starts; to roll them out: restart")
+		notes = append(notes, "etcd reads its settings only when it starts; to roll them out: "+advice.Restart().String())
 	}
 	return notes
 }

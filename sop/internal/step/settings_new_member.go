@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
@@ -24,7 +25,7 @@ func SettingsTransferable(name string) plan.Safeguard {
 }
 
 func acceptsSettings(name string, of func(view.View) plan.CarriedSettings) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: safeguard.SameSettings, Show: "status",
+	return plan.Waivable(plan.Safeguard{Name: safeguard.SameSettings, Show: advice.Status().String(),
 		Holds: func(v view.View) error {
 			c := of(v)
 			if len(c.Unknown) > 0 {
@@ -35,7 +36,8 @@ func acceptsSettings(name string, of func(view.View) plan.CarriedSettings) plan.
 				for _, d := range c.Differences {
 					texts = append(texts, d.Text)
 				}
-				hint := "set the right values in etcd_extra_config and run: reloadConfig -settings -restart; or correct the files on the members"
+				hint := advice.Hint("set the right values in etcd_extra_config and run: %s; "+
+					"or correct the files on the members", advice.RollOut())
 				if !v.Votes().HasQuorum() {
 					hint = "set the right values in etcd_extra_config, or correct the files on the members"
 				}

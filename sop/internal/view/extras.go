@@ -69,7 +69,7 @@ type AdminExtras struct {
 	RecordedCerts CertRecord
 	// LastSeenCopy is how far the cluster was at the end of the last run.
 	LastSeenCopy copies.Copy
-	// DepartingHosts is set by diagnose.Investigate; see observe.Site.DepartingHosts.
+	// DepartingHosts is set by diagnose.Investigate; see journal.History.DepartingHosts.
 	DepartingHosts map[string]string
 	// ActiveRun describes the run that holds the cluster's lock; only diagnose.Examine sets it.
 	ActiveRun           string

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 )
 
@@ -168,7 +169,8 @@ func UnreachableFormerHosts(v View) (all []string) {
 	for _, c := range FormerHosts(v) {
 		if !HostOrZero(v, c.Name).Reachable() {
 			all = append(all, fmt.Sprintf("%s has left the inventory and cannot be reached, so the endpoint lists of its clients are not updated; "+
-				"run reloadConfig when it is back, or delete %s if it is permanently gone", c.Name, c.RecordPath))
+				"run %s when it is back, or delete %s if it is permanently gone",
+				c.Name, advice.ReloadConfig(), c.RecordPath))
 		}
 	}
 	return all

@@ -3,6 +3,7 @@ package view
 import (
 	"fmt"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 )
 
@@ -20,9 +21,9 @@ func MissingWrites(v View, name string) string {
 	if missing == 0 {
 		return ""
 	}
-	save := "snapshot FILE -from=" + name + ":" + BackendPath(v.Spec(name).DataDir)
+	save := advice.Snapshot().WithValue(advice.FlagFrom, name+":"+BackendPath(v.Spec(name).DataDir)).String()
 	if MemberStateOn(v, name).Unit.Runs() { // in a crash loop
-		save = "stopMember " + name + "; " + save
+		save = advice.StopMember(name).String() + "; " + save
 	}
 	return fmt.Sprintf("%s that the cluster lacks, in the database on %s; to save that copy first: %s", textfmt.Pluralize(missing, "write"), name, save)
 }

@@ -1,4 +1,4 @@
-package observe_test
+package statedir_test
 
 import (
 	"os"
@@ -9,14 +9,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/statedir"
 )
 
 func TestGitIgnoresTheStateDirectory(t *testing.T) {
 	testenv.NeedPrograms(t, "git")
 	dir := t.TempDir()
-	s := &observe.Site{State: filepath.Join(dir, ".etcdrill")}
-	require.NoError(t, os.Mkdir(s.State, 0o700), "as the first release left it")
+	s := statedir.Dir{Path: filepath.Join(dir, ".etcdrill")}
+	require.NoError(t, os.Mkdir(s.Path, 0o700), "as the first release left it")
 	journal, err := s.BeginRun("run")
 	require.NoError(t, err)
 	require.NoError(t, journal.Close())
@@ -26,9 +26,9 @@ func TestGitIgnoresTheStateDirectory(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "?? pigsty.yml\n", string(out))
 
-	own := filepath.Join(s.State, ".gitignore")
+	own := filepath.Join(s.Path, ".gitignore")
 	require.NoError(t, os.WriteFile(own, []byte("snapshots\n"), 0o600))
-	require.NoError(t, observe.MakeStateDir(s.State))
+	require.NoError(t, statedir.Make(s.Path))
 	content, err := os.ReadFile(own)
 	require.NoError(t, err)
 	require.Equal(t, "snapshots\n", string(content), "the user's own rules stay")

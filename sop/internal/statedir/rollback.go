@@ -1,4 +1,4 @@
-package observe
+package statedir
 
 import (
 	"encoding/json"
@@ -6,11 +6,9 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
 )
 
 // WholeCluster is the key of a Change that applies to all members at once.
@@ -56,12 +54,12 @@ type ChangeFailure struct {
 	Found     string `json:"found"`
 }
 
-func (s *Site) changesPath() string { return filepath.Join(s.State, "rollback."+s.Group+".json") }
+func (d Dir) changesPath() string { return d.File("rollback") + ".json" }
 
 // Changes returns the recorded changes by host.
-func (s *Site) Changes() (map[string]Change, error) {
+func (d Dir) Changes() (map[string]Change, error) {
 	all := map[string]Change{}
-	b, err := os.ReadFile(s.changesPath())
+	b, err := os.ReadFile(d.changesPath())
 	if errors.Is(err, fs.ErrNotExist) {
 		return all, nil
 	}
@@ -69,16 +67,16 @@ func (s *Site) Changes() (map[string]Change, error) {
 		err = json.Unmarshal(b, &all)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read %s, without which an unfinished change cannot be rolled back; delete it to go on: %w", s.changesPath(), err)
+		return nil, fmt.Errorf("read %s, without which an unfinished change cannot be rolled back; delete it to go on: %w", d.changesPath(), err)
 	}
 	return all, nil
 }
 
 // RecordChange stores the change on a host, or deletes it if c is nil.
-func (s *Site) RecordChange(name string, c *Change) error {
-	s.changesMu.Lock() // hosts are changed in parallel
-	defer s.changesMu.Unlock()
-	all, err := s.Changes()
+func (d Dir) RecordChange(name string, c *Change) error {
+	updates.Lock()
+	defer updates.Unlock()
+	all, err := d.Changes()
 	if err != nil {
 		return err
 	}
@@ -89,27 +87,14 @@ func (s *Site) RecordChange(name string, c *Change) error {
 		all[name] = *c
 	}
 	if len(all) == 0 {
-		return os.Remove(s.changesPath())
+		return os.Remove(d.changesPath())
 	}
 	b, err := json.Marshal(all)
 	if err == nil {
-		err = s.WriteStateFile(s.changesPath(), b)
+		err = d.WriteFile(d.changesPath(), b)
 	}
 	if err != nil {
 		return fmt.Errorf("record what a rollback needs: %w", err)
 	}
 	return nil
-}
-
-// LastFileWrites returns, by host, when a run from this admin host last wrote a file there.
-func (s *Site) LastFileWrites() map[string]time.Time {
-	last := map[string]time.Time{}
-	for _, name := range GlobIn(s.RunsDir(), "*/journal.jsonl") {
-		for _, r := range s.ReadOwnRun(name) {
-			if r.ActKind == plan.ActRefreshEndpoints || r.ActKind == plan.ActWriteFile {
-				last[r.ActHost] = r.Time
-			}
-		}
-	}
-	return last
 }

@@ -1,4 +1,4 @@
-package observe
+package statedir
 
 import (
 	"bytes"
@@ -23,22 +23,30 @@ import (
 const maxEdits = 32
 
 // ClientRecordPath returns the file in the state directory that holds this group's view.ClientRecord.
-func (s *Site) ClientRecordPath() string { return filepath.Join(s.State, "clients."+s.Group+".json") }
+func (d Dir) ClientRecordPath() string { return d.File("clients") + ".json" }
 
 // ReadClientRecord reads the record. An unreadable record counts as empty. The processes are then
 // assumed to use the current contents of their files.
-func (s *Site) ReadClientRecord() view.ClientRecord {
+func (d Dir) ReadClientRecord() view.ClientRecord {
 	var r view.ClientRecord
-	b, err := os.ReadFile(s.ClientRecordPath())
+	b, err := os.ReadFile(d.ClientRecordPath())
 	if err != nil || json.Unmarshal(b, &r) != nil {
 		return view.ClientRecord{}
 	}
 	return r
 }
 
-// WriteClientRecord replaces the record of the clients' endpoints.
-func (s *Site) WriteClientRecord(r view.ClientRecord) error {
-	if err := writeRecord(s, s.ClientRecordPath(), r); err != nil {
+// UpdateClientRecord reads the record, applies update and writes it back.
+func (d Dir) UpdateClientRecord(update func(*view.ClientRecord)) error {
+	updates.Lock()
+	defer updates.Unlock()
+	r := d.ReadClientRecord()
+	update(&r)
+	return d.writeClientRecord(r)
+}
+
+func (d Dir) writeClientRecord(r view.ClientRecord) error {
+	if err := writeRecord(d, d.ClientRecordPath(), r); err != nil {
 		return fmt.Errorf("record the clients' endpoints: %w", err)
 	}
 	return nil
@@ -46,11 +54,11 @@ func (s *Site) WriteClientRecord(r view.ClientRecord) error {
 
 // RecordEdit records an edit that is about to be made. back means that it rolls back the
 // previous edit.
-func (s *Site) RecordEdit(name, file string, v view.View, after []byte, back bool) error {
-	s.clientMu.Lock()
-	defer s.clientMu.Unlock()
+func (d Dir) RecordEdit(name, file string, v view.View, after []byte, back bool) error {
+	updates.Lock()
+	defer updates.Unlock()
 	h, _ := v.Host(name)
-	r := s.ReadClientRecord()
+	r := d.ReadClientRecord()
 	switch file {
 	case view.PatroniClient(h).Path:
 		if bytes.Equal(h.Facts.Files[view.PatroniClient(h).Path].Content, after) {
@@ -92,14 +100,14 @@ func (s *Site) RecordEdit(name, file string, v view.View, after []byte, back boo
 	default:
 		return nil
 	}
-	return s.WriteClientRecord(r)
+	return d.writeClientRecord(r)
 }
 
 // RecordAppliedReloads notes the reloads that Patroni has carried out, so that no later run waits for them.
-func (s *Site) RecordAppliedReloads(v view.View) error {
-	s.clientMu.Lock()
-	defer s.clientMu.Unlock()
-	r, changed := s.ReadClientRecord(), false
+func (d Dir) RecordAppliedReloads(v view.View) error {
+	updates.Lock()
+	defer updates.Unlock()
+	r, changed := d.ReadClientRecord(), false
 	for name, reload := range r.Patroni {
 		if reload.Applied || reload.Told.IsZero() {
 			continue
@@ -112,29 +120,27 @@ func (s *Site) RecordAppliedReloads(v view.View) error {
 	if !changed {
 		return nil
 	}
-	return s.WriteClientRecord(r)
+	return d.writeClientRecord(r)
 }
 
 // RecordTestedEdits notes that vip-manager on some hosts works with the last edit of its file, so
 // that no later run rolls that edit back.
-func (s *Site) RecordTestedEdits(hosts []string) error {
+func (d Dir) RecordTestedEdits(hosts []string) error {
 	if len(hosts) == 0 {
 		return nil
 	}
-	s.clientMu.Lock()
-	defer s.clientMu.Unlock()
-	r := s.ReadClientRecord()
-	for _, name := range hosts {
-		r.VIPTested = view.MergeFacts(r.VIPTested, map[string]bool{name: true})
-	}
-	return s.WriteClientRecord(r)
+	return d.UpdateClientRecord(func(r *view.ClientRecord) {
+		for _, name := range hosts {
+			r.VIPTested = view.MergeFacts(r.VIPTested, map[string]bool{name: true})
+		}
+	})
 }
 
-func (s *Site) clientHostsDir() string { return filepath.Join(s.State, "client-hosts."+s.Group) }
+func (d Dir) clientHostsDir() string { return d.File("client-hosts") }
 
 // ReadClientHosts returns the recorded client hosts. It skips records that are unreadable or invalid.
-func (s *Site) ReadClientHosts() (all []view.ClientHost) {
-	for _, file := range GlobIn(s.clientHostsDir(), "*.json") {
+func (d Dir) ReadClientHosts() (all []view.ClientHost) {
+	for _, file := range GlobIn(d.clientHostsDir(), "*.json") {
 		c := view.ClientHost{RecordPath: file}
 		if b, err := os.ReadFile(file); err == nil && json.Unmarshal(b, &c) == nil && view.CheckHostName(c.Name) == nil {
 			all = append(all, c)
@@ -144,12 +150,12 @@ func (s *Site) ReadClientHosts() (all []view.ClientHost) {
 }
 
 // RecordClientHosts updates the records of the reachable hosts.
-func (s *Site) RecordClientHosts(v view.View) error {
+func (d Dir) RecordClientHosts(v view.View) error {
 	for _, h := range v.Hosts {
 		if !h.Reachable() {
 			continue
 		}
-		file := filepath.Join(s.clientHostsDir(), url.PathEscape(h.Name)+".json")
+		file := filepath.Join(d.clientHostsDir(), url.PathEscape(h.Name)+".json")
 		if view.IsPigstyPostgres(v, h.Name) || !slices.ContainsFunc(plan.FoundClientFiles(h), func(a plan.Refresh) bool { return plan.UsesCluster(v, a) }) {
 			if err := os.Remove(file); err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return err
@@ -171,7 +177,7 @@ func (s *Site) RecordClientHosts(v view.View) error {
 			}
 		}
 		b, err := json.MarshalIndent(c, "", "  ")
-		if err = cmp.Or(err, os.MkdirAll(filepath.Dir(file), 0o700), s.WriteStateFile(file, b)); err != nil {
+		if err = cmp.Or(err, os.MkdirAll(filepath.Dir(file), 0o700), d.WriteFile(file, b)); err != nil {
 			return err
 		}
 	}

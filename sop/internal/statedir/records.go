@@ -1,10 +1,9 @@
-package observe
+package statedir
 
 import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/copies"
@@ -22,12 +21,12 @@ type progressRecord struct {
 	Revision int64  `json:"revision"`
 }
 
-func (s *Site) progressPath() string { return filepath.Join(s.State, "last-seen."+s.Group) }
+func (d Dir) progressPath() string { return d.File("last-seen") }
 
-// readProgress reads the record. Without one, the newest snapshot of a serving cluster stands in.
-func (s *Site) readProgress(newest *view.Saved) copies.Copy {
+// ReadProgress reads the record. Without one, the newest snapshot of a serving cluster stands in.
+func (d Dir) ReadProgress(newest *view.Saved) copies.Copy {
 	var r progressRecord
-	if b, err := os.ReadFile(s.progressPath()); err == nil && json.Unmarshal(b, &r) == nil {
+	if b, err := os.ReadFile(d.progressPath()); err == nil && json.Unmarshal(b, &r) == nil {
 		return copies.Copy{Kind: copies.Seen, Cluster: r.Cluster, Term: r.Term, Commit: r.Index, Revision: r.Revision}
 	}
 	if newest != nil && !newest.Survivor && len(newest.Members) > 0 {
@@ -37,7 +36,7 @@ func (s *Site) readProgress(newest *view.Saved) copies.Copy {
 }
 
 // RecordProgress updates the record after a run. Only a waiver accepts a cluster that went back.
-func (s *Site) RecordProgress(v view.View) error {
+func (d Dir) RecordProgress(v view.View) error {
 	c, ok := view.ServingCopy(v)
 	if same := guard.ClusterIDAsRecorded(); !ok || len(view.RivalCopies(v)) > 0 || plan.UnwaivedError(same, same.Holds(v), view.ExtrasOf(&v).WaivedSafeguards) != nil {
 		return nil
@@ -50,15 +49,16 @@ func (s *Site) RecordProgress(v view.View) error {
 	if err != nil {
 		return err
 	}
-	return s.WriteStateFile(s.progressPath(), b)
+	return d.WriteFile(d.progressPath(), b)
 }
 
-func (s *Site) certRecordPath() string {
-	return filepath.Join(s.State, "certificates."+s.Group+".json")
+func (d Dir) certRecordPath() string {
+	return d.File("certificates") + ".json"
 }
 
-func (s *Site) readCertRecord() (r view.CertRecord) {
-	if b, err := os.ReadFile(s.certRecordPath()); err != nil || json.Unmarshal(b, &r) != nil {
+// ReadCertRecord reads the record of the certificates. An unreadable record counts as empty.
+func (d Dir) ReadCertRecord() (r view.CertRecord) {
+	if b, err := os.ReadFile(d.certRecordPath()); err != nil || json.Unmarshal(b, &r) != nil {
 		return view.CertRecord{}
 	}
 	return r
@@ -66,33 +66,33 @@ func (s *Site) readCertRecord() (r view.CertRecord) {
 
 // UpdateCertRecord reads the certificate record, applies update and writes it back. It is safe for
 // concurrent use.
-func (s *Site) UpdateCertRecord(update func(*view.CertRecord)) error {
-	s.adminMu.Lock() // hosts are prepared in parallel
-	defer s.adminMu.Unlock()
-	r := s.readCertRecord()
+func (d Dir) UpdateCertRecord(update func(*view.CertRecord)) error {
+	updates.Lock()
+	defer updates.Unlock()
+	r := d.ReadCertRecord()
 	update(&r)
-	if err := writeRecord(s, s.certRecordPath(), r); err != nil {
+	if err := writeRecord(d, d.certRecordPath(), r); err != nil {
 		return fmt.Errorf("record the certificates: %w", err)
 	}
 	return nil
 }
 
 // LostAuthPath returns the file in the state directory that RecordUsers writes.
-func (s *Site) LostAuthPath() string { return filepath.Join(s.State, "lost-users."+s.Group) }
+func (d Dir) LostAuthPath() string { return d.File("lost-users") }
 
-// readLostAuth returns the record, or nil if there is none.
-func (s *Site) readLostAuth() *view.LostAuth {
-	content, err := os.ReadFile(s.LostAuthPath())
+// ReadLostAuth returns the record, or nil if there is none.
+func (d Dir) ReadLostAuth() *view.LostAuth {
+	content, err := os.ReadFile(d.LostAuthPath())
 	if err != nil {
 		return nil
 	}
-	return &view.LostAuth{Users: strings.FieldsFunc(string(content), func(r rune) bool { return r == '\n' }), Path: s.LostAuthPath()}
+	return &view.LostAuth{Users: strings.FieldsFunc(string(content), func(r rune) bool { return r == '\n' }), Path: d.LostAuthPath()}
 }
 
 // ForgetLostAuth removes the record. One that stays is ignored while authentication is on.
-func (s *Site) ForgetLostAuth() { _ = os.Remove(s.LostAuthPath()) }
+func (d Dir) ForgetLostAuth() { _ = os.Remove(d.LostAuthPath()) }
 
 // RecordUsers writes the names of etcd users to LostAuthPath, one per line.
-func (s *Site) RecordUsers(a plan.RecordUsers) error {
-	return s.WriteStateFile(s.LostAuthPath(), []byte(strings.Join(a.Users, "\n")))
+func (d Dir) RecordUsers(a plan.RecordUsers) error {
+	return d.WriteFile(d.LostAuthPath(), []byte(strings.Join(a.Users, "\n")))
 }

@@ -1,4 +1,4 @@
-package observe_test
+package statedir_test
 
 import (
 	"os"
@@ -9,12 +9,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/sop/internal/journal"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/statedir"
 )
 
 // A rerun continues from the start time of the first interrupted run.
 func TestCutOff(t *testing.T) {
-	s := &observe.Site{State: t.TempDir()}
+	s := statedir.Dir{Path: t.TempDir()}
 	base := time.Date(2026, 1, 1, 10, 0, 0, 0, time.UTC)
 	run := func(minute int, procedure string, states ...journal.State) {
 		at := base.Add(time.Duration(minute) * time.Minute)
@@ -28,7 +28,7 @@ func TestCutOff(t *testing.T) {
 		}
 	}
 	at := func(minute int) (int, bool) {
-		began, ok := s.CutOff("restart", base.Add(time.Duration(minute)*time.Minute))
+		began, ok := s.HistoryOf("restart").InterruptedAt("restart", base.Add(time.Duration(minute)*time.Minute))
 		return int(began.Sub(base) / time.Minute), ok
 	}
 	none := func(minute int) {

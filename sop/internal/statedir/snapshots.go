@@ -1,10 +1,11 @@
-package observe
+package statedir
 
 import (
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -16,12 +17,12 @@ const SnapshotsToKeep = 10
 // OldSnapshots returns the snapshots to remove. It keeps the newest last snapshots of each
 // cluster that is recorded for an inventory group, and as many for all former clusters
 // together. It never returns the snapshot that is being restored.
-func (s *Site) OldSnapshots(last int) []string {
+func (d Dir) OldSnapshots(last int) []string {
 	var old []string
-	r := s.readRestoreRecord()
-	present := s.recordedClusterIDs()
+	r := d.ReadRestoreRecord()
+	present := d.recordedClusterIDs()
 	count := map[uint64]int{} // by cluster ID; former clusters count under 0
-	for _, name := range slices.Backward(GlobIn(s.SnapshotsDir(), "*.db")) {
+	for _, name := range slices.Backward(GlobIn(d.SnapshotsDir(), "*.db")) {
 		saved, _ := snapshotfile.ReadRecord(name) // without a record it belongs to no cluster
 		if r != nil && !r.Done && saved.SHA256 == r.SHA256 {
 			continue
@@ -38,31 +39,17 @@ func (s *Site) OldSnapshots(last int) []string {
 }
 
 // SnapshotsDir returns the directory for snapshots in the state directory.
-func (s *Site) SnapshotsDir() string { return filepath.Join(s.State, "snapshots") }
-
-// snapshotSpace returns the bytes available for the next snapshot in the snapshots directory.
-func (s *Site) snapshotSpace() int64 {
-	if s.Free == nil {
-		return 0
-	}
-	room := max(s.Free(s.SnapshotsDir()), 1)
-	for _, name := range s.OldSnapshots(SnapshotsToKeep - 1) {
-		if st, err := os.Stat(name); err == nil {
-			room += st.Size()
-		}
-	}
-	return room
-}
+func (d Dir) SnapshotsDir() string { return filepath.Join(d.Path, "snapshots") }
 
 // NewestSnapshot returns the most recently verified snapshot. It prefers those of cluster own,
 // because other clusters may be backed up from this admin host at the same time. File names do
 // not give the order: a name has the start time, and another cluster's snapshot may have
 // finished earlier. A snapshot with a future date was dated by a wrong clock, and is ignored.
-func (s *Site) NewestSnapshot(own uint64) *view.Saved {
+func (d Dir) NewestSnapshot(own uint64, now time.Time) *view.Saved {
 	var newest *view.Saved
-	for _, name := range GlobIn(s.SnapshotsDir(), "*.json") {
+	for _, name := range GlobIn(d.SnapshotsDir(), "*.json") {
 		saved, _ := snapshotfile.ReadRecord(strings.TrimSuffix(name, ".json"))
-		if saved.Taken.IsZero() || saved.Taken.After(s.Now()) {
+		if saved.Taken.IsZero() || saved.Taken.After(now) {
 			continue
 		}
 		switch ours := saved.ClusterID == own; {

@@ -1,4 +1,4 @@
-package observe
+package snapshotfile
 
 import (
 	"context"
@@ -6,24 +6,23 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"sync"
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/datadir"
-	"github.com/etcdrill/etcdrill/sop/internal/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// An unpackedBackup is the plain snapshot that a Site has made for a run.
-type unpackedBackup struct {
+// A PlainCopy is the plain snapshot that a run has made of a backup. The zero value has none yet.
+type PlainCopy struct {
 	mu           sync.Mutex
 	backup, path string
 	token        string // of the seed that was written to it
 	sum          string // its SHA-256
 }
 
-func (u *unpackedBackup) remove() error {
+// Remove deletes the copy, if there is one.
+func (u *PlainCopy) Remove() error {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	path := u.path
@@ -34,11 +33,10 @@ func (u *unpackedBackup) remove() error {
 	return nil
 }
 
-// WithPlainSnapshot makes put send the plain snapshot of a backup, with the keys of a seed unless that
-// is nil. The copy is made once for all hosts. The file has a fixed name, so that a run replaces and
-// then removes what a killed one has left.
-func (s *Site) WithPlainSnapshot(ctx context.Context, put host.PutFile, seed *view.Seed) (host.PutFile, error) {
-	u := &s.backupCache
+// Substitute makes put send the plain snapshot of a backup, with the keys of a seed unless that
+// is nil. The copy is made once, in the file work. Give every run the same name for it, so that a
+// run replaces and then removes what a killed one has left.
+func (u *PlainCopy) Substitute(ctx context.Context, put host.PutFile, seed *view.Seed, work string) (host.PutFile, error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if seed == nil {
@@ -48,12 +46,11 @@ func (s *Site) WithPlainSnapshot(ctx context.Context, put host.PutFile, seed *vi
 		seed = &view.Seed{}
 	}
 	if u.path == "" || u.backup != put.From || u.token != seed.Token {
-		work := filepath.Join(s.State, "unpacked."+s.Group)
 		if isSameFile(put.From, work) {
 			return put, fmt.Errorf("%s is etcdrill's work file: move it elsewhere to restore it", put.From)
 		}
 		u.backup, u.token, u.path = "", "", work
-		sum, err := snapshotfile.WriteSeeded(ctx, put, *seed, work)
+		sum, err := WriteSeeded(ctx, put, *seed, work)
 		if err != nil {
 			return put, fmt.Errorf("prepare the snapshot in %s: %w", work, err)
 		}

@@ -1,4 +1,4 @@
-package observe_test
+package statedir_test
 
 import (
 	"archive/zip"
@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/sop/config"
-	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/statedir"
 )
 
 // Package compat describes how the release wrote these files.
@@ -21,11 +21,11 @@ func TestRollbackRecordOpens(t *testing.T) {
 	defer archive.Close()
 	dir := t.TempDir()
 	require.NoError(t, os.CopyFS(dir, archive))
-	site := &observe.Site{Group: "etcd", State: filepath.Join(dir, "rollback", ".etcdrill")}
+	site := statedir.Dir{Group: "etcd", Path: filepath.Join(dir, "rollback", ".etcdrill")}
 
 	changes, err := site.Changes()
 	require.NoError(t, err)
-	stored, err := os.ReadFile(filepath.Join(site.State, "rollback.etcd.json"))
+	stored, err := os.ReadFile(filepath.Join(site.Path, "rollback.etcd.json"))
 	require.NoError(t, err)
 	again, err := json.Marshal(changes)
 	require.NoError(t, err)
@@ -39,6 +39,6 @@ func TestRollbackRecordOpens(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "etcd-1", earlier.Name)
 
-	_, interrupted := site.CutOff(change.Procedure, change.Time.Add(time.Minute))
+	_, interrupted := site.History().InterruptedAt(change.Procedure, change.Time.Add(time.Minute))
 	require.True(t, interrupted, "the killed run is resumed")
 }

@@ -1,0 +1,37 @@
+package advice
+
+import (
+	"fmt"
+	"regexp"
+)
+
+// Hint returns a sentence for the Hint of a refusal, with a call in the place of each %s.
+//
+// That field is a string in the public API, so Hint puts each call between backquotes. The text can
+// be joined with other text. ExpandCalls finds the calls again when it is printed.
+func Hint(format string, calls ...Command) string {
+	marked := make([]any, len(calls))
+	for i, call := range calls {
+		marked[i] = "`" + call.String() + "`"
+	}
+	return fmt.Sprintf(format, marked...)
+}
+
+// markedCall matches a call that Hint has marked. An operand in single quotes may contain any character.
+var markedCall = regexp.MustCompile("`[A-Za-z:]+(?: (?:[^`'\\\\]|\\\\'|'[^']*')+)?`")
+
+// ExpandCalls replaces each call in a hint by what expand returns for its command line.
+func ExpandCalls(hint string, expand func(line string) string) string {
+	return markedCall.ReplaceAllStringFunc(hint, func(marked string) string {
+		line := marked[1 : len(marked)-1]
+		if !IsCall(line) { // the user's own text, such as a path
+			return marked
+		}
+		return expand(line)
+	})
+}
+
+// PlainHint returns a hint without the marks around its calls.
+func PlainHint(hint string) string {
+	return ExpandCalls(hint, func(line string) string { return line })
+}

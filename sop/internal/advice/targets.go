@@ -1,0 +1,110 @@
+package advice
+
+import (
+	"slices"
+	"strings"
+)
+
+// A TargetName is a target of etcdrill that advice can call.
+type TargetName string
+
+// The targets that advice calls, spelled as on the command line.
+const (
+	TargetAddMember      TargetName = "addMember"
+	TargetAlarmDisarm    TargetName = "alarm:disarm"
+	TargetAlarmList      TargetName = "alarm:list"
+	TargetClientEnv      TargetName = "clientEnv"
+	TargetCompact        TargetName = "compact"
+	TargetCreateCluster  TargetName = "createCluster"
+	TargetDefrag         TargetName = "defrag"
+	TargetDestroyCluster TargetName = "destroyCluster"
+	TargetEnableAuth     TargetName = "enableAuth"
+	TargetForgetHost     TargetName = "forgetHost"
+	TargetInventoryCheck TargetName = "inventory:check"
+	TargetMigrate        TargetName = "migrate"
+	TargetPurgeCluster   TargetName = "purgeCluster"
+	TargetPurgeHost      TargetName = "purgeHost"
+	TargetReloadConfig   TargetName = "reloadConfig"
+	TargetRemoveMember   TargetName = "removeMember"
+	TargetRepairMember   TargetName = "repairMember"
+	TargetReplaceMember  TargetName = "replaceMember"
+	TargetRestart        TargetName = "restart"
+	TargetRestore        TargetName = "restore"
+	TargetRotateCerts    TargetName = "rotateCerts"
+	TargetSnapshot       TargetName = "snapshot"
+	TargetStartMember    TargetName = "startMember"
+	TargetStatus         TargetName = "status"
+	TargetStopMember     TargetName = "stopMember"
+	TargetUpgrade        TargetName = "upgrade"
+)
+
+var targets = []TargetName{
+	TargetAddMember, TargetAlarmDisarm, TargetAlarmList, TargetClientEnv,
+	TargetCompact, TargetCreateCluster, TargetDefrag, TargetDestroyCluster,
+	TargetEnableAuth, TargetForgetHost, TargetInventoryCheck, TargetMigrate,
+	TargetPurgeCluster, TargetPurgeHost, TargetReloadConfig, TargetRemoveMember,
+	TargetRepairMember, TargetReplaceMember, TargetRestart, TargetRestore,
+	TargetRotateCerts, TargetSnapshot, TargetStartMember, TargetStatus,
+	TargetStopMember, TargetUpgrade,
+}
+
+// IsCall reports whether a command line begins with one of these targets.
+func IsCall(line string) bool {
+	name, _, _ := strings.Cut(line, " ")
+	return slices.Contains(targets, TargetName(name))
+}
+
+// Run advises a call of etcdrill. Add flags with Command.With and Command.WithValue.
+func Run(target TargetName, operands ...string) Command {
+	return Command{Target: target, Operands: operands}
+}
+
+// CheckAgain advises to run status once more.
+func CheckAgain() Command { return Run(TargetStatus) }
+
+// Status advises to diagnose the cluster.
+func Status() Command { return Run(TargetStatus) }
+
+// StatusAsRoot advises a diagnosis that also reads the members' data and their clients' files.
+func StatusAsRoot() Command { return Status().With(FlagSudo) }
+
+// AddMember advises to add a host, or to finish adding it.
+func AddMember(host string) Command { return Run(TargetAddMember, host) }
+
+// RemoveMember advises to remove a member, given by its host or its ID.
+func RemoveMember(member string) Command { return Run(TargetRemoveMember, member) }
+
+// RepairMember advises to repair the installation on a host.
+func RepairMember(host string) Command { return Run(TargetRepairMember, host) }
+
+// StopMember advises to stop etcd on a host.
+func StopMember(host string) Command { return Run(TargetStopMember, host) }
+
+// Restart advises a rolling restart.
+func Restart() Command { return Run(TargetRestart) }
+
+// ReloadConfig advises to update the endpoint lists.
+func ReloadConfig() Command { return Run(TargetReloadConfig) }
+
+// RollOut advises to give every member what the inventory asks for.
+func RollOut() Command { return ReloadConfig().With(FlagSettings).With(FlagRestart) }
+
+// Upgrade advises to move the members to a newer version.
+func Upgrade(version string) Command { return Run(TargetUpgrade, version) }
+
+// Downgrade advises to move the members to an older version.
+func Downgrade(version string) Command { return Upgrade(version).With(FlagDowngrade) }
+
+// RotateCA advises one phase of a CA rotation.
+func RotateCA[Phase ~string](phase Phase) Command {
+	return Run(TargetRotateCerts).WithValue(FlagCA, string(phase))
+}
+
+// Compact advises to compact the key history. The user chooses how many revisions to keep.
+func Compact() Command { return Run(TargetCompact).WithValue(FlagKeep, "N") }
+
+// Snapshot advises to save a snapshot in a file that the user chooses.
+func Snapshot() Command { return Run(TargetSnapshot, "FILE") }
+
+// Restore advises to restore a snapshot that the user chooses.
+func Restore() Command { return Run(TargetRestore, "FILE") }

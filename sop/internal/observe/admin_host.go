@@ -1,0 +1,118 @@
+package observe
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/snapshotfile"
+	"github.com/etcdrill/etcdrill/sop/internal/statedir"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/pki"
+)
+
+// StateDir returns the state directory of the site's group.
+func (s *Site) StateDir() statedir.Dir { return statedir.Dir{Path: s.State, Group: s.Group} }
+
+// readAdminState reads the state that is stored on the admin host. Polls use a cached copy, because
+// only the run itself changes that state while it polls.
+func (s *Site) readAdminState(ctx context.Context, v *view.View, scope view.Scope) {
+	s.adminMu.Lock()
+	defer s.adminMu.Unlock()
+	if s.adminCached && !scope.AllHosts {
+		v.Admin = s.admin
+		return
+	}
+	last, state := s.admin, s.StateDir()
+	defer func() { s.admin, s.adminCached = v.Admin, true }()
+	a := &v.Admin
+	a.ClusterID = state.RecordedClusterID()
+	a.User = s.User
+	view.AdminExtrasOf(a).Password = s.Password
+	view.AdminExtrasOf(a).PKIDir = s.PKI
+	ca, err := s.PKI.Load()
+	switch {
+	case err == nil:
+		a.CACert, a.Signer = ca.CertPEM, ca.SigningPEM()
+		a.CA, _ = pki.Fingerprint(a.Signer)
+		if a.Rotation, err = s.PKI.Rotation(); err != nil {
+			a.RotationProblem = err.Error()
+		}
+	case errors.Is(err, pki.ErrHalfCA):
+		if a.CACert, err = s.PKI.LoadCert(); err != nil {
+			a.CAProblem = err.Error()
+			break
+		}
+		a.CA, _ = pki.Fingerprint(a.CACert)
+		a.Signer, a.External = pki.First(a.CACert), true
+	case !errors.Is(err, pki.ErrNoCA):
+		a.CAProblem = err.Error()
+	}
+	a.Own = s.readOwnFiles(v.Wanted)
+	view.AdminExtrasOf(a).RecordedCerts = state.ReadCertRecord()
+	a.Issued, a.KeySums, a.Unusable = map[string][]byte{}, map[string]string{}, map[string]string{}
+	a.IssuedAt = map[string]time.Time{}
+	for _, h := range v.Wanted.Hosts {
+		s.readIssuedCerts(a, v.MemberName(h.Name))
+	}
+	for _, h := range scope.Subjects {
+		s.readIssuedCerts(a, v.MemberName(h))
+	}
+	a.Snapshot = state.NewestSnapshot(cmp.Or(s.LastObservation().ClusterID(), a.ClusterID), s.Now())
+	view.AdminExtrasOf(a).LastSeenCopy = state.ReadProgress(a.Snapshot)
+	if view.ScopeExtrasOf(&scope).ChosenSnapshot != "" {
+		if saved, err := snapshotfile.ReadRecord(view.ScopeExtrasOf(&scope).ChosenSnapshot); err == nil {
+			a.Snapshot = &saved
+		}
+	}
+	a.Room = s.snapshotSpace()
+	a.Binary, a.Utility = s.localBinaries(ctx, v.Wanted)
+	view.AdminExtrasOf(a).CanRestoreLocally = s.Etcdutl != nil
+	if s.Free != nil {
+		view.AdminExtrasOf(a).StateFreeBytes = s.Free(s.State)
+	}
+	a.Restoring = state.ReadRestoreRecord()
+	view.SetLastSeed(a, state.ReadSeed())
+	view.AdminExtrasOf(a).RecordedLostAuth = state.ReadLostAuth()
+	a.Removed, a.Added, a.Begun = last.Removed, last.Added, last.Begun
+	if a.Removed == nil { // read once: the history before this run
+		a.Removed, a.Added, a.Begun = state.History().OfCluster(a.ClusterID).Memberships()
+	}
+	a.Connections = s.localAddrs()
+	a.Debts = state.ReadPendingUpdates()
+	a.Clients = state.ReadClientRecord()
+	view.AdminExtrasOf(a).RecordedClientHosts = state.ReadClientHosts()
+	if a.Behind = last.Behind; scope.AllHosts && scope.Trust {
+		a.Behind = state.GroupsBehind(v.Inventory)
+	}
+}
+
+// InvalidateAdminState invalidates the cached state of the admin host, which an action may have changed.
+func (s *Site) InvalidateAdminState() {
+	s.adminMu.Lock()
+	defer s.adminMu.Unlock()
+	s.adminCached = false
+}
+
+// snapshotSpace returns the bytes available for the next snapshot in the snapshots directory.
+func (s *Site) snapshotSpace() int64 {
+	if s.Free == nil {
+		return 0
+	}
+	room := max(s.Free(s.StateDir().SnapshotsDir()), 1)
+	for _, name := range s.StateDir().OldSnapshots(statedir.SnapshotsToKeep - 1) {
+		if st, err := os.Stat(name); err == nil {
+			room += st.Size()
+		}
+	}
+	return room
+}
+
+// WithPlainSnapshot makes put send the plain snapshot of a backup, with the keys of a seed unless
+// that is nil. The copy is made once for all hosts, and Close removes it.
+func (s *Site) WithPlainSnapshot(ctx context.Context, put host.PutFile, seed *view.Seed) (host.PutFile, error) {
+	return s.plainSnapshot.Substitute(ctx, put, seed, s.StateDir().File("unpacked"))
+}

@@ -1,0 +1,49 @@
+package plan
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// FormatCommands writes advice as command lines. The result is never nil.
+func FormatCommands(c advice.Caller, v view.View, all []advice.Command) []string {
+	lines := []string{}
+	for _, a := range all {
+		lines = append(lines, FormatCommand(c, v, a))
+	}
+	return lines
+}
+
+// FormatCommand returns a command as a line that the caller can paste into a shell.
+func FormatCommand(c advice.Caller, v view.View, a advice.Command) string {
+	switch {
+	case a.Copy != nil:
+		return copyCommand(c, v, *a.Copy)
+	case a.Connects && c.Embedded:
+		return "# with lab:exec: " + a.Shell
+	case a.Shell != "" && a.Host == "":
+		return a.Shell
+	case a.Shell != "" && !c.Embedded:
+		return CommandOnHost(v, a.Host, a.Shell)
+	case a.Shell != "":
+		return fmt.Sprintf("# on %s: %s", a.Host, a.Shell)
+	}
+	return c.Line(a)
+}
+
+// copyCommand makes a copy that only the user can read.
+func copyCommand(c advice.Caller, v view.View, f advice.RemoteFile) string {
+	read := CommandOnHost(v, f.Source.Host, advice.QuoteWords([]string{"cat", f.From}))
+	if c.Embedded { // its hosts are directories, by name or by address
+		root := filepath.Join(c.LabHosts, f.Source.Host)
+		if _, err := os.Stat(root); err != nil && len(f.Source.Facts.Addrs) > 0 {
+			root = filepath.Join(c.LabHosts, f.Source.Facts.Addrs[0])
+		}
+		read = advice.QuoteWords([]string{"cat", filepath.Join(root, f.From)})
+	}
+	return "(umask 077; " + read + " > " + advice.QuoteArgument(f.To) + ")"
+}
