@@ -107,7 +107,7 @@ func TestPromotionsThatWereNotStored(t *testing.T) {
 		t.Parallel()
 		rig := promoted(t, "ours")
 		r := refusedBy(t, rig, upgrade("3.6.16"), "patch-level")
-		require.Equal(t, "first: upgrade 3.5.35", r.Hint)
+		require.Equal(t, "first: `upgrade 3.5.35`", r.Hint)
 		done(t, rig, upgrade("3.5.35"))
 		runAll(t, rig, "3.5.35")
 

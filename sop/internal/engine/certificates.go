@@ -32,7 +32,8 @@ func issueCerts(s *observe.Site, a plan.IssueCert, v view.View) (string, error) 
 
 func issuePair(s *observe.Site, ca *pki.CA, p view.KeyPair, v view.View) error {
 	if p.Cert == p.Key {
-		return fmt.Errorf("%s is both the certificate and the key; put a valid file there, or configure two files", p.Cert)
+		return fmt.Errorf("%s is both the certificate and the key; put a valid file there, or configure two files",
+			p.Cert)
 	}
 	t := plan.CertTemplate(p, v)
 	pair, err := s.PKI.LoadPair(p.FileName(v))
@@ -122,8 +123,10 @@ func writeSigningRequests(s *observe.Site, r *plan.Refusal) {
 		}
 		paths = append(paths, path)
 	}
-	r.Hint = fmt.Sprintf("have the CA sign these requests for server and client authentication, with the requested names: %s. "+
-		"Save each certificate as %s, where its key already is, and run the same command again. If the CA's key was in "+
+	r.Hint = fmt.Sprintf("have the CA sign these requests for server and client authentication, "+
+		"with the requested names: %s. "+
+		"Save each certificate as %s, where its key already is, and run the same command again. "+
+		"If the CA's key was in "+
 		"files/pki, restore files/pki/ca/ca.key instead",
 		strings.Join(paths, ", "), s.PKI.CertPath("NAME"))
 }

@@ -182,7 +182,10 @@ func (r *run) rollBackIfDown(ctx context.Context, name string, v view.View, fail
 	if !view.HostOrZero(v, name).Reachable() || !exits(down) && !othersServe(v, c.Member) {
 		return v, nil
 	}
-	c.Failure = &statedir.ChangeFailure{Safeguard: safeguard.MemberReturns, Found: r.whyDown(ctx, v, name, serves(c.Member, name)(v))}
+	c.Failure = &statedir.ChangeFailure{
+		Safeguard: safeguard.MemberReturns,
+		Found:     r.whyDown(ctx, v, name, serves(c.Member, name)(v)),
+	}
 	return r.rollBack(ctx, name, c, v)
 }
 

@@ -20,7 +20,8 @@ func (r *run) unfinishedRollbackWarnings(v view.View) (warnings []string) {
 	recorded, _ := r.Site.StateDir().Changes() // a real run reports the error
 	for name, c := range recorded {
 		if c.Failure != nil && isResumed(c, r.procedure, v, name) {
-			warnings = append(warnings, "a run takes none of these steps: it finishes an interrupted rollback, which began because "+c.Failure.Found)
+			warnings = append(warnings, "a run takes none of these steps: "+
+				"it finishes an interrupted rollback, which began because "+c.Failure.Found)
 		}
 	}
 	slices.Sort(warnings)
@@ -67,7 +68,8 @@ func (r *run) noRollbackWarnings(pl plan.Plan, v view.View) (warnings []string) 
 				"if the member then fails or rejects a client, the run stops, but cannot roll that change back", file, name, c.Procedure))
 		}
 		for _, file := range foreign {
-			warnings = append(warnings, fmt.Sprintf("%s on %s was changed since etcd started, and not from this admin host: "+
+			warnings = append(warnings, fmt.Sprintf("%s on %s was changed since etcd started, "+
+				"and not from this admin host: "+
 				"if the member then fails or rejects a client, the run stops, but cannot roll that change back", file, name))
 		}
 	}
@@ -91,7 +93,8 @@ func leavingVoters(pl plan.Plan, v view.View) (hosts []string) {
 func withStaleClientWarnings(pl plan.Plan, v view.View) plan.Plan {
 	for _, name := range leavingVoters(pl, v) {
 		if found := step.ClientsOnlyOn(v, name, false); len(found) > 0 {
-			pl.Warnings = append(slices.Clip(pl.Warnings), fmt.Sprintf("these clients are connected only to the member on %s, and etcdrill does not update them: %s; "+
+			pl.Warnings = append(slices.Clip(pl.Warnings), fmt.Sprintf("these clients are connected only to "+
+				"the member on %s, and etcdrill does not update them: %s; "+
 				"they lose access unless they have the endpoint of another member", name, strings.Join(found, ", ")))
 		}
 	}

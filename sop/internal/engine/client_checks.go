@@ -186,7 +186,8 @@ func (r *run) compareClients(name string, worked []string, probes []view.ClientP
 	for _, key := range worked {
 		switch c, probed := byKey[key]; {
 		case !probed:
-			now.unchecked = append(now.unchecked, key+": its host does not answer, or that is no longer a member's endpoint")
+			now.unchecked = append(now.unchecked, key+": its host does not answer, "+
+				"or that is no longer a member's endpoint")
 		case c.Outcome == probe.Accepted:
 		case c.Outcome == probe.NotChecked,
 			c.Outcome == probe.Unreachable && name == statedir.WholeCluster, // authentication silences no member
@@ -195,7 +196,8 @@ func (r *run) compareClients(name string, worked []string, probes []view.ClientP
 		case r.acceptsLockout(c):
 			now.waived = append(now.waived, key+": "+c.Reason)
 		default:
-			now.failed, now.rejected = append(now.failed, key+": "+c.Reason), now.rejected || c.Outcome == probe.Rejected
+			now.failed, now.rejected = append(now.failed, key+": "+
+				c.Reason), now.rejected || c.Outcome == probe.Rejected
 		}
 	}
 	return now

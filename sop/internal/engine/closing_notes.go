@@ -30,7 +30,8 @@ func setAsideNotes(p plan.Plan, v view.View) []string {
 		}
 	}
 	if len(notes) > 0 && view.IsPigstySite(v) {
-		notes = append(notes, "Pigsty's etcd-rm.yml deletes the data directory, including what was set aside in it. To keep that data, copy it elsewhere first.")
+		notes = append(notes, "Pigsty's etcd-rm.yml deletes the data directory, "+
+			"including what was set aside in it. To keep that data, copy it elsewhere first.")
 	}
 	return notes
 }
@@ -71,5 +72,6 @@ func SlowDiskWarnings(v view.View) []string {
 		return nil
 	}
 	slices.Sort(all)
-	return []string{fmt.Sprintf("slow disk on %s: etcd recommends less than %v for the 99th percentile of WAL fsync", strings.Join(all, ", "), slowFsync)}
+	return []string{fmt.Sprintf("slow disk on %s: etcd recommends less than %v for the 99th percentile of WAL fsync",
+		strings.Join(all, ", "), slowFsync)}
 }

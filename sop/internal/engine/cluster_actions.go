@@ -84,7 +84,11 @@ func changeAuth(ctx context.Context, s *observe.Site, a plan.ChangeAuth, v view.
 	case plan.DropRootUser:
 		_, err = auth.UserDelete(ctx, &pb.AuthUserDeleteRequest{Name: view.RootName})
 	case plan.AddRootUser:
-		_, err = auth.UserAdd(ctx, &pb.AuthUserAddRequest{Name: view.RootName, Password: s.Password, Options: &authpb.UserAddOptions{}})
+		_, err = auth.UserAdd(ctx, &pb.AuthUserAddRequest{
+			Name:     view.RootName,
+			Password: s.Password,
+			Options:  &authpb.UserAddOptions{},
+		})
 	case plan.GrantRoot:
 		_, err = auth.UserGrantRole(ctx, &pb.AuthUserGrantRoleRequest{User: view.RootName, Role: view.RootName})
 	case plan.TurnOn:

@@ -53,7 +53,14 @@ func runCopyFile(ctx context.Context, s *observe.Site, a plan.CopyFile, v view.V
 	} else if len(target.Globs[dir]) == 0 { // the file may have relied on its directory for protection
 		acts = append(acts, host.MakeDir{Path: dir, Owner: "root", Group: view.LayoutOn(v, a.To).User, Mode: 0o750})
 	}
-	_, err = host.DoAll(ctx, to, append(acts, host.WriteFile{Path: a.Path, Content: f.Content, Owner: local(f.Owner), Group: local(f.Group), Mode: f.Mode, Secret: true}))
+	_, err = host.DoAll(ctx, to, append(acts, host.WriteFile{
+		Path:    a.Path,
+		Content: f.Content,
+		Owner:   local(f.Owner),
+		Group:   local(f.Group),
+		Mode:    f.Mode,
+		Secret:  true,
+	}))
 	return err
 }
 

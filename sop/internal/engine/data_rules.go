@@ -147,7 +147,8 @@ func (e PlanEffects) extendConsent(v view.View, given *plan.Consent, open []plan
 	for _, t := range discardsIn(v, open) {
 		deletes = deletes || t.Kind != plan.ActSetAside
 		if t.Kind != plan.ActSetAside && len(view.HostOrZero(v, t.Host).Facts.Dirs[t.DiscardedPath].Aside) > 0 {
-			lines = append(lines, "the data that was set aside on "+t.Host+" is deleted too; it may be the last copy of an earlier cluster")
+			lines = append(lines, "the data that was set aside on "+t.Host+
+				" is deleted too; it may be the last copy of an earlier cluster")
 		}
 	}
 	for _, h := range emptied {
@@ -165,12 +166,17 @@ func (e PlanEffects) extendConsent(v view.View, given *plan.Consent, open []plan
 		}
 	}
 	if len(sole) > 0 {
-		lines = append(lines, fmt.Sprintf("LAST COPY: no cluster remains that has the data on %s; %s", strings.Join(sole, ", "), e.describeBackup(v)))
+		lines = append(lines, fmt.Sprintf("LAST COPY: no cluster remains that has the data on %s; %s",
+			strings.Join(sole, ", "), e.describeBackup(v)))
 	}
 	if len(lines) == 0 {
 		return given
 	}
-	c := plan.Consent{Verb: "set aside", Code: plan.ConsentFor(v, "", strings.Join(emptied, ",")).Code, Shown: []string{"inventory: " + v.Inventory.Path}}
+	c := plan.Consent{
+		Verb:  "set aside",
+		Code:  plan.ConsentFor(v, "", strings.Join(emptied, ",")).Code,
+		Shown: []string{"inventory: " + v.Inventory.Path},
+	}
 	if given != nil {
 		c = *given
 	} else if deletes {

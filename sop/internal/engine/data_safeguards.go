@@ -27,7 +27,12 @@ func startsWithItsData(name string) plan.Safeguard {
 					advice.Snapshot(), advice.StopMember(name),
 					advice.RemoveMember(name).WithValue(advice.FlagInventory, "none"), advice.AddMember(name))
 			}
-			return &plan.Refusal{Host: name, Found: "the member is running, but would start again without its data: " + why, Needed: "the member's own data where its next start reads it", Hint: hint}
+			return &plan.Refusal{
+				Host:   name,
+				Found:  "the member is running, but would start again without its data: " + why,
+				Needed: "the member's own data where its next start reads it",
+				Hint:   hint,
+			}
 		}
 		if m, listed := v.At(name); v.Exists() && (!listed || view.IsJoining(m)) {
 			return nil
@@ -62,9 +67,13 @@ func (e PlanEffects) notOverwritten(name string) plan.Safeguard {
 		if why == "" {
 			return nil
 		}
-		return &plan.Refusal{Host: name, Found: why + "; the leader would overwrite one of the copies", Needed: "members with one history",
+		return &plan.Refusal{
+			Host:   name,
+			Found:  why + "; the leader would overwrite one of the copies",
+			Needed: "members with one history",
 			Hint: advice.Hint("to save this copy: %s; to choose between the copies: %s",
-				advice.Snapshot().WithValue(advice.FlagFrom, name), advice.StatusAsRoot())}
+				advice.Snapshot().WithValue(advice.FlagFrom, name), advice.StatusAsRoot()),
+		}
 	})
 }
 
@@ -78,7 +87,8 @@ func checkNewestDirectory(v view.View, name string) error {
 		Host:   name,
 		Found:  why + ", from which etcd would start",
 		Needed: "a member that starts with its latest data",
-		Hint:   "set data-dir and wal-dir in " + view.LayoutOn(v, name).Conf + " to the directories that it has used last",
+		Hint: "set data-dir and wal-dir in " + view.LayoutOn(v, name).Conf +
+			" to the directories that it has used last",
 	}
 }
 
@@ -89,8 +99,12 @@ func (e PlanEffects) survivesStop(name string) plan.Safeguard {
 		if why == "" || e.ClusterRemains(v, name) && view.RivalEvidenceOn(v, name) == "" || saved != nil && saved.From == l.Endpoint && saved.ClusterID == l.ClusterID && saved.Revision >= l.Revision {
 			return nil
 		}
-		return &plan.Refusal{Host: name, Found: "the member's data exists only as long as its process runs: " + why, Needed: "a quorum of other voters with the data, or a snapshot of its last revision",
-			Hint: advice.Hint("save its data first: %s", advice.Snapshot().WithValue(advice.FlagFrom, name))}
+		return &plan.Refusal{
+			Host:   name,
+			Found:  "the member's data exists only as long as its process runs: " + why,
+			Needed: "a quorum of other voters with the data, or a snapshot of its last revision",
+			Hint:   advice.Hint("save its data first: %s", advice.Snapshot().WithValue(advice.FlagFrom, name)),
+		}
 	})
 }
 
@@ -102,8 +116,12 @@ func NoSecondCluster() plan.Safeguard {
 		Holds: func(v view.View) error {
 			const needed = "an old cluster that cannot serve"
 			if names := unreachableQuorum(v); names != nil {
-				return &plan.Refusal{Found: "the members on " + strings.Join(names, ", ") + " are a quorum, and cannot be stopped from here", Needed: needed,
-					Hint: "add those hosts to the inventory and make them reachable over SSH, or stop etcd there"}
+				return &plan.Refusal{
+					Found: "the members on " + strings.Join(names, ", ") +
+						" are a quorum, and cannot be stopped from here",
+					Needed: needed,
+					Hint:   "add those hosts to the inventory and make them reachable over SSH, or stop etcd there",
+				}
 			}
 			evidence, mayRun := health.RunningHiddenPeers(v)
 			if mayRun == 0 {
@@ -169,7 +187,12 @@ func (e PlanEffects) sourceAgrees(a plan.Act) plan.Safeguard {
 			}
 		}
 		if len(named) > 0 && !slices.ContainsFunc(named, func(h string) bool { return !plan.IsDistrusted(v, h) }) {
-			return &plan.Refusal{Host: named[0], Found: view.DivergenceEvidence(v, named[0]).Error(), Needed: "a member that has the majority's data", Hint: advice.Hint("to rebuild that member: %s", advice.Status())}
+			return &plan.Refusal{
+				Host:   named[0],
+				Found:  view.DivergenceEvidence(v, named[0]).Error(),
+				Needed: "a member that has the majority's data",
+				Hint:   advice.Hint("to rebuild that member: %s", advice.Status()),
+			}
 		}
 		return guard.IgnoringReports(guard.SameHash(), func(v view.View, l view.Look) bool {
 			_, listed := v.ByID(l.MemberID)

@@ -96,7 +96,13 @@ func (r *run) locksCluster() bool { return !r.plan.ReadOnly && r.view.Linear }
 
 // withoutJournal returns a Runner for the same checks that records nothing.
 func (r *Runner) withoutJournal() *Runner {
-	return &Runner{Site: r.Site, Waive: r.Waive, Poll: r.Poll, Journal: journal.JournalFunc(func(journal.Record) error { return nil }), runState: newRunState()}
+	return &Runner{
+		Site:     r.Site,
+		Waive:    r.Waive,
+		Poll:     r.Poll,
+		Journal:  journal.JournalFunc(func(journal.Record) error { return nil }),
+		runState: newRunState(),
+	}
 }
 
 // waitForFreeLock reads the lock in the cluster without taking it. Like a real run, it waits for the

@@ -25,7 +25,14 @@ func renderInstall(s *observe.Site, a plan.Install, v view.View) (host.WriteFile
 
 func writeFileAction(v view.View, name string, f view.File, content []byte) host.WriteFile {
 	o := view.OwnedFileOn(v, name, f)
-	return host.WriteFile{Path: o.Path, Content: content, Owner: o.Owner, Group: o.Group, Mode: o.Mode, Secret: o.Secret}
+	return host.WriteFile{
+		Path:    o.Path,
+		Content: content,
+		Owner:   o.Owner,
+		Group:   o.Group,
+		Mode:    o.Mode,
+		Secret:  o.Secret,
+	}
 }
 
 // renderRefresh returns a file with updated endpoints and the same owner and mode.
@@ -39,16 +46,31 @@ func renderRefresh(a plan.Refresh, v view.View) (host.WriteFile, error) {
 	if err != nil {
 		return host.WriteFile{}, err
 	}
-	return host.WriteFile{Path: plan.RefreshPath(a), Content: content, Owner: f.Owner, Group: f.Group, Mode: f.Mode, Secret: a.File != view.EnvFile}, nil
+	return host.WriteFile{
+		Path:    plan.RefreshPath(a),
+		Content: content,
+		Owner:   f.Owner,
+		Group:   f.Group,
+		Mode:    f.Mode,
+		Secret:  a.File != view.EnvFile,
+	}, nil
 }
 
 func renderPassword(a plan.WritePassword, v view.View) (host.WriteFile, error) {
 	password := view.RootPassword(v)
 	if password == "" {
-		return host.WriteFile{}, errors.New("the password of etcd's root user is not known: " + guard.CredentialsHint(v))
+		return host.WriteFile{}, errors.New("the password of etcd's root user is not known: " +
+			guard.CredentialsHint(v))
 	}
 	o := plan.OwnedPasswordFile(v, a.Host)
-	return host.WriteFile{Path: o.Path, Content: []byte(password), Owner: o.Owner, Group: o.Group, Mode: o.Mode, Secret: true}, nil
+	return host.WriteFile{
+		Path:    o.Path,
+		Content: []byte(password),
+		Owner:   o.Owner,
+		Group:   o.Group,
+		Mode:    o.Mode,
+		Secret:  true,
+	}, nil
 }
 
 func renderLogin(a plan.AddLogin, v view.View) (host.WriteFile, error) {
@@ -57,7 +79,13 @@ func renderLogin(a plan.AddLogin, v view.View) (host.WriteFile, error) {
 		return host.WriteFile{}, err
 	}
 	f := facts.Files[config.EnvPath]
-	return host.WriteFile{Path: config.EnvPath, Content: config.AddLogin(f.Content, config.PassPath, guard.LoginAdmins(v)), Owner: f.Owner, Group: f.Group, Mode: f.Mode}, nil
+	return host.WriteFile{
+		Path:    config.EnvPath,
+		Content: config.AddLogin(f.Content, config.PassPath, guard.LoginAdmins(v)),
+		Owner:   f.Owner,
+		Group:   f.Group,
+		Mode:    f.Mode,
+	}, nil
 }
 
 func renderResigned(s *observe.Site, a plan.Resign, v view.View) (host.WriteFile, error) {
@@ -78,29 +106,45 @@ func renderResigned(s *observe.Site, a plan.Resign, v view.View) (host.WriteFile
 func renderTarget(v view.View, a plan.CopyTarget) (host.WriteFile, error) {
 	like, ok := plan.TargetTemplateMember(v, a)
 	if !ok {
-		return host.WriteFile{}, fmt.Errorf("%s on %s has no target file of another member to use as a template", a.Dir, a.Host)
+		return host.WriteFile{}, fmt.Errorf("%s on %s has no target file of another member to use as a template",
+			a.Dir, a.Host)
 	}
 	of := plan.ScrapedMember(v, a.Member)
 	f := view.HostOrZero(v, a.Host).Facts.Files[plan.TargetPath(v, a.Dir, like)]
 	content, err := config.TargetLike(f.Content, like, of)
-	return host.WriteFile{Path: plan.TargetPath(v, a.Dir, of), Content: content, Owner: f.Owner, Group: f.Group, Mode: f.Mode}, err
+	return host.WriteFile{
+		Path:    plan.TargetPath(v, a.Dir, of),
+		Content: content,
+		Owner:   f.Owner,
+		Group:   f.Group,
+		Mode:    f.Mode,
+	}, err
 }
 
 // renderRollback returns the action that writes the file with its old endpoints.
 func renderRollback(a plan.PutBack, v view.View) (host.WriteFile, error) {
 	if len(v.Admin.Clients.VIP[a.Host]) == 0 {
-		return host.WriteFile{}, fmt.Errorf("no edit of %s on %s is recorded", plan.VIPManagerClient(view.HostOrZero(v, a.Host)).Path, a.Host)
+		return host.WriteFile{}, fmt.Errorf("no edit of %s on %s is recorded",
+			plan.VIPManagerClient(view.HostOrZero(v, a.Host)).Path, a.Host)
 	}
 	f := view.HostOrZero(v, a.Host).Facts.Files[plan.VIPManagerClient(view.HostOrZero(v, a.Host)).Path]
 	content, err := config.EditVIPManager(f.Content, step.VIPRollbackList(v, a.Host))
-	return host.WriteFile{Path: plan.VIPManagerClient(view.HostOrZero(v, a.Host)).Path, Content: content, Owner: f.Owner, Group: f.Group, Mode: f.Mode, Secret: true}, err
+	return host.WriteFile{
+		Path:    plan.VIPManagerClient(view.HostOrZero(v, a.Host)).Path,
+		Content: content,
+		Owner:   f.Owner,
+		Group:   f.Group,
+		Mode:    f.Mode,
+		Secret:  true,
+	}, err
 }
 
 func renderRenewedCert(a plan.InstallRenewedCert, v view.View) (host.WriteFile, error) {
 	p := guard.InstalledPair(v, a.Install)
 	r := step.LastRenewal(p, v)
 	if r.At.IsZero() {
-		return host.WriteFile{}, fmt.Errorf("%s on %s was replaced during the renewal; run the same command again", p.Cert, p.Host)
+		return host.WriteFile{}, fmt.Errorf("%s on %s was replaced during the renewal; run the same command again",
+			p.Cert, p.Host)
 	}
 	return host.WriteFile{Path: p.Cert, Content: certs.ReplaceLeaf(p.CertOnHost(v), r.Cert)}, nil
 }

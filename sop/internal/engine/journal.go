@@ -19,7 +19,15 @@ func (r *run) killPoint(rec journal.Record, state journal.State) {
 	defer r.killPointLock.Release()
 	r.killPoints++
 	if r.Point != nil {
-		r.Point(Point{N: r.killPoints, Step: rec.Step, StepID: rec.StepID, ActKind: rec.ActKind, Title: rec.Title, Host: rec.Host, State: state})
+		r.Point(Point{
+			N:       r.killPoints,
+			Step:    rec.Step,
+			StepID:  rec.StepID,
+			ActKind: rec.ActKind,
+			Title:   rec.Title,
+			Host:    rec.Host,
+			State:   state,
+		})
 	}
 }
 

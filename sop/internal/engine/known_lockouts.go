@@ -31,13 +31,24 @@ func withKnownLockouts(p plan.Procedure, pl plan.Plan, v view.View) plan.Plan {
 				continue
 			}
 			if dropsV2 && a.Request.API == probe.V2 {
-				refusals = append(refusals, &plan.Refusal{Host: h.Name, Found: fmt.Sprintf("the client with %s uses the v2 API, which etcd %s does not have", c.Path, target.Target()),
-					Needed: "clients that use the v3 API", Hint: "keep enable-v2 until every client uses v3: for Patroni, the section etcd3; vip-manager 2 or newer"})
+				refusals = append(refusals, &plan.Refusal{
+					Host: h.Name,
+					Found: fmt.Sprintf("the client with %s uses the v2 API, which etcd %s does not have",
+						c.Path, target.Target()),
+					Needed: "clients that use the v3 API",
+					Hint: "keep enable-v2 until every client uses v3: for Patroni, the section etcd3; " +
+						"vip-manager 2 or newer",
+				})
 			}
 			if name := commonName(h, a.Request.Cert); enablesAuth && a.Request.API == probe.Gateway && name != "" && checksClientCerts(v) {
-				refusals = append(refusals, &plan.Refusal{Host: h.Name, Found: fmt.Sprintf("Patroni's certificate %s has the common name %s, and the members have client-cert-auth; "+
-					"with authentication, etcd's HTTP gateway rejects such a certificate", a.Request.Cert, name),
-					Needed: "a certificate without a common name", Hint: "give Patroni such a certificate, then run the same command again"})
+				refusals = append(refusals, &plan.Refusal{
+					Host: h.Name,
+					Found: fmt.Sprintf("Patroni's certificate %s has the common name %s, "+
+						"and the members have client-cert-auth; "+
+						"with authentication, etcd's HTTP gateway rejects such a certificate", a.Request.Cert, name),
+					Needed: "a certificate without a common name",
+					Hint:   "give Patroni such a certificate, then run the same command again",
+				})
 			}
 		}
 	}

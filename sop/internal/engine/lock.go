@@ -209,17 +209,39 @@ func lockRefusal(err error) error {
 	var held *Locked
 	switch {
 	case errors.As(err, &held):
-		return &plan.Refusal{Safeguard: safeguard.Lock, Found: err.Error(), Needed: "one etcdrill run at a time",
-			Show: "etcdctl get " + view.LockKey, Hint: "wait until the other run has finished, then run the same command again"}
+		return &plan.Refusal{
+			Safeguard: safeguard.Lock,
+			Found:     err.Error(),
+			Needed:    "one etcdrill run at a time",
+			Show:      "etcdctl get " + view.LockKey,
+			Hint:      "wait until the other run has finished, then run the same command again",
+		}
 	case errors.Is(err, errLockWithoutLease):
-		return &plan.Refusal{Safeguard: safeguard.Lock, Found: errLockWithoutLease.Error(), Needed: "no other key with the lock's name", Show: "etcdctl get " + view.LockKey,
-			Hint: "a copy of another cluster's keys can contain it; delete it (etcdctl del " + view.LockKey + "), then run the same command again"}
+		return &plan.Refusal{
+			Safeguard: safeguard.Lock,
+			Found:     errLockWithoutLease.Error(),
+			Needed:    "no other key with the lock's name",
+			Show:      "etcdctl get " + view.LockKey,
+			Hint: "a copy of another cluster's keys can contain it; delete it (etcdctl del " +
+				view.LockKey + "), then run the same command again",
+		}
 	case errors.Is(err, host.ErrClaimed):
-		return &plan.Refusal{Safeguard: safeguard.Lock, Found: err.Error(), Needed: "one etcdrill run at a time",
-			Show: "cat " + host.LockPath, Hint: "wait until the other run has finished; if you are sure that it has ended, run rm " + host.LockPath + " on that host"}
+		return &plan.Refusal{
+			Safeguard: safeguard.Lock,
+			Found:     err.Error(),
+			Needed:    "one etcdrill run at a time",
+			Show:      "cat " + host.LockPath,
+			Hint: "wait until the other run has finished; if you are sure that it has ended, run rm " +
+				host.LockPath + " on that host",
+		}
 	case plan.IsEtcdError(err, rpctypes.ErrUserEmpty, rpctypes.ErrPermissionDenied, rpctypes.ErrAuthFailed, rpctypes.ErrInvalidAuthToken):
-		return &plan.Refusal{Safeguard: safeguard.Auth, Found: observe.Explain(err), Needed: "the credentials of etcd's root user, because authentication is enabled", Show: "etcdctl auth status",
-			Hint: "set ETCDCTL_USER=root and ETCDCTL_PASSWORD, or etcd_root_password in the inventory"}
+		return &plan.Refusal{
+			Safeguard: safeguard.Auth,
+			Found:     observe.Explain(err),
+			Needed:    "the credentials of etcd's root user, because authentication is enabled",
+			Show:      "etcdctl auth status",
+			Hint:      "set ETCDCTL_USER=root and ETCDCTL_PASSWORD, or etcd_root_password in the inventory",
+		}
 	}
 	return err
 }

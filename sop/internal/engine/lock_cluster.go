@@ -19,7 +19,8 @@ import (
 )
 
 // errLockWithoutLease means that the lock's key was copied or written by another program.
-var errLockWithoutLease = errors.New("the key " + view.LockKey + " has no lease, so it does not belong to a run on this cluster and never expires")
+var errLockWithoutLease = errors.New("the key " + view.LockKey +
+	" has no lease, so it does not belong to a run on this cluster and never expires")
 
 // acquireLockKey creates the lock key with a lease. If the key's holder has the same host, boot
 // and lock file as this run, that holder has exited, and the key is taken over immediately.

@@ -31,7 +31,12 @@ type runState struct {
 }
 
 func newRunState() *runState {
-	return &runState{journalLock: make(parallel.Semaphore, 1), killPointLock: make(parallel.Semaphore, 1), audited: map[string]bool{}, changes: newChangeTracker()}
+	return &runState{
+		journalLock:   make(parallel.Semaphore, 1),
+		killPointLock: make(parallel.Semaphore, 1),
+		audited:       map[string]bool{},
+		changes:       newChangeTracker(),
+	}
 }
 
 // markAudited marks a host as noted, and reports whether it was not marked before.

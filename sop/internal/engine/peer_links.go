@@ -120,7 +120,13 @@ func (e PlanEffects) quorumStaysConnected(a plan.Act) plan.Safeguard {
 				down = append(down, l[0]+" and "+l[1])
 			}
 		}
-		return &plan.Refusal{Host: name, Found: fmt.Sprintf("without this member no voter would reach a quorum: there is no connection between %s", strings.Join(down, ", nor between ")),
-			Needed: "a quorum of voters that are connected to each other", Hint: advice.Hint("open the peer ports between those hosts, in both directions; to check the links: %s", advice.Status())}
+		return &plan.Refusal{
+			Host: name,
+			Found: fmt.Sprintf("without this member no voter would reach a quorum: there is no connection between %s",
+				strings.Join(down, ", nor between ")),
+			Needed: "a quorum of voters that are connected to each other",
+			Hint: advice.Hint("open the peer ports between those hosts, in both directions; to check the links: %s",
+				advice.Status()),
+		}
 	}}
 }

@@ -176,7 +176,11 @@ func addClientUser(ctx context.Context, s *observe.Site, a plan.AddClientUser, v
 		}
 	}
 	password := logins[len(logins)-1].Password
-	_, err = auth.UserAdd(ctx, &pb.AuthUserAddRequest{Name: a.User, Password: password, Options: &authpb.UserAddOptions{}})
+	_, err = auth.UserAdd(ctx, &pb.AuthUserAddRequest{
+		Name:     a.User,
+		Password: password,
+		Options:  &authpb.UserAddOptions{},
+	})
 	if err != nil && !plan.IsEtcdError(err, rpctypes.ErrUserAlreadyExist) {
 		return rpctypes.Error(err)
 	}
@@ -188,5 +192,9 @@ func permissionOf(c plan.ClientCredentials) *authpb.Permission {
 	if !c.Writes {
 		return &authpb.Permission{PermType: authpb.READ, Key: []byte(c.Prefix)}
 	}
-	return &authpb.Permission{PermType: authpb.READWRITE, Key: []byte(c.Prefix), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(c.Prefix))}
+	return &authpb.Permission{
+		PermType: authpb.READWRITE,
+		Key:      []byte(c.Prefix),
+		RangeEnd: []byte(clientv3.GetPrefixRangeEnd(c.Prefix)),
+	}
 }

@@ -42,7 +42,8 @@ func (r *run) rollBack(ctx context.Context, name string, c statedir.Change, v vi
 		}
 		defer releaseLock(ctx, r.Site)
 		if now, err := r.changeOn(name); err != nil || !now.Time.Equal(c.Time) {
-			return v, cmp.Or(err, errors.New("another run has dealt with the interrupted change; run the same command again"))
+			return v, cmp.Or(err, errors.New("another run has dealt with the interrupted change; "+
+				"run the same command again"))
 		}
 	}
 	if err := r.Site.StateDir().RecordChange(name, &c); err != nil {
@@ -54,7 +55,8 @@ func (r *run) rollBack(ctx context.Context, name string, c statedir.Change, v vi
 	}
 	undone, err := undo(ctx, name, c)
 	if v = r.Site.LastObservation(); err != nil {
-		return v, fmt.Errorf("%s; the rollback is not finished, and the same command continues it: %w", c.Failure.Found, err)
+		return v, fmt.Errorf("%s; the rollback is not finished, and the same command continues it: %w",
+			c.Failure.Found, err)
 	}
 	left := c
 	if c.Restarts {
@@ -73,7 +75,8 @@ func (r *run) rollBack(ctx context.Context, name string, c statedir.Change, v vi
 		failed = clientsAccepted()
 		refusal.Needed, refusal.Hint = "clients that work after the change as they did before", "leave out the change, or first configure the clients for it"
 		if strings.Contains(c.Failure.Found, gatewayRejectsName) {
-			refusal.Hint = "with client-cert-auth and authentication, etcd's HTTP gateway rejects a certificate that has a common name; " +
+			refusal.Hint = "with client-cert-auth and authentication, " +
+				"etcd's HTTP gateway rejects a certificate that has a common name; " +
 				"give Patroni one without a common name, or leave out the change"
 		}
 	}
@@ -232,7 +235,17 @@ func (r *run) undoActions(ctx context.Context, v view.View, name string, c state
 		case !slices.Contains(f.Written, digestOf(now)):
 			return nil, f.Path + " has been edited since", nil
 		case f.Old.Exists:
-			acts = append(acts, plan.On{Host: name, Act: host.WriteFile{Path: f.Path, Content: f.Old.Content, Owner: f.Old.Owner, Group: f.Old.Group, Mode: f.Old.Mode, Secret: true}})
+			acts = append(acts, plan.On{
+				Host: name,
+				Act: host.WriteFile{
+					Path:    f.Path,
+					Content: f.Old.Content,
+					Owner:   f.Old.Owner,
+					Group:   f.Old.Group,
+					Mode:    f.Old.Mode,
+					Secret:  true,
+				},
+			})
 		default:
 			acts = append(acts, plan.On{Host: name, Act: host.RemoveFile{Path: f.Path}})
 		}
@@ -246,7 +259,10 @@ func (r *run) undoActions(ctx context.Context, v view.View, name string, c state
 		if kept := view.VersionedPath(binary, installed); installed != "" && facts.Programs[kept].Version != installed {
 			acts = append(acts, plan.On{Host: name, Act: host.CopyProgram{From: binary, Path: kept}})
 		}
-		acts = append(acts, plan.On{Host: name, Act: host.CopyProgram{From: view.VersionedPath(binary, c.Version), Path: binary}})
+		acts = append(acts, plan.On{
+			Host: name,
+			Act:  host.CopyProgram{From: view.VersionedPath(binary, c.Version), Path: binary},
+		})
 	}
 	if m, _ := v.ByID(c.Member); c.PeerURL != "" && !slices.Contains(m.PeerURLs, c.PeerURL) {
 		acts = append(acts, plan.RestorePeerURL{ID: c.Member, Host: name, URL: c.PeerURL})
@@ -262,18 +278,25 @@ func (r *run) undoActions(ctx context.Context, v view.View, name string, c state
 func (r *run) whyOldBinaryFails(ctx context.Context, v view.View, name string, c statedir.Change) (string, error) {
 	minor := view.MinorVersion(c.Version)
 	if outgrows(v, c) {
-		return fmt.Sprintf("the cluster has moved on from etcd %s; the way back is: %s", minor, advice.Downgrade(c.Version)), nil
+		return fmt.Sprintf("the cluster has moved on from etcd %s; the way back is: %s",
+			minor, advice.Downgrade(c.Version)), nil
 	}
 	installed := view.HostOrZero(v, name).Facts.Etcd.Version
 	if len(v.LivingVoters()) > 0 || view.CompareMinor(installed, c.Version) <= 0 {
 		return "", nil
 	}
 	old := view.VersionedPath(view.LayoutOn(v, name).Binary, c.Version)
-	result, err := r.Site.TryStart(ctx, v, observe.NextStart{Files: filesAfterUndo(v, name, c), Program: old, Version: c.Version,
-		Serve: true, WithData: true})
+	result, err := r.Site.TryStart(ctx, v, observe.NextStart{
+		Files:    filesAfterUndo(v, name, c),
+		Program:  old,
+		Version:  c.Version,
+		Serve:    true,
+		WithData: true,
+	})
 	// If the trial is impossible, the real start decides: etcd exits at data that is too new for it.
 	if result.Found != "" {
-		return fmt.Sprintf("no member answers, the cluster may have moved on from etcd %s, and a trial start of %s fails: %s",
+		return fmt.Sprintf("no member answers, the cluster may have moved on from etcd %s, "+
+			"and a trial start of %s fails: %s",
 			minor, old, result.Found), err
 	}
 	return "", err
@@ -406,5 +429,6 @@ func (r *run) pendingElsewhere(v view.View, name string) string {
 	if len(others) == 0 {
 		return ""
 	}
-	return fmt.Sprintf(". The files on %s are changed too, which takes effect at the next start of etcd there", strings.Join(others, ", "))
+	return fmt.Sprintf(". The files on %s are changed too, which takes effect at the next start of etcd there",
+		strings.Join(others, ", "))
 }

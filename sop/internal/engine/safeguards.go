@@ -109,7 +109,8 @@ func (r *run) checkNotAfter() error {
 	}
 	const format = "15:04:05 MST"
 	return plan.Refuse(safeguard.NotAfter, "", "run the same command again with a later -notAfter, or without it",
-		"it is %s, and -notAfter allows no change to start after %s", now.Format(format), r.NotAfter.In(now.Location()).Format(format))
+		"it is %s, and -notAfter allows no change to start after %s",
+		now.Format(format), r.NotAfter.In(now.Location()).Format(format))
 }
 
 // require checks safeguards in the run's view, and keeps what it observes while it waits for them.

@@ -130,7 +130,8 @@ func recordSnapshot(s *observe.Site, saved view.Saved, path string, elsewhere bo
 	if err := PruneSnapshots(s, statedir.SnapshotsToKeep); err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("revision %d, %d keys, %d bytes, sha256 %s", saved.Revision, saved.Keys, saved.Bytes, saved.SHA256[:12]), nil
+	return fmt.Sprintf("revision %d, %d keys, %d bytes, sha256 %s",
+		saved.Revision, saved.Keys, saved.Bytes, saved.SHA256[:12]), nil
 }
 
 // PruneSnapshots removes old snapshots from the admin host's snapshots directory.

@@ -61,7 +61,8 @@ func snapshotFromBackend(ctx context.Context, s *observe.Site, a plan.BringSnaps
 	if err != nil {
 		return "", fmt.Errorf("make a snapshot of the data on %s: %w", a.Host, err)
 	}
-	saved.From, saved.Version, saved.Taken, saved.Members = "the data on "+a.Host, hv.Facts.Etcd.Version, s.Now().UTC(), nil
+	saved.From, saved.Version, saved.Taken, saved.Members = "the data on "+
+		a.Host, hv.Facts.Etcd.Version, s.Now().UTC(), nil
 	if own, _ := view.CopyOn(v, a.Host); a.Index != 0 || a.Path == own.Path {
 		saved.ClusterID = own.Cluster
 	}

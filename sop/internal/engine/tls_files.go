@@ -82,7 +82,11 @@ func readTLSFile(ctx context.Context, s *observe.Site, v view.View, name, file s
 // runs etcd takes the place of an owner or group that a's host may lack.
 func siblingOwnership(ctx context.Context, s *observe.Site, v view.View, a plan.Install) (host.File, error) {
 	for _, p := range guard.InstalledPair(v, a).Siblings(v) {
-		f, err := readTLSFile(ctx, s, v, p.Host, map[view.File]string{view.CACert: view.LayoutOn(v, p.Host).CA, view.ServerCert: p.Cert, view.ServerKey: p.Key}[a.File])
+		f, err := readTLSFile(ctx, s, v, p.Host, map[view.File]string{
+			view.CACert:     view.LayoutOn(v, p.Host).CA,
+			view.ServerCert: p.Cert,
+			view.ServerKey:  p.Key,
+		}[a.File])
 		if err != nil || !f.Exists {
 			continue // another sibling will do
 		}

@@ -168,7 +168,8 @@ func (r *run) refuseStart(ctx context.Context, v view.View, name string, s plan.
 		recorded, _ := r.Site.StateDir().Changes()
 		undone := slices.DeleteFunc(others, func(h string) bool { return replacesAnything(recorded[h]) })
 		if len(undone) > 0 {
-			refusal.Found += ". The trial start fails on " + strings.Join(undone, ", ") + " too, and the change is rolled back there"
+			refusal.Found += ". The trial start fails on " + strings.Join(undone, ", ") +
+				" too, and the change is rolled back there"
 		}
 	}
 	refusal.Found += r.pendingElsewhere(v, name)

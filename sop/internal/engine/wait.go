@@ -61,7 +61,8 @@ func (r *run) waitUntil(ctx context.Context, rec journal.Record, until plan.Cond
 			last = last.Add(unreachableGrace)
 		}
 		if !r.Site.Now().Before(last) {
-			return v, fmt.Errorf("%s: timed out after %v: %w", strings.TrimSpace(rec.Title+" "+rec.Host), patience.Round(100*time.Millisecond), why)
+			return v, fmt.Errorf("%s: timed out after %v: %w",
+				strings.TrimSpace(rec.Title+" "+rec.Host), patience.Round(100*time.Millisecond), why)
 		}
 		if text := plan.DescribeFound(why); text != told {
 			told = text

@@ -30,7 +30,9 @@ func certsValid() plan.Safeguard { return CertsValidFor(MinCertValidity) }
 
 // CertsValidFor is certificates with a given minimum remaining validity.
 func CertsValidFor(left time.Duration) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: safeguard.Certificates, Show: "openssl x509 -in /etc/etcd/server.crt -noout -text",
+	return plan.Waivable(plan.Safeguard{
+		Name: safeguard.Certificates,
+		Show: "openssl x509 -in /etc/etcd/server.crt -noout -text",
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
 			var hidden error
@@ -56,13 +58,19 @@ func CertsValidFor(left time.Duration) plan.Safeguard {
 						if p.CheckCert(v, crt.Content, ca.Content, 0) == nil {
 							hint = advice.Hint("renew the certificate: %s", advice.Run(advice.TargetRotateCerts))
 						}
-						all = append(all, &plan.Refusal{Host: name, Found: err.Error(), Needed: "a certificate that is signed by the cluster's " +
-							"CA and does not expire soon", Hint: hint})
+						all = append(all, &plan.Refusal{
+							Host:  name,
+							Found: err.Error(),
+							Needed: "a certificate that is signed by the cluster's " +
+								"CA and does not expire soon",
+							Hint: hint,
+						})
 					}
 				}
 			}
 			return all.OrElse(hidden)
-		}})
+		},
+	})
 }
 
 // SameCA requires that the CA in files/pki is the one that the members use. With a second CA,
@@ -77,8 +85,12 @@ func SameCA() plan.Safeguard {
 				return &plan.Refusal{Found: v.Admin.CAProblem, Needed: "the cluster's CA in files/pki",
 					Hint: "correct the files, or copy files/pki from the admin host that created the cluster"}
 			case v.Admin.CA == "":
-				return &plan.Refusal{Found: "there is no CA in files/pki next to the inventory", Needed: "the CA that signed the members' certificates",
-					Hint: "copy files/pki from the admin host that created the cluster; the members would reject certificates from a new CA"}
+				return &plan.Refusal{
+					Found:  "there is no CA in files/pki next to the inventory",
+					Needed: "the CA that signed the members' certificates",
+					Hint: "copy files/pki from the admin host that created the cluster; " +
+						"the members would reject certificates from a new CA",
+				}
 			}
 			var hidden error
 			for _, m := range v.Voters() {
@@ -117,7 +129,12 @@ func CheckCAOn(v view.View, name string) error {
 	}
 	// The host may trust other CAs too, for example during a CA rotation.
 	if !pki.HoldsCerts(f.Content, v.Admin.Signer) {
-		return &plan.Refusal{Host: name, Found: "the member does not trust the CA in files/pki", Needed: "the same CA on all members and in files/pki", Hint: "copy files/pki from the admin host that created the cluster"}
+		return &plan.Refusal{
+			Host:   name,
+			Found:  "the member does not trust the CA in files/pki",
+			Needed: "the same CA on all members and in files/pki",
+			Hint:   "copy files/pki from the admin host that created the cluster",
+		}
 	}
 	return nil
 }
@@ -127,7 +144,9 @@ func CheckCAOn(v view.View, name string) error {
 // CertificatesProvided applies with an external CA. It requires that the hosts' certificates are
 // in files/pki, match their keys, and would be accepted by the members.
 func CertificatesProvided(names ...string) plan.Safeguard {
-	return plan.Safeguard{Name: safeguard.CertificateGiven, Show: "ls files/pki/etcd; openssl x509 -in files/pki/etcd/NAME.crt -noout -text",
+	return plan.Safeguard{
+		Name: safeguard.CertificateGiven,
+		Show: "ls files/pki/etcd; openssl x509 -in files/pki/etcd/NAME.crt -noout -text",
 		Holds: func(v view.View) error {
 			if !v.Admin.External || !view.LayoutOn(v, view.AnyHost).TLS {
 				return nil
@@ -150,24 +169,32 @@ func CertificatesProvided(names ...string) plan.Safeguard {
 					r.Host = name
 				}
 				found = append(found, text)
-				plan.RefusalExtrasOf(&r).SigningRequests = append(plan.RefusalExtrasOf(&r).SigningRequests, plan.SigningRequest{Name: member, Template: plan.CertTemplate(p, v)})
+				plan.RefusalExtrasOf(&r).SigningRequests = append(plan.RefusalExtrasOf(&r).SigningRequests, plan.SigningRequest{
+					Name:     member,
+					Template: plan.CertTemplate(p, v),
+				})
 			}
 			if len(found) == 0 {
 				return nil
 			}
-			r.Found = strings.Join(found, "; ") + "; no certificate can be issued, because the CA's key is not in files/pki"
-			r.Needed = "files/pki/etcd/NAME.crt and NAME.key for each member, valid for server and client authentication and signed by " +
+			r.Found = strings.Join(found, "; ") + "; no certificate can be issued, " +
+				"because the CA's key is not in files/pki"
+			r.Needed = "files/pki/etcd/NAME.crt and NAME.key for each member, " +
+				"valid for server and client authentication and signed by " +
 				"the CA in files/pki/ca/ca.crt"
 			r.Hint = "have the certificates signed by the CA; if its key was in files/pki, restore files/pki/ca/ca.key"
 			return &r
-		}}
+		},
+	}
 }
 
 // CertNamesFree requires that files/pki has no certificate of another host under the name of a new
 // member. A former member's etcd_seq must not be reused, and this detects such reuse before
 // the member is added.
 func CertNamesFree(names ...string) plan.Safeguard {
-	return plan.Safeguard{Name: safeguard.CertificateName, Show: "openssl x509 -in files/pki/etcd/NAME.crt -noout -text",
+	return plan.Safeguard{
+		Name: safeguard.CertificateName,
+		Show: "openssl x509 -in files/pki/etcd/NAME.crt -noout -text",
 		Holds: func(v view.View) error {
 			if v.Admin.External || !view.LayoutOn(v, view.AnyHost).TLS {
 				return nil
@@ -179,13 +206,21 @@ func CertNamesFree(names ...string) plan.Safeguard {
 					continue
 				}
 				if err := pki.Taken(old, pki.Leaf{Name: member, Host: view.HostOfURL(v.ClientURL(name))}); err != nil {
-					return &plan.Refusal{Host: name, Found: fmt.Sprintf("the new member would be named %s, but files/pki/etcd/%s.crt already exists: %v", member, member, err), Needed: "a member name that has not been used before",
-						Hint: fmt.Sprintf("give the host a different etcd_seq; or, if the former member is permanently gone, "+
-							"move files/pki/etcd/%s.* elsewhere", member)}
+					return &plan.Refusal{
+						Host: name,
+						Found: fmt.Sprintf("the new member would be named %s, "+
+							"but files/pki/etcd/%s.crt already exists: %v",
+							member, member, err),
+						Needed: "a member name that has not been used before",
+						Hint: fmt.Sprintf("give the host a different etcd_seq; or, "+
+							"if the former member is permanently gone, "+
+							"move files/pki/etcd/%s.* elsewhere", member),
+					}
 				}
 			}
 			return nil
-		}}
+		},
+	}
 }
 
 // PairIsKept holds when the pair on the host is valid and stays. On the host of a new member, that
@@ -204,7 +239,8 @@ func PairIsIssued(p view.KeyPair, v view.View) error {
 		return fmt.Errorf("no certificate was issued for %s", p.FileName(v))
 	}
 	if old := plan.PreviousCert(p, v); old != nil && !v.Admin.External && !certs.Covers(certs.Leaf(cert), old) {
-		return fmt.Errorf("the certificate of %s in files/pki lacks the subject or names of %s on %s", p.FileName(v), p.Cert, p.Host)
+		return fmt.Errorf("the certificate of %s in files/pki lacks the subject or names of %s on %s",
+			p.FileName(v), p.Cert, p.Host)
 	}
 	// A new certificate does not outlive its CA.
 	return p.CheckCert(v, cert, v.Admin.CACert, min(MinCertValidity, HalfCertValidity(v), pki.NotAfter(v.Admin.Signer).Sub(v.Taken)))
@@ -237,13 +273,21 @@ func CanSignLocally() plan.Safeguard {
 	return plan.Safeguard{Name: safeguard.CAKey, Show: "ls files/pki/ca/ca.key",
 		Holds: func(v view.View) error {
 			if v.Admin.External {
-				return &plan.Refusal{Found: "the CA's key is not in files/pki, so certificates are signed externally", Needed: "the CA's key",
+				return &plan.Refusal{
+					Found:  "the CA's key is not in files/pki, so certificates are signed externally",
+					Needed: "the CA's key",
 					Hint: "have the CA sign the requests in files/pki/csr, and copy each certificate to its host; " +
-						"etcd loads it at the next TLS handshake"}
+						"etcd loads it at the next TLS handshake",
+				}
 			}
 			if ends := pki.NotAfter(v.Admin.Signer); v.Admin.Signer != nil && ends.Sub(v.Taken) < MinCertValidity {
-				return &plan.Refusal{Found: fmt.Sprintf("the CA expires at %s, and new certificates would expire with it", ends.Format(time.RFC3339)), Needed: "a CA that is valid for at least 30 more days",
-					Hint: advice.Hint("rotate the CA: %s, then -ca=sign, then -ca=retire", advice.RotateCA(view.Trust))}
+				return &plan.Refusal{
+					Found: fmt.Sprintf("the CA expires at %s, and new certificates would expire with it",
+						ends.Format(time.RFC3339)),
+					Needed: "a CA that is valid for at least 30 more days",
+					Hint: advice.Hint("rotate the CA: %s, then -ca=sign, then -ca=retire",
+						advice.RotateCA(view.Trust)),
+				}
 			}
 			return nil
 		}}
@@ -257,7 +301,11 @@ func CASignedMember() plan.Safeguard {
 		if view.IsOwnCAInUse(v) && v.Taken.Before(pki.NotAfter(v.Admin.Signer)) {
 			return nil
 		}
-		return &plan.Refusal{Found: "files/pki has no valid CA that signed the certificate of any member", Needed: "the cluster's CA in files/pki", Hint: "copy files/pki from the admin host that created the cluster"}
+		return &plan.Refusal{
+			Found:  "files/pki has no valid CA that signed the certificate of any member",
+			Needed: "the cluster's CA in files/pki",
+			Hint:   "copy files/pki from the admin host that created the cluster",
+		}
 	}
 	return s
 }

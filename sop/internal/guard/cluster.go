@@ -16,7 +16,9 @@ import (
 // EveryVoterAnswers requires that each voter responds when it is queried directly. A
 // cluster-wide call hides a dead voter. Members on the hosts in except may be dead.
 func EveryVoterAnswers(except ...string) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: safeguard.VotersAnswer, Show: "etcdctl endpoint status --cluster -w table",
+	return plan.Waivable(plan.Safeguard{
+		Name: safeguard.VotersAnswer,
+		Show: "etcdctl endpoint status --cluster -w table",
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
 			for _, m := range v.Voters() {
@@ -25,12 +27,18 @@ func EveryVoterAnswers(except ...string) plan.Safeguard {
 					if mayBeServing(v, h) {
 						hint = mayBeServingHint(h)
 					}
-					all = append(all, &plan.Refusal{Host: h, Found: fmt.Sprintf("voter %s on %s does not answer: %s", view.ID(m.ID), h, textfmt.FirstLine(v.LookOf(m.ID).Problem)),
-						Needed: "an answer from every voter", Hint: hint})
+					all = append(all, &plan.Refusal{
+						Host: h,
+						Found: fmt.Sprintf("voter %s on %s does not answer: %s",
+							view.ID(m.ID), h, textfmt.FirstLine(v.LookOf(m.ID).Problem)),
+						Needed: "an answer from every voter",
+						Hint:   hint,
+					})
 				}
 			}
 			return all.OrElse(nil)
-		}})
+		},
+	})
 }
 
 // mayBeServing reports whether a member that does not respond to the admin host may still serve
@@ -41,7 +49,8 @@ func mayBeServing(v view.View, name string) bool {
 
 // mayBeServingHint is the hint for a member that may still be serving. It does not suggest removal.
 func mayBeServingHint(name string) string {
-	return "etcd is running on that host and may be busy, for example defragmenting: wait, then run the same command again. " +
+	return "etcd is running on that host and may be busy, for example defragmenting: wait, " +
+		"then run the same command again. " +
 		"If its client port cannot be reached from here, add -tunnel. If it serves no clients, " +
 		advice.Hint("stop it and run the same command again: %s", advice.StopMember(name))
 }
@@ -57,12 +66,17 @@ func QuorumHolds() plan.Safeguard {
 			hint := advice.Hint("bring the missing voters back first (%s shows how)", advice.Status())
 			for _, m := range v.Voters() {
 				if !m.Started() { // for example after a member add without --learner to a one-member cluster
-					hint = fmt.Sprintf("the voter on %s was added but never started: start etcd there with initial-cluster-state set to existing", v.HostOf(m))
+					hint = fmt.Sprintf("the voter on %s was added but never started: "+
+						"start etcd there with initial-cluster-state set to existing",
+						v.HostOf(m))
 				}
 			}
 			r := &plan.Refusal{
-				Found:  fmt.Sprintf("%d of %d voters answer, and no quorum confirms the member list", n.Alive(), n.Voters),
-				Needed: fmt.Sprintf("%d available voters", view.Quorum(n.Voters)), Hint: hint + "; the membership cannot be changed without a quorum"}
+				Found: fmt.Sprintf("%d of %d voters answer, and no quorum confirms the member list",
+					n.Alive(), n.Voters),
+				Needed: fmt.Sprintf("%d available voters", view.Quorum(n.Voters)),
+				Hint:   hint + "; the membership cannot be changed without a quorum",
+			}
 			plan.RefusalExtrasOf(r).Permanent = !n.HasQuorum() // otherwise a leader is about to be elected
 			return r
 		}}
@@ -72,32 +86,51 @@ func QuorumHolds() plan.Safeguard {
 // leader and the term in two observations. Members on the hosts in except may be partitioned
 // from the others.
 func OneCluster(except ...string) plan.Safeguard {
-	return plan.Safeguard{Name: safeguard.OneCluster, Show: "etcdctl endpoint status --cluster -w json", Passing: plan.Electing,
+	return plan.Safeguard{
+		Name:    safeguard.OneCluster,
+		Show:    "etcdctl endpoint status --cluster -w json",
+		Passing: plan.Electing,
 		Holds: func(v view.View) error {
 			for _, l := range v.Looks {
 				if l.Answers() && l.ClusterID != v.ClusterID() {
 					hint := ""
 					if m, listed := v.At(l.Host); listed {
-						hint = fmt.Sprintf("if that host now belongs to another cluster, run etcdctl member remove %s, ", view.ID(m.ID)) +
+						hint = fmt.Sprintf("if that host now belongs to another cluster, "+
+							"run etcdctl member remove %s, ",
+							view.ID(m.ID)) +
 							advice.Hint("remove the host from the inventory, then run %s", advice.ReloadConfig())
 					}
-					return new(plan.Permanently(plan.Refusal{Host: l.Host, Found: fmt.Sprintf("%s belongs to cluster %s, but the other members "+
-						"belong to %s (cluster ID mismatch)", l.Endpoint, view.ID(l.ClusterID), view.ID(v.ClusterID())),
-						Needed: "one cluster ID on all endpoints", Hint: hint}))
+					return new(plan.Permanently(plan.Refusal{
+						Host: l.Host,
+						Found: fmt.Sprintf("%s belongs to cluster %s, but the other members "+
+							"belong to %s (cluster ID mismatch)",
+							l.Endpoint, view.ID(l.ClusterID), view.ID(v.ClusterID())),
+						Needed: "one cluster ID on all endpoints",
+						Hint:   hint,
+					}))
 				}
 			}
 			for _, m := range v.Voters() {
 				if h := v.HostOf(m); !slices.Contains(except, h) && view.IsPartitioned(v, m) {
-					return &plan.Refusal{Host: h, Found: fmt.Sprintf("the voter on %s answers but has no leader, while the others have one: "+
-						"it is partitioned from them", h), Needed: "the same leader on all voters",
+					return &plan.Refusal{
+						Host: h,
+						Found: fmt.Sprintf("the voter on %s answers but has no leader, while the others have one: "+
+							"it is partitioned from them", h),
+						Needed: "the same leader on all voters",
 						Hint: "check its peer port and its log: journalctl -u " + view.UnitName(v, h) +
-							advice.Hint("; or remove it first: %s", advice.RemoveMember(h))}
+							advice.Hint("; or remove it first: %s", advice.RemoveMember(h)),
+					}
 				}
 			}
 			if l, ok := v.Leader(); ok && !v.Alive(l) {
-				return &plan.Refusal{Host: v.HostOf(l), Found: "the other members report this member as their leader, but it does not answer the admin host", Needed: "a leader that answers",
+				return &plan.Refusal{
+					Host: v.HostOf(l),
+					Found: "the other members report this member as their leader, " +
+						"but it does not answer the admin host",
+					Needed: "a leader that answers",
 					Hint: advice.Hint("if its client port cannot be reached from here, add -tunnel; "+
-						"if it serves no clients, stop it: %s", advice.StopMember(v.HostOf(l)))}
+						"if it serves no clients, stop it: %s", advice.StopMember(v.HostOf(l))),
+				}
 			}
 			if err := view.CheckLeaderAgreed(v, except...); err != nil {
 				return err
@@ -110,11 +143,14 @@ func OneCluster(except ...string) plan.Safeguard {
 				case was.ID != is.ID:
 					return fmt.Errorf("the leader moved from %s to %s between two checks", b.HostOf(was), v.HostOf(is))
 				case b.Alive(was) && then != now:
-					return fmt.Errorf("the leader on %s was re-elected between two checks: the raft term changed from %d to %d", v.HostOf(is), then, now)
+					return fmt.Errorf("the leader on %s was re-elected between two checks: "+
+						"the raft term changed from %d to %d",
+						v.HostOf(is), then, now)
 				}
 			}
 			return nil
-		}}
+		},
+	}
 }
 
 // ClusterIDAsRecorded requires that the cluster ID is the one recorded for this inventory.
@@ -125,12 +161,21 @@ func ClusterIDAsRecorded() plan.Safeguard {
 				return nil // created by a restore from this admin host that was interrupted before it recorded the ID
 			}
 			if was := v.Admin.ClusterID; was != 0 && v.Exists() && was != v.ClusterID() {
-				return &plan.Refusal{Found: fmt.Sprintf("the cluster ID is %s, but the ID recorded for this inventory is %s", view.ID(v.ClusterID()), view.ID(was)),
-					Needed: "the same cluster as before", Hint: "check that this is the right inventory. " +
-						"Inventories in the same directory share the recorded cluster ID, so give each its own directory"}
+				return &plan.Refusal{
+					Found: fmt.Sprintf("the cluster ID is %s, but the ID recorded for this inventory is %s",
+						view.ID(v.ClusterID()), view.ID(was)),
+					Needed: "the same cluster as before",
+					Hint: "check that this is the right inventory. " +
+						"Inventories in the same directory share the recorded cluster ID, " +
+						"so give each its own directory",
+				}
 			}
 			if why := view.LostHistoryEvidence(v); why != "" {
-				return &plan.Refusal{Found: "the cluster has the recorded ID, but has lost writes: " + why, Needed: "the same cluster as before", Hint: advice.Hint("to compare the copies of the data: %s", advice.StatusAsRoot())}
+				return &plan.Refusal{
+					Found:  "the cluster has the recorded ID, but has lost writes: " + why,
+					Needed: "the same cluster as before",
+					Hint:   advice.Hint("to compare the copies of the data: %s", advice.StatusAsRoot()),
+				}
 			}
 			return nil
 		}})
@@ -138,7 +183,10 @@ func ClusterIDAsRecorded() plan.Safeguard {
 
 // SameMemberList requires that every voter reports the same member list.
 func SameMemberList(except ...string) plan.Safeguard {
-	return plan.Safeguard{Name: safeguard.SameList, Show: "ETCDCTL_ENDPOINTS=HOST:2379 etcdctl member list -w table", Passing: plan.Looking,
+	return plan.Safeguard{
+		Name:    safeguard.SameList,
+		Show:    "ETCDCTL_ENDPOINTS=HOST:2379 etcdctl member list -w table",
+		Passing: plan.Looking,
 		Holds: func(v view.View) error {
 			for _, m := range v.LivingVoters() {
 				h, l := v.HostOf(m), v.LookOf(m.ID)
@@ -146,17 +194,27 @@ func SameMemberList(except ...string) plan.Safeguard {
 					continue // it may be partitioned, which may be the reason for its removal
 				}
 				if l.Denied != "" {
-					return &plan.Refusal{Host: h, Found: "the member denies access to the member list: " + l.Denied, Needed: "an etcd user that is allowed to read the member list",
-						Hint: CredentialsHint(v)}
+					return &plan.Refusal{
+						Host:   h,
+						Found:  "the member denies access to the member list: " + l.Denied,
+						Needed: "an etcd user that is allowed to read the member list",
+						Hint:   CredentialsHint(v),
+					}
 				}
 				if !slices.EqualFunc(l.Members, v.Members, equalMember) {
-					return &plan.Refusal{Host: h, Found: fmt.Sprintf("the member list on %s differs from that of the other members", h), Needed: "equal lists on all members",
-						Hint: "the cause may be a zombie member or a promotion that was not persisted (etcd issues 20967, 19557); " +
-							"compare the lists and find the cause before you change the membership"}
+					return &plan.Refusal{
+						Host:   h,
+						Found:  fmt.Sprintf("the member list on %s differs from that of the other members", h),
+						Needed: "equal lists on all members",
+						Hint: "the cause may be a zombie member or a promotion that was not persisted (etcd " +
+							"issues 20967, 19557); " +
+							"compare the lists and find the cause before you change the membership",
+					}
 				}
 			}
 			return nil
-		}}
+		},
+	}
 }
 
 func equalMember(a, b view.Member) bool {
@@ -174,12 +232,21 @@ func SameMinorVersion() plan.Safeguard {
 					continue
 				}
 				if l.Downgrading {
-					all = append(all, &plan.Refusal{Host: l.Host, Found: "a downgrade is in progress", Needed: "no downgrade in progress", Hint: advice.Hint("to finish it: %s; to return to the newer version: %s",
-						advice.Downgrade("VERSION"), advice.Upgrade("VERSION"))})
+					all = append(all, &plan.Refusal{
+						Host:   l.Host,
+						Found:  "a downgrade is in progress",
+						Needed: "no downgrade in progress",
+						Hint: advice.Hint("to finish it: %s; to return to the newer version: %s",
+							advice.Downgrade("VERSION"), advice.Upgrade("VERSION")),
+					})
 				}
 				if first.Version != "" && view.MinorVersion(l.Version) != view.MinorVersion(first.Version) {
-					all = append(all, &plan.Refusal{Host: l.Host, Found: fmt.Sprintf("%s runs %s, %s runs %s", l.Host, l.Version, first.Host, first.Version),
-						Needed: "one minor version on all members", Hint: advice.Hint("finish the upgrade first: %s", advice.Upgrade("VERSION"))})
+					all = append(all, &plan.Refusal{
+						Host:   l.Host,
+						Found:  fmt.Sprintf("%s runs %s, %s runs %s", l.Host, l.Version, first.Host, first.Version),
+						Needed: "one minor version on all members",
+						Hint:   advice.Hint("finish the upgrade first: %s", advice.Upgrade("VERSION")),
+					})
 				}
 				if first.Version == "" {
 					first = l
@@ -195,9 +262,13 @@ func CredentialsValid() plan.Safeguard {
 		Holds: func(v view.View) error {
 			for _, l := range v.Looks {
 				if l.Denied != "" {
-					return &plan.Refusal{Host: l.Host, Found: "the member rejects the request: " + l.Denied, Needed: "the credentials of etcd's root user, " +
-						"because authentication is enabled",
-						Hint: CredentialsHint(v)}
+					return &plan.Refusal{
+						Host:  l.Host,
+						Found: "the member rejects the request: " + l.Denied,
+						Needed: "the credentials of etcd's root user, " +
+							"because authentication is enabled",
+						Hint: CredentialsHint(v),
+					}
 				}
 			}
 			return nil
@@ -235,7 +306,13 @@ func clocksAgreeWithin(most time.Duration) plan.Safeguard {
 			var all plan.RefusalList
 			for _, h := range v.Hosts {
 				if h.Reachable() && h.Skew.Abs() > most {
-					all = append(all, &plan.Refusal{Host: h.Name, Found: fmt.Sprintf("its clock differs from the admin host's by %v", h.Skew.Round(time.Millisecond)), Needed: "a difference of at most " + most.String(), Hint: "set up time synchronization (NTP) on both hosts"})
+					all = append(all, &plan.Refusal{
+						Host: h.Name,
+						Found: fmt.Sprintf("its clock differs from the admin host's by %v",
+							h.Skew.Round(time.Millisecond)),
+						Needed: "a difference of at most " + most.String(),
+						Hint:   "set up time synchronization (NTP) on both hosts",
+					})
 				}
 			}
 			return all.OrElse(nil)

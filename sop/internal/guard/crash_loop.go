@@ -24,7 +24,8 @@ func (f *Falling) Error() string {
 	if f.Failed {
 		what = "has exited"
 	}
-	return fmt.Sprintf("%s on %s %s (%s); to see why, run on that host: journalctl -u %s -n 40", f.Unit, f.Host, what, f.State, f.Unit)
+	return fmt.Sprintf("%s on %s %s (%s); to see why, run on that host: journalctl -u %s -n 40",
+		f.Unit, f.Host, what, f.State, f.Unit)
 }
 
 // Unwrap returns the endpoint's error.
@@ -54,7 +55,13 @@ func withExit(v view.View, name string, err error) error {
 	if !failed && u.Sub != "auto-restart" {
 		return err
 	}
-	return &Falling{Host: name, Unit: view.UnitName(v, name), State: u.Active + ", " + u.Sub + ExitStatusSuffix(u), Failed: failed, Err: err}
+	return &Falling{
+		Host:   name,
+		Unit:   view.UnitName(v, name),
+		State:  u.Active + ", " + u.Sub + ExitStatusSuffix(u),
+		Failed: failed,
+		Err:    err,
+	}
 }
 
 // MemberStaysUp is MemberComesUp for a unit that was seen to run. etcd exits with status 0 if its peers have
@@ -63,7 +70,13 @@ func MemberStaysUp(name string) plan.Condition {
 	return func(v view.View) error {
 		err := MemberComesUp(name)(v)
 		if u := view.HostOrZero(v, name).Facts.Units[view.UnitName(v, name)]; err != nil && u.Active == "inactive" {
-			return &Falling{Host: name, Unit: view.UnitName(v, name), State: "inactive, as after the removal of its member", Failed: true, Err: err}
+			return &Falling{
+				Host:   name,
+				Unit:   view.UnitName(v, name),
+				State:  "inactive, as after the removal of its member",
+				Failed: true,
+				Err:    err,
+			}
 		}
 		return err
 	}

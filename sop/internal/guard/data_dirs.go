@@ -31,7 +31,8 @@ func UnrelatedDirWarnings(v view.View, names ...string) (all []string) {
 	for _, name := range names {
 		for _, dir := range view.InstallationOn(v, name).DataDirs() {
 			if d := view.HostOrZero(v, name).Facts.Dirs[dir]; isUnrelatedDir(d) {
-				all = append(all, fmt.Sprintf("%s on %s has no etcd data, but other files (%s); it is not emptied", dir, name, listOtherFiles(d)))
+				all = append(all, fmt.Sprintf("%s on %s has no etcd data, but other files (%s); it is not emptied",
+					dir, name, listOtherFiles(d)))
 			}
 		}
 	}
@@ -92,13 +93,18 @@ func DirBelongsToEtcd(name, dir string) plan.Safeguard {
 				r.Hint = "set etcd_data and etcd_wal_dir to other directories, or move these files elsewhere"
 			case len(DirEntries(d)) > 0 && inventory.CheckDataDir(dir) != nil:
 				r.Found = inventory.CheckDataDir(dir).Error()
-				r.Hint = "stop etcd on this host, move its data to a directory of its own, set that as its data-dir, and start it again"
+				r.Hint = "stop etcd on this host, move its data to a directory of its own, " +
+					"set that as its data-dir, and start it again"
 			case isOtherClustersUnit(v, name):
-				r.Found = fmt.Sprintf("%s is for a member of another cluster, with the peer URL %s", view.UnitName(v, name), view.DiscoveryOn(v, name).PeerURL)
-				r.Hint = "correct etcd_peer_port, or give this cluster its own etcd_systemd_unit, etcd_conf and etcd_data"
+				r.Found = fmt.Sprintf("%s is for a member of another cluster, with the peer URL %s",
+					view.UnitName(v, name), view.DiscoveryOn(v, name).PeerURL)
+				r.Hint = "correct etcd_peer_port, or give this cluster its own etcd_systemd_unit, " +
+					"etcd_conf and etcd_data"
 			case otherEtcdPID(v, name, dir) != 0:
-				r.Found = fmt.Sprintf("%s is in use by an etcd that %s does not run (pid %d)", dir, view.UnitName(v, name), otherEtcdPID(v, name, dir))
-				r.Hint = "if it belongs to another cluster, correct etcd_data; otherwise stop it, or set etcd_systemd_unit to its unit"
+				r.Found = fmt.Sprintf("%s is in use by an etcd that %s does not run (pid %d)",
+					dir, view.UnitName(v, name), otherEtcdPID(v, name, dir))
+				r.Hint = "if it belongs to another cluster, correct etcd_data; otherwise stop it, " +
+					"or set etcd_systemd_unit to its unit"
 			default:
 				return nil
 			}
@@ -141,8 +147,13 @@ func onlyEtcdData(name, dir string) plan.Safeguard {
 			if !member.HoldsData(d) || len(member.OtherFiles(d)) == 0 {
 				return nil
 			}
-			return &plan.Refusal{Host: name, Found: fmt.Sprintf("%s would be emptied, and has other files beside etcd's data: %s", dir, listOtherFiles(d)),
-				Needed: "a directory that only etcd uses", Hint: "move these files elsewhere, then run the same command again"}
+			return &plan.Refusal{
+				Host: name,
+				Found: fmt.Sprintf("%s would be emptied, and has other files beside etcd's data: %s",
+					dir, listOtherFiles(d)),
+				Needed: "a directory that only etcd uses",
+				Hint:   "move these files elsewhere, then run the same command again",
+			}
 		}})
 }
 
@@ -158,7 +169,9 @@ func DataDirWarnings(v view.View, name string) []string {
 	}
 	m, listed := v.At(name)
 	if listed && m.Started() && hv.Reachable() && view.CheckReadableOn(v, name, append(view.DataDirs(spec), view.LayoutOn(v, name).Conf)...) == nil && len(view.WALHead(hv.Facts, spec)) == 0 {
-		all = append(all, fmt.Sprintf("no data of the member on %s was found in %s; if it is elsewhere, it is not set aside", name, strings.Join(view.DataDirs(spec), " or ")))
+		all = append(all, fmt.Sprintf("no data of the member on %s was found in %s; if it is elsewhere, "+
+			"it is not set aside",
+			name, strings.Join(view.DataDirs(spec), " or ")))
 	}
 	return all
 }
@@ -183,9 +196,17 @@ func installationStaysFindable(v view.View, name string) []plan.Safeguard {
 	if spec.Name == "" || len(lost) == 0 {
 		return nil
 	}
-	r := &plan.Refusal{Host: name, Found: "once etcd is stopped and disabled, this host no longer shows how it is installed",
-		Needed: "an installation that can be found again after an interruption", Hint: "add to the inventory: " + strings.Join(lost, ", ")}
-	s := plan.Safeguard{Name: safeguard.KnownLayout, Show: "systemctl cat etcd", Holds: func(view.View) error { return r }}
+	r := &plan.Refusal{
+		Host:   name,
+		Found:  "once etcd is stopped and disabled, this host no longer shows how it is installed",
+		Needed: "an installation that can be found again after an interruption",
+		Hint:   "add to the inventory: " + strings.Join(lost, ", "),
+	}
+	s := plan.Safeguard{
+		Name:  safeguard.KnownLayout,
+		Show:  "systemctl cat etcd",
+		Holds: func(view.View) error { return r },
+	}
 	return []plan.Safeguard{s}
 }
 
@@ -200,7 +221,16 @@ func configBelongsToEtcd(v view.View, name string) []plan.Safeguard {
 	if !v.Spec(name).IsSet(varname.Conf) || len(content) == 0 || etcdSettingPattern.Match(content) || view.HostExtrasOf(&hv).FoundInstallation != nil && view.HostExtrasOf(&hv).FoundInstallation.Conf == file {
 		return nil
 	}
-	r := &plan.Refusal{Host: name, Found: "etcd_conf names " + file + ", which has no setting of etcd", Needed: "a configuration of etcd at that path, or no file", Hint: "correct or remove etcd_conf in the inventory"}
-	s := plan.Safeguard{Name: safeguard.KnownLayout, Show: shell.Join("less", file), Holds: func(view.View) error { return r }}
+	r := &plan.Refusal{
+		Host:   name,
+		Found:  "etcd_conf names " + file + ", which has no setting of etcd",
+		Needed: "a configuration of etcd at that path, or no file",
+		Hint:   "correct or remove etcd_conf in the inventory",
+	}
+	s := plan.Safeguard{
+		Name:  safeguard.KnownLayout,
+		Show:  shell.Join("less", file),
+		Holds: func(view.View) error { return r },
+	}
 	return []plan.Safeguard{s}
 }

@@ -21,7 +21,8 @@ func NoAlarm() plan.Safeguard {
 		Holds: func(v view.View) error {
 			if a := v.Alarms(); len(a) > 0 {
 				return &plan.Refusal{Found: "alarm raised: " + strings.Join(a, ", "), Needed: "no alarm",
-					Hint: advice.Hint("for NOSPACE, run %s, then %s, then %s; for CORRUPT, first find the corrupt member: %s",
+					Hint: advice.Hint("for NOSPACE, run %s, then %s, then %s; for CORRUPT, "+
+						"first find the corrupt member: %s",
 						advice.Run(advice.TargetCompact), advice.Run(advice.TargetDefrag),
 						advice.Run(advice.TargetAlarmDisarm), advice.Status())}
 			}
@@ -34,7 +35,9 @@ func IsNearQuota(size, quota int64) bool { return quota > 0 && float64(size) > 0
 
 // QuotaHasHeadroom requires that no backend is above 80% of its quota.
 func QuotaHasHeadroom() plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: safeguard.QuotaHeadroom, Show: "etcdctl endpoint status --cluster -w table",
+	return plan.Waivable(plan.Safeguard{
+		Name: safeguard.QuotaHeadroom,
+		Show: "etcdctl endpoint status --cluster -w table",
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
 			var hidden error
@@ -47,12 +50,18 @@ func QuotaHasHeadroom() plan.Safeguard {
 					}
 				}
 				if l.Answers() && IsNearQuota(l.DBSize, quota) {
-					all = append(all, &plan.Refusal{Host: l.Host, Found: fmt.Sprintf("the database uses %d bytes of its quota of %d", l.DBSize, quota), Needed: "at most 80% of the quota in use",
-						Hint: advice.Hint("free space first: %s, then %s", advice.Compact(), advice.Run(advice.TargetDefrag))})
+					all = append(all, &plan.Refusal{
+						Host:   l.Host,
+						Found:  fmt.Sprintf("the database uses %d bytes of its quota of %d", l.DBSize, quota),
+						Needed: "at most 80% of the quota in use",
+						Hint: advice.Hint("free space first: %s, then %s",
+							advice.Compact(), advice.Run(advice.TargetDefrag)),
+					})
 				}
 			}
 			return all.OrElse(hidden)
-		}})
+		},
+	})
 }
 
 // QuotaOf is the quota in a member's effective configuration; zero if that is unknown.
@@ -87,7 +96,8 @@ func DiskHasSpace(name string) plan.Safeguard {
 				room[spec.DataDir] += most
 				room[WALParentDir(spec)] += WALPreallocation
 			}
-			return CheckFreeSpace(v, name, room, ", and the database size is "+textfmt.Bytes(most), "twice the database size, and two WAL segments")
+			return CheckFreeSpace(v, name, room, ", and the database size is "+
+				textfmt.Bytes(most), "twice the database size, and two WAL segments")
 		}})
 }
 
@@ -104,8 +114,12 @@ func CheckFreeSpace(v view.View, name string, room map[string]int64, found, told
 			return &view.Hidden{Host: name, Path: path}
 		}
 		if d.FreeBytes < room[path] {
-			return &plan.Refusal{Host: name, Found: fmt.Sprintf("%s are free for %s%s", textfmt.Bytes(d.FreeBytes), path, found),
-				Needed: textfmt.Bytes(room[path]) + ": " + told, Hint: "free disk space on the host, or move the directory to a larger disk"}
+			return &plan.Refusal{
+				Host:   name,
+				Found:  fmt.Sprintf("%s are free for %s%s", textfmt.Bytes(d.FreeBytes), path, found),
+				Needed: textfmt.Bytes(room[path]) + ": " + told,
+				Hint:   "free disk space on the host, or move the directory to a larger disk",
+			}
 		}
 	}
 	return nil
@@ -133,13 +147,24 @@ func QuotaFits(name string) plan.Safeguard {
 				}
 				switch {
 				case said && quota > asked:
-					return &plan.Refusal{Host: name, Found: fmt.Sprintf("the inventory gives the new member a quota of %d bytes, but the member on %s has %d", asked, h, quota),
-						Needed: "a quota at least as large as that of the existing members", Hint: "correct etcd_quota_backend_bytes; a smaller quota raises NOSPACE for the whole cluster"}
+					return &plan.Refusal{
+						Host: name,
+						Found: fmt.Sprintf("the inventory gives the new member a quota of %d bytes, "+
+							"but the member on %s has %d",
+							asked, h, quota),
+						Needed: "a quota at least as large as that of the existing members",
+						Hint: "correct etcd_quota_backend_bytes; " +
+							"a smaller quota raises NOSPACE for the whole cluster",
+					}
 				case quota > would || l.DBSize > would:
-					return &plan.Refusal{Host: name, Found: fmt.Sprintf("the new member would get a quota of %d bytes; "+
-						"the member on %s has a quota of %d and a database of %d bytes", would, h, quota, l.DBSize),
-						Needed: "a quota at least as large as that of the existing members", Hint: "set etcd_quota_backend_bytes in the inventory; " +
-							"no readable etcd.conf of a member sets a larger quota"}
+					return &plan.Refusal{
+						Host: name,
+						Found: fmt.Sprintf("the new member would get a quota of %d bytes; "+
+							"the member on %s has a quota of %d and a database of %d bytes", would, h, quota, l.DBSize),
+						Needed: "a quota at least as large as that of the existing members",
+						Hint: "set etcd_quota_backend_bytes in the inventory; " +
+							"no readable etcd.conf of a member sets a larger quota",
+					}
 				}
 			}
 			return hidden

@@ -42,7 +42,13 @@ func WantedContent(v view.View, a plan.Install) ([]byte, error) {
 // its own certificate.
 func clientEnvFor(v view.View, name string) config.ClientEnv {
 	l := view.LayoutOn(v, name)
-	env := config.ClientEnv{Endpoints: v.VoterURLs(), CAFile: l.CA, CertFile: l.Cert, KeyFile: l.Key, UserFile: PasswordPath(v, name)}
+	env := config.ClientEnv{
+		Endpoints: v.VoterURLs(),
+		CAFile:    l.CA,
+		CertFile:  l.Cert,
+		KeyFile:   l.Key,
+		UserFile:  PasswordPath(v, name),
+	}
 	if len(env.Endpoints) == 0 { // the cluster is still being created
 		for _, h := range v.Wanted.Hosts {
 			env.Endpoints = append(env.Endpoints, v.ClientURL(h.Name))
@@ -129,8 +135,12 @@ func EditedSettingsFile(a plan.EditSettings, v view.View) (host.WriteFile, setti
 	f := view.HostOrZero(v, a.Host).Facts.Files[l.Conf]
 	w := host.WriteFile{Path: l.Conf, Content: f.Content, Owner: f.Owner, Group: f.Group, Mode: f.Mode, Secret: true}
 	fail := func(format string, args ...any) (host.WriteFile, settings.Values, error) {
-		return w, nil, &plan.Refusal{Host: a.Host, Found: fmt.Sprintf(format, args...), Needed: "settings that can be edited in " + l.Conf,
-			Hint: "change it by hand on " + a.Host + ", then run the same command again"}
+		return w, nil, &plan.Refusal{
+			Host:   a.Host,
+			Found:  fmt.Sprintf(format, args...),
+			Needed: "settings that can be edited in " + l.Conf,
+			Hint:   "change it by hand on " + a.Host + ", then run the same command again",
+		}
 	}
 	before, changes, err := a.Changes(v)
 	if err != nil {
@@ -153,7 +163,8 @@ func EditedSettingsFile(a plan.EditSettings, v view.View) (host.WriteFile, setti
 	want := plan.WithOverrides(before.Values, overrides)
 	for _, name := range slices.Concat(want.Names(), after.Values.Names()) {
 		if k := settings.Lookup(name); !k.Equal(want[name], after.Values[name]) {
-			return fail("an edit of %s would leave %s %s; it comes from %s", l.Conf, k, cmp.Or(after.Values[name], "unset"), cmp.Or(after.Sources[name], after.File, "the unit"))
+			return fail("an edit of %s would leave %s %s; it comes from %s",
+				l.Conf, k, cmp.Or(after.Values[name], "unset"), cmp.Or(after.Sources[name], after.File, "the unit"))
 		}
 	}
 	return w, after.Values, nil

@@ -27,10 +27,12 @@ func CheckSettingsHarmless(v view.View, name string, c settings.Config) error {
 func CheckPeerNames(values settings.Values, cert *x509.Certificate) error {
 	accepts := func(hostname string) bool { return cert.VerifyHostname(hostname) == nil }
 	if allowed := values[allowedCN]; allowed != "" && !slices.Contains(settings.Items(allowed), cert.Subject.CommonName) {
-		return fmt.Errorf("%s allows %s, and its certificate has the common name %s", settings.Lookup(allowedCN), allowed, cert.Subject.CommonName)
+		return fmt.Errorf("%s allows %s, and its certificate has the common name %s",
+			settings.Lookup(allowedCN), allowed, cert.Subject.CommonName)
 	}
 	if allowed := values[allowedHostname]; allowed != "" && !slices.ContainsFunc(settings.Items(allowed), accepts) {
-		return fmt.Errorf("%s allows %s, and its certificate has none of these names", settings.Lookup(allowedHostname), allowed)
+		return fmt.Errorf("%s allows %s, and its certificate has none of these names",
+			settings.Lookup(allowedHostname), allowed)
 	}
 	return nil
 }
@@ -54,8 +56,12 @@ func CheckPeersAllowed(v view.View, name string, c settings.Config) error {
 			continue
 		}
 		if err := CheckPeerNames(c.Values, cert); err != nil {
-			return &plan.Refusal{Host: name, Found: fmt.Sprintf("etcd would reject the member on %s: %v", v.HostOf(m), err),
-				Needed: "a member that accepts the other voters", Hint: "correct that setting, then run the same command again"}
+			return &plan.Refusal{
+				Host:   name,
+				Found:  fmt.Sprintf("etcd would reject the member on %s: %v", v.HostOf(m), err),
+				Needed: "a member that accepts the other voters",
+				Hint:   "correct that setting, then run the same command again",
+			}
 		}
 	}
 	return nil
@@ -73,10 +79,15 @@ func checkQuotaFits(v view.View, name string, c settings.Config) error {
 	if quota < 0 || size < quota || len(v.Alarms()) > 0 || isRunning && isProven(v, name, c, plan.QuotaSetting) {
 		return nil
 	}
-	return &plan.Refusal{Host: name, Needed: "a quota above the database size",
-		Hint: "correct it in " + cmp.Or(c.Sources[plan.QuotaSetting], "its configuration") + ", in bytes, then run the same command again",
-		Found: fmt.Sprintf("%s would be %s, and the database size is %s; the cluster would raise NOSPACE and reject writes",
-			plan.QuotaSetting, textfmt.Bytes(quota), textfmt.Bytes(size))}
+	return &plan.Refusal{
+		Host:   name,
+		Needed: "a quota above the database size",
+		Hint: "correct it in " + cmp.Or(c.Sources[plan.QuotaSetting], "its configuration") +
+			", in bytes, then run the same command again",
+		Found: fmt.Sprintf("%s would be %s, and the database size is %s; "+
+			"the cluster would raise NOSPACE and reject writes",
+			plan.QuotaSetting, textfmt.Bytes(quota), textfmt.Bytes(size)),
+	}
 }
 
 // checkClientURLKept refuses settings with which a member would publish only local URLs, or those of
@@ -94,7 +105,11 @@ func checkClientURLKept(v view.View, name string, c settings.Config) error {
 	if !s.Alive || !slices.ContainsFunc(s.Member.ClientURLs, leadsToMember) || slices.ContainsFunc(settings.Items(c.Values[key]), leadsToMember) {
 		return nil
 	}
-	return &plan.Refusal{Host: name, Needed: "a member that clients can discover", Hint: advice.Hint("correct that setting, or run %s", advice.RepairMember(name)),
+	return &plan.Refusal{
+		Host:   name,
+		Needed: "a member that clients can discover",
+		Hint:   advice.Hint("correct that setting, or run %s", advice.RepairMember(name)),
 		Found: fmt.Sprintf("%s would be %s, so the member list would no longer have %s",
-			key, textfmt.OrNone(c.Values[key]), strings.Join(s.Member.ClientURLs, ","))}
+			key, textfmt.OrNone(c.Values[key]), strings.Join(s.Member.ClientURLs, ",")),
+	}
 }

@@ -18,8 +18,13 @@ func SameHash() plan.Safeguard {
 			members := view.RunningCopies(v)
 			for i, c := range members {
 				if others := copies.Conflicting(c, members[:i]); len(others) > 0 {
-					return &plan.Refusal{Host: c.Host, Found: copies.Compare(c, others[0]).Why + ": the data is corrupt on at least one of them",
-						Needed: "the same data on all members", Hint: advice.Hint("find the corrupt member before any data is copied from it: %s", advice.Status())}
+					return &plan.Refusal{
+						Host:   c.Host,
+						Found:  copies.Compare(c, others[0]).Why + ": the data is corrupt on at least one of them",
+						Needed: "the same data on all members",
+						Hint: advice.Hint("find the corrupt member before any data is copied from it: %s",
+							advice.Status()),
+					}
 				}
 			}
 			return nil
@@ -40,13 +45,16 @@ func HashesEqual(v view.View) bool {
 // large database. Otherwise SameHash proves nothing. A voter that copied its data from the
 // others within the last day, for example in an interrupted run, need not be compared.
 func HashesCompared() plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: safeguard.DataCompared, Show: "etcdctl endpoint hashkv --cluster --rev=COMPACTED",
+	return plan.Waivable(plan.Safeguard{
+		Name: safeguard.DataCompared,
+		Show: "etcdctl endpoint hashkv --cluster --rev=COMPACTED",
 		Holds: func(v view.View) error {
 			if CheckHashesComparable(v, v.Voters()) == nil { // checked first, because WasAddedWithin computes a hash for each second of the day
 				return nil
 			}
 			return CheckHashesComparable(v, slices.DeleteFunc(v.Voters(), func(m view.Member) bool { return WasAddedWithin(v, v.HostOf(m), 24*time.Hour) }))
-		}})
+		},
+	})
 }
 
 // TooLargeToHash reports whether the database is too large to request a hash that is not cached. A
@@ -79,8 +87,12 @@ func CheckHashesComparable(v view.View, voters []view.Member) error {
 		default:
 			why = "its hash covers different revisions than those of the other voters"
 		}
-		return &plan.Refusal{Host: v.HostOf(m), Found: "it is unknown whether the voters have the same data: " + why, Needed: "the same hash on all voters, at the same compacted revision",
-			Hint: hint}
+		return &plan.Refusal{
+			Host:   v.HostOf(m),
+			Found:  "it is unknown whether the voters have the same data: " + why,
+			Needed: "the same hash on all voters, at the same compacted revision",
+			Hint:   hint,
+		}
 	}
 	return nil
 }

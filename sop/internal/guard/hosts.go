@@ -22,8 +22,13 @@ func HostsReachable(names ...string) plan.Safeguard {
 		Holds: func(v view.View) error {
 			for _, name := range names {
 				if h, ok := v.Host(name); !ok || !h.Reachable() {
-					return &plan.Refusal{Host: name, Found: name + " cannot be reached: " + h.Problem, Needed: "SSH access to the host",
-						Hint: view.AccessAdvice(h, "check that the host is up and accepts SSH logins") + ", then run the same command again"}
+					return &plan.Refusal{
+						Host:   name,
+						Found:  name + " cannot be reached: " + h.Problem,
+						Needed: "SSH access to the host",
+						Hint: view.AccessAdvice(h, "check that the host is up and accepts SSH logins") +
+							", then run the same command again",
+					}
 				}
 			}
 			return nil
@@ -43,9 +48,14 @@ func HostIsBlank(name string) plan.Safeguard {
 			spec := v.Spec(name)
 			hidden := view.CheckReadableIn(name, facts, view.DataDirs(spec)...)
 			if listed && hidden == nil && m.Started() && len(view.WALHead(facts, spec)) == 0 && !facts.Units[view.UnitName(v, name)].Runs() {
-				return &plan.Refusal{Host: name, Found: fmt.Sprintf("member %s has run on this host before, and its data is missing", view.ID(m.ID)), Needed: "the member's own data, or a new member in its place",
+				return &plan.Refusal{
+					Host: name,
+					Found: fmt.Sprintf("member %s has run on this host before, and its data is missing",
+						view.ID(m.ID)),
+					Needed: "the member's own data, or a new member in its place",
 					Hint: advice.Hint("%s, then %s: a member that restarts without its raft log corrupts the cluster",
-						advice.RemoveMember(name), advice.AddMember(name))}
+						advice.RemoveMember(name), advice.AddMember(name)),
+				}
 			}
 			for _, path := range view.DataDirs(spec) {
 				d := facts.Dirs[path]
@@ -53,8 +63,12 @@ func HostIsBlank(name string) plan.Safeguard {
 					continue // reported as unknown
 				}
 				if d.Problem != "" {
-					return &plan.Refusal{Host: name, Found: fmt.Sprintf("%s cannot be read: %s", path, d.Problem), Needed: "a readable data directory",
-						Hint: "check the directory and its disk, then run the same command again"}
+					return &plan.Refusal{
+						Host:   name,
+						Found:  fmt.Sprintf("%s cannot be read: %s", path, d.Problem),
+						Needed: "a readable data directory",
+						Hint:   "check the directory and its disk, then run the same command again",
+					}
 				}
 				if len(DirEntries(d)) == 0 {
 					continue
@@ -70,35 +84,63 @@ func HostIsBlank(name string) plan.Safeguard {
 				case listed && d.WAL && err == nil && own.Member == m.ID && own.Cluster == v.ClusterID():
 					continue
 				case err == nil && d.WAL:
-					hint := advice.Hint("if the data is no longer needed, delete it: %s", advice.Run(advice.TargetPurgeHost, name))
+					hint := advice.Hint("if the data is no longer needed, delete it: %s",
+						advice.Run(advice.TargetPurgeHost, name))
 					if own.Cluster == view.OwnClusterID(v) {
 						hint = advice.Hint("to set the data aside: %s; ", advice.RemoveMember(name)) + hint
 					}
-					return &plan.Refusal{Host: name, Found: fmt.Sprintf("%s contains the data of member %s of cluster %s", path, view.ID(own.Member), view.ID(own.Cluster)), Needed: "an empty data directory", Hint: hint}
+					return &plan.Refusal{
+						Host: name,
+						Found: fmt.Sprintf("%s contains the data of member %s of cluster %s",
+							path, view.ID(own.Member), view.ID(own.Cluster)),
+						Needed: "an empty data directory",
+						Hint:   hint,
+					}
 				}
 				hint := advice.Hint("move the contents elsewhere, or delete them if they are no longer needed: %s",
 					advice.Run(advice.TargetPurgeHost, name))
 				if isUnrelatedDir(d) {
 					hint = "move these files elsewhere, or set etcd_data for this host to another directory"
 				}
-				return &plan.Refusal{Host: name, Found: fmt.Sprintf("%s is not empty: %s", path, strings.Join(DirEntries(d), ", ")), Needed: "an empty data directory",
-					Hint: hint, Show: shell.Join("ls", "-A", path)}
+				return &plan.Refusal{
+					Host:   name,
+					Found:  fmt.Sprintf("%s is not empty: %s", path, strings.Join(DirEntries(d), ", ")),
+					Needed: "an empty data directory",
+					Hint:   hint,
+					Show:   shell.Join("ls", "-A", path),
+				}
 			}
 			if listed {
 				return hidden // a running etcd may be this cluster's learner; its responses identify it
 			}
 			if u := facts.Units[view.UnitName(v, name)]; u.Runs() {
-				return &plan.Refusal{Host: name, Found: fmt.Sprintf("%s is %s on this host (pid %d)", view.UnitName(v, name), u.Active, u.PID), Needed: "no running etcd on the new host", Hint: "check whether the host belongs to another " +
-					"cluster; if its etcd is not needed, stop it on that host (systemctl stop etcd) and run the same command again"}
+				return &plan.Refusal{
+					Host:   name,
+					Found:  fmt.Sprintf("%s is %s on this host (pid %d)", view.UnitName(v, name), u.Active, u.PID),
+					Needed: "no running etcd on the new host",
+					Hint: "check whether the host belongs to another " +
+						"cluster; if its etcd is not needed, " +
+						"stop it on that host (systemctl stop etcd) and run the same command again",
+				}
 			}
 			for _, port := range []int{spec.ClientPort, spec.PeerPort} {
 				if by, taken := facts.Ports[port]; taken {
-					return &plan.Refusal{Host: name, Found: fmt.Sprintf("port %d is in use by %s (address already in use)", port, by), Needed: "free client and peer ports", Hint: "stop the process that listens on the port"}
+					return &plan.Refusal{
+						Host:   name,
+						Found:  fmt.Sprintf("port %d is in use by %s (address already in use)", port, by),
+						Needed: "free client and peer ports",
+						Hint:   "stop the process that listens on the port",
+					}
 				}
 			}
 			if l := v.LookAt(name); l.Answers() {
-				return &plan.Refusal{Host: name, Found: fmt.Sprintf("member %s of cluster %s answers on this host", view.ID(l.MemberID), view.ID(l.ClusterID)), Needed: "no running etcd on the new host",
-					Hint: "choose another host, or stop that etcd if it is not needed and run the same command again"}
+				return &plan.Refusal{
+					Host: name,
+					Found: fmt.Sprintf("member %s of cluster %s answers on this host",
+						view.ID(l.MemberID), view.ID(l.ClusterID)),
+					Needed: "no running etcd on the new host",
+					Hint:   "choose another host, or stop that etcd if it is not needed and run the same command again",
+				}
 			}
 			return hidden
 		}}
@@ -122,8 +164,13 @@ func PeersReachable(name string) plan.Safeguard {
 						continue
 					}
 					if problem, asked := facts.Dials[view.WithoutScheme(u)]; asked && problem != "" {
-						return &plan.Refusal{Host: name, Found: fmt.Sprintf("the host cannot reach %s: %s", view.WithoutScheme(u), problem), Show: portTestCommand(view.WithoutScheme(u)),
-							Needed: "peer ports that are open in both directions", Hint: "open the peer port in the firewall, then run the same command again"}
+						return &plan.Refusal{
+							Host:   name,
+							Found:  fmt.Sprintf("the host cannot reach %s: %s", view.WithoutScheme(u), problem),
+							Show:   portTestCommand(view.WithoutScheme(u)),
+							Needed: "peer ports that are open in both directions",
+							Hint:   "open the peer port in the firewall, then run the same command again",
+						}
 					}
 				}
 			}
@@ -143,8 +190,13 @@ func NoProxy(name string) plan.Safeguard {
 			for _, e := range facts.Units[view.UnitName(v, name)].Env {
 				key, _, _ := strings.Cut(e, "=")
 				if k := strings.ToUpper(key); k == "HTTP_PROXY" || k == "HTTPS_PROXY" || k == "ALL_PROXY" {
-					return &plan.Refusal{Host: name, Found: "the systemd unit sets " + key, Needed: "no proxy between members", Hint: "remove the variable from the unit or its " +
-						"drop-in; to find it: systemctl cat " + view.UnitName(v, name)}
+					return &plan.Refusal{
+						Host:   name,
+						Found:  "the systemd unit sets " + key,
+						Needed: "no proxy between members",
+						Hint: "remove the variable from the unit or its " +
+							"drop-in; to find it: systemctl cat " + view.UnitName(v, name),
+					}
 				}
 			}
 			return nil
@@ -157,9 +209,13 @@ func NotManagedByKubeadm() plan.Safeguard {
 	return plan.Safeguard{Name: safeguard.NoKubeadm, Show: "ls " + view.KubeadmManifest,
 		Holds: func(v view.View) error {
 			refuse := func(name, found string) error {
-				return &plan.Refusal{Host: name, Found: "etcd on this host is managed by kubeadm: " + found, Needed: "an etcd that runs as a systemd service",
+				return &plan.Refusal{
+					Host:   name,
+					Found:  "etcd on this host is managed by kubeadm: " + found,
+					Needed: "an etcd that runs as a systemd service",
 					Hint: "to add a member: kubeadm join --control-plane; to remove one, on its host: kubeadm reset; " +
-						"to remove one that is down: etcdctl member remove ID. status and snapshot work with kubeadm"}
+						"to remove one that is down: etcdctl member remove ID. status and snapshot work with kubeadm",
+				}
 			}
 			var hidden error
 			for _, h := range v.Hosts {
@@ -174,7 +230,8 @@ func NotManagedByKubeadm() plan.Safeguard {
 				case h.Facts.Files[view.KubeadmManifest].Exists:
 					return refuse(h.Name, view.KubeadmManifest+" exists")
 				case spec.DataDir == view.KubeadmDataDir && kubelet.Load == "loaded" && dir.WAL && !unit.Runs() && !view.InstallationOn(v, h.Name).Own():
-					return refuse(h.Name, fmt.Sprintf("%s exists, %s is not running, and %s contains member data", view.KubeletUnit, view.UnitName(v, h.Name), spec.DataDir))
+					return refuse(h.Name, fmt.Sprintf("%s exists, %s is not running, and %s contains member data",
+						view.KubeletUnit, view.UnitName(v, h.Name), spec.DataDir))
 				}
 			}
 			return hidden

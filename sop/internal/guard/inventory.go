@@ -29,8 +29,12 @@ func InventoryAgrees(except ...string) plan.Safeguard {
 			if len(parts) == 0 {
 				return nil
 			}
-			return &plan.Refusal{Found: strings.Join(parts, "; "), Needed: "an inventory that lists exactly the cluster's members",
-				Hint: "if this is an outdated copy of the inventory, edit " + v.Inventory.Path + "; if an earlier addMember or removeMember is unfinished, run it again"}
+			return &plan.Refusal{
+				Found:  strings.Join(parts, "; "),
+				Needed: "an inventory that lists exactly the cluster's members",
+				Hint: "if this is an outdated copy of the inventory, edit " + v.Inventory.Path +
+					"; if an earlier addMember or removeMember is unfinished, run it again",
+			}
 		}})
 }
 
@@ -56,7 +60,11 @@ func InventoryWritable() plan.Safeguard {
 	return plan.Safeguard{Name: safeguard.InventoryWritable, Show: "ls -l INVENTORY",
 		Holds: func(v view.View) error {
 			if v.Inventory.Unwrites != "" {
-				return &plan.Refusal{Found: v.Inventory.Unwrites, Needed: "an inventory that can be edited", Hint: "make the file writable, or use -inventory=patch or -inventory=none"}
+				return &plan.Refusal{
+					Found:  v.Inventory.Unwrites,
+					Needed: "an inventory that can be edited",
+					Hint:   "make the file writable, or use -inventory=patch or -inventory=none",
+				}
 			}
 			return nil
 		}}
@@ -67,7 +75,11 @@ func InventoryValid() plan.Safeguard {
 	return plan.Safeguard{Name: safeguard.InventorySound, Show: string(advice.TargetInventoryCheck),
 		Holds: func(v view.View) error {
 			if len(v.Inventory.Faults) > 0 {
-				return &plan.Refusal{Found: strings.Join(v.Inventory.Faults, "\n"), Needed: "an inventory without errors", Hint: "correct " + v.Inventory.Path}
+				return &plan.Refusal{
+					Found:  strings.Join(v.Inventory.Faults, "\n"),
+					Needed: "an inventory without errors",
+					Hint:   "correct " + v.Inventory.Path,
+				}
 			}
 			return nil
 		}}
@@ -79,8 +91,12 @@ func UnknownValues(p plan.Procedure, v view.View) error {
 	if plan.TraitsOf(p).OnlySaves || len(view.InventoryExtrasOf(&v.Inventory).UnresolvedValues) == 0 {
 		return nil
 	}
-	return plan.AsRefusal(InventoryValid(), &plan.Refusal{Found: strings.Join(view.InventoryExtrasOf(&v.Inventory).UnresolvedValues, "\n"), Show: string(advice.TargetInventoryCheck),
-		Needed: "an inventory whose files and values can all be resolved", Hint: "follow the advice in parentheses, then run the same command again"})
+	return plan.AsRefusal(InventoryValid(), &plan.Refusal{
+		Found:  strings.Join(view.InventoryExtrasOf(&v.Inventory).UnresolvedValues, "\n"),
+		Show:   string(advice.TargetInventoryCheck),
+		Needed: "an inventory whose files and values can all be resolved",
+		Hint:   "follow the advice in parentheses, then run the same command again",
+	})
 }
 
 // WithInventorySafeguards adds to a plan what the state of the inventory asks for.
@@ -141,7 +157,8 @@ func portsRolledOut(pl plan.Plan, v view.View) plan.Safeguard {
 			return &plan.Refusal{
 				Found:  strings.Join(view.DescribeChanges(pending), "; "),
 				Needed: "an inventory with the members' ports",
-				Hint: advice.Hint("roll the change out with %s, or take it back in ", advice.RollOut()) + v.Inventory.Path +
+				Hint: advice.Hint("roll the change out with %s, or take it back in ", advice.RollOut()) +
+					v.Inventory.Path +
 					". A second cluster on these hosts needs its own etcd_systemd_unit, etcd_conf and etcd_data",
 			}
 		},
@@ -215,7 +232,11 @@ func clientsKnown() plan.Safeguard {
 			if len(found) == 0 {
 				return nil
 			}
-			return &plan.Refusal{Found: strings.Join(found, "\n"), Needed: "an inventory that shows every client of etcd", Hint: "follow the advice in parentheses, then run the same command again"}
+			return &plan.Refusal{
+				Found:  strings.Join(found, "\n"),
+				Needed: "an inventory that shows every client of etcd",
+				Hint:   "follow the advice in parentheses, then run the same command again",
+			}
 		}})
 }
 
@@ -226,7 +247,12 @@ func sudoWorks(names []string) plan.Safeguard {
 			var all plan.RefusalList
 			for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 				if h := view.HostOrZero(v, name); view.HostExtrasOf(&h).LacksSudo {
-					all = append(all, &plan.Refusal{Host: name, Found: h.Problem, Needed: "root privileges on the host", Hint: view.SudoHint})
+					all = append(all, &plan.Refusal{
+						Host:   name,
+						Found:  h.Problem,
+						Needed: "root privileges on the host",
+						Hint:   view.SudoHint,
+					})
 				}
 			}
 			return all.OrElse(nil)

@@ -98,7 +98,12 @@ func LearnerNotStuck(name string) plan.Condition {
 // member list guarantees that: etcd promotes a learner that was stopped after it had caught
 // up.
 func LearnerInSync(name string) plan.Safeguard {
-	return plan.Safeguard{Name: safeguard.LearnerAlive, Show: "ETCDCTL_ENDPOINTS=HOST:2379 etcdctl endpoint status", Passing: plan.Electing, Holds: LearnerCaughtUp(name)}
+	return plan.Safeguard{
+		Name:    safeguard.LearnerAlive,
+		Show:    "ETCDCTL_ENDPOINTS=HOST:2379 etcdctl endpoint status",
+		Passing: plan.Electing,
+		Holds:   LearnerCaughtUp(name),
+	}
 }
 
 // PeerPortReachable requires that the voters reach the new member's peer port, on which it is
@@ -114,14 +119,23 @@ func PeerPortReachable(name string) plan.Safeguard {
 				}
 				problem, asked := facts.Dials[url]
 				if asked && problem != "" {
-					return &plan.Refusal{Host: v.HostOf(m), Found: fmt.Sprintf("the host cannot reach %s: %s", url, problem), Show: portTestCommand(url),
-						Needed: "peer ports that are open in both directions", Hint: "open the peer port in the firewall, then run the same command again"}
+					return &plan.Refusal{
+						Host:   v.HostOf(m),
+						Found:  fmt.Sprintf("the host cannot reach %s: %s", url, problem),
+						Show:   portTestCommand(url),
+						Needed: "peer ports that are open in both directions",
+						Hint:   "open the peer port in the firewall, then run the same command again",
+					}
 				}
 				reached = reached || asked
 			}
 			if !reached {
-				return &plan.Refusal{Host: name, Found: "the new member's peer port could not be tested, because no voter's host is reachable", Needed: "at least one voter's host that can connect to the port",
-					Hint: "restore SSH access to a voter's host, then run the same command again"}
+				return &plan.Refusal{
+					Host:   name,
+					Found:  "the new member's peer port could not be tested, because no voter's host is reachable",
+					Needed: "at least one voter's host that can connect to the port",
+					Hint:   "restore SSH access to a voter's host, then run the same command again",
+				}
 			}
 			return nil
 		}}
@@ -143,7 +157,9 @@ func LearnerCaughtUp(name string) plan.Condition {
 			return fmt.Errorf("the learner on %s answers (check %d of %d)", name, len(lags), LagSamples)
 		}
 		if worst := slices.Max(lags); worst > plan.MaxLag {
-			return fmt.Errorf("the learner on %s was up to %d entries behind the leader in the last %d checks; at most %d are allowed", name, worst, len(lags), plan.MaxLag)
+			return fmt.Errorf("the learner on %s was up to %d entries behind the leader in the last %d "+
+				"checks; at most %d are allowed",
+				name, worst, len(lags), plan.MaxLag)
 		}
 		return nil
 	}

@@ -45,21 +45,31 @@ func CheckListenersOpen(v view.View, name string, c settings.Config) error {
 	for _, l := range listenersOf(v, name, c) {
 		for _, key := range []string{l.tlsPrefix + "cert-file", l.tlsPrefix + "key-file"} {
 			if l.needsTLSFiles(c) && c.Values[key] == "" {
-				return &plan.Refusal{Host: name, Found: fmt.Sprintf("etcd would not start with %s and no %s", l, key),
+				return &plan.Refusal{
+					Host:   name,
+					Found:  fmt.Sprintf("etcd would not start with %s and no %s", l, key),
 					Needed: "a certificate and a key for each https URL",
-					Hint:   "correct the member's settings, or etcd_scheme in the inventory; etcdrill does not convert a cluster from HTTP to TLS"}
+					Hint: "correct the member's settings, or etcd_scheme in the inventory; " +
+						"etcdrill does not convert a cluster from HTTP to TLS",
+				}
 			}
 		}
 		if i := slices.IndexFunc(l.URLs, isForeign); i >= 0 && !isProven(v, name, c, l.Key) {
-			return l.refusal(name, fmt.Sprintf("etcd would not start with %s: the host does not have the address %s", l, view.HostOfURL(l.URLs[i])))
+			return l.refusal(name, fmt.Sprintf("etcd would not start with %s: the host does not have the address %s",
+				l, view.HostOfURL(l.URLs[i])))
 		}
 	}
 	all := view.ListenAddresses(c)
 	for i, a := range all {
 		j := slices.IndexFunc(all[:i], a.Overlaps)
 		if j >= 0 && !(isProven(v, name, c, a.Key) && isProven(v, name, c, all[j].Key)) {
-			return &plan.Refusal{Host: name, Needed: "listen URLs that do not overlap", Hint: "correct " + a.Key + ", then run the same command again",
-				Found: fmt.Sprintf("etcd would not start with %s in %s: %s in %s needs the same port", a.URL, a.Key, all[j].URL, all[j].Key)}
+			return &plan.Refusal{
+				Host:   name,
+				Needed: "listen URLs that do not overlap",
+				Hint:   "correct " + a.Key + ", then run the same command again",
+				Found: fmt.Sprintf("etcd would not start with %s in %s: %s in %s needs the same port",
+					a.URL, a.Key, all[j].URL, all[j].Key),
+			}
 		}
 	}
 	return nil

@@ -18,7 +18,12 @@ func NotLeader(id uint64) plan.Safeguard {
 	return plan.Safeguard{Name: safeguard.LeaderHandedOver, Show: "etcdctl endpoint status --cluster -w table",
 		Holds: func(v view.View) error {
 			if l, ok := v.Leader(); ok && l.ID == id && len(v.Voters()) > 1 {
-				return &plan.Refusal{Host: v.HostOf(l), Found: "this member is the leader", Needed: "another member as the leader", Hint: "run the same command again"}
+				return &plan.Refusal{
+					Host:   v.HostOf(l),
+					Found:  "this member is the leader",
+					Needed: "another member as the leader",
+					Hint:   "run the same command again",
+				}
 			}
 			return nil
 		}}
@@ -39,11 +44,17 @@ func NoMemberOnHost(name string) plan.Safeguard {
 				hint = advice.Hint("to remove the member, give its ID: %s", RemoveCommand(v, m))
 			}
 			if _, inFile := v.Wanted.Host(name); inFile {
-				hint = "correct the inventory: the host's name, etcd_peer_port and etcd_scheme must match the URL in the member list; " +
+				hint = "correct the inventory: the host's name, " +
+					"etcd_peer_port and etcd_scheme must match the URL in the member list; " +
 					advice.Hint("if the member's URL is the wrong one: %s", RemoveCommand(v, m))
 			}
-			return &plan.Refusal{Host: name, Found: fmt.Sprintf("member %s of cluster %s runs on this host, but its peer URL is %s, not %s", view.ID(m.ID), view.ID(v.ClusterID()), strings.Join(m.PeerURLs, ","), v.PeerURL(name)),
-				Needed: "a host without a member", Hint: hint}
+			return &plan.Refusal{
+				Host: name,
+				Found: fmt.Sprintf("member %s of cluster %s runs on this host, but its peer URL is %s, not %s",
+					view.ID(m.ID), view.ID(v.ClusterID()), strings.Join(m.PeerURLs, ","), v.PeerURL(name)),
+				Needed: "a host without a member",
+				Hint:   hint,
+			}
 		}}
 }
 
@@ -60,9 +71,12 @@ func servesElsewhere(v view.View, m view.Member, name string) bool {
 // DataBelongsToCluster checks that the data and the running etcd on a host belong to this cluster. The host
 // may have been reassigned to another cluster.
 func DataBelongsToCluster(name string) plan.Safeguard {
-	const hint = "if this host belongs to another cluster, correct the inventory; if a new member started its own cluster by mistake, " +
+	const hint = "if this host belongs to another cluster, correct the inventory; " +
+		"if a new member started its own cluster by mistake, " +
 		"add -waive=own-data"
-	return plan.Waivable(plan.Safeguard{Name: safeguard.OwnData, Show: "ETCDCTL_ENDPOINTS=HOST:2379 etcdctl endpoint status -w json",
+	return plan.Waivable(plan.Safeguard{
+		Name: safeguard.OwnData,
+		Show: "ETCDCTL_ENDPOINTS=HOST:2379 etcdctl endpoint status -w json",
 		Holds: func(v view.View) error {
 			facts, err := view.HostFacts(v, name)
 			if err != nil {
@@ -70,7 +84,13 @@ func DataBelongsToCluster(name string) plan.Safeguard {
 			}
 			own := view.OwnClusterID(v)
 			if l := v.LookAt(name); l.Answers() && l.ClusterID != own {
-				return &plan.Refusal{Host: name, Found: fmt.Sprintf("a member of cluster %s answers on this host, but this is cluster %s", view.ID(l.ClusterID), view.ID(own)), Needed: "a host of this cluster", Hint: hint}
+				return &plan.Refusal{
+					Host: name,
+					Found: fmt.Sprintf("a member of cluster %s answers on this host, but this is cluster %s",
+						view.ID(l.ClusterID), view.ID(own)),
+					Needed: "a host of this cluster",
+					Hint:   hint,
+				}
 			}
 			head := view.WALHead(facts, v.Spec(name))
 			if len(head) == 0 {
@@ -78,19 +98,36 @@ func DataBelongsToCluster(name string) plan.Safeguard {
 				if hidden := view.CheckReadableIn(name, facts, view.DataDirs(v.Spec(name))...); hidden != nil || v.LookAt(name).Answers() || facts.Units[view.UnitName(v, name)].Active != "active" {
 					return hidden
 				}
-				return &plan.Refusal{Host: name, Found: fmt.Sprintf("etcd is running on this host, but it does not answer and has no data in %s", strings.Join(view.DataDirs(v.Spec(name)), " or ")), Needed: "a member of this cluster on the host, or no etcd at all",
-					Hint: hint, Show: "systemctl status etcd; ss -ltnp"}
+				return &plan.Refusal{
+					Host: name,
+					Found: fmt.Sprintf("etcd is running on this host, but it does not answer and has no data in %s",
+						strings.Join(view.DataDirs(v.Spec(name)), " or ")),
+					Needed: "a member of this cluster on the host, or no etcd at all",
+					Hint:   hint,
+					Show:   "systemctl status etcd; ss -ltnp",
+				}
 			}
 			if who, err := view.Identify(head); err != nil || who.Cluster != own {
-				return &plan.Refusal{Host: name, Found: fmt.Sprintf("the data on this host belongs to cluster %s, but this is cluster %s", view.ID(who.Cluster), view.ID(own)), Needed: "data of this cluster", Hint: hint}
+				return &plan.Refusal{
+					Host: name,
+					Found: fmt.Sprintf("the data on this host belongs to cluster %s, but this is cluster %s",
+						view.ID(who.Cluster), view.ID(own)),
+					Needed: "data of this cluster",
+					Hint:   hint,
+				}
 			}
 			return nil
-		}})
+		},
+	})
 }
 
 // EtcdStopped checks that etcd is stopped, so that no data is moved while a process uses it.
 func EtcdStopped(name string) plan.Safeguard {
-	return plan.Safeguard{Name: safeguard.Stopped, Show: "systemctl is-active etcd; ss -ltnp", Passing: plan.Looking, Ports: true,
+	return plan.Safeguard{
+		Name:    safeguard.Stopped,
+		Show:    "systemctl is-active etcd; ss -ltnp",
+		Passing: plan.Looking,
+		Ports:   true,
 		Holds: func(v view.View) error {
 			if err := UnitStopped(name)(v); err != nil {
 				return err
@@ -106,7 +143,8 @@ func EtcdStopped(name string) plan.Safeguard {
 				}
 			}
 			return nil
-		}}
+		},
+	}
 }
 
 // HasMemberData requires that the host has the data of a current member of this cluster.
@@ -127,14 +165,22 @@ func HasMemberData(name string) plan.Safeguard {
 			case s.Crash.Kind == view.CrashLostLog && !v.Linear: // it would vote for any member
 				found = "the member has lost its raft log"
 			case s.Data == view.DataForeign:
-				found = fmt.Sprintf("the data on this host belongs to cluster %s, but this is cluster %s", view.ID(s.Owner.Cluster), view.ID(view.OwnClusterID(v)))
+				found = fmt.Sprintf("the data on this host belongs to cluster %s, but this is cluster %s",
+					view.ID(s.Owner.Cluster), view.ID(view.OwnClusterID(v)))
 			case s.Data == view.DataRemoved:
-				found = fmt.Sprintf("the data on this host belongs to member %s, which is not this host's current member", view.ID(s.Owner.Member))
+				found = fmt.Sprintf("the data on this host belongs to member %s, "+
+					"which is not this host's current member",
+					view.ID(s.Owner.Member))
 			default:
 				return nil
 			}
-			return &plan.Refusal{Host: name, Found: found, Needed: "the member's own data", Hint: "if the data disk is not mounted, mount it; " +
-				"otherwise status shows how to rebuild the member"}
+			return &plan.Refusal{
+				Host:   name,
+				Found:  found,
+				Needed: "the member's own data",
+				Hint: "if the data disk is not mounted, mount it; " +
+					"otherwise status shows how to rebuild the member",
+			}
 		}}
 }
 

@@ -28,11 +28,21 @@ func NothingPending(except ...string) plan.Safeguard {
 					what = "unstarted voter"
 				}
 				if !HasStandardPeerURL(v, m) {
-					return &plan.Refusal{Host: h, Found: fmt.Sprintf("%s has not finished joining, and the peer URL of that host should be %s", DescribeMembers([]view.Member{m}), v.PeerURL(h)), Needed: "one membership change at a time",
-						Hint: advice.Hint("remove it with: %s", RemoveCommand(v, m))}
+					return &plan.Refusal{
+						Host: h,
+						Found: fmt.Sprintf("%s has not finished joining, and the peer URL of that host should be %s",
+							DescribeMembers([]view.Member{m}), v.PeerURL(h)),
+						Needed: "one membership change at a time",
+						Hint:   advice.Hint("remove it with: %s", RemoveCommand(v, m)),
+					}
 				}
-				return &plan.Refusal{Host: h, Found: fmt.Sprintf("%s %s on %s has not finished joining", what, view.ID(m.ID), h), Needed: "one membership change at a time",
-					Hint: advice.Hint("to finish adding it: %s; to cancel: %s", advice.AddMember(h), advice.RemoveMember(h))}
+				return &plan.Refusal{
+					Host:   h,
+					Found:  fmt.Sprintf("%s %s on %s has not finished joining", what, view.ID(m.ID), h),
+					Needed: "one membership change at a time",
+					Hint: advice.Hint("to finish adding it: %s; to cancel: %s",
+						advice.AddMember(h), advice.RemoveMember(h)),
+				}
 			}
 			return nil
 		}}
@@ -49,9 +59,13 @@ func CanPromote(name string) plan.Safeguard {
 			if n.Promote() != view.NoQuorum {
 				return nil
 			}
-			return &plan.Refusal{Found: fmt.Sprintf("%d of %d voters are down; if the new member failed too, "+
-				"a cluster of %d voters would have %d available and need %d", n.Dead, n.Voters, n.Voters+1, n.Alive(), view.Quorum(n.Voters+1)),
-				Needed: "enough available voters for a quorum of the larger cluster", Hint: "bring back the members that are down; otherwise, " + deadVotersHint(v)}
+			return &plan.Refusal{
+				Found: fmt.Sprintf("%d of %d voters are down; if the new member failed too, "+
+					"a cluster of %d voters would have %d available and need %d",
+					n.Dead, n.Voters, n.Voters+1, n.Alive(), view.Quorum(n.Voters+1)),
+				Needed: "enough available voters for a quorum of the larger cluster",
+				Hint:   "bring back the members that are down; otherwise, " + deadVotersHint(v),
+			}
 		}}
 }
 
@@ -85,8 +99,13 @@ func CanRestart(name string) plan.Safeguard {
 			if n.Restart() != view.NoQuorum {
 				return nil
 			}
-			return &plan.Refusal{Host: name, Found: fmt.Sprintf("%d of %d voters are down; restarting this one would lose the quorum", n.Dead, n.Voters),
-				Needed: "a quorum without the member that restarts", Hint: advice.Hint("first bring back the member that is down (%s shows how)", advice.Status())}
+			return &plan.Refusal{
+				Host: name,
+				Found: fmt.Sprintf("%d of %d voters are down; restarting this one would lose the quorum",
+					n.Dead, n.Voters),
+				Needed: "a quorum without the member that restarts",
+				Hint:   advice.Hint("first bring back the member that is down (%s shows how)", advice.Status()),
+			}
 		}}
 }
 
@@ -104,13 +123,17 @@ func SettledToAdd() plan.Safeguard {
 }
 
 func enoughSettled(enough func(v view.View, voters int) int) plan.Safeguard {
-	return plan.Safeguard{Name: safeguard.Settled, Passing: plan.Settling, Show: "systemctl show -p ActiveEnterTimestamp etcd",
+	return plan.Safeguard{
+		Name:    safeguard.Settled,
+		Passing: plan.Settling,
+		Show:    "systemctl show -p ActiveEnterTimestamp etcd",
 		Holds: func(v view.View) error {
 			if len(settledVoters(v)) >= enough(v, len(v.Voters())) {
 				return nil
 			}
 			return votersUpFor(plan.HealthInterval + plan.SettledMargin)(v)
-		}}
+		},
+	}
 }
 
 // settledVoters returns the voters that have been up and connected to the leader for etcd's
@@ -141,7 +164,10 @@ func requiresAllConnected(v view.View) bool {
 // VotersKeepUp requires that no living voter is far behind the leader or stalled, because a
 // slow voter is as good as dead in the next step. Voters on the hosts in except are exempt.
 func VotersKeepUp(except ...string) plan.Safeguard {
-	return plan.Safeguard{Name: safeguard.VotersKeepUp, Passing: plan.Settling, Show: "etcdctl endpoint status --cluster -w table",
+	return plan.Safeguard{
+		Name:    safeguard.VotersKeepUp,
+		Passing: plan.Settling,
+		Show:    "etcdctl endpoint status --cluster -w table",
 		Holds: func(v view.View) error {
 			leader, ok := v.Leader()
 			if !ok {
@@ -155,11 +181,14 @@ func VotersKeepUp(except ...string) plan.Safeguard {
 				case head > l.Applied && head-l.Applied > 10*plan.MaxLag:
 					return fmt.Errorf("voter on %s is %d entries behind the leader", h, head-l.Applied)
 				case IsStalled(v, m):
-					return fmt.Errorf("voter on %s has not applied any entry that the leader committed a second ago; check whether its disk is stalled", h)
+					return fmt.Errorf("voter on %s has not applied any entry that the leader committed a "+
+						"second ago; check whether its disk is stalled",
+						h)
 				}
 			}
 			return nil
-		}}
+		},
+	}
 }
 
 // IsStalled reports whether a responding member has applied no entry since the previous

@@ -134,7 +134,12 @@ func StartSafeguards(name string, reader func(view.View) *member.Reader) []plan.
 				hint += advice.Hint("; this removes it and applies the inventory's settings there: %s",
 					advice.ReloadConfig().With(advice.FlagSettings).WithValue(advice.FlagOnly, name))
 			}
-			return &plan.Refusal{Host: name, Found: DescribeDanger(name, key, c), Needed: "a configuration without " + key, Hint: hint}
+			return &plan.Refusal{
+				Host:   name,
+				Found:  DescribeDanger(name, key, c),
+				Needed: "a configuration without " + key,
+				Hint:   hint,
+			}
 		}
 	}
 	safe := plan.Safeguard{Name: safeguard.SafeSettings, Show: show, Holds: off("force-new-cluster")}
@@ -143,13 +148,23 @@ func StartSafeguards(name string, reader func(view.View) *member.Reader) []plan.
 		Holds: func(v view.View) error {
 			c, err := reader(v).Resolve()
 			if tried := view.RestartCheckOf(v, name); err == nil && tried.RejectsSettings() && maps.Equal(tried.Settings, c.Values) {
-				return &plan.Refusal{Host: name, Found: tried.SettingsError, Needed: "settings that etcd can start with", Hint: "correct that on " + name + " and run the same command again; the member is still running"}
+				return &plan.Refusal{
+					Host:   name,
+					Found:  tried.SettingsError,
+					Needed: "settings that etcd can start with",
+					Hint:   "correct that on " + name + " and run the same command again; the member is still running",
+				}
 			}
 			if err == nil || plan.IsHiddenError(err) {
 				return err
 			}
-			return &plan.Refusal{Host: name, Found: plan.UnknownSettingsText(name, err), Needed: "a configuration that can be checked before etcd starts with it",
-				Hint: "correct that and run the same command again; or check the settings yourself and add -waive=settings-readable:" + name}
+			return &plan.Refusal{
+				Host:   name,
+				Found:  plan.UnknownSettingsText(name, err),
+				Needed: "a configuration that can be checked before etcd starts with it",
+				Hint: "correct that and run the same command again; " +
+					"or check the settings yourself and add -waive=settings-readable:" + name,
+			}
 		}})
 	return []plan.Safeguard{safe, fsync, readable}
 }
@@ -179,7 +194,8 @@ func OverriddenDangerWarnings(name string, c settings.Config) []string {
 	}
 	var all []string
 	for _, key := range DangerousSettingsIn(*c.Ignored) {
-		all = append(all, fmt.Sprintf("%s is set in %s on %s; etcd ignores it only because it reads %s, so remove it", key, c.Ignored.Sources[key], name, c.File))
+		all = append(all, fmt.Sprintf("%s is set in %s on %s; etcd ignores it only because it reads %s, so remove it",
+			key, c.Ignored.Sources[key], name, c.File))
 	}
 	return all
 }
@@ -194,9 +210,13 @@ func UnitReadsConfig(name string) plan.Safeguard {
 				return nil
 			}
 			u := view.HostOrZero(v, name).Facts.Units[l.Unit]
-			return &plan.Refusal{Host: name, Found: fmt.Sprintf("%s starts etcd without the member's configuration", u.Path), Needed: "a unit that starts etcd with its configuration",
+			return &plan.Refusal{
+				Host:   name,
+				Found:  fmt.Sprintf("%s starts etcd without the member's configuration", u.Path),
+				Needed: "a unit that starts etcd with its configuration",
 				Hint: "if " + l.Conf + advice.Hint(" is missing: %s; ", advice.RepairMember(name)) +
 					"if a package has replaced the unit, install yours as " + l.UnitPath() +
-					", then run the same command again; the old etcd keeps running meanwhile"}
+					", then run the same command again; the old etcd keeps running meanwhile",
+			}
 		}})
 }

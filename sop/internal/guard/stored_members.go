@@ -21,12 +21,14 @@ func CompareStoredMembers(s view.Stored, told []view.Member) error {
 			return fmt.Errorf("its database stores member %s (%s) as a learner, although it was promoted; "+
 				"etcd 3.6 demotes that member or fails to start (etcd#19557)", view.ID(m.ID), textfmt.OrNone(m.Name))
 		case m.Learner != t.Learner:
-			return fmt.Errorf("its database stores member %s (%s) as a voter, but the member list has it as a learner", view.ID(m.ID), textfmt.OrNone(m.Name))
+			return fmt.Errorf("its database stores member %s (%s) as a voter, but the member list has it as a learner",
+				view.ID(m.ID), textfmt.OrNone(m.Name))
 		}
 	}
 	for _, t := range told {
 		if !slices.ContainsFunc(s.Members, func(m view.StoredMember) bool { return m.ID == t.ID }) {
-			return fmt.Errorf("its database lacks member %s (%s), which is in the member list", view.ID(t.ID), textfmt.OrNone(t.Name))
+			return fmt.Errorf("its database lacks member %s (%s), which is in the member list",
+				view.ID(t.ID), textfmt.OrNone(t.Name))
 		}
 	}
 	return nil

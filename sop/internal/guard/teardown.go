@@ -20,8 +20,13 @@ func AllHostsReachable() plan.Safeguard {
 			var all plan.RefusalList
 			for _, h := range v.Wanted.Hosts {
 				if hv, ok := v.Host(h.Name); !ok || !hv.Reachable() {
-					all = append(all, &plan.Refusal{Host: h.Name, Found: h.Name + " cannot be reached: " + hv.Problem, Needed: "SSH access to every host before the first change",
-						Hint: view.AccessAdvice(hv, "bring the host back") + "; or make sure that etcd never starts there again, then add -waive=unreachable:" + h.Name})
+					all = append(all, &plan.Refusal{
+						Host:   h.Name,
+						Found:  h.Name + " cannot be reached: " + hv.Problem,
+						Needed: "SSH access to every host before the first change",
+						Hint: view.AccessAdvice(hv, "bring the host back") +
+							"; or make sure that etcd never starts there again, then add -waive=unreachable:" + h.Name,
+					})
 				}
 			}
 			return all.OrElse(nil)
@@ -30,21 +35,29 @@ func AllHostsReachable() plan.Safeguard {
 
 // UnresponsiveRefusals returns the refusals for members that are running but do not respond.
 func UnresponsiveRefusals(v view.View, on []string, needed string) plan.RefusalList {
-	return plan.RefuseOnHosts(on, plan.Refusal{Found: fmt.Sprintf("etcd is running on %s and does not answer the admin host, but it may still serve other clients: %s", strings.Join(on, ", "), textfmt.FirstLine(v.LookAt(on[0]).Problem)),
-		Needed: needed, Hint: "if its client port cannot be reached from here, add -tunnel; if it serves no clients, " +
-			"stop it on that host: systemctl stop etcd"})
+	return plan.RefuseOnHosts(on, plan.Refusal{
+		Found: fmt.Sprintf("etcd is running on %s and does not answer the admin host, "+
+			"but it may still serve other clients: %s",
+			strings.Join(on, ", "), textfmt.FirstLine(v.LookAt(on[0]).Problem)),
+		Needed: needed,
+		Hint: "if its client port cannot be reached from here, add -tunnel; if it serves no clients, " +
+			"stop it on that host: systemctl stop etcd",
+	})
 }
 
 // ClusterResponds requires that the cluster to take down responds, so that it can be identified and
 // backed up first. If a quorum responds, the other members need not.
 func ClusterResponds() plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: safeguard.SilentMembers, Show: "systemctl status etcd; etcdctl endpoint status",
+	return plan.Waivable(plan.Safeguard{
+		Name: safeguard.SilentMembers,
+		Show: "systemctl status etcd; etcdctl endpoint status",
 		Holds: func(v view.View) error {
 			if silent := UnresponsiveHosts(v); len(silent) > 0 && !v.Votes().HasQuorum() {
 				return UnresponsiveRefusals(v, silent, "an answer from the cluster that would be taken down").OrElse(nil)
 			}
 			return nil
-		}})
+		},
+	})
 }
 
 // NoForeignMembers requires that all members in the reported member lists are on hosts of the
@@ -61,7 +74,11 @@ func NoForeignMembers() plan.Safeguard {
 				}
 			}
 			if len(extra) > 0 {
-				return &plan.Refusal{Found: "in the cluster but not in the inventory: " + strings.Join(extra, ", "), Needed: "an inventory that names every member", Hint: "correct " + v.Inventory.Path}
+				return &plan.Refusal{
+					Found:  "in the cluster but not in the inventory: " + strings.Join(extra, ", "),
+					Needed: "an inventory that names every member",
+					Hint:   "correct " + v.Inventory.Path,
+				}
 			}
 			return nil
 		}}
@@ -71,15 +88,23 @@ func NoForeignMembers() plan.Safeguard {
 // that the members' configurations name. Members that are missing from the inventory may be
 // serving without the others.
 func NoAbsentPeers() plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: safeguard.AbsentPeers, Show: "grep -i initial.cluster /etc/etcd/etcd.conf",
+	return plan.Waivable(plan.Safeguard{
+		Name: safeguard.AbsentPeers,
+		Show: "grep -i initial.cluster /etc/etcd/etcd.conf",
 		Holds: func(v view.View) error {
 			if name, peers := AbsentPeers(v); len(peers) > 0 {
-				return &plan.Refusal{Host: name, Found: fmt.Sprintf("no member answers, and the configuration on %s lists members that are "+
-					"not in the inventory: %s", name, strings.Join(peers, ", ")),
-					Needed: "an inventory that names every member", Hint: "if this is an outdated copy of the inventory, correct " + v.Inventory.Path + "; if those members were removed earlier: -waive=absent-peers"}
+				return &plan.Refusal{
+					Host: name,
+					Found: fmt.Sprintf("no member answers, and the configuration on %s lists members that are "+
+						"not in the inventory: %s", name, strings.Join(peers, ", ")),
+					Needed: "an inventory that names every member",
+					Hint: "if this is an outdated copy of the inventory, correct " + v.Inventory.Path +
+						"; if those members were removed earlier: -waive=absent-peers",
+				}
 			}
 			return nil
-		}})
+		},
+	})
 }
 
 // AbsentPeers applies when no member responds. It returns a host with member data, and the
@@ -115,9 +140,13 @@ func SingleClusterID() plan.Safeguard {
 		Holds: func(v view.View) error {
 			for _, l := range v.Looks {
 				if l.Answers() && l.ClusterID != v.ClusterID() {
-					return &plan.Refusal{Host: l.Host, Found: fmt.Sprintf("%s belongs to cluster %s, but the other members belong to %s "+
-						"(cluster ID mismatch)", l.Endpoint, view.ID(l.ClusterID), view.ID(v.ClusterID())),
-						Needed: "one cluster ID on all endpoints", Hint: "this host belongs to another cluster: remove it from the inventory first"}
+					return &plan.Refusal{
+						Host: l.Host,
+						Found: fmt.Sprintf("%s belongs to cluster %s, but the other members belong to %s "+
+							"(cluster ID mismatch)", l.Endpoint, view.ID(l.ClusterID), view.ID(v.ClusterID())),
+						Needed: "one cluster ID on all endpoints",
+						Hint:   "this host belongs to another cluster: remove it from the inventory first",
+					}
 				}
 			}
 			return nil

@@ -22,8 +22,12 @@ func TLSFilesHaveOneUse(name string, files ...string) plan.Safeguard {
 			}
 			for _, file := range files {
 				if conflict := conflictingUses(values, file); conflict != "" {
-					return &plan.Refusal{Host: name, Found: conflict, Needed: "TLS files that can be replaced without breaking another setting",
-						Hint: "compare these paths with another member's, and correct the wrong one by hand"}
+					return &plan.Refusal{
+						Host:   name,
+						Found:  conflict,
+						Needed: "TLS files that can be replaced without breaking another setting",
+						Hint:   "compare these paths with another member's, and correct the wrong one by hand",
+					}
 				}
 			}
 			return nil
@@ -49,7 +53,8 @@ func conflictingUses(values settings.Values, file string) string {
 		for _, b := range uses[:i] {
 			switch {
 			case a.kind != b.kind:
-				return fmt.Sprintf("%s is the %s in %s, and also the %s in %s", file, b.kind, b.setting, a.kind, a.setting)
+				return fmt.Sprintf("%s is the %s in %s, and also the %s in %s",
+					file, b.kind, b.setting, a.kind, a.setting)
 			case values[a.partner] != values[b.partner]:
 				return fmt.Sprintf("%s is paired with %s in %s, and also with %s in %s",
 					file, values[b.partner], b.partner, values[a.partner], a.partner)

@@ -26,7 +26,8 @@ func CheckSettingsTrial(v view.View, name, version string, t host.Tried) error {
 func TrialRefusal(name, version string, t host.Tried) error {
 	result := ParsingResult(version, t)
 	if result.Unchecked != "" {
-		result.Found = fmt.Sprintf("it is not known whether etcd %s accepts the host's configuration: %s", version, result.Unchecked)
+		result.Found = fmt.Sprintf("it is not known whether etcd %s accepts the host's configuration: %s",
+			version, result.Unchecked)
 	}
 	return result.Refusal(name)
 }
@@ -52,9 +53,11 @@ func (t TrialResult) Refusal(name string) error {
 	case view.FaultAccess:
 		r.Needed = "files that the unit's user can open"
 	case view.FaultData:
-		r.Needed, r.Hint = "data that this version of etcd starts with", "see etcd's upgrade guide; the member is still running"
+		r.Needed, r.Hint = "data that this version of etcd starts with", "see etcd's upgrade guide; "+
+			"the member is still running"
 		if t.hasV2Data {
-			r.Hint = "move every client to the v3 API and delete the v2 keys, which needs enable-v2; then let every member " +
+			r.Hint = "move every client to the v3 API and delete the v2 keys, which needs enable-v2; " +
+				"then let every member " +
 				"write a raft snapshot, by running for a while with a low snapshot-count; the member is still running"
 		}
 	}
@@ -71,7 +74,8 @@ func ParsingResult(version string, t host.Tried) TrialResult {
 	case !exitedByItself(t):
 		return unfinished(t)
 	}
-	found := fmt.Sprintf("etcd %s rejects the host's configuration: exit status %d, %q", version, t.Status, exitReason(t).Line)
+	found := fmt.Sprintf("etcd %s rejects the host's configuration: exit status %d, %q",
+		version, t.Status, exitReason(t).Line)
 	return TrialResult{Fault: view.FaultSettings, Found: found}
 }
 

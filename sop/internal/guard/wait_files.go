@@ -40,7 +40,8 @@ func FileInstalled(a plan.Install) plan.Condition {
 		}
 		o := view.OwnedFileOn(v, a.Host, a.File)
 		if f.Owner != o.Owner || f.Group != o.Group || f.Mode.Perm() != o.Mode.Perm() {
-			return fmt.Errorf("%s on %s is %s:%s %04o, not %s:%s %04o", o.Path, a.Host, f.Owner, f.Group, f.Mode.Perm(), o.Owner, o.Group, o.Mode.Perm())
+			return fmt.Errorf("%s on %s is %s:%s %04o, not %s:%s %04o",
+				o.Path, a.Host, f.Owner, f.Group, f.Mode.Perm(), o.Owner, o.Group, o.Mode.Perm())
 		}
 		return nil
 	}

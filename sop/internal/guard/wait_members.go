@@ -57,9 +57,11 @@ func MemberAnswers(name string) plan.Condition {
 		case !l.Answers():
 			return fmt.Errorf("member on %s does not answer: %s", name, textfmt.FirstLine(l.Problem))
 		case l.MemberID != m.ID:
-			return fmt.Errorf("member %s answers on %s, but the member list has %s at that address", view.ID(l.MemberID), name, view.ID(m.ID))
+			return fmt.Errorf("member %s answers on %s, but the member list has %s at that address",
+				view.ID(l.MemberID), name, view.ID(m.ID))
 		case l.ClusterID != v.ClusterID():
-			return fmt.Errorf("the member on %s belongs to cluster %s, not %s", name, view.ID(l.ClusterID), view.ID(v.ClusterID()))
+			return fmt.Errorf("the member on %s belongs to cluster %s, not %s",
+				name, view.ID(l.ClusterID), view.ID(v.ClusterID()))
 		}
 		return nil
 	}

@@ -19,7 +19,9 @@ func votersUpFor(d time.Duration) plan.Condition {
 		for _, m := range v.LivingVoters() {
 			name := v.HostOf(m)
 			if up, known := plan.EtcdUptime(v, name); known && up < d {
-				return fmt.Errorf("etcd on %s started at %s, and etcd accepts a membership change only after all voters have been connected for %v", name, v.Taken.Add(-up).Format(time.TimeOnly), plan.HealthInterval)
+				return fmt.Errorf("etcd on %s started at %s, "+
+					"and etcd accepts a membership change only after all voters have been connected for %v",
+					name, v.Taken.Add(-up).Format(time.TimeOnly), plan.HealthInterval)
 			}
 		}
 		return nil
@@ -150,7 +152,11 @@ func UnitInstalled(name string) plan.Condition {
 		if in.Template.Unit.Exists && bytes.Equal(f.Content, WantedUnit(in)) || !in.Template.Unit.Exists && in.Form == config.Env && f.Exists && u.Load == "loaded" {
 			return nil
 		}
-		return FileInstalled(plan.Install{Host: name, File: view.UnitFile, At: view.CustomPath(v, name, view.UnitFile)})(v)
+		return FileInstalled(plan.Install{
+			Host: name,
+			File: view.UnitFile,
+			At:   view.CustomPath(v, name, view.UnitFile),
+		})(v)
 	}
 }
 

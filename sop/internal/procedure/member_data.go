@@ -84,7 +84,10 @@ func (d memberData) seedToken() string {
 func (d memberData) stages(v view.View, canPause plan.Safeguard) []plan.Stage {
 	var stages []plan.Stage
 	if d.isSeeded {
-		stages = append(stages, plan.Stage{Title: "prepare the keys of the new cluster", Steps: []plan.Step{d.recordSeed(v, canPause)}})
+		stages = append(stages, plan.Stage{
+			Title: "prepare the keys of the new cluster",
+			Steps: []plan.Step{d.recordSeed(v, canPause)},
+		})
 	}
 	var send, restore []plan.Step
 	for _, spec := range guard.ReachableHosts(v) {
@@ -169,7 +172,12 @@ func (d memberData) restore(v view.View, spec inventory.Host) plan.Step {
 		Patience: plan.Saving,
 	}
 	if d.isMadeOnAdmin(v, name) {
-		restore.Act = plan.BuildData{Host: name, Snapshot: d.snapshotFor(spec), Data: d.restoreAction(v, spec), SeedToken: d.seedToken()}
+		restore.Act = plan.BuildData{
+			Host:      name,
+			Snapshot:  d.snapshotFor(spec),
+			Data:      d.restoreAction(v, spec),
+			SeedToken: d.seedToken(),
+		}
 	} else {
 		restore.Needs = append(restore.Needs, hasEtcdutl(name))
 	}

@@ -40,7 +40,8 @@ func announcePause(pl *plan.Plan, v view.View, d memberData) {
 		pl.Consent.Shown = append(pl.Consent.Shown, line)
 	}
 	if d.snapshot.Auth && !d.raisesRaftIndex {
-		plan.WarnOfFollowUp(pl, "restart each Patroni that does not reach the new cluster: its token of the old one makes its requests hang")
+		plan.WarnOfFollowUp(pl, "restart each Patroni that does not reach the new cluster: "+
+			"its token of the old one makes its requests hang")
 	}
 }
 
@@ -51,7 +52,8 @@ func warnOfStoppedPatronis(pl *plan.Plan, v view.View) {
 		c := view.PatroniClient(h)
 		isStopped := h.Facts.Units[c.Unit].Load == "loaded" && !view.RunsClient(h, c)
 		if isStopped && plan.UsesCluster(v, plan.EndpointChange{}.RefreshFor(name, c)) {
-			plan.WarnOfFollowUp(pl, fmt.Sprintf("Patroni is stopped on %s, and is started only if its instance may have the newest data; "+
+			plan.WarnOfFollowUp(pl, fmt.Sprintf("Patroni is stopped on %s, "+
+				"and is started only if its instance may have the newest data; "+
 				"to start it afterwards: systemctl start %s", name, c.Unit))
 		}
 	}

@@ -15,8 +15,9 @@ import (
 // Hints that several refusals give.
 var (
 	statusHint         = advice.Hint("to diagnose the cluster: %s", advice.Status())
-	statusOrCreateHint = statusHint + advice.Hint("; to create a new cluster: %s", advice.Run(advice.TargetCreateCluster))
-	listMembersHint    = advice.Hint("to list the members: %s", advice.Status())
+	statusOrCreateHint = statusHint + advice.Hint("; to create a new cluster: %s",
+		advice.Run(advice.TargetCreateCluster))
+	listMembersHint = advice.Hint("to list the members: %s", advice.Status())
 )
 
 // refuseNoClusterToJoin refuses to add members when no member answers.

@@ -36,7 +36,8 @@ func repairConfig(v view.View, s view.MemberState) ([]plan.Step, error) {
 	case len(edit.Values) == 0:
 		return nil, nil
 	case err != nil:
-		return nil, plan.Refuse(safeguard.OwnReferences, s.Host, "correct the URLs by hand", "%s", plan.DescribeFound(err))
+		return nil, plan.Refuse(safeguard.OwnReferences, s.Host, "correct the URLs by hand", "%s",
+			plan.DescribeFound(err))
 	}
 	write := step.EditSettings(v, edit, "correct "+strings.Join(edit.Values.Names(), ", "))[0]
 	write.ID = plan.StepWriteConfig
@@ -124,7 +125,8 @@ func droppedSettingsWarnings(v view.View, steps []plan.Step) (warnings []string)
 		old, kept := view.HostOrZero(v, a.Host).Facts.Files[plan.InstallPath(a)], keysIn(content)
 		dropped := slices.DeleteFunc(keysIn(old.Content), func(key string) bool { return slices.Contains(kept, key) })
 		if err == nil && len(dropped) > 0 {
-			warnings = append(warnings, fmt.Sprintf("%s on %s is replaced by one like the other members', which does not have: %s",
+			warnings = append(warnings, fmt.Sprintf("%s on %s is replaced by one like the other members', "+
+				"which does not have: %s",
 				plan.InstallPath(a), a.Host, strings.Join(dropped, ", ")))
 		}
 	}

@@ -287,7 +287,8 @@ func (c memberChange) isListedAsWanted() plan.Condition {
 	return func(v view.View) error {
 		in := view.InstallationOn(v, c.host)
 		if in.Name != c.wanted.Name || in.PeerURL != c.wanted.PeerURL || in.ClientURL != c.wanted.ClientURL {
-			return fmt.Errorf("the member on %s is listed as %s, with %s and %s", c.host, in.Name, in.PeerURL, in.ClientURL)
+			return fmt.Errorf("the member on %s is listed as %s, with %s and %s",
+				c.host, in.Name, in.PeerURL, in.ClientURL)
 		}
 		return nil
 	}

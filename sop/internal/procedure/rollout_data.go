@@ -217,7 +217,12 @@ func servesWithout(h, dir string) plan.Safeguard {
 			case found == "":
 				return nil
 			}
-			return &plan.Refusal{Host: h, Found: found, Needed: "a member that serves from its new directory", Hint: statusHint}
+			return &plan.Refusal{
+				Host:   h,
+				Found:  found,
+				Needed: "a member that serves from its new directory",
+				Hint:   statusHint,
+			}
 		},
 	}
 }
@@ -280,7 +285,11 @@ func mayMoveTo(c memberChange, m member.Move) plan.Safeguard {
 			}
 			dirs := view.HostOrZero(v, c.host).Facts.Dirs
 			isOwnCopy := slices.Contains(member.PlacesOf(view.RolloutOn(v, c.host).Moves), m.To)
-			r := &plan.Refusal{Host: c.host, Needed: "an empty directory for the data", Hint: "choose another one in " + v.Inventory.Path}
+			r := &plan.Refusal{
+				Host:   c.host,
+				Needed: "an empty directory for the data",
+				Hint:   "choose another one in " + v.Inventory.Path,
+			}
 			switch {
 			case len(dirs[m.From.Path].Entries) == 0:
 				r.Found, r.Needed, r.Hint = m.From.Path+" has no data", "the member's own data", statusHint
@@ -290,13 +299,16 @@ func mayMoveTo(c memberChange, m member.Move) plan.Safeguard {
 				r.Found = m.To.Dir + " is for temporary files, which may not outlast a reboot"
 			case len(dirs[m.From.Dir].Below) > 0:
 				r.Found = fmt.Sprintf("a disk is mounted at %s, inside %s", dirs[m.From.Dir].Below[0], m.From.Dir)
-				r.Needed, r.Hint = "an old directory that can be emptied", "if it has the WAL, move only that first, with etcd_wal_dir; then unmount it"
+				r.Needed, r.Hint = "an old directory that can be emptied", "if it has the WAL, move only "+
+					"that first, with etcd_wal_dir; then unmount it"
 			case view.CopyWasUsed(v, c.host, m.To.Path):
-				r.Found = fmt.Sprintf("the member has already run in %s, and its configuration names %s again", m.To.Dir, m.From.Dir)
+				r.Found = fmt.Sprintf("the member has already run in %s, and its configuration names %s again",
+					m.To.Dir, m.From.Dir)
 				r.Hint = "put the directory that has its latest data in the configuration, and empty the other one"
 			case !isOwnCopy && (member.HoldsData(dirs[m.To.Dir]) || len(dirs[m.To.Path].Entries) > 0):
 				r.Found = m.To.Dir + " already has data of etcd"
-				r.Hint = "move that data elsewhere; if it is a link to " + m.From.Dir + ", put that path in " + v.Inventory.Path
+				r.Hint = "move that data elsewhere; if it is a link to " + m.From.Dir + ", put that path in " +
+					v.Inventory.Path
 			default:
 				return nil
 			}

@@ -95,8 +95,9 @@ func listensItself(h string, s side) plan.Safeguard {
 				return nil
 			}
 			return &plan.Refusal{
-				Host:   h,
-				Found:  fmt.Sprintf("%s does not have the member's port %d, so a proxy may serve it", s.listenKey, s.present),
+				Host: h,
+				Found: fmt.Sprintf("%s does not have the member's port %d, so a proxy may serve it",
+					s.listenKey, s.present),
 				Needed: "a member that listens on its own port",
 				Hint:   "change the port by hand, or take the change back in " + v.Inventory.Path,
 			}
@@ -165,8 +166,9 @@ func newPeerPortReached(c memberChange) plan.Safeguard {
 				}
 				if from != c.host && problem != "" {
 					return &plan.Refusal{
-						Host:   from,
-						Found:  fmt.Sprintf("the host cannot reach %s: %s. The members still use the old port", address, problem),
+						Host: from,
+						Found: fmt.Sprintf("the host cannot reach %s: %s. The members still use the old port",
+							address, problem),
 						Needed: "a new peer port that is open to all voters",
 						Hint:   "open the port in the firewall, then run the same command again",
 					}
@@ -194,7 +196,12 @@ func (c memberChange) closeSafeguards(hosts []string, isLast bool) []plan.Safegu
 }
 
 func listedAsWanted(c memberChange) plan.Safeguard {
-	return plan.Safeguard{Name: safeguard.SameList, Show: "etcdctl member list", Passing: plan.Electing, Holds: c.isListedAsWanted()}
+	return plan.Safeguard{
+		Name:    safeguard.SameList,
+		Show:    "etcdctl member list",
+		Passing: plan.Electing,
+		Holds:   c.isListedAsWanted(),
+	}
 }
 
 // nameFree requires that no other member has the new name, and that files/pki has no certificate of
@@ -204,7 +211,11 @@ func nameFree(c memberChange) plan.Safeguard {
 		Name: safeguard.InventorySettings,
 		Show: "etcdctl member list",
 		Holds: func(v view.View) error {
-			r := &plan.Refusal{Host: c.host, Needed: "a name that is not in use", Hint: "choose another etcd_member_name"}
+			r := &plan.Refusal{
+				Host:   c.host,
+				Needed: "a name that is not in use",
+				Hint:   "choose another etcd_member_name",
+			}
 			for _, m := range v.Members {
 				if m.Name == c.wanted.Name && m.ID != c.id {
 					r.Found = fmt.Sprintf("the member on %s has the name %s", v.HostOf(m), m.Name)

@@ -30,7 +30,8 @@ func adminHostHasCA() plan.Safeguard {
 				Needed: "the CA's key",
 				Hint: "rotate the CA by hand, in three phases. 1: append the new CA's certificate to " +
 					"files/pki/ca/ca.crt, " +
-					advice.Hint("to every member's ca.crt and to every client's CA file, then run %s. 2: ", advice.Restart()) +
+					advice.Hint("to every member's ca.crt and to every client's CA file, then run %s. 2: ",
+						advice.Restart()) +
 					"put certificates from the new CA into files/pki/etcd and on the hosts. 3: " +
 					advice.Hint("remove the old CA's certificate from all those files, then run %s", advice.Restart()),
 			}

@@ -26,7 +26,14 @@ func RenewCerts(v view.View, h string, fresh func(view.KeyPair) plan.Condition) 
 		write.Act, write.Until, write.Needs = plan.InstallRenewedCert{Install: write.Act.(plan.Install)}, plan.All(fresh(p), func(v view.View) error { return renewalInstalled(p, v) }), []plan.Safeguard{CertsMatchKeys(h)}
 		all, writes = append(all, fresh(p)), append(writes, write)
 	}
-	return plan.Step{ID: plan.StepIssueCert, Title: "issue the certificate", Host: h, Act: plan.RenewCert{Host: h}, Until: plan.All(all...), Needs: []plan.Safeguard{guard.CanSignLocally(), CertsMatchKeys(h)}}, writes
+	return plan.Step{
+		ID:    plan.StepIssueCert,
+		Title: "issue the certificate",
+		Host:  h,
+		Act:   plan.RenewCert{Host: h},
+		Until: plan.All(all...),
+		Needs: []plan.Safeguard{guard.CanSignLocally(), CertsMatchKeys(h)},
+	}, writes
 }
 
 // LastRenewal returns the pair's last renewal, if that can replace the certificate on the host.
@@ -79,7 +86,9 @@ func KeyIsInPKI(p view.KeyPair, v view.View) bool {
 
 // CertsMatchKeys requires that the certificates on a host are its own and match their keys.
 func CertsMatchKeys(name string) plan.Safeguard {
-	return plan.Safeguard{Name: safeguard.OwnKey, Show: "openssl x509 -in /etc/etcd/server.crt -noout -pubkey; openssl pkey -in /etc/etcd/server.key -pubout",
+	return plan.Safeguard{
+		Name: safeguard.OwnKey,
+		Show: "openssl x509 -in /etc/etcd/server.crt -noout -pubkey; openssl pkey -in /etc/etcd/server.key -pubout",
 		Holds: func(v view.View) error {
 			facts, err := view.HostFacts(v, name)
 			if err != nil {
@@ -94,11 +103,17 @@ func CertsMatchKeys(name string) plan.Safeguard {
 					err = fmt.Errorf("%s: %w", p.Cert, pki.ErrNotValidFor)
 				}
 				if err != nil {
-					return &plan.Refusal{Host: name, Found: err.Error(), Needed: "the member's certificate and its key on the host", Hint: advice.Hint("replace them: %s", advice.RepairMember(name))}
+					return &plan.Refusal{
+						Host:   name,
+						Found:  err.Error(),
+						Needed: "the member's certificate and its key on the host",
+						Hint:   advice.Hint("replace them: %s", advice.RepairMember(name)),
+					}
 				}
 			}
 			return nil
-		}}
+		},
+	}
 }
 
 // NewCASigns holds when the new CA is the signing CA.

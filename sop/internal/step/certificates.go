@@ -19,7 +19,14 @@ func issueStep(v view.View, h string, needs ...plan.Safeguard) []plan.Step {
 	if !view.LayoutOn(v, h).TLS || v.Admin.External {
 		return nil
 	}
-	return []plan.Step{{ID: plan.StepIssueCert, Title: "issue the certificate", Host: h, Act: plan.IssueCert{Host: h}, Until: guard.CertsIssued(h), Needs: needs}}
+	return []plan.Step{{
+		ID:    plan.StepIssueCert,
+		Title: "issue the certificate",
+		Host:  h,
+		Act:   plan.IssueCert{Host: h},
+		Until: guard.CertsIssued(h),
+		Needs: needs,
+	}}
 }
 
 // installTLS returns the steps that give a host the CA file and the pairs that it lacks.
@@ -92,5 +99,11 @@ func writeTLSFile(h string, f view.File, file string) plan.Step {
 	if file != f.Path() {
 		a.At = file
 	}
-	return plan.Step{ID: plan.WriteStepIDs[f], Title: "write " + string(f), Host: h, Act: a, Until: guard.FileInstalled(a)}
+	return plan.Step{
+		ID:    plan.WriteStepIDs[f],
+		Title: "write " + string(f),
+		Host:  h,
+		Act:   a,
+		Until: guard.FileInstalled(a),
+	}
 }

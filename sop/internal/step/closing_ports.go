@@ -121,7 +121,8 @@ func ClientListsKnown() plan.Safeguard {
 			}
 			for _, name := range staticPatroniHosts(v) {
 				if len(health.PatroniStartOn(v, name).Endpoints) == 0 {
-					all = append(all, unknown(name, "Patroni has use_proxies set, and its file has changed since it started",
+					all = append(all, unknown(name, "Patroni has use_proxies set, "+
+						"and its file has changed since it started",
 						"restart Patroni (on a primary, switch over first)"))
 				}
 			}
@@ -184,8 +185,9 @@ func OldPortsIdle(hosts []string) plan.Safeguard {
 				})
 				if len(others) > 0 {
 					return &plan.Refusal{
-						Host:   name,
-						Found:  "clients on " + strings.Join(others, ", ") + " are connected to the old port, so it stays open",
+						Host: name,
+						Found: "clients on " + strings.Join(others, ", ") +
+							" are connected to the old port, so it stays open",
 						Needed: "clients that use the new port",
 						Hint:   "give them the new endpoints and restart them, then run the same command again",
 					}

@@ -43,7 +43,8 @@ func mountWarnings(v view.View, p plan.Plan) []string {
 		}
 		hv, _ := v.Host(on.Host)
 		for _, mount := range hv.Facts.Dirs[dir].Below {
-			all = append(all, fmt.Sprintf("on %s a disk is mounted at %s, so %s cannot be emptied: once etcd is stopped there, "+
+			all = append(all, fmt.Sprintf("on %s a disk is mounted at %s, so %s cannot be emptied: "+
+				"once etcd is stopped there, "+
 				"run umount %s, then run the same command again", on.Host, mount, dir, mount))
 		}
 	}

@@ -100,7 +100,14 @@ func UpdateEndpoints(v view.View, c plan.EndpointChange) EndpointUpdate {
 			if f == view.Conf && goes || f == view.Conf && !slices.Contains(c.With, name) && !plan.IsMemberHost(v, name) {
 				continue
 			}
-			a := plan.Refresh{Host: name, File: f, Without: c.Without, With: c.With, AsWanted: c.AsWanted, At: view.CustomPath(v, name, f)}
+			a := plan.Refresh{
+				Host:     name,
+				File:     f,
+				Without:  c.Without,
+				With:     c.With,
+				AsWanted: c.AsWanted,
+				At:       view.CustomPath(v, name, f),
+			}
 			title := "update " + string(f)
 			if f == view.Conf {
 				title = "update " + view.ConfName(v, name)

@@ -35,8 +35,12 @@ func HostsReachable(names []string) []plan.Safeguard {
 					return nil
 				}
 				found, remedy := WhyUnreachable(v, name)
-				return &plan.Refusal{Host: name, Found: found, Needed: "SSH access to every host that has an endpoint list",
-					Hint: remedy + ", or add -waive=references-reachable:" + name}
+				return &plan.Refusal{
+					Host:   name,
+					Found:  found,
+					Needed: "SSH access to every host that has an endpoint list",
+					Hint:   remedy + ", or add -waive=references-reachable:" + name,
+				}
 			}}))
 	}
 	return all
@@ -65,7 +69,12 @@ func clientFileEditable(a plan.Refresh) plan.Safeguard {
 			case plan.IsHiddenError(why):
 				return why
 			}
-			r := &plan.Refusal{Host: a.Host, Found: why.Error(), Needed: "a list of endpoints that can be edited in place", Hint: "edit the endpoints by hand"}
+			r := &plan.Refusal{
+				Host:   a.Host,
+				Found:  why.Error(),
+				Needed: "a list of endpoints that can be edited in place",
+				Hint:   "edit the endpoints by hand",
+			}
 			if o, found := plan.FindOverride(view.HostOrZero(v, a.Host), plan.RefreshPath(a)); found {
 				r.Needed, r.Hint, r.Show = "an endpoint list that still has available voters after the change", overrideHint(o, v, a), "systemctl cat "+plan.ClientUnit(v, a)
 			}
@@ -85,7 +94,12 @@ func ownFileEditable(a plan.Refresh) plan.Safeguard {
 				return nil
 			}
 			if _, err := plan.RefreshedContent(v, f.Content, a); err != nil && !errors.Is(err, config.ErrNoEndpoints) { // a file without endpoints is not changed
-				return &plan.Refusal{Host: a.Host, Found: fmt.Sprintf("%s: %v", plan.RefreshPath(a), err), Needed: "a file that can be edited in place", Hint: "correct the file by hand, then run the same command again"}
+				return &plan.Refusal{
+					Host:   a.Host,
+					Found:  fmt.Sprintf("%s: %v", plan.RefreshPath(a), err),
+					Needed: "a file that can be edited in place",
+					Hint:   "correct the file by hand, then run the same command again",
+				}
 			}
 			return nil
 		}}
@@ -94,22 +108,32 @@ func ownFileEditable(a plan.Refresh) plan.Safeguard {
 // enoughLiveEndpoints checks that a new endpoint list has two live voters, or one if it lists only
 // one voter.
 func enoughLiveEndpoints(a plan.Refresh) plan.Safeguard {
-	return plan.Safeguard{Name: safeguard.LivingEndpoints, Show: "etcdctl endpoint status --cluster", Passing: plan.Electing,
+	return plan.Safeguard{
+		Name:    safeguard.LivingEndpoints,
+		Show:    "etcdctl endpoint status --cluster",
+		Passing: plan.Electing,
 		Holds: func(v view.View) error {
 			want := plan.WantedEndpoints(a, v)
 			if n, least := plan.CountLiveVotersIn(v, want, a.Without), min(2, view.CountMembersIn(v, want)); n < least || least == 0 {
-				return &plan.Refusal{Host: a.Host, Found: fmt.Sprintf("of the endpoints %s, only %d answer", strings.Join(want, ", "), n), Needed: fmt.Sprintf("%d available voters in every endpoint list", max(least, 1)),
-					Hint: "bring the members back first: a client whose endpoints are all down loses access to etcd"}
+				return &plan.Refusal{
+					Host:   a.Host,
+					Found:  fmt.Sprintf("of the endpoints %s, only %d answer", strings.Join(want, ", "), n),
+					Needed: fmt.Sprintf("%d available voters in every endpoint list", max(least, 1)),
+					Hint:   "bring the members back first: a client whose endpoints are all down loses access to etcd",
+				}
 			}
 			return nil
-		}}
+		},
+	}
 }
 
 // ClientCanConnect checks the probes of a client against the live voters in its new list. If strict is set,
 // the client is about to be restarted: a probe without a result fails too, and so does a request that no
 // voter serves. Otherwise such a client loses nothing by the new list.
 func ClientCanConnect(a plan.Refresh, strict bool) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: safeguard.ClientReaches, Show: "openssl s_client -connect HOST:2379 -CAfile CA -cert CERT -key KEY",
+	return plan.Waivable(plan.Safeguard{
+		Name: safeguard.ClientReaches,
+		Show: "openssl s_client -connect HOST:2379 -CAfile CA -cert CERT -key KEY",
 		Holds: func(v view.View) error {
 			h, file := view.HostOrZero(v, a.Host), plan.RefreshPath(a)
 			if !h.Facts.Files[file].Exists {
@@ -125,18 +149,33 @@ func ClientCanConnect(a plan.Refresh, strict bool) plan.Safeguard {
 			for _, u := range liveURLsInList(v, a) {
 				switch c := probes[u]; {
 				case c.Link == probe.LinkFails:
-					return &plan.Refusal{Host: a.Host, Needed: needed, Hint: "check the firewall, and that the cluster's CA signed the certificate",
-						Found: fmt.Sprintf("with the certificate in %s, the host cannot connect to %s: %s", file, u, c.Reason)}
+					return &plan.Refusal{
+						Host:   a.Host,
+						Needed: needed,
+						Hint:   "check the firewall, and that the cluster's CA signed the certificate",
+						Found: fmt.Sprintf("with the certificate in %s, the host cannot connect to %s: %s",
+							file, u, c.Reason),
+					}
 				case c.Outcome == probe.Rejected && !c.Denied && (strict || someServe):
-					return &plan.Refusal{Host: a.Host, Needed: needed, Hint: advice.Hint("compare the settings of the members: %s", advice.StatusAsRoot()),
-						Found: fmt.Sprintf("%s rejects the request of the client with %s: %s", u, file, c.Reason)}
+					return &plan.Refusal{
+						Host:   a.Host,
+						Needed: needed,
+						Hint:   advice.Hint("compare the settings of the members: %s", advice.StatusAsRoot()),
+						Found:  fmt.Sprintf("%s rejects the request of the client with %s: %s", u, file, c.Reason),
+					}
 				case c.Link == probe.LinkUnknown && strict:
-					return &plan.Refusal{Host: a.Host, Needed: needed, Hint: "test the connection yourself, then add -waive=client-reaches:" + a.Host,
-						Found: fmt.Sprintf("the connection to %s with the certificate in %s could not be tested%s", u, file, guard.ColonSuffix(c.Reason))}
+					return &plan.Refusal{
+						Host:   a.Host,
+						Needed: needed,
+						Hint:   "test the connection yourself, then add -waive=client-reaches:" + a.Host,
+						Found: fmt.Sprintf("the connection to %s with the certificate in %s could not be tested%s",
+							u, file, guard.ColonSuffix(c.Reason)),
+					}
 				}
 			}
 			return nil
-		}})
+		},
+	})
 }
 
 // liveURLsInList returns the URLs of the live voters in a client's new list.

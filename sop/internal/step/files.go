@@ -68,7 +68,8 @@ func UncreatedFileWarnings(v view.View, h string) (warnings []string) {
 			m := absolutePathPattern.FindStringSubmatch(assignment)
 			if m != nil && original.Exists && !strings.HasPrefix(assignment, "ETCD_") && !bytes.Contains(original.Content, []byte(m[1])) &&
 				!slices.Contains([]string{in.Cert, in.Key, in.DataDir}, m[1]) {
-				warnings = append(warnings, fmt.Sprintf("%s on %s will name %s, which etcdrill does not create", f.Path, h, m[1]))
+				warnings = append(warnings, fmt.Sprintf("%s on %s will name %s, which etcdrill does not create",
+					f.Path, h, m[1]))
 			}
 		}
 	}
@@ -108,13 +109,25 @@ func BackUpFile(id plan.StepID, v view.View, h, file, title string, or ...plan.C
 	if !f.Exists || f.Problem != "" || f.Real == "/dev/null" || len(f.Content) == 0 {
 		return nil
 	}
-	step := plan.Step{ID: id, Title: title, Host: h, Act: plan.On{Host: h, Act: writeCopy(f, to)}, Until: plan.AnyOf(append(or, guard.FileGone(h, file), guard.HasContent(h, to, f.Content))...)}
+	step := plan.Step{
+		ID:    id,
+		Title: title,
+		Host:  h,
+		Act:   plan.On{Host: h, Act: writeCopy(f, to)},
+		Until: plan.AnyOf(append(or, guard.FileGone(h, file), guard.HasContent(h, to, f.Content))...),
+	}
 	earlier := files[to]
 	if len(earlier.Content) == 0 || bytes.Equal(earlier.Content, f.Content) {
 		return []plan.Step{step}
 	}
 	backup := BackupAction(file, earlier)
-	return []plan.Step{{ID: id, Title: strings.Replace(title, "back up", "back up the previous backup of", 1), Host: h, Act: plan.On{Host: h, Act: backup}, Until: plan.AnyOf(step.Until, guard.GlobMatches(h, view.EarlierCopiesGlob(file), backup.Path))}, step}
+	return []plan.Step{{
+		ID:    id,
+		Title: strings.Replace(title, "back up", "back up the previous backup of", 1),
+		Host:  h,
+		Act:   plan.On{Host: h, Act: backup},
+		Until: plan.AnyOf(step.Until, guard.GlobMatches(h, view.EarlierCopiesGlob(file), backup.Path)),
+	}, step}
 }
 
 // BackupAction copies a file to a name that is made from its content, so that it replaces no
@@ -132,15 +145,33 @@ func writeCopy(f host.File, to string) host.WriteFile {
 func PrepareHost(v view.View, h string) []plan.Step {
 	env := plan.Install{Host: h, File: view.EnvFile}
 	return slices.Concat(Batched(append(makeDirs(v, h), installTLS(v, h)...)...), writeUnit(v, h),
-		Batched(plan.Step{ID: plan.StepWriteClientEnv, Title: "write etcdctl's environment", Host: h, Act: env, Until: plan.AnyOf(guard.FileExists(h, config.EnvPath), guard.FileInstalled(env))}))
+		Batched(plan.Step{
+			ID:    plan.StepWriteClientEnv,
+			Title: "write etcdctl's environment",
+			Host:  h,
+			Act:   env,
+			Until: plan.AnyOf(guard.FileExists(h, config.EnvPath), guard.FileInstalled(env)),
+		}))
 }
 
 // MakeDir returns the step that creates a directory with its owner and mode.
 func MakeDir(h string, d config.OwnedFile) plan.Step {
-	return plan.Step{ID: plan.StepMakeDir, Title: "create " + d.Path, Host: h, Act: plan.On{Host: h, Act: host.MakeDir{Path: d.Path, Owner: d.Owner, Group: d.Group, Mode: d.Mode}}, Until: guard.DirExists(h, d)}
+	return plan.Step{
+		ID:    plan.StepMakeDir,
+		Title: "create " + d.Path,
+		Host:  h,
+		Act:   plan.On{Host: h, Act: host.MakeDir{Path: d.Path, Owner: d.Owner, Group: d.Group, Mode: d.Mode}},
+		Until: guard.DirExists(h, d),
+	}
 }
 
 // RemoveFile returns a step that deletes a file on a host, and is done when the file is gone.
 func RemoveFile(id plan.StepID, h, path, title string) plan.Step {
-	return plan.Step{ID: id, Title: title, Host: h, Act: plan.On{Host: h, Act: host.RemoveFile{Path: path}}, Until: guard.FileGone(h, path)}
+	return plan.Step{
+		ID:    id,
+		Title: title,
+		Host:  h,
+		Act:   plan.On{Host: h, Act: host.RemoveFile{Path: path}},
+		Until: guard.FileGone(h, path),
+	}
 }

@@ -24,8 +24,21 @@ func InstallEtcd(v view.View, h string) []plan.Step {
 	ran := func(v view.View) error { return guard.MemberStarted(h)(v) }
 	source, _ := installAction(v, h) // installable reports the error
 	return append([]plan.Step{
-		{ID: plan.StepInstallEtcd, Title: "install etcd", Host: h, Act: source, Until: plan.AnyOf(ran, HasEtcdVersion(h)), Needs: []plan.Safeguard{EtcdInstallable(h)}},
-		{ID: plan.StepAddSystemUser, Title: "add the user " + view.LayoutOn(v, h).User, Host: h, Act: plan.On{Host: h, Act: host.AddUser{Name: view.LayoutOn(v, h).User, Home: config.HomeDir}}, Until: plan.AnyOf(ran, hasUser(h))},
+		{
+			ID:    plan.StepInstallEtcd,
+			Title: "install etcd",
+			Host:  h,
+			Act:   source,
+			Until: plan.AnyOf(ran, HasEtcdVersion(h)),
+			Needs: []plan.Safeguard{EtcdInstallable(h)},
+		},
+		{
+			ID:    plan.StepAddSystemUser,
+			Title: "add the user " + view.LayoutOn(v, h).User,
+			Host:  h,
+			Act:   plan.On{Host: h, Act: host.AddUser{Name: view.LayoutOn(v, h).User, Home: config.HomeDir}},
+			Until: plan.AnyOf(ran, hasUser(h)),
+		},
 	}, installTools(v, h, ran)...)
 }
 
@@ -55,15 +68,25 @@ func installAction(v view.View, h string) (plan.Act, error) {
 		return plan.On{Host: h, Act: pkg}, nil
 	}
 	if sources := guard.ProgramSources(v, h); len(sources) > 0 {
-		return plan.CopyProgram{FromHost: sources[0].Name, FromPath: view.LayoutOn(v, sources[0].Name).Binary, ToHost: h, ToPath: binary}, nil
+		return plan.CopyProgram{
+			FromHost: sources[0].Name,
+			FromPath: view.LayoutOn(v, sources[0].Name).Binary,
+			ToHost:   h,
+			ToPath:   binary,
+		}, nil
 	}
 	noPackage := fmt.Sprintf("the host's package lists have no %s %s", g.Package, version)
 	if !packagePath {
 		noPackage = "a package would not install " + binary
 	}
-	return plan.On{Host: h, Act: pkg}, &plan.Refusal{Host: h, Needed: "a source of etcd " + version,
-		Found: fmt.Sprintf("%s, and no member on the same platform (%s) has the right version to copy", noPackage, textfmt.OrNone(facts.System.Platform)),
-		Hint:  "install etcd at " + binary + " on the host, or set etcd_package, or etcd_binary_from and etcd_binary_sha256"}
+	return plan.On{Host: h, Act: pkg}, &plan.Refusal{
+		Host:   h,
+		Needed: "a source of etcd " + version,
+		Found: fmt.Sprintf("%s, and no member on the same platform (%s) has the right version to copy",
+			noPackage, textfmt.OrNone(facts.System.Platform)),
+		Hint: "install etcd at " + binary + " on the host, or set etcd_package, " +
+			"or etcd_binary_from and etcd_binary_sha256",
+	}
 }
 
 // PutAdminBinary returns the action that installs the binary in etcd_binary_from.
@@ -84,7 +107,8 @@ func HasEtcdVersion(name string) plan.Condition {
 		}
 		switch b, want := facts.Etcd, v.Wanted.Version; {
 		case b.Version == "":
-			return fmt.Errorf("there is no usable etcd at %s on %s%s", view.LayoutOn(v, name).Binary, name, guard.ColonSuffix(b.Problem))
+			return fmt.Errorf("there is no usable etcd at %s on %s%s",
+				view.LayoutOn(v, name).Binary, name, guard.ColonSuffix(b.Problem))
 		case want != "" && b.Version != want:
 			return fmt.Errorf("etcd on %s is %s, and etcd_version requires %s", name, b.Version, want)
 		}
@@ -124,11 +148,21 @@ func EtcdInstallable(name string) plan.Safeguard {
 				_, err := installAction(v, name)
 				return err
 			case b.Problem != "":
-				return &plan.Refusal{Host: name, Found: "etcd_binary_from: " + b.Problem, Needed: "an etcd binary to install on the host", Hint: "correct etcd_binary_from"}
+				return &plan.Refusal{
+					Host:   name,
+					Found:  "etcd_binary_from: " + b.Problem,
+					Needed: "an etcd binary to install on the host",
+					Hint:   "correct etcd_binary_from",
+				}
 			case b.SHA256 != g.BinarySHA256:
-				return &plan.Refusal{Host: name, Found: fmt.Sprintf("the sha256 of %s is %s, but etcd_binary_sha256 is %s", b.Path, b.SHA256, textfmt.OrNone(g.BinarySHA256)),
-					Needed: "a binary that matches etcd_binary_sha256", Hint: "compare both with the checksum of the etcd release, " +
-						"and correct etcd_binary_from or etcd_binary_sha256"}
+				return &plan.Refusal{
+					Host: name,
+					Found: fmt.Sprintf("the sha256 of %s is %s, but etcd_binary_sha256 is %s",
+						b.Path, b.SHA256, textfmt.OrNone(g.BinarySHA256)),
+					Needed: "a binary that matches etcd_binary_sha256",
+					Hint: "compare both with the checksum of the etcd release, " +
+						"and correct etcd_binary_from or etcd_binary_sha256",
+				}
 			}
 			return nil
 		}}
@@ -140,8 +174,13 @@ func EtcdInstalled(name string) plan.Safeguard {
 	return plan.Safeguard{Name: safeguard.Installed, Show: "etcd --version",
 		Holds: func(v view.View) error {
 			if err := HasEtcdVersion(name)(v); err != nil {
-				return &plan.Refusal{Host: name, Found: err.Error(), Needed: "an installed etcd",
-					Hint: "install etcd on the host, or correct etcd_binary_from, etcd_package or etcd_version in the inventory"}
+				return &plan.Refusal{
+					Host:   name,
+					Found:  err.Error(),
+					Needed: "an installed etcd",
+					Hint: "install etcd on the host, or correct etcd_binary_from, " +
+						"etcd_package or etcd_version in the inventory",
+				}
 			}
 			if v.Exists() {
 				return nil // another safeguard compares it with the members' version
@@ -150,8 +189,13 @@ func EtcdInstalled(name string) plan.Safeguard {
 			for _, h := range guard.ReachableHosts(v) {
 				other, _ := v.Host(h.Name)
 				if b := other.Facts.Etcd; b.Version != "" && view.MinorVersion(b.Version) != view.MinorVersion(own.Facts.Etcd.Version) {
-					return &plan.Refusal{Host: name, Found: fmt.Sprintf("this host has etcd %s, but %s has %s", own.Facts.Etcd.Version, h.Name, b.Version), Needed: "one minor version on all hosts",
-						Hint: "set etcd_version in the inventory"}
+					return &plan.Refusal{
+						Host: name,
+						Found: fmt.Sprintf("this host has etcd %s, but %s has %s",
+							own.Facts.Etcd.Version, h.Name, b.Version),
+						Needed: "one minor version on all hosts",
+						Hint:   "set etcd_version in the inventory",
+					}
 				}
 			}
 			return nil
@@ -164,7 +208,12 @@ func EtcdUserExists(name string) plan.Safeguard {
 	return plan.Safeguard{Name: safeguard.EtcdUser, Show: "id etcd",
 		Holds: func(v view.View) error {
 			if err := hasUser(name)(v); err != nil {
-				return &plan.Refusal{Host: name, Found: err.Error(), Needed: "the user that runs etcd", Hint: "install the etcd package, or: useradd --system " + view.LayoutOn(v, name).User}
+				return &plan.Refusal{
+					Host:   name,
+					Found:  err.Error(),
+					Needed: "the user that runs etcd",
+					Hint:   "install the etcd package, or: useradd --system " + view.LayoutOn(v, name).User,
+				}
 			}
 			return nil
 		}}
@@ -195,8 +244,19 @@ func installTools(v view.View, h string, skip plan.Condition) []plan.Step {
 	}{{"etcdctl", plan.StepInstallEtcdctl}, {"etcdutl", plan.StepInstallEtcdutl}} {
 		i := slices.IndexFunc(sources, func(o view.HostView) bool { return HasTool(o.Name, tool.name)(v) == nil })
 		if has := HasTool(h, tool.name); i >= 0 && has(v) != nil {
-			a := plan.CopyProgram{FromHost: sources[i].Name, FromPath: view.ToolPath(v, sources[i].Name, tool.name), ToHost: h, ToPath: view.ToolPath(v, h, tool.name)}
-			steps = append(steps, plan.Step{ID: tool.step, Title: "install " + tool.name, Host: h, Act: a, Until: plan.AnyOf(skip, has)})
+			a := plan.CopyProgram{
+				FromHost: sources[i].Name,
+				FromPath: view.ToolPath(v, sources[i].Name, tool.name),
+				ToHost:   h,
+				ToPath:   view.ToolPath(v, h, tool.name),
+			}
+			steps = append(steps, plan.Step{
+				ID:    tool.step,
+				Title: "install " + tool.name,
+				Host:  h,
+				Act:   a,
+				Until: plan.AnyOf(skip, has),
+			})
 		}
 	}
 	return steps

@@ -24,12 +24,29 @@ import (
 func SetUpLogin(v view.View, h string, between ...plan.Step) []plan.Step {
 	var steps []plan.Step
 	if !view.HostOrZero(v, h).Facts.Dirs[config.ConfDir].Exists {
-		steps = append(steps, plan.Step{ID: plan.StepMakeDir, Title: "create " + config.ConfDir, Host: h,
-			Act: plan.On{Host: h, Act: host.MakeDir{Path: config.ConfDir, Owner: "root", Group: "root", Mode: 0o755}}, Until: UnlessUnreachable(v, h, guard.IsDirectory(h, config.ConfDir))})
+		steps = append(steps, plan.Step{
+			ID:    plan.StepMakeDir,
+			Title: "create " + config.ConfDir,
+			Host:  h,
+			Act:   plan.On{Host: h, Act: host.MakeDir{Path: config.ConfDir, Owner: "root", Group: "root", Mode: 0o755}},
+			Until: UnlessUnreachable(v, h, guard.IsDirectory(h, config.ConfDir)),
+		})
 	}
-	steps = append(steps, plan.Step{ID: plan.StepWritePassword, Title: "write etcd.pass", Host: h, Act: plan.WritePassword{Host: h}, Until: UnlessUnreachable(v, h, hasPassword(h))})
+	steps = append(steps, plan.Step{
+		ID:    plan.StepWritePassword,
+		Title: "write etcd.pass",
+		Host:  h,
+		Act:   plan.WritePassword{Host: h},
+		Until: UnlessUnreachable(v, h, hasPassword(h)),
+	})
 	steps = append(steps, between...)
-	return append(steps, plan.Step{ID: plan.StepAddLogin, Title: "add the login to etcdctl.sh", Host: h, Act: plan.AddLogin{Host: h}, Until: UnlessUnreachable(v, h, envSetsUser(h))})
+	return append(steps, plan.Step{
+		ID:    plan.StepAddLogin,
+		Title: "add the login to etcdctl.sh",
+		Host:  h,
+		Act:   plan.AddLogin{Host: h},
+		Until: UnlessUnreachable(v, h, envSetsUser(h)),
+	})
 }
 
 // SetUpLoginIfEnabled is SetUpLogin for a cluster that has authentication enabled, and only
@@ -46,7 +63,8 @@ func LoginWarnings(v view.View) []string {
 	if on, _ := view.AuthEnabled(v); !on || view.RootPassword(v) != "" {
 		return nil
 	}
-	return []string{"authentication is enabled and root's password is not known, so " + config.PassPath + " is not written; to write it later, " +
+	return []string{"authentication is enabled and root's password is not known, so " + config.PassPath +
+		" is not written; to write it later, " +
 		guard.CredentialsHint(v) + ", and run " + installClientEnv().String()}
 }
 
@@ -112,7 +130,9 @@ func HostsWithOtherPassword(v view.View, names []string) []string {
 // PasswordWarnings warns of each etcd.pass that has another password.
 func PasswordWarnings(v view.View, names []string) (warnings []string) {
 	for _, name := range HostsWithOtherPassword(v, names) {
-		warnings = append(warnings, fmt.Sprintf("%s on %s has a different password than the one given for root, and is overwritten", config.PassPath, name))
+		warnings = append(warnings, fmt.Sprintf("%s on %s has a different password than the one given for "+
+			"root, and is overwritten",
+			config.PassPath, name))
 	}
 	return warnings
 }
@@ -129,15 +149,29 @@ func EtcdctlLogsIn(repaired ...string) plan.Safeguard {
 				switch {
 				case !f.Exists, err == nil && !plan.ListsThisCluster(v, name, view.EnvFile, f.Content), env.UserFile != "" && env.UserFile != config.PassPath:
 				case err != nil || env.UserFile == "" && config.SetsUser(f.Content):
-					all = append(all, &plan.Refusal{Host: name, Found: "it is not known whether " + config.EnvPath + " logs in with a valid password", Needed: "an etcdctl that logs in",
-						Hint: "check the file, then add -waive=env-credentials:" + name})
+					all = append(all, &plan.Refusal{
+						Host:   name,
+						Found:  "it is not known whether " + config.EnvPath + " logs in with a valid password",
+						Needed: "an etcdctl that logs in",
+						Hint:   "check the file, then add -waive=env-credentials:" + name,
+					})
 				case slices.Contains(repaired, name):
 				case env.UserFile == "":
-					all = append(all, &plan.Refusal{Host: name, Found: config.EnvPath + " gives etcdctl no user, and etcdrill did not write it", Needed: "an etcdctl that logs in",
+					all = append(all, &plan.Refusal{
+						Host:   name,
+						Found:  config.EnvPath + " gives etcdctl no user, and etcdrill did not write it",
+						Needed: "an etcdctl that logs in",
 						Hint: "add -waive=env-credentials:" + name +
-							advice.Hint("; afterwards %s gives that host root's password in ", installClientEnv()) + config.PassPath})
+							advice.Hint("; afterwards %s gives that host root's password in ",
+								installClientEnv()) + config.PassPath,
+					})
 				case hasPassword(name)(v) != nil:
-					all = append(all, &plan.Refusal{Host: name, Found: config.PassPath + " does not have root's password", Needed: "an etcdctl that logs in", Hint: "run the same command again"})
+					all = append(all, &plan.Refusal{
+						Host:   name,
+						Found:  config.PassPath + " does not have root's password",
+						Needed: "an etcdctl that logs in",
+						Hint:   "run the same command again",
+					})
 				}
 			}
 			return all.OrElse(nil)

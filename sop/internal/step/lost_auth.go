@@ -39,7 +39,15 @@ func recordAuth(v view.View) []plan.Stage {
 		}
 		return nil
 	}
-	return []plan.Stage{{Title: "record the users", Steps: []plan.Step{{ID: plan.StepRecordUsers, Title: "record the users of the old cluster", Act: plan.RecordUsers{Users: lost.Users}, Until: recorded}}}}
+	return []plan.Stage{{
+		Title: "record the users",
+		Steps: []plan.Step{{
+			ID:    plan.StepRecordUsers,
+			Title: "record the users of the old cluster",
+			Act:   plan.RecordUsers{Users: lost.Users},
+			Until: recorded,
+		}},
+	}}
 }
 
 // DescribeLostAuth names the lost users. If they were not listed, it names those of the clients.

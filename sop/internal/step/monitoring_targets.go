@@ -59,7 +59,13 @@ func targetsUpdate(v view.View, c plan.EndpointChange) (r EndpointUpdate) {
 				}
 				a := plan.CopyTarget{Host: name, Dir: dir, Member: h}
 				if _, ok := plan.TargetTemplateMember(v, a); ok {
-					r.add(view.Targets, []string{name}, plan.Step{ID: plan.StepWriteTarget, Title: "write the monitoring target of " + plan.ScrapedMember(v, h).Name, Host: name, Act: a, Until: hasTarget(a)})
+					r.add(view.Targets, []string{name}, plan.Step{
+						ID:    plan.StepWriteTarget,
+						Title: "write the monitoring target of " + plan.ScrapedMember(v, h).Name,
+						Host:  name,
+						Act:   a,
+						Until: hasTarget(a),
+					})
 				}
 			}
 			for _, p := range facts.Globs[view.TargetGlob(dir)] {
@@ -98,7 +104,8 @@ func moveTarget(v view.View, on, dir, h string) (steps []plan.Step) {
 			Until: guard.HasContent(on, to, write.Content),
 		})
 		if from != to {
-			return append(steps, RemoveFile(plan.StepRemoveTarget, on, from, "remove the monitoring target "+path.Base(from)))
+			return append(steps, RemoveFile(plan.StepRemoveTarget, on, from, "remove the monitoring target "+
+				path.Base(from)))
 		}
 	}
 	return steps

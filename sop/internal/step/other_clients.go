@@ -33,11 +33,15 @@ func otherClientsUpdate(v view.View, c plan.EndpointChange) (r EndpointUpdate) {
 			}
 			switch s, _ := plan.ListStatusOf(v, a); {
 			case s == plan.ListAbsent && view.RunsClient(h, client):
-				r.warn(a.File, h.Name, fmt.Sprintf("%s runs on %s, but %s does not exist there; if it uses this cluster, name its file in etcd_client_files", client.Kind, h.Name, client.Path))
+				r.warn(a.File, h.Name, fmt.Sprintf("%s runs on %s, but %s does not exist there; "+
+					"if it uses this cluster, name its file in etcd_client_files",
+					client.Kind, h.Name, client.Path))
 			case s == plan.ListAbsent:
 				r.warn(a.File, h.Name, fmt.Sprintf("%s in etcd_client_files does not exist on %s", client.Path, h.Name))
 			case s == plan.ListEditable && client.Kind != clients.Patroni && guard.EndpointsCurrent(a)(v) != nil:
-				r.warn(a.File, h.Name, fmt.Sprintf("%s on %s is updated, but the program that reads it is not restarted; restart it afterwards", client.Path, h.Name))
+				r.warn(a.File, h.Name, fmt.Sprintf("%s on %s is updated, "+
+					"but the program that reads it is not restarted; restart it afterwards",
+					client.Path, h.Name))
 			}
 		}
 	}
@@ -75,7 +79,8 @@ func ListsWithoutMember(v view.View) (all []advice.Finding) {
 				f.Severity = advice.SeverityInfo
 				fallthrough
 			default:
-				f.Manual = fmt.Sprintf("If this client uses this cluster and no proxy, put one of %s in its list, and run %s.",
+				f.Manual = fmt.Sprintf("If this client uses this cluster and no proxy, "+
+					"put one of %s in its list, and run %s.",
 					strings.Join(v.VoterURLs(), ","), advice.ReloadConfig())
 			}
 			all = append(all, f)

@@ -39,7 +39,9 @@ func unlistedInstances(v view.View, p health.PostgresView) (warnings []string) {
 	c, _ := patroni.ParseCluster(h.Facts.HTTP[view.PatroniRESTURL(v, h, "cluster")].Body) // no answer lists no instance
 	for _, m := range c.Members {
 		if !slices.ContainsFunc(p.Hosts, func(name string) bool { return name == m.Host || PatroniInstanceName(v, name) == m.Name }) {
-			warnings = append(warnings, fmt.Sprintf("Patroni of %s also runs on %s, where its endpoint list is not updated; add that host to the group patroni in the inventory", p.Name, m.Host))
+			warnings = append(warnings, fmt.Sprintf("Patroni of %s also runs on %s, "+
+				"where its endpoint list is not updated; add that host to the group patroni in the inventory",
+				p.Name, m.Host))
 		}
 	}
 	return warnings
@@ -150,7 +152,8 @@ func PostgresKeepsRunning(was health.PostgresView, told []string) plan.Condition
 			}
 		}
 		if was.Leader != "" && is.Leader != was.Leader {
-			return fmt.Errorf("%s was the leader of %s; now the leader is %s", was.Leader, was.Name, textfmt.OrNone(is.Leader))
+			return fmt.Errorf("%s was the leader of %s; now the leader is %s",
+				was.Leader, was.Name, textfmt.OrNone(is.Leader))
 		}
 		for _, h := range was.Hosts {
 			if _, ok := was.Reports[h]; !ok {
@@ -167,7 +170,8 @@ func PostgresKeepsRunning(was health.PostgresView, told []string) plan.Condition
 			case m.Unlocked && !was.Reports[h].Unlocked, m.Failsafe && !was.Reports[h].Failsafe:
 				return fmt.Errorf("Patroni on %s no longer sees the leader key of %s in etcd", h, was.Name)
 			case was.Timeline != 0 && m.Timeline != 0 && m.Timeline != was.Timeline && m.Timeline != was.Reports[h].Timeline:
-				return fmt.Errorf("PostgreSQL on %s is on timeline %d, %s was on %d", h, m.Timeline, was.Name, was.Timeline)
+				return fmt.Errorf("PostgreSQL on %s is on timeline %d, %s was on %d",
+					h, m.Timeline, was.Name, was.Timeline)
 			case !m.Fresh(clock, MaxPatroniSilence):
 				return fmt.Errorf("Patroni on %s last reached etcd %v ago", h, clock.Sub(m.LastSeen).Round(time.Second))
 			case !slices.Contains(told, h):
@@ -191,14 +195,24 @@ func PostgresKeepsRunning(was health.PostgresView, told []string) plan.Condition
 // PostgresHealthy checks that the PostgreSQL cluster has a leader and can reach etcd. Only then
 // can a later check show whether a reload or restart did harm.
 func PostgresHealthy(p health.PostgresView) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: safeguard.PostgresSound, Show: "patronictl list", Passing: plan.Settling, Also: p.Hosts,
+	return plan.Waivable(plan.Safeguard{
+		Name:    safeguard.PostgresSound,
+		Show:    "patronictl list",
+		Passing: plan.Settling,
+		Also:    p.Hosts,
 		Holds: func(v view.View) error {
 			now := health.PostgresState(v, p.Name)
 			if now.Problem == "" {
 				return nil
 			}
-			return &plan.Refusal{Host: p.Hosts[len(p.Hosts)-1], Found: now.Problem, Needed: "a PostgreSQL leader that holds its leader key in etcd", Hint: "repair the PostgreSQL cluster first"}
-		}})
+			return &plan.Refusal{
+				Host:   p.Hosts[len(p.Hosts)-1],
+				Found:  now.Problem,
+				Needed: "a PostgreSQL leader that holds its leader key in etcd",
+				Hint:   "repair the PostgreSQL cluster first",
+			}
+		},
+	})
 }
 
 // reloadWarnings returns a warning about what a reload would activate besides etcdrill's edit, as far
@@ -234,7 +248,8 @@ func reloadWarnings(v view.View, name string) []string {
 			seen = append(seen, "PostgreSQL has a pending restart for "+strings.Join(m.Pending, ", "))
 		}
 	}
-	text := fmt.Sprintf("reloading Patroni on %s also activates any other change made to %s since Patroni last read it; "+
+	text := fmt.Sprintf("reloading Patroni on %s also activates any other change made to %s since Patroni "+
+		"last read it; "+
 		"Patroni does not report which configuration it has loaded", name, view.PatroniClient(h).Path)
 	if len(seen) > 0 {
 		text += ". Known differences: " + strings.Join(seen, "; ")

@@ -96,7 +96,10 @@ func patronisKnowOthers(v view.View, at string, was []uint64, going ...string) (
 // PatroniKnowsAnother checks that the member to be removed is not the last one that a Patroni knows.
 // was lists the original members.
 func PatroniKnowsAnother(id uint64, was []uint64) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: safeguard.PatroniKnows, Show: "journalctl -u etcd | grep 'ready to serve'", Passing: plan.Following,
+	return plan.Waivable(plan.Safeguard{
+		Name:    safeguard.PatroniKnows,
+		Show:    "journalctl -u etcd | grep 'ready to serve'",
+		Passing: plan.Following,
 		Holds: func(v view.View) error {
 			m, listed := v.ByID(id)
 			if !listed || !v.Alive(m) {
@@ -114,10 +117,16 @@ func PatroniKnowsAnother(id uint64, was []uint64) plan.Safeguard {
 			if len(who) == 0 {
 				return nil
 			}
-			return &plan.Refusal{Host: at, Found: fmt.Sprintf("this may be the last member that Patroni on %s knows; "+
-				"Patroni reloads the member list within %d min", strings.Join(who, ", "), max(int(left.Minutes()), 1)),
-				Needed: "a Patroni that has reloaded the member list since the new members joined", Hint: "wait that long, then run the same command again"}
-		}})
+			return &plan.Refusal{
+				Host: at,
+				Found: fmt.Sprintf("this may be the last member that Patroni on %s knows; "+
+					"Patroni reloads the member list within %d min",
+					strings.Join(who, ", "), max(int(left.Minutes()), 1)),
+				Needed: "a Patroni that has reloaded the member list since the new members joined",
+				Hint:   "wait that long, then run the same command again",
+			}
+		},
+	})
 }
 
 // ForcePatroniDiscovery returns the steps that restart a member that will be removed, while another member
@@ -166,17 +175,24 @@ func staticPatronisKeepVoter(v view.View, leaving view.Member) error {
 		found := "Patroni on this host has use_proxies set and does not discover members. "
 		switch {
 		case len(endpoints) == 0:
-			found += "Its configuration was changed after it started, so " + v.HostOf(leaving) + " may be the last member that it knows"
+			found += "Its configuration was changed after it started, so " + v.HostOf(leaving) +
+				" may be the last member that it knows"
 		case !knows(leaving) || slices.ContainsFunc(v.LivingVoters(), func(m view.Member) bool { return m.ID != leaving.ID && knows(m) }):
 			continue
 		default:
-			found += fmt.Sprintf("It was started with %s, and %s is the last running member among them", strings.Join(endpoints, ", "), v.HostOf(leaving))
+			found += fmt.Sprintf("It was started with %s, and %s is the last running member among them",
+				strings.Join(endpoints, ", "), v.HostOf(leaving))
 		}
 		c := view.PatroniClient(view.HostOrZero(v, name))
 		unit := strings.TrimSuffix(c.Unit, ".service")
-		all = append(all, new(plan.Permanently(plan.Refusal{Host: name, Found: found, Needed: "a Patroni that was started with the endpoint of a remaining member",
-			Show: shell.Sprintf("systemctl show -p ExecMainStartTimestamp %s; stat -L %s", unit, c.Path),
-			Hint: "restart Patroni on this host (systemctl restart " + unit + "; on a primary, switch over first), then run the same command again"})))
+		all = append(all, new(plan.Permanently(plan.Refusal{
+			Host:   name,
+			Found:  found,
+			Needed: "a Patroni that was started with the endpoint of a remaining member",
+			Show:   shell.Sprintf("systemctl show -p ExecMainStartTimestamp %s; stat -L %s", unit, c.Path),
+			Hint: "restart Patroni on this host (systemctl restart " + unit +
+				"; on a primary, switch over first), then run the same command again",
+		})))
 	}
 	return all.OrElse(nil)
 }

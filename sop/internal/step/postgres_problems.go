@@ -33,7 +33,10 @@ func PostgresProblems(v view.View) (all []PostgresProblem) {
 	for _, p := range recovery.PausedScopes(v) {
 		if !p.IsUnused() {
 			isPaused[p.Cluster(v)] = true
-			all = append(all, PostgresProblem{Cluster: p.Cluster(v), Text: "PostgreSQL cluster " + p.Name() + " is left paused"})
+			all = append(all, PostgresProblem{
+				Cluster: p.Cluster(v),
+				Text:    "PostgreSQL cluster " + p.Name() + " is left paused",
+			})
 		}
 	}
 	for _, name := range PostgresClusters(v) {
@@ -102,7 +105,8 @@ func checkPrimaryServes(v view.View, p health.PostgresView) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%s holds the leader key of %s, but does not answer, and no replica streams from it", p.Leader, p.Name)
+	return fmt.Errorf("%s holds the leader key of %s, but does not answer, and no replica streams from it",
+		p.Leader, p.Name)
 }
 
 // wasRecovered reports whether a recovery has found a database of Patroni on a host.

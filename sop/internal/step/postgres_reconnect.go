@@ -112,8 +112,13 @@ func vipManagerAccepted(h string) plan.Safeguard {
 			if p == nil {
 				return nil
 			}
-			return &plan.Refusal{Host: h, Found: fmt.Sprintf("%s rejects %s, so a restart could take the VIP down: %s", p.Endpoint, p.Client(), p.Reason),
-				Needed: "a vip-manager that can read the leader key", Hint: rejectionRemedy + ", and run the same command again"}
+			return &plan.Refusal{
+				Host: h,
+				Found: fmt.Sprintf("%s rejects %s, so a restart could take the VIP down: %s",
+					p.Endpoint, p.Client(), p.Reason),
+				Needed: "a vip-manager that can read the leader key",
+				Hint:   rejectionRemedy + ", and run the same command again",
+			}
 		}})
 }
 
@@ -162,9 +167,12 @@ func checkLeaderVIPManager(v view.View, p health.PostgresView) error {
 	switch {
 	case ip == "" || view.IsLoopback(ip) || view.HasAddress(v, p.Leader, ip):
 	case unit.Active == "failed" || unit.Active == "activating" && unit.PID == 0:
-		return fmt.Errorf("the VIP %s is not on %s, the leader of %s, because vip-manager has failed there; see: journalctl -u %s", ip, p.Leader, p.Name, name)
+		return fmt.Errorf("the VIP %s is not on %s, the leader of %s, because vip-manager has failed there; "+
+			"see: journalctl -u %s",
+			ip, p.Leader, p.Name, name)
 	case unit.Active == "inactive" && unit.Enabled == "enabled":
-		return fmt.Errorf("the VIP %s is not on %s, the leader of %s, because vip-manager is stopped there; to start it: systemctl start %s",
+		return fmt.Errorf("the VIP %s is not on %s, the leader of %s, because vip-manager is stopped there; "+
+			"to start it: systemctl start %s",
 			ip, p.Leader, p.Name, name)
 	}
 	return nil
@@ -214,13 +222,25 @@ func mayTakeVIP(p health.PostgresView, h string) plan.Safeguard {
 		ip, _ := vipConfig(v, h)
 		for _, other := range p.Hosts {
 			if h == now.Leader && other != h && !view.IsLoopback(ip) && view.HasAddress(v, other, ip) {
-				return &plan.Refusal{Host: other, Found: fmt.Sprintf("the VIP %s is still on %s, so a restart on the leader would put it on two hosts", ip, other),
-					Needed: "no replica with the VIP", Hint: "start vip-manager on " + other + ", or remove the address there, and run the same command again"}
+				return &plan.Refusal{
+					Host: other,
+					Found: fmt.Sprintf("the VIP %s is still on %s, "+
+						"so a restart on the leader would put it on two hosts",
+						ip, other),
+					Needed: "no replica with the VIP",
+					Hint: "start vip-manager on " + other +
+						", or remove the address there, and run the same command again",
+				}
 			}
 		}
 		if err := checkLeaderKey(now); err != nil {
-			return &plan.Refusal{Host: p.Hosts[len(p.Hosts)-1], Found: err.Error(), Needed: "a PostgreSQL leader that holds its leader key in etcd",
-				Hint: "etcd is running; see Patroni's log, repair the PostgreSQL cluster, and run the same command again"}
+			return &plan.Refusal{
+				Host:   p.Hosts[len(p.Hosts)-1],
+				Found:  err.Error(),
+				Needed: "a PostgreSQL leader that holds its leader key in etcd",
+				Hint: "etcd is running; see Patroni's log, repair the PostgreSQL cluster, " +
+					"and run the same command again",
+			}
 		}
 		return nil
 	}
@@ -282,7 +302,9 @@ func restartVIPManagers(v view.View, p health.PostgresView, founded time.Time, h
 				Longer:   VIPTimeout,
 			}, fact.OtherHosts(p.Hosts...)))
 		if ip, _ := vipConfig(v, h); view.HasAddress(v, h, ip) {
-			r.warn(view.VIPConf, h, fmt.Sprintf("vip-manager on %s is restarted: the VIP %s is down until vip-manager has reconnected to etcd", h, ip))
+			r.warn(view.VIPConf, h, fmt.Sprintf("vip-manager on %s is restarted: "+
+				"the VIP %s is down until vip-manager has reconnected to etcd",
+				h, ip))
 		}
 	}
 	return r
@@ -314,7 +336,9 @@ func vipFollowsLeader(v view.View, h, cluster string, founded time.Time) error {
 	hv := view.HostOrZero(v, h)
 	// The time in a token is rounded down to a second. One in the future is from a wrong clock.
 	if u := facts.Units[plan.VIPManagerClient(hv).Unit]; !u.Since.IsZero() && !founded.After(v.Taken) && u.Since.Add(-hv.Skew).Before(founded.Add(time.Second)) {
-		return fmt.Errorf("vip-manager on %s was started before this etcd cluster was created, so the VIP may not follow the next switchover", h)
+		return fmt.Errorf("vip-manager on %s was started before this etcd cluster was created, "+
+			"so the VIP may not follow the next switchover",
+			h)
 	}
 	ip, _ := vipConfig(v, h)
 	return checkVIPLocation(v, h, cluster, ip)
@@ -333,8 +357,12 @@ func listsLiveVoter(h string) plan.Safeguard {
 		if hasLiveVoter(v, h, endpoints) {
 			return nil
 		}
-		return &plan.Refusal{Host: h, Found: "none of the endpoints of vip-manager answers: " + textfmt.OrNone(strings.Join(endpoints, ", ")),
-			Needed: "an available voter in its endpoint list", Hint: advice.Hint("update the list: %s", advice.ReloadConfig().With(advice.FlagVIPs))}
+		return &plan.Refusal{
+			Host:   h,
+			Found:  "none of the endpoints of vip-manager answers: " + textfmt.OrNone(strings.Join(endpoints, ", ")),
+			Needed: "an available voter in its endpoint list",
+			Hint:   advice.Hint("update the list: %s", advice.ReloadConfig().With(advice.FlagVIPs)),
+		}
 	}
 	return s
 }

@@ -29,10 +29,13 @@ func RestartFollower(v view.View, h string, done plan.Condition) []plan.Step {
 	m, _ := v.At(h)
 	return []plan.Step{
 		plan.Reading(plan.Step{
-			ID:       plan.StepRestart,
-			Title:    "restart etcd",
-			Host:     h,
-			Act:      plan.On{Host: h, Act: host.Systemctl{Verb: host.Restart, Unit: view.UnitName(v, h), NoBlock: true}},
+			ID:    plan.StepRestart,
+			Title: "restart etcd",
+			Host:  h,
+			Act: plan.On{
+				Host: h,
+				Act:  host.Systemctl{Verb: host.Restart, Unit: view.UnitName(v, h), NoBlock: true},
+			},
 			Until:    done,
 			Patience: plan.Starting,
 			Etcd:     true,

@@ -24,15 +24,29 @@ func RetireHost(v view.View, h, stamp string) []plan.Step {
 	}
 	if l.Conf != l.UnitPath() {
 		steps = append(append(steps, BackUpUnit(v, h)...),
-			plan.Step{ID: plan.StepRemoveUnit, Title: "remove the unit file", Host: h, Act: plan.On{Host: h, Act: host.RemoveFile{Path: l.UnitPath()}}, Until: plan.AnyOf(guard.UnitFileState(h, "masked"), guard.FileGone(h, l.UnitPath()))})
+			plan.Step{
+				ID:    plan.StepRemoveUnit,
+				Title: "remove the unit file",
+				Host:  h,
+				Act:   plan.On{Host: h, Act: host.RemoveFile{Path: l.UnitPath()}},
+				Until: plan.AnyOf(guard.UnitFileState(h, "masked"), guard.FileGone(h, l.UnitPath())),
+			})
 	}
 	steps = slices.Concat(steps,
 		[]plan.Step{RemoveFile(plan.StepRemoveDropIn, h, l.JoinDropInPath(), "remove the join drop-in")},
 		blockStart(v, h),
 		BackUpFile(plan.StepBackUpConfig, v, h, l.Conf, "back up the configuration"),
-		[]plan.Step{WithSafeguards(RemoveFile(plan.StepRemoveConfig, h, l.Conf, "remove the configuration, so that etcd cannot start"), guard.NoMemberOnHost(h), guard.DataBelongsToCluster(h))})
+		[]plan.Step{WithSafeguards(RemoveFile(plan.StepRemoveConfig, h, l.Conf, "remove the configuration, "+
+			"so that etcd cannot start"), guard.NoMemberOnHost(h), guard.DataBelongsToCluster(h))})
 	for _, d := range guard.EtcdDirs(v, h) {
-		steps = append(steps, plan.Step{ID: plan.StepSetAsideData, Title: "set aside " + d, Host: h, Act: plan.On{Host: h, Act: host.SetAside{Path: d, Stamp: stamp}}, Until: guard.DirEmpty(h, d), Needs: []plan.Safeguard{guard.EtcdStopped(h), guard.NoMemberOnHost(h), guard.DataBelongsToCluster(h)}})
+		steps = append(steps, plan.Step{
+			ID:    plan.StepSetAsideData,
+			Title: "set aside " + d,
+			Host:  h,
+			Act:   plan.On{Host: h, Act: host.SetAside{Path: d, Stamp: stamp}},
+			Until: guard.DirEmpty(h, d),
+			Needs: []plan.Safeguard{guard.EtcdStopped(h), guard.NoMemberOnHost(h), guard.DataBelongsToCluster(h)},
+		})
 	}
 	return slices.Concat([]plan.Step{WithSafeguards(StopUnit(v, h), guard.NoMemberOnHost(h), guard.DataBelongsToCluster(h))}, Batched(steps...), []plan.Step{DaemonReload(h)})
 }

@@ -21,7 +21,11 @@ func InventorySettingsValid() plan.Safeguard {
 		Holds: func(v view.View) error {
 			for _, h := range v.Wanted.Hosts {
 				if _, err := plan.WantedSettings(v, h.Name); err != nil {
-					return &plan.Refusal{Found: err.Error(), Needed: "settings that etcd knows", Hint: "correct " + v.Inventory.Path}
+					return &plan.Refusal{
+						Found:  err.Error(),
+						Needed: "settings that etcd knows",
+						Hint:   "correct " + v.Inventory.Path,
+					}
 				}
 			}
 			return nil
@@ -47,23 +51,34 @@ func NewClusterSafeguards(v view.View) []plan.Safeguard {
 // checkSettingsUsable refuses settings with which the member on a host would not start, or that it would ignore.
 func checkSettingsUsable(v view.View, name string, values settings.Values) error {
 	refusal := func(format string, args ...any) error {
-		return &plan.Refusal{Host: name, Found: fmt.Sprintf(format, args...), Needed: "settings that etcd can run with", Hint: "correct " + v.Inventory.Path}
+		return &plan.Refusal{
+			Host:   name,
+			Found:  fmt.Sprintf(format, args...),
+			Needed: "settings that etcd can run with",
+			Hint:   "correct " + v.Inventory.Path,
+		}
 	}
 	const longestElection = 50000 // etcd's limit, in milliseconds
 	if election, heartbeat := plan.NumericSetting(values, plan.ElectionSetting), plan.NumericSetting(values, plan.HeartbeatSetting); heartbeat <= 0 || election < 5*heartbeat || election > longestElection {
-		return refusal("%s would be %d with a %s of %d; it must be at least five times that, and at most %d", plan.ElectionSetting, election, plan.HeartbeatSetting, heartbeat, longestElection)
+		return refusal("%s would be %d with a %s of %d; it must be at least five times that, and at most %d",
+			plan.ElectionSetting, election, plan.HeartbeatSetting, heartbeat, longestElection)
 	}
 	wanted, _ := plan.WantedSettings(v, name)
 	for _, key := range wanted.Names() {
 		if address := plan.ForeignAddress(v, name, wanted[key]); address != "" && settings.Lookup(key).Type == settings.URLs {
-			return refusal("%s has %s, which is not the address of %s; write %s for each member's own", key, address, name, plan.AddressPlaceholder)
+			return refusal("%s has %s, which is not the address of %s; write %s for each member's own",
+				key, address, name, plan.AddressPlaceholder)
 		}
 	}
 	h := view.HostOrZero(v, name)
 	for _, f := range plan.SettingFiles(view.LayoutOn(v, name), wanted) {
 		if h.Facts.Sums[f.Path] == "" {
-			return cmp.Or(view.CheckReadableOn(v, name, f.Path), error(&plan.Refusal{Host: name, Found: fmt.Sprintf("%s names %s, which is not on %s", f.Key, f.Path, name),
-				Needed: "the files that settings name", Hint: "put it on every member's host first"}))
+			return cmp.Or(view.CheckReadableOn(v, name, f.Path), error(&plan.Refusal{
+				Host:   name,
+				Found:  fmt.Sprintf("%s names %s, which is not on %s", f.Key, f.Path, name),
+				Needed: "the files that settings name",
+				Hint:   "put it on every member's host first",
+			}))
 		}
 	}
 	for _, line := range []string{"3.6", "3.7"} {
@@ -71,7 +86,8 @@ func checkSettingsUsable(v view.View, name string, values settings.Values) error
 		isGone := view.CompareMinor(h.Facts.Etcd.Version, line) >= 0
 		for _, key := range wanted.Names() {
 			if instead, removed := gone[key]; removed && wanted[key] != "" && isGone {
-				return refusal("etcd %s on %s ignores %s; its replacement is %s", h.Facts.Etcd.Version, name, key, textfmt.OrNone(instead))
+				return refusal("etcd %s on %s ignores %s; its replacement is %s",
+					h.Facts.Etcd.Version, name, key, textfmt.OrNone(instead))
 			}
 		}
 	}
@@ -110,8 +126,14 @@ func SettingsEditable(name string) plan.Safeguard {
 				return err
 			}
 			if size := v.LookAt(name).DBSize; guard.IsNearQuota(size, plan.QuotaIn(values)) {
-				return &plan.Refusal{Host: name, Found: fmt.Sprintf("%s would be %s, and the database size on %s is %s; the cluster would soon raise NOSPACE", plan.QuotaSetting, textfmt.Bytes(plan.QuotaIn(values)), name, textfmt.Bytes(size)),
-					Needed: "a database of at most 80 % of the quota", Hint: "raise etcd_quota_backend_bytes in " + v.Inventory.Path}
+				return &plan.Refusal{
+					Host: name,
+					Found: fmt.Sprintf("%s would be %s, and the database size on %s is %s; "+
+						"the cluster would soon raise NOSPACE",
+						plan.QuotaSetting, textfmt.Bytes(plan.QuotaIn(values)), name, textfmt.Bytes(size)),
+					Needed: "a database of at most 80 % of the quota",
+					Hint:   "raise etcd_quota_backend_bytes in " + v.Inventory.Path,
+				}
 			}
 			if h := view.HostOrZero(v, name); len(h.Facts.Trials) > 0 {
 				return guard.CheckSettingsTrial(v, name, h.Facts.Etcd.Version, h.Facts.Trials[0])
@@ -136,7 +158,8 @@ func SettingsNotes(v view.View, hosts []string, restarts bool) []string {
 		notes = append(notes, text+" on "+strings.Join(on[text], ", "))
 	}
 	if len(notes) > 0 && !restarts {
-		notes = append(notes, "etcd reads its settings only when it starts; to roll them out: "+advice.Restart().String())
+		notes = append(notes, "etcd reads its settings only when it starts; to roll them out: "+
+			advice.Restart().String())
 	}
 	return notes
 }

@@ -41,7 +41,12 @@ func acceptsSettings(name string, of func(view.View) plan.CarriedSettings) plan.
 				if !v.Votes().HasQuorum() {
 					hint = "set the right values in etcd_extra_config, or correct the files on the members"
 				}
-				return &plan.Refusal{Host: name, Found: "the members disagree: " + strings.Join(texts, "; "), Needed: "one value of each setting on all members", Hint: hint}
+				return &plan.Refusal{
+					Host:   name,
+					Found:  "the members disagree: " + strings.Join(texts, "; "),
+					Needed: "one value of each setting on all members",
+					Hint:   hint,
+				}
 			}
 			return checkSettingsFit(v, name, c)
 		}})
@@ -74,23 +79,32 @@ func checkSettingsFit(v view.View, name string, c plan.CarriedSettings) error {
 		switch want := c.Values[k.Name]; {
 		case k.Class != settings.ClusterWide:
 		case k.Type == settings.URLs && plan.ForeignAddress(v, name, want) != "":
-			problem(onMembers, "%s has %s, which is not the member's own address", k, plan.ForeignAddress(v, name, want))
+			problem(onMembers, "%s has %s, which is not the member's own address",
+				k, plan.ForeignAddress(v, name, want))
 		case err != nil || k.Equal(want, got.Values[k.Name]): // settings-readable reports the error
 		case got.Values[k.Name] == "":
-			problem("name the members' configuration in etcd_conf and etcd_conf_form", "%s would have no effect in %s", k, view.LayoutOn(v, name).Conf)
+			problem("name the members' configuration in etcd_conf and etcd_conf_form", "%s would have no effect in %s",
+				k, view.LayoutOn(v, name).Conf)
 		default:
 			problem("remove the setting there", "%s is set to %s in %s", k, got.Values[k.Name], got.Sources[k.Name])
 		}
 	}
 	if view.HostOrZero(v, name).Facts.Sums[c.Values["peer-key-file"]] == "" && view.LayoutOn(v, view.AnyHost).TLS {
 		if err := checkPeersAccept(v, name, c); err != nil {
-			problem("allow the new certificate on the members first, or put a certificate and key for "+name+" where the members have their peer-cert-file and peer-key-file", "%v", err)
+			problem("allow the new certificate on the members first, or put a certificate and key for "+name+
+				" where the members have their peer-cert-file and peer-key-file", "%v",
+				err)
 		}
 	}
 	if len(found) == 0 {
 		return nil
 	}
-	return &plan.Refusal{Host: name, Found: name + " cannot get the members' settings: " + strings.Join(found, "; "), Needed: "the same settings on every member", Hint: strings.Join(hints, "; ")}
+	return &plan.Refusal{
+		Host:   name,
+		Found:  name + " cannot get the members' settings: " + strings.Join(found, "; "),
+		Needed: "the same settings on every member",
+		Hint:   strings.Join(hints, "; "),
+	}
 }
 
 // checkPeersAccept checks the certificate that is issued for a host against what the members
@@ -102,7 +116,8 @@ func checkPeersAccept(v view.View, name string, c plan.CarriedSettings) error {
 	for _, from := range c.From {
 		ca := c.Values[plan.PeerCASetting]
 		if held := view.HostOrZero(v, from).Facts.Files[ca].Content; ca != view.LayoutOn(v, name).CA && len(held) > 0 && v.Admin.Signer != nil && !pki.HoldsCerts(held, v.Admin.Signer) {
-			return errors.New(plan.PeerCASetting + " names " + ca + ", which lacks the CA in files/pki that signs its certificate")
+			return errors.New(plan.PeerCASetting + " names " + ca +
+				", which lacks the CA in files/pki that signs its certificate")
 		}
 	}
 	return nil
@@ -138,15 +153,28 @@ func ProvideSettingsFiles(v view.View, name string, values settings.Values, from
 		same := func(v view.View) error {
 			facts, err := view.HostFacts(v, name)
 			if err == nil && facts.Sums[f.Path] != want {
-				err = cmp.Or(view.CheckReadableIn(name, facts, f.Path), fmt.Errorf("%s on %s is not the file that %s has", f.Path, name, holder))
+				err = cmp.Or(view.CheckReadableIn(name, facts, f.Path), fmt.Errorf("%s on %s is not the file that %s has",
+					f.Path, name, holder))
 			}
 			return err
 		}
-		steps = append(steps, plan.Step{ID: plan.StepCopyNamedFile, Title: "copy " + f.Path + " for " + f.Key, Host: name, Act: plan.CopyFile{From: holder, To: name, Path: f.Path}, Until: plan.AnyOf(done, same)})
+		steps = append(steps, plan.Step{
+			ID:    plan.StepCopyNamedFile,
+			Title: "copy " + f.Path + " for " + f.Key,
+			Host:  name,
+			Act:   plan.CopyFile{From: holder, To: name, Path: f.Path},
+			Until: plan.AnyOf(done, same),
+		})
 	}
 	for _, dir := range view.LogDirs(values) {
 		user := view.LayoutOn(v, name).User
-		steps = append(steps, plan.Step{ID: plan.StepMakeDir, Title: "create " + dir, Host: name, Act: plan.On{Host: name, Act: host.MakeDir{Path: dir, Owner: user, Group: user, Mode: 0o750}}, Until: plan.AnyOf(done, guard.GlobMatches(name, dir, dir))})
+		steps = append(steps, plan.Step{
+			ID:    plan.StepMakeDir,
+			Title: "create " + dir,
+			Host:  name,
+			Act:   plan.On{Host: name, Act: host.MakeDir{Path: dir, Owner: user, Group: user, Mode: 0o750}},
+			Until: plan.AnyOf(done, guard.GlobMatches(name, dir, dir)),
+		})
 	}
 	return steps
 }

@@ -25,9 +25,15 @@ func formerMemberConfigs(v view.View) (known []plan.MemberConfig, unknown []erro
 		case in.Problem != nil && hv.Facts.Files[in.Conf].Exists:
 			unknown = append(unknown, plan.RefuseUnknownSettings(name, in.Problem))
 		case in.Origin == member.FromHost:
-			known = append(known, plan.MemberConfig{Host: name, Config: settings.Config{Values: view.HostExtrasOf(&hv).FoundInstallation.Values}})
+			known = append(known, plan.MemberConfig{
+				Host:   name,
+				Config: settings.Config{Values: view.HostExtrasOf(&hv).FoundInstallation.Values},
+			})
 		case in.Origin == member.FromCopies:
-			copies = append(copies, plan.MemberConfig{Host: name, Config: settings.Config{Values: view.HostExtrasOf(&hv).FoundInstallation.Values}})
+			copies = append(copies, plan.MemberConfig{
+				Host:   name,
+				Config: settings.Config{Values: view.HostExtrasOf(&hv).FoundInstallation.Values},
+			})
 		}
 	}
 	if len(known) == 0 {
@@ -72,7 +78,11 @@ func RestoreSettingsSafeguards(r view.Restoring, v view.View) []plan.Safeguard {
 	}
 	v.Admin.Restoring = &r
 	for _, name := range guard.ReachableHostNames(v) {
-		needs = append(needs, UnitHasOwnIdentity(v, plan.Install{Host: name, State: config.StateNew, Token: r.Token})...)
+		needs = append(needs, UnitHasOwnIdentity(v, plan.Install{
+			Host:  name,
+			State: config.StateNew,
+			Token: r.Token,
+		})...)
 		needs = append(needs, acceptsSettings(name, func(v view.View) plan.CarriedSettings {
 			members, unknown := formerMemberConfigs(v)
 			c := restoredSettings(v, name, members)

@@ -74,7 +74,13 @@ func SnapshotBefore(made plan.Condition, v view.View, not ...string) plan.Step {
 		}
 		return guard.SnapshotFresh(v)
 	}
-	return plan.Step{ID: plan.StepSnapshot, Title: "save a snapshot", Act: plan.SaveSnapshot{From: from, Not: not}, Until: plan.AnyOf(made, saved), Patience: plan.Saving}
+	return plan.Step{
+		ID:       plan.StepSnapshot,
+		Title:    "save a snapshot",
+		Act:      plan.SaveSnapshot{From: from, Not: not},
+		Until:    plan.AnyOf(made, saved),
+		Patience: plan.Saving,
+	}
 }
 
 // snapshotFits requires that the admin host has space for a snapshot. It may also be a member's
@@ -85,9 +91,14 @@ func snapshotFits() plan.Safeguard {
 			size, _ := guard.EstimateCopy(v)
 			need := size + guard.WALPreallocation
 			if room := v.Admin.Room; room > 0 && room < need {
-				return &plan.Refusal{Found: fmt.Sprintf("the admin host has %s free for a snapshot, and the database size is %s", textfmt.Bytes(room), textfmt.Bytes(size)),
-					Needed: textfmt.Bytes(need) + ": the database size, and two WAL segments for an etcd member that may run on the admin host", Hint: "free disk space on the admin host, " +
-						"for example by deleting old snapshots in .etcdrill/snapshots"}
+				return &plan.Refusal{
+					Found: fmt.Sprintf("the admin host has %s free for a snapshot, and the database size is %s",
+						textfmt.Bytes(room), textfmt.Bytes(size)),
+					Needed: textfmt.Bytes(need) + ": the database size, " +
+						"and two WAL segments for an etcd member that may run on the admin host",
+					Hint: "free disk space on the admin host, " +
+						"for example by deleting old snapshots in .etcdrill/snapshots",
+				}
 			}
 			return nil
 		}})

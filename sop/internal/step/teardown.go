@@ -17,14 +17,26 @@ import (
 // TeardownPlan returns a plan that takes the whole cluster down, without its stages. If
 // authentication is enabled, the backup needs credentials, which auth checks.
 func TeardownPlan(v view.View, auth plan.Safeguard) plan.Plan {
-	return plan.Plan{NoCluster: true, Warnings: append(view.LayoutWarnings(v), guard.UnrelatedDirWarnings(v, guard.ReachableHostNames(v)...)...), Reached: []plan.Safeguard{guard.AllHostsReachable()},
-		Needs: []plan.Safeguard{guard.InventoryValid(), guard.NotManagedByKubeadm(), auth, guard.AllHostsReachable(), guard.SingleClusterID(), guard.ClusterIDAsRecorded(), guard.ClusterResponds(), guard.NoForeignMembers(), guard.NoAbsentPeers()}}
+	return plan.Plan{
+		NoCluster: true,
+		Warnings:  append(view.LayoutWarnings(v), guard.UnrelatedDirWarnings(v, guard.ReachableHostNames(v)...)...),
+		Reached:   []plan.Safeguard{guard.AllHostsReachable()},
+		Needs:     []plan.Safeguard{guard.InventoryValid(), guard.NotManagedByKubeadm(), auth, guard.AllHostsReachable(), guard.SingleClusterID(), guard.ClusterIDAsRecorded(), guard.ClusterResponds(), guard.NoForeignMembers(), guard.NoAbsentPeers()},
+	}
 }
 
 // ForgetCluster deletes the recorded cluster ID, so that another cluster can replace this one
 // in the inventory.
 func ForgetCluster(title string) plan.Stage {
-	return plan.Stage{Title: title, Steps: []plan.Step{{ID: plan.StepForgetClusterID, Title: "delete the recorded cluster ID", Act: plan.Remember{Forget: true}, Until: ClusterIDRecorded(0)}}}
+	return plan.Stage{
+		Title: title,
+		Steps: []plan.Step{{
+			ID:    plan.StepForgetClusterID,
+			Title: "delete the recorded cluster ID",
+			Act:   plan.Remember{Forget: true},
+			Until: ClusterIDRecorded(0),
+		}},
+	}
 }
 
 // CheckMayReplace applies etcd_safeguard and etcd_clean for createCluster and destroyCluster.
@@ -43,9 +55,12 @@ func CheckMayReplace(v view.View, clean, protected *bool) error {
 	}
 	switch {
 	case guarded:
-		return plan.Refuse(safeguard.EtcdSafeguard, at[0], "the variable protects this cluster; to override it for one run: -safeguard=false", "etcd_safeguard is true, and etcd %s on %s", exists, strings.Join(at, ", "))
+		return plan.Refuse(safeguard.EtcdSafeguard, at[0], "the variable protects this cluster; "+
+			"to override it for one run: -safeguard=false", "etcd_safeguard is true, and etcd %s on %s",
+			exists, strings.Join(at, ", "))
 	case !mayClean:
-		return plan.Refuse(safeguard.EtcdClean, at[0], "to override it for one run: -clean=true", "etcd_clean is false, and etcd %s on %s", exists, strings.Join(at, ", "))
+		return plan.Refuse(safeguard.EtcdClean, at[0], "to override it for one run: -clean=true", "etcd_clean is false, and etcd %s on %s",
+			exists, strings.Join(at, ", "))
 	}
 	return nil
 }
@@ -91,7 +106,13 @@ func StopAll(v view.View) []plan.Stage {
 		}
 	}
 	if len(last) > 0 {
-		return []plan.Stage{{Title: "stop every member except the leader", Steps: InParallel(stop)}, {Title: "stop the leader", Steps: last}}
+		return []plan.Stage{{
+			Title: "stop every member except the leader",
+			Steps: InParallel(stop),
+		}, {
+			Title: "stop the leader",
+			Steps: last,
+		}}
 	}
 	return []plan.Stage{{Title: "stop every member", Steps: InParallel(stop)}}
 }
@@ -116,7 +137,14 @@ func TearDown(v view.View, stamp string) []plan.Stage {
 		// work on a host by its data.
 		aside = append(aside, RemoveOldConf(v, h)...)
 		for _, d := range guard.EtcdDirs(v, h) {
-			aside = append(aside, plan.Step{ID: plan.StepSetAsideData, Title: "set aside " + d, Host: h, Act: plan.On{Host: h, Act: host.SetAside{Path: d, Stamp: stamp}}, Until: guard.DirEmpty(h, d), Needs: []plan.Safeguard{guard.EtcdStopped(h)}})
+			aside = append(aside, plan.Step{
+				ID:    plan.StepSetAsideData,
+				Title: "set aside " + d,
+				Host:  h,
+				Act:   plan.On{Host: h, Act: host.SetAside{Path: d, Stamp: stamp}},
+				Until: guard.DirEmpty(h, d),
+				Needs: []plan.Safeguard{guard.EtcdStopped(h)},
+			})
 		}
 	}
 	stages := slices.Concat(SnapshotBeforeTeardown(v, time.Time{}), recordAuth(v), StopAll(v))

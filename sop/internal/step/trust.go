@@ -107,7 +107,8 @@ func StartedAfterChange(name, unit string, paths ...string) plan.Condition {
 		}
 		for _, p := range paths {
 			if f := facts.Files[p]; p != "" && f.Exists && !u.Since.After(f.Changed) {
-				return fmt.Errorf("%s on %s was started before %s was changed, and reads that file only at startup", strings.TrimSuffix(unit, ".service"), name, p)
+				return fmt.Errorf("%s on %s was started before %s was changed, and reads that file only at startup",
+					strings.TrimSuffix(unit, ".service"), name, p)
 			}
 		}
 		return nil

@@ -24,16 +24,36 @@ func writeUnit(v view.View, h string) []plan.Step {
 	unmask.Together = view.HostOrZero(v, h).Facts.Units[in.Unit].Load != "masked"
 	steps := []plan.Step{unmask}
 	if !guard.IsConfiguredInUnit(in.Layout) {
-		write := plan.Step{ID: plan.StepWriteUnit, Title: "write the unit", Host: h, Act: plan.Install{Host: h, File: view.UnitFile, At: view.CustomPath(v, h, view.UnitFile)}, Until: guard.UnitInstalled(h)}
+		write := plan.Step{
+			ID:    plan.StepWriteUnit,
+			Title: "write the unit",
+			Host:  h,
+			Act:   plan.Install{Host: h, File: view.UnitFile, At: view.CustomPath(v, h, view.UnitFile)},
+			Until: guard.UnitInstalled(h),
+		}
 		steps = append(steps, Batched(append(BackUpUnit(v, h, write.Until), write)...)...)
 	}
 	for _, f := range in.Template.Files {
 		if f.Path == in.Conf {
 			continue
 		}
-		a := host.WriteFile{Path: f.Path, Content: f.Content, Owner: view.LocalOwner(in, h, f.Owner), Group: view.LocalOwner(in, h, f.Group), Mode: f.Mode, Secret: true}
-		write := plan.Step{ID: plan.StepCopyNamedFile, Title: "write " + f.Path + " as on " + in.Template.From, Host: h, Act: plan.On{Host: h, Act: a}, Until: guard.HasContent(h, f.Path, f.Content)}
-		steps = append(steps, Batched(append(BackUpFile(plan.StepBackUpUnit, v, h, f.Path, "back up "+f.Path, write.Until), write)...)...)
+		a := host.WriteFile{
+			Path:    f.Path,
+			Content: f.Content,
+			Owner:   view.LocalOwner(in, h, f.Owner),
+			Group:   view.LocalOwner(in, h, f.Group),
+			Mode:    f.Mode,
+			Secret:  true,
+		}
+		write := plan.Step{
+			ID:    plan.StepCopyNamedFile,
+			Title: "write " + f.Path + " as on " + in.Template.From,
+			Host:  h,
+			Act:   plan.On{Host: h, Act: a},
+			Until: guard.HasContent(h, f.Path, f.Content),
+		}
+		steps = append(steps, Batched(append(BackUpFile(plan.StepBackUpUnit, v, h, f.Path, "back up "+
+			f.Path, write.Until), write)...)...)
 	}
 	return steps
 }
@@ -62,14 +82,23 @@ func UnitHasOwnIdentity(v view.View, a plan.Install) []plan.Safeguard {
 		k := settings.Lookup(key)
 		matters := k.Class == settings.PerMember || key == "initial-cluster" || key == "initial-cluster-state" || key == "initial-cluster-token" && a.State == config.StateNew
 		if err == nil && matters && !k.Equal(got.Values[key], want[key]) {
-			err = fmt.Errorf("%s would be %s instead of %s, because of %s", k, cmp.Or(got.Values[key], "unset"), want[key], cmp.Or(got.Sources[key], "the unit"))
+			err = fmt.Errorf("%s would be %s instead of %s, because of %s",
+				k, cmp.Or(got.Values[key], "unset"), want[key], cmp.Or(got.Sources[key], "the unit"))
 		}
 	}
 	if err != nil && !plan.IsHiddenError(err) {
-		err = &plan.Refusal{Host: name, Found: err.Error(), Needed: "a unit that takes a member's own settings from " + conf,
-			Hint: "move that setting to " + conf + " on the members, or correct etcd_conf in the inventory"}
+		err = &plan.Refusal{
+			Host:   name,
+			Found:  err.Error(),
+			Needed: "a unit that takes a member's own settings from " + conf,
+			Hint:   "move that setting to " + conf + " on the members, or correct etcd_conf in the inventory",
+		}
 	}
-	s := plan.Safeguard{Name: safeguard.PlainUnit, Show: "systemctl cat etcd", Holds: func(view.View) error { return err }}
+	s := plan.Safeguard{
+		Name:  safeguard.PlainUnit,
+		Show:  "systemctl cat etcd",
+		Holds: func(view.View) error { return err },
+	}
 	return []plan.Safeguard{s}
 }
 
@@ -83,7 +112,13 @@ func ReloadEditedUnit(v view.View, h string) []plan.Step {
 
 // UnmaskUnit returns the step that runs systemctl unmask for etcd's unit on a host.
 func UnmaskUnit(v view.View, h string) plan.Step {
-	return plan.Step{ID: plan.StepUnmaskUnit, Title: "unmask the unit", Host: h, Act: plan.On{Host: h, Act: host.Systemctl{Verb: host.Unmask, Unit: view.UnitName(v, h)}}, Until: guard.NotMasked(h)}
+	return plan.Step{
+		ID:    plan.StepUnmaskUnit,
+		Title: "unmask the unit",
+		Host:  h,
+		Act:   plan.On{Host: h, Act: host.Systemctl{Verb: host.Unmask, Unit: view.UnitName(v, h)}},
+		Until: guard.NotMasked(h),
+	}
 }
 
 // blockStart makes a unit require its configuration. Packaged units treat the file
@@ -98,10 +133,27 @@ func blockStart(v view.View, h string) []plan.Step {
 		requirement = "[Unit]\nAssertPathExists"
 	}
 	a := host.WriteFile{Path: member.StartBlock(l), Owner: "root", Group: "root", Mode: 0o644, Content: fmt.Appendf(nil,
-		"# Written by etcdrill when it removed this host's member. The unit can start again\n# as soon as its configuration is back.\n%s=%s\n", requirement, l.Conf)}
+		"# Written by etcdrill when it removed this host's member. "+
+			"The unit can start again\n# as soon as its configuration is back.\n%s=%s\n",
+		requirement, l.Conf)}
 	return []plan.Step{
-		{ID: plan.StepMakeDropInDir, Title: "create " + l.JoinDropInDir(), Host: h, Act: plan.On{Host: h, Act: host.MakeDir{Path: l.JoinDropInDir(), Owner: "root", Group: "root", Mode: 0o755}}, Until: guard.IsDirectory(h, l.JoinDropInDir())},
-		{ID: plan.StepBlockStart, Title: "make the unit require its configuration", Host: h, Act: plan.On{Host: h, Act: a}, Until: guard.HasContent(h, a.Path, a.Content)},
+		{
+			ID:    plan.StepMakeDropInDir,
+			Title: "create " + l.JoinDropInDir(),
+			Host:  h,
+			Act: plan.On{
+				Host: h,
+				Act:  host.MakeDir{Path: l.JoinDropInDir(), Owner: "root", Group: "root", Mode: 0o755},
+			},
+			Until: guard.IsDirectory(h, l.JoinDropInDir()),
+		},
+		{
+			ID:    plan.StepBlockStart,
+			Title: "make the unit require its configuration",
+			Host:  h,
+			Act:   plan.On{Host: h, Act: a},
+			Until: guard.HasContent(h, a.Path, a.Content),
+		},
 	}
 }
 
@@ -115,7 +167,13 @@ func UnblockStart(v view.View, h string) []plan.Step {
 
 // DaemonReload returns the step that runs systemctl daemon-reload on a host.
 func DaemonReload(h string) plan.Step {
-	return plan.Step{ID: plan.StepDaemonReload, Title: "reload systemd's unit files", Host: h, Act: plan.On{Host: h, Act: host.Systemctl{Verb: host.DaemonReload}}, Until: guard.UnitLoaded(h)}
+	return plan.Step{
+		ID:    plan.StepDaemonReload,
+		Title: "reload systemd's unit files",
+		Host:  h,
+		Act:   plan.On{Host: h, Act: host.Systemctl{Verb: host.DaemonReload}},
+		Until: guard.UnitLoaded(h),
+	}
 }
 
 // DisableUnit returns the step that keeps etcd from starting at boot. A masked or removed unit counts
@@ -123,13 +181,24 @@ func DaemonReload(h string) plan.Step {
 func DisableUnit(v view.View, h string) plan.Step {
 	// Until the next daemon-reload, systemd calls a loaded unit whose file was removed "bad".
 	removed := plan.All(guard.UnitFileState(h, "bad", "not-found"), guard.FileGone(h, view.LayoutOn(v, h).UnitPath()))
-	return plan.Step{ID: plan.StepDisableUnit, Title: "disable the unit", Host: h, Act: plan.On{Host: h, Act: host.Systemctl{Verb: host.Disable, Unit: view.UnitName(v, h)}},
-		Until: plan.AnyOf(removed, guard.UnitFileState(h, "disabled", "masked", ""))}
+	return plan.Step{
+		ID:    plan.StepDisableUnit,
+		Title: "disable the unit",
+		Host:  h,
+		Act:   plan.On{Host: h, Act: host.Systemctl{Verb: host.Disable, Unit: view.UnitName(v, h)}},
+		Until: plan.AnyOf(removed, guard.UnitFileState(h, "disabled", "masked", "")),
+	}
 }
 
 // EnableUnit returns the step that makes etcd start at boot. It does not start etcd.
 func EnableUnit(v view.View, h string) plan.Step {
-	return plan.Step{ID: plan.StepEnableUnit, Title: "enable the unit", Host: h, Act: plan.On{Host: h, Act: host.Systemctl{Verb: host.Enable, Unit: view.UnitName(v, h)}}, Until: guard.UnitFileState(h, "enabled")}
+	return plan.Step{
+		ID:    plan.StepEnableUnit,
+		Title: "enable the unit",
+		Host:  h,
+		Act:   plan.On{Host: h, Act: host.Systemctl{Verb: host.Enable, Unit: view.UnitName(v, h)}},
+		Until: guard.UnitFileState(h, "enabled"),
+	}
 }
 
 // StartUnit does not wait for the readiness notification of Type=notify, which etcd sends only

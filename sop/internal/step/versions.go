@@ -42,8 +42,13 @@ func InstalledVersionMatches(name string) plan.Safeguard {
 			}
 			b := facts.Etcd
 			if b.Version == "" {
-				return &plan.Refusal{Host: name, Found: fmt.Sprintf("there is no usable etcd at %s%s", view.LayoutOn(v, name).Binary, guard.ColonSuffix(b.Problem)), Needed: "an installed etcd",
-					Hint: "install the version that the members run"}
+				return &plan.Refusal{
+					Host: name,
+					Found: fmt.Sprintf("there is no usable etcd at %s%s",
+						view.LayoutOn(v, name).Binary, guard.ColonSuffix(b.Problem)),
+					Needed: "an installed etcd",
+					Hint:   "install the version that the members run",
+				}
 			}
 			return checkMinorVersion(v, name, b.Version, "the host has etcd "+b.Version)
 		}}
@@ -52,8 +57,13 @@ func InstalledVersionMatches(name string) plan.Safeguard {
 func checkMinorVersion(v view.View, name, version, what string) error {
 	for _, l := range v.Looks {
 		if l.Answers() && view.MinorVersion(l.Version) != view.MinorVersion(version) {
-			return &plan.Refusal{Host: name, Found: fmt.Sprintf("%s, but the members run %s", what, l.Version), Needed: "the members' minor version",
-				Hint: "install the version that the members run, or set it in the inventory so that it is installed: etcd_version: " + l.Version}
+			return &plan.Refusal{
+				Host:   name,
+				Found:  fmt.Sprintf("%s, but the members run %s", what, l.Version),
+				Needed: "the members' minor version",
+				Hint: "install the version that the members run, " +
+					"or set it in the inventory so that it is installed: etcd_version: " + l.Version,
+			}
 		}
 	}
 	return nil

@@ -51,7 +51,8 @@ func VIPHealthy(name, cluster string) plan.Condition {
 		}
 		u := facts.Units[plan.VIPManagerClient(view.HostOrZero(v, name)).Unit]
 		if u.Active != "active" || u.PID == 0 {
-			return fmt.Errorf("vip-manager on %s is %s (%s)%s", name, textfmt.OrNone(u.Active), textfmt.OrNone(u.Sub), guard.ExitStatusSuffix(u))
+			return fmt.Errorf("vip-manager on %s is %s (%s)%s",
+				name, textfmt.OrNone(u.Active), textfmt.OrNone(u.Sub), guard.ExitStatusSuffix(u))
 		}
 		if up := facts.Clock.Sub(u.Since); up < vipSettleTime {
 			return fmt.Errorf("vip-manager on %s has run for %v of %v", name, up.Round(time.Second), vipSettleTime)
@@ -111,13 +112,22 @@ func VIPVersionSupported(name, cluster string) plan.Safeguard {
 			ip, _ := vipConfig(v, name)
 			switch {
 			case known && is.Before(2, 0, 0):
-				return &plan.Refusal{Host: name, Found: fmt.Sprintf("%s is vip-manager %s, which supports only etcd's v2 API and cannot see "+
-					"the leader key that Patroni writes with etcd3", where, reported),
-					Needed: "vip-manager 2 or newer", Hint: "install a newer vip-manager, or disable its unit: this version cannot have been working"}
+				return &plan.Refusal{
+					Host: name,
+					Found: fmt.Sprintf("%s is vip-manager %s, which supports only etcd's v2 API and cannot see "+
+						"the leader key that Patroni writes with etcd3", where, reported),
+					Needed: "vip-manager 2 or newer",
+					Hint:   "install a newer vip-manager, or disable its unit: this version cannot have been working",
+				}
 			case reported == "" && (view.HasAddress(v, name, ip) && checkVIPLocation(v, name, cluster, ip) == nil):
 				return nil // the version is unknown, but it works
 			case reported == "":
-				return &plan.Refusal{Host: name, Found: "the version of vip-manager on this host cannot be determined", Needed: "vip-manager 2 or newer", Hint: "check the version yourself, then add -waive=vip-manager-version:" + name}
+				return &plan.Refusal{
+					Host:   name,
+					Found:  "the version of vip-manager on this host cannot be determined",
+					Needed: "vip-manager 2 or newer",
+					Hint:   "check the version yourself, then add -waive=vip-manager-version:" + name,
+				}
 			}
 			return nil
 		}})
@@ -132,8 +142,13 @@ func VIPConfigValid(name string) plan.Safeguard {
 				return err
 			}
 			if _, err := config.ParseVIPManager(facts.Files[plan.VIPManagerClient(view.HostOrZero(v, name)).Path].Content); err != nil {
-				return &plan.Refusal{Host: name, Found: err.Error(), Needed: "a valid vip-manager configuration", Hint: "correct the file; otherwise vip-manager " +
-					"exits and leaves the VIP up and unmanaged"}
+				return &plan.Refusal{
+					Host:   name,
+					Found:  err.Error(),
+					Needed: "a valid vip-manager configuration",
+					Hint: "correct the file; otherwise vip-manager " +
+						"exits and leaves the VIP up and unmanaged",
+				}
 			}
 			return nil
 		}}
@@ -143,17 +158,24 @@ func VIPConfigValid(name string) plan.Safeguard {
 // made one exit at startup may make the next one exit too, and there may be no old file to
 // roll back to.
 func VIPManagersRun(p health.PostgresView) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{Name: safeguard.VIPManagersRun, Show: "journalctl -u " + config.VIPManagerUnit + " -n 40",
+	return plan.Waivable(plan.Safeguard{
+		Name: safeguard.VIPManagersRun,
+		Show: "journalctl -u " + config.VIPManagerUnit + " -n 40",
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
 			for _, h := range p.Hosts {
 				if u := view.HostOrZero(v, h).Facts.Units[plan.VIPManagerClient(view.HostOrZero(v, h)).Unit]; u.Active == "failed" {
-					all = append(all, &plan.Refusal{Host: h, Found: "vip-manager has failed" + guard.ExitStatusSuffix(u), Needed: "a running vip-manager before the rotation continues",
-						Hint: "correct the error in its log, start it, and run the same command again"})
+					all = append(all, &plan.Refusal{
+						Host:   h,
+						Found:  "vip-manager has failed" + guard.ExitStatusSuffix(u),
+						Needed: "a running vip-manager before the rotation continues",
+						Hint:   "correct the error in its log, start it, and run the same command again",
+					})
 				}
 			}
 			return all.OrElse(nil)
-		}})
+		},
+	})
 }
 
 // VIPOf returns the VIP in a host's vip-manager file, or the inventory's if only root can read that file.
@@ -201,10 +223,13 @@ func VIPManagerProblems(v view.View) (all []string) {
 			state = "is stopped"
 		}
 		if state != "" && !view.IsLoopback(ip) {
-			all = append(all, fmt.Sprintf("vip: vip-manager on %s %s: the VIP %s does not follow a failover from or to that host", pg.Host, state, ip))
+			all = append(all, fmt.Sprintf("vip: vip-manager on %s %s: "+
+				"the VIP %s does not follow a failover from or to that host",
+				pg.Host, state, ip))
 		}
 		if vipDiffers(pg, ip) {
-			all = append(all, fmt.Sprintf("vip: %s on %s has %s, the inventory has %s", plan.VIPManagerClient(h).Path, pg.Host, ip, pg.VIP))
+			all = append(all, fmt.Sprintf("vip: %s on %s has %s, the inventory has %s",
+				plan.VIPManagerClient(h).Path, pg.Host, ip, pg.VIP))
 		}
 	}
 	return all

@@ -74,10 +74,13 @@ func vipEndpointsAdequate(a plan.Refresh, asked bool) plan.Condition {
 		}
 		runs, want := VIPRunningEndpoints(v, a.Host), plan.WantedEndpoints(a, v)
 		if (asked || len(a.Without) > 0) && vipEndpointsGuessed(v, a.Host) {
-			return fmt.Errorf("the endpoints that vip-manager on %s uses are unknown: %s was changed outside etcdrill after it started", a.Host, plan.VIPManagerClient(view.HostOrZero(v, a.Host)).Path)
+			return fmt.Errorf("the endpoints that vip-manager on %s uses are unknown: "+
+				"%s was changed outside etcdrill after it started",
+				a.Host, plan.VIPManagerClient(view.HostOrZero(v, a.Host)).Path)
 		}
 		if n, least := plan.CountLiveVotersIn(v, runs, a.Without), min(2, len(want)); n < least {
-			return fmt.Errorf("vip-manager on %s runs with %s, %d of which are available", a.Host, textfmt.OrNone(strings.Join(runs, ", ")), n)
+			return fmt.Errorf("vip-manager on %s runs with %s, %d of which are available",
+				a.Host, textfmt.OrNone(strings.Join(runs, ", ")), n)
 		}
 		if asked && !config.SameEndpoints(runs, want) {
 			return fmt.Errorf("vip-manager on %s runs with %s", a.Host, textfmt.OrNone(strings.Join(runs, ", ")))
@@ -121,7 +124,9 @@ func vipUpdate(v view.View, c plan.EndpointChange, p health.PostgresView) (r End
 		r.Needs = append(r.Needs, VIPVersionSupported(h, p.Name), PostgresHealthy(p))
 		r.add(view.VIPConf, []string{h}, vipRestartSteps(v, a, p, c.RestartVIPManagers)...)
 		if ip, _ := vipConfig(v, h); view.HasAddress(v, h, ip) {
-			r.warn(view.VIPConf, h, fmt.Sprintf("vip-manager on %s is restarted: the VIP %s is down until vip-manager has reconnected to etcd", h, ip))
+			r.warn(view.VIPConf, h, fmt.Sprintf("vip-manager on %s is restarted: "+
+				"the VIP %s is down until vip-manager has reconnected to etcd",
+				h, ip))
 		}
 		if vipEndpointsGuessed(v, h) {
 			r.warn(view.VIPConf, h, fmt.Sprintf("%s on %s was changed outside etcdrill after vip-manager started: "+
@@ -306,7 +311,8 @@ func vipFileRolledBack(name string) plan.Condition {
 		edit := lastVIPEdit(v, name)
 		_, now := vipConfig(v, name)
 		if !edit.Back || !config.SameEndpoints(now, edit.After) {
-			return fmt.Errorf("%s on %s has the new endpoints", plan.VIPManagerClient(view.HostOrZero(v, name)).Path, name)
+			return fmt.Errorf("%s on %s has the new endpoints",
+				plan.VIPManagerClient(view.HostOrZero(v, name)).Path, name)
 		}
 		return nil
 	}
@@ -330,7 +336,9 @@ func vipRollbackLoaded(name string) plan.Condition {
 func vipEditKept(a plan.Refresh) plan.Condition {
 	return func(v view.View) error {
 		if vipFileRolledBack(a.Host)(v) == nil {
-			return fmt.Errorf("vip-manager on %s was rolled back to its old endpoints: with the new ones, the VIP did not come up on the leader", a.Host)
+			return fmt.Errorf("vip-manager on %s was rolled back to its old endpoints: with the new ones, "+
+				"the VIP did not come up on the leader",
+				a.Host)
 		}
 		return guard.EndpointsCurrent(a)(v)
 	}
