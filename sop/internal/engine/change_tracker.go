@@ -215,7 +215,10 @@ func filesOfMember(v view.View, name string) map[string]bool {
 	}
 	for key, value := range in.Next.Values {
 		for _, file := range settings.Lookup(key).Files(value) {
-			files[file] = files[file] || strings.HasSuffix(key, "cert-file") || strings.HasSuffix(key, "key-file") || strings.HasSuffix(key, "crl-file")
+			isLive := slices.ContainsFunc([]string{"cert-file", "key-file", "crl-file"}, func(suffix string) bool {
+				return strings.HasSuffix(key, suffix)
+			})
+			files[file] = files[file] || isLive
 		}
 	}
 	delete(files, "")

@@ -34,7 +34,9 @@ func editedSinceRecord(c *statedir.Change, h view.HostView) (files []string) {
 		return nil
 	}
 	for _, f := range c.Files {
-		if now := h.Facts.Files[f.Path]; now.Content != nil && !slices.Contains(f.Written, digestOf(now)) && digestOf(now) != digestOf(f.Old) {
+		now := h.Facts.Files[f.Path]
+		isKnownContent := slices.Contains(f.Written, digestOf(now)) || digestOf(now) == digestOf(f.Old)
+		if now.Content != nil && !isKnownContent {
 			files = append(files, f.Path)
 		}
 	}

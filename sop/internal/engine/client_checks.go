@@ -31,7 +31,9 @@ var lockoutWaivers = []string{safeguard.ClientsAccepted, safeguard.ClientsTrust,
 func (r *run) acceptsLockout(p view.ClientProbe) bool {
 	return slices.ContainsFunc(r.Waive, func(waiver string) bool {
 		name, on, limited := strings.Cut(waiver, ":")
-		return slices.Contains(lockoutWaivers, name) && (!limited || on == p.Host || name == safeguard.ClientsAccepted && on == p.MemberHost)
+		namesMember := name == safeguard.ClientsAccepted && on == p.MemberHost
+		coversHost := !limited || on == p.Host || namesMember
+		return slices.Contains(lockoutWaivers, name) && coversHost
 	})
 }
 
@@ -166,7 +168,8 @@ func (r *run) checkClients(ctx context.Context, name string, worked []string, v 
 	if err := r.warnOfClients("after the change, there is no result for ", now.unchecked); err != nil {
 		return v, "", err
 	}
-	if err := r.warnOfClients("waived "+safeguard.ClientsAccepted+": the change locks out ", now.waived); err != nil || len(now.failed) == 0 {
+	err = r.warnOfClients("waived "+safeguard.ClientsAccepted+": the change locks out ", now.waived)
+	if err != nil || len(now.failed) == 0 {
 		return v, "", err
 	}
 	return v, "a client that worked before the change is locked out: " + firstAndCount(now.failed), nil

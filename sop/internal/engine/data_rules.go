@@ -55,7 +55,9 @@ func applyDataRules(p plan.Plan, v view.View) plan.Plan {
 		if (t.Kind == plan.ActStopEtcd || t.Kind == plan.ActRestartEtcd) && !e.confirmed && !slices.Contains(e.removed, name) {
 			p.Warnings = slices.Concat(p.Warnings, observe.RestartWarnings(v, name))
 		}
-		if t.DiscardedPath != "" && touchesData(v.Spec(name), t.DiscardedPath) && view.AdminExtrasOf(&v.Admin).DepartingHosts[name] == "" && view.MemberStateOn(v, name).Data == view.DataRemoved {
+		discardsData := t.DiscardedPath != "" && touchesData(v.Spec(name), t.DiscardedPath)
+		isDeparting := view.AdminExtrasOf(&v.Admin).DepartingHosts[name] != ""
+		if discardsData && !isDeparting && view.MemberStateOn(v, name).Data == view.DataRemoved {
 			if loss := UnconfirmedLoss(v); loss != "" {
 				plan.WarnOfLoss(&p, name, loss)
 			}
@@ -134,7 +136,9 @@ func (e PlanEffects) ClusterRemains(v view.View, without ...string) bool {
 	}
 	left := slices.DeleteFunc(slices.Clone(voters), func(h string) bool {
 		// With a confirmed quorum, a voter that only the admin host cannot reach may be part of it.
-		return slices.Contains(without, h) || !slices.Contains(durable, h) && !(v.Linear && guard.IsReachableFromPeers(v, h) && !view.ReportOn(v, h).Answers())
+		isOnlyOutOfSight := v.Linear && guard.IsReachableFromPeers(v, h) && !view.ReportOn(v, h).Answers()
+		hasData := slices.Contains(durable, h) || isOnlyOutOfSight
+		return slices.Contains(without, h) || !hasData
 	})
 	return v.Exists() && len(left) >= view.Quorum(len(voters))
 }
@@ -232,7 +236,9 @@ func UnconfirmedLoss(v view.View) string {
 	})
 	leftOneVoter := func(s view.MemberState) bool {
 		conf, err := view.InstallationOn(v, s.Host).Configured() // its database is too costly to read for this
-		return len(view.MembersWhere(v, func(m view.Member) bool { return !m.Learner && m.Started() })) == 1 || err == nil && len(conf.Initial) == 2
+		wasOneOfTwo := err == nil && len(conf.Initial) == 2
+		startedVoters := view.MembersWhere(v, func(m view.Member) bool { return !m.Learner && m.Started() })
+		return len(startedVoters) == 1 || wasOneOfTwo
 	}
 	if !slices.ContainsFunc(removed, leftOneVoter) {
 		return ""

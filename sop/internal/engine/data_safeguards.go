@@ -96,7 +96,13 @@ func checkNewestDirectory(v view.View, name string) error {
 func (e PlanEffects) survivesStop(name string) plan.Safeguard {
 	return lastCopySafeguard(func(v view.View) error {
 		why, l, saved := view.DataLossAtRestart(v, name), view.ReportOn(v, name), v.Admin.Snapshot
-		if why == "" || e.ClusterRemains(v, name) && view.RivalEvidenceOn(v, name) == "" || saved != nil && saved.From == l.Endpoint && saved.ClusterID == l.ClusterID && saved.Revision >= l.Revision {
+		if why == "" {
+			return nil
+		}
+		isInCluster := e.ClusterRemains(v, name) && view.RivalEvidenceOn(v, name) == ""
+		isSavedFromMember := saved != nil && saved.From == l.Endpoint && saved.ClusterID == l.ClusterID
+		isInSnapshot := isSavedFromMember && saved.Revision >= l.Revision
+		if isInCluster || isInSnapshot {
 			return nil
 		}
 		return &plan.Refusal{
@@ -137,8 +143,10 @@ func NoSecondCluster() plan.Safeguard {
 			})
 			size := len(hidden) + len(view.MemberStatesWhere(v, func(s view.MemberState) bool {
 				joining := s.Member.Learner || view.HostOrZero(v, s.Host).Facts.Files[view.LayoutOn(v, s.Host).JoinDropInPath()].Exists // it may have no vote
-				return s.Reachable && !joining && (s.Listed || s.Data != view.DataMissing || restoring && view.InstallationOn(v, s.Host).Own() ||
-					len(view.InstallationOn(v, s.Host).Next.Values["initial-cluster"]) > 0)
+				installation := view.InstallationOn(v, s.Host)
+				hasOrGetsData := s.Data != view.DataMissing || (restoring && installation.Own())
+				isConfigured := len(installation.Next.Values["initial-cluster"]) > 0
+				return s.Reachable && !joining && (s.Listed || hasOrGetsData || isConfigured)
 			}))
 			if mayRun < view.Quorum(size) {
 				return nil

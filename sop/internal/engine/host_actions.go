@@ -78,7 +78,8 @@ func ApplyOnHost(ctx context.Context, s *observe.Site, name string, a host.Act, 
 func reloadPatroni(ctx context.Context, s *observe.Site, a plan.TellPatroni, v view.View) error {
 	h := view.HostOrZero(v, a.Host)
 	// A unit without ExecReload cannot be reloaded. The new list counts only at a start anyway.
-	if err := ApplyOnHost(ctx, s, a.Host, host.Systemctl{Verb: host.Reload, Unit: view.PatroniClient(h).Unit}, v); err != nil && !strings.Contains(err.Error(), "reload is not applicable") {
+	err := ApplyOnHost(ctx, s, a.Host, host.Systemctl{Verb: host.Reload, Unit: view.PatroniClient(h).Unit}, v)
+	if err != nil && !strings.Contains(err.Error(), "reload is not applicable") {
 		return err
 	}
 	sum := sha256.Sum256(h.Facts.Files[view.PatroniClient(h).Path].Content)

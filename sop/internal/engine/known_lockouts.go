@@ -17,7 +17,9 @@ import (
 // withKnownLockouts puts that refusal before all other safeguards of a plan, whose hints might
 // advise turning off what the client uses.
 func withKnownLockouts(p plan.Procedure, pl plan.Plan, v view.View) plan.Plan {
-	enablesAuth := slices.ContainsFunc(pl.Steps(), func(s plan.Step) bool { return plan.KindOf(s.Act) == plan.ActEnableAuth && s.Until(v) != nil })
+	enablesAuth := slices.ContainsFunc(pl.Steps(), func(s plan.Step) bool {
+		return plan.KindOf(s.Act) == plan.ActEnableAuth && s.Until(v) != nil
+	})
 	target, upgrades := plan.ProcedureAs[plan.VersionTargeter](p)
 	dropsV2 := upgrades && !view.IsOlderThan36(target.Target()) && slices.ContainsFunc(v.Versions(), view.IsOlderThan36)
 	if !enablesAuth && !dropsV2 {
@@ -27,7 +29,8 @@ func withKnownLockouts(p plan.Procedure, pl plan.Plan, v view.View) plan.Plan {
 	for _, h := range v.Hosts {
 		for _, c := range view.HostExtrasOf(&h).FoundClients {
 			a, assumed := observe.ClientAccess(v, h, c)
-			if assumed || !slices.ContainsFunc(v.Members, func(m view.Member) bool { return plan.ListsMember(v, a.Endpoints, h.Name, m) }) {
+			isListed := func(m view.Member) bool { return plan.ListsMember(v, a.Endpoints, h.Name, m) }
+			if assumed || !slices.ContainsFunc(v.Members, isListed) {
 				continue
 			}
 			if dropsV2 && a.Request.API == probe.V2 {
@@ -40,7 +43,9 @@ func withKnownLockouts(p plan.Procedure, pl plan.Plan, v view.View) plan.Plan {
 						"vip-manager 2 or newer",
 				})
 			}
-			if name := commonName(h, a.Request.Cert); enablesAuth && a.Request.API == probe.Gateway && name != "" && checksClientCerts(v) {
+			name := commonName(h, a.Request.Cert)
+			sendsNameToGateway := a.Request.API == probe.Gateway && name != ""
+			if enablesAuth && sendsNameToGateway && checksClientCerts(v) {
 				refusals = append(refusals, &plan.Refusal{
 					Host: h.Name,
 					Found: fmt.Sprintf("Patroni's certificate %s has the common name %s, "+

@@ -254,7 +254,9 @@ func (r *run) checkLockHeld(ctx context.Context, v view.View) error {
 		return nil
 	}
 	// The check that came with v is enough, unless something has happened or been waited for since.
-	if view.ExtrasOf(&v).LockCheck != nil && v.Taken.After(r.actedAt) && view.ExtrasOf(&v).LockCheck() == nil && r.Site.Now().Sub(v.Taken) < observe.ProgressGap {
+	check := view.ExtrasOf(&v).LockCheck
+	wasHeld := check != nil && v.Taken.After(r.actedAt) && check() == nil // check waits for etcd's answer
+	if wasHeld && r.Site.Now().Sub(v.Taken) < observe.ProgressGap {
 		return nil
 	}
 	return r.Site.CheckLock(ctx)

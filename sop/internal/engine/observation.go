@@ -154,8 +154,12 @@ func steadySince(v view.View, first view.View) bool {
 		state := h.Facts.Units[view.UnitName(v, h.Name)].Active
 		return state == "activating" || state == "deactivating"
 	}
-	return v.Linear && agreedTerm(v) != 0 && agreedTerm(v) == agreedTerm(first) && step.RunningMembersAnswer(v) == nil &&
-		!slices.ContainsFunc(v.Voters(), func(m view.Member) bool { return guard.IsStalled(v, m) }) && !slices.ContainsFunc(v.Hosts, inTransition)
+	isStalled := func(m view.Member) bool { return guard.IsStalled(v, m) }
+	hasSameLeader := v.Linear && agreedTerm(v) != 0 && agreedTerm(v) == agreedTerm(first)
+	return hasSameLeader &&
+		step.RunningMembersAnswer(v) == nil &&
+		!slices.ContainsFunc(v.Voters(), isStalled) &&
+		!slices.ContainsFunc(v.Hosts, inTransition)
 }
 
 // agreedTerm is the raft term of the leader that all living voters follow; zero if there is none.

@@ -58,7 +58,9 @@ func PendingUpdates(v view.View) []string {
 			return true
 		}
 		h, ok := v.Host(name)
-		return ok && h.Reachable() && !NeedsManualEdit(v, name) && !slices.ContainsFunc(steps, func(s plan.Step) bool { return s.Host == name && s.Until(v) != nil })
+		isPending := func(s plan.Step) bool { return s.Host == name && s.Until(v) != nil }
+		wasObserved := ok && h.Reachable()
+		return wasObserved && !NeedsManualEdit(v, name) && !slices.ContainsFunc(steps, isPending)
 	})
 }
 

@@ -73,7 +73,8 @@ func (r *run) rollBack(ctx context.Context, name string, c statedir.Change, v vi
 		Needed: "a member that serves after the change", Hint: "correct the cause, then run the same command again"}
 	if c.Failure.Safeguard != failed.Name {
 		failed = clientsAccepted()
-		refusal.Needed, refusal.Hint = "clients that work after the change as they did before", "leave out the change, or first configure the clients for it"
+		refusal.Needed = "clients that work after the change as they did before"
+		refusal.Hint = "leave out the change, or first configure the clients for it"
 		if strings.Contains(c.Failure.Found, gatewayRejectsName) {
 			refusal.Hint = "with client-cert-auth and authentication, " +
 				"etcd's HTTP gateway rejects a certificate that has a common name; " +
@@ -425,7 +426,9 @@ func (r *run) withClientOutcome(ctx context.Context, name string, c statedir.Cha
 // pendingElsewhere names the other members that have changed files and were not restarted yet.
 func (r *run) pendingElsewhere(v view.View, name string) string {
 	all, _ := r.Site.StateDir().Changes() // it has just been read and written
-	others := slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(h string) bool { return h == name || pendingPart(all[h], v, h) == nil })
+	others := slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(h string) bool {
+		return h == name || pendingPart(all[h], v, h) == nil
+	})
 	if len(others) == 0 {
 		return ""
 	}

@@ -36,7 +36,8 @@ func prepareTLSWrite(ctx context.Context, s *observe.Site, a plan.Act, w host.Wr
 	if err != nil {
 		return w, err
 	}
-	if old.Exists && !bytes.Equal(old.Content, w.Content) && !slices.Contains(view.AdminExtrasOf(&v.Admin).RecordedCerts.Written, plan.Digest(string(old.Content))) {
+	isOurs := slices.Contains(view.AdminExtrasOf(&v.Admin).RecordedCerts.Written, plan.Digest(string(old.Content)))
+	if old.Exists && !bytes.Equal(old.Content, w.Content) && !isOurs {
 		if err := ApplyOnHost(ctx, s, name, step.BackupAction(w.Path, old), v); err != nil {
 			return w, fmt.Errorf("back up %s: %w", w.Path, err)
 		}

@@ -81,7 +81,8 @@ func (r *run) waitUntil(ctx context.Context, rec journal.Record, until plan.Cond
 func (r *run) pollScope(scope view.Scope, v view.View) view.Scope {
 	h := view.HostOrZero(v, scope.Host)
 	observed := view.LastObserved(h)
-	if view.ScopeExtrasOf(&scope).PollsMembers && h.Reachable() && observed.After(r.actedAt) && r.Site.Now().Sub(observed) < maxPollDelay {
+	isRecent := observed.After(r.actedAt) && r.Site.Now().Sub(observed) < maxPollDelay
+	if view.ScopeExtrasOf(&scope).PollsMembers && h.Reachable() && isRecent {
 		return fact.Add(scope, fact.NoHost)
 	}
 	return scope

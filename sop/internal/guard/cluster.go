@@ -218,7 +218,8 @@ func SameMemberList(except ...string) plan.Safeguard {
 }
 
 func equalMember(a, b view.Member) bool {
-	return a.ID == b.ID && a.Name == b.Name && a.Learner == b.Learner && slices.Equal(a.PeerURLs, b.PeerURLs) && slices.Equal(a.ClientURLs, b.ClientURLs)
+	hasSameURLs := slices.Equal(a.PeerURLs, b.PeerURLs) && slices.Equal(a.ClientURLs, b.ClientURLs)
+	return a.ID == b.ID && a.Name == b.Name && a.Learner == b.Learner && hasSameURLs
 }
 
 // SameMinorVersion requires that all members run the same minor version.

@@ -116,7 +116,12 @@ func DirBelongsToEtcd(name, dir string) plan.Safeguard {
 func isOtherClustersUnit(v view.View, name string) bool {
 	hv, spec := view.HostOrZero(v, name), v.Spec(name)
 	who, err := view.Identify(view.WALHead(hv.Facts, spec))
-	return err == nil && who.Cluster != view.OwnClusterID(v) && view.HostExtrasOf(&hv).FoundInstallation != nil && view.HostExtrasOf(&hv).FoundInstallation.PeerURL != "" && !strings.HasSuffix(view.HostExtrasOf(&hv).FoundInstallation.PeerURL, fmt.Sprint(":", spec.PeerPort))
+	found := view.HostExtrasOf(&hv).FoundInstallation
+	if err != nil || found == nil {
+		return false
+	}
+	hasOtherPeerPort := found.PeerURL != "" && !strings.HasSuffix(found.PeerURL, fmt.Sprint(":", spec.PeerPort))
+	return who.Cluster != view.OwnClusterID(v) && hasOtherPeerPort
 }
 
 // otherEtcdPID returns the PID of an etcd outside the member's unit that has files open in a
@@ -127,7 +132,8 @@ func otherEtcdPID(v view.View, name, dir string) int {
 		inside := func(file string) bool {
 			return strings.HasPrefix(file, dir+"/") && !strings.Contains(file, host.AsidePrefix)
 		}
-		if p.Unit != view.UnitName(v, name) && p.PID != facts.Units[view.UnitName(v, name)].PID && slices.ContainsFunc(p.Open, inside) {
+		isOwnProcess := p.Unit == view.UnitName(v, name) || p.PID == facts.Units[view.UnitName(v, name)].PID
+		if !isOwnProcess && slices.ContainsFunc(p.Open, inside) {
 			return p.PID
 		}
 	}
@@ -168,7 +174,9 @@ func DataDirWarnings(v view.View, name string) []string {
 		}
 	}
 	m, listed := v.At(name)
-	if listed && m.Started() && hv.Reachable() && view.CheckReadableOn(v, name, append(view.DataDirs(spec), view.LayoutOn(v, name).Conf)...) == nil && len(view.WALHead(hv.Facts, spec)) == 0 {
+	paths := append(view.DataDirs(spec), view.LayoutOn(v, name).Conf)
+	isReadable := hv.Reachable() && view.CheckReadableOn(v, name, paths...) == nil
+	if listed && m.Started() && isReadable && len(view.WALHead(hv.Facts, spec)) == 0 {
 		all = append(all, fmt.Sprintf("no data of the member on %s was found in %s; if it is elsewhere, "+
 			"it is not set aside",
 			name, strings.Join(view.DataDirs(spec), " or ")))
@@ -189,7 +197,10 @@ func installationStaysFindable(v view.View, name string) []plan.Safeguard {
 	after := member.ReadStopped(name, hv.Facts, *in, declared, spec.IsSet(varname.SystemdUnit))
 	var lost []string
 	for _, f := range member.Fields() {
-		if now := *f.Of(in); now != cmp.Or(*f.Of(&after.Installation), *f.Of(&declared)) && (after.Unit == in.Unit && !after.Own() || f.Variable == varname.SystemdUnit) {
+		now := *f.Of(in)
+		isNotFoundAgain := now != cmp.Or(*f.Of(&after.Installation), *f.Of(&declared))
+		isSameForeignUnit := after.Unit == in.Unit && !after.Own()
+		if isNotFoundAgain && (isSameForeignUnit || f.Variable == varname.SystemdUnit) {
 			lost = append(lost, f.Variable+": "+now)
 		}
 	}
@@ -218,7 +229,10 @@ var etcdSettingPattern = regexp.MustCompile(`ETCD_|data-dir|-urls`)
 func configBelongsToEtcd(v view.View, name string) []plan.Safeguard {
 	hv, file := view.HostOrZero(v, name), view.LayoutOn(v, name).Conf
 	content := bytes.TrimSpace(hv.Facts.Files[file].Content)
-	if !v.Spec(name).IsSet(varname.Conf) || len(content) == 0 || etcdSettingPattern.Match(content) || view.HostExtrasOf(&hv).FoundInstallation != nil && view.HostExtrasOf(&hv).FoundInstallation.Conf == file {
+	found := view.HostExtrasOf(&hv).FoundInstallation
+	isUsedByUnit := found != nil && found.Conf == file
+	isEmptyOrEtcds := len(content) == 0 || etcdSettingPattern.Match(content)
+	if !v.Spec(name).IsSet(varname.Conf) || isEmptyOrEtcds || isUsedByUnit {
 		return nil
 	}
 	r := &plan.Refusal{

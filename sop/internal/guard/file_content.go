@@ -213,7 +213,8 @@ func WantedTLSContent(v view.View, a plan.Install) ([]byte, error) {
 	if len(v.Admin.CACert) == 0 {
 		return nil, pki.ErrNoCA
 	}
-	if own := view.HostOrZero(v, a.Host).Facts.Files[plan.InstallPath(a)].Content; view.HasOwnTLSFiles(v, a.Host) && pki.HoldsCerts(own, v.Admin.Signer) {
+	own := view.HostOrZero(v, a.Host).Facts.Files[plan.InstallPath(a)].Content
+	if view.HasOwnTLSFiles(v, a.Host) && pki.HoldsCerts(own, v.Admin.Signer) {
 		return pki.AddCerts(own, v.Admin.CACert)
 	}
 	return wantedCAFile(v, a.Host), nil
@@ -238,7 +239,8 @@ func InstalledPair(v view.View, a plan.Install) view.KeyPair {
 // LoginAdmins are the users besides root whom the members' etcdctl.sh logs in.
 func LoginAdmins(v view.View) []string {
 	for _, h := range v.Wanted.Hosts {
-		if env, err := config.ParseClientEnv(view.HostOrZero(v, h.Name).Facts.Files[config.EnvPath].Content); err == nil && len(env.Admins) > 0 && env.Check() == nil {
+		env, err := config.ParseClientEnv(view.HostOrZero(v, h.Name).Facts.Files[config.EnvPath].Content)
+		if err == nil && len(env.Admins) > 0 && env.Check() == nil {
 			return env.Admins
 		}
 	}

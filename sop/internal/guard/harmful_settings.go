@@ -102,7 +102,8 @@ func checkClientURLKept(v view.View, name string, c settings.Config) error {
 	if _, err := (member.Installation{Next: c}).Configured(); err != nil {
 		return nil // unit-configuration reports the error
 	}
-	if !s.Alive || !slices.ContainsFunc(s.Member.ClientURLs, leadsToMember) || slices.ContainsFunc(settings.Items(c.Values[key]), leadsToMember) {
+	isDiscoverableNow := s.Alive && slices.ContainsFunc(s.Member.ClientURLs, leadsToMember)
+	if !isDiscoverableNow || slices.ContainsFunc(settings.Items(c.Values[key]), leadsToMember) {
 		return nil
 	}
 	return &plan.Refusal{

@@ -47,7 +47,9 @@ func HostIsBlank(name string) plan.Safeguard {
 			m, listed := v.At(name)
 			spec := v.Spec(name)
 			hidden := view.CheckReadableIn(name, facts, view.DataDirs(spec)...)
-			if listed && hidden == nil && m.Started() && len(view.WALHead(facts, spec)) == 0 && !facts.Units[view.UnitName(v, name)].Runs() {
+			hasRunBefore := listed && m.Started()
+			lacksWAL := hidden == nil && len(view.WALHead(facts, spec)) == 0
+			if hasRunBefore && lacksWAL && !facts.Units[view.UnitName(v, name)].Runs() {
 				return &plan.Refusal{
 					Host: name,
 					Found: fmt.Sprintf("member %s has run on this host before, and its data is missing",
@@ -76,7 +78,8 @@ func HostIsBlank(name string) plan.Safeguard {
 				// The member exited before it could write its WAL, for example on a full disk.
 				// If systemd keeps restarting it, it may have written the WAL and published
 				// its name since the host was observed.
-				if listed && !d.WAL && HasOnlyInitialFiles(DirEntries(d)) && (!m.Started() || facts.Units[view.UnitName(v, name)].Runs()) {
+				isStarting := listed && (!m.Started() || facts.Units[view.UnitName(v, name)].Runs())
+				if isStarting && !d.WAL && HasOnlyInitialFiles(DirEntries(d)) {
 					continue
 				}
 				own, err := view.Identify(d.WALHead)
@@ -229,7 +232,9 @@ func NotManagedByKubeadm() plan.Safeguard {
 					hidden = view.CheckReadableOn(v, h.Name, view.KubeadmManifest)
 				case h.Facts.Files[view.KubeadmManifest].Exists:
 					return refuse(h.Name, view.KubeadmManifest+" exists")
-				case spec.DataDir == view.KubeadmDataDir && kubelet.Load == "loaded" && dir.WAL && !unit.Runs() && !view.InstallationOn(v, h.Name).Own():
+				case spec.DataDir == view.KubeadmDataDir && dir.WAL &&
+					kubelet.Load == "loaded" &&
+					!unit.Runs() && !view.InstallationOn(v, h.Name).Own():
 					return refuse(h.Name, fmt.Sprintf("%s exists, %s is not running, and %s contains member data",
 						view.KubeletUnit, view.UnitName(v, h.Name), spec.DataDir))
 				}

@@ -176,13 +176,16 @@ func notSecondCluster() plan.Safeguard {
 			pending := view.PendingChanges(v)
 			isUnrelated := func(h inventory.Host) bool {
 				differs := func(variable string) bool {
-					return slices.ContainsFunc(pending, func(c view.PendingChange) bool { return c.Host == h.Name && c.Variable == variable })
+					return slices.ContainsFunc(pending, func(c view.PendingChange) bool {
+						return c.Host == h.Name && c.Variable == variable
+					})
 				}
 				hasOtherName := h.HasSeq && v.Wanted.MemberName(h) != v.MemberName(h.Name)
 				return differs(varname.Port) && differs(varname.PeerPort) && (differs(varname.Data) || hasOtherName)
 			}
 			hasBegun := func(h inventory.Host) bool { return view.RolloutOn(v, h.Name).Member != 0 }
-			if v.Admin.ClusterID != 0 || slices.ContainsFunc(v.Wanted.Hosts, hasBegun) || !slices.ContainsFunc(v.Wanted.Hosts, isUnrelated) {
+			isKnownCluster := v.Admin.ClusterID != 0 || slices.ContainsFunc(v.Wanted.Hosts, hasBegun)
+			if isKnownCluster || !slices.ContainsFunc(v.Wanted.Hosts, isUnrelated) {
 				return nil
 			}
 			return &plan.Refusal{

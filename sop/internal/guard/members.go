@@ -64,8 +64,9 @@ func servesElsewhere(v view.View, m view.Member, name string) bool {
 	home := v.HostOf(m)
 	here, there := view.HostOrZero(v, name).Facts, view.HostOrZero(v, home).Facts
 	who, _ := view.Identify(view.WALHead(there, v.Spec(home)))
-	return view.HostOrZero(v, name).Reachable() && view.CountsForQuorum(v, m) && who.Member == m.ID && there.Units[view.UnitName(v, home)].Active == "active" &&
-		(here.BootID != there.BootID || here.System.Hostname != there.System.Hostname)
+	runsThere := who.Member == m.ID && there.Units[view.UnitName(v, home)].Active == "active"
+	isOtherMachine := here.BootID != there.BootID || here.System.Hostname != there.System.Hostname
+	return view.HostOrZero(v, name).Reachable() && view.CountsForQuorum(v, m) && runsThere && isOtherMachine
 }
 
 // DataBelongsToCluster checks that the data and the running etcd on a host belong to this cluster. The host
@@ -95,7 +96,9 @@ func DataBelongsToCluster(name string) plan.Safeguard {
 			head := view.WALHead(facts, v.Spec(name))
 			if len(head) == 0 {
 				// A member of this cluster has a WAL here before systemd reports it as active.
-				if hidden := view.CheckReadableIn(name, facts, view.DataDirs(v.Spec(name))...); hidden != nil || v.LookAt(name).Answers() || facts.Units[view.UnitName(v, name)].Active != "active" {
+				hidden := view.CheckReadableIn(name, facts, view.DataDirs(v.Spec(name))...)
+				isActive := facts.Units[view.UnitName(v, name)].Active == "active"
+				if hidden != nil || v.LookAt(name).Answers() || !isActive {
 					return hidden
 				}
 				return &plan.Refusal{

@@ -46,7 +46,10 @@ func MayHaveEtcd(v view.View, name string) bool {
 func SiblingsWithEtcd(v view.View, h string) []view.HostView {
 	restoring := v.Admin.Restoring != nil && !v.Admin.Restoring.Done
 	return slices.DeleteFunc(slices.Clone(v.Hosts), func(o view.HostView) bool {
-		return o.Name == h || !o.Reachable() || o.Facts.Etcd.Version == "" || !restoring && !MayHaveEtcd(v, o.Name) && !view.InstallationOn(v, o.Name).Own()
+		if o.Name == h || !o.Reachable() || o.Facts.Etcd.Version == "" {
+			return true
+		}
+		return !restoring && !MayHaveEtcd(v, o.Name) && !view.InstallationOn(v, o.Name).Own()
 	})
 }
 

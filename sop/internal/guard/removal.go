@@ -52,7 +52,9 @@ func KeepsFailureTolerance(id uint64) plan.Safeguard {
 				return nil // removing a dead voter does not reduce failure tolerance
 			}
 			n := v.Votes()
-			if n.RemoveLiving() == view.Allowed && view.FailureTolerance(plan.WorkingVoters(v, v.HostOf(m)), plan.KnownBrokenLinks(v), view.Quorum(n.Voters-1)) == 0 {
+			remaining := plan.WorkingVoters(v, v.HostOf(m))
+			tolerance := view.FailureTolerance(remaining, plan.KnownBrokenLinks(v), view.Quorum(n.Voters-1))
+			if n.RemoveLiving() == view.Allowed && tolerance == 0 {
 				return &plan.Refusal{
 					Host:   v.HostOf(m),
 					Found:  "links between the remaining voters are broken, so the cluster would tolerate no failure",

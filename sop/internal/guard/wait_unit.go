@@ -149,7 +149,11 @@ func UnitInstalled(name string) plan.Condition {
 		if !f.Exists {
 			f = facts.Files[u.Path]
 		}
-		if in.Template.Unit.Exists && bytes.Equal(f.Content, WantedUnit(in)) || !in.Template.Unit.Exists && in.Form == config.Env && f.Exists && u.Load == "loaded" {
+		hasTemplate := in.Template.Unit.Exists
+		matchesTemplate := hasTemplate && bytes.Equal(f.Content, WantedUnit(in))
+		isLoaded := f.Exists && u.Load == "loaded"
+		anyUnitWillDo := !hasTemplate && in.Form == config.Env
+		if matchesTemplate || (anyUnitWillDo && isLoaded) {
 			return nil
 		}
 		return FileInstalled(plan.Install{

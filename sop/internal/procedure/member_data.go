@@ -39,7 +39,8 @@ func (d memberData) withSeed(v view.View, hasLogins bool) memberData {
 	if d.existsOnSomeHost(v) { // all members must get the same data
 		return d
 	}
-	d.raisesRaftIndex = hasLogins && !slices.ContainsFunc(guard.ReachableHostNames(v), func(h string) bool { return !canRestoreOnAdmin(v, h) })
+	needsOwnEtcdutl := func(h string) bool { return !canRestoreOnAdmin(v, h) }
+	d.raisesRaftIndex = hasLogins && !slices.ContainsFunc(guard.ReachableHostNames(v), needsOwnEtcdutl)
 	d.isSeeded = d.raisesRaftIndex || len(recovery.Scopes(v, d.snapshot)) > 0
 	return d
 }

@@ -23,7 +23,9 @@ func RenewCerts(v view.View, h string, fresh func(view.KeyPair) plan.Condition) 
 	var all []plan.Condition
 	for _, p := range view.ManagedPairs(v, h) {
 		write := writeTLSFile(h, view.ServerCert, p.Cert)
-		write.Act, write.Until, write.Needs = plan.InstallRenewedCert{Install: write.Act.(plan.Install)}, plan.All(fresh(p), func(v view.View) error { return renewalInstalled(p, v) }), []plan.Safeguard{CertsMatchKeys(h)}
+		write.Act = plan.InstallRenewedCert{Install: write.Act.(plan.Install)}
+		write.Until = plan.All(fresh(p), func(v view.View) error { return renewalInstalled(p, v) })
+		write.Needs = []plan.Safeguard{CertsMatchKeys(h)}
 		all, writes = append(all, fresh(p)), append(writes, write)
 	}
 	return plan.Step{
@@ -40,7 +42,9 @@ func RenewCerts(v view.View, h string, fresh func(view.KeyPair) plan.Condition) 
 // Otherwise it returns the certificate on the host, without a time.
 func LastRenewal(p view.KeyPair, v view.View) view.RenewedCert {
 	r, current := view.AdminExtrasOf(&v.Admin).RecordedCerts.Renewed[p.FileName(v)], certs.Leaf(p.CertOnHost(v))
-	if c := certs.Leaf(r.Cert); current == nil || !certs.HasKey(c, current.PublicKey) || !certs.Covers(c, current) || p.CheckCert(v, r.Cert, v.Admin.CACert, 0) != nil {
+	renewed := certs.Leaf(r.Cert)
+	canReplace := current != nil && certs.HasKey(renewed, current.PublicKey) && certs.Covers(renewed, current)
+	if !canReplace || p.CheckCert(v, r.Cert, v.Admin.CACert, 0) != nil {
 		return view.RenewedCert{Cert: pki.First(p.CertOnHost(v))}
 	}
 	return r
@@ -71,7 +75,8 @@ func RenewedSince(since time.Time) func(view.KeyPair) plan.Condition {
 // files/pki if there is one.
 func RenewedByNewCA(p view.KeyPair) plan.Condition {
 	return plan.All(NewCASigns, func(v view.View) error {
-		if !pki.SignedBy(LastRenewal(p, v).Cert, v.Admin.Signer) || KeyIsInPKI(p, v) && !pki.SignedBy(p.StoredCert(v), v.Admin.Signer) {
+		hasOldStoredCert := KeyIsInPKI(p, v) && !pki.SignedBy(p.StoredCert(v), v.Admin.Signer)
+		if !pki.SignedBy(LastRenewal(p, v).Cert, v.Admin.Signer) || hasOldStoredCert {
 			return fmt.Errorf("the certificate of %s is not signed by the CA %s", p.Host, CAName(v.Admin.Signer))
 		}
 		return nil

@@ -74,7 +74,9 @@ func RepairTLS(v view.View, s view.MemberState) (steps []plan.Step, restart bool
 func writePair(p view.KeyPair) []plan.Step {
 	steps := []plan.Step{writeTLSFile(p.Host, view.ServerKey, p.Key), writeTLSFile(p.Host, view.ServerCert, p.Cert)}
 	for i, s := range steps {
-		steps[i].Until = plan.AnyOf(func(v view.View) error { return guard.PairIsKept(p, v) }, plan.All(s.Until, func(v view.View) error { return guard.PairIsIssued(p, v) }))
+		isKept := func(v view.View) error { return guard.PairIsKept(p, v) }
+		isIssued := func(v view.View) error { return guard.PairIsIssued(p, v) }
+		steps[i].Until = plan.AnyOf(isKept, plan.All(s.Until, isIssued))
 	}
 	return steps
 }

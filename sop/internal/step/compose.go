@@ -16,7 +16,11 @@ func UnlessDone(p plan.Plan, v view.View) plan.Plan {
 	for _, s := range p.Steps() {
 		if s.Until(v) != nil {
 			p.Warnings = append(slices.Clip(p.Warnings), mountWarnings(v, p)...)
-			if slices.ContainsFunc(plan.PendingSteps(p, v), func(s plan.Step) bool { a, saves := s.Act.(plan.SaveSnapshot); return saves && a.To == "" }) {
+			savesToStateDir := func(s plan.Step) bool {
+				a, saves := s.Act.(plan.SaveSnapshot)
+				return saves && a.To == ""
+			}
+			if slices.ContainsFunc(plan.PendingSteps(p, v), savesToStateDir) {
 				p.Needs = append(slices.Clip(p.Needs), snapshotFits())
 			}
 			return p

@@ -37,7 +37,8 @@ func ClientConnections(v view.View, name string) map[string]int {
 	f, count := h.Facts, map[string]int{}
 	for _, c := range f.Callers[v.Spec(name).ClientPort] {
 		from := view.HostOfURL(c)
-		if from == name || from == v.Spec(name).Addr || view.IsLoopback(from) || slices.Contains(f.Addrs, from) || slices.Contains(v.Admin.Connections, c) {
+		isOwnAddress := from == name || from == v.Spec(name).Addr || slices.Contains(f.Addrs, from)
+		if isOwnAddress || view.IsLoopback(from) || slices.Contains(v.Admin.Connections, c) {
 			continue
 		}
 		count[from]++

@@ -82,7 +82,8 @@ func (r EndpointUpdate) SplitByPostgres() (postgres, others []plan.Step) {
 // Only keeps the parts whose kind, or one of whose hosts, is in names.
 func (r EndpointUpdate) Only(names []string) EndpointUpdate {
 	named := func(p updatePart) bool {
-		return slices.Contains(names, string(p.kind)) || slices.ContainsFunc(p.hosts, func(h string) bool { return slices.Contains(names, h) })
+		isNamed := func(name string) bool { return slices.Contains(names, name) }
+		return isNamed(string(p.kind)) || slices.ContainsFunc(p.hosts, isNamed)
 	}
 	r.parts = slices.DeleteFunc(slices.Clone(r.parts), func(p updatePart) bool { return !named(p) })
 	return r

@@ -76,7 +76,9 @@ func clientFileEditable(a plan.Refresh) plan.Safeguard {
 				Hint:   "edit the endpoints by hand",
 			}
 			if o, found := plan.FindOverride(view.HostOrZero(v, a.Host), plan.RefreshPath(a)); found {
-				r.Needed, r.Hint, r.Show = "an endpoint list that still has available voters after the change", overrideHint(o, v, a), "systemctl cat "+plan.ClientUnit(v, a)
+				r.Needed = "an endpoint list that still has available voters after the change"
+				r.Hint = overrideHint(o, v, a)
+				r.Show = "systemctl cat " + plan.ClientUnit(v, a)
 			}
 			r.Hint += ", or add -waive=references-editable:" + a.Host
 			return r

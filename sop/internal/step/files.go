@@ -66,8 +66,11 @@ func UncreatedFileWarnings(v view.View, h string) (warnings []string) {
 		original, _ := view.InstallationOn(v, in.Template.From).Template.File(f.Path)
 		for _, assignment := range config.Variables(f.Content) {
 			m := absolutePathPattern.FindStringSubmatch(assignment)
-			if m != nil && original.Exists && !strings.HasPrefix(assignment, "ETCD_") && !bytes.Contains(original.Content, []byte(m[1])) &&
-				!slices.Contains([]string{in.Cert, in.Key, in.DataDir}, m[1]) {
+			if m == nil || !original.Exists || strings.HasPrefix(assignment, "ETCD_") {
+				continue
+			}
+			isCreated := slices.Contains([]string{in.Cert, in.Key, in.DataDir}, m[1])
+			if !isCreated && !bytes.Contains(original.Content, []byte(m[1])) {
 				warnings = append(warnings, fmt.Sprintf("%s on %s will name %s, which etcdrill does not create",
 					f.Path, h, m[1]))
 			}
@@ -95,7 +98,9 @@ func BackUpConf(v view.View, h string, or ...plan.Condition) []plan.Step {
 // written, with nothing added to it, needs no copy.
 func BackUpReplacedConf(v view.View, h string, written plan.Condition) []plan.Step {
 	l, hv := view.LayoutOn(v, h), view.HostOrZero(v, h)
-	if m, err := config.ParseConf(l.Form, hv.Facts.Files[l.Conf].Content); err == nil && len(m.Other) == 0 && bytes.Equal(m.RenderConf(l.Form), hv.Facts.Files[l.Conf].Content) {
+	content := hv.Facts.Files[l.Conf].Content
+	m, err := config.ParseConf(l.Form, content)
+	if err == nil && len(m.Other) == 0 && bytes.Equal(m.RenderConf(l.Form), content) {
 		return nil
 	}
 	return BackUpConf(v, h, written)

@@ -64,7 +64,8 @@ func installAction(v view.View, h string) (plan.Act, error) {
 	facts, binary := view.HostOrZero(v, h).Facts, view.LayoutOn(v, h).Binary
 	packagePath := slices.Contains([]string{config.BinaryPath, "/bin/etcd"}, binary)
 	// An etcd that is already there belongs to the package manager.
-	if view.HasInstallSource(v) || len(siblings) == 0 || packagePath && (facts.Etcd.Version != "" || view.IsOffered(version, facts.Offers)) {
+	isPackaged := packagePath && (facts.Etcd.Version != "" || view.IsOffered(version, facts.Offers))
+	if view.HasInstallSource(v) || len(siblings) == 0 || isPackaged {
 		return plan.On{Host: h, Act: pkg}, nil
 	}
 	if sources := guard.ProgramSources(v, h); len(sources) > 0 {
@@ -188,7 +189,8 @@ func EtcdInstalled(name string) plan.Safeguard {
 			own, _ := v.Host(name)
 			for _, h := range guard.ReachableHosts(v) {
 				other, _ := v.Host(h.Name)
-				if b := other.Facts.Etcd; b.Version != "" && view.MinorVersion(b.Version) != view.MinorVersion(own.Facts.Etcd.Version) {
+				b := other.Facts.Etcd
+				if b.Version != "" && view.MinorVersion(b.Version) != view.MinorVersion(own.Facts.Etcd.Version) {
 					return &plan.Refusal{
 						Host: name,
 						Found: fmt.Sprintf("this host has etcd %s, but %s has %s",

@@ -100,7 +100,8 @@ func envSetsUser(name string) plan.Condition {
 		if err := view.CheckReadableIn(name, facts, config.EnvPath); err != nil {
 			return err
 		}
-		if f := facts.Files[config.EnvPath]; f.Exists && plan.ListsThisCluster(v, name, view.EnvFile, f.Content) && !config.SetsUser(f.Content) {
+		f := facts.Files[config.EnvPath]
+		if f.Exists && plan.ListsThisCluster(v, name, view.EnvFile, f.Content) && !config.SetsUser(f.Content) {
 			return fmt.Errorf("%s on %s sets no user", config.EnvPath, name)
 		}
 		return nil
@@ -114,7 +115,8 @@ func LoginHosts(v view.View) []string {
 	return slices.DeleteFunc(plan.ClientEnvHosts(v), func(name string) bool {
 		content := view.HostOrZero(v, name).Facts.Files[config.EnvPath].Content
 		env, err := config.ParseClientEnv(content)
-		own := err == nil && plan.ListsThisCluster(v, name, view.EnvFile, content) && (env.UserFile == config.PassPath || bytes.Equal(env.Render(), content))
+		isForThisCluster := err == nil && plan.ListsThisCluster(v, name, view.EnvFile, content)
+		own := isForThisCluster && (env.UserFile == config.PassPath || bytes.Equal(env.Render(), content))
 		return !own && !plan.IsMemberHost(v, name)
 	})
 }
@@ -146,8 +148,10 @@ func EtcdctlLogsIn(repaired ...string) plan.Safeguard {
 			for _, name := range plan.ClientEnvHosts(v) {
 				f := view.HostOrZero(v, name).Facts.Files[config.EnvPath]
 				env, err := config.ParseClientEnv(f.Content)
+				isForOtherCluster := err == nil && !plan.ListsThisCluster(v, name, view.EnvFile, f.Content)
+				hasOwnPasswordFile := env.UserFile != "" && env.UserFile != config.PassPath
 				switch {
-				case !f.Exists, err == nil && !plan.ListsThisCluster(v, name, view.EnvFile, f.Content), env.UserFile != "" && env.UserFile != config.PassPath:
+				case !f.Exists, isForOtherCluster, hasOwnPasswordFile:
 				case err != nil || env.UserFile == "" && config.SetsUser(f.Content):
 					all = append(all, &plan.Refusal{
 						Host:   name,

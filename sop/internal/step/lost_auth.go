@@ -18,7 +18,10 @@ func AuthToBeLost(v view.View) *view.LostAuth {
 	on, known := view.AuthEnabled(v)
 	if !known {
 		for _, h := range v.Wanted.Hosts {
-			on = on || holdsData(v, h.Name) && (guard.PasswordPath(v, h.Name) != "" || v.Admin.Snapshot != nil && v.Admin.Snapshot.Auth)
+			wasOnInSnapshot := v.Admin.Snapshot != nil && v.Admin.Snapshot.Auth
+			if holdsData(v, h.Name) && (guard.PasswordPath(v, h.Name) != "" || wasOnInSnapshot) {
+				on = true
+			}
 		}
 	}
 	if !on {

@@ -115,7 +115,9 @@ func moveTarget(v view.View, on, dir, h string) (steps []plan.Step) {
 // was removed by a run from this admin host.
 func isStaleTarget(v view.View, p string, f host.File, without []string) bool {
 	h := config.TargetHost(f.Content)
-	if !f.Exists || h == "" || !strings.HasPrefix(path.Base(p), v.Wanted.Cluster+"-") || !bytes.Contains(f.Content, []byte(v.Wanted.Cluster)) {
+	isOfCluster := strings.HasPrefix(path.Base(p), v.Wanted.Cluster+"-") &&
+		bytes.Contains(f.Content, []byte(v.Wanted.Cluster))
+	if !f.Exists || h == "" || !isOfCluster {
 		return false
 	}
 	if slices.Contains(without, h) {

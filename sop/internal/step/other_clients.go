@@ -64,18 +64,22 @@ func ListsWithoutMember(v view.View) (all []advice.Finding) {
 	for _, h := range v.Hosts {
 		for _, c := range view.HostExtrasOf(&h).FoundClients {
 			endpoints := plan.ClientEndpoints(h, c)
-			if len(endpoints) == 0 || slices.ContainsFunc(v.Members, func(m view.Member) bool { return plan.ListsMember(v, endpoints, h.Name, m) }) ||
-				slices.Contains(v.Admin.Debts, h.Name) || config.MeetsCluster(endpoints, elsewhere()) {
+			isListed := func(m view.Member) bool { return plan.ListsMember(v, endpoints, h.Name, m) }
+			if len(endpoints) == 0 || slices.ContainsFunc(v.Members, isListed) {
+				continue
+			}
+			if slices.Contains(v.Admin.Debts, h.Name) || config.MeetsCluster(endpoints, elsewhere()) {
 				continue
 			}
 			f := advice.Finding{Host: h.Name, Message: fmt.Sprintf("%s on %s lists no current member", c.Path, h.Name)}
 			if c.Kind != clients.Other { // in a file of unknown format, a password can look like an endpoint
 				f.Message += ", only " + strings.Join(endpoints, ", ")
 			}
+			isServiceOnMember := plan.IsMemberHost(v, h.Name) && (c.Unit != "" || c == view.PatroniClient(h))
 			switch s, _ := plan.ListStatusOf(v, plan.EndpointChange{}.RefreshFor(h.Name, c)); {
 			case s == plan.ListEditable:
 				f.Remedy = ReloadAdvice(v)
-			case s == plan.ListForeign && !config.MeetsCluster(endpoints, removed) && !(plan.IsMemberHost(v, h.Name) && (c.Unit != "" || c == view.PatroniClient(h))):
+			case s == plan.ListForeign && !config.MeetsCluster(endpoints, removed) && !isServiceOnMember:
 				f.Severity = advice.SeverityInfo
 				fallthrough
 			default:

@@ -39,7 +39,11 @@ func PatroniHosts(v view.View) (names []string) {
 	for _, p := range v.Wanted.Postgres {
 		h := view.HostOrZero(v, p.Host)
 		if slices.ContainsFunc(view.HostExtrasOf(&h).FoundClients, func(c clients.Client) bool {
-			return c.Kind == clients.Patroni && view.RunsClient(h, c) && (plan.ListsThisCluster(v, h.Name, view.PatroniConf, h.Facts.Files[c.Path].Content) || config.MeetsCluster(plan.ClientEndpoints(h, c), plan.KnownURLs(v, h.Name)))
+			if c.Kind != clients.Patroni || !view.RunsClient(h, c) {
+				return false
+			}
+			return plan.ListsThisCluster(v, h.Name, view.PatroniConf, h.Facts.Files[c.Path].Content) ||
+				config.MeetsCluster(plan.ClientEndpoints(h, c), plan.KnownURLs(v, h.Name))
 		}) {
 			names = append(names, p.Host)
 		}
@@ -53,7 +57,8 @@ func patroniDiscoveryTime(v view.View) time.Duration {
 	longest := time.Duration(0)
 	for _, name := range PatroniHosts(v) {
 		asks := PatroniAsks
-		if d, err := patroni.ParseDynamic(view.HostOrZero(v, name).Facts.HTTP[view.PatroniRESTURL(v, view.HostOrZero(v, name), "config")].Body); err == nil {
+		h := view.HostOrZero(v, name)
+		if d, err := patroni.ParseDynamic(h.Facts.HTTP[view.PatroniRESTURL(v, h, "config")].Body); err == nil {
 			asks = 10*d.TTL + d.LoopWait
 		}
 		longest = max(longest, asks)
@@ -156,7 +161,8 @@ func staticPatroniHosts(v view.View) (names []string) {
 			continue
 		}
 		start := health.PatroniStartOn(v, p.Host)
-		ours := slices.Contains(PatroniHosts(v), p.Host) || slices.ContainsFunc(v.Members, func(m view.Member) bool { return plan.ListsMember(v, start.Endpoints, p.Host, m) })
+		isListed := func(m view.Member) bool { return plan.ListsMember(v, start.Endpoints, p.Host, m) }
+		ours := slices.Contains(PatroniHosts(v), p.Host) || slices.ContainsFunc(v.Members, isListed)
 		if start.UseProxies && ours {
 			names = append(names, p.Host)
 		}
@@ -173,11 +179,12 @@ func staticPatronisKeepVoter(v view.View, leaving view.Member) error {
 		endpoints := health.PatroniStartOn(v, name).Endpoints
 		knows := func(m view.Member) bool { return plan.ListsMember(v, endpoints, name, m) }
 		found := "Patroni on this host has use_proxies set and does not discover members. "
+		isKnownAndStays := func(m view.Member) bool { return m.ID != leaving.ID && knows(m) }
 		switch {
 		case len(endpoints) == 0:
 			found += "Its configuration was changed after it started, so " + v.HostOf(leaving) +
 				" may be the last member that it knows"
-		case !knows(leaving) || slices.ContainsFunc(v.LivingVoters(), func(m view.Member) bool { return m.ID != leaving.ID && knows(m) }):
+		case !knows(leaving) || slices.ContainsFunc(v.LivingVoters(), isKnownAndStays):
 			continue
 		default:
 			found += fmt.Sprintf("It was started with %s, and %s is the last running member among them",

@@ -93,7 +93,8 @@ func (r EndpointUpdate) skippingUnready(planned view.View, id uint64) EndpointUp
 // vipManagerRejection returns a probe in which a member has rejected the vip-manager on a host, or nil.
 func vipManagerRejection(v view.View, h string) *view.ClientProbe {
 	for _, p := range view.ClientProbes(v) {
-		if p.Host == h && p.Kind == clients.VIPManager && p.Outcome == probe.Rejected && p.File == plan.VIPManagerClient(view.HostOrZero(v, h)).Path {
+		isRejection := p.Host == h && p.Kind == clients.VIPManager && p.Outcome == probe.Rejected
+		if isRejection && p.File == plan.VIPManagerClient(view.HostOrZero(v, h)).Path {
 			return &p
 		}
 	}
@@ -250,7 +251,7 @@ func mayTakeVIP(p health.PostgresView, h string) plan.Safeguard {
 // vipManagerHosts returns the hosts on which a vip-manager runs that uses this etcd, in the order of restarts.
 func vipManagerHosts(v view.View, p health.PostgresView) []string {
 	return slices.DeleteFunc(VIPOrder(v, p), func(h string) bool {
-		return !view.UnitRuns(v, h, plan.VIPManagerClient(view.HostOrZero(v, h)).Unit) || !plan.UsesCluster(v, vipRefresh(v, h))
+		return !vipManagerRuns(v, h) || !plan.UsesCluster(v, vipRefresh(v, h))
 	})
 }
 
@@ -319,7 +320,9 @@ func vipManagerPID(v view.View, h string) int {
 func vipNotOnReplica(h, cluster string) plan.Condition {
 	return func(v view.View) error {
 		ip, _ := vipConfig(v, h)
-		if leader := health.PostgresState(v, cluster).Leader; leader != "" && leader != h && !view.IsLoopback(ip) && view.HasAddress(v, h, ip) {
+		leader := health.PostgresState(v, cluster).Leader
+		isReplica := leader != "" && leader != h
+		if isReplica && !view.IsLoopback(ip) && view.HasAddress(v, h, ip) {
 			return fmt.Errorf("the VIP %s is on %s, but %s is the leader of %s", ip, h, leader, cluster)
 		}
 		return nil
@@ -335,7 +338,9 @@ func vipFollowsLeader(v view.View, h, cluster string, founded time.Time) error {
 	}
 	hv := view.HostOrZero(v, h)
 	// The time in a token is rounded down to a second. One in the future is from a wrong clock.
-	if u := facts.Units[plan.VIPManagerClient(hv).Unit]; !u.Since.IsZero() && !founded.After(v.Taken) && u.Since.Add(-hv.Skew).Before(founded.Add(time.Second)) {
+	since := facts.Units[plan.VIPManagerClient(hv).Unit].Since
+	areTimesKnown := !since.IsZero() && !founded.After(v.Taken)
+	if areTimesKnown && since.Add(-hv.Skew).Before(founded.Add(time.Second)) {
 		return fmt.Errorf("vip-manager on %s was started before this etcd cluster was created, "+
 			"so the VIP may not follow the next switchover",
 			h)

@@ -16,7 +16,9 @@ func RunningMembersAnswer(v view.View) error {
 	for _, spec := range v.Wanted.Hosts {
 		h, ok := v.Host(spec.Name)
 		l := v.LookAt(spec.Name)
-		if ok && h.Reachable() && h.Facts.Units[view.UnitName(v, h.Name)].Runs() && !l.Answers() && l.Denied == "" && !view.FailedWith(l, view.FailedNoClientCertificate) {
+		runs := ok && h.Reachable() && h.Facts.Units[view.UnitName(v, h.Name)].Runs()
+		rejectsAdmin := l.Denied != "" || view.FailedWith(l, view.FailedNoClientCertificate)
+		if runs && !l.Answers() && !rejectsAdmin {
 			return fmt.Errorf("etcd on %s is running but does not answer yet", spec.Name)
 		}
 	}

@@ -48,7 +48,8 @@ func RetireHost(v view.View, h, stamp string) []plan.Step {
 			Needs: []plan.Safeguard{guard.EtcdStopped(h), guard.NoMemberOnHost(h), guard.DataBelongsToCluster(h)},
 		})
 	}
-	return slices.Concat([]plan.Step{WithSafeguards(StopUnit(v, h), guard.NoMemberOnHost(h), guard.DataBelongsToCluster(h))}, Batched(steps...), []plan.Step{DaemonReload(h)})
+	stop := WithSafeguards(StopUnit(v, h), guard.NoMemberOnHost(h), guard.DataBelongsToCluster(h))
+	return slices.Concat([]plan.Step{stop}, Batched(steps...), []plan.Step{DaemonReload(h)})
 }
 
 // HasLeftovers reports whether a host has any remains of a member.
@@ -81,7 +82,9 @@ func holdsData(v view.View, name string) bool {
 func maskedByFirstRelease(v view.View, name string) bool {
 	facts := view.HostOrZero(v, name).Facts
 	_, removed := v.Admin.Removed[name]
-	return removed && !plan.IsMemberHost(v, name) && facts.Units[view.UnitName(v, name)].Load == "masked" && facts.Files[view.LayoutOn(v, name).Conf].Exists && !holdsData(v, name)
+	hasLeft := removed && !plan.IsMemberHost(v, name)
+	isMasked := facts.Units[view.UnitName(v, name)].Load == "masked"
+	return hasLeft && isMasked && facts.Files[view.LayoutOn(v, name).Conf].Exists && !holdsData(v, name)
 }
 
 // Stamp formats a time for the names of directories that are set aside.

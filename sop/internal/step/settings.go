@@ -41,7 +41,11 @@ func NewClusterSafeguards(v view.View) []plan.Safeguard {
 		}
 		s := InventorySettingsValid()
 		s.Holds = func(v view.View) error {
-			return cmp.Or(checkSettingsUsable(v, name, plan.FoundingSettings(v, name)), checkSettingsFit(v, name, plan.CarriedSettings{Values: plan.FoundingSettings(v, name)}))
+			values := plan.FoundingSettings(v, name)
+			return cmp.Or(
+				checkSettingsUsable(v, name, values),
+				checkSettingsFit(v, name, plan.CarriedSettings{Values: values}),
+			)
 		}
 		needs = append(needs, s)
 	}
@@ -59,7 +63,9 @@ func checkSettingsUsable(v view.View, name string, values settings.Values) error
 		}
 	}
 	const longestElection = 50000 // etcd's limit, in milliseconds
-	if election, heartbeat := plan.NumericSetting(values, plan.ElectionSetting), plan.NumericSetting(values, plan.HeartbeatSetting); heartbeat <= 0 || election < 5*heartbeat || election > longestElection {
+	election := plan.NumericSetting(values, plan.ElectionSetting)
+	heartbeat := plan.NumericSetting(values, plan.HeartbeatSetting)
+	if heartbeat <= 0 || election < 5*heartbeat || election > longestElection {
 		return refusal("%s would be %d with a %s of %d; it must be at least five times that, and at most %d",
 			plan.ElectionSetting, election, plan.HeartbeatSetting, heartbeat, longestElection)
 	}

@@ -115,7 +115,9 @@ func checkPeersAccept(v view.View, name string, c plan.CarriedSettings) error {
 	}
 	for _, from := range c.From {
 		ca := c.Values[plan.PeerCASetting]
-		if held := view.HostOrZero(v, from).Facts.Files[ca].Content; ca != view.LayoutOn(v, name).CA && len(held) > 0 && v.Admin.Signer != nil && !pki.HoldsCerts(held, v.Admin.Signer) {
+		held := view.HostOrZero(v, from).Facts.Files[ca].Content
+		isSeparateFile := ca != view.LayoutOn(v, name).CA && len(held) > 0
+		if isSeparateFile && v.Admin.Signer != nil && !pki.HoldsCerts(held, v.Admin.Signer) {
 			return errors.New(plan.PeerCASetting + " names " + ca +
 				", which lacks the CA in files/pki that signs its certificate")
 		}

@@ -38,7 +38,9 @@ func HasNewerSurvivor(v view.View, name string) bool {
 	}
 	all := v.Survivors()
 	i := slices.IndexFunc(all, func(s view.Survivor) bool { return s.Host == name })
-	return i >= 0 && slices.ContainsFunc(all, func(s view.Survivor) bool { return WhyDonorExcluded(v, s.Host) != "" && LogIsAhead(s, all[i]) })
+	return i >= 0 && slices.ContainsFunc(all, func(s view.Survivor) bool {
+		return WhyDonorExcluded(v, s.Host) != "" && LogIsAhead(s, all[i])
+	})
 }
 
 // WritesMissingOn returns the hosts that are known to have writes that the data on a host lacks.
@@ -60,7 +62,8 @@ func WritesMissingOn(v view.View, name string) (found []view.RivalCopy) {
 func SnapshotBefore(made plan.Condition, v view.View, not ...string) plan.Step {
 	var wrong []string // endpoints of corrupt members, including dead ones with a CORRUPT alarm
 	for _, m := range v.Voters() {
-		if plan.IsDistrusted(v, v.HostOf(m)) || !v.Alive(m) && slices.Contains(view.ActiveAlarms(v), view.Alarm{Member: m.ID, Kind: "CORRUPT"}) {
+		hasAlarm := slices.Contains(view.ActiveAlarms(v), view.Alarm{Member: m.ID, Kind: "CORRUPT"})
+		if plan.IsDistrusted(v, v.HostOf(m)) || (hasAlarm && !v.Alive(m)) {
 			wrong = append(wrong, v.LookOf(m.ID).Endpoint)
 		}
 	}

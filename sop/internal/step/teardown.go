@@ -21,7 +21,17 @@ func TeardownPlan(v view.View, auth plan.Safeguard) plan.Plan {
 		NoCluster: true,
 		Warnings:  append(view.LayoutWarnings(v), guard.UnrelatedDirWarnings(v, guard.ReachableHostNames(v)...)...),
 		Reached:   []plan.Safeguard{guard.AllHostsReachable()},
-		Needs:     []plan.Safeguard{guard.InventoryValid(), guard.NotManagedByKubeadm(), auth, guard.AllHostsReachable(), guard.SingleClusterID(), guard.ClusterIDAsRecorded(), guard.ClusterResponds(), guard.NoForeignMembers(), guard.NoAbsentPeers()},
+		Needs: []plan.Safeguard{
+			guard.InventoryValid(),
+			guard.NotManagedByKubeadm(),
+			auth,
+			guard.AllHostsReachable(),
+			guard.SingleClusterID(),
+			guard.ClusterIDAsRecorded(),
+			guard.ClusterResponds(),
+			guard.NoForeignMembers(),
+			guard.NoAbsentPeers(),
+		},
 	}
 }
 

@@ -80,7 +80,9 @@ func UnitHasOwnIdentity(v view.View, a plan.Install) []plan.Safeguard {
 	want, conf := plan.RenderedSettings(m), view.LayoutOn(v, name).Conf
 	for _, key := range want.Names() {
 		k := settings.Lookup(key)
-		matters := k.Class == settings.PerMember || key == "initial-cluster" || key == "initial-cluster-state" || key == "initial-cluster-token" && a.State == config.StateNew
+		namesCluster := key == "initial-cluster" || key == "initial-cluster-state"
+		isNewToken := key == "initial-cluster-token" && a.State == config.StateNew
+		matters := k.Class == settings.PerMember || namesCluster || isNewToken
 		if err == nil && matters && !k.Equal(got.Values[key], want[key]) {
 			err = fmt.Errorf("%s would be %s instead of %s, because of %s",
 				k, cmp.Or(got.Values[key], "unset"), want[key], cmp.Or(got.Sources[key], "the unit"))

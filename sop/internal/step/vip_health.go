@@ -79,7 +79,8 @@ func checkVIPLocation(v view.View, name, cluster, ip string) error {
 	}
 	slices.Sort(bear)
 	expected := ""
-	if p.Leader != "" && VIPOf(v, p.Leader) == ip && view.UnitRuns(v, p.Leader, plan.VIPManagerClient(view.HostOrZero(v, p.Leader)).Unit) {
+	leaderHasThisVIP := p.Leader != "" && VIPOf(v, p.Leader) == ip
+	if leaderHasThisVIP && vipManagerRuns(v, p.Leader) {
 		expected = p.Leader
 	}
 	here := slices.Contains(bear, name)

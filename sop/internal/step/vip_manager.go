@@ -54,7 +54,9 @@ func vipEndpointsGuessed(v view.View, name string) bool {
 	if len(edits) == 0 {
 		return plan.VIPFileChangedExternally(view.HostOrZero(v, name))
 	}
-	return edits[0].Unread && edits[0].PID == facts.Units[plan.VIPManagerClient(view.HostOrZero(v, name)).Unit].PID && edits[0].BootID == facts.BootID
+	first, unit := edits[0], plan.VIPManagerClient(view.HostOrZero(v, name)).Unit
+	isSameProcess := first.PID == facts.Units[unit].PID && first.BootID == facts.BootID
+	return first.Unread && isSameProcess
 }
 
 // commonEndpoints returns the endpoints that are in both lists.
@@ -69,7 +71,7 @@ func commonEndpoints(a, b []string) []string {
 // it is not started.
 func vipEndpointsAdequate(a plan.Refresh, asked bool) plan.Condition {
 	return func(v view.View) error {
-		if !view.UnitRuns(v, a.Host, plan.VIPManagerClient(view.HostOrZero(v, a.Host)).Unit) {
+		if !vipManagerRuns(v, a.Host) {
 			return nil
 		}
 		runs, want := VIPRunningEndpoints(v, a.Host), plan.WantedEndpoints(a, v)
@@ -114,11 +116,13 @@ func vipUpdate(v view.View, c plan.EndpointChange, p health.PostgresView) (r End
 			continue
 		}
 		r.add(view.VIPConf, []string{h}, refreshStep(a))
-		if !view.UnitRuns(v, h, plan.VIPManagerClient(view.HostOrZero(v, h)).Unit) && !vipRestartUnfinished(v, h, p.Name) {
+		if !vipManagerRuns(v, h) && !vipRestartUnfinished(v, h, p.Name) {
 			continue
 		}
 		unchanged := c.NewCluster && config.SameEndpoints(VIPRunningEndpoints(v, h), plan.WantedEndpoints(a, v))
-		if err := vipEndpointsAdequate(a, c.RestartVIPManagers)(v); (err == nil || unchanged) && !vipRestartUnfinished(v, h, p.Name) || view.CheckReadableOn(v, h, plan.RefreshPath(a)) != nil {
+		isAdequate := vipEndpointsAdequate(a, c.RestartVIPManagers)(v) == nil
+		isSettled := (isAdequate || unchanged) && !vipRestartUnfinished(v, h, p.Name)
+		if isSettled || view.CheckReadableOn(v, h, plan.RefreshPath(a)) != nil {
 			continue
 		}
 		r.Needs = append(r.Needs, VIPVersionSupported(h, p.Name), PostgresHealthy(p))
@@ -325,7 +329,7 @@ func vipRollbackLoaded(name string) plan.Condition {
 			return err
 		}
 		_, now := vipConfig(v, name)
-		if !view.UnitRuns(v, name, plan.VIPManagerClient(view.HostOrZero(v, name)).Unit) || !config.SameEndpoints(VIPRunningEndpoints(v, name), now) {
+		if !vipManagerRuns(v, name) || !config.SameEndpoints(VIPRunningEndpoints(v, name), now) {
 			return fmt.Errorf("vip-manager on %s is not running with the old endpoints", name)
 		}
 		return nil
@@ -342,4 +346,9 @@ func vipEditKept(a plan.Refresh) plan.Condition {
 		}
 		return guard.EndpointsCurrent(a)(v)
 	}
+}
+
+// vipManagerRuns reports whether the unit of vip-manager runs on a host.
+func vipManagerRuns(v view.View, name string) bool {
+	return view.UnitRuns(v, name, plan.VIPManagerClient(view.HostOrZero(v, name)).Unit)
 }
