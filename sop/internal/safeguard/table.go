@@ -17,8 +17,9 @@ var topics = []struct {
 			Show:   advice.Status().String(),
 		},
 		{
-			Name:   InventoryClients,
-			Checks: "no unreadable file or unresolved value hides clients of etcd, or how to reach them",
+			Name: InventoryClients,
+			Checks: "etcdrill can read all files and values of the inventory that say where clients run and how " +
+				"to reach their hosts",
 			Risk: "clients that the inventory does not show are neither checked nor updated, and may lose " +
 				"access to etcd",
 		},
@@ -47,17 +48,19 @@ var topics = []struct {
 		},
 		{
 			Name: KnownHost,
-			Checks: "HOST is in the inventory or the member list, or was removed from this admin host before. A " +
-				"new leader must be a member, and the argument of `removeMember` must name exactly one member",
+			Checks: "HOST is known: it is in the inventory or in the member list, or a run on this admin host has " +
+				"removed it. For `moveLeader`, it must be a member. For `removeMember`, the argument must " +
+				"name exactly one member",
 			Show:    "etcdctl member list",
 			Lasting: true,
 		},
 		{
 			Name: NoMemberYet,
-			Checks: "HOST is not already a voter. Exceptions: it has never started, it is missing from the " +
-				"inventory, or it was added from this admin host or within a day. The last does not apply to " +
-				"`replaceMember`, which would go on to remove a voter; finish that from another admin host " +
-				"with `removeMember`",
+			Checks: "HOST is not already a voter. A voter is accepted if its addition may be unfinished: it has " +
+				"never started, it is missing from the inventory, it was added from this admin host, or it " +
+				"was added within the last day. `replaceMember` does not accept the last case, because it " +
+				"would then remove another voter. To finish a replacement from another admin host, use " +
+				"`removeMember`",
 			Show:    "etcdctl member list",
 			Lasting: true,
 		},
@@ -69,13 +72,14 @@ var topics = []struct {
 		},
 		{
 			Name:    ValidHosts,
-			Checks:  "the hosts of a migration are named, each once",
+			Checks:  "`migrate` is given at least one host, and no host twice",
 			Show:    "etcdctl member list",
 			Lasting: true,
 		},
 		{
-			Name:    NewHosts,
-			Checks:  "the hosts of a migration are not the current voters, except in a rerun",
+			Name: NewHosts,
+			Checks: "the hosts given to `migrate` differ from the current voters, unless the command continues an " +
+				"interrupted migration",
 			Show:    "etcdctl member list",
 			Lasting: true,
 		},
@@ -122,9 +126,9 @@ var topics = []struct {
 		},
 		{
 			Name: NothingPending,
-			Checks: "there is no learner or unstarted member other than HOST's, so membership changes one at a " +
-				"time. A pending member can always be removed, and so can a dead voter while there is a " +
-				"learner",
+			Checks: "no other member is still joining, as a learner or as a voter that has never started. This " +
+				"keeps membership changes one at a time. You can always remove the joining member. While " +
+				"there is a learner, you can also remove a dead voter",
 		},
 		{
 			Name:   Votes,
@@ -137,14 +141,14 @@ var topics = []struct {
 		},
 		{
 			Name: Settled,
-			Checks: "a quorum remains after the change even without the members that started less than 5 s ago " +
-				"(etcd's HealthInterval). Before etcd 3.5.30 and 3.6.11, all voters must have run that long " +
-				"before a member is added",
+			Checks: "the voters that have run for at least 5 s still form a quorum after the change; etcd demands " +
+				"that. Before etcd 3.5.30 and 3.6.11, all voters must have run for 5 s before a member is " +
+				"added",
 		},
 		{
 			Name: VotersKeepUp,
-			Checks: "no running voter that stays is far behind the leader or stalled, for example by a hanging " +
-				"disk",
+			Checks: "the remaining voters keep up with the leader. None is far behind or stalled, for example by " +
+				"a hanging disk",
 		},
 		{
 			Name:   LeaderHandedOver,
@@ -152,8 +156,8 @@ var topics = []struct {
 		},
 		{
 			Name: Heir,
-			Checks: "the requested transferee, or any other running voter, is up to date enough to become the " +
-				"leader",
+			Checks: "the voter that is to become the leader is up to date. If you name none, at least one running " +
+				"voter is",
 			Show: "etcdctl endpoint status --cluster -w table",
 		},
 		{
@@ -167,9 +171,9 @@ var topics = []struct {
 		},
 		{
 			Name: SilentMembers,
-			Checks: "no running member is mistaken for dead because it does not answer the admin host, for " +
-				"example behind a firewall. Checked before a cluster without a reachable quorum is taken " +
-				"down, and before `migrate` or `replaceMember` removes a dead member first",
+			Checks: "a member that looks dead is really down, and not only unreachable from the admin host, as " +
+				"behind a firewall. This is checked before etcdrill takes down a cluster whose quorum it " +
+				"cannot reach. It is also checked before `migrate` or `replaceMember` removes a dead member",
 			Risk: "a member that still serves other clients is removed, or its cluster is taken down without a " +
 				"snapshot",
 		},
@@ -185,8 +189,8 @@ var topics = []struct {
 		{
 			Name: HostLost,
 			Checks: "for `forgetHost`: nothing answers on the host, and the cluster has no quorum. After a split " +
-				"brain or a loss of writes, a host that is not a member of the serving cluster is accepted " +
-				"too",
+				"brain or a loss of writes, you may also forget a host that is not a member of the serving " +
+				"cluster",
 			Lasting: true,
 		},
 	}},
@@ -197,7 +201,7 @@ var topics = []struct {
 		},
 		{
 			Name:   Sudo,
-			Checks: "no reachable host lacks a valid password for sudo",
+			Checks: "sudo accepts the password on every reachable host that needs one",
 			Risk:   "the host is treated as one that is down, although its etcd may be running",
 		},
 		{
@@ -208,15 +212,15 @@ var topics = []struct {
 		},
 		{
 			Name: EtcdDirectory,
-			Checks: "a directory that is emptied or given to a new cluster is not a system directory, does not " +
-				"belong to another etcd, and has etcd data or no other files. One that data moves to is empty, " +
-				"outside the old one, and outlasts a reboot",
+			Checks: "etcdrill may empty the directory or give it to a new cluster: it is not a system directory, " +
+				"and no other etcd uses it. It has etcd's data, or else no files at all. If data is moved, " +
+				"the new directory is empty, lies outside the old one, and is not cleared by a reboot",
 		},
 		{
 			Name: KnownLayout,
-			Checks: "`etcd_conf` does not name another program's file. Before a cluster is taken down: each " +
-				"member's unit and paths can still be found when it is stopped and its configuration is " +
-				"removed",
+			Checks: "`etcd_conf` does not name another program's file. Before a cluster is taken down, etcdrill " +
+				"also checks that it will find each member's unit and paths again without the configuration " +
+				"file",
 		},
 		{
 			Name:   SharedDirectory,
@@ -249,9 +253,10 @@ var topics = []struct {
 		},
 		{
 			Name: Disk,
-			Checks: "there is free space: 128 MB for the WAL of a new cluster; that plus twice the database for a " +
-				"new member; twice the snapshot for a restore; 110 % of the size in use for a " +
-				"defragmentation; the data and 128 MB for a move to another directory",
+			Checks: "the host has enough free space. A new cluster needs 128 MB for the WAL. A new member needs " +
+				"128 MB plus twice the size of the database. A restore needs twice the size of the snapshot. " +
+				"A defragmentation needs 110 % of the size in use. A move to another directory needs the size " +
+				"of the data plus 128 MB",
 			Risk: "the host may run out of disk space; etcd then crashes or fails to start, even after the old " +
 				"cluster has been stopped",
 		},
@@ -271,8 +276,8 @@ var topics = []struct {
 		},
 		{
 			Name: PlainUnit,
-			Checks: "no unit, drop-in or further environment file would give a new or restored member the name, " +
-				"addresses or member list of another",
+			Checks: "a new or restored member will start with its own name, addresses and member list. No unit, " +
+				"drop-in or environment file overrides them with those of another member",
 		},
 		{
 			Name:   Stopped,
@@ -300,8 +305,8 @@ var topics = []struct {
 		},
 		{
 			Name: AbsentPeers,
-			Checks: "before hosts are cleared while no member answers: all peers that their data names are in the " +
-				"inventory, which might be an outdated copy",
+			Checks: "if no member answers, the inventory lists every peer that the members' data names. Otherwise " +
+				"the inventory may be an outdated copy. This is checked before hosts are cleared",
 			Risk: "members on other hosts may be running; they would form a second cluster (split brain) or " +
 				"lose their quorum",
 		},
@@ -318,9 +323,9 @@ var topics = []struct {
 		},
 		{
 			Name: NoMember,
-			Checks: "a host to purge or clear is in no cluster: the cluster can be queried and does not list it " +
-				"under any name, address or port, and no other cluster's etcd runs there. Only the query can " +
-				"be waived",
+			Checks: "a host that is purged or cleared belongs to no cluster. The member list does not have it " +
+				"under any name, address or port, and no other cluster's etcd runs there. You can waive this " +
+				"only if the member list cannot be read",
 			Risk: "the host may hold a member of a cluster that is unreachable now, and that member's data " +
 				"would be deleted",
 			Show: "etcdctl member list",
@@ -331,13 +336,13 @@ var topics = []struct {
 			Name: NoAlarm,
 			Checks: "no member reports a NOSPACE or CORRUPT alarm. `defrag`, `compact` and the rollout of a " +
 				"larger quota run despite NOSPACE. `removeMember` and `replaceMember` run despite CORRUPT if " +
-				"the alarm is about a dead member or one whose hash differs from the majority's",
+				"the corrupt member is dead, or if its hash differs from the majority's",
 		},
 		{
 			Name: AlarmCause,
-			Checks: "the cause of an alarm is gone. NOSPACE: every database is below 90 % of its quota. CORRUPT: " +
-				"all voters have the same hash at their newest revision, or the affected member has been " +
-				"removed and all voters have the same hash at the same compacted revision",
+			Checks: "the cause of an alarm is gone. For NOSPACE, every database is below 90 % of its quota. For " +
+				"CORRUPT, all voters have the same hash at their newest revision. If the corrupt member has " +
+				"been removed, the same hash at the last compacted revision is enough",
 		},
 		{
 			Name:    PastRevision,
@@ -373,9 +378,10 @@ var topics = []struct {
 		},
 		{
 			Name: DataCompared,
-			Checks: "before `replaceMember` or `migrate` copies a database of more than 128 MiB: every voter " +
-				"reports the hash that `compact` leaves. A restart loses that hash, and computing it again " +
-				"would pause the writes of a large database for seconds",
+			Checks: "the voters can prove that they have the same data, before `replaceMember` or `migrate` " +
+				"copies a database of more than 128 MiB. Hashing such a database would pause writes for " +
+				"seconds, so etcdrill uses the hash that etcd computed at its last compaction. A member loses " +
+				"that hash when it restarts; run `compact` to get a new one",
 			Risk: "a voter with corrupt data goes unnoticed, and the new members may copy their data from it",
 		},
 	}},
@@ -393,21 +399,23 @@ var topics = []struct {
 		},
 		{
 			Name: SettingsReadable,
-			Checks: "before etcd is started or restarted: its unit, environment files and configuration file can " +
-				"be read and understood, and a trial start accepts what was changed under a running member. " +
-				"The unit's user can open its files, what the unit names exists, and each https URL has a " +
-				"certificate. The member keeps its URLs, its peers and a quota above its database size",
+			Checks: "etcd will be able to start. etcdrill can read and understand the unit, the environment files " +
+				"and the configuration file. If they have changed under a running member, a trial start " +
+				"accepts them. The unit's user can open etcd's files, every file and user that the unit names " +
+				"exists, and each https URL has a certificate. The settings still have the member's URLs, " +
+				"allow its peers, and give a quota above its database size",
 			Risk: "etcd may not start again, or start with a setting that loses data, such as force-new-cluster",
 		},
 		{
 			Name: MemberReturns,
-			Checks: "after a change to its files, binary or peer URL, a member that served before serves again. " +
+			Checks: "a member serves requests again after etcdrill has changed its files, binary or peer URL. " +
 				"Otherwise the change is rolled back on that member",
 		},
 		{
 			Name: SameSettings,
-			Checks: "the members agree on their settings and on the files that these name, and a new or restored " +
-				"member can be given them. Settings for logs, metrics and a member's own resources may differ",
+			Checks: "the members have the same settings, and the files that those settings name have the same " +
+				"content. etcdrill can give both to a new or restored member. Settings for logs, metrics and " +
+				"a member's own resources may differ",
 			Risk: "the member gets the most frequent value of each setting that can be read and written, and " +
 				"may treat clients or peers differently from the others",
 		},
@@ -467,9 +475,9 @@ var topics = []struct {
 		},
 		{
 			Name: StoredMembers,
-			Checks: "before 3.6: the member list in each 3.5 member's backend equals the list that it reports. " +
-				"Unstored promotions and leftover members would otherwise appear only after the upgrade (etcd " +
-				"issues 13196, 19557, 20793, 20967)",
+			Checks: "before an upgrade to 3.6: each member reports the same member list as it has stored in its " +
+				"database. etcd 3.6 uses the stored list, so promoted members could become learners again, " +
+				"and removed members could return (etcd issues 13196, 19557, 20793, 20967)",
 		},
 		{
 			Name:   ToBeHad,
@@ -492,8 +500,8 @@ var topics = []struct {
 		},
 		{
 			Name: UnitConfiguration,
-			Checks: "the unit starts etcd with the member's configuration; a package may have replaced the unit, " +
-				"or an optional environment file may be missing",
+			Checks: "the unit still starts etcd with the member's configuration. This can fail if a package has " +
+				"replaced the unit, or if an optional environment file is missing",
 			Risk: "etcd starts with its default settings instead of as this member, and may form a new cluster",
 		},
 		{
@@ -526,22 +534,23 @@ var topics = []struct {
 		},
 		{
 			Name: ReferencesEditable,
-			Checks: "the file of each client of this cluster can be read and its endpoints edited in place. A " +
-				"list that overrides the file still has running voters afterwards",
+			Checks: "etcdrill can read each client's file, and can edit the endpoints in it. If a variable or an " +
+				"option overrides the endpoints in the file, it still lists running voters after the change",
 			Risk: "that file keeps the old endpoints until you edit it; this is recorded as a pending update",
 		},
 		{
 			Name: ClientReaches,
-			Checks: "each client can connect from its own host, with its own certificate, to the running voters " +
-				"in its new list; and no member rejects a vip-manager that is about to be restarted",
+			Checks: "each client can connect to the running voters in its new endpoint list, from its own host " +
+				"and with its own certificate. Before vip-manager is restarted, no member rejects it",
 			Risk:  "the client may lose access to etcd at its next start",
 			Reads: []fact.Fact{fact.Handshakes},
 		},
 		{
 			Name: ClientsAccepted,
-			Checks: "after a change to a member, or after authentication is enabled, every known client that " +
-				"worked before still works. Otherwise the change is rolled back. Before a restart or a " +
-				"removal, the user of each working Patroni can read its TLS files",
+			Checks: "every known client that worked before a change still works after it. Otherwise the change is " +
+				"rolled back. This is checked after a member has changed, and after authentication is " +
+				"enabled. Before a restart or a removal, etcdrill also checks that Patroni's user can read " +
+				"Patroni's TLS files",
 			Risk: "the change stays, and these clients cannot use the changed members; Patroni demotes its " +
 				"primary when it can use none",
 		},
@@ -551,8 +560,9 @@ var topics = []struct {
 		},
 		{
 			Name: PortUnused,
-			Checks: "before a member closes a client port: each known client that lists it has two other running " +
-				"voters. In a rollout, no known client lists it at all",
+			Checks: "before a member closes a client port: each known client that uses this port also lists two " +
+				"other running voters. When a new port is rolled out, no known client lists the old one any " +
+				"more",
 			Risk: "these clients lose that endpoint; Patroni demotes its primary when it has none left",
 		},
 		{
@@ -563,9 +573,10 @@ var topics = []struct {
 		},
 		{
 			Name: PatroniKnows,
-			Checks: "before a member that Patroni may use is removed, every Patroni has refreshed its member list " +
-				"since the other members joined. A Patroni with `use_proxies` was started with another " +
-				"running voter. Before the last old port is closed, every Patroni has left it",
+			Checks: "Patroni knows a member that will remain. Before a member is removed, every Patroni has " +
+				"refreshed its member list since the new members joined. A Patroni with `use_proxies` never " +
+				"refreshes it, so its configuration must have listed another running voter when it started. " +
+				"Before the last old port is closed, no Patroni is connected to it",
 			Risk: "Patroni knows no remaining member until it is restarted: the primary is demoted, or runs on " +
 				"without etcd",
 		},
@@ -586,8 +597,8 @@ var topics = []struct {
 		},
 		{
 			Name: VIPManagersRun,
-			Checks: "before each phase of a CA rotation, and before it restarts a vip-manager: no vip-manager of " +
-				"that PostgreSQL cluster has failed",
+			Checks: "no vip-manager of the PostgreSQL cluster has failed. This is checked before each phase of a " +
+				"CA rotation, and before the rotation restarts a vip-manager",
 			Risk: "the next vip-manager may fail too, and leave the VIP up and unmanaged",
 		},
 	}},
@@ -602,14 +613,15 @@ var topics = []struct {
 		},
 		{
 			Name: ClientCredentials,
-			Checks: "before authentication is enabled: every Patroni and vip-manager has a user and password in " +
-				"its file, and that user exists and may use the client's keys. A client that logs in as root " +
-				"has the password that root will get",
+			Checks: "before authentication is enabled: every Patroni and vip-manager has a user and a password in " +
+				"its file. That user exists in etcd, and may use the client's keys. If a client logs in as " +
+				"root, its password is the one that etcdrill will set for root",
 		},
 		{
 			Name: ClientsTold,
-			Checks: "before authentication is enabled: every Patroni and vip-manager was started, or Patroni was " +
-				"reloaded by etcdrill, after its file last changed",
+			Checks: "before authentication is enabled: every Patroni and vip-manager has loaded the current " +
+				"version of its file. It was started after the file last changed, or etcdrill has reloaded it " +
+				"since",
 			Risk: "a program that has not loaded its credentials is locked out; if Patroni loses access to " +
 				"etcd, its PostgreSQL stops accepting writes",
 		},
@@ -621,9 +633,10 @@ var topics = []struct {
 		},
 		{
 			Name: PatroniVersion,
-			Checks: "before authentication is enabled, and before an upgrade to etcd 3.5.28 or newer: a Patroni " +
-				"with a user is at least 4.1.1, 4.0.8 or 3.3.9. Older ones do not log in for every request " +
-				"that needs it, and with etcd 3.6 or newer they do not start while authentication is off",
+			Checks: "a Patroni that logs in to etcd has at least version 4.1.1, 4.0.8 or 3.3.9. Older versions " +
+				"omit the login in some requests. With etcd 3.6 or newer, they also fail to start while " +
+				"authentication is off. This is checked before authentication is enabled, and before an " +
+				"upgrade to etcd 3.5.28 or newer",
 			Risk: "Patroni on that host loses access to etcd, immediately or at its next start, and its " +
 				"PostgreSQL stops accepting writes",
 		},
@@ -643,9 +656,9 @@ var topics = []struct {
 		},
 		{
 			Name: CA,
-			Checks: "the CA in `files/pki` is the one that the members use, and has not expired when a cluster is " +
-				"created or restored. A restart or an upgrade needs no CA there. A new CA is created only if " +
-				"no host trusts one yet, including `/etc/pki/ca.crt`",
+			Checks: "the CA in `files/pki` is the one that the members use. To create or restore a cluster, it " +
+				"must not have expired. A restart or an upgrade needs no CA in `files/pki`. etcdrill creates " +
+				"a new CA only if no host has one yet, either for etcd or in `/etc/pki/ca.crt`",
 		},
 		{
 			Name: CAKey,
@@ -664,8 +677,8 @@ var topics = []struct {
 		},
 		{
 			Name: TLSPaths,
-			Checks: "before a repair replaces a TLS file: no other setting needs different content in it, as " +
-				"happens when a path is mistyped",
+			Checks: "a repair does not overwrite a TLS file that another setting uses for something else. That " +
+				"can happen if a path is mistyped",
 		},
 		{
 			Name: CertificateName,
@@ -674,14 +687,14 @@ var topics = []struct {
 		},
 		{
 			Name: CARotation,
-			Checks: "the phases of a CA rotation run in order: a CA exists before it signs, and no longer signs " +
-				"when it is retired. `files/pki/ca/next` holds a complete CA",
+			Checks: "the phases of a CA rotation run in the order `trust`, `sign`, `retire`. `files/pki/ca/next` " +
+				"has both the certificate and the key of the new CA",
 			Show: "ls -R files/pki/ca",
 		},
 		{
 			Name: NamedFiles,
-			Checks: "the CA and certificate files in each member's configuration, for clients and peers, are the " +
-				"inventory's `etcd_ca_file` and `etcd_cert_file`",
+			Checks: "each member uses the files that `etcd_ca_file` and `etcd_cert_file` name, both for clients " +
+				"and for peers",
 		},
 		{
 			Name:   TrustFile,
@@ -689,8 +702,9 @@ var topics = []struct {
 		},
 		{
 			Name: OtherClusters,
-			Checks: "before a new CA signs or the old one is retired: the inventory's other etcd groups that use " +
-				"`files/pki` have completed the previous phase from this admin host",
+			Checks: "before a new CA signs or the old one is retired: every other etcd group that shares " +
+				"`files/pki` has completed the previous phase. etcdrill knows only of the runs on this admin " +
+				"host",
 			Risk: "the members of that cluster and the admin host no longer trust each other, so etcdrill " +
 				"cannot manage that cluster from here",
 		},
@@ -727,8 +741,8 @@ var topics = []struct {
 		},
 		{
 			Name: OwnFiles,
-			Checks: "the files that `ETCDCTL_CACERT`, `ETCDCTL_CERT` or the inventory name for etcdrill itself " +
-				"meet the same conditions as those of other clients",
+			Checks: "etcdrill itself can still connect after a phase of a CA rotation. This concerns the CA file " +
+				"and the certificate that `ETCDCTL_CACERT`, `ETCDCTL_CERT` or the inventory name",
 		},
 	}},
 	{"Backup and restore", []Declaration{
@@ -756,8 +770,9 @@ var topics = []struct {
 		},
 		{
 			Name: SnapshotCluster,
-			Checks: "the snapshot has this cluster's ID, as known from the members, their data or the recorded " +
-				"ID. If no ID is known, its members are on these hosts",
+			Checks: "the snapshot has this cluster's ID. etcdrill takes that ID from the members, from their " +
+				"data, or from its own record. If it finds no ID, the members in the snapshot must be on " +
+				"these hosts",
 			Risk: "the hosts would serve another cluster's keys to this cluster's clients",
 		},
 		{
@@ -777,8 +792,9 @@ var topics = []struct {
 		{
 			Name: PostgresLeader,
 			Checks: "before a restore or a rebuild: every Patroni can be paused. Before a paused PostgreSQL " +
-				"cluster is started, promoted or resumed: the data of every instance was read, and shows " +
-				"which one has all committed rows. A contradiction cannot be waived",
+				"cluster is started, promoted or resumed: etcdrill has read the data of every instance, and " +
+				"knows which one has all committed rows. You can waive a host that cannot be read, but not " +
+				"instances that contradict each other",
 			Risk: "that host is given up: committed rows that only its instance has are lost",
 		},
 		{
@@ -790,8 +806,9 @@ var topics = []struct {
 		},
 		{
 			Name: Etcdutl,
-			Checks: "the host has an etcdutl of its etcd's minor version, there is one beside `etcd_binary_from`, " +
-				"or the admin host has the space to restore the data",
+			Checks: "the snapshot can be restored for this host. That needs one of three things: a matching " +
+				"etcdutl on the host, an etcdutl beside `etcd_binary_from`, or enough space on the admin host " +
+				"to restore the data there",
 		},
 		{
 			Name:   Restored,
@@ -799,21 +816,23 @@ var topics = []struct {
 		},
 		{
 			Name: LastCopy,
-			Checks: "a member is not started beside members with another history, and a process whose data is no " +
-				"longer on disk is not stopped unless a quorum or a snapshot has that data",
+			Checks: "the last copy of acknowledged writes is kept. etcdrill does not start a member beside " +
+				"members with another history. If a running member's data is no longer on disk, etcdrill " +
+				"stops it only if a quorum or a snapshot has that data",
 			Risk: "acknowledged writes that no other copy has are lost",
 		},
 		{
 			Name: SecondCluster,
-			Checks: "before a new cluster is built: no reachable host can connect to old members that are out of " +
-				"the admin host's reach and may form a quorum",
+			Checks: "before a new cluster is built: the old cluster is not still serving somewhere that the admin " +
+				"host cannot reach. etcdrill tries to connect to the old members from each host that it can " +
+				"reach",
 			Risk: "two clusters accept writes at the same time (split brain)",
 		},
 		{
 			Name: Survivors,
-			Checks: "for `snapshot -survivors`: the end of every member's log is known. A missing log may be an " +
-				"unmounted disk, so you declare a host's data lost with `-waive=survivors:HOST`. The same " +
-				"waiver gives up a member that is ahead of the one used, or has writes that it lacks",
+			Checks: "for `snapshot -survivors`: etcdrill knows where each member's log ends. A missing log may " +
+				"only be on an unmounted disk. If a host's data is really lost, add `-waive=survivors:HOST`. " +
+				"You also need that waiver for a member that has writes which the snapshot would lack",
 			Risk: "acknowledged writes that no other member has are lost",
 		},
 		{
