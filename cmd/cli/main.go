@@ -52,7 +52,6 @@ func start() command.Request {
 	for name, value := range container.Environment() {
 		os.Setenv(name, value)
 	}
-	container.RequireEngine(os.Getenv("DOCKER_HOST"))
 	first := request.Calls[0]
 	if t, _ := command.Find(first.Target, targets); t.Site && !first.Bool("rehearse") {
 		Current().enterLab()

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/etcdrill/etcdrill/cmd/internal/screen"
+	"github.com/etcdrill/etcdrill/lab/container"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/command"
 	"github.com/etcdrill/etcdrill/sop/interrupt"
@@ -27,6 +28,7 @@ const (
 	envCert      = "ETCDCTL_CERT"
 	envKey       = "ETCDCTL_KEY"
 	envEtcd      = "ETCDRILL_ETCD"
+	envDocker    = "DOCKER_HOST"
 	envInside    = "ETCDRILL_INSIDE" // control socket of the lab that this process runs in
 	envCalled    = "ETCDRILL_CALLED" // how the user called the process outside that lab
 )
@@ -55,6 +57,7 @@ func Mage(ctx context.Context, target string, params ...any) error {
 
 // Run carries out one call. ExitStatus gives the exit status for its error.
 func (p Program) Run(ctx context.Context, c command.Call) error {
+	ctx = container.WithEngine(ctx, os.Getenv(envDocker))
 	if _, ok := procedures[c.Target]; ok {
 		p.Stderr = screen.Open(p.Stderr) // all that is printed during a run must pass the live list
 	}

@@ -32,7 +32,7 @@ func init() {
 func Start(t testing.TB, options ...Option) *scenarios.Cluster {
 	t.Helper()
 	spec := configure(t, scenarios.Start{}, options)
-	c, err := scenarios.StartCluster(t.Context(), spec.SuiteSpec, spec.Start)
+	c, err := scenarios.StartCluster(labContext(t), spec.SuiteSpec, spec.Start)
 	if err != nil {
 		t.Fatalf("etcdtest: start a cluster: %v", err)
 	}
@@ -53,7 +53,7 @@ func RunScenario(t testing.TB, sc scenarios.Scenario, options ...Option) scenari
 	spec := configure(t, sc.Start, options)
 	sc.Start = spec.Start
 	spec.Source, spec.Group = &scenarios.SuiteSource{Scenarios: []scenarios.Scenario{sc}}, sc.Start.Group
-	res, err := scenarios.RunSuite(t.Context(), spec.SuiteSpec)
+	res, err := scenarios.RunSuite(labContext(t), spec.SuiteSpec)
 	if err != nil {
 		t.Fatalf("etcdtest: run scenario %s: %v", sc.Name, err)
 	}
@@ -66,6 +66,11 @@ func RunScenario(t testing.TB, sc scenarios.Scenario, options ...Option) scenari
 		}
 	}
 	return res.Results[0]
+}
+
+// labContext is the test's context, with the Docker engine that the user has named.
+func labContext(t testing.TB) context.Context {
+	return container.WithEngine(t.Context(), os.Getenv("DOCKER_HOST"))
 }
 
 // configure applies options to the defaults.
@@ -86,7 +91,6 @@ func configure(t testing.TB, start scenarios.Start, options []Option) settings {
 			os.Setenv(name, value)
 		}
 	}
-	container.RequireEngine(os.Getenv("DOCKER_HOST"))
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Logf("etcdtest: WithSeed(%d) repeats the random choices; go test -artifacts keeps the logs in %s", s.Seed, s.Out)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"sync/atomic"
 
 	"github.com/moby/moby/client"
 	"github.com/testcontainers/testcontainers-go"
@@ -24,22 +23,24 @@ func Environment() map[string]string {
 	return map[string]string{"TESTCONTAINERS_RYUK_DISABLED": "true"}
 }
 
-// requiredEngine is the address that RequireEngine was given.
-var requiredEngine atomic.Pointer[string]
+// requiredEngine is the context key of WithEngine.
+type requiredEngine struct{}
 
-// RequireEngine makes this process use no other Docker engine than the one at an address. Pass
-// the value of DOCKER_HOST: if that engine is silent, testcontainers goes on to the local one,
-// and keeps its choice for the whole process. An empty address allows any engine.
-func RequireEngine(address string) { requiredEngine.Store(&address) }
+// WithEngine returns a context under which labs use no other Docker engine than the one at an
+// address. Pass the value of DOCKER_HOST: if that engine is silent, testcontainers goes on to the
+// local one. An empty address allows any engine.
+func WithEngine(ctx context.Context, address string) context.Context {
+	return context.WithValue(ctx, requiredEngine{}, address)
+}
 
-// checkRequiredEngine returns an error if the engine that was found is not the required one.
-func checkRequiredEngine(found string) error {
-	required := requiredEngine.Load()
-	if required == nil || *required == "" || *required == found {
+// checkRequiredEngine returns an error if the engine that was found is not the one of WithEngine.
+func checkRequiredEngine(ctx context.Context, found string) error {
+	required, _ := ctx.Value(requiredEngine{}).(string)
+	if required == "" || required == found {
 		return nil
 	}
 	return fmt.Errorf("%w (DOCKER_HOST=%s does not answer; to use the engine at %s, unset DOCKER_HOST)",
-		ErrNoDocker, *required, found)
+		ErrNoDocker, required, found)
 }
 
 var (
@@ -79,7 +80,7 @@ func connect(ctx context.Context) (engine, error) {
 	if _, err := e.docker.Ping(ctx, client.PingOptions{}); err != nil {
 		return engine{}, errors.Join(fmt.Errorf("%w (%w)", ErrNoDocker, err), e.close())
 	}
-	if err := checkRequiredEngine(e.docker.DaemonHost()); err != nil {
+	if err := checkRequiredEngine(ctx, e.docker.DaemonHost()); err != nil {
 		return engine{}, errors.Join(err, e.close())
 	}
 	r, err := e.docker.Info(ctx, client.InfoOptions{})

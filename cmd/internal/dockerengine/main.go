@@ -20,8 +20,8 @@ func main() {
 			log.Fatal(err)
 		}
 	}
-	container.RequireEngine(os.Getenv("DOCKER_HOST"))
-	engine, err := container.Answers(context.Background())
+	ctx := container.WithEngine(context.Background(), os.Getenv("DOCKER_HOST"))
+	engine, err := container.Answers(ctx)
 	switch {
 	case errors.Is(err, container.ErrNoDocker):
 		fmt.Fprintln(os.Stderr, err)

@@ -107,6 +107,9 @@ func (a Command) Title() string {
 // String returns a call without the program: "removeMember 10.10.10.11".
 func (a Command) String() string { return QuoteWords(a.Words()) }
 
+// GiveUp returns a call as Plan.GiveUp has it: words without quotes, which ParseCall reads.
+func (a Command) GiveUp() string { return strings.Join(a.Words(), " ") }
+
 // Words returns the command line of a call, without quotes.
 func (a Command) Words() []string {
 	if len(a.WaiversOf) > 0 {

@@ -54,6 +54,7 @@ func DraftInventory(ctx context.Context, s *observe.Site, from inventory.Host, u
 	}
 	if _, err := s.PKI.Load(); err != nil || !c.Listed {
 		if where, commands := observe.FetchCredentials(sources, s.PKI, !c.Listed); where != "" {
+			where = advice.PlainHint(where)
 			if len(commands) > 0 {
 				where += " Nothing was copied. To fetch the files:"
 			}

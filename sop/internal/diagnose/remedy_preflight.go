@@ -229,7 +229,8 @@ func withholdRefused(v view.View, all []Diagnosed) []Diagnosed {
 }
 
 func obstacleText(r *plan.Refusal) string {
-	return fmt.Sprintf("safeguard %s would refuse it now: %s.", r.Safeguard, strings.TrimSpace(plan.ShortenRPCErrors(r.Found)+guard.ColonSuffix(r.Hint)))
+	why := plan.ShortenRPCErrors(r.Found) + guard.ColonSuffix(advice.PlainHint(r.Hint))
+	return fmt.Sprintf("safeguard %s would refuse it now: %s.", r.Safeguard, strings.TrimSpace(why))
 }
 
 // shorten ends a remedy before a later call that would be refused, if a removal has made progress

@@ -58,7 +58,7 @@ func corruptData(v view.View) (all []advice.Finding) {
 			f.Message, f.Remedy = f.Message+", and its cause is gone", []advice.Command{advice.Run(advice.TargetAlarmDisarm)}
 		case listed && v.Alive(m):
 			found, hint := procedure.DescribeHashes(v, f.Host)
-			f.Message, f.Manual = f.Message+"; "+found, hint
+			f.Message, f.Manual = f.Message+"; "+found, advice.PlainHint(hint)
 		default:
 			f.Message, f.Manual = f.Message+": "+r.Found, advice.PlainHint(r.Hint)
 		}

@@ -115,8 +115,8 @@ func (r *run) checkEarlierLockout(v view.View, name string, c statedir.Change, p
 		return plan.AsRefusal(clientsAccepted(), &plan.Refusal{Host: name,
 			Found:  "an earlier change on this member still locks a client out: " + firstAndCount(now.failed),
 			Needed: "clients that work again before another member is changed",
-			Hint: fmt.Sprintf("undo that change on every member that has it, then: %s %s; %s %s",
-				advice.TargetStopMember, name, advice.TargetStartMember, name)})
+			Hint: advice.Hint("undo that change on every member that has it, then: %s; %s",
+				advice.StopMember(name), advice.Run(advice.TargetStartMember, name))})
 	}
 	c.LockedOut = nil
 	return r.Site.StateDir().RecordChange(name, pendingPart(c, v, name))

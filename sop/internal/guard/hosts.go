@@ -78,8 +78,8 @@ func HostIsBlank(name string) plan.Safeguard {
 				// The member exited before it could write its WAL, for example on a full disk.
 				// If systemd keeps restarting it, it may have written the WAL and published
 				// its name since the host was observed.
-				isStarting := listed && (!m.Started() || facts.Units[view.UnitName(v, name)].Runs())
-				if isStarting && !d.WAL && HasOnlyInitialFiles(DirEntries(d)) {
+				isNewOrRunning := listed && (!m.Started() || facts.Units[view.UnitName(v, name)].Runs())
+				if isNewOrRunning && !d.WAL && HasOnlyInitialFiles(DirEntries(d)) {
 					continue
 				}
 				own, err := view.Identify(d.WALHead)

@@ -15,7 +15,9 @@ import (
 )
 
 // StateDir returns the state directory of the site's group.
-func (s *Site) StateDir() statedir.Dir { return statedir.Dir{Path: s.State, Group: s.Group} }
+func (s *Site) StateDir() statedir.Dir {
+	return statedir.Dir{Path: s.State, Group: s.Group, Updates: &s.stateUpdates}
+}
 
 // readAdminState reads the state that is stored on the admin host. Polls use a cached copy, because
 // only the run itself changes that state while it polls.

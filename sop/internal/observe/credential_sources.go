@@ -75,7 +75,7 @@ func FetchCredentials(sources []advice.CredentialSource, dir pki.Dir, client boo
 			"skip its command if it must stay on that host.", caKey(s))
 		fetch(caKey(s), dir.CAKeyPath())
 	case slices.ContainsFunc(sources, func(s advice.CredentialSource) bool { return s.Facts.Dirs[path.Dir(s.Installation.CA)].Problem != "" }):
-		where += fmt.Sprintf(" Only root can see whether the CA's key is beside it: %s.", advice.StatusAsRoot())
+		where += advice.Hint(" Only root can see whether the CA's key is beside it: %s.", advice.StatusAsRoot())
 	default:
 		where += " The CA's key was not seen beside it on any member. Without that key, etcdrill writes signing requests for new certificates."
 	}
@@ -98,7 +98,7 @@ func credentialsOnHosts(v view.View) (where string, commands []advice.Command) {
 func WithCredentialSources(v view.View, f advice.Finding) []advice.Finding {
 	switch where, commands := credentialsOnHosts(v); {
 	case where != "":
-		f.Manual, f.Remedy = f.Manual+" Or take the files from a member. "+where, append(commands, advice.CheckAgain())
+		f.Manual, f.Remedy = f.Manual+" Or take the files from a member. "+advice.PlainHint(where), append(commands, advice.CheckAgain())
 		f.When = advice.OnlyIf("you take the files from a member")
 	case slices.ContainsFunc(guard.ReachableHostNames(v), func(h string) bool { return plan.IsHiddenError(view.InstallationOn(v, h).Problem) }):
 		f.Manual, f.Remedy = f.Manual+" With -sudo, status says where these files are on the hosts.", []advice.Command{advice.CheckAgain().With(advice.FlagSudo)}

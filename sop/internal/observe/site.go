@@ -95,9 +95,10 @@ type Site struct {
 	passwordSearched bool   // the members' etcd.pass was read
 	passwordProblem  string // why that gave no password
 
-	adminMu     sync.Mutex // held while the admin host's state is read
-	admin       view.AdminView
-	adminCached bool // admin is still current
+	stateUpdates sync.Mutex // see statedir.Dir.Updates
+	adminMu      sync.Mutex // held while the admin host's state is read
+	admin        view.AdminView
+	adminCached  bool // admin is still current
 }
 
 // Close closes the connections and removes temporary files.

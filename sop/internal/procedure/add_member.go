@@ -65,7 +65,7 @@ func (p AddMember) Plan(v view.View) (plan.Plan, error) {
 		Needs:    p.safeguards(v, endpoints),
 		Warnings: p.warnings(v, endpoints),
 		Subjects: []string{h},
-		GiveUp:   advice.RemoveMember(h).String(),
+		GiveUp:   advice.RemoveMember(h).GiveUp(),
 		Stages: []plan.Stage{
 			stage("add as learner", installAndAddLearner(v, h)...),
 			stage("add to the inventory", addToInventory(h)),

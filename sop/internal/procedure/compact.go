@@ -40,7 +40,7 @@ func (p Compact) Asks(s *view.Scope) { s.Compacted = true }
 // Plan implements Procedure.
 func (p Compact) Plan(v view.View) (plan.Plan, error) {
 	if !v.Exists() {
-		return plan.Plan{}, guard.RefuseNoCluster(v, statusHint)
+		return plan.Plan{}, guard.RefuseNoCluster(v, statusHint())
 	}
 	needs := clusterServes(noAlarmButNoSpace(), p.revisionExists(), guard.SameHash(), guard.VotersKeepUp())
 	if p.Revision < 1 {

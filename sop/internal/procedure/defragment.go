@@ -52,7 +52,7 @@ func (p Defragment) traits() plan.ProcedureTraits { return plan.ProcedureTraits{
 // Plan implements Procedure.
 func (p Defragment) Plan(v view.View) (plan.Plan, error) {
 	if !v.Exists() {
-		return plan.Plan{}, guard.RefuseNoCluster(v, statusHint)
+		return plan.Plan{}, guard.RefuseNoCluster(v, statusHint())
 	}
 	pl := plan.Plan{Needs: clusterServes(
 		guard.NothingPending(),
@@ -174,7 +174,7 @@ func noAlarmButNoSpace() plan.Safeguard {
 				return &plan.Refusal{
 					Found:  "alarm raised: " + a,
 					Needed: "no alarm other than NOSPACE",
-					Hint:   "find the corrupt member first: alarm:list",
+					Hint:   advice.Hint("find the corrupt member first: %s", advice.Run(advice.TargetAlarmList)),
 				}
 			}
 		}

@@ -28,7 +28,7 @@ func (p DisarmAlarm) Asks(s *view.Scope) { s.Hash = true }
 // Plan implements Procedure.
 func (p DisarmAlarm) Plan(v view.View) (plan.Plan, error) {
 	if !v.Exists() {
-		return plan.Plan{}, guard.RefuseNoCluster(v, statusHint)
+		return plan.Plan{}, guard.RefuseNoCluster(v, statusHint())
 	}
 	var steps []plan.Step
 	for _, a := range view.ActiveAlarms(v) {

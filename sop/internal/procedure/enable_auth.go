@@ -37,7 +37,7 @@ func (p EnableAuth) Lossy() {}
 // Plan implements Procedure.
 func (p EnableAuth) Plan(v view.View) (plan.Plan, error) {
 	if !v.Exists() {
-		return plan.Plan{}, guard.RefuseNoCluster(v, statusHint)
+		return plan.Plan{}, guard.RefuseNoCluster(v, statusHint())
 	}
 	loginHosts, postgres := step.LoginHosts(v), postgresToWatch(v)
 	return step.UnlessDone(plan.Plan{

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -45,4 +46,12 @@ func movedClusterHint(v view.View) string {
 	return "cluster " + view.ID(v.Admin.ClusterID) + " is recorded for this inventory but is not on these " +
 		"hosts: " +
 		"add the hosts of its current members to the inventory"
+}
+
+func statusHint() string { return advice.Hint("to diagnose the cluster: %s", advice.Status()) }
+
+func listMembersHint() string { return advice.Hint("to list the members: %s", advice.Status()) }
+
+func statusOrCreateHint() string {
+	return statusHint() + advice.Hint("; to create a new cluster: %s", advice.Run(advice.TargetCreateCluster))
 }

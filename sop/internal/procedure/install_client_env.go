@@ -20,7 +20,7 @@ func (p InstallClientEnv) String() string { return "clientEnv -install" }
 // Plan implements Procedure.
 func (p InstallClientEnv) Plan(v view.View) (plan.Plan, error) {
 	if len(v.LivingVoters()) == 0 {
-		return plan.Plan{}, plan.Refuse(safeguard.VotersAnswer, "", statusHint,
+		return plan.Plan{}, plan.Refuse(safeguard.VotersAnswer, "", statusHint(),
 			"no voter answers, so there are no endpoints to install")
 	}
 	hosts := plan.ClientEnvHosts(v)

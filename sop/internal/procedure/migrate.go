@@ -76,7 +76,7 @@ func (p Migrate) Refuses(v view.View) error {
 	if !sameHosts(voters, p.Hosts) || !sameHosts(voters, wanted) || slices.ContainsFunc(voters, addedElsewhere) {
 		return nil
 	}
-	hint := advice.Hint("to update the endpoint lists: %s; ", advice.ReloadConfig()) + listMembersHint
+	hint := advice.Hint("to update the endpoint lists: %s; ", advice.ReloadConfig()) + listMembersHint()
 	return plan.Refuse(safeguard.NewHosts, "", hint,
 		"the voters are on these %d hosts already", len(voters))
 }

@@ -153,7 +153,7 @@ func (r Relocation) rollbackCommand(v view.View) string {
 		return ""
 	}
 	slices.Sort(old)
-	return advice.Run(advice.TargetMigrate, strings.Join(old, ",")).String()
+	return advice.Run(advice.TargetMigrate, strings.Join(old, ",")).GiveUp()
 }
 
 // estimate describes the estimated duration, based on the size of the database.

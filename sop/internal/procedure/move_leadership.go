@@ -42,7 +42,7 @@ func (p MoveLeadership) traits() plan.ProcedureTraits {
 // can leave an unhealthy host while another member is down.
 func (p MoveLeadership) Plan(v view.View) (plan.Plan, error) {
 	if !v.Exists() {
-		return plan.Plan{}, guard.RefuseNoCluster(v, statusHint)
+		return plan.Plan{}, guard.RefuseNoCluster(v, statusHint())
 	}
 	if err := p.checkPossible(v); err != nil {
 		return plan.Plan{}, err
@@ -77,7 +77,7 @@ func (p MoveLeadership) checkTargetIsVoter(v view.View) error {
 	}
 	m, listed := v.At(p.To)
 	if !listed {
-		return plan.Refuse(safeguard.KnownHost, p.To, listMembersHint, "no member is on %s", p.To)
+		return plan.Refuse(safeguard.KnownHost, p.To, listMembersHint(), "no member is on %s", p.To)
 	}
 	if m.Learner {
 		return plan.Refuse(safeguard.Heir, p.To, advice.Hint("promote it first: %s", advice.AddMember(p.To)),

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -12,17 +11,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// Hints that several refusals give.
-var (
-	statusHint         = advice.Hint("to diagnose the cluster: %s", advice.Status())
-	statusOrCreateHint = statusHint + advice.Hint("; to create a new cluster: %s",
-		advice.Run(advice.TargetCreateCluster))
-	listMembersHint = advice.Hint("to list the members: %s", advice.Status())
-)
-
 // refuseNoClusterToJoin refuses to add members when no member answers.
 func refuseNoClusterToJoin(v view.View) error {
-	return guard.RefuseNoCluster(v, cmp.Or(restartHint(v), movedClusterHint(v), statusOrCreateHint))
+	return guard.RefuseNoCluster(v, cmp.Or(restartHint(v), movedClusterHint(v), statusOrCreateHint()))
 }
 
 func refuseInvalidHost(h string, why error) error {

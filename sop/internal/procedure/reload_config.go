@@ -122,7 +122,7 @@ func (p ReloadConfig) check(v view.View) error {
 		return err
 	}
 	if !v.Exists() {
-		return guard.RefuseNoCluster(v, statusHint)
+		return guard.RefuseNoCluster(v, statusHint())
 	}
 	return p.checkOnly(v)
 }

@@ -69,7 +69,7 @@ func (p RemoveMember) Refuses(v view.View) error {
 	if isKnown || !v.Exists() || view.CheckHostName(h) != nil {
 		return nil
 	}
-	return refuseUnknownHost(h, "give a host, a member ID or a member name; "+listMembersHint)
+	return refuseUnknownHost(h, "give a host, a member ID or a member name; "+listMembersHint())
 }
 
 // Plan implements Procedure.
@@ -80,7 +80,7 @@ func (p RemoveMember) Plan(v view.View) (plan.Plan, error) {
 	}
 	if !v.Exists() {
 		takeDown := advice.Hint("; to take the whole cluster down: %s", advice.Run(advice.TargetDestroyCluster))
-		hint := cmp.Or(restartHint(v), statusHint+takeDown)
+		hint := cmp.Or(restartHint(v), statusHint()+takeDown)
 		return plan.Plan{}, guard.RefuseNoCluster(v, hint)
 	}
 	r := newHostRemoval(v, h)
@@ -226,11 +226,11 @@ func (r hostRemoval) rollbackCommand(v view.View) string {
 	case len(r.alarms) > 0:
 		return ""
 	case r.listed && !view.IsJoining(r.member):
-		return advice.ReloadConfig().String()
+		return advice.ReloadConfig().GiveUp()
 	case r.listed && !guard.HasStandardPeerURL(v, r.member):
 		return ""
 	case !r.listed && step.HasLeftovers(v, r.host):
 		return ""
 	}
-	return advice.AddMember(r.host).String()
+	return advice.AddMember(r.host).GiveUp()
 }

@@ -38,7 +38,7 @@ func (p removeStray) Refuses(v view.View) error {
 	}
 	matches := MembersMatching(v, p.argument)
 	if len(matches) <= 1 {
-		return plan.Refuse(safeguard.KnownHost, "", listMembersHint, "no member has the ID or peer URL %s", p.argument)
+		return plan.Refuse(safeguard.KnownHost, "", listMembersHint(), "no member has the ID or peer URL %s", p.argument)
 	}
 	var commands []string
 	for _, m := range matches {
@@ -51,7 +51,7 @@ func (p removeStray) Refuses(v view.View) error {
 // Plan implements Procedure.
 func (p removeStray) Plan(v view.View) (plan.Plan, error) {
 	if !v.Exists() {
-		return plan.Plan{}, guard.RefuseNoCluster(v, cmp.Or(restartHint(v), statusHint))
+		return plan.Plan{}, guard.RefuseNoCluster(v, cmp.Or(restartHint(v), statusHint()))
 	}
 	m, listed := v.ByID(p.id)
 	if !listed {
@@ -96,7 +96,7 @@ func removePendingStray(pl *plan.Plan, v view.View, m view.Member) {
 func removeStrayVoter(pl *plan.Plan, v view.View, m view.Member) {
 	h := v.HostOf(m)
 	pl.Parting = append(hostsWithDataOf(v, m), h)
-	pl.GiveUp = advice.ReloadConfig().String()
+	pl.GiveUp = advice.ReloadConfig().GiveUp()
 	pl.Needs = hostRemoval{host: h, member: m, listed: true}.clusterSafeguards(v)
 	pl.Needs = replaceSafeguards(pl.Needs, guard.InventoryAgrees(pl.Parting...), guard.NothingElsePending(m))
 

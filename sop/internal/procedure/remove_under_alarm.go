@@ -121,7 +121,7 @@ func DescribeHashes(v view.View, name string) (found, hint string) {
 		switch {
 		case m.Learner:
 		case evidence != nil && h == name:
-			return evidence.Error(), "another alarm is raised too: alarm:list"
+			return evidence.Error(), advice.Hint("another alarm is raised too: %s", advice.Run(advice.TargetAlarmList))
 		case evidence != nil:
 			return evidence.Error(), advice.Hint("remove that member instead: %s", advice.RemoveMember(h))
 		case !l.Hashed:

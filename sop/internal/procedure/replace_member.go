@@ -61,7 +61,7 @@ func (p ReplaceMember) Refuses(v view.View) error {
 	case oldIsMember && newIsKnownVoter:
 		return refuseExistingVoter(p.New, m, advice.Hint("to remove the old member: %s", advice.RemoveMember(p.Old)))
 	case !oldIsMember && !inInventory(v, p.Old) && !hadMember(v, p.Old):
-		return refuseUnknownHost(p.Old, listMembersHint+advice.Hint("; to add a host: %s", advice.AddMember(p.New)))
+		return refuseUnknownHost(p.Old, listMembersHint()+advice.Hint("; to add a host: %s", advice.AddMember(p.New)))
 	}
 	return nil
 }
@@ -72,7 +72,7 @@ func (p ReplaceMember) Plan(v view.View) (plan.Plan, error) {
 		return plan.Plan{}, err
 	}
 	if !v.Exists() {
-		return plan.Plan{}, guard.RefuseNoCluster(v, statusHint)
+		return plan.Plan{}, guard.RefuseNoCluster(v, statusHint())
 	}
 	r := p.relocation(v)
 	pl := r.plan(v)
@@ -83,7 +83,7 @@ func (p ReplaceMember) Plan(v view.View) (plan.Plan, error) {
 	}
 	pl.Warnings = append(pl.Warnings, p.warnings(v, r)...)
 	if hasMember(v, p.New) && len(r.Leaving) > 0 {
-		pl.GiveUp = advice.RemoveMember(p.New).String()
+		pl.GiveUp = advice.RemoveMember(p.New).GiveUp()
 	}
 	return step.UnlessDone(pl, v), nil
 }

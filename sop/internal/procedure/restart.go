@@ -39,7 +39,7 @@ func (p Restart) Awaits(v view.View) error { return step.RunningMembersAnswer(v)
 // Plan implements Procedure.
 func (p Restart) Plan(v view.View) (plan.Plan, error) {
 	if !v.Exists() {
-		return plan.Plan{}, guard.RefuseNoCluster(v, statusHint)
+		return plan.Plan{}, guard.RefuseNoCluster(v, statusHint())
 	}
 	return step.UnlessDone(plan.Plan{
 		Needs:    append(guard.RollingSafeguards(guard.SpareHosts(v)...), allMembersReachable()...),

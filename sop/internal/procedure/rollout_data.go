@@ -221,7 +221,7 @@ func servesWithout(h, dir string) plan.Safeguard {
 				Host:   h,
 				Found:  found,
 				Needed: "a member that serves from its new directory",
-				Hint:   statusHint,
+				Hint:   statusHint(),
 			}
 		},
 	}
@@ -292,7 +292,7 @@ func mayMoveTo(c memberChange, m member.Move) plan.Safeguard {
 			}
 			switch {
 			case len(dirs[m.From.Path].Entries) == 0:
-				r.Found, r.Needed, r.Hint = m.From.Path+" has no data", "the member's own data", statusHint
+				r.Found, r.Needed, r.Hint = m.From.Path+" has no data", "the member's own data", statusHint()
 			case isBelow(m.From.Dir) || view.IsWithin(m.From.Dir, m.To.Dir):
 				r.Found = fmt.Sprintf("one of %s and %s is inside the other", m.From.Dir, m.To.Dir)
 			case slices.ContainsFunc(volatileDirs, isBelow):

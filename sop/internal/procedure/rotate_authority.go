@@ -77,7 +77,7 @@ func (p RotateAuthority) Plan(v view.View) (plan.Plan, error) {
 		return planCARenewal(v, p.Stamp)
 	}
 	if !v.Exists() {
-		return plan.Plan{}, guard.RefuseNoCluster(v, statusHint)
+		return plan.Plan{}, guard.RefuseNoCluster(v, statusHint())
 	}
 	if !usesTLS(v) {
 		return plan.Plan{Warnings: []string{"this cluster has no TLS, so there is no CA"}}, nil

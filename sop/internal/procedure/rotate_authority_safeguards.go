@@ -78,9 +78,8 @@ func membersUseRotatedFiles() plan.Safeguard {
 				} {
 					if f.named != "" && f.named != f.given && !plan.IsManagedCert(v, h, f.named) {
 						return &plan.Refusal{
-							Host: h,
-							Found: fmt.Sprintf("%s uses %s, but the rotation would change %s", file, f.named,
-								f.given) + advice.Hint(", and run %s", advice.Restart()),
+							Host:   h,
+							Found:  fmt.Sprintf("%s uses %s, but the rotation would change %s", file, f.named, f.given),
 							Needed: "the same CA file and certificate for client and peer connections",
 							Hint: fmt.Sprintf("if all members use that file for both, set %s: "+
 								"%s in the inventory; "+

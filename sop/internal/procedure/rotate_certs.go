@@ -40,7 +40,7 @@ func (p RotateCerts) Plan(v view.View) (plan.Plan, error) {
 		return p.planExpired(v), nil
 	}
 	if !v.Exists() {
-		return plan.Plan{}, guard.RefuseNoCluster(v, statusHint+"; only root can check whether "+
+		return plan.Plan{}, guard.RefuseNoCluster(v, statusHint()+"; only root can check whether "+
 			"the certificates have expired, so a dry run needs -sudo for that")
 	}
 	if !usesTLS(v) {

@@ -85,7 +85,7 @@ func (p Snapshot) fromQuorum(v view.View) (plan.Plan, error) {
 		if refusal := firstRefusal(v, guard.VotersAcceptCredentials()); refusal != nil {
 			return plan.Plan{}, refusal
 		}
-		return plan.Plan{}, plan.Refuse(safeguard.VotersAnswer, "", statusHint, "%v", err)
+		return plan.Plan{}, plan.Refuse(safeguard.VotersAnswer, "", statusHint(), "%v", err)
 	}
 	save := plan.SaveSnapshot{To: p.File, From: v.HostOf(from)}
 	return p.plan(v, save, guard.VotersAcceptCredentials(), guard.ClusterIDAsRecorded(), p.quorumHolds()), nil

@@ -56,7 +56,7 @@ func (p Upgrade) Awaits(v view.View) error { return step.RunningMembersAnswer(v)
 // Plan implements Procedure.
 func (p Upgrade) Plan(v view.View) (plan.Plan, error) {
 	if !v.Exists() {
-		return plan.Plan{}, guard.RefuseNoCluster(v, p.manualRollback(v, statusHint))
+		return plan.Plan{}, guard.RefuseNoCluster(v, p.manualRollback(v, statusHint()))
 	}
 	to, err := p.targetRelease(v)
 	if err != nil {
@@ -147,11 +147,11 @@ func (p Upgrade) rollbackCommand(v view.View) string {
 	low, high := view.ReleaseRange(v)
 	switch {
 	case p.Down:
-		return advice.Upgrade(high.String()).String()
+		return advice.Upgrade(high.String()).GiveUp()
 	case low.String() == p.Version:
 		return ""
 	}
-	return advice.Downgrade(low.String()).String()
+	return advice.Downgrade(low.String()).GiveUp()
 }
 
 // manualRollback returns the manual rollback for a cluster that lost its quorum because the new etcd

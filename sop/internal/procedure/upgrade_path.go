@@ -42,7 +42,7 @@ func checkVersionsSupported(v view.View, to view.Release) error {
 		}
 	}
 	if low, _ := view.ReleaseRange(v); low == (view.Release{}) {
-		return plan.Refuse(safeguard.VotersAnswer, "", statusHint, "no voter reports its version")
+		return plan.Refuse(safeguard.VotersAnswer, "", statusHint(), "no voter reports its version")
 	}
 	return nil
 }

@@ -38,8 +38,8 @@ func (d Dir) ReadClientRecord() view.ClientRecord {
 
 // UpdateClientRecord reads the record, applies update and writes it back.
 func (d Dir) UpdateClientRecord(update func(*view.ClientRecord)) error {
-	updates.Lock()
-	defer updates.Unlock()
+	d.Updates.Lock()
+	defer d.Updates.Unlock()
 	r := d.ReadClientRecord()
 	update(&r)
 	return d.writeClientRecord(r)
@@ -55,8 +55,8 @@ func (d Dir) writeClientRecord(r view.ClientRecord) error {
 // RecordEdit records an edit that is about to be made. back means that it rolls back the
 // previous edit.
 func (d Dir) RecordEdit(name, file string, v view.View, after []byte, back bool) error {
-	updates.Lock()
-	defer updates.Unlock()
+	d.Updates.Lock()
+	defer d.Updates.Unlock()
 	h, _ := v.Host(name)
 	r := d.ReadClientRecord()
 	switch file {
@@ -105,8 +105,8 @@ func (d Dir) RecordEdit(name, file string, v view.View, after []byte, back bool)
 
 // RecordAppliedReloads notes the reloads that Patroni has carried out, so that no later run waits for them.
 func (d Dir) RecordAppliedReloads(v view.View) error {
-	updates.Lock()
-	defer updates.Unlock()
+	d.Updates.Lock()
+	defer d.Updates.Unlock()
 	r, changed := d.ReadClientRecord(), false
 	for name, reload := range r.Patroni {
 		if reload.Applied || reload.Told.IsZero() {

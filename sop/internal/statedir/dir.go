@@ -19,10 +19,10 @@ import (
 type Dir struct {
 	Path  string
 	Group string
+	// Updates is held while a record is read, changed and written, because a run changes hosts in
+	// parallel. Only the methods that do so need it.
+	Updates *sync.Mutex
 }
-
-// updates is held while a record is read, changed and written, because hosts are changed in parallel.
-var updates sync.Mutex
 
 // File returns the path of the group's file of a kind, such as "cluster-id".
 func (d Dir) File(kind string) string { return filepath.Join(d.Path, kind+"."+d.Group) }

@@ -67,8 +67,8 @@ func (d Dir) ReadCertRecord() (r view.CertRecord) {
 // UpdateCertRecord reads the certificate record, applies update and writes it back. It is safe for
 // concurrent use.
 func (d Dir) UpdateCertRecord(update func(*view.CertRecord)) error {
-	updates.Lock()
-	defer updates.Unlock()
+	d.Updates.Lock()
+	defer d.Updates.Unlock()
 	r := d.ReadCertRecord()
 	update(&r)
 	if err := writeRecord(d, d.certRecordPath(), r); err != nil {

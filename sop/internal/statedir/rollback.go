@@ -74,8 +74,8 @@ func (d Dir) Changes() (map[string]Change, error) {
 
 // RecordChange stores the change on a host, or deletes it if c is nil.
 func (d Dir) RecordChange(name string, c *Change) error {
-	updates.Lock()
-	defer updates.Unlock()
+	d.Updates.Lock()
+	defer d.Updates.Unlock()
 	all, err := d.Changes()
 	if err != nil {
 		return err

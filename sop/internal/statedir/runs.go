@@ -92,7 +92,7 @@ func (d Dir) GroupsBehind(f view.InventoryFile) map[view.Stride][]string {
 	}
 	behind := map[view.Stride][]string{}
 	for _, name := range inv.Groups() {
-		id := Dir{d.Path, name}.RecordedClusterID()
+		id := Dir{Path: d.Path, Group: name}.RecordedClusterID()
 		if g, err := inv.Group(name); err != nil || name == d.Group || id == 0 || g.Scheme == "http" {
 			continue
 		}

@@ -79,8 +79,8 @@ func checkVIPLocation(v view.View, name, cluster, ip string) error {
 	}
 	slices.Sort(bear)
 	expected := ""
-	leaderHasThisVIP := p.Leader != "" && VIPOf(v, p.Leader) == ip
-	if leaderHasThisVIP && vipManagerRuns(v, p.Leader) {
+	leaderManagesThisVIP := p.Leader != "" && VIPOf(v, p.Leader) == ip
+	if leaderManagesThisVIP && vipManagerRuns(v, p.Leader) {
 		expected = p.Leader
 	}
 	here := slices.Contains(bear, name)
