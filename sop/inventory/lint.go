@@ -587,6 +587,29 @@ func (l *linter) hostName(h Host, ips map[netip.Addr]Host) {
 	ips[ip.Unmap()] = h
 }
 
+// areValid reports whether each of some variables is unset or has a valid value. An invalid one is
+// read as its default, so a check that compares it would quote a value that nobody has written.
+func (l *linter) areValid(x values, names ...string) bool {
+	trial := &linter{v: l.v, found: map[Finding]bool{}}
+	for _, name := range names {
+		y, isSet := x.get(x.strongest(name))
+		if !isSet {
+			continue
+		}
+		if y.unresolved != nil {
+			return false
+		}
+		k, _ := known(name)
+		trial.value(y, k)
+	}
+	for f := range trial.found {
+		if f.Level == Fault {
+			return false
+		}
+	}
+	return true
+}
+
 // values runs the checks that need resolved values or several values together.
 func (l *linter) values() {
 	g := l.group
@@ -604,19 +627,22 @@ func (l *linter) values() {
 		return h.at(), "host " + h.Name
 	}
 	for _, h := range g.Hosts {
-		if h.ClientPort == h.PeerPort {
+		x := resolved[h.Name]
+		if h.ClientPort == h.PeerPort && l.areValid(x, "etcd_port", "etcd_peer_port") {
 			where, on := at(h, "etcd_peer_port", "etcd_port")
 			l.add(where, Fault, fmt.Sprintf("port %d on %s is both the client port and the peer port", h.PeerPort, on), "use two ports")
 		}
 		data, wal := path.Clean(h.DataDir), path.Clean(h.WALDir)
-		if h.WALDir != "" && (data == wal || strings.HasPrefix(wal+"/", data+"/") || strings.HasPrefix(data+"/", wal+"/")) {
+		overlap := strings.HasPrefix(wal+"/", data+"/") || strings.HasPrefix(data+"/", wal+"/")
+		if h.WALDir != "" && overlap && l.areValid(x, "etcd_data", "etcd_wal_dir") {
 			where, on := at(h, "etcd_wal_dir")
 			l.add(where, Fault, fmt.Sprintf("etcd_wal_dir %s on %s and etcd_data %s overlap", wal, on, data), "use separate directories")
 		}
-		x := resolved[h.Name]
 		election := x.positive("etcd_election_timeout", defaultElection, maxElection)
 		heartbeat := x.positive("etcd_heartbeat_interval", defaultHeartbeat, maxElection)
-		if election < 5*heartbeat && (l.numbered || x.has("etcd_election_timeout")) {
+		timeoutIsKnown := l.numbered || x.has("etcd_election_timeout")
+		timesAreValid := l.areValid(x, "etcd_election_timeout", "etcd_heartbeat_interval")
+		if election < 5*heartbeat && timeoutIsKnown && timesAreValid {
 			where, on := at(h, "etcd_election_timeout", "etcd_heartbeat_interval")
 			l.add(where, Fault, fmt.Sprintf("the election timeout of %d ms on %s is less than 5 heartbeats of %d ms; etcd would not start", election, on, heartbeat),
 				fmt.Sprintf("set this: etcd_election_timeout: %d", min(10*heartbeat, maxElection)))
@@ -697,10 +723,14 @@ func (l *linter) client(resolved map[string]values) {
 func (l *linter) ports(resolved map[string]values) {
 	for _, x := range resolved {
 		port, set := x.raw("etcd_port")
-		if !set || port.on == "all.vars" {
+		if !set || port.on == "all.vars" || !l.areValid(x, "etcd_port") {
 			continue
 		}
 		all := l.v.groupVars("all")
+		if !l.areValid(all, "etcd_port") {
+			l.add(all.at("etcd_port"), Warning, "etcd_port on all.vars, which PostgreSQL and infra hosts use, is not a known port", "set it to the members' port")
+			continue
+		}
 		here := x.port("etcd_port", defaultClientPort)
 		if there := all.port("etcd_port", defaultClientPort); here != there {
 			l.add(port.at(), Warning, fmt.Sprintf("etcd_port %d is set only on %s, so PostgreSQL and infra hosts would connect to port %d", here, port.on, there),

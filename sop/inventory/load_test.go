@@ -325,3 +325,24 @@ warning: inv.yml:8: ansible_user on host db1 refers to who, which is not defined
 errors: 1, warnings: 1
 `, r.Text())
 }
+
+func TestFindingsQuoteNoDefaultForAnInvalidValue(t *testing.T) {
+	for variables, fallback := range map[string]string{
+		"      vars: { etcd_election_timeout: soon, etcd_heartbeat_interval: 500 }": "1000 ms",
+		"      vars: { etcd_port: abc, etcd_peer_port: 2379 }":                      "port 2379",
+		"      vars: { etcd_port: abc }\n  vars: { etcd_port: 2179 }":               "etcd_port 2379",
+		"      vars: { etcd_port: 2179 }\n  vars: { etcd_port: abc }":               "port 2379",
+		"      vars: { etcd_data: data, etcd_wal_dir: /data/etcd/wal }":             "overlap",
+	} {
+		v, err := Parse("site.yml", []byte(trio+variables+"\n"))
+		require.NoError(t, err)
+		require.NotEmpty(t, lintText(v))
+		require.NotContains(t, lintText(v), fallback)
+	}
+}
+
+func TestValidPortsMustDiffer(t *testing.T) {
+	v, err := Parse("site.yml", []byte(trio+"      vars: { etcd_peer_port: 2379 }\n"))
+	require.NoError(t, err)
+	require.Contains(t, lintText(v), "error: port 2379 on group etcd is both the client port and the peer port")
+}
