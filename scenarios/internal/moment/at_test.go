@@ -26,3 +26,9 @@ func TestMoments(t *testing.T) {
 	require.Equal(t, `before "restart etcd" (2)`, Nth(Before("restart etcd"), 2).String())
 	require.Equal(t, "after the procedure", Afterwards().String())
 }
+
+func TestTLSFilesKeepTheirReleasedTitles(t *testing.T) {
+	m := Moment{StepID: sop.StepWriteCert, Title: "write /etc/ssl/etcd/ssl/member-db1.pem", State: sop.Began}
+	require.True(t, Matches(Before("write server.crt"), m))
+	require.Equal(t, "write-server-crt", LegacyPointStep(m))
+}

@@ -1,6 +1,7 @@
 package step
 
 import (
+	"cmp"
 	"crypto/x509"
 
 	"github.com/etcdrill/etcdrill/sop/internal/certs"
@@ -92,5 +93,5 @@ func writeTLSFile(h string, f view.File, file string) plan.Step {
 	if file != f.Path() {
 		a.At = file
 	}
-	return plan.Step{ID: plan.WriteStepIDs[f], Title: "write " + string(f), Host: h, Act: a, Until: guard.FileInstalled(a)}
+	return plan.Step{ID: plan.WriteStepIDs[f], Title: "write " + cmp.Or(a.At, string(f)), Host: h, Act: a, Until: guard.FileInstalled(a)}
 }
