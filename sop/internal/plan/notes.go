@@ -11,34 +11,65 @@ import (
 // hostMark stands for the host in a note that is the same for several hosts.
 const hostMark = "\x00"
 
-// listableHost matches a note in which a list can take the place of its one host.
-var listableHost = regexp.MustCompile(`^(?:\x00: |[^\x00]* (?:on|of|from) \x00)[^\x00]*$`)
+// nameMark stands for the quoted name that belongs to that host, such as the subject of its certificate.
+const nameMark = "\x01"
 
-// OncePerNote merges the notes that differ only in their host, and drops repeated ones. The
-// order stays, and no fact is lost. All output that lists notes passes through it.
+var (
+	// listableHost matches a note in which a list can take the place of its one host.
+	listableHost = regexp.MustCompile(`^(?:\x00:|[^\x00]* (?:on|of|from) \x00[.,:;)]*)(?: [^\x00]*)?$`)
+	quotedName   = regexp.MustCompile(`"[\w.-]+"`)
+	// address matches a word that is HOST:PORT or a URL. Its group is the host.
+	address = regexp.MustCompile(`^["(]*(?:\w+://)?\[?([^\[\]/]+?)\]?:\d+(?:[/".,:;)]\S*)?$`)
+)
+
+// A mergedNote is a note that is the same for several hosts.
+type mergedNote struct {
+	pattern      string // with hostMark, and perhaps nameMark
+	hosts, names []string
+}
+
+// OncePerNote merges the notes that differ only in their host and in a quoted name, and drops repeated
+// ones. The order stays, and no fact is lost. All output that lists notes passes through it.
 func OncePerNote(notes, hosts []string) []string {
 	isHost := hostSet(hosts)
-	var patterns []string
-	hostsOf := map[string][]string{}
+	var all []*mergedNote
+	var seen []string
 	for _, note := range notes {
+		if slices.Contains(seen, note) {
+			continue
+		}
+		seen = append(seen, note)
 		pattern, host := markHost(note, isHost)
-		if _, seen := hostsOf[pattern]; !seen {
-			patterns = append(patterns, pattern)
+		pattern, name := markName(pattern)
+		at := slices.IndexFunc(all, func(m *mergedNote) bool {
+			return m.pattern == pattern && !slices.Contains(m.hosts, host)
+		})
+		if at < 0 {
+			at = len(all)
+			all = append(all, &mergedNote{pattern: pattern})
 		}
-		if !slices.Contains(hostsOf[pattern], host) {
-			hostsOf[pattern] = append(hostsOf[pattern], host)
-		}
+		all[at].hosts = append(all[at].hosts, host)
+		all[at].names = append(all[at].names, name)
 	}
 	var merged []string
-	for _, pattern := range patterns {
-		list := strings.Join(hostsOf[pattern], ", ")
-		if len(hostsOf[pattern]) == 1 || listableHost.MatchString(pattern) {
-			merged = append(merged, strings.ReplaceAll(pattern, hostMark, list))
-		} else {
-			merged = append(merged, "for each HOST of "+list+": "+strings.ReplaceAll(pattern, hostMark, "HOST"))
-		}
+	for _, m := range all {
+		merged = append(merged, m.String())
 	}
 	return merged
+}
+
+// String lists the names in the order of the hosts, unless all are the same.
+func (m *mergedNote) String() string {
+	names := m.names
+	if len(slices.Compact(slices.Clone(names))) == 1 {
+		names = names[:1]
+	}
+	text := strings.Replace(m.pattern, nameMark, strings.Join(names, ", "), 1)
+	list := strings.Join(m.hosts, ", ")
+	if len(m.hosts) == 1 || listableHost.MatchString(text) {
+		return strings.ReplaceAll(text, hostMark, list)
+	}
+	return "for each HOST of " + list + ": " + strings.ReplaceAll(text, hostMark, "HOST")
 }
 
 func hostSet(hosts []string) map[string]bool {
@@ -54,16 +85,49 @@ func DifferOnlyInHost(a, b string, hosts []string) bool {
 	return len(OncePerNote([]string{a, b}, hosts)) == 1
 }
 
-// markHost replaces the first host that a note names with hostMark, wherever it is a whole word.
+// markHost replaces one host with hostMark, wherever it is a whole word or the host of an address.
+// It takes the first host that is a whole word, or else the first in an address.
 func markHost(note string, isHost map[string]bool) (pattern, host string) {
 	words := strings.Split(note, " ")
+	for _, hostIn := range []func(string) (string, int){wholeWord, hostOfAddress} {
+		for _, word := range words {
+			if name, _ := hostIn(word); host == "" && isHost[name] {
+				host = name
+			}
+		}
+	}
+	if host == "" {
+		return note, ""
+	}
 	for i, word := range words {
-		name := strings.TrimRight(word, ".,:;)")
-		if isHost[name] && (host == "" || host == name) {
-			host, words[i] = name, hostMark+word[len(name):]
+		name, at := wholeWord(word)
+		if name != host {
+			name, at = hostOfAddress(word)
+		}
+		if name == host {
+			words[i] = word[:at] + hostMark + word[at+len(host):]
 		}
 	}
 	return strings.Join(words, " "), host
+}
+
+func wholeWord(word string) (name string, at int) { return strings.TrimRight(word, ".,:;)"), 0 }
+
+func hostOfAddress(word string) (name string, at int) {
+	match := address.FindStringSubmatchIndex(word)
+	if match == nil {
+		return "", 0
+	}
+	return word[match[2]:match[3]], match[2]
+}
+
+// markName replaces the first quoted name with nameMark, if the note can have a list of hosts.
+func markName(pattern string) (marked, name string) {
+	name = quotedName.FindString(pattern)
+	if name == "" || !listableHost.MatchString(pattern) {
+		return pattern, ""
+	}
+	return strings.Replace(pattern, name, nameMark, 1), name
 }
 
 // HostNames lists the hosts that a note about this View can name.

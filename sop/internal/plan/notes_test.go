@@ -22,6 +22,13 @@ func TestOncePerNote(t *testing.T) {
 		{"db1 is down; run purgeHost db1|db2 is down; run purgeHost db2", "for each HOST of db1, db2: HOST is down; run purgeHost HOST"},
 		{"7 watches on db1|8 watches on db2", "7 watches on db1|8 watches on db2"},
 		{"a file on db1 lists db2|a file on db2 lists db1", "a file on db1 lists db2|a file on db2 lists db1"},
+		{"cannot connect to db1:2379: refused|cannot connect to db2:2379: refused", "for each HOST of db1, db2: cannot connect to HOST:2379: refused"},
+		{"no answer from https://db1:2379|no answer from https://db2:2379", "for each HOST of db1, db2: no answer from https://HOST:2379"},
+		{"db2:2380 is closed for db1|db2:2380 is closed for db10", "for each HOST of db1, db10: db2:2380 is closed for HOST"},
+		{`db1 has "a"|db2 has "b"`, `db1 has "a"|db2 has "b"`},
+		{`TLS fails on db1: "etcd-1" expired|TLS fails on db2: "etcd-2" expired`, `TLS fails on db1, db2: "etcd-1", "etcd-2" expired`},
+		{`the unit on db1 is "etcd"|the unit on db2 is "etcd"`, `the unit on db1, db2 is "etcd"`},
+		{`the key "a" on db1 is bad|the key "b" on db1 is bad`, `the key "a" on db1 is bad|the key "b" on db1 is bad`},
 		{"no data in /srv/db1|no data in /srv/db2", "no data in /srv/db1|no data in /srv/db2"},
 	} {
 		require.Equal(t, tc.want, strings.Join(plan.OncePerNote(strings.Split(tc.notes, "|"), []string{"db1", "db2", "db10"}), "|"))
