@@ -131,9 +131,9 @@ func roomForWAL(name string) plan.Safeguard {
 // cluster keeps running as it is, and status reports the warnings for it.
 func inventoryWarnings(v view.View) []string {
 	var all []string
-	for _, f := range v.Inventory.Warnings {
+	for _, f := range view.InventoryWarnings(v) {
 		if f.Level == inventory.Warning {
-			all = append(all, fmt.Sprintf("inventory, line %d: %s (%s)", f.Line, f.Text, f.Fix))
+			all = append(all, fmt.Sprintf("%s:%d: %s (%s)", f.File, f.Line, f.Text, f.Fix))
 		}
 	}
 	return all
