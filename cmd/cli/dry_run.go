@@ -43,15 +43,24 @@ func (s *session) showPlan(ctx context.Context, p sop.Procedure) error {
 		}
 		fmt.Fprintf(s.Stdout, "plan of %s (dry run: nothing is changed%s)\n", p, hint)
 		fmt.Fprint(s.Stdout, s.planText(plan, v), patch, s.planEnding(plan, v))
-		if refusals := plan.Objections(v, r.Waive...); len(refusals) > 0 {
-			refusals[0].Found = "" // the plan says it
-			fmt.Fprint(s.Stderr, "\nA run would be "+s.ending(p, res, refusals[0]))
-		}
+		fmt.Fprint(s.Stderr, s.resolutionText(p, res, plan.Objections(v, r.Waive...)))
 	}
 	if e := s.call.Text("expect"); e != "" && e != hash {
 		return failed(fmt.Errorf("%w: %s was reviewed, but the current plan is %s", sop.ErrPlanChanged, e, hash))
 	}
 	return nil
+}
+
+// resolutionText says how to resolve the first refusal that a dry run has shown.
+func (s *session) resolutionText(p sop.Procedure, res sop.Result, refusals []*sop.Refusal) string {
+	if len(refusals) == 0 {
+		return ""
+	}
+	which := "the refusal"
+	if len(refusals) > 1 {
+		which = "the first refusal"
+	}
+	return "\nTo resolve " + which + ":\n" + s.ending(p, res, refusals[0]).ResolutionText()
 }
 
 // planText is the plan for a reviewer, or with -verbose every step with its manual command.

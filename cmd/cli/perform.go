@@ -113,17 +113,17 @@ func (s *session) run(ctx context.Context, p sop.Procedure) error {
 }
 
 // ending returns the last lines of a run or a dry run.
-func (s *session) ending(p sop.Procedure, res sop.Result, err error) string {
+func (s *session) ending(p sop.Procedure, res sop.Result, err error) sop.Ending {
 	again := s.command
 	if s.call.Bool("plan") {
 		again = s.dryRunCommand(s.call.Bool("sudo")) // the advice must not turn a dry run into a real one
 	}
-	return sop.Ending{Procedure: p, Err: err, Result: res, Command: again, Prefix: s.prefix(), Now: time.Now(), Waive: waived(s.call), Caller: s.caller()}.Text()
+	return sop.Ending{Procedure: p, Err: err, Result: res, Command: again, Prefix: s.prefix(), Now: time.Now(), Waive: waived(s.call), Caller: s.caller()}
 }
 
 // finish reports how a run ended and picks the exit status.
 func (s *session) finish(p sop.Procedure, res sop.Result, err error) error {
-	text := s.ending(p, res, err)
+	text := s.ending(p, res, err).Text()
 	if status := sop.ExitStatus(err, res.Changed); status != sop.ExitOK {
 		return exitText(status, text)
 	}

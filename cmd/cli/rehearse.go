@@ -128,7 +128,7 @@ func (s *session) preflight(ctx context.Context, p sop.Procedure) (pre scenarios
 	if refusal, ok := errors.AsType[*sop.Refusal](err); ok {
 		pre.Safeguard = refusal.Safeguard
 	}
-	pre.Problem, pre.Status = strings.TrimSpace(s.ending(p, res, err)), sop.ExitStatus(err, false)
+	pre.Problem, pre.Status = strings.TrimSpace(s.ending(p, res, err).Text()), sop.ExitStatus(err, false)
 	return pre
 }
 

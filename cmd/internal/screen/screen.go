@@ -135,6 +135,8 @@ func (s *Screen) follow(r sop.Record, p placed) {
 		p.wait = r.Brief()
 	case sop.Answered:
 		p.answer = r.Brief()
+	case sop.Skipped:
+		p.stage.skipReason = cmp.Or(r.Detail, p.stage.skipReason)
 	}
 	s.waitFor("")
 	p.stage.began = cmp.Or(p.stage.began, s.now())

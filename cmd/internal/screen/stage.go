@@ -33,6 +33,7 @@ type stage struct {
 	steps        []*step
 	began, ended time.Time
 	wait         string // what it waits for, apart from its steps
+	skipReason   string // why a step was skipped although its change has not been made
 }
 
 type step struct {
@@ -113,7 +114,7 @@ func (l layout) live(s *stage) []string {
 func (l layout) final(s *stage, st state) []string {
 	title := s.title
 	if st == skipped {
-		title += " (nothing to change)"
+		title += " (" + cmp.Or(s.skipReason, "nothing to change") + ")"
 	}
 	lines := l.heading(s, st, title)
 	for _, step := range s.steps {

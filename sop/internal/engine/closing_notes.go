@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -34,10 +35,26 @@ func setAsideNotes(p plan.Plan, v view.View) []string {
 	return notes
 }
 
+// unrestorableNotes warns if a plan has saved a snapshot that restore will reject.
+func unrestorableNotes(p plan.Plan, v view.View) []string {
+	saved := v.Admin.Snapshot
+	if saved == nil || p.Empty() || len(plan.PendingSteps(p, v)) > 0 {
+		return nil
+	}
+	err := snapshotfile.CheckRestorable(*saved)
+	if err == nil {
+		return nil
+	}
+	return []string{fmt.Sprintf("Warning: restore will reject %s: %v. Save another snapshot after a client has written a key.", saved.Path, err)}
+}
+
 // ClosingNotes are the facts that the last lines of a run must not leave out, whether
 // or not it reached its goal. v is the last observation.
 func ClosingNotes(p plan.Procedure, pl plan.Plan, v view.View) []string {
 	notes := setAsideNotes(pl, v)
+	if plan.TraitsOf(p).OnlySaves {
+		notes = append(notes, unrestorableNotes(pl, v)...)
+	}
 	if plan.TraitsOf(p).CreatesWithoutAuth {
 		if notice := step.AuthOffNotice(v); notice != "" {
 			notes = append(notes, "Warning: "+notice+". To turn it on, run enableAuth.")

@@ -45,7 +45,15 @@ func (r *run) warn(detail string) error {
 
 // recordEnd journals that a step is done or skipped.
 func (r *run) recordEnd(s numberedStep, state journal.State, began time.Time) error {
-	return r.record(journal.RecordWithState(s.rec, state, "", r.Site.Now().Sub(began)))
+	return r.record(r.endRecord(s, state, r.Site.Now().Sub(began)))
+}
+
+func (r *run) endRecord(s numberedStep, state journal.State, took time.Duration) journal.Record {
+	var detail string
+	if state == journal.Skipped {
+		detail = plan.SkipReason(s.Step, r.view)
+	}
+	return journal.RecordWithState(s.rec, state, detail, took)
 }
 
 // recordWait journals what a step waits for.

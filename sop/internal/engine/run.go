@@ -106,12 +106,16 @@ func (r *run) makePlan() (err error) {
 // this is the reviewed plan, and journals its warnings.
 func (r *run) announce() error {
 	cluster := view.ID(r.view.ClusterID())
+	detail := "plan " + r.plan.Digest(r.view) + r.reasonSuffix()
+	if r.view.ClusterID() != 0 {
+		detail = "cluster " + cluster + ", " + detail
+	}
 	err := r.record(journal.Record{
 		State:   journal.Began,
 		Cluster: cluster,
 		Term:    agreedTerm(r.view),
 		Token:   step.ClusterToken(r.plan),
-		Detail:  fmt.Sprintf("cluster %s, plan %s", cluster, r.plan.Digest(r.view)) + r.reasonSuffix(),
+		Detail:  detail,
 	})
 	if err != nil || r.plan.Empty() {
 		return err

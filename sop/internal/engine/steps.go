@@ -78,7 +78,7 @@ func (r *run) runNext(ctx context.Context, all []numberedStep) (int, error) {
 	s := all[0]
 	nothingHasChanged := r.actedAt.IsZero()
 	if nothingHasChanged && needsOnlyBasicView(s.Step) && s.Until(r.view) == nil {
-		return 1, r.record(journal.RecordWithState(s.rec, journal.Skipped, "", 0))
+		return 1, r.record(r.endRecord(s, journal.Skipped, 0))
 	}
 	if err := r.checkChangesBefore(ctx, s.Step); err != nil {
 		return 0, err

@@ -44,7 +44,13 @@ type Ending struct {
 // Text reports how a run ended: what happened, whether it is safe to walk away, what is
 // pending, and the commands to go on and to give up. It offers no command that the last
 // observation shows to be refused.
-func (o Ending) Text() string {
+func (o Ending) Text() string { return o.text((*plan.Refusal).Text) }
+
+// ResolutionText is Text for a refusal that the result of a dry run has already shown. It says how to
+// resolve the refusal, and does not repeat its safeguard and what was found.
+func (o Ending) ResolutionText() string { return o.text(plan.ResolutionText) }
+
+func (o Ending) text(formatRefusal func(*plan.Refusal) string) string {
 	var b strings.Builder
 	notes := engine.ClosingNotes(o.Procedure, o.Result.Plan, o.Result.View) // of the plan that was carried out
 	followUps := o.followUps()
@@ -53,7 +59,7 @@ func (o Ending) Text() string {
 	obstacle := o.obstacle()
 	causes := o.causes(obstacle)
 	if o.Err != nil {
-		b.WriteString(o.reason(len(causes) > 0))
+		b.WriteString(o.reason(len(causes) > 0, formatRefusal))
 	}
 	if errors.Is(o.Err, engine.ErrPlanChanged) { // -plan without -sudo may never show this plan
 		b.WriteString("The current plan is:\n" + o.currentPlanText())
@@ -146,7 +152,7 @@ func RemainingPlan(o Ending) plan.Plan {
 
 // reason says why a run stopped. A diagnosis replaces the general hint of a safeguard that
 // is about the state of the cluster.
-func (o Ending) reason(diagnosed bool) string {
+func (o Ending) reason(diagnosed bool, formatRefusal func(*plan.Refusal) string) string {
 	var r *plan.Refusal
 	if !errors.As(o.Err, &r) {
 		if o.interrupted() {
@@ -163,7 +169,7 @@ func (o Ending) reason(diagnosed bool) string {
 	if !diagnosed {
 		observe.AddCredentialSources(&shown, o.Result.View, o.Caller)
 	}
-	return WithRunnableCommands(shown, o.Result.View, o.Caller).Text()
+	return formatRefusal(WithRunnableCommands(shown, o.Result.View, o.Caller))
 }
 
 func (o Ending) interrupted() bool {

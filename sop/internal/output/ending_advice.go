@@ -106,7 +106,11 @@ func (o Ending) continueText(obstacle *plan.Refusal, causes []diagnose.Diagnosed
 		return a.Calls(advice.TargetRestore, advice.TargetCreateCluster) || p != nil && p.String() == o.Procedure.String()
 	})
 	if obstacle != nil && !replaced && !safeguard.Named(obstacle.Safeguard).Lasting {
-		fmt.Fprintf(&b, "Later:   %s   # refused by %s until that is repaired\n", o.Command, obstacle.Safeguard)
+		when := "when that is repaired"
+		if !refused { // no refusal above names the safeguard
+			when = "refused by " + obstacle.Safeguard + " until that is repaired"
+		}
+		fmt.Fprintf(&b, "Later:   %s   # %s\n", o.Command, when)
 	}
 	return b.String()
 }

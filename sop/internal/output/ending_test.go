@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 	"testing"
 	"time"
 
@@ -77,7 +78,7 @@ func TestEnding(t *testing.T) {
 
 	text := ending(&plan.Refusal{Safeguard: "no-alarm", Found: "an alarm"}, engine.Result{Plan: fake.Add(h), View: fake.ClusterView(3, 0, 0)})
 	require.Contains(t, text, "Safe to walk away: nothing was changed.\n")
-	require.Contains(t, text, "Later:   go tool mage addMember 10.10.10.13   # refused by no-alarm until that is repaired\n")
+	require.Contains(t, text, "Later:   go tool mage addMember 10.10.10.13   # when that is repaired\n")
 	require.NotContains(t, text, "Give up")
 
 	pends := engine.Result{Plan: fake.Add(h), View: fake.ClusterView(3, 0, 1)} // a learner from an earlier run
@@ -118,4 +119,30 @@ func TestEnding(t *testing.T) {
 	require.Contains(t, ending(err, lost), "Go on:   go tool mage addMember 10.10.10.13 -confirm=1f\n")
 	err = plan.Agreement{Out: io.Discard, Given: "2f"}.Ask(t.Context(), *lost.Plan.Consent)
 	require.NotContains(t, ending(err, lost), "1f\n")
+}
+
+func TestSnapshotWarnsIfRestoreWillRejectIt(t *testing.T) {
+	t.Parallel()
+	ending := func(revision int64) string {
+		v := fake.ClusterView(3, 0, 0)
+		v.Admin.Snapshot = &view.Saved{Path: "s.db", Revision: revision}
+		saved := plan.Step{Act: plan.SaveSnapshot{}, Until: func(view.View) error { return nil }}
+		res := engine.Result{View: v, Plan: plan.Plan{Stages: []plan.Stage{{Steps: []plan.Step{saved}}}}}
+		return output.Ending{Procedure: procedure.Snapshot{File: "s.db"}, Result: res}.Text()
+	}
+	require.Contains(t, ending(0), "Warning: restore will reject s.db: it contains no keys.")
+	require.NotContains(t, ending(2), "Warning")
+}
+
+func TestResolutionDoesNotRepeatTheRefusal(t *testing.T) {
+	t.Parallel()
+	ending := output.Ending{
+		Procedure: planned{},
+		Err:       &plan.Refusal{Safeguard: "no-alarm", Found: "NOSPACE is raised", Hint: "free space"},
+		Result:    engine.Result{View: fake.ClusterView(3, 0, 0)},
+	}
+	require.Equal(t, 1, strings.Count(ending.Text(), "no-alarm"))
+	require.NotContains(t, ending.ResolutionText(), "no-alarm")
+	require.NotContains(t, ending.ResolutionText(), "NOSPACE")
+	require.Contains(t, ending.ResolutionText(), "  instead  free space\n")
 }

@@ -34,7 +34,7 @@ type Terminal struct {
 
 	stage     string
 	positions []stagePosition      // by Record.Step - 1; empty if the plan is not known
-	waits     map[string]time.Time // when each reason was last printed, by waitKey
+	waits     map[string]waitTimes // by waitKey
 	lastWait  string               // the reason that was printed last in this stage
 	warned    []string             // the warnings that were printed in this run
 	said      textfmt.Said
@@ -42,10 +42,13 @@ type Terminal struct {
 	failed    error
 }
 
+// waitTimes say when a reason to wait was printed first and last.
+type waitTimes struct{ began, printed time.Time }
+
 // NewTerminal writes progress to w, with times in zone. Characters outside ASCII are
 // escaped unless tty is set.
 func NewTerminal(w io.Writer, tty bool, zone *time.Location) *Terminal {
-	return &Terminal{w: w, tty: tty, zone: zone, waits: map[string]time.Time{}, answers: map[int]string{}}
+	return &Terminal{w: w, tty: tty, zone: zone, waits: map[string]waitTimes{}, answers: map[int]string{}}
 }
 
 // Append implements Journal. If the output is closed, the error is ErrInterrupted,
@@ -101,7 +104,11 @@ func (t *Terminal) appendByStep(r journal.Record) {
 	say := func(s string) { t.line(t.head(r), s) }
 	switch r.State {
 	case journal.Skipped:
-		say("skipped: " + r.Subject())
+		text := "skipped: " + r.Subject()
+		if r.Detail != "" {
+			text += " (" + r.Detail + ")"
+		}
+		say(text)
 	case journal.Recorded:
 		say("starting: " + cmp.Or(r.Act, r.Subject()))
 	case journal.Answered:
@@ -132,10 +139,15 @@ func (t *Terminal) appendByStep(r journal.Record) {
 // isWaitDue reports whether a wait has a new reason, or was last printed long ago.
 func (t *Terminal) isWaitDue(r journal.Record) bool {
 	key := waitKey(r)
-	if last, printed := t.waits[key]; printed && r.Time.Sub(last) < repeatWait {
+	times, isRepeated := t.waits[key]
+	if isRepeated && r.Time.Sub(times.printed) < repeatWait {
 		return false
 	}
-	t.waits[key] = r.Time
+	if !isRepeated {
+		times.began = r.Time
+	}
+	times.printed = r.Time
+	t.waits[key] = times
 	return true
 }
 

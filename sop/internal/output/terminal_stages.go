@@ -1,8 +1,10 @@
 package output
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -69,15 +71,16 @@ func (t *Terminal) beginStage(r journal.Record) {
 	}
 	t.stage, t.lastWait = title, ""
 	if isSkipped {
-		title += " (nothing to change)"
+		title += " (" + cmp.Or(r.Detail, plan.NothingToChange) + ")"
 	}
 	t.line(t.clock(r), title)
 }
 
-// waitText returns the line of a wait. A reason that was given before, for another step, is not repeated.
+// waitText returns the line of a wait. A reason that was given before comes with what is new: how
+// long the wait has lasted, or the step that waits now.
 func (t *Terminal) waitText(r journal.Record) (text string, isDue bool) {
 	r.Detail = r.Brief()
-	_, isRepeated := t.waits[waitKey(r)]
+	earlier, isRepeated := t.waits[waitKey(r)]
 	continuesLast := r.Detail == t.lastWait && !isRepeated // the next step waits for the same
 	if !t.isWaitDue(r) || continuesLast {
 		return "", false
@@ -86,8 +89,8 @@ func (t *Terminal) waitText(r journal.Record) (text string, isDue bool) {
 	if text = t.said.Fresh(r.Detail); text != "" {
 		return text, true
 	}
-	if r.Step == 0 {
-		return "as above", true
+	if isRepeated {
+		return fmt.Sprintf("%s (for %v)", r.Detail, r.Time.Sub(earlier.began).Round(time.Second)), true
 	}
-	return r.Subject() + " (as above)", true
+	return fmt.Sprintf("%s (%s)", r.Detail, r.Subject()), true
 }

@@ -3,6 +3,7 @@ package output_test
 import (
 	"encoding/json"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -15,7 +16,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/output"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // printedFor returns the terminal output for the records, which it timestamps one second apart.
@@ -212,4 +215,37 @@ func TestHeader(t *testing.T) {
 	for line := range strings.SplitSeq(output.Header(v, "LAB"), "\n") {
 		require.LessOrEqual(t, len(line), 80)
 	}
+}
+
+func TestEveryWaitHasItsReason(t *testing.T) {
+	for _, step := range []int{0, 1} {
+		wait := journal.Record{State: journal.Waiting, Step: step, Title: "restart", Detail: "the member does not answer yet"}
+		printed := printedFor(t, false, slices.Repeat([]journal.Record{wait}, 25)...)
+		require.Equal(t, 3, strings.Count(printed, wait.Detail), printed)
+		fake.RequireSaidOnce(t, printed)
+	}
+}
+
+func TestWarningsHaveNoRawErrors(t *testing.T) {
+	warning := journal.Record{State: journal.Warned, Detail: "db1: " + fake.RefusedRPC}
+	require.Equal(t, "18:49:00 UTC warning: db1: connection refused\n", printedFor(t, false, warning))
+	p := plan.Plan{Warnings: []string{warning.Detail}}
+	require.Contains(t, p.Details(view.View{}), "warning: db1: connection refused\n")
+}
+
+func TestAlarmListHasNoRawErrors(t *testing.T) {
+	text := procedure.AlarmReport{
+		Alarms:    []procedure.AlarmStatus{{Kind: "NOSPACE", Cause: "no answer: " + fake.RefusedRPC}},
+		Databases: []procedure.Database{{Host: "db1", Problem: fake.RefusedRPC}},
+	}.Text()
+	require.Equal(t, 2, strings.Count(text, ": connection refused\n"), text)
+	require.NotContains(t, text, "rpc")
+}
+
+func TestRunNamesNoClusterBeforeThereIsOne(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		op, create := g.Operator(), g.Create()
+		res, err := op.Do(create)
+		require.Regexp(g.T, `createCluster: plan [0-9a-f]+\n`, op.Printed(create, res, err))
+	})
 }

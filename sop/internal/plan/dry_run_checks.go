@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -61,21 +62,33 @@ func (p Plan) failedChecks(v view.View, waived []string) (all []failedCheck) {
 	return all
 }
 
-// followsFromUnreachableHost returns a test for the failures of a check that only repeat why one of its
+// needHostAccess are the safeguards that refuse on every host that cannot be reached.
+var needHostAccess = []string{
+	safeguard.Unreachable, safeguard.ReferencesReachable, safeguard.ClientsReachable, safeguard.ClientCredentials,
+	safeguard.Sudo, safeguard.Disk, safeguard.Survivors,
+	safeguard.SettingsReadable, safeguard.MembersTrust, safeguard.MembersRenewed,
+}
+
+// followsFromUnreachableHost returns a test for the failures of a check that only repeat that one of its
 // hosts cannot be reached. That refusal cannot be waived, so the other failures are not reported.
 func followsFromUnreachableHost(check []Safeguard, v view.View) func(Safeguard, error) bool {
-	var problems []string
+	var unreachable []string
 	for _, s := range check {
 		if s.Name != safeguard.Reachable || s.Risk != "" {
 			continue
 		}
 		for _, r := range RefusalsIn(s.Holds(v)) {
-			problems = appendNew(problems, view.HostOrZero(v, r.Host).Problem)
+			unreachable = appendNew(unreachable, r.Host)
 		}
 	}
 	return func(s Safeguard, why error) bool {
-		isQuoted := func(problem string) bool { return strings.Contains(why.Error(), problem) }
-		return s.Name != safeguard.Reachable && slices.ContainsFunc(problems, isQuoted)
+		if missing, ok := errors.AsType[*view.UnreachableError](why); ok {
+			return slices.Contains(unreachable, missing.Host)
+		}
+		refusals := RefusalsIn(why)
+		isOnOtherHost := func(r *Refusal) bool { return !slices.Contains(unreachable, r.Host) }
+		isOnlyAboutThem := len(refusals) > 0 && !slices.ContainsFunc(refusals, isOnOtherHost)
+		return isOnlyAboutThem && slices.Contains(needHostAccess, s.Name)
 	}
 }
 
@@ -107,13 +120,47 @@ func (c failedCheck) text() string {
 }
 
 // safeguardsWith names the safeguards that have an outcome, each once.
-func safeguardsWith(outcome checkOutcome, checks []failedCheck) (names []string) {
+func safeguardsWith(outcome checkOutcome, checks []failedCheck) []string {
+	return safeguardsOf(slices.DeleteFunc(slices.Clone(checks), func(c failedCheck) bool { return c.outcome != outcome }))
+}
+
+func safeguardsOf(checks []failedCheck) (names []string) {
 	for _, c := range checks {
-		if c.outcome == outcome && !slices.Contains(names, c.safeguard.Name) {
-			names = append(names, c.safeguard.Name)
-		}
+		names = appendNew(names, c.safeguard.Name)
 	}
 	return names
+}
+
+// splitDeciding separates the checks that would keep a run from beginning: those that refuse, or
+// else those that it would wait for.
+func splitDeciding(checks []failedCheck) (deciding, others []failedCheck) {
+	outcome := checkWaits
+	if len(safeguardsWith(checkRefuses, checks)) > 0 {
+		outcome = checkRefuses
+	}
+	for _, c := range checks {
+		if c.outcome == outcome {
+			deciding = append(deciding, c)
+		} else {
+			others = append(others, c)
+		}
+	}
+	return deciding, others
+}
+
+// findings says what a check has found on each host.
+func (c failedCheck) findings() (all []string) {
+	for _, r := range RefusalsIn(c.why) {
+		if strings.Contains(r.Found, r.Host) {
+			all = append(all, r.Found)
+		} else {
+			all = append(all, r.Host+": "+r.Found)
+		}
+	}
+	if len(all) == 0 {
+		return []string{c.why.Error()}
+	}
+	return all
 }
 
 // Verdict says in one sentence whether the safeguards would let a run begin now. Waived names
@@ -123,15 +170,21 @@ func (p Plan) Verdict(v view.View, waived ...string) string {
 }
 
 func checksResult(checks []failedCheck) string {
-	list := func(outcome checkOutcome) string { return strings.Join(safeguardsWith(outcome, checks), ", ") }
+	deciding, _ := splitDeciding(checks)
+	return resultNaming(strings.Join(safeguardsOf(deciding), ", "), checks)
+}
+
+// resultNaming is the result of some checks, with a text that stands for the deciding safeguards.
+func resultNaming(names string, checks []failedCheck) string {
+	has := func(outcome checkOutcome) bool { return len(safeguardsWith(outcome, checks)) > 0 }
 	switch {
-	case list(checkRefuses) != "":
-		return "a run would be REFUSED now, by " + list(checkRefuses)
-	case list(checkWaits) != "":
-		return "a run would wait for " + list(checkWaits) + ", and be REFUSED if the wait times out"
-	case list(checkNeedsRoot) != "":
+	case has(checkRefuses):
+		return "a run would be REFUSED now, by " + names
+	case has(checkWaits):
+		return "a run would wait for " + names + ", and be REFUSED if the wait times out"
+	case has(checkNeedsRoot):
 		return "no safeguard refuses it so far; some need root and are left to the run"
-	case list(checkWaived) != "":
+	case has(checkWaived):
 		return "only waived safeguards fail now"
 	}
 	return "no safeguard refuses it now"

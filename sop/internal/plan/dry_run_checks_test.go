@@ -2,11 +2,15 @@ package plan_test
 
 import (
 	"errors"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/output"
@@ -59,6 +63,8 @@ func TestEmptyPlanReportsWhatARunWouldRefuse(t *testing.T) {
 	t.Parallel()
 	plan := plan.Plan{Reached: []plan.Safeguard{{Name: "x", Holds: func(view.View) error { return errors.New("a host is down") }}}}
 	require.Contains(t, plan.Text(view.View{}), "! x would refuse now: a host is down")
+	require.NotContains(t, plan.Text(view.View{}), "nothing to do")
+	require.Equal(t, "result: a run would be REFUSED now, by x\n  ! a host is down\n", plan.Details(view.View{}))
 	require.Len(t, plan.Objections(view.View{}), 1)
 }
 
@@ -110,13 +116,103 @@ func TestAnUnreachableHostIsReportedOnce(t *testing.T) {
 	t.Parallel()
 	const problem = "no such host"
 	v := view.View{Hosts: []view.HostView{{Name: "node9", Problem: problem}}}
+	blank := guard.HostIsBlank("node9")
 	disk := plan.Safeguard{Name: "disk", Risk: "some", Holds: func(view.View) error {
-		return errors.New("node9 cannot be inspected: " + problem)
+		return &plan.Refusal{Host: "node9", Found: "the free space is not known"}
 	}}
 	other := plan.Safeguard{Name: "other", Risk: "some", Holds: func(view.View) error {
-		return errors.New("another cause")
+		return errors.New("another cause, with the same words: " + problem)
 	}}
-	p := plan.Plan{Reached: []plan.Safeguard{other, guard.HostsReachable("node9"), disk}}
+	p := plan.Plan{Reached: []plan.Safeguard{other, guard.HostsReachable("node9"), blank, disk}}
 	require.Equal(t, []string{"other", "reachable"}, p.Record("p", v).Refused)
 	require.NotContains(t, p.Objections(v)[0].Text(), "disk")
+}
+
+func TestPlanNamesEachRefusalOnce(t *testing.T) {
+	t.Parallel()
+	failing := func(name, why string) plan.Safeguard {
+		return plan.Safeguard{Name: name, Holds: func(view.View) error { return errors.New(why) }}
+	}
+	change := plan.Step{Until: failing("", "not done").Holds, Act: plan.EditInventory{}}
+	p := plan.Plan{
+		Needs:  []plan.Safeguard{failing("first", "one error\nanother error"), failing("second", "too few")},
+		Stages: []plan.Stage{{Steps: []plan.Step{change}}},
+	}
+	const result = `result: a run would be REFUSED now, by these safeguards
+  ! first: one error
+    another error
+  ! second: too few
+`
+	for _, text := range []string{p.Summary(view.View{}), p.Details(view.View{})} {
+		require.True(t, strings.HasSuffix(text, result), text)
+		require.Equal(t, 1, strings.Count(text, "too few"), text)
+	}
+}
+
+func TestRefusalNamesItsWaiverOnce(t *testing.T) {
+	t.Parallel()
+	r := plan.Refusal{Safeguard: "spare", Hint: "add a member, or add -waive=spare", Risk: "none may fail"}
+	require.Equal(t, 1, strings.Count(r.Text(), "-waive="), r.Text())
+	require.Contains(t, r.Text(), "-reason=TEXT")
+	r.Hint = "add -waive=spare:db1"
+	require.Contains(t, r.Text(), "-waive=spare -reason=TEXT", "the hint has another waiver")
+}
+
+func TestPlanNamesTheRealTLSFile(t *testing.T) {
+	t.Parallel()
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.Ask("etcd_cert_file: /etc/etcd/member.pem")
+		g.UpWith()
+		time.Sleep(time.Minute)
+		p, v, err := g.Operator().Runner.Explain(g.T.Context(), procedure.RotateCerts{Since: time.Now()})
+		require.NoError(g.T, err)
+		require.Contains(g.T, p.Summary(v), "write /etc/etcd/member.pem")
+		require.NotContains(g.T, p.Summary(v), "server.crt")
+	})
+}
+
+func TestInventoryThatIsNotEditedIsNotCalledUnchanged(t *testing.T) {
+	t.Parallel()
+	fake.InFakeTime(t, 4, func(g *fake.Rig) {
+		g.UpWith()
+		op := g.Operator()
+		op.Site.Edit = "none"
+		remove := procedure.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()}
+		p, v, err := op.Runner.Explain(g.T.Context(), remove)
+		require.NoError(g.T, err)
+		const want = "remove from the inventory (left to you: -inventory=none)"
+		require.Contains(g.T, p.Summary(v), want)
+		res, err := op.Do(remove)
+		require.Contains(g.T, op.Printed(remove, res, err), want)
+	})
+}
+
+func TestNoProcedureReportsAnUnreachableHostTwice(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	for _, sweep := range fake.Sweeps() {
+		t.Run(sweep.Name, func(t *testing.T) {
+			t.Parallel()
+			fake.InFakeTime(t, sweep.Hosts, func(g *fake.Rig) {
+				sweep.Prepare(g)
+				p, v, err := g.Operator().Runner.Explain(g.T.Context(), sweep.Procedure(g)())
+				require.NoError(g.T, err)
+				for i, h := range v.Hosts {
+					const problem = "no route to host"
+					without := v
+					without.Hosts = slices.Clone(v.Hosts)
+					without.Hosts[i] = view.HostView{Name: h.Name, Problem: problem}
+					var quoting []string
+					for _, r := range p.Objections(without) {
+						if strings.Contains(r.Found, problem) {
+							quoting = append(quoting, r.Safeguard)
+						}
+					}
+					if slices.Contains(quoting, "reachable") {
+						assert.Equal(g.T, []string{"reachable"}, quoting)
+					}
+				}
+			})
+		})
+	}
 }

@@ -27,13 +27,44 @@ func (p Plan) outcomeText(v view.View, stages [][]markedStep, checks []failedChe
 		{"restarts: ", restarts},
 		{"stops: ", stops},
 		{"PostgreSQL: ", postgresEffect(v, acts)},
-		{"result: ", checksResult(checks)},
 	} {
 		if row[1] != "" {
 			b.WriteString(textfmt.WrapText(row[0], "  ", textfmt.Plain(row[1], false)))
 		}
 	}
-	return b.String()
+	return b.String() + resultText(checks, HostNames(v))
+}
+
+// resultText is the result of a dry run. Under it is what the deciding safeguards have found. It
+// names each of them once.
+func resultText(checks []failedCheck, hosts []string) string {
+	deciding, _ := splitDeciding(checks)
+	names := safeguardsOf(deciding)
+	result := checksResult(checks)
+	if len(names) > 1 {
+		result = resultNaming("these safeguards", checks)
+	}
+	text := textfmt.WrapText("result: ", "  ", textfmt.Plain(result, false))
+	for _, name := range names {
+		var found []string
+		for _, c := range deciding {
+			if c.safeguard.Name == name {
+				found = append(found, c.findings()...)
+			}
+		}
+		lines := textfmt.Plain(ShortenRPCErrors(strings.Join(OncePerNote(found, hosts), "\n")), false)
+		for i, line := range strings.Split(lines, "\n") {
+			switch {
+			case len(names) == 1:
+				text += textfmt.WrapText("  ! ", "    ", line)
+			case i == 0:
+				text += textfmt.WrapText("  ! "+name+": ", "      ", line)
+			default:
+				text += textfmt.WrapText("    ", "      ", line)
+			}
+		}
+	}
+	return text
 }
 
 func reloadedPatronis(acts []Act) (hosts []string) {

@@ -20,7 +20,8 @@ func (p Plan) Summary(v view.View, waived ...string) string {
 		return ""
 	}
 	checks := p.failedChecks(v, waived)
-	failing := slices.DeleteFunc(slices.Clone(checks), func(c failedCheck) bool { return c.outcome == checkNeedsRoot })
+	_, others := splitDeciding(checks)
+	failing := slices.DeleteFunc(others, func(c failedCheck) bool { return c.outcome == checkNeedsRoot })
 	var b strings.Builder
 	for _, note := range p.notes(v, failing) {
 		b.WriteString(textfmt.WrapText("", "  ", textfmt.Plain(note, false)))
@@ -56,7 +57,7 @@ func groupStages(p Plan, v view.View, stages [][]markedStep) (groups []*stageGro
 	for i, stage := range p.Stages {
 		title, name := markHost(stage.Title, isHost)
 		if !slices.ContainsFunc(stages[i], func(s markedStep) bool { return s.mark != markDone }) {
-			title += " (nothing to change)"
+			title += " (" + stageSkipReason(stage, v) + ")"
 		}
 		at := slices.IndexFunc(groups, func(g *stageGroup) bool { return g.title == title })
 		if at < 0 {
@@ -72,6 +73,15 @@ func groupStages(p Plan, v view.View, stages [][]markedStep) (groups []*stageGro
 		}
 	}
 	return groups
+}
+
+// stageSkipReason says why a run would skip every step of a stage.
+func stageSkipReason(stage Stage, v view.View) string {
+	reason := NothingToChange
+	for _, s := range stage.Steps {
+		reason = cmp.Or(SkipReason(s, v), reason)
+	}
+	return reason
 }
 
 // isLeftToDetails reports whether a step only serves the one beside it, or is named in the last lines.

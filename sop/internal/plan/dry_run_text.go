@@ -16,27 +16,42 @@ import (
 const legend = "  - to do     = already satisfied: skipped unless an earlier step changes that\n" +
 	"  $ the equivalent manual command     ? unknown without root     ! check fails\n"
 
-// Details is Text with a legend before it, and with the last lines of Summary after it.
+// Details is Text with a legend before it, and with the last lines of Summary after it. The
+// checks that decide the result are only in those lines.
 func (p Plan) Details(v view.View, waived ...string) string {
 	view.ExtrasOf(&v).WaivedSafeguards = waived
-	if p.Empty() {
-		return p.Text(v)
+	checks := p.failedChecks(v, waived)
+	deciding, others := splitDeciding(checks)
+	switch {
+	case !p.Empty():
+		return legend + p.body(v, others) + p.outcomeText(v, markSteps(p, v), checks)
+	case len(deciding) > 0:
+		return p.body(v, others) + resultText(checks, HostNames(v))
 	}
-	return legend + p.Text(v) + p.outcomeText(v, markSteps(p, v), p.failedChecks(v, waived))
+	return p.Text(v)
 }
 
 // Text formats the plan in full: numbered stages, and under each the steps with their IDs,
 // safeguards and equivalent manual commands. Details explains the marks.
 func (p Plan) Text(v view.View) string {
+	checks := p.failedChecks(v, view.ExtrasOf(&v).WaivedSafeguards)
+	if deciding, _ := splitDeciding(checks); p.Empty() && len(deciding) == 0 {
+		return p.body(v, checks) + "nothing to do\n"
+	}
+	return p.body(v, checks)
+}
+
+// body is some failed checks, the warnings and the steps.
+func (p Plan) body(v view.View, checks []failedCheck) string {
 	var b strings.Builder
 	if names := safeguardNames(p.Needs); names != "" && !p.Empty() {
 		b.WriteString(textfmt.WrapList("   preflight checks: ", names))
 	}
-	for _, note := range p.notes(v, p.failedChecks(v, view.ExtrasOf(&v).WaivedSafeguards)) {
+	for _, note := range p.notes(v, checks) {
 		fmt.Fprintf(&b, "   %s\n", note)
 	}
 	if p.Empty() {
-		return b.String() + "nothing to do\n"
+		return b.String()
 	}
 	for i, steps := range markSteps(p, v) {
 		title := p.Stages[i].Title
@@ -79,6 +94,9 @@ func (s markedStep) text(v view.View) string {
 	b.WriteString(s.Title)
 	if s.ID != "" {
 		b.WriteString(" [" + string(s.ID) + "]")
+	}
+	if reason := SkipReason(s.Step, v); reason != "" && s.mark == markDone {
+		b.WriteString(" (" + reason + ")")
 	}
 	b.WriteString("\n")
 	if names := safeguardNames(s.Needs); names != "" {

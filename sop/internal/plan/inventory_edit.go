@@ -67,6 +67,27 @@ func ManualRemovalHint(v view.View, host string) string {
 	return inv.ManualRemoval(v.Wanted.Name, host)
 }
 
+// NothingToChange is the usual reason why a step is skipped.
+const NothingToChange = "nothing to change"
+
+// SkipReason says why a step is skipped although its change has not been made. It is empty if
+// there is NothingToChange.
+func SkipReason(s Step, v view.View) string {
+	edit, ok := s.Act.(EditInventory)
+	if !ok {
+		return ""
+	}
+	_, isListed := v.Wanted.Host(edit.Host)
+	isMade := isListed != edit.Remove
+	switch {
+	case isMade:
+		return ""
+	case v.Inventory.Edit != "edit":
+		return "left to you: -inventory=" + v.Inventory.Edit
+	}
+	return "left to you: it needs a manual edit"
+}
+
 // SourceInventory returns the parsed inventory. A View that was not created by a Site has only Content.
 func SourceInventory(f view.InventoryFile) (*inventory.Inventory, error) {
 	if view.InventoryExtrasOf(&f).LoadedInventory != nil {

@@ -94,7 +94,8 @@ func (r *Refusal) otherFailures() (lines []string) {
 	const mostPerSafeguard = 3
 	count := map[string]int{}
 	for i, w := range r.waivers {
-		if i == 0 || (w.safeguard == r.Safeguard && w.found == r.waivers[0].found) {
+		isOwnFinding := w.safeguard == r.Safeguard && w.found == r.waivers[0].found
+		if i == 0 || isOwnFinding || w.found == "" {
 			continue
 		}
 		if count[w.safeguard]++; count[w.safeguard] > mostPerSafeguard {
@@ -126,13 +127,37 @@ func (r *Refusal) waivingText() string {
 		}
 	}
 	flags, joining := "-waive="+strings.Join(values, ","), ""
-	if r.hasWaivers { // an option cannot be given twice
+	isInHint := hasWord(r.Hint, flags)
+	if isInHint {
+		flags = "that waiver"
+	}
+	switch {
+	case r.hasWaivers: // an option cannot be given twice
 		joining = "; append the value to your present waivers, after a comma"
-	} else {
+	case isInHint:
+		joining = ", and needs -reason=TEXT"
+	default:
 		flags += " -reason=TEXT"
 	}
 	if len(names) == 1 {
 		return flags + " skips this check" + joining + ". Risk: " + r.Risk
 	}
 	return flags + " skips these checks" + joining + ". " + strings.Join(risks, ". ")
+}
+
+func hasWord(text, word string) bool {
+	return slices.ContainsFunc(strings.Fields(text), func(w string) bool { return strings.TrimRight(w, ".,;)") == word })
+}
+
+// ResolutionText is the Text of a refusal without what the result of a dry run says: the names of the
+// safeguards that fail, and what they have found.
+func ResolutionText(refusal *Refusal) string {
+	r := *refusal
+	r.Found = ""
+	r.waivers = slices.Clone(r.waivers)
+	for i := range r.waivers {
+		r.waivers[i].found = ""
+	}
+	_, rows, _ := strings.Cut(r.Text(), "\n")
+	return rows
 }

@@ -71,7 +71,7 @@ func (r AlarmReport) Text() string {
 			b.WriteString("  its cause is gone; to clear it: alarm:disarm\n")
 			continue
 		}
-		b.WriteString(textfmt.WrapText("  cause:   ", "           ", strings.TrimSpace(a.On+" "+a.Cause)))
+		b.WriteString(textfmt.WrapText("  cause:   ", "           ", strings.TrimSpace(a.On+" "+plan.ShortenRPCErrors(a.Cause))))
 		b.WriteString(textfmt.WrapText("  instead: ", "           ", a.Remedy))
 	}
 	fmt.Fprintf(&b, "\n%-15s %10s %10s %10s\n", "HOST", "DB", "IN USE", "QUOTA")

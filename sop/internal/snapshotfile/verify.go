@@ -99,8 +99,8 @@ func ReadSnapshot(path string) (view.Saved, error) {
 		return view.Saved{}, err
 	}
 	saved.Path, saved.Compressed, saved.NoChecksum = path, form.compressed, form.noChecksum
-	if saved.Revision == 0 {
-		return view.Saved{}, fmt.Errorf("%w: it contains no keys", ErrSnapshot)
+	if err := CheckRestorable(saved); err != nil {
+		return view.Saved{}, fmt.Errorf("%w: %w", ErrSnapshot, err)
 	}
 	beside, err := ReadRecord(path)
 	if errors.Is(err, fs.ErrNotExist) && saved.Compressed { // gzip renames the snapshot, but not its record
@@ -125,6 +125,15 @@ func ReadSnapshot(path string) (view.Saved, error) {
 		saved.Members = beside.Members
 	}
 	return saved, nil
+}
+
+// CheckRestorable says why restore rejects a snapshot although it is intact. It returns nil if there
+// is no such reason.
+func CheckRestorable(saved view.Saved) error {
+	if saved.Revision == 0 {
+		return errors.New("it contains no keys")
+	}
+	return nil
 }
 
 // ErrSnapshot means that a file is not a valid snapshot.

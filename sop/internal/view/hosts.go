@@ -114,6 +114,11 @@ func CheckReadableIn(name string, facts host.Facts, paths ...string) error {
 	return nil
 }
 
+// An UnreachableError says that the facts of a host are missing because it cannot be reached.
+type UnreachableError struct{ Host, Problem string }
+
+func (e *UnreachableError) Error() string { return e.Host + " cannot be inspected: " + e.Problem }
+
 // HostFacts returns the facts of a host, or an error that says why there are none.
 func HostFacts(v View, name string) (host.Facts, error) {
 	h, ok := v.Host(name)
@@ -121,7 +126,7 @@ func HostFacts(v View, name string) (host.Facts, error) {
 	case !ok:
 		return host.Facts{}, fmt.Errorf("%s was not inspected", name)
 	case !h.Reachable():
-		return host.Facts{}, fmt.Errorf("%s cannot be inspected: %s", name, h.Problem)
+		return host.Facts{}, &UnreachableError{Host: name, Problem: h.Problem}
 	}
 	return h.Facts, nil
 }
