@@ -62,6 +62,8 @@ type Rule struct {
 	member func(v view.View, s view.MemberState) *advice.Finding
 	// showsEvidence adds health.Evidence to its findings.
 	showsEvidence bool
+	// isUnfinishedChange is set if somebody has begun a change, and a later command completes it.
+	isUnfinishedChange bool
 }
 
 // Rules is the table of known failures, in the order in which they have to be repaired.
@@ -82,18 +84,25 @@ func DiagnosisIDs() []string {
 
 // DescribeDiagnosis returns the usual severity and the meaning of the diagnosis with an ID.
 func DescribeDiagnosis(id string) (severity advice.Severity, meaning string, found bool) {
+	r, found := ruleWithID(id)
+	return r.Severity, r.Description(), found
+}
+
+func ruleWithID(id string) (Rule, bool) {
 	for _, r := range Rules() {
 		if r.ID == id {
-			return r.Severity, r.Description(), true
+			return r, true
 		}
 	}
-	return "", "", false
+	return Rule{}, false
 }
 
 // A Diagnosed is a finding with the rule that found it.
 type Diagnosed struct {
 	Rule Rule
 	advice.Finding
+
+	sharesRemedy bool // the diagnosis that it depends on has the same commands
 }
 
 // ApplyRules applies every rule. Warnings come after failures, and notes come last.
@@ -105,7 +114,7 @@ func ApplyRules(v view.View) []Diagnosed {
 			if r.showsEvidence {
 				f.Evidence = evidenceFor(v, f)
 			}
-			all = append(all, Diagnosed{r, f})
+			all = append(all, Diagnosed{Rule: r, Finding: f})
 		}
 	}
 	undiagnosed := view.MemberStates(v)
@@ -131,7 +140,7 @@ func ApplyRules(v view.View) []Diagnosed {
 		return slices.Index([]advice.Severity{advice.SeverityWarning, advice.SeverityInfo}, d.Severity)
 	}
 	slices.SortStableFunc(all, func(a, b Diagnosed) int { return late(a) - late(b) })
-	return accountForRun(v, withholdRefused(v, all))
+	return accountForRun(v, withholdRefused(v, continueRollout(v, all)))
 }
 
 // isExplained reports whether one of the diagnoses accounts for a safeguard's refusal.

@@ -211,6 +211,7 @@ func withholdRefused(v view.View, all []Diagnosed) []Diagnosed {
 			withhold(&d.Finding, "Repair "+first+" first; status then says whether this still needs "+named+".")
 		case offeredBy[fmt.Sprint(d.Remedy)] != "":
 			d.Depends = advice.Dependence{On: offeredBy[fmt.Sprint(d.Remedy)], OwnManual: d.Manual}
+			d.sharesRemedy = true
 			withhold(&d.Finding, "The commands above repair this too.")
 		case r != nil:
 			withhold(&d.Finding, "The remedy is "+named+", but "+obstacleText(r))

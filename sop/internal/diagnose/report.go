@@ -60,6 +60,7 @@ type Report struct {
 	isLockedOut      bool // the members may serve others, but cannot be asked from the admin host
 
 	dependences map[diagnosisKey]dependence
+	joint       map[jointKey]string // commands for several hosts
 }
 
 // A MemberStatus is one line of a Report.
@@ -112,11 +113,12 @@ func ReportFor(v view.View, caller advice.Caller) Report {
 		}
 	}
 	slices.SortStableFunc(s.Members, func(a, b MemberStatus) int { return strings.Compare(a.Host, b.Host) })
-	for _, f := range v.Inventory.Warnings {
+	for _, f := range view.InventoryWarnings(v) {
 		s.Warnings = append(s.Warnings, f.String())
 	}
 	found := ApplyRules(v)
 	s.Diagnoses, s.dependences = toDiagnoses(found, v, caller), dependences(found)
+	s.joint = jointRemedies(found, v, caller)
 	s.Findings, s.Copies = ReportFindings(v), copyStatuses(v)
 	s.lacksCredentials = view.FirstAuthRejection(v) != nil && !v.Exists()
 	s.isLockedOut = health.AdminHostLockedOut(v)

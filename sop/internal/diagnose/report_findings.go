@@ -19,7 +19,8 @@ func keyOf(d Diagnosis) diagnosisKey { return diagnosisKey{d.ID, d.Host, d.Messa
 // A dependence says that a diagnosis has no remedy of its own until another one is repaired.
 type dependence struct {
 	advice.Dependence
-	hasOwnCause bool // there is evidence for a cause, so it is not the general one of the rule
+	hasOwnCause  bool // there is evidence for a cause, so it is not the general one of the rule
+	sharesRemedy bool // the commands of the other one repair both
 }
 
 // dependences returns the diagnoses that depend on another one.
@@ -27,7 +28,7 @@ func dependences(found []Diagnosed) map[diagnosisKey]dependence {
 	all := map[diagnosisKey]dependence{}
 	for _, d := range found {
 		if d.Depends.On != "" {
-			all[diagnosisKey{d.Rule.ID, d.Host, d.Message}] = dependence{d.Depends, d.Cause != ""}
+			all[diagnosisKey{d.Rule.ID, d.Host, d.Message}] = dependence{d.Depends, d.Cause != "", d.sharesRemedy}
 		}
 	}
 	return all
@@ -55,6 +56,7 @@ type findingWriter struct {
 	strings.Builder
 	hosts       []string // those that a text can name
 	dependences map[diagnosisKey]dependence
+	joint       map[jointKey]string
 	rawErrors   bool // gRPC errors are not reduced to their cause
 	allEvidence bool // also that of a finding whose consequences show the cause
 	noCommands  bool
@@ -80,6 +82,10 @@ func (w *findingWriter) group(all []Diagnosis) (findings []*finding) {
 			depends := w.dependences[keyOf(d)]
 			cause := findings[slices.IndexFunc(findings, func(f *finding) bool { return f.id() == depends.On })]
 			d.Manual, d.Remedy = depends.OwnManual, nil
+			if depends.sharesRemedy && w.haveSameAdvice(cause.same[0], d) { // the same failure on another host
+				cause.same = append(cause.same, d)
+				continue
+			}
 			if !depends.hasOwnCause {
 				d.Cause = ""
 			}
@@ -215,8 +221,14 @@ func (w *findingWriter) choices(d Diagnosis) {
 	}
 }
 
-// remedies prints the commands for each host in turn, unless the same commands were printed before.
+// remedies prints one command for all hosts. If there is none, it prints the commands for each host
+// in turn, unless the same commands were printed before.
 func (w *findingWriter) remedies(f *finding) {
+	hosts := f.each(func(d Diagnosis) string { return d.Host })
+	if command, ok := w.joint[jointKeyOf(f.id(), hosts)]; ok {
+		w.WriteString(textfmt.WrapCommand("  run    ", textfmt.Plain(command, false)))
+		return
+	}
 	for _, d := range f.same {
 		whole := strings.Join(d.Remedy, "\n")
 		if slices.Contains(w.commands, whole) {

@@ -2,6 +2,7 @@ package diagnose_test
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"strings"
 	"testing"
@@ -9,11 +10,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
 func TestLostQuorumIsOneFinding(t *testing.T) {
@@ -104,4 +108,113 @@ func TestRepeatedSentencesAreFound(t *testing.T) {
          startMember.
 `
 	require.Len(t, fake.RepeatedSentences(twice), 2)
+}
+
+func TestEqualHostsShareOneFindingAndOneCommand(t *testing.T) {
+	t.Parallel()
+	fake.InFakeTime(t, 5, func(g *fake.Rig) {
+		g.UpWith()
+		expired := fake.Hosts[:2]
+		ca, err := g.PKI().Load()
+		require.NoError(g.T, err)
+		for i, name := range expired {
+			leaf := pki.Leaf{Name: fmt.Sprint("etcd-", i+1), Host: name, Validity: time.Hour}
+			pair, err := ca.Issue(rand.Reader, time.Now(), leaf)
+			require.NoError(g.T, err)
+			g.PutFile(name, config.ServerCertPath, string(pair.CertPEM))
+			g.PutFile(name, config.ServerKeyPath, string(pair.KeyPEM))
+		}
+		g.StopEtcd(expired...)
+		time.Sleep(2 * time.Hour)
+		text := diagnose.ReportOf(g.Examine()).Format("PROD", false)
+		require.Equal(g.T, 1, strings.Count(text, "[tls-expired]"), text)
+		require.Equal(g.T, 1, strings.Count(text, "repairMember"), text)
+		require.Contains(g.T, text, "repairMember "+strings.Join(expired, ",")+"\n")
+	})
+}
+
+func TestHostsWithTheSameRemedyShareOneFinding(t *testing.T) {
+	t.Parallel()
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.Ask("cert_validity: 2d")
+		g.UpWith()
+		g.StopEtcd(fake.Hosts[:3]...)
+		time.Sleep(30 * time.Hour)
+		g.Must(procedure.StartMember{Hosts: fake.Hosts[:3]})
+		text := diagnose.ReportOf(g.Examine()).Format("PROD", false)
+		require.Equal(g.T, 1, strings.Count(text, "[tls-expiring]"), text)
+	})
+}
+
+func TestAdviceToRemoveASilentHostNamesTheRisk(t *testing.T) {
+	t.Parallel()
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.WithClients(3)
+		g.World.Machines[fake.Hosts[2]].PowerOff()
+		g.World.Machines[fake.InfraHost].PowerOff()
+		g.Settle()
+		manual := map[string]string{}
+		for _, d := range fake.Due(g.Examine()) {
+			manual[d.Rule.ID] = d.Manual
+		}
+		require.Contains(g.T, manual["member-host-unreachable"], "may still be running")
+		require.Contains(g.T, manual["host-unreachable"], "may still be running")
+	})
+}
+
+func TestInterruptedRolloutGetsOneCommand(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ variables, killedAt string }{
+		"stopped for a move":      {"etcd_data: /srv/etcd", "start etcd"},
+		"lists are not updated":   {"etcd_port: 2179", "update etcdctl.sh"},
+		"settings are not loaded": {"etcd_election_timeout: 2000", "restart etcd"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			fake.InFakeTime(t, 3, func(g *fake.Rig) {
+				g.UpWith()
+				g.Ask(c.variables)
+				g.KillAt(fake.RollOut(), c.killedAt)
+				g.Settle()
+				text := diagnose.ReportOf(g.Examine()).Format("PROD", false)
+				require.Equal(g.T, 1, strings.Count(text, "  run "), text)
+				require.Contains(g.T, text, "  run    etcdrill reloadConfig -settings -restart\n")
+				require.NotContains(g.T, text, "If the members are right")
+
+				g.Must(fake.RollOut())
+				for _, d := range diagnose.ReportOf(g.Examine()).Diagnoses {
+					require.Empty(g.T, d.Remedy, d.Message)
+				}
+			})
+		})
+	}
+}
+
+func TestStatusQuotesNoDefaultForAnInvalidValue(t *testing.T) {
+	t.Parallel()
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.Ask("etcd_data: /srv/etcd\netcd_election_timeout: 2000")
+		g.UpWith()
+		g.Ask("etcd_data: srv\netcd_election_timeout: soon")
+		for _, d := range diagnose.ReportOf(g.Examine()).Diagnoses {
+			require.Equal(g.T, "inventory-error", d.ID, d.Message)
+		}
+	})
+}
+
+func TestOnlyRulesSayThatAChangeIsUnfinished(t *testing.T) {
+	t.Parallel()
+	note := diagnose.Diagnosis{ID: "disk-check-pending", Severity: advice.SeverityInfo}
+	require.Contains(t, diagnose.Report{Diagnoses: []diagnose.Diagnosis{note}}.Text(), "Nothing needs action.")
+}
+
+func TestInventoryWarningsNameTheirFile(t *testing.T) {
+	t.Parallel()
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.Write(fake.InventoryText(3, "", "        etcd_foo: 1\n"))
+		p, v, err := g.Operator().Runner.Explain(g.T.Context(), g.Create())
+		require.NoError(g.T, err)
+		require.Contains(g.T, p.Summary(v), g.Inventory()+":11:")
+		require.Contains(g.T, diagnose.ReportOf(v).Text(), g.Inventory()+":11:")
+	})
 }

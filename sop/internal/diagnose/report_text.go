@@ -29,7 +29,13 @@ func (s Report) format(place string, listsAll, rawErrors bool) string {
 	for _, text := range s.PostgresImpact {
 		overview += statusLine("", text)
 	}
-	w := &findingWriter{hosts: s.hosts, dependences: s.dependences, rawErrors: rawErrors, allEvidence: listsAll}
+	w := &findingWriter{
+		hosts:       s.hosts,
+		dependences: s.dependences,
+		joint:       s.joint,
+		rawErrors:   rawErrors,
+		allEvidence: listsAll,
+	}
 	overview += s.membersText(w, listsAll)
 	if len(s.Copies) > 0 {
 		overview += "\n" + copyTable(s.Copies) + "\n"
@@ -101,7 +107,7 @@ func (s Report) quorumText() string {
 func (s Report) nextText(due []*finding) string {
 	var unfinished []string
 	for _, d := range s.Diagnoses {
-		if strings.HasSuffix(d.ID, "-pending") || strings.HasSuffix(d.ID, "-unfinished") {
+		if rule, _ := ruleWithID(d.ID); rule.isUnfinishedChange {
 			unfinished = append(unfinished, d.ID)
 		}
 	}

@@ -18,7 +18,8 @@ import (
 func clientRules() []Rule {
 	return []Rule{
 		{ID: "update-pending", Severity: advice.SeverityWarning, explains: []string{safeguard.ReferencesReachable, safeguard.ReferencesEditable}, detect: updatesPending,
-			Cause: "The members were changed while this host could not be updated, so its files list the old ones."},
+			isUnfinishedChange: true,
+			Cause:              "The members were changed while this host could not be updated, so its files list the old ones."},
 		{ID: "endpoints-outdated", Severity: advice.SeverityWarning, detect: endpointsOutdated,
 			Cause: "A file lists endpoints that differ from the cluster's voters."},
 		{ID: "endpoints-without-member", Severity: advice.SeverityWarning, detect: step.ListsWithoutMember,
@@ -67,13 +68,19 @@ func vipsMisplaced(v view.View) []advice.Finding {
 	return append(all, f)
 }
 
+// removeIfGone advises to take a host that does not answer out of the inventory, and names the risk.
+func removeIfGone(v view.View) string {
+	return "If it is permanently gone, remove it from " + v.Inventory.Path + ". " +
+		"The host may still be running: etcdrill then no longer stops its etcd or updates its clients, which can lose access to etcd"
+}
+
 func updatesPending(v view.View) (all []advice.Finding) {
 	for _, h := range engine.PendingUpdates(v) {
 		f := advice.Finding{Host: h, Message: "an update of the endpoint lists on " + h + " is pending"}
 		switch {
 		case !view.HostOrZero(v, h).Reachable():
 			f.Message += ", and it cannot be reached: " + unreachableBecause(v, h)
-			f.Manual = "Bring the host back, and run reloadConfig. If it is permanently gone, remove it from " + v.Inventory.Path + "."
+			f.Manual = "Bring the host back, and run reloadConfig. " + removeIfGone(v) + "."
 		case engine.NeedsManualEdit(v, h):
 			f.Manual = "Edit the list by hand. The voters are " + strings.Join(v.VoterURLs(), ",") + "."
 			for _, s := range step.UpdateEndpoints(v, plan.EndpointChange{}).Needs {
@@ -162,7 +169,7 @@ func hostsUnreachable(v view.View) (all []advice.Finding) {
 		_, wanted := v.Wanted.Host(h.Name)
 		if !h.Reachable() && !plan.IsFormerHost(v, h.Name) && (!wanted || !v.Exists() || view.MemberStateOn(v, h.Name).Alive) && !slices.Contains(engine.PendingUpdates(v), h.Name) {
 			all = append(all, advice.Finding{Host: h.Name, Message: h.Name + " cannot be reached: " + textfmt.FirstLine(h.Problem),
-				Manual: "To go on, " + view.AccessAdvice(h, "repair SSH access to the host. If it is permanently gone, remove it from "+v.Inventory.Path) + "."})
+				Manual: "To go on, " + view.AccessAdvice(h, "repair SSH access to the host. "+removeIfGone(v)) + "."})
 		}
 	}
 	return all

@@ -22,12 +22,13 @@ func inventoryRules() []Rule {
 		{ID: "layout-differs", Severity: advice.SeverityInfo, detect: LayoutDiffers,
 			Cause: "A member has another unit, user, name or path than the inventory says."},
 		{ID: "rollout-unfinished", Severity: advice.SeverityWarning, detect: unfinishedRollouts,
-			Cause: "A change of ports or directories was interrupted, or a client still needs an old port."},
+			isUnfinishedChange: true,
+			Cause:              "A change of ports or directories was interrupted, or a client still needs an old port."},
 	}
 }
 
 func unknownClients(v view.View) (all []advice.Finding) {
-	for _, f := range v.Inventory.Warnings {
+	for _, f := range view.InventoryWarnings(v) {
 		if f.Clients {
 			all = append(all, advice.Finding{Message: f.String(), Manual: "Follow the advice in parentheses.", Remedy: []advice.Command{advice.Run(advice.TargetInventoryCheck)}})
 		}
@@ -40,19 +41,27 @@ func DataDirDiffers(v view.View) []advice.Finding {
 	return append(notRolledOut(v, varname.Data, varname.WALDir), contradictionFindings(v, true)...)
 }
 
+// canCompareWithInventory reports whether the inventory's values are those that were written. An
+// invalid value is read as its default.
+func canCompareWithInventory(v view.View) bool { return len(v.Inventory.Faults) == 0 }
+
 // notRolledOut returns one finding for the changes of some variables, with both ways to end it. Without a
 // quorum nothing can be rolled out.
 func notRolledOut(v view.View, variables ...string) []advice.Finding {
 	changes := view.PendingChangesOf(v, variables...)
-	if len(changes) == 0 || !v.Linear {
+	if len(changes) == 0 || !v.Linear || !canCompareWithInventory(v) {
 		return nil
+	}
+	cause := "The inventory has other values than the members. If it is right, roll them out. " +
+		"If the members are right, put their values in " + v.Inventory.Path + "."
+	if rolloutHasBegun(v) {
+		cause = "A rollout of the inventory's values has begun, and is not finished."
 	}
 	return []advice.Finding{{
 		Severity: advice.SeverityWarning,
 		Message:  "a change is not rolled out: " + strings.Join(view.DescribeChanges(changes), "; "),
-		Cause: "The inventory has other values than the members. If it is right, roll them out. " +
-			"If the members are right, put their values in " + v.Inventory.Path + ".",
-		Remedy: []advice.Command{rollOutSettings()},
+		Cause:    cause,
+		Remedy:   []advice.Command{rollOutSettings()},
 	}}
 }
 
@@ -81,6 +90,9 @@ func LayoutDiffers(v view.View) []advice.Finding {
 }
 
 func contradictionFindings(v view.View, aboutData bool) (all []advice.Finding) {
+	if !canCompareWithInventory(v) {
+		return nil
+	}
 	for _, c := range view.LayoutConflicts(v) {
 		canBeRolledOut := v.Linear && (c.AffectsData() || c.Variable == varname.MemberName)
 		if c.AffectsData() == aboutData && !canBeRolledOut {

@@ -272,6 +272,10 @@ func partitioned(v view.View, s view.MemberState) *advice.Finding {
 	return f
 }
 
+// silentMemberRisk is the risk of removing a member whose host does not answer.
+const silentMemberRisk = "A host that does not answer may still be running: a removed member cannot rejoin with its data, " +
+	"and clients on that host keep their old endpoints."
+
 func hostGone(v view.View, s view.MemberState) *advice.Finding {
 	f := &advice.Finding{Message: fmt.Sprintf("neither the member on %s nor its host answers: %s", s.Host, unreachableBecause(v, s.Host))}
 	switch access := view.AccessAdvice(view.HostOrZero(v, s.Host), ""); {
@@ -281,7 +285,8 @@ func hostGone(v view.View, s view.MemberState) *advice.Finding {
 	case guard.IsReachableFromPeers(v, s.Host):
 		f.Manual = "The other members reach it, so it may be serving. Repair the network between the admin host and " + s.Host + "."
 	case v.Linear:
-		f.Manual = "If " + s.Host + " is rebooting, wait. Otherwise bring it back: its member rejoins by itself. If it is gone for good, remove its member and add another host."
+		f.Manual = "If " + s.Host + " is rebooting, wait. Otherwise bring it back: its member rejoins by itself. If it is gone for good, remove its member and add another host. " +
+			silentMemberRisk
 		if view.NeverServed(s.Member) {
 			f.Manual = "Its member has never served in this cluster, so " + s.Host + " may have the only copy of an earlier one. If you bring the host back, keep etcd from " +
 				"starting there and run status -sudo."

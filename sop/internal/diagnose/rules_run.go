@@ -30,7 +30,7 @@ func accountForRun(v view.View, all []Diagnosed) []Diagnosed {
 	if holder == "" {
 		return all
 	}
-	note := Diagnosed{runRule(), advice.Finding{Severity: advice.SeverityInfo, Message: "a run of etcdrill is in progress: " + holder}}
+	note := Diagnosed{Rule: runRule(), Finding: advice.Finding{Severity: advice.SeverityInfo, Message: "a run of etcdrill is in progress: " + holder}}
 	var kept []Diagnosed
 	var passing []string
 	for _, d := range all {

@@ -14,6 +14,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
+const restartPending = "restart-pending"
+
 // SettingsRules are about the members' etcd settings.
 func SettingsRules() []Rule {
 	return []Rule{
@@ -27,8 +29,9 @@ func SettingsRules() []Rule {
 			Cause: "The inventory and a member's configuration do not agree on a setting."},
 		{ID: "settings-differ", Severity: advice.SeverityWarning, detect: differingSettings,
 			Cause: "The members do not agree on a setting, or on a file that it names."},
-		{ID: "restart-pending", Severity: advice.SeverityInfo, detect: pendingRestarts,
-			Cause: "etcd reads its settings only when it starts."},
+		{ID: restartPending, Severity: advice.SeverityInfo, detect: pendingRestarts,
+			isUnfinishedChange: true,
+			Cause:              "etcd reads its settings only when it starts."},
 	}
 }
 
@@ -103,6 +106,9 @@ func settingsDrift(v view.View) []advice.Finding {
 	if err := step.InventorySettingsValid().Holds(v); err != nil {
 		return []advice.Finding{{Message: plan.RefusalReason(err), Manual: "Correct " + v.Inventory.Path + "."}}
 	}
+	if !canCompareWithInventory(v) {
+		return nil
+	}
 	members := comparableMembers(v)
 	var names []string
 	for _, m := range members {
@@ -158,15 +164,19 @@ func differingSettings(v view.View) []advice.Finding {
 		When:   advice.OnlyIf("the inventory has the right values"), Remedy: []advice.Command{rollOutSettings()}}}
 }
 
-// pendingRestarts compares the settings of each running member with those of its next start.
-func pendingRestarts(v view.View) []advice.Finding {
-	var hosts []string
+// hostsAwaitingRestart compares the settings of each running member with those of its next start.
+func hostsAwaitingRestart(v view.View) (hosts []string) {
 	for _, m := range comparableMembers(v) {
 		hasNewCA := view.ReportOn(v, m.Host).Answers() && len(view.UnloadedCAFiles(v, m.Host)) > 0
 		if hasNewCA || view.HasUnloadedSettings(v, m.Host) {
 			hosts = append(hosts, m.Host)
 		}
 	}
+	return hosts
+}
+
+func pendingRestarts(v view.View) []advice.Finding {
+	hosts := hostsAwaitingRestart(v)
 	if len(hosts) == 0 {
 		return nil
 	}
