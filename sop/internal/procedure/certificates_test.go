@@ -148,7 +148,7 @@ func TestRotateCertsWithOnlyTheCA(t *testing.T) {
 		withForeignCerts(g)
 		original, key := g.FileOn(fake.Hosts[0], peerCert), g.FileOn(fake.Hosts[0], peerKey)
 		p, from := procedure.RotateCerts{Since: time.Now()}, len(g.World.Sent)
-		g.KillAtNth(p, "write server.crt", 4)
+		g.KillAtNth(p, "write "+peerCert, 2)
 		g.Settle()
 		g.Must(p)
 		written := regexp.MustCompile(`write \S+\.crt(\s|$)`).FindAllString(strings.Join(g.World.Sent[from:], "\n"), -1)
