@@ -36,7 +36,8 @@ func accessRules() []Rule {
 		{ID: "inventory-urls-wrong", Severity: advice.SeverityError, explains: append(access, safeguard.InventoryAgrees, safeguard.NoMember), detect: inventoryURLsWrong,
 			Cause: "The members use a different scheme, port or address than the inventory says."},
 		{ID: "cluster-changed", Severity: advice.SeverityError, explains: []string{safeguard.RememberedCluster}, detect: clusterChanged,
-			Cause: unknownCauseWith("the cluster may have been rebuilt by other means, or this may be the wrong inventory")},
+			meaning: "The hosts run a cluster with another ID than the one that etcdrill has recorded.",
+			Cause:   unknownCauseWith("the cluster may have been rebuilt by other means, or this may be the wrong inventory")},
 	}
 }
 

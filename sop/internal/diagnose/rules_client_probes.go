@@ -22,15 +22,18 @@ func clientProbeRules() []Rule {
 		{ID: "client-rejected", Severity: advice.SeverityError, explains: explains, detect: clientsRejected,
 			Cause: "The client's own request, with its certificate and login, fails on a member that serves others."},
 		{ID: "client-cannot-connect", Severity: advice.SeverityError, explains: explains, detect: clientsCannotConnect,
-			Cause: unknownCauseWith("a member that serves others does not answer connections from the client's host")},
+			meaning: "A client's host cannot connect to a member.",
+			Cause:   unknownCauseWith("a member that serves others does not answer connections from the client's host")},
 		{ID: "patroni-without-etcd", Severity: advice.SeverityError, explains: explains, detect: patronisWithoutEtcd,
 			Cause: "A Patroni that cannot use etcd takes no part in a failover, and demotes its primary unless failsafe mode or a pause prevents that."},
 		{ID: "patroni-start-fails", Severity: advice.SeverityWarning, detect: patroniStartFailures,
-			Cause: unknownCauseWith("Patroni opens its REST API only once it has reached etcd")},
+			meaning: "Patroni runs, but has not finished starting.",
+			Cause:   unknownCauseWith("Patroni opens its REST API only once it has reached etcd")},
 		{ID: "postgres-left-paused", Severity: advice.SeverityError, explains: explains, detect: scopesLeftPaused,
 			Cause: "A restore or a rebuild resumes Patroni only once it can prove which instance has all committed rows."},
 		{ID: "postgres-without-leader", Severity: advice.SeverityWarning, explains: explains, detect: clustersWithoutLeader,
-			Cause: unknownCauseWith("etcd serves, and no Patroni holds the leader key")},
+			meaning: "A PostgreSQL cluster has no leader.",
+			Cause:   unknownCauseWith("etcd serves, and no Patroni holds the leader key")},
 	}
 }
 

@@ -26,7 +26,8 @@ import (
 func copyRules() []Rule {
 	return []Rule{
 		{ID: "data-rolled-back", Severity: advice.SeverityCritical, explains: []string{safeguard.RememberedCluster}, detect: rolledBack,
-			Cause: unknownCauseWith("the members may have started without their data, or with an older copy of it")},
+			meaning: "The cluster serves older data than it had before.",
+			Cause:   unknownCauseWith("the members may have started without their data, or with an older copy of it")},
 		{ID: "data-not-on-disk", Severity: advice.SeverityCritical, explains: []string{safeguard.MemberData, safeguard.LastCopy}, detect: notOnDisk,
 			Cause: "The next start of a running member would not find the data that it serves now."},
 	}

@@ -16,7 +16,8 @@ import (
 func healthRules() []Rule {
 	return []Rule{
 		{ID: "peer-link-down", Severity: advice.SeverityError, detect: linksDown,
-			Cause: unknownCauseWith("the members report each other as inactive")},
+			meaning: "Two members that both serve cannot reach each other.",
+			Cause:   unknownCauseWith("the members report each other as inactive")},
 		{ID: "disk-nearly-full", Severity: advice.SeverityWarning, detect: disksNearlyFull,
 			Cause: "etcd exits when it cannot allocate its next WAL segment or grow its database."},
 	}

@@ -34,7 +34,14 @@ func memberRules() (all []Rule) {
 			}
 			return f
 		}
-		all = append(all, Rule{ID: string(fault.ID), Severity: advice.SeverityError, Cause: t.cause, explains: t.explains, member: member})
+		all = append(all, Rule{
+			ID:       string(fault.ID),
+			Severity: advice.SeverityError,
+			Cause:    t.cause,
+			meaning:  t.meaning,
+			explains: t.explains,
+			member:   member,
+		})
 	}
 	return all
 }
@@ -45,11 +52,17 @@ type memberFaultText struct {
 	describe func(view.View, view.MemberState) *advice.Finding
 	cause    string
 	explains []string
+	meaning  string // see Rule
+}
+
+func (t memberFaultText) means(meaning string) memberFaultText {
+	t.meaning = meaning
+	return t
 }
 
 func memberFaultTexts() map[health.MemberFaultID]memberFaultText {
 	text := func(describe func(view.View, view.MemberState) *advice.Finding, cause string, explains ...string) memberFaultText {
-		return memberFaultText{describe, cause, memberSafeguards(explains...)}
+		return memberFaultText{describe: describe, cause: cause, explains: memberSafeguards(explains...)}
 	}
 	tls := []string{safeguard.Certificates, safeguard.CA}
 	return map[health.MemberFaultID]memberFaultText{
@@ -57,27 +70,32 @@ func memberFaultTexts() map[health.MemberFaultID]memberFaultText {
 		health.FaultPeerURLWrong:   text(wrongIdentity(health.PeerURL), "The member list, the member's configuration and the inventory do not agree on its peer URL.", safeguard.InventoryAgrees, safeguard.NoMember, safeguard.NothingPending),
 		health.FaultClientURLWrong: text(wrongIdentity(health.ClientURL), "The member listens on or advertises a different client URL than the "+
 			"inventory says, so clients cannot find it."),
-		health.FaultConfigUnusable:       text(configUnusable, "The member's configuration file is missing, malformed or has an invalid value, so etcd cannot start.", safeguard.OwnReferences),
-		health.FaultTLSFileMissing:       text(describeTLS(health.TLSFileProblem), "A certificate or key that the member's configuration names is missing or empty.", tls...),
-		health.FaultTLSKeyMismatch:       text(describeTLS(health.KeyProblem), "The member's private key does not belong to its certificate.", tls...),
-		health.FaultTLSUnknownAuthority:  text(describeTLS(health.AuthorityProblem), "The member's certificate was not signed by the cluster's CA.", tls...),
-		health.FaultTLSExpired:           text(describeTLS(health.ExpiryProblem), "The member's certificate has expired or is not valid yet.", tls...),
-		health.FaultTLSWrongName:         text(describeTLS(health.CertNameProblem), "The member's certificate does not name its address.", tls...),
-		health.FaultTLSWrongUsage:        text(describeTLS(health.CertUsageProblem), "The member's certificate may not be used for both server and client authentication.", tls...),
-		health.FaultTLSUntrustedPeers:    text(rejectsCertificates, "The member's CA file lacks the cluster's CA, so it rejects its peers and clients.", tls...),
-		health.FaultDiskFull:             text(diskFull, "The member cannot write its data because its disk is full."),
-		health.FaultPortTaken:            text(portTaken, "The member cannot listen, because another process uses its port."),
-		health.FaultPermissionDenied:     text(permissionDenied, "The user that runs etcd may not open one of the member's files."),
-		health.FaultCrashLoop:            text(crashLoop, exitsAsLogged),
-		health.FaultStopped:              text(memberStopped, "etcd is not running on the member's host."),
-		health.FaultSlow:                 text(memberSlow, unknownCauseWith("the network to the admin host works")),
-		health.FaultClientURLUnreachable: text(clientURLUnreachable, unknownCause),
-		health.FaultUnresponsive:         text(unresponsive, unknownCause),
-		health.FaultPartitioned:          text(partitioned, unknownCause),
-		health.FaultHostUnreachable:      text(hostGone, unknownCause, safeguard.Reachable, safeguard.ReferencesReachable, safeguard.Unreachable),
-		health.FaultForeign:              text(wrongIdentity(health.ClusterID), "The host has data of another cluster (cluster ID mismatch).", safeguard.OwnData, safeguard.NothingPending),
-		health.FaultWiped:                text(wrongIdentity(health.MemberID), "The host does not have its member's data, without which a start puts acknowledged writes at risk.", safeguard.BlankHost, safeguard.NothingPending),
-		health.FaultDataDamaged:          text(dataDamaged, "The member's write-ahead log or database is damaged."),
+		health.FaultConfigUnusable:      text(configUnusable, "The member's configuration file is missing, malformed or has an invalid value, so etcd cannot start.", safeguard.OwnReferences),
+		health.FaultTLSFileMissing:      text(describeTLS(health.TLSFileProblem), "A certificate or key that the member's configuration names is missing or empty.", tls...),
+		health.FaultTLSKeyMismatch:      text(describeTLS(health.KeyProblem), "The member's private key does not belong to its certificate.", tls...),
+		health.FaultTLSUnknownAuthority: text(describeTLS(health.AuthorityProblem), "The member's certificate was not signed by the cluster's CA.", tls...),
+		health.FaultTLSExpired:          text(describeTLS(health.ExpiryProblem), "The member's certificate has expired or is not valid yet.", tls...),
+		health.FaultTLSWrongName:        text(describeTLS(health.CertNameProblem), "The member's certificate does not name its address.", tls...),
+		health.FaultTLSWrongUsage:       text(describeTLS(health.CertUsageProblem), "The member's certificate may not be used for both server and client authentication.", tls...),
+		health.FaultTLSUntrustedPeers:   text(rejectsCertificates, "The member's CA file lacks the cluster's CA, so it rejects its peers and clients.", tls...),
+		health.FaultDiskFull:            text(diskFull, "The member cannot write its data because its disk is full."),
+		health.FaultPortTaken:           text(portTaken, "The member cannot listen, because another process uses its port."),
+		health.FaultPermissionDenied:    text(permissionDenied, "The user that runs etcd may not open one of the member's files."),
+		health.FaultCrashLoop:           text(crashLoop, exitsAsLogged),
+		health.FaultStopped:             text(memberStopped, "etcd is not running on the member's host."),
+		health.FaultSlow: text(memberSlow, unknownCauseWith("the network to the admin host works")).
+			means("A member answers, but too slowly."),
+		health.FaultClientURLUnreachable: text(clientURLUnreachable, unknownCause).
+			means("A member runs, but the admin host cannot reach its client URL."),
+		health.FaultUnresponsive: text(unresponsive, unknownCause).
+			means("etcd runs on a host, but does not answer requests."),
+		health.FaultPartitioned: text(partitioned, unknownCause).
+			means("A member answers, but has no leader, while the others have a quorum."),
+		health.FaultHostUnreachable: text(hostGone, unknownCause, safeguard.Reachable, safeguard.ReferencesReachable, safeguard.Unreachable).
+			means("A member does not answer, and etcdrill cannot log in to its host."),
+		health.FaultForeign:     text(wrongIdentity(health.ClusterID), "The host has data of another cluster (cluster ID mismatch).", safeguard.OwnData, safeguard.NothingPending),
+		health.FaultWiped:       text(wrongIdentity(health.MemberID), "The host does not have its member's data, without which a start puts acknowledged writes at risk.", safeguard.BlankHost, safeguard.NothingPending),
+		health.FaultDataDamaged: text(dataDamaged, "The member's write-ahead log or database is damaged."),
 	}
 }
 
@@ -272,6 +290,10 @@ func partitioned(v view.View, s view.MemberState) *advice.Finding {
 	return f
 }
 
+// silentMemberRisk is the risk of removing a member whose host does not answer.
+const silentMemberRisk = "A host that does not answer may still be running: a removed member cannot rejoin with its data, " +
+	"and clients on that host keep their old endpoints."
+
 func hostGone(v view.View, s view.MemberState) *advice.Finding {
 	f := &advice.Finding{Message: fmt.Sprintf("neither the member on %s nor its host answers: %s", s.Host, unreachableBecause(v, s.Host))}
 	switch access := view.AccessAdvice(view.HostOrZero(v, s.Host), ""); {
@@ -281,7 +303,8 @@ func hostGone(v view.View, s view.MemberState) *advice.Finding {
 	case guard.IsReachableFromPeers(v, s.Host):
 		f.Manual = "The other members reach it, so it may be serving. Repair the network between the admin host and " + s.Host + "."
 	case v.Linear:
-		f.Manual = "If " + s.Host + " is rebooting, wait. Otherwise bring it back: its member rejoins by itself. If it is gone for good, remove its member and add another host."
+		f.Manual = "If " + s.Host + " is rebooting, wait. Otherwise bring it back: its member rejoins by itself. If it is gone for good, remove its member and add another host. " +
+			silentMemberRisk
 		if view.NeverServed(s.Member) {
 			f.Manual = "Its member has never served in this cluster, so " + s.Host + " may have the only copy of an earlier one. If you bring the host back, keep etcd from " +
 				"starting there and run status -sudo."

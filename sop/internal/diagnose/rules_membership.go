@@ -19,13 +19,16 @@ func membershipRules() []Rule {
 	drift := []string{safeguard.InventoryAgrees, safeguard.ReferencesReachable, safeguard.Reachable, safeguard.BlankHost}
 	return []Rule{
 		{ID: "member-unstarted", Severity: advice.SeverityError, explains: pending, detect: unstartedMembers,
-			Cause: unknownCause},
+			meaning: "A member was added to the member list, but has never started.",
+			Cause:   unknownCause},
 		{ID: "learner-left", Severity: advice.SeverityError, explains: pending, detect: leftoverLearners,
 			Cause: "A learner was added and neither promoted nor removed; it blocks every other membership change."},
 		{ID: "member-not-in-inventory", Severity: advice.SeverityError, explains: memberSafeguards(drift...), detect: membersNotInInventory,
-			Cause: unknownCauseWith("the member may have been added by other means, or this copy of the inventory may be outdated")},
+			meaning: "The member list has a member whose host is not in the inventory.",
+			Cause:   unknownCauseWith("the member may have been added by other means, or this copy of the inventory may be outdated")},
 		{ID: "host-not-member", Severity: advice.SeverityError, explains: append(drift, safeguard.OneCluster, safeguard.MemberData), detect: hostsNotMembers,
-			Cause: unknownCauseWith("the host may not have been added yet, or this copy of the inventory may be outdated")},
+			meaning: "The inventory has a host that is not in the member list.",
+			Cause:   unknownCauseWith("the host may not have been added yet, or this copy of the inventory may be outdated")},
 	}
 }
 

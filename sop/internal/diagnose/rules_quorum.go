@@ -22,10 +22,13 @@ func quorumRules() []Rule {
 			return nil
 		}}
 	}
+	unreachable := critical(health.ClusterUnreachable,
+		unknownCauseWith("the admin host cannot connect to the members, which may be serving"))
+	unreachable.meaning = "No member answers the admin host, although the cluster may be serving."
 	return []Rule{
 		critical(health.ProcedureInterrupted, "A procedure that builds the cluster was interrupted."),
 		critical(health.NoCluster, "No cluster was created on these hosts, or it was destroyed."),
-		critical(health.ClusterUnreachable, unknownCauseWith("the admin host cannot connect to the members, which may be serving")),
+		unreachable,
 		critical(health.SplitCluster, "The hosts have data with different histories (split brain).",
 			safeguard.RememberedCluster, safeguard.InventoryAgrees, safeguard.SameHash, safeguard.SameList, safeguard.NoAlarm),
 		critical(health.AddressesChanged, "The members look for each other at the peer URLs in their data, and only a quorum can change those."),

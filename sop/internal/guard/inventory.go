@@ -227,7 +227,7 @@ func clientsKnown() plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{Name: safeguard.InventoryClients, Show: string(advice.TargetInventoryCheck),
 		Holds: func(v view.View) error {
 			var found []string
-			for _, f := range v.Inventory.Warnings {
+			for _, f := range view.InventoryWarnings(v) {
 				if f.Clients {
 					found = append(found, f.String())
 				}

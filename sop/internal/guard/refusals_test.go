@@ -739,7 +739,7 @@ func TestLikelyMistakes(t *testing.T) {
 	fake.InFakeTime(t, 2, func(g *fake.Rig) {
 		g.Write(fake.InventoryText(2, "", "        etcd_port: 12379\n"))
 		said := strings.Join(g.Must(g.Create()).Plan.Warnings, "\n")
-		require.Contains(t, said, "inventory, line 10: etcd_port 12379 is set only on group etcd, so PostgreSQL and infra hosts would connect to port 2379 (set it in all.vars)")
+		require.Contains(t, said, "pigsty.yml:10: etcd_port 12379 is set only on group etcd, so PostgreSQL and infra hosts would connect to port 2379 (set it in all.vars)")
 		require.Contains(t, said, "2 members: they tolerate no failure")
 		require.NotContains(t, strings.Join(g.Must(procedure.Restart{Since: time.Now()}).Plan.Warnings, "\n"), "etcd_port")
 	})

@@ -105,7 +105,8 @@ func TestStatusWarns(t *testing.T) {
 		g.UpWith()
 		g.Write(fake.InventoryText(3, "", "        etcd_client_port: 12379\n"))
 		r := diagnose.ReportOf(g.Look())
-		require.Contains(g.T, r.Text(), "\n- line 11: warning: etcd_client_port on group etcd is not known")
+		require.Contains(g.T, strings.Join(strings.Fields(r.Text()), " "),
+			"pigsty.yml:11: warning: etcd_client_port on group etcd is not known")
 	})
 }
 
