@@ -3,6 +3,7 @@ package advice
 import (
 	"fmt"
 	"regexp"
+	"strings"
 )
 
 // Hint returns a sentence for the Hint of a refusal, with a call in the place of each %s.
@@ -35,3 +36,16 @@ func ExpandCalls(hint string, expand func(line string) string) string {
 func PlainHint(hint string) string {
 	return ExpandCalls(hint, func(line string) string { return line })
 }
+
+// FirstCall returns the first call in a hint. It reports false if there is none, or if that call
+// has a quoted operand, which ParseCall cannot read.
+func FirstCall(hint string) (Command, bool) {
+	line := strings.Trim(markedCall.FindString(hint), "`")
+	return ParseCall(strings.Fields(line)), IsCall(line) && !strings.Contains(line, "'")
+}
+
+// placeholder matches a word of a call that the user has to replace, such as HOST.
+var placeholder = regexp.MustCompile(`[ =][A-Z]+( |$)`)
+
+// HasPlaceholder reports whether the user has to complete a call.
+func (a Command) HasPlaceholder() bool { return placeholder.MatchString(a.String()) }

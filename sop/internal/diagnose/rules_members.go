@@ -16,7 +16,10 @@ import (
 
 // memberSafeguards refuse when a member does not work.
 func memberSafeguards(more ...string) []string {
-	return append(more, safeguard.VotersAnswer, safeguard.Votes, safeguard.OneCluster, safeguard.SameList, safeguard.VotersKeepUp, safeguard.Quorum, safeguard.MemberData)
+	return append(more,
+		safeguard.VotersAnswer, safeguard.Votes, safeguard.Spare, safeguard.OneCluster, safeguard.SameList,
+		safeguard.VotersKeepUp, safeguard.Quorum, safeguard.MemberData, safeguard.Heir,
+	)
 }
 
 // memberRules has one rule for each of health.MemberFaults, in their order.

@@ -805,7 +805,7 @@ func TestHints(t *testing.T) {
 			require.Equal(g.T, "first: `upgrade 3.5.35 -downgrade`", r.Hint)
 			r = g.Refusal(g.Operator(), procedure.Upgrade{Version: "3.6.13", Down: true}, "not-newer")
 			require.Contains(g.T, r.Found, "the oldest member runs 3.5.16")
-			require.Equal(g.T, "first: upgrade 3.6.16", g.Refusal(g.Operator(), procedure.Upgrade{Version: "3.6.13"}, "not-older").Hint)
+			require.Equal(g.T, "first: `upgrade 3.6.16`", g.Refusal(g.Operator(), procedure.Upgrade{Version: "3.6.13"}, "not-older").Hint)
 			g.Must(procedure.Upgrade{Version: "3.5.35", Down: true})
 			g.Must(procedure.Upgrade{Version: "3.6.16"})
 			require.Equal(g.T, fake.RunningText("3.6.16", 3), g.Running())

@@ -163,9 +163,14 @@ func (o Ending) reason(diagnosed bool, formatRefusal func(*plan.Refusal) string)
 		return strings.TrimPrefix(textfmt.WrapText(word, "  ", o.Err.Error()), word)
 	}
 	shown := *r
-	if diagnosed && slices.Contains([]string{safeguard.Quorum, safeguard.VotersAnswer, safeguard.NothingPending, safeguard.NoAlarm, safeguard.MemberData}, r.Safeguard) {
+	aboutCluster := []string{
+		safeguard.Quorum, safeguard.VotersAnswer, safeguard.Spare,
+		safeguard.NothingPending, safeguard.NoAlarm, safeguard.MemberData,
+	}
+	if diagnosed && slices.Contains(aboutCluster, r.Safeguard) {
 		shown.Hint = ""
 	}
+	shown.Hint += o.hintObstacle(shown)
 	if !diagnosed {
 		observe.AddCredentialSources(&shown, o.Result.View, o.Caller)
 	}

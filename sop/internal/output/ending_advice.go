@@ -43,6 +43,22 @@ func (o Ending) obstacle() *plan.Refusal {
 	return diagnose.FirstRefusal(v, p.Needs, o.Waive)
 }
 
+// hintObstacle says which other safeguard would refuse the first command of a hint. It is empty if none would.
+func (o Ending) hintObstacle(r plan.Refusal) string {
+	call, found := advice.FirstCall(r.Hint)
+	if !found || call.HasPlaceholder() || len(o.Result.View.Hosts) == 0 {
+		return ""
+	}
+	if _, isPredictable := diagnose.ProcedureOf(call, o.Result.View); !isPredictable {
+		return ""
+	}
+	next := diagnose.WouldRefuse(o.Result.View, call)
+	if next == nil || next.Safeguard == r.Safeguard {
+		return ""
+	}
+	return fmt.Sprintf(". Safeguard %s would refuse %s now: %s", next.Safeguard, call.Target, plan.ShortenRPCErrors(next.Found))
+}
+
 // causes returns the diagnoses that explain an obstacle, or why it is not safe to walk away
 // although the goal is reached.
 func (o Ending) causes(obstacle *plan.Refusal) []diagnose.Diagnosed {

@@ -56,12 +56,17 @@ func (p Upgrade) checkDowngradePath(v view.View, to view.Release) error {
 		return plan.Refuse(safeguard.NotNewer, "", advice.Hint("to upgrade: %s", advice.Upgrade(p.Version)),
 			"-downgrade needs an older version, and the oldest member runs %s", low)
 	case to.MinorsUpTo(high) > 1:
-		first, _ := view.NewestTested(view.Release{Major: high.Major, Minor: high.Minor - 1}.MinorVersion())
-		return plan.Refuse(safeguard.OneMinor, "", advice.Hint("first: %s", advice.Downgrade(first.String())),
+		return plan.Refuse(safeguard.OneMinor, "", firstDowngradeHint(high),
 			"%s and %s are %d minor versions apart, and etcd downgrades one minor version at a time",
 			high, to, to.MinorsUpTo(high))
 	}
 	return nil
+}
+
+// firstDowngradeHint advises the downgrade from a release to the minor version before it.
+func firstDowngradeHint(from view.Release) string {
+	first, _ := view.NewestTested(view.Release{Major: from.Major, Minor: from.Minor - 1}.MinorVersion())
+	return advice.Hint("first: %s", advice.Downgrade(first.String()))
 }
 
 func (p Upgrade) checkUpgradePath(v view.View, to view.Release) error {
@@ -69,6 +74,9 @@ func (p Upgrade) checkUpgradePath(v view.View, to view.Release) error {
 	switch {
 	case to.Compare(high) < 0:
 		hint := advice.Hint("to downgrade: %s", advice.Downgrade(p.Version))
+		if to.MinorsUpTo(high) > 1 {
+			hint = "etcd downgrades one minor version at a time; " + firstDowngradeHint(high)
+		}
 		isMixed := low.MinorVersion() != high.MinorVersion()
 		if isMixed && to.Compare(low) > 0 && to.MinorVersion() != low.MinorVersion() {
 			hint = advice.Hint("first: %s", advice.Upgrade(high.String()))
