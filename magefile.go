@@ -45,7 +45,7 @@ func CreateCluster(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
-	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
 	return cli.Mage(ctx, "createCluster", clean, safeguard, auth, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo, lab)
@@ -68,7 +68,7 @@ func DestroyCluster(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
-	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
 	return cli.Mage(ctx, "destroyCluster", clean, safeguard, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo, lab)
@@ -89,7 +89,7 @@ func PurgeCluster(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
-	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
 	return cli.Mage(ctx, "purgeCluster", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo, lab)
@@ -111,7 +111,7 @@ func PurgeHost(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
-	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
 	return cli.Mage(ctx, "purgeHost", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo, lab)
@@ -133,7 +133,7 @@ func ClientEnv(
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
-	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
 	return cli.Mage(ctx, "clientEnv", install, check, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, sudo, lab)
@@ -159,7 +159,7 @@ func ReloadConfig(
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
-	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
 	return cli.Mage(ctx, "reloadConfig", only, settings, restart, vips, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot, sudo, lab)
@@ -182,7 +182,7 @@ func AddMember(
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
-	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
 	return cli.Mage(ctx, "addMember", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, sudo, lab)
@@ -206,7 +206,7 @@ func RemoveMember(
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
-	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
 	return cli.Mage(ctx, "removeMember", host, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, confirm, sudo, lab)
@@ -231,7 +231,7 @@ func ReplaceMember(
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
-	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
 	return cli.Mage(ctx, "replaceMember", old, new, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, confirm, sudo, lab)
@@ -256,7 +256,7 @@ func Migrate(
 	inventory *string, // how to update the inventory: edit, patch (print a diff) or none
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
-	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
 	return cli.Mage(ctx, "migrate", hosts, stale, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, inventory, snapshot, confirm, sudo, lab)
@@ -278,7 +278,7 @@ func Restart(
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
-	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
 	return cli.Mage(ctx, "restart", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot, sudo, lab)
@@ -302,7 +302,7 @@ func Upgrade(
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
-	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
 	return cli.Mage(ctx, "upgrade", version, downgrade, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot, sudo, lab)
@@ -324,7 +324,7 @@ func MoveLeader(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
-	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
 	return cli.Mage(ctx, "moveLeader", to, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot, sudo, lab)
@@ -347,7 +347,7 @@ func Defrag(
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
-	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
 	return cli.Mage(ctx, "defrag", least, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot, sudo, lab)
@@ -370,7 +370,7 @@ func Compact(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
-	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
 	return cli.Mage(ctx, "compact", revision, keep, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot, sudo, lab)
@@ -403,7 +403,7 @@ func (Alarm) Disarm(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
-	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
 	return cli.Mage(ctx, "alarm:disarm", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot, sudo, lab)
@@ -413,7 +413,7 @@ func (Alarm) Disarm(
 func RotateCerts(
 	ctx context.Context,
 	ca *string, // phase of replacing the CA: trust, then sign, then retire; abandon rolls back before sign; renew extends a CA that has expired
-	clients *bool, // with -ca=sign: also reissue client certificates that servers use too
+	clients *bool, // with -ca=sign: also reissue a client's certificate if PostgreSQL uses it as its server certificate
 	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
@@ -427,7 +427,7 @@ func RotateCerts(
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	soak *time.Duration, // how long to wait after each member before the next (10s; 0s in a lab)
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
-	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
 	return cli.Mage(ctx, "rotateCerts", ca, clients, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, soak, snapshot, sudo, lab)
@@ -448,7 +448,7 @@ func EnableAuth(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	snapshot *string, // with -rehearse: a snapshot of the real cluster to load into the twin
-	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
 	return cli.Mage(ctx, "enableAuth", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, snapshot, sudo, lab)
@@ -470,8 +470,8 @@ func Snapshot(
 	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
-	from *string, // save one copy: HOST for its member, running or stopped, or HOST:PATH for a database file
-	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	from *string, // save the data on one host. HOST saves its member's data, whether it runs or not. HOST:PATH saves one database file
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
 	return cli.Mage(ctx, "snapshot", file, survivors, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, from, sudo, lab)
@@ -494,7 +494,7 @@ func Restore(
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	confirm *string, // consent without a terminal: the cluster ID, or the code that -plan -sudo shows
-	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
 	return cli.Mage(ctx, "restore", file, again, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm, sudo, lab)
@@ -515,7 +515,7 @@ func StartMember(
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
-	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
 	return cli.Mage(ctx, "startMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, rehearse, fault, sudo, lab)
@@ -536,7 +536,7 @@ func StopMember(
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
-	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
 	return cli.Mage(ctx, "stopMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, rehearse, fault, sudo, lab)
@@ -557,7 +557,7 @@ func RepairMember(
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
-	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
 	return cli.Mage(ctx, "repairMember", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, rehearse, fault, sudo, lab)
@@ -578,7 +578,7 @@ func ForgetHost(
 	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
-	sudo *bool, // with -plan: read all that the real run reads, also what only root can
+	sudo *bool, // with -plan: also read the files that only root can read, as the real run does
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
 	return cli.Mage(ctx, "forgetHost", hosts, plan, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, rehearse, fault, sudo, lab)
@@ -590,9 +590,9 @@ func Status(
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	json *bool, // print one line of JSON on stdout
 	check *bool, // exit with status 1 if anything needs action
-	sudo *bool, // also read what only root can: data directories, certificates and logs
+	sudo *bool, // also read what only root can read: data directories, certificates and logs
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
-	rehearse *bool, // run the whole remedy on a twin of the cluster in a lab, and report what is kept and lost; reads as -sudo does
+	rehearse *bool, // run the whole remedy on a twin of the cluster in a lab, and report what is kept and lost; implies -sudo
 	verbose *bool, // also list each file that only root can read, and keep raw gRPC errors
 	lab *string, // with -rehearse: kind of lab; container also runs SSH, systemd, Patroni and vip-manager; by default ETCDRILL_LAB, else the first that this machine supports
 ) error {
@@ -677,7 +677,7 @@ func (Lab) Up(
 	from *string, // start the cluster of this capture, in the captured state
 	snapshot *string, // with -from: use the data of this snapshot instead of generated data
 	postgres *bool, // create the etcd cluster, and run PostgreSQL, Patroni and vip-manager on it; implies -kind=container
-	patroni *string, // -postgres with other settings, such as ttl=20,loop_wait=2,retry_timeout=3,failsafe_mode=false
+	patroni *string, // like -postgres, with your own settings for Patroni, such as ttl=20,loop_wait=2,retry_timeout=3,failsafe_mode=false
 ) error {
 	return cli.Mage(ctx, "lab:up", kind, inventory, hosts, name, etcd, disks, layout, from, snapshot, postgres, patroni)
 }
@@ -759,7 +759,7 @@ func (Scenario) Run(
 	pattern string, // a file, a directory, a tier, a suite, or a name with * in it; several with commas
 	lab *string, // kind of lab: embedded (namespaces), loopback (needs no privileges; no network or disk faults) or container (Docker, with systemd and SSH); by default ETCDRILL_LAB, else the first that this machine supports
 	seed *int, // seed of everything random; by default a new one, which is printed
-	count *int, // how often to run each (1): always with the seed of -seed, else with the next seed each time
+	count *int, // how often to run each (1): with -seed, every run has that seed; without it, each has another
 	walk *time.Duration, // how long the soak tier runs (until Ctrl-C)
 	mutant *string, // run with this deliberately wrong implementation of the procedures
 	junit *string, // write the results to this file as JUnit XML
@@ -793,7 +793,7 @@ func (Scenario) Explore(
 // Init writes a starting set of scenario files for your inventory.
 func (Scenario) Init(
 	ctx context.Context,
-	dir *string, // directory to write them to (etcd-scenarios). The value alone will do
+	dir *string, // directory to write them to (etcd-scenarios). You can also give the value without the option's name
 	inventory *string, // the inventory; by default the one that procedures use
 ) error {
 	return cli.Mage(ctx, "scenario:init", dir, inventory)
@@ -812,7 +812,7 @@ func (Scenario) Mutants(
 // List lists scenarios: name, tier, suites and purpose.
 func (Scenario) List(
 	ctx context.Context,
-	match *string, // only a tier, a suite, names or files, as for scenario:run; mutants lists those. The value alone will do
+	match *string, // only a tier, a suite, names or files, as for scenario:run; the value mutants lists the deliberately wrong procedures. You can also give the value without the option's name
 	inventory *string, // as for scenario:run; shows which scenarios do not fit this inventory
 ) error {
 	return cli.Mage(ctx, "scenario:list", match, inventory)

@@ -364,7 +364,7 @@ func (Alarm) Disarm(
 func RotateCerts(
 	ctx context.Context,
 	ca *string, // phase of replacing the CA: trust, then sign, then retire; abandon rolls back before sign; renew extends a CA that has expired
-	clients *bool, // with -ca=sign: also reissue client certificates that servers use too
+	clients *bool, // with -ca=sign: also reissue a client's certificate if PostgreSQL uses it as its server certificate
 	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
@@ -516,7 +516,7 @@ func Status(
 	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
 	json *bool, // print one line of JSON on stdout
 	check *bool, // exit with status 1 if anything needs action
-	sudo *bool, // also read what only root can: data directories, certificates and logs
+	sudo *bool, // also read what only root can read: data directories, certificates and logs
 	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
 ) error {
 	return cli.MageImported(ctx, "status", tunnel, json, check, sudo, askBecomePass)
@@ -677,7 +677,7 @@ func (Scenario) Run(
 	pattern string, // a file, a directory, a tier, a suite, or a name with * in it; several with commas
 	lab *string, // kind of lab: embedded (namespaces), loopback (needs no privileges; no network or disk faults) or container (Docker, with systemd and SSH); by default ETCDRILL_LAB, else the first that this machine supports
 	seed *int, // seed of everything random; by default a new one, which is printed
-	count *int, // how often to run each (1): always with the seed of -seed, else with the next seed each time
+	count *int, // how often to run each (1): with -seed, every run has that seed; without it, each has another
 	walk *time.Duration, // how long the soak tier runs (until Ctrl-C)
 	mutant *string, // run with this deliberately wrong implementation of the procedures
 	junit *string, // write the results to this file as JUnit XML
@@ -709,7 +709,7 @@ func (Scenario) Explore(
 // Init writes a starting set of scenario files for your inventory.
 func (Scenario) Init(
 	ctx context.Context,
-	dir *string, // directory to write them to (etcd-scenarios). The value alone will do
+	dir *string, // directory to write them to (etcd-scenarios). You can also give the value without the option's name
 	inventory *string, // the inventory; by default the one that procedures use
 ) error {
 	return cli.MageImported(ctx, "scenario:init", dir, inventory)
@@ -728,7 +728,7 @@ func (Scenario) Mutants(
 // List lists scenarios: name, tier, suites and purpose.
 func (Scenario) List(
 	ctx context.Context,
-	match *string, // only a tier, a suite, names or files, as for scenario:run; mutants lists those. The value alone will do
+	match *string, // only a tier, a suite, names or files, as for scenario:run; the value mutants lists the deliberately wrong procedures. You can also give the value without the option's name
 	inventory *string, // as for scenario:run; shows which scenarios do not fit this inventory
 ) error {
 	return cli.MageImported(ctx, "scenario:list", match, inventory)

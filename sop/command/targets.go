@@ -72,7 +72,7 @@ func query(name, help string, own ...Flag) Target {
 func procedure(name, help string, own ...Flag) Target {
 	return onCluster(name, help, own...).with(
 		boolean("plan").about("dry run: show what would change, and change nothing"),
-		beside(boolean("sudo"), "plan").about("with -plan: read all that the real run reads, also what only root can").addedIn(4),
+		beside(boolean("sudo"), "plan").about("with -plan: also read the files that only root can read, as the real run does").addedIn(4),
 		boolean("rehearse").about("run it under load on a twin of the cluster in a lab"),
 		beside(text("fault"), "rehearse").about("with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list"),
 		rehearsalLab(),

@@ -20,7 +20,7 @@ func labTargets() []Target {
 			text("from").about("start the cluster of this capture, in the captured state").addedIn(3),
 			beside(text("snapshot"), "from").about("with -from: use the data of this snapshot instead of generated data").addedIn(3),
 			boolean("postgres").about("create the etcd cluster, and run PostgreSQL, Patroni and vip-manager on it; implies -kind=container").addedIn(3),
-			each("patroni", anyElement).about("-postgres with other settings, such as ttl=20,loop_wait=2,retry_timeout=3,failsafe_mode=false").addedIn(3),
+			each("patroni", anyElement).about("like -postgres, with your own settings for Patroni, such as ttl=20,loop_wait=2,retry_timeout=3,failsafe_mode=false").addedIn(3),
 		).alone(),
 		target("lab:shell", "opens a shell in a lab, with etcdctl and its environment", labName(), labHost()).alone(),
 		target("lab:exec", "runs a shell command in a lab, and exits with its status", labName(), labHost()).

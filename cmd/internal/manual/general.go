@@ -31,13 +31,13 @@ const throughMage = "Mage reads the options before the target itself. So with Ma
 
 var environment = []row{
 	{"INVENTORY", "the inventory, a file or a directory. By default the one in `ansible.cfg`, else `./pigsty.yml`, else `~/pigsty/pigsty.yml`. " +
-		"An empty value, as a failed `lab:up` leaves it, is refused"},
+		"An empty value is refused, because it usually means that `lab:up` has failed"},
 	{"CLUSTER", "the inventory's group of etcd hosts. By default the group `etcd`, else the only one"},
 	{"ETCDCTL_USER, ETCDCTL_PASSWORD", "the login, if etcd's authentication is enabled. By default `root` with `etcd_root_password`. " +
 		"They are sent only to a cluster that requires them, and never printed"},
 	{"ETCDCTL_CACERT, ETCDCTL_CERT, ETCDCTL_KEY", "a client certificate; labs do not use it. By default a certificate for one day is issued from `files/pki` beside the inventory"},
 	{"ETCDRILL_LAB", "the kind of lab for targets that are not given one: `embedded`, `loopback` or `container`"},
-	{"ETCDRILL_ETCD", "etcd binaries for labs, separated by colons. Each is used for the version that it reports, instead of building that version with Go"},
+	{"ETCDRILL_ETCD", "etcd binaries for labs, separated by colons. If a lab needs the version of one of them, it uses that binary and does not build etcd"},
 	{"NO_COLOR", "if set, the terminal output has no colors"},
 }
 
@@ -51,7 +51,7 @@ var exitStatuses = []row{
 	{"130", "interrupted"},
 }
 
-const aboutExitStatuses = "If several apply, 4 takes precedence over 130, and 130 over the others. " +
+const aboutExitStatuses = "If several statuses apply, 4 comes first, and 130 second. " +
 	"Rehearsals, scenarios and `scenario:check` exit with 0 if they passed, 1 if a check failed, " +
 	"4 if the result is inconclusive or a saved run is damaged or truncated, and 5 if the lab failed. " +
 	"A directory that is not a saved run, or has an unknown format version, gives 2."
@@ -59,7 +59,7 @@ const aboutExitStatuses = "If several apply, 4 takes precedence over 130, and 13
 // commonOptions are the flags that most procedures have, with what their declarations leave out.
 var commonOptions = map[string]string{
 	"plan": "It shows the stages, the diff of each edited file, and what restarts. " +
-		"Without `-sudo`, it leaves out what only root can read",
+		"Without `-sudo`, it leaves out the files that only root can read",
 	"sudo":          "",
 	"rehearse":      "The real cluster is only read",
 	"fault":         "",

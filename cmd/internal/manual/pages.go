@@ -199,7 +199,7 @@ var pages = map[string]page{
 	"fault:list": {see: "lab/faults.md", examples: []string{"etcdrill fault:list"}},
 	"scenario:explore": {
 		see:   "lab/explore.md",
-		about: "Runs the file without faults, and then with one fault after another. Each cause of violations is written as a scenario file.",
+		about: "It runs the file without faults, and then with one fault after another. For each cause of a violation, it writes a scenario file.",
 		examples: []string{
 			"etcdrill scenario:explore restart.yml",
 			"etcdrill scenario:explore restart.yml -budget=20m -seed=1 -out=findings",

@@ -20,7 +20,7 @@ func clientProbeRules() []Rule {
 	explains := []string{safeguard.PostgresSound}
 	return []Rule{
 		{ID: "client-rejected", Severity: advice.SeverityError, explains: explains, detect: clientsRejected,
-			Cause: "The client's own request, with its certificate and login, fails on a member that serves others."},
+			Cause: "A member that serves other clients rejects a request with this client's certificate and login."},
 		{ID: "client-cannot-connect", Severity: advice.SeverityError, explains: explains, detect: clientsCannotConnect,
 			meaning: "A client's host cannot connect to a member.",
 			Cause:   unknownCauseWith("a member that serves others does not answer connections from the client's host")},

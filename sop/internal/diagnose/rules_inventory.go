@@ -16,7 +16,7 @@ func inventoryRules() []Rule {
 		{ID: "inventory-error", Severity: advice.SeverityError, detect: inventoryErrors,
 			Cause: "The inventory has an error, and procedures refuse to run until it is corrected."},
 		{ID: "inventory-clients-unknown", Severity: advice.SeverityWarning, detect: unknownClients,
-			Cause: "The inventory leaves clients of etcd unknown, and procedures that involve clients refuse to run."},
+			Cause: "Parts of the inventory that describe etcd's clients cannot be read. Procedures that involve clients refuse to run."},
 		{ID: "data-dir-differs", Severity: advice.SeverityInfo, detect: DataDirDiffers,
 			Cause: "A member keeps its data in a different directory than the inventory says."},
 		{ID: "layout-differs", Severity: advice.SeverityInfo, detect: LayoutDiffers,

@@ -97,7 +97,7 @@ func memberFaultTexts() map[health.MemberFaultID]memberFaultText {
 		health.FaultHostUnreachable: text(hostGone, unknownCause, safeguard.Reachable, safeguard.ReferencesReachable, safeguard.Unreachable).
 			means("A member does not answer, and etcdrill cannot log in to its host."),
 		health.FaultForeign:     text(wrongIdentity(health.ClusterID), "The host has data of another cluster (cluster ID mismatch).", safeguard.OwnData, safeguard.NothingPending),
-		health.FaultWiped:       text(wrongIdentity(health.MemberID), "The host does not have its member's data, without which a start puts acknowledged writes at risk.", safeguard.BlankHost, safeguard.NothingPending),
+		health.FaultWiped:       text(wrongIdentity(health.MemberID), "The host does not have its member's data. Starting the member without it puts acknowledged writes at risk.", safeguard.BlankHost, safeguard.NothingPending),
 		health.FaultDataDamaged: text(dataDamaged, "The member's write-ahead log or database is damaged."),
 	}
 }

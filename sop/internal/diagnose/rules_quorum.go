@@ -31,7 +31,7 @@ func quorumRules() []Rule {
 		unreachable,
 		critical(health.SplitCluster, "The hosts have data with different histories (split brain).",
 			safeguard.RememberedCluster, safeguard.InventoryAgrees, safeguard.SameHash, safeguard.SameList, safeguard.NoAlarm),
-		critical(health.AddressesChanged, "The members look for each other at the peer URLs in their data, and only a quorum can change those."),
+		critical(health.AddressesChanged, "The members still look for each other at their old peer URLs. Only a quorum can change those URLs."),
 		critical(health.QuorumLost, "Fewer than a majority of the voters work, but a majority still has its data."),
 		critical(health.MajorityLost, "A majority of the voters has no usable data, so the quorum cannot come back by itself."),
 	}

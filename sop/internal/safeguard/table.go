@@ -29,8 +29,9 @@ var topics = []struct {
 		},
 		{
 			Name: InventoryAgrees,
-			Checks: "the inventory and the member list name the same hosts, apart from the host that is added or " +
-				"removed. It cannot be waived for `createCluster`, `destroyCluster` or `purgeCluster`",
+			Checks: "the inventory and the member list name the same hosts, " +
+				"apart from the host that is added or removed. " +
+				"This safeguard cannot be waived for `createCluster`, `destroyCluster` or `purgeCluster`",
 			Risk: "clients would be given endpoints of hosts that are not members, or would miss some members",
 		},
 		{
@@ -162,12 +163,12 @@ var topics = []struct {
 		},
 		{
 			Name:   LearnerAlive,
-			Checks: "the learner answers now and has been in sync for several consecutive checks",
+			Checks: "the learner answers, and has been in sync with the leader in several checks in a row",
 		},
 		{
 			Name: ProbeWrite,
-			Checks: "a test key can be written through every voter that stays; this is repeated before a running " +
-				"voter is removed",
+			Checks: "etcdrill can write a test key through every voter that stays in the cluster. " +
+				"It repeats this test before it removes a running voter",
 		},
 		{
 			Name: SilentMembers,
@@ -183,8 +184,9 @@ var topics = []struct {
 		},
 		{
 			Name: PeerURL,
-			Checks: "before a peer URL is updated: the member is a voter, and the inventory matches at least one " +
-				"member",
+			Checks: "before a peer URL is updated: the member is a voter. " +
+				"At least one member has the URL that the inventory gives it, " +
+				"which shows that this is the right inventory",
 		},
 		{
 			Name: HostLost,
@@ -212,15 +214,16 @@ var topics = []struct {
 		},
 		{
 			Name: EtcdDirectory,
-			Checks: "etcdrill may empty the directory or give it to a new cluster: it is not a system directory, " +
-				"and no other etcd uses it. It has etcd's data, or else no files at all. If data is moved, " +
-				"the new directory is empty, lies outside the old one, and is not cleared by a reboot",
+			Checks: "the data directory is safe to empty, or to give to a new cluster. " +
+				"It is not a system directory, and no other etcd uses it. If it has any files, " +
+				"etcd's data is among them. Before data is moved, " +
+				"the new directory must be empty and outside the old one, and a reboot must not clear it",
 		},
 		{
 			Name: KnownLayout,
-			Checks: "`etcd_conf` does not name another program's file. Before a cluster is taken down, etcdrill " +
-				"also checks that it will find each member's unit and paths again without the configuration " +
-				"file",
+			Checks: "`etcd_conf` does not name another program's file. " +
+				"Taking a cluster down removes the configuration files. " +
+				"So etcdrill first checks that it could still find each member's unit and paths without them",
 		},
 		{
 			Name:   SharedDirectory,
@@ -234,13 +237,15 @@ var topics = []struct {
 			Recalls: []fact.Fact{fact.Ports},
 		},
 		{
-			Name:   PortsFree,
-			Checks: "only the host's own etcd listens on the ports of a new cluster, or on a member's new ports",
+			Name: PortsFree,
+			Checks: "no other program listens on the ports that a new cluster will use, " +
+				"or on the new ports of a member",
 		},
 		{
 			Name: Installed,
-			Checks: "etcd is installed, in `etcd_version` if that is set, or there is a source to install it " +
-				"from. All hosts of a new cluster have the same minor version before they start",
+			Checks: "the host has etcd, or etcdrill has a source to install it from. " +
+				"If `etcd_version` is set, it must be that version. " +
+				"All hosts of a new cluster must have the same minor version",
 		},
 		{
 			Name: NewcomerVersion,
@@ -261,8 +266,9 @@ var topics = []struct {
 				"cluster has been stopped",
 		},
 		{
-			Name:    PeersReach,
-			Checks:  "the new host and the voters can reach each other's peer ports; the voters reach a new peer port",
+			Name: PeersReach,
+			Checks: "the new host and the voters can reach each other's peer ports. " +
+				"If a member changes its peer port, the other voters can reach the new port",
 			Recalls: []fact.Fact{fact.PeerLinks},
 		},
 		{
@@ -276,8 +282,8 @@ var topics = []struct {
 		},
 		{
 			Name: PlainUnit,
-			Checks: "a new or restored member will start with its own name, addresses and member list. No unit, " +
-				"drop-in or environment file overrides them with those of another member",
+			Checks: "a new or restored member will start with its own name, addresses and member list. " +
+				"The host must have no unit, drop-in or environment file that sets another member's values",
 		},
 		{
 			Name:   Stopped,
@@ -312,14 +318,16 @@ var topics = []struct {
 		},
 		{
 			Name: MovedAway,
-			Checks: "`createCluster` does not create a cluster on empty hosts while another cluster ID is " +
-				"recorded, since that cluster may now run elsewhere",
+			Checks: "if the hosts are empty, " +
+				"etcdrill has no record of an earlier cluster for this inventory. " +
+				"Such a cluster may have moved to other hosts, and `createCluster` would create a second one",
 			Risk: "an empty cluster replaces one that is still running on other hosts",
 		},
 		{
-			Name:   OwnData,
-			Checks: "the data and the process on a host to clear belong to this cluster",
-			Risk:   "a member of another cluster is stopped, and its data is set aside",
+			Name: OwnData,
+			Checks: "before etcdrill stops etcd on a host and clears its data: " +
+				"the process and the data belong to this cluster",
+			Risk: "a member of another cluster is stopped, and its data is set aside",
 		},
 		{
 			Name: NoMember,
@@ -363,8 +371,8 @@ var topics = []struct {
 		},
 		{
 			Name: Quota,
-			Checks: "a new member's quota is not below the other members'; a snapshot to restore is at most 80 % " +
-				"of the quota",
+			Checks: "a new member's quota is at least as large as the other members' quota. For a restore, " +
+				"the snapshot takes at most 80 % of the quota",
 		},
 		{
 			Name:   QuotaAfterRestart,
@@ -378,8 +386,8 @@ var topics = []struct {
 		},
 		{
 			Name: DataCompared,
-			Checks: "the voters can prove that they have the same data, before `replaceMember` or `migrate` " +
-				"copies a database of more than 128 MiB. Hashing such a database would pause writes for " +
+			Checks: "before `replaceMember` or `migrate` copies a database of more than 128 MiB: " +
+				"every voter has a hash that etcdrill can compare. Hashing such a database would pause writes for " +
 				"seconds, so etcdrill uses the hash that etcd computed at its last compaction. A member loses " +
 				"that hash when it restarts; run `compact` to get a new one",
 			Risk: "a voter with corrupt data goes unnoticed, and the new members may copy their data from it",
@@ -399,11 +407,12 @@ var topics = []struct {
 		},
 		{
 			Name: SettingsReadable,
-			Checks: "etcd will be able to start. etcdrill can read and understand the unit, the environment files " +
-				"and the configuration file. If they have changed under a running member, a trial start " +
-				"accepts them. The unit's user can open etcd's files, every file and user that the unit names " +
-				"exists, and each https URL has a certificate. The settings still have the member's URLs, " +
-				"allow its peers, and give a quota above its database size",
+			Checks: "etcd will be able to start. etcdrill can read the unit, " +
+				"the environment files and the configuration file. " +
+				"If one of them has changed since the member started, a trial start succeeds. " +
+				"The unit's user can open etcd's files. The users and files that the unit names exist. " +
+				"Each https URL has a certificate. The member keeps its URLs and still accepts its peers. " +
+				"Its quota is larger than its database",
 			Risk: "etcd may not start again, or start with a setting that loses data, such as force-new-cluster",
 		},
 		{
@@ -432,8 +441,8 @@ var topics = []struct {
 	{"Versions and upgrades", []Declaration{
 		{
 			Name: Versions,
-			Checks: "all members run the same minor version, and no downgrade is in progress. For a restore, the " +
-				"hosts have or will get the snapshot's version",
+			Checks: "all members run the same minor version, and no downgrade is in progress. " +
+				"For a restore, each host has the snapshot's minor version, or etcdrill can install it",
 			Risk: "etcd supports mixed minor versions only during an upgrade, and reads only a database of its " +
 				"own minor version or the previous one",
 		},
@@ -462,8 +471,9 @@ var topics = []struct {
 			Lasting: true,
 		},
 		{
-			Name:    OneMinor,
-			Checks:  "VERSION is at most one minor version away; the refusal names the version to go to first",
+			Name: OneMinor,
+			Checks: "VERSION differs from the members' version by at most one minor version. If not, " +
+				"the refusal says which version to install first",
 			Show:    "etcdctl endpoint status --cluster -w table",
 			Lasting: true,
 		},
@@ -496,7 +506,7 @@ var topics = []struct {
 		},
 		{
 			Name:   OptionsKnown,
-			Checks: "the unit passes no option that VERSION has removed, since etcd would not start",
+			Checks: "the unit passes no option that was removed in VERSION. etcd would not start with such an option",
 		},
 		{
 			Name: UnitConfiguration,
@@ -516,8 +526,8 @@ var topics = []struct {
 		},
 		{
 			Name: TakesData,
-			Checks: "another minor version of etcd starts on a copy of the member's data, before the old one is " +
-				"stopped",
+			Checks: "the new minor version of etcd can start on a copy of the member's data. " +
+				"etcdrill tests this before it stops the member",
 			Risk: "the member may not start again; the run then puts the old binary back, if etcd allows that",
 		},
 	}},
@@ -534,8 +544,9 @@ var topics = []struct {
 		},
 		{
 			Name: ReferencesEditable,
-			Checks: "etcdrill can read each client's file, and can edit the endpoints in it. If a variable or an " +
-				"option overrides the endpoints in the file, it still lists running voters after the change",
+			Checks: "etcdrill can read each client's file, and can edit the endpoints in it. " +
+				"A variable or an option may override the endpoints in the file. " +
+				"That override must still list running voters after the change",
 			Risk: "that file keeps the old endpoints until you edit it; this is recorded as a pending update",
 		},
 		{
@@ -555,8 +566,9 @@ var topics = []struct {
 				"primary when it can use none",
 		},
 		{
-			Name:   LivingEndpoints,
-			Checks: "a client's new list has two running voters, or the only voter",
+			Name: LivingEndpoints,
+			Checks: "a client's new endpoint list has at least two running voters. In a cluster of one, " +
+				"it has that voter",
 		},
 		{
 			Name: PortUnused,
@@ -567,15 +579,17 @@ var topics = []struct {
 		},
 		{
 			Name: StaleClients,
-			Checks: "before an old member is removed, no client is connected only to it. Before an old port is " +
-				"closed, no unknown client is connected to it",
+			Checks: "no client depends on a member that is about to be removed: " +
+				"each is also connected to another member. Before an old port is closed, " +
+				"no unknown client is connected to that port",
 			Risk: "these clients have no working endpoint until they are restarted with the new endpoints",
 		},
 		{
 			Name: PatroniKnows,
 			Checks: "Patroni knows a member that will remain. Before a member is removed, every Patroni has " +
-				"refreshed its member list since the new members joined. A Patroni with `use_proxies` never " +
-				"refreshes it, so its configuration must have listed another running voter when it started. " +
+				"refreshed its member list since the new members joined. " +
+				"A Patroni with `use_proxies` never refreshes that list. " +
+				"It must have been started with the endpoint of a voter that stays. " +
 				"Before the last old port is closed, no Patroni is connected to it",
 			Risk: "Patroni knows no remaining member until it is restarted: the primary is demoted, or runs on " +
 				"without etcd",
@@ -627,8 +641,8 @@ var topics = []struct {
 		},
 		{
 			Name: EnvCredentials,
-			Checks: "before authentication is enabled: `etcdctl.sh` logs in on every host, or `enableAuth` can " +
-				"update it",
+			Checks: "before authentication is enabled: on every host, `etcdctl.sh` already sets a login, " +
+				"or `enableAuth` can add one",
 			Risk: "etcdctl on that host needs --user from then on, and scripts that call it fail",
 		},
 		{
@@ -649,8 +663,9 @@ var topics = []struct {
 	{"Certificates", []Declaration{
 		{
 			Name: Certificates,
-			Checks: "each member's certificate is signed by the cluster's CA, names its host, and is valid for 30 " +
-				"more days, or half of `cert_validity` if that is less. One day is enough for a restart, an " +
+			Checks: "each member's certificate is signed by the cluster's CA, and names its host. " +
+				"It is valid for 30 more days. If `cert_validity` is under 60 days, " +
+				"half of that time is enough. One day is enough for a restart, an " +
 				"upgrade or a CA rotation",
 			Risk: "peers and clients may reject the member's certificate",
 		},
@@ -672,8 +687,8 @@ var topics = []struct {
 		},
 		{
 			Name: CertificateGiven,
-			Checks: "if the CA's key is not in `files/pki`, suitable certificates for the hosts are there. " +
-				"Signing requests are written for missing ones",
+			Checks: "if `files/pki` lacks the CA's key, it has a signed certificate for each host. " +
+				"For a missing certificate, etcdrill writes a signing request",
 		},
 		{
 			Name: TLSPaths,
@@ -682,8 +697,8 @@ var topics = []struct {
 		},
 		{
 			Name: CertificateName,
-			Checks: "no certificate in `files/pki` has a new member's name but another host's address, as happens " +
-				"when an `etcd_seq` is reused",
+			Checks: "`files/pki` has no certificate of another host under the new member's name. " +
+				"That can happen if you reuse an `etcd_seq`",
 		},
 		{
 			Name: CARotation,
@@ -729,14 +744,14 @@ var topics = []struct {
 		},
 		{
 			Name: ClientsRenewed,
-			Checks: "before a CA is retired: no known client presents a certificate from it, and each has loaded " +
-				"its current certificate",
+			Checks: "before the old CA is retired: " +
+				"every known client has loaded a certificate that the old CA did not sign",
 			Risk: "that client is locked out once the members stop trusting the old CA",
 		},
 		{
 			Name: UnknownClients,
-			Checks: "before a new CA signs or the old one is retired: no member has a connection from a host " +
-				"without known clients",
+			Checks: "before a new CA signs or the old one is retired: no unknown client is connected. " +
+				"A client is unknown if etcdrill has found no client configuration on its host",
 			Risk: "clients that trust only the old CA, or present a certificate from it, are locked out",
 		},
 		{
@@ -758,8 +773,9 @@ var topics = []struct {
 		},
 		{
 			Name: SnapshotSound,
-			Checks: "the backup is complete: its checksums match, its whole backend is readable and has a " +
-				"revision, and the record beside it describes it",
+			Checks: "the backup is complete. Its checksums match, " +
+				"and its whole database is readable and has a revision. If there is a `FILE.json`, " +
+				"it describes this backup",
 			Lasting: true,
 		},
 		{
@@ -784,8 +800,8 @@ var topics = []struct {
 		},
 		{
 			Name: Unfenced,
-			Checks: "before a restore: every member of the old cluster is on a host of the inventory, where it " +
-				"can be stopped",
+			Checks: "before a restore: every member of the old cluster is on a host of the inventory, " +
+				"so that etcdrill can stop it",
 			Risk: "an old member that is not stopped keeps answering its clients, and a majority of old members " +
 				"runs as a second cluster (split brain)",
 		},
@@ -799,8 +815,8 @@ var topics = []struct {
 		},
 		{
 			Name: PostgresConfig,
-			Checks: "before a paused PostgreSQL cluster is started, promoted or resumed: its dynamic " +
-				"configuration is the one that it had when etcd was lost",
+			Checks: "before a paused PostgreSQL cluster is started, promoted or resumed: " +
+				"its dynamic configuration is up to date, and not an older version from the snapshot",
 			Risk: "Patroni applies the configuration as it is, and an outdated standby_cluster rewinds the " +
 				"primary",
 		},
@@ -823,22 +839,24 @@ var topics = []struct {
 		},
 		{
 			Name: SecondCluster,
-			Checks: "before a new cluster is built: the old cluster is not still serving somewhere that the admin " +
-				"host cannot reach. etcdrill tries to connect to the old members from each host that it can " +
-				"reach",
+			Checks: "before a new cluster is built: the old cluster has stopped serving. " +
+				"The admin host may be unable to see the old members, " +
+				"so etcdrill also tries to connect to them from the other hosts",
 			Risk: "two clusters accept writes at the same time (split brain)",
 		},
 		{
 			Name: Survivors,
-			Checks: "for `snapshot -survivors`: etcdrill knows where each member's log ends. A missing log may " +
-				"only be on an unmounted disk. If a host's data is really lost, add `-waive=survivors:HOST`. " +
+			Checks: "for `snapshot -survivors`: etcdrill knows where each member's log ends. " +
+				"A log that seems to be missing might be on a disk that is not mounted. " +
+				"If a host's data is really lost, add `-waive=survivors:HOST`. " +
 				"You also need that waiver for a member that has writes which the snapshot would lack",
 			Risk: "acknowledged writes that no other member has are lost",
 		},
 		{
-			Name:   DataQuorum,
-			Checks: "for `snapshot -survivors`: too little data is left for the cluster to start by itself",
-			Risk:   "a cluster that would recover by itself is replaced by a new one",
+			Name: DataQuorum,
+			Checks: "for `snapshot -survivors`: fewer than a quorum of the members still have their data. " +
+				"Otherwise you only need to start them",
+			Risk: "a cluster that would recover by itself is replaced by a new one",
 		},
 		{
 			Name: LogApplied,
