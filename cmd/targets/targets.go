@@ -16,8 +16,8 @@ func init() { cli.InitImported() }
 // CreateCluster creates the cluster that the inventory describes.
 func CreateCluster(
 	ctx context.Context,
-	clean *bool, // whether an existing cluster may be cleared; overrides etcd_clean
-	safeguard *bool, // whether an existing cluster is protected; overrides etcd_safeguard
+	clean *bool, // overrides etcd_clean: true allows an existing cluster to be replaced or destroyed, and false refuses it
+	safeguard *bool, // overrides etcd_safeguard: true refuses to replace or destroy an existing cluster, and false allows it
 	auth *bool, // enable authentication in the new cluster
 	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
@@ -38,8 +38,8 @@ func CreateCluster(
 // DestroyCluster stops the whole cluster and sets its data aside.
 func DestroyCluster(
 	ctx context.Context,
-	clean *bool, // whether an existing cluster may be cleared; overrides etcd_clean
-	safeguard *bool, // whether an existing cluster is protected; overrides etcd_safeguard
+	clean *bool, // overrides etcd_clean: true allows an existing cluster to be replaced or destroyed, and false refuses it
+	safeguard *bool, // overrides etcd_safeguard: true refuses to replace or destroy an existing cluster, and false allows it
 	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list

@@ -9,8 +9,8 @@ func clusterTargets() []Target {
 		data      = beside(text("snapshot"), "rehearse").about("with -rehearse: a snapshot of the real cluster to load into the twin")
 		soak      = duration("soak").about("how long to wait after each member before the next (10s; 0s in a lab)")
 		edit      = inventoryUpdate().about("how to update the inventory: edit, patch (print a diff) or none")
-		clean     = boolean("clean").about("whether an existing cluster may be cleared; overrides etcd_clean")
-		safeguard = boolean("safeguard").about("whether an existing cluster is protected; overrides etcd_safeguard")
+		clean     = boolean("clean").about("overrides etcd_clean: true allows an existing cluster to be replaced or destroyed, and false refuses it")
+		safeguard = boolean("safeguard").about("overrides etcd_safeguard: true refuses to replace or destroy an existing cluster, and false allows it")
 	)
 	return []Target{
 		procedure("createCluster", "creates the cluster that the inventory describes", clean, safeguard,

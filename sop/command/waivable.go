@@ -13,7 +13,7 @@ import (
 type Safeguard struct {
 	Name   string // as refusals and -waive spell it
 	Topic  string // the group that the manual lists it in
-	Checks string // what must be true, in Markdown
+	Checks string // what it does, in Markdown
 	Risk   string // what waiving it risks; empty if it cannot be waived
 }
 

@@ -17,7 +17,7 @@ func safeguardTables() string {
 	for _, s := range command.Safeguards() {
 		if s.Topic != topic {
 			topic = s.Topic
-			fmt.Fprintf(&b, "\n### %s\n\n| safeguard | what must be true | risk of waiving it |\n|---|---|---|\n", topic)
+			fmt.Fprintf(&b, "\n### %s\n\n| safeguard | what it does | risk of waiving it |\n|---|---|---|\n", topic)
 		}
 		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", s.Name, s.Checks, cmp.Or(s.Risk, "cannot be waived"))
 	}

@@ -25,7 +25,7 @@ var leadingOptions = []row{
 	{"-v", "print what libraries log"},
 }
 
-const throughMage = "Mage reads the options before the target itself. So with Mage, `-h` and `-l` print Mage's shorter help, " +
+const throughMage = "Options in front of the target go to Mage, not to etcdrill. So with Mage, `-h` and `-l` print Mage's shorter help, " +
 	"and `--version` prints Mage's version: use the targets `help` and `version`. " +
 	"Mage's `-t` ends the process at once, whereas `etcdrill -t` first waits for the change in progress."
 

@@ -98,7 +98,7 @@ func targetHelp(t command.Target, called string) string {
 
 func safeguardHelp(s command.Safeguard) string {
 	var h help
-	h.paragraph(fmt.Sprintf("Safeguard %s checks this: %s.", s.Name, s.Checks))
+	h.paragraph(fmt.Sprintf("Safeguard %s %s.", s.Name, s.Checks))
 	if s.Risk == "" {
 		h.paragraph("It cannot be waived.")
 	} else {

@@ -65,8 +65,7 @@ var pages = map[string]page{
 	},
 	"replaceMember": {
 		group: members, see: "tasks/replace-member.md",
-		about: "A running member is removed after the new one has been promoted. A dead member is removed first. " +
-			"So is a member whose hash differs from the majority's, and its CORRUPT alarm is cleared.",
+		about:    "A running member is removed after the new one has been promoted. A dead or corrupt member is removed first. For a corrupt member, the CORRUPT alarm is cleared too.",
 		options:  map[string]string{"inventory": editing},
 		examples: []string{"etcdrill replaceMember 10.10.10.12 10.10.10.13 -plan", "etcdrill replaceMember 10.10.10.12 10.10.10.13"},
 	},

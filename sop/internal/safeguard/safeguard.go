@@ -6,7 +6,7 @@ import "github.com/etcdrill/etcdrill/sop/internal/fact"
 type Declaration struct {
 	Name   string
 	Topic  string
-	Checks string // Markdown
+	Checks string // what it does, in Markdown; it begins with a verb such as "refuses"
 	Risk   string // of waiving it, in plain text; empty if it cannot be waived
 	// Show is a command that shows the problem, for a refusal that a Plan method returns. A
 	// plan.Safeguard has its own.

@@ -12,186 +12,189 @@ var topics = []struct {
 }{
 	{"Inventory and arguments", []Declaration{
 		{
-			Name:   InventorySound,
-			Checks: "`inventory:check` finds no error, and every file and value for the members can be resolved",
-			Show:   advice.Status().String(),
+			Name: InventorySound,
+			Checks: "refuses if `inventory:check` finds an error, or if a file or a value for the members cannot " +
+				"be resolved",
+			Show: advice.Status().String(),
 		},
 		{
 			Name: InventoryClients,
-			Checks: "etcdrill can read all files and values of the inventory that say where clients run and how " +
-				"to reach their hosts",
+			Checks: "refuses if etcdrill cannot read a part of the inventory that describes the hosts of etcd's " +
+				"clients",
 			Risk: "clients that the inventory does not show are neither checked nor updated, and may lose " +
 				"access to etcd",
 		},
 		{
 			Name:   InventoryWritable,
-			Checks: "the inventory can be edited; this is tested before the first change",
+			Checks: "refuses if etcdrill cannot edit the inventory. This is tested before the first change",
 		},
 		{
 			Name: InventoryAgrees,
-			Checks: "the inventory and the member list name the same hosts, " +
-				"apart from the host that is added or removed. " +
-				"This safeguard cannot be waived for `createCluster`, `destroyCluster` or `purgeCluster`",
+			Checks: "refuses if the inventory and the member list name different hosts. The host that you add or " +
+				"remove may differ. You cannot waive this safeguard for `createCluster`, `destroyCluster` or " +
+				"`purgeCluster`",
 			Risk: "clients would be given endpoints of hosts that are not members, or would miss some members",
 		},
 		{
 			Name: RememberedCluster,
-			Checks: "the cluster ID is the one that was recorded for this inventory, and the revision has not " +
-				"gone back since the last run",
+			Checks: "refuses if the cluster ID differs from the one that etcdrill has recorded for this " +
+				"inventory. It also refuses if the revision is lower than in the last run",
 			Risk: "the procedure would run on a different cluster than the one this inventory was last used " +
 				"with",
 		},
 		{
-			Name:    ValidHost,
-			Checks:  "HOST is an IP address or a host name, written as in the inventory",
+			Name: ValidHost,
+			Checks: "refuses a HOST that is not an IP address or a host name, or that is spelled differently than " +
+				"in the inventory",
 			Show:    "etcdctl member list",
 			Lasting: true,
 		},
 		{
 			Name: KnownHost,
-			Checks: "HOST is known: it is in the inventory or in the member list, or a run on this admin host has " +
-				"removed it. For `moveLeader`, it must be a member. For `removeMember`, the argument must " +
-				"name exactly one member",
+			Checks: "refuses a HOST that is neither in the inventory nor in the member list. A host that etcdrill " +
+				"has removed earlier from this admin host is accepted. `moveLeader` needs the host of a " +
+				"member. For `removeMember`, the argument must name exactly one member",
 			Show:    "etcdctl member list",
 			Lasting: true,
 		},
 		{
 			Name: NoMemberYet,
-			Checks: "HOST is not already a voter. A voter is accepted if its addition may be unfinished: it has " +
-				"never started, it is missing from the inventory, it was added from this admin host, or it " +
-				"was added within the last day. `replaceMember` does not accept the last case, because it " +
-				"would then remove another voter. To finish a replacement from another admin host, use " +
-				"`removeMember`",
+			Checks: "refuses to add a HOST that is already a voter. The exception is a voter whose addition may " +
+				"have been interrupted; the command then finishes the addition. That applies if the voter has " +
+				"never started, is missing from the inventory, or was added from this admin host. `addMember` " +
+				"also accepts a voter that was added within the last day",
 			Show:    "etcdctl member list",
 			Lasting: true,
 		},
 		{
 			Name:    KnownReference,
-			Checks:  "`-only` names existing hosts or kinds of file",
+			Checks:  "refuses if `-only` names an unknown host or an unknown kind of file",
 			Show:    advice.Status().String(),
 			Lasting: true,
 		},
 		{
 			Name:    ValidHosts,
-			Checks:  "`migrate` is given at least one host, and no host twice",
+			Checks:  "refuses a list of hosts that is empty, or that names a host twice",
 			Show:    "etcdctl member list",
 			Lasting: true,
 		},
 		{
 			Name: NewHosts,
-			Checks: "the hosts given to `migrate` differ from the current voters, unless the command continues an " +
-				"interrupted migration",
+			Checks: "refuses a migration to the hosts that are already the voters, unless the command continues " +
+				"an interrupted migration",
 			Show:    "etcdctl member list",
 			Lasting: true,
 		},
 		{
 			Name:   EnoughHosts,
-			Checks: "a migration has at least as many hosts as the quorum of the old cluster",
+			Checks: "refuses a migration to fewer hosts than the quorum of the old cluster",
 			Show:   "etcdctl member list",
 		},
 		{
 			Name:   NotAfter,
-			Checks: "no change starts later than `-notAfter`",
+			Checks: "refuses to start a change after the time in `-notAfter`",
 			Show:   "date",
 		},
 		{
 			Name:   Lock,
-			Checks: "no other etcdrill process is working on this cluster",
+			Checks: "refuses while another etcdrill process works on this cluster",
 		},
 		{
 			Name:   Consent,
-			Checks: "the user has confirmed what will be lost",
+			Checks: "refuses to discard data until you have confirmed it",
 			Show:   "the same command with -plan -sudo",
 		},
 	}},
 	{"Quorum and membership", []Declaration{
 		{
-			Name:   Quorum,
-			Checks: "a quorum of voters has just confirmed the member list",
-			Show:   "etcdctl endpoint health --cluster",
+			Name: Quorum,
+			Checks: "refuses if the cluster has no quorum. A majority of the voters must have just confirmed the " +
+				"member list",
+			Show: "etcdctl endpoint health --cluster",
 		},
 		{
 			Name:   VotersAnswer,
-			Checks: "every voter answers a direct request. This is not required when a dead voter is removed",
+			Checks: "refuses if a voter does not answer. You can still remove a dead voter",
 			Risk:   "the cluster tolerates fewer failures during the change than its size suggests",
 			Show:   "etcdctl endpoint status --cluster -w table",
 		},
 		{
 			Name: OneCluster,
-			Checks: "all endpoints report one cluster ID, one leader and one raft term, and that leader has led " +
-				"for at least a second",
+			Checks: "refuses if the members report different cluster IDs, leaders or raft terms. It also requires " +
+				"that the leader has led for at least a second",
 		},
 		{
 			Name:   SameList,
-			Checks: "all voters report the same member list",
+			Checks: "refuses if the voters report different member lists",
 		},
 		{
 			Name: NothingPending,
-			Checks: "no other member is still joining, as a learner or as a voter that has never started. This " +
-				"keeps membership changes one at a time. You can always remove the joining member. While " +
-				"there is a learner, you can also remove a dead voter",
+			Checks: "refuses while another member is still joining, so that the membership changes one member at " +
+				"a time. A joining member is a learner, or a voter that has never started. You can always " +
+				"remove the joining member. While there is a learner, you can also remove a dead voter",
 		},
 		{
-			Name:   Votes,
-			Checks: "a quorum remains after the change, and the links between those voters work",
+			Name: Votes,
+			Checks: "refuses a change after which too few voters would remain for a quorum. Voters that cannot " +
+				"reach each other do not count as a quorum",
 		},
 		{
 			Name:   Spare,
-			Checks: "after a removal, the cluster still tolerates one failure",
+			Checks: "refuses a removal after which the cluster would tolerate no failure",
 			Risk:   "the cluster will tolerate no failure: one more failed member stops all writes",
 		},
 		{
 			Name: Settled,
-			Checks: "the voters that have run for at least 5 s still form a quorum after the change; etcd demands " +
-				"that. Before etcd 3.5.30 and 3.6.11, all voters must have run for 5 s before a member is " +
-				"added",
+			Checks: "waits until enough voters have run for 5 s, because etcd rejects a change of members before " +
+				"that. Those voters must form a quorum after the change. Before etcd 3.5.30 and 3.6.11, " +
+				"adding a member needs all voters to have run for 5 s",
 		},
 		{
 			Name: VotersKeepUp,
-			Checks: "the remaining voters keep up with the leader. None is far behind or stalled, for example by " +
-				"a hanging disk",
+			Checks: "refuses if a voter that stays in the cluster is far behind the leader, or has stalled. A " +
+				"hanging disk can cause that",
 		},
 		{
 			Name:   LeaderHandedOver,
-			Checks: "the member to remove is not the leader",
+			Checks: "refuses to remove a member while it is still the leader",
 		},
 		{
 			Name: Heir,
-			Checks: "the voter that is to become the leader is up to date. If you name none, at least one running " +
-				"voter is",
+			Checks: "refuses to transfer the leadership to a voter that is not up to date. If you name no voter, " +
+				"it refuses if none is up to date",
 			Show: "etcdctl endpoint status --cluster -w table",
 		},
 		{
-			Name:   LearnerAlive,
-			Checks: "the learner answers, and has been in sync with the leader in several checks in a row",
+			Name: LearnerAlive,
+			Checks: "refuses to promote a learner that does not answer, or is not in sync with the leader. The " +
+				"learner must be in sync in several checks in a row",
 		},
 		{
 			Name: ProbeWrite,
-			Checks: "etcdrill can write a test key through every voter that stays in the cluster. " +
-				"It repeats this test before it removes a running voter",
+			Checks: "refuses if etcdrill cannot write a test key through every voter that stays in the cluster. " +
+				"The test is repeated before a running voter is removed",
 		},
 		{
 			Name: SilentMembers,
-			Checks: "a member that looks dead is really down, and not only unreachable from the admin host, as " +
-				"behind a firewall. This is checked before etcdrill takes down a cluster whose quorum it " +
-				"cannot reach. It is also checked before `migrate` or `replaceMember` removes a dead member",
+			Checks: "refuses if a member looks dead but may still be running, for example behind a firewall. It " +
+				"applies when etcdrill takes down a cluster whose quorum it cannot reach. It also applies " +
+				"when `migrate` or `replaceMember` removes a dead member",
 			Risk: "a member that still serves other clients is removed, or its cluster is taken down without a " +
 				"snapshot",
 		},
 		{
 			Name:   MemberData,
-			Checks: "before a member is started or restarted: its own data is where etcd will read it",
+			Checks: "refuses to start or restart a member if its data is not in the directory that etcd will read",
 		},
 		{
 			Name: PeerURL,
-			Checks: "before a peer URL is updated: the member is a voter. " +
-				"At least one member has the URL that the inventory gives it, " +
-				"which shows that this is the right inventory",
+			Checks: "refuses to update the peer URL of a member that is not a voter. It also refuses if no member " +
+				"at all has the URL that the inventory gives it, because that suggests a wrong inventory",
 		},
 		{
 			Name: HostLost,
-			Checks: "for `forgetHost`: nothing answers on the host, and the cluster has no quorum. After a split " +
-				"brain or a loss of writes, you may also forget a host that is not a member of the serving " +
+			Checks: "refuses `forgetHost` if the host still answers, or if the cluster has a quorum. After a " +
+				"split brain or a loss of writes, you may forget any host that is not a member of the serving " +
 				"cluster",
 			Lasting: true,
 		},
@@ -199,141 +202,140 @@ var topics = []struct {
 	{"Hosts", []Declaration{
 		{
 			Name:   Reachable,
-			Checks: "every host that the procedure changes can be reached",
+			Checks: "refuses if a host that the procedure would change cannot be reached",
 		},
 		{
 			Name:   Sudo,
-			Checks: "sudo accepts the password on every reachable host that needs one",
+			Checks: "refuses if sudo needs a password on a host, and the password is missing or wrong",
 			Risk:   "the host is treated as one that is down, although its etcd may be running",
 		},
 		{
 			Name: Clocks,
-			Checks: "before members are added, created or restored, and before certificates are issued: no host's " +
-				"clock is off by more than a second",
-			Risk: "a host may take a new certificate for one that is not valid yet",
+			Checks: "refuses if a host's clock is off by more than a second. It applies when members are added, " +
+				"created or restored, and when certificates are issued",
+			Risk: "a host may reject a new certificate as not valid yet",
 		},
 		{
 			Name: EtcdDirectory,
-			Checks: "the data directory is safe to empty, or to give to a new cluster. " +
-				"It is not a system directory, and no other etcd uses it. If it has any files, " +
-				"etcd's data is among them. Before data is moved, " +
-				"the new directory must be empty and outside the old one, and a reboot must not clear it",
+			Checks: "refuses to empty or use a data directory that may not belong to this member: a system " +
+				"directory, the directory of another etcd, or a directory that has files but no etcd data. If " +
+				"you move the data, the new directory must be empty and outside the old one. It must also " +
+				"survive a reboot",
 		},
 		{
 			Name: KnownLayout,
-			Checks: "`etcd_conf` does not name another program's file. " +
-				"Taking a cluster down removes the configuration files. " +
-				"So etcdrill first checks that it could still find each member's unit and paths without them",
+			Checks: "refuses if `etcd_conf` names the file of another program. It also refuses to take a cluster " +
+				"down if etcdrill could not find the members' units and paths again afterwards",
 		},
 		{
 			Name:   SharedDirectory,
-			Checks: "a data directory that is emptied has no other files beside etcd's data",
+			Checks: "refuses to empty a data directory that has other files besides etcd's data",
 			Risk:   "the other files are moved or deleted with etcd's data",
 		},
 		{
 			Name: BlankHost,
-			Checks: "no etcd runs on the new host, its ports are free, and its data directory is empty or belongs " +
-				"to this member",
+			Checks: "refuses a new host on which etcd already runs, or whose ports are in use. The host's data " +
+				"directory must be empty, unless the data belongs to the new member",
 			Recalls: []fact.Fact{fact.Ports},
 		},
 		{
 			Name: PortsFree,
-			Checks: "no other program listens on the ports that a new cluster will use, " +
-				"or on the new ports of a member",
+			Checks: "refuses if another program listens on a port that a new cluster will use, or on a member's " +
+				"new port",
 		},
 		{
 			Name: Installed,
-			Checks: "the host has etcd, or etcdrill has a source to install it from. " +
-				"If `etcd_version` is set, it must be that version. " +
-				"All hosts of a new cluster must have the same minor version",
+			Checks: "refuses if a host has no etcd, and etcdrill has no source to install it from. If " +
+				"`etcd_version` is set, the host needs that version. All hosts of a new cluster must have the " +
+				"same minor version",
 		},
 		{
 			Name: NewcomerVersion,
-			Checks: "the new host's etcd has the members' minor version; checked before the member is added, and " +
-				"again after etcd is installed",
+			Checks: "refuses if the new host's etcd has another minor version than the members. This is checked " +
+				"before the member is added, and again after etcd is installed",
 		},
 		{
 			Name:   EtcdUser,
-			Checks: "the user that runs etcd exists before it is given files",
+			Checks: "refuses to give files to etcd's user if that user does not exist on the host",
 		},
 		{
 			Name: Disk,
-			Checks: "the host has enough free space. A new cluster needs 128 MB for the WAL. A new member needs " +
-				"128 MB plus twice the size of the database. A restore needs twice the size of the snapshot. " +
-				"A defragmentation needs 110 % of the size in use. A move to another directory needs the size " +
-				"of the data plus 128 MB",
+			Checks: "refuses if a host has too little free space. A new cluster needs 128 MB for the WAL. A new " +
+				"member needs 128 MB plus twice the size of the database. A restore needs twice the size of " +
+				"the snapshot. A defragmentation needs 110 % of the size in use. A move to another directory " +
+				"needs the size of the data plus 128 MB",
 			Risk: "the host may run out of disk space; etcd then crashes or fails to start, even after the old " +
 				"cluster has been stopped",
 		},
 		{
 			Name: PeersReach,
-			Checks: "the new host and the voters can reach each other's peer ports. " +
-				"If a member changes its peer port, the other voters can reach the new port",
+			Checks: "refuses if the new host and the voters cannot reach each other's peer ports. When a member " +
+				"changes its peer port, the other voters must reach the new port",
 			Recalls: []fact.Fact{fact.PeerLinks},
 		},
 		{
 			Name:   NoProxy,
-			Checks: "the unit's environment has no HTTP proxy",
+			Checks: "refuses if etcd's unit sets an HTTP proxy in its environment",
 			Risk:   "traffic between members goes through the proxy",
 		},
 		{
 			Name:   NoKubeadm,
-			Checks: "etcd on these hosts is not a static pod of kubeadm, which manages its members itself",
+			Checks: "refuses if etcd runs as a static pod of kubeadm, because kubeadm manages its members itself",
 		},
 		{
 			Name: PlainUnit,
-			Checks: "a new or restored member will start with its own name, addresses and member list. " +
-				"The host must have no unit, drop-in or environment file that sets another member's values",
+			Checks: "refuses if a new or restored member would start with the name, the addresses or the member " +
+				"list of another member. A leftover unit, drop-in or environment file can cause that",
 		},
 		{
 			Name:   Stopped,
-			Checks: "etcd has stopped and its ports are closed before its data is moved or deleted",
+			Checks: "refuses to move or delete data while etcd still runs, or while its ports are open",
 		},
 	}},
 	{"Creating and destroying", []Declaration{
 		{
-			Name:    EtcdSafeguard,
-			Checks:  "`etcd_safeguard` does not protect the cluster; `-safeguard=false` overrides it for one run",
+			Name: EtcdSafeguard,
+			Checks: "refuses to replace or destroy a cluster if the inventory has `etcd_safeguard: true`. To " +
+				"override that for one run, add `-safeguard=false`",
 			Show:    "systemctl status etcd; ls -A DATA",
 			Lasting: true,
 		},
 		{
 			Name: EtcdClean,
-			Checks: "`etcd_clean` allows the cluster to be replaced or taken down; `-clean=true` overrides it for " +
-				"one run",
+			Checks: "refuses to replace or destroy a cluster if the inventory has `etcd_clean: false`. To " +
+				"override that for one run, add `-clean=true`",
 			Show:    "systemctl status etcd; ls -A DATA",
 			Lasting: true,
 		},
 		{
-			Name:   Unreachable,
-			Checks: "all hosts can be reached before a cluster is created, destroyed, purged or restored",
-			Risk:   "if that host comes back, its old member can disrupt or corrupt the cluster",
+			Name: Unreachable,
+			Checks: "refuses to create, destroy, purge or restore a cluster while one of its hosts cannot be " +
+				"reached",
+			Risk: "if that host comes back, its old member can disrupt or corrupt the cluster",
 		},
 		{
 			Name: AbsentPeers,
-			Checks: "if no member answers, the inventory lists every peer that the members' data names. Otherwise " +
-				"the inventory may be an outdated copy. This is checked before hosts are cleared",
+			Checks: "refuses to clear the hosts if their data names members that are not in the inventory, " +
+				"because the inventory may be outdated. It applies only if no member answers",
 			Risk: "members on other hosts may be running; they would form a second cluster (split brain) or " +
 				"lose their quorum",
 		},
 		{
 			Name: MovedAway,
-			Checks: "if the hosts are empty, " +
-				"etcdrill has no record of an earlier cluster for this inventory. " +
-				"Such a cluster may have moved to other hosts, and `createCluster` would create a second one",
+			Checks: "refuses `createCluster` on empty hosts if etcdrill has a record of an earlier cluster for " +
+				"this inventory. That cluster may have moved to other hosts",
 			Risk: "an empty cluster replaces one that is still running on other hosts",
 		},
 		{
-			Name: OwnData,
-			Checks: "before etcdrill stops etcd on a host and clears its data: " +
-				"the process and the data belong to this cluster",
-			Risk: "a member of another cluster is stopped, and its data is set aside",
+			Name:   OwnData,
+			Checks: "refuses to stop etcd on a host or to clear its data if they belong to another cluster",
+			Risk:   "a member of another cluster is stopped, and its data is set aside",
 		},
 		{
 			Name: NoMember,
-			Checks: "a host that is purged or cleared belongs to no cluster. The member list does not have it " +
-				"under any name, address or port, and no other cluster's etcd runs there. You can waive this " +
-				"only if the member list cannot be read",
+			Checks: "refuses to purge or clear a host that still belongs to a cluster. The member list must not " +
+				"have the host under any name, address or port, and no etcd of another cluster may run there. " +
+				"You can waive this safeguard only if the member list cannot be read",
 			Risk: "the host may hold a member of a cluster that is unreachable now, and that member's data " +
 				"would be deleted",
 			Show: "etcdctl member list",
@@ -342,191 +344,193 @@ var topics = []struct {
 	{"Storage and data", []Declaration{
 		{
 			Name: NoAlarm,
-			Checks: "no member reports a NOSPACE or CORRUPT alarm. `defrag`, `compact` and the rollout of a " +
+			Checks: "refuses while a NOSPACE or CORRUPT alarm is raised. `defrag`, `compact` and the rollout of a " +
 				"larger quota run despite NOSPACE. `removeMember` and `replaceMember` run despite CORRUPT if " +
 				"the corrupt member is dead, or if its hash differs from the majority's",
 		},
 		{
 			Name: AlarmCause,
-			Checks: "the cause of an alarm is gone. For NOSPACE, every database is below 90 % of its quota. For " +
-				"CORRUPT, all voters have the same hash at their newest revision. If the corrupt member has " +
-				"been removed, the same hash at the last compacted revision is enough",
+			Checks: "refuses to disarm an alarm while its cause is still there. For NOSPACE, every database must " +
+				"be below 90 % of its quota. For CORRUPT, all voters must have the same hash at their newest " +
+				"revision. If the corrupt member has been removed, the same hash at the last compacted " +
+				"revision is enough",
 		},
 		{
 			Name:    PastRevision,
-			Checks:  "the revision to compact to exists",
+			Checks:  "refuses to compact up to a revision that does not exist yet",
 			Lasting: true,
 		},
 		{
 			Name: DefragVersion,
-			Checks: "no member runs 3.5.0 to 3.5.5, where a crash during defragmentation makes revisions diverge " +
-				"(etcd#14685)",
+			Checks: "refuses to defragment if a member runs etcd 3.5.0 to 3.5.5. In those versions, a crash " +
+				"during a defragmentation makes the members' revisions diverge (etcd#14685)",
 			Risk: "a member that crashes during defragmentation applies entries twice, and its revisions then " +
 				"differ from the other members'",
 		},
 		{
 			Name:   QuotaHeadroom,
-			Checks: "before members are added or upgraded: no database is above 80 % of its quota",
+			Checks: "refuses to add or upgrade members while a database is above 80 % of its quota",
 			Risk:   "the quota may be reached in the middle of the procedure, which stops all writes",
 		},
 		{
 			Name: Quota,
-			Checks: "a new member's quota is at least as large as the other members' quota. For a restore, " +
-				"the snapshot takes at most 80 % of the quota",
+			Checks: "refuses a new member whose quota would be smaller than that of the other members. It also " +
+				"refuses to restore a snapshot that takes more than 80 % of the quota",
 		},
 		{
 			Name:   QuotaAfterRestart,
-			Checks: "the quota in a member's configuration is not below the size of its database",
+			Checks: "refuses to restart a member whose configured quota is smaller than its database",
 		},
 		{
 			Name: SameHash,
-			Checks: "no two members contradict each other in their hashes, revisions or logs. For a backup or a " +
-				"leadership transfer it is enough that the member agrees with the majority",
+			Checks: "refuses if two members contradict each other in their hashes, revisions or logs. A backup or " +
+				"a leadership transfer needs only one member that agrees with the majority",
 			Recalls: []fact.Fact{fact.Hashes},
 		},
 		{
 			Name: DataCompared,
-			Checks: "before `replaceMember` or `migrate` copies a database of more than 128 MiB: " +
-				"every voter has a hash that etcdrill can compare. Hashing such a database would pause writes for " +
-				"seconds, so etcdrill uses the hash that etcd computed at its last compaction. A member loses " +
-				"that hash when it restarts; run `compact` to get a new one",
+			Checks: "refuses `replaceMember` and `migrate` if etcdrill cannot compare the voters' data, and the " +
+				"database is larger than 128 MiB. Hashing such a database would pause writes for seconds, so " +
+				"etcdrill uses the hash that etcd computed at its last compaction. A member loses that hash " +
+				"when it restarts; run `compact` to get a new one",
 			Risk: "a voter with corrupt data goes unnoticed, and the new members may copy their data from it",
 		},
 	}},
 	{"Settings", []Declaration{
 		{
-			Name: SafeSettings,
-			Checks: "before etcd is started or restarted: its effective configuration does not have " +
-				"`force-new-cluster`",
+			Name:   SafeSettings,
+			Checks: "refuses to start or restart etcd with the setting `force-new-cluster`",
 		},
 		{
-			Name: Fsync,
-			Checks: "before etcd is started or restarted: its effective configuration does not have " +
-				"`unsafe-no-fsync`",
-			Risk: "the member loses acknowledged writes or corrupts its data if its host crashes",
+			Name:   Fsync,
+			Checks: "refuses to start or restart etcd with the setting `unsafe-no-fsync`",
+			Risk:   "the member loses acknowledged writes or corrupts its data if its host crashes",
 		},
 		{
 			Name: SettingsReadable,
-			Checks: "etcd will be able to start. etcdrill can read the unit, " +
-				"the environment files and the configuration file. " +
-				"If one of them has changed since the member started, a trial start succeeds. " +
-				"The unit's user can open etcd's files. The users and files that the unit names exist. " +
-				"Each https URL has a certificate. The member keeps its URLs and still accepts its peers. " +
-				"Its quota is larger than its database",
+			Checks: "refuses to start or restart a member if etcd might fail to start. etcdrill must be able to " +
+				"read the unit, the environment files and the configuration file. If one of them has changed " +
+				"since the member started, a trial start must succeed. The unit's user must be able to open " +
+				"etcd's files. The users and files that the unit names must exist. Each https URL needs a " +
+				"certificate. The member must keep its URLs and still accept its peers. Its quota must be " +
+				"larger than its database",
 			Risk: "etcd may not start again, or start with a setting that loses data, such as force-new-cluster",
 		},
 		{
 			Name: MemberReturns,
-			Checks: "a member serves requests again after etcdrill has changed its files, binary or peer URL. " +
-				"Otherwise the change is rolled back on that member",
+			Checks: "stops the run if a member does not serve requests after etcdrill has changed its files, its " +
+				"binary or its peer URL. The change is then rolled back on that member",
 		},
 		{
 			Name: SameSettings,
-			Checks: "the members have the same settings, and the files that those settings name have the same " +
-				"content. etcdrill can give both to a new or restored member. Settings for logs, metrics and " +
-				"a member's own resources may differ",
+			Checks: "refuses to add or restore a member if the existing members have different settings, or if " +
+				"etcdrill cannot copy their settings. It also compares the files that the settings name. " +
+				"Settings for logs, metrics and a member's own resources may differ",
 			Risk: "the member gets the most frequent value of each setting that can be read and written, and " +
 				"may treat clients or peers differently from the others",
 		},
 		{
-			Name:   InventorySettings,
-			Checks: "`etcd_extra_config` has only cluster-wide settings of etcd, with valid values",
+			Name: InventorySettings,
+			Checks: "refuses if `etcd_extra_config` has an invalid value, or a key that is not a cluster-wide " +
+				"setting of etcd",
 		},
 		{
 			Name: SettingsEditable,
-			Checks: "for `reloadConfig -settings`: the edit takes effect, changes no other setting, and the " +
-				"host's etcd accepts the result",
+			Checks: "refuses `reloadConfig -settings` if the edit would have no effect, would change another " +
+				"setting too, or would be rejected by the host's etcd",
 		},
 	}},
 	{"Versions and upgrades", []Declaration{
 		{
 			Name: Versions,
-			Checks: "all members run the same minor version, and no downgrade is in progress. " +
-				"For a restore, each host has the snapshot's minor version, or etcdrill can install it",
+			Checks: "refuses while the members run different minor versions, or while a downgrade is in progress. " +
+				"For a restore, each host must have the snapshot's minor version, or etcdrill must be able to " +
+				"install it",
 			Risk: "etcd supports mixed minor versions only during an upgrade, and reads only a database of its " +
 				"own minor version or the previous one",
 		},
 		{
 			Name:    ValidVersion,
-			Checks:  "VERSION is a release, such as 3.6.16",
+			Checks:  "refuses a VERSION that is not a release number such as 3.6.16",
 			Show:    "etcdctl endpoint status --cluster -w table",
 			Lasting: true,
 		},
 		{
 			Name:    KnownVersion,
-			Checks:  "VERSION and the members' versions are 3.5, 3.6 or 3.7",
+			Checks:  "refuses if VERSION or a member's version is not 3.5, 3.6 or 3.7",
 			Show:    "etcdctl endpoint status --cluster -w table",
 			Lasting: true,
 		},
 		{
 			Name:    NotOlder,
-			Checks:  "for an upgrade: no member runs a version newer than VERSION",
+			Checks:  "refuses an upgrade if a member already runs a newer version than VERSION",
 			Show:    "etcdctl endpoint status --cluster -w table",
 			Lasting: true,
 		},
 		{
 			Name:    NotNewer,
-			Checks:  "for a downgrade: no member runs a version older than VERSION",
+			Checks:  "refuses a downgrade if a member already runs an older version than VERSION",
 			Show:    "etcdctl endpoint status --cluster -w table",
 			Lasting: true,
 		},
 		{
-			Name: OneMinor,
-			Checks: "VERSION differs from the members' version by at most one minor version. If not, " +
-				"the refusal says which version to install first",
+			Name:    OneMinor,
+			Checks:  "refuses to skip a minor version. The refusal says which version to install first",
 			Show:    "etcdctl endpoint status --cluster -w table",
 			Lasting: true,
 		},
 		{
 			Name: PatchLevel,
-			Checks: "every member has the fixes that the next minor version needs: 3.5.32 or newer before 3.6, " +
-				"and 3.6.11 or newer before 3.7",
+			Checks: "refuses to go to the next minor version from a patch release that is too old. etcd 3.6 needs " +
+				"3.5.32 or newer on every member, and 3.7 needs 3.6.11 or newer",
 			Show: "etcdctl endpoint status --cluster -w table",
 		},
 		{
 			Name: StoredMembers,
-			Checks: "before an upgrade to 3.6: each member reports the same member list as it has stored in its " +
-				"database. etcd 3.6 uses the stored list, so promoted members could become learners again, " +
-				"and removed members could return (etcd issues 13196, 19557, 20793, 20967)",
+			Checks: "refuses an upgrade to 3.6 if a member's database has another member list than the member " +
+				"reports. etcd 3.6 uses the stored list. So promoted members could become learners again, and " +
+				"removed members could return (etcd issues 13196, 19557, 20793, 20967)",
 		},
 		{
-			Name:   ToBeHad,
-			Checks: "each host has VERSION, or a package or binary to install it from",
+			Name: ToBeHad,
+			Checks: "refuses if a host does not have VERSION, and there is no package or binary to install it " +
+				"from",
 		},
 		{
 			Name:   WantedVersion,
-			Checks: "`etcd_version` in the inventory does not ask for another version",
+			Checks: "refuses if `etcd_version` in the inventory differs from VERSION",
 			Risk:   "a host that is added later gets a different version than the members run",
 		},
 		{
 			Name: SoundRelease,
-			Checks: "with authentication enabled, VERSION is not 3.5.28 or 3.6.9, which return the member list " +
-				"only to root",
+			Checks: "refuses to install 3.5.28 or 3.6.9 while authentication is enabled. Those releases show the " +
+				"member list only to root",
 			Risk: "clients that log in as a user other than root cannot read the member list",
 		},
 		{
-			Name:   OptionsKnown,
-			Checks: "the unit passes no option that was removed in VERSION. etcd would not start with such an option",
+			Name: OptionsKnown,
+			Checks: "refuses if the unit passes an option that was removed in VERSION, because etcd would not " +
+				"start",
 		},
 		{
 			Name: UnitConfiguration,
-			Checks: "the unit still starts etcd with the member's configuration. This can fail if a package has " +
-				"replaced the unit, or if an optional environment file is missing",
+			Checks: "refuses if the unit would start etcd without the member's configuration. That can happen if " +
+				"a package has replaced the unit, or if an optional environment file is missing",
 			Risk: "etcd starts with its default settings instead of as this member, and may form a new cluster",
 		},
 		{
 			Name:   SettingsKnown,
-			Checks: "the configuration has no setting that VERSION has removed",
-			Risk:   "etcd silently ignores these settings",
+			Checks: "refuses if the configuration has a setting that was removed in VERSION",
+			Risk:   "etcd silently ignores the removed settings",
 		},
 		{
 			Name: TakesConfiguration,
-			Checks: "the new etcd accepts the host's configuration, in a trial start before the old one is " +
-				"stopped",
+			Checks: "refuses if the new etcd rejects the host's configuration. etcdrill tests this with a trial " +
+				"start, before it stops the member",
 		},
 		{
 			Name: TakesData,
-			Checks: "the new minor version of etcd can start on a copy of the member's data. " +
+			Checks: "refuses if the new minor version of etcd cannot start on a copy of the member's data. " +
 				"etcdrill tests this before it stops the member",
 			Risk: "the member may not start again; the run then puts the old binary back, if etcd allows that",
 		},
@@ -534,335 +538,338 @@ var topics = []struct {
 	{"Clients", []Declaration{
 		{
 			Name:   ReferencesReachable,
-			Checks: "every host that has an endpoint list can be reached",
+			Checks: "refuses if a host with an endpoint list cannot be reached",
 			Risk: "files on that host keep the old endpoints; this is recorded as a pending update, so run " +
 				"reloadConfig when the host is back",
 		},
 		{
-			Name:   OwnReferences,
-			Checks: "`etcd.conf` and `etcdctl.sh` can be edited in place; this is tested before the first change",
+			Name: OwnReferences,
+			Checks: "refuses if etcdrill cannot edit `etcd.conf` or `etcdctl.sh`. This is tested before the first " +
+				"change",
 		},
 		{
 			Name: ReferencesEditable,
-			Checks: "etcdrill can read each client's file, and can edit the endpoints in it. " +
-				"A variable or an option may override the endpoints in the file. " +
-				"That override must still list running voters after the change",
-			Risk: "that file keeps the old endpoints until you edit it; this is recorded as a pending update",
+			Checks: "refuses if etcdrill cannot read a client's file, or cannot edit the endpoints in it. It also " +
+				"refuses if a variable or an option overrides those endpoints with a list that would have no " +
+				"running voter after the change",
+			Risk: "the client's file keeps the old endpoints until you edit it; this is recorded as a pending update",
 		},
 		{
 			Name: ClientReaches,
-			Checks: "each client can connect to the running voters in its new endpoint list, from its own host " +
-				"and with its own certificate. Before vip-manager is restarted, no member rejects it",
+			Checks: "refuses if a client cannot connect to the running voters in its new endpoint list. etcdrill " +
+				"tests this from the client's host, with the client's certificate. It also refuses to restart " +
+				"a vip-manager that a member rejects",
 			Risk:  "the client may lose access to etcd at its next start",
 			Reads: []fact.Fact{fact.Handshakes},
 		},
 		{
 			Name: ClientsAccepted,
-			Checks: "every known client that worked before a change still works after it. Otherwise the change is " +
-				"rolled back. This is checked after a member has changed, and after authentication is " +
-				"enabled. Before a restart or a removal, etcdrill also checks that Patroni's user can read " +
-				"Patroni's TLS files",
-			Risk: "the change stays, and these clients cannot use the changed members; Patroni demotes its " +
+			Checks: "stops the run and rolls the change back if a known client worked before a change, and fails " +
+				"after it. This is checked after a member has changed, and after authentication is enabled. " +
+				"The safeguard also refuses a restart or a removal if Patroni's user cannot read Patroni's " +
+				"TLS files",
+			Risk: "the change stays, and the failing clients cannot use the changed members; Patroni demotes its " +
 				"primary when it can use none",
 		},
 		{
 			Name: LivingEndpoints,
-			Checks: "a client's new endpoint list has at least two running voters. In a cluster of one, " +
-				"it has that voter",
+			Checks: "refuses if a client's new endpoint list would have fewer than two running voters. If the " +
+				"cluster has only one voter, one is enough",
 		},
 		{
 			Name: PortUnused,
-			Checks: "before a member closes a client port: each known client that uses this port also lists two " +
-				"other running voters. When a new port is rolled out, no known client lists the old one any " +
-				"more",
-			Risk: "these clients lose that endpoint; Patroni demotes its primary when it has none left",
+			Checks: "refuses to close a client port that a known client depends on. Each client that lists the " +
+				"port must also list two other running voters. When you change the client port, the old port " +
+				"stays open as long as any known client lists it",
+			Risk: "clients that list the port lose that endpoint; Patroni demotes its primary when it has none left",
 		},
 		{
 			Name: StaleClients,
-			Checks: "no client depends on a member that is about to be removed: " +
-				"each is also connected to another member. Before an old port is closed, " +
-				"no unknown client is connected to that port",
-			Risk: "these clients have no working endpoint until they are restarted with the new endpoints",
+			Checks: "refuses to remove an old member while a client is connected only to that member. It also " +
+				"refuses to close an old port while an unknown client is connected to it",
+			Risk: "such clients have no working endpoint until they are restarted with the new endpoints",
 		},
 		{
 			Name: PatroniKnows,
-			Checks: "Patroni knows a member that will remain. Before a member is removed, every Patroni has " +
-				"refreshed its member list since the new members joined. " +
-				"A Patroni with `use_proxies` never refreshes that list. " +
-				"It must have been started with the endpoint of a voter that stays. " +
-				"Before the last old port is closed, no Patroni is connected to it",
+			Checks: "refuses to remove a member while a Patroni might know no other member. Every Patroni must " +
+				"have refreshed its member list since the new members joined. A Patroni with `use_proxies` " +
+				"never refreshes that list, so it must have been started with the endpoint of a voter that " +
+				"stays. The safeguard also refuses to close the last old port while a Patroni is connected to " +
+				"it",
 			Risk: "Patroni knows no remaining member until it is restarted: the primary is demoted, or runs on " +
 				"without etcd",
 		},
 		{
 			Name: PostgresSound,
-			Checks: "before Patroni is reloaded or vip-manager is restarted: the PostgreSQL cluster has a leader, " +
-				"and its Patronis see the leader key",
+			Checks: "refuses to reload Patroni or to restart vip-manager if the PostgreSQL cluster has no leader, " +
+				"or if a Patroni does not see the leader key",
 			Risk: "it cannot be verified that PostgreSQL is unaffected by the change",
 		},
 		{
 			Name:   VIPManagerVersion,
-			Checks: "a vip-manager to restart is version 2 or newer",
+			Checks: "refuses to restart a vip-manager that is older than version 2",
 			Risk:   "vip-manager 1 supports only etcd's v2 API, so it never sees a leader and the VIP stays down",
 		},
 		{
 			Name:   VIPManagerFile,
-			Checks: "vip-manager's file has everything that it needs to start",
+			Checks: "refuses to restart a vip-manager whose file lacks a setting that it needs to start",
 		},
 		{
 			Name: VIPManagersRun,
-			Checks: "no vip-manager of the PostgreSQL cluster has failed. This is checked before each phase of a " +
-				"CA rotation, and before the rotation restarts a vip-manager",
-			Risk: "the next vip-manager may fail too, and leave the VIP up and unmanaged",
+			Checks: "refuses to go on with a CA rotation if a vip-manager of the PostgreSQL cluster has failed. " +
+				"This is checked before each phase, and before each restart of a vip-manager",
+			Risk: "the vip-manager on another host may also fail when it is restarted; nothing then moves the VIP after a failover",
 		},
 	}},
 	{"Authentication", []Declaration{
 		{
-			Name:   Auth,
-			Checks: "if authentication is enabled, the given user may read the member list",
+			Name: Auth,
+			Checks: "refuses if authentication is enabled, and etcdrill has no login that may read the member " +
+				"list",
 		},
 		{
 			Name:   RootPassword,
-			Checks: "a password for etcd's root user is available",
+			Checks: "refuses if etcdrill has no password for etcd's root user",
 		},
 		{
 			Name: ClientCredentials,
-			Checks: "before authentication is enabled: every Patroni and vip-manager has a user and a password in " +
-				"its file. That user exists in etcd, and may use the client's keys. If a client logs in as " +
-				"root, its password is the one that etcdrill will set for root",
+			Checks: "refuses to enable authentication unless every Patroni and vip-manager has a user and a " +
+				"password in its file. That user must exist in etcd, and must have access to the client's " +
+				"keys. A client that logs in as root must have the password that etcdrill will set for root",
 		},
 		{
 			Name: ClientsTold,
-			Checks: "before authentication is enabled: every Patroni and vip-manager has loaded the current " +
-				"version of its file. It was started after the file last changed, or etcdrill has reloaded it " +
-				"since",
+			Checks: "refuses to enable authentication if a Patroni or a vip-manager may not have loaded the " +
+				"current version of its file. The client must have been started after the file last changed. " +
+				"For Patroni, a reload by etcdrill is enough",
 			Risk: "a program that has not loaded its credentials is locked out; if Patroni loses access to " +
 				"etcd, its PostgreSQL stops accepting writes",
 		},
 		{
 			Name: EnvCredentials,
-			Checks: "before authentication is enabled: on every host, `etcdctl.sh` already sets a login, " +
-				"or `enableAuth` can add one",
+			Checks: "refuses to enable authentication if `etcdctl.sh` on a host has no login, and `enableAuth` " +
+				"cannot add one",
 			Risk: "etcdctl on that host needs --user from then on, and scripts that call it fail",
 		},
 		{
 			Name: PatroniVersion,
-			Checks: "a Patroni that logs in to etcd has at least version 4.1.1, 4.0.8 or 3.3.9. Older versions " +
+			Checks: "refuses if a Patroni with a login is older than 4.1.1, 4.0.8 or 3.3.9. Those older versions " +
 				"omit the login in some requests. With etcd 3.6 or newer, they also fail to start while " +
-				"authentication is off. This is checked before authentication is enabled, and before an " +
+				"authentication is off. The safeguard applies when you enable authentication, and when you " +
 				"upgrade to etcd 3.5.28 or newer",
 			Risk: "Patroni on that host loses access to etcd, immediately or at its next start, and its " +
 				"PostgreSQL stops accepting writes",
 		},
 		{
 			Name: AuthVersion,
-			Checks: "if PostgreSQL depends on the cluster, no member runs 3.5.28 or 3.6.9, which return the " +
-				"member list only to root (etcd#21516)",
+			Checks: "refuses to enable authentication if PostgreSQL depends on the cluster, and a member runs " +
+				"3.5.28 or 3.6.9. Those releases show the member list only to root (etcd#21516)",
 		},
 	}},
 	{"Certificates", []Declaration{
 		{
 			Name: Certificates,
-			Checks: "each member's certificate is signed by the cluster's CA, and names its host. " +
-				"It is valid for 30 more days. If `cert_validity` is under 60 days, " +
-				"half of that time is enough. One day is enough for a restart, an " +
-				"upgrade or a CA rotation",
+			Checks: "refuses if a member's certificate is not signed by the cluster's CA, does not name its host, " +
+				"or expires within 30 days. If `cert_validity` is under 60 days, the limit is half of that " +
+				"time. For a restart, an upgrade or a CA rotation, the limit is one day",
 			Risk: "peers and clients may reject the member's certificate",
 		},
 		{
 			Name: CA,
-			Checks: "the CA in `files/pki` is the one that the members use. To create or restore a cluster, it " +
-				"must not have expired. A restart or an upgrade needs no CA in `files/pki`. etcdrill creates " +
-				"a new CA only if no host has one yet, either for etcd or in `/etc/pki/ca.crt`",
+			Checks: "refuses if the CA in `files/pki` is not the one that the members use. It also refuses to " +
+				"create or restore a cluster with an expired CA. A restart or an upgrade needs no CA in " +
+				"`files/pki`. etcdrill creates a new CA only if no host has one yet, either for etcd or in " +
+				"`/etc/pki/ca.crt`",
 		},
 		{
 			Name: CAKey,
-			Checks: "the CA's key is in `files/pki`, so certificates can be signed. For a renewal, the CA is " +
-				"valid for 30 more days",
+			Checks: "refuses to sign certificates if the CA's key is not in `files/pki`. For a renewal, the CA " +
+				"must also be valid for 30 more days",
 		},
 		{
-			Name: OwnKey,
-			Checks: "before a certificate is renewed: the member's host has its own certificate and the matching " +
-				"key",
+			Name:   OwnKey,
+			Checks: "refuses to renew a certificate if the member's host lacks that certificate or its key",
 		},
 		{
 			Name: CertificateGiven,
-			Checks: "if `files/pki` lacks the CA's key, it has a signed certificate for each host. " +
-				"For a missing certificate, etcdrill writes a signing request",
+			Checks: "refuses if `files/pki` has neither the CA's key nor a signed certificate for the host. " +
+				"etcdrill then writes a signing request",
 		},
 		{
 			Name: TLSPaths,
-			Checks: "a repair does not overwrite a TLS file that another setting uses for something else. That " +
-				"can happen if a path is mistyped",
+			Checks: "refuses a repair that would overwrite a TLS file which another setting uses for something " +
+				"else. That can happen if a path is mistyped",
 		},
 		{
 			Name: CertificateName,
-			Checks: "`files/pki` has no certificate of another host under the new member's name. " +
-				"That can happen if you reuse an `etcd_seq`",
+			Checks: "refuses if `files/pki` already has a certificate of another host under the new member's " +
+				"name. That can happen if you reuse an `etcd_seq`",
 		},
 		{
 			Name: CARotation,
-			Checks: "the phases of a CA rotation run in the order `trust`, `sign`, `retire`. `files/pki/ca/next` " +
-				"has both the certificate and the key of the new CA",
+			Checks: "refuses a phase of a CA rotation that is out of order. The order is `trust`, `sign`, " +
+				"`retire`. It also refuses if `files/pki/ca/next` lacks the certificate or the key of the new " +
+				"CA",
 			Show: "ls -R files/pki/ca",
 		},
 		{
 			Name: NamedFiles,
-			Checks: "each member uses the files that `etcd_ca_file` and `etcd_cert_file` name, both for clients " +
-				"and for peers",
+			Checks: "refuses a CA rotation if a member uses other files than `etcd_ca_file` and `etcd_cert_file` " +
+				"name. The member must use those files both for clients and for peers",
 		},
 		{
-			Name:   TrustFile,
-			Checks: "each file of trusted CAs on members and clients can be read and contains the signing CA",
+			Name: TrustFile,
+			Checks: "refuses if the CA file of a member or a client cannot be read, or lacks the CA that signs " +
+				"the certificates",
 		},
 		{
 			Name: OtherClusters,
-			Checks: "before a new CA signs or the old one is retired: every other etcd group that shares " +
-				"`files/pki` has completed the previous phase. etcdrill knows only of the runs on this admin " +
-				"host",
-			Risk: "the members of that cluster and the admin host no longer trust each other, so etcdrill " +
-				"cannot manage that cluster from here",
+			Checks: "refuses `-ca=sign` and `-ca=retire` if another etcd group shares `files/pki`, and has not " +
+				"completed the previous phase. etcdrill knows only of the runs on this admin host",
+			Risk: "the admin host and the members of the other group no longer trust each other, so etcdrill cannot manage that group from here",
 		},
 		{
-			Name:   MembersTrust,
-			Checks: "before a new CA signs: every member has both CAs in its file, and has restarted since",
+			Name: MembersTrust,
+			Checks: "refuses `-ca=sign` until every member trusts both CAs. The member must have restarted since " +
+				"its CA file was changed",
 		},
 		{
 			Name:   MembersRenewed,
-			Checks: "before a CA is retired: every member has and presents a certificate from the new CA",
+			Checks: "refuses `-ca=retire` until every member presents a certificate from the new CA",
 		},
 		{
 			Name:   ClientsReachable,
-			Checks: "before each phase of a CA rotation: every host with clients can be reached",
+			Checks: "refuses each phase of a CA rotation if a host with clients cannot be reached",
 			Risk: "clients on that host are locked out if they trust only the old CA or present a certificate " +
 				"from it",
 		},
 		{
 			Name:   ClientsTrust,
-			Checks: "before a new CA signs: every known client has loaded a trust file with both CAs",
-			Risk:   "that client cannot connect to members that present a certificate from the new CA",
+			Checks: "refuses `-ca=sign` until every known client has loaded a CA file with both CAs",
+			Risk:   "a client that lacks the new CA cannot connect to members that present a certificate from the new CA",
 		},
 		{
 			Name: ClientsRenewed,
-			Checks: "before the old CA is retired: " +
-				"every known client has loaded a certificate that the old CA did not sign",
+			Checks: "refuses `-ca=retire` while a known client still uses a certificate from the old CA. The " +
+				"client must also have loaded its new certificate",
 			Risk: "that client is locked out once the members stop trusting the old CA",
 		},
 		{
 			Name: UnknownClients,
-			Checks: "before a new CA signs or the old one is retired: no unknown client is connected. " +
-				"A client is unknown if etcdrill has found no client configuration on its host",
+			Checks: "refuses `-ca=sign` and `-ca=retire` while an unknown client is connected. A client is " +
+				"unknown if etcdrill has found no client configuration on its host",
 			Risk: "clients that trust only the old CA, or present a certificate from it, are locked out",
 		},
 		{
 			Name: OwnFiles,
-			Checks: "etcdrill itself can still connect after a phase of a CA rotation. This concerns the CA file " +
-				"and the certificate that `ETCDCTL_CACERT`, `ETCDCTL_CERT` or the inventory name",
+			Checks: "refuses a phase of a CA rotation after which etcdrill itself could not connect. It checks " +
+				"the CA file and the certificate that `ETCDCTL_CACERT`, `ETCDCTL_CERT` or the inventory name",
 		},
 	}},
 	{"Backup and restore", []Declaration{
 		{
 			Name:    NoOverwriting,
-			Checks:  "the file to save a snapshot to does not exist",
+			Checks:  "refuses to save a snapshot to a file that already exists",
 			Lasting: true,
 		},
 		{
-			Name:   SnapshotRoom,
-			Checks: "the admin host has space for the snapshot that is saved before a change, plus 128 MB",
-			Risk:   "the admin host's disk may fill up, which would crash any etcd member on that host",
+			Name: SnapshotRoom,
+			Checks: "refuses if the admin host has no space for the snapshot that etcdrill saves before a change. " +
+				"It needs the size of the snapshot plus 128 MB",
+			Risk: "the admin host's disk may fill up, which would crash any etcd member on that host",
 		},
 		{
 			Name: SnapshotSound,
-			Checks: "the backup is complete. Its checksums match, " +
-				"and its whole database is readable and has a revision. If there is a `FILE.json`, " +
-				"it describes this backup",
+			Checks: "refuses a backup that is damaged or incomplete. Its checksums must match, and its whole " +
+				"database must be readable and have a revision. If there is a `FILE.json`, it must describe " +
+				"this backup",
 			Lasting: true,
 		},
 		{
 			Name:   SnapshotChecksum,
-			Checks: "the backup has etcd's checksum, which a copy of `member/snap/db` lacks",
+			Checks: "refuses a backup without etcd's checksum, such as a copy of `member/snap/db`",
 			Risk: "a damaged value cannot be detected, and the last writes, which were only in the member's " +
 				"WAL, are lost",
 		},
 		{
 			Name: SnapshotCluster,
-			Checks: "the snapshot has this cluster's ID. etcdrill takes that ID from the members, from their " +
-				"data, or from its own record. If it finds no ID, the members in the snapshot must be on " +
-				"these hosts",
+			Checks: "refuses a snapshot of another cluster. etcdrill takes this cluster's ID from the members, " +
+				"from their data, or from its own record. If it finds no ID, the members in the snapshot must " +
+				"be on these hosts",
 			Risk: "the hosts would serve another cluster's keys to this cluster's clients",
 		},
 		{
 			Name:   LivingQuorum,
-			Checks: "before a restore: no cluster is serving on these hosts",
+			Checks: "refuses a restore while a cluster still serves requests on these hosts",
 			Risk: "a running cluster is taken down, and the restored cluster lacks everything written after the " +
 				"snapshot",
 			Lasting: true,
 		},
 		{
 			Name: Unfenced,
-			Checks: "before a restore: every member of the old cluster is on a host of the inventory, " +
-				"so that etcdrill can stop it",
+			Checks: "refuses a restore if a member of the old cluster is on a host outside the inventory, because " +
+				"etcdrill cannot stop that member",
 			Risk: "an old member that is not stopped keeps answering its clients, and a majority of old members " +
 				"runs as a second cluster (split brain)",
 		},
 		{
 			Name: PostgresLeader,
-			Checks: "before a restore or a rebuild: every Patroni can be paused. Before a paused PostgreSQL " +
-				"cluster is started, promoted or resumed: etcdrill has read the data of every instance, and " +
-				"knows which one has all committed rows. You can waive a host that cannot be read, but not " +
+			Checks: "refuses a restore or a rebuild if a Patroni cannot be paused. Afterwards, it keeps a " +
+				"PostgreSQL cluster paused until etcdrill has read the data of every instance, and knows " +
+				"which one has all committed rows. You can waive a host that cannot be read. You cannot waive " +
 				"instances that contradict each other",
-			Risk: "that host is given up: committed rows that only its instance has are lost",
+			Risk: "you give up the waived host, and lose the committed rows that only its instance has",
 		},
 		{
 			Name: PostgresConfig,
-			Checks: "before a paused PostgreSQL cluster is started, promoted or resumed: " +
-				"its dynamic configuration is up to date, and not an older version from the snapshot",
+			Checks: "keeps a PostgreSQL cluster paused after a restore or a rebuild if its dynamic configuration " +
+				"may be outdated",
 			Risk: "Patroni applies the configuration as it is, and an outdated standby_cluster rewinds the " +
 				"primary",
 		},
 		{
 			Name: Etcdutl,
-			Checks: "the snapshot can be restored for this host. That needs one of three things: a matching " +
-				"etcdutl on the host, an etcdutl beside `etcd_binary_from`, or enough space on the admin host " +
-				"to restore the data there",
+			Checks: "refuses if etcdrill cannot restore the snapshot for a host. That needs one of three things: " +
+				"a matching etcdutl on the host, an etcdutl beside `etcd_binary_from`, or enough space on the " +
+				"admin host to restore the data there",
 		},
 		{
-			Name:   Restored,
-			Checks: "a member of a restored cluster is configured and started only on its restored data",
+			Name: Restored,
+			Checks: "refuses to configure or start a member of a restored cluster unless its host has the " +
+				"restored data",
 		},
 		{
 			Name: LastCopy,
-			Checks: "the last copy of acknowledged writes is kept. etcdrill does not start a member beside " +
-				"members with another history. If a running member's data is no longer on disk, etcdrill " +
-				"stops it only if a quorum or a snapshot has that data",
+			Checks: "refuses a change that could destroy the last copy of acknowledged writes. It refuses to " +
+				"start a member whose history differs from that of the other members. It also refuses to stop " +
+				"a member whose data is no longer on disk, unless a quorum or a snapshot has that data",
 			Risk: "acknowledged writes that no other copy has are lost",
 		},
 		{
 			Name: SecondCluster,
-			Checks: "before a new cluster is built: the old cluster has stopped serving. " +
-				"The admin host may be unable to see the old members, " +
-				"so etcdrill also tries to connect to them from the other hosts",
+			Checks: "refuses to build a new cluster while the old one may still be serving. The admin host may be " +
+				"unable to see the old members, so etcdrill also tries to connect to them from the other " +
+				"hosts",
 			Risk: "two clusters accept writes at the same time (split brain)",
 		},
 		{
 			Name: Survivors,
-			Checks: "for `snapshot -survivors`: etcdrill knows where each member's log ends. " +
-				"A log that seems to be missing might be on a disk that is not mounted. " +
-				"If a host's data is really lost, add `-waive=survivors:HOST`. " +
-				"You also need that waiver for a member that has writes which the snapshot would lack",
+			Checks: "refuses `snapshot -survivors` if etcdrill cannot read a member's log, because that log may " +
+				"have newer writes. A log that seems to be missing might be on a disk that is not mounted. If " +
+				"a host's data is really lost, add `-waive=survivors:HOST`. You also need that waiver if a " +
+				"member has writes that the snapshot would lack",
 			Risk: "acknowledged writes that no other member has are lost",
 		},
 		{
 			Name: DataQuorum,
-			Checks: "for `snapshot -survivors`: fewer than a quorum of the members still have their data. " +
-				"Otherwise you only need to start them",
+			Checks: "refuses `snapshot -survivors` if a quorum of the members still has its data. In that case " +
+				"you only need to start them",
 			Risk: "a cluster that would recover by itself is replaced by a new one",
 		},
 		{
-			Name: LogApplied,
-			Checks: "for `snapshot -survivors`: a running member that provides the snapshot has applied its whole " +
-				"log",
-			Risk: "the snapshot lacks the last entries of the member's log, which may have been acknowledged",
+			Name:   LogApplied,
+			Checks: "refuses `snapshot -survivors` from a running member that has not applied its whole log",
+			Risk:   "the snapshot lacks the last entries of the member's log, which may have been acknowledged",
 		},
 	}},
 }
