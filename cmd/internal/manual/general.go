@@ -31,7 +31,7 @@ const throughMage = "Options in front of the target go to Mage, not to etcdrill.
 
 var environment = []row{
 	{"INVENTORY", "the inventory, a file or a directory. By default the one in `ansible.cfg`, else `./pigsty.yml`, else `~/pigsty/pigsty.yml`. " +
-		"An empty value is refused, because it usually means that `lab:up` has failed"},
+		"An empty value is refused. Otherwise a failed `INVENTORY=$(etcdrill lab:up)` would select your production inventory"},
 	{"CLUSTER", "the inventory's group of etcd hosts. By default the group `etcd`, else the only one"},
 	{"ETCDCTL_USER, ETCDCTL_PASSWORD", "the login, if etcd's authentication is enabled. By default `root` with `etcd_root_password`. " +
 		"They are sent only to a cluster that requires them, and never printed"},
@@ -54,7 +54,7 @@ var exitStatuses = []row{
 const aboutExitStatuses = "If several statuses apply, 4 comes first, and 130 second. " +
 	"Rehearsals, scenarios and `scenario:check` exit with 0 if they passed, 1 if a check failed, " +
 	"4 if the result is inconclusive or a saved run is damaged or truncated, and 5 if the lab failed. " +
-	"A directory that is not a saved run, or has an unknown format version, gives 2."
+	"`scenario:check` exits with 2 if its argument is not a saved run, or has an unknown format version."
 
 // commonOptions are the flags that most procedures have, with what their declarations leave out.
 var commonOptions = map[string]string{

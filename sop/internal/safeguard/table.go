@@ -51,8 +51,7 @@ var topics = []struct {
 		},
 		{
 			Name: KnownHost,
-			Checks: "refuses a HOST that is neither in the inventory nor in the member list. A host that etcdrill " +
-				"has removed earlier from this admin host is accepted. `moveLeader` needs the host of a " +
+			Checks: "refuses a HOST that is neither in the inventory nor in the member list. A former member is accepted if this admin host has a record of its removal. `moveLeader` needs the host of a " +
 				"member. For `removeMember`, the argument must name exactly one member",
 			Show:    "etcdctl member list",
 			Lasting: true,
@@ -188,8 +187,7 @@ var topics = []struct {
 		},
 		{
 			Name: PeerURL,
-			Checks: "refuses to update the peer URL of a member that is not a voter. It also refuses if no member " +
-				"at all has the URL that the inventory gives it, because that suggests a wrong inventory",
+			Checks: "refuses to update the peer URL of a member that is not a voter. It also refuses if the peer URLs of all members differ from the inventory, because that suggests a wrong inventory",
 		},
 		{
 			Name: HostLost,
@@ -225,7 +223,7 @@ var topics = []struct {
 		{
 			Name: KnownLayout,
 			Checks: "refuses if `etcd_conf` names the file of another program. It also refuses to take a cluster " +
-				"down if etcdrill could not find the members' units and paths again afterwards",
+				"down if a later run would be unable to find the members' units and paths",
 		},
 		{
 			Name:   SharedDirectory,
@@ -714,8 +712,7 @@ var topics = []struct {
 		},
 		{
 			Name: NamedFiles,
-			Checks: "refuses a CA rotation if a member uses other files than `etcd_ca_file` and `etcd_cert_file` " +
-				"name. The member must use those files both for clients and for peers",
+			Checks: "refuses a CA rotation unless each member uses the files in `etcd_ca_file` and `etcd_cert_file`, both for clients and for peers",
 		},
 		{
 			Name: TrustFile,
