@@ -186,7 +186,7 @@ var topics = []struct {
 			Checks: "refuses to start or restart a member if its data is not in the directory that etcd will read",
 		},
 		{
-			Name: PeerURL,
+			Name:   PeerURL,
 			Checks: "refuses to update the peer URL of a member that is not a voter. It also refuses if the peer URLs of all members differ from the inventory, because that suggests a wrong inventory",
 		},
 		{
@@ -711,7 +711,7 @@ var topics = []struct {
 			Show: "ls -R files/pki/ca",
 		},
 		{
-			Name: NamedFiles,
+			Name:   NamedFiles,
 			Checks: "refuses a CA rotation unless each member uses the files in `etcd_ca_file` and `etcd_cert_file`, both for clients and for peers",
 		},
 		{
