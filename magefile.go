@@ -413,7 +413,7 @@ func (Alarm) Disarm(
 func RotateCerts(
 	ctx context.Context,
 	ca *string, // phase of replacing the CA: trust, then sign, then retire; abandon rolls back before sign; renew extends a CA that has expired
-	clients *bool, // with -ca=sign: also reissue a client's certificate if PostgreSQL uses it as its server certificate
+	clients *bool, // with -ca=sign: also reissue client certificates that are valid for servers too, such as PostgreSQL's
 	plan *bool, // dry run: show what would change, and change nothing
 	rehearse *bool, // run it under load on a twin of the cluster in a lab
 	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list

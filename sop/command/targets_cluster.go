@@ -54,7 +54,7 @@ func clusterTargets() []Target {
 		procedure("alarm:disarm", "disarms the alarms whose cause is gone").with(data),
 		procedure("rotateCerts", "renews the members' certificates without a restart; with -ca it replaces the CA",
 			choice("ca", procedures.Strides()...).about("phase of replacing the CA: trust, then sign, then retire; abandon rolls back before sign; renew extends a CA that has expired"),
-			beside(boolean("clients"), "ca").about("with -ca=sign: also reissue a client's certificate if PostgreSQL uses it as its server certificate"),
+			beside(boolean("clients"), "ca").about("with -ca=sign: also reissue client certificates that are valid for servers too, such as PostgreSQL's"),
 		).with(soak, data),
 		procedure("enableAuth", "enables authentication").with(data),
 		procedure("snapshot", "saves a backup of the key space to a file and verifies it",

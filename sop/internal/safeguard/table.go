@@ -51,7 +51,9 @@ var topics = []struct {
 		},
 		{
 			Name: KnownHost,
-			Checks: "refuses a HOST that is neither in the inventory nor in the member list. A former member is accepted if this admin host has a record of its removal. `moveLeader` needs the host of a " +
+			Checks: "refuses a HOST that is neither in the inventory nor in the member list. " +
+				"A former member is accepted if this admin host has a record of its removal. " +
+				"`moveLeader` needs the host of a " +
 				"member. For `removeMember`, the argument must name exactly one member",
 			Show:    "etcdctl member list",
 			Lasting: true,
@@ -59,9 +61,11 @@ var topics = []struct {
 		{
 			Name: NoMemberYet,
 			Checks: "refuses to add a HOST that is already a voter. The exception is a voter whose addition may " +
-				"have been interrupted; the command then finishes the addition. That applies if the voter has " +
-				"never started, is missing from the inventory, or was added from this admin host. `addMember` " +
-				"also accepts a voter that was added within the last day",
+				"have been interrupted; the command then finishes the addition. " +
+				"`addMember` accepts a voter that has never started, is missing from the inventory, " +
+				"or was added from this admin host or within the last day. " +
+				"`replaceMember` accepts a voter only if it is missing from the inventory, " +
+				"or if the same command was begun on this admin host",
 			Show:    "etcdctl member list",
 			Lasting: true,
 		},
@@ -186,8 +190,10 @@ var topics = []struct {
 			Checks: "refuses to start or restart a member if its data is not in the directory that etcd will read",
 		},
 		{
-			Name:   PeerURL,
-			Checks: "refuses to update the peer URL of a member that is not a voter. It also refuses if the peer URLs of all members differ from the inventory, because that suggests a wrong inventory",
+			Name: PeerURL,
+			Checks: "refuses to update the peer URL of a member that is not a voter. " +
+				"It also refuses if the peer URLs of all members differ from the inventory, " +
+				"because that suggests a wrong inventory",
 		},
 		{
 			Name: HostLost,
@@ -377,12 +383,12 @@ var topics = []struct {
 		},
 		{
 			Name:   QuotaAfterRestart,
-			Checks: "refuses to restart a member whose configured quota is smaller than its database",
+			Checks: "refuses an upgrade or a downgrade if a member's configured quota is smaller than its database",
 		},
 		{
 			Name: SameHash,
-			Checks: "refuses if two members contradict each other in their hashes, revisions or logs. A backup or " +
-				"a leadership transfer needs only one member that agrees with the majority",
+			Checks: "refuses if two members contradict each other in their hashes, revisions or logs. " +
+				"For a backup or a leadership transfer, it is enough that the chosen member agrees with the majority",
 			Recalls: []fact.Fact{fact.Hashes},
 		},
 		{
@@ -501,7 +507,8 @@ var topics = []struct {
 		},
 		{
 			Name: SoundRelease,
-			Checks: "refuses to install 3.5.28 or 3.6.9 while authentication is enabled. Those releases show the " +
+			Checks: "refuses an upgrade or a downgrade to 3.5.28 or 3.6.9 while authentication is enabled. " +
+				"Those releases show the " +
 				"member list only to root",
 			Risk: "clients that log in as a user other than root cannot read the member list",
 		},
@@ -616,7 +623,8 @@ var topics = []struct {
 			Name: VIPManagersRun,
 			Checks: "refuses to go on with a CA rotation if a vip-manager of the PostgreSQL cluster has failed. " +
 				"This is checked before each phase, and before each restart of a vip-manager",
-			Risk: "the vip-manager on another host may also fail when it is restarted; nothing then moves the VIP after a failover",
+			Risk: "the vip-manager on another host may also fail when it is restarted; " +
+				"nothing then moves the VIP after a failover",
 		},
 	}},
 	{"Authentication", []Declaration{
@@ -711,8 +719,9 @@ var topics = []struct {
 			Show: "ls -R files/pki/ca",
 		},
 		{
-			Name:   NamedFiles,
-			Checks: "refuses a CA rotation unless each member uses the files in `etcd_ca_file` and `etcd_cert_file`, both for clients and for peers",
+			Name: NamedFiles,
+			Checks: "refuses a CA rotation unless each member uses the files in `etcd_ca_file` and " +
+				"`etcd_cert_file`, both for clients and for peers",
 		},
 		{
 			Name: TrustFile,
@@ -723,7 +732,8 @@ var topics = []struct {
 			Name: OtherClusters,
 			Checks: "refuses `-ca=sign` and `-ca=retire` if another etcd group shares `files/pki`, and has not " +
 				"completed the previous phase. etcdrill knows only of the runs on this admin host",
-			Risk: "the admin host and the members of the other group no longer trust each other, so etcdrill cannot manage that group from here",
+			Risk: "the admin host and the members of the other group no longer trust each other, " +
+				"so etcdrill cannot manage that group from here",
 		},
 		{
 			Name: MembersTrust,
@@ -731,8 +741,9 @@ var topics = []struct {
 				"its CA file was changed",
 		},
 		{
-			Name:   MembersRenewed,
-			Checks: "refuses `-ca=retire` until every member presents a certificate from the new CA",
+			Name: MembersRenewed,
+			Checks: "refuses `-ca=retire` until every member has a certificate from the new CA on its disk, " +
+				"and presents it",
 		},
 		{
 			Name:   ClientsReachable,
@@ -743,7 +754,8 @@ var topics = []struct {
 		{
 			Name:   ClientsTrust,
 			Checks: "refuses `-ca=sign` until every known client has loaded a CA file with both CAs",
-			Risk:   "a client that lacks the new CA cannot connect to members that present a certificate from the new CA",
+			Risk: "a client that lacks the new CA cannot connect to members that present a certificate " +
+				"from the new CA",
 		},
 		{
 			Name: ClientsRenewed,
