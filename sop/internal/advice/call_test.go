@@ -10,8 +10,8 @@ import (
 func TestCallIsPrintedWithItsWaiversLast(t *testing.T) {
 	base := Run(TargetSnapshot, "a b.db").WithWaivers("first", "survivors:h1").With(FlagSurvivors)
 	more := base.WithWaivers("second", "data-quorum").WithValue(FlagFrom, "h2")
-	require.Equal(t, "etcdrill snapshot 'a b.db' -survivors -waive=survivors:h1 -reason=first", Caller{}.Line(base))
-	require.Equal(t, "etcdrill snapshot 'a b.db' -survivors -from=h2 -waive=survivors:h1,data-quorum -reason=second -tunnel", Caller{Tunnel: true}.Line(more))
+	require.Equal(t, "etcdrill snapshot 'a b.db' -survivors -waive=survivors:h1 -reason=first", FormatCall(Caller{}, base))
+	require.Equal(t, "etcdrill snapshot 'a b.db' -survivors -from=h2 -waive=survivors:h1,data-quorum -reason=second -tunnel", FormatCall(Caller{Tunnel: true}, more))
 }
 
 func TestParsedCallKeepsItsWords(t *testing.T) {

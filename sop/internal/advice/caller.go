@@ -26,8 +26,8 @@ type Caller struct {
 	LabHosts string
 }
 
-// Line returns a call as this caller has to type it.
-func (c Caller) Line(a Command) string {
+// FormatCall returns a call as a caller has to type it.
+func FormatCall(c Caller, a Command) string {
 	words := a.Words()
 	if c.Tunnel && !a.Has(FlagTunnel) {
 		words = append(words, FlagTunnel.String())

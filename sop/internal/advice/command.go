@@ -27,7 +27,7 @@ type RemoteFile struct {
 // A Command is one command of a remedy: a call of etcdrill, or a shell command on a host
 // or on the admin host.
 type Command struct {
-	// These describe a call of etcdrill. Caller.Line turns them into text.
+	// These describe a call of etcdrill. FormatCall turns them into text.
 	Target    TargetName // empty if the advice is no call
 	Operands  []string
 	flags     []callFlag

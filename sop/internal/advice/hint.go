@@ -1,7 +1,6 @@
 package advice
 
 import (
-	"fmt"
 	"regexp"
 	"strings"
 )
@@ -11,11 +10,13 @@ import (
 // That field is a string in the public API, so Hint puts each call between backquotes. The text can
 // be joined with other text. ExpandCalls finds the calls again when it is printed.
 func Hint(format string, calls ...Command) string {
-	marked := make([]any, len(calls))
-	for i, call := range calls {
-		marked[i] = "`" + call.String() + "`"
+	var hint strings.Builder
+	for _, call := range calls {
+		before, rest, _ := strings.Cut(format, "%s")
+		hint.WriteString(before + "`" + call.String() + "`")
+		format = rest
 	}
-	return fmt.Sprintf(format, marked...)
+	return hint.String() + format
 }
 
 // markedCall matches a call that Hint has marked. An operand in single quotes may contain any character.

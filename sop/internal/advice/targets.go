@@ -59,9 +59,6 @@ func Run(target TargetName, operands ...string) Command {
 	return Command{Target: target, Operands: operands}
 }
 
-// CheckAgain advises to run status once more.
-func CheckAgain() Command { return Run(TargetStatus) }
-
 // Status advises to diagnose the cluster.
 func Status() Command { return Run(TargetStatus) }
 

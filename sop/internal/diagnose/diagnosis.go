@@ -202,7 +202,7 @@ func (d Diagnosed) ToDiagnosis(v view.View, caller advice.Caller) Diagnosis {
 		remedy, loses = nil, ""
 	}
 	if len(remedy) == 0 && d.Severity != advice.SeverityInfo {
-		remedy = []advice.Command{advice.CheckAgain()}
+		remedy = []advice.Command{advice.Status()}
 	}
 	for _, c := range d.Choices {
 		choices = append(choices, Choice{Keeps: c.Keeps, Loses: c.Loses, Commands: plan.FormatCommands(caller, v, c.Commands), OnlyIf: c.OnlyIf})

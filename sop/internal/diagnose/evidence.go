@@ -94,6 +94,6 @@ func explainClientConnection(f *advice.Finding, v view.View, s view.MemberState)
 	explainConnection(f, health.FailedConnection{From: "the admin host", To: v.ClientURL(s.Host), Problem: s.Report.Problem}, "client")
 	if !view.FailedWith(s.Report, view.FailedTLS, view.FailedHandshake) {
 		f.Manual += " With -tunnel, etcdrill connects through SSH."
-		f.Remedy = []advice.Command{advice.CheckAgain().With(advice.FlagTunnel)}
+		f.Remedy = []advice.Command{advice.Status().With(advice.FlagTunnel)}
 	}
 }

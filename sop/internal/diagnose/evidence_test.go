@@ -90,7 +90,7 @@ func TestCommandsFollowAManualStepOnlyIfTheyContinueIt(t *testing.T) {
 	for want, f := range map[string]advice.Finding{
 		"  first  Mount it.\n  only if you cannot do that:\n    run    etcdrill startMember db1\n": {Manual: "Mount it.", Remedy: start},
 		"  first  Mount it.\n  run    etcdrill startMember db1\n":                                  {Manual: "Mount it.", Remedy: start, When: advice.Afterwards()},
-		"  first  Mount it.\n  run    etcdrill status\n":                                           {Manual: "Mount it.", Remedy: []advice.Command{advice.CheckAgain()}},
+		"  first  Mount it.\n  run    etcdrill status\n":                                           {Manual: "Mount it.", Remedy: []advice.Command{advice.Status()}},
 		"  only if it is up:\n    run    etcdrill startMember db1\n":                               {Remedy: start, When: advice.OnlyIf("it is up")},
 	} {
 		_, got, _ := strings.Cut(diagnose.Diagnosed{Finding: f}.ToDiagnosis(view.View{}, advice.Caller{}).Text(), "\n")

@@ -250,7 +250,7 @@ func shorten(f *advice.Finding, v view.View) *plan.Refusal {
 			return obstacle
 		}
 	}
-	f.Remedy = append(f.Remedy[:at:at], advice.CheckAgain())
+	f.Remedy = append(f.Remedy[:at:at], advice.Status())
 	return nil
 }
 

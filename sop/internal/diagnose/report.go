@@ -129,7 +129,7 @@ func ReportFor(v view.View, caller advice.Caller) Report {
 	s.hasHiddenClients = len(hiddenClients) > 0
 	s.Unknown = slices.Concat(s.needRoot, otherClients, uncheckedData(v), uncheckedHealth(v))
 	if !caller.Sudo {
-		s.asRoot = plan.FormatCommand(caller, v, advice.CheckAgain().With(advice.FlagSudo))
+		s.asRoot = plan.FormatCommand(caller, v, advice.StatusAsRoot())
 	}
 	return s
 }

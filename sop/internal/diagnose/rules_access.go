@@ -54,7 +54,7 @@ func credentialsMissing(v view.View) []advice.Finding {
 	}
 	if problem == "" || len(observe.MissingWithoutRoot(v)) > 0 {
 		f.Manual += "If the members have " + config.PassPath + ", -sudo reads the password from there. "
-		f.Remedy = []advice.Command{advice.CheckAgain().With(advice.FlagSudo)}
+		f.Remedy = []advice.Command{advice.StatusAsRoot()}
 	}
 	f.Manual += "If it is lost, set the one that you want: status then shows how to reset it."
 	return []advice.Finding{f}

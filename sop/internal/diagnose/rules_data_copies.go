@@ -138,7 +138,7 @@ func adviseStopStrays(v view.View, reason string) []advice.Command {
 	if WouldRefuse(v, stop) != nil {
 		return nil
 	}
-	return []advice.Command{stop, advice.CheckAgain().With(advice.FlagSudo)}
+	return []advice.Command{stop, advice.StatusAsRoot()}
 }
 
 // sameRaftGroup reports whether two copies are of running members that list each other.
@@ -167,7 +167,7 @@ func adviseRemoveCopies(v view.View, others []copies.Copy, reason string) (remed
 	if running := slices.DeleteFunc(slices.Clone(others), func(c copies.Copy) bool { return c.Kind != copies.Running }); len(running) > 0 && len(v.LivingVoters()) < view.Quorum(len(v.Wanted.Hosts)) {
 		return nil
 	}
-	remedy = append(withStopsFirst(remedy), advice.CheckAgain())
+	remedy = append(withStopsFirst(remedy), advice.Status())
 	if _, later := LaterRefusal(v, remedy); later != nil || WouldRefuse(v, remedy[0]) != nil {
 		return nil
 	}
@@ -273,7 +273,7 @@ func withRenamedData(v view.View, f advice.Finding) advice.Finding {
 	}
 	if len(places) > 0 {
 		f.Message += "; there is renamed data in " + strings.Join(places, ", ")
-		f.Choices = []advice.Choice{{Keeps: "the renamed data", Loses: "nothing, if those are the members' last directories and not older backups", Commands: append(moves, advice.CheckAgain().With(advice.FlagSudo))}, {Keeps: "only the other copies", Loses: f.Loses, Commands: f.Remedy, OnlyIf: f.Condition()}}
+		f.Choices = []advice.Choice{{Keeps: "the renamed data", Loses: "nothing, if those are the members' last directories and not older backups", Commands: append(moves, advice.StatusAsRoot())}, {Keeps: "only the other copies", Loses: f.Loses, Commands: f.Remedy, OnlyIf: f.Condition()}}
 		f.Loses, f.Remedy = "", nil
 	}
 	return f

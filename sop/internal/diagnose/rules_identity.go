@@ -64,7 +64,7 @@ func wrongData(v view.View, s view.MemberState) *advice.Finding {
 			"%s, and remove the host from the inventory.", view.ID(s.Member.ID))
 		f.Loses, f.Remedy = "", nil
 	case s.Report.Answers() && health.StrayProcess(v, s) != 0: // the member's own data may be intact
-		stopStrayProcess(f, s, health.StrayProcess(v, s), advice.CheckAgain().With(advice.FlagSudo))
+		stopStrayProcess(f, s, health.StrayProcess(v, s), advice.StatusAsRoot())
 	case c.ContainedIn != 0:
 		f.Cause = "The host serves an earlier state of this cluster's data under another ID, as after a restore on that host alone."
 	case health.DataMayBeElsewhere(v, s):

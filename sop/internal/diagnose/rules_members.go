@@ -214,7 +214,7 @@ func crashLoop(v view.View, s view.MemberState) *advice.Finding {
 		f.Cause = missing
 	case s.Crash.Line == "" && s.Data == view.DataUnknown:
 		f.Cause, f.Manual = unknownCause, "Only root can read its log and its data directory."
-		f.Remedy = []advice.Command{advice.CheckAgain().With(advice.FlagSudo)}
+		f.Remedy = []advice.Command{advice.StatusAsRoot()}
 	case s.Crash.Line == "":
 		f.Cause = unknownCause
 	case v.Linear && view.HasUnexplainedCrash(v, s) && health.CrashMayBeInData(v, s):
@@ -248,7 +248,7 @@ func memberStopped(v view.View, s view.MemberState) *advice.Finding {
 		f.Evidence = []string{"when etcd last exited: " + s.FormerCrash.Line}
 	}
 	if s.Data == view.DataUnknown && view.NeverServed(s.Member) {
-		f.Manual, f.Remedy = "Do not start it yet. It has never served in this cluster, so its data may be of an earlier one, which only root can check.", []advice.Command{advice.CheckAgain().With(advice.FlagSudo)}
+		f.Manual, f.Remedy = "Do not start it yet. It has never served in this cluster, so its data may be of an earlier one, which only root can check.", []advice.Command{advice.StatusAsRoot()}
 	}
 	if s.Unit.Load == "not-found" {
 		f.Manual = "Install the unit again, or correct " + varname.SystemdUnit + " in the inventory."

@@ -109,7 +109,7 @@ func failedPeerConnections(v view.View) (all []health.FailedConnection) {
 
 // needsRootFinding is a finding whose remedy depends on data that is hidden.
 func needsRootFinding(message string) advice.Finding {
-	return advice.Finding{Message: message, Cause: unknownCause, Manual: "The remedy depends on the members' data, which only root can read.", Remedy: []advice.Command{advice.CheckAgain().With(advice.FlagSudo)}}
+	return advice.Finding{Message: message, Cause: unknownCause, Manual: "The remedy depends on the members' data, which only root can read.", Remedy: []advice.Command{advice.StatusAsRoot()}}
 }
 
 // votersAnswering says how many voters answer.

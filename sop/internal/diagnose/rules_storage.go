@@ -106,7 +106,7 @@ func noSpace(v view.View) []advice.Finding {
 	}
 	f.Host, f.Message = r.Host, fmt.Sprintf("%s: on %s %s", f.Message, r.Host, r.Found)
 	if procedure.QuotaOfMember(v, v.LookAt(r.Host)) == 0 {
-		f.Manual, f.Remedy = "Only root can read its quota.", []advice.Command{advice.CheckAgain().With(advice.FlagSudo)}
+		f.Manual, f.Remedy = "Only root can read its quota.", []advice.Command{advice.StatusAsRoot()}
 		return []advice.Finding{f}
 	}
 	if procedure.InventoryQuotaFits(v) && WouldRefuse(v, rollOutSettings()) == nil {
@@ -119,7 +119,7 @@ func noSpace(v view.View) []advice.Finding {
 		}
 		last := disarm
 		if slices.ContainsFunc(v.Looks, isAlsoFull) {
-			last = advice.CheckAgain()
+			last = advice.Status()
 		}
 		f.Manual, f.When, f.Remedy = manual, advice.Afterwards(), append(restart, last)
 		return []advice.Finding{f}

@@ -98,10 +98,10 @@ func credentialsOnHosts(v view.View) (where string, commands []advice.Command) {
 func WithCredentialSources(v view.View, f advice.Finding) []advice.Finding {
 	switch where, commands := credentialsOnHosts(v); {
 	case where != "":
-		f.Manual, f.Remedy = f.Manual+" Or take the files from a member. "+advice.PlainHint(where), append(commands, advice.CheckAgain())
+		f.Manual, f.Remedy = f.Manual+" Or take the files from a member. "+advice.PlainHint(where), append(commands, advice.Status())
 		f.When = advice.OnlyIf("you take the files from a member")
 	case slices.ContainsFunc(guard.ReachableHostNames(v), func(h string) bool { return plan.IsHiddenError(view.InstallationOn(v, h).Problem) }):
-		f.Manual, f.Remedy = f.Manual+" With -sudo, status says where these files are on the hosts.", []advice.Command{advice.CheckAgain().With(advice.FlagSudo)}
+		f.Manual, f.Remedy = f.Manual+" With -sudo, status says where these files are on the hosts.", []advice.Command{advice.StatusAsRoot()}
 	}
 	return []advice.Finding{f}
 }

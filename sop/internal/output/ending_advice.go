@@ -105,10 +105,10 @@ func (o Ending) continueText(obstacle *plan.Refusal, causes []diagnose.Diagnosed
 	var remedy, offered []advice.Command
 	for _, d := range causes {
 		if offered = append(offered, d.Remedy...); d.Condition() != "" { // status shows the commands with their condition
-			d.Remedy = []advice.Command{advice.CheckAgain().With(advice.FlagSudo)}
+			d.Remedy = []advice.Command{advice.StatusAsRoot()}
 		}
 		if remedy = append(remedy, d.Remedy...); len(d.Choices) > 0 {
-			remedy = append(remedy, advice.CheckAgain().With(advice.FlagSudo))
+			remedy = append(remedy, advice.StatusAsRoot())
 		}
 	}
 	label := "Go on:  "

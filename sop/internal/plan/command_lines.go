@@ -32,7 +32,7 @@ func FormatCommand(c advice.Caller, v view.View, a advice.Command) string {
 	case a.Shell != "":
 		return fmt.Sprintf("# on %s: %s", a.Host, a.Shell)
 	}
-	return c.Line(a)
+	return advice.FormatCall(c, a)
 }
 
 // copyCommand makes a copy that only the user can read.

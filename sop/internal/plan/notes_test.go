@@ -66,7 +66,7 @@ func TestAdviceHasPatronisOwnURL(t *testing.T) {
 
 func TestAdviceAsksForTheSudoPasswordAgain(t *testing.T) {
 	t.Parallel()
-	advised := []advice.Command{advice.CheckAgain(), advice.CheckAgain().With(advice.FlagSudo), advice.Run(advice.TargetRestart), advice.Run(advice.TargetInventoryCheck)}
+	advised := []advice.Command{advice.Status(), advice.StatusAsRoot(), advice.Run(advice.TargetRestart), advice.Run(advice.TargetInventoryCheck)}
 	require.Equal(t, []string{"etcdrill status", "etcdrill status -sudo -askBecomePass", "etcdrill restart -askBecomePass", "etcdrill inventory:check"},
 		plan.FormatCommands(advice.Caller{AskBecomePass: true}, view.View{}, advised))
 }
