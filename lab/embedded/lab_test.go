@@ -125,7 +125,11 @@ func TestExecStatusAndStreams(t *testing.T) {
 		[]string{"WHO=me", "PATH=/usr/bin:/bin"}, dir, in, outW, warnW)
 	require.NoError(t, err)
 	require.NoError(t, errors.Join(in.Close(), outW.Close(), warnW.Close()))
-	command, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", p.PID()))
+	var command []byte
+	require.Eventually(t, func() bool { // the kernel shows no arguments until it has finished the exec
+		command, err = os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", p.PID()))
+		return err != nil || len(command) > 0
+	}, time.Minute, time.Millisecond)
 	require.NoError(t, err)
 	require.True(t, bytes.HasPrefix(command, []byte("sh\x00-c\x00")), "%q", command)
 
