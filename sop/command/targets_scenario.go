@@ -38,7 +38,9 @@ func scenarioTargets() []Target {
 			part,
 		).alone(),
 		target("scenario:list", "lists scenarios: name, tier, suites and purpose",
-			bare(text("match")).about("only a tier, a suite, names or files, as for scenario:run; the value mutants lists the deliberately wrong procedures. You can also give the value without the option's name"),
+			bare(text("match")).about("only a tier, a suite, names or files, as for scenario:run; "+
+				"the value mutants lists the deliberately wrong procedures. "+
+				"You can also give the value without the option's name"),
 			text("inventory").about("as for scenario:run; shows which scenarios do not fit this inventory"),
 		),
 		target("scenario:report", "writes the report.html of a saved run again").

@@ -46,7 +46,9 @@ func checkGroups() []checkGroup {
 			{SQLGapCheck, "SQL writes never pause for longer than `expect.max-sql-gap`"},
 			{"one-vip-holder", "the virtual IP is never on two hosts"},
 			{"vip-on-primary", "the virtual IP is on the primary at the end"},
-			{VIPFollowsCheck, "the virtual IP moves to the new primary in the switchover that ends each scenario of the suite `postgres`. If Patroni was paused before the command, it is still paused"},
+			{VIPFollowsCheck, "the virtual IP moves to the new primary in the switchover " +
+				"that ends each scenario of the suite `postgres`. " +
+				"If Patroni was paused before the command, it is still paused"},
 			{PostgresRecoversCheck, "at the end, every Patroni reaches etcd, there is a primary, and all replicas stream"},
 			{SamePrimaryCheck, "the primary and its timeline never change. Only etcdrill's own end-to-end tests have this check"},
 		}},

@@ -140,7 +140,9 @@ func FaultList() string {
 	b.WriteString(wording.Fold("TARGET: ", "a host's IP address, or one of "+roleNames()+". The default is leader."))
 	b.WriteString(wording.Fold("ROLE: ", "like TARGET. FILE: wal or db."))
 	b.WriteString(wording.Fold("POINT: ", "in a scenario file, one of "+strings.Join(asStrings(fault.Points()), ", ")+"."))
-	b.WriteString(wording.Fold("STEP: ", "an ID that -plan -verbose prints in brackets; #N picks the Nth step with that ID. The fault starts just before it. Without a step, it starts before the procedure. In place of a step, a time such as 5s counts from the start of the procedure."))
+	b.WriteString(wording.Fold("STEP: ", "an ID that -plan -verbose prints in brackets; #N picks the Nth step with that ID. "+
+		"The fault starts just before it. Without a step, it starts before the procedure. "+
+		"In place of a step, a time such as 5s counts from the start of the procedure."))
 	b.WriteString(wording.Fold("COUNT: ", "repeats the fault at the following steps with that ID, or at multiples of the time."))
 	b.WriteString(wording.Fold("STEP of a script: ", "/REGEXP/ for a line of its output, a call such as ssh or etcdctl-member-add, or one of "+strings.Join(moment.EventNames(), ", ")+"."))
 	b.WriteString(wording.Fold("DURATION: ", "such as 3s. Without it, the fault lasts until the procedure has ended, or after lab:fault until lab:heal."))

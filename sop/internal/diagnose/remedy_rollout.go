@@ -24,7 +24,7 @@ func rolloutHasBegun(v view.View) bool {
 // continueRollout replaces each remedy that is a part of an unfinished rollout with the command that
 // continues that rollout, unless it would be refused.
 func continueRollout(v view.View, all []Diagnosed) []Diagnosed {
-	rollout := rollOutSettings()
+	rollout := advice.RollOut()
 	isAdvised := slices.ContainsFunc(all, func(d Diagnosed) bool {
 		return d.Condition() == "" && isRemedy(d.Remedy, rollout)
 	})

@@ -61,7 +61,7 @@ func notRolledOut(v view.View, variables ...string) []advice.Finding {
 		Severity: advice.SeverityWarning,
 		Message:  "a change is not rolled out: " + strings.Join(view.DescribeChanges(changes), "; "),
 		Cause:    cause,
-		Remedy:   []advice.Command{rollOutSettings()},
+		Remedy:   []advice.Command{advice.RollOut()},
 	}}
 }
 
@@ -72,7 +72,7 @@ func unfinishedRollouts(v view.View) []advice.Finding {
 	}
 	return []advice.Finding{{
 		Message: "an old port is still open, or old data is not set aside, on " + strings.Join(hosts, ", "),
-		Remedy:  []advice.Command{rollOutSettings()},
+		Remedy:  []advice.Command{advice.RollOut()},
 	}}
 }
 
