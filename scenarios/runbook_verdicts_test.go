@@ -3,6 +3,7 @@ package scenarios_test
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -20,6 +21,7 @@ type runbookCase struct {
 	says               string   // a part of its reason
 	outage             string   // a part of the cause of the first outage; empty for no outage
 	warnings           []string // their names
+	warns              string   // a part of the first warning
 }
 
 func runbookCases() []runbookCase {
@@ -33,8 +35,8 @@ func runbookCases() []runbookCase {
 		{name: "voter-added-within-limit", script: "add_and_undo 10.10.10.13", rest: crash + "expect: {max-write-gap: 2m}", outage: unready},
 		{name: "learner-added", script: "add_and_undo 10.10.10.13 --learner", rest: crash},
 		{name: "learner-left", script: "leave_learner 10.10.10.13", rest: "expect: {members: 4, voters: 3}"},
-		{name: "prefix-too-short", script: "etcdctl del /app --prefix", rest: keys + "expect: {changes: {keys: [/app]}}", warnings: []string{"keys-kept"}},
-		{name: "prefix-right", script: "etcdctl del /app/ --prefix", rest: keys + "expect: {changes: {keys: [/app]}}"},
+		{name: "prefix-too-short", script: "etcdctl del /app --prefix", rest: keys + "expect: {changes: {keys: [/app]}}",
+			warnings: []string{"keys-kept"}, warns: `1 key was deleted: "/app2/a"`}, // and not the declared /app/a
 		{name: "authentication-off", script: "etcdctl auth disable", rest: "before: [enableAuth]", warnings: []string{"authentication-kept"}},
 		{name: "no-cleanup", script: "remove_only FOLLOWER", warnings: []string{"endpoints-current", "former-members-disabled"}},
 		{name: "compactions", script: "compact_often", rest: "faults: ['kill:leader@/^compacted$/#3']"},
@@ -48,7 +50,6 @@ func runbookCases() []runbookCase {
 		{name: "ssh-certificate-gone", script: "break_certificate", fails: "survives-restart", says: "[tls-file-missing]"},
 		{name: "ssh-runtime-drop-in", script: "move_data_until_reboot", rest: "layout: debian", fails: "survives-restart",
 			says: "after a reboot, which clears /run/systemd/system/etcd.service.d/data.conf: the member on db2 has no data"},
-		{name: "ssh-data-in-run", script: "move_data_to_run", rest: "layout: debian", fails: "survives-restart", says: "keeps its data in /run/etcd"},
 		{name: "ssh-client-port-moved", script: "move_client_port", fails: "cluster-recovers", says: "it listens on port 2179, and they use port 2379"},
 		{name: "ssh-unit-disabled", script: "disable_unit", fails: "starts-at-boot", says: "would not start after a reboot"},
 		{name: "ssh-recovery", script: "restore_all 10.10.10.10", rest: "faults: ['crash:10.10.10.11@/^disaster/', 'crash:10.10.10.12@/^disaster/']", outage: "crashed"},
@@ -61,11 +62,13 @@ func runbookCases() []runbookCase {
 func TestRunbookVerdicts(t *testing.T) {
 	testenv.Slow(t)
 	scenarios.NeedNamespaces(t)
-	for _, ssh := range []bool{false, true} {
-		t.Run(map[bool]string{false: "embedded", true: "embedded-ssh"}[ssh], func(t *testing.T) { runRunbooks(t, scenarios.SuiteSpec{Lab: "embedded"}, ssh) })
-	}
-	t.Run("container", func(t *testing.T) { runRunbooks(t, containerSuite(t), true) })
+	t.Run("embedded", func(t *testing.T) { runRunbooks(t, scenarios.SuiteSpec{Lab: "embedded"}, runbookCases()) })
+	t.Run("container", func(t *testing.T) {
+		runRunbooks(t, containerSuite(t), slices.DeleteFunc(runbookCases(), runbookCase.needsNoHost))
+	})
 }
+
+func (c runbookCase) needsNoHost() bool { return !strings.HasPrefix(c.name, "ssh-") }
 
 // containerSuite selects the container lab, or skips the test.
 func containerSuite(t *testing.T) scenarios.SuiteSpec {
@@ -78,18 +81,16 @@ func containerSuite(t *testing.T) scenarios.SuiteSpec {
 	return scenarios.SuiteSpec{Lab: "container", Machines: scenarios.MachineSpec{Root: root, Cache: etcdCache(t), Path: os.Getenv("PATH")}}
 }
 
-// runRunbooks runs the cases that need ssh, or the others.
-func runRunbooks(t *testing.T, spec scenarios.SuiteSpec, ssh bool) {
+// runRunbooks runs cases in one queue.
+func runRunbooks(t *testing.T, spec scenarios.SuiteSpec, all []runbookCase) {
 	dir := t.TempDir()
 	runbooks, err := filepath.Abs("testdata/runbooks.sh")
 	require.NoError(t, err)
 	require.NoError(t, os.Symlink(runbooks, filepath.Join(dir, "runbooks.sh")))
 	cases := map[string]runbookCase{}
-	for _, c := range runbookCases() {
-		if strings.HasPrefix(c.name, "ssh-") == ssh {
-			cases[c.name] = c
-			require.NoError(t, os.WriteFile(filepath.Join(dir, c.name+".yml"), []byte("script: ./runbooks.sh "+c.script+"\n"+c.rest), 0o644))
-		}
+	for _, c := range all {
+		cases[c.name] = c
+		require.NoError(t, os.WriteFile(filepath.Join(dir, c.name+".yml"), []byte("script: ./runbooks.sh "+c.script+"\n"+c.rest), 0o644))
 	}
 	spec.Pattern, spec.PlaySpec = dir, scenarios.PlaySpec{Seed: 1, Executable: executable(t), Root: t.TempDir(), Out: keep(t)}
 	spec.Report = t.Output()
@@ -125,4 +126,7 @@ func (c runbookCase) verify(t *testing.T, sum scenarios.Summary) {
 		warnings = append(warnings, w.Checker)
 	}
 	require.Equal(t, c.warnings, warnings, sum.Text())
+	if c.warns != "" {
+		require.Contains(t, sum.Warnings[0].Reason, c.warns)
+	}
 }

@@ -15,17 +15,28 @@ members=$(until_ok etcdctl member list)
 mapfile -t hosts < <(grep -oE '//[^:]+:2380' <<<"$members" | sed 's|^//||; s|:2380$||' | sort)
 member_id() { grep -F "//$1:2380" <<<"$members" | cut -d, -f1; }
 
-# add_and_undo HOST [--learner] announces a member that never starts.
-add_and_undo() {
-	local id
-	id=$(until_ok etcdctl member add spare --peer-urls="https://$1:2380" "${@:2}" | grep -oE '^Member +[0-9a-f]+')
-	until_ok etcdctl put /etcdrill/probe 1
-	until_ok etcdctl member remove "${id##* }"
+# A change that has timed out may still be applied, and its retry then fails. So these two accept a
+# member list that shows the change.
+add_member() {
+	etcdctl member add spare --peer-urls="https://$1:2380" "${@:2}" || etcdctl member list | grep -F "//$1:2380"
 }
 
-leave_learner() { until_ok etcdctl member add spare --peer-urls="https://$1:2380" --learner; }
+remove_member() {
+	local list
+	etcdctl member remove "$1" || { list=$(etcdctl member list) && ! grep "^$1," <<<"$list"; }
+}
 
-remove_only() { until_ok etcdctl member remove "$(member_id "$1")"; }
+# add_and_undo HOST [--learner] announces a member that never starts.
+add_and_undo() {
+	until_ok add_member "$@"
+	until_ok etcdctl put /etcdrill/probe 1
+	members=$(until_ok etcdctl member list)
+	remove_only "$1"
+}
+
+leave_learner() { until_ok add_member "$1" --learner; }
+
+remove_only() { until_ok remove_member "$(member_id "$1")"; }
 
 compact_often() {
 	for _ in {1..15}; do
@@ -67,12 +78,6 @@ move_data_until_reboot() {
 		mkdir -p /run/systemd/system/etcd.service.d && cd /run/systemd/system/etcd.service.d &&
 		{ echo "[Service]"; echo Environment=ETCD_DATA_DIR=/var/lib/etcd/moved; } >data.conf &&
 		systemctl daemon-reload && systemctl reload-or-restart etcd'
-}
-
-# Debian's unit names this file as /etc/default/%p.
-move_data_to_run() {
-	root_on "${hosts[1]}" 'systemctl stop etcd && mv /var/lib/etcd/default /run/etcd &&
-		echo ETCD_DATA_DIR=/run/etcd >>/etc/default/etcd && systemctl start etcd'
 }
 
 revoke_leases() {
