@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/servicelog"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
@@ -65,75 +66,32 @@ var crashSignatures = []struct {
 	}},
 }
 
-// CrashFromLog finds out why the process of a unit exits. It reads the log backwards, and not
-// past the last time that the member served: older errors were overcome.
+// CrashFromLog finds out why the process of a unit exits. It reads no run before the last that has ended,
+// and not past the last time that the member served: older errors were overcome.
 func CrashFromLog(u host.Unit, journal string) Crash {
 	looping := u.Active == "failed" || u.Sub == "auto-restart"
 	if !looping && u.Active != "activating" {
 		return Crash{}
 	}
-	var deciding string
-	var at time.Time
-	for _, raw := range slices.Backward(strings.Split(journal, "\n")) {
-		waits := strings.Contains(raw, "is starting a new election") || strings.Contains(raw, "failed to publish local member")
-		if strings.Contains(raw, "ready to serve client requests") || waits && !looping { // the latter has read its data and waits for a quorum
-			break
-		}
-		line, fatal := parseFatalLine(raw)
-		if !fatal {
-			continue
-		}
-		if deciding == "" {
-			deciding, at = line, logTime(raw)
-			continue
-		}
-		// A Go panic repeats only the message of the log entry before it, without its error.
-		if message, panics := strings.CutPrefix(deciding, "panic: "); panics && strings.HasPrefix(line, message+": ") {
-			deciding, at = line, logTime(raw)
-		}
-		break
+	progress := []string{"ready to serve client requests"}
+	if !looping { // it has read its data, and waits for a quorum
+		progress = append(progress, "is starting a new election", "failed to publish local member")
 	}
+	for _, text := range progress {
+		if at := strings.LastIndex(journal, text); at >= 0 {
+			_, journal, _ = strings.Cut(journal[at:], "\n")
+		}
+	}
+	deciding := servicelog.LastFatal(servicelog.SinceLastExit(journal))
 	for _, s := range crashSignatures {
-		if textfmt.ContainsAny(strings.ToLower(deciding), s.texts...) {
-			return Crash{s.kind, shortenLine(deciding), at}
+		if textfmt.ContainsAny(strings.ToLower(deciding.Text), s.texts...) {
+			return Crash{s.kind, deciding.String(), deciding.At}
 		}
 	}
-	if deciding != "" {
-		return Crash{CrashOther, shortenLine(deciding), at}
-	}
-	if looping {
-		return Crash{Kind: CrashOther}
+	if deciding.Text != "" || looping {
+		return Crash{CrashOther, deciding.String(), deciding.At}
 	}
 	return Crash{}
-}
-
-// plainFatalLine matches fatal lines that are not JSON: those of the Go runtime, of etcd's
-// flag parser, main function and console format, and of systemd when it cannot execute the program.
-var plainFatalLine = regexp.MustCompile(`^(panic: |fatal error: |unexpected fault address|flag provided but not defined|invalid value )|: (failed to (start|verify flags|list data)|listener failed)|\t(?i:fatal|panic)\t|Failed (at step|to (locate executable|execute|load environment|determine credentials))`)
-
-// parseFatalLine reports whether a log line says why the process ended, and returns its text.
-func parseFatalLine(raw string) (string, bool) {
-	var entry struct{ Level, Msg, Error string }
-	line, fatal := strings.TrimSpace(raw), plainFatalLine.MatchString(raw)
-	if json.Unmarshal([]byte(raw), &entry) == nil {
-		// etcd reports a bad configuration or a failed start as a warning, and exits.
-		fatal = entry.Level == "fatal" || entry.Level == "panic" || entry.Msg == "failed to verify flags" || entry.Msg == "failed to start etcd"
-		line = strings.TrimSuffix(entry.Msg+": "+entry.Error, ": ")
-	}
-	return line, fatal
-}
-
-// logTime returns the time of a line in etcd's JSON or console format, or zero.
-func logTime(raw string) time.Time {
-	var entry struct{ TS string }
-	if json.Unmarshal([]byte(raw), &entry) != nil {
-		entry.TS, _, _ = strings.Cut(raw, "\t")
-	}
-	at, err := time.Parse("2006-01-02T15:04:05Z0700", entry.TS)
-	if err != nil {
-		at, _ = time.Parse(time.RFC3339, entry.TS)
-	}
-	return at
 }
 
 // fileChangedSinceCrash returns the file whose change may have removed the cause of a member's last exit, or "".
@@ -217,16 +175,6 @@ func namesFormerSetting(v View, s MemberState) bool {
 	return rejected != nil && !strings.Contains(strings.Join(texts, "\n"), rejected[1])
 }
 
-// shortenLine leaves out the middle of a long error. Its innermost reason is at its end.
-func shortenLine(line string) string {
-	const head, tail = 120, 180
-	runes := []rune(line)
-	if len(runes) <= head+tail {
-		return line
-	}
-	return string(runes[:head]) + " ... " + string(runes[len(runes)-tail:])
-}
-
 // LastConnectionError returns the last warning in a member's log about a connection, or "". It does
 // not read past the member's start, or the last election that succeeded.
 func LastConnectionError(journal string) string {
@@ -239,7 +187,7 @@ func LastConnectionError(journal string) string {
 			continue
 		}
 		if line := strings.TrimSuffix(entry.Msg+": "+entry.Error, ": "); textfmt.ContainsAny(line, "dial tcp", "tls:", "x509:", "mismatch") {
-			return shortenLine(line)
+			return servicelog.Line{Text: line}.String()
 		}
 	}
 	return ""

@@ -1,0 +1,121 @@
+package servicelog
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+)
+
+// A Level says how likely a line is to explain a failure.
+type Level int
+
+// The levels, the least likely first.
+const (
+	Routine Level = iota
+	Output        // the line has no level, and counts only if it is the service's last
+	Warning       // a warning that reports an error
+	Error
+	Fatal
+)
+
+// A Line is one message of a log, which may have taken several lines there.
+type Line struct {
+	Text  string // without its time, and with secrets masked
+	Level Level
+	At    time.Time // zero if the message has no time
+}
+
+// String returns the text. Of a long one it leaves out words in the middle, because the innermost
+// reason of an error is at its end.
+func (l Line) String() string {
+	const head, tail = 120, 180
+	runes := []rune(l.Text)
+	if len(runes) <= head+tail {
+		return l.Text
+	}
+	first, last := string(runes[:head]), string(runes[len(runes)-tail:])
+	if end := strings.LastIndex(first, " "); end > 0 {
+		first = first[:end]
+	}
+	if _, whole, found := strings.Cut(last, " "); found {
+		last = whole
+	}
+	return first + " ... " + last
+}
+
+// DecisiveLine returns the line of a unit's journal that best says why the unit fails, or "". It reads
+// only the last run, or the one before it if the last is still running and has logged no error.
+func DecisiveLine(journal string) string {
+	line := Decisive(LastRun(journal), time.Time{})
+	if line.Level < Error {
+		line = Decisive(SinceLastExit(journal), time.Time{})
+	}
+	return line.String()
+}
+
+// recovery matches the lines that show that a service has overcome its earlier errors.
+var recovery = regexp.MustCompile(`ready to serve client requests|elected leader|no action\. I am`)
+
+// Decisive returns the last message of the highest level, or the zero Line. It leaves out the messages
+// before since, and those before the service last reported that it works. A time without a zone is taken
+// to be in the location of since.
+func Decisive(log string, since time.Time) Line {
+	lines := after(parse(log, since.Location()), since)
+	for i, l := range slices.Backward(lines) {
+		if recovery.MatchString(l.Text) {
+			lines = lines[i+1:]
+			break
+		}
+	}
+	best := mostSevere(lines)
+	if best.Level == Routine || (best.Level == Output && best != lines[len(lines)-1]) {
+		return Line{}
+	}
+	return best
+}
+
+// LastFatal returns the last message that says why a process ended, or the zero Line.
+func LastFatal(log string) Line {
+	var rest strings.Builder
+	for raw := range strings.Lines(log) {
+		if !strings.HasPrefix(raw, `{"level":"info"`) { // most of etcd's log, and slow to parse
+			rest.WriteString(raw)
+		}
+	}
+	if best := mostSevere(parse(rest.String(), time.UTC)); best.Level == Fatal {
+		return best
+	}
+	return Line{}
+}
+
+func mostSevere(lines []Line) (best Line) {
+	for _, l := range lines {
+		// A Go panic repeats only the message of the entry before it, without its error.
+		message, panics := strings.CutPrefix(l.Text, "panic: ")
+		isRepetition := panics && best.Level == Fatal && strings.HasPrefix(best.Text, message+": ")
+		if l.Level >= best.Level && !isRepetition {
+			best = l
+		}
+	}
+	return best
+}
+
+// after returns the messages from the first that is not older than since. If all that have a time are
+// older, it returns those without a time at the end.
+func after(lines []Line, since time.Time) []Line {
+	since = since.Truncate(time.Second) // some logs have only whole seconds
+	first := 0
+	for i, l := range lines {
+		switch {
+		case l.At.IsZero():
+		case l.At.Before(since):
+			first = i + 1
+		case first > 0:
+			return lines[i:]
+		default:
+			return lines
+		}
+	}
+	return lines[first:]
+}

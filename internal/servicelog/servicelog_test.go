@@ -1,0 +1,134 @@
+package servicelog_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/internal/servicelog"
+)
+
+const (
+	start = "Started patroni.service - Patroni.\n"
+	exit  = "patroni.service: Main process exited, code=exited, status=1/FAILURE\n" +
+		"patroni.service: Failed with result 'exit-code'.\n"
+	traceback = "Traceback (most recent call last):\n" +
+		"  File \"/usr/bin/patroni\", line 33, in <module>\n" +
+		"    raise ValueError('not this line')\n"
+	earlierRun = start + "2026-01-01 10:00:00,000 CRITICAL: an error of an earlier run\n" + exit
+)
+
+// withPrefix formats a journal as journalctl -o short-iso does.
+func withPrefix(journal string) string {
+	var b strings.Builder
+	for line := range strings.Lines(journal) {
+		b.WriteString("2026-01-01T10:00:05+00:00 db1 patroni[7]: " + line)
+	}
+	return b.String()
+}
+
+func TestDecisiveLine(t *testing.T) {
+	for name, c := range map[string]struct{ run, want string }{
+		"a level": {
+			"2026-01-01 10:00:01,000 CRITICAL: system ID mismatch\n2026-01-01 10:00:02,000 ERROR: cannot clean up\n",
+			"CRITICAL: system ID mismatch"},
+		"a traceback": {
+			traceback + "KeyError: 'x'\n\nDuring handling of the above exception, another exception occurred:\n\n" +
+				traceback + "OSError: [Errno 98] Address already in use\n",
+			"OSError: [Errno 98] Address already in use"},
+		"YAML in Python": {
+			traceback + "yaml.scanner.ScannerError: while scanning a simple key\n" +
+				"  in \"/etc/patroni.yml\", line 5, column 1:\n    pasword hush\n    ^\ncould not find expected ':'\n",
+			`yaml.scanner.ScannerError: while scanning a simple key in "/etc/patroni.yml", line 5, column 1: ` +
+				`could not find expected ':'`},
+		"YAML in Go": {
+			"2026/01/01 10:00:01 yaml: unmarshal errors:\n  line 3: mapping key \"ip\" already defined\n",
+			`yaml: unmarshal errors: line 3: mapping key "ip" already defined`},
+		"colors": {
+			"2026-01-01T10:00:01.000Z\t\x1b[31mFATAL\x1b[0m\tno such network interface\n",
+			"FATAL no such network interface"},
+		"JSON of Patroni": {
+			`{"levelname":"ERROR","message":"no etcd","exc_info":"Traceback\n  File\nOSError: no route"}` + "\n",
+			"no etcd: OSError: no route"},
+		"a panic": {
+			`{"level":"panic","msg":"failed to open","error":"permission denied"}` + "\npanic: failed to open\n",
+			"failed to open: permission denied"},
+		"a warning among consequences": {
+			`{"level":"warn","msg":"prober","error":"dial tcp: lookup db2: no such host"}` + "\n" +
+				`{"level":"warn","msg":"failed to publish","error":"context deadline exceeded"}` + "\n" +
+				`{"level":"warn","msg":"slow fdatasync"}` + "\n",
+			"prober: dial tcp: lookup db2: no such host"},
+		"PostgreSQL": {
+			"2026-01-01 10:00:01.000 UTC [9] FATAL:  could not load pg_hba.conf\n" +
+				"2026-01-01 10:00:01.000 UTC [9] FATAL:  the database system is starting up\n" +
+				"2026-01-01 10:00:02,000 ERROR: postmaster is not running\n",
+			"[9] FATAL: could not load pg_hba.conf"},
+		"systemd": {
+			"patroni.service: Failed at step EXEC spawning /usr/bin/patroni: Permission denied\n",
+			"Failed at step EXEC spawning /usr/bin/patroni: Permission denied"},
+		"the last words":  {"checking\nthe disk is not mounted\n", "the disk is not mounted"},
+		"not the last":    {"a banner\n2026-01-01 10:00:01,000 INFO: no error\n", ""},
+		"an error passed": {"ERROR: no etcd\nINFO: no action. I am (pg-1), the leader with the lock\n", ""},
+		"silence":         {"", ""},
+		"a secret":        {"ERROR: cannot use host=db1 password=hush\n", "ERROR: cannot use host=db1 password=********"},
+	} {
+		journal := earlierRun + start + c.run + exit
+		require.Equal(t, c.want, servicelog.DecisiveLine(journal), name)
+		require.Equal(t, c.want, servicelog.DecisiveLine(withPrefix(journal)), name)
+	}
+}
+
+func TestRunsOfAJournal(t *testing.T) {
+	const (
+		old     = "CRITICAL: an error of an earlier run"
+		noFile  = "Failed to load environment files: No such file or directory"
+		noUser  = "Failed at step USER spawning /usr/bin/patroni: No such process"
+		limited = "patroni.service: Scheduled restart job, restart counter is at 5.\n" +
+			"patroni.service: Start request repeated too quickly.\n" +
+			"patroni.service: Failed with result 'start-limit-hit'.\nFailed to start patroni.service - Patroni.\n"
+	)
+	for rest, want := range map[string]string{
+		limited:                                 old,
+		start:                                   old,
+		"Starting Patroni...\nno disk\n" + exit: "no disk",
+		"Starting Patroni...\nERROR: early\n" + start + exit: "ERROR: early",
+		"patroni.service: " + noFile + "\n" + exit:           noFile,
+		"patroni.service: " + noUser + "\n" + start + exit:   noUser,
+	} {
+		require.Equal(t, want, servicelog.DecisiveLine(earlierRun+rest), rest)
+	}
+	require.Equal(t, start, servicelog.LastRun(earlierRun+start))
+}
+
+func TestOldMessagesOfAFileAreLeftOut(t *testing.T) {
+	const log = "2026-01-01 11:00:00,000 CRITICAL: old\n" + traceback + "KeyError: 'old'\n" +
+		"2026-01-01 12:00:00,000 ERROR: new\n"
+	since := time.Date(2026, 1, 1, 11, 30, 0, 0, time.FixedZone("", 2*60*60))
+	require.Equal(t, "ERROR: new", servicelog.Decisive(log, since).Text)
+	require.Zero(t, servicelog.Decisive(log, since.Add(time.Hour)))
+	require.Equal(t, "OSError: now", servicelog.Decisive(log+traceback+"OSError: now\n", since.Add(time.Hour)).Text)
+}
+
+func TestLongLineKeepsWholeWords(t *testing.T) {
+	text := servicelog.Line{Text: "failed: " + strings.Repeat("membership ", 100) + "is unequal"}.String()
+	require.Regexp(t, `^failed: (membership )+\.\.\. (membership )+is unequal$`, text)
+	require.Less(t, len(text), 310)
+}
+
+func TestSecretsAreMasked(t *testing.T) {
+	known := servicelog.SecretsIn("etcd3:\n  password: *hush\n  broken: [\nrewind: { password: 'hush hush' }\n")
+	require.Equal(t, []string{"hush", "hush hush"}, known)
+	require.Equal(t, "found undefined alias '********'", servicelog.Mask("found undefined alias 'hush'", known...))
+	for _, line := range []string{
+		"postgres://replicator:hush@db1/postgres", `{'password': 'a hush'}`, `{"etcd-password":"a hush"}`,
+		`{\"password\":\"a hush\"}`, "PGPASSWORD=hush psql", "--etcd-password hush", "--etcd-password=hush",
+		"etcdctl --user root:hush", "Authorization: Bearer hush", "ALTER ROLE a PASSWORD 'hush'",
+	} {
+		require.NotContains(t, servicelog.Mask(line), "hush")
+	}
+	for _, line := range []string{"open /etc/passwd: permission denied", "password authentication failed for user"} {
+		require.Equal(t, line, servicelog.Mask(line))
+	}
+}
