@@ -40,7 +40,7 @@ func (r *run) scopesOf(s plan.Step) stepScopes {
 		)
 	}
 	partly := part != nil && len(s.Needs) == 0 && len(own.Also) == 0
-	needsWholeHost := !partly || before.Ports || before.Shake || before.Try
+	needsWholeHost := !partly || fact.NeedsWholeHost(before)
 	return stepScopes{
 		before: fact.Add(before, fact.Only(part), fact.If(needsWholeHost, fact.WholeHost)),
 		until:  fact.Add(hosts, fact.Only(part)),
@@ -82,7 +82,7 @@ func (r *run) observeAhead(ctx context.Context, all []numberedStep) error {
 // has no safeguards, and the host was observed in full earlier in this run.
 func (r *run) isFresh(scope view.Scope, partly bool) bool {
 	since := cmp.Or(r.actedAt, r.lockedAt)
-	if isCostly(scope) || since.IsZero() || !r.view.Taken.After(since) {
+	if scope.AllHosts || fact.IsCostly(scope) || since.IsZero() || !r.view.Taken.After(since) {
 		return false
 	}
 	for _, name := range append([]string{scope.Host}, scope.Also...) {
@@ -98,25 +98,16 @@ func (r *run) isFresh(scope view.Scope, partly bool) bool {
 	return true
 }
 
-// isCostly reports whether a scope has facts that an earlier observation cannot be assumed to have.
-func isCostly(s view.Scope) bool {
-	ofHosts := s.AllHosts || s.Ports || s.Try
-	ofMembers := s.Compacted || s.Hash || s.Serving || s.Auth
-	ofClients := s.Shake || view.ProbesClients(s)
-	return ofHosts || ofMembers || ofClients
-}
-
 // nextHasSafeguards reports whether the run comes to a step that observes all of a host for its
 // safeguards, before it goes on to another host.
 func nextHasSafeguards(all []numberedStep, name string, v view.View) bool {
 	i := slices.IndexFunc(all, func(s numberedStep) bool { return s.Host != name || len(s.Needs) > 0 && s.Until(v) != nil })
-	return name != "" && i >= 0 && all[i].Host == name && needsOnlyBasicView(all[i].Step) &&
-		!fact.Scope(plan.SafeguardsRead(all[i].Needs...)).Ports
+	return name != "" && i >= 0 && all[i].Host == name && needsOnlyBasicView(all[i].Step)
 }
 
 // needsOnlyBasicView reports whether a step needs only what every observation contains.
 func needsOnlyBasicView(s plan.Step) bool {
 	reads := fact.Scope(plan.StepReads(s), plan.SafeguardsRead(s.Needs...))
-	isProbed := reads.Shake || reads.Hash || reads.Try
-	return !isProbed && len(plan.OtherHostsOf(s)) == 0 && s.Rest == 0 && !plan.TraitsOfAction(s.Act).ChangesMembership
+	readsOthers := len(plan.OtherHostsOf(s)) > 0 || plan.TraitsOfAction(s.Act).ChangesMembership
+	return !fact.IsCostly(reads) && !readsOthers && s.Rest == 0
 }

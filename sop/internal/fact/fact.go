@@ -54,39 +54,6 @@ func EveryHost(s *view.Scope) { s.AllHosts = true }
 // MemberHosts is the hosts of the members.
 func MemberHosts(s *view.Scope) { s.AllHosts, s.NoClients = true, true }
 
-// --- costly facts ---
-
-// Ports is the listening ports of the Host, and the version of its etcd.
-func Ports(s *view.Scope) { s.Ports = true }
-
-// PeerLinks is whether the hosts reach each other's peer ports.
-func PeerLinks(s *view.Scope) { s.Reach = true }
-
-// Handshakes is whether the clients on the Host can connect to the members.
-func Handshakes(s *view.Scope) { s.Shake = true }
-
-// VIPManagerProbes is the members' answers to the request of the vip-manager on the Host, or of
-// every vip-manager if there is no Host.
-func VIPManagerProbes(s *view.Scope) { *s = view.ProbeVIPManagers(*s) }
-
-// Hashes is the hash of each member's data.
-func Hashes(s *view.Scope) { s.Hash = true }
-
-// Trial is a test of the etcd that the Host will run against its configuration.
-func Trial(s *view.Scope) { s.Try = true }
-
-// Dependents is the clients that depend on the cluster.
-func Dependents(s *view.Scope) { s.Who = true }
-
-// DiskLatency is that of each voter.
-func DiskLatency(s *view.Scope) { s.Disks = true }
-
-// StoredMembers is the member list in each voter's backend.
-func StoredMembers(s *view.Scope) { s.Stored = true }
-
-// InventoryWritable is whether the inventory can be edited.
-func InventoryWritable(s *view.Scope) { s.Write = true }
-
 // --- less than the default ---
 
 // Only limits the Host to one part. With nil it is the whole host.

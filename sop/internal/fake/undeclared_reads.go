@@ -3,6 +3,7 @@ package fake
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/clients"
@@ -12,58 +13,76 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// costlyFacts are the facts that an observation has only on request, each with a way to make it bad news.
-var costlyFacts = []struct {
-	name  string
-	isIn  func(view.Scope) bool
-	spoil func(v *view.View, h *view.HostView)
-}{
-	{"Ports", func(s view.Scope) bool { return s.Ports }, func(v *view.View, h *view.HostView) {
+// spoilers make each of fact.AllCostly bad news.
+var spoilers = map[string]func(v *view.View, h *view.HostView){
+	"Ports": func(v *view.View, h *view.HostView) {
 		spec := v.Spec(h.Name)
 		h.Facts.Ports = map[int]string{spec.ClientPort: "spoiled", spec.PeerPort: "spoiled"}
-	}},
-	{"PeerLinks", func(s view.Scope) bool { return s.Reach }, func(v *view.View, h *view.HostView) {
+	},
+	"PeerLinks": func(v *view.View, h *view.HostView) {
 		h.Facts.Dials = map[string]string{}
 		for _, other := range v.Hosts {
 			h.Facts.Dials[view.WithoutScheme(v.PeerURL(other.Name))] = "spoiled"
 		}
-	}},
-	{"Handshakes", func(s view.Scope) bool { return s.Shake }, func(_ *view.View, h *view.HostView) {
+	},
+	"Handshakes": func(_ *view.View, h *view.HostView) {
 		all := slices.Clone(view.Connections(*h))
 		for i := range all {
 			all[i].Link, all[i].Reason = probe.LinkFails, "spoiled"
 		}
 		view.SetConnections(h, all)
-	}},
-	{"VIPManagerProbes", view.ProbesClients, func(v *view.View, h *view.HostView) {
+	},
+	"VIPManagerProbes": func(v *view.View, h *view.HostView) {
 		rejected := view.ClientProbe{Host: h.Name, Kind: clients.VIPManager, File: plan.VIPManagerClient(*h).Path}
 		rejected.Outcome, rejected.Reason = probe.Rejected, "spoiled"
 		view.SetClientProbes(v, append(slices.Clip(view.ClientProbes(*v)), rejected))
-	}},
-	{"Trial", func(s view.Scope) bool { return s.Try }, func(_ *view.View, h *view.HostView) {
+	},
+	"Trial": func(_ *view.View, h *view.HostView) {
 		h.Facts.Trials = []host.Tried{{Status: 1, Said: "spoiled"}}
-	}},
-	{"Hashes", func(s view.Scope) bool { return s.Hash }, func(v *view.View, _ *view.HostView) {
-		v.Looks = slices.Clone(v.Looks)
+	},
+	"Hashes": func(v *view.View, _ *view.HostView) {
 		for i := range v.Looks {
 			l := &v.Looks[i]
 			l.Hashed, l.Unhashed, l.Hash, l.HashSince, l.HashTo = true, "", uint32(i+1), 1, 2
 		}
-	}},
+	},
+	"Dependents": func(v *view.View, _ *view.HostView) {
+		for i := range v.Looks {
+			v.Looks[i].Dependents = &view.Dependents{Keys: 1, Leased: []string{"spoiled"}, Watchers: 1}
+		}
+	},
+	"DiskLatency": func(v *view.View, _ *view.HostView) {
+		for i := range v.Looks {
+			v.Looks[i].Fsync = time.Minute
+		}
+	},
+	"StoredMembers": func(v *view.View, _ *view.HostView) {
+		for i := range v.Looks {
+			v.Looks[i].Stored = &view.Stored{Problem: "spoiled"}
+		}
+	},
+	"InventoryWritable": func(v *view.View, _ *view.HostView) { v.Inventory.Unwrites = "spoiled" },
 }
 
 // UndeclaredReads describes each check in the steps of a plan that reads a costly fact which neither it
 // nor its step has declared. A check reads a fact if its answer changes when that fact is spoiled.
 func UndeclaredReads(pl plan.Plan, v view.View) (found []string) {
-	for _, f := range costlyFacts {
+	for _, f := range fact.AllCostly() {
+		if f.IsOfProcedure {
+			continue
+		}
+		spoil, known := spoilers[f.Name]
+		if !known {
+			return []string{"fact." + f.Name + " has no entry in spoilers"}
+		}
 		spoiled := v
-		spoiled.Hosts = slices.Clone(v.Hosts)
+		spoiled.Hosts, spoiled.Looks = slices.Clone(v.Hosts), slices.Clone(v.Looks)
 		for i := range spoiled.Hosts {
-			f.spoil(&spoiled, &spoiled.Hosts[i])
+			spoil(&spoiled, &spoiled.Hosts[i])
 		}
 		check := func(name string, c plan.Condition, declared ...fact.Fact) {
-			if !f.isIn(fact.Scope(declared...)) && fmt.Sprint(c(v)) != fmt.Sprint(c(spoiled)) {
-				found = append(found, name+" reads fact."+f.name)
+			if !f.IsIn(fact.Scope(declared...)) && fmt.Sprint(c(v)) != fmt.Sprint(c(spoiled)) {
+				found = append(found, name+" reads fact."+f.Name)
 			}
 		}
 		for _, s := range pl.Steps() {
