@@ -1,0 +1,78 @@
+package diagnose
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+const dataIntact = " Do not restore a snapshot: a majority still has its data."
+
+// recoverVoters advises how the quorum comes back while a majority still has its data. Nothing is lost.
+func recoverVoters(v view.View, down []view.MemberState) advice.Finding {
+	f := advice.Finding{Message: describeMissingQuorum(v)}
+	isCutOff := func(s view.MemberState) bool { return health.IsDisconnected(v, s.Host) }
+	// A start does not help a member that exits for a known reason. Its own diagnosis says what does.
+	exits := func(s view.MemberState) bool {
+		return s.Crash.Line != "" && !s.HasLostData() && !health.IsRepairable(v, s)
+	}
+	canStart := func(s view.MemberState) bool {
+		isDown := slices.ContainsFunc(down, func(o view.MemberState) bool { return o.Host == s.Host })
+		isStopped := s.AwaitsStart() || s.Crash.Kind != view.CrashNone
+		hasData := s.Reachable && !s.HasLostData()
+		return isDown && isStopped && hasData && !exits(s) && !isCutOff(s)
+	}
+	canBeRepaired := func(s view.MemberState) bool { return health.IsRepairable(v, s) && !isCutOff(s) }
+	canVote := func(s view.MemberState) bool {
+		hasData := s.Reachable && s.IsExpected(v) && !s.HasLostData()
+		return (s.Alive || hasData) && !s.Member.Learner && !isCutOff(s)
+	}
+	needsRoot := func(s view.MemberState) bool { return s.Reachable && health.DataNeedsRoot(v, s.Host) }
+	cutOff, stopped := view.MemberStatesWhere(v, isCutOff), view.MemberStatesWhere(v, canStart)
+	allExpired := len(procedure.HostsWithExpiredCerts(v)) == len(v.Wanted.Hosts)
+	rotate := advice.Run(advice.TargetRotateCerts)
+
+	// The first way that applies is recommended.
+	switch {
+	case len(cutOff) > 0 && len(view.MemberStatesWhere(v, canVote)) < view.Quorum(view.ClusterSize(v)):
+		f.Message += "; " + view.JoinHosts(cutOff) + " cannot connect to the other hosts"
+		adviseReconnect(v, &f)
+	case allExpired && len(stopped) == 0 && WouldRefuse(v, rotate) == nil:
+		f.Message, f.Remedy = f.Message+": their certificates have expired", []advice.Command{rotate}
+	case slices.ContainsFunc(view.MemberStates(v), canBeRepaired): // repairMember also starts the stopped ones
+		both := view.MemberStatesWhere(v, func(s view.MemberState) bool { return canBeRepaired(s) || canStart(s) })
+		f.Remedy = []advice.Command{advice.Run(advice.TargetRepairMember, view.JoinHosts(both))}
+	case len(stopped) > 0:
+		f.Remedy = []advice.Command{advice.Run(advice.TargetStartMember, view.JoinHosts(stopped))}
+	case slices.ContainsFunc(down, exits):
+		f.Manual = "Repair the members that exit, as their diagnoses say." + dataIntact
+	case len(cutOff) == 0 && slices.ContainsFunc(down, needsRoot):
+		return needsRootFinding(f.Message)
+	case len(cutOff) > 0 || len(failedPeerConnections(v)) > 0:
+		adviseReconnect(v, &f)
+	default:
+		f.Cause, f.Manual = unknownCause, readLogsHint(v)
+	}
+	return f
+}
+
+func describeMissingQuorum(v view.View) string {
+	quorum := view.Quorum(view.ClusterSize(v))
+	if len(v.LivingVoters()) >= quorum {
+		return fmt.Sprintf("no quorum: %s, but they have no leader", votersAnswering(v))
+	}
+	return fmt.Sprintf("no quorum: %s, and %d are needed", votersAnswering(v), quorum)
+}
+
+func adviseReconnect(v view.View, f *advice.Finding) {
+	f.Cause = unknownCauseWith("connections to the peer ports time out")
+	f.Manual = "Check the network between the members' peer ports."
+	if failed := failedPeerConnections(v); len(failed) > 0 {
+		explainConnection(f, failed[0], "peer")
+	}
+	f.Manual += dataIntact
+}
