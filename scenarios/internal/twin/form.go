@@ -92,11 +92,8 @@ func (b *builder) restore(h capture.Host, founders []capture.Host) []host.Act {
 		return nil
 	}
 	file := path.Join(in.DataDir, "snapshot.db")
-	a := host.RestoreData{Program: toolPath(h, "etcdutl"), Snapshot: file, Work: path.Join(in.DataDir, ".restore-twin"), DataDir: in.DataDir, WALDir: config.LogIn(in.WALDir),
+	a := host.RestoreData{Program: toolPath(h, "etcdutl"), Snapshot: file, Work: in.DataDir, DataDir: in.DataDir, WALWork: in.WALDir, WALDir: config.LogIn(in.WALDir),
 		Name: in.Name, PeerURL: b.lab.Here(in.PeerURL), Initial: b.initialCluster(founders), Token: token, Owner: in.User, Group: in.User}
-	if in.WALDir != "" {
-		a.WALWork = path.Join(in.WALDir, ".restore-twin")
-	}
 	acts := []host.Act{host.PutFile{From: s.Path, Path: file, SHA256: s.FileSHA}, a, host.RemoveFile{Path: file}}
 	if !has(h, capture.Etcdutl) {
 		acts = append(acts, host.RemoveFile{Path: a.Program})
