@@ -79,7 +79,11 @@ func (p *reader) line() error {
 			}
 			p.Words = append(p.Words, t.Name)
 		}
-		p.Calls, p.mageHelp = []Call{helpCall(t.Name)}, true
+		topic := t.Name
+		if given["l"] {
+			topic = "targets"
+		}
+		p.Calls, p.mageHelp = []Call{helpCall(topic)}, true
 		return nil
 	}
 	var previous Target
@@ -100,7 +104,10 @@ func (p *reader) line() error {
 		case len(p.Calls) > 0 && (t.Alone || previous.Alone):
 			return wrong("%s and %s cannot be on one command line: run them one after the other", previous.Name, t.Name)
 		}
-		if err := p.call(t); err != nil {
+		switch err := p.call(t); {
+		case errors.As(err, new(mistypedError)):
+			return wrong("%s: %v", t.Name, err)
+		case err != nil:
 			return orForeignCommand(words, wrong("%s: %v\n%s", t.Name, err, t.usage()))
 		}
 		previous, start = t, len(all)-len(words)
@@ -287,8 +294,9 @@ func (f Flag) checkValue(value string) error {
 		return fmt.Errorf("the value of -%s is empty", f.Name)
 	case strings.ContainsFunc(value, unicode.IsControl):
 		return fmt.Errorf("-%s=%q contains a control character", f.Name, value)
-	case f.Check == nil:
-		return nil
+	}
+	if err := checkAddresses("-"+f.Name, value); err != nil || f.Check == nil {
+		return err
 	}
 	if err := f.Check(value); err != nil {
 		return fmt.Errorf("-%s=%s: %w", f.Name, value, err)
@@ -303,7 +311,7 @@ func (t Target) checkArgument(i int, value string) error {
 	case strings.ContainsFunc(value, unicode.IsControl):
 		return fmt.Errorf("%s %q contains a control character", t.Args[i], value)
 	}
-	return nil
+	return checkAddresses(t.Args[i], value)
 }
 
 // takesPatterns reports whether the last argument may be several words, as a shell expands

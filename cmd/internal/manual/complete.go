@@ -84,7 +84,7 @@ func candidates(targets []command.Target, before []string, word string) (found [
 	}
 	switch t.Name {
 	case "help":
-		return targetNames(targets, word), false
+		return append(targetNames(targets, word), withPrefix(word, "targets", "options", "environment", "exit-status")...), false
 	case "completion":
 		return withPrefix(word, "bash", "zsh", "fish"), false
 	}

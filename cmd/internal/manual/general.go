@@ -19,7 +19,8 @@ const ambiguities = "The whole line is checked before anything runs, and an erro
 	"For common commands and options of etcdctl and Ansible, such as `member remove` or `-i FILE`, the error names the equivalent."
 
 var leadingOptions = []row{
-	{"-h [TARGET], -l", "print help"},
+	{"-h [TARGET]", "print help"},
+	{"-l", "list all targets"},
 	{"--version", "print the version"},
 	{"-t DURATION", "timeout: stop after this time, with exit status 1"},
 	{"-v", "print what libraries log"},

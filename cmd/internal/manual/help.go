@@ -18,7 +18,7 @@ var startWith = []string{"status", "addMember", "removeMember", "migrate", "rehe
 // such as "go tool mage ".
 func Overview(targets []command.Target, called string) string {
 	var h help
-	h.paragraph("etcdrill runs administration procedures on etcd clusters, and tests them in labs.")
+	h.paragraph("etcdrill administers etcd clusters, and tests its procedures in labs.")
 	h.section("Usage", called+"TARGET [ARGUMENTS] [OPTIONS]")
 	var first []command.Target
 	for _, name := range startWith {
@@ -28,21 +28,58 @@ func Overview(targets []command.Target, called string) string {
 	}
 	h.targets("Start here", first)
 	h.paragraph("To try a procedure first, add -plan for a dry run, or -rehearse to run it on a twin of the cluster in a lab.")
+	var byPurpose []row
 	for _, g := range groups {
-		h.targets(string(g), g.targets(targets))
+		var names []string
+		for _, t := range g.targets(targets) {
+			names = append(names, t.Name)
+		}
+		byPurpose = append(byPurpose, row{string(g), strings.Join(names, " ")})
 	}
-	h.table("Options before the target", leadingOptions)
-	h.table("Environment", environment)
-	h.table("Exit status", exitStatuses)
-	h.paragraph(fmt.Sprintf("\"%sTARGET --help\" shows the options of a target, with examples.", called))
+	h.table("All targets", byPurpose)
+	h.table("More help, with "+called+"help TOPIC", topics)
 	return h.text()
+}
+
+// topics are what the overview leaves out.
+var topics = []row{
+	{"TARGET", "its options, with examples; also TARGET --help"},
+	{"targets", "what each target does"},
+	{"options", "options before the target, and other spellings"},
+	{"environment", "INVENTORY, CLUSTER and the other variables"},
+	{"exit-status", "what each exit status means"},
+	{"NAME", "a safeguard or a diagnosis that the output names"},
+}
+
+// generalHelp returns the text of one of the topics that are no name.
+func generalHelp(topic string, targets []command.Target) (text string, found bool) {
+	var h help
+	switch topic {
+	case "targets":
+		for _, g := range groups {
+			h.targets(string(g), g.targets(targets))
+		}
+	case "options":
+		h.table("Options before the target", leadingOptions)
+		h.table("Other spellings", spellings)
+		h.paragraph(ambiguities)
+	case "environment":
+		h.table("Environment", environment)
+	case "exit-status":
+		h.table("Exit status", exitStatuses)
+		h.paragraph(aboutExitStatuses)
+	}
+	return h.text(), len(h.blocks) > 0
 }
 
 // manualDir is where the pages are: in a clone, in an archive, and below /usr/share/doc/etcdrill.
 const manualDir = "docs/"
 
-// Topic describes a target, a safeguard or a diagnosis. Its error is command.ErrUsage.
+// Topic describes a general topic, a target, a safeguard or a diagnosis. Its error is command.ErrUsage.
 func Topic(name string, targets []command.Target, called string) (string, error) {
+	if text, found := generalHelp(name, targets); found {
+		return text, nil
+	}
 	t, err := command.Find(name, targets)
 	if err == nil {
 		return targetHelp(t, called), nil
@@ -153,7 +190,7 @@ func (h *help) targets(title string, all []command.Target) {
 
 // table adds a section of two columns. A long term gets a line of its own.
 func (h *help) table(title string, rows []row) {
-	const column = 21
+	const column = 22
 	var lines []string
 	for _, r := range rows {
 		term := r.term

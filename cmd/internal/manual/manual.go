@@ -20,7 +20,7 @@ const (
 	labs     group = "Rehearse in a lab"
 	chaos    group = "Test under faults"
 	program  group = "About etcdrill"
-	develop  group = "Develop etcdrill (in its source tree)"
+	develop  group = "Develop etcdrill"
 )
 
 var groups = []group{inspect, members, maintain, rescue, lifetime, labs, chaos, program, develop}

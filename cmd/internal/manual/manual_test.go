@@ -37,9 +37,21 @@ func TestPagesDescribeWhatExists(t *testing.T) {
 func TestHelpIsCompleteAndFits(t *testing.T) {
 	targets := command.Targets()
 	overview := Overview(targets, "etcdrill ")
+	require.LessOrEqual(t, strings.Count(Overview(targets, "go tool mage "), "\n"), 50, overview)
 	all := overview
+	for topic, want := range map[string]string{
+		"targets": "Change the members:", "options": "-t DURATION", "environment": "INVENTORY", "exit-status": "130",
+	} {
+		require.Contains(t, overview, "\n  "+topic+" ")
+		text, err := Topic(topic, targets, "etcdrill ")
+		require.NoError(t, err)
+		require.Contains(t, text, want)
+		all += text
+	}
+	listed := all
 	for _, target := range targets {
-		require.Regexp(t, `(?m)^  `+target.Name+`\b`, overview)
+		require.Contains(t, strings.Fields(overview), target.Name)
+		require.Regexp(t, `(?m)^  `+target.Name+`\b`, listed)
 		text, err := Topic(target.Name, targets, "etcdrill ")
 		require.NoError(t, err)
 		for _, f := range target.Flags {
@@ -63,7 +75,7 @@ func TestHelpBeginsWithTheMainTargets(t *testing.T) {
 
 func TestATargetNeedsNoPage(t *testing.T) {
 	targets := []command.Target{{Name: "lab:new", Help: "does <a|b>", Flags: []command.Flag{{Name: "colour", Type: "string", Help: "a|b *"}}}}
-	require.Contains(t, Overview(targets, ""), "Rehearse in a lab:\n  lab:new ")
+	require.Regexp(t, `Rehearse in a lab +lab:new\n`, Overview(targets, ""))
 	require.Contains(t, Reference(targets), "| `-colour=COLOUR` | a\\|b \\* |\n")
 }
 
