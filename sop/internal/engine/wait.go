@@ -41,6 +41,7 @@ func (r *run) waitUntil(ctx context.Context, rec journal.Record, until plan.Cond
 	began := r.Site.Now()
 	deadline := began.Add(patience)
 	var told string
+	var toldAt time.Time
 	var fallen guard.ExitCounter
 	for {
 		looked := r.Site.Now()
@@ -64,8 +65,8 @@ func (r *run) waitUntil(ctx context.Context, rec journal.Record, until plan.Cond
 			return v, fmt.Errorf("%s: timed out after %v: %w",
 				strings.TrimSpace(rec.Title+" "+rec.Host), patience.Round(100*time.Millisecond), why)
 		}
-		if text := plan.DescribeFound(why); text != told {
-			told = text
+		if text := plan.DescribeFound(why); text != told || r.Site.Now().Sub(toldAt) >= waitRecordInterval {
+			told, toldAt = text, r.Site.Now()
 			if err := r.record(journal.RecordWithState(rec, journal.Waiting, text, 0)); err != nil {
 				return v, err
 			}
@@ -75,6 +76,10 @@ func (r *run) waitUntil(ctx context.Context, rec journal.Record, until plan.Cond
 		}
 	}
 }
+
+// waitRecordInterval is how often a wait is journaled while its reason stays the same. That lets the
+// output show only the waits that take longer than usual.
+const waitRecordInterval = 5 * time.Second
 
 // pollScope leaves out the host of a wait for etcd if it was just observed. Asking a member costs
 // far less than asking systemd, which takes processor time from an etcd that is starting.

@@ -22,8 +22,8 @@ import (
 // repeatWait is how often a wait is printed again if only its numbers change.
 const repeatWait = 10 * time.Second
 
-// A Terminal is a Journal that prints plain lines for people: one for each stage, each reason
-// to wait, each result and each warning. It leaves a warning about what to do afterwards to the Ending.
+// A Terminal is a Journal that prints plain lines for people: one for each stage, each unusually
+// long wait, each result and each warning. It leaves a warning about what to do afterwards to the Ending.
 type Terminal struct {
 	// Verbose prints each step, when it starts and when it ends, and keeps raw gRPC errors.
 	Verbose bool
@@ -34,21 +34,19 @@ type Terminal struct {
 
 	stage     string
 	positions []stagePosition      // by Record.Step - 1; empty if the plan is not known
-	waits     map[string]waitTimes // by waitKey
-	lastWait  string               // the reason that was printed last in this stage
-	warned    []string             // the warnings that were printed in this run
+	waits     map[string]time.Time // when each reason was last printed, by waitKey
+	starts    waitStarts
+	lastWait  string   // the reason that was printed last in this stage
+	warned    []string // the warnings that were printed in this run
 	said      textfmt.Said
 	answers   map[int]string // by step, to be printed when the step ends
 	failed    error
 }
 
-// waitTimes say when a reason to wait was printed first and last.
-type waitTimes struct{ began, printed time.Time }
-
 // NewTerminal writes progress to w, with times in zone. Characters outside ASCII are
 // escaped unless tty is set.
 func NewTerminal(w io.Writer, tty bool, zone *time.Location) *Terminal {
-	return &Terminal{w: w, tty: tty, zone: zone, waits: map[string]waitTimes{}, answers: map[int]string{}}
+	return &Terminal{w: w, tty: tty, zone: zone, waits: map[string]time.Time{}, starts: waitStarts{}, answers: map[int]string{}}
 }
 
 // Append implements Journal. If the output is closed, the error is ErrInterrupted,
@@ -56,7 +54,7 @@ func NewTerminal(w io.Writer, tty bool, zone *time.Location) *Terminal {
 func (t *Terminal) Append(r journal.Record) error {
 	switch {
 	case r.State == journal.Began:
-		t.warned, t.said = nil, textfmt.Said{}
+		t.warned, t.said, t.starts = nil, textfmt.Said{}, waitStarts{}
 		t.line(t.clock(r), r.Procedure+": "+r.Detail)
 	case r.State == journal.Finished:
 		t.line(t.clock(r), r.Procedure+": "+cmp.Or(r.Detail, "done"))
@@ -139,15 +137,10 @@ func (t *Terminal) appendByStep(r journal.Record) {
 // isWaitDue reports whether a wait has a new reason, or was last printed long ago.
 func (t *Terminal) isWaitDue(r journal.Record) bool {
 	key := waitKey(r)
-	times, isRepeated := t.waits[key]
-	if isRepeated && r.Time.Sub(times.printed) < repeatWait {
+	if printed, isRepeated := t.waits[key]; isRepeated && r.Time.Sub(printed) < repeatWait {
 		return false
 	}
-	if !isRepeated {
-		times.began = r.Time
-	}
-	times.printed = r.Time
-	t.waits[key] = times
+	t.waits[key] = r.Time
 	return true
 }
 

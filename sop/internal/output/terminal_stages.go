@@ -26,13 +26,14 @@ func (t *Terminal) Planned(p plan.Plan) {
 	}
 }
 
-// appendByStage prints the record of a step or a wait, if it begins a stage or a wait, or has a result.
+// appendByStage prints the record of a step or a wait, if it begins a stage, is overdue, or has a result.
 func (t *Terminal) appendByStage(r journal.Record) {
 	t.beginStage(r)
+	waited := t.starts.follow(r)
 	const under = "  "
 	switch r.State {
 	case journal.Waiting:
-		if text, isDue := t.waitText(r); isDue {
+		if text, isDue := t.waitText(r, waited); isDue {
 			t.line(t.clock(r)+under, "waiting: "+text)
 		}
 	case journal.Answered:
@@ -78,9 +79,12 @@ func (t *Terminal) beginStage(r journal.Record) {
 
 // waitText returns the line of a wait. A reason that was given before comes with what is new: how
 // long the wait has lasted, or the step that waits now.
-func (t *Terminal) waitText(r journal.Record) (text string, isDue bool) {
+func (t *Terminal) waitText(r journal.Record, waited time.Duration) (text string, isDue bool) {
+	if waited < usualTime(r) {
+		return "", false
+	}
 	r.Detail = r.Brief()
-	earlier, isRepeated := t.waits[waitKey(r)]
+	_, isRepeated := t.waits[waitKey(r)]
 	continuesLast := r.Detail == t.lastWait && !isRepeated // the next step waits for the same
 	if !t.isWaitDue(r) || continuesLast {
 		return "", false
@@ -90,7 +94,8 @@ func (t *Terminal) waitText(r journal.Record) (text string, isDue bool) {
 		return text, true
 	}
 	if isRepeated {
-		return fmt.Sprintf("%s (for %v)", r.Detail, r.Time.Sub(earlier.began).Round(time.Second)), true
+		text = fmt.Sprintf("%s (for %v)", r.Detail, waited.Round(time.Second))
+		return text, t.said.Fresh(text) != "" // another step may have waited as long for the same
 	}
 	return fmt.Sprintf("%s (%s)", r.Detail, r.Subject()), true
 }

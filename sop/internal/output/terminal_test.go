@@ -58,7 +58,6 @@ func TestTerminal(t *testing.T) {
 	require.Equal(t, `18:49:00 UTC addMember 10.10.10.13: cluster 1f, plan abc
 18:49:02 UTC 1/3 announce as learner
 18:49:05 UTC 2/3 promote to voter
-18:49:05 UTC   waiting: 5000 entries behind
 18:49:09 UTC 3/3 update the lists (nothing to change)
 18:49:11 UTC warning: an even number of voters bears no more failures than one
              less, which is one thing to think of
@@ -116,16 +115,60 @@ func TestTerminalKeepsRawErrorsForVerbose(t *testing.T) {
 	}
 }
 
-func TestTerminalWaits(t *testing.T) {
-	var records []journal.Record
-	for i := range 25 {
-		records = append(records, journal.Record{State: journal.Waiting, Step: 1, Of: 1, Title: "wait", Detail: "entries behind: " + strings.Repeat("9", 1+i%3)})
+func TestTerminalShowsOnlyLongWaits(t *testing.T) {
+	waits := func(n int, r journal.Record) []journal.Record {
+		r.State, r.Detail = journal.Waiting, "connection refused"
+		return slices.Repeat([]journal.Record{r}, n)
 	}
-	require.Equal(t, 3, strings.Count(printedFor(t, false, records...), "waiting"), "once, and again every ten seconds")
-	records[13].Detail = "it does not answer"
-	require.Equal(t, 4, strings.Count(printedFor(t, false, records...), "waiting"), "another reason is told at once")
-	records[0].Step, records[1].Step = 1, 2
-	require.Equal(t, 2, strings.Count(printedFor(t, false, records[:2]...), "waiting"), "each step has its own wait")
+	count := func(records ...[]journal.Record) int {
+		return strings.Count(printedFor(t, false, slices.Concat(records...)...), "waiting")
+	}
+	start := journal.Record{Step: 1, Title: "start"}
+	require.Equal(t, 0, count(waits(10, start)))
+	require.Equal(t, 1, count(waits(11, start)))
+	require.Equal(t, 3, count(waits(35, start)), "again every ten seconds")
+	require.Equal(t, 0, count(waits(8, start), waits(8, journal.Record{Step: 2, Title: "start"})), "each step has its own wait")
+
+	other := []journal.Record{{State: journal.Waiting, Step: 1, Title: "start", Detail: "it is in a crash loop"}}
+	require.Equal(t, 2, count(waits(11, start), other), "another reason of a long wait is printed at once")
+
+	settled := journal.Record{Title: "settled", Safeguard: "settled"}
+	done := []journal.Record{{State: journal.Done, Step: 1}}
+	require.Equal(t, 0, count(waits(6, settled), done, waits(6, settled)))
+	require.Equal(t, 1, count(waits(12, settled)))
+
+	patroni := journal.Record{Step: 1, StepID: plan.StepCheckPostgres}
+	require.Equal(t, 0, count(waits(21, patroni)), "two of Patroni's loops")
+	require.Equal(t, 1, count(waits(26, patroni)))
+	require.Equal(t, 1, count(waits(1, journal.Record{Step: 1, StepID: plan.StepSoak})))
+}
+
+func TestGoodRunHasNoWaitAndNoWarning(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.WithClients(3)
+		op, add := g.Operator(), procedure.AddMember{Host: fake.Hosts[3]}
+		res, err := op.Do(add)
+		require.NoError(g.T, err)
+		require.Contains(g.T, op.Transcript(), " waiting ")
+		printed := op.Printed(add, res, err)
+		require.NotRegexp(g.T, `waiting:|warning:`, printed)
+		require.Contains(g.T, printed, "Next: an even number of voters")
+	})
+}
+
+// The engine has to repeat the record of a wait whose reason does not change.
+func TestRunShowsAWaitThatDoesNotEnd(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		for _, h := range fake.Hosts[:3] {
+			g.World.Machines[h].Callers = []string{"10.10.10.50:4711"}
+		}
+		op, migrate := g.Operator(), fake.To(4, 5, 6)
+		op.Site.Deadlines[plan.Following] = 30 * time.Second
+		res, err := op.Do(migrate)
+		require.ErrorIs(g.T, err, plan.ErrRefused)
+		require.Contains(g.T, op.Printed(migrate, res, err), "waiting: these clients are connected only")
+	})
 }
 
 func TestTerminalWarnsOnce(t *testing.T) {
@@ -221,7 +264,7 @@ func TestEveryWaitHasItsReason(t *testing.T) {
 	for _, step := range []int{0, 1} {
 		wait := journal.Record{State: journal.Waiting, Step: step, Title: "restart", Detail: "the member does not answer yet"}
 		printed := printedFor(t, false, slices.Repeat([]journal.Record{wait}, 25)...)
-		require.Equal(t, 3, strings.Count(printed, wait.Detail), printed)
+		require.Equal(t, 3-step, strings.Count(printed, wait.Detail), printed)
 		fake.RequireSaidOnce(t, printed)
 	}
 }

@@ -20,7 +20,8 @@ func (p Plan) outcomeText(v view.View, stages [][]markedStep, checks []failedChe
 	restarts, stops := interruptedServices(acts)
 	restarts = textfmt.OrNone(restarts)
 	if hosts := reloadedPatronis(acts); len(hosts) > 0 {
-		restarts += "; Patroni is reloaded on " + joinFirstFew(hosts)
+		restarts += "; Patroni is reloaded on " + joinFirstFew(hosts) +
+			", which also activates any other change in its file"
 	}
 	var b strings.Builder
 	for _, row := range [][2]string{

@@ -216,8 +216,8 @@ func PostgresHealthy(p health.PostgresView) plan.Safeguard {
 }
 
 // reloadWarnings returns a warning about what a reload would activate besides etcdrill's edit, as far
-// as that can be known. It returns nil if a reload is already pending, or if the file has not
-// changed since etcdrill last reloaded Patroni.
+// as that can be known. It returns nil if no difference is known, if a reload is already pending,
+// or if the file has not changed since etcdrill last reloaded Patroni.
 func reloadWarnings(v view.View, name string) []string {
 	h := view.HostOrZero(v, name)
 	content := h.Facts.Files[view.PatroniClient(h).Path].Content
@@ -248,13 +248,11 @@ func reloadWarnings(v view.View, name string) []string {
 			seen = append(seen, "PostgreSQL has a pending restart for "+strings.Join(m.Pending, ", "))
 		}
 	}
-	text := fmt.Sprintf("reloading Patroni on %s also activates any other change made to %s since Patroni "+
-		"last read it; "+
-		"Patroni does not report which configuration it has loaded", name, view.PatroniClient(h).Path)
-	if len(seen) > 0 {
-		text += ". Known differences: " + strings.Join(seen, "; ")
+	if len(seen) == 0 {
+		return nil
 	}
-	return []string{text}
+	return []string{fmt.Sprintf("reloading Patroni on %s also activates the other changes in %s. Known differences: %s",
+		name, view.PatroniClient(h).Path, strings.Join(seen, "; "))}
 }
 
 // PatroniInstanceName returns the name of the instance on a host, for messages.
