@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/certs"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -39,8 +40,7 @@ func withKnownLockouts(p plan.Procedure, pl plan.Plan, v view.View) plan.Plan {
 					Found: fmt.Sprintf("the client with %s uses the v2 API, which etcd %s does not have",
 						c.Path, target.Target()),
 					Needed: "clients that use the v3 API",
-					Hint: "keep enable-v2 until every client uses v3: for Patroni, the section etcd3; " +
-						"vip-manager 2 or newer",
+					Hint:   "keep enable-v2 until every client uses v3: " + advice.MoveToV3,
 				})
 			}
 			name := commonName(h, a.Request.Cert)

@@ -94,7 +94,8 @@ func DirBelongsToEtcd(name, dir string) plan.Safeguard {
 			case len(DirEntries(d)) > 0 && inventory.CheckDataDir(dir) != nil:
 				r.Found = inventory.CheckDataDir(dir).Error()
 				r.Hint = "stop etcd on this host, move its data to a directory of its own, " +
-					"set that as its data-dir, and start it again"
+					"set that as its data-dir, and start it again; " +
+					"do this only while all other members are healthy, and for one member at a time"
 			case isOtherClustersUnit(v, name):
 				r.Found = fmt.Sprintf("%s is for a member of another cluster, with the peer URL %s",
 					view.UnitName(v, name), view.DiscoveryOn(v, name).PeerURL)

@@ -56,7 +56,8 @@ func (t TrialResult) Refusal(name string) error {
 		r.Needed, r.Hint = "data that this version of etcd starts with", "see etcd's upgrade guide; "+
 			"the member is still running"
 		if t.hasV2Data {
-			r.Hint = "move every client to the v3 API and delete the v2 keys, which needs enable-v2; " +
+			r.Hint = "move every client to the v3 API (Patroni needs a pause: docs/tasks/patroni-v3-api.md), " +
+				"and only then delete the v2 keys, which needs enable-v2; " +
 				"then let every member " +
 				"write a raft snapshot, by running for a while with a low snapshot-count; the member is still running"
 		}

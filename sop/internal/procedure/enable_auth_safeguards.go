@@ -49,7 +49,8 @@ func clientsHaveCredentials() plan.Safeguard {
 						Needed: "a client that logs in",
 						Found: "Patroni ignores PATRONI_ETCD3_USERNAME unless another PATRONI_ETCD3_ " +
 							"variable is set",
-						Hint: "also set PATRONI_ETCD3_PROTOCOL and restart Patroni, or put the login in " +
+						Hint: "also set PATRONI_ETCD3_PROTOCOL and restart Patroni (on a primary, switch over first), " +
+							"or put the login in " +
 							c.Path,
 					}
 				} else if err := checkClientLogin(c, a, view.AdminExtrasOf(&v.Admin).Password); err != nil {

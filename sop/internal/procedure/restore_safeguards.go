@@ -142,7 +142,10 @@ func noClusterServes(note view.Restoring) plan.Safeguard {
 			n := v.Votes()
 			if n.HasQuorum() || v.Linear {
 				newest, _ := newestRevision(v)
-				hint := "to roll back to the snapshot anyway: -waive=living-quorum"
+				hint := "to bring back deleted keys without losing the others, read them from etcd's history " +
+					"before it is compacted: etcdctl get PREFIX --prefix --rev=REVISION " +
+					"(see docs/tasks/backup-restore.md); " +
+					"to roll the whole cluster back to the snapshot anyway: -waive=living-quorum"
 				switch {
 				case n.Dead > 0:
 					hint = advice.Hint("replace the failed member instead of restoring the cluster: %s, then %s",

@@ -32,7 +32,8 @@ func adminHostHasCA() plan.Safeguard {
 					"files/pki/ca/ca.crt, " +
 					advice.Hint("to every member's ca.crt and to every client's CA file, then run %s. 2: ",
 						advice.Restart()) +
-					"put certificates from the new CA into files/pki/etcd and on the hosts. 3: " +
+					"once every client has loaded that file, put certificates from the new CA into files/pki/etcd, " +
+					"on the members and on the clients. 3: once all of them use those, " +
 					advice.Hint("remove the old CA's certificate from all those files, then run %s", advice.Restart()),
 			}
 		},

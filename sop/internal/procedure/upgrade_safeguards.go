@@ -246,8 +246,8 @@ func refuseRemovedSettings(name, minor, what string, keys []string, hint string)
 		return nil
 	}
 	if slices.Contains(keys, "enable-v2") {
-		hint = "first move every client of the v2 API to v3, and delete the v2 keys, " +
-			"with which etcd 3.6 does not start; only then " + hint
+		hint = "first move every client of the v2 API to v3 (Patroni needs a pause: docs/tasks/patroni-v3-api.md), " +
+			"and delete the v2 keys, with which etcd 3.6 does not start; only then " + hint
 	}
 	return &plan.Refusal{
 		Host:   name,
