@@ -837,7 +837,7 @@ func (Scenario) Check(
 // Help lists the targets by purpose, or describes one target, safeguard or diagnosis.
 func Help(
 	ctx context.Context,
-	topic *string, // name of a target or of a safeguard, or the ID of a diagnosis
+	topic *string, // a target, a safeguard, the ID of a diagnosis, or one of targets, options, environment and exit-status
 ) error {
 	return cli.Mage(ctx, "help", topic)
 }

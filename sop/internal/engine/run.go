@@ -115,6 +115,7 @@ func (r *run) announce() error {
 		Cluster: cluster,
 		Term:    agreedTerm(r.view),
 		Token:   step.ClusterToken(r.plan),
+		GiveUp:  r.plan.GiveUp,
 		Detail:  detail,
 	})
 	if err != nil || r.plan.Empty() {

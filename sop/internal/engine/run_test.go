@@ -390,7 +390,7 @@ func TestEndingOfARebuild(t *testing.T) {
 				text := output.Ending{Procedure: p, Err: context.Canceled, Result: res, Command: "x createCluster -clean=true", Now: time.Now()}.Text()
 				require.Contains(t, strings.Join(strings.Fields(text), " "), "steps remain. Do not rely on the cluster")
 				require.Contains(t, text, "Pending: ")
-				require.Equal(t, stops, strings.Contains(text, "systemctl stop") || strings.Contains(text, "systemctl disable"), text)
+				require.Equal(t, stops, strings.Contains(text, "Pending: stop etcd") || strings.Contains(text, "Pending: disable"), text)
 			})
 		})
 	}

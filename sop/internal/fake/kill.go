@@ -101,6 +101,27 @@ func remove(host string) func(*Rig) func() plan.Procedure {
 	}
 }
 
+// grown, shrunk and moved prepare a cluster whose members were changed shortly before.
+func grown(g *Rig) { g.changed(procedure.AddMember{Host: Hosts[3]}) }
+
+func shrunk(g *Rig) { g.changed(procedure.RemoveMember{Host: Hosts[3], Stamp: StampNow()}) }
+
+func moved(g *Rig) { g.changed(To(2, 3, 4)) }
+
+func (g *Rig) changed(p plan.Procedure) {
+	g.UpWith()
+	g.Must(p)
+	g.Settle()
+}
+
+// listed prepares a cluster whose inventory has n hosts: the user has put the new ones there in advance.
+func listed(n int) func(*Rig) {
+	return func(g *Rig) {
+		g.UpWith()
+		g.Write(InventoryText(n, "", ""))
+	}
+}
+
 func Sweeps() []sweep {
 	up := func(g *Rig) { g.UpWith() }
 	bare := func(*Rig) {}
@@ -203,6 +224,16 @@ func Sweeps() []sweep {
 			time.Sleep(time.Second)
 			g.KillAt(To(4, 5, 6), "promote to voter")
 		}, Procedure: always(To(5, 6, 7))},
+		{Name: "migrate after an addition", Hosts: 3, Prepare: grown, Procedure: always(To(4, 5, 6))},
+		{Name: "migrate after a removal", Hosts: 4, Prepare: shrunk, Procedure: always(To(3, 4, 5))},
+		{Name: "migrate after a migration", Hosts: 3, Prepare: moved, Procedure: always(To(1, 4, 5))},
+		{Name: "migrate 1 to 3", Hosts: 1, Prepare: up, Procedure: always(To(2, 3, 4))},
+		{Name: "migrate to listed hosts", Hosts: 3, Prepare: listed(5), Procedure: always(To(3, 4, 5))},
+		{Name: "add after an addition", Hosts: 3, Prepare: grown, Procedure: always(procedure.AddMember{Host: Hosts[4]})},
+		{Name: "add to 2", Hosts: 2, Prepare: up, Procedure: always(procedure.AddMember{Host: Hosts[2]})},
+		{Name: "add a listed host", Hosts: 3, Prepare: listed(4), Procedure: always(procedure.AddMember{Host: Hosts[3]})},
+		{Name: "remove after an addition", Hosts: 3, Prepare: grown, Procedure: remove(Hosts[1])},
+		{Name: "replace after an addition", Hosts: 3, Prepare: grown, Procedure: always(Replace(2, 5))},
 		{Name: "replace", Hosts: 3, Prepare: func(g *Rig) { g.UpWith(); g.Lead(Hosts[1]); time.Sleep(time.Second) }, Procedure: always(Replace(2, 4))},
 		{Name: "replace dead", Hosts: 3, Prepare: func(g *Rig) { g.UpWith(); g.World.Machines[Hosts[1]].Kill(); time.Sleep(6 * time.Second) }, Procedure: always(Replace(2, 4))},
 		{Name: "replace corrupt", Hosts: 3, Prepare: func(g *Rig) {

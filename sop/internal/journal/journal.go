@@ -63,6 +63,8 @@ type Record struct {
 	// Token is the initial-cluster-token of the cluster that a run creates or restores, in
 	// the record that begins the run.
 	Token string `json:"token,omitempty"`
+	// GiveUp is Plan.GiveUp, in the record that begins a run.
+	GiveUp string `json:"give_up,omitempty"`
 	// Member and MemberName are the ID in hexadecimal and the name of the member that an
 	// action removes.
 	Member     string        `json:"member,omitempty"`

@@ -80,8 +80,11 @@ func (s *Site) readAdminState(ctx context.Context, v *view.View, scope view.Scop
 	view.SetLastSeed(a, state.ReadSeed())
 	view.AdminExtrasOf(a).RecordedLostAuth = state.ReadLostAuth()
 	a.Removed, a.Added, a.Begun = last.Removed, last.Added, last.Begun
+	view.AdminExtrasOf(a).UnfinishedRun = view.AdminExtrasOf(&last).UnfinishedRun
 	if a.Removed == nil { // read once: the history before this run
-		a.Removed, a.Added, a.Begun = state.History().OfCluster(a.ClusterID).Memberships()
+		history := state.History().OfCluster(a.ClusterID)
+		a.Removed, a.Added, a.Begun = history.Memberships()
+		view.AdminExtrasOf(a).UnfinishedRun = history.Unfinished()
 	}
 	a.Connections = s.localAddrs()
 	a.Debts = state.ReadPendingUpdates()

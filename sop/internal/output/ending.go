@@ -54,6 +54,7 @@ func (o Ending) text(formatRefusal func(*plan.Refusal) string) string {
 	var b strings.Builder
 	notes := engine.ClosingNotes(o.Procedure, o.Result.Plan, o.Result.View) // of the plan that was carried out
 	followUps := o.followUps()
+	began := o.Result.Plan
 	o.Result.Plan = RemainingPlan(o)
 	o.Caller.Prefix = cmp.Or(o.Caller.Prefix, o.Prefix)
 	obstacle := o.obstacle()
@@ -71,7 +72,7 @@ func (o Ending) text(formatRefusal func(*plan.Refusal) string) string {
 	for _, note := range plan.OncePerNote(notes, plan.HostNames(o.Result.View)) {
 		b.WriteString(textfmt.WrapText("", "  ", note))
 	}
-	open := o.openSteps()
+	open := o.openSteps(began)
 	b.WriteString(textfmt.WrapText("", "  ", o.safetyText(open)))
 	if o.Err != nil && o.Result.Changed && len(open) > 0 && !o.onlyPostgresRemains() {
 		s := open[0]
@@ -85,7 +86,7 @@ func (o Ending) text(formatRefusal func(*plan.Refusal) string) string {
 		b.WriteString(textfmt.WrapText("", "  ", "Pending: "+what))
 	}
 	b.WriteString(o.continueText(obstacle, causes))
-	b.WriteString(o.rollbackText())
+	b.WriteString(o.wayBackText(began))
 	label := "Next: "
 	if o.Err != nil {
 		label = "When it is done: "
@@ -171,22 +172,36 @@ func (o Ending) reason(diagnosed bool, formatRefusal func(*plan.Refusal) string)
 		shown.Hint = ""
 	}
 	shown.Hint += o.hintObstacle(shown)
+	var mistyped string
+	if !r.Changed && slices.Contains(aboutArguments, r.Safeguard) {
+		shown.Show, mistyped = "", "Check the command line for a mistyped argument.\n"
+	}
 	if !diagnosed {
 		observe.AddCredentialSources(&shown, o.Result.View, o.Caller)
 	}
-	return formatRefusal(WithRunnableCommands(shown, o.Result.View, o.Caller))
+	return formatRefusal(WithRunnableCommands(shown, o.Result.View, o.Caller)) + mistyped
+}
+
+// aboutArguments are the safeguards that refuse an argument, whatever the state of the cluster.
+var aboutArguments = []string{
+	safeguard.ValidHost, safeguard.ValidHosts, safeguard.ValidVersion, safeguard.KnownHost, safeguard.KnownReference,
 }
 
 func (o Ending) interrupted() bool {
 	return errors.Is(o.Err, context.Canceled) || errors.Is(o.Err, plan.ErrInterrupted)
 }
 
-// openSteps are the steps of the plan that do not hold in the last observation.
-func (o Ending) openSteps() []plan.Step {
-	if o.Result.View.Wanted.Name == "" {
-		return nil // nothing was observed
+// openSteps are the steps of the remaining plan that do not hold in the last observation. They do not
+// include what the run has done and another run would do again, such as a snapshot.
+func (o Ending) openSteps(began plan.Plan) []plan.Step {
+	if !o.observed() {
+		return nil
 	}
-	return plan.PendingSteps(o.Result.Plan, o.Result.View)
+	stillOpen := plan.PendingSteps(began, o.Result.View)
+	return slices.DeleteFunc(plan.PendingSteps(o.Result.Plan, o.Result.View), func(s plan.Step) bool {
+		isSame := func(other plan.Step) bool { return other.ID == s.ID && other.Host == s.Host }
+		return slices.ContainsFunc(began.Steps(), isSame) && !slices.ContainsFunc(stillOpen, isSame)
+	})
 }
 
 // safetyText says whether it is safe to leave. It is only if the cluster serves requests, or
@@ -286,35 +301,4 @@ func whyNotServing(v view.View) string {
 		return "alarm " + view.ActiveAlarms(v)[0].Kind + " is raised: nothing can be written"
 	}
 	return ""
-}
-
-// manualCommands returns the manual commands for the open steps. If there are many, it prefers
-// those that change the membership, where a mistake costs most.
-func manualCommands(p plan.Plan, v view.View) string {
-	const most = 4
-	var all, members []string
-	open, commands := plan.ManualCommands(p, v)
-	for i, s := range open {
-		lines := commands[i]
-		all = append(all, lines...)
-		if plan.TraitsOfAction(s.Act).ChangesMembership {
-			members = append(members, lines...)
-		}
-	}
-	shown := all
-	if len(all) > most {
-		shown = members
-		if len(members) == 0 {
-			shown = all
-		}
-		shown = shown[:min(most, len(shown))]
-	}
-	var b strings.Builder
-	for _, c := range shown {
-		fmt.Fprintf(&b, "         $ %s\n", c)
-	}
-	if more := len(all) - len(shown); more > 0 {
-		fmt.Fprintf(&b, "         and %d more, which -plan -verbose lists in order\n", more)
-	}
-	return b.String()
 }

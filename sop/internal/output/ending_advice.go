@@ -12,11 +12,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/step"
-	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 )
 
-// The last lines of a run say how to go on and how to give up. They use the rules of status.
+// The last lines of a run say how to go on. They use the rules of status.
 
 // obstacle returns the refusal that the same command would meet if it were run again now.
 func (o Ending) obstacle() *plan.Refusal {
@@ -96,8 +94,6 @@ func (o Ending) continueText(obstacle *plan.Refusal, causes []diagnose.Diagnosed
 		return "Go on:   " + o.Result.Plan.Consent.ByHand(o.Command) + "\n"
 	case refused && r.Safeguard == safeguard.Consent:
 		return "Go on:   " + o.Command + " -plan -sudo\n"
-	case o.Err != nil && obstacle == nil && o.Result.Changed && !o.onlyPostgresRemains():
-		return "Go on:   " + o.Command + "\n" + manualCommands(o.Result.Plan, v)
 	case o.Err != nil && obstacle == nil:
 		return "Go on:   " + o.Command + "\n"
 	}
@@ -129,39 +125,4 @@ func (o Ending) continueText(obstacle *plan.Refusal, causes []diagnose.Diagnosed
 		fmt.Fprintf(&b, "Later:   %s   # %s\n", o.Command, when)
 	}
 	return b.String()
-}
-
-// rollbackText returns the lines that say how to roll back, if that is possible now.
-func (o Ending) rollbackText() string {
-	v := o.Result.View
-	if o.Err == nil || o.onlyPostgresRemains() || o.Result.Plan.GiveUp == "" || !o.Result.Changed && !o.subjectIsJoining() {
-		return ""
-	}
-	a := advice.ParseCall(strings.Fields(o.Result.Plan.GiveUp))
-	if !o.observed() {
-		return "Give up: " + plan.FormatCommand(o.Caller, v, a) + "\n"
-	}
-	var r *plan.Refusal
-	if len(v.Hosts) > 0 { // safeguards need the facts of the hosts
-		r = diagnose.WouldRefuse(v, a)
-	}
-	switch {
-	case r == nil:
-	case r.Safeguard == safeguard.EtcdClean:
-		a = a.WithValue(advice.FlagClean, "true")
-	case r.Safeguard == safeguard.ReferencesReachable:
-		a = step.SkippingClients(v, a, a.Operand())
-	}
-	if r != nil {
-		if r = diagnose.WouldRefuse(v, a); r != nil {
-			return textfmt.WrapText("", "  ", fmt.Sprintf("A rollback with %s is not possible now. Safeguard %s would refuse it: %s", a.Target, r.Safeguard, r.Found))
-		}
-	}
-	text := "Give up: " + plan.FormatCommand(o.Caller, v, a) + "\n"
-	if p, ok := diagnose.ProcedureOf(a, v); ok && !a.Calls(advice.TargetReloadConfig, advice.TargetMigrate, advice.TargetDestroyCluster) {
-		if pl, err := p.Plan(v); err == nil {
-			text += manualCommands(pl, v)
-		}
-	}
-	return text
 }

@@ -85,15 +85,14 @@ func TestEnding(t *testing.T) {
 	pends.Plan.Subjects = []string{h}
 	text = ending(&plan.Refusal{Safeguard: "no-alarm", Found: "an alarm"}, pends)
 	require.Contains(t, text, "Safe to walk away: nothing was changed")
-	require.Contains(t, text, "Give up: go tool mage removeMember 10.10.10.13\n         $ ")
+	require.Contains(t, text, "Give up: go tool mage removeMember 10.10.10.13\n")
 
 	text = ending(context.Canceled, changed(fake.ClusterView(3, 0, 1)))
 	require.Contains(t, text, "interrupted: it stopped before the next change\n")
 	require.Contains(t, text, "Safe to walk away: 3 of 3 voters answer; a learner is pending")
 	require.Contains(t, text, "Pending: add as learner, and 2 more\n")
-	require.Contains(t, text, "Go on:   go tool mage addMember 10.10.10.13\n         $ etcdctl member add ")
-	require.Contains(t, text, "Give up: go tool mage removeMember 10.10.10.13\n         $ ")
-	require.Contains(t, text, "$ etcdctl member promote 4\n")
+	require.Contains(t, text, "Go on:   go tool mage addMember 10.10.10.13\nGive up: go tool mage removeMember 10.10.10.13\n")
+	require.NotContains(t, text, "etcdctl")
 
 	require.Contains(t, ending(fake.ErrAny, changed(fake.ClusterView(3, 1, 0))), "NOT safe to walk away: 2 of 3 voters answer, and none may fail.")
 	require.Contains(t, ending(fake.ErrAny, changed(fake.ClusterView(3, 2, 0))), "NOT safe to walk away: 1 of 3 voters answer, which is not a quorum")

@@ -11,12 +11,13 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/output"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // printed returns a refusal as the end of a run prints it, on one line.
 func printed(r plan.Refusal, v view.View, prefix string) string {
-	r.Safeguard = "valid-host"
+	r.Safeguard = "new-hosts"
 	text := output.Ending{Procedure: planned{}, Err: &r, Result: engine.Result{View: v}, Prefix: prefix}.Text()
 	text, _, _ = strings.Cut(text, "Safe to walk away")
 	_, text, _ = strings.Cut(text, "\n")
@@ -71,7 +72,21 @@ func TestRefusalHasNoRawGRPCError(t *testing.T) {
 
 // The hosts of an embedded lab have the addresses of production.
 func TestRefusalInALabHasNoCommandForProduction(t *testing.T) {
-	r := &plan.Refusal{Safeguard: "valid-host", Host: "10.10.10.11", Show: "ssh HOST true"}
+	r := &plan.Refusal{Safeguard: "new-hosts", Host: "10.10.10.11", Show: "ssh HOST true"}
 	text := output.Ending{Procedure: planned{}, Err: r, Result: engine.Result{View: fake.ClusterView(3, 0, 0)}, Caller: advice.Caller{Embedded: true}}.Text()
 	require.Contains(t, text, "ssh HOST true")
+}
+
+func TestRefusalOfAnArgumentIsShort(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		for _, p := range []plan.Procedure{
+			procedure.Upgrade{Version: "3.6"}, procedure.StartMember{Hosts: []string{"10.10.10.111"}},
+			procedure.RemoveMember{Host: "10.10.10.1"}, procedure.ReloadConfig{Only: []string{"patrony.yml"}},
+		} {
+			text := g.Ending(p)
+			require.Contains(g.T, text, "mistyped argument")
+			require.LessOrEqual(g.T, strings.Count(text, "\n"), 7, text)
+		}
+	})
 }

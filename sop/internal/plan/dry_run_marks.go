@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -58,16 +57,6 @@ func (s markedStep) manualCommands(v view.View) []string {
 		return []string{CommandOnHost(v, on.Host, shell.Sprintf("test -d %s || ", dir.Path)+shell.And(dir.Commands()...))}
 	}
 	return s.Act.ByHand(v)
-}
-
-// ManualCommands returns the manual commands of each step that is still to do.
-func ManualCommands(p Plan, v view.View) (steps []Step, commands [][]string) {
-	for _, s := range slices.Concat(markSteps(p, v)...) {
-		if s.mark != markDone {
-			steps, commands = append(steps, s.Step), append(commands, s.manualCommands(v))
-		}
-	}
-	return steps, commands
 }
 
 func markNow(s Step, v view.View) mark {

@@ -65,7 +65,7 @@ func (p AddMember) Plan(v view.View) (plan.Plan, error) {
 		Needs:    p.safeguards(v, endpoints),
 		Warnings: p.warnings(v, endpoints),
 		Subjects: []string{h},
-		GiveUp:   advice.RemoveMember(h).GiveUp(),
+		GiveUp:   firstGiveUp(p, v, p.rollbackCommand(v)),
 		Stages: []plan.Stage{
 			stage("add as learner", installAndAddLearner(v, h)...),
 			stage("add to the inventory", addToInventory(h)),
@@ -74,6 +74,7 @@ func (p AddMember) Plan(v view.View) (plan.Plan, error) {
 			stage("update the endpoint lists", endpoints.Steps()...),
 		},
 	}
+	p.warnOfEvenSize(&pl, v)
 	if hasRunningVoter(v, h) { // it may have joined from another admin host
 		pl.Stages = []plan.Stage{
 			stage("promote to voter", removeJoinDropIn(v, h)...),
@@ -82,6 +83,19 @@ func (p AddMember) Plan(v view.View) (plan.Plan, error) {
 		}
 	}
 	return step.UnlessDone(pl, v), nil
+}
+
+// rollbackCommand returns the command that takes the host out again. It removes neither a voter that
+// is there already, nor an entry that the user has put into the inventory.
+func (p AddMember) rollbackCommand(v view.View) string {
+	switch remove := advice.RemoveMember(p.Host); {
+	case hasRunningVoter(v, p.Host):
+		return ""
+	case inInventory(v, p.Host) && !hasMember(v, p.Host):
+		return remove.WithValue(advice.FlagInventory, "none").GiveUp()
+	default:
+		return remove.GiveUp()
+	}
 }
 
 // hasRunningVoter reports whether the member on a host has finished joining.
@@ -129,21 +143,18 @@ func (p AddMember) warnings(v view.View, endpoints step.EndpointUpdate) []string
 		step.LoginWarnings(v),
 		view.LayoutWarnings(v),
 		step.UncreatedFileWarnings(v, p.Host),
-		p.evenSizeWarnings(v),
 	)
 }
 
-// evenSizeWarnings warns if the new member makes the number of voters even.
-func (p AddMember) evenSizeWarnings(v view.View) []string {
+// warnOfEvenSize asks for another member if the new one makes the number of voters even.
+func (p AddMember) warnOfEvenSize(pl *plan.Plan, v view.View) {
 	isCounted := hasMember(v, p.Host) && len(v.Learners()) == 0
 	switch voters := len(v.Voters()); {
 	case isCounted:
-		return nil
 	case voters == 1:
-		return []string{"a cluster of two voters tolerates no failure: add a third member right away"}
+		pl.Warnings = append(pl.Warnings, "a cluster of two voters tolerates no failure: add a third member right away")
 	case voters%2 == 1:
-		return []string{"an even number of voters tolerates no more failures than one voter fewer: " +
-			"add another member"}
+		plan.WarnOfFollowUp(pl, "an even number of voters tolerates no more failures than one voter fewer: "+
+			"add another member")
 	}
-	return nil
 }

@@ -57,9 +57,10 @@ func (p Migrate) Asks(s *view.Scope) { s.Hash = s.Hash || s.AllHosts }
 
 // Refuses implements Prechecker. It refuses if the hosts already are the voters, unless
 // this is a rerun: the migration was started from this admin host, another admin host
-// added one of them within a day, or the inventory lists different hosts.
+// added one of them within a day, or the inventory lists different hosts. It also accepts the
+// way back from an unfinished run.
 func (p Migrate) Refuses(v view.View) error {
-	if validateTargets(p.Hosts) != nil || !v.Exists() || p.wasStartedHere(v) {
+	if validateTargets(p.Hosts) != nil || !v.Exists() || p.wasStartedHere(v) || p.leadsBack(v) {
 		return nil
 	}
 	var voters, wanted []string
@@ -90,7 +91,7 @@ func (p Migrate) Plan(v view.View) (plan.Plan, error) {
 		return plan.Plan{}, refuseNoClusterToJoin(v)
 	}
 	r := p.relocation(v)
-	if err := checkOldHostsInInventory(v, r); err != nil {
+	if err := p.checkOldHostsInInventory(v, r); err != nil {
 		return plan.Plan{}, err
 	}
 	if err := p.checkEnoughHosts(v); err != nil {
@@ -100,7 +101,7 @@ func (p Migrate) Plan(v view.View) (plan.Plan, error) {
 	pl.Needs = append(r.safeguards(v, guard.ClusterSafeguards(r.hosts()...)), pl.Needs...)
 	pl.Warnings = append(pl.Warnings, p.sizeWarnings(v, r)...)
 	pl.Subjects = p.Subjects()
-	pl.GiveUp = r.rollbackCommand(v)
+	pl.GiveUp = r.rollbackCommand(p, v)
 	return step.UnlessDone(pl, v), nil
 }
 
@@ -151,10 +152,13 @@ func validateTargets(hosts []string) error {
 }
 
 // checkOldHostsInInventory refuses to remove a member whose host is not in the inventory. Such a host is
-// not observed, so its state and its dependents are unknown.
-func checkOldHostsInInventory(v view.View, r Relocation) error {
+// not observed, so its state and its dependents are unknown. The exception is the way back from a run that
+// has added a learner, and has got no further.
+func (p Migrate) checkOldHostsInInventory(v view.View, r Relocation) error {
 	for _, h := range slices.Concat(r.dead, r.Leaving, r.unwantedLearners) {
-		if inInventory(v, h) {
+		m, _ := v.At(h)
+		isOwnLearner := m.Learner && !m.Started() && (p.leadsBack(v) || IsResumed(p, v))
+		if inInventory(v, h) || isOwnLearner {
 			continue
 		}
 		hint := "add the host to " + v.Inventory.Path + " again; " +
@@ -173,7 +177,7 @@ func checkOldHostsInInventory(v view.View, r Relocation) error {
 func (p Migrate) checkEnoughHosts(v view.View) error {
 	voters := p.originalVoters(v)
 	need := view.Quorum(min(voters, MaxVoters-2))
-	if len(p.Hosts) >= need {
+	if len(p.Hosts) >= need || p.leadsBack(v) || IsResumed(p, v) {
 		return nil
 	}
 	hint := fmt.Sprintf("give at least %d hosts; ", need) +
@@ -217,6 +221,12 @@ func (p Migrate) wasStartedHere(v view.View) bool {
 		list, isMigration := strings.CutPrefix(procedure, "migrate ")
 		return isMigration && sameHosts(p.Hosts, strings.Split(list, ","))
 	})
+}
+
+// leadsBack reports whether these are the hosts that an unfinished run began with.
+func (p Migrate) leadsBack(v view.View) bool {
+	back := parseGiveUp(unfinishedRun(v).GiveUp)
+	return back.Calls(advice.TargetMigrate) && sameHosts(p.Hosts, votersAfter(back))
 }
 
 // addedByAnotherAdminHost reports whether a host has a new member that was not added from this admin host.

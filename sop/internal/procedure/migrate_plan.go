@@ -97,7 +97,9 @@ func (p *relocationPlanner) removeUnwantedLearners() {
 		p.pl.Warnings = append(p.pl.Warnings,
 			fmt.Sprintf("the learner on %s is removed because its host is not one of the given hosts", h))
 		p.addStage("remove the learner", h, removeLearner(p.v, m))
-		p.retireHost(h)
+		if _, observed := p.v.Host(h); observed || m.Started() { // otherwise nothing was written there
+			p.retireHost(h)
+		}
 	}
 }
 

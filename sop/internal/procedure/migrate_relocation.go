@@ -3,13 +3,11 @@ package procedure
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -138,22 +136,25 @@ func (r Relocation) Batches(voters int) []batch {
 	return all
 }
 
-// rollbackCommand returns the command that rolls a relocation back. It returns "" if no rollback is
-// possible, because old members that it would need are gone.
-func (r Relocation) rollbackCommand(v view.View) string {
-	var old []string
+// rollbackCommand returns the command that leads back to the working voters that p began with. It
+// removes a present voter only if the journal shows that p has added it.
+func (r Relocation) rollbackCommand(p plan.Procedure, v view.View) string {
+	isDead := func(h string) bool { return slices.Contains(r.dead, h) }
+	fromNow := migrateTo(slices.DeleteFunc(voterHosts(v), isDead))
+	isListedInAdvance := func(h string) bool { return inInventory(v, h) && !hasMember(v, h) }
+	if slices.ContainsFunc(r.Joining, isListedInAdvance) {
+		fromNow = fromNow.WithWaivers(GiveUpReason, safeguard.InventoryAgrees)
+	}
+	first := parseGiveUp(firstGiveUp(p, v, fromNow.GiveUp()))
+	hosts := slices.Concat(votersAfter(first), r.Leaving) // somebody may have added a voter by hand since
+	return migrateTo(slices.DeleteFunc(hosts, isDead)).WithWaivers(GiveUpReason, first.WaiversOf...).GiveUp()
+}
+
+func voterHosts(v view.View) (hosts []string) {
 	for _, m := range v.Voters() {
-		h := v.HostOf(m)
-		if !slices.Contains(r.Targets, h) || !step.IsNewMember(v, h) {
-			old = append(old, h)
-		}
+		hosts = append(hosts, v.HostOf(m))
 	}
-	old = slices.DeleteFunc(old, func(h string) bool { return slices.Contains(r.dead, h) })
-	if len(r.Leaving) == 0 || len(old) < len(r.Targets) || len(old)%2 == 0 {
-		return ""
-	}
-	slices.Sort(old)
-	return advice.Run(advice.TargetMigrate, strings.Join(old, ",")).GiveUp()
+	return hosts
 }
 
 // estimate describes the estimated duration, based on the size of the database.

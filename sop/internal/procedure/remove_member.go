@@ -219,8 +219,8 @@ func warnOfUnreachableHost(pl *plan.Plan, h string) {
 }
 
 // rollbackCommand returns the command that rolls back an interrupted removal. Until the member is
-// removed, only the endpoint lists have changed. Once its data is set aside, the host can be
-// added again. For a pending member, the command finishes adding it.
+// removed, only the endpoint lists have changed. After that, the host has to join again; migrate
+// sets its old data aside first. For a pending member, the command finishes adding it.
 func (r hostRemoval) rollbackCommand(v view.View) string {
 	switch {
 	case len(r.alarms) > 0:
@@ -230,7 +230,7 @@ func (r hostRemoval) rollbackCommand(v view.View) string {
 	case r.listed && !guard.HasStandardPeerURL(v, r.member):
 		return ""
 	case !r.listed && step.HasLeftovers(v, r.host):
-		return ""
+		return migrateTo(append(voterHosts(v), r.host)).GiveUp()
 	}
 	return advice.AddMember(r.host).GiveUp()
 }

@@ -82,9 +82,7 @@ func (p ReplaceMember) Plan(v view.View) (plan.Plan, error) {
 		pl.Needs = withoutPostgresLeader(pl.Needs)
 	}
 	pl.Warnings = append(pl.Warnings, p.warnings(v, r)...)
-	if hasMember(v, p.New) && len(r.Leaving) > 0 {
-		pl.GiveUp = advice.RemoveMember(p.New).GiveUp()
-	}
+	pl.GiveUp = r.rollbackCommand(p, v)
 	return step.UnlessDone(pl, v), nil
 }
 

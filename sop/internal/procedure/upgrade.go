@@ -66,7 +66,7 @@ func (p Upgrade) Plan(v view.View) (plan.Plan, error) {
 		Needs:    p.safeguards(v, to),
 		Reached:  allMembersReachable(),
 		Warnings: p.warnings(v, to),
-		GiveUp:   p.rollbackCommand(v),
+		GiveUp:   firstGiveUp(p, v, p.rollbackCommand(v)),
 		Stages: slices.Concat(
 			stageIfAny("copy etcd "+p.Version+" to the hosts", p.copyBinaries(v)...),
 			stageIfAny("save a snapshot", step.SnapshotBefore(allRunRelease(p.Version), v)),
@@ -81,7 +81,10 @@ func (p Upgrade) Plan(v view.View) (plan.Plan, error) {
 func (p Upgrade) setDowngradeState(v view.View, to view.Release) []plan.Stage {
 	low, high := view.ReleaseRange(v)
 	minor := to.MinorVersion()
+	goesElsewhere := func(l view.Look) bool { return l.Downgrading && view.MinorVersion(l.DowngradeTo) != minor }
 	switch {
+	case p.Down && slices.ContainsFunc(v.Looks, goesElsewhere): // left by an interrupted upgrade to 3.7
+		return stageIfAny("cancel the downgrade", cancelDowngrade())
 	case p.Down && to.MinorsUpTo(high) > 0:
 		return stageIfAny("enable the downgrade", enableDowngrade(minor), waitForStorageVersion(minor))
 	case p.upgradesTo(to, "3.7") && low.MinorVersion() == "3.6" && downgradingTo("3.6")(v) != nil:

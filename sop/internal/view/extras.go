@@ -69,6 +69,8 @@ type AdminExtras struct {
 	RecordedCerts CertRecord
 	// LastSeenCopy is how far the cluster was at the end of the last run.
 	LastSeenCopy copies.Copy
+	// UnfinishedRun is the one from before this run; see journal.History.Unfinished.
+	UnfinishedRun UnfinishedRun
 	// DepartingHosts is set by diagnose.Investigate; see journal.History.DepartingHosts.
 	DepartingHosts map[string]string
 	// ActiveRun describes the run that holds the cluster's lock; only diagnose.Examine sets it.
