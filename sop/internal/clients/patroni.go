@@ -16,6 +16,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
+	"github.com/etcdrill/etcdrill/sop/internal/pgdata"
 )
 
 // A PatroniInstance is one Patroni with the configuration that it has at its next start: its file
@@ -28,9 +29,12 @@ type PatroniInstance struct {
 	// ScopePrefix is Prefix without the Citus group. The groups read each other's keys.
 	ScopePrefix string
 	DataDir     string // absolute; "" if unknown
+	ConfigDir   string // has postgresql.conf; "" if that is DataDir
 	BinDir      string // PostgreSQL's programs; "" if they are in Patroni's PATH
 	// PostgresConnect is the advertised host:port of PostgreSQL.
 	PostgresConnect string
+	// NoFailover is set if its tags forbid a promotion.
+	NoFailover bool
 	// RunsAs is the user who opens its files; "" if unknown. RunsAsGroup is its unit's Group=.
 	RunsAs, RunsAsGroup string
 
@@ -62,6 +66,11 @@ type RESTAccess struct {
 	Cert, Key       string // paths on the host
 }
 
+// Location says where the files of its PostgreSQL are.
+func (i PatroniInstance) Location() pgdata.Location {
+	return pgdata.Location{DataDir: i.DataDir, ConfigDir: i.ConfigDir, BinDir: i.BinDir}
+}
+
 // UsesEtcd reports whether the instance's store is known to be an etcd.
 func (i PatroniInstance) UsesEtcd() bool { return i.Store == "etcd3" || i.Store == "etcd" }
 
@@ -78,7 +87,8 @@ func (c Client) Patroni(facts host.Facts) PatroniInstance {
 	if c.isStartedDirectly(facts) {
 		i.RunsAs, dir = cmp.Or(i.RunsAs, "root"), cmp.Or(dir, "/")
 	}
-	for _, file := range []*string{&i.DataDir, &i.Etcd.CA, &i.Etcd.Cert, &i.Etcd.Key, &i.REST.Cert, &i.REST.Key} {
+	paths := []*string{&i.DataDir, &i.ConfigDir, &i.Etcd.CA, &i.Etcd.Cert, &i.Etcd.Key, &i.REST.Cert, &i.REST.Key}
+	for _, file := range paths {
 		if *file != "" && !path.IsAbs(*file) && path.IsAbs(dir) {
 			*file = path.Join(dir, *file)
 		}
@@ -209,6 +219,8 @@ func (s patroniSettings) instance() (i PatroniInstance, invalid error) {
 	i.Scope = s["scope"]
 	i.Name = cmp.Or(s["name"], s["postgresql.name"])
 	i.DataDir = s["postgresql.data_dir"]
+	i.ConfigDir = s["postgresql.config_dir"]
+	i.NoFailover = s.forbidsFailover()
 	i.BinDir = s["postgresql.bin_dir"]
 	i.PostgresConnect = s["postgresql.connect_address"]
 	i.REST = s.restAccess()
@@ -224,6 +236,15 @@ func (s patroniSettings) instance() (i PatroniInstance, invalid error) {
 		i.Etcd, invalid = s.etcdAccess(i.Store)
 	}
 	return i, invalid
+}
+
+// forbidsFailover reads the tags as Patroni does: nofailover wins over failover_priority.
+func (s patroniSettings) forbidsFailover() bool {
+	if tag := strings.ToLower(s["tags.nofailover"]); tag != "" {
+		return !slices.Contains([]string{"false", "no", "off", "0"}, tag)
+	}
+	priority, err := strconv.Atoi(s["tags.failover_priority"])
+	return err == nil && priority <= 0
 }
 
 func (s patroniSettings) restAccess() RESTAccess {

@@ -151,6 +151,7 @@ var plainVariables = map[string]string{
 	"CTL_PASSWORD":               "ctl.authentication.password",
 	"POSTGRESQL_CONNECT_ADDRESS": "postgresql.connect_address",
 	"POSTGRESQL_DATA_DIR":        "postgresql.data_dir",
+	"POSTGRESQL_CONFIG_DIR":      "postgresql.config_dir",
 	"POSTGRESQL_BIN_DIR":         "postgresql.bin_dir",
 	"CITUS_GROUP":                "citus.group",
 	"CITUS_DATABASE":             "citus.database",

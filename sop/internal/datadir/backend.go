@@ -35,8 +35,9 @@ type Backend struct {
 	URLsOf    map[uint64][]string // the peer URLs, by member ID
 	Storage   string              // storage version; empty before 3.6
 	Auth      bool                // authentication is enabled
-	Leaders   map[string]string   // values of leader keys, such as Patroni's
-	Patroni   map[string]string   // values of the keys that describe Patroni's scopes and instances
+	Users     Users
+	Leaders   map[string]string // values of leader keys, such as Patroni's
+	Patroni   map[string]string // values of the keys that describe Patroni's scopes and instances
 
 	sums   map[[2]uint64]uint32 // of each revision; only from FetchBackend
 	writes []write              // to the keys that are counted; only from FetchBackend
@@ -71,6 +72,8 @@ func (b Backend) read(f io.ReaderAt, size int64, uncounted string, strict bool) 
 			return b.readRevision(key, value, live, []byte(uncounted), strict)
 		case "members":
 			b.readMember(value)
+		case "authUsers":
+			b.readUser(value)
 		case "auth":
 			b.Auth = b.Auth || string(key) == "authEnabled" && slices.Equal(value, []byte{1})
 		case "meta":
@@ -166,6 +169,25 @@ func (b *Backend) readMember(value []byte) {
 	}
 }
 
+// Users has the hash of each user's password, by name.
+type Users map[string][]byte
+
+// Accepts reports whether a user exists and has this password.
+func (u Users) Accepts(name, password string) bool {
+	return bcrypt.CompareHashAndPassword(u[name], []byte(password)) == nil
+}
+
+func (b *Backend) readUser(value []byte) {
+	var user authpb.User
+	if proto.Unmarshal(value, &user) != nil { // an entry that cannot be parsed is ignored
+		return
+	}
+	if b.Users == nil {
+		b.Users = Users{}
+	}
+	b.Users[string(user.Name)] = user.Password
+}
+
 // keepLeader keeps what a revision says if its key names a leader.
 func (b *Backend) keepLeader(kv *mvccpb.KeyValue, deleted bool) {
 	const longest = 256 // the names of Patroni's instances are short
@@ -182,7 +204,7 @@ func (b *Backend) keepLeader(kv *mvccpb.KeyValue, deleted bool) {
 	b.Leaders[string(kv.Key)] = string(kv.Value)
 }
 
-var patroniKey = regexp.MustCompile(`/(config|initialize|failsafe|members/[^/]+)$`)
+var patroniKey = regexp.MustCompile(`/(config|initialize|failsafe|history|members/[^/]+)$`)
 
 // keepPatroniKey keeps what a revision says if its key may be one that a recovery of Patroni needs.
 func (b *Backend) keepPatroniKey(kv *mvccpb.KeyValue, deleted bool) {

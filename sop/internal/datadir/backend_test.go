@@ -89,6 +89,8 @@ func TestReadersAgreeWithEtcd(t *testing.T) {
 			require.LessOrEqual(t, b.Index, want.Applied) // the start has added entries
 
 			if want.Auth {
+				require.True(t, b.Users.Accepts("root", rootPassword))
+				require.False(t, b.Users.Accepts("root", "another") || b.Users.Accepts("other", rootPassword))
 				file := tempDatabase(t, content)
 				require.NoError(t, Admits(file, "root", rootPassword))
 				require.ErrorContains(t, Admits(file, "root", "another"), "different password")

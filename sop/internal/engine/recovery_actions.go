@@ -103,7 +103,7 @@ func electPrimary(ctx context.Context, s *observe.Site, a plan.ElectPrimary, v v
 	if !paused {
 		return "", errNotPaused
 	}
-	answer := "chose " + scope.Primary.Name + " from " + strings.Join(scope.Describe(), "; ")
+	answer := strings.Join(scope.Describe(), "; ")
 	return answer, editPausedScope(ctx, s, v, scope, scope.ElectionEdits())
 }
 

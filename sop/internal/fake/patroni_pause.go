@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"hash/crc32"
 	"path"
 	"slices"
@@ -25,6 +26,7 @@ import (
 const (
 	pgDataDir = "/pg/data"
 	systemID  = 7000000000000000001
+	walEnd    = 5000 // every timeline forks there
 )
 
 // runLoop is one iteration of a Patroni that reaches a cluster.
@@ -87,6 +89,8 @@ func (h *Host) Post(ctx context.Context, r probe.Request) error {
 		return errors.New("status 401")
 	case !p.Down:
 		return errors.New("the fake's own rule: a running PostgreSQL was restarted")
+	case p.Broken:
+		return errors.New("status 503: restart failed")
 	}
 	if p.Down = false; p.wasPrimary {
 		p.Pg.Leader = h.m.Name
@@ -97,7 +101,8 @@ func (h *Host) Post(ctx context.Context, r probe.Request) error {
 // lookAtPostgresData answers the questions about the data directory.
 func (m *Machine) lookAtPostgresData(q host.Question, f *host.Facts) {
 	p := m.Patroni
-	if p == nil || !slices.Contains(q.Files, path.Join(pgDataDir, pgdata.ControlFile)) {
+	isInDataDir := func(file string) bool { return strings.HasPrefix(file, pgDataDir+"/") }
+	if p == nil || !slices.ContainsFunc(q.Files, isInDataDir) {
 		return
 	}
 	isPrimary := p.Pg.Leader == m.Name || p.Down && p.wasPrimary
@@ -108,9 +113,30 @@ func (m *Machine) lookAtPostgresData(q host.Question, f *host.Facts) {
 	if !isPrimary {
 		files["standby.signal"] = nil
 	}
+	history := ""
+	for timeline := 2; timeline <= p.Pg.Timeline-p.Behind; timeline++ {
+		history += fmt.Sprintf("%d\t0/%X\tno recovery target specified\n", timeline-1, walEnd)
+		name := fmt.Sprintf("pg_wal/%08X.history", timeline)
+		files[name] = []byte(history)
+		if pattern := path.Join(pgDataDir, "pg_wal/*.history"); slices.Contains(q.Globs, pattern) {
+			f.Globs = view.MergeFacts(f.Globs, map[string][]string{pattern: {path.Join(pgDataDir, name)}})
+		}
+	}
 	for name, content := range files {
 		f.Files[path.Join(pgDataDir, name)] = host.File{Exists: true, Content: content, Changed: p.ConfigSaved}
 	}
+}
+
+// inspectPostgres answers pgdata.InspectionTrial.
+func (m *Machine) inspectPostgres() host.Tried {
+	const length = 24
+	p, state := m.Patroni, "running"
+	if p.Down {
+		state = "stopped"
+	}
+	record := fmt.Sprintf("rmgr: XLOG len (rec/tot): %[1]d/ %[1]d, tx: 0, lsn: 0/%[2]X, prev 0/0, desc: NOOP",
+		length, walEnd-p.Lacks-length)
+	return host.Tried{Said: fmt.Sprintf("%s\nwal %d 0 16777216 8192 %s\n", state, p.Pg.Timeline-p.Behind, record)}
 }
 
 func controlFile(isPrimary bool, timeline int) []byte {

@@ -56,6 +56,8 @@ type patroniProcess struct {
 	On          bool
 	Down        bool // PostgreSQL is stopped
 	wasPrimary  bool // when it stopped
+	Broken      bool // PostgreSQL cannot start
+	Disabled    bool // its unit is disabled
 	starting    bool // it has not reached etcd since its start, so it has no REST API
 	Paused      bool
 	Config      string // its copy of the dynamic configuration
@@ -302,6 +304,9 @@ func (m *Machine) clientUnit(name string) host.Unit {
 	switch {
 	case name == config.PatroniUnit && m.Patroni != nil:
 		u.Load, u.Enabled = "loaded", "enabled"
+		if m.Patroni.Disabled {
+			u.Enabled = "disabled"
+		}
 		if m.Patroni.On {
 			u.Active, u.Sub, u.PID, u.Since = "active", "running", 4000+m.Patroni.Restarts, m.Patroni.Since.Add(m.Skew)
 		}
@@ -358,7 +363,7 @@ func (m *Machine) get(address string) host.Reply {
 		page = map[string]any{
 			"state": "running", "role": role(m.Name), "timeline": p.Pg.Timeline - p.Behind, "dcs_last_seen": p.Seen.Add(m.Skew).Unix(), "server_version": 170005,
 			"database_system_identifier": fmt.Sprint(systemID),
-			"xlog":                       map[string]any{"received_location": 5000 - p.Lacks, "replayed_location": 4000},
+			"xlog":                       map[string]any{"received_location": walEnd - p.Lacks, "replayed_location": 4000},
 			"patroni":                    map[string]any{"version": p.Version, "scope": p.Pg.Name, "name": p.name},
 		}
 		if p.Paused {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/pgdata"
 )
 
 // try simulates a trial start of etcd, which must not be given the member's own data or ports.
@@ -22,6 +23,9 @@ func (m *Machine) try(t host.Trial) host.Tried {
 	}
 	if t.Program == "" {
 		return host.Tried{}
+	}
+	if slices.Contains(t.Args, pgdata.InspectionName) {
+		return m.inspectPostgres()
 	}
 	if m.W.RejectsSettings != nil {
 		if said := m.W.RejectsSettings(m.versionAt(t.Program), t); said != "" {

@@ -63,7 +63,7 @@ func findClients(ctx context.Context, on host.Host, h view.HostView, v view.View
 	if !search && view.HasPostgres(h) {
 		h.Facts.Processes = clients.KeepProcesses(h.Facts, known.Facts)
 	}
-	const depth = 8 // process, unit, environment, directory, pattern, file, REST API, and the result
+	const depth = 9 // process, unit, environment, directory, pattern, file, REST API, history files, and the result
 	for range depth {
 		if search {
 			view.HostExtrasOf(&h).FoundClients = rankedClients(h, v.Wanted.ClientFiles[h.Name], last)

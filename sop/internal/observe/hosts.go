@@ -102,7 +102,7 @@ func (s *Site) observeHost(ctx context.Context, v view.View, spec inventory.Host
 	hv.Facts = facts
 	view.SetConnections(&hv, view.Connections(known))
 	hv.Skew = leastSkew(facts.Clock, asked, answered)
-	return findClients(ctx, h, hv, v, scope, last)
+	return s.inspectPostgres(whole, h, findClients(ctx, h, hv, v, scope, last), v)
 }
 
 // connect opens the connection to a host, so that its login does not count against a question.

@@ -8,6 +8,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/pgdata"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -22,9 +23,44 @@ func ReadPostgresData(s *Site, reads bool) { s.readsPostgresData = reads }
 func askPostgresData(q *host.Question, h view.HostView) {
 	for _, i := range view.PatroniInstances(h) {
 		if i.DataDir != "" {
-			member.Extend(q, pgdata.Question(i.DataDir))
+			member.Extend(q, pgdata.Question(h.Facts, i.Location()))
 		}
 	}
+}
+
+// inspectPostgres finds where the WAL ends, for each instance on a host that does not report that.
+// An instance whose inspection fails is left without a result.
+func (s *Site) inspectPostgres(ctx context.Context, on host.Host, h view.HostView, v view.View) view.HostView {
+	if !view.ReadsPostgresData(v) || !h.Reachable() {
+		return h
+	}
+	results := map[string]host.Tried{}
+	for _, i := range view.PatroniInstances(h) {
+		data, err := pgdata.Read(h.Facts, i.Location())
+		if err != nil || !data.HasData || reportsEndOfWAL(v, h, i) {
+			continue
+		}
+		q := host.Question{Trials: []host.Trial{pgdata.InspectionTrial(i.Location(), data)}}
+		limited, stop := context.WithTimeout(ctx, s.timeoutOf(q))
+		facts, err := on.Look(limited, q)
+		stop()
+		if err == nil && len(facts.Trials) == 1 {
+			results[i.DataDir] = facts.Trials[0]
+		}
+	}
+	view.SetPostgresInspections(&h, results)
+	return h
+}
+
+// reportsEndOfWAL reports whether an instance writes or receives WAL now. Any other replica reports
+// only what it has replayed, and may have more.
+func reportsEndOfWAL(v view.View, h view.HostView, i clients.PatroniInstance) bool {
+	member, err := view.InstanceStatus(v, h, i)
+	var reply struct {
+		Replication string `json:"replication_state"`
+	}
+	_ = json.Unmarshal(h.Facts.HTTP[view.InstanceURL(v, h, i, "patroni")].Body, &reply) // older versions lack it
+	return err == nil && member.Runs() && (member.Role == "primary" || reply.Replication == "streaming")
 }
 
 // AddPausedScopes returns v with the scopes that a recovery has paused, if they can be read.

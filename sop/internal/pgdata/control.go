@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"strconv"
+	"time"
 )
 
 // An LSN is a position in PostgreSQL's WAL.
@@ -22,6 +23,19 @@ type Control struct {
 	// Timeline and Checkpoint are lower bounds: the WAL may continue after them.
 	Timeline   int
 	Checkpoint LSN
+	// Replayed is how far a standby has replayed the WAL at least.
+	Replayed LSN
+	// Updated is when PostgreSQL last wrote the file: at a start, a checkpoint or a shutdown.
+	Updated time.Time
+	// Redo is where the WAL ended when a primary began the last checkpoint.
+	Redo Moment
+}
+
+// A Moment says where the WAL of a primary ended at some time, by that primary's clock.
+type Moment struct {
+	Timeline int
+	End      LSN
+	Time     time.Time // zero if it is not known
 }
 
 // The values of DBState (src/include/catalog/pg_control.h) that only a standby has.
@@ -32,20 +46,21 @@ const (
 
 // A controlLayout has the offsets of the fields that have moved between versions, on 64-bit machines.
 type controlLayout struct {
-	timeline         int
-	recoveryTimeline int // zero if it is not known
+	redo             int // the timeline of the checkpoint follows it
+	redoTime         int // zero if it is not known
+	recoveryTimeline int // zero if it is not known; the replayed position precedes it
 }
 
 func layoutOf(version uint32) controlLayout {
 	switch {
 	case version < 1100:
-		return controlLayout{timeline: 56, recoveryTimeline: 144}
+		return controlLayout{redo: 48, recoveryTimeline: 144}
 	case version < 1200:
-		return controlLayout{timeline: 48, recoveryTimeline: 136}
+		return controlLayout{redo: 40, recoveryTimeline: 136}
 	case version <= 1800:
-		return controlLayout{timeline: 48, recoveryTimeline: 144}
+		return controlLayout{redo: 40, redoTime: 104, recoveryTimeline: 144}
 	}
-	return controlLayout{timeline: 48}
+	return controlLayout{redo: 40}
 }
 
 // ParseControl parses the control file of a little-endian machine.
@@ -56,16 +71,24 @@ func ParseControl(file []byte) (Control, error) {
 	order := binary.LittleEndian
 	layout := layoutOf(order.Uint32(file[8:]))
 	state := order.Uint32(file[16:])
-	timeline := order.Uint32(file[layout.timeline:])
-	if layout.recoveryTimeline != 0 { // after a promotion, it has the new timeline until the next checkpoint
-		timeline = max(timeline, order.Uint32(file[layout.recoveryTimeline:]))
-	}
-	return Control{
+	timeAt := func(offset int) time.Time { return time.Unix(int64(order.Uint64(file[offset:])), 0) }
+	c := Control{
 		SystemID:   strconv.FormatUint(order.Uint64(file), 10),
 		InRecovery: state == shutDownInRecovery || state == inArchiveRecovery,
-		Timeline:   int(timeline),
+		Timeline:   int(order.Uint32(file[layout.redo+8:])),
 		Checkpoint: LSN(order.Uint64(file[32:])),
-	}, nil
+		Updated:    timeAt(24),
+	}
+	c.Redo = Moment{Timeline: c.Timeline, End: LSN(order.Uint64(file[layout.redo:]))}
+	if layout.redoTime != 0 {
+		c.Redo.Time = timeAt(layout.redoTime)
+	}
+	if at := layout.recoveryTimeline; at != 0 {
+		// After a promotion, only this field has the new timeline until the next checkpoint.
+		c.Timeline = max(c.Timeline, int(order.Uint32(file[at:])))
+		c.Replayed = LSN(order.Uint64(file[at-8:]))
+	}
+	return c, nil
 }
 
 // hasValidChecksum looks for the checksum, which follows the last field in every version.

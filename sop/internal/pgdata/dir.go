@@ -1,6 +1,7 @@
 package pgdata
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path"
@@ -22,15 +23,47 @@ const (
 	recoverySignal = "recovery.signal"
 	recoveryConf   = "recovery.conf" // before PostgreSQL 12
 	backupLabel    = "backup_label"
-	settings       = "postgresql.conf" // Patroni writes primary_conninfo there
+	autoSettings   = "postgresql.auto.conf" // pg_basebackup writes primary_conninfo there
 
 	histories = "pg_wal/*.history"
 	slots     = "pg_replslot/*"
 )
 
-var files = []string{ControlFile, ConfigFile, standbySignal, recoverySignal, recoveryConf, backupLabel, settings}
+// settings is the file in which Patroni writes primary_conninfo. It need not be in the data directory.
+const settings = "postgresql.conf"
 
-var upstreamHost = regexp.MustCompile(`(?m)^primary_conninfo *= *'(?:.* )?host=([^ ',]+)`)
+// A Location says where the files of an instance are.
+type Location struct {
+	DataDir   string
+	ConfigDir string // empty if postgresql.conf is in DataDir
+	BinDir    string // empty if it is not known
+}
+
+func (l Location) settingsFile() string { return path.Join(cmp.Or(l.ConfigDir, l.DataDir), settings) }
+
+// files returns the files to read. Which history files there are is known only after a first answer.
+func (l Location) files(facts host.Facts) []string {
+	all := []string{l.settingsFile()}
+	names := []string{ControlFile, ConfigFile, standbySignal, recoverySignal, recoveryConf, backupLabel, autoSettings}
+	for _, name := range names {
+		all = append(all, path.Join(l.DataDir, name))
+	}
+	return append(all, l.historyFiles(facts)...)
+}
+
+// historyFiles returns the history files of the instance's timeline and of later ones.
+func (l Location) historyFiles(facts host.Facts) []string {
+	control, _ := ParseControl(facts.Files[path.Join(l.DataDir, ControlFile)].Content) // Read reports the error
+	isEarlier := func(file string) bool { return timelineOf(file) < control.Timeline }
+	return slices.DeleteFunc(slices.Clone(facts.Globs[path.Join(l.DataDir, histories)]), isEarlier)
+}
+
+func timelineOf(historyFile string) int {
+	timeline, _ := strconv.ParseInt(strings.TrimSuffix(path.Base(historyFile), ".history"), 16, 32)
+	return int(timeline)
+}
+
+var upstreamHost = regexp.MustCompile(`(?m)^primary_conninfo *= *'(?:.* )?host='*([^ ',]+)`)
 
 // A Dir describes a data directory.
 type Dir struct {
@@ -40,9 +73,11 @@ type Dir struct {
 	Control
 	// StartsAsStandby is set if a start keeps the instance in recovery.
 	StartsAsStandby bool
-	// NewestHistory is the newest timeline that the instance has heard of. It need not be on it.
-	NewestHistory int
-	Slots         []string
+	// Owner is the user who runs PostgreSQL.
+	Owner string
+	// Histories has the forks that lead to each timeline. The instance need not be on the newest one.
+	Histories map[int][]Fork
+	Slots     []string
 	// Upstream is the address that a standby is set up to stream from; empty if there is none.
 	Upstream string
 	// Config is Patroni's copy of its dynamic configuration; nil if there is none.
@@ -53,47 +88,48 @@ type Dir struct {
 // ErrNotRead means that an observation did not include the data directory.
 var ErrNotRead = errors.New("its data directory was not read")
 
-// Question returns what Read needs.
-func Question(dir string) host.Question {
-	q := host.Question{Globs: []string{itself(dir), path.Join(dir, histories), path.Join(dir, slots)}}
-	for _, name := range files {
-		q.Files = append(q.Files, path.Join(dir, name))
+// Question returns what Read needs, as far as the facts so far show it.
+func Question(facts host.Facts, l Location) host.Question {
+	return host.Question{
+		Globs: []string{itself(l.DataDir), path.Join(l.DataDir, histories), path.Join(l.DataDir, slots)},
+		Files: l.files(facts),
 	}
-	return q
 }
 
 // itself returns a pattern that matches a directory.
 func itself(dir string) string { return dir + "*" }
 
 // Read interprets the answer to Question. After an error, Config is still set if it could be read.
-func Read(facts host.Facts, dir string) (Dir, error) {
+func Read(facts host.Facts, l Location) (Dir, error) {
+	dir := l.DataDir
 	file := func(name string) host.File { return facts.Files[path.Join(dir, name)] }
 	d := Dir{
 		Config:          file(ConfigFile).Content,
 		ConfigSaved:     file(ConfigFile).Changed,
+		Owner:           file(ControlFile).Owner,
+		Histories:       map[int][]Fork{},
 		StartsAsStandby: file(standbySignal).Exists || file(recoveryConf).Exists,
 	}
 	if _, asked := facts.Files[path.Join(dir, ControlFile)]; !asked {
 		return d, ErrNotRead
 	}
-	for _, name := range files {
-		if problem := file(name).Problem; problem != "" {
-			return d, fmt.Errorf("%s cannot be read: %s", path.Join(dir, name), problem)
+	for _, name := range l.files(facts) {
+		if problem := facts.Files[name].Problem; problem != "" {
+			return d, fmt.Errorf("%s cannot be read: %s", name, problem)
 		}
 	}
 	for _, match := range facts.Globs[itself(dir)] {
 		d.Exists = d.Exists || match == dir
 	}
-	for _, history := range facts.Globs[path.Join(dir, histories)] {
-		timeline, _ := strconv.ParseInt(strings.TrimSuffix(path.Base(history), ".history"), 16, 32)
-		d.NewestHistory = max(d.NewestHistory, int(timeline))
+	for _, name := range l.historyFiles(facts) {
+		d.Histories[timelineOf(name)] = parseHistory(facts.Files[name].Content, timelineOf(name))
 	}
 	for _, slot := range facts.Globs[path.Join(dir, slots)] {
 		d.Slots = append(d.Slots, path.Base(slot))
 	}
 
-	if found := upstreamHost.FindSubmatch(slices.Concat(file(recoveryConf).Content, file(settings).Content)); found != nil && d.StartsAsStandby {
-		d.Upstream = string(found[1])
+	if d.StartsAsStandby {
+		d.Upstream = upstreamIn(file(recoveryConf), file(autoSettings), facts.Files[l.settingsFile()])
 	}
 
 	isUnusedCopy := file(backupLabel).Exists && !d.StartsAsStandby
@@ -109,4 +145,14 @@ func Read(facts host.Facts, dir string) (Dir, error) {
 	}
 	d.Exists, d.HasData, d.Control = true, true, control
 	return d, nil
+}
+
+// upstreamIn returns the host in the first of some files that sets primary_conninfo.
+func upstreamIn(files ...host.File) string {
+	for _, file := range files {
+		if found := upstreamHost.FindSubmatch(file.Content); found != nil {
+			return string(found[1])
+		}
+	}
+	return ""
 }

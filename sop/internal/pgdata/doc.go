@@ -1,6 +1,7 @@
-// Package pgdata reads the state of a PostgreSQL instance from its data directory. It runs none of
-// PostgreSQL's programs, and does no I/O: it says which files it needs, and interprets them.
+// Package pgdata reads the state of a PostgreSQL instance from its data directory, without starting
+// the instance. It does no I/O: it says which files and which inspection it needs, and interprets them.
 //
-// A recovery needs it for the instances whose Patroni does not answer. The control file shows the
-// role and the timeline, but not where the WAL ends: only a running instance reports that.
+// The control file shows the role, and the history files show where the timelines fork. Neither
+// shows where the WAL ends. A running instance reports that. For any other, an Inspection runs
+// pg_waldump, which changes nothing.
 package pgdata

@@ -2,7 +2,9 @@ package pgdata
 
 import (
 	"os"
+	"path"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -24,6 +26,7 @@ func TestParseControl(t *testing.T) {
 		file := readControl(t, name)
 		got, err := ParseControl(file)
 		require.NoError(t, err)
+		got.Updated, got.Redo, got.Replayed = time.Time{}, Moment{}, 0 // see TestInspection
 		require.Equal(t, want, got, name)
 
 		file[48]++
@@ -37,19 +40,22 @@ func TestParseControl(t *testing.T) {
 func TestRead(t *testing.T) {
 	read := func(names ...string) (Dir, error) {
 		facts := host.Facts{
-			Files: map[string]host.File{"/d/global/pg_control": {Exists: true, Content: readControl(t, "15-promoted")}},
+			Files: map[string]host.File{
+				"/d/global/pg_control":       {Exists: true, Content: readControl(t, "15-promoted")},
+				"/d/pg_wal/0000001A.history": {Exists: true, Content: []byte("1\t0/A0\tno target\n\n# by hand\n3\t1/B0\tno target\n")},
+			},
 			Globs: map[string][]string{"/d/pg_wal/*.history": {"/d/pg_wal/0000001A.history"}},
 		}
 		for _, name := range names {
-			facts.Files["/d/"+name] = host.File{Exists: true, Content: []byte("port = 1\nprimary_conninfo = 'user=r host=10.0.0.2 port=5432'\n")}
+			facts.Files[path.Join("/d", name)] = host.File{Exists: true, Content: []byte("port = 1\nprimary_conninfo = 'user=r host=10.0.0.2 port=5432'\n")}
 		}
-		return Read(facts, "/d")
+		return Read(facts, Location{DataDir: "/d", ConfigDir: "/etc/pg"})
 	}
-	d, err := read(standbySignal, backupLabel, settings)
+	d, err := read(standbySignal, backupLabel, "../etc/pg/"+settings)
 	require.NoError(t, err)
 	require.True(t, d.HasData && d.StartsAsStandby)
 	require.Equal(t, "10.0.0.2", d.Upstream)
-	require.Equal(t, 26, d.NewestHistory)
+	require.Equal(t, []Fork{{From: 1, To: 3, At: 0xA0}, {From: 3, To: 26, At: 1<<32 | 0xB0}}, d.Histories[26])
 
 	d, err = read(backupLabel)
 	require.NoError(t, err)
@@ -57,6 +63,6 @@ func TestRead(t *testing.T) {
 
 	_, err = read(recoverySignal)
 	require.ErrorContains(t, err, "point-in-time")
-	_, err = Read(host.Facts{}, "/d")
+	_, err = Read(host.Facts{}, Location{DataDir: "/d"})
 	require.ErrorIs(t, err, ErrNotRead)
 }

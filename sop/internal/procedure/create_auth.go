@@ -20,7 +20,7 @@ func (p CreateCluster) authStages(v view.View, formed plan.Condition, getsUsers 
 	needs := []plan.Safeguard{guard.QuorumHolds(), guard.OneCluster(), rootPasswordGiven()}
 	steps := createRootSteps(needs)
 	if getsUsers {
-		steps = append(steps, addClientUsers(v, needs)...)
+		steps = append(steps, addClientUsers(clientUsers(v), needs)...)
 	}
 	steps = append(steps, enableAuthStep(needs), waitForLogins("wait until root can log in", ownLoginAccepted))
 	for i := range steps { // not what a cluster that is being replaced says

@@ -94,14 +94,18 @@ func mayLogInAsRoot(v view.View, c plan.ClientCredentials) bool {
 	return view.CheckReadableOn(v, c.Host, c.Path) != nil || c.User == view.RootName && c.Password == view.RootPassword(v)
 }
 
-// addClientUsers returns the steps that create the users which Patroni and vip-manager log in as.
-func addClientUsers(v view.View, needs []plan.Safeguard) (steps []plan.Step) {
-	var users []string
+// clientUsers returns the users that Patroni and vip-manager log in as, except root.
+func clientUsers(v view.View) (users []string) {
 	for _, c := range plan.ClientLogins(v) {
 		if hasOwnUser(c) && !slices.Contains(users, c.User) {
 			users = append(users, c.User)
 		}
 	}
+	return users
+}
+
+// addClientUsers returns the steps that create some of the clientUsers.
+func addClientUsers(users []string, needs []plan.Safeguard) (steps []plan.Step) {
 	for _, user := range users {
 		steps = append(steps, plan.Step{
 			ID:    plan.StepAddClientUser,

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
@@ -24,24 +25,48 @@ func addPostgresStage(pl *plan.Plan, resume []plan.Step, reconnect step.Endpoint
 	pl.Warnings = append(pl.Warnings, reconnect.Warnings()...)
 }
 
-// announcePause says in a plan, and in its consent, which scopes the new cluster pauses.
+// announcePause says in a plan, and in its consent, which scopes the new cluster pauses, and which
+// instance of each would lead. Only the user can notice an instance that no source names.
 func announcePause(pl *plan.Plan, v view.View, d memberData) {
 	var names []string
 	for _, s := range recovery.Scopes(v, d.snapshot) {
 		names = append(names, s.Name())
 	}
-	if len(names) == 0 || !d.isSeeded || v.ClusterID() == view.ExpectedClusterID(v, d.record.Token) {
+	if len(names) == 0 || !d.isSeeded {
 		return
 	}
-	line := "Patroni of " + strings.Join(names, ", ") + " comes back paused, with its present configuration. " +
-		"It is resumed once the instance with the newest data is the primary, unless it was paused before"
+	if v.ClusterID() == view.ExpectedClusterID(v, d.record.Token) {
+		announceChoices(pl, recovery.PausedScopes(v))
+		return
+	}
+	announce(pl, "Patroni of "+strings.Join(names, ", ")+" comes back paused, with its present configuration. "+
+		"It is resumed once the instance that has the WAL of all others is the primary, unless it was paused before")
+	announceChoices(pl, recovery.Preview(v, d.snapshot, view.SeedOf(v, d.record.Token)))
+	if d.snapshot.Auth && !d.raisesRaftIndex {
+		plan.WarnOfFollowUp(pl, "restart each Patroni that does not reach the new cluster: "+
+			"its token of the old one makes its requests hang")
+	}
+}
+
+func announce(pl *plan.Plan, line string) {
 	pl.Warnings = append(pl.Warnings, line)
 	if pl.Consent != nil {
 		pl.Consent.Shown = append(pl.Consent.Shown, line)
 	}
-	if d.snapshot.Auth && !d.raisesRaftIndex {
-		plan.WarnOfFollowUp(pl, "restart each Patroni that does not reach the new cluster: "+
-			"its token of the old one makes its requests hang")
+}
+
+func announceChoices(pl *plan.Plan, scopes []recovery.Paused) {
+	for _, p := range scopes {
+		for _, line := range p.DescribeChoice() {
+			announce(pl, p.Name()+": "+line)
+		}
+		switch {
+		case p.IsUnused() && slices.ContainsFunc(p.Instances, recovery.Instance.IsRetired):
+			plan.WarnOfFollowUp(pl, fmt.Sprintf("%s stays stopped and paused, because its Patronis are disabled; "+
+				"to use it again, start them and run: %s", p.Name(), advice.Run(advice.TargetCreateCluster)))
+		case !p.IsUnused() && p.ConfigDoubt != "":
+			announce(pl, p.Name()+": it stays paused until you have checked its configuration: "+p.ConfigDoubt)
+		}
 	}
 }
 
@@ -50,10 +75,11 @@ func warnOfStoppedPatronis(pl *plan.Plan, v view.View) {
 	for _, name := range plan.PostgresHosts(v) {
 		h := view.HostOrZero(v, name)
 		c := view.PatroniClient(h)
-		isStopped := h.Facts.Units[c.Unit].Load == "loaded" && !view.RunsClient(h, c)
+		unit := h.Facts.Units[c.Unit]
+		isStopped := unit.Load == "loaded" && unit.Enabled != "disabled" && !view.RunsClient(h, c)
 		if isStopped && plan.UsesCluster(v, plan.EndpointChange{}.RefreshFor(name, c)) {
 			plan.WarnOfFollowUp(pl, fmt.Sprintf("Patroni is stopped on %s, "+
-				"and is started only if its instance may have the newest data; "+
+				"and is started only if its instance is chosen; "+
 				"to start it afterwards: systemctl start %s", name, c.Unit))
 		}
 	}

@@ -67,12 +67,15 @@ func TestRecoveryKeepsTheNewestData(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBothRecoveries(t, func(g *fake.Rig, pg *fake.Postgres, command func() plan.Procedure) {
-				g.World.Machines[last].Patroni.Config = `{"slots":{"cdc":{}}}`
-				g.World.Machines[last].Patroni.ConfigSaved = time.Now()
+				for _, h := range fake.PgHosts {
+					g.World.Machines[h].Patroni.Config = `{"slots":{"cdc":{}}}`
+					g.World.Machines[h].Patroni.ConfigSaved = time.Now()
+				}
 				since(g, pg)
 				p := command()
 				res := g.Must(p)
 				require.Contains(t, strings.Join(res.Plan.Consent.Shown, "\n"), "Patroni of pg-test comes back paused")
+				require.Contains(t, res.Plan.Consent.Shown, "pg-test: choice: pg-test-2 on "+last)
 				require.Contains(t, endingOf(p, res), "Safe to walk away")
 				require.Equal(t, last, pg.Leader)
 				require.JSONEq(t, `{"slots":{"cdc":{}}}`, patroniConfig(g))
@@ -158,8 +161,77 @@ func TestRecoveryDistrustsAPrimaryOnAnOldTimeline(t *testing.T) {
 	inBothRecoveries(t, func(g *fake.Rig, pg *fake.Postgres, command func() plan.Procedure) {
 		pg.Timeline, g.World.Machines[pg.Leader].Patroni.Behind = 2, 1
 		g.Waive = []string{"postgres-leader"}
-		mustStayPaused(g, command(), "is on a later timeline")
+		mustStayPaused(g, command(), "runs as a primary, but pg-test-1 on [0-9.]+ has WAL that it lacks")
 		require.NotContains(t, string(g.Etcd().Keys["/pg/pg-test/leader"].GetValue()), "pg-test")
+	})
+}
+
+func TestRecoveryGoesOnWithoutAnInstanceThatCannotStart(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	other, last := fake.PgHosts[0], fake.PgHosts[1]
+	inBothRecoveries(t, func(g *fake.Rig, pg *fake.Postgres, command func() plan.Procedure) {
+		g.CutPower(pg)
+		g.World.Machines[other].Patroni.Lacks = 16
+		g.World.Machines[last].Patroni.Broken = true
+		p := command()
+		res, err := g.Operator().Do(p)
+		ending := strings.Join(strings.Fields(output.Ending{Procedure: p, Result: res, Err: err}.Text()), " ")
+		require.Contains(t, ending, "give it up with -waive=postgres-leader:"+last)
+		require.True(t, g.World.Machines[other].Patroni.Down, "only the chosen instance is started")
+
+		g.Waive = []string{"postgres-leader:" + last}
+		g.Must(command())
+		require.Equal(t, other, pg.Leader)
+		requireResumed(g)
+	})
+}
+
+func TestRecoveryAsksWhenTheConfigurationsDisagree(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	inBothRecoveries(t, func(g *fake.Rig, pg *fake.Postgres, command func() plan.Procedure) {
+		g.World.Machines[fake.PgHosts[0]].Patroni.Config = `{"slots":{"cdc":{}}}`
+		mustStayPaused(g, command(), "differs in slots")
+		g.Waive = []string{"postgres-config:pg-test"}
+		g.Must(command())
+		requireResumed(g)
+	})
+}
+
+func TestRecoveryLeavesARetiredClusterOff(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	inBothRecoveries(t, func(g *fake.Rig, pg *fake.Postgres, command func() plan.Procedure) {
+		g.CutPower(pg)
+		for _, h := range fake.PgHosts {
+			g.World.Machines[h].Patroni.On, g.World.Machines[h].Patroni.Disabled = false, true
+		}
+		p := command()
+		require.Contains(t, endingOf(p, g.Must(p)), "pg-test stays stopped and paused")
+		for _, h := range fake.PgHosts {
+			require.False(t, g.World.Machines[h].Patroni.On)
+		}
+	})
+}
+
+// The last release started the stopped replicas, and its record has no position of the snapshot.
+func TestRecoveryOfAnEarlierReleaseIsFinished(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	other, last := fake.PgHosts[0], fake.PgHosts[1]
+	inBothRecoveries(t, func(g *fake.Rig, pg *fake.Postgres, command func() plan.Procedure) {
+		g.Demote(pg)
+		g.CutPower(pg)
+		g.World.Machines[other].Patroni.Lacks = 16
+		g.KillAt(command(), "start PostgreSQL if it may have the newest data")
+		record := `{"prefix":"/pg/pg-test/","hosts":["` + other + `","` + last + `"],"had_members":true}`
+		g.Etcd().Keys["/etcdrill/paused/pg/pg-test/"].Value = []byte(record)
+		g.World.Machines[other].Patroni.Down = false
+		time.Sleep(time.Minute)
+		g.Must(command())
+		require.Equal(t, last, pg.Leader)
+		requireResumed(g)
 	})
 }
 

@@ -102,6 +102,7 @@ func (p Restore) Plan(v view.View) (plan.Plan, error) {
 			p.prepareStages(v, data),
 			data.stages(v, canPause),
 			p.startStages(v, data),
+			p.userStages(v, record),
 			[]plan.Stage{stage("update the endpoint lists", forOthers...)},
 		),
 	}
@@ -110,6 +111,7 @@ func (p Restore) Plan(v view.View) (plan.Plan, error) {
 	}
 	warnOfStoppedPatronis(&pl, v)
 	announcePause(&pl, v, data)
+	p.announceLogins(&pl, v, record)
 	resume := step.ResumeScopes(v, view.ExpectedClusterID(v, record.Token), p.Snapshot)
 	addPostgresStage(&pl, resume, step.ReconnectPostgres(v, record.Token), forPostgres...)
 	addStages(&pl, finishRestore(v, data))

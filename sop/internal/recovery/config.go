@@ -38,16 +38,23 @@ func (c dynamicConfig) with(name, value string) dynamicConfig {
 	return changed
 }
 
-// sameSettings reports whether two configurations differ at most in the pause, and in the timeouts
-// that Patroni corrects in its own copy.
-func (c dynamicConfig) sameSettings(other dynamicConfig) bool {
-	for _, name := range []string{"pause", "ttl", "loop_wait", "retry_timeout"} {
-		c, other = c.with(name, ""), other.with(name, "")
-	}
+func (c dynamicConfig) sameSettings(other dynamicConfig) bool { return len(c.differences(other)) == 0 }
+
+// differences returns the names of the settings in which two configurations differ. It leaves out the
+// pause, and the timeouts that Patroni corrects in its own copy.
+func (c dynamicConfig) differences(other dynamicConfig) (names []string) {
 	var a, b map[string]any // JSON of any shape
 	_ = json.Unmarshal([]byte(c.String()), &a)
 	_ = json.Unmarshal([]byte(other.String()), &b)
-	return reflect.DeepEqual(a, b)
+	both := slices.AppendSeq(slices.Collect(maps.Keys(a)), maps.Keys(b))
+	slices.Sort(both)
+	for _, name := range slices.Compact(both) {
+		isIgnored := slices.Contains([]string{"pause", "ttl", "loop_wait", "retry_timeout"}, name)
+		if !isIgnored && !reflect.DeepEqual(a[name], b[name]) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 func (c dynamicConfig) text(name string) string {

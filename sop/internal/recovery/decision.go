@@ -1,41 +1,61 @@
 package recovery
 
 import (
-	"cmp"
+	"encoding/json"
 	"fmt"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/sop/internal/pgdata"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// A Decision says which instance of a paused scope has all committed rows, and what speaks against that.
+// A Decision says which instance of a paused scope leads, and what speaks against that.
 type Decision struct {
-	// Primary is that instance. It is zero in a standby cluster, after a Conflict, and until the
-	// instances in ToStart have reported their positions.
+	// Primary is that instance. It is zero if no instance can lead. In a standby cluster, it is only
+	// the instance whose Patroni has to run, because Patroni elects the leader there.
 	Primary Instance
-	// ToStart are the instances whose PostgreSQL has to run next.
-	ToStart []Instance
-	// Conflict says which facts contradict each other. Only a person can resolve that.
-	Conflict string
-	// Unknown are the instances that may have rows which the others lack. A waiver gives them up.
-	Unknown []Instance
+	// Doubts are the instances that may have rows which Primary lacks. It leads once all are given up.
+	Doubts []Doubt
 	// ConfigDoubt says why the dynamic configuration may be outdated.
 	ConfigDoubt string
 }
 
-// Decide reads the instances of a scope. It is a pure function of their state, so it can be repeated
-// after each step, and in a later run.
-func Decide(s Scope, pause view.Pause) Decision {
-	known := filter(s.Instances, func(i Instance) bool { return i.Unread == nil && i.hasData() })
-	d := choose(known, pause.Primary)
-	if s.config().isStandbyCluster() && d.Conflict == "" {
-		d = forStandbyCluster(d)
+// A standing is what the keys, the record of the pause and the waivers say about an instance.
+type standing struct {
+	isGivenUp     bool
+	isLastPrimary bool // when etcd was lost
+	isConfirmed   bool // as the last primary, so no instance was promoted after it
+	isElected     bool // the key "failover" names it
+	isSnapshot    bool // it stands for the position in the snapshot
+	hasSource     bool // it is in a standby cluster, so all its WAL comes from another cluster
+	// abandonedAt is where an earlier failover has left its timeline; zero if none has.
+	abandonedAt pgdata.LSN
+}
+
+// Decide applies the rule to a scope. It is a pure function of the state of the instances, so it can
+// be repeated after each step, and in a later run.
+func Decide(s Scope, pause view.Pause, waived []string) Decision {
+	all := slices.Clone(s.Instances)
+	for n := range all {
+		all[n].standing = s.standingOf(all[n], pause, waived)
 	}
-	d.Unknown = filter(s.Instances, func(i Instance) bool { return d.mayHaveMoreRows(i, s, pause) })
-	d.ConfigDoubt = pause.ConfigDoubt
+	canLead := func(i Instance) bool { return i.hasData() && i.Unread == nil && s.hindranceOf(i) == "" }
+	isKept := func(i Instance) bool { return canLead(i) && !i.standing.isGivenUp }
+	if !slices.ContainsFunc(all, isKept) { // waivers for all of them do not say which to keep
+		for n := range all {
+			all[n].standing.isGivenUp = all[n].standing.isGivenUp && !canLead(all[n])
+		}
+	}
+	// An instance that is given up is not started. If it runs, it still leads unless it lacks something.
+	candidates := filter(all, func(i Instance) bool { return isKept(i) || canLead(i) && i.isUp() })
+	d := Decision{ConfigDoubt: pause.ConfigDoubt}
+	if len(candidates) > 0 {
+		d.Primary, d.Doubts = choose(candidates, append(all, s.snapshotInstance(pause, waived)...))
+	}
 	mayHaveLed := []Instance{d.Primary}
 	if s.config().isStandbyCluster() { // any of them may have been promoted
-		mayHaveLed = slices.Concat(known, d.Unknown)
+		mayHaveLed = all
 	}
 	wasUnread := func(i Instance) bool { return slices.Contains(pause.MayHaveNewerConfig, i.Host) }
 	if i, found := find(mayHaveLed, wasUnread); found && d.ConfigDoubt == "" {
@@ -44,126 +64,82 @@ func Decide(s Scope, pause view.Pause) Decision {
 	return d
 }
 
-// choose finds the newest data among instances that were read. demoted may be empty.
-func choose(known []Instance, demoted string) Decision {
-	if len(known) == 0 {
-		return Decision{}
+func (s Scope) standingOf(i Instance, pause view.Pause, waived []string) standing {
+	isNamed := func(name string) bool { return name != "" && name == i.Name }
+	st := standing{
+		isGivenUp:     isWaived(waived, i.Host),
+		isLastPrimary: isNamed(pause.Primary),
+		isConfirmed:   isNamed(pause.Primary) && pause.Confirmed,
+		isElected:     isNamed(s.failoverCandidate()),
+		hasSource:     s.config().isStandbyCluster() && !i.IsPrimary(),
 	}
-	first := known[0]
-	differs := func(i Instance) bool { return i.systemID() != first.systemID() }
-	if other, found := find(known, differs); found {
-		return conflict("%s and %s have different system identifiers", first, other)
-	}
-	if primary, found := find(known, isRunningPrimary); found {
-		return checkPrimary(primary, known)
-	}
-	newest := slices.MaxFunc(known, compareData).possibleTimeline()
-	mayBeNewest := func(i Instance) bool { return i.IsPrimary() && i.possibleTimeline() == newest }
-	if primary, found := find(known, mayBeNewest); found {
-		return unlessBranched(checkPrimary(primary, known), known, demoted)
-	}
-	replicas := filter(known, func(i Instance) bool { return !i.IsPrimary() })
-	return unlessBranched(chooseReplica(replicas, demoted), known, demoted)
-}
-
-// unlessBranched doubts the choice of a later timeline if an earlier one has gone on beside it. The
-// later one may be a dead end, as after a promotion by hand.
-func unlessBranched(d Decision, known []Instance, demoted string) Decision {
-	wentOn := func(i Instance) bool {
-		isLonger := i.position() > d.Primary.position() || demoted != "" && i.Name == demoted
-		return i.timeline() < d.Primary.timeline() && isLonger
-	}
-	if i, found := find(known, wentOn); found {
-		return conflict("%s is on the latest timeline, but %s has gone on with an earlier one", d.Primary, i)
-	}
-	return d
-}
-
-// checkPrimary accepts a running or stopped primary unless another instance contradicts it. A primary
-// writes its WAL before it sends it, so no replica on its timeline can have more.
-func checkPrimary(primary Instance, known []Instance) Decision {
-	if primary.possibleTimeline() > primary.timeline() {
-		return conflict("%s was stopped in the middle of a promotion or a rewind", primary)
-	}
-	for _, other := range known {
-		isRival := other.IsPrimary() && (other.Runs() || other.timeline() == primary.timeline())
-		isAhead := other.timeline() == primary.timeline() && other.Data.Checkpoint > primary.position()
-		switch {
-		case other.Host == primary.Host && other.Config.Path == primary.Config.Path:
-		case isRival:
-			return conflict("%s and %s are both primaries", primary, other)
-		case other.timeline() > primary.timeline():
-			return conflict("%s is a primary, but %s is on a later timeline", primary, other)
-		case isAhead && !primary.Runs():
-			return conflict("%s was the primary, but %s has a later checkpoint", primary, other)
+	for _, f := range pause.Failovers {
+		isOnOldTimeline := f.SystemID == i.WAL.SystemID && f.Fork.From == i.WAL.Timeline
+		// Somebody may have gone back to the old timeline since. Its later rows count again then.
+		wasUsedSince := st.isLastPrimary || i.lastWrite().After(f.HeldAt)
+		if isOnOldTimeline && !wasUsedSince {
+			st.abandonedAt = f.Fork.At
 		}
 	}
-	if primary.Runs() {
-		return Decision{Primary: primary}
-	}
-	return Decision{Primary: primary, ToStart: []Instance{primary}}
+	return st
 }
 
-// chooseReplica finds the replica with the most WAL. The files of a stopped one do not show where its
-// WAL ends, so it is started first, unless the demoted primary is known.
-func chooseReplica(replicas []Instance, demoted string) Decision {
-	wasPrimary := func(i Instance) bool { return demoted != "" && i.Name == demoted }
-	best := slices.MaxFunc(replicas, func(a, b Instance) int {
-		return cmp.Or(
-			compareData(a, b),
-			compareBool(a.mayBePromoted(), b.mayBePromoted()),
-			compareBool(wasPrimary(a), wasPrimary(b)),
-			cmp.Compare(len(a.Data.Slots), len(b.Data.Slots)),
-			compareBool(!a.Streams(), !b.Streams()),
-		)
-	})
-	stopped := filter(replicas, func(i Instance) bool { return !i.Runs() })
-	if len(stopped) > 0 && !(best.Runs() && wasPrimary(best)) {
-		mayBecomePrimary := func(i Instance) bool { return i.IsStopped() && !i.startsAsStandby() }
-		if i, found := find(stopped, mayBecomePrimary); found {
-			return conflict("%s was a replica, but it has no standby.signal", i)
-		}
-		return Decision{ToStart: stopped}
+// snapshotInstance returns the position in the snapshot as one more instance, if it has one. The
+// waiver for the instance that had this position covers it, and so does one for the scope.
+func (s Scope) snapshotInstance(pause view.Pause, waived []string) []Instance {
+	if pause.Leader == nil {
+		return nil
 	}
-	if i, found := find(replicas, func(i Instance) bool { return i.position() == 0 }); found {
-		return conflict("%s reports no WAL position", i)
+	i := Instance{Host: s.Name(), Name: pause.Leader.Name, WAL: pause.Leader.WAL}
+	i.Data.HasData, i.Data.InRecovery = true, true
+	if had, found := s.named(i.Name); found && isWaived(waived, had.Host) {
+		i.Host = had.Host
 	}
-	if !best.mayBePromoted() {
-		return conflict("%s has the newest data, but its tags forbid a promotion", best)
-	}
-	return Decision{Primary: best}
+	i.standing = standing{isSnapshot: true, isGivenUp: isWaived(waived, i.Host), hasSource: s.config().isStandbyCluster()}
+	return []Instance{i}
 }
 
-// forStandbyCluster leaves the choice to Patroni: all rows of a standby cluster come from its source.
-func forStandbyCluster(d Decision) Decision {
-	if d.Primary.IsPrimary() {
-		return conflict("%s is a primary, but the configuration has standby_cluster", d.Primary)
+// walOwedBy returns the part of an instance's WAL that a leader must have.
+func (i Instance) walOwedBy(leader Instance) pgdata.WAL {
+	if i.standing.isSnapshot && leader.standing.isConfirmed { // it has led since the snapshot
+		return leader.WAL
 	}
-	return Decision{}
+	owed := i.WAL
+	if at := i.standing.abandonedAt; at != 0 {
+		owed.End = min(owed.End, at)
+	}
+	// These positions say nothing: they move while they are read, or the leader's is only a lower bound.
+	followsLeader := i.Streams() && leader.runsAsPrimary()
+	mayBeInLeader := i.standing.isSnapshot && leader.EndUnknown != nil
+	if owed.Timeline == leader.WAL.Timeline && (followsLeader || mayBeInLeader || i.standing.hasSource) {
+		owed.End = 0
+	}
+	return owed
 }
 
-// mayHaveMoreRows reports whether an instance whose data cannot be seen may have been a later primary.
-func (d Decision) mayHaveMoreRows(i Instance, s Scope, pause view.Pause) bool {
-	isLastPrimary := pause.Primary != "" && d.Primary.Name == pause.Primary
+// hindranceOf says what keeps an instance from leading whatever its WAL is, or returns "".
+func (s Scope) hindranceOf(i Instance) hindrance {
 	switch {
-	case i.Unread == nil && i.hasData():
-		return false
-	case isLastPrimary && pause.Confirmed:
-		return false
-	case i.Unread != nil:
-		return !d.Primary.feeds(i)
-	case isRunningPrimary(d.Primary):
-		return false
-	case !i.Data.Exists && !i.isAbsent: // its disk may not be mounted
-		return true
+	case i.isDisabled:
+		return patroniIsDisabled
+	case i.Config.Unit == "" && !i.PatroniRuns && !i.Answers():
+		return patroniHasNoUnit
+	case s.config().isStandbyCluster() && i.IsPrimary():
+		return primaryInStandbyCluster
+	case !s.config().isStandbyCluster() && !i.IsPrimary() && !i.mayBePromoted():
+		return tagsForbidPromotion
 	}
-	return !s.config().isStandbyCluster() && !isLastPrimary && !d.Primary.IsPrimary()
+	return ""
 }
 
-func conflict(format string, instances ...fmt.Stringer) Decision {
-	var names []any // for fmt
-	for _, i := range instances {
-		names = append(names, i)
-	}
-	return Decision{Conflict: fmt.Sprintf(format, names...)}
+// failoverCandidate returns the instance that the key "failover" names, or "".
+func (s Scope) failoverCandidate() string {
+	var pending struct{ Member string }
+	_ = json.Unmarshal([]byte(s.keys["failover"]), &pending) // there is usually none
+	return pending.Member
+}
+
+func isWaived(waived []string, host string) bool {
+	forHost := safeguard.OnHost(safeguard.PostgresLeader, host)
+	return slices.Contains(waived, safeguard.PostgresLeader) || slices.Contains(waived, forHost)
 }

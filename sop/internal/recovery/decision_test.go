@@ -8,155 +8,220 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/pgdata"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
+// forkAt is where each timeline of these tests leaves the one before.
+const forkAt = 7
+
 // instance builds an instance from words such as "a stopped primary".
-func instance(words string, timeline int, position int64) Instance {
+func instance(words string, timeline int, end pgdata.LSN) Instance {
 	name, _, _ := strings.Cut(words, " ")
 	is := func(word string) bool { return strings.Contains(words, word) }
-	i := Instance{Host: name, Name: name}
-	i.Config.Path = "/etc/patroni.yml"
+	i := Instance{Host: name, Name: name, isDisabled: is("disabled")}
+	i.Config.Path, i.Config.Unit, i.Config.NoFailover = "/etc/patroni.yml", "patroni.service", is("nofailover")
 	switch {
 	case is("silent"):
 		i.Unread = errors.New("silent")
 		return i
-	case is("empty"), is("unmounted"):
-		i.Data.Exists = is("empty")
+	case is("empty"):
 		return i
 	}
-	control := pgdata.Control{SystemID: "1", InRecovery: is("replica"), Timeline: timeline, Checkpoint: pgdata.LSN(position)}
-	i.Data = pgdata.Dir{Exists: true, HasData: true, Control: control, StartsAsStandby: is("replica") && !is("no-signal")}
-	i.Status.State = "stopped"
+	i.Data = pgdata.Dir{HasData: true, StartsAsStandby: is("replica")}
+	i.Data.InRecovery, i.Data.Updated = is("replica"), time.Unix(100, 0)
+	i.WAL = pgdata.WAL{SystemID: "1", Timeline: timeline, End: end}
+	if timeline == 2 {
+		i.WAL.Forks = []pgdata.Fork{{From: 1, To: 2, At: forkAt}}
+	}
 	if is("running") {
-		i.Status.State, i.Status.Timeline, i.Status.Written, i.Status.Role = "running", timeline, position, "replica"
+		i.Status.State, i.Status.Role = "running", "replica"
 	}
 	if is("running primary") {
 		i.Status.Role = "primary"
 	}
+	i.inspection.Runs = is("by hand")
 	if is("foreign") {
-		i.Data.SystemID = "2"
+		i.WAL.SystemID = "2"
 	}
-	if is("heard") {
-		i.Data.NewestHistory = timeline + 1
+	if is("uninspected") {
+		i.EndUnknown = errors.New("pg_waldump was not found")
 	}
 	if is("feeds") {
-		i.Status.Senders = []Sender{{Name: "b"}}
+		i.Status.Senders = []Sender{{Name: "b", State: "streaming"}}
 	}
-	if is("nofailover") {
-		i.Status.Tags.Priority = new(0)
+	if is("streaming") {
+		i.Status.Replication = "streaming"
 	}
 	if is("slot") {
 		i.Data.Slots = []string{"cdc"}
 	}
+	if is("checkpoint") {
+		i.Data.Redo = pgdata.Moment{Timeline: timeline, End: end, Time: time.Unix(150, 0)}
+	}
+	if is("restarted") {
+		i.Data.Updated = time.Unix(200, 0)
+	}
 	return i
-}
-
-func describe(d Decision) string {
-	var words []string
-	if d.Primary.Name != "" {
-		words = append(words, "primary "+d.Primary.Name)
-	}
-	for _, i := range d.ToStart {
-		words = append(words, "start "+i.Name)
-	}
-	for _, i := range d.Unknown {
-		words = append(words, "unknown "+i.Name)
-	}
-	if d.Conflict != "" {
-		words = append(words, "conflict")
-	}
-	if d.ConfigDoubt != "" {
-		words = append(words, "config")
-	}
-	return strings.Join(words, ", ")
 }
 
 func TestDecide(t *testing.T) {
 	const standby = `{"standby_cluster":{"host":"source"}}`
 	demotedA, confirmedA := view.Pause{Primary: "a"}, view.Pause{Primary: "a", Confirmed: true}
+	failedOver := view.Pause{Failovers: []view.Failover{
+		{SystemID: "1", Fork: pgdata.Fork{From: 1, At: forkAt}, HeldAt: time.Unix(150, 0)},
+	}}
+	ledB := view.Pause{Leader: &view.SnapshotLeader{Name: "b", WAL: pgdata.WAL{SystemID: "1", Timeline: 2, End: 9}}}
 	for name, c := range map[string]struct {
-		a, b   Instance
-		pause  view.Pause
-		config string
-		want   string
+		a, b    Instance
+		pause   view.Pause
+		config  string
+		waive   string // hosts
+		leader  string
+		refusal string // a part of what was found
 	}{
-		"a running primary":         {a: instance("a running primary", 1, 9), b: instance("b stopped replica", 1, 5), want: "primary a"},
-		"a crashed primary":         {a: instance("a stopped primary", 1, 5), b: instance("b running replica", 1, 5), want: "primary a, start a"},
-		"a replaced primary":        {a: instance("a stopped primary", 1, 5), b: instance("b running replica", 2, 9), want: "primary b"},
-		"an old crashed primary":    {a: instance("a stopped primary", 1, 5), b: instance("b stopped primary", 2, 9), want: "primary b, start b"},
-		"a dead branch":             {a: instance("a stopped primary", 1, 9), b: instance("b stopped primary", 2, 5), want: "conflict"},
-		"a dead branch, when idle":  {a: instance("a running replica", 1, 5), b: instance("b running replica", 2, 9), pause: demotedA, want: "conflict"},
-		"equal WAL, and a slot":     {a: instance("a running replica", 1, 9), b: instance("b running replica slot", 1, 9), want: "primary b"},
-		"demoted, a missing disk":   {a: instance("a running replica", 1, 9), b: instance("b unmounted", 0, 0), pause: demotedA, want: "primary a, unknown b"},
-		"a silent standby":          {a: instance("a stopped replica", 1, 5), b: instance("b silent", 0, 0), config: standby, pause: view.Pause{MayHaveNewerConfig: []string{"b"}}, want: "unknown b, config"},
-		"a standby that was unread": {a: instance("a running replica", 2, 9), b: instance("b stopped replica", 1, 5), config: standby, pause: view.Pause{MayHaveNewerConfig: []string{"a"}}, want: "config"},
-		"a later history file":      {a: instance("a stopped primary", 1, 9), b: instance("b stopped replica heard", 1, 5), want: "start b"},
-		"stopped replicas":          {a: instance("a stopped replica", 1, 5), b: instance("b running replica", 1, 9), want: "start a"},
-		"the most WAL":              {a: instance("a running replica", 1, 5), b: instance("b running replica", 1, 9), pause: demotedA, want: "primary b"},
-		"equal WAL":                 {a: instance("a running replica", 1, 9), b: instance("b running replica", 1, 9), pause: view.Pause{Primary: "b"}, want: "primary b"},
-		"a demoted primary":         {a: instance("a running replica", 1, 9), b: instance("b stopped replica", 1, 5), pause: demotedA, want: "primary a"},
-		"a silent host":             {a: instance("a running replica", 1, 9), b: instance("b silent", 0, 0), pause: demotedA, want: "primary a, unknown b"},
-		"an unconfirmed primary":    {a: instance("a running primary", 1, 9), b: instance("b silent", 0, 0), want: "primary a, unknown b"},
-		"a confirmed primary":       {a: instance("a running primary", 1, 9), b: instance("b silent", 0, 0), pause: confirmedA, want: "primary a"},
-		"a silent host streams":     {a: instance("a running primary feeds", 1, 9), b: instance("b silent", 0, 0), want: "primary a"},
-		"a wiped replica":           {a: instance("a stopped primary", 1, 9), b: instance("b empty", 0, 0), want: "primary a, start a"},
-		"a wiped primary":           {a: instance("a running replica", 1, 9), b: instance("b empty", 0, 0), want: "primary a, unknown b"},
-		"a missing disk":            {a: instance("a stopped primary", 1, 9), b: instance("b unmounted", 0, 0), want: "primary a, start a, unknown b"},
-		"two running primaries":     {a: instance("a running primary", 2, 9), b: instance("b running primary", 1, 5), want: "conflict"},
-		"two crashed primaries":     {a: instance("a stopped primary", 1, 9), b: instance("b stopped primary", 1, 5), want: "conflict"},
-		"a stale running primary":   {a: instance("a running primary", 1, 9), b: instance("b stopped replica", 2, 5), want: "conflict"},
-		"a rolled back primary":     {a: instance("a stopped primary", 1, 5), b: instance("b stopped replica", 1, 9), want: "conflict"},
-		"an interrupted rewind":     {a: instance("a stopped primary heard", 1, 9), b: instance("b running replica", 2, 9), want: "conflict"},
-		"another database":          {a: instance("a running primary", 1, 9), b: instance("b stopped replica foreign", 1, 5), want: "conflict"},
-		"no standby.signal":         {a: instance("a stopped replica no-signal", 1, 5), b: instance("b running replica", 1, 9), want: "conflict"},
-		"nofailover has the most":   {a: instance("a running replica nofailover", 1, 9), b: instance("b running replica", 1, 5), want: "conflict"},
-		"a standby cluster":         {a: instance("a stopped replica", 1, 9), b: instance("b running replica", 1, 5), config: standby, want: ""},
-		"a promoted standby":        {a: instance("a stopped primary", 2, 9), b: instance("b running replica", 1, 5), config: standby, want: "conflict"},
-		"the config of a replica":   {a: instance("a stopped primary", 1, 9), b: instance("b empty", 0, 0), pause: view.Pause{MayHaveNewerConfig: []string{"a"}}, want: "primary a, start a, config"},
-		"the config of a snapshot":  {a: instance("a running primary", 1, 9), b: instance("b empty", 0, 0), pause: view.Pause{ConfigDoubt: "old"}, want: "primary a, config"},
+		"a running primary":  {a: instance("a running primary", 1, 9), b: instance("b stopped replica", 1, 5), leader: "a"},
+		"a crashed primary":  {a: instance("a stopped primary", 1, 5), b: instance("b running replica", 1, 5), leader: "a"},
+		"a replaced primary": {a: instance("a stopped primary", 1, forkAt), b: instance("b stopped replica", 2, 9), leader: "b"},
+		"the most WAL":       {a: instance("a running replica", 1, 5), b: instance("b stopped replica", 1, 9), pause: demotedA, leader: "b"},
+		"equal WAL":          {a: instance("a stopped replica", 1, 9), b: instance("b running replica", 1, 9), pause: demotedA, leader: "a"},
+		"equal WAL, a slot":  {a: instance("a running replica", 1, 9), b: instance("b running replica slot", 1, 9), leader: "b"},
+		"promoted by hand":   {a: instance("a running replica", 1, forkAt), b: instance("b primary by hand", 2, 9), pause: demotedA, leader: "b"},
+		"a moving position":  {a: instance("a running primary", 1, 8), b: instance("b running replica streaming", 1, 9), leader: "a"},
+
+		"a dead branch":           {a: instance("a stopped primary", 1, 8), b: instance("b stopped primary", 2, 99), refusal: "have diverged"},
+		"a dead branch, given up": {a: instance("a stopped primary", 1, 8), b: instance("b stopped primary", 2, 99), waive: "b", leader: "a"},
+		"both are given up":       {a: instance("a stopped primary", 1, 8), b: instance("b stopped primary", 2, 99), waive: "a b", refusal: "give up every instance"},
+		"an earlier failover":     {a: instance("a stopped primary", 1, 8), b: instance("b stopped primary", 2, 9), pause: failedOver, leader: "b"},
+		"a failover, undone":      {a: instance("a stopped primary restarted", 1, 8), b: instance("b stopped primary", 2, 9), pause: failedOver, refusal: "have diverged"},
+
+		"a silent host":            {a: instance("a running replica", 1, 9), b: instance("b silent", 0, 0), pause: demotedA, refusal: "b on b cannot be read"},
+		"an unconfirmed primary":   {a: instance("a running primary", 1, 9), b: instance("b silent", 0, 0), refusal: "b on b cannot be read"},
+		"a confirmed primary":      {a: instance("a running primary", 1, 9), b: instance("b silent", 0, 0), pause: confirmedA, leader: "a"},
+		"confirmed, and overtaken": {a: instance("a running primary", 1, 9), b: instance("b stopped primary uninspected", 2, 8), pause: confirmedA, refusal: "have diverged"},
+		"a silent host streams":    {a: instance("a running primary feeds", 1, 9), b: instance("b silent", 0, 0), leader: "a"},
+		"an empty directory":       {a: instance("a stopped primary", 1, 9), b: instance("b empty", 0, 0), refusal: "b on b has no data"},
+		"no pg_waldump":            {a: instance("a stopped primary", 1, 9), b: instance("b stopped replica uninspected", 1, 5), refusal: "pg_waldump was not found"},
+		"no pg_waldump, given up":  {a: instance("a stopped primary uninspected", 1, 9), b: instance("b stopped replica uninspected", 1, 5), waive: "b", leader: "a"},
+		"no data at all":           {a: instance("a silent", 0, 0), b: instance("b empty", 0, 0), waive: "a b", refusal: "the data of no instance"},
+
+		"behind the snapshot":       {a: instance("a stopped primary", 1, 5), b: instance("b stopped replica", 1, 5), pause: ledB, refusal: "when the snapshot was taken"},
+		"the snapshot is given up":  {a: instance("a stopped primary", 1, 5), b: instance("b stopped replica", 1, 5), pause: ledB, waive: "shop", leader: "a"},
+		"its leader is given up":    {a: instance("a stopped primary", 1, 5), b: instance("b empty", 0, 0), pause: ledB, waive: "b", leader: "a"},
+		"two running primaries":     {a: instance("a running primary", 2, 9), b: instance("b primary by hand", 1, 5), refusal: "both run as primaries"},
+		"a given-up primary runs":   {a: instance("a stopped primary", 2, 9), b: instance("b running primary", 1, 8), waive: "b", refusal: "still runs as a primary"},
+		"a stale running primary":   {a: instance("a running primary", 1, 5), b: instance("b stopped replica", 2, 9), refusal: "a on a runs as a primary, but b on b has WAL"},
+		"two primaries, a timeline": {a: instance("a stopped primary", 1, 9), b: instance("b stopped primary", 1, 5), refusal: "different records"},
+		"an older copy":             {a: instance("a stopped primary", 1, 5), b: instance("b stopped replica checkpoint", 1, 9), leader: "b"},
+		"an older copy has run":     {a: instance("a stopped primary restarted", 1, 5), b: instance("b stopped replica checkpoint", 1, 9), refusal: "different records"},
+		"another database":          {a: instance("a running primary", 1, 9), b: instance("b stopped replica foreign", 2, 9), refusal: "system identifiers"},
+
+		"it cannot start":          {a: instance("a stopped replica", 1, 5), b: instance("b stopped replica", 1, 9), waive: "b", leader: "a"},
+		"given up, but it runs":    {a: instance("a stopped replica", 1, 5), b: instance("b running replica", 1, 9), waive: "b", leader: "b"},
+		"nofailover has the most":  {a: instance("a stopped replica nofailover", 1, 9), b: instance("b running replica", 1, 5), refusal: "tags forbid"},
+		"nofailover is given up":   {a: instance("a stopped replica nofailover", 1, 9), b: instance("b running replica", 1, 5), waive: "a", leader: "b"},
+		"disabled has the most":    {a: instance("a stopped primary disabled", 1, 9), b: instance("b running replica", 1, 5), refusal: "Patroni is disabled"},
+		"disabled has as much":     {a: instance("a stopped primary disabled", 1, 9), b: instance("b stopped replica", 1, 9), leader: "b"},
+		"a standby cluster":        {a: instance("a running replica", 1, 9), b: instance("b running replica", 1, 5), config: standby, leader: "a"},
+		"a promoted standby":       {a: instance("a stopped primary", 2, 9), b: instance("b running replica", 1, 5), config: standby, refusal: "has standby_cluster"},
+		"a standby was unread":     {a: instance("a running replica", 2, 9), b: instance("b stopped replica", 1, 5), config: standby, pause: view.Pause{MayHaveNewerConfig: []string{"b"}}, refusal: "may be outdated"},
+		"the config of a replica":  {a: instance("a stopped primary", 1, 9), b: instance("b stopped replica", 1, 5), pause: view.Pause{MayHaveNewerConfig: []string{"a"}}, refusal: "may be outdated"},
+		"the config of a snapshot": {a: instance("a running primary", 1, 9), b: instance("b stopped replica", 1, 5), pause: view.Pause{ConfigDoubt: "old"}, refusal: "may be outdated"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, instances := range [][]Instance{{c.a, c.b}, {c.b, c.a}} {
-				scope := Scope{Instances: instances, keys: map[string]string{"config": c.config}}
-				require.Equal(t, c.want, describe(Decide(scope, c.pause)))
+				scope := Scope{Prefix: "/pg/shop/", Instances: instances, keys: map[string]string{"config": c.config}}
+				p, refusal := decideWith(scope, c.pause, strings.Fields(c.waive))
+				if c.leader != "" {
+					require.Nil(t, refusal)
+					require.Equal(t, c.leader, p.Primary.Name)
+					continue
+				}
+				require.NotNil(t, refusal, "%s is chosen", p.Primary)
+				require.Contains(t, refusal.Found, c.refusal)
+				require.Regexp(t, "-waive=|same command again", refusal.Hint)
+				require.NotContains(t, refusal.Hint, "empty")
 			}
 		})
 	}
 }
 
-func TestADoubtedConfigDropsNoSlot(t *testing.T) {
-	primary := instance("a running primary", 1, 9)
-	primary.Data.Slots = []string{"cdc", "known", "pg_2"}
+// decideWith applies the rule and the safeguards, with waivers for some hosts.
+func decideWith(s Scope, pause view.Pause, givenUp []string) (Paused, *plan.Refusal) {
+	var v view.View
+	waived := advice.WaiversPerHost(safeguard.PostgresLeader, givenUp)
+	view.ExtrasOf(&v).WaivedSafeguards = waived
+	p := newPaused(v, s, pause)
+	for _, guard := range safeguardsFor(func(view.View) (Paused, bool) { return p, true }) {
+		if refusals := plan.RefusalsIn(plan.UnwaivedError(guard, guard.Holds(v), waived)); len(refusals) > 0 {
+			return p, refusals[0]
+		}
+	}
+	return p, nil
+}
+
+func TestNoSlotOnDiskIsDropped(t *testing.T) {
+	primary, replica := instance("a running primary", 1, 9), instance("PG-2 stopped replica", 1, 5)
+	primary.Data.Slots, replica.Data.Slots = []string{"cdc", "known", "pg_2"}, []string{"cdc", "other"}
 	p := Paused{
-		Scope:    Scope{Instances: []Instance{primary, {Name: "PG-2"}}, keys: map[string]string{"config": `{"pause":"on","slots":{"known":{}}}`}},
-		Decision: Decision{Primary: primary, ConfigDoubt: "old"},
+		Scope:    Scope{Instances: []Instance{primary, replica}, keys: map[string]string{"config": `{"pause":"on","slots":{"known":{}}}`}},
+		Decision: Decision{Primary: primary},
 	}
 	config, kept := p.ResumedConfig()
 	require.JSONEq(t, `{"slots":{"known":{}},"ignore_slots":[{"name":"cdc"}]}`, config)
 	require.Equal(t, []string{"cdc"}, kept)
+
+	p.ConfigDoubt = "old"
+	_, kept = p.ResumedConfig()
+	require.Equal(t, []string{"cdc", "other"}, kept)
 }
 
-func TestASnapshotMayHaveANewerConfigThanAStoppedInstance(t *testing.T) {
-	stopped := instance("a stopped replica", 1, 5)
-	stopped.Status, stopped.Data.Config, stopped.configSaved = Status{}, []byte(`{"slots":{}}`), time.Unix(100, 0)
-	scope := Scope{Instances: []Instance{stopped}, keys: map[string]string{"config": `{"slots":{"cdc":{}}}`}}
+func TestConfigurationsThatDisagreeAreADoubt(t *testing.T) {
+	const old, present = `{"slots":{}}`, `{"slots":{"cdc":{}}}`
+	withCopy := func(name, config string, saved int64) Instance {
+		i := instance(name+" running replica", 1, 5)
+		i.Data.Config, i.configSaved = []byte(config), time.Unix(saved, 0)
+		return i
+	}
+	for name, c := range map[string]struct {
+		instances []Instance
+		snapshot  string
+		taken     int64
+		isDoubt   bool
+	}{
+		"an older snapshot":     {[]Instance{withCopy("a", present, 100), withCopy("b", present, 90)}, old, 50, false},
+		"a newer snapshot":      {[]Instance{withCopy("a", old, 100)}, present, 150, true},
+		"a copy from a backup":  {[]Instance{withCopy("a", old, 120), withCopy("b", present, 100)}, present, 150, true},
+		"a copy that is behind": {[]Instance{withCopy("a", old, 20), withCopy("b", present, 100)}, old, 50, true},
+	} {
+		scope := Scope{Instances: c.instances, keys: map[string]string{"config": c.snapshot}}
+		config, doubts := scope.presentConfig(view.View{}, time.Unix(c.taken, 0))
+		require.JSONEq(t, present, config.String(), name)
+		require.Equal(t, c.isDoubt, strings.HasSuffix(doubts.ConfigDoubt, "differs in slots"), "%s: %s", name, doubts.ConfigDoubt)
+	}
+}
 
-	config, doubts := scope.presentConfig(view.View{}, time.Unix(50, 0))
-	require.JSONEq(t, `{"slots":{}}`, config.String())
-	require.Empty(t, doubts.ConfigDoubt)
-
-	config, doubts = scope.presentConfig(view.View{}, time.Unix(150, 0))
-	require.JSONEq(t, `{"slots":{"cdc":{}}}`, config.String())
-	require.NotEmpty(t, doubts.ConfigDoubt)
+func TestARunningPrimaryKeepsItsKeys(t *testing.T) {
+	primary := instance("a running primary", 1, 9)
+	for words, want := range map[string]string{
+		"b stopped replica foreign": "a",
+		"b stopped primary":         "a",
+		"b running replica":         placeholder, // Patroni would rewind it
+	} {
+		scope := Scope{Instances: []Instance{instance(words, 2, 99), primary}}
+		require.Equal(t, want, scope.leaderKey(nil, view.Pause{}, false).Value, words)
+		require.Equal(t, "1", scope.systemID(view.Pause{}), words)
+	}
 }
 
 func TestTheUpstreamOfAReplicaIsAnInstance(t *testing.T) {
 	replica := instance("a running replica", 1, 5)
 	replica.Data.Upstream = "10.0.0.2"
 	s := site{byPrefix: map[string][]Instance{"/pg/a/": {replica}}}
-	unknown := Decide(s.scope("/pg/a/", nil, nil, nil), view.Pause{}).Unknown
+	unknown := Decide(s.scope("/pg/a/", nil, nil, nil), view.Pause{}, nil).Doubts
 	require.Len(t, unknown, 1)
 	require.Equal(t, "10.0.0.2", unknown[0].Host)
 }
@@ -177,7 +242,7 @@ func TestAHostThatShowsNoInstanceMayHaveMoreRows(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := site{view: v, byPrefix: map[string][]Instance{"/pg/a/": {c.instance}}}
-			unknown := Decide(s.scope("/pg/a/", nil, nil, c.remembered), view.Pause{}).Unknown
+			unknown := Decide(s.scope("/pg/a/", nil, nil, c.remembered), view.Pause{}, nil).Doubts
 			require.Len(t, unknown, 1)
 			require.Equal(t, former+": no instance was found", unknown[0].Describe())
 		})
@@ -207,4 +272,16 @@ func TestScopesOfASnapshot(t *testing.T) {
 	require.Contains(t, written[view.PauseKeys+"/shop/"], "config_doubt")
 	require.Contains(t, written, "/pg/citus/1/initialize")
 	require.NotContains(t, written, "/shop/leader")
+}
+
+func TestThePauseRecordsTheWALOfTheSnapshot(t *testing.T) {
+	saved := view.Saved{Leaders: map[string]string{"/shop/leader": "b"}, Taken: time.Unix(100, 0)}
+	seed := NewSeed(view.View{}, view.WithPatroniKeys(saved, map[string]string{
+		"/shop/initialize": "7000000000000000001",
+		"/shop/members/b":  `{"api_url":"http://10.0.0.7:8008/patroni","timeline":2,"xlog_location":900}`,
+		"/shop/history":    `[[1,700,"no recovery target specified","1970-01-01T00:00:50.5+00:00","b"],["wrong"]]`,
+	}))
+	const id = "7000000000000000001"
+	require.Equal(t, &view.SnapshotLeader{Name: "b", WAL: pgdata.WAL{SystemID: id, Timeline: 2, End: 900}}, seed.Pauses[0].Leader)
+	require.Equal(t, []view.Failover{{SystemID: id, Fork: pgdata.Fork{From: 1, At: 700}, HeldAt: saved.Taken}}, seed.Pauses[0].Failovers)
 }

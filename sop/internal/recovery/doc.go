@@ -5,8 +5,8 @@
 //
 //  1. NewSeed makes the keys that the new cluster starts with. They pause every scope, and give it
 //     its present configuration.
-//  2. With etcd running, Decide reads every instance of a scope, and names the one that has all
-//     committed rows. That instance becomes the primary, and only then is the scope resumed.
+//  2. With etcd running, Decide reads every instance of a scope, and chooses the one whose WAL
+//     contains that of all others (see rule.go). It becomes the primary, and only then is the scope resumed.
 //
 // Whatever cannot be proved leaves the scope paused, which costs time and no data.
 //

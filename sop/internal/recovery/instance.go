@@ -29,7 +29,16 @@ type Instance struct {
 	Data   pgdata.Dir
 	// Unread says why neither Patroni nor the data directory shows its state; nil if one does.
 	Unread error
+	// WAL is what it has. If EndUnknown says why that is not known, WAL is what it has at least.
+	WAL        pgdata.WAL
+	EndUnknown error
 
+	standing   standing // set by Decide
+	inspection pgdata.Inspection
+	// mayStillReplay is set for a replica whose WAL is known only from what it has replayed so far.
+	mayStillReplay bool
+	// isDisabled is set if its Patroni is stopped, and would not start at boot either.
+	isDisabled  bool
 	configSaved time.Time // by the admin host's clock
 	// mayUseOtherEtcd is set if its endpoints are not those of a member. They may still lead to one.
 	mayUseOtherEtcd bool
@@ -54,6 +63,7 @@ type Status struct {
 type Sender struct {
 	Name    string `json:"application_name"`
 	Address string `json:"client_addr"`
+	State   string `json:"state"`
 	Sync    string `json:"sync_state"`
 }
 
@@ -72,10 +82,12 @@ func ReadInstance(v view.View, h view.HostView, config clients.PatroniInstance) 
 	i.Name = cmp.Or(i.Status.Name, config.Name)
 
 	i.mayUseOtherEtcd = !plan.InstanceMayUseCluster(v, h, config)
+	isOff := !i.PatroniRuns && !i.Answers()
+	i.isDisabled = isOff && slices.Contains([]string{"disabled", "masked"}, h.Facts.Units[config.Unit].Enabled)
 
 	problem := config.Unreadable
 	if config.DataDir != "" {
-		i.Data, problem = pgdata.Read(h.Facts, config.DataDir)
+		i.Data, problem = pgdata.Read(h.Facts, config.Location())
 		i.configSaved = i.Data.ConfigSaved.Add(-h.Skew)
 	}
 	if problem != nil {
@@ -85,11 +97,37 @@ func ReadInstance(v view.View, h view.HostView, config clients.PatroniInstance) 
 	if !i.Runs() {
 		i.Unread = problem
 	}
+	tried, wasInspected := view.PostgresInspections(h)[config.DataDir]
+	if !wasInspected {
+		tried.Said = "its WAL could not be inspected"
+	}
+	i.readWAL(pgdata.ParseInspection(tried))
 	return i
+}
+
+// readWAL finds the WAL of an instance from an inspection, or else from its own report.
+func (i *Instance) readWAL(in pgdata.Inspection) {
+	i.inspection = in
+	if !i.hasData() {
+		return
+	}
+	i.WAL, i.EndUnknown = i.Data.ReadWAL(in)
+	i.WAL.SystemID = cmp.Or(i.Status.SystemID, i.WAL.SystemID)
+	isReportBetter := i.EndUnknown != nil || i.Status.Timeline > i.WAL.Timeline
+	if !i.Runs() || i.Status.Written == 0 || !isReportBetter {
+		return
+	}
+	reported := i.Data.WALOn(cmp.Or(i.Status.Timeline, i.Data.Timeline), pgdata.LSN(i.Status.Written))
+	reported.SystemID = i.WAL.SystemID
+	i.WAL, i.EndUnknown = reported, nil
+	i.mayStillReplay = !i.IsPrimary() && !i.Streams()
 }
 
 // String names the instance in a message.
 func (i Instance) String() string {
+	if i.standing.isSnapshot {
+		return "the position in the snapshot"
+	}
 	if i.Name == "" {
 		return i.Host
 	}
@@ -102,9 +140,14 @@ func (i Instance) Answers() bool { return i.Status.State != "" }
 // Runs reports whether Patroni reports PostgreSQL as running.
 func (i Instance) Runs() bool { return i.Status.Runs() }
 
+// isUp reports whether PostgreSQL runs, with or without Patroni.
+func (i Instance) isUp() bool { return i.Runs() || i.inspection.Runs }
+
+func (i Instance) runsAsPrimary() bool { return i.isUp() && i.IsPrimary() }
+
 // IsStopped reports whether Patroni reports PostgreSQL as down, and is not starting or stopping it.
 func (i Instance) IsStopped() bool {
-	return slices.Contains([]string{"stopped", "crashed", "start failed", "restart failed"}, i.Status.State)
+	return !i.isUp() && slices.Contains([]string{"stopped", "crashed", "start failed", "restart failed"}, i.Status.State)
 }
 
 // Streams reports whether it receives WAL from another instance.
@@ -112,6 +155,9 @@ func (i Instance) Streams() bool { return i.Status.Replication == "streaming" }
 
 // mayBePromoted reads the tags as Patroni does.
 func (i Instance) mayBePromoted() bool {
+	if !i.Answers() {
+		return !i.Config.NoFailover
+	}
 	if tags := i.Status.Tags; tags.NoFailover != nil {
 		return !*tags.NoFailover
 	}
@@ -125,6 +171,25 @@ func (i Instance) seesLeaderKey() bool {
 
 func (i Instance) hasData() bool { return i.Runs() || i.Data.HasData }
 
+// IsRetired reports whether somebody has turned the instance off for good.
+func (i Instance) IsRetired() bool { return i.isDisabled && !i.isUp() }
+
+// isComparable reports whether all of its WAL is known.
+func (i Instance) isComparable() bool { return i.hasData() && i.Unread == nil && i.EndUnknown == nil }
+
+func (i Instance) is(other Instance) bool {
+	return i.Host == other.Host && i.Config.Path == other.Config.Path && i.Name == other.Name &&
+		i.standing.isSnapshot == other.standing.isSnapshot
+}
+
+// lastWrite returns the last time at which a primary is known to have worked on its WAL.
+func (i Instance) lastWrite() time.Time {
+	if i.IsPrimary() {
+		return i.Data.Updated
+	}
+	return i.Data.Redo.Time
+}
+
 // IsPrimary reports whether it runs as a primary, or would be one after a start.
 func (i Instance) IsPrimary() bool {
 	if i.Runs() {
@@ -132,9 +197,6 @@ func (i Instance) IsPrimary() bool {
 	}
 	return i.Data.HasData && !i.Data.InRecovery && !i.Data.StartsAsStandby
 }
-
-// startsAsStandby reports whether a start is known to keep a stopped instance read-only.
-func (i Instance) startsAsStandby() bool { return i.Data.StartsAsStandby || i.Status.Role == "replica" }
 
 // wasDemoted reports whether PostgreSQL has started as a replica since Patroni last reached etcd.
 // Without etcd, Patroni restarts it only to demote it.
@@ -144,41 +206,16 @@ func (i Instance) wasDemoted() bool {
 	return i.Runs() && !i.IsPrimary() && !i.Streams() && restarted
 }
 
-func (i Instance) systemID() string { return cmp.Or(i.Status.SystemID, i.Data.SystemID) }
-
-// timeline returns the newest timeline that the instance is known to have reached.
-func (i Instance) timeline() int {
-	if i.Runs() && i.Status.Timeline != 0 {
-		return i.Status.Timeline
-	}
-	return i.Data.Timeline
-}
-
-// possibleTimeline returns the newest timeline that the instance may have reached.
-func (i Instance) possibleTimeline() int {
-	if i.Runs() && i.Status.Timeline != 0 {
-		return i.Status.Timeline
-	}
-	return max(i.Data.Timeline, i.Data.NewestHistory)
-}
-
-// position returns how much WAL the instance is known to have. A stopped one may have more.
-func (i Instance) position() pgdata.LSN {
-	return max(pgdata.LSN(i.Status.Written), i.Data.Checkpoint)
-}
-
-// compareData orders instances by their data, the newest last.
-func compareData(a, b Instance) int {
-	return cmp.Or(cmp.Compare(a.possibleTimeline(), b.possibleTimeline()), cmp.Compare(a.position(), b.position()))
-}
-
 // feeds reports whether another instance streams from this one.
 func (i Instance) feeds(other Instance) bool {
+	if other.hasData() && !other.Streams() { // the connection may be that of an instance with the same name
+		return false
+	}
 	return slices.ContainsFunc(i.Status.Senders, func(s Sender) bool {
 		if other.Name != "" {
-			return s.Name == other.Name
+			return s.Name == other.Name && s.State == "streaming"
 		}
-		return s.Address == other.Host
+		return s.Address == other.Host && s.State == "streaming"
 	})
 }
 
@@ -188,26 +225,6 @@ func (i Instance) LacksSyncStandby() bool {
 	isSync := func(s Sender) bool { return s.Sync == "sync" || s.Sync == "quorum" }
 	isStrict := config.isSynchronous() && config.isOn("synchronous_mode_strict")
 	return isStrict && i.IsPrimary() && !slices.ContainsFunc(i.Status.Senders, isSync)
-}
-
-// Describe returns the role, the timeline and the position of the instance, in one line.
-func (i Instance) Describe() string {
-	switch {
-	case i.Unread != nil:
-		return fmt.Sprintf("%s: unknown, because %v", i, i.Unread)
-	case i.isAbsent:
-		return fmt.Sprintf("%s: no instance was found", i)
-	case !i.hasData():
-		return fmt.Sprintf("%s: no data", i)
-	}
-	role := "replica"
-	if i.IsPrimary() {
-		role = "primary"
-	}
-	if i.Runs() {
-		return fmt.Sprintf("%s: running %s, timeline %d, at %s", i, role, i.timeline(), i.position())
-	}
-	return fmt.Sprintf("%s: stopped %s, timeline %d, at %s or later", i, role, i.timeline(), i.position())
 }
 
 // slotName returns the name of the replication slot that Patroni keeps for the instance.

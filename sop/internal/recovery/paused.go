@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -22,7 +23,35 @@ type Paused struct {
 	// ConfigRevision is the revision of the key "config" that was read.
 	ConfigRevision int64
 	pause          view.Pause
-	allGivenUp     bool // a waiver covers each of its instances
+	waived         []string
+	hasAlternative bool // another instance would be chosen if Primary were given up
+}
+
+func newPaused(v view.View, s Scope, pause view.Pause) Paused {
+	p := Paused{Scope: s, pause: pause, waived: view.ExtrasOf(&v).WaivedSafeguards}
+	p.Decision = Decide(s, pause, p.waived)
+	withoutPrimary := append(slices.Clip(p.waived), safeguard.OnHost(safeguard.PostgresLeader, p.Primary.Host))
+	p.hasAlternative = !Decide(s, pause, withoutPrimary).Primary.is(p.Primary)
+	return p
+}
+
+// Preview returns the scopes that a recovery is about to pause, as they are now. seed is nil until it
+// is recorded. A scope that a user has paused is left out.
+func Preview(v view.View, snapshot view.Saved, seed *view.Seed) (all []Paused) {
+	if seed == nil {
+		seed = new(NewSeed(v, snapshot))
+	}
+	site := readSite(v)
+	for _, pause := range seed.Pauses {
+		keys := map[string]string{}
+		for _, edit := range seed.Edits {
+			if edit.Key == pause.Prefix+"config" {
+				keys["config"] = edit.Value
+			}
+		}
+		all = append(all, newPaused(v, site.scope(pause.Prefix, keys, pause.Named, pause.Hosts), pause))
+	}
+	return all
 }
 
 // PausedScopes returns the scopes of the running cluster that wait to be resumed.
@@ -38,14 +67,9 @@ func PausedScopes(v view.View) (all []Paused) {
 		}
 		named := namedIn(p.Keys)
 		maps.Copy(named, p.Named)
-		s := site.scope(p.Prefix, p.Keys, named, p.Hosts)
-		all = append(all, Paused{
-			Scope:          s,
-			Decision:       Decide(s, p.Pause),
-			ConfigRevision: p.ConfigRevision,
-			pause:          p.Pause,
-			allGivenUp:     !slices.ContainsFunc(s.Instances, func(i Instance) bool { return !i.isAbsent && !isGivenUp(v, i) }),
-		})
+		paused := newPaused(v, site.scope(p.Prefix, p.Keys, named, p.Hosts), p.Pause)
+		paused.ConfigRevision = p.ConfigRevision
+		all = append(all, paused)
 	}
 	return all
 }
@@ -60,18 +84,19 @@ func PausedScope(v view.View, prefix string) (Paused, bool) {
 	return Paused{}, false
 }
 
-// IsUnused reports whether only the keys are left of a scope: no instance was found, and either none
-// has run since the snapshot was taken, or all are given up. It stays paused in case one returns.
+// IsUnused reports whether nobody uses a scope: each instance is gone or retired, and either none had
+// run when the snapshot was taken, or all are given up. It stays paused in case one returns.
 func (p Paused) IsUnused() bool {
-	mayExist := func(i Instance) bool {
+	mayBeInUse := func(i Instance) bool {
 		isStoppedElsewhere := i.mayUseOtherEtcd && !i.PatroniRuns
-		return !errors.Is(i.Unread, errNotFound) && !i.isAbsent && !isStoppedElsewhere
+		return !errors.Is(i.Unread, errNotFound) && !i.isAbsent && !isStoppedElsewhere && !i.IsRetired()
 	}
-	if slices.ContainsFunc(p.Instances, mayExist) {
+	if slices.ContainsFunc(p.Instances, mayBeInUse) {
 		return false
 	}
+	isKept := func(i Instance) bool { return !i.isAbsent && !isWaived(p.waived, i.Host) }
 	hasRunSinceSnapshot := p.pause.HadMembers || len(membersIn(p.keys)) > 0
-	return p.allGivenUp || !hasRunSinceSnapshot
+	return !hasRunSinceSnapshot || !slices.ContainsFunc(p.Instances, isKept)
 }
 
 // IsStandbyCluster reports whether the scope follows another cluster, and so has no primary.
@@ -80,54 +105,53 @@ func (p Paused) IsStandbyCluster() bool { return p.config().isStandbyCluster() }
 // Leader returns the value of the leader key.
 func (p Paused) Leader() string { return p.keys["leader"] }
 
-// Needed returns the instances whose Patroni has to act next.
-func (p Paused) Needed() []Instance {
-	if newest := p.newestFirst(); p.IsStandbyCluster() && len(newest) > 0 {
-		return newest[:1] // it can become the standby leader
-	}
-	if len(p.ToStart) > 0 || p.Primary.Host == "" {
-		return p.ToStart
-	}
-	return []Instance{p.Primary}
+// IsChosen reports whether an instance is the Primary, and nothing speaks against that.
+func (p Paused) IsChosen(i Instance) bool {
+	return p.Primary.Host == i.Host && p.Primary.Config.Path == i.Config.Path && len(unwaived(p.Doubts)) == 0
 }
 
-// CheckConnected returns an error until the Patronis of the needed instances report the pause.
-// That is their own evidence that they use the new cluster.
+// MustStartPrimary reports whether PostgreSQL of the Primary has yet to be started. In a standby
+// cluster, Patroni does that once it is resumed.
+func (p Paused) MustStartPrimary() bool { return !p.IsStandbyCluster() && !p.Primary.Runs() }
+
+// CheckConnected returns an error until the Patroni of the Primary reports the pause. That is its own
+// evidence that it uses the new cluster.
 func (p Paused) CheckConnected() error {
-	for _, i := range p.Needed() {
-		switch {
-		case !i.Answers():
-			return fmt.Errorf("Patroni of %s does not answer", i)
-		case !i.Status.Paused:
-			return fmt.Errorf("Patroni of %s has not read the new etcd cluster yet", i)
-		case !i.Runs() && !i.IsStopped():
-			return fmt.Errorf("PostgreSQL of %s is %s", i, i.Status.State)
-		}
+	switch i := p.Primary; {
+	case i.Host == "":
+		return fmt.Errorf("the primary of %s is not known yet", p.Name())
+	case !i.Answers():
+		return fmt.Errorf("Patroni of %s does not answer", i)
+	case !i.Status.Paused:
+		return fmt.Errorf("Patroni of %s has not read the new etcd cluster yet", i)
+	case !i.Runs() && !i.IsStopped():
+		return fmt.Errorf("PostgreSQL of %s is %s", i, i.Status.State)
 	}
 	return nil
 }
 
 // CheckSteady returns an error until the choice of a replica can be trusted. A replica that has just
 // started accepts connections while it still replays its own WAL, and reports too little until then.
+// That matters only if its WAL cannot be inspected.
 func (p Paused) CheckSteady(v view.View) error {
-	if len(p.ToStart) > 0 {
-		return fmt.Errorf("PostgreSQL of %s is not running", p.ToStart[0])
+	if p.MustStartPrimary() {
+		return fmt.Errorf("PostgreSQL of %s is not running", p.Primary)
 	}
-	if p.Primary.Host == "" || p.Primary.IsPrimary() {
+	if p.IsStandbyCluster() || p.Primary.IsPrimary() {
 		return nil
 	}
 	isFed := slices.ContainsFunc(p.Instances, func(i Instance) bool { return i.feeds(p.Primary) })
 	if p.Primary.Streams() && !isFed {
 		return fmt.Errorf("%s streams from a server that cannot be read, which may be a running primary", p.Primary)
 	}
-	for _, i := range filter(p.Instances, Instance.Runs) {
+	for _, i := range filter(p.Instances, func(i Instance) bool { return i.mayStillReplay }) {
 		now := view.HostOrZero(v, i.Host)
 		var before view.HostView
 		if v.Before != nil {
 			before = view.HostOrZero(*v.Before, i.Host)
 		}
 		isOldEnough := before.Reachable() && now.Taken.Sub(before.Taken) >= steadyTime
-		if !isOldEnough || ReadInstance(v, before, i.Config).position() != i.position() {
+		if !isOldEnough || ReadInstance(v, before, i.Config).WAL.End != i.WAL.End {
 			return fmt.Errorf("checking that the WAL position of %s has stopped moving", i)
 		}
 	}
@@ -140,22 +164,20 @@ func (p Paused) ElectionEdits() (edits []datadir.KeyEdit) {
 	if p.Leader() == placeholder {
 		edits = append(edits, datadir.KeyEdit{Key: p.Prefix + "leader", Delete: true})
 	}
-	if id := p.systemID(); id != p.keys["initialize"] {
+	if id := p.Primary.WAL.SystemID; id != "" && id != p.keys["initialize"] {
 		edits = append(edits, datadir.KeyEdit{Key: p.Prefix + "initialize", Value: id})
 	}
-	if p.Primary.Host == "" {
+	if p.IsStandbyCluster() {
 		return edits
 	}
 	// This is what patronictl switchover writes. With a former leader in it, the key stays until
 	// the promotion is complete.
 	request, _ := json.Marshal(map[string]string{"leader": placeholder, "member": p.Primary.Name})
-	var pending struct{ Member string }
-	_ = json.Unmarshal([]byte(p.keys["failover"]), &pending) // there is usually none
-	switch {
-	case pending.Member == p.Primary.Name:
+	switch pending := p.failoverCandidate(); {
+	case pending == p.Primary.Name:
 	case !p.Primary.IsPrimary():
 		edits = append(edits, datadir.KeyEdit{Key: p.Prefix + "failover", Value: string(request)})
-	case pending.Member != "":
+	case pending != "":
 		edits = append(edits, datadir.KeyEdit{Key: p.Prefix + "failover", Delete: true})
 	}
 	return edits
@@ -171,9 +193,7 @@ func (p Paused) CheckLeads() error {
 	_ = json.Unmarshal([]byte(p.keys["sync"]), &sync) // it exists only in synchronous mode
 	status := p.Primary.Status
 	switch {
-	case p.Primary.Host == "":
-		return fmt.Errorf("the primary of %s is not known yet", p.Name())
-	case !isRunningPrimary(p.Primary):
+	case !p.Primary.Runs() || !p.Primary.IsPrimary():
 		return fmt.Errorf("%s does not run as the primary yet", p.Primary)
 	case p.Leader() != p.Primary.Name || !status.Paused || status.Unlocked || status.Failsafe:
 		return fmt.Errorf("%s does not hold the leader key yet", p.Primary)
@@ -183,31 +203,27 @@ func (p Paused) CheckLeads() error {
 	return nil
 }
 
-// ResumedConfig returns the configuration without the pause. If it may be outdated, it also keeps
-// Patroni from dropping the slots that it does not name, and returns those.
+// ResumedConfig returns the configuration without the pause. It also keeps Patroni from dropping
+// the slots on disk that the configuration does not name, and returns those. The slots of a replica count
+// only if the configuration is in doubt: a stopped one may have a slot that was removed on purpose.
 func (p Paused) ResumedConfig() (config string, keptSlots []string) {
 	resumed := p.config().with("pause", "")
 	if len(resumed) == 0 { // Patroni would replace an empty one with its own copy, which has the pause
 		resumed = resumed.with("ttl", "30")
 	}
-	if p.ConfigDoubt == "" {
-		return resumed.String(), nil
+	slots := slices.Clone(p.Primary.Data.Slots)
+	for _, i := range p.Instances {
+		if p.ConfigDoubt != "" && !isWaived(p.waived, i.Host) {
+			slots = append(slots, i.Data.Slots...)
+		}
 	}
 	isTemporary := func(slot string) bool {
 		return strings.HasPrefix(slot, "pg_basebackup") || slices.ContainsFunc(p.Instances, func(i Instance) bool {
 			return i.slotName() == slot
 		})
 	}
-	resumed, keptSlots = resumed.keepingSlots(slices.DeleteFunc(slices.Clone(p.Primary.Data.Slots), isTemporary))
+	resumed, keptSlots = resumed.keepingSlots(slices.DeleteFunc(slots, isTemporary))
 	return resumed.String(), keptSlots
-}
-
-// Describe returns one line for each instance.
-func (s Scope) Describe() (lines []string) {
-	for _, i := range s.Instances {
-		lines = append(lines, i.Describe())
-	}
-	return lines
 }
 
 // Obstacle returns the first safeguard's refusal that keeps the scope paused, or nil if there is none.

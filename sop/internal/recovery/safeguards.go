@@ -12,8 +12,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// The names of the safeguards.
-
 // steadyTime is how long a WAL position has to stay the same.
 const steadyTime = time.Second
 
@@ -36,17 +34,22 @@ func CanPause(snapshot view.Saved, wasInUse bool) plan.Safeguard {
 
 // Safeguards must hold before anything is done to a paused scope.
 func Safeguards(prefix string) []plan.Safeguard {
+	return safeguardsFor(func(v view.View) (Paused, bool) { return PausedScope(v, prefix) })
+}
+
+func safeguardsFor(scopeIn func(view.View) (Paused, bool)) []plan.Safeguard {
 	check := func(holds func(Paused) error) plan.Condition {
 		return func(v view.View) error {
-			if p, paused := PausedScope(v, prefix); paused {
+			if p, paused := scopeIn(v); paused {
 				return holds(p)
 			}
 			return nil
 		}
 	}
 	return []plan.Safeguard{
-		{Name: safeguard.PostgresLeader, Show: "patronictl list", Holds: check(Paused.checkNoConflict)},
-		plan.Waivable(plan.Safeguard{Name: safeguard.PostgresLeader, Show: "patronictl list", Holds: check(Paused.checkAllRead)}),
+		{Name: safeguard.PostgresLeader, Show: "patronictl list", Holds: check(Paused.checkHasCandidate)},
+		plan.Waivable(plan.Safeguard{Name: safeguard.PostgresLeader, Show: "patronictl list", Holds: check(Paused.checkNoDoubt)}),
+		{Name: safeguard.PostgresLeader, Show: "patronictl list", Holds: check(Paused.checkWaiversSuffice)},
 		plan.Waivable(plan.Safeguard{Name: safeguard.PostgresConfig, Show: "patronictl show-config", Holds: check(Paused.checkConfig)}),
 	}
 }
@@ -61,61 +64,76 @@ func StateSafeguard(prefix string, hosts []string, holds func(Paused, view.View)
 		Holds: func(v view.View) error {
 			p, _ := PausedScope(v, prefix)
 			if err := holds(p, v); err != nil {
-				return &plan.Refusal{Found: err.Error(), Needed: "instances whose state has settled", Hint: "run the same command again"}
+				return &plan.Refusal{Found: err.Error(), Needed: "instances whose state has settled", Hint: runAgain}
 			}
 			return nil
 		},
 	}
 }
 
-func isGivenUp(v view.View, i Instance) bool {
-	waived := view.ExtrasOf(&v).WaivedSafeguards
-	return slices.Contains(waived, safeguard.PostgresLeader) || slices.Contains(waived, safeguard.PostgresLeader+":"+i.Host)
-}
-
-func (p Paused) checkNoConflict() error {
-	wasRead := func(i Instance) bool { return i.Unread == nil && i.hasData() }
+func (p Paused) checkHasCandidate() error {
 	for _, i := range p.Instances {
 		if plan.IsHiddenError(i.Unread) {
 			return i.Unread
 		}
 	}
-	switch {
-	case p.Conflict != "":
+	if p.Primary.Host != "" {
+		return nil
+	}
+	ifUnused := ". If it does not use this etcd any more, delete its keys: " + shell.Sprintf("etcdctl del --prefix %s", p.Prefix)
+	hindered := filter(p.Instances, func(i Instance) bool { return i.hasData() && i.Unread == nil })
+	if len(hindered) > 0 {
+		i := slices.MaxFunc(hindered, comparePreference)
 		return &plan.Refusal{
-			Found:  p.Conflict,
-			Needed: "one instance of " + p.Name() + " that has all committed rows",
-			Hint: "decide which data to keep. Stop Patroni and PostgreSQL on an instance that you give up, " +
-				"empty its data directory after you have copied it, and run the same command again",
+			Found:  fmt.Sprintf("no instance of %s can lead: %s has data, but %s", p.Name(), i, p.hindranceOf(i)),
+			Needed: "an instance that Patroni can make the leader",
+			Hint:   p.hindranceOf(i).remedy(i) + ", and " + runAgain + ifUnused,
 		}
-	case !slices.ContainsFunc(p.Instances, wasRead):
+	}
+	return &plan.Refusal{
+		Found:  "the data of no instance of " + p.Name() + " can be read",
+		Needed: "the role and the WAL position of its instances",
+		Hint: "bring its hosts back, or add them to the group patroni in the inventory, and " + runAgain +
+			". Or check its configuration, see that its primary runs, and then: patronictl resume" + ifUnused,
+	}
+}
+
+func (p Paused) checkNoDoubt() error {
+	var refusals plan.RefusalList
+	for _, d := range p.doubtsToReport() {
+		refusals = append(refusals, p.refusalFor(d))
+	}
+	return refusals.OrElse(nil)
+}
+
+// doubtsToReport leaves out the snapshot if the instance that had its position is in doubt itself.
+func (p Paused) doubtsToReport() []Doubt {
+	return slices.DeleteFunc(slices.Clone(p.Doubts), func(snapshot Doubt) bool {
+		hadPosition := func(d Doubt) bool { return !d.standing.isSnapshot && d.Name == snapshot.Name }
+		return snapshot.standing.isSnapshot && slices.ContainsFunc(p.Doubts, hadPosition)
+	})
+}
+
+// checkWaiversSuffice refuses what waivers cannot settle.
+func (p Paused) checkWaiversSuffice() error {
+	if open := unwaived(p.Doubts); len(open) > 0 {
 		return &plan.Refusal{
-			Found:  "the data of no instance of " + p.Name() + " can be read",
-			Needed: "the role and the WAL position of its instances",
-			Hint: "bring its hosts back, or add them to the group patroni in the inventory, and run the same command again. " +
-				"Or check its configuration, see that its primary runs, and then: patronictl resume. " +
-				"If it does not use this etcd any more, delete its keys: " + shell.Sprintf("etcdctl del --prefix %s", p.Prefix),
+			Found:  p.describeDoubt(open[0]) + ", and the waivers give up every instance that could lead",
+			Needed: "waivers only for the instances that you give up",
+			Hint:   "remove the other waivers of this safeguard, and " + p.adviceFor(open[0]),
+		}
+	}
+	for _, d := range p.Doubts {
+		if d.runsAsPrimary() {
+			return &plan.Refusal{
+				Host:   d.Host,
+				Found:  fmt.Sprintf("%s is given up, but still runs as a primary", d),
+				Needed: "only one instance that accepts writes",
+				Hint:   "stop it on that host, and " + runAgain + ": " + d.stopCommand(),
+			}
 		}
 	}
 	return nil
-}
-
-func (p Paused) checkAllRead() error {
-	var refusals plan.RefusalList
-	for _, i := range p.Unknown {
-		found := fmt.Sprintf("%s has no data in %s", i, i.Config.DataDir)
-		if i.Unread != nil {
-			found = fmt.Sprintf("%s cannot be read", i)
-		}
-		refusals = append(refusals, &plan.Refusal{
-			Host:   i.Host,
-			Found:  found + ", and may have been the last primary of " + p.Name(),
-			Needed: "the data of every instance",
-			Hint: "bring that host or its disk back, and run the same command again. " +
-				"Give it up only if its PostgreSQL is down for good",
-		})
-	}
-	return refusals.OrElse(nil)
 }
 
 func (p Paused) checkConfig() error {
@@ -127,6 +145,6 @@ func (p Paused) checkConfig() error {
 		Found:  "the dynamic configuration of " + p.Name() + " may be outdated: " + p.ConfigDoubt,
 		Needed: "a configuration that you have checked",
 		Hint: "check above all standby_cluster, slots and synchronous_mode, and correct them with patronictl edit-config. " +
-			"Then run the same command again with this safeguard waived",
+			"Then add -waive=" + safeguard.OnHost(safeguard.PostgresConfig, p.Name()),
 	}
 }

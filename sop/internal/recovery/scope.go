@@ -59,6 +59,10 @@ func (s Scope) Instance(host, file string) (Instance, bool) {
 	return find(s.Instances, func(i Instance) bool { return i.Host == host && i.Config.Path == file })
 }
 
+func (s Scope) named(name string) (Instance, bool) {
+	return find(s.Instances, func(i Instance) bool { return i.Name == name })
+}
+
 func (s Scope) config() dynamicConfig { return parseConfig([]byte(s.keys["config"])) }
 
 // Scopes returns the scopes that a recovery pauses: those with data on the hosts, and those in the
@@ -164,7 +168,7 @@ func (s site) scope(prefix string, keys, named map[string]string, remembered []s
 		scope.Instances = slices.DeleteFunc(scope.Instances, isInNamesake)
 	}
 	for _, name := range slices.Sorted(maps.Keys(named)) {
-		if slices.ContainsFunc(scope.Instances, func(i Instance) bool { return i.Name == name }) {
+		if _, found := scope.named(name); found {
 			continue
 		}
 		host := s.hostAt(named[name])
@@ -300,7 +304,7 @@ func addressIn(api string) string {
 
 // wasNotRead reports whether the observation left out the data directory, as that of status does.
 func (i Instance) wasNotRead(v view.View) bool {
-	_, err := pgdata.Read(view.HostOrZero(v, i.Host).Facts, i.Config.DataDir)
+	_, err := pgdata.Read(view.HostOrZero(v, i.Host).Facts, i.Config.Location())
 	return i.Config.DataDir != "" && errors.Is(err, pgdata.ErrNotRead)
 }
 

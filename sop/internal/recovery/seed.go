@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/pgdata"
@@ -20,14 +19,7 @@ const placeholder = "etcdrill-recovery"
 // NewSeed returns a seed with the keys that pause every scope. The caller sets its other fields.
 func NewSeed(v view.View, snapshot view.Saved) (seed view.Seed) {
 	for _, s := range Scopes(v, snapshot) {
-		config, pause := s.presentConfig(v, snapshot.Taken)
-		pause.Prefix = s.Prefix
-		pause.Named = namedIn(s.keys)
-		pause.Hosts = s.hostsToRemember(v, config)
-		hasOwnData := func(i Instance) bool { return i.hasData() && listsMember(i) }
-		pause.HadMembers = len(membersIn(s.keys)) > 0 || slices.ContainsFunc(s.Instances, hasOwnData)
-		pause.Primary, pause.Confirmed = s.lastPrimary()
-
+		config, pause := s.newPause(v, snapshot)
 		record := datadir.KeyEdit{Key: view.PauseKeys + s.Prefix}
 		wasPaused := s.isPausedByUser(config, pause)
 		if wasPaused {
@@ -35,7 +27,7 @@ func NewSeed(v view.View, snapshot view.Saved) (seed view.Seed) {
 			record.Delete = true
 		} else {
 			config = config.with("pause", pauseMark)
-			text, _ := json.Marshal(pause) // it has only strings and booleans
+			text, _ := json.Marshal(pause) // it has only plain values
 			record.Value = string(text)
 			seed.Pauses = append(seed.Pauses, pause)
 		}
@@ -43,7 +35,7 @@ func NewSeed(v view.View, snapshot view.Saved) (seed view.Seed) {
 			record,
 			datadir.KeyEdit{Key: s.Prefix + "config", Value: config.String()},
 			// Even an empty value keeps an instance without data from running initdb.
-			datadir.KeyEdit{Key: s.Prefix + "initialize", Value: s.systemID()},
+			datadir.KeyEdit{Key: s.Prefix + "initialize", Value: s.systemID(pause)},
 			s.leaderKey(config, pause, wasPaused),
 			s.statusKey(),
 			// An old "sync" names standbys that have fallen behind, and an old "failover" promotes.
@@ -52,6 +44,19 @@ func NewSeed(v view.View, snapshot view.Saved) (seed view.Seed) {
 		)
 	}
 	return seed
+}
+
+// newPause returns the configuration that a scope gets, without the pause, and the record of the pause.
+func (s Scope) newPause(v view.View, snapshot view.Saved) (dynamicConfig, view.Pause) {
+	config, pause := s.presentConfig(v, snapshot.Taken)
+	pause.Prefix = s.Prefix
+	pause.Named = namedIn(s.keys)
+	pause.Hosts = s.hostsToRemember(v, config)
+	isInUse := func(i Instance) bool { return i.hasData() && listsMember(i) && !i.IsRetired() }
+	pause.HadMembers = len(membersIn(s.keys)) > 0 || slices.ContainsFunc(s.Instances, isInUse)
+	pause.Primary, pause.Confirmed = s.lastPrimary()
+	pause.Leader, pause.Failovers = s.leaderIn(snapshot), s.failoversIn(snapshot)
+	return config, pause
 }
 
 // hostsToRemember returns the hosts of the instances, and those of a recovery that this one replaces.
@@ -78,88 +83,14 @@ func (s Scope) unfinishedPause(v view.View, config dynamicConfig) view.Pause {
 	return view.Pause{}
 }
 
-// newestFirst returns the instances with data. A primary comes before the replicas on its timeline.
-func (s Scope) newestFirst() []Instance {
-	all := filter(s.Instances, Instance.hasData)
-	slices.SortStableFunc(all, func(a, b Instance) int {
-		return -cmp.Or(
-			cmp.Compare(a.timeline(), b.timeline()),
-			compareBool(a.IsPrimary(), b.IsPrimary()),
-			compareData(a, b),
-			a.configSaved.Compare(b.configSaved),
-		)
-	})
-	return all
-}
-
-func compareBool(a, b bool) int {
-	switch {
-	case a == b:
-		return 0
-	case a:
-		return 1
+// systemID returns the value for the key "initialize". A paused Patroni gives up the leader key if
+// that is not its own system identifier.
+func (s Scope) systemID(pause view.Pause) string {
+	if i, found := s.servingLeader(pause); found {
+		return cmp.Or(i.WAL.SystemID, s.keys["initialize"])
 	}
-	return -1
-}
-
-func (s Scope) systemID() string {
-	for _, i := range s.newestFirst() {
-		if i.systemID() != "" {
-			return i.systemID()
-		}
-	}
-	return s.keys["initialize"]
-}
-
-// presentConfig returns the dynamic configuration that the scope had last, and the doubts about it.
-// Each Patroni overwrites its own copy once it reaches the new cluster, so this is the last chance.
-func (s Scope) presentConfig(v view.View, snapshotTaken time.Time) (config dynamicConfig, doubts view.Pause) {
-	copies := filter(s.newestFirst(), func(i Instance) bool { return parseConfig(i.Data.Config) != nil })
-	if len(copies) == 0 {
-		config = s.config()
-		doubts.ConfigDoubt = "no " + pgdata.ConfigFile + " could be read, so it is the one in the snapshot"
-		if config == nil {
-			doubts.ConfigDoubt = "no " + pgdata.ConfigFile + " could be read, so it is empty"
-		}
-	} else {
-		config, doubts = s.compareCopies(v, copies, snapshotTaken)
-	}
-	_, hasRunningPrimary := find(s.Instances, isRunningPrimary)
-	if doubts.ConfigDoubt != "" && hasRunningPrimary { // even when paused, replicas are rewound to that source
-		config = config.with("standby_cluster", "")
-	}
-	return config, doubts
-}
-
-// compareCopies returns the configuration of the first instance, and the doubts about it.
-func (s Scope) compareCopies(v view.View, copies []Instance, snapshotTaken time.Time) (config dynamicConfig, doubts view.Pause) {
-	source := copies[0]
-	if live, found := find(copies, Instance.Answers); found && live.configSaved.After(source.configSaved) {
-		source = live
-	}
-	config = parseConfig(source.Data.Config)
-	earlier := s.unfinishedPause(v, config)
-	doubts.ConfigDoubt, doubts.MayHaveNewerConfig = earlier.ConfigDoubt, slices.Clone(earlier.MayHaveNewerConfig)
-	// A Patroni cannot open its REST API without etcd. One that answers has run until etcd was lost.
-	isCurrent := slices.ContainsFunc(copies, func(i Instance) bool {
-		return i.Answers() && parseConfig(i.Data.Config).sameSettings(config)
-	})
-	for _, i := range s.Instances {
-		other := parseConfig(i.Data.Config)
-		isNewer := other != nil && !i.configSaved.Before(source.configSaved) && !other.sameSettings(config)
-		switch {
-		case isNewer:
-			doubts.ConfigDoubt = fmt.Sprintf("it is that of %s, and %s had a different one that was saved later", source, i)
-		case other == nil && !isCurrent:
-			doubts.MayHaveNewerConfig = append(doubts.MayHaveNewerConfig, i.Host)
-		}
-	}
-	snapshotIsNewer := s.config() != nil && snapshotTaken.After(source.configSaved) && !s.config().sameSettings(config)
-	if snapshotIsNewer && !isCurrent {
-		doubts.ConfigDoubt = fmt.Sprintf("it is the one in the snapshot, because the copy of %s is older", source)
-		return s.config(), doubts
-	}
-	return config, doubts
+	withData, _ := find(s.Instances, Instance.hasData)
+	return cmp.Or(Decide(s, pause, nil).Primary.WAL.SystemID, withData.WAL.SystemID, s.keys["initialize"])
 }
 
 func (s Scope) isPausedByUser(config dynamicConfig, pause view.Pause) bool {
@@ -172,8 +103,6 @@ func (s Scope) isPausedByUser(config dynamicConfig, pause view.Pause) bool {
 	return slices.ContainsFunc(s.Instances, func(i Instance) bool { return i.Status.Paused })
 }
 
-func isRunningPrimary(i Instance) bool { return i.Runs() && i.IsPrimary() }
-
 // lastPrimary returns the instance that was the primary when etcd was lost, if exactly one shows it.
 func (s Scope) lastPrimary() (name string, confirmed bool) {
 	candidates := filter(s.Instances, func(i Instance) bool { return i.Answers() && i.IsPrimary() || i.wasDemoted() })
@@ -182,28 +111,34 @@ func (s Scope) lastPrimary() (name string, confirmed bool) {
 	}
 	i := candidates[0]
 	isUnopposed := i.Status.Failsafe || !i.Status.Unlocked && !i.Status.Paused
-	return i.Name, isRunningPrimary(i) && isUnopposed
+	return i.Name, i.Runs() && i.IsPrimary() && isUnopposed
+}
+
+// servingLeader returns the instance that leads now, if only one does or one is confirmed.
+func (s Scope) servingLeader(pause view.Pause) (Instance, bool) {
+	leaders := filter(s.Instances, func(i Instance) bool { return i.Runs() && i.Status.Leads() })
+	if len(leaders) == 1 {
+		return leaders[0], true
+	}
+	return find(leaders, func(i Instance) bool { return pause.Confirmed && i.Name == pause.Primary })
 }
 
 // leaderKey names the instance that leads now, so that the VIP stays where it is. If that is no
 // longer true when Patroni connects, the paused instance deletes the key.
 func (s Scope) leaderKey(config dynamicConfig, pause view.Pause, wasPaused bool) datadir.KeyEdit {
 	key := datadir.KeyEdit{Key: s.Prefix + "leader"}
-	leaders := filter(s.Instances, func(i Instance) bool { return i.Runs() && i.Status.Leads() })
-	if len(leaders) == 0 {
-		key.Delete = true
-		return key
+	leader, serves := s.servingLeader(pause)
+	// Even a paused Patroni rewinds a running replica to follow the holder of the key.
+	wouldBeRewound := func(i Instance) bool {
+		isRunningReplica := i.isUp() && !i.IsPrimary() && i.WAL.SystemID == leader.WAL.SystemID
+		return isRunningReplica && i.WAL.Timeline != leader.WAL.Timeline && whyNotContained(leader, i) == hasOtherWAL
 	}
-	leader := leaders[0]
-	isOutdated := slices.ContainsFunc(s.Instances, func(i Instance) bool {
-		return i.systemID() == leader.systemID() && i.timeline() > leader.timeline()
-	})
+	mayKeepKey := serves && !slices.ContainsFunc(s.Instances, wouldBeRewound)
 	fitsConfig := leader.IsPrimary() != config.isStandbyCluster()
 	switch {
-	case (len(leaders) > 1 || isOutdated) && leader.IsPrimary() && !wasPaused:
-		// A paused primary takes a free key, and running replicas are then rewound to follow it.
-		key.Value = placeholder
-	case len(leaders) > 1, isOutdated, !fitsConfig, !leader.IsPrimary() && pause.ConfigDoubt != "":
+	case !mayKeepKey && !wasPaused && slices.ContainsFunc(s.Instances, Instance.runsAsPrimary):
+		key.Value = placeholder // a paused primary takes a free key
+	case !mayKeepKey, !fitsConfig, !leader.IsPrimary() && pause.ConfigDoubt != "":
 		key.Delete = true // a paused standby leader keeps its key, and is rewound to follow its source
 	default:
 		key.Value, key.TTL = leader.Name, config.leaderTTL()

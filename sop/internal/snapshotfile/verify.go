@@ -53,7 +53,7 @@ func DescribeSnapshot(f io.ReaderAt, sum *datadir.TrailerCheck, strict bool) (vi
 	}
 	saved := view.Saved{Bytes: sums.Bytes, SHA256: sums.Backend, FileSHA: sums.File, Revision: b.Revision, Index: b.Index, Keys: b.Keys,
 		Members: b.Members, PeerURLs: b.PeerURLs, Storage: b.Storage, Auth: b.Auth, Leaders: b.Leaders}
-	return view.WithPatroniKeys(saved, b.Patroni), nil
+	return view.WithSnapshotUsers(view.WithPatroniKeys(saved, b.Patroni), b.Users), nil
 }
 
 // SnapshotAdmits returns an error if a user could not log in, or would lack the root role,

@@ -109,9 +109,13 @@ func checkPrimaryServes(v view.View, p health.PostgresView) error {
 		p.Leader, p.Name)
 }
 
-// wasRecovered reports whether a recovery has found a database of Patroni on a host.
+// wasRecovered reports whether a recovery has found a database of Patroni on a host, and may start it.
 func wasRecovered(v view.View, name string) bool {
-	return view.ReadsPostgresData(v) && instanceOn(v, name).Data.Config != nil
+	if !view.ReadsPostgresData(v) {
+		return false
+	}
+	i := instanceOn(v, name)
+	return i.Data.Config != nil && !i.IsRetired()
 }
 
 func instanceOn(v view.View, name string) recovery.Instance {

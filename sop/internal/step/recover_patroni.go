@@ -48,10 +48,10 @@ type pausedScope struct {
 func (s pausedScope) steps(v view.View) []plan.Step {
 	var startPatroni, startPostgres []plan.Step
 	for _, i := range s.Instances {
-		if i.Config.Unit != "" && !i.PatroniRuns {
+		if i.Config.Unit != "" && !i.PatroniRuns && !i.IsRetired() {
 			startPatroni = append(startPatroni, s.startPatroni(i))
 		}
-		if i.Config.Path != "" {
+		if i.Config.Path != "" && !i.IsRetired() {
 			startPostgres = append(startPostgres, s.startPostgres(i))
 		}
 	}
@@ -77,8 +77,8 @@ func (s pausedScope) startPatroni(i recovery.Instance) plan.Step {
 		Needs: recovery.Safeguards(s.Prefix),
 		Act:   plan.RestartClient{On: start},
 		Until: s.when(func(p recovery.Paused, _ view.View) error {
-			if now, needed := among(p.Needed(), i); needed && !now.PatroniRuns {
-				return fmt.Errorf("Patroni of %s is stopped", now)
+			if p.IsChosen(i) && !p.Primary.PatroniRuns {
+				return fmt.Errorf("Patroni of %s is stopped", p.Primary)
 			}
 			return nil
 		}),
@@ -97,7 +97,7 @@ func (s pausedScope) waitForPatroni() plan.Step {
 
 func (s pausedScope) startPostgres(i recovery.Instance) plan.Step {
 	isDown := func(p recovery.Paused, _ view.View) error {
-		if now, needed := among(p.ToStart, i); !needed || !now.IsStopped() || !now.Status.Paused {
+		if !p.IsChosen(i) || !p.Primary.IsStopped() || !p.Primary.Status.Paused {
 			return fmt.Errorf("the state of %s has changed", i)
 		}
 		return nil
@@ -109,8 +109,8 @@ func (s pausedScope) startPostgres(i recovery.Instance) plan.Step {
 		Needs: s.safeguardsWith(isDown),
 		Act:   plan.StartPostgres{Prefix: s.Prefix, Host: i.Host, File: i.Config.Path},
 		Until: s.when(func(p recovery.Paused, _ view.View) error {
-			if now, needed := among(p.ToStart, i); needed {
-				return fmt.Errorf("PostgreSQL of %s is %s", now, textfmt.OrNone(now.Status.State))
+			if p.IsChosen(i) && p.MustStartPrimary() {
+				return fmt.Errorf("PostgreSQL of %s is %s", p.Primary, textfmt.OrNone(p.Primary.Status.State))
 			}
 			return nil
 		}),
@@ -194,8 +194,4 @@ func (s pausedScope) unlessRefused(holds func(recovery.Paused, view.View) error)
 		}
 		return holds(p, v)
 	})
-}
-
-func among(all []recovery.Instance, i recovery.Instance) (recovery.Instance, bool) {
-	return recovery.Scope{Instances: all}.Instance(i.Host, i.Config.Path)
 }

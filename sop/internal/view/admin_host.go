@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
@@ -115,6 +116,7 @@ type Saved struct {
 	Leaders map[string]string `json:"-"`
 
 	patroni map[string]string // see PatroniKeys
+	users   datadir.Users     // see SnapshotUsers
 }
 
 // Restoring is the record of a restore in progress. A rerun needs it, because the hosts

@@ -35,6 +35,8 @@ type HostView struct {
 
 	// connections are the results of the last probes for Scope.Reach or Scope.Shake.
 	connections []Connection
+	// inspections: see PostgresInspections.
+	inspections map[string]host.Tried
 
 	extras HostExtras
 }

@@ -1,7 +1,11 @@
 package view
 
 import (
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/datadir"
+	"github.com/etcdrill/etcdrill/sop/internal/pgdata"
 )
 
 // A Seed is what the data of a restored or rebuilt cluster gets before its first start. It is
@@ -38,6 +42,24 @@ type Pause struct {
 	ConfigDoubt string `json:"config_doubt,omitempty"`
 	// MayHaveNewerConfig are the hosts whose copy of the configuration could not be compared.
 	MayHaveNewerConfig []string `json:"may_have_newer_config,omitempty"`
+	// Leader is the leader of the scope in the snapshot; nil if there is none.
+	Leader *SnapshotLeader `json:"snapshot_leader,omitempty"`
+	// Failovers are the promotions that the snapshot's key "history" records.
+	Failovers []Failover `json:"failovers,omitempty"`
+}
+
+// A SnapshotLeader is what a leader had reported about itself when a snapshot was taken.
+type SnapshotLeader struct {
+	Name string     `json:"name"`
+	WAL  pgdata.WAL `json:"wal"`
+}
+
+// A Failover is a promotion by Patroni. It gave up the WAL that the old timeline has beyond the fork.
+type Failover struct {
+	SystemID string      `json:"system_id"`
+	Fork     pgdata.Fork `json:"fork"`
+	// HeldAt is the last time at which the old timeline is known to have been given up.
+	HeldAt time.Time `json:"held_at"`
 }
 
 // A PausedScope is a Pause with the present keys of its scope.
@@ -71,6 +93,12 @@ func ReadsPostgresData(v View) bool { return v.recovery.readsData }
 // SetReadsPostgresData sets what ReadsPostgresData returns.
 func SetReadsPostgresData(v *View, reads bool) { v.recovery.readsData = reads }
 
+// PostgresInspections returns the results of pgdata.InspectionTrial on a host, by data directory.
+func PostgresInspections(h HostView) map[string]host.Tried { return h.inspections }
+
+// SetPostgresInspections sets what PostgresInspections returns.
+func SetPostgresInspections(h *HostView, results map[string]host.Tried) { h.inspections = results }
+
 // LastSeed returns the seed that was last recorded on the admin host, or nil.
 func LastSeed(a AdminView) *Seed { return a.seed }
 
@@ -87,6 +115,15 @@ func SeedOf(v View, token string) *Seed {
 
 // PatroniKeys returns the keys of a snapshot that describe Patroni's scopes and instances.
 func PatroniKeys(s Saved) map[string]string { return s.patroni }
+
+// SnapshotUsers returns the users of etcd in a snapshot.
+func SnapshotUsers(s Saved) datadir.Users { return s.users }
+
+// WithSnapshotUsers returns s with the users that SnapshotUsers returns.
+func WithSnapshotUsers(s Saved, users datadir.Users) Saved {
+	s.users = users
+	return s
+}
 
 // WithPatroniKeys returns s with the keys that PatroniKeys returns.
 func WithPatroniKeys(s Saved, keys map[string]string) Saved {

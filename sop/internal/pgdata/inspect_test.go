@@ -1,0 +1,192 @@
+package pgdata
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"os/user"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
+	"github.com/etcdrill/etcdrill/sop/host"
+)
+
+func TestEndOfRecord(t *testing.T) {
+	const segment, page = 16 << 20, 8192
+	for _, c := range []struct {
+		start, length, end LSN
+		kind               string
+	}{
+		{0x1000028, 114, 0x10000A0, "CHECKPOINT_SHUTDOWN"},
+		{0x1001FE0, 32, 0x1002000, "NOOP"},
+		{0x1001FE0, 33, 0x1002020, "NOOP"},
+		{0x1FFFFE0, 40, 0x2000030, "NOOP"},
+		{0x1000028, 24, 0x2000000, "SWITCH"},
+	} {
+		line := fmt.Sprintf("rmgr: XLOG        len (rec/tot):     24/ %5d, tx:          0, lsn: 0/%08X, prev 0/01000000, desc: %s ",
+			uint64(c.length), uint64(c.start), c.kind)
+		require.Equal(t, c.end, endOfRecord(line, segment, page), line)
+	}
+}
+
+// A site runs real instances of PostgreSQL, which listen only on sockets in its directory.
+type site struct {
+	t        *testing.T
+	bin, dir string
+	as       *syscall.Credential // nil unless the test runs as root, which PostgreSQL refuses
+}
+
+func newSite(t *testing.T) site {
+	installed, _ := filepath.Glob("/usr/lib/postgresql/*/bin/pg_waldump")
+	installed = append(installed, "pg_waldump")
+	testenv.NeedPrograms(t, installed[0])
+	waldump, err := exec.LookPath(installed[0])
+	require.NoError(t, err)
+	dir, err := os.MkdirTemp("", "pg") // short, for the path of a socket
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, os.RemoveAll(dir)) })
+	s := site{t: t, bin: filepath.Dir(waldump), dir: dir}
+	if os.Getuid() == 0 {
+		account, err := user.Lookup("nobody")
+		require.NoError(t, err)
+		uid, _ := strconv.Atoi(account.Uid)
+		gid, _ := strconv.Atoi(account.Gid)
+		require.NoError(t, os.Chown(dir, uid, gid))
+		s.as = &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}
+	}
+	t.Cleanup(func() { _, _ = s.try("/bin/sh", "-c", "for d in */; do pg_ctl stop -m immediate -D $d; done") })
+	return s
+}
+
+func (s site) try(program string, args ...string) (string, error) {
+	cmd := exec.Command(program, args...)
+	cmd.Dir, cmd.SysProcAttr = s.dir, &syscall.SysProcAttr{Credential: s.as}
+	cmd.Env = []string{"PATH=" + s.bin + ":/usr/bin:/bin", "LC_ALL=C", "PGHOST=" + s.dir, "PGDATABASE=postgres"}
+	out, err := cmd.CombinedOutput()
+	return strings.TrimSpace(string(out)), err
+}
+
+func (s site) sh(script string) string {
+	s.t.Helper()
+	out, err := s.try("/bin/sh", "-ec", script)
+	require.NoError(s.t, err, "%s\n%s", script, out)
+	return out
+}
+
+// Each instance is named after its port.
+func (s site) start(port string) {
+	s.sh("pg_ctl start -D " + port + " -l " + port + ".log -o -p" + port)
+}
+func (s site) crash(port string) { s.sh("pg_ctl stop -m immediate -D " + port) }
+
+func (s site) sql(port, statement string) string {
+	s.t.Helper()
+	return s.sh(fmt.Sprintf("psql -XAtq -p %s -c %q", port, statement))
+}
+
+func (s site) awaitReceipt(port, position string) {
+	has := fmt.Sprintf("select pg_last_wal_receive_lsn() >= '%s'", position)
+	require.Eventually(s.t, func() bool { return s.sql(port, has) == "t" }, 2*time.Minute, 50*time.Millisecond)
+}
+
+// inspect reads an instance as a recovery does.
+func (s site) inspect(port string) (Dir, Inspection) {
+	l := Location{DataDir: filepath.Join(s.dir, port)}
+	facts := host.Facts{Files: map[string]host.File{}, Globs: map[string][]string{}}
+	for range 2 {
+		q := Question(facts, l)
+		for _, name := range q.Files {
+			content, err := os.ReadFile(name)
+			facts.Files[name] = host.File{Exists: err == nil, Content: content}
+		}
+		for _, pattern := range q.Globs {
+			facts.Globs[pattern], _ = filepath.Glob(pattern)
+		}
+	}
+	d, err := Read(facts, l)
+	require.NoError(s.t, err)
+	trial := InspectionTrial(l, d)
+	out, _ := s.try(trial.Program, trial.Args...)
+	return d, ParseInspection(host.Tried{Said: out})
+}
+
+func (s site) wal(port string) WAL {
+	s.t.Helper()
+	d, inspection := s.inspect(port)
+	w, err := d.ReadWAL(inspection)
+	require.NoError(s.t, err)
+	return w
+}
+
+// The expected positions are those that PostgreSQL reports.
+func TestInspection(t *testing.T) {
+	testenv.Slow(t)
+	s := newSite(t)
+	began := time.Now().Add(-time.Second)
+	const a, b, c = "1", "2", "3"
+	// No background process writes WAL, so a position stays the same until the test writes.
+	s.sh(`initdb --no-sync --wal-segsize=1 -A trust 1
+printf '%s\n' "listen_addresses = ''" "unix_socket_directories = '$PWD'" 'fsync = off' 'autovacuum = off' \
+	'wal_keep_size = 16MB' 'recovery_min_apply_delay = 1h' >>1/postgresql.conf`)
+	s.start(a)
+	s.sh("pg_basebackup -N -R -c fast -p 1 -D 2; cp -a 2 3")
+	s.start(b)
+	s.sql(a, "create table t as select generate_series(1, 50000); create table u as select 1")
+	s.sql(a, "insert into t select generate_series(1, 50000)")
+	written := s.sql(a, "select pg_current_wal_flush_lsn()")
+	s.awaitReceipt(b, written)
+
+	_, inspection := s.inspect(a)
+	require.True(t, inspection.Runs)
+	s.crash(b)
+	d, inspection := s.inspect(b)
+	require.True(t, inspection.IsStopped)
+	require.Equal(t, s.dir, d.Upstream)
+	require.WithinRange(t, d.Updated, began, time.Now())
+	require.WithinRange(t, d.Redo.Time, began, time.Now())
+	require.Equal(t, "t", s.sql(a, fmt.Sprintf("select '%s' >= '%s'::pg_lsn", s.wal(b).End, written)),
+		"a replica has received more than it has replayed")
+	require.False(t, s.wal(c).Contains(s.wal(b)))
+
+	// The WAL ends at the end of a segment, unless the background writer has just added a record.
+	s.sql(a, "select pg_switch_wal()")
+	s.crash(a)
+	require.True(t, s.wal(a).Contains(s.wal(b)) && !s.wal(b).Contains(s.wal(a)))
+
+	// After a clean switchover, the old primary ends exactly at the fork.
+	s.sh("sed -i /apply_delay/d 2/postgresql.conf")
+	s.start(a)
+	s.start(b)
+	s.awaitReceipt(b, s.sql(a, "select pg_current_wal_flush_lsn()"))
+	s.sh("pg_ctl stop -D 1; pg_ctl promote -D 2")
+	s.sql(b, "insert into t values (0)")
+	s.crash(b)
+	promoted := s.wal(b)
+	require.Equal(t, []Fork{{From: 1, To: 2, At: s.wal(a).End}}, promoted.Forks)
+	require.True(t, promoted.Contains(s.wal(a)))
+
+	// A replica has received the new timeline, and has replayed none of it.
+	s.sh("cp 2/pg_wal/0* 3/pg_wal/")
+	require.Equal(t, promoted, s.wal(c))
+
+	// The old primary goes on, and files of the other branch are left in its directory.
+	s.start(a)
+	s.sql(a, "insert into t values (-1)")
+	s.sql(a, "checkpoint")
+	s.crash(a)
+	s.sh("cp 2/pg_wal/00000002* 1/pg_wal/")
+	require.Equal(t, 1, s.wal(a).Timeline)
+	require.False(t, promoted.Contains(s.wal(a)) || s.wal(a).Contains(promoted))
+
+	s.sh("rm 1/pg_wal/00000001*")
+	d, inspection = s.inspect(a)
+	_, err := d.ReadWAL(inspection)
+	require.ErrorContains(t, err, "no record on timeline 1")
+}

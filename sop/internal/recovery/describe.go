@@ -1,0 +1,93 @@
+package recovery
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/pgdata"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+)
+
+// Describe returns the role, the timeline and the position of the instance, in one line.
+func (i Instance) Describe() string {
+	switch {
+	case i.Unread != nil:
+		return fmt.Sprintf("%s: unknown, because %v", i, i.Unread)
+	case i.isAbsent:
+		return fmt.Sprintf("%s: no instance was found", i)
+	case !i.hasData():
+		return fmt.Sprintf("%s: no data", i)
+	}
+	role := "replica"
+	if i.IsPrimary() {
+		role = "primary"
+	}
+	switch {
+	case i.isUp():
+		role = "running " + role
+	case i.inspection.IsStopped, i.IsStopped():
+		role = "stopped " + role
+	default:
+		role += " that may be running"
+	}
+	line := fmt.Sprintf("%s: %s, %s", i, role, describeWAL(i.WAL))
+	if i.EndUnknown != nil {
+		line += " or later"
+	}
+	if i.isDisabled {
+		line += "; its Patroni is disabled"
+	}
+	return line
+}
+
+func describeWAL(w pgdata.WAL) string {
+	if len(w.Forks) == 0 {
+		return fmt.Sprintf("timeline %d, at %s", w.Timeline, w.End)
+	}
+	return fmt.Sprintf("timeline %d since %s, at %s", w.Timeline, w.Start(), w.End)
+}
+
+// DescribeChoice returns one line for each instance, and one for the choice.
+func (p Paused) DescribeChoice() (lines []string) {
+	for _, i := range p.Instances {
+		lines = append(lines, i.Describe())
+	}
+	if leader := p.pause.Leader; leader != nil {
+		lines = append(lines, fmt.Sprintf("in the snapshot: %s led, %s", leader.Name, describeWAL(leader.WAL)))
+	}
+	return append(lines, "choice: "+p.choiceText())
+}
+
+func (p Paused) choiceText() string {
+	switch open := unwaived(p.Doubts); {
+	case p.IsUnused():
+		return "none, because no Patroni of " + p.Name() + " is in use"
+	case p.Primary.Host == "":
+		return "none, because no instance can lead"
+	case len(open) > 0:
+		return "none yet, because " + p.describeDoubt(open[0])
+	case p.IsStandbyCluster():
+		return "Patroni elects the leader of a standby cluster"
+	case len(p.Doubts) == 0:
+		return p.Primary.String()
+	}
+	var givenUp []string
+	for _, d := range p.doubtsToReport() {
+		givenUp = append(givenUp, d.String())
+	}
+	return fmt.Sprintf("%s; given up: %s", p.Primary, strings.Join(givenUp, ", "))
+}
+
+// Describe is DescribeChoice for a recovery that has stopped. If it only waits for the chosen instance
+// to run, the last line says how to go on without that instance.
+func (p Paused) Describe() []string {
+	lines := p.DescribeChoice()
+	configWaiver := safeguard.OnHost(safeguard.PostgresConfig, p.Name())
+	isConfigSettled := p.ConfigDoubt == "" || slices.Contains(p.waived, configWaiver)
+	if p.IsChosen(p.Primary) && isConfigSettled && !p.Primary.Runs() && p.hasAlternative {
+		lines = append(lines, fmt.Sprintf("if %s cannot be started, copy its data directory, and give it up with %s",
+			p.Primary, waiverFor(p.Primary.Host)))
+	}
+	return lines
+}

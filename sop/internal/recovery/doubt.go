@@ -1,0 +1,133 @@
+package recovery
+
+import (
+	"fmt"
+	"path"
+	"slices"
+
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/shell"
+)
+
+// A Doubt is an instance that may have rows which the chosen one lacks.
+type Doubt struct {
+	Instance
+	reason reason
+}
+
+type reason int
+
+const (
+	isContained      reason = iota
+	takesWrites             // it runs as a primary
+	hasOtherWAL             // it is ahead, on another branch, or another database
+	wroteSeparately         // see haveBothWritten
+	cannotBeCompared        // it is silent or empty, or the end of its WAL is not known
+)
+
+func unwaived(doubts []Doubt) []Doubt {
+	return slices.DeleteFunc(slices.Clone(doubts), func(d Doubt) bool { return d.standing.isGivenUp })
+}
+
+// A hindrance keeps an instance from leading whatever its WAL is. Its text follows "but".
+type hindrance string
+
+const (
+	patroniIsDisabled       hindrance = "its Patroni is disabled, and etcdrill does not start it"
+	patroniHasNoUnit        hindrance = "its Patroni is stopped, and has no unit that etcdrill could start"
+	tagsForbidPromotion     hindrance = "its tags forbid a promotion"
+	primaryInStandbyCluster hindrance = "it is a primary, and the configuration has standby_cluster"
+)
+
+// remedy says how to remove the hindrance from an instance.
+func (h hindrance) remedy(i Instance) string {
+	switch h {
+	case patroniIsDisabled:
+		return "start Patroni on " + i.Host + " (" + shell.Sprintf("systemctl start %s", i.Config.Unit) + ")"
+	case patroniHasNoUnit:
+		return "start Patroni on " + i.Host
+	case tagsForbidPromotion:
+		return "remove nofailover or failover_priority from " + i.Config.Path + " on " + i.Host + ", reload its Patroni"
+	}
+	return "remove standby_cluster with patronictl edit-config"
+}
+
+const runAgain = "run the same command again"
+
+func waiverFor(host string) string {
+	return "-waive=" + safeguard.OnHost(safeguard.PostgresLeader, host)
+}
+
+// refusalFor explains a doubt, and says how to go on.
+func (p Paused) refusalFor(d Doubt) *plan.Refusal {
+	return &plan.Refusal{
+		Host:   d.Host,
+		Found:  p.describeDoubt(d),
+		Needed: "an instance of " + p.Name() + " whose WAL contains that of all others",
+		Hint:   p.adviceFor(d),
+	}
+}
+
+func (p Paused) describeDoubt(d Doubt) string {
+	chosen, other := p.Primary, d.Instance
+	mayHaveLed := ", and may have been the last primary of " + p.Name()
+	switch {
+	case other.standing.isSnapshot && other.WAL.SystemID != chosen.WAL.SystemID:
+		return fmt.Sprintf("%s has another system identifier than the database in the snapshot", chosen)
+	case other.standing.isSnapshot:
+		return fmt.Sprintf("%s lacks WAL that %s had when the snapshot was taken", chosen, other.Name)
+	case d.reason == takesWrites && chosen.runsAsPrimary():
+		return fmt.Sprintf("%s and %s both run as primaries", chosen, other)
+	case d.reason == cannotBeCompared && other.Unread != nil:
+		return fmt.Sprintf("%s cannot be read", other) + mayHaveLed
+	case d.reason == cannotBeCompared && other.isAbsent:
+		return fmt.Sprintf("no instance was found on %s, which may have had the last primary of %s", other, p.Name())
+	case d.reason == cannotBeCompared && !other.hasData():
+		return fmt.Sprintf("%s has no data in %s", other, other.Config.DataDir) + mayHaveLed
+	case d.reason == cannotBeCompared:
+		return fmt.Sprintf("it is not known where the WAL of %s ends: %v", other, other.EndUnknown)
+	case other.WAL.SystemID != chosen.WAL.SystemID:
+		return fmt.Sprintf("%s and %s have different system identifiers", chosen, other)
+	case d.reason == wroteSeparately:
+		return fmt.Sprintf("%s and %s seem to have different records on timeline %d, as after a copy was put back",
+			chosen, other, other.WAL.Timeline)
+	case p.hindranceOf(other) != "":
+		return fmt.Sprintf("%s may have rows that %s lacks, but %s", other, chosen, p.hindranceOf(other))
+	case other.WAL.Contains(chosen.WAL) && chosen.runsAsPrimary():
+		return fmt.Sprintf("%s runs as a primary, but %s has WAL that it lacks", chosen, other)
+	case d.reason == takesWrites:
+		return fmt.Sprintf("%s runs as a primary, but %s has WAL that it lacks", other, chosen)
+	}
+	return fmt.Sprintf("%s and %s have diverged: each has WAL that the other lacks", chosen, other)
+}
+
+func (p Paused) adviceFor(d Doubt) string {
+	chosen, other := p.Primary, d.Instance
+	giveUp := fmt.Sprintf("copy its data directory, which Patroni may rewind, and add %s", waiverFor(other.Host))
+	if other.runsAsPrimary() {
+		giveUp = "stop its PostgreSQL, " + giveUp
+	}
+	switch h := p.hindranceOf(other); {
+	case other.standing.isSnapshot:
+		return "bring back the newer data if it still exists, and " + runAgain +
+			". If it was given up on purpose, as in a point-in-time recovery, add " + waiverFor(other.Host)
+	case d.reason == cannotBeCompared && other.Unread == nil && other.hasData():
+		return "correct that, and " + runAgain + ". To give that instance up instead, " + giveUp
+	case d.reason == cannotBeCompared:
+		return "bring that host or its disk back, and " + runAgain +
+			". If its PostgreSQL is down for good, add " + waiverFor(other.Host)
+	case h != "":
+		return fmt.Sprintf("to keep %s, %s, and %s. To give it up instead, %s", other, h.remedy(other), runAgain, giveUp)
+	}
+	return fmt.Sprintf("decide which instance has the rows that you need. Stop PostgreSQL on the other one if it runs, "+
+		"and copy its data directory, which Patroni may rewind. To keep %s, add %s. To keep %s, add %s",
+		chosen, waiverFor(other.Host), other, waiverFor(chosen.Host))
+}
+
+// stopCommand returns the command that stops an instance on its host. A paused Patroni leaves
+// PostgreSQL running when it exits, and does not start it again.
+func (i Instance) stopCommand() string {
+	program := path.Join(i.Config.BinDir, "pg_ctl")
+	return shell.Sprintf("runuser -u %s -- %s stop -D %s", i.Data.Owner, program, i.Config.DataDir)
+}

@@ -1,0 +1,54 @@
+package recovery
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/internal/pgdata"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// presentConfig returns the dynamic configuration that the scope had last, and the doubts about it.
+// Each Patroni overwrites its own copy once it reaches the new cluster, so this is the last chance.
+func (s Scope) presentConfig(v view.View, snapshotTaken time.Time) (config dynamicConfig, doubts view.Pause) {
+	copies := filter(s.Instances, func(i Instance) bool { return parseConfig(i.Data.Config) != nil })
+	if len(copies) == 0 {
+		config = s.config()
+		doubts.ConfigDoubt = "no " + pgdata.ConfigFile + " could be read, so it is the one in the snapshot"
+		if config == nil {
+			doubts.ConfigDoubt = "no " + pgdata.ConfigFile + " could be read, so it is empty"
+		}
+	} else {
+		config, doubts = s.compareCopies(v, copies, snapshotTaken)
+	}
+	if doubts.ConfigDoubt != "" && slices.ContainsFunc(s.Instances, Instance.runsAsPrimary) {
+		config = config.with("standby_cluster", "") // even when paused, replicas are rewound to that source
+	}
+	return config, doubts
+}
+
+// compareCopies returns the configuration that was saved last, by an instance or in the snapshot. Any
+// copy that differs from it is a doubt: one that a base backup has brought back looks new too.
+func (s Scope) compareCopies(v view.View, copies []Instance, snapshotTaken time.Time) (dynamicConfig, view.Pause) {
+	newest := slices.MaxFunc(copies, func(a, b Instance) int { return a.configSaved.Compare(b.configSaved) })
+	config, source := parseConfig(newest.Data.Config), "that of "+newest.String()
+	earlier := s.unfinishedPause(v, config)
+	doubts := view.Pause{ConfigDoubt: earlier.ConfigDoubt, MayHaveNewerConfig: slices.Clone(earlier.MayHaveNewerConfig)}
+	if s.config() != nil && snapshotTaken.After(newest.configSaved) && !s.config().sameSettings(config) {
+		config, source = s.config(), "the one in the snapshot"
+	}
+	differences := func(i Instance) []string { return config.differences(parseConfig(i.Data.Config)) }
+	if i, found := find(copies, func(i Instance) bool { return len(differences(i)) > 0 }); found {
+		doubts.ConfigDoubt = fmt.Sprintf("it is %s, and the copy of %s differs in %s",
+			source, i, strings.Join(differences(i), ", "))
+	}
+	// A Patroni cannot open its REST API without etcd. One that answers has run until etcd was lost.
+	if !slices.ContainsFunc(copies, Instance.Answers) {
+		for _, i := range filter(s.Instances, func(i Instance) bool { return parseConfig(i.Data.Config) == nil }) {
+			doubts.MayHaveNewerConfig = append(doubts.MayHaveNewerConfig, i.Host)
+		}
+	}
+	return config, doubts
+}

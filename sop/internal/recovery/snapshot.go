@@ -1,0 +1,49 @@
+package recovery
+
+import (
+	"encoding/json"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/internal/pgdata"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// These functions read what a snapshot's keys say about the WAL. The record of the pause keeps it,
+// because Patroni overwrites those keys in the new cluster.
+
+// leaderIn returns what the leader of the scope had reported in a snapshot, or nil.
+func (s Scope) leaderIn(snapshot view.Saved) *view.SnapshotLeader {
+	name := snapshot.Leaders[s.Prefix+"leader"]
+	var member struct {
+		Timeline int        `json:"timeline"`
+		Position pgdata.LSN `json:"xlog_location"`
+	}
+	_ = json.Unmarshal([]byte(s.keys["members/"+name]), &member) // there may be no leader
+	if member.Timeline == 0 || s.keys["initialize"] == "" || s.config().isPausedByRecovery() {
+		return nil
+	}
+	wal := pgdata.WAL{SystemID: s.keys["initialize"], Timeline: member.Timeline, End: member.Position}
+	return &view.SnapshotLeader{Name: name, WAL: wal}
+}
+
+// failoversIn returns the promotions in a snapshot's key "history". Each entry has the old timeline,
+// the position of the fork, a reason, and usually the time.
+func (s Scope) failoversIn(snapshot view.Saved) (all []view.Failover) {
+	var entries [][]json.RawMessage
+	_ = json.Unmarshal([]byte(s.keys["history"]), &entries) // it exists only after a promotion
+	if s.config().isPausedByRecovery() {                    // a primary that was never chosen may have written it
+		return nil
+	}
+	for _, entry := range entries {
+		f := view.Failover{SystemID: s.keys["initialize"], HeldAt: snapshot.Taken}
+		if len(entry) < 2 || json.Unmarshal(entry[0], &f.Fork.From) != nil || json.Unmarshal(entry[1], &f.Fork.At) != nil {
+			continue
+		}
+		var promoted time.Time
+		if len(entry) > 3 && json.Unmarshal(entry[3], &promoted) == nil && promoted.After(f.HeldAt) {
+			f.HeldAt = promoted
+		}
+		all = append(all, f)
+	}
+	return all
+}
