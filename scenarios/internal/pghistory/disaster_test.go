@@ -35,12 +35,8 @@ rm -r /data/etcd/member`
 	if err != nil {
 		return err
 	}
-	if i := s.silentInstance(); i != nil {
-		s.log.Printf("the host of %s, %s, is silent", i.name, i.Host())
-		i.silent = true
-		if err := i.Power(ctx, false); err != nil {
-			return err
-		}
+	if err := s.inflictDamage(ctx); err != nil {
+		return err
 	}
 	return parallel.Each(s.allInstances(), func(i *instance) error {
 		switch {
@@ -50,7 +46,7 @@ rm -r /data/etcd/member`
 			return i.powerCycle(ctx)
 		case i.impairment == wipeReplica:
 			return i.startPatroni(ctx)
-		case i.stopped:
+		case i.stopped, i.damage != "":
 			return nil
 		}
 		return await(ctx, stepTimeout, func() error { return i.missesEtcd(ctx) })
@@ -70,7 +66,7 @@ func (s *site) awaitSteadyState(ctx context.Context) error {
 	if err := await(ctx, stepTimeout, func() error { return s.shop.reachedEtcdAfter(ctx, now) }); err != nil {
 		return err
 	}
-	failsafeCanHold := s.failsafe == on && s.disaster == etcdAlone && s.silent == noHost
+	failsafeCanHold := s.failsafe == on && s.disaster == etcdAlone && s.victim == noHost
 	if !failsafeCanHold {
 		return nil
 	}
@@ -126,20 +122,6 @@ func (i *instance) missesEtcd(ctx context.Context) error {
 	return fmt.Errorf("%s has not noticed the loss of etcd", i.name)
 }
 
-// silentInstance returns the instance whose host the disaster silences, or nil.
-func (s *site) silentInstance() *instance {
-	for _, i := range s.inOrder() {
-		role := replicaHost
-		if i == s.shop.leader {
-			role = primaryHost
-		}
-		if role == s.silent {
-			return i
-		}
-	}
-	return nil
-}
-
 func (s *site) inOrder() (all []*instance) {
 	for _, n := range s.order {
 		all = append(all, s.shop.instances[n-1])
@@ -189,13 +171,12 @@ func (i *instance) awaitHeadStart(ctx context.Context) {
 	_ = await(ctx, ttl*time.Second, func() error { return i.reachedEtcdAfter(ctx, end) })
 }
 
-// bringBack boots a silent host that is meant to return, and starts a stopped Patroni.
+// bringBack brings back a victim that is meant to return, and starts a stopped Patroni.
 func (s *site) bringBack(ctx context.Context) error {
 	return parallel.Each(s.shop.instances, func(i *instance) error {
 		switch {
-		case i.silent && s.fate == returns:
-			s.log.Printf("the host of %s returns", i.name)
-			return i.boot(ctx)
+		case s.isExpectedBack(i):
+			return s.undoDamage(ctx, i)
 		case i.stopped && !i.silent:
 			s.log.Printf("the Patroni of %s is started", i.name)
 			return i.startPatroni(ctx)

@@ -3,13 +3,13 @@
 //	go test ./scenarios/internal/pghistory -v -history.seed=100 -history.seeds=12 -timeout=1h
 //
 // A seed draws a history: a site, events before and after a snapshot, a disaster that takes
-// etcd's data, the order in which the instances return, and a restore or a rebuild. The test
-// builds the site in a container lab. An operator then runs the etcdrill binary, and does
-// whatever its refusals and status advise.
+// etcd's data and may damage an instance, the order in which the instances return, and a restore
+// or a rebuild that may be killed. The test builds the site in a container lab. An operator then
+// runs the etcdrill binary, and does whatever its refusals and status advise.
 //
 // A failure prints the history in a form for -history.replay, in which keys may be left out:
 //
-//	go test ./scenarios/internal/pghistory -v -history.replay='silent=primary events=snapshot,switchover,lag'
+//	go test ./scenarios/internal/pghistory -v -history.replay='victim=primary events=snapshot,switchover,lag'
 //
 // The oracle asks only PostgreSQL and Patroni, and shares no code with package sop. It requires:
 //
@@ -18,6 +18,7 @@
 //   - After a recovery or a status -check that exits with 0, writes through the VIP work.
 //   - Once every host can be read or was given up, the advice leads to working writes.
 //
-// The first rule holds in asynchronous mode too: the disaster destroys no PostgreSQL data, so
-// only a wrong promotion can lose a row.
+// The first rule holds in asynchronous mode too: a row counts as long as one instance has it, so
+// only a wrong promotion can lose a row. The operator gives up only instances that are lost or
+// worthless, so a waiver that is not needed breaks the last rule.
 package pghistory

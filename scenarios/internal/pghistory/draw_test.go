@@ -44,8 +44,8 @@ func TestSeedsCoverEverythingAndCanBeReplayed(t *testing.T) {
 // A change to draw gives the fixed seeds other histories. Choose new seeds then.
 func TestFixedSeeds(t *testing.T) {
 	const wanted = `inventory=pigsty inventory=bare etcd=own etcd=shared shape=standby failsafe=on failsafe=off
-		auth=on auth=off disaster=etcd disaster=power silent=none silent=primary fate=returns recovery=restore
-		recovery=rebuild event=switchover event=promote event=slot event=lag event=wipe`
+		auth=on auth=off disaster=etcd disaster=power victim=none victim=primary damage=silent fate=returns recovery=restore
+		recovery=rebuild event=switchover event=promote event=slot event=lag event=wipe event=drill killed=paused`
 	found := covered(fixedSeeds)
 	for value := range strings.FieldsSeq(wanted) {
 		require.Contains(t, found, value)

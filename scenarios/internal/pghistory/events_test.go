@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
+	"time"
+
+	"github.com/etcdrill/etcdrill/lab/container/postgres"
 )
 
 // apply makes an event other than the snapshot happen.
@@ -17,6 +19,10 @@ func (sc *scope) apply(ctx context.Context, e event) error {
 		return sc.promote(ctx)
 	case newSlot:
 		return sc.addSlot(ctx)
+	case failover:
+		return sc.failOver(ctx)
+	case reinit:
+		return sc.reinitialize(ctx, sc.healthyReplicas()[0])
 	}
 	replica := sc.healthyReplicas()[0]
 	replica.impairment = e
@@ -25,6 +31,10 @@ func (sc *scope) apply(ctx context.Context, e event) error {
 		return sc.cutReplication(ctx, replica)
 	case wipeReplica:
 		return sc.wipe(ctx, replica)
+	case drill:
+		return replica.promoteByHand(ctx)
+	case noFailover:
+		return replica.setNoFailover(ctx, true)
 	}
 	return replica.stopPatroni(ctx)
 }
@@ -47,14 +57,87 @@ func (sc *scope) switchOver(ctx context.Context) error {
 		for _, next := range candidates {
 			request := fmt.Sprintf(`{"leader": %q, "candidate": %q}`, old.name, next.name)
 			refusals = errors.Join(refusals, old.change(ctx, http.MethodPost, "/switchover", request))
-			state, err := next.state(ctx)
-			leads := state.Role == "primary" || state.Role == "standby_leader"
-			if err == nil && leads {
+			if next.leads(ctx) {
 				sc.leader = next
 				return nil
 			}
 		}
 		return errors.Join(errors.New("no replica has become the leader"), refusals)
+	})
+}
+
+func (i *instance) leads(ctx context.Context) bool {
+	state, err := i.state(ctx)
+	return err == nil && (state.Role == "primary" || state.Role == "standby_leader")
+}
+
+// failOver leaves the old leader stopped.
+func (sc *scope) failOver(ctx context.Context) error {
+	// In synchronous mode, Patroni needs some loops to choose a standby that may take over.
+	later := time.Now().Add(2 * loopWait * time.Second)
+	if err := await(ctx, stepTimeout, func() error { return sc.reachedEtcdAfter(ctx, later) }); err != nil {
+		return err
+	}
+	sc.leader.impairment = failover
+	if err := sc.leader.stopPatroni(ctx); err != nil {
+		return err
+	}
+	return await(ctx, stepTimeout, func() error {
+		for _, next := range sc.healthy() {
+			if next.leads(ctx) {
+				sc.leader = next
+				return nil
+			}
+		}
+		return errors.New("no replica has become the leader")
+	})
+}
+
+func (sc *scope) reinitialize(ctx context.Context, replica *instance) error {
+	const mark = "/pg/data/global/pgsql_tmp_before_reinit"
+	if err := replica.shell(ctx, "install -o postgres /dev/null "+mark); err != nil {
+		return err
+	}
+	err := await(ctx, stepTimeout, func() error {
+		return replica.change(ctx, http.MethodPost, "/reinitialize", `{"force": true}`)
+	})
+	if err != nil {
+		return err
+	}
+	if err := await(ctx, stepTimeout, func() error { return replica.shell(ctx, "test ! -e "+mark) }); err != nil {
+		return err
+	}
+	for _, s := range sc.slots {
+		if err := sc.awaitEverywhere(ctx, slotIsReady(s.name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// promoteByHand leaves a stopped primary on a timeline of its own. Nobody needs its rows.
+func (i *instance) promoteByHand(ctx context.Context) error {
+	if err := i.stopPatroni(ctx); err != nil {
+		return err
+	}
+	return i.shell(ctx, `cd /tmp; runuser -u postgres -- sh -ec 'PATH=$(echo /usr/lib/postgresql/*/bin):$PATH
+pg_ctl start -D /pg/data -l /tmp/drill.log -o -csynchronous_commit=local
+pg_ctl promote -D /pg/data
+psql -c "CREATE TABLE drill AS SELECT generate_series(1, 50000)"
+pg_ctl stop -D /pg/data'`)
+}
+
+func (i *instance) setNoFailover(ctx context.Context, forbidden bool) error {
+	const edit = "sed -i --follow-symlinks 's/nofailover: .*/nofailover: %t/' %s; systemctl reload patroni"
+	if err := i.shell(ctx, fmt.Sprintf(edit, forbidden, postgres.PatroniPath)); err != nil {
+		return err
+	}
+	return await(ctx, stepTimeout, func() error {
+		state, err := i.state(ctx)
+		if err == nil && state.Tags.NoFailover != forbidden {
+			return fmt.Errorf("%s has not read its tags yet", i.name)
+		}
+		return err
 	})
 }
 
@@ -73,8 +156,7 @@ func (sc *scope) addSlot(ctx context.Context) error {
 	if err := sc.configure(ctx, fmt.Sprintf(`{"slots": {%q: %s}}`, name, kind)); err != nil {
 		return err
 	}
-	ready := "SELECT slot_type = 'physical' OR confirmed_flush_lsn IS NOT NULL " + fromSlot(name)
-	if err := sc.awaitEverywhere(ctx, ready); err != nil {
+	if err := sc.awaitEverywhere(ctx, slotIsReady(name)); err != nil {
 		return err
 	}
 	position, err := sc.leader.sql.query(ctx, "SELECT "+slotPosition+" "+fromSlot(name))
@@ -86,6 +168,10 @@ func (sc *scope) addSlot(ctx context.Context) error {
 }
 
 const slotPosition = "coalesce(confirmed_flush_lsn, '0/0')"
+
+func slotIsReady(name string) string {
+	return "SELECT slot_type = 'physical' OR confirmed_flush_lsn IS NOT NULL " + fromSlot(name)
+}
 
 func fromSlot(name string) string {
 	return "FROM pg_replication_slots WHERE slot_name = '" + name + "'"
@@ -102,14 +188,7 @@ func (sc *scope) cutReplication(ctx context.Context, replica *instance) error {
 
 // wipe leaves Patroni stopped until the disaster, because it would copy the data again.
 func (sc *scope) wipe(ctx context.Context, replica *instance) error {
-	replica.wiped = true
-	isWiped := func(i *instance) bool { return i == replica }
-	for row, holders := range sc.rows {
-		sc.record(row, slices.DeleteFunc(holders, isWiped)...)
-	}
-	for n := range sc.slots {
-		sc.slots[n].holders = slices.DeleteFunc(sc.slots[n].holders, isWiped)
-	}
+	sc.forgetDataOf(replica, nil)
 	if err := replica.stopPatroni(ctx); err != nil {
 		return err
 	}

@@ -19,10 +19,12 @@ type history struct {
 	auth      toggle
 	events    []event
 	disaster  disaster
-	silent    silentHost
+	victim    victim
+	damage    damage
 	fate      fate
 	order     []int // shop's instances, from 1, in the order in which they reach etcd again
 	recovery  recovery
+	killed    killPoint
 }
 
 type (
@@ -33,7 +35,9 @@ type (
 	toggle          string
 	event           string
 	disaster        string
-	silentHost      string
+	victim          string // the instance that the disaster damages
+	damage          string
+	killPoint       string
 	fate            string
 	recovery        string
 )
@@ -64,13 +68,26 @@ const (
 	lagReplica  event = "lag"
 	stopReplica event = "stop"
 	wipeReplica event = "wipe"
+	failover    event = "failover"
+	drill       event = "drill"
+	reinit      event = "reinit"
+	noFailover  event = "tag"
 
 	etcdAlone disaster = "etcd"
 	powerCut  disaster = "power"
 
-	noHost      silentHost = "none"
-	primaryHost silentHost = "primary"
-	replicaHost silentHost = "replica"
+	noHost      victim = "none"
+	primaryHost victim = "primary"
+	replicaHost victim = "replica"
+
+	silence     damage = "silent"
+	missingData damage = "missing"
+	olderData   damage = "older"
+	brokenData  damage = "broken"
+
+	notKilled  killPoint = "no"
+	whenSeeded killPoint = "seeded"
+	whenPaused killPoint = "paused"
 
 	returns fate = "returns"
 	givenUp fate = "given-up"
@@ -106,9 +123,11 @@ func (h *history) dimensions() []dimension {
 		oneOf("failsafe", &h.failsafe, on, off),
 		oneOf("auth", &h.auth, off, off, on),
 		oneOf("disaster", &h.disaster, etcdAlone, powerCut),
-		oneOf("silent", &h.silent, noHost, noHost, noHost, primaryHost, primaryHost, replicaHost),
+		oneOf("victim", &h.victim, noHost, noHost, primaryHost, primaryHost, replicaHost),
+		oneOf("damage", &h.damage, silence, silence, missingData, olderData, brokenData),
 		oneOf("fate", &h.fate, returns, givenUp),
 		oneOf("recovery", &h.recovery, restore, restore, rebuild),
+		oneOf("killed", &h.killed, notKilled, notKilled, whenSeeded, whenPaused),
 	}
 }
 
@@ -146,6 +165,10 @@ func drawEvents(random *rand.Rand, s shape) []event {
 	maybe(60, switchover)
 	maybe(50, newSlot)
 	maybe(85, impairments[random.IntN(len(impairments))])
+	maybe(20, reinit)
+	if s == trio {
+		maybe(50, impairments[random.IntN(len(impairments))])
+	}
 	if s == standby {
 		maybe(75, promotion)
 	}
@@ -153,15 +176,15 @@ func drawEvents(random *rand.Rand, s shape) []event {
 	return events
 }
 
-// impairments are the events after which a replica gets no more rows. Lag is drawn most often.
-var impairments = []event{lagReplica, lagReplica, stopReplica, wipeReplica}
+// impairments are the events after which one instance is no longer a healthy replica.
+var impairments = []event{lagReplica, lagReplica, stopReplica, wipeReplica, failover, failover, drill, noFailover}
 
 // checkEvents returns an error if the events cannot happen at the site.
 func (h history) checkEvents() error {
 	replicas := h.instances() - 1
 	isStandby := h.shape == standby
 	for _, e := range h.events {
-		needsReplica := e == switchover || slices.Contains(impairments, e)
+		needsReplica := e == switchover || e == reinit || slices.Contains(impairments, e)
 		switch {
 		case eventWords[e] == "":
 			return fmt.Errorf("unknown event %q", e)

@@ -47,10 +47,10 @@ type instance struct {
 	name string
 	sql  *session
 
-	impairment event // empty while it receives rows
-	stopped    bool  // the history has stopped its Patroni
-	silent     bool  // its host is powered off
-	wiped      bool  // its data directory was emptied
+	impairment event  // empty while it receives rows
+	stopped    bool   // the history has stopped its Patroni
+	silent     bool   // its host is powered off
+	damage     damage // empty unless the disaster has damaged it, and it has not returned
 }
 
 // runsPatroni reports whether the history has left Patroni running.
@@ -70,6 +70,7 @@ type patroniState struct {
 	LastSeen int64 `json:"dcs_last_seen"`
 	Unlocked bool  `json:"cluster_unlocked"`
 	Failsafe bool  `json:"failsafe_mode_is_active"`
+	Tags     struct{ NoFailover bool }
 }
 
 func (i *instance) state(ctx context.Context) (s patroniState, err error) {

@@ -32,7 +32,7 @@ var (
 )
 
 // fixedSeeds are the seeds that run by default. TestFixedSeeds says what they cover.
-var fixedSeeds = []uint64{15516, 146649}
+var fixedSeeds = []uint64{111, 382771}
 
 func TestMain(m *testing.M) {
 	for name, value := range container.Environment() {
@@ -169,6 +169,9 @@ func liveUntilDisaster(ctx context.Context, s *site, admin *operator) error {
 		return err
 	}
 	if err := s.startScopes(ctx); err != nil {
+		return err
+	}
+	if err := s.copyData(ctx); err != nil {
 		return err
 	}
 	for _, e := range s.events {

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -29,6 +30,8 @@ type operator struct {
 	oracle *oracle
 	binary string
 	dir    string // the working directory
+	// killsAt is where the next run that gets there is killed; empty once that has happened.
+	killsAt killPoint
 }
 
 // An outcome is how a command has ended.
@@ -48,7 +51,7 @@ func (o *operator) etcdrill(ctx context.Context, args ...string) (outcome, error
 	cmd.Env = append(os.Environ(), "INVENTORY="+o.site.lab.Info().Inventory)
 	cmd.Stdout = io.MultiWriter(&stdout, o.site.log.Writer())
 	cmd.Stderr = io.MultiWriter(&stderr, o.site.log.Writer())
-	err := cmd.Run()
+	err := o.runUntilKillPoint(ctx, cmd)
 	if ctx.Err() != nil {
 		return outcome{}, fmt.Errorf("etcdrill %s has not ended: %w", args[0], ctx.Err())
 	}
@@ -57,7 +60,47 @@ func (o *operator) etcdrill(ctx context.Context, args ...string) (outcome, error
 	}
 	status := cmd.ProcessState.ExitCode()
 	o.site.log.Printf("%s exits with %d", args[0], status)
+	if wasKilled := status < 0; wasKilled && o.killsAt != "" {
+		o.killsAt = ""
+		return o.etcdrill(ctx, args...)
+	}
 	return outcome{status, stdout.String(), stderr.String()}, nil
+}
+
+// runUntilKillPoint runs a command, and kills it if it gets to the operator's kill point.
+func (o *operator) runUntilKillPoint(ctx context.Context, cmd *exec.Cmd) error {
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	ctx, stop := context.WithCancel(ctx)
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	defer stop()
+	if o.killsAt != "" && o.killsAt != notKilled {
+		watching.Go(func() {
+			if await(ctx, commandTimeout, func() error { return o.checkKillPoint(ctx) }) == nil {
+				_ = cmd.Process.Kill() // it may have exited
+			}
+		})
+	}
+	return cmd.Wait()
+}
+
+// checkKillPoint returns an error until a recovery has got to the operator's kill point.
+func (o *operator) checkKillPoint(ctx context.Context) error {
+	if o.killsAt == whenSeeded {
+		state := filepath.Join(filepath.Dir(o.site.lab.Info().Inventory), ".etcdrill")
+		_, err := os.Stat(filepath.Join(state, "seed.etcd.json"))
+		return err
+	}
+	for _, i := range o.site.shop.instances {
+		if i.runsPatroni() {
+			if state, _ := i.state(ctx); state.Pause {
+				return nil
+			}
+		}
+	}
+	return errors.New("no Patroni reports the pause")
 }
 
 // prepare runs a command of the set-up, which has to succeed.
@@ -87,7 +130,9 @@ func (o *operator) recoverSite(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	o.killsAt = o.site.killed
 	first, err := o.insist(ctx, command, exitRefused) // after a failure, status is asked
+	o.killsAt = ""
 	if err := errors.Join(err, finishReturns()); err != nil {
 		return err
 	}
@@ -95,7 +140,7 @@ func (o *operator) recoverSite(ctx context.Context) error {
 	if err := o.site.bringBack(ctx); err != nil {
 		return err
 	}
-	hostHasReturned := o.site.silent != noHost && o.site.fate == returns
+	hostHasReturned := o.site.victim != noHost && o.site.damage.canBeUndone() && o.site.fate == returns
 	if first.status == exitRefused && hostHasReturned {
 		if _, err := o.follow(ctx, command); err != nil {
 			return err
@@ -119,7 +164,12 @@ func (o *operator) insist(ctx context.Context, command []string, statuses ...int
 			o.noteWaivers(command)
 		}
 		next := answerRefusal(command, result.stderr, o.acceptsWaiver)
-		if !slices.Contains(statuses, result.status) || slices.Equal(next, command) {
+		if !slices.Contains(statuses, result.status) {
+			break
+		}
+		if removedTag, err := o.followTagAdvice(ctx, result.stderr); err != nil {
+			return result, err
+		} else if !removedTag && slices.Equal(next, command) {
 			break
 		}
 		command = next

@@ -34,7 +34,7 @@ const (
 // An oracle judges what happens after the disaster.
 type oracle struct {
 	site      *site
-	abandoned *instance // set once a waiver has given up its host
+	abandoned []*instance // waivers have given up their hosts
 
 	mu         sync.Mutex
 	violations []string
@@ -143,9 +143,11 @@ func (o *oracle) checkEnd(ctx context.Context) {
 	})
 }
 
-// hasDataLeft reports whether a host that is up has a copy of the database.
+// hasDataLeft reports whether a host that is up has a copy of the database that can start.
 func (sc *scope) hasDataLeft() bool {
-	return slices.ContainsFunc(sc.instances, func(i *instance) bool { return !i.silent && i.impairment != wipeReplica })
+	return slices.ContainsFunc(sc.instances, func(i *instance) bool {
+		return i.damage == olderData || i.damage == "" && i.impairment != wipeReplica
+	})
 }
 
 // awaitRecovery waits for writes that last. Patroni acts on a wrong key only in its next loops,
@@ -178,7 +180,7 @@ func (sc *scope) standbyLeaders(ctx context.Context) []*instance {
 
 // mustSurvive reports whether something is on a host that no waiver has given up.
 func (o *oracle) mustSurvive(holders []*instance) bool {
-	return slices.ContainsFunc(holders, func(i *instance) bool { return i != o.abandoned })
+	return slices.ContainsFunc(holders, func(i *instance) bool { return !slices.Contains(o.abandoned, i) })
 }
 
 func (o *oracle) checkRows(ctx context.Context, sc *scope, server *instance) {

@@ -90,6 +90,21 @@ func (sc *scope) record(row string, holders ...*instance) {
 	sc.rows[row] = holders
 }
 
+// forgetDataOf records that an instance has lost its slots, and all rows but some.
+func (sc *scope) forgetDataOf(lost *instance, keptRows []string) {
+	sc.mu.Lock()
+	defer sc.mu.Unlock()
+	isLost := func(i *instance) bool { return i == lost }
+	for row, holders := range sc.rows {
+		if !slices.Contains(keptRows, row) {
+			sc.rows[row] = slices.DeleteFunc(holders, isLost)
+		}
+	}
+	for n := range sc.slots {
+		sc.slots[n].holders = slices.DeleteFunc(sc.slots[n].holders, isLost)
+	}
+}
+
 // rowsWhere returns the committed rows whose holders meet a condition.
 func (sc *scope) rowsWhere(condition func(holders []*instance) bool) (rows []string) {
 	sc.mu.Lock()

@@ -34,6 +34,7 @@ type site struct {
 	members     []*container.Machine
 	shop, other *scope // other may be nil
 	lastRow     atomic.Int64
+	copiedRows  []string // those in the copies that copyData has made
 }
 
 // The layout of a site, in addresses that the lab translates.

@@ -18,12 +18,17 @@ func waiversOf(command []string) []string { return waiversIn(strings.Join(comman
 
 func isConfigWaiver(waiver string) bool { return strings.HasPrefix(waiver, configWaiver) }
 
-// acceptsWaiver reports whether the operator gives a waiver: any, except one that gives up a
-// silent host which is expected back, or the data of whichever host.
+// acceptsWaiver reports whether the operator gives a waiver. It knows the history, and gives up only
+// what is lost or worthless. If etcdrill needs more, the database does not recover.
 func (o *operator) acceptsWaiver(waiver string) bool {
-	i := o.instanceOfWaiver(waiver)
-	expectedBack := i != nil && i.silent && o.site.fate == returns
-	return !expectedBack && waiver != leaderWaiver
+	switch i := o.instanceOfWaiver(waiver); {
+	case i != nil:
+		isLost := i.damage != "" && i.damage != olderData || i.impairment == wipeReplica
+		return !o.site.isExpectedBack(i) && (isLost || i.impairment == drill)
+	case waiver == leaderWaiver+":"+o.site.shop.name: // the position in the snapshot
+		return o.site.victim != noHost && o.site.damage == olderData
+	}
+	return !strings.HasPrefix(waiver, leaderWaiver)
 }
 
 // prepareWaivers does what the waivers of a command promise.
@@ -38,17 +43,31 @@ func (o *operator) prepareWaivers(ctx context.Context, command []string) error {
 // noteWaivers tells the oracle what a command that was not refused has given up.
 func (o *operator) noteWaivers(command []string) {
 	for _, waiver := range waiversOf(command) {
-		switch i := o.instanceOfWaiver(waiver); {
-		case isConfigWaiver(waiver) && o.site.silent == noHost:
-			o.oracle.report(adviceRecovers, fmt.Errorf("it needs the waiver %s, although no host was silent", waiver))
-		case i == nil:
-		case i.silent:
-			o.oracle.abandoned = i
-		case i.wiped && o.site.silent == primaryHost: // nothing that is left shows which of the two led last
-		default:
-			o.oracle.report(adviceRecovers, fmt.Errorf("it needs the waiver %s, although that host is up", waiver))
+		if i := o.instanceOfWaiver(waiver); i != nil {
+			o.oracle.abandoned = append(o.oracle.abandoned, i)
+		}
+		if isConfigWaiver(waiver) && o.site.everyCopyIsCurrent() {
+			o.oracle.report(adviceRecovers, fmt.Errorf("it needs the waiver %s, although every Patroni has run", waiver))
 		}
 	}
+}
+
+// everyCopyIsCurrent reports whether each Patroni has seen every change to the dynamic configuration.
+func (h history) everyCopyIsCurrent() bool {
+	stopsPatroni := func(e event) bool { return slices.Contains([]event{stopReplica, wipeReplica, failover, drill}, e) }
+	return h.victim == noHost && !slices.ContainsFunc(h.events, stopsPatroni)
+}
+
+// followTagAdvice removes the tag nofailover if some output advises that. It reports whether it did.
+func (o *operator) followTagAdvice(ctx context.Context, output string) (bool, error) {
+	for _, i := range o.site.shop.instances {
+		if i.impairment == noFailover && i.runsPatroni() && strings.Contains(output, "nofailover") {
+			o.site.log.Printf("the operator removes the tag of %s", i.name)
+			i.impairment = lagReplica // the ledger does not have its rows
+			return true, i.setNoFailover(ctx, false)
+		}
+	}
+	return false, nil
 }
 
 // instanceOfWaiver returns the instance whose data a waiver gives up, or nil.

@@ -28,14 +28,28 @@ var (
 		lagReplica:  "A replica stops receiving WAL.",
 		stopReplica: "A replica is stopped.",
 		wipeReplica: "A replica loses its data directory.",
+		failover:    "The leader is stopped, and a replica takes over.",
+		drill:       "A replica is promoted by hand, written to, and stopped.",
+		reinit:      "A replica is reinitialized.",
+		noFailover:  "A replica gets the tag nofailover.",
 	}
 	disasterWords = map[disaster]string{
 		etcdAlone: "etcd loses its data.",
 		powerCut:  "All hosts lose power, and etcd loses its data.",
 	}
+	damageWords = map[damage]string{
+		silence:     "The host of a %s is silent.",
+		missingData: "The volume of a %s is not mounted.",
+		olderData:   "The data directory of a %s is replaced by an older copy.",
+		brokenData:  "The data directory of a %s is damaged, so that it cannot start.",
+	}
 	fateWords = map[fate]string{
 		returns: "It returns after the first run.",
 		givenUp: "The operator gives it up when a waiver is offered.",
+	}
+	killWords = map[killPoint]string{
+		whenSeeded: "The run is killed once it has recorded the keys of the new cluster.",
+		whenPaused: "The run is killed once a Patroni reports the pause.",
 	}
 )
 
@@ -51,12 +65,18 @@ func (h history) inWords() string {
 		lines = append(lines, eventWords[e])
 	}
 	lines = append(lines, disasterWords[h.disaster])
-	if h.silent != noHost {
-		lines = append(lines, fmt.Sprintf("The host of a %s is silent. %s", h.silent, fateWords[h.fate]))
+	if h.victim != noHost {
+		lines = append(lines, fmt.Sprintf(damageWords[h.damage], h.victim))
+	}
+	if h.victim != noHost && h.damage.canBeUndone() {
+		lines = append(lines, fateWords[h.fate])
 	}
 	lines = append(lines,
 		fmt.Sprintf("The operator begins a %s.", h.recovery),
 		fmt.Sprintf("The instances reach etcd in the order %s.", commas(h.order)),
 	)
+	if h.killed != notKilled {
+		lines = append(lines, killWords[h.killed])
+	}
 	return strings.Join(lines, "\n")
 }
