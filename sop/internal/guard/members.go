@@ -222,6 +222,9 @@ func WasAddedWithin(v view.View, name string, d time.Duration) bool {
 		return false
 	}
 	urls := strings.Join(slices.Sorted(slices.Values(m.PeerURLs)), "")
+	if c, err := view.InstallationOn(v, name).Configured(); err == nil && view.ExpectedMemberID(urls, c.Token) == m.ID {
+		return false // an initial member, for which the search below would try every second in vain
+	}
 	latest := v.Taken.Add(time.Minute) // the clock of the member that added it may be ahead
 	for at := latest.Unix(); at > v.Taken.Add(-d).Unix(); at-- {
 		if view.ExpectedMemberID(urls, strconv.FormatInt(at, 10)) == m.ID {
