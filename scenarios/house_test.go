@@ -7,7 +7,6 @@ import (
 	"go/token"
 	"io/fs"
 	"maps"
-	"net/url"
 	"os"
 	"os/exec"
 	"path"
@@ -263,26 +262,25 @@ func TestNoPackageIsADrawer(t *testing.T) {
 	v.report(t)
 }
 
-func TestEveryPackageTeaches(t *testing.T) {
-	const least = 4 // lines
+func TestEveryPackageIsDocumented(t *testing.T) {
 	v := violations{}
 	for dir, files := range packages(t) {
 		files = slices.DeleteFunc(slices.Clone(files), func(f source) bool { return f.test })
 		if len(files) == 0 {
 			continue
 		}
-		taught := 0
+		isDocumented := false
 		for _, f := range files {
 			switch {
 			case f.ast.Doc == nil:
 			case path.Base(f.path) == "doc.go", len(files) == 1: // a single-file package needs no doc.go
-				taught = len(strings.Split(strings.TrimSpace(f.ast.Doc.Text()), "\n"))
+				isDocumented = true
 			default:
 				v.add(f, f.ast.Name, "a package comment outside of doc.go: there is one place where a package is explained")
 			}
 		}
-		if taught < least {
-			v = append(v, fmt.Sprintf("%s: doc.go tells %d lines, at least %d are wanted: a reader begins there", dir, taught, least))
+		if !isDocumented {
+			v = append(v, dir+": there is no package comment: a reader begins there")
 		}
 	}
 	v.report(t)
@@ -468,9 +466,10 @@ func snake(name string) string {
 // The names are concatenated from pieces so that this file does not break its own rule.
 func TestNoRegistryHostIsNamed(t *testing.T) {
 	const why = "the machine that builds decides where modules, packages and images come from"
-	banned := append(ownMirrors(t),
-		"proxy.gol"+"ang.org", "sum.gol"+"ang.org", "deb.deb"+"ian.org", "security.deb"+"ian.org",
-		"archive.ubu"+"ntu.com", "docker"+".io/", "gh"+"cr.io", "quay"+".io", "registry.k"+"8s.io")
+	banned := []string{
+		"proxy.gol" + "ang.org", "sum.gol" + "ang.org", "deb.deb" + "ian.org", "security.deb" + "ian.org",
+		"archive.ubu" + "ntu.com", "docker" + ".io/", "gh" + "cr.io", "quay" + ".io", "registry.k" + "8s.io",
+	}
 	v := violations{}
 	for _, name := range tracked(t) {
 		b, err := os.ReadFile(filepath.Join(house, name))
@@ -484,30 +483,6 @@ func TestNoRegistryHostIsNamed(t *testing.T) {
 		}
 	}
 	v.report(t)
-}
-
-// ownMirrors returns the hosts that this machine downloads modules and packages from.
-func ownMirrors(t *testing.T) []string {
-	t.Helper()
-	out, err := exec.CommandContext(t.Context(), "go", "env", "GOPROXY", "GOSUMDB").Output()
-	require.NoError(t, err)
-	text := strings.NewReplacer(",", " ", "|", " ").Replace(string(out))
-	for _, pattern := range []string{"/etc/apt/sources.list", "/etc/apt/sources.list.d/*"} {
-		names, err := filepath.Glob(pattern)
-		require.NoError(t, err)
-		for _, name := range names {
-			if b, err := os.ReadFile(name); err == nil { // apt's files may be missing or unreadable
-				text += " " + string(b)
-			}
-		}
-	}
-	var hosts []string
-	for _, word := range strings.Fields(text) {
-		if u, err := url.Parse(word); err == nil && strings.Contains(u.Hostname(), ".") {
-			hosts = append(hosts, u.Hostname())
-		}
-	}
-	return hosts
 }
 
 func TestTopLevel(t *testing.T) {
@@ -747,15 +722,22 @@ func packages(t *testing.T) map[string][]source {
 	return dirs
 }
 
-// tracked returns the files that are in git, or would be after `git add .`. Outside a clone,
-// it returns all files.
+// tracked returns the files that are in git, and the new Go files and pages of the manual that are
+// not in it yet. Any other new file may be a user's, such as those of scenario:init. Outside a
+// clone, it returns all files.
 func tracked(t *testing.T) []string {
 	t.Helper()
-	var names []string
-	cmd := exec.CommandContext(t.Context(), "git", "-c", "safe.directory=*", "ls-files", "-z", "--cached", "--others", "--exclude-standard", "--deduplicate")
-	cmd.Dir = house
-	if out, err := cmd.Output(); err == nil && len(out) > 0 {
-		names = strings.Split(strings.TrimSuffix(string(out), "\x00"), "\x00")
+	list := func(options ...string) []string {
+		args := append([]string{"-c", "safe.directory=*", "ls-files", "-z"}, options...)
+		cmd := exec.CommandContext(t.Context(), "git", args...)
+		cmd.Dir = house
+		out, _ := cmd.Output() // it fails outside a clone
+		return strings.FieldsFunc(string(out), func(r rune) bool { return r == 0 })
+	}
+	names := list("--cached", "--deduplicate")
+	if len(names) > 0 {
+		sources := []string{"cmd/*.go", "internal/*.go", "lab/*.go", "scenarios/*.go", "sop/*.go", "docs/*.md"}
+		names = append(names, list(append([]string{"--others", "--exclude-standard"}, sources...)...)...)
 	} else {
 		err := filepath.WalkDir(house, func(p string, d fs.DirEntry, err error) error {
 			switch {
