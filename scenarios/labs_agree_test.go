@@ -142,7 +142,12 @@ func TestLabsAgree(t *testing.T) {
 	require.NoError(t, err)
 	pattern := strings.Join(append(examples, "runbooks/"), ",")
 	container := runScenarios(t, containerSuite(t), pattern)
-	requireLabsAgree(t, runScenarios(t, scenarios.SuiteSpec{Lab: "embedded"}, pattern), container)
+	embedded := runScenarios(t, scenarios.SuiteSpec{Lab: "embedded"}, pattern)
+	requireLabsAgree(t, embedded, container)
+	for _, example := range examples {
+		sum := embedded[strings.TrimSuffix(filepath.Base(example), ".yml")]
+		require.Equal(t, scenarios.Pass, sum.Verdict, sum.Text())
+	}
 }
 
 func requireLabsAgree(t *testing.T, embedded, container map[string]*scenarios.Summary) {

@@ -18,10 +18,11 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - { user: root, checks: check }
-          - { user: plain, checks: quick }
+          - { user: root, checks: check, minutes: 250 }
+          - { user: plain, checks: quick, minutes: 100 }
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    # Ten minutes more than the limit in .ci/run, so that it ends first and prints its summary.
+    timeout-minutes: ${{ matrix.minutes }}
     steps:
       - uses: actions/checkout@v5
       - uses: actions/setup-go@v6
@@ -36,7 +37,7 @@ jobs:
         run: |
           sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
           sudo apt-get -qq update
-          sudo apt-get -qq -y install acl ansible-core openssh-server shellcheck
+          sudo apt-get -qq -y install acl ansible-core openssh-server postgresql shellcheck
       - name: Check, as an ordinary user
         if: matrix.user == 'plain'
         run: .ci/run ${{ matrix.checks }}
