@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/probe"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
@@ -20,7 +22,8 @@ func clientProbeRules() []Rule {
 	explains := []string{safeguard.PostgresSound}
 	return []Rule{
 		{ID: "client-rejected", Severity: advice.SeverityError, explains: explains, detect: clientsRejected,
-			Cause: "A member that serves other clients rejects a request with this client's certificate and login."},
+			meaning: "A request with a client's settings fails, although the member serves others.",
+			Cause:   unknownCause},
 		{ID: "client-cannot-connect", Severity: advice.SeverityError, explains: explains, detect: clientsCannotConnect,
 			meaning: "A client's host cannot connect to a member.",
 			Cause:   unknownCauseWith("a member that serves others does not answer connections from the client's host")},
@@ -105,28 +108,55 @@ func (r clientResults) finding(failure, manual string) advice.Finding {
 func clientsRejected(v view.View) (all []advice.Finding) {
 	for _, r := range probesByClient(v) {
 		if rejected := r.with(probe.Rejected); len(rejected) > 0 {
-			all = append(all, rejected.finding("cannot use etcd on", rejectionAdvice(rejected[0])))
+			cause, manual := explainRejection(v, rejected[0])
+			f := rejected.finding("cannot use etcd on", manual)
+			f.Cause = "The request fails at " + string(rejected[0].Stage) + ": " + cause + "."
+			all = append(all, f)
 		}
 	}
 	return all
 }
 
-func rejectionAdvice(p view.ClientProbe) string {
+// explainRejection says what the stage of a failed probe means, and names its files and settings.
+func explainRejection(v view.View, p view.ClientProbe) (cause, manual string) {
+	names, in := p.Kind.SettingNames(), " in "+p.File
+	ofMember := func(key string) string {
+		return key + " in " + health.SettingFile(v, p.MemberHost, key) + " on " + p.MemberHost
+	}
 	switch {
 	case p.KeyDenied:
-		return "Let Patroni's user read that file before any member is restarted. A running Patroni works only as long as its open connections last."
+		return "the client's user may not read one", "Let Patroni's user read that file before any member is restarted. " +
+			"A running Patroni works only as long as its open connections last."
+	case p.Stage == probe.StageFiles:
+		return "the client cannot load them",
+			fmt.Sprintf("Restore that file, or correct %s, %s and %s%s.", names.CA, names.Cert, names.Key, in)
+	case p.Stage == probe.StageScheme:
+		return "only one side uses TLS", "Make " + names.Scheme + in + " agree with " + ofMember("listen-client-urls") + "."
+	case p.Stage == probe.StageServerCert:
+		return "the client does not accept it",
+			fmt.Sprintf("Check that %s (%s%s) has the CA of the members, and that %s on %s is valid for %s.",
+				p.CA, names.CA, in, view.LayoutOn(v, p.MemberHost).Cert, p.MemberHost, view.HostOfURL(p.Endpoint))
+	case p.Stage == probe.StageClientCert:
+		return "the member does not accept it", fmt.Sprintf("Check %s (%s%s) against client-cert-auth and %s.",
+			cmp.Or(p.Cert, "the missing certificate"), names.Cert, in, ofMember("trusted-ca-file"))
+	case p.Stage == probe.StageLogin:
+		return "the member does not accept it", "Correct " + names.User + " and " + names.Password + in + ", or create that user."
+	case p.Stage == probe.StagePermission:
+		return "the client's user may not read its keys", "Give the role of " + names.User + in + " access to those keys."
 	case p.API == probe.V2 && p.Kind == clients.Patroni:
-		return "Rename the section etcd to etcd3 in the file, on all hosts of this PostgreSQL cluster, and restart Patroni. etcd 3.6 and later have no v2 API."
+		return "the client uses the v2 API", "etcd 3.6 and later have no v2 API. To leave it, " + advice.MoveToV3 + "."
 	case p.API == probe.V2:
-		return "Install vip-manager 2 or newer, which uses etcd's v3 API."
+		return "the client uses the v2 API", "Install vip-manager 2 or newer, which uses etcd's v3 API."
 	}
-	return "Correct the client's certificate, user or password, or undo the change to the members that caused this. See \"A client is rejected\" in docs/operating/troubleshooting.md."
+	return "the member's HTTP gateway does not serve it", "Patroni needs true for " + ofMember("enable-grpc-gateway") +
+		", and a certificate there that also allows client authentication. Restart one member at a time."
 }
 
 func clientsCannotConnect(v view.View) (all []advice.Finding) {
 	for _, r := range probesByClient(v) {
 		if unreachable := r.with(probe.Unreachable); len(unreachable) > 0 {
-			f := unreachable.finding("cannot connect to etcd on", "Check listen-client-urls of the members, the names in /etc/hosts or DNS, and the firewall and the routes between these hosts.")
+			f := unreachable.finding("cannot connect to etcd on", "Check "+r[0].Kind.SettingNames().Endpoints+" in "+r[0].File+
+				", listen-client-urls of the members, the names in /etc/hosts or DNS, and the firewall and the routes between these hosts.")
 			if !r.isLockedOut(v) { // it fails over to another member
 				f.Severity = advice.SeverityInfo
 			}

@@ -21,6 +21,31 @@ import (
 
 // Probe implements probe.Simulator. A member answers by the settings that it started with.
 func (h *Host) Probe(ctx context.Context, r probe.Request) probe.Result {
+	result := h.request(ctx, r)
+	says := func(text string) bool { return strings.Contains(result.Reason, text) }
+	switch {
+	case result.Outcome == probe.Unreachable:
+		result.Stage = probe.StageConnection
+	case result.Outcome != probe.Rejected:
+	case result.KeyDenied:
+		result.Stage = probe.StageFiles
+	case says("does not look like"):
+		result.Stage = probe.StageScheme
+	case says("remote error"), says("CommonName"):
+		result.Stage = probe.StageClientCert
+	case result.Link == probe.LinkFails:
+		result.Stage = probe.StageServerCert
+	case says("permission denied"):
+		result.Stage = probe.StagePermission
+	case result.Denied:
+		result.Stage = probe.StageLogin
+	default:
+		result.Stage = probe.StageAPI
+	}
+	return result
+}
+
+func (h *Host) request(ctx context.Context, r probe.Request) probe.Result {
 	if err := h.enter(ctx); err != nil {
 		return probe.Result{Outcome: probe.NotChecked, Reason: err.Error()}
 	}

@@ -80,13 +80,15 @@ func (s *Site) probeHost(ctx context.Context, v view.View, prober *probe.Prober,
 	for i, result := range prober.Run(ctx, h, requests) {
 		p := open[i]
 		p.Outcome, p.Reason, p.Link = result.Outcome, result.Reason, result.Link
-		p.Denied, p.KeyDenied = result.Denied, result.KeyDenied
+		p.Stage, p.Denied, p.KeyDenied = result.Stage, result.Denied, result.KeyDenied
+		p.CA, p.Cert, p.Key = p.request.CA, p.request.Cert, p.request.Key
 		switch {
 		case p.Outcome == probe.Accepted:
 		case p.assumed && p.Outcome != probe.NotChecked:
 			p.Outcome, p.Reason = probe.NotChecked, "only root can read the client's file, and etcdrill's own request fails: "+p.Reason
 		case !p.request.UsesTLS() && slices.Contains(p.member.ClientURLs, "https://"+p.request.Address()):
 			p.Outcome, p.Reason = probe.Rejected, "the client does not use TLS, and the member requires it" // it closes the connection without an answer
+			p.Stage = probe.StageScheme
 		}
 	}
 }

@@ -76,11 +76,27 @@ const (
 type Result struct {
 	Outcome Outcome
 	Reason  string // empty if accepted
+	Stage   Stage  // at which the request failed; empty unless it is rejected or unreachable
 	Link    Link
 	Denied  bool // the member rejects the login, or its absence
 	// KeyDenied is set if the Opener may not read one of the TLS files. The client's open connections still work.
 	KeyDenied bool
 }
+
+// A Stage is a part of a request that can fail.
+type Stage string
+
+// The stages, in their order.
+const (
+	StageFiles      Stage = "its TLS files"
+	StageConnection Stage = "the connection"
+	StageScheme     Stage = "the choice of HTTP or HTTPS"
+	StageServerCert Stage = "the server's certificate"
+	StageClientCert Stage = "the client's certificate"
+	StageAPI        Stage = "the API"
+	StageLogin      Stage = "the login"
+	StagePermission Stage = "the permissions"
+)
 
 // A Link says whether the client's connection works, including TLS, whatever becomes of its request.
 type Link int
@@ -132,7 +148,7 @@ func (p *Prober) Run(ctx context.Context, h host.Host, requests []Request) []Res
 		case err != nil:
 			results[i] = Result{Outcome: NotChecked, Reason: err.Error()}
 		case denials[i] != "":
-			results[i] = Result{Outcome: Rejected, Reason: denials[i], Link: LinkFails, KeyDenied: true}
+			results[i] = Result{Outcome: Rejected, Reason: denials[i], Stage: StageFiles, Link: LinkFails, KeyDenied: true}
 		default:
 			wg.Go(func() { results[i], silent[i] = p.try(ctx, from, r, files) })
 		}
@@ -144,8 +160,8 @@ func (p *Prober) Run(ctx context.Context, h host.Host, requests []Request) []Res
 
 // try makes one request. silent is set if not a single byte came back.
 func (p *Prober) try(ctx context.Context, from Forwarder, r Request, files map[string]host.File) (result Result, silent bool) {
-	if name := missingFile(r, files); name != "" {
-		return Result{Outcome: Rejected, Reason: name + " does not exist", Link: LinkFails}, false
+	if problem := fileProblem(r, files); problem != "" {
+		return Result{Outcome: Rejected, Reason: problem, Stage: StageFiles, Link: LinkFails}, false
 	}
 	config, unknown, err := p.tlsConfig(r, files)
 	if err != nil {
@@ -248,7 +264,7 @@ func (p *Prober) explainSilence(ctx context.Context, h host.Host, requests []Req
 		case err != nil:
 			results[i] = Result{Outcome: NotChecked, Reason: err.Error()}
 		case problem != "":
-			results[i] = Result{Outcome: Unreachable, Reason: problem, Link: LinkFails}
+			results[i] = Result{Outcome: Unreachable, Reason: problem, Stage: StageConnection, Link: LinkFails}
 		case handshake >= 0 && handshake < len(facts.Handshakes) && facts.Handshakes[handshake] != "":
 			results[i] = Result{Outcome: NotChecked, Link: LinkFails,
 				Reason: "a forwarded connection gets no answer, and the host's own handshake fails: " + facts.Handshakes[handshake]}

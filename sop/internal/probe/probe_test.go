@@ -134,6 +134,15 @@ func TestProbesOfRealMembers(t *testing.T) {
 	type request = probe.Request
 	const accepted, rejected, unreachable, notChecked = probe.Accepted, probe.Rejected, probe.Unreachable, probe.NotChecked
 	noLogin, hiddenKey := func(r *request) { r.User = "" }, func(r *request) { r.Key = "/secret" }
+	failsAt := map[probe.Stage][]string{
+		probe.StageFiles:      {"missing file", "foreign key", "a key as the CA"},
+		probe.StageConnection: {"nothing listens"},
+		probe.StageServerCert: {"foreign CA"},
+		probe.StageClientCert: {"foreign certificate", "no certificate", "common name"},
+		probe.StageAPI:        {"gateway off", "no root, no gateway"},
+		probe.StageLogin:      {"no login", "wrong password"},
+		probe.StagePermission: {"no permission"},
+	}
 	for name, c := range map[string]struct {
 		url           string
 		change        func(*request)
@@ -152,6 +161,8 @@ func TestProbesOfRealMembers(t *testing.T) {
 		"foreign certificate": {open, func(r *request) { r.Cert, r.Key = foreign.CertFile, foreign.KeyFile }, rejected, rejected, "remote error: tls"},
 		"no certificate":      {open, func(r *request) { r.Cert, r.Key = "", "" }, rejected, rejected, "remote error: tls"},
 		"missing file":        {open, func(r *request) { r.Cert += ".gone" }, rejected, rejected, "does not exist"},
+		"foreign key":         {open, func(r *request) { r.Key = foreign.KeyFile }, rejected, rejected, "is not the key of"},
+		"a key as the CA":     {open, func(r *request) { r.CA = r.Key }, rejected, rejected, "has no certificate"},
 		"in a container":      {open, func(r *request) { r.CA, r.Cert, r.Key = "/c/ca", "/c/cert", "/c/key" }, notChecked, notChecked, "was not found"},
 		"no root":             {withAuth, hiddenKey, notChecked, notChecked, "the HTTP gateway answers"},
 		"no root, no gateway": {noGateway, hiddenKey, rejected, notChecked, "does not serve"},
@@ -170,13 +181,16 @@ func TestProbesOfRealMembers(t *testing.T) {
 			got := p.Run(t.Context(), clientHost{}, []request{r, overGRPC})
 			require.Equal(t, []probe.Outcome{c.gateway, c.grpc}, []probe.Outcome{got[0].Outcome, got[1].Outcome}, "%v", got)
 			require.Contains(t, got[0].Reason, c.reason)
+			if c.gateway == rejected || c.gateway == unreachable {
+				require.Contains(t, failsAt[got[0].Stage], name, got[0].Stage)
+			}
 			require.Equal(t, slices.Contains([]string{"no login", "wrong password", "no permission"}, name), got[0].Denied)
 		})
 	}
 
 	p := probe.Prober{Timeout: 10 * time.Second}
 	v2 := []request{{API: probe.V2, URL: open, CA: files.TrustedCAFile, Cert: files.CertFile, Key: files.KeyFile, Reads: "/pg/test/"}}
-	require.Equal(t, probe.Result{Outcome: rejected, Reason: "the member does not serve the v2 API (status 404)", Link: probe.LinkWorks}, p.Run(t.Context(), clientHost{}, v2)[0])
+	require.Equal(t, probe.Result{Outcome: rejected, Reason: "the member does not serve the v2 API (status 404)", Stage: probe.StageAPI, Link: probe.LinkWorks}, p.Run(t.Context(), clientHost{}, v2)[0])
 	for problem, link := range map[string]probe.Link{"": probe.LinkWorks, "bad certificate": probe.LinkFails} {
 		got := p.Run(t.Context(), clientHost{forbidsForwarding: true, handshake: problem}, v2)[0]
 		require.Equal(t, notChecked, got.Outcome)
@@ -219,7 +233,7 @@ func TestClientsOwnUserMustReadItsKey(t *testing.T) {
 		as(probe.Opener{User: "postgres"}),
 	})
 	accepted := probe.Result{Outcome: probe.Accepted, Link: probe.LinkWorks}
-	denied := probe.Result{Outcome: probe.Rejected, Link: probe.LinkFails, KeyDenied: true,
+	denied := probe.Result{Outcome: probe.Rejected, Stage: probe.StageFiles, Link: probe.LinkFails, KeyDenied: true,
 		Reason: "the user postgres cannot read " + files.KeyFile}
 	require.Equal(t, []probe.Result{accepted, accepted, denied}, got)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -36,6 +37,16 @@ func (e *httpError) Error() string {
 
 func (e *httpError) isDisabled() bool { return e.status == 404 }
 
+func (e *httpError) stage() Stage {
+	switch {
+	case e.status == http.StatusUnauthorized:
+		return StageLogin
+	case strings.Contains(e.text, "CommonName"):
+		return StageClientCert
+	}
+	return StageAPI
+}
+
 // affectsAllClients reports whether the response does not depend on certificate and login.
 func (e *httpError) affectsAllClients() bool { return e.isDisabled() || e.status >= 500 }
 
@@ -64,20 +75,31 @@ func isAlert(err error) bool {
 
 // classify returns the result of a request that ended with err.
 func classify(err error) Result {
-	_, fromHTTP := errors.AsType[*httpError](err)
+	response, fromHTTP := errors.AsType[*httpError](err)
 	_, fromEtcd := errors.AsType[etcdError](err)
 	_, notTLS := errors.AsType[tls.RecordHeaderError](err)
+	rejectedAt := func(stage Stage, link Link) Result {
+		return Result{Outcome: Rejected, Reason: err.Error(), Stage: stage, Link: link, Denied: deniesAccess(err)}
+	}
 	switch {
 	case err == nil:
 		return Result{Outcome: Accepted, Link: LinkWorks}
-	case fromHTTP, deniesAccess(err):
-		return Result{Outcome: Rejected, Reason: err.Error(), Link: LinkWorks, Denied: deniesAccess(err)}
-	case notTLS, isUnverified(err), isAlert(err):
-		return Result{Outcome: Rejected, Reason: err.Error(), Link: LinkFails}
+	case notTLS:
+		return rejectedAt(StageScheme, LinkFails)
+	case isUnverified(err):
+		return rejectedAt(StageServerCert, LinkFails)
+	case isAlert(err):
+		return rejectedAt(StageClientCert, LinkFails)
+	case fromHTTP:
+		return rejectedAt(response.stage(), LinkWorks)
+	case isOneOf(err, rpctypes.ErrPermissionDenied):
+		return rejectedAt(StagePermission, LinkWorks)
+	case deniesAccess(err):
+		return rejectedAt(StageLogin, LinkWorks)
 	case fromEtcd: // no leader, an alarm, too many requests: that says nothing about the client
 		return Result{Outcome: NotChecked, Reason: err.Error(), Link: LinkWorks}
 	}
-	return Result{Outcome: Unreachable, Reason: err.Error(), Link: LinkFails}
+	return Result{Outcome: Unreachable, Reason: err.Error(), Stage: StageConnection, Link: LinkFails}
 }
 
 // anonymousResult reduces the result of a request with the Prober's own certificate to what it

@@ -1,9 +1,11 @@
 package probe
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"net"
@@ -52,9 +54,9 @@ func (p *Prober) readTLSFiles(ctx context.Context, h host.Host, requests []Reque
 	return facts.Files, denials, err
 }
 
-// missingFile returns a TLS file that the client lacks, or "". If the host has none of its files,
-// the client may see them in a container or a private mount.
-func missingFile(r Request, files map[string]host.File) string {
+// fileProblem says why the client cannot use its own TLS files, or returns "". If the host has none of
+// them, the client may see them in a container or a private mount.
+func fileProblem(r Request, files map[string]host.File) string {
 	names := []string{r.CA, r.Cert, r.Key}
 	if !r.UsesTLS() || r.Anonymous || !slices.ContainsFunc(names, func(name string) bool { return files[name].Exists }) {
 		return ""
@@ -63,10 +65,35 @@ func missingFile(r Request, files map[string]host.File) string {
 		f, read := files[name]
 		isCredential := strings.HasPrefix(name, "/run/credentials/") // systemd may mount it for the unit alone
 		if read && !f.Exists && f.Problem == "" && !isCredential {
-			return name
+			return name + " does not exist"
 		}
 	}
-	return ""
+	key := cmp.Or(r.Key, r.Cert)
+	lacks := func(name, kind string) bool {
+		f := files[name]
+		return f.Exists && f.Problem == "" && !hasPEMBlock(f.Content, kind)
+	}
+	_, err := tls.X509KeyPair(files[r.Cert].Content, files[key].Content)
+	switch {
+	case lacks(r.CA, "CERTIFICATE"):
+		return r.CA + " has no certificate"
+	case lacks(r.Cert, "CERTIFICATE"):
+		return r.Cert + " has no certificate"
+	case lacks(key, "PRIVATE KEY"):
+		return key + " has no private key"
+	case err != nil && strings.Contains(err.Error(), "does not match public key"):
+		return key + " is not the key of " + r.Cert
+	}
+	return "" // a format that only Go cannot load may work for the client
+}
+
+func hasPEMBlock(content []byte, kind string) bool {
+	for block, rest := pem.Decode(content); block != nil; block, rest = pem.Decode(rest) {
+		if strings.HasSuffix(block.Type, kind) {
+			return true
+		}
+	}
+	return false
 }
 
 // tlsConfig returns the configuration for a request, or nil without TLS. If the client's files

@@ -19,22 +19,21 @@ type ClientProbe struct {
 	// Discovers is set if the client goes on to use the URLs that the members advertise.
 	Discovers bool
 
+	CA, Cert, Key string // paths on the client's host
+
 	Endpoint   string // URL, as the client uses it
 	MemberHost string
 
 	Outcome           probe.Outcome
 	Reason            string // empty if accepted
+	Stage             probe.Stage
 	Link              probe.Link
 	Denied, KeyDenied bool // see probe.Result
 }
 
 // Client names the client in a message.
 func (p ClientProbe) Client() string {
-	name := string(p.Kind)
-	if p.Kind == clients.Patroni {
-		name = "Patroni"
-	}
-	return name + " on " + p.Host + " (" + p.File + ")"
+	return p.Kind.Title() + " on " + p.Host + " (" + p.File + ")"
 }
 
 // ProbeClients returns a Scope that also probes every known Patroni and vip-manager of the
