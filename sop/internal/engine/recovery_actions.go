@@ -88,6 +88,11 @@ func startPostgres(ctx context.Context, s *observe.Site, a plan.StartPostgres, v
 	if err != nil {
 		return "", err
 	}
+	if edits := scope.StartEdits(); len(edits) > 0 {
+		if err := editPausedScope(ctx, s, v, scope, edits); err != nil {
+			return "", err
+		}
+	}
 	rest := instance.Config.REST
 	return instance.Describe(), probe.Post(ctx, h, probe.Request{
 		URL:      view.InstanceURL(v, view.HostOrZero(v, a.Host), instance.Config, "restart"),

@@ -22,9 +22,10 @@ const InspectionName = "etcdrill-inspect-wal"
 
 // InspectionTrial returns the trial whose result ParseInspection reads.
 func InspectionTrial(l Location, d Dir) host.Trial {
+	timeline, redo := strconv.Itoa(d.Timeline), strconv.FormatUint(uint64(d.Redo.End), 10)
 	return host.Trial{
 		Program: "/bin/sh",
-		Args:    []string{"-c", inspectScript, InspectionName, l.DataDir, l.BinDir, strconv.Itoa(d.Timeline)},
+		Args:    []string{"-c", inspectScript, InspectionName, l.DataDir, l.BinDir, timeline, redo},
 		User:    d.Owner,
 	}
 }

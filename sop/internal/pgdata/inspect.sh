@@ -2,12 +2,13 @@
 # Says whether PostgreSQL runs in a data directory, and which record is the last of each timeline.
 # It changes nothing.
 #
-# Arguments: the data directory, the directory of PostgreSQL's programs or '', and the first timeline.
+# Arguments: the data directory, the directory of PostgreSQL's programs or '', the first timeline,
+#            and the position at which a start would begin to replay.
 # Output:    'running' or 'stopped', and then for each timeline:
 #            wal TIMELINE START SEGMENT_SIZE PAGE_SIZE LAST_LINE_OF_PG_WALDUMP
 #            START is where its last unbroken run of segments begins. Any other line is an error.
 
-dir=$1 bin=$2 first_timeline=$3
+dir=$1 bin=$2 first_timeline=$3 redo=$4
 
 fail() {
 	printf '%s\n' "$*"
@@ -36,9 +37,24 @@ last_record() { # FIRST_SEGMENT [LAST_SEGMENT]
 	"$waldump" -p "$dir/pg_wal" "$@" 2>/dev/null | grep -a '^rmgr: ' | tail -n 1 | cut -c 1-160
 }
 
+lsn() { printf '%X/%X' $(($1 >> 32)) $(($1 & 0xFFFFFFFF)); }
+
+# check_records reads the segments that a start would replay before the last one, as far as it gets
+# in two seconds. A start ignores all WAL after a damaged record. The filter -x keeps it quiet.
+check_records() {
+	from=$((start > redo ? start : redo)) to=$((next - size))
+	[ "$from" -lt "$to" ] || return 0
+	said=$(timeout 2 "$waldump" -p "$dir/pg_wal" -t "$timeline" -s "$(lsn "$from")" -e "$(lsn "$to")" -x 1 2>&1 >/dev/null)
+	case $? in
+	0 | 124) ;;
+	*) echo "its WAL is damaged: ${said##*pg_waldump: }" ;;
+	esac
+}
+
 # print_timeline prints the line for the run of segments that has been found.
 print_timeline() {
 	[ -n "$last" ] || return 0
+	check_records
 	record=$(last_record "$last")
 	# The last record may begin in the segment before.
 	[ -n "$record" ] || [ -z "$before_last" ] || record=$(last_record "$before_last" "$last")

@@ -160,6 +160,13 @@ printf '%s\n' "listen_addresses = ''" "unix_socket_directories = '$PWD'" 'fsync 
 	s.crash(a)
 	require.True(t, s.wal(a).Contains(s.wal(b)) && !s.wal(b).Contains(s.wal(a)))
 
+	// A start would ignore all WAL after a damaged page.
+	s.sh(`cp -a 1 4; segment=$(ls 4/pg_wal | grep -A2 "$(pg_controldata 4 | sed -n 's/.*REDO WAL file: *//p')" | tail -n 1)
+dd if=/dev/zero of="4/pg_wal/$segment" bs=8192 seek=5 count=1 conv=notrunc`)
+	d, inspection = s.inspect("4")
+	_, err := d.ReadWAL(inspection)
+	require.ErrorContains(t, err, "its WAL is damaged")
+
 	// After a clean switchover, the old primary ends exactly at the fork.
 	s.sh("sed -i /apply_delay/d 2/postgresql.conf")
 	s.start(a)
@@ -187,6 +194,6 @@ printf '%s\n' "listen_addresses = ''" "unix_socket_directories = '$PWD'" 'fsync 
 
 	s.sh("rm 1/pg_wal/00000001*")
 	d, inspection = s.inspect(a)
-	_, err := d.ReadWAL(inspection)
+	_, err = d.ReadWAL(inspection)
 	require.ErrorContains(t, err, "no record on timeline 1")
 }

@@ -126,6 +126,18 @@ func TestRecoveryWithASilentHost(t *testing.T) {
 			requireResumed(g)
 		})
 	})
+	t.Run("that returns after its waiver, and cannot start", func(t *testing.T) {
+		inBothRecoveries(t, func(g *fake.Rig, pg *fake.Postgres, command func() plan.Procedure) {
+			silence(g, pg, command)
+			m := g.World.Machines[last]
+			m.On, m.Patroni.Down, m.Patroni.Broken = true, true, true
+			g.Waive = []string{"postgres-leader:" + last}
+			_, err := g.Operator().Do(command())
+			require.ErrorContains(t, err, "restart failed", "it has the most WAL, so it is tried once")
+			g.Must(command())
+			require.Equal(t, fake.PgHosts[0], pg.Leader)
+		})
+	})
 	t.Run("that returns after a member has lost its data", func(t *testing.T) {
 		inBothRecoveries(t, func(g *fake.Rig, pg *fake.Postgres, command func() plan.Procedure) {
 			silence(g, pg, command)

@@ -29,6 +29,10 @@ type standing struct {
 	isElected     bool // the key "failover" names it
 	isSnapshot    bool // it stands for the position in the snapshot
 	hasSource     bool // it is in a standby cluster, so all its WAL comes from another cluster
+	hasReturned   bool // it was missing when the scope was paused, and has not been started since
+	ledInSnapshot bool
+	// wasAheadOf is a primary that was running on its timeline with less WAL.
+	wasAheadOf string
 	// abandonedAt is where an earlier failover has left its timeline; zero if none has.
 	abandonedAt pgdata.LSN
 }
@@ -47,8 +51,7 @@ func Decide(s Scope, pause view.Pause, waived []string) Decision {
 			all[n].standing.isGivenUp = all[n].standing.isGivenUp && !canLead(all[n])
 		}
 	}
-	// An instance that is given up is not started. If it runs, it still leads unless it lacks something.
-	candidates := filter(all, func(i Instance) bool { return isKept(i) || canLead(i) && i.isUp() })
+	candidates := filter(all, func(i Instance) bool { return isKept(i) || canLead(i) && i.isFitDespiteWaiver() })
 	d := Decision{ConfigDoubt: pause.ConfigDoubt}
 	if len(candidates) > 0 {
 		d.Primary, d.Doubts = choose(candidates, append(all, s.snapshotInstance(pause, waived)...))
@@ -64,6 +67,15 @@ func Decide(s Scope, pause view.Pause, waived []string) Decision {
 	return d
 }
 
+// isFitDespiteWaiver reports whether an instance that is given up still leads if it has the most WAL:
+// it serves, or the waiver was given while it was missing. Any other may be one that cannot start.
+func (i Instance) isFitDespiteWaiver() bool {
+	if i.Answers() {
+		return i.Runs() || i.standing.hasReturned
+	}
+	return i.runsAsPrimary()
+}
+
 func (s Scope) standingOf(i Instance, pause view.Pause, waived []string) standing {
 	isNamed := func(name string) bool { return name != "" && name == i.Name }
 	st := standing{
@@ -72,11 +84,16 @@ func (s Scope) standingOf(i Instance, pause view.Pause, waived []string) standin
 		isConfirmed:   isNamed(pause.Primary) && pause.Confirmed,
 		isElected:     isNamed(s.failoverCandidate()),
 		hasSource:     s.config().isStandbyCluster() && !i.IsPrimary(),
+		hasReturned:   slices.Contains(pause.Missing, i.Host),
+		ledInSnapshot: pause.Leader != nil && isNamed(pause.Leader.Name),
+	}
+	if writer := pause.Writer[i.Host]; writer.WAL.Timeline == i.WAL.Timeline && writer.WAL.End < i.WAL.End {
+		st.wasAheadOf = writer.Name
 	}
 	for _, f := range pause.Failovers {
 		isOnOldTimeline := f.SystemID == i.WAL.SystemID && f.Fork.From == i.WAL.Timeline
 		// Somebody may have gone back to the old timeline since. Its later rows count again then.
-		wasUsedSince := st.isLastPrimary || i.lastWrite().After(f.HeldAt)
+		wasUsedSince := st.isLastPrimary || i.lastWrite().After(f.Time)
 		if isOnOldTimeline && !wasUsedSince {
 			st.abandonedAt = f.Fork.At
 		}
@@ -108,11 +125,19 @@ func (i Instance) walOwedBy(leader Instance) pgdata.WAL {
 	if at := i.standing.abandonedAt; at != 0 {
 		owed.End = min(owed.End, at)
 	}
-	// These positions say nothing: they move while they are read, or the leader's is only a lower bound.
-	followsLeader := i.Streams() && leader.runsAsPrimary()
-	mayBeInLeader := i.standing.isSnapshot && leader.EndUnknown != nil
-	if owed.Timeline == leader.WAL.Timeline && (followsLeader || mayBeInLeader || i.standing.hasSource) {
+	mayBeInLeader := i.standing.isSnapshot && leader.EndUnknown != nil // its position is only a lower bound
+	switch {
+	case owed.Timeline != leader.WAL.Timeline && leader.feeds(i): // it receives the next timeline already
 		owed.End = 0
+	case owed.Timeline != leader.WAL.Timeline:
+	case mayBeInLeader, i.standing.hasSource:
+		owed.End = 0
+	case i.Streams() && (leader.runsAsPrimary() || leader.feeds(i)):
+		// Both positions move, so only one that was read before the leader's counts.
+		owed.End = 0
+		if leader.wasReadAgain {
+			owed.End = i.earlierEnd
+		}
 	}
 	return owed
 }

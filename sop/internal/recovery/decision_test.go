@@ -56,6 +56,15 @@ func instance(words string, timeline int, end pgdata.LSN) Instance {
 	if is("streaming") {
 		i.Status.Replication = "streaming"
 	}
+	if is("starting") {
+		i.Status.State, i.inspection.Runs = "starting", true
+	}
+	if is("answering") {
+		i.Status.State = "stopped"
+	}
+	if is("twice") {
+		i.earlierEnd, i.wasReadAgain = end, true
+	}
 	if is("slot") {
 		i.Data.Slots = []string{"cdc"}
 	}
@@ -72,9 +81,10 @@ func TestDecide(t *testing.T) {
 	const standby = `{"standby_cluster":{"host":"source"}}`
 	demotedA, confirmedA := view.Pause{Primary: "a"}, view.Pause{Primary: "a", Confirmed: true}
 	failedOver := view.Pause{Failovers: []view.Failover{
-		{SystemID: "1", Fork: pgdata.Fork{From: 1, At: forkAt}, HeldAt: time.Unix(150, 0)},
+		{SystemID: "1", Fork: pgdata.Fork{From: 1, At: forkAt}, Time: time.Unix(150, 0)},
 	}}
-	ledB := view.Pause{Leader: &view.SnapshotLeader{Name: "b", WAL: pgdata.WAL{SystemID: "1", Timeline: 2, End: 9}}}
+	aWasAt5 := view.Pause{Writer: map[string]view.InstanceWAL{"b": {Name: "a", WAL: pgdata.WAL{Timeline: 1, End: 5}}}}
+	ledB := view.Pause{Leader: &view.InstanceWAL{Name: "b", WAL: pgdata.WAL{SystemID: "1", Timeline: 2, End: 9}}}
 	for name, c := range map[string]struct {
 		a, b    Instance
 		pause   view.Pause
@@ -117,6 +127,11 @@ func TestDecide(t *testing.T) {
 		"two primaries, a timeline": {a: instance("a stopped primary", 1, 9), b: instance("b stopped primary", 1, 5), refusal: "different records"},
 		"an older copy":             {a: instance("a stopped primary", 1, 5), b: instance("b stopped replica checkpoint", 1, 9), leader: "b"},
 		"an older copy has run":     {a: instance("a stopped primary restarted", 1, 5), b: instance("b stopped replica checkpoint", 1, 9), refusal: "different records"},
+		"it streams, but is ahead":  {a: instance("a running primary feeds twice", 1, 8), b: instance("b running replica streaming twice", 1, 9), refusal: "b on b has WAL"},
+		"the primary has caught up": {a: instance("a running primary", 1, 99), b: instance("b stopped replica", 1, 9), pause: aWasAt5, refusal: "different records"},
+		"and was stopped in time":   {a: instance("a stopped primary", 1, 8), b: instance("b stopped replica", 1, 9), pause: aWasAt5, refusal: "different records"},
+		"it hangs at its start":     {a: instance("a stopped replica", 1, 5), b: instance("b replica starting", 1, 9), waive: "b", leader: "a"},
+		"given up, but it is back":  {a: instance("a running replica", 1, 5), b: instance("b stopped primary answering", 1, 9), pause: view.Pause{Missing: []string{"b"}}, waive: "b", leader: "b"},
 		"another database":          {a: instance("a running primary", 1, 9), b: instance("b stopped replica foreign", 2, 9), refusal: "system identifiers"},
 
 		"it cannot start":          {a: instance("a stopped replica", 1, 5), b: instance("b stopped replica", 1, 9), waive: "b", leader: "a"},
@@ -217,6 +232,25 @@ func TestARunningPrimaryKeepsItsKeys(t *testing.T) {
 	}
 }
 
+// A primary that somebody starts to look at its rows must not get the key: the others would be rewound.
+func TestNoInstanceCanTakeTheKeyOfAPausedScope(t *testing.T) {
+	keyWith := func(a, b Instance) string {
+		return Scope{Instances: []Instance{a, b}}.leaderKey(nil, view.Pause{}, false).Value
+	}
+	require.Equal(t, placeholder, keyWith(instance("a running replica", 1, 9), instance("b stopped primary", 2, 8)))
+	require.Equal(t, placeholder, keyWith(instance("a running replica", 1, 9), instance("b silent", 0, 0)))
+	require.Empty(t, keyWith(instance("a running replica streaming", 1, 9), instance("b silent", 0, 0)), "b serves")
+}
+
+func TestThePauseRecordsWhereARunningPrimaryWas(t *testing.T) {
+	primary := instance("a running primary", 1, 5)
+	scope := Scope{Instances: []Instance{primary, instance("b stopped replica", 1, 9), instance("c silent", 0, 0), instance("d stopped replica", 1, 5)}}
+	_, pause := scope.newPause(view.View{}, view.Saved{})
+	was := view.InstanceWAL{Name: "a", WAL: primary.WAL}
+	require.Equal(t, map[string]view.InstanceWAL{"b": was, "c": was}, pause.Writer)
+	require.Equal(t, []string{"c"}, pause.Missing)
+}
+
 func TestTheUpstreamOfAReplicaIsAnInstance(t *testing.T) {
 	replica := instance("a running replica", 1, 5)
 	replica.Data.Upstream = "10.0.0.2"
@@ -275,13 +309,14 @@ func TestScopesOfASnapshot(t *testing.T) {
 }
 
 func TestThePauseRecordsTheWALOfTheSnapshot(t *testing.T) {
-	saved := view.Saved{Leaders: map[string]string{"/shop/leader": "b"}, Taken: time.Unix(100, 0)}
+	saved := view.Saved{Leaders: map[string]string{"/shop/leader": "b"}}
 	seed := NewSeed(view.View{}, view.WithPatroniKeys(saved, map[string]string{
 		"/shop/initialize": "7000000000000000001",
 		"/shop/members/b":  `{"api_url":"http://10.0.0.7:8008/patroni","timeline":2,"xlog_location":900}`,
-		"/shop/history":    `[[1,700,"no recovery target specified","1970-01-01T00:00:50.5+00:00","b"],["wrong"]]`,
+		"/shop/history":    `[[1,700,"no recovery target specified","1970-01-01T00:00:50Z","b"],["wrong"]]`,
 	}))
 	const id = "7000000000000000001"
-	require.Equal(t, &view.SnapshotLeader{Name: "b", WAL: pgdata.WAL{SystemID: id, Timeline: 2, End: 900}}, seed.Pauses[0].Leader)
-	require.Equal(t, []view.Failover{{SystemID: id, Fork: pgdata.Fork{From: 1, At: 700}, HeldAt: saved.Taken}}, seed.Pauses[0].Failovers)
+	promoted := time.Unix(50, 0).UTC()
+	require.Equal(t, &view.InstanceWAL{Name: "b", WAL: pgdata.WAL{SystemID: id, Timeline: 2, End: 900}}, seed.Pauses[0].Leader)
+	require.Equal(t, []view.Failover{{SystemID: id, Fork: pgdata.Fork{From: 1, At: 700}, Time: promoted}}, seed.Pauses[0].Failovers)
 }

@@ -120,8 +120,8 @@ func (p Paused) adviceFor(d Doubt) string {
 	case h != "":
 		return fmt.Sprintf("to keep %s, %s, and %s. To give it up instead, %s", other, h.remedy(other), runAgain, giveUp)
 	}
-	return fmt.Sprintf("decide which instance has the rows that you need. Stop PostgreSQL on the other one if it runs, "+
-		"and copy its data directory, which Patroni may rewind. To keep %s, add %s. To keep %s, add %s",
+	return fmt.Sprintf("copy both data directories, because Patroni may rewind the one that you give up. "+
+		"Decide which has the rows that you need, and stop PostgreSQL on the other one. To keep %s, add %s. To keep %s, add %s",
 		chosen, waiverFor(other.Host), other, waiverFor(chosen.Host))
 }
 

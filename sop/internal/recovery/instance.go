@@ -37,6 +37,10 @@ type Instance struct {
 	inspection pgdata.Inspection
 	// mayStillReplay is set for a replica whose WAL is known only from what it has replayed so far.
 	mayStillReplay bool
+	// earlierEnd is the position that it reported in the observation before. wasReadAgain is set if
+	// its present state was read after that observation.
+	earlierEnd   pgdata.LSN
+	wasReadAgain bool
 	// isDisabled is set if its Patroni is stopped, and would not start at boot either.
 	isDisabled  bool
 	configSaved time.Time // by the admin host's clock
@@ -102,6 +106,13 @@ func ReadInstance(v view.View, h view.HostView, config clients.PatroniInstance) 
 		tried.Said = "its WAL could not be inspected"
 	}
 	i.readWAL(pgdata.ParseInspection(tried))
+	if v.Before != nil {
+		before := view.HostOrZero(*v.Before, h.Name)
+		i.wasReadAgain = h.Taken.After(before.Taken)
+		if earlier, err := view.InstanceStatus(v, before, config); err == nil && earlier.Timeline == i.WAL.Timeline {
+			i.earlierEnd = min(pgdata.LSN(earlier.Written), i.WAL.End)
+		}
+	}
 	return i
 }
 

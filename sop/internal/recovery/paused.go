@@ -31,6 +31,7 @@ func newPaused(v view.View, s Scope, pause view.Pause) Paused {
 	p := Paused{Scope: s, pause: pause, waived: view.ExtrasOf(&v).WaivedSafeguards}
 	p.Decision = Decide(s, pause, p.waived)
 	withoutPrimary := append(slices.Clip(p.waived), safeguard.OnHost(safeguard.PostgresLeader, p.Primary.Host))
+	pause.Missing = nil // as after an attempt to start it
 	p.hasAlternative = !Decide(s, pause, withoutPrimary).Primary.is(p.Primary)
 	return p
 }
@@ -113,6 +114,18 @@ func (p Paused) IsChosen(i Instance) bool {
 // MustStartPrimary reports whether PostgreSQL of the Primary has yet to be started. In a standby
 // cluster, Patroni does that once it is resumed.
 func (p Paused) MustStartPrimary() bool { return !p.IsStandbyCluster() && !p.Primary.Runs() }
+
+// StartEdits returns the changes that record that the Primary is about to be started. From then on,
+// a waiver for it applies even if it has returned with the most WAL.
+func (p Paused) StartEdits() []datadir.KeyEdit {
+	if !p.Primary.standing.hasReturned {
+		return nil
+	}
+	pause := p.pause
+	pause.Missing = slices.DeleteFunc(slices.Clone(pause.Missing), func(host string) bool { return host == p.Primary.Host })
+	text, _ := json.Marshal(pause) // it has only plain values
+	return []datadir.KeyEdit{{Key: view.PauseKeys + p.Prefix, Value: string(text)}}
+}
 
 // CheckConnected returns an error until the Patroni of the Primary reports the pause. That is its own
 // evidence that it uses the new cluster.

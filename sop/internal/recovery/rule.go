@@ -31,7 +31,7 @@ func doubtsAbout(leader Instance, all []Instance) (doubts []Doubt) {
 
 func whyNotContained(leader, other Instance) reason {
 	switch {
-	case leader.is(other), leader.feeds(other):
+	case leader.is(other), other.Unread != nil && leader.feeds(other):
 		return isContained
 	case other.runsAsPrimary():
 		return takesWrites
@@ -56,6 +56,7 @@ func comparePreference(a, b Instance) int {
 		compareBool(a.IsPrimary(), b.IsPrimary()),
 		compareBool(a.standing.isLastPrimary, b.standing.isLastPrimary),
 		cmp.Compare(len(a.Data.Slots), len(b.Data.Slots)),
+		compareBool(a.standing.ledInSnapshot, b.standing.ledInSnapshot),
 		compareBool(a.isUp(), b.isUp()),
 		compareBool(!a.Streams(), !b.Streams()),
 	)
@@ -65,6 +66,9 @@ func comparePreference(a, b Instance) int {
 // of one timeline. Positions alone cannot show that. It happens after two promotions at the same
 // position, and when an older copy of a primary is put back and started.
 func haveBothWritten(leader, other Instance) bool {
+	if leader.wasAheadOf(other) || other.wasAheadOf(leader) {
+		return true
+	}
 	if leader.IsPrimary() && other.IsPrimary() && leader.WAL.Timeline == other.WAL.Timeline {
 		return true
 	}
@@ -72,6 +76,10 @@ func haveBothWritten(leader, other Instance) bool {
 	endsBeforeCheckpoint := other.WAL.Timeline == checkpoint.Timeline && other.WAL.End <= checkpoint.End
 	return endsBeforeCheckpoint && other.isComparable() && !checkpoint.Time.IsZero() &&
 		other.lastWrite().After(checkpoint.Time)
+}
+
+func (i Instance) wasAheadOf(primary Instance) bool {
+	return i.standing.wasAheadOf != "" && i.standing.wasAheadOf == primary.Name
 }
 
 func compareBool(a, b bool) int {

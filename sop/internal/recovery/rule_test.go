@@ -155,10 +155,10 @@ func chosenIn(h generatedHistory) string {
 	if h.snapshot != nil {
 		w := walOf(*h.snapshot)
 		for _, fork := range w.Forks {
-			pause.Failovers = append(pause.Failovers, view.Failover{SystemID: w.SystemID, Fork: fork, HeldAt: time.Unix(150, 0)})
+			pause.Failovers = append(pause.Failovers, view.Failover{SystemID: w.SystemID, Fork: fork, Time: time.Unix(150, 0)})
 		}
 		w.Forks = nil
-		pause.Leader = &view.SnapshotLeader{Name: h.snapshot.name, WAL: w}
+		pause.Leader = &view.InstanceWAL{Name: h.snapshot.name, WAL: w}
 	}
 	if p, refusal := decideWith(scope, pause, givenUp); refusal == nil {
 		return p.Primary.Name

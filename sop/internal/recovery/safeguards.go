@@ -94,7 +94,7 @@ func (p Paused) checkHasCandidate() error {
 		Found:  "the data of no instance of " + p.Name() + " can be read",
 		Needed: "the role and the WAL position of its instances",
 		Hint: "bring its hosts back, or add them to the group patroni in the inventory, and " + runAgain +
-			". Or check its configuration, see that its primary runs, and then: patronictl resume" + ifUnused,
+			". Or check its configuration, see that its primary holds the leader key, and then: patronictl resume" + ifUnused,
 	}
 }
 

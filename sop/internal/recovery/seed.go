@@ -55,8 +55,26 @@ func (s Scope) newPause(v view.View, snapshot view.Saved) (dynamicConfig, view.P
 	isInUse := func(i Instance) bool { return i.hasData() && listsMember(i) && !i.IsRetired() }
 	pause.HadMembers = len(membersIn(s.keys)) > 0 || slices.ContainsFunc(s.Instances, isInUse)
 	pause.Primary, pause.Confirmed = s.lastPrimary()
-	pause.Leader, pause.Failovers = s.leaderIn(snapshot), s.failoversIn(snapshot)
+	pause.Leader, pause.Failovers = s.leaderIn(snapshot), s.failovers()
+	for _, i := range s.Instances {
+		if i.Unread != nil || !i.hasData() {
+			pause.Missing = append(pause.Missing, i.Host)
+		}
+	}
+	pause.Writer = s.writerPositions(s.unfinishedPause(v, config).Writer)
 	return config, pause
+}
+
+// writerPositions returns Pause.Writer. The positions of an unfinished recovery stay.
+func (s Scope) writerPositions(earlier map[string]view.InstanceWAL) map[string]view.InstanceWAL {
+	positions := map[string]view.InstanceWAL{}
+	for _, writer := range filter(s.Instances, Instance.runsAsPrimary) {
+		for _, d := range doubtsAbout(writer, s.Instances) {
+			positions[d.Host] = view.InstanceWAL{Name: writer.Name, WAL: writer.WAL}
+		}
+	}
+	maps.Copy(positions, earlier)
+	return positions
 }
 
 // hostsToRemember returns the hosts of the instances, and those of a recovery that this one replaces.
@@ -136,14 +154,28 @@ func (s Scope) leaderKey(config dynamicConfig, pause view.Pause, wasPaused bool)
 	mayKeepKey := serves && !slices.ContainsFunc(s.Instances, wouldBeRewound)
 	fitsConfig := leader.IsPrimary() != config.isStandbyCluster()
 	switch {
-	case !mayKeepKey && !wasPaused && slices.ContainsFunc(s.Instances, Instance.runsAsPrimary):
-		key.Value = placeholder // a paused primary takes a free key
+	case !mayKeepKey && !wasPaused && !s.mayBeLedOutOfSight():
+		key.Value = placeholder // any primary that runs, or that somebody starts, would take a free key
 	case !mayKeepKey, !fitsConfig, !leader.IsPrimary() && pause.ConfigDoubt != "":
 		key.Delete = true // a paused standby leader keeps its key, and is rewound to follow its source
 	default:
 		key.Value, key.TTL = leader.Name, config.leaderTTL()
 	}
 	return key
+}
+
+// mayBeLedOutOfSight reports whether an instance that cannot be read may be serving as the leader.
+// It needs a free leader key to keep its VIP.
+func (s Scope) mayBeLedOutOfSight() bool {
+	isUnread := func(i Instance) bool { return i.Unread != nil }
+	hearsFromLeader := func(i Instance) bool { return i.Streams() || i.Status.Failsafe }
+	switch {
+	case !slices.ContainsFunc(s.Instances, Instance.hasData):
+		return true
+	case slices.ContainsFunc(s.Instances, Instance.runsAsPrimary):
+		return false
+	}
+	return slices.ContainsFunc(s.Instances, isUnread) && slices.ContainsFunc(s.Instances, hearsFromLeader)
 }
 
 // statusKey has the leader keep the slots of the instances that have not returned yet.

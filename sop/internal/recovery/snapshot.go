@@ -2,7 +2,6 @@ package recovery
 
 import (
 	"encoding/json"
-	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/pgdata"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -12,7 +11,7 @@ import (
 // because Patroni overwrites those keys in the new cluster.
 
 // leaderIn returns what the leader of the scope had reported in a snapshot, or nil.
-func (s Scope) leaderIn(snapshot view.Saved) *view.SnapshotLeader {
+func (s Scope) leaderIn(snapshot view.Saved) *view.InstanceWAL {
 	name := snapshot.Leaders[s.Prefix+"leader"]
 	var member struct {
 		Timeline int        `json:"timeline"`
@@ -23,25 +22,24 @@ func (s Scope) leaderIn(snapshot view.Saved) *view.SnapshotLeader {
 		return nil
 	}
 	wal := pgdata.WAL{SystemID: s.keys["initialize"], Timeline: member.Timeline, End: member.Position}
-	return &view.SnapshotLeader{Name: name, WAL: wal}
+	return &view.InstanceWAL{Name: name, WAL: wal}
 }
 
-// failoversIn returns the promotions in a snapshot's key "history". Each entry has the old timeline,
+// failovers returns the promotions in the snapshot's key "history". Each entry has the old timeline,
 // the position of the fork, a reason, and usually the time.
-func (s Scope) failoversIn(snapshot view.Saved) (all []view.Failover) {
+func (s Scope) failovers() (all []view.Failover) {
 	var entries [][]json.RawMessage
 	_ = json.Unmarshal([]byte(s.keys["history"]), &entries) // it exists only after a promotion
 	if s.config().isPausedByRecovery() {                    // a primary that was never chosen may have written it
 		return nil
 	}
 	for _, entry := range entries {
-		f := view.Failover{SystemID: s.keys["initialize"], HeldAt: snapshot.Taken}
+		f := view.Failover{SystemID: s.keys["initialize"]}
 		if len(entry) < 2 || json.Unmarshal(entry[0], &f.Fork.From) != nil || json.Unmarshal(entry[1], &f.Fork.At) != nil {
 			continue
 		}
-		var promoted time.Time
-		if len(entry) > 3 && json.Unmarshal(entry[3], &promoted) == nil && promoted.After(f.HeldAt) {
-			f.HeldAt = promoted
+		if len(entry) > 3 {
+			_ = json.Unmarshal(entry[3], &f.Time) // without a time, the failover excuses nothing
 		}
 		all = append(all, f)
 	}

@@ -42,14 +42,19 @@ type Pause struct {
 	ConfigDoubt string `json:"config_doubt,omitempty"`
 	// MayHaveNewerConfig are the hosts whose copy of the configuration could not be compared.
 	MayHaveNewerConfig []string `json:"may_have_newer_config,omitempty"`
+	// Missing are the hosts whose data could not be read, and whose instance was not started since.
+	Missing []string `json:"missing,omitempty"`
+	// Writer has, for each host that a running primary was not known to contain, how far that primary
+	// was. It goes on writing, so later positions would hide what it lacks.
+	Writer map[string]InstanceWAL `json:"writer,omitempty"`
 	// Leader is the leader of the scope in the snapshot; nil if there is none.
-	Leader *SnapshotLeader `json:"snapshot_leader,omitempty"`
+	Leader *InstanceWAL `json:"snapshot_leader,omitempty"`
 	// Failovers are the promotions that the snapshot's key "history" records.
 	Failovers []Failover `json:"failovers,omitempty"`
 }
 
-// A SnapshotLeader is what a leader had reported about itself when a snapshot was taken.
-type SnapshotLeader struct {
+// An InstanceWAL is the WAL that an instance had at some time.
+type InstanceWAL struct {
 	Name string     `json:"name"`
 	WAL  pgdata.WAL `json:"wal"`
 }
@@ -58,8 +63,7 @@ type SnapshotLeader struct {
 type Failover struct {
 	SystemID string      `json:"system_id"`
 	Fork     pgdata.Fork `json:"fork"`
-	// HeldAt is the last time at which the old timeline is known to have been given up.
-	HeldAt time.Time `json:"held_at"`
+	Time     time.Time   `json:"time"` // zero if it is not known
 }
 
 // A PausedScope is a Pause with the present keys of its scope.
