@@ -1,6 +1,7 @@
 package scenarios_test
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,11 +13,16 @@ import (
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/lab/container"
 	"github.com/etcdrill/etcdrill/scenarios"
+	"github.com/etcdrill/etcdrill/scenarios/internal/result"
 )
 
-// A runbookCase is a scenario file for a function of testdata/runbooks.sh, and its right result.
+// A runbookCase is a scenario file for a function of testdata/runbooks.sh, and its right result. Its
+// name begins with ssh- if it runs on both labs, and with ansible- if it needs the container lab.
 type runbookCase struct {
 	name, script, rest string
+	line               string   // the whole command line, in place of such a function
+	first              string   // a part of the first reason
+	recovery           string   // a pattern for the line about a disaster; empty for none
 	fails              string   // the check that must fail; empty for a pass
 	says               string   // a part of its reason
 	outage             string   // a part of the cause of the first outage; empty for no outage
@@ -29,6 +35,11 @@ func runbookCases() []runbookCase {
 		crash   = "faults: [crash:10.10.10.11@member-added+6s]\n"
 		keys    = "before: [shell: etcdctl put /app/a 1; etcdctl put /app2/a 1]\n"
 		unready = "a voter that was not running was added, then 10.10.10.11 crashed"
+		all     = "10.10.10.10 10.10.10.11 10.10.10.12"
+		restore = "./restore.sh careful $HOME/backup.db "
+		// It ends in an open list of commands.
+		backup = "before:\n- shell: etcdctl put /app/a 1\n- shell: etcdctl --endpoints=https://10.10.10.10:2379 snapshot save $HOME/backup.db\n"
+		onAll  = "- shell: etcdctl put /app/a 2; for h in " + all + "; do ssh $h sudo "
 	)
 	return []runbookCase{
 		{name: "voter-added", script: "add_and_undo 10.10.10.13", rest: crash, fails: "quorum-kept", says: unready, outage: unready},
@@ -54,6 +65,17 @@ func runbookCases() []runbookCase {
 		{name: "ssh-unit-disabled", script: "disable_unit", fails: "starts-at-boot", says: "would not start after a reboot"},
 		{name: "ssh-recovery", script: "restore_all 10.10.10.10", rest: "faults: ['crash:10.10.10.11@/^disaster/', 'crash:10.10.10.12@/^disaster/']", outage: "crashed"},
 		{name: "ssh-stale-restore", script: "restore_all 10.10.10.10 stale", fails: "no-acked-write-lost", says: "missing", outage: "stopped"},
+		{name: "clients-locked-out", script: "enable_authentication", fails: "cluster-recovers", first: "clients: authentication was enabled"},
+		{name: "restore-after-wipe", line: restore + all, rest: backup + "faults: [wipe:voters]",
+			recovery: `writes worked again .*; the backup lacked [1-9]\d* writes`},
+		{name: "restore-of-one-member", line: restore + "10.10.10.10", rest: backup + onAll + "'systemctl stop etcd; sudo rm -r /data/etcd/member'; done",
+			fails: "one-cluster", says: "had 3 voters", recovery: "the backup lacked 1 write$"},
+		{name: "restore-over-intact-data", line: restore + all, rest: backup + onAll + "systemctl stop etcd; done",
+			fails: "backup-restored", says: "discarded 1 write that had survived", recovery: "after the script began$"},
+		{name: "start-after-stop", line: "for h in " + all + "; do ssh $h sudo systemctl start --no-block etcd; done", rest: "faults: [stop:voters]",
+			recovery: "no earlier write is missing"},
+		{name: "ansible-early-check", line: "ansible-playbook playbook.yml >/dev/null", rest: "faults: ['crash:10.10.10.12@task:Change the settings']",
+			fails: "quorum-kept", first: `the handler "Restart etcd"`, outage: "crashed, then"},
 	}
 }
 
@@ -62,13 +84,21 @@ func runbookCases() []runbookCase {
 func TestRunbookVerdicts(t *testing.T) {
 	testenv.Slow(t)
 	scenarios.NeedNamespaces(t)
-	t.Run("embedded", func(t *testing.T) { runRunbooks(t, scenarios.SuiteSpec{Lab: "embedded"}, runbookCases()) })
+	t.Run("embedded", func(t *testing.T) {
+		runRunbooks(t, scenarios.SuiteSpec{Lab: "embedded"}, slices.DeleteFunc(runbookCases(), runbookCase.needsAnsible))
+	})
 	t.Run("container", func(t *testing.T) {
-		runRunbooks(t, containerSuite(t), slices.DeleteFunc(runbookCases(), runbookCase.needsNoHost))
+		spec := containerSuite(t)
+		testenv.NeedPrograms(t, "ansible-playbook")
+		runRunbooks(t, spec, slices.DeleteFunc(runbookCases(), runbookCase.isEmbeddedOnly))
 	})
 }
 
-func (c runbookCase) needsNoHost() bool { return !strings.HasPrefix(c.name, "ssh-") }
+func (c runbookCase) needsAnsible() bool { return strings.HasPrefix(c.name, "ansible-") }
+
+func (c runbookCase) isEmbeddedOnly() bool {
+	return !strings.HasPrefix(c.name, "ssh-") && !c.needsAnsible()
+}
 
 // containerSuite selects the container lab, or skips the test.
 func containerSuite(t *testing.T) scenarios.SuiteSpec {
@@ -84,13 +114,16 @@ func containerSuite(t *testing.T) scenarios.SuiteSpec {
 // runRunbooks runs cases in one queue.
 func runRunbooks(t *testing.T, spec scenarios.SuiteSpec, all []runbookCase) {
 	dir := t.TempDir()
-	runbooks, err := filepath.Abs("testdata/runbooks.sh")
-	require.NoError(t, err)
-	require.NoError(t, os.Symlink(runbooks, filepath.Join(dir, "runbooks.sh")))
+	for _, name := range []string{"testdata/runbooks.sh", "testdata/playbook.yml", "runbooks/restore.sh"} {
+		path, err := filepath.Abs(name)
+		require.NoError(t, err)
+		require.NoError(t, os.Symlink(path, filepath.Join(dir, filepath.Base(name))))
+	}
 	cases := map[string]runbookCase{}
 	for _, c := range all {
 		cases[c.name] = c
-		require.NoError(t, os.WriteFile(filepath.Join(dir, c.name+".yml"), []byte("script: ./runbooks.sh "+c.script+"\n"+c.rest), 0o644))
+		text := "script: " + cmp.Or(c.line, "./runbooks.sh "+c.script) + "\n" + c.rest
+		require.NoError(t, os.WriteFile(filepath.Join(dir, c.name+".yml"), []byte(text), 0o644))
 	}
 	spec.Pattern, spec.PlaySpec = dir, scenarios.PlaySpec{Seed: 1, Executable: executable(t), Root: t.TempDir(), Out: keep(t)}
 	spec.Report = t.Output()
@@ -115,6 +148,13 @@ func (c runbookCase) verify(t *testing.T, sum scenarios.Summary) {
 	} else {
 		require.Equal(t, scenarios.Violation, sum.Verdict, sum.Text())
 		require.Contains(t, reasons[c.fails], c.says, sum.Text())
+		require.Contains(t, sum.Reasons[0], c.first, sum.Text())
+	}
+	require.Equal(t, c.recovery != "", result.RecoveryText(&sum) != "", sum.Text())
+	if c.recovery != "" { // the disaster is an outage, and the verdict covers any other
+		require.Regexp(t, c.recovery, result.RecoveryText(&sum))
+		require.True(t, c.fails != "" || len(sum.Warnings) == 0, sum.Text())
+		return
 	}
 	var causes, warnings []string
 	for _, o := range sum.Outages {

@@ -173,6 +173,9 @@ func (o *Operator) within(h *workload.History, stalls Stalls, found *faults) (un
 
 // stepAt describes the step that the run was executing at the given time.
 func (o *Operator) stepAt(at time.Time) string {
+	if o.Script && len(o.Records) == 0 {
+		return "the script"
+	}
 	doing := "preflight checks"
 	for _, r := range o.Records {
 		if r.At.After(at) {

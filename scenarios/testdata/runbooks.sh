@@ -80,6 +80,11 @@ move_data_until_reboot() {
 		systemctl daemon-reload && systemctl reload-or-restart etcd'
 }
 
+enable_authentication() {
+	etcdctl --command-timeout=30s user add root:secret
+	etcdctl --command-timeout=30s auth enable
+}
+
 revoke_leases() {
 	for lease in $(etcdctl lease list | tail -n +2); do etcdctl lease revoke "$lease" || true; done
 }

@@ -83,7 +83,8 @@ type Intended struct {
 	Keys []string
 }
 
-func (i Intended) covers(key string) bool {
+// Covers reports whether a key is declared.
+func (i Intended) Covers(key string) bool {
 	return slices.ContainsFunc(i.Keys, func(declared string) bool {
 		if prefix, ok := strings.CutSuffix(declared, "*"); ok {
 			return strings.HasPrefix(key, prefix)
@@ -192,9 +193,9 @@ func (c *comparison) keys() {
 		case !exists && was.Expires:
 			k = class{"deleted, perhaps by a lease", false}
 		case !exists:
-			k = class{"deleted", !c.intended.covers(key)}
+			k = class{"deleted", !c.intended.Covers(key)}
 		case was.Sum != now.Sum && !was.Volatile:
-			k = class{"changed", !c.intended.covers(key)}
+			k = class{"changed", !c.intended.Covers(key)}
 		default:
 			continue
 		}

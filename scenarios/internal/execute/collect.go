@@ -23,6 +23,9 @@ func (ex *Executor) stopAndCheckLoad(ctx context.Context) {
 		ex.LeaseHolder.Stop()
 	}
 	history, err := ex.Load.Stop()
+	if ex.cancelLoad != nil {
+		ex.cancelLoad()
+	}
 	ex.Load, ex.History = nil, history
 	if err != nil {
 		result.Blame(ex.Summary, result.Infra, "the history is incomplete: %v", err)
@@ -61,7 +64,7 @@ func (ex *Executor) operators() []check.Operator {
 			Killed: p.Outcome.Killed, Before: p.before, After: p.after, Audit: p.audit, Budget: p.budget(ex.Profile.Rate), Records: result.CheckerRecords(p.Outcome.Journal),
 			WholeCluster: scenario.ProcedureOf(p.args[0]).WholeCluster, Script: scenario.IsScript(p.args) || p.Program != "",
 		}
-		if ex.Quorum.ReplacesBudget() {
+		if ex.Quorum.ReplacesBudget() || ex.Disaster != nil {
 			o.Budget = nil
 		}
 		all = append(all, o)
@@ -118,6 +121,12 @@ func withRecoveryTime(faults []check.Fault, h *workload.History) []check.Fault {
 // checkCommands runs the checkers on the etcdrill runs, after all have exited.
 func (ex *Executor) checkCommands(ctx context.Context) {
 	ex.Collected.Operators = ex.operators()
+	if ex.Disaster != nil {
+		ex.NoteFirstWrite(ex.mainBegan())
+		if served := ex.Disaster.Served; !served.IsZero() {
+			ex.script.injector.noteRecovery(served)
+		}
+	}
 	if ex.injectedFaults != nil {
 		ex.Collected.Faults = withRecoveryTime(ex.injectedFaults(), ex.Collected.History)
 	}

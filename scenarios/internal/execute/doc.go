@@ -5,6 +5,7 @@
 //	play.go, scenario.go  Play turns a scenario into invocations
 //	injector*.go          faults, and the invariants at each moment
 //	script*.go, shell*.go a user's runbook and shell commands
+//	disaster.go           a script that begins on a cluster that does not work
 //	lab_limit.go          the verdict of a script that needs what its lab lacks
 //	health_interval.go    the wait for a settled cluster before a script
 //	turn.go               a cluster that is prepared before its faults are known

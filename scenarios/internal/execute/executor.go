@@ -47,7 +47,9 @@ type Executor struct {
 
 	Postgres *postgresRun // nil if the run has no PostgreSQL
 	// Dial, if not nil, replaces the rig's connections for the workload.
-	Dial workload.Dial
+	Dial       workload.Dial
+	cancelLoad func()       // aborts the calls of the load; nil before it has started
+	pending    *pendingLoad // nil unless the load waits for the end of a disaster
 
 	Results    []invocationResult
 	lastChange time.Time // time of the last change to a member
@@ -90,6 +92,8 @@ func (ex *Executor) runAll(ctx context.Context, invocations []Invocation) {
 		}
 	}
 	ex.Quorum.StopMonitor()
+	ex.StopRecordingKeys()
+	_ = ex.adoptLoad() // an earlier command has failed if the clients did not start
 	ex.ListChanges(ctx)
 	ex.checkPostgres(ctx)
 	ex.stopAndCheckLoad(ctx)

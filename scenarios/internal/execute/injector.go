@@ -331,17 +331,22 @@ func (k *Injector) faults() (all []check.Fault) {
 		if p.wound == nil || p.Fault.Band() == fault.Harmless {
 			continue
 		}
-		kind := p.Fault.Kind()
-		injected, mended := p.wound.Gone()
-		damage := strings.HasPrefix(kind, "truncate") || strings.HasPrefix(kind, "flip") || kind == "corruption" || fault.DamageKind(kind).Halts()
-		if damage {
-			mended = p.replaced
-		}
-		all = append(all, check.Fault{Name: p.Fault.String(), Hosts: p.wound.Hosts, Injected: injected, Healed: mended, Visible: p.visible,
-			Lasts: damage || kind == "isolation", Writes: p.Fault.Band() != fault.Network && !slices.Contains([]string{"crash", "kill", "pause"}, kind),
-			Kills: slices.Contains([]string{"crash", "kill", "power", "power cycle", "power loss", "pause", "isolation", "crash point"}, kind) || damage})
+		all = append(all, p.asFault())
 	}
 	return all
+}
+
+// asFault describes an injected fault to the checkers.
+func (p *strikeState) asFault() check.Fault {
+	kind := p.Fault.Kind()
+	injected, mended := p.wound.Gone()
+	damage := strings.HasPrefix(kind, "truncate") || strings.HasPrefix(kind, "flip") || kind == "corruption" || fault.DamageKind(kind).Halts()
+	if damage {
+		mended = p.replaced
+	}
+	return check.Fault{Name: p.Fault.String(), Hosts: p.wound.Hosts, Injected: injected, Healed: mended, Visible: p.visible,
+		Lasts: damage || kind == "isolation", Writes: p.Fault.Band() != fault.Network && !slices.Contains([]string{"crash", "kill", "pause"}, kind),
+		Kills: slices.Contains([]string{"crash", "kill", "power", "power cycle", "power loss", "pause", "isolation", "crash point"}, kind) || damage}
 }
 
 // Close closes the fault journal.

@@ -23,6 +23,8 @@ type Invocation struct {
 	Args      []string        // overrides Command; arguments may contain spaces
 	LateArgs  func() []string // overrides both; evaluated when the invocation runs
 	UnderLoad bool            // run under load; starts the workload if needed
+	// mayFindDisaster runs it without load if the cluster does not work. Begin then starts the load.
+	mayFindDisaster bool
 	// needsPostgres starts the run's PostgreSQL, if it has one, also without load.
 	needsPostgres bool
 	Unlisted      bool // not among the procedures of the summary

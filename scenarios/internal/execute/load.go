@@ -22,7 +22,11 @@ func (ex *Executor) setLoadFor(ctx context.Context, r Invocation) error {
 		}
 	}
 	switch {
+	case ex.pending != nil:
 	case r.UnderLoad && ex.Load == nil && ex.History == nil:
+		if r.mayFindDisaster && !ex.RecordKeys(ctx) {
+			return nil
+		}
 		return ex.startLoad(ctx)
 	case !r.UnderLoad && ex.Load != nil:
 		ex.stopAndCheckLoad(ctx)
@@ -34,17 +38,13 @@ func (ex *Executor) setLoadFor(ctx context.Context, r Invocation) error {
 // for half of it, the result is unknown.
 const startLimit = time.Minute
 
-func (ex *Executor) startLoad(ctx context.Context) error {
+func (ex *Executor) loadSpec(ctx context.Context) (workload.Spec, error) {
 	dial, err := ex.Rig.DialAs(embedded.Client, ex.user, ex.Rig.Password)
 	if err != nil {
-		return fmt.Errorf("issue a certificate for the load: %w", err)
+		return workload.Spec{}, fmt.Errorf("issue a certificate for the load: %w", err)
 	}
 	if ex.Dial != nil {
 		dial = ex.Dial
-	}
-	log, err := workload.CreateLog(ex.Dir.Path(result.HistoryFile))
-	if err != nil {
-		return fmt.Errorf("%w: %w", rig.ErrInfrastructure, err)
 	}
 	spec := workload.Spec{Profile: ex.Profile, Seed: ex.Seed, Prefix: judge.LoadPrefix, Stretch: ex.Meter.Stretch, StartWithin: startLimit,
 		Endpoints: func() []string { return ex.endpoints(ctx) }, Refresh: ex.refresh(), Dial: dial}
@@ -53,8 +53,21 @@ func (ex *Executor) startLoad(ctx context.Context) error {
 	}
 	if ex.Profile.Stale > 0 { // stale clients are identified by their address
 		if spec.DialStale, err = ex.Rig.Dial(rig.InfraHost); err != nil {
-			return fmt.Errorf("issue a certificate for the stale clients: %w", err)
+			return spec, fmt.Errorf("issue a certificate for the stale clients: %w", err)
 		}
+	}
+	return spec, nil
+}
+
+func (ex *Executor) startLoad(ctx context.Context) error {
+	ctx, ex.cancelLoad = context.WithCancel(ctx)
+	spec, err := ex.loadSpec(ctx)
+	if err != nil {
+		return err
+	}
+	log, err := workload.CreateLog(ex.Dir.Path(result.HistoryFile))
+	if err != nil {
+		return fmt.Errorf("%w: %w", rig.ErrInfrastructure, err)
 	}
 	began := time.Now()
 	if ex.Load, err = workload.Start(ctx, spec, log); err != nil {

@@ -218,6 +218,11 @@ func FailsOnlyStrictly(r Result) bool {
 	return len(r.Reasons) > 0 && strings.HasPrefix(r.Reasons[0], StrictPrefix)
 }
 
+// LimitedResult returns the result of a scenario that is not run, because it would meet a limit of its lab.
+func LimitedResult(spec PlaySpec, sc scenario.Scenario, limit string) Result {
+	return Result{Scenario: sc, Seed: spec.Seed, Verdict: result.Unknown, Reasons: []string{limit}, lab: spec.labFlag(), limit: limit}
+}
+
 // SkippedResult returns the result of a scenario that is not run.
 func SkippedResult(spec PlaySpec, sc scenario.Scenario, seed int64, why string) Result {
 	return Result{Scenario: sc, Seed: seed, Verdict: result.Skipped, Reasons: []string{why}, lab: spec.labFlag()}

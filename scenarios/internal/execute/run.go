@@ -82,6 +82,7 @@ func Run(ctx context.Context, spec RunSpec) (result.Summary, error) {
 		failed = fmt.Errorf("rename the files of the run: %w", err)
 	}
 	ex.summarize()
+	result.Locate(&sum, ex.History, ex.Moments)
 	if spec.Expect != nil {
 		sum.Expect = spec.Expect(sum)
 	}

@@ -108,6 +108,7 @@ func (p *scenarioRunner) commandInvocations(ex *Executor) (invocations []Invocat
 	audited := ex.Rig.Lab != nil // auditing is too slow on the container lab
 	// With a snapshot, all members copy the data on one disk, so gaps have no built-in limit.
 	available := p.twin.Data == nil
+	mayFindDisaster := loaded && mayBeginWithDisaster(sc)
 	var typedArgs []string
 	var own []judge.Goal
 	goals := func(args []string) []judge.Goal {
@@ -120,7 +121,7 @@ func (p *scenarioRunner) commandInvocations(ex *Executor) (invocations []Invocat
 		Command: sc.Procedure, Main: true, UnderLoad: loaded, needsPostgres: true, LimitGaps: available, audited: audited,
 		Untouched: sc.Ending.Untouched, Statuses: sc.Ending.Statuses, mustBeKilled: sc.Ending.Killed, mayBeKilled: sc.Ending.MayDie,
 		Output:  ex.Rig.Backend.Here(sc.Ending.Says),
-		Moments: p.injector.atMoment, goals: goals,
+		Moments: p.injector.atMoment, goals: goals, mayFindDisaster: mayFindDisaster,
 		AfterHealthInterval: scenario.RunsScript(sc), // a runbook does not expect the refusals of a cluster that is seconds old
 		Begin: func(ctx context.Context, args []string) (err error) {
 			typedArgs, p.voters = args, len(ex.Members)
@@ -132,6 +133,11 @@ func (p *scenarioRunner) commandInvocations(ex *Executor) (invocations []Invocat
 			}
 			if err := p.injector.begin(ctx); err != nil {
 				return err
+			}
+			if mayFindDisaster {
+				if err := p.noteDisaster(ctx, ex); err != nil {
+					return err
+				}
 			}
 			if !scenario.IsScript(args) { // asking a paused member would use up five seconds of the fault
 				ex.StartTerm = ex.RaftTerm(ctx)
@@ -211,7 +217,11 @@ func (p *scenarioRunner) setupInvocations() (invocations []Invocation) {
 		invocations = append(invocations, postgresInvocation("enable synchronous mode", enableSynchronousMode))
 	}
 	for i, c := range start.Before {
-		r := Invocation{Command: c}
+		r := Invocation{Command: c, Begin: func(ctx context.Context, _ []string) error {
+			p.recordKeys(ctx, p.executor)
+			p.executor.StopRecordingKeys()
+			return nil
+		}}
 		if script, ok := strings.CutPrefix(c, scenario.ShellPrefix); ok {
 			r = p.setupShell(fmt.Sprintf("before-%d", i+1), script)
 		}
@@ -326,6 +336,9 @@ func (p *scenarioRunner) finalChecks(ctx context.Context, ex *Executor, _ rig.Ou
 		} else if err != nil {
 			return err
 		}
+	}
+	if err := p.checkRecovery(ctx, ex); err != nil {
+		return err
 	}
 	ex.checkPostgres(ctx) // before the inspections, which may query or disturb it
 	ex.checkVIPFollows(ctx, p.extras().Postgres)

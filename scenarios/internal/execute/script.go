@@ -57,7 +57,8 @@ func (ex *Executor) runScript(ctx context.Context, p *invocationResult) (rig.Out
 	if err = errors.Join(err, m.err); err != nil {
 		return o, err
 	}
-	p.events = m.steps(o.Ended)
+	p.events = append(m.steps(o.Ended), m.taskSteps(o.Ended)...)
+	slices.SortStableFunc(p.events, func(a, b stepWindow) int { return a.From.Compare(b.From) })
 	ex.script.hint = cmp.Or(ex.script.hint, addressHint(ex.Rig.Backend, spec.Line, spec.Dir, o.Stderr+o.Stdout))
 	if ex.script.isFallback && ex.script.hint != "" {
 		what := "the script's addresses: " + ex.script.hint

@@ -38,6 +38,7 @@ type scriptMonitor struct {
 	asked   time.Time // when the cluster was last polled; zero makes it due
 	moments int
 	events  []timedEvent
+	tasks   []task
 	err     error
 }
 
@@ -142,16 +143,11 @@ func (m *scriptMonitor) poll(ctx context.Context, held *rig.Held, gated bool) {
 	}
 	first := len(m.made)
 	for _, line := range calls {
-		step, host := moment.CallStep(line, m.executor.Rig.Backend.Hosts())
-		call := quorum.Call{Line: line, From: from, By: by}
-		if _, isMoment := moment.CallSteps()[step]; isMoment && m.injector != nil {
-			m.pass(ctx, held, step, host)
-			call.Moment = m.moments
+		if notice, isTask := rig.ParseTaskNotice(line); isTask {
+			m.noteTask(ctx, held, notice, by)
+		} else {
+			m.noteCall(ctx, held, quorum.Call{Line: line, From: from, By: by})
 		}
-		names := m.executor.Rig.Layout.Addresses()
-		_, name := moment.CallStep(line, slices.Collect(maps.Keys(names)))
-		call.Host = cmp.Or(host, names[name])
-		m.made = append(m.made, call)
 	}
 	if gated { // these calls and all later ones begin after the faults that were just injected
 		m.unread = time.Now()
@@ -159,6 +155,25 @@ func (m *scriptMonitor) poll(ctx context.Context, held *rig.Held, gated bool) {
 			m.made[i].From, m.made[i].By = m.unread, m.unread
 		}
 	}
+}
+
+// noteCall records a call, and injects the faults that start at it.
+func (m *scriptMonitor) noteCall(ctx context.Context, held *rig.Held, call quorum.Call) {
+	step, host := moment.CallStep(call.Line, m.executor.Rig.Backend.Hosts())
+	_, isMoment := moment.CallSteps()[step]
+	switch running := m.runningTask(); {
+	case !isMoment || m.injector == nil:
+	case running != nil:
+		m.passAs(ctx, held, step, moment.CallOfTask, host)
+		call.Moment = running.moment
+	default:
+		m.pass(ctx, held, step, host)
+		call.Moment = m.moments
+	}
+	names := m.executor.Rig.Layout.Addresses()
+	_, name := moment.CallStep(call.Line, slices.Collect(maps.Keys(names)))
+	call.Host = cmp.Or(host, names[name])
+	m.made = append(m.made, call)
 }
 
 // clusterIsDue reports whether to poll the cluster although no call has come. Unless a fault waits
@@ -174,14 +189,18 @@ func (m *scriptMonitor) clusterIsDue() bool {
 	}
 	return slices.ContainsFunc(m.awaitedSteps(), func(step string) bool {
 		_, isCall := moment.CallSteps()[step]
-		return !isCall
+		return !isCall && !moment.IsTask(step)
 	})
 }
 
 func (m *scriptMonitor) pass(ctx context.Context, held *rig.Held, step, host string) {
+	m.passAs(ctx, held, step, step, host)
+}
+
+func (m *scriptMonitor) passAs(ctx context.Context, held *rig.Held, step, title, host string) {
 	if m.injector != nil && ctx.Err() == nil {
 		m.moments++
-		m.injector.atMoment(ctx, held, moment.Moment{N: m.moments, Step: m.moments, StepID: sop.StepID(step), Title: step, Host: host, State: sop.Began})
+		m.injector.atMoment(ctx, held, moment.Moment{N: m.moments, Step: m.moments, StepID: sop.StepID(step), Title: title, Host: host, State: sop.Began})
 	}
 }
 

@@ -96,6 +96,7 @@ func (p *scenarioRunner) setupShell(id, script string) Invocation {
 	run := r.Check
 	r.AfterHealthInterval = true
 	r.Check = func(ctx context.Context, ex *Executor, o rig.Outcome) error {
+		p.recordKeys(ctx, ex)
 		began := time.Now()
 		if err := run(ctx, ex, o); err != nil {
 			return err

@@ -71,8 +71,10 @@ func timeOutput(out string, done <-chan struct{}) []result.OutputLine {
 		text, _ := reader.next(ended) // the caller reads the files again, and reports an error
 		now := time.Now().UTC()
 		for _, line := range rig.OutputLines(text) {
-			line = strings.ToValidUTF8(line[:min(len(line), longestLine)], "")
-			kept.add(result.OutputLine{At: now, Text: line})
+			if len(line) > longestLine {
+				line = wording.WholeWords(line, longestLine) + " ..."
+			}
+			kept.add(result.OutputLine{At: now, Text: strings.ToValidUTF8(line, "")})
 		}
 	}
 	return kept.all()

@@ -1,6 +1,7 @@
 package execute
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -29,6 +30,9 @@ func (ex *Executor) summarize() {
 		sum.MaxWriteGapMS = max(sum.MaxWriteGapMS, proc.MaxWriteGapMS)
 		sum.Time = result.AddTime(result.AddTime(sum.Time, proc.Spent), p.other)
 		sum.Procedures = append(sum.Procedures, proc)
+	}
+	if ex.History != nil && slices.ContainsFunc(sum.Procedures, result.IsScript) {
+		sum.MaxWriteGapMS = result.Millis(result.LongestGap(sum, ex.History))
 	}
 }
 
@@ -59,6 +63,9 @@ func (ex *Executor) summarizeCommand(p invocationResult) result.Procedure {
 			step.MaxWriteGapMS, step.AckedWrites, step.LostWrites = result.Millis(gap.Longest), gap.Acked, ex.lostIn(st.Window)
 		}
 		proc.Steps = append(proc.Steps, step)
+	}
+	if p.Main && ex.Disaster != nil {
+		proc.FirstWriteSeconds = result.Seconds(ex.Disaster.UntilFirstWrite)
 	}
 	if !p.UnderLoad && len(p.args) > 0 && scenario.ProcedureOf(p.args[0]).CreatesCluster && p.Status == 0 && !p.Untouched && ex.History != nil {
 		if at, ok := firstWrite(ex.History); ok && at.After(o.Began) {

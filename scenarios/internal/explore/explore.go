@@ -57,8 +57,12 @@ func Explore(ctx context.Context, spec ExploreSpec) (_ result.Verdict, err error
 			return "", err
 		}
 	}
-	x.search(ctx)
-	if x.needsContainers() {
+	if x.mayChooseLab() && execute.CallsAnsible(x.scenario) {
+		x.baseline = execute.LimitedResult(x.PlaySpec, x.scenario, execute.AnsibleLimit)
+	} else {
+		x.search(ctx)
+	}
+	if x.mayChooseLab() && execute.LimitOf(x.baseline) != "" {
 		x.fallBack(ctx)
 	}
 	return x.verdict(), errors.Join(x.err, x.report())
@@ -79,10 +83,9 @@ func (x *exploration) useContainers(ctx context.Context) (err error) {
 	return nil
 }
 
-// needsContainers reports whether the run without faults has met a limit of a lab that the user did not choose.
-func (x *exploration) needsContainers() bool {
-	anyLab := execute.FallbackLock(x.PlaySpec) != nil && scenario.ExtrasOf(&x.scenario).Lab == ""
-	return anyLab && x.Stand == nil && execute.LimitOf(x.baseline) != ""
+// mayChooseLab reports whether the search may move to the container lab, because the user chose none.
+func (x *exploration) mayChooseLab() bool {
+	return execute.FallbackLock(x.PlaySpec) != nil && scenario.ExtrasOf(&x.scenario).Lab == "" && x.Stand == nil
 }
 
 // fallBack starts the search again on the container lab.

@@ -35,7 +35,7 @@ func momentsOf(r execute.Result) []search.Moment {
 			voters--
 		}
 		at := moment.Before(m.StepID)
-		if m.State != sop.Began || !procedure.HasStep(at) {
+		if m.State != sop.Began || !procedure.HasStep(at) || m.Title == moment.CallOfTask {
 			continue
 		}
 		nth, again := counts.Count(at, m)
@@ -44,7 +44,7 @@ func momentsOf(r execute.Result) []search.Moment {
 			host = search.NoHost
 		}
 		next := search.Moment{Step: at.Step, Nth: nth, Voters: voters, Changes: changing || calls[at.Step] || m.StepID == moment.LearnerAdded, Host: host, Reply: held[m.StepID] != ""}
-		next.StopsMember = at.Step == "ssh" && slices.Contains(execute.StoppingMoments(r), m.N)
+		next.StopsMember = (at.Step == "ssh" || moment.IsTask(at.Step)) && slices.Contains(execute.StoppingMoments(r), m.N)
 		switch last := &all[len(all)-1]; {
 		case again, repeatsCall(all, next.Step):
 		case m.StepID == moment.LearnerAdded && last.Step == moment.MemberAdded, m.StepID == moment.LearnerStarted && last.Step == moment.MemberStarted:
@@ -57,7 +57,27 @@ func momentsOf(r execute.Result) []search.Moment {
 		all[i].AfterLastCall = true
 	}
 	markRepeats(all, hosts)
+	markPlaybook(all)
 	return all
+}
+
+// markPlaybook prepares the moments of a run that has tasks. A fault at the task that stops a member comes
+// too late for any health check, so the task before it is as promising.
+func markPlaybook(moments []search.Moment) {
+	if !slices.ContainsFunc(moments, func(m search.Moment) bool { return moment.IsTask(m.Step) }) {
+		return
+	}
+	last := -1
+	for i, m := range moments {
+		moments[i].Slow = true
+		if !moment.IsTask(m.Step) {
+			continue
+		}
+		if m.StopsMember && last >= 0 {
+			moments[last].Changes = true
+		}
+		last = i
+	}
 }
 
 // repeatsCall reports whether a call of etcdctl was made before, with only other such calls since.
@@ -114,7 +134,7 @@ func gravest(blamed []result.Finding) (result.Finding, bool) {
 	if len(violations) == 0 {
 		return result.Finding{}, false
 	}
-	rising := []string{judge.RecoversCheck, result.RestartCheck, result.QuorumCheck, lostWriteCheck}
+	rising := []string{judge.RecoversCheck, result.RestartCheck, result.QuorumCheck, result.OneClusterCheck, result.BackupCheck, lostWriteCheck}
 	return slices.MaxFunc(violations, func(a, b result.Finding) int {
 		return slices.Index(rising, a.Checker) - slices.Index(rising, b.Checker)
 	}), true

@@ -212,6 +212,7 @@ func TestScenarioFileStarters(t *testing.T) {
 
 func TestExploreExamplesAreValid(t *testing.T) {
 	validFiles(t, runner.SuiteSpec{Pattern: "../../runbooks/"})
+	validFiles(t, runner.SuiteSpec{Pattern: "../../playbooks/"})
 }
 
 func TestEtcdFlagReplacesTheVersion(t *testing.T) {

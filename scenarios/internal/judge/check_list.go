@@ -38,6 +38,10 @@ func checkGroups() []checkGroup {
 			{string(OnlyVoters), "the voters are those of `expect.voters`"},
 			{WriteGapCheck, "writes never pause for longer than `expect.max-write-gap`"},
 		}},
+		{"Scripts that [begin with a disaster](runbooks.md#testing-a-recovery)", [][2]string{
+			{result.BackupCheck, "the cluster has every key of the copy that was restored, and no member that survived had later writes"},
+			{result.OneClusterCheck, "all members are in one cluster. It has as many voters as before, unless `expect.voters` or `expect.members` is set"},
+		}},
 		{"Runs with [PostgreSQL](scenarios.md#postgresql)", [][2]string{
 			{"no-acked-row-lost", "every committed row is on every instance at the end"},
 			{"one-primary", "two instances are never the primary at once (split brain)"},
@@ -96,8 +100,8 @@ func CheckList() string {
 
 // The names of checks that are neither checkers nor inspections.
 const (
-	RecoversCheck  = "cluster-recovers"
-	WriteGapCheck  = "max-write-gap"
+	RecoversCheck  = result.RecoversCheck
+	WriteGapCheck  = result.WriteGapCheck
 	ClientURLCheck = result.ClientURLCheck
 	InventoryCheck = "inventory-agrees"
 )

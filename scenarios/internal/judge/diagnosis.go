@@ -10,12 +10,13 @@ import (
 
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+	"github.com/etcdrill/etcdrill/scenarios/internal/wording"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// Diagnose asks status why a cluster that failed a check is broken. The faults must be removed.
+// Diagnose asks status and the clients why a cluster that failed a check is broken. The faults must be removed.
 // The restart check has asked already.
 func (ev *Evidence) Diagnose(ctx context.Context) {
 	if ev.Summary.Verdict != result.Violation || len(ev.Members) == 0 || result.CheckFailed(ev.Summary, result.RestartCheck) {
@@ -24,11 +25,25 @@ func (ev *Evidence) Diagnose(ctx context.Context) {
 	if err := ev.checkClientPorts(ctx); err != nil {
 		ev.recordHarm(ClientURLCheck, err)
 	}
+	var causes []wording.HostText
 	for _, d := range ev.diagnoses(ctx) {
+		ev.noteWhenBroken(ctx, d)
 		if isCause(d) {
-			result.BlameFinding(ev.Summary, result.Finding{Checker: result.DiagnosisCheck, Verdict: result.Violation, Reason: diagnosisText(d)})
+			result.RemoveQuote(ev.Summary, diagnosisText(d))
+			causes = append(causes, wording.HostText{Host: d.Host, Text: diagnosisText(d)})
 		}
 	}
+	for _, cause := range wording.FoldHosts(causes) {
+		ev.blameCause(result.DiagnosisCheck, cause)
+	}
+	if cause, since := lockout(ev.History); cause != "" {
+		ev.blameCause(result.ClientsCheck, cause)
+		ev.noteMoment(result.ClientsCheck, since)
+	}
+}
+
+func (ev *Evidence) blameCause(source, cause string) {
+	result.BlameFinding(ev.Summary, result.Finding{Checker: source, Verdict: result.Violation, Reason: cause})
 }
 
 // diagnoses runs status. It returns nothing if that fails, and the checks then report what they saw.
@@ -43,7 +58,7 @@ func (ev *Evidence) diagnoses(ctx context.Context) []sop.Diagnosis {
 	for i, d := range due { // status has the inventory's names
 		due[i].Host = ev.Rig.Address(d.Host)
 	}
-	return due
+	return ev.withoutRestoredData(ctx, due)
 }
 
 func diagnosisText(d sop.Diagnosis) string { return sop.Plain(d.Message, true) + " [" + d.ID + "]" }

@@ -6,7 +6,9 @@
 //	inspections*.go   at the end of a scenario; restart.go and client_urls.go after a script
 //	boot.go           starts-at-boot; jobs.go has what is scheduled for later
 //	health*.go        cluster-recovers; writes.go has accepts-writes
-//	diagnosis.go      the cause of a failure, from status
+//	diagnosis.go      the cause of a failure, from status; causes.go from the logs and the clients
+//	disaster.go       what a script finds; recovery.go checks what it has brought back
+//	key_history.go    the keys before a disaster; restored_copy.go finds the restored ones among them
 //	load.go           the clients' history, with package lab/check
 //	gateway.go        lease-kept and gateway-works, with package gateway
 //	quorum*.go        quorum-kept, with package quorum

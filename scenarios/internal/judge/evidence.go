@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/lab/fault"
@@ -52,6 +53,10 @@ type Evidence struct {
 	Collected  check.Evidence // collected after the workload stopped
 	Quorum     quorumEvidence
 	Changes    changeTracker
+	Disaster   *Disaster // nil unless a script began with one
+	keys       *keyHistory
+	// Moments has the times at which violations happened, by check, where the check has found that.
+	Moments map[string]time.Time
 	// LeaseHolder is the load's client of the HTTP gateway. It is nil if there is none.
 	LeaseHolder *gateway.Holder
 	// acked lists the acknowledged writes that faults made.
@@ -127,6 +132,19 @@ func (ev *Evidence) RunCheckers(ctx context.Context, e check.Evidence, checkers 
 		ev.Summary.Checks = append(ev.Summary.Checks, found)
 		if lost := (*check.LostError)(nil); errors.As(f.Err, &lost) {
 			ev.LostWrites = lost.Writes
+			if n := len(lost.Writes); n > 0 && e.History != nil { // the last one still existed then
+				ev.noteMoment(f.Checker, e.History.Base.Add(lost.Writes[n-1].Return))
+			}
 		}
+	}
+}
+
+// noteMoment keeps the earliest time for a check. A zero time is ignored.
+func (ev *Evidence) noteMoment(check string, at time.Time) {
+	if ev.Moments == nil {
+		ev.Moments = map[string]time.Time{}
+	}
+	if known := ev.Moments[check]; !at.IsZero() && (known.IsZero() || at.Before(known)) {
+		ev.Moments[check] = at
 	}
 }

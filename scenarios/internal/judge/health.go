@@ -9,9 +9,12 @@ import (
 	"sync"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/lab/workload"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
+	"github.com/etcdrill/etcdrill/scenarios/internal/wording"
 )
 
 const (
@@ -33,8 +36,20 @@ func (ev *Evidence) WaitForRecovery(ctx context.Context, askStatus bool) error {
 	if askStatus {
 		wait.diagnose, wait.misplaced = ev.lastingFaults, ev.checkClientPorts
 	}
+	if len(ev.Quorum.Scripts) > 0 {
+		wait.failed = func(ctx context.Context) error { return ev.checkLogin(ctx, dial) }
+	}
 	if err := wait.run(ctx); err != nil {
 		return fmt.Errorf("the cluster did not recover: %w", err)
+	}
+	return nil
+}
+
+// checkLogin returns an error if the members demand a user that the lab does not have. Waiting does not
+// change that.
+func (ev *Evidence) checkLogin(ctx context.Context, dial workload.Dial) error {
+	if err := ev.Rig.CheckQuorum(ctx, dial, ev.Members[0]); errors.Is(err, rpctypes.ErrUserEmpty) {
+		return fmt.Errorf("the members reject the lab's client: %w", err)
 	}
 	return nil
 }
@@ -55,7 +70,7 @@ func (ev *Evidence) isBroken(ctx context.Context) bool {
 // checkHealth returns an error if a member does not respond or cannot reach a quorum, or if the
 // members disagree on the leader.
 func (ev *Evidence) checkHealth(ctx context.Context, dial workload.Dial) error {
-	ill, leaders := make([]string, len(ev.Members)), make([]uint64, len(ev.Members))
+	ill, leaders := make([]wording.HostText, len(ev.Members)), make([]uint64, len(ev.Members))
 	var asking sync.WaitGroup
 	for i, h := range ev.Members {
 		asking.Go(func() {
@@ -64,15 +79,15 @@ func (ev *Evidence) checkHealth(ctx context.Context, dial workload.Dial) error {
 				err = ev.Rig.CheckQuorum(ctx, dial, h)
 			}
 			if err != nil {
-				ill[i] = fmt.Sprintf("the member on %s: %v", h, err)
+				ill[i] = wording.HostText{Host: h, Text: fmt.Sprintf("the member on %s: %v", h, err)}
 			}
 		})
 	}
 	asking.Wait()
-	ill, leaders = slices.DeleteFunc(ill, func(s string) bool { return s == "" }), slices.Compact(leaders)
+	ill, leaders = slices.DeleteFunc(ill, func(s wording.HostText) bool { return s.Text == "" }), slices.Compact(leaders)
 	switch {
 	case len(ill) > 0:
-		return errors.New(strings.Join(ill, "; "))
+		return errors.New(strings.Join(wording.FoldHosts(ill), "; "))
 	case len(leaders) != 1 || leaders[0] == 0:
 		return errors.New("the members do not agree on a leader")
 	}

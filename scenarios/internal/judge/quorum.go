@@ -84,7 +84,11 @@ func (ev *Evidence) CheckQuorum(ctx context.Context, runs []check.Operator) {
 	}
 	t := ev.Quorum.timeline(runs, faults, ev.History)
 	t.Stalls = ev.Meter.Stalls()
-	ev.Record(ctx, result.QuorumCheck, ev.judgeOutages(t.Outages()))
+	outages := t.Outages()
+	if ev.Disaster != nil {
+		ev.Disaster.excuseOutages(outages, t.Memberships)
+	}
+	ev.Record(ctx, result.QuorumCheck, ev.judgeOutages(outages))
 }
 
 // judgeOutages adds the outages to the summary, and returns those for which the command answers.
@@ -164,6 +168,7 @@ func quorumFault(f check.Fault) quorum.Fault {
 	}
 	word, _, _ := strings.Cut(f.Name, " ")
 	verbs := map[string]string{"broken": "was broken as in production", "crash": "crashed", "kill": "was killed", "pause": "was paused", "isolate": "was isolated", "isolation": "was isolated", "power": "lost power", "power-cycle": "lost power"}
+	verbs["wipe"], verbs["stop"] = "was wiped", "was stopped by a fault"
 	if verb, known := verbs[word]; known && f.Kills {
 		q.Verb = verb
 	}

@@ -75,6 +75,7 @@ func recheck(ctx context.Context, was result.Summary, e check.Evidence) result.S
 		result.Blame(&now, result.Unknown, "it contains nothing that can be checked")
 	}
 	result.Conclude(&now)
+	result.Locate(&now, e.History, ev.Moments)
 	return now
 }
 

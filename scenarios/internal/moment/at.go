@@ -3,6 +3,7 @@ package moment
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop"
@@ -58,6 +59,8 @@ func (a At) String() string {
 	s := fmt.Sprintf("%s %q", words[a.State], a.Step)
 	if _, ok := OutputPattern(a.Step); ok {
 		s = "when the output matches " + a.Step
+	} else if IsTask(a.Step) {
+		s = fmt.Sprintf("at the task %q", strings.TrimSpace(strings.TrimPrefix(a.Step, TaskPrefix)))
 	} else if slices.Contains(EventNames(), a.Step) {
 		s = "at " + a.Step
 	} else if _, timed := Delay(a); timed {
@@ -84,6 +87,9 @@ func Matches(a At, m Moment) bool {
 
 // MatchesStep reports whether the moment belongs to the step, in any state.
 func MatchesStep(a At, m Moment) bool {
+	if IsTask(a.Step) {
+		return matchesTask(a.Step, m)
+	}
 	step := StepOf(m)
 	return a.Step == step || slices.Contains(StepIDs(a), sop.StepID(step)) && hasDetailsOf(a.Step, m.Title)
 }

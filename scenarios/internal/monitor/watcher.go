@@ -106,7 +106,8 @@ func (w *Watcher) ask(ctx context.Context, name string, h *watchedHost) (a hostA
 
 // Voters returns the hosts of the lab that have a voting member.
 func (w *Watcher) Voters() []string {
-	return slices.DeleteFunc(w.Hosts(false), func(h string) bool { return w.peers[h] == nil })
+	hosts := slices.Compact(w.Hosts(false)) // two clusters may list one host
+	return slices.DeleteFunc(hosts, func(h string) bool { return w.peers[h] == nil })
 }
 
 // Close waits for the open requests, and closes the connections.

@@ -81,7 +81,7 @@ func (r Run) sentence(longest *pause) string {
 		if len(r.Reasons) > 0 {
 			why, _, _ = strings.Cut(r.Reasons[0], "\n")
 		}
-		return fmt.Sprintf("%s: %s.", verdictWord(r.Verdict), strings.TrimRight(clip(why), ".:"))
+		return fmt.Sprintf("%s: %s.", verdictWord(r.Verdict), strings.TrimRight(why, ".:"))
 	}
 	if len(r.MustFail) > 0 {
 		return "Passed, because these checks were expected to fail and did: " + strings.Join(r.MustFail, ", ") + "."
@@ -105,31 +105,43 @@ type pause struct {
 	During       []string
 }
 
+// LongestGap returns the longest time without an acknowledged write. It measures only while a command
+// runs under load or a fault is active, because the load may be stopped on purpose between them. A script
+// need not wait for the members that it starts, so it counts until the end of the load.
+func (r Run) LongestGap() (gap workload.Gap) {
+	h := r.History
+	measure := func(from time.Duration, until time.Time) {
+		to := h.End()
+		if !until.IsZero() {
+			to = min(to, h.Offset(until))
+		}
+		if g := workload.WriteGap(h, from, to); g.Longest > gap.Longest {
+			gap = g
+		}
+	}
+	for _, c := range r.Commands {
+		switch {
+		case !c.UnderLoad || c.From.IsZero():
+		case c.Script:
+			measure(h.Offset(c.From), time.Time{}) // after a disaster, the load starts later than the script
+		default:
+			measure(max(h.Offset(c.From), 0), c.To)
+		}
+	}
+	for _, f := range r.Faults {
+		if !f.From.IsZero() {
+			measure(max(h.Offset(f.From), 0), f.To)
+		}
+	}
+	return gap
+}
+
 func (a axis) longestPause(r Run, leaders []leadership) *pause {
 	h := r.History
 	if h == nil {
 		return nil
 	}
-	// Only while a procedure runs under load or a fault is active: between them, the
-	// load may be stopped on purpose.
-	var gap workload.Gap
-	measure := func(s Span) {
-		to := h.End()
-		if !s.To.IsZero() {
-			to = min(to, h.Offset(s.To))
-		}
-		if g := workload.WriteGap(h, max(h.Offset(s.From), 0), to); !s.From.IsZero() && g.Longest > gap.Longest {
-			gap = g
-		}
-	}
-	for _, c := range r.Commands {
-		if c.UnderLoad {
-			measure(c.Span)
-		}
-	}
-	for _, f := range r.Faults {
-		measure(f.Span)
-	}
+	gap := r.LongestGap()
 	if gap.Longest == 0 {
 		return nil
 	}
@@ -149,11 +161,16 @@ func (a axis) longestPause(r Run, leaders []leadership) *pause {
 		}
 	}
 	for _, c := range r.Commands {
-		var steps []string
+		var steps, tasks []string
 		for _, s := range c.Steps {
-			if s.overlaps(span) {
+			if s.overlaps(span) && s.Task {
+				tasks = append(tasks, s.Title)
+			} else if s.overlaps(span) {
 				steps = append(steps, fmt.Sprintf("%q", strings.TrimSpace(s.Title+" "+s.Host)))
 			}
+		}
+		if len(tasks) > 0 {
+			p.During = append(p.During, fmt.Sprintf("The playbook ran the %s.", clip(strings.Join(tasks, ", then the "))))
 		}
 		if len(steps) > 0 && c.Script {
 			p.During = append(p.During, fmt.Sprintf("The cluster's last events were %s.", clip(strings.Join(steps, ", then "))))
@@ -221,6 +238,9 @@ func clip(s string) string {
 	const most = 400
 	if len(s) <= most {
 		return s
+	}
+	if end := strings.LastIndexAny(s[:most], " \n"); end > 0 {
+		return s[:end] + " ..."
 	}
 	return strings.ToValidUTF8(s[:most], "") + "..."
 }

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -37,8 +38,9 @@ type Run struct {
 
 	History *workload.History    // nil if no load ran
 	Logs    map[string][]LogLine // by host
-	// Incident is the best known time of the violation. It is zero if there is none.
+	// Incident is the moment that went wrong. It is zero if there is none, or if it is not known.
 	Incident time.Time
+	Recovery string // how the cluster came back, if a script began with a disaster
 
 	Workload string // output of the user's own client
 
@@ -71,11 +73,16 @@ type Command struct {
 	Span
 	Name, Verdict, Outcome string
 	Main                   bool // the run is about it, as opposed to setting up
-	Script                 bool // its Steps are the cluster's events
+	Script                 bool // its Steps are the cluster's events, and the tasks of a playbook
 	UnderLoad              bool
 	Seconds                float64
 	GapMS, QuietGapMS      float64
 	Steps                  []Step
+}
+
+// HasTasks reports whether the command has run a playbook.
+func (c Command) HasTasks() bool {
+	return slices.ContainsFunc(c.Steps, func(s Step) bool { return s.Task })
 }
 
 // A Step is one step of a Command.
@@ -84,6 +91,7 @@ type Step struct {
 	ID, Title, Host, State string
 	Seconds, GapMS         float64
 	Acked, Lost            int
+	Task                   bool // of a playbook
 }
 
 // A Fault is one injected fault.

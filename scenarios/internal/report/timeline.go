@@ -5,6 +5,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -127,10 +128,16 @@ func (a axis) lanes(r Run, states map[string][]memberState) []lane {
 	if r.TestsScript() {
 		steps.Name = "Events"
 	}
+	tasks := lane{Name: "Tasks"}
 	for _, c := range r.Commands {
 		commands.Bars = append(commands.Bars, a.bars(c.Span, "command "+c.Verdict, c.Name, c.Name+": "+c.Outcome)...)
 		for _, s := range c.Steps {
-			steps.Bars = append(steps.Bars, a.bars(s.Span, "step", s.ID, strings.TrimSpace(s.Title+" "+s.Host))...)
+			tip := strings.TrimSpace(s.Title + " " + s.Host)
+			if s.Task {
+				tasks.Bars = append(tasks.Bars, a.bars(s.Span, s.classAt(r.Incident), s.taskName(), tip)...)
+			} else {
+				steps.Bars = append(steps.Bars, a.bars(s.Span, "step", s.ID, tip)...)
+			}
 		}
 	}
 	restarts := lane{Name: "Restarts"}
@@ -141,7 +148,7 @@ func (a axis) lanes(r Run, states map[string][]memberState) []lane {
 		}
 		restarts.Bars = append(restarts.Bars, a.bars(s.Span, class, s.Host, fmt.Sprintf("%s %s, without load: %s", s.Title, s.Host, s.State))...)
 	}
-	lanes := []lane{commands, a.outputLane(r), steps, restarts}
+	lanes := []lane{commands, tasks, a.outputLane(r), steps, restarts}
 
 	var faults []lane // overlapping faults get lanes of their own
 	for _, f := range r.Faults {
@@ -172,6 +179,21 @@ func (a axis) lanes(r Run, states map[string][]memberState) []lane {
 		lanes = append(lanes, member)
 	}
 	return slices.DeleteFunc(append(lanes, a.databaseLanes(r.Database)...), func(l lane) bool { return len(l.Bars) == 0 })
+}
+
+// classAt marks the task that was running at an incident.
+func (s Step) classAt(incident time.Time) string {
+	if s.overlaps(Span{incident, incident}) {
+		return "command violation"
+	}
+	return "step"
+}
+
+// taskName returns the name in a title such as: handler "restart etcd".
+func (s Step) taskName() string {
+	_, quoted, _ := strings.Cut(s.Title, " ")
+	name, _ := strconv.Unquote(quoted) // the tip has the whole title
+	return name
 }
 
 // String names the fault and its hosts.

@@ -8,14 +8,13 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/etcdrill/etcdrill/lab/check"
+	"github.com/etcdrill/etcdrill/lab/workload"
 	"github.com/etcdrill/etcdrill/scenarios/internal/report"
-	"github.com/etcdrill/etcdrill/sop"
 )
 
 // ReportFile is the HTML report in a run directory.
@@ -32,17 +31,16 @@ func (d Dir) WriteReport(sum Summary, e check.Evidence) error {
 		Explained: StartsWithCause(sum.Reasons), Outages: OutageLines(&sum), Changes: ChangeLines(&sum), Warnings: WarningLines(&sum),
 	}
 	r.Workload, r.NotRehearsed = sum.WorkloadOutput, sum.notRehearsedText()
+	r.Recovery = RecoveryText(&sum)
 	for _, n := range sum.Next {
 		r.Next = append(r.Next, report.NextStep(n))
 	}
 	for _, s := range sum.Restarts {
 		r.Restarts = append(r.Restarts, report.Step{Span: spanOf(s.Began, s.Seconds), Title: s.Title, Host: s.Host, State: s.State, Seconds: s.Seconds})
 	}
-	for _, f := range sum.Faults {
-		r.Faults = append(r.Faults, report.Fault{Span: report.Span{From: f.Injected, To: f.Healed}, Name: f.Name, Hosts: f.Hosts})
-	}
+	r.Faults = reportedFaults(sum.Faults)
 	if sum.Verdict == Violation {
-		r.Incident = incidentOf(sum, e, r.Commands)
+		r.Incident = locator{sum: &sum, history: e.History}.incident() // earlier releases saved it only for an invariant
 	}
 	var err error
 	if r.Logs, err = d.memberLogs(); err != nil {
@@ -70,6 +68,19 @@ func spanOf(began time.Time, seconds float64) report.Span {
 	return report.Span{From: began, To: began.Add(time.Duration(seconds * float64(time.Second)))}
 }
 
+// LongestGap returns the longest write gap of a run as its report has it.
+func LongestGap(s *Summary, h *workload.History) time.Duration {
+	r := report.Run{History: h, Commands: reportedCommands(s.Procedures, nil), Faults: reportedFaults(s.Faults)}
+	return r.LongestGap().Longest
+}
+
+func reportedFaults(faults []check.Fault) (all []report.Fault) {
+	for _, f := range faults {
+		all = append(all, report.Fault{Span: report.Span{From: f.Injected, To: f.Healed}, Name: f.Name, Hosts: f.Hosts})
+	}
+	return all
+}
+
 func reportedCommands(procedures []Procedure, operators []check.Operator) (all []report.Command) {
 	for _, p := range procedures {
 		// The first released summaries have no start times. The evidence has those of commands.
@@ -88,7 +99,7 @@ func reportedCommands(procedures []Procedure, operators []check.Operator) (all [
 		for _, s := range p.Steps {
 			c.Steps = append(c.Steps, report.Step{
 				Span: spanOf(s.Began, s.Seconds), ID: cmp.Or(string(s.ID), s.Title), Title: s.Title, Host: s.Host, State: s.State,
-				Seconds: s.Seconds, GapMS: s.MaxWriteGapMS, Acked: s.AckedWrites, Lost: s.LostWrites,
+				Seconds: s.Seconds, GapMS: s.MaxWriteGapMS, Acked: s.AckedWrites, Lost: s.LostWrites, Task: IsTask(s),
 			})
 		}
 		all = append(all, c)
@@ -107,33 +118,6 @@ func reportedChecks(sum Summary) (all []report.Check) {
 		}
 	}
 	return all
-}
-
-// quotedOp finds the end of an operation that a checker quotes; see workload.Op.String.
-var quotedOp = regexp.MustCompile(` at [0-9][^ ]*\.\.([0-9][^ :]*):`)
-
-// incidentOf is the best known time of a violation: when an invariant was broken, else a failed
-// restart, else the end of the first operation that a checker quotes, else the end of the command at fault.
-func incidentOf(sum Summary, e check.Evidence, commands []report.Command) time.Time {
-	if !sum.ViolatedAt.IsZero() {
-		return sum.ViolatedAt
-	}
-	if i := slices.IndexFunc(sum.Restarts, func(s Step) bool { return s.State == string(sop.Failed) }); i >= 0 {
-		return sum.Restarts[i].Began
-	}
-	if m := quotedOp.FindStringSubmatch(strings.Join(sum.Reasons, "\n")); m != nil && e.History != nil {
-		if offset, err := time.ParseDuration(m[1]); err == nil {
-			return e.History.Base.Add(offset)
-		}
-	}
-	var last time.Time
-	for _, c := range commands {
-		if c.Verdict == string(Violation) {
-			return c.To
-		}
-		last = cmp.Or(c.To, last)
-	}
-	return last
 }
 
 // memberLogs reads the logs that members has saved, by host.

@@ -8,12 +8,18 @@ import (
 	"github.com/etcdrill/etcdrill/lab/check"
 )
 
-// DiagnosisCheck is the name under which a summary has what status found.
-const DiagnosisCheck = "status"
+// The names under which a summary has the causes of a violation. They are no checks of their own.
+const (
+	DiagnosisCheck = "status"  // what status found
+	ClientsCheck   = "clients" // why etcd rejects the clients, from their errors
+)
 
 // causeRank orders reasons from the most specific cause, 0, to those that may be consequences.
 func causeRank(reason string) int {
-	causes := []string{DiagnosisCheck, RestartCheck, WritesCheck, ClientURLCheck, QuorumCheck, LeaseCheck, GatewayCheck, check.NoAckedWriteLost().Name}
+	causes := []string{
+		DiagnosisCheck, ClientsCheck, OneClusterCheck, BackupCheck, RestartCheck, WritesCheck, ClientURLCheck,
+		QuorumCheck, LeaseCheck, GatewayCheck, check.NoAckedWriteLost().Name,
+	}
 	if i := slices.IndexFunc(causes, func(name string) bool { return strings.HasPrefix(reason, name+": ") }); i >= 0 {
 		return i
 	}
@@ -68,18 +74,40 @@ func AddHint(s *Summary, hint string) {
 	s.Reasons[0] += line
 }
 
+// RemoveQuote shortens the reasons that end with a text, because another reason is going to say that.
+func RemoveQuote(s *Summary, text string) {
+	for i, f := range s.Blamed {
+		if at := slices.Index(s.Reasons, reasonOf(f)); at >= 0 {
+			s.Blamed[i].Reason = strings.TrimSuffix(f.Reason, ": "+text)
+			s.Reasons[at] = reasonOf(s.Blamed[i])
+		}
+	}
+}
+
 // StartsWithCause reports whether the first reason is a cause, under which the others are folded.
 func StartsWithCause(reasons []string) bool {
-	return len(reasons) > 0 && causeRank(reasons[0]) <= causeRank(QuorumCheck+": ")
+	return len(reasons) > 0 && causeRank(reasons[0]) < causeRank("")
 }
 
 // FindingKind returns the part of a finding that is the same in every run: the checker, and the first
 // line of the reason without the words that contain a digit.
 func FindingKind(f Finding) string {
-	line, _, _ := strings.Cut(f.Reason, "\n")
+	line, _, _ := strings.Cut(taskNote.ReplaceAllString(f.Reason, ""), "\n")
 	words := slices.DeleteFunc(strings.Fields(line), func(w string) bool { return strings.ContainsAny(w, "0123456789") })
 	return f.Checker + ": " + strings.Join(words, " ")
 }
+
+// RecoversCheck fails if the cluster is not healthy after the command.
+const RecoversCheck = "cluster-recovers"
+
+// WriteGapCheck fails if writes pause for longer than the scenario allows.
+const WriteGapCheck = "max-write-gap"
+
+// BackupCheck fails if the cluster lacks data that a script could have brought back after a disaster.
+const BackupCheck = "backup-restored"
+
+// OneClusterCheck fails if a script has split the cluster after a disaster, or left members out.
+const OneClusterCheck = "one-cluster"
 
 // QuorumCheck fails if the command cost the cluster its quorum.
 const QuorumCheck = "quorum-kept"

@@ -43,7 +43,8 @@ type Summary struct {
 	// ExpectedViolations are the checks that must fail. Their violations are in Checks, and
 	// do not count against the verdict.
 	ExpectedViolations []string `json:"expected_violations,omitempty"`
-	// ViolatedAt is when an invariant was first found broken. It is zero if none was.
+	// ViolatedAt is the moment that went wrong. It is zero if there is no violation, or if only the
+	// final state shows it.
 	ViolatedAt time.Time `json:"violated_at,omitzero"`
 
 	// Twin says what the twin of a rehearsal was built from: "capture" or "inventory".

@@ -142,6 +142,9 @@ func (p *Procedure) stepsText() string {
 	if IsScript(*p) {
 		heading = "EVENT during "
 	}
+	if slices.ContainsFunc(p.Steps, IsTask) {
+		heading = "TASK or " + heading
+	}
 	fmt.Fprintf(&b, "\n%-35s %-15s %6s %7s %7s %5s\n", wording.Clip(heading+p.Name, 35), "HOST", "S", "GAP ms", "ACKED", "LOST")
 	for _, s := range p.Steps {
 		fmt.Fprintf(&b, "%-35s %-15s %6.2f ", wording.Clip(s.Title, 35), wording.Clip(s.Host, 15), s.Seconds)

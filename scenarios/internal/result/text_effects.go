@@ -35,9 +35,12 @@ func ChangeLines(s *Summary) (lines []string) {
 	return lines
 }
 
-// EffectsText formats the outages, the changes, the warnings and a noticeable starvation.
+// EffectsText formats the recovery, the outages, the changes, the warnings and a noticeable starvation.
 // format makes the text of one line.
 func EffectsText(s *Summary, format func(label, line string) string) (text string) {
+	if recovery := RecoveryText(s); recovery != "" {
+		text += format("recovery: ", recovery)
+	}
 	for _, part := range []struct {
 		label string
 		lines []string

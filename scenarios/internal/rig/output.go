@@ -77,7 +77,8 @@ func failedTask(output string) string {
 			var result struct{ Msg, Stderr string }
 			// The result may continue on further lines. If it is not JSON, the task's name has to do.
 			_ = json.NewDecoder(strings.NewReader(m[2] + strings.Join(lines[i+1:min(i+200, len(lines))], "\n"))).Decode(&result)
-			why := OutputLines(cmp.Or(result.Stderr, result.Msg))
+			message, _, _ := strings.Cut(result.Msg, "\n") // a program ends with its error, and a module begins with it
+			why := OutputLines(cmp.Or(result.Stderr, message))
 			failures = append(failures, strings.Join(append([]string{"Ansible task \"" + task + "\" failed on " + m[1]}, why[max(0, len(why)-1):]...), ": "))
 		} else if line == "...ignoring" && len(failures) > 0 {
 			failures = failures[:len(failures)-1]

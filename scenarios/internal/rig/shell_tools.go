@@ -43,7 +43,8 @@ func (r *Rig) writeTools(dir string, spec ShellSpec) ([]string, error) {
 	}
 	env["PYTHONUNBUFFERED"] = "1" // a fault may wait for a line of output
 	if r.Lab == nil {
-		env["ANSIBLE_INVENTORY"] = r.Inventory()
+		maps.Copy(env, r.ansibleEnv(spec))
+		files[taskPluginFile] = taskPlugin
 	}
 	maps.Copy(env, spec.Env)
 	files[shellRC] = "PATH=" + toolPath("bin") + ":$PATH\n"

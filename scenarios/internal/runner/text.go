@@ -86,6 +86,9 @@ func Failure(r execute.Result, prefix string) string {
 			fmt.Fprintf(&b, "  why: %s\n", strings.ReplaceAll(why, "\n", "\n       | "))
 		}
 	}
+	if at := r.Summary.ViolatedAt; !at.IsZero() && scenario.RunsScript(r.Scenario) {
+		fmt.Fprintf(&b, "  when: at %.1f s of the report's timeline\n", at.Sub(r.Summary.Began).Seconds())
+	}
 	b.WriteString(fallbackText(r))
 	if d := r.Summary.Database; d != nil {
 		fmt.Fprintf(&b, "  %s\n", result.DatabaseSentence(d))
@@ -93,6 +96,9 @@ func Failure(r execute.Result, prefix string) string {
 	for _, st := range r.Strikes {
 		fmt.Fprintf(&b, "  fault: %s\n", st.Detail)
 	}
+	r.Summary.Outages = slices.DeleteFunc(slices.Clone(r.Summary.Outages), func(o result.Outage) bool {
+		return strings.Contains(b.String(), o.String()) // a reason has said it
+	})
 	b.WriteString(result.EffectsText(&r.Summary, result.Indented))
 	if r.Dir != "" {
 		fmt.Fprintf(&b, "  report: %s\n  files: %s\n", result.Dir(r.Dir).Path(result.ReportFile), r.Dir)

@@ -22,6 +22,9 @@ func CheckNames(s Scenario) []string {
 	if RestartsAtEnd(s) {
 		names = append(names, result.RestartCheck, judge.ClientURLCheck)
 	}
+	if RunsScript(s) {
+		names = append(names, result.OneClusterCheck, result.BackupCheck)
+	}
 	if s.Start.Postgres != nil {
 		names = append(names, s.extras.PostgresLimits.CheckNames()...)
 	}

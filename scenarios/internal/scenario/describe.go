@@ -18,7 +18,12 @@ func Sentence(s Scenario) string {
 	if s.Mutant != "" {
 		words = append(words, "with mutant "+s.Mutant)
 	}
-	words = append(words, s.Ending.String())
+	switch ending := s.Ending.String(); {
+	case !RunsScript(s):
+		words = append(words, ending)
+	case ending != Ending{}.String(): // above a verdict, it must not read like what happened
+		words = append(words, "expected: "+ending)
+	}
 	if len(s.extras.Violations) > 0 {
 		words = append(words, "expected to fail: "+strings.Join(s.extras.Violations, ", "))
 	}

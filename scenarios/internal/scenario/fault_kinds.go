@@ -144,7 +144,8 @@ func FaultList() string {
 		"The fault starts just before it. Without a step, it starts before the procedure. "+
 		"In place of a step, a time such as 5s counts from the start of the procedure."))
 	b.WriteString(wording.Fold("COUNT: ", "repeats the fault at the following steps with that ID, or at multiples of the time."))
-	b.WriteString(wording.Fold("STEP of a script: ", "/REGEXP/ for a line of its output, a call such as ssh or etcdctl-member-add, or one of "+strings.Join(moment.EventNames(), ", ")+"."))
+	b.WriteString(wording.Fold("STEP of a script: ", "task:NAME for a task or a handler of a playbook, "+
+		"/REGEXP/ for a line of its output, a call such as ssh or etcdctl-member-add, or one of "+strings.Join(moment.EventNames(), ", ")+"."))
 	b.WriteString(wording.Fold("DURATION: ", "such as 3s. Without it, the fault lasts until the procedure has ended, or after lab:fault until lab:heal."))
 	return b.String()
 }

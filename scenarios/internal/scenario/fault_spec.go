@@ -29,8 +29,8 @@ var faultSpec = regexp.MustCompile(`^([^=:@+]+)(?:=([^:@+]+))?(?::([^@+]+))?(?:@
 
 // ParseFaults parses comma-separated fault specs for the procedure with the given name,
 // such as "isolate:leader@promote+3s" for addMember. FaultList describes them. Errors wrap
-// ErrScenario. The steps of the procedure "script" are events, such as learner-added, and
-// /REGEXP/ for a line of output.
+// ErrScenario. The steps of the procedure "script" are events, such as learner-added,
+// /REGEXP/ for a line of output, and task:NAME for a task of a playbook.
 func ParseFaults(specs, procedure string) ([]Strike, error) {
 	var strikes []Strike
 	for _, spec := range SplitSpecs(specs) {
@@ -112,8 +112,8 @@ func parseFault(spec string, procedure Procedure) (s Strike, err error) {
 			if err := procedure.checkMoment(moment.At{Step: step}); err != nil {
 				return s, err
 			}
-		} else if !timed && !slices.Contains(procedure.StepNames(), step) {
-			return s, fmt.Errorf("%s has no step %s; %s", procedure.Name, step, wording.Suggest(step, procedure.StepNames()))
+		} else if err := procedure.checkStepName(step); err != nil && !timed {
+			return s, err
 		}
 		s.At = moment.At{Step: step, State: cmp.Or(kind.at, sop.Began)}
 		s.At.Nth, _ = strconv.Atoi(nth) // none is 0
@@ -124,6 +124,19 @@ func parseFault(spec string, procedure Procedure) (s Strike, err error) {
 		}
 	}
 	return s, nil
+}
+
+// checkStepName accepts any task for a script, because only a run shows which tasks there are.
+func (p Procedure) checkStepName(step string) error {
+	names, isScript := p.StepNames(), p.Name == ScriptVerb
+	if slices.Contains(names, step) || (isScript && moment.IsTask(step)) {
+		return nil
+	}
+	hint := wording.Suggest(step, names)
+	if isScript {
+		hint += " (a task of a playbook is " + moment.TaskPrefix + "NAME)"
+	}
+	return fmt.Errorf("%s has no step %s; %s", p.Name, step, hint)
 }
 
 func isDuration(text string) bool {

@@ -92,6 +92,9 @@ func StepNames(ids []sop.StepID) []string {
 
 // HasStep reports whether the step of a moment can occur in the procedure.
 func (p Procedure) HasStep(at moment.At) bool {
+	if moment.IsTask(at.Step) {
+		return p.Name == ScriptVerb
+	}
 	return slices.Contains(p.waits, at.Step) || slices.ContainsFunc(moment.StepIDs(at), func(id sop.StepID) bool { return slices.Contains(p.Steps, id) })
 }
 

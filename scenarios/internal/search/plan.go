@@ -21,6 +21,8 @@ type Moment struct {
 	AfterLastCall bool
 	Host          Host
 	Reply         bool // the step makes a request whose reply can be lost
+	// Slow is set for the moments of a playbook, which needs seconds from one action to the next.
+	Slow bool
 	// Repeats names the earlier moment that this one repeats in a loop over hosts, if there is one.
 	Repeats string
 }
@@ -75,7 +77,12 @@ const (
 )
 
 // duration is that of lasting faults. It outlasts an election and etcd's health interval.
-const duration = "8s"
+func (m Moment) duration() string {
+	if m.Slow {
+		return "20s"
+	}
+	return "8s"
+}
 
 // Kinds returns the faults that a cluster recovers from by itself. A search tries them in turn,
 // and a swarm draws from them. A runbook most often overlooks a member that it does not work
@@ -122,7 +129,7 @@ func (f Fault) String() string {
 		spec += "@" + f.Moment.String()
 	}
 	if f.Kind.lasts {
-		spec += "+" + duration
+		spec += "+" + f.Moment.duration()
 	}
 	return spec
 }

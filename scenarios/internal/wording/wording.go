@@ -2,6 +2,7 @@ package wording
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop"
@@ -11,13 +12,70 @@ import (
 // Columns is the width of the report.
 const Columns = 80
 
-// Clip shortens a text to n characters.
+// Clip shortens a text to n bytes. It cuts a word only if the first is too long.
 func Clip(s string, n int) string {
 	s = sop.Plain(s, true)
-	if len(s) > n {
-		return s[:n-2] + ".."
+	if len(s) <= n {
+		return s
 	}
-	return s
+	return WholeWords(s, n-2) + ".."
+}
+
+// WholeWords returns the words in the first n bytes of a text, or else the start of its first word.
+func WholeWords(s string, n int) string {
+	if len(s) <= n {
+		return s
+	}
+	if end := strings.LastIndexAny(s[:n+1], " \t\n"); end > 0 {
+		return s[:end]
+	}
+	return strings.ToValidUTF8(s[:n], "")
+}
+
+// List joins names: "a", "a and b", "a, b and c".
+func List(names []string) string {
+	if n := len(names); n > 1 {
+		return strings.Join(names[:n-1], ", ") + " and " + names[n-1]
+	}
+	return strings.Join(names, "")
+}
+
+// A HostText is a statement about one host.
+type HostText struct{ Host, Text string }
+
+var numberOrID = regexp.MustCompile(`\b[0-9a-f]{8,}\b|\d+`)
+
+// groupHosts returns the statements in groups that differ only in addresses, numbers and IDs.
+func groupHosts(all []HostText) (groups [][]HostText) {
+	index := map[string]int{}
+	for _, s := range all {
+		kind := numberOrID.ReplaceAllString(s.Text, "N")
+		if _, isKnown := index[kind]; !isKnown {
+			index[kind], groups = len(groups), append(groups, nil)
+		}
+		groups[index[kind]] = append(groups[index[kind]], s)
+	}
+	return groups
+}
+
+// FoldHosts returns the first statement of each group, followed by the other hosts to which it applies.
+func FoldHosts(all []HostText) (texts []string) {
+	for _, group := range groupHosts(all) {
+		var others []string
+		for _, s := range group[1:] {
+			if s.Host != "" && s.Host != group[0].Host {
+				others = append(others, s.Host)
+			} else if s.Text != group[0].Text {
+				texts = append(texts, s.Text)
+			}
+		}
+		text := group[0].Text
+		if len(others) > 0 {
+			text += " (likewise on " + List(others) + ")"
+		}
+		texts = append(texts, text)
+	}
+	return texts
 }
 
 // Fold wraps a text at word boundaries.

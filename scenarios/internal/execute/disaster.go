@@ -1,0 +1,208 @@
+package execute
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/lab/embedded"
+	"github.com/etcdrill/etcdrill/lab/fault"
+	"github.com/etcdrill/etcdrill/lab/workload"
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge"
+	"github.com/etcdrill/etcdrill/scenarios/internal/moment"
+	"github.com/etcdrill/etcdrill/scenarios/internal/result"
+	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
+)
+
+// A script begins with a disaster if the commands of before have left a cluster that does not work, or
+// if the faults at its start take the quorum away until the script acts.
+
+// mayBeginWithDisaster reports whether the lab has to record the keys until the script begins.
+func mayBeginWithDisaster(sc scenario.Scenario) bool {
+	return scenario.RunsScript(sc) && (len(sc.Start.Before) > 0 || slices.ContainsFunc(sc.Strikes, lastsFromStart))
+}
+
+func lastsFromStart(k scenario.Strike) bool {
+	return k.At == moment.At{} && k.Until == moment.At{} && k.For == 0
+}
+
+// recordKeys is called before each command of before.
+func (p *scenarioRunner) recordKeys(ctx context.Context, ex *Executor) {
+	if scenario.RunsScript(p.sc) {
+		ex.RecordKeys(ctx) // the script's invocation notices a disaster
+	}
+}
+
+// noteDisaster is called after the faults at the start, just before the script.
+func (p *scenarioRunner) noteDisaster(ctx context.Context, ex *Executor) error {
+	defer ex.StopRecordingKeys()
+	halted, damaged := p.injector.lastingHarm()
+	if ex.Load != nil && ex.HasQuorumWithout(halted) {
+		return nil
+	}
+	dial, err := ex.Rig.Dial(embedded.Client)
+	if err != nil {
+		return err
+	}
+	if ex.RecordDisaster(ctx, dial, damaged); ex.Disaster.KeepsLoad {
+		return nil
+	}
+	if err := ex.discardLoad(); err != nil {
+		return err
+	}
+	return ex.startLoadLater(ctx, dial)
+}
+
+// lastingHarm returns the hosts whose members stay down because of the faults at the start, and those
+// among them whose data is damaged.
+func (k *Injector) lastingHarm() (halted, damaged []string) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, p := range k.strikes {
+		if p.wound == nil || !lastsFromStart(p.Strike) || p.wound.Returns() || !p.asFault().Kills {
+			continue
+		}
+		if halted = append(halted, p.wound.Hosts...); p.Fault.Band() == fault.Disk {
+			damaged = append(damaged, p.wound.Hosts...)
+		}
+	}
+	return halted, damaged
+}
+
+// noteRecovery ends the damage of the faults at the start. The script answers for later outages.
+func (k *Injector) noteRecovery(at time.Time) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, p := range k.strikes {
+		if lastsFromStart(p.Strike) {
+			p.replaced = at
+		}
+	}
+}
+
+// discardLoad ends the load, whose history says nothing about the cluster that a script will build.
+func (ex *Executor) discardLoad() error {
+	if ex.Load == nil {
+		return nil
+	}
+	ex.cancelLoad()
+	if ex.LeaseHolder != nil {
+		ex.LeaseHolder.Stop()
+	}
+	_, _ = ex.Load.Stop() // the file is removed
+	ex.Load, ex.LeaseHolder = nil, nil
+	return os.Remove(ex.Dir.Path(result.HistoryFile))
+}
+
+// A pendingLoad starts as soon as the cluster works again.
+type pendingLoad struct {
+	endpoints   func() []string
+	scriptEnded chan struct{}
+	done        chan struct{} // closed when the fields below are set
+
+	load *workload.Load
+	err  error
+}
+
+func (ex *Executor) startLoadLater(ctx context.Context, probe workload.Dial) error {
+	ctx, ex.cancelLoad = context.WithCancel(ctx)
+	spec, err := ex.loadSpec(ctx)
+	if err != nil {
+		return err
+	}
+	spec.Prefix, spec.StartWithin = judge.RecoveredLoadPrefix, 24*time.Hour // awaitLoad has the limit
+	log, err := workload.CreateLog(ex.Dir.Path(result.HistoryFile))
+	if err != nil {
+		return err
+	}
+	pending := &pendingLoad{endpoints: spec.Endpoints, scriptEnded: make(chan struct{}), done: make(chan struct{})}
+	ex.pending = pending
+	go func() {
+		defer close(pending.done)
+		ex.Disaster.AwaitService(ctx, ex.Rig, probe, pending.scriptEnded)
+		pending.load, pending.err = workload.Start(ctx, spec, log)
+	}()
+	return nil
+}
+
+// adoptLoad makes a pending load the executor's if it has started, and otherwise gives it up.
+func (ex *Executor) adoptLoad() error {
+	pending := ex.pending
+	if pending == nil {
+		return nil
+	}
+	ex.pending = nil
+	select {
+	case <-pending.done:
+		if ex.Load = pending.load; ex.Load != nil {
+			return nil
+		}
+	default:
+	}
+	ex.cancelLoad()
+	<-pending.done
+	if ex.Load = pending.load; ex.Load != nil { // it has started just now, and its calls were cancelled
+		return errors.Join(context.DeadlineExceeded, ex.discardLoad())
+	}
+	return errors.Join(pending.err, os.Remove(ex.Dir.Path(result.HistoryFile)))
+}
+
+// awaitLoad waits until the pending load has run on the recovered cluster for a moment.
+func (ex *Executor) awaitLoad(ctx context.Context) error {
+	pending, began := ex.pending, time.Now()
+	close(pending.scriptEnded)
+	waiting, stop := ex.Meter.WithTimeout(ctx, startLimit)
+	defer stop()
+	select {
+	case <-pending.done:
+	case <-waiting.Done():
+	}
+	if err := ex.adoptLoad(); err != nil {
+		return ex.Meter.Excuse(fmt.Errorf("%w: clients are not served: %w", fault.ErrBroken, err), began, startLimit/2)
+	}
+	if ex.usesGateway {
+		if err := ex.HoldLease(ctx, pending.endpoints); err != nil {
+			return err
+		}
+	}
+	return rig.Pause(ctx, QuietWindow)
+}
+
+// checkRecovery follows the wait for a healthy cluster.
+func (p *scenarioRunner) checkRecovery(ctx context.Context, ex *Executor) error {
+	if ex.Disaster == nil {
+		return nil
+	}
+	hasRecovered := !slices.ContainsFunc(ex.Summary.Checks, func(f result.Finding) bool {
+		return f.Checker == judge.RecoversCheck && f.Verdict != result.Pass
+	})
+	if ex.pending != nil && hasRecovered {
+		if err := ex.awaitLoad(ctx); err != nil {
+			return err
+		}
+	}
+	_ = ex.adoptLoad() // cluster-recovers says why the clients did not start
+	if !p.unfinished {
+		ex.CheckRecovery(ctx, recoveryGoals(p.sc))
+	}
+	return nil
+}
+
+var backupWords = regexp.MustCompile(`(?i)snapshot|backup|restor|\.db\b`)
+
+func recoveryGoals(sc scenario.Scenario) judge.RecoveryGoals {
+	checksMembers := func(i judge.Inspection) bool {
+		return i.Name == string(judge.AllMembers) || i.Name == string(judge.OnlyVoters)
+	}
+	text := strings.Join(commandTexts(sc, func(string, string) bool { return true }), "\n")
+	return judge.RecoveryGoals{
+		StatesMembers: slices.ContainsFunc(sc.Inspections, checksMembers),
+		HasBackup:     sc.Start.Snapshot != "" || backupWords.MatchString(text),
+	}
+}

@@ -1,0 +1,130 @@
+package judge
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/internal/servicelog"
+	"github.com/etcdrill/etcdrill/lab/workload"
+	"github.com/etcdrill/etcdrill/scenarios/internal/result"
+	"github.com/etcdrill/etcdrill/sop"
+)
+
+// status sees only the end of a run, and does not know that a script may have replaced the cluster on
+// purpose. The lab also has the members' logs and the clients' errors.
+
+// exitOf returns why etcd has exited on a host since the first script began, with the time of the first
+// such exit. It is the zero Line if etcd has not, or has served since.
+func (ev *Evidence) exitOf(ctx context.Context, name string) servicelog.Line {
+	var log strings.Builder
+	if len(ev.Quorum.Scripts) == 0 || ev.Rig.Backend.Logs(ctx, name, &log) != nil {
+		return servicelog.Line{}
+	}
+	return firstExit(log.String(), ev.Quorum.Scripts[0].Began)
+}
+
+func firstExit(log string, since time.Time) servicelog.Line {
+	last := servicelog.Decisive(log, since)
+	if last.Level != servicelog.Fatal {
+		return servicelog.Line{}
+	}
+	for raw := range strings.Lines(log) {
+		if line := servicelog.LastFatal(raw); line.Text == last.Text && line.At.After(since) {
+			return line
+		}
+	}
+	return last
+}
+
+// withoutRestoredData corrects the diagnoses that take a member with restored data for a stranger. The
+// cause is then why its etcd exits, or that nothing has started it.
+func (ev *Evidence) withoutRestoredData(ctx context.Context, found []sop.Diagnosis) (corrected []sop.Diagnosis) {
+	var strangers []string
+	for _, d := range found {
+		if d.ID == "member-foreign" && len(ev.Quorum.Scripts) > 0 {
+			strangers = append(strangers, d.Host)
+		}
+	}
+	for _, d := range found {
+		if d.ID != "member-foreign" || len(strangers) == 0 {
+			corrected = append(corrected, d)
+			continue
+		}
+		switch exit := ev.exitOf(ctx, d.Host); {
+		case exit.Text != "":
+			d.ID, d.Message = "member-crash-loop", fmt.Sprintf("etcd on %s exits: %s", d.Host, exit)
+		case len(ev.MembersWithout(strangers...)) > 0: // the others do have another cluster's data
+		case slices.Contains(ev.stoppedMembers(ctx), d.Host):
+			d.ID, d.Message = "member-stopped", fmt.Sprintf("etcd on %s has new data, and was not started", d.Host)
+		default:
+			continue
+		}
+		corrected = append(corrected, d)
+	}
+	return corrected
+}
+
+// noteWhenBroken finds the moment of a diagnosis: the first exit of its member, or else its last stop.
+func (ev *Evidence) noteWhenBroken(ctx context.Context, d sop.Diagnosis) {
+	if !lasts(d) || !slices.Contains(ev.Members, d.Host) {
+		return
+	}
+	at := ev.exitOf(ctx, d.Host).At
+	if at.IsZero() {
+		at = ev.Quorum.lastingStopOf(d.Host)
+	}
+	ev.noteMoment(RecoversCheck, at)
+	if isCause(d) {
+		ev.noteMoment(result.DiagnosisCheck, at)
+	}
+}
+
+// lastingStopOf returns when a member was stopped that stayed down while it was observed, or zero.
+func (q *quorumEvidence) lastingStopOf(name string) (at time.Time) {
+	const lastProbes = time.Second
+	for _, m := range q.monitors {
+		for _, stop := range m.Stops {
+			if stop.Host == name && !stop.Answered.IsZero() && m.Ended.Sub(stop.To) < lastProbes {
+				at = stop.From
+			}
+		}
+	}
+	return at
+}
+
+// rejections explains the errors with which a cluster that runs can turn all clients away.
+var rejections = []struct{ errorText, cause string }{
+	{"user name is empty", "authentication was enabled, and the clients have no user"},
+	{"authentication failed", "authentication no longer accepts the clients' user and password"},
+	{"etcdserver: permission denied", "authentication is enabled, and the clients' user may not use their keys"},
+	{"x509: ", "the clients do not accept the members' certificates"},
+	{"remote error: tls: ", "the members do not accept the clients' certificate"},
+}
+
+// lockout returns why no client has written from some time on, and that time. The cause is empty unless
+// most of their errors since then are one of the rejections.
+func lockout(h *workload.History) (cause string, since time.Time) {
+	if h == nil {
+		return "", since
+	}
+	var failed []workload.Op // the latest first
+	for _, o := range slices.Backward(h.Ops) {
+		if o.Acked() {
+			break
+		}
+		if o.Outcome != workload.OK {
+			failed = append(failed, o)
+		}
+	}
+	for _, r := range rejections {
+		isOther := func(o workload.Op) bool { return !strings.Contains(o.Error, r.errorText) }
+		if rejected := slices.DeleteFunc(slices.Clone(failed), isOther); 2*len(rejected) > len(failed) {
+			first := rejected[len(rejected)-1]
+			return fmt.Sprintf("%s, so they are locked out: %s", r.cause, first.Error), h.Base.Add(first.Return)
+		}
+	}
+	return "", since
+}

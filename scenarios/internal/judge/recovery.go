@@ -1,0 +1,145 @@
+package judge
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/lab/embedded"
+	"github.com/etcdrill/etcdrill/scenarios/internal/changes"
+	"github.com/etcdrill/etcdrill/scenarios/internal/result"
+	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+	"github.com/etcdrill/etcdrill/scenarios/internal/wording"
+)
+
+// RecoveryGoals are what a scenario says about the recovery from its disaster.
+type RecoveryGoals struct {
+	StatesMembers bool // it has a check of the members, so their number may change
+	HasBackup     bool // it mentions a backup, so an empty cluster is not its goal
+}
+
+// CheckRecovery checks the cluster that a script has brought back after a disaster.
+func (ev *Evidence) CheckRecovery(ctx context.Context, goals RecoveryGoals) {
+	ev.Record(ctx, result.OneClusterCheck, ev.checkOneCluster(ctx, goals))
+	if ev.isBroken(ctx) {
+		return
+	}
+	cost, err := ev.checkRestoredCopy(ctx, goals)
+	if err != nil {
+		ev.Record(ctx, result.BackupCheck, err)
+		return
+	}
+	ev.Summary.Checks = append(ev.Summary.Checks, result.Finding{Checker: result.BackupCheck, Verdict: result.Pass, Reason: cost})
+}
+
+func (ev *Evidence) checkOneCluster(ctx context.Context, goals RecoveryGoals) error {
+	dial, err := ev.Rig.Dial(embedded.Client)
+	if err != nil {
+		return err
+	}
+	hosts := map[uint64][]string{} // by cluster ID
+	for _, name := range ev.Rig.Backend.Hosts() {
+		if status, err := ev.Rig.Status(ctx, dial, name); err == nil {
+			hosts[status.Header.ClusterId] = append(hosts[status.Header.ClusterId], name)
+		}
+	}
+	if len(hosts) > 1 {
+		var clusters []string
+		for _, some := range hosts {
+			clusters = append(clusters, "one on "+wording.List(some))
+		}
+		slices.Sort(clusters)
+		return fmt.Errorf("there are %d clusters (split brain): %s", len(hosts), strings.Join(clusters, "; "))
+	}
+	if had := len(ev.Disaster.voters); len(ev.Members) < had && !goals.StatesMembers {
+		return fmt.Errorf("the cluster had %d voters, and was brought back only on %s\n"+
+			"if that is intended, set expect.voters", had, wording.List(ev.Members))
+	}
+	return nil
+}
+
+func (ev *Evidence) checkRestoredCopy(ctx context.Context, goals RecoveryGoals) (cost string, err error) {
+	etcd, err := ev.Rig.Client(ctx, ev.Members[0])
+	if err != nil {
+		return "", err
+	}
+	defer etcd.Close()
+	now, _, err := listKeys(ctx, etcd)
+	if err != nil {
+		return "", fmt.Errorf("%w: %w", rig.ErrInfrastructure, err)
+	}
+	d := ev.Disaster
+	k := keyComparison{now: map[string]keyChange{}, mayGo: ev.Changes.mayGo}
+	for _, c := range now {
+		k.now[c.key] = c
+	}
+	for _, c := range ev.keys.changes {
+		isJudgedHere := c.isOfUsers() || c.isMarker() || (c.isOfLoad() && !d.KeepsLoad)
+		if isJudgedHere {
+			k.past = append(k.past, c)
+		}
+	}
+	restored := k.restoredRevision()
+	if !d.KeepsLoad {
+		ev.Changes.startFrom(slices.DeleteFunc(k.usersKeysAt(restored), k.isMissing))
+	}
+	return d.judgeCopy(k, restored, goals)
+}
+
+// judgeCopy decides whether the copy with a revision is all that the script had to bring back. If so,
+// it says what the disaster has cost. That is empty if the members have kept every write.
+func (d *Disaster) judgeCopy(k keyComparison, restored int64, goals RecoveryGoals) (cost string, err error) {
+	if discarded := k.writesBetween(restored, d.surviving); discarded > 0 {
+		return "", fmt.Errorf("the script discarded %s that had survived on %s\n"+
+			"recover from the newest data of a member before you fall back on a backup",
+			wording.Count(discarded, "write"), d.survivor)
+	}
+	var missing []string
+	for _, c := range k.usersKeysAt(restored) {
+		if k.isMissing(c) {
+			missing = append(missing, fmt.Sprintf("%+q", c.key))
+		}
+	}
+	hasOtherKeys := slices.ContainsFunc(slices.Collect(maps.Values(k.now)), keyChange.isOfUsers)
+	lacked := k.writesBetween(restored, math.MaxInt64)
+	switch {
+	case len(missing) > 0:
+		return "", fmt.Errorf("the cluster lacks %s of the restored copy, such as %s\n"+
+			"if the script is meant to delete keys, declare them under expect.changes.keys",
+			wording.Count(len(missing), "key"), slices.Min(missing))
+	case restored > 0 && d.survivor == "":
+		return "the backup lacked " + wording.Count(lacked, "write"), nil
+	case restored > 0 && lacked > 0:
+		return "the recovered data lacked " + wording.Count(lacked, "write"), nil
+	case restored > 0:
+		return "", nil
+	case !goals.HasBackup:
+		return "no backup was restored, so the earlier data is gone", nil
+	case hasOtherKeys:
+		return "", undecided("the cluster has keys, but none from before the disaster, so its backup cannot be compared\n" +
+			"take the backup under before, or start the lab from it with the key snapshot")
+	}
+	return "", errors.New("the cluster came back empty, so no backup was restored")
+}
+
+// mayGo reports whether a key may be deleted without a warning.
+func (t changeTracker) mayGo(key string) bool {
+	isVolatile := slices.ContainsFunc(t.Volatile, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
+	return isVolatile || t.Intended.Covers(key)
+}
+
+// startFrom makes ListChanges compare the keys with those of a restored copy.
+func (t changeTracker) startFrom(keys []keyChange) {
+	if t.before == nil {
+		return
+	}
+	t.before.Keys = map[string]changes.Key{}
+	for _, c := range keys {
+		t.before.Keys[c.key] = changes.Key{Sum: c.sum, Volatile: c.leased || t.mayGo(c.key), Expires: c.leased}
+	}
+	clear(t.before.expiry)
+}
