@@ -34,6 +34,8 @@ func (sc *scope) apply(ctx context.Context, e event) error {
 	case drill:
 		return replica.promoteByHand(ctx)
 	case noFailover:
+		// Patroni drops the logical slots of a replica that cannot be promoted.
+		sc.forgetDataOf(replica, sc.rowsWhere(func([]*instance) bool { return true }))
 		return replica.setNoFailover(ctx, true)
 	}
 	return replica.stopPatroni(ctx)

@@ -84,7 +84,8 @@ func (p Paused) choiceText() string {
 func (p Paused) Describe() []string {
 	lines := p.DescribeChoice()
 	configWaiver := safeguard.OnHost(safeguard.PostgresConfig, p.Name())
-	isConfigSettled := p.ConfigDoubt == "" || slices.Contains(p.waived, configWaiver)
+	isConfigWaived := slices.Contains(p.waived, configWaiver) || slices.Contains(p.waived, safeguard.PostgresConfig)
+	isConfigSettled := p.ConfigDoubt == "" || isConfigWaived
 	if p.IsChosen(p.Primary) && isConfigSettled && !p.Primary.Runs() && p.hasAlternative {
 		lines = append(lines, fmt.Sprintf("if %s cannot be started, copy its data directory, and give it up with %s",
 			p.Primary, waiverFor(p.Primary.Host)))
