@@ -3,6 +3,8 @@ package engine
 import (
 	"crypto"
 	"fmt"
+	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -57,10 +59,6 @@ func issuePair(s *observe.Site, ca *pki.CA, p view.KeyPair, v view.View) error {
 }
 
 func renewCert(s *observe.Site, a plan.RenewCert, v view.View) (string, error) {
-	ca, err := s.PKI.Load()
-	if err != nil {
-		return "", err
-	}
 	var done []string
 	renewed := map[string]view.RenewedCert{}
 	for _, p := range view.ManagedPairs(v, a.Host) {
@@ -68,21 +66,45 @@ func renewCert(s *observe.Site, a plan.RenewCert, v view.View) (string, error) {
 			return "", err
 		}
 		name := p.FileName(v)
-		addresses, usages := p.RequiredNamesAndUsages(v)
-		cert, err := ca.Sign(s.Random, s.Now(), certs.Completed(certs.Leaf(p.CertOnHost(v)), addresses, usages), v.Wanted.CertValidity)
+		r, err := renewPair(s, p, v)
 		if err != nil {
 			return "", fmt.Errorf("renew the certificate of %s: %w", name, err)
 		}
-		if pair, err := s.PKI.LoadPair(name); err == nil && step.KeyIsInPKI(p, v) { // Pigsty installs this copy
-			pair.CertPEM = cert
-			if err := s.PKI.SavePair(name, pair); err != nil {
-				return "", err
-			}
-		}
-		renewed[name] = view.RenewedCert{Cert: cert, At: s.Now()}
-		done = append(done, fmt.Sprintf("%s, until %s", name, pki.NotAfter(cert).Format(time.DateOnly)))
+		renewed[name] = r
+		done = append(done, fmt.Sprintf("%s, until %s", name, pki.NotAfter(r.Cert).Format(time.DateOnly)))
 	}
 	return strings.Join(done, "; "), s.StateDir().UpdateCertRecord(func(r *view.CertRecord) { r.Renewed = view.MergeFacts(r.Renewed, renewed) })
+}
+
+// renewPair takes the certificate that the user has supplied, or issues one.
+func renewPair(s *observe.Site, p view.KeyPair, v view.View) (view.RenewedCert, error) {
+	supplied, unfit := step.SuppliedCert(p, v)
+	if supplied != nil && unfit == nil {
+		replaced, err := pki.Fingerprint(p.CertOnHost(v))
+		return view.RenewedCert{Cert: supplied, At: s.Now(), Replaces: replaced}, err
+	}
+	ca, err := s.PKI.Load()
+	if err != nil {
+		return view.RenewedCert{}, err
+	}
+	addresses, usages := p.RequiredNamesAndUsages(v)
+	if supplied != nil && step.KeyIsInPKI(p, v) && pki.SignedBy(supplied, v.Admin.CACert) { // as by the old CA of a rotation
+		addresses = slices.Concat(addresses, certs.Leaf(supplied).DNSNames)
+	}
+	cert, err := ca.Sign(s.Random, s.Now(), certs.Completed(certs.Leaf(p.CertOnHost(v)), addresses, usages), v.Wanted.CertValidity)
+	if err != nil {
+		return view.RenewedCert{}, err
+	}
+	name := p.FileName(v)
+	if pair, missing := s.PKI.LoadPair(name); missing == nil && step.KeyIsInPKI(p, v) { // Pigsty installs this copy
+		if supplied != nil {
+			err = os.WriteFile(s.PKI.CertPath(name)+".supplied-"+step.Stamp(s.Now()), pair.CertPEM, 0o644)
+		}
+		if pair.CertPEM = cert; err == nil {
+			err = s.PKI.SavePair(name, pair)
+		}
+	}
+	return view.RenewedCert{Cert: cert, At: s.Now()}, err
 }
 
 func changeCA(s *observe.Site, a plan.ChangeCA) (string, error) {

@@ -51,8 +51,16 @@ func (p RotateCerts) Plan(v view.View) (plan.Plan, error) {
 		Reached:  allMembersReachable(),
 		Warnings: p.unrenewedWarnings(v),
 	}
-	for i, m := range rollingOrder(v) {
+	members := slices.DeleteFunc(rollingOrder(v), func(m view.Member) bool { return !p.installsSupplied(v, v.HostOf(m)) })
+	if !v.Admin.External || len(members) == 0 {
+		members, pl.Needs = rollingOrder(v), slices.Insert(pl.Needs, len(p.safeguards()), guard.CanSignLocally())
+	}
+	for i, m := range members {
 		addStages(&pl, renewMember(v, m, step.RenewedSince(p.Since), i > 0, p.Soak))
+		pl.Warnings = append(pl.Warnings, step.SuppliedCertWarnings(v, v.HostOf(m))...)
+	}
+	if len(members) < len(v.Members) && v.Admin.External {
+		pl.Warnings = append(pl.Warnings, "the CA's key is not in files/pki, so the other members keep their certificates")
 	}
 	return step.UnlessDone(pl, v), nil
 }
@@ -63,8 +71,15 @@ func (p RotateCerts) safeguards() []plan.Safeguard {
 		guard.InventoryAgrees(),
 		guard.ClocksAgree(),
 		guard.SameCA(),
-		guard.CanSignLocally(),
 	)
+}
+
+// installsSupplied reports whether a host gets certificates that the user has supplied, or has got them.
+func (p RotateCerts) installsSupplied(v view.View, h string) bool {
+	return step.HasSuppliedCerts(v, h) || slices.ContainsFunc(view.ManagedPairs(v, h), func(pair view.KeyPair) bool {
+		last := step.LastRenewal(pair, v)
+		return last.Replaces != "" && !last.At.Before(p.Since)
+	})
 }
 
 func memberCertsMatchKeys(v view.View) (needs []plan.Safeguard) {
@@ -107,6 +122,7 @@ func (p RotateCerts) planExpired(v view.View) plan.Plan {
 	var steps []plan.Step
 	for _, h := range names {
 		pl.Needs = append(pl.Needs, step.CertsMatchKeys(h))
+		pl.Warnings = append(pl.Warnings, step.SuppliedCertWarnings(v, h)...)
 		issue, writes := step.RenewCerts(v, h, step.RenewedSince(p.Since))
 		steps = append(append(steps, issue), writes...)
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/certs"
-	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -34,7 +33,7 @@ func RenewCerts(v view.View, h string, fresh func(view.KeyPair) plan.Condition) 
 		Host:  h,
 		Act:   plan.RenewCert{Host: h},
 		Until: plan.All(all...),
-		Needs: []plan.Safeguard{guard.CanSignLocally(), CertsMatchKeys(h)},
+		Needs: []plan.Safeguard{canSignUnlessSupplied(h), CertsMatchKeys(h)},
 	}, writes
 }
 
@@ -43,7 +42,9 @@ func RenewCerts(v view.View, h string, fresh func(view.KeyPair) plan.Condition) 
 func LastRenewal(p view.KeyPair, v view.View) view.RenewedCert {
 	r, current := view.AdminExtrasOf(&v.Admin).RecordedCerts.Renewed[p.FileName(v)], certs.Leaf(p.CertOnHost(v))
 	renewed := certs.Leaf(r.Cert)
-	canReplace := current != nil && certs.HasKey(renewed, current.PublicKey) && certs.Covers(renewed, current)
+	fingerprint, _ := pki.Fingerprint(p.CertOnHost(v)) // current is nil after an error
+	canReplace := current != nil && certs.HasKey(renewed, current.PublicKey) &&
+		(certs.Covers(renewed, current) || r.Replaces == fingerprint)
 	if !canReplace || p.CheckCert(v, r.Cert, v.Admin.CACert, 0) != nil {
 		return view.RenewedCert{Cert: pki.First(p.CertOnHost(v))}
 	}

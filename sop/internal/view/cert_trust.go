@@ -56,6 +56,8 @@ type CertRecord struct {
 type RenewedCert struct {
 	Cert []byte    `json:"certificate"`
 	At   time.Time `json:"at"`
+	// Replaces is set for a certificate that the user has supplied. It is the fingerprint of the host's.
+	Replaces string `json:"replaces,omitempty"`
 }
 
 // PublicKeyOf returns the public key of the key file with a SHA-256 sum.
