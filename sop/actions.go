@@ -200,6 +200,7 @@ const (
 	ActAddSystemUser       = plan.ActAddSystemUser
 	ActSendFile            = plan.ActSendFile
 	ActCopyData            = plan.ActCopyData
+	ActLinkDir             = plan.ActLinkDir
 	ActRestoreData         = plan.ActRestoreData
 	ActReplayLog           = plan.ActReplayLog
 	ActHostLock            = plan.ActHostLock // takes or releases a host's lock

@@ -27,6 +27,8 @@ type Runner struct {
 	Expect string
 	// Agree asks for confirmation; if it is nil, nothing is confirmed.
 	Agree func(Consent) error
+	// Ask lets the user decline before data moves or a port changes; if it is nil, the run goes ahead.
+	Ask func(changes []string) error
 	// Poll is the pause between two observations during a wait.
 	Poll time.Duration
 	// Point is called at each kill point, so that tests can kill the run there.
@@ -40,7 +42,7 @@ func (r *Runner) inner() *engine.Runner {
 	e := r.previous
 	e.Site, e.Journal, e.Run = r.Site.inner(), r.Journal, r.Run
 	e.Waive, e.Reason, e.NotAfter, e.Expect = r.Waive, r.Reason, r.NotAfter, r.Expect
-	e.Agree, e.Poll, e.Point = r.Agree, r.Poll, r.Point
+	e.Agree, e.Ask, e.Poll, e.Point = r.Agree, r.Ask, r.Poll, r.Point
 	return &e
 }
 

@@ -42,6 +42,7 @@ const (
 	StepMakeDir              = plan.StepMakeDir
 	StepWriteConfig          = plan.StepWriteConfig
 	StepCopyData             = plan.StepCopyData
+	StepLinkWAL              = plan.StepLinkWAL
 	StepBeginRollout         = plan.StepBeginRollout
 	StepFinishRollout        = plan.StepFinishRollout
 	StepEditSettings         = plan.StepEditSettings

@@ -87,6 +87,9 @@ func (s *session) run(ctx context.Context, p sop.Procedure) error {
 		Agree: func(c sop.Consent) error { return s.confirm(ctx, c, warned) },
 		Poll:  50 * time.Millisecond, Point: s.hooks.point,
 	}
+	if isTerminal(s.Stdin) && r.Expect == "" { // a plan that was reviewed is no surprise
+		r.Ask = func(changes []string) error { return s.askBeforeChange(ctx, changes) }
+	}
 	res, err := r.Do(ctx, p)
 	endProgress(err)
 	switch {

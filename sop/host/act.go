@@ -13,7 +13,7 @@ import (
 
 // An Act is a value that describes one change on one host. The set is closed: WriteFile,
 // RemoveFile, MakeDir, Systemctl, SetAside, Delete, Claim, Release, PutProgram, CopyProgram,
-// PutFile, RestoreData, ReplayLog, CopyDir, InstallPackage, AddUser and Note.
+// PutFile, RestoreData, ReplayLog, CopyDir, LinkDir, InstallPackage, AddUser and Note.
 type Act interface {
 	// String describes the act, in the imperative and in lower case.
 	String() string
@@ -165,13 +165,22 @@ type ReplayLog struct {
 
 // CopyDir copies a directory to another place on the same host, with its modes and modification
 // times, and follows symbolic links. The copy is made in Work, compared with the original, and renamed
-// into place. Whatever was at Path is kept in Work. The original is only read.
+// into place. A symbolic link at Path is replaced, and anything else there is kept in Work. The
+// original is only read.
 type CopyDir struct {
 	From  string
 	Path  string // its parent must exist
 	Work  string // is created, and removed if it stays empty; on Path's filesystem
 	Owner string // of the copy
 	Group string
+}
+
+// LinkDir makes Path a symbolic link to a directory. It replaces a link, and moves a directory
+// that is at Path into Aside.
+type LinkDir struct {
+	Path   string // its parent must exist
+	Target string // must exist
+	Aside  string // is created if it is needed; its parent must exist
 }
 
 // InstallPackage installs a package with apt or dnf, whichever the host has, without starting
@@ -206,6 +215,7 @@ func (PutFile) act()        {}
 func (RestoreData) act()    {}
 func (ReplayLog) act()      {}
 func (CopyDir) act()        {}
+func (LinkDir) act()        {}
 func (InstallPackage) act() {}
 func (AddUser) act()        {}
 func (Note) act()           {}
@@ -222,6 +232,7 @@ func (a PutFile) String() string     { return "put " + a.Path }
 func (a RestoreData) String() string { return "restore the data in " + a.DataDir }
 func (a ReplayLog) String() string   { return "bring a copy of " + a.DataDir + " to the end of its log" }
 func (a CopyDir) String() string     { return "copy directory " + a.From + " to " + a.Path }
+func (a LinkDir) String() string     { return "link " + a.Path + " to " + a.Target }
 func (a AddUser) String() string     { return "add user " + a.Name }
 func (a Note) String() string        { return "write a line to the host's journal" }
 func (a CopyProgram) String() string { return "copy program " + a.From + " to " + a.Path }
@@ -345,7 +356,7 @@ func (a ReplayLog) Commands() []string {
 	data := path.Join(made, "data")
 	lines := []string{shell.Sprintf("mkdir -p %s", data), shell.Sprintf("cp -aL %s/member %s/", a.DataDir, data)}
 	if a.WALDir != "" {
-		lines = append(lines, shell.Sprintf("mkdir %s/member/wal && cp -aL %s/*.wal %s/member/wal/", data, a.WALDir, data))
+		lines = append(lines, shell.Sprintf("mkdir -p %s/member/wal && cp -aL %s/*.wal %s/member/wal/", data, a.WALDir, data))
 	}
 	if len(a.Record) > 0 {
 		last := path.Join(data, "member/wal", a.Segment)
@@ -380,8 +391,18 @@ const Serves = "ready to serve client requests"
 // Commands implements Act.
 func (a CopyDir) Commands() []string {
 	return []string{
+		shell.Sprintf("test ! -L %[1]s || rm %[1]s", a.Path),
 		shell.Sprintf("test ! -e %[2]s && cp -aLT %[1]s %[2]s", a.From, a.Path),
 		shell.Sprintf("diff -r %[1]s %[2]s && sync -f %[2]s", a.From, a.Path),
+	}
+}
+
+// Commands implements Act.
+func (a LinkDir) Commands() []string {
+	return []string{
+		shell.Sprintf("test -L %[1]s || test ! -e %[1]s || { mkdir -p -m 0700 %[2]s && mv -t %[2]s %[1]s; }",
+			a.Path, a.Aside),
+		shell.Sprintf("ln -sfT %s %s", a.Target, a.Path),
 	}
 }
 
@@ -456,6 +477,8 @@ func Unmarshal(data []byte) (Act, error) {
 		return decode[ReplayLog](e.Act)
 	case "copy-dir":
 		return decode[CopyDir](e.Act)
+	case "link-dir":
+		return decode[LinkDir](e.Act)
 	case "install-package":
 		return decode[InstallPackage](e.Act)
 	case "add-user":
@@ -509,6 +532,8 @@ func kindOf(a Act) (string, bool) {
 		return "replay-log", true
 	case CopyDir:
 		return "copy-dir", true
+	case LinkDir:
+		return "link-dir", true
 	case InstallPackage:
 		return "install-package", true
 	case AddUser:

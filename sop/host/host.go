@@ -142,11 +142,29 @@ type Question struct {
 	Processes []string `json:",omitempty"`
 	// System requests Facts.System.
 	System bool `json:",omitempty"`
+	// Mounts requests Facts.Mounts.
+	Mounts bool `json:",omitempty"`
+	// Search requests Facts.Mentions.
+	Search Search `json:",omitzero"`
 	// MaxAge allows a host to repeat Units, Processes, Ports, System and the contents of Dirs from an
 	// answer that is at most so old. It may do that only if the first of Units is active with the
 	// same process, no unit has started or stopped, and neither the units' files nor the entries of
 	// the directories have changed.
 	MaxAge time.Duration `json:",omitempty"`
+}
+
+// A Search looks for text files that contain one of some words. It follows no symbolic link below
+// a directory, and leaves out what cannot be read within two seconds.
+type Search struct {
+	Paths []string // absolute paths of files and directories
+	Words []string // a match must not have a letter, a digit or an underscore next to it
+}
+
+// A Mount is a mounted file system.
+type Mount struct {
+	Path   string // the mount point
+	Type   string // such as ext4 or tmpfs
+	Source string // usually the device
 }
 
 // JournalBytes is how much of the end of a unit's log is read.
@@ -244,6 +262,8 @@ type Facts struct {
 	// other than root (hidepid).
 	Processes map[string][]Process `json:",omitempty"`
 	System    System               `json:",omitzero"`
+	Mounts    []Mount              `json:",omitempty"` // in the order in which they were mounted
+	Mentions  []string             `json:",omitempty"` // the files that Question.Search has found, sorted
 }
 
 // A System describes a host as a whole.
@@ -368,6 +388,11 @@ type Dir struct {
 	Modified  time.Time // last change to the directory itself, such as the removal of an entry
 	Aside     []Aside   // data that earlier runs set aside in it, oldest first
 	Problem   string    // why it could not be inspected
+	// Real is the path with symbolic links resolved, also if the directory is missing. It is empty if
+	// the path has no link.
+	Real string `json:",omitempty"`
+	// WALLink is the absolute target of member/wal, if that is a symbolic link.
+	WALLink string `json:",omitempty"`
 }
 
 // An Aside is data that was set aside instead of deleted.

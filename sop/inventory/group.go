@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"path"
 	"reflect"
 	"regexp"
 	"slices"
@@ -266,6 +267,9 @@ func (v *Inventory) host(at place, x values, used []string) Host {
 	}
 	if h.Connection == "smart" {
 		h.Connection = "ssh"
+	}
+	if path.Clean(h.WALDir) == path.Join(h.DataDir, "member/wal") { // etcd's default
+		h.WALDir = ""
 	}
 	h.Seq, h.HasSeq = x.seq()
 	for _, name := range used {

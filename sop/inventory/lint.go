@@ -372,7 +372,8 @@ func (l *linter) value(x variable, k Variable) {
 			said(Note, fmt.Sprintf("is %d, more than etcd's suggested maximum of 8 GiB", n), "")
 		}
 	case aPath:
-		if fault := pathFault(s.text); fault != "" {
+		isDefault := s.text == "" && k.Default == ""
+		if fault := pathFault(s.text); fault != "" && !isDefault {
 			said(Fault, fmt.Sprintf("is %q: %s", s.text, fault), "use a directory that only etcd uses, such as "+defaultDataDir)
 		}
 	case aName:

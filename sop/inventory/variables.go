@@ -71,7 +71,7 @@ var Variables = []Variable{
 	{"etcd_clean", "true", "group", "whether `createCluster` and `destroyCluster` may clear an existing cluster", aBool},
 	{"etcd_safeguard", "false", "group", "protects an existing cluster, regardless of `etcd_clean`", aBool},
 	{"etcd_data", "/data/etcd", "group", "data directory; absolute and at least two levels deep; `etcd_data_dir` is used if this is not set", aPath},
-	{"etcd_wal_dir", "", "group", "separate directory for the write-ahead log, such as a dedicated disk; the log is in its subdirectory `wal`; not a Pigsty variable", aPath},
+	{"etcd_wal_dir", "", "group", "separate directory for the write-ahead log, such as a dedicated disk; the log is in its subdirectory `wal`; `\"\"` puts it in the data directory; not a Pigsty variable", aPath},
 	{"etcd_port", "2379", "all", "client port; PostgreSQL hosts read it too, so it belongs in `all.vars`", aPort},
 	{"etcd_peer_port", "2380", "group", "peer port", aPort},
 	{"etcd_election_timeout", "1000", "group", "election timeout in ms, at least 5 heartbeats", aMillis},

@@ -60,6 +60,8 @@ func (m *Machine) Do(ctx context.Context, a host.Act) error {
 		err = m.replayLog(ctx, a)
 	case host.CopyDir:
 		err = m.copyDir(a)
+	case host.LinkDir:
+		err = m.linkDir(a)
 	case host.InstallPackage:
 		err = m.installPackage(a)
 	case host.AddUser:

@@ -19,7 +19,7 @@ func (m *Machine) copyDir(a host.CopyDir) error {
 		return err
 	}
 	from, fromErr := m.root.resolve(a.From, true)
-	to, toErr := m.root.resolve(a.Path, true)
+	to, toErr := m.root.resolve(a.Path, false)
 	work, workErr := m.root.resolve(a.Work, true)
 	if err := errors.Join(fromErr, toErr, workErr); err != nil {
 		return err
@@ -44,7 +44,11 @@ func (m *Machine) copyDir(a host.CopyDir) error {
 	if err := errors.Join(copyTimes(made, m.root.path(from)), m.owners.chownAll(made, who)); err != nil {
 		return err
 	}
-	err = os.Rename(m.root.path(to), path.Join(scratch, "replaced"))
+	if m.root.link(to) != "" {
+		err = os.Remove(m.root.path(to))
+	} else {
+		err = os.Rename(m.root.path(to), path.Join(scratch, "replaced"))
+	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -53,6 +57,43 @@ func (m *Machine) copyDir(a host.CopyDir) error {
 	}
 	m.owners.forget(to, true)
 	return m.owners.set(to, who)
+}
+
+// linkDir makes a relative link, which also works for a process that has the machine's real root.
+func (m *Machine) linkDir(a host.LinkDir) error {
+	link, linkErr := m.root.resolve(a.Path, false)
+	target, targetErr := m.root.resolve(a.Target, true)
+	aside, asideErr := m.root.resolve(a.Aside, true)
+	relative, relativeErr := filepath.Rel(path.Dir(link), target)
+	if err := errors.Join(linkErr, targetErr, asideErr, relativeErr); err != nil {
+		return err
+	}
+	if _, err := os.Stat(m.root.path(target)); err != nil {
+		return saidf("ln: failed to access '%s': No such directory", a.Target)
+	}
+	switch info, err := os.Lstat(m.root.path(link)); {
+	case link == target:
+		return saidf("ln: '%s' and '%s' are the same file", a.Target, a.Path)
+	case err != nil:
+	case info.Mode()&fs.ModeSymlink != 0:
+		if err := os.Remove(m.root.path(link)); err != nil {
+			return err
+		}
+	case m.isMount(link):
+		return saidf("mv: cannot move '%s' to '%s': Device or resource busy", a.Path, a.Aside)
+	default:
+		kept := path.Join(aside, path.Base(link))
+		if err := m.makeDir(host.MakeDir{Path: aside, Mode: 0o700}); err != nil {
+			return err
+		}
+		if err := os.Rename(m.root.path(link), m.root.path(kept)); err != nil {
+			return err
+		}
+		if err := m.owners.move(link, kept); err != nil {
+			return err
+		}
+	}
+	return os.Symlink(relative, m.root.path(link))
 }
 
 // copyTimes gives the files of a copy the modification times of the originals.

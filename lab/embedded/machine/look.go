@@ -14,6 +14,7 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -63,9 +64,13 @@ func (m *Machine) Look(ctx context.Context, q host.Question) (host.Facts, error)
 	if len(q.Dirs) > 0 {
 		facts.Dirs = map[string]host.Dir{}
 		for _, name := range q.Dirs {
-			facts.Dirs[name] = m.dir(name)
+			facts.Dirs[name] = m.withLinks(name, m.dir(name))
 		}
 	}
+	if q.Mounts { // a lab mounts nothing
+		facts.Mounts = []host.Mount{{Path: "/", Type: "directory", Source: "lab"}}
+	}
+	facts.Mentions = m.search(q.Search)
 	if len(q.Users) > 0 {
 		facts.Users = map[string]bool{}
 		for _, user := range q.Users {
@@ -240,7 +245,8 @@ func (m *Machine) dir(name string) host.Dir {
 		return strings.Compare(a.Path, b.Path)
 	})
 	for _, in := range []string{"member/wal", "wal", "."} {
-		segments, _ := filepath.Glob(filepath.Join(at, in, "*.wal")) // lab paths contain no wildcards
+		wal, _ := m.root.resolve(path.Join(real, in), true)                    // without a path there is no segment
+		segments, _ := filepath.Glob(filepath.Join(m.root.path(wal), "*.wal")) // lab paths contain no wildcards
 		if len(segments) == 0 {
 			continue
 		}
@@ -256,6 +262,46 @@ func (m *Machine) dir(name string) host.Dir {
 		d.FreeBytes = int64(fsys.Bavail) * fsys.Bsize
 	}
 	return d
+}
+
+// withLinks adds the facts about symbolic links to those of a directory.
+func (m *Machine) withLinks(name string, d host.Dir) host.Dir {
+	if real, err := m.root.resolve(name, true); err == nil && real != path.Clean(name) {
+		d.Real = real
+	}
+	wal := path.Join(name, "member/wal")
+	switch target := m.root.link(wal); {
+	case path.IsAbs(target):
+		d.WALLink = path.Clean(target)
+	case target != "":
+		d.WALLink, _ = m.root.resolve(wal, true) // a loop leads nowhere
+	}
+	return d
+}
+
+// search returns the text files that have one of some words.
+func (m *Machine) search(s host.Search) (found []string) {
+	if len(s.Words) == 0 {
+		return nil
+	}
+	var words []string
+	for _, word := range s.Words {
+		words = append(words, regexp.QuoteMeta(word))
+	}
+	pattern := regexp.MustCompile(`(^|\W)(` + strings.Join(words, "|") + `)(\W|$)`)
+	for _, top := range s.Paths {
+		_ = filepath.WalkDir(m.root.path(top), func(at string, e fs.DirEntry, err error) error {
+			if err != nil || !e.Type().IsRegular() || slices.Contains(head(at), 0) {
+				return nil
+			}
+			if content, _ := os.ReadFile(at); pattern.Match(content) {
+				found = append(found, m.guest(at))
+			}
+			return nil
+		})
+	}
+	slices.Sort(found)
+	return found
 }
 
 func head(file string) []byte {

@@ -55,6 +55,9 @@ func (m *Machine) Fetch(ctx context.Context, name string, w io.Writer) error {
 
 // replayLog runs the host's etcd on a copy of a member's data to apply the WAL to its end.
 func (m *Machine) replayLog(ctx context.Context, a host.ReplayLog) error {
+	if wal := path.Join(a.DataDir, "member/wal"); a.WALDir == "" && m.root.link(wal) != "" {
+		a.WALDir = wal
+	}
 	at := map[string]string{}
 	for _, name := range []string{a.DataDir, a.WALDir, a.Work, path.Dir(a.Path)} {
 		if name == "" {
@@ -127,7 +130,7 @@ func endWith(file string, offset int64, b []byte) error {
 	return errors.Join(err, f.Close())
 }
 
-// copyTree copies a file, or a directory recursively.
+// copyTree copies a file, or a directory recursively. It leaves out a link to a WAL directory.
 func copyTree(to, from string) error {
 	return filepath.WalkDir(from, func(at string, e fs.DirEntry, err error) error {
 		if err != nil {
@@ -136,6 +139,9 @@ func copyTree(to, from string) error {
 		rest, err := filepath.Rel(from, at)
 		if err != nil {
 			return err
+		}
+		if rest == "wal" && e.Type()&fs.ModeSymlink != 0 {
+			return nil
 		}
 		there := filepath.Join(to, rest)
 		if e.IsDir() {

@@ -86,6 +86,7 @@ func rollingInvariants() []Invariant {
 func rolloutSteps() []sop.StepID {
 	return []sop.StepID{
 		sop.StepBeginRollout, sop.StepMakeDir, sop.StepStop, sop.StepCopyData, sop.StepResetFailed, sop.StepStart,
+		sop.StepLinkWAL, sop.StepWriteUnit, sop.StepMakeDropInDir, sop.StepWriteDropIn,
 		sop.StepSetAsideData, sop.StepUpdatePeerURL, sop.StepFinishRollout,
 	}
 }

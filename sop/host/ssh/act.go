@@ -117,6 +117,9 @@ func callOf(a host.Act) ([]string, error) {
 	case host.CopyDir:
 		call := []string{"copy_dir", a.From, a.Path, a.Work, or(a.Owner, "root"), or(a.Group, "root")}
 		return call, errors.Join(deep(a.From), deep(a.Path), deep(a.Work))
+	case host.LinkDir:
+		call := []string{"link_dir", path.Clean(a.Path), a.Target, a.Aside}
+		return call, errors.Join(deep(a.Path), absolute(a.Target), deep(a.Aside))
 	case host.AddUser:
 		if a.Name == "" || strings.ContainsAny(a.Name, ":\n/ ") || strings.HasPrefix(a.Name, "-") {
 			return nil, fmt.Errorf("useradd: invalid user name '%s'", a.Name)

@@ -159,9 +159,7 @@ restore_data() {
 	if ! mv -nT -- "$scratch/data/member" "$data/member" || [ -e "$scratch/data/member" ]; then
 		die "mv: cannot overwrite '$data/member': File exists"
 	fi
-	if command -v restorecon >/dev/null 2>&1; then
-		restorecon -R -- "$data/member" >/dev/null 2>&1 # only where SELinux is on
-	fi
+	restore_labels "$data/member"
 	sync -- "$data" || exit 1
 }
 
@@ -205,7 +203,7 @@ copy_dir() {
 	from=$1 to=$2 work=$3
 	check_owner "$4" "$5"
 	[ -d "$from" ] || die "cp: cannot stat '$from': No such directory"
-	[ "$(readlink -m -- "$from")" != "$(readlink -m -- "$to")" ] || die "cp: '$from' and '$to' are the same file"
+	! is_directory_itself "$to" "$from" || die "cp: '$from' and '$to' are the same file"
 	before=$(stat -c %i -- "$to" 2>/dev/null)
 	[ -d "$work" ] || mkdir -m 0700 -- "$work" || exit 1
 	scratch=$(mktemp -d -- "$work/copy-XXXXXX") || exit 1
@@ -215,11 +213,43 @@ copy_dir() {
 	copied=$(sums_in "$scratch/new") && original=$(sums_in "$from") || exit 1
 	[ "$copied" = "$original" ] || die "the copy of '$from' differs from the original"
 	[ "$before" = "$(stat -c %i -- "$to" 2>/dev/null)" ] || die "'$to' was replaced during the copy"
-	if [ -e "$to" ] || [ -L "$to" ]; then
+	if [ -L "$to" ]; then
+		rm -f -- "$to" || exit 1
+	elif [ -e "$to" ]; then
 		mv -T -- "$to" "$scratch/replaced" || exit 1
 	fi
 	mv -T -- "$scratch/new" "$to" || exit 1
+	restore_labels "${to%/*}"
 	sync -- "${to%/*}" || exit 1
+}
+
+# is_directory_itself PATH OTHER: whether OTHER leads to PATH, and PATH is no link
+is_directory_itself() {
+	! [ -L "$1" ] && [ "$(readlink -m -- "$1")" = "$(readlink -m -- "$2")" ]
+}
+
+restore_labels() { # PATH: only where SELinux is on
+	if command -v restorecon >/dev/null 2>&1; then
+		restorecon -R -- "$1" >/dev/null 2>&1
+	fi
+}
+
+# link_dir PATH TARGET ASIDE: the new link is made first, so that only two renames are left
+link_dir() {
+	parent=${1%/*} name=${1##*/}
+	[ -d "$2" ] || die "ln: failed to access '$2': No such directory"
+	! is_directory_itself "$1" "$2" || die "ln: '$2' and '$1' are the same file"
+	ln -sfT -- "$2" "$parent/.$name.new" || exit 1
+	trap 'rm -f -- "$parent/.$name.new"' EXIT
+	if [ -e "$1" ] && ! [ -L "$1" ]; then
+		! mounted "$(readlink -m -- "$1")" || die "mv: cannot move '$1' to '$3': Device or resource busy"
+		! [ -e "$3/$name" ] || die "mv: cannot overwrite '$3/$name': File exists"
+		[ -d "$3" ] || mkdir -m 0700 -- "$3" || exit 1
+		mv -T -- "$1" "$3/$name" || exit 1
+	fi
+	mv -fT -- "$parent/.$name.new" "$1" || exit 1
+	restore_labels "$parent"
+	sync -- "$parent" || exit 1
 }
 
 sums_in() { # DIRECTORY: prints the name and the checksum of each file, sorted

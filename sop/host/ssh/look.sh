@@ -76,12 +76,26 @@ has_symlink() {
 	return 1
 }
 
-real_path() { # KIND NUMBER PATH
-	has_symlink "$3" || return 0
-	r=$(readlink -f -- "$3" 2>/dev/null) && case $r in
-	*"$newline"*) ;;
-	*) result "$1" "$2" real "$r" ;;
+path_result() { # KIND NUMBER WORD PATH: a result is one line
+	case $4 in
+	'' | *"$newline"*) ;;
+	*) result "$@" ;;
 	esac
+}
+
+real_path() { # KIND NUMBER PATH [-m]: with -m, any part of the path may be missing
+	has_symlink "$3" || return 0
+	path_result "$1" "$2" real "$(readlink "${4:--f}" -- "$3" 2>/dev/null)"
+}
+
+wal_link() { # NUMBER PATH: an absolute target is reported as it is written
+	[ -L "$2" ] || return 0
+	r=$(readlink -- "$2" 2>/dev/null)
+	case $r in
+	/*) ;;
+	*) r=$(readlink -m -- "$2" 2>/dev/null) ;;
+	esac
+	path_result dir "$1" link "$r"
 }
 
 # stats PATH...: it keeps its output in $file_stats, and a variable cannot hold NUL bytes
@@ -169,12 +183,13 @@ dirs() { # LIMIT PATH FINGERPRINT...: LIMIT is the most bytes of the listing, or
 	while [ "$n" -lt "$count" ]; do
 		d=$1 fingerprint=$2
 		shift 2
-		real_path dir "$n" "$d"
+		real_path dir "$n" "$d" -m
 		if ! exists dir "$n" "$d"; then
 			:
 		elif [ "$steady" ] && in_stats "$fingerprint"; then
 			result dir "$n" same
 		elif needs_mounts=y && [ -d "$d" ]; then
+			wal_link "$n" "$d/member/wal"
 			if can_list "$d" && can_list "$d/member" && can_list "$d/member/wal" && can_list "$d/wal"; then
 				result dir "$n" listed
 				set -- "$@" "$d"
@@ -202,6 +217,18 @@ dirs() { # LIMIT PATH FINGERPRINT...: LIMIT is the most bytes of the listing, or
 	[ "$needs_mounts" ] || return 0
 	begin mounts 0 are
 	cat /proc/self/mountinfo
+	end
+}
+
+file_systems() {
+	begin filesystems 0 are
+	cat /proc/self/mounts
+	end
+}
+
+mentions() { # ARGUMENT...: the words and the paths, for grep
+	begin mentions 0 are
+	timeout 2 grep -rlZsIwF -D skip "$@" 2>/dev/null
 	end
 }
 

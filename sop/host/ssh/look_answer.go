@@ -57,7 +57,6 @@ type reading struct {
 	files    []int          // indexes of the files in heads
 	cached   map[int][]byte // contents of the unchanged files, by index
 	heads    []byte
-	reals    map[string]string // resolved paths of directories
 	at       map[string]string // the existing part of each directory's path
 	spaces   map[string]int64
 	listed   map[string]bool // whether find has reported each directory that it was given
@@ -73,7 +72,7 @@ type reading struct {
 
 func (a *reading) prepare() {
 	q, f := a.q, &a.facts
-	a.stats, a.reals, a.at = map[string]fileStat{}, map[string]string{}, map[string]string{}
+	a.stats, a.at = map[string]fileStat{}, map[string]string{}
 	a.sameDirs = map[string]bool{}
 	a.unitText, a.cached = map[string]unitFiles{}, map[int][]byte{}
 	a.spaces, a.inodes, a.listed = map[string]int64{}, map[string]int{}, map[string]bool{}
@@ -215,6 +214,16 @@ func (a *reading) line(l string, content []byte) error {
 			}
 		}
 		return nil
+	case "filesystems":
+		a.fileSystems(string(content))
+		return nil
+	case "mentions":
+		err := records(content, 1, func(r []string) error {
+			a.facts.Mentions = append(a.facts.Mentions, r[0])
+			return nil
+		})
+		slices.Sort(a.facts.Mentions)
+		return err
 	case "user":
 		name, err := asked(a.q.Users, i)
 		if err == nil {

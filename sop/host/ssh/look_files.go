@@ -73,7 +73,11 @@ func (a *reading) dir(i int, word, value string, head []byte) error {
 	d := a.facts.Dirs[name]
 	switch word {
 	case "real":
-		a.reals[name] = value
+		if value != path.Clean(name) {
+			d.Real = value
+		}
+	case "link":
+		d.WALLink = path.Clean(value)
 	case "same":
 		if _, cached := a.known.recent.dirs[name]; !cached || !a.steady {
 			return fmt.Errorf("%s is reported as unchanged, but was never listed", name)
@@ -224,10 +228,7 @@ func (a *reading) combine() error {
 		if d.Problem != "not a directory" {
 			d.FreeBytes = a.spaces[a.at[name]]
 		}
-		real := a.reals[name]
-		if real == "" {
-			real = path.Clean(name)
-		}
+		real := cmp.Or(d.Real, path.Clean(name))
 		d.Mount = d.Exists && slices.Contains(a.mounts, real)
 		for _, m := range a.mounts {
 			if in, below := strings.CutPrefix(m, real+"/"); below && d.Exists && !strings.HasPrefix(in, host.AsidePrefix) {
@@ -283,6 +284,16 @@ func split0(text []byte) []string {
 		return nil
 	}
 	return strings.Split(strings.TrimSuffix(string(text), "\x00"), "\x00")
+}
+
+// fileSystems parses /proc/self/mounts.
+func (a *reading) fileSystems(text string) {
+	for l := range strings.Lines(text) {
+		if f := strings.Fields(l); len(f) > 2 {
+			m := host.Mount{Source: unescaped(f[0]), Path: unescaped(f[1]), Type: f[2]}
+			a.facts.Mounts = append(a.facts.Mounts, m)
+		}
+	}
 }
 
 // unescaped decodes the octal escapes of /proc/self/mountinfo.

@@ -102,6 +102,10 @@ func (s *script) askFiles(q host.Question, known cache) {
 		s.callIfAny("dirs", append([]string{known.listingLimit(q.Dirs)}, known.recent.dirs.withFingerprints(q.Dirs)...))
 		s.callIfAny("free_space", q.Dirs)
 	}
+	if q.Mounts {
+		s.call("file_systems")
+	}
+	s.askMentions(q.Search)
 	for i, u := range q.Users {
 		s.call("user", strconv.Itoa(i), u, ownerField(u))
 	}
@@ -113,6 +117,17 @@ func (s *script) askFiles(q host.Question, known cache) {
 			*s = append(*s, "glob "+strconv.Itoa(i)+" "+globbed(g))
 		}
 	}
+}
+
+func (s *script) askMentions(search host.Search) {
+	if len(search.Words) == 0 || len(search.Paths) == 0 {
+		return
+	}
+	call := []string{"mentions"}
+	for _, word := range search.Words {
+		call = append(call, "-e", word)
+	}
+	s.call(slices.Concat(call, []string{"--"}, search.Paths)...)
 }
 
 func (s *script) askNetwork(q host.Question, recent *recentAnswer) {

@@ -160,3 +160,49 @@ func TestCopyDir(t *testing.T) {
 		require.ErrorContains(t, m.Do(t.Context(), a), "are the same file")
 	})
 }
+
+func TestLinkDir(t *testing.T) {
+	t.Parallel()
+	eachShell(t, func(t *testing.T, r *rig) {
+		m := r.machine()
+		r.shell("mkdir -p /data/etcd/member/wal /data/disk/wal")
+		r.write("/data/etcd/member/wal/0.wal", "old", 0o600)
+		r.write("/data/disk/wal/0.wal", "new", 0o600)
+		a := host.LinkDir{Path: "/data/etcd/member/wal", Target: "/data/disk/wal", Aside: host.AsidePath("/data/etcd", "1")}
+		look := func() map[string]host.Dir {
+			facts, err := m.Look(t.Context(), host.Question{Dirs: []string{"/data/etcd", a.Path, a.Path + "/no/such"}})
+			require.NoError(t, err)
+			return facts.Dirs
+		}
+		do(t, m, a)
+		do(t, m, a)
+		dirs := look()
+		require.Equal(t, a.Target, dirs["/data/etcd"].WALLink)
+		require.Equal(t, a.Target, dirs[a.Path].Real)
+		require.Equal(t, a.Target+"/no/such", dirs[a.Path+"/no/such"].Real)
+		require.Equal(t, "old", r.read(a.Aside+"/wal/0.wal"))
+
+		loop := host.LinkDir{Path: a.Target, Target: a.Path, Aside: a.Aside}
+		require.ErrorContains(t, m.Do(t.Context(), loop), "are the same file")
+
+		do(t, m, host.CopyDir{From: a.Target, Path: a.Path, Work: host.AsidePath("/data/etcd", "copy")})
+		dirs = look()
+		require.Empty(t, dirs["/data/etcd"].WALLink, "a copy replaces the link")
+		require.Equal(t, "new", string(dirs[a.Path].WALHead))
+		require.Equal(t, "new", r.read(a.Target+"/0.wal"))
+	})
+}
+
+func TestMountsAndSearch(t *testing.T) {
+	t.Parallel()
+	eachShell(t, func(t *testing.T, r *rig) {
+		r.shell("mkdir -p /data/conf")
+		r.write("/data/conf/it's listed", "url = https://10.0.0.1:2379/v3\n", 0o644)
+		r.write("/data/conf/other", "110.0.0.1:2379 10.0.0.1:23790 10a0a0a1:2379\n", 0o644)
+		search := host.Search{Paths: []string{"/data/conf", "/data/missing"}, Words: []string{"10.0.0.1:2379"}}
+		facts, err := r.machine().Look(t.Context(), host.Question{Mounts: true, Search: search})
+		require.NoError(t, err)
+		require.Equal(t, []string{"/data/conf/it's listed"}, facts.Mentions)
+		require.Contains(t, facts.Mounts, host.Mount{Path: "/proc", Type: "proc", Source: "proc"})
+	})
+}

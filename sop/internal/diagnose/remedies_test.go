@@ -105,6 +105,10 @@ func remedyCases() map[string]func(c *remedyCase) {
 		"data-dir-differs":     func(c *remedyCase) { c.Ask("etcd_data: /data/other") },
 		"layout-differs":       func(c *remedyCase) { c.setVars("etcd_conf: /etc/etcd/other.conf") },
 		"inventory-urls-wrong": func(c *remedyCase) { c.Ask("etcd_peer_port: 2390") },
+		"member-outside-unit": func(c *remedyCase) {
+			m := c.World.Machines[fake.Hosts[0]]
+			m.ByHand, c.byHand = true, m.Kill
+		},
 		"rollout-unfinished": func(c *remedyCase) {
 			c.Ask("etcd_peer_port: 2390")
 			c.KillAt(fake.RollOut(), "edit etcd.conf: close the old ports")
@@ -361,7 +365,7 @@ func TestEveryDiagnosisHasATestOfItsRemedy(t *testing.T) {
 	}
 	notes := []string{"voter-count", "slow-disk", "data-set-aside", "endpoints-overridden", "former-host-unreachable", // they have no remedy
 		"slow-peer-link", "database-fragmented", "auto-compaction-off", "run-in-progress", "leader-changes", "requests-failing", "open-files-high",
-		"member-name-shared"}
+		"playbook-undoes-value", "member-name-shared"}
 	untested := slices.DeleteFunc(diagnose.DiagnosisIDs(), func(id string) bool { return slices.Contains(tested, id) || slices.Contains(notes, id) })
 	require.Empty(t, untested, "add a case to remedyCases, or a scenario to suite diagnosis")
 }

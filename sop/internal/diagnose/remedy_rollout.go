@@ -7,6 +7,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -28,7 +29,8 @@ func continueRollout(v view.View, all []Diagnosed) []Diagnosed {
 	isAdvised := slices.ContainsFunc(all, func(d Diagnosed) bool {
 		return d.Condition() == "" && isRemedy(d.Remedy, rollout)
 	})
-	if !isAdvised || !rolloutHasBegun(v) || WouldRefuse(v, rollout) != nil {
+	addsMove := !isRemedy([]advice.Command{step.RollOutSettings(v)}, rollout)
+	if !isAdvised || addsMove || !rolloutHasBegun(v) || WouldRefuse(v, rollout) != nil {
 		return all
 	}
 	started := hostsStartedBy(v, rollout)

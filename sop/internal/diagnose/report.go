@@ -3,6 +3,7 @@ package diagnose
 import (
 	"cmp"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -223,6 +224,12 @@ func setAsideNotes(v view.View) []string {
 		for _, d := range view.DataDirs(v.Spec(h.Name)) {
 			for _, a := range h.Facts.Dirs[d].Aside {
 				all = append(all, fmt.Sprintf("set aside on %s: %s, %s, %v old", h.Name, a.Path, textfmt.Bytes(a.Bytes), v.Taken.Sub(a.Since).Round(time.Minute)))
+			}
+		}
+		for _, a := range view.OldCopiesOn(v, h.Name) {
+			if !slices.Contains(view.DataDirs(v.Spec(h.Name)), path.Dir(a.Path)) {
+				all = append(all, fmt.Sprintf("old copy on %s, which the member does not need: %s, %s",
+					h.Name, a.Path, textfmt.Bytes(a.Bytes)))
 			}
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -24,6 +25,11 @@ func inventoryRules() []Rule {
 		{ID: "rollout-unfinished", Severity: advice.SeverityWarning, detect: unfinishedRollouts,
 			isUnfinishedChange: true,
 			Cause:              "A change of ports or directories was interrupted, or a client still needs an old port."},
+		{ID: "playbook-undoes-value", Severity: advice.SeverityInfo, detect: undoneValues,
+			Cause: "The tool that installed etcd would replace one of a member's values at its next run."},
+		{ID: "member-outside-unit", Severity: advice.SeverityWarning, detect: membersOutsideUnits,
+			explains: []string{safeguard.InUnit},
+			Cause:    "A member was started by hand. systemd cannot stop it, and does not start it again after a crash."},
 	}
 }
 
@@ -54,7 +60,7 @@ func notRolledOut(v view.View, variables ...string) []advice.Finding {
 	}
 	cause := "The inventory has other values than the members. If it is right, roll them out. " +
 		"If the members are right, put their values in " + v.Inventory.Path + "."
-	if rolloutHasBegun(v) {
+	if view.RolloutHasBegun(v) {
 		cause = "A rollout of the inventory's values has begun, and is not finished."
 	}
 	return []advice.Finding{{

@@ -117,7 +117,7 @@ func settingsDrift(v view.View) []advice.Finding {
 			names = append(names, c.Key.Name)
 		}
 	}
-	f := advice.Finding{When: advice.Afterwards(), Remedy: []advice.Command{advice.RollOut()}}
+	f := advice.Finding{When: advice.Afterwards(), Remedy: []advice.Command{step.RollOutSettings(v)}}
 	var texts []string
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 		k := settings.Lookup(name)
@@ -161,7 +161,7 @@ func differingSettings(v view.View) []advice.Finding {
 	}
 	return []advice.Finding{{Severity: severity, Message: "members differ from each other: " + strings.Join(texts, "; "),
 		Manual: "Put the right values into " + plan.ExtraConfigVariable + " in the inventory. Copy a file that differs from the member that has the right one.",
-		When:   advice.OnlyIf("the inventory has the right values"), Remedy: []advice.Command{advice.RollOut()}}}
+		When:   advice.OnlyIf("the inventory has the right values"), Remedy: []advice.Command{step.RollOutSettings(v)}}}
 }
 
 // hostsAwaitingRestart compares the settings of each running member with those of its next start.

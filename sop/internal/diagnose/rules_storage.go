@@ -12,6 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -109,8 +110,8 @@ func noSpace(v view.View) []advice.Finding {
 		f.Manual, f.Remedy = "Only root can read its quota.", []advice.Command{advice.StatusAsRoot()}
 		return []advice.Finding{f}
 	}
-	if procedure.InventoryQuotaFits(v) && WouldRefuse(v, advice.RollOut()) == nil {
-		f.Remedy = []advice.Command{advice.RollOut(), disarm}
+	if procedure.InventoryQuotaFits(v) && WouldRefuse(v, step.RollOutSettings(v)) == nil {
+		f.Remedy = []advice.Command{step.RollOutSettings(v), disarm}
 		return []advice.Finding{f}
 	}
 	if manual, restart := adviseOwnQuota(v, r.Host); restart != nil && WouldRefuse(v, restart[0]) == nil {
@@ -127,7 +128,7 @@ func noSpace(v view.View) []advice.Finding {
 	f.Remedy, f.Loses = adviseShrink(v, 0, procedure.MaxQuotaShare)
 	switch n := len(f.Remedy); {
 	case n == 0 && procedure.InventoryQuotaFits(v):
-		f.Remedy = []advice.Command{advice.RollOut(), disarm} // status says why it would be refused
+		f.Remedy = []advice.Command{step.RollOutSettings(v), disarm} // status says why it would be refused
 	case n == 0:
 		f.Manual = procedure.LiveKeysAdvice(v, v.LookAt(r.Host))
 	case f.Remedy[n-1].Calls(advice.TargetDefrag):
@@ -164,7 +165,7 @@ func nearlyFull(v view.View) []advice.Finding {
 	l := v.LookAt(r.Host)
 	f := advice.Finding{Host: r.Host, Message: fmt.Sprintf("the database on %s takes %s of its quota of %s", r.Host, textfmt.Bytes(l.DBSize), textfmt.Bytes(procedure.QuotaOfMember(v, l)))}
 	if procedure.InventoryQuotaFits(v) {
-		f.Remedy = []advice.Command{advice.RollOut()}
+		f.Remedy = []advice.Command{step.RollOutSettings(v)}
 		return []advice.Finding{f}
 	}
 	// Watchers that are a little behind survive this.

@@ -26,13 +26,30 @@ func setAsideNotes(p plan.Plan, v view.View) []string {
 		}
 		for _, aside := range view.HostOrZero(v, on.Host).Facts.Dirs[a.Path].Aside {
 			if path.Base(aside.Path) == host.AsidePrefix+a.Stamp {
-				notes = append(notes, fmt.Sprintf("Data set aside on %s: %s", on.Host, aside.Path))
+				notes = append(notes, setAsideNote(on.Host, aside.Path))
 			}
 		}
 	}
 	if len(notes) > 0 && view.IsPigstySite(v) {
 		notes = append(notes, "Pigsty's etcd-rm.yml deletes the data directory, "+
 			"including what was set aside in it. To keep that data, copy it elsewhere first.")
+	}
+	return notes
+}
+
+func setAsideNote(name, at string) string { return fmt.Sprintf("Data set aside on %s: %s", name, at) }
+
+// oldCopyNotes names the copies that a rollout has left in the directories from which it moved the data.
+func oldCopyNotes(p plan.Plan, v view.View, named []string) (notes []string) {
+	for _, s := range p.Steps() {
+		if s.ID != plan.StepFinishRollout {
+			continue
+		}
+		for _, c := range view.OldCopiesOn(v, s.Host) {
+			if !slices.Contains(named, setAsideNote(s.Host, c.Path)) {
+				notes = append(notes, fmt.Sprintf("Old copy, which the member does not need, on %s: %s", s.Host, c.Path))
+			}
+		}
 	}
 	return notes
 }
@@ -54,6 +71,7 @@ func unrestorableNotes(p plan.Plan, v view.View) []string {
 // or not it reached its goal. v is the last observation.
 func ClosingNotes(p plan.Procedure, pl plan.Plan, v view.View) []string {
 	notes := setAsideNotes(pl, v)
+	notes = append(notes, oldCopyNotes(pl, v, notes)...)
 	if plan.TraitsOf(p).OnlySaves {
 		notes = append(notes, unrestorableNotes(pl, v)...)
 	}

@@ -112,6 +112,11 @@ func (e PlanEffects) safeguardsFor(v view.View, a plan.Act) (needs []plan.Safegu
 			needs = append(needs, e.survivesStop(t.Host))
 		}
 	}
+	on, _ := a.(plan.On)
+	stops := guard.IsEtcdUnit(v, on) && (t.Kind == plan.ActStopEtcd || t.Kind == plan.ActRestartEtcd)
+	if stops && !slices.Contains(e.removed, t.Host) { // a removed member exits by itself
+		needs = append(needs, guard.RunsInUnit(t.Host))
+	}
 	if (t.FoundsCluster || t.Kind == plan.ActRemoveFromInventory && e.noCluster) && plan.RuleApplies(plan.RuleOneCluster, v) {
 		needs = append(needs, NoSecondCluster())
 	}
@@ -252,7 +257,9 @@ func UnusedWALDir(v view.View, s view.MemberState) string {
 	in, dirs := view.InstallationOn(v, s.Host), view.HostOrZero(v, s.Host).Facts.Dirs
 	used := cmp.Or(in.NextWALDir, in.NextDataDir)
 	for _, dir := range slices.Sorted(maps.Keys(dirs)) {
-		if who, err := view.Identify(dirs[dir].WALHead); err == nil && who == s.Owner && dir != used && config.LogIn(dir) != used {
+		real := cmp.Or(dirs[dir].WALLink, view.RealPath(v, s.Host, dir))
+		isUsed := dir == used || config.LogIn(dir) == used || real == used || real == config.LogIn(used)
+		if who, err := view.Identify(dirs[dir].WALHead); err == nil && who == s.Owner && !isUsed {
 			return dir
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -269,9 +270,33 @@ func (r *run) undoActions(ctx context.Context, v view.View, name string, c state
 		acts = append(acts, plan.RestorePeerURL{ID: c.Member, Host: name, URL: c.PeerURL})
 	}
 	if c.Restarts {
+		acts = append(acts, undoWALLink(v, name, c)...)
 		obstacle = r.whyUnsafeToStart(v, name, c)
 	}
 	return acts, obstacle, nil
+}
+
+// undoWALLink gives a stopped member its WAL back in the old place, if member/wal leads to a copy that it
+// has not written to. The new place may be why it does not start.
+func undoWALLink(v view.View, name string, c statedir.Change) []plan.Act {
+	restored, _ := filesAfterUndo(v, name, c).Resolve() // whyUnsafeToStart reports the error
+	dataDir := path.Dir(path.Dir(view.PathsInUse(v, name, restored.Values)[0]))
+	link, dirs := member.DefaultWALDir(dataDir), view.HostOrZero(v, name).Facts.Dirs
+	for _, m := range view.RolloutOn(v, name).Moves {
+		_, isCopy := view.RolloutOn(v, name).Copied[m.To.Path]
+		isLinked := view.WALLinkAt(v, name, link) != "" && view.RealPath(v, name, link) == view.RealPath(v, name, m.To.Path)
+		isUnused := isCopy && !view.CopyWasUsed(v, name, m.To.Path) && guard.UnitStopped(name)(v) == nil
+		work, owner := host.AsidePath(dataDir, "copy"), step.DataDirectory(v, name, dataDir)
+		switch {
+		case !isLinked || !isUnused || m.To.Path == link:
+		case m.From.Path == link:
+			back := host.CopyDir{From: m.To.Path, Path: link, Work: work, Owner: owner.Owner, Group: owner.Group}
+			return []plan.Act{plan.On{Host: name, Act: back}}
+		case dirs[m.From.Path].WAL && !view.IsOlderCopy(dirs[m.From.Path], dirs[m.To.Path]):
+			return []plan.Act{plan.On{Host: name, Act: host.LinkDir{Path: link, Target: m.From.Path, Aside: work}}}
+		}
+	}
+	return nil
 }
 
 // whyOldBinaryFails returns why the binary that a change has replaced would not start, or "". If no member

@@ -167,6 +167,11 @@ func (r *run) confirm() (err error) {
 	if r.result.Patch, err = r.plan.Patch(r.view); err != nil {
 		return err
 	}
+	if changes := plan.QuestionOf(r.plan); len(changes) > 0 && r.Ask != nil {
+		if err := r.Ask(changes); err != nil {
+			return err
+		}
+	}
 	switch {
 	case r.plan.Consent == nil:
 		return nil
@@ -192,14 +197,14 @@ func (r *run) lock(ctx context.Context) error {
 // replan observes, plans and guards again while the run holds the lock. Another etcdrill process
 // may have made changes during the wait for confirmation or for the lock.
 func (r *run) replan(ctx context.Context) error {
-	confirmed := r.plan.Consent
+	confirmed, answered := r.plan.Consent, plan.QuestionOf(r.plan)
 	if err := r.observeUnderLock(ctx); err != nil {
 		return err
 	}
 	if err := r.makePlan(); err != nil {
 		return err
 	}
-	if err := cmp.Or(r.checkConfirmed(confirmed), r.checkReviewed()); err != nil {
+	if err := cmp.Or(r.checkConfirmed(confirmed), r.checkAnswered(answered), r.checkReviewed()); err != nil {
 		r.result.Plan, r.result.View = r.plan, r.view // the caller prints the new plan
 		return err
 	}
@@ -238,6 +243,14 @@ func (r *run) checkConfirmed(confirmed *plan.Consent) error {
 	}
 	return fmt.Errorf("%w during the wait for confirmation or for the lock: the confirmation code is now %s",
 		ErrPlanChanged, needed.Code)
+}
+
+// checkAnswered returns ErrPlanChanged if the plan has other changes than the user was asked about.
+func (r *run) checkAnswered(answered []string) error {
+	if r.Ask == nil || slices.Equal(answered, plan.QuestionOf(r.plan)) {
+		return nil
+	}
+	return fmt.Errorf("%w during the wait for the answer or for the lock", ErrPlanChanged)
 }
 
 // act runs the steps, and rolls back a change after which a member does not serve.

@@ -28,6 +28,8 @@ type Runner struct {
 	Expect string
 	// Agree asks for confirmation; if it is nil, nothing is confirmed.
 	Agree func(plan.Consent) error
+	// Ask lets the user decline before data moves or a port changes; if it is nil, the run goes ahead.
+	Ask func(changes []string) error
 	// Poll is the pause between two observations during a wait.
 	Poll time.Duration
 	// Point is called at each kill point, so that tests can kill the run there.

@@ -41,6 +41,9 @@ func startAfter(pl plan.Plan, v view.View, a plan.Act) (observe.NextStart, bool)
 	later := slices.DeleteFunc(pl.Steps(), func(s plan.Step) bool {
 		return plan.HostOfAct(s.Act) != on.Host || s.Until(v) == nil
 	})
+	if at := slices.IndexFunc(later, func(s plan.Step) bool { return s.ID == plan.StepStart }); at >= 0 {
+		later = later[:at]
+	}
 	next.Files = guard.ReaderAfterWrites(v, on.Host, later)
 	if copies {
 		next.Program = copied.From

@@ -195,7 +195,7 @@ func (p *Process) walDir() string {
 	if p.Conf.WALDir != "" {
 		return p.Conf.WALDir
 	}
-	return path.Join(p.Conf.DataDir, "member/wal")
+	return p.M.follow(path.Join(p.Conf.DataDir, "member/wal"))
 }
 
 // beginsLog reports whether the process can create a WAL in a separate WAL directory. etcd

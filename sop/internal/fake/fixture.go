@@ -436,6 +436,7 @@ func (g *Rig) normal(ca []byte, m *Machine, p string, n *Node) string {
 		}
 	default:
 		content = "\n" + tokenPattern.ReplaceAllString(string(n.Content), "TOKEN")
+		content = stampPattern.ReplaceAllString(content, ".removed-STAMP")
 	}
 	return fmt.Sprintf("%s %s %s", name, what, strings.ReplaceAll(strings.TrimSpace(content), "\n", "\n    | "))
 }

@@ -215,6 +215,7 @@ type Machine struct {
 	Files        map[string]*Node
 	Users        map[string]bool
 	Mounts       map[string]bool
+	Disks        []host.Mount    // the file systems besides /
 	Env          []string        // the unit's Environment=
 	Unresponsive map[string]bool // host:port pairs that it cannot connect to
 	Claim        host.Claim
@@ -235,6 +236,7 @@ type Machine struct {
 	patient  bool   // TimeoutStartSec=infinity is in effect
 	Broken   int    // if not 0, each process exits at once with this status
 	Proc     *Process
+	ByHand   bool   // Proc was started from a shell, so that systemd does not know it
 	log      string // the last line that etcd has logged
 	ForceNew bool   // the next start has force-new-cluster
 	Failed   bool
@@ -445,6 +447,7 @@ func (m *Machine) Unit() host.Unit {
 	}
 	u.Stale = m.Known != m.UnitFiles()
 	switch p := m.Proc; {
+	case m.ByHand:
 	case p != nil:
 		u.PID, u.Since = p.Pid, p.Since.Add(m.Skew)
 		switch {
@@ -571,6 +574,7 @@ func (h *Host) Look(ctx context.Context, q host.Question) (host.Facts, error) {
 		f.Trials = append(f.Trials, m.try(t))
 	}
 	m.lookAtClients(q, &f)
+	m.lookAround(q, &f)
 	if h.Op.Plain {
 		m.hide(&f)
 	}
@@ -692,6 +696,11 @@ func (m *Machine) File(p string) host.File {
 }
 
 func (m *Machine) DirFacts(p string) host.Dir {
+	if real := m.follow(p); real != p {
+		d := m.DirFacts(real)
+		d.Real = real
+		return d
+	}
 	n := m.Files[p]
 	d := host.Dir{Mount: m.Mounts[p], FreeBytes: m.Free}
 	if n == nil || !n.dir {
@@ -721,7 +730,10 @@ func (m *Machine) DirFacts(p string) host.Dir {
 			d.Changed = written
 		}
 	}
-	for _, wal := range []string{path.Join(p, "member/wal"), path.Join(p, "wal"), p} {
+	if link := m.Files[path.Join(p, "member/wal")]; link != nil {
+		d.WALLink = link.link
+	}
+	for _, wal := range []string{m.follow(path.Join(p, "member/wal")), path.Join(p, "wal"), p} {
 		for _, name := range m.Entries(wal) {
 			if strings.HasSuffix(name, ".wal") {
 				d.WAL = true
@@ -829,8 +841,12 @@ func (m *Machine) Do(a host.Act) error {
 		m.Mkdir(a.Path, a.Owner, a.Group, a.Mode)
 		return nil
 	case host.SetAside:
+		a.Path = m.follow(a.Path)
 		return m.setAside(a)
+	case host.LinkDir:
+		return m.linkDir(a)
 	case host.Delete:
+		a.Path = m.follow(a.Path)
 		for _, p := range m.Under(a.Path) {
 			delete(m.Files, p)
 		}
@@ -928,7 +944,10 @@ func (m *Machine) Do(a host.Act) error {
 }
 
 func (m *Machine) copyDir(a host.CopyDir) error {
+	a.From = m.follow(a.From)
 	switch {
+	case a.From == a.Path:
+		return errors.New("they are the same file")
 	case m.Files[a.From] == nil || m.Files[path.Dir(a.Path)] == nil:
 		return errors.New("no such file or directory")
 	case m.Proc != nil:
@@ -1044,6 +1063,12 @@ func (m *Machine) Systemctl(a host.Systemctl) error {
 		return m.clientSystemctl(a)
 	}
 	m.load()
+	if m.ByHand && slices.Contains([]host.Verb{host.Start, host.Stop, host.Restart}, a.Verb) {
+		if m.Proc != nil {
+			return nil
+		}
+		m.ByHand = false
+	}
 	file := m.Files[config.UnitPath]
 	switch a.Verb {
 	case host.DaemonReload:

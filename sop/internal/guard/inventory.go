@@ -146,7 +146,11 @@ func portsRolledOut(pl plan.Plan, v view.View) plan.Safeguard {
 	})
 	pending := view.PendingChangesOf(v, varname.Port, varname.PeerPort)
 	members := view.MemberStatesWhere(v, func(s view.MemberState) bool { return s.Listed || s.Data == view.DataOwn })
-	mayBeOtherCluster := len(view.PendingChangesOf(v, varname.PeerPort)) >= len(members)
+	isRollingOut := slices.ContainsFunc(v.Wanted.Hosts, func(h inventory.Host) bool {
+		in := view.InstallationOn(v, h.Name)
+		return slices.Contains(in.Rollout.PeerPorts, view.EndpointPort(in.Wanted.PeerURL))
+	})
+	mayBeOtherCluster := len(view.PendingChangesOf(v, varname.PeerPort)) >= len(members) && !isRollingOut
 	return plan.Safeguard{
 		Name: safeguard.InventoryAgrees,
 		Show: "etcdctl member list",
@@ -183,8 +187,7 @@ func notSecondCluster() plan.Safeguard {
 				hasOtherName := h.HasSeq && v.Wanted.MemberName(h) != v.MemberName(h.Name)
 				return differs(varname.Port) && differs(varname.PeerPort) && (differs(varname.Data) || hasOtherName)
 			}
-			hasBegun := func(h inventory.Host) bool { return view.RolloutOn(v, h.Name).Member != 0 }
-			isKnownCluster := v.Admin.ClusterID != 0 || slices.ContainsFunc(v.Wanted.Hosts, hasBegun)
+			isKnownCluster := v.Admin.ClusterID != 0 || view.RolloutHasBegun(v)
 			if isKnownCluster || !slices.ContainsFunc(v.Wanted.Hosts, isUnrelated) {
 				return nil
 			}

@@ -45,7 +45,7 @@ func UnitRanFor(name string, d time.Duration) plan.Condition {
 	}
 }
 
-// UnitStartedAfter holds when etcd on a host was started after t.
+// UnitStartedAfter holds when etcd on a host was started after t, and no other process serves in its place.
 func UnitStartedAfter(name string, t time.Time) plan.Condition {
 	return func(v view.View) error {
 		h, err := view.HostFacts(v, name)
@@ -61,7 +61,7 @@ func UnitStartedAfter(name string, t time.Time) plan.Condition {
 			}
 			return err
 		}
-		return nil
+		return NotOutsideUnit(name)(v)
 	}
 }
 

@@ -41,7 +41,8 @@ func isInUse(v view.View, name, dir string) bool {
 	}
 	isAlias := facts.Dirs[used].WAL && facts.Dirs[used].Changed.Equal(facts.Dirs[dir].Changed)
 	isNamed := dir == used || dir == path.Join(used, "member", "wal")
-	return isNamed || isAlias || slices.ContainsFunc(facts.Processes[member.Program], isOpen)
+	isLink := view.IsWithin(cmp.Or(facts.Dirs[dir].WALLink, view.RealPath(v, name, dir)), used)
+	return isNamed || isAlias || isLink || slices.ContainsFunc(facts.Processes[member.Program], isOpen)
 }
 
 // DataMayBeElsewhere reports whether a member may only seem to have lost its data, because a disk is not

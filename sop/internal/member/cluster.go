@@ -38,6 +38,7 @@ type Host struct {
 
 // A Listed is an entry of the member list.
 type Listed struct {
+	ID         uint64
 	Name       string // empty until the member has started
 	PeerURLs   []string
 	ClientURLs []string
@@ -87,7 +88,8 @@ type node struct {
 	*Host
 	in      Installation
 	listed  *Listed
-	present bool // the reading is of a member, and not of a package or of leftovers
+	present bool   // the reading is of a member, and not of a package or of leftovers
+	before  Choice // see Rollout.Before; zero if the member cannot go back
 }
 
 // Installations returns the installation of each host, by inventory name.
@@ -105,6 +107,7 @@ func (c Cluster) Installations() map[string]*Installation {
 			}
 		}
 	}
+	c.readRecords(nodes)
 	c.setURLs(nodes, siblings)
 	c.setNames(nodes)
 	all := map[string]*Installation{}
@@ -119,7 +122,13 @@ func (c Cluster) Installations() map[string]*Installation {
 		}
 		n.in.Next, n.in.Problem, n.in.Running = n.Reading.Next, n.Reading.Problem, n.Reading.Running
 		n.in.NextDataDir, n.in.NextWALDir = n.Reading.NextDataDir, n.Reading.NextWALDir
-		n.in.Wanted, n.in.Rollout = n.wanted(), readRollout(n.Facts.Files[RolloutPath(n.in.Layout)])
+		if !n.in.Rollout.HasChanges() { // its layout may be known only now
+			n.readRecord()
+		}
+		if n.in.WALDir == DefaultWALDir(n.in.DataDir) {
+			n.in.WALDir = ""
+		}
+		n.in.Wanted = n.wanted()
 		all[n.Spec.Name] = &n.in
 	}
 	return all

@@ -36,7 +36,16 @@ func (in *Reading) findData(facts host.Facts, expected Installation, s Start, p 
 		in.Needed.Dirs = append(in.Needed.Dirs, nonEmpty(data, wal)...)
 	}
 	configured := func(dir string, v settings.Values) {
-		add(Absolute(dir, cmp.Or(v["data-dir"], cmp.Or(v["name"], "default")+".etcd")), Absolute(dir, v["wal-dir"]))
+		data := Absolute(dir, cmp.Or(v["data-dir"], cmp.Or(v["name"], "default")+".etcd"))
+		wal := cmp.Or(Absolute(dir, v["wal-dir"]), linkedWAL(data, facts.Dirs[data]))
+		d, isInspected := facts.Dirs[data]
+		if wal == "" && in.Origin == FromCopies && isInspected && !d.WAL { // a link may have been set aside
+			wal = config.LogIn(expected.WALDir)
+			if slices.ContainsFunc(facts.Dirs[expected.WALDir].Entries, isSegment) {
+				wal = expected.WALDir
+			}
+		}
+		add(data, wal)
 	}
 	if in.Origin == FromHost && in.Problem == nil {
 		configured(s.Dir, in.Next.Values)
@@ -71,6 +80,16 @@ func (in *Reading) findData(facts host.Facts, expected Installation, s Start, p 
 	in.DataDir, in.WALDir = candidates[max(at, 0)].DataDir, candidates[max(at, 0)].WALDir
 }
 
+// linkedWAL returns the directory outside a data directory to which its member/wal leads, or "". etcd
+// uses it if wal-dir is not set.
+func linkedWAL(data string, d host.Dir) string {
+	isInside := strings.HasPrefix(d.WALLink, cmp.Or(d.Real, data)+"/")
+	if isInside || inventory.CheckDataDir(d.WALLink) != nil {
+		return ""
+	}
+	return d.WALLink
+}
+
 // NextWALPattern matches the WAL segments that the next start reads. It is empty if they are unknown.
 func (in Installation) NextWALPattern() string {
 	dir := cmp.Or(in.Next.Values["wal-dir"], path.Join(in.NextDataDir, "member/wal"))
@@ -79,6 +98,8 @@ func (in Installation) NextWALPattern() string {
 	}
 	return path.Join(dir, "*.wal")
 }
+
+func isSegment(name string) bool { return path.Ext(name) == ".wal" }
 
 func openDirs(p host.Process) (data, wal string) {
 	for _, file := range p.Open {

@@ -6,11 +6,11 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/hostlocal"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
-	"github.com/etcdrill/etcdrill/sop/internal/varname"
 )
 
 // An endpoint is a parsed URL. It is zero for one that is not valid.
@@ -80,13 +80,24 @@ func (c Cluster) match(nodes []*node) {
 // works at another port than the inventory's is expected there until the change is rolled out.
 func (c Cluster) setURLs(nodes, siblings []*node) {
 	for _, side := range []struct {
-		portVariable, listen string
-		url                  func(*Installation) *string
-		listed               func(*Listed) []string
-	}{
-		{varname.PeerPort, "listen-peer-urls", func(in *Installation) *string { return &in.PeerURL }, func(m *Listed) []string { return m.PeerURLs }},
-		{varname.Port, "listen-client-urls", func(in *Installation) *string { return &in.ClientURL }, func(m *Listed) []string { return m.ClientURLs }},
-	} {
+		listen   string
+		url      func(*Installation) *string
+		listed   func(*Listed) []string
+		port     func(Choice) int
+		recorded func(Rollout) []int
+	}{{
+		listen:   "listen-peer-urls",
+		url:      func(in *Installation) *string { return &in.PeerURL },
+		listed:   func(m *Listed) []string { return m.PeerURLs },
+		port:     func(c Choice) int { return c.PeerPort },
+		recorded: func(r Rollout) []int { return r.PeerPorts },
+	}, {
+		listen:   "listen-client-urls",
+		url:      func(in *Installation) *string { return &in.ClientURL },
+		listed:   func(m *Listed) []string { return m.ClientURLs },
+		port:     func(c Choice) int { return c.ClientPort },
+		recorded: func(r Rollout) []int { return r.ClientPorts },
+	}} {
 		var schemes, ports []string
 		addresses, workingPorts := map[*node]string{}, map[*node]string{}
 		for _, n := range nodes {
@@ -103,7 +114,7 @@ func (c Cluster) setURLs(nodes, siblings []*node) {
 				e = declared
 			}
 			if listen := n.Reading.Values[side.listen]; e.port != "" && (listen == "" || strings.Contains(listen, ":"+e.port)) {
-				if schemes = append(schemes, e.scheme); !n.Spec.IsSet(side.portVariable) {
+				if schemes = append(schemes, e.scheme); side.port(n.asked()) == 0 {
 					ports = append(ports, e.port)
 				}
 			}
@@ -125,10 +136,14 @@ func (c Cluster) setURLs(nodes, siblings []*node) {
 			if !n.Spec.IsSet("etcd_scheme") {
 				e.scheme = majority(schemes, e.scheme)
 			}
-			if !n.Spec.IsSet(side.portVariable) {
+			proven := provenPort(nodes, side.listen, side.recorded(n.in.Rollout), side.port(n.in.Rollout.Before))
+			switch asked := side.port(n.asked()); {
+			case c.Relocate && proven != 0:
+				e.port = strconv.Itoa(proven)
+			case asked != 0:
+				e.port = cmp.Or(workingPorts[n], strconv.Itoa(asked))
+			default:
 				e.port = majority(ports, e.port)
-			} else {
-				e.port = cmp.Or(workingPorts[n], e.port)
 			}
 			if address, known := addresses[n]; known {
 				e.host = address

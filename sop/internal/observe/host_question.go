@@ -29,6 +29,7 @@ func (s *Site) hostQuestion(v view.View, spec inventory.Host, scope view.Scope, 
 	if scope.Trust {
 		addTrustQueries(&q, known)
 	}
+	askClientPorts(&q, v, spec, scope)
 	if client {
 		return q, programs
 	}
@@ -53,6 +54,7 @@ func memberQuestion(v view.View, spec inventory.Host, scope view.Scope, known vi
 	if view.HostExtrasOf(&known).FoundInstallation != nil {
 		member.Extend(&q, view.HostExtrasOf(&known).FoundInstallation.NeededPaths)
 	}
+	q.Mounts = len(view.InstallationOn(v, spec.Name).Wanted.Moves) > 0
 	if l.TLS && v.Admin.CA == "" { // only needed before a CA is created
 		q.Files = append(q.Files, config.InfraCAPath)
 	}
@@ -103,6 +105,24 @@ func askData(q *host.Question, v view.View, spec inventory.Host, scope view.Scop
 	q.Globs = slices.Concat(q.Globs, walGlobs(spec), []string{view.BackendPath(spec.DataDir)})
 	if scope.Logs {
 		q.Dirs = append(q.Dirs, view.ReplayDir(spec))
+	}
+}
+
+// searchedForEndpoints are the places of configuration files, scripts and root's environment.
+var searchedForEndpoints = []string{
+	"/etc", "/usr/local/etc", "/usr/local/bin", "/usr/local/sbin", "/var/spool/cron",
+	"/root/.bashrc", "/root/.bash_profile", "/root/.profile",
+}
+
+// askClientPorts has a host try the client ports that are being changed, and search its files for the old ones.
+func askClientPorts(q *host.Question, v view.View, spec inventory.Host, scope view.Scope) {
+	if old := view.OldEndpointsOn(v, spec.Name); len(old) > 0 && scope.AllHosts {
+		q.Search = host.Search{Paths: searchedForEndpoints, Words: old}
+	}
+	for _, h := range v.Wanted.Hosts {
+		if in := view.InstallationOn(v, h.Name); scope.Reach && in.ClientURL != in.Wanted.ClientURL {
+			q.Dial = append(q.Dial, view.WithoutScheme(in.ClientURL), view.WithoutScheme(in.Wanted.ClientURL))
+		}
 	}
 }
 

@@ -45,6 +45,13 @@ func installationQuestion(in *member.Installation) host.Question {
 			q.Dirs = append(q.Dirs, parent)
 		}
 	}
+	if in.WALDir != "" { // it is to be a link
+		q.Dirs = append(q.Dirs, member.DefaultWALDir(in.DataDir))
+	}
+	if len(in.Wanted.Moves) > 0 {
+		q.Files, q.Globs = append(q.Files, view.Fstab), append(q.Globs, view.EnabledMountUnits)
+	}
+	q.Dirs = append(q.Dirs, in.Rollout.OldCopies...)
 	if in.TLS {
 		q.Files, q.Sums = append(q.Files, in.CA, in.Cert), []string{in.Key}
 	}

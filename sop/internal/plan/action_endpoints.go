@@ -3,6 +3,7 @@ package plan
 import (
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -167,16 +168,31 @@ func editPeers(in *member.Installation, content []byte, peers []config.Peer) ([]
 	return in.Edit(content, changes)
 }
 
+// withOwnPort gives some endpoints in a text the wanted port of the member on a host.
+func withOwnPort(v view.View, name string, content []byte, endpoints []string) []byte {
+	for _, e := range endpoints {
+		address := view.WithoutScheme(e)
+		content = []byte(member.ReplaceWord(string(content), address, atWantedPort(v, name, address)))
+	}
+	return content
+}
+
+// etcdctlEndpoints matches etcdctl's variable in a member's environment file, where kubespray has it.
+var etcdctlEndpoints = regexp.MustCompile(`(?m)^(?:export +)?ETCDCTL_ENDPOINTS=.*`)
+
+// editEtcdctlEndpoints replaces the old client ports in that variable.
+func editEtcdctlEndpoints(v view.View, name string, content []byte) []byte {
+	return etcdctlEndpoints.ReplaceAllFunc(content, func(line []byte) []byte {
+		return withOwnPort(v, name, line, view.OldEndpointsOn(v, name))
+	})
+}
+
 // editPatroniEndpoints updates the endpoints in a Patroni file. Where the file has room for one
 // member only, a running one is preferred.
 func editPatroniEndpoints(v view.View, content []byte, a Refresh) ([]byte, error) {
 	have, _ := config.PatroniEndpoints(content) // EditPatroni reports the error
 	if followsOwnPort(v, a, have) {
-		for _, e := range have {
-			address := view.WithoutScheme(e)
-			content = []byte(member.ReplaceWord(string(content), address, atWantedPort(v, a.Host, address)))
-		}
-		return content, nil
+		return withOwnPort(v, a.Host, content, have), nil
 	}
 	endpoints := WantedEndpoints(a, v)
 	if PatroniReading(view.HostOrZero(v, a.Host), RefreshPath(a)).Etcd.ByURL {
@@ -207,6 +223,9 @@ func editPatroniEndpoints(v view.View, content []byte, a Refresh) ([]byte, error
 func RefreshedContent(v view.View, content []byte, a Refresh) ([]byte, error) {
 	switch a.File {
 	case view.EnvFile:
+		if have, _ := EndpointsIn(a.File, content); followsOwnPort(v, a, have) {
+			return withOwnPort(v, a.Host, content, have), nil
+		}
 		return config.EditClientEnv(content, WantedEndpoints(a, v))
 	case view.PatroniConf, view.PatronictlConf:
 		return editPatroniEndpoints(v, content, a)
@@ -214,6 +233,9 @@ func RefreshedContent(v view.View, content []byte, a Refresh) ([]byte, error) {
 		return clients.EditLists(content, KnownURLs(v, a.Host), WantedEndpoints(a, v))
 	case view.VIPConf:
 		return config.EditVIPManager(content, WantedEndpoints(a, v))
+	}
+	if a.AsWanted {
+		content = editEtcdctlEndpoints(v, a.Host, content)
 	}
 	return editPeers(view.InstallationOn(v, a.Host), content, WantedPeers(a, v))
 }

@@ -65,6 +65,7 @@ const (
 	ActRestoreData       ActKind = "restore-data"
 	ActReplayLog         ActKind = "replay-log"
 	ActCopyData          ActKind = "copy-data"
+	ActLinkDir           ActKind = "link-dir"
 	ActHostLock          ActKind = "host-lock" // takes or releases a host's lock
 	ActHostLog           ActKind = "host-log"  // writes a line to a host's journal
 )

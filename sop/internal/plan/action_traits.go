@@ -238,6 +238,8 @@ func hostActionTraits(a host.Act) ActionTraits {
 		return ActionTraits{Kind: ActReplayLog, CopiesData: true, FilesOnly: true, Timeout: Saving}
 	case host.CopyDir:
 		return ActionTraits{Kind: ActCopyData, CopiesData: true, FilesOnly: true, Timeout: Saving}
+	case host.LinkDir:
+		return ActionTraits{Kind: ActLinkDir, FilesOnly: true}
 	case host.Systemctl:
 		return systemctlTraits(a)
 	case host.Claim, host.Release:

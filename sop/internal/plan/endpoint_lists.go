@@ -122,10 +122,11 @@ func staysWithOwnMember(v view.View, a Refresh, endpoints []string) bool {
 	return listsOnlyOwn && IsMemberHost(v, a.Host) && !slices.Contains(a.Without, a.Host)
 }
 
-// followsOwnPort reports whether such a client is a Patroni whose member changes its port.
+// followsOwnPort reports whether such a client is a Patroni or etcdctl whose member changes its port.
 func followsOwnPort(v view.View, a Refresh, endpoints []string) bool {
 	changesPort := a.AsWanted && len(view.RolloutClientPorts(v, a.Host)) > 0
-	return changesPort && a.File == view.PatroniConf && staysWithOwnMember(v, a, endpoints)
+	canFollow := a.File == view.PatroniConf || a.File == view.EnvFile
+	return changesPort && canFollow && staysWithOwnMember(v, a, endpoints)
 }
 
 // listsOnlyLoopback reports whether endpoints lists only the member on the client's own host, by a

@@ -49,6 +49,7 @@ type Plan struct {
 
 	followUps []string // see WarnOfFollowUp
 	losesOn   []string // see WarnOfLoss
+	question  []string // see AskBefore
 }
 
 // Empty reports whether there is nothing to do.
@@ -120,6 +121,13 @@ type Step struct {
 // ErrInterrupted means that a signal, or the loss of the terminal, stopped a run before its
 // next change.
 var ErrInterrupted = errors.New("interrupted")
+
+// AskBefore makes a run ask a user at a terminal before it makes some changes. Unlike a Consent, that
+// does not stop a script.
+func AskBefore(p *Plan, changes []string) { p.question = changes }
+
+// QuestionOf returns the changes that AskBefore has set.
+func QuestionOf(p Plan) []string { return p.question }
 
 // PendingSteps returns the steps of a plan whose postcondition does not hold in v.
 func PendingSteps(p Plan, v view.View) []Step {

@@ -67,6 +67,7 @@ const (
 	StepRemoveKey        StepID = "remove-key"
 	StepSetAsideData     StepID = "set-aside-data"
 	StepCopyData         StepID = "copy-data"
+	StepLinkWAL          StepID = "link-wal"
 	StepBeginRollout     StepID = "begin-rollout"
 	StepFinishRollout    StepID = "finish-rollout"
 	StepDeleteData       StepID = "delete-data"
@@ -209,8 +210,8 @@ var stepTable = []stepEntry{
 	{StepCopyNamedFile, "copy a file that a setting names from another member"},
 	{StepSetStateExisting, "set initial-cluster-state to existing"},
 	{StepWriteUnit, "write the systemd unit"},
-	{StepMakeDropInDir, "create the directory for the join drop-in"},
-	{StepWriteDropIn, "write the drop-in that lifts the start timeout during a join"},
+	{StepMakeDropInDir, "create the directory for the unit's drop-ins"},
+	{StepWriteDropIn, "write a drop-in: it lifts the start timeout during a join, or names moved data"},
 	{StepRemoveDropIn, "remove the join drop-in"},
 	{StepBackUpConfig, "copy the configuration before it is removed, replaced or edited"},
 	{StepBackUpUnit, "copy the systemd unit before it is removed"},
@@ -219,8 +220,9 @@ var stepTable = []stepEntry{
 	{StepRemoveKey, "remove the member's private key"},
 	{StepSetAsideData, "move the member's data aside"},
 	{StepCopyData, "copy the member's data to its new directory, and verify the copy"},
+	{StepLinkWAL, "link member/wal in the data directory to a WAL that is elsewhere"},
 	{StepBeginRollout, "record on the host which ports and directories change"},
-	{StepFinishRollout, "remove that record"},
+	{StepFinishRollout, "remove that record, apart from the paths of old copies"},
 	{StepDeleteData, "delete the member's data"},
 	{StepDeleteConfigDir, "empty the configuration directory"},
 

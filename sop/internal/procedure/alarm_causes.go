@@ -7,6 +7,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -53,14 +54,14 @@ func CheckQuotaRoom(v view.View) error {
 		if !l.Answers() {
 			continue // another safeguard reports this
 		}
-		if err := checkQuotaRoomOn(v.HostOf(m), l, QuotaOfMember(v, l)); err != nil {
+		if err := checkQuotaRoomOn(v, v.HostOf(m), l, QuotaOfMember(v, l)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func checkQuotaRoomOn(h string, l view.Look, quota int64) error {
+func checkQuotaRoomOn(v view.View, h string, l view.Look, quota int64) error {
 	limit := MaxQuotaShare * float64(quota)
 	needed := fmt.Sprintf("at most %.0f %% of the quota", 100*MaxQuotaShare)
 	switch {
@@ -90,7 +91,7 @@ func checkQuotaRoomOn(h string, l view.Look, quota int64) error {
 		Needed: needed,
 		Hint: advice.Hint("run %s, then %s. If that is not enough, delete keys, "+
 			"or raise etcd_quota_backend_bytes in the inventory and run %s",
-			advice.Compact(), defragEverything(), advice.RollOut()),
+			advice.Compact(), defragEverything(), step.RollOutSettings(v)),
 	}
 }
 

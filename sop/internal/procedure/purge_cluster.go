@@ -42,13 +42,14 @@ func (p PurgeCluster) Plan(v view.View) (plan.Plan, error) {
 	var wipe []plan.Step
 	for _, spec := range guard.ReachableHosts(v) {
 		wipe = append(wipe, purgeSteps(v, spec.Name)...)
-		pl.Warnings = append(pl.Warnings, keptKeyWarnings(v, spec.Name)...)
+		pl.Warnings = slices.Concat(pl.Warnings, keptKeyWarnings(v, spec.Name), step.UnknownEndWarnings(v, spec.Name))
 	}
 	pl.Stages = append(step.SnapshotBeforeTeardown(v, p.Since), step.StopAll(v)...)
 	pl.Stages = append(pl.Stages, plan.Stage{Title: "delete the remaining files", Steps: step.InParallel(wipe)},
 		step.ForgetCluster("delete the record of the cluster"))
 	if pl = step.UnlessDone(pl, v); !pl.Empty() {
 		pl.Consent = plan.ConsentFor(v, "delete", p.String())
+		pl.Consent.Shown = append(pl.Consent.Shown, describeOldCopies(v, guard.ReachableHostNames(v)...)...)
 	}
 	return pl, nil
 }
@@ -67,6 +68,7 @@ func purgeSteps(v view.View, h string) []plan.Step {
 	l := view.LayoutOn(v, h)
 	deletesDir := ownsConfDir(v, h) && clientUsing(v, h, l.OwnDir()+"/") == ""
 	steps := slices.Concat(
+		deleteOldCopies(v, h), // before the record and the configuration, by which they are found
 		deleteData(v, h),
 		removeKey(v, h, deletesDir), // before the configuration that names it
 		removeConfig(v, h, deletesDir),
@@ -79,11 +81,50 @@ func purgeSteps(v view.View, h string) []plan.Step {
 			step.RemoveFile(plan.StepRemoveClientEnv, h, config.EnvPath, "remove etcdctl's environment"),
 		},
 	)
+	if file := member.DataDropIn(l.JoinDropInDir()); view.HostOrZero(v, h).Facts.Files[file].Exists {
+		steps = append(steps, step.RemoveFile(plan.StepRemoveDropIn, h, file, "remove "+file))
+	}
 	return append(step.Batched(steps...), step.DaemonReload(h))
 }
 
+// oldCopies returns the directories on a host that have the member's data from before a move, or a copy
+// from an unfinished one.
+func oldCopies(v view.View, h string) []string {
+	dirs, _ := step.OtherEnds(v, h)
+	deletedWhole := slices.Concat(dirs, guard.EtcdDirs(v, h))
+	for _, c := range view.OldCopiesOn(v, h) {
+		if !slices.ContainsFunc(deletedWhole, func(dir string) bool { return view.IsWithin(c.Path, dir) }) {
+			dirs = append(dirs, c.Path)
+		}
+	}
+	return dirs
+}
+
+func describeOldCopies(v view.View, hosts ...string) (lines []string) {
+	for _, h := range hosts {
+		for _, dir := range oldCopies(v, h) {
+			lines = append(lines, fmt.Sprintf("old copy on %s: %s", h, dir))
+		}
+	}
+	return plan.OncePerNote(lines, hosts)
+}
+
+func deleteOldCopies(v view.View, h string) (steps []plan.Step) {
+	for _, dir := range oldCopies(v, h) {
+		steps = append(steps, deleteDir(plan.StepDeleteData, h, dir, "delete the old copy in "+dir, guard.EtcdStopped(h)))
+	}
+	if f := view.HostOrZero(v, h).Facts.Files[member.RolloutPath(view.LayoutOn(v, h))]; len(f.Content) > 0 {
+		steps = append(steps, step.EndRecord(v, h, member.Rollout{}))
+	}
+	return steps
+}
+
 func deleteData(v view.View, h string) (steps []plan.Step) {
-	for _, dir := range guard.EtcdDirs(v, h) {
+	dirs := guard.EtcdDirs(v, h)
+	if view.WALLinkAt(v, h, member.DefaultWALDir(view.InstallationOn(v, h).DataDir)) != "" {
+		slices.Reverse(dirs) // only that link may show where the WAL is
+	}
+	for _, dir := range dirs {
 		title := "delete the contents of " + dir
 		steps = append(steps, deleteDir(plan.StepDeleteData, h, dir, title, guard.EtcdStopped(h)))
 	}

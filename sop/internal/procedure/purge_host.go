@@ -46,7 +46,7 @@ func (p PurgeHost) Plan(v view.View) (plan.Plan, error) {
 			provenNotMember(h),
 			noForeignEtcd(h),
 		},
-		Warnings: append(guard.UnrelatedDirWarnings(v, h), keptKeyWarnings(v, h)...),
+		Warnings: slices.Concat(guard.UnrelatedDirWarnings(v, h), keptKeyWarnings(v, h), step.UnknownEndWarnings(v, h)),
 		Subjects: []string{h},
 		Stages:   []plan.Stage{stage("delete the remaining files", steps...)},
 	}, v)
@@ -95,6 +95,7 @@ func (p PurgeHost) consent(v view.View) *plan.Consent {
 			left = append(left, a.Path)
 		}
 	}
+	c.Shown = append(c.Shown, describeOldCopies(v, p.Host)...)
 	if c.Code == "" && view.CheckReadableOn(v, p.Host, view.DataDirs(v.Spec(p.Host))...) == nil {
 		c.Code = plan.Digest(strings.Join(left, "\n"))
 	}

@@ -84,10 +84,12 @@ func (p ReloadConfig) Plan(v view.View) (plan.Plan, error) {
 		updateClients = append(updateClients, stage("reconnect PostgreSQL", steps...))
 		pl.Warnings = append(pl.Warnings, vips.Warnings()...)
 	}
+	pl.Stages = slices.Concat(change.begin(v), change.moveData(v))
 	if change.changesLists() {
-		pl.Stages = slices.Concat(change.moveData(v), change.applyAndOpen(v), updateClients, change.closeOldPorts(v))
+		pl.Stages = slices.Concat(pl.Stages, change.applyAndOpen(v), change.advertiseNewPorts(v), updateClients,
+			change.closeOldPorts(v))
 	} else {
-		pl.Stages = slices.Concat(change.moveData(v), updateClients, change.applyAndOpen(v))
+		pl.Stages = slices.Concat(pl.Stages, updateClients, change.applyAndOpen(v))
 	}
 	addStages(&pl, change.finish(v)...)
 	if p.Settings {
@@ -95,6 +97,9 @@ func (p ReloadConfig) Plan(v view.View) (plan.Plan, error) {
 	}
 	if p.Restart {
 		p.restartMembers(&pl, v, change)
+	}
+	if p.Settings {
+		change.announce(&pl, v)
 	}
 	if p.Settings && InventoryQuotaFits(v) {
 		allowNoSpace(pl)

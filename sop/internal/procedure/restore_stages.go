@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
@@ -50,11 +51,32 @@ func (p Restore) fenceStages(v view.View, record view.Restoring) []plan.Stage {
 		h, restored := spec.Name, health.HasRestoredData(record, v, spec)
 		stop = append(stop, skipIf(restored, step.DisableUnit(v, h), step.StopUnit(v, h))...)
 		setAside = append(setAside, skipIf(restored, step.RemoveOldConf(v, h)...)...)
+		setAside = append(setAside, handRolloutOn(v, h, record)...)
 		for _, dir := range view.DataDirs(spec) {
 			setAside = append(setAside, skipIf(restored, setOldDataAside(v, spec, dir, record))...)
 		}
 	}
 	return append(stages, stage("stop every old member", stop...), stage("set the old data aside", setAside...))
+}
+
+// handRolloutOn sets aside the other end of an unfinished move, and gives the record of the rollout to the
+// restored member. The same command then finishes the rollout.
+func handRolloutOn(v view.View, h string, restore view.Restoring) []plan.Step {
+	steps, record := step.SetOtherEndsAside(v, h, restore.Stamp)
+	if !record.HasChanges() {
+		return nil
+	}
+	record.Member, record.Copied = view.ExpectedMemberID(v.PeerURL(h), restore.Token), nil
+	return append(steps, step.WriteRecord(v, h, plan.StepBeginRollout, "record the restored member", record))
+}
+
+// linkRestoredWAL keeps the next playbook from starting a member without a WAL that is elsewhere.
+func linkRestoredWAL(v view.View, h, stamp string) []plan.Step {
+	spec := v.Spec(h)
+	if spec.WALDir == "" || !view.HasInstaller(v) {
+		return nil
+	}
+	return []plan.Step{step.LinkWAL(h, spec.DataDir, config.LogIn(spec.WALDir), stamp)}
 }
 
 func setOldDataAside(v view.View, spec inventory.Host, dir string, record view.Restoring) plan.Step {
@@ -106,6 +128,7 @@ func (p Restore) startStages(v view.View, d memberData) []plan.Stage {
 		hasData := isRestored(h, d.existsOn(v, h))
 		configure = append(configure, step.WithSafeguards(writeFounderConf(v, h, d.record.Token, formed),
 			hasData))
+		configure = append(configure, linkRestoredWAL(v, h, d.record.Stamp)...)
 		configure = slices.Concat(configure, step.UnblockStart(v, h), reloadForStart(v, h))
 		start = append(start, skipIf(formed, step.StartUnit(v, h, step.EtcdInstalled(h), hasData))...)
 		enable = append(enable, step.EnableUnit(v, h))

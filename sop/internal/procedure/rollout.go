@@ -7,22 +7,25 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/internal/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // A rollout gives the members the ports, directories and names that the inventory asks for. It takes up
-// to three rounds, and each restarts one member at a time:
+// to four rounds, and each restarts one member at a time:
 //
 //  1. Move the data. Nothing else changes with it, because a member that has run in its new directory
 //     cannot be rolled back.
-//  2. Apply the settings and the name, and open the new ports beside the old ones. The member list
-//     follows, and then the clients.
-//  3. Close the old ports.
+//  2. Apply the settings and the name, and open the new ports beside the old ones. The member list gets a
+//     new peer port once the peers reach it.
+//  3. Advertise the new client ports once the clients' hosts reach them. Then update the clients.
+//  4. Close the old ports.
 //
 // So after any step, each member serves at every URL that a peer or a client has for it.
 type rollout struct {
@@ -37,8 +40,8 @@ type memberChange struct {
 	id     uint64
 	wanted member.Wanted
 	record member.Rollout // what its host must have before the first change
-	// The edits of the three rounds. Each has no values if there is nothing to change.
-	relocate, open, close plan.EditSettings
+	// The edits of the four rounds. Each has no values if there is nothing to change.
+	relocate, open, advertise, close plan.EditSettings
 }
 
 func newRollout(v view.View, since time.Time, soak time.Duration) rollout {
@@ -49,6 +52,12 @@ func newRollout(v view.View, since time.Time, soak time.Duration) rollout {
 			r.members = slices.Insert(r.members, 0, c)
 		} else {
 			r.members = append(r.members, c)
+		}
+	}
+	if len(view.PendingChanges(v)) > 0 { // otherwise some hosts may have ended their records already
+		hosts := slices.Sorted(slices.Values(r.recordHosts()))
+		for i, c := range r.members {
+			r.members[i].record.Hosts, r.members[i].record.Before = hosts, c.wanted.Before
 		}
 	}
 	return r
@@ -66,11 +75,13 @@ func newMemberChange(v view.View, m view.Member) memberChange {
 	}
 	c.record.Moves = withNew(c.record.Moves, in.Wanted.Moves...)
 
-	opened, closed := c.portSettings(v)
+	opened, advertised, closed := c.portSettings(v)
 	maps.Copy(opened, c.identitySettings(v))
-	c.relocate = changesFrom(in.Next.Values, h, c.directorySettings(v))
+	c.relocate = changesFrom(in.Next.Values, h, c.directorySettings())
 	c.open = changesFrom(in.Next.Values, h, opened)
+	c.advertise = changesFrom(plan.WithOverrides(in.Next.Values, opened), h, advertised)
 	c.close = changesFrom(plan.WithOverrides(in.Next.Values, opened), h, closed)
+	c.record.OldCopies = c.oldCopies(v)
 	return c
 }
 
@@ -79,7 +90,7 @@ func (c memberChange) identitySettings(v view.View) settings.Values {
 	in, values := view.InstallationOn(v, c.host), settings.Values{}
 	if len(c.record.Names) > 0 {
 		values["name"] = c.wanted.Name
-		if in.Next.Values["data-dir"] == "" && c.directorySettings(v)["data-dir"] == "" {
+		if in.Next.Values["data-dir"] == "" && c.directorySettings()["data-dir"] == "" {
 			values["data-dir"] = in.DataDir // etcd's default has the name in it
 		}
 	}
@@ -113,9 +124,14 @@ func changesFrom(present settings.Values, h string, wanted settings.Values) plan
 	return a
 }
 
-func (c memberChange) hasRecord() bool {
-	r := c.record
-	return len(r.Names)+len(r.ClientPorts)+len(r.PeerPorts)+len(r.Moves) > 0
+// recordHosts returns the hosts on which more than the settings change.
+func (r rollout) recordHosts() (all []string) {
+	for _, c := range r.members {
+		if c.record.HasChanges() {
+			all = append(all, c.host)
+		}
+	}
+	return all
 }
 
 // changesLists reports whether the files that list the members have to follow.
@@ -150,7 +166,8 @@ func UnfinishedRollouts(v view.View) (hosts []string) {
 		if view.RolloutOn(v, v.HostOf(m)).Member == 0 {
 			continue
 		}
-		if c := newMemberChange(v, m); len(c.open.Values)+len(c.close.Values)+len(c.unusedDirs(v)) > 0 {
+		c := newMemberChange(v, m)
+		if len(c.relocate.Values)+len(c.open.Values)+len(c.close.Values)+len(c.unusedDirs(v)) > 0 {
 			hosts = append(hosts, c.host)
 		}
 	}
@@ -163,7 +180,7 @@ func (r rollout) safeguards(v view.View) (needs []plan.Safeguard) {
 		if c.record.Damage != nil {
 			needs = append(needs, recordReadable(c))
 		}
-		for _, a := range []plan.EditSettings{c.relocate, c.open, c.close} {
+		for _, a := range []plan.EditSettings{c.relocate, c.open, c.advertise, c.close} {
 			if len(a.Values) > 0 {
 				needs = append(needs, step.EditPossible(a))
 			}
@@ -190,14 +207,11 @@ func (r rollout) applyAndOpen(v view.View) (stages []plan.Stage) {
 	for _, c := range r.members {
 		h := c.host
 		applied := plan.All(guard.SettingsApplied(h), guard.Edited(c.open), guard.SettingsLoaded(h))
-		restartsInOtherRound := len(c.wanted.Moves)+len(c.close.Values) > 0
+		restartsInOtherRound := c.switchesDirs() || len(c.advertise.Values)+len(c.close.Values) > 0
 		var steps []plan.Step
-		if len(c.wanted.Moves) == 0 { // otherwise the first round has done this
-			steps = c.begin(v)
-		}
 		if applied(v) != nil || !restartsInOtherRound {
 			restart := restartStage(v, h, plan.All(guard.UnitStartedAfter(h, r.since), applied), r.soak)
-			steps = slices.Concat(steps, c.openSteps(v), restart.Steps)
+			steps = slices.Concat(c.openSteps(v), restart.Steps)
 		}
 		steps = append(steps, c.peerURLSteps(v, r.hosts())...)
 		stages = append(stages, stageIfAny("restart "+v.MemberName(h), steps...)...)
@@ -207,7 +221,7 @@ func (r rollout) applyAndOpen(v view.View) (stages []plan.Stage) {
 
 func (c memberChange) openSteps(v view.View) (steps []plan.Step) {
 	hasNewSettings := guard.SettingsApplied(c.host)(v) != nil
-	isFirstEdit := len(c.wanted.Moves) == 0 && (hasNewSettings || len(c.open.Values) > 0)
+	isFirstEdit := !c.switchesDirs() && (hasNewSettings || len(c.open.Values) > 0)
 	if isFirstEdit {
 		steps = step.BackUpConf(v, c.host)
 	}
@@ -231,13 +245,33 @@ func (c memberChange) describeOpen() string {
 	return "open the new ports, and set the name " + c.wanted.Name
 }
 
-// closeOldPorts is the third round.
-func (r rollout) closeOldPorts(v view.View) (stages []plan.Stage) {
+// advertiseNewPorts is the third round.
+func (r rollout) advertiseNewPorts(v view.View) (stages []plan.Stage) {
+	for _, c := range r.members {
+		if len(c.advertise.Values) == 0 {
+			continue
+		}
+		h := c.host
+		edit := step.EditSettings(v, c.advertise, "advertise the new client port")
+		edit[0].Needs = []plan.Safeguard{guard.QuorumHolds(), newClientPortsReached(r.hosts())}
+		edit[0].Until = plan.All(edit[0].Until, c.listensOnBothPorts())
+		edit[0] = plan.Reading(edit[0], fact.OtherHosts(plan.EndpointListHosts(v)...), fact.PeerLinks)
+		advertised := plan.All(edit[0].Until, guard.UnitStartedAfter(h, r.since), guard.SettingsLoaded(h))
+		steps := append(edit, restartStage(v, h, advertised, r.soak).Steps...)
+		stages = append(stages, stage("advertise the new port of "+v.MemberName(h), steps...))
+	}
+	return stages
+}
+
+// closeOldPorts is the fourth round.
+func (r rollout) closeOldPorts(v view.View) []plan.Stage {
 	closing := slices.DeleteFunc(slices.Clone(r.members), func(c memberChange) bool { return len(c.close.Values) == 0 })
-	for i, c := range closing {
+	forClients := slices.DeleteFunc(slices.Clone(closing), func(c memberChange) bool { return !c.closesClientPort() })
+	stages := r.reloadPatroni(v, forClients)
+	for _, c := range closing {
 		h := c.host
 		edit := step.EditSettings(v, c.close, "close the old ports")
-		edit[0].Needs = c.closeSafeguards(r.hosts(), i == len(closing)-1)
+		edit[0].Needs = c.closeSafeguards(r.hosts(), len(forClients) == 1)
 		closed := plan.All(guard.Edited(c.close), guard.UnitStartedAfter(h, r.since), guard.SettingsLoaded(h))
 		if len(c.open.Values) > 0 { // the values that it has now may be the final ones
 			edit[0].Until = plan.All(edit[0].Until, c.isListedAsWanted())
@@ -249,14 +283,31 @@ func (r rollout) closeOldPorts(v view.View) (stages []plan.Stage) {
 	return stages
 }
 
-// finish removes the records.
+// begin writes the records. Hosts that have none come first: a record does not count for a revert while
+// one of the hosts that it names lacks its own.
+func (r rollout) begin(v view.View) []plan.Stage {
+	var added, updated []plan.Step
+	for _, c := range r.members {
+		write := step.WriteRecord(v, c.host, plan.StepBeginRollout, "record the change", c.record)
+		switch {
+		case !c.record.HasChanges() || write.Until(v) == nil:
+		case view.RolloutOn(v, c.host).Member == 0:
+			added = append(added, write)
+		default:
+			updated = append(updated, write)
+		}
+	}
+	return stageIfAny("begin the change", append(added, updated...)...)
+}
+
+// finish ends the records.
 func (r rollout) finish(v view.View) []plan.Stage {
 	var steps []plan.Step
 	for _, c := range r.members {
-		if file := c.recordPath(v); c.hasRecord() {
-			remove := step.RemoveFile(plan.StepFinishRollout, c.host, file, "remove "+file)
-			remove.Until = plan.All(remove.Until, c.isListedAsWanted(), c.hasMoved())
-			steps = append(steps, remove)
+		if c.record.HasChanges() {
+			end := step.EndRecord(v, c.host, c.record)
+			end.Until = plan.All(end.Until, c.isListedAsWanted(), c.hasMoved())
+			steps = append(steps, end)
 		}
 	}
 	return stageIfAny("finish the change", steps...)
@@ -264,22 +315,6 @@ func (r rollout) finish(v view.View) []plan.Stage {
 
 func (c memberChange) recordPath(v view.View) string {
 	return member.RolloutPath(view.LayoutOn(v, c.host))
-}
-
-// begin writes the record, unless the host has it.
-func (c memberChange) begin(v view.View) []plan.Step {
-	write := c.record.Write(view.LayoutOn(v, c.host))
-	written := guard.HasContent(c.host, write.Path, write.Content)
-	if !c.hasRecord() || written(v) == nil {
-		return nil
-	}
-	return []plan.Step{{
-		ID:    plan.StepBeginRollout,
-		Title: "record the change in " + write.Path,
-		Host:  c.host,
-		Act:   plan.On{Host: c.host, Act: write},
-		Until: written,
-	}}
 }
 
 // isListedAsWanted holds when the member list has the wanted name and URLs.
@@ -291,5 +326,32 @@ func (c memberChange) isListedAsWanted() plan.Condition {
 				c.host, in.Name, in.PeerURL, in.ClientURL)
 		}
 		return nil
+	}
+}
+
+// announce adds to a plan what the user has to know before the change, and after it.
+func (r rollout) announce(pl *plan.Plan, v view.View) {
+	var undone, followUps []string
+	for _, u := range view.UndoneValues(v) {
+		isLinked := func(c memberChange) bool { return c.host == u.Host && c.linksWAL(v) }
+		if u.Fix != "" {
+			undone = append(undone, u.Text+"; "+u.Fix)
+		} else if !slices.ContainsFunc(r.members, isLinked) {
+			undone = append(undone, u.Text)
+		}
+	}
+	for _, c := range r.members {
+		pl.Warnings = append(pl.Warnings, c.fileSystemWarnings(v)...)
+		followUps = append(followUps, c.oldDiskWarnings(v)...)
+	}
+	if r.changesClientPorts() {
+		followUps = append(followUps, oldPortWarnings(v, *pl)...)
+	}
+	for _, text := range append(undone, followUps...) {
+		plan.WarnOfFollowUp(pl, text)
+	}
+	if len(r.members) > 0 {
+		changes := view.PendingChangesOf(v, varname.Data, varname.WALDir, varname.Port, varname.PeerPort)
+		plan.AskBefore(pl, view.DescribeChanges(changes))
 	}
 }

@@ -27,22 +27,22 @@ import (
 // to start a member from the older of the two, also in a rollback.
 
 // directorySettings returns the settings that name the new directories.
-func (c memberChange) directorySettings(v view.View) settings.Values {
-	values := settings.Values{}
-	dataDir := view.InstallationOn(v, c.host).DataDir
-	for _, m := range c.wanted.Moves {
-		switch {
-		case m.To.Path == member.DatabaseDir(m.To.Dir):
-			dataDir = m.To.Dir
-			values["data-dir"] = dataDir
-		case m.To.Path == member.DefaultWALDir(dataDir):
-			values["wal-dir"] = ""
-		default:
-			values["wal-dir"] = m.To.Path
+func (c memberChange) directorySettings() settings.Values {
+	values, w := settings.Values{}, c.wanted
+	if slices.ContainsFunc(w.Moves, func(m member.Move) bool { return m.To.HasDatabase() }) {
+		values["data-dir"] = w.DataDir
+	}
+	if slices.ContainsFunc(c.record.Moves, func(m member.Move) bool { return !m.To.HasDatabase() }) && w.DataDir != "" {
+		values["wal-dir"] = ""
+		if w.WAL.Path != member.DefaultWALDir(w.DataDir) {
+			values["wal-dir"] = w.WAL.Path
 		}
 	}
 	return values
 }
+
+// switchesDirs reports whether the member is stopped in the first round.
+func (c memberChange) switchesDirs() bool { return len(c.wanted.Moves)+len(c.relocate.Values) > 0 }
 
 // isStoppedForMove reports whether an interrupted move may have left the member stopped.
 func (c memberChange) isStoppedForMove(v view.View) bool {
@@ -63,15 +63,19 @@ func (c memberChange) hasMoved() plan.Condition {
 // moveSteps stop the member, copy its data, start it, and set the old data aside.
 func (c memberChange) moveSteps(v view.View, soak time.Duration) (steps []plan.Step) {
 	h, moved := c.host, c.hasMoved()
-	if len(c.wanted.Moves) > 0 {
-		steps = slices.Concat(c.begin(v), c.makeDirs(v), step.BackUpConf(v, h), c.stop(v), c.copyData(v), c.switchDirs(v))
+	if c.switchesDirs() {
+		steps = slices.Concat(c.makeDirs(v), step.BackUpConf(v, h), c.stop(v), c.copyData(v), c.switchDirs(v))
 	}
-	if len(steps) > 0 || c.isStoppedForMove(v) {
+	steps = append(steps, c.editUnit(v)...)
+	if c.switchesDirs() || c.isStoppedForMove(v) {
 		start := step.StartUnit(v, h)
 		start.Needs = nil // those of a new member
 		start.Until = plan.All(moved, start.Until)
 		answers := waitUntilAnswers(h, plan.All(moved, guard.MemberComesUp(h), guard.HasLeader, guard.CaughtUp(h)))
 		steps = append(steps, step.DaemonReload(h), resetFailed(v, h), start, answers, soakAfterStart(h, soak))
+	}
+	if len(c.wanted.Moves) == 0 && c.linksWAL(v) {
+		steps = append(steps, c.linkWAL(v, servesWithout(h, member.DefaultWALDir(c.wanted.DataDir))))
 	}
 	for _, dir := range c.unusedDirs(v) {
 		steps = append(steps, c.setAside(v, dir))
@@ -105,6 +109,9 @@ func (c memberChange) stop(v view.View) []plan.Step {
 }
 
 func (c memberChange) copyData(v view.View) []plan.Step {
+	if len(c.wanted.Moves) == 0 {
+		return nil
+	}
 	record := plan.RecordCopies{Host: c.host}
 	isRecorded := func(v view.View) error {
 		write := record.Write(v)
@@ -147,24 +154,44 @@ func isCopied(h string, m member.Move) plan.Condition {
 		}
 		from, to := facts.Dirs[m.From.Path], facts.Dirs[m.To.Path]
 		hasSameFiles := len(to.Entries) > 0 && slices.Equal(from.Entries, to.Entries) && bytes.Equal(from.WALHead, to.WALHead)
-		if !hasSameFiles || view.IsOlderCopy(to, from) || to.Changed.After(from.Changed) {
+		isLink := view.WALLinkAt(v, h, m.To.Path) != ""
+		if !hasSameFiles || isLink || view.IsOlderCopy(to, from) || to.Changed.After(from.Changed) {
 			return fmt.Errorf("%s on %s is not a current copy of %s", m.To.Path, h, m.From.Path)
 		}
 		return nil
 	}
 }
 
-func (c memberChange) switchDirs(v view.View) []plan.Step {
+// switchDirs makes the next start use the copies. The link comes first, so that the member never runs
+// without it.
+func (c memberChange) switchDirs(v view.View) (steps []plan.Step) {
 	var copied []plan.Condition
 	for _, m := range c.wanted.Moves {
 		copied = append(copied, isCopied(c.host, m))
 	}
-	edit := step.EditSettings(v, c.relocate, "use the new directory")[0]
-	edit.Needs = []plan.Safeguard{
+	needs := []plan.Safeguard{
 		guard.EtcdStopped(c.host),
 		{Name: safeguard.MemberData, Show: "ls -lR DATA", Holds: plan.All(copied...)},
 	}
-	return []plan.Step{edit}
+	if len(c.wanted.Moves) > 0 && c.linksWAL(v) {
+		steps = append(steps, c.linkWAL(v, needs...))
+	}
+	if len(c.relocate.Values) > 0 { // a WAL that was behind a link is back with the copy alone
+		steps = append(steps, step.WithSafeguards(step.EditSettings(v, c.relocate, "use the new directory")[0], needs...))
+	}
+	return steps
+}
+
+// linksWAL reports whether member/wal is still to become a link to the WAL. A mount point cannot.
+func (c memberChange) linksWAL(v view.View) bool {
+	w, dirs := c.wanted, view.HostOrZero(v, c.host).Facts.Dirs
+	link := member.DefaultWALDir(w.DataDir)
+	isPossible := w.DataDir != "" && w.WAL.Path != link && !slices.Contains(dirs[w.DataDir].Below, link)
+	return isPossible && (len(c.record.Moves) > 0 || view.HasInstaller(v)) && !view.HasWALLink(v, c.host)
+}
+
+func (c memberChange) linkWAL(v view.View, needs ...plan.Safeguard) plan.Step {
+	return step.LinkWAL(c.host, c.wanted.DataDir, c.wanted.WAL.Path, step.Stamp(v.Taken), needs...)
 }
 
 // finalPaths returns the directories of the database and of the WAL after the move.
@@ -172,15 +199,59 @@ func (c memberChange) finalPaths(v view.View) []string {
 	return view.PathsInUse(v, c.host, plan.WithOverrides(view.InstallationOn(v, c.host).Next.Values, c.relocate.Values))
 }
 
-// unusedDirs returns the directories of the recorded moves that have data, and are not used afterwards.
+// isInDir reports whether a path on a host is in a directory, by its name or behind symbolic links.
+func isInDir(v view.View, h, file, dir string) bool {
+	return view.IsWithin(file, dir) || view.IsWithin(view.RealPath(v, h, file), view.RealPath(v, h, dir))
+}
+
+// leftPlaces returns the places of the recorded moves whose directories the member does not use afterwards.
+// One that is, or becomes, the link to the WAL is not among them.
+func (c memberChange) leftPlaces(v view.View) []member.Place {
+	used := c.finalPaths(v)
+	if c.wanted.DataDir != "" {
+		used[1] = c.wanted.WAL.Path // a link may still lead to the old place
+	}
+	return slices.DeleteFunc(member.PlacesOf(c.record.Moves), func(p member.Place) bool {
+		isLink := view.WALLinkAt(v, c.host, p.Dir) != "" || p.Dir == member.DefaultWALDir(c.wanted.DataDir) && c.linksWAL(v)
+		isUsed := func(dir string) bool {
+			isReplaced := view.WALLinkAt(v, c.host, dir) != "" && slices.Contains(c.targetPaths(), dir)
+			return view.IsWithin(dir, p.Dir) || !isReplaced && isInDir(v, c.host, dir, p.Dir)
+		}
+		return isLink || slices.ContainsFunc(used, isUsed)
+	})
+}
+
+func (c memberChange) targetPaths() (all []string) {
+	for _, m := range c.wanted.Moves {
+		all = append(all, m.To.Path)
+	}
+	return all
+}
+
+// unusedDirs returns the directories that the member leaves, and that still have data.
 func (c memberChange) unusedDirs(v view.View) (dirs []string) {
-	for _, p := range member.PlacesOf(c.record.Moves) {
-		isUsed := slices.ContainsFunc(c.finalPaths(v), func(used string) bool { return view.IsWithin(used, p.Dir) })
-		if !isUsed && len(view.HostOrZero(v, c.host).Facts.Dirs[p.Path].Entries) > 0 {
+	for _, p := range c.leftPlaces(v) {
+		if len(view.HostOrZero(v, c.host).Facts.Dirs[p.Path].Entries) > 0 {
 			dirs = withNew(dirs, p.Dir)
 		}
 	}
-	return dirs
+	return slices.DeleteFunc(slices.Clone(dirs), func(dir string) bool { // it goes with the directory that has it
+		return slices.ContainsFunc(dirs, func(outer string) bool { return outer != dir && view.IsWithin(dir, outer) })
+	})
+}
+
+// oldCopies returns what is set aside in the directories that the member leaves, after the move.
+func (c memberChange) oldCopies(v view.View) []string {
+	all := step.OldCopiesAfter(v, c.host, step.Stamp(v.Taken), c.unusedDirs(v)...)
+	for _, p := range c.leftPlaces(v) {
+		if slices.ContainsFunc(c.record.Moves, func(m member.Move) bool { return m.From == p }) {
+			for _, aside := range view.HostOrZero(v, c.host).Facts.Dirs[p.Dir].Aside {
+				all = withNew(all, aside.Path)
+			}
+		}
+	}
+	slices.Sort(all)
+	return all
 }
 
 func (c memberChange) setAside(v view.View, dir string) plan.Step {
@@ -198,13 +269,15 @@ func (c memberChange) setAside(v view.View, dir string) plan.Step {
 // servesWithout requires that a member serves from data that is newer than that in a directory, and
 // that neither its process nor its next start uses the directory.
 func servesWithout(h, dir string) plan.Safeguard {
-	isInside := func(file string) bool { return view.IsWithin(file, dir) && !strings.Contains(file, host.AsidePrefix) }
-	hasOpenFile := func(p host.Process) bool { return slices.ContainsFunc(p.Open, isInside) }
 	return plan.Safeguard{
 		Name:    safeguard.MemberData,
 		Show:    "ls -l /proc/PID/fd",
 		Passing: plan.Electing,
 		Holds: func(v view.View) error {
+			isInside := func(file string) bool {
+				return isInDir(v, h, file, dir) && !strings.Contains(file, host.AsidePrefix)
+			}
+			hasOpenFile := func(p host.Process) bool { return slices.ContainsFunc(p.Open, isInside) }
 			in, s := view.InstallationOn(v, h), view.MemberStateOn(v, h)
 			found := cmp.Or(view.NewerDataElsewhere(v, h, in.Next.Values), view.DataLossAtRestart(v, h))
 			switch {
@@ -231,7 +304,10 @@ func servesWithout(h, dir string) plan.Safeguard {
 func (c memberChange) moveSafeguards(v view.View) []plan.Safeguard {
 	needs := c.targetSafeguards()
 	for _, m := range c.wanted.Moves {
-		needs = append(needs, guard.DirBelongsToEtcd(c.host, m.To.Dir), copyFits(c, m.To.Dir))
+		needs = append(needs, guard.DirBelongsToEtcd(c.host, m.To.Dir), copyFits(c, m.To.Dir), survivesReboot(c.host, m.To.Dir))
+	}
+	if len(c.record.Moves) > 0 {
+		needs = append(needs, unitCanFollow(c))
 	}
 	if len(c.wanted.Moves) > 0 {
 		needs = append(needs, onlyDirectoriesChange(c.host))
@@ -284,7 +360,9 @@ func mayMoveTo(c memberChange, m member.Move) plan.Safeguard {
 				return err
 			}
 			dirs := view.HostOrZero(v, c.host).Facts.Dirs
-			isOwnCopy := slices.Contains(member.PlacesOf(view.RolloutOn(v, c.host).Moves), m.To)
+			isBegun, isOwnCopy := isRecordedTarget(view.RolloutOn(v, c.host), m.To)
+			returns := m.To.Dir == path.Clean(view.InstallationOn(v, c.host).DataDir) // the WAL, to the database
+			hasFiles := len(dirs[m.To.Path].Entries) > 0 && view.WALLinkAt(v, c.host, m.To.Path) == ""
 			r := &plan.Refusal{
 				Host:   c.host,
 				Needed: "an empty directory for the data",
@@ -295,6 +373,11 @@ func mayMoveTo(c memberChange, m member.Move) plan.Safeguard {
 				r.Found, r.Needed, r.Hint = m.From.Path+" has no data", "the member's own data", statusHint()
 			case isBelow(m.From.Dir) || view.IsWithin(m.From.Dir, m.To.Dir):
 				r.Found = fmt.Sprintf("one of %s and %s is inside the other", m.From.Dir, m.To.Dir)
+			case m.From.HasDatabase() && isInDir(v, c.host, c.wanted.WAL.Path, m.From.Dir):
+				r.Found = fmt.Sprintf("the WAL would stay in %s, inside %s", c.wanted.WAL.Path, m.From.Dir)
+				r.Needed, r.Hint = "an old directory that can be emptied", "change etcd_wal_dir too"
+			case slices.Contains(dirs[m.To.Dir].Below, m.To.Path):
+				r.Found, r.Hint = "a disk is mounted at "+m.To.Path, "unmount it, or mount it at another directory"
 			case slices.ContainsFunc(volatileDirs, isBelow):
 				r.Found = m.To.Dir + " is for temporary files, which may not outlast a reboot"
 			case len(dirs[m.From.Dir].Below) > 0:
@@ -305,7 +388,7 @@ func mayMoveTo(c memberChange, m member.Move) plan.Safeguard {
 				r.Found = fmt.Sprintf("the member has already run in %s, and its configuration names %s again",
 					m.To.Dir, m.From.Dir)
 				r.Hint = "put the directory that has its latest data in the configuration, and empty the other one"
-			case !isOwnCopy && (member.HoldsData(dirs[m.To.Dir]) || len(dirs[m.To.Path].Entries) > 0):
+			case hasFiles && !isOwnCopy, member.HoldsData(dirs[m.To.Dir]) && !isBegun && !returns:
 				r.Found = m.To.Dir + " already has data of etcd"
 				r.Hint = "move that data elsewhere; if it is a link to " + m.From.Dir + ", put that path in " +
 					v.Inventory.Path
@@ -315,6 +398,45 @@ func mayMoveTo(c memberChange, m member.Move) plan.Safeguard {
 			return r
 		},
 	}
+}
+
+// isRecordedTarget reports whether a rollout may have created the directories of a place, and its files.
+func isRecordedTarget(r member.Rollout, p member.Place) (hasDirs, hasFiles bool) {
+	_, hasFiles = r.Copied[p.Path]
+	for _, m := range r.Moves {
+		hasDirs = hasDirs || m.From.Dir == p.Dir || m.To.Dir == p.Dir
+		hasFiles = hasFiles || m.From.Path == p.Path
+	}
+	return hasDirs, hasFiles
+}
+
+func survivesReboot(h, dir string) plan.Safeguard {
+	return plan.Waivable(plan.Safeguard{
+		Name: safeguard.SurvivesReboot,
+		Show: "findmnt; cat " + view.Fstab,
+		Holds: func(v view.View) error {
+			why := view.WhyGoneAfterReboot(v, h, dir)
+			if why == "" {
+				return nil
+			}
+			return &plan.Refusal{
+				Host:   h,
+				Found:  why,
+				Needed: "a directory on a disk that is mounted now, and at boot",
+				Hint:   "mount the disk and list it in " + view.Fstab + ", or choose another directory in " + v.Inventory.Path,
+			}
+		},
+	})
+}
+
+// fileSystemWarnings name the file systems to which the data moves.
+func (c memberChange) fileSystemWarnings(v view.View) (all []string) {
+	for _, m := range c.wanted.Moves {
+		if to := view.FileSystemOf(v, c.host, m.To.Dir); to.Path != "" {
+			all = withNew(all, fmt.Sprintf("on %s, %s is on the file system %s", c.host, m.To.Dir, view.DescribeFileSystem(to)))
+		}
+	}
+	return all
 }
 
 // copyFits requires space for the copies in a new directory.

@@ -2,7 +2,9 @@ package procedure
 
 import (
 	"fmt"
+	"path"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/fact"
@@ -11,6 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
+	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/pki"
@@ -21,6 +24,8 @@ type side struct {
 	listenKey, advertiseKey string
 	present, wanted         int   // ports
 	ports                   []int // all that take part in the change
+	// isPublished is set if a restart puts the advertised URLs into the member list.
+	isPublished bool
 }
 
 func (c memberChange) sides(v view.View) []side {
@@ -38,36 +43,32 @@ func (c memberChange) sides(v view.View) []side {
 			present:      member.PortOf(v.ClientURL(c.host)),
 			wanted:       member.PortOf(c.wanted.ClientURL),
 			ports:        c.record.ClientPorts,
+			isPublished:  true,
 		},
 	}
 }
 
-// atPort returns a list of URLs in which those that take part in the change have another port.
-func (s side) atPort(list string, port int) (urls []string) {
-	for _, url := range settings.Items(list) {
-		if slices.Contains(s.ports, member.PortOf(url)) {
-			url = member.WithPort(url, port)
-		}
-		urls = withNew(urls, url)
-	}
-	return urls
-}
-
-// portSettings returns the URLs of a member while it has both ports, and afterwards.
-func (c memberChange) portSettings(v view.View) (opened, closed settings.Values) {
+// portSettings returns the URLs of a member after the second, the third and the fourth round.
+func (c memberChange) portSettings(v view.View) (opened, advertised, closed settings.Values) {
 	values := view.InstallationOn(v, c.host).Next.Values
-	opened, closed = settings.Values{}, settings.Values{}
+	opened, advertised, closed = settings.Values{}, settings.Values{}, settings.Values{}
 	for _, s := range c.sides(v) {
 		if len(s.ports) == 0 {
 			continue
 		}
-		listen := values[s.listenKey]
-		both := withNew(settings.Items(listen), slices.Concat(s.atPort(listen, s.present), s.atPort(listen, s.wanted))...)
+		listen, advertise := values[s.listenKey], values[s.advertiseKey]
+		both := withNew(settings.Items(listen), settings.Items(member.WithPorts(listen, s.ports, s.present, s.wanted))...)
 		opened[s.listenKey] = strings.Join(both, ",")
-		opened[s.advertiseKey] = strings.Join(s.atPort(values[s.advertiseKey], s.wanted), ",")
-		closed[s.listenKey] = strings.Join(s.atPort(listen, s.wanted), ",")
+		advertised[s.advertiseKey] = member.WithPorts(advertise, s.ports, s.wanted)
+		closed[s.listenKey] = member.WithPorts(listen, s.ports, s.wanted)
+
+		opened[s.advertiseKey] = advertised[s.advertiseKey]
+		lacksOnlyRestart := len(both) == len(settings.Items(listen)) && advertise == advertised[s.advertiseKey]
+		if s.isPublished && !lacksOnlyRestart {
+			opened[s.advertiseKey] = member.WithPorts(advertise, s.ports, s.present)
+		}
 	}
-	return opened, closed
+	return opened, advertised, closed
 }
 
 // portSafeguards check that the member can open its new ports.
@@ -111,8 +112,11 @@ func newPortFree(h string, s side) plan.Safeguard {
 		Show: "ss -ltnp",
 		Holds: func(v view.View) error {
 			by, isTaken := view.HostOrZero(v, h).Facts.Ports[s.wanted]
-			isOwn := slices.Contains(view.PortsIn(view.InstallationOn(v, h).Next.Values[s.listenKey]), s.wanted)
-			if !isTaken || isOwn {
+			in := view.InstallationOn(v, h)
+			isOwn := slices.Contains(view.PortsIn(in.Next.Values[s.listenKey]), s.wanted)
+			isRecorded := slices.Contains(slices.Concat(in.Rollout.ClientPorts, in.Rollout.PeerPorts), s.wanted)
+			closesAtRestart := isRecorded && strings.HasPrefix(by, member.Program) && view.IsNewerThanProcess(v, h, in.Conf)
+			if !isTaken || isOwn || closesAtRestart {
 				return nil
 			}
 			return &plan.Refusal{
@@ -170,6 +174,7 @@ func newPeerPortReached(c memberChange) plan.Safeguard {
 						Found: fmt.Sprintf("the host cannot reach %s: %s. The members still use the old port",
 							address, problem),
 						Needed: "a new peer port that is open to all voters",
+						Show:   dialByHand(v, from, c.wanted.PeerURL),
 						Hint:   "open the port in the firewall, then run the same command again",
 					}
 				}
@@ -179,17 +184,131 @@ func newPeerPortReached(c memberChange) plan.Safeguard {
 	}
 }
 
+// dialByHand returns the command that connects from a host to the port of a URL.
+func dialByHand(v view.View, from, url string) string {
+	port := strconv.Itoa(member.PortOf(url))
+	return plan.CommandOnHost(v, from, shell.Join("nc", "-zv", "-w", "3", view.HostOfURL(url), port))
+}
+
+// newClientPortsReached requires that the hosts of the clients reach the new ports of all members. A client
+// that follows the member list, as Patroni does, uses a port as soon as it is advertised.
+func newClientPortsReached(members []string) plan.Safeguard {
+	return plan.Waivable(plan.Safeguard{
+		Name: safeguard.ClientReaches,
+		Show: "nc -z HOST CLIENT_PORT",
+		Holds: func(v view.View) error {
+			for _, from := range plan.EndpointListHosts(v) {
+				for _, h := range members {
+					url := view.InstallationOn(v, h).Wanted.ClientURL
+					if problem := whyNewPortIsBlocked(v, from, h); problem != "" {
+						return &plan.Refusal{
+							Host: from,
+							Found: fmt.Sprintf("the host cannot reach %s: %s. The member still advertises the old port",
+								view.WithoutScheme(url), problem),
+							Needed: "a new client port that is open to all clients",
+							Show:   dialByHand(v, from, url),
+							Hint:   "open the port in the firewall, then run the same command again",
+						}
+					}
+				}
+			}
+			return nil
+		},
+	})
+}
+
+// whyNewPortIsBlocked returns "" also for a host that does not reach the old port: it is no client.
+func whyNewPortIsBlocked(v view.View, from, to string) string {
+	in, dials := view.InstallationOn(v, to), view.HostOrZero(v, from).Facts.Dials
+	problem, tried := dials[view.WithoutScheme(in.Wanted.ClientURL)]
+	switch {
+	case in.ClientURL == in.Wanted.ClientURL || dials[view.WithoutScheme(in.ClientURL)] != "":
+		return ""
+	case !tried && slices.Contains(plan.PostgresHosts(v), from):
+		return "it could not be tested"
+	}
+	return problem
+}
+
+// listensOnBothPorts holds when the configuration has the client ports of the second round.
+func (c memberChange) listensOnBothPorts() plan.Condition {
+	listen := plan.EditSettings{Host: c.host, Values: settings.Values{}}
+	if urls, opens := c.open.Values["listen-client-urls"]; opens {
+		listen.Values["listen-client-urls"] = urls
+	}
+	return guard.Edited(listen)
+}
+
+func (c memberChange) closesClientPort() bool { return c.close.Values["listen-client-urls"] != "" }
+
+// reloadPatroni makes sure that each Patroni knows a new port before the last old one closes. A Patroni
+// reloads the member list when its member stops and another old port is open; see step.ForcePatroniDiscovery.
+// So it is enough that the last member restarts after the first one has advertised its new port, which it
+// does anyway unless the third round was interrupted.
+func (r rollout) reloadPatroni(v view.View, closing []memberChange) []plan.Stage {
+	if len(closing) < 2 || len(step.PatroniHosts(v)) == 0 {
+		return nil
+	}
+	first, last := closing[0], closing[len(closing)-1]
+	if len(last.advertise.Values) > 0 {
+		return nil
+	}
+	restarted := plan.All(first.isListedAsWanted(), func(v view.View) error {
+		uptime, runs := plan.EtcdUptime(v, last.host)
+		if uptimeOfFirst, _ := plan.EtcdUptime(v, first.host); !runs || uptime >= uptimeOfFirst {
+			return fmt.Errorf("etcd on %s has not been restarted since %s has its new port", last.host, first.host)
+		}
+		return nil
+	})
+	steps := restartStage(v, last.host, restarted, r.soak).Steps
+	for i, s := range steps {
+		steps[i] = plan.Reading(s, fact.OtherHosts(first.host))
+	}
+	return []plan.Stage{stage("make Patroni reload the member list", steps...)}
+}
+
+// oldPortWarnings name the files that have an old client port, and that a plan does not update.
+func oldPortWarnings(v view.View, pl plan.Plan) (all []string) {
+	updated := map[[2]string]bool{}
+	for _, s := range pl.Steps() {
+		switch a := s.Act.(type) {
+		case plan.Refresh:
+			if s.Until(v) != nil || a.File == view.Conf {
+				updated[[2]string{a.Host, plan.RefreshPath(a)}] = true
+			}
+		case plan.EditSettings:
+			updated[[2]string{a.Host, view.LayoutOn(v, a.Host).Conf}] = true
+		}
+	}
+	for _, h := range v.Hosts {
+		for file, f := range h.Facts.Files {
+			if updated[[2]string{h.Name, file}] {
+				updated[[2]string{h.Name, f.Real}] = true
+			}
+		}
+		files := slices.DeleteFunc(slices.Clone(h.Facts.Mentions), func(file string) bool {
+			isBackup := strings.Contains(path.Base(file), ".etcdrill")
+			isTarget := slices.ContainsFunc(v.Wanted.TargetDirs, func(dir string) bool { return view.IsWithin(file, dir) })
+			return updated[[2]string{h.Name, file}] || isBackup || isTarget
+		})
+		if len(files) > 0 {
+			all = append(all, fmt.Sprintf("on %s, change the old client port by hand in %s", h.Name, strings.Join(files, ", ")))
+		}
+	}
+	return all
+}
+
 // closeSafeguards come before the edit, because any restart after it closes the ports.
-func (c memberChange) closeSafeguards(hosts []string, isLast bool) []plan.Safeguard {
+func (c memberChange) closeSafeguards(hosts []string, isOnlyOldPort bool) []plan.Safeguard {
 	needs := []plan.Safeguard{guard.QuorumHolds(), listedAsWanted(c)}
-	if _, closesClientPort := c.close.Values["listen-client-urls"]; !closesClientPort {
+	if !c.closesClientPort() {
 		return needs
 	}
 	old := slices.DeleteFunc(slices.Clone(c.record.ClientPorts), func(port int) bool {
 		return port == member.PortOf(c.wanted.ClientURL)
 	})
 	needs = append(needs, step.NoClientLists(c.host, old), step.ClientListsKnown(), step.OldPortsIdle(hosts))
-	if isLast {
+	if isOnlyOldPort { // see reloadPatroni
 		needs = append(needs, step.PatroniKnowsNewPort(c.host, hosts))
 	}
 	return needs

@@ -69,8 +69,19 @@ func (p StopMember) transferLeadership(v view.View, h string) []plan.Step {
 
 func (p StopMember) stop(v view.View, h string) plan.Step {
 	s := step.WithSafeguards(step.StopUnit(v, h), p.quorumSafeguards(v)...)
+	s.Until = plan.All(s.Until, noLongerAnswers(h))
 	s.Patience = plan.Starting // systemd kills a process that hangs only after its own timeout
 	return s
+}
+
+// noLongerAnswers also notices a member whose process the host does not show, such as one in a container.
+func noLongerAnswers(h string) plan.Condition {
+	return func(v view.View) error {
+		if view.MemberStateOn(v, h).Alive {
+			return fmt.Errorf("the member on %s still answers, although %s is stopped", h, view.UnitName(v, h))
+		}
+		return nil
+	}
 }
 
 // safeguards returns the safeguards that must hold before the first change.

@@ -46,6 +46,8 @@ const (
 	Sudo            = "sudo"
 	Clocks          = "clocks"
 	EtcdDirectory   = "etcd-directory"
+	SurvivesReboot  = "survives-reboot"
+	InUnit          = "in-unit"
 	KnownLayout     = "known-layout"
 	SharedDirectory = "shared-directory"
 	BlankHost       = "blank-host"

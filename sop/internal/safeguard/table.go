@@ -103,9 +103,10 @@ var topics = []struct {
 			Checks: "refuses while another etcdrill process works on this cluster",
 		},
 		{
-			Name:   Consent,
-			Checks: "refuses to discard data until you have confirmed it",
-			Show:   "the same command with -plan -sudo",
+			Name: Consent,
+			Checks: "refuses to discard data until you have confirmed it. At a terminal, it also asks before data " +
+				"moves or a port changes",
+			Show: "the same command with -plan -sudo",
 		},
 	}},
 	{"Quorum and membership", []Declaration{
@@ -223,8 +224,18 @@ var topics = []struct {
 			Name: EtcdDirectory,
 			Checks: "refuses to empty or use a data directory that may not belong to this member: a system " +
 				"directory, the directory of another etcd, or a directory that has files but no etcd data. If " +
-				"you move the data, the new directory must be empty and outside the old one. It must also " +
-				"survive a reboot",
+				"you move the data, the new directory must be empty and outside the old one, and must not " +
+				"be for temporary files",
+		},
+		{
+			Name: SurvivesReboot,
+			Checks: "refuses to move data to a file system that is in memory, to one that is not mounted at boot, " +
+				"or to a directory over which `/etc/fstab` will mount another disk",
+			Risk: "after a reboot, the members may start without their data",
+		},
+		{
+			Name:   InUnit,
+			Checks: "refuses to stop or restart a member whose process was started outside its unit",
 		},
 		{
 			Name: KnownLayout,
@@ -563,7 +574,8 @@ var topics = []struct {
 			Name: ClientReaches,
 			Checks: "refuses if a client cannot connect to the running voters in its new endpoint list. etcdrill " +
 				"tests this from the client's host, with the client's certificate. It also refuses to restart " +
-				"a vip-manager that a member rejects",
+				"a vip-manager that a member rejects. A member advertises a new client port only when every host " +
+				"that reaches the old port reaches the new one too",
 			Risk:  "the client may lose access to etcd at its next start",
 			Reads: []fact.Fact{fact.Handshakes},
 		},
@@ -599,8 +611,8 @@ var topics = []struct {
 			Checks: "refuses to remove a member while a Patroni might know no other member. Every Patroni must " +
 				"have refreshed its member list since the new members joined. A Patroni with `use_proxies` " +
 				"never refreshes that list, so it must have been started with the endpoint of a voter that " +
-				"stays. The safeguard also refuses to close the last old port while a Patroni is connected to " +
-				"it",
+				"stays. If only one member has an old client port, the safeguard also refuses to close it while " +
+				"a Patroni is connected to it",
 			Risk: "Patroni knows no remaining member until it is restarted: the primary is demoted, or runs on " +
 				"without etcd",
 		},

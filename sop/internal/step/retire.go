@@ -38,6 +38,7 @@ func RetireHost(v view.View, h, stamp string) []plan.Step {
 		BackUpFile(plan.StepBackUpConfig, v, h, l.Conf, "back up the configuration"),
 		[]plan.Step{WithSafeguards(RemoveFile(plan.StepRemoveConfig, h, l.Conf, "remove the configuration, "+
 			"so that etcd cannot start"), guard.NoMemberOnHost(h), guard.DataBelongsToCluster(h))})
+	steps = append(steps, AbandonRollout(v, h, stamp, guard.NoMemberOnHost(h))...)
 	for _, d := range guard.EtcdDirs(v, h) {
 		steps = append(steps, plan.Step{
 			ID:    plan.StepSetAsideData,

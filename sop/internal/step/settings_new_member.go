@@ -37,7 +37,7 @@ func acceptsSettings(name string, of func(view.View) plan.CarriedSettings) plan.
 					texts = append(texts, d.Text)
 				}
 				hint := advice.Hint("set the right values in etcd_extra_config and run: %s; "+
-					"or correct the files on the members", advice.RollOut())
+					"or correct the files on the members", RollOutSettings(v))
 				if !v.Votes().HasQuorum() {
 					hint = "set the right values in etcd_extra_config, or correct the files on the members"
 				}

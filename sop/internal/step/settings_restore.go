@@ -1,6 +1,7 @@
 package step
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/config"
@@ -47,7 +48,7 @@ func restoredSettings(v view.View, name string, members []plan.MemberConfig) pla
 	if len(members) == 0 {
 		return plan.CarriedSettings{Values: plan.FoundingSettings(v, name)}
 	}
-	c := plan.CarrySettings(v, name, members)
+	c := plan.CarrySettings(v, name, withPortsInUse(v, members))
 	if c.Values[plan.QuotaSetting] == "" && v.Wanted.IsSet(varname.Seq) { // as the current Pigsty would
 		c.Values[plan.QuotaSetting] = plan.FoundingSettings(v, name)[plan.QuotaSetting]
 	}
@@ -58,6 +59,29 @@ func restoredSettings(v view.View, name string, members []plan.MemberConfig) pla
 		return settled && !d.InFile
 	})
 	return c
+}
+
+// withPortsInUse is for a restore in the middle of a rollout. Each member listens on every port that one of
+// them has open, since the clients may know any of those, and advertises the port that is known to work.
+func withPortsInUse(v view.View, members []plan.MemberConfig) []plan.MemberConfig {
+	all := slices.Clone(members)
+	for i, m := range all {
+		record, values := view.RolloutOn(v, m.Host), maps.Clone(m.Values)
+		for key, ports := range map[string][]int{"listen-client-urls": record.ClientPorts, "listen-peer-urls": record.PeerPorts} {
+			var lists []string
+			for _, other := range members {
+				lists = append(lists, other.Values[key])
+			}
+			if inUse := member.PortsInUse(ports, lists...); len(inUse) > 0 {
+				values[key] = member.WithPorts(values[key], ports, inUse...)
+			}
+		}
+		if key := "advertise-client-urls"; len(record.ClientPorts) > 0 {
+			values[key] = member.WithPorts(values[key], record.ClientPorts, view.EndpointPort(v.ClientURL(m.Host)))
+		}
+		all[i].Values = values
+	}
+	return all
 }
 
 // RecordRestoreSettings notes the settings of the new members in a restore that begins.

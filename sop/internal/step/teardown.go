@@ -145,7 +145,7 @@ func TearDown(v view.View, stamp string) []plan.Stage {
 		// The old configuration must not bootstrap another cluster, because the same token
 		// gives the same cluster ID. It is removed first, because a rerun detects unfinished
 		// work on a host by its data.
-		aside = append(aside, RemoveOldConf(v, h)...)
+		aside = slices.Concat(aside, RemoveOldConf(v, h), AbandonRollout(v, h, stamp))
 		for _, d := range guard.EtcdDirs(v, h) {
 			aside = append(aside, plan.Step{
 				ID:    plan.StepSetAsideData,

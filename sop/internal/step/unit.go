@@ -139,16 +139,7 @@ func blockStart(v view.View, h string) []plan.Step {
 			"The unit can start again\n# as soon as its configuration is back.\n%s=%s\n",
 		requirement, l.Conf)}
 	return []plan.Step{
-		{
-			ID:    plan.StepMakeDropInDir,
-			Title: "create " + l.JoinDropInDir(),
-			Host:  h,
-			Act: plan.On{
-				Host: h,
-				Act:  host.MakeDir{Path: l.JoinDropInDir(), Owner: "root", Group: "root", Mode: 0o755},
-			},
-			Until: guard.IsDirectory(h, l.JoinDropInDir()),
-		},
+		MakeDropInDir(h, l.JoinDropInDir()),
 		{
 			ID:    plan.StepBlockStart,
 			Title: "make the unit require its configuration",
@@ -156,6 +147,17 @@ func blockStart(v view.View, h string) []plan.Step {
 			Act:   plan.On{Host: h, Act: a},
 			Until: guard.HasContent(h, a.Path, a.Content),
 		},
+	}
+}
+
+// MakeDropInDir returns the step that creates the directory for a unit's drop-ins.
+func MakeDropInDir(h, dir string) plan.Step {
+	return plan.Step{
+		ID:    plan.StepMakeDropInDir,
+		Title: "create " + dir,
+		Host:  h,
+		Act:   plan.On{Host: h, Act: host.MakeDir{Path: dir, Owner: "root", Group: "root", Mode: 0o755}},
+		Until: guard.IsDirectory(h, dir),
 	}
 }
 
@@ -225,7 +227,7 @@ func StopUnit(v view.View, h string) plan.Step {
 		Title:    "stop etcd",
 		Host:     h,
 		Act:      plan.On{Host: h, Act: host.Systemctl{Verb: host.Stop, Unit: view.UnitName(v, h), NoBlock: true}},
-		Until:    guard.UnitStopped(h),
+		Until:    plan.All(guard.UnitStopped(h), guard.NotOutsideUnit(h)),
 		Patience: plan.Electing,
 		Etcd:     true,
 	}, fact.OnlyUnit)

@@ -104,7 +104,7 @@ func WithInstallations(v View, c member.Cluster) View {
 	}
 	add(AnyHost)
 	for _, m := range v.Members {
-		listed := member.Listed{Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs}
+		listed := member.Listed{ID: m.ID, Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs}
 		for _, l := range slices.Backward(v.Looks) {
 			if l.Answers() && l.MemberID == m.ID {
 				listed.AnswersOn = l.Host
@@ -158,7 +158,8 @@ func (c layoutConflict) String() string {
 	case varname.Data:
 		return fmt.Sprintf("the member on %s has its data in %s, and the inventory says %s", c.Host, c.found, c.declared)
 	case varname.WALDir:
-		return fmt.Sprintf("the member on %s has its WAL in %s, and the inventory says %s", c.Host, cmp.Or(c.found, "its data directory"), c.declared)
+		return fmt.Sprintf("the member on %s has its WAL in %s, and the inventory says %s", c.Host,
+			cmp.Or(c.found, "its data directory"), cmp.Or(c.declared, "the data directory"))
 	}
 	return fmt.Sprintf("the member on %s uses %s, and the inventory says %s: %s", c.Host, c.found, c.Variable, c.declared)
 }
@@ -171,6 +172,9 @@ func LayoutConflicts(v View) (all []layoutConflict) {
 	g := v.Inventory.extras.LoadedInventory.Group
 	for _, h := range g.Hosts {
 		in, declared := InstallationOn(v, h.Name), member.Declared(g, h)
+		if declared.WALDir == member.DefaultWALDir(in.DataDir) {
+			declared.WALDir = ""
+		}
 		for _, f := range member.Fields() {
 			if said, is := *f.Of(&declared), *f.Of(in); in.Own() && h.IsSet(f.Variable) && path.Clean(said) != path.Clean(is) {
 				all = append(all, layoutConflict{h.Name, f.Variable, said, is})

@@ -1,7 +1,9 @@
 package view
 
 import (
+	"cmp"
 	"fmt"
+	"net"
 	"path"
 	"slices"
 	"strconv"
@@ -12,10 +14,15 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/varname"
+	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
 // A PendingChange is a value of the inventory that a member does not have, and that can be rolled out.
-type PendingChange struct{ Host, Variable, Present, Wanted string }
+type PendingChange struct {
+	Host, Variable, Present, Wanted string
+	// IsReverted is set if the variable was removed in the middle of its rollout. Wanted is the former value.
+	IsReverted bool
+}
 
 // PendingChanges compares the members with the inventory.
 func PendingChanges(v View) (all []PendingChange) {
@@ -24,7 +31,7 @@ func PendingChanges(v View) (all []PendingChange) {
 		in := InstallationOn(v, h.Name)
 		add := func(variable, present, wanted string) {
 			if present != wanted {
-				all = append(all, PendingChange{h.Name, variable, present, wanted})
+				all = append(all, PendingChange{h.Name, variable, present, wanted, !h.IsSet(variable)})
 			}
 		}
 		add(varname.Port, port(in.ClientURL), port(in.Wanted.ClientURL))
@@ -32,10 +39,12 @@ func PendingChanges(v View) (all []PendingChange) {
 		add(varname.MemberName, in.Name, in.Wanted.Name)
 		for _, m := range in.Wanted.Moves {
 			switch {
-			case m.To.Path == member.DatabaseDir(m.To.Dir):
+			case m.To.HasDatabase():
 				add(varname.Data, m.From.Dir, m.To.Dir)
-			case h.IsSet(varname.WALDir):
+			case m.To.Dir != in.Wanted.DataDir:
 				add(varname.WALDir, m.From.Path, m.To.Dir)
+			case in.WALDir != "": // otherwise it only follows the database
+				add(varname.WALDir, m.From.Path, m.To.Path)
 			}
 		}
 	}
@@ -62,23 +71,22 @@ func DescribeChanges(changes []PendingChange) (all []string) {
 		hosts[c] = append(hosts[c], name)
 	}
 	for _, c := range distinct {
-		all = append(all, fmt.Sprintf("%s is %s in the inventory, and %s on %s",
-			c.Variable, c.Wanted, c.Present, strings.Join(hosts[c], ", ")))
+		format := "%s is %s in the inventory, and %s on %s"
+		if c.IsReverted {
+			format = "%s was removed from the inventory during its rollout, so it goes back to %s from %s on %s"
+		}
+		all = append(all, fmt.Sprintf(format, c.Variable, c.Wanted, c.Present, strings.Join(hosts[c], ", ")))
 	}
 	return all
 }
 
-// RolloutOn returns the record of the rollout that has begun on a host. It ignores one that an earlier
-// member has left there.
-func RolloutOn(v View, name string) member.Rollout {
-	r := InstallationOn(v, name).Rollout
-	if r.Member == 0 {
-		return r
-	}
-	if m, listed := MemberOnHost(v, name); listed && m.ID != r.Member {
-		return member.Rollout{}
-	}
-	return r
+// RolloutOn returns the record of the rollout that has begun on a host. One that an earlier member has
+// left there counts as ended.
+func RolloutOn(v View, name string) member.Rollout { return InstallationOn(v, name).Rollout }
+
+// RolloutHasBegun reports whether any host has the record of an unfinished rollout.
+func RolloutHasBegun(v View) bool {
+	return slices.ContainsFunc(v.Wanted.Hosts, func(h inventory.Host) bool { return RolloutOn(v, h.Name).Member != 0 })
 }
 
 // RolloutClientPorts returns the ports at which clients may know a member whose client port changes.
@@ -132,6 +140,60 @@ func IsWithin(file, dir string) bool {
 	return strings.HasPrefix(path.Clean(file)+"/", path.Clean(dir)+"/")
 }
 
+// WALLinkAt returns the target of a path that is member/wal in a data directory and a symbolic link, or "".
+func WALLinkAt(v View, name, dir string) string {
+	dataDir := path.Dir(path.Dir(dir))
+	if dir != member.DefaultWALDir(dataDir) {
+		return ""
+	}
+	return HostOrZero(v, name).Facts.Dirs[dataDir].WALLink
+}
+
+// RealPath resolves the symbolic links in the path of a directory, as far as they were observed.
+func RealPath(v View, name, dir string) string {
+	dir = cmp.Or(WALLinkAt(v, name, dir), dir)
+	return cmp.Or(HostOrZero(v, name).Facts.Dirs[dir].Real, dir)
+}
+
+// HasWALLink reports whether member/wal in the wanted data directory leads to the wanted WAL.
+func HasWALLink(v View, name string) bool {
+	w := InstallationOn(v, name).Wanted
+	return RealPath(v, name, member.DefaultWALDir(w.DataDir)) == RealPath(v, name, w.WAL.Path)
+}
+
+// OldCopiesOn returns the data that is set aside in directories which the member on a host has left. It
+// leaves out a path that has become a link, because what that leads to is not the copy.
+func OldCopiesOn(v View, name string) (all []host.Aside) {
+	for _, p := range RolloutOn(v, name).OldCopies {
+		d := HostOrZero(v, name).Facts.Dirs[p]
+		if len(d.Entries)+len(d.Aside) > 0 && path.Base(cmp.Or(d.Real, p)) == path.Base(p) {
+			all = append(all, host.Aside{Path: p, Bytes: d.UsedBytes, Since: d.Modified})
+		}
+	}
+	return all
+}
+
+// OldEndpointsOn returns the addresses by which a file on a host can name a client port that is closed
+// in a rollout.
+func OldEndpointsOn(v View, on string) (all []string) {
+	for _, h := range v.Wanted.Hosts {
+		wanted := InstallationOn(v, h.Name).Wanted.ClientURL
+		addresses := []string{HostOfURL(wanted), h.Name, h.Addr}
+		if h.Name == on {
+			addresses = append(addresses, "127.0.0.1", "localhost", "::1")
+		}
+		for _, port := range RolloutClientPorts(v, h.Name) {
+			for _, address := range addresses {
+				if port != EndpointPort(wanted) && address != "" {
+					all = append(all, net.JoinHostPort(address, strconv.Itoa(port)))
+				}
+			}
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
 // IsOlderCopy reports whether a directory lacks writes that another has. A copy keeps the modification
 // times of the original, in whole seconds on some file systems.
 func IsOlderCopy(copied, original host.Dir) bool {
@@ -145,7 +207,7 @@ func IsOlderCopy(copied, original host.Dir) bool {
 // CopyWasUsed reports whether etcd has written to a copy that a rollout has made on a host.
 func CopyWasUsed(v View, name, dir string) bool {
 	made, isCopy := RolloutOn(v, name).Copied[dir]
-	return isCopy && HostOrZero(v, name).Facts.Dirs[dir].Changed.After(made)
+	return isCopy && WALLinkAt(v, name, dir) == "" && HostOrZero(v, name).Facts.Dirs[dir].Changed.After(made)
 }
 
 // NewerDataElsewhere says which directory of a move has writes that the one lacks which etcd reads with
@@ -156,12 +218,18 @@ func NewerDataElsewhere(v View, name string, values settings.Values) string {
 		return ""
 	}
 	dirs, inUse := HostOrZero(v, name).Facts.Dirs, PathsInUse(v, name, values)
+	isInUse := func(dir string) bool {
+		return slices.ContainsFunc(inUse, func(used string) bool { return RealPath(v, name, used) == RealPath(v, name, dir) })
+	}
 	for _, m := range moves {
 		used, other := m.From.Path, m.To.Path
-		if slices.Contains(inUse, other) {
+		if isInUse(other) {
 			used, other = other, used
 		}
-		if slices.Contains(inUse, used) && (IsOlderCopy(dirs[used], dirs[other]) || CopyWasUsed(v, name, other)) {
+		if !isInUse(used) || isInUse(other) {
+			continue
+		}
+		if IsOlderCopy(dirs[used], dirs[other]) || CopyWasUsed(v, name, other) {
 			return fmt.Sprintf("%s has writes that %s lacks", other, used)
 		}
 	}

@@ -1,0 +1,39 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/cmd/internal/screen"
+	"github.com/etcdrill/etcdrill/sop"
+)
+
+// askBeforeChange asks the user at the terminal whether some values of the inventory are to be rolled out.
+func (s *session) askBeforeChange(ctx context.Context, changes []string) error {
+	if console, ok := s.Stderr.(*screen.Console); ok {
+		defer console.Answered()
+	}
+	fmt.Fprintf(s.Stderr, "This will move data or change ports:\n  %s\nContinue? [y/N] ", strings.Join(changes, "\n  "))
+	typed := make(chan string, 1)
+	go func() {
+		line, _ := readLine(s.Stdin) // the end of the input is a no
+		typed <- strings.ToLower(strings.TrimSpace(string(line)))
+	}()
+	select {
+	case <-ctx.Done():
+		fmt.Fprintln(s.Stderr)
+		return ctx.Err()
+	case answer := <-typed:
+		if answer == "y" || answer == "yes" {
+			return nil
+		}
+	}
+	return &sop.Refusal{
+		Safeguard: "consent",
+		Found:     "you did not agree to the change",
+		Needed:    "the answer yes",
+		Show:      "the same command with -plan -sudo",
+		Hint:      "put the members' values in the inventory, or add -only=etcd.conf to apply the settings alone",
+	}
+}

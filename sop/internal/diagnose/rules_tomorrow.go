@@ -1,0 +1,67 @@
+package diagnose
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/shell"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// These findings are about members that serve now, and may not after the next playbook or crash.
+
+// undoneValues returns one finding for each variable. One that is not rolled out yet has another finding.
+func undoneValues(v view.View) (all []advice.Finding) {
+	var variables []string
+	undone := slices.DeleteFunc(view.UndoneValues(v), func(u view.UndoneValue) bool {
+		return slices.ContainsFunc(view.PendingChanges(v), func(c view.PendingChange) bool { return c.Host == u.Host })
+	})
+	for _, u := range undone {
+		if slices.Contains(variables, u.Variable) {
+			continue
+		}
+		variables = append(variables, u.Variable)
+		var texts []string
+		for _, same := range undone {
+			if same.Variable == u.Variable {
+				texts = append(texts, same.Text)
+			}
+		}
+		f := advice.Finding{Message: strings.Join(plan.OncePerNote(texts, plan.HostNames(v)), "; ")}
+		switch {
+		case u.Fix != "":
+			f.Manual = strings.ToUpper(u.Fix[:1]) + u.Fix[1:] + "."
+		case v.Linear && len(view.PendingChanges(v)) == 0:
+			f.Remedy = []advice.Command{advice.RollOut()}
+		}
+		all = append(all, f)
+	}
+	return all
+}
+
+// membersOutsideUnits advises to stop only one of them, and only if the others can do without it.
+func membersOutsideUnits(v view.View) (all []advice.Finding) {
+	for _, h := range v.Wanted.Hosts {
+		pid := view.PIDOutsideUnit(v, h.Name)
+		if pid == 0 {
+			continue
+		}
+		f := advice.Finding{
+			Host:    h.Name,
+			Message: guard.NotOutsideUnit(h.Name)(v).Error(),
+			Manual:  "Keep that process until the other members serve from their units.",
+		}
+		if len(all) == 0 && guard.CanRestart(h.Name).Holds(v) == nil {
+			kill := plan.CommandOnHost(v, h.Name, shell.Join("kill", strconv.Itoa(pid)))
+			f.Manual = fmt.Sprintf("End that process: %s. If it ran as root, give its files back to the unit's user.", kill)
+			f.When, f.Remedy = advice.Afterwards(), []advice.Command{advice.Run(advice.TargetStartMember, h.Name)}
+		}
+		all = append(all, f)
+	}
+	return all
+}

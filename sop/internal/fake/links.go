@@ -1,0 +1,60 @@
+package fake
+
+import (
+	"errors"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// follow returns the target of a path that is a link to a directory, or else the path.
+func (m *Machine) follow(p string) string {
+	if n := m.Files[p]; n != nil && n.link != "" && path.Ext(p) == "" {
+		return n.link
+	}
+	return p
+}
+
+func (m *Machine) linkDir(a host.LinkDir) error {
+	old := m.Files[a.Path]
+	switch {
+	case m.Files[a.Target] == nil || m.Files[path.Dir(a.Path)] == nil:
+		return errors.New("no such file or directory")
+	case m.Mounts[a.Path]:
+		return errors.New("device or resource busy")
+	case m.Proc != nil && m.Proc.Conf.WALDir == "":
+		return errors.New("the fake's own rule: the WAL was replaced under a running etcd")
+	case old != nil && old.dir:
+		m.Files[a.Aside] = &Node{dir: true, Owner: "root", Group: "root", Mode: 0o700, Since: time.Now()}
+		for _, p := range append(m.Under(a.Path), a.Path) {
+			m.Files[a.Aside+strings.TrimPrefix(p, path.Dir(a.Path))] = m.Files[p]
+			delete(m.Files, p)
+		}
+	}
+	m.Files[a.Path] = &Node{link: a.Target, Owner: "root", Group: "root", Mode: 0o777}
+	return nil
+}
+
+// lookAround answers the questions about file systems, searches and processes outside of units.
+func (m *Machine) lookAround(q host.Question, f *host.Facts) {
+	if q.Mounts {
+		f.Mounts = append([]host.Mount{{Path: "/", Type: "ext4", Source: "/dev/sda1"}}, m.Disks...)
+	}
+	for _, top := range q.Search.Paths {
+		for _, p := range m.Under(top) {
+			text := string(m.Files[p].Content)
+			if slices.ContainsFunc(q.Search.Words, func(word string) bool { return strings.Contains(text, word) }) {
+				f.Mentions = append(f.Mentions, p)
+			}
+		}
+	}
+	if p := m.Proc; m.ByHand && p != nil && len(q.Processes) > 0 {
+		process := host.Process{PID: p.Pid, Open: []string{view.BackendPath(p.Conf.DataDir)}}
+		f.Processes = view.MergeFacts(f.Processes, map[string][]host.Process{member.Program: {process}})
+	}
+}

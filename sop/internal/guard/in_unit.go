@@ -1,0 +1,41 @@
+package guard
+
+import (
+	"fmt"
+
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// NotOutsideUnit holds unless the member on a host serves from a process that its unit does not control.
+func NotOutsideUnit(name string) plan.Condition {
+	return func(v view.View) error {
+		if pid := view.PIDOutsideUnit(v, name); pid != 0 {
+			return fmt.Errorf("the member on %s is process %d, which %s does not control", name, pid, view.UnitName(v, name))
+		}
+		return nil
+	}
+}
+
+// RunsInUnit requires that a stop or a restart of the unit reaches the member.
+func RunsInUnit(name string) plan.Safeguard {
+	return plan.Safeguard{
+		Name: safeguard.InUnit,
+		Show: "systemctl status etcd; ss -ltnp",
+		Holds: func(v view.View) error {
+			err := NotOutsideUnit(name)(v)
+			if err == nil {
+				return nil
+			}
+			return &plan.Refusal{
+				Host:   name,
+				Found:  err.Error(),
+				Needed: "a member that systemd can stop",
+				Hint: advice.Hint("end that process on its host while the other voters serve, and then run %s",
+					advice.Run(advice.TargetStartMember, name)),
+			}
+		},
+	}
+}

@@ -1,0 +1,150 @@
+package procedure
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/shell"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// The unit moves with the data, so that the member starts after its old directories are deleted.
+
+// renames returns the new directory for each one that the member leaves.
+func (c memberChange) renames(v view.View) member.Renames {
+	moved, left := member.Renames{}, c.leftPlaces(v)
+	if c.wanted.DataDir == "" {
+		return nil
+	}
+	for _, p := range left {
+		if !p.HasDatabase() {
+			moved[p.Dir], moved[p.Path] = c.wanted.WAL.Dir, c.wanted.WAL.Path
+		}
+	}
+	for _, p := range left {
+		if p.HasDatabase() {
+			moved[p.Dir] = c.wanted.DataDir
+		}
+	}
+	return moved
+}
+
+// relocatedReader reads the host's files as they are once the configuration names the new directories.
+func (c memberChange) relocatedReader(v view.View) *member.Reader {
+	return guard.ReaderAfterWrites(v, c.host, []plan.Step{{Act: c.relocate}})
+}
+
+func (c memberChange) editUnit(v view.View) (steps []plan.Step) {
+	h, moved, reader := c.host, c.renames(v), c.relocatedReader(v)
+	if len(moved) == 0 {
+		return nil
+	}
+	edits, _ := reader.UnitEdits(moved) // unitCanFollow reports the error
+	for _, e := range edits {
+		source, id := view.HostOrZero(v, h).Facts.Files[e.Source], plan.StepWriteUnit
+		isEdited := func(v view.View) error {
+			left, err := view.SettingsReaderOn(v, h).UnitEdits(moved)
+			if slices.ContainsFunc(left, func(l member.UnitEdit) bool { return l.Path == e.Path }) {
+				return fmt.Errorf("%s on %s names the old directory", e.Source, h)
+			}
+			return err
+		}
+		if path.Ext(e.Path) == ".conf" {
+			id = plan.StepWriteDropIn
+		}
+		if id == plan.StepWriteDropIn && e.Path != e.Source {
+			steps = append(steps, step.MakeDropInDir(h, path.Dir(e.Path)))
+		}
+		write := host.WriteFile{
+			Path: e.Path, Content: e.Content, Owner: source.Owner, Group: source.Group, Mode: source.Mode, Secret: true,
+		}
+		steps = append(steps, plan.Step{
+			ID:    id,
+			Title: "name the new directory in " + e.Path,
+			Host:  h,
+			Needs: []plan.Safeguard{isAsPlanned(h, e.Source, reader.Facts.Files[e.Source].Content)},
+			Act:   plan.On{Host: h, Act: write},
+			Until: plan.All(hostInspected(h), isEdited),
+		})
+	}
+	if len(steps) > 0 && !c.switchesDirs() && !c.isStoppedForMove(v) { // otherwise the start has this step
+		steps = append(steps, step.DaemonReload(h))
+	}
+	return steps
+}
+
+func hostInspected(h string) plan.Condition {
+	return func(v view.View) error {
+		_, err := view.HostFacts(v, h)
+		return err
+	}
+}
+
+// isAsPlanned refuses to overwrite an edit that somebody has made during the run.
+func isAsPlanned(h, file string, content []byte) plan.Safeguard {
+	return plan.Safeguard{
+		Name: safeguard.SettingsEditable,
+		Show: shell.Join("ls", "-l", file),
+		Holds: func(v view.View) error {
+			if bytes.Equal(view.HostOrZero(v, h).Facts.Files[file].Content, content) {
+				return nil
+			}
+			return &plan.Refusal{
+				Host:   h,
+				Found:  file + " was changed during the run",
+				Needed: "the file from which the plan was made",
+				Hint:   "run the same command again",
+			}
+		},
+	}
+}
+
+// unitCanFollow requires a unit that can be given the new directories, and that lets etcd write to them.
+func unitCanFollow(c memberChange) plan.Safeguard {
+	return plan.Safeguard{
+		Name: safeguard.SettingsEditable,
+		Show: "systemctl cat UNIT",
+		Holds: func(v view.View) error {
+			r := &plan.Refusal{Host: c.host, Needed: "a unit that works with the new directory"}
+			reader := c.relocatedReader(v)
+			edits, err := reader.UnitEdits(c.renames(v))
+			if err != nil {
+				r.Found, r.Hint = err.Error(), "choose a directory with a plain name in "+v.Inventory.Path
+				return r
+			}
+			for _, e := range edits {
+				reader.Assuming(e.Path, e.Content)
+			}
+			for _, m := range c.wanted.Moves {
+				if d, isReadOnly := reader.Directives().MakesReadOnly(m.To.Dir); isReadOnly {
+					r.Found = fmt.Sprintf("%s=%s in %s makes %s read-only", d.Key, d.Value, d.File, m.To.Dir)
+					r.Hint = "add ReadWritePaths=-" + m.To.Dir + " to the unit, then run the same command again"
+					return r
+				}
+			}
+			return nil
+		},
+	}
+}
+
+// oldDiskWarnings name the directives with which the unit requires a disk that the member leaves.
+func (c memberChange) oldDiskWarnings(v view.View) (all []string) {
+	required, old := view.SettingsReaderOn(v, c.host).RequiredMounts(), slices.Collect(maps.Keys(c.renames(v)))
+	for _, point := range slices.Sorted(maps.Keys(required)) {
+		isOn := func(dir string) bool { return view.IsWithin(view.RealPath(v, c.host, dir), point) }
+		if d := required[point]; slices.ContainsFunc(old, isOn) && !slices.ContainsFunc(c.finalPaths(v), isOn) {
+			all = append(all, fmt.Sprintf("on %s, remove %s=%s from %s before you remove the old disk: the member "+
+				"would not start", c.host, d.Key, d.Value, d.File))
+		}
+	}
+	return all
+}

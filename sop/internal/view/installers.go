@@ -1,0 +1,153 @@
+package view
+
+import (
+	"fmt"
+	"path"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
+	"github.com/etcdrill/etcdrill/sop/inventory"
+)
+
+// An installer writes a member's configuration from a template at each run of its playbook, and so undoes
+// what that template cannot express. None has wal-dir. A package, or a person, leaves the configuration alone.
+type installer struct {
+	playbook     string
+	installed    func(View) bool
+	dataVariable string // the only one that it takes the data directory from
+	dataDir      string // without that variable
+	hasPorts     bool   // it reads etcd_port and etcd_peer_port; otherwise it writes 2379 and 2380
+	// name returns the name that it gives a member, or "" if that is unknown or the inventory's.
+	name        func(View, inventory.Host) string
+	nameMatters string   // why, if a different name does more than confuse
+	ignores     []string // etcdrill's variables for settings that it does not read
+}
+
+const extraConfigVariable = "etcd_extra_config"
+
+var installers = []installer{{
+	playbook:     "Pigsty's playbook etcd.yml",
+	installed:    IsPigstySite,
+	dataVariable: varname.Data,
+	dataDir:      config.DefaultDataDir,
+	hasPorts:     true,
+	name:         func(v View, h inventory.Host) string { return fmt.Sprintf("%s-%d", v.Wanted.Cluster, h.Seq) },
+	nameMatters:  ". Until then, etcd-rm.yml does not find the member, and deletes its data without removing it",
+	ignores:      []string{varname.QuotaBackendBytes, extraConfigVariable},
+}, {
+	playbook: "autobase's playbook",
+	installed: func(v View) bool {
+		l := LayoutOn(v, AnyHost)
+		return v.Wanted.Name == "etcd_cluster" && l.Conf == config.ConfPath && l.Form == config.Env
+	},
+	dataVariable: "etcd_data_dir",
+	dataDir:      "/var/lib/etcd",
+	name: func(v View, h inventory.Host) string {
+		short, _, _ := strings.Cut(HostOrZero(v, h.Name).Facts.System.Hostname, ".")
+		return short
+	},
+	ignores: []string{varname.ElectionTimeout, varname.HeartbeatInterval, varname.QuotaBackendBytes, extraConfigVariable},
+}, {
+	playbook:     "kubespray's playbook",
+	installed:    func(v View) bool { return LayoutOn(v, AnyHost).Conf == "/etc/etcd.env" },
+	dataVariable: "etcd_data_dir",
+	dataDir:      "/var/lib/etcd",
+	name:         func(View, inventory.Host) string { return "" },
+	ignores:      []string{extraConfigVariable},
+}}
+
+func installerOf(v View) (installer, bool) {
+	for _, i := range installers {
+		if i.installed(v) {
+			return i, true
+		}
+	}
+	return installer{}, false
+}
+
+// HasInstaller reports whether the members have the layout of a tool that rewrites their configurations.
+func HasInstaller(v View) bool {
+	_, found := installerOf(v)
+	return found
+}
+
+// An UndoneValue is a value that a member has or is about to get, and that the next playbook would undo.
+type UndoneValue struct {
+	Host, Variable string
+	Text           string // names the value and the consequence
+	Fix            string // how to make it last; empty for a WAL that only lacks its link
+}
+
+// UndoneValues compares what the inventory asks for with what the members' installer would write.
+func UndoneValues(v View) (all []UndoneValue) {
+	i, found := installerOf(v)
+	if !found || len(v.Inventory.Faults) > 0 {
+		return nil
+	}
+	for _, h := range v.Wanted.Hosts {
+		if _, listed := MemberOnHost(v, h.Name); listed && InstallationOn(v, h.Name).Origin == member.FromHost {
+			all = append(all, i.undoneOn(v, h)...)
+		}
+	}
+	return all
+}
+
+func (i installer) undoneOn(v View, h inventory.Host) (all []UndoneValue) {
+	const (
+		editTemplate = "change its template, or take the change back"
+		rollOutAgain = "apply the inventory's settings again after each run of it"
+	)
+	w := InstallationOn(v, h.Name).Wanted
+	add := func(variable, change, consequence, fix string) {
+		text := fmt.Sprintf("the next run of %s would %s on %s: %s", i.playbook, change, h.Name, consequence)
+		all = append(all, UndoneValue{Host: h.Name, Variable: variable, Text: text, Fix: fix})
+	}
+	for _, p := range []struct {
+		variable, side, consequence string
+		wanted, written             int
+	}{
+		{varname.Port, "client", "clients that know only the present port would be locked out", EndpointPort(w.ClientURL), 2379},
+		{varname.PeerPort, "peer", "peers would no longer reach the member, which can cost the quorum", EndpointPort(w.PeerURL), 2380},
+	} {
+		change := fmt.Sprintf("change the %s port from %d to %d", p.side, p.wanted, p.written)
+		switch {
+		case p.wanted == p.written:
+		case !i.hasPorts:
+			add(p.variable, change, p.consequence, editTemplate)
+		case !h.IsSet(p.variable):
+			add(p.variable, change, p.consequence, fmt.Sprintf("set %s: %d in the inventory", p.variable, p.wanted))
+		}
+	}
+	if written := i.dataDirOn(h); written != "" && written != w.DataDir {
+		add(varname.Data, fmt.Sprintf("change the data directory from %s to %s", w.DataDir, written),
+			"the member would start without its data", fmt.Sprintf("set %s: %s in the inventory", i.dataVariable, w.DataDir))
+	}
+	if w.DataDir != "" && !HasWALLink(v, h.Name) && CheckReadableOn(v, h.Name, w.DataDir) == nil {
+		consequence := fmt.Sprintf("the member would start without its WAL, because %s is no link to %s",
+			member.DefaultWALDir(w.DataDir), w.WAL.Path)
+		add(varname.WALDir, "remove wal-dir", consequence, "")
+	}
+	if written := i.name(v, h); written != "" && written != w.Name {
+		add(varname.MemberName, "rename the member", fmt.Sprintf("%s would become %s%s", w.Name, written, i.nameMatters),
+			editTemplate)
+	}
+	for _, variable := range i.ignores {
+		if h.IsSet(variable) {
+			add(variable, "ignore "+variable, "the member would run with the template's settings", rollOutAgain)
+		}
+	}
+	return all
+}
+
+// dataDirOn returns the data directory that the installer would write, or "" if a template hides it.
+func (i installer) dataDirOn(h inventory.Host) string {
+	if h.Vars[i.dataVariable] == nil {
+		return i.dataDir
+	}
+	if dir, _ := h.Vars[i.dataVariable].(string); path.IsAbs(dir) && !strings.Contains(dir, "{") {
+		return path.Clean(dir)
+	}
+	return ""
+}
