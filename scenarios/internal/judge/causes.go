@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/servicelog"
 	"github.com/etcdrill/etcdrill/lab/workload"
+	"github.com/etcdrill/etcdrill/scenarios/internal/report"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
 	"github.com/etcdrill/etcdrill/sop"
 )
@@ -31,8 +32,13 @@ func firstExit(log string, since time.Time) servicelog.Line {
 	if last.Level != servicelog.Fatal {
 		return servicelog.Line{}
 	}
+	var logged time.Time // etcd's last words may have no time of their own
 	for raw := range strings.Lines(log) {
-		if line := servicelog.LastFatal(raw); line.Text == last.Text && line.At.After(since) {
+		for _, timed := range report.ParseLog(raw) {
+			logged = timed.At
+		}
+		if line := servicelog.LastFatal(raw); line.Text == last.Text && logged.After(since) {
+			line.At = logged
 			return line
 		}
 	}

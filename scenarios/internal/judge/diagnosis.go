@@ -23,6 +23,7 @@ func (ev *Evidence) Diagnose(ctx context.Context) {
 		return
 	}
 	if err := ev.checkClientPorts(ctx); err != nil {
+		result.RemoveQuote(ev.Summary, err.Error())
 		ev.recordHarm(ClientURLCheck, err)
 	}
 	var causes []wording.HostText

@@ -88,6 +88,8 @@ func TestFirstExitAfterTheScriptBegan(t *testing.T) {
 	exit := firstExit(log, at(10))
 	require.Equal(t, "denied", exit.Text)
 	require.True(t, at(20).Equal(exit.At), exit.At)
+	untimed := firstExit(entry("20", "info", "starting")+"panic: denied\n", at(10))
+	require.True(t, at(20).Equal(untimed.At), untimed)
 	require.Zero(t, firstExit(log, at(30)))
 	require.Zero(t, firstExit(log+entry("28", "info", "ready to serve client requests"), at(10)))
 }
