@@ -16,6 +16,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/output"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -45,7 +46,32 @@ func (op *Operator) InterruptAt(n int, p plan.Procedure) string {
 	}
 	ending := output.Ending{Procedure: p, Err: failed, Result: res, Command: "x " + p.String(), Prefix: "x "}
 	ending.Waive = op.Runner.Waive
-	return ending.Text()
+	text := ending.Text()
+	op.requirePendingIsOpen(text, res.Plan)
+	return text
+}
+
+var pendingLine = regexp.MustCompile(`(?m)^Pending: (.*?)(?:, and \d+ more)?$`)
+
+// requirePendingIsOpen requires that the run has not done the step under "Pending" as often as it had planned to.
+func (op *Operator) requirePendingIsOpen(ending string, began plan.Plan) {
+	pending := pendingLine.FindStringSubmatch(ending)
+	if pending == nil {
+		return
+	}
+	isNamed := func(title, host string) bool { return pending[1] == title || pending[1] == title+" on "+host }
+	planned, done := 0, 0
+	for _, s := range began.Steps() {
+		if isNamed(s.Title, s.Host) {
+			planned++
+		}
+	}
+	for _, r := range op.Records {
+		if r.State == journal.Done && isNamed(r.Title, r.Host) {
+			done++
+		}
+	}
+	require.True(op.Rig.T, done == 0 || done < planned, "that step is done:\n%s", ending)
 }
 
 // A Baseline is what a way back has to lead to: the members, the inventory and the endpoint lists.

@@ -192,13 +192,16 @@ func (o Ending) interrupted() bool {
 }
 
 // openSteps are the steps of the remaining plan that do not hold in the last observation. They do not
-// include what the run has done and another run would do again, such as a snapshot.
+// include what the run has done and another run would do again, nor the snapshot that each run saves first.
 func (o Ending) openSteps(began plan.Plan) []plan.Step {
 	if !o.observed() {
 		return nil
 	}
 	stillOpen := plan.PendingSteps(began, o.Result.View)
 	return slices.DeleteFunc(plan.PendingSteps(o.Result.Plan, o.Result.View), func(s plan.Step) bool {
+		if save, ok := s.Act.(plan.SaveSnapshot); ok && save.To == "" {
+			return true
+		}
 		isSame := func(other plan.Step) bool { return other.ID == s.ID && other.Host == s.Host }
 		return slices.ContainsFunc(began.Steps(), isSame) && !slices.ContainsFunc(stillOpen, isSame)
 	})
