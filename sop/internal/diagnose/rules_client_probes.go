@@ -146,7 +146,8 @@ func explainRejection(v view.View, p view.ClientProbe) (cause, manual string) {
 	case p.API == probe.V2 && p.Kind == clients.Patroni:
 		return "the client uses the v2 API", "etcd 3.6 and later have no v2 API. To leave it, " + advice.MoveToV3 + "."
 	case p.API == probe.V2:
-		return "the client uses the v2 API", "Install vip-manager 2 or newer, which uses etcd's v3 API."
+		return "the client uses the v2 API", "Install vip-manager 2 or newer, which uses etcd's v3 API. " +
+			"If Patroni still uses v2, move both together: docs/tasks/patroni-v3-api.md."
 	}
 	return "the member's HTTP gateway does not serve it", "Patroni needs true for " + ofMember("enable-grpc-gateway") +
 		", and a certificate there that also allows client authentication. Restart one member at a time."

@@ -174,7 +174,7 @@ func adviseRemoveCopies(v view.View, others []copies.Copy, reason string) (remed
 	return remedy
 }
 
-const chooseDataHint = "Stop the clients, decide which data you need, and run the commands of that choice. Do not start or restart a member before."
+const chooseDataHint = "Stop the clients other than Patroni, decide which data you need, and run the commands of that choice. Do not start or restart a member before."
 
 // splitBrainFinding is about hosts with different histories.
 func splitBrainFinding(v view.View) advice.Finding {
@@ -243,7 +243,7 @@ func notOnDisk(v view.View) (all []advice.Finding) {
 			if serving, ok := view.ServingCopy(v); ok {
 				own = serving
 			}
-			f.Remedy, f.Loses = adviseRestoreFrom(v, own, "data-not-on-disk"), "writes between the snapshot and the restore, so stop the clients first"
+			f.Remedy, f.Loses = adviseRestoreFrom(v, own, "data-not-on-disk"), "writes between the snapshot and the restore, so first stop the clients other than Patroni"
 			if more := engine.UnconfirmedLoss(v); more != "" {
 				f.Loses += "; also " + more
 			}

@@ -131,9 +131,10 @@ func adviseResume(v view.View) advice.Command {
 	return advice.Run(advice.TargetCreateCluster)
 }
 
-// postgresRule covers what makes a run end as not safe, if no other rule reports it.
+// postgresRule covers what makes a run end as not safe, if no other rule reports it, and a cluster
+// that can get two primaries at the next restart of a Patroni.
 func postgresRule() Rule {
-	return Rule{ID: "postgres-not-safe", Severity: advice.SeverityError,
+	return Rule{ID: "postgres-not-safe", Severity: advice.SeverityError, detect: clustersWithBothAPIs,
 		Cause: "etcd serves, but the clients of a PostgreSQL cluster cannot rely on it."}
 }
 

@@ -1,0 +1,41 @@
+package diagnose
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// clustersWithBothAPIs finds the PostgreSQL clusters in which some instances have the section etcd, and
+// others etcd3. A stopped instance counts, because its next start is what does the harm.
+func clustersWithBothAPIs(v view.View) (all []advice.Finding) {
+	onV2, onV3 := map[string][]string{}, map[string][]string{} // hosts, by the prefix of their keys
+	for _, h := range v.Hosts {
+		for _, i := range view.PatroniInstances(h) {
+			switch {
+			case i.Unreadable != nil || i.Prefix == "":
+			case i.Store == "etcd":
+				onV2[i.Prefix] = append(onV2[i.Prefix], h.Name)
+			case i.Store == "etcd3":
+				onV3[i.Prefix] = append(onV3[i.Prefix], h.Name)
+			}
+		}
+	}
+	for _, prefix := range slices.Sorted(maps.Keys(onV2)) {
+		if len(onV3[prefix]) == 0 {
+			continue
+		}
+		all = append(all, advice.Finding{
+			Message: fmt.Sprintf("the Patroni cluster in %s uses both APIs of etcd: v2 on %s, and v3 on %s",
+				prefix, strings.Join(onV2[prefix], ", "), strings.Join(onV3[prefix], ", ")),
+			Cause: "The two APIs have separate keys, so each side can elect a primary of its own.",
+			Manual: "Do not restart a Patroni that is not paused. If both sides have a primary, stop the writes to one. " +
+				"If no Patroni was restarted since the edit, undo it. To move to v3, " + advice.MoveToV3 + ".",
+		})
+	}
+	return all
+}

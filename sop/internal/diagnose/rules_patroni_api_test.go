@@ -1,0 +1,34 @@
+package diagnose_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
+	"github.com/etcdrill/etcdrill/sop/internal/fake"
+)
+
+func TestStatusFailsWhileAPostgresClusterUsesBothAPIs(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.WithClients(3)
+		mixed := func() []diagnose.Diagnosed {
+			return slices.DeleteFunc(fake.Due(g.Examine()), func(d diagnose.Diagnosed) bool {
+				return !strings.Contains(d.Message, "both APIs")
+			})
+		}
+		require.Empty(g.T, mixed())
+
+		g.World.Machines[fake.PgHosts[0]].Replace(config.PatroniPath, "etcd3:", "etcd:")
+		found := mixed()
+		require.Len(g.T, found, 1)
+		require.Contains(g.T, found[0].Message, "v2 on "+fake.PgHosts[0]+", and v3 on "+fake.PgHosts[1])
+		require.Contains(g.T, found[0].Manual, "patronictl pause")
+
+		g.World.Machines[fake.PgHosts[1]].Replace(config.PatroniPath, "etcd3:", "etcd:")
+		require.Empty(g.T, mixed())
+	})
+}
