@@ -100,7 +100,6 @@ var manualSettings = map[string]pageSetting{
 	"docs/tasks/restart.md": {
 		lines: map[string]lineSetting{"-soak=1m": {replace: []string{"1m", "1s"}}},
 	},
-	"docs/tasks/upgrade.md": {start: withCluster("-etcd=3.5.35,3.6.16"), etcds: []string{"3.5.35", "3.6.16"}},
 
 	"docs/lab/ci.md": {
 		start: ownInventory + "etcdrill scenario:init -inventory=pigsty.yml\n" + oneScenario,
