@@ -67,6 +67,7 @@ var manualSettings = map[string]pageSetting{
 			"--keys-only --rev=1234":  {before: onAdminHost(deleteKeys), replace: []string{"1234", "$(cat revision)"}, prints: "/app/text"},
 			"while IFS= read":         {replace: []string{"1234", "$(cat revision)"}, after: onAdminHost(checkKeys)},
 			"stopMember":              {before: "etcdrill lab:fault power-off:10.10.10.11,power-off:10.10.10.12"},
+			"snapshot file.db":        {before: "etcdrill lab:fault stop:10.10.10.10"},
 			"addMember":               {after: `etcdrill lab:exec 'etcdctl get /app/text' | grep -q second`},
 		},
 	},
