@@ -15,8 +15,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
-	"github.com/etcdrill/etcdrill/sop/internal/output"
 	"github.com/etcdrill/etcdrill/sop/internal/journal"
+	"github.com/etcdrill/etcdrill/sop/internal/output"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
