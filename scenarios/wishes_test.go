@@ -25,8 +25,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/testdata/incident"
 )
 
-// TestWishes changes the inventory of a healthy cluster of real etcd, and follows status. It takes the
-// seeds of TestMistakes.
+// TestWishes changes the inventory of a healthy cluster of real etcd, and follows status. It interrupts most
+// rollouts, and ends with what tomorrow brings. It takes the seeds of TestMistakes.
 func TestWishes(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -37,7 +37,7 @@ func TestWishes(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			w := drawWish(t, seed)
-			t.Logf("layout %s: %+v", w.layout, w.wanted)
+			t.Logf("layout %s: %+v, %q at kill point %d", w.layout, w.wanted, w.sequel, w.killPoint)
 			w.run()
 		})
 	}
@@ -58,6 +58,14 @@ type wish struct {
 	wanted
 	dial   workload.Dial
 	oldDir string // of the data
+
+	sequel    sequel
+	killPoint int
+	// tellsInstaller is set if the user also sets the installer's own variable for the data directory.
+	tellsInstaller bool
+	installed      map[string]map[string]string // the installer's files, by host and path
+	abandoned      wanted                       // after a revert
+	removed        string                       // a host
 }
 
 // drawWish builds a healthy cluster. The seeds take the layouts and the kinds of change in turn, and
@@ -80,14 +88,20 @@ func drawWish(t *testing.T, seed uint64) *wish {
 			add()
 		}
 	}
+	sequels := []sequel{uninterrupted, continued, reverted, reverted, restored, memberRemoved}
+	w.sequel = sequels[random.IntN(len(sequels))]
+	w.killPoint, w.tellsInstaller = 1+random.IntN(w.killPoints()), random.IntN(2) == 0 && l.Name != ""
 	w.oldDir = w.Rig.DataDir(w.hosts[0])
+	w.readInstallerFiles()
 	var err error
 	w.dial, err = w.Rig.Dial(embedded.Client)
 	require.NoError(t, err)
 	return w
 }
 
-func (w *wish) members() []string { return w.hosts[:mistakeMembers] }
+func (w *wish) members() []string {
+	return slices.DeleteFunc(slices.Clone(w.hosts[:mistakeMembers]), func(h string) bool { return h == w.removed })
+}
 
 func (w *wish) run() {
 	ctx, stop := context.WithCancel(w.t.Context())
@@ -97,6 +111,12 @@ func (w *wish) run() {
 	w.report = w.status()
 	require.True(w.t, w.report.NeedsAction(), "status does not show the change")
 
+	if w.sequel == restored { // it loses the writes after the snapshot
+		stop()
+		clients.running.Wait()
+	}
+	w.interrupt()
+	w.report = w.status()
 	last, err := w.followAdvice()
 	require.NoError(w.t, err, last.Stdout+last.Stderr)
 	stop()
@@ -107,6 +127,7 @@ func (w *wish) run() {
 	for _, h := range w.members() {
 		w.requireReached(h, clients.written)
 	}
+	w.tomorrow(last, clients.written)
 }
 
 // editInventory uses host_vars, which win over the variables of every layout's groups.
@@ -123,6 +144,7 @@ func (w *wish) editInventory() {
 		set(w.clientPort != 0, "etcd_port", fmt.Sprint(w.clientPort))
 		set(w.peerPort != 0, "etcd_peer_port", fmt.Sprint(w.peerPort))
 		set(w.dataDir != "", "etcd_data", w.dataDir)
+		set(w.dataDir != "" && w.tellsInstaller, "etcd_data_dir", w.dataDir)
 		set(w.walDir != "", "etcd_wal_dir", w.walDir)
 		set(w.renamed == h, "etcd_member_name", wishedName)
 		require.NoError(w.t, os.WriteFile(filepath.Join(dir, w.Rig.ListedAs(h)+".yml"), []byte(text.String()), 0o644))
@@ -204,12 +226,15 @@ func (w *wish) endpointsIn(file string) []string {
 	return nil
 }
 
-// requireReached checks a member with its own answers and files.
-func (w *wish) requireReached(h string, written keySet) {
+func (w *wish) wishedURL(h string) string {
 	old, err := w.Rig.ClientURL(h)
 	require.NoError(w.t, err)
-	url := old[:strings.LastIndexByte(old, ':')+1] + fmt.Sprint(cmp.Or(w.clientPort, 2379))
-	require.NoError(w.t, w.request(url, func(ctx context.Context, c *clientv3.Client) error {
+	return old[:strings.LastIndexByte(old, ':')+1] + fmt.Sprint(cmp.Or(w.clientPort, 2379))
+}
+
+// requireReached checks a member with its own answers and files.
+func (w *wish) requireReached(h string, written keySet) {
+	require.NoError(w.t, w.request(w.wishedURL(h), func(ctx context.Context, c *clientv3.Client) error {
 		stored, err := c.Get(ctx, simPrefix, clientv3.WithPrefix())
 		if err != nil {
 			return err
@@ -237,5 +262,5 @@ func (w *wish) requireReached(h string, written keySet) {
 	require.Equal(w.t, w.clientPort == 0, facts.Ports[2379] != "", "the old client port")
 	require.Equal(w.t, w.peerPort == 0, facts.Ports[2380] != "", "the old peer port")
 	require.True(w.t, facts.Dirs[logDir].WAL, logDir)
-	require.Equal(w.t, logDir == oldDir, facts.Dirs[oldDir].WAL, oldDir)
+	require.Equal(w.t, w.dataDir == "", facts.Dirs[oldDir].WAL, "a WAL, or a link to it, in %s", oldDir)
 }
