@@ -58,33 +58,29 @@ func writeHostCases(t *testing.T, cases []hostCase) string {
 	return dir
 }
 
-// With real owners, the embedded lab gives the right verdicts. Without them, it gives the right
-// ones or unknown. Each part runs many labs at once, so the test runs alone.
-func TestEmbeddedHostsAreFaithful(t *testing.T) {
+// With real owners, the embedded lab gives the right verdicts.
+func requireFaithfulHosts(t *testing.T, sums map[string]*scenarios.Summary) {
+	needRootLab(t)
+	for _, c := range hostCases() {
+		t.Run(c.name, func(t *testing.T) {
+			require.Equal(t, c.root, sums[c.name].Verdict, sums[c.name].Text())
+			require.Contains(t, strings.Join(sums[c.name].Reasons, "\n"), c.says)
+		})
+	}
+}
+
+// Without real owners, it gives the right verdicts or unknown. The test runs many labs at once, so it
+// runs alone.
+func TestEmbeddedHostsOfAPlainUser(t *testing.T) {
 	testenv.Slow(t)
 	needRootLab(t)
-	cases := hostCases()
-	sums := runScenarios(t, scenarios.SuiteSpec{Lab: "embedded"}, writeHostCases(t, cases))
-	t.Run("root", func(t *testing.T) {
-		for _, c := range cases {
-			t.Run(c.name, func(t *testing.T) {
-				require.Equal(t, c.root, sums[c.name].Verdict, sums[c.name].Text())
-				require.Contains(t, strings.Join(sums[c.name].Reasons, "\n"), c.says)
-			})
-		}
-	})
-	t.Run("container", func(t *testing.T) {
-		requireLabsAgree(t, sums, runScenarios(t, containerSuite(t), writeHostCases(t, cases)))
-	})
-	t.Run("plain user", func(t *testing.T) {
-		// That user has no etcd of another version.
-		cases := slices.DeleteFunc(slices.Clone(cases), func(c hostCase) bool { return strings.Contains(c.rest, "etcd:") })
-		sums := runAsPlainUser(t, writeHostCases(t, cases))
-		require.Len(t, sums, len(cases))
-		for _, c := range cases {
-			t.Run(c.name, func(t *testing.T) { require.Equal(t, c.plain, sums[c.name].Verdict, sums[c.name].Text()) })
-		}
-	})
+	// That user has no etcd of another version.
+	cases := slices.DeleteFunc(hostCases(), func(c hostCase) bool { return strings.Contains(c.rest, "etcd:") })
+	sums := runAsPlainUser(t, writeHostCases(t, cases))
+	require.Len(t, sums, len(cases))
+	for _, c := range cases {
+		t.Run(c.name, func(t *testing.T) { require.Equal(t, c.plain, sums[c.name].Verdict, sums[c.name].Text()) })
+	}
 }
 
 func runScenarios(t *testing.T, spec scenarios.SuiteSpec, pattern string) map[string]*scenarios.Summary {
@@ -134,22 +130,7 @@ func readRuns(t *testing.T, dir string) map[string]*scenarios.Summary {
 	return sums
 }
 
-// The project's runbooks get the same verdicts on both labs, or unknown on the embedded one.
-func TestLabsAgree(t *testing.T) {
-	testenv.Slow(t)
-	scenarios.NeedNamespaces(t)
-	examples, err := filepath.Glob("examples/runbook-*.yml")
-	require.NoError(t, err)
-	pattern := strings.Join(append(examples, "runbooks/"), ",")
-	container := runScenarios(t, containerSuite(t), pattern)
-	embedded := runScenarios(t, scenarios.SuiteSpec{Lab: "embedded"}, pattern)
-	requireLabsAgree(t, embedded, container)
-	for _, example := range examples {
-		sum := embedded[strings.TrimSuffix(filepath.Base(example), ".yml")]
-		require.Equal(t, scenarios.Pass, sum.Verdict, sum.Text())
-	}
-}
-
+// requireLabsAgree requires the same verdicts on both labs, or unknown on the embedded one.
 func requireLabsAgree(t *testing.T, embedded, container map[string]*scenarios.Summary) {
 	t.Helper()
 	compared := 0

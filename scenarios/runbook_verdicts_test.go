@@ -79,18 +79,41 @@ func runbookCases() []runbookCase {
 	}
 }
 
-// Harmful runbooks fail for the right reason, and correct ones pass. Those that use ssh get the same
-// verdicts on both labs.
+// Harmful runbooks fail for the right reason, correct ones pass, and both labs give the same verdict
+// unless the embedded one does not know. Each lab has one queue for all cases, which fills the machine,
+// so the test runs alone.
 func TestRunbookVerdicts(t *testing.T) {
 	testenv.Slow(t)
 	scenarios.NeedNamespaces(t)
+	examples, err := filepath.Glob("examples/runbook-*.yml")
+	require.NoError(t, err)
+	run := func(t *testing.T, spec scenarios.SuiteSpec, cases []runbookCase) map[string]*scenarios.Summary {
+		files := slices.Concat([]string{writeRunbookCases(t, cases), "runbooks/"}, examples)
+		if os.Getuid() == 0 {
+			files = append(files, writeHostCases(t, hostCases()))
+		}
+		sums := runScenarios(t, spec, strings.Join(files, ","))
+		for _, c := range cases {
+			t.Run(c.name, func(t *testing.T) { c.verify(t, *sums[c.name]) })
+		}
+		return sums
+	}
+	var embedded map[string]*scenarios.Summary
 	t.Run("embedded", func(t *testing.T) {
-		runRunbooks(t, scenarios.SuiteSpec{Lab: "embedded"}, slices.DeleteFunc(runbookCases(), runbookCase.needsAnsible))
+		embedded = run(t, scenarios.SuiteSpec{Lab: "embedded"}, slices.DeleteFunc(runbookCases(), runbookCase.needsAnsible))
+		for _, example := range examples {
+			sum := embedded[strings.TrimSuffix(filepath.Base(example), ".yml")]
+			require.Equal(t, scenarios.Pass, sum.Verdict, sum.Text())
+		}
+		t.Run("hosts", func(t *testing.T) { requireFaithfulHosts(t, embedded) })
 	})
 	t.Run("container", func(t *testing.T) {
 		spec := containerSuite(t)
 		testenv.NeedPrograms(t, "ansible-playbook")
-		runRunbooks(t, spec, slices.DeleteFunc(runbookCases(), runbookCase.isEmbeddedOnly))
+		container := run(t, spec, slices.DeleteFunc(runbookCases(), runbookCase.isEmbeddedOnly))
+		if embedded != nil { // -run may have left it out
+			requireLabsAgree(t, embedded, container)
+		}
 	})
 }
 
@@ -111,28 +134,19 @@ func containerSuite(t *testing.T) scenarios.SuiteSpec {
 	return scenarios.SuiteSpec{Lab: "container", Machines: scenarios.MachineSpec{Root: root, Cache: etcdCache(t), Path: os.Getenv("PATH")}}
 }
 
-// runRunbooks runs cases in one queue.
-func runRunbooks(t *testing.T, spec scenarios.SuiteSpec, all []runbookCase) {
+// writeRunbookCases returns a new directory with the scenario files.
+func writeRunbookCases(t *testing.T, all []runbookCase) string {
 	dir := t.TempDir()
 	for _, name := range []string{"testdata/runbooks.sh", "testdata/playbook.yml", "runbooks/restore.sh"} {
 		path, err := filepath.Abs(name)
 		require.NoError(t, err)
 		require.NoError(t, os.Symlink(path, filepath.Join(dir, filepath.Base(name))))
 	}
-	cases := map[string]runbookCase{}
 	for _, c := range all {
-		cases[c.name] = c
 		text := "script: " + cmp.Or(c.line, "./runbooks.sh "+c.script) + "\n" + c.rest
 		require.NoError(t, os.WriteFile(filepath.Join(dir, c.name+".yml"), []byte(text), 0o644))
 	}
-	spec.Pattern, spec.PlaySpec = dir, scenarios.PlaySpec{Seed: 1, Executable: executable(t), Root: t.TempDir(), Out: keep(t)}
-	spec.Report = t.Output()
-	res, err := scenarios.RunSuite(t.Context(), spec)
-	require.NoError(t, err)
-	require.Len(t, res.Results, len(cases))
-	for _, r := range res.Results {
-		t.Run(r.Scenario.Name, func(t *testing.T) { cases[r.Scenario.Name].verify(t, r.Summary) })
-	}
+	return dir
 }
 
 func (c runbookCase) verify(t *testing.T, sum scenarios.Summary) {
