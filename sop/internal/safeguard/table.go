@@ -836,15 +836,14 @@ var topics = []struct {
 		{
 			Name: PostgresLeader,
 			Checks: "refuses a restore or a rebuild if a Patroni cannot be paused. Afterwards, it keeps a " +
-				"PostgreSQL cluster paused until etcdrill has read the data of every instance, and knows " +
-				"which one has all committed rows. You can waive a host that cannot be read. You cannot waive " +
-				"instances that contradict each other",
+				"PostgreSQL cluster paused until the WAL of one instance is known to contain that of all others. " +
+				"A waiver for a host gives up its instance, whether it is silent, empty, diverged or unable to start",
 			Risk: "you give up the waived host, and lose the committed rows that only its instance has",
 		},
 		{
 			Name: PostgresConfig,
-			Checks: "keeps a PostgreSQL cluster paused after a restore or a rebuild if its dynamic configuration " +
-				"may be outdated",
+			Checks: "keeps a PostgreSQL cluster paused after a restore or a rebuild if the copies of its dynamic " +
+				"configuration disagree, or may be outdated",
 			Risk: "Patroni applies the configuration as it is, and an outdated standby_cluster rewinds the " +
 				"primary",
 		},
