@@ -63,7 +63,9 @@ func OtherEnds(v view.View, h string) (own, unknown []string) {
 		})
 	}
 	for _, p := range member.PlacesOf(in.Rollout.Moves) {
-		switch {
+		switch d := dirs[p.Dir]; {
+		case p.HasDatabase() && len(dirs[p.Path].Entries) == 0 && isBare(d) && !overlapsData(p.Dir):
+			own = append(own, p.Dir)
 		case len(dirs[p.Path].Entries) == 0 || view.WALLinkAt(v, h, p.Path) != "" || overlapsData(p.Dir):
 		case hasRecordedData(in.Rollout, dirs[p.Dir], dirs[p.Path]):
 			own = append(own, p.Dir)
@@ -73,6 +75,11 @@ func OtherEnds(v view.View, h string) (own, unknown []string) {
 	}
 	own = slices.DeleteFunc(own, func(dir string) bool { return slices.Contains(unknown, dir) })
 	return slices.Compact(own), slices.Compact(unknown)
+}
+
+// isBare reports whether a directory without a database has only what a move creates before it copies.
+func isBare(d host.Dir) bool {
+	return slices.Equal(guard.DirEntries(d), []string{"member"}) && !d.WAL && d.WALLink == "" && len(d.Aside) == 0
 }
 
 // hasRecordedData reports whether one end of a move has the WAL of the record's member or, without a WAL,
@@ -113,6 +120,8 @@ func SetOtherEndsAside(v view.View, h, stamp string, needs ...plan.Safeguard) ([
 		return nil, record
 	}
 	steps := []plan.Step{WriteRecord(v, h, plan.StepBeginRollout, "record the old copies", record)}
+	// The engine may send the step that ends the record together with this one.
+	steps[0].Until = plan.AnyOf(steps[0].Until, EndRecord(v, h, record).Until)
 	for _, dir := range ends {
 		steps = append(steps, plan.Step{
 			ID:    plan.StepSetAsideData,
