@@ -55,7 +55,7 @@ func DecisiveLine(journal string) string {
 }
 
 // recovery matches the lines that show that a service has overcome its earlier errors.
-var recovery = regexp.MustCompile(`ready to serve client requests|elected leader|no action\. I am`)
+var recovery = regexp.MustCompile(`ready to serve client requests|elected leader|peer became active|no action\. I am`)
 
 // Decisive returns the last message of the highest level, or the zero Line. It leaves out the messages
 // before since, and those before the service last reported that it works. A time without a zone is taken

@@ -12,7 +12,7 @@ var (
 	journalPrefix = regexp.MustCompile(`^(\d{4}-\d\d-\d\dT\S+) \S+ [^\s\[]+\[\d+\]:(?: |$)`)
 	colors        = regexp.MustCompile("\x1b\\[[0-9;]*m")
 	timePrefix    = regexp.MustCompile(
-		`^(\d{4})[-/](\d\d)[-/](\d\d)[T ](\d\d:\d\d:\d\d)([.,]\d+)? ?(Z|UTC|[+-]\d\d:?\d\d)?`)
+		`^(\d{4})[-/](\d\d)[-/](\d\d)[T ](\d\d:\d\d:\d\d)([.,]\d+)? ?(Z|UTC|GMT|[+-]\d\d:?\d\d)?`)
 	// levelLabel matches a level among the first words of a line.
 	levelLabel = regexp.MustCompile(`^(?:\S+\s+){0,3}?\[?(DEBUG|INFO|LOG|DETAIL|HINT|CONTEXT|STATEMENT|` +
 		`WARN|WARNING|ERROR|CRITICAL|FATAL|PANIC)\b|^(debug|info|warn|error|fatal|panic)\t`)
@@ -75,6 +75,9 @@ func (p *parser) add(text string, received time.Time) {
 		p.inTraceback, line.Level = false, Fatal
 		p.begin(line, maxContinuation)
 	case strings.HasPrefix(text, "    "): // an excerpt of a file, which may show a secret
+		if p.room == 0 {
+			p.begin(Line{At: line.At}, 0)
+		}
 	case p.room > 0 && !isLabelled:
 		p.lines[len(p.lines)-1].Text += " " + text
 		p.room--
@@ -167,7 +170,7 @@ func withoutTime(text string, zone *time.Location) (rest string, at time.Time) {
 	}
 	layout, value := "20060102 15:04:05", m[1]+m[2]+m[3]+" "+m[4]+m[5]
 	if m[6] != "" {
-		layout, value = layout+"Z0700", value+strings.NewReplacer("UTC", "Z", ":", "").Replace(m[6])
+		layout, value = layout+"Z0700", value+strings.NewReplacer("UTC", "Z", "GMT", "Z", ":", "").Replace(m[6])
 	}
 	at, _ = time.ParseInLocation(layout, value, zone) // digits that are no date give no time
 	return strings.TrimLeft(text[len(m[0]):], " \t-"), at

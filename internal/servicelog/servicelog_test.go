@@ -70,6 +70,7 @@ func TestDecisiveLine(t *testing.T) {
 			"Failed at step EXEC spawning /usr/bin/patroni: Permission denied"},
 		"the last words":  {"checking\nthe disk is not mounted\n", "the disk is not mounted"},
 		"not the last":    {"a banner\n2026-01-01 10:00:01,000 INFO: no error\n", ""},
+		"a heading":       {"This is the config:\n        ip : 10.0.0.1\n", ""},
 		"an error passed": {"ERROR: no etcd\nINFO: no action. I am (pg-1), the leader with the lock\n", ""},
 		"silence":         {"", ""},
 		"a secret":        {"ERROR: cannot use host=db1 password=hush\n", "ERROR: cannot use host=db1 password=********"},

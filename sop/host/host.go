@@ -140,6 +140,8 @@ type Question struct {
 	// Processes are programs whose running processes to report, by base name: "etcd",
 	// "patroni". A script counts under its own name, not its interpreter's.
 	Processes []string `json:",omitempty"`
+	// Services are programs that fail, and whose logs and limits to read.
+	Services []Service `json:",omitempty"`
 	// System requests Facts.System.
 	System bool `json:",omitempty"`
 	// Mounts requests Facts.Mounts.
@@ -264,6 +266,8 @@ type Facts struct {
 	System    System               `json:",omitzero"`
 	Mounts    []Mount              `json:",omitempty"` // in the order in which they were mounted
 	Mentions  []string             `json:",omitempty"` // the files that Question.Search has found, sorted
+
+	Services map[string]ServiceState `json:",omitempty"` // by Service.Name
 }
 
 // A System describes a host as a whole.
@@ -280,6 +284,8 @@ type Process struct {
 	Unit string   // the systemd service that it belongs to; empty if none
 	User string   // name, or else number
 	Args []string // program or interpreter first; only the title, if the process has set one
+	// Stopped is set while a signal such as SIGSTOP keeps it from running.
+	Stopped bool `json:",omitempty"`
 
 	// These need root, or the process's own user.
 	Exe     string   // path of the executable, even if the file was replaced since

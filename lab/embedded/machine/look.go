@@ -144,6 +144,12 @@ func (m *Machine) Look(ctx context.Context, q host.Question) (host.Facts, error)
 			facts.Journals[unit] = tail(m.Journal(unit), host.JournalBytes)
 		}
 	}
+	if len(q.Services) > 0 {
+		facts.Services = map[string]host.ServiceState{}
+		for _, s := range q.Services {
+			facts.Services[s.Name] = m.service(s)
+		}
+	}
 	if err := m.lookOutside(ctx, q, &facts); err != nil {
 		return host.Facts{}, err
 	}

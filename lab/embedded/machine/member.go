@@ -79,6 +79,9 @@ func MemberMain(args []string) {
 			die(1, err)
 		}
 	}
+	if err := t.limitOpenFiles(); err != nil {
+		die(1, fmt.Errorf("limit the open files: %w", err))
+	}
 	switch t.Role {
 	case roleEtcd:
 		serve(t, owners)

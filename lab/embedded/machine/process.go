@@ -37,6 +37,8 @@ type task struct {
 	Group  string   // empty for the user's own
 	Mounts []string // directories treated as mount points on the host
 
+	MaxFiles uint64 // the limit of open files; 0 to keep the inherited one
+
 	Enforced bool // see EnforcesOwners
 	Proc     bool // the process has its own mount namespace, in which it mounts /proc
 
@@ -205,6 +207,7 @@ func (m *Machine) prepare(u *unit) (*exec.Cmd, int, error) {
 		return nil, exitExec, saidf("Failed to execute %s: %s", args[0], m.inside(err))
 	}
 	t := task{Role: p.role, Root: string(m.root), Dir: dir, Args: args, Env: env, User: d.user, Group: d.group, Mounts: m.config.Mounts}
+	t.MaxFiles = d.maxFiles
 	if d.notify() {
 		t.Notify = fmt.Sprintf("/run/notify-%s-%d", u.name, u.run)
 		t.Env = append(t.Env, "NOTIFY_SOCKET="+t.Notify)

@@ -93,6 +93,7 @@ func (m *Machine) processes(programs []string) map[string][]host.Process {
 	for _, p := range all {
 		if name := path.Base(p.Args[0]); slices.Contains(programs, name) {
 			p.Open, p.Deleted = m.openData(p.PID)
+			p.Stopped = isStopped(p.PID)
 			found[name] = append(found[name], p)
 		}
 	}

@@ -50,6 +50,7 @@ type definition struct {
 	dir           string        // WorkingDirectory=
 	dirOptional   bool
 	user, group   string
+	maxFiles      uint64 // LimitNOFILE=; 0 means no limit
 	burst         int
 	interval      time.Duration
 	wantedBy      []string
@@ -134,7 +135,7 @@ func (t tree) dropIns(name string) []string {
 var commentLine = regexp.MustCompile(`(?m)^[ \t]*[#;].*\n?`)
 
 // read parses one unit file or drop-in. It ignores settings that do not apply to a lab host
-// (limits, ordering, sandboxing).
+// (most limits, ordering, sandboxing).
 func (d *definition) read(text string) error {
 	section := ""
 	text = strings.ReplaceAll(commentLine.ReplaceAllString(text, ""), "\\\n", " ")
@@ -220,6 +221,9 @@ func (d *definition) set(section, key, value string) error {
 		d.timeoutStop = d.timeoutStart
 	case "[Service]WorkingDirectory":
 		d.dir, d.dirOptional = strings.CutPrefix(value, "-")
+	case "[Service]LimitNOFILE":
+		hard := value[strings.LastIndex(value, ":")+1:] // a Go program raises its soft limit to that
+		d.maxFiles, _ = strconv.ParseUint(hard, 10, 64) // systemd also takes "infinity"
 	case "[Service]User":
 		d.user = value
 	case "[Service]Group":

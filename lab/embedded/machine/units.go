@@ -36,6 +36,8 @@ type unit struct {
 	timer       *time.Timer // timer of the current substate
 	begun       []time.Time // starts within the rate limit's interval
 
+	lastRun host.ServiceState // without logs and limits
+
 	quit     bool // a stop was requested: no automatic restart
 	again    bool // start again after the process exits
 	timedOut bool // stopped by the manager after a timeout
@@ -158,6 +160,9 @@ func (m *Machine) request(a host.Systemctl) (*job, error) {
 	switch a.Verb {
 	case host.Start, host.Restart:
 		u := m.unit(a.Unit)
+		if a.Verb == host.Restart || u.cmd == nil {
+			u.lastRun.Restarts = 0
+		}
 		if u.def == nil || u.def.load == "not-found" {
 			m.load(u)
 		}
@@ -476,6 +481,8 @@ func (m *Machine) launch(u *unit) {
 	u.begun = append(u.begun, now)
 	u.run++
 	u.exit = 0
+	u.lastRun = host.ServiceState{Result: "success", Restarts: u.lastRun.Restarts, Began: now}
+	m.note(u, "Starting.")
 	cmd, status, err := m.prepare(u)
 	if err != nil {
 		m.note(u, err.Error())
@@ -569,6 +576,7 @@ func (m *Machine) exited(u *unit, status int, signaled bool) {
 	m.quiet(u)
 	m.closeReady(u)
 	u.exit, u.since = status, time.Time{}
+	u.lastRun.Signaled, u.lastRun.Ended = signaled, m.config.Now()
 	clean := !signaled && (status == 0 || u.def.ignoreFailure)
 	if signaled {
 		switch syscall.Signal(status) {
@@ -601,6 +609,7 @@ func (m *Machine) dead(u *unit, result string, why error) {
 		j.finish(nil)
 	}
 	u.stopping = nil
+	u.lastRun.Result = result
 	u.active, u.sub = "inactive", "dead"
 	if result != "success" {
 		u.active, u.sub = "failed", "failed"
@@ -624,6 +633,7 @@ func (m *Machine) dead(u *unit, result string, why error) {
 	// A zero delay would set no timer.
 	m.after(u, max(u.def.restartDelay, time.Microsecond), func() {
 		m.note(u, "Scheduled restart job.")
+		u.lastRun.Restarts++
 		m.launch(u)
 	})
 }

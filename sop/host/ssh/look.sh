@@ -402,6 +402,58 @@ journal() { # NUMBER UNIT BYTES
 	end
 }
 
+service_zone() { result service "$1" zone "$(date +%z)"; } # NUMBER
+
+service_unit() { # NUMBER UNIT BYTES
+	s=$(systemctl show --no-pager -p Result,NRestarts,ExecMainPID,ExecMainCode,ExecMainStatus,ExecMainStartTimestampMonotonic,ExecMainExitTimestampMonotonic,ExecStartPre,ExecStartPost,MemoryCurrent,MemoryMax,MemoryLimit,TasksCurrent,TasksMax -- "$2" 2>/dev/null)
+	content service "$1" unit "$s"
+	begin service "$1" journal
+	timeout 3 journalctl -q --no-pager -o short-iso -n 400 -u "$2" 2>/dev/null | tail -c "$3"
+	end
+	# With cgroup v1, systemd does not learn that a SIGKILL came from the OOM killer.
+	case $s$newline in *"ExecMainStatus=9$newline"*)
+		pid=${s#*ExecMainPID=} pid=${pid%%"$newline"*}
+		begin service "$1" kernel
+		timeout 2 journalctl -q --no-pager -o cat -k -n 2000 2>/dev/null | grep -F "Killed process $pid " | tail -n 1
+		end
+		;;
+	esac
+	flush
+	# systemctl show does not have these paths.
+	systemctl cat --no-pager -- "$2" 2>/dev/null | {
+		while IFS= read -r l; do
+			case $l in StandardOutput=*:/* | StandardError=*:/*) service_log "$1" "${l#*:}" "$3" ;; esac
+		done
+		flush
+	}
+}
+
+service_process() { # NUMBER PID BYTES
+	for fd in 1 2; do
+		[ -f "/proc/$2/fd/$fd" ] && service_log "$1" "$(readlink "/proc/$2/fd/$fd")" "$3"
+	done
+	[ -r "/proc/$2/fd" ] && s=$(grep '^Max open files' "/proc/$2/limits" 2>/dev/null) || return 0
+	n=$1 s=${s#*files}
+	set -- "/proc/$2/fd"/*
+	count=$#
+	# shellcheck disable=SC2086 # the soft limit is the first word
+	set -- $s
+	result service "$n" files "$count" "$1"
+}
+
+service_log() { # NUMBER PATH BYTES
+	[ -f "$2" ] && [ -r "$2" ] || return 0
+	begin service "$1" file "$(stat -L -c %Y -- "$2" 2>/dev/null)"
+	printf '%s\0' "$2"
+	timeout 2 tail -c "$3" -- "$2" 2>/dev/null
+	end
+}
+
+service_disk() { # NUMBER PATH
+	existing_parent "$2"
+	content service "$1" "disk $(stat -f -c '%a %b %S %d %c' -- "$at" 2>/dev/null)" "$2"
+}
+
 addrs() {
 	if command -v ip >/dev/null 2>&1; then
 		begin addrs 0 ip

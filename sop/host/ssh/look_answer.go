@@ -64,6 +64,7 @@ type reading struct {
 	parts    map[int]string  // HTTP responses, in base64
 	proc     procTree
 	unitText map[string]unitFiles // by unit; only if systemd has hidden a variable
+	services map[string]serviceReading
 	clocked  bool
 
 	listingBytes int    // of the output of find
@@ -120,6 +121,9 @@ func (a *reading) prepare() {
 	}
 	if len(q.Journals) > 0 {
 		f.Journals = map[string]string{}
+	}
+	if len(q.Services) > 0 {
+		f.Services, a.services = map[string]host.ServiceState{}, map[string]serviceReading{}
 	}
 	if len(q.Globs) > 0 {
 		f.Globs = map[string][]string{}
@@ -254,6 +258,8 @@ func (a *reading) line(l string, content []byte) error {
 			a.facts.Journals[unit] = string(content)
 		}
 		return err
+	case "service":
+		return a.service(i, word, value, string(content))
 	case "glob":
 		pattern, err := asked(a.q.Globs, i)
 		if err == nil {
@@ -313,6 +319,7 @@ func (a *reading) finish() error {
 	if len(a.q.Processes) > 0 {
 		a.facts.Processes = a.proc.processes(a.q.Processes)
 	}
+	a.finishServices()
 	slices.Sort(a.facts.Addrs)
 	for pattern, names := range a.facts.Globs {
 		slices.Sort(names)

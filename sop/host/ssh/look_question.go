@@ -18,6 +18,7 @@ func question(q host.Question, known cache) string {
 	s.callIfAny("stats", statPaths(q))
 	s.callIfAny("check_steady", known.recent.conditions(q))
 	s.askServices(q, known.recent)
+	s.askEvidence(q.Services)
 	s.askFiles(q, known)
 	s.askNetwork(q, known.recent)
 	for i, t := range q.Trials {

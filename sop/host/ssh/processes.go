@@ -70,6 +70,7 @@ func (t *procTree) processes(programs []string) map[string][]host.Process {
 			Args: t.files[dir+"cmdline"], Env: t.files[dir+"environ"],
 			Exe: strings.TrimSuffix(t.links[dir+"exe"], deletedSuffix), Dir: strings.TrimSuffix(t.links[dir+"cwd"], deletedSuffix),
 		}
+		p.Stopped = strings.Contains(strings.Join(t.files[dir+"status"], ""), "\nState:\tT")
 		if strings.Join(p.Args[1:], "") == "" { // a title is padded with NULs
 			p.Args = p.Args[:1]
 		}

@@ -62,8 +62,8 @@ type Rule struct {
 	member func(v view.View, s view.MemberState) *advice.Finding
 	// meaning says what status has seen. Only a rule whose cause is not known in advance has one.
 	meaning string
-	// showsEvidence adds health.Evidence to its findings.
-	showsEvidence bool
+	// evidence returns what was seen of the services that a finding is about. It may be nil.
+	evidence func(v view.View, f advice.Finding) []string
 	// isUnfinishedChange is set if somebody has begun a change, and a later command completes it.
 	isUnfinishedChange bool
 }
@@ -73,9 +73,23 @@ func (r Rule) Description() string { return cmp.Or(r.meaning, r.Cause) }
 
 // Rules is the table of known failures, in the order in which they have to be repaired.
 func Rules() []Rule {
-	return slices.Concat(inventoryRules(), accessRules(), SettingsRules(), withEvidence(quorumRules()), copyRules(),
-		withEvidence(memberRules()), withEvidence(membershipRules()), healthRules(),
-		storageRules(), clientProbeRules(), clientRules(), authRules(), maintenanceRules(), trendRules(), []Rule{postgresRule(), blockedRule(), runRule()})
+	return slices.Concat(
+		inventoryRules(),
+		accessRules(),
+		SettingsRules(),
+		withEvidence(memberEvidence, quorumRules()),
+		copyRules(),
+		withEvidence(memberEvidence, memberRules()),
+		withEvidence(memberEvidence, membershipRules()),
+		healthRules(),
+		storageRules(),
+		withEvidence(clientEvidence, append([]Rule{scopeRule()}, clientProbeRules()...)),
+		clientRules(),
+		authRules(),
+		maintenanceRules(),
+		trendRules(),
+		[]Rule{failingClientRule(), postgresRule(), blockedRule(), runRule()},
+	)
 }
 
 // DiagnosisIDs returns the IDs that a Diagnosis can have.
@@ -116,8 +130,8 @@ func ApplyRules(v view.View) []Diagnosed {
 	add := func(r Rule, found ...advice.Finding) {
 		for _, f := range found {
 			f.Severity, f.Loses = cmp.Or(f.Severity, r.Severity), lossesWithMissingWrites(f, v)
-			if r.showsEvidence {
-				f.Evidence = evidenceFor(v, f)
+			if r.evidence != nil {
+				f.Evidence = slices.Concat(f.Evidence, r.evidence(v, f))
 			}
 			all = append(all, Diagnosed{Rule: r, Finding: f})
 		}
@@ -140,6 +154,7 @@ func ApplyRules(v view.View) []Diagnosed {
 		})
 	}
 	add(blockedRule(), unexplainedFailures(v, all)...)
+	add(failingClientRule(), unexplainedClientFailures(v, all)...)
 	add(postgresRule(), unexplainedPostgresProblems(v, all)...)
 	late := func(d Diagnosed) int {
 		return slices.Index([]advice.Severity{advice.SeverityWarning, advice.SeverityInfo}, d.Severity)

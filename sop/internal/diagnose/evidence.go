@@ -1,11 +1,13 @@
 package diagnose
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/internal/service"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -17,27 +19,37 @@ func unknownCauseWith(text string) string {
 	return strings.TrimSuffix(unknownCause, ".") + ": " + text + "."
 }
 
-// evidenceFor returns the evidence about the member on a finding's host, or about all members if it
-// has none. It leaves out what the message says already.
-func evidenceFor(v view.View, f advice.Finding) []string {
-	lines := f.Evidence
+// withEvidence makes rules show the evidence about the services that their findings concern.
+func withEvidence(evidence func(view.View, advice.Finding) []string, rules []Rule) []Rule {
+	for i := range rules {
+		rules[i].evidence = evidence
+	}
+	return rules
+}
+
+// memberEvidence is about the member on a finding's host, or about all members if it has none. It leaves
+// out what the message says already.
+func memberEvidence(v view.View, f advice.Finding) (lines []string) {
 	for _, s := range view.MemberStatesWhere(v, func(s view.MemberState) bool { return f.Host == "" || s.Host == f.Host }) {
 		for _, line := range health.Evidence(v, s) {
-			isQuoted := s.Crash.Line != "" && strings.HasSuffix(line, s.Crash.Line) && strings.Contains(f.Message, s.Crash.Line)
-			if !isQuoted && !strings.Contains(f.Message, line) && !slices.Contains(lines, line) {
+			source, isCrash := strings.CutSuffix(line, ": "+s.Crash.Line)
+			switch {
+			case strings.Contains(f.Message, line) || slices.Contains(lines, line):
+			case !isCrash || !strings.Contains(f.Message, s.Crash.Line):
 				lines = append(lines, line)
+			case strings.HasSuffix(source, ")"): // it names the log
+				lines = append(lines, strings.Replace(source, "has logged", "has logged that error", 1))
 			}
 		}
 	}
 	return lines
 }
 
-// withEvidence makes rules show the evidence about the members that their findings concern.
-func withEvidence(rules []Rule) []Rule {
-	for i := range rules {
-		rules[i].showsEvidence = true
+// explainBy makes a symptom the cause of a finding, if it shows one.
+func explainBy(f *advice.Finding, symptom service.Symptom) {
+	if symptom.Cause != "" {
+		f.Cause, f.Manual = symptom.Cause, cmp.Or(symptom.Manual, f.Manual)
 	}
-	return rules
 }
 
 // explainConnection sets a finding's cause and manual step from the error of a connection to a port,

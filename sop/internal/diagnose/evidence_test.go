@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/servicelog"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
@@ -38,8 +39,8 @@ func TestLongFatalLineKeepsItsReason(t *testing.T) {
 func TestOnlyCurrentConnectionErrorsAreQuoted(t *testing.T) {
 	const refused = `{"level":"warn","msg":"prober detected unhealthy status","error":"dial tcp: lookup db2: no such host"}` + "\n"
 	const noise = `{"level":"warn","msg":"failed to publish local member","error":"context deadline exceeded"}` + "\n"
-	require.Equal(t, "prober detected unhealthy status: dial tcp: lookup db2: no such host", view.LastConnectionError(refused+noise))
-	require.Empty(t, view.LastConnectionError(refused+`{"level":"info","msg":"raft.node: 1 elected leader 2 at term 3"}`+"\n"+noise))
+	require.Equal(t, "prober detected unhealthy status: dial tcp: lookup db2: no such host", servicelog.DecisiveLine(refused+noise))
+	require.Empty(t, servicelog.DecisiveLine(refused+`{"level":"info","msg":"raft.node: 1 elected leader 2 at term 3"}`+"\n"+noise))
 }
 
 func TestLostQuorumHasNoDefaultCause(t *testing.T) {

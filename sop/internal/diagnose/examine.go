@@ -7,9 +7,11 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
+	"github.com/etcdrill/etcdrill/sop/internal/service"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -51,6 +53,7 @@ func Examine(ctx context.Context, s *observe.Site) (view.View, error) {
 		holder, running = s.RemoteRun(ctx)
 	}
 	v = s.ProbeClients(ctx, Investigate(ctx, s, v), view.ProbeClients(view.Scope{}))
+	v = investigateClients(ctx, s, v)
 	if !running { // one may have begun meanwhile
 		holder, running = s.LocalRun()
 	}
@@ -84,17 +87,37 @@ func withPausedScopes(ctx context.Context, s *observe.Site, v view.View) (view.V
 }
 
 // Investigate returns v with what is too expensive to collect from a healthy cluster: the
-// logs of members that do not answer, whether they answer on their own hosts, and which
+// logs and limits of members that do not answer, whether they answer on their own hosts, and which
 // peer ports each host can reach. What a host does not report in time is left out. It also
 // compares the copies of the data, and checks that the members would start again.
 func Investigate(ctx context.Context, s *observe.Site, v view.View) view.View {
 	if missing, _ := guard.InventoryDrift(v); len(missing) > 0 {
 		view.AdminExtrasOf(&v.Admin).DepartingHosts = s.StateDir().History().DepartingHosts()
 	}
-	v = s.CheckOnlyPatroni(ctx, s.FindMisplacedData(ctx, s.SurveyCopies(ctx, s.InvestigateHosts(ctx, v))))
+	var troubled []service.Service
+	for _, state := range view.MemberStatesWhere(v, health.IsTroubled) {
+		troubled = append(troubled, health.MemberService(v, state))
+	}
+	v = s.ReadServices(ctx, s.InvestigateHosts(ctx, v), troubled)
+	v = s.CheckOnlyPatroni(ctx, s.FindMisplacedData(ctx, s.SurveyCopies(ctx, v)))
 	var lost []string // the remedies set their data aside
 	for _, state := range view.MemberStatesWhere(v, view.MemberState.HasLostData) {
 		lost = append(lost, state.Host)
 	}
 	return s.CheckRestarts(ctx, s.CheckWrites(ctx, v, lost), nil)
+}
+
+// investigateClients adds the evidence about the clients that seem to fail, and the keys of their scopes.
+func investigateClients(ctx context.Context, s *observe.Site, v view.View) view.View {
+	var services []service.Service
+	var prefixes []string
+	for _, c := range troubledClients(v, v.Hosts...) {
+		if c.Runs() || c.HasExited() {
+			services = append(services, c.Service)
+		}
+		if c.prefix != "" && !slices.Contains(prefixes, c.prefix) {
+			prefixes = append(prefixes, c.prefix)
+		}
+	}
+	return s.ReadScopes(ctx, s.ReadServices(ctx, v, services), prefixes)
 }

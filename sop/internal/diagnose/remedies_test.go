@@ -245,6 +245,8 @@ func remedyCases() map[string]func(c *remedyCase) {
 			p.Silent, p.Since = true, time.Now().Add(-time.Minute)
 			c.byHand = func() { p.Silent = false }
 		},
+		"client-fails":          func(c *remedyCase) { c.patroniExits("ValueError: something new") },
+		"patroni-keys-mismatch": func(c *remedyCase) { c.replaceDatabases(map[string]uint64{fake.PgHosts[1]: 5}) },
 		"postgres-left-paused": func(c *remedyCase) {
 			pg := c.WithClients(3)
 			c.Lose(fake.Hosts[:3]...)

@@ -3,6 +3,7 @@ package diagnose
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
@@ -13,15 +14,15 @@ import (
 const dataIntact = " Do not restore a snapshot: a majority still has its data."
 
 // recoverVoters advises how the quorum comes back while a majority still has its data. Nothing is lost.
-func recoverVoters(v view.View, down []view.MemberState) advice.Finding {
-	f := advice.Finding{Message: describeMissingQuorum(v)}
+func recoverVoters(v view.View, o health.Outage) advice.Finding {
+	f, down := advice.Finding{Message: describeMissingQuorum(v, o)}, o.Down
 	isCutOff := func(s view.MemberState) bool { return health.IsDisconnected(v, s.Host) }
 	// A start does not help a member that exits for a known reason. Its own diagnosis says what does.
 	exits := func(s view.MemberState) bool {
 		return s.Crash.Line != "" && !s.HasLostData() && !health.IsRepairable(v, s)
 	}
 	canStart := func(s view.MemberState) bool {
-		isDown := slices.ContainsFunc(down, func(o view.MemberState) bool { return o.Host == s.Host })
+		isDown := slices.ContainsFunc(down, func(d view.MemberState) bool { return d.Host == s.Host })
 		isStopped := s.AwaitsStart() || s.Crash.Kind != view.CrashNone
 		hasData := s.Reachable && !s.HasLostData()
 		return isDown && isStopped && hasData && !exits(s) && !isCutOff(s)
@@ -60,9 +61,26 @@ func recoverVoters(v view.View, down []view.MemberState) advice.Finding {
 	return f
 }
 
-func describeMissingQuorum(v view.View) string {
+// silentVoters is about members that run and may have their quorum. A restart would end what they still serve.
+func silentVoters(v view.View, o health.Outage) advice.Finding {
+	f := recoverVoters(v, o)
+	f.Cause, f.Manual = unknownCause, ""
+	f.When = advice.OnlyIf("their clients cannot use them either, so that they have to be restarted")
+	shown := health.MemberService(v, o.Down[0]).Cause()
+	differs := func(s view.MemberState) bool { return health.MemberService(v, s).Cause().Cause != shown.Cause }
+	if !slices.ContainsFunc(o.Down, differs) {
+		explainBy(&f, shown)
+	}
+	f.Manual = strings.TrimSpace(f.Manual + " " + mayBeServing)
+	return f
+}
+
+func describeMissingQuorum(v view.View, o health.Outage) string {
 	quorum := view.Quorum(view.ClusterSize(v))
-	if len(v.LivingVoters()) >= quorum {
+	switch {
+	case o.QuorumMayServe(v):
+		return "the quorum is not known: etcd runs on a majority, but no member answers"
+	case len(v.LivingVoters()) >= quorum:
 		return fmt.Sprintf("no quorum: %s, but they have no leader", votersAnswering(v))
 	}
 	return fmt.Sprintf("no quorum: %s, and %d are needed", votersAnswering(v), quorum)

@@ -159,7 +159,8 @@ func rejectsCertificates(v view.View, s view.MemberState) *advice.Finding {
 
 // exitMessage says that a member's process exits, with the deciding line of its log.
 func exitMessage(s view.MemberState) string {
-	return fmt.Sprintf("etcd on %s exits (%s, %s%s): %s", s.Host, s.Unit.Active, s.Unit.Sub, guard.ExitStatusSuffix(s.Unit), s.Crash)
+	return fmt.Sprintf("etcd on %s exits (%s, %s%s)%s",
+		s.Host, s.Unit.Active, s.Unit.Sub, guard.ExitStatusSuffix(s.Unit), guard.ColonSuffix(s.Crash.Line))
 }
 
 // startAfter is a finding about a member that exits until a person has done something.
@@ -207,18 +208,19 @@ func permissionDenied(v view.View, s view.MemberState) *advice.Finding {
 }
 
 func crashLoop(v view.View, s view.MemberState) *advice.Finding {
-	log := fmt.Sprintf("journalctl -u %s on %s has the whole log.", view.UnitName(v, s.Host), s.Host)
-	f := startAfter(s, "Remove the cause; "+log)
+	f, shown := startAfter(s, "Remove the cause."), health.MemberService(v, s).Cause()
 	switch missing := unitStartCause(v, s); {
 	case missing != "":
 		f.Cause = missing
+	case shown.Cause != "" && (s.Crash.Line == "" || !shown.IsLogged):
+		explainBy(f, shown)
 	case s.Crash.Line == "" && s.Data == view.DataUnknown:
 		f.Cause, f.Manual = unknownCause, "Only root can read its log and its data directory."
 		f.Remedy = []advice.Command{advice.StatusAsRoot()}
 	case s.Crash.Line == "":
 		f.Cause = unknownCause
 	case v.Linear && view.HasUnexplainedCrash(v, s) && health.CrashMayBeInData(v, s):
-		f.Manual = "Remove the cause and run startMember " + s.Host + "; " + log
+		f.Manual = "Remove the cause and run startMember " + s.Host + "."
 		f.When, f.Remedy = advice.OnlyIf("the cause is in the member's data directory, so that it has to be rebuilt"), AdviseRebuildMembers(v, s.Host)
 	}
 	return f
@@ -239,6 +241,9 @@ func memberStopped(v view.View, s view.MemberState) *advice.Finding {
 	}
 	f := &advice.Finding{Message: fmt.Sprintf("the member on %s is down: %s is %s", s.Host, view.UnitName(v, s.Host), state),
 		When: advice.Afterwards(), Remedy: adviseStart(s)}
+	if shown := health.MemberService(v, s).Cause(); shown.Manual != "" && s.FormerCrash.Line == "" {
+		explainBy(f, shown)
+	}
 	if s.ChangedFile != "" {
 		f.Message += "; " + s.ChangedFile + " has changed since etcd last exited"
 		f.Evidence = []string{"before that change: " + s.FormerCrash.Line}
@@ -276,6 +281,7 @@ func unresponsive(v view.View, s view.MemberState) *advice.Finding {
 	if health.WaitsForBlockedPeers(v, s) {
 		explainPeerConnections(f, health.BlockedPeers(v, s.Host))
 	}
+	explainBy(f, health.MemberService(v, s).Cause())
 	return f
 }
 

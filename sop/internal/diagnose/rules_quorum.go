@@ -37,9 +37,10 @@ func quorumRules() []Rule {
 	}
 }
 
+const mayBeServing = "Do not restore a snapshot: the cluster may be serving."
+
 // outageFinding describes an outage, with its remedy.
 func outageFinding(v view.View, o health.Outage) advice.Finding {
-	const mayBeServing = "Do not restore a snapshot: the cluster may be serving."
 	switch o.Cause {
 	case health.OutageRestoreUnfinished:
 		file, _ := health.UnfinishedRestore(v)
@@ -72,14 +73,16 @@ func outageFinding(v view.View, o health.Outage) advice.Finding {
 			Manual: "To go on, add " + strings.Join(health.StrayHosts(v), ", ") + " to the inventory. " + mayBeServing}
 	case health.OutageAddressesChanged:
 		return changedAddresses(v)
+	case health.OutageVotersSilent:
+		return silentVoters(v, o)
 	case health.OutageVotersDown:
-		return recoverVoters(v, o.Down)
+		return recoverVoters(v, o)
 	case health.OutageMembersRunUnseen:
 		unseen, mayRun := health.RunningHiddenPeers(v)
 		f := advice.Finding{Message: unseen, Manual: "To go on, " + health.HiddenPeersHint(v) + ". " + mayBeServing}
 		// A member outside the inventory may have removed these, and a quorum out of sight may overwrite them.
 		if len(health.StrayHosts(v)) == 0 && mayRun < view.Quorum(view.ClusterSize(v)) {
-			f.Remedy = recoverVoters(v, o.Down).Remedy
+			f.Remedy = recoverVoters(v, o).Remedy
 		}
 		return f
 	case health.OutageDataDirUnknown:

@@ -2,14 +2,20 @@ package health
 
 import (
 	"fmt"
+	"path"
 	"slices"
+	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
+	"github.com/etcdrill/etcdrill/sop/internal/service"
+	"github.com/etcdrill/etcdrill/sop/internal/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // Evidence returns what was seen of the member on a host that may explain a failure: differences
-// in its identity, its data in another directory, its failed connections, and the errors in its log.
+// in its identity, its data in another directory, its failed connections, and the state of its service.
 func Evidence(v view.View, s view.MemberState) (lines []string) {
 	for _, c := range Differences(v, s) {
 		lines = append(lines, c.String())
@@ -23,21 +29,35 @@ func Evidence(v view.View, s view.MemberState) (lines []string) {
 	for _, c := range FailedPeerConnections(v, s.Host) {
 		lines = append(lines, c.String())
 	}
-	journal := view.HostOrZero(v, s.Host).Facts.Journals[view.UnitName(v, s.Host)]
-	if s.Crash.Line != "" {
+	if isOutdated := s.FormerCrash.Line != ""; IsTroubled(s) && !isOutdated {
+		lines = append(lines, MemberService(v, s).Evidence()...)
+	}
+	isQuoted := func(line string) bool { return strings.HasSuffix(line, s.Crash.Line) }
+	if s.Crash.Line != "" && !slices.ContainsFunc(lines, isQuoted) {
 		lines = append(lines, "etcd on "+s.Host+" exits: "+s.Crash.Line)
-	} else if line := view.LastConnectionError(journal); line != "" && s.Unit.Runs() && !isOutdated(v, s, line) {
-		lines = append(lines, "etcd on "+s.Host+" has logged: "+line)
 	}
 	return lines
 }
 
-// isOutdated reports whether a logged TLS error cannot be the present cause: the member's connections
-// to its peers now fail before the handshake.
-func isOutdated(v view.View, s view.MemberState, logged string) bool {
-	timesOut := func(c FailedConnection) bool { return view.HostFailedWith(c.Problem, view.FailedNoAnswer) }
-	isAboutTLS := textfmt.ContainsAny(logged, "tls:", "x509:")
-	return isAboutTLS && s.Report.Answers() && slices.ContainsFunc(FailedPeerConnections(v, s.Host), timesOut)
+// IsTroubled reports whether a member has failed, or runs and does not answer or has no leader.
+func IsTroubled(s view.MemberState) bool {
+	wasStopped := !s.Unit.Runs() && s.Unit.Active != "failed"
+	return s.Reachable && !wasStopped && s.Report.Denied == "" && s.Report.Leader == 0
+}
+
+// MemberService describes the etcd on a host as a service.
+func MemberService(v view.View, s view.MemberState) service.Service {
+	in, spec, facts := view.InstallationOn(v, s.Host), v.Spec(s.Host), view.HostOrZero(v, s.Host).Facts
+	q := host.Service{Name: in.Unit, Unit: in.Unit, PID: s.Unit.PID, Dirs: view.DataDirs(spec)}
+	for _, output := range settings.Items(in.Next.Values["log-outputs"]) {
+		if path.IsAbs(output) {
+			q.Logs = append(q.Logs, output)
+		}
+	}
+	etcd := service.On(s.Host, facts, member.Program, q)
+	etcd.Port, etcd.Configuration = spec.ClientPort, strings.Join(s.Unit.Env, "\n")
+	etcd.ReservedFiles = 150 // reservedInternalFDNum in etcd's server/embed
+	return etcd
 }
 
 // A FailedConnection is an attempt to connect from a host to an address, with its error.

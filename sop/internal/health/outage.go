@@ -24,7 +24,8 @@ const (
 	OutageMembersUnreachable
 	OutageVotersNotInInventory
 	OutageAddressesChanged
-	OutageVotersDown // a majority still has its data
+	OutageVotersSilent // a majority runs, and may serve the connections that it has
+	OutageVotersDown   // a majority still has its data
 	OutageMembersRunUnseen
 	OutageDataDirUnknown
 	OutageDataUnreadable // without root
@@ -66,7 +67,7 @@ func (o Outage) ID() string {
 		return AddressesChanged
 	case OutageNeverCreated:
 		return NoCluster
-	case OutageMembersUnreachable, OutageVotersNotInInventory, OutageMembersRunUnseen:
+	case OutageMembersUnreachable, OutageVotersNotInInventory, OutageVotersSilent, OutageMembersRunUnseen:
 		return ClusterUnreachable
 	case OutageVotersSlow, OutageVotersDown, OutageDataDirUnknown:
 		return QuorumLost
@@ -100,6 +101,8 @@ func ClassifyOutage(v view.View) Outage {
 		o.Cause = OutageVotersNotInInventory
 	case tooManyMoved(v):
 		o.Cause = OutageAddressesChanged
+	case o.votersAreOnlySilent(v):
+		o.Cause = OutageVotersSilent
 	case o.quorumCanStart(v):
 		o.Cause = OutageVotersDown
 	case o.unseenMembersMatter(v):
@@ -179,6 +182,25 @@ func (o Outage) onlyAdminHostCutOff(v view.View) bool {
 	return !v.Exists() && (allAway || quorumMayRun) && !slices.ContainsFunc(o.Down, func(s view.MemberState) bool { return IsRepairable(v, s) })
 }
 
+// QuorumMayServe reports whether no member answers the admin host, although a majority has a running
+// process with its data. Nothing then shows whether they have a quorum.
+func (o Outage) QuorumMayServe(v view.View) bool {
+	running := slices.DeleteFunc(slices.Clone(o.Down), func(s view.MemberState) bool {
+		return s.Unit.Active != "active" || s.HasLostData() || MemberService(v, s).IsSuspended()
+	})
+	return !v.Exists() && len(running) >= view.Quorum(view.ClusterSize(v))
+}
+
+// votersAreOnlySilent reports whether the quorum may serve, and no host is known to have a fault that
+// would prevent that.
+func (o Outage) votersAreOnlySilent(v view.View) bool {
+	hasOtherFault := func(s view.MemberState) bool {
+		fault, _ := faultOf(v, s)
+		return fault.ID != FaultUnresponsive || IsDisconnected(v, s.Host)
+	}
+	return o.QuorumMayServe(v) && len(StrayHosts(v)) == 0 && !slices.ContainsFunc(o.Down, hasOtherFault)
+}
+
 // onlyNonVotersLeft reports whether the inventory has only members that were removed or still
 // joining, while their data names other hosts.
 func (o Outage) onlyNonVotersLeft(v view.View) bool {
@@ -213,12 +235,14 @@ func onlyJoining(v view.View, name string) bool {
 // dataUnlocated reports whether a host seems to have no data only because the file that named its
 // directory is gone.
 func dataUnlocated(v view.View, s view.MemberState) bool {
-	hv, spec := view.HostOrZero(v, s.Host), v.Spec(s.Host)
-	if s.Data == view.DataMissing && s.RunsWithDefaults(v) {
-		return true
+	if s.Data != view.DataMissing {
+		return false
 	}
-	return s.Data == view.DataMissing && s.Unit.Enabled == "enabled" && view.HostExtrasOf(&hv).FoundInstallation != nil && !view.HostExtrasOf(&hv).FoundInstallation.Own() && view.HostExtrasOf(&hv).FoundInstallation.Conf != "" && !hv.Facts.Files[view.HostExtrasOf(&hv).FoundInstallation.Conf].Exists &&
-		!hv.Facts.Dirs[spec.DataDir].Exists && !spec.IsSet(varname.Data) && !spec.IsSet(varname.Seq)
+	h, spec := view.HostOrZero(v, s.Host), v.Spec(s.Host)
+	found := view.HostExtrasOf(&h).FoundInstallation
+	lacksConf := found != nil && !found.Own() && found.Conf != "" && !h.Facts.Files[found.Conf].Exists
+	dirIsGuessed := !h.Facts.Dirs[spec.DataDir].Exists && !spec.IsSet(varname.Data) && !spec.IsSet(varname.Seq)
+	return s.RunsWithDefaults(v) || (s.Unit.Enabled == "enabled" && lacksConf && dirIsGuessed)
 }
 
 // NeverCreated reports whether there is no cluster, and none is missing.
@@ -237,8 +261,8 @@ func quorumIfSlowKeptUp(v view.View) bool {
 // HasSplitBrain reports whether the cluster that answers is not the recorded one, while a host
 // still has data of the recorded one, or whether any other copy is a rival.
 func HasSplitBrain(v view.View) bool {
-	return v.Admin.ClusterID != 0 && v.Exists() && v.ClusterID() != v.Admin.ClusterID && slices.Contains(view.PresentClusters(v), v.Admin.ClusterID) ||
-		len(view.RivalCopies(v)) > 0
+	otherAnswers := v.Admin.ClusterID != 0 && v.Exists() && v.ClusterID() != v.Admin.ClusterID
+	return (otherAnswers && slices.Contains(view.PresentClusters(v), v.Admin.ClusterID)) || len(view.RivalCopies(v)) > 0
 }
 
 // ServesOtherHistory reports whether the cluster that answers may not be the one that the user wants
@@ -270,13 +294,19 @@ func RunningHiddenPeers(v view.View) (evidence string, mayRun int) {
 
 // IsRepairable reports whether a member has a fault that repairMember removes.
 func IsRepairable(v view.View, s view.MemberState) bool {
+	fault, found := faultOf(v, s)
+	return found && fault.Repairable(v, s)
+}
+
+// faultOf returns the first fault of a member, which is the cause of any others.
+func faultOf(v view.View, s view.MemberState) (memberFault, bool) {
 	if !MemberCanBeJudged(v, s) {
-		return false
+		return memberFault{}, false
 	}
 	for _, fault := range MemberFaults() {
 		if fault.Found(v, s) {
-			return fault.Repairable(v, s)
+			return fault, true
 		}
 	}
-	return false
+	return memberFault{}, false
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/service"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -66,4 +67,40 @@ func evidenceQuestion(v view.View, name string) (q host.Question) {
 		}
 	}
 	return q
+}
+
+// ReadServices returns v with the evidence about some services that fail. What a host does not report in
+// time is left out.
+func (s *Site) ReadServices(ctx context.Context, v view.View, failing []service.Service) view.View {
+	hosts := slices.Clone(v.Hosts)
+	var wg sync.WaitGroup
+	room := make(chan struct{}, MaxParallelHosts)
+	for i, h := range hosts {
+		own := slices.DeleteFunc(slices.Clone(failing), func(one service.Service) bool { return one.Host != h.Name })
+		if len(own) > 0 {
+			room <- struct{}{}
+			wg.Go(func() {
+				s.readServicesOn(ctx, v, &hosts[i], own)
+				<-room
+			})
+		}
+	}
+	wg.Wait()
+	v.Hosts = hosts
+	return v
+}
+
+func (s *Site) readServicesOn(ctx context.Context, v view.View, h *view.HostView, failing []service.Service) {
+	var q host.Question
+	for _, one := range failing {
+		q.Services = append(q.Services, one.Question)
+	}
+	found, _ := s.QueryHost(ctx, v, h.Name, q)
+	h.Facts.Services = view.MergeFacts(h.Facts.Services, found.Services)
+	for _, one := range failing {
+		if one.MayLackOpenFiles(found.Services[one.Question.Name]) {
+			connected, _ := s.QueryHost(ctx, v, h.Name, host.Question{Callers: []int{one.Port}})
+			h.Facts.Callers = connected.Callers
+		}
+	}
 }

@@ -1,8 +1,6 @@
 package view
 
 import (
-	"cmp"
-	"encoding/json"
 	"fmt"
 	"regexp"
 	"slices"
@@ -174,27 +172,6 @@ func namesFormerSetting(v View, s MemberState) bool {
 	rejected := rejectedValue.FindStringSubmatch(s.Crash.Line)
 	return rejected != nil && !strings.Contains(strings.Join(texts, "\n"), rejected[1])
 }
-
-// LastConnectionError returns the last warning in a member's log about a connection, or "". It does
-// not read past the member's start, or the last election that succeeded.
-func LastConnectionError(journal string) string {
-	for _, raw := range slices.Backward(strings.Split(journal, "\n")) {
-		if textfmt.ContainsAny(raw, "elected leader", "starting etcd server") {
-			break
-		}
-		var entry struct{ Level, Msg, Error string }
-		if json.Unmarshal([]byte(raw), &entry) != nil || entry.Level != "warn" {
-			continue
-		}
-		if line := strings.TrimSuffix(entry.Msg+": "+entry.Error, ": "); textfmt.ContainsAny(line, "dial tcp", "tls:", "x509:", "mismatch") {
-			return servicelog.Line{Text: line}.String()
-		}
-	}
-	return ""
-}
-
-// String is the deciding line, for a message.
-func (c Crash) String() string { return cmp.Or(c.Line, "its log does not show the cause") }
 
 // BinaryProblem says why the etcd binary on a host cannot start its member: it is missing, or
 // older than the format of the cluster's data. It is empty if there is no such evidence.

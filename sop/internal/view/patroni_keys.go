@@ -4,6 +4,8 @@ import (
 	"path"
 	"slices"
 	"strconv"
+
+	"github.com/etcdrill/etcdrill/sop/internal/clients"
 )
 
 // ScopeOfPatroniKey returns the scope that a key belongs to, or "" if Patroni has no key of that
@@ -25,3 +27,26 @@ func ScopeOfPatroniKey(key string) string {
 
 // patroniKeyNames are the keys that Patroni has below a cluster's prefix, other than those in a directory.
 var patroniKeyNames = []string{"config", "failover", "failsafe", "history", "initialize", "leader", "status", "sync"}
+
+// A PatroniScope is what Patroni's keys say about a PostgreSQL cluster, and what its instances have.
+type PatroniScope struct {
+	Prefix     string
+	Initialize string // the system identifier of the database that the keys belong to; "" if there is none
+	Leader     string // the name in the leader key; "" if there is none
+	Instances  []ScopeInstance
+	// Unread names the hosts and members that may have a database of the scope, and could not be read.
+	Unread []string
+}
+
+// A ScopeInstance is an instance whose data directory was read.
+type ScopeInstance struct {
+	Host     string
+	Config   clients.PatroniInstance
+	SystemID string // "" if it has no database
+}
+
+// PatroniScopes returns the scopes that status has read because one of their instances fails.
+func PatroniScopes(v View) []PatroniScope { return v.scopes }
+
+// SetPatroniScopes sets what PatroniScopes returns.
+func SetPatroniScopes(v *View, to []PatroniScope) { v.scopes = to }

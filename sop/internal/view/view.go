@@ -42,6 +42,7 @@ type View struct {
 
 	clientProbes []ClientProbe // see ProbeClients
 	recovery     recoveryState
+	scopes       []PatroniScope // see PatroniScopes
 
 	extras Extras
 }

@@ -1,0 +1,111 @@
+package diagnose
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/recovery"
+	"github.com/etcdrill/etcdrill/sop/internal/shell"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// scopeRule compares Patroni's keys with its instances. It leaves a scope alone that a recovery has paused.
+func scopeRule() Rule {
+	return Rule{ID: "patroni-keys-mismatch", Severity: advice.SeverityError,
+		Cause: "Patroni's key initialize names another database than an instance has, or one that no instance has.",
+		detect: func(v view.View) (all []advice.Finding) {
+			for _, scope := range view.PatroniScopes(v) {
+				isPaused := func(p recovery.Paused) bool { return p.Prefix == scope.Prefix }
+				if f, differs := compareScope(v, scope); differs && !slices.ContainsFunc(recovery.PausedScopes(v), isPaused) {
+					all = append(all, f)
+				}
+			}
+			return all
+		}}
+}
+
+func compareScope(v view.View, scope view.PatroniScope) (f advice.Finding, differs bool) {
+	var own, other, empty []view.ScopeInstance // by the database that they have
+	for _, i := range scope.Instances {
+		switch i.SystemID {
+		case scope.Initialize:
+			own = append(own, i)
+		case "":
+			empty = append(empty, i)
+		default:
+			other = append(other, i)
+		}
+	}
+	f.Message = fmt.Sprintf("the key %sinitialize has the system ID %s, but ", scope.Prefix, scope.Initialize)
+	var affected []view.ScopeInstance
+	switch isGone := len(own)+len(scope.Unread) == 0 && scope.Leader == ""; {
+	case len(other) > 0:
+		affected = other
+		f.Message += describeInstances(other)
+		f.Cause = "Patroni refuses a database that its keys do not belong to."
+	case isGone && len(empty) > 0:
+		affected = empty
+		f.Message += describeInstances(empty)
+		f.Cause = "Patroni creates no database while the keys of another exist, and there is no leader to copy from."
+	default:
+		return f, false
+	}
+	isStopped := func(i view.ScopeInstance) bool {
+		h := view.HostOrZero(v, i.Host)
+		return !view.RunsClient(h, i.Config.Client) && h.Facts.Units[i.Config.Unit].Active != "failed"
+	}
+	if affected = slices.Concat(slices.DeleteFunc(slices.Clone(affected), isStopped), affected); isStopped(affected[0]) {
+		f.Severity = advice.SeverityInfo
+	}
+	f.Host = affected[0].Host
+	f.Manual = "Check that the data disk is mounted, and that data_dir and scope in " + affected[0].Config.Path + " are right."
+	switch leads := func(i view.ScopeInstance) bool { return i.Config.Name == scope.Leader }; {
+	case scope.Leader != "" && slices.ContainsFunc(own, leads):
+		f.Manual += " Do not remove the keys: " + scope.Leader + " leads their database. To make this instance its " +
+			"replica, stop its Patroni and PostgreSQL, rename its directory, and start Patroni."
+	case scope.Leader != "":
+		f.Manual += " Do not remove the keys while " + scope.Leader + " holds the leader key."
+	case len(scope.Unread) > 0:
+		f.Manual += " Do not remove the keys: the data of " + strings.Join(scope.Unread, ", ") + " could not be read."
+		f.Remedy = []advice.Command{advice.StatusAsRoot()}
+	default:
+		adviseRemoveKeys(&f, scope, affected[0], own)
+	}
+	return f, true
+}
+
+// adviseRemoveKeys lets an instance found the scope again. Only a person knows whether the old database is needed.
+func adviseRemoveKeys(f *advice.Finding, scope view.PatroniScope, first view.ScopeInstance, own []view.ScopeInstance) {
+	if len(own) > 0 {
+		f.Manual += " The database of the keys still exists: " + describeInstances(own) + ". If you need it, keep the " +
+			"keys and let its Patroni lead."
+	}
+	takesOver := "the database on " + first.Host
+	if first.SystemID == "" {
+		takesOver = "a new, empty database"
+	}
+	f.When = advice.OnlyIf("database " + scope.Initialize + " is gone or no longer needed")
+	f.Loses = "the dynamic configuration, the history and the permanent slots under " + scope.Prefix + ". If database " +
+		scope.Initialize + " is still needed, " + takesOver + " takes its place and its clients, without its rows, and " +
+		"Patroni refuses to start the old one"
+	remove := []string{"patronictl", "-c", cmp.Or(first.Config.Dir, first.Config.Path), "remove", first.Config.Scope}
+	if scope.Prefix != first.Config.ScopePrefix {
+		remove = append(remove, "--group", path.Base(scope.Prefix))
+	}
+	f.Remedy = []advice.Command{advice.RunOnHost(first.Host, shell.Join(remove...))}
+	if first.Config.Unit != "" {
+		f.Remedy = append(f.Remedy, advice.RunOnHost(first.Host, shell.Join("systemctl", "start", first.Config.Unit)))
+	}
+}
+
+func describeInstances(instances []view.ScopeInstance) string {
+	var texts []string
+	for _, i := range instances {
+		texts = append(texts, i.Config.DataDir+" on "+i.Host+" has "+cmp.Or(i.SystemID, "no database"))
+	}
+	return strings.Join(texts, ", and ")
+}

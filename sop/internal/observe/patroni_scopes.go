@@ -1,0 +1,109 @@
+package observe
+
+import (
+	"context"
+	"encoding/json"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/pgdata"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// ReadScopes returns v with Patroni's keys under some prefixes, and the system identifiers of their
+// instances. It leaves out a scope whose keys cannot be read, or that has not been initialized.
+func (s *Site) ReadScopes(ctx context.Context, v view.View, prefixes []string) view.View {
+	scopes := make([]view.PatroniScope, len(prefixes))
+	var wg sync.WaitGroup
+	for i, prefix := range prefixes {
+		wg.Go(func() { scopes[i] = s.readScope(ctx, v, prefix) })
+	}
+	wg.Wait()
+	view.SetPatroniScopes(&v, slices.DeleteFunc(scopes, func(p view.PatroniScope) bool { return p.Initialize == "" }))
+	return v
+}
+
+func (s *Site) readScope(ctx context.Context, v view.View, prefix string) view.PatroniScope {
+	keys := s.keysBelow(ctx, v, prefix)
+	scope := view.PatroniScope{Prefix: prefix, Initialize: keys["initialize"], Leader: keys["leader"]}
+	if scope.Initialize == "" {
+		return scope
+	}
+	var clusters []string
+	for _, h := range v.Hosts {
+		for _, i := range view.PatroniInstances(h) {
+			if i.Prefix != prefix || !plan.InstanceMayUseCluster(v, h, i) {
+				continue
+			}
+			listed, _ := v.Wanted.PostgresOn(h.Name)
+			clusters = append(clusters, listed.Cluster)
+			delete(keys, "members/"+i.Name)
+			if id, isKnown := s.systemID(ctx, v, h, i); isKnown {
+				scope.Instances = append(scope.Instances, view.ScopeInstance{Host: h.Name, Config: i, SystemID: id})
+			} else {
+				scope.Unread = append(scope.Unread, h.Name)
+			}
+		}
+	}
+	for _, pg := range v.Wanted.Postgres {
+		mayBelong := slices.Contains(clusters, pg.Cluster) || !view.IsPigstyPostgres(v, pg.Host)
+		if mayBelong && view.ManagedPatroni(view.HostOrZero(v, pg.Host)).Prefix == "" {
+			scope.Unread = append(scope.Unread, pg.Host)
+		}
+	}
+	for key := range keys {
+		if name, isMember := strings.CutPrefix(key, "members/"); isMember {
+			scope.Unread = append(scope.Unread, name)
+		}
+	}
+	scope.Unread = slices.Compact(slices.Sorted(slices.Values(scope.Unread)))
+	return scope
+}
+
+// keysBelow returns the keys under a prefix by the rest of their names; none if they cannot be read.
+func (s *Site) keysBelow(ctx context.Context, v view.View, prefix string) map[string]string {
+	const most = 1000
+	ctx, cancel := context.WithTimeout(ctx, s.Deadlines[plan.Calling])
+	defer cancel()
+	voter, err := s.VoterFor(ctx, v, 0)
+	if err != nil {
+		return nil
+	}
+	page, err := voter.KV().Get(ctx, prefix, clientv3.WithPrefix(), clientv3.WithLimit(most))
+	if err != nil || page.More {
+		return nil
+	}
+	keys := map[string]string{}
+	for _, kv := range page.Kvs {
+		keys[strings.TrimPrefix(string(kv.Key), prefix)] = string(kv.Value)
+	}
+	return keys
+}
+
+// systemID returns the identifier that Patroni reports, or else that in pg_control. It is "" if there is
+// no database.
+func (s *Site) systemID(ctx context.Context, v view.View, h view.HostView, i clients.PatroniInstance) (string, bool) {
+	var reported struct {
+		ID string `json:"database_system_identifier"`
+	}
+	if _, err := view.InstanceStatus(v, h, i); err == nil {
+		_ = json.Unmarshal(h.Facts.HTTP[view.InstanceURL(v, h, i, "patroni")].Body, &reported) // it stays empty then
+	}
+	if reported.ID != "" || i.DataDir == "" {
+		return reported.ID, reported.ID != ""
+	}
+	name := path.Join(i.DataDir, pgdata.ControlFile)
+	facts, err := s.QueryHost(ctx, v, h.Name, host.Question{Files: []string{name}})
+	if file := facts.Files[name]; err != nil || file.Problem != "" || !file.Exists {
+		return "", err == nil && file.Problem == ""
+	}
+	control, err := pgdata.ParseControl(facts.Files[name].Content)
+	return control.SystemID, err == nil
+}

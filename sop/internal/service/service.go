@@ -1,0 +1,171 @@
+package service
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/internal/servicelog"
+	"github.com/etcdrill/etcdrill/sop/host"
+)
+
+// A Service is one program on one host.
+type Service struct {
+	Program, Host string
+	Question      host.Service // what to ask the host about it
+	Port          int          // to which its clients connect; 0 if that does not matter
+	// ReservedFiles is how many of its open files it does not use for the connections of clients.
+	ReservedFiles int64
+	// Configuration is the text of its settings. The secrets in it are masked in whatever is quoted.
+	Configuration string
+
+	facts host.Facts
+	unit  host.Unit
+	state host.ServiceState
+}
+
+// redirection matches a file to which a shell in a unit sends the output.
+var redirection = regexp.MustCompile(`>\s*(/[^\s"';&|]+)`)
+
+// On describes a program with the facts of its host, which may already have the answer to its Question.
+func On(name string, facts host.Facts, program string, q host.Service) Service {
+	unit := facts.Units[q.Unit]
+	for _, m := range redirection.FindAllStringSubmatch(strings.Join(unit.Args, " "), -1) {
+		q.Logs = append(slices.Clip(q.Logs), m[1])
+	}
+	for _, file := range q.Logs {
+		if !strings.HasPrefix(file, "/dev/") {
+			q.Dirs = append(slices.Clip(q.Dirs), path.Dir(file))
+		}
+	}
+	state, wasRead := facts.Services[q.Name]
+	if journal := facts.Journals[q.Unit]; !wasRead && journal != "" {
+		state.Logs = []host.Log{{Source: host.JournalLog, Text: journal}}
+	}
+	return Service{Program: program, Host: name, Question: q, facts: facts, unit: unit, state: state}
+}
+
+// String names the service in a message.
+func (s Service) String() string { return s.Program + " on " + s.Host }
+
+// WasRead reports whether the host has answered the Question.
+func (s Service) WasRead() bool {
+	_, found := s.facts.Services[s.Question.Name]
+	return found
+}
+
+// HasLogs reports whether any log could be read.
+func (s Service) HasLogs() bool { return len(s.state.Logs) > 0 }
+
+// HasExited reports whether the unit has failed, or waits for its restart.
+func (s Service) HasExited() bool { return s.unit.Active == "failed" || s.unit.Sub == "auto-restart" }
+
+// Runs reports whether it has a process.
+func (s Service) Runs() bool { return s.Question.PID != 0 }
+
+// IsSuspended reports whether a signal keeps its process from running.
+func (s Service) IsSuspended() bool {
+	isIt := func(p host.Process) bool { return p.PID == s.Question.PID && p.Stopped }
+	for _, processes := range s.facts.Processes {
+		if slices.ContainsFunc(processes, isIt) {
+			return true
+		}
+	}
+	return false
+}
+
+// recent is how long an error of a process that runs may still be the reason for its state. Each of the
+// programs repeats a failed attempt sooner.
+const recent = time.Minute
+
+// IsInCrashLoop reports whether systemd has just restarted it after an exit.
+func (s Service) IsInCrashLoop() bool {
+	const young = 15 * time.Second
+	return s.state.Restarts > 0 && s.Runs() && s.facts.Clock.Sub(s.state.Began) < young
+}
+
+// A Quote is the decisive line of one log.
+type Quote struct {
+	servicelog.Line
+	Source string // a file, or the command that shows the log
+}
+
+// Quotes returns the decisive line of each log, the most severe first. They are of the current run, or of
+// the last one that ended if the service exits. A service that was stopped on purpose has none.
+func (s Service) Quotes() (all []Quote) {
+	least := servicelog.Warning
+	switch {
+	case s.HasExited() && s.state.Signaled: // it has not chosen its last words
+		least = servicelog.Fatal
+	case s.HasExited():
+		least = servicelog.Output
+	case !s.Runs():
+		return nil
+	}
+	for _, log := range s.state.Logs {
+		q := s.quote(log)
+		isRepeated := slices.ContainsFunc(all, func(other Quote) bool { return other.Text == q.Text })
+		isSideIssue := q.Level == servicelog.Warning && s.HasExited()
+		if q.Level >= least && !isRepeated && !isSideIssue {
+			all = append(all, q)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b Quote) int { return cmp.Compare(b.Level, a.Level) })
+	return all
+}
+
+func (s Service) quote(log host.Log) Quote {
+	q, since := Quote{Source: log.Source}, s.facts.Clock.Add(-recent)
+	if s.HasExited() {
+		since = cmp.Or(s.state.Ended, s.facts.Clock).Add(-recent)
+	}
+	switch isJournal := log.Source == host.JournalLog; {
+	case log.Source == host.KernelLog:
+		return Quote{}
+	case isJournal && s.HasExited():
+		log.Text, since = servicelog.LastRun(log.Text), time.Time{}
+	case isJournal && s.IsInCrashLoop():
+		log.Text = servicelog.SinceLastExit(log.Text)
+	case isJournal:
+		log.Text = servicelog.LastRun(log.Text)
+	case s.state.Began.After(since) && !s.IsInCrashLoop(): // a file does not mark where a run begins
+		since = s.state.Began
+	}
+	if log.Source == host.JournalLog {
+		q.Source = "journalctl -u " + s.Question.Unit
+	} else if log.Modified.Before(since.Truncate(time.Second)) {
+		return Quote{}
+	}
+	q.Line = servicelog.Decisive(log.Text, since.In(time.FixedZone("", s.state.UTCOffset)))
+	q.Text = s.mask(q.Text)
+	return q
+}
+
+func (s Service) mask(text string) string {
+	return servicelog.Mask(text, servicelog.SecretsIn(s.Configuration)...)
+}
+
+// Evidence returns what was seen: the symptoms, and then the quotes.
+func (s Service) Evidence() (lines []string) {
+	for _, symptom := range s.Symptoms() {
+		lines = append(lines, symptom.Seen)
+	}
+	for _, q := range s.Quotes() {
+		lines = append(lines, fmt.Sprintf("%s has logged (%s): %s", s, q.Source, q))
+	}
+	return lines
+}
+
+// Cause returns the first symptom that explains the failure, or the zero Symptom.
+func (s Service) Cause() Symptom {
+	for _, symptom := range s.Symptoms() {
+		if symptom.Cause != "" {
+			return symptom
+		}
+	}
+	return Symptom{}
+}
