@@ -138,14 +138,14 @@ func (d Description) Differences(model Description) (lines []string) {
 
 var (
 	aComment   = regexp.MustCompile(`#.*`)
-	anEndpoint = regexp.MustCompile(`([\w.-]+):2379\b`)
+	anEndpoint = regexp.MustCompile(`([\w.-]+)(:2\d79)\b`) // a test may change the client port
 )
 
 // Endpoints returns the client URLs of the members that a client's file lists.
 func (c *Cluster) Endpoints(content []byte) (urls []string) {
 	for _, match := range anEndpoint.FindAllStringSubmatch(aComment.ReplaceAllString(string(content), ""), -1) {
 		if h, ok := c.Host(match[1]); ok {
-			match[0] = h.ClientURL
+			match[0] = strings.TrimSuffix(h.ClientURL, ":2379") + match[2]
 		}
 		urls = append(urls, match[0])
 	}
