@@ -79,6 +79,19 @@ func (w *Watcher) Poll(ctx context.Context) (events []Event) {
 	return events
 }
 
+// PollAll is Poll, but also waits for a fresh answer from each host that was silent before.
+func (w *Watcher) PollAll(ctx context.Context) []Event {
+	var events []Event
+	for range 2 { // the first may only take the answers to earlier requests
+		w.asking.Wait()
+		for _, h := range w.peers {
+			h.silent = false
+		}
+		events = append(events, w.Poll(ctx)...)
+	}
+	return events
+}
+
 func (w *Watcher) ask(ctx context.Context, name string, h *watchedHost) (a hostAnswer) {
 	ctx, stop := context.WithTimeout(ctx, 2*time.Second)
 	defer stop()
