@@ -97,7 +97,7 @@ func renewPair(s *observe.Site, p view.KeyPair, v view.View) (view.RenewedCert, 
 	}
 	name := p.FileName(v)
 	if pair, missing := s.PKI.LoadPair(name); missing == nil && step.KeyIsInPKI(p, v) { // Pigsty installs this copy
-		if supplied != nil {
+		if step.IsOnlyCopy(p, v) {
 			err = os.WriteFile(s.PKI.CertPath(name)+".supplied-"+step.Stamp(s.Now()), pair.CertPEM, 0o644)
 		}
 		if pair.CertPEM = cert; err == nil {

@@ -57,13 +57,15 @@ func (p RotateCerts) Plan(v view.View) (plan.Plan, error) {
 	}
 	for i, m := range members {
 		addStages(&pl, renewMember(v, m, step.RenewedSince(p.Since), i > 0, p.Soak))
-		pl.Warnings = append(pl.Warnings, step.SuppliedCertWarnings(v, v.HostOf(m))...)
+		step.WarnOfSuppliedCerts(&pl, v, v.HostOf(m))
 	}
 	if len(members) < len(v.Members) && v.Admin.External {
-		pl.Warnings = append(pl.Warnings, "the CA's key is not in files/pki, so the other members keep their certificates")
+		pl.Warnings = append(pl.Warnings, othersKeepTheirCerts)
 	}
 	return step.UnlessDone(pl, v), nil
 }
+
+const othersKeepTheirCerts = "the CA's key is not in files/pki, so the other members keep their certificates"
 
 func (p RotateCerts) safeguards() []plan.Safeguard {
 	return clusterServes(
@@ -113,16 +115,22 @@ func (p RotateCerts) planExpired(v view.View) plan.Plan {
 			guard.AllHostsReachable(),
 			guard.ClocksAgree(),
 			caForCreate(),
-			guard.CanSignLocally(),
 		},
 		Warnings: []string{"certificates have expired on " +
 			strings.Join(HostsWithExpiredCerts(v), ", ") + ": all are renewed at once, " +
 			"and the members load them without a restart"},
 	}
+	needsSigning := func(h string) bool { return !p.installsSupplied(v, h) }
+	switch {
+	case !v.Admin.External || slices.ContainsFunc(HostsWithExpiredCerts(v), needsSigning):
+		pl.Needs = append(pl.Needs, guard.CanSignLocally())
+	case slices.ContainsFunc(names, needsSigning):
+		names, pl.Warnings = slices.DeleteFunc(names, needsSigning), append(pl.Warnings, othersKeepTheirCerts)
+	}
 	var steps []plan.Step
 	for _, h := range names {
 		pl.Needs = append(pl.Needs, step.CertsMatchKeys(h))
-		pl.Warnings = append(pl.Warnings, step.SuppliedCertWarnings(v, h)...)
+		step.WarnOfSuppliedCerts(&pl, v, h)
 		issue, writes := step.RenewCerts(v, h, step.RenewedSince(p.Since))
 		steps = append(append(steps, issue), writes...)
 	}
