@@ -73,7 +73,8 @@ type Systemctl struct {
 
 // SetAside moves the contents of a directory into Path/.removed-Stamp. That keeps them on the
 // same filesystem, since a data directory may be a mount point. Data that was set aside
-// earlier is not moved. An empty or missing directory is left unchanged.
+// earlier is not moved. An empty or missing directory is left unchanged. If member/wal is a link
+// to a WAL outside the moved data, it is renamed to wal.link, because that WAL may be used again.
 type SetAside struct {
 	Path  string
 	Stamp string // in the time format "20060102T150405Z"

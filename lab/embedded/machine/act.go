@@ -300,7 +300,17 @@ func (m *Machine) setAside(a host.SetAside) error {
 			return err
 		}
 	}
-	return nil
+	return m.detachWAL(to)
+}
+
+// detachWAL renames a link from data that was set aside to a WAL outside it.
+func (m *Machine) detachWAL(aside string) error {
+	link := path.Join(aside, "member/wal")
+	target, _ := m.root.resolve(link, true) // a loop leads nowhere
+	if m.root.link(link) == "" || m.root.link(path.Dir(link)) != "" || strings.HasPrefix(target, aside+"/") {
+		return nil
+	}
+	return os.Rename(m.root.path(link), m.root.path(link+".link"))
 }
 
 func (m *Machine) deleteIn(a host.Delete) error {

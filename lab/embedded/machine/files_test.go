@@ -257,3 +257,12 @@ func TestNote(t *testing.T) {
 	require.Regexp(t, `^\S+Z n1 etcdrill: addMember 10\.10\.10\.13 by ann, ticket 7$`, lines[0])
 	require.True(t, strings.HasSuffix(lines[1], " n1 etcdrill: again"))
 }
+
+func TestSetAsideRenamesALinkToTheWAL(t *testing.T) {
+	m := newMachine(t)
+	do(t, m, host.MakeDir{Path: "/data/etcd/member", Mode: 0o700}, host.MakeDir{Path: "/wal/etcd/wal", Mode: 0o700})
+	require.NoError(t, os.Symlink("/wal/etcd/wal", filepath.Join(m.Root(), "data/etcd/member/wal")))
+	do(t, m, host.SetAside{Path: "/data/etcd", Stamp: "1"})
+	require.Empty(t, dir(t, m, "/data/etcd/.removed-1").WALLink)
+	require.Equal(t, []string{"wal.link"}, dir(t, m, "/data/etcd/.removed-1/member").Entries)
+}

@@ -339,7 +339,15 @@ set_aside() { # PATH STAMP
 		mv -nT -- "./$f" "$to/$f" || exit 1
 	done
 	[ -d "$to" ] || return 0
+	detach_wal "$to"
 	sync -- "$to" "$real" || exit 1
+}
+
+# detach_wal ASIDE: renames a link to a WAL outside it, where another member may write later
+detach_wal() {
+	[ -L "$1/member/wal" ] && ! [ -L "$1/member" ] || return 0
+	case $(readlink -m -- "$1/member/wal") in "$1"/*) return 0 ;; esac
+	mv -T -- "$1/member/wal" "$1/member/wal.link" && sync -- "$1/member" || exit 1
 }
 
 delete_in() { # PATH

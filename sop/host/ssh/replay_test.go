@@ -193,6 +193,24 @@ func TestLinkDir(t *testing.T) {
 	})
 }
 
+func TestSetAsideRenamesALinkToTheWAL(t *testing.T) {
+	t.Parallel()
+	eachShell(t, func(t *testing.T, r *rig) {
+		m := r.machine()
+		r.shell("mkdir -p /data/disk/wal /data/out/member /data/in/member /data/in/log /data/linked /data/member && " +
+			"ln -s /data/disk/wal /data/out/member/wal && ln -s ../log /data/in/member/wal && " +
+			"ln -s /data/member /data/linked/member && ln -s /data/disk/wal /data/member/wal")
+		for _, dir := range []string{"/data/out", "/data/in", "/data/linked"} {
+			do(t, m, host.SetAside{Path: dir, Stamp: "1"})
+		}
+		require.Equal(t, []string{
+			"/data/in/.removed-1/member/wal", // its WAL was set aside with it
+			"/data/member/wal",               // it was not set aside
+			"/data/out/.removed-1/member/wal.link",
+		}, strings.Fields(r.shell("find /data -type l -name 'wal*' | sort")))
+	})
+}
+
 func TestMountsAndSearch(t *testing.T) {
 	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {

@@ -1048,6 +1048,7 @@ func (m *Machine) setAside(a host.SetAside) error {
 			delete(m.Files, p)
 		}
 	}
+	m.detachWAL(to)
 	return nil
 }
 

@@ -40,6 +40,15 @@ func (m *Machine) linkDir(a host.LinkDir) error {
 	return nil
 }
 
+// detachWAL renames a link from data that was set aside to a WAL outside it.
+func (m *Machine) detachWAL(aside string) {
+	link := member.DefaultWALDir(aside)
+	if !view.IsWithin(m.follow(link), aside) {
+		m.Files[link+".link"] = m.Files[link]
+		delete(m.Files, link)
+	}
+}
+
 // lookAround answers the questions about file systems, searches and processes outside of units.
 func (m *Machine) lookAround(q host.Question, f *host.Facts) {
 	if q.Mounts {
