@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
@@ -220,14 +221,22 @@ func WhyRejected(v view.View) string {
 // setAsideNotes reports data that was set aside: it takes space until it is deleted.
 func setAsideNotes(v view.View) []string {
 	var all []string
+	describe := func(name string, a host.Aside) string {
+		age := v.Taken.Sub(a.Since).Round(time.Minute)
+		return fmt.Sprintf("set aside on %s: %s, %s, %v old", name, a.Path, textfmt.Bytes(a.Bytes), age)
+	}
 	for _, h := range v.Hosts {
 		for _, d := range view.DataDirs(v.Spec(h.Name)) {
 			for _, a := range h.Facts.Dirs[d].Aside {
-				all = append(all, fmt.Sprintf("set aside on %s: %s, %s, %v old", h.Name, a.Path, textfmt.Bytes(a.Bytes), v.Taken.Sub(a.Since).Round(time.Minute)))
+				all = append(all, describe(h.Name, a))
 			}
 		}
 		for _, a := range view.OldCopiesOn(v, h.Name) {
-			if !slices.Contains(view.DataDirs(v.Spec(h.Name)), path.Dir(a.Path)) {
+			switch {
+			case slices.Contains(view.DataDirs(v.Spec(h.Name)), path.Dir(a.Path)):
+			case view.RolloutOn(v, h.Name).IsEarlierData(a.Path):
+				all = append(all, describe(h.Name, a))
+			default:
 				all = append(all, fmt.Sprintf("old copy on %s, which the member does not need: %s, %s",
 					h.Name, a.Path, textfmt.Bytes(a.Bytes)))
 			}

@@ -72,9 +72,12 @@ func notRolledOut(v view.View, variables ...string) []advice.Finding {
 }
 
 func unfinishedRollouts(v view.View) []advice.Finding {
-	hosts := procedure.UnfinishedRollouts(v)
-	if len(hosts) == 0 || !v.Linear || len(view.PendingChanges(v)) > 0 {
+	if !v.Linear || len(view.PendingChanges(v)) > 0 {
 		return nil
+	}
+	hosts := procedure.UnfinishedRollouts(v)
+	if len(hosts) == 0 {
+		return abandonedWorkingDirs(v)
 	}
 	return []advice.Finding{{
 		Message: "an old port is still open, or old data is not set aside, on " + strings.Join(hosts, ", "),

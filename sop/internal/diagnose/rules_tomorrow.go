@@ -10,17 +10,21 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // These findings are about members that serve now, and may not after the next playbook or crash.
 
-// undoneValues returns one finding for each variable. One that is not rolled out yet has another finding.
+// undoneValues returns one finding for each variable. One that is not rolled out yet has another finding,
+// but the WAL that is in use counts at any time.
 func undoneValues(v view.View) (all []advice.Finding) {
 	var variables []string
 	undone := slices.DeleteFunc(view.UndoneValues(v), func(u view.UndoneValue) bool {
-		return slices.ContainsFunc(view.PendingChanges(v), func(c view.PendingChange) bool { return c.Host == u.Host })
+		isOnHost := func(c view.PendingChange) bool { return c.Host == u.Host }
+		return u.Variable == varname.WALDir || slices.ContainsFunc(view.PendingChanges(v), isOnHost)
 	})
+	undone = append(view.UnlinkedWALs(v), undone...)
 	for _, u := range undone {
 		if slices.Contains(variables, u.Variable) {
 			continue
@@ -42,6 +46,22 @@ func undoneValues(v view.View) (all []advice.Finding) {
 		all = append(all, f)
 	}
 	return all
+}
+
+// abandonedWorkingDirs finds the units that have not moved with the data.
+func abandonedWorkingDirs(v view.View) []advice.Finding {
+	var texts []string
+	for _, m := range view.MembersByHost(v) {
+		if dir := view.AbandonedWorkingDir(v, v.HostOf(m)); dir != "" {
+			texts = append(texts, fmt.Sprintf("the unit on %s still has WorkingDirectory=%s, which holds only old data: "+
+				"the member would not start once that directory is deleted", v.HostOf(m), dir))
+		}
+	}
+	if len(texts) == 0 {
+		return nil
+	}
+	message := strings.Join(plan.OncePerNote(texts, plan.HostNames(v)), "; ")
+	return []advice.Finding{{Message: message, Remedy: []advice.Command{advice.RollOut()}}}
 }
 
 // membersOutsideUnits advises to stop only one of them, and only if the others can do without it.

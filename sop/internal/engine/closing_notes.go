@@ -46,7 +46,11 @@ func oldCopyNotes(p plan.Plan, v view.View, named []string) (notes []string) {
 			continue
 		}
 		for _, c := range view.OldCopiesOn(v, s.Host) {
-			if !slices.Contains(named, setAsideNote(s.Host, c.Path)) {
+			switch note := setAsideNote(s.Host, c.Path); {
+			case slices.Contains(named, note):
+			case view.RolloutOn(v, s.Host).IsEarlierData(c.Path):
+				notes = append(notes, note)
+			default:
 				notes = append(notes, fmt.Sprintf("Old copy, which the member does not need, on %s: %s", s.Host, c.Path))
 			}
 		}
@@ -88,7 +92,18 @@ func FollowUps(p plan.Procedure, pl plan.Plan, v view.View) []string {
 	if pl.Empty() {
 		return nil // its warnings were the last lines
 	}
-	return slices.Concat(plan.FollowUpWarnings(pl), plan.TraitsOf(p).NextPhase(v))
+	return slices.Concat(plan.FollowUpWarnings(pl), unlinkedWALNotes(pl, v), plan.TraitsOf(p).NextPhase(v))
+}
+
+// unlinkedWALNotes name the members that a plan has configured, and whose WAL the next playbook would lose.
+func unlinkedWALNotes(pl plan.Plan, v view.View) (notes []string) {
+	for _, u := range view.UnlinkedWALs(v) {
+		configures := func(s plan.Step) bool { return s.ID == plan.StepWriteConfig && s.Host == u.Host }
+		if slices.ContainsFunc(pl.Steps(), configures) {
+			notes = append(notes, fmt.Sprintf("%s; to make that link, run %s", u.Text, advice.RollOut()))
+		}
+	}
+	return notes
 }
 
 // slowFsync is etcd's recommended limit for the 99th percentile of WAL fsync

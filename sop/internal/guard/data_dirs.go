@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -143,15 +144,20 @@ func otherEtcdPID(v view.View, name, dir string) int {
 
 // MayBeEmptied returns the safeguards of a step that empties a data directory.
 func MayBeEmptied(name, dir string) []plan.Safeguard {
+	if isSetAside(dir) { // etcdrill has made it, but may have moved other files into it
+		return []plan.Safeguard{onlyEtcdData(name, dir)}
+	}
 	return []plan.Safeguard{DirBelongsToEtcd(name, dir), onlyEtcdData(name, dir)}
 }
+
+func isSetAside(dir string) bool { return strings.HasPrefix(path.Base(dir), host.AsidePrefix) }
 
 // onlyEtcdData requires that a data directory is not shared with other files.
 func onlyEtcdData(name, dir string) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{Name: safeguard.SharedDirectory, Show: shell.Join("ls", "-A", dir),
 		Holds: func(v view.View) error {
 			d := view.HostOrZero(v, name).Facts.Dirs[dir]
-			if !member.HoldsData(d) || len(member.OtherFiles(d)) == 0 {
+			if len(member.OtherFiles(d)) == 0 || !member.HoldsData(d) && !isSetAside(dir) {
 				return nil
 			}
 			return &plan.Refusal{

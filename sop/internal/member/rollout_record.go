@@ -16,7 +16,7 @@ import (
 // A Rollout records on a member's host what the rollout of a change has to clean up, because nothing
 // else distinguishes an old port from a second one that is meant to stay. It is written on all hosts
 // before the first change and ended after the last, so any admin host can finish the rollout. An ended
-// record has only OldCopies.
+// record has only OldCopies and EarlierData.
 type Rollout struct {
 	Member      uint64   `json:"member"`                 // zero once it has ended
 	Names       []string `json:"names,omitempty"`        // the former ones
@@ -33,6 +33,8 @@ type Rollout struct {
 	// OldCopies are the paths at which data is set aside in directories that the member has left. Each is
 	// recorded before it exists.
 	OldCopies []string `json:"old_copies,omitempty"`
+	// EarlierData are those of OldCopies that no rollout has set aside. The member may lack what they have.
+	EarlierData []string `json:"earlier_data,omitempty"`
 	// Damage says why the file cannot be parsed.
 	Damage error `json:"-"`
 }
@@ -83,7 +85,19 @@ func (r Rollout) HasChanges() bool {
 }
 
 // Ended returns what is left of the record after the rollout.
-func (r Rollout) Ended() Rollout { return Rollout{OldCopies: r.OldCopies} }
+func (r Rollout) Ended() Rollout { return Rollout{OldCopies: r.OldCopies, EarlierData: r.EarlierData} }
+
+// IsEarlierData reports whether one of the old copies may have data that the member lacks.
+func (r Rollout) IsEarlierData(aside string) bool { return slices.Contains(r.EarlierData, aside) }
+
+// WithOldCopies returns the record with a new list of old copies, to which it adds some earlier data.
+func (r Rollout) WithOldCopies(all []string, earlier ...string) Rollout {
+	r.OldCopies = slices.Compact(slices.Sorted(slices.Values(slices.Concat(all, earlier))))
+	r.EarlierData = slices.DeleteFunc(slices.Clone(r.OldCopies), func(p string) bool {
+		return !r.IsEarlierData(p) && !slices.Contains(earlier, p)
+	})
+	return r
+}
 
 // Write returns the action that stores the record.
 func (r Rollout) Write(l config.Layout) host.WriteFile {

@@ -123,3 +123,22 @@ func MountPointOf(unit string) string {
 	name := strings.TrimSuffix(unit, path.Ext(unit))
 	return path.Clean("/" + strings.NewReplacer("-", "/", `\x2d`, "-", `\x20`, " ").Replace(name))
 }
+
+// AwaitedPaths returns the paths whose disks systemd mounts before it starts the unit.
+func (r *Reader) AwaitedPaths() []string {
+	s, paths := r.Start(), []string{r.Directives().Last("WorkingDirectory").Value}
+	for _, file := range append(s.dropIns, s.unitFile) {
+		for _, a := range unitsyntax.Settings(r.Facts.Files[file].Content) {
+			for _, word := range (Directive{Value: a.Value}).words() {
+				switch {
+				case a.Section != "Unit":
+				case a.Key == "RequiresMountsFor":
+					paths = append(paths, word)
+				case a.Key == "After" && path.Ext(word) == ".mount":
+					paths = append(paths, MountPointOf(word))
+				}
+			}
+		}
+	}
+	return paths
+}

@@ -59,7 +59,7 @@ func installationQuestion(in *member.Installation) host.Question {
 		q.Files = append(q.Files, member.StartBlock(in.Layout))
 	}
 	if dir := view.WorkingDir(in); dir != "" {
-		q.Globs = append(q.Globs, dir)
+		q.Globs = append(append(q.Globs, dir), view.WorkingDirGlobs(dir)...)
 	}
 	if in.PeerURL != "" && view.IsHostName(view.HostOfURL(in.PeerURL)) {
 		q.Files = append(q.Files, etcHosts)

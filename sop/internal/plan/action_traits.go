@@ -3,6 +3,7 @@ package plan
 import (
 	"context"
 	"errors"
+	"path"
 	"slices"
 	"strings"
 
@@ -222,7 +223,7 @@ func hostActionTraits(a host.Act) ActionTraits {
 	case host.SetAside:
 		return ActionTraits{Kind: ActSetAside, DiscardedPath: a.Path, FilesOnly: true}
 	case host.Delete:
-		if strings.Contains(a.Path, "/"+host.AsidePrefix) { // temporary copies are made below such a directory
+		if isWorkDir(a.Path) {
 			return ActionTraits{Kind: ActDeleteWorkDir, FilesOnly: true}
 		}
 		return ActionTraits{Kind: ActDelete, DiscardedPath: a.Path, FilesOnly: true}
@@ -248,6 +249,13 @@ func hostActionTraits(a host.Act) ActionTraits {
 		return ActionTraits{Kind: ActHostLog}
 	}
 	return ActionTraits{}
+}
+
+// isWorkDir reports whether a directory is for temporary copies. Those are made below data that is set
+// aside, or in a directory that has its purpose in place of a time.
+func isWorkDir(dir string) bool {
+	purposes := []string{host.AsidePrefix + "replay", host.AsidePrefix + "copy"}
+	return strings.Contains(path.Dir(dir), "/"+host.AsidePrefix) || slices.Contains(purposes, path.Base(dir))
 }
 
 var etcdUnitKinds = map[host.Verb]ActKind{host.Start: ActStartEtcd, host.Stop: ActStopEtcd, host.Restart: ActRestartEtcd}

@@ -103,7 +103,11 @@ func oldCopies(v view.View, h string) []string {
 func describeOldCopies(v view.View, hosts ...string) (lines []string) {
 	for _, h := range hosts {
 		for _, dir := range oldCopies(v, h) {
-			lines = append(lines, fmt.Sprintf("old copy on %s: %s", h, dir))
+			format := "old copy on %s: %s"
+			if view.RolloutOn(v, h).IsEarlierData(dir) {
+				format = "data set aside on %s: %s; it may be the last copy of an earlier cluster"
+			}
+			lines = append(lines, fmt.Sprintf(format, h, dir))
 		}
 	}
 	return plan.OncePerNote(lines, hosts)

@@ -81,7 +81,7 @@ func newMemberChange(v view.View, m view.Member) memberChange {
 	c.open = changesFrom(in.Next.Values, h, opened)
 	c.advertise = changesFrom(plan.WithOverrides(in.Next.Values, opened), h, advertised)
 	c.close = changesFrom(plan.WithOverrides(in.Next.Values, opened), h, closed)
-	c.record.OldCopies = c.oldCopies(v)
+	c.record = c.withOldCopies(v)
 	return c
 }
 
@@ -342,7 +342,7 @@ func (r rollout) announce(pl *plan.Plan, v view.View) {
 	}
 	for _, c := range r.members {
 		pl.Warnings = append(pl.Warnings, c.fileSystemWarnings(v)...)
-		followUps = append(followUps, c.oldDiskWarnings(v)...)
+		followUps = slices.Concat(followUps, c.oldDiskWarnings(v), c.lateMountWarnings(v))
 	}
 	if r.changesClientPorts() {
 		followUps = append(followUps, oldPortWarnings(v, *pl)...)

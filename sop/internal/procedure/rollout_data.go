@@ -240,18 +240,21 @@ func (c memberChange) unusedDirs(v view.View) (dirs []string) {
 	})
 }
 
-// oldCopies returns what is set aside in the directories that the member leaves, after the move.
-func (c memberChange) oldCopies(v view.View) []string {
-	all := step.OldCopiesAfter(v, c.host, step.Stamp(v.Taken), c.unusedDirs(v)...)
+// withOldCopies returns the record with what is set aside in the directories that the member leaves, after
+// the move. A rollout records its own copies before they exist, so any other is earlier data.
+func (c memberChange) withOldCopies(v view.View) member.Rollout {
+	recorded := step.OldCopiesAfter(v, c.host, step.Stamp(v.Taken), c.unusedDirs(v)...)
+	var earlier []string
 	for _, p := range c.leftPlaces(v) {
 		if slices.ContainsFunc(c.record.Moves, func(m member.Move) bool { return m.From == p }) {
 			for _, aside := range view.HostOrZero(v, c.host).Facts.Dirs[p.Dir].Aside {
-				all = withNew(all, aside.Path)
+				if !slices.Contains(recorded, aside.Path) {
+					earlier = append(earlier, aside.Path)
+				}
 			}
 		}
 	}
-	slices.Sort(all)
-	return all
+	return c.record.WithOldCopies(recorded, earlier...)
 }
 
 func (c memberChange) setAside(v view.View, dir string) plan.Step {
@@ -306,7 +309,7 @@ func (c memberChange) moveSafeguards(v view.View) []plan.Safeguard {
 	for _, m := range c.wanted.Moves {
 		needs = append(needs, guard.DirBelongsToEtcd(c.host, m.To.Dir), copyFits(c, m.To.Dir), survivesReboot(c.host, m.To.Dir))
 	}
-	if len(c.record.Moves) > 0 {
+	if len(c.record.Moves) > 0 || view.AbandonedWorkingDir(v, c.host) != "" {
 		needs = append(needs, unitCanFollow(c))
 	}
 	if len(c.wanted.Moves) > 0 {

@@ -35,6 +35,9 @@ func (c memberChange) renames(v view.View) member.Renames {
 			moved[p.Dir] = c.wanted.DataDir
 		}
 	}
+	if dir := view.AbandonedWorkingDir(v, c.host); dir != "" {
+		moved[dir] = c.wanted.DataDir
+	}
 	return moved
 }
 
@@ -144,6 +147,28 @@ func (c memberChange) oldDiskWarnings(v view.View) (all []string) {
 		if d := required[point]; slices.ContainsFunc(old, isOn) && !slices.ContainsFunc(c.finalPaths(v), isOn) {
 			all = append(all, fmt.Sprintf("on %s, remove %s=%s from %s before you remove the old disk: the member "+
 				"would not start", c.host, d.Key, d.Value, d.File))
+		}
+	}
+	return all
+}
+
+// lateMountWarnings name the new directories whose disks may be mounted after the member has started.
+func (c memberChange) lateMountWarnings(v view.View) (all []string) {
+	for _, m := range c.wanted.Moves {
+		disk, option := view.FileSystemOf(v, c.host, m.To.Dir), view.LateMountOption(v, c.host, m.To.Dir)
+		if option == "" {
+			continue
+		}
+		reader := c.relocatedReader(v)
+		edits, _ := reader.UnitEdits(c.renames(v)) // unitCanFollow reports the error
+		for _, e := range edits {
+			reader.Assuming(e.Path, e.Content)
+		}
+		isOnDisk := func(dir string) bool { return view.IsWithin(view.RealPath(v, c.host, dir), disk.Path) }
+		if !slices.ContainsFunc(reader.AwaitedPaths(), isOnDisk) {
+			all = withNew(all, fmt.Sprintf("on %s, add RequiresMountsFor=%s to the section [Unit] in a drop-in: %s has "+
+				"the option %s, so after a reboot the member may start before that disk is mounted, without its data",
+				c.host, m.To.Dir, disk.Path, option))
 		}
 	}
 	return all

@@ -115,7 +115,11 @@ func UnknownEndWarnings(v view.View, h string) (all []string) {
 func SetOtherEndsAside(v view.View, h, stamp string, needs ...plan.Safeguard) ([]plan.Step, member.Rollout) {
 	record := view.RolloutOn(v, h)
 	ends, _ := OtherEnds(v, h)
-	record.OldCopies = OldCopiesAfter(v, h, stamp, ends...)
+	var asides []string // they may have the newest data of a member that is given up
+	for _, dir := range ends {
+		asides = append(asides, host.AsidePath(dir, stamp))
+	}
+	record = record.WithOldCopies(OldCopiesAfter(v, h, stamp), asides...)
 	if len(ends) == 0 {
 		return nil, record
 	}

@@ -34,15 +34,37 @@ func DescribeFileSystem(m host.Mount) string {
 	return fmt.Sprintf("%s (%s, %s)", m.Path, m.Type, m.Source)
 }
 
+// fstabOptions returns the options of each mount point in a host's fstab.
+func fstabOptions(facts host.Facts) map[string][]string {
+	all := map[string][]string{}
+	for line := range strings.Lines(string(facts.Files[Fstab].Content)) {
+		fields := append(strings.Fields(line), "", "", "", "")
+		if path.IsAbs(fields[1]) && !strings.HasPrefix(fields[0], "#") {
+			point := path.Clean(strings.ReplaceAll(fields[1], `\040`, " "))
+			all[point] = strings.Split(fields[3], ",") // the last line counts
+		}
+	}
+	return all
+}
+
+// LateMountOption returns the option in fstab with which services may start before a directory is mounted, or "".
+func LateMountOption(v View, name, dir string) string {
+	point := FileSystemOf(v, name, dir).Path
+	options := fstabOptions(HostOrZero(v, name).Facts)[point]
+	for _, option := range []string{"nofail", "_netdev"} {
+		if slices.Contains(options, option) && point != "/" && !slices.Contains(options, "x-systemd.automount") {
+			return option
+		}
+	}
+	return ""
+}
+
 // bootMounts returns the mount points that a host mounts by itself, each with the file that says so.
 func bootMounts(facts host.Facts) map[string]string {
 	all := map[string]string{}
-	for line := range strings.Lines(string(facts.Files[Fstab].Content)) {
-		fields := append(strings.Fields(line), "", "", "", "")
-		options := strings.Split(fields[3], ",")
-		isManual := slices.Contains(options, "noauto") && !slices.Contains(options, "x-systemd.automount")
-		if path.IsAbs(fields[1]) && !strings.HasPrefix(fields[0], "#") && !isManual {
-			all[path.Clean(strings.ReplaceAll(fields[1], `\040`, " "))] = Fstab
+	for point, options := range fstabOptions(facts) {
+		if !slices.Contains(options, "noauto") || slices.Contains(options, "x-systemd.automount") {
+			all[point] = Fstab
 		}
 	}
 	for _, file := range facts.Globs[EnabledMountUnits] {

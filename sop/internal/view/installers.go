@@ -81,14 +81,31 @@ type UndoneValue struct {
 }
 
 // UndoneValues compares what the inventory asks for with what the members' installer would write.
-func UndoneValues(v View) (all []UndoneValue) {
+func UndoneValues(v View) []UndoneValue { return undoneOnEachHost(v, installer.undoneOn) }
+
+// UnlinkedWALs returns the members whose member/wal is not the WAL that they use now, whatever the inventory
+// asks for. An interrupted move can leave an outdated WAL there.
+func UnlinkedWALs(v View) []UndoneValue {
+	return undoneOnEachHost(v, func(i installer, v View, h inventory.Host) []UndoneValue {
+		in := InstallationOn(v, h.Name)
+		wal := in.Wanted.WAL.Path
+		for _, m := range in.Wanted.Moves {
+			if !m.To.HasDatabase() {
+				wal = m.From.Path
+			}
+		}
+		return i.undoneWAL(v, h.Name, path.Clean(in.DataDir), wal)
+	})
+}
+
+func undoneOnEachHost(v View, undoneOn func(installer, View, inventory.Host) []UndoneValue) (all []UndoneValue) {
 	i, found := installerOf(v)
 	if !found || len(v.Inventory.Faults) > 0 {
 		return nil
 	}
 	for _, h := range v.Wanted.Hosts {
 		if _, listed := MemberOnHost(v, h.Name); listed && InstallationOn(v, h.Name).Origin == member.FromHost {
-			all = append(all, i.undoneOn(v, h)...)
+			all = append(all, undoneOn(i, v, h)...)
 		}
 	}
 	return all
@@ -101,7 +118,7 @@ func (i installer) undoneOn(v View, h inventory.Host) (all []UndoneValue) {
 	)
 	w := InstallationOn(v, h.Name).Wanted
 	add := func(variable, change, consequence, fix string) {
-		text := fmt.Sprintf("the next run of %s would %s on %s: %s", i.playbook, change, h.Name, consequence)
+		text := i.describe(change, h.Name, consequence)
 		all = append(all, UndoneValue{Host: h.Name, Variable: variable, Text: text, Fix: fix})
 	}
 	for _, p := range []struct {
@@ -124,11 +141,7 @@ func (i installer) undoneOn(v View, h inventory.Host) (all []UndoneValue) {
 		add(varname.Data, fmt.Sprintf("change the data directory from %s to %s", w.DataDir, written),
 			"the member would start without its data", fmt.Sprintf("set %s: %s in the inventory", i.dataVariable, w.DataDir))
 	}
-	if w.DataDir != "" && !HasWALLink(v, h.Name) && CheckReadableOn(v, h.Name, w.DataDir) == nil {
-		consequence := fmt.Sprintf("the member would start without its WAL, because %s is no link to %s",
-			member.DefaultWALDir(w.DataDir), w.WAL.Path)
-		add(varname.WALDir, "remove wal-dir", consequence, "")
-	}
+	all = append(all, i.undoneWAL(v, h.Name, w.DataDir, w.WAL.Path)...)
 	if written := i.name(v, h); written != "" && written != w.Name {
 		add(varname.MemberName, "rename the member", fmt.Sprintf("%s would become %s%s", w.Name, written, i.nameMatters),
 			editTemplate)
@@ -139,6 +152,24 @@ func (i installer) undoneOn(v View, h inventory.Host) (all []UndoneValue) {
 		}
 	}
 	return all
+}
+
+func (i installer) describe(change, name, consequence string) string {
+	return fmt.Sprintf("the next run of %s would %s on %s: %s", i.playbook, change, name, consequence)
+}
+
+// undoneWAL returns the danger to a WAL that member/wal in a data directory does not lead to.
+func (i installer) undoneWAL(v View, name, dataDir, wal string) []UndoneValue {
+	link := member.DefaultWALDir(dataDir)
+	if wal == "" || RealPath(v, name, link) == RealPath(v, name, wal) || CheckReadableOn(v, name, dataDir) != nil {
+		return nil
+	}
+	start := "without its WAL"
+	if HostOrZero(v, name).Facts.Dirs[link].WAL {
+		start = "with an outdated WAL"
+	}
+	consequence := fmt.Sprintf("the member would start %s, because %s is no link to %s", start, link, wal)
+	return []UndoneValue{{Host: name, Variable: varname.WALDir, Text: i.describe("remove wal-dir", name, consequence)}}
 }
 
 // dataDirOn returns the data directory that the installer would write, or "" if a template hides it.

@@ -173,6 +173,32 @@ func OldCopiesOn(v View, name string) (all []host.Aside) {
 	return all
 }
 
+// WorkingDirGlobs match the entries of a working directory. The first matches the data that is set aside.
+func WorkingDirGlobs(dir string) []string {
+	return []string{host.AsidePath(dir, "*"), path.Join(dir, "*")}
+}
+
+// AbandonedWorkingDir returns the unit's WorkingDirectory if it has only data that was set aside, or "". An
+// earlier release left it so when it moved the data, and kept no record.
+func AbandonedWorkingDir(v View, name string) string {
+	in := InstallationOn(v, name)
+	dir := WorkingDir(in)
+	if dir == "" || in.Wanted.DataDir == "" || !path.IsAbs(in.Next.Values["data-dir"]) {
+		return ""
+	}
+	hasData := func(used string) bool { return IsWithin(used, dir) }
+	isInUse := slices.ContainsFunc(append(in.DataDirs(), in.Wanted.DataDir, in.Wanted.WAL.Path), hasData)
+	isOverridden := path.Clean(SettingsReaderOn(v, name).Directives().Last("WorkingDirectory").Value) != dir
+	found, globs := HostOrZero(v, name).Facts.Globs, WorkingDirGlobs(dir)
+	isOtherFile := func(entry string) bool {
+		return !slices.Contains(found[globs[0]], entry) && path.Base(entry) != "lost+found"
+	}
+	if isInUse || isOverridden || len(found[globs[0]]) == 0 || slices.ContainsFunc(found[globs[1]], isOtherFile) {
+		return ""
+	}
+	return dir
+}
+
 // OldEndpointsOn returns the addresses by which a file on a host can name a client port that is closed
 // in a rollout.
 func OldEndpointsOn(v View, on string) (all []string) {
