@@ -6,6 +6,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 )
 
 // Every run waits: a new member refuses connections until it has started. A wait is news only once it
@@ -23,6 +24,8 @@ func usualTime(r journal.Record) time.Duration {
 	isPartOfEveryRun := r.Step > 0 || r.Safeguard != "" || r.Etcd
 	switch {
 	case !isPartOfEveryRun, r.StepID == plan.StepSoak: // such as another run's lock; the user has asked for a soak
+		return 0
+	case r.Safeguard == safeguard.StaleClients: // the user may have to move those clients
 		return 0
 	case r.StepID == plan.StepReloadPatroni, r.StepID == plan.StepCheckPostgres:
 		return usualPatroniWait
