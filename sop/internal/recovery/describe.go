@@ -86,7 +86,7 @@ func (p Paused) Describe() []string {
 	configWaiver := safeguard.OnHost(safeguard.PostgresConfig, p.Name())
 	isConfigWaived := slices.Contains(p.waived, configWaiver) || slices.Contains(p.waived, safeguard.PostgresConfig)
 	isConfigSettled := p.ConfigDoubt == "" || isConfigWaived
-	if p.IsChosen(p.Primary) && isConfigSettled && !p.Primary.Runs() && p.hasAlternative {
+	if p.IsChosen(p.Primary) && isConfigSettled && !p.Primary.Runs() && p.hasAlternative() {
 		lines = append(lines, fmt.Sprintf("if %s cannot be started, copy its data directory, and give it up with %s",
 			p.Primary, waiverFor(p.Primary.Host)))
 	}

@@ -24,16 +24,19 @@ type Paused struct {
 	ConfigRevision int64
 	pause          view.Pause
 	waived         []string
-	hasAlternative bool // another instance would be chosen if Primary were given up
 }
 
 func newPaused(v view.View, s Scope, pause view.Pause) Paused {
-	p := Paused{Scope: s, pause: pause, waived: view.ExtrasOf(&v).WaivedSafeguards}
-	p.Decision = Decide(s, pause, p.waived)
+	waived := view.ExtrasOf(&v).WaivedSafeguards
+	return Paused{Scope: s, Decision: Decide(s, pause, waived), pause: pause, waived: waived}
+}
+
+// hasAlternative reports whether another instance would be chosen if the Primary were given up.
+func (p Paused) hasAlternative() bool {
 	withoutPrimary := append(slices.Clip(p.waived), safeguard.OnHost(safeguard.PostgresLeader, p.Primary.Host))
+	pause := p.pause
 	pause.Missing = nil // as after an attempt to start it
-	p.hasAlternative = !Decide(s, pause, withoutPrimary).Primary.is(p.Primary)
-	return p
+	return !Decide(p.Scope, pause, withoutPrimary).Primary.is(p.Primary)
 }
 
 // Preview returns the scopes that a recovery is about to pause, as they are now. seed is nil until it
