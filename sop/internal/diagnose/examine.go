@@ -107,10 +107,11 @@ func Investigate(ctx context.Context, s *observe.Site, v view.View) view.View {
 	return s.CheckRestarts(ctx, s.CheckWrites(ctx, v, lost), nil)
 }
 
-// investigateClients adds the evidence about the clients that seem to fail, and the keys of their scopes.
+// investigateClients adds the evidence about the clients that seem to fail, and the keys of their scopes
+// and of those that nobody uses.
 func investigateClients(ctx context.Context, s *observe.Site, v view.View) view.View {
 	var services []service.Service
-	var prefixes []string
+	prefixes := s.IdlePrefixes(ctx, v)
 	for _, c := range troubledClients(v, v.Hosts...) {
 		if c.Runs() || c.HasExited() {
 			services = append(services, c.Service)

@@ -51,6 +51,8 @@ func compareScope(v view.View, scope view.PatroniScope) (f advice.Finding, diffe
 		affected = empty
 		f.Message += describeInstances(empty)
 		f.Cause = "Patroni creates no database while the keys of another exist, and there is no leader to copy from."
+	case isGone:
+		return abandonedKeys(scope), true
 	default:
 		return f, false
 	}
@@ -76,6 +78,19 @@ func compareScope(v view.View, scope view.PatroniScope) (f advice.Finding, diffe
 		adviseRemoveKeys(&f, scope, affected[0], own)
 	}
 	return f, true
+}
+
+// abandonedKeys is a note about a scope without any instance. Its hosts may be in another inventory.
+func abandonedKeys(scope view.PatroniScope) advice.Finding {
+	return advice.Finding{
+		Severity: advice.SeverityInfo,
+		Message: fmt.Sprintf("the keys under %s belong to the database %s, but no Patroni that was found uses them",
+			scope.Prefix, scope.Initialize),
+		Cause: "A PostgreSQL cluster was removed without its keys, or all of its Patronis are stopped.",
+		Manual: "A new cluster with that scope would not start. Only if that database is gone, delete the keys: " +
+			shell.Sprintf("etcdctl del --prefix %s", scope.Prefix) + ". If it still exists, it loses its dynamic " +
+			"configuration, history and permanent slots, and an empty or outdated instance can become its primary.",
+	}
 }
 
 // adviseRemoveKeys lets an instance found the scope again. Only a person knows whether the old database is needed.

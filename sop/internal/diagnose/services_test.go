@@ -216,3 +216,17 @@ func TestKeysAreComparedWithTheInstances(t *testing.T) {
 		})
 	}
 }
+
+func TestKeysOfAClusterThatIsGoneAreNoted(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.WithClients(3)
+		for _, key := range []string{"pg-test/initialize", "gone/initialize", "other/initialize", "other/members/other-1"} {
+			g.Etcd().Keys["/pg/"+key] = &mvccpb.KeyValue{Key: []byte("/pg/" + key), Value: []byte(oldSystemID)}
+		}
+		found := diagnose.ReportOf(g.Examine()).Diagnoses
+		require.Len(t, found, 1)
+		require.False(t, found[0].NeedsAction())
+		require.Contains(t, found[0].Manual, "etcdctl del --prefix /pg/gone/")
+		require.Contains(t, found[0].Manual, "If it still exists, it loses")
+	})
+}

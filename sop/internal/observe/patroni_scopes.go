@@ -30,6 +30,32 @@ func (s *Site) ReadScopes(ctx context.Context, v view.View, prefixes []string) v
 	return v
 }
 
+// IdlePrefixes returns the prefixes that have the key initialize, but neither a member nor an instance on
+// the inspected hosts. It lists the names of the keys in the namespaces of those instances.
+func (s *Site) IdlePrefixes(ctx context.Context, v view.View) (idle []string) {
+	inUse, namespaces := map[string]bool{}, map[string]bool{}
+	for _, h := range v.Hosts {
+		for _, i := range view.PatroniInstances(h) {
+			namespace := path.Dir(path.Clean(i.ScopePrefix))
+			if inUse[i.Prefix] = true; v.Linear && len(namespace) > len("/") {
+				namespaces[namespace+"/"] = true
+			}
+		}
+	}
+	for namespace := range namespaces {
+		for name := range s.keysBelow(ctx, v, namespace, clientv3.WithKeysOnly()) {
+			switch dir, base := path.Split(namespace + name); {
+			case base == "initialize":
+				idle = append(idle, dir)
+			case path.Base(dir) == "members":
+				inUse[strings.TrimSuffix(dir, "members/")] = true
+			}
+		}
+	}
+	slices.Sort(idle)
+	return slices.DeleteFunc(slices.Compact(idle), func(prefix string) bool { return inUse[prefix] })
+}
+
 func (s *Site) readScope(ctx context.Context, v view.View, prefix string) view.PatroniScope {
 	keys := s.keysBelow(ctx, v, prefix)
 	scope := view.PatroniScope{Prefix: prefix, Initialize: keys["initialize"], Leader: keys["leader"]}
@@ -53,7 +79,8 @@ func (s *Site) readScope(ctx context.Context, v view.View, prefix string) view.P
 		}
 	}
 	for _, pg := range v.Wanted.Postgres {
-		mayBelong := slices.Contains(clusters, pg.Cluster) || !view.IsPigstyPostgres(v, pg.Host)
+		isOfScope := slices.Contains(clusters, pg.Cluster) || strings.Contains(prefix, "/"+pg.Cluster+"/")
+		mayBelong := isOfScope || !view.IsPigstyPostgres(v, pg.Host)
 		if mayBelong && view.ManagedPatroni(view.HostOrZero(v, pg.Host)).Prefix == "" {
 			scope.Unread = append(scope.Unread, pg.Host)
 		}
@@ -68,15 +95,15 @@ func (s *Site) readScope(ctx context.Context, v view.View, prefix string) view.P
 }
 
 // keysBelow returns the keys under a prefix by the rest of their names; none if they cannot be read.
-func (s *Site) keysBelow(ctx context.Context, v view.View, prefix string) map[string]string {
-	const most = 1000
+func (s *Site) keysBelow(ctx context.Context, v view.View, prefix string, options ...clientv3.OpOption) map[string]string {
+	const most = 10_000
 	ctx, cancel := context.WithTimeout(ctx, s.Deadlines[plan.Calling])
 	defer cancel()
 	voter, err := s.VoterFor(ctx, v, 0)
 	if err != nil {
 		return nil
 	}
-	page, err := voter.KV().Get(ctx, prefix, clientv3.WithPrefix(), clientv3.WithLimit(most))
+	page, err := voter.KV().Get(ctx, prefix, append(options, clientv3.WithPrefix(), clientv3.WithLimit(most))...)
 	if err != nil || page.More {
 		return nil
 	}

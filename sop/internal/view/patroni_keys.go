@@ -45,7 +45,7 @@ type ScopeInstance struct {
 	SystemID string // "" if it has no database
 }
 
-// PatroniScopes returns the scopes that status has read because one of their instances fails.
+// PatroniScopes returns the scopes that status has read because one of their instances fails, or none is known.
 func PatroniScopes(v View) []PatroniScope { return v.scopes }
 
 // SetPatroniScopes sets what PatroniScopes returns.
