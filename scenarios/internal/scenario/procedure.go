@@ -156,6 +156,7 @@ func provisionSteps() []sop.StepID {
 		sop.StepInstallEtcd, sop.StepInstallEtcdctl, sop.StepInstallEtcdutl, sop.StepAddSystemUser, sop.StepIssueCert, sop.StepMakeDir, sop.StepWriteCACert, sop.StepWriteKey, sop.StepWriteCert,
 		sop.StepUnblockStart, sop.StepUnmaskUnit, sop.StepWriteUnit, sop.StepWriteClientEnv, sop.StepWritePassword, sop.StepAddLogin,
 		sop.StepCopyNamedFile, sop.StepBackUpUnit, sop.StepBackUpConfig, sop.StepWriteConfig, sop.StepDaemonReload, sop.StepResetFailed, sop.StepEnableUnit, sop.StepStart,
+		sop.StepLinkWAL,
 	}
 }
 

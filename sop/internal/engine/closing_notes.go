@@ -92,18 +92,25 @@ func FollowUps(p plan.Procedure, pl plan.Plan, v view.View) []string {
 	if pl.Empty() {
 		return nil // its warnings were the last lines
 	}
-	return slices.Concat(plan.FollowUpWarnings(pl), unlinkedWALNotes(pl, v), plan.TraitsOf(p).NextPhase(v))
+	return slices.Concat(plan.FollowUpWarnings(pl), plan.TraitsOf(p).NextPhase(v))
 }
 
-// unlinkedWALNotes name the members that a plan has configured, and whose WAL the next playbook would lose.
-func unlinkedWALNotes(pl plan.Plan, v view.View) (notes []string) {
-	for _, u := range view.UnlinkedWALs(v) {
-		configures := func(s plan.Step) bool { return s.ID == plan.StepWriteConfig && s.Host == u.Host }
-		if slices.ContainsFunc(pl.Steps(), configures) {
-			notes = append(notes, fmt.Sprintf("%s; to make that link, run %s", u.Text, advice.RollOut()))
-		}
+// withDisabledUnitWarning names the members that a plan leaves running, and that would not start after a reboot.
+func withDisabledUnitWarning(pl plan.Plan, v view.View) plan.Plan {
+	if pl.Empty() || pl.ReadOnly || pl.NoCluster {
+		return pl
 	}
-	return notes
+	disabled := view.MemberStatesWhere(v, func(s view.MemberState) bool {
+		setsUnit := func(step plan.Step) bool {
+			return step.Host == s.Host && (step.ID == plan.StepEnableUnit || step.ID == plan.StepDisableUnit)
+		}
+		return s.Alive && s.Unit.Enabled == "disabled" && !slices.ContainsFunc(pl.Steps(), setsUnit)
+	})
+	if hosts := view.JoinHosts(disabled); hosts != "" {
+		plan.WarnOfFollowUp(&pl, fmt.Sprintf("etcd's unit is disabled on %s, and will not start after a reboot; "+
+			"to enable it, run %s", hosts, advice.Run(advice.TargetStartMember, hosts)))
+	}
+	return pl
 }
 
 // slowFsync is etcd's recommended limit for the 99th percentile of WAL fsync

@@ -73,6 +73,7 @@ func InitialPlan(p plan.Procedure, v view.View) (plan.Plan, error) {
 	pl, err := p.Plan(v)
 	pl = withStaleClientWarnings(pl, v)
 	pl = withAPIServerWarning(p, pl, v)
+	pl = withDisabledUnitWarning(pl, v)
 	pl = withKnownLockouts(p, pl, v)
 	pl = guard.WithStartSafeguards(pl, v)
 	pl = withEndpointsKept(pl, v)

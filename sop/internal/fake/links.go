@@ -12,10 +12,12 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// follow returns the target of a path that is a link to a directory, or else the path.
+// follow resolves the last link to a directory that a path has.
 func (m *Machine) follow(p string) string {
-	if n := m.Files[p]; n != nil && n.link != "" && path.Ext(p) == "" {
-		return n.link
+	for dir := p; len(dir) > len("/"); dir = path.Dir(dir) {
+		if n := m.Files[dir]; n != nil && n.link != "" && path.Ext(dir) == "" {
+			return n.link + strings.TrimPrefix(p, dir)
+		}
 	}
 	return p
 }
@@ -36,8 +38,13 @@ func (m *Machine) linkDir(a host.LinkDir) error {
 			delete(m.Files, p)
 		}
 	}
-	m.Files[a.Path] = &Node{link: a.Target, Owner: "root", Group: "root", Mode: 0o777}
+	m.Link(a.Path, a.Target)
 	return nil
+}
+
+// Link makes a path a symbolic link.
+func (m *Machine) Link(p, target string) {
+	m.Files[p] = &Node{link: target, Owner: "root", Group: "root", Mode: 0o777}
 }
 
 // detachWAL renames a link from data that was set aside to a WAL outside it.

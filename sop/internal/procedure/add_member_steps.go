@@ -61,6 +61,7 @@ func startLearner(v view.View, h string) []plan.Step {
 			step.StartUnit(v, h, guard.HostIsBlank(h), guard.PeersReachable(h)),
 		),
 		waitUntilLearnerServes(v, h),
+		linkWALOfRunningMember(v, h),
 	)
 }
 

@@ -107,7 +107,11 @@ func waitForMember(h string, formed plan.Condition) plan.Step {
 func updateFounderFiles(v view.View, data memberData, formed plan.Condition) plan.Stage {
 	var steps []plan.Step
 	for _, h := range guard.ReachableHostNames(v) {
-		steps = slices.Concat(steps, step.Batched(setStateExisting(v, h, formed)), step.ReloadEditedUnit(v, h))
+		steps = slices.Concat(steps,
+			linkWALOfRunningMember(v, h),
+			step.Batched(setStateExisting(v, h, formed)),
+			step.ReloadEditedUnit(v, h),
+		)
 	}
 	for _, h := range guard.ReachableHostNames(v) {
 		steps = append(steps, step.Batched(updateClientEnv(h))...)

@@ -70,15 +70,6 @@ func handRolloutOn(v view.View, h string, restore view.Restoring) []plan.Step {
 	return append(steps, step.WriteRecord(v, h, plan.StepBeginRollout, "record the restored member", record))
 }
 
-// linkRestoredWAL keeps the next playbook from starting a member without a WAL that is elsewhere.
-func linkRestoredWAL(v view.View, h, stamp string) []plan.Step {
-	spec := v.Spec(h)
-	if spec.WALDir == "" || !view.HasInstaller(v) {
-		return nil
-	}
-	return []plan.Step{step.LinkWAL(h, spec.DataDir, config.LogIn(spec.WALDir), stamp)}
-}
-
 func setOldDataAside(v view.View, spec inventory.Host, dir string, record view.Restoring) plan.Step {
 	h := spec.Name
 	gone := guard.DirEmpty(h, dir)
@@ -128,7 +119,7 @@ func (p Restore) startStages(v view.View, d memberData) []plan.Stage {
 		hasData := isRestored(h, d.existsOn(v, h))
 		configure = append(configure, step.WithSafeguards(writeFounderConf(v, h, d.record.Token, formed),
 			hasData))
-		configure = append(configure, linkRestoredWAL(v, h, d.record.Stamp)...)
+		configure = append(configure, linkNewWAL(v, h, config.LogIn(v.Spec(h).WALDir), d.record.Stamp)...)
 		configure = slices.Concat(configure, step.UnblockStart(v, h), reloadForStart(v, h))
 		start = append(start, skipIf(formed, step.StartUnit(v, h, step.EtcdInstalled(h), hasData))...)
 		enable = append(enable, step.EnableUnit(v, h))

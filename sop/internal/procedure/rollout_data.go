@@ -348,13 +348,23 @@ func onlyDirectoriesChange(h string) plan.Safeguard {
 	}
 }
 
-// volatileDirs are emptied by a reboot or by systemd's cleanup. The inventory's lint rejects /run and /dev.
-var volatileDirs = []string{"/tmp", "/var/tmp", "/var/run"}
+// volatileDirs are emptied by a reboot or by systemd's cleanup.
+var volatileDirs = []string{"/tmp", "/var/tmp", "/var/run", "/run", "/dev"}
+
+// areNested reports whether one of two directories is inside the other, by name or behind symbolic links.
+// It does not follow member/wal, which a move itself links to the other end.
+func areNested(v view.View, h, a, b string) bool {
+	if view.IsWithin(a, b) || view.IsWithin(b, a) {
+		return true
+	}
+	isWALLink := view.WALLinkAt(v, h, a) != "" || view.WALLinkAt(v, h, b) != ""
+	a, b = view.RealPath(v, h, a), view.RealPath(v, h, b)
+	return !isWALLink && a != b && (view.IsWithin(a, b) || view.IsWithin(b, a))
+}
 
 // mayMoveTo requires a new directory that has no data, other than a copy that this rollout has made.
 // It may be a link to the old one, or have the last copy of another cluster.
 func mayMoveTo(c memberChange, m member.Move) plan.Safeguard {
-	isBelow := func(dir string) bool { return view.IsWithin(m.To.Dir, dir) }
 	return plan.Safeguard{
 		Name: safeguard.EtcdDirectory,
 		Show: shell.Join("ls", "-AR", m.To.Dir),
@@ -366,6 +376,7 @@ func mayMoveTo(c memberChange, m member.Move) plan.Safeguard {
 			isBegun, isOwnCopy := isRecordedTarget(view.RolloutOn(v, c.host), m.To)
 			returns := m.To.Dir == path.Clean(view.InstallationOn(v, c.host).DataDir) // the WAL, to the database
 			hasFiles := len(dirs[m.To.Path].Entries) > 0 && view.WALLinkAt(v, c.host, m.To.Path) == ""
+			hasTarget := func(dir string) bool { return isInDir(v, c.host, m.To.Dir, dir) }
 			r := &plan.Refusal{
 				Host:   c.host,
 				Needed: "an empty directory for the data",
@@ -374,14 +385,14 @@ func mayMoveTo(c memberChange, m member.Move) plan.Safeguard {
 			switch {
 			case len(dirs[m.From.Path].Entries) == 0:
 				r.Found, r.Needed, r.Hint = m.From.Path+" has no data", "the member's own data", statusHint()
-			case isBelow(m.From.Dir) || view.IsWithin(m.From.Dir, m.To.Dir):
+			case areNested(v, c.host, m.From.Dir, m.To.Dir):
 				r.Found = fmt.Sprintf("one of %s and %s is inside the other", m.From.Dir, m.To.Dir)
 			case m.From.HasDatabase() && isInDir(v, c.host, c.wanted.WAL.Path, m.From.Dir):
 				r.Found = fmt.Sprintf("the WAL would stay in %s, inside %s", c.wanted.WAL.Path, m.From.Dir)
-				r.Needed, r.Hint = "an old directory that can be emptied", "change etcd_wal_dir too"
+				r.Needed, r.Hint = "an old directory that can be emptied", "set etcd_wal_dir to a directory outside it"
 			case slices.Contains(dirs[m.To.Dir].Below, m.To.Path):
 				r.Found, r.Hint = "a disk is mounted at "+m.To.Path, "unmount it, or mount it at another directory"
-			case slices.ContainsFunc(volatileDirs, isBelow):
+			case slices.ContainsFunc(volatileDirs, hasTarget):
 				r.Found = m.To.Dir + " is for temporary files, which may not outlast a reboot"
 			case len(dirs[m.From.Dir].Below) > 0:
 				r.Found = fmt.Sprintf("a disk is mounted at %s, inside %s", dirs[m.From.Dir].Below[0], m.From.Dir)

@@ -144,15 +144,18 @@ func TestUnitThatWasLeftBehindIsRepaired(t *testing.T) {
 	})
 }
 
-func TestNewMemberWithoutAWALLinkIsNamed(t *testing.T) {
+func TestNewMembersGetTheWALLink(t *testing.T) {
 	t.Parallel()
-	const danger = "would remove wal-dir on "
 	fake.InFakeTime(t, 4, func(g *fake.Rig) {
 		g.Write(fake.InventoryText(3, "", ""))
 		g.Ask("etcd_wal_dir: " + newWALDir)
-		require.Contains(g.T, lastLinesOf(g, g.Create()), danger+fake.Hosts[0])
-		require.NotContains(g.T, lastLinesOf(g, fake.RollOut()), danger)
-		require.Contains(g.T, lastLinesOf(g, procedure.AddMember{Host: fake.Hosts[3]}), danger+fake.Hosts[3])
+		g.Must(g.Create())
+		g.KillAt(procedure.AddMember{Host: fake.Hosts[3]}, "link /data/etcd/member/wal to /wal/etcd/wal")
+		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		for _, name := range fake.Hosts[:4] {
+			require.Equal(g.T, newWALDir+"/wal", walLink(g, name, config.DefaultDataDir), name)
+		}
+		require.NotContains(g.T, statusMessages(g), "remove wal-dir")
 	})
 }
 
@@ -181,4 +184,22 @@ func TestMoveToADiskThatIsMountedLate(t *testing.T) {
 			require.Equal(g.T, c.isNamed, strings.Contains(followUps, "add RequiresMountsFor=/srv/etcd"), "%+v", c)
 		})
 	}
+}
+
+func TestMoveLooksBehindSymbolicLinks(t *testing.T) {
+	t.Parallel()
+	for target, found := range map[string]string{"/tmp": "for temporary files", "/data/etcd": "inside the other"} {
+		withWish(t, "etcd_data: /mnt/disk/new\netcd_wal_dir: "+newWALDir, func(g *fake.Rig) {
+			g.World.Machines[fake.Hosts[0]].Link("/mnt/disk", target)
+			require.Contains(g.T, g.Refusal(g.Operator(), fake.RollOut(), safeguard.EtcdDirectory).Found, found)
+		})
+	}
+}
+
+func TestRunNamesAUnitThatIsDisabled(t *testing.T) {
+	t.Parallel()
+	withWish(t, "etcd_data: "+newDataDir, func(g *fake.Rig) {
+		g.OnHost(fake.Hosts[1], host.Systemctl{Verb: host.Disable, Unit: config.UnitName})
+		require.Contains(g.T, lastLinesOf(g, fake.RollOut()), "unit is disabled on "+fake.Hosts[1])
+	})
 }

@@ -171,8 +171,8 @@ func newPeerPortReached(c memberChange) plan.Safeguard {
 				if from != c.host && problem != "" {
 					return &plan.Refusal{
 						Host: from,
-						Found: fmt.Sprintf("the host cannot reach %s: %s. The members still use the old port",
-							address, problem),
+						Found: fmt.Sprintf("the host cannot reach %s: %s. The member on %s still uses its old port",
+							address, problem, c.host),
 						Needed: "a new peer port that is open to all voters",
 						Show:   dialByHand(v, from, c.wanted.PeerURL),
 						Hint:   "open the port in the firewall, then run the same command again",

@@ -5,7 +5,9 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -80,4 +82,20 @@ func deleteDir(id plan.StepID, h, dir, title string, needs ...plan.Safeguard) pl
 		Act:   plan.On{Host: h, Act: host.Delete{Path: dir}},
 		Until: guard.DirGone(h, dir),
 	}
+}
+
+// linkNewWAL keeps the next playbook from starting a new member without a WAL that is elsewhere.
+func linkNewWAL(v view.View, h, wal, stamp string, needs ...plan.Safeguard) []plan.Step {
+	spec := v.Spec(h)
+	if spec.WALDir == "" || !view.HasInstaller(v) {
+		return nil
+	}
+	return []plan.Step{step.LinkWAL(h, spec.DataDir, wal, stamp, needs...)}
+}
+
+// linkWALOfRunningMember is linkNewWAL for a member that has created its data directory at its first start.
+func linkWALOfRunningMember(v view.View, h string) []plan.Step {
+	spec := v.Spec(h)
+	isUnused := servesWithout(h, member.DefaultWALDir(spec.DataDir))
+	return linkNewWAL(v, h, plan.WALDirFor(v, spec), step.Stamp(v.Taken), isUnused)
 }
