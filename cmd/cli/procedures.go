@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -171,6 +172,9 @@ func snapshot(_ context.Context, s *session) (sop.Procedure, error) {
 	if err != nil {
 		return nil, err
 	}
+	if _, err := os.Stat(filepath.Dir(path)); errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("the directory %s does not exist: correct the file name, or create it", filepath.Dir(path))
+	}
 	_, err = os.Lstat(path)
 	p := sop.Snapshot{File: path, Exists: err == nil, Survivors: s.call.Bool("survivors"), From: s.call.Text("from")}
 	p.Since = s.since(p) // an interrupted run may have completed the file
@@ -190,6 +194,9 @@ func restore(ctx context.Context, s *session) (sop.Procedure, error) {
 	p.Since = s.since(p)
 	if p.Snapshot, err = sop.ReadSnapshot(path); err != nil {
 		p.Problem = err.Error()
+		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+			p.Problem = path + " does not exist; the name may be mistyped"
+		}
 	} else if p.Snapshot.Auth {
 		s.site.FindPassword(ctx)
 		if err := sop.SnapshotAdmits(path, s.site.User, s.site.Password); err != nil {

@@ -2,6 +2,7 @@ package diagnose
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
@@ -18,10 +19,10 @@ func membershipRules() []Rule {
 	pending := memberSafeguards(safeguard.NothingPending, safeguard.InventoryAgrees, safeguard.ReferencesReachable, safeguard.KnownHost)
 	drift := []string{safeguard.InventoryAgrees, safeguard.ReferencesReachable, safeguard.Reachable, safeguard.BlankHost}
 	return []Rule{
-		{ID: "member-unstarted", Severity: advice.SeverityError, explains: pending, detect: unstartedMembers,
+		{ID: "member-unstarted", Severity: advice.SeverityError, explains: pending, detect: namingMigration(unstartedMembers),
 			meaning: "A member was added to the member list, but has never started.",
 			Cause:   unknownCause},
-		{ID: "learner-left", Severity: advice.SeverityError, explains: pending, detect: leftoverLearners,
+		{ID: "learner-left", Severity: advice.SeverityError, explains: pending, detect: namingMigration(leftoverLearners),
 			Cause: "A learner was added and neither promoted nor removed; it blocks every other membership change."},
 		{ID: "member-not-in-inventory", Severity: advice.SeverityError, explains: memberSafeguards(drift...), detect: membersNotInInventory,
 			meaning: "The member list has a member whose host is not in the inventory.",
@@ -29,6 +30,36 @@ func membershipRules() []Rule {
 		{ID: "host-not-member", Severity: advice.SeverityError, explains: append(drift, safeguard.OneCluster, safeguard.MemberData), detect: hostsNotMembers,
 			meaning: "The inventory has a host that is not in the member list.",
 			Cause:   unknownCauseWith("the host may not have been added yet, or this copy of the inventory may be outdated")},
+	}
+}
+
+// namingMigration adds to the findings about joining members that an interrupted migration has added them.
+// A remedy for one member would neither finish nor undo that.
+func namingMigration(detect func(view.View) []advice.Finding) func(view.View) []advice.Finding {
+	return func(v view.View) []advice.Finding {
+		all, run := detect(v), view.AdminExtrasOf(&v.Admin).UnfinishedRun
+		call := advice.ParseCall(strings.Fields(run.Procedure))
+		if !call.Calls(advice.TargetMigrate) {
+			return all
+		}
+		for i, f := range all {
+			if !slices.Contains(strings.Split(call.Operand(), ","), f.Host) {
+				continue
+			}
+			f.Message += ": " + run.Procedure + " was interrupted"
+			f.Manual = strings.TrimSpace(f.Manual + " To finish the migration, run that command again.")
+			if run.GiveUp != "" {
+				f.Manual += " To give it up, run " + run.GiveUp + "."
+			}
+			if _, isWanted := v.Wanted.Host(f.Host); !isWanted {
+				f.Cause = "A procedure was interrupted."
+			}
+			if len(f.Remedy) > 0 && f.Condition() == "" {
+				f.When = advice.OnlyIf("you want to keep the other members as they are now")
+			}
+			all[i] = f
+		}
+		return all
 	}
 }
 

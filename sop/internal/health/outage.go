@@ -140,7 +140,7 @@ func countVotersDown(v view.View) Outage {
 
 // UnfinishedRestore returns the snapshot file of a restore that was interrupted.
 func UnfinishedRestore(v view.View) (file string, found bool) {
-	if r := v.Admin.Restoring; r == nil || r.Done || !RestoreMatchesHosts(*r, v) {
+	if r := v.Admin.Restoring; r == nil || r.Done || !RestoreMatchesHosts(*r, v) || !RestoreIsUnderWay(*r, v) {
 		return "", false
 	}
 	for _, typed := range slices.Backward(v.Admin.Begun) {

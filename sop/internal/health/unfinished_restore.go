@@ -79,3 +79,17 @@ func HasRestoredWAL(r view.Restoring, v view.View, spec inventory.Host) plan.Con
 		return nil
 	}
 }
+
+// RestoreIsUnderWay reports whether a restore has stopped and disabled every old member, or has made
+// new data. Until then the old cluster may accept writes, so the record does not say what would be lost.
+func RestoreIsUnderWay(r view.Restoring, v view.View) bool {
+	hasNewData := func(h inventory.Host) bool { return HasRestoredWAL(r, v, h)(v) == nil }
+	mayRun := func(h inventory.Host) bool {
+		s := view.MemberStateOn(v, h.Name)
+		return s.Unit.Runs() || s.Unit.Enabled == "enabled" || s.Report.Answers()
+	}
+	hosts := guard.ReachableHosts(v)
+	oldClusterServes := v.Linear && slices.Contains(r.Former, v.ClusterID())
+	isFenced := !oldClusterServes && !slices.ContainsFunc(hosts, mayRun)
+	return isFenced || MayHaveStarted(r, v) || slices.ContainsFunc(hosts, hasNewData)
+}

@@ -198,13 +198,18 @@ func (o Ending) openSteps(began plan.Plan) []plan.Step {
 		return nil
 	}
 	stillOpen := plan.PendingSteps(began, o.Result.View)
-	return slices.DeleteFunc(plan.PendingSteps(o.Result.Plan, o.Result.View), func(s plan.Step) bool {
+	open := slices.DeleteFunc(plan.PendingSteps(o.Result.Plan, o.Result.View), func(s plan.Step) bool {
 		if save, ok := s.Act.(plan.SaveSnapshot); ok && save.To == "" {
 			return true
 		}
 		isSame := func(other plan.Step) bool { return other.ID == s.ID && other.Host == s.Host }
 		return slices.ContainsFunc(began.Steps(), isSame) && !slices.ContainsFunc(stillOpen, isSame)
 	})
+	// One observation cannot always show that a member which answers has caught up.
+	for len(open) > 0 && open[0].ID == plan.StepWaitMember && view.MemberStateOn(o.Result.View, open[0].Host).Alive {
+		open = open[1:]
+	}
+	return open
 }
 
 // safetyText says whether it is safe to leave. It is only if the cluster serves requests, or

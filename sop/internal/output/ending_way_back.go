@@ -70,6 +70,8 @@ func acceptedCall(v view.View, call advice.Command) (advice.Command, *plan.Refus
 			return call, r
 		case r.Host != "" && !isObserved(v, r.Host): // a former member that has left the inventory
 			assume(r.Safeguard)
+		case r.Safeguard == safeguard.VotersAnswer && isAwaited(v, call):
+			assume(r.Safeguard)
 		case r.Safeguard == safeguard.EtcdClean:
 			call = call.WithValue(advice.FlagClean, "true")
 		case r.Safeguard == safeguard.ReferencesReachable:
@@ -84,4 +86,14 @@ func acceptedCall(v view.View, call advice.Command) (advice.Command, *plan.Refus
 func isObserved(v view.View, name string) bool {
 	_, observed := v.Host(name)
 	return observed
+}
+
+// isAwaited reports whether a call would first wait for a member that the run has just restarted.
+func isAwaited(v view.View, call advice.Command) bool {
+	p, isKnown := diagnose.ProcedureOf(call, v)
+	if !isKnown {
+		return false
+	}
+	awaiter, waits := plan.ProcedureAs[plan.Awaiter](p)
+	return waits && awaiter.Awaits(v) != nil
 }

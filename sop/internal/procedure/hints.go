@@ -16,18 +16,20 @@ func restartHint(v view.View) string {
 		return ""
 	}
 	hostsByCluster := map[uint64][]string{}
+	voters := len(v.Wanted.Hosts)
 	for _, h := range guard.ReachableHosts(v) {
 		hv, _ := v.Host(h.Name)
-		_, err := view.InstallationOn(v, hv.Name).Configured()
+		conf, err := view.InstallationOn(v, hv.Name).Configured()
 		if err != nil || hv.Facts.Units[view.UnitName(v, h.Name)].Active == "active" {
 			continue // it cannot be started, or may be serving but unreachable from here
 		}
 		if who, err := view.Identify(view.WALHead(hv.Facts, h)); err == nil {
 			hostsByCluster[who.Cluster] = append(hostsByCluster[who.Cluster], h.Name)
+			voters = max(voters, len(conf.Initial)) // the inventory may have lost hosts that still count
 		}
 	}
 	for _, hosts := range hostsByCluster {
-		if len(hosts) >= view.Quorum(len(v.Wanted.Hosts)) {
+		if len(hosts) >= view.Quorum(voters) {
 			unit := view.UnitName(v, view.AnyHost)
 			return fmt.Sprintf("the members on %s have their data and form a quorum, "+
 				"so starting them brings the cluster back: systemctl enable --now --no-block %s; "+

@@ -22,7 +22,7 @@ func TestRestoreDoesNotCountTheLockAsLost(t *testing.T) {
 		g.Etcd().Revision = saved + 3
 		for want, own := range map[string][]int64{
 			"the writes of 3 revisions":    nil,
-			"the writes of 1 revisions":    {saved + 3, saved + 1, saved},
+			"the writes of revision":       {saved + 3, saved + 1, saved},
 			"no write is known to be lost": {saved + 3, saved + 2, saved + 1},
 		} {
 			v := g.LookAtHosts()

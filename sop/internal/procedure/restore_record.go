@@ -29,7 +29,12 @@ func (p Restore) record(v view.View) view.Restoring {
 		Survivor: p.hasAllSurvivingData(v),
 	}
 	r.Newest, r.Where = newestRevision(v)
-	setRevisionBump(&r, earlier)
+	if earlier != nil && p.isOutdated(v, *earlier) { // it has raised no revision
+		setRevisionBump(&r, nil)
+		r.Bump, r.Skipped = max(r.Bump, earlier.Bump), earlier.Skipped
+	} else {
+		setRevisionBump(&r, earlier)
+	}
 	discountOwnRevisions(&r, view.ExtrasOf(&v).OwnRevisions)
 	if id := p.Snapshot.ClusterID; id != 0 && !slices.Contains(r.Former, id) {
 		r.Former = append(slices.Clone(r.Former), id)
@@ -46,7 +51,13 @@ func (p Restore) record(v view.View) view.Restoring {
 // resumes reports whether this run belongs to an earlier restore.
 func (p Restore) resumes(v view.View, earlier view.Restoring) bool {
 	isSameRestore := earlier.SHA256 == p.Snapshot.SHA256 && health.RestoreMatchesHosts(earlier, v)
-	return isSameRestore && !p.mustBeginAgain(v, earlier) && !p.repeats(v, earlier)
+	return isSameRestore && !p.isOutdated(v, earlier) && !p.mustBeginAgain(v, earlier) && !p.repeats(v, earlier)
+}
+
+// isOutdated reports whether an earlier run of this restore has left the old cluster able to accept writes.
+func (p Restore) isOutdated(v view.View, earlier view.Restoring) bool {
+	isEarlierRun := earlier.SHA256 == p.Snapshot.SHA256 && earlier.Token != p.Token && !earlier.Done
+	return isEarlierRun && health.RestoreMatchesHosts(earlier, v) && !health.RestoreIsUnderWay(earlier, v)
 }
 
 // repeats reports whether Again asks for a new restore in place of an earlier one.

@@ -620,6 +620,11 @@ func TestRestoreWhereAllHaveTheirData(t *testing.T) {
 		plan, _, err := g.Operator().Runner.Explain(context.Background(), g.Restore(time.Now()))
 		require.NoError(t, err)
 		require.Contains(t, strings.Join(plan.Warnings, "\n"), "starting them brings the cluster back")
+
+		g.Write(fake.InventoryText(1, "", "")) // as after forgetHost
+		plan, _, _ = g.Operator().Runner.Explain(context.Background(), g.Restore(time.Now()))
+		require.NotEmpty(t, plan.Warnings)
+		require.NotContains(t, strings.Join(plan.Warnings, "\n"), "form a quorum")
 	})
 }
 

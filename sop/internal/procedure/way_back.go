@@ -145,7 +145,10 @@ func lostMembers(p plan.Procedure, back advice.Command, began plan.Plan, v view.
 func lostSettings(p plan.Procedure, back advice.Command) []string {
 	reload, reloads := plan.ProcedureAs[ReloadConfig](p)
 	_, installsEnv := plan.ProcedureAs[InstallClientEnv](p)
+	rotation, rotates := plan.ProcedureAs[RotateAuthority](p)
 	switch {
+	case rotates && !back.IsCall() && (rotation.Stride == view.Sign || rotation.Stride == view.Retire):
+		return []string{"the old CA as the signing CA: the rotation can only be finished"}
 	case reloads && reload.Settings:
 		return []string{"the former settings, unless you put them in the inventory and run the same command"}
 	case reloads || installsEnv:
@@ -169,11 +172,11 @@ func wayBackFromTeardown(p plan.Procedure, remaining plan.Plan, v view.View) Way
 	}
 	isIntact := remaining.Consent != nil && len(hosts) > 0 && !slices.ContainsFunc(hosts, isTouched)
 	switch {
-	case (destroys || rebuilds) && isIntact:
+	case !destroys && !rebuilds && !restores:
+		return WayBack{Lost: []string{"the files that are already deleted"}}
+	case isIntact:
 		return WayBack{Command: advice.Run(advice.TargetStartMember, strings.Join(hosts, ","))}
-	case destroys || rebuilds || restores:
-		const lost = "the former cluster. Data that was set aside stays in .removed-TIME in each data directory"
-		return WayBack{Command: parseGiveUp(remaining.GiveUp), Lost: []string{lost}}
 	}
-	return WayBack{Lost: []string{"the files that are already deleted"}}
+	const lost = "the former cluster. Data that was set aside stays in .removed-TIME in each data directory"
+	return WayBack{Command: parseGiveUp(remaining.GiveUp), Lost: []string{lost}}
 }

@@ -65,6 +65,9 @@ func DescribeLostWrites(r Restoring) string {
 		return fmt.Sprintf("no write is known to be lost: no client has written to the member on %s since the snapshot (%s)", r.Where, at)
 	}
 	gone := fmt.Sprintf("the writes of %d revisions, %d to %d, are lost", lost, r.Revision+1, r.Newest)
+	if lost == 1 {
+		gone = fmt.Sprintf("the writes of revision %d are lost", r.Newest)
+	}
 	if r.Skipped > 0 {
 		gone += fmt.Sprintf(" (%d between them were skipped by an earlier restore)", r.Skipped)
 	}

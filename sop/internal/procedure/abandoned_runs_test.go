@@ -1,0 +1,75 @@
+package procedure_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
+	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// A restore over a healthy cluster is interrupted at each point up to the first loss. The old cluster
+// goes on, and loses its quorum later.
+func TestAbandonedRestoreDoesNotHideLaterWrites(t *testing.T) {
+	t.Parallel()
+	for point, hasWayBack := 1, true; hasWayBack; point++ {
+		fake.InFakeTime(t, 3, func(g *fake.Rig) {
+			g.UpWith()
+			g.Must(g.Snapshot())
+			start, op := g.Baseline(), g.Operator()
+			op.Runner.Waive = []string{safeguard.LivingQuorum}
+			ending := op.InterruptAt(point, g.Restore(time.Now()))
+			if hasWayBack = !strings.Contains(ending, "No way back"); !hasWayBack {
+				require.Greater(g.T, point, 6, ending)
+				return
+			}
+			g.GiveUp(ending, start)
+			require.Empty(g.T, dueIDs(g), ending)
+
+			g.Revisions(100)
+			g.StopEtcd(fake.Hosts[:2]...)
+			g.Settle()
+			require.Equal(g.T, "quorum-lost", dueIDs(g)[0], ending)
+			pl, _, err := g.Operator().Runner.Explain(g.T.Context(), g.Restore(time.Now()))
+			require.NoError(g.T, err)
+			require.Regexp(g.T, `^the writes of \d+ revisions`, pl.Warnings[0], ending)
+		})
+	}
+}
+
+func TestInterruptedTrustPhaseCanBeGivenUp(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	for point, isOver := 1, false; !isOver; point++ {
+		fake.InFakeTime(t, 3, func(g *fake.Rig) {
+			g.UpWith()
+			ending := g.Operator().InterruptAt(point, procedure.RotateAuthority{Stride: view.Trust, Stamp: fake.StampNow()})
+			isOver = ending == ""
+			require.NotContains(g.T, ending, "A rollback with")
+			if strings.Contains(ending, "Pending: restart") {
+				require.True(g.T, fake.GiveUpCommand(ending).Calls(advice.TargetRotateCerts), ending)
+			}
+		})
+	}
+}
+
+func TestStatusNamesAnInterruptedMigration(t *testing.T) {
+	t.Parallel()
+	fake.InFakeTime(t, 5, func(g *fake.Rig) {
+		g.Write(fake.InventoryText(3, "", ""))
+		g.Must(g.Create())
+		migrate := procedure.Migrate{Hosts: fake.Hosts[2:5], Stamp: fake.StampNow()}
+		g.KillAtNth(migrate, "add to the inventory", 2)
+		g.Settle()
+		require.Contains(g.T, statusMessages(g), migrate.String()+" was interrupted")
+		require.Contains(g.T, diagnose.ReportOf(g.Examine()).Diagnoses[0].Manual, "To give it up, run migrate ")
+	})
+}
