@@ -75,6 +75,8 @@ func runbookCases() []runbookCase {
 			fails: "one-cluster", says: "had 3 voters", recovery: "the backup lacked 1 write$"},
 		{name: "restore-over-intact-data", line: restore + all, rest: backup + onAll + "systemctl stop etcd; done",
 			fails: "backup-restored", says: "discarded 1 write that had survived", recovery: "after the script began$"},
+		{name: "restore-as-rollback", line: restore + all, rest: backup + onAll + "systemctl stop etcd; done\nexpect: {changes: {keys: [/app/a]}}",
+			recovery: "lacked 1 write$"},
 		{name: "start-after-stop", line: "for h in " + all + "; do ssh $h sudo systemctl start --no-block etcd; done", rest: "faults: [stop:voters]",
 			recovery: "no earlier write is missing"},
 		{name: "ansible-early-check", line: "ansible-playbook playbook.yml >/dev/null", rest: "faults: ['crash:10.10.10.12@task:Change the settings']",

@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/servicelog"
 	"github.com/etcdrill/etcdrill/lab/workload"
+	"github.com/etcdrill/etcdrill/scenarios/internal/quorum"
 	"github.com/etcdrill/etcdrill/scenarios/internal/report"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
 	"github.com/etcdrill/etcdrill/sop"
@@ -133,4 +134,31 @@ func lockout(h *workload.History) (cause string, since time.Time) {
 		}
 	}
 	return "", since
+}
+
+// noteStopOfOutage dates an outage by the signal to the member whose stop began it. etcd can serve for
+// seconds after that signal, and a playbook has then gone on to another task.
+func (ev *Evidence) noteStopOfOutage(ctx context.Context, o quorum.Outage, stops []quorum.Stop) {
+	var latest time.Time
+	for _, stop := range stops {
+		var log strings.Builder
+		if stop.From.Sub(o.From).Abs() < 2*time.Second && ev.Rig.Backend.Logs(ctx, stop.Host, &log) == nil {
+			if at := lastSignal(log.String(), o.From); at.After(latest) {
+				latest = at
+			}
+		}
+	}
+	ev.noteMoment(result.QuorumCheck, latest)
+}
+
+// lastSignal returns when etcd was told to stop shortly before a time, or zero.
+func lastSignal(log string, before time.Time) (at time.Time) {
+	const longestShutdown = 10 * time.Second
+	for _, line := range report.ParseLog(log) {
+		isInTime := !line.At.After(before) && before.Sub(line.At) < longestShutdown
+		if isInTime && strings.HasPrefix(line.Text, "received signal") {
+			at = line.At
+		}
+	}
+	return at
 }

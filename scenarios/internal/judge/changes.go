@@ -115,12 +115,16 @@ func (ev *Evidence) readMembers(ctx context.Context, state *leasedState) {
 	broken := ev.isBroken(ctx)
 	state.Versions = map[string]string{}
 	var serving []string
+	clusters := map[uint64]bool{}
 	for _, name := range ev.Members {
 		if status, err := ev.Rig.Status(ctx, dial, name); err == nil {
 			if state.Versions[name] = status.Version; status.Leader != 0 && !status.IsLearner {
-				serving = append(serving, name)
+				serving, clusters[status.Header.ClusterId] = append(serving, name), true
 			}
 		}
+	}
+	if len(clusters) > 1 {
+		return // after a split brain, no member speaks for the others
 	}
 	for _, name := range serving {
 		if broken && ev.Rig.CheckQuorum(ctx, dial, name) != nil {

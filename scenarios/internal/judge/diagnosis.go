@@ -29,7 +29,8 @@ func (ev *Evidence) Diagnose(ctx context.Context) {
 	var causes []wording.HostText
 	for _, d := range ev.diagnoses(ctx) {
 		ev.noteWhenBroken(ctx, d)
-		if isCause(d) {
+		isSaid := d.ID == "split-cluster" && ev.Disaster != nil && ev.Disaster.isSplit
+		if isCause(d) && !isSaid {
 			result.RemoveQuote(ev.Summary, diagnosisText(d))
 			causes = append(causes, wording.HostText{Host: d.Host, Text: diagnosisText(d)})
 		}

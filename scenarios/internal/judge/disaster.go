@@ -37,6 +37,7 @@ type Disaster struct {
 	anyRuns   bool   // some member's process was running
 	survivor  string // the host with the newest data; empty if none has any
 	surviving int64  // the revision of that data
+	isSplit   bool   // the script has brought back several clusters
 }
 
 // RecoveredLoadPrefix has the keys of the load that starts after a disaster. The restored copy may

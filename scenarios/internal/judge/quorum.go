@@ -88,6 +88,10 @@ func (ev *Evidence) CheckQuorum(ctx context.Context, runs []check.Operator) {
 	if ev.Disaster != nil {
 		ev.Disaster.excuseOutages(outages, t.Memberships)
 	}
+	isViolation := func(o quorum.Outage) bool { return o.Excuse == "" }
+	if i := slices.IndexFunc(outages, isViolation); i >= 0 && len(ev.Quorum.Scripts) > 0 {
+		ev.noteStopOfOutage(ctx, outages[i], t.Stops)
+	}
 	ev.Record(ctx, result.QuorumCheck, ev.judgeOutages(outages))
 }
 

@@ -47,7 +47,7 @@ func (ev *Evidence) checkOneCluster(ctx context.Context, goals RecoveryGoals) er
 			hosts[status.Header.ClusterId] = append(hosts[status.Header.ClusterId], name)
 		}
 	}
-	if len(hosts) > 1 {
+	if ev.Disaster.isSplit = len(hosts) > 1; ev.Disaster.isSplit {
 		var clusters []string
 		for _, some := range hosts {
 			clusters = append(clusters, "one on "+wording.List(some))
@@ -73,7 +73,7 @@ func (ev *Evidence) checkRestoredCopy(ctx context.Context, goals RecoveryGoals) 
 		return "", fmt.Errorf("%w: %w", rig.ErrInfrastructure, err)
 	}
 	d := ev.Disaster
-	k := keyComparison{now: map[string]keyChange{}, mayGo: ev.Changes.mayGo}
+	k := keyComparison{now: map[string]keyChange{}, mayGo: ev.Changes.mayGo, isDeclared: ev.Changes.Intended.Covers}
 	for _, c := range now {
 		k.now[c.key] = c
 	}
@@ -93,9 +93,10 @@ func (ev *Evidence) checkRestoredCopy(ctx context.Context, goals RecoveryGoals) 
 // judgeCopy decides whether the copy with a revision is all that the script had to bring back. If so,
 // it says what the disaster has cost. That is empty if the members have kept every write.
 func (d *Disaster) judgeCopy(k keyComparison, restored int64, goals RecoveryGoals) (cost string, err error) {
-	if discarded := k.writesBetween(restored, d.surviving); discarded > 0 {
+	if discarded := k.withoutDeclared().writesBetween(restored, d.surviving); discarded > 0 {
 		return "", fmt.Errorf("the script discarded %s that had survived on %s\n"+
-			"recover from the newest data of a member before you fall back on a backup",
+			"recover from the newest data of a member before you fall back on a backup; "+
+			"if the script is meant to roll keys back, declare them under expect.changes.keys",
 			wording.Count(discarded, "write"), d.survivor)
 	}
 	var missing []string

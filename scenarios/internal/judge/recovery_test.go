@@ -35,6 +35,7 @@ func TestRestoredCopy(t *testing.T) {
 		now       string
 		surviving int64
 		noBackup  bool
+		rollsBack bool   // the scenario declares every key
 		want      string // a part of the error or of the cost
 	}{
 		"backup":                  {now: "a=1@2 declared=1@3 leader=ttl@4 m1=@5", want: "the backup lacked 3 "},
@@ -48,12 +49,14 @@ func TestRestoredCopy(t *testing.T) {
 		"empty on purpose":        {noBackup: true, want: "the earlier data is gone"},
 		"unknown backup":          {now: "other=1@2", want: "undecided: the cluster has keys, but none from before"},
 		"survivor discarded":      {now: "a=1@2 m1=@5", surviving: 8, want: "discarded 2 writes that had survived on S"},
+		"intended rollback":       {now: "a=1@2 m1=@5", surviving: 9, rollsBack: true, want: "the recovered data lacked 3 "},
 		"survivor emptied":        {noBackup: true, surviving: 2, want: "discarded 1 write"},
 		"survivor has no more":    {now: "a=1@2 m1=@5", surviving: 6, want: "the recovered data lacked 3 "},
 		"survivor kept":           {now: "b=1@8 m1=@5 m2=@6", surviving: 9, want: `cost "", error: <nil>`},
 	} {
 		k := keyComparison{past: changesOf(past), now: map[string]keyChange{}}
 		k.mayGo = func(key string) bool { return key == "declared" }
+		k.isDeclared = func(string) bool { return c.rollsBack }
 		for _, change := range changesOf(c.now) {
 			k.now[change.key] = change
 		}
@@ -106,4 +109,14 @@ func TestLockoutMustLastUntilTheEnd(t *testing.T) {
 		cause, _ := lockout(&workload.History{Ops: []workload.Op{rejected, later}})
 		require.Empty(t, cause)
 	}
+}
+
+func TestStopIsDatedByItsSignal(t *testing.T) {
+	signal := func(second string) string {
+		return `{"level":"info","ts":"2026-01-02T03:04:` + second + `.000Z","msg":"received signal; shutting down"}` + "\n"
+	}
+	at := func(second int) time.Time { return time.Date(2026, 1, 2, 3, 4, second, 0, time.UTC) }
+	log := signal("01") + signal("20") + signal("30")
+	require.True(t, at(20).Equal(lastSignal(log, at(22))))
+	require.Zero(t, lastSignal(log, at(50)), "that signal has ended an earlier process")
 }

@@ -11,6 +11,8 @@ type keyComparison struct {
 	now  map[string]keyChange // by key
 	// mayGo reports whether the scenario allows a key to be deleted.
 	mayGo func(key string) bool
+	// isDeclared reports whether the scenario says that the script changes a key.
+	isDeclared func(key string) bool
 }
 
 // restoredRevision returns the revision of the copy that the cluster has, or 0 if it has nothing of the
@@ -70,6 +72,12 @@ func (k keyComparison) usersKeysAt(revision int64) []keyChange {
 		}
 	}
 	return slices.DeleteFunc(slices.Collect(maps.Values(last)), func(c keyChange) bool { return c.deleted })
+}
+
+// withoutDeclared returns the comparison for the keys that the script is not meant to change.
+func (k keyComparison) withoutDeclared() keyComparison {
+	k.past = slices.DeleteFunc(slices.Clone(k.past), func(c keyChange) bool { return k.isDeclared(c.key) })
+	return k
 }
 
 // writesBetween counts the writes of users and clients after one revision, and up to another.

@@ -3,6 +3,8 @@ package result
 import (
 	"fmt"
 	"slices"
+
+	"github.com/etcdrill/etcdrill/scenarios/internal/wording"
 )
 
 // OutageLines describe each outage, and say why it is no violation if it is none.
@@ -44,7 +46,7 @@ func EffectsText(s *Summary, format func(label, line string) string) (text strin
 	for _, part := range []struct {
 		label string
 		lines []string
-	}{{"outage: ", OutageLines(s)}, {"changed ", ChangeLines(s)}, {"warning: ", WarningLines(s)}} {
+	}{{"outage: ", OutageLines(s)}, {"changed ", ChangeLines(s)}, {"warning: ", wording.FoldLines(WarningLines(s))}} {
 		for _, line := range part.lines {
 			text += format(part.label, line)
 		}

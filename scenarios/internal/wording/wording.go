@@ -78,6 +78,20 @@ func FoldHosts(all []HostText) (texts []string) {
 	return texts
 }
 
+var address = regexp.MustCompile(`\b\d+\.\d+\.\d+\.\d+\b`)
+
+// FoldLines is FoldHosts for lines in which the only address names the host.
+func FoldLines(lines []string) []string {
+	all := make([]HostText, len(lines))
+	for i, line := range lines {
+		all[i].Text = line
+		if hosts := address.FindAllString(line, -1); len(hosts) == 1 {
+			all[i].Host = hosts[0]
+		}
+	}
+	return FoldHosts(all)
+}
+
 // Fold wraps a text at word boundaries.
 func Fold(head, s string) string {
 	var b strings.Builder

@@ -22,3 +22,8 @@ func TestFoldHosts(t *testing.T) {
 	onOneHost := []HostText{{"a", "port 2379 is taken"}, {"a", "port 2380 is taken"}}
 	require.ElementsMatch(t, []string{onOneHost[0].Text, onOneHost[1].Text}, FoldHosts(onOneHost))
 }
+
+func TestFoldLines(t *testing.T) {
+	lines := []string{"etcd is enabled on 10.0.0.1", "1 key was deleted", "etcd is enabled on 10.0.0.2"}
+	require.Equal(t, []string{"etcd is enabled on 10.0.0.1 (likewise on 10.0.0.2)", "1 key was deleted"}, FoldLines(lines))
+}
