@@ -7,8 +7,14 @@
 # Output:    'running' or 'stopped', and then for each timeline:
 #            wal TIMELINE START SEGMENT_SIZE PAGE_SIZE LAST_LINE_OF_PG_WALDUMP
 #            START is where its last unbroken run of segments begins. Any other line is an error.
+#
+# With further arguments TIMELINE:POSITION, it prints these lines in place of the timelines:
+#            oldest FIRST_RECORD_OF_THE_OLDEST_SEGMENT
+#            at TIMELINE POSITION FIRST_RECORD_FROM_THERE_ON
 
 dir=$1 bin=$2 first_timeline=$3 redo=$4
+shift 4
+positions=$*
 
 fail() {
 	printf '%s\n' "$*"
@@ -83,6 +89,21 @@ print_timelines() { # SEGMENT...
 	print_timeline
 }
 
+first_record() { # ARGUMENT...
+	timeout 2 "$waldump" -p "$dir/pg_wal" -n 1 "$@" 2>/dev/null | grep -a '^rmgr: ' | cut -c 1-240
+}
+
+# print_records skips a position whose segment is gone, because pg_waldump would wait for it.
+print_records() { # OLDEST_SEGMENT
+	echo "oldest $(first_record "$1")"
+	size=$(stat -L -c %s "$1")
+	for position in $positions; do
+		timeline=${position%:*} at=${position#*:}
+		segment=$(printf '%08X%08X%08X' "$timeline" $((at >> 32)) $(((at & 0xFFFFFFFF) / size)))
+		[ ! -e "$segment" ] || echo "at $timeline $at $(first_record -t "$timeline" -s "$(lsn "$at")")"
+	done
+}
+
 cd -- "$dir" || exit
 if postmaster_runs; then echo running; else echo stopped; fi
 # The owner can write the files that name the program, so no other user may run it.
@@ -91,4 +112,5 @@ find_waldump || fail 'pg_waldump was not found'
 cd pg_wal || exit
 set -- [0-9A-F]??????????????????????[0-9A-F]
 [ -e "$1" ] || fail "$dir/pg_wal has no WAL"
+[ -z "$positions" ] || { print_records "$1" && exit; }
 head -q -c 40 -- "$@" | od -An -v -w40 -tx4 | print_timelines "$@"

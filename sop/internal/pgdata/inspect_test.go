@@ -197,3 +197,36 @@ dd if=/dev/zero of="4/pg_wal/$segment" bs=8192 seek=5 count=1 conv=notrunc`)
 	_, err = d.ReadWAL(inspection)
 	require.ErrorContains(t, err, "no record on timeline 1")
 }
+
+// An outdated copy of a replica passes the primary without a new timeline.
+func TestRecordsShowWhatPositionsDoNot(t *testing.T) {
+	testenv.Slow(t)
+	s := newSite(t)
+	const primary, follower, impostor, reset = "1", "2", "3", "4"
+	s.sh(`initdb --no-sync --wal-segsize=1 -A trust 1
+printf '%s\n' "listen_addresses = ''" "unix_socket_directories = '$PWD'" 'fsync = off' 'wal_keep_size = 16MB' >>1/postgresql.conf`)
+	s.start(primary)
+	s.sh("pg_basebackup -N -R -c fast -p 1 -D 2; cp -a 2 3; rm 3/standby.signal")
+	s.start(follower)
+	s.sql(primary, "create table t as select 1")
+	s.awaitReceipt(follower, s.sql(primary, "select pg_current_wal_flush_lsn()"))
+	s.sh("pg_ctl stop -D 1")
+	s.crash(follower)
+	s.start(impostor)
+	s.sql(impostor, "create table u as select generate_series(1, 50000)")
+	s.sh("pg_ctl stop -D 3; cp -a 3 4; pg_resetwal 4")
+
+	d, _ := s.inspect(primary)
+	positions := []Position{d.LastCheckpoint()}
+	records := func(port string) Records {
+		trial := RecordsTrial(Location{DataDir: filepath.Join(s.dir, port)}, d, positions)
+		out, err := s.try(trial.Program, trial.Args...)
+		require.NoError(t, err, out)
+		return ParseRecords(host.Tried{Said: out}, positions)
+	}
+	for port, lacksIt := range map[string]bool{follower: false, impostor: true, reset: true} {
+		require.True(t, s.wal(port).Contains(s.wal(primary)), port)
+		require.Equal(t, lacksIt, records(port).Lacks(records(primary), positions[0]), port)
+	}
+	require.NotEmpty(t, records(follower).found)
+}

@@ -60,6 +60,11 @@ func announceChoices(pl *plan.Plan, scopes []recovery.Paused) {
 		for _, line := range p.DescribeChoice() {
 			announce(pl, p.Name()+": "+line)
 		}
+		for _, i := range p.Unfit() {
+			plan.WarnOfFollowUp(pl, fmt.Sprintf("%s is given up, and Patroni may take it for a healthy replica of %s "+
+				"although it has other WAL; a failover to it would lose rows, so stop its Patroni or tag it nofailover "+
+				"until it has a new copy of the primary's data", i, p.Name()))
+		}
 		switch {
 		case p.IsUnused() && slices.ContainsFunc(p.Instances, recovery.Instance.IsRetired):
 			plan.WarnOfFollowUp(pl, fmt.Sprintf("%s stays stopped and paused, because its Patronis are disabled; "+

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/pgdata"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
@@ -31,6 +32,8 @@ type standing struct {
 	hasSource     bool // it is in a standby cluster, so all its WAL comes from another cluster
 	hasReturned   bool // it was missing when the scope was paused, and has not been started since
 	ledInSnapshot bool
+	// ownSlots are its replication slots that Patroni would not create on another primary.
+	ownSlots []string
 	// wasAheadOf is a primary that was running on its timeline with less WAL.
 	wasAheadOf string
 	// abandonedAt is where an earlier failover has left its timeline; zero if none has.
@@ -87,6 +90,7 @@ func (s Scope) standingOf(i Instance, pause view.Pause, waived []string) standin
 		hasReturned:   slices.Contains(pause.Missing, i.Host),
 		ledInSnapshot: pause.Leader != nil && isNamed(pause.Leader.Name),
 	}
+	_, st.ownSlots = dynamicConfig{"slots": s.config()["slots"]}.keepingSlots(s.withoutTemporarySlots(i.Data.Slots))
 	if writer := pause.Writer[i.Host]; writer.WAL.Timeline == i.WAL.Timeline && writer.WAL.End < i.WAL.End {
 		st.wasAheadOf = writer.Name
 	}
@@ -155,6 +159,14 @@ func (s Scope) hindranceOf(i Instance) hindrance {
 		return tagsForbidPromotion
 	}
 	return ""
+}
+
+// withoutTemporarySlots leaves out the slots of base backups and of Patroni's members.
+func (s Scope) withoutTemporarySlots(slots []string) []string {
+	return slices.DeleteFunc(slices.Clone(slots), func(slot string) bool {
+		isMember := func(i Instance) bool { return i.slotName() == slot }
+		return strings.HasPrefix(slot, "pg_basebackup") || slices.ContainsFunc(s.Instances, isMember)
+	})
 }
 
 // failoverCandidate returns the instance that the key "failover" names, or "".

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/pgdata"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -71,6 +72,13 @@ func instance(words string, timeline int, end pgdata.LSN) Instance {
 	if is("checkpoint") {
 		i.Data.Redo = pgdata.Moment{Timeline: timeline, End: end, Time: time.Unix(150, 0)}
 	}
+	if is("reset") {
+		said := "oldest rmgr: XLOG len (rec/tot): 114/ 114, tx: 0, lsn: 0/00000008, prev 0/00000000, desc: CHECKPOINT_SHUTDOWN"
+		i.records = pgdata.ParseRecords(host.Tried{Said: said}, nil)
+	}
+	if is("demoted") {
+		i.Data.Checkpoint, i.Data.Redo.Timeline = end-1, timeline
+	}
 	if is("restarted") {
 		i.Data.Updated = time.Unix(200, 0)
 	}
@@ -127,6 +135,10 @@ func TestDecide(t *testing.T) {
 		"two primaries, a timeline": {a: instance("a stopped primary", 1, 9), b: instance("b stopped primary", 1, 5), refusal: "different records"},
 		"an older copy":             {a: instance("a stopped primary", 1, 5), b: instance("b stopped replica checkpoint", 1, 9), leader: "b"},
 		"an older copy has run":     {a: instance("a stopped primary restarted", 1, 5), b: instance("b stopped replica checkpoint", 1, 9), refusal: "different records"},
+		"pg_resetwal":               {a: instance("a stopped primary reset", 1, 9), b: instance("b stopped replica demoted", 1, 5), refusal: "different records"},
+		"a slot of an older copy":   {a: instance("a stopped primary slot", 1, 5), b: instance("b stopped replica", 1, 9), refusal: "lacks replication slots that the primary a on a has: cdc"},
+		"that slot is given up":     {a: instance("a stopped primary slot", 1, 5), b: instance("b stopped replica", 1, 9), waive: "a", leader: "b"},
+		"that slot is permanent":    {a: instance("a stopped primary slot", 1, 5), b: instance("b stopped replica", 1, 9), config: `{"slots":{"cdc":{}}}`, leader: "b"},
 		"it streams, but is ahead":  {a: instance("a running primary feeds twice", 1, 8), b: instance("b running replica streaming twice", 1, 9), refusal: "b on b has WAL"},
 		"the primary has caught up": {a: instance("a running primary", 1, 99), b: instance("b stopped replica", 1, 9), pause: aWasAt5, refusal: "different records"},
 		"and was stopped in time":   {a: instance("a stopped primary", 1, 8), b: instance("b stopped replica", 1, 9), pause: aWasAt5, refusal: "different records"},
@@ -162,6 +174,14 @@ func TestDecide(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestReplicaOnATakenTimelineIsUnfit(t *testing.T) {
+	scope := Scope{Prefix: "/pg/shop/", Instances: []Instance{instance("a stopped replica", 1, 8), instance("b stopped primary", 2, 9)}}
+	p, _ := decideWith(scope, view.Pause{}, []string{"b"})
+	require.Len(t, p.Unfit(), 1, "the promotion of a begins another timeline 2")
+	p, _ = decideWith(scope, view.Pause{}, []string{"a"})
+	require.Empty(t, p.Unfit(), "Patroni sees that a has passed the fork")
 }
 
 // decideWith applies the rule and the safeguards, with waivers for some hosts.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
@@ -23,6 +24,7 @@ const (
 	takesWrites             // it runs as a primary
 	hasOtherWAL             // it is ahead, on another branch, or another database
 	wroteSeparately         // see haveBothWritten
+	hasOtherSlots           // see slotsOnlyOn
 	cannotBeCompared        // it is silent or empty, or the end of its WAL is not known
 )
 
@@ -90,8 +92,15 @@ func (p Paused) describeDoubt(d Doubt) string {
 	case other.WAL.SystemID != chosen.WAL.SystemID:
 		return fmt.Sprintf("%s and %s have different system identifiers", chosen, other)
 	case d.reason == wroteSeparately:
-		return fmt.Sprintf("%s and %s seem to have different records on timeline %d, as after a copy was put back",
+		return fmt.Sprintf("%s and %s seem to have different records on timeline %d, "+
+			"as after pg_resetwal, or after a copy or a replica was started as a primary",
 			chosen, other, other.WAL.Timeline)
+	case d.reason == hasOtherSlots:
+		return fmt.Sprintf("%s lacks replication slots that the primary %s has: %s",
+			chosen, other, strings.Join(slotsOnlyOn(other, chosen), ", "))
+	case p.hindranceOf(other) != "" && !other.WAL.Contains(chosen.WAL):
+		return fmt.Sprintf("%s and %s have diverged, so keeping %[2]s loses rows of %[1]s; also, %[3]s",
+			chosen, other, p.hindranceOf(other))
 	case p.hindranceOf(other) != "":
 		return fmt.Sprintf("%s may have rows that %s lacks, but %s", other, chosen, p.hindranceOf(other))
 	case other.WAL.Contains(chosen.WAL) && chosen.runsAsPrimary():
@@ -117,6 +126,8 @@ func (p Paused) adviceFor(d Doubt) string {
 	case d.reason == cannotBeCompared:
 		return "bring that host or its disk back, and " + runAgain +
 			". If its PostgreSQL is down for good, add " + waiverFor(other.Host)
+	case d.reason == hasOtherSlots && h == "":
+		return "if the primary's newer data still exists, put it back, and " + runAgain + ". To give those slots up, " + giveUp
 	case h != "":
 		return fmt.Sprintf("to keep %s, %s, and %s. To give it up instead, %s", other, h.remedy(other), runAgain, giveUp)
 	}

@@ -35,6 +35,7 @@ type Instance struct {
 
 	standing   standing // set by Decide
 	inspection pgdata.Inspection
+	records    pgdata.Records
 	// mayStillReplay is set for a replica whose WAL is known only from what it has replayed so far.
 	mayStillReplay bool
 	// earlierEnd is the position that it reported in the observation before. wasReadAgain is set if
@@ -106,6 +107,7 @@ func ReadInstance(v view.View, h view.HostView, config clients.PatroniInstance) 
 		tried.Said = "its WAL could not be inspected"
 	}
 	i.readWAL(pgdata.ParseInspection(tried))
+	i.records = view.PostgresRecords(h)[config.DataDir]
 	if v.Before != nil {
 		before := view.HostOrZero(*v.Before, h.Name)
 		i.wasReadAgain = h.Taken.After(before.Taken)

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -233,13 +232,21 @@ func (p Paused) ResumedConfig() (config string, keptSlots []string) {
 			slots = append(slots, i.Data.Slots...)
 		}
 	}
-	isTemporary := func(slot string) bool {
-		return strings.HasPrefix(slot, "pg_basebackup") || slices.ContainsFunc(p.Instances, func(i Instance) bool {
-			return i.slotName() == slot
-		})
-	}
-	resumed, keptSlots = resumed.keepingSlots(slices.DeleteFunc(slots, isTemporary))
+	resumed, keptSlots = resumed.keepingSlots(p.withoutTemporarySlots(slots))
 	return resumed.String(), keptSlots
+}
+
+// Unfit returns the instances that are given up, and whose other WAL Patroni may not notice, because it
+// compares only timelines and positions. Such a replica looks healthy, and lacks the new rows.
+func (p Paused) Unfit() (all []Instance) {
+	for _, d := range p.Doubts {
+		hasDiverged := d.reason == hasOtherWAL || d.reason == wroteSeparately || d.reason == takesWrites
+		isOnLaterTimeline := d.WAL.SystemID == p.Primary.WAL.SystemID && d.WAL.Timeline >= p.Primary.WAL.Timeline
+		if d.standing.isGivenUp && !d.standing.isSnapshot && hasDiverged && isOnLaterTimeline {
+			all = append(all, d.Instance)
+		}
+	}
+	return all
 }
 
 // Obstacle returns the first safeguard's refusal that keeps the scope paused, or nil if there is none.

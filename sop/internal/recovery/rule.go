@@ -39,6 +39,8 @@ func whyNotContained(leader, other Instance) reason {
 		return hasOtherWAL
 	case other.hasData() && haveBothWritten(leader, other):
 		return wroteSeparately
+	case len(slotsOnlyOn(other, leader)) > 0:
+		return hasOtherSlots
 	case other.isComparable(), leader.standing.isConfirmed:
 		return isContained
 	}
@@ -64,9 +66,9 @@ func comparePreference(a, b Instance) int {
 
 // haveBothWritten reports whether two instances show signs of different records at the same positions
 // of one timeline. Positions alone cannot show that. It happens after two promotions at the same
-// position, and when an older copy of a primary is put back and started.
+// position, and when a replica or an older copy is started as a primary without a promotion.
 func haveBothWritten(leader, other Instance) bool {
-	if leader.wasAheadOf(other) || other.wasAheadOf(leader) {
+	if leader.lacksCheckpointOf(other) || leader.wasAheadOf(other) || other.wasAheadOf(leader) {
 		return true
 	}
 	if leader.IsPrimary() && other.IsPrimary() && leader.WAL.Timeline == other.WAL.Timeline {
@@ -76,6 +78,23 @@ func haveBothWritten(leader, other Instance) bool {
 	endsBeforeCheckpoint := other.WAL.Timeline == checkpoint.Timeline && other.WAL.End <= checkpoint.End
 	return endsBeforeCheckpoint && other.isComparable() && !checkpoint.Time.IsZero() &&
 		other.lastWrite().After(checkpoint.Time)
+}
+
+// lacksCheckpointOf reports whether the WAL has passed the last checkpoint of another instance without its record.
+func (i Instance) lacksCheckpointOf(other Instance) bool {
+	checkpoint := other.Data.LastCheckpoint()
+	end, hasTimeline := i.WAL.EndOn(checkpoint.Timeline)
+	return hasTimeline && checkpoint.At < end && i.records.Lacks(other.records, checkpoint)
+}
+
+// slotsOnlyOn returns the replication slots that a primary would lose to a replica of its own timeline.
+// A slot on an earlier timeline was given up with that failover.
+func slotsOnlyOn(other, leader Instance) []string {
+	if !other.IsPrimary() || other.WAL.Timeline != leader.WAL.Timeline {
+		return nil
+	}
+	isKept := func(slot string) bool { return slices.Contains(leader.Data.Slots, slot) }
+	return slices.DeleteFunc(slices.Clone(other.standing.ownSlots), isKept)
 }
 
 func (i Instance) wasAheadOf(primary Instance) bool {

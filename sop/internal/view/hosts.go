@@ -9,6 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
+	"github.com/etcdrill/etcdrill/sop/internal/pgdata"
 )
 
 // A HostView is the observation of one host.
@@ -37,6 +38,7 @@ type HostView struct {
 	connections []Connection
 	// inspections: see PostgresInspections.
 	inspections map[string]host.Tried
+	walRecords  map[string]pgdata.Records // see PostgresRecords
 
 	extras HostExtras
 }

@@ -103,6 +103,12 @@ func PostgresInspections(h HostView) map[string]host.Tried { return h.inspection
 // SetPostgresInspections sets what PostgresInspections returns.
 func SetPostgresInspections(h *HostView, results map[string]host.Tried) { h.inspections = results }
 
+// PostgresRecords returns the records that were read to compare the instances on a host, by data directory.
+func PostgresRecords(h HostView) map[string]pgdata.Records { return h.walRecords }
+
+// SetPostgresRecords sets what PostgresRecords returns.
+func SetPostgresRecords(h *HostView, records map[string]pgdata.Records) { h.walRecords = records }
+
 // LastSeed returns the seed that was last recorded on the admin host, or nil.
 func LastSeed(a AdminView) *Seed { return a.seed }
 
