@@ -13,6 +13,7 @@ type Level int
 // The levels, the least likely first.
 const (
 	Routine Level = iota
+	Detail        // an informational line that mentions an error; it counts only beside the error after it
 	Output        // the line has no level, and counts only if it is the service's last
 	Warning       // a warning that reports an error
 	Error
@@ -69,10 +70,29 @@ func Decisive(log string, since time.Time) Line {
 		}
 	}
 	best := mostSevere(lines)
-	if best.Level == Routine || (best.Level == Output && best != lines[len(lines)-1]) {
+	if best.Level < Output || (best.Level == Output && best != lines[len(lines)-1]) {
 		return Line{}
 	}
+	if detail := detailBefore(lines, best); detail != "" {
+		best.Text += " (before it: " + detail + ")"
+	}
 	return best
+}
+
+// detailBefore returns the Detail that was logged right before an error, or "". Programs often log the
+// reason at a lower level than its consequence.
+func detailBefore(lines []Line, l Line) string {
+	const nearby = 3
+	at := len(lines) - 1
+	for lines[at] != l {
+		at--
+	}
+	for _, earlier := range slices.Backward(lines[max(0, at-nearby):at]) {
+		if earlier.Level == Detail && l.Level >= Error && l.At.Sub(earlier.At) <= time.Second {
+			return earlier.Text
+		}
+	}
+	return ""
 }
 
 // LastFatal returns the last message that says why a process ended, or the zero Line.

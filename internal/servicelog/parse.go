@@ -18,7 +18,11 @@ var (
 		`WARN|WARNING|ERROR|CRITICAL|FATAL|PANIC)\b|^(debug|info|warn|error|fatal|panic)\t`)
 	// fatalOutput matches the last words of the Go runtime, and of etcd's flag parser and main function.
 	fatalOutput = regexp.MustCompile(`^(panic: |fatal error: |unexpected fault address|` +
-		`flag provided but not defined|invalid value )|: (failed to (start|verify flags|list data)|listener failed)`)
+		`flag provided but not defined|invalid value )|: (failed to (start|bootstrap|verify flags|list data)|listener failed)`)
+	// csvEntry matches the level and the message in PostgreSQL's csvlog, after the time.
+	csvEntry = regexp.MustCompile(`^\S*,.*?,(LOG|WARNING|ERROR|FATAL|PANIC),[0-9A-Z]{5},"((?:[^"]|"")*)"`)
+	// sourceLine matches the code of a frame in a Python traceback.
+	sourceLine = regexp.MustCompile(`^    [^ ~^]`)
 	errorWords = regexp.MustCompile(`(?i)error|exception|fail|fatal|cannot|can not|can't|could ?n.t|unable|denied|` +
 		`invalid|mismatch|not found|no such|no space|too many|refused`)
 	// consequences matches the errors that any stop, start, outage or connection test causes.
@@ -37,7 +41,8 @@ type parser struct {
 	zone        *time.Location
 	lines       []Line
 	inTraceback bool
-	room        int // how many more lines the last message may take
+	lastCode    string // that of the last frame of the traceback
+	room        int    // how many more lines the last message may take
 }
 
 // parse returns the messages of a service. Of systemd's, it returns only why the program was not run.
@@ -69,10 +74,16 @@ func (p *parser) add(text string, received time.Time) {
 	case text == "":
 		p.room = 0
 	case strings.HasSuffix(text, tracebackStart):
-		p.inTraceback, p.room = true, 0
-	case p.inTraceback && isIndented: // a frame
+		p.inTraceback, p.room, p.lastCode = true, 0, ""
+	case p.inTraceback && sourceLine.MatchString(text):
+		p.lastCode = strings.TrimSpace(text)
+	case p.inTraceback && isIndented: // the rest of a frame
 	case p.inTraceback && !isLabelled: // the exception
 		p.inTraceback, line.Level = false, Fatal
+		namesItsSubject := strings.ContainsAny(line.Text, `/'"`)
+		if !namesItsSubject && p.lastCode != "" && !strings.HasPrefix(p.lastCode, "raise") {
+			line.Text += " (in " + p.lastCode + ")"
+		}
 		p.begin(line, maxContinuation)
 	case strings.HasPrefix(text, "    "): // an excerpt of a file, which may show a secret
 		if p.room == 0 {
@@ -98,12 +109,19 @@ func (p *parser) read(text string) (line Line, isLabelled bool) {
 		return line, true
 	}
 	line.Text, line.At = withoutTime(text, p.zone)
+	if csv := csvEntry.FindStringSubmatch(line.Text); csv != nil && !line.At.IsZero() {
+		line.Text = csv[1] + ": " + strings.ReplaceAll(csv[2], `""`, `"`)
+	}
 	label := levelLabel.FindStringSubmatch(line.Text)
 	switch {
 	case fatalOutput.MatchString(line.Text):
 		return Line{line.Text, Fatal, line.At}, true
 	case label != nil:
 		line.Level = levelOf(label[1]+label[2], line.Text)
+		isInformation := label[1] == "INFO" || label[1] == "LOG"
+		if isInformation && errorWords.MatchString(line.Text) && !consequences.MatchString(line.Text) {
+			line.Level = Detail
+		}
 	case errorWords.MatchString(text):
 		line.Level = levelOf("error", line.Text)
 	default:

@@ -77,3 +77,31 @@ func SinceLastExit(journal string) string {
 	}
 	return LastRun(journal)
 }
+
+// notStarted matches why systemd has not even tried to run a unit.
+var notStarted = regexp.MustCompile(`^(Dependency|Assertion) failed for |` +
+	`^Condition check resulted in .* being skipped|( was)? skipped.* (unmet|failed) condition check`)
+
+// WhyNotStarted returns the message with which systemd has declined the last start of a unit, or "".
+func WhyNotStarted(journal string) (why string) {
+	for raw := range strings.Lines(journal) {
+		switch text, _ := withoutJournalPrefix(strings.TrimRight(raw, "\r\n")); {
+		case notStarted.MatchString(text):
+			why = Mask(text)
+		case starting.MatchString(text), started.MatchString(text):
+			why = ""
+		}
+	}
+	return why
+}
+
+// redirected matches the notice with which PostgreSQL leaves the log that it was started with.
+var redirected = regexp.MustCompile(`Future log output will appear in directory "([^"\n]+)"`)
+
+// LaterDirectory returns the directory in which a log says that it goes on, or "".
+func LaterDirectory(log string) (dir string) {
+	for _, found := range redirected.FindAllStringSubmatch(log, -1) {
+		dir = found[1]
+	}
+	return dir
+}

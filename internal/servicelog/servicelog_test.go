@@ -65,6 +65,17 @@ func TestDecisiveLine(t *testing.T) {
 				"2026-01-01 10:00:01.000 UTC [9] FATAL:  the database system is starting up\n" +
 				"2026-01-01 10:00:02,000 ERROR: postmaster is not running\n",
 			"[9] FATAL: could not load pg_hba.conf"},
+		"a reason at a lower level": {
+			"2026-01-01T10:00:01.000Z\tINFO\tGot error RTNETLINK answers: Operation not permitted\n" +
+				"2026-01-01T10:00:01.000Z\tERROR\tFailed to configure\n",
+			"ERROR Failed to configure (before it: INFO Got error RTNETLINK answers: Operation not permitted)"},
+		"csvlog": {
+			`2026-01-01 10:00:01.000 UTC,,,9,,6a.9,1,,2026-01-01 10:00:01 UTC,,0,LOG,F0000,"invalid CIDR mask in ""/33""",,,` + "\n" +
+				`2026-01-01 10:00:01.000 UTC,,,9,,6a.9,2,,2026-01-01 10:00:01 UTC,,0,FATAL,XX000,"could not load it",,,"a query"` + "\n",
+			`FATAL: could not load it (before it: LOG: invalid CIDR mask in "/33")`},
+		"an exception without its subject": {
+			traceback + "  File \"api.py\", line 1\n    ctx.load_cert_chain(certfile)\n    ~~~^^^\nFileNotFoundError: No such file\n",
+			"FileNotFoundError: No such file (in ctx.load_cert_chain(certfile))"},
 		"systemd": {
 			"patroni.service: Failed at step EXEC spawning /usr/bin/patroni: Permission denied\n",
 			"Failed at step EXEC spawning /usr/bin/patroni: Permission denied"},
@@ -132,4 +143,10 @@ func TestSecretsAreMasked(t *testing.T) {
 	for _, line := range []string{"open /etc/passwd: permission denied", "password authentication failed for user"} {
 		require.Equal(t, line, servicelog.Mask(line))
 	}
+}
+
+func TestDeclinedStart(t *testing.T) {
+	const declined = "Dependency failed for patroni.service - Patroni."
+	require.Equal(t, declined, servicelog.WhyNotStarted(withPrefix(earlierRun+declined+"\n")))
+	require.Empty(t, servicelog.WhyNotStarted(withPrefix(declined+"\n"+earlierRun)))
 }

@@ -9,7 +9,7 @@ type Service struct {
 	Unit string `json:",omitempty"` // empty if it has none
 	PID  int    `json:",omitempty"` // its main process; 0 if it has none
 	// Logs are the files that it is configured to log to. Its journal and the files of its standard
-	// output and error are read too.
+	// output and error are read too. A directory stands for its newest file.
 	Logs []string `json:",omitempty"`
 	Dirs []string `json:",omitempty"` // the directories that it writes to
 }

@@ -442,6 +442,7 @@ service_process() { # NUMBER PID BYTES
 }
 
 service_log() { # NUMBER PATH BYTES
+	[ ! -d "$2" ] || set -- "$1" "$2/$(ls -t -- "$2" 2>/dev/null | head -n 1)" "$3"
 	[ -f "$2" ] && [ -r "$2" ] || return 0
 	begin service "$1" file "$(stat -L -c %Y -- "$2" 2>/dev/null)"
 	printf '%s\0' "$2"

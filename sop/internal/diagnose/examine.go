@@ -113,9 +113,7 @@ func investigateClients(ctx context.Context, s *observe.Site, v view.View) view.
 	var services []service.Service
 	prefixes := s.IdlePrefixes(ctx, v)
 	for _, c := range troubledClients(v, v.Hosts...) {
-		if c.Runs() || c.HasExited() {
-			services = append(services, c.Service)
-		}
+		services = append(services, c.Service)
 		if c.prefix != "" && !slices.Contains(prefixes, c.prefix) {
 			prefixes = append(prefixes, c.prefix)
 		}

@@ -2,10 +2,13 @@ package diagnose
 
 import (
 	"cmp"
+	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/internal/servicelog"
+	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/clients"
@@ -25,7 +28,12 @@ type troubledClient struct {
 	// proof is the level of a logged error that makes the trouble a failure, and not a passing state.
 	proof      servicelog.Level
 	isDisabled bool
+	// wrongSetting is a setting that may explain the trouble; empty if none was found.
+	wrongSetting string
 }
+
+// notStreaming is a trouble of PostgreSQL that etcd has no part in, so it is only a note.
+const notStreaming = "has a replica that receives no WAL"
 
 // troubledClients uses only what every status observes, so a healthy cluster is asked nothing more.
 func troubledClients(v view.View, hosts ...view.HostView) (all []troubledClient) {
@@ -76,6 +84,7 @@ func checkClient(v view.View, h view.HostView, c clients.Client) (t troubledClie
 		if c == plan.VIPManagerClient(h) && step.VIPHealthy(h.Name, pg.Cluster)(v) != nil {
 			t.trouble = "may not keep the VIP on the leader"
 		}
+		t.wrongSetting = wrongVIPSetting(v, h, c)
 	}
 	t.Service = service.On(h.Name, h.Facts, c.Kind.Title(), q)
 	t.Configuration = c.ConfigurationText(h.Facts)
@@ -90,6 +99,21 @@ func checkClient(v view.View, h view.HostView, c clients.Client) (t troubledClie
 	return t, mayUseCluster
 }
 
+// wrongVIPSetting checks what vip-manager itself logs nothing about.
+func wrongVIPSetting(v view.View, h view.HostView, c clients.Client) string {
+	file := h.Facts.Files[c.Path]
+	m, err := config.ParseVIPManager(file.Content)
+	_, name := view.PatroniInstanceOn(v, h.Name)
+	switch {
+	case !file.Exists || file.Problem != "":
+	case err != nil:
+		return servicelog.Mask(c.Path + " on " + h.Name + ": " + err.Error())
+	case m.TriggerValue != "" && name != "" && m.TriggerValue != name && len(view.PatroniInstances(h)) == 1:
+		return fmt.Sprintf("%s on %s has the trigger-value %s, but Patroni is named %s there", c.Path, h.Name, m.TriggerValue, name)
+	}
+	return ""
+}
+
 func patroniTrouble(v view.View, h view.HostView, i clients.PatroniInstance) (trouble string, proof servicelog.Level) {
 	switch m, err := view.InstanceStatus(v, h, i); {
 	case err != nil:
@@ -100,10 +124,15 @@ func patroniTrouble(v view.View, h view.HostView, i clients.PatroniInstance) (tr
 		return "reports the state " + m.State, servicelog.Fatal
 	case m.Unlocked:
 		return "sees no leader key", servicelog.Error
-	default:
+	case reportedLoss(h, m, accessNotChecked) != "":
 		return reportedLoss(h, m, accessNotChecked), servicelog.Error
+	case m.Runs() && m.Role == "replica" && !hasNoReplicationState.MatchString(m.Version) && view.ReplicationState(v, h, i) == "":
+		return notStreaming, servicelog.Fatal
 	}
+	return "", servicelog.Error
 }
+
+var hasNoReplicationState = regexp.MustCompile(`^([12]\.|3\.0\.[0-3]$|$)`)
 
 // clientEvidence is about the clients on a finding's host.
 func clientEvidence(v view.View, f advice.Finding) (lines []string) {
@@ -125,7 +154,10 @@ func unexplainedClientFailures(v view.View, known []Diagnosed) (all []advice.Fin
 	for _, c := range troubledClients(v, v.Hosts...) {
 		quotes, evidence := c.Quotes(), c.Evidence()
 		logsErrors := len(quotes) > 0 && quotes[0].Level >= c.proof
-		isProven := c.Cause().Cause != "" || c.HasExited() || c.IsInCrashLoop() || logsErrors
+		if c.wrongSetting != "" {
+			evidence = append(evidence, c.wrongSetting)
+		}
+		isProven := c.Cause().Cause != "" || c.HasExited() || c.IsInCrashLoop() || logsErrors || c.wrongSetting != ""
 		isShown := func(d Diagnosed) bool {
 			return d.Severity != advice.SeverityInfo && slices.Contains(d.Evidence, evidence[0])
 		}
@@ -133,8 +165,13 @@ func unexplainedClientFailures(v view.View, known []Diagnosed) (all []advice.Fin
 			continue
 		}
 		f := advice.Finding{Host: c.Host, Message: c.String() + " " + c.trouble, Evidence: evidence}
-		if logsErrors {
+		switch {
+		case logsErrors:
 			f.Cause, f.Manual = unknownCauseWith("the error that it has logged may show it"), c.RemoveCause()
+		case c.wrongSetting != "":
+			f.Cause, f.Manual = unknownCauseWith("it may be the fault in its file"), "Correct that file."
+		case c.HasExited() && c.HasLogs() && len(quotes) == 0:
+			f.Manual = "Check its settings, such as the names of files and network interfaces."
 		}
 		explainBy(&f, c.Cause())
 		if c.HasExited() {
@@ -143,7 +180,7 @@ func unexplainedClientFailures(v view.View, known []Diagnosed) (all []advice.Fin
 		if c.HasExited() && !c.HasLogs() { // only root may be able to read them
 			f.Remedy = []advice.Command{advice.StatusAsRoot()}
 		}
-		if c.HasExited() && c.isDisabled {
+		if (c.HasExited() && c.isDisabled) || c.trouble == notStreaming {
 			f.Severity = advice.SeverityInfo
 		}
 		all = append(all, f)

@@ -1,6 +1,7 @@
 package diagnose_test
 
 import (
+	"bytes"
 	"encoding/binary"
 	"hash/crc32"
 	"slices"
@@ -228,5 +229,45 @@ func TestKeysOfAClusterThatIsGoneAreNoted(t *testing.T) {
 		require.False(t, found[0].NeedsAction())
 		require.Contains(t, found[0].Manual, "etcdctl del --prefix /pg/gone/")
 		require.Contains(t, found[0].Manual, "If it still exists, it loses")
+	})
+}
+
+func TestDeclinedStartOfAMemberIsQuoted(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		h, c := fake.Hosts[2], &remedyCase{Rig: g}
+		g.StopEtcd(h)
+		c.amend(func(_ string, q host.Question, f *host.Facts) {
+			if len(q.Journals) > 0 {
+				f.Journals = map[string]string{config.UnitName: "Dependency failed for etcd.service - etcd.\n"}
+			}
+		}, h)
+		d := diagnosesByID(c.status())["member-stopped"]
+		require.Contains(t, d.Cause, "A unit that it requires has failed")
+		require.Contains(t, strings.Join(d.Evidence, "\n"), "Dependency failed for etcd.service")
+	})
+}
+
+func TestReplicaWithoutWALIsQuotedFromPostgreSQLsLog(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.WithClients(3)
+		c := &remedyCase{Rig: g}
+		c.amend(func(_ string, q host.Question, f *host.Facts) {
+			for url, reply := range f.HTTP {
+				reply.Body = bytes.ReplaceAll(reply.Body, []byte(`"streaming"`), []byte(`""`))
+				f.HTTP[url] = reply
+			}
+			for _, s := range q.Services {
+				logs := []host.Log{{Source: host.JournalLog, Text: `HINT: Future log output will appear in directory "/pg/log".`}}
+				if slices.Contains(s.Logs, "/pg/log") {
+					logs = append(logs, host.Log{Source: "/pg/log/a.log", Text: "FATAL: no such role", Modified: time.Now()})
+				}
+				f.Services = map[string]host.ServiceState{s.Name: {Logs: logs}}
+			}
+		}, fake.PgHosts[1])
+		d := diagnosesByID(c.status())["client-fails"]
+		require.False(t, d.NeedsAction())
+		require.Contains(t, d.Text(), "receives no WAL")
+		require.Contains(t, d.Evidence[0], "(/pg/log/a.log): FATAL: no such role")
 	})
 }

@@ -29,7 +29,7 @@ func Evidence(v view.View, s view.MemberState) (lines []string) {
 	for _, c := range FailedPeerConnections(v, s.Host) {
 		lines = append(lines, c.String())
 	}
-	if isOutdated := s.FormerCrash.Line != ""; IsTroubled(s) && !isOutdated {
+	if isOutdated := s.FormerCrash.Line != ""; (IsTroubled(s) && !isOutdated) || MemberService(v, s).WhyNotStarted() != "" {
 		lines = append(lines, MemberService(v, s).Evidence()...)
 	}
 	isQuoted := func(line string) bool { return strings.HasSuffix(line, s.Crash.Line) }

@@ -98,6 +98,13 @@ func (s *Site) readServicesOn(ctx context.Context, v view.View, h *view.HostView
 	found, _ := s.QueryHost(ctx, v, h.Name, q)
 	h.Facts.Services = view.MergeFacts(h.Facts.Services, found.Services)
 	for _, one := range failing {
+		if dir := one.LaterLog(found.Services[one.Question.Name]); dir != "" {
+			one.Question.Logs = append(slices.Clip(one.Question.Logs), dir)
+			again, _ := s.QueryHost(ctx, v, h.Name, host.Question{Services: []host.Service{one.Question}})
+			h.Facts.Services = view.MergeFacts(h.Facts.Services, again.Services)
+		}
+	}
+	for _, one := range failing {
 		if one.MayLackOpenFiles(found.Services[one.Question.Name]) {
 			connected, _ := s.QueryHost(ctx, v, h.Name, host.Question{Callers: []int{one.Port}})
 			h.Facts.Callers = connected.Callers

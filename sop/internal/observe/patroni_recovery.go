@@ -56,11 +56,7 @@ func (s *Site) inspectPostgres(ctx context.Context, on host.Host, h view.HostVie
 // only what it has replayed, and may have more.
 func reportsEndOfWAL(v view.View, h view.HostView, i clients.PatroniInstance) bool {
 	member, err := view.InstanceStatus(v, h, i)
-	var reply struct {
-		Replication string `json:"replication_state"`
-	}
-	_ = json.Unmarshal(h.Facts.HTTP[view.InstanceURL(v, h, i, "patroni")].Body, &reply) // older versions lack it
-	return err == nil && member.Runs() && (member.Role == "primary" || reply.Replication == "streaming")
+	return err == nil && member.Runs() && (member.Role == "primary" || view.ReplicationState(v, h, i) == "streaming")
 }
 
 // AddPausedScopes returns v with the scopes that a recovery has paused, if they can be read.

@@ -67,6 +67,28 @@ func (s Service) HasExited() bool { return s.unit.Active == "failed" || s.unit.S
 // Runs reports whether it has a process.
 func (s Service) Runs() bool { return s.Question.PID != 0 }
 
+// WhyNotStarted returns the message with which systemd has declined to start a service that does not run, or "".
+func (s Service) WhyNotStarted() string {
+	if s.Runs() {
+		return ""
+	}
+	return servicelog.WhyNotStarted(s.logText(host.JournalLog))
+}
+
+// LaterLog returns the directory to which the logs in an answer to the Question refer, or "". PostgreSQL
+// writes there once it has started its logging collector.
+func (s Service) LaterLog(state host.ServiceState) string {
+	for _, log := range state.Logs {
+		switch dir := servicelog.LaterDirectory(log.Text); {
+		case path.IsAbs(dir):
+			return path.Clean(dir)
+		case dir != "" && len(s.Question.Dirs) > 0:
+			return path.Join(s.Question.Dirs[0], dir)
+		}
+	}
+	return ""
+}
+
 // IsSuspended reports whether a signal keeps its process from running.
 func (s Service) IsSuspended() bool {
 	isIt := func(p host.Process) bool { return p.PID == s.Question.PID && p.Stopped }
@@ -109,7 +131,9 @@ func (s Service) Quotes() (all []Quote) {
 	for _, log := range s.state.Logs {
 		q := s.quote(log)
 		isRepeated := slices.ContainsFunc(all, func(other Quote) bool { return other.Text == q.Text })
-		isSideIssue := q.Level == servicelog.Warning && s.HasExited()
+		// PostgreSQL's own log also has the errors of its users' statements.
+		isLaterLog := path.Dir(log.Source) == s.LaterLog(s.state) && !slices.Contains(s.Question.Logs, log.Source)
+		isSideIssue := (q.Level == servicelog.Warning && s.HasExited()) || (q.Level < servicelog.Fatal && isLaterLog)
 		if q.Level >= least && !isRepeated && !isSideIssue {
 			all = append(all, q)
 		}

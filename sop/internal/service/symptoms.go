@@ -31,6 +31,13 @@ func (s Service) Symptoms() (all []Symptom) {
 			Manual: "Find out who has suspended it; kill -CONT resumes it.",
 		})
 	}
+	if why := s.WhyNotStarted(); why != "" {
+		all = append(all, Symptom{
+			Seen:   fmt.Sprintf("systemd has not started %s (journalctl -u %s): %s", s, s.Question.Unit, why),
+			Cause:  "A unit that it requires has failed, or a condition of its own unit does not hold.",
+			Manual: "See systemctl --failed and systemctl cat " + s.Question.Unit + ", and correct that.",
+		})
+	}
 	if !s.WasRead() || (!s.Runs() && !s.HasExited()) {
 		return all
 	}
@@ -184,6 +191,9 @@ func (s Service) explainedByLog(seen string) Symptom {
 		cause := s.Program + " exits with the error that it has logged."
 		return Symptom{Seen: seen, Cause: cause, Manual: s.RemoveCause(), IsLogged: true}
 	}
+	if s.HasExited() && s.HasLogs() && len(s.Quotes()) == 0 {
+		seen += ", and has logged no error"
+	}
 	return Symptom{Seen: seen}
 }
 
@@ -193,6 +203,9 @@ func (s Service) RemoveCause() string { return "Remove the cause of the error of
 // systemdResult returns systemd's verdict in parentheses, with a limit of memory that may explain a kill.
 func (s Service) systemdResult() string {
 	const sigkill = 9
+	if s.state.Result == "success" { // that of a restart which has begun since
+		return ""
+	}
 	text := " (systemd's result: " + cmp.Or(s.state.Result, "unknown")
 	// Newer versions of systemd keep the result of the last attempt.
 	gaveUp := strings.Contains(servicelog.LastRun(s.logText(host.JournalLog)), "Start request repeated too quickly")

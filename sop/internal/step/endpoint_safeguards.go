@@ -165,6 +165,7 @@ func ClientCanConnect(a plan.Refresh, strict bool) plan.Safeguard {
 						Hint:   advice.Hint("compare the settings of the members: %s", advice.StatusAsRoot()),
 						Found:  fmt.Sprintf("%s rejects the request of the client with %s: %s", u, file, c.Reason),
 					}
+				case c.Endpoint == "" && view.ExtrasOf(&v).Examined: // status does not probe every member
 				case c.Link == probe.LinkUnknown && strict:
 					return &plan.Refusal{
 						Host:   a.Host,

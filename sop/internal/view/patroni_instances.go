@@ -4,6 +4,7 @@ package view
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"net"
 	"strconv"
@@ -42,6 +43,16 @@ func InstanceURL(v View, h HostView, i clients.PatroniInstance, page string) str
 		scheme = "https"
 	}
 	return scheme + "://" + net.JoinHostPort(address, port) + "/" + page
+}
+
+// ReplicationState returns how a replica says that it gets its WAL, such as "streaming". It is "" if
+// it gets none, and before Patroni 3.0.4.
+func ReplicationState(v View, h HostView, i clients.PatroniInstance) string {
+	var reply struct {
+		State string `json:"replication_state"`
+	}
+	_ = json.Unmarshal(h.Facts.HTTP[InstanceURL(v, h, i, "patroni")].Body, &reply) // it stays empty then
+	return reply.State
 }
 
 // InstanceStatus returns what an instance reports on its page /patroni. On a host with several
