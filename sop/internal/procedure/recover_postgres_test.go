@@ -1,20 +1,26 @@
 package procedure_test
 
 import (
+	"bytes"
+	"context"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
+	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/output"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
 // inBothRecoveries runs a test with a restore and with a rebuild. The snapshot names the first
@@ -274,5 +280,47 @@ func TestVerdictOnADeadPrimary(t *testing.T) {
 			needsAction = needsAction || d.NeedsAction()
 		}
 		require.True(t, needsAction)
+	})
+}
+
+// A tornHost gives answers that do not fit its files for a moment, as during a promotion.
+type tornHost struct {
+	host.Host
+	until *atomic.Int64 // in Unix milliseconds
+}
+
+func (h tornHost) Look(ctx context.Context, q host.Question) (host.Facts, error) {
+	facts, err := h.Host.Look(ctx, q)
+	for url, reply := range facts.HTTP {
+		if strings.HasSuffix(url, "/patroni") && time.Now().UnixMilli() < h.until.Load() {
+			reply.Body = bytes.Replace(reply.Body, []byte(`"timeline":`), []byte(`"timeline":9`), 1)
+			facts.HTTP[url] = reply
+		}
+	}
+	return facts, err
+}
+
+func TestOneTornObservationDoesNotStopARecovery(t *testing.T) {
+	t.Parallel()
+	inBothRecoveries(t, func(g *fake.Rig, pg *fake.Postgres, command func() plan.Procedure) {
+		g.Demote(pg)
+		var until atomic.Int64
+		op := g.Operator()
+		reach := op.Site.Hosts
+		op.Site.Hosts = func(spec inventory.Host) (host.Host, error) {
+			h, err := reach(spec)
+			if spec.Name == fake.PgHosts[1] {
+				h = tornHost{h, &until}
+			}
+			return h, err
+		}
+		op.Runner.Point = func(pt engine.Point) {
+			if pt.Title == "promote it unless it is the primary" && pt.State == journal.Answered {
+				until.Store(time.Now().Add(700 * time.Millisecond).UnixMilli())
+			}
+		}
+		g.MustAs(op, command())
+		require.NotZero(g.T, until.Load())
+		requireResumed(g)
 	})
 }

@@ -136,8 +136,6 @@ func (i Instance) walOwedBy(leader Instance) pgdata.WAL {
 	case owed.Timeline != leader.WAL.Timeline:
 	case mayBeInLeader, i.standing.hasSource:
 		owed.End = 0
-	case i.hasReceivedWAL && leader.runsAsPrimary() && leader.wasReadAgain: // it has begun to stream just now
-		owed.End = i.earlierEnd
 	case i.Streams() && (leader.runsAsPrimary() || leader.feeds(i)):
 		// Both positions move, so only one that was read before the leader's counts.
 		owed.End = 0

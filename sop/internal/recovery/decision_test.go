@@ -66,9 +66,6 @@ func instance(words string, timeline int, end pgdata.LSN) Instance {
 	if is("twice") {
 		i.earlierEnd, i.wasReadAgain = end, true
 	}
-	if is("connecting") {
-		i.earlierEnd, i.hasReceivedWAL = forkAt, true
-	}
 	if is("slot") {
 		i.Data.Slots = []string{"cdc"}
 	}
@@ -112,9 +109,6 @@ func TestDecide(t *testing.T) {
 		"equal WAL, a slot":  {a: instance("a running replica", 1, 9), b: instance("b running replica slot", 1, 9), leader: "b"},
 		"promoted by hand":   {a: instance("a running replica", 1, forkAt), b: instance("b primary by hand", 2, 9), pause: demotedA, leader: "b"},
 		"a moving position":  {a: instance("a running primary", 1, 8), b: instance("b running replica streaming", 1, 9), leader: "a"},
-
-		"it begins to stream": {a: instance("a running primary twice", 1, 8), b: instance("b running replica connecting", 1, 9), leader: "a"},
-		"it was ahead before": {a: instance("a running primary twice", 1, 5), b: instance("b running replica connecting", 1, 9), refusal: "b on b has WAL"},
 
 		"a dead branch":           {a: instance("a stopped primary", 1, 8), b: instance("b stopped primary", 2, 99), refusal: "have diverged"},
 		"a dead branch, given up": {a: instance("a stopped primary", 1, 8), b: instance("b stopped primary", 2, 99), waive: "b", leader: "a"},

@@ -42,8 +42,6 @@ type Instance struct {
 	// its present state was read after that observation.
 	earlierEnd   pgdata.LSN
 	wasReadAgain bool
-	// hasReceivedWAL is set for a replica whose WAL has grown since then, although it did not report streaming.
-	hasReceivedWAL bool
 	// isDisabled is set if its Patroni is stopped, and would not start at boot either.
 	isDisabled  bool
 	configSaved time.Time // by the admin host's clock
@@ -115,13 +113,6 @@ func ReadInstance(v view.View, h view.HostView, config clients.PatroniInstance) 
 		i.wasReadAgain = h.Taken.After(before.Taken)
 		if earlier, err := view.InstanceStatus(v, before, config); err == nil && earlier.Timeline == i.WAL.Timeline {
 			i.earlierEnd = min(pgdata.LSN(earlier.Written), i.WAL.End)
-		}
-		if i.Runs() && !i.IsPrimary() && wasInspected {
-			v.Before = nil
-			earlier := ReadInstance(v, before, config)
-			if earlier.isComparable() && earlier.WAL.Timeline == i.WAL.Timeline && earlier.WAL.End < i.WAL.End {
-				i.earlierEnd, i.hasReceivedWAL = earlier.WAL.End, true
-			}
 		}
 	}
 	return i

@@ -186,12 +186,25 @@ func (s pausedScope) when(holds func(recovery.Paused, view.View) error) plan.Con
 	}
 }
 
-// unlessRefused is when for a wait, which is of no use if the next change is refused anyway.
+// unlessRefused is when for a wait, which is of no use if the next change is refused anyway. An observation
+// reads files and positions one after another. During a start or a promotion they may not fit together, so
+// an obstacle counts only if the observation before had one too.
 func (s pausedScope) unlessRefused(holds func(recovery.Paused, view.View) error) plan.Condition {
 	return s.when(func(p recovery.Paused, v view.View) error {
-		if p.Obstacle(v) != nil {
-			return nil
+		switch obstacle := p.Obstacle(v); {
+		case obstacle == nil:
+			return holds(p, v)
+		case v.Before != nil && !s.hadObstacle(v):
+			return fmt.Errorf("checking the instances of %s again", p.Name())
 		}
-		return holds(p, v)
+		return nil
 	})
+}
+
+func (s pausedScope) hadObstacle(v view.View) bool {
+	scopes, _ := view.PausedScopes(v)
+	before := view.WithPausedScopes(*v.Before, scopes)
+	view.ExtrasOf(&before).WaivedSafeguards = view.ExtrasOf(&v).WaivedSafeguards
+	p, _ := recovery.PausedScope(before, s.Prefix)
+	return p.Obstacle(before) != nil
 }
