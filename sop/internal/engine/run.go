@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/internal/fact"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -302,6 +303,9 @@ func (r *run) finish(ctx context.Context) error {
 	if err := r.recordClientsAfterSteps(); err != nil {
 		return err
 	}
+	if !r.plan.ReadOnly {
+		r.forgetAbandonedRestore()
+	}
 	if failed := r.Site.StateDir().RecordProgress(r.view); failed != nil {
 		if err := r.warn("the cluster's revision was not recorded: " + failed.Error()); err != nil {
 			return err
@@ -329,6 +333,9 @@ func (r *run) finishWithoutSteps(ctx context.Context) error {
 		return r.recordFailure(err)
 	}
 	releaseStaleLock(ctx, r.Site, r.view)
+	if _, isLocked := r.Site.LocalRun(); !isLocked {
+		r.forgetAbandonedRestore()
+	}
 	if err := r.recordClientsWithoutSteps(); err != nil {
 		return err
 	}
@@ -351,4 +358,17 @@ func (r *run) withPlan(pl plan.Plan) *run {
 	other := *r
 	other.plan = pl
 	return &other
+}
+
+// forgetAbandonedRestore removes the record of an unfinished restore once the old cluster is in use again.
+// A later stop of its members would otherwise look like the work of that restore.
+func (r *run) forgetAbandonedRestore() {
+	begun := r.view.Admin.Restoring
+	if begun == nil || begun.Done || plan.TraitsOf(r.procedure).Restores {
+		return
+	}
+	if health.OldClusterServes(*begun, r.view) && !health.RestoreIsUnderWay(*begun, r.view) {
+		_ = r.Site.StateDir().RemoveRestoreRecord() // while the members run, a record that stays is ignored
+		r.Site.InvalidateAdminState()
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -80,16 +81,41 @@ func HasRestoredWAL(r view.Restoring, v view.View, spec inventory.Host) plan.Con
 	}
 }
 
-// RestoreIsUnderWay reports whether a restore has stopped and disabled every old member, or has made
-// new data. Until then the old cluster may accept writes, so the record does not say what would be lost.
+// OldClusterServes reports whether a cluster that a restore was to replace has a quorum.
+func OldClusterServes(r view.Restoring, v view.View) bool {
+	return v.Linear && slices.Contains(r.Former, v.ClusterID())
+}
+
+// RestoreIsUnderWay reports whether a restore has got so far that the old cluster accepts no more writes.
+// Until then, its record does not say what would be lost.
 func RestoreIsUnderWay(r view.Restoring, v view.View) bool {
+	hosts := guard.ReachableHosts(v)
 	hasNewData := func(h inventory.Host) bool { return HasRestoredWAL(r, v, h)(v) == nil }
 	mayRun := func(h inventory.Host) bool {
 		s := view.MemberStateOn(v, h.Name)
 		return s.Unit.Runs() || s.Unit.Enabled == "enabled" || s.Report.Answers()
 	}
-	hosts := guard.ReachableHosts(v)
-	oldClusterServes := v.Linear && slices.Contains(r.Former, v.ClusterID())
-	isFenced := !oldClusterServes && !slices.ContainsFunc(hosts, mayRun)
-	return isFenced || MayHaveStarted(r, v) || slices.ContainsFunc(hosts, hasNewData)
+	switch {
+	case MayHaveStarted(r, v), slices.ContainsFunc(hosts, hasNewData):
+		return true
+	case OldClusterServes(r, v):
+		return false
+	}
+	return !slices.ContainsFunc(hosts, mayRun) || hasSetQuorumAside(r, v)
+}
+
+// hasSetQuorumAside reports whether a restore has set data aside, and too few hosts still have theirs to
+// form a quorum. A host that returns with old data then does not bring the old cluster back.
+func hasSetQuorumAside(r view.Restoring, v view.View) bool {
+	withOldData, hasSetAside := 0, false
+	for _, h := range guard.ReachableHosts(v) {
+		facts := view.HostOrZero(v, h.Name).Facts
+		if who, err := view.Identify(view.WALHead(facts, h)); err == nil && slices.Contains(r.Former, who.Cluster) {
+			withOldData++
+		}
+		hasSetAside = hasSetAside || slices.ContainsFunc(facts.Dirs[h.DataDir].Aside, func(a host.Aside) bool {
+			return a.Path == host.AsidePath(h.DataDir, r.Stamp) && a.Bytes > 0
+		})
+	}
+	return hasSetAside && withOldData < view.Quorum(len(v.Wanted.Hosts))
 }

@@ -33,6 +33,7 @@ func TestAbandonedRestoreDoesNotHideLaterWrites(t *testing.T) {
 			}
 			g.GiveUp(ending, start)
 			require.Empty(g.T, dueIDs(g), ending)
+			require.Nil(g.T, g.Examine().Admin.Restoring, ending)
 
 			g.Revisions(100)
 			g.StopEtcd(fake.Hosts[:2]...)
@@ -43,6 +44,23 @@ func TestAbandonedRestoreDoesNotHideLaterWrites(t *testing.T) {
 			require.Regexp(g.T, `^the writes of \d+ revisions`, pl.Warnings[0], ending)
 		})
 	}
+}
+
+func TestHostThatReturnsDoesNotEndARestore(t *testing.T) {
+	t.Parallel()
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		g.Must(g.Snapshot())
+		away := g.World.Machines[fake.Hosts[2]]
+		away.Kill()
+		away.Reach = false
+		g.StopEtcd(fake.Hosts[:2]...)
+		g.Settle()
+		g.Waive = []string{safeguard.Unreachable}
+		g.KillAt(g.Restore(time.Now()), "restore the data")
+		away.Reach = true
+		require.Equal(g.T, "procedure-interrupted", dueIDs(g)[0])
+	})
 }
 
 func TestInterruptedTrustPhaseCanBeGivenUp(t *testing.T) {

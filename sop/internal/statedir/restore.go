@@ -28,6 +28,9 @@ func (d Dir) WriteRestoreRecord(r view.Restoring) error {
 	return nil
 }
 
+// RemoveRestoreRecord deletes the record of a restore.
+func (d Dir) RemoveRestoreRecord() error { return os.Remove(d.restoreRecordPath()) }
+
 func (d Dir) seedPath() string { return d.File("seed") + ".json" }
 
 // ReadSeed returns the keys that the last recovery started its cluster with, or nil if there are none.
