@@ -180,8 +180,11 @@ func unexplainedClientFailures(v view.View, known []Diagnosed) (all []advice.Fin
 		if c.HasExited() && !c.HasLogs() { // only root may be able to read them
 			f.Remedy = []advice.Command{advice.StatusAsRoot()}
 		}
-		if (c.HasExited() && c.isDisabled) || c.trouble == notStreaming {
+		if c.HasExited() && c.isDisabled {
 			f.Severity = advice.SeverityInfo
+		}
+		if c.trouble == notStreaming { // the text of a note has only its message
+			f.Severity, f.Message = advice.SeverityInfo, f.Message+"; "+evidence[0]
 		}
 		all = append(all, f)
 	}

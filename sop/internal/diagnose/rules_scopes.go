@@ -84,12 +84,11 @@ func compareScope(v view.View, scope view.PatroniScope) (f advice.Finding, diffe
 func abandonedKeys(scope view.PatroniScope) advice.Finding {
 	return advice.Finding{
 		Severity: advice.SeverityInfo,
-		Message: fmt.Sprintf("the keys under %s belong to the database %s, but no Patroni that was found uses them",
-			scope.Prefix, scope.Initialize),
-		Cause: "A PostgreSQL cluster was removed without its keys, or all of its Patronis are stopped.",
-		Manual: "A new cluster with that scope would not start. Only if that database is gone, delete the keys: " +
-			shell.Sprintf("etcdctl del --prefix %s", scope.Prefix) + ". If it still exists, it loses its dynamic " +
-			"configuration, history and permanent slots, and an empty or outdated instance can become its primary.",
+		Cause:    "A PostgreSQL cluster was removed without its keys, or all of its Patronis are stopped.",
+		Message: fmt.Sprintf("no Patroni that was found uses the keys of database %s under %s, and a new cluster "+
+			"could not start there. If that database is gone: %s. If it still exists, that would delete its dynamic "+
+			"configuration, history and permanent slots, and an empty instance could become its primary",
+			scope.Initialize, scope.Prefix, shell.Sprintf("etcdctl del --prefix %s", scope.Prefix)),
 	}
 }
 

@@ -227,8 +227,8 @@ func TestKeysOfAClusterThatIsGoneAreNoted(t *testing.T) {
 		found := diagnose.ReportOf(g.Examine()).Diagnoses
 		require.Len(t, found, 1)
 		require.False(t, found[0].NeedsAction())
-		require.Contains(t, found[0].Manual, "etcdctl del --prefix /pg/gone/")
-		require.Contains(t, found[0].Manual, "If it still exists, it loses")
+		require.Contains(t, found[0].Message, "etcdctl del --prefix /pg/gone/")
+		require.Contains(t, found[0].Message, "If it still exists, that would delete")
 	})
 }
 
@@ -268,6 +268,6 @@ func TestReplicaWithoutWALIsQuotedFromPostgreSQLsLog(t *testing.T) {
 		d := diagnosesByID(c.status())["client-fails"]
 		require.False(t, d.NeedsAction())
 		require.Contains(t, d.Text(), "receives no WAL")
-		require.Contains(t, d.Evidence[0], "(/pg/log/a.log): FATAL: no such role")
+		require.Contains(t, d.Message, "(/pg/log/a.log): FATAL: no such role")
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
+	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
@@ -89,5 +90,18 @@ func TestStatusNamesAnInterruptedMigration(t *testing.T) {
 		g.Settle()
 		require.Contains(g.T, statusMessages(g), migrate.String()+" was interrupted")
 		require.Contains(g.T, diagnose.ReportOf(g.Examine()).Diagnoses[0].Manual, "To give it up, run migrate ")
+	})
+}
+
+func TestMemberThatIsAddedAgainGetsTheInventorysWAL(t *testing.T) {
+	t.Parallel()
+	fake.InFakeTime(t, 4, func(g *fake.Rig) {
+		g.Write(fake.InventoryText(3, "", ""))
+		g.Must(g.Create())
+		g.Ask("etcd_wal_dir: " + newWALDir)
+		g.KillAt(procedure.Migrate{Hosts: fake.Hosts[1:4], Stamp: fake.StampNow()}, "disable the unit")
+		g.Settle()
+		g.Must(procedure.Migrate{Hosts: fake.Hosts[:3], Stamp: fake.StampNow()})
+		require.Equal(g.T, newWALDir+"/wal", walLink(g, fake.Hosts[0], config.DefaultDataDir))
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -151,10 +152,29 @@ func (p *relocationPlanner) addMembers(b batch) {
 	for _, h := range b.Joining {
 		p.addStage("add as learner", h, p.withSnapshot(guard.IsVoter(h), addLearner(h))...)
 		p.addStage("add to the inventory", h, addToInventory(h))
-		p.addStage("start the new member", h, startLearner(p.v, h)...)
+		p.addStage("start the new member", h, p.startNewMember(h)...)
 		p.addStage("promote to voter", h, promoteWhenInSync(p.v, h)...)
 		p.pl.Warnings = append(p.pl.Warnings, step.UncreatedFileWarnings(p.v, h)...)
 	}
+}
+
+// startNewMember is startLearner for a host that may still have an old member when the plan is made. The
+// new member gets the inventory's directories, which need not be those of the old one.
+func (p *relocationPlanner) startNewMember(h string) (steps []plan.Step) {
+	if !slices.Contains(p.withOldData, h) {
+		return startLearner(p.v, h)
+	}
+	vacated := view.WithInstallations(p.v, member.Cluster{Vacate: true})
+	for _, dir := range view.DataDirs(vacated.Spec(h)) {
+		if !slices.Contains(view.DataDirs(p.v.Spec(h)), dir) {
+			steps = append(steps, step.MakeDir(h, step.DataDirectory(p.v, h, dir)))
+		}
+	}
+	steps = append(steps, startLearner(p.v, h)...)
+	if p.v.Spec(h).WALDir == "" {
+		steps = append(steps, linkWALOfRunningMember(vacated, h)...)
+	}
+	return steps
 }
 
 func (p *relocationPlanner) switchEndpoints(b batch) {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/pgdata"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 )
 
@@ -63,6 +64,8 @@ func (p Paused) choiceText() string {
 	switch open := unwaived(p.Doubts); {
 	case p.IsUnused():
 		return "none, because no Patroni of " + p.Name() + " is in use"
+	case slices.ContainsFunc(p.Instances, func(i Instance) bool { return plan.IsHiddenError(i.Unread) }):
+		return "not known, because only root can read the instances; add -sudo"
 	case p.Primary.Host == "":
 		return "none, because no instance can lead"
 	case len(open) > 0:
