@@ -1,17 +1,18 @@
 package procedure_test
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/output"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -64,20 +65,27 @@ func TestHostThatReturnsDoesNotEndARestore(t *testing.T) {
 	})
 }
 
+// The run is interrupted while the member that it has restarted does not answer yet.
 func TestInterruptedTrustPhaseCanBeGivenUp(t *testing.T) {
-	testenv.Slow(t)
 	t.Parallel()
-	for point, isOver := 1, false; !isOver; point++ {
-		fake.InFakeTime(t, 3, func(g *fake.Rig) {
-			g.UpWith()
-			ending := g.Operator().InterruptAt(point, procedure.RotateAuthority{Stride: view.Trust, Stamp: fake.StampNow()})
-			isOver = ending == ""
-			require.NotContains(g.T, ending, "A rollback with")
-			if strings.Contains(ending, "Pending: restart") {
-				require.True(g.T, fake.GiveUpCommand(ending).Calls(advice.TargetRotateCerts), ending)
-			}
-		})
-	}
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		ctx, interrupt := context.WithCancel(g.T.Context())
+		defer interrupt()
+		g.World.Starts = func(m *fake.Machine) bool {
+			m.Partitioned = true
+			interrupt()
+			return true
+		}
+		op, trust := g.Operator(), procedure.RotateAuthority{Stride: view.Trust, Stamp: fake.StampNow()}
+		op.Runner.Journal = op.Journal(trust)
+		res, failed := op.Runner.Do(ctx, trust)
+		require.NoError(g.T, op.Site.Close())
+		res.View = g.LookAtHosts()
+		ending := output.Ending{Procedure: trust, Err: failed, Result: res, Prefix: "x "}.Text()
+		require.Contains(g.T, ending, "2 of 3 voters answer")
+		require.True(g.T, fake.GiveUpCommand(ending).Calls(advice.TargetRotateCerts), ending)
+	})
 }
 
 func TestStatusNamesAnInterruptedMigration(t *testing.T) {
