@@ -2,13 +2,10 @@ package scenarios_test
 
 import (
 	"cmp"
-	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -92,12 +89,12 @@ func TestRunbookVerdicts(t *testing.T) {
 	scenarios.NeedNamespaces(t)
 	examples, err := filepath.Glob("examples/runbook-*.yml")
 	require.NoError(t, err)
-	run := func(t *testing.T, cases []runbookCase, labs ...scenarios.SuiteSpec) map[string]*scenarios.Summary {
+	run := func(t *testing.T, spec scenarios.SuiteSpec, cases []runbookCase) map[string]*scenarios.Summary {
 		files := slices.Concat([]string{writeRunbookCases(t, cases), "runbooks/"}, examples)
 		if os.Getuid() == 0 {
 			files = append(files, writeHostCases(t, hostCases()))
 		}
-		sums := runShards(t, labs, strings.Join(files, ","))
+		sums := runScenarios(t, spec, strings.Join(files, ","))
 		for _, c := range cases {
 			t.Run(c.name, func(t *testing.T) { c.verify(t, *sums[c.name]) })
 		}
@@ -105,7 +102,7 @@ func TestRunbookVerdicts(t *testing.T) {
 	}
 	var embedded map[string]*scenarios.Summary
 	t.Run("embedded", func(t *testing.T) {
-		embedded = run(t, slices.DeleteFunc(runbookCases(), runbookCase.needsAnsible), scenarios.SuiteSpec{Lab: "embedded"})
+		embedded = run(t, scenarios.SuiteSpec{Lab: "embedded"}, slices.DeleteFunc(runbookCases(), runbookCase.needsAnsible))
 		for _, example := range examples {
 			sum := embedded[strings.TrimSuffix(filepath.Base(example), ".yml")]
 			require.Equal(t, scenarios.Pass, sum.Verdict, sum.Text())
@@ -113,33 +110,13 @@ func TestRunbookVerdicts(t *testing.T) {
 		t.Run("hosts", func(t *testing.T) { requireFaithfulHosts(t, embedded) })
 	})
 	t.Run("container", func(t *testing.T) {
-		// A container lab runs one script at a time, and mostly waits for it.
-		labs := []scenarios.SuiteSpec{containerSuite(t), containerSuite(t), containerSuite(t)}
+		spec := containerSuite(t)
 		testenv.NeedPrograms(t, "ansible-playbook")
-		container := run(t, slices.DeleteFunc(runbookCases(), runbookCase.isEmbeddedOnly), labs...)
+		container := run(t, spec, slices.DeleteFunc(runbookCases(), runbookCase.isEmbeddedOnly))
 		if embedded != nil { // -run may have left it out
 			requireLabsAgree(t, embedded, container)
 		}
 	})
-}
-
-// runShards deals the scenarios out to the suites, and runs those at the same time.
-func runShards(t *testing.T, suites []scenarios.SuiteSpec, pattern string) map[string]*scenarios.Summary {
-	shares := make([]map[string]*scenarios.Summary, len(suites))
-	var running sync.WaitGroup
-	for i, spec := range suites {
-		spec.Shard = scenarios.Shard{Index: i + 1, Count: len(suites)}
-		running.Go(func() {
-			t.Run(fmt.Sprint("shard-", i+1), func(t *testing.T) { shares[i] = runScenarios(t, spec, pattern) })
-		})
-	}
-	running.Wait()
-	require.False(t, t.Failed())
-	sums := map[string]*scenarios.Summary{}
-	for _, share := range shares {
-		maps.Copy(sums, share)
-	}
-	return sums
 }
 
 func (c runbookCase) needsAnsible() bool { return strings.HasPrefix(c.name, "ansible-") }

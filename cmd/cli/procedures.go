@@ -172,8 +172,10 @@ func snapshot(_ context.Context, s *session) (sop.Procedure, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := os.Stat(filepath.Dir(path)); errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("the directory %s does not exist: correct the file name, or create it", filepath.Dir(path))
+	dir := filepath.Dir(path)
+	isCreatedByRun := filepath.Base(dir) == ".etcdrill" || strings.Contains(dir, "/.etcdrill/")
+	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) && !isCreatedByRun {
+		return nil, fmt.Errorf("the directory %s does not exist: correct the file name, or create it", dir)
 	}
 	_, err = os.Lstat(path)
 	p := sop.Snapshot{File: path, Exists: err == nil, Survivors: s.call.Bool("survivors"), From: s.call.Text("from")}

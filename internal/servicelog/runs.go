@@ -96,7 +96,7 @@ func WhyNotStarted(journal string) (why string) {
 }
 
 // redirected matches the notice with which PostgreSQL leaves the log that it was started with.
-var redirected = regexp.MustCompile(`Future log output will appear in directory "([^"\n]+)"`)
+var redirected = regexp.MustCompile(`HINT: +Future log output will appear in directory "([^"\n]+)"`)
 
 // LaterDirectory returns the directory in which a log says that it goes on, or "".
 func LaterDirectory(log string) (dir string) {

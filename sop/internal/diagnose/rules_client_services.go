@@ -99,16 +99,18 @@ func checkClient(v view.View, h view.HostView, c clients.Client) (t troubledClie
 	return t, mayUseCluster
 }
 
-// wrongVIPSetting checks what vip-manager itself logs nothing about.
+// wrongVIPSetting checks what vip-manager itself logs nothing about. Options may override its file, so a
+// setting counts only if its effect shows.
 func wrongVIPSetting(v view.View, h view.HostView, c clients.Client) string {
 	file := h.Facts.Files[c.Path]
 	m, err := config.ParseVIPManager(file.Content)
 	_, name := view.PatroniInstanceOn(v, h.Name)
+	namesAnother := m.TriggerValue != "" && name != "" && m.TriggerValue != name
 	switch {
 	case !file.Exists || file.Problem != "":
-	case err != nil:
-		return servicelog.Mask(c.Path + " on " + h.Name + ": " + err.Error())
-	case m.TriggerValue != "" && name != "" && m.TriggerValue != name && len(view.PatroniInstances(h)) == 1:
+	case err != nil && !view.RunsClient(h, c):
+		return servicelog.Mask(c.Path+" on "+h.Name+": "+err.Error(), servicelog.SecretsIn(string(file.Content))...)
+	case namesAnother && len(view.PatroniInstances(h)) == 1 && len(step.MisplacedVIPs(v)) > 0:
 		return fmt.Sprintf("%s on %s has the trigger-value %s, but Patroni is named %s there", c.Path, h.Name, m.TriggerValue, name)
 	}
 	return ""

@@ -271,3 +271,18 @@ func TestReplicaWithoutWALIsQuotedFromPostgreSQLsLog(t *testing.T) {
 		require.Contains(t, d.Message, "(/pg/log/a.log): FATAL: no such role")
 	})
 }
+
+func TestSilentVIPManagerIsExplainedByItsFile(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.WithClients(3)
+		h, c := fake.PgHosts[1], &remedyCase{Rig: g}
+		g.PutFile(h, config.VIPManagerPath, g.Content(h, config.VIPManagerPath)+"etcd-password: *hush\n")
+		state := host.ServiceState{Result: "exit-code", Logs: []host.Log{{Source: host.JournalLog, Text: "\n"}}}
+		c.amend(func(_ string, q host.Question, f *host.Facts) { reportService(q, f, config.VIPManagerUnit, state) }, h)
+		v := c.status()
+		evidence := strings.Join(diagnosesByID(v)["client-fails"].Evidence, "\n")
+		require.Contains(t, evidence, "has logged no error")
+		require.Contains(t, evidence, config.VIPManagerPath+" on "+h+": ")
+		require.NotContains(t, diagnose.ReportOf(v).Text(), "hush")
+	})
+}
