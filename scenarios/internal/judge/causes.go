@@ -151,7 +151,7 @@ func (ev *Evidence) noteStopOfOutage(ctx context.Context, o quorum.Outage, stops
 	ev.noteMoment(result.QuorumCheck, latest)
 }
 
-// lastSignal returns when etcd was told to stop shortly before a time, or zero.
+// lastSignal returns when etcd last received a stop signal, if that was shortly before a time. Otherwise it is zero.
 func lastSignal(log string, before time.Time) (at time.Time) {
 	const longestShutdown = 10 * time.Second
 	for _, line := range report.ParseLog(log) {

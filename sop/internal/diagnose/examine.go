@@ -107,8 +107,8 @@ func Investigate(ctx context.Context, s *observe.Site, v view.View) view.View {
 	return s.CheckRestarts(ctx, s.CheckWrites(ctx, v, lost), nil)
 }
 
-// investigateClients adds the evidence about the clients that seem to fail, and the keys of their scopes
-// and of those that nobody uses.
+// investigateClients adds the evidence about the clients that seem to fail, and the keys of their scopes.
+// It also adds the keys of scopes that have no known instance.
 func investigateClients(ctx context.Context, s *observe.Site, v view.View) view.View {
 	var services []service.Service
 	prefixes := s.IdlePrefixes(ctx, v)

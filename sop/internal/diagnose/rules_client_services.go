@@ -84,7 +84,6 @@ func checkClient(v view.View, h view.HostView, c clients.Client) (t troubledClie
 		if c == plan.VIPManagerClient(h) && step.VIPHealthy(h.Name, pg.Cluster)(v) != nil {
 			t.trouble = "may not keep the VIP on the leader"
 		}
-		t.wrongSetting = wrongVIPSetting(v, h, c)
 	}
 	t.Service = service.On(h.Name, h.Facts, c.Kind.Title(), q)
 	t.Configuration = c.ConfigurationText(h.Facts)
@@ -95,6 +94,9 @@ func checkClient(v view.View, h view.HostView, c clients.Client) (t troubledClie
 		t.trouble = "has failed"
 	case t.trouble != "" && t.IsInCrashLoop():
 		t.trouble = "exits after each start"
+	}
+	if t.trouble != "" && c.Kind != clients.Patroni {
+		t.wrongSetting = wrongVIPSetting(v, h, c)
 	}
 	return t, mayUseCluster
 }

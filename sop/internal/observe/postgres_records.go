@@ -47,7 +47,8 @@ func (s *Site) readCheckpoints(ctx context.Context, v *view.View) {
 	v.Hosts = hosts
 }
 
-// readRecords asks a host again only if it has been inspected anew, or the positions have changed.
+// readRecords reuses the records of an earlier observation, unless the host was inspected again or the
+// positions have changed.
 func (s *Site) readRecords(ctx context.Context, v view.View, h view.HostView, d dataDir, at []pgdata.Position) pgdata.Records {
 	if known := view.PostgresRecords(h)[d.location.DataDir]; len(at) == 0 || slices.Equal(known.Asked, at) {
 		return known

@@ -32,7 +32,7 @@ type standing struct {
 	hasSource     bool // it is in a standby cluster, so all its WAL comes from another cluster
 	hasReturned   bool // it was missing when the scope was paused, and has not been started since
 	ledInSnapshot bool
-	// ownSlots are its replication slots that Patroni would not create on another primary.
+	// ownSlots are the replication slots of a primary that Patroni would not create on another one.
 	ownSlots []string
 	// wasAheadOf is a primary that was running on its timeline with less WAL.
 	wasAheadOf string
@@ -90,7 +90,11 @@ func (s Scope) standingOf(i Instance, pause view.Pause, waived []string) standin
 		hasReturned:   slices.Contains(pause.Missing, i.Host),
 		ledInSnapshot: pause.Leader != nil && isNamed(pause.Leader.Name),
 	}
-	_, st.ownSlots = dynamicConfig{"slots": s.config()["slots"]}.keepingSlots(s.withoutTemporarySlots(i.Data.Slots))
+	if i.IsPrimary() {
+		permanent := parseConfig(s.config()["slots"])
+		isPermanent := func(slot string) bool { return permanent[slot] != nil }
+		st.ownSlots = slices.DeleteFunc(s.withoutTemporarySlots(i.Data.Slots), isPermanent)
+	}
 	if writer := pause.Writer[i.Host]; writer.WAL.Timeline == i.WAL.Timeline && writer.WAL.End < i.WAL.End {
 		st.wasAheadOf = writer.Name
 	}

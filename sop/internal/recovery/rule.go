@@ -90,7 +90,7 @@ func (i Instance) lacksCheckpointOf(other Instance) bool {
 // slotsOnlyOn returns the replication slots that a primary would lose to a replica of its own timeline.
 // A slot on an earlier timeline was given up with that failover.
 func slotsOnlyOn(other, leader Instance) []string {
-	if !other.IsPrimary() || other.WAL.Timeline != leader.WAL.Timeline {
+	if other.WAL.Timeline != leader.WAL.Timeline {
 		return nil
 	}
 	isKept := func(slot string) bool { return slices.Contains(leader.Data.Slots, slot) }

@@ -128,11 +128,12 @@ func (s Service) Quotes() (all []Quote) {
 	case !s.Runs():
 		return nil
 	}
+	laterLog := s.LaterLog(s.state)
 	for _, log := range s.state.Logs {
 		q := s.quote(log)
 		isRepeated := slices.ContainsFunc(all, func(other Quote) bool { return other.Text == q.Text })
 		// PostgreSQL's own log also has the errors of its users' statements.
-		isLaterLog := path.Dir(log.Source) == s.LaterLog(s.state) && !slices.Contains(s.Question.Logs, log.Source)
+		isLaterLog := path.Dir(log.Source) == laterLog && !slices.Contains(s.Question.Logs, log.Source)
 		isSideIssue := (q.Level == servicelog.Warning && s.HasExited()) || (q.Level < servicelog.Fatal && isLaterLog)
 		if q.Level >= least && !isRepeated && !isSideIssue {
 			all = append(all, q)

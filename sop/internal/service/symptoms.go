@@ -187,11 +187,12 @@ func (s Service) ending() Symptom {
 
 // explainedByLog has a cause only if a log shows an error.
 func (s Service) explainedByLog(seen string) Symptom {
-	if quotes := s.Quotes(); len(quotes) > 0 && quotes[0].Level >= servicelog.Error {
+	quotes := s.Quotes()
+	if len(quotes) > 0 && quotes[0].Level >= servicelog.Error {
 		cause := s.Program + " exits with the error that it has logged."
 		return Symptom{Seen: seen, Cause: cause, Manual: s.RemoveCause(), IsLogged: true}
 	}
-	if s.HasExited() && s.HasLogs() && len(s.Quotes()) == 0 {
+	if s.HasExited() && s.HasLogs() && len(quotes) == 0 {
 		seen += ", and has logged no error"
 	}
 	return Symptom{Seen: seen}
