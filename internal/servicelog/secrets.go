@@ -1,6 +1,7 @@
 package servicelog
 
 import (
+	"errors"
 	"regexp"
 	"strings"
 )
@@ -45,6 +46,9 @@ func Mask(text string, known ...string) string {
 	}
 	return passwordInURL.ReplaceAllString(text, "${1}"+stars+"@")
 }
+
+// MaskError returns an error with the masked text of a parser's error, which may quote a value of its input.
+func MaskError(err error) error { return errors.New(Mask(err.Error())) }
 
 // SecretsIn returns the secrets that a configuration assigns, even if it cannot be parsed. It leaves out the
 // quotes around each, and the marks that YAML takes for an alias or a tag: a parser's error quotes the rest.

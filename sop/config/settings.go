@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/etcdrill/etcdrill/internal/servicelog"
 )
 
 // Settings returns the names of all settings in a member's configuration, spelled like etcd's
@@ -22,7 +24,7 @@ func Settings(form Form, content []byte) ([]string, error) {
 	}
 	var all map[string]any
 	if err := yaml.Unmarshal(content, &all); err != nil {
-		return nil, fmt.Errorf("read etcd.conf: %w", err)
+		return nil, fmt.Errorf("read etcd.conf: %w", servicelog.MaskError(err))
 	}
 	return slices.Sorted(maps.Keys(all)), nil
 }
@@ -71,7 +73,7 @@ func Rehearsed(form Form, content []byte) (file []byte, env []string, err error)
 	}
 	all := map[string]any{}
 	if err := yaml.Unmarshal(content, &all); err != nil {
-		return nil, nil, fmt.Errorf("read etcd.conf: %w", err)
+		return nil, nil, fmt.Errorf("read etcd.conf: %w", servicelog.MaskError(err))
 	}
 	maps.DeleteFunc(all, func(name string, _ any) bool { return leftOut(name) })
 	all[keyDataDir] = Nowhere

@@ -13,6 +13,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/etcdrill/etcdrill/internal/servicelog"
 	"github.com/etcdrill/etcdrill/sop/internal/memo"
 )
 
@@ -55,13 +56,13 @@ func decodeDocument(text string) (d *document, err error) {
 	case err != nil && strings.Contains(err.Error(), "unknown anchor"): // its name may be a password
 		return nil, errors.New("not valid YAML: a value begins with *, and is neither quoted nor a known alias")
 	case err != nil:
-		return nil, fmt.Errorf("not valid YAML: %w", err)
+		return nil, fmt.Errorf("not valid YAML: %w", servicelog.MaskError(err))
 	}
 	switch err := dec.Decode(&more); {
 	case err == nil:
 		return nil, errors.New("it has more than one YAML document")
 	case !errors.Is(err, io.EOF):
-		return nil, fmt.Errorf("not valid YAML: %w", err)
+		return nil, fmt.Errorf("not valid YAML: %w", servicelog.MaskError(err))
 	}
 	if len(top.Content) != 1 || top.Content[0].Kind != yaml.MappingNode {
 		return nil, errors.New("not a YAML mapping of keys to values")

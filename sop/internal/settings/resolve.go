@@ -12,6 +12,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/etcdrill/etcdrill/internal/servicelog"
 	"github.com/etcdrill/etcdrill/sop/internal/memo"
 )
 
@@ -170,7 +171,7 @@ var entriesOf = memo.Of(parseEntries)
 func parseEntries(content string) (entries []fileEntry, err error) {
 	text, err := yaml.YAMLToJSON([]byte(content))
 	if err != nil {
-		return nil, fmt.Errorf("not valid YAML: %w", err)
+		return nil, fmt.Errorf("not valid YAML: %w", servicelog.MaskError(err))
 	}
 	var top map[string]any
 	dec := json.NewDecoder(bytes.NewReader(text))
