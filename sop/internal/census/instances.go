@@ -97,7 +97,7 @@ func Instances(v view.View) (rows []Instance) {
 
 func instanceRow(v view.View, h view.HostView, i clients.PatroniInstance, otherClusters func() []string) Instance {
 	r := Instance{Host: h.Name, Config: i, File: fileCell(h, i), Process: absent("none")}
-	r.Store = storeCell(v, h, i, otherClusters)
+	r.Store = storeCell(v, r, otherClusters)
 	r.Status, r.Answer = restCell(v, h, i)
 	r.Name = cmp.Or(r.Status.Name, i.Name)
 
@@ -130,15 +130,16 @@ func listsRemoteMembers(i clients.PatroniInstance) bool {
 	return len(i.Etcd.Endpoints) > 0 && !i.Etcd.UseProxies && !slices.ContainsFunc(i.Etcd.Endpoints, view.IsHostLocal)
 }
 
-func storeCell(v view.View, h view.HostView, i clients.PatroniInstance, otherClusters func() []string) Cell {
+func storeCell(v view.View, r Instance, otherClusters func() []string) Cell {
+	i := r.Config
 	endpoints := i.Etcd.Endpoints
 	list := cmp.Or(strings.Join(endpoints, ", "), "DNS discovery")
 	switch {
-	case i.Store == "" || !fileCell(h, i).WasRead():
+	case i.Store == "" || !r.File.WasRead():
 		return notRead("the file is not known")
 	case !i.UsesEtcd():
 		return absent(i.Store)
-	case NamesCluster(v, h.Name, endpoints):
+	case NamesCluster(v, r.Host, endpoints):
 		return present("this etcd")
 	case config.MeetsCluster(endpoints, otherClusters()):
 		return absent("the etcd at " + list)

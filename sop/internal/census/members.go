@@ -50,6 +50,21 @@ func MembersWhere(v view.View, keep func(Member) bool) []Member {
 	return slices.DeleteFunc(Members(v), func(r Member) bool { return !keep(r) })
 }
 
+// MemberOn returns the row of the member on a host, which need not be in the inventory.
+func MemberOn(v view.View, host string) Member {
+	row := MemberOf(v, view.MemberStateOn(v, host))
+	_, row.InInventory = v.Wanted.Host(host)
+	return row
+}
+
+// ServingVoters returns the rows of the voters that answer as themselves.
+func ServingVoters(v view.View) []Member {
+	return MembersWhere(v, func(r Member) bool { return r.IsVoter() && r.Alive })
+}
+
+// IsVoter reports whether the member list has a voter for the row.
+func (r Member) IsVoter() bool { return r.Listed && !r.Member.Learner }
+
 // MemberOf returns the row of one host of the inventory.
 func MemberOf(v view.View, s view.MemberState) Member {
 	return Member{

@@ -60,7 +60,7 @@ func explainFirstStart(f *advice.Finding, v view.View, rows []census.Member) {
 // unlessVoterJoins makes a rebuild the second way, if the quorum lacks only a voter that was added and has
 // never started. That happens to each cluster of one that grows without a learner.
 func unlessVoterJoins(v view.View, f advice.Finding) advice.Finding {
-	missing := census.MembersWhere(v, func(r census.Member) bool { return r.Listed && !r.Member.Learner && !r.Alive })
+	missing := census.MembersWhere(v, func(r census.Member) bool { return r.IsVoter() && !r.Alive })
 	if len(missing) != 1 || missing[0].Member.Started() || len(v.LivingVoters()) == 0 {
 		return f
 	}

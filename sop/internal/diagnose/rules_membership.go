@@ -77,13 +77,13 @@ func leftoverLearners(v view.View) (all []advice.Finding) {
 		m := s.Member
 		f := advice.Finding{Host: s.Host, Message: guard.DescribeMembers([]view.Member{m}) + " was not promoted", Remedy: []advice.Command{remedy.RemoveMember(v, m)}}
 		switch {
-		case v.Alive(m) && guard.HasStandardPeerURL(v, m):
+		case s.Alive && guard.HasStandardPeerURL(v, m):
 			if promote := remedy.AddMember(v, s.Host); predict.Refusal(v, promote) == nil {
 				f.Message, f.Remedy = f.Message+"; if it is not wanted, "+guard.RemoveCommand(v, m).String()+" removes it", []advice.Command{promote}
 			}
 		case s.InInventory && s.Reachable && !s.HasWrongPeerURL(v): // a rule for members brings it back
 			f.Remedy, f.Hint = nil, advice.Say("Bring it back as described above, or run %s", guard.RemoveCommand(v, m))
-		case !v.Alive(m) && !s.Reachable:
+		case !s.Alive && !s.Reachable:
 			f.Message += ", and does not answer"
 			f = unlessRebooting(f, s.Host)
 		}
@@ -106,14 +106,14 @@ func membersNotInInventory(v view.View) (all []advice.Finding) {
 		case hostlocal.InURL(s.Host) && (s.Alive || !v.Linear):
 			f.Cause = "The member has a peer URL on loopback, which does not show where it runs."
 			f.Manual = "The inventory needs the address of its host. Then repairMember corrects the peer URL."
-		case v.Alive(m) && guard.SameHash().Holds(v) != nil: // addMember would refuse, and the repair needs its host
+		case s.Alive && guard.SameHash().Holds(v) != nil: // addMember would refuse, and the repair needs its host
 			f.Manual += " Otherwise add " + s.Host + " to the inventory."
-		case !v.Alive(m) && v.Linear && (!v.Votes().HasQuorum() || slices.ContainsFunc(v.Looks, func(l view.Look) bool { return l.Leader == m.ID })):
+		case !s.Alive && v.Linear && (!v.Votes().HasQuorum() || slices.ContainsFunc(v.Looks, func(l view.Look) bool { return l.Leader == m.ID })):
 			f.Message += ", and does not answer"
 			f.Manual = "It may be part of the quorum that serves. Repair the network between the admin host and " + s.Host + ", and add " + s.Host + " to the inventory."
-		case v.Alive(m) && guard.HasStandardPeerURL(v, m):
+		case s.Alive && guard.HasStandardPeerURL(v, m):
 			f.When, f.Remedy = advice.OnlyIf("this is the newest copy"), []advice.Command{remedy.AddMember(v, s.Host)}
-		case v.Alive(m):
+		case s.Alive:
 			f.Manual = "Add its host to the inventory, with the etcd_peer_port that it uses."
 		case v.Linear && slices.ContainsFunc(census.Members(v), mayHaveMovedMember):
 			f = needsRootFinding(f.Message + ", and does not answer; its host may have a new address")

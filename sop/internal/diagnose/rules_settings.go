@@ -174,7 +174,7 @@ func differingSettings(v view.View) []advice.Finding {
 // hostsAwaitingRestart compares the settings of each running member with those of its next start.
 func hostsAwaitingRestart(v view.View) (hosts []string) {
 	for _, m := range comparableMembers(v) {
-		hasNewCA := view.ReportOn(v, m.Host).Answers() && len(view.UnloadedCAFiles(v, m.Host)) > 0
+		hasNewCA := census.MemberOn(v, m.Host).Report.Answers() && len(view.UnloadedCAFiles(v, m.Host)) > 0
 		if hasNewCA || view.HasUnloadedSettings(v, m.Host) {
 			hosts = append(hosts, m.Host)
 		}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/census"
 	"github.com/etcdrill/etcdrill/sop/internal/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/pgdata"
@@ -55,16 +56,14 @@ func keptSlotsOn(v view.View, h view.HostView, i clients.PatroniInstance) []reco
 }
 
 func findKeptSlots(v view.View) (all []advice.Finding) {
-	for _, h := range v.Hosts {
-		for _, i := range view.PatroniInstances(h) {
-			for _, slot := range keptSlotsOn(v, h, i) {
-				all = append(all, advice.Finding{
-					Host: h.Name,
-					Message: fmt.Sprintf("the replication slot %s of %s is in ignore_slots, and holds WAL on %s "+
-						"until it is used or dropped", slot.Name, i.Scope, h.Name),
-					Hint: advice.Say("To drop it: %s", advice.RunOnHost(h.Name, shell.Join(slot.DropCommand(i)...))),
-				})
-			}
+	for _, r := range census.Instances(v) {
+		for _, slot := range keptSlotsOn(v, view.HostOrZero(v, r.Host), r.Config) {
+			all = append(all, advice.Finding{
+				Host: r.Host,
+				Message: fmt.Sprintf("the replication slot %s of %s is in ignore_slots, and holds WAL on %s "+
+					"until it is used or dropped", slot.Name, r.Config.Scope, r.Host),
+				Hint: advice.Say("To drop it: %s", advice.RunOnHost(r.Host, shell.Join(slot.DropCommand(r.Config)...))),
+			})
 		}
 	}
 	return all

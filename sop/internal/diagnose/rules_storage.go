@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/census"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -56,10 +57,11 @@ func corruptData(v view.View) (all []advice.Finding) {
 	for _, a := range procedure.AlarmsOfKind(v, "CORRUPT") {
 		f := advice.Finding{Host: procedure.HostOfID(v, a.Member), Message: "alarm CORRUPT is raised for member " + view.ID(a.Member) + " (corrupt cluster)"}
 		r, stays := errors.AsType[*plan.Refusal](procedure.AlarmCause(v, a))
-		switch m, listed := v.ByID(a.Member); {
+		isAlarmedAndAlive := func(row census.Member) bool { return row.Member.ID == a.Member && row.Alive }
+		switch {
 		case !stays:
 			f.Message, f.Remedy = f.Message+", and its cause is gone", []advice.Command{advice.Run(advice.TargetAlarmDisarm)}
-		case listed && v.Alive(m):
+		case slices.ContainsFunc(census.Members(v), isAlarmedAndAlive):
 			found, hint := procedure.DescribeHashes(v, f.Host)
 			f.Message, f.Hint = f.Message+"; "+found, hint
 		default:
@@ -83,7 +85,8 @@ func noSpace(v view.View) []advice.Finding {
 		return []advice.Finding{f}
 	}
 	f.Host, f.Message = r.Host, fmt.Sprintf("%s: on %s %s", f.Message, r.Host, r.Found)
-	if procedure.QuotaOfMember(v, v.LookAt(r.Host)) == 0 {
+	report := census.MemberOn(v, r.Host).Report
+	if procedure.QuotaOfMember(v, report) == 0 {
 		f.Manual, f.Remedy = "Only root can read its quota.", []advice.Command{advice.StatusAsRoot()}
 		return []advice.Finding{f}
 	}
@@ -107,7 +110,7 @@ func noSpace(v view.View) []advice.Finding {
 	case n == 0 && procedure.InventoryQuotaFits(v):
 		f.Remedy = []advice.Command{step.RollOutSettings(v), disarm} // status says why it would be refused
 	case n == 0:
-		f.Manual = procedure.LiveKeysAdvice(v, v.LookAt(r.Host))
+		f.Manual = procedure.LiveKeysAdvice(v, report)
 	case f.Remedy[n-1].Calls(advice.TargetDefrag):
 		f.Remedy = append(f.Remedy, disarm)
 	}
@@ -119,7 +122,7 @@ func nearlyFull(v view.View) []advice.Finding {
 	if r == nil || len(procedure.AlarmsOfKind(v, "NOSPACE")) > 0 {
 		return nil
 	}
-	l := v.LookAt(r.Host)
+	l := census.MemberOn(v, r.Host).Report
 	f := advice.Finding{Host: r.Host, Message: fmt.Sprintf("the database on %s takes %s of its quota of %s", r.Host, textfmt.Bytes(l.DBSize), textfmt.Bytes(procedure.QuotaOfMember(v, l)))}
 	if procedure.InventoryQuotaFits(v) {
 		f.Remedy = []advice.Command{step.RollOutSettings(v)}

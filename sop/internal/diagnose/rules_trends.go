@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/census"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/etcdclient"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -57,13 +58,13 @@ func trendRules() []Rule {
 // totals since the member's start, so a rate is an average over at least a whole window.
 func findingsOfMetrics(describe func(h etcdclient.Health, uptime time.Duration) string) func(view.View) []advice.Finding {
 	return func(v view.View) (all []advice.Finding) {
-		for _, m := range v.LivingVoters() {
-			h := view.HealthIn(v.LookOf(m.ID))
+		for _, r := range census.ServingVoters(v) {
+			h := view.HealthIn(r.Report)
 			if h == nil || h.Started.IsZero() {
 				continue
 			}
 			if text := describe(*h, v.Taken.Sub(h.Started).Round(time.Minute)); text != "" {
-				all = append(all, advice.Finding{Host: v.HostOf(m), Message: "the member on " + v.HostOf(m) + " " + text})
+				all = append(all, advice.Finding{Host: r.Host, Message: "the member on " + r.Host + " " + text})
 			}
 		}
 		return all
@@ -105,20 +106,25 @@ func slowDisks(v view.View) []string {
 		}
 	}
 	all := engine.SlowDiskWarnings(measured)
-	for _, m := range v.LivingVoters() {
-		if h := view.HealthIn(v.LookOf(m.ID)); h != nil && h.Commit > slowCommit {
-			all = append(all, fmt.Sprintf("slow disk on %s: the 99th percentile of database commits is above %v", v.HostOf(m), h.Commit))
+	for _, r := range census.ServingVoters(v) {
+		if h := view.HealthIn(r.Report); h != nil && h.Commit > slowCommit {
+			all = append(all, fmt.Sprintf("slow disk on %s: the 99th percentile of database commits is above %v", r.Host, h.Commit))
 		}
 	}
 	return all
 }
 
 func slowPeerLinks(v view.View) (all []string) {
-	for _, from := range v.LivingVoters() {
-		h := view.HealthIn(v.LookOf(from.ID))
-		for _, to := range v.Voters() {
-			if h != nil && h.RoundTrips[to.ID] > slowRoundTrip {
-				all = append(all, fmt.Sprintf("the 99th percentile of round trips from %s to %s is above %v", v.HostOf(from), v.HostOf(to), h.RoundTrips[to.ID]))
+	voters := census.MembersWhere(v, census.Member.IsVoter)
+	for _, from := range voters {
+		h := view.HealthIn(from.Report)
+		if h == nil || !from.Alive {
+			continue
+		}
+		for _, to := range voters {
+			if roundTrip := h.RoundTrips[to.Member.ID]; roundTrip > slowRoundTrip {
+				all = append(all, fmt.Sprintf("the 99th percentile of round trips from %s to %s is above %v",
+					from.Host, to.Host, roundTrip))
 			}
 		}
 	}
@@ -126,9 +132,9 @@ func slowPeerLinks(v view.View) (all []string) {
 }
 
 func fragmentedDatabases(v view.View) (all []string) {
-	for _, m := range v.LivingVoters() {
-		if l := v.LookOf(m.ID); l.DBUsed > fragmentedFrom && l.DBUsed < l.DBSize/2 {
-			all = append(all, fmt.Sprintf("the database on %s uses %s of its %s; defrag frees the rest", v.HostOf(m), textfmt.Bytes(l.DBUsed), textfmt.Bytes(l.DBSize)))
+	for _, r := range census.ServingVoters(v) {
+		if l := r.Report; l.DBUsed > fragmentedFrom && l.DBUsed < l.DBSize/2 {
+			all = append(all, fmt.Sprintf("the database on %s uses %s of its %s; defrag frees the rest", r.Host, textfmt.Bytes(l.DBUsed), textfmt.Bytes(l.DBSize)))
 		}
 	}
 	return all
@@ -147,7 +153,7 @@ func uncompactedHistory(v view.View) []string {
 		if retention := m.Values["auto-compaction-retention"]; strings.Trim(retention, "0hms") != "" {
 			return nil
 		}
-		l := v.LookAt(m.Host)
+		l := census.MemberOn(v, m.Host).Report
 		quota := procedure.QuotaOfMember(v, l)
 		grows = grows || l.Revision-l.Compacted > longHistory || l.Compacted <= 0 && quota > 0 && l.DBUsed > quota/2
 	}

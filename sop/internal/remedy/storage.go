@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/census"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -17,8 +18,8 @@ import (
 func Shrink(v view.View, keep int64, share float64) (remedy []advice.Command, loses string) {
 	var compacted int64
 	fits := true
-	for _, m := range v.LivingVoters() {
-		l := v.LookOf(m.ID)
+	for _, r := range census.ServingVoters(v) {
+		l := r.Report
 		quota := procedure.QuotaOfMember(v, l)
 		compacted, fits = max(compacted, l.Compacted), fits && (quota == 0 || float64(l.DBUsed) <= share*float64(quota))
 	}
@@ -40,7 +41,7 @@ func Shrink(v view.View, keep int64, share float64) (remedy []advice.Command, lo
 // RaiseOwnQuota is for a member whose quota is too small, while its file or another voter has one that
 // fits. The data is not the cause then. It returns no commands otherwise.
 func RaiseOwnQuota(v view.View, name string) (manual string, restart []advice.Command) {
-	l := v.LookAt(name)
+	l := census.MemberOn(v, name).Report
 	fits := func(quota int64) bool {
 		return quota > procedure.QuotaOfMember(v, l) && !guard.IsNearQuota(l.DBSize, quota)
 	}
@@ -48,10 +49,10 @@ func RaiseOwnQuota(v view.View, name string) (manual string, restart []advice.Co
 	if in := view.InstallationOn(v, name); in.Problem == nil && fits(plan.QuotaIn(in.Next.Values)) {
 		return "", restart
 	}
-	for _, m := range v.LivingVoters() {
-		if quota := procedure.QuotaOfMember(v, v.LookOf(m.ID)); fits(quota) {
+	for _, r := range census.ServingVoters(v) {
+		if quota := procedure.QuotaOfMember(v, r.Report); fits(quota) {
 			return fmt.Sprintf("Set %s to %d in %s on %s, as on %s.",
-				plan.QuotaSetting, quota, health.SettingFile(v, name, plan.QuotaSetting), name, v.HostOf(m)), restart
+				plan.QuotaSetting, quota, health.SettingFile(v, name, plan.QuotaSetting), name, r.Host), restart
 		}
 	}
 	return "", nil

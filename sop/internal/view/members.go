@@ -65,9 +65,11 @@ func (v View) HostOf(m Member) string {
 	if len(m.PeerURLs) == 0 {
 		return ""
 	}
-	for _, l := range answersOf(v, m) {
-		if l.Host != "" && IsHostLocal(m.PeerURLs[0]) {
-			return l.Host
+	if IsHostLocal(m.PeerURLs[0]) {
+		for _, l := range answersOf(v, m) {
+			if l.Host != "" {
+				return l.Host
+			}
 		}
 	}
 	return HostOfURL(m.PeerURLs[0])
