@@ -234,6 +234,8 @@ type Caller = advice.Caller
 //
 //	Text() string
 //	    Text formats the report for the terminal.
+//	TextFor(c Caller) string
+//	    TextFor is Text with commands that a caller can paste.
 type AlarmReport = procedure.AlarmReport
 
 // An AlarmStatus is one alarm in an AlarmReport.

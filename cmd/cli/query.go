@@ -27,17 +27,15 @@ func (p Program) query(ctx context.Context, c command.Call, scope sop.Scope, sho
 
 func everything() sop.Scope { return sop.Scope{AllHosts: true, Hash: true, Disks: true} }
 
-// print writes a report as text, or as JSON with -json.
-func (s *session) print(report interface{ Text() string }) error {
-	if s.call.Bool("json") {
-		return s.printJSON(report)
-	}
-	_, err := fmt.Fprint(s.Stdout, report.Text())
-	return err
-}
-
 func (p Program) alarmList(ctx context.Context, c command.Call) error {
-	return p.query(ctx, c, everything(), func(s *session, v sop.View) error { return s.print(sop.AlarmsOf(s.site.Investigate(ctx, v))) })
+	return p.query(ctx, c, everything(), func(s *session, v sop.View) error {
+		alarms := sop.AlarmsOf(s.site.Investigate(ctx, v))
+		if c.Bool("json") {
+			return s.printJSON(alarms)
+		}
+		_, err := fmt.Fprint(s.Stdout, alarms.TextFor(s.caller()))
+		return err
+	})
 }
 
 func (p Program) clientEnv(ctx context.Context, c command.Call) error {

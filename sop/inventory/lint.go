@@ -698,7 +698,9 @@ func (l *linter) binary(resolved map[string]values) {
 		case from != "" && sum == "":
 			l.add(x.at("etcd_binary_from"), Fault, "etcd_binary_from needs etcd_binary_sha256", "compute it with: sha256sum "+from)
 		case from != "" && x.text("etcd_version", "") == "":
-			l.add(x.at("etcd_binary_from"), Note, "without etcd_version, etcd_binary_from is used only by upgrade and on hosts that have no etcd", "set etcd_version to replace another version")
+			l.add(x.at("etcd_binary_from"), Note,
+				"without etcd_version, etcd_binary_from is used only by upgrade and on hosts that have no etcd",
+				"set etcd_version to replace another version")
 		case from == "" && sum != "":
 			l.add(x.at("etcd_binary_sha256"), Warning, "etcd_binary_sha256 has no effect without etcd_binary_from", "name the file")
 		default:

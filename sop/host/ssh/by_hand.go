@@ -14,7 +14,8 @@ func (s Spec) ByHand(command string) string {
 	if !strings.HasPrefix(s.Addr, "-") {
 		args = slices.Delete(args, len(args)-2, len(args)-1) // "--" is not needed
 	}
-	if strings.HasPrefix(command, "vi ") { // an editor needs a terminal
+	opensEditor := strings.HasPrefix(command, "vi ") || strings.Contains(command, " edit-config")
+	if opensEditor { // it needs a terminal
 		args = slices.Insert(args, 0, "-t")
 	}
 	if s.Become {

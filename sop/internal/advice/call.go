@@ -80,6 +80,12 @@ func (a Command) WithValue(name flagName, value string) Command {
 	return a
 }
 
+// ForGroup makes a call act on another etcd group of the same inventory.
+func (a Command) ForGroup(name string) Command {
+	a.Group = name
+	return a
+}
+
 // IsCall reports whether the command runs a target of etcdrill, and is not a shell command or a copy.
 func (a Command) IsCall() bool { return a.Target != "" }
 

@@ -34,6 +34,7 @@ type Command struct {
 	flags     []callFlag
 	WaiversOf []string // safeguards
 	reason    string   // for the waivers
+	Group     string   // of the inventory; empty for the one that the caller has selected
 
 	Host, Shell string
 	OnSomeHosts bool        // Shell is for the hosts that the text around it names

@@ -31,7 +31,7 @@ func decodeKey(content string) (crypto.Signer, error) {
 			return nil, errors.New("it contains no private key (-----BEGIN PRIVATE KEY-----)")
 		}
 		if block.Type == "ENCRYPTED PRIVATE KEY" || strings.Contains(block.Headers["Proc-Type"], "ENCRYPTED") {
-			return nil, errors.New("the key is encrypted, and etcdrill does not ask for a passphrase; decrypt it for this run: openssl pkey -in KEY -out PLAIN")
+			return nil, errors.New("the key is encrypted, and etcdrill does not ask for a passphrase; decrypt it for this run with openssl pkey")
 		}
 		var key any
 		var err error
@@ -46,7 +46,7 @@ func decodeKey(content string) (crypto.Signer, error) {
 			continue // such as EC PARAMETERS
 		}
 		if err != nil {
-			return nil, errors.New("the key is damaged or of an unknown type; check it with: openssl pkey -noout -check -in KEY")
+			return nil, errors.New("the key is damaged or of an unknown type")
 		}
 		signer, ok := key.(crypto.Signer)
 		if !ok {

@@ -3,12 +3,15 @@ package diagnose_test
 import (
 	"fmt"
 	"maps"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
@@ -230,4 +233,53 @@ func TestRowThatNoRuleExplainsIsAFinding(t *testing.T) {
 		require.Contains(t, found[0].Evidence[0], "etcd on "+fake.Hosts[1]+": process: etcd.service is inactive")
 		require.NotContains(t, dueIDs(v), "member-inconsistent", "another rule explains it")
 	})
+}
+
+// Each of these functions goes by one label: a URL or an ID. A row joins all the evidence.
+func TestRulesDoNotMatchMembersThemselves(t *testing.T) {
+	matching := regexp.MustCompile(`\bv\.(At|ByID|HostOf|LookAt|LookOf|Alive)\(|view\.(ReportOn|MemberBy\w+|MemberResidingOn)\(`)
+	files, err := filepath.Glob("rules_*.go")
+	require.NoError(t, err)
+	require.NotEmpty(t, files)
+	for _, file := range files {
+		source, err := os.ReadFile(file)
+		require.NoError(t, err)
+		if !strings.HasSuffix(file, "_test.go") {
+			assert.Empty(t, matching.FindAllString(string(source), -1), "%s: read the row of package census", file)
+		}
+	}
+}
+
+func TestEmptyClustersAreNotRebuiltBesideAnUnreadHost(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.World.TracksData = true
+		g.UpWith()
+		g.StopEtcd(fake.Hosts[:3]...)
+		require.NoError(t, os.RemoveAll(g.Operator().Site.State))
+		for _, name := range fake.Hosts[:3] {
+			g.OnHost(name, host.Delete{Path: config.DefaultDataDir})
+			g.World.Machines[name].StartsWithDefaults = true
+			g.OnHost(name, host.Systemctl{Verb: host.Start, Unit: config.UnitName})
+		}
+		g.Settle()
+		require.Contains(t, report.ReportOf(g.Examine()).Text(), "createCluster")
+
+		g.World.Machines[fake.Hosts[2]].PowerOff()
+		text := report.ReportOf(g.Examine()).Text()
+		require.Contains(t, text, "same IDs")
+		require.NotContains(t, text, "createCluster")
+	})
+}
+
+func TestParsersErrorIsMasked(t *testing.T) {
+	for _, line := range []string{"discovery-password: *hunter2", "discovery-password: !!int hunter2"} {
+		fake.InFakeTime(t, 3, func(g *fake.Rig) {
+			g.UpWith()
+			h, file := fake.Hosts[2], config.Pigsty().Conf
+			g.PutFile(h, file, g.FileOn(h, file)+line+"\n")
+			text := report.ReportOf(g.Examine()).Text()
+			require.Contains(t, text, "YAML")
+			require.NotContains(t, text, "hunter2")
+		})
+	}
 }

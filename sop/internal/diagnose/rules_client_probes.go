@@ -13,6 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/probe"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/show"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/patroni"
@@ -82,8 +83,7 @@ func (r clientResults) isLockedOut(v view.View) bool {
 // unchecked returns the probes that were not made although their member serves.
 func (r clientResults) unchecked(v view.View) clientResults {
 	return slices.DeleteFunc(r.with(probe.NotChecked), func(p view.ClientProbe) bool {
-		m, _ := v.At(p.MemberHost)
-		return !v.Linear || !v.Alive(m)
+		return !v.Linear || !census.MemberOn(v, p.MemberHost).Alive
 	})
 }
 
@@ -112,10 +112,18 @@ func clientsRejected(v view.View) (all []advice.Finding) {
 			cause, manual := explainRejection(v, rejected[0])
 			f := rejected.finding("cannot use etcd on", manual)
 			f.Cause = "The request fails at " + string(rejected[0].Stage) + ": " + cause + "."
+			if p := rejected[0]; isPatroniWithoutV2(p) {
+				f.Hint = advice.Say("To leave it, ").Join(show.PatroniWithFile(v, p.Host, p.File).MoveToV3()).Add(".")
+			}
 			all = append(all, f)
 		}
 	}
 	return all
+}
+
+// isPatroniWithoutV2 reports whether a rejected Patroni lacks only the v2 API.
+func isPatroniWithoutV2(p view.ClientProbe) bool {
+	return p.Kind == clients.Patroni && p.API == probe.V2 && p.Stage == probe.StageAPI
 }
 
 // explainRejection says what the stage of a failed probe means, and names its files and settings.
@@ -144,8 +152,8 @@ func explainRejection(v view.View, p view.ClientProbe) (cause, manual string) {
 		return "the member does not accept it", "Correct " + names.User + " and " + names.Password + in + ", or create that user."
 	case p.Stage == probe.StagePermission:
 		return "the client's user may not read its keys", "Give the role of " + names.User + in + " access to those keys."
-	case p.API == probe.V2 && p.Kind == clients.Patroni:
-		return "the client uses the v2 API", "etcd 3.6 and later have no v2 API. To leave it, " + advice.MoveToV3 + "."
+	case isPatroniWithoutV2(p):
+		return "the client uses the v2 API", "etcd 3.6 and later have no v2 API."
 	case p.API == probe.V2:
 		return "the client uses the v2 API", "Install vip-manager 2 or newer, which uses etcd's v3 API. " +
 			"If Patroni still uses v2, move both together: docs/tasks/patroni-v3-api.md."

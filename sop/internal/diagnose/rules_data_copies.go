@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/census"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -49,7 +50,7 @@ func splitBrainFinding(v view.View) advice.Finding {
 func explainSharedID(f *advice.Finding, v view.View, hosts []string) {
 	f.Message = strings.Join(hosts, ", ") + " are separate clusters with the same IDs (split brain)"
 	f.Cause = advice.UnknownCauseWith("a host or its data directory may have been cloned")
-	if view.ReportOn(v, hosts[0]).MemberID == view.DefaultIdentity().Member {
+	if census.MemberOn(v, hosts[0]).Owner.Member == view.DefaultIdentity().Member {
 		f.Cause = "Each was first started with etcd's defaults, as a package does, and has ignored initial-cluster since."
 	}
 	isUnread := func(h inventory.Host) bool { return !view.HostOrZero(v, h.Name).Reachable() }
@@ -86,15 +87,16 @@ const rolledBackID = "data-rolled-back"
 
 // abandonedData reports a loss of which this admin host has no record.
 func abandonedData(v view.View) []advice.Finding {
-	var places []string
+	var places []plan.Note
 	for _, c := range view.AbandonedCopies(v) {
-		places = append(places, strings.TrimSuffix(c.Path, view.BackendPath("/"))+" on "+c.Host)
+		dir := strings.TrimSuffix(c.Path, view.BackendPath("/"))
+		places = append(places, plan.Note{Host: c.Host, Text: dir + " on " + c.Host})
 	}
 	if len(places) == 0 {
 		return nil
 	}
 	return []advice.Finding{{
-		Message: "the cluster lacks writes that its members have left in " + strings.Join(plan.OncePerNote(places, plan.HostNames(v)), "; "),
+		Message: "the cluster lacks writes that its members have left in " + strings.Join(plan.MergeNotes(places), "; "),
 		Cause: "The members have started in other directories, without that data. A playbook does that if it runs " +
 			"after the data directory was changed in the inventory, and before the data has moved.",
 		Manual: "Do not delete those directories: they may have the only copy of these writes. " +

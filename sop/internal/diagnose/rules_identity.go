@@ -169,13 +169,15 @@ func failedJoin(v view.View, s view.MemberState) advice.Finding {
 // changedAddresses is about a majority that has other peer URLs in its data than it is configured for.
 func changedAddresses(v view.View) advice.Finding {
 	var old []string
+	repairs := advice.Say("After each change, repair that member:")
 	for _, c := range health.MovedMembers(v) {
 		old = append(old, c.ValueIn(health.InData))
+		repairs = repairs.Add(" %s", advice.RepairMember(c.Host))
 	}
 	rebuild := remedy.RebuildCluster(v)
 	return advice.Finding{Message: "no quorum: the members' data has other peer URLs than their configurations: " + strings.Join(old, ", "),
 		Manual: "If you can, go back to those URLs. Then change one member at a time in the inventory.",
-		Hint:   advice.Say("After each change, run %s", advice.RepairMember("HOST")),
+		Hint:   repairs,
 		When:   advice.OnlyIf("the old URLs cannot be used again, and no etcd runs at them"), Remedy: rebuild.Remedy, Loses: rebuild.Loses}
 }
 

@@ -46,12 +46,12 @@ func unknownClients(v view.View) (all []advice.Finding) {
 // DataDirDiffers finds the conflicts between the inventory and a host that affect where the data is.
 func DataDirDiffers(v view.View) []advice.Finding {
 	pending := notRolledOut(v, varname.Data, varname.WALDir)
-	var dangers []string
+	var dangers []plan.Note
 	for _, u := range view.UnmovedData(v) {
-		dangers = append(dangers, u.Text+"; "+u.Fix)
+		dangers = append(dangers, plan.Note{Host: u.Host, Text: plan.FormatText(v, u.WithFix())})
 	}
 	for i := range pending {
-		parts := append([]string{pending[i].Message}, plan.OncePerNote(dangers, plan.HostNames(v))...)
+		parts := append([]string{pending[i].Message}, plan.MergeNotes(dangers)...)
 		pending[i].Message = strings.Join(parts, "; ")
 	}
 	return append(pending, contradictionFindings(v, true)...)

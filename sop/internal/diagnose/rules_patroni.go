@@ -8,10 +8,12 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/census"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/remedy"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/show"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/patroni"
@@ -92,15 +94,18 @@ func clustersWithoutLeader(v view.View) (all []advice.Finding) {
 		if !isLeaderless || isLeftPaused {
 			continue
 		}
-		f := advice.Finding{Message: "PostgreSQL cluster " + p.Name + " has no leader",
-			Manual: "If a failover is in progress, wait for it. Otherwise see patronictl list, and Patroni's logs."}
+		list := show.PatroniOn(v, p.Hosts...).Ctl("list")
+		f := advice.Finding{
+			Message: "PostgreSQL cluster " + p.Name + " has no leader",
+			Hint:    advice.Say("If a failover is in progress, wait for it. Otherwise see Patroni's logs, and: %s", list),
+		}
 		if f.Evidence = clientWarnings(v, p.Hosts); f.Evidence != nil {
 			f.Cause = advice.UnknownCauseWith("what Patroni has logged may show it")
 		}
 		if isPaused {
 			f.Message += ", and is paused"
-			f.Manual = "Before you resume, start Patroni on the primary's host, and its PostgreSQL with patronictl restart. " +
-				"Otherwise a replica is promoted, whatever it lacks."
+			f.Hint = advice.Say("Before you resume, start Patroni on the primary's host, and have it restart its "+
+				"PostgreSQL. Otherwise a replica is promoted, whatever it lacks. To see the instances: %s", list)
 		}
 		all = append(all, f)
 	}
@@ -144,7 +149,11 @@ func unexplainedPostgresProblems(v view.View, known []Diagnosed) (all []advice.F
 		return nil
 	}
 	for _, problem := range step.PostgresProblems(v) {
-		all = append(all, advice.Finding{Message: problem.Text, Manual: "See patronictl list, and the logs of Patroni and vip-manager."})
+		list := show.PatroniOn(v, health.PostgresState(v, problem.Cluster).Hosts...).Ctl("list")
+		all = append(all, advice.Finding{
+			Message: problem.Text,
+			Hint:    advice.Say("See the logs of Patroni and vip-manager, and: %s", list),
+		})
 	}
 	return all
 }

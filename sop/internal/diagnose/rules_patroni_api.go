@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/census"
+	"github.com/etcdrill/etcdrill/sop/internal/show"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -14,15 +16,17 @@ import (
 // others etcd3. A stopped instance counts, because its next start is what does the harm.
 func clustersWithBothAPIs(v view.View) (all []advice.Finding) {
 	onV2, onV3 := map[string][]string{}, map[string][]string{} // hosts, by the prefix of their keys
-	for _, h := range v.Hosts {
-		for _, i := range view.PatroniInstances(h) {
-			switch {
-			case i.Unreadable != nil || i.Prefix == "":
-			case i.Store == "etcd":
-				onV2[i.Prefix] = append(onV2[i.Prefix], h.Name)
-			case i.Store == "etcd3":
-				onV3[i.Prefix] = append(onV3[i.Prefix], h.Name)
+	firstOnV2 := map[string]show.Patroni{}
+	for _, r := range census.Instances(v) {
+		switch i := r.Config; {
+		case i.Unreadable != nil || i.Prefix == "":
+		case i.Store == "etcd":
+			if onV2[i.Prefix] == nil {
+				firstOnV2[i.Prefix] = show.Patroni{Host: r.Host, Config: i}
 			}
+			onV2[i.Prefix] = append(onV2[i.Prefix], r.Host)
+		case i.Store == "etcd3":
+			onV3[i.Prefix] = append(onV3[i.Prefix], r.Host)
 		}
 	}
 	for _, prefix := range slices.Sorted(maps.Keys(onV2)) {
@@ -34,7 +38,8 @@ func clustersWithBothAPIs(v view.View) (all []advice.Finding) {
 				prefix, strings.Join(onV2[prefix], ", "), strings.Join(onV3[prefix], ", ")),
 			Cause: "The two APIs have separate keys, so each side can elect a primary of its own.",
 			Manual: "Do not restart a Patroni that is not paused. If both sides have a primary, stop the writes to one. " +
-				"If no Patroni was restarted since the edit, undo it. To move to v3, " + advice.MoveToV3 + ".",
+				"If no Patroni was restarted since the edit, undo it.",
+			Hint: advice.Say("To move to v3, ").Join(firstOnV2[prefix].MoveToV3()).Add("."),
 		})
 	}
 	return all

@@ -26,7 +26,9 @@ func TestStatusFailsWhileAPostgresClusterUsesBothAPIs(t *testing.T) {
 		found := mixed()
 		require.Len(g.T, found, 1)
 		require.Contains(g.T, found[0].Message, "v2 on "+fake.PgHosts[0]+", and v3 on "+fake.PgHosts[1])
-		require.Contains(g.T, found[0].Manual, "patronictl pause")
+		pause := found[0].Hint.Commands()[0]
+		require.Equal(g.T, fake.PgHosts[0], pause.Host)
+		require.Regexp(g.T, "^patronictl -c "+config.PatroniPath+` pause \S+ --wait$`, pause.Shell)
 
 		g.World.Machines[fake.PgHosts[1]].Replace(config.PatroniPath, "etcd3:", "etcd:")
 		require.Empty(g.T, mixed())

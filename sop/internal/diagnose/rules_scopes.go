@@ -3,7 +3,6 @@ package diagnose
 import (
 	"cmp"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/remedy"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
+	"github.com/etcdrill/etcdrill/sop/internal/show"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -109,11 +109,7 @@ func adviseRemoveKeys(f *advice.Finding, scope view.PatroniScope, first view.Sco
 	f.Loses = "the dynamic configuration, the history and the permanent slots under " + scope.Prefix + ". If database " +
 		scope.Initialize + " is still needed, " + takesOver + " takes its place and its clients, without its rows, and " +
 		"Patroni refuses to start the old one"
-	remove := []string{"patronictl", "-c", cmp.Or(first.Config.Dir, first.Config.Path), "remove", first.Config.Scope}
-	if scope.Prefix != first.Config.ScopePrefix {
-		remove = append(remove, "--group", path.Base(scope.Prefix))
-	}
-	f.Remedy = []advice.Command{advice.RunOnHost(first.Host, shell.Join(remove...))}
+	f.Remedy = []advice.Command{show.Patroni{Host: first.Host, Config: first.Config}.Ctl("remove")}
 	if first.Config.Unit != "" {
 		f.Remedy = append(f.Remedy, advice.RunOnHost(first.Host, shell.Join("systemctl", "start", first.Config.Unit)))
 	}

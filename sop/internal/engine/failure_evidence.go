@@ -7,9 +7,12 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/servicelog"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/service"
+	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -26,7 +29,8 @@ func (r *run) withMemberLog(ctx context.Context, v view.View, name string, faile
 		return fmt.Errorf("%w; etcd has logged: %s", failed, lines)
 	}
 	if exits {
-		return fmt.Errorf("%w; no error was found in its log (journalctl -u %s)", failed, falling.Unit)
+		log := advice.RunOnHost(name, shell.Join("journalctl", "-u", falling.Unit))
+		return fmt.Errorf("%w; no error was found in its log:%s", failed, plan.CommandLine(v, log))
 	}
 	return failed
 }

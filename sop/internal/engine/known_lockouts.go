@@ -6,9 +6,11 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/certs"
+	"github.com/etcdrill/etcdrill/sop/internal/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/probe"
+	"github.com/etcdrill/etcdrill/sop/internal/show"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -35,13 +37,17 @@ func withKnownLockouts(p plan.Procedure, pl plan.Plan, v view.View) plan.Plan {
 				continue
 			}
 			if dropsV2 && a.Request.API == probe.V2 {
-				refusals = append(refusals, &plan.Refusal{
+				patroni := show.PatroniOn(v, h.Name)
+				if c.Kind == clients.Patroni {
+					patroni = show.PatroniWithFile(v, h.Name, c.Path)
+				}
+				refusals = append(refusals, plan.RefusalSpec{
 					Host: h.Name,
 					Found: fmt.Sprintf("the client with %s uses the v2 API, which etcd %s does not have",
 						c.Path, target.Target()),
 					Needed: "clients that use the v3 API",
-					Hint:   "keep enable-v2 until every client uses v3: " + advice.MoveToV3,
-				})
+					Hint:   advice.Say("keep enable-v2 until every client uses v3: ").Join(patroni.MoveToV3()),
+				}.Build())
 			}
 			name := commonName(h, a.Request.Cert)
 			sendsNameToGateway := a.Request.API == probe.Gateway && name != ""

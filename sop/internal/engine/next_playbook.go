@@ -32,10 +32,10 @@ func withSharedCerts(pl plan.Plan, v view.View) plan.Plan {
 	isRenewed := slices.ContainsFunc(naming.Steps, func(s plan.Step) bool { return s.Host == first })
 	becomesFirst := first != v.Wanted.Hosts[0].Name
 	if !isRenewed && (at >= 0 || becomesFirst) {
-		pl = withDangers(pl, view.CertWithoutNames(v, first, step.UnnamedMembers(v, first, hosts)))
+		pl = withDangers(pl, v, view.CertWithoutNames(v, first, step.UnnamedMembers(v, first, hosts)))
 	}
 	if becomesFirst {
-		pl = withDangers(pl, view.MissingCAKey(v, first))
+		pl = withDangers(pl, v, view.MissingCAKey(v, first))
 	}
 	return pl
 }
@@ -82,12 +82,12 @@ func withBinaryWarnings(p plan.Procedure, pl plan.Plan, v view.View) plan.Plan {
 			dangers = append(dangers, view.UndoneBinary(v, s.Host, version)...)
 		}
 	}
-	return withDangers(pl, dangers)
+	return withDangers(pl, v, dangers)
 }
 
-func withDangers(pl plan.Plan, dangers []view.UndoneValue) plan.Plan {
+func withDangers(pl plan.Plan, v view.View, dangers []view.UndoneValue) plan.Plan {
 	for _, d := range dangers {
-		plan.WarnOfFollowUp(&pl, d.Text+"; "+d.Fix)
+		plan.WarnOfFollowUp(&pl, plan.FormatText(v, d.WithFix()))
 	}
 	return pl
 }

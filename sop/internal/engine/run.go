@@ -141,8 +141,8 @@ func (r *run) checkReviewed() error {
 
 func (r *run) warnOfPlan(warnings []string) error {
 	hosts := plan.HostNames(r.view)
-	followUps := plan.OncePerNote(plan.FollowUpWarnings(r.plan), hosts)
-	for _, w := range plan.OncePerNote(warnings, hosts) {
+	followUps := plan.MergeTexts(plan.FollowUpWarnings(r.plan), hosts)
+	for _, w := range plan.MergeTexts(warnings, hosts) {
 		isFollowUp := !r.plan.Empty() && slices.Contains(followUps, w)
 		if err := r.record(journal.Record{State: journal.Warned, Detail: w, FollowUp: isFollowUp}); err != nil {
 			return err

@@ -220,13 +220,14 @@ func NotManagedByKubeadm() plan.Safeguard {
 	return plan.SafeguardSpec{Name: safeguard.NoKubeadm, Show: show.OnHost("ls " + view.KubeadmManifest),
 		Holds: func(v view.View) error {
 			refuse := func(name, found string) error {
-				return &plan.Refusal{
+				return plan.RefusalSpec{
 					Host:   name,
 					Found:  "etcd on this host is managed by kubeadm: " + found,
 					Needed: "an etcd that runs as a systemd service",
-					Hint: "to add a member: kubeadm join --control-plane; to remove one, on its host: kubeadm reset; " +
-						"to remove one that is down: etcdctl member remove ID. status and snapshot work with kubeadm",
-				}
+					Hint: advice.Say("add a member with kubeadm join, and remove one with kubeadm reset. "+
+						"Remove one that is down with etcdctl, by its ID in: %s. status and snapshot work with kubeadm",
+						advice.Etcdctl("member", "list")),
+				}.Build()
 			}
 			var hidden error
 			for _, h := range v.Hosts {

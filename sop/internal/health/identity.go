@@ -45,13 +45,13 @@ type claim struct {
 // A Comparison is what each source says about one property of the member on a host.
 type Comparison struct {
 	Property Property
-	host     string
+	Host     string
 	claims   []claim
 }
 
 // Compare collects what the sources say about a property.
 func Compare(v view.View, s view.MemberState, p Property) Comparison {
-	c := Comparison{Property: p, host: s.Host}
+	c := Comparison{Property: p, Host: s.Host}
 	switch p {
 	case ClusterID:
 		c.claims = []claim{{source: InData, value: idText(s.Owner.Cluster), wrong: s.Data == view.DataForeign},
@@ -106,7 +106,7 @@ func (c Comparison) String() string {
 	for i, value := range values {
 		values[i] = value + " in " + strings.Join(places[value], " and ")
 	}
-	return fmt.Sprintf("%s of %s: %s", c.Property, c.host, strings.Join(values, "; "))
+	return fmt.Sprintf("%s of %s: %s", c.Property, c.Host, strings.Join(values, "; "))
 }
 
 func idText(id uint64) string {

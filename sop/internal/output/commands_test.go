@@ -41,7 +41,7 @@ var foreignValue = regexp.MustCompile(`\b(?:DATA|DIR|UNIT|PID|INVENTORY|COMPACTE
 var wordInCapitals = regexp.MustCompile(` (?:HOST|FILE|NAME|ID|CA|CERT|KEY)(?:$|[ ;/])`)
 
 // hostProgram matches a shell command that makes sense only on a host of the cluster.
-var hostProgram = regexp.MustCompile(`(?:^|; )(?:systemctl|journalctl|ss|kill|findmnt|namei|timedatectl|ip)\b`)
+var hostProgram = regexp.MustCompile(`(?:^|; )(?:systemctl|journalctl|ss|kill|findmnt|namei|timedatectl|ip|patronictl)\b`)
 
 // hostFile matches a file that only the hosts of unusualLayout have.
 var hostFile = regexp.MustCompile(`/(?:srv|etc)/kv\b`)
@@ -49,6 +49,10 @@ var hostFile = regexp.MustCompile(`/(?:srv|etc)/kv\b`)
 // commandInProse matches a command, but not the mere name of a target or a program.
 var commandInProse = regexp.MustCompile(`\b(?:systemctl|journalctl|kill|ss) -|\bsystemctl [a-z]|\betcdctl (?:-|auth|user)|` +
 	`(?:\brun|:) (?:[a-z]+(?:Member|Host|Cluster|Config|Auth|Certs)\b|(?:compact|defrag|restart|status|upgrade \S+) -)`)
+
+// programWithArguments matches a command inside a sentence. patronictl always needs a host and a file.
+var programWithArguments = regexp.MustCompile(`\w[:,]? \(?(?:patronictl (?:list|pause|resume|restart|\w+-config)|` +
+	`(?:etcdctl|etcdutl|kubeadm|openssl)(?: [a-z]\w+){1,2} (?:-in|--[^u]|[A-Z]{2})|systemctl (?:start|stop|cat)|usermod|dpkg-divert)`)
 
 // testCaller makes each call longer than any line of prose.
 var testCaller = advice.Caller{Prefix: "INVENTORY=" + strings.Repeat("/long", 40) + " etcdrill "}
@@ -253,6 +257,9 @@ func TestAdviceInTheSourceHasNoValueOfALayout(t *testing.T) {
 		}
 		file, err := parser.ParseFile(token.NewFileSet(), path, nil, 0)
 		require.NoError(t, err)
+		for _, text := range proseIn(file) {
+			assert.NotRegexp(t, programWithArguments, text, "%s: make it an advice.Command", path)
+		}
 		for n := range ast.Preorder(file) {
 			source, isShell := adviceIn(n)
 			for _, text := range stringsIn(adminHostCommandIn(n)) {
@@ -273,6 +280,21 @@ func TestAdviceInTheSourceHasNoValueOfALayout(t *testing.T) {
 		}
 	}
 	require.NotZero(t, checked)
+}
+
+// proseIn returns the strings of a file, except those of which it builds commands.
+func proseIn(file *ast.File) (all []string) {
+	ast.Inspect(file, func(n ast.Node) bool {
+		switch n := n.(type) {
+		case *ast.CallExpr:
+			pkg, _, _ := strings.Cut(types.ExprString(n.Fun), ".")
+			return pkg != "shell" && pkg != "show"
+		case *ast.BasicLit:
+			all = append(all, stringsIn(n)...)
+		}
+		return true
+	})
+	return all
 }
 
 // adviceIn returns the expression in which a node has a command or a hint, or nil.

@@ -70,7 +70,7 @@ func (o Ending) text(formatRefusal func(*plan.Refusal) string) string {
 	if o.onlyPostgresRemains() {
 		b.WriteString(pausedScopesText(o.Result.View))
 	}
-	for _, note := range plan.OncePerNote(notes, plan.HostNames(o.Result.View)) {
+	for _, note := range plan.MergeTexts(notes, plan.HostNames(o.Result.View)) {
 		b.WriteString(textfmt.WrapText("", "  ", note))
 	}
 	open := o.openSteps(began)
@@ -92,7 +92,7 @@ func (o Ending) text(formatRefusal func(*plan.Refusal) string) string {
 	if o.Err != nil {
 		label = "When it is done: "
 	}
-	for _, note := range plan.OncePerNote(followUps, plan.HostNames(o.Result.View)) {
+	for _, note := range plan.MergeTexts(followUps, plan.HostNames(o.Result.View)) {
 		b.WriteString(textfmt.WrapText(label, "  ", note))
 	}
 	return b.String()

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
@@ -37,6 +38,9 @@ func FormatCommand(c advice.Caller, v view.View, a advice.Command) string {
 		return CommandOnHost(v, a.Host, a.Shell)
 	case a.Shell != "":
 		return fmt.Sprintf("# on %s: %s", a.Host, a.Shell)
+	case a.Group != "":
+		c.Prefix = strings.Replace(c.Prefix, shell.Sprintf("CLUSTER=%s ", v.Wanted.Name), "", 1)
+		return shell.Sprintf("CLUSTER=%s ", a.Group) + advice.FormatCall(c, a)
 	}
 	return advice.FormatCall(c, a)
 }

@@ -53,7 +53,7 @@ func resultText(checks []failedCheck, hosts []string) string {
 				found = append(found, c.findings()...)
 			}
 		}
-		lines := textfmt.Plain(ShortenRPCErrors(strings.Join(OncePerNote(found, hosts), "\n")), false)
+		lines := textfmt.Plain(ShortenRPCErrors(strings.Join(MergeTexts(found, hosts), "\n")), false)
 		for i, line := range textfmt.Lines(lines) {
 			switch {
 			case len(names) == 1:

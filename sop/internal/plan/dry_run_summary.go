@@ -52,10 +52,11 @@ func (c *changeGroup) isEdit() bool { return c.edit.path != "" || len(c.edit.cha
 
 // groupStages returns the stages with the steps that would change something.
 func groupStages(p Plan, v view.View, stages [][]markedStep) (groups []*stageGroup) {
-	isHost := hostSet(slices.Concat(HostNames(v), p.Subjects))
+	hosts := slices.Concat(HostNames(v), p.Subjects)
 	edits := editReader{view: v, changed: hostStates{}}
 	for i, stage := range p.Stages {
-		title, name := markHost(stage.Title, isHost)
+		name := firstHostIn(stage.Title, hosts)
+		title := markHost(stage.Title, name)
 		if !slices.ContainsFunc(stages[i], func(s markedStep) bool { return s.mark != markDone }) {
 			title += " (" + stageSkipReason(stage, v) + ")"
 		}

@@ -70,9 +70,9 @@ func (p Plan) notes(v view.View, checks []failedCheck) (notes []string) {
 	for _, c := range checks {
 		notes = append(notes, c.text())
 	}
-	notes = OncePerNote(notes, HostNames(v))
+	notes = MergeTexts(notes, HostNames(v))
 	var said textfmt.Said
-	for _, w := range OncePerNote(p.Warnings, HostNames(v)) {
+	for _, w := range MergeTexts(p.Warnings, HostNames(v)) {
 		if w = said.Fresh(ShortenRPCErrors(w)); w != "" {
 			notes = append(notes, "warning: "+w)
 		}

@@ -19,7 +19,7 @@ var (
 	// listableHost matches a note in which a list can take the place of its one host.
 	listableHost = regexp.MustCompile(`^(?:\x00:|[^\x00]* (?:on|of|from) \x00[.,:;)]*)(?: [^\x00]*)?$`)
 	quotedName   = regexp.MustCompile(`"[\w.-]+"`)
-	lastCommand  = regexp.MustCompile(`\n` + textfmt.CommandIndent + `.*\n?$`)
+	lastCommands = regexp.MustCompile(`(?:\n` + textfmt.CommandIndent + `.*)+\n?$`)
 	// address matches a word that is HOST:PORT or a URL. Its group is the host.
 	address = regexp.MustCompile(`^["(]*(?:\w+://)?\[?([^\[\]/]+?)\]?:\d+(?:[/".,:;)]\S*)?$`)
 )
@@ -31,33 +31,34 @@ type mergedNote struct {
 	commands     []string // those that end the notes, which differ by host
 }
 
-// OncePerNote merges the notes that differ only in their host and in a quoted name, and drops repeated
-// ones. The order stays, and no fact is lost. All output that lists notes passes through it.
-func OncePerNote(notes, hosts []string) []string {
-	isHost := hostSet(hosts)
+// A Note is a text about one host, or about none.
+type Note struct{ Host, Text string }
+
+// MergeNotes merges the notes that differ only in their host and in a quoted name, and drops repeated
+// ones. The order stays, and no fact is lost.
+func MergeNotes(notes []Note) []string {
 	var all []*mergedNote
 	var seen []string
 	for _, note := range notes {
-		if slices.Contains(seen, note) {
+		if slices.Contains(seen, note.Text) {
 			continue
 		}
-		seen = append(seen, note)
-		prose, command := cutLastCommand(note)
-		pattern, host := prose, ""
-		if !strings.Contains(prose, "\n"+textfmt.CommandIndent) { // a list of hosts must never get into a command
-			pattern, host = markHost(prose, isHost)
+		seen = append(seen, note.Text)
+		pattern, commands := cutLastCommands(note.Text)
+		if !strings.Contains(pattern, "\n"+textfmt.CommandIndent) { // a list of hosts must never get into a command
+			pattern = markHost(pattern, note.Host)
 		}
 		pattern, name := markName(pattern)
 		at := slices.IndexFunc(all, func(m *mergedNote) bool {
-			return m.pattern == pattern && !slices.Contains(m.hosts, host)
+			return m.pattern == pattern && strings.Contains(pattern, hostMark) && !slices.Contains(m.hosts, note.Host)
 		})
 		if at < 0 {
 			at = len(all)
 			all = append(all, &mergedNote{pattern: pattern})
 		}
-		all[at].hosts = append(all[at].hosts, host)
+		all[at].hosts = append(all[at].hosts, note.Host)
 		all[at].names = append(all[at].names, name)
-		all[at].commands = appendNew(all[at].commands, command)
+		all[at].commands = appendNew(all[at].commands, commands)
 	}
 	var merged []string
 	for _, m := range all {
@@ -66,10 +67,26 @@ func OncePerNote(notes, hosts []string) []string {
 	return merged
 }
 
-// cutLastCommand separates a note from the command that ends it, if one does.
-func cutLastCommand(note string) (prose, command string) {
-	command = lastCommand.FindString(note)
-	return strings.TrimSuffix(note, command), command
+// MergeTexts is MergeNotes for what the public API has as plain strings, such as Plan.Warnings, which a
+// user's own procedure fills too.
+func MergeTexts(texts, hosts []string) []string {
+	var notes []Note
+	for _, text := range texts {
+		notes = append(notes, NoteOf(text, hosts))
+	}
+	return MergeNotes(notes)
+}
+
+// NoteOf takes a plain string to be about the first of some hosts that it names.
+func NoteOf(text string, hosts []string) Note {
+	prose, _ := cutLastCommands(text)
+	return Note{Host: firstHostIn(prose, hosts), Text: text}
+}
+
+// cutLastCommands separates a note from the commands that end it.
+func cutLastCommands(note string) (prose, commands string) {
+	commands = lastCommands.FindString(note)
+	return strings.TrimSuffix(note, commands), commands
 }
 
 // String lists the names in the order of the hosts, unless all are the same.
@@ -86,28 +103,24 @@ func (m *mergedNote) String() string {
 	return "for each HOST of " + list + ": " + strings.ReplaceAll(text, hostMark, "HOST")
 }
 
-func hostSet(hosts []string) map[string]bool {
-	isHost := map[string]bool{}
-	for _, h := range hosts {
-		isHost[h] = true
-	}
-	return isHost
-}
-
-// markHost replaces one host with hostMark, wherever it is a whole word or the host of an address.
-// It takes the first host that is a whole word, or else the first in an address.
-func markHost(note string, isHost map[string]bool) (pattern, host string) {
-	words := strings.Split(note, " ")
+// firstHostIn returns the first host that is a whole word, or else the first in an address.
+func firstHostIn(text string, hosts []string) string {
 	for _, hostIn := range []func(string) (string, int){wholeWord, hostOfAddress} {
-		for _, word := range words {
-			if name, _ := hostIn(word); host == "" && isHost[name] {
-				host = name
+		for word := range strings.SplitSeq(text, " ") {
+			if name, _ := hostIn(word); name != "" && slices.Contains(hosts, name) {
+				return name
 			}
 		}
 	}
+	return ""
+}
+
+// markHost replaces a host with hostMark, wherever it is a whole word or the host of an address.
+func markHost(note, host string) string {
 	if host == "" {
-		return note, ""
+		return note
 	}
+	words := strings.Split(note, " ")
 	for i, word := range words {
 		name, at := wholeWord(word)
 		if name != host {
@@ -117,7 +130,7 @@ func markHost(note string, isHost map[string]bool) (pattern, host string) {
 			words[i] = word[:at] + hostMark + word[at+len(host):]
 		}
 	}
-	return strings.Join(words, " "), host
+	return strings.Join(words, " ")
 }
 
 func wholeWord(word string) (name string, at int) { return strings.TrimRight(word, ".,:;)"), 0 }

@@ -12,7 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-func TestOncePerNote(t *testing.T) {
+func TestMergeTexts(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct{ notes, want string }{
 		{"the disk on db1 is slow|other|the disk on db10 is slow|other", "the disk on db1, db10 is slow|other"},
@@ -31,7 +31,27 @@ func TestOncePerNote(t *testing.T) {
 		{`the key "a" on db1 is bad|the key "b" on db1 is bad`, `the key "a" on db1 is bad|the key "b" on db1 is bad`},
 		{"no data in /srv/db1|no data in /srv/db2", "no data in /srv/db1|no data in /srv/db2"},
 	} {
-		require.Equal(t, tc.want, strings.Join(plan.OncePerNote(strings.Split(tc.notes, "|"), []string{"db1", "db2", "db10"}), "|"))
+		require.Equal(t, tc.want, strings.Join(plan.MergeTexts(strings.Split(tc.notes, "|"), []string{"db1", "db2", "db10"}), "|"))
+	}
+}
+
+func TestNotesAreMergedByTheirSubject(t *testing.T) {
+	t.Parallel()
+	merged := plan.MergeNotes([]plan.Note{
+		{Host: "db2", Text: "db1 rejects the certificate of db2:\n  stop db2\n  start db2"},
+		{Host: "db3", Text: "db1 rejects the certificate of db3:\n  stop db3\n  start db3"},
+	})
+	want := "db1 rejects the certificate of db2, db3:\n  stop db2\n  start db2\n  stop db3\n  start db3"
+	require.Equal(t, []string{want}, merged)
+}
+
+func TestCallForAnotherGroupKeepsTheInventory(t *testing.T) {
+	t.Parallel()
+	var v view.View
+	v.Wanted.Name = "etcd"
+	for _, prefix := range []string{"INVENTORY=a.yml mage ", "INVENTORY=a.yml CLUSTER=etcd mage "} {
+		line := plan.FormatCommand(advice.Caller{Prefix: prefix}, v, advice.Restart().ForGroup("dcs"))
+		require.Equal(t, "CLUSTER=dcs INVENTORY=a.yml mage restart", line)
 	}
 }
 

@@ -61,7 +61,10 @@ func AlarmsOf(v view.View) AlarmReport {
 }
 
 // Text formats the report for the terminal.
-func (r AlarmReport) Text() string {
+func (r AlarmReport) Text() string { return r.TextFor(advice.Caller{}) }
+
+// TextFor is Text with commands that a caller can paste.
+func (r AlarmReport) TextFor(c advice.Caller) string {
 	var b strings.Builder
 	if len(r.Alarms) == 0 {
 		b.WriteString("no alarm is raised\n")
@@ -69,7 +72,8 @@ func (r AlarmReport) Text() string {
 	for _, a := range r.Alarms {
 		fmt.Fprintf(&b, "! %s, member %s %s\n", a.Kind, a.Member, a.Host)
 		if a.Cause == "" {
-			fmt.Fprintf(&b, "  its cause is gone; to clear it: %s\n", advice.TargetAlarmDisarm)
+			disarm := advice.FormatCall(c, advice.Run(advice.TargetAlarmDisarm))
+			fmt.Fprintf(&b, "  its cause is gone; to clear it:\n    %s\n", disarm)
 			continue
 		}
 		b.WriteString(textfmt.WrapText("  cause:   ", "           ", strings.TrimSpace(a.On+" "+plan.ShortenRPCErrors(a.Cause))))

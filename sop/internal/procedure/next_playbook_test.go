@@ -39,7 +39,7 @@ func followUpsOf(g *fake.Rig, p plan.Procedure, v view.View) (plan.Plan, string)
 
 func undoneTexts(v view.View) (text string) {
 	for _, u := range view.UndoneValues(v) {
-		text += u.Text + "; " + u.Fix + "\n"
+		text += u.WithFix().String() + "\n"
 	}
 	return text
 }

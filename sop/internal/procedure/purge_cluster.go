@@ -101,17 +101,18 @@ func oldCopies(v view.View, h string) []string {
 	return dirs
 }
 
-func describeOldCopies(v view.View, hosts ...string) (lines []string) {
+func describeOldCopies(v view.View, hosts ...string) []string {
+	var notes []plan.Note
 	for _, h := range hosts {
 		for _, dir := range oldCopies(v, h) {
 			format := "old copy on %s: %s"
 			if view.RolloutOn(v, h).IsEarlierData(dir) {
 				format = "data set aside on %s: %s; it may be the last copy of an earlier cluster"
 			}
-			lines = append(lines, fmt.Sprintf(format, h, dir))
+			notes = append(notes, plan.Note{Host: h, Text: fmt.Sprintf(format, h, dir)})
 		}
 	}
-	return plan.OncePerNote(lines, hosts)
+	return plan.MergeNotes(notes)
 }
 
 func deleteOldCopies(v view.View, h string) (steps []plan.Step) {

@@ -103,7 +103,7 @@ func refuseUnknownFlag(v view.View, h, file, flag, replacement string) error {
 		edit = fmt.Sprintf("replace --%s with %s", flag, replacement)
 	}
 	if file == "" {
-		file = "the command line that systemctl cat " + view.LayoutOn(v, h).Unit + " shows"
+		file = "the command line of " + view.LayoutOn(v, h).Unit
 	}
 	hint := fmt.Sprintf("in %s on %s, %s; then run the same command again", file, h, edit)
 	return plan.Refuse(safeguard.SettingsReadable, h, hint,

@@ -136,7 +136,7 @@ func (p Restore) Unsound() error {
 		return nil
 	}
 	r := plan.Refuse(safeguard.SnapshotSound, "", "use another snapshot, or another copy of this one", "%s", p.Problem)
-	r.Show = shell.Sprintf("ls -l %s; etcdutl snapshot status %s", p.File, p.File)
+	plan.SetShow(r, advice.Shell(shell.Sprintf("ls -l %[1]s; etcdutl snapshot status %[1]s", p.File)))
 	r.Needed = "a complete snapshot saved by etcdrill or etcdctl, or a copy of member/snap/db; " +
 		"either may be compressed with gzip"
 	return r

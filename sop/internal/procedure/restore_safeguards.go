@@ -127,13 +127,15 @@ func noClusterServes(note view.Restoring) plan.Safeguard {
 				serves := l.Answers() && l.Leader != 0
 				isOtherCluster := l.ClusterID != own && l.ClusterID != made
 				if inInventory(v, l.Host) && serves && isOtherCluster {
+					backUp := show.Shell("ETCDCTL_ENDPOINTS=%s etcdctl snapshot save %s",
+						show.ClientURL(), show.Word("cluster-"+view.ID(l.ClusterID)+".db"))
 					all = append(all, plan.RefusalSpec{
 						Host: l.Host,
 						Found: fmt.Sprintf("another cluster, %s, is running on this host, at revision %d",
 							view.ID(l.ClusterID), l.Revision),
 						Needed: "no running cluster on these hosts",
-						Hint: advice.Say("back up its data if you need it (etcdctl snapshot save), "+
-							"then stop it on that host: %s", show.Systemctl(v, l.Host, "stop")),
+						Hint: advice.Say("back up its data if you need it: %s, then stop it on that host: %s",
+							backUp.On(v, l.Host), show.Systemctl(v, l.Host, "stop")),
 					}.Build())
 				}
 			}
@@ -144,14 +146,15 @@ func noClusterServes(note view.Restoring) plan.Safeguard {
 			n := v.Votes()
 			if n.HasQuorum() || v.Linear {
 				newest, _ := newestRevision(v)
-				hint := advice.Say("to bring back deleted keys without losing the others, read them from etcd's history " +
-					"before it is compacted: etcdctl get PREFIX --prefix --rev=REVISION " +
-					"(see docs/tasks/backup-restore.md); " +
-					"to roll the whole cluster back to the snapshot anyway: -waive=living-quorum")
-				switch {
-				case n.Dead > 0:
+				history := advice.Etcdctl("get", "", "--prefix", "--keys-only", fmt.Sprint("--rev=", note.Revision))
+				hint := advice.Say("to bring back deleted keys without losing the others, read them from etcd's history "+
+					"before it is compacted (see docs/tasks/backup-restore.md). This lists the keys at the snapshot's "+
+					"revision: %s; to roll the whole cluster back to the snapshot anyway: -waive=living-quorum", history)
+				switch dead := slices.DeleteFunc(slices.Clone(v.Voters()), v.Alive); {
+				case len(dead) > 0:
+					failed := v.HostOf(dead[0])
 					hint = advice.Say("replace the failed member instead of restoring the cluster: %s, then %s",
-						advice.RemoveMember("HOST"), advice.AddMember("HOST"))
+						advice.RemoveMember(failed), advice.AddMember(failed))
 				case newest >= note.Revision+view.Bump:
 					hint = advice.Say("the cluster seems to have been restored from this snapshot already, "+
 						"perhaps from another admin host; if so, "+

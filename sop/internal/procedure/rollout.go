@@ -334,14 +334,12 @@ func (r rollout) announce(pl *plan.Plan, v view.View) {
 	var undone, followUps []string
 	for _, u := range view.UndoneValues(v) {
 		isLinked := func(c memberChange) bool { return c.host == u.Host && c.linksWAL(v) }
-		if u.Fix != "" {
-			undone = append(undone, u.Text+"; "+u.Fix)
-		} else if !slices.ContainsFunc(r.members, isLinked) {
-			undone = append(undone, u.Text)
+		if !u.Fix.IsEmpty() || !slices.ContainsFunc(r.members, isLinked) {
+			undone = append(undone, plan.FormatText(v, u.WithFix()))
 		}
 	}
 	for _, u := range view.UnmovedData(v) {
-		pl.Warnings = append(pl.Warnings, u.Text+"; "+u.Fix)
+		pl.Warnings = append(pl.Warnings, plan.FormatText(v, u.WithFix()))
 	}
 	for _, c := range r.members {
 		pl.Warnings = append(pl.Warnings, c.fileSystemWarnings(v)...)

@@ -124,7 +124,7 @@ func (p RotateAuthority) checkPhase(a view.AdminView) error {
 			"%s", a.RotationProblem)
 	case hasNext && hasOld && !pki.HoldsCerts(a.Signer, r.Old) && !pki.HoldsCerts(a.Signer, r.Next):
 		return refuse(advice.Say("move files/pki/ca/next elsewhere, and finish the previous rotation first: "+
-			"%s, then -ca=retire", advice.RotateCA(view.Sign)),
+			"%s, then %s", advice.RotateCA(view.Sign), advice.RotateCA(view.Retire)),
 			"files/pki/ca/next contains a third CA, %s, while %s is the signing CA and %s is still trusted",
 			step.CAName(r.Next), step.CAName(a.Signer), step.CAName(r.Old))
 	case introducesNext && !pki.SelfIssued(r.Next):

@@ -9,7 +9,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/show"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -110,8 +109,7 @@ func otherClustersRanPhase(s view.Stride) plan.Safeguard {
 				Found: fmt.Sprintf("%s uses the same CA, and %s has not been run for it from this admin host",
 					strings.Join(late, ", "), RotateAuthority{Stride: s}),
 				Needed: "every cluster that uses this CA in the same phase",
-				Hint: advice.Say("first: %s",
-					advice.Shell(shell.Sprintf("CLUSTER=%s etcdrill ", late[0])+advice.RotateCA(s).String())),
+				Hint:   advice.Say("first, for the group "+late[0]).Add(": %s", advice.RotateCA(s).ForGroup(late[0])),
 			}.Build()
 		},
 	}.Build())

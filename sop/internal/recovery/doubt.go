@@ -8,9 +8,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
+	"github.com/etcdrill/etcdrill/sop/internal/show"
 )
 
 // A Doubt is an instance that may have rows which the chosen one lacks.
@@ -49,16 +51,18 @@ const (
 )
 
 // remedy says how to remove the hindrance from an instance.
-func (h hindrance) remedy(i Instance) string {
+func (h hindrance) remedy(i Instance) advice.Text {
 	switch h {
 	case patroniIsDisabled:
-		return "start Patroni on " + i.Host + " (" + shell.Sprintf("systemctl start %s", i.Config.Unit) + ")"
+		start := advice.RunOnHost(i.Host, shell.Join("systemctl", "start", i.Config.Unit))
+		return advice.Say("start Patroni on "+i.Host).Add(": %s", start)
 	case patroniHasNoUnit:
-		return "start Patroni on " + i.Host
+		return advice.Say("start Patroni on " + i.Host)
 	case tagsForbidPromotion:
-		return "remove nofailover or failover_priority from " + i.Config.Path + " on " + i.Host + ", reload its Patroni"
+		return advice.Say("remove nofailover or failover_priority from " + i.Config.Path + " on " + i.Host +
+			", reload its Patroni")
 	}
-	return "remove standby_cluster with patronictl edit-config"
+	return advice.Say("remove standby_cluster: %s", show.Patroni{Host: i.Host, Config: i.Config}.Ctl("edit-config"))
 }
 
 const runAgain = "run the same command again"
@@ -69,12 +73,12 @@ func waiverFor(host string) string {
 
 // refusalFor explains a doubt, and says how to go on.
 func (p Paused) refusalFor(d Doubt) *plan.Refusal {
-	return &plan.Refusal{
+	return plan.RefusalSpec{
 		Host:   d.Host,
 		Found:  p.describeDoubt(d),
 		Needed: "an instance of " + p.Name() + " whose WAL contains that of all others",
 		Hint:   p.adviceFor(d),
-	}
+	}.Build()
 }
 
 func (p Paused) describeDoubt(d Doubt) string {
@@ -126,7 +130,7 @@ func (p Paused) describeDoubt(d Doubt) string {
 	return fmt.Sprintf("%s and %s have diverged: each has WAL that the other lacks", chosen, other)
 }
 
-func (p Paused) adviceFor(d Doubt) string {
+func (p Paused) adviceFor(d Doubt) advice.Text {
 	chosen, other := p.Primary, d.Instance
 	giveUp := fmt.Sprintf("copy its data directory, which Patroni may rewind, and add %s", waiverFor(other.Host))
 	if other.runsAsPrimary() {
@@ -134,21 +138,23 @@ func (p Paused) adviceFor(d Doubt) string {
 	}
 	switch h := p.hindranceOf(other); {
 	case other.standing.isSnapshot:
-		return "bring back the newer data if it still exists, and " + runAgain +
-			". If it was given up on purpose, as in a point-in-time recovery, add " + waiverFor(other.Host)
+		return advice.Say("bring back the newer data if it still exists, and " + runAgain +
+			". If it was given up on purpose, as in a point-in-time recovery, add " + waiverFor(other.Host))
 	case d.reason == cannotBeCompared && other.Unread == nil && other.hasData():
-		return "correct that, and " + runAgain + ". To give that instance up instead, " + giveUp
+		return advice.Say("correct that, and " + runAgain + ". To give that instance up instead, " + giveUp)
 	case d.reason == cannotBeCompared:
-		return "bring that host or its disk back, and " + runAgain +
-			". If its PostgreSQL is down for good, add " + waiverFor(other.Host)
+		return advice.Say("bring that host or its disk back, and " + runAgain +
+			". If its PostgreSQL is down for good, add " + waiverFor(other.Host))
 	case d.reason == hasOtherSlots && h == "":
-		return "if the primary's newer data still exists, put it back, and " + runAgain + ". To give those slots up, " + giveUp
+		return advice.Say("if the primary's newer data still exists, put it back, and " + runAgain +
+			". To give those slots up, " + giveUp)
 	case h != "":
-		return fmt.Sprintf("to keep %s, %s, and %s. To give it up instead, %s", other, h.remedy(other), runAgain, giveUp)
+		keep := advice.Say("to keep " + other.String() + ", ").Join(h.remedy(other))
+		return keep.Add(", and " + runAgain + ". To give it up instead, " + giveUp)
 	}
-	return fmt.Sprintf("copy both data directories, because Patroni may rewind the one that you give up. "+
+	return advice.Say(fmt.Sprintf("copy both data directories, because Patroni may rewind the one that you give up. "+
 		"Decide which has the rows that you need, and stop PostgreSQL on the other one. To keep %s, add %s. To keep %s, add %s",
-		chosen, waiverFor(other.Host), other, waiverFor(chosen.Host))
+		chosen, waiverFor(other.Host), other, waiverFor(chosen.Host)))
 }
 
 // stopCommand returns the command that stops an instance on its host. A paused Patroni leaves

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/show"
@@ -46,19 +47,34 @@ func safeguardsFor(scopeIn func(view.View) (Paused, bool)) []plan.Safeguard {
 			return nil
 		}
 	}
-	return []plan.Safeguard{
-		{Name: safeguard.PostgresLeader, Show: "patronictl list", Holds: check(Paused.checkHasCandidate)},
-		plan.Waivable(plan.Safeguard{Name: safeguard.PostgresLeader, Show: "patronictl list", Holds: check(Paused.checkNoDoubt)}),
-		{Name: safeguard.PostgresLeader, Show: "patronictl list", Holds: check(Paused.checkWaiversSuffice)},
-		plan.Waivable(plan.Safeguard{Name: safeguard.PostgresConfig, Show: "patronictl show-config", Holds: check(Paused.checkConfig)}),
+	patroniIn := func(v view.View) show.Patroni {
+		p, _ := scopeIn(v)
+		return p.patroni()
 	}
+	list, config := show.Patronictl("list", patroniIn), show.Patronictl("show-config", patroniIn)
+	return []plan.Safeguard{
+		plan.SafeguardSpec{Name: safeguard.PostgresLeader, Show: list, Holds: check(Paused.checkHasCandidate)}.Build(),
+		plan.Waivable(plan.SafeguardSpec{Name: safeguard.PostgresLeader, Show: list, Holds: check(Paused.checkNoDoubt)}.Build()),
+		plan.SafeguardSpec{Name: safeguard.PostgresLeader, Show: list, Holds: check(Paused.checkWaiversSuffice)}.Build(),
+		plan.Waivable(plan.SafeguardSpec{Name: safeguard.PostgresConfig, Show: config, Holds: check(Paused.checkConfig)}.Build()),
+	}
+}
+
+// patroni returns an instance that advice can run patronictl with. If none was found, only the scope is set.
+func (p Paused) patroni() show.Patroni {
+	for _, i := range p.Instances {
+		if i.Config.Path != "" {
+			return show.Patroni{Host: i.Host, Config: i.Config}
+		}
+	}
+	return show.Patroni{Config: clients.PatroniInstance{Scope: p.Name()}}
 }
 
 // StateSafeguard checks that a paused scope is still in the state that the steps before have waited for.
 func StateSafeguard(prefix string, hosts []string, holds func(Paused, view.View) error) plan.Safeguard {
-	return plan.Safeguard{
+	return plan.SafeguardSpec{
 		Name:    safeguard.PostgresLeader,
-		Show:    "patronictl list",
+		Show:    show.Patronictl("list", func(v view.View) show.Patroni { return show.PatroniOfScope(v, prefix) }),
 		Also:    hosts,
 		Passing: plan.Settling,
 		Holds: func(v view.View) error {
@@ -68,7 +84,7 @@ func StateSafeguard(prefix string, hosts []string, holds func(Paused, view.View)
 			}
 			return nil
 		},
-	}
+	}.Build()
 }
 
 func (p Paused) checkHasCandidate() error {
@@ -88,7 +104,7 @@ func (p Paused) checkHasCandidate() error {
 		return plan.RefusalSpec{
 			Found:  fmt.Sprintf("no instance of %s can lead: %s has data, but %s", p.Name(), i, p.hindranceOf(i)),
 			Needed: "an instance that Patroni can make the leader",
-			Hint:   advice.Say(p.hindranceOf(i).remedy(i) + ", and " + runAgain).Join(ifUnused),
+			Hint:   p.hindranceOf(i).remedy(i).Add(", and " + runAgain).Join(ifUnused),
 		}.Build()
 	}
 	return plan.RefusalSpec{
@@ -96,7 +112,7 @@ func (p Paused) checkHasCandidate() error {
 		Needed: "the role and the WAL position of its instances",
 		Hint: advice.Say("bring its hosts back, or add them to the group patroni in the inventory, and "+runAgain+
 			". Or check its configuration, see that its primary holds the leader key, and then: ").
-			Add("%s", advice.Shell("patronictl resume")).Join(ifUnused),
+			Add("%s", p.patroni().Ctl("resume")).Join(ifUnused),
 	}.Build()
 }
 
@@ -119,11 +135,11 @@ func (p Paused) doubtsToReport() []Doubt {
 // checkWaiversSuffice refuses what waivers cannot settle.
 func (p Paused) checkWaiversSuffice() error {
 	if open := unwaived(p.Doubts); len(open) > 0 {
-		return &plan.Refusal{
+		return plan.RefusalSpec{
 			Found:  p.describeDoubt(open[0]) + ", and the waivers give up every instance that could lead",
 			Needed: "waivers only for the instances that you give up",
-			Hint:   "remove the other waivers of this safeguard, and " + p.adviceFor(open[0]),
-		}
+			Hint:   advice.Say("remove the other waivers of this safeguard, and ").Join(p.adviceFor(open[0])),
+		}.Build()
 	}
 	for _, d := range p.Doubts {
 		if d.runsAsPrimary() {
@@ -142,11 +158,12 @@ func (p Paused) checkConfig() error {
 	if p.ConfigDoubt == "" {
 		return nil
 	}
-	return &plan.Refusal{
+	return plan.RefusalSpec{
 		Host:   p.Name(),
 		Found:  "the dynamic configuration of " + p.Name() + " may be outdated: " + p.ConfigDoubt,
 		Needed: "a configuration that you have checked",
-		Hint: "check above all standby_cluster, slots and synchronous_mode, and correct them with patronictl edit-config. " +
-			"Then add -waive=" + safeguard.OnHost(safeguard.PostgresConfig, p.Name()),
-	}
+		Hint: advice.Say("check above all standby_cluster, slots and synchronous_mode, and correct them: %s",
+			p.patroni().Ctl("edit-config")).
+			Add(". Then add -waive=" + safeguard.OnHost(safeguard.PostgresConfig, p.Name())),
+	}.Build()
 }

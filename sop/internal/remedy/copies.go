@@ -80,7 +80,10 @@ func (k keeping) choice(v view.View) advice.Choice {
 	}
 	if volatile := onlyInMemory(v, hostsOfCopies(k.dropped)); len(volatile) > 0 {
 		c.Loses += ", except what " + strings.Join(volatile, ", ") +
-			" has only in memory: save that first with snapshot -from"
+			" has only in memory; save that first:"
+		for _, h := range volatile {
+			c.Loses += plan.CommandLine(v, advice.Snapshot().WithValue(advice.FlagFrom, h))
+		}
 	}
 	if k.best.Revision != 0 {
 		c.Keeps += fmt.Sprintf(" (revision %d)", k.best.Revision)

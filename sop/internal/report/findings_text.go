@@ -69,9 +69,21 @@ func (f *finding) isShownByConsequences() bool {
 	return len(f.consequences) > 0 && d.Host == "" && !needsDecision
 }
 
+// notes returns a field of each subject, with its host. A Diagnosis does not have to name one.
+func (w *findingWriter) notes(f *finding, field func(Diagnosis) string) (all []plan.Note) {
+	for _, d := range f.subjects {
+		note := plan.Note{Host: d.Host, Text: field(d)}
+		if d.Host == "" {
+			note = plan.NoteOf(note.Text, w.hosts)
+		}
+		all = append(all, note)
+	}
+	return all
+}
+
 func (w *findingWriter) messages(f *finding, head, indent string) {
-	messages := f.each(func(d Diagnosis) string { return w.clean(d.Message) })
-	for _, message := range plan.OncePerNote(messages, w.hosts) {
+	messages := w.notes(f, func(d Diagnosis) string { return w.clean(d.Message) })
+	for _, message := range plan.MergeNotes(messages) {
 		lines := textfmt.Lines(message)
 		lines[0] += " [" + f.id() + "]" // before any command
 		w.out.WriteString(textfmt.WrapText(head, indent, strings.Join(lines, "\n")))
@@ -94,7 +106,7 @@ func (w *findingWriter) causeAndEvidence(f *finding, indent string) {
 			evidence = append(evidence, fresh)
 		}
 	}
-	for _, line := range plan.OncePerNote(evidence, w.hosts) {
+	for _, line := range plan.MergeTexts(evidence, w.hosts) {
 		w.row(indent, "seen", line)
 	}
 }
@@ -106,7 +118,7 @@ type labeledText struct{ label, text string }
 func (w *findingWriter) bySubject(f *finding, field func(Diagnosis) string) (all []labeledText) {
 	texts := slices.Compact(f.each(field))
 	if !hasCommand(texts[0]) { // a list of hosts must never get into a command
-		texts = plan.OncePerNote(texts, w.hosts)
+		texts = plan.MergeNotes(w.notes(f, field))
 	}
 	if len(texts) == 1 {
 		return []labeledText{{text: texts[0]}}

@@ -93,14 +93,15 @@ func unitState(v view.View, name string) string {
 // membersText is the table of the members, and why some do not answer. Unless listsAll is set, it
 // leaves out the reasons that a diagnosis gives.
 func (s Report) membersText(w *findingWriter, listsAll bool) string {
-	var states, problems []string
+	var states, problems []plan.Note
 	for _, m := range s.Members {
-		states = append(states, m.Host+": role "+m.Role+", unit "+cmp.Or(unitText(m), "unknown"))
+		state := m.Host + ": role " + m.Role + ", unit " + cmp.Or(unitText(m), "unknown")
+		states = append(states, plan.Note{Host: m.Host, Text: state})
 		isDiagnosed := slices.ContainsFunc(s.Diagnoses, func(d Diagnosis) bool {
 			return strings.Contains(w.clean(d.Message), w.clean(m.Problem)) || d.Host == m.Host && d.NeedsAction() && !listsAll
 		})
 		if m.Problem != "" && !isDiagnosed {
-			problems = append(problems, m.Host+": "+w.clean(m.Problem))
+			problems = append(problems, plan.Note{Host: m.Host, Text: m.Host + ": " + w.clean(m.Problem)})
 		}
 	}
 	var b strings.Builder
@@ -109,7 +110,7 @@ func (s Report) membersText(w *findingWriter, listsAll bool) string {
 	} else { // the table would have nothing else
 		problems = append(states, problems...)
 	}
-	for _, note := range plan.OncePerNote(problems, s.hosts) {
+	for _, note := range plan.MergeNotes(problems) {
 		b.WriteString(statusLine("", note))
 	}
 	return b.String()

@@ -62,7 +62,7 @@ func (s Report) snapshotText() string {
 func (s Report) notesText(w *findingWriter, verbose bool) string {
 	var b strings.Builder
 	list := func(mark string, notes []string) {
-		for _, note := range plan.OncePerNote(notes, s.hosts) {
+		for _, note := range plan.MergeTexts(notes, s.hosts) {
 			b.WriteString(statusLine(mark, w.clean(note)))
 		}
 	}

@@ -13,7 +13,7 @@ type Line struct {
 	format   string
 	values   []Value
 	isOnHost bool
-	call     advice.Command // instead of those
+	build    func(view.View) advice.Command // if set, the format is only for String
 }
 
 // Shell returns a command for the admin host, with a Value in the place of each %s.
@@ -25,13 +25,15 @@ func OnHost(format string, values ...Value) Line {
 }
 
 // Call returns a Line that is a call of etcdrill.
-func Call(call advice.Command) Line { return Line{call: call} }
+func Call(call advice.Command) Line {
+	return Line{format: call.String(), build: func(view.View) advice.Command { return call }}
+}
 
 // On returns the command for a host. If the host is empty, the values of the inventory's group apply. If
 // a value is not known, it returns status, which shows what etcdrill sees.
 func (l Line) On(v view.View, host string) advice.Command {
-	if l.call.IsCall() {
-		return l.call
+	if l.build != nil {
+		return l.build(v)
 	}
 	var c advice.Command
 	var words []string
@@ -55,9 +57,6 @@ func (l Line) On(v view.View, host string) advice.Command {
 
 // String returns the command with placeholders, for the public field Safeguard.Show.
 func (l Line) String() string {
-	if l.call.IsCall() {
-		return l.call.String()
-	}
 	var words []string
 	for _, value := range l.values {
 		words = append(words, value.placeholder)

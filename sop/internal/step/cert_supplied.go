@@ -22,6 +22,8 @@ import (
 // A user supplies a certificate for a member's key by putting it into files/pki. A renewal installs it and
 // issues none, or is refused.
 
+var errNotPEM = errors.New("it has no certificate in PEM form")
+
 // SuppliedCert returns the certificate in files/pki, with its chain, if the user has put it there to replace
 // the host's, and why it cannot be installed.
 func SuppliedCert(p view.KeyPair, v view.View) (cert []byte, unfit error) {
@@ -31,8 +33,7 @@ func SuppliedCert(p view.KeyPair, v view.View) (cert []byte, unfit error) {
 	}
 	chain := certs.All(certs.Chain(file, current.PublicKey, slices.Concat(v.Admin.CACert, p.CertOnHost(v))))
 	if len(chain) == 0 {
-		return file, errors.New("it has no certificate in PEM form; convert DER with openssl x509 -inform der, " +
-			"and PKCS 7 with openssl pkcs7 -print_certs")
+		return file, errNotPEM
 	}
 	if !isMeantToReplace(p, v, chain[0], current) {
 		return nil, nil
@@ -196,11 +197,26 @@ func CheckSuppliedCerts(v view.View) error {
 		Host:      hosts[0],
 		Found:     strings.Join(found, "; "),
 		Needed:    "a certificate that can replace the member's",
-		Hint:      advice.Say("correct the file, or move it away if it is not meant to be installed"),
+		Hint:      correctionHint(v, hosts),
 		Show:      show.Shell("openssl x509 -in %s -noout -text", show.IssuedCert()).On(v, hosts[0]),
 	}.Build()
 	requestRenewals(r, v, hosts)
 	return r
+}
+
+func correctionHint(v view.View, hosts []string) advice.Text {
+	hint := advice.Say("correct the file, or move it away if it is not meant to be installed")
+	for _, h := range hosts {
+		for _, p := range view.ManagedPairs(v, h) {
+			if _, unfit := SuppliedCert(p, v); errors.Is(unfit, errNotPEM) {
+				file := view.AdminExtrasOf(&v.Admin).PKIDir.CertPath(p.FileName(v))
+				return hint.Add(". To print a DER file as PEM: %s, or a PKCS 7 file: %s",
+					advice.RunLocal("openssl", "x509", "-inform", "der", "-in", file),
+					advice.RunLocal("openssl", "pkcs7", "-print_certs", "-in", file))
+			}
+		}
+	}
+	return hint
 }
 
 func suppliedCertProblems(v view.View, h string) (problems []string) {

@@ -18,6 +18,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/show"
 	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/patroni"
@@ -195,9 +196,9 @@ func PostgresKeepsRunning(was health.PostgresView, told []string) plan.Condition
 // PostgresHealthy checks that the PostgreSQL cluster has a leader and can reach etcd. Only then
 // can a later check show whether a reload or restart did harm.
 func PostgresHealthy(p health.PostgresView) plan.Safeguard {
-	return plan.Waivable(plan.Safeguard{
+	return plan.Waivable(plan.SafeguardSpec{
 		Name:    safeguard.PostgresSound,
-		Show:    "patronictl list",
+		Show:    show.Patronictl("list", func(v view.View) show.Patroni { return show.PatroniOn(v, p.Hosts...) }),
 		Passing: plan.Settling,
 		Also:    p.Hosts,
 		Holds: func(v view.View) error {
@@ -212,7 +213,7 @@ func PostgresHealthy(p health.PostgresView) plan.Safeguard {
 				Hint:   "repair the PostgreSQL cluster first",
 			}
 		},
-	})
+	}.Build())
 }
 
 // reloadWarnings returns a warning about what a reload would activate besides etcdrill's edit, as far

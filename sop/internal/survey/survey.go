@@ -226,7 +226,7 @@ func (c *Cluster) warnOfOtherPeers() {
 		for _, caller := range slices.Concat(slices.Collect(maps.Values(h.Facts.Callers))...) {
 			if ip, _, err := net.SplitHostPort(caller); err == nil && !hostlocal.Is(ip) && !slices.Contains(known, ip) {
 				known = append(known, ip)
-				c.warn("%s is connected to the peer port of %s, and may be a further member. If it is, run inventory:init %[1]s.", ip, h.Addr)
+				c.warn("%s is connected to the peer port of %s, and may be a further member. If it is, give its address to inventory:init.", ip, h.Addr)
 			}
 		}
 	}

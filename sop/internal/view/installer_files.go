@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/certs"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/varname"
@@ -72,7 +73,8 @@ func CertWithoutNames(v View, name string, missing []string) []UndoneValue {
 		Text: fmt.Sprintf("the next run of %s would copy the certificate of %s to every member, but it does not "+
 			"name %s: peers and clients would reject those members, which can cost the quorum",
 			i.playbook, name, strings.Join(missing, ", ")),
-		Fix: "before that, renew the certificates with rotateCerts, which asks for the names of all members",
+		Fix: advice.Say("before that, renew the certificates with the names of all members: %s",
+			advice.Run(advice.TargetRotateCerts)),
 	}}
 }
 
@@ -90,7 +92,7 @@ func MissingCAKey(v View, name string) []UndoneValue {
 		Variable: "CA key",
 		Text: fmt.Sprintf("when %s adds a node or regenerates the certificates, it would create a second CA, "+
 			"which the running members reject: the first host, %s, has no %s", i.playbook, name, key),
-		Fix: "before that, copy the CA's key there, with mode 0600",
+		Fix: advice.Say("before that, copy the CA's key there, with mode 0600"),
 	}}
 }
 
@@ -114,8 +116,10 @@ func (i installer) undoneHome(v View, name, dataDir string) []UndoneValue {
 		Host:     name,
 		Variable: "home",
 		Text:     i.describe("fail", name, consequence),
-		Fix: fmt.Sprintf("for one member at a time, run stopMember, then %s on its host, then startMember",
-			shell.Join("usermod", "-d", dataDir, user)),
+		Fix: advice.Say("change it for one member at a time: %s; %s; %s",
+			advice.StopMember(name),
+			advice.RunOnHost(name, shell.Join("usermod", "-d", dataDir, user)),
+			advice.Run(advice.TargetStartMember, name)),
 	}}
 }
 
@@ -139,7 +143,7 @@ func UnmovedData(v View) []UndoneValue {
 					Variable: varname.Data,
 					Text: fmt.Sprintf("until the data has moved, %s would start the member on %s in %s, without "+
 						"its data in %s: if all members start so, the cluster is empty", i.playbook, h.Name, c.Wanted, c.Present),
-					Fix: "do not run the playbook before the move is complete",
+					Fix: advice.Say("do not run the playbook before the move is complete"),
 				})
 			}
 		}
@@ -153,9 +157,11 @@ func UndoneBinary(v View, name, version string) []UndoneValue {
 	if pkg.Name == "" || version == "" || IsOffered(version, []string{pkg.Version}) {
 		return nil
 	}
-	fix := "on each such host, run " + shell.Join("dpkg-divert", "--local", "--no-rename", "--add", pkg.Path)
+	divert := shell.Join("dpkg-divert", "--local", "--no-rename", "--add", pkg.Path)
+	fix := advice.Say("to protect it: %s", advice.RunOnHost(name, divert))
 	if pkg.Manager != host.Dpkg {
-		fix = "install a package of that version, or keep the package as it is with dnf versionlock"
+		fix = advice.Say("install a package of that version, or keep the package as it is: %s",
+			advice.RunOnHost(name, shell.Join("dnf", "versionlock", "add", pkg.Name)))
 	}
 	return []UndoneValue{{
 		Host:     name,
@@ -175,6 +181,6 @@ func UnpinnedVersion(v View, version string) []UndoneValue {
 	return []UndoneValue{{
 		Variable: "etcd_version",
 		Text:     fmt.Sprintf("the next run of %s may replace etcd %s with its default version", i.playbook, version),
-		Fix:      fmt.Sprintf("set etcd_version: %s in the inventory", version),
+		Fix:      advice.Say(fmt.Sprintf("set etcd_version: %s in the inventory", version)),
 	}}
 }

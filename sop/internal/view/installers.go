@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/varname"
 	"github.com/etcdrill/etcdrill/sop/inventory"
@@ -90,8 +91,8 @@ func HasInstaller(v View) bool {
 // An UndoneValue is a value that a member has or is about to get, and that the next playbook would undo.
 type UndoneValue struct {
 	Host, Variable string
-	Text           string // names the value and the consequence
-	Fix            string // how to make it last; empty for a WAL that only lacks its link
+	Text           string      // names the value and the consequence
+	Fix            advice.Text // how to make it last; empty for a WAL that only lacks its link
 }
 
 // UndoneValues compares what the inventory asks for with what the members' installer would write, and
@@ -133,6 +134,14 @@ func undoneOnEachHost(v View, undoneOn func(installer, View, inventory.Host) []U
 	return all
 }
 
+// WithFix returns the Text, followed by the Fix if there is one.
+func (u UndoneValue) WithFix() advice.Text {
+	if u.Fix.IsEmpty() {
+		return advice.Say(u.Text)
+	}
+	return advice.Say(u.Text + "; ").Join(u.Fix)
+}
+
 func (i installer) undoneOn(v View, h inventory.Host) (all []UndoneValue) {
 	const (
 		editTemplate = "change its template, or take the change back"
@@ -141,7 +150,7 @@ func (i installer) undoneOn(v View, h inventory.Host) (all []UndoneValue) {
 	w := InstallationOn(v, h.Name).Wanted
 	add := func(variable, change, consequence, fix string) {
 		text := i.describe(change, h.Name, consequence)
-		all = append(all, UndoneValue{Host: h.Name, Variable: variable, Text: text, Fix: fix})
+		all = append(all, UndoneValue{Host: h.Name, Variable: variable, Text: text, Fix: advice.Say(fix)})
 	}
 	for _, p := range []struct {
 		variable, side, consequence string

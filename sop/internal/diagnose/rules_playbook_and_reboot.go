@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/census"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
@@ -30,19 +31,16 @@ func undoneValues(v view.View) (all []advice.Finding) {
 			continue
 		}
 		variables = append(variables, u.Variable)
-		var texts []string
+		var notes []plan.Note
+		var fixes []advice.Text
 		for _, same := range undone {
 			if same.Variable == u.Variable {
-				texts = append(texts, same.Text)
+				notes = append(notes, plan.Note{Host: same.Host, Text: same.Text})
+				fixes = append(fixes, same.Fix)
 			}
 		}
-		f := advice.Finding{Message: strings.Join(plan.OncePerNote(texts, plan.HostNames(v)), "; ")}
-		switch {
-		case u.Variable == "binary": // the text of status has only the message of a note
-			f.Message += "; " + u.Fix
-		case u.Fix != "":
-			f.Manual = strings.ToUpper(u.Fix[:1]) + u.Fix[1:] + "."
-		case v.Linear && len(view.PendingChanges(v)) == 0:
+		f := advice.Finding{Message: strings.Join(plan.MergeNotes(notes), "; "), Hint: joinFixes(fixes).AsSentence()}
+		if f.Hint.IsEmpty() && v.Linear && len(view.PendingChanges(v)) == 0 {
 			f.Remedy = []advice.Command{advice.RollOut()}
 		}
 		all = append(all, f)
@@ -50,19 +48,31 @@ func undoneValues(v view.View) (all []advice.Finding) {
 	return all
 }
 
-// abandonedWorkingDirs finds the units that have not moved with the data.
-func abandonedWorkingDirs(v view.View) []advice.Finding {
-	var texts []string
-	for _, m := range view.MembersByHost(v) {
-		if dir := view.AbandonedWorkingDir(v, v.HostOf(m)); dir != "" {
-			texts = append(texts, fmt.Sprintf("the unit on %s still has WorkingDirectory=%s, which holds only old data: "+
-				"the member would not start once that directory is deleted", v.HostOf(m), dir))
+// joinFixes returns the fix for the first host, followed by the commands for the others.
+func joinFixes(fixes []advice.Text) advice.Text {
+	all := fixes[0]
+	for _, fix := range fixes[1:] {
+		for _, command := range fix.Commands() {
+			all = all.Add("; %s", command)
 		}
 	}
-	if len(texts) == 0 {
+	return all
+}
+
+// abandonedWorkingDirs finds the units that have not moved with the data.
+func abandonedWorkingDirs(v view.View) []advice.Finding {
+	var notes []plan.Note
+	for _, r := range census.Members(v) {
+		if dir := view.AbandonedWorkingDir(v, r.Host); r.Listed && dir != "" {
+			text := fmt.Sprintf("the unit on %s still has WorkingDirectory=%s, which holds only old data: "+
+				"the member would not start once that directory is deleted", r.Host, dir)
+			notes = append(notes, plan.Note{Host: r.Host, Text: text})
+		}
+	}
+	if len(notes) == 0 {
 		return nil
 	}
-	message := strings.Join(plan.OncePerNote(texts, plan.HostNames(v)), "; ")
+	message := strings.Join(plan.MergeNotes(notes), "; ")
 	return []advice.Finding{{Message: message, Remedy: []advice.Command{advice.RollOut()}}}
 }
 
