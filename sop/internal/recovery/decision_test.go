@@ -15,6 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
 // forkAt is where each timeline of these tests leaves the one before.
@@ -376,25 +377,25 @@ func TestThePauseRecordsInstancesThatHaveDiverged(t *testing.T) {
 		"the primary is behind it": instance("b stopped replica", 1, 9),
 	} {
 		scope := Scope{Instances: []Instance{primary, other, silent, lagging}}
-		_, pause := scope.newPause(view.View{}, view.Saved{})
+		_, pause := scope.newPause(site{}, view.Saved{})
 		require.Len(t, pause.Diverged, 2, name)
 		require.Equal(t, primary.tail, pause.Diverged[0].Tail, name)
 		require.Equal(t, recorded(other).Diverged, pause.Diverged[1:], name)
 		require.Equal(t, []string{"c"}, pause.Missing)
 		require.Empty(t, Decide(scope, pause, nil).newlyDiverged, "the first tail stays")
 	}
-	_, pause := Scope{Instances: []Instance{primary, silent, lagging}}.newPause(view.View{}, view.Saved{})
+	_, pause := Scope{Instances: []Instance{primary, silent, lagging}}.newPause(site{}, view.Saved{})
 	require.Empty(t, pause.Diverged)
 
 	unread := []Instance{instance("a running primary unreadable", 1, 5), instance("b replica by hand", 1, 9)}
-	_, pause = Scope{Instances: unread}.newPause(view.View{}, view.Saved{})
+	_, pause = Scope{Instances: unread}.newPause(site{}, view.Saved{})
 	require.Empty(t, pause.Diverged, "a comparison that fails is a doubt only for this run")
 }
 
 func TestADemotedPrimaryStaysADoubtOnceItHasAnUpstream(t *testing.T) {
 	impostor := instance("a running primary recycled", 1, 9)
 	scope := Scope{Instances: []Instance{impostor, instance("b running replica demoted", 1, 5)}}
-	_, pause := scope.newPause(view.View{}, view.Saved{})
+	_, pause := scope.newPause(site{}, view.Saved{})
 
 	scope.Instances[1] = instance("b running replica demoted following", 1, 5)
 	_, refusal := decideWith(scope, view.Pause{Diverged: pause.Diverged}, nil)
@@ -412,7 +413,7 @@ func TestAReplicaHasAtLeastWhatItHasReplayed(t *testing.T) {
 func TestADivergenceIsNotHeldAgainstAThirdInstance(t *testing.T) {
 	follower, impostor := instance("c stopped replica", 1, 5), instance("b stopped replica diverged", 1, 9)
 	scope := Scope{Instances: []Instance{instance("a running primary", 1, 6), impostor, follower}}
-	_, pause := scope.newPause(view.View{}, view.Saved{})
+	_, pause := scope.newPause(site{}, view.Saved{})
 	require.Len(t, pause.Diverged, 3)
 
 	scope.Instances[0] = instance("a running primary recycled", 1, 29)
@@ -460,13 +461,15 @@ func TestAHostOfAnotherScopeIsNoDoubt(t *testing.T) {
 		pause    view.Pause
 		upstream string
 		instance string
+		promoted bool
 		doubts   int
 	}{
 		"it was silent":                      {pause: view.Pause{Hosts: hosts, Missing: hosts}},
 		"it had an instance of this scope":   {pause: view.Pause{Hosts: hosts}, doubts: 1},
 		"it was silent, and has no data":     {pause: view.Pause{Hosts: hosts, Missing: hosts}, instance: "empty", doubts: 1},
-		"this scope was its standby cluster": {upstream: other},
-		"the upstream has another database":  {upstream: other, instance: "foreign", doubts: 1},
+		"this scope was its standby cluster": {upstream: other, promoted: true},
+		"the primary's namespace was edited": {upstream: other, doubts: 1},
+		"the upstream has another database":  {upstream: other, promoted: true, instance: "foreign", doubts: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			replica := instance("a running replica", 1, 5)
@@ -477,10 +480,35 @@ func TestAHostOfAnotherScopeIsNoDoubt(t *testing.T) {
 				view:     view.View{Hosts: []view.HostView{{Name: other}}},
 				byPrefix: map[string][]Instance{"/pg/a/": {replica}, "/pg/b/": {outsider}},
 			}
+			if c.promoted {
+				s.byPrefix["/pg/a/"] = []Instance{replica, instance("b stopped primary", 2, 9)}
+			}
 			c.pause.Prefix = "/pg/a/"
 			scope := s.scope("/pg/a/", nil, nil, s.rememberedBy(c.pause))
 			require.Len(t, Decide(scope, c.pause, nil).Doubts, c.doubts)
 		})
+	}
+}
+
+// Host b has two instances. The one of this scope has no data at first, and is not found at all later.
+func TestASecondInstanceDoesNotHideAMissingOne(t *testing.T) {
+	old, unmounted := instance("a stopped primary", 1, 5), instance("b empty", 0, 0)
+	unmounted.Config.Prefix = "/pg/a/"
+	_, pause := Scope{Prefix: "/pg/a/", Instances: []Instance{old, unmounted}}.newPause(site{}, view.Saved{})
+	s := site{byPrefix: map[string][]Instance{"/pg/a/": {old}, "/pg/b/": {instance("b running primary foreign", 1, 5)}}}
+	require.Equal(t, []string{"a", "b"}, s.rememberedBy(pause))
+	require.Len(t, Decide(s.scope("/pg/a/", nil, pause.Named, s.rememberedBy(pause)), pause, nil).Doubts, 1)
+}
+
+func TestTheInventoryKeepsAHostInItsScope(t *testing.T) {
+	for cluster, doubts := range map[string]int{"shop": 1, "other": 0} {
+		s := site{byPrefix: map[string][]Instance{
+			"/pg/shop/":  {instance("a stopped primary", 1, 5)},
+			"/pg/other/": {instance("b stopped primary", 2, 9)},
+		}}
+		s.view.Wanted.Hosts = []inventory.Host{{Name: "b", Vars: map[string]any{"pg_cluster": cluster}}}
+		s.view.Wanted.Postgres = []inventory.Postgres{{Host: "b", Cluster: cluster}}
+		require.Len(t, Decide(s.scope("/pg/shop/", nil, nil, nil), view.Pause{}, nil).Doubts, doubts, cluster)
 	}
 }
 

@@ -15,6 +15,9 @@ func (i Instance) Describe() string {
 	switch {
 	case i.Unread != nil:
 		return fmt.Sprintf("%s: unknown, because %v", i, i.Unread)
+	case i.otherPrefix != "":
+		return fmt.Sprintf("%s: no instance was found; the Patroni there uses %s, so check its scope and namespace",
+			i, i.otherPrefix)
 	case i.isAbsent:
 		return fmt.Sprintf("%s: no instance was found", i)
 	case !i.hasData():

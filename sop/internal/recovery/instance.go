@@ -46,6 +46,8 @@ type Instance struct {
 	mayUseOtherEtcd bool
 	// isAbsent is set for a host that should have an instance, answers, and shows none.
 	isAbsent bool
+	// otherPrefix is set if such a host has an instance of another scope.
+	otherPrefix string
 }
 
 // A Status is the answer of a Patroni to GET /patroni.

@@ -68,8 +68,11 @@ func (s Scope) config() dynamicConfig { return parseConfig([]byte(s.keys["config
 // Scopes returns the scopes that a recovery pauses: those with data on the hosts, and those in the
 // snapshot. A rebuild has no snapshot, and passes the zero value.
 func Scopes(v view.View, snapshot view.Saved) []Scope {
-	site := readSite(v)
-	return slices.DeleteFunc(site.scopes(snapshot), func(s Scope) bool { return !s.exists() })
+	return readSite(v).existingScopes(snapshot)
+}
+
+func (s site) existingScopes(snapshot view.Saved) []Scope {
+	return slices.DeleteFunc(s.scopes(snapshot), func(scope Scope) bool { return !scope.exists() })
 }
 
 // exists is false for a cluster that Patroni has yet to create, or to take over.
@@ -185,10 +188,10 @@ func (s site) scope(prefix string, keys, named map[string]string, remembered []s
 			scope.Instances = append(scope.Instances, i)
 		}
 	}
-	for _, host := range slices.Concat(remembered, s.upstreamsOf(scope)) {
+	for _, host := range slices.Concat(remembered, s.upstreamsOf(scope), s.straysOf(scope)) {
 		isListed := slices.ContainsFunc(scope.Instances, func(i Instance) bool { return i.Host == host })
 		if !isListed {
-			scope.Instances = append(scope.Instances, s.missingOn(host))
+			scope.Instances = append(scope.Instances, s.missingOn(host, prefix))
 		}
 	}
 	for n, i := range scope.Instances {
@@ -200,28 +203,43 @@ func (s site) scope(prefix string, keys, named map[string]string, remembered []s
 }
 
 // rememberedBy returns the hosts that a scope may have had when it was paused. A host that could not be
-// read then is left out once it turns out to belong to another scope.
+// read then is left out once it turns out to belong to another scope, unless the record or the inventory
+// has placed it in this one. A host can have several instances, and one of them may be out of sight.
 func (s site) rememberedBy(pause view.Pause) []string {
 	return slices.DeleteFunc(slices.Clone(pause.Hosts), func(host string) bool {
+		if view.IsPigstyPostgres(s.view, host) || slices.Contains(slices.Collect(maps.Values(pause.Named)), host) {
+			return false
+		}
 		isInOtherScope := func(i Instance) bool { return i.Host == host && i.hasData() }
 		return slices.Contains(pause.Missing, host) && slices.ContainsFunc(s.outside(pause.Prefix), isInOtherScope)
 	})
 }
 
+// straysOf returns the hosts that pg_cluster puts in a scope, and that have an instance of another one.
+func (s site) straysOf(scope Scope) (hosts []string) {
+	for _, i := range s.outside(scope.Prefix) {
+		if pg, _ := s.view.Wanted.PostgresOn(i.Host); pg.Cluster == scope.Name() && view.IsPigstyPostgres(s.view, i.Host) {
+			hosts = append(hosts, i.Host)
+		}
+	}
+	return hosts
+}
+
 // outside returns the instances of all scopes but one.
 func (s site) outside(prefix string) (all []Instance) {
-	for other, instances := range s.byPrefix {
+	for _, other := range slices.Sorted(maps.Keys(s.byPrefix)) {
 		if other != prefix {
-			all = append(all, instances...)
+			all = append(all, s.byPrefix[other]...)
 		}
 	}
 	return all
 }
 
 // missingOn stands for an instance that a host may have, although none was found there.
-func (s site) missingOn(host string) Instance {
+func (s site) missingOn(host, prefix string) Instance {
 	if h, observed := s.view.Host(host); observed && h.Reachable() {
-		return Instance{Host: host, isAbsent: true}
+		other, _ := find(s.outside(prefix), func(i Instance) bool { return i.Host == host })
+		return Instance{Host: host, isAbsent: true, otherPrefix: other.Config.Prefix}
 	}
 	return Instance{Host: host, Unread: errNotFound}
 }
@@ -229,12 +247,10 @@ func (s site) missingOn(host string) Instance {
 // upstreamsOf returns the hosts that the replicas of a scope are set up to stream from, unless an
 // instance advertises that address. Such a host may have the primary, and be in no other source.
 func (s site) upstreamsOf(scope Scope) (hosts []string) {
+	// After the promotion of a standby cluster, a replica may still name the cluster that it followed.
+	formerSources := filter(s.outside(scope.Prefix), scope.hasForkedFrom)
 	for _, i := range scope.Instances {
-		// After the promotion of a standby cluster, a replica may still name the cluster that it followed.
-		copies := filter(s.outside(scope.Prefix), func(o Instance) bool {
-			return o.hasData() && o.WAL.SystemID == i.WAL.SystemID
-		})
-		isAdvertised := slices.ContainsFunc(slices.Concat(scope.Instances, copies), func(o Instance) bool {
+		isAdvertised := slices.ContainsFunc(slices.Concat(scope.Instances, formerSources), func(o Instance) bool {
 			address, _, _ := net.SplitHostPort(o.Config.PostgresConnect)
 			return address == i.Data.Upstream
 		})
@@ -244,6 +260,15 @@ func (s site) upstreamsOf(scope Scope) (hosts []string) {
 		}
 	}
 	return hosts
+}
+
+// hasForkedFrom reports whether the scope has had a promotion that a copy of its database has not
+// followed. Any other copy may be its own primary, with another scope or namespace in Patroni's file.
+func (s Scope) hasForkedFrom(other Instance) bool {
+	isOwn := func(f pgdata.Fork) bool { return !slices.Contains(other.WAL.Forks, f) }
+	return slices.ContainsFunc(s.Instances, func(i Instance) bool {
+		return i.WAL.SystemID == other.WAL.SystemID && slices.ContainsFunc(i.WAL.Forks, isOwn)
+	})
 }
 
 var (

@@ -18,8 +18,9 @@ const placeholder = "etcdrill-recovery"
 
 // NewSeed returns a seed with the keys that pause every scope. The caller sets its other fields.
 func NewSeed(v view.View, snapshot view.Saved) (seed view.Seed) {
-	for _, s := range Scopes(v, snapshot) {
-		config, pause := s.newPause(v, snapshot)
+	site := readSite(v)
+	for _, s := range site.existingScopes(snapshot) {
+		config, pause := s.newPause(site, snapshot)
 		record := datadir.KeyEdit{Key: view.PauseKeys + s.Prefix}
 		wasPaused := s.isPausedByUser(config, pause)
 		if wasPaused {
@@ -46,34 +47,38 @@ func NewSeed(v view.View, snapshot view.Saved) (seed view.Seed) {
 }
 
 // newPause returns the configuration that a scope gets, without the pause, and the record of the pause.
-func (s Scope) newPause(v view.View, snapshot view.Saved) (dynamicConfig, view.Pause) {
-	config, pause := s.presentConfig(v, snapshot.Taken)
+func (s Scope) newPause(site site, snapshot view.Saved) (dynamicConfig, view.Pause) {
+	config, pause := s.presentConfig(site.view, snapshot.Taken)
+	earlier := s.unfinishedPause(site.view, config)
 	pause.Prefix = s.Prefix
 	pause.Named = namedIn(s.keys)
-	pause.Hosts = s.hostsToRemember(v, config)
+	pause.Hosts = s.hostsToRemember(site.rememberedBy(earlier))
 	isInUse := func(i Instance) bool { return i.hasData() && listsMember(i) && !i.IsRetired() }
 	pause.HadMembers = len(membersIn(s.keys)) > 0 || slices.ContainsFunc(s.Instances, isInUse)
 	pause.Primary, pause.Confirmed = s.lastPrimary()
 	pause.Leader, pause.Failovers = s.leaderIn(snapshot), s.failovers()
 	for _, i := range s.Instances {
-		if i.Unread != nil || !i.hasData() {
-			pause.Missing = append(pause.Missing, i.Host)
+		if i.Unread == nil && i.hasData() {
+			continue
+		}
+		pause.Missing = append(pause.Missing, i.Host)
+		if i.Config.Prefix != "" && i.Name != "" { // only its data is missing
+			pause.Named[i.Name] = i.Host
 		}
 	}
-	earlier := s.unfinishedPause(v, config)
 	pause.Writer, pause.Diverged = earlier.Writer, earlier.Diverged
 	pause.Diverged = slices.Concat(earlier.Diverged, Decide(s, pause, nil).newlyDiverged)
 	return config, pause
 }
 
 // hostsToRemember returns the hosts of the instances, and those of a recovery that this one replaces.
-func (s Scope) hostsToRemember(v view.View, config dynamicConfig) (hosts []string) {
+func (s Scope) hostsToRemember(earlier []string) (hosts []string) {
 	for _, i := range s.Instances {
 		if !i.isAbsent {
 			hosts = append(hosts, i.Host)
 		}
 	}
-	hosts = append(hosts, readSite(v).rememberedBy(s.unfinishedPause(v, config))...)
+	hosts = append(hosts, earlier...)
 	slices.Sort(hosts)
 	return slices.Compact(hosts)
 }
