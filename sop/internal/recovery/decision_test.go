@@ -287,6 +287,10 @@ func TestNoSlotOnDiskIsDropped(t *testing.T) {
 	p.ConfigDoubt = "old"
 	_, kept = p.ResumedConfig()
 	require.Equal(t, []string{"cdc", "other"}, kept)
+
+	p.keys["status"] = `{"retain_slots":["other"]}`
+	_, kept = p.ResumedConfig()
+	require.Equal(t, []string{"cdc"}, kept, "Patroni has made that slot for a name that the seed had guessed")
 }
 
 func TestKeptSlots(t *testing.T) {

@@ -246,8 +246,19 @@ func (p Paused) ResumedConfig() (config string, keptSlots []string) {
 			slots = append(slots, i.Data.Slots...)
 		}
 	}
+	slots = slices.DeleteFunc(slots, p.isRetainedSlot)
 	resumed, keptSlots = resumed.keepingSlots(p.withoutTemporarySlots(slots))
 	return resumed.String(), keptSlots
+}
+
+// isRetainedSlot reports whether Patroni keeps a slot for a member, and drops it in time. It also creates
+// such a slot for a name that statusKey has guessed, which no instance may turn out to have.
+func (s Scope) isRetainedSlot(slot string) bool {
+	var status struct {
+		Slots []string `json:"retain_slots"`
+	}
+	_ = json.Unmarshal([]byte(s.keys["status"]), &status) // without it, the slot is kept
+	return slices.Contains(status.Slots, slot)
 }
 
 // Unfit returns the instances that are given up, and whose other WAL Patroni may not notice, because it
