@@ -323,7 +323,7 @@ func wrongUser(t *testing.T, s *site) {
 	was, err := os.ReadFile(path)
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(path, bytes.Replace(was, []byte("ansible_user: dba"), []byte("ansible_user: stranger"), 1), 0o600))
-	s.refuses(t, []string{"refused by safeguard reachable on " + s.host(h13), "Permission denied (publickey", "check ansible_user", "By hand: ssh -l stranger"}, "addMember", s.host(h13))
+	s.refuses(t, []string{"refused by safeguard reachable on " + s.host(h13), "Permission denied (publickey", "check ansible_user", "by hand) ssh -l stranger"}, "addMember", s.host(h13))
 	require.NoError(t, os.WriteFile(path, was, 0o600))
 }
 

@@ -179,7 +179,7 @@ func TestUnreachable(t *testing.T) {
 		said, hint string
 	}{
 		{"host key changed", "root", known(fmt.Sprintf("[127.0.0.1]:%d %s", r.port, otherKey)), nil, "REMOTE HOST IDENTIFICATION HAS CHANGED",
-			fmt.Sprintf("find out why first; if the host was reinstalled, run `ssh-keygen -R '[127.0.0.1]:%d'`", r.port)},
+			fmt.Sprintf("by hand: ssh-keygen -R '[127.0.0.1]:%d' -f /", r.port)},
 		{"host key unknown", "root", known(""), nil, "host key is known for [127.0.0.1]", "compare its fingerprint"},
 		{"host keys not wanted", "root", known(""), argument("-o StrictHostKeyChecking=no"), "host key is known for [127.0.0.1]", "compare its fingerprint"},
 		{"wrong user", "mallory", nil, nil, "Permission denied (publickey)", "check ansible_user"},
@@ -213,6 +213,9 @@ func TestUnreachable(t *testing.T) {
 				require.ErrorContains(t, err, c.hint)
 				require.ErrorContains(t, err, "10.10.10.11")
 				require.NotContains(t, err.Error(), "@@@")
+				if u, ok := errors.AsType[*ssh.Unreachable](err); ok && strings.Contains(u.Hint, "by hand") {
+					require.Regexp(t, `by hand\)(\n  ssh.*)+\n$`, u.Text())
+				}
 				require.NotContains(t, err.Error(), "\n")
 				require.NotContains(t, err.Error(), "eval", "the session's script is in the message")
 			}

@@ -31,8 +31,8 @@ func (l *link) explainHostKey(ctx context.Context, u *Unreachable) *Unreachable 
 	}
 	settings, err := exec.CommandContext(ctx, l.client.config.Program, append([]string{"-G"}, l.spec.target()...)...).Output()
 	if err == nil && forgetsKeys.Match(settings) {
-		u.Hint = "ssh's configuration sets UserKnownHostsFile to /dev/null, and etcdrill always checks host keys: remove that setting for this host, " +
-			"or put -o UserKnownHostsFile=FILE into ansible_ssh_common_args; then compare the fingerprint and run: " + l.spec.typed()
+		u.advise("ssh's configuration sets UserKnownHostsFile to /dev/null, and etcdrill always checks host keys: remove that setting for this host, "+
+			"or put -o UserKnownHostsFile=FILE into ansible_ssh_common_args; then compare the fingerprint and connect once by hand", l.spec.typed())
 	}
 	return u
 }

@@ -112,8 +112,8 @@ func (l *link) connect(ctx context.Context) (*attempt, error) {
 	case <-enough:
 		return nil, failed
 	case <-ctx.Done():
-		return nil, &Unreachable{Host: l.spec.Name, Said: "ssh has not connected yet (" + ctx.Err().Error() + ")",
-			Hint: "try it by hand: " + l.spec.typed()}
+		u := &Unreachable{Host: l.spec.Name, Said: "ssh has not connected yet (" + ctx.Err().Error() + ")"}
+		return nil, u.advise("try it by hand", l.spec.typed())
 	}
 }
 

@@ -121,9 +121,16 @@ func clusterChanged(v view.View) []advice.Finding {
 		When: advice.OnlyIf("the cluster was rebuilt on purpose, so that the recorded ID can be deleted"), Remedy: []advice.Command{advice.RunLocal("rm", record)}}}
 }
 
-// unreachableBecause is the reason why a host cannot be reached over SSH.
+// unreachableBecause is the reason why a host cannot be reached over SSH, with the commands that it advises.
 func unreachableBecause(v view.View, name string) string {
-	return textfmt.FirstLine(cmp.Or(view.HostOrZero(v, name).Problem, "it is not in the inventory"))
+	lines := textfmt.Lines(cmp.Or(view.HostOrZero(v, name).Problem, "it is not in the inventory"))
+	reason := lines[0]
+	for _, line := range lines[1:] {
+		if textfmt.IsCommandLine(line) {
+			reason += "\n" + line
+		}
+	}
+	return reason
 }
 
 // authRules are about whether authentication is enabled as intended.

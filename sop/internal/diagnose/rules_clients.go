@@ -12,7 +12,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/predict"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
-	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -206,7 +205,7 @@ func hostsUnreachable(v view.View) (all []advice.Finding) {
 			if view.RefusesAccess(h) {
 				state = " is up, but was not inspected: "
 			}
-			all = append(all, advice.Finding{Host: h.Name, Message: h.Name + state + textfmt.FirstLine(h.Problem),
+			all = append(all, advice.Finding{Host: h.Name, Message: h.Name + state + unreachableBecause(v, h.Name),
 				Manual: "To go on, " + view.AccessAdvice(h, "repair SSH access to the host. "+removeIfGone(v)) + "."})
 		}
 	}

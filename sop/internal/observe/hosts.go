@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/host/ssh"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
@@ -57,7 +58,7 @@ func (s *Site) observeHost(ctx context.Context, v view.View, spec inventory.Host
 	view.HostExtrasOf(&hv).FoundInstallation = view.HostExtrasOf(&known).FoundInstallation
 	h, err := s.HostConn(spec)
 	if err != nil {
-		hv.Problem = err.Error()
+		hv.Problem = problemText(err)
 		return hv
 	}
 	client := isOnlyClient(v, spec.Name, scope, last)
@@ -74,7 +75,7 @@ func (s *Site) observeHost(ctx context.Context, v view.View, spec inventory.Host
 	asked := s.Now()
 	facts, err := h.Look(ctx, q)
 	if err != nil {
-		hv.Problem = err.Error()
+		hv.Problem = problemText(err)
 		view.HostExtrasOf(&hv).LacksSudo = errors.Is(err, host.ErrSudoPassword)
 		view.HostExtrasOf(&hv).LoggedIn = !errors.Is(err, host.ErrUnreachable) && ctx.Err() == nil
 		return hv
@@ -83,7 +84,7 @@ func (s *Site) observeHost(ctx context.Context, v view.View, spec inventory.Host
 	keepHostIdentity(&facts, known.Facts, q)
 	found, err := readNamedFiles(ctx, v, h, spec, client, view.HostExtrasOf(&known).FoundInstallation, &facts, &view.HostExtrasOf(&hv).LastQuestion)
 	if err != nil {
-		hv.Problem = err.Error()
+		hv.Problem = problemText(err)
 		return hv
 	}
 	view.HostExtrasOf(&hv).FoundInstallation = found
@@ -214,4 +215,12 @@ func failedHost(h view.HostView, err error) view.HostView {
 	failed := view.HostView{Name: h.Name, Taken: h.Taken, Problem: err.Error()}
 	view.HostExtrasOf(&failed).FoundInstallation = view.HostExtrasOf(&h).FoundInstallation
 	return failed
+}
+
+// problemText returns the text of an error, with any commands that SSH advises on lines of their own.
+func problemText(err error) string {
+	if u, isUnreachable := err.(*ssh.Unreachable); isUnreachable { //nolint:errorlint // a wrapper has more to say
+		return u.Text()
+	}
+	return err.Error()
 }

@@ -140,6 +140,9 @@ func (p Paused) adviceFor(d Doubt) advice.Text {
 	case other.standing.isSnapshot:
 		return advice.Say("bring back the newer data if it still exists, and " + runAgain +
 			". If it was given up on purpose, as in a point-in-time recovery, add " + waiverFor(other.Host))
+	case other.otherPrefix != "":
+		return advice.Say("if its Patroni has the wrong scope or namespace, correct that and restart it. Otherwise bring " +
+			"the missing instance back. Then " + runAgain + ". If that instance is gone for good, add " + waiverFor(other.Host))
 	case d.reason == cannotBeCompared && other.Unread == nil && other.hasData():
 		return advice.Say("correct that, and " + runAgain + ". To give that instance up instead, " + giveUp)
 	case d.reason == cannotBeCompared:

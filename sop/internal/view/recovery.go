@@ -28,7 +28,8 @@ const PauseKeys = "/etcdrill/paused"
 // observed later. It is stored in etcd until the scope is resumed.
 type Pause struct {
 	Prefix string `json:"prefix"`
-	// Named has the address of each instance that the snapshot names.
+	// Named has the address of each instance that the snapshot names, and of each known
+	// instance whose data was missing.
 	Named map[string]string `json:"named,omitempty"`
 	// Hosts had an instance, or could not be read. They still count after they have left the inventory.
 	Hosts []string `json:"hosts,omitempty"`
