@@ -1,11 +1,13 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
+	"path"
 	"runtime"
 	"slices"
 	"strings"
@@ -25,13 +27,48 @@ func goTest(args ...string) []string {
 	return append([]string{"go", "test", "-vet=off", "-parallel=4", "-count=1", "-timeout=50m"}, args...)
 }
 
+// testBinaries is the directory in which the target test keeps the test binaries. Go then links only those
+// that have changed. Linking all of them takes more than half as long as running them.
+const testBinaries = ".testbin"
+
+// withDistinctNames divides packages into groups whose test binaries fit into one directory each.
+func withDistinctNames(packages []string) (groups [][]string) {
+	seen := map[string]int{}
+	for _, pkg := range packages {
+		n := seen[path.Base(pkg)]
+		seen[path.Base(pkg)]++
+		if n == len(groups) {
+			groups = append(groups, nil)
+		}
+		groups[n] = append(groups[n], pkg)
+	}
+	return groups
+}
+
+// testedPackages lists the packages that have tests. The slowest come first, so that the others run beside them.
+func (p Program) testedPackages(ctx context.Context, c command.Call) ([]string, error) {
+	var listed strings.Builder
+	p.Stdout = &listed
+	err := p.develop(ctx, c, []string{
+		"go", "list", "-f", "{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}",
+		"./sop/internal/procedure", "./lab/embedded/...", "./sop/host/ssh", "./sop/internal/engine", "./...",
+	})
+	return strings.Fields(listed.String()), err
+}
+
 func (p Program) test(ctx context.Context, c command.Call) error {
-	// The slowest packages come first, so that the others run beside them. Many of those
-	// mostly wait, so two more packages run at once than there are processors.
-	packages := fmt.Sprint("-p=", runtime.GOMAXPROCS(0)+2)
-	slowest := []string{"./sop/internal/procedure", "./scenarios/e2e/membership", "./sop/host/ssh"}
-	args := slices.Concat(goTest("-short", "-json", packages), slowest, []string{"./..."})
-	if err := p.summarizeTests(ctx, c, args); err != nil {
+	packages, err := p.testedPackages(ctx, c)
+	if err != nil {
+		return err
+	}
+	// Many packages mostly wait, so two more run at once than there are processors.
+	atOnce := fmt.Sprint("-p=", runtime.GOMAXPROCS(0)+2)
+	var commands [][]string
+	for n, group := range withDistinctNames(packages) {
+		keep := fmt.Sprintf("-o=%s/%d/", testBinaries, n)
+		commands = append(commands, slices.Concat(goTest("-short", "-json", "-ldflags=-s -w", atOnce, keep), group))
+	}
+	if err := p.summarizeTests(ctx, c, commands); err != nil {
 		return err
 	}
 	fmt.Fprintln(p.Stderr, "NOT TESTED here: container labs, PostgreSQL under Patroni, other etcd versions and the slow tests; .ci/run runs them")
@@ -42,24 +79,26 @@ func (p Program) test(ctx context.Context, c command.Call) error {
 }
 
 // summarizeTests runs go test -json, and prints each package as it ends.
-func (p Program) summarizeTests(ctx context.Context, c command.Call, args []string) error {
+func (p Program) summarizeTests(ctx context.Context, c command.Call, commands [][]string) error {
 	events, output := io.Pipe()
 	piped := p
 	piped.Stdout = output
 	ended := make(chan error, 1)
 	go func() {
 		defer output.Close()
-		ended <- piped.develop(ctx, c, args)
+		var first error
+		for _, args := range commands { // also after a failure, so that one run shows all
+			first = cmp.Or(first, piped.develop(ctx, c, args))
+		}
+		ended <- first
 	}()
 	failure := testjson.SummarizeBriefly(events, p.Stdout)
 	events.Close()
-	if err := <-ended; err != nil {
-		return err
-	}
-	if failure != nil {
+	err := <-ended
+	if failure != nil && ctx.Err() == nil {
 		return exitf(sop.ExitFailed, "%w", failure)
 	}
-	return nil
+	return err
 }
 
 func (p Program) lint(ctx context.Context, c command.Call) error {
@@ -98,7 +137,7 @@ func (p Program) develop(ctx context.Context, c command.Call, commands ...[]stri
 		cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 		cmd.WaitDelay = 4 * time.Second // less than mage leaves
 		if err := cmd.Run(); ctx.Err() != nil {
-			return exitf(sop.ExitInterrupted, "%s: interrupted", strings.Join(args, " "))
+			return exitf(sop.ExitInterrupted, "%s: interrupted", c.Target)
 		} else if err != nil {
 			return exitf(sop.ExitFailed, "%s: %v", strings.Join(args, " "), err)
 		}
