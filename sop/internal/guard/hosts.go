@@ -19,7 +19,7 @@ import (
 // HostsReachable requires that the hosts can be observed. A host that cannot be observed cannot be
 // changed.
 func HostsReachable(names ...string) plan.Safeguard {
-	return plan.SafeguardSpec{Name: safeguard.Reachable, Show: show.Shell("ssh %s true", show.Host()),
+	return plan.SafeguardSpec{Name: safeguard.Reachable, Show: show.AsLogin("true"),
 		Holds: func(v view.View) error {
 			for _, name := range names {
 				if h, ok := v.Host(name); !ok || !h.Reachable() {

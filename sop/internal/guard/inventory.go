@@ -249,7 +249,7 @@ func clientsKnown() plan.Safeguard {
 
 // sudoWorks: no host that answers lacks a valid password for sudo.
 func sudoWorks(names []string) plan.Safeguard {
-	return plan.Waivable(plan.SafeguardSpec{Name: safeguard.Sudo, Show: show.Shell("ssh %s sudo -n true", show.Host()),
+	return plan.Waivable(plan.SafeguardSpec{Name: safeguard.Sudo, Show: show.AsLogin("sudo -n true"),
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
 			for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {

@@ -17,7 +17,7 @@ import (
 // AllHostsReachable requires that every host is reachable. An unreachable host cannot be fenced,
 // and could come back with its old data.
 func AllHostsReachable() plan.Safeguard {
-	return plan.Waivable(plan.SafeguardSpec{Name: safeguard.Unreachable, Show: show.Shell("ssh %s true", show.Host()),
+	return plan.Waivable(plan.SafeguardSpec{Name: safeguard.Unreachable, Show: show.AsLogin("true"),
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
 			for _, h := range v.Wanted.Hosts {

@@ -58,6 +58,7 @@ var programWithArguments = regexp.MustCompile(`\w[:,]? \(?(?:patronictl (?:list|
 var testCaller = advice.Caller{Prefix: "INVENTORY=" + strings.Repeat("/long", 40) + " etcdrill "}
 
 const unusualLayout = `etcd_port: 12479
+ansible_port: 2222
 etcd_peer_port: 12480
 etcd_data: /srv/kv/store
 etcd_systemd_unit: kv.service
@@ -85,6 +86,9 @@ func (c commandChecker) command(v view.View, command advice.Command) {
 	require.NotContains(c.t, line, "--user", "etcdctl rejects it beside ETCDCTL_USER, which our profile sets")
 	if hostProgram.MatchString(command.Shell) || hostFile.MatchString(command.Shell) {
 		assert.Regexp(c.t, `^ssh .*sudo |# as root, on each host`, line, "it has to say where it runs")
+	}
+	if strings.HasPrefix(line, "ssh ") {
+		assert.Contains(c.t, line, "-p 2222")
 	}
 	c.shellLines[line] = true
 }

@@ -85,7 +85,7 @@ func TestRefusalInALabHasNoCommandForProduction(t *testing.T) {
 	require.Contains(t, text, "ssh HOST true")
 
 	v := fake.ClusterView(3, 0, 0)
-	plan.SetShow(r, show.Shell("ssh %s true", show.Host()).On(v, r.Host))
+	plan.SetShow(r, show.AsLogin("true").On(v, r.Host))
 	require.Contains(t, plan.ForCaller(*r, v, advice.Caller{Embedded: true}).Text(), "  see      # with lab:exec: ssh ")
 }
 

@@ -77,7 +77,7 @@ func (p ForgetHost) Plan(v view.View) (plan.Plan, error) {
 func hostsLost(names []string) plan.Safeguard {
 	return plan.SafeguardSpec{
 		Name: safeguard.HostLost,
-		Show: show.Shell("ssh %s true", show.Host()),
+		Show: show.AsLogin("true"),
 		Holds: func(v view.View) error {
 			const needed = "an unreachable host, in a cluster without a quorum"
 			for _, h := range names {

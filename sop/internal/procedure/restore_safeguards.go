@@ -236,7 +236,7 @@ func unfenced(holds plan.Condition) plan.Safeguard {
 func enoughHosts() plan.Safeguard {
 	return plan.SafeguardSpec{
 		Name: safeguard.Votes,
-		Show: show.Shell("ssh %s true", show.Host()),
+		Show: show.AsLogin("true"),
 		Holds: func(v view.View) error {
 			n, up := len(v.Wanted.Hosts), len(guard.ReachableHosts(v))
 			if up >= view.Quorum(n) {

@@ -234,7 +234,7 @@ func clientsReachable(v view.View) []plan.Safeguard {
 		}
 		all = append(all, plan.Waivable(plan.SafeguardSpec{
 			Name: safeguard.ClientsReachable,
-			Show: show.Shell("ssh %s true", show.Host()),
+			Show: show.AsLogin("true"),
 			Holds: func(v view.View) error {
 				if h, ok := v.Host(name); !ok || !h.Reachable() {
 					return &plan.Refusal{

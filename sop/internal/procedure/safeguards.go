@@ -41,7 +41,7 @@ func allMembersReachable() []plan.Safeguard {
 func memberHostsReachable() plan.Safeguard {
 	return plan.SafeguardSpec{
 		Name: safeguard.Reachable,
-		Show: show.Shell("ssh %s true", show.Host()),
+		Show: show.AsLogin("true"),
 		Holds: func(v view.View) error {
 			for _, m := range v.Members {
 				h := v.HostOf(m)

@@ -3,6 +3,7 @@ package show
 import (
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/host/ssh"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -13,7 +14,7 @@ type Line struct {
 	format   string
 	values   []Value
 	isOnHost bool
-	build    func(view.View) advice.Command // if set, the format is only for String
+	build    func(v view.View, host string) advice.Command // if set, the format is only for String
 }
 
 // Shell returns a command for the admin host, with a Value in the place of each %s.
@@ -26,14 +27,30 @@ func OnHost(format string, values ...Value) Line {
 
 // Call returns a Line that is a call of etcdrill.
 func Call(call advice.Command) Line {
-	return Line{format: call.String(), build: func(view.View) advice.Command { return call }}
+	return Line{format: call.String(), build: func(view.View, string) advice.Command { return call }}
+}
+
+// AsLogin is OnHost without sudo. It tests the inventory's SSH settings for that host.
+func AsLogin(command string) Line {
+	build := func(v view.View, host string) advice.Command {
+		if host == "" {
+			return advice.StatusAsRoot()
+		}
+		spec, err := ssh.SpecOf(v.Spec(host))
+		if err != nil || view.CallerOf(v).Embedded {
+			spec = ssh.Spec{Addr: host}
+		}
+		spec.Become = false
+		return advice.Command{Shell: spec.ByHand(command), Connects: true}
+	}
+	return Line{format: "ssh HOST " + command, build: build}
 }
 
 // On returns the command for a host. If the host is empty, the values of the inventory's group apply. If
 // a value is not known, it returns status, which shows what etcdrill sees.
 func (l Line) On(v view.View, host string) advice.Command {
 	if l.build != nil {
-		return l.build(v)
+		return l.build(v, host)
 	}
 	var c advice.Command
 	var words []string

@@ -68,7 +68,7 @@ func firstPatroni(v view.View, matches func(view.HostView, clients.PatroniInstan
 func Patronictl(verb string, find func(view.View) Patroni) Line {
 	return Line{
 		format: "patronictl " + verb,
-		build:  func(v view.View) advice.Command { return find(v).Ctl(verb) },
+		build:  func(v view.View, _ string) advice.Command { return find(v).Ctl(verb) },
 	}
 }
 

@@ -31,7 +31,7 @@ func EndpointHostsReachable(v view.View, except ...string) []plan.Safeguard {
 func HostsReachable(names []string) []plan.Safeguard {
 	var all []plan.Safeguard
 	for _, name := range names {
-		all = append(all, plan.Waivable(plan.SafeguardSpec{Name: safeguard.ReferencesReachable, Show: show.Shell("ssh %s true", show.Host()),
+		all = append(all, plan.Waivable(plan.SafeguardSpec{Name: safeguard.ReferencesReachable, Show: show.AsLogin("true"),
 			Holds: func(v view.View) error {
 				h, ok := v.Host(name)
 				if ok && h.Reachable() {
