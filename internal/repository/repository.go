@@ -66,7 +66,7 @@ func Files(t *testing.T) []string {
 			switch {
 			case err != nil:
 				return err
-			case d.IsDir() && (d.Name() == ".git" || d.Name() == ".etcdrill"):
+			case d.IsDir() && slices.Contains([]string{".git", ".etcdrill", ".testbin"}, d.Name()):
 				return fs.SkipDir
 			case d.Type().IsRegular():
 				rel, err := filepath.Rel(root, p)
