@@ -113,7 +113,7 @@ func clientsRejected(v view.View) (all []advice.Finding) {
 			f := rejected.finding("cannot use etcd on", manual)
 			f.Cause = "The request fails at " + string(rejected[0].Stage) + ": " + cause + "."
 			if p := rejected[0]; isPatroniWithoutV2(p) {
-				f.Hint = advice.Say("To leave it, ").Join(show.PatroniWithFile(v, p.Host, p.File).MoveToV3()).Add(".")
+				f.Hint = leaveV2Hint(v, show.PatroniWithFile(v, p.Host, p.File).Config.Prefix)
 			}
 			all = append(all, f)
 		}

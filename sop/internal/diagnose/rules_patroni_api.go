@@ -44,3 +44,12 @@ func clustersWithBothAPIs(v view.View) (all []advice.Finding) {
 	}
 	return all
 }
+
+// leaveV2Hint is the same for all instances of a scope. It is empty if clustersWithBothAPIs gives that advice.
+func leaveV2Hint(v view.View, prefix string) advice.Text {
+	isOnV3 := func(r census.Instance) bool { return r.Config.Prefix == prefix && r.Config.Store == "etcd3" }
+	if slices.ContainsFunc(census.Instances(v), isOnV3) {
+		return advice.Text{}
+	}
+	return advice.Say("To leave it, ").Join(show.PatroniOfScope(v, prefix).MoveToV3()).Add(".")
+}

@@ -10,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/report"
 )
 
 func TestStatusFailsWhileAPostgresClusterUsesBothAPIs(t *testing.T) {
@@ -32,5 +33,7 @@ func TestStatusFailsWhileAPostgresClusterUsesBothAPIs(t *testing.T) {
 
 		g.World.Machines[fake.PgHosts[1]].Replace(config.PatroniPath, "etcd3:", "etcd:")
 		require.Empty(g.T, mixed())
+		text := report.ReportOf(g.Examine()).Text()
+		require.Equal(g.T, 1, strings.Count(text, "patronictl"), text)
 	})
 }

@@ -48,6 +48,9 @@ func HintOf(r *Refusal) advice.Text {
 // publicHint returns the value of Refusal.Hint, which has each call of etcdrill between backquotes.
 func publicHint(hint advice.Text) string {
 	return hint.Inline(func(c advice.Command) string {
+		if c.Group != "" { // the call alone would act on the caller's own group
+			return FormatCommand(advice.Caller{}, view.View{}, c)
+		}
 		if c.IsCall() {
 			return "`" + c.String() + "`"
 		}

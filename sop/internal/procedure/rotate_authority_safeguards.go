@@ -109,7 +109,7 @@ func otherClustersRanPhase(s view.Stride) plan.Safeguard {
 				Found: fmt.Sprintf("%s uses the same CA, and %s has not been run for it from this admin host",
 					strings.Join(late, ", "), RotateAuthority{Stride: s}),
 				Needed: "every cluster that uses this CA in the same phase",
-				Hint:   advice.Say("first, for the group "+late[0]).Add(": %s", advice.RotateCA(s).ForGroup(late[0])),
+				Hint:   advice.Say("first: %s", advice.RotateCA(s).ForGroup(late[0])),
 			}.Build()
 		},
 	}.Build())
