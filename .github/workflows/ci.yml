@@ -17,7 +17,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [code, labs, runbooks, manual, rehearsals, procedures, suites]
+        part: [code, procedures, rehearsals, manual, runbooks, labs, suites]
         user: [root, plain]
     runs-on: ubuntu-24.04
     # Ten minutes more than the limit in .ci/run, so that it ends first and prints its summary.
