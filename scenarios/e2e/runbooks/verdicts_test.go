@@ -88,7 +88,7 @@ func runbookCases() []runbookCase {
 }
 
 // Harmful runbooks fail for the right reason, correct ones pass, and both labs give the same verdict
-// unless the embedded one does not know. Each lab has one queue for all cases, which fills the machine,
+// unless the embedded one does not know. Each kind of lab fills the machine,
 // so the test runs alone.
 func TestRunbookVerdicts(t *testing.T) {
 	testenv.Slow(t)
@@ -99,9 +99,10 @@ func TestRunbookVerdicts(t *testing.T) {
 	for _, name := range []string{"add", "remove", "restart", "restore"} {
 		runbooks = append(runbooks, runbookDir+"/"+name+"-careful.yml", runbookDir+"/"+name+"-careless.yml")
 	}
-	run := func(t *testing.T, spec scenarios.SuiteSpec, cases []runbookCase) map[string]*scenarios.Summary {
+	type runner func(t *testing.T, pattern string) map[string]*scenarios.Summary
+	run := func(t *testing.T, runAll runner, cases []runbookCase) map[string]*scenarios.Summary {
 		files := slices.Concat([]string{writeRunbookCases(t, cases)}, runbooks, examples)
-		sums := labtest.RunScenarios(t, spec, strings.Join(files, ","))
+		sums := runAll(t, strings.Join(files, ","))
 		for _, c := range cases {
 			t.Run(c.name, func(t *testing.T) { c.verify(t, *sums[c.name]) })
 		}
@@ -109,16 +110,15 @@ func TestRunbookVerdicts(t *testing.T) {
 	}
 	var embedded map[string]*scenarios.Summary
 	t.Run("embedded", func(t *testing.T) {
-		embedded = run(t, scenarios.SuiteSpec{Lab: "embedded"}, slices.DeleteFunc(runbookCases(), runbookCase.needsAnsible))
+		embedded = run(t, labtest.RunEmbedded, slices.DeleteFunc(runbookCases(), runbookCase.needsAnsible))
 		for _, example := range examples {
 			sum := embedded[strings.TrimSuffix(filepath.Base(example), ".yml")]
 			require.Equal(t, scenarios.Pass, sum.Verdict, sum.Text())
 		}
 	})
 	t.Run("container", func(t *testing.T) {
-		spec := labtest.ContainerSuite(t)
 		testenv.NeedPrograms(t, "ansible-playbook")
-		container := run(t, spec, slices.DeleteFunc(runbookCases(), runbookCase.isEmbeddedOnly))
+		container := run(t, labtest.RunOnTwoContainerLabs, slices.DeleteFunc(runbookCases(), runbookCase.isEmbeddedOnly))
 		if embedded != nil { // -run may have left it out
 			labtest.RequireLabsAgree(t, embedded, container)
 		}

@@ -1,9 +1,12 @@
 package labtest
 
 import (
+	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -82,4 +85,30 @@ func OutcomeOf(sum *scenarios.Summary) string {
 	}
 	slices.Sort(notes)
 	return strings.Join(append([]string{string(sum.Verdict)}, slices.Compact(notes)...), ", ")
+}
+
+// RunEmbedded is RunScenarios on embedded labs.
+func RunEmbedded(t *testing.T, pattern string) map[string]*scenarios.Summary {
+	return RunScenarios(t, scenarios.SuiteSpec{Lab: "embedded"}, pattern)
+}
+
+// RunOnTwoContainerLabs divides the scenarios between two labs. Such a lab runs one scenario at
+// a time, and uses about one processor.
+func RunOnTwoContainerLabs(t *testing.T, pattern string) map[string]*scenarios.Summary {
+	specs := []scenarios.SuiteSpec{ContainerSuite(t), ContainerSuite(t)}
+	shares := make([]map[string]*scenarios.Summary, len(specs))
+	var labs sync.WaitGroup
+	for i, spec := range specs {
+		spec.Shard = scenarios.Shard{Index: i + 1, Count: len(specs)}
+		labs.Go(func() {
+			t.Run(fmt.Sprint("lab", i+1), func(t *testing.T) { shares[i] = RunScenarios(t, spec, pattern) })
+		})
+	}
+	labs.Wait()
+	all := map[string]*scenarios.Summary{}
+	for _, share := range shares {
+		require.NotEmpty(t, share, "a lab has run no scenario")
+		maps.Copy(all, share)
+	}
+	return all
 }
