@@ -179,7 +179,8 @@ func TestUnreachable(t *testing.T) {
 		said, hint string
 	}{
 		{"host key changed", "root", known(fmt.Sprintf("[127.0.0.1]:%d %s", r.port, otherKey)), nil, "REMOTE HOST IDENTIFICATION HAS CHANGED",
-			fmt.Sprintf("by hand: ssh-keygen -R '[127.0.0.1]:%d' -f /", r.port)},
+			fmt.Sprintf("find out why first; if the host was reinstalled, delete the old key and connect once "+
+				"by hand: ssh-keygen -R '[127.0.0.1]:%d' -f /", r.port)},
 		{"host key unknown", "root", known(""), nil, "host key is known for [127.0.0.1]", "compare its fingerprint"},
 		{"host keys not wanted", "root", known(""), argument("-o StrictHostKeyChecking=no"), "host key is known for [127.0.0.1]", "compare its fingerprint"},
 		{"wrong user", "mallory", nil, nil, "Permission denied (publickey)", "check ansible_user"},

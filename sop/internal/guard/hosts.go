@@ -224,7 +224,8 @@ func NotManagedByKubeadm() plan.Safeguard {
 					Host:   name,
 					Found:  "etcd on this host is managed by kubeadm: " + found,
 					Needed: "an etcd that runs as a systemd service",
-					Hint: advice.Say("add a member with kubeadm join, and remove one with kubeadm reset. "+
+					Hint: advice.Say("add a member with kubeadm join and its flag --control-plane. "+
+						"Remove one with kubeadm reset, on its host. "+
 						"Remove one that is down with etcdctl, by its ID in: %s. status and snapshot work with kubeadm",
 						advice.Etcdctl("member", "list")),
 				}.Build()
