@@ -494,6 +494,32 @@ func TestAHostOfAnotherScopeIsNoDoubt(t *testing.T) {
 	}
 }
 
+func TestADoubtNamesTheOtherNamespaceOfItsHost(t *testing.T) {
+	stray := instance("b running primary", 1, 9)
+	stray.Config.Prefix = "/service/shop/"
+	s := site{
+		view: view.View{Hosts: []view.HostView{{Name: "b"}}},
+		byPrefix: map[string][]Instance{
+			"/pg/shop/":      {instance("a running replica", 1, 5)},
+			"/service/shop/": {stray},
+		},
+	}
+	p := newPaused(s.view, s.scope("/pg/shop/", nil, nil, []string{"b"}), view.Pause{})
+	require.Len(t, p.Doubts, 1)
+	require.Contains(t, p.Doubts[0].Describe(), "the Patroni there uses /service/shop/")
+	require.Contains(t, p.refusalFor(p.Doubts[0]).Hint, "wrong scope or namespace")
+}
+
+func TestPatronictlForAScopeWithoutInstances(t *testing.T) {
+	for prefix, want := range map[string]string{
+		"/pg/shop/":   "patronictl resume shop",
+		"/pg/shop/2/": "patronictl resume shop --group 2",
+	} {
+		p := Paused{Scope: Scope{Prefix: prefix}}
+		require.Equal(t, want, p.patroni().Ctl("resume").Shell)
+	}
+}
+
 // Host b has two instances. The one of this scope has no data at first, and is not found at all later.
 func TestASecondInstanceDoesNotHideAMissingOne(t *testing.T) {
 	old, unmounted := instance("a stopped primary", 1, 5), instance("b empty", 0, 0)

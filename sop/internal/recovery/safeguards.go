@@ -3,6 +3,7 @@ package recovery
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
@@ -60,14 +61,19 @@ func safeguardsFor(scopeIn func(view.View) (Paused, bool)) []plan.Safeguard {
 	}
 }
 
-// patroni returns an instance that advice can run patronictl with. If none was found, only the scope is set.
+// patroni returns an instance that advice can run patronictl with. If none was found, it has no host and no file.
 func (p Paused) patroni() show.Patroni {
 	for _, i := range p.Instances {
 		if i.Config.Path != "" {
 			return show.Patroni{Host: i.Host, Config: i.Config}
 		}
 	}
-	return show.Patroni{Config: clients.PatroniInstance{Scope: p.Name()}}
+	scope, group, isCitus := strings.Cut(p.Name(), "/")
+	config := clients.PatroniInstance{Scope: scope, Prefix: p.Prefix, ScopePrefix: p.Prefix}
+	if isCitus {
+		config.ScopePrefix = strings.TrimSuffix(p.Prefix, group+"/")
+	}
+	return show.Patroni{Config: config}
 }
 
 // StateSafeguard checks that a paused scope is still in the state that the steps before have waited for.
