@@ -187,7 +187,15 @@ func build(ctx context.Context, work, version, arch string, log io.Writer) error
 
 // buildProgram builds one program of the module in work.
 func buildProgram(ctx context.Context, work, arch, name string) error {
-	_, err := goCommand(ctx, work, arch, "build", "-mod=readonly", "-trimpath", "-ldflags=-s -w", "-o", filepath.Join("bin", name), programs()[name])
+	output := filepath.Join("bin", name)
+	return goBuild(ctx, work, arch, "-mod=readonly", "-o", output, programs()[name])
+}
+
+// goBuild builds a program without debug information. All builds have the same compiler flags,
+// so that they share the packages in Go's build cache.
+func goBuild(ctx context.Context, dir, arch string, args ...string) error {
+	build := []string{"build", "-trimpath", "-gcflags=all=-dwarf=false", "-ldflags=-s -w"}
+	_, err := goCommand(ctx, dir, arch, append(build, args...)...)
 	return err
 }
 

@@ -75,7 +75,7 @@ func buildWithPoints(ctx context.Context, work, version, arch string) error {
 		return err
 	}
 	tool := filepath.Join(work, "gofail")
-	if _, err := goCommand(ctx, work, runtime.GOARCH, "build", "-mod=mod", "-o", tool, gofailModule); err != nil {
+	if err := goBuild(ctx, work, runtime.GOARCH, "-mod=mod", "-o", tool, gofailModule); err != nil {
 		return err
 	}
 	if _, err := command(ctx, work, nil, tool, append([]string{"enable"}, with...)...); err != nil {
