@@ -64,7 +64,7 @@ func writeHostCases(t *testing.T, cases []hostCase) string {
 func TestEmbeddedHostsAreFaithful(t *testing.T) {
 	testenv.Slow(t)
 	labtest.NeedRootLab(t)
-	embedded := labtest.RunScenarios(t, scenarios.SuiteSpec{Lab: "embedded"}, writeHostCases(t, hostCases()))
+	embedded := labtest.RunEmbedded(t, writeHostCases(t, hostCases()))
 	for _, c := range hostCases() {
 		t.Run(c.name, func(t *testing.T) {
 			sum := embedded[c.name]
@@ -73,7 +73,7 @@ func TestEmbeddedHostsAreFaithful(t *testing.T) {
 		})
 	}
 	t.Run("container", func(t *testing.T) {
-		container := labtest.RunScenarios(t, labtest.ContainerSuite(t), writeHostCases(t, hostCases()))
+		container := labtest.RunOnTwoContainerLabs(t, writeHostCases(t, hostCases()))
 		labtest.RequireLabsAgree(t, embedded, container)
 	})
 }

@@ -92,6 +92,7 @@ func BuildSpec(t *testing.T, spec scenarios.RigSpec) *scenarios.Rig {
 	t.Helper()
 	NeedNamespaces(t)
 	spec.Root, spec.Seed = t.TempDir(), 1
+	spec.Crowded = true // the tests of a package run several labs at once
 	rig, err := scenarios.Build(t.Context(), spec)
 	require.NoError(t, err)
 	t.Cleanup(func() {
