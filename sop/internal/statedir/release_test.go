@@ -28,7 +28,7 @@ func requireOpensWhole[R view.Seed | view.Pause | member.Rollout](t *testing.T, 
 }
 
 func TestSeedAndPauseRecordsOpen(t *testing.T) {
-	for _, release := range []string{"94ee255", "ea62eff"} {
+	for _, release := range []string{"94ee255", "ea62eff", "9dc2760"} {
 		seed := requireOpensWhole[view.Seed](t, release, "seed.etcd.json")
 		require.Equal(t, &seed, statedir.Dir{Group: "etcd", Path: recordsOf(release)}.ReadSeed())
 		require.NotEmpty(t, seed.Edits)
@@ -40,6 +40,7 @@ func TestSeedAndPauseRecordsOpen(t *testing.T) {
 	pause := requireOpensWhole[view.Pause](t, "ea62eff", "paused-after-failover.json")
 	require.Equal(t, "shop-2", pause.Leader.Name)
 	require.Len(t, pause.Failovers, 1)
+	require.NotEmpty(t, requireOpensWhole[view.Pause](t, "9dc2760", "paused.json").Diverged)
 }
 
 func TestRolloutRecordOpens(t *testing.T) {
