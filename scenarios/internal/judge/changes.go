@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"maps"
 	"regexp"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdrill/etcdrill/lab/embedded"
@@ -237,11 +239,13 @@ func (ev *Evidence) readKeys(ctx context.Context, client *clientv3.Client, expir
 func (ev *Evidence) readAuth(ctx context.Context, client *clientv3.Client) *changes.Auth {
 	ctx, stop := ev.Meter.WithTimeout(ctx, 3*rig.MaxOutage)
 	defer stop()
-	status, err := client.AuthStatus(ctx)
-	if err != nil {
+	// AuthStatus would make members on 3.4 panic. A login without a name has the same answer.
+	_, err := client.Authenticate(ctx, "", "")
+	isEnabled := errors.Is(err, rpctypes.ErrAuthFailed)
+	if !isEnabled && !errors.Is(err, rpctypes.ErrAuthNotEnabled) {
 		return nil
 	}
-	auth := &changes.Auth{Enabled: status.Enabled, Users: map[string][]string{}, Roles: map[string][]string{}}
+	auth := &changes.Auth{Enabled: isEnabled, Users: map[string][]string{}, Roles: map[string][]string{}}
 	users, err := client.UserList(ctx)
 	if err != nil {
 		return nil

@@ -240,7 +240,7 @@ func lockRefusal(err error) error {
 			Safeguard: safeguard.Auth,
 			Found:     observe.Explain(err),
 			Needed:    "the credentials of etcd's root user, because authentication is enabled",
-			Show:      "etcdctl auth status",
+			Show:      "etcdctl user list",
 			Hint:      "set ETCDCTL_USER=root and ETCDCTL_PASSWORD, or etcd_root_password in the inventory",
 		}
 	}

@@ -66,7 +66,7 @@ func TestJournalIsTruthful(t *testing.T) {
 			switch what {
 			case "add", "promote", "remove", "move":
 			default:
-				if !strings.Contains(what, " ") || what == "auth status" || what == (host.Note{}).String() {
+				if !strings.Contains(what, " ") || what == "auth read" || what == (host.Note{}).String() {
 					return fake.Fault{} // a read, the lock, or the note in the host's log
 				}
 			}

@@ -1192,16 +1192,8 @@ func (a authClient) change(ctx context.Context, f func(c *Cluster) error) error 
 	})
 }
 
-func (a authClient) AuthStatus(ctx context.Context, _ *pb.AuthStatusRequest, _ ...grpc.CallOption) (r *pb.AuthStatusResponse, err error) {
-	err = a.e.call(ctx, "auth status", linear, func(c *Cluster, _ *Process, _ time.Time) error {
-		r = &pb.AuthStatusResponse{Enabled: c.Auth}
-		return nil
-	})
-	return r, err
-}
-
 func (a authClient) UserList(ctx context.Context, _ *pb.AuthUserListRequest, _ ...grpc.CallOption) (r *pb.AuthUserListResponse, err error) {
-	err = a.e.call(ctx, "auth status", linear, func(c *Cluster, _ *Process, _ time.Time) error {
+	err = a.e.call(ctx, "auth read", linear, func(c *Cluster, _ *Process, _ time.Time) error {
 		r = &pb.AuthUserListResponse{Users: slices.Sorted(maps.Keys(c.Users))}
 		return nil
 	})
@@ -1209,7 +1201,7 @@ func (a authClient) UserList(ctx context.Context, _ *pb.AuthUserListRequest, _ .
 }
 
 func (a authClient) UserGet(ctx context.Context, in *pb.AuthUserGetRequest, _ ...grpc.CallOption) (r *pb.AuthUserGetResponse, err error) {
-	err = a.e.call(ctx, "auth status", linear, func(c *Cluster, _ *Process, _ time.Time) error {
+	err = a.e.call(ctx, "auth read", linear, func(c *Cluster, _ *Process, _ time.Time) error {
 		r = &pb.AuthUserGetResponse{Roles: c.Users[in.Name].Roles}
 		return nil
 	})
@@ -1217,7 +1209,7 @@ func (a authClient) UserGet(ctx context.Context, in *pb.AuthUserGetRequest, _ ..
 }
 
 func (a authClient) RoleList(ctx context.Context, _ *pb.AuthRoleListRequest, _ ...grpc.CallOption) (r *pb.AuthRoleListResponse, err error) {
-	err = a.e.call(ctx, "auth status", linear, func(c *Cluster, _ *Process, _ time.Time) error {
+	err = a.e.call(ctx, "auth read", linear, func(c *Cluster, _ *Process, _ time.Time) error {
 		r = &pb.AuthRoleListResponse{Roles: slices.Sorted(maps.Keys(c.Roles))}
 		return nil
 	})
@@ -1225,7 +1217,7 @@ func (a authClient) RoleList(ctx context.Context, _ *pb.AuthRoleListRequest, _ .
 }
 
 func (a authClient) RoleGet(ctx context.Context, in *pb.AuthRoleGetRequest, _ ...grpc.CallOption) (r *pb.AuthRoleGetResponse, err error) {
-	err = a.e.call(ctx, "auth status", linear, func(c *Cluster, _ *Process, _ time.Time) error {
+	err = a.e.call(ctx, "auth read", linear, func(c *Cluster, _ *Process, _ time.Time) error {
 		r = &pb.AuthRoleGetResponse{Perm: c.Roles[in.Role]}
 		return nil
 	})

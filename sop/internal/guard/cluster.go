@@ -263,7 +263,7 @@ func SameMinorVersion() plan.Safeguard {
 
 // CredentialsValid requires valid credentials if authentication is enabled.
 func CredentialsValid() plan.Safeguard {
-	return plan.Safeguard{Name: safeguard.Auth, Show: "etcdctl auth status",
+	return plan.Safeguard{Name: safeguard.Auth, Show: "etcdctl user list",
 		Holds: func(v view.View) error {
 			for _, l := range v.Looks {
 				if l.Denied != "" {

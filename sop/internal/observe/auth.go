@@ -8,8 +8,6 @@ import (
 	"go.etcd.io/etcd/api/v3/authpb"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/etcdrill/etcdrill/sop/internal/etcdclient"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -49,12 +47,9 @@ func (s *Site) readAuthState(ctx context.Context, c Etcd) *view.AuthState {
 	return a
 }
 
-// isAuthEnabled asks a voter. etcd 3.4 has no request for that, but its answer to a login shows it.
+// isAuthEnabled asks a voter, with a login that has no name. etcd's own request for this, AuthStatus, goes
+// through the raft log, and makes members on 3.4 panic at every start.
 func isAuthEnabled(ctx context.Context, c Etcd) (bool, error) {
-	st, err := c.Auth().AuthStatus(ctx, &pb.AuthStatusRequest{})
-	if status.Code(err) != codes.Unimplemented {
-		return st.GetEnabled(), err
-	}
 	switch err := tryLogin(ctx, c, "", ""); {
 	case plan.IsEtcdError(err, rpctypes.ErrAuthNotEnabled):
 		return false, nil
@@ -92,14 +87,13 @@ func (s *Site) observeAuthMode(ctx context.Context, v, last view.View, scope vie
 	if m, ok := c.(*etcdclient.Conn); ok && m.LoggedIn() && (last.Taken.IsZero() || was.Enabled) {
 		return enabled
 	}
-	// Unlike AuthStatus, a login without a name needs no user and adds nothing to the raft log.
-	switch err := tryLogin(ctx, c, "", ""); {
-	case plan.IsEtcdError(err, rpctypes.ErrAuthNotEnabled):
-		return view.AuthStatus{Known: true}
-	case isAuthError(err):
+	switch on, err := isAuthEnabled(ctx, c); {
+	case err != nil:
+		return was
+	case on:
 		return enabled
 	}
-	return was
+	return view.AuthStatus{Known: true}
 }
 
 // inOwnGroup reports whether l is an observation of a host in the inventory's group.

@@ -259,7 +259,7 @@ func enoughHosts() plan.Safeguard {
 func (p Restore) canLogIn() plan.Safeguard {
 	return plan.Safeguard{
 		Name: safeguard.Auth,
-		Show: "etcdctl auth status",
+		Show: "etcdctl user list",
 		Holds: func(view.View) error {
 			if p.Denied == "" {
 				return nil

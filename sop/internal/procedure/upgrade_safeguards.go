@@ -141,7 +141,7 @@ func inventoryAllowsVersion(version string) plan.Safeguard {
 func noKnownBug(to view.Release) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{
 		Name: safeguard.SoundRelease,
-		Show: "etcdctl auth status",
+		Show: "ETCDCTL_USER=unknown ETCDCTL_PASSWORD=none etcdctl user list",
 		Holds: func(v view.View) error {
 			if !view.MemberListNeedsRoot(to) || !authSeemsEnabled(v) {
 				return nil
