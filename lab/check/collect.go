@@ -13,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/etcdrill/etcdrill/internal/version"
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
@@ -387,7 +388,7 @@ func hash(ctx context.Context, members []*asked) {
 
 // hashesOnlyLaterRevisions reports whether the member runs an etcd that keeps no hash of a compaction.
 func (m *asked) hashesOnlyLaterRevisions() bool {
-	return slices.Contains([]string{"3.5.0", "3.5.1", "3.5.2", "3.5.3", "3.5.4"}, m.view.Version)
+	return version.Etcd(m.view.Version).Lacks(version.CachesHashes)
 }
 
 // hash waits until the member has compacted and thereby cached the hash. A cached hash covers

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/version"
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
@@ -124,10 +125,8 @@ func (e Evidence) dropsCompactedDeletes() bool {
 	for _, v := range e.Views {
 		versions = append(versions, v.Version)
 	}
-	return slices.ContainsFunc(versions, func(version string) bool {
-		var patch int
-		_, err := fmt.Sscanf(version, "3.5.%d", &patch)
-		return err == nil && patch < 18
+	return slices.ContainsFunc(versions, func(release string) bool {
+		return version.Etcd(release).Has(version.DropsCompactedDeletes)
 	})
 }
 

@@ -9,6 +9,8 @@ import (
 	"io"
 	"os"
 	"time"
+
+	"github.com/etcdrill/etcdrill/internal/version"
 )
 
 // Schema is the version of the history format that this package writes and
@@ -287,9 +289,8 @@ type Header struct {
 // EarlyProgress reports whether a member runs an etcd before 3.5.13. Its watch progress
 // notifications can overtake events or stay away (etcd issues 15220 and 17507), so they prove nothing.
 func (h Header) EarlyProgress() bool {
-	for _, version := range h.Etcd {
-		var patch int
-		if _, err := fmt.Sscanf(version, "3.5.%d", &patch); err == nil && patch < 13 {
+	for _, release := range h.Etcd {
+		if version.Etcd(release).Has(version.ReportsProgressEarly) {
 			return true
 		}
 	}

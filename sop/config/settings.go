@@ -8,6 +8,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/etcdrill/etcdrill/internal/servicelog"
+	"github.com/etcdrill/etcdrill/internal/version"
 )
 
 // Settings returns the names of all settings in a member's configuration, spelled like etcd's
@@ -85,36 +86,9 @@ func Rehearsed(form Form, content []byte) (file []byte, env []string, err error)
 // maps to its replacement, or to "" if there is none. On the command line, such a setting
 // makes etcd exit immediately. In a file or in the environment, it is silently ignored.
 func Gone(minor string) map[string]string {
-	switch minor {
-	case "3.5":
-		return map[string]string{"debug": "log-level", "log-output": "log-outputs", "log-package-levels": "log-level"}
-	case "3.6":
-		return map[string]string{
-			"enable-v2": "", "experimental-enable-v2v3": "",
-			"proxy": "", "proxy-dial-timeout": "", "proxy-failure-wait": "", "proxy-read-timeout": "", "proxy-refresh-interval": "", "proxy-write-timeout": "",
-		}
-	case "3.7":
-		gone := map[string]string{
-			"discovery":       "discovery-endpoints, or nothing once the member has started",
-			"discovery-proxy": "",
-			"experimental-peer-skip-client-san-verification": "skip-client-san-verification under peer-transport-security; as a flag, --peer-skip-client-san-verification",
-			"experimental-snapshot-catch-up-entries":         "snapshot-catchup-entries",
-			"experimental-compact-hash-check-enabled":        "feature-gates: CompactHashCheck=true",
-			"experimental-enable-lease-checkpoint":           "feature-gates: LeaseCheckpoint=true",
-			"experimental-enable-lease-checkpoint-persist":   "feature-gates: LeaseCheckpointPersist=true",
-			"experimental-initial-corrupt-check":             "feature-gates: InitialCorruptCheck=true",
-			"experimental-stop-grpc-service-on-defrag":       "feature-gates: StopGRPCServiceOnDefrag=true",
-			"experimental-txn-mode-write-with-shared-buffer": "feature-gates: TxnModeWriteWithSharedBuffer=true",
-		}
-		for _, name := range []string{
-			"bootstrap-defrag-threshold-megabytes", "compact-hash-check-time", "compaction-batch-limit", "compaction-sleep-interval", "corrupt-check-time",
-			"distributed-tracing-address", "distributed-tracing-instance-id", "distributed-tracing-sampling-rate", "distributed-tracing-service-name",
-			"downgrade-check-time", "enable-distributed-tracing", "memory-mlock", "snapshot-catchup-entries",
-			"warning-apply-duration", "warning-unary-request-duration", "watch-progress-notify-interval",
-		} {
-			gone["experimental-"+name] = name
-		}
-		return gone
+	row, ok := version.Etcd(minor).EtcdMinor()
+	if !ok || row.Tested.Line() != minor {
+		return nil
 	}
-	return nil
+	return maps.Clone(row.Removed)
 }

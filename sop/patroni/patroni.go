@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdrill/etcdrill/sop/internal/version"
+	"github.com/etcdrill/etcdrill/internal/version"
 )
 
 // A Member is the status that one Patroni instance reports about itself.

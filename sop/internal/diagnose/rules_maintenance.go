@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/version"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/census"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
@@ -15,7 +16,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
-	"github.com/etcdrill/etcdrill/sop/internal/version"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
@@ -74,11 +74,7 @@ func versionsMixed(v view.View) []advice.Finding {
 	if r == nil || !v.Linear {
 		return nil
 	}
-	slices.SortFunc(running, func(a, b string) int {
-		x, _ := version.Parse(a)
-		y, _ := version.Parse(b)
-		return slices.Compare([]int{x.Major, x.Minor, x.Patch}, []int{y.Major, y.Minor, y.Patch})
-	})
+	slices.SortFunc(running, func(a, b string) int { return version.Etcd(a).Compare(version.Etcd(b)) })
 	f := advice.Finding{Message: "the members run etcd " + strings.Join(running, " and "), Remedy: []advice.Command{advice.Run(advice.TargetUpgrade, running[len(running)-1])}}
 	if i := slices.IndexFunc(v.Looks, func(l view.Look) bool { return l.Downgrading }); i >= 0 {
 		f.Message += ", and a downgrade to " + v.Looks[i].DowngradeTo + " is in progress"

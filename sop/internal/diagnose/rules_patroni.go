@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/version"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/census"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
@@ -71,10 +72,7 @@ func hasUnusedLogin(v view.View, r census.Instance) bool {
 	if !auth.Known || auth.Enabled {
 		return false
 	}
-	hasNewMessage := func(l view.Look) bool {
-		release, err := view.ParseRelease(l.Version)
-		return err == nil && release.Compare(view.Release{Major: 3, Minor: 6}) >= 0
-	}
+	hasNewMessage := func(l view.Look) bool { return version.Etcd(l.Version).Has(version.RewordsAuthNotEnabled) }
 	return r.Config.Etcd.User != "" && slices.ContainsFunc(v.Looks, hasNewMessage)
 }
 

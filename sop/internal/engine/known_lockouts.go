@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/internal/version"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/certs"
 	"github.com/etcdrill/etcdrill/sop/internal/clients"
@@ -24,7 +25,8 @@ func withKnownLockouts(p plan.Procedure, pl plan.Plan, v view.View) plan.Plan {
 		return plan.KindOf(s.Act) == plan.ActEnableAuth && s.Until(v) != nil
 	})
 	target, upgrades := plan.ProcedureAs[plan.VersionTargeter](p)
-	dropsV2 := upgrades && !view.IsOlderThan36(target.Target()) && slices.ContainsFunc(v.Versions(), view.IsOlderThan36)
+	mayServeV2 := func(release string) bool { return version.Etcd(release).Lacks(version.OmitsV2API) }
+	dropsV2 := upgrades && !mayServeV2(target.Target()) && slices.ContainsFunc(v.Versions(), mayServeV2)
 	if !enablesAuth && !dropsV2 {
 		return pl
 	}

@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdrill/etcdrill/internal/version"
 	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
@@ -40,18 +41,18 @@ func emptyCluster(v view.View, token string) *datadir.EmptyCluster {
 		empty.Voters = append(empty.Voters, view.ExpectedMemberID(v.PeerURL(h.Name), token))
 	}
 	slices.Sort(empty.Voters)
-	var releases []view.Release
+	var releases []version.Version
 	for _, h := range guard.ReachableHostNames(v) {
-		if r, err := view.ParseRelease(view.HostOrZero(v, h).Facts.Etcd.Version); err == nil {
+		if r, ok := version.ParseRelease(view.HostOrZero(v, h).Facts.Etcd.Version); ok {
 			releases = append(releases, r)
 		}
 	}
 	if len(releases) == 0 {
 		return &empty
 	}
-	oldest := slices.MinFunc(releases, view.Release.Compare)
-	if !view.IsOlderThan36(oldest.String()) {
-		empty.Storage = oldest.MinorVersion() + ".0"
+	oldest := slices.MinFunc(releases, version.Version.Compare)
+	if oldest.Has(version.RecordsStorageVersion) {
+		empty.Storage = oldest.Line() + ".0"
 	}
 	return &empty
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/version"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/fact"
@@ -301,8 +302,8 @@ func undoWALLink(v view.View, name string, c statedir.Change) []plan.Act {
 // answers, the cluster version is unknown, and that binary must start on a copy of the member's data.
 func (r *run) whyOldBinaryFails(ctx context.Context, v view.View, name string, c statedir.Change) (string, error) {
 	minor := view.MinorVersion(c.Version)
-	if outgrows(v, c) && minor == "3.4" {
-		return "the cluster has moved on from etcd 3.4, and there is no way back to it", nil
+	if outgrows(v, c) && version.Etcd(c.Version).Lacks(version.CanDowngrade) {
+		return "the cluster has moved on from etcd " + minor + ", and there is no way back to it", nil
 	}
 	if outgrows(v, c) {
 		return fmt.Sprintf("the cluster has moved on from etcd %s; the way back is:%s",

@@ -6,7 +6,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"github.com/etcdrill/etcdrill/sop/internal/version"
+	"github.com/etcdrill/etcdrill/internal/version"
 )
 
 // catchUpOldMember makes the next member list of etcd 3.4 linearizable. That version ignores the option,
@@ -17,7 +17,7 @@ func (m *Conn) catchUpOldMember(ctx context.Context) error {
 			return err
 		}
 	}
-	if runs, known := version.Parse(*m.version.Load()); !known || !runs.Before(3, 5, 0) {
+	if version.Etcd(*m.version.Load()).Has(version.ListsMembersLinearizably) {
 		return nil
 	}
 	_, err := pb.NewKVClient(m.conn()).Range(ctx, &pb.RangeRequest{Key: []byte{0}, CountOnly: true})

@@ -6,6 +6,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/internal/version"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
@@ -57,7 +58,7 @@ func clientEnvFor(v view.View, name string) config.ClientEnv {
 	}
 	h, _ := v.Host(name)
 	env.Admins = LoginAdmins(v)
-	env.API3 = view.IsOlderThan36(h.Facts.Programs[config.EtcdctlPath].Version)
+	env.API3 = version.Etcd(h.Facts.Programs[config.EtcdctlPath].Version).Lacks(version.WarnsOfAPIVariable)
 	_, wanted := v.Wanted.Host(name)
 	if _, member := v.At(name); !member && !wanted && (name == v.Wanted.AdminHost || slices.Contains(v.Wanted.InfraHosts, name)) {
 		env.CAFile, env.CertFile, env.KeyFile = config.InfraCAPath, config.InfraCertPath, config.InfraKeyPath

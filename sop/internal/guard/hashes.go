@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/version"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/copies"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -75,7 +76,7 @@ func CheckHashesComparable(v view.View, voters []view.Member) error {
 		hint := advice.Say("etcd computes a hash when it compacts: run %s, then run the same command again",
 			advice.Compact())
 		switch {
-		case why != "" && !view.CachesHashes(l.Version):
+		case why != "" && !version.Etcd(l.Version).Has(version.CachesHashes):
 			hint = advice.Say("upgrade to a newer patch release first, or add -waive=data-compared")
 		case why != "":
 		case !l.Hashed:

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/internal/version"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/show"
-	"github.com/etcdrill/etcdrill/sop/internal/version"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -150,11 +150,10 @@ func settledVoters(v view.View) []view.Member {
 }
 
 // requiresAllConnected reports whether etcd requires every voter to be connected before it adds a
-// member. Versions before 3.5.30 and 3.6.11 do.
+// member.
 func requiresAllConnected(v view.View) bool {
 	for _, m := range v.LivingVoters() {
-		is, ok := version.Parse(v.LookOf(m.ID).Version)
-		if !ok || is.Before(3, 5, 30) || is.Line() == "3.6" && is.Before(3, 6, 11) {
+		if version.Etcd(v.LookOf(m.ID).Version).Has(version.RequiresAllConnected) {
 			return true
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/etcdrill/etcdrill/internal/parallel"
+	"github.com/etcdrill/etcdrill/internal/version"
 	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -271,8 +272,8 @@ func (s *Site) readHash(ctx context.Context, c Etcd, l *view.Look, large bool) {
 		h, err = c.HashKV(ctx, to)
 	}
 	switch {
-	case plan.IsEtcdError(err, rpctypes.ErrCompacted) && !view.CachesHashes(l.Version):
-		l.Unhashed = "etcd " + l.Version + " does not cache hashes; 3.5.5 and newer do"
+	case plan.IsEtcdError(err, rpctypes.ErrCompacted) && !version.Etcd(l.Version).Has(version.CachesHashes):
+		l.Unhashed = fmt.Sprintf("etcd %s does not cache hashes; %s and newer do", l.Version, version.CachesHashes.Since())
 	case plan.IsEtcdError(err, rpctypes.ErrCompacted):
 		l.Unhashed = fmt.Sprintf("the member has no cached hash for revision %d, the one before the last compacted revision", to)
 	case err != nil:

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/version"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -12,7 +13,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/show"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
-	"github.com/etcdrill/etcdrill/sop/internal/version"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -193,11 +193,11 @@ func versionsDefragmentSafely() plan.Safeguard {
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
 			for _, l := range v.Looks {
-				if is, ok := version.Parse(l.Version); ok && is.Line() == "3.5" && is.Before(3, 5, 6) {
+				if runs := version.Etcd(l.Version); runs.Has(version.DefragmentsUnsafely) {
 					all = append(all, plan.RefusalSpec{
 						Host:   l.Host,
 						Found:  "the member runs etcd " + l.Version,
-						Needed: "etcd 3.5.6 or newer (etcd#14685)",
+						Needed: "etcd " + version.DefragmentsUnsafely.FixedFor(runs).String() + " or newer (etcd#14685)",
 						Hint:   advice.Say("upgrade first: %s", advice.Upgrade("VERSION")),
 					}.Build())
 				}

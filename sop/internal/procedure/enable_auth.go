@@ -40,8 +40,8 @@ func (p EnableAuth) Plan(v view.View) (plan.Plan, error) {
 	if !v.Exists() {
 		return plan.Plan{}, guard.RefuseNoCluster(v, statusHint())
 	}
-	if isOn, _ := view.AuthEnabled(v); !isOn && hasVoterOn34(v) {
-		return plan.Plan{}, refuseAuthOn34()
+	if err := checkAuthAllowsUpgrade(v); err != nil {
+		return plan.Plan{}, err
 	}
 	loginHosts, postgres := step.LoginHosts(v), postgresToWatch(v)
 	return step.UnlessDone(plan.Plan{

@@ -7,6 +7,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/authpb"
 
+	"github.com/etcdrill/etcdrill/internal/version"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -220,7 +221,7 @@ func versionsAllowMemberList() plan.Safeguard {
 		Show: "etcdctl endpoint status --cluster -w table",
 		Holds: func(v view.View) error {
 			for _, l := range v.Looks {
-				if slices.Contains([]string{"3.6.9", "3.5.28"}, l.Version) && len(v.Wanted.Postgres) > 0 {
+				if version.Etcd(l.Version).Has(version.ListsMembersOnlyToRoot) && len(v.Wanted.Postgres) > 0 {
 					return plan.RefusalSpec{
 						Host: l.Host,
 						Found: "etcd " + l.Version + " allows only root to read the member list (etcd#21516), " +
@@ -240,9 +241,9 @@ func versionsAllowMemberList() plan.Safeguard {
 // authenticated clients. With authentication disabled, etcd 3.6 and later report that with a
 // different message, and an older Patroni does not start (patroni#3573, patroni#3525). There
 // is one safeguard per host, so that each can be waived separately.
-func patronisLogIn(v view.View, with view.Release, authEnabled bool) []plan.Safeguard {
-	isOld := with.Compare(view.Release{Major: 3, Minor: 5, Patch: 28}) < 0
-	if isOld || (with.MinorVersion() == "3.5" && !authEnabled) {
+func patronisLogIn(v view.View, with version.Version, authEnabled bool) []plan.Safeguard {
+	needsLogin := authEnabled && with.Has(version.ListsMembersAfterLogin)
+	if !needsLogin && !with.Has(version.RewordsAuthNotEnabled) {
 		return nil
 	}
 	var all []plan.Safeguard

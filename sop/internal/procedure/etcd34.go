@@ -3,6 +3,7 @@ package procedure
 import (
 	"slices"
 
+	"github.com/etcdrill/etcdrill/internal/version"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
@@ -12,56 +13,65 @@ import (
 // etcd 3.4 is a starting point: a cluster that runs it can be maintained and upgraded. This file has what
 // such a cluster cannot do.
 
-const etcd34 = "3.4"
-
-func is34(version string) bool { return view.MinorVersion(version) == etcd34 }
-
-// hasVoterOn34 reports whether the cluster version is still 3.4, because a voter runs that.
-func hasVoterOn34(v view.View) bool {
+// oldestVoter returns the release of the oldest voter, which decides the cluster version.
+func oldestVoter(v view.View) version.Version {
 	low, _ := view.ReleaseRange(v)
-	return low.MinorVersion() == etcd34
+	return low
 }
 
-func upgradeFrom34() advice.Command {
-	return advice.Upgrade(view.Release{Major: 3, Minor: 4}.NextUpgrade().String())
+// hasNoWayBack reports whether a voter runs a minor version to which the cluster cannot return.
+func hasNoWayBack(v view.View) bool { return oldestVoter(v).Lacks(version.CanDowngrade) }
+
+// canReach reports whether a change to a release is possible as far as downgrades go. A release that no
+// cluster can return to is in reach only while a voter still runs its minor version.
+func canReach(v view.View, to version.Version) bool {
+	return !to.Lacks(version.CanDowngrade) || hasNoWayBack(v)
 }
 
 // checkPathOf34 refuses the changes of version from and to 3.4 that etcd does not support.
-func checkPathOf34(v view.View, to view.Release) error {
-	low, _ := view.ReleaseRange(v)
+func checkPathOf34(v view.View, to version.Version) error {
+	low := oldestVoter(v)
 	hasAuth, _ := view.AuthEnabled(v)
-	switch targets34 := to.MinorVersion() == etcd34; {
-	case targets34 && !hasVoterOn34(v):
-		return plan.Refuse(safeguard.KnownVersion, "", "give a release of 3.5, 3.6 or 3.7",
-			"the cluster runs %s or newer, and etcdrill cannot take a cluster back to 3.4", low)
-	case !targets34 && hasVoterOn34(v) && hasAuth:
+	leavesMinor := to.Line() != low.Line()
+	switch {
+	case !canReach(v, to):
+		return plan.Refuse(safeguard.KnownVersion, "", "give a release of "+version.UpgradeTargets(),
+			"the cluster runs %s or newer, and etcdrill cannot take a cluster back to %s", low, to.Line())
+	case leavesMinor && hasAuth && low.Lacks(version.CanUpgradeWithAuth):
 		hint := advice.Say("run %s, which keeps the users and roles, and lets every client in; "+
 			"then run the same command again, and after it %s",
 			advice.Etcdctl("auth", "disable"), advice.Etcdctl("auth", "enable"))
 		return plan.Refuse(safeguard.KnownVersion, "", hint,
-			"authentication is enabled, and etcd does not support a rolling upgrade from 3.4 with it")
+			"authentication is enabled, and etcd does not support a rolling upgrade from %s with it", low.Line())
 	}
 	return nil
 }
 
 // isImpossibleDowngrade reports whether a call leads back to 3.4, although no voter runs that any more.
 func isImpossibleDowngrade(v view.View, call advice.Command) bool {
-	return call.Calls(advice.TargetUpgrade) && is34(call.Operand()) && !hasVoterOn34(v)
+	return call.Calls(advice.TargetUpgrade) && !canReach(v, version.Etcd(call.Operand()))
 }
 
-// refuseAuthOn34 refuses to enable authentication before the upgrade that it would prevent.
-func refuseAuthOn34() error {
-	return plan.Refuse(safeguard.KnownVersion, "", advice.Say("first: %s", upgradeFrom34()),
-		"a member runs etcd 3.4, from which there is no rolling upgrade once authentication is enabled")
+// checkAuthAllowsUpgrade refuses to enable authentication before the upgrade that it would prevent.
+func checkAuthAllowsUpgrade(v view.View) error {
+	low := oldestVoter(v)
+	isOn, _ := view.AuthEnabled(v)
+	if isOn || !low.Lacks(version.CanUpgradeWithAuth) {
+		return nil
+	}
+	hint := advice.Say("first: %s", advice.Upgrade(low.NextUpgrade().String()))
+	return plan.Refuse(safeguard.KnownVersion, "", hint,
+		"a member runs etcd %s, from which there is no rolling upgrade once authentication is enabled", low.Line())
 }
 
-// refuseRestoreOn34 is the refusal for a host that has 3.4, and is to keep it.
-func refuseRestoreOn34(name string) error {
+// refuseRestoreWithoutEtcdutl is the refusal for a host that has such a release, and is to keep it.
+func refuseRestoreWithoutEtcdutl(name string, installed version.Version) error {
+	first := version.HasEtcdutl.Since()
 	return &plan.Refusal{
 		Host:   name,
-		Found:  "the host has etcd 3.4, which has no etcdutl and cannot bump the revision in a restore",
-		Needed: "etcd 3.5 or newer",
-		Hint: "restore the snapshot with etcd 3.5: set etcd_version to " + upgradeFrom34().Operand() +
+		Found:  "the host has etcd " + installed.Line() + ", which has no etcdutl and cannot bump the revision in a restore",
+		Needed: "etcd " + first.Line() + " or newer",
+		Hint: "restore the snapshot with etcd " + first.Line() + ": set etcd_version to " + first.NewestTested().String() +
 			", set etcd_binary_from and etcd_binary_sha256 to its binary, with etcdutl beside it, " +
 			"and add -waive=" + safeguard.Versions,
 	}

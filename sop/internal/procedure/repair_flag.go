@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/version"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
@@ -27,7 +28,7 @@ func repairUnknownFlag(v view.View, s view.MemberState) (steps []plan.Step, appl
 	}
 	facts, l := view.HostOrZero(v, h).Facts, view.LayoutOn(v, h)
 	file, form := fileWithFlag(facts, l.Unit, rejected)
-	dropped := droppedSettings(facts.Etcd.Version)
+	dropped := version.Etcd(facts.Etcd.Version).RemovedSettings()
 	replacement, wasDropped := dropped[rejected]
 	canCopyConfig := file == l.Conf && form == config.Env && v.Exists()
 	switch {
@@ -130,17 +131,4 @@ func fileWithFlag(facts host.Facts, unit, flag string) (string, config.Form) {
 		}
 	}
 	return "", config.Flags
-}
-
-// droppedSettings returns the settings that a version of etcd no longer has, each with its replacement.
-func droppedSettings(version string) map[string]string {
-	all := map[string]string{}
-	for _, minor := range []string{"3.5", "3.6", "3.7"} {
-		for name, replacement := range config.Gone(minor) {
-			if view.CompareMinor(version, minor) >= 0 {
-				all[name] = replacement
-			}
-		}
-	}
-	return all
 }

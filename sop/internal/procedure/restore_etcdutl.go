@@ -3,6 +3,7 @@ package procedure
 import (
 	"fmt"
 
+	"github.com/etcdrill/etcdrill/internal/version"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
@@ -28,10 +29,10 @@ func (d memberData) isMadeOnAdmin(v view.View, h string) bool {
 
 // canRestoreOnAdmin reports whether the admin host can make data that the etcd on a host starts from.
 func canRestoreOnAdmin(v view.View, h string) bool {
-	if r, err := view.ParseRelease(view.HostOrZero(v, h).Facts.Etcd.Version); err == nil {
-		if _, supported := view.NewestTested(r.MinorVersion()); !supported || is34(r.String()) {
-			return false
-		}
+	installed, known := version.ParseRelease(view.HostOrZero(v, h).Facts.Etcd.Version)
+	canStartFromIt := installed.IsSupported() && installed.Has(version.HasEtcdutl)
+	if known && !canStartFromIt {
+		return false
 	}
 	return view.AdminExtrasOf(&v.Admin).CanRestoreLocally
 }
@@ -60,11 +61,10 @@ func etcdutlFits(name string) plan.Condition {
 }
 
 // checkCanBumpRevision returns an error if this version of etcdutl cannot bump the revision in a restore.
-func checkCanBumpRevision(version string) error {
-	first := view.Release{Major: 3, Minor: 5, Patch: 10} // etcd pull request 16165
-	if r, err := view.ParseRelease(version); err == nil && r.Compare(first) < 0 {
-		return fmt.Errorf("version %s cannot bump the revision in a restore; that needs %s or newer", version,
-			first)
+func checkCanBumpRevision(release string) error {
+	if version.Etcd(release).Lacks(version.CanBumpRevision) {
+		return fmt.Errorf("version %s cannot bump the revision in a restore; that needs %s or newer",
+			release, version.CanBumpRevision.Since())
 	}
 	return nil
 }
@@ -98,8 +98,9 @@ func (d memberData) restorable(name string) plan.Safeguard {
 			if !ok || !h.Reachable() {
 				return nil // another safeguard reports this, and can be waived
 			}
-			if is34(h.Facts.Etcd.Version) && step.HasEtcdVersion(name)(v) == nil {
-				return refuseRestoreOn34(name)
+			installed := version.Etcd(h.Facts.Etcd.Version)
+			if installed.Lacks(version.HasEtcdutl) && step.HasEtcdVersion(name)(v) == nil {
+				return refuseRestoreWithoutEtcdutl(name, installed)
 			}
 			if d.isMadeOnAdmin(v, name) {
 				return d.roomOnAdmin(v, name)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/version"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -42,12 +43,12 @@ func (p Upgrade) Target() string { return p.Version }
 // they are not read if the upgrade would be refused anyway.
 func (p Upgrade) Deep(v view.View) bool {
 	to, err := p.targetRelease(v)
-	return err == nil && (p.upgradesTo(to, "3.6") || view.MemberListNeedsRoot(to))
+	return err == nil && (p.introduces(to, version.UsesStoredMembers) || to.Has(version.ListsMembersOnlyToRoot))
 }
 
-// upgradesTo reports whether this is an upgrade, and its target release belongs to a minor version.
-func (p Upgrade) upgradesTo(to view.Release, minor string) bool {
-	return !p.Down && to.MinorVersion() == minor
+// introduces reports whether this is an upgrade to the first minor version that has a trait.
+func (p Upgrade) introduces(to version.Version, t version.Trait) bool {
+	return !p.Down && to.Introduces(t)
 }
 
 // Awaits implements Awaiter: it waits for a member that an interrupted run has just
@@ -73,26 +74,27 @@ func (p Upgrade) Plan(v view.View) (plan.Plan, error) {
 			stageIfAny("save a snapshot", step.SnapshotBefore(allRunRelease(p.Version), v)),
 			p.setDowngradeState(v, to),
 			p.upgradeMembers(v),
-			stageIfAny("wait for the cluster version", waitForClusterVersion(to.MinorVersion(), notDowngrading)),
+			stageIfAny("wait for the cluster version", waitForClusterVersion(to.Line(), notDowngrading)),
 		),
 	}, v), nil
 }
 
 // setDowngradeState returns the stages that set the cluster's downgrade state for the requested direction.
-func (p Upgrade) setDowngradeState(v view.View, to view.Release) []plan.Stage {
+func (p Upgrade) setDowngradeState(v view.View, to version.Version) []plan.Stage {
 	low, high := view.ReleaseRange(v)
-	minor := to.MinorVersion()
+	minor := to.Line()
 	goesElsewhere := func(l view.Look) bool { return l.Downgrading && view.MinorVersion(l.DowngradeTo) != minor }
+	mayHaveOldEntries := low.MinorsUpTo(to) == 1 && downgradingTo(low.Line())(v) != nil
 	switch {
 	case p.Down && slices.ContainsFunc(v.Looks, goesElsewhere): // left by an interrupted upgrade to 3.7
 		return stageIfAny("cancel the downgrade", cancelDowngrade())
 	case p.Down && to.MinorsUpTo(high) > 0:
 		return stageIfAny("enable the downgrade", enableDowngrade(minor), waitForStorageVersion(minor))
-	case p.upgradesTo(to, "3.7") && low.MinorVersion() == "3.6" && downgradingTo("3.6")(v) != nil:
+	case p.introduces(to, version.FailsOnOldLogEntries) && mayHaveOldEntries:
 		// This also applies if some members already run 3.7, because it is unknown how they
 		// were upgraded. But a cluster that is downgrading from 3.7 no longer has older
 		// entries.
-		return stageIfAny("write raft snapshots", forceRaftSnapshots("3.5", "3.6")...)
+		return stageIfAny("write raft snapshots", forceRaftSnapshots(low.AddMinors(-1).Line(), low.Line())...)
 	case isDowngrading(v) && (!p.Down || downgradingTo(minor)(v) != nil):
 		return stageIfAny("cancel the downgrade", cancelDowngrade())
 	}
@@ -131,25 +133,25 @@ func upgradeOrder(v view.View) []view.Member {
 const largestTriedData = 2 << 30
 
 // warnings returns the warnings that are printed before the upgrade starts.
-func (p Upgrade) warnings(v view.View, to view.Release) []string {
+func (p Upgrade) warnings(v view.View, to version.Version) []string {
 	all := noQuorumWarnings(v)
 	low, _ := view.ReleaseRange(v)
 	switch {
-	case !p.Down && low.MinorsUpTo(to) > 0 && hasVoterOn34(v):
+	case !p.Down && low.MinorsUpTo(to) > 0 && hasNoWayBack(v):
 		all = append(all, fmt.Sprintf("once the last member runs %s, there is no way back to %s", p.Version, low))
 	case !p.Down && low.MinorsUpTo(to) > 0:
 		all = append(all, fmt.Sprintf("once the last member runs %s, the cluster version becomes %s, "+
 			"so the run cannot roll back the last member by itself; "+
 			"after that, the only rollback is:%s",
-			p.Version, to.MinorVersion(),
+			p.Version, to.Line(),
 			plan.CommandLine(v, advice.Downgrade(low.String()))))
 	case !p.Down && isDowngrading(v):
 		all = append(all, "a downgrade is in progress and will be cancelled")
 	}
-	if size, _ := guard.EstimateCopy(v); size > largestTriedData && low.MinorVersion() != to.MinorVersion() {
+	if size, _ := guard.EstimateCopy(v); size > largestTriedData && low.Line() != to.Line() {
 		all = append(all, "the new etcd is not tried on a copy of the data, which is larger than 2 GiB")
 	}
-	if tested, ok := view.NewestTested(to.MinorVersion()); ok && to.Compare(tested) > 0 {
+	if tested := to.NewestTested(); to.Compare(tested) > 0 {
 		all = append(all, fmt.Sprintf("etcdrill was tested with etcd %s, not with %s", tested, to))
 	}
 	return all
@@ -161,7 +163,7 @@ func (p Upgrade) rollbackCommand(v view.View) string {
 	switch {
 	case p.Down:
 		return advice.Upgrade(high.String()).GiveUp()
-	case low.String() == p.Version, hasVoterOn34(v) && len(v.Voters()) == 1 && !is34(p.Version):
+	case low.String() == p.Version, hasNoWayBack(v) && len(v.Voters()) == 1 && view.MinorVersion(p.Version) != low.Line():
 		return ""
 	}
 	return advice.Downgrade(low.String()).GiveUp()

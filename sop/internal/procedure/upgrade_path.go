@@ -1,6 +1,9 @@
 package procedure
 
 import (
+	"fmt"
+
+	"github.com/etcdrill/etcdrill/internal/version"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
@@ -10,10 +13,11 @@ import (
 
 // targetRelease returns the target release. It refuses if there is no supported path to it from the
 // versions that the members run.
-func (p Upgrade) targetRelease(v view.View) (view.Release, error) {
-	to, err := view.ParseRelease(p.Version)
-	if err != nil {
-		return to, plan.Refuse(safeguard.ValidVersion, "", "give an etcd release, such as 3.6.16", "%v", err)
+func (p Upgrade) targetRelease(v view.View) (version.Version, error) {
+	to, ok := version.ParseRelease(p.Version)
+	if !ok {
+		return to, plan.Refuse(safeguard.ValidVersion, "", "give an etcd release, such as 3.6.16",
+			"%q is not an etcd release", p.Version)
 	}
 	if err := checkVersionsSupported(v, to); err != nil {
 		return to, err
@@ -28,32 +32,31 @@ func (p Upgrade) targetRelease(v view.View) (view.Release, error) {
 }
 
 // checkVersionsSupported refuses if the target, or what a voter runs, is not a supported minor version.
-func checkVersionsSupported(v view.View, to view.Release) error {
-	if _, known := view.NewestTested(to.MinorVersion()); !known {
-		const hint = "give a release of 3.5, 3.6 or 3.7; " +
+func checkVersionsSupported(v view.View, to version.Version) error {
+	if !to.IsSupported() {
+		hint := "give a release of " + version.UpgradeTargets() + "; " +
 			"etcdrill knows the upgrade path and its hazards only for those"
 		return plan.Refuse(safeguard.KnownVersion, "", hint, "etcd %s is not a supported minor version", to)
 	}
 	for _, m := range v.LivingVoters() {
 		running := v.LookOf(m.ID).Version
-		r, err := view.ParseRelease(running)
-		if _, known := view.NewestTested(r.MinorVersion()); err != nil || !known {
-			const hint = "if it is older than 3.4, upgrade to 3.4 by hand with etcd's upgrade guide; " +
-				"etcdrill can upgrade from there"
+		if r, _ := version.ParseRelease(running); !r.IsSupported() {
+			hint := fmt.Sprintf("if it is older than %[1]s, upgrade to %[1]s by hand with etcd's upgrade guide; "+
+				"etcdrill can upgrade from there", version.OldestEtcd())
 			return plan.Refuse(safeguard.KnownVersion, v.HostOf(m), hint,
 				"the member runs etcd %s, which is not a supported minor version", textfmt.OrNone(running))
 		}
 	}
-	if low, _ := view.ReleaseRange(v); low == (view.Release{}) {
+	if oldestVoter(v).IsZero() {
 		return plan.Refuse(safeguard.VotersAnswer, "", statusHint(), "no voter reports its version")
 	}
 	return nil
 }
 
-func (p Upgrade) checkDowngradePath(v view.View, to view.Release) error {
+func (p Upgrade) checkDowngradePath(v view.View, to version.Version) error {
 	low, high := view.ReleaseRange(v)
 	// With mixed minor versions, a newer patch release of the lower one is allowed.
-	patchesLowerMinor := low.MinorVersion() != high.MinorVersion() && to.MinorVersion() == low.MinorVersion()
+	patchesLowerMinor := low.Line() != high.Line() && to.Line() == low.Line()
 	switch {
 	case to.Compare(low) > 0 && !patchesLowerMinor:
 		return plan.Refuse(safeguard.NotNewer, "", advice.Say("to upgrade: %s", advice.Upgrade(p.Version)),
@@ -67,12 +70,12 @@ func (p Upgrade) checkDowngradePath(v view.View, to view.Release) error {
 }
 
 // firstDowngradeHint advises the downgrade from a release to the minor version before it.
-func firstDowngradeHint(from view.Release) advice.Text {
-	first, _ := view.NewestTested(view.Release{Major: from.Major, Minor: from.Minor - 1}.MinorVersion())
+func firstDowngradeHint(from version.Version) advice.Text {
+	first := from.AddMinors(-1).NewestTested()
 	return advice.Say("first: %s", advice.Downgrade(first.String()))
 }
 
-func (p Upgrade) checkUpgradePath(v view.View, to view.Release) error {
+func (p Upgrade) checkUpgradePath(v view.View, to version.Version) error {
 	low, high := view.ReleaseRange(v)
 	switch {
 	case to.Compare(high) < 0:
@@ -80,8 +83,8 @@ func (p Upgrade) checkUpgradePath(v view.View, to view.Release) error {
 		if to.MinorsUpTo(high) > 1 {
 			hint = advice.Say("etcd downgrades one minor version at a time; ").Join(firstDowngradeHint(high))
 		}
-		isMixed := low.MinorVersion() != high.MinorVersion()
-		if isMixed && to.Compare(low) > 0 && to.MinorVersion() != low.MinorVersion() {
+		isMixed := low.Line() != high.Line()
+		if isMixed && to.Compare(low) > 0 && to.Line() != low.Line() {
 			hint = advice.Say("first: %s", advice.Upgrade(high.String()))
 		}
 		return plan.Refuse(safeguard.NotOlder, "", hint, "%s is older than %s, which a member runs", to, high)
@@ -94,24 +97,24 @@ func (p Upgrade) checkUpgradePath(v view.View, to view.Release) error {
 }
 
 // checkPatchLevels refuses a minor upgrade while a voter runs a patch release that is too old for it.
-func checkPatchLevels(v view.View, to, high view.Release) error {
+func checkPatchLevels(v view.View, to, high version.Version) error {
 	for _, m := range view.MembersByHost(v) {
 		if m.Learner || !v.Alive(m) {
 			continue
 		}
-		r, _ := view.ParseRelease(v.LookOf(m.ID).Version)
-		minimum := view.MinimumPatch(r.MinorVersion())
+		r := version.Etcd(v.LookOf(m.ID).Version)
+		minimum := r.MinimumForUpgrade()
 		if r.MinorsUpTo(to) != 1 || r.Compare(minimum) >= 0 {
 			continue
 		}
 		first := advice.Upgrade(r.NextUpgrade().String())
-		if high.MinorVersion() != r.MinorVersion() { // the members on the newer minor version are downgraded
+		if high.Line() != r.Line() { // the members on the newer minor version are downgraded
 			first = first.With(advice.FlagDowngrade)
 		}
 		return plan.Refuse(safeguard.PatchLevel, v.HostOf(m), advice.Say("first: %s", first),
 			"the member runs %s; every member must run %s or newer before the upgrade to %s, "+
 				"because older releases can store promoted members as learners and keep removed members "+
-				"in their database (etcd issues 19557, 20793, 20967)", r, minimum, to.MinorVersion())
+				"in their database (etcd issues 19557, 20793, 20967)", r, minimum, to.Line())
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/version"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
@@ -21,7 +22,7 @@ import (
 )
 
 // safeguards returns the safeguards that must hold before the first change.
-func (p Upgrade) safeguards(v view.View, to view.Release) []plan.Safeguard {
+func (p Upgrade) safeguards(v view.View, to version.Version) []plan.Safeguard {
 	// Mixed minor versions are expected during an upgrade.
 	needs := withoutSafeguard(guard.RollingSafeguards(), guard.SameMinorVersion().Name)
 	needs = append(replaceSafeguards(needs, p.quorumHolds()),
@@ -40,14 +41,14 @@ func (p Upgrade) safeguards(v view.View, to view.Release) []plan.Safeguard {
 	return needs
 }
 
-func (p Upgrade) memberSafeguards(v view.View, m view.Member, to view.Release) []plan.Safeguard {
+func (p Upgrade) memberSafeguards(v view.View, m view.Member, to version.Version) []plan.Safeguard {
 	h := v.HostOf(m)
 	needs := []plan.Safeguard{isAvailable(p.Version, h), quotaAfterRestart(h)}
-	if r, err := view.ParseRelease(view.ReleaseOf(v, m)); err == nil && r.MinorsUpTo(to) == 1 {
-		needs = append(needs, optionsKnown(h, to.MinorVersion()), settingsKnown(h, to.MinorVersion()))
+	if version.Etcd(view.ReleaseOf(v, m)).MinorsUpTo(to) == 1 {
+		needs = append(needs, optionsKnown(h, to.Line()), settingsKnown(h, to.Line()))
 	}
 	needs = append(needs, installedVersionStarts(p.Version, h))
-	if p.upgradesTo(to, "3.6") {
+	if p.introduces(to, version.UsesStoredMembers) {
 		needs = append(needs, storedMembersMatch(m.ID))
 	}
 	return needs
@@ -138,15 +139,15 @@ func inventoryAllowsVersion(version string) plan.Safeguard {
 }
 
 // noKnownBug requires that the version has no known bug that affects this cluster.
-func noKnownBug(to view.Release) plan.Safeguard {
+func noKnownBug(to version.Version) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{
 		Name: safeguard.SoundRelease,
 		Show: "ETCDCTL_USER=unknown ETCDCTL_PASSWORD=none etcdctl user list",
 		Holds: func(v view.View) error {
-			if !view.MemberListNeedsRoot(to) || !authSeemsEnabled(v) {
+			if !to.Has(version.ListsMembersOnlyToRoot) || !authSeemsEnabled(v) {
 				return nil
 			}
-			better, _ := view.NewestTested(to.MinorVersion())
+			better := to.NewestTested()
 			return plan.RefusalSpec{
 				Found: fmt.Sprintf("authentication is enabled, "+
 					"and etcd %s allows only root to read the member list (etcd#21516)", to),
@@ -287,7 +288,7 @@ func storedMembersMatch(id uint64) plan.Safeguard {
 		Holds: func(v view.View) error {
 			l, h := v.LookOf(id), HostOfID(v, id)
 			switch {
-			case !l.Answers() || view.MinorVersion(l.Version) != "3.5":
+			case !l.Answers() || version.Etcd(l.Version).Has(version.UsesStoredMembers):
 				return nil
 			case l.Stored == nil:
 				return refuseUnreadMemberList(h, "was not read")

@@ -1,6 +1,7 @@
 package safeguard
 
 import (
+	"github.com/etcdrill/etcdrill/internal/version"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/fact"
 )
@@ -477,7 +478,8 @@ var topics = []struct {
 		},
 		{
 			Name: KnownVersion,
-			Checks: "refuses if VERSION or a member's version is not 3.4 to 3.7. With 3.4, it refuses a return from 3.5, " +
+			Checks: "refuses if VERSION or a member's version is not " + version.OldestEtcd() + " to " +
+				version.NewestEtcd() + ". With 3.4, it refuses a return from 3.5, " +
 				"an upgrade while authentication is enabled, and `enableAuth`",
 			Show:    advice.Shell("etcdctl endpoint status --cluster -w table"),
 			Lasting: true,

@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/etcdrill/etcdrill/internal/servicelog"
+	"github.com/etcdrill/etcdrill/internal/version"
 	"github.com/etcdrill/etcdrill/sop/internal/memo"
 )
 
@@ -218,7 +219,7 @@ func Requested(m map[string]any) (Values, error) {
 		var err error
 		switch {
 		case k.Class == Unknown:
-			return fmt.Errorf("%s is not a setting of etcd 3.5 to 3.7", path)
+			return fmt.Errorf("%s is not a setting of etcd 3.5 to %s", path, version.NewestEtcd())
 		case k.Class == PerMember || k.Class == FirstStart:
 			return fmt.Errorf("%s cannot be set here: it belongs to one member or to its first start", k)
 		case value != nil:

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
+	"github.com/etcdrill/etcdrill/internal/version"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
@@ -763,8 +764,8 @@ func TestClientAnswersLost(t *testing.T) {
 
 // ETCDCTL_API=3 is set only for an etcdctl that needs it.
 func TestOldEtcdctl(t *testing.T) {
-	for version, want := range map[string]bool{"3.4.3": true, "3.5.16": true, "3.6.0": false, "3.7.3": false, "4.0.0": false, "": false, "2.3.8": true} {
-		require.Equal(t, want, view.IsOlderThan36(version), version)
+	for release, want := range map[string]bool{"3.4.3": true, "3.5.16": true, "3.6.0": false, "3.7.3": false, "4.0.0": false, "": false, "2.3.8": true} {
+		require.Equal(t, want, version.Etcd(release).Lacks(version.WarnsOfAPIVariable), release)
 	}
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()

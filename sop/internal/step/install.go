@@ -55,8 +55,8 @@ func installAction(v view.View, h string) (plan.Act, error) {
 		return plan.On{Host: h, Act: PutAdminBinary(v, h)}, nil
 	}
 	siblings, version := guard.SiblingsWithEtcd(v, h), g.Version
-	if low, _ := view.ReleaseRange(v); version == "" && low != (view.Release{}) {
-		version = low.MinorVersion()
+	if low, _ := view.ReleaseRange(v); version == "" && !low.IsZero() {
+		version = low.Line()
 	} else if version == "" && len(siblings) > 0 {
 		version = view.MinorVersion(siblings[0].Facts.Etcd.Version)
 	}

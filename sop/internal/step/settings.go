@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/internal/version"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -88,14 +88,11 @@ func checkSettingsUsable(v view.View, name string, values settings.Values) error
 			}))
 		}
 	}
-	for _, line := range []string{"3.5", "3.6", "3.7"} {
-		gone := config.Gone(line)
-		isGone := view.CompareMinor(h.Facts.Etcd.Version, line) >= 0
-		for _, key := range wanted.Names() {
-			if instead, removed := gone[key]; removed && wanted[key] != "" && isGone {
-				return refusal("etcd %s on %s ignores %s; its replacement is %s",
-					h.Facts.Etcd.Version, name, key, textfmt.OrNone(instead))
-			}
+	gone := version.Etcd(h.Facts.Etcd.Version).RemovedSettings()
+	for _, key := range wanted.Names() {
+		if instead, removed := gone[key]; removed && wanted[key] != "" {
+			return refusal("etcd %s on %s ignores %s; its replacement is %s",
+				h.Facts.Etcd.Version, name, key, textfmt.OrNone(instead))
 		}
 	}
 	return nil

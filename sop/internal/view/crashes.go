@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/internal/servicelog"
+	"github.com/etcdrill/etcdrill/internal/version"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
@@ -185,17 +186,17 @@ func BinaryProblem(v View, h string) string {
 	if b.Path != "" && b.Version == "" && b.Problem == "" && unit.Active != "active" && slices.Contains(unit.Args, b.Path) {
 		return fmt.Sprintf("%s does not exist on %s", b.Path, h)
 	}
-	installed, err := ParseRelease(b.Version)
-	if err != nil {
+	installed, ok := version.ParseRelease(b.Version)
+	if !ok {
 		return ""
 	}
 	var problem string
 	for _, m := range v.LivingVoters() { // the storage version rises only when an upgrade is complete
-		storage, err := ParseRelease(v.LookOf(m.ID).Storage)
-		if err != nil || installed.Compare(storage) >= 0 || v.LookOf(m.ID).Downgrading {
+		storage, ok := version.ParseRelease(v.LookOf(m.ID).Storage)
+		if !ok || installed.Compare(storage) >= 0 || v.LookOf(m.ID).Downgrading {
 			return ""
 		}
-		problem = fmt.Sprintf("%s on %s is etcd %s, and the cluster's data needs %s", b.Path, h, b.Version, storage.MinorVersion())
+		problem = fmt.Sprintf("%s on %s is etcd %s, and the cluster's data needs %s", b.Path, h, b.Version, storage.Line())
 	}
 	return problem
 }

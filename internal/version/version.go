@@ -1,4 +1,6 @@
-// Package version parses the version numbers of etcd, its tools, Patroni and vip-manager.
+// Package version parses the version numbers of etcd, its tools, Patroni and vip-manager. It also has
+// the one table of what is true of etcd's releases, in etcd.go. Code asks that table for a Trait, and
+// compares no version of etcd with a literal.
 //
 // Parse is for what a program reports about itself, and ignores suffixes.
 // ParseRelease is for a version that has to name exactly one release.
@@ -47,5 +49,19 @@ func (v Version) Line() string { return fmt.Sprintf("%d.%d", v.Major, v.Minor) }
 
 // Before reports whether v is older than the given version.
 func (v Version) Before(major, minor, patch int) bool {
-	return slices.Compare([]int{v.Major, v.Minor, v.Patch}, []int{major, minor, patch}) < 0
+	return v.Compare(Version{major, minor, patch}) < 0
 }
+
+// Compare returns -1, 0 or +1 if v is older than, the same as or newer than o.
+func (v Version) Compare(o Version) int {
+	return slices.Compare([]int{v.Major, v.Minor, v.Patch}, []int{o.Major, o.Minor, o.Patch})
+}
+
+// IsZero reports whether the version is unknown.
+func (v Version) IsZero() bool { return v == Version{} }
+
+// MinorsUpTo returns the number of minor versions from v up to o. It is negative if o is older.
+func (v Version) MinorsUpTo(o Version) int { return (o.Major-v.Major)*1000 + o.Minor - v.Minor }
+
+// AddMinors returns the first release of a later minor version, or of an earlier one if n is negative.
+func (v Version) AddMinors(n int) Version { return Version{v.Major, v.Minor + n, 0} }
