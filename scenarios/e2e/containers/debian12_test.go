@@ -166,22 +166,30 @@ func (s *site) offerBinary(t *testing.T, version string) {
 	require.NoError(t, os.WriteFile(filepath.Join(vars, "all.yml"), source, 0o600))
 }
 
-// halfUpgradeRolledBack interrupts an upgrade during the soak of its first member, and takes the way back.
-func halfUpgradeRolledBack(t *testing.T, s *site) {
-	running := func(version string) int {
-		ask := "for h in " + strings.Join(s.of(h10, h11, h12), " ") + "; do curl -sm 10 $h:2379/version; done; true"
-		return strings.Count(s.sh(t, h10, ask), `"etcdserver":"`+version+`"`)
-	}
-	s.offerBinary(t, "3.5.35")
-	upgrade := s.begin(t, "upgrade", "3.5.35", "-soak=10m")
-	for running("3.5.35") == 0 {
+// upgradeOneMember interrupts an upgrade during the soak of its first member, and returns its output.
+func (s *site) upgradeOneMember(t *testing.T, version string) string {
+	s.offerBinary(t, version)
+	upgrade := s.begin(t, "upgrade", version, "-soak=10m")
+	for s.membersRunning(t, version) == 0 {
 		require.NoError(t, wait.Sleep(s.ctx, time.Second))
 	}
 	require.NoError(t, upgrade.cmd.Process.Signal(os.Interrupt))
 	_, said := upgrade.end(t)
-	require.Contains(t, said, "upgrade 3.4.23 -downgrade")
+	return said
+}
+
+// membersRunning counts the members that report a version, with or without TLS.
+func (s *site) membersRunning(t *testing.T, version string) int {
+	const tls = "--cacert /etc/ssl/etcd/ca.crt --cert /etc/ssl/etcd/server.crt --key /etc/ssl/etcd/server.key"
+	ask := "for h in " + strings.Join(s.of(h10, h11, h12), " ") + "; do " +
+		"curl -fsm 10 $h:2379/version || curl -sm 10 " + tls + " https://$h:2379/version; done 2>&1; true"
+	return strings.Count(s.sh(t, h10, ask), `"etcdserver":"`+version+`"`)
+}
+
+func halfUpgradeRolledBack(t *testing.T, s *site) {
+	require.Contains(t, s.upgradeOneMember(t, "3.5.35"), "upgrade 3.4.23 -downgrade")
 	s.passes(t, "upgrade", "3.4.23", "-downgrade")
-	require.Equal(t, 3, running("3.4.23"))
+	require.Equal(t, 3, s.membersRunning(t, "3.4.23"))
 }
 
 func upgradedTo(version string) func(*testing.T, *site) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
+	"github.com/etcdrill/etcdrill/sop/internal/etcdclient"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -104,7 +105,7 @@ func CheckClient(ctx context.Context, s *observe.Site, v view.View) ([]string, e
 		if err != nil {
 			return told, err
 		}
-		ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Calling])
+		ctx, stop := context.WithTimeout(etcdclient.AllowChanges(ctx), s.Deadlines[plan.Calling])
 		_, err = c.KV().Put(ctx, key, "check")
 		if err == nil {
 			var r *clientv3.GetResponse

@@ -13,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdrill/etcdrill/internal/wait"
+	"github.com/etcdrill/etcdrill/sop/internal/etcdclient"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -136,7 +137,7 @@ func leaseTTL(ctx context.Context, s *observe.Site, c observe.Etcd, lease client
 
 // keepLeaseAlive renews the lease in the background, through any voter that responds.
 func keepLeaseAlive(s *observe.Site, l *observe.RunLock) {
-	ctx, stop := context.WithCancel(context.Background())
+	ctx, stop := context.WithCancel(etcdclient.AllowChanges(context.Background()))
 	l.Ctx, l.Stop, l.Done = ctx, stop, make(chan struct{})
 	go func() {
 		defer close(l.Done)

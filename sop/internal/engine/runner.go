@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/internal/etcdclient"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
@@ -94,6 +95,7 @@ func (r *Runner) InitState() {
 // Do runs a procedure until its goal is reached, a safeguard refuses, or something fails. It
 // can be called again after any outcome.
 func (r *Runner) Do(ctx context.Context, p plan.Procedure) (Result, error) {
+	ctx = etcdclient.AllowChanges(ctx)
 	r.InitState()
 	began := r.Site.Now()
 	for {

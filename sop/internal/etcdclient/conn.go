@@ -14,7 +14,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/status"
+
 )
 
 // A Conn is a connection to one member. It implements sop.Etcd, which documents the requests.
@@ -26,14 +26,16 @@ type Conn struct {
 	web            *http.Client // opens a connection for each request
 	keptWeb        *http.Client // reuses its connection
 	local          *localAddrs
-	borrowed       *borrowedToken // nil unless the member rejected the login because it is a learner
+	session        session
+	observes       atomic.Bool // see OnlyObserve
 
 	version atomic.Pointer[string] // from the member's last status
 }
 
 func (m *Conn) conn() grpc.ClientConnInterface { return m.client.ActiveConnection() }
 
-func (m *Conn) status(ctx context.Context) (*pb.StatusResponse, error) {
+// Status implements sop.Etcd.
+func (m *Conn) Status(ctx context.Context) (*pb.StatusResponse, error) {
 	r, err := pb.NewMaintenanceClient(m.conn()).Status(ctx, &pb.StatusRequest{})
 	if err == nil {
 		m.version.Store(new(r.Version))
@@ -103,7 +105,6 @@ func (m *Conn) Downgrade(ctx context.Context, version string) error {
 
 // HashKV implements sop.Etcd.
 func (m *Conn) HashKV(ctx context.Context, revision int64) (*pb.HashKVResponse, error) {
-	m.renewToken(ctx)
 	r, err := pb.NewMaintenanceClient(m.conn()).HashKV(ctx, &pb.HashKVRequest{Revision: revision})
 	return r, authError(err)
 }
@@ -131,34 +132,8 @@ func (m *Conn) Compacted(ctx context.Context) (int64, error) {
 	return 0, ctx.Err()
 }
 
-// renewToken makes the upstream client log in again if its token has expired, which happens
-// five minutes after the token's last use. With etcd 3.5, the client does not detect the
-// expiry in maintenance calls.
-func (m *Conn) renewToken(ctx context.Context) {
-	if m.user != "" {
-		_, _ = m.client.Get(ctx, "\x00", clientv3.WithSerializable(), clientv3.WithKeysOnly())
-	}
-}
-
-// authError is like rpctypes.Error, but also converts the auth errors of maintenance calls in
-// etcd 3.5. Those have the server's internal messages (server/auth, Err...).
-func authError(err error) error {
-	switch status.Convert(err).Message() {
-	case "auth: permission denied":
-		return rpctypes.ErrPermissionDenied
-	case "auth: user not found":
-		return rpctypes.ErrUserNotFound
-	case "auth: user name is empty":
-		return rpctypes.ErrUserEmpty
-	case "auth: invalid auth token":
-		return rpctypes.ErrInvalidAuthToken
-	}
-	return rpctypes.Error(err)
-}
-
 // Defragment implements sop.Etcd.
 func (m *Conn) Defragment(ctx context.Context) error {
-	m.renewToken(ctx)
 	_, err := pb.NewMaintenanceClient(m.conn()).Defragment(ctx, &pb.DefragmentRequest{})
 	return authError(err)
 }

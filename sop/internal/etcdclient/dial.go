@@ -139,22 +139,34 @@ func Dial(cfg clientv3.Config, endpoint string, network DialFunc) (*Conn, error)
 		}
 		cfg.DialTimeout = max(cfg.DialTimeout, LoginTimeout)
 	}
-	c, err := clientv3.New(cfg)
-	learner := cfg.Username != "" && err != nil && rpctypes.ErrorDesc(err) == rpctypes.ErrorDesc(rpctypes.ErrGRPCNotSupportedForLearner)
-	user, password := cfg.Username, cfg.Password
-	if learner {
-		cfg.Username, cfg.Password = "", ""
-		c, err = clientv3.New(cfg)
-	}
-	if err != nil {
+	m := &Conn{endpoint: endpoint, local: own, web: &http.Client{Transport: web}, keptWeb: &http.Client{Transport: kept}}
+	if err := m.connect(cfg); err != nil {
 		return nil, fmt.Errorf("dial %s: %w", endpoint, err)
 	}
-	m := &Conn{client: c, endpoint: endpoint, user: user, password: password, local: own,
-		web: &http.Client{Transport: web}, keptWeb: &http.Client{Transport: kept}}
-	if learner {
-		m.borrowed = &borrowedToken{}
-	}
 	return m, nil
+}
+
+// connect creates the upstream client behind the filter, and logs in if cfg has a user.
+func (m *Conn) connect(cfg clientv3.Config) (err error) {
+	m.user = cfg.Username
+	m.password = cfg.Password
+	cfg.Username = ""
+	cfg.Password = ""
+	cfg.DialOptions = append(cfg.DialOptions,
+		grpc.WithChainUnaryInterceptor(m.filterCall, m.session.authenticateCall),
+		grpc.WithChainStreamInterceptor(m.filterStream, m.session.authenticateStream),
+	)
+	m.client, err = clientv3.New(cfg)
+	if err != nil || m.user == "" || m.password == "" {
+		return err
+	}
+	ctx, stop := context.WithTimeout(m.client.Ctx(), cfg.DialTimeout)
+	defer stop()
+	if err := m.logIn(ctx); err != nil {
+		_ = m.client.Close() // nothing was written through it
+		return err
+	}
+	return nil
 }
 
 // connectTimeout limits each stage of opening the connection for metrics. An attempt outlives its
@@ -169,8 +181,8 @@ const idleTimeout = 30 * time.Second
 // out still costs that time, and has to be repeated.
 const LoginTimeout = 8 * time.Second
 
-// checkReachable checks that an endpoint accepts connections. The upstream client logs in when it is
-// created, and would wait for an unreachable member until its timeout.
+// checkReachable checks that an endpoint accepts connections. A login would wait for an
+// unreachable member until its timeout.
 func checkReachable(timeout time.Duration, endpoint string, network DialFunc) error {
 	ctx := context.Background() // not a request's context: the connection outlives the request
 	if timeout > 0 {

@@ -36,7 +36,7 @@ func Judge(err error) Outcome {
 		return Postponed
 	case Is(err, rpctypes.ErrMemberNotEnoughStarted, rpctypes.ErrTooManyLearners, rpctypes.ErrMemberBadURLs,
 		rpctypes.ErrPermissionDenied, rpctypes.ErrUserEmpty, rpctypes.ErrAuthFailed, rpctypes.ErrInvalidAuthToken,
-		rpctypes.ErrNoSpace, rpctypes.ErrCorrupt, rpctypes.ErrBadLeaderTransferee):
+		rpctypes.ErrNoSpace, rpctypes.ErrCorrupt, rpctypes.ErrBadLeaderTransferee, ErrNotSent):
 		return Rejected
 	}
 	if s, ok := status.FromError(err); ok && s.Code() == codes.Unavailable && strings.Contains(s.Message(), "connection refused") {

@@ -30,6 +30,7 @@ func (s *Site) loginOnNextCall(endpoint string, c Etcd, err error) {
 }
 
 // MemberConn returns the connection to an endpoint. It dials on first use, and keeps the connection.
+// It sends only reads, except in a context from etcdclient.AllowChanges.
 func (s *Site) MemberConn(ctx context.Context, endpoint string) (Etcd, error) {
 	s.mu.Lock()
 	c, ok := s.conns[endpoint]
@@ -51,6 +52,7 @@ func (s *Site) MemberConn(ctx context.Context, endpoint string) (Etcd, error) {
 	}
 	if m, ok := c.(*etcdclient.Conn); ok {
 		m.BorrowFrom(s.login)
+		m.OnlyObserve()
 	}
 	s.conns[endpoint] = c
 	return c, nil

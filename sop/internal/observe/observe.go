@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/internal/etcdclient"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -13,6 +14,7 @@ import (
 
 // Observe observes the cluster once. It changes nothing.
 func (s *Site) Observe(ctx context.Context, scope view.Scope) (view.View, error) {
+	ctx = etcdclient.ForbidChanges(ctx)
 	v := view.WithCaller(view.View{Taken: s.Now()}, s.Caller)
 	*view.ExtrasOf(&v) = view.Extras{
 		WaivedSafeguards: s.waived,

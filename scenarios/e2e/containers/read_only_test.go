@@ -1,0 +1,173 @@
+package containers
+
+import (
+	"encoding/json"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/internal/version"
+	"github.com/etcdrill/etcdrill/lab/container"
+	"github.com/etcdrill/etcdrill/lab/container/image"
+	"github.com/etcdrill/etcdrill/sop/command"
+)
+
+var everyPair = flag.Bool("every-pair", false, "TestReadOnlyCommands: also test the later pairs of minor versions")
+
+// TestReadOnlyCommands runs every query and every dry run on a cluster that is halfway through an upgrade.
+// The newer member leads and is the first in the inventory, so it gets the requests that all must apply.
+func TestReadOnlyCommands(t *testing.T) {
+	t.Parallel()
+	var machines []container.MachineSpec
+	for _, h := range []string{h10, h11, h12, h13} {
+		machines = append(machines, container.MachineSpec{Host: h, Role: image.Debian12})
+	}
+	inventory := strings.Replace(packaged, "etcd_version: 3.5.16", "etcd_root_password: "+rootPassword, 1)
+	s := upSite(t, inventory, machines...)
+	madeByHand(t, s)
+	s.handctl(t, h10, "user add root:"+rootPassword)
+	s.handctl(t, h10, "user grant-role root root")
+	snapshot := filepath.Join(t.TempDir(), "saved.db")
+	s.succeeds(t, "snapshot", snapshot)
+
+	older := version.Etcd(version.OldestEtcd())
+	for {
+		newer := older.NextUpgrade()
+		s.succeeds(t, "moveLeader", "-to="+s.host(h12))
+		s.upgradeOneMember(t, newer.String())
+		s.moveLeaderByHand(t, h12, h10)
+		t.Run(older.Line()+" with "+newer.Line(), func(t *testing.T) {
+			lines := s.readOnlyLines(t, newer.String(), snapshot)
+			t.Run("without authentication", func(t *testing.T) { s.requireHarmless(t, lines) })
+			s.handctl(t, h10, "auth enable")
+			t.Run("with authentication", func(t *testing.T) { s.requireHarmless(t, lines) })
+			t.Run("a restarted member has forgotten the token", func(t *testing.T) {
+				s.succeeds(t, "restart", "-waive=versions", "-reason=test")
+			})
+		})
+		if t.Failed() || !*everyPair || newer.Line() == version.NewestEtcd() {
+			return
+		}
+		s.handctl(t, h10, asRoot+"auth disable")
+		s.succeeds(t, "upgrade", newer.String())
+		older = newer
+	}
+}
+
+const (
+	rootPassword = "secret"
+	asRoot       = "--user=root:" + rootPassword + " "
+)
+
+// readOnlyLines returns a command line for each target that connects to a cluster, and one more for each
+// switch that only this target has. A target that can change something gets -plan.
+func (s *site) readOnlyLines(t *testing.T, release, snapshot string) (lines [][]string) {
+	member := s.host(h12)
+	spare := s.host(h13)
+	// By the name of the argument, or of the target and its argument.
+	arguments := map[string]string{
+		"HOST": member, "HOSTS": member, "OLD": member, "NEW": spare, "VERSION": release,
+		"FILE":           filepath.Join(t.TempDir(), "written"),
+		"addMember HOST": spare,
+		"purgeHost HOST": spare,
+		"migrate HOSTS":  strings.Join(s.of(h10, h11, h13), ","),
+		"restore FILE":   snapshot,
+	}
+	for _, target := range command.Targets() {
+		if !target.Site {
+			continue
+		}
+		line := []string{target.Name}
+		for _, name := range target.Args {
+			value, ok := arguments[target.Name+" "+name]
+			if !ok {
+				value, ok = arguments[name]
+			}
+			require.True(t, ok, "give the argument %s of %s a value", name, target.Name)
+			line = append(line, value)
+		}
+		var switches []string
+		for _, f := range target.Flags {
+			switch {
+			case f.Name == "plan", f.Name == "sudo":
+				line = append(line, "-"+f.Name)
+			case f.Type == "bool" && !slices.Contains(commonSwitches, f.Name):
+				switches = append(switches, "-"+f.Name)
+			}
+		}
+		lines = append(lines, line)
+		for _, name := range switches {
+			lines = append(lines, append(slices.Clone(line), name))
+		}
+	}
+	return append(lines,
+		[]string{"status"},
+		[]string{"enableAuth", "-plan"},
+		[]string{"compact", "-keep=1", "-plan", "-sudo"},
+		[]string{"rotateCerts", "-ca=trust", "-plan", "-sudo"},
+	)
+}
+
+// commonSwitches change only the output or the way to the hosts, or start a lab.
+var commonSwitches = []string{"json", "verbose", "tunnel", "askBecomePass", "rehearse"}
+
+// requireHarmless runs commands, and requires that the members and the hosts' files stay as they are.
+func (s *site) requireHarmless(t *testing.T, lines [][]string) {
+	const usageError = 2
+	files := s.filesOnHosts(t)
+	revisions := s.revisions(t)
+	accepted := map[string]bool{}
+	for _, line := range lines {
+		status, said := s.begin(t, line...).end(t)
+		require.NotContains(t, said, "did not send the request", "%v", line)
+		require.Equal(t, revisions, s.revisions(t), "after %v", line)
+		accepted[line[0]] = accepted[line[0]] || status != usageError
+	}
+	for target, ok := range accepted {
+		require.True(t, ok, "every command line of %s was rejected, so it was not tested", target)
+	}
+	require.Equal(t, files, s.filesOnHosts(t))
+}
+
+// revisions returns the revision of each member. It fails unless each can serve a linearizable read.
+func (s *site) revisions(t *testing.T) (all []int64) {
+	for _, h := range []string{h10, h11, h12} {
+		var answer struct{ Header struct{ Revision int64 } }
+		require.NoError(t, json.Unmarshal([]byte(s.handctl(t, h, asRoot+"get /kept/0 -w json")), &answer))
+		all = append(all, answer.Header.Revision)
+	}
+	return all
+}
+
+// filesOnHosts lists the files of each host, and the process of its member. It leaves out what changes by
+// itself: the logs, the records of logins, and etcd's own files.
+func (s *site) filesOnHosts(t *testing.T) map[string]string {
+	const list = `find / /tmp /var/tmp -xdev \( -path /var/log -o -path /var/lib/etcd/default/member \) -prune -o \
+	\( -type d -printf '%p %u:%g %m\n' -o -printf '%p %u:%g %m %s %T@\n' \) | sort -u
+systemctl show etcd -p MainPID,UnitFileState`
+	all := map[string]string{}
+	for _, h := range []string{h10, h11, h12, h13} {
+		all[h] = s.sh(t, h, list)
+	}
+	inventory, err := os.ReadFile(s.lab.Info().Inventory)
+	require.NoError(t, err)
+	all["inventory"] = string(inventory)
+	return all
+}
+
+// moveLeaderByHand works on any mix of versions.
+func (s *site) moveLeaderByHand(t *testing.T, leader, to string) {
+	var answer struct {
+		Header struct {
+			MemberID uint64 `json:"member_id"`
+		}
+	}
+	require.NoError(t, json.Unmarshal([]byte(s.handctl(t, to, "get /kept/0 -w json")), &answer))
+	s.handctl(t, leader, fmt.Sprintf("move-leader %x", answer.Header.MemberID))
+}
