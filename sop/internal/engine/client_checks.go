@@ -47,7 +47,12 @@ func (r *run) probeClients(ctx context.Context, v view.View, names ...string) []
 }
 
 // requestKey identifies a probe in the results of another observation.
-func requestKey(p view.ClientProbe) string { return p.Client() + " at " + p.Endpoint }
+func requestKey(p view.ClientProbe) string {
+	if p.ByPatronictl {
+		return p.Client() + " at " + p.Endpoint + patronictlSuffix
+	}
+	return p.Client() + " at " + p.Endpoint
+}
 
 // probeClientsBefore notes which clients work before the first action that can change that. The
 // probes take time, so it then observes the scope again.
@@ -67,9 +72,13 @@ func (r *run) probeClientsBefore(ctx context.Context, scope view.Scope, a plan.A
 	}
 	probes := r.probeClients(ctx, r.view, append(others, e.host)...)
 	for _, other := range others {
-		if err := r.checkEarlierLockout(r.view, other, recorded[other], probes); err != nil {
+		now := r.withPatronictl(ctx, r.view, probes, recorded[other].LockedOut)
+		if err := r.checkEarlierLockout(r.view, other, recorded[other], now); err != nil {
 			return err
 		}
+	}
+	if len(probes) > 0 && changesAccess(r.view, e, recorded[e.host]) {
+		probes = append(probes, r.patronictlBefore(ctx, e.host, probes)...)
 	}
 	var unchecked []string
 	for _, c := range probes {
@@ -77,7 +86,7 @@ func (r *run) probeClientsBefore(ctx context.Context, scope view.Scope, a plan.A
 		case e.host != statedir.WholeCluster && c.MemberHost != e.host:
 		case c.Outcome == probe.Accepted:
 			accepted = append(accepted, requestKey(afterChange(r.view, c)))
-		case c.Outcome == probe.NotChecked:
+		case c.Outcome == probe.NotChecked, c.ByPatronictl:
 			unchecked = append(unchecked, requestKey(c)+": "+c.Reason)
 		}
 	}
@@ -147,7 +156,7 @@ func (r *run) checkClients(ctx context.Context, name string, worked []string, v 
 	deadline := r.Site.Now().Add(r.Site.Deadlines[plan.Brief])
 	var now clientResults
 	for wasRejected := false; ; wasRejected = now.rejected {
-		now = r.compareClients(name, worked, r.probeClients(ctx, v, name))
+		now = r.compareClients(name, worked, r.withPatronictl(ctx, v, r.probeClients(ctx, v, name), worked))
 		if len(now.failed)+len(now.unchecked) == 0 || now.rejected && wasRejected || !r.Site.Now().Before(deadline) {
 			break
 		}
@@ -161,7 +170,8 @@ func (r *run) checkClients(ctx context.Context, name string, worked []string, v 
 		v = fresh
 	}
 	if len(now.failed) > 0 && !now.rejected { // the other members are the control
-		now = r.compareClients(name, worked, r.probeClients(ctx, v, statedir.WholeCluster))
+		all := r.probeClients(ctx, v, statedir.WholeCluster)
+		now = r.compareClients(name, worked, r.withPatronictl(ctx, v, all, worked))
 	}
 	if err := ctx.Err(); err != nil { // the probes were cut short
 		return v, "", err
@@ -188,7 +198,10 @@ func (r *run) compareClients(name string, worked []string, probes []view.ClientP
 		byKey[requestKey(c)], byClient[c.Client()] = c, append(byClient[c.Client()], c)
 	}
 	for _, key := range worked {
-		switch c, probed := byKey[key]; {
+		c, probed := byKey[key]
+		imitated := byKey[strings.TrimSuffix(key, patronictlSuffix)]
+		switch {
+		case !probed && (imitated.Outcome == probe.Rejected || imitated.Outcome == probe.Unreachable): // it is not repeated then
 		case !probed:
 			now.unchecked = append(now.unchecked, key+": its host does not answer, "+
 				"or that is no longer a member's endpoint")

@@ -50,7 +50,7 @@ func (r *run) recordClientsWithoutSteps() error {
 
 // clientSafeguards returns the safeguards that the clients add to those of the first change.
 func (r *run) clientSafeguards(ctx context.Context) []plan.Safeguard {
-	return r.patronisCanReconnect(ctx, r.view)
+	return append(r.patronisCanReconnect(ctx, r.view), r.patronisAcceptCerts(ctx, r.view)...)
 }
 
 // judgeClients returns an error if the run would leave a client that it has acted on out of service.

@@ -77,6 +77,7 @@ func InitialPlan(p plan.Procedure, v view.View) (plan.Plan, error) {
 	pl = withStaleClientWarnings(pl, v)
 	pl = withAPIServerWarning(p, pl, v)
 	pl = withDisabledUnitWarning(pl, v)
+	pl = withStrictCertWarning(pl, v)
 	pl = withKnownLockouts(p, pl, v)
 	pl = guard.WithStartSafeguards(pl, v)
 	pl = withEndpointsKept(pl, v)

@@ -48,6 +48,9 @@ type Postgres struct {
 
 // A patroniProcess is the Patroni daemon on one host.
 type patroniProcess struct {
+	// Python answers the trials of Patroni's own client, under the world's lock. Without it, the host has none.
+	Python func(host.Trial) host.Tried
+
 	Pg           *Postgres
 	name         string
 	Version      string

@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/pgdata"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -29,6 +30,9 @@ func (m *Machine) try(t host.Trial) host.Tried {
 	if slices.Contains(t.Args, pgdata.InspectionName) {
 		return m.inspectPostgres(t)
 	}
+	if slices.Contains(t.Args, clients.PatronictlTrialName) || slices.Contains(t.Args, clients.StrictTLSTrialName) {
+		return m.runPython(t)
+	}
 	if slices.Contains(t.Args, "--data-dir=/proc/etcdrill") {
 		return m.bind(settings.Flags(t.Args)["listen-peer-urls"])
 	}
@@ -45,6 +49,15 @@ func (m *Machine) try(t host.Trial) host.Tried {
 		return host.Tried{Status: 1, Said: "the fake's own rule: a trial had the member's data directory or address"}
 	}
 	return host.Tried{Status: 1, Said: `failed to list data directory","dir":"` + config.Nowhere}
+}
+
+// runPython runs a trial of Patroni's own client.
+func (m *Machine) runPython(t host.Trial) host.Tried {
+	const notFound = 127
+	if m.Patroni == nil || m.Patroni.Python == nil {
+		return host.Tried{Status: notFound}
+	}
+	return m.Patroni.Python(t)
 }
 
 // bind is an etcd that listens on some peer URLs, and has no certificate for its client URL.

@@ -46,7 +46,7 @@ func (a ChangeCA) ByHand(view.View) []string {
 	switch a.Do {
 	case MakeNext:
 		return []string{"mkdir -m 0700 files/pki/ca/next",
-			"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 36500 -subj /CN=pigsty-ca-$(date -u +%Y%m%dT%H%M%SZ) -keyout files/pki/ca/next/ca.key -out files/pki/ca/next/ca.crt"}
+			"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 36500 -subj /CN=pigsty-ca-$(date -u +%Y%m%dT%H%M%SZ) -addext keyUsage=critical,keyCertSign,cRLSign -keyout files/pki/ca/next/ca.key -out files/pki/ca/next/ca.crt"}
 	case RenewCAVerb:
 		old := "files/pki/ca/ca.crt.expired-" + a.Stamp
 		return []string{"cp files/pki/ca/ca.crt " + old, "openssl x509 -in " + old + " -signkey files/pki/ca/ca.key -days 36500 -out files/pki/ca/ca.crt"}

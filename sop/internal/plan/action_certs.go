@@ -99,7 +99,7 @@ func (a MakeCA) String() string { return "create the CA" }
 
 // ByHand implements Act.
 func (a MakeCA) ByHand(view.View) []string {
-	return []string{"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 36500 -subj /CN=pigsty-ca -keyout files/pki/ca/ca.key -out files/pki/ca/ca.crt"}
+	return []string{"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 36500 -subj /CN=pigsty-ca -addext keyUsage=critical,keyCertSign,cRLSign -keyout files/pki/ca/ca.key -out files/pki/ca/ca.crt"}
 }
 
 func (a IssueCert) String() string { return "issue the certificate of " + a.Host }

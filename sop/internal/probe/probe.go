@@ -91,6 +91,7 @@ const (
 	StageFiles      Stage = "its TLS files"
 	StageConnection Stage = "the connection"
 	StageScheme     Stage = "the choice of HTTP or HTTPS"
+	StageHandshake  Stage = "the TLS handshake"
 	StageServerCert Stage = "the server's certificate"
 	StageClientCert Stage = "the client's certificate"
 	StageAPI        Stage = "the API"

@@ -722,6 +722,12 @@ var topics = []struct {
 				"a supplied certificate cannot be installed. Without the key, etcdrill writes a signing request",
 		},
 		{
+			Name: CertificateStrict,
+			Checks: "refuses a new CA or a supplied certificate that fails OpenSSL's strict checks, if a Patroni " +
+				"makes those checks or cannot be asked",
+			Risk: "a Patroni under Python 3.13 or later cannot connect to etcd, and demotes its primary",
+		},
+		{
 			Name: TLSPaths,
 			Checks: "refuses a repair that would overwrite a TLS file which another setting uses for something " +
 				"else. That can happen if a path is mistyped",

@@ -18,6 +18,8 @@ type ClientProbe struct {
 	Idle bool
 	// Discovers is set if the client goes on to use the URLs that the members advertise.
 	Discovers bool
+	// ByPatronictl is set if Patroni's own client has made the request.
+	ByPatronictl bool
 
 	CA, Cert, Key string // paths on the client's host
 

@@ -1,0 +1,103 @@
+package observe
+
+import (
+	"context"
+	"slices"
+
+	"github.com/etcdrill/etcdrill/internal/servicelog"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/probe"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// RepeatWithPatronictl repeats the probes of Patronis with their own client, which takes a second or two
+// each. It leaves out the probes that have failed, and the hosts that cannot run patronictl.
+func (s *Site) RepeatWithPatronictl(ctx context.Context, v view.View, probes []view.ClientProbe) []view.ClientProbe {
+	byHost := map[string][]view.ClientProbe{}
+	var hosts []string
+	for _, p := range probes {
+		if !MayRepeatWithPatronictl(v, p) {
+			continue
+		}
+		if byHost[p.Host] == nil {
+			hosts = append(hosts, p.Host)
+		}
+		byHost[p.Host] = append(byHost[p.Host], p)
+	}
+	results := make([][]view.ClientProbe, len(hosts))
+	s.forEachHost(ctx, len(hosts), func(i int) {
+		for _, p := range byHost[hosts[i]] {
+			if own, ran := s.runPatronictl(ctx, v, p); ran {
+				results[i] = append(results[i], own)
+			}
+		}
+	}, func(int) {})
+	return slices.Concat(results...)
+}
+
+// MayRepeatWithPatronictl reports whether Patroni's own client could show more than a probe has.
+func MayRepeatWithPatronictl(v view.View, p view.ClientProbe) bool {
+	if p.Kind != clients.Patroni || p.Idle {
+		return false
+	}
+	if p.Outcome == probe.NotChecked { // sshd may forbid forwarding
+		return v.Linear && view.MemberStateOn(v, p.MemberHost).Alive && p.Link != probe.LinkFails
+	}
+	return p.Outcome == probe.Accepted
+}
+
+func (s *Site) runPatronictl(ctx context.Context, v view.View, p view.ClientProbe) (own view.ClientProbe, ran bool) {
+	h := view.HostOrZero(v, p.Host)
+	instances := view.PatroniInstances(h)
+	at := slices.IndexFunc(instances, func(i clients.PatroniInstance) bool { return i.Path == p.File })
+	if at < 0 {
+		return p, false
+	}
+	trial, isPossible := instances[at].PatronictlTrial(h.Facts, p.Endpoint)
+	if !isPossible {
+		return p, false
+	}
+	result, ran := probe.PatronictlResult(s.runTrial(ctx, v, p.Host, trial), p.Outcome)
+	secrets := servicelog.SecretsIn(instances[at].ConfigurationText(h.Facts))
+	p.ByPatronictl = true
+	p.Outcome, p.Stage, p.Link = result.Outcome, result.Stage, result.Link
+	p.Reason = servicelog.Mask(result.Reason, secrets...)
+	return p, ran
+}
+
+func (s *Site) runTrial(ctx context.Context, v view.View, name string, t host.Trial) host.Tried {
+	facts, err := s.QueryHost(ctx, v, name, host.Question{Trials: []host.Trial{t}})
+	if err != nil || len(facts.Trials) != 1 {
+		return host.Tried{Status: host.TrialImpossible}
+	}
+	return facts.Trials[0]
+}
+
+// A TLSStrictness says whether the Patronis on a host verify certificates by OpenSSL's strict rules.
+type TLSStrictness int
+
+// The values of TLSStrictness, from the least strict.
+const (
+	TLSLenient TLSStrictness = iota
+	TLSUnknown
+	TLSStrict
+)
+
+// ReadTLSStrictness asks the Python of some Patronis, which are given by host. The strictest one counts.
+func (s *Site) ReadTLSStrictness(ctx context.Context, v view.View, hosts []string,
+	instances map[string][]clients.PatroniInstance) []TLSStrictness {
+	all := make([]TLSStrictness, len(hosts))
+	s.forEachHost(ctx, len(hosts), func(n int) {
+		for _, i := range instances[hosts[n]] {
+			trial := i.StrictTLSTrial(view.HostOrZero(v, hosts[n]).Facts)
+			switch isStrict, isKnown := clients.IsStrictTLS(s.runTrial(ctx, v, hosts[n], trial)); {
+			case !isKnown:
+				all[n] = max(all[n], TLSUnknown)
+			case isStrict:
+				all[n] = TLSStrict
+			}
+		}
+	}, func(n int) { all[n] = TLSUnknown })
+	return all
+}
