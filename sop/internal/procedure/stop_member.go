@@ -38,6 +38,7 @@ func (p StopMember) Plan(v view.View) (plan.Plan, error) {
 		Reached:   []plan.Safeguard{guard.HostsReachable(p.Hosts...)},
 		NoCluster: !v.Linear || p.stopsStrayCluster(v),
 		Parting:   p.Hosts,
+		Warnings:  step.ClientsLeftWithoutMember(v, p.Hosts),
 		Stages:    []plan.Stage{stage("stop etcd", steps...)},
 	}, v), nil
 }
