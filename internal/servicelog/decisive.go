@@ -48,20 +48,37 @@ func (l Line) String() string {
 }
 
 // recovery matches the lines that show that a service has overcome its earlier errors.
-var recovery = regexp.MustCompile(`ready to serve client requests|elected leader|peer became active|no action\. I am`)
+var recovery = regexp.MustCompile(`ready to serve client requests|elected leader|peer became active|no action\. I am|` +
+	`promoted self to leader|acquired session lock as a leader|(?i:current leader from DCS)`)
+
+var (
+	// readsEtcd matches what Patroni logs after each successful read of etcd. It may still fail in other ways.
+	readsEtcd = regexp.MustCompile(`Lock owner: `)
+	etcdError = regexp.MustCompile(`(?i)etcd|\bDCS\b|get_cluster|list of machines|request to server|watchprefix|` +
+		`urllib3|\bssl\.|\b(Timeout|Connection\w+|OS)Error|socket\.|Username or password`)
+)
+
+// withoutHistory leaves out the messages before a service's last success.
+func withoutHistory(lines []Line) (kept []Line) {
+	hasReadEtcd := false
+	for _, l := range slices.Backward(lines) {
+		if recovery.MatchString(l.Text) {
+			break
+		}
+		if !hasReadEtcd || !etcdError.MatchString(l.Text) {
+			kept = append(kept, l)
+		}
+		hasReadEtcd = hasReadEtcd || readsEtcd.MatchString(l.Text)
+	}
+	slices.Reverse(kept)
+	return kept
+}
 
 // Decisive returns the last message of the highest level, or the zero Line. It leaves out the messages
 // before since, and those before the service last reported that it works. A time without a zone is taken
 // to be in the location of since.
 func Decisive(log string, since time.Time) Line {
-	lines := after(parse(log, since.Location()), since)
-	for i, l := range slices.Backward(lines) {
-		if recovery.MatchString(l.Text) {
-			lines = lines[i+1:]
-			break
-		}
-	}
-	lines = preferOwn(lines)
+	lines := preferOwn(withoutHistory(after(parse(log, since.Location()), since)))
 	best := mostSevere(lines)
 	if best.Level < Output || (best.Level == Output && best != lines[len(lines)-1]) {
 		return Line{}

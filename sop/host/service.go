@@ -37,7 +37,7 @@ type Log struct {
 // The sources of a Log that are not files.
 const (
 	JournalLog = "journal"
-	KernelLog  = "kernel" // only the line about a kill by the OOM killer
+	KernelLog  = "kernel" // only lines about kills by the OOM killer
 )
 
 // A Limit says how much of a resource is in use.

@@ -418,6 +418,11 @@ service_unit() { # NUMBER UNIT BYTES
 		timeout 2 journalctl -q --no-pager -o cat -k -n 2000 2>/dev/null | grep -F "Killed process $pid " | tail -n 1
 		end
 		;;
+	*NRestarts=[1-9]*) # it runs again, and only its journal has the last process
+		begin service "$1" kernel
+		timeout 2 journalctl -q --no-pager -o cat -k -n 2000 2>/dev/null | grep -F "Killed process " | tail -n 5
+		end
+		;;
 	esac
 	flush
 	# systemctl show does not have these paths.

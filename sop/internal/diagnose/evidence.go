@@ -62,6 +62,9 @@ func explainConnection(f *advice.Finding, c health.FailedConnection, port string
 	case failed(view.FailedRefused):
 		f.Cause = advice.UnknownCauseWith("a connection to a " + port + " port is refused")
 		f.Manual = "Check that listen-" + port + "-urls has the address of that " + port + " port. Then check " + route + "."
+	case failed(view.FailedNoRoute):
+		f.Cause = "A firewall rejects connections to a " + port + " port, or there is no route to its host."
+		f.Manual = "Check " + route + ", for the " + port + " port."
 	case failed(view.FailedNoAnswer):
 		f.Cause, f.Manual = advice.UnknownCauseWith("a connection to a "+port+" port times out"), "Check "+route+", for the "+port+" port."
 	default:

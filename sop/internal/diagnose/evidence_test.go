@@ -59,6 +59,7 @@ func TestLostQuorumHasNoDefaultCause(t *testing.T) {
 		for problem, cause := range map[string]string{
 			"connection refused":        "The cause is not known: a connection to a peer port is refused.",
 			"connection timed out":      "The cause is not known: a connection to a peer port times out.",
+			"connect: No route to host": "A firewall rejects connections to a peer port, or there is no route to its host.",
 			"Name or service not known": "A host name cannot be resolved.",
 		} {
 			view.HostOrZero(v, fake.Hosts[0]).Facts.Dials[fake.Hosts[1]+":2380"] = problem

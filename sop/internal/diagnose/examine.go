@@ -101,6 +101,11 @@ func Investigate(ctx context.Context, s *observe.Site, v view.View) view.View {
 	if len(troubled) > 0 {
 		view.AdminExtrasOf(&v.Admin).FailedRun = s.StateDir().History().LastFailure()
 	}
+	for _, state := range view.MemberStates(v) {
+		if !health.IsTroubled(state) && health.HasJustStarted(v, state) {
+			troubled = append(troubled, health.MemberService(v, state))
+		}
+	}
 	v = s.ReadServices(ctx, s.InvestigateHosts(ctx, v), troubled)
 	v = s.CheckOnlyPatroni(ctx, s.FindMisplacedData(ctx, s.SurveyCopies(ctx, v)))
 	var lost []string // the remedies set their data aside

@@ -42,7 +42,7 @@ func Rules() []Rule {
 		copyRules(),
 		withEvidence(memberEvidence, memberRules()),
 		withEvidence(memberEvidence, membershipRules()),
-		[]Rule{memberRowRule()},
+		[]Rule{memberRowRule(), killedRule()},
 		healthRules(),
 		storageRules(),
 		withEvidence(clientEvidence, append([]Rule{scopeRule()}, clientProbeRules()...)),

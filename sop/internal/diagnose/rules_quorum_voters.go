@@ -20,7 +20,9 @@ func recoverVoters(v view.View, o health.Outage) advice.Finding {
 	isCutOff := func(s view.MemberState) bool { return health.IsDisconnected(v, s.Host) }
 	// A start does not help a member that exits for a known reason. Its own diagnosis says what does.
 	exits := func(s view.MemberState) bool {
-		return s.Crash.Line != "" && !s.HasLostData() && !health.IsRepairable(v, s)
+		etcd := health.MemberService(v, s)
+		isKilled := etcd.IsKilledRepeatedly() || (s.Unit.Sub == "auto-restart" && etcd.RanOutOfMemory())
+		return (s.Crash.Line != "" || isKilled) && !s.HasLostData() && !health.IsRepairable(v, s)
 	}
 	canStart := func(s view.MemberState) bool {
 		isDown := slices.ContainsFunc(down, func(d view.MemberState) bool { return d.Host == s.Host })
@@ -91,7 +93,7 @@ func describeMissingQuorum(v view.View, o health.Outage) string {
 }
 
 func adviseReconnect(v view.View, f *advice.Finding) {
-	f.Cause = advice.UnknownCauseWith("connections to the peer ports time out")
+	f.Cause = advice.UnknownCauseWith("connections to the peer ports fail")
 	f.Manual = "Check the network between the members' peer ports."
 	if failed := failedPeerConnections(v); len(failed) > 0 {
 		explainConnection(f, failed[0], "peer")

@@ -23,7 +23,7 @@ func Evidence(v view.View, s view.MemberState) (lines []string) {
 	if misplaced := MisplacedData(v, s); misplaced != "" && !s.Alive {
 		lines = append(lines, misplaced)
 	}
-	if s.Unit.Runs() && s.Crash.Kind == view.CrashNone && !s.Report.Answers() {
+	if s.Unit.Runs() && s.Crash.Kind == view.CrashNone && !s.Report.Answers() && !isBetweenKills(v, s) {
 		lines = append(lines, FailedConnection{"the admin host", v.ClientURL(s.Host), s.Report.Problem}.String())
 	}
 	for _, c := range FailedPeerConnections(v, s.Host) {
@@ -43,6 +43,11 @@ func Evidence(v view.View, s view.MemberState) (lines []string) {
 func IsTroubled(s view.MemberState) bool {
 	wasStopped := !s.Unit.Runs() && s.Unit.Active != "failed"
 	return s.Reachable && !wasStopped && s.Report.Denied == "" && s.Report.Leader == 0
+}
+
+// HasJustStarted reports whether a member's process is so young that it may be one of a crash loop.
+func HasJustStarted(v view.View, s view.MemberState) bool {
+	return s.Unit.PID != 0 && view.HostOrZero(v, s.Host).Facts.Clock.Sub(s.Unit.Since) < service.YoungProcess
 }
 
 // MemberService describes the etcd on a host as a service.
@@ -84,7 +89,7 @@ func FailedPeerConnections(v view.View, from string) (all []FailedConnection) {
 	for _, to := range view.MemberStates(v) {
 		problem, tried := view.PeerLink{from, to.Host}.DialResult(v, 0)
 		runs := to.Report.Answers() || to.Unit.Active == "active" || to.WaitsForQuorum()
-		if tried && problem != "" && runs && to.Host != from {
+		if tried && problem != "" && runs && to.Host != from && !isBetweenKills(v, to) {
 			all = append(all, FailedConnection{from, v.PeerURL(to.Host), problem})
 		}
 	}

@@ -218,11 +218,19 @@ func PeerTrustProblem(v view.View, s view.MemberState) string {
 	return ""
 }
 
-func keepsCrashing(_ view.View, s view.MemberState) bool {
+func keepsCrashing(v view.View, s view.MemberState) bool {
+	if isBetweenKills(v, s) {
+		return true
+	}
 	const killed = 9 // systemd reports the signal as the exit status
 	failedSilently := s.Crash.Line == "" && s.Unit.Active == "failed"
 	onlyStopped := failedSilently && (s.Unit.Exit == killed || s.Data != view.DataUnknown)
 	return s.Crash.Kind != view.CrashNone && !onlyStopped
+}
+
+// isBetweenKills reports whether a member that does not answer has just been restarted after one of several kills.
+func isBetweenKills(v view.View, s view.MemberState) bool {
+	return !s.Alive && MemberService(v, s).IsKilledRepeatedly()
 }
 
 func isDownAndStopped(_ view.View, s view.MemberState) bool { return !s.Alive && s.AwaitsStart() }

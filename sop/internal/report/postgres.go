@@ -31,6 +31,8 @@ type PostgresStatus struct {
 	// primary running. It is empty if it is not known.
 	Failsafe string `json:"failsafe,omitempty"`
 
+	reportsContact bool // a Patroni reports that it has reached etcd within the last minute
+
 	primaries []string // the hosts that report being the primary
 	unchecked []string // the hosts whose Patroni reports no problem, but was not probed
 	unread    []string // those of Unanswered that could not be inspected
@@ -89,6 +91,9 @@ func (s *PostgresStatus) addPatroni(v view.View, p health.PostgresView, h view.H
 		s.primaries = append(s.primaries, h.Name)
 	}
 	s.Paused = s.Paused || m.Paused
+	if !m.LastSeen.IsZero() && m.Fresh(h.Facts.Clock, health.MaxPatroniSilence) {
+		s.reportsContact = true
+	}
 	var dynamic struct {
 		Failsafe bool `json:"failsafe_mode"`
 	}

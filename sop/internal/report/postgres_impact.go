@@ -23,7 +23,8 @@ func postgresImpact(v view.View, clusters []PostgresStatus) (texts []string) {
 			continue // etcd rejects only the admin host, or Patroni is not installed yet
 		}
 		impact := s.impact()
-		if outage == health.ClusterUnreachable && len(s.WithoutEtcd) == 0 && s.Failsafe != failsafeActive {
+		mayBeServed := s.reportsContact && len(s.WithoutEtcd) == 0 && s.Failsafe != failsafeActive
+		if outage == health.ClusterUnreachable && mayBeServed {
 			impact += " Patroni reached etcd within the last minute, so etcd may still serve it."
 		}
 		if names[impact] == nil {

@@ -104,12 +104,6 @@ func (s Service) IsSuspended() bool {
 // programs repeats a failed attempt sooner.
 const recent = time.Minute
 
-// IsInCrashLoop reports whether systemd has just restarted it after an exit.
-func (s Service) IsInCrashLoop() bool {
-	const young = 15 * time.Second
-	return s.state.Restarts > 0 && s.Runs() && s.facts.Clock.Sub(s.state.Began) < young
-}
-
 // A Quote is the decisive line of one log.
 type Quote struct {
 	servicelog.Line

@@ -16,6 +16,7 @@ const (
 	unit    = "patroni.service"
 	logFile = "/var/log/patroni/patroni.log"
 	started = "Started patroni.service - Patroni.\n"
+	killed  = "patroni.service: Main process exited, code=killed, status=9/KILL\n"
 	failed  = "patroni.service: Failed with result 'exit-code'.\n"
 )
 
@@ -97,6 +98,29 @@ func TestEvidenceAndCause(t *testing.T) {
 			s.Restarts, s.Began = 4, now.Add(-time.Second)
 			s.logs(host.JournalLog, started+"ERROR: no etcd\n"+failed+started)
 		}, "ERROR: no etcd", "logged"},
+		"between two OOM kills": {func(s *situation) {
+			s.Restarts, s.Began, s.Result = 4, now.Add(-time.Second), "success"
+			s.logs(host.JournalLog, started+killed+unit+": Failed with result 'oom-kill'.\n"+started)
+		}, "the OOM killer has killed", "out of memory"},
+		"between two OOM kills with cgroup v1": {func(s *situation) {
+			s.Restarts, s.Began, s.Result = 4, now.Add(-20*time.Second), "success"
+			s.logs(host.JournalLog, "2026-01-01T11:59:10+0000 db1 patroni[6]: INFO: starting\n"+
+				"2026-01-01T11:59:30+0000 db1 systemd[1]: "+killed+failed+started)
+			s.logs(host.KernelLog, "Killed process 6 (patroni)\nKilled process 66 (earlier)\n")
+		}, "Killed process 6 ", "out of memory"},
+		"between two kills, while another program runs out of memory": {func(s *situation) {
+			s.Restarts, s.Began, s.Result = 4, now.Add(-time.Second), "success"
+			s.logs(host.JournalLog, started+killed+failed+started)
+			s.logs(host.KernelLog, "Killed process 66 (earlier)\n")
+		}, "was killed by signal 9", "A signal"},
+		"errors of etcd before a read of etcd": {func(s *situation) {
+			s.logs(logFile, ago(30*time.Second, "ERROR: earlier error communicating with DCS")+
+				ago(20*time.Second, "ERROR: no watchdog")+ago(15*time.Second, "CRITICAL: earlier Etcd3Error")+
+				ago(10*time.Second, "INFO: Lock owner: None; I am db1"))
+		}, "ERROR: no watchdog", ""},
+		"errors before a promotion": {func(s *situation) {
+			s.logs(logFile, ago(30*time.Second, "ERROR: earlier")+ago(5*time.Second, "INFO: promoted self to leader"))
+		}, "", ""},
 		"suspended long after a crash": {func(s *situation) {
 			s.Restarts, s.isSuspended = 1, true
 			s.logs(host.JournalLog, started+"ERROR: earlier\n"+failed+started)

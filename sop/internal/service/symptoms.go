@@ -59,7 +59,11 @@ func (s Service) Symptoms() (all []Symptom) {
 	case s.IsInCrashLoop():
 		seen := fmt.Sprintf("systemd has restarted %s %s, the last time just now",
 			s, textfmt.Pluralize(s.state.Restarts, "time"))
-		all = append(all, s.explainedByLog(seen))
+		if s.lastExit().Signaled { // its log does not say why
+			all = append(all, Symptom{Seen: seen}, s.ending())
+		} else {
+			all = append(all, s.explainedByLog(seen))
+		}
 	}
 	return all
 }
@@ -153,9 +157,9 @@ var signalNames = map[int]string{6: " (SIGABRT)", 7: " (SIGBUS)", 9: " (SIGKILL)
 
 // ending says how the last run of a unit ended.
 func (s Service) ending() Symptom {
-	status, result := s.unit.Exit, s.systemdResult()
+	exit := s.lastExit()
+	status, result := exit.Status, s.systemdResult(exit)
 	failure, isOfSystemd := startFailures[status]
-	kernel := strings.TrimSpace(s.logText(host.KernelLog))
 	switch {
 	case s.state.FailedCommand != "":
 		return Symptom{
@@ -163,18 +167,18 @@ func (s Service) ending() Symptom {
 			Cause:  "A command that belongs to the start of the unit fails.",
 			Manual: "Make that command succeed, or correct it in the unit.",
 		}
-	case s.state.Result == "oom-kill" || kernel != "":
+	case s.RanOutOfMemory():
 		return Symptom{
-			Seen:   strings.TrimSuffix(fmt.Sprintf("the OOM killer has killed %s%s: %s", s, result, kernel), ": "),
+			Seen:   strings.TrimSuffix(fmt.Sprintf("the OOM killer has killed %s%s: %s", s, result, s.kernelLine()), ": "),
 			Cause:  "The unit or its host has run out of memory.",
 			Manual: "Raise MemoryMax in the unit, or free memory on the host.",
 		}
-	case s.state.Result == "timeout":
+	case exit.Result == "timeout":
 		return Symptom{
 			Seen:  fmt.Sprintf("systemd has ended %s%s", s, result),
 			Cause: "The service has not started or stopped within the timeout of its unit.",
 		}
-	case s.state.Signaled:
+	case exit.Signaled:
 		return Symptom{
 			Seen:  fmt.Sprintf("%s was killed by signal %d%s%s", s, status, signalNames[status], result),
 			Cause: "A signal has killed the process.",
@@ -208,19 +212,18 @@ func (s Service) explainedByLog(seen string) Symptom {
 func (s Service) RemoveCause() string { return "Remove the cause of the error of " + s.Program + "." }
 
 // systemdResult returns systemd's verdict in parentheses, with a limit of memory that may explain a kill.
-func (s Service) systemdResult() string {
-	const sigkill = 9
-	if s.state.Result == "success" { // that of a restart which has begun since
+func (s Service) systemdResult(exit servicelog.Exit) string {
+	if exit.Result == "success" { // that of a restart which has begun since
 		return ""
 	}
-	text := " (systemd's result: " + cmp.Or(s.state.Result, "unknown")
+	text := " (systemd's result: " + cmp.Or(exit.Result, "unknown")
 	// Newer versions of systemd keep the result of the last attempt.
 	gaveUp := strings.Contains(servicelog.LastRun(s.logText(host.JournalLog)), "Start request repeated too quickly")
-	if gaveUp && s.state.Result != "start-limit-hit" {
+	if gaveUp && exit.Result != "start-limit-hit" {
 		text += ", then start-limit-hit"
 	}
 	for _, l := range s.state.Limits {
-		if l.Resource == host.Memory && (s.unit.Exit == sigkill || s.state.Result == "oom-kill") {
+		if l.Resource == host.Memory && (exit.Status == sigkill || exit.Result == "oom-kill") {
 			text += "; its memory is limited to " + textfmt.Bytes(l.Max) + " by MemoryMax"
 		}
 	}

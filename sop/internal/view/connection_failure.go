@@ -36,6 +36,7 @@ const (
 
 	FailedRefused
 	FailedNoAnswer   // packets are dropped, or there is no route
+	FailedNoRoute    // a firewall or a router rejects the connection; it is also FailedNoAnswer
 	failedNoDialTool // the connection was not tried
 	FailedTLSAlert
 	FailedCertificate
@@ -61,6 +62,7 @@ var connFailureTexts = map[ConnFailure][]string{
 
 	FailedRefused:     {"refused"},
 	FailedNoAnswer:    {"timeout", "timed out", "deadline exceeded", "no route", "unreachable"},
+	FailedNoRoute:     {"no route", "unreachable"},
 	failedNoDialTool:  {"neither bash nor curl"},
 	FailedTLSAlert:    {"alert", "remote error"},
 	FailedCertificate: {"certificate"},
