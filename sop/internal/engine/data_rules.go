@@ -21,13 +21,14 @@ import (
 type PlanEffects struct {
 	createsCluster, backsUp, confirmed, noCluster bool
 	started, stopped, promoted, removed           []string // hosts
+	clearance                                     plan.Clearance
 }
 
 // replacesCluster reports whether the plan gives up the serving cluster, so that its quorum does not matter.
 func (e PlanEffects) replacesCluster() bool { return e.createsCluster || e.confirmed && e.noCluster }
 
 func effectsOf(p plan.Plan) PlanEffects {
-	e := PlanEffects{confirmed: p.Consent != nil, noCluster: p.NoCluster}
+	e := PlanEffects{confirmed: p.Consent != nil, noCluster: p.NoCluster, clearance: *plan.ClearanceOf(&p)}
 	for _, s := range p.Steps() {
 		t := plan.TraitsOfAction(s.Act)
 		e.createsCluster, e.backsUp = e.createsCluster || t.FoundsCluster, e.backsUp || t.Kind == plan.ActSaveSnapshot
@@ -47,7 +48,9 @@ func effectsOf(p plan.Plan) PlanEffects {
 
 // applyDataRules applies the rules to a plan.
 func applyDataRules(p plan.Plan, v view.View) plan.Plan {
-	e, open := effectsOf(p), plan.PendingSteps(p, v)
+	open := plan.PendingSteps(p, v)
+	*plan.ClearanceOf(&p) = clearanceFor(p, v, open)
+	e := effectsOf(p)
 	reconfigured := map[string]bool{} // where these hosts look for their data is checked at the start itself
 	for _, s := range open {
 		name, t := plan.HostOfAct(s.Act), plan.TraitsOfAction(s.Act)
@@ -55,9 +58,8 @@ func applyDataRules(p plan.Plan, v view.View) plan.Plan {
 		if (t.Kind == plan.ActStopEtcd || t.Kind == plan.ActRestartEtcd) && !e.confirmed && !slices.Contains(e.removed, name) {
 			p.Warnings = slices.Concat(p.Warnings, observe.RestartWarnings(v, name))
 		}
-		discardsData := t.DiscardedPath != "" && touchesData(v.Spec(name), t.DiscardedPath)
 		isDeparting := view.AdminExtrasOf(&v.Admin).DepartingHosts[name] != ""
-		if discardsData && !isDeparting && view.MemberStateOn(v, name).Data == view.DataRemoved {
+		if discardsData(v, t) && !isDeparting && view.MemberStateOn(v, name).Data == view.DataRemoved {
 			if loss := UnconfirmedLoss(v); loss != "" {
 				plan.WarnOfLoss(&p, name, loss)
 			}
@@ -105,6 +107,9 @@ func (r *run) checkDataRules(ctx context.Context, v view.View, a plan.Act) error
 // safeguardsFor returns the safeguards of one action.
 func (e PlanEffects) safeguardsFor(v view.View, a plan.Act) (needs []plan.Safeguard) {
 	t := plan.TraitsOfAction(a)
+	if endsEtcd(v, a) && !e.clearance.Covers(t.Host) {
+		needs = append(needs, noUnknownEtcd(t.Host))
+	}
 	if on, ok := a.(plan.On); ok && guard.IsEtcdUnit(v, on) && plan.RuleApplies(plan.RuleKeepCopies, v) {
 		switch {
 		case t.StartsEtcd && !e.createsCluster && !slices.Contains(e.promoted, t.Host):
@@ -113,9 +118,7 @@ func (e PlanEffects) safeguardsFor(v view.View, a plan.Act) (needs []plan.Safegu
 			needs = append(needs, e.survivesStop(t.Host))
 		}
 	}
-	on, _ := a.(plan.On)
-	stops := guard.IsEtcdUnit(v, on) && (t.Kind == plan.ActStopEtcd || t.Kind == plan.ActRestartEtcd)
-	if stops && !slices.Contains(e.removed, t.Host) { // a removed member exits by itself
+	if stopsOrRestartsEtcd(v, a) && !slices.Contains(e.removed, t.Host) { // a removed member exits by itself
 		needs = append(needs, guard.RunsInUnit(t.Host))
 	}
 	if (t.FoundsCluster || t.Kind == plan.ActRemoveFromInventory && e.noCluster) && plan.RuleApplies(plan.RuleOneCluster, v) {
@@ -153,6 +156,9 @@ func (e PlanEffects) ClusterRemains(v view.View, without ...string) bool {
 // that the remaining cluster does not replace.
 func (e PlanEffects) extendConsent(v view.View, given *plan.Consent, open []plan.Step) *plan.Consent {
 	var lines, sole []string
+	for _, h := range e.clearance.Confirmed {
+		lines = append(lines, "UNKNOWN ETCD: "+describeUnknownEtcd(v, h)+"; it will be stopped")
+	}
 	emptied, deletes := emptiedBy(v, open), false
 	for _, t := range discardsIn(v, open) {
 		deletes = deletes || t.Kind != plan.ActSetAside
@@ -202,7 +208,7 @@ func discardsIn(v view.View, steps []plan.Step) (all []plan.ActionTraits) {
 		t := plan.TraitsOfAction(s.Act)
 		again := slices.ContainsFunc(all, func(o plan.ActionTraits) bool { return o.Host == t.Host })
 		isEmpty := t.Kind == plan.ActSetAside && view.HoldsOnlyUnusedCluster(v, t.Host, t.DiscardedPath)
-		if t.DiscardedPath != "" && !again && !isEmpty && touchesData(v.Spec(t.Host), t.DiscardedPath) {
+		if discardsData(v, t) && !again && !isEmpty {
 			all = append(all, t)
 		}
 	}
@@ -215,6 +221,11 @@ func emptiedBy(v view.View, steps []plan.Step) (names []string) {
 		names = append(names, t.Host)
 	}
 	return names
+}
+
+// discardsData reports whether an action deletes files of a member's data, or sets them aside.
+func discardsData(v view.View, t plan.ActionTraits) bool {
+	return t.DiscardedPath != "" && touchesData(v.Spec(t.Host), t.DiscardedPath)
 }
 
 // touchesData reports whether discarding a path takes files of a member's data with it.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -40,6 +41,7 @@ func TestKillSweep(t *testing.T) {
 					again.Runner.Waive = c.Waive
 					_, err = again.Do(p())
 					require.NoError(g.T, err, "killed at %+v, then\n%s", at, again.Transcript())
+					require.False(g.T, slices.ContainsFunc(slices.Concat(op.Consent, again.Consent), namesUnknownEtcd), "killed at %+v", at)
 					cut.Settle()
 					require.Equal(g.T, want, cut.Dump(), "killed at %+v", at)
 					empty, err := cut.Operator().Do(p())

@@ -183,6 +183,9 @@ func (r *run) stopWritingToCopy(ctx context.Context, name string, c statedir.Cha
 	if !movesBack || serves(c.Member, name)(v) == nil || view.NewerDataElsewhere(v, name, restored.Values) != "" {
 		return v, nil
 	}
+	if _, err := r.withPlan(plan.Plan{}).checkSafeguards(ctx, []plan.Safeguard{noUnknownEtcd(name)}, v, name); err != nil {
+		return v, err
+	}
 	if err := r.applyUndo(ctx, v, name, step.StopUnit(v, name).Act); err != nil {
 		return v, err
 	}

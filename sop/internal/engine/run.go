@@ -198,7 +198,7 @@ func (r *run) lock(ctx context.Context) error {
 // replan observes, plans and guards again while the run holds the lock. Another etcdrill process
 // may have made changes during the wait for confirmation or for the lock.
 func (r *run) replan(ctx context.Context) error {
-	confirmed, answered := r.plan.Consent, plan.QuestionOf(r.plan)
+	confirmed, answered := r.plan, plan.QuestionOf(r.plan)
 	if err := r.observeUnderLock(ctx); err != nil {
 		return err
 	}
@@ -237,9 +237,15 @@ func stillReachable(v view.View, now view.View) error {
 }
 
 // checkConfirmed returns ErrPlanChanged if the plan loses something else than the user has confirmed.
-func (r *run) checkConfirmed(confirmed *plan.Consent) error {
+func (r *run) checkConfirmed(confirmed plan.Plan) error {
+	for _, name := range plan.ClearanceOf(&r.plan).Confirmed {
+		if !slices.Contains(plan.ClearanceOf(&confirmed).Confirmed, name) {
+			return fmt.Errorf("%w during the wait for confirmation or for the lock: %s",
+				ErrPlanChanged, describeUnknownEtcd(r.view, name))
+		}
+	}
 	needed := r.plan.Consent
-	if needed == nil || (confirmed != nil && confirmed.Code == needed.Code) {
+	if needed == nil || (confirmed.Consent != nil && confirmed.Consent.Code == needed.Code) {
 		return nil
 	}
 	return fmt.Errorf("%w during the wait for confirmation or for the lock: the confirmation code is now %s",

@@ -1,6 +1,10 @@
 package plan
 
-import "github.com/etcdrill/etcdrill/sop/internal/view"
+import (
+	"slices"
+
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
 
 // The rules against data loss, which package engine applies to every plan.
 const (
@@ -16,3 +20,18 @@ func RuleApplies(r view.DataRuleSet, v view.View) bool { return view.ExtrasOf(&v
 func IsDistrusted(v view.View, name string) bool {
 	return RuleApplies(RuleAgreedSource, v) && view.DivergenceEvidence(v, name) != nil
 }
+
+// A Clearance lists the hosts on which a plan may stop etcd and discard its data. On any other host,
+// the engine checks first whose etcd runs there.
+type Clearance struct {
+	Members   []string // they had a member when the plan was made
+	Confirmed []string // the plan's Consent names the unknown etcd on them
+}
+
+// Covers reports whether a host is in either list.
+func (c Clearance) Covers(name string) bool {
+	return slices.Contains(c.Members, name) || slices.Contains(c.Confirmed, name)
+}
+
+// ClearanceOf returns the Clearance of p, to read or to change it.
+func ClearanceOf(p *Plan) *Clearance { return &p.clearance }

@@ -50,6 +50,7 @@ type Plan struct {
 	followUps []string // see WarnOfFollowUp
 	losesOn   []string // see WarnOfLoss
 	question  []string // see AskBefore
+	clearance Clearance
 }
 
 // Empty reports whether there is nothing to do.

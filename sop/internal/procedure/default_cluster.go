@@ -59,13 +59,6 @@ func defaultClusterStamp(v view.View, h string) string {
 	return step.Stamp(view.HostOrZero(v, h).Facts.Dirs[c.Dir].Modified)
 }
 
-// hasFormerMember reports whether a host without a member has data of this cluster. A default cluster
-// is another one, even if it has the same ID.
-func hasFormerMember(v view.View, h string) bool {
-	_, isDefault := view.DefaultClusterOn(v, h)
-	return hasClusterData(v, h) && !isDefault
-}
-
 // blankOrVacated is guard.HostIsBlank before the steps of vacateHost.
 func blankOrVacated(v view.View, h string) plan.Safeguard {
 	if mustVacate(v, h) {

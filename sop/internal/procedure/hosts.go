@@ -31,11 +31,15 @@ func hadMember(v view.View, name string) bool {
 		return true
 	}
 	h, _ := v.Host(name)
-	return hasFormerMember(v, name) || len(h.Facts.Dirs[v.Spec(name).DataDir].Aside) > 0
+	return hasClusterData(v, name) || len(h.Facts.Dirs[v.Spec(name).DataDir].Aside) > 0
 }
 
-// hasClusterData reports whether a host has data of this cluster.
+// hasClusterData reports whether a host has data with this cluster's ID, other than a default cluster's. That
+// only selects steps. Whether they may stop the etcd there, or discard that data, is the engine's decision.
 func hasClusterData(v view.View, name string) bool {
+	if _, isDefault := view.DefaultClusterOn(v, name); isDefault {
+		return false
+	}
 	h, _ := v.Host(name)
 	who, err := view.Identify(view.WALHead(h.Facts, v.Spec(name)))
 	return err == nil && who.Cluster == view.OwnClusterID(v)

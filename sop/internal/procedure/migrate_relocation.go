@@ -69,7 +69,7 @@ func newRelocation(v view.View, targets []string, stamp string, corrupt ...strin
 			continue
 		}
 		r.Joining = append(r.Joining, h)
-		if hasFormerMember(v, h) {
+		if hasClusterData(v, h) {
 			r.withOldData = append(r.withOldData, h)
 		}
 	}

@@ -120,8 +120,8 @@ func noForeignEtcd(name string) plan.Safeguard {
 			if !runs && !facts.Units[view.UnitName(v, name)].Runs() {
 				return nil
 			}
-			if id := view.OwnClusterID(v); id != 0 && who.Cluster == id && v.Linear {
-				return nil // a former member: the linearizable member list does not have it
+			if v.Linear && hasClusterData(v, name) && !view.RunsUnknownEtcd(v, name) {
+				return nil
 			}
 			return plan.RefusalSpec{
 				Host: name,

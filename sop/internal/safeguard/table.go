@@ -348,9 +348,10 @@ var topics = []struct {
 			Risk: "an empty cluster replaces one that is still running on other hosts",
 		},
 		{
-			Name:   OwnData,
-			Checks: "refuses to stop etcd on a host or to clear its data if they belong to another cluster",
-			Risk:   "a member of another cluster is stopped, and its data is set aside",
+			Name: OwnData,
+			Checks: "refuses to stop etcd on a host or to clear its data if they belong to another cluster. " +
+				"That includes any etcd on a host without a member, unless it is proven to be unused",
+			Risk: "a member of another cluster is stopped, and its data is set aside",
 		},
 		{
 			Name: NoMember,
