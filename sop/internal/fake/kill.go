@@ -230,6 +230,7 @@ func Sweeps() []sweep {
 		{Name: "migrate after a migration", Hosts: 3, Prepare: moved, Procedure: always(To(1, 4, 5))},
 		{Name: "migrate 1 to 3", Hosts: 1, Prepare: up, Procedure: always(To(2, 3, 4))},
 		{Name: "migrate to listed hosts", Hosts: 3, Prepare: listed(5), Procedure: always(To(3, 4, 5))},
+		{Name: "add two listed hosts", Hosts: 3, Prepare: listed(5), Procedure: always(procedure.AddMember{Host: Hosts[3] + "," + Hosts[4]})},
 		{Name: "add after an addition", Hosts: 3, Prepare: grown, Procedure: always(procedure.AddMember{Host: Hosts[4]})},
 		{Name: "add to 2", Hosts: 2, Prepare: up, Procedure: always(procedure.AddMember{Host: Hosts[2]})},
 		{Name: "add a listed host", Hosts: 3, Prepare: listed(4), Procedure: always(procedure.AddMember{Host: Hosts[3]})},

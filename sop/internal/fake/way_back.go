@@ -144,11 +144,10 @@ var (
 	lostLines  = regexp.MustCompile(`(?m)^(?:That does not bring back|No way back to) .*(?:\n  .*)*`)
 	// wholeLosses match the losses that are about no single host, with the facts that they cover.
 	wholeLosses = map[string]*regexp.Regexp{
-		"the former cluster":                       regexp.MustCompile(`^member | has etcd | lists `),
-		"the files that are already deleted":       regexp.MustCompile(`^member | has etcd | lists `),
-		"the former settings":                      regexp.MustCompile(`^member | lists `),
-		"the outdated endpoint lists":              regexp.MustCompile(` lists `),
-		"the inventory entries of the new members": regexp.MustCompile(`^the inventory`),
+		"the former cluster":                 regexp.MustCompile(`^member | has etcd | lists `),
+		"the files that are already deleted": regexp.MustCompile(`^member | has etcd | lists `),
+		"the former settings":                regexp.MustCompile(`^member | lists `),
+		"the outdated endpoint lists":        regexp.MustCompile(` lists `),
 	}
 )
 

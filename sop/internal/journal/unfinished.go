@@ -18,14 +18,19 @@ func (h History) Unfinished() (last view.UnfinishedRun) {
 		began := run[i]
 		matters := HasActed(run) && (began.GiveUp != "" || slices.ContainsFunc(run, changesMembers))
 		if matters && began.Procedure != last.Procedure {
-			last = view.UnfinishedRun{Procedure: began.Procedure, GiveUp: began.GiveUp}
+			last = view.UnfinishedRun{Procedure: began.Procedure, GiveUp: began.GiveUp, Previous: orNil(last)}
 		}
 		if began.Procedure != last.Procedure {
 			continue
 		}
 		for _, r := range run {
-			if r.ActKind == plan.ActRemoveMember && r.ActHost != "" && !slices.Contains(last.Removed, r.ActHost) {
-				last.Removed = append(last.Removed, r.ActHost)
+			switch r.ActKind {
+			case plan.ActRemoveMember:
+				last.Removed = withHost(last.Removed, r.ActHost)
+			case plan.ActAddLearner:
+				last.Added = withHost(last.Added, r.ActHost)
+			case plan.ActAddToInventory:
+				last.Listed = withHost(last.Listed, r.ActHost)
 			}
 		}
 		if HasFinished(run) {
@@ -33,6 +38,20 @@ func (h History) Unfinished() (last view.UnfinishedRun) {
 		}
 	}
 	return last
+}
+
+func orNil(run view.UnfinishedRun) *view.UnfinishedRun {
+	if run.Procedure == "" {
+		return nil
+	}
+	return &run
+}
+
+func withHost(hosts []string, h string) []string {
+	if h == "" || slices.Contains(hosts, h) {
+		return hosts
+	}
+	return append(hosts, h)
 }
 
 func changesMembers(r Record) bool {

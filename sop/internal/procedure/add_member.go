@@ -76,7 +76,7 @@ func (p AddMember) Plan(v view.View) (plan.Plan, error) {
 		Needs:    p.safeguards(v, endpoints),
 		Warnings: p.warnings(v, endpoints),
 		Subjects: []string{h},
-		GiveUp:   firstGiveUp(p, v, p.rollbackCommand(v)),
+		GiveUp:   giveUpCommand(p, v, p.hosts(), nil),
 		Stages: []plan.Stage{
 			stage("add as learner", installAndAddLearner(v, h)...),
 			stage("add to the inventory", addToInventory(h)),
@@ -95,19 +95,6 @@ func (p AddMember) Plan(v view.View) (plan.Plan, error) {
 		}
 	}
 	return step.UnlessDone(pl, v), nil
-}
-
-// rollbackCommand returns the command that takes the host out again. It removes neither a voter that
-// is there already, nor an entry that the user has put into the inventory.
-func (p AddMember) rollbackCommand(v view.View) string {
-	switch remove := advice.RemoveMember(p.Host); {
-	case hasRunningVoter(v, p.Host):
-		return ""
-	case inInventory(v, p.Host) && !hasMember(v, p.Host):
-		return remove.WithValue(advice.FlagInventory, "none").GiveUp()
-	default:
-		return remove.GiveUp()
-	}
 }
 
 // hasRunningVoter reports whether the member on a host has finished joining.

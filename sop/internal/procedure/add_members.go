@@ -29,6 +29,6 @@ func (p AddMember) planSeveral(v view.View) (plan.Plan, error) {
 		pl.Warnings = append(pl.Warnings, evenVotersWarning(voters))
 	}
 	pl.Subjects, pl.Expected = hosts, "" // as for one host, there is no estimate
-	pl.GiveUp = r.rollbackCommand(p, v)
+	pl.GiveUp = giveUpCommand(p, v, hosts, nil)
 	return step.UnlessDone(pl, v), nil
 }

@@ -102,7 +102,7 @@ func (p Migrate) Plan(v view.View) (plan.Plan, error) {
 	pl.Needs = append(r.safeguards(v, guard.ClusterSafeguards(r.hosts()...)), pl.Needs...)
 	pl.Warnings = append(pl.Warnings, p.sizeWarnings(v, r)...)
 	pl.Subjects = p.Subjects()
-	pl.GiveUp = r.rollbackCommand(p, v)
+	pl.GiveUp = giveUpCommand(p, v, p.Hosts, r.dead)
 	return step.UnlessDone(pl, v), nil
 }
 
@@ -111,6 +111,9 @@ func (p Migrate) relocation(v view.View) Relocation {
 	r.clientTimeout = plan.Looking
 	if p.Patient {
 		r.clientTimeout = plan.Following
+	}
+	if run, givesUp := p.givenUpRun(v); givesUp {
+		r.undoOnly(run)
 	}
 	return r
 }

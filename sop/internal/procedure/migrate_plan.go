@@ -88,7 +88,7 @@ func (p *relocationPlanner) cleanUpFormerHosts() {
 		if step.HasLeftovers(p.v, h) {
 			p.setDataAside(h)
 		}
-		p.addStage("remove from the inventory", h, removeFromInventory(h))
+		p.removeEntry(h)
 	}
 }
 
@@ -285,7 +285,11 @@ func (p *relocationPlanner) retireHost(h string) {
 	} else {
 		warnOfUnreachableHost(&p.pl, p.v, h)
 	}
-	if inInventory(p.v, h) {
+	p.removeEntry(h)
+}
+
+func (p *relocationPlanner) removeEntry(h string) {
+	if inInventory(p.v, h) && !slices.Contains(p.keptEntries, h) {
 		p.addStage("remove from the inventory", h, removeFromInventory(h))
 	}
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -32,6 +31,7 @@ type Relocation struct {
 	unwantedLearners []string // learners that are no longer wanted
 	leftovers        []string // former members' hosts that still have files or an inventory entry
 	withOldData      []string // hosts in Joining that still have a former member's data
+	keptEntries      []string // hosts that stay in the inventory without a member; see undoOnly
 	stamp            string   // timestamp in the names of data that is set aside
 	// clientTimeout is the timeout for clients that are connected only to a member that will be
 	// removed. Brief means that clients are not checked.
@@ -134,27 +134,6 @@ func (r Relocation) Batches(voters int) []batch {
 		joining, leaving = joining[added:], leaving[removed:]
 	}
 	return all
-}
-
-// rollbackCommand returns the command that leads back to the working voters that p began with. It
-// removes a present voter only if the journal shows that p has added it.
-func (r Relocation) rollbackCommand(p plan.Procedure, v view.View) string {
-	isDead := func(h string) bool { return slices.Contains(r.dead, h) }
-	fromNow := migrateTo(slices.DeleteFunc(voterHosts(v), isDead))
-	isListedInAdvance := func(h string) bool { return inInventory(v, h) && !hasMember(v, h) }
-	if slices.ContainsFunc(r.Joining, isListedInAdvance) {
-		fromNow = fromNow.WithWaivers(GiveUpReason, safeguard.InventoryAgrees)
-	}
-	first := parseGiveUp(firstGiveUp(p, v, fromNow.GiveUp()))
-	hosts := slices.Concat(votersAfter(first), r.Leaving) // somebody may have added a voter by hand since
-	return migrateTo(slices.DeleteFunc(hosts, isDead)).WithWaivers(GiveUpReason, first.WaiversOf...).GiveUp()
-}
-
-func voterHosts(v view.View) (hosts []string) {
-	for _, m := range v.Voters() {
-		hosts = append(hosts, v.HostOf(m))
-	}
-	return hosts
 }
 
 // estimate describes the estimated duration, based on the size of the database.

@@ -82,7 +82,7 @@ func (p ReplaceMember) Plan(v view.View) (plan.Plan, error) {
 		pl.Needs = withoutPostgresLeader(pl.Needs)
 	}
 	pl.Warnings = append(pl.Warnings, p.warnings(v, r)...)
-	pl.GiveUp = r.rollbackCommand(p, v)
+	pl.GiveUp = giveUpCommand(p, v, []string{p.New}, r.dead)
 	return step.UnlessDone(pl, v), nil
 }
 

@@ -8,7 +8,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -156,8 +155,6 @@ func lostSettings(p plan.Procedure, back advice.Command) []string {
 		return []string{"the former settings, unless you put them in the inventory and run the same command"}
 	case reloads || installsEnv:
 		return []string{"the outdated endpoint lists that are already corrected"}
-	case slices.Contains(back.WaiversOf, safeguard.InventoryAgrees):
-		return []string{"the inventory entries of the new members, which are removed with them"}
 	}
 	return nil
 }

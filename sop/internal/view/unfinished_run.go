@@ -6,6 +6,10 @@ type UnfinishedRun struct {
 	Procedure string
 	GiveUp    string   // Plan.GiveUp of its first run; empty if the journal does not have it
 	Removed   []string // the hosts whose members it began to remove
+	Added     []string // the hosts that it began to add as learners
+	Listed    []string // the hosts that it began to write into the inventory
+	// Previous is the command that was unfinished when this one began; nil if there was none.
+	Previous *UnfinishedRun
 }
 
 // A FailedRun is a command that has ended with an error.
