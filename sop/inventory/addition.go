@@ -4,16 +4,18 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"go.yaml.in/yaml/v3"
 )
 
-// An addition is a host to add to a group. Its entry has at most one variable.
+// An addition is a host to add to a group.
 type addition struct {
 	group, host string
 	numbered    bool // it gets seq as its etcd_seq
 	seq         int
-	member      string // otherwise its etcd_member_name; "" for none
+	member      string         // otherwise its etcd_member_name; "" for none
+	protections []hostVariable // see missingProtections
 }
 
 // addition describes a new entry in the style of the group's other hosts.
@@ -32,58 +34,86 @@ func (v *Inventory) addition(group, host string, seq int, member string) additio
 	return a
 }
 
-// variable returns the entry's variable, or "". Its value needs no quotes in YAML or INI.
-func (a addition) variable() (name, value string) {
+// A hostVariable is a variable of a new entry. Its value needs no quotes in YAML or INI.
+type hostVariable struct{ name, value string }
+
+func (a addition) variables() (all []hostVariable) {
 	switch {
 	case a.numbered:
-		return "etcd_seq", strconv.Itoa(a.seq)
+		all = append(all, hostVariable{"etcd_seq", strconv.Itoa(a.seq)})
 	case a.member != "":
-		return "etcd_member_name", a.member
+		all = append(all, hostVariable{"etcd_member_name", a.member})
 	}
-	return "", ""
+	return append(all, a.protections...)
+}
+
+// pairs formats each variable, with sep between its name and its value.
+func (a addition) pairs(sep string) (all []string) {
+	for _, x := range a.variables() {
+		all = append(all, x.name+sep+x.value)
+	}
+	return all
 }
 
 func (a addition) ini() string {
-	if name, value := a.variable(); name != "" {
-		return a.host + " " + name + "=" + value
-	}
-	return a.host
+	return strings.Join(append([]string{a.host}, a.pairs("=")...), " ")
 }
 
 // flow formats the entry in YAML's flow style.
 func (a addition) flow(padded bool) string {
-	var inner string
-	if name, value := a.variable(); name != "" {
-		if inner = name + ": " + value; padded {
-			inner = " " + inner + " "
-		}
+	inner := strings.Join(a.pairs(": "), ", ")
+	if inner != "" && padded {
+		inner = " " + inner + " "
 	}
 	return quoteHost(a.host, 0) + ": {" + inner + "}"
 }
 
 func (a addition) json() string {
-	name, value := a.variable()
-	switch {
-	case name == "":
-		return fmt.Sprintf(`%q: {}`, a.host)
-	case !a.numbered:
-		value = strconv.Quote(value)
+	var pairs []string
+	for _, x := range a.variables() {
+		if x.name == "etcd_member_name" {
+			x.value = strconv.Quote(x.value)
+		}
+		pairs = append(pairs, fmt.Sprintf("%q: %s", x.name, x.value))
 	}
-	return fmt.Sprintf(`%q: {%q: %s}`, a.host, name, value)
+	return fmt.Sprintf("%q: {%s}", a.host, strings.Join(pairs, ", "))
 }
 
 // isIn reports whether the variables of a host have the entry's. If bare is set, they must have
 // no other.
 func (a addition) isIn(vars *yaml.Node, bare bool) bool {
-	name, value := a.variable()
-	if name == "" {
-		return len(vars.Content) == 0
+	wanted := a.variables()
+	if (bare || len(wanted) == 0) && len(vars.Content) != 2*len(wanted) {
+		return false
 	}
-	for i := 0; i+1 < len(vars.Content) && (!bare || len(vars.Content) == 2); i += 2 {
-		if vars.Content[i].Value == name {
-			n, ok := seqOf(vars.Content[i+1])
-			return vars.Content[i+1].Value == value || a.numbered && ok && n == a.seq
+	return !slices.ContainsFunc(wanted, func(x hostVariable) bool { return !x.isIn(vars) })
+}
+
+func (x hostVariable) isIn(vars *yaml.Node) bool {
+	for i := 0; i+1 < len(vars.Content); i += 2 {
+		if vars.Content[i].Value != x.name {
+			continue
 		}
+		if n, ok := seqOf(vars.Content[i+1]); ok && x.name == "etcd_seq" {
+			return strconv.Itoa(n) == x.value
+		}
+		return vars.Content[i+1].Value == x.value
 	}
 	return false
+}
+
+// missingProtections returns the values that keep a cluster from being destroyed, and that other hosts of the
+// group have, but the given one has not. The cluster would lose them with those hosts.
+func (v *Inventory) missingProtections(group, host string) (missing []hostVariable) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	add := func(name string, protecting bool) {
+		isProtected := func(h string) bool { return v.hostVars(h).boolean(name, !protecting, protecting) == protecting }
+		if !isProtected(host) && slices.ContainsFunc(v.hostsOf(group), func(e entry) bool { return isProtected(e.host) }) {
+			missing = append(missing, hostVariable{name, strconv.FormatBool(protecting)})
+		}
+	}
+	add("etcd_safeguard", true)
+	add("etcd_clean", false)
+	return missing
 }

@@ -251,9 +251,12 @@ func (e *editor) addBlock(m, hosts *yaml.Node, a addition) ([]byte, bool) {
 		entry = []string{e.entryLike(key, value, a)}
 		if value != nil && value.Kind == yaml.MappingNode && value.Style&yaml.FlowStyle == 0 && len(value.Content) > 0 {
 			step, ok := strings.CutPrefix(string(e.lines.indent(value.Content[0].Line)), indent)
-			if variable, text := a.variable(); ok && step != "" && variable != "" {
+			if pairs := a.pairs(": "); ok && step != "" && len(pairs) > 0 {
 				name, _, _ := strings.Cut(entry[0], ": {")
-				entry = []string{name + ":", step + variable + ": " + text}
+				entry = []string{name + ":"}
+				for _, pair := range pairs {
+					entry = append(entry, step+pair)
+				}
 			}
 		}
 		last = e.lastLine(m)

@@ -225,8 +225,8 @@ func (l *loading) readSources() error {
 			continue // an edited file lists it
 		}
 		e := entry{group: p.group, source: &source{path: l.Path, index: len(files), format: formatPlanned}, key: plainNode(p.host, 0)}
-		if name, value := p.variable(); name != "" {
-			e.vars = []variable{{name: name, key: e.key, value: plainNode(value, 0)}}
+		for _, x := range p.variables() {
+			e.vars = append(e.vars, variable{name: x.name, key: e.key, value: plainNode(x.value, 0)})
 		}
 		l.declare(p.group, place{})
 		if err := l.addHosts(e); err != nil {

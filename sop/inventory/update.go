@@ -16,7 +16,8 @@ type Change struct {
 
 // Add gives the inventory as it is with one more host in a group. It writes
 // nothing: see Changes. The host goes into the last file that lists hosts of the
-// group, as AddHost puts it there, and has its host_vars. Errors are ErrNoGroup,
+// group, as AddHost puts it there, and has its host_vars. If only other hosts of the group
+// have etcd_safeguard: true or etcd_clean: false, the new entry gets that too. Errors are ErrNoGroup,
 // and ErrByHand with what to add where the source cannot be edited.
 func (v *Inventory) Add(ctx context.Context, group, host string, seq int) (*Inventory, error) {
 	return v.AddNamed(ctx, group, host, seq, "")
@@ -26,9 +27,21 @@ func (v *Inventory) Add(ctx context.Context, group, host string, seq int) (*Inve
 // etcd_member_name instead of etcd_seq, the new host gets that variable too.
 func (v *Inventory) AddNamed(ctx context.Context, group, host string, seq int, member string) (*Inventory, error) {
 	a := v.addition(group, host, seq, member)
+	after, err := v.withEntry(ctx, a)
+	if err != nil || after == v {
+		return after, err
+	}
+	a.protections = after.missingProtections(group, host)
+	if len(a.protections) == 0 {
+		return after, nil
+	}
+	return v.withEntry(ctx, a)
+}
+
+func (v *Inventory) withEntry(ctx context.Context, a addition) (*Inventory, error) {
 	files, err := v.filesWith(a)
 	if err != nil {
-		return nil, fmt.Errorf("add host %s to group %s: %w", host, group, err)
+		return nil, fmt.Errorf("add host %s to group %s: %w", a.host, a.group, err)
 	}
 	if files == nil {
 		return v, nil

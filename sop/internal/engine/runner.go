@@ -78,6 +78,7 @@ func InitialPlan(p plan.Procedure, v view.View) (plan.Plan, error) {
 	pl = withAPIServerWarning(p, pl, v)
 	pl = withDisabledUnitWarning(pl, v)
 	pl = withStrictCertWarning(pl, v)
+	pl = withProtectionWarnings(pl, v)
 	pl = withKnownLockouts(p, pl, v)
 	pl = guard.WithStartSafeguards(pl, v)
 	pl = withEndpointsKept(pl, v)

@@ -3,6 +3,7 @@ package plan
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -14,20 +15,18 @@ import (
 // is a Refusal if the file cannot be edited, for example because another group shares its
 // hosts.
 func (p Plan) Patch(v view.View) (string, error) {
-	var come, leave []EditInventory // additions first, because the last host of a group cannot be removed
-	for _, s := range p.Steps() {
-		if a, ok := s.Act.(EditInventory); ok && !a.Remove {
-			come = append(come, a)
-		} else if ok && ManualRemovalHint(v, a.Host) == "" {
-			leave = append(leave, a)
-		}
+	if v.Inventory.Edit == "none" {
+		return "", nil
 	}
-	if v.Inventory.Edit == "none" || len(come)+len(leave) == 0 {
+	edits := slices.DeleteFunc(InventoryEdits(p), func(a EditInventory) bool {
+		return a.Remove && ManualRemovalHint(v, a.Host) != ""
+	})
+	if len(edits) == 0 {
 		return "", nil
 	}
 	before, err := SourceInventory(v.Inventory)
 	after := before
-	for _, a := range append(come, leave...) {
+	for _, a := range edits {
 		if err == nil {
 			after, err = EditedInventory(after, a, v)
 		}
@@ -47,6 +46,21 @@ func (p Plan) Patch(v view.View) (string, error) {
 		patch += diff
 	}
 	return patch, nil
+}
+
+// InventoryEdits returns a plan's changes to the inventory. The additions come first, because the last host of
+// a group cannot be removed.
+func InventoryEdits(p Plan) []EditInventory {
+	var additions, removals []EditInventory
+	for _, s := range p.Steps() {
+		switch a, edits := s.Act.(EditInventory); {
+		case edits && a.Remove:
+			removals = append(removals, a)
+		case edits:
+			additions = append(additions, a)
+		}
+	}
+	return append(additions, removals...)
 }
 
 // EditedInventory is not cancelled: an edit that has begun is finished.
