@@ -121,6 +121,9 @@ func WithInventorySafeguards(p plan.Procedure, v view.View, pl plan.Plan) plan.P
 	if s := notSecondCluster(); !pl.Empty() && s.Holds(v) != nil {
 		pl = prependSafeguard(pl, s)
 	}
+	if s := machinesDistinct(pl); s.Holds(v) != nil {
+		pl = prependSafeguard(pl, s)
+	}
 	// A host that only lacks a password must not be taken for a dead one.
 	hosts := slices.Clone(pl.Subjects)
 	if slices.ContainsFunc(slices.Concat(pl.Needs, pl.Reached), func(s plan.Safeguard) bool { return slices.Contains(reachabilitySafeguards, s.Name) }) {

@@ -161,6 +161,9 @@ func hasEtcdutl(name string) plan.Safeguard {
 		Name: safeguard.Etcdutl,
 		Show: show.OnHost("etcdutl version"),
 		Holds: func(v view.View) error {
+			if _, err := view.HostFacts(v, name); err != nil {
+				return err
+			}
 			if err := etcdutlFits(name)(v); err != nil {
 				return &plan.Refusal{
 					Host:   name,

@@ -78,7 +78,7 @@ var topics = []struct {
 		},
 		{
 			Name:    ValidHosts,
-			Checks:  "refuses a list of hosts that is empty, or that names a host twice",
+			Checks:  "refuses a list of hosts that is empty or names a host twice, and one machine under two names",
 			Show:    advice.Shell("etcdctl member list"),
 			Lasting: true,
 		},

@@ -177,6 +177,9 @@ func EtcdInstallable(name string) plan.Safeguard {
 func EtcdInstalled(name string) plan.Safeguard {
 	return plan.SafeguardSpec{Name: safeguard.Installed, Show: show.OnHost("%s --version", show.Binary()),
 		Holds: func(v view.View) error {
+			if _, err := view.HostFacts(v, name); err != nil {
+				return err
+			}
 			if err := HasEtcdVersion(name)(v); err != nil {
 				return &plan.Refusal{
 					Host:   name,
@@ -212,6 +215,9 @@ func EtcdInstalled(name string) plan.Safeguard {
 func EtcdUserExists(name string) plan.Safeguard {
 	return plan.SafeguardSpec{Name: safeguard.EtcdUser, Show: show.OnHost("id %s", show.User()),
 		Holds: func(v view.View) error {
+			if _, err := view.HostFacts(v, name); err != nil {
+				return err
+			}
 			if err := hasUser(name)(v); err != nil {
 				return &plan.Refusal{
 					Host:   name,
