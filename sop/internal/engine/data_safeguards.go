@@ -35,12 +35,18 @@ func startsWithItsData(name string) plan.Safeguard {
 				Hint:   hint,
 			}.Build()
 		}
-		if m, listed := v.At(name); v.Exists() && (!listed || view.IsJoining(m)) {
+		if isYetToJoin(v, name) {
 			return nil
 		}
 		return stopped(v)
 	}
 	return s
+}
+
+// isYetToJoin reports whether the member list shows that a host has no voter that has run.
+func isYetToJoin(v view.View, name string) bool {
+	m, _ := v.At(name) // a member that is not listed has not started either
+	return v.Exists() && view.IsJoining(m)
 }
 
 func lastCopySafeguard(holds plan.Condition) plan.Safeguard {
@@ -53,18 +59,7 @@ func (e PlanEffects) notOverwritten(name string) plan.Safeguard {
 		if err := checkNewestDirectory(v, name); err != nil {
 			return err
 		}
-		own, _ := view.CopyOn(v, name)
-		why := ""
-		if v.Linear {
-			why = view.RivalEvidenceOn(v, name)
-		} else {
-			for _, o := range view.HostCopies(v) {
-				meets := o.Cluster == own.Cluster && (slices.Contains(e.started, o.Host) || view.MemberStateOn(v, o.Host).Unit.Runs())
-				if verdict := copies.Compare(own, o); meets && verdict.Conflict() {
-					why = verdict.Why
-				}
-			}
-		}
+		why := e.conflictAtStart(v, name)
 		if why == "" {
 			return nil
 		}
@@ -76,6 +71,22 @@ func (e PlanEffects) notOverwritten(name string) plan.Safeguard {
 				advice.Snapshot().WithValue(advice.FlagFrom, name), advice.StatusAsRoot()),
 		}.Build()
 	})
+}
+
+// conflictAtStart returns the evidence that a member that starts would meet another history, or "".
+func (e PlanEffects) conflictAtStart(v view.View, name string) string {
+	if v.Linear {
+		return view.RivalEvidenceOn(v, name)
+	}
+	own, _ := view.CopyOn(v, name)
+	for _, other := range slices.Backward(view.HostCopies(v)) {
+		willRun := slices.Contains(e.started, other.Host) || view.MemberStateOn(v, other.Host).Unit.Runs()
+		meets := willRun && other.Cluster == own.Cluster
+		if verdict := copies.Compare(own, other); meets && verdict.Conflict() {
+			return verdict.Why
+		}
+	}
+	return ""
 }
 
 // checkNewestDirectory refuses a start from the older end of an unfinished move.
@@ -96,14 +107,12 @@ func checkNewestDirectory(v view.View, name string) error {
 // survivesStop requires that data that exists only in a process is also somewhere else.
 func (e PlanEffects) survivesStop(name string) plan.Safeguard {
 	return lastCopySafeguard(func(v view.View) error {
-		why, l, saved := view.DataLossAtRestart(v, name), view.ReportOn(v, name), v.Admin.Snapshot
+		why := view.DataLossAtRestart(v, name)
 		if why == "" {
 			return nil
 		}
 		isInCluster := e.ClusterRemains(v, name) && view.RivalEvidenceOn(v, name) == ""
-		isSavedFromMember := saved != nil && saved.From == l.Endpoint && saved.ClusterID == l.ClusterID
-		isInSnapshot := isSavedFromMember && saved.Revision >= l.Revision
-		if isInCluster || isInSnapshot {
+		if isInCluster || isInSnapshot(v, name) {
 			return nil
 		}
 		return plan.RefusalSpec{
@@ -115,46 +124,81 @@ func (e PlanEffects) survivesStop(name string) plan.Safeguard {
 	})
 }
 
-// --- rule 2 ---
+// isInSnapshot reports whether the newest snapshot has all that the member on a host has.
+func isInSnapshot(v view.View, name string) bool {
+	saved, l := v.Admin.Snapshot, view.ReportOn(v, name)
+	if saved == nil {
+		return false
+	}
+	isOfMember := saved.From == l.Endpoint && saved.ClusterID == l.ClusterID
+	return isOfMember && saved.Revision >= l.Revision
+}
 
 // NoSecondCluster requires that the members that cannot be stopped from here are no quorum.
 func NoSecondCluster() plan.Safeguard {
-	return plan.Waivable(plan.SafeguardSpec{Name: safeguard.SecondCluster, Show: show.Shell("nc -z %s %s", show.Host(), show.PeerPort()),
-		Holds: func(v view.View) error {
-			const needed = "an old cluster that cannot serve"
-			if names := unreachableQuorum(v); names != nil {
-				return &plan.Refusal{
-					Found: "the members on " + strings.Join(names, ", ") +
-						" are a quorum, and cannot be stopped from here",
-					Needed: needed,
-					Hint:   "add those hosts to the inventory and make them reachable over SSH, or stop etcd there",
-				}
-			}
-			evidence, mayRun := health.RunningHiddenPeers(v)
-			if mayRun == 0 {
-				return nil
-			}
-			restoring := v.Admin.Restoring != nil && !v.Admin.Restoring.Done // it has set data and configurations aside
-			voters := view.StoredVoterURLs(v)
-			for _, m := range v.Voters() {
-				voters = append(slices.Clip(voters), v.PeerURL(v.HostOf(m)))
-			}
-			hidden := slices.DeleteFunc(slices.Clone(view.ExtrasOf(&v).Survey.HiddenPeers), func(p view.HiddenPeer) bool { // a spare host has no vote
-				return p.Refused && p.ReachableFrom == "" && voters != nil && !slices.Contains(voters, v.PeerURL(p.Host))
-			})
-			size := len(hidden) + len(view.MemberStatesWhere(v, func(s view.MemberState) bool {
-				joining := s.Member.Learner || view.HostOrZero(v, s.Host).Facts.Files[view.LayoutOn(v, s.Host).JoinDropInPath()].Exists // it may have no vote
-				installation := view.InstallationOn(v, s.Host)
-				hasOrGetsData := s.Data != view.DataMissing || (restoring && installation.Own())
-				isConfigured := len(installation.Next.Values["initial-cluster"]) > 0
-				return s.Reachable && !joining && (s.Listed || hasOrGetsData || isConfigured)
-			}))
-			if mayRun < view.Quorum(size) {
-				return nil
-			}
-			return plan.RefusalSpec{Found: evidence + "; they may have a quorum", Needed: needed,
-				Hint: advice.Say(health.HiddenPeersHint(v)).Add(", or stop etcd there, then run %s", advice.Status())}.Build()
-		}}.Build())
+	return plan.Waivable(plan.SafeguardSpec{
+		Name:  safeguard.SecondCluster,
+		Show:  show.Shell("nc -z %s %s", show.Host(), show.PeerPort()),
+		Holds: checkNoSecondCluster,
+	}.Build())
+}
+
+func checkNoSecondCluster(v view.View) error {
+	const needed = "an old cluster that cannot serve"
+	if names := unreachableQuorum(v); names != nil {
+		return &plan.Refusal{
+			Found:  "the members on " + strings.Join(names, ", ") + " are a quorum, and cannot be stopped from here",
+			Needed: needed,
+			Hint:   "add those hosts to the inventory and make them reachable over SSH, or stop etcd there",
+		}
+	}
+	evidence, mayRun := health.RunningHiddenPeers(v)
+	if mayRun == 0 || mayRun < view.Quorum(oldClusterSize(v)) {
+		return nil
+	}
+	return plan.RefusalSpec{
+		Found:  evidence + "; they may have a quorum",
+		Needed: needed,
+		Hint:   advice.Say(health.HiddenPeersHint(v)).Add(", or stop etcd there, then run %s", advice.Status()),
+	}.Build()
+}
+
+// oldClusterSize counts the voters of a cluster that has hidden peers. Counting too many would hide a quorum.
+func oldClusterSize(v view.View) int {
+	size := len(view.MemberStatesWhere(v, func(s view.MemberState) bool { return s.Reachable && hadVote(v, s) }))
+	for _, p := range view.ExtrasOf(&v).Survey.HiddenPeers {
+		if !isSpareHost(v, p) {
+			size++
+		}
+	}
+	return size
+}
+
+// isSpareHost reports whether a hidden host runs no etcd, and is not among the known voters.
+func isSpareHost(v view.View, p view.HiddenPeer) bool {
+	voters := view.StoredVoterURLs(v)
+	for _, m := range v.Voters() {
+		voters = append(slices.Clip(voters), v.PeerURL(v.HostOf(m)))
+	}
+	runsNoEtcd := p.Refused && p.ReachableFrom == ""
+	isKnownNonVoter := voters != nil && !slices.Contains(voters, v.PeerURL(p.Host))
+	return runsNoEtcd && isKnownNonVoter
+}
+
+// hadVote reports whether a reachable host shows that it has, or had, a voter.
+func hadVote(v view.View, s view.MemberState) bool {
+	hasJoinDropIn := view.HostOrZero(v, s.Host).Facts.Files[view.LayoutOn(v, s.Host).JoinDropInPath()].Exists
+	if s.Member.Learner || hasJoinDropIn {
+		return false
+	}
+	if s.Listed || s.Data != view.DataMissing {
+		return true
+	}
+	in := view.InstallationOn(v, s.Host)
+	isRestoring := v.Admin.Restoring != nil && !v.Admin.Restoring.Done
+	wasSetAside := isRestoring && in.Own()
+	isConfigured := in.Next.Values["initial-cluster"] != ""
+	return wasSetAside || isConfigured
 }
 
 // unreachableQuorum returns the hosts of a quorum that answers, and on which no procedure can act.
@@ -163,7 +207,9 @@ func unreachableQuorum(v view.View) []string {
 		voters := slices.DeleteFunc(slices.Clone(l.Members), func(m view.Member) bool { return m.Learner })
 		var names []string
 		for _, m := range voters {
-			if h := v.HostOf(m); v.LookOf(m.ID).MemberID == m.ID && !slices.Contains(guard.ReachableHostNames(v), h) {
+			h := v.HostOf(m)
+			answers := v.LookOf(m.ID).MemberID == m.ID
+			if answers && !slices.Contains(guard.ReachableHostNames(v), h) {
 				names = append(names, h)
 			}
 		}
@@ -175,38 +221,56 @@ func unreachableQuorum(v view.View) []string {
 }
 
 // sourceAgrees requires that an action can take its data from members that agree with the
-// majority. Where the member is picked when the action runs, givers and heir skip the others.
+// majority. Where the member is picked when the action runs, that choice skips the others.
 func (e PlanEffects) sourceAgrees(a plan.Act) plan.Safeguard {
 	s := guard.SameHash()
 	s.Holds = func(v view.View) error {
-		var named []string // the action has to use one of these
-		switch a := a.(type) {
-		case plan.SaveSnapshot:
-			if a.To == "" || plan.DonorChosen(a) && (!plan.IsDistrusted(v, a.From) || view.RivalEvidenceOn(v, a.From) != "") {
-				return nil // any backup before a change is better than none
-			}
-			if a.Only {
-				named = []string{a.From}
-			}
-		case plan.MoveLeader:
-			named = a.To
-		default: // a new member gets its data from the leader
-			if leader, ok := v.Leader(); ok && !slices.Contains(e.removed, v.HostOf(leader)) {
-				named = []string{v.HostOf(leader)}
-			}
+		if save, saves := a.(plan.SaveSnapshot); saves && mayComeFromAnyCopy(v, save) {
+			return nil
 		}
-		if len(named) > 0 && !slices.ContainsFunc(named, func(h string) bool { return !plan.IsDistrusted(v, h) }) {
+		sources := e.possibleSources(v, a)
+		isTrusted := func(h string) bool { return !plan.IsDistrusted(v, h) }
+		if len(sources) > 0 && !slices.ContainsFunc(sources, isTrusted) {
 			return plan.RefusalSpec{
-				Host:   named[0],
-				Found:  view.DivergenceEvidence(v, named[0]).Error(),
+				Host:   sources[0],
+				Found:  view.DivergenceEvidence(v, sources[0]).Error(),
 				Needed: "a member that has the majority's data",
 				Hint:   advice.Say("to rebuild that member: %s", advice.Status()),
 			}.Build()
 		}
 		return guard.IgnoringReports(guard.SameHash(), func(v view.View, l view.Look) bool {
 			_, listed := v.ByID(l.MemberID)
-			return !listed || plan.IsDistrusted(v, l.Host) || l.Learner && l.Host != plan.HostOfAct(a)
+			isOtherLearner := l.Learner && l.Host != plan.HostOfAct(a)
+			return !listed || isOtherLearner || plan.IsDistrusted(v, l.Host)
 		}).Holds(v)
 	}
 	return s
+}
+
+// mayComeFromAnyCopy reports whether a snapshot is worth having although the members disagree. Any backup before a
+// change is better than none. The user may also choose a copy, unless it is merely corrupt.
+func mayComeFromAnyCopy(v view.View, a plan.SaveSnapshot) bool {
+	if a.To == "" {
+		return true
+	}
+	isMerelyCorrupt := plan.IsDistrusted(v, a.From) && view.RivalEvidenceOn(v, a.From) == ""
+	return plan.DonorChosen(a) && !isMerelyCorrupt
+}
+
+// possibleSources returns the hosts of which an action has to use one; none if it may use any.
+func (e PlanEffects) possibleSources(v view.View, a plan.Act) []string {
+	switch a := a.(type) {
+	case plan.SaveSnapshot:
+		if a.Only {
+			return []string{a.From}
+		}
+		return nil
+	case plan.MoveLeader:
+		return a.To
+	}
+	leader, exists := v.Leader() // a new member gets its data from the leader
+	if !exists || slices.Contains(e.removed, v.HostOf(leader)) {
+		return nil
+	}
+	return []string{v.HostOf(leader)}
 }

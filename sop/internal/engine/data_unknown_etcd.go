@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/show"
@@ -16,9 +15,8 @@ import (
 
 // stopsOrRestartsEtcd reports whether an action ends the process of etcd's unit.
 func stopsOrRestartsEtcd(v view.View, a plan.Act) bool {
-	on, _ := a.(plan.On)
 	kind := plan.KindOf(a)
-	return guard.IsEtcdUnit(v, on) && (kind == plan.ActStopEtcd || kind == plan.ActRestartEtcd)
+	return actsOnEtcdUnit(v, a) && (kind == plan.ActStopEtcd || kind == plan.ActRestartEtcd)
 }
 
 // endsEtcd reports whether an action takes the process or the data of the etcd on its host.

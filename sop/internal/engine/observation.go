@@ -62,7 +62,8 @@ func addRemovalEvidence(ctx context.Context, s *observe.Site, p plan.Procedure, 
 		t := plan.TraitsOfAction(step.Act)
 		takes = takes || !e.replacesCluster() && (affectedVoter(v, step.Act) != "" || t.Kind == plan.ActTransferLeader)
 		if (t.Kind == plan.ActStopEtcd || t.Kind == plan.ActRestartEtcd) && view.ReportOn(v, t.Host).Answers() {
-			if stops = true; !e.confirmed && !slices.Contains(e.removed, t.Host) {
+			stops = true
+			if e.isMeantToReturn(t.Host) {
 				returning = append(returning, t.Host)
 			}
 		}

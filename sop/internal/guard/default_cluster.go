@@ -76,7 +76,8 @@ func OnlyOnLocalhost(v view.View) (host, howToListen string) {
 		if found == nil || found.Origin == member.FromHost {
 			return "", ""
 		}
-		if host == "" && h.Facts.Units[found.Unit].Runs() && member.ListensOnlyOnLocalhost(found.Reading) {
+		runsOnLocalhost := h.Facts.Units[found.Unit].Runs() && member.ListensOnlyOnLocalhost(found.Reading)
+		if host == "" && runsOnLocalhost {
 			host, howToListen = h.Name, member.HowToListen(found.Reading)
 		}
 	}

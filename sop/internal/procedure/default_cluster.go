@@ -49,7 +49,9 @@ func mustVacate(v view.View, h string) bool {
 	unit := facts.Units[view.UnitName(v, h)]
 	isBlank := len(guard.DirEntries(facts.Dirs[dir])) == 0
 	startsAtBoot := unit.Enabled == "enabled" && !hasMember(v, h)
-	runsElsewhere := view.HasUnusedCluster(v, h) && isBlank && (unit.Runs() || startsAtBoot)
+	hasTheUnit := unit.Runs() || startsAtBoot
+	isElsewhere := view.HasUnusedCluster(v, h) && isBlank
+	runsElsewhere := isElsewhere && hasTheUnit
 	return runsElsewhere || view.HoldsOnlyUnusedCluster(v, h, dir)
 }
 

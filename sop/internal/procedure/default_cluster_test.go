@@ -41,34 +41,43 @@ func TestLateWriteToADefaultClusterStopsTheRun(t *testing.T) {
 	})
 }
 
-func TestDefaultClusterIsNotTakenForOurFirstMember(t *testing.T) {
-	t.Parallel()
-	fake.InFakeTime(t, 3, func(g *fake.Rig) {
-		g.UpWith()
-		v, who := g.LookAtHosts(), view.DefaultIdentity()
-		answer := func(name, advertised string) view.Look {
-			m := view.Member{ID: who.Member, Name: "default", PeerURLs: []string{"http://localhost:2380"}}
-			m.ClientURLs = []string{v.ClientURL(advertised)}
-			return view.Look{Host: name, MemberID: who.Member, ClusterID: who.Cluster, Members: []view.Member{m}}
+func TestWhichStepsClearAHostOfADefaultCluster(t *testing.T) {
+	const elsewhere = "/var/lib/etcd/default"
+	running, enabled := host.Unit{Active: "active"}, host.Unit{Enabled: "enabled"}
+	stop := []plan.StepID{plan.StepStop, plan.StepDisableUnit}
+	for _, c := range []struct {
+		name, dir string
+		unit      host.Unit
+		given     func(*fake.Sketch)
+		want      []plan.StepID
+	}{
+		{name: "it is in the data directory", dir: fake.SketchData, want: append(stop, plan.StepSetAsideData)},
+		{name: "it runs elsewhere", dir: elsewhere, unit: running, want: stop},
+		{name: "it would start at the next boot", dir: elsewhere, unit: enabled, want: stop},
+		{name: "it is stopped and disabled", dir: elsewhere},
+		{name: "the unit is enabled for the new member", dir: elsewhere, unit: enabled, given: func(s *fake.Sketch) {
+			s.Members = append(s.Members, view.Member{ID: 4, Learner: true, PeerURLs: []string{s.PeerURL("db4")}})
+		}},
+		{name: "a client has written", dir: elsewhere, unit: running, given: func(s *fake.Sketch) {
+			view.HostExtrasOf(s.On("db4")).DefaultCluster.Use = "it has keys"
+		}},
+		{name: "the data directory has other data", dir: elsewhere, unit: running, given: func(s *fake.Sketch) {
+			s.SetData("db4", fake.SketchData, view.Identity{Member: 4, Cluster: 7})
+		}},
+	} {
+		v := fake.NewSketch(func(s *fake.Sketch) {
+			s.PutDefaultCluster("db4", c.dir)
+			s.On("db4").Facts.Units[config.UnitName] = c.unit
+			if c.given != nil {
+				c.given(s)
+			}
+		})
+		var got []plan.StepID
+		for _, s := range procedure.VacateHost(v, "db4") {
+			got = append(got, s.ID)
 		}
-		first, second, spare := fake.Hosts[0], fake.Hosts[1], fake.Hosts[3]
-		v.Newcomers = append(v.Newcomers, v.Spec(second))
-		for name, c := range map[string]struct {
-			ours, other view.Look
-			counts      bool
-		}{
-			"on a new host":           {v.LookAt(first), answer(spare, spare), false},
-			"beside one like it":      {answer(first, first), answer(spare, spare), false},
-			"ours under another name": {answer(first, first), answer(spare, first), true},
-			"in place of a member":    {v.LookAt(first), answer(second, second), true},
-			"two in the inventory":    {answer(first, first), answer(second, second), true},
-		} {
-			v.Looks = []view.Look{c.ours, c.other}
-			looks := view.WithoutDefaultClusters(v)
-			require.True(g.T, looks[0].Answers(), name)
-			require.Equal(g.T, c.counts, looks[1].Answers(), name)
-		}
-	})
+		require.Equal(t, c.want, got, c.name)
+	}
 }
 
 // Otherwise "snapshot -from" saves the data of another host.
