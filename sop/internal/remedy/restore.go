@@ -44,7 +44,7 @@ func stopMembers(v view.View, members []view.MemberState) []advice.Command {
 	}
 	var waivers []string
 	for _, s := range members {
-		if s.Data == view.DataForeign {
+		if view.MayBelongToOthers(v, s) {
 			waivers = append(waivers, safeguard.OnHost(safeguard.OwnData, s.Host))
 		}
 	}
@@ -135,7 +135,7 @@ func RestoreFrom(v view.View, c copies.Copy, reason string) (remedy []advice.Com
 		}
 		if s := view.MemberStateOn(v, c.Host); (c.Kind != copies.Running || s.Report.Learner) && c.Kind != copies.SetAside && s.Unit.Runs() {
 			stop := advice.Run(advice.TargetStopMember, c.Host)
-			if s.Data == view.DataForeign {
+			if view.MayBelongToOthers(v, s) {
 				stop = stop.WithWaivers(reason, safeguard.OnHost(safeguard.OwnData, c.Host))
 			}
 			remedy = append(remedy, waiveRecordedCluster(v, stop, reason))

@@ -46,6 +46,11 @@ func RunsUnknownEtcd(v View, name string) bool {
 	return !isFailedFormerMember(v, s)
 }
 
+// MayBelongToOthers reports whether stopping the etcd on a host needs a waiver of safeguard own-data.
+func MayBelongToOthers(v View, s MemberState) bool {
+	return s.Data == DataForeign || RunsUnknownEtcd(v, s.Host)
+}
+
 // isReady reports whether etcd has told systemd that it serves, and is not being stopped.
 func isReady(u host.Unit) bool { return u.Active == "active" || u.Active == "reloading" }
 
