@@ -36,8 +36,8 @@ type Remedy struct {
 	Points []Armed          `json:",omitempty"` // failpoints to disable
 }
 
-// A Kept is a file of a host with a backup copy. The copy is restored only if the file
-// still holds what the fault wrote.
+// A Kept is a file of a host with a backup copy. The copies of one host are restored together, and only
+// if none of its files has been rewritten since the fault: a certificate and its key belong together.
 type Kept struct {
 	Host, Path string
 	Copy       string // path of the backup on this machine
@@ -90,8 +90,12 @@ func (r Remedy) Apply(ctx context.Context, lab Lab) error {
 			try(fmt.Sprintf("disable failpoint %s on %s", p.Point, p.Host), p.disarm(ctx, d))
 		}
 	}
+	filesOn := map[string][]Kept{}
 	for _, k := range r.Files {
-		try("restore "+k.Path+" on "+k.Host, k.putBack(ctx, lab))
+		filesOn[k.Host] = append(filesOn[k.Host], k)
+	}
+	for h, files := range filesOn {
+		try("restore the files on "+h, putBack(ctx, lab, files))
 	}
 	for _, h := range r.Start {
 		u, err := unit(ctx, lab, h)
@@ -124,22 +128,35 @@ func processOn(ctx context.Context, lab Lab, name string) (pid int, err error) {
 	return u.PID, err
 }
 
-func (k Kept) putBack(ctx context.Context, lab Lab) error {
-	f, err := fileOf(ctx, lab, k.Host, k.Path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil // it was set aside
+// putBack restores the files of one host.
+func putBack(ctx context.Context, lab Lab, files []Kept) error {
+	var writes []host.Act
+	for _, k := range files {
+		f, err := fileOf(ctx, lab, k.Host, k.Path)
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil // it was set aside
+		}
+		if err != nil {
+			return err
+		}
+		original, err := os.ReadFile(k.Copy)
+		if err != nil {
+			return err
+		}
+		if bytes.Equal(f.Content, original) {
+			continue
+		}
+		if sum := sha256.Sum256(f.Content); hex.EncodeToString(sum[:]) != k.Wrote {
+			return nil // it has been rewritten since
+		}
+		writes = append(writes, host.WriteFile{Path: k.Path, Content: original, Owner: f.Owner, Group: f.Group, Mode: f.Mode, Secret: true})
 	}
-	if err != nil {
-		return err
+	for _, w := range writes {
+		if err := lab.Host(files[0].Host).Do(ctx, w); err != nil {
+			return err
+		}
 	}
-	if sum := sha256.Sum256(f.Content); hex.EncodeToString(sum[:]) != k.Wrote {
-		return nil // it has been rewritten since
-	}
-	content, err := os.ReadFile(k.Copy)
-	if err != nil {
-		return err
-	}
-	return lab.Host(k.Host).Do(ctx, host.WriteFile{Path: k.Path, Content: content, Owner: f.Owner, Group: f.Group, Mode: f.Mode, Secret: true})
+	return nil
 }
 
 // fileOf is a file of a host.

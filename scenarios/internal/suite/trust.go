@@ -15,7 +15,7 @@ func trustScenarios() []Scenario {
 			Strikes: []Strike{from(fault.Expired(fault.Follower))}, Procedure: addSpare, Ending: refuses("certificates")},
 		{Name: "certificate-expires-midway", Suites: suite, Tier: Nightly, Start: oneSpare(),
 			Strikes: []Strike{at(before(sop.StepPromote), fault.Expired(fault.Follower))}, Procedure: addSpare, Ending: survives(sameAgain)},
-		{Name: "certificate-expires-while-they-rotate", Suites: suite, Tier: Nightly,
+		{Name: "certificate-expires-while-they-rotate", Suites: suite, Tier: PR,
 			Strikes: []Strike{from(fault.Lead(thirdHost)), at(before(sop.StepWriteCert), fault.Expired(secondHost))}, Procedure: "rotateCerts", Ending: survives(sameAgain)},
 		{Name: "wrong-ca-on-a-member", Suites: suite, Tier: PR, Start: oneSpare(),
 			Strikes: []Strike{from(fault.WrongCA(fault.Follower))}, Procedure: addSpare, Ending: refuses("certificates")},
