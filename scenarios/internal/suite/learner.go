@@ -69,7 +69,9 @@ func learnerScenarios() []Scenario {
 				interruptAt(sop.StepWaitMember)},
 			Procedure: addSpare, Ending: stops("", removeSpare+" -waive=own-data -reason=scenario")},
 		{Name: "learner-small-quota", Suites: append([]string{"disk"}, suite...), Tier: PR, Start: oneSpare(),
-			Strikes:   []Strike{lasts(after(sop.StepWaitMember), fault.SmallQuota(fault.Subject, 1<<16)), at(after(sop.StepWaitCaughtUp), fault.AwaitAlarm())},
+			// Both come at one moment, so that the run does not see the learner while it restarts.
+			Strikes: []Strike{lasts(after(sop.StepWaitCaughtUp), fault.SmallQuota(fault.Subject, 1<<16)),
+				at(after(sop.StepWaitCaughtUp), fault.AwaitAlarm())},
 			Procedure: addSpare, Ending: stops("no-alarm", removeSpare)},
 	}
 }

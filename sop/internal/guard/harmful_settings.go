@@ -69,13 +69,8 @@ func CheckPeersAllowed(v view.View, name string, c settings.Config) error {
 
 // checkQuotaFits refuses a new quota that the database has reached. One member's alarm stops all writes.
 func checkQuotaFits(v view.View, name string, c settings.Config) error {
-	size, quota := view.ReportOn(v, name).DBSize, plan.QuotaIn(c.Values)
-	isRunning := size > 0
-	for _, m := range v.LivingVoters() { // the file of a stopped member is about as large as theirs
-		if other := v.LookOf(m.ID).DBSize; !isRunning && (size == 0 || other < size) {
-			size = other
-		}
-	}
+	size, quota := databaseSize(v, name), plan.QuotaIn(c.Values)
+	isRunning := view.ReportOn(v, name).DBSize > 0
 	if quota < 0 || size < quota || len(v.Alarms()) > 0 || isRunning && isProven(v, name, c, plan.QuotaSetting) {
 		return nil
 	}
@@ -88,6 +83,34 @@ func checkQuotaFits(v view.View, name string, c settings.Config) error {
 			"the cluster would raise NOSPACE and reject writes",
 			plan.QuotaSetting, textfmt.Bytes(quota), textfmt.Bytes(size)),
 	}
+}
+
+// databaseSize returns the size of a member's database. That of a stopped member is about as large as the others'.
+func databaseSize(v view.View, name string) (size int64) {
+	if own := view.ReportOn(v, name).DBSize; own > 0 {
+		return own
+	}
+	for _, m := range v.LivingVoters() {
+		if other := v.LookOf(m.ID).DBSize; size == 0 || other < size {
+			size = other
+		}
+	}
+	return size
+}
+
+// QuotaRisk says which member is about to stop all writes, or returns "". A learner raises the alarm too.
+func QuotaRisk(v view.View) string {
+	for _, m := range v.Members {
+		name := v.HostOf(m)
+		size := databaseSize(v, name)
+		for _, quota := range []int64{v.LookOf(m.ID).Quota, QuotaOf(v, name)} { // now, and after its next start
+			if quota > 0 && size >= quota {
+				return fmt.Sprintf("the member on %s has a quota of %s for a database of %s, "+
+					"so it will raise NOSPACE, which stops all writes", name, textfmt.Bytes(quota), textfmt.Bytes(size))
+			}
+		}
+	}
+	return ""
 }
 
 // checkClientURLKept refuses settings with which a member would publish only local URLs, or those of

@@ -221,7 +221,7 @@ func (o Ending) openSteps(began plan.Plan) []plan.Step {
 func (o Ending) safetyText(open []plan.Step) string {
 	v, n := o.Result.View, o.Result.View.Votes()
 	const yes, no = "Safe to walk away: ", "NOT safe to walk away: "
-	down, risk, postgres := whyNotServing(v), guard.DataRisk(v), o.postgresProblem()
+	down, risk, postgres := whyNotServing(v), cmp.Or(guard.DataRisk(v), guard.QuotaRisk(v)), o.postgresProblem()
 	switch {
 	case errors.Is(o.Err, engine.ErrUndecided):
 		return no + "a change was sent, and it is not yet known whether it took effect."

@@ -234,3 +234,14 @@ func TestWaitsForHealthInterval(t *testing.T) {
 		require.Contains(g.T, op.Transcript(), "only after all voters have been connected")
 	})
 }
+
+func TestLearnerWithASmallQuotaIsNotSafeToLeave(t *testing.T) {
+	t.Parallel()
+	withWish(t, "", func(g *fake.Rig) {
+		add := procedure.AddMember{Host: fake.Hosts[3]}
+		g.KillAt(add, "promote to voter")
+		g.AddSettings("quota-backend-bytes: 1024\n", add.Host)
+		ending := strings.Join(strings.Fields(g.Ending(procedure.AddMember{Host: fake.Hosts[4]})), " ")
+		require.Regexp(g.T, "NOT safe to walk away: .*"+add.Host+" has a quota of 1.0 KiB", ending)
+	})
+}
