@@ -13,6 +13,7 @@ concurrency:
 
 jobs:
   part:
+    # The part `suites` runs tier pr with a sample of its kill sweeps; nightly.yml runs the other sweeps.
     # Labs are made differently for root and for an ordinary user, so both count.
     strategy:
       fail-fast: false
