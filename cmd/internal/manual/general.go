@@ -60,7 +60,7 @@ const aboutExitStatuses = "If several statuses apply, 4 comes first, and 130 sec
 // commonOptions are the flags that most procedures have, with what their declarations leave out.
 var commonOptions = map[string]string{
 	"plan": "It shows the stages, the diff of each edited file, and what restarts. " +
-		"Without `-sudo`, it leaves out the files that only root can read",
+		"Without `-sudo`, it marks the steps that depend on files which only root can read",
 	"sudo":          "",
 	"rehearse":      "The real cluster is only read",
 	"fault":         "",

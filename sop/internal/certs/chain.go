@@ -36,6 +36,21 @@ func hasIssued(ca, c *x509.Certificate) bool {
 	return !isRoot(c) && bytes.Equal(c.RawIssuer, ca.RawSubject) && c.CheckSignatureFrom(ca) == nil
 }
 
+// SameIssuer reports whether one CA has issued two certificates. Two CAs may have the same name, so
+// signatures decide if the issuer of a is in a bundle, and otherwise the identifiers of the CAs' keys.
+func SameIssuer(a, b *x509.Certificate, bundle []byte) bool {
+	for _, ca := range All(bundle) {
+		if hasIssued(ca, a) {
+			return hasIssued(ca, b)
+		}
+	}
+	hasKeyIDs := len(a.AuthorityKeyId) > 0 && len(b.AuthorityKeyId) > 0
+	if hasKeyIDs && !bytes.Equal(a.AuthorityKeyId, b.AuthorityKeyId) {
+		return false
+	}
+	return bytes.Equal(a.RawIssuer, b.RawIssuer)
+}
+
 // pathFrom returns c, its issuer, the issuer of that, and so on, as far as they are among some certificates.
 func pathFrom(c *x509.Certificate, among []*x509.Certificate) []*x509.Certificate {
 	path := []*x509.Certificate{c}

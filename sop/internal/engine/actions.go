@@ -17,7 +17,7 @@ import (
 
 // execute executes one action. The answer describes its result. An error carries the outcome that
 // Judge or the host determined.
-func execute(ctx context.Context, s *observe.Site, a plan.Act, v view.View) (answer string, err error) {
+func execute(ctx context.Context, s *observe.Site, rule *certRule, a plan.Act, v view.View) (answer string, err error) {
 	defer s.InvalidateAdminState()
 	switch a := a.(type) {
 	case plan.AddLearner:
@@ -92,12 +92,12 @@ func execute(ctx context.Context, s *observe.Site, a plan.Act, v view.View) (ans
 	case plan.BuildData:
 		return "", runBuildData(ctx, a, s, v)
 	case plan.CopyFile:
-		return "", runCopyFile(ctx, s, a, v)
+		return "", runCopyFile(ctx, s, rule, a, v)
 	case plan.TellPatroni:
 		return "", reloadPatroni(ctx, s, a, v)
 	}
 	if plan.TraitsOfAction(a).ChangesHost {
-		w, err := prepareHostAction(ctx, s, a, v)
+		w, err := prepareHostAction(ctx, s, rule, a, v)
 		if put, sends := w.(host.PutFile); sends {
 			w, err = s.WithPlainSnapshot(ctx, put, nil)
 		}
@@ -143,7 +143,7 @@ func (r *run) applyAction(ctx context.Context, s plan.Step, rec journal.Record, 
 		done()
 		own, done = context.WithTimeout(r.withByteProgress(ctx, rec), timeout) // it changes nothing, so it may be interrupted
 	}
-	answer, err := execute(own, r.Site, s.Act, v)
+	answer, err := execute(own, r.Site, r.newCertRule(), s.Act, v)
 	done()
 	r.actedAt = r.Site.Now()
 	r.killPoint(rec, journal.Sent)
@@ -177,12 +177,12 @@ func (r *run) actionContext(ctx context.Context, patience time.Duration) (contex
 }
 
 // executeAll applies actions on one host in order, and returns how many were applied.
-func executeAll(ctx context.Context, s *observe.Site, all []plan.Act, v view.View) (int, error) {
+func executeAll(ctx context.Context, s *observe.Site, rule *certRule, all []plan.Act, v view.View) (int, error) {
 	defer s.InvalidateAdminState()
 	var acts []host.Act
 	var bad error
 	for _, a := range all {
-		w, err := prepareHostAction(ctx, s, a, v)
+		w, err := prepareHostAction(ctx, s, rule, a, v)
 		if err != nil {
 			bad = err // the earlier actions are still applied
 			break

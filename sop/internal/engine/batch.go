@@ -201,7 +201,7 @@ func (r *run) applyBatch(ctx context.Context, all []numberedStep, v view.View) (
 	}
 	began := r.Site.Now()
 	own, done := r.actionContext(ctx, time.Duration(len(acts))*r.Site.Deadlines[plan.Acting])
-	made, err := executeAll(own, r.Site, acts, v)
+	made, err := executeAll(own, r.Site, r.newCertRule(), acts, v)
 	done()
 	r.actedAt = r.Site.Now()
 	outcome := plan.Applied

@@ -16,7 +16,7 @@ import (
 
 // runCopyFile keeps the mode. Owners other than root become the user that runs etcd, since
 // they may not exist on the other host. A file that is replaced is kept as a copy.
-func runCopyFile(ctx context.Context, s *observe.Site, a plan.CopyFile, v view.View) error {
+func runCopyFile(ctx context.Context, s *observe.Site, rule *certRule, a plan.CopyFile, v view.View) error {
 	dir := path.Dir(a.Path)
 	read := func(name string) (host.Host, host.Facts, error) {
 		h, err := s.HostConn(v.Spec(name))
@@ -53,14 +53,18 @@ func runCopyFile(ctx context.Context, s *observe.Site, a plan.CopyFile, v view.V
 	} else if len(target.Globs[dir]) == 0 { // the file may have relied on its directory for protection
 		acts = append(acts, host.MakeDir{Path: dir, Owner: "root", Group: view.LayoutOn(v, a.To).User, Mode: 0o750})
 	}
-	_, err = host.DoAll(ctx, to, append(acts, host.WriteFile{
+	write := host.WriteFile{
 		Path:    a.Path,
 		Content: f.Content,
 		Owner:   local(f.Owner),
 		Group:   local(f.Group),
 		Mode:    f.Mode,
 		Secret:  true,
-	}))
+	}
+	if _, err := rule.admit(ctx, v, a.To, write); err != nil {
+		return err
+	}
+	_, err = host.DoAll(ctx, to, append(acts, write))
 	return err
 }
 

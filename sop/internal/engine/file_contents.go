@@ -14,13 +14,17 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// renderInstall returns the file that an Install writes.
-func renderInstall(s *observe.Site, a plan.Install, v view.View) (host.WriteFile, error) {
-	content, err := guard.WantedContent(v, a)
-	if err != nil {
-		return host.WriteFile{}, err
+// renderOwnFile returns the file that an Install or an EditSettings writes, for a run and for the diff of a dry run.
+func renderOwnFile(a plan.Act, v view.View) (host.WriteFile, error) {
+	switch a := a.(type) {
+	case plan.Install:
+		content, err := guard.WantedContent(v, a)
+		return writeFileAction(v, a.Host, a.File, content), err
+	case plan.EditSettings:
+		w, _, err := guard.EditedSettingsFile(a, v)
+		return w, err
 	}
-	return writeFileAction(v, a.Host, a.File, content), nil
+	return host.WriteFile{}, fmt.Errorf("action type %T writes no file of etcd", a)
 }
 
 func writeFileAction(v view.View, name string, f view.File, content []byte) host.WriteFile {
@@ -98,7 +102,8 @@ func renderResigned(s *observe.Site, a plan.Resign, v view.View) (host.WriteFile
 	if err != nil {
 		return host.WriteFile{}, err
 	}
-	text, err = ca.Resign(s.Random, s.Now(), text)
+	signed, err := ca.Resign(s.Random, s.Now(), text)
+	text = certs.ReplaceLeaf(text, signed) // the file may have the key too
 	return host.WriteFile{Path: a.Path, Content: text, Owner: f.Owner, Group: f.Group, Mode: f.Mode}, err
 }
 

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -25,7 +24,7 @@ func resolveHostAction(s *observe.Site, a plan.Act, v view.View) (host.Act, erro
 		if plan.IsTLSFile(a.File) {
 			return renderTLS(s, a, v)
 		}
-		return renderInstall(s, a, v)
+		return renderOwnFile(a, v)
 	case plan.InstallRenewedCert:
 		return renderRenewedCert(a, v)
 	case plan.Refresh:
@@ -45,8 +44,7 @@ func resolveHostAction(s *observe.Site, a plan.Act, v view.View) (host.Act, erro
 	case plan.AddLogin:
 		return renderLogin(a, v)
 	case plan.EditSettings:
-		w, _, err := guard.EditedSettingsFile(a, v)
-		return w, err
+		return renderOwnFile(a, v)
 	case plan.CopyTarget:
 		return renderTarget(v, a)
 	case plan.EditTrust:
@@ -114,11 +112,18 @@ func editInventory(s *observe.Site, a plan.EditInventory, v view.View) (string, 
 	return "", nil
 }
 
-// prepareHostAction resolves an action like resolveHostAction, and prepares the host if it writes a TLS file.
-func prepareHostAction(ctx context.Context, s *observe.Site, a plan.Act, v view.View) (host.Act, error) {
+// prepareHostAction resolves an action like resolveHostAction, and applies the rule for certificates to
+// the result. It prepares the host if the action writes a TLS file.
+func prepareHostAction(ctx context.Context, s *observe.Site, rule *certRule, a plan.Act, v view.View) (host.Act, error) {
 	resolved, err := resolveHostAction(s, a, v)
-	if w, writes := resolved.(host.WriteFile); err == nil && writes && tlsFileOf(a) != "" {
+	if err != nil {
+		return nil, err
+	}
+	if v, err = rule.admit(ctx, v, plan.HostOfAct(a), resolved); err != nil {
+		return nil, err
+	}
+	if w, writes := resolved.(host.WriteFile); writes && tlsFileOf(a) != "" {
 		return prepareTLSWrite(ctx, s, a, w, v)
 	}
-	return resolved, err
+	return resolved, nil
 }

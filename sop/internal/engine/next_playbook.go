@@ -29,7 +29,7 @@ func withSharedCerts(pl plan.Plan, v view.View) plan.Plan {
 	if len(naming.Steps) > 0 {
 		pl.Stages = slices.Concat(pl.Stages[:at], []plan.Stage{naming}, pl.Stages[at:])
 	}
-	isRenewed := slices.ContainsFunc(naming.Steps, func(s plan.Step) bool { return s.Host == first })
+	isRenewed := slices.ContainsFunc(naming.Steps, func(s plan.Step) bool { return s.Host == first && s.Act != nil })
 	becomesFirst := first != v.Wanted.Hosts[0].Name
 	if !isRenewed && (at >= 0 || becomesFirst) {
 		pl = withDangers(pl, v, view.CertWithoutNames(v, first, step.UnnamedMembers(v, first, hosts)))

@@ -230,7 +230,7 @@ func (r *run) undoActions(ctx context.Context, v view.View, name string, c state
 	if !replacesAnything(c) && !isLeftStopped(v, name, c) {
 		return nil, "it was made outside of this run, and etcdrill has no earlier version to put back", nil
 	}
-	for _, f := range slices.Backward(c.Files) {
+	for _, f := range undoOrder(c.Files) {
 		now, err := r.readFile(ctx, v, name, f.Path)
 		switch {
 		case err != nil:
@@ -254,6 +254,9 @@ func (r *run) undoActions(ctx context.Context, v view.View, name string, c state
 			acts = append(acts, plan.On{Host: name, Act: host.RemoveFile{Path: f.Path}})
 		}
 	}
+	if obstacle, err := r.whyCertsStay(ctx, v, name, acts); err != nil || obstacle != "" {
+		return nil, obstacle, err
+	}
 	if facts := view.HostOrZero(v, name).Facts; c.Version != "" && facts.Etcd.Version != c.Version {
 		if obstacle, err := r.whyOldBinaryFails(ctx, v, name, c); err != nil || obstacle != "" {
 			return nil, obstacle, err
@@ -276,6 +279,43 @@ func (r *run) undoActions(ctx context.Context, v view.View, name string, c state
 		obstacle = r.whyUnsafeToStart(v, name, c)
 	}
 	return acts, obstacle, nil
+}
+
+// undoOrder returns the last file first, but private keys before all others: a certificate is written
+// only if the host has its key.
+func undoOrder(files []statedir.ReplacedFile) []statedir.ReplacedFile {
+	var keys, others []statedir.ReplacedFile
+	for _, f := range slices.Backward(files) {
+		if publicKeyIn(f.Old.Content) != nil {
+			keys = append(keys, f)
+		} else {
+			others = append(others, f)
+		}
+	}
+	return append(keys, others...)
+}
+
+// whyCertsStay returns why the rule for certificates would refuse one of the writes of a rollback, or "".
+func (r *run) whyCertsStay(ctx context.Context, v view.View, name string, acts []plan.Act) (string, error) {
+	rule := r.undoing(acts).newCertRule()
+	for _, a := range acts {
+		on, _ := a.(plan.On)
+		_, err := rule.admit(ctx, v, name, on.Act)
+		if refusal, isRefused := errors.AsType[*plan.Refusal](err); isRefused {
+			return "with the earlier files, " + refusal.Found, nil
+		}
+		if err != nil {
+			return "", err
+		}
+	}
+	return "", nil
+}
+
+// undoing returns a copy of the run that applies the actions of a rollback.
+func (r *run) undoing(acts []plan.Act) *run {
+	other := *r
+	other.undo = acts
+	return &other
 }
 
 // undoWALLink gives a stopped member its WAL back in the old place, if member/wal leads to a copy that it
@@ -435,7 +475,7 @@ func (r *run) applyUndo(ctx context.Context, v view.View, name string, acts ...p
 			return err
 		}
 		rec := journal.Record{Stage: "roll back the change", Title: a.String(), Host: name}
-		if _, err := r.applyAction(ctx, plan.Step{Act: a}, rec, v); err != nil {
+		if _, err := r.undoing(acts).applyAction(ctx, plan.Step{Act: a}, rec, v); err != nil {
 			return ExplainedError{err}
 		}
 		if err := r.record(journal.RecordWithState(rec, journal.Done, "", 0)); err != nil {

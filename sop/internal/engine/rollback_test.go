@@ -1,6 +1,8 @@
 package engine_test
 
 import (
+	"crypto/rand"
+	"crypto/sha256"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -21,6 +23,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
 // appendAndRestart is a user's procedure that adds a line to each member's configuration and
@@ -163,27 +166,60 @@ func TestChangesThatStay(t *testing.T) {
 	}
 }
 
-// writeCertificate is a user's procedure that gives the first member another certificate.
-type writeCertificate []byte
+// writeTLSFiles is a user's procedure that replaces some files of the first member.
+type writeTLSFiles []host.WriteFile
 
-func (writeCertificate) String() string { return "writeCertificate" }
+func (writeTLSFiles) String() string { return "writeTLSFiles" }
 
-func (p writeCertificate) Plan(view.View) (plan.Plan, error) {
+func (p writeTLSFiles) Plan(v view.View) (plan.Plan, error) {
 	h := fake.Hosts[0]
-	return plan.Plan{Stages: []plan.Stage{{Title: h, Steps: []plan.Step{{ID: plan.StepWriteCert, Title: "write", Host: h, Until: guard.HasContent(h, config.ServerCertPath, p),
-		Act: plan.On{Host: h, Act: host.WriteFile{Path: config.ServerCertPath, Content: p, Owner: "etcd", Group: "etcd", Mode: 0o644}}}}}}}, nil
+	var steps []plan.Step
+	for _, w := range p {
+		w.Owner, w.Group, w.Mode = "etcd", "etcd", 0o644
+		isWritten := func(v view.View) error {
+			if view.HostOrZero(v, h).Facts.Sums[w.Path] == fmt.Sprintf("%x", sha256.Sum256(w.Content)) {
+				return nil
+			}
+			return guard.HasContent(h, w.Path, w.Content)(v)
+		}
+		steps = append(steps, plan.Step{ID: plan.StepWriteCert, Title: "write", Host: h, Until: isWritten, Together: true,
+			Act: plan.On{Host: h, Act: w}})
+	}
+	return plan.Plan{Stages: []plan.Stage{{Title: h, Steps: steps}}}, nil
+}
+
+// pairFromAnotherCA returns the writes of a key and of a certificate that the other members reject.
+func pairFromAnotherCA(g *fake.Rig) writeTLSFiles {
+	pair, err := fake.NewCA(g, "another").Issue(rand.Reader, time.Now(), pki.Leaf{Name: "etcd-1", Host: fake.Hosts[0]})
+	require.NoError(g.T, err)
+	g.Waive = []string{"same-certificate"}
+	return writeTLSFiles{{Path: config.ServerKeyPath, Content: pair.KeyPEM}, {Path: config.ServerCertPath, Content: pair.CertPEM}}
 }
 
 func TestCertificateIsRolledBackWithoutARestart(t *testing.T) {
 	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithCerts(3)
-		before, sent := g.Content(fake.Hosts[0], config.ServerCertPath), len(g.World.Sent)
-		r := g.Refused(g.Operator(), writeCertificate(g.OldCert(fake.NewCA(g, "another"))), "member-returns")
-		require.Contains(t, r.Found, "(/etc/etcd/server.crt), and the member serves")
-		require.Equal(t, before, g.Content(fake.Hosts[0], config.ServerCertPath))
+		h, p := fake.Hosts[0], pairFromAnotherCA(g)
+		cert, key, sent := g.Content(h, config.ServerCertPath), g.Content(h, config.ServerKeyPath), len(g.World.Sent)
+		r := g.Refused(g.Operator(), p, "member-returns")
+		require.Contains(t, r.Found, "(/etc/etcd/server.key, /etc/etcd/server.crt), and the member serves")
+		require.Equal(t, cert, g.Content(h, config.ServerCertPath))
+		require.Equal(t, key, g.Content(h, config.ServerKeyPath))
 		require.Empty(t, restartsSince(g, sent))
 		require.NoFileExists(t, rollbackRecord(g))
+	})
+}
+
+func TestCertificateIsNotRolledBackWithoutItsKey(t *testing.T) {
+	testenv.Slow(t)
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.WithCerts(3)
+		h, p := fake.Hosts[0], pairFromAnotherCA(g)
+		g.PutFile(h, config.ServerKeyPath, string(p[0].Content))
+		r := g.Refused(g.Operator(), p[1:], "member-returns")
+		require.Contains(t, r.Found, "not rolled back, because with the earlier files")
+		require.Equal(t, string(p[1].Content), g.Content(h, config.ServerCertPath))
 	})
 }
 

@@ -27,7 +27,8 @@ type run struct {
 	plan      plan.Plan
 	view      view.View // the observation that the next decision is based on
 	result    Result
-	inLane    bool // other steps run in parallel, and changes are checked after all of them
+	undo      []plan.Act // the actions of a rollback, while they are applied
+	inLane    bool       // other steps run in parallel, and changes are checked after all of them
 }
 
 func (r *Runner) newRun(p plan.Procedure) *run { return &run{Runner: r, procedure: p} }

@@ -72,6 +72,7 @@ func InitialPlan(p plan.Procedure, v view.View) (plan.Plan, error) {
 		}
 	}
 	pl, err := p.Plan(v)
+	plan.SetConfRenderer(&pl, renderOwnFile)
 	pl = withSharedCerts(pl, v)
 	pl = withBinaryWarnings(p, pl, v)
 	pl = withStaleClientWarnings(pl, v)
@@ -83,6 +84,7 @@ func InitialPlan(p plan.Procedure, v view.View) (plan.Plan, error) {
 	pl = guard.WithStartSafeguards(pl, v)
 	pl = withEndpointsKept(pl, v)
 	pl = guard.WithDirSafeguards(pl, v)
+	pl = withCertSafeguards(p, pl, v)
 	pl = applyDataRules(pl, v)
 	return guard.WithInventorySafeguards(p, v, pl), err
 }

@@ -2,6 +2,7 @@ package member
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -44,6 +45,33 @@ func (in Installation) Edit(content []byte, changes settings.Values) ([]byte, er
 		}
 	}
 	return content, nil
+}
+
+// SettingsIn returns the settings that one file has, without defaults and without those of other files. It
+// returns false if the file cannot be parsed.
+func SettingsIn(form config.Form, content []byte) (settings.Values, bool) {
+	if form == config.YAML {
+		values, invalid, err := settings.FromFile(content)
+		for _, name := range invalid {
+			values[name] = "(invalid)"
+		}
+		return values, err == nil || len(invalid) > 0
+	}
+	values := settings.Values{}
+	if form == config.Env {
+		values = settings.FromVariables(config.Variables(content))
+	}
+	for _, k := range settings.Keys() {
+		isFlag := k.Variable() != ""
+		mayHaveIt := bytes.Contains(content, []byte(k.Name)) || bytes.Contains(content, []byte(k.Variable()))
+		if !isFlag || !mayHaveIt {
+			continue
+		}
+		for _, w := range findSetting(form, content, k) {
+			values[k.Name] = cmp.Or(strings.Trim(string(content[w.value:w.end]), `\"'`), "true")
+		}
+	}
+	return values, true
 }
 
 // WithoutFlag returns a unit, a drop-in or an environment file without a flag.

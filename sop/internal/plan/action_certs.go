@@ -15,6 +15,17 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
+// A CertPurpose says which change of a certificate's issuer a command is for.
+type CertPurpose int
+
+// The purposes.
+const (
+	KeepsCerts    CertPurpose = iota // none
+	RenewsCerts                      // to that of a certificate which the user has supplied
+	SwitchesCA                       // that, and from the old CA of a rotation to the new one
+	RestoresCerts                    // back to what a failed change has replaced
+)
+
 // IsManagedCert reports whether a file on a host is a certificate that etcdrill issues.
 func IsManagedCert(v view.View, h, file string) bool {
 	return slices.ContainsFunc(view.ManagedPairs(v, h), func(p view.KeyPair) bool { return p.Cert == file })

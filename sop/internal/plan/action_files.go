@@ -98,8 +98,6 @@ func (a CopyProgram) ByHand(v view.View) (lines []string) {
 	return append(lines, CommandOnHost(v, a.FromHost, shell.Sprintf("cat %s", a.FromPath))+" | "+CommandOnHost(v, a.ToHost, shell.Sprintf("install -D -m 0755 /dev/stdin %s", a.ToPath)))
 }
 
-// Every key, certificate and CA file reaches a host through engine.prepareTLSWrite.
-
 // IsTLSFile reports whether f is the CA certificate, the server certificate or the server key.
 func IsTLSFile(f view.File) bool {
 	return f == view.CACert || f == view.ServerCert || f == view.ServerKey

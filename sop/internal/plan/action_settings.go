@@ -86,21 +86,6 @@ func (a EditSettings) ByHand(v view.View) []string {
 	return []string{CommandOnHost(v, a.Host, shell.Sprintf("vi %s", view.LayoutOn(v, a.Host).Conf))}
 }
 
-// Diff lists the settings that change. It quotes no other line, as the file may hold secrets.
-func (a EditSettings) Diff(v view.View) string {
-	_, changes, _ := a.Changes(v)
-	var b strings.Builder
-	for _, c := range changes {
-		if c.from != "" {
-			fmt.Fprintf(&b, "-%s: %s\n", c.Key, c.from)
-		}
-		if c.To != "" {
-			fmt.Fprintf(&b, "+%s: %s\n", c.Key, c.To)
-		}
-	}
-	return b.String()
-}
-
 // SetAsideOldData sets aside a directory from which a member's data has moved. It discards no copy of
 // the data, because the member has all of it in its new directory.
 type SetAsideOldData struct{ On }

@@ -12,12 +12,21 @@ import (
 // outcomeText returns the last lines of a dry run. They follow from the plan's actions alone.
 func (p Plan) outcomeText(v view.View, stages [][]markedStep, checks []failedCheck) string {
 	var acts []Act
+	var mayRestart []string
 	for _, s := range slices.Concat(stages...) {
+		if s.extras.IsPlaceholder && s.ID == StepRestartVIPManager {
+			mayRestart = appendNew(mayRestart, "vip-manager on "+s.Host)
+		} else if s.extras.IsPlaceholder && s.ID == StepRestart {
+			mayRestart = appendNew(mayRestart, "etcd on "+s.Host)
+		}
 		if s.Act != nil && s.mark != markDone {
 			acts = append(acts, s.Act)
 		}
 	}
 	restarts, stops := interruptedServices(acts)
+	if len(mayRestart) > 0 {
+		restarts = strings.TrimPrefix(restarts+"; not known without root: "+joinFirstFew(mayRestart), "; ")
+	}
 	restarts = textfmt.OrNone(restarts)
 	if hosts := reloadedPatronis(acts); len(hosts) > 0 {
 		restarts += "; Patroni is reloaded on " + joinFirstFew(hosts) +

@@ -53,7 +53,7 @@ func (c *changeGroup) isEdit() bool { return c.edit.path != "" || len(c.edit.cha
 // groupStages returns the stages with the steps that would change something.
 func groupStages(p Plan, v view.View, stages [][]markedStep) (groups []*stageGroup) {
 	hosts := slices.Concat(HostNames(v), p.Subjects)
-	edits := editReader{view: v, changed: hostStates{}}
+	edits := newEditReader(p, v)
 	for i, stage := range p.Stages {
 		name := firstHostIn(stage.Title, hosts)
 		title := markHost(stage.Title, name)
@@ -68,7 +68,8 @@ func groupStages(p Plan, v view.View, stages [][]markedStep) (groups []*stageGro
 		g.numbers = append(g.numbers, strconv.Itoa(i+1))
 		g.hosts = appendNew(g.hosts, name)
 		for _, s := range stages[i] {
-			if s.Act != nil && s.mark != markDone && !isLeftToDetails(s.Step) {
+			isChange := s.Act != nil || s.extras.IsPlaceholder
+			if isChange && s.mark != markDone && !isLeftToDetails(s.Step) {
 				g.add(stage, s, edits.editOf(s.Step))
 			}
 		}

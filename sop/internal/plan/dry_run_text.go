@@ -52,6 +52,7 @@ func (p Plan) body(v view.View, checks []failedCheck) string {
 	if p.Empty() {
 		return b.String()
 	}
+	edits := newEditReader(p, v)
 	for i, steps := range markSteps(p, v) {
 		title := p.Stages[i].Title
 		if slices.ContainsFunc(steps, func(s markedStep) bool { return s.Abreast && s.Host != steps[0].Host }) {
@@ -59,7 +60,7 @@ func (p Plan) body(v view.View, checks []failedCheck) string {
 		}
 		fmt.Fprintf(&b, "%2d %s\n", i+1, title)
 		for _, s := range steps {
-			b.WriteString(s.text(v))
+			b.WriteString(s.text(v, edits))
 		}
 	}
 	return b.String()
@@ -84,7 +85,7 @@ func (p Plan) notes(v view.View, checks []failedCheck) (notes []string) {
 }
 
 // text is a step with its safeguards, its manual commands and its diff.
-func (s markedStep) text(v view.View) string {
+func (s markedStep) text(v view.View, edits *editReader) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "   %s ", s.mark)
 	if s.Host != "" {
@@ -104,8 +105,8 @@ func (s markedStep) text(v view.View) string {
 	for _, c := range s.manualCommands(v) {
 		fmt.Fprintf(&b, "       $ %s\n", c)
 	}
-	if d, ok := s.Act.(differ); ok && s.mark == markPending {
-		for line := range strings.Lines(d.Diff(v)) {
+	if s.mark != markDone {
+		for line := range strings.Lines(edits.editOf(s.Step).details) {
 			b.WriteString("         " + line)
 		}
 	}

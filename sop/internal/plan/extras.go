@@ -9,6 +9,8 @@ type StepExtras struct {
 	PostgresCluster string
 	// Independent is set if the failure of another PostgreSQL cluster does not stop it; see Independently.
 	Independent bool
+	// IsPlaceholder is set if it stands for steps that cannot be planned without root; see UnknownWithoutRoot.
+	IsPlaceholder bool
 }
 
 // StepExtrasOf returns the extras of s, to read or to change them.

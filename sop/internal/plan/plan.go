@@ -51,6 +51,8 @@ type Plan struct {
 	losesOn   []string // see WarnOfLoss
 	question  []string // see AskBefore
 	clearance Clearance
+
+	renderConf ConfRenderer // nil in a plan that no Runner has made
 }
 
 // Empty reports whether there is nothing to do.
@@ -133,6 +135,16 @@ func QuestionOf(p Plan) []string { return p.question }
 // PendingSteps returns the steps of a plan whose postcondition does not hold in v.
 func PendingSteps(p Plan, v view.View) []Step {
 	return slices.DeleteFunc(p.Steps(), func(s Step) bool { return s.Until(v) == nil })
+}
+
+// UnknownWithoutRoot returns a placeholder for a step that depends on files which only root can read, so that a
+// dry run shows it. It returns none if the files were readable. A run reads them as root, and plans the real step.
+func UnknownWithoutRoot(v view.View, id StepID, title, host string, files ...string) []Step {
+	isReadable := func(v view.View) error { return view.CheckReadableOn(v, host, files...) }
+	if isReadable(v) == nil {
+		return nil
+	}
+	return []Step{{ID: id, Title: title, Host: host, Until: isReadable, extras: StepExtras{IsPlaceholder: true}}}
 }
 
 // ForClient marks steps on a member that are planned only because a kind of client is running.

@@ -34,6 +34,8 @@ type ProcedureTraits struct {
 	EnablesAuth bool
 	// CreatesWithoutAuth is set if the procedure creates a cluster and leaves authentication off.
 	CreatesWithoutAuth bool
+	// CertPurpose says which change of a certificate's issuer the procedure is for.
+	CertPurpose CertPurpose
 	// Subjects are the hosts of a SingleHost procedure whose subject may be a list.
 	Subjects []string
 	// ChangesVoters reports whether clients need another list of endpoints after the procedure.

@@ -84,11 +84,34 @@ func (p RepairMember) repair(v view.View, s view.MemberState) ([]plan.Step, erro
 	}
 	tlsFiles, tlsNeedsRestart := step.RepairTLS(v, s)
 	steps := slices.Concat(binary, repairPeerURL(v, s), conf, tlsFiles)
+	for _, unknown := range unknownRepairs(v, s.Host) {
+		if !slices.ContainsFunc(steps, func(o plan.Step) bool { return o.ID == unknown.ID && o.Act != nil }) {
+			steps = append(steps, unknown)
+		}
+	}
 	hasOldSettings := len(conf) > 0 || tlsNeedsRestart || s.HasStaleClientURL(v) || view.HasUnloadedCA(v, s)
 	if hasOldSettings || !s.Unit.Runs() || isStuck(v, s, len(tlsFiles) > 0) {
-		steps = append(steps, p.restart(v, s)...)
+		return append(steps, p.restart(v, s)...), nil
 	}
-	return steps, nil
+	l := view.LayoutOn(v, s.Host)
+	mayRestart := plan.UnknownWithoutRoot(v, plan.StepRestart, "restart etcd", s.Host, l.Conf, l.CA)
+	return append(steps, mayRestart...), nil
+}
+
+// unknownRepairs returns placeholders for the repair of the files that only root can check.
+func unknownRepairs(v view.View, h string) []plan.Step {
+	l := view.LayoutOn(v, h)
+	steps := plan.UnknownWithoutRoot(v, plan.StepWriteConfig, "correct "+l.Conf, h, l.Conf)
+	if !l.TLS {
+		return steps
+	}
+	steps = append(steps, plan.UnknownWithoutRoot(v, plan.WriteStepIDs[view.CACert], "write "+l.CA, h, l.CA)...)
+	for _, p := range view.ManagedPairs(v, h) {
+		steps = slices.Concat(steps,
+			plan.UnknownWithoutRoot(v, plan.WriteStepIDs[view.ServerKey], "write "+p.Key, h, p.Cert, p.Key),
+			plan.UnknownWithoutRoot(v, plan.StepWriteCert, "write "+p.Cert, h, p.Cert, p.Key))
+	}
+	return steps
 }
 
 // isStuck reports whether a member does not work, and is not just waiting for a quorum. A member whose

@@ -193,11 +193,23 @@ func (r rollout) safeguards(v view.View) (needs []plan.Safeguard) {
 	return needs
 }
 
+// unknownMove returns a placeholder if the inventory names a directory, and only root can read which one
+// the member uses.
+func (c memberChange) unknownMove(v view.View) []plan.Step {
+	spec := v.Spec(c.host)
+	namesDirectory := spec.IsSet(varname.Data) || spec.IsSet(varname.WALDir)
+	if !namesDirectory || len(c.wanted.Moves) > 0 {
+		return nil
+	}
+	return plan.UnknownWithoutRoot(v, plan.StepCopyData, "stop etcd and move its data, if it is not where the inventory says",
+		c.host, view.LayoutOn(v, c.host).Conf)
+}
+
 // moveData is the first round.
 func (r rollout) moveData(v view.View) (stages []plan.Stage) {
 	for _, c := range r.members {
 		title := "move the data of " + v.MemberName(c.host)
-		stages = append(stages, stageIfAny(title, c.moveSteps(v, r.soak)...)...)
+		stages = append(stages, stageIfAny(title, append(c.moveSteps(v, r.soak), c.unknownMove(v)...)...)...)
 	}
 	return stages
 }

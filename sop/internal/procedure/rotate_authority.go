@@ -56,7 +56,11 @@ func (p RotateAuthority) String() string {
 }
 
 func (p RotateAuthority) traits() plan.ProcedureTraits {
-	return plan.ProcedureTraits{NextPhase: p.nextPhaseNote}
+	t := plan.ProcedureTraits{NextPhase: p.nextPhaseNote}
+	if p.Stride == view.Sign {
+		t.CertPurpose = plan.SwitchesCA
+	}
+	return t
 }
 
 // Asks implements ScopeWidener: it needs the trust bundles and certificates of members and

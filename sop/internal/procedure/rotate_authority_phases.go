@@ -21,7 +21,8 @@ func (p RotateAuthority) planTrust(v view.View) plan.Plan {
 			stageIfAny("create the new CA", createNextCA(), trustOnAdminHost()),
 			[]plan.Stage{stage("add the new CA on the members", addCA(members)...)},
 			p.restartStages(v),
-			stageIfAny("add the new CA on the clients", append(addCA(clients), p.vipRestarts(v)...)...),
+			stageIfAny("add the new CA on the clients", slices.Concat(addCA(clients),
+				unknownClientSteps(v, plan.StepTrustCA, "add the CA to the CA file"), p.vipRestarts(v))...),
 		),
 	}
 	if v.Admin.Rotation.Old == nil { // once the new CA signs, it is too late to abandon
@@ -38,7 +39,6 @@ func (p RotateAuthority) planSign(v view.View) plan.Plan {
 			clientsReachable(v),
 			clientsTrust(v),
 			[]plan.Safeguard{noUnknownClients()},
-			memberCertsMatchKeys(v),
 		),
 		Warnings: warnings,
 		Stages:   []plan.Stage{stage("switch to the new CA", switchSigningCA())},
@@ -50,7 +50,12 @@ func (p RotateAuthority) planSign(v view.View) plan.Plan {
 		}
 		addStages(&pl, renewal)
 	}
-	clients := append(reissueClientCerts(clientCerts), p.vipRestarts(v, clientCerts...)...)
+	clients := slices.Concat(
+		reissueClientCerts(clientCerts),
+		unknownReissues(v),
+		unknownClientSteps(v, plan.StepReissueClientCert, "reissue the certificate"),
+		p.vipRestarts(v, clientCerts...),
+	)
 	addStages(&pl, stageIfAny("renew the certificates of clients", clients...)...)
 	return pl
 }
@@ -99,6 +104,7 @@ func (p RotateAuthority) planRetire(v view.View) plan.Plan {
 	}
 	pl.Needs = append(pl.Needs, allHoldCA(clientFiles)...)
 	clients, members := removeCA(clientFiles), removeCA(memberTrustFiles(v), beforeEdit...)
+	clients = append(clients, unknownClientSteps(v, plan.StepDistrustCA, "remove the CA from the CA file")...)
 	if anyClientUsesMemberCA(v) { // a vip-manager is restarted once its file is edited
 		members = append(members, p.vipRestarts(v)...)
 	} else {

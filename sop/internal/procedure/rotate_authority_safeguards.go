@@ -245,7 +245,7 @@ func clientsReachable(v view.View) []plan.Safeguard {
 							", or add -waive=clients-reachable:" + name,
 					}
 				}
-				// The plan has no steps for a client whose file is unreadable.
+				// The plan has only placeholders for a client whose file is unreadable.
 				for _, a := range plan.ClientTLSConfigs(view.HostOrZero(v, name)) {
 					if why := view.CheckReadableOn(v, name, plan.RefreshPath(a)); why != nil {
 						return why

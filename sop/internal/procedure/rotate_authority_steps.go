@@ -9,6 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/pki"
@@ -79,6 +80,34 @@ func removeCA(files []plan.PEMFile, needs ...plan.Safeguard) (steps []plan.Step)
 	return steps
 }
 
+// unknownClientSteps returns a placeholder for each client whose configuration only root can read.
+func unknownClientSteps(v view.View, id plan.StepID, title string) (steps []plan.Step) {
+	for _, h := range slices.DeleteFunc(plan.EndpointListHosts(v), func(h string) bool { return isLeftToUser(v, h) }) {
+		for _, a := range plan.ClientTLSConfigs(view.HostOrZero(v, h)) {
+			file := plan.RefreshPath(a)
+			steps = append(steps, plan.UnknownWithoutRoot(v, id, title+" that "+file+" names", h, file)...)
+		}
+	}
+	return steps
+}
+
+// unknownReissues returns a placeholder for each certificate of a known client that only root can read.
+func unknownReissues(v view.View) (steps []plan.Step) {
+	for _, f := range step.ClientCertFiles(v) {
+		if !isLeftToUser(v, f.Host) {
+			steps = append(steps, plan.UnknownWithoutRoot(v, plan.StepReissueClientCert, "reissue "+f.Path, f.Host, f.Path)...)
+		}
+	}
+	return steps
+}
+
+// isLeftToUser reports whether a waiver lets the rotation go on without the clients on a host.
+func isLeftToUser(v view.View, h string) bool {
+	waived := view.ExtrasOf(&v).WaivedSafeguards
+	return slices.Contains(waived, safeguard.ClientsReachable) ||
+		slices.Contains(waived, safeguard.OnHost(safeguard.ClientsReachable, h))
+}
+
 // restartStages returns the stages that restart each member that has not read its current trust
 // bundle yet.
 func (p RotateAuthority) restartStages(v view.View) []plan.Stage {
@@ -111,6 +140,9 @@ func (p RotateAuthority) vipRestarts(v view.View, signed ...plan.PEMFile) []plan
 			conf := plan.EndpointChange{}.RefreshFor(h, plan.VIPManagerClient(view.HostOrZero(v, h)))
 			isOwn := func(c plan.ClientTLS) bool { return c.Host == h && c.From == plan.RefreshPath(conf) }
 			i, unit := slices.IndexFunc(clients, isOwn), plan.ClientUnit(v, conf)
+			if i < 0 && !isLeftToUser(v, h) {
+				steps = append(steps, step.UnknownVIPRestart(v, h)...)
+			}
 			if i < 0 || !view.UnitRuns(v, h, unit) {
 				continue
 			}

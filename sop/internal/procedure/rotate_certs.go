@@ -30,6 +30,10 @@ type RotateCerts struct {
 // String implements Procedure.
 func (p RotateCerts) String() string { return "rotateCerts" }
 
+func (p RotateCerts) traits() plan.ProcedureTraits {
+	return plan.ProcedureTraits{CertPurpose: plan.RenewsCerts}
+}
+
 // Asks implements ScopeWidener: it needs the certificate that each member presents.
 func (p RotateCerts) Asks(s *view.Scope) { s.Serving = true }
 
@@ -50,7 +54,7 @@ func (p RotateCerts) Plan(v view.View) (plan.Plan, error) {
 		return plan.Plan{Warnings: []string{"this cluster has no TLS, so there is nothing to renew"}}, nil
 	}
 	pl := plan.Plan{
-		Needs:    slices.Concat(p.safeguards(), allMembersReachable(), memberCertsMatchKeys(v)),
+		Needs:    slices.Concat(p.safeguards(), allMembersReachable()),
 		Reached:  allMembersReachable(),
 		Warnings: p.unrenewedWarnings(v),
 	}
@@ -86,13 +90,6 @@ func (p RotateCerts) installsSupplied(v view.View, h string) bool {
 		last := step.LastRenewal(pair, v)
 		return last.Replaces != "" && !last.At.Before(p.Since)
 	})
-}
-
-func memberCertsMatchKeys(v view.View) (needs []plan.Safeguard) {
-	for _, m := range rollingOrder(v) {
-		needs = append(needs, step.CertsMatchKeys(v.HostOf(m)))
-	}
-	return needs
 }
 
 // HostsWithExpiredCerts returns the hosts whose certificate has expired. Their members keep running, but new
@@ -133,7 +130,6 @@ func (p RotateCerts) planExpired(v view.View) plan.Plan {
 	}
 	var steps []plan.Step
 	for _, h := range names {
-		pl.Needs = append(pl.Needs, step.CertsMatchKeys(h))
 		step.WarnOfSuppliedCerts(&pl, v, h)
 		issue, writes := step.RenewCerts(v, h, step.RenewedSince(p.Since))
 		steps = append(append(steps, issue), writes...)

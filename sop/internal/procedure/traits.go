@@ -26,6 +26,7 @@ func init() {
 	plan.RegisterTraits(Restart.traits)
 	plan.RegisterTraits(Restore.traits)
 	plan.RegisterTraits(RotateAuthority.traits)
+	plan.RegisterTraits(RotateCerts.traits)
 	plan.RegisterTraits(Snapshot.traits)
 	plan.RegisterTraits(StartMember.traits)
 }

@@ -153,6 +153,7 @@ const (
 	CA                = "ca"
 	CAKey             = "ca-key"
 	OwnKey            = "own-key"
+	SameCertificate   = "same-certificate"
 	CertificateGiven  = "certificate-given"
 	CertificateStrict = "certificate-strict"
 	TLSPaths          = "tls-paths"

@@ -714,8 +714,16 @@ var topics = []struct {
 				"must also be valid for 30 more days",
 		},
 		{
-			Name:   OwnKey,
-			Checks: "refuses to renew a certificate if the member's host lacks that certificate or its key",
+			Name: OwnKey,
+			Checks: "refuses to write a certificate that does not match the key on its host, and to renew one if " +
+				"the host lacks that certificate or its key",
+		},
+		{
+			Name: SameCertificate,
+			Checks: "refuses to replace a certificate by one from another CA, or by one without a name or a usage " +
+				"that is in use. It also refuses to sign for a new member if the other members use another CA. " +
+				"Only `rotateCerts` changes the CA: with `-ca=sign`, or to install a certificate that you supply",
+			Risk: "clients and peers that accept the present certificate may reject the new one",
 		},
 		{
 			Name: CertificateGiven,

@@ -127,6 +127,13 @@ func FromVariables(assignments []string) Values {
 	return values
 }
 
+// FromFile returns the settings in a YAML configuration file, and the names of those with invalid values.
+func FromFile(content []byte) (values Values, invalid []string, err error) {
+	c := newConfig()
+	err = c.readFile(content)
+	return c.Values, c.Invalid, err
+}
+
 // Flags returns the flags of a command line by name, unchecked.
 func Flags(args []string) map[string]string {
 	flags := map[string]string{}

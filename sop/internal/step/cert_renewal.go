@@ -26,7 +26,6 @@ func RenewCerts(v view.View, h string, fresh func(view.KeyPair) plan.Condition) 
 		write := writeTLSFile(h, view.ServerCert, p.Cert)
 		write.Act = plan.InstallRenewedCert{Install: write.Act.(plan.Install)}
 		write.Until = plan.All(fresh(p), func(v view.View) error { return renewalInstalled(p, v) })
-		write.Needs = []plan.Safeguard{CertsMatchKeys(h)}
 		all, writes = append(all, fresh(p)), append(writes, write)
 	}
 	return plan.Step{
@@ -35,7 +34,7 @@ func RenewCerts(v view.View, h string, fresh func(view.KeyPair) plan.Condition) 
 		Host:  h,
 		Act:   plan.RenewCert{Host: h},
 		Until: plan.All(all...),
-		Needs: []plan.Safeguard{CanSignUnlessSupplied(h), CertsMatchKeys(h)},
+		Needs: []plan.Safeguard{CanSignUnlessSupplied(h)},
 	}, writes
 }
 
@@ -98,8 +97,8 @@ func KeyIsInPKI(p view.KeyPair, v view.View) bool {
 	return current != nil && certs.HasKey(certs.Leaf(p.StoredCert(v)), current.PublicKey)
 }
 
-// CertsMatchKeys requires that the certificates on a host are its own and match their keys.
-func CertsMatchKeys(name string) plan.Safeguard {
+// certsMatchKeys requires that the certificates on a host are its own and match their keys.
+func certsMatchKeys(name string) plan.Safeguard {
 	return plan.SafeguardSpec{
 		Name: safeguard.OwnKey,
 		Show: show.OnHost("openssl x509 -in %s -noout -pubkey; openssl pkey -in %s -pubout", show.Cert(), show.Key()),

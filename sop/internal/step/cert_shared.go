@@ -13,23 +13,45 @@ import (
 // An installer that copies one member's certificate to all does no harm if each certificate names every member.
 
 // NameNewMembersIn returns the steps that add the missing members to the certificate on a host. The key
-// stays, and nothing is restarted. It returns none if etcdrill cannot sign that certificate, or if a renewal
-// would install a supplied one.
+// stays, and nothing is restarted. It returns none if etcdrill cannot sign that certificate, if a renewal
+// would install a supplied one, or if the rule for certificates would refuse it.
 func NameNewMembersIn(v view.View, h string) []plan.Step {
 	server := guard.ServerPair(v, h)
-	if len(view.MissingSharedNames(server, v, server.CertOnHost(v))) == 0 {
+	isReadable := view.CheckReadableOn(v, h, server.Cert) == nil
+	if isReadable && len(view.MissingSharedNames(server, v, server.CertOnHost(v))) == 0 {
+		return nil
+	}
+	if unknown := unknownRenewal(v, server); unknown != nil {
+		return unknown
+	}
+	if !isReadable {
 		return nil
 	}
 	isSupplied := func(p view.KeyPair) bool {
 		cert, _ := SuppliedCert(p, v)
 		return cert != nil
 	}
-	canSign := plan.All(guard.CASignedMember().Holds, guard.CanSignLocally().Holds, CertsMatchKeys(h).Holds)
-	if canSign(v) != nil || slices.ContainsFunc(view.ManagedPairs(v, h), isSupplied) {
+	issue, writes := RenewCerts(v, h, namesEveryMember)
+	needs := []plan.Safeguard{guard.CASignedMember(), guard.CanSignLocally()}
+	for _, write := range writes {
+		needs = append(needs, CertSafeguards(write.Act, plan.KeepsCerts)...)
+	}
+	refuses := func(s plan.Safeguard) bool { return s.Holds(v) != nil }
+	if slices.ContainsFunc(needs, refuses) || slices.ContainsFunc(view.ManagedPairs(v, h), isSupplied) {
 		return nil
 	}
-	issue, writes := RenewCerts(v, h, namesEveryMember)
 	return append([]plan.Step{issue}, writes...)
+}
+
+// unknownRenewal returns placeholders if a certificate has to name all members, and only root can read it.
+func unknownRenewal(v view.View, p view.KeyPair) []plan.Step {
+	if len(view.SharedCertNames(p, v)) == 0 || !canSign(v) {
+		return nil
+	}
+	return slices.Concat(
+		plan.UnknownWithoutRoot(v, plan.StepIssueCert, "issue the certificate", p.Host, p.Cert, p.Key),
+		plan.UnknownWithoutRoot(v, plan.StepWriteCert, "write "+p.Cert, p.Host, p.Cert, p.Key),
+	)
 }
 
 func namesEveryMember(p view.KeyPair) plan.Condition {

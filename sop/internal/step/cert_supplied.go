@@ -13,7 +13,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/show"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/pki"
@@ -65,12 +64,12 @@ func checkReplacement(p view.KeyPair, v view.View, cert []byte, current *x509.Ce
 	stored, accepted := certs.Leaf(cert), certs.Encode(certs.Lineage(v.Admin.Signer, v.Admin.CACert)...)
 	if OtherCA(v.Admin) != nil { // the two CAs of a rotation may have one root
 		accepted = v.Admin.Signer
+	} else if certs.SameIssuer(current, stored, v.Admin.CACert) { // the members may use another CA of the bundle
+		accepted = v.Admin.CACert
 	}
 	switch {
 	case !certs.HasKey(stored, current.PublicKey):
 		return errors.New("it is not for the key that the member has, and a renewal keeps that key")
-	case stored.Subject.CommonName != current.Subject.CommonName:
-		return errors.New("it has another common name, which peers and etcd's authentication may check")
 	case !pki.SignedBy(cert, accepted):
 		return fmt.Errorf("no chain leads from its issuer %q to the CA %s; if that is an issuing CA, "+
 			"append its certificate to the file", stored.Issuer.CommonName, CAName(v.Admin.Signer))
@@ -85,42 +84,7 @@ func checkReplacement(p view.KeyPair, v view.View, cert []byte, current *x509.Ce
 			return fmt.Errorf("the member on %s would reject it: %s has no CA of its chain", h, file)
 		}
 	}
-	for _, url := range urlsInUse(p, v) {
-		if name := view.HostOfURL(url); current.VerifyHostname(name) == nil && stored.VerifyHostname(name) != nil {
-			return fmt.Errorf("it lacks the name %s, and %s is in use", name, url)
-		}
-	}
-	return nil
-}
-
-// urlsInUse returns the URLs at which a pair may be presented: the member's own, and the known clients' endpoints.
-func urlsInUse(p view.KeyPair, v view.View) []string {
-	values := view.InstallationOn(v, p.Host).Next.Values
-	urls := settings.Items(values["listen-peer-urls"])
-	if p.Role == view.PeerRole {
-		return urls
-	}
-	if p.Role != view.ServerRole {
-		return nil
-	}
-	urls = slices.Concat(urls, settings.Items(values["listen-client-urls"]), settings.Items(values["listen-metrics-urls"]))
-	for _, h := range v.Hosts {
-		urls = append(urls, slices.DeleteFunc(clientEndpointsOn(h), func(url string) bool {
-			return h.Name != p.Host && view.IsHostLocal(url)
-		})...)
-	}
-	return slices.DeleteFunc(urls, func(url string) bool { return strings.HasPrefix(url, "http://") })
-}
-
-func clientEndpointsOn(h view.HostView) (all []string) {
-	for _, c := range view.HostExtrasOf(&h).FoundClients {
-		all = append(all, plan.ClientEndpoints(h, c)...)
-	}
-	for _, a := range plan.ClientTLSConfigs(h) {
-		listed, _ := plan.EndpointsIn(a.File, h.Facts.Files[plan.RefreshPath(a)].Content) // status reports the error
-		all = append(all, listed...)
-	}
-	return all
+	return guard.CheckNamesKept(v, p, current, stored)
 }
 
 // IsOnlyCopy reports whether a renewal would overwrite a certificate in files/pki that exists nowhere else.

@@ -111,6 +111,10 @@ func BackUpReplacedConf(v view.View, h string, written plan.Condition) []plan.St
 func BackUpFile(id plan.StepID, v view.View, h, file, title string, or ...plan.Condition) []plan.Step {
 	files, to := view.HostOrZero(v, h).Facts.Files, config.KeptPath(file)
 	f := files[file]
+	if unknown := plan.UnknownWithoutRoot(v, id, title, h, file); unknown != nil {
+		unknown[0].Until = plan.AnyOf(append(or, unknown[0].Until)...)
+		return unknown
+	}
 	if !f.Exists || f.Problem != "" || f.Real == "/dev/null" || len(f.Content) == 0 {
 		return nil
 	}

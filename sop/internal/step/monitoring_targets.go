@@ -53,6 +53,7 @@ func targetsUpdate(v view.View, c plan.EndpointChange) (r EndpointUpdate) {
 			continue
 		}
 		for _, dir := range v.Wanted.TargetDirs {
+			r.add(view.Targets, []string{name}, unknownTargetUpdates(v, name, dir)...)
 			for _, h := range voters {
 				if c.AsWanted {
 					r.add(view.Targets, []string{name}, moveTarget(v, name, dir, h)...)
@@ -76,6 +77,15 @@ func targetsUpdate(v view.View, c plan.EndpointChange) (r EndpointUpdate) {
 		}
 	}
 	return r
+}
+
+// unknownTargetUpdates returns placeholders for a change of targets that only root can read.
+func unknownTargetUpdates(v view.View, on, dir string) []plan.Step {
+	files := append([]string{dir}, view.HostOrZero(v, on).Facts.Globs[view.TargetGlob(dir)]...)
+	return slices.Concat(
+		plan.UnknownWithoutRoot(v, plan.StepWriteTarget, "write missing monitoring targets in "+dir, on, files...),
+		plan.UnknownWithoutRoot(v, plan.StepRemoveTarget, "remove old monitoring targets in "+dir, on, files...),
+	)
 }
 
 // moveTarget gives the target of the member on h the wanted port and name.

@@ -35,6 +35,21 @@ func ResumeScopes(v view.View, id uint64, snapshot view.Saved) (steps []plan.Ste
 	for _, scope := range scopes {
 		steps = append(steps, pausedScope{scope, id, scope.Hosts(v)}.steps(v)...)
 	}
+	if v.ClusterID() != id {
+		steps = append(steps, unknownScopes(v, scopes)...)
+	}
+	return steps
+}
+
+// unknownScopes returns a placeholder for each other Patroni, if only root can read which scope it has.
+func unknownScopes(v view.View, known []recovery.Scope) (steps []plan.Step) {
+	for _, h := range plan.PostgresHosts(v) {
+		if slices.ContainsFunc(known, func(s recovery.Scope) bool { return slices.Contains(s.Hosts(v), h) }) {
+			continue
+		}
+		steps = append(steps, plan.UnknownWithoutRoot(v, plan.StepElectPrimary,
+			"choose the primary, start it if needed, and resume Patroni", h, view.PatroniClient(view.HostOrZero(v, h)).Path)...)
+	}
 	return steps
 }
 

@@ -108,6 +108,15 @@ func VIPOrder(v view.View, p health.PostgresView) []string {
 	return order
 }
 
+// UnknownVIPRestart returns a placeholder for the restart of a running vip-manager whose file needs root.
+func UnknownVIPRestart(v view.View, h string) []plan.Step {
+	if !vipManagerRuns(v, h) {
+		return nil
+	}
+	file := plan.VIPManagerClient(view.HostOrZero(v, h)).Path
+	return plan.UnknownWithoutRoot(v, plan.StepRestartVIPManager, "restart vip-manager", h, file)
+}
+
 // vipUpdate returns the updates of vip-manager's files in one PostgreSQL cluster.
 func vipUpdate(v view.View, c plan.EndpointChange, p health.PostgresView) (r EndpointUpdate) {
 	for _, h := range VIPOrder(v, p) {
@@ -122,7 +131,11 @@ func vipUpdate(v view.View, c plan.EndpointChange, p health.PostgresView) (r End
 		unchanged := c.NewCluster && config.SameEndpoints(VIPRunningEndpoints(v, h), plan.WantedEndpoints(a, v))
 		isAdequate := vipEndpointsAdequate(a, c.RestartVIPManagers)(v) == nil
 		isSettled := (isAdequate || unchanged) && !vipRestartUnfinished(v, h, p.Name)
-		if isSettled || view.CheckReadableOn(v, h, plan.RefreshPath(a)) != nil {
+		if isVIPFileHidden(v, h) {
+			r.add(view.VIPConf, []string{h}, UnknownVIPRestart(v, h)...)
+			continue
+		}
+		if isSettled {
 			continue
 		}
 		r.Needs = append(r.Needs, VIPVersionSupported(h, p.Name), PostgresHealthy(p))

@@ -152,6 +152,17 @@ func HostOrZero(v View, name string) HostView {
 	return h
 }
 
+// WithFile returns a copy of v in which a host has another version of a file.
+func WithFile(v View, name, path string, f host.File) View {
+	v.Hosts = slices.Clone(v.Hosts)
+	for i, h := range v.Hosts {
+		if h.Name == name {
+			v.Hosts[i].Facts.Files = MergeFacts(h.Facts.Files, map[string]host.File{path: f})
+		}
+	}
+	return v
+}
+
 // CheckReadableOn returns an error if any of the paths on a host could not be read for lack of
 // permission.
 func CheckReadableOn(v View, name string, paths ...string) error {

@@ -49,6 +49,16 @@ func SettingsOn(v View, name string) (settings.Config, error) {
 	return in.Next, in.Problem
 }
 
+// WithEditedConf returns a copy of v in which the configuration file on a host has other content.
+func WithEditedConf(v View, name string, content []byte) View {
+	in := *InstallationOn(v, name)
+	f := HostOrZero(v, name).Facts.Files[in.Conf]
+	f.Content = content
+	in.Next, in.Problem = SettingsReaderOn(v, name).Assuming(in.Conf, content).Resolve()
+	v.extras.Installations = MergeFacts(v.extras.Installations, map[string]*member.Installation{name: &in})
+	return WithFile(v, name, in.Conf, f)
+}
+
 // SettingsReaderOn returns a reader for the settings of a host under other assumptions.
 func SettingsReaderOn(v View, name string) *member.Reader {
 	return newSettingsReader(v, name, LayoutOn(v, name))

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/varname"
 	"github.com/etcdrill/etcdrill/sop/inventory"
+	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
 // Besides the configuration, an installer or a package manager writes certificates, the user and the binary.
@@ -67,14 +68,18 @@ func CertWithoutNames(v View, name string, missing []string) []UndoneValue {
 	if len(missing) == 0 {
 		return nil
 	}
+	fix := "before that, renew the certificates with the names of all members: %s"
+	if cert := HostOrZero(v, name).Facts.Files[LayoutOn(v, name).Cert].Content; len(cert) > 0 && !pki.SignedBy(cert, v.Admin.Signer) {
+		fix = "before that, have their CA renew the certificates with the names of all members, " +
+			"save them in files/pki/etcd, and install them: %s"
+	}
 	return []UndoneValue{{
 		Host:     name,
 		Variable: "certificate",
 		Text: fmt.Sprintf("the next run of %s would copy the certificate of %s to every member, but it does not "+
 			"name %s: peers and clients would reject those members, which can cost the quorum",
 			i.playbook, name, strings.Join(missing, ", ")),
-		Fix: advice.Say("before that, renew the certificates with the names of all members: %s",
-			advice.Run(advice.TargetRotateCerts)),
+		Fix: advice.Say(fix, advice.Run(advice.TargetRotateCerts)),
 	}}
 }
 
