@@ -19,7 +19,7 @@ var layers = map[string]map[string][]string{
 		"observe": {"statedir"}, "engine": {"step", "observe"}, "procedure": {"step", "journal", "snapshotfile"},
 		"builder": {"observe", "procedure"}, "predict": {"builder", "engine"}, "remedy": {"predict"},
 		"diagnose": {"remedy"}, "report": {"diagnose"}, "describe": {"report"}, "output": {"describe"},
-		"fake": {"output"}, "simulation": {"fake"},
+		"fake": {"output"}, "simulation": {"fake"}, "viewtest": {"view"},
 	},
 	"scenarios": {
 		"wording": nil, "moment": {"wording"}, "result": {"moment"}, "rig": {"result"}, "monitor": {"rig"},
