@@ -48,31 +48,55 @@ type standing struct {
 // Decide applies the rule to a scope. It is a pure function of the state of the instances, so it can
 // be repeated after each step, and in a later run.
 func Decide(s Scope, pause view.Pause, waived []string) Decision {
-	all := slices.Clone(s.Instances)
-	for n := range all {
-		all[n].standing = s.standingOf(all[n], pause, waived)
+	s.Instances = s.withStandings(pause, waived)
+	d := Decision{newlyDiverged: newlyDiverged(s.Instances)}
+	if candidates := filter(s.Instances, s.isCandidate); len(candidates) > 0 {
+		d.Primary, d.Doubts = choose(candidates, slices.Concat(s.Instances, s.snapshotInstance(pause, waived)))
 	}
-	canLead := func(i Instance) bool { return i.hasData() && i.Unread == nil && s.hindranceOf(i) == "" }
-	isKept := func(i Instance) bool { return canLead(i) && !i.standing.isGivenUp }
-	if !slices.ContainsFunc(all, isKept) { // waivers for all of them do not say which to keep
-		for n := range all {
-			all[n].standing.isGivenUp = all[n].standing.isGivenUp && !canLead(all[n])
+	d.ConfigDoubt = s.configDoubt(pause, d.Primary)
+	return d
+}
+
+// withStandings returns the instances with their standings. Waivers for all that could lead do not say
+// which one to keep, so none of those is given up then.
+func (s Scope) withStandings(pause view.Pause, waived []string) []Instance {
+	isKept := func(i Instance) bool { return !isWaived(waived, i.Host) }
+	keepsOne := slices.ContainsFunc(filter(s.Instances, s.canLead), isKept)
+	all := slices.Clone(s.Instances)
+	for n, i := range all {
+		all[n].standing = s.standingOf(i, pause, waived)
+		if !keepsOne && s.canLead(i) {
+			all[n].standing.isGivenUp = false
 		}
 	}
-	candidates := filter(all, func(i Instance) bool { return isKept(i) || canLead(i) && i.isFitDespiteWaiver() })
-	d := Decision{ConfigDoubt: pause.ConfigDoubt, newlyDiverged: newlyDiverged(all)}
-	if len(candidates) > 0 {
-		d.Primary, d.Doubts = choose(candidates, append(all, s.snapshotInstance(pause, waived)...))
+	return all
+}
+
+// canLead reports whether Patroni could make an instance the leader, whatever its WAL is.
+func (s Scope) canLead(i Instance) bool { return i.hasData() && s.hindranceOf(i) == "" }
+
+// isCandidate reports whether an instance leads if it has the WAL of all others.
+func (s Scope) isCandidate(i Instance) bool {
+	if !s.canLead(i) {
+		return false
 	}
-	mayHaveLed := []Instance{d.Primary}
+	return !i.standing.isGivenUp || i.isFitDespiteWaiver()
+}
+
+// configDoubt says why the dynamic configuration may be outdated, or returns "".
+func (s Scope) configDoubt(pause view.Pause, primary Instance) string {
+	if pause.ConfigDoubt != "" {
+		return pause.ConfigDoubt
+	}
+	mayHaveLed := []Instance{primary}
 	if s.config().isStandbyCluster() { // any of them may have been promoted
-		mayHaveLed = all
+		mayHaveLed = s.Instances
 	}
 	wasUnread := func(i Instance) bool { return slices.Contains(pause.MayHaveNewerConfig, i.Host) }
-	if i, found := find(mayHaveLed, wasUnread); found && d.ConfigDoubt == "" {
-		d.ConfigDoubt = fmt.Sprintf("it is that of another instance, because the copy of %s could not be read", i)
+	if i, found := find(mayHaveLed, wasUnread); found {
+		return fmt.Sprintf("it is that of another instance, because the copy of %s could not be read", i)
 	}
-	return d
+	return ""
 }
 
 // isFitDespiteWaiver reports whether an instance that is given up still leads if it has the most WAL:
@@ -85,33 +109,46 @@ func (i Instance) isFitDespiteWaiver() bool {
 }
 
 func (s Scope) standingOf(i Instance, pause view.Pause, waived []string) standing {
-	isNamed := func(name string) bool { return name != "" && name == i.Name }
 	st := standing{
 		isGivenUp:     isWaived(waived, i.Host),
-		isLastPrimary: isNamed(pause.Primary),
-		isConfirmed:   isNamed(pause.Primary) && pause.Confirmed,
-		isElected:     isNamed(s.failoverCandidate()),
+		isLastPrimary: i.isNamed(pause.Primary),
+		isConfirmed:   i.isNamed(pause.Primary) && pause.Confirmed,
+		isElected:     i.isNamed(s.failoverCandidate()),
 		hasSource:     s.config().isStandbyCluster() && !i.IsPrimary(),
 		hasReturned:   slices.Contains(pause.Missing, i.Host),
-		ledInSnapshot: pause.Leader != nil && isNamed(pause.Leader.Name),
+		ledInSnapshot: pause.Leader != nil && i.isNamed(pause.Leader.Name),
 		diverged:      recordedDivergence(pause, i),
+		abandonedAt:   i.abandonedAt(pause),
 	}
-	ledInSnapshotsTimeline := st.ledInSnapshot && pause.Leader.WAL.Timeline == i.WAL.Timeline
-	st.hasLedItsTimeline = !st.hasSource && (st.isLastPrimary || ledInSnapshotsTimeline)
+	if !st.hasSource {
+		ledInSnapshotsTimeline := st.ledInSnapshot && pause.Leader.WAL.Timeline == i.WAL.Timeline
+		st.hasLedItsTimeline = st.isLastPrimary || ledInSnapshotsTimeline
+	}
 	if i.wroteItsWAL() {
 		st.ownSlots = slices.DeleteFunc(s.withoutTemporarySlots(i.Data.Slots), s.config().isPermanentSlot)
 	}
 	primary := pause.Writer[i.Host].WAL
 	st.wasAheadOfPrimary = primary.Timeline == i.WAL.Timeline && primary.End < i.WAL.End
+	return st
+}
+
+// isNamed is false for an empty name, which stands for nobody.
+func (i Instance) isNamed(name string) bool { return name != "" && name == i.Name }
+
+// abandonedAt returns where a failover in the snapshot has left the timeline of an instance, or zero.
+// Somebody may have gone back to that timeline since. Its later rows count again then.
+func (i Instance) abandonedAt(pause view.Pause) (at pgdata.LSN) {
+	if i.isNamed(pause.Primary) {
+		return 0
+	}
 	for _, f := range pause.Failovers {
 		isOnOldTimeline := f.SystemID == i.WAL.SystemID && f.Fork.From == i.WAL.Timeline
-		// Somebody may have gone back to the old timeline since. Its later rows count again then.
-		wasUsedSince := st.isLastPrimary || i.lastWrite().After(f.Time)
-		if isOnOldTimeline && !wasUsedSince {
-			st.abandonedAt = f.Fork.At
+		mayHaveWrittenSince := f.Time.IsZero() || i.lastWrite().After(f.Time)
+		if isOnOldTimeline && !mayHaveWrittenSince {
+			at = f.Fork.At
 		}
 	}
-	return st
+	return at
 }
 
 // snapshotInstance returns the position in the snapshot as one more instance, if it has one. The
@@ -125,20 +162,28 @@ func (s Scope) snapshotInstance(pause view.Pause, waived []string) []Instance {
 	if had, found := s.named(i.Name); found && isWaived(waived, had.Host) {
 		i.Host = had.Host
 	}
-	i.standing = standing{isSnapshot: true, isGivenUp: isWaived(waived, i.Host), hasSource: s.config().isStandbyCluster()}
+	i.standing = standing{
+		isSnapshot: true,
+		isGivenUp:  isWaived(waived, i.Host),
+		hasSource:  s.config().isStandbyCluster(),
+	}
 	return []Instance{i}
 }
 
 // hindranceOf says what keeps an instance from leading whatever its WAL is, or returns "".
 func (s Scope) hindranceOf(i Instance) hindrance {
+	isStandbyCluster := s.config().isStandbyCluster()
+	needsPromotion := !isStandbyCluster && !i.IsPrimary()
 	switch {
+	case i.hasData() && i.Unread != nil:
+		return patroniFileIsUnusable
 	case i.isDisabled:
 		return patroniIsDisabled
-	case i.Config.Unit == "" && !i.PatroniRuns && !i.Answers():
+	case i.patroniIsOff() && i.Config.Unit == "":
 		return patroniHasNoUnit
-	case s.config().isStandbyCluster() && i.IsPrimary():
+	case isStandbyCluster && i.IsPrimary():
 		return primaryInStandbyCluster
-	case !s.config().isStandbyCluster() && !i.IsPrimary() && !i.mayBePromoted():
+	case needsPromotion && !i.mayBePromoted():
 		return tagsForbidPromotion
 	}
 	return ""

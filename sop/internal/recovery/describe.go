@@ -89,12 +89,19 @@ func (p Paused) choiceText() string {
 // to run, the last line says how to go on without that instance.
 func (p Paused) Describe() []string {
 	lines := p.DescribeChoice()
-	configWaiver := safeguard.OnHost(safeguard.PostgresConfig, p.Name())
-	isConfigWaived := slices.Contains(p.waived, configWaiver) || slices.Contains(p.waived, safeguard.PostgresConfig)
-	isConfigSettled := p.ConfigDoubt == "" || isConfigWaived
-	if p.IsChosen(p.Primary) && isConfigSettled && !p.Primary.Runs() && p.hasAlternative() {
+	if p.waitsOnlyForPrimary() && p.hasAlternative() {
 		lines = append(lines, fmt.Sprintf("if %s cannot be started, copy its data directory, and give it up with %s",
 			p.Primary, waiverFor(p.Primary.Host)))
 	}
 	return lines
+}
+
+func (p Paused) waitsOnlyForPrimary() bool {
+	return p.IsChosen(p.Primary) && p.isConfigSettled() && !p.Primary.Runs()
+}
+
+func (p Paused) isConfigSettled() bool {
+	forScope := safeguard.OnHost(safeguard.PostgresConfig, p.Name())
+	isWaived := slices.Contains(p.waived, forScope) || slices.Contains(p.waived, safeguard.PostgresConfig)
+	return p.ConfigDoubt == "" || isWaived
 }

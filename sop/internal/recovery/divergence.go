@@ -14,14 +14,15 @@ import (
 // newlyDiverged returns the tails of the instances that differ from another, and are not recorded yet.
 func newlyDiverged(all []Instance) (found []view.DivergedInstance) {
 	for _, i := range all {
+		others := filter(all, func(other Instance) bool { return !other.is(i) })
 		differs := func(other Instance) bool { return hasDivergedFrom(i, other) || hasDivergedFrom(other, i) }
 		isNew := i.standing.diverged.Tail.IsZero() && !i.tail.IsZero()
-		if !isNew || !slices.ContainsFunc(all, differs) {
+		if !isNew || !slices.ContainsFunc(others, differs) {
 			continue
 		}
 		seen := view.DivergedInstance{Host: i.Host, Name: i.Name, SystemID: i.WAL.SystemID, Tail: i.tail}
-		for _, other := range all {
-			if !other.is(i) && other.hasData() && whyWALNotContained(other, i) == isContained {
+		for _, other := range others {
+			if whyWALNotContained(other, i) == isContained {
 				seen.ContainedIn = append(seen.ContainedIn, other.Name)
 			}
 		}
@@ -34,9 +35,6 @@ func newlyDiverged(all []Instance) (found []view.DivergedInstance) {
 // writes other records at those positions. And it counts a former primary that is beyond proof, because
 // that looks like any replica once Patroni has given it an upstream.
 func hasDivergedFrom(i, other Instance) bool {
-	if i.is(other) || !other.hasData() || i.WAL.SystemID != other.WAL.SystemID {
-		return false
-	}
 	switch whyWALNotContained(other, i) {
 	case hasOtherRecords, isBeyondProof:
 		return true
@@ -70,7 +68,8 @@ func (i Instance) hasOverwrittenItsTail() bool {
 // recordedDivergence returns what the record of a pause has for an instance, or the zero value.
 func recordedDivergence(pause view.Pause, i Instance) view.DivergedInstance {
 	for _, seen := range pause.Diverged {
-		if seen.Host == i.Host && (seen.Name == i.Name || i.Name == "") {
+		mayHaveItsName := seen.Name == i.Name || i.Name == "" // that of a silent host is not known
+		if seen.Host == i.Host && mayHaveItsName {
 			return seen
 		}
 	}

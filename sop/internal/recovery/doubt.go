@@ -44,6 +44,7 @@ func unwaived(doubts []Doubt) []Doubt {
 type hindrance string
 
 const (
+	patroniFileIsUnusable   hindrance = "the configuration of its Patroni cannot be read"
 	patroniIsDisabled       hindrance = "its Patroni is disabled, and etcdrill does not start it"
 	patroniHasNoUnit        hindrance = "its Patroni is stopped, and has no unit that etcdrill could start"
 	tagsForbidPromotion     hindrance = "its tags forbid a promotion"
@@ -53,6 +54,8 @@ const (
 // remedy says how to remove the hindrance from an instance.
 func (h hindrance) remedy(i Instance) advice.Text {
 	switch h {
+	case patroniFileIsUnusable:
+		return advice.Say("repair " + i.Config.Path + " on " + i.Host)
 	case patroniIsDisabled:
 		start := advice.RunOnHost(i.Host, shell.Join("systemctl", "start", i.Config.Unit))
 		return advice.Say("start Patroni on "+i.Host).Add(": %s", start)
@@ -126,6 +129,8 @@ func (p Paused) describeDoubt(d Doubt) string {
 		return fmt.Sprintf("%s runs as a primary, but %s has WAL that it lacks", chosen, other)
 	case d.reason == takesWrites:
 		return fmt.Sprintf("%s runs as a primary, but %s has WAL that it lacks", other, chosen)
+	case other.WAL.Contains(chosen.WAL):
+		return fmt.Sprintf("%s has WAL that %s lacks", other, chosen)
 	}
 	return fmt.Sprintf("%s and %s have diverged: each has WAL that the other lacks", chosen, other)
 }

@@ -7,6 +7,8 @@ import (
 	"encoding/json"
 	"path"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/clients"
@@ -56,10 +58,25 @@ type Status struct {
 	SystemID       string   `json:"database_system_identifier"`
 	Started        string   `json:"postmaster_start_time"`
 	Senders        []Sender `json:"replication"`
-	Tags           struct {
-		NoFailover *bool `json:"nofailover"`
-		Priority   *int  `json:"failover_priority"`
-	} `json:"tags"`
+	Tags           tags     `json:"tags"`
+}
+
+// The tags of an instance have the types that its file gives them, so a value in quotes is a string.
+type tags struct {
+	NoFailover json.RawMessage `json:"nofailover"`
+	Priority   json.RawMessage `json:"failover_priority"`
+}
+
+// forbidPromotion reads the tags as Patroni does: nofailover wins, and any text in it counts as true.
+func (t tags) forbidPromotion() bool {
+	switch string(t.NoFailover) {
+	case "", "null":
+		priority, err := strconv.Atoi(strings.Trim(string(t.Priority), `"`))
+		return err == nil && priority <= 0
+	case "false", "0", `""`:
+		return false
+	}
+	return true
 }
 
 // A Sender is a connection over which another instance streams.
@@ -78,15 +95,15 @@ func ReadInstance(v view.View, h view.HostView, config clients.PatroniInstance) 
 		_ = json.Unmarshal(reply.Body, &i.Status) // a field of another type stays empty
 		i.Status.Member, i.report = member, view.ReplicaReportOf(v, h, config)
 	}
-	answersForAnother := config.Name != "" && i.Status.Name != "" && i.Status.Name != config.Name
-	if answersForAnother {
+	namesAreKnown := config.Name != "" && i.Status.Name != ""
+	if namesAreKnown && i.Status.Name != config.Name { // another instance answers at its address
 		i.Status, i.report = Status{}, view.ReplicaReport{}
 	}
 	i.Name = cmp.Or(i.Status.Name, config.Name)
 
 	i.mayUseOtherEtcd = !plan.InstanceMayUseCluster(v, h, config)
-	isOff := !i.PatroniRuns && !i.Answers()
-	i.isDisabled = isOff && slices.Contains([]string{"disabled", "masked"}, h.Facts.Units[config.Unit].Enabled)
+	staysOffAtBoot := slices.Contains([]string{"disabled", "masked"}, h.Facts.Units[config.Unit].Enabled)
+	i.isDisabled = i.patroniIsOff() && staysOffAtBoot
 
 	problem := config.Unreadable
 	if config.DataDir != "" {
@@ -119,7 +136,8 @@ func (i *Instance) readWAL(in pgdata.Inspection) {
 	i.WAL.SystemID = cmp.Or(i.Status.SystemID, i.WAL.SystemID)
 	// A replica has replayed more than its files show if an older copy of the primary has overwritten them.
 	isReportBetter := i.EndUnknown != nil || i.report.Log.Replayed > i.WAL.End
-	if i.Runs() && i.Status.Written != 0 && isReportBetter {
+	hasReport := i.Runs() && i.Status.Written != 0
+	if hasReport && isReportBetter {
 		i.useReportedWAL()
 	} else if i.EndUnknown == nil {
 		i.tail = i.checksums.Tail(i.WAL, in.TailOn(i.WAL.Timeline))
@@ -129,7 +147,8 @@ func (i *Instance) readWAL(in pgdata.Inspection) {
 func (i *Instance) useReportedWAL() {
 	reported := i.Data.WALOn(cmp.Or(i.Status.Timeline, i.Data.Timeline), pgdata.LSN(i.Status.Written))
 	reported.SystemID = i.WAL.SystemID
-	i.WAL, i.EndUnknown = reported, nil
+	i.WAL = reported
+	i.EndUnknown = nil
 	i.mayStillReplay = !i.IsPrimary() && !i.Streams()
 	// A replica replays a segment switch before it has received the padding that follows.
 	replayed := i.report.Log.Replayed
@@ -152,6 +171,9 @@ func (i Instance) String() string {
 // Answers reports whether its Patroni has answered.
 func (i Instance) Answers() bool { return i.Status.State != "" }
 
+// patroniIsOff is false for a Patroni that answers, even if its process was not found.
+func (i Instance) patroniIsOff() bool { return !i.PatroniRuns && !i.Answers() }
+
 // Runs reports whether Patroni reports PostgreSQL as running.
 func (i Instance) Runs() bool { return i.Status.Runs() }
 
@@ -162,21 +184,19 @@ func (i Instance) runsAsPrimary() bool { return i.isUp() && i.IsPrimary() }
 
 // IsStopped reports whether Patroni reports PostgreSQL as down, and is not starting or stopping it.
 func (i Instance) IsStopped() bool {
-	return !i.isUp() && slices.Contains([]string{"stopped", "crashed", "start failed", "restart failed"}, i.Status.State)
+	isReportedDown := slices.Contains([]string{"stopped", "crashed", "start failed", "restart failed"}, i.Status.State)
+	return isReportedDown && !i.isUp()
 }
 
 // Streams reports whether it receives WAL from another instance.
 func (i Instance) Streams() bool { return i.report.State == "streaming" }
 
-// mayBePromoted reads the tags as Patroni does.
+// mayBePromoted prefers the tags that Patroni has loaded to those in its file.
 func (i Instance) mayBePromoted() bool {
-	if !i.Answers() {
-		return !i.Config.NoFailover
+	if i.Answers() {
+		return !i.Status.Tags.forbidPromotion()
 	}
-	if tags := i.Status.Tags; tags.NoFailover != nil {
-		return !*tags.NoFailover
-	}
-	return i.Status.Tags.Priority == nil || *i.Status.Tags.Priority > 0
+	return !i.Config.NoFailover
 }
 
 // seesLeaderKey reports whether its Patroni can use some etcd now.
@@ -186,16 +206,24 @@ func (i Instance) seesLeaderKey() bool {
 
 func (i Instance) hasData() bool { return i.Runs() || i.Data.HasData }
 
+func (i Instance) hasReadableData() bool { return i.hasData() && i.Unread == nil }
+
 // IsRetired reports whether somebody has turned the instance off for good.
 func (i Instance) IsRetired() bool { return i.isDisabled && !i.isUp() }
 
 // isComparable reports whether all of its WAL is known.
-func (i Instance) isComparable() bool { return i.hasData() && i.Unread == nil && i.EndUnknown == nil }
+func (i Instance) isComparable() bool { return i.hasReadableData() && i.EndUnknown == nil }
 
+// is distinguishes the instances of one host, and an instance from its position in the snapshot.
 func (i Instance) is(other Instance) bool {
-	return i.Host == other.Host && i.Config.Path == other.Config.Path && i.Name == other.Name &&
-		i.standing.isSnapshot == other.standing.isSnapshot
+	if i.standing.isSnapshot != other.standing.isSnapshot {
+		return false
+	}
+	return i.isAt(other.Host, other.Config.Path) && i.Name == other.Name
 }
+
+// isAt reports whether the instance has this host and this configuration file.
+func (i Instance) isAt(host, file string) bool { return i.Host == host && i.Config.Path == file }
 
 // lastWrite returns the last time at which a primary is known to have worked on its WAL.
 func (i Instance) lastWrite() time.Time {
@@ -216,15 +244,18 @@ func (i Instance) IsPrimary() bool {
 // wroteItsWAL reports whether it is a primary, or its files show a demoted one: it has had no upstream
 // and no WAL since it shut down.
 func (i Instance) wroteItsWAL() bool {
-	return i.IsPrimary() || i.inspection.EndsWithShutdown(i.WAL.Timeline) && i.Data.Upstream == ""
+	looksDemoted := i.inspection.EndsWithShutdown(i.WAL.Timeline) && i.Data.Upstream == ""
+	return i.IsPrimary() || looksDemoted
 }
 
-// wasDemoted reports whether PostgreSQL has started as a replica since Patroni last reached etcd.
-// Without etcd, Patroni restarts it only to demote it.
+// wasDemoted reports whether a replica has started since Patroni last reached etcd. Without etcd,
+// Patroni restarts PostgreSQL only to demote it.
 func (i Instance) wasDemoted() bool {
+	if !i.Runs() || i.Streams() {
+		return false
+	}
 	started, _ := time.Parse("2006-01-02 15:04:05.999999Z07:00", i.Status.Started)
-	restarted := !i.Status.LastSeen.IsZero() && started.After(i.Status.LastSeen)
-	return i.Runs() && !i.IsPrimary() && !i.Streams() && restarted
+	return !i.Status.LastSeen.IsZero() && started.After(i.Status.LastSeen)
 }
 
 // feeds reports whether another instance streams from this one.
@@ -232,12 +263,14 @@ func (i Instance) feeds(other Instance) bool {
 	if other.hasData() && !other.Streams() { // the connection may be that of an instance with the same name
 		return false
 	}
-	return slices.ContainsFunc(i.Status.Senders, func(s Sender) bool {
-		if other.Name != "" {
-			return s.Name == other.Name && s.State == "streaming"
-		}
-		return s.Address == other.Host && s.State == "streaming"
-	})
+	return slices.ContainsFunc(i.Status.Senders, func(s Sender) bool { return s.State == "streaming" && s.leadsTo(other) })
+}
+
+func (s Sender) leadsTo(i Instance) bool {
+	if i.Name == "" {
+		return s.Address == i.Host
+	}
+	return s.Name == i.Name
 }
 
 // LacksSyncStandby reports whether commits on a primary wait, because strict synchronous mode has no standby.

@@ -90,16 +90,20 @@ func PausedScope(v view.View, prefix string) (Paused, bool) {
 // IsUnused reports whether nobody uses a scope: each instance is gone or retired, and either none had
 // run when the snapshot was taken, or all are given up. It stays paused in case one returns.
 func (p Paused) IsUnused() bool {
-	mayBeInUse := func(i Instance) bool {
-		isStoppedElsewhere := i.mayUseOtherEtcd && !i.PatroniRuns
-		return !errors.Is(i.Unread, errNotFound) && !i.isAbsent && !isStoppedElsewhere && !i.IsRetired()
-	}
-	if slices.ContainsFunc(p.Instances, mayBeInUse) {
+	if slices.ContainsFunc(p.Instances, Instance.mayBeInUse) {
 		return false
 	}
 	isKept := func(i Instance) bool { return !i.isAbsent && !isWaived(p.waived, i.Host) }
 	hasRunSinceSnapshot := p.pause.HadMembers || len(membersIn(p.keys)) > 0
 	return !hasRunSinceSnapshot || !slices.ContainsFunc(p.Instances, isKept)
+}
+
+func (i Instance) mayBeInUse() bool {
+	isGone := i.isAbsent || errors.Is(i.Unread, errNotFound)
+	if isGone || i.IsRetired() {
+		return false
+	}
+	return listsMember(i) || i.PatroniRuns
 }
 
 // IsStandbyCluster reports whether the scope follows another cluster, and so has no primary.
@@ -110,7 +114,7 @@ func (p Paused) Leader() string { return p.keys["leader"] }
 
 // IsChosen reports whether an instance is the Primary, and nothing speaks against that.
 func (p Paused) IsChosen(i Instance) bool {
-	return p.Primary.Host == i.Host && p.Primary.Config.Path == i.Config.Path && len(unwaived(p.Doubts)) == 0
+	return p.Primary.isAt(i.Host, i.Config.Path) && len(unwaived(p.Doubts)) == 0
 }
 
 // MustStartPrimary reports whether PostgreSQL of the Primary has yet to be started. In a standby
@@ -174,17 +178,23 @@ func (p Paused) CheckSteady(v view.View) error {
 		return fmt.Errorf("%s streams from a server that cannot be read, which may be a running primary", p.Primary)
 	}
 	for _, i := range filter(p.Instances, func(i Instance) bool { return i.mayStillReplay }) {
-		now := view.HostOrZero(v, i.Host)
-		var before view.HostView
-		if v.Before != nil {
-			before = view.HostOrZero(*v.Before, i.Host)
-		}
-		isOldEnough := before.Reachable() && now.Taken.Sub(before.Taken) >= steadyTime
-		if !isOldEnough || ReadInstance(v, before, i.Config).WAL.End != i.WAL.End {
+		if !i.hasSteadyPosition(v) {
 			return fmt.Errorf("checking that the WAL position of %s has stopped moving", i)
 		}
 	}
 	return nil
+}
+
+// hasSteadyPosition reports whether an observation from at least steadyTime earlier has the same position.
+func (i Instance) hasSteadyPosition(v view.View) bool {
+	if v.Before == nil {
+		return false
+	}
+	before := view.HostOrZero(*v.Before, i.Host)
+	if view.HostOrZero(v, i.Host).Taken.Sub(before.Taken) < steadyTime {
+		return false
+	}
+	return ReadInstance(v, before, i.Config).WAL.End == i.WAL.End
 }
 
 // ElectionEdits returns the changes with which the Primary takes the leader key while the scope stays
@@ -220,17 +230,19 @@ func (p Paused) CheckLeads() error {
 	}
 	var sync struct{ Leader string }
 	_ = json.Unmarshal([]byte(p.keys["sync"]), &sync) // it exists only in synchronous mode
-	status := p.Primary.Status
 	switch {
 	case !p.Primary.Runs() || !p.Primary.IsPrimary():
 		return fmt.Errorf("%s does not run as the primary yet", p.Primary)
-	case p.Leader() != p.Primary.Name || !status.Paused || status.Unlocked || status.Failsafe:
+	case p.Leader() != p.Primary.Name || !p.Primary.seesKeysOfPause():
 		return fmt.Errorf("%s does not hold the leader key yet", p.Primary)
 	case p.config().isSynchronous() && sync.Leader != p.Primary.Name:
 		return fmt.Errorf("%s has not written the key sync yet", p.Primary)
 	}
 	return nil
 }
+
+// seesKeysOfPause reports whether its Patroni has read the pause and a leader key in the new cluster.
+func (i Instance) seesKeysOfPause() bool { return i.Status.Paused && i.seesLeaderKey() }
 
 // ResumedConfig returns the configuration without the pause. It also keeps Patroni from dropping
 // the slots on disk that the configuration does not name, and returns those. The slots of a replica count
@@ -265,13 +277,19 @@ func (s Scope) isRetainedSlot(slot string) bool {
 // compares only timelines and positions. Such a replica looks healthy, and lacks the new rows.
 func (p Paused) Unfit() (all []Instance) {
 	for _, d := range p.Doubts {
-		hasDiverged := d.reason != hasOtherSlots && d.reason != cannotBeCompared
-		isOnLaterTimeline := d.WAL.SystemID == p.Primary.WAL.SystemID && d.WAL.Timeline >= p.Primary.WAL.Timeline
-		if d.standing.isGivenUp && !d.standing.isSnapshot && hasDiverged && isOnLaterTimeline {
+		if d.standing.isGivenUp && d.mayPassAsReplicaOf(p.Primary) {
 			all = append(all, d.Instance)
 		}
 	}
 	return all
+}
+
+func (d Doubt) mayPassAsReplicaOf(primary Instance) bool {
+	hasDiverged := d.reason != hasOtherSlots && d.reason != cannotBeCompared
+	if d.standing.isSnapshot || !hasDiverged {
+		return false
+	}
+	return d.WAL.SystemID == primary.WAL.SystemID && d.WAL.Timeline >= primary.WAL.Timeline
 }
 
 // Obstacle returns the first safeguard's refusal that keeps the scope paused, or nil if there is none.

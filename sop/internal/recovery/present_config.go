@@ -36,7 +36,8 @@ func (s Scope) compareCopies(v view.View, copies []Instance, snapshotTaken time.
 	config, source := parseConfig(newest.Data.Config), "that of "+newest.String()
 	earlier := s.unfinishedPause(v, config)
 	doubts := view.Pause{ConfigDoubt: earlier.ConfigDoubt, MayHaveNewerConfig: slices.Clone(earlier.MayHaveNewerConfig)}
-	if s.config() != nil && snapshotTaken.After(newest.configSaved) && !s.config().sameSettings(config) {
+	snapshotIsNewer := s.config() != nil && snapshotTaken.After(newest.configSaved)
+	if snapshotIsNewer && !s.config().sameSettings(config) {
 		config, source = s.config(), "the one in the snapshot"
 	}
 	differences := func(i Instance) []string { return config.differences(parseConfig(i.Data.Config)) }
@@ -67,9 +68,12 @@ func (s Scope) hasOutdatedConfig(i Instance, present dynamicConfig, snapshotTake
 		if !hasItsWAL || !parseConfig(other.Data.Config).sameSettings(present) {
 			return false
 		}
+		if isConfirmed {
+			return true
+		}
 		hasGoneOn := other.runsAsPrimary() || !i.WAL.Contains(other.WAL)
 		hasSavedLater := other.Data.ConfigIsOwn && other.configSaved.After(i.configSaved)
-		return isConfirmed || hasGoneOn && hasSavedLater
+		return hasGoneOn && hasSavedLater
 	}
 	return !i.Answers() && slices.ContainsFunc(s.Instances, supersedes)
 }

@@ -104,7 +104,7 @@ func (p Paused) checkHasCandidate() error {
 	}
 	ifUnused := advice.Say(". If it does not use this etcd any more, delete its keys: %s",
 		advice.Etcdctl("del", "--prefix", p.Prefix))
-	hindered := filter(p.Instances, func(i Instance) bool { return i.hasData() && i.Unread == nil })
+	hindered := filter(p.Instances, Instance.hasReadableData)
 	if len(hindered) > 0 {
 		i := slices.MaxFunc(hindered, comparePreference)
 		return plan.RefusalSpec{

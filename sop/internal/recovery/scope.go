@@ -56,7 +56,7 @@ func (s Scope) Cluster(v view.View) string {
 
 // Instance returns the instance with this host and configuration file.
 func (s Scope) Instance(host, file string) (Instance, bool) {
-	return find(s.Instances, func(i Instance) bool { return i.Host == host && i.Config.Path == file })
+	return find(s.Instances, func(i Instance) bool { return i.isAt(host, file) })
 }
 
 func (s Scope) named(name string) (Instance, bool) {
@@ -95,34 +95,48 @@ type site struct {
 func readSite(v view.View) site {
 	s := site{view: v, byPrefix: map[string][]Instance{}}
 	for _, h := range v.Hosts {
-		if !h.Reachable() && mayHavePatroni(v, h.Name) {
+		if h.Reachable() {
+			s.addInstancesOn(h)
+		} else if mayHavePatroni(v, h.Name) {
 			s.unplaced = append(s.unplaced, Instance{Host: h.Name, Unread: errSilent})
-		}
-		if !h.Reachable() {
-			continue
-		}
-		var found []Instance
-		for _, config := range view.PatroniInstances(h) {
-			i := ReadInstance(v, h, config)
-			if isIncomplete := config.DataDir == "" && config.Unreadable == nil && !i.Answers(); !isIncomplete {
-				found = append(found, i)
-			}
-		}
-		if _, listed := v.Wanted.PostgresOn(h.Name); listed && len(found) == 0 {
-			s.absent = append(s.absent, Instance{Host: h.Name, isAbsent: true})
-		}
-		for _, i := range found {
-			switch config := i.Config; {
-			case config.Store != "" && !config.UsesEtcd():
-			case config.Prefix != "":
-				s.byPrefix[config.Prefix] = append(s.byPrefix[config.Prefix], i)
-			case i.PatroniRuns || i.Unread != nil || i.hasData():
-				i.Unread = cmp.Or(i.Unread, config.Unreadable)
-				s.unplaced = append(s.unplaced, i)
-			}
 		}
 	}
 	return s
+}
+
+func (s *site) addInstancesOn(h view.HostView) {
+	hasInstance := false
+	for _, config := range view.PatroniInstances(h) {
+		if i := ReadInstance(s.view, h, config); !i.isOnlyAFile() {
+			hasInstance = true
+			s.add(i)
+		}
+	}
+	if _, listed := s.view.Wanted.PostgresOn(h.Name); listed && !hasInstance {
+		s.absent = append(s.absent, Instance{Host: h.Name, isAbsent: true})
+	}
+}
+
+// isOnlyAFile is true for a valid configuration without a data directory, for which no Patroni answers.
+func (i Instance) isOnlyAFile() bool {
+	hasNoDataDir := i.Config.DataDir == "" && i.Config.Unreadable == nil
+	return hasNoDataDir && !i.Answers()
+}
+
+func (s *site) add(i Instance) {
+	usesOtherStore := i.Config.Store != "" && !i.Config.UsesEtcd()
+	if usesOtherStore {
+		return
+	}
+	if prefix := i.Config.Prefix; prefix != "" {
+		s.byPrefix[prefix] = append(s.byPrefix[prefix], i)
+		return
+	}
+	mayHaveData := i.hasData() || i.Unread != nil
+	if mayHaveData || i.PatroniRuns {
+		i.Unread = cmp.Or(i.Unread, i.Config.Unreadable)
+		s.unplaced = append(s.unplaced, i)
+	}
 }
 
 // mayHavePatroni reports whether there is a sign of Patroni for a host that cannot be asked. Without
@@ -133,9 +147,12 @@ func mayHavePatroni(v view.View, name string) bool {
 	}
 	_, isMember := v.Wanted.Host(name)
 	isFormerHost := slices.ContainsFunc(view.FormerHosts(v), func(c view.ClientHost) bool { return c.Name == name })
+	if !isMember && !isFormerHost {
+		return false
+	}
 	for _, other := range v.Wanted.Hosts {
 		hasPatroni := len(view.PatroniInstances(view.HostOrZero(v, other.Name))) > 0
-		if (isMember || isFormerHost) && hasPatroni && !view.IsPigstyPostgres(v, other.Name) {
+		if hasPatroni && !view.IsPigstyPostgres(v, other.Name) {
 			return true
 		}
 	}
@@ -146,9 +163,7 @@ func mayHavePatroni(v view.View, name string) bool {
 func (s site) scopes(snapshot view.Saved) (all []Scope) {
 	keys := keysByScope(view.PatroniKeys(snapshot))
 	for prefix, instances := range s.byPrefix {
-		// Endpoints may be aliases, so only a Patroni that works without this cluster is known to use another.
-		usesOtherEtcd := !slices.ContainsFunc(instances, listsMember) && slices.ContainsFunc(instances, Instance.seesLeaderKey)
-		if keys[prefix] == nil && !usesOtherEtcd {
+		if keys[prefix] == nil && !useOtherEtcd(instances) {
 			keys[prefix] = map[string]string{}
 		}
 	}
@@ -160,13 +175,23 @@ func (s site) scopes(snapshot view.Saved) (all []Scope) {
 
 func listsMember(i Instance) bool { return !i.mayUseOtherEtcd }
 
+// useOtherEtcd needs a Patroni that works without this cluster, because endpoints may be aliases.
+func useOtherEtcd(instances []Instance) bool {
+	return !slices.ContainsFunc(instances, listsMember) && slices.ContainsFunc(instances, Instance.seesLeaderKey)
+}
+
+// worksWithOtherEtcd reports whether an instance sees a leader key that is not that of a paused scope here.
+func (i Instance) worksWithOtherEtcd() bool {
+	return i.mayUseOtherEtcd && i.seesLeaderKey() && !i.Status.Paused
+}
+
 // scope accounts for every instance of one scope. named has the addresses of those that keys name,
 // and remembered the hosts that the scope had when it was paused.
 func (s site) scope(prefix string, keys, named map[string]string, remembered []string) Scope {
 	scope := Scope{Prefix: prefix, keys: keys, Instances: slices.Clone(s.byPrefix[prefix])}
 	if slices.ContainsFunc(scope.Instances, listsMember) {
 		isInNamesake := func(i Instance) bool { // a scope of the same name in another etcd
-			return i.mayUseOtherEtcd && i.seesLeaderKey() && !i.Status.Paused && named[i.Name] == ""
+			return i.worksWithOtherEtcd() && named[i.Name] == ""
 		}
 		scope.Instances = slices.DeleteFunc(scope.Instances, isInNamesake)
 	}
@@ -280,7 +305,8 @@ var (
 func (s site) hostAt(address string) string {
 	for _, h := range s.view.Hosts {
 		spec := s.view.Spec(h.Name)
-		if address != "" && (spec.IP == address || spec.Addr == address) {
+		hasAddress := spec.IP == address || spec.Addr == address
+		if address != "" && hasAddress {
 			return h.Name
 		}
 	}
@@ -328,7 +354,8 @@ func membersIn(keys map[string]string) map[string]string {
 			API string `json:"api_url"`
 		}
 		name, isMember := strings.CutPrefix(key, "members/")
-		if isMember && json.Unmarshal([]byte(value), &member) == nil && member.API != "" {
+		_ = json.Unmarshal([]byte(value), &member) // the value of another program has no api_url
+		if isMember && member.API != "" {
 			members[name] = addressIn(member.API)
 		}
 	}

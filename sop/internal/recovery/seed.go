@@ -58,7 +58,7 @@ func (s Scope) newPause(site site, snapshot view.Saved) (dynamicConfig, view.Pau
 	pause.Primary, pause.Confirmed = s.lastPrimary()
 	pause.Leader, pause.Failovers = s.leaderIn(snapshot), s.failovers()
 	for _, i := range s.Instances {
-		if i.Unread == nil && i.hasData() {
+		if i.hasReadableData() {
 			continue
 		}
 		pause.Missing = append(pause.Missing, i.Host)
@@ -115,13 +115,28 @@ func (s Scope) isPausedByUser(config dynamicConfig, pause view.Pause) bool {
 
 // lastPrimary returns the instance that was the primary when etcd was lost, if exactly one shows it.
 func (s Scope) lastPrimary() (name string, confirmed bool) {
-	candidates := filter(s.Instances, func(i Instance) bool { return i.Answers() && i.IsPrimary() || i.wasDemoted() })
+	candidates := filter(s.Instances, Instance.showsThatItLed)
 	if len(candidates) != 1 {
 		return "", false
 	}
-	i := candidates[0]
-	isUnopposed := i.Status.Failsafe || !i.Status.Unlocked && !i.Status.Paused
-	return i.Name, i.Runs() && i.IsPrimary() && isUnopposed
+	return candidates[0].Name, candidates[0].isUnopposedPrimary()
+}
+
+func (i Instance) showsThatItLed() bool {
+	if i.IsPrimary() {
+		return i.Answers()
+	}
+	return i.wasDemoted()
+}
+
+// isUnopposedPrimary reports whether it runs as a primary, and Patroni would have demoted it if there were
+// another one. A paused Patroni demotes nothing.
+func (i Instance) isUnopposedPrimary() bool {
+	if !i.Runs() || !i.IsPrimary() {
+		return false
+	}
+	holdsLeaderKey := !i.Status.Unlocked && !i.Status.Paused
+	return holdsLeaderKey || i.Status.Failsafe
 }
 
 // servingLeader returns the instance that leads now, if only one does or one is confirmed.
@@ -138,22 +153,33 @@ func (s Scope) servingLeader(pause view.Pause) (Instance, bool) {
 func (s Scope) leaderKey(config dynamicConfig, pause view.Pause, wasPaused bool) datadir.KeyEdit {
 	key := datadir.KeyEdit{Key: s.Prefix + "leader"}
 	leader, serves := s.servingLeader(pause)
-	// Even a paused Patroni rewinds a running replica to follow the holder of the key.
-	wouldBeRewound := func(i Instance) bool {
-		isRunningReplica := i.isUp() && !i.IsPrimary() && i.WAL.SystemID == leader.WAL.SystemID
-		return isRunningReplica && i.WAL.Timeline != leader.WAL.Timeline && whyNotContained(leader, i) == hasOtherWAL
-	}
-	mayKeepKey := serves && !slices.ContainsFunc(s.Instances, wouldBeRewound)
-	fitsConfig := leader.IsPrimary() != config.isStandbyCluster()
+	mayKeepKey := serves && !slices.ContainsFunc(s.Instances, leader.wouldRewind)
+	needsFreeKey := wasPaused || s.mayBeLedOutOfSight()
 	switch {
-	case !mayKeepKey && !wasPaused && !s.mayBeLedOutOfSight():
-		key.Value = placeholder // any primary that runs, or that somebody starts, would take a free key
-	case !mayKeepKey, !fitsConfig, !leader.IsPrimary() && pause.ConfigDoubt != "":
-		key.Delete = true // a paused standby leader keeps its key, and is rewound to follow its source
-	default:
+	case mayKeepKey && leader.isKnownToFit(config, pause):
 		key.Value, key.TTL = leader.Name, config.leaderTTL()
+	case mayKeepKey, needsFreeKey:
+		key.Delete = true
+	default:
+		key.Value = placeholder // any primary that runs, or that somebody starts, would take a free key
 	}
 	return key
+}
+
+// wouldRewind reports whether other would lose WAL if this instance had the leader key. Even a paused
+// Patroni rewinds a running replica to follow the holder of the key.
+func (i Instance) wouldRewind(other Instance) bool {
+	isOnOtherTimeline := other.WAL.SystemID == i.WAL.SystemID && other.WAL.Timeline != i.WAL.Timeline
+	return other.isUp() && isOnOtherTimeline && whyNotContained(i, other) == hasOtherWAL
+}
+
+// isKnownToFit reports whether a leader has the role that the configuration asks for. A paused standby
+// leader keeps its key, and is rewound to follow its source, so that source must not be in doubt.
+func (i Instance) isKnownToFit(config dynamicConfig, pause view.Pause) bool {
+	if i.IsPrimary() {
+		return !config.isStandbyCluster()
+	}
+	return config.isStandbyCluster() && pause.ConfigDoubt == ""
 }
 
 // mayBeLedOutOfSight reports whether an instance that cannot be read may be serving as the leader.
@@ -182,41 +208,63 @@ func (s Scope) statusKey() datadir.KeyEdit {
 // set: before the first cluster, they have nothing to lose.
 func Unpausable(v view.View, snapshot view.Saved, wasInUse bool) error {
 	var refusals plan.RefusalList
-	refuse := func(i Instance, found string) {
-		refusals = append(refusals, &plan.Refusal{Host: i.Host, Found: found})
-	}
 	site := readSite(v)
 	placed := map[string]bool{}
 	for _, s := range site.scopes(snapshot) {
-		hasConfig := s.config() != nil || slices.ContainsFunc(s.Instances, func(i Instance) bool {
-			return parseConfig(i.Data.Config) != nil || i.wasNotRead(v)
-		})
+		mayLoseConfig := !s.hasKnownConfig(v) && s.mayHaveRun(wasInUse)
 		for _, i := range s.Instances {
 			placed[i.Host] = true
-			switch {
-			case plan.IsHiddenError(i.Unread):
+			if plan.IsHiddenError(i.Unread) {
 				return i.Unread
-			case i.Config.Store == "etcd" && i.Data.Config != nil && !i.mayUseOtherEtcd:
-				refuse(i, fmt.Sprintf("%s uses the v2 API, so it cannot be paused in advance", i))
-			case hasConfig, !wasInUse && !s.exists():
-			case i.hasData():
-				refuse(i, fmt.Sprintf("the configuration of %s is unknown: %s has no %s", s.Name(), i, pgdata.ConfigFile))
-			case i.Unread != nil:
-				refuse(i, fmt.Sprintf("the configuration of %s is unknown. %s", s.Name(), i.Describe()))
+			}
+			if found := s.whyUnpausable(i, mayLoseConfig); found != "" {
+				refusals = append(refusals, &plan.Refusal{Host: i.Host, Found: found})
 			}
 		}
 	}
+	if !wasInUse {
+		return refusals.OrElse(nil)
+	}
 	for _, i := range site.unplaced {
-		switch {
-		case placed[i.Host] || !wasInUse:
-		case snapshot.SHA256 != "" && !view.IsPigstyPostgres(v, i.Host): // no source names a scope for it
-		case plan.IsHiddenError(i.Unread):
-			return i.Unread
-		default:
-			refuse(i, "a Patroni cannot be paused, because its keys are not known. "+i.Describe())
+		hasNoScope := snapshot.SHA256 != "" && !view.IsPigstyPostgres(v, i.Host) // no source names one for it
+		if placed[i.Host] || hasNoScope {
+			continue
 		}
+		if plan.IsHiddenError(i.Unread) {
+			return i.Unread
+		}
+		found := "a Patroni cannot be paused, because its keys are not known. " + i.Describe()
+		refusals = append(refusals, &plan.Refusal{Host: i.Host, Found: found})
 	}
 	return refusals.OrElse(nil)
+}
+
+// hasKnownConfig also counts a copy of the dynamic configuration that this observation has left out.
+func (s Scope) hasKnownConfig(v view.View) bool {
+	hasCopy := func(i Instance) bool { return parseConfig(i.Data.Config) != nil || i.wasNotRead(v) }
+	return s.config() != nil || slices.ContainsFunc(s.Instances, hasCopy)
+}
+
+func (s Scope) mayHaveRun(etcdWasInUse bool) bool { return etcdWasInUse || s.exists() }
+
+// whyUnpausable says what keeps a recovery from pausing an instance safely, or returns "".
+func (s Scope) whyUnpausable(i Instance, mayLoseConfig bool) string {
+	switch {
+	case i.hasUsedV2API():
+		return fmt.Sprintf("%s uses the v2 API, so it cannot be paused in advance", i)
+	case !mayLoseConfig:
+		return ""
+	case i.hasData():
+		return fmt.Sprintf("the configuration of %s is unknown: %s has no %s", s.Name(), i, pgdata.ConfigFile)
+	case i.Unread != nil:
+		return fmt.Sprintf("the configuration of %s is unknown. %s", s.Name(), i.Describe())
+	}
+	return ""
+}
+
+// hasUsedV2API reports whether a Patroni has run with the v2 API of this etcd.
+func (i Instance) hasUsedV2API() bool {
+	return i.Config.Store == "etcd" && i.Data.Config != nil && listsMember(i)
 }
 
 // HasLogins reports whether a Patroni logs in to etcd.

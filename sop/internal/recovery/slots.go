@@ -54,7 +54,7 @@ func slotName(member string) string {
 		switch {
 		case c == '-' || c == '.':
 			name.WriteByte('_')
-		case c == '_' || 'a' <= c && c <= 'z' || '0' <= c && c <= '9':
+		case strings.ContainsRune("abcdefghijklmnopqrstuvwxyz0123456789_", c):
 			name.WriteRune(c)
 		default:
 			fmt.Fprintf(&name, "u%04d", c)

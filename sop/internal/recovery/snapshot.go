@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"encoding/json"
+	"errors"
 
 	"github.com/etcdrill/etcdrill/sop/internal/pgdata"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -35,7 +36,10 @@ func (s Scope) failovers() (all []view.Failover) {
 	}
 	for _, entry := range entries {
 		f := view.Failover{SystemID: s.keys["initialize"]}
-		if len(entry) < 2 || json.Unmarshal(entry[0], &f.Fork.From) != nil || json.Unmarshal(entry[1], &f.Fork.At) != nil {
+		if len(entry) < 2 {
+			continue
+		}
+		if errors.Join(json.Unmarshal(entry[0], &f.Fork.From), json.Unmarshal(entry[1], &f.Fork.At)) != nil {
 			continue
 		}
 		if len(entry) > 3 {
