@@ -101,17 +101,36 @@ func instanceRow(v view.View, h view.HostView, i clients.PatroniInstance, otherC
 	r.Status, r.Answer = restCell(v, h, i)
 	r.Name = cmp.Or(r.Status.Name, i.Name)
 
-	pid, unit := i.MainPID(h.Facts), h.Facts.Units[i.Unit]
-	if pid != 0 || r.Answer.IsPresent() {
+	if i.MainPID(h.Facts) != 0 || r.Answer.IsPresent() {
 		r.Process = present("running")
-		// Patroni cannot run without a REST API, so a process with such a file is another program.
-		isPatroni := r.Answer.IsPresent() || !r.File.IsPresent() || i.REST.Listen != ""
-		r.isSettled = isPatroni && unit.Active != "deactivating" && h.Facts.Clock.Sub(unit.Since) > startTime
+		r.isSettled = !r.isOtherProgram() && hasSettled(h, i)
 	}
-	isNewer := func(file string) bool { return !unit.Since.IsZero() && h.Facts.Files[file].Changed.After(unit.Since) }
-	listsOthers := !r.Store.WasRead() && r.File.IsPresent() && listsRemoteMembers(i)
-	r.wasEdited = listsOthers && slices.ContainsFunc(i.Files(h.Facts), isNewer)
+	r.wasEdited = r.listsUnknownMembers() && hasNewerFile(h, i)
 	return r
+}
+
+// isOtherProgram is true for a process whose valid file has no REST API. Patroni cannot run without one.
+func (r Instance) isOtherProgram() bool {
+	hasNoAPI := r.File.IsPresent() && r.Config.REST.Listen == ""
+	return hasNoAPI && !r.Answer.IsPresent()
+}
+
+// hasSettled reports whether a process has had the time to start, and is not being stopped.
+func hasSettled(h view.HostView, i clients.PatroniInstance) bool {
+	unit := h.Facts.Units[i.Unit]
+	return unit.Active != "deactivating" && h.Facts.Clock.Sub(unit.Since) > startTime
+}
+
+// listsUnknownMembers reports whether its file lists members that belong to no known etcd.
+func (r Instance) listsUnknownMembers() bool {
+	return r.File.IsPresent() && !r.Store.WasRead() && listsRemoteMembers(r.Config)
+}
+
+// hasNewerFile reports whether a file of an instance has changed since its unit has started it.
+func hasNewerFile(h view.HostView, i clients.PatroniInstance) bool {
+	started := h.Facts.Units[i.Unit].Since
+	isNewer := func(file string) bool { return h.Facts.Files[file].Changed.After(started) }
+	return !started.IsZero() && slices.ContainsFunc(i.Files(h.Facts), isNewer)
 }
 
 func fileCell(h view.HostView, i clients.PatroniInstance) Cell {
@@ -153,7 +172,8 @@ func NamesCluster(v view.View, on string, endpoints []string) bool {
 	leadsToMember := func(endpoint string) bool {
 		return slices.ContainsFunc(v.Wanted.Hosts, func(h inventory.Host) bool {
 			isLocal := h.Name == on && view.IsHostLocal(endpoint)
-			return view.EndpointPort(endpoint) == h.ClientPort && (isLocal || isAddressOf(v, h.Name, endpoint))
+			leadsToHost := isLocal || isAddressOf(v, h.Name, endpoint)
+			return leadsToHost && view.EndpointPort(endpoint) == h.ClientPort
 		})
 	}
 	return config.MeetsCluster(endpoints, plan.KnownURLs(v, on)) || slices.ContainsFunc(endpoints, leadsToMember)
@@ -161,10 +181,13 @@ func NamesCluster(v view.View, on string, endpoints []string) bool {
 
 // isAddressOf reports whether a URL or a host:port has a name or an address of a host, other than loopback.
 func isAddressOf(v view.View, host, url string) bool {
+	if view.IsHostLocal(url) {
+		return false
+	}
 	facts, name := view.HostOrZero(v, host).Facts, view.HostOfURL(url)
 	own := append([]string{host, v.Spec(host).Addr, facts.System.Hostname}, facts.Addrs...)
 	isOwn := func(address string) bool { return slices.Contains(own, address) }
-	return !view.IsHostLocal(url) && (isOwn(name) || slices.ContainsFunc(view.ExtrasOf(&v).ResolvedAddresses[name], isOwn))
+	return isOwn(name) || slices.ContainsFunc(view.ExtrasOf(&v).ResolvedAddresses[name], isOwn)
 }
 
 // restCell is absent only if nothing listens at an address that is known to be the instance's.
@@ -175,7 +198,8 @@ func restCell(v view.View, h view.HostView, i clients.PatroniInstance) (patroni.
 	}
 	problem := strings.ToLower(h.Facts.HTTP[view.InstanceURL(v, h, i, "patroni")].Problem)
 	isRefused := textfmt.ContainsAny(problem, "refused", "couldn't connect", "could not connect")
-	knowsPort := i.REST.Listen != "" || (view.IsPigstyPostgres(v, h.Name) && i.Client == view.PatroniClient(h))
+	inventoryHasPort := view.IsPigstyPostgres(v, h.Name) && i.Client == view.PatroniClient(h)
+	knowsPort := i.REST.Listen != "" || inventoryHasPort
 	if isRefused && knowsPort {
 		return status, absent("nothing listens at " + view.InstanceURL(v, h, i, ""))
 	}

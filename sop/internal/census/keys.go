@@ -14,7 +14,8 @@ func withKeys(v view.View, rows []Instance) []Instance {
 	keys := view.ExtrasOf(&v).MemberKeys
 	left := maps.Clone(keys.URLs)
 	for n, r := range rows {
-		if rows[n].Key = keyCell(v, r, rows); rows[n].Key.IsPresent() {
+		rows[n].Key = keyCell(v, r, rows)
+		if rows[n].Key.IsPresent() {
 			delete(left, r.keyName())
 		}
 	}
@@ -40,7 +41,8 @@ func keyCell(v view.View, r Instance, rows []Instance) Cell {
 	url, exists := keys.URLs[key]
 	isWriter := func(o Instance) bool {
 		isAdvertised := strings.HasPrefix(view.WithoutScheme(url), o.Config.REST.Connect+"/")
-		return o.keyName() == key && (isAdvertised || isAddressOf(v, o.Host, url))
+		hasItsAddress := isAdvertised || isAddressOf(v, o.Host, url)
+		return o.keyName() == key && hasItsAddress
 	}
 	switch {
 	case r.Config.Prefix == "" || r.Name == "":

@@ -82,7 +82,7 @@ func MemberOf(v view.View, s view.MemberState) Member {
 // IsConsistent reports whether the member was seen to serve, and no source contradicts that.
 func (r Member) IsConsistent() bool {
 	serves := r.Entry.IsPresent() && r.Answer.IsPresent()
-	return r.InInventory && serves && !r.Process.IsAbsent() && !r.Directory.IsAbsent()
+	return r.InInventory && serves && !r.Directory.IsAbsent() // a member that answers has a process
 }
 
 // String shows the cells.
@@ -157,21 +157,34 @@ func describeIdentity(who view.Identity) string {
 // NeverStarted reports whether a host was read, and neither the member list, its data nor its log shows
 // that its member has served. Without a member list that is no proof: the data may have been deleted.
 func NeverStarted(v view.View, s view.MemberState) bool {
-	if !s.Reachable || len(s.Member.ClientURLs) > 0 || (v.Linear && !s.Listed) {
+	isNoMember := v.Linear && !s.Listed
+	if !s.Reachable || isNoMember {
 		return false
 	}
-	facts := view.HostOrZero(v, s.Host).Facts
-	if !v.Exists() && view.HasServed(facts.Journals[view.UnitName(v, s.Host)]) {
-		return false
+	return !hasServed(v, s) && hasUnusedData(v, s)
+}
+
+// hasServed asks the member list. Without one, it asks the journal, which may be that of an earlier member.
+func hasServed(v view.View, s view.MemberState) bool {
+	if v.Exists() {
+		return len(s.Member.ClientURLs) > 0
 	}
+	return view.HasServed(view.HostOrZero(v, s.Host).Facts.Journals[view.UnitName(v, s.Host)])
+}
+
+// hasUnusedData reports whether a member has no data, or only what it writes before it finds a leader.
+func hasUnusedData(v view.View, s view.MemberState) bool {
 	c, hasCopy := view.CopyOn(v, s.Host)
+	hasNoWAL := s.Data == view.DataMissing
 	switch {
+	case !hasCopy:
+		return hasNoWAL
+	case !c.Empty:
+		return false
 	case s.Report.Answers():
-		return c.Empty && s.Report.Leader == 0
-	case hasCopy:
-		return c.Empty && (c.UnusedLog || s.Data == view.DataMissing)
+		return s.Report.Leader == 0
 	}
-	return s.Data == view.DataMissing
+	return c.UnusedLog || hasNoWAL
 }
 
 // SharingNames returns the rows whose name another row has too.

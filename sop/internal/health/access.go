@@ -27,25 +27,40 @@ func AdminHostLockedOut(v view.View) bool {
 	if v.Exists() {
 		return false
 	}
-	otherCA := EveryAttemptFails(v, view.FailedUnknownAuthority) != "" && !view.IsOwnCAInUse(v)
-	return view.FirstAuthRejection(v) != nil || CAExpired(v) || otherCA || ClientCertificateProblem(v) != "" || InventoryURLMismatch(v) != ""
+	lacksLogin := view.FirstAuthRejection(v) != nil
+	return lacksLogin || hasUnusableTLSFiles(v) || InventoryURLMismatch(v) != ""
+}
+
+// hasUnusableTLSFiles reports whether the admin host's CA or certificate keeps it from every member.
+func hasUnusableTLSFiles(v view.View) bool {
+	hasOtherCA := EveryAttemptFails(v, view.FailedUnknownAuthority) != "" && !view.IsOwnCAInUse(v)
+	return hasOtherCA || CAExpired(v) || ClientCertificateProblem(v) != ""
 }
 
 // ClientCertificateProblem says why the admin host's certificate keeps it from every member. It is
 // empty if the members' own state may be the cause.
 func ClientCertificateProblem(v view.View) string {
 	problem := EveryAttemptFails(v, view.FailedClientRejected, view.FailedNoClientCertificate)
-	if onLocalhost, _ := guard.OnlyOnLocalhost(v); problem == "" || onLocalhost != "" {
-		return ""
-	}
-	hasData := slices.ContainsFunc(view.MemberStates(v), func(s view.MemberState) bool { return s.Data != view.DataMissing })
-	lacksCA := slices.ContainsFunc(guard.ReachableHostNames(v), func(h string) bool { return view.TrustProblem(v, h) != nil })
-	lacksAccess := slices.ContainsFunc(guard.ReachableHostNames(v), func(h string) bool {
-		return view.RestartCheckOf(v, h).Fault == view.FaultAccess
-	})
-	needsRestart := len(view.MemberStatesWhere(v, func(s view.MemberState) bool { return view.HasUnloadedCA(v, s) })) > 0
-	if !hasData || lacksCA || lacksAccess || needsRestart {
+	if problem == "" || membersMayRejectAnyCertificate(v) {
 		return ""
 	}
 	return problem
+}
+
+func membersMayRejectAnyCertificate(v view.View) bool {
+	if onLocalhost, _ := guard.OnlyOnLocalhost(v); onLocalhost != "" {
+		return true
+	}
+	states := view.MemberStates(v)
+	mayHaveData := func(s view.MemberState) bool { return s.Data != view.DataMissing }
+	if !slices.ContainsFunc(states, mayHaveData) {
+		return true
+	}
+	return slices.ContainsFunc(states, func(s view.MemberState) bool { return cannotUseCA(v, s) })
+}
+
+// cannotUseCA reports whether a member lacks the cluster's CA, may not open its files, or has not loaded them.
+func cannotUseCA(v view.View, s view.MemberState) bool {
+	lacksAccess := view.RestartCheckOf(v, s.Host).Fault == view.FaultAccess
+	return view.TrustProblem(v, s.Host) != nil || lacksAccess || view.HasUnloadedCA(v, s)
 }

@@ -23,13 +23,14 @@ func Evidence(v view.View, s view.MemberState) (lines []string) {
 	if misplaced := MisplacedData(v, s); misplaced != "" && !s.Alive {
 		lines = append(lines, misplaced)
 	}
-	if s.Unit.Runs() && s.Crash.Kind == view.CrashNone && !s.Report.Answers() && !isBetweenKills(v, s) {
+	if runsSteadily(v, s) && !s.Report.Answers() {
 		lines = append(lines, FailedConnection{"the admin host", v.ClientURL(s.Host), s.Report.Problem}.String())
 	}
 	for _, c := range FailedPeerConnections(v, s.Host) {
 		lines = append(lines, c.String())
 	}
-	if isOutdated := s.FormerCrash.Line != ""; (IsTroubled(s) && !isOutdated) || MemberService(v, s).WhyNotStarted() != "" {
+	isStillTroubled := IsTroubled(s) && s.FormerCrash.Line == ""
+	if isStillTroubled || MemberService(v, s).WhyNotStarted() != "" {
 		lines = append(lines, MemberService(v, s).Evidence()...)
 	}
 	isQuoted := func(line string) bool { return strings.HasSuffix(line, s.Crash.Line) }
@@ -39,10 +40,18 @@ func Evidence(v view.View, s view.MemberState) (lines []string) {
 	return lines
 }
 
+// runsSteadily reports whether a member's unit runs, and is not between two crashes.
+func runsSteadily(v view.View, s view.MemberState) bool {
+	return s.Unit.Runs() && s.Crash.Kind == view.CrashNone && !isBetweenKills(v, s)
+}
+
 // IsTroubled reports whether a member has failed, or runs and does not answer or has no leader.
 func IsTroubled(s view.MemberState) bool {
-	wasStopped := !s.Unit.Runs() && s.Unit.Active != "failed"
-	return s.Reachable && !wasStopped && s.Report.Denied == "" && s.Report.Leader == 0
+	wasStopped := !s.Unit.Runs() && s.Unit.Active != "failed" // an unreachable host has no unit
+	if wasStopped {
+		return false
+	}
+	return s.Report.Denied == "" && s.Report.Leader == 0
 }
 
 // HasJustStarted reports whether a member's process is so young that it may be one of a crash loop.
@@ -88,12 +97,17 @@ func FailedConnections(v view.View, l view.PeerLink) (all []FailedConnection) {
 func FailedPeerConnections(v view.View, from string) (all []FailedConnection) {
 	for _, to := range view.MemberStates(v) {
 		problem, tried := view.PeerLink{from, to.Host}.DialResult(v, 0)
-		runs := to.Report.Answers() || to.Unit.Active == "active" || to.WaitsForQuorum()
-		if tried && problem != "" && runs && to.Host != from && !isBetweenKills(v, to) {
+		hasFailed := tried && problem != ""
+		if hasFailed && to.Host != from && shouldAcceptPeers(v, to) {
 			all = append(all, FailedConnection{from, v.PeerURL(to.Host), problem})
 		}
 	}
 	return all
+}
+
+func shouldAcceptPeers(v view.View, s view.MemberState) bool {
+	runs := s.Report.Answers() || s.Unit.Active == "active" || s.WaitsForQuorum()
+	return runs && !isBetweenKills(v, s)
 }
 
 // BlockedPeers returns the failed connections between a host and the voters that answer.
@@ -107,10 +121,11 @@ func BlockedPeers(v view.View, name string) (all []FailedConnection) {
 // SilentOnOwnHosts reports whether members were asked on their own hosts, and none has answered
 // there. The network to the admin host then explains nothing.
 func SilentOnOwnHosts(v view.View) bool {
-	timedOut := func(s view.MemberState) bool {
+	isSilent := func(s view.MemberState) bool {
 		problem := view.HostOrZero(v, s.Host).Facts.HTTP[VersionURL(v, s.Host)].Problem
 		return view.HostFailedWith(problem, view.FailedNoAnswer) || view.HostFailedWith(problem, view.FailedRefused)
 	}
+	answers := func(s view.MemberState) bool { return answersOnlyLocally(v, s) }
 	states := view.MemberStates(v)
-	return slices.ContainsFunc(states, timedOut) && !slices.ContainsFunc(states, func(s view.MemberState) bool { return answersOnlyLocally(v, s) })
+	return slices.ContainsFunc(states, isSilent) && !slices.ContainsFunc(states, answers)
 }

@@ -42,17 +42,29 @@ func HostsToAdd(v view.View) []string {
 	former := census.FormerAddresses(v)
 	return slices.DeleteFunc(StrayHosts(v), func(h string) bool {
 		isListed := slices.ContainsFunc(v.Members, func(m view.Member) bool { return v.HostOf(m) == h })
-		return slices.Contains(former, h) || (v.Linear && !isListed)
+		isKnownNonMember := v.Linear && !isListed
+		return slices.Contains(former, h) || isKnownNonMember
 	})
 }
 
 // HiddenPeersHint says how to bring the running members that are out of reach under control.
 func HiddenPeersHint(v view.View) string {
-	running := slices.DeleteFunc(StrayHosts(v), func(h string) bool {
-		return !view.ReportOn(v, h).Answers() && (view.ExtrasOf(&v).Survey == nil || !slices.ContainsFunc(view.ExtrasOf(&v).Survey.HiddenPeers, func(p view.HiddenPeer) bool { return p.Host == h && p.ReachableFrom != "" }))
-	})
+	running := slices.DeleteFunc(StrayHosts(v), func(h string) bool { return !isKnownToRun(v, h) })
 	if len(running) > 0 {
 		return "add " + strings.Join(running, ", ") + " to the inventory"
 	}
 	return "repair the network between the admin host and those hosts"
+}
+
+// isKnownToRun reports whether the etcd on a host answers the admin host, or accepts a connection from another host.
+func isKnownToRun(v view.View, name string) bool {
+	acceptsPeers := func(p view.HiddenPeer) bool { return p.Host == name && p.ReachableFrom != "" }
+	return view.ReportOn(v, name).Answers() || slices.ContainsFunc(hiddenPeers(v), acceptsPeers)
+}
+
+func hiddenPeers(v view.View) []view.HiddenPeer {
+	if survey := view.ExtrasOf(&v).Survey; survey != nil {
+		return survey.HiddenPeers
+	}
+	return nil
 }

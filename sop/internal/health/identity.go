@@ -131,19 +131,29 @@ func memberIDClaims(v view.View, s view.MemberState) []claim {
 
 // DataProblem says why the data on a host is wrong in its cluster ID or member ID.
 func DataProblem(v view.View, s view.MemberState) string {
-	switch owner := view.ID(s.Owner.Member); {
-	case s.Data == view.DataForeign:
+	switch s.Data {
+	case view.DataForeign:
 		return fmt.Sprintf("%s has data of cluster %s (cluster ID mismatch)", s.Host, view.ID(s.Owner.Cluster))
-	case s.Data == view.DataMissing:
-		return fmt.Sprintf("the member on %s has no data in %s", s.Host, strings.Join(view.DataDirs(v.Spec(s.Host)), " or "))
-	case s.Data == view.DataRemoved && !s.Listed && s.Member.ID == s.Owner.Member:
-		return fmt.Sprintf("%s has data with the ID %s, which the member on %s has too", s.Host, owner, v.HostOf(s.Member))
-	case s.Data == view.DataRemoved && (!s.Listed || s.Member.ID == s.Owner.Member):
-		return fmt.Sprintf("%s has the data of member %s, which was permanently removed", s.Host, owner)
-	case s.Data == view.DataRemoved:
-		return fmt.Sprintf("%s has the data of member %s, which is not its member", s.Host, owner)
+	case view.DataMissing:
+		dirs := strings.Join(view.DataDirs(v.Spec(s.Host)), " or ")
+		return fmt.Sprintf("the member on %s has no data in %s", s.Host, dirs)
+	case view.DataRemoved:
+		return describeOtherMembersData(v, s)
 	}
 	return "the member on " + s.Host + " has lost raft entries that it had acknowledged"
+}
+
+// describeOtherMembersData is for data of this cluster that cannot serve as the member on its host.
+func describeOtherMembersData(v view.View, s view.MemberState) string {
+	owner := view.ID(s.Owner.Member)
+	listHasOwner := s.Member.ID == s.Owner.Member
+	switch {
+	case listHasOwner && !s.Listed:
+		return fmt.Sprintf("%s has data with the ID %s, which the member on %s has too", s.Host, owner, v.HostOf(s.Member))
+	case s.Listed && !listHasOwner:
+		return fmt.Sprintf("%s has the data of member %s, which is not its member", s.Host, owner)
+	}
+	return fmt.Sprintf("%s has the data of member %s, which was permanently removed", s.Host, owner)
 }
 
 // urlClaim ignores the further URLs of a member that has the wanted one.
@@ -201,23 +211,39 @@ func storedPeerURLs(v view.View, s view.MemberState) []string {
 }
 
 func clientURLClaims(v view.View, s view.MemberState) []claim {
-	in, wanted := view.InstallationOn(v, s.Host), v.ClientURL(s.Host)
-	conf, _ := in.Configured()
+	wanted := v.ClientURL(s.Host)
+	conf, _ := view.InstallationOn(v, s.Host).Configured()
 	all := configClaims(v, s.Host, ClientURL, conf.ClientURL, wanted)
 	if view.FailedWith(s.Report, view.FailedPlainHTTP) {
 		all = append(all, claim{source: inAnswer, value: "http://" + view.WithoutScheme(wanted), wrong: true})
 	}
 	if s.Listed {
-		list := urlClaim(InMemberList, s.Member.ClientURLs, wanted)
-		usable := slices.ContainsFunc(s.Member.ClientURLs, func(u string) bool { return !view.IsHostLocal(u) || view.IsHostLocal(wanted) })
-		confHidden := view.CheckReadableOn(v, s.Host, in.Conf) != nil
-		list.wrong = s.HasStaleClientURL(v) || s.Alive && confHidden && !usable
-		if on := s.VotersMissingClientURL(v); len(on) > 0 {
-			list.value, list.place = "none", "the member list on "+strings.Join(on, ", ")
-		}
-		all = append(all, list)
+		all = append(all, listedClientURLClaim(v, s))
 	}
 	return append(all, claim{source: inInventory, value: wanted})
+}
+
+func listedClientURLClaim(v view.View, s view.MemberState) claim {
+	list := urlClaim(InMemberList, s.Member.ClientURLs, v.ClientURL(s.Host))
+	list.wrong = s.HasStaleClientURL(v) || onlyListShowsLoopback(v, s)
+	if on := s.VotersMissingClientURL(v); len(on) > 0 {
+		list.value, list.place = "none", "the member list on "+strings.Join(on, ", ")
+	}
+	return list
+}
+
+// onlyListShowsLoopback reports whether a running member has published no client URL that another host
+// could use, while only root could read the setting that causes this.
+func onlyListShowsLoopback(v view.View, s view.MemberState) bool {
+	if !s.Alive || !configNeedsRoot(v, s.Host) {
+		return false
+	}
+	isUsable := func(url string) bool { return !view.IsHostLocal(url) || view.IsHostLocal(v.ClientURL(s.Host)) }
+	return !slices.ContainsFunc(s.Member.ClientURLs, isUsable)
+}
+
+func configNeedsRoot(v view.View, name string) bool {
+	return view.CheckReadableOn(v, name, view.LayoutOn(v, name).Conf) != nil
 }
 
 // initialClusterClaims is empty for a member that has joined, because etcd then ignores the setting.

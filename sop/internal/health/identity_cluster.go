@@ -16,18 +16,39 @@ func InventoryURLMismatch(v view.View) (example string) {
 	}
 	running := view.MemberStatesWhere(v, func(s view.MemberState) bool { return s.Unit.Active == "active" || s.Alive })
 	for _, s := range running {
-		confHidden := view.CheckReadableOn(v, s.Host, view.LayoutOn(v, s.Host).Conf) != nil
-		works := s.WorksAsListed(v) || len(running) > 1 && confHidden && view.AllMembersServe(v)
-		switch peer, client := Compare(v, s, PeerURL), Compare(v, s, ClientURL); {
-		case works && peer.IsWrongIn(InMemberList), !v.Exists() && peer.IsWrongIn(InConfig):
-			example = peer.String()
-		case !v.Exists() && client.IsWrongIn(InConfig, inAnswer):
-			example = client.String()
-		default:
+		if v.Exists() {
+			example = mismatchInMemberList(v, s, len(running))
+		} else {
+			example = mismatchOnHost(v, s)
+		}
+		if example == "" {
 			return ""
 		}
 	}
 	return example
+}
+
+// mismatchInMemberList describes the peer URL of a member that works with another one than the inventory has.
+func mismatchInMemberList(v view.View, s view.MemberState, running int) string {
+	// Without its configuration, only peers that agree on a leader show that the listed URL works.
+	servesWithPeers := running > 1 && view.AllMembersServe(v)
+	seemsToWork := configNeedsRoot(v, s.Host) && servesWithPeers
+	works := s.WorksAsListed(v) || seemsToWork
+	if peer := Compare(v, s, PeerURL); works && peer.IsWrongIn(InMemberList) {
+		return peer.String()
+	}
+	return ""
+}
+
+// mismatchOnHost describes a URL that keeps the admin host from a member.
+func mismatchOnHost(v view.View, s view.MemberState) string {
+	if peer := Compare(v, s, PeerURL); peer.IsWrongIn(InConfig) {
+		return peer.String()
+	}
+	if client := Compare(v, s, ClientURL); client.IsWrongIn(InConfig, inAnswer) {
+		return client.String()
+	}
+	return ""
 }
 
 // MovedMembers returns the peer URLs of the members whose configuration and inventory agree on one
@@ -53,16 +74,20 @@ func listensDuringRollout(v view.View, name, former string) bool {
 // tooManyMoved reports whether the members that are still at their stored peer URLs are no quorum.
 // Only a quorum can update a peer URL.
 func tooManyMoved(v view.View) bool {
-	_, mayRun := RunningHiddenPeers(v)
+	if _, mayRun := RunningHiddenPeers(v); mayRun > 0 {
+		return false
+	}
 	moved, size := len(MovedMembers(v)), view.ClusterSize(v)
-	return mayRun == 0 && moved > 0 && size-moved < view.Quorum(size)
+	return moved > 0 && size-moved < view.Quorum(size)
 }
 
 // StrayMembers returns the members of a cluster that answers in place of the recorded one, if a
 // quorum of the hosts has the recorded cluster's data and does not run etcd.
 func StrayMembers(v view.View) []view.MemberState {
 	recorded := view.MemberStatesWhere(v, func(s view.MemberState) bool {
-		return s.Data == view.DataForeign && s.Owner.Cluster == v.Admin.ClusterID && !s.Unit.Runs() && s.Crash.Kind == view.CrashNone
+		hasRecordedData := s.Data == view.DataForeign && s.Owner.Cluster == v.Admin.ClusterID
+		wasStopped := !s.Unit.Runs() && s.Crash.Kind == view.CrashNone
+		return hasRecordedData && wasStopped
 	})
 	strays := view.MemberStatesWhere(v, func(s view.MemberState) bool { return s.Report.Answers() })
 	allKnown := len(view.MembersWhere(v, v.Alive)) == len(strays)

@@ -61,7 +61,7 @@ func MemberFaults() []memberFault {
 	// intact is for faults that are repaired in place.
 	intact := func(found memberTest) memberTest {
 		return func(v view.View, s view.MemberState) bool {
-			return !s.HasLostData() && s.Reachable && s.Report.Denied == "" && found(v, s)
+			return canBeRepairedInPlace(s) && found(v, s)
 		}
 	}
 	has := func(problem func(view.View, view.MemberState) string) memberTest {
@@ -103,6 +103,10 @@ func MemberFaults() []memberFault {
 	}
 }
 
+func canBeRepairedInPlace(s view.MemberState) bool {
+	return !s.HasLostData() && s.Reachable && s.Report.Denied == ""
+}
+
 // MemberCanBeJudged reports whether a host should have a member, and no failure of the whole
 // cluster explains its state.
 func MemberCanBeJudged(v view.View, s view.MemberState) bool {
@@ -113,7 +117,7 @@ func MemberCanBeJudged(v view.View, s view.MemberState) bool {
 }
 
 func hasUnusableBinary(v view.View, s view.MemberState) bool {
-	return s.Reachable && view.BinaryProblem(v, s.Host) != ""
+	return view.BinaryProblem(v, s.Host) != ""
 }
 
 // BinaryCanBeCopied reports whether a member has not lost its data, and another host can supply the
@@ -149,7 +153,9 @@ func configCanBeWritten(v view.View, s view.MemberState) bool {
 // there too, and its unit names a file that does not exist. The mistake is then in the unit.
 func IgnoredConfig(v view.View, name string) string {
 	files, usual := view.HostOrZero(v, name).Facts.Files, view.LayoutOn(v, view.AnyHost).Conf
-	if own, asked := files[view.LayoutOn(v, name).Conf]; asked && !own.Exists && bytes.Contains(files[usual].Content, []byte(v.PeerURL(name))) {
+	named, asked := files[view.LayoutOn(v, name).Conf]
+	namedIsMissing := asked && !named.Exists
+	if namedIsMissing && bytes.Contains(files[usual].Content, []byte(v.PeerURL(name))) {
 		return usual
 	}
 	return ""
@@ -241,18 +247,20 @@ func isSlow(v view.View, s view.MemberState) bool {
 
 // StallsAlone reports whether a slow member does not answer, while the others serve at full speed.
 func StallsAlone(v view.View, s view.MemberState) bool {
-	return !s.Alive && v.Linear && !slices.ContainsFunc(view.ExtrasOf(&v).SlowHosts, func(h string) bool { return h != s.Host })
+	anotherIsSlow := slices.ContainsFunc(view.ExtrasOf(&v).SlowHosts, func(h string) bool { return h != s.Host })
+	return !s.Alive && v.Linear && !anotherIsSlow
 }
 
 func answersOnlyLocally(v view.View, s view.MemberState) bool {
-	reply, asked := view.HostOrZero(v, s.Host).Facts.HTTP[VersionURL(v, s.Host)]
+	reply := view.HostOrZero(v, s.Host).Facts.HTTP[VersionURL(v, s.Host)]
 	// A member that demands a client certificate answers with a TLS alert.
 	answered := reply.Status != 0 || view.HostFailedWith(reply.Problem, view.FailedTLSAlert)
-	return !s.Alive && asked && answered
+	return !s.Alive && answered
 }
 
 func isUnresponsive(v view.View, s view.MemberState) bool {
-	return !s.Alive && (v.Linear || !s.WaitsForQuorum())
+	lacksOnlyQuorum := !v.Linear && s.WaitsForQuorum()
+	return !s.Alive && !lacksOnlyQuorum
 }
 
 func restartMayRevive(v view.View, s view.MemberState) bool {
@@ -274,8 +282,11 @@ func isPartitioned(v view.View, s view.MemberState) bool {
 	if !s.Alive || s.Report.Leader != 0 {
 		return false
 	}
+	if len(BlockedPeers(v, s.Host)) > 0 {
+		return true
+	}
 	justHadLeader := v.Before != nil && v.Before.LookOf(s.Member.ID).Leader != 0
-	return len(BlockedPeers(v, s.Host)) > 0 || v.Linear && !justHadLeader
+	return v.Linear && !justHadLeader
 }
 
 // restartMayReconnect reports whether all links of a member were checked, and none is blocked.
@@ -284,7 +295,7 @@ func restartMayReconnect(v view.View, s view.MemberState) bool {
 }
 
 func isGoneWithHost(v view.View, s view.MemberState) bool {
-	answers := s.Alive || s.Report.Answers() || s.Report.Denied != ""
+	answers := s.Report.Answers() || s.Report.Denied != ""
 	return v.Exists() && !s.Reachable && !answers
 }
 
@@ -299,7 +310,9 @@ func IsDisconnected(v view.View, name string) (seen bool) {
 		if !view.HostFailedWith(problem, view.FailedNoAnswer) {
 			return false
 		}
-		seen = seen || view.HostOrZero(v, h.Name).Reachable()
+		if view.HostOrZero(v, h.Name).Reachable() {
+			seen = true
+		}
 	}
 	return seen
 }

@@ -31,32 +31,51 @@ func MisplacedData(v view.View, s view.MemberState) string {
 }
 
 // UnusedDataDirs returns those of some directories that have a member's WAL, and that it does not use.
-func UnusedDataDirs(v view.View, s view.MemberState, dirs map[string]host.Dir) []string {
+func UnusedDataDirs(v view.View, s view.MemberState, dirs map[string]host.Dir) (unused []string) {
+	for _, dir := range slices.Sorted(maps.Keys(dirs)) {
+		if mayBeItsData(v, s, dirs[dir]) && !isInUse(v, s.Host, dir) {
+			unused = append(unused, dir)
+		}
+	}
+	return unused
+}
+
+// mayBeItsData reports whether a directory has a WAL that is not known to be of another cluster or member.
+func mayBeItsData(v view.View, s view.MemberState, dir host.Dir) bool {
+	who, err := view.Identify(dir.WALHead)
+	if err != nil {
+		return false
+	}
 	cluster := cmp.Or(v.Admin.ClusterID, view.OwnClusterID(v))
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(dirs)), func(dir string) bool {
-		who, err := view.Identify(dirs[dir].WALHead)
-		isOtherMember := s.Listed && v.ClusterID() == cluster && who.Member != s.Member.ID
-		return err != nil || isOtherMember || cluster != 0 && who.Cluster != cluster || isInUse(v, s.Host, dir)
-	})
+	if cluster != 0 && who.Cluster != cluster {
+		return false
+	}
+	knowsMemberID := s.Listed && v.ClusterID() == cluster
+	return !knowsMemberID || who.Member == s.Member.ID
 }
 
 // isInUse reports whether a member has its WAL in a directory, possibly behind a symbolic link.
 func isInUse(v view.View, name, dir string) bool {
 	facts, used := view.HostOrZero(v, name).Facts, guard.WALParentDir(v.Spec(name))
-	isOpen := func(p host.Process) bool {
-		return slices.ContainsFunc(p.Open, func(file string) bool { return path.Ext(file) == ".wal" && strings.HasPrefix(file, dir+"/") })
-	}
 	isAlias := facts.Dirs[used].WAL && facts.Dirs[used].Changed.Equal(facts.Dirs[dir].Changed)
+	leadsThere := view.IsWithin(cmp.Or(facts.Dirs[dir].WALLink, view.RealPath(v, name, dir)), used)
 	isNamed := dir == used || dir == path.Join(used, "member", "wal")
-	isLink := view.IsWithin(cmp.Or(facts.Dirs[dir].WALLink, view.RealPath(v, name, dir)), used)
-	return isNamed || isAlias || isLink || slices.ContainsFunc(facts.Processes[member.Program], isOpen)
+	if isNamed || isAlias || leadsThere {
+		return true
+	}
+	isSegment := func(file string) bool { return path.Ext(file) == ".wal" && strings.HasPrefix(file, dir+"/") }
+	writesThere := func(p host.Process) bool { return slices.ContainsFunc(p.Open, isSegment) }
+	return slices.ContainsFunc(facts.Processes[member.Program], writesThere)
 }
 
 // DataMayBeElsewhere reports whether a member may only seem to have lost its data, because a disk is not
 // mounted or its configuration names the wrong directory.
 func DataMayBeElsewhere(v view.View, s view.MemberState) bool {
 	startedEmpty := s.Data == view.DataMissing || s.Crash.Kind == view.CrashLostLog
-	return startedEmpty && !dataDirWasEmptied(v, s) || s.HasLostData() && MisplacedData(v, s) != ""
+	if startedEmpty && !dataDirWasEmptied(v, s) {
+		return true
+	}
+	return s.HasLostData() && MisplacedData(v, s) != ""
 }
 
 // dataDirWasEmptied reports whether there is evidence that the directory without data is the member's own,
@@ -64,19 +83,29 @@ func DataMayBeElsewhere(v view.View, s view.MemberState) bool {
 func dataDirWasEmptied(v view.View, s view.MemberState) bool {
 	in, facts := view.InstallationOn(v, s.Host), view.HostOrZero(v, s.Host).Facts
 	dir := facts.Dirs[in.DataDir]
-	differs := func(o view.MemberState) bool {
-		own := view.InstallationOn(v, o.Host).DataDir
-		return o.Reachable && (own != in.DataDir || view.HostOrZero(v, o.Host).Facts.Dirs[own].Mount && !dir.Mount)
+	wasRead := dir.Exists && dir.Problem == ""
+	hasOtherPlace := in.Next.Values["wal-dir"] != "" || len(member.RenamedData(dir)) > 0
+	if !wasRead || hasOtherPlace {
+		return false
 	}
-	switch {
-	case !dir.Exists || dir.Problem != "" || in.Next.Values["wal-dir"] != "" || len(member.RenamedData(dir)) > 0:
+	if dir.Owner != in.User || dataDirDiffersFromOthers(v, s.Host) {
 		return false
-	case slices.ContainsFunc(view.MemberStates(v), differs):
-		return false
-	case v.Linear && in.User != "root" && dir.Owner == in.User: // a mistake loses nothing while a quorum has all data
+	}
+	if v.Linear && in.User != "root" { // a mistake loses nothing while a quorum has all data
 		return true
 	}
 	// A mount point is older than the configuration, and changes only if etcd starts in it.
 	hasChanged := dir.Modified.After(facts.Files[in.Conf].Changed) && facts.Clock.Sub(dir.Modified) < 24*time.Hour
-	return hasChanged && dir.Owner == in.User && !slices.Contains(dir.Entries, "member")
+	return hasChanged && !slices.Contains(dir.Entries, "member")
+}
+
+// dataDirDiffersFromOthers reports whether another host has its data at another path, or on a mounted
+// disk that this host lacks.
+func dataDirDiffersFromOthers(v view.View, name string) bool {
+	dir := view.InstallationOn(v, name).DataDir
+	isMounted := func(on string) bool { return view.HostOrZero(v, on).Facts.Dirs[dir].Mount }
+	return slices.ContainsFunc(guard.ReachableHostNames(v), func(other string) bool {
+		lacksDisk := isMounted(other) && !isMounted(name)
+		return view.InstallationOn(v, other).DataDir != dir || lacksDisk
+	})
 }

@@ -13,18 +13,28 @@ import (
 // HasNotJoined reports whether a founding member lacks its data only because it has never started.
 func HasNotJoined(v view.View, s view.MemberState) bool {
 	lacksData := s.Data == view.DataMissing || s.Data == view.DataForeign
-	return lacksData && neverStarted(v, s) && (v.Linear || NoMemberHasStarted(v))
+	if !lacksData || !neverStarted(v, s) {
+		return false
+	}
+	return v.Linear || NoMemberHasStarted(v) // a member list without a quorum may be outdated
 }
 
 // NoMemberHasStarted reports whether no host and no record shows that the cluster has ever served.
 func NoMemberHasStarted(v view.View) bool {
-	isRecorded := v.Admin.ClusterID != 0 || view.AdminExtrasOf(&v.Admin).LastSeenCopy.Cluster != 0
-	if _, mayRun := RunningHiddenPeers(v); v.Linear || isRecorded || mayRun > 0 || len(view.BackupCopies(v)) > 0 {
+	_, mayRun := RunningHiddenPeers(v)
+	mayServe := v.Linear || mayRun > 0
+	if mayServe || hasRecordOfCluster(v) {
 		return false
 	}
 	mayHaveStarted := func(s view.MemberState) bool { return !neverStarted(v, s) }
 	hasServed := func(m view.Member) bool { return len(m.ClientURLs) > 0 }
 	return !slices.ContainsFunc(view.MemberStates(v), mayHaveStarted) && !slices.ContainsFunc(v.Members, hasServed)
+}
+
+// hasRecordOfCluster reports whether an earlier run has left a cluster ID, a snapshot or data that it set aside.
+func hasRecordOfCluster(v view.View) bool {
+	hasID := v.Admin.ClusterID != 0 || view.AdminExtrasOf(&v.Admin).LastSeenCopy.Cluster != 0
+	return hasID || len(view.BackupCopies(v)) > 0
 }
 
 // neverStarted is census.NeverStarted, unless the host has data in a directory that is not in use.
@@ -39,6 +49,9 @@ func (o Outage) firstStartFails(v view.View) bool {
 	wasTried := slices.ContainsFunc(view.MemberStates(v), func(s view.MemberState) bool {
 		return s.Crash.Line+s.FormerCrash.Line != "" || s.Data != view.DataMissing
 	})
+	if !wasTried || len(o.Unlocated) > 0 {
+		return false
+	}
 	canFound := o.quorumCanStart(v) && len(view.PresentClusters(v)) == 1
-	return wasTried && !canFound && len(o.Unlocated) == 0 && NoMemberHasStarted(v)
+	return !canFound && NoMemberHasStarted(v)
 }

@@ -126,11 +126,7 @@ func ClassifyOutage(v view.View) Outage {
 
 // countVotersDown returns an outage without its cause.
 func countVotersDown(v view.View) Outage {
-	stored := view.StoredVoterURLs(v)
-	down := view.MemberStatesWhere(v, func(s view.MemberState) bool {
-		votes := !s.Member.Learner && (stored == nil || slices.Contains(stored, v.PeerURL(s.Host)))
-		return !s.Alive && s.IsExpected(v) && votes
-	})
+	down := view.MemberStatesWhere(v, func(s view.MemberState) bool { return !s.Alive && shouldVote(v, s) })
 	count := func(is func(view.MemberState) bool) int {
 		return len(slices.DeleteFunc(slices.Clone(down), func(s view.MemberState) bool { return !is(s) }))
 	}
@@ -145,9 +141,21 @@ func countVotersDown(v view.View) Outage {
 	}
 }
 
+// shouldVote goes by the member list, or else by the one in a database, or else by the inventory.
+func shouldVote(v view.View, s view.MemberState) bool {
+	if stored := view.StoredVoterURLs(v); stored != nil {
+		return slices.Contains(stored, v.PeerURL(s.Host))
+	}
+	return s.IsExpected(v) && !s.Member.Learner
+}
+
 // UnfinishedRestore returns the snapshot file of a restore that was interrupted.
 func UnfinishedRestore(v view.View) (file string, found bool) {
-	if r := v.Admin.Restoring; r == nil || r.Done || !RestoreMatchesHosts(*r, v) || !RestoreIsUnderWay(*r, v) {
+	r := v.Admin.Restoring
+	if r == nil || r.Done {
+		return "", false
+	}
+	if !RestoreMatchesHosts(*r, v) || !RestoreIsUnderWay(*r, v) {
 		return "", false
 	}
 	for _, typed := range slices.Backward(v.Admin.Begun) {
@@ -172,7 +180,9 @@ func firstCreateUnfinished(v view.View) bool {
 
 // StoppedDataHidden reports whether only root could read the data of a member that does not answer.
 func StoppedDataHidden(v view.View) bool {
-	return slices.ContainsFunc(guard.ReachableHostNames(v), func(h string) bool { return DataNeedsRoot(v, h) && !view.MemberStateOn(v, h).Alive })
+	return slices.ContainsFunc(guard.ReachableHostNames(v), func(h string) bool {
+		return DataNeedsRoot(v, h) && !view.MemberStateOn(v, h).Alive
+	})
 }
 
 // noSignOfCluster reports whether nothing suggests that the hosts should have a cluster.
@@ -184,9 +194,18 @@ func (o Outage) noSignOfCluster(v view.View) bool {
 
 // onlyAdminHostCutOff reports whether the network alone explains that no member answers.
 func (o Outage) onlyAdminHostCutOff(v view.View) bool {
+	isRepairable := func(s view.MemberState) bool { return IsRepairable(v, s) }
+	if v.Exists() || !o.mayBeOutOfReach(v) {
+		return false
+	}
+	return !slices.ContainsFunc(o.Down, isRepairable)
+}
+
+// mayBeOutOfReach reports whether no host answers, or a member runs that may have a quorum with those that do not.
+func (o Outage) mayBeOutOfReach(v view.View) bool {
 	allAway := o.away == len(o.Down)
 	quorumMayRun := o.silent > 0 && o.silent+o.away >= view.Quorum(view.ClusterSize(v))
-	return !v.Exists() && (allAway || quorumMayRun) && !slices.ContainsFunc(o.Down, func(s view.MemberState) bool { return IsRepairable(v, s) })
+	return allAway || quorumMayRun
 }
 
 // QuorumMayServe reports whether no member answers the admin host, although a majority has a running
@@ -228,15 +247,20 @@ func (o Outage) unseenMembersMatter(v view.View) bool {
 	_, mayRun := RunningHiddenPeers(v)
 	completeQuorum := len(v.LivingVoters())+o.intact+mayRun >= view.Quorum(view.ClusterSize(v))
 	hostsUnknown := o.away > 0 || len(StrayHosts(v)) > 0
-	return mayRun > 0 && (completeQuorum || hostsUnknown)
+	mayMatter := completeQuorum || hostsUnknown
+	return mayRun > 0 && mayMatter
 }
 
 // onlyJoining reports whether the member on a host is a learner, or was configured to join a
 // cluster and has received nothing from it yet.
 func onlyJoining(v view.View, name string) bool {
-	conf, err := view.InstallationOn(v, name).Configured()
-	c, exists := view.CopyOn(v, name)
-	return view.ReportOn(v, name).Learner || err == nil && conf.State == config.StateExisting && exists && c.Empty && c.Last == 0
+	if view.ReportOn(v, name).Learner {
+		return true
+	}
+	conf, _ := view.InstallationOn(v, name).Configured() // one that cannot be read has no state
+	c, _ := view.CopyOn(v, name)                         // one that does not exist is not Empty
+	hasReceivedNothing := c.Empty && c.Last == 0
+	return conf.State == config.StateExisting && hasReceivedNothing
 }
 
 // dataUnlocated reports whether a host seems to have no data only because the file that named its
@@ -245,11 +269,26 @@ func dataUnlocated(v view.View, s view.MemberState) bool {
 	if s.Data != view.DataMissing {
 		return false
 	}
-	h, spec := view.HostOrZero(v, s.Host), v.Spec(s.Host)
-	found := view.HostExtrasOf(&h).FoundInstallation
-	lacksConf := found != nil && !found.Own() && found.Conf != "" && !h.Facts.Files[found.Conf].Exists
-	dirIsGuessed := !h.Facts.Dirs[spec.DataDir].Exists && !spec.IsSet(varname.Data) && !spec.IsSet(varname.Seq)
-	return s.RunsWithDefaults(v) || (s.Unit.Enabled == "enabled" && lacksConf && dirIsGuessed)
+	if s.RunsWithDefaults(v) {
+		return true
+	}
+	return s.Unit.Enabled == "enabled" && hasLostConfig(v, s.Host) && dataDirIsGuessed(v, s.Host)
+}
+
+// hasLostConfig reports whether a host's unit names a file that is gone, and nothing else describes its member.
+func hasLostConfig(v view.View, name string) bool {
+	found := view.DiscoveryOn(v, name)
+	if found == nil || found.Own() {
+		return false
+	}
+	return found.Conf != "" && !view.HostOrZero(v, name).Facts.Files[found.Conf].Exists
+}
+
+// dataDirIsGuessed reports whether the data directory is only a default that does not exist.
+func dataDirIsGuessed(v view.View, name string) bool {
+	spec := v.Spec(name)
+	isInInventory := spec.IsSet(varname.Data) || spec.IsSet(varname.Seq)
+	return !isInInventory && !view.HostOrZero(v, name).Facts.Dirs[spec.DataDir].Exists
 }
 
 // NeverCreated reports whether there is no cluster, and none is missing.
@@ -260,7 +299,8 @@ func NeverCreated(v view.View) bool {
 // quorumIfSlowKeptUp reports whether there would be a quorum if the slow members kept up.
 func quorumIfSlowKeptUp(v view.View) bool {
 	up := view.MemberStatesWhere(v, func(s view.MemberState) bool {
-		return !s.Member.Learner && (s.Alive || slices.Contains(view.ExtrasOf(&v).SlowHosts, s.Host))
+		runs := s.Alive || isSlow(v, s)
+		return runs && !s.Member.Learner
 	})
 	return len(view.ExtrasOf(&v).SlowHosts) > 0 && len(up) >= view.Quorum(view.ClusterSize(v))
 }
@@ -268,7 +308,7 @@ func quorumIfSlowKeptUp(v view.View) bool {
 // HasSplitBrain reports whether the cluster that answers is not the recorded one, while a host
 // still has data of the recorded one, or whether any other copy is a rival.
 func HasSplitBrain(v view.View) bool {
-	otherAnswers := v.Admin.ClusterID != 0 && v.Exists() && v.ClusterID() != v.Admin.ClusterID
+	otherAnswers := v.Exists() && v.ClusterID() != v.Admin.ClusterID
 	isReplaced := otherAnswers && slices.Contains(view.PresentClusters(v), v.Admin.ClusterID)
 	return isReplaced || len(view.RivalCopies(v)) > 0 || len(view.LeadersSharingID(v)) > 0
 }
@@ -282,11 +322,8 @@ func ServesOtherHistory(v view.View) bool {
 // RunningHiddenPeers describes the hidden peers that are running. If there is one, mayRun counts those
 // that are not known to be stopped.
 func RunningHiddenPeers(v view.View) (evidence string, mayRun int) {
-	if view.ExtrasOf(&v).Survey == nil {
-		return "", 0
-	}
 	var links []string
-	for _, p := range view.ExtrasOf(&v).Survey.HiddenPeers {
+	for _, p := range hiddenPeers(v) {
 		if p.ReachableFrom != "" {
 			links = append(links, p.ReachableFrom+" can connect to "+view.WithoutScheme(v.PeerURL(p.Host)))
 		}

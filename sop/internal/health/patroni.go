@@ -57,57 +57,72 @@ func PostgresState(v view.View, cluster string) PostgresView {
 	}
 	p.Timeline = p.Reports[p.Leader].Timeline
 	for _, h := range p.Hosts {
-		if m, ok := p.Reports[h]; ok && p.Problem == "" && (m.Failsafe || m.Unlocked) {
+		seesNoLeaderKey := p.Reports[h].Failsafe || p.Reports[h].Unlocked
+		if seesNoLeaderKey && p.Problem == "" {
 			p.Problem = fmt.Sprintf("Patroni on %s does not see the leader key of %s in etcd", h, cluster)
 		}
 	}
-	last := func(h string) bool { return h == p.Leader || p.Leader == "" && slices.Contains(wanted, h) }
-	slices.SortStableFunc(p.Hosts, func(a, b string) int {
-		switch {
-		case last(a) == last(b):
-			return 0
-		case last(a):
-			return 1
-		}
-		return -1
-	})
+	if p.Leader != "" {
+		p.Hosts = movedToEnd(p.Hosts, []string{p.Leader})
+	} else {
+		p.Hosts = movedToEnd(p.Hosts, wanted)
+	}
 	return p
+}
+
+func movedToEnd(hosts, last []string) []string {
+	var front, back []string
+	for _, h := range hosts {
+		if slices.Contains(last, h) {
+			back = append(back, h)
+		} else {
+			front = append(front, h)
+		}
+	}
+	return append(front, back...)
 }
 
 // listedLeader returns the leader's host according to what the instances have read from etcd.
 // The leader's own Patroni may not respond.
 func listedLeader(v view.View, p PostgresView) string {
 	for _, h := range p.Hosts {
-		hv := view.HostOrZero(v, h)
-		if !hv.Reachable() || view.HostExtrasOf(&hv).PatroniClusterReadAt.Before(hv.Taken) { // the page is of an earlier observation
+		leader, isListed := leaderListedOn(v, h)
+		if !isListed {
 			continue
 		}
-		c, err := patroni.ParseCluster(hv.Facts.HTTP[view.PatroniRESTURL(v, hv, "cluster")].Body)
-		if err != nil || c.Leader == "" {
-			continue
+		for _, other := range p.Hosts {
+			if leader.Host == other || p.Reports[other].Name == leader.Name {
+				return other
+			}
 		}
-		for _, l := range c.Members {
-			if l.Name != c.Leader {
-				continue
-			}
-			for _, other := range p.Hosts {
-				if m, ok := p.Reports[other]; l.Host == other || ok && m.Name == l.Name {
-					return other
-				}
-			}
-			if !view.IsPigstyPostgres(v, h) {
-				return l.Host // the inventory need not list every database host
-			}
+		if !view.IsPigstyPostgres(v, h) {
+			return leader.Host // the inventory need not list every database host
 		}
 	}
 	return ""
+}
+
+// leaderListedOn returns the leader on the page /cluster of a host's Patroni, if this observation has read it.
+func leaderListedOn(v view.View, name string) (patroni.Listed, bool) {
+	h := view.HostOrZero(v, name)
+	if view.HostExtrasOf(&h).PatroniClusterReadAt.Before(h.Taken) {
+		return patroni.Listed{}, false
+	}
+	c, _ := patroni.ParseCluster(h.Facts.HTTP[view.PatroniRESTURL(v, h, "cluster")].Body) // a bad page lists nobody
+	for _, l := range c.Members {
+		if l.Name == c.Leader {
+			return l, true
+		}
+	}
+	return patroni.Listed{}, false
 }
 
 // ReloadApplied reports whether Patroni's main loop, which applies a reload, has contacted etcd
 // since the reload. A contact that etcdrill's request for /cluster caused counts only after loop_wait.
 func ReloadApplied(v view.View, h view.HostView, m patroni.Member, reloaded time.Time) bool {
 	loopWait := LoopWaitOf(v, h, view.ManagedPatroni(h))
-	return ReportedAfter(h, view.HostExtrasOf(&h).PatroniLastLoop, reloaded) || ReportedAfter(h, m.LastSeen, reloaded.Add(loopWait))
+	hasLooped := ReportedAfter(h, view.HostExtrasOf(&h).PatroniLastLoop, reloaded)
+	return hasLooped || ReportedAfter(h, m.LastSeen, reloaded.Add(loopWait))
 }
 
 // ReportedAfter reports whether a time that Patroni reports, in whole seconds by its host's clock, is

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
@@ -17,21 +18,13 @@ import (
 // StrayProcess returns the PID of the one etcd that was started by hand with a member's configuration or
 // on its address, or 0. The process of another service is not stray: systemd would start it again.
 func StrayProcess(v view.View, s view.MemberState) int {
+	if s.Unit.Active == "active" {
+		return 0
+	}
 	var found []int
 	for _, p := range view.HostOrZero(v, s.Host).Facts.Processes[member.Program] {
-		if p.Unit != "" || p.PID == s.Unit.PID || s.Unit.Active == "active" || len(p.Args) == 0 || p.Problem != "" {
-			continue
-		}
-		if isProxy := len(p.Args) > 1 && !strings.HasPrefix(p.Args[1], "-"); isProxy { // grpc-proxy or gateway
-			continue
-		}
-		given := settings.FromVariables(p.Env)
-		maps.Copy(given, settings.Flags(p.Args[1:]))
-		file := given["config-file"]
-		listens := settings.Items(cmp.Or(given["listen-client-urls"], "http://127.0.0.1:2379") + "," +
-			cmp.Or(given["listen-peer-urls"], "http://127.0.0.1:2380"))
-		blocks := func(url string) bool { return blocksMember(v, s, url) }
-		if file == view.LayoutOn(v, s.Host).Conf || file == "" && slices.ContainsFunc(listens, blocks) {
+		wasStartedByHand := p.Unit == "" && p.PID != s.Unit.PID
+		if wasStartedByHand && isKnownServer(p) && takesPlaceOf(v, s, p) {
 			found = append(found, p.PID)
 		}
 	}
@@ -39,6 +32,28 @@ func StrayProcess(v view.View, s view.MemberState) int {
 		return 0
 	}
 	return found[0]
+}
+
+// isKnownServer is false for a process whose settings cannot be read, and for grpc-proxy and gateway.
+func isKnownServer(p host.Process) bool {
+	if len(p.Args) == 0 || p.Problem != "" {
+		return false
+	}
+	hasSubcommand := len(p.Args) > 1 && !strings.HasPrefix(p.Args[1], "-")
+	return !hasSubcommand
+}
+
+// takesPlaceOf reports whether a process has the configuration file of a member, or its address.
+func takesPlaceOf(v view.View, s view.MemberState, p host.Process) bool {
+	given := settings.FromVariables(p.Env)
+	maps.Copy(given, settings.Flags(p.Args[1:]))
+	if file := given["config-file"]; file != "" { // etcd then ignores its flags and variables
+		return file == view.LayoutOn(v, s.Host).Conf
+	}
+	listens := slices.Concat(
+		settings.Items(cmp.Or(given["listen-client-urls"], "http://127.0.0.1:2379")),
+		settings.Items(cmp.Or(given["listen-peer-urls"], "http://127.0.0.1:2380")))
+	return slices.ContainsFunc(listens, func(url string) bool { return blocksMember(v, s, url) })
 }
 
 var failedListen = regexp.MustCompile(`listen tcp (\S+): bind`)
@@ -51,8 +66,9 @@ func blocksMember(v view.View, s view.MemberState, url string) bool {
 		wanted = m[1]
 	}
 	wantedHost, wantedPort, _ := net.SplitHostPort(wanted)
-	host, port, _ := net.SplitHostPort(strings.Replace(view.WithoutScheme(url), "localhost:", "127.0.0.1:", 1))
-	return port == wantedPort && (host == wantedHost || view.IsWildcard(url) || view.IsWildcard("http://"+wanted))
+	address, port, _ := net.SplitHostPort(strings.Replace(view.WithoutScheme(url), "localhost:", "127.0.0.1:", 1))
+	addressesOverlap := address == wantedHost || view.IsWildcard(url) || view.IsWildcard("http://"+wanted)
+	return port == wantedPort && addressesOverlap
 }
 
 // CrashMayBeInData reports whether the error with which a member exits leaves its data as a possible

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
@@ -14,44 +15,58 @@ import (
 // this inventory. All hosts must have the same token and the IDs that derive from it, and the
 // creation must be unfinished.
 func CreateUnfinished(v view.View) bool {
-	token, ok := UnfinishedCreateToken(v)
-	if !ok {
+	token, found := UnfinishedCreateToken(v)
+	if !found || v.Admin.ClusterID == view.ExpectedClusterID(v, token) {
 		return false
 	}
-	id := view.ExpectedClusterID(v, token)
-	existed := AnyMemberHasJoined(v)
+	hadCompleted := AnyMemberHasJoined(v)
 	for _, h := range v.Wanted.Hosts {
-		hv, ok := v.Host(h.Name)
-		if !ok || !hv.Reachable() {
-			return false
-		}
-		if existed && !hv.Facts.Dirs[h.DataDir].WAL && (h.WALDir == "" || !hv.Facts.Dirs[h.WALDir].WAL) {
-			return false // the creation had completed, and this host has since lost its data
-		}
-		for _, path := range view.DataDirs(h) {
-			d := hv.Facts.Dirs[path]
-			if len(guard.DirEntries(d)) == 0 {
-				continue
-			}
-			if !d.WAL {
-				if path == h.DataDir && h.WALDir != "" {
-					continue
-				}
-				if guard.HasOnlyInitialFiles(guard.DirEntries(d)) {
-					continue
-				}
-				return false
-			}
-			who, err := view.Identify(d.WALHead)
-			if err != nil || who.Cluster != id || who.Member != view.ExpectedMemberID(v.PeerURL(h.Name), token) {
-				return false
-			}
-		}
-		if l := v.LookAt(h.Name); l.Answers() && l.ClusterID != id {
+		hasLostData := hadCompleted && !hasWAL(v, h)
+		if hasLostData || !hasOnlyWhatCreateMade(v, h, token) {
 			return false
 		}
 	}
-	return v.Admin.ClusterID != id
+	return true
+}
+
+func hasWAL(v view.View, h inventory.Host) bool {
+	dirs := view.HostOrZero(v, h.Name).Facts.Dirs
+	return slices.ContainsFunc(view.DataDirs(h), func(dir string) bool { return dirs[dir].WAL })
+}
+
+// hasOnlyWhatCreateMade reports whether the process and the data on a host, if any, belong to its founding
+// member of the cluster with a token.
+func hasOnlyWhatCreateMade(v view.View, h inventory.Host, token string) bool {
+	founder := founderOn(v, h.Name, token)
+	if l := v.LookAt(h.Name); l.Answers() && l.ClusterID != founder.Cluster {
+		return false
+	}
+	hasOtherContent := func(path string) bool {
+		dir := view.HostOrZero(v, h.Name).Facts.Dirs[path]
+		if dir.WAL {
+			return ownerOf(dir.WALHead) != founder
+		}
+		hasWALElsewhere := path == h.DataDir && h.WALDir != ""
+		return !hasWALElsewhere && !isUnused(dir)
+	}
+	return !slices.ContainsFunc(view.DataDirs(h), hasOtherContent)
+}
+
+// isUnused reports whether a directory has at most what etcd creates before its WAL.
+func isUnused(dir host.Dir) bool {
+	entries := guard.DirEntries(dir)
+	return len(entries) == 0 || guard.HasOnlyInitialFiles(entries)
+}
+
+// founderOn returns the IDs of the member on a host in a new cluster with a token.
+func founderOn(v view.View, name, token string) view.Identity {
+	return view.Identity{Member: view.ExpectedMemberID(v.PeerURL(name), token), Cluster: view.ExpectedClusterID(v, token)}
+}
+
+// ownerOf returns the IDs at the head of a WAL. They are zero if it has none, and no cluster has that ID.
+func ownerOf(walHead []byte) view.Identity {
+	who, _ := view.Identify(walHead)
+	return who
 }
 
 // CheckConfigsReadable returns an error if a file that CreateUnfinished depends on could not be read, and nil
@@ -70,22 +85,16 @@ func CheckConfigsReadable(v view.View) error {
 func UnfinishedCreateToken(v view.View) (string, bool) {
 	var token string
 	for _, h := range v.Wanted.Hosts {
-		hv, ok := v.Host(h.Name)
-		if !ok || !hv.Reachable() {
+		facts, err := view.HostFacts(v, h.Name)
+		if err != nil {
 			return "", false
 		}
-		f := hv.Facts.Files[view.LayoutOn(v, h.Name).Conf]
-		if !f.Exists {
+		if !facts.Files[view.LayoutOn(v, h.Name).Conf].Exists {
 			continue
 		}
-		c, err := view.InstallationOn(v, hv.Name).Configured()
-		if err != nil || !config.IsToken(c.Token) || len(c.Initial) != len(v.Wanted.Hosts) {
+		c, _ := view.InstallationOn(v, h.Name).Configured() // one that cannot be read has no token
+		if !config.IsToken(c.Token) || !namesAllHosts(v, c.Initial) {
 			return "", false
-		}
-		for _, p := range c.Initial {
-			if !slices.ContainsFunc(v.Wanted.Hosts, func(other inventory.Host) bool { return v.PeerURL(other.Name) == p.URL }) {
-				return "", false
-			}
 		}
 		if token != "" && c.Token != token {
 			return "", false
@@ -95,22 +104,34 @@ func UnfinishedCreateToken(v view.View) (string, bool) {
 	return token, token != ""
 }
 
+// namesAllHosts reports whether initial-cluster has the hosts of the inventory, and no others.
+func namesAllHosts(v view.View, initial []config.Peer) bool {
+	isOutside := func(p config.Peer) bool {
+		return !slices.ContainsFunc(v.Wanted.Hosts, func(h inventory.Host) bool { return v.PeerURL(h.Name) == p.URL })
+	}
+	return len(initial) == len(v.Wanted.Hosts) && !slices.ContainsFunc(initial, isOutside)
+}
+
 // AnyMemberHasJoined reports whether any host has the etcd.conf of a member that has already joined
 // or bootstrapped a cluster.
 func AnyMemberHasJoined(v view.View) bool {
 	return slices.ContainsFunc(v.Wanted.Hosts, func(h inventory.Host) bool {
-		hv, _ := v.Host(h.Name)
-		c, err := view.InstallationOn(v, hv.Name).Configured()
-		return err == nil && c.State == "existing"
+		c, _ := view.InstallationOn(v, h.Name).Configured() // one that cannot be read has no state
+		return c.State == config.StateExisting
 	})
 }
 
 // MayHaveServed reports whether a cluster that is configured like an unfinished createCluster may have
 // served, and was not created from this admin host.
 func MayHaveServed(v view.View) bool {
-	used := v.Admin.Snapshot != nil || slices.ContainsFunc(guard.ReachableHostNames(v), func(h string) bool {
-		c, exists := view.CopyOn(v, h)
-		return exists && !c.Empty || DataNeedsRoot(v, h)
-	})
-	return used && !slices.ContainsFunc(v.Admin.Begun, func(typed string) bool { return strings.HasPrefix(typed, "createCluster") })
+	isCreate := func(typed string) bool { return strings.HasPrefix(typed, "createCluster") }
+	if slices.ContainsFunc(v.Admin.Begun, isCreate) {
+		return false
+	}
+	mayHaveKeys := func(name string) bool {
+		c, exists := view.CopyOn(v, name)
+		hasKeys := exists && !c.Empty
+		return hasKeys || DataNeedsRoot(v, name)
+	}
+	return v.Admin.Snapshot != nil || slices.ContainsFunc(guard.ReachableHostNames(v), mayHaveKeys)
 }

@@ -17,11 +17,16 @@ import (
 // created. The record of an abandoned restore does not apply to a cluster that was created
 // later.
 func RestoreMatchesHosts(r view.Restoring, v view.View) bool {
-	id := view.ExpectedClusterID(v, r.Token)
-	if r.Done && !RestoredClusterServes(r, v) || !r.Done && lostDataAfterServing(r, v) {
+	isThirdCluster := func(id uint64) bool {
+		return id != view.ExpectedClusterID(v, r.Token) && !slices.Contains(r.Former, id)
+	}
+	if slices.ContainsFunc(view.PresentClusters(v), isThirdCluster) {
 		return false
 	}
-	return !slices.ContainsFunc(view.PresentClusters(v), func(other uint64) bool { return other != id && !slices.Contains(r.Former, other) })
+	if r.Done {
+		return RestoredClusterServes(r, v)
+	}
+	return !lostDataAfterServing(r, v)
 }
 
 // lostDataAfterServing reports whether the new cluster has served clients, and a host has lost its
@@ -29,8 +34,7 @@ func RestoreMatchesHosts(r view.Restoring, v view.View) bool {
 // entries that it acknowledged and the votes that it cast corrupts the cluster.
 func lostDataAfterServing(r view.Restoring, v view.View) bool {
 	return MayHaveStarted(r, v) && slices.ContainsFunc(guard.ReachableHosts(v), func(h inventory.Host) bool {
-		hv, _ := v.Host(h.Name)
-		if who, err := view.Identify(view.WALHead(hv.Facts, h)); err == nil && slices.Contains(r.Former, who.Cluster) {
+		if hasFormerData(r, v, h) {
 			return false // it was unreachable until now, and never got the new data
 		}
 		err := HasRestoredData(r, v, h)(v)
@@ -38,13 +42,19 @@ func lostDataAfterServing(r view.Restoring, v view.View) bool {
 	})
 }
 
+// hasFormerData reports whether a host has the WAL of a cluster that a restore replaces.
+func hasFormerData(r view.Restoring, v view.View, h inventory.Host) bool {
+	return slices.Contains(r.Former, ownerOf(view.WALHead(view.HostOrZero(v, h.Name).Facts, h)).Cluster)
+}
+
 // MayHaveStarted reports whether a member of the cluster that this restore creates may have run.
 func MayHaveStarted(r view.Restoring, v view.View) bool {
 	isConfigured := func(name string) bool { // that is done only after all hosts have their data
-		c, err := view.InstallationOn(v, name).Configured()
-		return err == nil && c.Token == r.Token
+		c, _ := view.InstallationOn(v, name).Configured() // one that cannot be read has no token
+		return c.Token == r.Token
 	}
-	return v.ClusterID() == view.ExpectedClusterID(v, r.Token) || slices.ContainsFunc(guard.ReachableHostNames(v), isConfigured)
+	answers := v.ClusterID() == view.ExpectedClusterID(v, r.Token)
+	return answers || slices.ContainsFunc(guard.ReachableHostNames(v), isConfigured)
 }
 
 // RestoredClusterServes reports whether the running cluster is the one that this restore creates, and has a
@@ -65,7 +75,7 @@ func HasRestoredData(r view.Restoring, v view.View, spec inventory.Host) plan.Co
 
 // HasRestoredWAL holds when a host has the WAL of its member of the new cluster.
 func HasRestoredWAL(r view.Restoring, v view.View, spec inventory.Host) plan.Condition {
-	want := view.Identity{Member: view.ExpectedMemberID(v.PeerURL(spec.Name), r.Token), Cluster: view.ExpectedClusterID(v, r.Token)}
+	want := founderOn(v, spec.Name, r.Token)
 	return func(v view.View) error {
 		facts, err := view.HostFacts(v, spec.Name)
 		if err != nil {
@@ -74,8 +84,9 @@ func HasRestoredWAL(r view.Restoring, v view.View, spec inventory.Host) plan.Con
 		if err := view.CheckReadableIn(spec.Name, facts, view.DataDirs(spec)...); err != nil {
 			return err
 		}
-		if who, err := view.Identify(view.WALHead(facts, spec)); err != nil || who != want {
-			return fmt.Errorf("%s on %s does not contain the data of member %s of cluster %s", spec.DataDir, spec.Name, view.ID(want.Member), view.ID(want.Cluster))
+		if ownerOf(view.WALHead(facts, spec)) != want {
+			return fmt.Errorf("%s on %s does not contain the data of member %s of cluster %s",
+				spec.DataDir, spec.Name, view.ID(want.Member), view.ID(want.Cluster))
 		}
 		return nil
 	}
@@ -104,18 +115,18 @@ func RestoreIsUnderWay(r view.Restoring, v view.View) bool {
 	return !slices.ContainsFunc(hosts, mayRun) || hasSetQuorumAside(r, v)
 }
 
-// hasSetQuorumAside reports whether a restore has set data aside, and too few hosts still have theirs to
+// hasSetQuorumAside reports whether a restore has set data aside, and too few hosts may still have theirs to
 // form a quorum. A host that returns with old data then does not bring the old cluster back.
 func hasSetQuorumAside(r view.Restoring, v view.View) bool {
-	withOldData, hasSetAside := 0, false
-	for _, h := range guard.ReachableHosts(v) {
-		facts := view.HostOrZero(v, h.Name).Facts
-		if who, err := view.Identify(view.WALHead(facts, h)); err == nil && slices.Contains(r.Former, who.Cluster) {
-			withOldData++
+	mayHaveOldData := 0
+	for _, h := range v.Wanted.Hosts {
+		if !view.HostOrZero(v, h.Name).Reachable() || hasFormerData(r, v, h) {
+			mayHaveOldData++
 		}
-		hasSetAside = hasSetAside || slices.ContainsFunc(facts.Dirs[h.DataDir].Aside, func(a host.Aside) bool {
-			return a.Path == host.AsidePath(h.DataDir, r.Stamp) && a.Bytes > 0
-		})
 	}
-	return hasSetAside && withOldData < view.Quorum(len(v.Wanted.Hosts))
+	hasSetAside := func(h inventory.Host) bool {
+		isOfThisRestore := func(a host.Aside) bool { return a.Path == host.AsidePath(h.DataDir, r.Stamp) && a.Bytes > 0 }
+		return slices.ContainsFunc(view.HostOrZero(v, h.Name).Facts.Dirs[h.DataDir].Aside, isOfThisRestore)
+	}
+	return slices.ContainsFunc(v.Wanted.Hosts, hasSetAside) && mayHaveOldData < view.Quorum(len(v.Wanted.Hosts))
 }
