@@ -48,8 +48,7 @@ func RebuildCluster(v view.View) advice.Finding {
 // restoreRescuedSnapshot goes on with rescueFromSurvivors, if its snapshot is saved and no member has run
 // since. The lost hosts were given up then, so it does not ask again.
 func restoreRescuedSnapshot(r remains, f *advice.Finding) bool {
-	isRescued := r.survivors > 0 && r.snapshot != nil && r.snapshot.Survivor
-	if !isRescued || !procedure.UntouchedSince(r.view, r.snapshot.Taken) {
+	if r.survivors == 0 || !r.hasCurrentRescue() {
 		return false
 	}
 	f.Manual, f.When = "", advice.Afterwards()
@@ -62,10 +61,16 @@ func restoreRescuedSnapshot(r remains, f *advice.Finding) bool {
 	return true
 }
 
+// hasCurrentRescue reports whether the last snapshot is of the survivors, and none of them has written since.
+func (r remains) hasCurrentRescue() bool {
+	isRescue := r.snapshot != nil && r.snapshot.Survivor
+	return isRescue && procedure.UntouchedSince(r.view, r.snapshot.Taken)
+}
+
 // restoreBestDatabase saves and restores the best copy, if no member could start with it: it has no usable
 // WAL, was set aside, or is only in the memory of a process.
 func restoreBestDatabase(r remains, f *advice.Finding) bool {
-	isOnlyInMemory := r.best.Kind == copies.Running && view.DataLossAtRestart(r.view, r.best.Host) != ""
+	isOnlyInMemory := view.DataLossAtRestart(r.view, r.best.Host) != ""
 	cannotStart := r.best.Kind == copies.Database || r.best.Kind == copies.SetAside || isOnlyInMemory
 	if !cannotStart || r.survivorsMayHaveMore {
 		return false
@@ -147,13 +152,11 @@ func findRemains(v view.View) remains {
 		if hasCopy && s.Data != view.DataForeign {
 			r.onHosts = append(r.onHosts, c)
 		}
-		isUnusable := hasCopy && c.Kind != copies.Running && !c.Usable()
-		lacksWAL := s.Data == view.DataMissing || c.Kind == copies.Database
 		switch {
 		case !s.Reachable && !s.Alive:
 			r.gone = append(r.gone, s.Host)
 			r.lost = append(r.lost, s.Host)
-		case isUnusable || lacksWAL || s.Data == view.DataForeign:
+		case cannotStartWith(s, c):
 			r.lost = append(r.lost, s.Host)
 		default:
 			r.survivors++
@@ -170,6 +173,13 @@ func findRemains(v view.View) remains {
 	}
 	r.best, _ = copies.Best(slices.Concat(r.onHosts, backups))
 	return r
+}
+
+// cannotStartWith reports whether the copy on a host, which may be zero, does not bring its member back.
+func cannotStartWith(s view.MemberState, c copies.Copy) bool {
+	lacksWAL := s.Data == view.DataMissing || c.Kind == copies.Database
+	isUnusable := c.Kind != copies.Running && !c.Usable()
+	return lacksWAL || isUnusable || s.Data == view.DataForeign
 }
 
 func usableCopies(all []copies.Copy) []copies.Copy {
@@ -232,7 +242,8 @@ func WithEmptyRebuild(v view.View, f advice.Finding) advice.Finding {
 	}
 	create := createEmptyCluster(v, len(view.GoneHosts(v)) > 0, len(findRemains(v).onHosts) > 0)
 	loses := "etcd's users and roles, if it has any"
-	if step.AuthToBeLost(v) != nil || (v.Admin.Snapshot != nil && v.Admin.Snapshot.Auth) {
+	snapshotHasAuth := v.Admin.Snapshot != nil && v.Admin.Snapshot.Auth
+	if step.AuthToBeLost(v) != nil || snapshotHasAuth {
 		create = create.With(advice.FlagAuth)
 		loses = "etcd's users and roles other than root: Patroni is locked out until you create its user again"
 	}

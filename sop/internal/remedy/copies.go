@@ -2,112 +2,153 @@ package remedy
 
 import (
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/copies"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
-	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/predict"
-	"github.com/etcdrill/etcdrill/sop/internal/procedure"
-	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// This file offers the choice between copies of the data that have different histories.
+// This file offers the choice between copies of the data that have different histories. There are three
+// ways to keep one history, and the first that is possible is offered:
+//
+//  1. If it serves, remove the other copies from the cluster.
+//  2. If it is the recorded cluster and a quorum has its data, stop the cluster that serves in its place.
+//  3. Restore its best copy.
 
-// ChoicesOfData returns one choice for each history on the hosts.
+// ChoicesOfData returns one choice for each history on the hosts that can be kept.
 func ChoicesOfData(v view.View, reason string) (all []advice.Choice) {
-	groups := CopyGroups(v)
-	for i, group := range groups {
-		k := keeping{kept: group, dropped: slices.Concat(slices.Delete(slices.Clone(groups), i, i+1)...)}
-		var isUsable bool
-		k.best, isUsable = bestTrustedCopy(v, group)
-		if i == 0 { // only the first group can be serving
-			k.commands = removeCopies(v, k.dropped, reason)
+	histories := CopyGroups(v)
+	for n, history := range histories {
+		best, isUsable := bestTrustedCopy(v, history)
+		c := dataChoice{best: best, kept: history, dropped: copiesOutside(histories, n)}
+		if mayBeServing := n == 0; mayBeServing {
+			c.commands = removeCopies(v, c.dropped, reason)
 		}
-		switch {
-		case k.commands != nil:
-			all = append(all, k.choice(v))
-		case isUsable:
-			all = append(all, k.byRestore(v, reason).choice(v))
+		if c.commands == nil && isUsable {
+			c = c.withoutUnprovenCopies(v)
+			c.commands = c.replaceCluster(v, reason)
+		}
+		if c.commands != nil {
+			all = append(all, c.describe(v))
 		}
 	}
 	return all
 }
 
-// A keeping is a way to keep one history.
-type keeping struct {
-	best          copies.Copy
+// CopyGroups partitions the copies on the hosts by history. The serving cluster comes first.
+func CopyGroups(v view.View) [][]copies.Copy {
+	all := view.HostCopies(v)
+	serving, isServing := view.ServingCopy(v)
+	if !isServing {
+		return copies.Groups(all)
+	}
+	conflicts := func(c copies.Copy) bool { return copies.Compare(serving, c).Conflict() }
+	agreeing := slices.DeleteFunc(slices.Clone(all), conflicts)
+	return append(copies.Groups(agreeing), copies.Groups(copies.Conflicting(serving, all))...)
+}
+
+// copiesOutside returns the copies of all histories but one.
+func copiesOutside(histories [][]copies.Copy, n int) []copies.Copy {
+	return slices.Concat(slices.Concat(histories[:n], histories[n+1:])...)
+}
+
+// bestTrustedCopy leaves out a corrupt member, unless it differs because it has a history of its own.
+func bestTrustedCopy(v view.View, history []copies.Copy) (copies.Copy, bool) {
+	isCorrupt := func(c copies.Copy) bool {
+		hasOwnHistory := view.RivalEvidenceOn(v, c.Host) != ""
+		return plan.IsDistrusted(v, c.Host) && !hasOwnHistory
+	}
+	return copies.Best(slices.DeleteFunc(slices.Clone(history), isCorrupt))
+}
+
+// A dataChoice keeps the writes of some copies, and sets the other copies aside.
+type dataChoice struct {
+	best          copies.Copy // the most advanced of the kept ones; zero if none is usable
 	kept, dropped []copies.Copy
 	commands      []advice.Command
 }
 
-// bestTrustedCopy leaves out a corrupt member, unless it differs because it has a history of its own.
-func bestTrustedCopy(v view.View, group []copies.Copy) (copies.Copy, bool) {
-	isCorrupt := func(c copies.Copy) bool { return plan.IsDistrusted(v, c.Host) && view.RivalEvidenceOn(v, c.Host) == "" }
-	return copies.Best(slices.DeleteFunc(slices.Clone(group), isCorrupt))
+// removeCopies returns the commands that remove some copies while the cluster keeps serving, or nil
+// if that is not possible.
+func removeCopies(v view.View, dropped []copies.Copy, reason string) []advice.Command {
+	var commands []advice.Command
+	for n, c := range dropped {
+		if !canRemoveCopy(v, c) {
+			return nil
+		}
+		for _, a := range ClearHost(v, view.MemberStateOn(v, c.Host), hostsOfCopies(dropped[:n])...) {
+			commands = append(commands, waiveRecordedCluster(v, a, reason))
+		}
+	}
+	servesOnMostHosts := len(v.LivingVoters()) >= view.Quorum(len(v.Wanted.Hosts))
+	if slices.ContainsFunc(dropped, isRunning) && !servesOnMostHosts {
+		return nil
+	}
+	commands = append(withStopsFirst(commands), advice.Status())
+	if predict.SequenceRefusal(v, commands) != nil {
+		return nil
+	}
+	return commands
 }
 
-// byRestore restores the best copy. Another copy counts as kept only if it can be compared with that one:
-// the lack of a conflict does not prove that its writes are there.
-func (k keeping) byRestore(v view.View, reason string) keeping {
-	group := k.kept
-	k.kept, k.commands = nil, RestoreFrom(v, k.best, reason)
-	for _, c := range group {
-		isComparable := sameRaftGroup(v, c, k.best) || copies.Compare(c, k.best).Relation != copies.Unknown
-		if c.Host == k.best.Host || c.Empty || isComparable {
-			k.kept = append(k.kept, c)
+// canRemoveCopy reports whether the serving cluster can go on without a copy. A running member of that
+// cluster has to be outvoted, and must not have a leader of its own.
+func canRemoveCopy(v view.View, c copies.Copy) bool {
+	if !v.Linear {
+		return false
+	}
+	if !isRunning(c) || view.MemberStateOn(v, c.Host).Data == view.DataForeign {
+		return true
+	}
+	return c.Leader == "" && view.DivergenceEvidence(v, c.Host) != nil
+}
+
+// withoutUnprovenCopies counts as dropped each copy whose writes the best one is not known to have.
+func (c dataChoice) withoutUnprovenCopies(v view.View) dataChoice {
+	proven := dataChoice{best: c.best, dropped: slices.Clone(c.dropped)}
+	for _, other := range c.kept {
+		if hasWritesOf(v, c.best, other) {
+			proven.kept = append(proven.kept, other)
 		} else {
-			k.dropped = append(k.dropped, c)
+			proven.dropped = append(proven.dropped, other)
 		}
 	}
-	canStartAgain := k.best.Cluster == v.Admin.ClusterID && len(k.kept) >= view.Quorum(len(v.Wanted.Hosts))
-	if stop := stopStrays(v, reason); stop != nil && canStartAgain {
-		k.commands = stop
-	}
-	return k
+	return proven
 }
 
-func (k keeping) choice(v view.View) advice.Choice {
-	c := advice.Choice{
-		Keeps:    "the data on " + strings.Join(hostsOfCopies(k.kept), ", "),
-		Loses:    "writes that are only on " + strings.Join(hostsOfCopies(k.dropped), ", ") + "; that data is set aside",
-		Commands: k.commands,
+// hasWritesOf reports whether the best copy of a history is known to have the writes of another. The lack
+// of a conflict does not prove that.
+func hasWritesOf(v view.View, best, other copies.Copy) bool {
+	if other.Host == best.Host || other.Empty {
+		return true
 	}
-	if volatile := onlyInMemory(v, hostsOfCopies(k.dropped)); len(volatile) > 0 {
-		c.Loses += ", except what " + strings.Join(volatile, ", ") +
-			" has only in memory; save that first:"
-		for _, h := range volatile {
-			c.Loses += plan.CommandLine(v, advice.Snapshot().WithValue(advice.FlagFrom, h))
+	if other.Damage != "" && other.Last > best.Last { // it would be the best one if it were intact
+		return false
+	}
+	areInOneCluster := listsAsPeer(v, best, other) && listsAsPeer(v, other, best)
+	return areInOneCluster || copies.Compare(other, best).Relation != copies.Unknown
+}
+
+// listsAsPeer reports whether a copy is of a member that answers, and has the member of another in its list.
+func listsAsPeer(v view.View, c, other copies.Copy) bool {
+	_, isListed := view.MemberByID(view.ReportOn(v, c.Host).Members, other.Member)
+	return isListed
+}
+
+// replaceCluster returns the commands that put the kept history in the place of whatever serves now.
+func (c dataChoice) replaceCluster(v view.View, reason string) []advice.Command {
+	isRecordedCluster := c.best.Cluster == v.Admin.ClusterID
+	if isRecordedCluster && len(c.kept) >= view.Quorum(len(v.Wanted.Hosts)) {
+		if stop := stopStrays(v, reason); stop != nil {
+			return stop
 		}
 	}
-	if k.best.Revision != 0 {
-		c.Keeps += fmt.Sprintf(" (revision %d)", k.best.Revision)
-	}
-	return c
-}
-
-// CopyGroups partitions the copies on the hosts by history. The serving cluster comes first.
-func CopyGroups(v view.View) [][]copies.Copy {
-	all := view.HostCopies(v)
-	serving, ok := view.ServingCopy(v)
-	if !ok {
-		return copies.Groups(all)
-	}
-	others := copies.Conflicting(serving, all)
-	own := slices.DeleteFunc(all, func(c copies.Copy) bool { return slices.Contains(hostsOfCopies(others), c.Host) })
-	return append(copies.Groups(own), copies.Groups(others)...)
-}
-
-func hostsOfCopies(all []copies.Copy) (names []string) {
-	for _, c := range all {
-		names = append(names, c.Host)
-	}
-	return names
+	return RestoreFrom(v, c.best, reason)
 }
 
 // stopStrays stops a cluster that serves in place of the recorded one, which can then start
@@ -124,105 +165,32 @@ func stopStrays(v view.View, reason string) []advice.Command {
 	return []advice.Command{stop, advice.StatusAsRoot()}
 }
 
-// sameRaftGroup reports whether two copies are of running members that list each other.
-func sameRaftGroup(v view.View, a, b copies.Copy) bool {
-	lists := func(c, other copies.Copy) bool {
-		_, listed := view.MemberByID(view.ReportOn(v, c.Host).Members, other.Member)
-		return c.Kind == copies.Running && listed
+func (c dataChoice) describe(v view.View) advice.Choice {
+	keeps := "the data on " + strings.Join(hostsOfCopies(c.kept), ", ")
+	if c.best.Revision != 0 {
+		keeps += fmt.Sprintf(" (revision %d)", c.best.Revision)
 	}
-	return lists(a, b) && lists(b, a)
+	return advice.Choice{Keeps: keeps, Loses: describeDropped(v, hostsOfCopies(c.dropped)), Commands: c.commands}
 }
 
-// removeCopies removes some copies while the cluster keeps serving. It returns nil if that is not
-// possible.
-func removeCopies(v view.View, others []copies.Copy, reason string) (remedy []advice.Command) {
-	var names []string
-	for _, c := range others {
-		s := view.MemberStateOn(v, c.Host)
-		runsAsMember := c.Kind == copies.Running && s.Data != view.DataForeign
-		isProvenOut := c.Leader == "" && view.DivergenceEvidence(v, c.Host) != nil
-		if !v.Linear || runsAsMember && !isProvenOut {
-			return nil
-		}
-		for _, a := range ClearHost(v, s, names...) {
-			remedy = append(remedy, waiveRecordedCluster(v, a, reason))
-		}
+func describeDropped(v view.View, hosts []string) string {
+	loses := "writes that are only on " + strings.Join(hosts, ", ") + "; that data is set aside"
+	volatile := onlyInMemory(v, hosts)
+	if len(volatile) == 0 {
+		return loses
+	}
+	loses += ", except what " + strings.Join(volatile, ", ") + " has only in memory; save that first:"
+	for _, h := range volatile {
+		loses += plan.CommandLine(v, advice.Snapshot().WithValue(advice.FlagFrom, h))
+	}
+	return loses
+}
+
+func isRunning(c copies.Copy) bool { return c.Kind == copies.Running }
+
+func hostsOfCopies(all []copies.Copy) (names []string) {
+	for _, c := range all {
 		names = append(names, c.Host)
 	}
-	anyRuns := slices.ContainsFunc(others, func(c copies.Copy) bool { return c.Kind == copies.Running })
-	if anyRuns && len(v.LivingVoters()) < view.Quorum(len(v.Wanted.Hosts)) {
-		return nil
-	}
-	remedy = append(withStopsFirst(remedy), advice.Status())
-	if predict.SequenceRefusal(v, remedy) != nil {
-		return nil
-	}
-	return remedy
-}
-
-// ownBackups returns the backups that are not known to be of another cluster.
-func ownBackups(v view.View) []copies.Copy {
-	own := procedure.OwnClusterIDs(v)
-	if id := view.OwnClusterID(v); id != 0 {
-		own = []uint64{id}
-	} else if seen := view.AdminExtrasOf(&v.Admin).LastSeenCopy.Cluster; len(own) == 0 && seen != 0 {
-		own = []uint64{seen}
-	}
-	return slices.DeleteFunc(view.BackupCopies(v), func(c copies.Copy) bool {
-		return !slices.Contains(own, c.Cluster) && (c.Kind == copies.Snapshot || c.Cluster != 0 && len(own) > 0)
-	})
-}
-
-// WithRenamedData makes the remedy of a finding one of two choices, if members lack their data
-// only because it has another name. Only the administrator knows why it was renamed.
-func WithRenamedData(v view.View, f advice.Finding) advice.Finding {
-	var places []string
-	var moves []advice.Command
-	for _, s := range view.MemberStatesWhere(v, func(s view.MemberState) bool { return s.Data == view.DataMissing }) {
-		dir := v.Spec(s.Host).DataDir
-		d := view.HostOrZero(v, s.Host).Facts.Dirs[dir]
-		renamed := member.RenamedData(d)
-		if len(renamed) == 0 {
-			continue
-		}
-		from, to := path.Join(dir, renamed[len(renamed)-1]), path.Join(dir, "member")
-		places = append(places, from+" on "+s.Host)
-		if s.Unit.Runs() {
-			moves = append(moves, advice.Run(advice.TargetStopMember, s.Host))
-		}
-		moves = append(moves, advice.RunOnHost(s.Host, shell.Join("mv", "--backup=numbered", "-T", from, to)))
-	}
-	if len(places) > 0 {
-		f.Message += "; there is renamed data in " + strings.Join(places, ", ")
-		f.Choices = []advice.Choice{{
-			Keeps:    "the renamed data",
-			Loses:    "nothing, if those are the members' last directories and not older backups",
-			Commands: append(moves, advice.StatusAsRoot()),
-		}, {
-			Keeps:    "only the other copies",
-			Loses:    f.Loses,
-			Commands: f.Remedy,
-			OnlyIf:   f.Condition(),
-		}}
-		f.Loses, f.Remedy = "", nil
-	}
-	return f
-}
-
-// ChoicesAfterRollback are for a cluster that serves older data than it had: its best backup, or the
-// cluster as it is.
-func ChoicesAfterRollback(v view.View, reason string) (choices []advice.Choice) {
-	if best, found := copies.Best(ownBackups(v)); found {
-		choices = append(choices, advice.Choice{
-			Keeps:    fmt.Sprintf("%s (revision %d)", best, best.Revision),
-			Loses:    "what is only in the running cluster; its data is set aside",
-			Commands: RestoreFrom(v, best, reason),
-		})
-	}
-	accept := advice.Run(advice.TargetSnapshot, rescueFile(v, "accepted"))
-	return append(choices, advice.Choice{
-		Keeps:    "the running cluster as it is",
-		Loses:    "the writes that it has lost",
-		Commands: []advice.Command{waiveRecordedCluster(v, accept, reason)},
-	})
+	return names
 }

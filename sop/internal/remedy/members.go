@@ -33,28 +33,42 @@ func RemoveMember(v view.View, m view.Member) advice.Command {
 
 // AddMember adds a host, although the hosts in alsoMissing are not members yet.
 func AddMember(v view.View, name string, alsoMissing ...string) advice.Command {
-	return WaiveOtherDifferences(v, step.SkippingClients(v, advice.Run(advice.TargetAddMember, name), name), name, alsoMissing...)
+	add := step.SkippingClients(v, advice.Run(advice.TargetAddMember, name), name)
+	return WaiveOtherDifferences(v, add, name, alsoMissing...)
 }
 
 // MustRebuild reports whether a member has to be removed and added again.
 func MustRebuild(v view.View, s view.MemberState) bool {
-	return s.Listed && s.IsExpected(v) && s.Reachable && (s.HasLostData() && !view.ServesOtherCluster(v, s) || view.DivergenceEvidence(v, s.Host) != nil)
+	hasJoined := s.Listed && s.IsExpected(v)
+	if !hasJoined || !s.Reachable {
+		return false
+	}
+	if view.DivergenceEvidence(v, s.Host) != nil {
+		return true
+	}
+	return s.HasLostData() && !view.ServesOtherCluster(v, s)
 }
 
 // ClearHost stops what runs on a host, removes its member if it has one, and sets its data
 // aside. The host stays in the inventory with its variables.
 func ClearHost(v view.View, s view.MemberState, alsoMissing ...string) (remedy []advice.Command) {
-	remove := WaiveOtherDifferences(v, step.SkippingClients(v, advice.Run(advice.TargetRemoveMember, s.Host).WithValue(advice.FlagInventory, "none"), s.Host), s.Host, alsoMissing...)
-	if s.Data == view.DataForeign {
-		remove = remove.WithWaivers("status", safeguard.OnHost(safeguard.OwnData, s.Host))
-	}
 	if s.Data == view.DataForeign && s.Report.Answers() {
-		remedy = append(remedy, advice.Run(advice.TargetStopMember, s.Host).WithWaivers("status", safeguard.OnHost(safeguard.OwnData, s.Host)))
+		remedy = append(remedy, waiveForeignData(advice.Run(advice.TargetStopMember, s.Host), s))
 	}
 	if s.HasWrongPeerURL(v) {
 		remedy = append(remedy, RemoveMember(v, s.Member))
 	}
-	return append(remedy, remove)
+	remove := advice.Run(advice.TargetRemoveMember, s.Host).WithValue(advice.FlagInventory, "none")
+	remove = WaiveOtherDifferences(v, step.SkippingClients(v, remove, s.Host), s.Host, alsoMissing...)
+	return append(remedy, waiveForeignData(remove, s))
+}
+
+// waiveForeignData lets a call act on a host that has the data of another cluster.
+func waiveForeignData(a advice.Command, s view.MemberState) advice.Command {
+	if s.Data == view.DataForeign {
+		return a.WithWaivers("status", safeguard.OnHost(safeguard.OwnData, s.Host))
+	}
+	return a
 }
 
 // RebuildMembers replaces every member whose data is unusable with a new one on the same host.
@@ -64,12 +78,15 @@ func RebuildMembers(v view.View, also ...string) (remedy []advice.Command) {
 	if !v.Linear {
 		return nil
 	}
-	broken := slices.Concat( // a member that answers cannot be removed while another is down
-		view.MemberStatesWhere(v, func(s view.MemberState) bool { return !s.Alive && (MustRebuild(v, s) || slices.Contains(also, s.Host)) }),
-		view.MemberStatesWhere(v, func(s view.MemberState) bool { return s.Alive && MustRebuild(v, s) }))
+	down := view.MemberStatesWhere(v, func(s view.MemberState) bool {
+		isBroken := MustRebuild(v, s) || slices.Contains(also, s.Host)
+		return !s.Alive && isBroken
+	})
+	answering := view.MemberStatesWhere(v, func(s view.MemberState) bool { return s.Alive && MustRebuild(v, s) })
 	var names []string
-	for _, s := range broken {
-		remedy, names = append(remedy, ClearHost(v, s, names...)...), append(names, s.Host)
+	for _, s := range slices.Concat(down, answering) { // a member that answers cannot be removed while another is down
+		remedy = append(remedy, ClearHost(v, s, names...)...)
+		names = append(names, s.Host)
 	}
 	remedy = withStopsFirst(remedy)
 	for i, h := range names {
@@ -80,16 +97,23 @@ func RebuildMembers(v view.View, also ...string) (remedy []advice.Command) {
 
 // withStopsFirst moves stopMember to the front: a foreign member that answers blocks every removal.
 func withStopsFirst(remedy []advice.Command) []advice.Command {
-	slices.SortStableFunc(remedy, func(a, b advice.Command) int {
-		return slices.Index([]bool{true, false}, a.Calls(advice.TargetStopMember)) - slices.Index([]bool{true, false}, b.Calls(advice.TargetStopMember))
-	})
-	return remedy
+	var stops, others []advice.Command
+	for _, a := range remedy {
+		if a.Calls(advice.TargetStopMember) {
+			stops = append(stops, a)
+		} else {
+			others = append(others, a)
+		}
+	}
+	return append(stops, others...)
 }
 
 // StartStopped starts the members that could take the place of a slow one in the quorum.
 func StartStopped(v view.View) []advice.Command {
 	stopped := view.MemberStatesWhere(v, func(s view.MemberState) bool {
-		return s.IsExpected(v) && s.Reachable && !s.Alive && !s.Unit.Runs() && !s.HasLostData()
+		isStopped := s.Reachable && !s.Alive && !s.Unit.Runs()
+		canReturn := s.IsExpected(v) && !s.HasLostData()
+		return isStopped && canReturn
 	})
 	if len(stopped) == 0 {
 		return nil

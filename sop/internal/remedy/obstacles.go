@@ -48,7 +48,9 @@ func removedForGood(v view.View, calls []advice.Command) []view.MemberState {
 		isCalled := func(target advice.TargetName) bool {
 			return slices.ContainsFunc(calls, func(a advice.Command) bool { return a.Calls(target) && a.Operand() == s.Host })
 		}
-		return s.Listed && !view.IsJoining(s.Member) && s.Reachable && isCalled(advice.TargetRemoveMember) && !isCalled(advice.TargetAddMember)
+		isVoter := s.Listed && !view.IsJoining(s.Member)
+		staysRemoved := isCalled(advice.TargetRemoveMember) && !isCalled(advice.TargetAddMember)
+		return isVoter && s.Reachable && staysRemoved
 	})
 }
 

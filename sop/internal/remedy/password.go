@@ -15,7 +15,7 @@ import (
 // mistyped.
 func PasswordResetChoices(v view.View) []advice.Choice {
 	members := view.MemberStatesWhere(v, func(s view.MemberState) bool { return s.Report.Denied != "" })
-	if len(members) == 0 || !view.LayoutOn(v, view.AnyHost).TLS || v.Admin.CA == "" || v.Admin.External {
+	if len(members) == 0 || !canIssueCertificate(v) {
 		return nil
 	}
 	reset := advice.Choice{
@@ -39,6 +39,11 @@ func PasswordResetChoices(v view.View) []advice.Choice {
 	)
 	reset.Loses += "; the member on " + h + " restarts twice, and may reject Patroni until the last command"
 	return []advice.Choice{reset}
+}
+
+func canIssueCertificate(v view.View) bool {
+	hasCAKey := v.Admin.CA != "" && !v.Admin.External
+	return view.LayoutOn(v, view.AnyHost).TLS && hasCAKey
 }
 
 func acceptsCertLogin(v view.View, host string) bool {

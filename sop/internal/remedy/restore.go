@@ -42,14 +42,18 @@ func stopMembers(v view.View, members []view.MemberState) []advice.Command {
 	if len(members) == 0 {
 		return nil
 	}
-	var waivers []string
+	return []advice.Command{stopCommand(v, health.MajorityLost, members...)}
+}
+
+// stopCommand stops members, whichever cluster they belong to.
+func stopCommand(v view.View, reason string, members ...view.MemberState) advice.Command {
+	stop := advice.Run(advice.TargetStopMember, view.JoinHosts(members))
 	for _, s := range members {
 		if view.MayBelongToOthers(v, s) {
-			waivers = append(waivers, safeguard.OnHost(safeguard.OwnData, s.Host))
+			stop = stop.WithWaivers(reason, safeguard.OnHost(safeguard.OwnData, s.Host))
 		}
 	}
-	stop := advice.Run(advice.TargetStopMember, view.JoinHosts(members)).WithWaivers(health.MajorityLost, waivers...)
-	return []advice.Command{waiveRecordedCluster(v, stop, health.MajorityLost)}
+	return waiveRecordedCluster(v, stop, reason)
 }
 
 func forgetGoneHosts(v view.View) []advice.Command {
@@ -63,8 +67,7 @@ func forgetGoneHosts(v view.View) []advice.Command {
 func Restore(v view.View, file string) []advice.Command {
 	restore := advice.Run(advice.TargetRestore, file)
 	strays, unfenced := hostsOutOfControl(v, file)
-	quorumIsReachable := len(guard.ReachableHostNames(v)) >= view.Quorum(len(v.Wanted.Hosts))
-	if v.Linear && (quorumIsReachable || !health.ServesOtherHistory(v)) { // the lost hosts can stay in the inventory
+	if canKeepLostHosts(v) {
 		waivers := slices.Concat(
 			advice.WaiversPerHost(safeguard.Unreachable, unfenced),
 			advice.WaiversPerHost(safeguard.Unfenced, strays))
@@ -74,10 +77,20 @@ func Restore(v view.View, file string) []advice.Command {
 	return append(forgetGoneHosts(v), restore.WithWaivers(health.MajorityLost, waivers...))
 }
 
+// canKeepLostHosts reports whether a restore can leave the hosts that are gone in the inventory.
+func canKeepLostHosts(v view.View) bool {
+	if !v.Linear {
+		return false
+	}
+	quorumIsReachable := len(guard.ReachableHostNames(v)) >= view.Quorum(len(v.Wanted.Hosts))
+	return quorumIsReachable || !health.ServesOtherHistory(v)
+}
+
 // hostsOutOfControl returns the hosts on which a restore cannot stop etcd. The strays are named by a member,
 // and are not in the inventory. All includes the hosts that are gone, and those that only the snapshot names.
 func hostsOutOfControl(v view.View, file string) (strays, all []string) {
-	strays, all = health.StrayHosts(v), health.StrayHosts(v)
+	strays = health.StrayHosts(v)
+	all = slices.Clone(strays)
 	for _, s := range view.GoneHosts(v) {
 		all = append(all, s.Host)
 	}
@@ -85,16 +98,20 @@ func hostsOutOfControl(v view.View, file string) (strays, all []string) {
 	if saved := v.Admin.Snapshot; saved != nil && saved.Path == file {
 		peers = saved.PeerURLs
 	}
+	isNewOutsider := func(name string, known []string) bool {
+		_, isInInventory := v.Wanted.Host(name)
+		return !isInInventory && !slices.Contains(known, name)
+	}
 	for _, l := range v.Looks { // after a split brain, another list may have a member that never started
 		for _, m := range l.Members {
-			_, wanted := v.Wanted.Host(v.HostOf(m))
-			if !wanted && !m.Started() && !slices.Contains(strays, v.HostOf(m)) {
-				strays, peers = append(strays, v.HostOf(m)), slices.Concat(peers, m.PeerURLs)
+			if !m.Started() && isNewOutsider(v.HostOf(m), strays) {
+				strays = append(strays, v.HostOf(m))
+				peers = slices.Concat(peers, m.PeerURLs)
 			}
 		}
 	}
 	for _, u := range peers {
-		if _, wanted := v.Wanted.Host(view.HostOfURL(u)); !wanted && !slices.Contains(all, view.HostOfURL(u)) {
+		if isNewOutsider(view.HostOfURL(u), all) {
 			all = append(all, view.HostOfURL(u))
 		}
 	}
@@ -109,7 +126,8 @@ func createEmptyCluster(v view.View, hostsGone, dataLeft bool) advice.Command {
 	if v.Admin.ClusterID != 0 && !hasEtcd && len(enabled) > 0 { // a cluster that was moved leaves no enabled unit
 		create = create.WithWaivers(health.MajorityLost, safeguard.MovedAway)
 	}
-	if dataLeft && (hostsGone || len(health.StrayHosts(v)) > 0) {
+	hasAbsentPeers := hostsGone || len(health.StrayHosts(v)) > 0
+	if dataLeft && hasAbsentPeers {
 		create = create.WithWaivers(health.MajorityLost, safeguard.AbsentPeers)
 	}
 	return create
@@ -126,28 +144,39 @@ func rescueFile(v view.View, prefix string) string {
 }
 
 // RestoreFrom saves one copy, and builds a new cluster from it.
-func RestoreFrom(v view.View, c copies.Copy, reason string) (remedy []advice.Command) {
-	file := c.Path
-	if c.Kind != copies.Snapshot {
-		from := c.Host
-		if c.Kind == copies.Database || c.Kind == copies.SetAside {
-			from += ":" + c.Path
-		}
-		if s := view.MemberStateOn(v, c.Host); (c.Kind != copies.Running || s.Report.Learner) && c.Kind != copies.SetAside && s.Unit.Runs() {
-			stop := advice.Run(advice.TargetStopMember, c.Host)
-			if view.MayBelongToOthers(v, s) {
-				stop = stop.WithWaivers(reason, safeguard.OnHost(safeguard.OwnData, c.Host))
-			}
-			remedy = append(remedy, waiveRecordedCluster(v, stop, reason))
-		}
-		file = rescueFile(v, "copy-"+c.Host)
-		remedy = append(remedy, advice.Run(advice.TargetSnapshot, file).WithValue(advice.FlagFrom, from))
-	}
+func RestoreFrom(v view.View, c copies.Copy, reason string) []advice.Command {
+	remedy, file := saveCopy(v, c, reason)
 	remedy = append(remedy, Restore(v, file)...)
-	if v.Votes().HasQuorum() || slices.ContainsFunc(v.Looks, func(l view.Look) bool { return l.Leader != 0 }) {
-		remedy[len(remedy)-1] = remedy[len(remedy)-1].WithWaivers(reason, safeguard.LivingQuorum)
+	hasLeader := slices.ContainsFunc(v.Looks, func(l view.Look) bool { return l.Leader != 0 })
+	if v.Votes().HasQuorum() || hasLeader {
+		restore := &remedy[len(remedy)-1]
+		*restore = restore.WithWaivers(reason, safeguard.LivingQuorum)
 	}
 	return remedy
+}
+
+// saveCopy returns the commands that make a snapshot of a copy, and its file.
+func saveCopy(v view.View, c copies.Copy, reason string) (commands []advice.Command, file string) {
+	if c.Kind == copies.Snapshot {
+		return nil, c.Path
+	}
+	if s := view.MemberStateOn(v, c.Host); s.Unit.Runs() && needsStoppedMember(c, s) {
+		commands = append(commands, stopCommand(v, reason, s))
+	}
+	from := c.Host
+	if c.Kind == copies.Database || c.Kind == copies.SetAside {
+		from += ":" + c.Path
+	}
+	file = rescueFile(v, "copy-"+c.Host)
+	return append(commands, advice.Run(advice.TargetSnapshot, file).WithValue(advice.FlagFrom, from)), file
+}
+
+// needsStoppedMember reports whether a copy is read from files that the member on its host writes.
+func needsStoppedMember(c copies.Copy, s view.MemberState) bool {
+	if c.Kind == copies.Running {
+		return s.Report.Learner // a learner serves no snapshot
+	}
+	return c.Kind != copies.SetAside
 }
 
 // waiveRecordedCluster lets a call run on a cluster that differs from the admin host's record.
@@ -161,7 +190,8 @@ func waiveRecordedCluster(v view.View, a advice.Command, reason string) advice.C
 // Resume returns the command that goes on with a recovery. On a running cluster, createCluster
 // does nothing else.
 func Resume(v view.View) advice.Command {
-	if file, unfinished := health.UnfinishedRestore(v); unfinished && health.RestoredClusterServes(*v.Admin.Restoring, v) {
+	file, unfinished := health.UnfinishedRestore(v)
+	if unfinished && health.RestoredClusterServes(*v.Admin.Restoring, v) {
 		return advice.Run(advice.TargetRestore, file)
 	}
 	return advice.Run(advice.TargetCreateCluster)

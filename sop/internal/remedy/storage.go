@@ -21,7 +21,10 @@ func Shrink(v view.View, keep int64, share float64) (remedy []advice.Command, lo
 	for _, r := range census.ServingVoters(v) {
 		l := r.Report
 		quota := procedure.QuotaOfMember(v, l)
-		compacted, fits = max(compacted, l.Compacted), fits && (quota == 0 || float64(l.DBUsed) <= share*float64(quota))
+		compacted = max(compacted, l.Compacted)
+		if quota != 0 && float64(l.DBUsed) > share*float64(quota) {
+			fits = false
+		}
 	}
 	defrag := advice.Run(advice.TargetDefrag).WithValue(advice.FlagLeast, "0")
 	switch {
