@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"go.etcd.io/bbolt"
-	"google.golang.org/protobuf/encoding/protowire"
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
 )
 
 // etcd's simple token contains the raft index of the login. A member does not answer a request until
@@ -18,18 +20,18 @@ import (
 // that starts above every index of the old cluster rejects such a token at once.
 
 // restoredTerm is the term in the data that etcdutl makes.
-const restoredTerm = 1
+const restoredTerm uint64 = 1
 
 // RaiseRaftIndex moves the start of the log to index, in a data directory that etcdutl has just
 // restored. The result is that of a member which has received a raft snapshot.
 func RaiseRaftIndex(dataDir string, index uint64) error {
 	snapDir := filepath.Join(dataDir, "member", "snap")
-	confState, err := raiseSnapshotFile(snapDir, index)
+	members, err := raiseSnapshotFile(snapDir, index)
 	if err != nil {
 		return fmt.Errorf("rewrite the raft snapshot: %w", err)
 	}
 	segment := filepath.Join(dataDir, "member", "wal", "0000000000000000-0000000000000000.wal")
-	if err := restartLog(segment, index, confState); err != nil {
+	if err := restartLog(segment, index, members); err != nil {
 		return fmt.Errorf("rewrite the WAL: %w", err)
 	}
 	db, err := bbolt.Open(filepath.Join(snapDir, "db"), 0o600, &bbolt.Options{Timeout: time.Second, NoFreelistSync: true})
@@ -42,8 +44,8 @@ func RaiseRaftIndex(dataDir string, index uint64) error {
 	return errors.Join(err, db.Close())
 }
 
-// raiseSnapshotFile replaces the raft snapshot with one at index, and returns its raftpb.ConfState.
-func raiseSnapshotFile(dir string, index uint64) (confState []byte, err error) {
+// raiseSnapshotFile replaces the raft snapshot with one at index, and returns its members.
+func raiseSnapshotFile(dir string, index uint64) (*raftpb.ConfState, error) {
 	names, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, err
@@ -52,27 +54,24 @@ func raiseSnapshotFile(dir string, index uint64) (confState []byte, err error) {
 		return nil, fmt.Errorf("%s does not have one snapshot and one database", dir)
 	}
 	old := filepath.Join(dir, names[0].Name())
-	file, err := os.ReadFile(old)
+	snapshot, err := readSnapshotFile(old)
 	if err != nil {
 		return nil, err
 	}
-	snapshot := bytesField(file, 2)                    // snappb.Snapshot.Data
-	confState = bytesField(bytesField(snapshot, 2), 1) // raftpb.Snapshot.Metadata.ConfState
-	if confState == nil {
+	members := snapshot.GetMetadata().GetConfState()
+	if len(members.GetVoters()) == 0 {
 		return nil, fmt.Errorf("%s names no voters", old)
 	}
-	metadata := appendBytes(nil, 1, confState)
-	metadata = appendNumber(metadata, 2, index)
-	metadata = appendNumber(metadata, 3, restoredTerm)
-	snapshot = appendBytes(appendBytes(nil, 1, bytesField(snapshot, 1)), 2, metadata)
-	file = appendBytes(fields(uint64(crc32.Checksum(snapshot, castagnoli()))), 2, snapshot)
-
+	snapshot.Metadata = &raftpb.SnapshotMetadata{ConfState: members, Index: &index, Term: new(restoredTerm)}
 	raised := filepath.Join(dir, fmt.Sprintf("%016x-%016x.snap", restoredTerm, index))
-	return confState, errors.Join(os.WriteFile(raised, file, 0o600), os.Remove(old))
+	if err := writeSnapshotFile(raised, snapshot); err != nil {
+		return nil, err
+	}
+	return members, os.Remove(old)
 }
 
 // restartLog replaces a segment with one of the same member that has only a snapshot at index.
-func restartLog(segment string, index uint64, confState []byte) error {
+func restartLog(segment string, index uint64, members *raftpb.ConfState) error {
 	old, err := os.ReadFile(segment)
 	if err != nil {
 		return err
@@ -81,40 +80,55 @@ func restartLog(segment string, index uint64, confState []byte) error {
 	if err != nil {
 		return err
 	}
-	const noVote = 0
-	log, crc := Frame(crcRecord, nil, 0), uint32(0)
-	for _, r := range []record{
-		{kind: metadataRecord, data: fields(id.Member, id.Cluster)},
-		{kind: snapshotRecord, data: fields(0, 0)},
-		{kind: snapshotRecord, data: appendBytes(fields(index, restoredTerm), 3, confState)},
-		{kind: stateRecord, data: fields(restoredTerm, noVote, index)},
-	} {
+	const noVote uint64 = 0
+	metadata, metadataErr := proto.Marshal(&etcdserverpb.Metadata{NodeID: &id.Member, ClusterID: &id.Cluster})
+	confState, confStateErr := proto.Marshal(members)
+	state, stateErr := proto.Marshal(&raftpb.HardState{Term: new(restoredTerm), Vote: new(noVote), Commit: &index})
+	if err := errors.Join(metadataErr, confStateErr, stateErr); err != nil {
+		return err
+	}
+	return writeSegment(segment,
+		record{kind: metadataRecord, data: metadata},
+		record{kind: snapshotRecord, data: fields(0, 0)}, // every WAL begins with an empty snapshot
+		record{kind: snapshotRecord, data: appendBytes(fields(index, restoredTerm), walSnapshotConfState, confState)},
+		record{kind: stateRecord, data: state},
+	)
+}
+
+func writeSegment(name string, records ...record) error {
+	var crc uint32
+	log := Frame(crcRecord, nil, crc)
+	for _, r := range records {
 		crc = crc32.Update(crc, castagnoli(), r.data)
 		log = append(log, Frame(r.kind, r.data, crc)...)
 	}
-	return os.WriteFile(segment, log, 0o600)
+	return os.WriteFile(name, log, 0o600)
 }
 
-// bytesField returns a length-delimited field of a protobuf message, or nil.
-func bytesField(message []byte, number protowire.Number) []byte {
-	for len(message) > 0 {
-		found, kind, length := protowire.ConsumeField(message)
-		if length < 0 {
-			return nil
-		}
-		if found == number && kind == protowire.BytesType {
-			value, _ := protowire.ConsumeBytes(message[protowire.SizeTag(found):])
-			return value
-		}
-		message = message[length:]
+// etcd's server wraps raft's messages in two of its own. Package sop does not import the server, so
+// it writes those by their field numbers.
+const (
+	snapFileData         = 2 // in a snappb.Snapshot, after the checksum
+	walSnapshotConfState = 3 // in a walpb.Snapshot, after the index and the term
+)
+
+func readSnapshotFile(name string) (*raftpb.Snapshot, error) {
+	file, err := os.ReadFile(name)
+	if err != nil {
+		return nil, err
 	}
-	return nil
+	snapshot := &raftpb.Snapshot{}
+	if err := proto.Unmarshal(bytesField(file, snapFileData), snapshot); err != nil {
+		return nil, fmt.Errorf("read %s: %w", name, err)
+	}
+	return snapshot, nil
 }
 
-func appendBytes(message []byte, number protowire.Number, value []byte) []byte {
-	return protowire.AppendBytes(protowire.AppendTag(message, number, protowire.BytesType), value)
-}
-
-func appendNumber(message []byte, number protowire.Number, value uint64) []byte {
-	return protowire.AppendVarint(protowire.AppendTag(message, number, protowire.VarintType), value)
+func writeSnapshotFile(name string, snapshot *raftpb.Snapshot) error {
+	data, err := proto.Marshal(snapshot)
+	if err != nil {
+		return err
+	}
+	checksum := crc32.Checksum(data, castagnoli())
+	return os.WriteFile(name, appendBytes(fields(uint64(checksum)), snapFileData, data), 0o600)
 }

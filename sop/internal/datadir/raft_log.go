@@ -154,14 +154,6 @@ func (l RaftLog) alone() []byte {
 	return append(Frame(entryRecord, entry, crc), Frame(stateRecord, state, crc32.Update(crc, castagnoli(), state))...)
 }
 
-// fields encodes a protobuf message with these numbers as its first fields.
-func fields(all ...uint64) (b []byte) {
-	for i, n := range all {
-		b = protowire.AppendVarint(protowire.AppendTag(b, protowire.Number(i+1), protowire.VarintType), n)
-	}
-	return b
-}
-
 // castagnoli returns the CRC table for the checksums in a WAL.
 func castagnoli() *crc32.Table { return crc32.MakeTable(crc32.Castagnoli) }
 
