@@ -150,6 +150,13 @@ func remedyCases() map[string]func(c *remedyCase) {
 				return op
 			}
 		},
+		"cluster-moved": func(c *remedyCase) {
+			old := c.Read()
+			c.Must(fake.To(4, 5, 6))
+			current := c.Read()
+			c.Write(old)
+			c.byHand = func() { c.Write(current) }
+		},
 		"no-cluster":            func(c *remedyCase) { c.Must(procedure.PurgeCluster{}) },
 		"procedure-interrupted": func(c *remedyCase) { c.Must(procedure.PurgeCluster{}); c.KillAt(c.Create(), "start etcd") },
 

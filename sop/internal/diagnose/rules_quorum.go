@@ -29,6 +29,7 @@ func quorumRules() []Rule {
 	unreachable.meaning = "No member answers the admin host, although the cluster may be serving."
 	return []Rule{
 		critical(health.ProcedureInterrupted, "A procedure that builds the cluster was interrupted."),
+		critical(health.ClusterMoved, "The inventory is outdated: it lists hosts whose members were removed.", safeguard.MovedAway),
 		critical(health.NoCluster, "No cluster has started on these hosts, or it was destroyed."),
 		unreachable,
 		critical(health.SplitCluster, "The hosts have data with different histories (split brain).",
@@ -47,6 +48,8 @@ func outageFinding(v view.View, o health.Outage) advice.Finding {
 	case health.OutageRestoreUnfinished:
 		file, _ := health.UnfinishedRestore(v)
 		return advice.Finding{Message: "the restore of " + file + " was not finished", Loses: view.DescribeLostWrites(*v.Admin.Restoring), Remedy: remedy.Restore(v, file)}
+	case health.OutageMoved:
+		return movedCluster(v)
 	case health.OutageSplitBrain:
 		return splitBrainFinding(v)
 	case health.OutageCreateUnfinished:
@@ -101,6 +104,16 @@ func outageFinding(v view.View, o health.Outage) advice.Finding {
 	}
 	rebuild := unlessVoterJoins(v, remedy.RebuildCluster(v))
 	return remedy.WithEmptyRebuild(v, remedy.WithRenamedData(v, rebuild))
+}
+
+// movedCluster is about an inventory from before a move. No command on its hosts helps.
+func movedCluster(v view.View) advice.Finding {
+	m, _ := view.MoveOf(v)
+	manual := "To go on, " + guard.MoveHint(v, m) + ". Do not build a cluster on the old hosts"
+	if m.State == view.MoveUnknown {
+		manual += ", unless you know that the other one is gone; that needs -waive=moved-away"
+	}
+	return advice.Finding{Message: guard.DescribeMove(m), Manual: manual + "."}
 }
 
 // readLogsHint is the advice for an outage whose cause is not known.

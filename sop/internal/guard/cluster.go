@@ -114,6 +114,9 @@ func OneCluster(except ...string) plan.Safeguard {
 					}.Build()))
 				}
 			}
+			if err := checkNoSeparateCluster(v, except); err != nil {
+				return err
+			}
 			for _, m := range v.Voters() {
 				if h := v.HostOf(m); !slices.Contains(except, h) && view.IsPartitioned(v, m) {
 					return plan.RefusalSpec{
@@ -155,6 +158,22 @@ func OneCluster(except ...string) plan.Safeguard {
 			return nil
 		},
 	}
+}
+
+// checkNoSeparateCluster refuses if a host of the inventory or of a member leads another cluster with the same ID.
+func checkNoSeparateCluster(v view.View, except []string) error {
+	for _, l := range v.Looks {
+		if view.LeadsSeparateCluster(l) && !slices.Contains(except, l.Host) {
+			return new(plan.Permanently(*plan.RefusalSpec{
+				Host:   l.Host,
+				Found:  l.Endpoint + " leads a separate cluster with the same cluster ID, as after force-new-cluster",
+				Needed: "one cluster",
+				Hint: advice.Say("if that is a copy for another purpose, take its host out of the inventory; "+
+					"to compare the data: %s", advice.StatusAsRoot()),
+			}.Build()))
+		}
+	}
+	return nil
 }
 
 // ClusterIDAsRecorded requires that the cluster ID is the one recorded for this inventory.
@@ -286,6 +305,16 @@ func RefuseNoCluster(v view.View, hint advice.Text) error {
 	auth := CredentialsValid()
 	if err := auth.Holds(v); err != nil {
 		return plan.AsRefusal(v, auth, err)
+	}
+	if m, hasMoved := view.MoveOf(v); hasMoved {
+		return plan.Refuse(safeguard.Quorum, "", MoveHint(v, m), "%s", DescribeMove(m))
+	}
+	if outsiders := view.Outsiders(v); len(outsiders) > 0 {
+		other := view.HostOfURL(outsiders[0].Endpoint)
+		return plan.Refuse(safeguard.Quorum, "",
+			advice.Say("that etcd may be a copy, even if it has the same cluster ID. If the cluster has moved there, "+
+				"list its members in "+v.Inventory.Path+"; ").Add("otherwise see %s", advice.Status()),
+			"no etcd member answers on the hosts of the inventory, only an etcd on %s", other)
 	}
 	if host, how := OnlyOnLocalhost(v); host != "" {
 		return plan.Refuse(safeguard.Quorum, host, how, "no etcd member answers: etcd on %s listens only on localhost", host)

@@ -110,7 +110,7 @@ func canBeRepairedInPlace(s view.MemberState) bool {
 // MemberCanBeJudged reports whether a host should have a member, and no failure of the whole
 // cluster explains its state.
 func MemberCanBeJudged(v view.View, s view.MemberState) bool {
-	if !s.IsExpected(v) || HasNotJoined(v, s) {
+	if !s.IsExpected(v) || HasNotJoined(v, s) || HasMoved(v) {
 		return false
 	}
 	return !AdminHostLockedOut(v) && !NeverCreated(v) && !HasSplitBrain(v)

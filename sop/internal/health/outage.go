@@ -18,6 +18,7 @@ type outageCause int
 const (
 	noOutage outageCause = iota // it serves, or may serve others while it rejects the admin host
 	OutageRestoreUnfinished
+	OutageMoved // it has left the inventory's hosts
 	OutageSplitBrain
 	OutageCreateUnfinished
 	OutageNeverStarted
@@ -38,6 +39,7 @@ const (
 // The classes of outages. They are also the IDs of their diagnoses.
 const (
 	ProcedureInterrupted = "procedure-interrupted"
+	ClusterMoved         = "cluster-moved"
 	NoCluster            = "no-cluster"
 	ClusterUnreachable   = "cluster-unreachable"
 	SplitCluster         = "split-cluster"
@@ -64,6 +66,8 @@ func (o Outage) ID() string {
 	switch o.Cause {
 	case OutageRestoreUnfinished, OutageCreateUnfinished:
 		return ProcedureInterrupted
+	case OutageMoved:
+		return ClusterMoved
 	case OutageSplitBrain:
 		return SplitCluster
 	case OutageAddressesChanged:
@@ -85,6 +89,8 @@ func ClassifyOutage(v view.View) Outage {
 	switch _, restoring := UnfinishedRestore(v); {
 	case restoring:
 		return Outage{Cause: OutageRestoreUnfinished}
+	case HasMoved(v):
+		return Outage{Cause: OutageMoved}
 	case HasSplitBrain(v) && (v.Linear || hasUsableCopy(v)):
 		return Outage{Cause: OutageSplitBrain}
 	case v.Linear || AdminHostLockedOut(v):
@@ -122,6 +128,12 @@ func ClassifyOutage(v view.View) Outage {
 		o.Cause = outageDataLost
 	}
 	return o
+}
+
+// HasMoved reports whether the cluster has left the inventory's hosts, and may still exist.
+func HasMoved(v view.View) bool {
+	_, hasMoved := view.MoveOf(v)
+	return hasMoved
 }
 
 // countVotersDown returns an outage without its cause.

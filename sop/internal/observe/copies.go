@@ -30,6 +30,7 @@ func (s *Site) SurveyCopies(ctx context.Context, v view.View) view.View {
 	view.ExtrasOf(&v).Survey = nil
 	found := &view.CopySurvey{OnHosts: view.HostCopies(v), LastSeen: view.AdminExtrasOf(&v.Admin).LastSeenCopy}
 	view.ExtrasOf(&v).Survey = found
+	found.Successors = s.findSuccessors(ctx, v)
 	running := runningCopies(found, v)
 	s.confirmLeaders(ctx, v, running)
 	s.confirmRevisions(ctx, v, running, nil)

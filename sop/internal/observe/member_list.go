@@ -1,7 +1,6 @@
 package observe
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -21,30 +20,17 @@ func convertMembers(list []*pb.Member) []view.Member {
 	return all
 }
 
-// readMemberList requests a linearizable member list from a voter, and falls back to the list of
-// the member with the highest term. The leader is queried first. A follower with a hung disk
+// readMemberList requests a linearizable member list from a voter of the chosen cluster, and falls back to
+// the list of the one with the highest term. The leader is queried first. A follower with a hung disk
 // still reports a leader, and querying it would use up the whole timeout.
-func (s *Site) readMemberList(ctx context.Context, looks []view.Look, cluster uint64, scope view.Scope, leader leaderAnswers) ([]view.Member, bool) {
-	var best *view.Look
+func (s *Site) readMemberList(ctx context.Context, v view.View, scope view.Scope, leader leaderAnswers) ([]view.Member, bool) {
+	voters, cluster := view.OwnVoterReports(v), v.ClusterID()
+	if len(voters) == 0 {
+		return nil, false
+	}
 	ctx, stop := context.WithTimeout(ctx, s.queryTimeout(scope))
 	defer stop()
-	order := slices.Clone(looks)
-	slices.SortStableFunc(order, func(a, b view.Look) int {
-		leads := func(l view.Look) int {
-			if l.Leader != 0 && l.Leader == l.MemberID {
-				return 0
-			}
-			return 1
-		}
-		return cmp.Or(cmp.Compare(b.Term, a.Term), leads(a)-leads(b))
-	})
-	for i, l := range order {
-		if !l.Answers() || l.Learner || len(l.Members) == 0 || l.ClusterID != cluster {
-			continue
-		}
-		if best == nil {
-			best = &order[i]
-		}
+	for _, l := range voters {
 		if l.Leader == 0 {
 			continue
 		}
@@ -63,10 +49,7 @@ func (s *Site) readMemberList(ctx context.Context, looks []view.Look, cluster ui
 		}
 		return convertMembers(list.Members), true
 	}
-	if best == nil {
-		return nil, false
-	}
-	return best.Members, false
+	return voters[0].Members, false
 }
 
 // An observation asks all members for their status, and then asks the leader. The leader rarely
@@ -90,7 +73,7 @@ func (s *Site) queryLastLeader(ctx context.Context, last view.View, scope view.S
 
 // queryFirstLeader is queryLastLeader for the first observation, once the members have answered.
 func (s *Site) queryFirstLeader(ctx context.Context, v view.View, scope view.Scope) (a leaderAnswers, stop func()) {
-	isLeader := func(l view.Look) bool { return l.Answers() && l.Leader == l.MemberID && l.Denied == "" }
+	isLeader := func(l view.Look) bool { return view.IsOwnAnswer(v, l) && l.Leader == l.MemberID && l.Denied == "" }
 	i := slices.IndexFunc(v.Looks, isLeader)
 	if i < 0 {
 		return a, func() {}

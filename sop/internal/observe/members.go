@@ -82,6 +82,7 @@ func (s *Site) queryDetails(ctx context.Context, v *view.View, scope view.Scope)
 		wg.Go(func() { s.queryDetailsOf(ctx, l, scope, user, large, reading) })
 	}
 	wg.Wait()
+	voters = slices.DeleteFunc(voters, func(l *view.Look) bool { return !view.IsOwnAnswer(*v, *l) })
 	if scope.Auth || scope.Who && view.ExtrasOf(v).ObservedAuth.Enabled { // use the first voter that responds
 		for _, l := range voters {
 			if c, err := s.MemberConn(ctx, l.Endpoint); err == nil {

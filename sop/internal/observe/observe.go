@@ -104,6 +104,12 @@ func (s *Site) Observe(ctx context.Context, scope view.Scope) (view.View, error)
 		}
 	}
 	v.Looks = append(v.Looks, s.queryMembers(ctx, more, scope)...)
+	evidence := v
+	if view.ChoiceNeedsHosts(v) {
+		wg.Wait()
+		evidence = withUnderstoodHosts(v, looked)
+	}
+	v.Looks = view.ChooseCluster(evidence, last)
 	if s.Now().Sub(v.Taken) > ProgressGap { // a member was slow, and the quorum may have been lost since
 		leader = leaderAnswers{}
 	}
@@ -112,7 +118,7 @@ func (s *Site) Observe(ctx context.Context, scope view.Scope) (view.View, error)
 		leader, stopFirst = s.queryFirstLeader(ctx, v, scope)
 		defer stopFirst()
 	}
-	v.Members, v.Linear = s.readMemberList(ctx, v.Looks, v.ClusterID(), scope, leader)
+	v.Members, v.Linear = s.readMemberList(ctx, v, scope, leader)
 	view.ExtrasOf(&v).ObservedAuth = s.observeAuthMode(ctx, v, last, scope, leader)
 	s.queryDetails(ctx, &v, scope)
 	for i := range v.Looks { // Stored is too expensive to read twice, and changes only with the membership
@@ -233,6 +239,15 @@ func askedWrongPaths(v view.View, h view.HostView) bool {
 	}
 	in, paths := view.InstallationOn(v, h.Name), view.HostExtrasOf(&h).FoundInstallation.NeededPaths
 	return view.HostExtrasOf(&h).FoundInstallation.Assumed != placementOf(in) || !member.AsksNothing(member.Extend(&paths, installationQuestion(in)))
+}
+
+// withUnderstoodHosts returns v with those of the hosts that were inspected in the right places. The others
+// would seem to have no etcd.
+func withUnderstoodHosts(v view.View, hosts []view.HostView) view.View {
+	v.Hosts = hosts
+	v = view.WithInstallations(v, member.Cluster{})
+	v.Hosts = slices.DeleteFunc(slices.Clone(hosts), func(h view.HostView) bool { return askedWrongPaths(v, h) })
+	return v
 }
 
 // reobserveIfNeeded repeats an observation that has looked in the wrong places. That happens once in

@@ -44,7 +44,7 @@ func (s *Site) CheckOnlyPatroni(ctx context.Context, v view.View) view.View {
 
 // memberHasOnly reports whether a member of this cluster has only expected keys. It needs no quorum.
 func (s *Site) memberHasOnly(ctx context.Context, v view.View, expected func(key string) bool) (only, known bool) {
-	i := slices.IndexFunc(v.Looks, func(l view.Look) bool { return l.Answers() && !l.Learner && l.ClusterID == view.OwnClusterID(v) })
+	i := slices.IndexFunc(v.Looks, func(l view.Look) bool { return view.IsOwnAnswer(v, l) && !l.Learner })
 	if i < 0 {
 		return false, false
 	}

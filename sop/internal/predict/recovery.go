@@ -41,7 +41,7 @@ func (c checker) recovery(p plan.Procedure) *plan.Refusal {
 // rebuildSafeguards are those of a restore and of a new cluster that need no plan.
 func rebuildSafeguards(v view.View) []plan.Safeguard {
 	return []plan.Safeguard{
-		guard.InventoryValid(), guard.NotManagedByKubeadm(), guard.ClocksAgree(),
+		guard.InventoryValid(), guard.NotManagedByKubeadm(), guard.ClocksAgree(), guard.NotElsewhere(),
 		engine.NoSecondCluster(), procedure.AllStoppable(), hostsConnected(guard.ReachableHostNames(v)...),
 	}
 }

@@ -68,9 +68,9 @@ func seedSafeguards(v view.View, data memberData, canPause plan.Safeguard) (need
 	return needs
 }
 
-// NotMovedAway refuses to create a cluster on hosts without etcd while another cluster is
-// recorded. That cluster may run on other hosts: the inventory may be an old copy, or may
-// already list the next hosts.
+// NotMovedAway is guard.NotElsewhere, and also refuses to create a cluster on hosts without etcd while
+// another cluster is recorded. That cluster may run on other hosts: the inventory may be an old copy,
+// or may already list the next hosts.
 //
 // The exception is a cluster whose teardown ended before its record was deleted. Its hosts
 // have set-aside data and no etcd.conf, as those of removed members do, but they keep their
@@ -81,6 +81,9 @@ func NotMovedAway(resumed bool) plan.Safeguard {
 		Name: safeguard.MovedAway,
 		Show: shell.Comment("etcdctl member list", "on the hosts of other copies of the inventory"),
 		Holds: func(v view.View) error {
+			if err := guard.NotElsewhere().Holds(v); err != nil {
+				return err
+			}
 			if v.Admin.ClusterID == 0 || len(guard.HostsWithEtcd(v)) > 0 {
 				return nil
 			}

@@ -289,6 +289,7 @@ func runCommand(g *fake.Rig, d *datadriven.TestData) string {
 			for _, s := range pl.Stages {
 				if slices.ContainsFunc(s.Steps, func(s plan.Step) bool { return s.ID == plan.StepRefreshClientEnv || s.ID == plan.StepRefreshPatroni }) {
 					pl.Stages = []plan.Stage{s}
+					break
 				}
 			}
 			pl.Needs = nil

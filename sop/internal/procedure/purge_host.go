@@ -66,7 +66,7 @@ func checkHasNoMember(v view.View, h string) error {
 	if err := firstRefusal(v, guard.NoMemberOnHost(h)); err != nil {
 		return err
 	}
-	l := v.LookAt(h)
+	l := view.ReportOn(v, h)
 	isForeign := v.Exists() && l.ClusterID != v.ClusterID()
 	mayHavePeers := !v.Linear && len(l.Members) > 1
 	if l.Answers() && (isForeign || mayHavePeers) {

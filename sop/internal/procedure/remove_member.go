@@ -181,7 +181,8 @@ func (p RemoveMember) retireHost(pl *plan.Plan, v view.View, r hostRemoval) {
 	livesOnHost := r.listed && guard.HasStandardPeerURL(v, r.member)
 	if !p.keepHost && (livesOnHost || step.HasLeftovers(v, h)) {
 		pl.Warnings = append(pl.Warnings, guard.DataDirWarnings(v, h)...)
-		addStages(pl, stage("stop etcd and set its data aside", step.RetireHost(v, h, p.Stamp)...))
+		steps := slices.Insert(step.RetireHost(v, h, p.Stamp), 1, step.ForwardClients(v, h)...) // once etcd is stopped
+		addStages(pl, stage("stop etcd and set its data aside", steps...))
 	}
 }
 

@@ -24,6 +24,9 @@ import (
 // safeguards returns the safeguards that must hold before the first change.
 func (p Restore) safeguards(v view.View, data memberData, canPause plan.Safeguard) (needs []plan.Safeguard) {
 	record := data.record
+	if health.HasMoved(v) {
+		needs = append(needs, guard.NotElsewhere())
+	}
 	if p.Snapshot.NoChecksum {
 		needs = append(needs, p.hasChecksum())
 	}
@@ -125,7 +128,7 @@ func noClusterServes(note view.Restoring) plan.Safeguard {
 			own, made := v.ClusterID(), view.ExpectedClusterID(v, note.Token)
 			for _, l := range v.Looks {
 				serves := l.Answers() && l.Leader != 0
-				isOtherCluster := l.ClusterID != own && l.ClusterID != made
+				isOtherCluster := l.ClusterID != made && !view.IsOwnAnswer(v, l)
 				if inInventory(v, l.Host) && serves && isOtherCluster {
 					backUp := show.Shell("ETCDCTL_ENDPOINTS=%s etcdctl snapshot save %s",
 						show.ClientURL(), show.Word("cluster-"+view.ID(l.ClusterID)+".db"))

@@ -343,9 +343,9 @@ var topics = []struct {
 		},
 		{
 			Name: MovedAway,
-			Checks: "refuses `createCluster` on empty hosts if etcdrill has a record of an earlier cluster for " +
-				"this inventory. That cluster may have moved to other hosts",
-			Risk: "an empty cluster replaces one that is still running on other hosts",
+			Checks: "refuses `createCluster` and `restore` if the cluster has moved to hosts that have etcd or cannot be asked. " +
+				"It also refuses `createCluster` on empty hosts if an earlier cluster is recorded for this inventory",
+			Risk: "a second cluster starts beside one that is still running on other hosts",
 		},
 		{
 			Name: OwnData,

@@ -152,15 +152,19 @@ func writeCopy(f host.File, to string) host.WriteFile {
 // PrepareHost returns the steps that create the directories and the unit on a host, and install
 // its certificate.
 func PrepareHost(v view.View, h string) []plan.Step {
+	return slices.Concat(Batched(append(makeDirs(v, h), installTLS(v, h)...)...), writeUnit(v, h), Batched(writeClientEnv(h)))
+}
+
+// writeClientEnv writes etcdctl.sh on a host that has none.
+func writeClientEnv(h string) plan.Step {
 	env := plan.Install{Host: h, File: view.EnvFile}
-	return slices.Concat(Batched(append(makeDirs(v, h), installTLS(v, h)...)...), writeUnit(v, h),
-		Batched(plan.Step{
-			ID:    plan.StepWriteClientEnv,
-			Title: "write etcdctl's environment",
-			Host:  h,
-			Act:   env,
-			Until: plan.AnyOf(guard.FileExists(h, config.EnvPath), guard.FileInstalled(env)),
-		}))
+	return plan.Step{
+		ID:    plan.StepWriteClientEnv,
+		Title: "write etcdctl's environment",
+		Host:  h,
+		Act:   env,
+		Until: plan.AnyOf(guard.FileExists(h, config.EnvPath), guard.FileInstalled(env)),
+	}
 }
 
 // MakeDir returns the step that creates a directory with its owner and mode.

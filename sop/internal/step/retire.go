@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -50,7 +51,33 @@ func RetireHost(v view.View, h, stamp string) []plan.Step {
 		})
 	}
 	stop := WithSafeguards(StopUnit(v, h), guard.NoMemberOnHost(h), guard.DataBelongsToCluster(h))
-	return slices.Concat([]plan.Step{stop}, Batched(steps...), []plan.Step{DaemonReload(h)})
+	return slices.Concat([]plan.Step{stop}, addClientEnv(v, h), Batched(steps...), []plan.Step{DaemonReload(h)})
+}
+
+// addClientEnv gives a removed member's host an etcdctl.sh if it has none. That file says where the cluster is.
+func addClientEnv(v view.View, h string) []plan.Step {
+	f, wasRead := view.HostOrZero(v, h).Facts.Files[config.EnvPath]
+	if !wasRead || f.Exists || f.Problem != "" {
+		return nil
+	}
+	return []plan.Step{writeClientEnv(h)}
+}
+
+// ForwardClients makes the etcdctl.sh on a removed member's host list the remaining members. It leaves a file
+// alone that cannot be edited.
+func ForwardClients(v view.View, h string) []plan.Step {
+	edit := plan.Refresh{Host: h, File: view.EnvFile, Without: []string{h}}
+	f := view.HostOrZero(v, h).Facts.Files[config.EnvPath]
+	if _, err := plan.RefreshedContent(v, f.Content, edit); err != nil || !f.Exists {
+		return nil
+	}
+	return []plan.Step{{
+		ID:    plan.StepRefreshClientEnv,
+		Title: "update etcdctl.sh",
+		Host:  h,
+		Act:   edit,
+		Until: guard.EndpointsCurrent(edit),
+	}}
 }
 
 // HasLeftovers reports whether a host has any remains of a member.

@@ -209,6 +209,7 @@ type CopySurvey struct {
 	Serving     copies.Copy   // the serving cluster, read after the others; zero if it was not needed
 	LastSeen    copies.Copy
 	HiddenPeers []HiddenPeer
+	Successors  []Successor // see MoveOf
 	Unchecked   []string
 	Restarts    map[string]RestartCheck // by host; see observe.Site.CheckRestarts
 	Writes      map[string]WritesCheck  // by host; see observe.Site.CheckWrites

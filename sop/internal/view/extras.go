@@ -120,6 +120,9 @@ func ScopeExtrasOf(s *Scope) *ScopeExtras { return &s.extras }
 // LookExtras are the fields of a Look that are not public.
 type LookExtras struct {
 	ReportedHealth *etcdclient.Health // nil if not queried or not reported
+
+	isSeparate bool  // the answer is not from the inventory's cluster, whatever its ID; see ChooseCluster
+	outsider   *Look // such an answer, if it was taken out of the reports
 }
 
 // LookExtrasOf returns the extras of l, to read or to change them.

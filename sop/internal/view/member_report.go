@@ -122,8 +122,9 @@ func (v View) LookOf(id uint64) Look {
 	for i := range v.Looks {
 		switch l := &v.Looks[i]; {
 		case !l.Answers() || l.MemberID != id:
-		case found == nil:
+		case found == nil, found.extras.isSeparate && !l.extras.isSeparate:
 			found = l
+		case l.extras.isSeparate:
 		case l.Host != found.Host: // one of them may be a clone
 			if m, listed := v.ByID(id); listed && v.HostOf(m) == l.Host {
 				found = l
@@ -230,6 +231,11 @@ func FirstAuthRejection(v View) *Look {
 func ReportOn(v View, name string) Look {
 	if i := slices.IndexFunc(v.Looks, func(l Look) bool { return l.Host == name && l.Answers() }); i >= 0 {
 		return v.Looks[i]
+	}
+	for _, l := range Outsiders(v) {
+		if l.Host == name {
+			return l
+		}
 	}
 	return v.LookAt(name)
 }

@@ -103,7 +103,7 @@ func (v View) ByID(id uint64) (Member, bool) {
 // Alive reports whether a member answers now, as a member of this cluster.
 func (v View) Alive(m Member) bool {
 	l := v.LookOf(m.ID)
-	return l.Answers() && l.MemberID == m.ID && l.ClusterID == v.ClusterID()
+	return l.MemberID == m.ID && IsOwnAnswer(v, l)
 }
 
 // Voters are the members with a vote, in the order of their IDs.

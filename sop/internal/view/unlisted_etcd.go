@@ -32,10 +32,10 @@ func RunsUnknownEtcd(v View, name string) bool {
 	if IsMembersHost(v, name) {
 		return false
 	}
-	s := MemberStateOn(v, name)
+	s, report := MemberStateOn(v, name), ReportOn(v, name)
 	switch {
-	case s.Report.Answers():
-		return !dependsOnOurMembers(v, s.Report)
+	case report.Answers():
+		return !dependsOnOurMembers(v, report)
 	case hasProcessOutsideUnit(v, name):
 		return true
 	case !s.Unit.Runs(), HasUnusedCluster(v, name):

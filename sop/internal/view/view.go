@@ -86,26 +86,10 @@ func (v View) Exists() bool { return len(v.Members) > 0 }
 // outside the inventory may belong to another cluster, so it counts only if no host of the
 // inventory answers.
 func (v View) ClusterID() uint64 {
-	count := map[uint64]int{}
-	var best uint64
-	for _, l := range v.Looks {
-		if _, wanted := v.Wanted.Host(l.Host); wanted && l.Host != "" && l.Answers() {
-			count[l.ClusterID]++
-		}
+	if id := mostFrequentID(v, func(l Look) bool { return isInInventory(v, l.Host) }); id != 0 {
+		return id
 	}
-	if len(count) == 0 {
-		for _, l := range v.Looks {
-			if l.Answers() {
-				count[l.ClusterID]++
-			}
-		}
-	}
-	for id, n := range count {
-		if n > count[best] || n == count[best] && (id == v.Admin.ClusterID || best != v.Admin.ClusterID && id < best) {
-			best = id
-		}
-	}
-	return best
+	return mostFrequentID(v, Look.Answers) // ChooseCluster has left only the hosts that the cluster has moved to
 }
 
 // OwnClusterID returns the ID of the running cluster, or else the recorded ID.
