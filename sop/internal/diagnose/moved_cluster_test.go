@@ -122,3 +122,56 @@ func requireMove(g *fake.Rig, says string) {
 		require.Regexp(g.T, says, g.Refusal(g.Operator(), g.Restore(time.Now()), "moved-away").Found)
 	}
 }
+
+func TestTheRecordFindsAClusterWhoseOldHostWasPurged(t *testing.T) {
+	testenv.Slow(t)
+	fake.InFakeTime(t, 1, func(g *fake.Rig) {
+		g.UpWith()
+		g.Must(g.Snapshot())
+		old := g.Read()
+		g.Must(fake.To(2))
+		g.Must(procedure.PurgeHost{Host: fake.Hosts[0]})
+		g.Write(old)
+		requireMove(g, "to "+fake.Hosts[1])
+	})
+}
+
+// In each case an etcdctl.sh in the inventory names a host outside it.
+func TestNoMoveIsReportedWithoutOne(t *testing.T) {
+	testenv.Slow(t)
+	h := fake.Hosts
+	layEnv := func(g *fake.Rig, env config.ClientEnv) {
+		g.World.Machines[h[0]].Lay(config.EnvPath, "root", "root", 0o644, string(env.Render()))
+		g.World.Machines[h[3]].PowerOff()
+	}
+	replaceFirst := func(g *fake.Rig, stopped ...string) {
+		g.UpWith()
+		old := g.Read()
+		g.Must(fake.Replace(1, 4))
+		g.Write(old)
+		g.StopEtcd(stopped...)
+	}
+	for name, c := range map[string]struct {
+		members int
+		history func(g *fake.Rig)
+	}{
+		"a quorum of the hosts has its data":       {3, func(g *fake.Rig) { replaceFirst(g, h[1], h[2]) }},
+		"the new member needs one that has stayed": {2, func(g *fake.Rig) { replaceFirst(g, h[1]) }},
+		"no member runs, and one has stayed":       {2, func(g *fake.Rig) { replaceFirst(g, h[1], h[3]) }},
+		"the host is a client of another cluster": {1, func(g *fake.Rig) {
+			layEnv(g, config.ClientEnv{Endpoints: fake.ClientURLs(4), CertFile: config.InfraCertPath})
+		}},
+		"the host has a member of another cluster": {1, func(g *fake.Rig) {
+			endpoints := append(fake.ClientURLs(4), "https://"+h[0]+":12379")
+			layEnv(g, config.ClientEnv{Endpoints: endpoints, CertFile: config.ServerCertPath})
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			fake.InFakeTime(t, c.members, func(g *fake.Rig) {
+				c.history(g)
+				requireMove(g, "")
+			})
+		})
+	}
+}
