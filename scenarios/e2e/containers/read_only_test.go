@@ -121,43 +121,54 @@ var commonSwitches = []string{"json", "verbose", "tunnel", "askBecomePass", "reh
 func (s *site) requireHarmless(t *testing.T, lines [][]string) {
 	const usageError = 2
 	files := s.filesOnHosts(t)
-	revisions := s.revisions(t)
+	revision := s.revisionOn(t, h12)
 	accepted := map[string]bool{}
 	for _, line := range lines {
 		status, said := s.begin(t, line...).end(t)
 		require.NotContains(t, said, "did not send the request", "%v", line)
-		require.Equal(t, revisions, s.revisions(t), "after %v", line)
+		require.Equal(t, revision, s.revisionOn(t, h12), "after %v", line)
 		accepted[line[0]] = accepted[line[0]] || status != usageError
 	}
 	for target, ok := range accepted {
 		require.True(t, ok, "every command line of %s was rejected, so it was not tested", target)
 	}
-	require.Equal(t, files, s.filesOnHosts(t))
-}
-
-// revisions returns the revision of each member. It fails unless each can serve a linearizable read.
-func (s *site) revisions(t *testing.T) (all []int64) {
-	for _, h := range []string{h10, h11, h12} {
-		var answer struct{ Header struct{ Revision int64 } }
-		require.NoError(t, json.Unmarshal([]byte(s.handctl(t, h, asRoot+"get /kept/0 -w json")), &answer))
-		all = append(all, answer.Header.Revision)
+	for _, h := range []string{h10, h11} {
+		require.Equal(t, revision, s.revisionOn(t, h))
 	}
-	return all
+	var changed []string
+	for line, count := range s.filesOnHosts(t) {
+		files[line] -= count
+	}
+	for line, count := range files {
+		if count != 0 {
+			changed = append(changed, line)
+		}
+	}
+	require.Empty(t, changed)
 }
 
-// filesOnHosts lists the files of each host, and the process of its member. It leaves out what changes by
-// itself: the logs, the records of logins, and etcd's own files.
-func (s *site) filesOnHosts(t *testing.T) map[string]string {
+// revisionOn fails unless the member can serve a linearizable read.
+func (s *site) revisionOn(t *testing.T, h string) int64 {
+	var answer struct{ Header struct{ Revision int64 } }
+	require.NoError(t, json.Unmarshal([]byte(s.handctl(t, h, asRoot+"get /kept/0 -w json")), &answer))
+	return answer.Header.Revision
+}
+
+// filesOnHosts returns a line for each file of a host, for its member's process, and for the inventory. It leaves
+// out what changes by itself: the logs, and etcd's own files.
+func (s *site) filesOnHosts(t *testing.T) map[string]int {
 	const list = `find / /tmp /var/tmp -xdev \( -path /var/log -o -path /var/lib/etcd/default/member \) -prune -o \
 	\( -type d -printf '%p %u:%g %m\n' -o -printf '%p %u:%g %m %s %T@\n' \) | sort -u
 systemctl show etcd -p MainPID,UnitFileState`
-	all := map[string]string{}
+	all := map[string]int{}
 	for _, h := range []string{h10, h11, h12, h13} {
-		all[h] = s.sh(t, h, list)
+		for line := range strings.Lines(s.sh(t, h, list)) {
+			all[h+": "+line]++
+		}
 	}
 	inventory, err := os.ReadFile(s.lab.Info().Inventory)
 	require.NoError(t, err)
-	all["inventory"] = string(inventory)
+	all[string(inventory)]++
 	return all
 }
 
