@@ -86,11 +86,13 @@ type Cluster struct {
 	Stale, Ghosts map[uint64][]uint64
 
 	// Overrides for the responses of single members, by ID.
-	Lists  map[uint64][]view.Member
-	Hashes map[uint64]uint32
-	Forgot map[uint64]int // compactions until a restarted member has the hash of the previous one
-	Fsync  map[uint64]time.Duration
-	Says   map[uint64]func(*pb.StatusResponse)
+	Lists map[uint64][]view.Member
+	// LinearListError is the answer to each request for a linearizable member list.
+	LinearListError error
+	Hashes          map[uint64]uint32
+	Forgot          map[uint64]int // compactions until a restarted member has the hash of the previous one
+	Fsync           map[uint64]time.Duration
+	Says            map[uint64]func(*pb.StatusResponse)
 }
 
 // A MemberEntry is one member in the member list.
@@ -935,6 +937,9 @@ func (e *Client) Members(ctx context.Context, linearizable bool) (r *pb.MemberLi
 		needs = linear
 	}
 	err = e.call(ctx, "members", needs, func(c *Cluster, p *Process, _ time.Time) error {
+		if linearizable && c.LinearListError != nil {
+			return c.LinearListError
+		}
 		r = &pb.MemberListResponse{Header: c.header(p), Members: c.List()}
 		if c.w.TracksData {
 			r.Members = p.Data.members

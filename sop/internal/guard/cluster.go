@@ -64,6 +64,9 @@ func QuorumHolds() plan.Safeguard {
 			if v.Linear && v.Votes().HasQuorum() {
 				return nil
 			}
+			if view.IsQuorumCheckDenied(v) {
+				return CredentialsValid().Holds(v)
+			}
 			n := v.Votes()
 			hint := advice.Say("bring the missing voters back first; to see how: %s", advice.Status())
 			for _, m := range v.Voters() {

@@ -25,7 +25,7 @@ func EveryAttemptFails(v view.View, kinds ...view.ConnFailure) (problem string) 
 // AdminHostLockedOut reports whether members may serve others while they turn the admin host away.
 func AdminHostLockedOut(v view.View) bool {
 	if v.Exists() {
-		return false
+		return view.IsQuorumCheckDenied(v)
 	}
 	lacksLogin := view.FirstAuthRejection(v) != nil
 	return lacksLogin || hasUnusableTLSFiles(v) || InventoryURLMismatch(v) != ""

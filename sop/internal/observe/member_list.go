@@ -44,12 +44,24 @@ func (s *Site) readMemberList(ctx context.Context, v view.View, scope view.Scope
 			continue
 		}
 		list, err := c.Members(ctx, true)
+		if isAuthError(err) {
+			markDenied(v.Looks, l.Endpoint, err)
+		}
 		if err != nil {
 			continue
 		}
 		return convertMembers(list.Members), true
 	}
 	return voters[0].Members, false
+}
+
+// markDenied records that a member has rejected our user, so that the failure is not taken for a lost quorum.
+func markDenied(looks []view.Look, endpoint string, err error) {
+	for i := range looks {
+		if looks[i].Endpoint == endpoint {
+			looks[i].Denied = Explain(err)
+		}
+	}
 }
 
 // An observation asks all members for their status, and then asks the leader. The leader rarely

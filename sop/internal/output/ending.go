@@ -304,6 +304,8 @@ func (o Ending) expectsNoCluster() bool {
 func whyNotServing(v view.View) string {
 	_, led := v.Leader()
 	switch n := v.Votes(); {
+	case health.AdminHostLockedOut(v):
+		return "the members reject the admin host, so it is not known whether they serve requests"
 	case !v.Exists():
 		return "no member answers: nothing can be read or written"
 	case !n.HasQuorum():

@@ -224,6 +224,18 @@ func FirstAuthRejection(v View) *Look {
 	return nil
 }
 
+// IsQuorumCheckDenied reports whether the quorum is unknown only because our user is rejected: a majority
+// answers, and a member that has a leader has denied the request.
+func IsQuorumCheckDenied(v View) bool {
+	if v.Linear || !v.Votes().HasQuorum() {
+		return false
+	}
+	return slices.ContainsFunc(v.LivingVoters(), func(m Member) bool {
+		l := v.LookOf(m.ID)
+		return l.Leader != 0 && l.Denied != ""
+	})
+}
+
 // The functions in this file describe a View to package copies. Safeguards and diagnoses both
 // use them, so that they agree.
 
