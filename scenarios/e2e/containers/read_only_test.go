@@ -155,9 +155,10 @@ func (s *site) revisionOn(t *testing.T, h string) int64 {
 }
 
 // filesOnHosts returns a line for each file of a host, for its member's process, and for the inventory. It leaves
-// out what changes by itself: the logs, and etcd's own files.
+// out what changes by itself: the logs, sudo's note of its first use, and etcd's own files.
 func (s *site) filesOnHosts(t *testing.T) map[string]int {
 	const list = `find / /tmp /var/tmp -xdev \( -path /var/log -o -path /var/lib/etcd/default/member \) -prune -o \
+	! -name .sudo_as_admin_successful \
 	\( -type d -printf '%p %u:%g %m\n' -o -printf '%p %u:%g %m %s %T@\n' \) | sort -u
 systemctl show etcd -p MainPID,UnitFileState`
 	all := map[string]int{}
