@@ -1,38 +1,65 @@
 package plan
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// PickTransferee picks the transferee for the leadership of the host from. It considers live voters that
-// are within MaxLag of the leader and, if among is not empty, on those hosts. It prefers a
-// voter that has been up for some time, and then the one that lags least.
+// PickTransferee picks the transferee for the leadership of the host from. It considers the voters that
+// can take over and, if among is not empty, are on those hosts. It prefers a voter that has been up
+// for some time, and then the one that lags least.
 func PickTransferee(v view.View, from string, among ...string) (view.Member, bool) {
-	var head uint64
-	for _, m := range v.LivingVoters() {
-		head = max(head, v.LookOf(m.ID).Index)
+	candidates := slices.DeleteFunc(v.LivingVoters(), func(m view.Member) bool {
+		name := v.HostOf(m)
+		isEligible := len(among) == 0 || slices.Contains(among, name)
+		return name == from || !isEligible || !canTakeOver(v, m)
+	})
+	if len(candidates) == 0 {
+		return view.Member{}, false
 	}
-	var best view.Member
-	var most uint64
-	var longest time.Duration
-	for _, m := range v.LivingVoters() {
-		h, l := v.HostOf(m), v.LookOf(m.ID)
-		if h == from || len(among) > 0 && !slices.Contains(among, h) || l.Leader == 0 || l.Applied+MaxLag < head || IsDistrusted(v, h) || IsPartitionedFromQuorum(v, h) {
-			continue
-		}
-		// A member that has just started rejects membership changes for a while.
-		up, known := EtcdUptime(v, h)
-		if up = min(up, HealthInterval+SettledMargin); !known {
-			up = HealthInterval + SettledMargin
-		}
-		if best.ID == 0 || up > longest || up == longest && l.Applied > most {
-			best, most, longest = m, l.Applied, up
-		}
+	return slices.MaxFunc(candidates, func(a, b view.Member) int {
+		return cmp.Or(
+			cmp.Compare(settledTime(v, a), settledTime(v, b)),
+			cmp.Compare(v.LookOf(a.ID).Applied, v.LookOf(b.ID).Applied),
+		)
+	}), true
+}
+
+// canTakeOver reports whether a voter that answers is fit to be the leader.
+func canTakeOver(v view.View, m view.Member) bool {
+	name, report := v.HostOf(m), v.LookOf(m.ID)
+	if report.Leader == 0 {
+		return false
 	}
-	return best, best.ID != 0
+	if report.Applied+MaxLag < highestIndex(v) {
+		return false
+	}
+	if IsDistrusted(v, name) {
+		return false
+	}
+	return !IsPartitionedFromQuorum(v, name)
+}
+
+// highestIndex returns the highest raft index that a voter reports.
+func highestIndex(v view.View) (index uint64) {
+	for _, m := range v.LivingVoters() {
+		index = max(index, v.LookOf(m.ID).Index)
+	}
+	return index
+}
+
+// settledTime returns a member's uptime, up to the time after which it accepts membership changes as
+// the leader. An unknown uptime counts as long enough.
+func settledTime(v view.View, m view.Member) time.Duration {
+	const enough = HealthInterval + SettledMargin
+	up, known := EtcdUptime(v, v.HostOf(m))
+	if !known {
+		return enough
+	}
+	return min(up, enough)
 }
 
 // WorkingVoters returns the hosts of the voters that count toward the quorum.
