@@ -145,20 +145,7 @@ func OneCluster(except ...string) plan.Safeguard {
 			if err := view.CheckLeaderAgreed(v, except...); err != nil {
 				return err
 			}
-			if b := cmp.Or(v.Before, view.ExtrasOf(&v).FirstView); b != nil {
-				was, ok := b.Leader()
-				is, _ := v.Leader()
-				switch then, now := b.LookOf(was.ID).Term, v.LookOf(is.ID).Term; {
-				case !ok:
-				case was.ID != is.ID:
-					return fmt.Errorf("the leader moved from %s to %s between two checks", b.HostOf(was), v.HostOf(is))
-				case b.Alive(was) && then != now:
-					return fmt.Errorf("the leader on %s was re-elected between two checks: "+
-						"the raft term changed from %d to %d",
-						v.HostOf(is), then, now)
-				}
-			}
-			return nil
+			return checkNoElection(v)
 		},
 	}
 }
@@ -175,6 +162,28 @@ func checkNoSeparateCluster(v view.View, except []string) error {
 					"to compare the data: %s", advice.StatusAsRoot()),
 			}.Build()))
 		}
+	}
+	return nil
+}
+
+// checkNoElection returns an error if the leader or its term differs from that of an earlier observation.
+func checkNoElection(v view.View) error {
+	before := cmp.Or(v.Before, view.ExtrasOf(&v).FirstView)
+	if before == nil {
+		return nil
+	}
+	was, hadLeader := before.Leader()
+	if !hadLeader {
+		return nil
+	}
+	is, _ := v.Leader()
+	if was.ID != is.ID {
+		return fmt.Errorf("the leader moved from %s to %s between two checks", before.HostOf(was), v.HostOf(is))
+	}
+	then, now := before.LookOf(was.ID).Term, v.LookOf(is.ID).Term
+	if before.Alive(was) && then != now {
+		return fmt.Errorf("the leader on %s was re-elected between two checks: the raft term changed from %d to %d",
+			v.HostOf(is), then, now)
 	}
 	return nil
 }

@@ -159,7 +159,8 @@ func onlyEtcdData(name, dir string) plan.Safeguard {
 	return plan.Waivable(plan.SafeguardSpec{Name: safeguard.SharedDirectory, Show: show.OnHost("ls -A %s", show.Word(dir)),
 		Holds: func(v view.View) error {
 			d := view.HostOrZero(v, name).Facts.Dirs[dir]
-			if len(member.OtherFiles(d)) == 0 || !member.HoldsData(d) && !isSetAside(dir) {
+			isEtcds := member.HoldsData(d) || isSetAside(dir) // etcd-directory refuses any other
+			if !isEtcds || len(member.OtherFiles(d)) == 0 {
 				return nil
 			}
 			return &plan.Refusal{
@@ -182,10 +183,10 @@ func DataDirWarnings(v view.View, name string) []string {
 			all = append(all, c.String()+"; the directory that the member uses is set aside")
 		}
 	}
-	m, listed := v.At(name)
+	m, _ := v.At(name)
 	paths := append(view.DataDirs(spec), view.LayoutOn(v, name).Conf)
 	isReadable := hv.Reachable() && view.CheckReadableOn(v, name, paths...) == nil
-	if listed && m.Started() && isReadable && len(view.WALHead(hv.Facts, spec)) == 0 {
+	if m.Started() && isReadable && len(view.WALHead(hv.Facts, spec)) == 0 {
 		all = append(all, fmt.Sprintf("no data of the member on %s was found in %s; if it is elsewhere, "+
 			"it is not set aside",
 			name, strings.Join(view.DataDirs(spec), " or ")))
@@ -197,7 +198,9 @@ func DataDirWarnings(v view.View, name string) []string {
 // configuration is removed. The rest of the run depends on that, and so does a rerun.
 func installationStaysFindable(v view.View, name string) []plan.Safeguard {
 	in, hv := view.InstallationOn(v, name), view.HostOrZero(v, name)
-	if in.Origin != member.FromHost || plan.IsHiddenError(in.Problem) || in.Template.From != name && in.Template.From != "" { // siblings show the layout
+	wasReadFromHost := in.Origin == member.FromHost && !plan.IsHiddenError(in.Problem)
+	siblingShowsLayout := in.Template.From != name && in.Template.From != ""
+	if !wasReadFromHost || siblingShowsLayout {
 		return nil
 	}
 	g := view.InventoryExtrasOf(&v.Inventory).LoadedInventory.Group

@@ -2,6 +2,7 @@ package guard
 
 import (
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -147,7 +148,7 @@ func QuotaFits(name string) plan.Safeguard {
 					}
 				}
 				switch {
-				case said && quota > asked:
+				case said && sizeLimit(quota) > sizeLimit(asked):
 					return &plan.Refusal{
 						Host: name,
 						Found: fmt.Sprintf("the inventory gives the new member a quota of %d bytes, "+
@@ -157,7 +158,7 @@ func QuotaFits(name string) plan.Safeguard {
 						Hint: "correct etcd_quota_backend_bytes; " +
 							"a smaller quota raises NOSPACE for the whole cluster",
 					}
-				case quota > would || l.DBSize > would:
+				case sizeLimit(quota) > sizeLimit(would) || l.DBSize > sizeLimit(would):
 					return &plan.Refusal{
 						Host: name,
 						Found: fmt.Sprintf("the new member would get a quota of %d bytes; "+
@@ -170,6 +171,14 @@ func QuotaFits(name string) plan.Safeguard {
 			}
 			return hidden
 		}}.Build()
+}
+
+// sizeLimit returns the database size that a quota allows. etcd takes a negative quota as none.
+func sizeLimit(quota int64) int64 {
+	if quota < 0 {
+		return math.MaxInt64
+	}
+	return quota
 }
 
 func explicitQuota(h inventory.Host) (int64, bool) {

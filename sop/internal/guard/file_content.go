@@ -59,14 +59,23 @@ func clientEnvFor(v view.View, name string) config.ClientEnv {
 	h, _ := v.Host(name)
 	env.Admins = LoginAdmins(v)
 	env.API3 = version.Etcd(h.Facts.Programs[config.EtcdctlPath].Version).Lacks(version.WarnsOfAPIVariable)
-	_, wanted := v.Wanted.Host(name)
-	if _, member := v.At(name); !member && !wanted && (name == v.Wanted.AdminHost || slices.Contains(v.Wanted.InfraHosts, name)) {
+	if isInfraHostOnly(v, name) {
 		env.CAFile, env.CertFile, env.KeyFile = config.InfraCAPath, config.InfraCertPath, config.InfraKeyPath
 	}
 	if !l.TLS {
 		env.CAFile, env.CertFile, env.KeyFile = "", "", ""
 	}
 	return env
+}
+
+// isInfraHostOnly reports whether a host is the admin host or an infra host, and neither has nor gets a member.
+func isInfraHostOnly(v view.View, name string) bool {
+	_, isWanted := v.Wanted.Host(name)
+	_, isListed := v.At(name)
+	if isWanted || isListed {
+		return false
+	}
+	return name == v.Wanted.AdminHost || slices.Contains(v.Wanted.InfraHosts, name)
 }
 
 // PasswordPath returns the path of the file with the password of etcd's root user on a host, or ""

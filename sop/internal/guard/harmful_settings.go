@@ -42,16 +42,12 @@ const allowedCN, allowedHostname = "peer-cert-allowed-cn", "peer-cert-allowed-ho
 // CheckPeersAllowed refuses new settings with which a member would reject another voter.
 func CheckPeersAllowed(v view.View, name string, c settings.Config) error {
 	isUsed := strings.Contains(c.Values["listen-peer-urls"], "https://") && c.Values["peer-trusted-ca-file"] != ""
-	if !isUsed || isProven(v, name, c, allowedCN) && isProven(v, name, c, allowedHostname) {
+	isUnchanged := isProven(v, name, c, allowedCN) && isProven(v, name, c, allowedHostname)
+	if !isUsed || isUnchanged {
 		return nil
 	}
 	for _, m := range v.LivingVoters() {
-		var cert *x509.Certificate
-		for _, p := range view.ConfiguredPairs(v, v.HostOf(m)) { // the last one is what it presents
-			if p.Role == view.ServerRole || p.Role == view.PeerRole || p.Role == view.PeerClientRole {
-				cert = certs.Leaf(p.CertOnHost(v))
-			}
-		}
+		cert := presentedToPeers(v, v.HostOf(m))
 		if cert == nil || v.HostOf(m) == name {
 			continue
 		}
@@ -67,11 +63,27 @@ func CheckPeersAllowed(v view.View, name string, c settings.Config) error {
 	return nil
 }
 
+// presentedToPeers returns the certificate with which the member on a host connects to its peers, or nil.
+func presentedToPeers(v view.View, name string) (cert *x509.Certificate) {
+	for _, p := range view.ConfiguredPairs(v, name) { // a later role overrides an earlier one
+		switch p.Role {
+		case view.ServerRole, view.PeerRole, view.PeerClientRole:
+			cert = certs.Leaf(p.CertOnHost(v))
+		}
+	}
+	return cert
+}
+
 // checkQuotaFits refuses a new quota that the database has reached. One member's alarm stops all writes.
 func checkQuotaFits(v view.View, name string, c settings.Config) error {
 	size, quota := databaseSize(v, name), plan.QuotaIn(c.Values)
 	isRunning := view.ReportOn(v, name).DBSize > 0
-	if quota < 0 || size < quota || len(v.Alarms()) > 0 || isRunning && isProven(v, name, c, plan.QuotaSetting) {
+	if size < sizeLimit(quota) {
+		return nil
+	}
+	writesHaveStopped := len(v.Alarms()) > 0
+	isUnchanged := isRunning && isProven(v, name, c, plan.QuotaSetting)
+	if writesHaveStopped || isUnchanged {
 		return nil
 	}
 	return &plan.Refusal{

@@ -39,8 +39,9 @@ func HashesEqual(v view.View) bool {
 	for i := range voters {
 		voters[i].Log = nil // equal logs do not prove equal databases
 	}
-	return len(voters) > 0 && len(voters) == len(v.Voters()) &&
-		!slices.ContainsFunc(voters[1:], func(c copies.Copy) bool { return copies.Compare(c, voters[0]).Relation != copies.Same })
+	allAnswer := len(voters) > 0 && len(voters) == len(v.Voters())
+	mayDiffer := func(c copies.Copy) bool { return copies.Compare(c, voters[0]).Relation != copies.Same }
+	return allAnswer && !slices.ContainsFunc(voters[1:], mayDiffer)
 }
 
 // HashesCompared requires that the voters' hashes could be compared before new members copy a

@@ -146,7 +146,8 @@ func portsRolledOut(pl plan.Plan, v view.View) plan.Safeguard {
 	}
 	adds := has(func(t plan.ActionTraits) bool { return t.Kind == plan.ActAddLearner })
 	discards := has(func(t plan.ActionTraits) bool {
-		return t.Kind == plan.ActRemoveMember || t.Kind == plan.ActSetAside && t.DiscardedPath != "" || t.Kind == plan.ActDelete
+		setsDataAside := t.Kind == plan.ActSetAside && t.DiscardedPath != "" // not a rollout's old copy
+		return t.Kind == plan.ActRemoveMember || t.Kind == plan.ActDelete || setsDataAside
 	})
 	pending := view.PendingChangesOf(v, varname.Port, varname.PeerPort)
 	members := view.MemberStatesWhere(v, func(s view.MemberState) bool { return s.Listed || s.Data == view.DataOwn })
@@ -155,11 +156,12 @@ func portsRolledOut(pl plan.Plan, v view.View) plan.Safeguard {
 		return slices.Contains(in.Rollout.PeerPorts, view.EndpointPort(in.Wanted.PeerURL))
 	})
 	mayBeOtherCluster := len(view.PendingChangesOf(v, varname.PeerPort)) >= len(members) && !isRollingOut
+	needsSamePorts := adds || (discards && mayBeOtherCluster)
 	return plan.Safeguard{
 		Name: safeguard.InventoryAgrees,
 		Show: "etcdctl member list",
 		Holds: func(view.View) error {
-			if len(pending) == 0 || !adds && !(discards && mayBeOtherCluster) {
+			if len(pending) == 0 || !needsSamePorts {
 				return nil
 			}
 			return plan.RefusalSpec{
@@ -189,7 +191,8 @@ func notSecondCluster() plan.Safeguard {
 					})
 				}
 				hasOtherName := h.HasSeq && v.Wanted.MemberName(h) != v.MemberName(h.Name)
-				return differs(varname.Port) && differs(varname.PeerPort) && (differs(varname.Data) || hasOtherName)
+				hasOtherPorts := differs(varname.Port) && differs(varname.PeerPort)
+				return hasOtherPorts && (differs(varname.Data) || hasOtherName)
 			}
 			isKnownCluster := v.Admin.ClusterID != 0 || view.RolloutHasBegun(v)
 			if isKnownCluster || !slices.ContainsFunc(v.Wanted.Hosts, isUnrelated) {

@@ -52,11 +52,11 @@ func SnapshotFilePattern(h inventory.Host) string { return path.Join(h.DataDir, 
 // has failed.
 func LearnerStuck(name string) plan.Condition {
 	return func(v view.View) error {
-		m, ok := v.At(name)
+		m, _ := v.At(name)
 		leader, led := v.Leader()
 		size := v.LookOf(leader.ID).DBSize
 		switch {
-		case !ok || !m.Learner || !m.Started():
+		case !m.Learner || !m.Started():
 			return fmt.Errorf("%s has no learner that has published its name", name)
 		case v.LookOf(m.ID).Answers():
 			return fmt.Errorf("the learner on %s serves requests", name)
@@ -73,12 +73,13 @@ func LearnerStuck(name string) plan.Condition {
 		case slices.ContainsFunc(received, func(file string) bool { return path.Ext(file) == ".db" }):
 			return fmt.Errorf("the learner on %s is applying its snapshot", name)
 		}
-		up, runs := plan.EtcdUptime(v, name)
-		loading, connecting := time.Duration(size)*time.Second/learnerBytesPerSecond, roundTripsToConnect*v.LookOf(leader.ID).Took
+		up, _ := plan.EtcdUptime(v, name) // zero without a process
+		loading := time.Duration(size) * time.Second / learnerBytesPerSecond
+		connecting := roundTripsToConnect * v.LookOf(leader.ID).Took
 		switch active := facts.Units[view.UnitName(v, name)].Active; {
 		case active == "failed":
 			return fmt.Errorf("etcd on %s has failed", name)
-		case active != "deactivating" && (!runs || up < PublishTimeout+loading+connecting):
+		case active != "deactivating" && up < PublishTimeout+loading+connecting:
 			return fmt.Errorf("etcd on %s has only just started", name)
 		}
 		return nil
@@ -120,7 +121,7 @@ func PeerPortReachable(name string) plan.Safeguard {
 					continue // this host cannot run the test; another one must
 				}
 				problem, asked := facts.Dials[url]
-				if asked && problem != "" {
+				if problem != "" {
 					return plan.RefusalSpec{
 						Host:   v.HostOf(m),
 						Found:  fmt.Sprintf("the host cannot reach %s: %s", url, problem),

@@ -56,7 +56,11 @@ func CheckListenersOpen(v view.View, name string, c settings.Config) error {
 	all := view.ListenAddresses(c)
 	for i, a := range all {
 		j := slices.IndexFunc(all[:i], a.Overlaps)
-		if j >= 0 && !(isProven(v, name, c, a.Key) && isProven(v, name, c, all[j].Key)) {
+		if j < 0 {
+			continue
+		}
+		worksNow := isProven(v, name, c, a.Key) && isProven(v, name, c, all[j].Key)
+		if !worksNow {
 			return &plan.Refusal{
 				Host:   name,
 				Needed: "listen URLs that do not overlap",

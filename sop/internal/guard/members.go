@@ -67,7 +67,9 @@ func servesElsewhere(v view.View, m view.Member, name string) bool {
 	who, _ := view.Identify(view.WALHead(there, v.Spec(home)))
 	runsThere := who.Member == m.ID && there.Units[view.UnitName(v, home)].Active == "active"
 	isOtherMachine := here.BootID != there.BootID || here.System.Hostname != there.System.Hostname
-	return view.HostOrZero(v, name).Reachable() && view.CountsForQuorum(v, m) && runsThere && isOtherMachine
+	hereIsKnown := view.HostOrZero(v, name).Reachable()
+	servesThere := runsThere && view.CountsForQuorum(v, m)
+	return servesThere && hereIsKnown && isOtherMachine
 }
 
 // DataBelongsToCluster checks that the data and the running etcd on a host belong to this cluster. The host
@@ -114,7 +116,16 @@ func DataBelongsToCluster(name string) plan.Safeguard {
 					Show:   show.OnHost("systemctl status %s; ss -ltnp", show.Unit()).On(v, name),
 				}.Build()
 			}
-			if who, err := view.Identify(head); err != nil || who.Cluster != own {
+			who, err := view.Identify(head)
+			if err != nil {
+				return &plan.Refusal{
+					Host:   name,
+					Found:  "the WAL on this host does not show which cluster it belongs to: " + err.Error(),
+					Needed: "data of this cluster",
+					Hint:   "if you are sure that the data is of this cluster, add -waive=own-data",
+				}
+			}
+			if who.Cluster != own {
 				return &plan.Refusal{
 					Host: name,
 					Found: fmt.Sprintf("the data on this host belongs to cluster %s, but this is cluster %s",

@@ -44,8 +44,9 @@ func VotersAcceptCredentials(except ...string) plan.Safeguard {
 // that host is still checked.
 func OneClusterIgnoring(name string) plan.Safeguard {
 	return IgnoringReports(OneCluster(name), func(v view.View, l view.Look) bool {
-		m, listed := v.At(name)
-		return l.Host == name && l.Answers() && l.ClusterID != v.ClusterID() && (!listed || view.IsJoining(m))
+		m, _ := v.At(name) // a member that is not listed has not started
+		hasOwnCluster := l.Host == name && l.ClusterID != v.ClusterID()
+		return hasOwnCluster && view.IsJoining(m)
 	})
 }
 

@@ -63,7 +63,9 @@ func ProgramSources(v view.View, h string) []view.HostView {
 	platform := view.HostOrZero(v, h).Facts.System.Platform
 	return slices.DeleteFunc(SiblingsWithEtcd(v, h), func(o view.HostView) bool {
 		version := o.Facts.Etcd.Version
-		return platform == "" || o.Facts.System.Platform != platform ||
-			len(running) > 0 && !slices.Contains(running, version) || v.Wanted.Version != "" && version != v.Wanted.Version
+		hasSamePlatform := platform != "" && o.Facts.System.Platform == platform
+		fitsMembers := len(running) == 0 || slices.Contains(running, version)
+		fitsInventory := v.Wanted.Version == "" || version == v.Wanted.Version
+		return !hasSamePlatform || !fitsMembers || !fitsInventory
 	})
 }

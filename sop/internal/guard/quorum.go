@@ -20,7 +20,8 @@ func NothingPending(except ...string) plan.Safeguard {
 		Holds: func(v view.View) error {
 			for _, m := range v.Members {
 				h := v.HostOf(m)
-				if slices.Contains(except, h) && HasStandardPeerURL(v, m) || !view.IsJoining(m) {
+				isExempt := slices.Contains(except, h) && HasStandardPeerURL(v, m)
+				if isExempt || !view.IsJoining(m) {
 					continue
 				}
 				what := "learner"
@@ -91,8 +92,8 @@ func deadVotersHint(v view.View) advice.Text {
 func CanRestart(name string) plan.Safeguard {
 	return plan.Safeguard{Name: safeguard.Votes, Show: "etcdctl endpoint status --cluster",
 		Holds: func(v view.View) error {
-			m, ok := v.At(name)
-			if !ok || m.Learner || !v.Alive(m) {
+			m, listed := view.MemberOnHost(v, name) // it may be listed under another peer URL
+			if !listed || !hasVote(v, m) {
 				return nil
 			}
 			n := v.Votes()
@@ -108,6 +109,9 @@ func CanRestart(name string) plan.Safeguard {
 			}.Build()
 		}}
 }
+
+// hasVote reports whether a member is a voter that counts toward the quorum now.
+func hasVote(v view.View, m view.Member) bool { return !m.Learner && view.CountsForQuorum(v, m) }
 
 // SettledToAdd and SettledToRemove require a quorum of the new cluster size. The new member,
 // and voters that have not been up for etcd's HealthInterval, count as dead. etcd makes the
@@ -139,14 +143,17 @@ func enoughSettled(enough func(v view.View, voters int) int) plan.Safeguard {
 // settledVoters returns the voters that have been up and connected to the leader for etcd's
 // HealthInterval, as far as that is known.
 func settledVoters(v view.View) []view.Member {
-	young := func(m view.Member) bool {
-		up, known := plan.EtcdUptime(v, v.HostOf(m))
-		return known && up < plan.HealthInterval+plan.SettledMargin
-	}
-	leader, led := v.Leader()
-	return slices.DeleteFunc(v.LivingVoters(), func(m view.Member) bool {
-		return young(m) && m.ID != leader.ID || led && young(leader) && m.ID != leader.ID
+	leader, _ := v.Leader()
+	return view.MembersWhere(v, func(m view.Member) bool {
+		connectedRecently := hasJustStarted(v, m) || hasJustStarted(v, leader)
+		return hasVote(v, m) && (m.ID == leader.ID || !connectedRecently)
 	})
+}
+
+// hasJustStarted reports whether a member is known to have run for less than etcd's HealthInterval.
+func hasJustStarted(v view.View, m view.Member) bool {
+	up, known := plan.EtcdUptime(v, v.HostOf(m))
+	return known && up < plan.HealthInterval+plan.SettledMargin
 }
 
 // requiresAllConnected reports whether etcd requires every voter to be connected before it adds a
@@ -159,6 +166,9 @@ func requiresAllConnected(v view.View) bool {
 	}
 	return false
 }
+
+// maxVoterLag is how many raft entries a voter may be behind the leader.
+const maxVoterLag = 10 * plan.MaxLag
 
 // VotersKeepUp requires that no living voter is far behind the leader or stalled, because a
 // slow voter is as good as dead in the next step. Voters on the hosts in except are exempt.
@@ -177,7 +187,7 @@ func VotersKeepUp(except ...string) plan.Safeguard {
 				h, l := v.HostOf(m), v.LookOf(m.ID)
 				switch {
 				case slices.Contains(except, h):
-				case head > l.Applied && head-l.Applied > 10*plan.MaxLag:
+				case l.Applied+maxVoterLag < head:
 					return fmt.Errorf("voter on %s is %d entries behind the leader", h, head-l.Applied)
 				case IsStalled(v, m):
 					return fmt.Errorf("voter on %s has not applied any entry that the leader committed a "+
@@ -199,5 +209,9 @@ func IsStalled(v view.View, m view.Member) bool {
 	}
 	leader, _ := v.Before.Leader()
 	now, was := v.LookOf(m.ID), v.Before.LookOf(m.ID)
-	return now.Answers() && was.Answers() && now.Applied == was.Applied && now.Applied < v.Before.LookOf(leader.ID).Applied
+	if !now.Answers() || !was.Answers() {
+		return false
+	}
+	hadEntriesToApply := was.Applied < v.Before.LookOf(leader.ID).Applied
+	return hadEntriesToApply && now.Applied == was.Applied
 }

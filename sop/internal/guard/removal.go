@@ -26,9 +26,11 @@ func CanRemove(id uint64) plan.Safeguard {
 					Hint:   advice.Say("to take the cluster down: %s", advice.Run(advice.TargetDestroyCluster)),
 				}.Build()
 			}
-			verdict, left := n.RemoveLiving(), view.Votes{Voters: n.Voters - 1, Dead: n.Dead}
-			if !view.CountsForQuorum(v, m) {
-				verdict, left = n.RemoveDead(), view.Votes{Voters: n.Voters - 1, Dead: n.Dead - 1}
+			verdict := n.RemoveLiving()
+			left := view.Votes{Voters: n.Voters - 1, Dead: n.Dead}
+			if !hasVote(v, m) {
+				verdict = n.RemoveDead()
+				left.Dead--
 			}
 			if verdict != view.NoQuorum {
 				return nil
@@ -47,14 +49,14 @@ func CanRemove(id uint64) plan.Safeguard {
 func KeepsFailureTolerance(id uint64) plan.Safeguard {
 	return plan.Waivable(plan.Safeguard{Name: safeguard.Spare, Show: "etcdctl endpoint status --cluster",
 		Holds: func(v view.View) error {
-			m, ok := v.ByID(id)
-			if !ok || m.Learner || !view.CountsForQuorum(v, m) {
-				return nil // removing a dead voter does not reduce failure tolerance
+			m, losesVote := removalCostsVote(v, id)
+			if !losesVote {
+				return nil
 			}
 			n := v.Votes()
 			remaining := plan.WorkingVoters(v, v.HostOf(m))
 			tolerance := view.FailureTolerance(remaining, plan.KnownBrokenLinks(v), view.Quorum(n.Voters-1))
-			if n.RemoveLiving() == view.Allowed && tolerance == 0 {
+			if n.RemoveLiving() == view.Allowed && tolerance == 0 { // below 0, safeguard votes refuses
 				return plan.RefusalSpec{
 					Host:   v.HostOf(m),
 					Found:  "links between the remaining voters are broken, so the cluster would tolerate no failure",
@@ -78,11 +80,18 @@ func KeepsFailureTolerance(id uint64) plan.Safeguard {
 // SettledToRemove requires enough settled voters for a quorum after a member is removed.
 func SettledToRemove(id uint64) plan.Safeguard {
 	return enoughSettled(func(v view.View, n int) int {
-		if m, ok := v.ByID(id); ok && view.CountsForQuorum(v, m) {
+		if _, losesVote := removalCostsVote(v, id); losesVote {
 			return view.Quorum(n-1) + 1 // the member to remove is among those counted
 		}
 		return view.Quorum(n - 1)
 	})
+}
+
+// removalCostsVote returns the member with an ID, and whether it is listed and counts toward the quorum.
+// A member that has just been removed may still answer.
+func removalCostsVote(v view.View, id uint64) (view.Member, bool) {
+	m, listed := v.ByID(id)
+	return m, listed && hasVote(v, m)
 }
 
 // RemoveCommand returns the command that removes m and no other member.

@@ -35,16 +35,11 @@ func restartSafeguards(name string, reader func(view.View) *member.Reader) []pla
 // the access to a file. If the plan writes files there, that may repair it, and the trial before the stop decides.
 func accessSafeguards(pl plan.Plan, v view.View, name string) []plan.Safeguard {
 	tried := view.RestartCheckOf(v, name)
-	mayRepair := func(s plan.Step) bool {
-		_, installs := s.Act.(plan.Install)
-		_, renews := s.Act.(plan.InstallRenewedCert)
-		on, _ := s.Act.(plan.On)
-		_, writes := on.Act.(host.WriteFile)
-		_, makesDir := on.Act.(host.MakeDir)
-		addsUnitOrProgram := plan.TraitsOfAction(s.Act).InstallsPrograms || s.ID == plan.StepUnmaskUnit
-		return (installs || renews || writes || makesDir || addsUnitOrProgram) && plan.HostOfAct(s.Act) == name && s.Until(v) != nil
+	if tried.Fault != view.FaultAccess && tried.Fault != view.FaultPrerequisite {
+		return nil
 	}
-	if tried.Fault != view.FaultAccess && tried.Fault != view.FaultPrerequisite || slices.ContainsFunc(pl.Steps(), mayRepair) {
+	mayRepair := func(s plan.Step) bool { return providesFiles(s) && plan.HostOfAct(s.Act) == name && s.Until(v) != nil }
+	if slices.ContainsFunc(pl.Steps(), mayRepair) {
 		return nil
 	}
 	line := show.OnHost("namei -l %s %s %s", show.Conf(), show.Key(), show.DataDir())
@@ -58,4 +53,18 @@ func accessSafeguards(pl plan.Plan, v view.View, name string) []plan.Safeguard {
 			return &plan.Refusal{Host: name, Found: tried.SettingsError, Needed: needed,
 				Hint: "correct " + fault + ", then run the same command again; the member is still running"}
 		}}.Build())}
+}
+
+// providesFiles reports whether a step gives a host a file, a directory, a program or its unit.
+func providesFiles(s plan.Step) bool {
+	switch a := s.Act.(type) {
+	case plan.Install, plan.InstallRenewedCert:
+		return true
+	case plan.On:
+		switch a.Act.(type) {
+		case host.WriteFile, host.MakeDir:
+			return true
+		}
+	}
+	return plan.TraitsOfAction(s.Act).InstallsPrograms || s.ID == plan.StepUnmaskUnit
 }

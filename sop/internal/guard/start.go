@@ -42,7 +42,7 @@ func WithStartSafeguards(p plan.Plan, v view.View) plan.Plan {
 			if update, ok := s.Act.(plan.UpdatePeerURL); ok && update.URL != v.PeerURL(t.Host) {
 				relisted = append(relisted, t.Host) // a later start can be checked only against the new URL
 			}
-			if on, ok := s.Act.(plan.On); !ok || !t.StartsEtcd || !IsEtcdUnit(v, on) {
+			if on, _ := s.Act.(plan.On); !t.StartsEtcd || !IsEtcdUnit(v, on) {
 				continue
 			}
 			now := func(v view.View) *member.Reader {
@@ -131,7 +131,9 @@ func StartSafeguards(name string, reader func(view.View) *member.Reader) []plan.
 				return nil
 			}
 			hint := advice.Say(fmt.Sprintf("remove it from %s on %s, then run the same command again", c.Sources[key], name))
-			if m, ok := v.At(name); ok && v.Alive(m) && key == "force-new-cluster" && c.Sources[key] == view.LayoutOn(v, name).Conf {
+			m, _ := v.At(name)
+			isEditable := key == "force-new-cluster" && c.Sources[key] == view.LayoutOn(v, name).Conf
+			if isEditable && v.Alive(m) {
 				hint = hint.Add("; this removes it and applies the inventory's settings there: %s",
 					advice.ReloadConfig().With(advice.FlagSettings).WithValue(advice.FlagOnly, name))
 			}

@@ -205,7 +205,16 @@ func checkTLSFileInstalled(v view.View, a plan.Install, facts host.Facts) error 
 
 // UserCanRead assumes that a user other than root is in no group but its own.
 func UserCanRead(user string, f host.File) bool {
-	return user == "root" || f.Owner == user || f.Group == user && f.Mode&0o040 != 0 || f.Mode&0o004 != 0
+	const owner, group, others = 0o400, 0o040, 0o004
+	switch user { // only the first class that matches counts
+	case "root":
+		return true
+	case f.Owner:
+		return f.Mode&owner != 0
+	case f.Group:
+		return f.Mode&group != 0
+	}
+	return f.Mode&others != 0
 }
 
 // GlobMatches holds when a file is among the matches of a pattern.

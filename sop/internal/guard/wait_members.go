@@ -173,7 +173,7 @@ func CaughtUp(name string) plan.Condition {
 			return fmt.Errorf("the voters do not agree on a leader")
 		}
 		l, head := v.LookOf(m.ID), v.LookOf(leader.ID).Index
-		if head > l.Applied && head-l.Applied > plan.MaxLag {
+		if l.Applied+plan.MaxLag < head {
 			return fmt.Errorf("the member on %s is %d entries behind the leader", name, head-l.Applied)
 		}
 		return nil

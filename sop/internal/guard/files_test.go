@@ -1,0 +1,159 @@
+package guard_test
+
+import (
+	"io/fs"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+	. "github.com/etcdrill/etcdrill/sop/internal/viewtest"
+)
+
+func TestUserCanRead(t *testing.T) {
+	for _, c := range []struct {
+		situation, user string
+		file            host.File
+		want            bool
+	}{
+		{"root reads everything", "root", host.File{Owner: "pg", Group: "pg", Mode: 0o600}, true},
+		{"its own file", "etcd", host.File{Owner: "etcd", Group: "root", Mode: 0o600}, true},
+		{"its own file without permissions", "etcd", host.File{Owner: "etcd", Group: "root", Mode: 0o044}, false},
+		{"its group may read", "etcd", host.File{Owner: "root", Group: "etcd", Mode: 0o640}, true},
+		{"all but its group may read", "etcd", host.File{Owner: "root", Group: "etcd", Mode: 0o604}, false},
+		{"another group may read", "etcd", host.File{Owner: "root", Group: "ssl-cert", Mode: 0o640}, false},
+		{"all may read", "etcd", host.File{Owner: "root", Group: "root", Mode: 0o644}, true},
+	} {
+		t.Run(c.situation, func(t *testing.T) { require.Equal(t, c.want, guard.UserCanRead(c.user, c.file)) })
+	}
+}
+
+func TestFileInstalled(t *testing.T) {
+	written := func(owner, group string, mode fs.FileMode) view.View {
+		file := host.File{Exists: true, Content: config.JoinDropIn(), Owner: owner, Group: group, Mode: mode}
+		return Voters(1, FileOn(A, config.JoinDropInPath, file))
+	}
+	const wanted = "not root:root 0644"
+	checkRows(t, guard.FileInstalled(plan.Install{Host: A, File: view.JoinDropIn}), []row{
+		{"as etcdrill writes it", written("root", "root", 0o644), passes},
+		{"another owner", written("etcd", "root", 0o644), wanted},
+		{"another group", written("root", "etcd", 0o644), wanted},
+		{"another mode", written("root", "root", 0o666), wanted},
+	})
+}
+
+func TestDirExists(t *testing.T) {
+	made := func(owner, group string, mode fs.FileMode) view.View {
+		return Voters(1, DirOn(A, DataDir, host.Dir{Exists: true, Owner: owner, Group: group, Mode: mode}))
+	}
+	checkRows(t, guard.DirExists(A, config.OwnedFile{Path: DataDir, Owner: "etcd", Group: "etcd", Mode: 0o700}), []row{
+		{"as etcdrill makes it", made("etcd", "etcd", 0o700), passes},
+		{"another owner", made("root", "etcd", 0o700), "is root:etcd"},
+		{"another group", made("etcd", "root", 0o700), "is etcd:root"},
+		{"another mode", made("etcd", "etcd", 0o755), "0755"},
+	})
+}
+
+func TestDirGone(t *testing.T) {
+	checkRows(t, guard.DirGone(A, DataDir), []row{
+		{"it is empty", Voters(1, NoData(A)), passes},
+		{"it has data", Voters(1), "is not empty"},
+		{"it has data that was set aside", Voters(1, DirOn(A, DataDir, host.Dir{Aside: []host.Aside{{}}})), "is not empty"},
+	})
+}
+
+func TestGlobMatches(t *testing.T) {
+	checkRows(t, guard.GlobMatches(A, "/tmp/*", "/tmp/db"), []row{
+		{"the file is there", Voters(1, FactsOf(A, func(f *host.Facts) { f.Globs["/tmp/*"] = []string{"/tmp/db"} })), passes},
+		{"it is not", Voters(1), "does not exist"},
+		{"SSH fails", Voters(1, Unreachable(A)), "cannot be inspected"},
+	})
+}
+
+func clientEnv(name string, env config.ClientEnv) Change {
+	return FileOn(name, config.EnvPath, TextFile(string(env.Render())))
+}
+
+func TestEndpointsCurrent(t *testing.T) {
+	lists := func(name string) Change {
+		return clientEnv(A, config.ClientEnv{Endpoints: []string{"https://" + name + ":2379"}})
+	}
+	checkRows(t, guard.EndpointsCurrent(plan.Refresh{Host: A, File: view.EnvFile}), []row{
+		{"the file lacks a member", Voters(2, lists(A)), "outdated endpoints"},
+		{"the file is for another cluster", Voters(2, lists(Stranger)), passes},
+		{"there is no file", Voters(2), passes},
+	})
+}
+
+func TestCertificateOfEtcdctl(t *testing.T) {
+	admin := func(v *view.View) { v.Wanted.AdminHost = C }
+	infra := func(v *view.View) { v.Wanted.InfraHosts = []string{C} }
+	usesInfraCert := func(v view.View) bool {
+		content, err := guard.WantedContent(v, plan.Install{Host: C, File: view.EnvFile})
+		require.NoError(t, err)
+		return strings.Contains(string(content), config.InfraCertPath)
+	}
+	checkAnswers(t, usesInfraCert, []answer[bool]{
+		{"the admin host", Voters(2, admin), true},
+		{"an infra host", Voters(2, infra), true},
+		{"a new host", Voters(2), false},
+		{"an infra host with a member", Voters(3, infra, NotInInventory(C)), false},
+		{"an infra host that gets a member", Voters(3, infra, NotListed(C)), false},
+	})
+}
+
+func TestUnitInstalled(t *testing.T) {
+	packaged := func(changes ...Change) view.View {
+		usesVariables := Installation(A, func(in *member.Installation) { in.Form = config.Env })
+		return Voters(1, usesVariables, FileOn(A, config.UnitPath, TextFile("[Service]\n")), Together(changes...))
+	}
+	checkRows(t, guard.UnitInstalled(A), []row{
+		{"the package's unit reads the environment file", packaged(), passes},
+		{"systemd cannot load it", packaged(UnitOn(A, func(u *host.Unit) { u.Load = "bad-setting" })), "expected contents"},
+		{"its file was deleted", packaged(FileOn(A, config.UnitPath, host.File{})), "does not exist"},
+	})
+}
+
+func TestSettingsLoaded(t *testing.T) {
+	onlyMemberList := func(v *view.View) {
+		content := view.HostOrZero(*v, A).Facts.Files[config.ConfPath].Content
+		v.Admin.Clients.MemberLists = map[string]string{A: view.MemberListEntry(*v, A, content)}
+	}
+	checkRows(t, guard.SettingsLoaded(A), []row{
+		{"nothing has changed", Voters(1), passes},
+		{"the file was edited", Voters(1, Touched(A, config.ConfPath)), "was changed since etcd started"},
+		{"etcdrill has updated its member list", Voters(1, Touched(A, config.ConfPath), onlyMemberList), passes},
+		{"SSH fails", Voters(1, Unreachable(A)), "cannot be inspected"},
+	})
+}
+
+func TestIsConfiguredInUnit(t *testing.T) {
+	flagsIn := func(file string) config.Layout {
+		return config.Layout{Unit: config.UnitName, Form: config.Flags, Conf: file}
+	}
+	require.True(t, guard.IsConfiguredInUnit(flagsIn(config.UnitPath)))
+	require.False(t, guard.IsConfiguredInUnit(flagsIn(config.UnitPath+".d/flags.conf")))
+}
+
+func TestRenderConfigKeepsWhatItDoesNotManage(t *testing.T) {
+	const file, template = "/etc/default/etcd", "ETCD_NAME=old\nETCD_DATA_DIR='/data/etcd'\nETCD_UNSUPPORTED_OPTION=1\n"
+	v := Voters(1, Installation(A, func(in *member.Installation) {
+		in.Form, in.Conf = config.Env, file
+		unit := "[Service]\nEnvironmentFile=" + file + "\nExecStart=" + in.Binary + " --snapshot-count=10\n"
+		in.Template.Unit = member.File{Path: in.UnitPath(), File: TextFile(unit)}
+		in.Template.Files = []member.File{{Path: file, File: TextFile(template)}}
+	}))
+	content, err := guard.RenderConfig(v, A, config.Member{Name: "new", DataDir: DataDir,
+		Other: []config.Setting{{Key: "snapshot-count", Value: "20"}}})
+	require.NoError(t, err)
+	require.Regexp(t, `ETCD_NAME="?new`, string(content))
+	require.Contains(t, string(content), "ETCD_DATA_DIR='/data/etcd'\n", "a value that is right keeps its spelling")
+	require.Contains(t, string(content), "ETCD_UNSUPPORTED_OPTION=1\n", "an unknown variable stays")
+	require.NotContains(t, string(content), "SNAPSHOT_COUNT", "etcd rejects a variable beside its flag")
+}

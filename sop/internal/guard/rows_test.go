@@ -1,0 +1,89 @@
+package guard_test
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// A row is a situation, and what a condition finds in it.
+type row struct {
+	situation string
+	view      view.View
+	found     string // part of the error, or passes
+}
+
+const passes = ""
+
+func checkRows(t *testing.T, holds plan.Condition, rows []row) {
+	t.Helper()
+	for _, r := range rows {
+		t.Run(r.situation, func(t *testing.T) { requireFound(t, r.found, holds(r.view)) })
+	}
+}
+
+func requireFound(t *testing.T, found string, err error) {
+	t.Helper()
+	if found == passes {
+		require.NoError(t, err)
+		return
+	}
+	require.ErrorContains(t, err, found)
+}
+
+// An answer is a situation, and what a function returns in it.
+type answer[T any] struct {
+	situation string
+	view      view.View
+	want      T
+}
+
+func checkAnswers[T any](t *testing.T, ask func(view.View) T, rows []answer[T]) {
+	t.Helper()
+	for _, r := range rows {
+		t.Run(r.situation, func(t *testing.T) { require.Equal(t, r.want, ask(r.view)) })
+	}
+}
+
+// allHold checks the safeguards that a function returns for a View.
+func allHold(safeguards func(view.View) []plan.Safeguard) plan.Condition {
+	return func(v view.View) error {
+		for _, s := range safeguards(v) {
+			if err := s.Holds(v); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+}
+
+// hintOf turns the refusal of a safeguard into an error that has only its hint.
+func hintOf(s plan.Safeguard) plan.Condition {
+	return func(v view.View) error {
+		if refusals := plan.RefusalsIn(s.Holds(v)); len(refusals) > 0 {
+			return errors.New(refusals[0].Hint)
+		}
+		return nil
+	}
+}
+
+// planOf returns a plan whose steps are all still to be taken, unless they have an Until of their own.
+func planOf(steps ...plan.Step) plan.Plan {
+	for i, s := range steps {
+		if s.Until == nil {
+			steps[i].Until = func(view.View) error { return errors.New("not done") }
+		}
+	}
+	return plan.Plan{Stages: []plan.Stage{{Steps: steps}}}
+}
+
+func isDone(view.View) error { return nil }
+
+func stepOn(name string, a host.Act) plan.Step {
+	return plan.Step{Host: name, Act: plan.On{Host: name, Act: a}}
+}
