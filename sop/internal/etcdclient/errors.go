@@ -65,10 +65,10 @@ func JudgeAnswer(err error) Outcome {
 	return Rejected
 }
 
-// Is reports whether err is any of the targets.
+// Is reports whether err is any of the targets. It may be the status that a gRPC client returns for one.
 func Is(err error, targets ...error) bool {
 	for _, t := range targets {
-		if errors.Is(err, t) {
+		if errors.Is(err, t) || errors.Is(rpctypes.Error(err), t) {
 			return true
 		}
 	}
