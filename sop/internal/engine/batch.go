@@ -144,8 +144,9 @@ func (r *run) scopeAfterBatch(all, open []numberedStep, full bool) view.Scope {
 
 // batchSize returns how many of the next steps form one batch.
 func batchSize(all []numberedStep) int {
+	joins := func(s numberedStep) bool { return s.Together && s.Host == all[0].Host }
 	n := 1
-	for n < len(all) && all[0].Together && all[n].Together && all[n].Host == all[0].Host {
+	for all[0].Together && n < len(all) && joins(all[n]) {
 		n++
 	}
 	return n
@@ -174,8 +175,11 @@ func batchGlimpse(all []numberedStep, v view.View) *view.Glimpse {
 		if g == nil {
 			return nil
 		}
-		sum.Files, sum.Sums, sum.Dirs = append(sum.Files, g.Files...), append(sum.Sums, g.Sums...), append(sum.Dirs, g.Dirs...)
-		sum.Globs, sum.Unit = append(sum.Globs, g.Globs...), sum.Unit || g.Unit
+		sum.Files = append(sum.Files, g.Files...)
+		sum.Sums = append(sum.Sums, g.Sums...)
+		sum.Dirs = append(sum.Dirs, g.Dirs...)
+		sum.Globs = append(sum.Globs, g.Globs...)
+		sum.Unit = sum.Unit || g.Unit
 	}
 	return &sum
 }

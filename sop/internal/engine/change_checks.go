@@ -74,17 +74,18 @@ func (r *run) checkChange(ctx context.Context, name string, v view.View) (view.V
 	if err != nil {
 		return v, err
 	}
-	if name != statedir.WholeCluster && (!view.ExtrasOf(&v).MembersQueriedAt.After(r.actedAt) || servesWith(c, name)(v) != nil) {
+	isSeenToServe := view.ExtrasOf(&v).MembersQueriedAt.After(r.actedAt) && servesWith(c, name)(v) == nil
+	if name != statedir.WholeCluster && !isSeenToServe {
 		if v, err = r.awaitMember(ctx, name, servesWith(c, name), plan.Starting, v); err != nil {
 			return v, err
 		}
 	}
-	v, lockedOut, err := r.checkClients(ctx, name, c.Clients, v)
+	v, lockout, err := r.checkClients(ctx, name, c.Clients, v)
 	if err != nil {
 		return v, err
 	}
-	if lockedOut != "" {
-		c.Failure = &statedir.ChangeFailure{Safeguard: safeguard.ClientsAccepted, Found: lockedOut}
+	if lockout != nil {
+		c.Failure = lockout
 		return r.rollBack(ctx, name, c, v)
 	}
 	r.changes.setState(name, changePassed)
@@ -109,10 +110,16 @@ func servesWith(c statedir.Change, name string) plan.Condition {
 	}
 }
 
-// serves holds when a member answers and has a leader. The ID finds it whatever its URLs are.
+// isServing reports whether a member answers and has a leader. The ID finds it whatever its URLs are.
+func isServing(v view.View, id uint64) bool {
+	l := v.LookOf(id) // or what answers in its place, such as an etcd that has started without its data
+	return l.Answers() && l.MemberID == id && l.Leader != 0
+}
+
+// serves is isServing as a condition, which says why the member on a host does not serve.
 func serves(id uint64, name string) plan.Condition {
 	return func(v view.View) error {
-		if l := v.LookOf(id); l.Answers() && l.Leader != 0 {
+		if isServing(v, id) {
 			return nil
 		}
 		if err := guard.MemberComesUp(name)(v); err != nil {
@@ -162,23 +169,23 @@ func isLeftStopped(v view.View, name string, c statedir.Change) bool {
 // another explanation: the host is down, or other members do not serve. It returns nil if it does not.
 func (r *run) rollBackIfDown(ctx context.Context, name string, v view.View, failed error) (view.View, error) {
 	c, err := r.changeOn(name)
-	if err != nil || !replacesAnything(c) || !view.HostOrZero(v, name).Reachable() {
+	if err != nil {
 		return v, err
 	}
-	exits := func(err error) bool {
-		f, ok := errors.AsType[*guard.Falling](err)
-		return ok && f.Host == name
+	if !replacesAnything(c) || !view.HostOrZero(v, name).Reachable() {
+		return v, nil
 	}
 	down, timeout := failed, plan.Brief
 	if failed == nil { // no step has waited for it
 		timeout = plan.Starting
 	}
-	if !exits(down) {
-		if v, down = r.awaitMember(ctx, name, serves(c.Member, name), timeout, v); down == nil || ctx.Err() != nil {
-			return v, ctx.Err()
-		}
+	if !isExitOn(name, down) {
+		v, down = r.awaitMember(ctx, name, serves(c.Member, name), timeout, v)
 	}
-	if !view.HostOrZero(v, name).Reachable() || !exits(down) && !othersServe(v, c.Member) {
+	if err := ctx.Err(); err != nil {
+		return v, err
+	}
+	if !isCausedByChange(v, name, c, down) {
 		return v, nil
 	}
 	c.Failure = &statedir.ChangeFailure{
@@ -186,6 +193,20 @@ func (r *run) rollBackIfDown(ctx context.Context, name string, v view.View, fail
 		Found:     r.whyDown(ctx, v, name, serves(c.Member, name)(v)),
 	}
 	return r.rollBack(ctx, name, c, v)
+}
+
+// isCausedByChange reports whether a wait for a changed member has failed, and only the change explains that.
+func isCausedByChange(v view.View, name string, c statedir.Change, down error) bool {
+	if down == nil || !view.HostOrZero(v, name).Reachable() {
+		return false
+	}
+	return isExitOn(name, down) || othersServe(v, c.Member)
+}
+
+// isExitOn reports whether an error says that etcd exits on a host.
+func isExitOn(name string, err error) bool {
+	falling, exits := errors.AsType[*guard.Falling](err)
+	return exits && falling.Host == name
 }
 
 // othersServe reports whether the cluster has a quorum, and every voter but one is part of it.
@@ -229,10 +250,10 @@ func (r *run) resumeChanges(ctx context.Context, v view.View) (view.View, error)
 		}
 		r.changes.setAcceptedClients(name, c.Clients)
 		r.changes.setState(name, changeUnchecked)
-		switch unit := view.HostOrZero(v, name).Facts.Units[view.UnitName(v, name)]; {
+		switch {
 		case name == statedir.WholeCluster || servesWith(c, name)(v) == nil:
 			_, err = r.checkChange(ctx, name, v)
-		case c.Restarts && (processOn(v, name) == c.Process || unit.Active == "inactive"):
+		case awaitsStart(v, name, c):
 			r.changes.setState(name, changeRecorded) // the plan still has to start it
 		default:
 			_, err = r.rollBackIfDown(ctx, name, v, nil)
@@ -242,6 +263,13 @@ func (r *run) resumeChanges(ctx context.Context, v view.View) (view.View, error)
 		}
 	}
 	return v, nil
+}
+
+// awaitsStart reports whether a run was interrupted before it started the member for a change.
+func awaitsStart(v view.View, name string, c statedir.Change) bool {
+	isOldProcess := processOn(v, name) == c.Process
+	isStopped := view.HostOrZero(v, name).Facts.Units[view.UnitName(v, name)].Active == "inactive"
+	return c.Restarts && (isOldProcess || isStopped)
 }
 
 // checkResumeIsSafe checks the safeguards that a failed change cannot have broken: that the inventory is
@@ -257,16 +285,19 @@ func (r *run) checkResumeIsSafe(ctx context.Context, name string, v view.View) e
 
 // isResumed reports whether a recorded change may have taken effect in a recent run of p.
 func isResumed(c statedir.Change, p plan.Procedure, v view.View, name string) bool {
-	switch {
-	case c.Procedure != p.String() || v.Taken.Sub(c.Time) > resumeWindow:
+	if c.Procedure != p.String() || v.Taken.Sub(c.Time) > resumeWindow {
 		return false
-	case v.ClusterID() != 0 && v.ClusterID() != c.Cluster:
-		return false
-	case name == statedir.WholeCluster:
-		a := view.ReportedAuth(v)
-		return v.ClusterID() != 0 && (a == nil || a.On)
 	}
-	if h, known := v.Host(name); !known || !h.Reachable() || memberIsGone(c, v) {
+	clusterAnswers := v.ClusterID() != 0
+	if clusterAnswers && v.ClusterID() != c.Cluster {
+		return false
+	}
+	if name == statedir.WholeCluster {
+		auth := view.ReportedAuth(v)
+		mayBeEnabled := auth == nil || auth.On
+		return clusterAnswers && mayBeEnabled
+	}
+	if !wasInspected(v, name) || memberIsGone(c, v) {
 		return false
 	}
 	return c.Restarts || slices.ContainsFunc(c.Files, func(f statedir.ReplacedFile) bool { return f.Live })

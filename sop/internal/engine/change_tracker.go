@@ -52,7 +52,8 @@ func (t *changeTracker) state(name string) changeState {
 func (t *changeTracker) setState(name string, s changeState) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.states[name] = s; s == changeNone {
+	t.states[name] = s
+	if s == changeNone {
 		delete(t.clients, name)
 	}
 }
@@ -118,18 +119,23 @@ func (r *run) effectOf(v view.View, a plan.Act) (effect, bool) {
 		return e, false
 	case t.Kind == plan.ActEnableAuth:
 		return effect{host: statedir.WholeCluster, live: true}, true
-	case t.Host == "" || r.changes.state(t.Host) == changeNone && !isServingVoter(v, t.Host):
+	case t.Host == "":
+		return e, false
+	}
+	isUnderChange := r.changes.state(t.Host) != changeNone
+	if !isUnderChange && !isServingVoter(v, t.Host) {
 		return e, false
 	}
 	on, _ := a.(plan.On)
 	switch {
 	case guard.IsEtcdUnit(v, on):
 		e.starts = t.StartsEtcd
-		e.stops = t.Kind == plan.ActRestartEtcd || t.Kind == plan.ActStopEtcd && slices.Contains(effectsOf(r.plan).started, e.host)
+		stopsUntilLater := t.Kind == plan.ActStopEtcd && slices.Contains(effectsOf(r.plan).started, e.host)
+		e.stops = t.Kind == plan.ActRestartEtcd || stopsUntilLater
 		if t.Kind == plan.ActRestartEtcd && r.startsAsBefore(v, e.host) {
 			return e, false
 		}
-		return e, e.stops || e.starts && r.changes.state(e.host) != changeNone
+		return e, e.stops || (e.starts && isUnderChange)
 	case t.Kind == plan.ActUpdatePeerURL:
 		e.replacesPeerURL = true
 		return e, true
@@ -141,7 +147,8 @@ func (r *run) effectOf(v view.View, a plan.Act) (effect, bool) {
 	live, read := filesOfMember(v, e.host)[e.file]
 	l := view.LayoutOn(v, e.host)
 	e.live = live
-	return e, read || path.Dir(e.file) == l.JoinDropInDir() && e.file != l.JoinDropInPath()
+	isDropIn := path.Dir(e.file) == l.JoinDropInDir() && e.file != l.JoinDropInPath()
+	return e, read || isDropIn
 }
 
 // startsAsBefore reports whether neither this run, an earlier run nor anyone else has changed what
@@ -149,7 +156,8 @@ func (r *run) effectOf(v view.View, a plan.Act) (effect, bool) {
 func (r *run) startsAsBefore(v view.View, name string) bool {
 	all, err := r.Site.StateDir().Changes()
 	_, recorded := all[name]
-	return err == nil && !recorded && r.changes.state(name) == changeNone && len(changedSinceStart(v, name)) == 0
+	hasNoRecord := err == nil && !recorded
+	return hasNoRecord && r.changes.state(name) == changeNone && len(changedSinceStart(v, name)) == 0
 }
 
 func isServingVoter(v view.View, name string) bool {
@@ -157,7 +165,8 @@ func isServingVoter(v view.View, name string) bool {
 		return false
 	}
 	s := view.MemberStateOn(v, name)
-	return s.Alive && !s.Member.Learner && s.Report.Leader != 0 && s.Unit.PID != 0
+	isVoter := s.Alive && !s.Member.Learner
+	return isVoter && s.Report.Leader != 0 && s.Unit.PID != 0
 }
 
 // replacesBinary reports whether an action that installs a program may replace etcd's.
@@ -300,7 +309,8 @@ func (r *run) recordChange(ctx context.Context, a plan.Act) error {
 	state := r.changes.state(e.host)
 	if state == changeNone {
 		earlier := pendingPart(c, r.view, e.host)
-		if c = (statedir.Change{Member: member.ID, Process: processOn(r.view, e.host)}); earlier != nil {
+		c = statedir.Change{Member: member.ID, Process: processOn(r.view, e.host)}
+		if earlier != nil {
 			c = *earlier
 		}
 	}
@@ -315,7 +325,8 @@ func (r *run) recordChange(ctx context.Context, a plan.Act) error {
 	if err != nil {
 		return fmt.Errorf("prepare the rollback of %q: %w", a, err)
 	}
-	c.Procedure, c.Time, c.Restarts = r.procedure.String(), r.Site.Now(), c.Restarts || e.stops || e.starts
+	c.Procedure, c.Time = r.procedure.String(), r.Site.Now()
+	c.Restarts = c.Restarts || e.stops || e.starts
 	c.Cluster = r.view.ClusterID()
 	c.Clients, _ = r.changes.acceptedClients(e.host)
 	switch {
@@ -335,12 +346,15 @@ func (r *run) recordRefresh(v view.View, a plan.Refresh) error {
 		return nil
 	}
 	c, err := r.changeOn(a.Host)
+	if err != nil {
+		return err
+	}
 	now := view.HostOrZero(v, a.Host).Facts.Files[plan.RefreshPath(a)]
 	i := slices.IndexFunc(c.Files, func(f statedir.ReplacedFile) bool {
 		return f.Path == plan.RefreshPath(a) && slices.Contains(f.Written, digestOf(now))
 	})
-	if err != nil || i < 0 {
-		return err
+	if i < 0 {
+		return nil
 	}
 	if now.Content, err = plan.RefreshedContent(v, now.Content, a); err != nil {
 		return nil // its execution reports the error
@@ -368,7 +382,9 @@ func (r *run) recordFile(ctx context.Context, c *statedir.Change, v view.View, e
 	if i >= 0 {
 		c.Files = slices.Delete(c.Files, i, i+1)
 	}
-	if _, needed := filesOfMember(v, e.host)[e.file]; !now.Exists && needed && e.file != view.LayoutOn(v, e.host).UnitPath() {
+	_, isRead := filesOfMember(v, e.host)[e.file]
+	isNeeded := isRead && e.file != view.LayoutOn(v, e.host).UnitPath() // a package's unit may stand in
+	if isNeeded && !now.Exists {
 		return nil // the member could not start without it either
 	}
 	c.Files = append(c.Files, statedir.ReplacedFile{Path: e.file, Old: now, Written: []string{e.written}, Live: e.live})
@@ -405,12 +421,25 @@ func (r *run) keepBinary(ctx context.Context, v view.View, name string) (string,
 // forgetOutdatedChanges deletes the records of earlier runs that no rollback can use any more.
 func (r *run) forgetOutdatedChanges(v view.View) error {
 	all, err := r.Site.StateDir().Changes()
+	if err != nil {
+		return err
+	}
 	for name, c := range all {
-		h, known := v.Host(name)
-		awaitsRollback := c.Failure != nil && v.Taken.Sub(c.Time) <= resumeWindow
-		if err == nil && !awaitsRollback && r.changes.state(name) == changeNone && (!known || h.Reachable() || memberIsGone(c, v)) {
-			err = r.Site.StateDir().RecordChange(name, pendingPart(c, v, name))
+		if r.changes.state(name) != changeNone || !mayForget(v, name, c) {
+			continue
+		}
+		if err := r.Site.StateDir().RecordChange(name, pendingPart(c, v, name)); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
+}
+
+// mayForget reports whether an earlier run's change can be reduced to its pendingPart.
+func mayForget(v view.View, name string, c statedir.Change) bool {
+	awaitsRollback := c.Failure != nil && v.Taken.Sub(c.Time) <= resumeWindow
+	if awaitsRollback {
+		return false
+	}
+	return view.HostOrZero(v, name).Reachable() || memberIsGone(c, v) // a host outside the view has no Problem
 }

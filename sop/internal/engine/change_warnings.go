@@ -52,7 +52,8 @@ func (r *run) noRollbackWarnings(pl plan.Plan, v view.View) (warnings []string) 
 	for _, name := range effectsOf(pl).started {
 		restarts := func(s plan.Step) bool {
 			on, _ := s.Act.(plan.On)
-			return on.Host == name && plan.TraitsOfAction(on).StartsEtcd && guard.IsEtcdUnit(v, on) && s.Until(v) != nil
+			startsEtcd := plan.TraitsOfAction(on).StartsEtcd && guard.IsEtcdUnit(v, on)
+			return on.Host == name && startsEtcd && s.Until(v) != nil
 		}
 		if !isServingVoter(v, name) || !slices.ContainsFunc(pl.Steps(), restarts) {
 			continue
@@ -82,13 +83,20 @@ func (r *run) noRollbackWarnings(pl plan.Plan, v view.View) (warnings []string) 
 // their clients itself.
 func leavingVoters(pl plan.Plan, v view.View) (hosts []string) {
 	for _, s := range pl.Steps() {
-		e, removes := s.Act.(plan.Expel)
+		m, removes := voterRemovedBy(v, s.Act)
 		checked := slices.ContainsFunc(s.Needs, func(n plan.Safeguard) bool { return n.Name == safeguard.StaleClients })
-		if m, listed := v.ByID(e.ID); removes && listed && !checked && !m.Learner && v.Alive(m) {
+		if removes && !checked && v.Alive(m) {
 			hosts = append(hosts, v.HostOf(m))
 		}
 	}
 	return hosts
+}
+
+// voterRemovedBy returns the voter that an action removes, if it is still listed.
+func voterRemovedBy(v view.View, a plan.Act) (view.Member, bool) {
+	e, _ := a.(plan.Expel) // no member has the ID 0
+	m, listed := v.ByID(e.ID)
+	return m, listed && !m.Learner
 }
 
 // withStaleClientWarnings warns of unknown clients that are connected only to a member that is removed.

@@ -138,20 +138,21 @@ func isCutOffFromOthers(failed view.ClientProbe, all []view.ClientProbe) bool {
 	hasOthers := false
 	for _, c := range all {
 		if c.Client() == failed.Client() && c.MemberHost != failed.MemberHost {
-			if hasOthers = true; c.Outcome != probe.Unreachable {
+			if c.Outcome != probe.Unreachable {
 				return false
 			}
+			hasOthers = true
 		}
 	}
 	return hasOthers
 }
 
-// checkClients probes the clients that worked before a change, and describes those that are
+// checkClients probes the clients that worked before a change, and returns a failure if one is
 // locked out now. A rejection counts if it is repeated. A client that gets no answer has until
 // the Brief timeout.
-func (r *run) checkClients(ctx context.Context, name string, worked []string, v view.View) (_ view.View, lockedOut string, err error) {
+func (r *run) checkClients(ctx context.Context, name string, worked []string, v view.View) (_ view.View, lockout *statedir.ChangeFailure, err error) {
 	if len(worked) == 0 {
-		return v, "", nil
+		return v, nil, nil
 	}
 	deadline := r.Site.Now().Add(r.Site.Deadlines[plan.Brief])
 	var now clientResults
@@ -161,11 +162,11 @@ func (r *run) checkClients(ctx context.Context, name string, worked []string, v 
 			break
 		}
 		if err := wait.Sleep(ctx, manyHostsPollDelay); err != nil {
-			return v, "", err
+			return v, nil, err
 		}
 		fresh, err := r.Site.Observe(ctx, r.scopeOfHost(name))
 		if err != nil {
-			return v, "", err
+			return v, nil, err
 		}
 		v = fresh
 	}
@@ -174,28 +175,51 @@ func (r *run) checkClients(ctx context.Context, name string, worked []string, v 
 		now = r.compareClients(name, worked, r.withPatronictl(ctx, v, all, worked))
 	}
 	if err := ctx.Err(); err != nil { // the probes were cut short
-		return v, "", err
+		return v, nil, err
 	}
 	if err := r.warnOfClients("after the change, there is no result for ", now.unchecked); err != nil {
-		return v, "", err
+		return v, nil, err
 	}
 	err = r.warnOfClients("waived "+safeguard.ClientsAccepted+": the change locks out ", now.waived)
-	if err != nil || len(now.failed) == 0 {
-		return v, "", err
-	}
-	return v, "a client that worked before the change is locked out: " + firstAndCount(now.failed), nil
+	return v, now.failure(), err
 }
 
 // clientResults describe the requests that were accepted before a change, and are not now.
 type clientResults struct {
 	failed, waived, unchecked []string
 	rejected                  bool // one of the failed requests was answered
+	cause                     statedir.FailureCause
+}
+
+// addFailure adds a request that the change has locked out.
+func (c *clientResults) addFailure(key string, p view.ClientProbe) {
+	c.failed = append(c.failed, key+": "+p.Reason)
+	if p.Outcome == probe.Rejected {
+		c.rejected = true
+	}
+	// Only the HTTP gateway objects to a certificate after the handshake has accepted it.
+	if p.Stage == probe.StageClientCert && p.Link == probe.LinkWorks {
+		c.cause = statedir.CommonNameRejected
+	}
+}
+
+// failure returns the reason for a rollback, or nil if no client is locked out.
+func (c clientResults) failure() *statedir.ChangeFailure {
+	if len(c.failed) == 0 {
+		return nil
+	}
+	return &statedir.ChangeFailure{
+		Safeguard: safeguard.ClientsAccepted,
+		Found:     "a client that worked before the change is locked out: " + firstAndCount(c.failed),
+		Cause:     c.cause,
+	}
 }
 
 func (r *run) compareClients(name string, worked []string, probes []view.ClientProbe) (now clientResults) {
 	byKey, byClient := make(map[string]view.ClientProbe, len(probes)), map[string][]view.ClientProbe{}
 	for _, c := range probes {
-		byKey[requestKey(c)], byClient[c.Client()] = c, append(byClient[c.Client()], c)
+		byKey[requestKey(c)] = c
+		byClient[c.Client()] = append(byClient[c.Client()], c)
 	}
 	for _, key := range worked {
 		c, probed := byKey[key]
@@ -213,8 +237,7 @@ func (r *run) compareClients(name string, worked []string, probes []view.ClientP
 		case r.acceptsLockout(c):
 			now.waived = append(now.waived, key+": "+c.Reason)
 		default:
-			now.failed, now.rejected = append(now.failed, key+": "+
-				c.Reason), now.rejected || c.Outcome == probe.Rejected
+			now.addFailure(key, c)
 		}
 	}
 	return now

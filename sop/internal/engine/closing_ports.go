@@ -23,7 +23,10 @@ func withEndpointsKept(pl plan.Plan, v view.View) plan.Plan {
 			t := plan.TraitsOfAction(s.Act)
 			updatesClients = updatesClients || t.Kind == plan.ActRefreshEndpoints
 			mayClose := s.ID == plan.StepEditSettings || s.ID == plan.StepWriteConfig || t.StartsEtcd
-			if !mayClose || pl.NoCluster || !isServingVoter(v, t.Host) || s.Until(v) == nil {
+			if !mayClose || pl.NoCluster {
+				continue
+			}
+			if !isServingVoter(v, t.Host) || s.Until(v) == nil {
 				continue
 			}
 			pending = append(pending, s)

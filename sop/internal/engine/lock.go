@@ -53,9 +53,29 @@ func (l *Locked) Error() string { return "the lock is held by " + l.By.String() 
 // used, for example, when the cluster is about to be stopped.
 type lockScope struct {
 	inCluster, onHosts bool
-	clusterPending     bool     // also lock in the cluster, once no alarm prevents it
+	clusterPending     bool     // also lock in the cluster, once it grants leases
 	subjects           []string // hosts to lock although they are not in the inventory
 }
+
+// lockScopeOf says where a plan is locked. Whatever keeps the lock out of the cluster, it is on the hosts then.
+func lockScopeOf(pl plan.Plan, v view.View) lockScope {
+	where := lockScope{subjects: pl.Subjects}
+	switch {
+	case !v.Votes().HasQuorum():
+		where.onHosts = true
+	case !grantsLeases(v):
+		where.onHosts = true
+		where.clusterPending = !pl.NoCluster
+	default:
+		where.inCluster = true
+		where.onHosts = pl.NoCluster
+	}
+	return where
+}
+
+// grantsLeases reports whether the lock can be taken in the cluster now. During an alarm etcd rejects
+// lease grants and puts. Operations that are allowed then, such as canceling an add, must not wait for it.
+func grantsLeases(v view.View) bool { return v.Linear && len(v.Alarms()) == 0 }
 
 // acquireLock takes the lock file on the admin host. Then it takes the lock in the cluster, on the
 // hosts, or both, as where specifies. It calls waiting with a description of what it waits
@@ -93,11 +113,11 @@ func acquireLock(ctx context.Context, s *observe.Site, v view.View, procedure st
 	return nil
 }
 
-// acquirePendingLock takes the lock in the cluster once the alarm that prevented this is cleared. A later
+// acquirePendingLock takes the lock in the cluster once the alarm or the election that prevented this is over. A later
 // run checks for the lock only in the cluster.
 func acquirePendingLock(ctx context.Context, s *observe.Site, v view.View, waiting func(string)) error {
 	l := s.CurrentLock()
-	if l == nil || !l.ClusterLockPending || !v.Linear || len(v.Alarms()) > 0 {
+	if l == nil || !l.ClusterLockPending || !grantsLeases(v) {
 		return nil
 	}
 	l.ClusterLockPending = false
@@ -178,21 +198,16 @@ func (r *run) takeLock(ctx context.Context, v view.View) error {
 	waiting := func(why string) {
 		_ = r.record(journal.Record{State: journal.Waiting, Detail: why})
 	}
-	where := lockScope{onHosts: r.plan.NoCluster || !v.Exists() || !v.Votes().HasQuorum(), subjects: r.plan.Subjects}
-	where.inCluster = v.Exists() && v.Votes().HasQuorum() && v.Linear
-	var err error
-	if where.inCluster && len(v.Alarms()) > 0 {
-		// During an alarm etcd rejects lease grants and puts. Operations that are allowed
-		// then, such as canceling an add, must not wait for the alarm to be cleared.
-		where.onHosts, where.inCluster, where.clusterPending, err = true, false, !r.plan.NoCluster, checkUnlocked(ctx, r.Site)
+	hasQuorum, hasAlarm := v.Votes().HasQuorum(), len(v.Alarms()) > 0
+	if v.Linear && hasQuorum && hasAlarm { // the lock in the cluster can still be read
+		if err := checkUnlocked(ctx, r.Site); err != nil {
+			return lockRefusal(err)
+		}
 	}
-	if err == nil {
-		err = acquireLock(ctx, r.Site, v, r.procedure.String(), where, waiting)
-	}
-	if err != nil {
+	if err := acquireLock(ctx, r.Site, v, r.procedure.String(), lockScopeOf(r.plan, v), waiting); err != nil {
 		return lockRefusal(err)
 	}
-	if where.onHosts {
+	if r.plan.NoCluster || !hasQuorum || hasAlarm {
 		return nil
 	}
 	if err := r.probeVoters(ctx, v, r.plan.Parting, waiting); err != nil {

@@ -71,7 +71,7 @@ func acquireLockKey(ctx context.Context, s *observe.Site, l *observe.RunLock, se
 		switch {
 		case err != nil:
 			return fmt.Errorf("take the lock: %w", err)
-		case lastTTL != 0 && ttl > lastTTL, s.Now().After(deadline):
+		case wasRenewed(lastTTL, ttl), s.Now().After(deadline):
 			return &Locked{By: holder} // its holder renewed it
 		}
 		lastTTL = ttl
@@ -81,6 +81,9 @@ func acquireLockKey(ctx context.Context, s *observe.Site, l *observe.RunLock, se
 		}
 	}
 }
+
+// wasRenewed compares two readings of a lease's time to live. The earlier one is zero before the first.
+func wasRenewed(earlier, now int64) bool { return earlier != 0 && now > earlier }
 
 // tryLockKey tries once to take the lock. It returns a zero lease ID on success, and otherwise the
 // lock's holder and lease ID.

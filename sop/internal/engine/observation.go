@@ -39,7 +39,8 @@ func (r *run) observeFirst(ctx context.Context, forReal bool) (v view.View, err 
 	}
 	v, err = r.observeForPlan(ctx, forReal)
 	a, ok := plan.ProcedureAs[plan.Awaiter](r.procedure)
-	if !ok || !forReal || err != nil || a.Awaits(v) == nil {
+	mayWait := ok && forReal
+	if err != nil || !mayWait || a.Awaits(v) == nil {
 		return v, err
 	}
 	rec := journal.Record{Title: "wait for members", Etcd: true}
@@ -60,8 +61,11 @@ func addRemovalEvidence(ctx context.Context, s *observe.Site, p plan.Procedure, 
 	var returning []string // hosts whose WAL has to last
 	for _, step := range plan.PendingSteps(pl, v) {
 		t := plan.TraitsOfAction(step.Act)
-		takes = takes || !e.replacesCluster() && (affectedVoter(v, step.Act) != "" || t.Kind == plan.ActTransferLeader)
-		if (t.Kind == plan.ActStopEtcd || t.Kind == plan.ActRestartEtcd) && view.ReportOn(v, t.Host).Answers() {
+		reliesOnLinks := affectedVoter(v, step.Act) != "" || t.Kind == plan.ActTransferLeader
+		if reliesOnLinks && !e.replacesCluster() {
+			takes = true
+		}
+		if stopsOrRestartsEtcd(v, step.Act) && view.ReportOn(v, t.Host).Answers() {
 			stops = true
 			if e.isMeantToReturn(t.Host) {
 				returning = append(returning, t.Host)
@@ -193,7 +197,9 @@ func TermRecordedAt(s *observe.Site, v view.View) (time.Time, bool) {
 	for _, run := range slices.Backward(s.StateDir().History()) {
 		records := slices.DeleteFunc(run, func(r journal.Record) bool { return r.Term == 0 })
 		for _, r := range records {
-			if known && r.Cluster == view.ID(v.ClusterID()) && r.Term == agreedTerm(v) && v.Taken.Sub(r.Time) <= up {
+			isSameTerm := r.Cluster == view.ID(v.ClusterID()) && r.Term == agreedTerm(v)
+			isSameProcess := known && v.Taken.Sub(r.Time) <= up
+			if isSameTerm && isSameProcess {
 				return r.Time, true
 			}
 		}

@@ -71,7 +71,9 @@ func lanesBy(all []numberedStep, key func(numberedStep) string) (lanes [][]numbe
 	for _, s := range all {
 		i, known := index[key(s)]
 		if !known {
-			i, index[key(s)], lanes = len(lanes), len(lanes), append(lanes, nil)
+			i = len(lanes)
+			index[key(s)] = i
+			lanes = append(lanes, nil)
 		}
 		lanes[i] = append(lanes[i], s)
 	}

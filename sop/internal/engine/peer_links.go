@@ -10,7 +10,6 @@ import (
 	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
-	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
@@ -25,10 +24,11 @@ import (
 // removes, or "".
 func affectedVoter(v view.View, a plan.Act) string {
 	t := plan.TraitsOfAction(a)
-	on, _ := a.(plan.On)
-	takes := t.Kind == plan.ActRemoveMember || t.Kind == plan.ActDefragment || t.Kind == plan.ActUpdatePeerURL ||
-		(t.Kind == plan.ActStopEtcd || t.Kind == plan.ActRestartEtcd) && guard.IsEtcdUnit(v, on)
-	if !takes || !v.Linear || !slices.Contains(plan.WorkingVoters(v), t.Host) {
+	disconnects := slices.Contains([]plan.ActKind{plan.ActRemoveMember, plan.ActDefragment, plan.ActUpdatePeerURL}, t.Kind)
+	if !stopsOrRestartsEtcd(v, a) && !disconnects {
+		return ""
+	}
+	if !v.Linear || !slices.Contains(plan.WorkingVoters(v), t.Host) {
 		return ""
 	}
 	return t.Host
@@ -65,7 +65,8 @@ func probeLinksOnce(ctx context.Context, s *observe.Site, v view.View, dialed bo
 	var wg sync.WaitGroup
 	for i, hv := range v.Hosts {
 		h, err := s.HostConn(v.Spec(hv.Name))
-		if probed.Hosts[i].Facts.Dials = nil; err != nil || !hv.Reachable() || !slices.Contains(voters, hv.Name) {
+		probed.Hosts[i].Facts.Dials = nil
+		if err != nil || !hv.Reachable() || !slices.Contains(voters, hv.Name) {
 			continue
 		}
 		var q host.Question
@@ -85,7 +86,8 @@ func probeLinksOnce(ctx context.Context, s *observe.Site, v view.View, dialed bo
 		})
 	}
 	for i, l := range v.Looks {
-		if view.LookExtrasOf(&probed.Looks[i]).ReportedHealth = nil; l.Answers() && slices.Contains(voters, l.Host) {
+		view.LookExtrasOf(&probed.Looks[i]).ReportedHealth = nil
+		if l.Answers() && slices.Contains(voters, l.Host) {
 			wg.Go(func() {
 				ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Looking])
 				defer stop()

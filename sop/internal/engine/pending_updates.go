@@ -29,12 +29,15 @@ func recordPendingUpdates(s *observe.Site, p plan.Procedure, v view.View) error 
 	traits := plan.TraitsOf(p)
 	changes := traits.ChangesVoters(v)
 	for _, name := range plan.EndpointListHosts(v) {
-		if h, ok := v.Host(name); changes && (!ok || !h.Reachable()) || (changes || traits.RemovesHost) && NeedsManualEdit(v, name) {
+		isMissed := changes && !wasInspected(v, name)
+		isLeftToUser := (changes || traits.RemovesHost) && NeedsManualEdit(v, name)
+		if isMissed || isLeftToUser {
 			pending = append(pending, name)
 		}
 	}
 	slices.Sort(pending)
-	if pending = slices.Compact(pending); slices.Equal(pending, v.Admin.Debts) {
+	pending = slices.Compact(pending)
+	if slices.Equal(pending, v.Admin.Debts) {
 		return nil
 	}
 	if len(pending) == 0 {
@@ -57,11 +60,15 @@ func PendingUpdates(v view.View) []string {
 		if !slices.Contains(hosts, name) {
 			return true
 		}
-		h, ok := v.Host(name)
 		isPending := func(s plan.Step) bool { return s.Host == name && s.Until(v) != nil }
-		wasObserved := ok && h.Reachable()
-		return wasObserved && !NeedsManualEdit(v, name) && !slices.ContainsFunc(steps, isPending)
+		return wasInspected(v, name) && !NeedsManualEdit(v, name) && !slices.ContainsFunc(steps, isPending)
 	})
+}
+
+// wasInspected reports whether a View has the facts about a host.
+func wasInspected(v view.View, name string) bool {
+	h, isInView := v.Host(name)
+	return isInView && h.Reachable()
 }
 
 // NeedsManualEdit reports whether a host has a client's file that does not list the right members,

@@ -180,7 +180,7 @@ func addClientUser(ctx context.Context, s *observe.Site, a plan.AddClientUser, v
 	}
 	auth := voter.Auth()
 	_, err = auth.RoleAdd(ctx, &pb.AuthRoleAddRequest{Name: a.User})
-	if err != nil && !plan.IsEtcdError(err, rpctypes.ErrRoleAlreadyExist) {
+	if failedToAdd(err) {
 		return rpctypes.Error(err)
 	}
 	for _, login := range logins {
@@ -195,11 +195,16 @@ func addClientUser(ctx context.Context, s *observe.Site, a plan.AddClientUser, v
 		Password: password,
 		Options:  &authpb.UserAddOptions{},
 	})
-	if err != nil && !plan.IsEtcdError(err, rpctypes.ErrUserAlreadyExist) {
+	if failedToAdd(err) {
 		return rpctypes.Error(err)
 	}
 	_, err = auth.UserGrantRole(ctx, &pb.AuthUserGrantRoleRequest{User: a.User, Role: a.User})
 	return rpctypes.Error(err)
+}
+
+// failedToAdd reports whether a role or a user may be missing after the request that adds it.
+func failedToAdd(err error) bool {
+	return err != nil && !plan.IsEtcdError(err, rpctypes.ErrRoleAlreadyExist, rpctypes.ErrUserAlreadyExist)
 }
 
 func permissionOf(c plan.ClientCredentials) *authpb.Permission {

@@ -26,9 +26,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// gatewayRejectsName is part of etcd's error for a certificate with a common name.
-const gatewayRejectsName = "CommonName of client"
-
 // rollBack puts back what a failed change has replaced, and returns the refusal that ends the
 // run. Any other error leaves the record, so that the same command finishes the rollback.
 // Runner.NotAfter does not apply: a rollback belongs to the change that it undoes.
@@ -66,22 +63,27 @@ func (r *run) rollBack(ctx context.Context, name string, c statedir.Change, v vi
 	if err := r.Site.StateDir().RecordChange(name, pendingPart(left, v, name)); err != nil {
 		return v, err
 	}
+	return v, refusalAfterRollback(v, name, *c.Failure, undone.text+r.pendingElsewhere(v, name))
+}
+
+// refusalAfterRollback returns the refusal for a change that has failed. outcome describes its rollback.
+func refusalAfterRollback(v view.View, name string, failure statedir.ChangeFailure, outcome string) error {
 	failed := plan.Safeguard{Name: safeguard.MemberReturns}
-	refusal := &plan.Refusal{Host: name, Found: c.Failure.Found + ". " + undone.text + r.pendingElsewhere(v, name),
+	refusal := &plan.Refusal{Host: name, Found: failure.Found + ". " + outcome,
 		Needed: "a member that serves after the change", Hint: "correct the cause, then run the same command again"}
 	plan.SetShow(refusal, show.OnHost("journalctl -u %s -n 40", show.Unit()).On(v, name))
-	if c.Failure.Safeguard != failed.Name {
+	if failure.Safeguard != failed.Name {
 		plan.SetShow(refusal, advice.StatusAsRoot())
 		failed = clientsAccepted()
 		refusal.Needed = "clients that work after the change as they did before"
 		refusal.Hint = "leave out the change, or first configure the clients for it"
-		if strings.Contains(c.Failure.Found, gatewayRejectsName) {
+		if failure.Cause == statedir.CommonNameRejected {
 			refusal.Hint = "with client-cert-auth and authentication, " +
 				"etcd's HTTP gateway rejects a certificate that has a common name; " +
 				"give Patroni one without a common name, or leave out the change"
 		}
 	}
-	return v, plan.AsRefusal(v, failed, refusal)
+	return plan.AsRefusal(v, failed, refusal)
 }
 
 // An undoOutcome is the result of a rollback.
@@ -99,8 +101,13 @@ func (r *run) observeWithBinary(ctx context.Context, name string) (view.View, er
 // describes the outcome. It returns "" if nothing was replaced.
 func (r *run) undoBeforeRestart(ctx context.Context, name string, v view.View) (string, error) {
 	c, err := r.changeOn(name)
-	if err != nil || c.Procedure != r.procedure.String() || c.Process != processOn(v, name) || !replacesAnything(c) {
+	if err != nil {
 		return "", err
+	}
+	isOwnChange := c.Procedure == r.procedure.String() && replacesAnything(c)
+	wasRestarted := c.Process != processOn(v, name)
+	if !isOwnChange || wasRestarted {
+		return "", nil
 	}
 	if v, err = r.observeWithBinary(ctx, name); err != nil {
 		return "", err
@@ -176,11 +183,7 @@ func (r *run) undoOnMember(ctx context.Context, name string, c statedir.Change) 
 // stopWritingToCopy stops a member that has failed in a new data directory, if it may go back to the
 // old one. It must not write to the new one after the two were compared.
 func (r *run) stopWritingToCopy(ctx context.Context, name string, c statedir.Change, v view.View) (view.View, error) {
-	restored, _ := filesAfterUndo(v, name, c).Resolve() // whyUnsafeToStart reports the error
-	present := view.InstallationOn(v, name).Next
-	movesBack := len(view.RolloutOn(v, name).Moves) > 0 &&
-		!slices.Equal(view.PathsInUse(v, name, restored.Values), view.PathsInUse(v, name, present.Values))
-	if !movesBack || serves(c.Member, name)(v) == nil || view.NewerDataElsewhere(v, name, restored.Values) != "" {
+	if !mayLeaveCopy(v, name, c) {
 		return v, nil
 	}
 	if _, err := r.withPlan(plan.Plan{}).checkSafeguards(ctx, []plan.Safeguard{noUnknownEtcd(name)}, v, name); err != nil {
@@ -195,10 +198,23 @@ func (r *run) stopWritingToCopy(ctx context.Context, name string, c statedir.Cha
 	return r.observeWithBinary(ctx, name)
 }
 
+// mayLeaveCopy reports whether a member has failed in the new directory of a move, and a rollback can
+// take it back to the old one without the loss of a write.
+func mayLeaveCopy(v view.View, name string, c statedir.Change) bool {
+	restored, _ := filesAfterUndo(v, name, c).Resolve() // whyUnsafeToStart reports the error
+	present := view.InstallationOn(v, name).Next
+	isMoving := len(view.RolloutOn(v, name).Moves) > 0
+	keepsPaths := slices.Equal(view.PathsInUse(v, name, restored.Values), view.PathsInUse(v, name, present.Values))
+	if !isMoving || keepsPaths {
+		return false
+	}
+	return !isServing(v, c.Member) && view.NewerDataElsewhere(v, name, restored.Values) == ""
+}
+
 // prepareRestart checks that the cluster can do without a member that serves, and transfers the
 // leadership away from it. It comes before the first action, so that a refusal undoes nothing.
 func (r *run) prepareRestart(ctx context.Context, name string, c statedir.Change, v view.View) (view.View, error) {
-	if serves(c.Member, name)(v) != nil {
+	if !isServing(v, c.Member) {
 		return v, nil
 	}
 	v, err := r.withPlan(plan.Plan{}).checkSafeguards(ctx, []plan.Safeguard{guard.CanRestart(name), guard.VotersKeepUp(name)}, v, name)
@@ -257,19 +273,11 @@ func (r *run) undoActions(ctx context.Context, v view.View, name string, c state
 	if obstacle, err := r.whyCertsStay(ctx, v, name, acts); err != nil || obstacle != "" {
 		return nil, obstacle, err
 	}
-	if facts := view.HostOrZero(v, name).Facts; c.Version != "" && facts.Etcd.Version != c.Version {
+	if c.Version != "" && view.HostOrZero(v, name).Facts.Etcd.Version != c.Version {
 		if obstacle, err := r.whyOldBinaryFails(ctx, v, name, c); err != nil || obstacle != "" {
 			return nil, obstacle, err
 		}
-		binary, installed := view.LayoutOn(v, name).Binary, facts.Etcd.Version
-		// A rerun takes the new binary from there, since its package counts as installed.
-		if kept := view.VersionedPath(binary, installed); installed != "" && facts.Programs[kept].Version != installed {
-			acts = append(acts, plan.On{Host: name, Act: host.CopyProgram{From: binary, Path: kept}})
-		}
-		acts = append(acts, plan.On{
-			Host: name,
-			Act:  host.CopyProgram{From: view.VersionedPath(binary, c.Version), Path: binary},
-		})
+		acts = append(acts, undoBinary(v, name, c.Version)...)
 	}
 	if m, _ := v.ByID(c.Member); c.PeerURL != "" && !slices.Contains(m.PeerURLs, c.PeerURL) {
 		acts = append(acts, plan.RestorePeerURL{ID: c.Member, Host: name, URL: c.PeerURL})
@@ -318,27 +326,51 @@ func (r *run) undoing(acts []plan.Act) *run {
 	return &other
 }
 
+// undoBinary puts the kept binary of a version back. It first keeps the installed one, since its
+// package counts as installed and a rerun takes the binary from there.
+func undoBinary(v view.View, name, version string) (acts []plan.Act) {
+	facts := view.HostOrZero(v, name).Facts
+	binary, installed := view.LayoutOn(v, name).Binary, facts.Etcd.Version
+	if kept := view.VersionedPath(binary, installed); facts.Programs[kept].Version != installed {
+		acts = append(acts, plan.On{Host: name, Act: host.CopyProgram{From: binary, Path: kept}})
+	}
+	return append(acts, plan.On{Host: name, Act: host.CopyProgram{From: view.VersionedPath(binary, version), Path: binary}})
+}
+
 // undoWALLink gives a stopped member its WAL back in the old place, if member/wal leads to a copy that it
 // has not written to. The new place may be why it does not start.
 func undoWALLink(v view.View, name string, c statedir.Change) []plan.Act {
 	restored, _ := filesAfterUndo(v, name, c).Resolve() // whyUnsafeToStart reports the error
 	dataDir := path.Dir(path.Dir(view.PathsInUse(v, name, restored.Values)[0]))
 	link, dirs := member.DefaultWALDir(dataDir), view.HostOrZero(v, name).Facts.Dirs
+	work, owner := host.AsidePath(dataDir, "copy"), step.DataDirectory(v, name, dataDir)
 	for _, m := range view.RolloutOn(v, name).Moves {
-		_, isCopy := view.RolloutOn(v, name).Copied[m.To.Path]
-		isLinked := view.WALLinkAt(v, name, link) != "" && view.RealPath(v, name, link) == view.RealPath(v, name, m.To.Path)
-		isUnused := isCopy && !view.CopyWasUsed(v, name, m.To.Path) && guard.UnitStopped(name)(v) == nil
-		work, owner := host.AsidePath(dataDir, "copy"), step.DataDirectory(v, name, dataDir)
-		switch {
-		case !isLinked || !isUnused || m.To.Path == link:
-		case m.From.Path == link:
+		if !isLinkTo(v, name, link, m.To.Path) || !isUnusedCopy(v, name, m.To.Path) {
+			continue
+		}
+		if m.From.Path == link { // the link has replaced the original
 			back := host.CopyDir{From: m.To.Path, Path: link, Work: work, Owner: owner.Owner, Group: owner.Group}
 			return []plan.Act{plan.On{Host: name, Act: back}}
-		case dirs[m.From.Path].WAL && !view.IsOlderCopy(dirs[m.From.Path], dirs[m.To.Path]):
+		}
+		original := dirs[m.From.Path]
+		if original.WAL && !view.IsOlderCopy(original, dirs[m.To.Path]) {
 			return []plan.Act{plan.On{Host: name, Act: host.LinkDir{Path: link, Target: m.From.Path, Aside: work}}}
 		}
 	}
 	return nil
+}
+
+// isLinkTo reports whether member/wal in a data directory is a symbolic link to another directory.
+func isLinkTo(v view.View, name, link, dir string) bool {
+	isLink := view.WALLinkAt(v, name, link) != "" && dir != link
+	return isLink && view.RealPath(v, name, link) == view.RealPath(v, name, dir)
+}
+
+// isUnusedCopy reports whether a directory is a rollout's copy that etcd has not written to, and cannot now.
+func isUnusedCopy(v view.View, name, dir string) bool {
+	_, isCopy := view.RolloutOn(v, name).Copied[dir]
+	isStopped := guard.UnitStopped(name)(v) == nil
+	return isCopy && isStopped && !view.CopyWasUsed(v, name, dir)
 }
 
 // whyOldBinaryFails returns why the binary that a change has replaced would not start, or "". If no member
@@ -381,7 +413,8 @@ func outgrows(v view.View, c statedir.Change) bool {
 	allNewer := len(v.Members) > 0
 	for _, m := range v.Members {
 		l := v.LookOf(m.ID)
-		if isNewer(l.Cluster) || isNewer(l.Storage) && !l.Downgrading {
+		keepsNewerStorage := isNewer(l.Storage) && !l.Downgrading
+		if isNewer(l.Cluster) || keepsNewerStorage {
 			return true
 		}
 		allNewer = allNewer && isNewer(l.Version)
@@ -437,7 +470,7 @@ func (r *run) restartAfterUndo(ctx context.Context, name string, c *statedir.Cha
 	if guard.UnitLoaded(name)(v) != nil {
 		acts = append(acts, plan.On{Host: name, Act: host.Systemctl{Verb: host.DaemonReload}})
 	}
-	if serves(c.Member, name)(v) != nil { // systemd's start limit would refuse the restart
+	if !isServing(v, c.Member) { // systemd's start limit would refuse the restart
 		acts = append(acts, plan.On{Host: name, Act: host.Systemctl{Verb: host.ResetFailed, Unit: unit}})
 	}
 	if view.HostOrZero(v, name).Facts.Units[unit].PID != 0 {
@@ -487,11 +520,11 @@ func (r *run) applyUndo(ctx context.Context, v view.View, name string, acts ...p
 
 // withClientOutcome probes the clients after a rollback, and adds the result to its description.
 func (r *run) withClientOutcome(ctx context.Context, name string, c statedir.Change, v view.View, outcome string) (undoOutcome, error) {
-	_, lockedOut, err := r.checkClients(ctx, name, c.Clients, v)
-	if lockedOut != "" {
-		outcome += ". Even so, " + lockedOut
+	_, lockout, err := r.checkClients(ctx, name, c.Clients, v)
+	if lockout != nil {
+		outcome += ". Even so, " + lockout.Found
 	}
-	return undoOutcome{outcome, lockedOut == ""}, err
+	return undoOutcome{outcome, lockout == nil}, err
 }
 
 // pendingElsewhere names the other members that have changed files and were not restarted yet.

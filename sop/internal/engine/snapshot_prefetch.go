@@ -66,8 +66,9 @@ func awaitPrefetch(ctx context.Context, s *observe.Site, a plan.SaveSnapshot, v 
 	if d == nil || d.part == nil {
 		return nil
 	}
-	eligible := slices.ContainsFunc(step.SnapshotSources(v, a.Not...), func(m view.Member) bool { return m.ID == d.from.MemberID })
-	if eligible && d.cluster == v.ClusterID() && slices.Equal(d.members, v.IDs()) {
+	isGoodSource := slices.ContainsFunc(step.SnapshotSources(v, a.Not...), func(m view.Member) bool { return m.ID == d.from.MemberID })
+	hasSameMembers := d.cluster == v.ClusterID() && slices.Equal(d.members, v.IDs())
+	if isGoodSource && hasSameMembers {
 		if _, err := d.Wait(ctx); err == nil && s.Now().Sub(d.ended) < MaxPrefetchAge {
 			return d
 		}

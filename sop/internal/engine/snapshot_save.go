@@ -16,7 +16,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/internal/statedir"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -37,13 +36,15 @@ func saveSnapshot(ctx context.Context, s *observe.Site, a plan.SaveSnapshot, v v
 		saved, err = d.commit()
 	}
 	if err != nil {
-		if a.Only && !plan.DonorChosen(a) && errors.Is(err, snapshotfile.ErrSnapshot) {
-			err = donorError{a.From, err}
+		if a.Only {
+			err = withDonor(err, a.From, plan.DonorChosen(a))
 		}
 		return "", fmt.Errorf("save snapshot from %s: %w", d.from.Endpoint, err)
 	}
 	saved.From, saved.ClusterID, saved.Members, saved.Version = d.from.Endpoint, d.cluster, d.members, d.from.Version
-	saved.Survivor, saved.Behind, saved.Taken = a.Only, a.Only && step.HasNewerSurvivor(v, a.From), d.ended.UTC()
+	saved.Taken = d.ended.UTC()
+	saved.Survivor = a.Only
+	saved.Behind = a.Only && step.HasNewerSurvivor(v, a.From)
 	if plan.DonorChosen(a) { // it need not be the data of the cluster
 		saved.Survivor, saved.Members = false, nil
 	}

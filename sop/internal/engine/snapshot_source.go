@@ -55,19 +55,20 @@ func snapshotFromBackend(ctx context.Context, s *observe.Site, a plan.BringSnaps
 	if err == nil {
 		saved, err = d.commit()
 	}
-	if errors.Is(err, snapshotfile.ErrSnapshot) && !plan.CopyChosen(a) {
-		err = donorError{a.Host, err}
-	}
 	if err != nil {
-		return "", fmt.Errorf("make a snapshot of the data on %s: %w", a.Host, err)
+		return "", fmt.Errorf("make a snapshot of the data on %s: %w", a.Host, withDonor(err, a.Host, plan.CopyChosen(a)))
 	}
-	saved.From, saved.Version, saved.Taken, saved.Members = "the data on "+
-		a.Host, hv.Facts.Etcd.Version, s.Now().UTC(), nil
+	saved.From = "the data on " + a.Host
+	saved.Version = hv.Facts.Etcd.Version
+	saved.Taken = s.Now().UTC()
+	saved.Members = nil
 	if own, _ := view.CopyOn(v, a.Host); a.Index != 0 || a.Path == own.Path {
 		saved.ClusterID = own.Cluster
 	}
 	if !plan.CopyChosen(a) { // the replayed copy lists only this member
-		saved.PeerURLs, saved.Members, saved.Survivor, saved.Behind = view.LastKnownPeerURLs(v), v.IDs(), true, step.HasNewerSurvivor(v, a.Host)
+		saved.PeerURLs, saved.Members = view.LastKnownPeerURLs(v), v.IDs()
+		saved.Survivor = true
+		saved.Behind = step.HasNewerSurvivor(v, a.Host)
 	}
 	return recordSnapshot(s, saved, a.To, true)
 }
@@ -79,7 +80,8 @@ func snapshotFromBackend(ctx context.Context, s *observe.Site, a plan.BringSnaps
 func pickSnapshotSource(ctx context.Context, s *observe.Site, a plan.SaveSnapshot, v view.View) (view.Look, error) {
 	if a.Only {
 		l := view.ReportOn(v, a.From)
-		if !l.Answers() || !plan.DonorChosen(a) && !view.IsServingVoter(v, a.From) {
+		isAllowed := plan.DonorChosen(a) || view.IsServingVoter(v, a.From)
+		if !l.Answers() || !isAllowed {
 			return view.Look{}, fmt.Errorf("save snapshot: the member on %s no longer answers", a.From)
 		}
 		return l, nil
@@ -108,6 +110,15 @@ func pickSnapshotSource(ctx context.Context, s *observe.Site, a plan.SaveSnapsho
 type donorError struct {
 	host string
 	err  error
+}
+
+// withDonor returns the error of a download as a donorError if another donor may do better: the data
+// is damaged, and the user has not chosen it.
+func withDonor(err error, name string, isChosen bool) error {
+	if errors.Is(err, snapshotfile.ErrSnapshot) && !isChosen {
+		return donorError{name, err}
+	}
+	return err
 }
 
 func (e donorError) Error() string { return e.err.Error() }

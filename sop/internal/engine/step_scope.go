@@ -82,16 +82,17 @@ func (r *run) observeAhead(ctx context.Context, all []numberedStep) error {
 // has no safeguards, and the host was observed in full earlier in this run.
 func (r *run) isFresh(scope view.Scope, partly bool) bool {
 	since := cmp.Or(r.actedAt, r.lockedAt)
-	if scope.AllHosts || fact.IsCostly(scope) || since.IsZero() || !r.view.Taken.After(since) {
+	isNewer := !since.IsZero() && r.view.Taken.After(since)
+	if !isNewer || scope.AllHosts || fact.IsCostly(scope) {
 		return false
 	}
 	for _, name := range append([]string{scope.Host}, scope.Also...) {
-		h, ok := r.view.Host(name)
+		h := view.HostOrZero(r.view, name)
 		seen := h.Taken
 		if partly {
 			seen = view.LastObserved(h)
 		}
-		if name != "" && (!ok || !seen.After(since)) {
+		if name != "" && !seen.After(since) {
 			return false
 		}
 	}

@@ -51,7 +51,7 @@ func numberSteps(pl plan.Plan) [][]numberedStep {
 	return stages
 }
 
-// completeLock takes the lock in the cluster, if an alarm has prevented that so far.
+// completeLock takes the lock in the cluster, if an alarm or an election has prevented that so far.
 func (r *run) completeLock(ctx context.Context) error {
 	return lockRefusal(acquirePendingLock(ctx, r.Site, r.view, func(why string) {
 		_ = r.record(journal.Record{State: journal.Waiting, Detail: why}) // the next record fails too

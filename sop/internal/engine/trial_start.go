@@ -26,12 +26,14 @@ func startAfter(pl plan.Plan, v view.View, a plan.Act) (observe.NextStart, bool)
 	on, _ := a.(plan.On)
 	copied, copies := on.Act.(host.CopyProgram)
 	kind := plan.KindOf(a)
-	stops := (kind == plan.ActRestartEtcd || kind == plan.ActStopEtcd) && guard.IsEtcdUnit(v, on)
-	if !stops && !(copies && replacesBinary(v, a)) {
+	swapsBinary := copies && replacesBinary(v, a)
+	if !stopsOrRestartsEtcd(v, a) && !swapsBinary {
 		return observe.NextStart{}, false
 	}
 	e := effectsOf(pl)
-	if e.noCluster || e.createsCluster || slices.Contains(e.removed, on.Host) || view.HasUnusedCluster(v, on.Host) {
+	keepsCluster := !e.noCluster && !e.createsCluster
+	keepsMember := !slices.Contains(e.removed, on.Host) && !view.HasUnusedCluster(v, on.Host)
+	if !keepsCluster || !keepsMember {
 		return observe.NextStart{}, false
 	}
 	next := presentStart(v, on.Host)
@@ -99,8 +101,7 @@ func (r *run) tryStart(ctx context.Context, v view.View, next observe.NextStart)
 	if result, next.Version, err = r.Site.TryAccessAndVersion(ctx, v, next.Files, next.Program); err != nil {
 		return false, err
 	}
-	running := view.ReportOn(v, name).Version
-	isNew := running != "" && next.Version != running
+	isNew := isOtherVersion(v, name, next.Version)
 	hasChanged := isNew || r.changes.state(name) != changeNone || hasNewerFiles(v, name)
 	if hasChanged && result.Fault == view.FaultPrerequisite { // a waiver for it does not cover the trial
 		if err := r.refuseStart(ctx, v, name, startSafeguard(result.Fault, isNew), result); err != nil {
@@ -109,8 +110,7 @@ func (r *run) tryStart(ctx context.Context, v view.View, next observe.NextStart)
 	}
 	if hasChanged {
 		next.Serve = true
-		next.WithData = isNew && view.MinorVersion(next.Version) != view.MinorVersion(running) &&
-			isServingVoter(v, name) && r.changes.dataTriedWith(name) != next.Version
+		next.WithData = r.needsTrialWithData(v, name, next.Version)
 		result, err = r.Site.TryStart(ctx, v, next)
 	}
 	switch {
@@ -128,6 +128,18 @@ func (r *run) tryStart(ctx context.Context, v view.View, next observe.NextStart)
 		r.changes.setDataTriedWith(name, next.Version)
 	}
 	return hasChanged, err
+}
+
+// isOtherVersion reports whether the member on a host is known to run another version.
+func isOtherVersion(v view.View, name, version string) bool {
+	running := view.ReportOn(v, name).Version
+	return running != "" && version != running
+}
+
+// needsTrialWithData reports whether a new minor version has yet to be tried on a copy of a voter's data.
+func (r *run) needsTrialWithData(v view.View, name, version string) bool {
+	changesMinor := view.MinorVersion(version) != view.MinorVersion(view.ReportOn(v, name).Version)
+	return isServingVoter(v, name) && changesMinor && r.changes.dataTriedWith(name) != version
 }
 
 // hasNewerFiles reports whether a file of a member has changed since its process started.

@@ -138,7 +138,7 @@ func (r *run) withPeriodicWrites(ctx context.Context, until plan.Condition) plan
 // yet does not wait.
 func (r *run) idleFor(d time.Duration) plan.Condition {
 	return func(view.View) error {
-		if past := r.Site.Now().Sub(r.actedAt); !r.actedAt.IsZero() && past < d {
+		if past := r.Site.Now().Sub(r.actedAt); past < d {
 			return fmt.Errorf("soak time: %v of %v", past.Round(time.Second), d)
 		}
 		return nil

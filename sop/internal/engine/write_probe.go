@@ -96,7 +96,6 @@ func (r *run) probeVoters(ctx context.Context, v view.View, parting []string, wa
 // returns its host. It reports false during an alarm, when a probe write would prove nothing;
 // no other removal happens during an alarm.
 func removesVoter(v view.View, a plan.Act) (name string, costs bool) {
-	e, expels := a.(plan.Expel)
-	m, listed := v.ByID(e.ID)
-	return e.Host, expels && listed && !m.Learner && view.CountsForQuorum(v, m) && len(v.Alarms()) == 0
+	m, removes := voterRemovedBy(v, a)
+	return plan.HostOfAct(a), removes && view.CountsForQuorum(v, m) && len(v.Alarms()) == 0
 }

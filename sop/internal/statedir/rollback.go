@@ -52,7 +52,15 @@ type ReplacedFile struct {
 type ChangeFailure struct {
 	Safeguard string `json:"safeguard"`
 	Found     string `json:"found"`
+	// Cause is set if the failure has advice of its own.
+	Cause FailureCause `json:"cause,omitempty"`
 }
+
+// A FailureCause identifies the cause of a ChangeFailure.
+type FailureCause string
+
+// CommonNameRejected means that etcd's HTTP gateway rejects a client's certificate for its common name.
+const CommonNameRejected FailureCause = "common-name-rejected"
 
 func (d Dir) changesPath() string { return d.File("rollback") + ".json" }
 

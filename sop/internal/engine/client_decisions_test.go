@@ -1,0 +1,100 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+	. "github.com/etcdrill/etcdrill/sop/internal/viewtest"
+	"github.com/etcdrill/etcdrill/sop/pki"
+)
+
+// patroniOnA gives A a Patroni with a certificate that has a common name, and one endpoint.
+func patroniOnA(t *testing.T, endpoint string) Change {
+	const file, cert = "/etc/patroni/patroni.yml", "/pg/cert/server.crt"
+	random := rand.NewChaCha8([32]byte{})
+	ca, err := pki.NewCA(random, Now())
+	require.NoError(t, err)
+	pair, err := ca.Issue(random, Now(), pki.Leaf{Name: "pg-1", Host: A})
+	require.NoError(t, err)
+	text := "scope: pg\nname: pg-1\netcd3:\n  hosts: " + endpoint + ":2379\n  protocol: https\n  cert: " + cert + "\n"
+	return Together(FileOn(A, file, TextFile(text)), FileOn(A, cert, TextFile(string(pair.CertPEM))),
+		OnHost(A, func(h *view.HostView) {
+			view.HostExtrasOf(h).FoundClients = []clients.Client{{Kind: clients.Patroni, Path: file}}
+		}))
+}
+
+func TestAuthenticationThatLocksPatroniOut(t *testing.T) {
+	isRefused := func(until plan.Condition) func(view.View) bool {
+		enable := planOf(plan.Step{Act: plan.ChangeAuth{Verb: plan.TurnOn}, Until: until})
+		return func(v view.View) bool { return len(withKnownLockouts(stubProcedure{}, enable, v).Needs) > 0 }
+	}
+	patroni, certAuth := patroniOnA(t, B), Setting(B, "client-cert-auth", "true")
+	checkRows(t, isRefused(notDone), []row[bool]{
+		{"a member has client-cert-auth", Voters(3, patroni, certAuth), true},
+		{"none has", Voters(3, patroni), false},
+		{"Patroni uses another cluster", Voters(3, patroniOnA(t, Stranger), certAuth), false},
+	})
+	checkRows(t, isRefused(isDone), []row[bool]{{"it is enabled already", Voters(3, patroni, certAuth), false}})
+}
+
+func TestClosedClientPorts(t *testing.T) {
+	edited := Touched(C, config.ConfPath) // so the listeners of the process are not known
+	second := func(problem string) Change {
+		return func(v *view.View) {
+			v.Looks = append(v.Looks, view.Look{Host: C, Endpoint: "https://" + C + ":4001", Problem: problem})
+		}
+	}
+	closed := func(v view.View) string { return fmt.Sprint(closedClientPorts(v, C, view.InstallationOn(v, C).Next)) }
+	checkRows(t, closed, []row[string]{
+		{"it answers only on the port that stays", Voters(3, edited), "[]"},
+		{"it answers on a second port", Voters(3, edited, second("")), "[4001]"},
+		{"that port is closed already", Voters(3, edited, second("connection refused")), "[]"},
+	})
+}
+
+func TestPendingUpdatesThatRemain(t *testing.T) {
+	owed := OnAdminHost(func(a *view.AdminView) { a.Debts = []string{C} })
+	checkRows(t, func(v view.View) bool { return slices.Contains(PendingUpdates(v), C) }, []row[bool]{
+		{"its lists are up to date", Voters(3, owed), false},
+		{"its configuration lists a removed member", Voters(3, owed, NotListed(B), NotInInventory(B)), true},
+		{"its host is down", Voters(3, owed, Unreachable(C)), true},
+		{"its host was not inspected", Voters(3, owed, NotInspected(C)), true},
+	})
+}
+
+func TestPatroniWithoutExecReload(t *testing.T) {
+	reload := func(answer error) error {
+		r := newStubRun(t, Voters(1))
+		r.hosts[A].doErr = answer
+		return reloadPatroni(t.Context(), r.Site, plan.TellPatroni{Host: A}, r.view)
+	}
+	require.NoError(t, reload(errors.New("Job type reload is not applicable for unit patroni.service.")))
+	require.ErrorIs(t, reload(errStub), errStub)
+}
+
+func TestWarningOfADisabledUnit(t *testing.T) {
+	disabled := Voters(3, UnitOn(C, func(u *host.Unit) { u.Enabled = "disabled" }))
+	warns := func(s plan.Step) bool { return len(withDisabledUnitWarning(planOf(s), disabled).Warnings) > 0 }
+	require.True(t, warns(plan.Step{Host: C, ID: plan.StepRestart}))
+	require.True(t, warns(plan.Step{Host: B, ID: plan.StepEnableUnit}), "another unit is enabled")
+	require.False(t, warns(plan.Step{Host: C, ID: plan.StepEnableUnit}))
+	require.False(t, warns(plan.Step{Host: C, ID: plan.StepDisableUnit}), "the member leaves")
+}
+
+func TestProgramIsNotCopiedToAHostThatFails(t *testing.T) {
+	r := newStubRun(t, Voters(3))
+	r.hosts[C].lookErr = host.ErrUnreachable
+	a := plan.CopyProgram{FromHost: A, ToHost: C, ToPath: config.BinaryPath, Backup: host.CopyProgram{}}
+	require.ErrorIs(t, runCopyProgram(t.Context(), a, r.Site, r.view), host.ErrUnreachable)
+	require.Empty(t, r.hosts[C].done)
+}
