@@ -37,6 +37,7 @@ type Command struct {
 	Group     string   // of the inventory; empty for the one that the caller has selected
 
 	Host, Shell string
+	Input       string      // a file on the admin host that is the standard input of Shell on Host
 	OnSomeHosts bool        // Shell is for the hosts that the text around it names
 	Copy        *RemoteFile // instead of those: a file to fetch
 	Connects    bool        // the command on the admin host connects to a member

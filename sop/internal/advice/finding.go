@@ -24,7 +24,14 @@ type Finding struct {
 	Cause         string   // likewise
 	Evidence      []string
 	When          When // the Remedy applies
+
+	Client Client // zero unless it is about one Patroni or vip-manager
+	// PostgresClusters are those that it is about, if it is about no single host.
+	PostgresClusters []string
 }
+
+// A Client is a program that uses etcd, and its configuration file.
+type Client struct{ Name, File string }
 
 // A Choice is one way to resolve a finding. See Choice for the fields.
 type Choice struct {
@@ -39,6 +46,11 @@ const UnknownCause = "The cause is not known."
 // UnknownCauseWith adds what is known, or what the cause may be.
 func UnknownCauseWith(text string) string {
 	return strings.TrimSuffix(UnknownCause, ".") + ": " + text + "."
+}
+
+// IsUnknownCause reports whether a cause is UnknownCause, or comes from UnknownCauseWith.
+func IsUnknownCause(cause string) bool {
+	return strings.HasPrefix(cause, strings.TrimSuffix(UnknownCause, "."))
 }
 
 // NeedsPerson reports whether a finding has a step that only a person can do.

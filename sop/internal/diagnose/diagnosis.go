@@ -29,6 +29,9 @@ func ApplyRules(v view.View) []Diagnosed {
 	add := func(r Rule, found ...advice.Finding) {
 		for _, f := range found {
 			f.Severity, f.Loses = cmp.Or(f.Severity, r.Severity), lossesWithMissingWrites(f, v)
+			if f.Client.File != "" && advice.IsUnknownCause(cmp.Or(f.Cause, r.Cause)) {
+				f.Cause = cmp.Or(causeOnClientsHost(v, f), f.Cause)
+			}
 			if r.evidence != nil {
 				f.Evidence = slices.Concat(f.Evidence, r.evidence(v, f))
 			}
@@ -61,7 +64,7 @@ func ApplyRules(v view.View) []Diagnosed {
 		return slices.Index([]advice.Severity{advice.SeverityWarning, advice.SeverityInfo}, d.Severity)
 	}
 	slices.SortStableFunc(all, func(a, b Diagnosed) int { return late(a) - late(b) })
-	all = joinRemedies(v, continueRollout(v, all))
+	all = joinRemedies(v, continueRollout(v, attachConsequences(v, all)))
 	all = withholdRefused(v, postponeFailed(v, all))
 	return accountForRun(v, all)
 }

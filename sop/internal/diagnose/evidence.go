@@ -74,7 +74,7 @@ func explainConnection(f *advice.Finding, c health.FailedConnection, port string
 
 // explainPeerConnections adds failed connections between members to a finding, and explains the first.
 func explainPeerConnections(f *advice.Finding, failed []health.FailedConnection) {
-	explainConnection(f, failed[0], "peer")
+	explainConnection(f, mostTelling(failed), "peer")
 	f.Message += "; " + failed[0].String()
 	var alike []string
 	for _, c := range failed[1:] {
@@ -87,6 +87,12 @@ func explainPeerConnections(f *advice.Finding, failed []health.FailedConnection)
 	if len(alike) > 0 {
 		f.Message += "; the same from " + strings.Join(alike, ", from ")
 	}
+}
+
+// mostTelling prefers a rejected connection. A firewall limits the rate of its rejections, so others time out.
+func mostTelling(failed []health.FailedConnection) health.FailedConnection {
+	isRejected := func(c health.FailedConnection) bool { return view.HostFailedWith(c.Problem, view.FailedNoRoute) }
+	return failed[max(0, slices.IndexFunc(failed, isRejected))]
 }
 
 // failsAlike reports whether two connections have the same error, apart from the address in it.

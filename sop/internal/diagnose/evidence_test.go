@@ -67,6 +67,10 @@ func TestLostQuorumHasNoDefaultCause(t *testing.T) {
 			require.Equal(g.T, cause, d.Cause)
 			require.Equal(g.T, []string{fake.Hosts[0] + " cannot connect to " + fake.Hosts[1] + ":2380: " + problem}, d.Evidence)
 		}
+
+		dials := view.HostOrZero(v, fake.Hosts[0]).Facts.Dials
+		dials[fake.Hosts[1]+":2380"], dials[fake.Hosts[2]+":2380"] = "timed out", "no route to host"
+		require.Contains(g.T, diagnosesByID(v)[health.QuorumLost].Cause, "A firewall rejects")
 	})
 }
 

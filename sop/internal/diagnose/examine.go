@@ -121,7 +121,9 @@ func investigateClients(ctx context.Context, s *observe.Site, v view.View) view.
 	var services []service.Service
 	v, prefixes := s.ReadNamespaces(ctx, v)
 	v = readKeptSlots(ctx, s, v)
-	for _, c := range troubledClients(v, v.Hosts...) {
+	troubled := troubledClients(v, v.Hosts...)
+	v = askOwnClients(ctx, s, v, troubled)
+	for _, c := range troubled {
 		services = append(services, c.Service)
 		if c.prefix != "" && !slices.Contains(prefixes, c.prefix) {
 			prefixes = append(prefixes, c.prefix)

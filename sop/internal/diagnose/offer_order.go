@@ -28,7 +28,7 @@ func withholdRefused(v view.View, all []Diagnosed) []Diagnosed {
 	o := offerer{view: v, offerers: map[string]string{}}
 	for i := range all {
 		d := &all[i]
-		if len(d.Choices) > 0 {
+		if choosesData(*d) {
 			o.offerChoices(d)
 		}
 		if at := slices.IndexFunc(d.Remedy, isRepair); at >= 0 {
@@ -41,6 +41,9 @@ func withholdRefused(v view.View, all []Diagnosed) []Diagnosed {
 	}
 	return all
 }
+
+// choosesData reports whether a diagnosis has choices that other repairs depend on. Those of a client do not.
+func choosesData(d Diagnosed) bool { return len(d.Choices) > 0 && d.Client.File == "" }
 
 // referToOutage gives advice to a failure whose rule has none while an earlier, critical one lasts.
 func referToOutage(d *Diagnosed, earlier []Diagnosed) {
@@ -98,7 +101,7 @@ func (o *offerer) prerequisite(d Diagnosed, repair advice.Command, later []Diagn
 	if d.Rule.ID == "member-not-in-inventory" && repair.Calls(advice.TargetAddMember) {
 		return o.starter // the data of a member is compared only once it runs
 	}
-	choice := slices.IndexFunc(later, func(l Diagnosed) bool { return len(l.Choices) > 0 })
+	choice := slices.IndexFunc(later, choosesData)
 	if choice >= 0 && advice.CallsAny(d.Remedy, advice.TargetRestore) {
 		return later[choice].Rule.ID // a restore keeps one copy, which would make that choice
 	}

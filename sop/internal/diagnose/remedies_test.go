@@ -315,6 +315,9 @@ func (c *remedyCase) execute(a advice.Command) {
 		require.NoError(c.T, exec.Command("sh", "-c", a.Shell).Run(), a.Shell)
 		return
 	}
+	if strings.HasPrefix(a.Shell, "systemctl restart ") || strings.HasPrefix(a.Shell, "patronictl ") {
+		return // byHand stands for a client's restart; client_advice_test.go checks those commands
+	}
 	if a.Shell != "" {
 		rest, ok := strings.CutPrefix(a.Shell, "chown -R ")
 		require.True(c.T, ok, "the fake hosts cannot run %s", a.Shell)

@@ -88,6 +88,7 @@ func unexplainedInstances(v view.View, known []Diagnosed) (all []advice.Finding)
 		}
 		f := advice.Finding{
 			Host:     r.Host,
+			Client:   advice.Client{Name: r.Config.Kind.Title(), File: r.Config.Path},
 			Message:  "Patroni on " + r.Host + " runs and " + r.Config.Path + " names this etcd, but it has no key here",
 			Evidence: []string{r.String()},
 			Manual:   "If etcd has just come back, wait for Patroni's next loop.",
@@ -96,6 +97,9 @@ func unexplainedInstances(v view.View, known []Diagnosed) (all []advice.Finding)
 			f.Cause = advice.UnknownCauseWith("it sees a leader, so it may still use the etcd, namespace or scope " +
 				"that its file had at its start")
 			f.Manual = twoPrimariesHint + " Undo any change of those settings, and check that its name is unique."
+		} else if accessByFile(v)[clientFile{r.Host, r.Config.Path}] == accessWorks {
+			site := clientsOf(v)
+			site.explainByUnloadedFile(&f, site.withFile(r.Host, r.Config.Path))
 		}
 		all = append(all, f)
 	}

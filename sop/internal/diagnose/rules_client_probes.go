@@ -5,15 +5,15 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/census"
-	"github.com/etcdrill/etcdrill/sop/internal/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/probe"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/show"
+	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/patroni"
@@ -97,9 +97,13 @@ func (r clientResults) memberHosts() string {
 }
 
 // finding describes failed probes of one client. It is only a note if the client is not in use.
-func (r clientResults) finding(failure, manual string) advice.Finding {
+func (r clientResults) finding(failure string) advice.Finding {
 	p := r[0]
-	f := advice.Finding{Host: p.Host, Manual: manual, Message: fmt.Sprintf("%s %s %s: %s", p.Client(), failure, r.memberHosts(), p.Reason)}
+	f := advice.Finding{
+		Host:    p.Host,
+		Client:  advice.Client{Name: p.Kind.Title(), File: p.File},
+		Message: fmt.Sprintf("%s %s %s: %s", p.Client(), failure, r.memberHosts(), p.Reason),
+	}
 	if p.Idle {
 		f.Severity, f.Message = advice.SeverityInfo, f.Message+"; this client does not run"
 	}
@@ -107,73 +111,66 @@ func (r clientResults) finding(failure, manual string) advice.Finding {
 }
 
 func clientsRejected(v view.View) (all []advice.Finding) {
+	site, stages := sync.OnceValue(func() siteClients { return clientsOf(v) }), map[clientFile]probe.Stage{}
 	for _, r := range probesByClient(v) {
 		if rejected := r.with(probe.Rejected); len(rejected) > 0 {
-			cause, manual := explainRejection(v, rejected[0])
-			f := rejected.finding("cannot use etcd on", manual)
-			f.Cause = "The request fails at " + string(rejected[0].Stage) + ": " + cause + "."
-			if p := rejected[0]; isPatroniWithoutV2(p) {
-				f.Hint = leaveV2Hint(v, show.PatroniWithFile(v, p.Host, p.File).Config.Prefix)
-			}
-			all = append(all, f)
+			f, p := rejected.finding("cannot use etcd on"), rejected[0]
+			rejection{site(), site().withFile(p.Host, p.File), p, &f}.explain()
+			all, stages[fileOf(p)] = append(all, withoutCommandsIfNote(f)), p.Stage
 		}
+	}
+	if len(all) > 0 {
+		site().offerLogins(site().sortByPrecedence(all), stages)
 	}
 	return all
 }
 
-// isPatroniWithoutV2 reports whether a rejected Patroni lacks only the v2 API.
-func isPatroniWithoutV2(p view.ClientProbe) bool {
-	return p.Kind == clients.Patroni && p.API == probe.V2 && p.Stage == probe.StageAPI
-}
-
-// explainRejection says what the stage of a failed probe means, and names its files and settings.
-func explainRejection(v view.View, p view.ClientProbe) (cause, manual string) {
-	names, in := p.Kind.SettingNames(), " in "+p.File
-	ofMember := func(key string) string {
-		return key + " in " + health.SettingFile(v, p.MemberHost, key) + " on " + p.MemberHost
+// withoutCommandsIfNote keeps the note about a client that does not run, or that has other members, short.
+func withoutCommandsIfNote(f advice.Finding) advice.Finding {
+	if f.Severity == advice.SeverityInfo {
+		f.Remedy, f.Choices = nil, nil
 	}
-	switch {
-	case p.KeyDenied:
-		return "the client's user may not read one", "Let Patroni's user read that file before any member is restarted. " +
-			"A running Patroni works only as long as its open connections last."
-	case p.Stage == probe.StageFiles:
-		return "the client cannot load them",
-			fmt.Sprintf("Restore that file, or correct %s, %s and %s%s.", names.CA, names.Cert, names.Key, in)
-	case p.Stage == probe.StageScheme:
-		return "only one side uses TLS", "Make " + names.Scheme + in + " agree with " + ofMember("listen-client-urls") + "."
-	case p.Stage == probe.StageServerCert:
-		return "the client does not accept it",
-			fmt.Sprintf("Check that %s (%s%s) has the CA of the members, and that %s on %s is valid for %s.",
-				p.CA, names.CA, in, view.LayoutOn(v, p.MemberHost).Cert, p.MemberHost, view.HostOfURL(p.Endpoint))
-	case p.Stage == probe.StageClientCert:
-		return "the member does not accept it", fmt.Sprintf("Check %s (%s%s) against client-cert-auth and %s.",
-			cmp.Or(p.Cert, "the missing certificate"), names.Cert, in, ofMember("trusted-ca-file"))
-	case p.Stage == probe.StageLogin:
-		return "the member does not accept it", "Correct " + names.User + " and " + names.Password + in + ", or create that user."
-	case p.Stage == probe.StagePermission:
-		return "the client's user may not read its keys", "Give the role of " + names.User + in + " access to those keys."
-	case isPatroniWithoutV2(p):
-		return "the client uses the v2 API", "etcd 3.6 and later have no v2 API."
-	case p.API == probe.V2:
-		return "the client uses the v2 API", "Install vip-manager 2 or newer, which uses etcd's v3 API. " +
-			"If Patroni still uses v2, move both together: docs/tasks/patroni-v3-api.md."
-	}
-	return "the member's HTTP gateway does not serve it", "Patroni needs true for " + ofMember("enable-grpc-gateway") +
-		", and a certificate there that also allows client authentication. Restart one member at a time."
+	return f
 }
 
 func clientsCannotConnect(v view.View) (all []advice.Finding) {
+	site := sync.OnceValue(func() siteClients { return clientsOf(v) })
 	for _, r := range probesByClient(v) {
-		if unreachable := r.with(probe.Unreachable); len(unreachable) > 0 {
-			f := unreachable.finding("cannot connect to etcd on", "Check "+r[0].Kind.SettingNames().Endpoints+" in "+r[0].File+
-				", listen-client-urls of the members, the names in /etc/hosts or DNS, and the firewall and the routes between these hosts.")
-			if !r.isLockedOut(v) { // it fails over to another member
-				f.Severity = advice.SeverityInfo
-			}
-			all = append(all, f)
+		unreachable := r.with(probe.Unreachable)
+		if len(unreachable) == 0 {
+			continue
 		}
+		f, p := unreachable.finding("cannot connect to etcd on"), unreachable[0]
+		explainConnection(&f, health.FailedConnection{From: p.Host, To: p.Endpoint, Problem: p.Reason}, "client")
+		endpoints := p.Kind.SettingNames().Endpoints
+		f.Manual = "Check " + endpoints + " in " + p.File + ", listen-client-urls of the members, " +
+			"the names in /etc/hosts or DNS, and the firewall and the routes between these hosts."
+		if !r.isLockedOut(v) { // it fails over to another member
+			f.Severity = advice.SeverityInfo
+		}
+		f.Choices = []advice.Choice{unreachable.openPorts(v)}
+		site().restartOf(site().withFile(p.Host, p.File)).offer(&f, "you have corrected the endpoints")
+		all = append(all, withoutCommandsIfNote(f))
+	}
+	if len(all) > 0 {
+		site().sortByPrecedence(all)
 	}
 	return all
+}
+
+// openPorts admits the client's host on the members that it cannot connect to.
+func (r clientResults) openPorts(v view.View) advice.Choice {
+	choice := advice.Choice{
+		Keeps:  "the endpoints, and open the port until the firewall is reloaded",
+		OnlyIf: "the members' firewall blocks the client",
+	}
+	for _, p := range r {
+		port := fmt.Sprint(view.EndpointPort(v.ClientURL(p.MemberHost)))
+		source := cmp.Or(v.Spec(p.Host).IP, p.Host)
+		line := shell.Join("iptables", "-I", "INPUT", "-p", "tcp", "-s", source, "--dport", port, "-j", "ACCEPT")
+		choice.Commands = append(choice.Commands, advice.RunOnHost(p.MemberHost, line))
+	}
+	return choice
 }
 
 // An etcdAccess is what the probes show about one Patroni.
@@ -233,30 +230,37 @@ func patronisWithoutEtcd(v view.View) (all []advice.Finding) {
 	if !v.Linear || len(v.Alarms()) > 0 {
 		return nil
 	}
-	results := accessByFile(v)
-	for _, r := range census.Instances(v) {
+	site, results := clientsOf(v), accessByFile(v)
+	for _, r := range site.rows {
 		h, access := view.HostOrZero(v, r.Host), results[clientFile{r.Host, r.Config.Path}]
 		if !r.Answer.IsPresent() || access == accessFails { // other rules report those
 			continue
 		}
 		if loss := reportedLoss(h, r.Status, access); loss != "" && r.MayUseCluster() {
-			all = append(all, lossFinding(h, r.Config, loss, access))
+			all = append(all, site.lossFinding(site.withFile(r.Host, r.Config.Path), loss, access))
 		}
 	}
-	return all
+	return site.sortByPrecedence(all)
 }
 
-func lossFinding(h view.HostView, i clients.PatroniInstance, loss string, access etcdAccess) advice.Finding {
-	name := "Patroni on " + h.Name
-	if i.Client != view.PatroniClient(h) {
-		name += " (" + i.Path + ")"
+func (s siteClients) lossFinding(c siteClient, loss string, access etcdAccess) advice.Finding {
+	name := "Patroni on " + c.host.Name
+	if c.Client != view.PatroniClient(c.host) {
+		name += " (" + c.Path + ")"
 	}
-	f := advice.Finding{Host: h.Name, Message: name + " " + loss,
-		Manual: "If etcd has just come back, wait for Patroni's next loop. Otherwise read Patroni's log on that host."}
-	if access == accessWorks {
-		f.Message += ", although a new connection with its settings works"
-		f.Manual += " The process may hold old settings, or a token of the cluster from before a restore. A restart of Patroni " +
-			"ends that, but a restart of any instance demotes a primary that depends on failsafe mode."
+	f := advice.Finding{Host: c.host.Name, Client: c.subject(), Message: name + " " + loss,
+		Manual: "If etcd has just come back, wait for Patroni's next loop."}
+	if access != accessWorks {
+		f.Manual += " Otherwise read Patroni's log on that host."
+		if !c.row.File.WasRead() {
+			f.Remedy = []advice.Command{advice.StatusAsRoot()}
+		}
+		return f
+	}
+	f.Message += ", although a new connection with its settings works"
+	if !s.explainByUnloadedFile(&f, c) {
+		f.Manual += " The process may hold old settings, or a token of the cluster from before a restore."
+		s.restartOf(c).offer(&f, "that does not help")
 	}
 	return f
 }

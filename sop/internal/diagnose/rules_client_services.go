@@ -24,6 +24,7 @@ import (
 // A troubledClient is a Patroni or a vip-manager that seems to fail while etcd serves.
 type troubledClient struct {
 	service.Service
+	client clients.Client
 	prefix string // of a Patroni's keys
 	// trouble says how it seems to fail. It is empty if only a probe has failed, which has its own rules.
 	trouble string
@@ -81,7 +82,7 @@ func startedClients(h view.HostView) (all []clients.Client) {
 
 func checkClient(v view.View, h view.HostView, c clients.Client) (t troubledClient, mayUseCluster bool) {
 	q := host.Service{Name: cmp.Or(c.Unit, c.Path), Unit: c.Unit, PID: c.MainPID(h.Facts), Logs: c.LogFiles(h.Facts)}
-	t = troubledClient{proof: servicelog.Error, isDisabled: h.Facts.Units[c.Unit].Enabled == "disabled"}
+	t = troubledClient{client: c, proof: servicelog.Error, isDisabled: h.Facts.Units[c.Unit].Enabled == "disabled"}
 	if c.Kind == clients.Patroni {
 		i := c.Patroni(h.Facts)
 		q.Dirs, t.prefix, mayUseCluster = []string{i.DataDir}, i.Prefix, plan.InstanceMayUseCluster(v, h, i)
@@ -92,6 +93,9 @@ func checkClient(v view.View, h view.HostView, c clients.Client) (t troubledClie
 		mayUseCluster = isAssumed || len(access.Endpoints) == 0 || census.NamesCluster(v, h.Name, access.Endpoints)
 		if c == plan.VIPManagerClient(h) && step.VIPHealthy(h.Name, pg.Cluster)(v) != nil {
 			t.trouble = "may not keep the VIP on the leader"
+		}
+		if t.trouble == "" && c == plan.VIPManagerClient(h) && wasEditedByHand(v, h) {
+			t.trouble = "runs with its earlier settings" // that counts only if it logs errors
 		}
 	}
 	t.Service = service.On(h.Name, h.Facts, c.Kind.Title(), q)
@@ -108,6 +112,13 @@ func checkClient(v view.View, h view.HostView, c clients.Client) (t troubledClie
 		t.wrongSetting = wrongVIPSetting(v, h, c)
 	}
 	return t, mayUseCluster
+}
+
+// wasEditedByHand reports whether vip-manager's file has changed since its start, and not by a run of etcdrill.
+func wasEditedByHand(v view.View, h view.HostView) bool {
+	pid := h.Facts.Units[plan.VIPManagerClient(h).Unit].PID
+	isOfProcess := func(e view.VIPEdit) bool { return e.PID == pid && e.BootID == h.Facts.BootID }
+	return plan.VIPFileChangedExternally(h) && !slices.ContainsFunc(v.Admin.Clients.VIP[h.Name], isOfProcess)
 }
 
 // wrongVIPSetting checks what vip-manager itself logs nothing about. Options may override its file, so a
@@ -147,9 +158,33 @@ func patroniTrouble(v view.View, h view.HostView, i clients.PatroniInstance) (tr
 
 var hasNoReplicationState = regexp.MustCompile(`^([12]\.|3\.0\.[0-3]$|$)`)
 
-// clientEvidence is about the clients on a finding's host.
+// troubledClientsOf returns a finding's client, or all those on its host if it names none.
+func troubledClientsOf(v view.View, f advice.Finding) []troubledClient {
+	return slices.DeleteFunc(troubledClients(v, view.HostOrZero(v, f.Host)), func(c troubledClient) bool {
+		return f.Client.File != "" && f.Client.File != c.client.Path
+	})
+}
+
+// causeOnClientsHost returns the cause that the evidence about a finding's client states, or "".
+func causeOnClientsHost(v view.View, f advice.Finding) string {
+	for _, c := range troubledClientsOf(v, f) {
+		if cause := c.Cause().Cause; cause != "" {
+			return cause
+		}
+		if c.logsErrors() {
+			return "The likely cause is the error that " + c.Program + " has logged."
+		}
+	}
+	return ""
+}
+
+func (c troubledClient) logsErrors() bool {
+	quotes := c.Quotes()
+	return len(quotes) > 0 && quotes[0].Level >= c.proof
+}
+
 func clientEvidence(v view.View, f advice.Finding) (lines []string) {
-	for _, c := range troubledClients(v, view.HostOrZero(v, f.Host)) {
+	for _, c := range troubledClientsOf(v, f) {
 		lines = append(lines, c.Evidence()...)
 		if c.isInconsistent && len(c.Quotes()) == 0 {
 			lines = append(lines, c.LastLines()...)
@@ -181,41 +216,57 @@ func failingClientRule() Rule {
 // unexplainedClientFailures reports each client whose host shows a failure, unless a diagnosis has that evidence.
 func unexplainedClientFailures(v view.View, known []Diagnosed) (all []advice.Finding) {
 	for _, c := range troubledClients(v, v.Hosts...) {
-		quotes, evidence := c.Quotes(), c.Evidence()
-		logsErrors := len(quotes) > 0 && quotes[0].Level >= c.proof
+		evidence := c.Evidence()
 		if c.wrongSetting != "" {
 			evidence = append(evidence, c.wrongSetting)
 		}
-		isProven := c.Cause().Cause != "" || c.HasExited() || c.IsInCrashLoop() || logsErrors || c.wrongSetting != ""
+		isProven := c.Cause().Cause != "" || c.HasExited() || c.IsInCrashLoop() || c.logsErrors() || c.wrongSetting != ""
 		isShown := func(d Diagnosed) bool {
 			return d.Severity != advice.SeverityInfo && slices.Contains(d.Evidence, evidence[0])
 		}
 		if c.trouble == "" || !isProven || len(evidence) == 0 || slices.ContainsFunc(known, isShown) {
 			continue
 		}
-		f := advice.Finding{Host: c.Host, Message: c.String() + " " + c.trouble, Evidence: evidence}
-		switch {
-		case logsErrors:
-			f.Cause, f.Manual = advice.UnknownCauseWith("the error that it has logged may show it"), c.RemoveCause()
-		case c.wrongSetting != "":
-			f.Cause, f.Manual = advice.UnknownCauseWith("it may be the fault in its file"), "Correct that file."
-		case c.HasExited() && c.HasLogs() && len(quotes) == 0:
-			f.Manual = "Check its settings, such as the names of files and network interfaces."
-		}
-		explainBy(&f, c.Cause())
-		if c.HasExited() {
-			f.Manual = strings.TrimSpace(f.Manual + " Start " + c.Question.Unit + " on " + c.Host + " when that is safe.")
-		}
-		if c.HasExited() && !c.HasLogs() { // only root may be able to read them
-			f.Remedy = []advice.Command{advice.StatusAsRoot()}
-		}
+		f := clientsOf(v).failureFinding(c)
+		f.Evidence = evidence
 		if c.HasExited() && c.isDisabled {
 			f.Severity = advice.SeverityInfo
 		}
 		if c.trouble == notStreaming { // the text of a note has only its message
 			f.Severity, f.Message = advice.SeverityInfo, f.Message+"; "+evidence[0]
 		}
-		all = append(all, f)
+		all = append(all, withoutCommandsIfNote(f))
 	}
 	return all
+}
+
+func (s siteClients) failureFinding(t troubledClient) advice.Finding {
+	c := s.withFile(t.Host, t.client.Path)
+	f := advice.Finding{Host: t.Host, Client: c.subject(), Message: t.String() + " " + t.trouble}
+	isRejected := accessByFile(s.view)[clientFile{t.Host, c.Path}] == accessFails
+	hasOtherCause := isRejected || t.wrongSetting != "" || t.Cause().Cause != ""
+	isRunningVIPManager := c.Kind == clients.VIPManager && t.Runs()
+	if isRunningVIPManager && !hasOtherCause && s.explainByUnloadedFile(&f, c) {
+		return f
+	}
+	switch {
+	case t.logsErrors():
+		f.Manual = t.RemoveCause()
+	case t.wrongSetting != "":
+		f.Cause, f.Manual = "The likely cause is the fault in its file.", "Correct that file."
+	case t.HasExited() && t.HasLogs() && len(t.Quotes()) == 0:
+		f.Manual = "Check its settings, such as the names of files and network interfaces."
+	}
+	explainBy(&f, t.Cause())
+	switch {
+	case t.HasExited() && !t.HasLogs() && t.Cause().Cause == "": // only root may be able to read them
+		f.Manual = strings.TrimSpace(f.Manual + " Start " + c.Unit + " on " + t.Host + " when that is safe.")
+		f.Remedy = []advice.Command{advice.StatusAsRoot()}
+	case t.IsSuspended():
+	case t.HasExited(), c.Kind != clients.Patroni:
+		s.restartOf(c).follow(&f)
+	default:
+		s.restartOf(c).offer(&f, "Patroni does not recover by itself after that")
+	}
+	return f
 }

@@ -75,11 +75,23 @@ func listsWithoutMember(v view.View) []advice.Finding {
 
 func vipsMisplaced(v view.View) []advice.Finding {
 	all := findingsOfTexts(step.VIPManagerProblems, "Check the state and the log of vip-manager's unit on that host.")(v)
+	for i, f := range all {
+		h := view.HostOrZero(v, plan.NoteOf(f.Message, plan.HostNames(v)).Host)
+		if c := (siteClient{Client: plan.VIPManagerClient(h), host: h}); h.Name != "" && c.Unit != "" {
+			all[i].Remedy, all[i].When = []advice.Command{c.systemctl("restart")}, advice.Afterwards()
+		}
+	}
 	misplaced := step.MisplacedVIPs(v)
 	if len(misplaced) == 0 || !v.Exists() {
 		return all
 	}
 	f := advice.Finding{Message: strings.Join(misplaced, "; "), Remedy: []advice.Command{step.SkippingClients(v, advice.Run(advice.TargetReloadConfig).With(advice.FlagVIPs), "")}}
+	for _, pg := range v.Wanted.Postgres {
+		isMisplaced := step.VIPOf(v, pg.Host) != "" && step.VIPHealthy(pg.Host, pg.Cluster)(v) != nil
+		if isMisplaced && !slices.Contains(f.PostgresClusters, pg.Cluster) {
+			f.PostgresClusters = append(f.PostgresClusters, pg.Cluster)
+		}
+	}
 	var stopped []string
 	for _, h := range v.Hosts {
 		if ip := step.VIPOf(v, h.Name); view.HasAddress(v, h.Name, ip) && !view.UnitRuns(v, h.Name, plan.VIPManagerClient(h).Unit) {

@@ -24,13 +24,13 @@ import (
 
 // patroniStartFailures finds the instances that have not got through their start, or that would not.
 func patroniStartFailures(v view.View) (all []advice.Finding) {
-	access := accessByFile(v)
+	site, access := clientsOf(v), accessByFile(v)
 	for _, r := range instancesWith(v, census.NoConflict, census.NotListening) {
 		needsNewerPatroni := r.Store.IsPresent() && hasUnusedLogin(v, r)
-		switch {
-		case access[clientFile{r.Host, r.Config.Path}] == accessFails: // another rule reports that
+		switch probed := access[clientFile{r.Host, r.Config.Path}]; {
+		case probed == accessFails: // another rule reports that
 		case r.Conflict() == census.NotListening:
-			all = append(all, stuckAtStart(r, needsNewerPatroni))
+			all = append(all, site.stuckAtStart(r, probed, needsNewerPatroni))
 		case needsNewerPatroni && r.Status.Version != "" && !r.Status.LogsIn():
 			all = append(all, advice.Finding{
 				Host: r.Host,
@@ -44,9 +44,11 @@ func patroniStartFailures(v view.View) (all []advice.Finding) {
 	return all
 }
 
-func stuckAtStart(r census.Instance, needsNewerPatroni bool) advice.Finding {
+func (s siteClients) stuckAtStart(r census.Instance, access etcdAccess, needsNewerPatroni bool) advice.Finding {
+	c := s.withFile(r.Host, r.Config.Path)
 	f := advice.Finding{
 		Host:     r.Host,
+		Client:   c.subject(),
 		Message:  "Patroni on " + r.Host + " runs, but has not finished starting",
 		Evidence: []string{r.String()},
 		Manual:   "If etcd has just come back, wait. Otherwise check the settings for etcd in " + r.Config.Path + ".",
@@ -54,14 +56,19 @@ func stuckAtStart(r census.Instance, needsNewerPatroni bool) advice.Finding {
 	switch {
 	case !r.File.WasRead():
 		f.Remedy = []advice.Command{advice.StatusAsRoot()}
+		return f
 	case r.Key.IsPresent():
 		f.Message = "Patroni on " + r.Host + " runs, but " + r.Answer.Text
 		f.Cause, f.Manual = advice.UnknownCause, "Check restapi.listen in "+r.Config.Path+"."
 	case needsNewerPatroni:
 		f.Cause = advice.UnknownCauseWith("it has a login while authentication is off, " +
 			"and with etcd 3.6 and later that needs Patroni " + patroni.FirstToLogIn)
-		f.Manual = "If Patroni is older, upgrade it, or remove the user from " + r.Config.Path + " and restart it."
+		f.Manual = "If Patroni is older, upgrade it, or remove the user from " + r.Config.Path + "."
+	case access == accessWorks && s.explainByUnloadedFile(&f, c):
+		f.Evidence = nil
+		return f
 	}
+	s.restartOf(c).offer(&f, "you have corrected that")
 	return f
 }
 
@@ -94,11 +101,12 @@ func clustersWithoutLeader(v view.View) (all []advice.Finding) {
 		}
 		list := show.PatroniOn(v, p.Hosts...).Ctl("list")
 		f := advice.Finding{
-			Message: "PostgreSQL cluster " + p.Name + " has no leader",
-			Hint:    advice.Say("If a failover is in progress, wait for it. Otherwise see Patroni's logs, and: %s", list),
+			PostgresClusters: []string{p.Name},
+			Message:          "PostgreSQL cluster " + p.Name + " has no leader",
+			Hint:             advice.Say("If a failover is in progress, wait for it. Otherwise see Patroni's logs, and: %s", list),
 		}
 		if f.Evidence = clientWarnings(v, p.Hosts); f.Evidence != nil {
-			f.Cause = advice.UnknownCauseWith("what Patroni has logged may show it")
+			f.Cause = "The likely cause is in what Patroni has logged."
 		}
 		if isPaused {
 			f.Message += ", and is paused"

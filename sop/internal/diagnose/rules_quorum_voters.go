@@ -96,7 +96,7 @@ func adviseReconnect(v view.View, f *advice.Finding) {
 	f.Cause = advice.UnknownCauseWith("connections to the peer ports fail")
 	f.Manual = "Check the network between the members' peer ports."
 	if failed := failedPeerConnections(v); len(failed) > 0 {
-		explainConnection(f, failed[0], "peer")
+		explainConnection(f, mostTelling(failed), "peer")
 	}
 	f.Manual += dataIntact
 }

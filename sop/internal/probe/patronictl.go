@@ -18,7 +18,7 @@ var patronictlErrors = []struct {
 	{StageFiles, regexp.MustCompile(`\] ((?:ee key|ca key|ca md) too \w+|PEM lib|key values mismatch)`)},
 	{StageHandshake, regexp.MustCompile(`\[SSL: [A-Z0-9_]*(?:ALERT|CIPHER|PROTOCOL|VERSION)\w*\] ([^(\n]*)`)},
 	{StagePermission, regexp.MustCompile(`(etcdserver: permission denied)`)},
-	{StageLogin, regexp.MustCompile(`(etcdserver: (?:user name is empty|authentication failed[\w ,]*))`)},
+	{StageLogin, regexp.MustCompile(`(etcdserver: (?:user name is empty|authentication failed[\w ,]*)|Username or password not set)`)},
 }
 
 // PatronictlResult classifies a trial of patronictl. It returns false if the host cannot run that program.

@@ -12,7 +12,9 @@ func TestPatronictlResult(t *testing.T) {
 	const noKeyUsage = "urllib3.exceptions.MaxRetryError: HTTPSConnectionPool(host='127.0.0.1', port=2379): Max retries " +
 		"exceeded with url: /version (Caused by SSLError(SSLCertVerificationError(1, '[SSL: CERTIFICATE_VERIFY_FAILED] " +
 		"certificate verify failed: CA cert does not include key usage extension (_ssl.c:1127)')))\n"
-	rejected := func(stage Stage, reason string) Result { return Result{Outcome: Rejected, Stage: stage, Reason: reason} }
+	rejected := func(stage Stage, reason string) Result {
+		return Result{Outcome: Rejected, Stage: stage, Reason: reason}
+	}
 	strictCA := rejected(StageServerCert, "certificate verify failed: CA cert does not include key usage extension")
 	for _, c := range []struct {
 		tried  host.Tried
@@ -30,6 +32,8 @@ func TestPatronictlResult(t *testing.T) {
 			rejected(StageHandshake, "sslv3 alert handshake failure")},
 		{host.Tried{Status: 1, Said: "<UserEmpty error: 'etcdserver: user name is empty', code: 3>"}, Accepted,
 			rejected(StageLogin, "etcdserver: user name is empty")},
+		{host.Tried{Status: 1, Said: "Etcd3Exception: Username or password not set, authentication is not possible"}, Accepted,
+			rejected(StageLogin, "Username or password not set")},
 		{host.Tried{Status: 124}, Accepted, Result{Outcome: NotChecked, Reason: "patronictl has not finished in time"}},
 		{host.Tried{Status: 1, Said: "Traceback\nKeyError\n"}, Accepted, rejected("", "patronictl fails: KeyError")},
 		{host.Tried{Status: 1, Said: "KeyError"}, NotChecked, Result{Outcome: NotChecked, Reason: "patronictl fails: KeyError"}},

@@ -116,6 +116,12 @@ func anonymousResult(r Request, err error, result Result, unknown error) Result 
 	return Result{Outcome: NotChecked, Reason: reason}
 }
 
+// Obstacle returns the file or directory that the reason of a result with KeyDenied begins with.
+func Obstacle(reason string) string {
+	name, _, _ := strings.Cut(reason, " has the owner ")
+	return name
+}
+
 // NeedsRoot begins the reason of a result that root privileges would improve.
 const NeedsRoot = "only root can read the client's certificate or login"
 

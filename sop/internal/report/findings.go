@@ -13,12 +13,21 @@ import (
 type entry struct {
 	Diagnosis
 	depends     diagnose.Dependence
-	hasOwnCause bool // there is evidence for the Cause, so it is not the general one of the rule
+	hasOwnCause bool   // there is evidence for the Cause, so it is not the general one of the rule
+	client      string // the program that it is about; empty unless that is a client
+	// hasOwnRemedy is set if the Remedy is more than the advice to check again.
+	hasOwnRemedy bool
 }
 
 func entriesOf(found []diagnose.Diagnosed, v view.View, caller advice.Caller) (all []entry) {
 	for _, d := range found {
-		all = append(all, entry{DiagnosisOf(d, v, caller), d.Depends, d.Cause != ""})
+		all = append(all, entry{
+			Diagnosis:    DiagnosisOf(d, v, caller),
+			depends:      d.Depends,
+			hasOwnCause:  d.Cause != "",
+			client:       d.Client.Name,
+			hasOwnRemedy: len(d.Remedy) > 0 && d.Condition() == "",
+		})
 	}
 	return all
 }
@@ -51,7 +60,7 @@ func (s Report) currentEntries() (all []entry) {
 
 // A finding is one block of the text: the diagnoses of one rule, and those that wait for their repair.
 type finding struct {
-	subjects      []Diagnosis // usually one for each host
+	subjects      []entry // usually one for each host
 	consequences  []*finding
 	omitsCommands bool
 }
@@ -61,7 +70,7 @@ func (f *finding) id() string { return f.subjects[0].ID }
 // each returns a text of each subject.
 func (f *finding) each(text func(Diagnosis) string) (all []string) {
 	for _, d := range f.subjects {
-		all = append(all, text(d))
+		all = append(all, text(d.Diagnosis))
 	}
 	return all
 }
@@ -74,7 +83,7 @@ func group(entries []entry) (findings []*finding) {
 		if e.depends.On != "" && slices.ContainsFunc(entries, isCause) {
 			dependents = append(dependents, e)
 		} else {
-			findings = addSubject(findings, e.Diagnosis)
+			findings = addSubject(findings, e)
 		}
 	}
 	for _, e := range dependents {
@@ -88,28 +97,54 @@ func group(entries []entry) (findings []*finding) {
 func (f *finding) addDependent(e entry) {
 	e.Manual, e.Remedy = e.depends.OwnManual, nil
 	if e.depends.SharesRemedy && e.ID == f.id() { // the same failure on another host
-		f.subjects = append(f.subjects, e.Diagnosis)
+		f.subjects = append(f.subjects, e)
 		return
 	}
 	if !e.hasOwnCause {
 		e.Cause = ""
 	}
-	f.consequences = addSubject(f.consequences, e.Diagnosis)
+	f.consequences = addSubject(f.consequences, e)
 }
 
 // addSubject adds a diagnosis to the last finding if it belongs there, and otherwise begins a new one.
-func addSubject(findings []*finding, d Diagnosis) []*finding {
+func addSubject(findings []*finding, d entry) []*finding {
 	if n := len(findings); n > 0 && findings[n-1].takes(d) {
 		findings[n-1].subjects = append(findings[n-1].subjects, d)
 		return findings
 	}
-	return append(findings, &finding{subjects: []Diagnosis{d}})
+	return append(findings, &finding{subjects: []entry{d}})
+}
+
+// isSameDecision reports whether two choices differ only in their commands.
+func isSameDecision(a, b Choice) bool {
+	return a.Keeps == b.Keeps && a.Loses == b.Loses && a.OnlyIf == b.OnlyIf
+}
+
+// choices returns the choices of the subjects, each with the commands of all of them.
+func (f *finding) choices() []Choice {
+	all := slices.Clone(f.subjects[0].Choices)
+	for i := range all {
+		var lists [][]string
+		for _, d := range f.subjects {
+			isListed := func(commands []string) bool { return slices.Equal(commands, d.Choices[i].Commands) }
+			if i < len(d.Choices) && !slices.ContainsFunc(lists, isListed) {
+				lists = append(lists, d.Choices[i].Commands)
+			}
+		}
+		all[i].Commands = slices.Concat(lists...)
+	}
+	return all
 }
 
 // takes reports whether a diagnosis is of the same rule, and the reader could still tell which advice is for it.
-func (f *finding) takes(d Diagnosis) bool {
+func (f *finding) takes(d entry) bool {
 	first := f.subjects[0]
-	if d.ID != first.ID || d.Severity != first.Severity || !reflect.DeepEqual(d.Choices, first.Choices) {
+	switch {
+	case d.ID != first.ID || d.Severity != first.Severity:
+		return false
+	case d.client != "" && first.client != "": // each line names its clients
+		return slices.EqualFunc(d.Choices, first.Choices, isSameDecision)
+	case !reflect.DeepEqual(d.Choices, first.Choices):
 		return false
 	}
 	hosts := f.each(func(d Diagnosis) string { return d.Host })

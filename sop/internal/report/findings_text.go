@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 )
@@ -47,18 +48,29 @@ func (w *findingWriter) write(f *finding) {
 	switch {
 	case f.omitsCommands:
 	case len(f.subjects[0].Choices) > 0:
-		w.choices(f.subjects[0])
+		w.remedies(f.withOwnRemedy())
+		w.choices(f.id(), f.choices())
 	default:
-		w.remedies(f)
+		w.remedies(f.subjects)
 	}
 }
 
 // isPlainNote reports whether a finding needs no action and has no command. Its message says all.
 func (f *finding) isPlainNote() bool {
-	hasMore := func(d Diagnosis) bool {
+	hasMore := func(d entry) bool {
 		return d.NeedsAction() || len(d.Remedy)+len(d.Choices) > 0 || hasCommand(d.Manual)
 	}
 	return len(f.consequences) == 0 && !slices.ContainsFunc(f.subjects, hasMore)
+}
+
+func (f *finding) withOwnRemedy() []entry {
+	return slices.DeleteFunc(slices.Clone(f.subjects), func(d entry) bool { return !d.hasOwnRemedy })
+}
+
+// hasConsequenceWithCause reports whether a line below the finding states a cause.
+func (f *finding) hasConsequenceWithCause() bool {
+	statesCause := func(d entry) bool { return d.Cause != "" && !advice.IsUnknownCause(d.Cause) }
+	return slices.ContainsFunc(f.consequences, func(c *finding) bool { return slices.ContainsFunc(c.subjects, statesCause) })
 }
 
 // isShownByConsequences reports whether a finding is about the cluster, and those about its hosts have
@@ -72,7 +84,7 @@ func (f *finding) isShownByConsequences() bool {
 // notes returns a field of each subject, with its host. A Diagnosis does not have to name one.
 func (w *findingWriter) notes(f *finding, field func(Diagnosis) string) (all []plan.Note) {
 	for _, d := range f.subjects {
-		note := plan.Note{Host: d.Host, Text: field(d)}
+		note := plan.Note{Host: d.Host, Text: field(d.Diagnosis)}
 		if d.Host == "" {
 			note = plan.NoteOf(note.Text, w.hosts)
 		}
@@ -92,6 +104,9 @@ func (w *findingWriter) messages(f *finding, head, indent string) {
 
 func (w *findingWriter) causeAndEvidence(f *finding, indent string) {
 	for _, cause := range w.bySubject(f, func(d Diagnosis) string { return d.Cause }) {
+		if advice.IsUnknownCause(cause.text) && f.hasConsequenceWithCause() {
+			continue
+		}
 		if fresh, _ := w.once(f.id(), cause.text); fresh != "" {
 			w.row(indent, "cause", cause.label+fresh)
 		}
@@ -116,6 +131,9 @@ type labeledText struct{ label, text string }
 
 // bySubject returns a field once if it is the same for all subjects, and otherwise for each that has it.
 func (w *findingWriter) bySubject(f *finding, field func(Diagnosis) string) (all []labeledText) {
+	if f.subjects[0].client != "" {
+		return w.byClient(f, field)
+	}
 	texts := slices.Compact(f.each(field))
 	if !hasCommand(texts[0]) { // a list of hosts must never get into a command
 		texts = plan.MergeNotes(w.notes(f, field))
@@ -124,7 +142,7 @@ func (w *findingWriter) bySubject(f *finding, field func(Diagnosis) string) (all
 		return []labeledText{{text: texts[0]}}
 	}
 	for _, d := range f.subjects {
-		switch text := field(d); {
+		switch text := field(d.Diagnosis); {
 		case text == "":
 		case d.Host == "":
 			all = append(all, labeledText{text: text})
@@ -135,10 +153,35 @@ func (w *findingWriter) bySubject(f *finding, field func(Diagnosis) string) (all
 	return all
 }
 
+// byClient returns each text of a field once. Unless it holds for all subjects, its label names its clients.
+func (w *findingWriter) byClient(f *finding, field func(Diagnosis) string) (all []labeledText) {
+	texts := f.each(field)
+	if len(slices.Compact(slices.Clone(texts))) == 1 {
+		return []labeledText{{text: texts[0]}}
+	}
+	for i, text := range texts {
+		if text == "" || slices.Contains(texts[:i], text) {
+			continue
+		}
+		var names []plan.Note
+		for j, d := range f.subjects {
+			if texts[j] == text {
+				names = append(names, plan.Note{Host: d.Host, Text: d.client + " on " + d.Host})
+			}
+		}
+		all = append(all, labeledText{w.clean(strings.Join(plan.MergeNotes(names), " and ")) + ": ", text})
+	}
+	return all
+}
+
 // cautions prints a field that must be read before the commands are run.
 func (w *findingWriter) cautions(f *finding, indent, label string, field func(Diagnosis) string) {
 	for _, t := range w.bySubject(f, field) {
-		w.row(indent, label, t.label+w.caution(f.id(), t.text))
+		text := w.caution(f.id(), t.text)
+		if f.subjects[0].client != "" { // the line above may be about another program
+			text = strings.TrimSuffix(text, " "+asAbove)
+		}
+		w.row(indent, label, t.label+text)
 	}
 }
 
@@ -158,12 +201,14 @@ func (w *findingWriter) caution(place, text string) string {
 // hasCommand reports whether a text has a command. Only a command begins a new line.
 func hasCommand(text string) bool { return strings.Contains(text, "\n") || textfmt.IsCommandLine(text) }
 
+const asAbove = "(as above)"
+
 // seeAbove refers from one place to the earlier ones that have a text.
 func seeAbove(place string, earlier []string) string {
 	var references []string
 	elsewhere := slices.DeleteFunc(slices.Clone(earlier), func(other string) bool { return other == place })
 	if len(elsewhere) < len(earlier) {
-		references = append(references, "(as above)")
+		references = append(references, asAbove)
 	}
 	if len(elsewhere) > 0 {
 		references = append(references, "(see "+strings.Join(elsewhere, ", ")+" above)")
@@ -200,26 +245,26 @@ func (w *findingWriter) record(place, text string) (earlier string, isRepeated b
 	return "", false
 }
 
-func (w *findingWriter) choices(d Diagnosis) {
-	for i, c := range d.Choices {
+func (w *findingWriter) choices(id string, all []Choice) {
+	for i, c := range all {
 		name := fmt.Sprint("choice ", i+1)
 		head, text := "  "+name+": ", "keep "+w.clean(c.Keeps)
 		switch {
-		case c.OnlyIf != "" && len(d.Choices) == 1:
-			head, text = "  only if ", w.caution(d.ID, c.OnlyIf)+":"
+		case c.OnlyIf != "" && len(all) == 1:
+			head, text = "  only if ", w.caution(id, c.OnlyIf)+":"
 		case c.OnlyIf != "":
 			text = "only if " + w.caution(name, c.OnlyIf) + ": " + text
 		}
 		w.out.WriteString(textfmt.WrapText(head, "    ", text))
-		w.row("    ", "loses", w.caution(d.ID, c.Loses))
+		w.row("    ", "loses", w.caution(id, c.Loses))
 		w.commands("    ", c.Commands)
 	}
 }
 
 // remedies prints the commands of each subject, unless the same ones were printed before.
-func (w *findingWriter) remedies(f *finding) {
-	for _, d := range f.subjects {
-		if _, isRepeated := w.record(f.id(), "run "+strings.Join(d.Remedy, "\n")); !isRepeated {
+func (w *findingWriter) remedies(subjects []entry) {
+	for _, d := range subjects {
+		if _, isRepeated := w.record(d.ID, "run "+strings.Join(d.Remedy, "\n")); !isRepeated {
 			w.commands("  ", d.Remedy)
 		}
 	}

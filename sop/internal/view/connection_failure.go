@@ -41,6 +41,8 @@ const (
 	FailedTLSAlert
 	FailedCertificate
 	FailedNameLookup
+	FailedWrongName // as Go or OpenSSL reports it, like the next
+	FailedUntrusted
 
 	// The kinds of HostView.Problem.
 	failedHostKey
@@ -66,6 +68,8 @@ var connFailureTexts = map[ConnFailure][]string{
 	failedNoDialTool:  {"neither bash nor curl"},
 	FailedTLSAlert:    {"alert", "remote error"},
 	FailedCertificate: {"certificate"},
+	FailedWrongName:   {"certificate is valid for", "cannot validate certificate for", "not valid for", "t match"},
+	FailedUntrusted:   {"unknown authority", "issuer certificate", "self-signed certificate", "self signed certificate"},
 	FailedNameLookup:  {"no such host", "name or service not known", "in name resolution", "could not resolve", "no address associated", "lookup "},
 
 	failedHostKey: {"host key verification failed", "host key is known", "host identification has changed"},

@@ -51,6 +51,7 @@ type ReplicaReport struct {
 	// State is "streaming", for example. It is "" if the replica gets no WAL, and before Patroni 3.0.4.
 	State string `json:"replication_state"`
 	Log   struct {
+		Received pgdata.LSN `json:"received_location"`
 		Replayed pgdata.LSN `json:"replayed_location"`
 	} `json:"xlog"`
 }

@@ -1,0 +1,112 @@
+package diagnose
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"slices"
+
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/probe"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// A login is the user that a client needs, and the prefix of its keys.
+type login struct {
+	user, prefix string
+	isInFile     bool // otherwise the user is named after the PostgreSQL cluster
+}
+
+func (c siteClient) login() login {
+	request := c.Access(c.host.Facts).Request
+	prefix := c.row.Config.ScopePrefix
+	if c.Kind != clients.Patroni {
+		prefix = path.Dir(path.Join("/", request.Reads)) + "/"
+	}
+	return login{cmp.Or(request.User, path.Base(prefix)), prefix, request.User != ""}
+}
+
+// adviseLogin names the edit. offerLogins adds the commands, which are those of all clients of a PostgreSQL cluster.
+func (r rejection) adviseLogin() (cause string) {
+	l, names := r.client.login(), r.names()
+	switch {
+	case r.probe.Stage == probe.StagePermission:
+		return "the client's user may not read its keys"
+	case l.isInFile:
+		r.finding.Manual = fmt.Sprintf("Check %s and %s in %s.", names.User, names.Password, r.probe.File)
+		return "the member does not accept it"
+	}
+	r.finding.Manual = fmt.Sprintf("For choice 1, set %s: %s and %s in %s.", names.User, l.user, names.Password, r.probe.File)
+	return "authentication is enabled, and the client has no user"
+}
+
+// offerLogins gives the clients that lack a login or a permission the choice between that and no authentication.
+func (s siteClients) offerLogins(all []advice.Finding, stages map[clientFile]probe.Stage) {
+	byPrefix := map[string][]*advice.Finding{}
+	for i, f := range all {
+		stage := stages[clientFile{f.Host, f.Client.File}]
+		isDenied := stage == probe.StageLogin || stage == probe.StagePermission
+		if isDenied && f.Severity != advice.SeverityInfo {
+			prefix := s.withFile(f.Host, f.Client.File).login().prefix
+			byPrefix[prefix] = append(byPrefix[prefix], &all[i])
+		}
+	}
+	for _, findings := range byPrefix {
+		choices := []advice.Choice{s.createUsersChoice(findings, stages), disableAuthChoice(s.view, "")}
+		for _, f := range findings {
+			f.Choices = choices
+		}
+	}
+}
+
+// createUsersChoice leaves out a restart that would stop writes. The next status offers it.
+func (s siteClients) createUsersChoice(findings []*advice.Finding, stages map[clientFile]probe.Stage) advice.Choice {
+	create, load := []advice.Command{setUpEtcdctl(s.view)}, []advice.Command{}
+	var users []string
+	for _, f := range findings {
+		c := s.withFile(f.Host, f.Client.File)
+		l, lacksLogin := c.login(), stages[clientFile{f.Host, f.Client.File}] == probe.StageLogin
+		if !slices.Contains(users, l.user) && l.user != view.RootName {
+			users = append(users, l.user)
+			create = append(create, l.commands(lacksLogin)...)
+		}
+		switch restart := s.restartOf(c); {
+		case c.Kind == clients.Patroni && !lacksLogin: // it tries again by itself
+		case c.reloadAppliesLogin():
+			load = append(load, c.reload())
+		case restart.condition == "":
+			load = append(load, restart.commands...)
+		}
+	}
+	return advice.Choice{Keeps: "authentication, and give the clients their user", Commands: append(create, load...)}
+}
+
+// commands create the user, with a role of the same name. etcdctl asks for the password.
+func (l login) commands(lacksLogin bool) (all []advice.Command) {
+	if add := advice.Etcdctl("user", "add", l.user); lacksLogin {
+		if l.isInFile { // it may exist with another password
+			add.Shell += " || " + advice.Etcdctl("user", "passwd", l.user).Shell
+		}
+		all = append(all, add)
+	}
+	return append(all,
+		advice.Etcdctl("role", "add", l.user),
+		advice.Etcdctl("role", "grant-permission", "--prefix=true", l.user, "readwrite", l.prefix),
+		advice.Etcdctl("user", "grant-role", l.user, l.user))
+}
+
+func disableAuthChoice(v view.View, condition string) advice.Choice {
+	return advice.Choice{
+		Keeps:    "the clients as they are, and turn authentication off",
+		Loses:    "the protection of the keys: every client that can connect may write them",
+		OnlyIf:   condition,
+		Commands: []advice.Command{setUpEtcdctl(v), advice.Etcdctl("auth", "disable")},
+	}
+}
+
+// setUpEtcdctl gives etcdctl the endpoints, a certificate and root's login.
+func setUpEtcdctl(v view.View) advice.Command {
+	return advice.Shell(`eval "$(` + plan.FormatCommand(view.CallerOf(v), v, advice.Run(advice.TargetClientEnv)) + `)"`)
+}
