@@ -63,7 +63,7 @@ func explainConnection(f *advice.Finding, c health.FailedConnection, port string
 		f.Cause = advice.UnknownCauseWith("a connection to a " + port + " port is refused")
 		f.Manual = "Check that listen-" + port + "-urls has the address of that " + port + " port. Then check " + route + "."
 	case failed(view.FailedNoRoute):
-		f.Cause = "A firewall rejects connections to a " + port + " port, or there is no route to its host."
+		f.Cause = advice.UnknownCauseWith("a firewall rejects connections to a " + port + " port, or its address has no route")
 		f.Manual = "Check " + route + ", for the " + port + " port."
 	case failed(view.FailedNoAnswer):
 		f.Cause, f.Manual = advice.UnknownCauseWith("a connection to a "+port+" port times out"), "Check "+route+", for the "+port+" port."

@@ -59,7 +59,7 @@ func TestLostQuorumHasNoDefaultCause(t *testing.T) {
 		for problem, cause := range map[string]string{
 			"connection refused":        "The cause is not known: a connection to a peer port is refused.",
 			"connection timed out":      "The cause is not known: a connection to a peer port times out.",
-			"connect: No route to host": "A firewall rejects connections to a peer port, or there is no route to its host.",
+			"connect: No route to host": "The cause is not known: a firewall rejects connections to a peer port, or its address has no route.",
 			"Name or service not known": "A host name cannot be resolved.",
 		} {
 			view.HostOrZero(v, fake.Hosts[0]).Facts.Dials[fake.Hosts[1]+":2380"] = problem
@@ -70,7 +70,7 @@ func TestLostQuorumHasNoDefaultCause(t *testing.T) {
 
 		dials := view.HostOrZero(v, fake.Hosts[0]).Facts.Dials
 		dials[fake.Hosts[1]+":2380"], dials[fake.Hosts[2]+":2380"] = "timed out", "no route to host"
-		require.Contains(g.T, diagnosesByID(v)[health.QuorumLost].Cause, "A firewall rejects")
+		require.Contains(g.T, diagnosesByID(v)[health.QuorumLost].Cause, "a firewall rejects")
 	})
 }
 
