@@ -61,10 +61,12 @@ func TestTheConflictOfAPatroni(t *testing.T) {
 	row("it was started with those endpoints", withKey(listing(elsewhere)), NoConflict)
 	row("the file of a client of another etcd was changed", onA(listing(elsewhere), edited), NoConflict)
 	row("its file was changed, and still lists this etcd", withKey(edited), NoConflict)
-	row("its file was changed to a proxy", withKey(listing(elsewhere), edited, func(p *viewtest.Patroni) { p.UseProxies = true }), NoConflict)
+	row("its file was changed to a proxy",
+		withKey(listing(elsewhere), edited, func(p *viewtest.Patroni) { p.UseProxies = true }), NoConflict)
 	row("its file was changed to a port on its own host", withKey(listing("127.0.0.1:23790"), edited), NoConflict)
 	row("its file was changed to DNS discovery", withKey(listing(""), edited), NoConflict)
-	row("its file was changed, and is incomplete", withKey(listing(elsewhere), edited, func(p *viewtest.Patroni) { p.Service.EnvIncomplete = true }), NoConflict)
+	row("its file was changed, and is incomplete",
+		withKey(listing(elsewhere), edited, func(p *viewtest.Patroni) { p.Service.EnvIncomplete = true }), NoConflict)
 	row("the time of its start is not known", withKey(listing(elsewhere), edited, inContainer), NoConflict)
 }
 
@@ -83,7 +85,8 @@ func TestWhichStoreAFileNames(t *testing.T) {
 	hiddenVariables := func(p *viewtest.Patroni) { p.Service.EnvFiles = []string{"/etc/patroni.env"} }
 	hideThem := func(n *node) { n.Facts.Files["/etc/patroni.env"] = host.File{Problem: viewtest.Denied} }
 	secondGroup := func(v *view.View) {
-		inv, _ := inventory.Parse("pigsty.yml", []byte("other: {hosts: {10.9.9.9: {etcd_seq: 1}}, vars: {etcd_cluster: other}}"))
+		const text = "other: {hosts: {10.9.9.9: {etcd_seq: 1}}, vars: {etcd_cluster: other}}"
+		inv, _ := inventory.Parse("pigsty.yml", []byte(text))
 		view.InventoryExtrasOf(&v.Inventory).LoadedInventory.Inventory = inv
 	}
 	row("a member's URL", onA(), "+")
@@ -92,7 +95,8 @@ func TestWhichStoreAFileNames(t *testing.T) {
 	row("a name that leads to a member", onA(listing("etcd-b:2379")).Edit(resolves), "+")
 	row("another port on a member's host", onA(listing(B+":4001")), "?")
 	row("loopback, beside a member", onA(listing("127.0.0.1:2379")), "+")
-	row("loopback, on a host without a member", onA(listing("127.0.0.1:2379")).Edit(func(v *view.View) { v.Wanted.Hosts = v.Wanted.Hosts[1:] }), "?")
+	row("loopback, on a host without a member",
+		onA(listing("127.0.0.1:2379")).Edit(func(v *view.View) { v.Wanted.Hosts = v.Wanted.Hosts[1:] }), "?")
 	row("an unknown host", onA(listing(elsewhere)), "?")
 	row("another group of the inventory", onA(listing(elsewhere)).Edit(secondGroup), "-")
 	row("Consul", onA(storedIn("consul")), "-")
@@ -112,7 +116,8 @@ func TestWhetherTheRESTAPIIsClosed(t *testing.T) {
 	row("the request times out", onA(func(p *viewtest.Patroni) { p.Reply = host.Reply{Problem: viewtest.TimedOut} }), "?")
 	row("its port is only a guess", onA(hiddenFile, silent), "?")
 	row("Pigsty's inventory has its port", onA(hiddenFile, silent).PigstyPostgres("shop", A), "-")
-	row("that is the port of the host's first instance", onA(silent).Patroni("b", A, second, hiddenFile, silent).PigstyPostgres("shop", A), "?")
+	row("that is the port of the host's first instance",
+		onA(silent).Patroni("b", A, second, hiddenFile, silent).PigstyPostgres("shop", A), "?")
 }
 
 func TestWhoseMemberKeyItIs(t *testing.T) {
@@ -125,12 +130,14 @@ func TestWhoseMemberKeyItIs(t *testing.T) {
 	})
 	const nat = "10.8.8.8"
 	advertises := func(p *viewtest.Patroni) { p.Connect = nat + ":8008" }
+	listsAllKeys := func(v *view.View) { view.ExtrasOf(v).MemberKeys.Prefixes = []string{""} }
 	unnamed := func(p *viewtest.Patroni) { p.Name = "" }
 	row("it has the host's address", withKey(listing(elsewhere)), "+")
 	row("it has the advertised address", onA(listing(elsewhere), advertises).Edit(key("a", nat)), "+")
 	row("it has an unknown address, and the file lists this etcd", onA().Edit(key("a", nat)), "+")
 	row("it has an unknown address, and the file lists another etcd", onA(listing(elsewhere)).Edit(key("a", nat)), "-+")
-	row("it has loopback, which is no host's address", onA(listing(elsewhere)).With(func(n *node) { n.Spec.Addr = "127.0.0.1" }).Edit(key("a", "127.0.0.1")), "-+")
+	row("it has loopback, which is no host's address",
+		onA(listing(elsewhere)).With(func(n *node) { n.Spec.Addr = "127.0.0.1" }).Edit(key("a", "127.0.0.1")), "-+")
 	row("a clone has the same name", withKey().Patroni("a", B), "+-")
 	row("another instance has the key's address", onA().Patroni("b", B).Edit(key("a", B)), "+-")
 	row("there is none", onA(), "-")
@@ -138,6 +145,8 @@ func TestWhoseMemberKeyItIs(t *testing.T) {
 	row("it has a key, and its file was changed to the v2 API", withKey(storedIn("etcd")), "+")
 	row("the keys were not listed", healthy().Patroni("a", A), "?")
 	row("its name is not known", onA(unnamed, viewtest.Stopped), "?")
-	row("its scope is not known", onA(func(p *viewtest.Patroni) { p.Scope = "" }).Edit(func(v *view.View) { view.ExtrasOf(v).MemberKeys.Prefixes = []string{""} }), "?")
+	row("its scope is not known",
+		onA(func(p *viewtest.Patroni) { p.Scope = "" }).Edit(listsAllKeys),
+		"?")
 	row("its host cannot be reached", withKey().CutSSH(A), "+")
 }

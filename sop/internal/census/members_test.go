@@ -67,7 +67,8 @@ func TestEveryMemberHasOneRow(t *testing.T) {
 	row("all are in the inventory", healthy(), all)
 	row("one is not", healthy().Omit(A), B+","+C+","+A)
 	cloneOfD := func(n *node) { n.SetData(viewtest.ClusterID, 4) }
-	row("a host has a copy of the data of one that is not", healthy().Add(D).Omit(D).Stop(C).Unlist(C).With(cloneOfD, C).Edit(answersOn(D)), all+","+D)
+	row("a host has a copy of the data of one that is not",
+		healthy().Add(D).Omit(D).Stop(C).Unlist(C).With(cloneOfD, C).Edit(answersOn(D)), all+","+D)
 
 	row = viewtest.Rows(t, func(v view.View) string { return hostsOf(ServingVoters(v)) })
 	row("a learner and a stopped voter do not serve as voters", healthy().Add(D).Stop(C).Learner(D), A+","+B)
@@ -97,7 +98,8 @@ func TestWhetherAMemberHasNeverStarted(t *testing.T) {
 	row("only root can read its data", down().NeedRoot(C), false)
 	row("a quorum says that it is no member", down().Wipe(C).Unlist(C), false)
 	row("no member answers, and it has no data", healthy().Stop().Wipe(C), true)
-	row("no member answers, and its journal shows that it has served", healthy().Stop().Wipe(C).With(hasServedOnce, C), false)
+	row("no member answers, and its journal shows that it has served",
+		healthy().Stop().Wipe(C).With(hasServedOnce, C), false)
 	row("its journal is that of an earlier member", down().Wipe(C).With(hasServedOnce, C), true)
 	row("it has keys", down(), false)
 	row("it has an unused log", down().Surveyed(empty(true), C), true)
@@ -118,7 +120,8 @@ func TestTheFormerAddressesOfMembers(t *testing.T) {
 	row := viewtest.Rows(t, func(v view.View) string { return strings.Join(FormerAddresses(v), ",") })
 	naming := func(name string) *site { return healthy().Set("initial-cluster", name+"="+viewtest.PeerURL(D), A) }
 	row("no member has moved", healthy(), "")
-	row("the member list has the old address", healthy().With(func(n *node) { n.Entry.PeerURLs = []string{viewtest.PeerURL(D)} }, C), D)
+	row("the member list has the old address",
+		healthy().With(func(n *node) { n.Entry.PeerURLs = []string{viewtest.PeerURL(D)} }, C), D)
 	row("a configuration has it under the member's name", naming("etcd-3"), D)
 	row("a configuration has another member there", naming("etcd-4"), "")
 	row("a configuration has an entry without a name, and no member answers", naming("").Stop(), "")

@@ -20,7 +20,8 @@ func restoredDataDir(t *testing.T, voters ...uint64) (dataDir, snapDir, walDir s
 	snapDir, walDir = filepath.Join(dataDir, "member", "snap"), filepath.Join(dataDir, "member", "wal")
 	require.NoError(t, os.MkdirAll(snapDir, 0o700))
 	require.NoError(t, os.MkdirAll(walDir, 0o700))
-	metadata := &raftpb.SnapshotMetadata{ConfState: &raftpb.ConfState{Voters: voters}, Index: new(uint64(3)), Term: new(uint64(1))}
+	members := &raftpb.ConfState{Voters: voters}
+	metadata := &raftpb.SnapshotMetadata{ConfState: members, Index: new(uint64(3)), Term: new(uint64(1))}
 	require.NoError(t, snap.New(zap.NewNop(), snapDir).SaveSnap(&raftpb.Snapshot{Data: []byte("v2 store"), Metadata: metadata}))
 	segment := filepath.Join(walDir, "0000000000000000-0000000000000000.wal")
 	require.NoError(t, writeSegment(segment, record{kind: metadataRecord, data: fields(7, 9)}))
@@ -76,6 +77,7 @@ func TestOnlyAFreshRestoreIsRaised(t *testing.T) {
 	require.ErrorContains(t, RaiseRaftIndex(dataDir, 100), "one snapshot and one database")
 
 	dataDir, snapDir, _ = restoredDataDir(t, 7)
-	require.NoError(t, os.Rename(filepath.Join(snapDir, "0000000000000001-0000000000000003.snap"), filepath.Join(snapDir, "0.broken")))
+	snapshot := filepath.Join(snapDir, "0000000000000001-0000000000000003.snap")
+	require.NoError(t, os.Rename(snapshot, filepath.Join(snapDir, "0.broken")))
 	require.ErrorContains(t, RaiseRaftIndex(dataDir, 100), "one snapshot and one database")
 }

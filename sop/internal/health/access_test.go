@@ -20,7 +20,8 @@ func TestWhetherTheAdminHostIsLockedOut(t *testing.T) {
 	row("files/pki has the CA that signed their files", withOwnCA(healthy().Fail(unknownAuthority)), false)
 	row("one member has another TLS error", healthy().Fail(unknownAuthority).Fail("x509: expired", B), false)
 	row("they reject its certificate", healthy().Fail(clientRejected), true)
-	row("they listen on another port", healthy().Fail(viewtest.Refused).Set("listen-client-urls", "https://0.0.0.0:4001"), true)
+	row("they listen on another port",
+		healthy().Fail(viewtest.Refused).Set("listen-client-urls", "https://0.0.0.0:4001"), true)
 }
 
 func withoutTLS(v *view.View) { view.InstallationOn(*v, view.AnyHost).TLS = false }

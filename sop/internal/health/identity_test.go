@@ -18,12 +18,15 @@ func TestWhoseDataAHostHas(t *testing.T) {
 	down := func() *site { return healthy().Stop(C) }
 	row("it is empty", down().Wipe(C), "the member on 10.0.0.3 has no data in /data/etcd")
 	row("another cluster's", down().Foreign(C), "10.0.0.3 has data of cluster c2 (cluster ID mismatch)")
-	row("a clone's", down().Unlist(C).With(withDataOf(1), C), "10.0.0.3 has data with the ID 1, which the member on 10.0.0.1 has too")
+	row("a clone's",
+		down().Unlist(C).With(withDataOf(1), C),
+		"10.0.0.3 has data with the ID 1, which the member on 10.0.0.1 has too")
 	row("a removed member's", down().Unlist(C), "10.0.0.3 has the data of member 3, which was permanently removed")
 	row("its own, whose WAL has its removal", down().Surveyed(func(c *copies.Copy) { c.Removed = true }, C),
 		"10.0.0.3 has the data of member 3, which was permanently removed")
 	row("an earlier member's", down().With(withDataOf(9), C), "10.0.0.3 has the data of member 9, which is not its member")
-	row("an older copy", healthy().Crash(lostEntries, C), "the member on 10.0.0.3 has lost raft entries that it had acknowledged")
+	row("an older copy",
+		healthy().Crash(lostEntries, C), "the member on 10.0.0.3 has lost raft entries that it had acknowledged")
 }
 
 // listening gives the configuration of members another peer port than the inventory has.
@@ -50,7 +53,8 @@ func TestWhetherTheInventoryHasTheWrongURLs(t *testing.T) {
 	row("the others are stopped", listening(otherPort()).Stop(B, C), peer)
 	row("one member has the inventory's port", listening(healthy().With(listedAtOtherPort, A, B), A, B), "")
 	row("the first member has it", listening(healthy().With(listedAtOtherPort, B, C), B, C), "")
-	row("a member outside its unit has the inventory's port", listening(healthy().With(listedAtOtherPort, A, B), A, B).UnitIs("inactive", C), "")
+	row("a member outside its unit has the inventory's port",
+		listening(healthy().With(listedAtOtherPort, A, B), A, B).UnitIs("inactive", C), "")
 	row("only the member list has another port", otherPort(), "")
 	row("they serve on it, and only root can read their files", otherPort().With(hiddenConfig), peer)
 	row("one of those is stopped", otherPort().With(hiddenConfig).Stop(C), "")

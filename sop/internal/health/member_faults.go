@@ -228,10 +228,17 @@ func keepsCrashing(v view.View, s view.MemberState) bool {
 	if isBetweenKills(v, s) {
 		return true
 	}
+	return s.Crash.Kind != view.CrashNone && !hasOnlyStopped(s)
+}
+
+// hasOnlyStopped reports whether a unit has failed without an error. Unless it was killed, that needs
+// root, who could have read the error.
+func hasOnlyStopped(s view.MemberState) bool {
 	const killed = 9 // systemd reports the signal as the exit status
-	failedSilently := s.Crash.Line == "" && s.Unit.Active == "failed"
-	onlyStopped := failedSilently && (s.Unit.Exit == killed || s.Data != view.DataUnknown)
-	return s.Crash.Kind != view.CrashNone && !onlyStopped
+	if s.Unit.Active != "failed" || s.Crash.Line != "" {
+		return false
+	}
+	return s.Unit.Exit == killed || s.Data != view.DataUnknown
 }
 
 // isBetweenKills reports whether a member that does not answer has just been restarted after one of several kills.

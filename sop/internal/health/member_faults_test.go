@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/copies"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/internal/viewtest"
 )
@@ -62,6 +63,7 @@ func TestWhichMemberIsNotJudged(t *testing.T) {
 	row("there never was a cluster", blank().Snapshot(9), noFault)
 	row("the hosts have two histories", healthy().Stop(C).Foreign(C).Recorded(viewtest.OtherClusterID), noFault)
 	row("it only rejects the login", healthy().Deny(C), noFault)
+	row("the cluster has moved", healthy().Blank().Survey(movedToD), noFault)
 }
 
 func TestTheFaultOfAMemberThatIsDown(t *testing.T) {
@@ -80,7 +82,8 @@ func TestTheFaultOfAMemberThatIsDown(t *testing.T) {
 	row("it has failed without a word", down().With(failedWith(1), C), FaultStopped)
 	row("it has failed, and only root can see why", down().With(failedWith(1), C).NeedRoot(C), FaultCrashLoop)
 	row("it was killed, and only root can read its data", down().With(failedWith(9), C).NeedRoot(C), FaultStopped)
-	row("systemd restarts it again and again", starting(healthy(), C).With(func(n *node) { n.Unit.Sub = "auto-restart" }, C), FaultCrashLoop)
+	row("systemd restarts it again and again",
+		starting(healthy(), C).With(func(n *node) { n.Unit.Sub = "auto-restart" }, C), FaultCrashLoop)
 	row("its host is lost", healthy().Lose(C), FaultHostUnreachable)
 	row("only SSH is lost", healthy().CutSSH(C), noFault)
 	row("SSH is lost, and it rejects the login", healthy().CutSSH(C).Deny(C), noFault)
@@ -93,8 +96,10 @@ func TestTheFaultOfAMemberThatRuns(t *testing.T) {
 	hadNoLeader := func(v *view.View) { v.Before = new(healthy().With(partitioned, C).View()) }
 	row("it hangs", healthy().Hang(C), FaultUnresponsive)
 	row("it is slow", healthy().Slow(C), FaultSlow)
-	row("it answers on its own host", healthy().Hang(C).With(askedOnItsHost(host.Reply{Status: 200}), C), FaultClientURLUnreachable)
-	row("it asks for a certificate there", healthy().Hang(C).With(askedOnItsHost(host.Reply{Problem: "tlsv13 alert"}), C), FaultClientURLUnreachable)
+	row("it answers on its own host",
+		healthy().Hang(C).With(askedOnItsHost(host.Reply{Status: 200}), C), FaultClientURLUnreachable)
+	row("it asks for a certificate there",
+		healthy().Hang(C).With(askedOnItsHost(host.Reply{Problem: "tlsv13 alert"}), C), FaultClientURLUnreachable)
 	row("it answers there, and to the admin host", healthy().With(askedOnItsHost(host.Reply{Status: 200}), C), noFault)
 	row("it starts, and waits for a quorum", starting(healthy().Stop(B), C), noFault)
 	row("it starts, and does not join the quorum", starting(healthy(), C), FaultUnresponsive)
@@ -107,7 +112,8 @@ func TestTheFaultOfAMemberThatRuns(t *testing.T) {
 	row("it has a leader, and one link is blocked", healthy().Dial(B, viewtest.TimedOut, C), noFault)
 	row("it serves, and its configuration is gone", healthy().With(withoutConfigFile, C), FaultConfigUnusable)
 	row("it serves from a container", healthy().With(withoutConfigFile, C).UnitIs("inactive", C), noFault)
-	row("its certificate has expired", healthy().Fail("x509: certificate has expired or is not yet valid", C), FaultTLSExpired)
+	row("its certificate has expired",
+		healthy().Fail("x509: certificate has expired or is not yet valid", C), FaultTLSExpired)
 	row("it has lost its CA file", withOwnCA(healthy()).With(withoutCAFile, C), FaultTLSFileMissing)
 	row("it does not trust the cluster's CA", withOwnCA(healthy()).With(trustingOtherCA, C), FaultTLSUntrustedPeers)
 	row("it rejects the admin host's certificate", healthy().Fail(clientRejected, C), FaultTLSUntrustedPeers)
@@ -121,14 +127,21 @@ func TestTheFaultOfAMembersURLs(t *testing.T) {
 	const loopback = "https://127.0.0.1:2379"
 	onLoopback := func(n *node) { n.Installation.ClientURL, n.Look.Endpoint = loopback, loopback }
 	row("the member list has another peer port", healthy().With(listedAtOtherPort, C), FaultPeerURLWrong)
+	row("only its database has another one", healthy().Stop(C).Surveyed(storedAt("https://c:7001"), C), FaultStopped)
 	row("its configuration has another peer port", listening(healthy(), C), FaultPeerURLWrong)
 	row("every member has that port", listening(healthy().With(listedAtOtherPort)), noFault)
 	row("it has not published its client URL", healthy().With(publishing("https://10.9.9.9:2379"), C), FaultClientURLWrong)
-	row("it publishes loopback, and only root can read why", healthy().With(publishing(loopback), C).With(hiddenConfig, C), FaultClientURLWrong)
-	row("it publishes a host name, and only root can read that", healthy().With(publishing("https://c:2379"), C).With(hiddenConfig, C), noFault)
-	row("the inventory has loopback too", healthy().With(publishing(loopback), C).With(hiddenConfig, C).With(onLoopback, C), noFault)
-	row("it had published loopback before it was stopped", healthy().Stop(C).With(publishing(loopback), C).With(hiddenConfig, C), FaultStopped)
-	row("it publishes loopback beside its address in the file", healthy().With(publishing(loopback), C).Set("advertise-client-urls", loopback+","+viewtest.ClientURL(C), C), noFault)
+	row("it publishes loopback, and only root can read why",
+		healthy().With(publishing(loopback), C).With(hiddenConfig, C), FaultClientURLWrong)
+	row("it publishes a host name, and only root can read that",
+		healthy().With(publishing("https://c:2379"), C).With(hiddenConfig, C), noFault)
+	row("the inventory has loopback too",
+		healthy().With(publishing(loopback), C).With(hiddenConfig, C).With(onLoopback, C), noFault)
+	row("it had published loopback before it was stopped",
+		healthy().Stop(C).With(publishing(loopback), C).With(hiddenConfig, C), FaultStopped)
+	row("it publishes loopback beside its address in the file",
+		healthy().With(publishing(loopback), C).Set("advertise-client-urls", loopback+","+viewtest.ClientURL(C), C),
+		noFault)
 }
 
 func TestWhichFaultRepairMemberRemoves(t *testing.T) {
@@ -155,7 +168,8 @@ func TestWhichFaultRepairMemberRemoves(t *testing.T) {
 	row("its start hangs", starting(healthy(), C), true)
 	row("its start hangs, and only root can see why", starting(healthy(), C).NeedRoot(C), false)
 	row("its start hangs behind a firewall", cutOff(starting(healthy(), C)), false)
-	row("its stop hangs, and its ports are closed", healthy().Hang(C).UnitIs("deactivating", C).Dial(A, viewtest.Refused, C), true)
+	row("its stop hangs, and its ports are closed",
+		healthy().Hang(C).UnitIs("deactivating", C).Dial(A, viewtest.Refused, C), true)
 	row("it has no leader, and its links work", healthy().With(partitioned, C), true)
 	row("it has no leader behind a firewall", cutOff(healthy().With(partitioned, C)), false)
 	row("it has no leader, and a link was not checked", healthy().Add(D).Omit(D).With(partitioned, C), false)
@@ -174,8 +188,11 @@ func namingOtherFile(n *node) {
 func TestWhetherAUnitIgnoresTheConfiguration(t *testing.T) {
 	row := viewtest.Rows(t, func(v view.View) string { return IgnoredConfig(v, C) })
 	row("it names a file that does not exist", healthy().With(namingOtherFile, C), config.ConfPath)
-	row("that file exists", healthy().With(namingOtherFile, C).With(func(n *node) { n.Facts.Files["/etc/etcd.typo"] = host.File{Exists: true} }), "")
-	row("that file was not looked for", healthy().With(namingOtherFile, C).With(func(n *node) { delete(n.Facts.Files, "/etc/etcd.typo") }), "")
+	row("that file exists",
+		healthy().With(namingOtherFile, C).With(func(n *node) { n.Facts.Files["/etc/etcd.typo"] = host.File{Exists: true} }),
+		"")
+	row("that file was not looked for",
+		healthy().With(namingOtherFile, C).With(func(n *node) { delete(n.Facts.Files, "/etc/etcd.typo") }), "")
 	row("the usual file is the package's", healthy().With(namingOtherFile, C).With(withConfigFile), "")
 }
 
@@ -236,23 +253,37 @@ func TestTheEvidenceAboutAMember(t *testing.T) {
 	crashed := func(message string) *site {
 		return healthy().Crash(message, C).With(func(n *node) { withServiceLog(n.Journal)(n) }, C)
 	}
+	serving := func(n *node) { n.Look = healthy().View().LookAt(C) }
 	row = has("has logged")
 	row("it has crashed", crashed(inUse), true)
 	row("the cause of that has gone", crashed(noAddress), false)
 	row("it was stopped after that", crashed(inUse).Stop(C), false)
+	row("it serves again", crashed(inUse).UnitIs("active", C).With(serving, C), false)
 
 	row = has(" exits: ")
-	row("one does", crashed(inUse), false)
+	row("only the survey has seen the damage",
+		healthy().Stop(C).Surveyed(func(c *copies.Copy) { c.WALDamage = "torn" }, C), true)
+	row("a log of the service quotes its error", crashed(inUse), false)
 	row("it has no error", healthy(), false)
 
 	row = has("Dependency failed")
-	row("systemd has not started it", healthy().Stop(C).With(withServiceLog("Dependency failed for etcd.service."), C), true)
+	row("systemd has not started it",
+		healthy().Stop(C).With(withServiceLog("Dependency failed for etcd.service."), C), true)
 
 	row = has("initial-cluster of")
 	joining := func() *site { return healthy().Unstarted(C).Set("initial-cluster", viewtest.InitialCluster(A, B), C) }
 	row("it cannot join with its initial-cluster", joining(), true)
 	row("it is in no member list", joining().Unlist(C).Set("initial-cluster", viewtest.InitialCluster(A), C), false)
-	row("it has joined, so etcd ignores the setting", healthy().Set("initial-cluster", viewtest.InitialCluster(A, B), C), false)
+	row("it has joined, so etcd ignores the setting",
+		healthy().Set("initial-cluster", viewtest.InitialCluster(A, B), C), false)
+
+	viewtest.RowsOn(t, C, Evidence)("it is stopped, and nothing else is known", healthy().Stop(C), nil)
+
+	young := viewtest.RowsOn(t, C, HasJustStarted)
+	justStarted := func(n *node) { n.Unit.Since = viewtest.Now() }
+	young("its process is new", healthy().With(justStarted), true)
+	young("its process is an hour old", healthy(), false)
+	young("that process has exited", healthy().Stop(C).With(justStarted), false)
 
 	troubled := viewtest.RowsOn(t, C, func(_ view.View, s view.MemberState) bool { return IsTroubled(s) })
 	troubled("it serves", healthy(), false)
@@ -268,5 +299,6 @@ func TestACertificateFileDecidesBeforeAConnection(t *testing.T) {
 	row := viewtest.RowsOn(t, C, ExpiryProblem)
 	withoutCertFile := func(n *node) { n.Facts.Files[config.ServerCertPath] = host.File{} }
 	row("the file was not read", healthy().Fail(expired, C), expired)
-	row("the file is missing", withOwnCA(healthy()).Fail(expired, C).Set("cert-file", config.ServerCertPath).With(withoutCertFile, C), "")
+	row("the file is missing",
+		withOwnCA(healthy()).Fail(expired, C).Set("cert-file", config.ServerCertPath).With(withoutCertFile, C), "")
 }

@@ -35,18 +35,24 @@ func TestWhetherAMemberHasDataInAnotherDirectory(t *testing.T) {
 	const walDir = viewtest.DataDir + "/member/wal"
 	row("it has only its data directory", healthy(), false)
 	row("another directory has its WAL", old(), true)
-	row("that directory has no WAL", healthy().Unrecorded().Stop().With(editDir(oldDir, func(d *host.Dir) { d.Changed = viewtest.Now() })), false)
+	row("that directory has no WAL",
+		healthy().Unrecorded().Stop().With(editDir(oldDir, func(d *host.Dir) { d.Changed = viewtest.Now() })), false)
 	row("that WAL is of another cluster", healthy().With(withDataIn(oldDir, viewtest.OtherClusterID, 3), C), false)
 	row("that WAL is of another member", healthy().With(withDataIn(oldDir, viewtest.ClusterID, 9), C), false)
 	row("no member list says which member it is", stopped().With(withDataIn(oldDir, viewtest.ClusterID, 9), C), true)
 	row("the member list does not have its host", healthy().Stop(C).Unlist(C).Wipe(C).With(withOwnDataInOldDir, C), true)
-	row("nothing says which cluster it is", stopped().Unrecorded().With(withDataIn(oldDir, viewtest.OtherClusterID, 9), C), true)
-	row("that WAL is of the recorded cluster, and another answers", healthy().Recorded(viewtest.OtherClusterID).With(withDataIn(oldDir, viewtest.OtherClusterID, 9), C), true)
+	row("nothing says which cluster it is",
+		stopped().Unrecorded().With(withDataIn(oldDir, viewtest.OtherClusterID, 9), C), true)
+	row("that WAL is of the recorded cluster, and another answers",
+		healthy().Recorded(viewtest.OtherClusterID).With(withDataIn(oldDir, viewtest.OtherClusterID, 9), C), true)
 	row("both are one mounted directory", old().With(func(n *node) { n.Dir.Changed = viewtest.Now() }, C), false)
-	row("only the times of an empty directory agree", old().Wipe(C).With(func(n *node) { n.Dir.Changed = viewtest.Now() }, C), true)
+	row("only the times of an empty directory agree",
+		old().Wipe(C).With(func(n *node) { n.Dir.Changed = viewtest.Now() }, C), true)
 	row("that directory is a link to the data directory", old().With(editDir(oldDir, leadsTo(viewtest.DataDir)), C), false)
 	row("the data directory is a link", healthy().Stop(C).With(func(n *node) { n.Dir.Real = "/mnt/etcd" }, C), false)
-	row("member/wal is a link", healthy().With(withDataIn(walDir, viewtest.ClusterID, 3), C).With(editDir(walDir, leadsTo("/mnt/wal")), C), false)
+	row("member/wal is a link",
+		healthy().With(withDataIn(walDir, viewtest.ClusterID, 3), C).With(editDir(walDir, leadsTo("/mnt/wal")), C),
+		false)
 	row("etcd writes its WAL there", old().With(opens(oldDir+"/member/wal/0.wal"), C), false)
 	row("etcd has only its database there", old().With(opens(oldDir+"/member/snap/db"), C), true)
 	row("etcd writes its WAL elsewhere", old().With(opens(walDir+"/0.wal"), C), true)
@@ -73,7 +79,8 @@ func TestWhetherMissingDataMayBeElsewhere(t *testing.T) {
 	row("the others use another path", wiped().With(func(n *node) { n.Installation.DataDir = "/etcd" }, A), true)
 	row("the others have a disk mounted there", wiped().With(mounted, A, B), true)
 	row("it has that disk too", wiped().With(mounted), false)
-	row("it has started empty, and its directory cannot be read", healthy().Crash(lostEntries, C).With(func(n *node) { n.Dir.Problem = viewtest.Denied }, C), true)
+	row("it has started empty, and its directory cannot be read",
+		healthy().Crash(lostEntries, C).With(func(n *node) { n.Dir.Problem = viewtest.Denied }, C), true)
 
 	modified := func(ago time.Duration) func(*node) {
 		return func(n *node) {
@@ -87,5 +94,6 @@ func TestWhetherMissingDataMayBeElsewhere(t *testing.T) {
 	row("there is no quorum, and it has its data", healthy().Stop(B, C), false)
 	row("that change is two days old", withoutQuorum().With(modified(48*time.Hour), C), true)
 	row("its configuration has changed since", withoutQuorum().With(modified(time.Hour), C).With(newConfig, C), true)
-	row("etcd itself has made that change", withoutQuorum().With(modified(time.Hour), C).With(withEntries("member"), C), true)
+	row("etcd itself has made that change",
+		withoutQuorum().With(modified(time.Hour), C).With(withEntries("member"), C), true)
 }

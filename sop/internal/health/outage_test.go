@@ -33,7 +33,8 @@ func TestWhetherAMajorityHasItsData(t *testing.T) {
 	votersAreABC := func(c *copies.Copy) {
 		c.Voters = []string{viewtest.PeerURL(A), viewtest.PeerURL(B), viewtest.PeerURL(C)}
 	}
-	row("the database does not list a host as a voter", healthy().Add(D).Stop().Wipe(B, C).Surveyed(votersAreABC, A), outageDataLost)
+	row("the database does not list a host as a voter",
+		healthy().Add(D).Stop().Wipe(B, C).Surveyed(votersAreABC, A), outageDataLost)
 }
 
 func TestWhetherTheClusterMayServeOutOfSight(t *testing.T) {
@@ -44,9 +45,12 @@ func TestWhetherTheClusterMayServeOutOfSight(t *testing.T) {
 	}
 	row("no host answers", healthy().Lose(), OutageMembersUnreachable)
 	row("no host answers, and the copies were not surveyed", healthy().Lose().Edit(noSurvey), OutageMembersUnreachable)
-	row("one member waits, and a host is away", healthy().Stop(A).Lose(B).Hang(C).With(askedOnItsHost(host.Reply{Status: 200}), C), OutageMembersUnreachable)
-	row("one member runs, and the others are stopped", healthy().Stop(A, B).Hang(C).With(askedOnItsHost(host.Reply{Status: 200}), C), OutageVotersDown)
-	row("one member runs with other data, and a host is away", healthy().Stop(A).Lose(B).Hang(C).Foreign(C).Surveyed(noKeys, C), outageDataLost)
+	row("one member waits, and a host is away",
+		healthy().Stop(A).Lose(B).Hang(C).With(askedOnItsHost(host.Reply{Status: 200}), C), OutageMembersUnreachable)
+	row("one member runs, and the others are stopped",
+		healthy().Stop(A, B).Hang(C).With(askedOnItsHost(host.Reply{Status: 200}), C), OutageVotersDown)
+	row("one member runs with other data, and a host is away",
+		healthy().Stop(A).Lose(B).Hang(C).Foreign(C).Surveyed(noKeys, C), outageDataLost)
 	row("one member is stopped, and two hosts are away", healthy().Stop(A).Lose(B, C), outageDataLost)
 	row("it can connect to one of them", healthy().Stop(A).Lose(B, C).Survey(hiddenPeer(B, A)), OutageMembersRunUnseen)
 	row("it can connect to neither", healthy().Stop(A).Lose(B, C).Survey(hiddenPeer(B, "")), outageDataLost)
@@ -55,11 +59,16 @@ func TestWhetherTheClusterMayServeOutOfSight(t *testing.T) {
 	row("all hang, and one is cut off from its peers", healthy().Hang().Dial(A, viewtest.TimedOut, B, C), OutageVotersDown)
 	row("all hang, and they name a host outside the inventory", namingD(healthy().Hang()), OutageVotersDown)
 	row("one answers without a quorum, and two hang", healthy().Hang(B, C), OutageVotersDown)
-	row("all are stopped, and a member outside the inventory runs", namingD(stopped()).Survey(hiddenPeer(D, A)), OutageMembersRunUnseen)
-	row("two are stopped, and the host of the third is away", healthy().Stop(A, B).Lose(C).Survey(hiddenPeer(C, A)), OutageVotersDown)
-	row("all data is gone, and a member outside the inventory runs", namingD(stopped().Wipe()).Survey(hiddenPeer(D, A)), OutageMembersRunUnseen)
-	row("all data is gone but that of a host that is away", stopped().Wipe().Lose(C).Survey(hiddenPeer(C, A)), OutageMembersRunUnseen)
-	row("a member that no file names completes a quorum", stopped().Wipe(B, C).Survey(hiddenPeer(D, A)), OutageMembersRunUnseen)
+	row("all are stopped, and a member outside the inventory runs",
+		namingD(stopped()).Survey(hiddenPeer(D, A)), OutageMembersRunUnseen)
+	row("two are stopped, and the host of the third is away",
+		healthy().Stop(A, B).Lose(C).Survey(hiddenPeer(C, A)), OutageVotersDown)
+	row("all data is gone, and a member outside the inventory runs",
+		namingD(stopped().Wipe()).Survey(hiddenPeer(D, A)), OutageMembersRunUnseen)
+	row("all data is gone but that of a host that is away",
+		stopped().Wipe().Lose(C).Survey(hiddenPeer(C, A)), OutageMembersRunUnseen)
+	row("a member that no file names completes a quorum",
+		stopped().Wipe(B, C).Survey(hiddenPeer(D, A)), OutageMembersRunUnseen)
 	row("it completes none", stopped().Wipe().Survey(hiddenPeer(D, A)).Survey(isStopped), outageDataLost)
 }
 
@@ -94,12 +103,16 @@ func TestWhetherTheInventoryLacksTheVoters(t *testing.T) {
 	row("its member has received entries", joining().Surveyed(noKeys, A), OutageVotersDown)
 	row("its log could not be read", joining(), OutageVotersDown)
 	row("its member was a founder", alone().Surveyed(nothingReceived, A), OutageVotersDown)
-	row("its member was removed", alone().Surveyed(func(c *copies.Copy) { c.Removed = true }, A), OutageVotersNotInInventory)
+	row("its member was removed",
+		alone().Surveyed(func(c *copies.Copy) { c.Removed = true }, A), OutageVotersNotInInventory)
 	row("its member is wiped", alone().Wipe(A), outageDataLost)
-	row("no other host is named", joining().Surveyed(nothingReceived, A).Set("initial-cluster", viewtest.InitialCluster(A)), OutageVotersDown)
-	row("only a learner answers", healthy().Stop(B, C).Omit(B, C).Learner(A).Edit(withoutMemberList), OutageVotersNotInInventory)
+	row("no other host is named",
+		joining().Surveyed(nothingReceived, A).Set("initial-cluster", viewtest.InitialCluster(A)), OutageVotersDown)
+	row("only a learner answers",
+		healthy().Stop(B, C).Omit(B, C).Learner(A).Edit(withoutMemberList), OutageVotersNotInInventory)
 	wasRemoved := func(c *copies.Copy) { c.Removed = true }
-	row("another member answers", healthy().Add(D, E).Stop(B, C, D, E).Omit(C, D, E).Surveyed(wasRemoved, B), outageDataLost)
+	row("another member answers",
+		healthy().Add(D, E).Stop(B, C, D, E).Omit(C, D, E).Surveyed(wasRemoved, B), outageDataLost)
 }
 
 func withoutMemberList(v *view.View) { v.Members = nil }
@@ -113,14 +126,17 @@ func TestWhetherThereWasEverACluster(t *testing.T) {
 	row("the cluster was destroyed, and a snapshot is left", blank().Snapshot(9), OutageNeverCreated)
 	row("there is a snapshot, and the units are still enabled", blank().With(enabled).Snapshot(9), outageDataLost)
 	row("the admin host has recorded a cluster", healthy().Blank(), outageDataLost)
+	row("that cluster has moved to another host", healthy().Blank().Survey(movedToD), OutageMoved)
 	row("the file that named the data directory is gone", unlocated(), OutageDataDirUnknown)
 	row("the first start fails", failedFirstStart(), OutageNeverStarted)
 	row("it fails, and the data may be elsewhere", unlocated().Crash(otherError), OutageDataDirUnknown)
-	row("one founder has started alone", blank().With(func(n *node) { n.SetData(viewtest.ClusterID, 1) }, A).Surveyed(noKeys, A), OutageNeverStarted)
+	row("one founder has started alone",
+		blank().With(func(n *node) { n.SetData(viewtest.ClusterID, 1) }, A).Surveyed(noKeys, A), OutageNeverStarted)
 	row("the founders are only stopped", stopped().Unrecorded().Surveyed(noKeys), OutageVotersDown)
 	row("each has founded its own cluster", stopped().Unrecorded().Foreign(C).Surveyed(noKeys), OutageNeverStarted)
 	row("createCluster was interrupted", creating(), OutageCreateUnfinished)
-	row("it was interrupted, and the admin host knows an earlier cluster", creating().Recorded(viewtest.OtherClusterID), outageDataLost)
+	row("it was interrupted, and the admin host knows an earlier cluster",
+		creating().Recorded(viewtest.OtherClusterID), outageDataLost)
 	row("it only looks so, and has keys", creating().Found(createToken), OutageVotersDown)
 	row("a restore was interrupted", stopped().Disable().Restoring(), OutageRestoreUnfinished)
 
@@ -159,9 +175,11 @@ func TestWhetherTheHostsHaveTwoHistories(t *testing.T) {
 	row("another cluster answers in place of the recorded one", replaced().Surveyed(noKeys, C), OutageSplitBrain)
 	row("it has a quorum, and neither has keys", replaced().Surveyed(noKeys, C).With(empty), OutageSplitBrain)
 	row("it has no quorum, and the recorded one has keys", replaced().Stop(B).Wipe(B).With(empty), OutageSplitBrain)
-	row("it has no quorum, and neither has keys", replaced().Stop(B).Wipe(B).Surveyed(noKeys, C).With(empty), outageDataLost)
+	row("it has no quorum, and neither has keys",
+		replaced().Stop(B).Wipe(B).Surveyed(noKeys, C).With(empty), outageDataLost)
 	row("no host has the recorded cluster any more", healthy().Recorded(viewtest.OtherClusterID), noOutage)
-	row("a stopped member is ahead of the cluster", healthy().Stop(C).Surveyed(aheadOfCluster, C).Survey(readsServingCopy), OutageSplitBrain)
+	row("a stopped member is ahead of the cluster",
+		healthy().Stop(C).Surveyed(aheadOfCluster, C).Survey(readsServingCopy), OutageSplitBrain)
 	row("two hosts lead under the same IDs", healthy().Edit(cloneOfAOnB), OutageSplitBrain)
 
 	other := viewtest.Rows(t, ServesOtherHistory)
@@ -187,6 +205,7 @@ func TestWhetherTheAddressesHaveChanged(t *testing.T) {
 	moved := func(hosts ...string) *site { return stopped().Surveyed(storedAt("https://10.9.9.9:2380"), hosts...) }
 	row("two members have moved", moved(A, B), OutageAddressesChanged)
 	row("one member has moved", moved(A), OutageVotersDown)
+	viewtest.Rows(t, tooManyMoved)("the inventory has no host", new(site), false)
 	row("the old addresses may still have members", moved(A, B).Survey(hiddenPeer("10.9.9.9", C)), OutageVotersDown)
 }
 

@@ -48,7 +48,8 @@ func TestTheProblemOfAPostgresCluster(t *testing.T) {
 	row("a primary runs", shop(viewtest.Answering("primary", "running", "")), "")
 	row("it is in failsafe mode", shop(viewtest.Answering("primary", "running", `,"failsafe_mode_is_active":true`)), noKey)
 	row("it sees no leader key", shop(viewtest.Answering("primary", "running", `,"cluster_unlocked":true`)), noKey)
-	row("only replicas run", shop(viewtest.Answering("replica", "running", `,"cluster_unlocked":true`)), "there is no leader in shop")
+	row("only replicas run",
+		shop(viewtest.Answering("replica", "running", `,"cluster_unlocked":true`)), "there is no leader in shop")
 	row("a replica lists the leader", shop(viewtest.NotListening).With(listing("leader", "a", A, 0), B), "")
 	row("no Patroni answers", shop().CutSSH(), "")
 }
@@ -72,7 +73,8 @@ func TestWhetherPatroniHasAppliedAReload(t *testing.T) {
 	} {
 		var h view.HostView
 		view.HostExtrasOf(&h).PatroniLastLoop = reloaded.Add(c.lastLoop)
-		require.Equal(t, c.want, ReloadApplied(view.View{}, h, patroni.Member{LastSeen: reloaded.Add(c.lastSeen)}, reloaded), name)
+		m := patroni.Member{LastSeen: reloaded.Add(c.lastSeen)}
+		require.Equal(t, c.want, ReloadApplied(view.View{}, h, m, reloaded), name)
 	}
 }
 

@@ -37,8 +37,11 @@ func TestWhichProcessIsStray(t *testing.T) {
 	row("it is a proxy", failedAt("127.0.0.1:2379").With(process("etcd grpc-proxy start")), none)
 	row("there are two", down().With(process(withItsFile)).With(process(withItsFile)), none)
 	row("the member's unit is active", healthy().With(process(withItsFile)), none)
-	row("it is the process of the starting unit", down().With(process(withItsFile)).With(func(n *node) { n.Unit.PID = pid }), none)
-	row("it belongs to another service", down().With(process(withItsFile, func(p *host.Process) { p.Unit = "k3s.service" })), none)
-	row("its variables cannot be read", down().With(process(onItsAddress, func(p *host.Process) { p.Problem = viewtest.Denied })), none)
+	row("it is the process of the starting unit",
+		down().With(process(withItsFile)).With(func(n *node) { n.Unit.PID = pid }), none)
+	row("it belongs to another service",
+		down().With(process(withItsFile, func(p *host.Process) { p.Unit = "k3s.service" })), none)
+	row("its variables cannot be read",
+		down().With(process(onItsAddress, func(p *host.Process) { p.Problem = viewtest.Denied })), none)
 	row("it has exited, and has no arguments left", down().With(process("")), none)
 }

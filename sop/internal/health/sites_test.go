@@ -40,7 +40,6 @@ const (
 	otherError       = "failed to start"
 )
 
-func asIs(*copies.Copy)     {}
 func noKeys(c *copies.Copy) { c.Empty, c.UnusedLog = true, true }
 func noSurvey(v *view.View) { view.ExtrasOf(v).Survey = nil }
 func partitioned(n *node)   { n.IsPartitioned = true }
@@ -56,6 +55,12 @@ func withoutConfigFile(n *node) {
 }
 
 func runningWithDefaults(n *node) { n.Installation.Running = &settings.Config{} }
+
+// movedToD is a cluster that has left the inventory's hosts, and answers on D.
+func movedToD(s *view.CopySurvey) {
+	answer := view.Look{Leader: 4, Members: []view.Member{{ID: 4, PeerURLs: []string{viewtest.PeerURL(D)}}}}
+	s.Successors = []view.Successor{{Answer: answer}}
+}
 
 // hiddenPeer is a member that the admin host cannot reach. It runs if another host can connect to it.
 func hiddenPeer(name, reachableFrom string) func(*view.CopySurvey) {
@@ -81,7 +86,8 @@ func askedOnItsHost(reply host.Reply) func(*node) {
 // withDataIn puts the WAL of a member into a further directory.
 func withDataIn(dir string, cluster, member uint64) func(*node) {
 	return func(n *node) {
-		n.Facts.Dirs[dir] = host.Dir{Exists: true, WAL: true, WALHead: viewtest.WALHead(cluster, member), Changed: viewtest.Now()}
+		head := viewtest.WALHead(cluster, member)
+		n.Facts.Dirs[dir] = host.Dir{Exists: true, WAL: true, WALHead: head, Changed: viewtest.Now()}
 	}
 }
 

@@ -39,7 +39,8 @@ func TestWhetherCreateClusterWasInterrupted(t *testing.T) {
 	row("the hosts are blank", blank(), false)
 	row("it had not reached one host", creating().With(withoutConfigFile, C), true)
 	row("all members have their data", started(), true)
-	row("they answer", healthy().Unrecorded().With(withConfigFile).Set("initial-cluster-token", createToken).Found(createToken), true)
+	row("they answer",
+		healthy().Unrecorded().With(withConfigFile).Set("initial-cluster-token", createToken).Found(createToken), true)
 	row("the admin host has recorded that cluster", started().Edit(recordsIt), false)
 	row("a host cannot be reached", creating().Lose(C), false)
 	row("the token is not etcdrill's", creating().Set("initial-cluster-token", "etcd-cluster"), false)
@@ -65,7 +66,8 @@ func TestWhetherAClusterThatLooksUnfinishedMayHaveServed(t *testing.T) {
 	row("the data has keys", creating().Found(createToken), true)
 	row("only root can read the data", creating().NeedRoot(C), true)
 	row("there is a snapshot", creating().Snapshot(9), true)
-	row("this admin host began to create it", creating().Snapshot(9).Edit(func(v *view.View) { v.Admin.Begun = []string{"createCluster"} }), false)
+	row("this admin host began to create it",
+		creating().Snapshot(9).Edit(func(v *view.View) { v.Admin.Begun = []string{"createCluster"} }), false)
 }
 
 func TestWhetherARestoreIsUnfinished(t *testing.T) {
@@ -98,7 +100,8 @@ func TestWhetherARestoreIsUnfinished(t *testing.T) {
 	row("one of them has lost its data since", configured().Wipe(C), false)
 	row("one of them has lost its database since", configured().With(withEntries("wal"), C), false)
 	row("only root can read the data of one", configured().NeedRoot(C), true)
-	row("a host has returned with the old data", configured().With(func(n *node) { n.SetData(viewtest.ClusterID, 3) }, C), true)
+	row("a host has returned with the old data",
+		configured().With(func(n *node) { n.SetData(viewtest.ClusterID, 3) }, C), true)
 	row("the new cluster answers, and a member is wiped", healthy().Restoring().Found(token).Stop(C).Wipe(C), false)
 	row("the new cluster answers, and only root can read its files", healthy().Restoring().Found(token).NeedRoot(), true)
 
@@ -109,7 +112,8 @@ func TestWhetherARestoreIsUnfinished(t *testing.T) {
 	oneAside := func() *site { return stopped().Disable(A).Wipe(A).With(byThisRestore, A).Restoring() }
 	row("a quorum still has its data", oneAside(), false)
 	row("a quorum may have it, with a host that is away", oneAside().Lose(B), false)
-	row("the old cluster serves from hosts outside the inventory", healthy().Omit(B, C).Stop(A).Disable(A).Restoring(), false)
+	row("the old cluster serves from hosts outside the inventory",
+		healthy().Omit(B, C).Stop(A).Disable(A).Restoring(), false)
 }
 
 func TestWhetherAFinishedRestoreMadeThisCluster(t *testing.T) {

@@ -38,10 +38,16 @@ func TestWhichInstanceCanLead(t *testing.T) {
 		"Patroni is stopped, and has a unit":              {instance: stopped, want: true},
 		"Patroni is stopped, and has no unit":             {instance: changed(stopped, withoutUnit)},
 		"Patroni was started by hand, and waits for etcd": {instance: changed(startedByHand, withoutUnit), want: true},
-		"Patroni answers from a container":                {instance: changed(instance("a running replica", 1, 9), withoutUnit), want: true},
-		"it has data, and Patroni's file is damaged":      {instance: changed(stopped, withDamagedFile)},
-		"a primary with nofailover needs no promotion":    {instance: instance("a stopped primary nofailover", 1, 9), want: true},
-		"a standby cluster promotes no replica":           {instance: instance("a stopped replica nofailover", 1, 9), config: standbyConfig, want: true},
+		"Patroni answers from a container": {
+			instance: changed(instance("a running replica", 1, 9), withoutUnit), want: true,
+		},
+		"it has data, and Patroni's file is damaged": {instance: changed(stopped, withDamagedFile)},
+		"a primary with nofailover needs no promotion": {
+			instance: instance("a stopped primary nofailover", 1, 9), want: true,
+		},
+		"a standby cluster promotes no replica": {
+			instance: instance("a stopped replica nofailover", 1, 9), config: standbyConfig, want: true,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			require.Equal(t, c.want, Decide(scopeOf(c.config, c.instance), view.Pause{}, nil).Primary.Host != "")
@@ -59,12 +65,18 @@ func TestWhatAWaiverGivesUp(t *testing.T) {
 		leader string
 		open   int // doubts that are not given up
 	}{
-		"the waiver names no host":             {b: silent, waived: []string{safeguard.PostgresLeader}, leader: "a"},
-		"the waiver names another host":        {b: silent, waived: givingUp("c"), leader: "a", open: 1},
-		"the waivers name every host":          {b: silent, waived: givingUp("a", "b"), leader: "a"},
-		"it runs as a primary without Patroni": {b: instance("b primary by hand", 1, 9), waived: givingUp("b"), leader: "b"},
-		"it has failed to start":               {b: instance("b stopped primary answering", 1, 9), waived: givingUp("b"), leader: "a"},
-		"it has returned, without Patroni":     {b: instance("b stopped primary", 1, 9), pause: bWasMissing, waived: givingUp("b"), leader: "a"},
+		"the waiver names no host":      {b: silent, waived: []string{safeguard.PostgresLeader}, leader: "a"},
+		"the waiver names another host": {b: silent, waived: givingUp("c"), leader: "a", open: 1},
+		"the waivers name every host":   {b: silent, waived: givingUp("a", "b"), leader: "a"},
+		"it runs as a primary without Patroni": {
+			b: instance("b primary by hand", 1, 9), waived: givingUp("b"), leader: "b",
+		},
+		"it has failed to start": {
+			b: instance("b stopped primary answering", 1, 9), waived: givingUp("b"), leader: "a",
+		},
+		"it has returned, without Patroni": {
+			b: instance("b stopped primary", 1, 9), pause: bWasMissing, waived: givingUp("b"), leader: "a",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := Decide(scopeOf("", a, c.b), c.pause, c.waived)
@@ -118,14 +130,19 @@ func TestWhatADoubtSays(t *testing.T) {
 			found: "another system identifier than the database in the snapshot", hint: "point-in-time recovery",
 		},
 		"a host shows no instance": {
-			a: primary, b: Instance{Host: "b", isAbsent: true}, found: "no instance was found on b", hint: "bring that host",
+			a: primary, b: Instance{Host: "b", isAbsent: true}, found: "no instance was found on b",
+			hint: "bring that host",
 		},
-		"a data directory is empty": {a: primary, b: instance("b empty", 0, 0), found: "has no data", hint: "bring that host"},
+		"a data directory is empty": {
+			a: primary, b: instance("b empty", 0, 0), found: "has no data", hint: "bring that host",
+		},
 		"Patroni's file is damaged": {
 			a: primary, b: changed(instance("b stopped replica", 1, 4), withDamagedFile),
 			found: "b on b cannot be read", hint: "bring that host",
 		},
-		"it is damaged, and another database": {a: primary, b: foreignAndDamaged, found: "different system identifiers", hint: "repair /etc/patroni.yml"},
+		"it is damaged, and another database": {
+			a: primary, b: foreignAndDamaged, found: "different system identifiers", hint: "repair /etc/patroni.yml",
+		},
 		"pg_waldump is missing": {
 			a: primary, b: instance("b stopped replica uninspected", 1, 4), found: "not known where", hint: "correct that",
 		},
@@ -134,18 +151,21 @@ func TestWhatADoubtSays(t *testing.T) {
 			found: "b on b runs as a primary, but a on a has WAL", hint: "copy both",
 		},
 		"a running primary has diverged from a replica": {
-			a: instance("a running primary", 1, 9), b: instance("b stopped replica", 2, 9), found: "have diverged: each", hint: "copy both",
+			a: instance("a running primary", 1, 9), b: instance("b stopped replica", 2, 9),
+			found: "have diverged: each", hint: "copy both",
 		},
 		"a running primary cannot lead": {
 			a: instance("a stopped replica", 1, 5), b: changed(instance("b primary by hand", 1, 9), withoutUnit),
-			found: "b on b may have rows that a on a lacks, but its Patroni is stopped", hint: "instead, stop its PostgreSQL, copy",
+			found: "b on b may have rows that a on a lacks, but its Patroni is stopped",
+			hint:  "instead, stop its PostgreSQL, copy",
 		},
 		"a disabled instance has diverged": {
 			a: instance("a running primary", 1, 9), b: instance("b stopped replica disabled", 2, 9),
 			found: "keeping b on b loses rows of a on a", hint: "systemctl start patroni.service",
 		},
 		"a replica with nofailover is ahead": {
-			a: stopped, b: instance("b stopped replica nofailover", 1, 9), found: "may have rows", hint: "remove nofailover",
+			a: stopped, b: instance("b stopped replica nofailover", 1, 9), found: "may have rows",
+			hint: "remove nofailover",
 		},
 		"a primary has a slot": {
 			a: instance("a stopped replica", 1, 9), b: instance("b stopped primary slot", 1, 5),
@@ -156,7 +176,8 @@ func TestWhatADoubtSays(t *testing.T) {
 			found: "lacks replication slots", hint: "to keep b on b, start Patroni",
 		},
 		"no instance that has data can be read": {
-			a: changed(stopped, withDamagedFile), b: instance("b empty", 0, 0), found: "the data of no instance", hint: "bring its hosts",
+			a: changed(stopped, withDamagedFile), b: instance("b empty", 0, 0), found: "the data of no instance",
+			hint: "bring its hosts",
 		},
 		"the only instance is disabled": {
 			a: instance("a stopped primary disabled", 1, 9), b: instance("b empty", 0, 0),
@@ -168,7 +189,7 @@ func TestWhatADoubtSays(t *testing.T) {
 		},
 		"a host that had diverged shows no instance": {
 			a: primary, b: Instance{Host: "b", isAbsent: true}, pause: recorded(instance("b diverged", 1, 9)),
-			found: "earlier in this recovery", hint: "start Patroni on b",
+			found: "earlier in this recovery", hint: "bring that host",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -197,13 +218,21 @@ func TestWhenGivingUpThePrimaryIsOffered(t *testing.T) {
 		paused Paused
 		want   bool
 	}{
-		"it has not started":                        {pausedWith(scopeOf("", primary, replica), view.Pause{}), true},
-		"it runs, and two that differ are given up": {pausedWith(scopeOf("", diverged, replica, third), view.Pause{}, givingUp("b", "c")...), false},
-		"it runs":                        {pausedWith(scopeOf("", instance("a running replica", 1, 5), replica), view.Pause{}), false},
-		"there is no other instance":     {pausedWith(scopeOf("", primary), view.Pause{}), false},
-		"another instance is in doubt":   {pausedWith(scopeOf("", primary, replica, instance("c silent", 0, 0)), view.Pause{}), false},
-		"the configuration is in doubt":  {pausedWith(scopeOf("", primary, replica), inDoubt), false},
-		"that is waived for the scope":   {pausedWith(scopeOf("", primary, replica), inDoubt, "postgres-config:shop"), true},
+		"it has not started": {pausedWith(scopeOf("", primary, replica), view.Pause{}), true},
+		"it runs, and two that differ are given up": {
+			pausedWith(scopeOf("", diverged, replica, third), view.Pause{}, givingUp("b", "c")...), false,
+		},
+		"it runs": {
+			pausedWith(scopeOf("", instance("a running replica", 1, 5), replica), view.Pause{}), false,
+		},
+		"there is no other instance": {pausedWith(scopeOf("", primary), view.Pause{}), false},
+		"another instance is in doubt": {
+			pausedWith(scopeOf("", primary, replica, instance("c silent", 0, 0)), view.Pause{}), false,
+		},
+		"the configuration is in doubt": {pausedWith(scopeOf("", primary, replica), inDoubt), false},
+		"that is waived for the scope": {
+			pausedWith(scopeOf("", primary, replica), inDoubt, "postgres-config:shop"), true,
+		},
 		"that is waived for every scope": {pausedWith(scopeOf("", primary, replica), inDoubt, "postgres-config"), true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -218,12 +247,26 @@ func TestWhichGivenUpInstanceMayPassAsAReplica(t *testing.T) {
 		paused Paused
 		want   bool
 	}{
-		"it has other records":   {pausedWith(scopeOf("", primary, instance("b stopped replica diverged", 1, 5)), view.Pause{}, givingUp("b")...), true},
-		"it is not given up":     {pausedWith(scopeOf("", primary, instance("b stopped replica diverged", 1, 5)), view.Pause{}), false},
-		"it is another database": {pausedWith(scopeOf("", primary, instance("b stopped replica foreign", 1, 5)), view.Pause{}, givingUp("b")...), false},
-		"it only has a slot":     {pausedWith(scopeOf("", primary, instance("b stopped primary slot", 1, 5)), view.Pause{}, givingUp("b")...), false},
-		"it was not compared":    {pausedWith(scopeOf("", primary, instance("b stopped replica unreadable", 1, 5)), view.Pause{}, givingUp("b")...), false},
-		"it is the snapshot":     {pausedWith(scopeOf("", primary), ledInSnapshot("b", 1, 29), givingUp("shop")...), false},
+		"it has other records": {
+			pausedWith(scopeOf("", primary, instance("b stopped replica diverged", 1, 5)), view.Pause{}, givingUp("b")...),
+			true,
+		},
+		"it is not given up": {
+			pausedWith(scopeOf("", primary, instance("b stopped replica diverged", 1, 5)), view.Pause{}), false,
+		},
+		"it is another database": {
+			pausedWith(scopeOf("", primary, instance("b stopped replica foreign", 1, 5)), view.Pause{}, givingUp("b")...),
+			false,
+		},
+		"it only has a slot": {
+			pausedWith(scopeOf("", primary, instance("b stopped primary slot", 1, 5)), view.Pause{}, givingUp("b")...),
+			false,
+		},
+		"it was not compared": {
+			pausedWith(scopeOf("", primary, instance("b stopped replica unreadable", 1, 5)), view.Pause{}, givingUp("b")...),
+			false,
+		},
+		"it is the snapshot": {pausedWith(scopeOf("", primary), ledInSnapshot("b", 1, 29), givingUp("shop")...), false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			require.Len(t, c.paused.Doubts, 1)
@@ -240,12 +283,13 @@ func TestAnInstanceThatIsOnlyAheadHasNotDiverged(t *testing.T) {
 
 func TestWhatTheListOfInstancesSays(t *testing.T) {
 	for want, i := range map[string]Instance{
-		"a on a: running primary, timeline 2 since 0/7, at 0/9":                            instance("a running primary", 2, 9),
-		"a on a: stopped replica, timeline 1, at 0/9 or later":                             instance("a replica answering uninspected", 1, 9),
-		"a on a: replica that may be running, timeline 1, at 0/9; its Patroni is disabled": instance("a replica disabled", 1, 9),
-		"a on a: unknown, because silent":                                                  instance("a silent", 0, 0),
-		"a on a: no data":                                                                  instance("a empty", 0, 0),
+		"running primary, timeline 2 since 0/7, at 0/9": instance("a running primary", 2, 9),
+		"stopped replica, timeline 1, at 0/9 or later":  instance("a replica answering uninspected", 1, 9),
+		"unknown, because silent":                       instance("a silent", 0, 0),
+		"no data":                                       instance("a empty", 0, 0),
 	} {
-		require.Equal(t, want, i.Describe())
+		require.Equal(t, "a on a: "+want, i.Describe())
 	}
+	require.Equal(t, "a on a: replica that may be running, timeline 1, at 0/9; its Patroni is disabled",
+		instance("a replica disabled", 1, 9).Describe())
 }

@@ -114,7 +114,8 @@ func TestWhetherTheLeaderHasAllRowsOfAnother(t *testing.T) {
 			pause: failedOver("2", time.Unix(150, 0)), want: hasOtherWAL,
 		},
 		"a failover from an earlier timeline abandons nothing on this one": {
-			a: instance("a stopped primary", 2, 8), b: instance("b stopped replica", 2, 9), pause: failover, want: hasOtherWAL,
+			a: instance("a stopped primary", 2, 8), b: instance("b stopped replica", 2, 9), pause: failover,
+			want: hasOtherWAL,
 		},
 		"the old timeline had the primary when etcd was lost": {
 			a: instance("a stopped primary", 2, 9), b: instance("b running replica", 1, 8),
@@ -142,11 +143,13 @@ func TestWhetherTheLeaderHasAllRowsOfAnother(t *testing.T) {
 			pause: bDiverged, want: divergedBefore,
 		},
 		"it had diverged, and its host is silent, so its name is not known": {
-			a: instance("a running primary", 1, 29), b: changed(instance("b silent", 0, 0), func(i *Instance) { i.Name = "" }),
+			a:     instance("a running primary", 1, 29),
+			b:     changed(instance("b silent", 0, 0), func(i *Instance) { i.Name = "" }),
 			pause: withLastPrimary(bDiverged, "a", true), want: divergedBefore,
 		},
 		"another instance on its host had diverged": {
-			a: instance("a running primary", 1, 29), b: changed(instance("b stopped replica", 1, 9), func(i *Instance) { i.Name = "b2" }),
+			a:     instance("a running primary", 1, 29),
+			b:     changed(instance("b stopped replica", 1, 9), func(i *Instance) { i.Name = "b2" }),
 			pause: bDiverged, want: isContained,
 		},
 		"the leader had diverged as a primary, and has got other data back": {
@@ -160,8 +163,9 @@ func TestWhetherTheLeaderHasAllRowsOfAnother(t *testing.T) {
 			a: instance("a stopped primary", 1, 9), b: instance("b stopped replica slot", 1, 5), want: isContained,
 		},
 		"a standby cluster needs no bytes": {
-			a: instance("a running replica", 1, 5), b: instance("b running replica unreadable", 1, 9), config: standbyConfig,
-			want: isContained,
+			a: instance("a running replica", 1, 5), b: instance("b running replica unreadable", 1, 9),
+			config: standbyConfig,
+			want:   isContained,
 		},
 		"a replica is fed from the new timeline, and the bytes cannot be read": {
 			a: instance("a running primary feeds unreadable", 2, 29), b: instance("b running replica streaming", 1, 8),
@@ -189,11 +193,14 @@ func TestWhetherTheLeaderHasReachedTheSnapshot(t *testing.T) {
 		pause      view.Pause
 		hasReached bool
 	}{
-		"it has passed that position":   {leader: instance("a stopped primary", 1, 9), pause: ledInSnapshot("b", 1, 8), hasReached: true},
+		"it has passed that position": {
+			leader: instance("a stopped primary", 1, 9), pause: ledInSnapshot("b", 1, 8), hasReached: true,
+		},
 		"it is behind":                  {leader: instance("a stopped primary", 1, 5), pause: ledInSnapshot("b", 1, 8)},
 		"it is behind its own position": {leader: instance("a stopped primary", 1, 5), pause: ledInSnapshot("a", 1, 8)},
 		"it has held the leader key since": {
-			leader: instance("a running primary", 1, 5), pause: withLastPrimary(ledInSnapshot("b", 1, 8), "a", true), hasReached: true,
+			leader: instance("a running primary", 1, 5), pause: withLastPrimary(ledInSnapshot("b", 1, 8), "a", true),
+			hasReached: true,
 		},
 		"its end is not known, on that timeline": {
 			leader: instance("a stopped primary uninspected", 1, 5), pause: ledInSnapshot("b", 1, 8), hasReached: true,
@@ -213,11 +220,21 @@ func TestWhatIsRecordedAsDiverged(t *testing.T) {
 		a, b Instance
 		want int
 	}{
-		"a replica is ahead of a running primary":     {instance("a running primary", 1, 5), instance("b stopped replica", 1, 9), 2},
-		"a replica is ahead of a stopped primary":     {instance("a stopped primary", 1, 5), instance("b stopped replica", 1, 9), 0},
-		"a replica of another database is ahead":      {instance("a running primary", 1, 5), instance("b stopped replica foreign", 1, 9), 0},
-		"a replica is on a later timeline":            {instance("a running primary", 1, 5), instance("b stopped replica", 2, 9), 0},
-		"the primary's tail is in a recycled segment": {instance("a running primary recycled", 1, 9), instance("b stopped primary", 1, 5), 1},
+		"a replica is ahead of a running primary": {
+			instance("a running primary", 1, 5), instance("b stopped replica", 1, 9), 2,
+		},
+		"a replica is ahead of a stopped primary": {
+			instance("a stopped primary", 1, 5), instance("b stopped replica", 1, 9), 0,
+		},
+		"a replica of another database is ahead": {
+			instance("a running primary", 1, 5), instance("b stopped replica foreign", 1, 9), 0,
+		},
+		"a replica is on a later timeline": {
+			instance("a running primary", 1, 5), instance("b stopped replica", 2, 9), 0,
+		},
+		"the primary's tail is in a recycled segment": {
+			instance("a running primary recycled", 1, 9), instance("b stopped primary", 1, 5), 1,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			require.Len(t, Decide(scopeOf("", c.a, c.b), view.Pause{}, nil).newlyDiverged, c.want)

@@ -170,12 +170,12 @@ func (s Scope) snapshotInstance(pause view.Pause, waived []string) []Instance {
 	return []Instance{i}
 }
 
-// hindranceOf says what keeps an instance from leading whatever its WAL is, or returns "".
+// hindranceOf says what keeps an instance with data from leading whatever its WAL is, or returns "".
 func (s Scope) hindranceOf(i Instance) hindrance {
 	isStandbyCluster := s.config().isStandbyCluster()
 	needsPromotion := !isStandbyCluster && !i.IsPrimary()
 	switch {
-	case i.hasData() && i.Unread != nil:
+	case i.Unread != nil:
 		return patroniFileIsUnusable
 	case i.isDisabled:
 		return patroniIsDisabled

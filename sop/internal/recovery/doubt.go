@@ -150,7 +150,7 @@ func (p Paused) adviceFor(d Doubt) advice.Text {
 			"the missing instance back. Then " + runAgain + ". If that instance is gone for good, add " + waiverFor(other.Host))
 	case d.reason == cannotBeCompared && other.Unread == nil && other.hasData():
 		return advice.Say("correct that, and " + runAgain + ". To give that instance up instead, " + giveUp)
-	case d.reason == cannotBeCompared:
+	case d.reason == cannotBeCompared, !other.hasData():
 		return advice.Say("bring that host or its disk back, and " + runAgain +
 			". If its PostgreSQL is down for good, add " + waiverFor(other.Host))
 	case d.reason == hasOtherSlots && h == "":

@@ -107,14 +107,24 @@ func TestWhereTheWALEnds(t *testing.T) {
 		isReported        bool
 		mayReplay, noTail bool
 	}{
-		"its files are inspected":                      {words: "running replica", inspection: inspected, reported: 1},
-		"a replica cannot be inspected":                {words: "running replica", reported: onDisk, isReported: true, mayReplay: true},
-		"a streaming replica has replayed its own WAL": {words: "running replica streaming", reported: onDisk, isReported: true},
-		"a primary reports where it writes":            {words: "running primary", reported: onDisk, isReported: true, noTail: true},
-		"it is still starting":                         {words: "replica starting", reported: onDisk, noTail: true},
-		"it reports no position":                       {words: "running replica", noTail: true},
-		"it may lack the padding of a segment":         {words: "running replica streaming", reported: segmentEnd, isReported: true, noTail: true},
-		"it has all of its last segment":               {words: "running replica", reported: segmentEnd, isReported: true, mayReplay: true},
+		"its files are inspected": {words: "running replica", inspection: inspected, reported: 1},
+		"a replica cannot be inspected": {
+			words: "running replica", reported: onDisk, isReported: true, mayReplay: true,
+		},
+		"a streaming replica has replayed its own WAL": {
+			words: "running replica streaming", reported: onDisk, isReported: true,
+		},
+		"a primary reports where it writes": {
+			words: "running primary", reported: onDisk, isReported: true, noTail: true,
+		},
+		"it is still starting":   {words: "replica starting", reported: onDisk, noTail: true},
+		"it reports no position": {words: "running replica", noTail: true},
+		"it may lack the padding of a segment": {
+			words: "running replica streaming", reported: segmentEnd, isReported: true, noTail: true,
+		},
+		"it has all of its last segment": {
+			words: "running replica", reported: segmentEnd, isReported: true, mayReplay: true,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			i := instance("a "+c.words, 1, segmentEnd)
@@ -136,10 +146,12 @@ func TestWhatAStoppedInstanceWouldStartAs(t *testing.T) {
 		dir       pgdata.Dir
 		isPrimary bool
 	}{
-		"a primary":                              {pgdata.Dir{HasData: true}, true},
-		"a primary that has got standby.signal":  {pgdata.Dir{HasData: true, StartsAsStandby: true}, false},
-		"a replica that has lost standby.signal": {pgdata.Dir{HasData: true, Control: pgdata.Control{InRecovery: true}}, false},
-		"an empty directory":                     {pgdata.Dir{}, false},
+		"a primary":                             {pgdata.Dir{HasData: true}, true},
+		"a primary that has got standby.signal": {pgdata.Dir{HasData: true, StartsAsStandby: true}, false},
+		"a replica that has lost standby.signal": {
+			pgdata.Dir{HasData: true, Control: pgdata.Control{InRecovery: true}}, false,
+		},
+		"an empty directory": {pgdata.Dir{}, false},
 	} {
 		require.Equal(t, c.isPrimary, Instance{Data: c.dir}.IsPrimary(), name)
 	}
@@ -170,10 +182,12 @@ func TestWhoStreamsFromThePrimary(t *testing.T) {
 		other  Instance
 		want   bool
 	}{
-		"a sender has its name":                     {Sender{Name: "b", State: "streaming"}, streaming, true},
-		"a sender has another name":                 {Sender{Name: "c", Address: "b", State: "streaming"}, streaming, false},
-		"it still catches up":                       {Sender{Name: "b", State: "catchup"}, streaming, false},
-		"a clone streams under its name":            {Sender{Name: "b", State: "streaming"}, instance("b stopped replica", 1, 9), false},
+		"a sender has its name":     {Sender{Name: "b", State: "streaming"}, streaming, true},
+		"a sender has another name": {Sender{Name: "c", Address: "b", State: "streaming"}, streaming, false},
+		"it still catches up":       {Sender{Name: "b", State: "catchup"}, streaming, false},
+		"a clone streams under its name": {
+			Sender{Name: "b", State: "streaming"}, instance("b stopped replica", 1, 9), false,
+		},
 		"a sender has the address of a silent host": {Sender{Name: "c", Address: "b", State: "streaming"}, silent, true},
 		"a sender has another address":              {Sender{Address: "c", State: "streaming"}, silent, false},
 	} {
@@ -217,8 +231,10 @@ func TestWhichInstanceWasTheLastPrimary(t *testing.T) {
 		instances       []Instance
 		wasLast, isSure bool
 	}{
-		"it holds the leader key":            {[]Instance{primary}, true, true},
-		"it runs in failsafe mode":           {[]Instance{changed(changed(primary, seesNoLeader), inFailsafeMode)}, true, true},
+		"it holds the leader key": {[]Instance{primary}, true, true},
+		"it runs in failsafe mode": {
+			[]Instance{changed(changed(primary, seesNoLeader), inFailsafeMode)}, true, true,
+		},
 		"it sees no leader key":              {[]Instance{changed(primary, seesNoLeader)}, true, false},
 		"it is paused":                       {[]Instance{changed(primary, seesPause)}, true, false},
 		"its PostgreSQL has crashed":         {[]Instance{instance("a primary answering", 1, 9)}, true, false},
@@ -226,9 +242,15 @@ func TestWhichInstanceWasTheLastPrimary(t *testing.T) {
 		"two primaries run":                  {[]Instance{primary, instance("b running primary", 1, 9)}, false, false},
 		"it has restarted as a replica":      {[]Instance{demoted}, true, false},
 		"it was a replica before the outage": {[]Instance{changed(replica, startedAt(-30))}, false, false},
-		"it has restarted, and streams":      {[]Instance{changed(instance("a running replica streaming", 1, 9), startedAt(30))}, false, false},
-		"it is still starting":               {[]Instance{changed(instance("a replica starting", 1, 9), startedAt(30))}, false, false},
-		"Patroni has never reached etcd":     {[]Instance{changed(demoted, func(i *Instance) { i.Status.LastSeen = time.Time{} })}, false, false},
+		"it has restarted, and streams": {
+			[]Instance{changed(instance("a running replica streaming", 1, 9), startedAt(30))}, false, false,
+		},
+		"it is still starting": {
+			[]Instance{changed(instance("a replica starting", 1, 9), startedAt(30))}, false, false,
+		},
+		"Patroni has never reached etcd": {
+			[]Instance{changed(demoted, func(i *Instance) { i.Status.LastSeen = time.Time{} })}, false, false,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			last, isSure := scopeOf("", c.instances...).lastPrimary()

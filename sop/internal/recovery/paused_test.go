@@ -44,17 +44,21 @@ func TestWhetherAScopeIsUnused(t *testing.T) {
 		waived     []string
 		want       bool
 	}{
-		"Patroni is only stopped":                    {instance: instance("a stopped primary", 1, 9)},
-		"Patroni is disabled":                        {instance: retired, want: true},
-		"Patroni is disabled, and PostgreSQL runs":   {instance: instance("a primary by hand disabled", 1, 9)},
-		"its host is silent":                         {instance: Instance{Host: "a", Unread: errSilent}},
-		"its host has left the inventory":            {instance: notFound, want: true},
-		"its host shows no instance":                 {instance: Instance{Host: "a", isAbsent: true}, hadMembers: true, want: true},
+		"Patroni is only stopped":                  {instance: instance("a stopped primary", 1, 9)},
+		"Patroni is disabled":                      {instance: retired, want: true},
+		"Patroni is disabled, and PostgreSQL runs": {instance: instance("a primary by hand disabled", 1, 9)},
+		"its host is silent":                       {instance: Instance{Host: "a", Unread: errSilent}},
+		"its host has left the inventory":          {instance: notFound, want: true},
+		"its host shows no instance": {
+			instance: Instance{Host: "a", isAbsent: true}, hadMembers: true, want: true,
+		},
 		"Patroni is stopped, and lists another etcd": {instance: elsewhere, want: true},
-		"Patroni runs, and may list an alias":        {instance: changed(elsewhere, func(i *Instance) { i.PatroniRuns = true })},
-		"it had data when it was paused":             {instance: notFound, hadMembers: true},
-		"it ran when the snapshot was taken":         {instance: notFound, keys: map[string]string{"members/a": memberKey}},
-		"it had data, and is given up":               {instance: notFound, hadMembers: true, waived: givingUp("a"), want: true},
+		"Patroni runs, and may list an alias": {
+			instance: changed(elsewhere, func(i *Instance) { i.PatroniRuns = true }),
+		},
+		"it had data when it was paused":     {instance: notFound, hadMembers: true},
+		"it ran when the snapshot was taken": {instance: notFound, keys: map[string]string{"members/a": memberKey}},
+		"it had data, and is given up":       {instance: notFound, hadMembers: true, waived: givingUp("a"), want: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			scope := Scope{Instances: []Instance{c.instance}, keys: c.keys}
@@ -68,7 +72,8 @@ func TestOnlyThePrimaryIsChosen(t *testing.T) {
 	p := pausedWith(scopeOf("", a, b), view.Pause{})
 	require.True(t, p.IsChosen(a))
 	require.False(t, p.IsChosen(b))
-	require.False(t, p.IsChosen(changed(a, func(i *Instance) { i.Config.Path = "/etc/second.yml" })), "a second instance on its host")
+	second := changed(a, func(i *Instance) { i.Config.Path = "/etc/second.yml" })
+	require.False(t, p.IsChosen(second), "a second instance on its host")
 	require.False(t, pausedWith(scopeOf("", a, instance("b silent", 0, 0)), view.Pause{}).IsChosen(a), "there is a doubt")
 }
 
@@ -84,7 +89,8 @@ func TestWhetherThePrimaryIsConnected(t *testing.T) {
 		"PostgreSQL is stopped":          {changed(instance("a primary answering", 1, 9), seesPause), ""},
 		"PostgreSQL was started by hand": {changed(instance("a primary answering by hand", 1, 9), seesPause), "is stopped"},
 		"PostgreSQL is about to start": {
-			changed(instance("a primary", 1, 9), func(i *Instance) { i.Status.State, i.Status.Paused = "starting", true }), "is starting",
+			changed(instance("a primary", 1, 9), func(i *Instance) { i.Status.State, i.Status.Paused = "starting", true }),
+			"is starting",
 		},
 	} {
 		t.Run(name, func(t *testing.T) { requireError(t, choosing(nil, c.primary).CheckConnected(), c.want) })
@@ -104,8 +110,12 @@ func TestWhetherTheChoiceIsSteady(t *testing.T) {
 		"a primary runs":                          {choosing(nil, instance("a running primary", 1, 9), replaying), ""},
 		"a replica runs":                          {choosing(nil, instance("a running replica", 1, 9)), ""},
 		"it streams from an unknown server":       {choosing(nil, streaming), "may be a running primary"},
-		"it streams from another replica":         {choosing(nil, streaming, instance("a running replica feeds", 1, 9)), ""},
-		"another replica may still replay":        {choosing(nil, instance("a running replica", 1, 9), replaying), "stopped moving"},
+		"it streams from another replica": {
+			choosing(nil, streaming, instance("a running replica feeds", 1, 9)), "",
+		},
+		"another replica may still replay": {
+			choosing(nil, instance("a running replica", 1, 9), replaying), "stopped moving",
+		},
 	} {
 		t.Run(name, func(t *testing.T) { requireError(t, c.paused.CheckSteady(view.View{}), c.want) })
 	}
@@ -142,13 +152,19 @@ func TestElectionEdits(t *testing.T) {
 		keys    map[string]string
 		want    datadir.KeyEdit
 	}{
-		"a primary only needs time":          {primary: primary},
-		"the placeholder has the leader key": {primary, map[string]string{"leader": placeholder}, datadir.KeyEdit{Key: "leader", Delete: true}},
-		"the keys are of another database":   {primary, map[string]string{"initialize": "2"}, datadir.KeyEdit{Key: "initialize", Value: "1"}},
+		"a primary only needs time": {primary: primary},
+		"the placeholder has the leader key": {
+			primary, map[string]string{"leader": placeholder}, datadir.KeyEdit{Key: "leader", Delete: true},
+		},
+		"the keys are of another database": {
+			primary, map[string]string{"initialize": "2"}, datadir.KeyEdit{Key: "initialize", Value: "1"},
+		},
 		"its system identifier is not known": {primary: unidentified},
 		"a replica is promoted":              {replica, nil, datadir.KeyEdit{Key: "failover", Value: request}},
 		"its promotion is under way":         {primary: replica, keys: map[string]string{"failover": request}},
-		"another one's promotion is pending": {primary, map[string]string{"failover": `{"member":"b"}`}, datadir.KeyEdit{Key: "failover", Delete: true}},
+		"another one's promotion is pending": {
+			primary, map[string]string{"failover": `{"member":"b"}`}, datadir.KeyEdit{Key: "failover", Delete: true},
+		},
 		"a standby cluster promotes nothing": {primary: replica, keys: map[string]string{"config": standbyConfig}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -174,15 +190,24 @@ func TestWhetherThePrimaryLeads(t *testing.T) {
 		leader, config, sync string
 		want                 string
 	}{
-		"it holds the leader key":          {primary: primary, leader: "a"},
-		"it is stopped":                    {primary: instance("a stopped primary", 1, 9), leader: "a", want: "does not run as the primary"},
-		"it is not promoted yet":           {primary: changed(instance("a running replica", 1, 9), seesPause), leader: "a", want: "does not run as the primary"},
-		"the placeholder has the key":      {primary: primary, leader: placeholder, want: "does not hold"},
-		"the key is only that of the seed": {primary: instance("a running primary", 1, 9), leader: "a", want: "does not hold"},
-		"it has not read the key":          {primary: changed(primary, seesNoLeader), leader: "a", want: "does not hold"},
-		"it is still in failsafe mode":     {primary: changed(primary, inFailsafeMode), leader: "a", want: "does not hold"},
-		"the key sync is missing":          {primary: primary, leader: "a", config: synchronous, want: "key sync"},
-		"it is missing in quorum mode":     {primary: primary, leader: "a", config: `{"synchronous_mode":"quorum"}`, want: "key sync"},
+		"it holds the leader key": {primary: primary, leader: "a"},
+		"it is stopped": {
+			primary: instance("a stopped primary", 1, 9), leader: "a", want: "does not run as the primary",
+		},
+		"it is not promoted yet": {
+			primary: changed(instance("a running replica", 1, 9), seesPause), leader: "a",
+			want: "does not run as the primary",
+		},
+		"the placeholder has the key": {primary: primary, leader: placeholder, want: "does not hold"},
+		"the key is only that of the seed": {
+			primary: instance("a running primary", 1, 9), leader: "a", want: "does not hold",
+		},
+		"it has not read the key":      {primary: changed(primary, seesNoLeader), leader: "a", want: "does not hold"},
+		"it is still in failsafe mode": {primary: changed(primary, inFailsafeMode), leader: "a", want: "does not hold"},
+		"the key sync is missing":      {primary: primary, leader: "a", config: synchronous, want: "key sync"},
+		"it is missing in quorum mode": {
+			primary: primary, leader: "a", config: `{"synchronous_mode":"quorum"}`, want: "key sync",
+		},
 		"it has written the key sync":      {primary: primary, leader: "a", config: synchronous, sync: `{"leader":"a"}`},
 		"a standby cluster has no primary": {primary: instance("a running replica", 1, 9), config: standbyConfig},
 	} {
@@ -196,7 +221,8 @@ func TestWhetherThePrimaryLeads(t *testing.T) {
 func TestWhichSlotsAreKept(t *testing.T) {
 	primary := instance("a running primary", 1, 9)
 	primary.Data.Slots = []string{"pg_basebackup_7", "ignored"}
-	p := choosing(map[string]string{"config": `{"ignore_slots":[{"name":"ignored"}]}`}, primary, instance("b stopped replica slot", 1, 5))
+	keys := map[string]string{"config": `{"ignore_slots":[{"name":"ignored"}]}`}
+	p := choosing(keys, primary, instance("b stopped replica slot", 1, 5))
 	p.ConfigDoubt, p.waived = "old", givingUp("b")
 	config, kept := p.ResumedConfig()
 	require.Empty(t, kept, "those of a base backup, of the user's ignore_slots, and of an instance that is given up")

@@ -44,21 +44,31 @@ func TestWhetherARecoveryPausesAScope(t *testing.T) {
 		keys map[string]string
 		want bool
 	}{
-		"PostgreSQL runs":                         {site: onA(), want: true},
-		"Patroni has never run":                   {site: onA(viewtest.Stopped)},
-		"it has saved a configuration":            {site: onA(viewtest.Stopped).With(withSavedConfig), want: true},
-		"its data cannot be read":                 {site: onA(viewtest.Stopped).With(withBrokenDisk), want: true},
-		"it has never run, and a host is silent":  {site: onA(viewtest.Stopped).Postgres("shop", hostB).Lose(hostB)},
-		"it uses Consul":                          {site: onA(func(p *viewtest.Patroni) { p.Store = "consul" }, viewtest.Stopped).With(withSavedConfig)},
-		"its file has lost its store":             {site: onA(func(p *viewtest.Patroni) { p.Store = "" }), want: true},
-		"it works with another etcd":              {site: onA(usingOtherEtcd)},
-		"that may be an alias, and it is stopped": {site: onA(usingOtherEtcd, viewtest.Stopped).With(withSavedConfig), want: true},
-		"it sees no leader key there":             {site: onA(usingOtherEtcd, reporting(`,"cluster_unlocked":true`)), want: true},
-		"it is in failsafe mode there":            {site: onA(usingOtherEtcd, reporting(`,"failsafe_mode_is_active":true`)), want: true},
-		"the snapshot has its system identifier":  {site: onA(viewtest.Stopped), keys: map[string]string{"initialize": systemID}, want: true},
-		"another program has a key initialize":    {site: viewtest.New(), keys: map[string]string{"initialize": "done at noon"}},
-		"that key has a small number":             {site: viewtest.New(), keys: map[string]string{"initialize": "1"}},
-		"a key outside members has an api_url":    {site: viewtest.New(), keys: map[string]string{"config": memberKey}},
+		"PostgreSQL runs":                        {site: onA(), want: true},
+		"Patroni has never run":                  {site: onA(viewtest.Stopped)},
+		"it has saved a configuration":           {site: onA(viewtest.Stopped).With(withSavedConfig), want: true},
+		"its data cannot be read":                {site: onA(viewtest.Stopped).With(withBrokenDisk), want: true},
+		"it has never run, and a host is silent": {site: onA(viewtest.Stopped).Postgres("shop", hostB).Lose(hostB)},
+		"it uses Consul": {
+			site: onA(func(p *viewtest.Patroni) { p.Store = "consul" }, viewtest.Stopped).With(withSavedConfig),
+		},
+		"its file has lost its store": {site: onA(func(p *viewtest.Patroni) { p.Store = "" }), want: true},
+		"it works with another etcd":  {site: onA(usingOtherEtcd)},
+		"that may be an alias, and it is stopped": {
+			site: onA(usingOtherEtcd, viewtest.Stopped).With(withSavedConfig), want: true,
+		},
+		"it sees no leader key there": {site: onA(usingOtherEtcd, reporting(`,"cluster_unlocked":true`)), want: true},
+		"it is in failsafe mode there": {
+			site: onA(usingOtherEtcd, reporting(`,"failsafe_mode_is_active":true`)), want: true,
+		},
+		"the snapshot has its system identifier": {
+			site: onA(viewtest.Stopped), keys: map[string]string{"initialize": systemID}, want: true,
+		},
+		"another program has a key initialize": {
+			site: viewtest.New(), keys: map[string]string{"initialize": "done at noon"},
+		},
+		"that key has a small number":          {site: viewtest.New(), keys: map[string]string{"initialize": "1"}},
+		"a key outside members has an api_url": {site: viewtest.New(), keys: map[string]string{"config": memberKey}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			require.Equal(t, c.want, len(Scopes(c.site.View(), snapshotWith(c.keys))) > 0)
@@ -87,26 +97,40 @@ func TestWhetherAHostCountsForAScope(t *testing.T) {
 		"it is silent, and Patroni runs beside the other members": {site: shop().Lose(hostB), want: true},
 		"it is silent, and Pigsty lists every database host":      {site: pigsty().Lose(hostB)},
 		"it is a silent infra host":                               {site: shop().Lose(hostB).Edit(outsideEtcd)},
-		"it is silent, and had a member":                          {site: shop().Lose(hostB).Edit(formerMember), want: true},
-		"it is silent, and no member has Patroni":                 {site: viewtest.New().Lose(hostB), keys: map[string]string{"initialize": systemID}},
-		"it is silent, and pg_cluster has it":                     {site: shop().PigstyPostgres("shop", hostB).Lose(hostB), want: true},
-		"it is silent, and in another pg_cluster":                 {site: pigsty().PigstyPostgres("other", hostB).Lose(hostB)},
-		"it is silent, and the scope is not named as pg_cluster":  {site: shop().PigstyPostgres("pg-1", hostA, hostB).Lose(hostB), want: true},
-		"it is silent, and only pg_cluster names the scope":       {site: shop().PigstyPostgres("pg-1", hostA).PigstyPostgres("shop", hostB).Lose(hostB), want: true},
-		"it is silent, and a key names it":                        {site: shop().Lose(hostB), keys: keyOfB, want: true},
-		"it is listed, and shows no instance":                     {site: pigsty().PigstyPostgres("shop", hostB), want: true},
-		"it is listed, and has another scope":                     {site: onB(inScope("other")).Postgres("shop", hostB)},
-		"its file has no data directory":                          {site: onB(withoutDataDir, viewtest.Stopped)},
-		"it answers without a known data directory":               {site: onB(withoutDataDir), want: true},
-		"its file is damaged":                                     {site: onB(withoutDataDir, withoutScope, viewtest.Stopped), want: true},
-		"its file has no scope, and it has no data":               {site: onB(withoutScope, viewtest.Stopped)},
-		"its file has no scope, and it has data":                  {site: onB(withoutScope, viewtest.Stopped).With(withDatabase, hostB), want: true},
-		"its file has no scope, and it runs":                      {site: onB(withoutScope, viewtest.NotListening), want: true},
-		"its file has no scope, and it reports this one":          {site: onB(withoutScope), want: true},
-		"its file has no scope, and it reports another":           {site: onB(inScope("other"), withoutScope)},
-		"it has a namesake in another etcd":                       {site: onB(usingOtherEtcd)},
-		"that one is paused":                                      {site: onB(usingOtherEtcd, reporting(`,"pause":true`)), want: true},
-		"that one is stopped":                                     {site: onB(usingOtherEtcd, viewtest.Stopped), want: true},
+		"it is silent, and had a member": {
+			site: shop().Lose(hostB).Edit(formerMember), want: true,
+		},
+		"it is silent, and no member has Patroni": {
+			site: viewtest.New().Lose(hostB), keys: map[string]string{"initialize": systemID},
+		},
+		"it is silent, and pg_cluster has it":     {site: shop().PigstyPostgres("shop", hostB).Lose(hostB), want: true},
+		"it is silent, and in another pg_cluster": {site: pigsty().PigstyPostgres("other", hostB).Lose(hostB)},
+		"it is silent, and the scope is not named as pg_cluster": {
+			site: shop().PigstyPostgres("pg-1", hostA, hostB).Lose(hostB), want: true,
+		},
+		"it is silent, and only pg_cluster names the scope": {
+			site: shop().PigstyPostgres("pg-1", hostA).PigstyPostgres("shop", hostB).Lose(hostB), want: true,
+		},
+		"it is silent, and a key names it":          {site: shop().Lose(hostB), keys: keyOfB, want: true},
+		"it is listed, and shows no instance":       {site: pigsty().PigstyPostgres("shop", hostB), want: true},
+		"it is listed, and has another scope":       {site: onB(inScope("other")).Postgres("shop", hostB)},
+		"its file has no data directory":            {site: onB(withoutDataDir, viewtest.Stopped)},
+		"it answers without a known data directory": {site: onB(withoutDataDir), want: true},
+		"its file is damaged": {
+			site: onB(withoutDataDir, withoutScope, viewtest.Stopped), want: true,
+		},
+		"its file has no scope, and it has no data": {site: onB(withoutScope, viewtest.Stopped)},
+		"its file has no scope, and it has data": {
+			site: onB(withoutScope, viewtest.Stopped).With(withDatabase, hostB), want: true,
+		},
+		"its file has no scope, and it runs":             {site: onB(withoutScope, viewtest.NotListening), want: true},
+		"its file has no scope, and it reports this one": {site: onB(withoutScope), want: true},
+		"its file has no scope, and it reports another":  {site: onB(inScope("other"), withoutScope)},
+		"it has a namesake in another etcd":              {site: onB(usingOtherEtcd)},
+		"that one is paused": {
+			site: onB(usingOtherEtcd, reporting(`,"pause":true`)), want: true,
+		},
+		"that one is stopped": {site: onB(usingOtherEtcd, viewtest.Stopped), want: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := readSite(c.site.View()).scope(viewtest.ScopePrefix, c.keys, namedIn(c.keys), nil)

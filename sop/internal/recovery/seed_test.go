@@ -39,22 +39,45 @@ func TestWhoGetsTheLeaderKey(t *testing.T) {
 		wasPaused bool
 		want      string
 	}{
-		"a replica has other WAL on the primary's timeline": {instances: []Instance{primary, instance("b running replica", 1, 29)}, want: "a"},
-		"a replica of another database runs":                {instances: []Instance{primary, instance("b running replica foreign", 2, 9)}, want: "a"},
-		"a replica lags on the timeline before":             {instances: []Instance{instance("a running primary", 2, 9), instance("b running replica", 1, 5)}, want: "a"},
-		"a stopped replica is not rewound":                  {instances: []Instance{primary, instance("b stopped replica", 2, 9)}, want: "a"},
-		"two primaries run":                                 {instances: []Instance{primary, second}, pause: view.Pause{Primary: "b"}, want: placeholder},
-		"one of the two is confirmed":                       {instances: []Instance{primary, second}, pause: view.Pause{Primary: "b", Confirmed: true}, want: "b"},
-		"a primary is still starting":                       {instances: []Instance{changed(primary, func(i *Instance) { i.Status.State = "starting" })}, want: placeholder},
-		"the user has paused the scope":                     {instances: []Instance{replica}, wasPaused: true, want: free},
-		"a primary in a standby cluster":                    {instances: []Instance{primary}, config: standbyConfig, want: free},
-		"a standby leader":                                  {instances: []Instance{standbyLeader}, config: standbyConfig, want: "a"},
-		"its source is in doubt":                            {instances: []Instance{standbyLeader}, config: standbyConfig, pause: view.Pause{ConfigDoubt: "old"}, want: free},
-		"its cluster was promoted":                          {instances: []Instance{standbyLeader}, want: free},
-		"a silent leader keeps a replica in failsafe mode":  {instances: []Instance{changed(replica, inFailsafeMode), silent}, want: free},
-		"a replica streams, and no host is silent":          {instances: []Instance{instance("a running replica streaming", 1, 9)}, want: placeholder},
+		"a replica has other WAL on the primary's timeline": {
+			instances: []Instance{primary, instance("b running replica", 1, 29)}, want: "a",
+		},
+		"a replica of another database runs": {
+			instances: []Instance{primary, instance("b running replica foreign", 2, 9)}, want: "a",
+		},
+		"a replica lags on the timeline before": {
+			instances: []Instance{instance("a running primary", 2, 9), instance("b running replica", 1, 5)}, want: "a",
+		},
+		"a stopped replica is not rewound": {
+			instances: []Instance{primary, instance("b stopped replica", 2, 9)}, want: "a",
+		},
+		"two primaries run": {
+			instances: []Instance{primary, second}, pause: view.Pause{Primary: "b"}, want: placeholder,
+		},
+		"one of the two is confirmed": {
+			instances: []Instance{primary, second}, pause: view.Pause{Primary: "b", Confirmed: true}, want: "b",
+		},
+		"a primary is still starting": {
+			instances: []Instance{changed(primary, func(i *Instance) { i.Status.State = "starting" })},
+			want:      placeholder,
+		},
+		"the user has paused the scope":  {instances: []Instance{replica}, wasPaused: true, want: free},
+		"a primary in a standby cluster": {instances: []Instance{primary}, config: standbyConfig, want: free},
+		"a standby leader":               {instances: []Instance{standbyLeader}, config: standbyConfig, want: "a"},
+		"its source is in doubt": {
+			instances: []Instance{standbyLeader}, config: standbyConfig, pause: view.Pause{ConfigDoubt: "old"},
+			want: free,
+		},
+		"its cluster was promoted": {instances: []Instance{standbyLeader}, want: free},
+		"a silent leader keeps a replica in failsafe mode": {
+			instances: []Instance{changed(replica, inFailsafeMode), silent}, want: free,
+		},
+		"a replica streams, and no host is silent": {
+			instances: []Instance{instance("a running replica streaming", 1, 9)}, want: placeholder,
+		},
 		"a primary runs without Patroni, and a host is silent": {
-			instances: []Instance{instance("a running replica streaming", 1, 9), instance("c primary by hand", 1, 9), silent}, want: placeholder,
+			instances: []Instance{instance("a running replica streaming", 1, 9), instance("c primary by hand", 1, 9), silent},
+			want:      placeholder,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -72,11 +95,13 @@ func TestWhetherAScopeHadMembers(t *testing.T) {
 		keys     map[string]string
 		want     bool
 	}{
-		"an instance has data":          {instance: stopped, want: true},
-		"its data directory is empty":   {instance: instance("a empty", 0, 0)},
-		"it lists another etcd":         {instance: changed(stopped, listsOtherEtcd)},
-		"its Patroni is disabled":       {instance: instance("a stopped primary disabled", 1, 9)},
-		"the snapshot has a member key": {instance: instance("a empty", 0, 0), keys: map[string]string{"members/a": memberKey}, want: true},
+		"an instance has data":        {instance: stopped, want: true},
+		"its data directory is empty": {instance: instance("a empty", 0, 0)},
+		"it lists another etcd":       {instance: changed(stopped, listsOtherEtcd)},
+		"its Patroni is disabled":     {instance: instance("a stopped primary disabled", 1, 9)},
+		"the snapshot has a member key": {
+			instance: instance("a empty", 0, 0), keys: map[string]string{"members/a": memberKey}, want: true,
+		},
 	} {
 		_, pause := Scope{Instances: []Instance{c.instance}, keys: c.keys}.newPause(site{}, view.Saved{})
 		require.Equal(t, c.want, pause.HadMembers, name)
@@ -137,13 +162,24 @@ func TestWhetherACopyOfTheConfigurationIsOutdated(t *testing.T) {
 		snapshot string
 		want     bool
 	}{
-		"a running primary has saved the present one": {other: changed(instance("a running primary", 1, 9), withConfig(present, 100)), want: true},
-		"a stopped primary has not gone on":           {other: changed(instance("a stopped primary", 1, 9), withConfig(present, 100))},
-		"the primary has saved its copy earlier":      {other: changed(instance("a running primary", 1, 9), withConfig(present, 40))},
-		"the primary has a third configuration":       {other: changed(instance("a running primary", 1, 9), withConfig(`{"x":1}`, 100))},
-		"a later snapshot has the old one":            {other: changed(instance("a stopped primary", 1, 9), withConfig(present, 100)), snapshot: old},
+		"a running primary has saved the present one": {
+			other: changed(instance("a running primary", 1, 9), withConfig(present, 100)), want: true,
+		},
+		"a stopped primary has not gone on": {
+			other: changed(instance("a stopped primary", 1, 9), withConfig(present, 100)),
+		},
+		"the primary has saved its copy earlier": {
+			other: changed(instance("a running primary", 1, 9), withConfig(present, 40)),
+		},
+		"the primary has a third configuration": {
+			other: changed(instance("a running primary", 1, 9), withConfig(`{"x":1}`, 100)),
+		},
+		"a later snapshot has the old one": {
+			other: changed(instance("a stopped primary", 1, 9), withConfig(present, 100)), snapshot: old,
+		},
 	} {
-		isOutdated := scopeOf(c.snapshot, c.other, replica).hasOutdatedConfig(replica, parseConfig([]byte(present)), time.Unix(150, 0))
+		scope := scopeOf(c.snapshot, c.other, replica)
+		isOutdated := scope.hasOutdatedConfig(replica, parseConfig([]byte(present)), time.Unix(150, 0))
 		require.Equal(t, c.want, isOutdated, name)
 	}
 }
@@ -166,11 +202,15 @@ func TestWhichConfigurationAScopeGets(t *testing.T) {
 		snapshot, want string
 		isDoubt        bool
 	}{
-		"a newer snapshot differs only in a timeout": {changed(replica, withConfig(`{"ttl":40}`, 100)), `{"ttl":30}`, `{"ttl":40}`, false},
-		"a newer snapshot has no configuration":      {changed(replica, withConfig(`{"x":1}`, 100)), "", `{"x":1}`, false},
-		"only the snapshot has one":                  {replica, standbyConfig, standbyConfig, true},
-		"it would rewind a running primary":          {primary, standbyConfig, `{}`, true},
-		"the primary itself has saved that":          {changed(primary, withConfig(standbyConfig, 100)), "", standbyConfig, false},
+		"a newer snapshot differs only in a timeout": {
+			changed(replica, withConfig(`{"ttl":40}`, 100)), `{"ttl":30}`, `{"ttl":40}`, false,
+		},
+		"a newer snapshot has no configuration": {changed(replica, withConfig(`{"x":1}`, 100)), "", `{"x":1}`, false},
+		"only the snapshot has one":             {replica, standbyConfig, standbyConfig, true},
+		"it would rewind a running primary":     {primary, standbyConfig, `{}`, true},
+		"the primary itself has saved that": {
+			changed(primary, withConfig(standbyConfig, 100)), "", standbyConfig, false,
+		},
 	} {
 		config, doubts := scopeOf(c.snapshot, c.instance).presentConfig(view.View{}, time.Unix(150, 0))
 		require.JSONEq(t, c.want, config.String(), name)
@@ -221,26 +261,37 @@ func TestWhichPatroniCannotBePaused(t *testing.T) {
 		isNew    bool // there was no etcd before
 		want     string
 	}{
-		"it has saved its configuration":         {site: stopped().With(withDatabase).With(withSavedConfig)},
-		"it has data, and no configuration":      {site: stopped().With(withDatabase), want: "has no patroni.dynamic.json"},
-		"the snapshot has its configuration":     {site: stopped().With(withDatabase), snapshot: withKeys},
-		"its data directory was not asked for":   {site: stopped()},
-		"its disk fails":                         {site: stopped().With(withBrokenDisk), want: unknownConfig},
-		"its disk fails before the first etcd":   {site: stopped().With(withBrokenDisk), isNew: true, want: unknownConfig},
-		"only root can read its data":            {site: stopped().With(withHiddenDataDir), want: needsRoot},
-		"it has no data yet":                     {site: stopped().With(withEmptyDataDir)},
-		"it is yet to take a database over":      {site: stopped().With(withDatabase), isNew: true},
-		"it runs without a known data directory": {site: viewtest.New().Patroni("a", hostA, func(p *viewtest.Patroni) { p.DataDir = "" }), want: unknownConfig},
-		"it has used the v2 API":                 {site: stopped(v2).With(withDatabase).With(withSavedConfig), want: "v2 API"},
-		"it has never run with the v2 API":       {site: stopped(v2).With(withEmptyDataDir)},
-		"it uses the v2 API of another etcd":     {site: stopped(v2, usingOtherEtcd).With(withDatabase).With(withSavedConfig)},
+		"it has saved its configuration":       {site: stopped().With(withDatabase).With(withSavedConfig)},
+		"it has data, and no configuration":    {site: stopped().With(withDatabase), want: "has no patroni.dynamic.json"},
+		"the snapshot has its configuration":   {site: stopped().With(withDatabase), snapshot: withKeys},
+		"its data directory was not asked for": {site: stopped()},
+		"its disk fails":                       {site: stopped().With(withBrokenDisk), want: unknownConfig},
+		"its disk fails before the first etcd": {site: stopped().With(withBrokenDisk), isNew: true, want: unknownConfig},
+		"only root can read its data":          {site: stopped().With(withHiddenDataDir), want: needsRoot},
+		"it has no data yet":                   {site: stopped().With(withEmptyDataDir)},
+		"it is yet to take a database over":    {site: stopped().With(withDatabase), isNew: true},
+		"it runs without a known data directory": {
+			site: viewtest.New().Patroni("a", hostA, func(p *viewtest.Patroni) { p.DataDir = "" }), want: unknownConfig,
+		},
+		"it has used the v2 API":           {site: stopped(v2).With(withDatabase).With(withSavedConfig), want: "v2 API"},
+		"it has never run with the v2 API": {site: stopped(v2).With(withEmptyDataDir)},
+		"it uses the v2 API of another etcd": {
+			site: stopped(v2, usingOtherEtcd).With(withDatabase).With(withSavedConfig),
+		},
 
-		"a database host is silent":                    {site: viewtest.New().Postgres("shop", hostA).Lose(hostA), want: unknownKeys},
-		"it is silent before the first etcd":           {site: viewtest.New().Postgres("shop", hostA).Lose(hostA), isNew: true},
-		"it is silent, and its scope is known":         {site: stopped().With(withDatabase).With(withSavedConfig).Postgres("shop", hostB).Lose(hostB)},
-		"no source names a scope for it":               {site: viewtest.New().Postgres("shop", hostA).Lose(hostA), snapshot: snapshotWith(nil)},
-		"pg_cluster names one that the snapshot lacks": {site: viewtest.New().PigstyPostgres("shop", hostA).Lose(hostA), snapshot: snapshotWith(nil), want: unknownKeys},
-		"only root can read Patroni's file":            {site: stopped(hiddenFile), want: needsRoot},
+		"a database host is silent":          {site: viewtest.New().Postgres("shop", hostA).Lose(hostA), want: unknownKeys},
+		"it is silent before the first etcd": {site: viewtest.New().Postgres("shop", hostA).Lose(hostA), isNew: true},
+		"it is silent, and its scope is known": {
+			site: stopped().With(withDatabase).With(withSavedConfig).Postgres("shop", hostB).Lose(hostB),
+		},
+		"no source names a scope for it": {
+			site: viewtest.New().Postgres("shop", hostA).Lose(hostA), snapshot: snapshotWith(nil),
+		},
+		"pg_cluster names one that the snapshot lacks": {
+			site: viewtest.New().PigstyPostgres("shop", hostA).Lose(hostA), snapshot: snapshotWith(nil),
+			want: unknownKeys,
+		},
+		"only root can read Patroni's file": {site: stopped(hiddenFile), want: needsRoot},
 	} {
 		t.Run(name, func(t *testing.T) {
 			err := Unpausable(c.site.View(), c.snapshot, !c.isNew)

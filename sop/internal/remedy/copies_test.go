@@ -39,10 +39,13 @@ func TestHowEachHistoryIsKept(t *testing.T) {
 	row("a stopped host has another cluster", replaced(), []string{"A, B: removeMember C; status", "C: " + restoreOf("C")})
 	row("that cluster has no keys", replaced().Surveyed(noKeys, C), []string{"A, B: removeMember C; status"})
 	row("it runs", healthy().Foreign(C), []string{"A, B: stopMember C; removeMember C; status", "C: " + restoreOf("C")})
-	row("the first host has it", healthy().Stop(A).Foreign(A), []string{"B, C: removeMember A; status", "A: " + restoreOf("A")})
-	row("the first cluster has no quorum", healthy().Foreign(C).Leaderless(), []string{"A, B: " + restoreOf("A"), "C: " + restoreOf("C")})
+	row("the first host has it",
+		healthy().Stop(A).Foreign(A), []string{"B, C: removeMember A; status", "A: " + restoreOf("A")})
+	row("the first cluster has no quorum",
+		healthy().Foreign(C).Leaderless(), []string{"A, B: " + restoreOf("A"), "C: " + restoreOf("C")})
 	row("a member is outvoted", healthy().Corrupt(C), []string{"A, B: removeMember C; status"})
-	row("no majority agrees", healthy().Corrupt(B, C), []string{"A: " + restoreOf("A"), "B: " + restoreOf("B"), "C: " + restoreOf("C")})
+	row("no majority agrees",
+		healthy().Corrupt(B, C), []string{"A: " + restoreOf("A"), "B: " + restoreOf("B"), "C: " + restoreOf("C")})
 
 	// The member on A serves alone. B and C have the data of another cluster.
 	alone := func() *site { return healthy().Unlist(B, C).Foreign(B, C) }
@@ -53,6 +56,17 @@ func TestHowEachHistoryIsKept(t *testing.T) {
 	row("one of them runs without an answer", recorded().UnitIs("active", C), []string{removeBC, "B, C: " + restoreOf("B")})
 	row("the stop would be refused", recorded().Edit(withBadInventory), []string{removeBC, "B, C: " + restoreOf("B")})
 	row("the other cluster runs on most hosts", alone().Stop(C), []string{"A: " + restoreOf("A"), "B: " + restoreOf("B")})
+}
+
+func TestOnlyTheRecordedClusterStartsWithoutARestore(t *testing.T) {
+	row := outlineRows(t, func(v view.View) []advice.Command {
+		kept := CopyGroups(v)[1]
+		best := kept[0]
+		best.Cluster = 0 // as that of a database without its WAL
+		return dataChoice{best: best, kept: kept}.replaceCluster(v, "test")
+	})
+	recorded := healthy().Unlist(B, C).Foreign(B, C).Stop(B, C).Recorded(viewtest.OtherClusterID)
+	row("the best copy is not known to be of that cluster", recorded, restoreOf("B"))
 }
 
 func withBadInventory(v *view.View) { v.Inventory.Faults = []string{"it has an error"} }
@@ -66,7 +80,8 @@ func TestWhetherACopyCanBeRemovedFromTheCluster(t *testing.T) {
 	row("there is no quorum", healthy().Stop(B, C), false)
 	row("it is outvoted", healthy().Corrupt(C), true)
 	row("no majority contradicts it", healthy().Corrupt(B, C), false)
-	row("it is outvoted, and has a leader of its own", healthy().Corrupt(C).Survey(runningOnC(func(c *copies.Copy) { c.Leader = C })), false)
+	row("it is outvoted, and has a leader of its own",
+		healthy().Corrupt(C).Survey(runningOnC(func(c *copies.Copy) { c.Leader = C })), false)
 }
 
 func TestNoRemovalIsOfferedThatWouldBeRefused(t *testing.T) {
@@ -93,7 +108,8 @@ func TestWhetherAnOutvotedMemberCanBeRestored(t *testing.T) {
 	})
 	hasMoreWrites := func(n *node) { n.Look.Revision++ }
 	hasAppliedAll := func(s *view.CopySurvey) {
-		s.Serving = copies.Copy{Kind: copies.Running, Cluster: viewtest.ClusterID, Applied: viewtest.Revision, Revision: viewtest.Revision}
+		s.Serving = copies.Copy{Kind: copies.Running, Cluster: viewtest.ClusterID}
+		s.Serving.Applied, s.Serving.Revision = viewtest.Revision, viewtest.Revision
 	}
 	row("it is corrupt", healthy().Corrupt(C), false)
 	row("it has writes of its own", healthy().Corrupt(C).With(hasMoreWrites, C).Survey(hasAppliedAll), true)
@@ -112,14 +128,17 @@ func TestWhetherARestoreOfTheBestCopyKeepsAnother(t *testing.T) {
 	row("the other has no keys", best().Surveyed(noKeys, B), true)
 	row("the other is damaged, and behind", best().Surveyed(withLog(8, damaged), B), true)
 	row("the other is damaged, and ahead", best().Surveyed(withLog(10, damaged), B), false)
-	row("the other has a longer log of an earlier term", best().Surveyed(withLog(10, func(c *copies.Copy) { c.Commit = 8 }), B), true)
+	row("the other has a longer log of an earlier term",
+		best().Surveyed(withLog(10, func(c *copies.Copy) { c.Commit = 8 }), B), true)
 	row("they run, and list each other", healthy(), true)
 	row("only the best lists the other", healthy().Edit(forgetsPeers(1)), false)
 	row("only the other lists the best", healthy().Edit(forgetsPeers(0)), false)
 }
 
 func TestWhatAChoiceLoses(t *testing.T) {
-	row := viewtest.Rows(t, func(v view.View) bool { return strings.Contains(describeDropped(v, []string{C}), "save that first") })
+	row := viewtest.Rows(t, func(v view.View) bool {
+		return strings.Contains(describeDropped(v, []string{C}), "save that first")
+	})
 	row("the data is on disk", healthy(), false)
 	row("the data is only in memory", healthy().Wipe(C), true)
 }

@@ -29,10 +29,13 @@ func TestHowMembersAreRebuilt(t *testing.T) {
 	row("one is wiped", healthy().Stop(C).Wipe(C), "removeMember C; addMember C")
 	row("one is only stopped", healthy().Stop(C), "")
 	row("there is no quorum", healthy().Stop(B, C).Wipe(C), "")
-	row("one is corrupt, and one is wiped", five().Corrupt(A).Stop(C).Wipe(C), "removeMember C; removeMember A; addMember C; addMember A")
-	row("one is wiped, and one serves another cluster", five().Stop(B).Wipe(B).Foreign(C), "stopMember C; removeMember B; removeMember C; addMember B; addMember C")
+	row("one is corrupt, and one is wiped",
+		five().Corrupt(A).Stop(C).Wipe(C), "removeMember C; removeMember A; addMember C; addMember A")
+	row("one is wiped, and one serves another cluster",
+		five().Stop(B).Wipe(B).Foreign(C), "stopMember C; removeMember B; removeMember C; addMember B; addMember C")
 	row("one has the stopped data of another cluster", healthy().Stop(C).Foreign(C), "removeMember C; addMember C")
-	row("one is wiped, and has a wrong peer URL", healthy().Stop(C).Wipe(C).With(wrongPeerURL, C), "removeMember 3; removeMember C; addMember C")
+	row("one is wiped, and has a wrong peer URL",
+		healthy().Stop(C).Wipe(C).With(wrongPeerURL, C), "removeMember 3; removeMember C; addMember C")
 
 	row = outlineRows(t, func(v view.View) []advice.Command { return RebuildMembers(v, C) })
 	row("one that is asked for is down", healthy().Stop(C), "removeMember C; addMember C")
@@ -77,7 +80,8 @@ func TestWhichVotersARemedyRemovesForGood(t *testing.T) {
 	after(removal)("a voter", healthy(), C)
 	after(removal)("a learner", healthy().Learner(C), "")
 	after(removal)("a voter whose host is lost", healthy().Lose(C), "")
-	after(removal)("a host with a copy of another member's data", healthy().Stop(C).Unlist(C).With(func(n *node) { n.SetData(viewtest.ClusterID, 1) }, C), "")
+	after(removal)("a host with a copy of another member's data",
+		healthy().Stop(C).Unlist(C).With(func(n *node) { n.SetData(viewtest.ClusterID, 1) }, C), "")
 	after(calls("removeMember", C, "addMember", C))("a voter that is added again", healthy(), "")
 	after(calls("stopMember", C))("a voter that is only stopped", healthy(), "")
 }

@@ -31,5 +31,6 @@ func TestHowALostPasswordIsReplaced(t *testing.T) {
 	row("no member rejects the password", new(site).Edit(func(v *view.View) { v.Admin.CA = "ab:cd" }), "")
 	row("the admin host has no CA", accepting().Edit(func(v *view.View) { v.Admin.CA = "" }), "")
 	row("it lacks the CA's key", accepting().Edit(func(v *view.View) { v.Admin.External = true }), "")
-	row("the members do not use TLS", accepting().Edit(func(v *view.View) { view.InstallationOn(*v, view.AnyHost).TLS = false }), "")
+	row("the members do not use TLS",
+		accepting().Edit(func(v *view.View) { view.InstallationOn(*v, view.AnyHost).TLS = false }), "")
 }

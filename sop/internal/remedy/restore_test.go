@@ -16,7 +16,8 @@ func TestTheOrderInWhichMembersAreStopped(t *testing.T) {
 	row := outlineRows(t, stopAll)
 	row("none runs", stopped(), "")
 	row("one has no data", healthy().Stop(B, C).Wipe(C).UnitIs("activating", C), "stopMember C,A")
-	row("one has its data only in memory", healthy().Foreign(C).Wipe(A), "stopMember C; snapshot from A; stopMember A; stopMember B")
+	row("one has its data only in memory",
+		healthy().Foreign(C).Wipe(A), "stopMember C; snapshot from A; stopMember A; stopMember B")
 
 	waives := waiverRows(t, safeguard.OwnData, stopAll)
 	waives("one has the data of another cluster", healthy().Foreign(C), "C")
@@ -101,12 +102,14 @@ func TestHowACopyIsRestored(t *testing.T) {
 	row := waiverRows(t, safeguard.LivingQuorum, from(copies.Snapshot))
 	row("no member runs", stopped(), "")
 	row("a quorum answers, and has no leader", healthy().Leaderless(), "all")
-	row("a second cluster has a leader", healthy().Stop(A, B).Foreign(C).With(func(n *node) { n.Look.Leader = n.Look.MemberID }, C), "all")
+	row("a second cluster has a leader",
+		healthy().Stop(A, B).Foreign(C).With(func(n *node) { n.Look.Leader = n.Look.MemberID }, C), "all")
 }
 
 func TestWhichCommandResumesARecovery(t *testing.T) {
 	row := outlineRows(t, func(v view.View) []advice.Command { return []advice.Command{Resume(v)} })
 	row("there was no restore", healthy(), "createCluster")
-	row("the cluster of an interrupted restore serves", healthy().Restoring().Found(viewtest.RestoreToken), "restore etcd.db")
+	row("the cluster of an interrupted restore serves",
+		healthy().Restoring().Found(viewtest.RestoreToken), "restore etcd.db")
 	row("it does not serve yet", stopped().Disable().Restoring(), "createCluster")
 }

@@ -22,7 +22,8 @@ func withoutWAL(c *copies.Copy) { c.Kind = copies.Database }
 func TestWhichDataSurvivesTheLossOfAMajority(t *testing.T) {
 	row := outlineRows(t, rebuild)
 	const fromSurvivors, fromBackup = "snapshot survivors; restore survivors", "restore etcd.db"
-	const fromDatabase, fromAside = "snapshot from A:/data/etcd/member/snap/db; restore copy-A", "snapshot from A:/aside/db; restore copy-A"
+	const fromDatabase = "snapshot from A:/data/etcd/member/snap/db; restore copy-A"
+	const fromAside = "snapshot from A:/aside/db; restore copy-A"
 	const older, newer = viewtest.Revision - 1, viewtest.Revision + 1
 	row("two hosts are lost", healthy().Lose(B, C), "stopMember A; snapshot survivors; forgetHost B,C; restore survivors")
 	row("one stopped member has its data", onlyA(), fromSurvivors)
@@ -34,7 +35,8 @@ func TestWhichDataSurvivesTheLossOfAMajority(t *testing.T) {
 	row("its data is only in memory", healthy().Stop(B, C).Wipe(), "snapshot from A; restore copy-A")
 	row("only data that was set aside is left", wiped().Survey(setAsideOn(A, viewtest.ClusterID, newer)), fromAside)
 	row("a member has data besides that", onlyA().Survey(setAsideOn(A, viewtest.ClusterID, newer)), fromSurvivors)
-	row("a member may have data besides that", wiped().NeedRoot(B).Survey(setAsideOn(A, viewtest.ClusterID, newer)), fromSurvivors)
+	row("a member may have data besides that",
+		wiped().NeedRoot(B).Survey(setAsideOn(A, viewtest.ClusterID, newer)), fromSurvivors)
 	row("its database is damaged", onlyA().Surveyed(damaged, A).Snapshot(older), fromBackup)
 	row("it has the data of another cluster", onlyA().Foreign(A).Surveyed(asIs, A).Snapshot(older), fromBackup)
 	row("nothing is left", wiped(), "createCluster")
@@ -47,7 +49,8 @@ func TestWhichDataSurvivesTheLossOfAMajority(t *testing.T) {
 	row("one of them has run since", onlyA().With(written(time.Minute), A).Snapshot(older, rescued), fromSurvivors)
 	row("that snapshot is an ordinary backup", idle().Snapshot(older), fromSurvivors)
 	row("those were the survivors of another cluster", idle().Snapshot(older, rescued, ofOtherCluster), fromSurvivors)
-	row("no survivor is left, and a database has more", idle().Surveyed(withoutWAL, A).Snapshot(older, rescued), fromDatabase)
+	row("no survivor is left, and a database has more",
+		idle().Surveyed(withoutWAL, A).Snapshot(older, rescued), fromDatabase)
 }
 
 func TestWhichHostsARescueGivesUp(t *testing.T) {
@@ -55,11 +58,13 @@ func TestWhichHostsARescueGivesUp(t *testing.T) {
 	row("two are wiped", onlyA(), "B,C")
 	row("one has only a database", stopped().Wipe(C).Surveyed(asIs, A).Surveyed(withoutWAL, B), "B,C")
 	row("SSH fails on the host whose member answers", healthy().Lose(B, C).CutSSH(A), "B,C")
-	row("a member that answers has no keys", healthy().Stop(B, C).Wipe(C).With(func(n *node) { n.Look.Revision = 1 }, A), "C")
+	row("a member that answers has no keys",
+		healthy().Stop(B, C).Wipe(C).With(func(n *node) { n.Look.Revision = 1 }, A), "C")
 
 	row = waiverRows(t, safeguard.DataQuorum, rebuild)
 	row("one host has a log", onlyA(), "")
-	row("two have, but one of those has a damaged database", stopped().Wipe(C).Surveyed(asIs, A).Surveyed(damaged, B), "all")
+	row("two have, but one of those has a damaged database",
+		stopped().Wipe(C).Surveyed(asIs, A).Surveyed(damaged, B), "all")
 }
 
 func TestWhenTheNextBestCopyIsNamed(t *testing.T) {
@@ -99,7 +104,8 @@ func TestWhichBackupsAreOfThisCluster(t *testing.T) {
 	row("a snapshot of the recorded cluster", wiped().Snapshot(9), true)
 	row("a snapshot of another cluster", wiped().Snapshot(9, ofOtherCluster), false)
 	row("a snapshot of a cluster whose data a host has", stopped().Foreign(C).Snapshot(9, ofOtherCluster), false)
-	row("without a record, the data on the hosts decides", stopped().Unrecorded().Snapshot(9).Edit(seenByLastRun(viewtest.OtherClusterID)), true)
+	row("without a record, the data on the hosts decides",
+		stopped().Unrecorded().Snapshot(9).Edit(seenByLastRun(viewtest.OtherClusterID)), true)
 	row("without data, the last run decides", unknown().Snapshot(9).Edit(seenByLastRun(viewtest.ClusterID)), true)
 	row("a snapshot, and nothing says which cluster this is", unknown().Snapshot(9), false)
 	row("data that was set aside, and nothing says that", unknown().Survey(setAsideOn(A, viewtest.OtherClusterID, 9)), true)
