@@ -2,6 +2,7 @@ package datadir
 
 import (
 	"hash/crc64"
+	"slices"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 )
@@ -37,4 +38,15 @@ func (b Backend) WritesMissingFrom(later Backend) (missing int) {
 		}
 	}
 	return missing
+}
+
+// WritesOfMemberMissingFrom is WritesMissingFrom for a member's database and that of a cluster that serves
+// without it. If the member was its own only voter, as after force-new-cluster, it has used the cluster's
+// revisions for other writes. So the cluster's compaction says nothing about those.
+func (b Backend) WritesOfMemberMissingFrom(member uint64, cluster Backend) int {
+	isOnlyVoter := len(b.Voters) == 1 && slices.Contains(b.URLsOf[member], b.Voters[0])
+	if isOnlyVoter {
+		cluster.Compacted = 0
+	}
+	return b.WritesMissingFrom(cluster)
 }

@@ -49,3 +49,20 @@ func TestLaterDatabasesOfRealEtcdLackNoWrite(t *testing.T) {
 	}
 	require.Equal(t, 3, earlier.WritesMissingFrom(read("3.5/written")), "two puts of the leader key, and its deletion")
 }
+
+func TestCompactionDoesNotHideTheWritesOfAForcedMember(t *testing.T) {
+	cluster := Backend{Compacted: 9}
+	urls := map[uint64][]string{1: {"a"}, 2: {"b"}}
+	for _, tc := range []struct {
+		name    string
+		voters  []string
+		missing int
+	}{
+		{"it was the only voter", []string{"a"}, 1},
+		{"it was one of two", []string{"a", "b"}, 0},
+		{"it was a learner", []string{"b"}, 0},
+	} {
+		own := Backend{Voters: tc.voters, URLsOf: urls, writes: []write{{revision: 2}}}
+		require.Equal(t, tc.missing, own.WritesOfMemberMissingFrom(1, cluster), tc.name)
+	}
+}

@@ -111,3 +111,65 @@ func TestUnknownEtcdThatStartsDuringTheConfirmationIsNotStopped(t *testing.T) {
 		require.NotNil(t, m.Proc)
 	})
 }
+
+// withSilentMember creates a cluster of three whose last member runs, and answers neither the admin host nor its
+// peers. If it is forced, it is a cluster of its own with one more write.
+func withSilentMember(g *fake.Rig, isForced bool) string {
+	g.World.TracksData = true
+	g.UpWith()
+	g.Lead(fake.Hosts[0])
+	m := g.World.Machines[fake.Hosts[2]]
+	m.Partitioned = true
+	if isForced {
+		m.Kill()
+		m.ForceNew = true
+		startEtcd(g, m)
+		own := m.Proc.C
+		own.Head++
+		own.Revision++
+		own.Writes = append(own.Writes, fake.ClientWrite{Key: 1, Revision: own.Revision, Index: own.Head})
+		m.ForceNew = false
+	}
+	g.Settle()
+	m.Hidden = true
+	return m.Name
+}
+
+func TestSilentMemberIsComparedBeforeItsDataIsSetAside(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		isForced  bool
+		inventory int
+		shown     string
+	}{
+		"cut off":                       {false, 3, ""},
+		"forced":                        {true, 3, "may have writes that the cluster lacks"},
+		"forced, outside the inventory": {true, 2, "this loses 1 write"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			fake.InFakeTime(t, 3, func(g *fake.Rig) {
+				silent := withSilentMember(g, c.isForced)
+				g.Write(fake.InventoryText(c.inventory, "", ""))
+				op := g.Operator()
+				g.MustAs(op, procedure.RemoveMember{Host: silent, Stamp: fake.StampNow()})
+				if c.shown == "" {
+					require.Empty(g.T, op.Consent)
+					return
+				}
+				require.Len(g.T, op.Consent, 1)
+				require.Contains(g.T, strings.Join(op.Consent[0].Shown, "\n"), c.shown)
+			})
+		})
+	}
+}
+
+// Once its peers reach a forced member, it tells them that they were removed, and they exit.
+func TestSilentForcedMemberIsNotRepaired(t *testing.T) {
+	t.Parallel()
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		silent := withSilentMember(g, true)
+		_, text := g.Status(g.Operator())
+		require.Contains(g.T, text, "split-cluster")
+		g.Refusal(g.Operator(), procedure.RepairMember{Hosts: []string{silent}, Since: time.Now()}, safeguard.LastCopy)
+	})
+}

@@ -53,7 +53,7 @@ func walNames(spec inventory.Host, facts host.Facts) []string {
 	return nil
 }
 
-// readLogs reads the end of the WAL of each member that is down, unlisted or disagrees with another.
+// readLogs reads the end of the WAL of each member that is down, silent, unlisted or disagrees with another.
 func (s *Site) readLogs(ctx context.Context, v view.View, found *view.CopySurvey) {
 	ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Inspecting])
 	defer stop()
@@ -65,7 +65,7 @@ func (s *Site) readLogs(ctx context.Context, v view.View, found *view.CopySurvey
 	var wg sync.WaitGroup
 	for i := range read {
 		c, hv := &read[i], view.HostOrZero(v, read[i].Host)
-		doubted := hv.Facts.Units[view.UnitName(v, c.Host)].Active != "active" && c.Cluster != 0
+		doubted := c.Cluster != 0 && hasDoubtfulData(v, c.Host)
 		if c.Kind == copies.Running {
 			doubted = c.Cluster == v.ClusterID() && (outside(*c) || len(copies.Conflicting(*c, members)) > 0 || allInDoubt)
 		}
@@ -81,6 +81,17 @@ func (s *Site) readLogs(ctx context.Context, v view.View, found *view.CopySurvey
 	found.OnHosts, found.Unchecked = read, slices.DeleteFunc(problems, func(p string) bool { return p == "" })
 }
 
+// hasDoubtfulData reports whether the files of an etcd that does not answer are worth comparing. One that
+// runs beside the serving cluster may have been forced to go on alone, at an address that is not known.
+func hasDoubtfulData(v view.View, name string) bool {
+	isSilentMember := v.Linear && view.IsMembersHost(v, name)
+	return isSilentMember || !isActive(v, name)
+}
+
+func isActive(v view.View, name string) bool {
+	return view.HostOrZero(v, name).Facts.Units[view.UnitName(v, name)].Active == "active"
+}
+
 func (s *Site) readLogOf(ctx context.Context, v view.View, c *copies.Copy) error {
 	c.Inspected = true
 	h, segments, err := s.walSegments(ctx, v, c.Host)
@@ -88,7 +99,8 @@ func (s *Site) readLogOf(ctx context.Context, v view.View, c *copies.Copy) error
 		return err
 	}
 	log, err := datadir.ReadLog(ctx, h.Fetch, segments)
-	if errors.Is(err, datadir.ErrChecksum) && c.Kind != copies.Running {
+	mayBeWriting := c.Kind == copies.Running || isActive(v, c.Host)
+	if errors.Is(err, datadir.ErrChecksum) && !mayBeWriting {
 		c.Kind, c.WALDamage = copies.Database, err.Error()
 		c.Log = []datadir.Entries{datadir.Committed(log)}
 		c.Commit = min(log.Commit, log.Last.Index)

@@ -14,8 +14,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// CheckWrites compares the databases on some hosts with that of the serving cluster. Running
-// members are left out, because their hashes are compared.
+// CheckWrites compares the databases on some hosts with that of the serving cluster. Members
+// that answer are left out, because their hashes are compared.
 func (s *Site) CheckWrites(ctx context.Context, v view.View, names []string) view.View {
 	serving, ok := view.ServingCopy(v)
 	if !ok || len(names) == 0 {
@@ -24,8 +24,7 @@ func (s *Site) CheckWrites(ctx context.Context, v view.View, names []string) vie
 	all := map[string]view.WritesCheck{}
 	for _, name := range names {
 		c, exists := view.CopyOn(v, name)
-		if state := view.MemberStateOn(v, name); !exists || c.Kind == copies.Running || !state.Reachable || state.Unit.Active == "active" ||
-			len(view.HostOrZero(v, name).Facts.Globs[c.Path]) == 0 || c.Cluster != 0 && c.Cluster != serving.Cluster || view.RivalEvidenceOn(v, name) != "" {
+		if !exists || !needsWritesCheck(v, c, serving) {
 			continue
 		}
 		missing, err := s.countMissingWrites(ctx, v, c, view.ReportOn(v, serving.Host))
@@ -34,6 +33,15 @@ func (s *Site) CheckWrites(ctx context.Context, v view.View, names []string) vie
 		}
 	}
 	return s.AmendSurvey(v, func(found *view.CopySurvey) { found.Writes = all })
+}
+
+func needsWritesCheck(v view.View, c, serving copies.Copy) bool {
+	hasDatabase := len(view.HostOrZero(v, c.Host).Facts.Globs[c.Path]) > 0
+	isForeign := c.Cluster != 0 && c.Cluster != serving.Cluster
+	if c.Kind == copies.Running || !hasDatabase || isForeign {
+		return false
+	}
+	return hasDoubtfulData(v, c.Host) && view.RivalEvidenceOn(v, c.Host) == ""
 }
 
 func (s *Site) countMissingWrites(ctx context.Context, v view.View, c copies.Copy, serving view.Look) (int, error) {
@@ -57,7 +65,7 @@ func (s *Site) countMissingWrites(ctx context.Context, v view.View, c copies.Cop
 	if err != nil {
 		return 0, err
 	}
-	return own.WritesMissingFrom(cluster), nil
+	return own.WritesOfMemberMissingFrom(c.Member, cluster), nil
 }
 
 // fetchCommitted writes a snapshot that has all that a member's cluster has committed.

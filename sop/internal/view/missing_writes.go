@@ -22,7 +22,7 @@ func MissingWrites(v View, name string) string {
 		return ""
 	}
 	save := callLine(v, advice.Snapshot().WithValue(advice.FlagFrom, name+":"+BackendPath(v.Spec(name).DataDir)))
-	if MemberStateOn(v, name).Unit.Runs() { // in a crash loop
+	if MemberStateOn(v, name).Unit.Runs() { // silent, or in a crash loop
 		save = callLine(v, advice.StopMember(name)) + save
 	}
 	return fmt.Sprintf("%s that the cluster lacks, in the database on %s; to save that copy first:%s", textfmt.Pluralize(missing, "write"), name, save)
