@@ -106,7 +106,8 @@ func (c *certRule) checkPair(ctx context.Context, v view.View, r guard.CertRepla
 	}
 	public := publicKeyIn(key)
 	old := certs.Leaf(p.CertOnHost(v))
-	if r.IsClient && old != nil && publicKeyIn(onHost.Files[p.Key].Content) == nil {
+	keyStaysUnknown := public == nil && publicKeyIn(onHost.Files[p.Key].Content) == nil
+	if r.IsClient && old != nil && keyStaysUnknown {
 		public = old.PublicKey // a client may have an encrypted key
 	}
 	r.New = certs.Leaf(cert)

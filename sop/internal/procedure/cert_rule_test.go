@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -26,6 +27,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
+
+const clientKey = "/pg/cert/server.key"
 
 // writeFiles is a user's procedure, without a safeguard of its own.
 type writeFiles struct {
@@ -163,7 +166,7 @@ func TestCertRuleAppliesToClients(t *testing.T) {
 		g.Postgres("main", "10.10.10.99", h)
 		g.Certs()
 		old := []byte(g.FileOn(h, fake.ClientCert))
-		public, _ := newKey(g.T)
+		public, key := newKey(g.T)
 		write := func(cert []byte) writeFiles {
 			return writeFiles{h, []host.WriteFile{{Path: fake.ClientCert, Content: cert}}}
 		}
@@ -172,6 +175,11 @@ func TestCertRuleAppliesToClients(t *testing.T) {
 		g.Refused(g.Operator(), write(ownCA(g).like(g, old, nameless)), safeguard.SameCertificate)
 		g.Refused(g.Operator(), write(newCompanyCA(g.T, "company", nil).like(g, old)), safeguard.SameCertificate)
 		require.Equal(g.T, string(old), g.FileOn(h, fake.ClientCert))
+
+		// The client's present key cannot be read, so its certificate stands for it.
+		otherKey := host.WriteFile{Path: clientKey, Content: key}
+		g.Refused(g.Operator(), writeFiles{h, []host.WriteFile{otherKey}}, safeguard.OwnKey)
+		g.Must(write(ownCA(g).like(g, old)))
 	})
 }
 
@@ -329,5 +337,28 @@ func TestPairThatIsReplacedJustBeforeTheWriteStays(t *testing.T) {
 		g.Must(procedure.RotateCerts{Since: time.Now()})
 		require.NotEqual(g.T, cert, g.CertOn(h))
 		require.NoError(g.T, pki.Pair{CertPEM: g.CertOn(h), KeyPEM: key}.Matches())
+	})
+}
+
+func TestClientWithItsKeyInTheCertificateFileIsReissued(t *testing.T) {
+	t.Parallel()
+	fake.InFakeTime(t, 1, func(g *fake.Rig) {
+		g.WithCerts(1)
+		h := fake.PgHosts[0]
+		public, key := newKey(g.T)
+		old := ownCA(g).like(g, []byte(g.FileOn(h, fake.ClientCert)), forKey(public))
+		g.PutFile(h, fake.ClientCert, string(old)+string(key))
+		for _, file := range []string{config.PatroniPath, config.VIPManagerPath} {
+			g.PutFile(h, file, strings.ReplaceAll(g.FileOn(h, file), clientKey, fake.ClientCert))
+		}
+		require.Contains(g.T, g.FileOn(h, config.PatroniPath), "key: "+fake.ClientCert)
+		withoutKey := writeFiles{h, []host.WriteFile{{Path: fake.ClientCert, Content: old}}}
+		g.Refused(g.Operator(), withoutKey, safeguard.OwnKey)
+
+		g.RotationPhase(view.Trust)
+		g.RotationPhase(view.Sign)
+		file := []byte(g.FileOn(h, fake.ClientCert))
+		require.NoError(g.T, certs.Leaf(file).CheckSignatureFrom(ownCA(g).cert))
+		require.NoError(g.T, pki.Pair{CertPEM: file, KeyPEM: file}.Matches())
 	})
 }
