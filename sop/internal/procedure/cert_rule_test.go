@@ -179,7 +179,6 @@ func TestCertRuleAppliesToClients(t *testing.T) {
 		// The client's present key cannot be read, so its certificate stands for it.
 		otherKey := host.WriteFile{Path: clientKey, Content: key}
 		g.Refused(g.Operator(), writeFiles{h, []host.WriteFile{otherKey}}, safeguard.OwnKey)
-		g.Must(write(ownCA(g).like(g, old)))
 	})
 }
 

@@ -141,3 +141,66 @@ func TestAForcedMemberNeitherVotesNorHidesTheLeader(t *testing.T) {
 	require.EqualValues(t, 'a', leader.ID)
 	require.True(t, LeadsSeparateCluster(v.Looks[0]))
 }
+
+func TestAnswersWithOneMemberID(t *testing.T) {
+	t.Parallel()
+	on := func(name, listed string) Look {
+		l := answerOf('a', 'a', listed)
+		l.Host = name
+		return l
+	}
+	addedAgain := on("", "ab")
+	addedAgain.Members[1].ID = 'x'
+	for name, c := range map[string]struct {
+		first, second Look
+		isOneProcess  bool
+	}{
+		"a member is added between two answers of a host": {on("a", "ab"), on("a", "abc"), true},
+		"a second address has the same list":              {on("a", "ab"), on("", "ab"), true},
+		"two unknown hosts have different lists":          {on("", "ab"), on("", "a"), false},
+		"the lists differ only in an ID":                  {on("a", "ab"), addedAgain, false},
+	} {
+		require.Equal(t, c.isOneProcess, listEachOther(c.first, c.second), name)
+	}
+}
+
+func TestWhichAnswerContinuesTheLastObservation(t *testing.T) {
+	t.Parallel()
+	withLearner := answerOf('a', 'a', "abcd")
+	withLearner.Members[3].Learner = true
+	last := observed("abc", AdminView{}, View{}, withLearner, answerOf('b', 'a', "abcd"), forcedOn('c'))
+	otherID := answerOf('b', 'a', "abc")
+	otherID.ClusterID = 2
+	atSameURL := answerOf('b', 'a', "abc")
+	atSameURL.Endpoint = forcedOn('c').Endpoint
+	for name, c := range map[string]struct {
+		answer    Look
+		wasMember bool
+	}{
+		"it has kept most voters":               {answerOf('b', 'a', "ab"), true},
+		"it has kept only a learner":            {answerOf('b', 'b', "bd"), false},
+		"it has another cluster ID":             {otherID, false},
+		"it was separate":                       {answerOf('c', 'a', "abc"), false},
+		"another member answers where that was": {atSameURL, true},
+	} {
+		require.Equal(t, c.wasMember, chooser{last: last}.wasMember(c.answer), name)
+	}
+}
+
+func TestOnlyTheLeaderOfACopyLeadsASeparateCluster(t *testing.T) {
+	t.Parallel()
+	v := observed("abcde", AdminView{}, View{}, answerOf('d', 'd', "de"), answerOf('e', 'd', "de"),
+		answerOf('a', 'a', "abc"), answerOf('b', 'a', "abc"), answerOf('c', 'a', "abc"))
+	for _, l := range v.Looks {
+		require.Equal(t, l.Host == "d", LeadsSeparateCluster(l), l.Host)
+	}
+}
+
+func TestAMemberIsListedAtItsClientURL(t *testing.T) {
+	t.Parallel()
+	own, answer := side{answerOf('a', 'a', "ab")}, answerOf('b', 'a', "ab")
+	answer.Host = "" // its peer URL has another name
+	require.True(t, chooser{}.listsHostOf(own, answer))
+	answer.Endpoint = letterURL('x', "2379")
+	require.False(t, chooser{}.listsHostOf(own, answer))
+}
