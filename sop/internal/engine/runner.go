@@ -86,6 +86,7 @@ func InitialPlan(p plan.Procedure, v view.View) (plan.Plan, error) {
 	pl = guard.WithDirSafeguards(pl, v)
 	pl = withCertSafeguards(p, pl, v)
 	pl = applyDataRules(pl, v)
+	pl = withoutBlindStops(pl, v)
 	return guard.WithInventorySafeguards(p, v, pl), err
 }
 

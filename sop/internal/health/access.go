@@ -28,13 +28,15 @@ func AdminHostLockedOut(v view.View) bool {
 		return view.IsQuorumCheckDenied(v)
 	}
 	lacksLogin := view.FirstAuthRejection(v) != nil
-	return lacksLogin || hasUnusableTLSFiles(v) || InventoryURLMismatch(v) != ""
+	return lacksLogin || CAExpired(v) || AdminTLSProblem(v) != "" || InventoryURLMismatch(v) != ""
 }
 
-// hasUnusableTLSFiles reports whether the admin host's CA or certificate keeps it from every member.
-func hasUnusableTLSFiles(v view.View) bool {
-	hasOtherCA := EveryAttemptFails(v, view.FailedUnknownAuthority) != "" && !view.IsOwnCAInUse(v)
-	return hasOtherCA || CAExpired(v) || ClientCertificateProblem(v) != ""
+// AdminTLSProblem returns the error with which the admin host's CA or certificate keeps it from every member, or "".
+func AdminTLSProblem(v view.View) string {
+	if problem := EveryAttemptFails(v, view.FailedUnknownAuthority); problem != "" && !view.IsOwnCAInUse(v) {
+		return problem
+	}
+	return ClientCertificateProblem(v)
 }
 
 // ClientCertificateProblem says why the admin host's certificate keeps it from every member. It is

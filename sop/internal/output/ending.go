@@ -247,7 +247,7 @@ func (o Ending) safetyText(open []plan.Step) string {
 		return no + postgres + "."
 	case !o.Result.Changed && down == "":
 		return yes + "nothing was changed."
-	case !o.Result.Changed && (!o.observed() || health.AdminHostLockedOut(v) || !v.Exists() && v.Admin.ClusterID == 0):
+	case !o.Result.Changed && o.hasSeenNoCluster():
 		return "The run has ended, and nothing was changed."
 	case !o.Result.Changed:
 		return no + "nothing was changed, but " + down + "."
@@ -295,6 +295,15 @@ func (o Ending) locksOut() bool {
 // observed reports whether the run got as far as observing the cluster.
 func (o Ending) observed() bool { return o.Result.View.Wanted.Name != "" }
 
+// hasSeenNoCluster reports whether the run has no reason to think that a cluster is down.
+func (o Ending) hasSeenNoCluster() bool {
+	v := o.Result.View
+	if !o.observed() || health.AdminHostLockedOut(v) || health.HasMoved(v) {
+		return true
+	}
+	return !v.Exists() && v.Admin.ClusterID == 0
+}
+
 // expectsNoCluster reports whether the procedure leaves no cluster on purpose, or had none.
 func (o Ending) expectsNoCluster() bool {
 	return plan.TraitsOf(o.Procedure).RemovesCluster || o.observed() && health.NeverCreated(o.Result.View)
@@ -304,6 +313,8 @@ func (o Ending) expectsNoCluster() bool {
 func whyNotServing(v view.View) string {
 	_, led := v.Leader()
 	switch n := v.Votes(); {
+	case health.HasMoved(v):
+		return "the cluster has left the hosts of this inventory"
 	case health.AdminHostLockedOut(v):
 		return "the members reject the admin host, so it is not known whether they serve requests"
 	case !v.Exists():

@@ -181,6 +181,9 @@ func (p RemoveMember) retireHost(pl *plan.Plan, v view.View, r hostRemoval) {
 	livesOnHost := r.listed && guard.HasStandardPeerURL(v, r.member)
 	if !p.keepHost && (livesOnHost || step.HasLeftovers(v, h)) {
 		pl.Warnings = append(pl.Warnings, guard.DataDirWarnings(v, h)...)
+		if !r.listed { // clearing the host is all that is left, so a refusal comes before any change
+			pl.Needs = append(pl.Needs, guard.DataBelongsToCluster(h))
+		}
 		steps := slices.Insert(step.RetireHost(v, h, p.Stamp), 1, step.ForwardClients(v, h)...) // once etcd is stopped
 		addStages(pl, stage("stop etcd and set its data aside", steps...))
 	}

@@ -118,10 +118,11 @@ var topics = []struct {
 			Show: advice.Shell("etcdctl endpoint health --cluster"),
 		},
 		{
-			Name:   VotersAnswer,
-			Checks: "refuses if a voter does not answer. You can still remove a dead voter",
-			Risk:   "the cluster tolerates fewer failures during the change than its size suggests",
-			Show:   advice.Shell("etcdctl endpoint status --cluster -w table"),
+			Name: VotersAnswer,
+			Checks: "refuses if a voter does not answer. You can still remove a dead voter. " +
+				"It also refuses to stop or restart a member while the admin host's TLS files keep it from all of them",
+			Risk: "the cluster tolerates fewer failures during the change than its size suggests",
+			Show: advice.Shell("etcdctl endpoint status --cluster -w table"),
 		},
 		{
 			Name: OneCluster,

@@ -37,8 +37,8 @@ func RetireHost(v view.View, h, stamp string) []plan.Step {
 		[]plan.Step{RemoveFile(plan.StepRemoveDropIn, h, l.JoinDropInPath(), "remove the join drop-in")},
 		blockStart(v, h),
 		BackUpFile(plan.StepBackUpConfig, v, h, l.Conf, "back up the configuration"),
-		[]plan.Step{WithSafeguards(RemoveFile(plan.StepRemoveConfig, h, l.Conf, "remove the configuration, "+
-			"so that etcd cannot start"), guard.NoMemberOnHost(h), guard.DataBelongsToCluster(h))})
+		[]plan.Step{onFormerMember(RemoveFile(plan.StepRemoveConfig, h, l.Conf, "remove the configuration, "+
+			"so that etcd cannot start"))})
 	steps = append(steps, AbandonRollout(v, h, stamp, guard.NoMemberOnHost(h))...)
 	for _, d := range guard.EtcdDirs(v, h) {
 		steps = append(steps, plan.Step{
@@ -50,8 +50,13 @@ func RetireHost(v view.View, h, stamp string) []plan.Step {
 			Needs: []plan.Safeguard{guard.EtcdStopped(h), guard.NoMemberOnHost(h), guard.DataBelongsToCluster(h)},
 		})
 	}
-	stop := WithSafeguards(StopUnit(v, h), guard.NoMemberOnHost(h), guard.DataBelongsToCluster(h))
+	stop := onFormerMember(StopUnit(v, h))
 	return slices.Concat([]plan.Step{stop}, addClientEnv(v, h), Batched(steps...), []plan.Step{DaemonReload(h)})
+}
+
+// onFormerMember makes a step require that its host has no member, and no data of another cluster.
+func onFormerMember(s plan.Step) plan.Step {
+	return WithSafeguards(s, guard.NoMemberOnHost(s.Host), guard.DataBelongsToCluster(s.Host))
 }
 
 // addClientEnv gives a removed member's host an etcdctl.sh if it has none. That file says where the cluster is.
@@ -60,7 +65,7 @@ func addClientEnv(v view.View, h string) []plan.Step {
 	if !wasRead || f.Exists || f.Problem != "" {
 		return nil
 	}
-	return []plan.Step{writeClientEnv(h)}
+	return []plan.Step{onFormerMember(writeClientEnv(h))}
 }
 
 // ForwardClients makes the etcdctl.sh on a removed member's host list the remaining members. It leaves a file
@@ -71,13 +76,13 @@ func ForwardClients(v view.View, h string) []plan.Step {
 	if _, err := plan.RefreshedContent(v, f.Content, edit); err != nil || !f.Exists {
 		return nil
 	}
-	return []plan.Step{{
+	return []plan.Step{onFormerMember(plan.Step{
 		ID:    plan.StepRefreshClientEnv,
 		Title: "update etcdctl.sh",
 		Host:  h,
 		Act:   edit,
 		Until: guard.EndpointsCurrent(edit),
-	}}
+	})}
 }
 
 // HasLeftovers reports whether a host has any remains of a member.

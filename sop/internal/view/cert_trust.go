@@ -36,7 +36,38 @@ func TrustProblem(v View, name string) error {
 	if pki.NotAfter(ca.Content).IsZero() {
 		return fmt.Errorf("%s: %w", path, ErrTLSFileMissing)
 	}
+	if needsNoOtherCA(v, ca.Content) {
+		return nil
+	}
 	return fmt.Errorf("%s %w", path, errCANotTrusted)
+}
+
+// HasForeignSigningCA reports whether the files show that the signing CA of files/pki is another site's: a member
+// does not trust it, and does not need it.
+func HasForeignSigningCA(v View) bool {
+	return slices.ContainsFunc(v.Hosts, func(h HostView) bool {
+		file := h.Facts.Files[LayoutOn(v, h.Name).CA].Content
+		hasTLSFiles := len(file) > 0 && len(h.Facts.Files[LayoutOn(v, h.Name).Cert].Content) > 0
+		return hasTLSFiles && !TrustsCA(v, file) && needsNoOtherCA(v, file)
+	})
+}
+
+// needsNoOtherCA reports whether a CA file accepts every member's certificate, and the signing CA of files/pki has
+// issued none of them. Outside of a rotation, that CA is then not the cluster's, and the admin host is wrong.
+func needsNoOtherCA(v View, file []byte) bool {
+	if v.Admin.Rotation.Next != nil || v.Admin.Rotation.Old != nil {
+		return false
+	}
+	for _, h := range v.Wanted.Hosts {
+		cert := HostOrZero(v, h.Name).Facts.Files[LayoutOn(v, h.Name).Cert].Content
+		if len(cert) == 0 {
+			continue
+		}
+		if pki.SignedBy(cert, v.Admin.Signer) || !pki.SignedBy(cert, file) {
+			return false
+		}
+	}
+	return true
 }
 
 // usesTLSFile reports whether the configuration on a host names a file.
