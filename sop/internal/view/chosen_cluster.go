@@ -205,6 +205,9 @@ func (c chooser) isLeftBehind(s side, sides []side) bool {
 func (c chooser) countHosts(s side, sides []side) int {
 	counted := map[string]bool{}
 	for _, l := range s {
+		if !hasMember(l, l.MemberID) { // it is no member even by its own list
+			continue
+		}
 		if c.isOnCurrentHost(l) {
 			counted[l.Host] = true
 		} else if !c.isOnInventoryHost(l) && c.mayDecide(l) {
