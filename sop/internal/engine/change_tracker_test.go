@@ -189,3 +189,18 @@ func TestWarningsOfChangesWithoutRollback(t *testing.T) {
 		})
 	}
 }
+
+func TestWhichFilesAreTracked(t *testing.T) {
+	for file, want := range map[string]bool{
+		config.ConfPath:                     true,
+		config.JoinDropInDir + "/more.conf": true,
+		config.JoinDropInPath:               false, // it is only for the first start
+		"/etc/motd":                         false,
+	} {
+		t.Run(file, func(t *testing.T) {
+			r := newStubRun(t, Voters(3))
+			_, isTracked := r.effectOf(r.view, onC(host.WriteFile{Path: file}))
+			require.Equal(t, want, isTracked)
+		})
+	}
+}

@@ -3,6 +3,7 @@ package engine
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -12,7 +13,10 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/probe"
+	"github.com/etcdrill/etcdrill/sop/internal/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	. "github.com/etcdrill/etcdrill/sop/internal/viewtest"
 	"github.com/etcdrill/etcdrill/sop/pki"
@@ -97,4 +101,54 @@ func TestProgramIsNotCopiedToAHostThatFails(t *testing.T) {
 	a := plan.CopyProgram{FromHost: A, ToHost: C, ToPath: config.BinaryPath, Backup: host.CopyProgram{}}
 	require.ErrorIs(t, runCopyProgram(t.Context(), a, r.Site, r.view), host.ErrUnreachable)
 	require.Empty(t, r.hosts[C].done)
+}
+
+func TestPatronictlIsNotMissedIfTheProbeFails(t *testing.T) {
+	for outcome, unchecked := range map[probe.Outcome]int{probe.Rejected: 0, probe.Unreachable: 0, probe.Accepted: 1} {
+		t.Run(string(outcome), func(t *testing.T) {
+			p := patroniProbe(Stranger, C, outcome)
+			now := newStubRun(t, Voters(3)).compareClients(C, []string{requestKey(p) + patronictlSuffix}, []view.ClientProbe{p})
+			require.Len(t, now.unchecked, unchecked)
+		})
+	}
+}
+
+func TestWhichRestartsChangeTheAccess(t *testing.T) {
+	startedWithout := Installation(C, func(in *member.Installation) {
+		in.Running = &settings.Config{Values: maps.Clone(in.Next.Values)}
+	})
+	checkRows(t, func(v view.View) bool { return changesAccess(v, effect{host: C}, changeOnC()) }, []row[bool]{
+		{"another setting", Voters(3, startedWithout, Setting(C, "max-txn-ops", "256")), false},
+		{"the versions of TLS", Voters(3, startedWithout, Setting(C, "tls-min-version", "TLS1.3")), true},
+	})
+	_, isKnown := settingsAtStart(Voters(3, Unreadable(C, config.ConfPath)), C, changeOnC())
+	require.False(t, isKnown, "the configuration cannot be read")
+}
+
+func TestWhichPatronisVerifyCertificates(t *testing.T) {
+	const file = "/etc/patroni/patroni.yml"
+	patroni := func(content host.File) view.View {
+		return Voters(3, FileOn(A, file, content), OnHost(A, func(h *view.HostView) {
+			view.HostExtrasOf(h).FoundClients = []clients.Client{{Kind: clients.Patroni, Path: file, Unit: config.PatroniUnit}}
+		}))
+	}
+	uses := func(endpoint, more string) view.View {
+		return patroni(TextFile("scope: pg\nname: pg-1\netcd3:\n  hosts: " + endpoint + ":2379\n  " + more + "\n"))
+	}
+	verifies := func(v view.View) bool {
+		hosts, _ := patronisWithTLS(v)
+		return len(hosts) > 0
+	}
+	checkRows(t, verifies, []row[bool]{
+		{"it uses https", uses(B, "protocol: https"), true},
+		{"it has a CA file", uses(B, "cacert: /etc/pki/ca.crt"), true},
+		{"it uses http", uses(B, "protocol: http"), false},
+		{"it uses another cluster", uses(Stranger, "protocol: https"), false},
+		{"its file cannot be read", patroni(host.File{Exists: true, Problem: Denied}), true},
+	})
+}
+
+func TestNewHostOfAnUnreadableInventory(t *testing.T) {
+	v := Voters(3, func(v *view.View) { v.Inventory.Content = []byte("{") })
+	require.Equal(t, v.Spec(D), newEntry(plan.EditInventory{Host: D}, v))
 }

@@ -117,3 +117,19 @@ func TestUserOfAnInterruptedRunIsKept(t *testing.T) {
 	require.False(t, failedToAdd(rpctypes.ErrGRPCUserAlreadyExist))
 	require.True(t, failedToAdd(rpctypes.ErrGRPCPermissionDenied))
 }
+
+func TestSnapshotOfAStoppedMember(t *testing.T) {
+	fetch := func(a plan.BringSnapshot) error {
+		r := newStubRun(t, Voters(3, AllDown))
+		a.Host, a.To = C, filepath.Join(r.Site.State, "backup.db")
+		_, err := snapshotFromBackend(t.Context(), r.Site, a, r.view)
+		require.NoFileExists(t, a.To)
+		return err
+	}
+	require.ErrorContains(t, fetch(plan.BringSnapshot{}), "has not been read", "a survivor is chosen by its WAL")
+	for _, index := range []uint64{0, 9} { // the stub sends an empty file
+		err := fetch(plan.WithCopyChosen(plan.BringSnapshot{Index: index}, true))
+		require.ErrorIs(t, err, snapshotfile.ErrSnapshot, "the user's choice needs no WAL")
+		require.NotContains(t, err.Error(), "applied index")
+	}
+}

@@ -297,3 +297,15 @@ func TestAbandonedRestoreIsForgotten(t *testing.T) {
 	require.False(t, isForgotten(stubProcedure{}, Unconfirmed), "the old cluster has no quorum")
 	require.False(t, isForgotten(stubProcedure{}, Setting(C, "initial-cluster-token", begun.Token)), "a host has the new cluster")
 }
+
+func TestLinksAreProbedAgainAfterAWaitForAChangeOfMembers(t *testing.T) {
+	questions := func(a plan.Act) int {
+		r := newStubRun(t, Voters(3, func(v *view.View) { v.Taken = Now().Add(-time.Second) }))
+		s := stepOf(a)
+		s.Needs = []plan.Safeguard{{Name: safeguard.LearnerAlive, Passing: plan.Electing, Holds: notDone}}
+		r.plan = planOf(s)
+		require.ErrorIs(t, r.guardFirstChange(t.Context()), plan.ErrRefused)
+		return r.hosts[A].questions
+	}
+	require.Greater(t, questions(plan.Promote{Host: C}), questions(plan.DefragMember{Host: C}))
+}

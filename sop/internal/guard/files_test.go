@@ -14,6 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	. "github.com/etcdrill/etcdrill/sop/internal/viewtest"
+	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
 func TestUserCanRead(t *testing.T) {
@@ -156,4 +157,22 @@ func TestRenderConfigKeepsWhatItDoesNotManage(t *testing.T) {
 	require.Contains(t, string(content), "ETCD_DATA_DIR='/data/etcd'\n", "a value that is right keeps its spelling")
 	require.Contains(t, string(content), "ETCD_UNSUPPORTED_OPTION=1\n", "an unknown variable stays")
 	require.NotContains(t, string(content), "SNAPSHOT_COUNT", "etcd rejects a variable beside its flag")
+}
+
+func TestCAFileOfANewMember(t *testing.T) {
+	own, other := newCA(t, 1), newCA(t, 2)
+	trustsBoth := FileOn(A, config.CAPath, TextFile(string(own.CertPEM)+string(other.CertPEM)))
+	restore := func(done bool) Change {
+		return OnAdminHost(func(a *view.AdminView) { a.Restoring = &view.Restoring{Done: done} })
+	}
+	trustsOther := func(v view.View) bool {
+		content, err := guard.WantedTLSContent(v, plan.Install{Host: B, File: view.CACert})
+		require.NoError(t, err)
+		return pki.HoldsCerts(content, other.CertPEM)
+	}
+	checkAnswers(t, trustsOther, []answer[bool]{
+		{"it trusts what the members trust", Voters(1, ownCA(own), trustsBoth), true},
+		{"also after a restore", Voters(1, ownCA(own), trustsBoth, restore(true)), true},
+		{"during a restore, only the hosts in its record count", Voters(1, ownCA(own), trustsBoth, restore(false)), false},
+	})
 }

@@ -8,8 +8,10 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/certs"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	. "github.com/etcdrill/etcdrill/sop/internal/viewtest"
 	"github.com/etcdrill/etcdrill/sop/pki"
@@ -142,4 +144,46 @@ func TestCertificatesProvided(t *testing.T) {
 		{"only root can read the member's", Voters(1, externalCA, hidden), needsRoot},
 		{"only root can read what an earlier member has left", Voters(1, externalCA, hidden, NotListed(A)), missing},
 	})
+}
+
+func TestOneMachineUnderTwoNames(t *testing.T) {
+	first := view.HostOrZero(Voters(1), A).Facts
+	sameBoot := FactsOf(C, func(f *host.Facts) { f.BootID = first.BootID })
+	sameName := FactsOf(C, func(f *host.Facts) { f.System.Hostname = first.System.Hostname })
+	sameAddresses := FactsOf(C, func(f *host.Facts) { f.Addrs = first.Addrs })
+	checkRows(t, inventoryAllows(plan.AddLearner{Host: C}), []row{
+		{"the same machine", Voters(3, sameBoot, sameName, sameAddresses), "are the same machine"},
+		{"containers on the host's network", Voters(3, sameBoot, sameAddresses), passes},
+		{"containers with one host name", Voters(3, sameBoot, sameName), passes},
+	})
+}
+
+func TestSuppliedCertificateOfAnotherIssuer(t *testing.T) {
+	ca, other := newCA(t, 1), newCA(t, 2)
+	present := issue(t, ca, "etcd-1", A).CertPEM
+	installed := Together(ownCA(ca), FileOn(A, config.ServerCertPath, TextFile(string(present))))
+	const otherIssuer = "would be from another CA"
+	for _, c := range []struct {
+		situation    string
+		purpose      plan.CertPurpose
+		begins, ends time.Duration // relative to the present certificate
+		view         view.View
+		found        string
+	}{
+		{"a newer one", plan.RenewsCerts, time.Hour, 0, Voters(1, installed), passes},
+		{"in a command that is not about certificates", plan.KeepsCerts, time.Hour, 0, Voters(1, installed), otherIssuer},
+		{"an older one", plan.RenewsCerts, -time.Hour, -time.Hour, Voters(1, installed, externalCA), otherIssuer},
+		{"an external CA has backdated it", plan.RenewsCerts, -time.Hour, time.Hour, Voters(1, installed, externalCA), passes},
+		{"the present one cannot be read", plan.RenewsCerts, 0, 0, Voters(1, Unreadable(A, config.ServerCertPath)), needsRoot},
+		{"that is a former member's", plan.RenewsCerts, 0, 0, Voters(1, Unreadable(A, config.ServerCertPath), NotListed(A)), passes},
+	} {
+		t.Run(c.situation, func(t *testing.T) {
+			old, supplied := certs.Leaf(present), *certs.Leaf(issue(t, other, "etcd-1", A).CertPEM)
+			supplied.NotBefore, supplied.NotAfter = old.NotBefore.Add(c.begins), old.NotAfter.Add(c.ends)
+			same := guard.SameCertificate(func(v view.View) guard.CertReplacement {
+				return guard.CertReplacement{Pair: guard.ServerPair(v, A), New: &supplied, IsSupplied: true, Purpose: c.purpose}
+			})
+			requireFound(t, c.found, same.Holds(c.view))
+		})
+	}
 }

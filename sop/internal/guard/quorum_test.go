@@ -75,6 +75,7 @@ func TestSettledToAdd(t *testing.T) {
 		{"one of four has just started", Voters(4, restarted), passes},
 		{"one of four has just started, and SSH to another fails", Voters(4, restarted, Unreachable(B)), passes},
 		{"one of four has just started, and another is partitioned", Voters(4, restarted, Leaderless(B)), waitsForUptime},
+		{"one of three is down, and SSH to another fails", Voters(3, Down(C), Unreachable(B)), passes}, // votes refuses
 		{"the leader of four has just started", Voters(4, UpFor(time.Second, A)), waitsForUptime},
 		{"a single voter has just started", Voters(1, UpFor(time.Second, A)), passes},
 		{"3.4 needs all voters", Voters(4, restarted, Release("3.4.37")), waitsForUptime},
