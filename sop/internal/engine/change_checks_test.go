@@ -232,8 +232,9 @@ func TestAdviceAfterALockoutFollowsItsCause(t *testing.T) {
 			p := patroniProbe(Stranger, C, probe.Rejected)
 			p.Stage, p.Link, p.Reason = c.stage, c.link, "CommonName of client" // the words do not count
 			r := newStubRun(t, Voters(3))
-			failure := r.compareClients(C, []string{requestKey(p)}, []view.ClientProbe{p}).failure()
-			r.recorded(C, statedir.Change{Failure: failure}) // an interrupted rollback gives the same advice
+			now := r.compareClients(C, []string{requestKey(p)}, []view.ClientProbe{p})
+			require.True(t, now.rejected)
+			r.recorded(C, statedir.Change{Failure: now.failure()}) // an interrupted rollback gives the same advice
 			err := refusalAfterRollback(r.view, C, *r.recordOf(C).Failure, "")
 			require.Contains(t, plan.RefusalsIn(err)[0].Hint, c.hint)
 		})

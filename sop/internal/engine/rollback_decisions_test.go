@@ -163,6 +163,8 @@ func TestUndoActions(t *testing.T) {
 		{"a new binary that does not run", Voters(3, binaryOnC("")), upgrade, []plan.Act{putBack}, ""},
 		{"the old binary is back already", Voters(3), upgrade, nil, ""},
 		{"a patch release while no member answers", Voters(3, AllDown, binaryOnC("3.7.4")), upgrade, []plan.Act{keep, putBack}, ""},
+		{"a member still runs 3.4", Voters(3, Release("3.4.37"), binaryOnC("3.5.35")), changeOnC(upgradesFrom("3.4.37")),
+			undoBinary(Voters(3, binaryOnC("3.5.35")), C, "3.4.37"), ""},
 		{"all members have left 3.6", Voters(3), changeOnC(upgradesFrom("3.6.16")), nil, "the way back is"},
 		{"all members have left 3.4", Voters(3, Release("3.5.35")), changeOnC(upgradesFrom("3.4.37")), nil, "no way back"},
 		{"a new peer URL", Voters(3), changeOnC(peerURL(former)),

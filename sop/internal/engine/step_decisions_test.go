@@ -107,6 +107,7 @@ func TestWhenAStepObservesAgain(t *testing.T) {
 	require.False(t, observes(Voters(3), restart, false), "the view is newer than the last change")
 	require.True(t, observes(Voters(3, NotInspected(C)), restart, false), "it lacks the host")
 	require.True(t, observes(Voters(3), restart, true), "a retry")
+	require.True(t, observes(Voters(3, func(v *view.View) { v.Taken = Now().Add(-time.Minute) }), restart, false), "it is older")
 	require.False(t, observes(Voters(3), promoted, false), "a promotion that is seen to be done")
 	require.True(t, observes(Voters(3), promoted, true), "a retry of it")
 }
@@ -178,6 +179,7 @@ func TestRemovalNeedsAProbeWrite(t *testing.T) {
 		{"a member that is gone", Voters(3, NotListed(C)), false},
 		{"during an alarm", Voters(3, NoSpace), false},
 	})
+	require.Empty(t, leavingVoters(planOf(stepOf(plan.Expel{ID: IDOf(C)})), Voters(3, Learner(C))), "a learner has no clients")
 	_, removes := voterRemovedBy(Voters(3, NotListed(C)), plan.Expel{ID: IDOf(C)})
 	require.False(t, removes)
 }

@@ -117,6 +117,9 @@ func TestUnitInstalled(t *testing.T) {
 	checkRows(t, guard.UnitInstalled(A), []row{
 		{"the package's unit reads the environment file", packaged(), passes},
 		{"systemd cannot load it", packaged(UnitOn(A, func(u *host.Unit) { u.Load = "bad-setting" })), "expected contents"},
+		{"the siblings have another unit", packaged(Installation(A, func(in *member.Installation) {
+			in.Template.Unit.File = TextFile("[Service]\nNice=-5\n")
+		})), "expected contents"},
 		{"its file was deleted", packaged(FileOn(A, config.UnitPath, host.File{})), "does not exist"},
 	})
 }

@@ -85,6 +85,7 @@ func TestHasMemberData(t *testing.T) {
 		{"a stopped member whose data only root can read", Voters(3, Down(C), hiddenData(C)), needsRoot},
 		{"an unreachable host is left to another safeguard", Voters(3, InOtherCluster(C), Unreachable(C)), passes},
 		{"a lost log could decide an election", Voters(3, lostLog, Unconfirmed), "lost its raft log"},
+		{"an intact log while there is no quorum", Voters(3, Down(C), Unconfirmed), passes},
 		{"a lost log cannot harm a quorum", Voters(3, lostLog), passes},
 	})
 }

@@ -153,6 +153,7 @@ func TestOneMachineUnderTwoNames(t *testing.T) {
 	sameAddresses := FactsOf(C, func(f *host.Facts) { f.Addrs = first.Addrs })
 	checkRows(t, inventoryAllows(plan.AddLearner{Host: C}), []row{
 		{"the same machine", Voters(3, sameBoot, sameName, sameAddresses), "are the same machine"},
+		{"clones of one image", Voters(3, sameName, sameAddresses), passes},
 		{"containers on the host's network", Voters(3, sameBoot, sameAddresses), passes},
 		{"containers with one host name", Voters(3, sameBoot, sameName), passes},
 	})

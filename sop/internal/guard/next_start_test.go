@@ -63,6 +63,7 @@ func TestNewQuotaFitsTheDatabase(t *testing.T) {
 	checkRows(t, withNextSettings(guard.CheckSettingsHarmless), []row{
 		{"above the database", Voters(3, databaseOf(100), quota(101)), passes},
 		{"at the database", Voters(3, databaseOf(100), quota(100)), tooSmall},
+		{"at its own database, which is the largest", Voters(3, databaseOf(10), databaseOf(100, C), quota(100)), tooSmall},
 		{"turned off", Voters(3, quota(-1)), passes},
 		{"writes have stopped already", Voters(3, quota(100), NoSpace), passes},
 		{"the member runs with it", Voters(3, quotaSetting(100, C)), passes},
@@ -101,6 +102,7 @@ func TestPeersStayAllowed(t *testing.T) {
 		{"it has a peer certificate", Voters(3, server, presents("peer-", "peer"), edited(commonName, "peer")), passes},
 		{"it has one for outgoing connections",
 			Voters(3, server, presents("peer-client-", "peer"), edited(commonName, "peer")), passes},
+		{"it does not verify its peers", Voters(3, server, edited(commonName, "peer"), edited("peer-trusted-ca-file", "")), passes},
 		{"the certificates cannot be read", Voters(3, edited(commonName, "peer")), passes},
 	})
 }

@@ -1,8 +1,11 @@
 package guard_test
 
 import (
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
@@ -40,6 +43,11 @@ func TestAdviceOnDeadVoters(t *testing.T) {
 		{"its unit runs", Voters(3, Silent(B)), "may be busy"},
 		{"only its peers reach it", Voters(3, Silent(B), Unreachable(B), dialed(A, B, "")), "may be busy"},
 	})
+}
+
+func TestNoCommandIsAdvisedForAPartitionedVoter(t *testing.T) {
+	hint := hintOf(guard.CanPromote(D))(Voters(3, Leaderless(B))).Error()
+	require.True(t, strings.HasSuffix(hint, "first remove the member that is down"), hint)
 }
 
 // dialed records the result of a connection to the peer port of a host.

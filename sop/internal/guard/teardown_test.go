@@ -62,6 +62,7 @@ func TestMayHaveEtcd(t *testing.T) {
 		{"its unit is starting", blank(UnitIs("activating", C)), true},
 		{"its directory cannot be read", blank(hiddenData(C)), true},
 		{"it has a database without a WAL", blank(DirOn(C, DataDir, host.Dir{Entries: []string{"member"}})), true},
+		{"it has only a WAL", blank(DirOn(C, DataDir, host.Dir{WAL: true})), true},
 		{"its data disk may not be mounted", blank(UnitOn(C, func(u *host.Unit) { u.Enabled = "enabled" })), true},
 	})
 }
@@ -84,6 +85,7 @@ func TestProgramSources(t *testing.T) {
 		{"etcd_version is the sibling's", Voters(2, pinned(EtcdVersion)), true},
 		{"etcd_version is another", Voters(2, pinned("3.7.4")), false},
 		{"the sibling has only a binary", Voters(2, emptied), false},
+		{"the sibling has data, but no configuration", Voters(2, emptied, DirOn(A, DataDir, DataOf(IDOf(A), ClusterID))), true},
 		{"a restore has emptied the sibling", Voters(2, emptied, restore(false)), true},
 		{"that restore is over", Voters(2, emptied, restore(true)), false},
 	})
