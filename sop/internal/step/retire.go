@@ -51,7 +51,7 @@ func RetireHost(v view.View, h, stamp string) []plan.Step {
 		})
 	}
 	stop := onFormerMember(StopUnit(v, h))
-	return slices.Concat([]plan.Step{stop}, addClientEnv(v, h), Batched(steps...), []plan.Step{DaemonReload(h)})
+	return slices.Concat([]plan.Step{stop}, Batched(append(addClientEnv(v, h), steps...)...), []plan.Step{DaemonReload(h)})
 }
 
 // onFormerMember makes a step require that its host has no member, and no data of another cluster.
@@ -65,24 +65,24 @@ func addClientEnv(v view.View, h string) []plan.Step {
 	if !wasRead || f.Exists || f.Problem != "" {
 		return nil
 	}
-	return []plan.Step{onFormerMember(writeClientEnv(h))}
+	return []plan.Step{writeClientEnv(h)}
 }
 
 // ForwardClients makes the etcdctl.sh on a removed member's host list the remaining members. It leaves a file
-// alone that cannot be edited.
+// alone that cannot be edited. The step joins the batch of RetireHost, and so comes after its safeguards.
 func ForwardClients(v view.View, h string) []plan.Step {
 	edit := plan.Refresh{Host: h, File: view.EnvFile, Without: []string{h}}
 	f := view.HostOrZero(v, h).Facts.Files[config.EnvPath]
 	if _, err := plan.RefreshedContent(v, f.Content, edit); err != nil || !f.Exists {
 		return nil
 	}
-	return []plan.Step{onFormerMember(plan.Step{
+	return Batched(plan.Step{
 		ID:    plan.StepRefreshClientEnv,
 		Title: "update etcdctl.sh",
 		Host:  h,
 		Act:   edit,
 		Until: guard.EndpointsCurrent(edit),
-	})}
+	})
 }
 
 // HasLeftovers reports whether a host has any remains of a member.

@@ -161,11 +161,17 @@ func (c chooser) sidesOf(id uint64) (sides []side) {
 // or from a clone. A clone has published other URLs, or has dropped the other members.
 func listEachOther(a, b Look) bool {
 	if a.MemberID != b.MemberID {
-		return hasMember(a, b.MemberID) && hasMember(b, a.MemberID)
+		areBothListed := hasMember(a, b.MemberID) && hasMember(b, a.MemberID)
+		return areBothListed || follows(a, b) || follows(b, a)
 	}
 	isSameEntry := func(m, o Member) bool { return m.ID == o.ID && slices.Equal(m.ClientURLs, o.ClientURLs) }
 	isSameHost := a.Host != "" && a.Host == b.Host
 	return isSameHost || slices.EqualFunc(a.Members, b.Members, isSameEntry)
+}
+
+// follows reports whether a member takes its log from a leader that lists it, even if its own list is damaged.
+func follows(follower, leader Look) bool {
+	return follower.Leader == leader.MemberID && hasMember(leader, follower.MemberID)
 }
 
 func hasMember(l Look, id uint64) bool {
