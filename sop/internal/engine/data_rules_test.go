@@ -288,7 +288,7 @@ func TestWhenAnOldClusterMayStillServe(t *testing.T) {
 }
 
 func TestWhetherAClusterRemainsWithoutDb2(t *testing.T) {
-	peersReachDb3 := func(s *sketch) { s.On("db1").Facts.Dials = map[string]string{"db3:2380": ""} }
+	peersReachDB3 := func(s *sketch) { s.On("db1").Facts.Dials = map[string]string{"db3:2380": ""} }
 	for _, c := range []struct {
 		name    string
 		given   func(*sketch)
@@ -299,9 +299,9 @@ func TestWhetherAClusterRemainsWithoutDb2(t *testing.T) {
 		{"another voter is down", func(s *sketch) { s.Stop("db3") }, nil, false},
 		{"that voter is replaced", func(s *sketch) { s.Stop("db3") }, acts{expelOn("db3"), plan.Promote{Host: "db4"}}, true},
 		{"the new voter counts once", func(s *sketch) { s.Join("db4") }, acts{expelOn("db1"), expelOn("db3"), plan.Promote{Host: "db4"}}, false},
-		{"only the admin host cannot reach it", func(s *sketch) { s.Silence("db3"); peersReachDb3(s) }, nil, true},
-		{"and no quorum is confirmed", func(s *sketch) { s.Silence("db3"); peersReachDb3(s); s.Linear = false }, nil, false},
-		{"it answers, and has lost its files", func(s *sketch) { s.Wipe("db3"); peersReachDb3(s) }, nil, false},
+		{"only the admin host cannot reach it", func(s *sketch) { s.Silence("db3"); peersReachDB3(s) }, nil, true},
+		{"and no quorum is confirmed", func(s *sketch) { s.Silence("db3"); peersReachDB3(s); s.Linear = false }, nil, false},
+		{"it answers, and has lost its files", func(s *sketch) { s.Wipe("db3"); peersReachDB3(s) }, nil, false},
 		{"no member answers", func(s *sketch) { s.Stop("db1", "db2", "db3") }, acts{plan.Promote{Host: "db4"}}, false},
 	} {
 		effects := engine.EffectsOf(withActs(plan.Plan{}, c.acts))
@@ -391,7 +391,7 @@ func TestWhatTheDataRulesWarnOf(t *testing.T) {
 	oneOfTwo := func(s *sketch) {
 		s.Installation("db2").Next.Values["initial-cluster"] = "db1=https://db1:2380,db2=https://db2:2380"
 	}
-	emptyDb2 := acts{setAsideOn("db2")}
+	emptyDB2 := acts{setAsideOn("db2")}
 	for _, c := range []struct {
 		name  string
 		given func(*sketch)
@@ -402,17 +402,17 @@ func TestWhatTheDataRulesWarnOf(t *testing.T) {
 		{name: "a member without files is stopped", given: wiped, acts: acts{stopOn("db2")}, want: []string{noReturn}},
 		{name: "it is removed", given: wiped, acts: acts{expelOn("db2"), stopOn("db2")}},
 		{name: "its cluster is taken down", given: wiped, plan: teardown, acts: acts{stopOn("db2")}},
-		{name: "a copy has diverged", given: diverged, acts: emptyDb2, want: []string{"do not have the same data"}},
-		{name: "all copies are given up", given: diverged, plan: teardown, acts: emptyDb2},
-		{name: "one voter is left after force-new-cluster", given: oneLeft(func(*sketch) {}), acts: emptyDb2, want: []string{unconfirmed}},
+		{name: "a copy has diverged", given: diverged, acts: emptyDB2, want: []string{"do not have the same data"}},
+		{name: "all copies are given up", given: diverged, plan: teardown, acts: emptyDB2},
+		{name: "one voter is left after force-new-cluster", given: oneLeft(func(*sketch) {}), acts: emptyDB2, want: []string{unconfirmed}},
 		{name: "no data is discarded", given: oneLeft(func(*sketch) {}), acts: acts{plan.EditInventory{Host: "db2"}}},
-		{name: "the host has no data", given: oneLeft(func(s *sketch) { s.Wipe("db2") }), acts: emptyDb2},
+		{name: "the host has no data", given: oneLeft(func(s *sketch) { s.Wipe("db2") }), acts: emptyDB2},
 		{name: "a migration has removed it", given: oneLeft(func(s *sketch) {
 			view.AdminExtrasOf(&s.Admin).DepartingHosts = map[string]string{"db2": "migrate db1"}
-		}), acts: emptyDb2},
-		{name: "two voters are left", given: func(s *sketch) { s.Stop("db2"); s.Unlist("db2") }, acts: emptyDb2},
+		}), acts: emptyDB2},
+		{name: "two voters are left", given: func(s *sketch) { s.Stop("db2"); s.Unlist("db2") }, acts: emptyDB2},
 		{name: "the second has only copied the first", given: func(s *sketch) { s.Stop("db2"); s.Unlist("db2"); oneOfTwo(s) },
-			acts: emptyDb2, want: []string{unconfirmed}},
+			acts: emptyDB2, want: []string{unconfirmed}},
 	} {
 		assertLines(t, c.name, c.want, engine.ApplyDataRules(withActs(c.plan, c.acts), fake.NewSketch(c.given)).Warnings)
 	}
