@@ -3,6 +3,7 @@ package output
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/predict"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // The last lines of a run say how to go on. They use the rules of status.
@@ -79,11 +81,32 @@ func (o Ending) causes(obstacle *plan.Refusal) []diagnose.Diagnosed {
 	default:
 		return nil
 	}
-	all := slices.DeleteFunc(diagnose.ApplyRules(v), func(d diagnose.Diagnosed) bool { return !relevant(d) })
+	all := slices.DeleteFunc(diagnose.ApplyRules(o.withoutOutdatedDials()), func(d diagnose.Diagnosed) bool { return !relevant(d) })
 	if !v.Linear && len(all) > 1 { // the first says what to do about them all
 		return all[:1]
 	}
 	return all
+}
+
+// withoutOutdatedDials returns the last View without the tests of the peer ports of the members that the run has
+// started. Those tests may be from before the start, when nothing listened there.
+func (o Ending) withoutOutdatedDials() view.View {
+	v := o.Result.View
+	if o.Err != nil { // a closed port may be why it has failed
+		return v
+	}
+	v.Hosts = slices.Clone(v.Hosts)
+	for _, s := range o.Result.Plan.Steps() {
+		action := plan.TraitsOfAction(s.Act)
+		if !action.StartsEtcd || !view.MemberStateOn(v, action.Host).Alive {
+			continue
+		}
+		for i, h := range v.Hosts {
+			v.Hosts[i].Facts.Dials = maps.Clone(h.Facts.Dials)
+			delete(v.Hosts[i].Facts.Dials, view.WithoutScheme(v.PeerURL(action.Host)))
+		}
+	}
+	return v
 }
 
 // continueText returns the lines that say how to go on.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -38,9 +39,21 @@ func (p StopMember) Plan(v view.View) (plan.Plan, error) {
 		Reached:   []plan.Safeguard{guard.HostsReachable(p.Hosts...)},
 		NoCluster: !v.Linear || p.stopsStrayCluster(v),
 		Parting:   p.Hosts,
-		Warnings:  step.ClientsLeftWithoutMember(v, p.Hosts),
+		Warnings:  append(step.ClientsLeftWithoutMember(v, p.Hosts), p.corruptionWarnings(v)...),
 		Stages:    []plan.Stage{stage("stop etcd", steps...)},
 	}, v), nil
+}
+
+// corruptionWarnings warns against stopping a member whose data may be the right one.
+func (p StopMember) corruptionWarnings(v view.View) []string {
+	for _, alarm := range view.ActiveAlarms(v) {
+		corrupt, _ := v.ByID(alarm.Member)
+		if alarm.Kind == "CORRUPT" && !slices.Contains(p.Hosts, v.HostOf(corrupt)) {
+			return []string{"a CORRUPT alarm is raised for another member, and a member that stops forgets the hash " +
+				"that shows which data is right; repair the corrupt member first:" + plan.CommandLine(v, advice.StatusAsRoot())}
+		}
+	}
+	return nil
 }
 
 // stopsStrayCluster reports whether the hosts are those of a stray cluster, which is stopped whole.

@@ -38,3 +38,15 @@ func TestStopMemberWarnsOfClientsThatListOnlyIt(t *testing.T) {
 		require.Contains(t, warnings(fake.Hosts[0]), config.VIPManagerPath+onlyFirst)
 	})
 }
+
+func TestStopMemberWarnsWhileAnotherIsCorrupt(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		g.Alarm(fake.Hosts[1])
+		for host, warns := range map[string]bool{fake.Hosts[0]: true, fake.Hosts[1]: false} {
+			pl, _, err := g.Operator().Runner.Explain(g.T.Context(), procedure.StopMember{Hosts: []string{host}})
+			require.NoError(t, err)
+			require.Equal(t, warns, strings.Contains(strings.Join(pl.Warnings, "\n"), "CORRUPT"), host)
+		}
+	})
+}

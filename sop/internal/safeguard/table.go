@@ -369,7 +369,8 @@ var topics = []struct {
 			Name: NoAlarm,
 			Checks: "refuses while a NOSPACE or CORRUPT alarm is raised. `defrag`, `compact` and the rollout of a " +
 				"larger quota run despite NOSPACE. `removeMember` and `replaceMember` run despite CORRUPT if " +
-				"the corrupt member is dead, or if its hash differs from the majority's",
+				"the corrupt member is dead, or if its hash differs from the majority's. " +
+				"`stopMember` only warns of CORRUPT",
 		},
 		{
 			Name: AlarmCause,
