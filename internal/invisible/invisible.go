@@ -41,6 +41,10 @@ var (
 	inValue   = regexp.MustCompile(`^` + Character + `|^[\w.-]+:` + Character)
 	quoted    = regexp.MustCompile(`'[^']*'|"[^"]*"`)
 	errorLine = regexp.MustCompile(`line (\d+):`)
+	// printedText matches a command that only prints its arguments, up to an operator or a substitution.
+	printedText = regexp.MustCompile(`\b(?:echo|printf) [^;&|<>(` + "`]*")
+	// hereDocument matches the start of a here-document. Its group is the word that ends it.
+	hereDocument = regexp.MustCompile(`(?:^|[^<])<<-? *['"\\]?(\w+)`)
 )
 
 // A LineError is an error in a line of a file.
@@ -108,7 +112,7 @@ func withoutComment(line string) string {
 
 // CheckYAML returns a LineError for a character that changes the structure of valid YAML, or is in a value for
 // which isCode is true. The key is empty for an item of a list. Quoted text can have any character,
-// also if the quotes are within a command.
+// and so can the text within a command.
 func CheckYAML(root *yaml.Node, isCode func(key string) bool) error {
 	return checkNode(root, "", isCode)
 }
@@ -148,12 +152,34 @@ func checkValue(n *yaml.Node, key string, isCode func(key string) bool) error {
 	case n.Style != 0:
 		return nil
 	}
-	for i, line := range strings.Split(n.Value, "\n") {
-		if err := Check(Anywhere, withoutComment(quoted.ReplaceAllString(line, ""))); err != nil {
+	for i, line := range withoutText(n.Value) {
+		if err := Check(Anywhere, line); err != nil {
 			return &LineError{first + i, err}
 		}
 	}
 	return nil
+}
+
+// withoutText returns the lines of a script, without the parts in which any character is harmless: quotes,
+// comments, the arguments of echo and printf, and here-documents.
+func withoutText(script string) []string {
+	lines := strings.Split(script, "\n")
+	documentEnd := ""
+	for i, line := range lines {
+		if documentEnd != "" {
+			if strings.TrimSpace(line) == documentEnd {
+				documentEnd = ""
+			}
+			lines[i] = ""
+			continue
+		}
+		if start := hereDocument.FindStringSubmatch(line); start != nil {
+			documentEnd = start[1]
+		}
+		code := withoutComment(quoted.ReplaceAllString(line, ""))
+		lines[i] = printedText.ReplaceAllString(code, "")
+	}
+	return lines
 }
 
 // checkPlain is Check for a node, if that is neither quoted nor a block.

@@ -98,6 +98,9 @@ func TestMisspelledScenariosNameTheCause(t *testing.T) {
 		{"- kill", "-\u00a0kill", "a.yml:12: " + nbsp},
 		{"echo 10", "echo\u00a010", "a.yml:2: " + nbsp},
 		{"put a", "put\u00a0a", "a.yml:10: " + nbsp},
+		{"echo 10.10.10.13", "echo a; ls\u00a0-l", "a.yml:2: " + nbsp},
+		{spellingSample, "script: |\n  cat <<END\n  a\n  END\n  ls\u00a0-l\n", "a.yml:5: " + nbsp},
+		{spellingSample, "script: |\n  cat <<<a\n  ls\u00a0-l\n", "a.yml:3: " + nbsp},
 		{"kill:", "kill\u200b:", "a.yml:12: it has a zero-width space (U+200B); delete it"},
 		{"voters: 4", "voters:\xa04", "a.yml:14: the text is not valid UTF-8"},
 		{spellingSample, "run:\u00a0restart\n", "a.yml:1: " + nbsp},
@@ -119,6 +122,8 @@ func TestInvisibleCharactersThatDoNoHarm(t *testing.T) {
 		respelled(t, "Prepare a", "Prepare\u00a0a"),
 		respelled(t, "echo 10.10.10.13", "'echo a\u00a0b'"),
 		respelled(t, "echo 10.10.10.13", "echo 'a\u00a0b'"),
+		respelled(t, "echo 10.10.10.13", "echo 10\u00a0MB"),
+		"script: |\n  cat >a <<'END'\n  10\u00a0MB\n  END\n",
 	} {
 		_, err := readText(t, text)
 		require.NoError(t, err, "%q", text)
