@@ -176,8 +176,8 @@ func unexplainedPostgresProblems(v view.View, known []Diagnosed) (all []advice.F
 			Advice: advice.Steps{advice.Say("See the logs of Patroni and vip-manager, and: %s", list),
 				clientsOf(v).postgresCluster(p).repairChoices()},
 		}
-		if problem.NeedsVIPRestart {
-			f.Advice = advice.Steps{advice.Do(advice.ReloadConfig().With(advice.FlagVIPs))}
+		if len(problem.Remedy) > 0 {
+			f.Advice = advice.Steps{advice.Say(problem.Manual).AsSentence(), advice.Do(problem.Remedy...).Afterwards()}
 		}
 		all = append(all, f)
 	}

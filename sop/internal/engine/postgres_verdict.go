@@ -54,7 +54,7 @@ func (r *run) hasNoProblem(counts func(step.PostgresProblem) bool) plan.Conditio
 	return func(v view.View) error {
 		problems := step.PostgresProblemsOf(traitsOf(r.procedure), r.plan, v)
 		if i := slices.IndexFunc(problems, counts); i >= 0 {
-			return errors.New(problems[i].Text)
+			return errors.New(problems[i].WithRemedy(v))
 		}
 		return nil
 	}

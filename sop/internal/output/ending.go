@@ -279,7 +279,7 @@ func (o Ending) safetyText(open []plan.Step) string {
 func (o Ending) postgresProblem() string {
 	var texts []string
 	for _, p := range step.PostgresProblemsOf(procedure.TraitsOf(o.Procedure), o.Result.Plan, o.Result.View) {
-		texts = append(texts, p.Text)
+		texts = append(texts, p.WithRemedy(o.Result.View))
 	}
 	return strings.Join(texts, "; ")
 }

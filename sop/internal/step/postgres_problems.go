@@ -4,7 +4,6 @@ package step
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -21,10 +20,26 @@ type PostgresProblem struct {
 	Cluster, Text string
 	// MayPass is set if Patroni may repair it by itself.
 	MayPass bool
-	// NeedsVIPRestart is set if reloadConfig -vips repairs it.
-	NeedsVIPRestart bool
+	// Remedy has the commands that repair it, if they are known. Manual is what a person has to do before them.
+	Remedy []advice.Command
+	Manual string
 	// onlyAfterSwitchover is set if the clients are served until the primary changes.
 	onlyAfterSwitchover bool
+}
+
+// WithRemedy returns the problem's text, followed by the way to repair it.
+func (p PostgresProblem) WithRemedy(v view.View) string {
+	text := p.Text
+	switch {
+	case p.Manual != "":
+		text += "; " + p.Manual + ", and then run:"
+	case len(p.Remedy) > 0:
+		text += "; to repair it:"
+	}
+	for _, command := range p.Remedy {
+		text += plan.CommandLine(v, command)
+	}
+	return text
 }
 
 // PostgresProblems is the verdict on PostgreSQL while etcd serves. The last line of a run, its exit
@@ -52,14 +67,10 @@ func PostgresProblems(v view.View) (all []PostgresProblem) {
 			all = append(all, PostgresProblem{Cluster: name, Text: err.Error(), MayPass: true})
 		} else if err := checkLeaderVIPManager(v, p); err != nil {
 			all = append(all, PostgresProblem{Cluster: name, Text: err.Error()})
-		} else if err := checkVIPManagers(v, p); err != nil {
-			_, isOutdated := errors.AsType[outdatedVIPManager](err)
-			all = append(all, PostgresProblem{
-				Cluster:             name,
-				Text:                err.Error(),
-				NeedsVIPRestart:     isOutdated,
-				onlyAfterSwitchover: true,
-			})
+		} else if problem, found := vipManagerProblem(v, p); found {
+			problem.Cluster = name
+			problem.onlyAfterSwitchover = true
+			all = append(all, problem)
 		}
 	}
 	return all
@@ -141,29 +152,32 @@ func checkPatronisReachEtcd(v view.View, p health.PostgresView) error {
 	return nil
 }
 
-// An outdatedVIPManager is the error for a vip-manager that only needs a restart.
-type outdatedVIPManager struct{ error }
-
-// checkVIPManagers returns an error unless the VIP follows a switchover.
-func checkVIPManagers(v view.View, p health.PostgresView) error {
+// vipManagerProblem says why the VIP would not follow a switchover.
+func vipManagerProblem(v view.View, p health.PostgresView) (problem PostgresProblem, found bool) {
+	const consequence = ", so the VIP does not follow a switchover"
 	for _, name := range p.Hosts {
 		h := view.HostOrZero(v, name)
-		if unit := plan.VIPManagerClient(h).Unit; h.Facts.Units[unit].Active == "failed" && hasOwnVIP(v, name) {
-			return fmt.Errorf("vip-manager on %s has failed, so the VIP does not follow a switchover; "+
-				"correct the error in its log, and run:%s", name,
-				plan.CommandLine(v, advice.RunOnHost(name, shell.Join("systemctl", "restart", unit))))
+		unit := plan.VIPManagerClient(h).Unit
+		if h.Facts.Units[unit].Active == "failed" && hasOwnVIP(v, name) {
+			return PostgresProblem{
+				Text:   "vip-manager on " + name + " has failed" + consequence,
+				Manual: "correct the error in its log",
+				Remedy: []advice.Command{advice.RunOnHost(name, shell.Join("systemctl", "restart", unit))},
+			}, true
 		}
 	}
+	restart := []advice.Command{advice.ReloadConfig().With(advice.FlagVIPs)}
 	for _, name := range vipManagerHosts(v, p) {
 		if rejected := vipManagerRejection(v, name); rejected != nil {
-			return fmt.Errorf("%s is rejected (%s), so the VIP does not follow a switchover; %s, and then run:%s",
-				rejected.Client(), rejected.Reason, rejectionRemedy,
-				plan.CommandLine(v, advice.ReloadConfig().With(advice.FlagVIPs)))
+			return PostgresProblem{
+				Text:   fmt.Sprintf("%s is rejected (%s)%s", rejected.Client(), rejected.Reason, consequence),
+				Manual: rejectionRemedy,
+				Remedy: restart,
+			}, true
 		}
 		if err := vipFollowsLeader(v, name, p.Name, foundingTime(v)); err != nil {
-			return outdatedVIPManager{fmt.Errorf("%w; to repair it:%s", err,
-				plan.CommandLine(v, advice.ReloadConfig().With(advice.FlagVIPs)))}
+			return PostgresProblem{Text: err.Error(), Remedy: restart}, true
 		}
 	}
-	return nil
+	return PostgresProblem{}, false
 }
