@@ -24,6 +24,14 @@ type Finding struct {
 	Client Client // zero unless it is about one Patroni or vip-manager
 	// PostgresClusters are those that it is about, if it is about no single host.
 	PostgresClusters []string
+	// CausedBy has the programs whose failures together lead to it, if those are known.
+	CausedBy []Program
+}
+
+// A Program is etcd or one of its clients, on a host.
+type Program struct {
+	Host   string
+	Client string // the Name of a Client; empty for etcd
 }
 
 // A Client is a program that uses etcd, and its configuration file.

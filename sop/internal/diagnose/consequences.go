@@ -20,6 +20,7 @@ type explanation struct {
 var explanations = []explanation{
 	{mayBeDueToRun, waitForRun},
 	{isSymptom, dropAdvice},
+	{isCausedByPrograms, keepInstructions},
 	{needsSameLoading, keepAdvice},
 	{isDueToBothAPIs, dropAdvice},
 	{isBlocked, postpone},
@@ -93,6 +94,24 @@ func (d Diagnosed) isIn(v view.View, cluster string) bool {
 	return pg.Cluster == cluster || slices.Contains(d.PostgresClusters, cluster)
 }
 
+// isCausedByPrograms needs a failure with advice for each program that causes the effect.
+func isCausedByPrograms(p pair) bool {
+	for _, program := range p.effect.CausedBy {
+		if !slices.ContainsFunc(p.all, func(d Diagnosed) bool { return d.advisesOnFailureOf(program) }) {
+			return false
+		}
+	}
+	return slices.ContainsFunc(p.effect.CausedBy, p.cause.advisesOnFailureOf)
+}
+
+func (d Diagnosed) advisesOnFailureOf(program advice.Program) bool {
+	isAboutIt := program == advice.Program{Host: d.Host, Client: d.Client.Name}
+	isFailure := d.needsAction() && d.Severity != advice.SeverityWarning
+	return isAboutIt && isFailure && d.hasAdvice()
+}
+
+func (d Diagnosed) hasAdvice() bool { return d.NeedsPerson() || len(d.Commands())+len(d.Choices()) > 0 }
+
 // needsSameLoading is about a vip-manager beside a Patroni, if neither has loaded its corrected file.
 func needsSameLoading(p pair) bool {
 	pg, _ := p.view.Wanted.PostgresOn(p.effect.Host)
@@ -142,9 +161,8 @@ func hasSameRemedy(p pair) bool {
 }
 
 func lacksAdviceDuringOutage(p pair) bool {
-	hasAdvice := p.effect.NeedsPerson() || len(p.effect.Commands())+len(p.effect.Choices()) > 0
 	isOutage := p.isCauseEarlier && p.cause.Severity == advice.SeverityCritical
-	return isOutage && !hasAdvice && p.effect.needsAction() && p.rootID() != p.effect.Rule.ID
+	return isOutage && !p.effect.hasAdvice() && p.effect.needsAction() && p.rootID() != p.effect.Rule.ID
 }
 
 // waitForRun offers no remedy: the lock would refuse it.
@@ -156,6 +174,14 @@ func waitForRun(p pair) {
 func dropAdvice(p pair) {
 	p.effect.Depends = Dependence{On: p.rootID()}
 	p.effect.Advice = advice.Steps{advice.Say("Repair " + p.rootID() + " first; status then says what this still needs.")}
+}
+
+// keepInstructions drops the commands, and keeps a caution such as that against a restore.
+func keepInstructions(p pair) {
+	instructions, manual := p.effect.Instructions(), p.ownManual()
+	dropAdvice(p)
+	p.effect.AddText(instructions)
+	p.effect.Depends.OwnManual = manual
 }
 
 func keepAdvice(p pair) {

@@ -80,6 +80,7 @@ func vipsMisplaced(v view.View) []advice.Finding {
 		h := view.HostOrZero(v, plan.NoteOf(f.Message, plan.HostNames(v)).Host)
 		if c := (siteClient{Client: plan.VIPManagerClient(h), host: h}); h.Name != "" && c.Unit != "" {
 			all[i].Advise(advice.Do(c.systemctl("restart")).Afterwards())
+			all[i].CausedBy = []advice.Program{{Host: h.Name, Client: c.subject().Name}}
 		}
 	}
 	misplaced := step.MisplacedVIPs(v)

@@ -170,11 +170,19 @@ func unexplainedPostgresProblems(v view.View, known []Diagnosed) (all []advice.F
 	for _, problem := range step.PostgresProblems(v) {
 		p := health.PostgresState(v, problem.Cluster)
 		list := show.PatroniOn(v, p.Hosts...).Ctl("list")
+		pg := clientsOf(v).postgresCluster(p)
 		f := advice.Finding{
 			PostgresClusters: []string{p.Name},
 			Message:          problem.Text,
-			Advice: advice.Steps{advice.Say("See the logs of Patroni and vip-manager, and: %s", list),
-				clientsOf(v).postgresCluster(p).repairChoices()},
+			Advice: advice.Steps{
+				advice.Say("See the logs of Patroni and vip-manager, and: %s", list),
+				pg.repairChoices(),
+			},
+		}
+		if len(pg.primaries) == 0 {
+			for _, c := range pg.down {
+				f.CausedBy = append(f.CausedBy, advice.Program{Host: c.host.Name, Client: c.subject().Name})
+			}
 		}
 		if len(problem.Remedy) > 0 {
 			f.Advice = advice.Steps{advice.Say(problem.Manual).AsSentence(), advice.Do(problem.Remedy...).Afterwards()}

@@ -53,7 +53,12 @@ func recoverVoters(v view.View, o health.Outage) advice.Finding {
 	case len(stopped) > 0:
 		f.Recommend(advice.Run(advice.TargetStartMember, view.JoinHosts(stopped)))
 	case slices.ContainsFunc(down, exits):
-		f.Instruct("Repair the members that exit, as their diagnoses say. " + dataIntact)
+		f.Instruct("Repair the members that exit. " + dataIntact)
+		for _, s := range down {
+			if exits(s) {
+				f.CausedBy = append(f.CausedBy, advice.Program{Host: s.Host})
+			}
+		}
 	case len(cutOff) == 0 && slices.ContainsFunc(down, needsRoot):
 		return needsRootFinding(f.Message)
 	case len(cutOff) > 0 || len(failedPeerConnections(v)) > 0:
