@@ -30,8 +30,9 @@ type peerEntry struct {
 	Addresses  []string  `json:"ip-addresses"`
 }
 
-// certificateError matches why Go or etcd rejects a certificate.
-var certificateError = regexp.MustCompile(`x509: .*|tls: "[^"]*" does not match any of DNSNames|client didn't provide a certificate`)
+// certificateError matches why Go or etcd rejects a certificate. etcd may put Go's reason in parentheses.
+var certificateError = regexp.MustCompile(`x509: (?:[^()]|\([^()]*\))*` +
+	`|tls: "[^"]*" does not match any of DNSNames|client didn't provide a certificate`)
 
 // certificateAlert matches the TLS alert that a member receives when its certificate is rejected.
 var certificateAlert = regexp.MustCompile(`remote error: tls: .*certificate`)

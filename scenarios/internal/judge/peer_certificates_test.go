@@ -24,6 +24,9 @@ func TestWhoseCertificateThePeersReject(t *testing.T) {
 		"another CA, and so each rejects the other": {
 			logs: [3]string{logRejection(c, alert) + probe, logRejection(c, alert) + probe, logRejection(a, alert) + logRejection(b, alert)},
 			want: "the certificate of 10.0.0.3 is rejected by etcd on 10.0.0.1 and 10.0.0.2: " + unknown},
+		"in parentheses": {
+			logs: [3]string{logRejection(c, "failed to dial ("+unknown+" (a detail)) on a stream")},
+			want: unknown + " (a detail)"},
 		"without its address": {
 			logs: [3]string{logEntry(21, "warn", "rejected connection on peer endpoint",
 				`"remote-addr":"10.0.0.3:1","ip-addresses":["10.0.0.1"],"error":"tls: \"10.0.0.3\" does not match any of DNSNames"`)},
@@ -39,6 +42,7 @@ func TestWhoseCertificateThePeersReject(t *testing.T) {
 			hosts := []hostEnd{{name: a, log: row.logs[0]}, {name: b, log: row.logs[1]}, {name: c, log: row.logs[2], entry: row.entry}}
 			rejected, cause := rejectedCertificate(hosts, row.since)
 			require.Contains(t, cause.Text, row.want)
+			require.NotContains(t, cause.Text, "))")
 			require.Equal(t, row.want != "", rejected == c, cause.Text)
 			require.Equal(t, row.want == "", rejected == "", cause.Text)
 		})
