@@ -137,23 +137,13 @@ var nameWord = regexp.MustCompile(`[A-Z]?[a-z]+`)
 // unknownTarget is the error for a name that no target has. A word that several names contain
 // gets all of them, because the nearest one could do the opposite of what the user wants.
 func unknownTarget(name string, targets []Target) error {
-	var all, likely []string
-	for _, t := range targets {
-		words := nameWord.FindAllString(t.Name, -1)
-		if target.Named(t.Name).Discards {
-			words = words[:1] // the user must have typed the verb
-			if isMisspelling(name, t.Name) {
-				all = append(all, t.Name)
-			}
-		} else {
-			all = append(all, t.Name)
-		}
-		if slices.ContainsFunc(words, func(w string) bool { return strings.EqualFold(w, name) }) {
-			likely = append(likely, t.Name)
-		}
+	likely := targetsWithWord(name, targets)
+	if len(likely) == 0 {
+		likely = misspeltTarget(name, targets)
 	}
-	if near, ok := Nearest(name, all); ok && len(likely) == 0 {
-		likely = []string{near}
+	if len(likely) == 0 {
+		keeping := slices.DeleteFunc(slices.Clone(targets), discards)
+		likely = targetsWithWord(nameWord.FindString(name), keeping)
 	}
 	switch len(likely) {
 	case 0:
@@ -164,7 +154,37 @@ func unknownTarget(name string, targets []Target) error {
 	return wrong("unknown target %q: use one of %s", name, strings.Join(likely, ", "))
 }
 
-// isMisspelling is stricter than Nearest, which also takes pauseCluster for purgeCluster. Two edits can
+func discards(t Target) bool { return target.Named(t.Name).Discards }
+
+// targetsWithWord returns the names that contain a word. If a target discards data, that must be its verb.
+func targetsWithWord(word string, targets []Target) (names []string) {
+	for _, t := range targets {
+		words := nameWord.FindAllString(t.Name, -1)
+		if discards(t) {
+			words = words[:1]
+		}
+		if slices.ContainsFunc(words, func(w string) bool { return strings.EqualFold(w, word) }) {
+			names = append(names, t.Name)
+		}
+	}
+	return names
+}
+
+// misspeltTarget returns at most one name.
+func misspeltTarget(typed string, targets []Target) []string {
+	var names []string
+	for _, t := range targets {
+		if isMisspelling(typed, t.Name) {
+			names = append(names, t.Name)
+		}
+	}
+	if near, found := Nearest(typed, names); found {
+		return []string{near}
+	}
+	return nil
+}
+
+// isMisspelling is stricter than Nearest, which also takes disableAuth for enableAuth. Two edits can
 // make another word, such as moveMember of removeMember, so they count only if the beginning is right.
 func isMisspelling(typed, name string) bool {
 	typed, name = strings.ToLower(typed), strings.ToLower(name)

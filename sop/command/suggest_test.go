@@ -13,7 +13,7 @@ func TestErrorsSayWhatToType(t *testing.T) {
 		"member list -w table":              `etcdrill has no command "member list": use status`,
 		"snapshot restore x.db":             `etcdrill has no command "snapshot restore": use restore FILE`,
 		"backup x.db":                       `etcdrill has no command "backup": use snapshot FILE`,
-		"member":                            `unknown target "member": use one of addMember, replaceMember, startMember, stopMember, repairMember`,
+		"member":                            `unknown target "member": use one of addMember, startMember, stopMember, repairMember`,
 		"remove h":                          `unknown target "remove": did you mean removeMember?`,
 		"-i x.yml status":                   `unknown option "-i": ` + inventoryAdvice,
 		"-i x.yml lab up":                   `unknown option "-i": use -inventory`,
@@ -63,10 +63,10 @@ func TestSuggestedCommandsExist(t *testing.T) {
 }
 
 func TestTargetsThatDiscardAreSuggestedOnlyForMisspellings(t *testing.T) {
-	const discarding = "destroyCluster|purgeCluster|purgeHost|removeMember|restore\\b"
+	const discarding = "destroyCluster|purgeCluster|purgeHost|removeMember|replaceMember|restore\\b"
 	for _, typed := range []string{
 		"pauseCluster", "deployCluster", "mergeCluster", "restoreCluster", "resetCluster", "moveMember",
-		"resumeMember", "pauseHost", "cluster", "host",
+		"resumeMember", "pauseHost", "cluster", "host", "reloadMember", "renameMember", "removeNode",
 	} {
 		err := Check([]string{typed}, Targets())
 		require.ErrorIs(t, err, ErrUsage, typed)
@@ -77,5 +77,19 @@ func TestTargetsThatDiscardAreSuggestedOnlyForMisspellings(t *testing.T) {
 		"purgeClusters": "purgeCluster", "retsore": "restore", "stopClustre": "stopCluster",
 	} {
 		require.ErrorContains(t, Check([]string{typed}, Targets()), "did you mean "+want+"?")
+	}
+}
+
+func TestAnotherVerbIsNoMisspelling(t *testing.T) {
+	const none = `the target "help" lists all targets`
+	for typed, want := range map[string]string{
+		"resumeCluster":  none,
+		"rmMember":       none,
+		"disableAuth":    none,
+		"restartCluster": "did you mean restart?",
+		"reloadMember":   "did you mean reloadConfig?",
+		"stopEtcd":       "use one of stopCluster, stopMember",
+	} {
+		require.ErrorContains(t, Check([]string{typed}, Targets()), want, typed)
 	}
 }

@@ -44,6 +44,7 @@ func membershipTargets() []Declaration {
 		},
 	}, {
 		Name: "replaceMember", Summary: "replaces a running, dead or corrupt member with a new host",
+		Discards: true,
 		About: "A running member is removed after the new one has been promoted. A dead or corrupt member is removed " +
 			"first. For a corrupt member, the CORRUPT alarm is cleared too.",
 		Args:  []Arg{{"OLD", "inventory name of the host to remove"}, {"NEW", "inventory name of the host to add"}},
