@@ -2,6 +2,7 @@ package servicelog
 
 import (
 	"errors"
+	"fmt"
 	"regexp"
 	"strings"
 )
@@ -49,6 +50,20 @@ func Mask(text string, known ...string) string {
 
 // MaskError returns an error with the masked text of a parser's error, which may quote a value of its input.
 func MaskError(err error) error { return errors.New(Mask(err.Error())) }
+
+var unknownAnchor = regexp.MustCompile(`unknown anchor '(.*)' referenced`)
+
+// MaskYAMLError is MaskError for an error of the YAML parser. That names an unknown alias, which may be
+// a password without quotes, and not its line.
+func MaskYAMLError(content []byte, err error) error {
+	alias := unknownAnchor.FindStringSubmatch(err.Error())
+	if alias == nil {
+		return MaskError(err)
+	}
+	before, _, _ := strings.Cut(string(content), "*"+alias[1])
+	line := strings.Count(before, "\n") + 1
+	return fmt.Errorf("line %d: a value begins with *, and is neither quoted nor a known alias", line)
+}
 
 // SecretsIn returns the secrets that a configuration assigns, even if it cannot be parsed. It leaves out the
 // quotes around each, and the marks that YAML takes for an alias or a tag: a parser's error quotes the rest.

@@ -25,7 +25,7 @@ func Settings(form Form, content []byte) ([]string, error) {
 	}
 	var all map[string]any
 	if err := yaml.Unmarshal(content, &all); err != nil {
-		return nil, fmt.Errorf("read etcd.conf: %w", servicelog.MaskError(err))
+		return nil, fmt.Errorf("read etcd.conf: %w", servicelog.MaskYAMLError(content, err))
 	}
 	return slices.Sorted(maps.Keys(all)), nil
 }
@@ -74,7 +74,7 @@ func Rehearsed(form Form, content []byte) (file []byte, env []string, err error)
 	}
 	all := map[string]any{}
 	if err := yaml.Unmarshal(content, &all); err != nil {
-		return nil, nil, fmt.Errorf("read etcd.conf: %w", servicelog.MaskError(err))
+		return nil, nil, fmt.Errorf("read etcd.conf: %w", servicelog.MaskYAMLError(content, err))
 	}
 	maps.DeleteFunc(all, func(name string, _ any) bool { return leftOut(name) })
 	all[keyDataDir] = Nowhere

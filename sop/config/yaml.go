@@ -53,10 +53,8 @@ func decodeDocument(text string) (d *document, err error) {
 	switch err := dec.Decode(&top); {
 	case errors.Is(err, io.EOF):
 		return nil, errors.New("empty")
-	case err != nil && strings.Contains(err.Error(), "unknown anchor"): // its name may be a password
-		return nil, errors.New("not valid YAML: a value begins with *, and is neither quoted nor a known alias")
 	case err != nil:
-		return nil, fmt.Errorf("not valid YAML: %w", servicelog.MaskError(err))
+		return nil, fmt.Errorf("not valid YAML: %w", servicelog.MaskYAMLError(src, err))
 	}
 	switch err := dec.Decode(&more); {
 	case err == nil:

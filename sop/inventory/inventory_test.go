@@ -39,7 +39,7 @@ func TestMisplacedKeys(t *testing.T) {
 	for rest, want := range map[string]string{
 		"\n    vars:\n      ansible_user: dba": "vars is read as the name of a host",
 		"\n      10.0.0.2:":                    "10.0.0.2 is read as a variable of 10.0.0.1",
-		" {ansible_user:dba}":                  "ansible_user is not set on 10.0.0.1",
+		" {ansible_user:dba}":                  "ansible_user is not set on host 10.0.0.1",
 	} {
 		v, err := Parse("x.yml", []byte("etcd:\n  hosts:\n    10.0.0.1:"+rest+"\n"))
 		require.NoError(t, err)

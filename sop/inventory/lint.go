@@ -258,6 +258,14 @@ func (l *linter) unknown(x variable) {
 		l.add(x.at(), Warning, fmt.Sprintf("%s on %s has no effect, since names are case-sensitive", x.name, x.on), "write "+k.Name)
 		return
 	}
+	if l.valueInName(x) {
+		return
+	}
+	_, lacksPrefix := known("etcd_" + x.name)
+	if lacksPrefix && strings.Contains(x.name, "_") { // a single word, such as port, may belong to others
+		l.add(x.at(), Warning, fmt.Sprintf("%s on %s is not used by etcdrill", x.name, x.on), "did you mean etcd_"+x.name+"?")
+		return
+	}
 	name, edits := nearest(x.name)
 	near := edits <= 2 && strings.HasPrefix(name, "etcd_") && misspelt(x.name, name)
 	switch {

@@ -6,18 +6,29 @@ import (
 	"strings"
 )
 
-// misplacedKeys warns of valid YAML that a wrong indentation or a missing space has given another meaning.
+// misplacedKeys warns of valid YAML that a wrong indentation has given another meaning.
 func (l *linter) misplacedKeys(h Host) {
 	if slices.Contains([]string{"vars", "hosts", "children"}, h.Name) {
 		l.add(h.at(), Warning, h.Name+" is read as the name of a host", "indent it as far as the hosts: above it")
 	}
-	for name, value := range h.Vars {
-		key, _, hasColon := strings.Cut(name, ":") // the rest may be a password
-		switch {
-		case isIP(name):
+	for name := range h.Vars {
+		if isIP(name) {
 			l.add(h.at(), Warning, fmt.Sprintf("%s is read as a variable of %s", name, h.Name), "indent it like the other hosts")
-		case hasColon && value == nil:
-			l.add(h.at(), Warning, fmt.Sprintf("%s is not set on %s", key, h.Name), "put a space after its colon")
 		}
 	}
+}
+
+// valueInName reports a variable whose value YAML has read as a part of its name. That value may be a password.
+func (l *linter) valueInName(x variable) (isReported bool) {
+	end := strings.IndexAny(x.name, ":=")
+	if end < 0 || isIP(x.name) || readScalar(x.value).kind != null {
+		return false
+	}
+	level := Warning
+	_, isUsed := known(x.name[:end])
+	if isUsed && strings.HasPrefix(x.name, "etcd_") { // as for a misspelt name
+		level = Fault
+	}
+	l.add(x.at(), level, fmt.Sprintf("%s is not set on %s", x.name[:end], x.on), "write a colon and a space after its name")
+	return true
 }

@@ -346,3 +346,8 @@ func TestValidPortsMustDiffer(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, lintText(v), "error: port 2379 on group etcd is both the client port and the peer port")
 }
+
+func TestUnquotedPasswordIsNotPrinted(t *testing.T) {
+	_, err := parseYAML([]byte("all:\n  vars:\n    etcd_root_password: *Secret\n"))
+	require.EqualError(t, err, "line 3: a value begins with *, and is neither quoted nor a known alias")
+}

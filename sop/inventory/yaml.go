@@ -12,6 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/etcdrill/etcdrill/internal/invisible"
+	"github.com/etcdrill/etcdrill/internal/servicelog"
 )
 
 var errEmpty = errors.New("the file is empty")
@@ -71,13 +72,13 @@ func decode(content []byte) (*yaml.Node, error) {
 	case errors.Is(err, io.EOF):
 		return nil, errEmpty
 	case err != nil:
-		return nil, err
+		return nil, servicelog.MaskYAMLError(content, err)
 	}
 	switch err := d.Decode(&more); {
 	case err == nil:
 		return nil, fmt.Errorf("line %d: a second YAML document starts here, but an inventory must be one document", more.Line)
 	case !errors.Is(err, io.EOF):
-		return nil, err
+		return nil, servicelog.MaskYAMLError(content, err)
 	}
 	if len(doc.Content) != 1 {
 		return nil, errEmpty
