@@ -48,7 +48,7 @@ writes() { # PATH...
 }
 
 run() { # PROGRAM ARGUMENT...
-	printf %s "$config" | base64 -d | (eval "$exports" && exec timeout 5 "$@")
+	printf %s "$config" | base64 -d | (eval "$exports" && exec timeout -k 1 5 "$@")
 }
 
 # copy_data DATA WAL: the order leaves each part at least as new as the one before, as a crash does.

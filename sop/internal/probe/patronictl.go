@@ -24,7 +24,7 @@ var patronictlErrors = []struct {
 // PatronictlResult classifies a trial of patronictl. It returns false if the host cannot run that program.
 // A failure of an unknown kind is NotChecked, unless the member has just accepted the probe.
 func PatronictlResult(t host.Tried, probed Outcome) (result Result, ran bool) {
-	const timedOut, notExecutable, notFound = 124, 126, 127
+	const timedOut, notExecutable, notFound, killed = 124, 126, 127, 137
 	switch t.Status {
 	case 0:
 		return Result{Outcome: Accepted, Link: LinkWorks}, true
@@ -36,7 +36,7 @@ func PatronictlResult(t host.Tried, probed Outcome) (result Result, ran bool) {
 			return Result{Outcome: Rejected, Stage: known.stage, Reason: strings.TrimSpace(found[1])}, true
 		}
 	}
-	if t.Status == timedOut {
+	if t.Status == timedOut || t.Status == killed {
 		return Result{Outcome: NotChecked, Reason: "patronictl has not finished in time"}, true
 	}
 	lines := strings.Split(strings.TrimSpace(t.Said), "\n")

@@ -35,6 +35,7 @@ func TestPatronictlResult(t *testing.T) {
 		{host.Tried{Status: 1, Said: "Etcd3Exception: Username or password not set, authentication is not possible"}, Accepted,
 			rejected(StageLogin, "Username or password not set")},
 		{host.Tried{Status: 124}, Accepted, Result{Outcome: NotChecked, Reason: "patronictl has not finished in time"}},
+		{host.Tried{Status: 137}, Accepted, Result{Outcome: NotChecked, Reason: "patronictl has not finished in time"}},
 		{host.Tried{Status: 1, Said: "Traceback\nKeyError\n"}, Accepted, rejected("", "patronictl fails: KeyError")},
 		{host.Tried{Status: 1, Said: "KeyError"}, NotChecked, Result{Outcome: NotChecked, Reason: "patronictl fails: KeyError"}},
 		{host.Tried{Status: 127}, Accepted, Result{}},
