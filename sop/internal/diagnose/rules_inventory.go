@@ -71,7 +71,7 @@ func notRolledOut(v view.View, variables ...string) []advice.Finding {
 		return nil
 	}
 	cause := "The inventory has other values than the members. If it is right, roll them out. " +
-		"If the members are right, put their values in " + view.FilesWithVariables(v) + "."
+		"If the members are right, put their values in " + view.FilesWithVariables(v, variables...) + "."
 	if view.RolloutHasBegun(v) {
 		cause = "A rollout of the inventory's values has begun, and is not finished."
 	}
@@ -106,7 +106,7 @@ func LayoutDiffers(v view.View) []advice.Finding {
 			all = append(all, advice.Finding{Host: h.Name,
 				Severity: advice.SeverityWarning,
 				Message:  fmt.Sprintf("%s on %s has no member, but there is one in %s", found.Unit, h.Name, strings.Join(found.Others, " and in ")),
-				Advice: advice.Steps{advice.Say("If that is this cluster's member, set etcd_systemd_unit to its unit in " + view.FilesWithVariables(v) + "."),
+				Advice: advice.Steps{advice.Say("If that is this cluster's member, set etcd_systemd_unit to its unit in " + view.FilesWithVariables(v, varname.SystemdUnit) + "."),
 					advice.Do(advice.Run(advice.TargetInventoryCheck))}})
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -118,7 +119,7 @@ func rejectedConfigurations(v view.View) (all []advice.Finding) {
 func settingsDrift(v view.View) []advice.Finding {
 	if err := step.InventorySettingsValid().Holds(v); err != nil {
 		return []advice.Finding{{Message: plan.RefusalReason(err),
-			Advice: advice.Steps{advice.Say("Correct " + view.FilesWithVariables(v) + ".")}}}
+			Advice: advice.Steps{advice.Say("Correct " + view.FilesWithVariables(v, append(varname.SameOnAllMembers(), varname.Settings()...)...) + ".")}}}
 	}
 	if !canCompareWithInventory(v) {
 		return nil

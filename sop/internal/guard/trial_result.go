@@ -11,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -19,7 +20,7 @@ func CheckSettingsTrial(v view.View, name, version string, t host.Tried) error {
 	err := TrialRefusal(name, version, t)
 	if refusal, ok := err.(*plan.Refusal); ok && t.Status != host.TrialDenied {
 		refusal.Needed = "settings that etcd accepts"
-		plan.SetHint(refusal, advice.Say("correct "+view.FilesWithVariables(v)))
+		plan.SetHint(refusal, advice.Say("correct "+view.FilesWithVariables(v, varname.Settings()...)))
 	}
 	return err
 }

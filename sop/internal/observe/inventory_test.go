@@ -288,13 +288,16 @@ func BenchmarkStatus(b *testing.B) {
 
 func TestAdviceNamesTheFilesWithVariables(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
-		files := func() string {
+		files := func(variable string) string {
 			v, err := g.Operator().Site.Observe(g.T.Context(), view.Scope{})
 			require.NoError(g.T, err)
-			return view.FilesWithVariables(v)
+			return view.FilesWithVariables(v, variable)
 		}
-		require.Equal(g.T, g.Inventory(), files())
-		beside := g.Beside("group_vars/etcd.yml", "etcd_data: /ssd/etcd\n")
-		require.Contains(g.T, files(), beside)
+		require.Equal(g.T, g.Inventory(), files("etcd_data"))
+		beside := g.Beside("group_vars/etcd.yml", "etcd_data_dir: /ssd/etcd\netcd_port: 2379\n")
+		require.Equal(g.T, beside, files("etcd_data"))
+		require.Equal(g.T, g.Inventory(), files("etcd_version"))
+		ofHost := g.Beside("host_vars/"+fake.Hosts[0]+".yml", "etcd_port: 2379\n")
+		require.Contains(g.T, files("etcd_port"), beside+", "+ofHost)
 	})
 }

@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -99,17 +98,30 @@ type UnequalValue struct {
 
 // FindUnequalValue compares each present and new host with the first.
 func FindUnequalValue(v view.View) (UnequalValue, bool) {
+	if unequal, found := FindUnequalVariable(v, varname.SameOnAllMembers()); found {
+		return unequal, true
+	}
 	hosts := presentAndNewHosts(v)
 	for _, h := range hosts {
-		if name := cmp.Or(unequalVariable(hosts[0], h), unequalSetting(v, hosts[0].Name, h.Name)); name != "" {
+		if name := unequalSetting(v, hosts[0].Name, h.Name); name != "" {
 			return UnequalValue{Name: name, Host: h.Name, Other: hosts[0].Name}, true
 		}
 	}
 	return UnequalValue{}, false
 }
 
-func unequalVariable(a, b inventory.Host) string {
-	mustBeEqual := varname.SameOnAllMembers()
+// FindUnequalVariable is FindUnequalValue for some variables.
+func FindUnequalVariable(v view.View, variables []string) (UnequalValue, bool) {
+	hosts := presentAndNewHosts(v)
+	for _, h := range hosts {
+		if name := unequalVariable(hosts[0], h, variables); name != "" {
+			return UnequalValue{Name: name, Host: h.Name, Other: hosts[0].Name}, true
+		}
+	}
+	return UnequalValue{}, false
+}
+
+func unequalVariable(a, b inventory.Host, mustBeEqual []string) string {
 	for _, k := range inventory.Variables {
 		valueOn := func(h inventory.Host) string {
 			if !h.IsSet(k.Name) {

@@ -7,6 +7,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -49,5 +50,5 @@ func onlyNoSpace(v view.View) error {
 func LiveKeysAdvice(v view.View, l view.Look) string {
 	return fmt.Sprintf("The live keys alone fill the quota. Delete keys, or set etcd_quota_backend_bytes: "+
 		"%d in %s; status then gives the commands that roll it out (%s).",
-		2*max(l.DBSize, QuotaOfMember(v, l)), view.FilesWithVariables(v), step.RollOutSettings(v))
+		2*max(l.DBSize, QuotaOfMember(v, l)), view.FilesWithVariables(v, varname.QuotaBackendBytes), step.RollOutSettings(v))
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -182,7 +183,7 @@ func peerURLMayChange(name string) plan.Safeguard {
 				Found: "no member has the peer URL that the inventory gives it; this one has " +
 					strings.Join(s.Member.PeerURLs, ","),
 				Needed: "an inventory that describes the cluster",
-				Hint:   advice.Say("correct the host's name, etcd_peer_port or etcd_scheme in " + view.FilesWithVariables(v)),
+				Hint:   advice.Say("correct the host's name, etcd_peer_port or etcd_scheme in " + view.FilesWithVariables(v, varname.PeerPort, varname.Scheme)),
 			}.Build()
 		}
 		return guard.CheckLeadersDistinct(v)

@@ -19,6 +19,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/show"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -372,7 +373,7 @@ func mayMoveTo(c memberChange, m member.Move) plan.Safeguard {
 			r := plan.RefusalSpec{
 				Host:   c.host,
 				Needed: "an empty directory for the data",
-				Hint:   advice.Say("choose another one in " + view.FilesWithVariables(v)),
+				Hint:   advice.Say("choose another one in " + view.FilesWithVariables(v, varname.Data, varname.WALDir)),
 			}
 			switch {
 			case len(dirs[m.From.Path].Entries) == 0:
@@ -401,7 +402,7 @@ func mayMoveTo(c memberChange, m member.Move) plan.Safeguard {
 			case hasFiles && !isOwnCopy, member.HoldsData(dirs[m.To.Dir]) && !isBegun && !returns:
 				r.Found = m.To.Dir + " already has data of etcd"
 				r.Hint = advice.Say("move that data elsewhere; if it is a link to " + m.From.Dir + ", put that path in " +
-					view.FilesWithVariables(v))
+					view.FilesWithVariables(v, varname.Data, varname.WALDir))
 			default:
 				return nil
 			}
@@ -430,7 +431,7 @@ func survivesReboot(h, dir string) plan.Safeguard {
 			Host:   h,
 			Found:  why,
 			Needed: "a directory on a disk that is mounted now, and at boot",
-			Hint:   advice.Say("mount the disk and list it in " + view.Fstab + ", or choose another directory in " + view.FilesWithVariables(v)),
+			Hint:   advice.Say("mount the disk and list it in " + view.Fstab + ", or choose another directory in " + view.FilesWithVariables(v, varname.Data, varname.WALDir)),
 		}.Build()
 	}))
 }

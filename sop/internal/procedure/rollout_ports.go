@@ -17,6 +17,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/show"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
@@ -102,7 +103,7 @@ func listensItself(h string, s side) plan.Safeguard {
 				Found: fmt.Sprintf("%s does not have the member's port %d, so a proxy may serve it",
 					s.listenKey, s.present),
 				Needed: "a member that listens on its own port",
-				Hint:   advice.Say("change the port by hand, or take the change back in " + view.FilesWithVariables(v)),
+				Hint:   advice.Say("change the port by hand, or take the change back in " + view.FilesWithVariables(v, varname.Port, varname.PeerPort)),
 			}.Build()
 		},
 	}.Build()
@@ -122,7 +123,7 @@ func newPortFree(h string, s side) plan.Safeguard {
 			Host:   h,
 			Found:  fmt.Sprintf("port %d is in use by %s", s.wanted, by),
 			Needed: "a free port",
-			Hint:   advice.Say("choose another port in " + view.FilesWithVariables(v) + ", or stop the process that listens on it"),
+			Hint:   advice.Say("choose another port in " + view.FilesWithVariables(v, varname.Port, varname.PeerPort) + ", or stop the process that listens on it"),
 		}.Build()
 	})
 }
@@ -359,7 +360,7 @@ func checkScheme(v view.View) error {
 			return plan.RefusalSpec{
 				Safeguard: safeguard.InventorySettings, Host: h.Name,
 				Found: fmt.Sprintf("the member uses %s, and the inventory does not. %s", present, SchemeIsKept),
-				Hint:  advice.Say("set etcd_scheme: " + present + " in " + view.FilesWithVariables(v)),
+				Hint:  advice.Say("set etcd_scheme: " + present + " in " + view.FilesWithVariables(v, varname.Scheme)),
 			}.Build()
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/show"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -110,7 +111,7 @@ func unitCanFollow(c memberChange) plan.Safeguard {
 			edits, err := reader.UnitEdits(c.renames(v))
 			if err != nil {
 				r.Found = err.Error()
-				r.Hint = advice.Say("choose a directory with a plain name in " + view.FilesWithVariables(v))
+				r.Hint = advice.Say("choose a directory with a plain name in " + view.FilesWithVariables(v, varname.Data, varname.WALDir))
 				return r.Build()
 			}
 			for _, e := range edits {

@@ -10,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
@@ -60,8 +61,8 @@ func (p RotateCerts) Plan(v view.View) (plan.Plan, error) {
 	}
 	members := slices.DeleteFunc(rollingOrder(v), func(m view.Member) bool { return !p.installsSupplied(v, v.HostOf(m)) })
 	if !v.Admin.External || len(members) == 0 {
-		canSign := step.CanSignUnlessSupplied(guard.ReachableHostNames(v)...)
-		members, pl.Needs = rollingOrder(v), slices.Insert(pl.Needs, len(p.safeguards()), canSign)
+		canSign := signingSafeguards(guard.ReachableHostNames(v))
+		members, pl.Needs = rollingOrder(v), slices.Insert(pl.Needs, len(p.safeguards()), canSign...)
 	}
 	for i, m := range members {
 		addStages(&pl, renewMember(v, m, step.RenewedSince(p.Since), i > 0, p.Soak))
@@ -82,6 +83,11 @@ func (p RotateCerts) safeguards() []plan.Safeguard {
 		guard.ClocksAgree(),
 		guard.SameCA(),
 	)
+}
+
+// signingSafeguards are those of a run that issues the certificates of some hosts.
+func signingSafeguards(hosts []string) []plan.Safeguard {
+	return []plan.Safeguard{step.CanSignUnlessSupplied(hosts...), step.VariablesEqual(varname.CertValidity)}
 }
 
 // installsSupplied reports whether a host gets certificates that the user has supplied, or has got them.
@@ -124,7 +130,7 @@ func (p RotateCerts) planExpired(v view.View) plan.Plan {
 	needsSigning := func(h string) bool { return !p.installsSupplied(v, h) }
 	switch {
 	case !v.Admin.External || slices.ContainsFunc(HostsWithExpiredCerts(v), needsSigning):
-		pl.Needs = append(pl.Needs, step.CanSignUnlessSupplied(names...))
+		pl.Needs = append(pl.Needs, signingSafeguards(names)...)
 	case slices.ContainsFunc(names, needsSigning):
 		names, pl.Warnings = slices.DeleteFunc(names, needsSigning), append(pl.Warnings, othersKeepTheirCerts)
 	}

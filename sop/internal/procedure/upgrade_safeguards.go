@@ -19,6 +19,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/show"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -30,6 +31,7 @@ func (p Upgrade) safeguards(v view.View, to version.Version) []plan.Safeguard {
 		guard.QuotaHasHeadroom(),
 		guard.EveryVoterAnswers(p.failedHosts(v)...),
 		memberHostsReachable(),
+		step.VariablesEqual(varname.Release()...),
 		inventoryAllowsVersion(p.Version),
 		noKnownBug(to),
 	)
@@ -119,7 +121,7 @@ func inventoryAllowsVersion(version string) plan.Safeguard {
 		return plan.RefusalSpec{
 			Found:  "the inventory sets etcd_version " + v.Wanted.Version,
 			Needed: "etcd_version " + version + ", or no etcd_version",
-			Hint:   advice.Say(fmt.Sprintf("set etcd_version: %s in %s", version, view.FilesWithVariables(v))),
+			Hint:   advice.Say(fmt.Sprintf("set etcd_version: %s in %s", version, view.FilesWithVariables(v, varname.Version))),
 		}.Build()
 	}))
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/show"
 	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -27,7 +28,7 @@ func InventorySettingsValid() plan.Safeguard {
 					return plan.RefusalSpec{
 						Found:  err.Error(),
 						Needed: "settings that etcd knows",
-						Hint:   advice.Say("correct " + view.FilesWithVariables(v)),
+						Hint:   advice.Say("correct " + view.FilesWithVariables(v, varname.ExtraConfig)),
 					}.Build()
 				}
 			}
@@ -36,6 +37,16 @@ func InventorySettingsValid() plan.Safeguard {
 			}
 			return nil
 		}}.Build()
+}
+
+// VariablesEqual requires that no host has its own value of some variables, of which a run uses only one value.
+func VariablesEqual(variables ...string) plan.Safeguard {
+	return plan.Check(safeguard.InventorySettings, func(v view.View) error {
+		if unequal, found := plan.FindUnequalVariable(v, variables); found {
+			return refuseUnequalValue(unequal)
+		}
+		return nil
+	})
 }
 
 func refuseUnequalValue(u plan.UnequalValue) error {
@@ -70,7 +81,7 @@ func refuseUnusable(v view.View, name, format string, args ...any) error {
 		Host:   name,
 		Found:  fmt.Sprintf(format, args...),
 		Needed: "settings that etcd can run with",
-		Hint:   advice.Say("correct " + view.FilesWithVariables(v)),
+		Hint:   advice.Say("correct " + view.FilesWithVariables(v, varname.Settings()...)),
 	}.Build()
 }
 
@@ -165,7 +176,7 @@ func SettingsEditable(name string) plan.Safeguard {
 						"the cluster would soon raise NOSPACE",
 						plan.QuotaSetting, textfmt.Bytes(plan.QuotaIn(values)), name, textfmt.Bytes(size)),
 					Needed: "a database of at most 80 % of the quota",
-					Hint:   advice.Say("raise etcd_quota_backend_bytes in " + view.FilesWithVariables(v)),
+					Hint:   advice.Say("raise etcd_quota_backend_bytes in " + view.FilesWithVariables(v, varname.QuotaBackendBytes)),
 				}.Build()
 			}
 			if h := view.HostOrZero(v, name); len(h.Facts.Trials) > 0 {

@@ -1,8 +1,10 @@
 package step_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -11,6 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 const remoteSite = "etcd_election_timeout: 3000\netcd_extra_config: {log-level: debug}"
@@ -93,6 +96,33 @@ func TestValueThatMustBeEqualIsRefused(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestRunRefusesOnlyTheUnequalVariablesThatItUses(t *testing.T) {
+	t.Parallel()
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		uses := map[string]plan.Procedure{
+			"etcd_package: etcd-server": procedure.Upgrade{Version: "3.7.4"},
+			"cert_validity: 30d":        procedure.RotateCerts{Since: time.Now()},
+			"etcd_root_password: other": procedure.EnableAuth{},
+		}
+		isRefused := func(op *fake.Operator, p plan.Procedure) bool {
+			pl, v, err := op.Runner.Explain(g.T.Context(), p)
+			require.NoError(t, err)
+			return slices.ContainsFunc(pl.Objections(v), func(r *plan.Refusal) bool { return r.Safeguard == "inventory-settings" })
+		}
+		for variable := range uses {
+			g.AskOf(fake.Hosts[2], variable)
+			for used, p := range uses {
+				require.Equal(t, used == variable, isRefused(g.Operator(), p), "%s with %s", p, variable)
+			}
+			require.False(t, isRefused(g.AsRoot(), procedure.EnableAuth{}), "the password is from the environment")
+		}
+		g.AskOf(fake.Hosts[2], "cert_validity: 30d")
+		g.RotationPhase(view.Trust)
+		require.True(t, isRefused(g.Operator(), procedure.RotateAuthority{Stride: view.Sign}))
+	})
 }
 
 func TestNewMemberAndSettingsThatAreNotRolledOut(t *testing.T) {

@@ -11,20 +11,31 @@ const (
 	ElectionTimeout   = "etcd_election_timeout"
 	HeartbeatInterval = "etcd_heartbeat_interval"
 	QuotaBackendBytes = "etcd_quota_backend_bytes"
+	Version           = "etcd_version"
 	RootPassword      = "etcd_root_password"
 	ExtraConfig       = "etcd_extra_config"
 	SystemdUnit       = "etcd_systemd_unit"
 	Conf              = "etcd_conf"
 	Scheme            = "etcd_scheme"
+	CertValidity      = "cert_validity"
 	ClientPassword    = "pg_etcd_password"
 )
 
+// Release returns the variables that say which etcd is installed, from where, and at which path.
+func Release() []string {
+	return []string{Version, "etcd_package", "etcd_package_version", "etcd_binary", "etcd_binary_from", "etcd_binary_sha256"}
+}
+
+// Settings returns the variables that hold settings of etcd.
+func Settings() []string {
+	return []string{ElectionTimeout, HeartbeatInterval, QuotaBackendBytes, ExtraConfig}
+}
+
 // SameOnAllMembers returns the variables of which a cluster has one value. A host cannot have its own.
 func SameOnAllMembers() []string {
-	return []string{
-		"etcd_cluster", HeartbeatInterval, QuotaBackendBytes, "etcd_version", RootPassword,
-		"etcd_package", "etcd_package_version", "etcd_binary", "etcd_binary_from", "etcd_binary_sha256",
+	return append(Release(),
+		"etcd_cluster", HeartbeatInterval, QuotaBackendBytes, RootPassword,
 		"etcd_client_cert", "etcd_client_key", "etcd_client_ca", SystemdUnit, Conf, "etcd_conf_form", Scheme, "etcd_user",
-		"cert_validity", "admin_ip", "prometheus_sd_dir",
-	}
+		CertValidity, "admin_ip", "prometheus_sd_dir",
+	)
 }

@@ -202,8 +202,8 @@ type ParsedInventory struct {
 	Findings       []inventory.Finding
 	PlannedMembers sync.Map // observe.newMemberEntry by observe.newMemberKey
 
-	findVariableFiles sync.Once
-	variableFiles     []string // see FilesWithVariables
+	findMembers sync.Once
+	members     []inventory.ReportHost // see FilesWithVariables
 }
 
 // A Stride is a phase of a CA rotation.

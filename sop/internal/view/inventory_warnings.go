@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
@@ -17,27 +18,32 @@ func InventoryWarnings(v View) (all []inventory.Finding) {
 	return all
 }
 
-// FilesWithVariables names the files that set etcd's variables for the members, for advice to change one.
+// FilesWithVariables names the files that set some variables for the members, for advice to change one.
 // A value in group_vars or host_vars may override one in the inventory's own file.
-func FilesWithVariables(v View) string {
+func FilesWithVariables(v View, variables ...string) string {
 	loaded := v.Inventory.extras.LoadedInventory
 	if loaded == nil {
 		return v.Inventory.Path
 	}
-	loaded.findVariableFiles.Do(func() {
+	loaded.findMembers.Do(func() {
 		report, _ := loaded.Inventory.Report(loaded.Group.Name) // it is empty without that group
-		for _, m := range report.Members {
-			for name, value := range m.Variables {
-				if strings.HasPrefix(name, "etcd_") && value.File != "" {
-					loaded.variableFiles = append(loaded.variableFiles, value.File)
-				}
+		loaded.members = report.Members
+	})
+	if slices.Contains(variables, varname.Data) {
+		variables = append(slices.Clip(variables), "etcd_data_dir") // its other name
+	}
+	var files []string
+	for _, m := range loaded.members {
+		for _, name := range variables {
+			if file := m.Variables[name].File; file != "" {
+				files = append(files, file)
 			}
 		}
-		slices.Sort(loaded.variableFiles)
-		loaded.variableFiles = slices.Compact(loaded.variableFiles)
-	})
-	if len(loaded.variableFiles) <= 1 {
-		return cmp.Or(cmp.Or(loaded.variableFiles...), v.Inventory.Path)
 	}
-	return "the file that has the variable (" + strings.Join(loaded.variableFiles, ", ") + ")"
+	slices.Sort(files)
+	files = slices.Compact(files)
+	if len(files) <= 1 {
+		return cmp.Or(cmp.Or(files...), v.Inventory.Path)
+	}
+	return "the file that has the variable (" + strings.Join(files, ", ") + ")"
 }
