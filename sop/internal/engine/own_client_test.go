@@ -23,6 +23,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
 const opensslRejects = "certificate verify failed: invalid CA certificate"
@@ -59,6 +60,30 @@ func TestCertificateThatOnlyPatroniRejectsIsRolledBack(t *testing.T) {
 		for h, cert := range before {
 			require.Equal(t, cert, g.Content(h, config.ServerCertPath))
 		}
+	})
+}
+
+func TestRotationReturnsFromACAThatPatroniRejects(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.WithCerts(3)
+		oldCA := g.Content(fake.Hosts[0], config.CAPath)
+		withPatronictl(g, func(m *fake.Machine) bool {
+			return !pki.SignedBy([]byte(m.Text(config.ServerCertPath)), []byte(oldCA))
+		})
+		g.Trusting()
+		g.Refused(g.Operator(), procedure.RotateAuthority{Stride: view.Sign}, "clients-accepted")
+
+		abandon := procedure.RotateAuthority{Stride: view.Abandon}
+		old, next := string(g.PKI())+"/ca/old", string(g.PKI())+"/ca/next"
+		require.Contains(t, plan.HintOf(g.Refusal(g.Operator(), abandon, "ca-rotation")).String(), "mv "+old+" "+next)
+		require.NoError(t, os.Rename(old, next))
+		require.Contains(t, g.Refusal(g.Operator(), abandon, "ca-rotation").Found, "must stay trusted")
+		g.RotationPhase(view.Sign)
+		g.RotationPhase(view.Retire)
+		g.AllGotIn()
+		require.Equal(t, oldCA, g.Content(fake.Hosts[0], config.CAPath))
 	})
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
@@ -86,7 +87,7 @@ func (p RotateAuthority) Plan(v view.View) (plan.Plan, error) {
 	if !usesTLS(v) {
 		return plan.Plan{Warnings: []string{"this cluster has no TLS, so there is no CA"}}, nil
 	}
-	if err := p.checkPhase(v.Admin); err != nil {
+	if err := p.checkPhase(v); err != nil {
 		return plan.Plan{}, err
 	}
 	phases := map[view.Stride]func(view.View) plan.Plan{
@@ -102,7 +103,9 @@ func (p RotateAuthority) Plan(v view.View) (plan.Plan, error) {
 		pl.Needs = append(pl.Needs, vipManagersRunning(v)...)
 		pl.Reached = append(pl.Reached, vipManagersRunning(v)...)
 	}
-	if p.Stride != view.Sign {
+	if p.Stride == view.Sign {
+		pl.Needs = append(pl.Needs, step.VariablesEqual(varname.CertValidity))
+	} else {
 		pl.Warnings = append(pl.Warnings, noQuorumWarnings(v)...)
 	}
 	remaining := step.UnlessDone(pl, v)
@@ -113,11 +116,11 @@ func (p RotateAuthority) Plan(v view.View) (plan.Plan, error) {
 }
 
 // checkPhase refuses a phase that does not match the current state of the rotation.
-func (p RotateAuthority) checkPhase(a view.AdminView) error {
+func (p RotateAuthority) checkPhase(v view.View) error {
 	refuse := func(hint advice.Text, format string, args ...any) error {
 		return plan.RefusalSpec{Safeguard: safeguard.CARotation, Found: fmt.Sprintf(format, args...), Hint: hint}.Build()
 	}
-	r := a.Rotation
+	a, r := v.Admin, v.Admin.Rotation
 	hasNext, hasOld := r.Next != nil, r.Old != nil
 	introducesNext := hasNext && !hasOld && (p.Stride == view.Trust || p.Stride == view.Sign)
 	switch {
@@ -142,10 +145,38 @@ func (p RotateAuthority) checkPhase(a view.AdminView) error {
 			advice.RotateCA(view.Sign), advice.RotateCA(view.Abandon)),
 			"the CA %s is not the signing CA yet", step.CAName(r.Next))
 	case p.Stride == view.Abandon && hasOld:
-		return refuse(advice.Say("to continue: %s, then -ca=retire", advice.RotateCA(view.Sign)),
+		return refuse(howToContinueOrReverse(a),
 			"the CA %s is already the signing CA, so the rotation cannot be cancelled", step.CAName(a.Signer))
+	case p.Stride == view.Abandon && isNextCAInUse(v):
+		return refuse(advice.Say("to continue: %s, then -ca=retire", advice.RotateCA(view.Sign)),
+			"members or clients have certificates from the CA %s, so it must stay trusted", step.CAName(r.Next))
 	}
 	return nil
+}
+
+// howToContinueOrReverse is for a rotation whose new CA signs. Both CAs are still trusted, so the old one
+// can become the new CA of another rotation.
+func howToContinueOrReverse(a view.AdminView) advice.Text {
+	sign := advice.RotateCA(view.Sign)
+	if isSwitching := a.Rotation.Next != nil; isSwitching {
+		return advice.Say("to continue: %s, then -ca=retire", sign)
+	}
+	dir := string(view.AdminExtrasOf(&a).PKIDir) + "/ca/"
+	return advice.Say("to return to the old CA, first make it the next one: %s; to continue in either case: %s, then -ca=retire",
+		advice.RunLocal("mv", dir+"old", dir+"next"), sign)
+}
+
+// isNextCAInUse reports whether a member or a known client has a certificate that only the next CA has signed.
+func isNextCAInUse(v view.View) bool {
+	files := step.ClientCertFiles(v)
+	for _, m := range v.Members {
+		h := v.HostOf(m)
+		files = append(files, plan.PEMFile{Host: h, Path: guard.ServerPair(v, h).Cert})
+	}
+	return slices.ContainsFunc(files, func(f plan.PEMFile) bool {
+		cert, _ := step.PEMContent(v, f) // nobody has signed one that cannot be read
+		return pki.SignedBy(cert, v.Admin.Rotation.Next) && !pki.SignedBy(cert, v.Admin.Signer)
+	})
 }
 
 // rotationSafeguards returns the safeguards of every phase. They allow certificates or a CA that expire
