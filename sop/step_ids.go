@@ -138,7 +138,6 @@ const (
 	StepRemoveRootUser       = plan.StepRemoveRootUser
 	StepAddRootUser          = plan.StepAddRootUser
 	StepGrantRootRole        = plan.StepGrantRootRole
-	StepRemoveClientUser     = plan.StepRemoveClientUser
 	StepWriteClientLogin     = plan.StepWriteClientLogin
 	StepEnableAuth           = plan.StepEnableAuth
 	StepWaitClientsLogIn     = plan.StepWaitClientsLogIn

@@ -23,7 +23,7 @@ func securityProcedures() []Procedure {
 		Steps: []sop.StepID{
 			sop.StepMakeDir, sop.StepWritePassword, sop.StepAddLogin,
 			sop.StepAddRootRole, sop.StepRemoveRootUser, sop.StepAddRootUser, sop.StepGrantRootRole,
-			sop.StepRemoveClientUser, sop.StepAddClientUser, sop.StepWriteClientLogin, sop.StepReloadPatroni, sop.StepRestartVIPManager, sop.StepWaitVIP,
+			sop.StepAddClientUser, sop.StepWriteClientLogin, sop.StepReloadPatroni, sop.StepRestartVIPManager, sop.StepWaitVIP,
 			sop.StepEnableAuth, sop.StepWaitClientsLogIn, sop.StepCheckPostgres,
 		},
 		GapFactor: 3, // all clients log in at once, and checking passwords is slow

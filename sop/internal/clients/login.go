@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
+	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 
 	"go.yaml.in/yaml/v3"
 
@@ -35,8 +35,9 @@ func (c Client) WithLogin(facts host.Facts, user, password string) (host.File, e
 	}
 	before, keys := file.Content, loginKeys[c.Kind]
 	for i, value := range []string{user, password} {
+		quoted := strconv.QuoteToASCII(value) // Patroni reads its file in the encoding of its locale
 		var err error
-		if file.Content, err = setKey(file.Content, keys[i], strconv.Quote(value)); err != nil {
+		if file.Content, err = setKey(file.Content, keys[i], quoted); err != nil {
 			return host.File{}, err
 		}
 	}
@@ -123,12 +124,29 @@ func (c Client) runsAs(facts host.Facts) (user, group string) {
 	return cmp.Or(c.process(facts).User, unit.User, "root"), unit.Group // it needs root to set an address
 }
 
-// MayReload reports whether the client has a unit that is not known to lack ExecReload.
+var reloadCommand = regexp.MustCompile(`(?m)^[ \t]*ExecReload[ \t]*=[ \t]*\S`)
+
+// MayReload reports whether the client has a unit that is not known to lack ExecReload, or to signal another process.
 func (c Client) MayReload(facts host.Facts) bool {
 	unit := facts.Units[c.Unit]
 	mayHaveCommand := func(file string) bool {
 		content := facts.Files[file].Content
-		return content == nil || strings.Contains(string(content), "ExecReload=")
+		return content == nil || reloadCommand.Match(content)
 	}
-	return c.Unit != "" && slices.ContainsFunc(append([]string{unit.Path}, unit.DropIns...), mayHaveCommand)
+	if c.Unit == "" || c.runsBelowScript(facts) {
+		return false
+	}
+	return slices.ContainsFunc(append([]string{unit.Path}, unit.DropIns...), mayHaveCommand)
+}
+
+// runsBelowScript reports whether the client's unit has another main process. SIGHUP would end that
+// process, and the client would keep running with its old settings.
+func (c Client) runsBelowScript(facts host.Facts) (isBelow bool) {
+	for _, p := range processes(facts, c.Kind) {
+		if p.PID == facts.Units[c.Unit].PID {
+			return false
+		}
+		isBelow = isBelow || p.Unit == c.Unit
+	}
+	return isBelow
 }

@@ -18,8 +18,8 @@ func patroniWithLogin(file host.File, unit host.Unit, password string) (host.Fil
 }
 
 func TestWithLoginKeepsTheOtherLines(t *testing.T) {
-	const password = `a "b": #c`
-	const quoted = `"a \"b\": #c"`
+	const password = `a "b": #cä`
+	const quoted = `"a \"b\": #c\u00e4"`
 	for before, after := range map[string]string{
 		"etcd3:\n  hosts: a:1 # one\n\n# next\nname: x\n": "etcd3:\n  hosts: a:1 # one\n  username: \"shop\"\n  password: " + quoted + "\n\n# next\nname: x\n",
 		"etcd3:\n  username: shop\n  hosts: a:1\n":        "etcd3:\n  username: \"shop\"\n  hosts: a:1\n  password: " + quoted + "\n",
@@ -60,4 +60,28 @@ func TestWithLoginClosesTheFileToOthers(t *testing.T) {
 		require.NoError(t, err, name)
 		require.Equal(t, c.after, access{got.Owner, got.Group, got.Mode}, name)
 	}
+}
+
+func TestMayReloadNeedsACommandAndTheMainProcess(t *testing.T) {
+	c := clients.Usual(clients.Patroni)
+	const reload = "[Service]\nExecReload=/bin/kill -s HUP $MAINPID\n"
+	for name, test := range map[string]struct {
+		unitFile  string
+		processes []host.Process
+		may       bool
+	}{
+		"the main process":   {reload, []host.Process{{PID: 11, Unit: c.Unit}, {PID: 10, Unit: c.Unit}}, true},
+		"below a script":     {reload, []host.Process{{PID: 11, Unit: c.Unit}, {PID: 12}}, false},
+		"another unit's":     {reload, []host.Process{{PID: 11, Unit: "other.service"}}, true},
+		"a comment":          {"[Service]\n#ExecReload=/bin/kill -s HUP $MAINPID\n", nil, false},
+		"an empty directive": {"[Service]\nExecReload=\nUser=postgres\n", nil, false},
+	} {
+		facts := host.Facts{
+			Files:     map[string]host.File{"/unit": {Content: []byte(test.unitFile)}},
+			Units:     map[string]host.Unit{c.Unit: {PID: 10, Path: "/unit"}},
+			Processes: map[string][]host.Process{"patroni": test.processes},
+		}
+		require.Equal(t, test.may, c.MayReload(facts), name)
+	}
+	require.False(t, clients.Client{Kind: clients.Patroni}.MayReload(host.Facts{}), "without a unit")
 }

@@ -33,8 +33,6 @@ func execute(ctx context.Context, s *observe.Observer, rule *certRule, a plan.Ac
 		return moveLeader(ctx, s, a, v)
 	case plan.AddClientUser:
 		return "", addClientUser(ctx, s, a, v)
-	case plan.RemoveClientUser:
-		return "", removeClientUser(ctx, s, a, v)
 	case plan.StartPostgres:
 		return startPostgres(ctx, s, a, v)
 	case plan.RecordDivergence:

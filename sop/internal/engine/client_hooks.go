@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
@@ -50,7 +51,11 @@ func (r *run) recordClientsWithoutSteps() error {
 
 // clientSafeguards returns the safeguards that the clients add to those of the first change.
 func (r *run) clientSafeguards(ctx context.Context) []plan.Safeguard {
-	return append(r.patronisCanReconnect(ctx, r.view), r.patronisAcceptCerts(ctx, r.view)...)
+	return slices.Concat(
+		r.patronisCanReconnect(ctx, r.view),
+		r.patronisAcceptCerts(ctx, r.view),
+		r.passwordsMatch(ctx, r.view),
+	)
 }
 
 // judgeClients returns an error if the run would leave a client that it has acted on out of service.

@@ -106,15 +106,6 @@ func changeAuth(ctx context.Context, s *observe.Observer, auth pb.AuthClient, a 
 	return rpctypes.Error(err)
 }
 
-func removeClientUser(ctx context.Context, s *observe.Observer, a plan.RemoveClientUser, v view.View) error {
-	c, err := s.VoterFor(ctx, v, 0)
-	if err != nil {
-		return err
-	}
-	_, err = c.Auth().UserDelete(ctx, &pb.AuthUserDeleteRequest{Name: a.User})
-	return rpctypes.Error(err)
-}
-
 func setPeerURL(ctx context.Context, s *observe.Connections, id uint64, url string, v view.View) error {
 	c, err := s.VoterFor(ctx, v, id)
 	if err != nil {

@@ -1074,6 +1074,10 @@ func (e *Client) Snapshot(ctx context.Context) (r io.ReadCloser, err error) {
 			}
 			b = WithSum(db)
 		}
+		b, err := withUsers(b, c.Users)
+		if err != nil {
+			return err
+		}
 		if e.w.Violate {
 			b[len(b)/2] ^= 1
 		}

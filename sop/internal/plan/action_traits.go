@@ -109,8 +109,6 @@ func declaredActionTraits(a Act) ActionTraits {
 		return ActionTraits{Kind: ActResumePatroni, Idempotent: true, ClassifyError: judgeKeyEdit}
 	case AddClientUser:
 		return ActionTraits{Kind: ActAddUser, Idempotent: true, ClassifyError: JudgeEtcdError}
-	case RemoveClientUser:
-		return ActionTraits{Kind: ActRemoveUser, ClassifyError: JudgeEtcdError}
 	case StartPostgres: // Patroni answers once PostgreSQL runs, so a timeout is no failure
 		return ActionTraits{Kind: ActStartPostgres, Host: a.Host}
 	case ChangeAuth:

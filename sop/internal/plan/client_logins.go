@@ -163,14 +163,3 @@ func (a WriteClientLogin) edit(v view.View) fileEdit {
 
 // ReloadForLogin is a TellPatroni that fails if the unit has no command for a reload.
 type ReloadForLogin struct{ TellPatroni }
-
-// RemoveClientUser removes a user that no known client logs in as yet, so that it can be added again with a
-// known password. Its role stays.
-type RemoveClientUser struct{ User string }
-
-func (a RemoveClientUser) String() string { return "remove user " + a.User }
-
-// ByHand implements Act.
-func (a RemoveClientUser) ByHand(view.View) []string {
-	return []string{shell.Sprintf("etcdctl user delete %s", a.User)}
-}

@@ -154,7 +154,6 @@ var StepAreas = []struct {
 		{"remove-root-user", "remove a root user whose password cannot be verified"},
 		{"add-root-user", "add the root user"},
 		{"grant-root-role", "grant the root role to the root user"},
-		{"remove-client-user", "remove a user that a client is about to get, and whose password cannot be verified"},
 		{"write-client-login", "add a user and a password to the file of Patroni or vip-manager"},
 		{"enable-auth", "enable authentication"},
 		{"wait-clients-log-in", "wait until all clients can log in"},

@@ -121,7 +121,6 @@ const (
 	StepRemoveRootUser       StepID = "remove-root-user"
 	StepAddRootUser          StepID = "add-root-user"
 	StepGrantRootRole        StepID = "grant-root-role"
-	StepRemoveClientUser     StepID = "remove-client-user"
 	StepWriteClientLogin     StepID = "write-client-login"
 	StepEnableAuth           StepID = "enable-auth"
 	StepWaitClientsLogIn     StepID = "wait-clients-log-in"

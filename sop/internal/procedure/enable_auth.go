@@ -10,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -17,7 +18,7 @@ import (
 //
 // From then on, a client that does not log in is locked out without warning. So each known
 // client first gets its user, and a login if it has none, and has to load that login.
-// Passwords cannot be tested beforehand, so they are checked first afterwards, and
+// Logins cannot be tried beforehand, so they are checked first afterwards, and
 // authentication is disabled again if a client is locked out. The last check is that
 // PostgreSQL keeps running.
 type EnableAuth struct{}
@@ -74,6 +75,9 @@ func (p EnableAuth) safeguards(v view.View, loginHosts []string, postgres []heal
 		clientsCanLoadCredentials(),
 		step.EtcdctlLogsIn(loginHosts...),
 	)
+	if isFromInventory := view.RootPassword(v) == v.Wanted.RootPassword; isFromInventory {
+		needs = append(needs, step.VariablesEqual(varname.RootPassword))
+	}
 	_, newest := view.ReleaseRange(v)
 	needs = append(needs, patronisLogIn(v, plan.PlannedLogins(v), newest, true)...)
 	for _, pg := range postgres {

@@ -116,7 +116,7 @@ func TestEnableAuthRefusesALoginThatItCannotGive(t *testing.T) {
 			"client-credentials", "every user can read it"},
 		"a unit without ExecReload": {func(_ *fake.Rig, m *fake.Machine) {
 			const unit = "/etc/systemd/system/patroni.service"
-			m.Lay(unit, "root", "root", 0o644, "[Service]\nUser=postgres\n")
+			m.Lay(unit, "root", "root", 0o644, "[Service]\nUser=postgres\n#ExecReload=/bin/kill -s HUP $MAINPID\n")
 			m.Reloaded = map[string]host.Unit{config.PatroniUnit: {User: "postgres", Path: unit}}
 		}, "client-credentials", "cannot make this client load them"},
 		"a Patroni that cannot log in": {func(_ *fake.Rig, m *fake.Machine) { m.Patroni.Version = "4.1.0" },
@@ -135,44 +135,68 @@ func TestEnableAuthRefusesALoginThatItCannotGive(t *testing.T) {
 	}
 }
 
-// The user may be left from Pigsty's pg_etcd, or from a run with another password.
-func TestEnableAuthReplacesAnUnusedUser(t *testing.T) {
+// Somebody else may log in as that user, so its password is neither replaced nor tried with authentication.
+func TestEnableAuthRefusesAnotherPasswordOfAnExistingUser(t *testing.T) {
 	t.Parallel()
-	fake.InFakeTime(t, 3, func(g *fake.Rig) {
-		withoutLogins(g)
-		grants(g, "pg-test", "forgotten", "/pg/pg-test/", authpb.READWRITE)
-		g.MustAs(watchingClients(g), procedure.EnableAuth{})
-		require.Equal(t, newPassword, g.Etcd().Users["pg-test"].Password)
-	})
+	for name, c := range map[string]struct {
+		prepare func(g *fake.Rig)
+		source  string
+	}{
+		"a new login":                      {func(*fake.Rig) {}, "pg_etcd_password"},
+		"a new login, with authentication": {enableAuthByHand, "pg_etcd_password"},
+		"a login in the files":             {func(g *fake.Rig) { clientUsers(g, "pg-test", "outdated") }, config.PatroniPath},
+	} {
+		t.Run(name, func(t *testing.T) {
+			fake.InFakeTime(t, 3, func(g *fake.Rig) {
+				withoutLogins(g)
+				grants(g, "pg-test", "in-use", "/pg/pg-test/", authpb.READWRITE)
+				c.prepare(g)
+				pl, v, err := g.AsRoot().Runner.ExplainFully(g.T.Context(), procedure.EnableAuth{})
+				require.NoError(t, err)
+				require.Len(t, pl.Objections(v), 1)
+				r := g.Refusal(g.AsRoot(), procedure.EnableAuth{}, "client-credentials")
+				require.Equal(t, "etcd already has the user pg-test, with a different password than the one in "+c.source, r.Found)
+			})
+		})
+	}
 }
 
-// A user with another role is not replaced, so its password is only tested with authentication.
+// The database is too large for a comparison, so the password is only tested with authentication.
 func TestClientsKeepTheirLoginAfterARollback(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		withoutLogins(g)
-		grants(g, "monitor", "other", "/metrics/", authpb.READ)
-		g.Etcd().Users["pg-test"] = &fake.User{Password: "in-use", Roles: []string{"monitor"}}
-		_, err := g.AsRoot().Do(procedure.EnableAuth{})
+		grants(g, "pg-test", "in-use", "/pg/pg-test/", authpb.READWRITE)
+		size := g.Etcd().DBSize
+		g.Etcd().DBSize = 300 << 20
+		op := g.AsRoot()
+		_, err := op.Do(procedure.EnableAuth{})
 		require.ErrorContains(t, err, "Authentication is disabled again")
+		require.Contains(t, op.Transcript(), "only tested once authentication is enabled: the database is larger")
 		require.Equal(t, "in-use", g.Etcd().Users["pg-test"].Password)
 		require.Empty(t, g.LockedOutClients())
 
 		g.Etcd().Users["pg-test"].Password = newPassword
-		op := watchingClients(g)
+		g.Etcd().DBSize = size
+		op = watchingClients(g)
 		g.MustAs(op, procedure.EnableAuth{})
 		require.Empty(t, clientActs(op))
 	})
+}
+
+func enableAuthByHand(g *fake.Rig) {
+	c := g.Etcd()
+	c.Users["root"] = &fake.User{Password: fake.Secret, Roles: []string{"root"}}
+	c.Roles["root"] = []*authpb.Permission{}
+	c.Auth = true
 }
 
 func TestEnableAuthLetsLockedOutClientsIn(t *testing.T) {
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		withoutLogins(g)
-		c := g.Etcd()
-		c.Users["root"], c.Roles["root"] = &fake.User{Password: fake.Secret, Roles: []string{"root"}}, []*authpb.Permission{}
-		c.Auth = true
+		enableAuthByHand(g)
 		require.Len(t, g.LockedOutClients(), 4)
 		op := g.AsRoot()
 		g.MustAs(op, procedure.EnableAuth{})
@@ -187,9 +211,9 @@ func TestEnableAuthLetsTheNewestInstanceInFirst(t *testing.T) {
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		withoutLogins(g)
-		c, former := g.Etcd(), g.World.Machines[fake.PgHosts[0]].Patroni
-		c.Users["root"], c.Roles["root"] = &fake.User{Password: fake.Secret, Roles: []string{"root"}}, []*authpb.Permission{}
-		c.Auth, former.Lacks = true, 100
+		enableAuthByHand(g)
+		former := g.World.Machines[fake.PgHosts[0]].Patroni
+		former.Lacks = 100
 		g.Demote(former.Pg)
 		pl, _, err := g.AsRoot().Runner.Explain(g.T.Context(), procedure.EnableAuth{})
 		require.NoError(t, err)
@@ -220,7 +244,6 @@ func TestEnableAuthKilledLocksNoClientOut(t *testing.T) {
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		withoutLogins(g)
-		grants(g, "pg-test", "forgotten", "/pg/pg-test/", authpb.READWRITE)
 		clone := func(n int) *fake.Rig { return g.Clone(filepath.Join(fake.TempDir(g.T), fmt.Sprint(n))) }
 		whole, points := clone(0), 0
 		counting := whole.AsRoot()

@@ -65,7 +65,8 @@ func checkLoginCanBeWritten(v view.View, c plan.ClientCredentials) error {
 	switch {
 	case view.RunsClient(h, c.Client) && !step.CanLoadLogin(v, c):
 		refusal.Found += ", and etcdrill cannot make this client load them: it reloads or restarts only one " +
-			c.Client.Kind.Title() + " on a host, and needs a unit for that, with ExecReload for Patroni"
+			c.Client.Kind.Title() + " on a host, and needs a unit for that. Patroni must be that unit's " +
+			"main process, and the unit must have ExecReload"
 	case plan.InventoryPassword(v, c.Host) == "":
 		refusal.Found += ", and " + varname.ClientPassword + " is not set for this host, or cannot be resolved"
 		refusal.Hint = advice.Say("choose a password for each PostgreSQL cluster, and set it as " +
@@ -353,6 +354,7 @@ func patronisLogIn(v view.View, logins []plan.ClientCredentials, with version.Ve
 				if err != nil {
 					r.Found = fmt.Sprintf("it is unknown whether Patroni on this host is compatible with "+
 						"authentication in etcd %s: %v", with, err)
+					plan.SetHint(r, advice.Say("get that Patroni to run first; this shows how: %s", advice.StatusAsRoot()))
 				}
 				return r
 			},

@@ -238,8 +238,8 @@ func TestEnableAuthAfterAnElection(t *testing.T) {
 	})
 }
 
-// A client password that differs from etcd's is only detected after authentication is enabled.
-// The run disables it again, and names the client.
+// Without a snapshot, a client password that differs from etcd's is only detected after authentication is
+// enabled. The run disables it again, and names the client.
 func TestEnableAuthWithAWrongPassword(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -248,6 +248,7 @@ func TestEnableAuthWithAWrongPassword(t *testing.T) {
 		envUsers(g, append([]string{fake.InfraHost}, fake.Hosts[:3]...)...)
 		clientUsers(g, "pg", "pg-secret")
 		grants(g, "pg", "another", "/pg/", authpb.READWRITE)
+		g.World.Violate = true
 		op := g.AsRoot()
 		_, err := op.Do(procedure.EnableAuth{})
 		require.ErrorContains(g.T, err, "is locked out: Patroni on "+fake.PgHosts[0], op.Transcript())

@@ -23,22 +23,12 @@ func loginsByUser(v view.View) map[string][]plan.ClientCredentials {
 }
 
 // clientUserSteps create the users that the clients log in as, with access to their keys. They leave out
-// a user that has that access already.
+// a user that has that access already. An existing user keeps its password, because others may log in with it.
 func clientUserSteps(v view.View, needs []plan.Safeguard) (steps []plan.Step) {
-	byUser, replaced := loginsByUser(v), usersToReplace(v)
+	byUser := loginsByUser(v)
 	for _, user := range slices.Sorted(maps.Keys(byUser)) {
 		hasAccess := userServes(user, byUser[user])
-		if slices.Contains(replaced, user) {
-			steps = append(steps, plan.Step{
-				ID:       plan.StepRemoveClientUser,
-				Title:    "remove user " + user + ", whose password is unknown",
-				Needs:    needs,
-				Act:      plan.RemoveClientUser{User: user},
-				Until:    plan.AnyOf(authIsEnabled, lacksUser(user)),
-				Patience: plan.Electing,
-				Etcd:     true,
-			})
-		} else if hasAccess(v) == nil {
+		if hasAccess(v) == nil {
 			continue
 		}
 		add := addClientUser(plan.AddClientUser{User: user, WithPlannedLogins: true}, hasAccess, needs)
@@ -61,25 +51,6 @@ func userServes(user string, logins []plan.ClientCredentials) plan.Condition {
 		}
 		return nil
 	}
-}
-
-// usersToReplace returns the users that exist, and that only the new logins name. etcd cannot test their
-// passwords while authentication is off, and a Patroni that is rejected afterwards may demote its primary
-// before the rollback. A user with other roles than its own serves somebody else too, and is kept.
-func usersToReplace(v view.View) (users []string) {
-	a := view.ReportedAuth(v)
-	if a == nil || a.On {
-		return nil
-	}
-	inFiles := clientUsers(v)
-	for user := range loginsByUser(v) {
-		roles, exists := a.Users[user]
-		hasOtherRole := slices.ContainsFunc(roles, func(role string) bool { return role != user })
-		if exists && !hasOtherRole && !slices.Contains(inFiles, user) {
-			users = append(users, user)
-		}
-	}
-	return users
 }
 
 // warnOfLoginUpkeep says what the installer needs in order to keep the logins that come from the inventory.

@@ -598,8 +598,9 @@ var topics = []struct {
 	}, {
 		Name: "client-credentials",
 		Checks: "refuses to enable authentication unless every Patroni and vip-manager has a user and a password, " +
-			"or can get them from `pg_etcd_password`. Clients with the same user must have the same password. A " +
-			"client that logs in as root must have the password that etcdrill will set for root",
+			"or can get them from `pg_etcd_password`. Clients with the same user must have the same password, " +
+			"which for an existing user is the one in etcd. A client that logs in as root must have the password " +
+			"that etcdrill will set for root",
 	}, {
 		Name: "clients-told",
 		Checks: "refuses to enable authentication if a Patroni or a vip-manager may not have loaded the current " +
