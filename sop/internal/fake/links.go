@@ -69,6 +69,9 @@ func (m *Machine) lookAround(q host.Question, f *host.Facts) {
 			}
 		}
 	}
+	if m.Patroni != nil && m.Patroni.Process != nil && slices.Contains(q.Processes, "patroni") {
+		f.Processes = view.MergeFacts(f.Processes, map[string][]host.Process{"patroni": {*m.Patroni.Process}})
+	}
 	if p := m.Proc; m.ByHand && p != nil && len(q.Processes) > 0 {
 		process := host.Process{PID: p.Pid, Open: []string{view.BackendPath(p.Conf.DataDir)}}
 		f.Processes = view.MergeFacts(f.Processes, map[string][]host.Process{member.Program: {process}})

@@ -50,6 +50,8 @@ type Postgres struct {
 type patroniProcess struct {
 	// Python answers the trials of Patroni's own client, under the world's lock. Without it, the host has none.
 	Python func(host.Trial) host.Tried
+	// Process is listed among the processes of the host, if it is set.
+	Process *host.Process
 
 	Pg           *Postgres
 	name         string

@@ -96,6 +96,10 @@ func TestEnableAuthGivesClientsALogin(t *testing.T) {
 	})
 }
 
+func startBelowScript(_ *fake.Rig, m *fake.Machine) {
+	m.Patroni.Process = &host.Process{PID: 7, Unit: config.PatroniUnit, Args: []string{"patroni", config.PatroniPath}}
+}
+
 func TestEnableAuthRefusesALoginThatItCannotGive(t *testing.T) {
 	t.Parallel()
 	replica := fake.PgHosts[1]
@@ -119,6 +123,11 @@ func TestEnableAuthRefusesALoginThatItCannotGive(t *testing.T) {
 			m.Lay(unit, "root", "root", 0o644, "[Service]\nUser=postgres\n#ExecReload=/bin/kill -s HUP $MAINPID\n")
 			m.Reloaded = map[string]host.Unit{config.PatroniUnit: {User: "postgres", Path: unit}}
 		}, "client-credentials", "cannot make this client load them"},
+		"a Patroni below a script": {startBelowScript, "client-credentials", "main process"},
+		"a Patroni that has outlived its script": {func(g *fake.Rig, m *fake.Machine) {
+			startBelowScript(g, m)
+			m.Patroni.On = false
+		}, "client-credentials", "main process"},
 		"a Patroni that cannot log in": {func(_ *fake.Rig, m *fake.Machine) { m.Patroni.Version = "4.1.0" },
 			"patroni-version", "Patroni 4.1.0"},
 	} {

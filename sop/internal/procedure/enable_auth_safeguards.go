@@ -62,8 +62,9 @@ func checkLoginCanBeWritten(v view.View, c plan.ClientCredentials) error {
 	}
 	h := view.HostOrZero(v, c.Host)
 	_, unwritable := plan.WriteClientLogin{Host: c.Host, Path: c.Path}.Write(v)
+	runs := view.RunsClient(h, c.Client) || c.Client.MainPID(h.Facts) != 0 // a process may outlive its unit
 	switch {
-	case view.RunsClient(h, c.Client) && !step.CanLoadLogin(v, c):
+	case runs && !step.CanLoadLogin(v, c):
 		refusal.Found += ", and etcdrill cannot make this client load them: it reloads or restarts only one " +
 			c.Client.Kind.Title() + " on a host, and needs a unit for that. Patroni must be that unit's " +
 			"main process, and the unit must have ExecReload"
