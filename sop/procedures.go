@@ -600,7 +600,7 @@ type DisarmAlarm = procedure.DisarmAlarm
 //
 // From then on, a client that does not log in is locked out without warning. So each known
 // client first gets its user, and a login if it has none, and has to load that login.
-// Passwords cannot be tested beforehand, so they are checked first afterwards, and
+// Logins cannot be tried beforehand, so they are checked first afterwards, and
 // authentication is disabled again if a client is locked out. The last check is that
 // PostgreSQL keeps running.
 //

@@ -144,7 +144,8 @@ func (r CertReplacement) mayChangeIssuer(v view.View, old *x509.Certificate) boo
 	present := r.Pair.CertOnHost(v)
 	isFromOldCA := pki.SignedBy(present, v.Admin.Rotation.Old)
 	if r.Purpose == plan.SwitchesCA {
-		return isFromOldCA || pki.SignedBy(present, v.Admin.Signer) // before the switch, the old CA signs
+		// Before the switch, the old CA signs. The next CA has signed already if the rotation returns to it.
+		return isFromOldCA || pki.SignedBy(present, slices.Concat(v.Admin.Signer, v.Admin.Rotation.Next))
 	}
 	// A rotation cannot go on until this member is repaired, and its old CA signs no more.
 	isBroken := r.Pair.CheckFiles(v) != nil || v.Taken.After(old.NotAfter)
