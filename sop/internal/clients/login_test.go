@@ -50,6 +50,7 @@ func TestWithLoginClosesTheFileToOthers(t *testing.T) {
 		"closed already":      {host.Unit{}, access{"root", "dba", 0o640}, access{"root", "dba", 0o640}},
 		"its own":             {postgres, access{"postgres", "dba", 0o755}, access{"postgres", "dba", 0o750}},
 		"its group's":         {postgres, access{"root", "postgres", 0o644}, access{"root", "postgres", 0o640}},
+		"closed to its group": {postgres, access{"root", "postgres", 0o604}, access{"postgres", "postgres", 0o600}},
 		"root's":              {postgres, access{"root", "root", 0o644}, access{"postgres", "root", 0o640}},
 		"a group in the unit": {host.Unit{User: "postgres", Group: "dba"}, access{"root", "root", 0o604}, access{"root", "dba", 0o640}},
 		"read by root":        {host.Unit{User: "root"}, access{"dba", "dba", 0o644}, access{"dba", "dba", 0o640}},

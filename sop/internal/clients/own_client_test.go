@@ -30,6 +30,14 @@ func TestPatronictlIsLimitedToOneMember(t *testing.T) {
 
 	_, isPossible := trialWith(mainFile, wholeConfiguration+"={}")
 	require.False(t, isPossible)
+	_, isPossible = trialWith("name: a\netcd3: {hosts: a}")
+	require.False(t, isPossible, "the scope is unknown")
+	_, isPossible = trialWith("scope: shop\nname: a\nconsul: {host: a}")
+	require.False(t, isPossible, "another store")
+
+	inDirectory := PatroniInstance{Client: Client{Dir: "/srv"}, Scope: "shop", Store: "etcd3"}
+	trial, _ = inDirectory.PatronictlTrial(host.Facts{}, url)
+	require.Equal(t, []string{"-c", "/srv", "show-config", "shop"}, trial.Args[6:])
 }
 
 // The scripts follow a link to Patroni's installation, and take its patronictl and its Python.
@@ -56,6 +64,8 @@ func TestTrialsUsePatronisInstallation(t *testing.T) {
 	require.True(t, isStrict && isKnown)
 	_, isKnown = IsStrictTLS(run(strictTLSScript, "root", dir+"/patronictl"))
 	require.False(t, isKnown, "a shell script")
+	_, isKnown = IsStrictTLS(host.Tried{Said: "something else"})
+	require.False(t, isKnown)
 	if os.Getuid() == 0 {
 		require.Equal(t, host.TrialImpossible, run(patronictlScript, "postgres", link).Status)
 	}

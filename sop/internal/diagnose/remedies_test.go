@@ -386,7 +386,7 @@ func TestEveryDiagnosisHasATestOfItsRemedy(t *testing.T) {
 			tested = append(tested, string(m[1]))
 		}
 	}
-	notes := []string{"voter-count", "slow-disk", "data-set-aside", "endpoints-overridden", "former-host-unreachable", // they have no remedy
+	notes := []string{"leader-not-preferred", "voter-count", "slow-disk", "data-set-aside", "endpoints-overridden", "former-host-unreachable", // they have no remedy
 		"slow-peer-link", "database-fragmented", "auto-compaction-off", "run-in-progress", "leader-changes", "requests-failing", "open-files-high",
 		"playbook-undoes-value", "member-name-shared", "member-inconsistent", "replication-slot-kept", "member-killed-repeatedly"}
 	untested := slices.DeleteFunc(diagnose.DiagnosisIDs(), func(id string) bool { return slices.Contains(tested, id) || slices.Contains(notes, id) })

@@ -31,6 +31,8 @@ func SettingsRules() []Rule {
 			Cause: "The inventory and a member's configuration do not agree on a setting."},
 		{ID: "settings-differ", Severity: advice.SeverityWarning, detect: differingSettings,
 			Cause: "The members do not agree on a setting, or on a file that it names."},
+		{ID: "leader-not-preferred", Severity: advice.SeverityInfo, detect: leaderNotPreferred,
+			Cause: "A member with a longer election timeout is the last choice for the leadership, but it can still get it."},
 		{ID: restartPending, Severity: advice.SeverityInfo, detect: pendingRestarts,
 			isUnfinishedChange: true,
 			Cause:              "etcd reads its settings only when it starts."},
@@ -160,7 +162,7 @@ func settingsDrift(v view.View) []advice.Finding {
 func differingSettings(v view.View) []advice.Finding {
 	members := comparableMembers(v)
 	_, differences := plan.CommonSettings(v, members)
-	var texts []string
+	var texts, variables []string
 	severity := advice.SeverityInfo
 	for _, d := range differences {
 		wanted, _ := plan.WantedSettings(v, members[0].Host)
@@ -169,16 +171,31 @@ func differingSettings(v view.View) []advice.Finding {
 		if isDrift {
 			continue
 		}
-		if texts = append(texts, d.Text); !settings.Lookup(d.Key).MayDiffer() {
+		texts = append(texts, d.Text)
+		variables = append(variables, plan.VariableOfSetting(v, d.Key))
+		if !settings.Lookup(d.Key).MayDiffer() {
 			severity = advice.SeverityWarning
 		}
 	}
 	if len(texts) == 0 {
 		return nil
 	}
+	slices.Sort(variables)
+	where := strings.Join(slices.Compact(variables), " and ")
 	return []advice.Finding{{Severity: severity, Message: "members differ from each other: " + strings.Join(texts, "; "),
-		Advice: advice.Steps{advice.Say("Put the right values into " + plan.ExtraConfigVariable + " in the inventory. Copy a file that differs from the member that has the right one."),
+		Advice: advice.Steps{advice.Say("Put the right values into " + where + " in the inventory. Copy a file that differs from the member that has the right one."),
 			advice.Do(step.RollOutSettings(v)).OnlyIf("the inventory has the right values")}}}
+}
+
+func leaderNotPreferred(v view.View) []advice.Finding {
+	preferred, found := plan.PreferredLeader(v)
+	if !found {
+		return nil
+	}
+	return []advice.Finding{{
+		Message: "the leader has a longer election timeout than the member on " + preferred,
+		Advice:  advice.Steps{advice.Do(advice.Run(advice.TargetMoveLeader))},
+	}}
 }
 
 // hostsAwaitingRestart compares the settings of each running member with those of its next start.

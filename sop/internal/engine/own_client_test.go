@@ -87,6 +87,17 @@ func TestRotationReturnsFromACAThatPatroniRejects(t *testing.T) {
 	})
 }
 
+func TestNextCAWithTheSameKeyCanBeAbandoned(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.WithCerts(3)
+		ca, err := g.PKI().Load()
+		require.NoError(t, err)
+		require.NoError(t, g.PKI().SaveNext(ca))
+		_, _, err = g.Operator().Runner.Explain(g.T.Context(), procedure.RotateAuthority{Stride: view.Abandon})
+		require.NoError(t, err)
+	})
+}
+
 func TestPatronictlThatFailedBeforeStopsNoChange(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithCerts(3)

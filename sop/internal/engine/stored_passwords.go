@@ -72,7 +72,7 @@ func untestedLogins(v view.View) (logins []plan.ClientCredentials) {
 		planned := plan.PlannedLogin(v, c)
 		_, exists := auth.Users[planned.User]
 		isInUse := auth.On && !plan.LacksLogin(v, c)
-		if !exists || isInUse || planned.Password == "" || slices.Contains(covered, planned.User) {
+		if !exists || isInUse || !planned.IsComplete() || slices.Contains(covered, planned.User) {
 			continue
 		}
 		covered = append(covered, planned.User)

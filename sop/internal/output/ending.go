@@ -207,6 +207,9 @@ func (o Ending) openSteps(began plan.Plan) []plan.Step {
 		if save, ok := s.Act.(plan.SaveSnapshot); ok && save.To == "" {
 			return true
 		}
+		if s.ID == plan.StepRemoveRootUser { // every run repeats it, even for the user that the last one has created
+			return true
+		}
 		isSame := func(other plan.Step) bool { return other.ID == s.ID && other.Host == s.Host }
 		return slices.ContainsFunc(began.Steps(), isSame) && !slices.ContainsFunc(stillOpen, isSame)
 	})

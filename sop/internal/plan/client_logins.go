@@ -26,6 +26,9 @@ type ClientCredentials struct {
 // Key identifies the credentials by the host and the file that they come from.
 func (c ClientCredentials) Key() string { return c.Host + ":" + c.Path }
 
+// IsComplete reports whether there is a user and a password.
+func (c ClientCredentials) IsComplete() bool { return c.User != "" && c.Password != "" }
+
 // ClientLogins returns the logins of all clients that use this cluster's v3 API, or may do so.
 func ClientLogins(v view.View) []ClientCredentials {
 	var all []ClientCredentials
@@ -63,8 +66,7 @@ func CheckLoginReadable(v view.View, c ClientCredentials) error {
 
 // LacksLogin reports whether a client is known to have no user or no password.
 func LacksLogin(v view.View, c ClientCredentials) bool {
-	isComplete := c.User != "" && c.Password != ""
-	return !isComplete && CheckLoginReadable(v, c) == nil
+	return !c.IsComplete() && CheckLoginReadable(v, c) == nil
 }
 
 // PlannedLogins is ClientLogins after every client has got its PlannedLogin.
@@ -144,7 +146,7 @@ func (a WriteClientLogin) Write(v view.View) (host.WriteFile, error) {
 
 func (a WriteClientLogin) changesAccess(v view.View, w host.WriteFile) bool {
 	f := view.HostOrZero(v, a.Host).Facts.Files[a.Path]
-	return f.Owner != w.Owner || f.Group != w.Group || f.Mode != w.Mode
+	return f.Mode != w.Mode // the owner and the group only change with it
 }
 
 // edit describes the change for a dry run. It quotes nothing of the file, which has other secrets too.

@@ -32,6 +32,14 @@ func PickTransferee(v view.View, from string, among ...string) (view.Member, boo
 	}), true
 }
 
+// PreferredLeader returns the host of a voter that can take over, if it has a shorter election timeout than the leader.
+func PreferredLeader(v view.View) (string, bool) {
+	leader, _ := v.Leader() // without one, there is no extra timeout
+	transferee, found := PickTransferee(v, v.HostOf(leader))
+	extra := extraElectionTimeouts(v)
+	return v.HostOf(transferee), found && extra[transferee.ID] < extra[leader.ID]
+}
+
 // extraElectionTimeouts returns by how many milliseconds each voter's election timeout exceeds the shortest.
 // It leaves out a voter whose timeout is unknown, which therefore counts as the shortest.
 func extraElectionTimeouts(v view.View) map[uint64]int64 {

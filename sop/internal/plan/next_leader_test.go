@@ -56,6 +56,18 @@ func TestPickTransferee(t *testing.T) {
 	}
 }
 
+func TestPreferredLeader(t *testing.T) {
+	has := func(changes ...Change) bool {
+		_, found := plan.PreferredLeader(Voters(3, changes...))
+		return found
+	}
+	remote := Setting(A, plan.ElectionSetting, "3000")
+	require.False(t, has())
+	require.True(t, has(remote))
+	require.False(t, has(remote, LedBy(B)))
+	require.False(t, has(remote, Behind(B, plan.MaxLag+1), Behind(C, plan.MaxLag+1)))
+}
+
 func TestKnownBrokenLinks(t *testing.T) {
 	examined := func(v *view.View) { view.ExtrasOf(v).Examined = true }
 	require.Empty(t, plan.KnownBrokenLinks(Voters(3)), "nothing was probed")

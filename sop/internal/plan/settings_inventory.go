@@ -29,6 +29,16 @@ func inventoryVariables(v view.View) []inventorySetting {
 	}
 }
 
+// VariableOfSetting returns the inventory variable that sets a setting.
+func VariableOfSetting(v view.View, key string) string {
+	for _, s := range inventoryVariables(v) {
+		if s.key == key {
+			return s.variable
+		}
+	}
+	return ExtraConfigVariable
+}
+
 // presentAndNewHosts returns the inventory's entries for the members, and for the hosts that are to become members.
 func presentAndNewHosts(v view.View) []inventory.Host {
 	return slices.Concat(v.Wanted.Hosts, v.Newcomers)

@@ -202,8 +202,7 @@ func postgresKeepsRunning(pg health.PostgresView) plan.Condition {
 			return err
 		}
 		if v.Taken.Sub(v.Admin.Clients.Asked) < step.MaxPatroniSilence {
-			return fmt.Errorf("a Patroni that is locked out stays the leader for up to %v",
-				step.MaxPatroniSilence)
+			return fmt.Errorf("checking for %v that Patroni keeps its access to etcd", step.MaxPatroniSilence)
 		}
 		if err := goes(v); err != nil {
 			return fmt.Errorf("%w; if Patroni cannot log in, roll back:%s", err, plan.CommandLine(v, advice.DisableAuth()))

@@ -128,6 +128,11 @@ func TestEnableAuthRefusesALoginThatItCannotGive(t *testing.T) {
 			startBelowScript(g, m)
 			m.Patroni.On = false
 		}, "client-credentials", "main process"},
+		"a second Patroni": {func(_ *fake.Rig, m *fake.Machine) {
+			const file = "/etc/patroni/second.yml"
+			m.Lay(file, "postgres", "postgres", 0o600, strings.ReplaceAll(m.Text(config.PatroniPath), "pg-test", "second"))
+			m.Patroni.Process = &host.Process{PID: 7, Args: []string{"patroni", file}}
+		}, "client-credentials", "only one Patroni on a host"},
 		"a Patroni that cannot log in": {func(_ *fake.Rig, m *fake.Machine) { m.Patroni.Version = "4.1.0" },
 			"patroni-version", "Patroni 4.1.0"},
 	} {
@@ -142,6 +147,34 @@ func TestEnableAuthRefusesALoginThatItCannotGive(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestMissingPasswordIsNotADifferentOne(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.WithClients(3)
+		grants(g, "pg-test", "in-use", "/pg/pg-test/", authpb.READWRITE)
+		pl, v, err := g.AsRoot().Runner.ExplainFully(g.T.Context(), procedure.EnableAuth{})
+		require.NoError(t, err)
+		require.Contains(t, pl.Text(v), "pg_etcd_password is not set")
+		require.NotContains(t, pl.Text(v), "already has the user")
+	})
+}
+
+// A file that no process reads needs no reload. A user without a password is kept.
+func TestEnableAuthCompletesTheLoginOfAnUnusedFile(t *testing.T) {
+	t.Parallel()
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		withoutLogins(g)
+		const file = "/etc/patroni/spare.yml"
+		m := g.World.Machines[fake.PgHosts[1]]
+		m.Lay(file, "postgres", "postgres", 0o600, strings.ReplaceAll(m.Text(config.PatroniPath), "pg-test", "spare"))
+		m.Replace(file, "  password: 'hush'", "  username: chosen")
+		g.World.Machines[fake.InfraHost].Replace(config.PatronictlInfraPath, "  password: 'hush'", "  username: root\n  password: 'hush'")
+		res := g.MustAs(g.AsRoot(), procedure.EnableAuth{})
+		require.Equal(t, newPassword, g.Etcd().Users["chosen"].Password)
+		require.Contains(t, m.Text(file), newPassword)
+		require.NotContains(t, strings.Join(plan.FollowUpWarnings(res.Plan), "\n"), "patronictl")
+	})
 }
 
 // Somebody else may log in as that user, so its password is neither replaced nor tried with authentication.
@@ -180,11 +213,12 @@ func TestClientsKeepTheirLoginAfterARollback(t *testing.T) {
 		size := g.Etcd().DBSize
 		g.Etcd().DBSize = 300 << 20
 		op := g.AsRoot()
-		_, err := op.Do(procedure.EnableAuth{})
+		res, err := op.Do(procedure.EnableAuth{})
 		require.ErrorContains(t, err, "Authentication is disabled again")
 		require.Contains(t, op.Transcript(), "only tested once authentication is enabled: the database is larger")
 		require.Equal(t, "in-use", g.Etcd().Users["pg-test"].Password)
 		require.Empty(t, g.LockedOutClients())
+		require.Contains(t, op.Printed(procedure.EnableAuth{}, res, err), "Pending: enable authentication")
 
 		g.Etcd().Users["pg-test"].Password = newPassword
 		g.Etcd().DBSize = size
@@ -228,6 +262,29 @@ func TestEnableAuthLetsTheNewestInstanceInFirst(t *testing.T) {
 		require.NoError(t, err)
 		first := slices.IndexFunc(pl.Steps(), func(s plan.Step) bool { return s.ID == plan.StepReloadPatroni })
 		require.Equal(t, fake.PgHosts[1], pl.Steps()[first].Host)
+	})
+}
+
+// Authentication is on, and somebody has edited the replica's file. Only a Patroni that works is left alone.
+func TestEnableAuthReloadsAPatroniThatDoesNotSeeTheLeader(t *testing.T) {
+	t.Parallel()
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.WithClients(3)
+		g.GiveClientsLogin("pg")
+		enableAuthByHand(g)
+		replica := g.World.Machines[fake.PgHosts[1]]
+		replica.Files[config.PatroniPath].Since = time.Now()
+		reloads := func() bool {
+			pl, _, err := g.AsRoot().Runner.ExplainFully(g.T.Context(), procedure.EnableAuth{})
+			require.NoError(t, err)
+			return slices.ContainsFunc(pl.Steps(), func(s plan.Step) bool { return s.ID == plan.StepReloadPatroni })
+		}
+		require.False(t, reloads())
+		replica.Patroni.Silent = true
+		require.True(t, reloads())
+		replica.Patroni.Silent = false
+		g.Demote(replica.Patroni.Pg)
+		require.True(t, reloads())
 	})
 }
 

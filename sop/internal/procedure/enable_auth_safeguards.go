@@ -217,7 +217,7 @@ func checkClientLogin(v view.View, c plan.ClientCredentials) error {
 		}.Build()
 	}
 	switch {
-	case c.User == "" || c.Password == "":
+	case !c.IsComplete():
 		return plan.RefusalSpec{
 			Host:   c.Host,
 			Found:  c.Path + " has no user and password",

@@ -200,6 +200,7 @@ func (p ReloadConfig) applySettings(pl *plan.Plan, v view.View) {
 	pl.Needs = append(pl.Needs, checks...)
 	pl.Reached = append(pl.Reached, checks...)
 	pl.Warnings = append(pl.Warnings, step.SettingsNotes(v, hosts, p.Restart)...)
+	pl.Warnings = append(pl.Warnings, step.SlowElectionWarnings(v, hosts)...)
 	for _, text := range view.DescribeChanges(view.PendingChanges(v)) {
 		if !p.rollsOut() {
 			text += "; to roll that out, without -only:" + plan.CommandLine(v, advice.RollOut())

@@ -128,10 +128,13 @@ func waitUntilPatroniIsIn(p health.PostgresView, name string) plan.Step {
 		Host:  name,
 		Until: func(v view.View) error {
 			m, err := view.PatroniStatusOn(v, name)
-			if err == nil && !health.ReloadApplied(v, view.HostOrZero(v, name), m, v.Admin.Clients.Patroni[name].Told) {
+			if err != nil {
+				return err
+			}
+			if !health.ReloadApplied(v, view.HostOrZero(v, name), m, v.Admin.Clients.Patroni[name].Told) {
 				return fmt.Errorf("etcd has not been contacted by Patroni on %s since its reload", name)
 			}
-			return err
+			return nil
 		},
 		Patience: plan.Settling,
 		Longer:   PatroniReturnTime,
@@ -249,7 +252,7 @@ func (r *EndpointUpdate) writeLogins(v view.View, name string, kind clients.Kind
 func CanLoadLogin(v view.View, c plan.ClientCredentials) bool {
 	h := view.HostOrZero(v, c.Host)
 	isManaged := c.Client == view.ManagedClient(h, c.Client.Kind)
-	if _, isPostgresHost := v.Wanted.PostgresOn(c.Host); !isManaged || !isPostgresHost || c.Client.Unit == "" {
+	if !isManaged || c.Client.Unit == "" {
 		return false
 	}
 	if c.Client.Kind == clients.VIPManager {
@@ -289,9 +292,12 @@ func loginIsLoaded(c plan.ClientCredentials) plan.Condition {
 func hasLogin(was plan.ClientCredentials) plan.Condition {
 	return func(v view.View) error {
 		c, err := plan.WriteClientLogin{Host: was.Host, Path: was.Path}.Login(v)
-		if err == nil && (c.User == "" || c.Password == "") {
+		if err != nil {
+			return err
+		}
+		if !c.IsComplete() {
 			return fmt.Errorf("%s on %s has no user and password", c.Path, c.Host)
 		}
-		return err
+		return nil
 	}
 }

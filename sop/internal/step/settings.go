@@ -208,6 +208,24 @@ func SettingsNotes(v view.View, hosts []string, restarts bool) []string {
 	return notes
 }
 
+// SlowElectionWarnings names the hosts whose election timeout in the inventory is too long for Patroni.
+// An election takes up to twice that timeout.
+func SlowElectionWarnings(v view.View, hosts []string) (warnings []string) {
+	const retryTimeout = 10000 // Patroni's default, in milliseconds
+	if len(v.Wanted.Postgres) == 0 {
+		return nil
+	}
+	for _, name := range hosts {
+		timeout := plan.NumericSetting(plan.OwnSettings(v, name), plan.ElectionSetting)
+		if 2*timeout > retryTimeout {
+			warnings = append(warnings, fmt.Sprintf("an election that needs the member on %s can take %d ms or more; "+
+				"without failsafe mode, Patroni demotes the primary if that outlasts its retry_timeout (10 s by default)",
+				name, timeout))
+		}
+	}
+	return warnings
+}
+
 // EditSettings returns the steps that change some settings of a member. The title says why.
 func EditSettings(v view.View, a plan.EditSettings, why string) []plan.Step {
 	edit := plan.Step{

@@ -1,6 +1,7 @@
 package step_test
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -38,6 +40,7 @@ func TestSettingOfOneHostIsAppliedToThatHost(t *testing.T) {
 			g.AskOf(a, remoteSite)
 			g.Must(g.Create())
 			g.Settle()
+			g.Lead(b)
 			g.Must(procedure.AddMember{Host: d})
 			requireRemote(g, a, b, c, d)
 		},
@@ -51,6 +54,11 @@ func TestSettingOfOneHostIsAppliedToThatHost(t *testing.T) {
 			require.Equal(g.T, g.IDOn(b), g.Etcd().Leader)
 			g.Must(procedure.MoveLeadership{To: a})
 			require.Equal(g.T, g.IDOn(a), g.Etcd().Leader)
+			require.Contains(g.T, settingsDiagnoses(g), "leader-not-preferred")
+			g.Must(procedure.MoveLeadership{From: a})
+			require.Empty(g.T, settingsDiagnoses(g))
+			g.AskOf(a, "{}")
+			require.Contains(g.T, fmt.Sprint(settingsDiagnoses(g)["settings-differ"]), "into etcd_election_timeout and etcd_extra_config")
 		},
 		"addMember": func(g *fake.Rig) {
 			g.UpWith()
@@ -96,6 +104,28 @@ func TestValueThatMustBeEqualIsRefused(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestTwoValuesOfASettingAreRefused(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.Ask("etcd_extra_config: {max-txn-ops: 256}")
+		g.AskOf(fake.Hosts[2], "etcd_extra_config: {max-txn-ops: 512}")
+		require.Contains(t, g.Refusal(g.Operator(), g.Create(), "inventory-settings").Found, "max-txn-ops")
+	})
+}
+
+func TestLongElectionTimeoutIsAWarningForPatroni(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		warns := func(timeout string) bool {
+			g.AskOf(fake.Hosts[2], "etcd_election_timeout: "+timeout)
+			return len(step.SlowElectionWarnings(g.LookAtHosts(), fake.Hosts[:3])) > 0
+		}
+		require.False(t, warns("30000"), "there is no Patroni")
+		require.False(t, warns("1000"))
+		g.WithClients(3)
+		require.False(t, warns("5000"))
+		require.True(t, warns("30000"))
+	})
 }
 
 func TestRunRefusesOnlyTheUnequalVariablesThatItUses(t *testing.T) {
