@@ -91,8 +91,14 @@ func readJournalInto(t *quorum.Timeline, o check.Operator) (changes []voterChang
 		runsAgain(host, o.Ended)
 	}
 	// A run that has reached its goal also settles the actions that a killed run left open.
-	if !o.Script && !o.Killed && o.Status == 0 && (o.WholeCluster || !slices.Equal(o.Before, o.After)) {
+	hasReachedGoal := !o.Script && !o.Killed && o.Status == 0
+	if hasReachedGoal && (o.WholeCluster || !slices.Equal(o.Before, o.After)) {
 		changes = append(changes, voterChange{At: o.Ended, Checked: o.Began, Apply: votersBecome(o.After)})
+	}
+	if hasReachedGoal && o.WholeCluster {
+		for _, host := range o.After { // no journal shows a start at boot
+			runsAgain(host, o.Ended)
+		}
 	}
 	return changes
 }

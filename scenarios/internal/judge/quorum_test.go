@@ -24,3 +24,19 @@ func TestScriptAnswersForEarlierFaults(t *testing.T) {
 	require.Equal(t, "C crashed, then A was stopped", outages[0].Cause)
 	require.Empty(t, outages[0].Excuse)
 }
+
+func TestMembersThatStartAtBootEndAPlannedOutage(t *testing.T) {
+	t.Parallel()
+	began, members := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), []string{"A", "B", "C"}
+	stop := check.Operator{WholeCluster: true, Began: began, Ended: began.Add(5 * time.Second), Before: members}
+	for n, host := range members {
+		stop.Records = append(stop.Records,
+			check.Record{Step: n, Host: host, State: check.Recorded, Effect: check.StopsMember, At: began},
+			check.Record{Step: n, Host: host, State: check.Done, At: began.Add(time.Second)})
+	}
+	start := check.Operator{WholeCluster: true, Began: began.Add(time.Minute), Ended: began.Add(2 * time.Minute), After: members}
+	q := quorumEvidence{end: began.Add(time.Hour)}
+	outages := q.timeline([]check.Operator{stop, start}, nil, nil).Outages()
+	require.Len(t, outages, 1)
+	require.Equal(t, quorum.WholeCluster, outages[0].Excuse)
+}

@@ -17,9 +17,10 @@ import (
 func plannedOutage(v view.View) []advice.Finding {
 	recorded := view.HostsWithStopRecord(v)
 	f := advice.Finding{Advice: advice.Steps{advice.Do(advice.Run(advice.TargetStartCluster))}}
+	began := view.StopTime(v).UTC().Format("2006-01-02 15:04 MST")
 	switch cause := health.ClassifyOutage(v).Cause; {
 	case cause == health.OutageStopped:
-		f.Message = "the cluster is stopped for a planned outage"
+		f.Message = "the cluster is down, and was stopped for a planned outage at " + began
 		adviseOnHostsThatAreOff(v, &f, recorded)
 	case v.Linear && len(recorded) > 0:
 		f.Severity = advice.SeverityWarning
@@ -37,7 +38,7 @@ func adviseOnHostsThatAreOff(v view.View, f *advice.Finding, recorded []string) 
 	if len(ready) >= view.Quorum(view.ClusterSize(v)) {
 		return
 	}
-	f.Message += ", and " + view.JoinHosts(off) + " cannot be reached"
+	f.Message += "; " + view.JoinHosts(off) + " cannot be reached"
 	f.Advice = advice.Steps{
 		advice.Say("Switch those hosts on, and then run %s", advice.Run(advice.TargetStartCluster)),
 		advice.Say("Only if they are lost for good, remove " + view.StopRecordPath(v, recorded[0]) + " on " +

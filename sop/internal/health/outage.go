@@ -59,6 +59,7 @@ type Outage struct {
 	away    int // the host cannot be reached
 	silent  int // etcd runs with its data
 	intact  int // the host can be reached, and has the data
+	exiting int // those of intact whose etcd exits with an error
 	removed int // the data is of a member that was removed
 	joining int // see onlyJoining
 }
@@ -154,6 +155,7 @@ func countVotersDown(v view.View) Outage {
 		away:      count(func(s view.MemberState) bool { return !s.Reachable }),
 		silent:    count(func(s view.MemberState) bool { return s.Unit.Active == "active" && !s.HasLostData() }),
 		intact:    count(func(s view.MemberState) bool { return s.Reachable && !s.HasLostData() }),
+		exiting:   count(func(s view.MemberState) bool { return s.Crash.Line != "" && !s.HasLostData() }),
 		removed:   count(func(s view.MemberState) bool { return s.Data == view.DataRemoved }),
 		joining:   count(func(s view.MemberState) bool { return onlyJoining(v, s.Host) }),
 	}
@@ -213,16 +215,30 @@ func (o Outage) noSignOfCluster(v view.View) bool {
 // isPlanned reports whether stopCluster explains the outage, and a start may end it. A host that is off is
 // expected to return with its data.
 func (o Outage) isPlanned(v view.View) bool {
-	if len(view.HostsWithStopRecord(v)) == 0 || tooManyMoved(v) {
+	if !stopIsRecorded(v) || tooManyMoved(v) {
 		return false
 	}
 	quorum := view.Quorum(view.ClusterSize(v))
 	running := view.MemberStatesWhere(v, func(s view.MemberState) bool {
 		// systemd ends a member that has waited too long for the other hosts, and starts it again later.
-		return s.Reachable && s.Unit.Runs() && s.Unit.Sub != "auto-restart"
+		return s.Unit.Runs() && s.Unit.Sub != "auto-restart"
 	})
-	mayHaveData := len(v.LivingVoters()) + o.intact + o.away
-	return len(running) < quorum && mayHaveData >= quorum
+	if len(running) >= quorum {
+		return false
+	}
+	mayStart := len(v.LivingVoters()) + o.intact + o.away
+	if o.quorumCanStart(v) { // otherwise the other diagnosis would give up the hosts that are off
+		mayStart -= o.exiting
+	}
+	return mayStart >= quorum
+}
+
+// stopIsRecorded reports whether a majority may have the record of a planned stop. A host that was off
+// during startCluster still has it, and says nothing about a later outage.
+func stopIsRecorded(v view.View) bool {
+	recorded := view.HostsWithStopRecord(v)
+	away := view.MemberStatesWhere(v, func(s view.MemberState) bool { return !s.Reachable })
+	return len(recorded) > 0 && len(recorded)+len(away) >= view.Quorum(view.ClusterSize(v))
 }
 
 // onlyAdminHostCutOff reports whether the network alone explains that no member answers.

@@ -23,7 +23,7 @@ func placementOf(in *member.Installation) view.Placement {
 func installationQuestion(in *member.Installation) host.Question {
 	q := host.Question{
 		Units: []string{in.Unit},
-		Files: append([]string{in.JoinDropInPath(), in.PackagedUnitPath()}, in.Template.Optional...),
+		Files: append([]string{in.JoinDropInPath(), in.PackagedUnitPath(), view.StopRecordBeside(in.UnitPath())}, in.Template.Optional...),
 		Globs: member.UnitPatterns(),
 		Dirs:  slices.Concat(in.DataDirs(), []string{config.ConfDir, in.JoinDropInDir()}, view.InstallationDirs(in)),
 	}
@@ -37,7 +37,7 @@ func installationQuestion(in *member.Installation) host.Question {
 		}
 	}
 	if in.Conf != "" {
-		q.Files = append(q.Files, member.RolloutPath(in.Layout), view.StopRecordBeside(in.Conf))
+		q.Files = append(q.Files, member.RolloutPath(in.Layout))
 	}
 	for _, m := range slices.Concat(in.Rollout.Moves, in.Wanted.Moves) {
 		q.Dirs = append(q.Dirs, m.From.Dir, m.From.Path, m.To.Dir, m.To.Path)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -15,7 +16,7 @@ func restartHint(v view.View) advice.Text {
 	if v.Exists() {
 		return advice.Text{}
 	}
-	if len(view.HostsWithStopRecord(v)) > 0 {
+	if health.ClassifyOutage(v).Cause == health.OutageStopped {
 		return advice.Say("the cluster was stopped for a planned outage; to start it: %s", advice.Run(advice.TargetStartCluster))
 	}
 	hostsByCluster := map[uint64][]string{}

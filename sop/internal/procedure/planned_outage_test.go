@@ -1,6 +1,8 @@
 package procedure_test
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,6 +15,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
+	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/output"
@@ -80,13 +83,25 @@ func (s site) powerCycle(staysOff ...string) {
 	s.Settle()
 }
 
-func (s site) requireBack(context ...any) {
+func (s site) awaitQuorum() {
 	s.T.Helper()
-	require.Equal(s.T, fake.PgHosts[1], s.postgresOn(fake.PgHosts[0]).Leader, context...)
-	require.Equal(s.T, syncHosts[1], s.postgresOn(syncHosts[0]).Leader, context...)
-	require.JSONEq(s.T, `{"ttl":30}`, s.key("/pg/pg-test/config"), context...)
-	require.JSONEq(s.T, syncConfig, s.key("/pg/pg-sync/config"), context...)
-	require.Empty(s.T, s.key(view.PauseKeys+"/pg/pg-test/"), context...)
+	ctx, stop := context.WithTimeout(s.T.Context(), 3*time.Minute)
+	defer stop()
+	require.NoError(s.T, wait.Poll(ctx, time.Second, func() error {
+		if !s.Look().Linear {
+			return errors.New("the members have no quorum")
+		}
+		return nil
+	}))
+}
+
+func (s site) requireBack(note ...any) {
+	s.T.Helper()
+	require.Equal(s.T, fake.PgHosts[1], s.postgresOn(fake.PgHosts[0]).Leader, note...)
+	require.Equal(s.T, syncHosts[1], s.postgresOn(syncHosts[0]).Leader, note...)
+	require.JSONEq(s.T, `{"ttl":30}`, s.key("/pg/pg-test/config"), note...)
+	require.JSONEq(s.T, syncConfig, s.key("/pg/pg-sync/config"), note...)
+	require.Empty(s.T, s.key(view.PauseKeys+"/pg/pg-test/"), note...)
 }
 
 func (s site) runningMembers() (n int) {
@@ -99,10 +114,10 @@ func (s site) runningMembers() (n int) {
 }
 
 // requirePausedIfAnyStopped is what keeps a primary from being demoted.
-func (s site) requirePausedIfAnyStopped(context ...any) {
+func (s site) requirePausedIfAnyStopped(note ...any) {
 	s.T.Helper()
 	for _, h := range slices.Concat(fake.PgHosts, syncHosts) {
-		require.True(s.T, s.runningMembers() == 3 || s.World.Machines[h].Patroni.Paused, context...)
+		require.True(s.T, s.runningMembers() == 3 || s.World.Machines[h].Patroni.Paused, note...)
 	}
 }
 
@@ -146,9 +161,7 @@ func TestPlannedOutage(t *testing.T) {
 		require.Equal(s.T, 3, s.runningMembers(), "the units stay enabled")
 		_, status := s.Status(s.Operator())
 		s.requireOnlyAdvisesStart(status)
-		for deadline := time.Now().Add(3 * time.Minute); !s.Look().Linear; time.Sleep(time.Second) {
-			require.True(s.T, time.Now().Before(deadline), "the members find each other")
-		}
+		s.awaitQuorum()
 		_, status = s.Status(s.Operator())
 		require.Contains(s.T, status, "etcd serves, but the planned outage was not ended")
 		s.requireOnlyAdvisesStart(status)
@@ -187,7 +200,8 @@ func TestStartClusterStartsTheMembers(t *testing.T) {
 		s.CutPower(s.postgresOn(syncHosts[0]))
 		s.World.Machines[syncHosts[1]].Patroni.On = false
 		time.Sleep(time.Hour)
-		s.MustAs(s.newAdminHost(), startCluster)
+		ending := endingOf(startCluster, s.MustAs(s.newAdminHost(), startCluster))
+		require.Contains(s.T, ending, "Patroni is stopped on "+syncHosts[1])
 		require.Equal(s.T, 3, s.runningMembers())
 		s.requireBack()
 	})
@@ -251,7 +265,7 @@ func TestStartClusterDistrustsDisksFromBeforeTheStop(t *testing.T) {
 		s.Must(stopCluster)
 		s.powerCycle()
 		s.World.Machines[fake.PgHosts[1]].Patroni.Lacks = 16
-		mustStayPaused(s.Rig, startCluster, "lacks WAL that pg-test-2 had")
+		mustStayPaused(s.Rig, startCluster, "lacks WAL that pg-test-2 had at the stop")
 	})
 }
 
@@ -356,8 +370,101 @@ func TestRecordOfAnotherClustersStopIsIgnored(t *testing.T) {
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
-		g.PutFile(fake.Hosts[0], view.StopRecordBeside(config.ConfPath), string(view.StopRecord(1)))
+		g.PutFile(fake.Hosts[0], view.StopRecordPath(g.Look(), fake.Hosts[0]), string(view.StopRecord(1)))
 		require.Empty(g.T, view.HostsWithStopRecord(g.Examine()))
+	})
+}
+
+func firstDiagnosis(g *fake.Rig, op *fake.Operator) string {
+	report, status := g.Status(op)
+	require.NotEmpty(g.T, report.Diagnoses, status)
+	return report.Diagnoses[0].ID
+}
+
+func exitAtBoot(g *fake.Rig, host string) {
+	g.World.TracksData = true // the journal is read
+	m := g.World.Machines[host]
+	m.Kill()
+	m.Logs(`{"level":"fatal","msg":"open /etc/etcd/server.crt: no such file or directory"}`)
+}
+
+func TestRecordOfTheStop(t *testing.T) {
+	t.Parallel()
+	first, second, third := fake.Hosts[0], fake.Hosts[1], fake.Hosts[2]
+	for name, test := range map[string]func(g *fake.Rig){
+		"is seen without root": func(g *fake.Rig) {
+			for _, h := range fake.Hosts[:3] {
+				g.World.Machines[h].Files[config.ConfDir].Mode = 0o750
+			}
+			require.Equal(g.T, "cluster-stopped", firstDiagnosis(g, g.Plain()))
+		},
+		"says when that was": func(g *fake.Rig) {
+			stopped := time.Now().UTC().Format("2006-01-02")
+			time.Sleep(72 * time.Hour)
+			_, status := g.Status(g.Operator())
+			require.Contains(g.T, oneLine(status), "for a planned outage at "+stopped)
+		},
+		"on a host that has missed the start does not explain a later outage": func(g *fake.Rig) {
+			g.World.Machines[third].PowerOff()
+			g.Must(startCluster)
+			g.World.Machines[third].PowerOn()
+			g.Settle()
+			_, status := g.Status(g.Operator())
+			require.Contains(g.T, oneLine(status), "the planned outage was not ended on "+third)
+			g.StopEtcd(fake.Hosts[:3]...)
+			require.Equal(g.T, "quorum-lost", firstDiagnosis(g, g.Operator()))
+			require.NotContains(g.T, oneLine(g.Ending(procedure.Defragment{})), "planned outage")
+		},
+		"does not hide members that exit": func(g *fake.Rig) {
+			for _, h := range []string{first, second} {
+				exitAtBoot(g, h)
+			}
+			g.Settle()
+			require.Equal(g.T, "quorum-lost", firstDiagnosis(g, g.Operator()))
+		},
+		"keeps a host that is off from being given up": func(g *fake.Rig) {
+			exitAtBoot(g, first)
+			g.WipeData(second)
+			g.World.Machines[third].PowerOff()
+			g.Settle()
+			require.Equal(g.T, "cluster-stopped", firstDiagnosis(g, g.Operator()))
+		},
+		"is removed by a purge": func(g *fake.Rig) {
+			record := view.StopRecordPath(g.Look(), first)
+			require.Contains(g.T, g.World.Machines[first].Files, record)
+			g.Must(procedure.PurgeCluster{})
+			require.NotContains(g.T, g.World.Machines[first].Files, record)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			fake.InFakeTime(t, 3, func(g *fake.Rig) {
+				g.UpWith()
+				g.Must(stopCluster)
+				test(g)
+			})
+		})
+	}
+}
+
+func TestStopClusterAwaitsTheEndOfAnElection(t *testing.T) {
+	onSite(t, func(s site) {
+		v := s.Look()
+		require.NoError(s.T, stopCluster.Awaits(v))
+		v.Linear = false
+		require.ErrorContains(s.T, stopCluster.Awaits(v), "no leader")
+		s.StopEtcd(fake.Hosts[:2]...)
+		s.Settle()
+		require.NoError(s.T, stopCluster.Awaits(s.Look()))
+	})
+}
+
+func TestStopClusterNamesAScopeThatStaysPaused(t *testing.T) {
+	onSite(t, func(s site) {
+		s.put("/pg/pg-old/initialize", "7000000000000000002")
+		s.put("/pg/pg-old/config", `{"ttl":30}`)
+		ending := endingOf(stopCluster, s.Must(stopCluster))
+		require.Contains(s.T, ending, "pg-old has no Patroni in use, and stays paused")
+		require.NotContains(s.T, ending, "pg-test has no Patroni in use")
 	})
 }
 

@@ -82,8 +82,10 @@ func purgeSteps(v view.View, h string) []plan.Step {
 			step.RemoveFile(plan.StepRemoveClientEnv, h, config.EnvPath, "remove etcdctl's environment"),
 		},
 	)
-	if file := member.DataDropIn(l.JoinDropInDir()); view.HostOrZero(v, h).Facts.Files[file].Exists {
-		steps = append(steps, step.RemoveFile(plan.StepRemoveDropIn, h, file, "remove "+file))
+	for _, file := range []string{member.DataDropIn(l.JoinDropInDir()), view.StopRecordPath(v, h)} {
+		if view.HostOrZero(v, h).Facts.Files[file].Exists {
+			steps = append(steps, step.RemoveFile(plan.StepRemoveDropIn, h, file, "remove "+file))
+		}
 	}
 	return append(step.Batched(steps...), step.DaemonReload(h))
 }

@@ -52,6 +52,9 @@ func (p StartCluster) Plan(v view.View) (plan.Plan, error) {
 	resume := step.ResumeScopes(v, view.StoredClusterID(v), view.Saved{})
 	announceChoices(&pl, v, recovery.PausedScopes(v))
 	addPostgresStage(&pl, resume, step.FinishReconnect(v, len(resume) > 0))
+	if len(resume) > 0 {
+		warnOfStoppedPatronis(&pl, v)
+	}
 	if len(toStart) > 0 { // last, so that a member that fails does not hold up PostgreSQL
 		addStages(&pl, awaitMembers(v, toStart))
 	}
@@ -149,15 +152,8 @@ func waitForQuorum(started []string) plan.Step {
 }
 
 func removeStopRecords(v view.View) (steps []plan.Step) {
-	const title = "remove the record of the stop"
-	recorded := view.HostsWithStopRecord(v)
-	for _, h := range guard.ReachableHostNames(v) {
-		record := view.StopRecordPath(v, h)
-		if slices.Contains(recorded, h) {
-			steps = append(steps, step.RemoveFile(plan.StepRecordStart, h, record, title))
-		} else {
-			steps = append(steps, plan.UnknownWithoutRoot(v, plan.StepRecordStart, title, h, record)...)
-		}
+	for _, h := range view.HostsWithStopRecord(v) {
+		steps = append(steps, step.RemoveFile(plan.StepRecordStart, h, view.StopRecordPath(v, h), "remove the record of the stop"))
 	}
 	return step.InParallel(steps)
 }

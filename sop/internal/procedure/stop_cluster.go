@@ -39,10 +39,14 @@ func (p StopCluster) Lossy() {}
 func (p StopCluster) Asks(s *view.Scope) { view.ScopeExtrasOf(s).ReadsLiveScopes = true }
 
 // Awaits implements Awaiter. A member that an interrupted run is stopping may be about to end the quorum.
+// During an election, the keys of Patroni cannot be read, and a plan would lack the pause.
 func (p StopCluster) Awaits(v view.View) error {
 	stopping := view.MemberStatesWhere(v, func(s view.MemberState) bool { return s.Unit.Active == "deactivating" })
 	if len(stopping) > 0 {
 		return errors.New("etcd is still stopping on " + view.JoinHosts(stopping))
+	}
+	if v.Votes().HasQuorum() && !v.Linear {
+		return errors.New("the members have no leader")
 	}
 	return nil
 }
@@ -215,6 +219,11 @@ func (p StopCluster) announce(pl *plan.Plan, v view.View) {
 	for _, s := range recovery.LiveScopes(v) {
 		if s.IsPausedByUser() {
 			announce(pl, "Patroni of "+s.Name()+" is already paused. startCluster will not start its primary, or resume it")
+			continue
+		}
+		if s.Choice(v).IsUnused() {
+			plan.WarnOfFollowUp(pl, s.Name()+" has no Patroni in use, and stays paused after startCluster. "+
+				"To use it again, start its Patronis, and run startCluster once more")
 			continue
 		}
 		announce(pl, "Patroni of "+s.Name()+" is paused until startCluster. Its PostgreSQL keeps running, without failover")

@@ -58,7 +58,11 @@ func (p Paused) DescribeChoice() (lines []string) {
 		lines = append(lines, i.Describe())
 	}
 	if leader := p.pause.Leader; leader != nil {
-		lines = append(lines, fmt.Sprintf("in the snapshot: %s led, %s", leader.Name, describeWAL(leader.WAL)))
+		when := "in the snapshot"
+		if p.pause.Planned {
+			when = "at the stop"
+		}
+		lines = append(lines, fmt.Sprintf("%s: %s led, %s", when, leader.Name, describeWAL(leader.WAL)))
 	}
 	return append(lines, "choice: "+p.choiceText())
 }

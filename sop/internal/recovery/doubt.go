@@ -93,6 +93,8 @@ func (p Paused) describeDoubt(d Doubt) string {
 	switch {
 	case other.standing.isSnapshot && other.WAL.SystemID != chosen.WAL.SystemID:
 		return fmt.Sprintf("%s has another system identifier than the database in the snapshot", chosen)
+	case other.standing.isSnapshot && p.pause.Planned:
+		return fmt.Sprintf("%s lacks WAL that %s had at the stop", chosen, other.Name)
 	case other.standing.isSnapshot:
 		return fmt.Sprintf("%s lacks WAL that %s had when the snapshot was taken", chosen, other.Name)
 	case d.reason == takesWrites && chosen.runsAsPrimary():

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"cmp"
 	"slices"
+	"strings"
+	"time"
 )
 
 // stopCluster leaves a file on each member's host, and startCluster removes it. So any admin host can
@@ -12,10 +14,15 @@ import (
 const stopRecordHeader = "# etcdrill stopCluster has stopped the cluster with this ID. startCluster removes this file.\n"
 
 // StopRecordPath returns where the record of a planned stop is on a host.
-func StopRecordPath(v View, name string) string { return StopRecordBeside(LayoutOn(v, name).Conf) }
+func StopRecordPath(v View, name string) string {
+	return StopRecordBeside(LayoutOn(v, name).UnitPath())
+}
 
-// StopRecordBeside returns that path for a member's configuration file.
-func StopRecordBeside(conf string) string { return conf + ".etcdrill-stopped" }
+// StopRecordBeside returns that path for a member's unit file. Every user can read that directory, unlike
+// the one with etcd's configuration. systemd ignores a file with this suffix.
+func StopRecordBeside(unit string) string {
+	return strings.TrimSuffix(unit, ".service") + ".etcdrill-stopped"
+}
 
 // StopRecord returns the content of that record for a cluster.
 func StopRecord(clusterID uint64) []byte { return []byte(stopRecordHeader + ID(clusterID) + "\n") }
@@ -33,6 +40,16 @@ func HostsWithStopRecord(v View) (names []string) {
 		}
 	}
 	return names
+}
+
+// StopTime returns when the newest of those records was written, by its host's clock.
+func StopTime(v View) (newest time.Time) {
+	for _, name := range HostsWithStopRecord(v) {
+		if written := HostOrZero(v, name).Facts.Files[StopRecordPath(v, name)].Changed; written.After(newest) {
+			newest = written
+		}
+	}
+	return newest
 }
 
 // StoredClusterID is OwnClusterID, or else the one ID in the members' data. It is zero if there are several.
