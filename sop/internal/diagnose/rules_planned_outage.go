@@ -73,7 +73,7 @@ func adviseStartOfPrimary(v view.View, f *advice.Finding, cluster string) {
 	}
 	f.Cause = "A paused Patroni neither starts PostgreSQL nor promotes it."
 	const resumeLast = "Resume Patroni only once the primary runs. Otherwise a replica is promoted, whatever it lacks."
-	remedy := advice.Do(commandsThatMakePrimary(p.Primary)...)
+	remedy := advice.Do(commandsThatMakePrimary(p.Primary)...).Afterwards()
 	if doubt := p.DescribeDoubt(); doubt != "" {
 		f.Instruct(p.Primary.String() + " seems to have the newest data, but " + doubt + ". " + resumeLast)
 		remedy = remedy.OnlyIf("you have checked that no other instance has rows that " + p.Primary.Name + " lacks").

@@ -324,13 +324,14 @@ func TestPlannedOutageKeepsTheUsersPause(t *testing.T) {
 		require.Contains(s.T, strings.Join(s.Must(stopCluster).Plan.Consent.Shown, "\n"), "pg-test is already paused")
 		s.powerCycle()
 		_, err := s.Operator().Do(startCluster)
-		require.ErrorContains(s.T, err, "pg-test does not have a single primary")
+		require.ErrorContains(s.T, err, "pg-test does not have a single primary, and is paused; to see which instance to start")
 		require.Equal(s.T, paused, s.key("/pg/pg-test/config"))
 		require.Equal(s.T, syncHosts[1], s.postgresOn(syncHosts[0]).Leader)
 
 		_, status := s.Status(s.Operator())
 		require.Contains(s.T, status, "pg-test-2 on "+fake.PgHosts[1]+" has the WAL of all other instances")
 		require.Contains(s.T, status, "restart pg-test pg-test-2")
+		require.NotContains(s.T, status, "only if you cannot", "the command is the remedy, and no alternative")
 
 		s.World.Machines[fake.PgHosts[1]].PowerOff()
 		_, status = s.Status(s.Operator())

@@ -106,7 +106,7 @@ func hasPatroniOnThisEtcd(v view.View, p health.PostgresView) bool {
 // checkPrimaryServes returns an error unless a primary runs, holds the leader key, and can commit.
 func checkPrimaryServes(v view.View, p health.PostgresView) error {
 	if err := checkLeaderKey(p); err != nil {
-		return err
+		return withHintOfPause(v, p, err)
 	}
 	primary := instanceOn(v, p.Leader)
 	switch {
@@ -127,6 +127,16 @@ func checkPrimaryServes(v view.View, p health.PostgresView) error {
 	}
 	return fmt.Errorf("%s holds the leader key of %s, but does not answer, and no replica streams from it",
 		p.Leader, p.Name)
+}
+
+// withHintOfPause adds the way out if a pause keeps Patroni from starting a primary.
+func withHintOfPause(v view.View, p health.PostgresView, err error) error {
+	isStalled := func(name string) bool { return p.Reports[name].Paused && p.Reports[name].Unlocked }
+	if !slices.ContainsFunc(p.Hosts, isStalled) {
+		return err
+	}
+	return fmt.Errorf("%w, and is paused; to see which instance to start, run:%s", err,
+		plan.CommandLine(v, advice.StatusAsRoot()))
 }
 
 // wasRecovered reports whether a recovery has found a database of Patroni on a host, and may start it.
