@@ -114,7 +114,9 @@ func (r *Rig) remainsOf(ctx context.Context, name string, all map[string]string)
 				left += anyToken.ReplaceAllString(string(content), "TOKEN")
 			}
 		default:
-			left = print
+			if filepath.Ext(path) != ".etcdrill-stopped" { // that has the ID of the lab's cluster
+				left = print
+			}
 		}
 		all[name+":"+path] = left
 	}

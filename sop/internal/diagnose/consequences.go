@@ -138,6 +138,9 @@ func isBlocked(p pair) bool {
 	if p.effect.choosesData() {
 		return p.rootID() != p.effect.Rule.ID
 	}
+	if p.effect.firstRepair().Calls(advice.TargetStartCluster) { // it needs only a quorum
+		return !p.cause.firstRepair().Calls(advice.TargetAddMember, advice.TargetRemoveMember)
+	}
 	return slices.ContainsFunc(p.effect.Commands(), isRepair)
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/internal/wait"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
@@ -100,6 +101,9 @@ func Investigate(ctx context.Context, s *observe.Observer, v view.View) view.Vie
 	var troubled []service.Service
 	for _, state := range view.MemberStatesWhere(v, health.IsTroubled) {
 		troubled = append(troubled, health.MemberService(v, state))
+	}
+	if !v.Exists() {
+		view.AdminExtrasOf(&v.Admin).StoppedCluster = s.StateDir().History().LastChangeBy(string(advice.TargetStopCluster))
 	}
 	if len(troubled) > 0 {
 		view.AdminExtrasOf(&v.Admin).FailedRun = s.StateDir().History().LastFailure()

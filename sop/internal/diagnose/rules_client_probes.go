@@ -33,6 +33,8 @@ func clientProbeRules() []Rule {
 			meaning: "Patroni runs, but has not finished starting.",
 			Cause:   advice.UnknownCauseWith("Patroni opens its REST API only once it has reached etcd")},
 		{ID: "postgres-left-paused", Severity: advice.SeverityError, explains: explains, detect: scopesLeftPaused,
+			meaning: "A restore, a rebuild or stopCluster has paused Patroni, and it was not resumed yet. " +
+				"It is only a warning if your own pause keeps a replica stopped.",
 			Cause: "A restore, a rebuild or stopCluster has paused Patroni, and it was not resumed yet. That needs proof of which instance has all committed rows."},
 		{ID: "postgres-without-leader", Severity: advice.SeverityWarning, explains: explains, detect: clustersWithoutLeader,
 			meaning: "A PostgreSQL cluster has no leader.",

@@ -97,8 +97,7 @@ func clustersWithoutLeader(v view.View) (all []advice.Finding) {
 			isLeaderless = isLeaderless && m.Unlocked && reportedLoss(view.HostOrZero(v, name), m, accessNotChecked) == ""
 			isPaused = isPaused || m.Paused
 		}
-		isLeftPaused := slices.ContainsFunc(recovery.PausedScopes(v), func(s recovery.Paused) bool { return s.Cluster(v) == p.Name })
-		if !isLeaderless || isLeftPaused {
+		if !isLeaderless || isLeftPaused(v, p.Name) {
 			continue
 		}
 		list := show.PatroniOn(v, p.Hosts...).Ctl("list")
@@ -131,6 +130,7 @@ func clustersWithoutLeader(v view.View) (all []advice.Finding) {
 func scopesLeftPaused(v view.View) (all []advice.Finding) {
 	for _, p := range recovery.PausedScopes(v) {
 		f := advice.Finding{Message: "PostgreSQL cluster " + p.Name() + " is left paused", Evidence: p.Describe()}
+		f.PostgresClusters = []string{p.Cluster(v)}
 		if p.IsUnused() {
 			f.Severity = advice.SeverityInfo
 			f.Message += ", and has no instance"
@@ -143,14 +143,14 @@ func scopesLeftPaused(v view.View) (all []advice.Finding) {
 			continue
 		}
 		f.Recommend(remedy.Resume(v, p.ResumedBy()))
-		if r, refused := errors.AsType[*plan.Refusal](p.Obstacle(v)); refused {
+		if r, refused := errors.AsType[*plan.Refusal](p.Obstacle(v)); refused && !p.NeedsRoot() {
 			f.Message += ": " + r.Found
 			f.AddText(plan.HintOf(r).AsSentence())
 			f.Advise(f.Remedy().Afterwards())
 		}
 		all = append(all, f)
 	}
-	return all
+	return append(all, replicasHeldByPause(v)...)
 }
 
 // postgresRule covers what makes a run end as not safe, if no other rule reports it, and a cluster

@@ -3,6 +3,7 @@ package diagnose
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
@@ -10,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/show"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -17,10 +19,9 @@ import (
 func plannedOutage(v view.View) []advice.Finding {
 	recorded := view.HostsWithStopRecord(v)
 	f := advice.Finding{Advice: advice.Steps{advice.Do(advice.Run(advice.TargetStartCluster))}}
-	began := view.StopTime(v).UTC().Format("2006-01-02 15:04 MST")
 	switch cause := health.ClassifyOutage(v).Cause; {
 	case cause == health.OutageStopped:
-		f.Message = "the cluster is down, and was stopped for a planned outage at " + began
+		f.Message = "the cluster is down, and was stopped for a planned outage at " + formatMinute(view.StopTime(v))
 		adviseOnHostsThatAreOff(v, &f, recorded)
 	case v.Linear && len(recorded) > 0:
 		f.Severity = advice.SeverityWarning
@@ -46,6 +47,52 @@ func adviseOnHostsThatAreOff(v view.View, f *advice.Finding, recorded []string) 
 	}
 }
 
+// mentionOwnStop is for hosts that are all silent, so that their records of a planned stop cannot be read.
+// Another admin host may have ended that outage since.
+func mentionOwnStop(v view.View, f *advice.Finding) {
+	stopped := view.AdminExtrasOf(&v.Admin).StoppedCluster
+	isUp := func(s view.MemberState) bool { return s.Reachable }
+	if stopped.IsZero() || slices.ContainsFunc(view.MemberStates(v), isUp) {
+		return
+	}
+	f.Cause = "The hosts are probably off: the last change from this admin host was stopCluster, at " + formatMinute(stopped) + "."
+	f.Instruct("Switch the hosts on, and then run %s. If they are on, check the network, the firewall and SSH.",
+		advice.Run(advice.TargetStartCluster))
+}
+
+func formatMinute(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 MST") }
+
+const pauseStartsNothing = "A paused Patroni neither starts PostgreSQL nor promotes it."
+
+// replicasHeldByPause finds the clusters whose primary runs again, while a user's pause keeps a replica stopped.
+func replicasHeldByPause(v view.View) (all []advice.Finding) {
+	if !v.Linear {
+		return nil
+	}
+	for _, p := range step.PatroniClusters(v) {
+		stopped := slices.DeleteFunc(slices.Clone(p.Hosts), func(h string) bool { return p.Reports[h].State != "stopped" })
+		primary := p.Reports[p.Leader]
+		isPausedPrimary := primary.Paused && primary.Runs() && !primary.Unlocked
+		if !isPausedPrimary || len(stopped) == 0 || isLeftPaused(v, p.Name) {
+			continue
+		}
+		resume := advice.Do(show.PatroniOn(v, p.Leader).Ctl("resume"))
+		all = append(all, advice.Finding{
+			Severity:         advice.SeverityWarning,
+			PostgresClusters: []string{p.Name},
+			Message:          "PostgreSQL cluster " + p.Name + " is paused, and PostgreSQL is stopped on " + strings.Join(stopped, ", "),
+			Cause:            pauseStartsNothing,
+			Advice:           advice.Steps{resume.OnlyIf("the pause is no longer needed, and no stopped instance has rows that the primary lacks")},
+		})
+	}
+	return all
+}
+
+// isLeftPaused reports whether a PostgreSQL cluster has a pause that etcdrill has made.
+func isLeftPaused(v view.View, cluster string) bool {
+	return slices.ContainsFunc(recovery.PausedScopes(v), func(s recovery.Paused) bool { return s.Cluster(v) == cluster })
+}
+
 func hasPausedPatroniWithoutLeader(v view.View) bool {
 	return slices.ContainsFunc(plan.PostgresHosts(v), func(h string) bool {
 		status, _ := view.PatroniStatusOn(v, h) // it is zero without an answer
@@ -58,20 +105,24 @@ func adviseStartOfPrimary(v view.View, f *advice.Finding, cluster string) {
 	scopes := slices.DeleteFunc(recovery.LiveScopes(v), func(s recovery.Live) bool {
 		return s.Cluster(v) != cluster || !s.IsPausedByUser()
 	})
-	if len(scopes) == 0 {
-		return
+	f.Cause = pauseStartsNothing
+	isHidden := func(h string) bool {
+		return view.CheckReadableOn(v, h, view.PatroniClient(view.HostOrZero(v, h)).Path) != nil
 	}
-	p := scopes[0].Choice(v)
-	if slices.ContainsFunc(p.Instances, func(i recovery.Instance) bool { return plan.IsHiddenError(i.Unread) }) {
+	needsRoot := slices.ContainsFunc(scopes, recovery.Live.NeedsRoot)
+	if needsRoot || slices.ContainsFunc(health.PostgresState(v, cluster).Hosts, isHidden) {
 		f.Instruct("Do not resume Patroni before the right instance runs as the primary. Only root can read which one that is.")
 		f.Recommend(advice.StatusAsRoot())
 		return
 	}
+	if len(scopes) == 0 {
+		return
+	}
+	p := scopes[0].Choice(v)
 	f.Evidence = p.DescribeChoice()
 	if p.Primary.Host == "" || p.IsStandbyCluster() {
 		return
 	}
-	f.Cause = "A paused Patroni neither starts PostgreSQL nor promotes it."
 	const resumeLast = "Resume Patroni only once the primary runs. Otherwise a replica is promoted, whatever it lacks."
 	remedy := advice.Do(commandsThatMakePrimary(p.Primary)...).Afterwards()
 	if doubt := p.DescribeDoubt(); doubt != "" {

@@ -25,7 +25,7 @@ func unexplainedFailures(v view.View, known []Diagnosed) (all []advice.Finding) 
 		return nil
 	}
 	for _, s := range statusSafeguards(v) {
-		if err := s.Holds(v); err != nil && !plan.IsHiddenError(err) && !isExplained(known, s) {
+		if err := s.Holds(v); err != nil && !plan.IsHiddenError(err) && !isExplained(v, known, s) {
 			r, _ := errors.AsType[*plan.Refusal](plan.AsRefusal(v, s, err))
 			f := advice.Finding{Host: r.Host, Message: s.Name + ": " + plan.DescribeFound(err),
 				Advice: advice.Steps{plan.HintOf(r)}}
@@ -39,9 +39,13 @@ func unexplainedFailures(v view.View, known []Diagnosed) (all []advice.Finding) 
 }
 
 // isExplained reports whether one of the diagnoses accounts for a safeguard's refusal.
-func isExplained(all []Diagnosed, s plan.Safeguard) bool {
+func isExplained(v view.View, all []Diagnosed, s plan.Safeguard) bool {
 	return slices.ContainsFunc(all, func(d Diagnosed) bool {
-		if s.Name == safeguard.PostgresSound && (d.Severity == advice.SeverityInfo || !slices.Contains(s.Also, d.Host)) {
+		isAbout := func(host string) bool {
+			pg, _ := v.Wanted.PostgresOn(host)
+			return host == d.Host || slices.Contains(d.PostgresClusters, pg.Cluster)
+		}
+		if s.Name == safeguard.PostgresSound && (d.Severity == advice.SeverityInfo || !slices.ContainsFunc(s.Also, isAbout)) {
 			return false // that client works, or belongs to another PostgreSQL cluster
 		}
 		return d.Explains(s.Name)

@@ -58,6 +58,21 @@ func changesMembers(r Record) bool {
 	return slices.Contains([]plan.ActKind{plan.ActAddLearner, plan.ActPromote, plan.ActRemoveMember}, r.ActKind)
 }
 
+// LastChangeBy returns when the last run that has acted began, if it is of this procedure. Otherwise it
+// returns zero.
+func (h History) LastChangeBy(procedure string) (began time.Time) {
+	for _, run := range h {
+		switch {
+		case !HasActed(run):
+		case run[0].Procedure == procedure:
+			began = run[0].Time
+		default:
+			began = time.Time{}
+		}
+	}
+	return began
+}
+
 // LastFailure returns the last run if it has failed or was refused, and otherwise the zero value.
 func (h History) LastFailure() view.FailedRun {
 	if len(h) == 0 {

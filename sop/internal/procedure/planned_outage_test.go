@@ -18,6 +18,7 @@ import (
 	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/output"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
@@ -81,6 +82,12 @@ func (s site) powerCycle(staysOff ...string) {
 		}
 	}
 	s.Settle()
+}
+
+func (s site) hideFilesOfPatroni() {
+	for _, h := range slices.Concat(fake.PgHosts, syncHosts) {
+		s.World.Machines[h].Files[view.PatroniClient(view.HostOrZero(s.Examine(), h)).Path].Mode = 0o600
+	}
 }
 
 func (s site) awaitQuorum() {
@@ -324,7 +331,8 @@ func TestPlannedOutageKeepsTheUsersPause(t *testing.T) {
 		require.Contains(s.T, strings.Join(s.Must(stopCluster).Plan.Consent.Shown, "\n"), "pg-test is already paused")
 		s.powerCycle()
 		_, err := s.Operator().Do(startCluster)
-		require.ErrorContains(s.T, err, "pg-test does not have a single primary, and is paused; to see which instance to start")
+		require.ErrorContains(s.T, err, "pg-test does not have a single primary, and is paused")
+		require.Contains(s.T, oneLine(s.Ending(startCluster)), "status -sudo")
 		require.Equal(s.T, paused, s.key("/pg/pg-test/config"))
 		require.Equal(s.T, syncHosts[1], s.postgresOn(syncHosts[0]).Leader)
 
@@ -332,6 +340,10 @@ func TestPlannedOutageKeepsTheUsersPause(t *testing.T) {
 		require.Contains(s.T, status, "pg-test-2 on "+fake.PgHosts[1]+" has the WAL of all other instances")
 		require.Contains(s.T, status, "restart pg-test pg-test-2")
 		require.NotContains(s.T, status, "only if you cannot", "the command is the remedy, and no alternative")
+		s.hideFilesOfPatroni()
+		_, status = s.Status(s.Plain())
+		require.Contains(s.T, oneLine(status), "Only root can read which one that is")
+		require.NotRegexp(s.T, "cause is not known|procedures-blocked", status)
 
 		s.World.Machines[fake.PgHosts[1]].PowerOff()
 		_, status = s.Status(s.Operator())
@@ -456,6 +468,84 @@ func TestStopClusterAwaitsTheEndOfAnElection(t *testing.T) {
 		s.StopEtcd(fake.Hosts[:2]...)
 		s.Settle()
 		require.NoError(s.T, stopCluster.Awaits(s.Look()))
+	})
+}
+
+func TestInterruptedStopLeadsToStartCluster(t *testing.T) {
+	onSite(t, func(s site) {
+		back := procedure.WayBackOf(stopCluster, plan.Plan{}, plan.Plan{}, s.Look())
+		require.True(s.T, back.Command.Calls("startCluster"))
+
+		s.KillAt(stopCluster, "stop etcd")
+		time.Sleep(5 * time.Minute) // its lock expires
+		s.hideFilesOfPatroni()
+		_, status := s.Status(s.Plain())
+		s.requireOnlyAdvisesStart(status)
+		require.Contains(s.T, oneLine(status), "only root can read the instances")
+		require.NotRegexp(s.T, `del --prefix|patronictl.* resume`, status)
+	})
+}
+
+func TestKeysOfAPausedScopeStayWhileAnInstanceMayExist(t *testing.T) {
+	onSite(t, func(s site) {
+		s.put("/pg/pg-test/members/pg-test-2", `{"api_url":"http://`+fake.PgHosts[1]+`:8008/patroni"}`)
+		s.Must(stopCluster)
+		s.powerCycle(fake.PgHosts...)
+		require.NotContains(s.T, s.Ending(startCluster), "del --prefix")
+		s.Write(fake.WithPostgres(3, nil, map[string][]string{"pg-sync": syncHosts}))
+		require.NotContains(s.T, s.Ending(startCluster), "del --prefix", "an instance has a key")
+		delete(s.Etcd().Keys, "/pg/pg-test/members/pg-test-2")
+		_, status := s.Status(s.newAdminHost())
+		require.Contains(s.T, status, "del --prefix /pg/pg-test/")
+	})
+}
+
+func TestStatusWhileHostsAreOff(t *testing.T) {
+	onSite(t, func(s site) {
+		s.Must(stopCluster)
+		s.powerCycle(fake.Hosts[:3]...)
+		_, status := s.Status(s.Operator())
+		require.Contains(s.T, oneLine(status), "the last change from this admin host was stopCluster")
+		s.requireOnlyAdvisesStart(status)
+
+		s.powerCycle(fake.Hosts[2])
+		s.awaitQuorum()
+		_, status = s.Status(s.Operator())
+		require.Regexp(s.T, `run +\S+ startCluster`, status, "a missing member does not hold it up")
+
+		s.Must(startCluster)
+		s.powerCycle(fake.Hosts[:3]...)
+		_, status = s.Status(s.Operator())
+		require.NotContains(s.T, status, "stopCluster")
+	})
+}
+
+func TestStartClusterReportsAnExitThatCostsTheQuorum(t *testing.T) {
+	t.Parallel()
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		g.Must(stopCluster)
+		for _, h := range fake.Hosts[:2] {
+			g.World.Machines[h].Broken = 1
+		}
+		_, err := g.Operator().Do(startCluster)
+		require.ErrorAs(g.T, err, new(*guard.Falling))
+	})
+}
+
+func TestStatusNamesReplicasThatAPauseKeepsStopped(t *testing.T) {
+	onSite(t, func(s site) {
+		const finding = "pg-test is paused, and PostgreSQL is stopped on "
+		s.put("/pg/pg-test/config", `{"pause":true}`)
+		s.Settle()
+		_, status := s.Status(s.Operator())
+		require.NotContains(s.T, oneLine(status), finding)
+
+		replica := s.World.Machines[fake.PgHosts[0]]
+		replica.Patroni.Down = true
+		s.Settle()
+		_, status = s.Status(s.Operator())
+		require.Regexp(s.T, finding+fake.PgHosts[0]+".*patronictl.* resume", oneLine(status))
 	})
 }
 

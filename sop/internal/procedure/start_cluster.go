@@ -1,8 +1,10 @@
 package procedure
 
 import (
+	"errors"
 	"fmt"
 	"slices"
+	"syscall"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/fact"
@@ -142,13 +144,36 @@ func waitForQuorum(started []string) plan.Step {
 		Title: "wait until the members have a leader",
 		Until: func(v view.View) error {
 			if !v.Linear {
-				return fmt.Errorf("no quorum yet: %s", health.VotersAnswering(v))
+				return whyNoQuorumYet(v, started)
 			}
 			return guard.HasLeader(v)
 		},
 		Patience: plan.Starting,
 		Etcd:     true,
 	}, fact.OtherHosts(started...))
+}
+
+// whyNoQuorumYet reports the exit of a member that the quorum needs, because no wait repairs that.
+func whyNoQuorumYet(v view.View, started []string) error {
+	var stayUp []string
+	var exit error
+	for _, h := range started {
+		falling, isDown := errors.AsType[*guard.Falling](guard.MemberComesUp(h)(v))
+		if isDown && !wasEndedBySystemd(view.MemberStateOn(v, h)) {
+			exit = falling
+		} else {
+			stayUp = append(stayUp, h)
+		}
+	}
+	if exit != nil && !willHaveQuorum(v, stayUp) {
+		return exit
+	}
+	return fmt.Errorf("no quorum yet: %s", health.VotersAnswering(v))
+}
+
+// wasEndedBySystemd is true for a member that has waited too long for the others. It starts again later.
+func wasEndedBySystemd(s view.MemberState) bool {
+	return s.Unit.Exit == 0 || s.Unit.Exit == int(syscall.SIGTERM)
 }
 
 func removeStopRecords(v view.View) (steps []plan.Step) {

@@ -24,6 +24,9 @@ type WayBack struct {
 
 // WayBackOf returns the way back from v, for a run that began with one plan and has another left.
 func WayBackOf(p plan.Procedure, began, remaining plan.Plan, v view.View) WayBack {
+	if TraitsOf(p).StopsCluster {
+		return WayBack{Command: advice.Run(advice.TargetStartCluster)}
+	}
 	if began.NoCluster && began.Consent != nil {
 		return wayBackFromTeardown(p, remaining, v)
 	}

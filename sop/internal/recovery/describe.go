@@ -67,11 +67,16 @@ func (p Paused) DescribeChoice() (lines []string) {
 	return append(lines, "choice: "+p.choiceText())
 }
 
+// NeedsRoot reports whether only root can read one of the instances.
+func (s Scope) NeedsRoot() bool {
+	return slices.ContainsFunc(s.Instances, func(i Instance) bool { return plan.IsHiddenError(i.Unread) })
+}
+
 func (p Paused) choiceText() string {
 	switch open := unwaived(p.Doubts); {
 	case p.IsUnused():
 		return "none, because no Patroni of " + p.Name() + " is in use"
-	case slices.ContainsFunc(p.Instances, func(i Instance) bool { return plan.IsHiddenError(i.Unread) }):
+	case p.NeedsRoot():
 		return "not known, because only root can read the instances; add -sudo"
 	case p.Primary.Host == "":
 		return "none, because no instance can lead"

@@ -98,9 +98,11 @@ func (p Paused) IsUnused() bool {
 	return !hasRunSinceSnapshot || !slices.ContainsFunc(p.Instances, isKept)
 }
 
+// isGone is false for an instance whose host is silent.
+func (i Instance) isGone() bool { return i.isAbsent || errors.Is(i.Unread, errNotFound) }
+
 func (i Instance) mayBeInUse() bool {
-	isGone := i.isAbsent || errors.Is(i.Unread, errNotFound)
-	if isGone || i.IsRetired() {
+	if i.isGone() || i.IsRetired() {
 		return false
 	}
 	return listsMember(i) || i.PatroniRuns

@@ -106,15 +106,13 @@ func (p Paused) checkHasCandidate() error {
 	if p.Primary.Host != "" {
 		return nil
 	}
-	ifUnused := advice.Say(". If it does not use this etcd any more, delete its keys: %s",
-		advice.Etcdctl("del", "--prefix", p.Prefix))
 	hindered := filter(p.Instances, Instance.hasReadableData)
 	if len(hindered) > 0 {
 		i := slices.MaxFunc(hindered, comparePreference)
 		return plan.RefusalSpec{
 			Found:  fmt.Sprintf("no instance of %s can lead: %s has data, but %s", p.Name(), i, p.hindranceOf(i)),
 			Needed: "an instance that Patroni can make the leader",
-			Hint:   p.hindranceOf(i).remedy(i).Add(", and " + runAgain).Join(ifUnused),
+			Hint:   p.hindranceOf(i).remedy(i).Add(", and " + runAgain),
 		}.Build()
 	}
 	return plan.RefusalSpec{
@@ -122,8 +120,18 @@ func (p Paused) checkHasCandidate() error {
 		Needed: "the role and the WAL position of its instances",
 		Hint: advice.Say("bring its hosts back, or add them to the group patroni in the inventory, and "+runAgain+
 			". Or check its configuration, see that its primary holds the leader key, and then: ").
-			Add("%s", p.patroni().Ctl("resume")).Join(ifUnused),
+			Add("%s", p.patroni().Ctl("resume")).Join(p.adviceIfGone()),
 	}.Build()
+}
+
+// adviceIfGone offers to delete the keys of a scope, unless anything suggests that an instance still exists.
+func (p Paused) adviceIfGone() advice.Text {
+	mayExist := func(i Instance) bool { return !i.isGone() }
+	if slices.ContainsFunc(p.Instances, mayExist) || len(membersIn(p.keys)) > 0 {
+		return advice.Text{}
+	}
+	return advice.Say(". If it does not use this etcd any more, delete its keys: %s",
+		advice.Etcdctl("del", "--prefix", p.Prefix))
 }
 
 func (p Paused) checkNoDoubt() error {

@@ -134,7 +134,7 @@ func (s *site) add(i Instance) {
 	}
 	mayHaveData := i.hasData() || i.Unread != nil
 	if mayHaveData || i.PatroniRuns {
-		i.Unread = cmp.Or(i.Unread, i.Config.Unreadable)
+		i.Unread = cmp.Or(i.Unread, view.CheckReadableOn(s.view, i.Host, i.Config.Path), i.Config.Unreadable)
 		s.unplaced = append(s.unplaced, i)
 	}
 }

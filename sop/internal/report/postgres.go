@@ -61,6 +61,9 @@ func postgresStatuses(v view.View) (all []PostgresStatus) {
 		if m, answers := p.Reports[p.Leader]; answers && !(m.Leads() && m.Runs()) { // its key outlives it
 			s.Primary = ""
 		}
+		if !slices.ContainsFunc(s.Hosts, func(h string) bool { return p.Reports[h].Runs() }) { // as after a power cycle
+			s.Primary = ""
+		}
 		s.VIPHosts = slices.DeleteFunc(slices.Clone(s.Hosts), func(h string) bool { return !view.HasAddress(v, h, s.VIP) })
 		all = append(all, s)
 	}

@@ -64,7 +64,7 @@ func PostgresProblems(v view.View) (all []PostgresProblem) {
 			continue
 		}
 		if err := cmp.Or(checkPrimaryServes(v, p), checkPatronisReachEtcd(v, p)); err != nil {
-			all = append(all, PostgresProblem{Cluster: name, Text: err.Error(), MayPass: true})
+			all = append(all, withWayOutOfPause(p, PostgresProblem{Cluster: name, Text: err.Error(), MayPass: true}))
 		} else if err := checkLeaderVIPManager(v, p); err != nil {
 			all = append(all, PostgresProblem{Cluster: name, Text: err.Error()})
 		} else if problem, found := vipManagerProblem(v, p); found {
@@ -74,6 +74,16 @@ func PostgresProblems(v view.View) (all []PostgresProblem) {
 		}
 	}
 	return all
+}
+
+// withWayOutOfPause adds the remedy if a pause keeps Patroni from starting a primary.
+func withWayOutOfPause(p health.PostgresView, problem PostgresProblem) PostgresProblem {
+	isStalled := func(name string) bool { return p.Reports[name].Paused && p.Reports[name].Unlocked }
+	if p.Leader == "" && slices.ContainsFunc(p.Hosts, isStalled) {
+		problem.Text += ", and is paused"
+		problem.Remedy = []advice.Command{advice.StatusAsRoot()}
+	}
+	return problem
 }
 
 // PostgresProblemsOf returns the problems of the clusters that a run acts on. A procedure that brings
@@ -106,7 +116,7 @@ func hasPatroniOnThisEtcd(v view.View, p health.PostgresView) bool {
 // checkPrimaryServes returns an error unless a primary runs, holds the leader key, and can commit.
 func checkPrimaryServes(v view.View, p health.PostgresView) error {
 	if err := checkLeaderKey(p); err != nil {
-		return withHintOfPause(v, p, err)
+		return err
 	}
 	primary := instanceOn(v, p.Leader)
 	switch {
@@ -127,16 +137,6 @@ func checkPrimaryServes(v view.View, p health.PostgresView) error {
 	}
 	return fmt.Errorf("%s holds the leader key of %s, but does not answer, and no replica streams from it",
 		p.Leader, p.Name)
-}
-
-// withHintOfPause adds the way out if a pause keeps Patroni from starting a primary.
-func withHintOfPause(v view.View, p health.PostgresView, err error) error {
-	isStalled := func(name string) bool { return p.Reports[name].Paused && p.Reports[name].Unlocked }
-	if !slices.ContainsFunc(p.Hosts, isStalled) {
-		return err
-	}
-	return fmt.Errorf("%w, and is paused; to see which instance to start, run:%s", err,
-		plan.CommandLine(v, advice.StatusAsRoot()))
 }
 
 // wasRecovered reports whether a recovery has found a database of Patroni on a host, and may start it.

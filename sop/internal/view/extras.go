@@ -89,6 +89,8 @@ type AdminExtras struct {
 	DepartingHosts map[string]string
 	// FailedRun is the last run, if it has failed; only diagnose.Investigate sets it.
 	FailedRun FailedRun
+	// StoppedCluster is when stopCluster began, if it has made the last change; only diagnose.Investigate sets it.
+	StoppedCluster time.Time
 	// ActiveRun describes the run that holds the cluster's lock; only diagnose.Examine sets it.
 	ActiveRun           string
 	RecordedClientHosts []ClientHost
