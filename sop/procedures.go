@@ -316,6 +316,7 @@ type StopMember = procedure.StopMember
 //	    Asks implements ScopeWidener.
 //	Awaits(v View) error
 //	    Awaits implements Awaiter. A member that an interrupted run is stopping may be about to end the quorum.
+//	    During an election, the keys of Patroni cannot be read, and a plan would lack the pause.
 //	Lossy()
 //	    Lossy implements Destructive, so that the consent names the clients that lose etcd.
 //	Plan(v View) (Plan, error)

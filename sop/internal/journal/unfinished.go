@@ -2,6 +2,7 @@ package journal
 
 import (
 	"slices"
+	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
