@@ -72,7 +72,7 @@ func replicasHeldByPause(v view.View) (all []advice.Finding) {
 	for _, p := range step.PatroniClusters(v) {
 		stopped := slices.DeleteFunc(slices.Clone(p.Hosts), func(h string) bool { return p.Reports[h].State != "stopped" })
 		primary := p.Reports[p.Leader]
-		isPausedPrimary := primary.Paused && primary.Runs() && !primary.Unlocked
+		isPausedPrimary := primary.Paused && primary.Runs()
 		if !isPausedPrimary || len(stopped) == 0 || isLeftPaused(v, p.Name) {
 			continue
 		}
@@ -102,9 +102,7 @@ func hasPausedPatroniWithoutLeader(v view.View) bool {
 
 // adviseStartOfPrimary names the instance that a recovery would choose in a cluster that a user has paused.
 func adviseStartOfPrimary(v view.View, f *advice.Finding, cluster string) {
-	scopes := slices.DeleteFunc(recovery.LiveScopes(v), func(s recovery.Live) bool {
-		return s.Cluster(v) != cluster || !s.IsPausedByUser()
-	})
+	scopes := slices.DeleteFunc(recovery.LiveScopes(v), func(s recovery.Live) bool { return s.Cluster(v) != cluster })
 	f.Cause = pauseStartsNothing
 	isHidden := func(h string) bool {
 		return view.CheckReadableOn(v, h, view.PatroniClient(view.HostOrZero(v, h)).Path) != nil
@@ -120,7 +118,13 @@ func adviseStartOfPrimary(v view.View, f *advice.Finding, cluster string) {
 	}
 	p := scopes[0].Choice(v)
 	f.Evidence = p.DescribeChoice()
-	if p.Primary.Host == "" || p.IsStandbyCluster() {
+	if p.Primary.Host == "" {
+		return
+	}
+	if p.IsStandbyCluster() {
+		f.Instruct("Patroni elects the leader of a standby cluster once it is resumed.")
+		resume := advice.Do(show.Patroni{Host: p.Primary.Host, Config: p.Primary.Config}.Ctl("resume"))
+		f.Advise(resume.OnlyIf("no instance was promoted, and the pause is no longer needed"))
 		return
 	}
 	const resumeLast = "Resume Patroni only once the primary runs. Otherwise a replica is promoted, whatever it lacks."
@@ -137,7 +141,7 @@ func adviseStartOfPrimary(v view.View, f *advice.Finding, cluster string) {
 
 func commandsThatMakePrimary(i recovery.Instance) (all []advice.Command) {
 	patroni := show.Patroni{Host: i.Host, Config: i.Config}
-	if !i.PatroniRuns && !i.Answers() {
+	if i.PatroniIsOff() {
 		all = append(all, advice.RunOnHost(i.Host, shell.Join("systemctl", "start", i.Config.Unit)))
 	}
 	if !i.Runs() {

@@ -204,6 +204,14 @@ func TestWhetherTheAddressesHaveChanged(t *testing.T) {
 	row := outageRows(t)
 	moved := func(hosts ...string) *site { return stopped().Surveyed(storedAt("https://10.9.9.9:2380"), hosts...) }
 	row("two members have moved", moved(A, B), OutageAddressesChanged)
+	recordStop := func(v *view.View) {
+		for _, h := range []string{A, B, C} {
+			record := viewtest.TextFile(string(view.StopRecord(view.StoredClusterID(*v))))
+			viewtest.FileOn(h, view.StopRecordPath(*v, h), record)(v)
+		}
+	}
+	row("they were stopped for a move", stopped().Edit(recordStop), OutageStopped)
+	row("two members have moved since that stop", moved(A, B).Edit(recordStop), OutageAddressesChanged)
 	row("one member has moved", moved(A), OutageVotersDown)
 	viewtest.Rows(t, tooManyMoved)("the inventory has no host", new(site), false)
 	row("the old addresses may still have members", moved(A, B).Survey(hiddenPeer("10.9.9.9", C)), OutageVotersDown)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,6 +18,7 @@ import (
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/output"
@@ -84,9 +86,9 @@ func (s site) powerCycle(staysOff ...string) {
 	s.Settle()
 }
 
-func (s site) hideFilesOfPatroni() {
+func (s site) chmodFilesOfPatroni(mode fs.FileMode) {
 	for _, h := range slices.Concat(fake.PgHosts, syncHosts) {
-		s.World.Machines[h].Files[view.PatroniClient(view.HostOrZero(s.Examine(), h)).Path].Mode = 0o600
+		s.World.Machines[h].Files[view.PatroniClient(view.HostOrZero(s.Examine(), h)).Path].Mode = mode
 	}
 }
 
@@ -340,10 +342,12 @@ func TestPlannedOutageKeepsTheUsersPause(t *testing.T) {
 		require.Contains(s.T, status, "pg-test-2 on "+fake.PgHosts[1]+" has the WAL of all other instances")
 		require.Contains(s.T, status, "restart pg-test pg-test-2")
 		require.NotContains(s.T, status, "only if you cannot", "the command is the remedy, and no alternative")
-		s.hideFilesOfPatroni()
-		_, status = s.Status(s.Plain())
-		require.Contains(s.T, oneLine(status), "Only root can read which one that is")
-		require.NotRegexp(s.T, "cause is not known|procedures-blocked", status)
+		for _, mode := range []fs.FileMode{0o644, 0o600} { // the data is hidden in both cases
+			s.chmodFilesOfPatroni(mode)
+			_, status = s.Status(s.Plain())
+			require.Contains(s.T, oneLine(status), "Only root can read which one that is")
+			require.NotRegexp(s.T, "cause is not known|procedures-blocked", status)
+		}
 
 		s.World.Machines[fake.PgHosts[1]].PowerOff()
 		_, status = s.Status(s.Operator())
@@ -394,6 +398,17 @@ func firstDiagnosis(g *fake.Rig, op *fake.Operator) string {
 	return report.Diagnoses[0].ID
 }
 
+func conditionOf(g *fake.Rig, p plan.Procedure, id plan.StepID) plan.Condition {
+	pl, err := p.Plan(g.Examine())
+	require.NoError(g.T, err)
+	return conditionIn(pl, id)
+}
+
+func conditionIn(pl plan.Plan, id plan.StepID) plan.Condition {
+	steps := pl.Steps()
+	return steps[slices.IndexFunc(steps, func(s plan.Step) bool { return s.ID == id })].Until
+}
+
 func exitAtBoot(g *fake.Rig, host string) {
 	g.World.TracksData = true // the journal is read
 	m := g.World.Machines[host]
@@ -410,6 +425,9 @@ func TestRecordOfTheStop(t *testing.T) {
 				g.World.Machines[h].Files[config.ConfDir].Mode = 0o750
 			}
 			require.Equal(g.T, "cluster-stopped", firstDiagnosis(g, g.Plain()))
+			other := site{g}.newAdminHost()
+			other.Plain = true
+			require.Equal(g.T, "cluster-stopped", firstDiagnosis(g, other), "it cannot read the cluster's ID")
 		},
 		"says when that was": func(g *fake.Rig) {
 			stopped := time.Now().UTC().Format("2006-01-02")
@@ -441,6 +459,24 @@ func TestRecordOfTheStop(t *testing.T) {
 			g.World.Machines[third].PowerOff()
 			g.Settle()
 			require.Equal(g.T, "cluster-stopped", firstDiagnosis(g, g.Operator()))
+		},
+		"does not let a second stop succeed with a majority out of reach": func(g *fake.Rig) {
+			g.World.Machines[first].PowerOff()
+			g.World.Machines[second].PowerOff()
+			_, err := g.Operator().Do(stopCluster)
+			require.ErrorAs(g.T, err, new(*plan.Refusal))
+		},
+		"does not make a wait fail while enough members may come up": func(g *fake.Rig) {
+			hasQuorum := conditionOf(g, startCluster, plan.StepWaitCluster)
+			isExit := func() bool { return errors.As(hasQuorum(g.LookAtHosts()), new(*guard.Falling)) }
+			g.World.Machines[first].Kill()
+			require.False(g.T, isExit())
+			g.World.Machines[second].Kill()
+			require.True(g.T, isExit())
+			for _, status := range []int{0, 15} { // systemd has ended it
+				g.World.Machines[second].Exit = status
+				require.False(g.T, isExit())
+			}
 		},
 		"is removed by a purge": func(g *fake.Rig) {
 			record := view.StopRecordPath(g.Look(), first)
@@ -478,7 +514,7 @@ func TestInterruptedStopLeadsToStartCluster(t *testing.T) {
 
 		s.KillAt(stopCluster, "stop etcd")
 		time.Sleep(5 * time.Minute) // its lock expires
-		s.hideFilesOfPatroni()
+		s.chmodFilesOfPatroni(0o600)
 		_, status := s.Status(s.Plain())
 		s.requireOnlyAdvisesStart(status)
 		require.Contains(s.T, oneLine(status), "only root can read the instances")
@@ -546,6 +582,92 @@ func TestStatusNamesReplicasThatAPauseKeepsStopped(t *testing.T) {
 		s.Settle()
 		_, status = s.Status(s.Operator())
 		require.Regexp(s.T, finding+fake.PgHosts[0]+".*patronictl.* resume", oneLine(status))
+
+		primary := s.World.Machines[fake.PgHosts[1]].Patroni
+		primary.Down = true // its leader key still lives
+		require.NotContains(s.T, fmt.Sprint(diagnose.ApplyRules(s.Examine())), finding)
+		primary.Down = false
+
+		s.put("/pg/pg-test/config", `{"ttl":30}`)
+		s.KillAt(stopCluster, "stop etcd")
+		replica.Patroni.Down = true
+		time.Sleep(5 * time.Minute) // its lock expires
+		_, status = s.Status(s.Operator())
+		require.NotContains(s.T, oneLine(status), finding, "only startCluster ends its own pause")
+	})
+}
+
+func TestPlannedOutageWithoutSomeHosts(t *testing.T) {
+	t.Parallel()
+	third := fake.Hosts[2]
+	for name, test := range map[string]func(g *fake.Rig){
+		"a dead minority is left out": func(g *fake.Rig) {
+			g.World.Machines[third].PowerOff()
+			g.Settle()
+			require.Contains(g.T, strings.Join(g.Must(stopCluster).Plan.Warnings, " "), third+" cannot be reached")
+		},
+		"a member that serves must be stopped": func(g *fake.Rig) {
+			g.World.Machines[third].Reach = false
+			_, err := g.Operator().Do(stopCluster)
+			require.ErrorAs(g.T, err, new(*plan.Refusal))
+			require.Equal(g.T, 3, site{g}.runningMembers())
+		},
+		"a host without a member is not needed": func(g *fake.Rig) {
+			g.Write(fake.InventoryText(4, "", ""))
+			g.NothingToDo(startCluster)
+			g.World.Machines[fake.Hosts[3]].PowerOff()
+			g.World.Machines[third].PowerOff()
+			g.Settle()
+			g.Must(stopCluster)
+		},
+		"a host without a member is left alone": func(g *fake.Rig) {
+			g.Write(fake.InventoryText(4, "", ""))
+			for _, s := range g.Must(stopCluster).Plan.Steps() {
+				require.NotEqual(g.T, fake.Hosts[3], s.Host)
+			}
+		},
+		"hosts that are up are not taken for switched off": func(g *fake.Rig) {
+			g.Must(stopCluster)
+			g.MustAs(site{g}.newAdminHost(), startCluster)
+			for _, h := range fake.Hosts[:3] {
+				g.World.Machines[h].Hidden = true
+			}
+			_, status := g.Status(g.Operator())
+			require.NotContains(g.T, status, "stopCluster")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			fake.InFakeTime(t, 3, func(g *fake.Rig) {
+				g.UpWith()
+				test(g)
+			})
+		})
+	}
+}
+
+func TestStopClusterAfterAnEarlierPause(t *testing.T) {
+	onSite(t, func(s site) {
+		first := s.Must(stopCluster)
+		isPaused := conditionIn(first.Plan, plan.StepPausePatroni)
+		require.NoError(s.T, isPaused(view.WithLiveScopes(first.View, nil)), "a scope that is deleted needs no pause")
+
+		s.powerCycle()
+		s.awaitQuorum()
+		s.put("/pg/pg-test/failover", `{"member":"pg-test-1","scheduled_at":"2030-01-01T00:00:00+00:00"}`)
+		require.NotContains(s.T, strings.Join(s.Must(stopCluster).Plan.Warnings, " "), "is canceled")
+	})
+}
+
+func TestStatusNamesNoPrimaryForAPausedStandbyCluster(t *testing.T) {
+	onSite(t, func(s site) {
+		s.put("/pg/pg-test/config", `{"pause":true,"standby_cluster":{"host":"source"}}`)
+		s.Settle()
+		s.powerCycle()
+		s.awaitQuorum()
+		s.Settle()
+		_, status := s.Status(s.Operator())
+		require.Contains(s.T, oneLine(status), "Patroni elects the leader of a standby cluster")
+		require.NotContains(s.T, status, "failover pg-test")
 	})
 }
 

@@ -179,7 +179,7 @@ func (s Scope) hindranceOf(i Instance) hindrance {
 		return patroniFileIsUnusable
 	case i.isDisabled:
 		return patroniIsDisabled
-	case i.patroniIsOff() && i.Config.Unit == "":
+	case i.PatroniIsOff() && i.Config.Unit == "":
 		return patroniHasNoUnit
 	case isStandbyCluster && i.IsPrimary():
 		return primaryInStandbyCluster

@@ -103,7 +103,7 @@ func ReadInstance(v view.View, h view.HostView, config clients.PatroniInstance) 
 
 	i.mayUseOtherEtcd = !plan.InstanceMayUseCluster(v, h, config)
 	staysOffAtBoot := slices.Contains([]string{"disabled", "masked"}, h.Facts.Units[config.Unit].Enabled)
-	i.isDisabled = i.patroniIsOff() && staysOffAtBoot
+	i.isDisabled = i.PatroniIsOff() && staysOffAtBoot
 
 	problem := config.Unreadable
 	if config.DataDir != "" {
@@ -171,8 +171,8 @@ func (i Instance) String() string {
 // Answers reports whether its Patroni has answered.
 func (i Instance) Answers() bool { return i.Status.State != "" }
 
-// patroniIsOff is false for a Patroni that answers, even if its process was not found.
-func (i Instance) patroniIsOff() bool { return !i.PatroniRuns && !i.Answers() }
+// PatroniIsOff is false for a Patroni that answers, even if its process was not found.
+func (i Instance) PatroniIsOff() bool { return !i.PatroniRuns && !i.Answers() }
 
 // Runs reports whether Patroni reports PostgreSQL as running.
 func (i Instance) Runs() bool { return i.Status.Runs() }

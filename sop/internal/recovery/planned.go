@@ -196,7 +196,7 @@ func (i Instance) whyPauseIsUnverifiable() string {
 		return ""
 	case i.Unread != nil && !i.Answers():
 		return "it is not known whether a Patroni runs. " + i.Describe()
-	case i.patroniIsOff():
+	case i.PatroniIsOff():
 		return ""
 	case i.hasUsedV2API():
 		return fmt.Sprintf("%s uses the v2 API, so etcdrill cannot pause it", i)

@@ -78,8 +78,8 @@ func PostgresProblems(v view.View) (all []PostgresProblem) {
 
 // withWayOutOfPause adds the remedy if a pause keeps Patroni from starting a primary.
 func withWayOutOfPause(p health.PostgresView, problem PostgresProblem) PostgresProblem {
-	isStalled := func(name string) bool { return p.Reports[name].Paused && p.Reports[name].Unlocked }
-	if p.Leader == "" && slices.ContainsFunc(p.Hosts, isStalled) {
+	isPaused := func(name string) bool { return p.Reports[name].Paused }
+	if p.Leader == "" && slices.ContainsFunc(p.Hosts, isPaused) {
 		problem.Text += ", and is paused"
 		problem.Remedy = []advice.Command{advice.StatusAsRoot()}
 	}
