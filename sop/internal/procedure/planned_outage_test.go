@@ -342,7 +342,8 @@ func TestPlannedOutageKeepsTheUsersPause(t *testing.T) {
 		require.Contains(s.T, status, "pg-test-2 on "+fake.PgHosts[1]+" has the WAL of all other instances")
 		require.Contains(s.T, status, "restart pg-test pg-test-2")
 		require.NotContains(s.T, status, "only if you cannot", "the command is the remedy, and no alternative")
-		for _, mode := range []fs.FileMode{0o644, 0o600} { // the data is hidden in both cases
+		s.World.Machines[fake.PgHosts[0]].Mkdir("/pg/data", "postgres", "postgres", 0o700)
+		for _, mode := range []fs.FileMode{0o644, 0o600} {
 			s.chmodFilesOfPatroni(mode)
 			_, status = s.Status(s.Plain())
 			require.Contains(s.T, oneLine(status), "Only root can read which one that is")
