@@ -51,8 +51,7 @@ func adviseOnHostsThatAreOff(v view.View, f *advice.Finding, recorded []string) 
 // Another admin host may have ended that outage since.
 func mentionOwnStop(v view.View, f *advice.Finding) {
 	stopped := view.AdminExtrasOf(&v.Admin).StoppedCluster
-	isUp := func(s view.MemberState) bool { return s.Reachable }
-	if stopped.IsZero() || slices.ContainsFunc(view.MemberStates(v), isUp) {
+	if stopped.IsZero() {
 		return
 	}
 	f.Cause = "The hosts are probably off: the last change from this admin host was stopCluster, at " + formatMinute(stopped) + "."

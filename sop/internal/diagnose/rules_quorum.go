@@ -86,8 +86,9 @@ func outageFinding(v view.View, o health.Outage) advice.Finding {
 		case len(running) > 0:
 			isRejected := func(s view.MemberState) bool { return view.FailedWith(s.Report, view.FailedNoRoute) }
 			explainClientConnection(&f, v, running[max(0, slices.IndexFunc(running, isRejected))]) // see mostTelling
+		default:
+			mentionOwnStop(v, &f)
 		}
-		mentionOwnStop(v, &f)
 		return f
 	case health.OutageVotersNotInInventory:
 		return advice.Finding{Message: "no member answers, and the hosts have only data of members that were removed or still joining",
