@@ -33,9 +33,11 @@ func clientProbeRules() []Rule {
 			meaning: "Patroni runs, but has not finished starting.",
 			Cause:   advice.UnknownCauseWith("Patroni opens its REST API only once it has reached etcd")},
 		{ID: "postgres-left-paused", Severity: advice.SeverityError, explains: explains, detect: scopesLeftPaused,
-			meaning: "A restore, a rebuild or stopCluster has paused Patroni, and it was not resumed yet. " +
-				"It is only a warning if your own pause keeps a replica stopped.",
 			Cause: "A restore, a rebuild or stopCluster has paused Patroni, and it was not resumed yet. That needs proof of which instance has all committed rows."},
+		{ID: "postgres-paused", Severity: advice.SeverityInfo, detect: replicasHeldByPause,
+			isUnfinishedChange: true,
+			meaning:            "You have paused Patroni, and so it does not start a replica that is stopped.",
+			Cause:              pauseStartsNothing},
 		{ID: "postgres-without-leader", Severity: advice.SeverityWarning, explains: explains, detect: clustersWithoutLeader,
 			meaning: "A PostgreSQL cluster has no leader.",
 			Cause:   advice.UnknownCauseWith("etcd serves, and no Patroni holds the leader key")},

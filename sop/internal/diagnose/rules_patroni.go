@@ -150,7 +150,7 @@ func scopesLeftPaused(v view.View) (all []advice.Finding) {
 		}
 		all = append(all, f)
 	}
-	return append(all, replicasHeldByPause(v)...)
+	return all
 }
 
 // postgresRule covers what makes a run end as not safe, if no other rule reports it, and a cluster

@@ -77,10 +77,8 @@ func replicasHeldByPause(v view.View) (all []advice.Finding) {
 		}
 		resume := advice.Do(show.PatroniOn(v, p.Leader).Ctl("resume"))
 		all = append(all, advice.Finding{
-			Severity:         advice.SeverityWarning,
 			PostgresClusters: []string{p.Name},
 			Message:          "PostgreSQL cluster " + p.Name + " is paused, and PostgreSQL is stopped on " + strings.Join(stopped, ", "),
-			Cause:            pauseStartsNothing,
 			Advice:           advice.Steps{resume.OnlyIf("the pause is no longer needed, and no stopped instance has rows that the primary lacks")},
 		})
 	}

@@ -583,6 +583,7 @@ func TestStatusNamesReplicasThatAPauseKeepsStopped(t *testing.T) {
 		s.Settle()
 		_, status = s.Status(s.Operator())
 		require.Regexp(s.T, finding+fake.PgHosts[0]+".*patronictl.* resume", oneLine(status))
+		require.Contains(s.T, status, "a change is not finished: postgres-paused", "maintenance raises no alarm")
 
 		primary := s.World.Machines[fake.PgHosts[1]].Patroni
 		primary.Down = true // its leader key still lives
