@@ -12,6 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/show"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -202,6 +203,9 @@ func (p CreateCluster) createdByThisCommand(v view.View) bool {
 // tearDown adds the teardown of the existing etcd to a plan. It returns the View that the rest is planned
 // from, in which the hosts are vacated.
 func (p CreateCluster) tearDown(pl *plan.Plan, v view.View) (view.View, error) {
+	if err := p.checkNotOnlyStopped(v); err != nil {
+		return v, err
+	}
 	pl.Needs = append(pl.Needs, guard.ClusterIDAsRecorded(), guard.ClusterResponds())
 	err := step.CheckMayReplace(v, p.Clean, p.Safeguard)
 	if err != nil && health.CheckConfigsReadable(v) == nil {
@@ -228,6 +232,21 @@ func (p CreateCluster) tearDown(pl *plan.Plan, v view.View) (view.View, error) {
 		}
 	}
 	return vacated, nil
+}
+
+// checkNotOnlyStopped keeps a user who wants to end a planned outage from replacing the cluster. The
+// confirmation would not: its code is that of stopCluster.
+func (p CreateCluster) checkNotOnlyStopped(v view.View) error {
+	asksToClean := p.Clean != nil && *p.Clean
+	if asksToClean || health.ClassifyOutage(v).Cause != health.OutageStopped {
+		return nil
+	}
+	return plan.RefusalSpec{
+		Safeguard: safeguard.EtcdClean,
+		Found:     "the cluster was stopped for a planned outage, and has its data",
+		Needed:    "-clean=true, to replace it with an empty one",
+		Hint:      advice.Say("to start it: %s", advice.Run(advice.TargetStartCluster)),
+	}.Build()
 }
 
 // renameWarnings lists the members that get another name. Monitoring and scripts may use the old one.

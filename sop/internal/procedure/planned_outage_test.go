@@ -203,6 +203,18 @@ func TestStoppedClusterOnlyAsksToBeStarted(t *testing.T) {
 	})
 }
 
+func TestCreateClusterReplacesAStoppedClusterOnlyWithClean(t *testing.T) {
+	t.Parallel()
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		g.Must(stopCluster)
+		create := g.Create()
+		require.Contains(g.T, g.Refusal(g.Operator(), create, safeguard.EtcdClean).Hint, "startCluster")
+		create.Clean = new(true)
+		g.Must(create)
+	})
+}
+
 func TestStartClusterStartsTheMembers(t *testing.T) {
 	onSite(t, func(s site) {
 		s.Must(stopCluster)
