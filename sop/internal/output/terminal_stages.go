@@ -13,15 +13,15 @@ import (
 // A stagePosition says where a step is in its plan.
 type stagePosition struct {
 	number, of int
-	isLastStep bool // of its stage
+	isSkipped  bool
 }
 
 // Planned lets the Terminal number the stages. It implements PlanJournal.
 func (t *Terminal) Planned(p plan.Plan) {
 	t.positions, t.stage = nil, ""
 	for i, stage := range p.Stages {
-		for j := range stage.Steps {
-			t.positions = append(t.positions, stagePosition{i + 1, len(p.Stages), j == len(stage.Steps)-1})
+		for range stage.Steps {
+			t.positions = append(t.positions, stagePosition{number: i + 1, of: len(p.Stages)})
 		}
 	}
 }
@@ -58,16 +58,20 @@ var routineAnswers = []plan.ActKind{
 	plan.ActAddLearner, plan.ActPromote, plan.ActRemoveMember, plan.ActTransferLeader, plan.ActIssueCert,
 }
 
-// beginStage prints the title of a stage at its first step that does something, or else at its end.
+// beginStage prints the title of a stage at its first step that does something, or else once all are skipped.
+// The steps of a parallel stage end in any order.
 func (t *Terminal) beginStage(r journal.Record) {
 	title := r.Stage
-	var at stagePosition
+	isSkipped := r.State == journal.Skipped
+	isDue := !isSkipped
 	if r.Step > 0 && r.Step <= len(t.positions) {
-		at = t.positions[r.Step-1]
+		at := &t.positions[r.Step-1]
+		at.isSkipped = isSkipped
+		mayAct := func(other stagePosition) bool { return other.number == at.number && !other.isSkipped }
+		isDue = isDue || !slices.ContainsFunc(t.positions, mayAct)
 		title = fmt.Sprintf("%d/%d %s", at.number, at.of, r.Stage)
 	}
-	isSkipped := r.State == journal.Skipped
-	if r.Stage == "" || title == t.stage || isSkipped && !at.isLastStep {
+	if r.Stage == "" || title == t.stage || !isDue {
 		return
 	}
 	t.stage, t.lastWait = title, ""

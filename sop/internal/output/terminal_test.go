@@ -292,3 +292,12 @@ func TestRunNamesNoClusterBeforeThereIsOne(t *testing.T) {
 		require.Regexp(g.T, `createCluster: plan [0-9a-f]+\n`, op.Printed(create, res, err))
 	})
 }
+
+func TestParallelStageThatActsIsNotCalledUnchanged(t *testing.T) {
+	const stage = "update the lists"
+	printed := printedFor(t, false,
+		journal.Record{State: journal.Skipped, Step: 5, Of: 12, Stage: stage, Title: "update etcdctl.sh"},
+		journal.Record{State: journal.Recorded, Step: 4, Of: 12, Stage: stage, Title: "update etcd.conf"},
+	)
+	require.Contains(t, printed, "3/3 "+stage+"\n")
+}
