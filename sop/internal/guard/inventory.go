@@ -76,7 +76,7 @@ func InventoryValid() plan.Safeguard {
 			return plan.RefusalSpec{
 				Found:  strings.Join(v.Inventory.Faults, "\n"),
 				Needed: "an inventory without errors",
-				Hint:   advice.Say("correct " + v.Inventory.Path),
+				Hint:   advice.Say("correct those lines of " + v.Inventory.Path + ", or of the file that an error names"),
 			}.Build()
 		}
 		return nil
