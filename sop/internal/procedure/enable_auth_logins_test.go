@@ -53,6 +53,18 @@ func clientActs(op *fake.Operator) (acts []string) {
 	return acts
 }
 
+func TestEnableAuthGivesEachPostgresClusterItsOwnUser(t *testing.T) {
+	onSite(t, func(s site) {
+		s.Ask("pg_etcd_password: " + newPassword)
+		s.MustAs(watchingClients(s.Rig), procedure.EnableAuth{})
+		require.True(s.T, s.Etcd().Auth)
+		for _, scope := range []string{"pg-test", "pg-sync"} {
+			require.Equal(s.T, &fake.User{Password: newPassword, Roles: []string{scope}}, s.Etcd().Users[scope])
+		}
+		s.requireBack()
+	})
+}
+
 func TestEnableAuthGivesClientsALogin(t *testing.T) {
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
