@@ -72,6 +72,7 @@ type Cluster struct {
 	Roles               map[string][]*authpb.Permission
 	DBSize              int64
 	Unused              map[uint64]int64     // unused bytes in each member's database
+	OverstatesUse       uint64               // a member that counts those as in use, as just after a compaction
 	Busy                map[uint64]time.Time // members that are defragmenting, and unresponsive until then
 	watchers, behind    int
 	Stuck               map[uint64][]byte // members that keep presenting this certificate
@@ -890,6 +891,9 @@ func (e *Client) Status(ctx context.Context) (r *pb.StatusResponse, err error) {
 		r = &pb.StatusResponse{
 			Header: c.header(p), Version: p.Version, DbSize: c.DBSize + c.Unused[p.ID], DbSizeInUse: c.DBSize, DbSizeQuota: p.Conf.QuotaBytes,
 			Leader: c.Leader, RaftTerm: c.term, RaftIndex: c.Head, RaftAppliedIndex: c.Applied[p.ID],
+		}
+		if c.OverstatesUse == p.ID {
+			r.DbSizeInUse = r.DbSize
 		}
 		if c.w.TracksData {
 			r.RaftTerm, r.RaftIndex = r.Header.RaftTerm, p.Data.index

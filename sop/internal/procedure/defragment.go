@@ -92,7 +92,7 @@ func (p Defragment) minFreed() int64 { return max(p.Least, LeastEver) }
 // freesEnough reports whether defragmenting a member frees enough space. minUnusedShare does not apply if
 // the database is full, or so large that guard.QuotaHasHeadroom refuses.
 func (p Defragment) freesEnough(l view.Look, v view.View) bool {
-	unused := l.DBSize - l.DBUsed
+	unused := l.DBSize - sizeInUse(l, v)
 	if !l.Answers() || unused < p.minFreed() {
 		return false
 	}
@@ -100,26 +100,42 @@ func (p Defragment) freesEnough(l view.Look, v view.View) bool {
 	return isSparse || len(v.Alarms()) > 0 || guard.IsNearQuota(l.DBSize, QuotaOfMember(v, l))
 }
 
+// sizeInUse returns how much of a member's database is in use. After a compaction, one member may still
+// report its old figure. All voters have the same keys, so another's figure counts if it is far lower.
+func sizeInUse(l view.Look, v view.View) int64 {
+	used := l.DBUsed
+	for _, m := range v.LivingVoters() {
+		other := v.LookOf(m.ID)
+		if 2*other.DBUsed <= l.DBUsed {
+			used = min(used, other.DBUsed)
+		}
+	}
+	return used
+}
+
 // describeGain describes how much space defragmenting a member would free.
 func (p Defragment) describeGain(v view.View, m view.Member) string {
 	l := v.LookOf(m.ID)
-	text := fmt.Sprintf("%s: %s of %s are in use", v.HostOf(m), textfmt.Bytes(l.DBUsed), textfmt.Bytes(l.DBSize))
+	used := sizeInUse(l, v)
+	text := fmt.Sprintf("%s: %s of %s are in use", v.HostOf(m), textfmt.Bytes(used), textfmt.Bytes(l.DBSize))
 	switch {
 	case !l.Answers():
 		return fmt.Sprintf("%s does not answer: %s", v.HostOf(m), textfmt.FirstLine(l.Problem))
 	case p.freesEnough(l, v):
 		return text + fmt.Sprintf("; defragmenting frees about %s, and the member serves no requests "+
-			"meanwhile", textfmt.Bytes(l.DBSize-l.DBUsed))
+			"meanwhile", textfmt.Bytes(l.DBSize-used))
 	}
 	return text + fmt.Sprintf("; skipped: defragmenting would free %s, and the minimum is %s and %.0f %%",
-		textfmt.Bytes(l.DBSize-l.DBUsed), textfmt.Bytes(p.minFreed()), 100*minUnusedShare)
+		textfmt.Bytes(l.DBSize-used), textfmt.Bytes(p.minFreed()), 100*minUnusedShare)
 }
 
 // memberSteps returns the steps that defragment one member. If another member came before it, they
 // begin with the soak time.
 func (p Defragment) memberSteps(v view.View, m view.Member, followsAnother bool) (steps []plan.Step) {
 	h := v.HostOf(m)
-	done := p.defragmented(m.ID, v.LookOf(m.ID))
+	before := v.LookOf(m.ID)
+	before.DBUsed = sizeInUse(before, v)
+	done := p.defragmented(m.ID, before)
 	if followsAnother && p.Soak > 0 {
 		steps = append(steps, soakBeforeChange(h, p.Soak, done))
 	}

@@ -88,6 +88,17 @@ func TestDefragmentLosesTheLeader(t *testing.T) {
 	})
 }
 
+func TestDefragmentIncludesAMemberWithAnOldSizeInUse(t *testing.T) {
+	t.Parallel()
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		g.Waste(500<<20, fake.Hosts[:3]...)
+		g.Etcd().OverstatesUse = g.IDOn(fake.Hosts[1])
+		g.Must(procedure.Defragment{Least: procedure.LeastWin})
+		require.ElementsMatch(g.T, fake.Hosts[:3], g.Did("defrag"))
+	})
+}
+
 // A member that the plan skipped may become worth defragmenting during the run. The run does
 // not defragment it and does not report success. The next run defragments it.
 func TestDefragmentBeginsToPay(t *testing.T) {
