@@ -37,7 +37,8 @@ func wrongIdentity(p health.Property) func(view.View, view.MemberState) *advice.
 		case listedElsewhere && s.Member.Learner:
 			f.Recommend(remedy.RemoveMember(v, s.Member))
 		case listedElsewhere && s.WorksAsListed(v):
-			f.Instruct("The member works at the listed URL. If that is intended, correct the host's name or etcd_peer_port in " + view.FilesWithVariables(v, varname.PeerPort) + ".")
+			f.Instruct("The member works at the listed URL. If that is intended, correct the host's name or etcd_peer_port in " +
+				view.FilesWithVariables(v, varname.PeerPort) + ".")
 			f.Advise(f.Remedy().OnlyIf("the inventory is right"))
 		case p == health.ClientURL && view.MayBeProxied(v, s):
 			f.Cause = advice.UnknownCauseWith("the configuration was changed after etcd started, and a proxy may serve the client URL")
@@ -191,12 +192,14 @@ func inventoryURLsWrong(v view.View) []advice.Finding {
 	}
 	f := advice.Finding{
 		Message: "no member matches the inventory, for example in the " + example,
-		Advice: advice.Steps{advice.Say("If the members are right, correct etcd_scheme, etcd_port, etcd_peer_port or the host names in " + view.FilesWithVariables(v, varname.Scheme, varname.Port, varname.PeerPort) + ". " +
+		Advice: advice.Steps{advice.Say("If the members are right, correct etcd_scheme, etcd_port, etcd_peer_port or the host names in " +
+			view.FilesWithVariables(v, varname.Scheme, varname.Port, varname.PeerPort) + ". " +
 			"To move the members to other addresses, use migrate.")},
 	}
 	for _, h := range v.Wanted.Hosts {
 		if scheme, differs := view.OtherScheme(v, h.Name); differs {
-			f.Instruct("Set etcd_scheme: " + scheme + " in " + view.FilesWithVariables(v, varname.Scheme) + ". " + procedure.SchemeIsKept + ".")
+			f.Instruct("Set etcd_scheme: " + scheme + " in " +
+				view.FilesWithVariables(v, varname.Scheme) + ". " + procedure.SchemeIsKept + ".")
 		}
 	}
 	if host, how := guard.OnlyOnLocalhost(v); host != "" && !v.Exists() {

@@ -106,7 +106,8 @@ func LayoutDiffers(v view.View) []advice.Finding {
 			all = append(all, advice.Finding{Host: h.Name,
 				Severity: advice.SeverityWarning,
 				Message:  fmt.Sprintf("%s on %s has no member, but there is one in %s", found.Unit, h.Name, strings.Join(found.Others, " and in ")),
-				Advice: advice.Steps{advice.Say("If that is this cluster's member, set etcd_systemd_unit to its unit in " + view.FilesWithVariables(v, varname.SystemdUnit) + "."),
+				Advice: advice.Steps{advice.Say("If that is this cluster's member, set etcd_systemd_unit to its unit in " +
+					view.FilesWithVariables(v, varname.SystemdUnit) + "."),
 					advice.Do(advice.Run(advice.TargetInventoryCheck))}})
 		}
 	}

@@ -75,11 +75,13 @@ func replicasHeldByPause(v view.View) (all []advice.Finding) {
 		if !isPausedPrimary || len(stopped) == 0 || isLeftPaused(v, p.Name) {
 			continue
 		}
-		resume := advice.Do(show.PatroniOn(v, p.Leader).Ctl("resume"))
+		resume := advice.Do(show.PatroniOn(v, p.Leader).Ctl("resume")).
+			OnlyIf("the pause is no longer needed, and no stopped instance has rows that the primary lacks")
 		all = append(all, advice.Finding{
 			PostgresClusters: []string{p.Name},
-			Message:          "PostgreSQL cluster " + p.Name + " is paused, and PostgreSQL is stopped on " + strings.Join(stopped, ", "),
-			Advice:           advice.Steps{resume.OnlyIf("the pause is no longer needed, and no stopped instance has rows that the primary lacks")},
+			Message: "PostgreSQL cluster " + p.Name + " is paused, and PostgreSQL is stopped on " +
+				strings.Join(stopped, ", "),
+			Advice: advice.Steps{resume},
 		})
 	}
 	return all

@@ -121,7 +121,8 @@ func rejectedConfigurations(v view.View) (all []advice.Finding) {
 func settingsDrift(v view.View) []advice.Finding {
 	if err := step.InventorySettingsValid().Holds(v); err != nil {
 		return []advice.Finding{{Message: plan.RefusalReason(err),
-			Advice: advice.Steps{advice.Say("Correct " + view.FilesWithVariables(v, append(varname.SameOnAllMembers(), varname.Settings()...)...) + ".")}}}
+			Advice: advice.Steps{advice.Say("Correct " +
+				view.FilesWithVariables(v, append(varname.SameOnAllMembers(), varname.Settings()...)...) + ".")}}}
 	}
 	if !canCompareWithInventory(v) {
 		return nil
@@ -183,7 +184,8 @@ func differingSettings(v view.View) []advice.Finding {
 	slices.Sort(variables)
 	where := strings.Join(slices.Compact(variables), " and ")
 	return []advice.Finding{{Severity: severity, Message: "members differ from each other: " + strings.Join(texts, "; "),
-		Advice: advice.Steps{advice.Say("Put the right values into " + where + " in the inventory. Copy a file that differs from the member that has the right one."),
+		Advice: advice.Steps{advice.Say("Put the right values into " + where + " in the inventory. " +
+			"Copy a file that differs from the member that has the right one."),
 			advice.Do(step.RollOutSettings(v)).OnlyIf("the inventory has the right values")}}}
 }
 

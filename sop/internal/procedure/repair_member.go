@@ -183,7 +183,8 @@ func peerURLMayChange(name string) plan.Safeguard {
 				Found: "no member has the peer URL that the inventory gives it; this one has " +
 					strings.Join(s.Member.PeerURLs, ","),
 				Needed: "an inventory that describes the cluster",
-				Hint:   advice.Say("correct the host's name, etcd_peer_port or etcd_scheme in " + view.FilesWithVariables(v, varname.PeerPort, varname.Scheme)),
+				Hint: advice.Say("correct the host's name, etcd_peer_port or etcd_scheme in " +
+					view.FilesWithVariables(v, varname.PeerPort, varname.Scheme)),
 			}.Build()
 		}
 		return guard.CheckLeadersDistinct(v)

@@ -431,7 +431,8 @@ func survivesReboot(h, dir string) plan.Safeguard {
 			Host:   h,
 			Found:  why,
 			Needed: "a directory on a disk that is mounted now, and at boot",
-			Hint:   advice.Say("mount the disk and list it in " + view.Fstab + ", or choose another directory in " + view.FilesWithVariables(v, varname.Data, varname.WALDir)),
+			Hint: advice.Say("mount the disk and list it in " + view.Fstab + ", or choose another directory in " +
+				view.FilesWithVariables(v, varname.Data, varname.WALDir)),
 		}.Build()
 	}))
 }

@@ -103,7 +103,8 @@ func listensItself(h string, s side) plan.Safeguard {
 				Found: fmt.Sprintf("%s does not have the member's port %d, so a proxy may serve it",
 					s.listenKey, s.present),
 				Needed: "a member that listens on its own port",
-				Hint:   advice.Say("change the port by hand, or take the change back in " + view.FilesWithVariables(v, varname.Port, varname.PeerPort)),
+				Hint: advice.Say("change the port by hand, or take the change back in " +
+					view.FilesWithVariables(v, varname.Port, varname.PeerPort)),
 			}.Build()
 		},
 	}.Build()
@@ -123,7 +124,8 @@ func newPortFree(h string, s side) plan.Safeguard {
 			Host:   h,
 			Found:  fmt.Sprintf("port %d is in use by %s", s.wanted, by),
 			Needed: "a free port",
-			Hint:   advice.Say("choose another port in " + view.FilesWithVariables(v, varname.Port, varname.PeerPort) + ", or stop the process that listens on it"),
+			Hint: advice.Say("choose another port in " +
+				view.FilesWithVariables(v, varname.Port, varname.PeerPort) + ", or stop the process that listens on it"),
 		}.Build()
 	})
 }

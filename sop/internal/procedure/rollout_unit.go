@@ -111,7 +111,8 @@ func unitCanFollow(c memberChange) plan.Safeguard {
 			edits, err := reader.UnitEdits(c.renames(v))
 			if err != nil {
 				r.Found = err.Error()
-				r.Hint = advice.Say("choose a directory with a plain name in " + view.FilesWithVariables(v, varname.Data, varname.WALDir))
+				r.Hint = advice.Say("choose a directory with a plain name in " +
+					view.FilesWithVariables(v, varname.Data, varname.WALDir))
 				return r.Build()
 			}
 			for _, e := range edits {

@@ -152,7 +152,8 @@ func lostSettings(p plan.Procedure, back advice.Command) []string {
 	rotation, rotates := plan.ProcedureAs[RotateAuthority](p)
 	switch {
 	case rotates && !back.IsCall() && (rotation.Stride == view.Sign || rotation.Stride == view.Retire):
-		return []string{"the old CA as the signing CA: that takes a rotation in the other direction, which docs/tasks/certificates.md describes"}
+		return []string{"the old CA as the signing CA: that takes a rotation in the other direction, " +
+			"which docs/tasks/certificates.md describes"}
 	case reloads && reload.Settings:
 		return []string{"the former settings, unless you put them in the inventory and run the same command"}
 	case reloads || installsEnv:

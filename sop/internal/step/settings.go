@@ -176,7 +176,8 @@ func SettingsEditable(name string) plan.Safeguard {
 						"the cluster would soon raise NOSPACE",
 						plan.QuotaSetting, textfmt.Bytes(plan.QuotaIn(values)), name, textfmt.Bytes(size)),
 					Needed: "a database of at most 80 % of the quota",
-					Hint:   advice.Say("raise etcd_quota_backend_bytes in " + view.FilesWithVariables(v, varname.QuotaBackendBytes)),
+					Hint: advice.Say("raise etcd_quota_backend_bytes in " +
+						view.FilesWithVariables(v, varname.QuotaBackendBytes)),
 				}.Build()
 			}
 			if h := view.HostOrZero(v, name); len(h.Facts.Trials) > 0 {
