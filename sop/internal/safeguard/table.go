@@ -300,7 +300,8 @@ var topics = []struct {
 	}, {
 		Name: "etcd_clean",
 		Checks: "refuses to replace or destroy a cluster if the inventory has `etcd_clean: false`. To override that " +
-			"for one run, add `-clean=true`",
+			"for one run, add `-clean=true`. " +
+			"`createCluster` also needs that option after `stopCluster`",
 		Lasting: true,
 	}, {
 		Name:   "unreachable",
