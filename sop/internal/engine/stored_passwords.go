@@ -4,13 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"slices"
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/datadir"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/show"
@@ -104,27 +103,19 @@ func (r *run) readStoredUsers(ctx context.Context, v view.View) (datadir.Users, 
 	if from.DBSize > maxSizeForPasswords {
 		return nil, errors.New("the database is larger than " + textfmt.Bytes(maxSizeForPasswords))
 	}
-	file, err := os.CreateTemp("", "etcdrill-snapshot-")
+	file, err := r.observer.ScratchFile(from.DBSize)
 	if err != nil {
 		return nil, err
 	}
 	defer file.Close()
-	if err := os.Remove(file.Name()); err != nil {
-		return nil, err
-	}
 	ctx, stop := context.WithTimeout(ctx, timeoutForPasswords)
 	defer stop()
 	member, err := r.observer.MemberConn(ctx, from.Endpoint)
 	if err != nil {
 		return nil, err
 	}
-	snapshot, err := member.Snapshot(ctx)
+	sum, err := observe.DownloadSnapshot(ctx, member, file)
 	if err != nil {
-		return nil, err
-	}
-	defer snapshot.Close()
-	sum := datadir.NewTrailerCheck()
-	if _, err := io.Copy(io.MultiWriter(file, sum), snapshot); err != nil {
 		return nil, err
 	}
 	saved, err := snapshotfile.DescribeSnapshot(file, sum, false)

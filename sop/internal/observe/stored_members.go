@@ -37,19 +37,14 @@ func (s *Observer) storedMembers(ctx context.Context, c Etcd, size int64) *view.
 }
 
 func (s *Observer) readStoredMembers(ctx context.Context, c Etcd, size int64) (*view.Stored, error) {
-	f, err := s.scratchFile(size)
+	f, err := s.ScratchFile(size)
 	if err != nil {
 		return nil, fmt.Errorf("read the backend: %w", err)
 	}
 	defer f.Close()
-	r, err := c.Snapshot(ctx)
+	sum, err := DownloadSnapshot(ctx, c, f)
 	if err != nil {
 		return nil, err
-	}
-	defer r.Close()
-	sum := datadir.NewTrailerCheck()
-	if _, err := io.Copy(io.MultiWriter(f, sum), r); err != nil {
-		return nil, fmt.Errorf("read the backend: %w", err)
 	}
 	if _, err := sum.Result(); err != nil {
 		return nil, err
@@ -57,10 +52,24 @@ func (s *Observer) readStoredMembers(ctx context.Context, c Etcd, size int64) (*
 	return storedMembersIn(f)
 }
 
-// scratchFile creates a temporary file for a whole database in the admin host's state directory,
+// DownloadSnapshot copies a member's snapshot to a file, and returns the check of its trailer.
+func DownloadSnapshot(ctx context.Context, c Etcd, to io.Writer) (*datadir.TrailerCheck, error) {
+	r, err := c.Snapshot(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	sum := datadir.NewTrailerCheck()
+	if _, err := io.Copy(io.MultiWriter(to, sum), r); err != nil {
+		return nil, fmt.Errorf("read the backend: %w", err)
+	}
+	return sum, nil
+}
+
+// ScratchFile creates a temporary file for a whole database in the admin host's state directory,
 // because the system's temporary directory may be in memory. The file is unlinked immediately,
 // so that no keys stay on disk however the process exits.
-func (s *Observer) scratchFile(size int64) (*os.File, error) {
+func (s *Observer) ScratchFile(size int64) (*os.File, error) {
 	dir := s.State
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) { // no run has changed anything from here yet
 		dir = filepath.Dir(dir)
