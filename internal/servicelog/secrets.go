@@ -48,17 +48,14 @@ func Mask(text string, known ...string) string {
 	return passwordInURL.ReplaceAllString(text, "${1}"+stars+"@")
 }
 
-// MaskError returns an error with the masked text of a parser's error, which may quote a value of its input.
-func MaskError(err error) error { return errors.New(Mask(err.Error())) }
-
 var unknownAnchor = regexp.MustCompile(`unknown anchor '(.*)' referenced`)
 
-// MaskYAMLError is MaskError for an error of the YAML parser. That names an unknown alias, which may be
-// a password without quotes, and not its line.
+// MaskYAMLError masks an error of the YAML parser, which may quote a value of its input. For an unknown
+// alias, it gives the line instead of the name, because that may be a password without quotes.
 func MaskYAMLError(content []byte, err error) error {
 	alias := unknownAnchor.FindStringSubmatch(err.Error())
 	if alias == nil {
-		return MaskError(err)
+		return errors.New(Mask(err.Error()))
 	}
 	before, _, _ := strings.Cut(string(content), "*"+alias[1])
 	line := strings.Count(before, "\n") + 1

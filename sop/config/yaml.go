@@ -60,7 +60,7 @@ func decodeDocument(text string) (d *document, err error) {
 	case err == nil:
 		return nil, errors.New("it has more than one YAML document")
 	case !errors.Is(err, io.EOF):
-		return nil, fmt.Errorf("not valid YAML: %w", servicelog.MaskError(err))
+		return nil, fmt.Errorf("not valid YAML: %w", servicelog.MaskYAMLError(src, err))
 	}
 	if len(top.Content) != 1 || top.Content[0].Kind != yaml.MappingNode {
 		return nil, errors.New("not a YAML mapping of keys to values")

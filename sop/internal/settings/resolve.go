@@ -179,7 +179,7 @@ var entriesOf = memo.Of(parseEntries)
 func parseEntries(content string) (entries []fileEntry, err error) {
 	text, err := yaml.YAMLToJSON([]byte(content))
 	if err != nil {
-		return nil, fmt.Errorf("not valid YAML: %w", servicelog.MaskError(err))
+		return nil, fmt.Errorf("not valid YAML: %w", servicelog.MaskYAMLError([]byte(content), err))
 	}
 	var top map[string]any
 	dec := json.NewDecoder(bytes.NewReader(text))
