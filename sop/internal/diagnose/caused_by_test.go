@@ -8,19 +8,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
-
-func TestLostQuorumStandsUnderTheMembersThatExit(t *testing.T) {
-	fake.InFakeTime(t, 3, func(g *fake.Rig) {
-		g.UpWith()
-		c := &remedyCase{Rig: g, m: g.World.Machines[fake.Hosts[2]]}
-		g.World.Machines[fake.Hosts[1]].Kill()
-		c.exitsWith("open " + view.BackendPath(config.DefaultDataDir) + ": permission denied")
-		text := c.requireOneItem(20)
-		require.Regexp(t, `(?s)also +no quorum.*Do not restore.*run .*chown`, text)
-	})
-}
 
 func TestMissingPrimaryStandsUnderThePatronisThatExit(t *testing.T) {
 	const cause, effect = "client-fails", "postgres-not-safe"

@@ -117,6 +117,7 @@ func TestMembersThatExitAreNotJustStartedAgain(t *testing.T) {
 		require.Empty(g.T, due[0].Commands())
 		require.Contains(g.T, strings.Join(due[0].Evidence, "\n"), "permission denied")
 		require.Contains(g.T, due[1].Commands()[0].Shell, "chown")
+		require.Regexp(g.T, `(?s)also +no quorum.*Do not restore.*run .*chown`, c.requireOneItem(20))
 	})
 }
 

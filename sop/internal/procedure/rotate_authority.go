@@ -174,7 +174,7 @@ func isNextCAInUse(v view.View) bool {
 		files = append(files, plan.PEMFile{Host: h, Path: guard.ServerPair(v, h).Cert})
 	}
 	return slices.ContainsFunc(files, func(f plan.PEMFile) bool {
-		cert, _ := step.PEMContent(v, f) // nobody has signed one that cannot be read
+		cert, _ := step.PEMContent(v, f) // a certificate that cannot be read does not count
 		return pki.SignedBy(cert, v.Admin.Rotation.Next) && !pki.SignedBy(cert, v.Admin.Signer)
 	})
 }
