@@ -17,9 +17,9 @@ const (
 	handshake = 20 * time.Second
 	// lingering is how long the children of an exited process may keep its streams open.
 	lingering = 200 * time.Millisecond
-	// again is how long a caller waits for a connection that has failed before. An unreachable
-	// host therefore costs the full timeout only once.
-	again = time.Second
+	// retryWait is how long a caller waits for a connection if the last attempt took longer than
+	// that to fail. A silent host therefore costs the full timeout only once.
+	retryWait = time.Second
 	// glance is the polling interval for a control socket to appear.
 	glance = 10 * time.Millisecond
 	// sessions is the maximum number of open sessions per host. sshd allows ten, and hardened
@@ -44,7 +44,7 @@ type link struct {
 	mu          sync.Mutex
 	attempt     *attempt
 	tries       int
-	failed      error // error of the last attempt; nil if it succeeded
+	slowFailure error // error of the last attempt, if that took longer than retryWait
 	idle        []*session
 	tunnels     int // open ones
 	connections int
@@ -98,11 +98,11 @@ func (l *link) connect(ctx context.Context) (*attempt, error) {
 		l.attempt = a
 		go l.make(a)
 	}
-	failed := l.failed
+	failed := l.slowFailure
 	l.mu.Unlock()
 	var enough <-chan time.Time
 	if failed != nil {
-		timer := time.NewTimer(again)
+		timer := time.NewTimer(retryWait)
 		defer timer.Stop()
 		enough = timer.C
 	}
@@ -117,13 +117,21 @@ func (l *link) connect(ctx context.Context) (*attempt, error) {
 	}
 }
 
+// finish ends an attempt. A quick failure, such as a refused connection, is not remembered: it costs
+// little to repeat, and the host may be back with a handshake that takes longer than retryWait.
+func (l *link) finish(a *attempt, took time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.slowFailure = nil
+	if took > retryWait {
+		l.slowFailure = a.err
+	}
+	close(a.done)
+}
+
 func (l *link) make(a *attempt) {
-	defer func() {
-		l.mu.Lock()
-		l.failed = a.err
-		l.mu.Unlock()
-		close(a.done)
-	}()
+	began := time.Now()
+	defer func() { l.finish(a, time.Since(began)) }()
 	ctx, stop := context.WithTimeout(l.client.ctx, handshake)
 	defer stop()
 	cmd := exec.Command(l.client.config.Program, masterArgs(l.spec, a.socket)...)

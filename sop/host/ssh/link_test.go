@@ -1,0 +1,45 @@
+package ssh
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestConnectingAfterAFailure(t *testing.T) {
+	const slowHandshake = 5 * time.Second
+	errEarlier := errors.New("the earlier attempt has failed")
+	type ending struct {
+		err  error
+		took time.Duration
+	}
+	refused, timedOut, connected := ending{errEarlier, 20 * time.Millisecond}, ending{errEarlier, handshake}, ending{nil, slowHandshake}
+	for name, c := range map[string]struct {
+		earlier []ending
+		waits   time.Duration
+		err     error
+	}{
+		"sshd was not running yet":   {[]ending{refused}, slowHandshake, nil},
+		"the host did not answer":    {[]ending{timedOut}, retryWait, errEarlier},
+		"the host has booted since":  {[]ending{timedOut, refused}, slowHandshake, nil},
+		"a slow connection was lost": {[]ending{timedOut, connected}, slowHandshake, nil},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newLink(nil, Spec{}, "")
+			for _, e := range c.earlier {
+				l.finish(&attempt{done: make(chan struct{}), err: e.err}, e.took)
+			}
+			pending := &attempt{done: make(chan struct{})}
+			l.attempt = pending
+			defer time.AfterFunc(slowHandshake, func() { l.finish(pending, slowHandshake) }).Stop()
+
+			began := time.Now()
+			_, err := l.connect(t.Context())
+			require.ErrorIs(t, err, c.err, name)
+			require.Equal(t, c.waits, time.Since(began), name)
+		})
+	}
+}
