@@ -15,7 +15,9 @@ import (
 	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/scenarios/internal/changes"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
+	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
 	"github.com/etcdrill/etcdrill/scenarios/internal/starvation"
+	"github.com/etcdrill/etcdrill/scenarios/testdata/fake"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
@@ -58,6 +60,38 @@ func TestWaitEndsOnceAViolationIsCertain(t *testing.T) {
 			} else {
 				require.ErrorContains(t, err, c.says, name)
 			}
+		})
+	}
+}
+
+// In a bootingLab, each host can be reached from a time on. The others answer at once.
+type bootingLab struct {
+	fake.Lab
+	upAt map[string]time.Time
+}
+
+func (l bootingLab) Host(name string) host.Host {
+	return fake.Lab{Unreachable: time.Now().Before(l.upAt[name])}.Host(name)
+}
+
+func TestChecksWaitForAHostThatBoots(t *testing.T) {
+	const never = 24 * time.Hour
+	for name, c := range map[string]struct {
+		host           string
+		upAfter, waits time.Duration
+	}{
+		"sshd starts after etcd":            {"A", 8 * time.Second, 8 * time.Second},
+		"sshd does not start":               {"A", never, healthLimit},
+		"the host is no member":             {"C", never, 0},
+		"it was unreachable in the capture": {"B", never, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			lab := bootingLab{upAt: map[string]time.Time{c.host: began.Add(c.upAfter)}}
+			ev := &Evidence{Rig: &rig.Rig{Backend: lab}, Members: []string{"A", "B"}}
+			ev.Damage.Unreachable = []string{"B"}
+			ev.awaitHosts(t.Context())
+			require.Equal(t, c.waits, time.Since(began).Round(time.Second), name)
 		})
 	}
 }

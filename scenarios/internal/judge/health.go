@@ -9,10 +9,12 @@ import (
 	"sync"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/parallel"
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/lab/workload"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
 	"github.com/etcdrill/etcdrill/scenarios/internal/wording"
+	"github.com/etcdrill/etcdrill/sop/host"
 )
 
 const (
@@ -25,6 +27,7 @@ const (
 
 // WaitForRecovery waits until every intended member responds, all agree on a leader, and each can
 // reach a quorum. With askStatus, it gives up as soon as status shows that waiting cannot help.
+// It then waits for the members' hosts.
 func (ev *Evidence) WaitForRecovery(ctx context.Context, askStatus bool) error {
 	dial, err := ev.Rig.Dial(embedded.Client)
 	if err != nil {
@@ -40,7 +43,21 @@ func (ev *Evidence) WaitForRecovery(ctx context.Context, askStatus bool) error {
 	if err := wait.run(ctx); err != nil {
 		return fmt.Errorf("the cluster did not recover: %w", err)
 	}
+	ev.awaitHosts(ctx)
 	return nil
+}
+
+// awaitHosts waits until the lab can log in to the hosts of the members. After a reboot, etcd may serve before
+// sshd does.
+func (ev *Evidence) awaitHosts(ctx context.Context) {
+	hosts := ev.MembersWithout(ev.Damage.Unreachable...)
+	allAnswer := func(ctx context.Context) error {
+		return parallel.Each(hosts, func(name string) error {
+			_, err := ev.Rig.Backend.Host(name).Look(ctx, host.Question{})
+			return err
+		})
+	}
+	_ = healthWait{meter: ev.Meter, check: allAnswer}.run(ctx) // the check that needs such a host reports it
 }
 
 // checkReached returns an error if the lab has no way to talk to a member that runs. Waiting does not change that.
