@@ -50,6 +50,7 @@ func RunScenarios(t *testing.T, spec scenarios.SuiteSpec, pattern string) map[st
 func RequireLabsAgree(t *testing.T, embedded, container map[string]*scenarios.Summary) {
 	t.Helper()
 	compared := 0
+	var disagreements []string
 	for name, real := range container {
 		simulated, ran := embedded[name]
 		if !ran || real.Verdict == scenarios.Skipped || simulated.Verdict == scenarios.Skipped {
@@ -58,9 +59,12 @@ func RequireLabsAgree(t *testing.T, embedded, container map[string]*scenarios.Su
 		compared++
 		t.Logf("%s: %s on the container lab, %s on the embedded lab", name, OutcomeOf(real), OutcomeOf(simulated))
 		if !LabsAgree(simulated, real) {
-			t.Errorf("%s: the labs disagree\ncontainer: %s\nembedded: %s", name, real.Text(), simulated.Text())
+			t.Logf("container: %s\nembedded: %s", real.Text(), simulated.Text())
+			disagreements = append(disagreements, fmt.Sprintf("%s: container: %s %q; embedded: %s %q",
+				name, OutcomeOf(real), real.Reasons, OutcomeOf(simulated), simulated.Reasons))
 		}
 	}
+	require.Empty(t, disagreements, "the labs disagree")
 	require.GreaterOrEqual(t, compared, 2, "too few scenarios ran on both labs")
 }
 
