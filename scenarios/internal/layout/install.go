@@ -54,10 +54,13 @@ func (c *Cluster) setUp(ctx context.Context, on host.Host, h Host) (acts []host.
 		from, to := path.Join("/usr/bin", name), path.Join(c.BinDir, name)
 		switch {
 		case bare || !slices.Contains(c.Programs, name):
-			acts = append(acts, host.RemoveFile{Path: from})
-		case from != to:
-			acts = append(acts, host.CopyProgram{From: from, Path: to}, host.RemoveFile{Path: from})
+		case from == to:
+			continue
+		default:
+			acts = append(acts, host.CopyProgram{From: from, Path: to})
 		}
+		// If a package has replaced the file, Docker's fuse-overlayfs shows that of the image after one removal.
+		acts = append(acts, host.RemoveFile{Path: from}, host.RemoveFile{Path: from})
 	}
 	for _, part := range parts {
 		files, err := c.files(part, h)
