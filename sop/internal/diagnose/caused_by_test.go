@@ -35,6 +35,33 @@ func TestMissingPrimaryStandsUnderThePatronisThatExit(t *testing.T) {
 	}
 }
 
+func TestOutageStandsUnderTheKeysOfADatabaseThatIsGone(t *testing.T) {
+	const cause, old = "patroni-keys-mismatch", 7000000000000000001
+	primary, replica := fake.PgHosts[0], fake.PgHosts[1]
+	for name, row := range map[string]struct {
+		ids       map[string]uint64
+		isOneItem bool
+	}{
+		"both have a new database":    {map[string]uint64{primary: 5, replica: 5}, true},
+		"all data is gone":            {map[string]uint64{primary: 0, replica: 0}, true},
+		"the old one can still start": {map[string]uint64{primary: 5, replica: old}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			fake.InFakeTime(t, 3, func(g *fake.Rig) {
+				c := &remedyCase{Rig: g}
+				c.replaceDatabases(row.ids)
+				found := fake.Due(c.status())
+				require.Greater(g.T, len(found), 1)
+				for _, d := range found {
+					if d.Rule.ID != cause {
+						require.Equal(g.T, row.isOneItem, d.Depends.On == cause, d.Rule.ID)
+					}
+				}
+			})
+		})
+	}
+}
+
 func TestFailedVIPManagerIsOneItem(t *testing.T) {
 	inClientSite(t, func(c *remedyCase, _ *fake.Postgres) {
 		replica := fake.PgHosts[1]

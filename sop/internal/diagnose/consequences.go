@@ -19,6 +19,7 @@ type explanation struct {
 // explanations declares which diagnosis explains which. The first row that holds for an effect applies.
 var explanations = []explanation{
 	{mayBeDueToRun, waitForRun},
+	{isDueToOldKeys, dropAdvice},
 	{isSymptom, dropAdvice},
 	{isCausedByPrograms, keepInstructions},
 	{needsSameLoading, keepAdvice},
@@ -68,6 +69,23 @@ func explanationOf(v view.View, all []Diagnosed, effect int) (e explanation, p p
 func (p pair) rootID() string { return cmp.Or(p.cause.Depends.On, p.cause.Rule.ID) }
 
 func mayBeDueToRun(p pair) bool { return p.cause.Rule.ID == runInProgress && p.effect.needsAction() }
+
+// isDueToOldKeys is about a cluster in which no instance can lead. If one has the database of the keys, the
+// other diagnoses keep their advice: it may repair the cluster without a loss.
+func isDueToOldKeys(p pair) bool {
+	symptoms := []string{"postgres-without-leader", "postgres-not-safe", "vip-misplaced", "client-fails"}
+	if p.cause.Rule.ID != "patroni-keys-mismatch" || !p.cause.needsAction() {
+		return false
+	}
+	pg, isListed := p.view.Wanted.PostgresOn(p.cause.Host)
+	if !isListed || !p.effect.isIn(p.view, pg.Cluster) || !slices.Contains(symptoms, p.effect.Rule.ID) {
+		return false
+	}
+	prefix := view.ManagedPatroni(view.HostOrZero(p.view, p.cause.Host)).Prefix
+	return slices.ContainsFunc(view.PatroniScopes(p.view), func(scope view.PatroniScope) bool {
+		return scope.Prefix == prefix && isDatabaseGone(scope)
+	})
+}
 
 // isSymptom needs a cause in each PostgreSQL cluster of the effect.
 func isSymptom(p pair) bool {

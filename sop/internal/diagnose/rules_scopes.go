@@ -45,7 +45,7 @@ func compareScope(v view.View, scope view.PatroniScope) (f advice.Finding, diffe
 	}
 	f.Message = fmt.Sprintf("the key %sinitialize has the system ID %s, but ", scope.Prefix, scope.Initialize)
 	var affected []view.ScopeInstance
-	switch isGone := len(own)+len(scope.Unread) == 0 && scope.Leader == ""; {
+	switch isGone := isDatabaseGone(scope); {
 	case len(other) > 0:
 		affected = other
 		f.Message += describeInstances(other)
@@ -85,6 +85,12 @@ func compareScope(v view.View, scope view.PatroniScope) (f advice.Finding, diffe
 		adviseRemoveKeys(&f, scope, affected[0], own)
 	}
 	return f, true
+}
+
+// isDatabaseGone reports whether no instance on this etcd has, or may have, the database of a scope's keys.
+func isDatabaseGone(scope view.PatroniScope) bool {
+	hasDatabase := func(i view.ScopeInstance) bool { return i.SystemID == scope.Initialize }
+	return scope.Leader == "" && len(scope.Unread) == 0 && !slices.ContainsFunc(scope.Instances, hasDatabase)
 }
 
 // hostsNaming returns the hosts on which a Patroni's file or process names the scope of a prefix, whatever its
