@@ -87,7 +87,9 @@ func (o Ending) text(formatRefusal func(*plan.Refusal) string) string {
 		}
 		b.WriteString(textfmt.WrapText("", "  ", "Pending: "+what))
 	}
-	b.WriteString(o.continueText(obstacle, causes))
+	if len(open) > 0 || !o.needsOnlyRemedies() {
+		b.WriteString(o.continueText(obstacle, causes))
+	}
 	b.WriteString(o.wayBackText(began))
 	label := "Next: "
 	if o.Err != nil {
@@ -281,14 +283,26 @@ func (o Ending) safetyText(open []plan.Step) string {
 // postgresProblem says why a PostgreSQL cluster that the run acts on is not safe. It is empty if all are.
 func (o Ending) postgresProblem() string {
 	var texts []string
-	for _, p := range step.PostgresProblemsOf(procedure.TraitsOf(o.Procedure), o.Result.Plan, o.Result.View) {
+	for _, p := range o.postgresProblems() {
 		texts = append(texts, p.WithRemedy(o.Result.View))
 	}
 	return strings.Join(texts, "; ")
 }
 
+func (o Ending) postgresProblems() []step.PostgresProblem {
+	return step.PostgresProblemsOf(procedure.TraitsOf(o.Procedure), o.Result.Plan, o.Result.View)
+}
+
 // onlyPostgresRemains reports whether the run has failed after its work on etcd was done.
 func (o Ending) onlyPostgresRemains() bool { return errors.As(o.Err, new(engine.PostgresError)) }
+
+// needsOnlyRemedies reports whether the run has failed only for problems of PostgreSQL whose commands it has
+// printed. The same command would not repair them.
+func (o Ending) needsOnlyRemedies() bool {
+	problems := o.postgresProblems()
+	lacksRemedy := func(p step.PostgresProblem) bool { return len(p.Remedy) == 0 }
+	return o.onlyPostgresRemains() && len(problems) > 0 && !slices.ContainsFunc(problems, lacksRemedy)
+}
 
 // locksOut reports whether this run may have enabled authentication.
 func (o Ending) locksOut() bool {

@@ -346,7 +346,9 @@ func TestPlannedOutageKeepsTheUsersPause(t *testing.T) {
 		s.powerCycle()
 		_, err := s.Operator().Do(startCluster)
 		require.ErrorContains(s.T, err, "pg-test does not have a single primary, and is paused")
-		require.Contains(s.T, oneLine(s.Ending(startCluster)), "status -sudo")
+		ending := oneLine(s.Ending(startCluster))
+		require.Contains(s.T, ending, "status -sudo")
+		require.NotContains(s.T, ending, "Go on:", "the same command does not end the user's pause")
 		require.Equal(s.T, paused, s.key("/pg/pg-test/config"))
 		require.Equal(s.T, syncHosts[1], s.postgresOn(syncHosts[0]).Leader)
 
