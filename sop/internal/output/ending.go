@@ -87,7 +87,8 @@ func (o Ending) text(formatRefusal func(*plan.Refusal) string) string {
 		}
 		b.WriteString(textfmt.WrapText("", "  ", "Pending: "+what))
 	}
-	if len(open) > 0 || !o.needsOnlyRemedies() {
+	hasWorkLeft := obstacle != nil || len(open) > 0
+	if hasWorkLeft || !o.needsOnlyRemedies() {
 		b.WriteString(o.continueText(obstacle, causes))
 	}
 	b.WriteString(o.wayBackText(began))
@@ -296,8 +297,7 @@ func (o Ending) postgresProblems() []step.PostgresProblem {
 // onlyPostgresRemains reports whether the run has failed after its work on etcd was done.
 func (o Ending) onlyPostgresRemains() bool { return errors.As(o.Err, new(engine.PostgresError)) }
 
-// needsOnlyRemedies reports whether the run has failed only for problems of PostgreSQL whose commands it has
-// printed. The same command would not repair them.
+// needsOnlyRemedies reports whether the run has failed only for problems of PostgreSQL that other commands repair.
 func (o Ending) needsOnlyRemedies() bool {
 	problems := o.postgresProblems()
 	lacksRemedy := func(p step.PostgresProblem) bool { return len(p.Remedy) == 0 }

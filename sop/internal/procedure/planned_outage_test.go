@@ -19,6 +19,7 @@ import (
 	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/diagnose"
+	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/output"
@@ -337,6 +338,41 @@ func TestStopClusterWaitsForEveryPatroni(t *testing.T) {
 	})
 }
 
+// A replanned is startCluster, whose next run has another plan or is refused.
+type replanned struct {
+	procedure.StartCluster
+	next    plan.Plan
+	refusal error
+}
+
+func (p replanned) Plan(view.View) (plan.Plan, error) { return p.next, p.refusal }
+func (p replanned) Unwrap() plan.Procedure            { return p.StartCluster }
+
+func TestRerunIsNotOfferedForTheUsersPause(t *testing.T) {
+	onSite(t, func(s site) {
+		s.put("/pg/pg-test/config", `{"pause":true}`)
+		s.Settle()
+		s.Must(stopCluster)
+		s.powerCycle()
+		res, err := s.Operator().Do(startCluster)
+		require.ErrorAs(s.T, err, new(engine.PostgresError))
+		ending := func(p plan.Procedure, err error) string {
+			return output.Ending{Procedure: p, Err: err, Result: res, Command: "x startCluster"}.Text()
+		}
+		const rerun = "x startCluster"
+		require.NotContains(s.T, ending(startCluster, err), rerun)
+
+		errOpen := errors.New("not done")
+		open := plan.Step{ID: "open", Until: func(view.View) error { return errOpen }}
+		unfinished := replanned{next: plan.Plan{Stages: []plan.Stage{{Steps: []plan.Step{open}}}}}
+		require.Contains(s.T, ending(unfinished, err), "Go on:   "+rerun)
+		res.Plan = plan.Plan{} // a refusal leaves the steps of that plan open
+		refused := replanned{refusal: &plan.Refusal{Safeguard: safeguard.Votes}}
+		require.Contains(s.T, ending(refused, err), "Later:   "+rerun)
+		require.Contains(s.T, ending(startCluster, errOpen), "Go on:   "+rerun, "it has failed for another reason")
+	})
+}
+
 func TestPlannedOutageKeepsTheUsersPause(t *testing.T) {
 	onSite(t, func(s site) {
 		const paused = `{"pause":true}`
@@ -346,9 +382,7 @@ func TestPlannedOutageKeepsTheUsersPause(t *testing.T) {
 		s.powerCycle()
 		_, err := s.Operator().Do(startCluster)
 		require.ErrorContains(s.T, err, "pg-test does not have a single primary, and is paused")
-		ending := oneLine(s.Ending(startCluster))
-		require.Contains(s.T, ending, "status -sudo")
-		require.NotContains(s.T, ending, "Go on:", "the same command does not end the user's pause")
+		require.Contains(s.T, oneLine(s.Ending(startCluster)), "status -sudo")
 		require.Equal(s.T, paused, s.key("/pg/pg-test/config"))
 		require.Equal(s.T, syncHosts[1], s.postgresOn(syncHosts[0]).Leader)
 
