@@ -218,6 +218,20 @@ func TestKeysAreComparedWithTheInstances(t *testing.T) {
 	}
 }
 
+func TestRunningPatroniIsStoppedWhileTheKeysAreRemoved(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		founder, rival := fake.PgHosts[0], fake.PgHosts[1]
+		broken := &remedyCase{Rig: g}
+		broken.replaceDatabases(map[string]uint64{founder: 5})
+		commands := diagnosesByID(broken.status())["patroni-keys-mismatch"].Choices[0].Commands
+		require.Len(t, commands, 4)
+		require.Regexp(t, rival+" .*systemctl stop patroni", commands[0])
+		require.Regexp(t, founder+" .*remove pg-test", commands[1])
+		require.Regexp(t, founder+" .*systemctl start patroni", commands[2])
+		require.Regexp(t, rival+" .*dsn .*systemctl restart patroni", commands[3])
+	})
+}
+
 func TestKeysOfAClusterThatIsGoneAreNoted(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithClients(3)
