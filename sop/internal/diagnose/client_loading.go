@@ -169,19 +169,10 @@ func (s siteClients) lastPrimary(c siteClient) siteClient {
 		if scope.Prefix != c.row.Config.Prefix || len(scope.Unread) > 0 {
 			continue
 		}
-		var primaries []view.ScopeInstance
-		newest := 0
-		for _, i := range slices.Concat(scope.Instances, scope.Elsewhere) {
-			if i.SystemID != scope.Initialize || i.Timeline == 0 {
-				return siteClient{}
-			}
-			if i.WasPrimary {
-				primaries = append(primaries, i)
-			}
-			newest = max(newest, i.Timeline)
-		}
-		if len(primaries) == 1 && primaries[0].Timeline == newest {
-			return s.withFile(primaries[0].Host, primaries[0].Config.Path)
+		copies := slices.Concat(scope.Instances, scope.Elsewhere)
+		isOther := func(i view.ScopeInstance) bool { return i.SystemID != scope.Initialize }
+		if primary, isKnown := lastPrimaryOf(copies); isKnown && !slices.ContainsFunc(copies, isOther) {
+			return s.withFile(primary.Host, primary.Config.Path)
 		}
 	}
 	return siteClient{}

@@ -12,7 +12,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/remedy"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
-	"github.com/etcdrill/etcdrill/sop/internal/show"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -63,8 +62,11 @@ func compareScope(v view.View, scope view.PatroniScope) (f advice.Finding, diffe
 		h := view.HostOrZero(v, i.Host)
 		return !view.RunsClient(h, i.Config.Client) && h.Facts.Units[i.Config.Unit].Active != "failed"
 	}
-	if affected = slices.Concat(slices.DeleteFunc(slices.Clone(affected), isStopped), affected); isStopped(affected[0]) {
+	first := slices.IndexFunc(affected, func(i view.ScopeInstance) bool { return !isStopped(i) })
+	if first < 0 {
 		f.Severity = advice.SeverityInfo
+	} else {
+		affected[0], affected[first] = affected[first], affected[0]
 	}
 	f.Host = affected[0].Host
 	f.Instruct("Check that the data disk is mounted, and that data_dir and scope in " + affected[0].Config.Path + " are right.")
@@ -82,7 +84,11 @@ func compareScope(v view.View, scope view.PatroniScope) (f advice.Finding, diffe
 		f.Add("Do not remove the keys: Patroni on " + scope.Elsewhere[0].Host + " names this scope, with other endpoints.")
 		f.Advise(advice.Do(editFile(f.Host, affected[0].Config.Path)).OnlyIf("one of those settings is wrong"))
 	default:
-		adviseRemoveKeys(&f, scope, affected[0], own, clientsOf(v).rivalsOf(affected[0], scope))
+		if len(own) > 0 {
+			f.Add("The database of the keys still exists: " + describeInstances(own) + ". If you need it, keep the " +
+				"keys and let its Patroni lead.")
+		}
+		clientsOf(v).adviseRemoveKeys(&f, scope, affected)
 	}
 	return f, true
 }
@@ -131,50 +137,6 @@ func abandonedKeys(scope view.PatroniScope) advice.Finding {
 			Losing("its dynamic configuration, history and permanent slots. If it still exists, an empty instance " +
 				"could become its primary")},
 	}
-}
-
-// adviseRemoveKeys lets an instance found the scope again. Only a person knows whether the old database is needed.
-func adviseRemoveKeys(f *advice.Finding, scope view.PatroniScope, first view.ScopeInstance,
-	own []view.ScopeInstance, rivals []siteClient,
-) {
-	if len(own) > 0 {
-		f.Add("The database of the keys still exists: " + describeInstances(own) + ". If you need it, keep the " +
-			"keys and let its Patroni lead.")
-	}
-	takesOver := "the database on " + first.Host
-	if first.SystemID == "" {
-		takesOver = "a new, empty database"
-	}
-	loses := "the dynamic configuration, the history and the permanent slots under " + scope.Prefix + ". If database " +
-		scope.Initialize + " is still needed, " + takesOver + " takes its place and its clients, without its rows, and " +
-		"Patroni refuses to start the old one"
-	condition := "database " + scope.Initialize + " is gone or no longer needed"
-	var stops, starts []advice.Command
-	if first.Config.Unit != "" {
-		starts = append(starts, advice.RunOnHost(first.Host, shell.Join("systemctl", "start", first.Config.Unit)))
-	}
-	for _, rival := range rivals {
-		if rival.Unit == "" {
-			condition += ", and you stop Patroni on " + rival.host.Name + " until there is a leader"
-			continue
-		}
-		stops = append(stops, rival.systemctl("stop"))
-		starts = append(starts, rival.restartUnderLeader())
-	}
-	remove := show.Patroni{Host: first.Host, Config: first.Config}.Ctl("remove")
-	f.Advise(advice.Do(slices.Concat(stops, []advice.Command{remove}, starts)...).OnlyIf(condition).Losing(loses))
-}
-
-// rivalsOf returns the Patronis that run without the database of an instance. As soon as the keys of their scope
-// are removed, one of them would found it with another database, or with an empty one.
-func (s siteClients) rivalsOf(founder view.ScopeInstance, scope view.PatroniScope) (rivals []siteClient) {
-	for _, i := range scope.Instances {
-		c := s.withFile(i.Host, i.Config.Path)
-		if i.SystemID != founder.SystemID && view.RunsClient(c.host, c.Client) {
-			rivals = append(rivals, c)
-		}
-	}
-	return rivals
 }
 
 func describeInstances(instances []view.ScopeInstance) string {

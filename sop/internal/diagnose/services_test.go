@@ -232,6 +232,33 @@ func TestRunningPatroniIsStoppedWhileTheKeysAreRemoved(t *testing.T) {
 	})
 }
 
+func TestEachCopyIsAChoiceIfTheLastPrimaryIsNotKnown(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		broken := &remedyCase{Rig: g}
+		broken.replaceDatabases(map[string]uint64{fake.PgHosts[0]: 5, fake.PgHosts[1]: 5})
+		choices := diagnosesByID(broken.status())["patroni-keys-mismatch"].Choices
+		require.Len(t, choices, 2)
+		for i, choice := range choices {
+			require.Contains(t, choice.OnlyIf, fake.PgHosts[i]+" has the newest data")
+			require.Contains(t, choice.Loses, "the rows that only another instance has")
+			require.Regexp(t, fake.PgHosts[i]+" .*systemctl start patroni", choice.Commands[1])
+		}
+	})
+}
+
+func TestKeysAreNotRemovedDuringAPause(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		broken := &remedyCase{Rig: g}
+		broken.replaceDatabases(map[string]uint64{fake.PgHosts[0]: 5})
+		const key = "/pg/pg-test/config"
+		g.Etcd().Keys[key] = &mvccpb.KeyValue{Key: []byte(key), Value: []byte(`{"pause":true}`)}
+		g.Settle()
+		d := diagnosesByID(broken.status())["patroni-keys-mismatch"]
+		require.Contains(t, d.Manual, "Do not remove the keys while the cluster is paused")
+		require.NotContains(t, d.Text(), "patronictl", "a resumed replica of the old database could be promoted")
+	})
+}
+
 func TestKeysOfAClusterThatIsGoneAreNoted(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithClients(3)
