@@ -96,7 +96,7 @@ func (l *link) connect(ctx context.Context) (*attempt, error) {
 		// Each attempt uses a new socket name, because a stale socket would block it.
 		a = &attempt{done: make(chan struct{}), socket: fmt.Sprintf("%s.%d", l.socket, l.tries)}
 		l.attempt = a
-		go l.make(a)
+		go l.try(a, l.make)
 	}
 	failed := l.slowFailure
 	l.mu.Unlock()
@@ -117,21 +117,24 @@ func (l *link) connect(ctx context.Context) (*attempt, error) {
 	}
 }
 
-// finish ends an attempt. A quick failure, such as a refused connection, is not remembered: it costs
+// try runs an attempt. A quick failure, such as a refused connection, is not remembered: it costs
 // little to repeat, and the host may be back with a handshake that takes longer than retryWait.
-func (l *link) finish(a *attempt, took time.Duration) {
+func (l *link) try(a *attempt, dial func(*attempt)) {
+	quick, stop := context.WithTimeout(context.Background(), retryWait)
+	defer stop()
+	dial(a)
+	wasSlow := quick.Err() != nil
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.slowFailure = nil
-	if took > retryWait {
+	if wasSlow {
 		l.slowFailure = a.err
 	}
 	close(a.done)
 }
 
 func (l *link) make(a *attempt) {
-	began := time.Now()
-	defer func() { l.finish(a, time.Since(began)) }()
 	ctx, stop := context.WithTimeout(l.client.ctx, handshake)
 	defer stop()
 	cmd := exec.Command(l.client.config.Program, masterArgs(l.spec, a.socket)...)

@@ -29,12 +29,19 @@ func TestConnectingAfterAFailure(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			l := newLink(nil, Spec{}, "")
-			for _, e := range c.earlier {
-				l.finish(&attempt{done: make(chan struct{}), err: e.err}, e.took)
+			start := func(e ending) *attempt {
+				a := &attempt{done: make(chan struct{})}
+				go l.try(a, func(*attempt) {
+					<-time.After(e.took)
+					a.err = e.err
+				})
+				return a
 			}
-			pending := &attempt{done: make(chan struct{})}
-			l.attempt = pending
-			defer time.AfterFunc(slowHandshake, func() { l.finish(pending, slowHandshake) }).Stop()
+			for _, e := range c.earlier {
+				<-start(e).done
+			}
+			l.attempt = start(connected)
+			defer func() { <-l.attempt.done }()
 
 			began := time.Now()
 			_, err := l.connect(t.Context())
