@@ -88,9 +88,9 @@ func (r *Rig) readKeyPair(ctx context.Context, name string, files keyPairFiles) 
 	return &pair, err
 }
 
-// certificateForOtherCA returns, in PEM, the certificate that the members have accepted, if a script has given
+// certificateForOtherCA returns, in PEM, the certificate that the members accept, if a script has given
 // them another CA than that of files/pki. ca is nil if files/pki has none that can sign.
-func (r *Rig) certificateForOtherCA(members []string, ca *pki.CA) (cert, key []byte, isForeign bool) {
+func (r *Rig) certificateForOtherCA(ctx context.Context, members []string, ca *pki.CA) (cert, key []byte, isForeign bool) {
 	if len(members) == 0 {
 		return nil, nil, false
 	}
@@ -98,10 +98,17 @@ func (r *Rig) certificateForOtherCA(members []string, ca *pki.CA) (cert, key []b
 	if m == nil {
 		return nil, nil, false
 	}
-	r.followed.mu.Lock()
-	accepted := m.accepted
-	r.followed.mu.Unlock()
-	if accepted == nil || ca != nil && (m.trustedPEM == nil || sharesCertificate(m.trustedPEM, ca.CertPEM)) {
+	if ca != nil && (m.trustedPEM == nil || sharesCertificate(m.trustedPEM, ca.CertPEM)) {
+		return nil, nil, false
+	}
+	endpoint, err := r.ClientURL(members[0])
+	if err != nil {
+		return nil, nil, false
+	}
+	ctx, stop := context.WithTimeout(ctx, readLimit)
+	defer stop()
+	accepted, err := r.certificateFor(ctx, endpoint)
+	if err != nil {
 		return nil, nil, false
 	}
 	for _, der := range accepted.Certificate {

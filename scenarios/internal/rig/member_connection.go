@@ -11,6 +11,8 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	"github.com/etcdrill/etcdrill/lab/embedded"
 )
 
 // With a procedure of etcdrill, the lab's clients connect as the inventory says, and verify the members. A
@@ -103,6 +105,16 @@ func (r *Rig) openListener(ctx context.Context, at, name string, l listener) (ne
 		return r.Backend.Connect(name)(ctx, net.JoinHostPort(l.loopback, l.port))
 	}
 	return r.Backend.Connect(at)(ctx, net.JoinHostPort(name, l.port))
+}
+
+// certificateFor returns a certificate that the member at an endpoint with TLS accepts.
+func (r *Rig) certificateFor(ctx context.Context, endpoint string) (*tls.Certificate, error) {
+	name, m, l, err := r.listenerFor(endpoint, protocolGRPC)
+	if err != nil {
+		return nil, err
+	}
+	open := func() (net.Conn, error) { return r.openListener(ctx, embedded.Client, name, l) }
+	return r.acceptedCertificate(ctx, name, m, open)
 }
 
 // acceptedCertificate tries the certificates in turn. The result holds for as long as the process runs, because

@@ -159,6 +159,22 @@ func TestConnectionFollowsTheRunningMember(t *testing.T) {
 	require.NoError(t, r.Unreached([]string{fakeMember}))
 }
 
+func TestCertificateIsFoundForAProcessThatNobodyHasConnectedTo(t *testing.T) {
+	r, l := newOneHostRig(t)
+	members := []string{fakeMember}
+	l.start(t, "2379", "first", "first")
+	r.ReadMembers(t.Context(), members)
+	require.NoError(t, r.TryAdvertised(t.Context(), fakeMember, "https://"+fakeMember+":2379", nil))
+
+	l.newCA(t, "other")
+	l.start(t, "2379", "other", "other")
+	l.process.Env = append(l.process.Env, "ETCD_TRUSTED_CA_FILE=/other.ca")
+	r.ReadMembers(t.Context(), members)
+	files, _, err := r.clientFiles(t.Context(), members)
+	require.NoError(t, err)
+	require.Equal(t, string(l.files["/other.crt"]), files["client.crt"], "a later script's etcdctl")
+}
+
 func TestWhyASiteClientIsLockedOut(t *testing.T) {
 	r, l := newOneHostRig(t)
 	l.newCA(t, "other")

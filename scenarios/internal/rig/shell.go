@@ -81,7 +81,7 @@ func (r *Rig) StartShell(ctx context.Context, spec ShellSpec) (_ *ShellProcess, 
 	if !spec.Terminal {
 		c.Argv = []string{"bash", "--norc", "-c", ". " + toolPath(shellRC) + "; " + cmp.Or(spec.Line, "exec bash --norc -s")}
 	}
-	if c.Env, err = r.writeTools(tools, spec); err != nil {
+	if c.Env, err = r.writeTools(ctx, tools, spec); err != nil {
 		return nil, err
 	}
 	if g, ok := r.Backend.(*backend.Container); ok {

@@ -2,6 +2,7 @@ package rig
 
 import (
 	"cmp"
+	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -36,8 +37,8 @@ const (
 func toolPath(name string) string { return path.Join(embedded.ToolsDir, name) }
 
 // writeTools fills the tools directory of a shell, and returns the shell's environment.
-func (r *Rig) writeTools(dir string, spec ShellSpec) ([]string, error) {
-	files, env, err := r.clientFiles(spec.Members)
+func (r *Rig) writeTools(ctx context.Context, dir string, spec ShellSpec) ([]string, error) {
+	files, env, err := r.clientFiles(ctx, spec.Members)
 	if err != nil {
 		return nil, err
 	}
@@ -153,7 +154,7 @@ func (r *Rig) execEtcdTool(name, host string) string {
 
 // clientFiles returns a client certificate as files of the tools directory, and etcdctl's
 // environment. There is no certificate before a cluster was created.
-func (r *Rig) clientFiles(members []string) (files, env map[string]string, err error) {
+func (r *Rig) clientFiles(ctx context.Context, members []string) (files, env map[string]string, err error) {
 	urls := make([]string, len(members))
 	for i, h := range members {
 		if urls[i], err = r.ClientURL(h); err != nil {
@@ -166,7 +167,7 @@ func (r *Rig) clientFiles(members []string) (files, env map[string]string, err e
 		return files, env, nil
 	}
 	ca, err := r.PKI().Load()
-	if cert, key, isForeign := r.certificateForOtherCA(members, ca); isForeign {
+	if cert, key, isForeign := r.certificateForOtherCA(ctx, members, ca); isForeign {
 		env["ETCDCTL_INSECURE_SKIP_TLS_VERIFY"] = "true" // like the lab's other observers
 		if len(key) > 0 {
 			files["client.crt"], env["ETCDCTL_CERT"] = string(cert), toolPath("client.crt")

@@ -186,11 +186,9 @@ func (r *Rig) TryAdvertised(ctx context.Context, name, endpoint string, clients 
 			config.RootCAs.AppendCertsFromPEM(content)
 		}
 	}
-	r.followed.mu.Lock()
-	if m.accepted != nil {
-		config.GetClientCertificate = present(m.accepted)
+	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		return r.certificateFor(ctx, endpoint)
 	}
-	r.followed.mu.Unlock()
 	return r.tryEndpoint(ctx, embedded.Client, endpoint, config, nil)
 }
 
