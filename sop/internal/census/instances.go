@@ -32,7 +32,7 @@ type Instance struct {
 
 	// isSettled is set if it has had the time to start, and is not being stopped.
 	isSettled bool
-	// wasEdited is set if its file has changed since its start, and lists no member of this etcd.
+	// wasEdited is set if its file has changed while it runs.
 	wasEdited bool
 }
 
@@ -53,13 +53,15 @@ const (
 
 // Conflict says whether the row is consistent.
 func (r Instance) Conflict() Conflict {
+	// Just after a start, the key may be that of the last run. That does not explain a later edit.
+	keyCounts := r.Key.IsPresent() && (r.isSettled || r.wasEdited)
 	switch {
+	case keyCounts && r.Store.IsAbsent():
+		return OtherStore
+	case keyCounts && r.wasEdited && r.ListsUnknownMembers():
+		return PerhapsOtherStore
 	case !r.isSettled:
 		return NoConflict
-	case r.Key.IsPresent() && r.Store.IsAbsent():
-		return OtherStore
-	case r.Key.IsPresent() && r.wasEdited:
-		return PerhapsOtherStore
 	case r.Answer.IsAbsent() && !r.Store.IsAbsent():
 		return NotListening
 	case r.Key.IsAbsent() && r.Store.IsPresent():
@@ -104,8 +106,8 @@ func instanceRow(v view.View, h view.HostView, i clients.PatroniInstance, otherC
 	if i.MainPID(h.Facts) != 0 || r.Answer.IsPresent() {
 		r.Process = present("running")
 		r.isSettled = !r.isOtherProgram() && hasSettled(h, i)
+		r.wasEdited = hasNewerFile(h, i)
 	}
-	r.wasEdited = r.ListsUnknownMembers() && hasNewerFile(h, i)
 	return r
 }
 

@@ -57,6 +57,14 @@ func TestTheConflictOfAPatroni(t *testing.T) {
 	row("it has not, and uses Consul", onA(silent, storedIn("consul")), NoConflict)
 	row("it works with another etcd", onA(listing(elsewhere)), NoConflict)
 	row("its file was changed to Consul", withKey(storedIn("consul")), OtherStore)
+	row("it has just started with Consul, and the key of its last run still lives",
+		withKey(storedIn("consul"), justStarted), NoConflict)
+	row("its file was changed to Consul just after its start",
+		withKey(storedIn("consul"), justStarted, edited), OtherStore)
+	row("its file was changed to unknown endpoints just after its start",
+		withKey(listing(elsewhere), justStarted, edited), PerhapsOtherStore)
+	row("its file was changed, and it has not got its key yet", onA(justStarted, edited), NoConflict)
+	row("its file was changed after its stop", withKey(storedIn("consul"), edited, viewtest.Stopped), NoConflict)
 	row("its file was changed to unknown endpoints", withKey(listing(elsewhere), edited), PerhapsOtherStore)
 	row("it was started with those endpoints", withKey(listing(elsewhere)), NoConflict)
 	row("the file of a client of another etcd was changed", onA(listing(elsewhere), edited), NoConflict)
