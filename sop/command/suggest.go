@@ -174,7 +174,7 @@ func targetsWithWord(word string, targets []Target) (names []string) {
 func misspeltTarget(typed string, targets []Target) []string {
 	var names []string
 	for _, t := range targets {
-		if isMisspelling(typed, t.Name) {
+		if isMisspelling(typed, t) {
 			names = append(names, t.Name)
 		}
 	}
@@ -184,13 +184,27 @@ func misspeltTarget(typed string, targets []Target) []string {
 	return nil
 }
 
-// isMisspelling is stricter than Nearest, which also takes disableAuth for enableAuth. Two edits can
-// make another word, such as moveMember of removeMember, so they count only if the beginning is right.
-func isMisspelling(typed, name string) bool {
-	typed, name = strings.ToLower(typed), strings.ToLower(name)
+// isMisspelling is stricter than Nearest, which also takes disableAuth for enableAuth. Two edits can make another
+// word, such as reviveMember of removeMember. They count only if the beginning is right, and a wrong guess loses nothing.
+func isMisspelling(typed string, t Target) bool {
+	typed = strings.ToLower(typed)
+	name := strings.ToLower(t.Name)
 	const beginning = 2
-	if strings.HasPrefix(typed, name[:beginning]) {
-		return textfmt.Distance(typed, name) <= 2
+	allowedEdits := 1
+	if !discards(t) && strings.HasPrefix(typed, name[:beginning]) {
+		allowedEdits = 2
 	}
-	return textfmt.Distance(typed, name) <= 1
+	return textfmt.Distance(typed, name) <= allowedEdits || swapsTwoLetters(typed, name)
+}
+
+// swapsTwoLetters reports whether typed is name with two adjacent letters exchanged.
+func swapsTwoLetters(typed, name string) bool {
+	for i := range len(name) - 1 {
+		letters := []byte(name)
+		slices.Reverse(letters[i : i+2])
+		if string(letters) == typed {
+			return true
+		}
+	}
+	return false
 }

@@ -63,10 +63,11 @@ func TestSuggestedCommandsExist(t *testing.T) {
 }
 
 func TestTargetsThatDiscardAreSuggestedOnlyForMisspellings(t *testing.T) {
-	const discarding = "destroyCluster|purgeCluster|purgeHost|removeMember|replaceMember|restore\\b"
+	const discarding = "destroyCluster|purgeCluster|purgeHost|removeMember|replaceMember|forgetHost|restore\\b"
 	for _, typed := range []string{
 		"pauseCluster", "deployCluster", "mergeCluster", "restoreCluster", "resetCluster", "moveMember",
 		"resumeMember", "pauseHost", "cluster", "host", "reloadMember", "renameMember", "removeNode",
+		"recoverMember", "reviveMember", "retire", "forceHost", "pruneHost", "resort",
 	} {
 		err := Check([]string{typed}, Targets())
 		require.ErrorIs(t, err, ErrUsage, typed)
@@ -75,6 +76,7 @@ func TestTargetsThatDiscardAreSuggestedOnlyForMisspellings(t *testing.T) {
 	for typed, want := range map[string]string{
 		"destoryCluster": "destroyCluster", "estroyCluster": "destroyCluster", "destroy": "destroyCluster",
 		"purgeClusters": "purgeCluster", "retsore": "restore", "stopClustre": "stopCluster",
+		"restoer": "restore", "stpClustr": "stopCluster",
 	} {
 		require.ErrorContains(t, Check([]string{typed}, Targets()), "did you mean "+want+"?")
 	}

@@ -68,6 +68,7 @@ func recoveryTargets() []Declaration {
 	}, {
 		Name:     "forgetHost",
 		Summary:  "takes lost hosts out of the inventory of a cluster without a quorum, before a restore",
+		Discards: true,
 		Args:     []Arg{{"HOSTS", "inventory names of the hosts, comma separated"}},
 		Flags:    repairFlags(),
 		Examples: []string{"etcdrill forgetHost 10.10.10.11,10.10.10.12"},
