@@ -94,7 +94,7 @@ func exampleRunbooks() []exampleRunbook {
 		{
 			scenario: "ca-careful", scripts: []string{"ca.sh"}, outcome: passes, isLong: true,
 			without: map[string]absence{
-				"Make the members trust both CAs":        {names: firstRejected},
+				"Make the members trust both CAs":        {names: anyRejected},
 				"Make the clients trust both CAs":        {harmless: "the lab tries the clients' files only at the end"},
 				"Issue the certificates of the members":  {names: `certificate of 10\.10\.10\.1[12] is rejected by etcd on 10\.10\.10\.10`},
 				"Issue the certificates of the clients":  {names: `patroni\.yml .*locked out: etcd demands a client certificate`},
@@ -112,6 +112,9 @@ const (
 	firstRejected   = `certificate of 10\.10\.10\.10 is rejected .*unknown authority`
 	oldCAStays      = "the scenario states no goal that needs the old CA to be gone"
 	needsFault      = "it matters only under a fault, which scenario:explore finds"
+
+	// Every member has an untrusted certificate. The first new connection between two of them decides which is named.
+	anyRejected = `certificate of 10\.10\.10\.1[012] is rejected .*unknown authority`
 )
 
 // withMemberSteps adds the steps that several runbooks have to those of one.
