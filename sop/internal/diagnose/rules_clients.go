@@ -224,8 +224,13 @@ func hostsUnreachable(v view.View) (all []advice.Finding) {
 			if view.RefusesAccess(h) {
 				state = " is up, but was not inspected: "
 			}
-			all = append(all, advice.Finding{Host: h.Name, Message: h.Name + state + unreachableBecause(v, h.Name),
-				Advice: advice.Steps{advice.Say("To go on, " + view.AccessAdvice(h, "repair SSH access to the host. "+removeIfGone(v)) + ".")}})
+			f := advice.Finding{Host: h.Name, Message: h.Name + state + unreachableBecause(v, h.Name)}
+			ifDown := "repair SSH access to the host. " + removeIfGone(v)
+			if mayBeInPlannedOutage(v) {
+				ifDown = "switch the host on if it is off for the planned outage, and otherwise check SSH"
+			}
+			f.Advise(advice.Say("To go on, " + view.AccessAdvice(h, ifDown) + "."))
+			all = append(all, f)
 		}
 	}
 	return all

@@ -59,6 +59,14 @@ func mentionOwnStop(v view.View, f *advice.Finding) {
 		advice.Run(advice.TargetStartCluster))
 }
 
+// mayBeInPlannedOutage goes by the admin host's own record only while no member answers.
+func mayBeInPlannedOutage(v view.View) bool {
+	if len(view.HostsWithStopRecord(v)) > 0 {
+		return true
+	}
+	return !v.Exists() && !view.AdminExtrasOf(&v.Admin).StoppedCluster.IsZero()
+}
+
 func formatMinute(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 MST") }
 
 const pauseStartsNothing = "A paused Patroni neither starts PostgreSQL nor promotes it."

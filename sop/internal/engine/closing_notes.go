@@ -9,7 +9,9 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -71,11 +73,23 @@ func unrestorableNotes(p plan.Plan, v view.View) []string {
 	return []string{fmt.Sprintf("Warning: restore will reject %s: %v. Save another snapshot after a client has written a key.", saved.Path, err)}
 }
 
+// keptPauseNotes names the PostgreSQL clusters that serve under a user's pause, if the run has read their keys.
+func keptPauseNotes(v view.View) (notes []string) {
+	for _, s := range recovery.LiveScopes(v) {
+		if s.IsPausedByUser() && health.PostgresState(v, s.Cluster(v)).Leader != "" {
+			notes = append(notes, "Warning: "+s.Name()+" is still paused, because etcdrill ends only its own pause. "+
+				"Until you resume Patroni, there is no failover, and no replica is started.")
+		}
+	}
+	return notes
+}
+
 // ClosingNotes are the facts that the last lines of a run must not leave out, whether
 // or not it reached its goal. v is the last observation.
 func ClosingNotes(p plan.Procedure, pl plan.Plan, v view.View) []string {
 	notes := setAsideNotes(pl, v)
 	notes = append(notes, oldCopyNotes(pl, v, notes)...)
+	notes = append(notes, keptPauseNotes(v)...)
 	if traitsOf(p).OnlySaves {
 		notes = append(notes, unrestorableNotes(pl, v)...)
 	}

@@ -146,15 +146,18 @@ func postgresEffect(v view.View, acts []Act) string {
 	has := func(kind ActKind) bool {
 		return slices.ContainsFunc(acts, func(a Act) bool { return KindOf(a) == kind })
 	}
+	const noFailover = "etcd loses its quorum, so no failover is possible"
 	const demotion = "; without failsafe mode, Patroni demotes the primary if that outlasts its retry_timeout"
 	var effect string
 	switch {
 	case !v.Votes().HasQuorum():
 		effect = "no failover is possible until etcd has a quorum"
-	case losesQuorum(v, acts):
-		effect = "etcd loses its quorum, so no failover is possible" + demotion
-	default:
+	case !losesQuorum(v, acts):
 		effect = "etcd keeps its quorum, so the primary keeps running"
+	case has(ActPausePatroni) || arePrimariesPaused(v):
+		effect = noFailover + "; a paused Patroni keeps its primary running"
+	default:
+		effect = noFailover + demotion
 	}
 	if has(ActEnableAuth) {
 		effect += "; Patroni has to log in from then on"
@@ -163,6 +166,23 @@ func postgresEffect(v view.View, acts []Act) string {
 		effect += "; if no primary runs, the instance with the newest data becomes the primary"
 	}
 	return joinFirstFew(clusters) + ": " + effect
+}
+
+// arePrimariesPaused reports whether the primary of each PostgreSQL cluster reports a pause.
+func arePrimariesPaused(v view.View) bool {
+	isPaused := map[string]bool{}
+	for _, p := range v.Wanted.Postgres {
+		status, _ := view.PatroniStatusOn(v, p.Host) // it is zero without an answer
+		if status.Leads() {
+			isPaused[p.Cluster] = status.Paused
+		}
+	}
+	for _, p := range v.Wanted.Postgres {
+		if !isPaused[p.Cluster] {
+			return false
+		}
+	}
+	return true
 }
 
 // losesQuorum reports whether fewer than a majority of the voters run at some time during some actions.

@@ -58,9 +58,10 @@ func (p EnableAuth) Plan(v view.View) (plan.Plan, error) {
 			[]plan.Stage{p.enableAndVerify(postgres)},
 		),
 	}
-	warnOfLoginUpkeep(&pl, v)
+	pl = step.UnlessDone(pl, v)
+	warnOfLoginUpkeep(&pl, v) // also with nothing to do: the run that did the work may have been killed
 	warnOfPatronictl(&pl, v)
-	return step.UnlessDone(pl, v), nil
+	return pl, nil
 }
 
 func (p EnableAuth) safeguards(v view.View, loginHosts []string, postgres []health.PostgresView) []plan.Safeguard {

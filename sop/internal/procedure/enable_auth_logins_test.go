@@ -104,7 +104,9 @@ func TestEnableAuthGivesClientsALogin(t *testing.T) {
 			}
 			return err
 		}))
-		require.True(t, g.MustAs(g.AsRoot(), p).Plan.Empty())
+		again := g.MustAs(g.AsRoot(), p).Plan
+		require.True(t, again.Empty())
+		require.Equal(t, followUps, strings.Join(again.Warnings, "\n"), "a killed run has not printed them")
 	})
 }
 

@@ -182,6 +182,78 @@ func TestPlannedOutage(t *testing.T) {
 	})
 }
 
+// The first run may have been killed after its last change.
+func TestRepeatedStopSaysHowToShutPostgresDown(t *testing.T) {
+	onSite(t, func(s site) {
+		s.Must(stopCluster)
+		again := s.Must(stopCluster).Plan
+		require.True(s.T, again.Empty())
+		said := strings.Join(again.Warnings, " ")
+		require.Contains(s.T, said, "shut pg-test down in this order")
+		s.requireOnlyAdvisesStart(said)
+	})
+}
+
+func TestDryRunOfAStopPredictsNoDemotion(t *testing.T) {
+	onSite(t, func(s site) {
+		dryRun := func(p plan.Procedure) string {
+			pl, v, err := s.Operator().Runner.ExplainFully(s.T.Context(), p)
+			require.NoError(s.T, err)
+			return oneLine(pl.Summary(v))
+		}
+		const keepsRunning = "a paused Patroni keeps its primary running"
+		require.Contains(s.T, dryRun(stopCluster), keepsRunning)
+		require.NotContains(s.T, dryRun(stopCluster), "demotes")
+
+		s.put("/pg/pg-test/config", `{"pause":true}`)
+		s.Settle()
+		require.Contains(s.T, dryRun(procedure.PurgeCluster{}), "demotes", "pg-sync is not paused")
+		s.put("/pg/pg-sync/config", `{"pause":true}`)
+		s.Settle()
+		require.Contains(s.T, dryRun(stopCluster), keepsRunning)
+	})
+}
+
+func TestStartClusterNamesThePauseThatItKeeps(t *testing.T) {
+	onSite(t, func(s site) {
+		const note = " is still paused"
+		s.put("/pg/pg-test/config", `{"pause":true}`)
+		s.Settle()
+		require.NotContains(s.T, endingOf(s.Snapshot(), s.Must(s.Snapshot())), note)
+		require.NotContains(s.T, endingOf(stopCluster, s.Must(stopCluster)), note)
+		ending := endingOf(startCluster, s.Must(startCluster))
+		require.Contains(s.T, ending, "pg-test"+note)
+		require.NotContains(s.T, ending, "pg-sync"+note)
+
+		s.Must(stopCluster)
+		s.powerCycle(syncHosts[0])
+		require.NotContains(s.T, oneLine(s.Ending(startCluster)), note, "both are reported as problems")
+	})
+}
+
+func TestHostsThatAreOffArePartOfThePlannedOutage(t *testing.T) {
+	onSite(t, func(s site) {
+		const repair = "repair SSH access"
+		status := func(op *fake.Operator) string {
+			_, text := s.Status(op)
+			return oneLine(text)
+		}
+		s.Must(stopCluster)
+		s.World.Machines[fake.PgHosts[0]].PowerOff()
+		require.NotContains(s.T, status(s.newAdminHost()), repair)
+		require.Contains(s.T, status(s.newAdminHost()), "switch the host on")
+
+		s.powerCycle(fake.Hosts[:3]...)
+		require.NotContains(s.T, status(s.Operator()), repair)
+		require.Contains(s.T, status(s.newAdminHost()), repair, "it has seen no sign of a planned outage")
+
+		s.powerCycle()
+		s.MustAs(s.newAdminHost(), startCluster)
+		s.World.Machines[fake.PgHosts[0]].PowerOff()
+		require.Contains(s.T, status(s.Operator()), repair, "another admin host has ended the outage")
+	})
+}
+
 func TestStoppedClusterOnlyAsksToBeStarted(t *testing.T) {
 	onSite(t, func(s site) {
 		s.Must(stopCluster)

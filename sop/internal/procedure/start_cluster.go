@@ -29,7 +29,10 @@ func (p StartCluster) traits() plan.ProcedureTraits {
 }
 
 // Asks implements ScopeWidener. It has to find a paused scope even if the inventory lacks its hosts.
-func (p StartCluster) Asks(s *view.Scope) { view.ScopeExtrasOf(s).ReadsPausedScopes = true }
+func (p StartCluster) Asks(s *view.Scope) {
+	view.ScopeExtrasOf(s).ReadsPausedScopes = true
+	view.ScopeExtrasOf(s).ReadsLiveScopes = true // for the pauses that users have made
+}
 
 // Plan implements Procedure.
 func (p StartCluster) Plan(v view.View) (plan.Plan, error) {

@@ -72,6 +72,7 @@ func (p StopCluster) Plan(v view.View) (plan.Plan, error) {
 	p.announce(&pl, v)
 	if pl = step.UnlessDone(pl, v); pl.Empty() {
 		pl.Warnings = []string{"the cluster is stopped; to start it, run" + startClusterLine(v)}
+		adviseShutdown(&pl, v)
 	}
 	return pl, nil
 }
@@ -231,6 +232,17 @@ func (p StopCluster) announce(pl *plan.Plan, v view.View) {
 			announce(pl, "the pending switchover of "+s.Name()+" is canceled")
 		}
 	}
+	adviseShutdown(pl, v)
+	for _, s := range view.MemberStates(v) {
+		if !s.Reachable {
+			announce(pl, s.Host+" cannot be reached, so etcd is not stopped there")
+		}
+	}
+	plan.WarnOfFollowUp(pl, "to end the outage, even if etcd has started at boot, run"+startClusterLine(v))
+}
+
+// adviseShutdown prints the commands that stop the PostgreSQL instances that still run.
+func adviseShutdown(pl *plan.Plan, v view.View) {
 	for _, s := range recovery.ScopesInUse(v) {
 		lines := ""
 		for _, c := range s.ShutdownCommands() {
@@ -240,12 +252,6 @@ func (p StopCluster) announce(pl *plan.Plan, v view.View) {
 			plan.WarnOfFollowUp(pl, "before you switch hosts off, shut "+s.Name()+" down in this order:"+lines)
 		}
 	}
-	for _, s := range view.MemberStates(v) {
-		if !s.Reachable {
-			announce(pl, s.Host+" cannot be reached, so etcd is not stopped there")
-		}
-	}
-	plan.WarnOfFollowUp(pl, "to end the outage, even if etcd has started at boot, run"+startClusterLine(v))
 }
 
 func startClusterLine(v view.View) string {
