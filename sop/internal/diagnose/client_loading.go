@@ -1,7 +1,6 @@
 package diagnose
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
@@ -75,9 +74,10 @@ func (c siteClient) isInFailsafeMode() bool { return c.isPrimary() && c.row.Stat
 
 func (c siteClient) isPrimary() bool { return c.row.Status.Leads() && c.row.Status.Runs() }
 
-// reloadAppliesLogin reports whether a reload makes a Patroni use the login in its file.
-func (c siteClient) reloadAppliesLogin() bool {
-	return c.row.Answer.IsPresent() && !c.row.Config.HasOldLoginVariables(c.host.Facts)
+// mayReload reports whether a reload makes a Patroni use the login in its file, and cannot promote it too early.
+func (s siteClients) mayReload(c siteClient) bool {
+	appliesLogin := c.row.Answer.IsPresent() && !c.row.Config.HasOldLoginVariables(c.host.Facts)
+	return appliesLogin && !s.returnOrderOf(c).holdsBack(c)
 }
 
 func (c siteClient) systemctl(verb string) advice.Command {
@@ -120,19 +120,15 @@ func (s siteClients) restartOf(c siteClient) (r restart) {
 		r.commands = []advice.Command{advice.RunOnHost(c.host.Name, "systemctl daemon-reload")}
 	}
 	r.commands = append(r.commands, c.systemctl("restart"))
+	order := s.returnOrderOf(c)
 	switch primary := s.primaryWithoutEtcd(c); {
 	case c.Kind != clients.Patroni:
 	case primary != "":
 		r.condition = "the Patroni of the primary on " + primary + " uses this etcd again"
 		r.note = "Until the primary's Patroni uses this etcd, a restart of another one can demote it, or make a second primary."
-	case c.row.Answer.IsAbsent() && s.mayBePromoted(c) && s.lastPrimary(c).row.Process.IsPresent():
-		first := s.lastPrimary(c)
-		r.note = first.host.Name + " was the last primary, so its Patroni is restarted first. The others wait " +
-			"for a leader, or one could be promoted without the last rows."
-		if first.host.Name != c.host.Name || first.Path != c.Path {
-			r.commands[len(r.commands)-1] = c.restartUnderLeader()
-		}
-	case (c.row.Answer.IsAbsent() || !c.row.Process.IsPresent()) && s.mayBePromoted(c):
+	case order.holdsBack(c) && order.first.row.Process.IsPresent():
+		r.commands[len(r.commands)-1] = c.restartUnderLeader()
+	case order.holdsBack(c):
 		r.condition = "no other instance has newer data, since this one may be promoted"
 	case c.row.Status.Paused:
 	case c.learnsOfPause() && c.row.Status.Runs():
@@ -162,43 +158,12 @@ func (s siteClients) primaryWithoutEtcd(c siteClient) string {
 	return ""
 }
 
-// lastPrimary returns the only instance of a Patroni's cluster whose data is that of a primary on the newest
-// timeline. It is zero unless pg_control of each instance was read.
-func (s siteClients) lastPrimary(c siteClient) siteClient {
-	for _, scope := range view.PatroniScopes(s.view) {
-		if scope.Prefix != c.row.Config.Prefix || len(scope.Unread) > 0 {
-			continue
-		}
-		copies := slices.Concat(scope.Instances, scope.Elsewhere)
-		isOther := func(i view.ScopeInstance) bool { return i.SystemID != scope.Initialize }
-		if primary, isKnown := lastPrimaryOf(copies); isKnown && !slices.ContainsFunc(copies, isOther) {
-			return s.withFile(primary.Host, primary.Config.Path)
-		}
-	}
-	return siteClient{}
-}
-
 // wouldJoinAsReplica reports whether a Patroni runs a replica, and a primary of its cluster uses this etcd.
 func (s siteClients) wouldJoinAsReplica(c siteClient) bool {
 	leadsHere := func(r census.Instance) bool {
 		return r.Config.Prefix == c.row.Config.Prefix && r.Status.Leads() && r.Key.IsPresent() && !r.Status.Unlocked
 	}
 	return !c.row.Status.Leads() && slices.ContainsFunc(s.rows, leadsHere)
-}
-
-// mayBePromoted reports whether a Patroni's cluster has other instances, and none runs as the primary.
-func (s siteClients) mayBePromoted(c siteClient) bool {
-	hasOthers := false
-	for _, r := range s.rows {
-		if r.Config.Prefix != c.row.Config.Prefix || (r.Host == c.host.Name && r.Config.Path == c.Path) {
-			continue
-		}
-		if r.Status.Leads() && r.Status.Runs() {
-			return false
-		}
-		hasOthers = true
-	}
-	return hasOthers || slices.ContainsFunc(s.view.Hosts, func(h view.HostView) bool { return !h.Reachable() })
 }
 
 // follow makes the restart the remedy of a finding, after its manual step.
@@ -251,31 +216,5 @@ func (s siteClients) mayLackLogin(c siteClient) bool {
 	sum := sha256.Sum256(c.host.Facts.Files[c.Path].Content)
 	record := s.view.Admin.Clients.Patroni[c.host.Name]
 	wasReloaded := !record.Owed && record.Sum == hex.EncodeToString(sum[:])
-	return isRequired && c.row.Config.Etcd.User != "" && c.reloadAppliesLogin() && !wasReloaded
-}
-
-// sortByPrecedence orders findings as their clients have to get etcd back: the first Patroni that does may be
-// promoted, so a primary comes first, and then the replica with the most WAL. vip-manager comes last.
-func (s siteClients) sortByPrecedence(all []advice.Finding) []advice.Finding {
-	type rank struct {
-		class int
-		wal   uint64
-	}
-	ranks := map[clientFile]rank{}
-	for _, f := range all {
-		c := s.withFile(f.Host, f.Client.File)
-		r := rank{class: 1, wal: s.walOf(c)}
-		switch {
-		case c.Kind != clients.Patroni:
-			r = rank{class: 2}
-		case c.row.Status.Leads(), s.lastPrimary(c).host.Name == f.Host:
-			r = rank{class: 0}
-		}
-		ranks[clientFile{f.Host, f.Client.File}] = r
-	}
-	slices.SortStableFunc(all, func(a, b advice.Finding) int {
-		first, second := ranks[clientFile{a.Host, a.Client.File}], ranks[clientFile{b.Host, b.Client.File}]
-		return cmp.Or(cmp.Compare(first.class, second.class), cmp.Compare(second.wal, first.wal))
-	})
-	return all
+	return isRequired && c.row.Config.Etcd.User != "" && s.mayReload(c) && !wasReloaded
 }

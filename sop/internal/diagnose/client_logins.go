@@ -59,7 +59,11 @@ func (s siteClients) offerLogins(all []advice.Finding, stages map[clientFile]pro
 		return stages[clientFile{f.Host, f.Client.File}] == probe.StageLogin && s.withFile(f.Host, f.Client.File).login().isInFile
 	}
 	for _, findings := range byPrefix {
-		choices := advice.Choices{s.createUsersChoice(findings, stages), disableAuthChoice(s.view, "")}
+		order := s.returnOrderOf(s.withFile(findings[0].Host, findings[0].Client.File))
+		choices := advice.Choices{
+			order.around(s.createUsersChoice(findings, stages)),
+			order.around(disableAuthChoice(s.view, "")),
+		}
 		isAutomatic := canRun && !slices.ContainsFunc(findings, mayHaveWrongPassword)
 		if isAutomatic {
 			choices[0] = advice.Choice{
@@ -89,7 +93,8 @@ func (s siteClients) createUsersChoice(findings []*advice.Finding, stages map[cl
 		}
 		switch restart := s.restartOf(c); {
 		case c.Kind == clients.Patroni && !lacksLogin: // it tries again by itself
-		case c.reloadAppliesLogin():
+		case s.returnOrderOf(c).holdsBack(c): // see returnOrder.around
+		case s.mayReload(c):
 			load = append(load, c.reload())
 		case restart.condition == "":
 			load = append(load, restart.commands...)

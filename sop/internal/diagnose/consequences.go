@@ -23,6 +23,7 @@ var explanations = []explanation{
 	{isSymptom, dropAdvice},
 	{isCausedByPrograms, keepInstructions},
 	{needsSameLoading, keepAdvice},
+	{waitsForNewerInstance, keepAdvice},
 	{isDueToBothAPIs, dropAdvice},
 	{isBlocked, postpone},
 	{isPrerequisite, postpone},
@@ -138,6 +139,21 @@ func needsSameLoading(p pair) bool {
 	return haveOldSettings && isBesidePatroni && p.cause.isIn(p.view, pg.Cluster)
 }
 
+// waitsForNewerInstance keeps the returnOrder between Patronis that have different diagnoses.
+func waitsForNewerInstance(p pair) bool {
+	areLockedOut := slices.Contains(lockouts, p.cause.Rule.ID) && slices.Contains(lockouts, p.effect.Rule.ID)
+	if !areLockedOut || p.cause.Rule.ID == p.effect.Rule.ID || !p.cause.needsAction() {
+		return false
+	}
+	if pg, _ := p.view.Wanted.PostgresOn(p.effect.Host); !p.cause.isIn(p.view, pg.Cluster) {
+		return false
+	}
+	site := clientsOf(p.view)
+	waiting := site.withFile(p.effect.Host, p.effect.Client.File)
+	order := site.returnOrderOf(waiting)
+	return order.holdsBack(waiting) && order.first.is(site.withFile(p.cause.Host, p.cause.Client.File))
+}
+
 // isDueToBothAPIs is about a rejected client that has no command, in a cluster that uses both APIs of etcd.
 func isDueToBothAPIs(p pair) bool {
 	hasCommand := len(p.effect.Commands())+len(p.effect.Choices())+len(p.effect.Instructions().Commands()) > 0
@@ -206,7 +222,10 @@ func keepInstructions(p pair) {
 }
 
 func keepAdvice(p pair) {
-	p.effect.Depends = Dependence{On: p.rootID(), OwnManual: p.ownManual(), KeepsRemedy: true}
+	p.effect.Depends = Dependence{On: p.rootID(), KeepsRemedy: true}
+	if own := p.ownManual(); own != plan.FormatText(p.view, p.cause.Instructions()) {
+		p.effect.Depends.OwnManual = own
+	}
 }
 
 // postpone also postpones the repairs that come after the effect.

@@ -64,14 +64,15 @@ func Examine(ctx context.Context, s *observe.Observer) (view.View, error) {
 	return v, ctx.Err()
 }
 
-// withPausedScopes adds the scopes that a recovery has left paused, those that are paused without a
-// leader, and the data of their instances.
+// withPausedScopes adds the scopes that a recovery has left paused, those in which a primary has to be
+// chosen, and the data of their instances.
 func withPausedScopes(ctx context.Context, s *observe.Observer, v view.View) (view.View, error) {
 	if len(v.Wanted.Postgres) == 0 && view.LastSeed(v.Admin) == nil {
 		return v, nil
 	}
 	v = observe.AddPausedScopes(ctx, s, v)
-	if v.Linear && hasPausedPatroniWithoutLeader(v) {
+	needsChoice := hasPausedPatroniWithoutLeader(v) || needsReturnOrder(v)
+	if v.Linear && needsChoice {
 		v = observe.AddLiveScopes(ctx, s, v, nil)
 	} else if len(recovery.PausedScopes(v)) == 0 {
 		return v, nil

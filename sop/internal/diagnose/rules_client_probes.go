@@ -122,7 +122,7 @@ func clientsRejected(v view.View) (all []advice.Finding) {
 		}
 	}
 	if len(all) > 0 {
-		site().offerLogins(site().sortByPrecedence(all), stages)
+		site().offerLogins(site().applyReturnOrder(all), stages)
 	}
 	return all
 }
@@ -158,7 +158,7 @@ func clientsCannotConnect(v view.View) (all []advice.Finding) {
 		all = append(all, withoutCommandsIfNote(f))
 	}
 	if len(all) > 0 {
-		site().sortByPrecedence(all)
+		site().applyReturnOrder(all)
 	}
 	return all
 }
@@ -233,7 +233,7 @@ func patronisWithoutEtcd(v view.View) (all []advice.Finding) {
 			all = append(all, site.lossFinding(site.withFile(r.Host, r.Config.Path), loss, access))
 		}
 	}
-	return site.sortByPrecedence(all)
+	return site.applyReturnOrder(all)
 }
 
 func (s siteClients) lossFinding(c siteClient, loss string, access etcdAccess) advice.Finding {

@@ -256,8 +256,8 @@ func unexplainedClientFailures(v view.View, known []Diagnosed) (all []advice.Fin
 		}
 		all = append(all, withoutCommandsIfNote(f))
 	}
-	if len(all) > 1 {
-		clientsOf(v).sortByPrecedence(all)
+	if len(all) > 0 {
+		clientsOf(v).applyReturnOrder(all)
 	}
 	return all
 }

@@ -72,15 +72,12 @@ func (p EnableAuth) safeguards(v view.View, loginHosts []string, postgres []heal
 		guard.EveryVoterAnswers(),
 		rootPasswordGiven(),
 		versionsAllowMemberList(),
-		clientsCanGetCredentials(),
-		clientsCanLoadCredentials(),
-		step.EtcdctlLogsIn(loginHosts...),
 	)
+	needs = append(needs, loginSafeguards(v)...)
+	needs = append(needs, step.EtcdctlLogsIn(loginHosts...))
 	if isFromInventory := view.RootPassword(v) == v.Wanted.RootPassword; isFromInventory {
 		needs = append(needs, step.VariablesEqual(varname.RootPassword))
 	}
-	_, newest := view.ReleaseRange(v)
-	needs = append(needs, patronisLogIn(v, plan.PlannedLogins(v), newest, true)...)
 	for _, pg := range postgres {
 		needs = append(needs, step.PostgresHealthy(pg))
 	}

@@ -2,6 +2,7 @@ package procedure
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -50,7 +51,46 @@ func clientsCanGetCredentials() plan.Safeguard {
 }
 
 // CanGiveLogins reports whether enableAuth can give every known client a login that works.
-func CanGiveLogins(v view.View) bool { return clientsCanGetCredentials().Holds(v) == nil }
+func CanGiveLogins(v view.View) bool {
+	refuses := func(s plan.Safeguard) bool { return s.Holds(v) != nil }
+	return !slices.ContainsFunc(loginSafeguards(v), refuses)
+}
+
+// loginSafeguards are what enableAuth requires of the clients.
+func loginSafeguards(v view.View) []plan.Safeguard {
+	_, newest := view.ReleaseRange(v)
+	needs := []plan.Safeguard{clientsCanGetCredentials(), clientsCanLoadCredentials()}
+	if isOn, _ := view.AuthEnabled(v); isOn { // otherwise each cluster needs a leader
+		needs = append(needs, newestInstanceIsKnown())
+	}
+	return append(needs, patronisLogIn(v, plan.PlannedLogins(v), newest, true)...)
+}
+
+// newestInstanceIsKnown requires an answer from each Patroni of a cluster without a primary. The first one that gets
+// its login is promoted, and an instance that does not answer may have more rows.
+func newestInstanceIsKnown() plan.Safeguard {
+	return plan.Waivable(plan.SafeguardSpec{
+		Name: safeguard.PostgresLeader,
+		Show: show.Call(advice.StatusAsRoot()),
+		Holds: func(v view.View) error {
+			var all plan.RefusalList
+			for _, p := range step.PatroniClusters(v) {
+				if p.Reports[p.Leader].Leads() {
+					continue
+				}
+				for _, name := range slices.Sorted(maps.Keys(p.Unresponsive)) {
+					all = append(all, plan.RefusalSpec{
+						Host:   name,
+						Found:  p.Name + " has no primary, and Patroni on " + name + " does not answer",
+						Needed: "an answer from each instance, so that the one with the newest data gets its login first",
+						Hint:   advice.Say("let the clients in with the commands that this prints: %s", advice.StatusAsRoot()),
+					}.Build())
+				}
+			}
+			return all.OrElse(nil)
+		},
+	}.Build())
+}
 
 // checkLoginCanBeWritten refuses a client without a login, unless the run can give it one.
 func checkLoginCanBeWritten(v view.View, c plan.ClientCredentials) error {

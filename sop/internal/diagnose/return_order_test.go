@@ -1,0 +1,104 @@
+package diagnose_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+)
+
+// afterRestartOfPrimary has a demoted primary whose Patroni waits for etcd, and a replica that answers and lacks WAL.
+func afterRestartOfPrimary(t *testing.T, test func(c *remedyCase, former, replica *fake.Machine)) {
+	inClientSite(t, func(c *remedyCase, pg *fake.Postgres) {
+		for name, value := range map[string]string{"initialize": oldSystemID, "config": `{"ttl":30}`} {
+			key := "/pg/pg-test/" + name
+			c.Etcd().Keys[key] = &mvccpb.KeyValue{Key: []byte(key), Value: []byte(value)}
+		}
+		former := c.World.Machines[fake.PgHosts[0]]
+		replica := c.World.Machines[fake.PgHosts[1]]
+		c.Demote(pg)
+		c.loseEtcd(fake.PgHosts...)
+		former.Patroni.Silent = true
+		former.Patroni.Down = true
+		replica.Patroni.Lacks = 16
+		test(c, former, replica)
+	})
+}
+
+func TestLoginChoicesHoldBackAReplicaThatLacksRows(t *testing.T) {
+	afterRestartOfPrimary(t, func(c *remedyCase, former, replica *fake.Machine) {
+		c.enableAuthByHand()
+		c.Ask("pg_etcd_password: from-the-inventory")
+		require.Equal(t, former.Name, c.Refusal(c.AsRoot(), procedure.EnableAuth{}, safeguard.PostgresLeader).Host)
+
+		d := c.diagnosis("client-rejected", replica.Name)
+		require.Contains(t, d.Manual, "Patroni on "+former.Name+" has to reach etcd first")
+		require.Len(t, d.Choices, 2)
+		for _, choice := range d.Choices {
+			require.Regexp(t, replica.Name+".*stop patroni", choice.Commands[0])
+			commands := strings.Join(choice.Commands, "\n")
+			require.Regexp(t, replica.Name+".* dsn .*restart patroni", commands)
+			require.NotRegexp(t, "reload patroni|enableAuth", commands)
+		}
+		require.Regexp(t, former.Name+`\S* (sudo )?systemctl restart patroni`, strings.Join(d.Choices[0].Commands, "\n"))
+	})
+}
+
+func TestLoginChoicesHaveAConditionIfNoInstanceCanGoFirst(t *testing.T) {
+	for name, change := range map[string]func(former, replica *fake.Machine){
+		"the newest is stopped": func(former, _ *fake.Machine) { former.Patroni.On = false },
+		"they have diverged":    func(_, replica *fake.Machine) { replica.Patroni.OtherRecords = true },
+	} {
+		t.Run(name, func(t *testing.T) {
+			afterRestartOfPrimary(t, func(c *remedyCase, former, replica *fake.Machine) {
+				c.enableAuthByHand()
+				change(former, replica)
+				choices := c.diagnosis("client-rejected", replica.Name).Choices
+				require.Len(t, choices, 2)
+				for _, choice := range choices {
+					require.Contains(t, choice.OnlyIf, "may lack rows are stopped")
+					require.NotRegexp(t, replica.Name+".*patroni.service", strings.Join(choice.Commands, "\n"))
+				}
+			})
+		})
+	}
+}
+
+func TestReplicaThatCannotLoseRowsIsNotHeldBack(t *testing.T) {
+	for name, change := range map[string]func(former, replica *fake.Machine){
+		"it has the same WAL":  func(_, replica *fake.Machine) { replica.Patroni.Lacks = 0 },
+		"it is paused":         func(_, replica *fake.Machine) { replica.Patroni.Paused = true },
+		"it can ask the other": func(former, _ *fake.Machine) { former.Patroni.Silent = false },
+	} {
+		t.Run(name, func(t *testing.T) {
+			afterRestartOfPrimary(t, func(c *remedyCase, former, replica *fake.Machine) {
+				c.enableAuthByHand()
+				change(former, replica)
+				text := c.diagnosis("client-rejected", replica.Name).Text()
+				require.Regexp(t, replica.Name+".*reload patroni", text)
+				require.NotContains(t, text, "stop patroni")
+			})
+		})
+	}
+}
+
+func TestCorrectedReplicaLoadsItsFileOnlyUnderALeader(t *testing.T) {
+	afterRestartOfPrimary(t, func(c *remedyCase, former, replica *fake.Machine) {
+		c.withLogins()
+		c.loseEtcd(fake.PgHosts...)
+		time.Sleep(time.Minute)
+		for _, name := range fake.PgHosts {
+			c.touch(name, config.PatroniPath)
+		}
+		text := c.requireOneItem(20)
+		require.NotRegexp(t, "reload patroni|above", text)
+		require.Regexp(t, "run .*"+former.Name+`.*restart patroni(?s:.*)run .*`+replica.Name+".* dsn ", text)
+	})
+}
