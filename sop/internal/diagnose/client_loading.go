@@ -104,6 +104,8 @@ func (c siteClient) restartUnderLeader() advice.Command {
 	return advice.RunOnHost(c.host.Name, fmt.Sprintf(loop, c.patronictl("dsn").Shell, c.systemctl("restart").Shell))
 }
 
+const mayPromote = "no other instance has newer data than the first, since that one may be promoted"
+
 // A restart makes a client load all its settings.
 type restart struct {
 	commands  []advice.Command // empty if it has no unit
@@ -126,11 +128,14 @@ func (s siteClients) restartOf(c siteClient) (r restart) {
 	case primary != "":
 		r.condition = "the Patroni of the primary on " + primary + " uses this etcd again"
 		r.note = "Until the primary's Patroni uses this etcd, a restart of another one can demote it, or make a second primary."
-	case order.holdsBack(c) && order.first.row.Process.IsPresent():
-		r.commands[len(r.commands)-1] = c.restartUnderLeader()
-	case order.holdsBack(c):
-		r.condition = "no other instance has newer data, since this one may be promoted"
 	case c.row.Status.Paused:
+	case order.holdsBack(c) || order.doubt != "":
+		if order.holdsBack(c) && order.first.Path != "" {
+			r.commands[len(r.commands)-1] = c.restartUnderLeader()
+		}
+		if order.doubt != "" {
+			r.condition = mayPromote
+		}
 	case c.learnsOfPause() && c.row.Status.Runs():
 		r.commands = slices.Concat([]advice.Command{c.patronictl("pause", "--wait")}, r.commands,
 			[]advice.Command{c.patronictl("resume", "--wait")})

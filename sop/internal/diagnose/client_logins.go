@@ -45,13 +45,18 @@ func (r rejection) adviseLogin() (cause string) {
 
 // offerLogins gives the clients that lack a login or a permission the choice between that and no authentication.
 func (s siteClients) offerLogins(all []advice.Finding, stages map[clientFile]probe.Stage) {
+	withoutAuth := disableAuthChoice(s.view, "")
 	byPrefix := map[string][]*advice.Finding{}
 	for i, f := range all {
 		stage := stages[clientFile{f.Host, f.Client.File}]
 		isDenied := stage == probe.StageLogin || stage == probe.StagePermission
 		if isDenied && f.Severity != advice.SeverityInfo {
-			prefix := s.withFile(f.Host, f.Client.File).login().prefix
+			c := s.withFile(f.Host, f.Client.File)
+			prefix := c.login().prefix
 			byPrefix[prefix] = append(byPrefix[prefix], &all[i])
+			if c.keepsTryingToLogIn() {
+				withoutAuth.Commands = append(withoutAuth.Commands, s.restartInLoginChoice(c)...)
+			}
 		}
 	}
 	canRun := len(byPrefix) > 0 && view.RootPassword(s.view) != "" && procedure.CanGiveLogins(s.view)
@@ -59,10 +64,10 @@ func (s siteClients) offerLogins(all []advice.Finding, stages map[clientFile]pro
 		return stages[clientFile{f.Host, f.Client.File}] == probe.StageLogin && s.withFile(f.Host, f.Client.File).login().isInFile
 	}
 	for _, findings := range byPrefix {
-		order := s.returnOrderOf(s.withFile(findings[0].Host, findings[0].Client.File))
-		choices := advice.Choices{
-			order.around(s.createUsersChoice(findings, stages)),
-			order.around(disableAuthChoice(s.view, "")),
+		choices := advice.Choices{s.createUsersChoice(findings, stages), withoutAuth}
+		if s.returnOrderOf(s.withFile(findings[0].Host, findings[0].Client.File)).doubt != "" {
+			choices[0].OnlyIf = mayPromote
+			choices[1].OnlyIf = mayPromote
 		}
 		isAutomatic := canRun && !slices.ContainsFunc(findings, mayHaveWrongPassword)
 		if isAutomatic {
@@ -80,7 +85,22 @@ func (s siteClients) offerLogins(all []advice.Finding, stages map[clientFile]pro
 	}
 }
 
-// createUsersChoice leaves out a restart that would stop writes. The next status offers it.
+// keepsTryingToLogIn is true for a Patroni without a login that was rejected after its start. It fails even once
+// authentication is off, and a reload does not help.
+func (c siteClient) keepsTryingToLogIn() bool { return c.row.Answer.IsPresent() && !c.login().isInFile }
+
+// restartInLoginChoice leaves out a restart that would stop writes; the next status offers it. It leaves the
+// Patronis that are held back to keepReturnOrder.
+func (s siteClients) restartInLoginChoice(c siteClient) []advice.Command {
+	r := s.restartOf(c)
+	order := s.returnOrderOf(c)
+	stopsWrites := r.condition != "" && order.doubt == ""
+	if stopsWrites || order.holdsBack(c) {
+		return nil
+	}
+	return r.commands
+}
+
 func (s siteClients) createUsersChoice(findings []*advice.Finding, stages map[clientFile]probe.Stage) advice.Choice {
 	create, load := []advice.Command{setUpEtcdctl(s.view)}, []advice.Command{}
 	var users []string
@@ -91,13 +111,12 @@ func (s siteClients) createUsersChoice(findings []*advice.Finding, stages map[cl
 			users = append(users, l.user)
 			create = append(create, l.commands(lacksLogin)...)
 		}
-		switch restart := s.restartOf(c); {
+		switch {
 		case c.Kind == clients.Patroni && !lacksLogin: // it tries again by itself
-		case s.returnOrderOf(c).holdsBack(c): // see returnOrder.around
 		case s.mayReload(c):
 			load = append(load, c.reload())
-		case restart.condition == "":
-			load = append(load, restart.commands...)
+		default:
+			load = append(load, s.restartInLoginChoice(c)...)
 		}
 	}
 	return advice.Choice{Keeps: "authentication; make the edits above, and create the user", Commands: append(create, load...)}
@@ -111,10 +130,10 @@ func (l login) commands(lacksLogin bool) (all []advice.Command) {
 		}
 		all = append(all, add)
 	}
-	return append(all,
-		advice.Etcdctl("role", "add", l.user),
-		advice.Etcdctl("role", "grant-permission", "--prefix=true", l.user, "readwrite", l.prefix),
-		advice.Etcdctl("user", "grant-role", l.user, l.user))
+	role := advice.Etcdctl("role", "add", l.user) // it fails if the role exists
+	role.Shell += "; " + advice.Etcdctl("role", "grant-permission", "--prefix=true", l.user, "readwrite", l.prefix).Shell
+	role.Shell += "; " + advice.Etcdctl("user", "grant-role", l.user, l.user).Shell
+	return append(all, role)
 }
 
 func disableAuthChoice(v view.View, condition string) advice.Choice {

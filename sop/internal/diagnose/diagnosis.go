@@ -78,6 +78,10 @@ func detectAll(v view.View) (all []Diagnosed) {
 func (r Rule) complete(v view.View, found []advice.Finding) (all []Diagnosed) {
 	joinCalls(v, found, advice.TargetRepairMember)
 	joinCalls(v, found, advice.TargetStartMember)
+	letsClientsIn := slices.Contains(lockouts, r.ID) || r.ID == "client-fails"
+	if letsClientsIn && len(found) > 0 {
+		clientsOf(v).keepReturnOrder(found)
+	}
 	for _, f := range found {
 		f.Severity = cmp.Or(f.Severity, r.Severity)
 		f.Advise(f.Remedy().Losing(lossesWithMissingWrites(f, v)))

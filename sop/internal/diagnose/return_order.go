@@ -4,18 +4,18 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // In a cluster without a primary, the first Patroni that reaches etcd may be promoted. It compares its WAL only with
-// that of the Patronis that answer. One that is stopped, or that waits for etcd at its start, may have more.
+// that of the instances that have a key and report a position at that moment. Any other may have more.
 
 // A returnOrder says which Patronis of a cluster must not reach etcd before there is a leader.
 type returnOrder struct {
-	first    siteClient   // it has the newest data; zero if that is not known
+	first    siteClient   // it has the newest data; zero if no instance is known to
+	doubt    string       // why another instance may have newer data; empty if none can
 	heldBack []siteClient // they may lack rows
 }
 
@@ -27,21 +27,12 @@ func (c siteClient) is(other siteClient) bool {
 
 // returnOrderOf returns the order in a client's cluster. It is zero if none is needed.
 func (s siteClients) returnOrderOf(c siteClient) (o returnOrder) {
-	if c.Kind != clients.Patroni || !s.mayBePromoted(c) {
+	if !s.isInLeaderlessCluster(c) {
 		return o
 	}
-	var all []siteClient
-	for _, r := range s.rows {
-		if r.Config.Prefix == c.row.Config.Prefix {
-			all = append(all, s.withFile(r.Host, r.Config.Path))
-		}
-	}
-	if !slices.ContainsFunc(all, siteClient.isSilent) {
-		return o
-	}
-	newest := s.withNewestData(c)
-	o.first = newest[0]
-	for _, other := range all {
+	newest, doubt := s.withNewestData(c)
+	o = returnOrder{first: newest[0], doubt: doubt}
+	for _, other := range s.clusterOf(c) {
 		if !other.row.Status.Paused && !slices.ContainsFunc(newest, other.is) {
 			o.heldBack = append(o.heldBack, other)
 		}
@@ -49,30 +40,70 @@ func (s siteClients) returnOrderOf(c siteClient) (o returnOrder) {
 	return o
 }
 
-// isSilent is false for a REST API that only etcdrill cannot use.
-func (c siteClient) isSilent() bool { return c.row.Answer.IsAbsent() || !c.row.Process.IsPresent() }
+// isInLeaderlessCluster is false if all Patronis run, and etcdrill cannot use their REST APIs.
+func (s siteClients) isInLeaderlessCluster(c siteClient) bool {
+	if c.Kind != clients.Patroni || !s.mayBePromoted(c) {
+		return false
+	}
+	isKnownNotToLead := func(i siteClient) bool { return i.row.Answer.WasRead() || !i.row.Process.IsPresent() }
+	return slices.ContainsFunc(s.clusterOf(c), isKnownNotToLead)
+}
 
-// withNewestData returns the instance that a recovery would choose. If that is a replica, those with the same WAL
-// follow, because synchronous mode may allow only one of them to lead. Without the WAL, it returns the lastPrimary.
-func (s siteClients) withNewestData(c siteClient) []siteClient {
-	scope, wasRead := recovery.LiveScope(s.view, c.row.Config.Prefix)
-	lacksInstances := len(scope.Instances) < len(hostsNaming(s.view, scope.Prefix)) // they have other endpoints
-	if !wasRead || lacksInstances {
-		return []siteClient{s.lastPrimary(c)}
+func (s siteClients) clusterOf(c siteClient) (all []siteClient) {
+	for _, r := range s.rows {
+		if r.Config.Prefix == c.row.Config.Prefix {
+			all = append(all, s.withFile(r.Host, r.Config.Path))
+		}
+	}
+	return all
+}
+
+// withNewestData returns at least one instance, which is zero if nothing is known. It returns all replicas with the
+// same WAL, because synchronous mode may allow only one of them to lead.
+func (s siteClients) withNewestData(c siteClient) (newest []siteClient, doubt string) {
+	if reported := s.newestByReports(c); len(reported) > 0 {
+		return reported, ""
+	}
+	newest, doubt = s.newestByRecoveryRule(c)
+	if last := s.lastPrimary(c); doubt != "" && last.Path != "" {
+		return []siteClient{last}, ""
+	}
+	return newest, doubt
+}
+
+// newestByReports returns nothing unless each Patroni reports its position.
+func (s siteClients) newestByReports(c siteClient) []siteClient {
+	all := s.clusterOf(c)
+	byWAL := func(a, b siteClient) int { return cmp.Compare(s.walOf(a), s.walOf(b)) }
+	if s.walOf(slices.MinFunc(all, byWAL)) == 0 || s.hasUnreachableHost() {
+		return nil
+	}
+	best := slices.MaxFunc(all, byWAL)
+	return slices.DeleteFunc(all, func(i siteClient) bool { return byWAL(i, best) < 0 })
+}
+
+func (s siteClients) newestByRecoveryRule(c siteClient) (newest []siteClient, doubt string) {
+	const unread = "the WAL of the instances could not be compared"
+	scope, _ := recovery.LiveScope(s.view, c.row.Config.Prefix)
+	if len(scope.Instances) < len(s.clusterOf(c)) { // its keys were not read, or an instance names another etcd
+		return []siteClient{{}}, unread
 	}
 	choice := scope.Choice(s.view)
 	best := choice.Primary
-	if best.Host == "" || choice.DescribeDoubt() != "" {
-		return []siteClient{s.lastPrimary(c)}
+	if best.Host == "" {
+		return []siteClient{{}}, unread
 	}
-	newest := []siteClient{s.withFile(best.Host, best.Config.Path)}
+	newest = []siteClient{s.withFile(best.Host, best.Config.Path)}
+	doubt = choice.DescribeDoubt()
+	if doubt != "" || best.IsPrimary() {
+		return newest, doubt
+	}
 	for _, i := range scope.Instances {
-		hasSameWAL := i.WAL.Timeline == best.WAL.Timeline && i.WAL.End == best.WAL.End
-		if hasSameWAL && !best.IsPrimary() {
+		if i.WAL.Timeline == best.WAL.Timeline && i.WAL.End == best.WAL.End {
 			newest = append(newest, s.withFile(i.Host, i.Config.Path))
 		}
 	}
-	return newest
+	return newest, ""
 }
 
 // lastPrimary returns the only instance of a Patroni's cluster whose data is that of a primary on the newest
@@ -103,75 +134,20 @@ func (s siteClients) mayBePromoted(c siteClient) bool {
 		}
 		hasOthers = true
 	}
-	return hasOthers || slices.ContainsFunc(s.view.Hosts, func(h view.HostView) bool { return !h.Reachable() })
+	return hasOthers || s.hasUnreachableHost()
 }
 
-// needsReturnOrder reports whether a Patroni that runs may be held back, so that the instances' WAL has to be read.
+func (s siteClients) hasUnreachableHost() bool {
+	return slices.ContainsFunc(s.view.Hosts, func(h view.HostView) bool { return !h.Reachable() })
+}
+
+// needsReturnOrder reports whether the order for a Patroni that runs depends on WAL that has not been read.
 func needsReturnOrder(v view.View) bool {
 	s := clientsOf(v)
 	for _, r := range s.rows {
-		c := s.withFile(r.Host, r.Config.Path)
-		if r.Process.IsPresent() && s.returnOrderOf(c).holdsBack(c) {
+		if r.Process.IsPresent() && s.returnOrderOf(s.withFile(r.Host, r.Config.Path)).doubt != "" {
 			return true
 		}
 	}
 	return false
-}
-
-func (o returnOrder) caution() string {
-	first := cmp.Or(o.first.host.Name, "the instance with the newest data")
-	return "Patroni on " + first + " has to reach etcd first, or another may be promoted without the last rows. " +
-		"Stop the others during a repair that lets all in at once."
-}
-
-// around adapts a choice that may let all Patronis in at once. It stops those that are held back until there is a
-// leader. If that is not possible, that becomes a condition.
-func (o returnOrder) around(choice advice.Choice) advice.Choice {
-	var stops, starts []advice.Command
-	for _, c := range o.heldBack {
-		switch {
-		case !c.row.Process.IsPresent():
-		case c.Unit == "" || !o.first.row.Process.IsPresent():
-			choice.OnlyIf = "the Patronis that may lack rows are stopped"
-			return choice
-		default:
-			stops = append(stops, c.systemctl("stop"))
-			starts = append(starts, c.restartUnderLeader())
-		}
-	}
-	choice.Commands = slices.Concat(stops, choice.Commands, starts)
-	return choice
-}
-
-// applyReturnOrder orders findings as their clients have to get etcd back: the first Patroni that does may be
-// promoted, so a primary comes first, and then the replica with the most WAL. vip-manager comes last.
-// It adds a caution where another order can lose rows.
-func (s siteClients) applyReturnOrder(all []advice.Finding) []advice.Finding {
-	type rank struct {
-		class int
-		wal   uint64
-	}
-	ranks := map[clientFile]rank{}
-	for i, f := range all {
-		c := s.withFile(f.Host, f.Client.File)
-		order := s.returnOrderOf(c)
-		if len(order.heldBack) > 0 && f.Severity != advice.SeverityInfo {
-			all[i].Add(order.caution())
-		}
-		r := rank{class: 1, wal: s.walOf(c)}
-		switch {
-		case c.Kind != clients.Patroni:
-			r = rank{class: 3}
-		case order.holdsBack(c):
-			r.class = 2
-		case c.row.Status.Leads(), order.first.is(c):
-			r = rank{class: 0}
-		}
-		ranks[clientFile{f.Host, f.Client.File}] = r
-	}
-	slices.SortStableFunc(all, func(a, b advice.Finding) int {
-		first, second := ranks[clientFile{a.Host, a.Client.File}], ranks[clientFile{b.Host, b.Client.File}]
-		return cmp.Or(cmp.Compare(first.class, second.class), cmp.Compare(second.wal, first.wal))
-	})
-	return all
 }

@@ -51,31 +51,81 @@ func TestLoginChoicesHoldBackAReplicaThatLacksRows(t *testing.T) {
 	})
 }
 
-func TestLoginChoicesHaveAConditionIfNoInstanceCanGoFirst(t *testing.T) {
-	for name, change := range map[string]func(former, replica *fake.Machine){
-		"the newest is stopped": func(former, _ *fake.Machine) { former.Patroni.On = false },
-		"they have diverged":    func(_, replica *fake.Machine) { replica.Patroni.OtherRecords = true },
+func TestTurningAuthenticationOffKeepsTheOrder(t *testing.T) {
+	for name, row := range map[string]struct {
+		change       func(former, replica *fake.Machine)
+		verb, onlyIf string // what the former primary's Patroni needs, and the condition of the choice
+	}{
+		"the newest is stopped": {func(former, _ *fake.Machine) { former.Patroni.On = false }, "start", ""},
+		"it answers, without a position": {
+			func(former, _ *fake.Machine) { former.Patroni.Silent = false }, "restart", "",
+		},
+		"it reports its position": {answers, "restart", ""},
+		"they have diverged": {func(former, replica *fake.Machine) {
+			former.Patroni.Silent = false
+			replica.Patroni.OtherRecords = true
+		}, "restart", "no other instance has newer data than the first, since that one may be promoted"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			afterRestartOfPrimary(t, func(c *remedyCase, former, replica *fake.Machine) {
 				c.enableAuthByHand()
-				change(former, replica)
-				choices := c.diagnosis("client-rejected", replica.Name).Choices
-				require.Len(t, choices, 2)
-				for _, choice := range choices {
-					require.Contains(t, choice.OnlyIf, "may lack rows are stopped")
-					require.NotRegexp(t, replica.Name+".*patroni.service", strings.Join(choice.Commands, "\n"))
-				}
+				row.change(former, replica)
+				choice := c.diagnosis("client-rejected", replica.Name).Choices[1]
+				require.Equal(t, row.onlyIf, choice.OnlyIf)
+				require.Regexp(t, replica.Name+".*stop patroni(?s:.*)auth disable\n.*"+
+					former.Name+".* "+row.verb+" patroni.*\n.*"+replica.Name+".* dsn ", strings.Join(choice.Commands, "\n"))
 			})
 		})
 	}
 }
 
+func answers(former, _ *fake.Machine) {
+	former.Patroni.Silent = false
+	former.Patroni.Down = false
+}
+
+func TestEnableAuthNeedsEveryPosition(t *testing.T) {
+	afterRestartOfPrimary(t, func(c *remedyCase, former, replica *fake.Machine) {
+		c.enableAuthByHand()
+		c.Ask("pg_etcd_password: from-the-inventory")
+		former.Patroni.Silent = false
+		c.Refusal(c.AsRoot(), procedure.EnableAuth{}, safeguard.PostgresLeader)
+		answers(former, replica)
+		require.Equal(t, []string{"etcdrill enableAuth"}, c.diagnosis("client-rejected", replica.Name).Choices[0].Commands)
+	})
+}
+
+func TestRepairOfEachHostsCAKeepsTheOrder(t *testing.T) {
+	afterRestartOfPrimary(t, func(c *remedyCase, former, replica *fake.Machine) {
+		for _, member := range fake.Hosts[:3] {
+			for _, m := range []*fake.Machine{former, replica} {
+				m.Distrust[member+":2379"] = "tls: failed to verify certificate: x509: certificate signed by unknown authority"
+			}
+		}
+		_, text := c.checkedReport()
+		before, _, _ := strings.Cut(text, ">> ")
+		require.Regexp(t, replica.Name+".*stop patroni", before, text)
+		require.Regexp(t, replica.Name+".* dsn ", text[strings.LastIndex(text, ">> "):], text)
+		require.Equal(t, 1, strings.Count(text, "stop patroni"), text)
+	})
+}
+
+func TestUnreachableInstanceIsACondition(t *testing.T) {
+	afterRestartOfPrimary(t, func(c *remedyCase, former, replica *fake.Machine) {
+		c.enableAuthByHand()
+		former.Reach = false
+		choices := c.diagnosis("client-rejected", replica.Name).Choices
+		require.Len(t, choices, 2)
+		for _, choice := range choices {
+			require.Contains(t, choice.OnlyIf, "may be promoted")
+		}
+	})
+}
+
 func TestReplicaThatCannotLoseRowsIsNotHeldBack(t *testing.T) {
 	for name, change := range map[string]func(former, replica *fake.Machine){
-		"it has the same WAL":  func(_, replica *fake.Machine) { replica.Patroni.Lacks = 0 },
-		"it is paused":         func(_, replica *fake.Machine) { replica.Patroni.Paused = true },
-		"it can ask the other": func(former, _ *fake.Machine) { former.Patroni.Silent = false },
+		"it has the same WAL": func(_, replica *fake.Machine) { replica.Patroni.Lacks = 0 },
+		"it is paused":        func(_, replica *fake.Machine) { replica.Patroni.Paused = true },
 	} {
 		t.Run(name, func(t *testing.T) {
 			afterRestartOfPrimary(t, func(c *remedyCase, former, replica *fake.Machine) {

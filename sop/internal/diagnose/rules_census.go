@@ -97,7 +97,7 @@ func unexplainedInstances(v view.View, known []Diagnosed) (all []advice.Finding)
 		clientsOf(v).adviseMissingKey(&f)
 		all = append(all, f)
 	}
-	return clientsOf(v).applyReturnOrder(all)
+	return all
 }
 
 // adviseMissingKey restarts a Patroni that may follow a leader in another etcd only if it finds one in this etcd.

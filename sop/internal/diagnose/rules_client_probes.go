@@ -122,7 +122,7 @@ func clientsRejected(v view.View) (all []advice.Finding) {
 		}
 	}
 	if len(all) > 0 {
-		site().offerLogins(site().applyReturnOrder(all), stages)
+		site().offerLogins(site().sortByPrecedence(all), stages)
 	}
 	return all
 }
@@ -156,9 +156,6 @@ func clientsCannotConnect(v view.View) (all []advice.Finding) {
 			site().restartOf(site().withFile(p.Host, p.File)).offer(&f, "you have corrected the endpoints")
 		}
 		all = append(all, withoutCommandsIfNote(f))
-	}
-	if len(all) > 0 {
-		site().applyReturnOrder(all)
 	}
 	return all
 }
@@ -233,7 +230,7 @@ func patronisWithoutEtcd(v view.View) (all []advice.Finding) {
 			all = append(all, site.lossFinding(site.withFile(r.Host, r.Config.Path), loss, access))
 		}
 	}
-	return site.applyReturnOrder(all)
+	return all
 }
 
 func (s siteClients) lossFinding(c siteClient, loss string, access etcdAccess) advice.Finding {

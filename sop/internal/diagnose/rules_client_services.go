@@ -256,9 +256,6 @@ func unexplainedClientFailures(v view.View, known []Diagnosed) (all []advice.Fin
 		}
 		all = append(all, withoutCommandsIfNote(f))
 	}
-	if len(all) > 0 {
-		clientsOf(v).applyReturnOrder(all)
-	}
 	return all
 }
 

@@ -42,7 +42,7 @@ func patroniStartFailures(v view.View) (all []advice.Finding) {
 			})
 		}
 	}
-	return site.applyReturnOrder(all)
+	return all
 }
 
 func (s siteClients) stuckAtStart(r census.Instance, access etcdAccess, needsNewerPatroni bool) advice.Finding {

@@ -2,7 +2,6 @@ package procedure
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -66,8 +65,8 @@ func loginSafeguards(v view.View) []plan.Safeguard {
 	return append(needs, patronisLogIn(v, plan.PlannedLogins(v), newest, true)...)
 }
 
-// newestInstanceIsKnown requires an answer from each Patroni of a cluster without a primary. The first one that gets
-// its login is promoted, and an instance that does not answer may have more rows.
+// newestInstanceIsKnown requires the WAL position of each instance of a cluster without a primary. The first one that gets
+// its login is promoted, and an instance that reports none may have more rows.
 func newestInstanceIsKnown() plan.Safeguard {
 	return plan.Waivable(plan.SafeguardSpec{
 		Name: safeguard.PostgresLeader,
@@ -75,14 +74,17 @@ func newestInstanceIsKnown() plan.Safeguard {
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
 			for _, p := range step.PatroniClusters(v) {
-				if p.Reports[p.Leader].Leads() {
+				if leader := p.Reports[p.Leader]; leader.Leads() && leader.Runs() {
 					continue
 				}
-				for _, name := range slices.Sorted(maps.Keys(p.Unresponsive)) {
+				for _, name := range p.Hosts {
+					if step.ReportedWAL(v, name) > 0 {
+						continue
+					}
 					all = append(all, plan.RefusalSpec{
 						Host:   name,
-						Found:  p.Name + " has no primary, and Patroni on " + name + " does not answer",
-						Needed: "an answer from each instance, so that the one with the newest data gets its login first",
+						Found:  p.Name + " has no primary, and Patroni on " + name + " reports no WAL position",
+						Needed: "the position of each instance, so that the one with the newest data gets its login first",
 						Hint:   advice.Say("let the clients in with the commands that this prints: %s", advice.StatusAsRoot()),
 					}.Build())
 				}

@@ -779,7 +779,7 @@ var topics = []struct {
 		Checks: "refuses a restore or a rebuild if a Patroni cannot be paused. Afterwards, and in `startCluster`, it " +
 			"keeps a PostgreSQL cluster paused until the WAL of one instance is known to contain that of all others. A waiver for a " +
 			"host gives up its instance, whether it is silent, empty, diverged or unable to start. It also refuses " +
-			"`enableAuth` if a locked-out cluster has no primary, and one of its Patronis does not answer",
+			"`enableAuth` if a locked-out cluster has no primary, and one of its Patronis reports no WAL position",
 		Risk: "you give up the waived host, and lose the committed rows that only its instance has",
 	}, {
 		Name: "postgres-config",

@@ -111,14 +111,19 @@ func byClaimToPrimary(v view.View, p health.PostgresView) []string {
 		if p.Reports[name].Leads() {
 			return math.MaxUint64
 		}
-		h := view.HostOrZero(v, name)
-		wal := view.ReplicaReportOf(v, h, view.ManagedPatroni(h)).Log
-		return uint64(max(wal.Received, wal.Replayed))
+		return ReportedWAL(v, name)
 	}
 	order := slices.Clone(p.Hosts)
 	slices.Reverse(order) // of equal ones, the inventory's primary
 	slices.SortStableFunc(order, func(a, b string) int { return cmp.Compare(claim(b), claim(a)) })
 	return order
+}
+
+// ReportedWAL returns the position that the replica on a host reports, or zero.
+func ReportedWAL(v view.View, name string) uint64 {
+	h := view.HostOrZero(v, name)
+	wal := view.ReplicaReportOf(v, h, view.ManagedPatroni(h)).Log
+	return uint64(max(wal.Received, wal.Replayed))
 }
 
 func waitUntilPatroniIsIn(p health.PostgresView, name string) plan.Step {
