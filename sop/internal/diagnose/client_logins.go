@@ -45,7 +45,7 @@ func (r rejection) adviseLogin() (cause string) {
 
 // offerLogins gives the clients that lack a login or a permission the choice between that and no authentication.
 func (s siteClients) offerLogins(all []advice.Finding, stages map[clientFile]probe.Stage) {
-	withoutAuth := disableAuthChoice(s.view, "")
+	withoutAuth := disableAuthChoice(s.view, "") // it lets the clients of all clusters in
 	byPrefix := map[string][]*advice.Finding{}
 	for i, f := range all {
 		stage := stages[clientFile{f.Host, f.Client.File}]
@@ -54,6 +54,9 @@ func (s siteClients) offerLogins(all []advice.Finding, stages map[clientFile]pro
 			c := s.withFile(f.Host, f.Client.File)
 			prefix := c.login().prefix
 			byPrefix[prefix] = append(byPrefix[prefix], &all[i])
+			if s.returnOrderOf(c).doubt != "" {
+				withoutAuth.OnlyIf = mayPromote
+			}
 			if c.keepsTryingToLogIn() {
 				withoutAuth.Commands = append(withoutAuth.Commands, s.restartInLoginChoice(c)...)
 			}
@@ -67,7 +70,6 @@ func (s siteClients) offerLogins(all []advice.Finding, stages map[clientFile]pro
 		choices := advice.Choices{s.createUsersChoice(findings, stages), withoutAuth}
 		if s.returnOrderOf(s.withFile(findings[0].Host, findings[0].Client.File)).doubt != "" {
 			choices[0].OnlyIf = mayPromote
-			choices[1].OnlyIf = mayPromote
 		}
 		isAutomatic := canRun && !slices.ContainsFunc(findings, mayHaveWrongPassword)
 		if isAutomatic {

@@ -97,7 +97,7 @@ func (o returnOrder) caution() string {
 	case o.first.Path == "":
 		return "The Patroni with the newest data" + risk + " Stop the others until it leads."
 	case o.doubt != "":
-		return first + risk + " It may lack rows too: " + o.doubt + "."
+		return first + risk + " Its data only seems to be the newest: " + o.doubt + "."
 	default:
 		return first + risk
 	}

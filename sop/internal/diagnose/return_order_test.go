@@ -1,6 +1,7 @@
 package diagnose_test
 
 import (
+	"maps"
 	"strings"
 	"testing"
 	"time"
@@ -151,4 +152,24 @@ func TestCorrectedReplicaLoadsItsFileOnlyUnderALeader(t *testing.T) {
 		require.NotRegexp(t, "reload patroni|above", text)
 		require.Regexp(t, "run .*"+former.Name+`.*restart patroni(?s:.*)run .*`+replica.Name+".* dsn ", text)
 	})
+}
+
+func TestTurningAuthenticationOffRestartsNoPatroniInVain(t *testing.T) {
+	for name, prepare := range map[string]func(c *remedyCase, pg *fake.Postgres){
+		"the primary still serves": func(c *remedyCase, _ *fake.Postgres) { c.enableAuthByHand() },
+		"it has a login": func(c *remedyCase, pg *fake.Postgres) {
+			users := c.withLogins().Users
+			maps.DeleteFunc(users, func(name string, _ *fake.User) bool { return name != "root" })
+			c.Demote(pg)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inClientSite(t, func(c *remedyCase, pg *fake.Postgres) {
+				prepare(c, pg)
+				c.loseEtcd(fake.PgHosts...)
+				commands := c.diagnosis("client-rejected", fake.PgHosts[0]).Choices[1].Commands
+				require.Equal(t, "etcdctl auth disable", commands[len(commands)-1])
+			})
+		})
+	}
 }
