@@ -24,7 +24,8 @@ func TestStrictViolationsAreOpenSSLs(t *testing.T) {
 	)
 	const script = `set -e
 request() { openssl req -new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout $1.key -subj /CN=$1; }
-request ca | openssl x509 -req -signkey ca.key -extfile ca.ext -out ca.crt
+request ca >ca.csr # in a pipe, the key could be read before it is written
+openssl x509 -req -in ca.csr -signkey ca.key -extfile ca.ext -out ca.crt
 request leaf | openssl x509 -req -CA ca.crt -CAkey ca.key -set_serial 2 -extfile leaf.ext -out leaf.crt`
 	for _, c := range []struct{ ca, leaf, want string }{
 		{goodCA, goodLeaf, ""},
