@@ -42,7 +42,7 @@ func (s siteClients) returnOrderOf(c siteClient) (o returnOrder) {
 
 // isInLeaderlessCluster is false if all Patronis run, and etcdrill cannot use their REST APIs.
 func (s siteClients) isInLeaderlessCluster(c siteClient) bool {
-	if c.Kind != clients.Patroni || !s.mayBePromoted(c) {
+	if c.Kind != clients.Patroni || c.isPrimary() || !s.mayBePromoted(c) {
 		return false
 	}
 	isKnownNotToLead := func(i siteClient) bool { return i.row.Answer.WasRead() || !i.row.Process.IsPresent() }

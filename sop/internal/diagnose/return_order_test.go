@@ -13,6 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // afterRestartOfPrimary has a demoted primary whose Patroni waits for etcd, and a replica that answers and lacks WAL.
@@ -172,4 +173,15 @@ func TestTurningAuthenticationOffRestartsNoPatroniInVain(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestClusterWithAPrimaryNeedsNoReturnOrder(t *testing.T) {
+	inClientSite(t, func(c *remedyCase, _ *fake.Postgres) {
+		c.World.Machines[fake.PgHosts[1]].Patroni.Silent = true // so the reports alone give no order
+		_, wereRead := view.LiveScopes(c.Examine())
+		require.False(t, wereRead, "they are read with the WAL")
+		c.enableAuthByHand()
+		_, text := c.checkedReport()
+		require.NotContains(t, text, "promoted")
+	})
 }
