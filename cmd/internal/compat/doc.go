@@ -12,13 +12,15 @@
 //	               only rollback/ and restore/: admin hosts after a killed run
 //	capture.yml    a capture (f3a3c9f, which has no stored.zip: the other format versions did not change)
 //
-// 94ee255, ea62eff and 9dc2760 have records instead, which their code wrote on the fakes. No public name
+// 94ee255 and the later releases have records instead, which their code wrote on the fakes. No public name
 // reads them, so their tests are in sop/internal/statedir.
 //
 //	seed.etcd.json              from .etcdrill/, after a recovery that left a scope paused
 //	paused.json                 the value of that scope's key below /etcdrill/paused/
 //	paused-after-failover.json  such a value for a snapshot that records a failover (ea62eff)
 //	etcd.conf.etcdrill-rollout  from a host, in a rollout of ports, directories and a name (not 9dc2760)
+//
+// c020071 has only what stopCluster writes: paused.json, and etcd.etcdrill-stopped from a host.
 //
 // The keys and passwords in stored.zip belong to a lab that no longer exists.
 package compat

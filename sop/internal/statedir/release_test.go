@@ -52,3 +52,11 @@ func TestRolloutRecordOpens(t *testing.T) {
 		require.NotEmpty(t, rollout.Copied)
 	}
 }
+
+func TestRecordsOfPlannedStopOpen(t *testing.T) {
+	require.True(t, requireOpensWhole[view.Pause](t, "c020071", "paused.json").Planned)
+
+	stored, err := os.ReadFile(view.StopRecordBeside(filepath.Join(recordsOf("c020071"), "etcd.service")))
+	require.NoError(t, err)
+	require.Equal(t, string(stored), string(view.StopRecord(0x62943107bb10b005)), "a record is recognized by its bytes")
+}
