@@ -41,15 +41,15 @@ func TestKeyWithoutItsCertificate(t *testing.T) {
 		_, err := newStubRun(t, v).newCertRule().admit(t.Context(), v, C, host.WriteFile{Path: path, Content: other.KeyPEM})
 		return err
 	}
-	require.ErrorContains(t, write(Voters(3, pairOnC(present)), config.ServerKeyPath), keyMismatch)
-	require.ErrorContains(t, write(Voters(3, pairOnC(present), linked), target), keyMismatch, "at the end of a link")
-	require.NoError(t, write(Voters(3, pairOnC(present), NotListed(C)), config.ServerKeyPath), "the host has no member yet")
+	require.ErrorContains(t, write(Voters(3).Edit(pairOnC(present)).View(), config.ServerKeyPath), keyMismatch)
+	require.ErrorContains(t, write(Voters(3).Edit(pairOnC(present), linked).View(), target), keyMismatch, "at the end of a link")
+	require.NoError(t, write(Voters(3).Edit(pairOnC(present)).Unlist(C).View(), config.ServerKeyPath), "the host has no member yet")
 }
 
 func TestCertificateOfAClientWithAnEncryptedKey(t *testing.T) {
 	present, other := newPairs(t)
 	replace := func(onHost pki.Pair, cert []byte) error {
-		v := Voters(3, pairOnC(onHost))
+		v := Voters(3).Edit(pairOnC(onHost)).View()
 		rule := newStubRun(t, v).newCertRule()
 		rule.unsent[config.ServerCertPath], rule.purpose = cert, plan.RestoresCerts
 		_, err := rule.checkPair(t.Context(), v, guard.CertReplacement{Pair: guard.ServerPair(v, C), IsClient: true})
@@ -64,7 +64,7 @@ func TestCertificateOfAClientWithAnEncryptedKey(t *testing.T) {
 
 func TestRollbackKeepsCertificateAndKeyTogether(t *testing.T) {
 	present, earlier := newPairs(t)
-	v := Voters(3, pairOnC(present))
+	v := Voters(3).Edit(pairOnC(present)).View()
 	c := changeOnC(func(c *statedir.Change) {
 		written := []string{digestOf(TextFile(string(present.CertPEM)))}
 		c.Files = []statedir.ReplacedFile{{Path: config.ServerCertPath, Old: TextFile(string(earlier.CertPEM)), Written: written}}

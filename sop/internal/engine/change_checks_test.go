@@ -21,22 +21,21 @@ import (
 
 func TestIsServing(t *testing.T) {
 	ownCluster := Reports(func(l *view.Look) { l.ClusterID, l.MemberID, l.Leader = OtherClusterID, 99, 99 }, C)
-	checkRows(t, func(v view.View) bool { return serves(IDOf(C), C)(v) == nil }, []row[bool]{
-		{"it follows the leader", Voters(3), true},
-		{"it is down", Voters(3, Down(C)), false},
-		{"it has no leader", Voters(3, Leaderless(C)), false},
-		{"it has answered only its first request", Voters(3, Reports(func(l *view.Look) { l.Problem = "EOF" }, C)), false},
-		{"its etcd has founded a cluster of its own", Voters(3, ownCluster), false},
-	})
+	row := Rows(t, func(v view.View) bool { return serves(IDOf(C), C)(v) == nil })
+	row("it follows the leader", Voters(3), true)
+	row("it is down", Voters(3).Stop(C), false)
+	row("it has no leader", Voters(3).Partition(C), false)
+	row("it has answered only its first request",
+		Voters(3).Edit(Reports(func(l *view.Look) { l.Problem = "EOF" }, C)), false)
+	row("its etcd has founded a cluster of its own", Voters(3).Edit(ownCluster), false)
 }
 
 func TestIsLeftStopped(t *testing.T) {
-	checkRows(t, func(v view.View) bool { return isLeftStopped(v, C, changeOnC(restarts)) }, []row[bool]{
-		{"its unit is stopped", Voters(3, Down(C)), true},
-		{"its unit runs", Voters(3), false},
-		{"its host does not answer", Voters(3, Unreachable(C)), false},
-	})
-	require.False(t, isLeftStopped(Voters(3, Down(C)), C, changeOnC(editsConf)), "someone else has stopped it")
+	row := Rows(t, func(v view.View) bool { return isLeftStopped(v, C, changeOnC(restarts)) })
+	row("its unit is stopped", Voters(3).Stop(C), true)
+	row("its unit runs", Voters(3), false)
+	row("its host does not answer", Voters(3).CutSSH(C), false)
+	require.False(t, isLeftStopped(Voters(3).Stop(C).View(), C, changeOnC(editsConf)), "someone else has stopped it")
 }
 
 func TestIsCausedByChange(t *testing.T) {
@@ -46,13 +45,13 @@ func TestIsCausedByChange(t *testing.T) {
 		down      error
 		want      bool
 	}{
-		{"the member serves", Voters(3), nil, false},
-		{"only the changed member is silent", Voters(3, Silent(C)), errStub, true},
-		{"its host is down too", Voters(3, Silent(C), Unreachable(C)), errStub, false},
-		{"another voter is down too", Voters(5, Silent(C), Down(B)), errStub, false},
-		{"the others have no quorum", Voters(3, Silent(C), Unconfirmed), errStub, false},
-		{"it exits while another voter is down", Voters(3, Down(B, C)), &guard.Falling{Host: C}, true},
-		{"another member exits", Voters(3, Down(B, C)), &guard.Falling{Host: B}, false},
+		{"the member serves", Voters(3).View(), nil, false},
+		{"only the changed member is silent", Voters(3).Silent(C).View(), errStub, true},
+		{"its host is down too", Voters(3).Silent(C).CutSSH(C).View(), errStub, false},
+		{"another voter is down too", Voters(5).Silent(C).Stop(B).View(), errStub, false},
+		{"the others have no quorum", Voters(3).Silent(C).Unconfirmed().View(), errStub, false},
+		{"it exits while another voter is down", Voters(3).Stop(B, C).View(), &guard.Falling{Host: C}, true},
+		{"another member exits", Voters(3).Stop(B, C).View(), &guard.Falling{Host: B}, false},
 	} {
 		t.Run(c.situation, func(t *testing.T) { require.Equal(t, c.want, isCausedByChange(c.view, C, changeOnC(), c.down)) })
 	}
@@ -61,7 +60,7 @@ func TestIsCausedByChange(t *testing.T) {
 const editedSince = config.ConfPath + " has been edited since"
 
 func TestRollBackIfDown(t *testing.T) {
-	exits, down := &guard.Falling{Host: C}, Voters(3, Down(C))
+	exits, down := &guard.Falling{Host: C}, Voters(3).Stop(C).View()
 	rollBack := func(ctx context.Context, r *stubRun, failed error) error {
 		_, err := r.rollBackIfDown(ctx, C, r.view, failed)
 		return err
@@ -75,7 +74,7 @@ func TestRollBackIfDown(t *testing.T) {
 	require.ErrorIs(t, rollBack(canceled(), interrupted, exits), context.Canceled)
 	require.Nil(t, interrupted.recordOf(C).Failure, "Ctrl-C begins no rollback")
 
-	unreachable := changed(Voters(3, Silent(C), Unreachable(C)))
+	unreachable := changed(Voters(3).Silent(C).CutSSH(C).View())
 	require.NoError(t, rollBack(t.Context(), unreachable, errStub))
 	require.Zero(t, unreachable.hosts[C].questions, "nobody waits for a member whose host is down")
 
@@ -89,9 +88,9 @@ func TestStoppedMemberIsRolledBackAfterAFailedStep(t *testing.T) {
 		return err
 	}
 	c := changeOnC(editsConf, restarts)
-	require.ErrorContains(t, afterFailure(newStubRun(t, Voters(3, Down(C))).recorded(C, c)), editedSince)
-	require.Equal(t, errStub, afterFailure(newStubRun(t, Voters(3)).recorded(C, c)), "it still runs")
-	require.Equal(t, errStub, afterFailure(newStubRun(t, Voters(3, Down(C))).withDamagedRecord()))
+	require.ErrorContains(t, afterFailure(newStubRun(t, Voters(3).Stop(C).View()).recorded(C, c)), editedSince)
+	require.Equal(t, errStub, afterFailure(newStubRun(t, Voters(3).View()).recorded(C, c)), "it still runs")
+	require.Equal(t, errStub, afterFailure(newStubRun(t, Voters(3).Stop(C).View()).withDamagedRecord()))
 }
 
 func logOfC(text string) Change {
@@ -105,13 +104,12 @@ const (
 
 func TestWhyDown(t *testing.T) {
 	whyDown := func(v view.View) string { return newStubRun(t, v).whyDown(t.Context(), v, C, errStub) }
-	failed := Together(Silent(C), UnitIs("failed", C))
-	require.Contains(t, whyDown(Voters(3, failed, logOfC(loggedFatal))), "exits after the change")
-	require.Contains(t, whyDown(Voters(3, failed, logOfC(loggedWarning+loggedFatal))), "before it: ")
+	require.Contains(t, whyDown(Voters(3).Silent(C).UnitIs("failed", C).Edit(logOfC(loggedFatal)).View()), "exits after the change")
+	require.Contains(t, whyDown(Voters(3).Silent(C).UnitIs("failed", C).Edit(logOfC(loggedWarning+loggedFatal)).View()), "before it: ")
 
 	portTaken := `{"level":"fatal","msg":"discovery failed","error":"listen tcp :2380: bind: address already in use"}`
-	require.NotContains(t, whyDown(Voters(3, failed, logOfC(loggedWarning+portTaken))), "before it: ", "the cause is known")
-	require.Contains(t, whyDown(Voters(3, Leaderless(C), UnitIs("failed", C), logOfC(loggedFatal))), "does not serve after the change")
+	require.NotContains(t, whyDown(Voters(3).Silent(C).UnitIs("failed", C).Edit(logOfC(loggedWarning+portTaken)).View()), "before it: ", "the cause is known")
+	require.Contains(t, whyDown(Voters(3).Partition(C).UnitIs("failed", C).Edit(logOfC(loggedFatal)).View()), "does not serve after the change")
 }
 
 func TestOnlyTheLogOfATroubledMemberIsQuoted(t *testing.T) {
@@ -120,10 +118,9 @@ func TestOnlyTheLogOfATroubledMemberIsQuoted(t *testing.T) {
 		require.ErrorIs(t, r.withMemberLog(t.Context(), v, C, errStub), errStub)
 		return r.hosts[C].questions > 0
 	}
-	checkRows(t, quotesLog, []row[bool]{
-		{"it serves", Voters(3), false},
-		{"it does not answer", Voters(3, Silent(C)), true},
-	})
+	row := Rows(t, quotesLog)
+	row("it serves", Voters(3), false)
+	row("it does not answer", Voters(3).Silent(C), true)
 }
 
 func TestIsResumed(t *testing.T) {
@@ -137,37 +134,36 @@ func TestIsResumed(t *testing.T) {
 		view            view.View
 		want            bool
 	}{
-		{"a restart of the same command", C, changeOnC(restarts), Voters(3), true},
-		{"of another command", C, changeOnC(restarts, func(c *statedir.Change) { c.Procedure = "upgrade" }), Voters(3), false},
-		{"more than an hour ago", C, changeOnC(restarts, old), Voters(3), false},
-		{"in a cluster that was replaced", C, changeOnC(restarts, func(c *statedir.Change) { c.Cluster++ }), Voters(3), false},
-		{"no member answers", C, changeOnC(restarts), Voters(3, AllDown), true},
-		{"its host is down", C, changeOnC(restarts), Voters(3, Unreachable(C)), false},
-		{"its host has left the inventory", C, changeOnC(restarts), Voters(3, NotInspected(C)), false},
-		{"its member was removed", C, changeOnC(restarts), Voters(3, NotListed(C)), false},
-		{"a certificate, which needs no restart", C, changeOnC(liveFile), Voters(3), true},
-		{"a setting that has not taken effect", C, changeOnC(editsConf), Voters(3), false},
-		{"authentication is enabled", all, changeOnC(), Voters(3, auth(true)), true},
-		{"authentication may be enabled", all, changeOnC(), Voters(3), true},
-		{"authentication is off", all, changeOnC(), Voters(3, auth(false)), false},
-		{"authentication while no member answers", all, changeOnC(), Voters(3, AllDown), false},
+		{"a restart of the same command", C, changeOnC(restarts), Voters(3).View(), true},
+		{"of another command", C, changeOnC(restarts, func(c *statedir.Change) { c.Procedure = "upgrade" }), Voters(3).View(), false},
+		{"more than an hour ago", C, changeOnC(restarts, old), Voters(3).View(), false},
+		{"in a cluster that was replaced", C, changeOnC(restarts, func(c *statedir.Change) { c.Cluster++ }), Voters(3).View(), false},
+		{"no member answers", C, changeOnC(restarts), Voters(3).Stop().View(), true},
+		{"its host is down", C, changeOnC(restarts), Voters(3).CutSSH(C).View(), false},
+		{"its host has left the inventory", C, changeOnC(restarts), Voters(3).NotInspected(C).View(), false},
+		{"its member was removed", C, changeOnC(restarts), Voters(3).Unlist(C).View(), false},
+		{"a certificate, which needs no restart", C, changeOnC(liveFile), Voters(3).View(), true},
+		{"a setting that has not taken effect", C, changeOnC(editsConf), Voters(3).View(), false},
+		{"authentication is enabled", all, changeOnC(), Voters(3).Edit(auth(true)).View(), true},
+		{"authentication may be enabled", all, changeOnC(), Voters(3).View(), true},
+		{"authentication is off", all, changeOnC(), Voters(3).Edit(auth(false)).View(), false},
+		{"authentication while no member answers", all, changeOnC(), Voters(3).Stop().View(), false},
 	} {
 		t.Run(c.situation, func(t *testing.T) { require.Equal(t, c.want, isResumed(c.change, stubProcedure{}, c.view, c.host)) })
 	}
 }
 
 func TestAwaitsStart(t *testing.T) {
-	checkRows(t, func(v view.View) bool { return awaitsStart(v, C, changeOnC(restarts)) }, []row[bool]{
-		{"the old process runs", Voters(3), true},
-		{"it was stopped", Voters(3, Down(C)), true},
-		{"a new process runs", Voters(3, newProcess(C)), false},
-		{"the new process has failed", Voters(3, UnitIs("failed", C)), false},
-	})
-	require.False(t, awaitsStart(Voters(3), C, changeOnC()), "a change without a restart")
+	row := Rows(t, func(v view.View) bool { return awaitsStart(v, C, changeOnC(restarts)) })
+	row("the old process runs", Voters(3), true)
+	row("it was stopped", Voters(3).Stop(C), true)
+	row("a new process runs", Voters(3).Edit(newProcess(C)), false)
+	row("the new process has failed", Voters(3).UnitIs("failed", C), false)
+	require.False(t, awaitsStart(Voters(3).View(), C, changeOnC()), "a change without a restart")
 }
 
 func TestInterruptedEnableAuthIsChecked(t *testing.T) {
-	r := newStubRun(t, Voters(3)).recorded(statedir.WholeCluster, changeOnC(func(c *statedir.Change) { c.Member = 0 }))
+	r := newStubRun(t, Voters(3).View()).recorded(statedir.WholeCluster, changeOnC(func(c *statedir.Change) { c.Member = 0 }))
 	_, err := r.resumeChanges(t.Context(), r.view)
 	require.NoError(t, err)
 	require.Zero(t, r.recordOf(statedir.WholeCluster), "no later run may disable authentication")
@@ -207,8 +203,8 @@ func TestIsCutOffFromOthers(t *testing.T) {
 
 func TestOnlyAnAdvertisedEndpointFollowsANewPort(t *testing.T) {
 	const newURL = "https://" + C + ":12379"
-	v := Voters(3, Setting(C, "advertise-client-urls", newURL),
-		Installation(C, func(in *member.Installation) { in.Wanted.ClientURL = newURL }))
+	v := Voters(3).Set("advertise-client-urls", newURL, C).
+		Edit(Installation(C, func(in *member.Installation) { in.Wanted.ClientURL = newURL })).View()
 	p := patroniProbe(Stranger, C, probe.Accepted)
 	p.Discovers = true
 	require.Equal(t, newURL, afterChange(v, p).Endpoint)
@@ -231,7 +227,7 @@ func TestAdviceAfterALockoutFollowsItsCause(t *testing.T) {
 		t.Run(c.situation, func(t *testing.T) {
 			p := patroniProbe(Stranger, C, probe.Rejected)
 			p.Stage, p.Link, p.Reason = c.stage, c.link, "CommonName of client" // the words do not count
-			r := newStubRun(t, Voters(3))
+			r := newStubRun(t, Voters(3).View())
 			now := r.compareClients(C, []string{requestKey(p)}, []view.ClientProbe{p})
 			require.True(t, now.rejected)
 			r.recorded(C, statedir.Change{Failure: now.failure()}) // an interrupted rollback gives the same advice

@@ -15,13 +15,12 @@ import (
 )
 
 func TestIsServingVoter(t *testing.T) {
-	checkRows(t, func(v view.View) bool { return isServingVoter(v, C) }, []row[bool]{
-		{"a follower", Voters(3), true},
-		{"a learner", Voters(3, Learner(C)), false},
-		{"a member of another cluster", Voters(3, InOtherCluster(C)), false},
-		{"a voter without a leader", Voters(3, Leaderless(C)), false},
-		{"a voter outside its unit", Voters(3, UnitIs("inactive", C)), false},
-	})
+	row := Rows(t, func(v view.View) bool { return isServingVoter(v, C) })
+	row("a follower", Voters(3), true)
+	row("a learner", Voters(3).Learner(C), false)
+	row("a member of another cluster", Voters(3).InOtherCluster(C), false)
+	row("a voter without a leader", Voters(3).Partition(C), false)
+	row("a voter outside its unit", Voters(3).UnitIs("inactive", C), false)
 }
 
 func TestWhichStartsAreTracked(t *testing.T) {
@@ -29,7 +28,7 @@ func TestWhichStartsAreTracked(t *testing.T) {
 		_, tracked := r.effectOf(r.view, etcdOnC(verb))
 		return tracked
 	}
-	fresh := func(changes ...Change) *stubRun { return newStubRun(t, Voters(3, changes...)) }
+	fresh := func(changes ...Change) *stubRun { return newStubRun(t, Voters(3).Edit(changes...).View()) }
 	underChange := fresh()
 	underChange.changes.setState(C, changeRecorded)
 
@@ -43,7 +42,7 @@ func TestWhichStartsAreTracked(t *testing.T) {
 }
 
 func TestStartOfAChangedMemberIsRecordedAsARestart(t *testing.T) {
-	r := newStubRun(t, Voters(3, Down(C))).recorded(C, changeOnC(editsConf))
+	r := newStubRun(t, Voters(3).Stop(C).View()).recorded(C, changeOnC(editsConf))
 	r.changes.setState(C, changeRecorded)
 	require.NoError(t, r.recordChange(t.Context(), etcdOnC(host.Start)))
 	require.True(t, r.recordOf(C).Restarts)
@@ -55,19 +54,19 @@ func TestFirstPeerURLIsRecorded(t *testing.T) {
 		require.NoError(t, r.recordChange(t.Context(), plan.UpdatePeerURL{ID: IDOf(C), Host: C}))
 		return r.recordOf(C).PeerURL
 	}
-	require.Equal(t, original, recordedURL(newStubRun(t, Voters(3))))
+	require.Equal(t, original, recordedURL(newStubRun(t, Voters(3).View())))
 
 	twoURLs := Listed(C, func(m *view.Member) { m.PeerURLs = []string{original, earlier} })
-	require.Empty(t, recordedURL(newStubRun(t, Voters(3, twoURLs))), "a rollback can put back only one URL")
+	require.Empty(t, recordedURL(newStubRun(t, Voters(3).Edit(twoURLs).View())), "a rollback can put back only one URL")
 
-	again := newStubRun(t, Voters(3)).recorded(C, changeOnC(func(c *statedir.Change) { c.PeerURL = earlier }))
+	again := newStubRun(t, Voters(3).View()).recorded(C, changeOnC(func(c *statedir.Change) { c.PeerURL = earlier }))
 	again.changes.setState(C, changeRecorded)
 	require.Equal(t, earlier, recordedURL(again), "a second update")
 	require.True(t, replacesAnything(again.recordOf(C)))
 }
 
 func TestUpdateOfTheMemberListIsNoForeignEdit(t *testing.T) {
-	v := Voters(3, NotListed(B))
+	v := Voters(3).Unlist(B).View()
 	present := view.HostOrZero(v, C).Facts.Files[config.ConfPath]
 	refresh := plan.Refresh{Host: C, File: view.Conf}
 	for _, c := range []struct {
@@ -89,7 +88,7 @@ func TestUpdateOfTheMemberListIsNoForeignEdit(t *testing.T) {
 }
 
 func TestWhichNewFilesARollbackRemoves(t *testing.T) {
-	v := Voters(3, FileOn(C, config.ConfPath, host.File{}), FileOn(C, config.UnitPath, host.File{}))
+	v := Voters(3).Edit(FileOn(C, config.ConfPath, host.File{}), FileOn(C, config.UnitPath, host.File{})).View()
 	for file, isRemoved := range map[string]bool{
 		config.ConfPath:                     false, // the member cannot start without it
 		config.UnitPath:                     true,
@@ -104,7 +103,7 @@ func TestWhichNewFilesARollbackRemoves(t *testing.T) {
 }
 
 func TestNothingIsRecordedFromAHostThatFails(t *testing.T) {
-	r := newStubRun(t, Voters(3, Unreadable(C, config.ConfPath)))
+	r := newStubRun(t, Voters(3).Edit(Unreadable(C, config.ConfPath)).View())
 	_, err := r.readFile(t.Context(), r.view, C, config.ConfPath)
 	require.ErrorContains(t, err, "cannot be read")
 
@@ -120,7 +119,7 @@ func TestOutdatedChangesAreForgotten(t *testing.T) {
 	failedAgo := func(d time.Duration) func(c *statedir.Change) {
 		return func(c *statedir.Change) { c.Failure, c.Time = &statedir.ChangeFailure{}, Now().Add(-d) }
 	}
-	restarted := Voters(3, newProcess(C))
+	restarted := Voters(3).Edit(newProcess(C)).View()
 	for _, c := range []struct {
 		situation string
 		view      view.View
@@ -128,12 +127,12 @@ func TestOutdatedChangesAreForgotten(t *testing.T) {
 		isKept    bool
 	}{
 		{"the member was restarted since", restarted, changeOnC(editsConf), false},
-		{"it has not been restarted", Voters(3), changeOnC(editsConf), true},
+		{"it has not been restarted", Voters(3).View(), changeOnC(editsConf), true},
 		{"its rollback is unfinished", restarted, changeOnC(editsConf, failedAgo(time.Minute)), true},
 		{"that was long ago", restarted, changeOnC(editsConf, failedAgo(2*time.Hour)), false},
-		{"its host is down", Voters(3, Unreachable(C)), changeOnC(editsConf), true},
-		{"its host is down, and it was removed", Voters(3, Unreachable(C), NotListed(C)), changeOnC(editsConf), false},
-		{"its host has left the inventory", Voters(3, NotInspected(C)), changeOnC(editsConf), false},
+		{"its host is down", Voters(3).CutSSH(C).View(), changeOnC(editsConf), true},
+		{"its host is down, and it was removed", Voters(3).CutSSH(C).Unlist(C).View(), changeOnC(editsConf), false},
+		{"its host has left the inventory", Voters(3).NotInspected(C).View(), changeOnC(editsConf), false},
 	} {
 		t.Run(c.situation, func(t *testing.T) {
 			r := newStubRun(t, c.view).recorded(C, c.change)
@@ -153,15 +152,14 @@ func TestOnlyARollbackThatTheRunFinishesIsAnnounced(t *testing.T) {
 	warnings := func(v view.View) int {
 		return len(newStubRun(t, v).recorded(C, changeOnC(restarts, failed)).unfinishedRollbackWarnings(v))
 	}
-	checkRows(t, warnings, []row[int]{
-		{"its host answers", Voters(3), 1},
-		{"its host is down", Voters(3, Unreachable(C)), 0},
-	})
+	row := Rows(t, warnings)
+	row("its host answers", Voters(3), 1)
+	row("its host is down", Voters(3).CutSSH(C), 0)
 }
 
 func TestWarningsOfChangesWithoutRollback(t *testing.T) {
 	const foreign, again = "not from this admin host", "was edited again"
-	edited, restart := Voters(3, Touched(C, config.ConfPath)), etcdOnC(host.Restart)
+	edited, restart := Voters(3).Edit(Touched(C, config.ConfPath)).View(), etcdOnC(host.Restart)
 	for _, c := range []struct {
 		situation string
 		view      view.View
@@ -173,10 +171,10 @@ func TestWarningsOfChangesWithoutRollback(t *testing.T) {
 		{"only another service is restarted", edited, haproxyOnC(host.Restart), changeOnC(), ""},
 		{"an edit by hand beside our upgrade", edited, restart, changeOnC(upgradesFrom("3.7.2")), foreign},
 		{"an edit by hand after ours", edited, restart, changeOnC(editsConf), again},
-		{"our file, which only root can read", Voters(3, Unreadable(C, config.ConfPath)), restart, changeOnC(editsConf), ""},
-		{"our upgrade", Voters(3, binaryOnC("3.7.4")), restart, changeOnC(upgradesFrom(EtcdVersion)), ""},
+		{"our file, which only root can read", Voters(3).Edit(Unreadable(C, config.ConfPath)).View(), restart, changeOnC(editsConf), ""},
+		{"our upgrade", Voters(3).Edit(binaryOnC("3.7.4")).View(), restart, changeOnC(upgradesFrom(EtcdVersion)), ""},
 		{"a package upgrade beside our edit",
-			Voters(3, binaryOnC("3.7.4"), Unreadable(C, config.ConfPath)), restart, changeOnC(editsConf), foreign},
+			Voters(3).Edit(binaryOnC("3.7.4"), Unreadable(C, config.ConfPath)).View(), restart, changeOnC(editsConf), foreign},
 	} {
 		t.Run(c.situation, func(t *testing.T) {
 			warnings := newStubRun(t, c.view).recorded(C, c.change).noRollbackWarnings(planOf(stepOf(c.act)), c.view)
@@ -198,7 +196,7 @@ func TestWhichFilesAreTracked(t *testing.T) {
 		"/etc/motd":                         false,
 	} {
 		t.Run(file, func(t *testing.T) {
-			r := newStubRun(t, Voters(3))
+			r := newStubRun(t, Voters(3).View())
 			_, isTracked := r.effectOf(r.view, onC(host.WriteFile{Path: file}))
 			require.Equal(t, want, isTracked)
 		})

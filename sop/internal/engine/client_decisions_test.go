@@ -13,7 +13,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/clients"
-	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/probe"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
@@ -42,13 +41,14 @@ func TestAuthenticationThatLocksPatroniOut(t *testing.T) {
 		enable := planOf(plan.Step{Act: plan.ChangeAuth{Verb: plan.TurnOn}, Until: until})
 		return func(v view.View) bool { return len(withKnownLockouts(stubProcedure{}, enable, v).Needs) > 0 }
 	}
-	patroni, certAuth := patroniOnA(t, B), Setting(B, "client-cert-auth", "true")
-	checkRows(t, isRefused(notDone), []row[bool]{
-		{"a member has client-cert-auth", Voters(3, patroni, certAuth), true},
-		{"none has", Voters(3, patroni), false},
-		{"Patroni uses another cluster", Voters(3, patroniOnA(t, Stranger), certAuth), false},
-	})
-	checkRows(t, isRefused(isDone), []row[bool]{{"it is enabled already", Voters(3, patroni, certAuth), false}})
+	patroni := patroniOnA(t, B)
+	row := Rows(t, isRefused(notDone))
+	row("a member has client-cert-auth", Voters(3).Edit(patroni).Set("client-cert-auth", "true", B), true)
+	row("none has", Voters(3).Edit(patroni), false)
+	row("Patroni uses another cluster",
+		Voters(3).Edit(patroniOnA(t, Stranger)).Set("client-cert-auth", "true", B), false)
+	row = Rows(t, isRefused(isDone))
+	row("it is enabled already", Voters(3).Edit(patroni).Set("client-cert-auth", "true", B), false)
 }
 
 func TestClosedClientPorts(t *testing.T) {
@@ -59,33 +59,31 @@ func TestClosedClientPorts(t *testing.T) {
 		}
 	}
 	closed := func(v view.View) string { return fmt.Sprint(closedClientPorts(v, C, view.InstallationOn(v, C).Next)) }
-	checkRows(t, closed, []row[string]{
-		{"it answers only on the port that stays", Voters(3, edited), "[]"},
-		{"it answers on a second port", Voters(3, edited, second("")), "[4001]"},
-		{"that port is closed already", Voters(3, edited, second("connection refused")), "[]"},
-	})
+	row := Rows(t, closed)
+	row("it answers only on the port that stays", Voters(3).Edit(edited), "[]")
+	row("it answers on a second port", Voters(3).Edit(edited, second("")), "[4001]")
+	row("that port is closed already", Voters(3).Edit(edited, second("connection refused")), "[]")
 }
 
 func TestPendingUpdatesThatRemain(t *testing.T) {
 	owed := OnAdminHost(func(a *view.AdminView) { a.Debts = []string{C} })
-	checkRows(t, func(v view.View) bool { return slices.Contains(PendingUpdates(v), C) }, []row[bool]{
-		{"its lists are up to date", Voters(3, owed), false},
-		{"its configuration lists a removed member", Voters(3, owed, NotListed(B), NotInInventory(B)), true},
-		{"its host is down", Voters(3, owed, Unreachable(C)), true},
-		{"its host was not inspected", Voters(3, owed, NotInspected(C)), true},
-	})
+	row := Rows(t, func(v view.View) bool { return slices.Contains(PendingUpdates(v), C) })
+	row("its lists are up to date", Voters(3).Edit(owed), false)
+	row("its configuration lists a removed member", Voters(3).Edit(owed).Unlist(B).NotInInventory(B), true)
+	row("its host is down", Voters(3).Edit(owed).CutSSH(C), true)
+	row("its host was not inspected", Voters(3).Edit(owed).NotInspected(C), true)
 }
 
 func TestPatroniWithoutExecReload(t *testing.T) {
 	reload := func(answer error) error {
-		r := newStubRun(t, Voters(1))
+		r := newStubRun(t, Voters(1).View())
 		r.hosts[A].doErr = answer
 		return reloadPatroni(t.Context(), r.observer, plan.TellPatroni{Host: A}, r.view)
 	}
 	require.NoError(t, reload(errors.New("Job type reload is not applicable for unit patroni.service.")))
 	require.ErrorIs(t, reload(errStub), errStub)
 
-	r := newStubRun(t, Voters(1))
+	r := newStubRun(t, Voters(1).View())
 	r.hosts[A].doErr = errors.New("Job type reload is not applicable for unit patroni.service.")
 	err := reloadForLogin(t.Context(), r.observer, plan.ReloadForLogin{TellPatroni: plan.TellPatroni{Host: A}}, r.view)
 	require.ErrorContains(t, err, "add ExecReload=")
@@ -93,7 +91,7 @@ func TestPatroniWithoutExecReload(t *testing.T) {
 }
 
 func TestWarningOfADisabledUnit(t *testing.T) {
-	disabled := Voters(3, UnitOn(C, func(u *host.Unit) { u.Enabled = "disabled" }))
+	disabled := Voters(3).Edit(UnitOn(C, func(u *host.Unit) { u.Enabled = "disabled" })).View()
 	warns := func(s plan.Step) bool { return len(withDisabledUnitWarning(planOf(s), disabled).Warnings) > 0 }
 	require.True(t, warns(plan.Step{Host: C, ID: plan.StepRestart}))
 	require.True(t, warns(plan.Step{Host: B, ID: plan.StepEnableUnit}), "another unit is enabled")
@@ -102,7 +100,7 @@ func TestWarningOfADisabledUnit(t *testing.T) {
 }
 
 func TestProgramIsNotCopiedToAHostThatFails(t *testing.T) {
-	r := newStubRun(t, Voters(3))
+	r := newStubRun(t, Voters(3).View())
 	r.hosts[C].lookErr = host.ErrUnreachable
 	a := plan.CopyProgram{FromHost: A, ToHost: C, ToPath: config.BinaryPath, Backup: host.CopyProgram{}}
 	require.ErrorIs(t, runCopyProgram(t.Context(), a, r.observer, r.view), host.ErrUnreachable)
@@ -113,48 +111,46 @@ func TestPatronictlIsNotMissedIfTheProbeFails(t *testing.T) {
 	for outcome, unchecked := range map[probe.Outcome]int{probe.Rejected: 0, probe.Unreachable: 0, probe.Accepted: 1} {
 		t.Run(string(outcome), func(t *testing.T) {
 			p := patroniProbe(Stranger, C, outcome)
-			now := newStubRun(t, Voters(3)).compareClients(C, []string{requestKey(p) + patronictlSuffix}, []view.ClientProbe{p})
+			now := newStubRun(t, Voters(3).View()).compareClients(C, []string{requestKey(p) + patronictlSuffix}, []view.ClientProbe{p})
 			require.Len(t, now.unchecked, unchecked)
 		})
 	}
 }
 
 func TestWhichRestartsChangeTheAccess(t *testing.T) {
-	startedWithout := Installation(C, func(in *member.Installation) {
-		in.Running = &settings.Config{Values: maps.Clone(in.Next.Values)}
-	})
-	checkRows(t, func(v view.View) bool { return changesAccess(v, effect{host: C}, changeOnC()) }, []row[bool]{
-		{"another setting", Voters(3, startedWithout, Setting(C, "max-txn-ops", "256")), false},
-		{"the versions of TLS", Voters(3, startedWithout, Setting(C, "tls-min-version", "TLS1.3")), true},
-	})
-	_, isKnown := settingsAtStart(Voters(3, Unreadable(C, config.ConfPath)), C, changeOnC())
+	started := func(n *Node) {
+		n.Installation.Running = &settings.Config{Values: maps.Clone(n.Installation.Next.Values)}
+	}
+	row := Rows(t, func(v view.View) bool { return changesAccess(v, effect{host: C}, changeOnC()) })
+	row("another setting", Voters(3).With(started, C).Set("max-txn-ops", "256", C), false)
+	row("the versions of TLS", Voters(3).With(started, C).Set("tls-min-version", "TLS1.3", C), true)
+	_, isKnown := settingsAtStart(Voters(3).Edit(Unreadable(C, config.ConfPath)).View(), C, changeOnC())
 	require.False(t, isKnown, "the configuration cannot be read")
 }
 
 func TestWhichPatronisVerifyCertificates(t *testing.T) {
 	const file = "/etc/patroni/patroni.yml"
-	patroni := func(content host.File) view.View {
-		return Voters(3, FileOn(A, file, content), OnHost(A, func(h *view.HostView) {
+	patroni := func(content host.File) *Site {
+		return Voters(3).Edit(FileOn(A, file, content), OnHost(A, func(h *view.HostView) {
 			view.HostExtrasOf(h).FoundClients = []clients.Client{{Kind: clients.Patroni, Path: file, Unit: config.PatroniUnit}}
 		}))
 	}
-	uses := func(endpoint, more string) view.View {
+	uses := func(endpoint, more string) *Site {
 		return patroni(TextFile("scope: pg\nname: pg-1\netcd3:\n  hosts: " + endpoint + ":2379\n  " + more + "\n"))
 	}
 	verifies := func(v view.View) bool {
 		hosts, _ := patronisWithTLS(v)
 		return len(hosts) > 0
 	}
-	checkRows(t, verifies, []row[bool]{
-		{"it uses https", uses(B, "protocol: https"), true},
-		{"it has a CA file", uses(B, "cacert: /etc/pki/ca.crt"), true},
-		{"it uses http", uses(B, "protocol: http"), false},
-		{"it uses another cluster", uses(Stranger, "protocol: https"), false},
-		{"its file cannot be read", patroni(host.File{Exists: true, Problem: Denied}), true},
-	})
+	row := Rows(t, verifies)
+	row("it uses https", uses(B, "protocol: https"), true)
+	row("it has a CA file", uses(B, "cacert: /etc/pki/ca.crt"), true)
+	row("it uses http", uses(B, "protocol: http"), false)
+	row("it uses another cluster", uses(Stranger, "protocol: https"), false)
+	row("its file cannot be read", patroni(host.File{Exists: true, Problem: Denied}), true)
 }
 
 func TestNewHostOfAnUnreadableInventory(t *testing.T) {
-	v := Voters(3, func(v *view.View) { v.Inventory.Content = []byte("{") })
+	v := Voters(3).Edit(func(v *view.View) { v.Inventory.Content = []byte("{") }).View()
 	require.Equal(t, v.Spec(D), newEntry(plan.EditInventory{Host: D}, v))
 }

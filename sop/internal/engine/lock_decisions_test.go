@@ -18,17 +18,15 @@ import (
 func TestLockScope(t *testing.T) {
 	inCluster, onHosts := lockScope{inCluster: true}, lockScope{onHosts: true}
 	later := lockScope{onHosts: true, clusterPending: true}
-	checkRows(t, func(v view.View) lockScope { return lockScopeOf(plan.Plan{}, v) }, []row[lockScope]{
-		{"a healthy cluster", Voters(3), inCluster},
-		{"a minority answers", Voters(3, Down(B, C), Unconfirmed), onHosts},
-		{"no member answers", Voters(3, AllDown), onHosts},
-		{"an alarm", Voters(3, NoSpace), later},
-		{"all answer during an election", Voters(3, Unconfirmed), later},
-	})
-	checkRows(t, func(v view.View) lockScope { return lockScopeOf(plan.Plan{NoCluster: true}, v) }, []row[lockScope]{
-		{"a cluster that is to be stopped", Voters(3), lockScope{inCluster: true, onHosts: true}},
-		{"the same with an alarm", Voters(3, NoSpace), onHosts},
-	})
+	row := Rows(t, func(v view.View) lockScope { return lockScopeOf(plan.Plan{}, v) })
+	row("a healthy cluster", Voters(3), inCluster)
+	row("a minority answers", Voters(3).Stop(B, C).Unconfirmed(), onHosts)
+	row("no member answers", Voters(3).Stop(), onHosts)
+	row("an alarm", Voters(3).NoSpace(), later)
+	row("all answer during an election", Voters(3).Unconfirmed(), later)
+	row = Rows(t, func(v view.View) lockScope { return lockScopeOf(plan.Plan{NoCluster: true}, v) })
+	row("a cluster that is to be stopped", Voters(3), lockScope{inCluster: true, onHosts: true})
+	row("the same with an alarm", Voters(3).NoSpace(), onHosts)
 }
 
 func TestTakeLock(t *testing.T) {
@@ -39,12 +37,12 @@ func TestTakeLock(t *testing.T) {
 		noCluster bool
 		failsAt   string // the first request to a member fails
 	}{
-		{"without a quorum, the hosts are enough", Voters(3, Down(B, C), Unconfirmed), false, claimed},
-		{"the same with an alarm", Voters(3, Down(B, C), NoSpace), false, claimed},
-		{"with an alarm, the key is read", Voters(3, NoSpace), false, readsKey},
-		{"with an alarm and an election, nothing can be read", Voters(3, NoSpace, Unconfirmed), false, claimed},
-		{"during an election, the voters must still write", Voters(3, Unconfirmed), false, probes},
-		{"they need not if they are to be stopped", Voters(3, Unconfirmed), true, claimed},
+		{"without a quorum, the hosts are enough", Voters(3).Stop(B, C).Unconfirmed().View(), false, claimed},
+		{"the same with an alarm", Voters(3).Stop(B, C).NoSpace().View(), false, claimed},
+		{"with an alarm, the key is read", Voters(3).NoSpace().View(), false, readsKey},
+		{"with an alarm and an election, nothing can be read", Voters(3).NoSpace().Unconfirmed().View(), false, claimed},
+		{"during an election, the voters must still write", Voters(3).Unconfirmed().View(), false, probes},
+		{"they need not if they are to be stopped", Voters(3).Unconfirmed().View(), true, claimed},
 	} {
 		t.Run(c.situation, func(t *testing.T) {
 			r := newStubRun(t, c.view)
@@ -68,11 +66,10 @@ func TestPendingLockWaitsForAQuorum(t *testing.T) {
 		r.observer.Run().Lock.Load().ClusterLockPending = true
 		return r.completeLock(t.Context()) != nil
 	}
-	checkRows(t, triesKey, []row[bool]{
-		{"the cluster serves", Voters(3), true},
-		{"the alarm is still raised", Voters(3, NoSpace), false},
-		{"an election is going on", Voters(3, Unconfirmed), false},
-	})
+	row := Rows(t, triesKey)
+	row("the cluster serves", Voters(3), true)
+	row("the alarm is still raised", Voters(3).NoSpace(), false)
+	row("an election is going on", Voters(3).Unconfirmed(), false)
 }
 
 func TestWasRenewed(t *testing.T) {
@@ -103,7 +100,7 @@ func TestLockFileOfAnotherRunIsNotWaitedFor(t *testing.T) {
 }
 
 func TestStaleLocksAreReleasedWhereThatIsPossible(t *testing.T) {
-	r := newStubRun(t, Voters(3))
+	r := newStubRun(t, Voters(3).View())
 	unlockStaleHosts(t.Context(), r.observer, r.view, observe.Holder{Claims: []string{Stranger, B, C}}, []string{B})
 	require.Empty(t, r.hosts[B].done, "it is about to be locked again")
 	require.Len(t, r.hosts[C].done, 1)
@@ -113,11 +110,11 @@ func TestDryRunReadsTheLock(t *testing.T) {
 	readsLock := func(v view.View, readOnly bool) bool {
 		return (&run{view: v, plan: plan.Plan{ReadOnly: readOnly}}).locksCluster()
 	}
-	require.True(t, readsLock(Voters(3), false))
-	require.False(t, readsLock(Voters(3), true), "a snapshot takes no lock")
-	require.False(t, readsLock(Voters(3, Unconfirmed), false), "there is no quorum")
+	require.True(t, readsLock(Voters(3).View(), false))
+	require.False(t, readsLock(Voters(3).View(), true), "a snapshot takes no lock")
+	require.False(t, readsLock(Voters(3).Unconfirmed().View(), false), "there is no quorum")
 
-	r := newStubRun(t, Voters(3))
+	r := newStubRun(t, Voters(3).View())
 	_, err := r.Preflight(t.Context(), stubProcedure{planOf(stepOf(onC(host.MakeDir{})))})
 	require.NoError(t, err, "no member answers")
 }

@@ -24,7 +24,7 @@ func TestRollbackYieldsToAnotherRun(t *testing.T) {
 		_, err := r.rollBack(t.Context(), C, c, r.view)
 		return err
 	}
-	down := Voters(3, AllDown)
+	down := Voters(3).Stop().View()
 	require.ErrorContains(t, resume(newStubRun(t, down).recorded(C, c)), editedSince)
 	require.ErrorContains(t, resume(newStubRun(t, down)), "another run has dealt with")
 	require.ErrorContains(t, resume(newStubRun(t, down).withDamagedRecord()), damagedRecord)
@@ -38,10 +38,10 @@ func TestUndoBeforeRestart(t *testing.T) {
 		change    statedir.Change
 		want      string
 	}{
-		{"someone has edited our file", Voters(3), changeOnC(editsConf), notRolledBack + editedSince},
-		{"the change of another command", Voters(3), changeOnC(editsConf, otherCommand), ""},
-		{"nothing was replaced", Voters(3), changeOnC(), ""},
-		{"the member has started with the change", Voters(3, newProcess(C)), changeOnC(editsConf), ""},
+		{"someone has edited our file", Voters(3).View(), changeOnC(editsConf), notRolledBack + editedSince},
+		{"the change of another command", Voters(3).View(), changeOnC(editsConf, otherCommand), ""},
+		{"nothing was replaced", Voters(3).View(), changeOnC(), ""},
+		{"the member has started with the change", Voters(3).Edit(newProcess(C)).View(), changeOnC(editsConf), ""},
 	} {
 		t.Run(c.situation, func(t *testing.T) {
 			outcome, err := newStubRun(t, c.view).recorded(C, c.change).undoBeforeRestart(t.Context(), C, c.view)
@@ -50,11 +50,11 @@ func TestUndoBeforeRestart(t *testing.T) {
 		})
 	}
 	t.Run("the record is damaged", func(t *testing.T) {
-		_, err := newStubRun(t, Voters(3)).withDamagedRecord().undoBeforeRestart(t.Context(), C, Voters(3))
+		_, err := newStubRun(t, Voters(3).View()).withDamagedRecord().undoBeforeRestart(t.Context(), C, Voters(3).View())
 		require.ErrorContains(t, err, damagedRecord)
 	})
 	t.Run("our file cannot be read", func(t *testing.T) {
-		r := newStubRun(t, Voters(3, Unreadable(C, config.ConfPath))).recorded(C, changeOnC(editsConf))
+		r := newStubRun(t, Voters(3).Edit(Unreadable(C, config.ConfPath)).View()).recorded(C, changeOnC(editsConf))
 		_, err := r.undoBeforeRestart(t.Context(), C, r.view)
 		require.ErrorContains(t, err, "cannot be read")
 		require.NotEmpty(t, r.recordOf(C).Files)
@@ -83,22 +83,23 @@ func lastWriteOnC(dir string, at time.Time) Change {
 
 func TestMayLeaveCopy(t *testing.T) {
 	const newDatabase = "/srv/etcd/member/snap"
-	original := view.HostOrZero(Voters(3), C).Facts.Files[config.ConfPath]
+	original := view.HostOrZero(Voters(3).View(), C).Facts.Files[config.ConfPath]
 	c := changeOnC(func(c *statedir.Change) { c.Files = []statedir.ReplacedFile{{Path: config.ConfPath, Old: original}} })
-	copied, usesCopy := copiedOnC(oldDatabase, newDatabase), Setting(C, "data-dir", "/srv/etcd")
-	checkRows(t, func(v view.View) bool { return mayLeaveCopy(v, C, c) }, []row[bool]{
-		{"it has failed before it wrote to the copy", Voters(3, copied, usesCopy, Silent(C)), true},
-		{"it has written to the copy", Voters(3, copied, usesCopy, Silent(C), lastWriteOnC(newDatabase, Now())), false},
-		{"it serves from the copy", Voters(3, copied, usesCopy), false},
-		{"it still uses the original", Voters(3, copied, Silent(C)), false},
-		{"no rollout moves its data", Voters(3, usesCopy, Silent(C)), false},
-	})
+	copied := copiedOnC(oldDatabase, newDatabase)
+	row := Rows(t, func(v view.View) bool { return mayLeaveCopy(v, C, c) })
+	row("it has failed before it wrote to the copy",
+		Voters(3).Edit(copied).Set("data-dir", "/srv/etcd", C).Silent(C), true)
+	row("it has written to the copy",
+		Voters(3).Edit(copied).Set("data-dir", "/srv/etcd", C).Silent(C).Edit(lastWriteOnC(newDatabase, Now())), false)
+	row("it serves from the copy", Voters(3).Edit(copied).Set("data-dir", "/srv/etcd", C), false)
+	row("it still uses the original", Voters(3).Edit(copied).Silent(C), false)
+	row("no rollout moves its data", Voters(3).Set("data-dir", "/srv/etcd", C).Silent(C), false)
 }
 
 func TestUndoWALLink(t *testing.T) {
 	linked := func(to string) Change { return DirOn(C, DataDir, host.Dir{Exists: true, WALLink: to}) }
-	moved := func(changes ...Change) view.View {
-		return Voters(3, Down(C), copiedOnC(oldWAL, newWAL), linked(newWAL), Together(changes...))
+	moved := func() *Site {
+		return Voters(3).Stop(C).Edit(copiedOnC(oldWAL, newWAL), linked(newWAL))
 	}
 	notCopied := Installation(C, func(in *member.Installation) { in.Rollout.Copied = nil })
 	wayBack := func(v view.View) string {
@@ -112,18 +113,18 @@ func TestUndoWALLink(t *testing.T) {
 		}
 		return "none"
 	}
-	checkRows(t, wayBack, []row[string]{
-		{"the copy is unused", moved(), "link to " + oldWAL},
-		{"the link has replaced the original", moved(copiedOnC(walLink, newWAL)), "copy from " + newWAL},
-		{"etcd has written to the copy", moved(copiedOnC(walLink, newWAL), lastWriteOnC(newWAL, Now())), "none"},
-		{"etcd runs, and may write to it", moved(UnitIs("activating", C)), "none"},
-		{"the rollout has not made that copy", moved(notCopied), "none"},
-		{"the link leads elsewhere", moved(linked("/disk3/wal")), "none"},
-		{"only the data directory is a link", moved(linked(""), DirOn(C, walLink, host.Dir{Real: newWAL})), "none"},
-		{"the move ends the link", moved(copiedOnC(oldWAL, walLink), linked(oldWAL)), "none"},
-		{"the original is gone", moved(DirOn(C, oldWAL, host.Dir{Changed: Now()})), "none"},
-		{"the original lacks writes", moved(lastWriteOnC(oldWAL, Now().Add(-2*time.Hour))), "none"},
-	})
+	row := Rows(t, wayBack)
+	row("the copy is unused", moved(), "link to "+oldWAL)
+	row("the link has replaced the original", moved().Edit(copiedOnC(walLink, newWAL)), "copy from "+newWAL)
+	row("etcd has written to the copy", moved().Edit(copiedOnC(walLink, newWAL), lastWriteOnC(newWAL, Now())), "none")
+	row("etcd runs, and may write to it", moved().UnitIs("activating", C), "none")
+	row("the rollout has not made that copy", moved().Edit(notCopied), "none")
+	row("the link leads elsewhere", moved().Edit(linked("/disk3/wal")), "none")
+	row("only the data directory is a link",
+		moved().Edit(linked(""), DirOn(C, walLink, host.Dir{Real: newWAL})), "none")
+	row("the move ends the link", moved().Edit(copiedOnC(oldWAL, walLink), linked(oldWAL)), "none")
+	row("the original is gone", moved().Edit(DirOn(C, oldWAL, host.Dir{Changed: Now()})), "none")
+	row("the original lacks writes", moved().Edit(lastWriteOnC(oldWAL, Now().Add(-2*time.Hour))), "none")
 }
 
 func TestRollbackKeepsTheQuorum(t *testing.T) {
@@ -132,12 +133,12 @@ func TestRollbackKeepsTheQuorum(t *testing.T) {
 		_, err := r.prepareRestart(t.Context(), C, changeOnC(), v)
 		return r, err
 	}
-	_, err := prepare(Voters(3))
+	_, err := prepare(Voters(3).View())
 	require.NoError(t, err, "a follower of a healthy cluster")
-	_, err = prepare(Voters(3, Down(B, C)))
+	_, err = prepare(Voters(3).Stop(B, C).View())
 	require.NoError(t, err, "a member that is down")
 
-	r, err := prepare(Voters(3, LedBy(C), Down(B)))
+	r, err := prepare(Voters(3).LedBy(C).Stop(B).View())
 	require.ErrorContains(t, err, "would lose the quorum")
 	require.Empty(t, r.records, "the leadership is not transferred")
 }
@@ -156,20 +157,20 @@ func TestUndoActions(t *testing.T) {
 		acts      []plan.Act
 		obstacle  string
 	}{
-		{"a change by someone else", Voters(3), changeOnC(restarts), nil, "it was made outside of this run"},
-		{"the member only has to be started", Voters(3, Down(C)), changeOnC(restarts), nil, ""},
-		{"a new binary", Voters(3, binaryOnC("3.7.4")), upgrade, []plan.Act{keep, putBack}, ""},
-		{"a new binary that is kept already", Voters(3, binaryOnC("3.7.4"), kept), upgrade, []plan.Act{putBack}, ""},
-		{"a new binary that does not run", Voters(3, binaryOnC("")), upgrade, []plan.Act{putBack}, ""},
-		{"the old binary is back already", Voters(3), upgrade, nil, ""},
-		{"a patch release while no member answers", Voters(3, AllDown, binaryOnC("3.7.4")), upgrade, []plan.Act{keep, putBack}, ""},
-		{"a member still runs 3.4", Voters(3, Release("3.4.37"), binaryOnC("3.5.35")), changeOnC(upgradesFrom("3.4.37")),
-			undoBinary(Voters(3, binaryOnC("3.5.35")), C, "3.4.37"), ""},
-		{"all members have left 3.6", Voters(3), changeOnC(upgradesFrom("3.6.16")), nil, "the way back is"},
-		{"all members have left 3.4", Voters(3, Release("3.5.35")), changeOnC(upgradesFrom("3.4.37")), nil, "no way back"},
-		{"a new peer URL", Voters(3), changeOnC(peerURL(former)),
+		{"a change by someone else", Voters(3).View(), changeOnC(restarts), nil, "it was made outside of this run"},
+		{"the member only has to be started", Voters(3).Stop(C).View(), changeOnC(restarts), nil, ""},
+		{"a new binary", Voters(3).Edit(binaryOnC("3.7.4")).View(), upgrade, []plan.Act{keep, putBack}, ""},
+		{"a new binary that is kept already", Voters(3).Edit(binaryOnC("3.7.4"), kept).View(), upgrade, []plan.Act{putBack}, ""},
+		{"a new binary that does not run", Voters(3).Edit(binaryOnC("")).View(), upgrade, []plan.Act{putBack}, ""},
+		{"the old binary is back already", Voters(3).View(), upgrade, nil, ""},
+		{"a patch release while no member answers", Voters(3).Stop().Edit(binaryOnC("3.7.4")).View(), upgrade, []plan.Act{keep, putBack}, ""},
+		{"a member still runs 3.4", Voters(3).Release("3.4.37").Edit(binaryOnC("3.5.35")).View(), changeOnC(upgradesFrom("3.4.37")),
+			undoBinary(Voters(3).Edit(binaryOnC("3.5.35")).View(), C, "3.4.37"), ""},
+		{"all members have left 3.6", Voters(3).View(), changeOnC(upgradesFrom("3.6.16")), nil, "the way back is"},
+		{"all members have left 3.4", Voters(3).Release("3.5.35").View(), changeOnC(upgradesFrom("3.4.37")), nil, "no way back"},
+		{"a new peer URL", Voters(3).View(), changeOnC(peerURL(former)),
 			[]plan.Act{plan.RestorePeerURL{ID: IDOf(C), Host: C, URL: former}}, ""},
-		{"the old peer URL is back already", Voters(3), changeOnC(peerURL(present)), nil, ""},
+		{"the old peer URL is back already", Voters(3).View(), changeOnC(peerURL(present)), nil, ""},
 	} {
 		t.Run(c.situation, func(t *testing.T) {
 			r := newStubRun(t, c.view)
@@ -182,7 +183,7 @@ func TestUndoActions(t *testing.T) {
 		})
 	}
 	t.Run("a minor release whose trial start fails", func(t *testing.T) {
-		r := newStubRun(t, Voters(3, AllDown))
+		r := newStubRun(t, Voters(3).Stop().View())
 		r.hosts[C].lookErr = errStub
 		_, _, err := r.undoActions(t.Context(), r.view, C, changeOnC(upgradesFrom("3.6.16")))
 		require.ErrorIs(t, err, errStub)
@@ -190,24 +191,23 @@ func TestUndoActions(t *testing.T) {
 }
 
 func TestOutgrows(t *testing.T) {
-	oneOld := Release("3.6.16", B)
 	storage := func(downgrading bool) Change {
 		return Reports(func(l *view.Look) { l.Storage, l.Downgrading = "3.7.0", downgrading }, A)
 	}
-	checkRows(t, func(v view.View) bool { return outgrows(v, changeOnC(upgradesFrom("3.6.16"))) }, []row[bool]{
-		{"every member runs the new version", Voters(3), true},
-		{"one still runs the old one", Voters(3, oneOld), false},
-		{"the changed member is down", Voters(3, Down(C)), false},
-		{"the cluster version has risen", Voters(3, Down(C), Reports(func(l *view.Look) { l.Cluster = "3.7.0" }, A)), true},
-		{"a database has the new format", Voters(3, Down(C), storage(false)), true},
-		{"a downgrade converts it", Voters(3, Down(C), storage(true)), false},
-		{"no member answers", Voters(3, AllDown), false},
-	})
+	row := Rows(t, func(v view.View) bool { return outgrows(v, changeOnC(upgradesFrom("3.6.16"))) })
+	row("every member runs the new version", Voters(3), true)
+	row("one still runs the old one", Voters(3).Release("3.6.16", B), false)
+	row("the changed member is down", Voters(3).Stop(C), false)
+	row("the cluster version has risen",
+		Voters(3).Stop(C).Edit(Reports(func(l *view.Look) { l.Cluster = "3.7.0" }, A)), true)
+	row("a database has the new format", Voters(3).Stop(C).Edit(storage(false)), true)
+	row("a downgrade converts it", Voters(3).Stop(C).Edit(storage(true)), false)
+	row("no member answers", Voters(3).Stop(), false)
 }
 
 func TestFilesAfterUndo(t *testing.T) {
 	const dropIn, unrelated = config.JoinDropInDir + "/more.conf", "/etc/etcd/crl.pem"
-	v := Voters(3, FileOn(C, dropIn, TextFile("[Service]\n")))
+	v := Voters(3).Edit(FileOn(C, dropIn, TextFile("[Service]\n"))).View()
 	c := statedir.Change{Files: []statedir.ReplacedFile{{Path: dropIn}, {Path: unrelated}, {Path: config.UnitPath}}}
 	files := filesAfterUndo(v, C, c).Facts.Files
 	require.Empty(t, files[dropIn].Content, "a new drop-in has no effect")
@@ -219,10 +219,9 @@ func TestPendingElsewhere(t *testing.T) {
 	namesC := func(v view.View) bool {
 		return strings.Contains(newStubRun(t, v).recorded(C, changeOnC(editsConf)).pendingElsewhere(v, B), C)
 	}
-	checkRows(t, namesC, []row[bool]{
-		{"its files wait for a restart", Voters(3), true},
-		{"it has been restarted", Voters(3, newProcess(C)), false},
-	})
+	row := Rows(t, namesC)
+	row("its files wait for a restart", Voters(3), true)
+	row("it has been restarted", Voters(3).Edit(newProcess(C)), false)
 }
 
 func TestWhichActionsHaveATrialStart(t *testing.T) {
@@ -249,31 +248,28 @@ func TestWhichActionsHaveATrialStart(t *testing.T) {
 			for _, a := range c.acts {
 				steps = append(steps, stepOf(a))
 			}
-			_, isTried := startAfter(planOf(steps...), Voters(3), c.acts[0])
+			_, isTried := startAfter(planOf(steps...), Voters(3).View(), c.acts[0])
 			require.Equal(t, c.want, isTried)
 		})
 	}
 	packaged := OnHost(C, func(h *view.HostView) { view.HostExtrasOf(h).DefaultCluster.Dir = DataDir })
-	_, isTried := startAfter(planOf(stepOf(stop), stepOf(start)), Voters(3, packaged), stop)
+	_, isTried := startAfter(planOf(stepOf(stop), stepOf(start)), Voters(3).Edit(packaged).View(), stop)
 	require.False(t, isTried, "the unused cluster of etcd's package")
 }
 
 func TestWhichVersionsAreTriedOnTheData(t *testing.T) {
-	old := Release("3.6.16")
-	checkRows(t, func(v view.View) bool { return newStubRun(t, v).needsTrialWithData(v, C, EtcdVersion) }, []row[bool]{
-		{"the next minor version", Voters(3, old), true},
-		{"a patch release", Voters(3, Release("3.7.2")), false},
-		{"a learner", Voters(3, old, Learner(C)), false},
-	})
-	tried := newStubRun(t, Voters(3, old))
+	row := Rows(t, func(v view.View) bool { return newStubRun(t, v).needsTrialWithData(v, C, EtcdVersion) })
+	row("the next minor version", Voters(3).Release("3.6.16"), true)
+	row("a patch release", Voters(3).Release("3.7.2"), false)
+	row("a learner", Voters(3).Release("3.6.16").Learner(C), false)
+	tried := newStubRun(t, Voters(3).Release("3.6.16").View())
 	tried.changes.setDataTriedWith(C, EtcdVersion)
 	require.False(t, tried.needsTrialWithData(tried.view, C, EtcdVersion), "once is enough")
 
-	checkRows(t, func(v view.View) bool { return isOtherVersion(v, C, EtcdVersion) }, []row[bool]{
-		{"it runs an older version", Voters(3, old), true},
-		{"it runs this one", Voters(3), false},
-		{"it does not say", Voters(3, Silent(C)), false},
-	})
+	row = Rows(t, func(v view.View) bool { return isOtherVersion(v, C, EtcdVersion) })
+	row("it runs an older version", Voters(3).Release("3.6.16"), true)
+	row("it runs this one", Voters(3), false)
+	row("it does not say", Voters(3).Silent(C), false)
 }
 
 func TestSafeguardOfAFailedTrial(t *testing.T) {

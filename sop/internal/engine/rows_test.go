@@ -26,20 +26,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
-// A row is a situation, and the decision that is expected in it.
-type row[T any] struct {
-	situation string
-	view      view.View
-	want      T
-}
-
-func checkRows[T any](t *testing.T, decide func(view.View) T, rows []row[T]) {
-	t.Helper()
-	for _, r := range rows {
-		t.Run(r.situation, func(t *testing.T) { require.Equal(t, r.want, decide(r.view)) })
-	}
-}
-
 var errStub = errors.New("the stub has failed")
 
 // A stubHost answers every question with the same facts, and only notes its actions.

@@ -20,7 +20,7 @@ import (
 
 func TestWhichSnapshotIsPrefetched(t *testing.T) {
 	isPrefetched := func(a plan.SaveSnapshot, before ...plan.Step) bool {
-		_, ok := snapshotToPrefetch(planOf(append(before, stepOf(a))...), Voters(3))
+		_, ok := snapshotToPrefetch(planOf(append(before, stepOf(a))...), Voters(3).View())
 		return ok
 	}
 	install := stepOf(onC(host.InstallPackage{}))
@@ -37,19 +37,19 @@ func TestPrefetchedSnapshotIsUsedOnlyIfItIsCurrent(t *testing.T) {
 		edit      func(d *memberDownload)
 		want      bool
 	}{
-		{"nothing has changed", Voters(3), func(*memberDownload) {}, true},
-		{"an earlier step has taken it", Voters(3), func(d *memberDownload) { d.Discard() }, false},
-		{"its download has failed", Voters(3), func(d *memberDownload) { d.err = errStub }, false},
-		{"it is too old", Voters(3), func(d *memberDownload) { d.ended = Now().Add(-MaxPrefetchAge) }, false},
-		{"it is of another cluster", Voters(3), func(d *memberDownload) { d.cluster = OtherClusterID }, false},
-		{"a member was added", Voters(4), func(*memberDownload) {}, false},
-		{"its source has turned out to be corrupt", Voters(3, Corrupt(C)), func(*memberDownload) {}, false},
+		{"nothing has changed", Voters(3).View(), func(*memberDownload) {}, true},
+		{"an earlier step has taken it", Voters(3).View(), func(d *memberDownload) { d.Discard() }, false},
+		{"its download has failed", Voters(3).View(), func(d *memberDownload) { d.err = errStub }, false},
+		{"it is too old", Voters(3).View(), func(d *memberDownload) { d.ended = Now().Add(-MaxPrefetchAge) }, false},
+		{"it is of another cluster", Voters(3).View(), func(d *memberDownload) { d.cluster = OtherClusterID }, false},
+		{"a member was added", Voters(4).View(), func(*memberDownload) {}, false},
+		{"its source has turned out to be corrupt", Voters(3).Corrupt(C).View(), func(*memberDownload) {}, false},
 	} {
 		t.Run(c.situation, func(t *testing.T) {
 			part, err := os.Create(filepath.Join(t.TempDir(), "part"))
 			require.NoError(t, err)
 			d := &memberDownload{download: &download{part: part, cancel: func() {}, done: make(chan struct{})},
-				from: view.Look{MemberID: IDOf(C)}, cluster: ClusterID, members: Voters(3).IDs(), ended: Now()}
+				from: view.Look{MemberID: IDOf(C)}, cluster: ClusterID, members: Voters(3).View().IDs(), ended: Now()}
 			close(d.done)
 			defer d.Discard()
 			c.edit(d)
@@ -72,7 +72,7 @@ func TestWhenAnotherDonorIsTried(t *testing.T) {
 		{"the user has pressed Ctrl-C", canceled(), withDonor(snapshotfile.ErrSnapshot, C, false), false},
 	} {
 		t.Run(c.situation, func(t *testing.T) {
-			err := newStubRun(t, Voters(3)).planAgainOrFail(c.ctx, c.failure)
+			err := newStubRun(t, Voters(3).View()).planAgainOrFail(c.ctx, c.failure)
 			require.Equal(t, c.want, errors.Is(err, errPlanAgain))
 		})
 	}
@@ -85,29 +85,27 @@ func TestOnlySourceOfASnapshot(t *testing.T) {
 			return err == nil
 		}
 	}
-	checkRows(t, isUsed(false), []row[bool]{
-		{"a surviving voter", Voters(3), true},
-		{"another cluster answers in its place", Voters(3, InOtherCluster(C)), false},
-	})
-	checkRows(t, isUsed(true), []row[bool]{
-		{"the user has chosen the other cluster", Voters(3, InOtherCluster(C)), true},
-		{"the chosen member is down", Voters(3, Down(C)), false},
-	})
+	row := Rows(t, isUsed(false))
+	row("a surviving voter", Voters(3), true)
+	row("another cluster answers in its place", Voters(3).InOtherCluster(C), false)
+	row = Rows(t, isUsed(true))
+	row("the user has chosen the other cluster", Voters(3).InOtherCluster(C), true)
+	row("the chosen member is down", Voters(3).Stop(C), false)
 }
 
 func TestNoteOnASnapshotWithoutKeys(t *testing.T) {
-	empty := Voters(1, OnAdminHost(func(a *view.AdminView) { a.Snapshot = &view.Saved{} }))
+	empty := Voters(1).Edit(OnAdminHost(func(a *view.AdminView) { a.Snapshot = &view.Saved{} })).View()
 	saved := planOf(plan.Step{Until: isDone})
 	require.Len(t, unrestorableNotes(saved, empty), 1)
-	require.Empty(t, unrestorableNotes(saved, Voters(1)), "there is no snapshot")
+	require.Empty(t, unrestorableNotes(saved, Voters(1).View()), "there is no snapshot")
 	require.Empty(t, unrestorableNotes(plan.Plan{}, empty), "the run was refused, so it is an older one")
 	require.Empty(t, unrestorableNotes(planOf(plan.Step{}), empty), "the run has failed, so it is an older one")
 }
 
 func TestSeedMustBeRecorded(t *testing.T) {
-	_, err := recordedSeed(Voters(1), "")
+	_, err := recordedSeed(Voters(1).View(), "")
 	require.NoError(t, err, "a cluster without a seed")
-	_, err = recordedSeed(Voters(1), "token")
+	_, err = recordedSeed(Voters(1).View(), "token")
 	require.ErrorContains(t, err, "not recorded")
 }
 
@@ -120,7 +118,7 @@ func TestUserOfAnInterruptedRunIsKept(t *testing.T) {
 
 func TestSnapshotOfAStoppedMember(t *testing.T) {
 	fetch := func(a plan.BringSnapshot) error {
-		r := newStubRun(t, Voters(3, AllDown))
+		r := newStubRun(t, Voters(3).Stop().View())
 		a.Host, a.To = C, filepath.Join(r.observer.State, "backup.db")
 		_, err := snapshotFromBackend(t.Context(), r.observer, a, r.view)
 		require.NoFileExists(t, a.To)

@@ -43,7 +43,7 @@ func TestDecideRetry(t *testing.T) {
 		{"etcd has rejected it", t.Context(), add, 0, plan.Rejected, false, true},
 	} {
 		t.Run(c.situation, func(t *testing.T) {
-			again, err := newStubRun(t, Voters(1)).decideRetry(c.ctx, numberedStep{Step: stepOf(c.act)}, c.try, c.outcome, errStub)
+			again, err := newStubRun(t, Voters(1).View()).decideRetry(c.ctx, numberedStep{Step: stepOf(c.act)}, c.try, c.outcome, errStub)
 			require.Equal(t, c.again, again)
 			require.Equal(t, c.fails, err != nil)
 		})
@@ -62,7 +62,7 @@ func batchOf(untils ...plan.Condition) (batch []numberedStep) {
 
 func TestBatchWhoseAnswerIsLost(t *testing.T) {
 	settle := func(untils ...plan.Condition) ([]numberedStep, error) {
-		r := newStubRun(t, Voters(3)).withoutObservations()
+		r := newStubRun(t, Voters(3).View()).withoutObservations()
 		return r.settleBatch(t.Context(), batchOf(untils...), 0, errStub, view.Scope{}, Now())
 	}
 	rest, err := settle(isDone, isDone, notDone)
@@ -72,7 +72,7 @@ func TestBatchWhoseAnswerIsLost(t *testing.T) {
 	_, err = settle(notDone, notDone)
 	require.ErrorIs(t, err, ErrUndecided, "the first may still be in flight")
 
-	r := newStubRun(t, Voters(3))
+	r := newStubRun(t, Voters(3).View())
 	r.hosts[C].doErr = host.ErrUnknown
 	wasSent := func(view.View) error {
 		if len(r.hosts[C].done) == 0 {
@@ -84,12 +84,12 @@ func TestBatchWhoseAnswerIsLost(t *testing.T) {
 }
 
 func TestBatchWaitsForEachEffect(t *testing.T) {
-	r := newStubRun(t, Voters(3))
+	r := newStubRun(t, Voters(3).View())
 	require.ErrorContains(t, r.awaitBatch(t.Context(), batchOf(isDone, notDone), view.Scope{}, Now()), "timed out")
 }
 
 func TestStepBeginsWithAPartialObservation(t *testing.T) {
-	r := newStubRun(t, Voters(3))
+	r := newStubRun(t, Voters(3).View())
 	mkdir := stepOf(onC(host.MakeDir{Path: DataDir}))
 	require.NotNil(t, r.scopesOf(mkdir).before.Glimpse)
 	require.False(t, r.scopesOf(plan.Reading(mkdir, fact.OtherHosts(B))).partly, "it reads another host")
@@ -104,22 +104,21 @@ func TestWhenAStepObservesAgain(t *testing.T) {
 	}
 	restart, promoted := stepOf(etcdOnC(host.Restart)), stepOf(plan.Promote{Host: C})
 	promoted.Until = isDone
-	require.False(t, observes(Voters(3), restart, false), "the view is newer than the last change")
-	require.True(t, observes(Voters(3, NotInspected(C)), restart, false), "it lacks the host")
-	require.True(t, observes(Voters(3), restart, true), "a retry")
-	require.True(t, observes(Voters(3, func(v *view.View) { v.Taken = Now().Add(-time.Minute) }), restart, false), "it is older")
-	require.False(t, observes(Voters(3), promoted, false), "a promotion that is seen to be done")
-	require.True(t, observes(Voters(3), promoted, true), "a retry of it")
+	require.False(t, observes(Voters(3).View(), restart, false), "the view is newer than the last change")
+	require.True(t, observes(Voters(3).NotInspected(C).View(), restart, false), "it lacks the host")
+	require.True(t, observes(Voters(3).View(), restart, true), "a retry")
+	require.True(t, observes(Voters(3).Edit(func(v *view.View) { v.Taken = Now().Add(-time.Minute) }).View(), restart, false), "it is older")
+	require.False(t, observes(Voters(3).View(), promoted, false), "a promotion that is seen to be done")
+	require.True(t, observes(Voters(3).View(), promoted, true), "a retry of it")
 }
 
 func TestSteadySince(t *testing.T) {
-	checkRows(t, func(v view.View) bool { return steadySince(v, Voters(3, Behind(B, 1))) }, []row[bool]{
-		{"nothing is in motion", Voters(3), true},
-		{"a voter applies nothing", Voters(3, Behind(B, 1)), false},
-		{"there was an election", Voters(3, Reports(func(l *view.Look) { l.Term++ })), false},
-		{"a unit is starting", Voters(3, UnitIs("activating", C)), false},
-		{"a unit is stopping", Voters(3, UnitIs("deactivating", C)), false},
-	})
+	row := Rows(t, func(v view.View) bool { return steadySince(v, Voters(3).Behind(B, 1).View()) })
+	row("nothing is in motion", Voters(3), true)
+	row("a voter applies nothing", Voters(3).Behind(B, 1), false)
+	row("there was an election", Voters(3).Edit(Reports(func(l *view.Look) { l.Term++ })), false)
+	row("a unit is starting", Voters(3).UnitIs("activating", C), false)
+	row("a unit is stopping", Voters(3).UnitIs("deactivating", C), false)
 }
 
 // awaitingProcedure waits for members before it is planned.
@@ -128,33 +127,33 @@ type awaitingProcedure struct{ stubProcedure }
 func (awaitingProcedure) Awaits(view.View) error { panic("there is no observation to wait on") }
 
 func TestNoWaitAfterAFailedObservation(t *testing.T) {
-	r := newStubRun(t, Voters(3)).withoutObservations()
+	r := newStubRun(t, Voters(3).View()).withoutObservations()
 	r.procedure = awaitingProcedure{}
 	require.ErrorIs(t, r.observe(t.Context()), view.ErrInventory)
 }
 
 func TestAffectedVoter(t *testing.T) {
 	restart := etcdOnC(host.Restart)
-	require.Equal(t, C, affectedVoter(Voters(3), restart))
-	require.Equal(t, C, affectedVoter(Voters(3), plan.DefragMember{Host: C}))
-	require.Empty(t, affectedVoter(Voters(3), haproxyOnC(host.Restart)), "another service")
-	require.Empty(t, affectedVoter(Voters(3), etcdOnC(host.Start)), "a start")
-	require.Empty(t, affectedVoter(Voters(3, Down(C)), restart), "it is down already")
-	require.Empty(t, affectedVoter(Voters(3, Unconfirmed), restart), "there is no quorum to keep")
+	require.Equal(t, C, affectedVoter(Voters(3).View(), restart))
+	require.Equal(t, C, affectedVoter(Voters(3).View(), plan.DefragMember{Host: C}))
+	require.Empty(t, affectedVoter(Voters(3).View(), haproxyOnC(host.Restart)), "another service")
+	require.Empty(t, affectedVoter(Voters(3).View(), etcdOnC(host.Start)), "a start")
+	require.Empty(t, affectedVoter(Voters(3).Stop(C).View(), restart), "it is down already")
+	require.Empty(t, affectedVoter(Voters(3).Unconfirmed().View(), restart), "there is no quorum to keep")
 }
 
 func TestQuorumStaysConnected(t *testing.T) {
 	restart := PlanEffects{}.quorumStaysConnected(etcdOnC(host.Restart)).Holds
-	require.NoError(t, restart(Voters(3, NoLink(B, C))))
-	require.NoError(t, restart(Voters(3, NoLink(A, B), Down(C))), "the restart takes no voter away")
-	err := restart(Voters(3, NoLink(A, B), NoLink(B, C)))
+	require.NoError(t, restart(Voters(3).NoLink(B, C).View()))
+	require.NoError(t, restart(Voters(3).NoLink(A, B).Stop(C).View()), "the restart takes no voter away")
+	err := restart(Voters(3).NoLink(A, B).NoLink(B, C).View())
 	require.ErrorContains(t, err, "no connection between "+A+" and "+B)
 	require.NotContains(t, plan.DescribeFound(err), C, "the links of the member that stops do not matter")
 }
 
 func TestProbeOfLinks(t *testing.T) {
 	blocked := FactsOf(B, func(f *host.Facts) { f.Dials[C+":2380"] = "timed out" })
-	r := newStubRun(t, Voters(5, blocked, Learner(E)))
+	r := newStubRun(t, Voters(5).Edit(blocked).Learner(E).View())
 	delete(r.hosts, D) // no connection can be opened
 	var asked sync.Map
 	r.observer.Dial = func(_ context.Context, endpoint string) (observe.Etcd, error) {
@@ -172,15 +171,14 @@ func TestRemovalNeedsAProbeWrite(t *testing.T) {
 		_, costs := removesVoter(v, plan.Expel{ID: IDOf(C), Host: C})
 		return costs
 	}
-	checkRows(t, needsProbe, []row[bool]{
-		{"a running voter", Voters(3), true},
-		{"a dead voter", Voters(3, Down(C)), false},
-		{"a learner", Voters(3, Learner(C)), false},
-		{"a member that is gone", Voters(3, NotListed(C)), false},
-		{"during an alarm", Voters(3, NoSpace), false},
-	})
-	require.Empty(t, leavingVoters(planOf(stepOf(plan.Expel{ID: IDOf(C)})), Voters(3, Learner(C))), "a learner has no clients")
-	_, removes := voterRemovedBy(Voters(3, NotListed(C)), plan.Expel{ID: IDOf(C)})
+	row := Rows(t, needsProbe)
+	row("a running voter", Voters(3), true)
+	row("a dead voter", Voters(3).Stop(C), false)
+	row("a learner", Voters(3).Learner(C), false)
+	row("a member that is gone", Voters(3).Unlist(C), false)
+	row("during an alarm", Voters(3).NoSpace(), false)
+	require.Empty(t, leavingVoters(planOf(stepOf(plan.Expel{ID: IDOf(C)})), Voters(3).Learner(C).View()), "a learner has no clients")
+	_, removes := voterRemovedBy(Voters(3).Unlist(C).View(), plan.Expel{ID: IDOf(C)})
 	require.False(t, removes)
 }
 
@@ -190,40 +188,39 @@ func TestWhichWritesAreRetried(t *testing.T) {
 	require.True(t, isTransient(context.DeadlineExceeded))
 	require.False(t, isTransient(rpctypes.ErrNoSpace))
 
-	r := newStubRun(t, Voters(3))
+	r := newStubRun(t, Voters(3).View())
 	require.ErrorIs(t, r.probeVoters(t.Context(), r.view, nil, nil), plan.ErrRefused)
 	require.NotErrorIs(t, r.probeVoters(canceled(), r.view, nil, nil), plan.ErrRefused, "Ctrl-C is no refusal")
 }
 
 func TestFinalHashesIgnoreEarlierDifferences(t *testing.T) {
-	twoDiffer := Voters(5, Hashed(1, A), Hashed(2, B))
+	twoDiffer := Voters(5).Hashed(1, A).Hashed(2, B).View()
 	require.NoError(t, noNewDifference(twoDiffer).Holds(twoDiffer), "neither was outnumbered")
-	require.NoError(t, noNewDifference(Voters(3, Corrupt(C))).Holds(Voters(3, Corrupt(C))))
-	require.Error(t, noNewDifference(Voters(3, Hashed(1))).Holds(Voters(3, Corrupt(C))))
+	require.NoError(t, noNewDifference(Voters(3).Corrupt(C).View()).Holds(Voters(3).Corrupt(C).View()))
+	require.Error(t, noNewDifference(Voters(3).Hashed(1).View()).Holds(Voters(3).Corrupt(C).View()))
 }
 
 func TestUnreachableHostGetsNoGraceBeforeAChange(t *testing.T) {
-	r := newStubRun(t, Voters(3, Unreachable(C)))
+	r := newStubRun(t, Voters(3).CutSSH(C).View())
 	require.ErrorContains(t, r.await(t.Context(), journal.Record{Host: C}, notDone, 0, r.scopeOfHost(C)), "timed out")
 }
 
 func TestPollSparesOnlyAHostThatAnswers(t *testing.T) {
 	scope := fact.Scope(fact.Host(C), fact.MostlyMembers)
-	checkRows(t, func(v view.View) string { return newStubRun(t, v).pollScope(scope, v).Host }, []row[string]{
-		{"it has just answered", Voters(3), ""},
-		{"it has just failed", Voters(3, Unreachable(C)), C},
-	})
+	row := Rows(t, func(v view.View) string { return newStubRun(t, v).pollScope(scope, v).Host })
+	row("it has just answered", Voters(3), "")
+	row("it has just failed", Voters(3).CutSSH(C), C)
 }
 
 func TestSoakTimeCountsFromTheLastChange(t *testing.T) {
-	r := newStubRun(t, Voters(1))
+	r := newStubRun(t, Voters(1).View())
 	require.NoError(t, r.idleFor(time.Minute)(r.view), "a rerun that has changed nothing")
 	r.actedAt = Now()
 	require.Error(t, r.idleFor(time.Minute)(r.view))
 }
 
 func TestNoChangeStartsAtTheLimit(t *testing.T) {
-	r := newStubRun(t, Voters(1))
+	r := newStubRun(t, Voters(1).View())
 	r.NotAfter = Now().Add(time.Second)
 	require.NoError(t, r.checkNotAfter())
 	r.NotAfter = Now()
@@ -239,12 +236,12 @@ func TestSafeguardsThatFailInTurnEndInARefusal(t *testing.T) {
 		}
 		return nil
 	}}
-	r := newStubRun(t, Voters(1))
+	r := newStubRun(t, Voters(1).View())
 	require.ErrorIs(t, r.require(t.Context(), []plan.Safeguard{flapping}, ""), plan.ErrRefused)
 }
 
 func TestWaiverNeedsItsJournalEntry(t *testing.T) {
-	r := newStubRun(t, Voters(1)).withFullJournal()
+	r := newStubRun(t, Voters(1).View()).withFullJournal()
 	r.Waive = []string{safeguard.Spare}
 	waived := plan.Waivable(plan.Safeguard{Name: safeguard.Spare, Holds: notDone})
 	require.ErrorIs(t, r.require(t.Context(), []plan.Safeguard{waived}, ""), errStub)
@@ -253,7 +250,7 @@ func TestWaiverNeedsItsJournalEntry(t *testing.T) {
 func TestOneLaneDoesNotHoldUpTheOthers(t *testing.T) {
 	s := stepOf(onC(host.MakeDir{}))
 	s.Needs = []plan.Safeguard{{Name: safeguard.PostgresLeader, Holds: notDone}}
-	r := newStubRun(t, Voters(3))
+	r := newStubRun(t, Voters(3).View())
 	r.plan = planOf(s)
 	require.ErrorIs(t, r.guardFirstChange(t.Context()), plan.ErrRefused)
 
@@ -266,7 +263,7 @@ func TestOneLaneDoesNotHoldUpTheOthers(t *testing.T) {
 }
 
 func TestPlanThatChangesUnderTheLock(t *testing.T) {
-	r := newStubRun(t, Voters(1))
+	r := newStubRun(t, Voters(1).View())
 	r.plan.Consent = &plan.Consent{Code: "c1"}
 	require.NoError(t, r.checkConfirmed(plan.Plan{Consent: &plan.Consent{Code: "c1"}}))
 	require.ErrorIs(t, r.checkConfirmed(plan.Plan{Consent: &plan.Consent{Code: "c2"}}), ErrPlanChanged, "another cluster's data would be lost")
@@ -280,29 +277,29 @@ func TestPlanThatChangesUnderTheLock(t *testing.T) {
 }
 
 func TestRunDoesNotBeginWithoutItsJournal(t *testing.T) {
-	r := newStubRun(t, Voters(1)).withFullJournal()
+	r := newStubRun(t, Voters(1).View()).withFullJournal()
 	r.plan = planOf(stepOf(plan.CompactTo{}))
 	require.ErrorIs(t, r.announce(), errStub)
 }
 
 func TestAbandonedRestoreIsForgotten(t *testing.T) {
 	begun := view.Restoring{Token: "restored", Former: []uint64{ClusterID}}
-	isForgotten := func(p plan.Procedure, changes ...Change) bool {
-		r := newStubRun(t, Voters(3, OnAdminHost(func(a *view.AdminView) { a.Restoring = &begun }), Together(changes...)))
+	isForgotten := func(p plan.Procedure, site *Site) bool {
+		r := newStubRun(t, site.Edit(OnAdminHost(func(a *view.AdminView) { a.Restoring = &begun })).View())
 		r.procedure = p
 		require.NoError(t, r.observer.StateDir().WriteRestoreRecord(begun))
 		r.forgetAbandonedRestore()
 		return len(statedir.GlobIn(r.observer.State, "restor*")) == 0
 	}
-	require.True(t, isForgotten(stubProcedure{}), "the old cluster serves again")
-	require.False(t, isForgotten(procedure.Restore{}), "a restore continues it")
-	require.False(t, isForgotten(stubProcedure{}, Unconfirmed), "the old cluster has no quorum")
-	require.False(t, isForgotten(stubProcedure{}, Setting(C, "initial-cluster-token", begun.Token)), "a host has the new cluster")
+	require.True(t, isForgotten(stubProcedure{}, Voters(3)), "the old cluster serves again")
+	require.False(t, isForgotten(procedure.Restore{}, Voters(3)), "a restore continues it")
+	require.False(t, isForgotten(stubProcedure{}, Voters(3).Unconfirmed()), "the old cluster has no quorum")
+	require.False(t, isForgotten(stubProcedure{}, Voters(3).Set("initial-cluster-token", begun.Token, C)), "a host has the new cluster")
 }
 
 func TestLinksAreProbedAgainAfterAWaitForAChangeOfMembers(t *testing.T) {
 	questions := func(a plan.Act) int {
-		r := newStubRun(t, Voters(3, func(v *view.View) { v.Taken = Now().Add(-time.Second) }))
+		r := newStubRun(t, Voters(3).Edit(func(v *view.View) { v.Taken = Now().Add(-time.Second) }).View())
 		s := stepOf(a)
 		s.Needs = []plan.Safeguard{{Name: safeguard.LearnerAlive, Passing: plan.Electing, Holds: notDone}}
 		r.plan = planOf(s)

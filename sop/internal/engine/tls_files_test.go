@@ -17,7 +17,7 @@ import (
 
 func TestTLSFileIsBackedUpOnlyIfItChanges(t *testing.T) {
 	write := func(content string) (host.WriteFile, []host.Act) {
-		r := newStubRun(t, Voters(3, FileOn(C, config.ServerCertPath, TextFile("old"))))
+		r := newStubRun(t, Voters(3).Edit(FileOn(C, config.ServerCertPath, TextFile("old"))).View())
 		w := host.WriteFile{Path: config.ServerCertPath, Content: []byte(content)}
 		w, err := prepareTLSWrite(t.Context(), r.observer, plan.Install{Host: C, File: view.ServerCert}, w, r.view)
 		require.NoError(t, err)
@@ -43,11 +43,10 @@ func TestKeyIsReadUnlessItIsKnownToBeMissing(t *testing.T) {
 		require.NoError(t, err)
 		return r.hosts[A].questions > 0
 	}
-	checkRows(t, isRead, []row[bool]{
-		{"it exists", Voters(1, asked, exists), true},
-		{"it is missing", Voters(1, asked), false},
-		{"nobody has asked for it", Voters(1), true},
-	})
+	row := Rows(t, isRead)
+	row("it exists", Voters(1).Edit(asked, exists), true)
+	row("it is missing", Voters(1).Edit(asked), false)
+	row("nobody has asked for it", Voters(1), true)
 }
 
 func TestOwnerOfANewKey(t *testing.T) {
@@ -65,17 +64,17 @@ func TestOwnerOfANewKey(t *testing.T) {
 		require.NoError(t, err)
 		return f.Owner + ":" + f.Group
 	}
-	checkRows(t, owner, []row[string]{
-		{"the first sibling's", Voters(3, sibling(A, TextFile("key")), second), "etcd:etcd"},
-		{"the first has no key", Voters(3, sibling(A, host.File{}), second), "root:etcd"},
-		{"its key cannot be read", Voters(3, sibling(A, host.File{Exists: true, Problem: Denied}), second), "root:etcd"},
-	})
+	row := Rows(t, owner)
+	row("the first sibling's", Voters(3).Edit(sibling(A, TextFile("key")), second), "etcd:etcd")
+	row("the first has no key", Voters(3).Edit(sibling(A, host.File{}), second), "root:etcd")
+	row("its key cannot be read",
+		Voters(3).Edit(sibling(A, host.File{Exists: true, Problem: Denied}), second), "root:etcd")
 }
 
 func TestDirectoryOfASeparatePair(t *testing.T) {
 	const own, shared = "/etc/etcd/peer", "/etc/ssl/etcd"
-	v := Voters(1, DirOn(A, "/etc/ssl", host.Dir{Exists: true}),
-		Installation(A, func(in *member.Installation) { in.Cert = shared + "/server.crt" }))
+	v := Voters(1).Edit(DirOn(A, "/etc/ssl", host.Dir{Exists: true}),
+		Installation(A, func(in *member.Installation) { in.Cert = shared + "/server.crt" })).View()
 	makes := func(dir string, lookErr error) bool {
 		r := newStubRun(t, v)
 		r.hosts[A].lookErr = lookErr

@@ -23,7 +23,6 @@ func foundOn(name string, edit func(in *member.Installation)) Change {
 }
 
 func TestDirBelongsToEtcd(t *testing.T) {
-	foreignData := Together(Down(C), DirOn(C, DataDir, DataOf(99, OtherClusterID)))
 	peerURL := func(url string) Change { return foundOn(C, func(in *member.Installation) { in.PeerURL = url }) }
 	process := func(pid int, unit, open string) Change {
 		return FactsOf(C, func(f *host.Facts) {
@@ -31,20 +30,26 @@ func TestDirBelongsToEtcd(t *testing.T) {
 		})
 	}
 	const database = DataDir + "/member/snap/db"
-	checkRows(t, guard.DirBelongsToEtcd(C, DataDir).Holds, []row{
-		{"the member's data", Voters(3), passes},
-		{"another cluster's data and peer port", Voters(3, foreignData, peerURL(otherPeerURL)), "another cluster"},
-		{"a former cluster's data at our peer port", Voters(3, foreignData, peerURL("https://"+C+":2380")), passes},
-		{"a former cluster's data without a peer URL", Voters(3, foreignData, peerURL("")), passes},
-		{"a former cluster's data without a unit", Voters(3, foreignData), passes},
-		{"our data at another peer port", Voters(3, peerURL(otherPeerURL)), passes},
-		{"no data at another peer port", Voters(3, NoData(C), peerURL(otherPeerURL)), passes},
-		{"another unit's etcd uses it", Voters(3, process(77, "other.service", database)), "pid 77"},
-		{"that etcd uses another directory", Voters(3, process(77, "other.service", DataDir+"2/member/snap/db")), passes},
-		{"a temporary etcd replays a copy in it", Voters(3, process(77, "", host.AsidePath(DataDir, "replay")+"/db")), passes},
-		{"a wrapper in the unit has started etcd", Voters(3, process(77, config.UnitName, database)), passes},
-		{"the unit's process, in an unknown control group", Voters(3, process(EtcdPID, "", database)), passes},
-	})
+	row := ErrorRows(t, guard.DirBelongsToEtcd(C, DataDir).Holds)
+	row("the member's data", Voters(3), passes)
+	row("another cluster's data and peer port",
+		Voters(3).Stop(C).Edit(DirOn(C, DataDir, DataOf(99, OtherClusterID)), peerURL(otherPeerURL)),
+		"another cluster")
+	row("a former cluster's data at our peer port",
+		Voters(3).Stop(C).Edit(DirOn(C, DataDir, DataOf(99, OtherClusterID)), peerURL("https://"+C+":2380")), passes)
+	row("a former cluster's data without a peer URL",
+		Voters(3).Stop(C).Edit(DirOn(C, DataDir, DataOf(99, OtherClusterID)), peerURL("")), passes)
+	row("a former cluster's data without a unit",
+		Voters(3).Stop(C).Edit(DirOn(C, DataDir, DataOf(99, OtherClusterID))), passes)
+	row("our data at another peer port", Voters(3).Edit(peerURL(otherPeerURL)), passes)
+	row("no data at another peer port", Voters(3).Wipe(C).Edit(peerURL(otherPeerURL)), passes)
+	row("another unit's etcd uses it", Voters(3).Edit(process(77, "other.service", database)), "pid 77")
+	row("that etcd uses another directory",
+		Voters(3).Edit(process(77, "other.service", DataDir+"2/member/snap/db")), passes)
+	row("a temporary etcd replays a copy in it",
+		Voters(3).Edit(process(77, "", host.AsidePath(DataDir, "replay")+"/db")), passes)
+	row("a wrapper in the unit has started etcd", Voters(3).Edit(process(77, config.UnitName, database)), passes)
+	row("the unit's process, in an unknown control group", Voters(3).Edit(process(EtcdPID, "", database)), passes)
 }
 
 func TestOtherFilesAreNotEmptied(t *testing.T) {
@@ -61,7 +66,7 @@ func TestOtherFilesAreNotEmptied(t *testing.T) {
 	} {
 		t.Run(c.situation, func(t *testing.T) {
 			all := guard.MayBeEmptied(C, c.dir)
-			requireFound(t, c.found, all[len(all)-1].Holds(Voters(3, DirOn(C, c.dir, host.Dir{Entries: c.entries}))))
+			RequireError(t, c.found, all[len(all)-1].Holds(Voters(3).Edit(DirOn(C, c.dir, host.Dir{Entries: c.entries})).View()))
 		})
 	}
 }
@@ -79,16 +84,15 @@ func TestDataDirWarnings(t *testing.T) {
 	}
 	otherUser := Together(Variable(C, "etcd_user", "etcd"), parsedInventory,
 		Installation(C, func(in *member.Installation) { in.User = "daemon" }))
-	checkAnswers(t, func(v view.View) int { return len(guard.DataDirWarnings(v, C)) }, []answer[int]{
-		{"the data is where the inventory says", Voters(3), 0},
-		{"the member uses another directory", Voters(3, elsewhere(C)), 1},
-		{"another member does", Voters(3, elsewhere(B)), 0},
-		{"the member has another user", Voters(3, otherUser), 0},
-		{"its data is not found", Voters(3, NoData(C)), 1},
-		{"it has never started", Voters(3, NeverStarted(C)), 0},
-		{"SSH fails", Voters(3, Unreachable(C)), 0},
-		{"only root can read its data", Voters(3, hiddenData(C)), 0},
-	})
+	row := Rows(t, func(v view.View) int { return len(guard.DataDirWarnings(v, C)) })
+	row("the data is where the inventory says", Voters(3), 0)
+	row("the member uses another directory", Voters(3).Edit(elsewhere(C)), 1)
+	row("another member does", Voters(3).Edit(elsewhere(B)), 0)
+	row("the member has another user", Voters(3).Edit(otherUser), 0)
+	row("its data is not found", Voters(3).Wipe(C), 1)
+	row("it has never started", Voters(3).Unstarted(C), 0)
+	row("SSH fails", Voters(3).CutSSH(C), 0)
+	row("only root can read its data", Voters(3).Edit(hiddenData(C)), 0)
 }
 
 // removesConfig returns the safeguards of a plan that takes the cluster down, and removes a configuration.
@@ -99,19 +103,18 @@ func removesConfig(v view.View) []plan.Safeguard {
 }
 
 func TestOnlyEtcdsConfigurationIsRemoved(t *testing.T) {
-	named := func(content string, changes ...Change) view.View {
-		return Voters(1, Variable(A, varname.Conf, config.ConfPath), FileOn(A, config.ConfPath, TextFile(content)),
-			Installation(A, func(in *member.Installation) { in.Origin = member.FromInventory }), Together(changes...))
+	named := func(content string) *Site {
+		return Voters(1).Edit(Variable(A, varname.Conf, config.ConfPath), FileOn(A, config.ConfPath, TextFile(content)),
+			Installation(A, func(in *member.Installation) { in.Origin = member.FromInventory }))
 	}
 	unitReads := func(file string) Change { return foundOn(A, func(in *member.Installation) { in.Conf = file }) }
 	const foreign = "has no setting of etcd"
-	checkRows(t, allHold(removesConfig), []row{
-		{"a file of etcd", named("data-dir: /data/etcd"), passes},
-		{"an empty file", named("\n"), passes},
-		{"a file of another program", named("scope: pg"), foreign},
-		{"the unit reads another file", named("scope: pg", unitReads("/etc/default/etcd")), foreign},
-		{"the unit reads it", named("name: etcd-1", unitReads(config.ConfPath)), passes},
-	})
+	row := ErrorRows(t, allHold(removesConfig))
+	row("a file of etcd", named("data-dir: /data/etcd"), passes)
+	row("an empty file", named("\n"), passes)
+	row("a file of another program", named("scope: pg"), foreign)
+	row("the unit reads another file", named("scope: pg").Edit(unitReads("/etc/default/etcd")), foreign)
+	row("the unit reads it", named("name: etcd-1").Edit(unitReads(config.ConfPath)), passes)
 }
 
 func TestInstallationStaysFindable(t *testing.T) {
@@ -122,14 +125,13 @@ func TestInstallationStaysFindable(t *testing.T) {
 	otherData := installed(func(in *member.Installation) { in.DataDir = "/srv/etcd" })
 	noFiles := FactsOf(A, func(f *host.Facts) { f.Files, f.Units, f.Dirs = nil, nil, nil })
 	const lost = "no longer shows how it is installed"
-	checkRows(t, allHold(removesConfig), []row{
-		{"Pigsty's layout", Voters(1, parsedInventory), passes},
-		{"a unit that the inventory does not name", Voters(1, parsedInventory, ownUnit), lost},
-		{"the same on the host that is the model", Voters(1, parsedInventory, ownUnit, template(A)), lost},
-		{"a sibling shows the same layout", Voters(1, parsedInventory, ownUnit, template(B)), passes},
-		{"only root can see the layout", Voters(1, parsedInventory, ownUnit, hidden), passes},
-		{"the host has left the inventory", Voters(1, NotInInventory(A), parsedInventory, ownUnit), passes},
-		{"only the process shows the data directory", Voters(1, parsedInventory, otherData, noFiles), lost},
-		{"the kept files name the next data directory", Voters(1, parsedInventory, otherData), passes},
-	})
+	row := ErrorRows(t, allHold(removesConfig))
+	row("Pigsty's layout", Voters(1).Edit(parsedInventory), passes)
+	row("a unit that the inventory does not name", Voters(1).Edit(parsedInventory, ownUnit), lost)
+	row("the same on the host that is the model", Voters(1).Edit(parsedInventory, ownUnit, template(A)), lost)
+	row("a sibling shows the same layout", Voters(1).Edit(parsedInventory, ownUnit, template(B)), passes)
+	row("only root can see the layout", Voters(1).Edit(parsedInventory, ownUnit, hidden), passes)
+	row("the host has left the inventory", Voters(1).NotInInventory(A).Edit(parsedInventory, ownUnit), passes)
+	row("only the process shows the data directory", Voters(1).Edit(parsedInventory, otherData, noFiles), lost)
+	row("the kept files name the next data directory", Voters(1).Edit(parsedInventory, otherData), passes)
 }

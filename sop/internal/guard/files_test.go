@@ -36,45 +36,43 @@ func TestUserCanRead(t *testing.T) {
 }
 
 func TestFileInstalled(t *testing.T) {
-	written := func(owner, group string, mode fs.FileMode) view.View {
+	written := func(owner, group string, mode fs.FileMode) *Site {
 		file := host.File{Exists: true, Content: config.JoinDropIn(), Owner: owner, Group: group, Mode: mode}
-		return Voters(1, FileOn(A, config.JoinDropInPath, file))
+		return Voters(1).Edit(FileOn(A, config.JoinDropInPath, file))
 	}
 	const wanted = "not root:root 0644"
-	checkRows(t, guard.FileInstalled(plan.Install{Host: A, File: view.JoinDropIn}), []row{
-		{"as etcdrill writes it", written("root", "root", 0o644), passes},
-		{"another owner", written("etcd", "root", 0o644), wanted},
-		{"another group", written("root", "etcd", 0o644), wanted},
-		{"another mode", written("root", "root", 0o666), wanted},
-	})
+	row := ErrorRows(t, guard.FileInstalled(plan.Install{Host: A, File: view.JoinDropIn}))
+	row("as etcdrill writes it", written("root", "root", 0o644), passes)
+	row("another owner", written("etcd", "root", 0o644), wanted)
+	row("another group", written("root", "etcd", 0o644), wanted)
+	row("another mode", written("root", "root", 0o666), wanted)
 }
 
 func TestDirExists(t *testing.T) {
-	made := func(owner, group string, mode fs.FileMode) view.View {
-		return Voters(1, DirOn(A, DataDir, host.Dir{Exists: true, Owner: owner, Group: group, Mode: mode}))
+	made := func(owner, group string, mode fs.FileMode) *Site {
+		return Voters(1).Edit(DirOn(A, DataDir, host.Dir{Exists: true, Owner: owner, Group: group, Mode: mode}))
 	}
-	checkRows(t, guard.DirExists(A, config.OwnedFile{Path: DataDir, Owner: "etcd", Group: "etcd", Mode: 0o700}), []row{
-		{"as etcdrill makes it", made("etcd", "etcd", 0o700), passes},
-		{"another owner", made("root", "etcd", 0o700), "is root:etcd"},
-		{"another group", made("etcd", "root", 0o700), "is etcd:root"},
-		{"another mode", made("etcd", "etcd", 0o755), "0755"},
-	})
+	row := ErrorRows(t, guard.DirExists(A, config.OwnedFile{Path: DataDir, Owner: "etcd", Group: "etcd", Mode: 0o700}))
+	row("as etcdrill makes it", made("etcd", "etcd", 0o700), passes)
+	row("another owner", made("root", "etcd", 0o700), "is root:etcd")
+	row("another group", made("etcd", "root", 0o700), "is etcd:root")
+	row("another mode", made("etcd", "etcd", 0o755), "0755")
 }
 
 func TestDirGone(t *testing.T) {
-	checkRows(t, guard.DirGone(A, DataDir), []row{
-		{"it is empty", Voters(1, NoData(A)), passes},
-		{"it has data", Voters(1), "is not empty"},
-		{"it has data that was set aside", Voters(1, DirOn(A, DataDir, host.Dir{Aside: []host.Aside{{}}})), "is not empty"},
-	})
+	row := ErrorRows(t, guard.DirGone(A, DataDir))
+	row("it is empty", Voters(1).Wipe(A), passes)
+	row("it has data", Voters(1), "is not empty")
+	row("it has data that was set aside",
+		Voters(1).Edit(DirOn(A, DataDir, host.Dir{Aside: []host.Aside{{}}})), "is not empty")
 }
 
 func TestGlobMatches(t *testing.T) {
-	checkRows(t, guard.GlobMatches(A, "/tmp/*", "/tmp/db"), []row{
-		{"the file is there", Voters(1, FactsOf(A, func(f *host.Facts) { f.Globs["/tmp/*"] = []string{"/tmp/db"} })), passes},
-		{"it is not", Voters(1), "does not exist"},
-		{"SSH fails", Voters(1, Unreachable(A)), "cannot be inspected"},
-	})
+	row := ErrorRows(t, guard.GlobMatches(A, "/tmp/*", "/tmp/db"))
+	row("the file is there",
+		Voters(1).Edit(FactsOf(A, func(f *host.Facts) { f.Globs["/tmp/*"] = []string{"/tmp/db"} })), passes)
+	row("it is not", Voters(1), "does not exist")
+	row("SSH fails", Voters(1).CutSSH(A), "cannot be inspected")
 }
 
 func clientEnv(name string, env config.ClientEnv) Change {
@@ -85,11 +83,10 @@ func TestEndpointsCurrent(t *testing.T) {
 	lists := func(name string) Change {
 		return clientEnv(A, config.ClientEnv{Endpoints: []string{"https://" + name + ":2379"}})
 	}
-	checkRows(t, guard.EndpointsCurrent(plan.Refresh{Host: A, File: view.EnvFile}), []row{
-		{"the file lacks a member", Voters(2, lists(A)), "outdated endpoints"},
-		{"the file is for another cluster", Voters(2, lists(Stranger)), passes},
-		{"there is no file", Voters(2), passes},
-	})
+	row := ErrorRows(t, guard.EndpointsCurrent(plan.Refresh{Host: A, File: view.EnvFile}))
+	row("the file lacks a member", Voters(2).Edit(lists(A)), "outdated endpoints")
+	row("the file is for another cluster", Voters(2).Edit(lists(Stranger)), passes)
+	row("there is no file", Voters(2), passes)
 }
 
 func TestCertificateOfEtcdctl(t *testing.T) {
@@ -100,28 +97,27 @@ func TestCertificateOfEtcdctl(t *testing.T) {
 		require.NoError(t, err)
 		return strings.Contains(string(content), config.InfraCertPath)
 	}
-	checkAnswers(t, usesInfraCert, []answer[bool]{
-		{"the admin host", Voters(2, admin), true},
-		{"an infra host", Voters(2, infra), true},
-		{"a new host", Voters(2), false},
-		{"an infra host with a member", Voters(3, infra, NotInInventory(C)), false},
-		{"an infra host that gets a member", Voters(3, infra, NotListed(C)), false},
-	})
+	row := Rows(t, usesInfraCert)
+	row("the admin host", Voters(2).Edit(admin), true)
+	row("an infra host", Voters(2).Edit(infra), true)
+	row("a new host", Voters(2), false)
+	row("an infra host with a member", Voters(3).Edit(infra).NotInInventory(C), false)
+	row("an infra host that gets a member", Voters(3).Edit(infra).Unlist(C), false)
 }
 
 func TestUnitInstalled(t *testing.T) {
-	packaged := func(changes ...Change) view.View {
+	packaged := func() *Site {
 		usesVariables := Installation(A, func(in *member.Installation) { in.Form = config.Env })
-		return Voters(1, usesVariables, FileOn(A, config.UnitPath, TextFile("[Service]\n")), Together(changes...))
+		return Voters(1).Edit(usesVariables, FileOn(A, config.UnitPath, TextFile("[Service]\n")))
 	}
-	checkRows(t, guard.UnitInstalled(A), []row{
-		{"the package's unit reads the environment file", packaged(), passes},
-		{"systemd cannot load it", packaged(UnitOn(A, func(u *host.Unit) { u.Load = "bad-setting" })), "expected contents"},
-		{"the siblings have another unit", packaged(Installation(A, func(in *member.Installation) {
-			in.Template.Unit.File = TextFile("[Service]\nNice=-5\n")
-		})), "expected contents"},
-		{"its file was deleted", packaged(FileOn(A, config.UnitPath, host.File{})), "does not exist"},
-	})
+	row := ErrorRows(t, guard.UnitInstalled(A))
+	row("the package's unit reads the environment file", packaged(), passes)
+	row("systemd cannot load it",
+		packaged().Edit(UnitOn(A, func(u *host.Unit) { u.Load = "bad-setting" })), "expected contents")
+	row("the siblings have another unit", packaged().Edit(Installation(A, func(in *member.Installation) {
+		in.Template.Unit.File = TextFile("[Service]\nNice=-5\n")
+	})), "expected contents")
+	row("its file was deleted", packaged().Edit(FileOn(A, config.UnitPath, host.File{})), "does not exist")
 }
 
 func TestSettingsLoaded(t *testing.T) {
@@ -129,12 +125,11 @@ func TestSettingsLoaded(t *testing.T) {
 		content := view.HostOrZero(*v, A).Facts.Files[config.ConfPath].Content
 		v.Admin.Clients.MemberLists = map[string]string{A: view.MemberListEntry(*v, A, content)}
 	}
-	checkRows(t, guard.SettingsLoaded(A), []row{
-		{"nothing has changed", Voters(1), passes},
-		{"the file was edited", Voters(1, Touched(A, config.ConfPath)), "was changed since etcd started"},
-		{"etcdrill has updated its member list", Voters(1, Touched(A, config.ConfPath), onlyMemberList), passes},
-		{"SSH fails", Voters(1, Unreachable(A)), "cannot be inspected"},
-	})
+	row := ErrorRows(t, guard.SettingsLoaded(A))
+	row("nothing has changed", Voters(1), passes)
+	row("the file was edited", Voters(1).Edit(Touched(A, config.ConfPath)), "was changed since etcd started")
+	row("etcdrill has updated its member list", Voters(1).Edit(Touched(A, config.ConfPath), onlyMemberList), passes)
+	row("SSH fails", Voters(1).CutSSH(A), "cannot be inspected")
 }
 
 func TestIsConfiguredInUnit(t *testing.T) {
@@ -147,12 +142,12 @@ func TestIsConfiguredInUnit(t *testing.T) {
 
 func TestRenderConfigKeepsWhatItDoesNotManage(t *testing.T) {
 	const file, template = "/etc/default/etcd", "ETCD_NAME=old\nETCD_DATA_DIR='/data/etcd'\nETCD_UNSUPPORTED_OPTION=1\n"
-	v := Voters(1, Installation(A, func(in *member.Installation) {
+	v := Voters(1).Edit(Installation(A, func(in *member.Installation) {
 		in.Form, in.Conf = config.Env, file
 		unit := "[Service]\nEnvironmentFile=" + file + "\nExecStart=" + in.Binary + " --snapshot-count=10\n"
 		in.Template.Unit = member.File{Path: in.UnitPath(), File: TextFile(unit)}
 		in.Template.Files = []member.File{{Path: file, File: TextFile(template)}}
-	}))
+	})).View()
 	content, err := guard.RenderConfig(v, A, config.Member{Name: "new", DataDir: DataDir,
 		Other: []config.Setting{{Key: "snapshot-count", Value: "20"}}})
 	require.NoError(t, err)
@@ -173,9 +168,9 @@ func TestCAFileOfANewMember(t *testing.T) {
 		require.NoError(t, err)
 		return pki.HoldsCerts(content, other.CertPEM)
 	}
-	checkAnswers(t, trustsOther, []answer[bool]{
-		{"it trusts what the members trust", Voters(1, ownCA(own), trustsBoth), true},
-		{"also after a restore", Voters(1, ownCA(own), trustsBoth, restore(true)), true},
-		{"during a restore, only the hosts in its record count", Voters(1, ownCA(own), trustsBoth, restore(false)), false},
-	})
+	row := Rows(t, trustsOther)
+	row("it trusts what the members trust", Voters(1).Edit(ownCA(own), trustsBoth), true)
+	row("also after a restore", Voters(1).Edit(ownCA(own), trustsBoth, restore(true)), true)
+	row("during a restore, only the hosts in its record count",
+		Voters(1).Edit(ownCA(own), trustsBoth, restore(false)), false)
 }

@@ -13,12 +13,11 @@ import (
 )
 
 func TestInventoryAgrees(t *testing.T) {
-	checkRows(t, guard.InventoryAgrees(C).Holds, []row{
-		{"the host to add is in the inventory already", Voters(3, NotListed(C)), passes},
-		{"the host to remove has left it already", Voters(3, NotInInventory(C)), passes},
-		{"another host has no member", Voters(3, NotListed(B)), "not in the cluster: " + B},
-		{"another member is missing from it", Voters(3, NotInInventory(B)), "not in the inventory: " + B},
-	})
+	row := ErrorRows(t, guard.InventoryAgrees(C).Holds)
+	row("the host to add is in the inventory already", Voters(3).Unlist(C), passes)
+	row("the host to remove has left it already", Voters(3).NotInInventory(C), passes)
+	row("another host has no member", Voters(3).Unlist(B), "not in the cluster: "+B)
+	row("another member is missing from it", Voters(3).NotInInventory(B), "not in the inventory: "+B)
 }
 
 // wants makes the inventory ask for something else than the member on a host has.
@@ -51,17 +50,17 @@ func TestPortsAreRolledOutFirst(t *testing.T) {
 		view      view.View
 		found     string
 	}{
-		{"add a member", plan.AddLearner{Host: C}, Voters(2), passes},
-		{"add a member before a new port", plan.AddLearner{Host: C}, Voters(2, wantsClientPort(A)), pending},
-		{"remove a member while one has another port", plan.Expel{}, Voters(2, wantsPeerPort(A)), passes},
-		{"remove a member of what may be another cluster", plan.Expel{}, Voters(2, allDiffer), pending},
-		{"remove a member during the rollout", plan.Expel{}, Voters(2, allDiffer, begun), passes},
-		{"set such a cluster's data aside", plan.On{Act: host.SetAside{Path: DataDir}}, Voters(2, allDiffer), pending},
-		{"delete its data", plan.On{Act: host.Delete{Path: DataDir}}, Voters(2, allDiffer), pending},
-		{"set a rollout's old copy aside", plan.SetAsideOldData{}, Voters(2, allDiffer), passes},
-		{"defragment", plan.DefragMember{}, Voters(2, allDiffer), passes},
+		{"add a member", plan.AddLearner{Host: C}, Voters(2).View(), passes},
+		{"add a member before a new port", plan.AddLearner{Host: C}, Voters(2).Edit(wantsClientPort(A)).View(), pending},
+		{"remove a member while one has another port", plan.Expel{}, Voters(2).Edit(wantsPeerPort(A)).View(), passes},
+		{"remove a member of what may be another cluster", plan.Expel{}, Voters(2).Edit(allDiffer).View(), pending},
+		{"remove a member during the rollout", plan.Expel{}, Voters(2).Edit(allDiffer, begun).View(), passes},
+		{"set such a cluster's data aside", plan.On{Act: host.SetAside{Path: DataDir}}, Voters(2).Edit(allDiffer).View(), pending},
+		{"delete its data", plan.On{Act: host.Delete{Path: DataDir}}, Voters(2).Edit(allDiffer).View(), pending},
+		{"set a rollout's old copy aside", plan.SetAsideOldData{}, Voters(2).Edit(allDiffer).View(), passes},
+		{"defragment", plan.DefragMember{}, Voters(2).Edit(allDiffer).View(), passes},
 	} {
-		t.Run(c.situation, func(t *testing.T) { requireFound(t, c.found, inventoryAllows(c.act)(c.view)) })
+		t.Run(c.situation, func(t *testing.T) { RequireError(t, c.found, inventoryAllows(c.act)(c.view)) })
 	}
 }
 
@@ -78,43 +77,40 @@ func TestInventoryOfASecondCluster(t *testing.T) {
 	known := OnAdminHost(func(a *view.AdminView) { a.ClusterID = ClusterID })
 	begun := Installation(A, func(in *member.Installation) { in.Rollout.Member = IDOf(A) })
 	const another = "may describe another one"
-	checkRows(t, inventoryAllows(plan.DefragMember{}), []row{
-		{"other ports and another directory", Voters(2, ports, data), another},
-		{"other ports and another name", Voters(2, ports, name), another},
-		{"other ports, and it names no member", Voters(2, ports, name, noSeq), passes},
-		{"only other ports", Voters(2, ports), passes},
-		{"the same peer port", Voters(2, wantsClientPort(A), data), passes},
-		{"the same client port", Voters(2, wantsPeerPort(A), data), passes},
-		{"it was used with this cluster", Voters(2, ports, data, known), passes},
-		{"another admin host has begun the rollout", Voters(2, ports, data, begun), passes},
-	})
+	row := ErrorRows(t, inventoryAllows(plan.DefragMember{}))
+	row("other ports and another directory", Voters(2).Edit(ports, data), another)
+	row("other ports and another name", Voters(2).Edit(ports, name), another)
+	row("other ports, and it names no member", Voters(2).Edit(ports, name, noSeq), passes)
+	row("only other ports", Voters(2).Edit(ports), passes)
+	row("the same peer port", Voters(2).Edit(wantsClientPort(A), data), passes)
+	row("the same client port", Voters(2).Edit(wantsPeerPort(A), data), passes)
+	row("it was used with this cluster", Voters(2).Edit(ports, data, known), passes)
+	row("another admin host has begun the rollout", Voters(2).Edit(ports, data, begun), passes)
 }
 
 func TestSpareHosts(t *testing.T) {
-	unused := func(changes ...Change) view.View {
-		return Voters(3, NotListed(C), Down(C), NoData(C), Together(changes...))
+	unused := func() *Site {
+		return Voters(3).Unlist(C).Stop(C).Wipe(C)
 	}
-	checkAnswers(t, guard.SpareHosts, []answer[[]string]{
-		{"an empty host without a member", unused(), []string{C}},
-		{"no quorum confirms that it has none", unused(Unconfirmed), nil},
-		{"the inventory is outdated", unused(NotInInventory(B)), nil},
-		{"its unit is starting", unused(UnitIs("activating", C)), nil},
-		{"an etcd outside the unit answers", Voters(3, NotListed(C), UnitIs("inactive", C)), nil},
-		{"it has a member that is down", Voters(3, Down(C), NoData(C)), nil},
-	})
+	row := Rows(t, guard.SpareHosts)
+	row("an empty host without a member", unused(), []string{C})
+	row("no quorum confirms that it has none", unused().Unconfirmed(), nil)
+	row("the inventory is outdated", unused().NotInInventory(B), nil)
+	row("its unit is starting", unused().UnitIs("activating", C), nil)
+	row("an etcd outside the unit answers", Voters(3).Unlist(C).UnitIs("inactive", C), nil)
+	row("it has a member that is down", Voters(3).Stop(C).Wipe(C), nil)
 }
 
 func TestInventoryEditsThatAreLeftToTheUser(t *testing.T) {
 	patch := func(v *view.View) { v.Inventory.Edit = "patch" }
 	file := func(text string) Change { return func(v *view.View) { v.Inventory.Content = []byte(text) } }
-	checkRows(t, guard.InventoryLists(D), []row{
-		{"the host is not added yet", Voters(3), "is not in group"},
-		{"the user applies a patch", Voters(3, patch), passes},
-	})
-	checkRows(t, guard.InventoryOmits(C), []row{
-		{"the host has a line of its own", Voters(3, file("etcd:\n  hosts:\n    "+A+":\n    "+C+":\n")), "is in group"},
-		{"the host is in it through a group with another role", Voters(3, file("etcd:\n  children:\n    masters:\n"+
-			"k8s:\n  children:\n    masters:\nmasters:\n  hosts:\n    "+C+":\n")), passes},
-		{"the user removes it with a patch", Voters(3, patch), passes},
-	})
+	row := ErrorRows(t, guard.InventoryLists(D))
+	row("the host is not added yet", Voters(3), "is not in group")
+	row("the user applies a patch", Voters(3).Edit(patch), passes)
+	row = ErrorRows(t, guard.InventoryOmits(C))
+	row("the host has a line of its own",
+		Voters(3).Edit(file("etcd:\n  hosts:\n    "+A+":\n    "+C+":\n")), "is in group")
+	row("the host is in it through a group with another role", Voters(3).Edit(file("etcd:\n  children:\n    masters:\n"+
+		"k8s:\n  children:\n    masters:\nmasters:\n  hosts:\n    "+C+":\n")), passes)
+	row("the user removes it with a patch", Voters(3).Edit(patch), passes)
 }

@@ -41,70 +41,72 @@ func withNextSettings(check func(view.View, string, settings.Config) error) plan
 func TestListenersOpen(t *testing.T) {
 	const foreign, clients, metrics = "https://" + Stranger + ":2379", "listen-client-urls", "listen-metrics-urls"
 	const sharedPort, lacksAddress, overlaps = "http://" + C + ":2379", "does not have the address", "needs the same port"
-	checkRows(t, withNextSettings(guard.CheckListenersOpen), []row{
-		{"unchanged settings", Voters(3), passes},
-		{"https without a certificate", Voters(3, edited("cert-file", "")), "and no cert-file"},
-		{"etcd makes its own certificate", Voters(3, edited("cert-file", ""), edited("auto-tls", "true")), passes},
-		{"a new address that the host lacks", Voters(3, edited(clients, foreign)), lacksAddress},
-		{"such an address works now", Voters(3, Setting(C, clients, foreign)), passes},
-		{"the host's addresses are unknown",
-			Voters(3, edited(clients, foreign), FactsOf(C, func(f *host.Facts) { f.Addrs = nil })), passes},
-		{"an address with a zone", Voters(3, edited(clients, "https://[fd00::1%eth0]:2379")), passes},
-		{"metrics move to the client port", Voters(3, edited(metrics, sharedPort)), overlaps},
-		{"clients move to the metrics port",
-			Voters(3, Setting(C, metrics, "http://"+C+":2381"), edited(clients, "https://"+C+":2381")), overlaps},
-		{"a shared port works now", Voters(3, Setting(C, metrics, sharedPort)), passes},
-	})
+	row := ErrorRows(t, withNextSettings(guard.CheckListenersOpen))
+	row("unchanged settings", Voters(3), passes)
+	row("https without a certificate", Voters(3).Edit(edited("cert-file", "")), "and no cert-file")
+	row("etcd makes its own certificate", Voters(3).Edit(edited("cert-file", ""), edited("auto-tls", "true")), passes)
+	row("a new address that the host lacks", Voters(3).Edit(edited(clients, foreign)), lacksAddress)
+	row("such an address works now", Voters(3).Set(clients, foreign, C), passes)
+	row("the host's addresses are unknown",
+		Voters(3).Edit(edited(clients, foreign), FactsOf(C, func(f *host.Facts) { f.Addrs = nil })), passes)
+	row("an address with a zone", Voters(3).Edit(edited(clients, "https://[fd00::1%eth0]:2379")), passes)
+	row("metrics move to the client port", Voters(3).Edit(edited(metrics, sharedPort)), overlaps)
+	row("clients move to the metrics port",
+		Voters(3).Set(metrics, "http://"+C+":2381", C).Edit(edited(clients, "https://"+C+":2381")), overlaps)
+	row("a shared port works now", Voters(3).Set(metrics, sharedPort, C), passes)
 }
 
 func TestNewQuotaFitsTheDatabase(t *testing.T) {
 	quota := func(bytes int64) Change { return edited(plan.QuotaSetting, fmt.Sprint(bytes)) }
 	const tooSmall = "would raise NOSPACE"
-	checkRows(t, withNextSettings(guard.CheckSettingsHarmless), []row{
-		{"above the database", Voters(3, databaseOf(100), quota(101)), passes},
-		{"at the database", Voters(3, databaseOf(100), quota(100)), tooSmall},
-		{"at its own database, which is the largest", Voters(3, databaseOf(10), databaseOf(100, C), quota(100)), tooSmall},
-		{"turned off", Voters(3, quota(-1)), passes},
-		{"writes have stopped already", Voters(3, quota(100), NoSpace), passes},
-		{"the member runs with it", Voters(3, quotaSetting(100, C)), passes},
-		{"a stopped member, below the others' databases", Voters(3, Down(C), quotaSetting(100, C)), tooSmall},
-		{"a stopped member, above the smallest of them", Voters(3, Down(C), databaseOf(99, B), quota(100)), passes},
-		{"no member reports a size", Voters(3, AllDown, quota(100)), passes},
-	})
+	row := ErrorRows(t, withNextSettings(guard.CheckSettingsHarmless))
+	row("above the database", Voters(3).Edit(databaseOf(100), quota(101)), passes)
+	row("at the database", Voters(3).Edit(databaseOf(100), quota(100)), tooSmall)
+	row("at its own database, which is the largest",
+		Voters(3).Edit(databaseOf(10), databaseOf(100, C), quota(100)), tooSmall)
+	row("turned off", Voters(3).Edit(quota(-1)), passes)
+	row("writes have stopped already", Voters(3).Edit(quota(100)).NoSpace(), passes)
+	row("the member runs with it", Voters(3).Set(plan.QuotaSetting, "100", C), passes)
+	row("a stopped member, below the others' databases", Voters(3).Stop(C).Set(plan.QuotaSetting, "100", C), tooSmall)
+	row("a stopped member, above the smallest of them", Voters(3).Stop(C).Edit(databaseOf(99, B), quota(100)), passes)
+	row("no member reports a size", Voters(3).Stop().Edit(quota(100)), passes)
 }
 
 func TestMemberStaysDiscoverable(t *testing.T) {
 	const key, local, hidden = "advertise-client-urls", "https://127.0.0.1:2379", "would no longer have"
-	checkRows(t, withNextSettings(guard.CheckSettingsHarmless), []row{
-		{"it would advertise localhost", Voters(3, edited(key, local)), hidden},
-		{"it would advertise another member's URL", Voters(3, edited(key, "https://"+B+":2379")), hidden},
-		{"it advertises localhost already",
-			Voters(3, edited(key, local), Listed(C, func(m *view.Member) { m.ClientURLs = []string{local} })), passes},
-		{"it is down", Voters(3, edited(key, local), Down(C)), passes},
-	})
+	row := ErrorRows(t, withNextSettings(guard.CheckSettingsHarmless))
+	row("it would advertise localhost", Voters(3).Edit(edited(key, local)), hidden)
+	row("it would advertise another member's URL", Voters(3).Edit(edited(key, "https://"+B+":2379")), hidden)
+	row("it advertises localhost already",
+		Voters(3).Edit(edited(key, local), Listed(C, func(m *view.Member) { m.ClientURLs = []string{local} })), passes)
+	row("it is down", Voters(3).Edit(edited(key, local)).Stop(C), passes)
 }
 
 func TestPeersStayAllowed(t *testing.T) {
 	ca := newCA(t, 1)
 	presents := func(role, commonName string) Change {
 		file := "/etc/etcd/" + role + "server"
-		return Together(Setting(B, role+"cert-file", file+".crt"), Setting(B, role+"key-file", file+".key"),
-			FileOn(B, file+".crt", TextFile(string(issue(t, ca, commonName, B).CertPEM))))
+		named := Installation(B, func(in *member.Installation) {
+			in.Next.Values[role+"cert-file"] = file + ".crt"
+			in.Next.Values[role+"key-file"] = file + ".key"
+		})
+		return Together(named, FileOn(B, file+".crt", TextFile(string(issue(t, ca, commonName, B).CertPEM))))
 	}
 	server := presents("", "server")
 	const commonName, hostName, rejects = "peer-cert-allowed-cn", "peer-cert-allowed-hostname", "would reject the member on " + B
-	checkRows(t, withNextSettings(guard.CheckPeersAllowed), []row{
-		{"its common name is allowed", Voters(3, server, edited(commonName, "server")), passes},
-		{"another common name is allowed", Voters(3, server, edited(commonName, "peer")), rejects},
-		{"its host name is allowed", Voters(3, server, edited(hostName, B)), passes},
-		{"another host name is allowed", Voters(3, server, edited(hostName, "example.org")), rejects},
-		{"the member runs with that", Voters(3, server, Setting(C, commonName, "peer")), passes},
-		{"it has a peer certificate", Voters(3, server, presents("peer-", "peer"), edited(commonName, "peer")), passes},
-		{"it has one for outgoing connections",
-			Voters(3, server, presents("peer-client-", "peer"), edited(commonName, "peer")), passes},
-		{"it does not verify its peers", Voters(3, server, edited(commonName, "peer"), edited("peer-trusted-ca-file", "")), passes},
-		{"the certificates cannot be read", Voters(3, edited(commonName, "peer")), passes},
-	})
+	row := ErrorRows(t, withNextSettings(guard.CheckPeersAllowed))
+	row("its common name is allowed", Voters(3).Edit(server, edited(commonName, "server")), passes)
+	row("another common name is allowed", Voters(3).Edit(server, edited(commonName, "peer")), rejects)
+	row("its host name is allowed", Voters(3).Edit(server, edited(hostName, B)), passes)
+	row("another host name is allowed", Voters(3).Edit(server, edited(hostName, "example.org")), rejects)
+	row("the member runs with that", Voters(3).Edit(server).Set(commonName, "peer", C), passes)
+	row("it has a peer certificate",
+		Voters(3).Edit(server, presents("peer-", "peer"), edited(commonName, "peer")), passes)
+	row("it has one for outgoing connections",
+		Voters(3).Edit(server, presents("peer-client-", "peer"), edited(commonName, "peer")), passes)
+	row("it does not verify its peers",
+		Voters(3).Edit(server, edited(commonName, "peer"), edited("peer-trusted-ca-file", "")), passes)
+	row("the certificates cannot be read", Voters(3).Edit(edited(commonName, "peer")), passes)
 }
 
 func newCA(t *testing.T, seed byte) *pki.CA {
@@ -139,7 +141,7 @@ func failedTrial(fault view.StartFault) Change {
 	return func(v *view.View) {
 		tried := view.RestartCheck{Pid: EtcdPID, Fault: fault, SettingsError: "the trial has failed",
 			Settings: view.InstallationOn(*v, C).Next.Values}
-		Surveyed(func(s *view.CopySurvey) { s.Restarts = map[string]view.RestartCheck{C: tried} })(v)
+		view.ExtrasOf(v).Survey = &view.CopySurvey{Restarts: map[string]view.RestartCheck{C: tried}}
 	}
 }
 
@@ -152,28 +154,29 @@ func TestRestartNeedsSettingsThatWork(t *testing.T) {
 		})
 	}
 	startedSo := EditFile(C, config.ConfPath, func(f *host.File) { f.Changed = time.Time{} })
-	checkRows(t, startAllowed(restartOf(config.UnitName)), []row{
-		{"unchanged settings", Voters(3), passes},
-		{"the peers' CA was removed", Voters(3, noCA), "without peer-trusted-ca-file"},
-		{"the member runs without a CA file", Voters(3, noCA, startedSo), passes},
-		{"the clients' CA was removed, and they need certificates", Voters(3, noClientCA("true")), "without trusted-ca-file"},
-		{"the clients' CA was removed, and they need none", Voters(3, noClientCA("false")), passes},
-		{"only root can read the settings", Voters(3, Unreadable(C, config.ConfPath)), needsRoot},
-		{"a trial has rejected them", Voters(3, failedTrial(view.FaultSettings)), "the trial has failed"},
-		{"they were corrected since", Voters(3, failedTrial(view.FaultSettings), ConfLine(C, "max-txn-ops: 256")), passes},
-	})
+	row := ErrorRows(t, startAllowed(restartOf(config.UnitName)))
+	row("unchanged settings", Voters(3), passes)
+	row("the peers' CA was removed", Voters(3).Edit(noCA), "without peer-trusted-ca-file")
+	row("the member runs without a CA file", Voters(3).Edit(noCA, startedSo), passes)
+	row("the clients' CA was removed, and they need certificates",
+		Voters(3).Edit(noClientCA("true")), "without trusted-ca-file")
+	row("the clients' CA was removed, and they need none", Voters(3).Edit(noClientCA("false")), passes)
+	row("only root can read the settings", Voters(3).Edit(Unreadable(C, config.ConfPath)), needsRoot)
+	row("a trial has rejected them", Voters(3).Edit(failedTrial(view.FaultSettings)), "the trial has failed")
+	row("they were corrected since",
+		Voters(3).Edit(failedTrial(view.FaultSettings), ConfLine(C, "max-txn-ops: 256")), passes)
 }
 
 func TestHiddenSettingsAreNoRefusal(t *testing.T) {
-	err := startAllowed(restartOf(config.UnitName))(Voters(3, Unreadable(C, config.ConfPath)))
+	err := startAllowed(restartOf(config.UnitName))(Voters(3).Edit(Unreadable(C, config.ConfPath)).View())
 	require.True(t, plan.IsHiddenError(err))
-	require.NoError(t, guard.UnitReadsConfig(C).Holds(Voters(3, Unreadable(C, config.ConfPath))))
+	require.NoError(t, guard.UnitReadsConfig(C).Holds(Voters(3).Edit(Unreadable(C, config.ConfPath)).View()))
 }
 
 func TestWhichStartsAreCheckedBeforeTheFirstChange(t *testing.T) {
-	restart, dangerous := restartOf(config.UnitName), Voters(3, ConfLine(C, "force-new-cluster: true"))
+	restart, dangerous := restartOf(config.UnitName), Voters(3).Edit(ConfLine(C, "force-new-cluster: true")).View()
 	newURL := plan.Step{Act: plan.UpdatePeerURL{Host: C, URL: otherPeerURL}}
-	requireFound(t, "force-new-cluster is set", startAllowed(restart)(dangerous))
+	RequireError(t, "force-new-cluster is set", startAllowed(restart)(dangerous))
 	require.NoError(t, startAllowed(restartOf("haproxy.service"))(dangerous), "another service")
 	require.NoError(t, startAllowed(newURL, restart)(dangerous), "only the step knows the new peer URL")
 
@@ -184,8 +187,8 @@ func TestWhichStartsAreCheckedBeforeTheFirstChange(t *testing.T) {
 func TestOnlyARunningMemberIsAdvisedToReload(t *testing.T) {
 	safe := guard.StartSafeguards(C, func(v view.View) *member.Reader { return view.SettingsReaderOn(v, C) })[0]
 	dangerous := ConfLine(C, "force-new-cluster: true")
-	require.ErrorContains(t, hintOf(safe)(Voters(3, dangerous)), "reloadConfig")
-	require.NotContains(t, hintOf(safe)(Voters(3, dangerous, Down(C))).Error(), "reloadConfig")
+	require.ErrorContains(t, hintOf(safe)(Voters(3).Edit(dangerous).View()), "reloadConfig")
+	require.NotContains(t, hintOf(safe)(Voters(3).Edit(dangerous).Stop(C).View()).Error(), "reloadConfig")
 }
 
 func TestDangerousSettingThatIsOff(t *testing.T) {
@@ -197,7 +200,7 @@ func TestPlanMayRepairTheAccessToFiles(t *testing.T) {
 	const denied = "the trial has failed"
 	done := stepOn(C, host.MakeDir{})
 	done.Until = isDone
-	v := Voters(3, failedTrial(view.FaultAccess))
+	v := Voters(3).Edit(failedTrial(view.FaultAccess)).View()
 	for _, c := range []struct {
 		situation string
 		step      plan.Step
@@ -214,7 +217,7 @@ func TestPlanMayRepairTheAccessToFiles(t *testing.T) {
 		{"it has made the directory already", done, denied},
 	} {
 		t.Run(c.situation, func(t *testing.T) {
-			requireFound(t, c.found, startAllowed(c.step, restartOf(config.UnitName))(v))
+			RequireError(t, c.found, startAllowed(c.step, restartOf(config.UnitName))(v))
 		})
 	}
 }
@@ -233,8 +236,8 @@ func TestTrialOfSettings(t *testing.T) {
 		{"its user cannot read a file", host.Tried{Status: host.TrialDenied, Said: "denied"}, "denied", "correct that on " + A},
 	} {
 		t.Run(c.situation, func(t *testing.T) {
-			err := guard.CheckSettingsTrial(Voters(1), A, EtcdVersion, c.tried)
-			requireFound(t, c.found, err)
+			err := guard.CheckSettingsTrial(Voters(1).View(), A, EtcdVersion, c.tried)
+			RequireError(t, c.found, err)
 			for _, refusal := range plan.RefusalsIn(err) {
 				require.Contains(t, refusal.Hint, c.hint)
 			}

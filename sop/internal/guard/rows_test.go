@@ -2,53 +2,13 @@ package guard_test
 
 import (
 	"errors"
-	"testing"
-
-	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// A row is a situation, and what a condition finds in it.
-type row struct {
-	situation string
-	view      view.View
-	found     string // part of the error, or passes
-}
-
 const passes = ""
-
-func checkRows(t *testing.T, holds plan.Condition, rows []row) {
-	t.Helper()
-	for _, r := range rows {
-		t.Run(r.situation, func(t *testing.T) { requireFound(t, r.found, holds(r.view)) })
-	}
-}
-
-func requireFound(t *testing.T, found string, err error) {
-	t.Helper()
-	if found == passes {
-		require.NoError(t, err)
-		return
-	}
-	require.ErrorContains(t, err, found)
-}
-
-// An answer is a situation, and what a function returns in it.
-type answer[T any] struct {
-	situation string
-	view      view.View
-	want      T
-}
-
-func checkAnswers[T any](t *testing.T, ask func(view.View) T, rows []answer[T]) {
-	t.Helper()
-	for _, r := range rows {
-		t.Run(r.situation, func(t *testing.T) { require.Equal(t, r.want, ask(r.view)) })
-	}
-}
 
 // allHold checks the safeguards that a function returns for a View.
 func allHold(safeguards func(view.View) []plan.Safeguard) plan.Condition {

@@ -13,7 +13,7 @@ import (
 )
 
 func TestMayRepeatWithPatronictl(t *testing.T) {
-	healthy := viewtest.Voters(3)
+	healthy := viewtest.Voters(3).View()
 	for name, c := range map[string]struct {
 		view  view.View
 		probe view.ClientProbe
@@ -24,8 +24,8 @@ func TestMayRepeatWithPatronictl(t *testing.T) {
 		"idle":             {healthy, view.ClientProbe{Outcome: probe.Accepted, Idle: true}, false},
 		"not checked":      {healthy, view.ClientProbe{Outcome: probe.NotChecked}, true},
 		"no link":          {healthy, view.ClientProbe{Outcome: probe.NotChecked, Link: probe.LinkFails}, false},
-		"no quorum":        {viewtest.Voters(3, viewtest.Unconfirmed), view.ClientProbe{Outcome: probe.NotChecked}, false},
-		"a stopped member": {viewtest.Voters(3, viewtest.Down(viewtest.B)), view.ClientProbe{Outcome: probe.NotChecked}, false},
+		"no quorum":        {viewtest.Voters(3).Unconfirmed().View(), view.ClientProbe{Outcome: probe.NotChecked}, false},
+		"a stopped member": {viewtest.Voters(3).Stop(viewtest.B).View(), view.ClientProbe{Outcome: probe.NotChecked}, false},
 	} {
 		c.probe.Kind, c.probe.MemberHost = clients.Patroni, viewtest.B
 		require.Equal(t, c.may, observe.MayRepeatWithPatronictl(c.view, c.probe), name)

@@ -14,71 +14,69 @@ import (
 )
 
 func TestPickTransferee(t *testing.T) {
-	const none = ""
-	slightlyBehind := Behind(C, 1) // so that B is the choice, unless something speaks against it
-	election := func(name, ms string) Change { return Setting(name, plan.ElectionSetting, ms) }
-	remote := election(B, "3000")
+	const none, election = "nobody", plan.ElectionSetting
 	unknown := Installation(C, func(in *member.Installation) { in.Problem = errors.New("not inspected") })
-	for _, c := range []struct {
-		situation string
-		view      view.View
-		among     []string
-		want      string
-	}{
-		{"the first of equal followers", Voters(3), nil, B},
-		{"the one that lags least", Voters(3, Behind(B, 1)), nil, C},
-		{"the one that the user names", Voters(3), []string{C}, C},
-		{"a single voter", Voters(1), nil, none},
-		{"not a learner", Voters(3, slightlyBehind, Learner(B)), nil, C},
-		{"not one that is down", Voters(3, slightlyBehind, Down(B)), nil, C},
-		{"not one that has no leader", Voters(3, slightlyBehind, Leaderless(B)), nil, C},
-		{"not one whose data differs from the majority's", Voters(3, slightlyBehind, Corrupt(B)), nil, C},
-		{"not one that reaches no quorum", Voters(4, slightlyBehind, NoLink(B, C), NoLink(B, D)), []string{B}, none},
-		{"one that reaches a quorum in spite of a broken link", Voters(3, NoLink(B, C)), nil, B},
-		{"one that is behind by the limit", Voters(2, Behind(B, plan.MaxLag)), nil, B},
-		{"not one that is further behind", Voters(2, Behind(B, plan.MaxLag+1)), nil, none},
-		{"rather one that lags than one that has just started", Voters(3, slightlyBehind, UpFor(time.Second, B)), nil, C},
-		{"of two that have just started, the earlier", Voters(3, UpFor(time.Second, B), UpFor(2*time.Second, C)), nil, C},
-		{"a minute is as good as an hour", Voters(3, slightlyBehind, UpFor(time.Minute, B)), nil, B},
-		{"an unknown uptime is good enough", Voters(3, slightlyBehind, Unreachable(B)), nil, B},
-		{"not one with a longer election timeout", Voters(3, slightlyBehind, remote), nil, C},
-		{"rather one that has just started than that", Voters(3, remote, UpFor(time.Second, C)), nil, C},
-		{"that one if no other can", Voters(3, remote, Down(C)), nil, B},
-		{"that one on request", Voters(3, remote), []string{B}, B},
-		{"the shorter of two longer timeouts", Voters(3, slightlyBehind, remote, election(C, "2000")), nil, C},
-		{"an unknown timeout is not shorter", Voters(3, election(A, "3000"), remote, slightlyBehind, unknown), nil, B},
-	} {
-		t.Run(c.situation, func(t *testing.T) {
-			m, found := plan.PickTransferee(c.view, A, c.among...)
-			require.Equal(t, c.want, c.view.HostOf(m))
-			require.Equal(t, c.want != none, found)
-		})
+	among := func(hosts ...string) func(view.View) string {
+		return func(v view.View) string {
+			if m, found := plan.PickTransferee(v, A, hosts...); found {
+				return v.HostOf(m)
+			}
+			return none
+		}
 	}
+	// Where C is one entry behind, B is the choice unless something speaks against it.
+	row := Rows(t, among())
+	row("the first of equal followers", Voters(3), B)
+	row("the one that lags least", Voters(3).Behind(B, 1), C)
+	row("a single voter", Voters(1), none)
+	row("not a learner", Voters(3).Behind(C, 1).Learner(B), C)
+	row("not one that is down", Voters(3).Behind(C, 1).Stop(B), C)
+	row("not one that has no leader", Voters(3).Behind(C, 1).Partition(B), C)
+	row("not one whose data differs from the majority's", Voters(3).Behind(C, 1).Corrupt(B), C)
+	row("one that reaches a quorum in spite of a broken link", Voters(3).NoLink(B, C), B)
+	row("one that is behind by the limit", Voters(2).Behind(B, plan.MaxLag), B)
+	row("not one that is further behind", Voters(2).Behind(B, plan.MaxLag+1), none)
+	row("rather one that lags than one that has just started", Voters(3).Behind(C, 1).UpFor(time.Second, B), C)
+	row("of two that have just started, the earlier", Voters(3).UpFor(time.Second, B).UpFor(2*time.Second, C), C)
+	row("a minute is as good as an hour", Voters(3).Behind(C, 1).UpFor(time.Minute, B), B)
+	row("an unknown uptime is good enough", Voters(3).Behind(C, 1).CutSSH(B), B)
+	row("not one with a longer election timeout", Voters(3).Behind(C, 1).Set(election, "3000", B), C)
+	row("rather one that has just started than that", Voters(3).Set(election, "3000", B).UpFor(time.Second, C), C)
+	row("that one if no other can", Voters(3).Set(election, "3000", B).Stop(C), B)
+	row("the shorter of two longer timeouts",
+		Voters(3).Behind(C, 1).Set(election, "3000", B).Set(election, "2000", C), C)
+	row("an unknown timeout is not shorter",
+		Voters(3).Set(election, "3000", A).Set(election, "3000", B).Behind(C, 1).Edit(unknown), B)
+	row = Rows(t, among(B))
+	row("not one that reaches no quorum", Voters(4).Behind(C, 1).NoLink(B, C).NoLink(B, D), none)
+	row("one with a longer election timeout on request", Voters(3).Set(election, "3000", B), B)
+	row = Rows(t, among(C))
+	row("the one that the user names", Voters(3), C)
 }
 
 func TestPreferredLeader(t *testing.T) {
-	has := func(changes ...Change) bool {
-		_, found := plan.PreferredLeader(Voters(3, changes...))
+	row := Rows(t, func(v view.View) bool {
+		_, found := plan.PreferredLeader(v)
 		return found
-	}
-	remote := Setting(A, plan.ElectionSetting, "3000")
-	require.False(t, has())
-	require.True(t, has(remote))
-	require.False(t, has(remote, LedBy(B)))
-	require.False(t, has(remote, Behind(B, plan.MaxLag+1), Behind(C, plan.MaxLag+1)))
+	})
+	remote := func() *Site { return Voters(3).Set(plan.ElectionSetting, "3000", A) }
+	row("all members are alike", Voters(3), false)
+	row("the leader has a longer election timeout", remote(), true)
+	row("a follower has", remote().LedBy(B), false)
+	row("no follower could take over", remote().Behind(B, plan.MaxLag+1).Behind(C, plan.MaxLag+1), false)
 }
 
 func TestKnownBrokenLinks(t *testing.T) {
 	examined := func(v *view.View) { view.ExtrasOf(v).Examined = true }
-	require.Empty(t, plan.KnownBrokenLinks(Voters(3)), "nothing was probed")
-	require.Len(t, plan.KnownBrokenLinks(Voters(3, NoLink(B, C))), 1)
-	require.Empty(t, plan.KnownBrokenLinks(Voters(3, NoLink(B, C), examined)), "status has newer facts than the probe")
+	require.Empty(t, plan.KnownBrokenLinks(Voters(3).View()), "nothing was probed")
+	require.Len(t, plan.KnownBrokenLinks(Voters(3).NoLink(B, C).View()), 1)
+	require.Empty(t, plan.KnownBrokenLinks(Voters(3).NoLink(B, C).Edit(examined).View()), "status has newer facts than the probe")
 }
 
 func TestWorkingVoters(t *testing.T) {
-	require.Equal(t, []string{A, E}, plan.WorkingVoters(Voters(5, Down(B), Learner(C)), D))
+	require.Equal(t, []string{A, E}, plan.WorkingVoters(Voters(5).Stop(B).Learner(C).View(), D))
 }
 
 func TestLackOfQuorumIsNoPartition(t *testing.T) {
-	require.False(t, plan.IsPartitionedFromQuorum(Voters(3, Down(B, C)), A))
+	require.False(t, plan.IsPartitionedFromQuorum(Voters(3).Stop(B, C).View(), A))
 }

@@ -1,12 +1,11 @@
 // Package viewtest builds a View as a plain value, for the table tests of code that only reads one.
-// A row begins with a healthy cluster and says what has happened to it:
+// A row begins with a healthy Site and says what has happened to it:
 //
-//	viewtest.New().Stop(A, B).Wipe(B).View()
+//	row := viewtest.Rows(t, decide)
+//	row("two members are stopped, and one is wiped", viewtest.New().Stop(A, B).Wipe(B), want)
 //
-// The member list, the quorum and the leader then follow from who answers. A safeguard must also judge
-// observations in which they do not, as during an election. For those, a row edits the finished View:
-//
-//	viewtest.Voters(3, Silent(A), UpFor(time.Second, C))
+// New is a site as status sees it: the quorum and the leader follow from who answers. Voters is one as a
+// safeguard may see it, before an election. Site.Edit sets single facts for which there is no event.
 //
 // Nothing runs and no time passes. Package fake has the cluster on which procedures run.
 package viewtest

@@ -1,10 +1,12 @@
 package viewtest
 
 import (
+	"slices"
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
 // The errors of connections and of files.
@@ -22,16 +24,25 @@ func (s *Site) Fail(problem string, hosts ...string) *Site {
 // Hang leaves members running without an answer.
 func (s *Site) Hang(hosts ...string) *Site { return s.Fail(TimedOut, hosts...) }
 
+// Silent closes the client ports of members. Their units keep running.
+func (s *Site) Silent(hosts ...string) *Site { return s.Fail(Refused, hosts...) }
+
 // Stop stops members.
-func (s *Site) Stop(hosts ...string) *Site {
-	return s.Fail(Refused, hosts...).UnitIs("inactive", hosts...).With(func(n *Node) {
-		n.Unit.PID, n.Unit.Since = 0, time.Time{}
+func (s *Site) Stop(hosts ...string) *Site { return s.Silent(hosts...).UnitIs("inactive", hosts...) }
+
+// UnitIs sets the state of members' units. A state in which they do not run ends their processes.
+func (s *Site) UnitIs(state string, hosts ...string) *Site {
+	return s.With(func(n *Node) {
+		n.Unit.Active = state
+		if !n.Unit.Runs() {
+			n.Unit.PID, n.Unit.Since = 0, time.Time{}
+		}
 	}, hosts...)
 }
 
-// UnitIs sets the state of members' units.
-func (s *Site) UnitIs(state string, hosts ...string) *Site {
-	return s.With(func(n *Node) { n.Unit.Active = state }, hosts...)
+// UpFor sets how long members have run.
+func (s *Site) UpFor(d time.Duration, hosts ...string) *Site {
+	return s.With(func(n *Node) { n.Unit.Since = Now().Add(-d) }, hosts...)
 }
 
 // Disable keeps members from starting at boot.
@@ -97,6 +108,20 @@ func (s *Site) Omit(hosts ...string) *Site {
 	return s.With(func(n *Node) { n.IsInInventory = false }, hosts...)
 }
 
+// NotInInventory takes a host out of the inventory. Unlike after Omit, it is still inspected.
+func (s *Site) NotInInventory(name string) *Site {
+	return s.Edit(func(v *view.View) {
+		v.Wanted.Hosts = slices.DeleteFunc(v.Wanted.Hosts, func(h inventory.Host) bool { return h.Name == name })
+	})
+}
+
+// NotInspected leaves a host of the inventory out of the observation.
+func (s *Site) NotInspected(name string) *Site {
+	return s.Edit(func(v *view.View) {
+		v.Hosts = slices.DeleteFunc(v.Hosts, func(h view.HostView) bool { return h.Name == name })
+	})
+}
+
 // Set changes a setting in the configuration of members.
 func (s *Site) Set(key, value string, hosts ...string) *Site {
 	return s.With(func(n *Node) { n.Installation.Next.Values[key] = value }, hosts...)
@@ -125,12 +150,6 @@ func (s *Site) Unstarted(hosts ...string) *Site {
 // Unpublished leaves founding members without a client URL in the member list, as before they first serve.
 func (s *Site) Unpublished(hosts ...string) *Site {
 	return s.With(func(n *Node) { n.Entry.ClientURLs = nil }, hosts...)
-}
-
-// Corrupt gives members that answer another hash than all others.
-func (s *Site) Corrupt(hosts ...string) *Site {
-	s.With(func(n *Node) { n.Look.Hashed, n.Look.HashTo = true, Revision })
-	return s.With(func(n *Node) { n.Look.Hash = uint32(n.Entry.ID) }, hosts...)
 }
 
 // Restoring records an interrupted restore of SnapshotPath, which replaces the cluster.

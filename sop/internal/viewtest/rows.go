@@ -8,18 +8,37 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// Rows returns the function that checks one row of a table: what decide returns for a site.
-func Rows[T any](t *testing.T, decide func(view.View) T) func(name string, site *Site, want T) {
-	return func(name string, site *Site, want T) {
+// A Row checks one row of a table, as a subtest.
+type Row[T any] = func(situation string, site *Site, want T)
+
+func runRows[T any](t *testing.T, check func(*testing.T, view.View, T)) Row[T] {
+	return func(situation string, site *Site, want T) {
 		t.Helper()
-		t.Run(name, func(t *testing.T) {
-			t.Helper()
-			require.Equal(t, want, decide(site.View()))
-		})
+		t.Run(situation, func(t *testing.T) { check(t, site.View(), want) })
 	}
 }
 
+// Rows begins a table of what decide returns.
+func Rows[T any](t *testing.T, decide func(view.View) T) Row[T] {
+	return runRows(t, func(t *testing.T, v view.View, want T) { require.Equal(t, want, decide(v)) })
+}
+
 // RowsOn is Rows for a decision about the member on one host.
-func RowsOn[T any](t *testing.T, host string, decide func(view.View, view.MemberState) T) func(string, *Site, T) {
+func RowsOn[T any](t *testing.T, host string, decide func(view.View, view.MemberState) T) Row[T] {
 	return Rows(t, func(v view.View) T { return decide(v, view.MemberStateOn(v, host)) })
+}
+
+// ErrorRows is Rows for a condition. A row wants a part of the error, or "" for none.
+func ErrorRows(t *testing.T, holds func(view.View) error) Row[string] {
+	return runRows(t, func(t *testing.T, v view.View, part string) { RequireError(t, part, holds(v)) })
+}
+
+// RequireError requires an error that contains part, or none if part is empty.
+func RequireError(t *testing.T, part string, err error) {
+	t.Helper()
+	if part == "" {
+		require.NoError(t, err)
+		return
+	}
+	require.ErrorContains(t, err, part)
 }

@@ -1,6 +1,7 @@
 package viewtest
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -38,7 +39,8 @@ func Now() time.Time { return time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC) }
 // takes hosts applies to all of them if it is given none.
 type Site struct {
 	nodes     []*Node
-	edits     []func(*view.View)
+	edits     []Change
+	leader    uint64 // if set, it leads however few members answer
 	hasNoLead bool
 }
 
@@ -63,9 +65,9 @@ func (s *Site) With(change func(*Node), hosts ...string) *Site {
 	return s
 }
 
-// Edit changes the finished View.
-func (s *Site) Edit(change func(*view.View)) *Site {
-	s.edits = append(s.edits, change)
+// Edit changes the finished View, after all events. Nothing follows from such a change.
+func (s *Site) Edit(changes ...Change) *Site {
+	s.edits = append(s.edits, changes...)
 	return s
 }
 
@@ -95,7 +97,11 @@ func (s *Site) Snapshot(revision int64, changes ...func(*view.Saved)) *Site {
 
 // Survey changes what status has found out about the copies of the data.
 func (s *Site) Survey(change func(*view.CopySurvey)) *Site {
-	return s.Edit(func(v *view.View) { change(view.ExtrasOf(v).Survey) })
+	return s.Edit(func(v *view.View) {
+		extras := view.ExtrasOf(v)
+		extras.Survey = cmp.Or(extras.Survey, &view.CopySurvey{})
+		change(extras.Survey)
+	})
 }
 
 // Slow marks members as slow.
@@ -140,20 +146,29 @@ func (s *Site) addMemberList(v *view.View) {
 			living = append(living, n.Entry.ID)
 		}
 	}
-	if !slices.ContainsFunc(s.nodes, (*Node).answersAsMember) {
+	if !slices.ContainsFunc(s.nodes, s.reportsCluster) {
 		return
 	}
 	v.Members = entries
-	v.Linear = !s.hasNoLead && len(living) >= view.Quorum(len(v.Voters()))
+	leader := s.leader
+	if leader == 0 && len(living) >= view.Quorum(len(v.Voters())) {
+		leader = living[0]
+	}
+	v.Linear = !s.hasNoLead && leader != 0
 	for i, n := range s.nodes {
-		if !n.answersAsMember() {
+		if !s.reportsCluster(n) {
 			continue
 		}
-		v.Looks[i].Members = entries
+		v.Looks[i].Members = slices.Clone(entries)
 		if v.Linear && !n.IsPartitioned {
-			v.Looks[i].Leader = living[0]
+			v.Looks[i].Leader = leader
 		}
 	}
+}
+
+// reportsCluster includes a member that has yet to learn of its removal from the leader.
+func (s *Site) reportsCluster(n *Node) bool {
+	return n.answersAsMember() || (s.leader != 0 && n.Look.Answers())
 }
 
 // Surveyed records what was read from the files of members that do not answer: an intact copy at

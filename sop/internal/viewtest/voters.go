@@ -23,34 +23,17 @@ const (
 // IDOf returns the ID of the member on one of the hosts A to E.
 func IDOf(name string) uint64 { return uint64(slices.Index([]string{A, B, C, D, E}, name) + 1) }
 
-// A Change edits a finished View. Nothing else follows from it: a cluster with two members Down still
-// has its leader and its quorum.
-type Change func(v *view.View)
-
-// Together combines changes.
-func Together(changes ...Change) Change {
-	return func(v *view.View) {
-		for _, change := range changes {
-			change(v)
-		}
-	}
-}
-
-// Voters returns a run's first observation of up to five healthy voters, with some changes. The member
-// on A leads, and each host has its unit and its configuration as files.
-func Voters(n int, changes ...Change) view.View {
+// Voters returns up to five healthy voters as a run first sees them. Each host has its unit and its
+// configuration as files. There has been no election since the events: A leads, and has confirmed the list.
+func Voters(n int) *Site {
 	hosts := []string{A, B, C, D, E}[:n]
-	v := new(Site).Add(hosts...).With(func(n *Node) { n.install(hosts) }).Unrecorded().View()
-	v.Inventory = view.InventoryFile{Path: "pigsty.yml", Edit: "edit"}
-	extras := view.ExtrasOf(&v)
-	extras.Survey, extras.MembersQueriedAt = nil, Now()
-	delete(extras.Installations, view.AnyHost) // so that it follows the inventory
-	for i, name := range hosts {
-		v.Looks[i].Members = slices.Clone(v.Members)
-		resolveSettings(&v, name)
-	}
-	Together(changes...)(&v)
-	return v
+	s := &Site{leader: IDOf(A)}
+	return s.Add(hosts...).With(func(n *Node) { n.install(hosts) }).Unrecorded().Edit(func(v *view.View) {
+		v.Inventory = view.InventoryFile{Path: "pigsty.yml", Edit: "edit"}
+		extras := view.ExtrasOf(v)
+		extras.Survey, extras.MembersQueriedAt = nil, Now()
+		delete(extras.Installations, view.AnyHost) // so that it follows the inventory
+	})
 }
 
 // install gives a host the files of a member that has joined some peers.
@@ -72,10 +55,6 @@ func (n *Node) install(peers []string) {
 	n.Unit.PID, n.Unit.Path, n.Unit.Args = EtcdPID, in.UnitPath(), []string{in.Binary, "--config-file", in.Conf}
 	n.Look.Version, n.Look.DBSize = EtcdVersion, 1<<20
 	n.Look.Index, n.Look.Applied = RaftIndex, RaftIndex
-}
-
-// resolveSettings derives the settings of a host's next start from its facts.
-func resolveSettings(v *view.View, name string) {
-	in := view.InstallationOn(*v, name)
-	in.Next, in.Problem = view.SettingsReaderOn(*v, name).Resolve()
+	reader := member.Reader{Host: n.Name, Layout: in.Layout, Facts: n.observation().Facts}
+	n.Installation.Next, n.Installation.Problem = reader.Resolve()
 }

@@ -8,7 +8,20 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/inventory"
 )
+
+// A Change is an argument of Site.Edit. It sets single facts in the finished View.
+type Change func(v *view.View)
+
+// Together combines changes.
+func Together(changes ...Change) Change {
+	return func(v *view.View) {
+		for _, change := range changes {
+			change(v)
+		}
+	}
+}
 
 // OnHost edits the observation of a host.
 func OnHost(name string, edit func(h *view.HostView)) Change {
@@ -17,21 +30,13 @@ func OnHost(name string, edit func(h *view.HostView)) Change {
 	}
 }
 
-// FactsOf edits the facts about a host.
+// FactsOf edits the facts about a host. An unreachable one has none.
 func FactsOf(name string, edit func(f *host.Facts)) Change {
-	return OnHost(name, func(h *view.HostView) { edit(&h.Facts) })
-}
-
-// Unreachable makes SSH to a host fail. Its member still answers.
-func Unreachable(name string) Change {
-	return OnHost(name, func(h *view.HostView) { h.Problem, h.Facts = "no route to host", host.Facts{} })
-}
-
-// NotInspected leaves a host out of the observation.
-func NotInspected(name string) Change {
-	return func(v *view.View) {
-		v.Hosts = slices.DeleteFunc(v.Hosts, func(h view.HostView) bool { return h.Name == name })
-	}
+	return OnHost(name, func(h *view.HostView) {
+		if h.Reachable() {
+			edit(&h.Facts)
+		}
+	})
 }
 
 // UnitOn edits etcd's unit on a host.
@@ -41,25 +46,6 @@ func UnitOn(name string, edit func(u *host.Unit)) Change {
 		edit(&u)
 		f.Units[config.UnitName] = u
 	})
-}
-
-// UnitIs sets the state of etcd's unit on a host. A state in which it does not run ends its process.
-func UnitIs(state, name string) Change {
-	return UnitOn(name, func(u *host.Unit) {
-		u.Active = state
-		if !u.Runs() {
-			u.Sub, u.PID, u.Since = "dead", 0, time.Time{}
-		}
-	})
-}
-
-// UpFor sets how long etcd has run on some hosts.
-func UpFor(d time.Duration, names ...string) Change {
-	return func(v *view.View) {
-		for _, name := range names {
-			UnitOn(name, func(u *host.Unit) { u.Since = Now().Add(-d) })(v)
-		}
-	}
 }
 
 // TextFile returns a file of etcd's user that is older than every process.
@@ -79,7 +65,8 @@ func EditFile(name, path string, edit func(f *host.File)) Change {
 		file := view.HostOrZero(*v, name).Facts.Files[path]
 		edit(&file)
 		FileOn(name, path, file)(v)
-		resolveSettings(v, name)
+		in := view.InstallationOn(*v, name)
+		in.Next, in.Problem = view.SettingsReaderOn(*v, name).Resolve()
 	}
 }
 
@@ -103,19 +90,9 @@ func Installation(name string, edit func(in *member.Installation)) Change {
 	return func(v *view.View) { edit(view.ExtrasOf(v).Installations[name]) }
 }
 
-// Setting sets a value among the settings of a host's next start, but not in its files.
-func Setting(name, key, value string) Change {
-	return Installation(name, func(in *member.Installation) { in.Next.Values[key] = value })
-}
-
 // DirOn puts a directory on a host.
 func DirOn(name, path string, dir host.Dir) Change {
 	return FactsOf(name, func(f *host.Facts) { f.Dirs[path] = dir })
-}
-
-// NoData empties the data directory of a host.
-func NoData(name string) Change {
-	return DirOn(name, DataDir, host.Dir{Exists: true, FreeBytes: 1 << 40})
 }
 
 // DataOf returns the data directory of a member.
@@ -123,3 +100,40 @@ func DataOf(memberID, clusterID uint64) host.Dir {
 	head := WALHead(clusterID, memberID)
 	return host.Dir{Exists: true, Entries: []string{"member"}, WAL: true, WALHead: head, FreeBytes: 1 << 40}
 }
+
+// Reports edits the answers of the members on some hosts, or of all that answer.
+func Reports(edit func(l *view.Look), names ...string) Change {
+	return func(v *view.View) {
+		for i, l := range v.Looks {
+			if (len(names) == 0 && l.Answers()) || slices.Contains(names, l.Host) {
+				edit(&v.Looks[i])
+			}
+		}
+	}
+}
+
+// Listed edits the entry of a host's member in every member list.
+func Listed(name string, edit func(m *view.Member)) Change {
+	editIn := func(list []view.Member) {
+		if i := slices.IndexFunc(list, func(m view.Member) bool { return m.ID == IDOf(name) }); i >= 0 {
+			edit(&list[i])
+		}
+	}
+	return func(v *view.View) {
+		editIn(v.Members)
+		for _, l := range v.Looks {
+			editIn(l.Members)
+		}
+	}
+}
+
+// Variable sets a variable of a host in the inventory. It has no effect on the host's other fields.
+func Variable(name, variable, value string) Change {
+	return func(v *view.View) {
+		i := slices.IndexFunc(v.Wanted.Hosts, func(h inventory.Host) bool { return h.Name == name })
+		v.Wanted.Hosts[i].Vars = map[string]any{variable: value}
+	}
+}
+
+// OnAdminHost edits the state on the admin host.
+func OnAdminHost(edit func(a *view.AdminView)) Change { return func(v *view.View) { edit(&v.Admin) } }
