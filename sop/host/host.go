@@ -370,6 +370,11 @@ type Unit struct {
 	Stale    bool     // unit files changed since they were loaded (NeedDaemonReload)
 	// User, Group and Dir are User=, Group= and WorkingDirectory=; empty if not set.
 	User, Group, Dir string `json:",omitempty"`
+	// Requires are the services and targets without which it cannot start, apart from implicit ones.
+	Requires []string `json:",omitempty"`
+	// Dependents are the units that stop together with it, through any number of other units. A unit
+	// is listed once for each directive that has this effect.
+	Dependents []Dependent `json:",omitempty"`
 }
 
 // Runs reports whether the unit has, or is about to have, a process.

@@ -35,8 +35,11 @@ func (m *Machine) Look(ctx context.Context, q host.Question) (host.Facts, error)
 	facts := host.Facts{Clock: m.config.Now(), BootID: m.bootID}
 	if len(q.Units) > 0 {
 		facts.Units = map[string]host.Unit{}
+		dependencies := m.allDependencies()
 		for _, name := range q.Units {
-			facts.Units[name] = m.show(name)
+			shown := m.show(name)
+			shown.Dependents = dependentsOf(name, dependencies)
+			facts.Units[name] = shown
 		}
 	}
 	if len(q.Processes) > 0 {

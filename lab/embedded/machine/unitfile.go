@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/etcdrill/etcdrill/sop/host"
 )
 
 // unitDir holds the administrator's units and the links that systemctl creates.
@@ -36,6 +38,9 @@ type definition struct {
 	problem string // reason for bad-setting
 	path    string
 	dropIns []string // paths of the drop-in files
+	reading string   // the file that is being read
+
+	dependencies []host.Dependent // without the unit's name and state
 
 	kind          string // Type=
 	exec          []string
@@ -80,6 +85,7 @@ func (t tree) definition(name string) *definition {
 			continue
 		}
 		d.load, d.path = "loaded", file
+		d.reading = file
 		if err := d.read(string(text)); err != nil {
 			d.load, d.problem = "bad-setting", fmt.Sprintf("%s: %s", file, err)
 		}
@@ -95,6 +101,7 @@ func (t tree) definition(name string) *definition {
 	for _, file := range d.dropIns {
 		text, err := t.read(file)
 		if err == nil {
+			d.reading = file
 			err = d.read(string(text))
 		}
 		if err != nil && d.load == "loaded" {
@@ -166,6 +173,8 @@ func (d *definition) set(section, key, value string) error {
 		d.burst, err = strconv.Atoi(value)
 	case "[Unit]StartLimitIntervalSec", "[Unit]StartLimitInterval", "[Service]StartLimitInterval":
 		d.interval, err = span(value)
+	case "[Unit]Requires", "[Unit]Requisite", "[Unit]BindsTo", "[Unit]PartOf", "[Unit]StopPropagatedFrom":
+		d.addDependencies(key, value)
 	case "[Install]WantedBy", "[Install]RequiredBy":
 		d.install = true
 		if key == "WantedBy" {

@@ -92,18 +92,19 @@ func (m *Machine) show(name string) host.Unit {
 	}
 	specify := m.specifiers(name)
 	shown := host.Unit{
-		Load:    def.load,
-		Active:  u.active,
-		Sub:     u.sub,
-		Enabled: m.root.enabled(name, disk),
-		Since:   u.since,
-		Exit:    u.exit,
-		Path:    def.path,
-		User:    def.user,
-		Group:   def.group,
-		Dir:     specify(def.dir),
-		DropIns: slices.Clone(def.dropIns),
-		Stale:   u.def != nil && !reflect.DeepEqual(u.def, disk),
+		Load:     def.load,
+		Active:   u.active,
+		Sub:      u.sub,
+		Enabled:  m.root.enabled(name, disk),
+		Since:    u.since,
+		Exit:     u.exit,
+		Path:     def.path,
+		User:     def.user,
+		Group:    def.group,
+		Dir:      specify(def.dir),
+		DropIns:  slices.Clone(def.dropIns),
+		Requires: def.required(),
+		Stale:    u.def != nil && !reflect.DeepEqual(u.def, disk),
 	}
 	for _, e := range def.env {
 		shown.Env = append(shown.Env, specify(e))
@@ -173,6 +174,7 @@ func (m *Machine) request(a host.Systemctl) (*job, error) {
 			return nil, err
 		}
 		if a.Verb == host.Restart {
+			m.passOn(a.Unit, m.restart)
 			return m.restart(u), nil
 		}
 		return m.start(u), nil
@@ -185,6 +187,7 @@ func (m *Machine) request(a host.Systemctl) (*job, error) {
 			delete(m.units, a.Unit)
 			return nil, saidf("Failed to stop %s: Unit %s not loaded.", a.Unit, a.Unit)
 		}
+		m.passOn(a.Unit, m.stop)
 		return m.stop(u), nil
 	case host.ResetFailed:
 		u := m.units[a.Unit]

@@ -403,3 +403,23 @@ func TestReload(t *testing.T) {
 	do(t, m, systemctl(host.Start, "y.service"))
 	require.ErrorContains(t, m.Do(t.Context(), systemctl(host.Reload, "y.service")), "by a signal only")
 }
+
+func TestStopReachesDependents(t *testing.T) {
+	m := newMachine(t)
+	for unit, line := range map[string]string{"a": "", "b": "Requires=a.service", "c": "PartOf=b.service", "d": "Wants=a.service"} {
+		idle(t, m, unit+".service", "[Unit]\n"+line)
+		do(t, m, systemctl(host.Start, unit+".service"))
+	}
+	units := look(t, m, host.Question{Units: []string{"a.service", "b.service", "c.service"}}).Units
+	require.Equal(t, []string{"a.service"}, units["b.service"].Requires)
+	require.Empty(t, units["c.service"].Requires)
+	require.Len(t, units["a.service"].Dependents, 2)
+	require.Equal(t, []host.Dependent{{
+		Name: "c.service", Directive: "PartOf", On: "b.service", Program: "/usr/bin/idle", Runs: true,
+		File: "/etc/systemd/system/c.service", Line: "PartOf=b.service",
+	}}, units["b.service"].Dependents)
+
+	do(t, m, systemctl(host.Stop, "a.service"))
+	require.NotEqual(t, "active/running", state(t, m, "c.service"))
+	require.Equal(t, "active/running", state(t, m, "d.service"))
+}

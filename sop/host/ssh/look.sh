@@ -264,11 +264,48 @@ unit_files() {
 	flush
 }
 
+# values_of TEXT PROPERTY...: sets $values to the words of those properties, in the output of systemctl show
+values_of() {
+	values= text=$newline$1
+	shift
+	for property; do
+		rest=$text
+		while case $rest in *"$newline$property="[!"$newline"]*) ;; *) false ;; esac do
+			rest=${rest#*"$newline$property="}
+			values="$values ${rest%%"$newline"*}"
+		done
+	done
+}
+
+stop_properties=RequiredBy,RequisiteOf,BoundBy,ConsistsOf,PropagatesStopTo
+dependents_in() { values_of "$1" RequiredBy RequisiteOf BoundBy ConsistsOf PropagatesStopTo; }
+
+# show_dependents prints a block for each of some units, and for each unit that stops together with them.
+# shellcheck disable=SC2086 # the names of units and of their files have no blanks
+show_dependents() { # UNIT...
+	seen=
+	while [ $# != 0 ]; do
+		unit=$1
+		shift
+		case $unit in \"*) unit=${unit#\"} unit=$(printf %b "${unit%\"}") ;; esac
+		case "$seen " in *" $unit "*) continue ;; esac
+		seen="$seen $unit"
+		block=$(systemctl show --no-pager -p "Id,Names,ActiveState,UnitFileState,FragmentPath,DropInPaths,ExecStart,$stop_properties" -- "$unit") || continue
+		printf '\n%s\n' "$block"
+		values_of "$block" FragmentPath DropInPaths
+		grep -sHE '^[[:space:]]*(Requires|Requisite|BindsTo|PartOf|StopPropagatedFrom)[[:space:]]*=' $values /dev/null
+		dependents_in "$block"
+		set -- "$@" $values
+	done
+}
+
 unit_runs=
-units() { # UNIT...: the output is in the order of the arguments
-	if s=$(systemctl show --no-pager -p Id,LoadState,ActiveState,SubState,UnitFileState,MainPID,ExecMainStartTimestampMonotonic,ExecMainStatus,FragmentPath,DropInPaths,Environment,EnvironmentFiles,ExecStart,NeedDaemonReload,User,Group,WorkingDirectory -- "$@" 2>&1); then
+units() { # UNIT...: the output is in the order of the arguments, followed by their dependents
+	if s=$(systemctl show --no-pager -p "Id,Names,LoadState,ActiveState,SubState,UnitFileState,MainPID,ExecMainStartTimestampMonotonic,ExecMainStatus,FragmentPath,DropInPaths,Environment,EnvironmentFiles,ExecStart,NeedDaemonReload,User,Group,WorkingDirectory,Requires,Requisite,BindsTo,$stop_properties" -- "$@" 2>&1); then
 		case $s in *MainPID=[1-9]*) unit_runs=1 ;; esac
-		content units 0 are "$s"
+		dependents_in "$s"
+		# shellcheck disable=SC2086
+		content units 0 are "$s$newline${values:+$(show_dependents $values)}"
 		case $s in *'[unprintable]'*) flush && printf '%s\n' "$s" | unit_files ;; esac
 	else
 		content units 0 problem "$s"

@@ -589,3 +589,37 @@ func TestLookEndsWithItsContext(t *testing.T) {
 	_, err = m.Look(t.Context(), host.Question{Files: []string{"/a\x00b"}})
 	require.ErrorContains(t, err, "NUL")
 }
+
+func TestUnitsThatStopWithAnother(t *testing.T) {
+	r := newRig(t)
+	r.shell("mkdir -p /run/units")
+	unit := func(name string, properties ...string) {
+		r.write("/run/units/"+name, "Id="+name+"\n"+strings.Join(properties, "\n")+"\n", 0o644)
+	}
+	const escaped = `backup@a\x2db.service`
+	unit("other.service", "RequiredBy=")
+	unit(etcdUnit, "Names=etcd.service etcd2.service", "RequiredBy=db.target", `ConsistsOf="backup@a\\x2db.service"`)
+	unit(escaped, "ActiveState=inactive", "FragmentPath=/run/backup")
+	unit("db.target", "ActiveState=active", "BoundBy=ha.service", "FragmentPath=/run/db", "DropInPaths=/run/drop-in")
+	unit("ha.service", "ActiveState=active", "UnitFileState=enabled", "RequisiteOf=db.target",
+		"Requires=sysinit.target system.slice", "BindsTo=db.target",
+		"ExecStart={ path=/bin/patroni ; argv[]=/bin/patroni /etc/p.yml ; ignore_errors=no }")
+	r.write("/run/db", "[Unit]\nRequires=network.target\n#Requires=etcd.service\n", 0o644)
+	r.write("/run/drop-in", "[Unit]\nRequires = etcd2.service data.mount\n", 0o644)
+
+	q := host.Question{Units: []string{"other.service", etcdUnit, "ha.service"}}
+	units := look(t, r.machine(), q).Units
+	require.Empty(t, units["other.service"].Dependents)
+	require.Equal(t, []string{"db.target"}, units["ha.service"].Requires)
+	require.Equal(t, []host.Dependent{
+		{Name: "db.target", Directive: "Requires", On: etcdUnit, Runs: true,
+			File: "/run/drop-in", Line: "Requires = etcd2.service data.mount"},
+		{Name: escaped, Directive: "PartOf", On: etcdUnit, File: "/run/backup"},
+		{Name: "ha.service", Directive: "BindsTo", On: "db.target", Program: "/bin/patroni", Runs: true, Enabled: true},
+		{Name: "db.target", Directive: "Requisite", On: "ha.service", File: "/run/db", Runs: true},
+	}, units[etcdUnit].Dependents)
+
+	r.write("/run/units/db.target", "", 0o644)
+	_, err := r.machine().Look(t.Context(), q)
+	require.ErrorContains(t, err, "has left out db.target", "a dependent that cannot be read is not absent")
+}

@@ -11,18 +11,23 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/unitsyntax"
 )
 
-// units parses the output of systemctl show, which has one block per unit.
+// units parses the output of systemctl show, which has one block per unit. The blocks of their
+// dependents follow.
 func (a *reading) units(word, text string) error {
 	if word != "are" {
 		return fmt.Errorf("systemctl show: %s", strings.TrimSpace(text))
 	}
 	blocks := strings.Split(strings.TrimSpace(text), "\n\n")
-	if len(blocks) != len(a.q.Units) {
+	if len(blocks) < len(a.q.Units) {
 		return fmt.Errorf("systemctl show reported %d units instead of %d", len(blocks), len(a.q.Units))
 	}
 	a.facts.Units = map[string]host.Unit{}
-	for i, block := range blocks {
+	for i, block := range blocks[:len(a.q.Units)] {
 		u, began, err := unitOf(block)
+		if err == nil {
+			u.Requires = shownUnit(block).required()
+			u.Dependents, err = dependentsOf(a.q.Units[i], shownUnit(block), blocks[len(a.q.Units):])
+		}
 		if err != nil {
 			return fmt.Errorf("unit %s: %w", a.q.Units[i], err)
 		}
