@@ -3,7 +3,6 @@ package datadir
 import (
 	"bytes"
 	"encoding/binary"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -64,6 +63,7 @@ func (b Backend) Contradicts(o Backend) bool {
 func (b Backend) read(f io.ReaderAt, size int64, uncounted string, strict bool) (Backend, error) {
 	live, hasKeys := keyset.New(), false
 	defer live.Close()
+	var members storedMembers
 	err := boltfile.Walk(f, size, func(bucket, key, value []byte) error {
 		switch string(bucket) {
 		case "":
@@ -71,7 +71,7 @@ func (b Backend) read(f io.ReaderAt, size int64, uncounted string, strict bool) 
 		case "key":
 			return b.readRevision(key, value, live, []byte(uncounted), strict)
 		case "members":
-			b.readMember(value)
+			members.readEntry(value)
 		case "authUsers":
 			b.readUser(value)
 		case "auth":
@@ -80,6 +80,8 @@ func (b Backend) read(f io.ReaderAt, size int64, uncounted string, strict bool) 
 			switch {
 			case string(key) == "storageVersion": // since 3.6
 				b.Storage = string(value)
+			case string(key) == "confState": // since 3.5
+				members.readConfState(value)
 			case string(key) == "scheduledCompactRev" && len(value) >= 8:
 				b.Compacted = int64(binary.BigEndian.Uint64(value))
 			case string(key) == "consistent_index" && len(value) == 8:
@@ -97,8 +99,7 @@ func (b Backend) read(f io.ReaderAt, size int64, uncounted string, strict bool) 
 	if err != nil {
 		return Backend{}, fmt.Errorf("%w: %w", ErrSnapshot, err)
 	}
-	slices.Sort(b.Members)
-	slices.Sort(b.PeerURLs)
+	b.setMembers(members)
 	b.Keys, err = live.Len()
 	return b, err
 }
@@ -148,25 +149,6 @@ func (b *Backend) readRevision(k, value []byte, live *keyset.Set, uncounted []by
 	b.keepLeader(&kv, deleted)
 	b.keepPatroniKey(&kv, deleted)
 	return nil
-}
-
-// readMember adds an entry of the member list. The cluster's ID is not in a snapshot.
-func (b *Backend) readMember(value []byte) {
-	var m struct {
-		ID       uint64   `json:"id"`
-		PeerURLs []string `json:"peerURLs"`
-		Learner  bool     `json:"isLearner"`
-	}
-	if json.Unmarshal(value, &m) == nil { // an entry that cannot be parsed is ignored
-		b.Members, b.PeerURLs = append(b.Members, m.ID), append(b.PeerURLs, m.PeerURLs...)
-		if b.URLsOf == nil {
-			b.URLsOf = map[uint64][]string{}
-		}
-		b.URLsOf[m.ID] = m.PeerURLs
-		if !m.Learner && len(m.PeerURLs) > 0 {
-			b.Voters = append(b.Voters, m.PeerURLs[0])
-		}
-	}
 }
 
 // Users has the hash of each user's password, by name.
