@@ -52,7 +52,13 @@ const (
 var etcdMinors = []EtcdMinor{
 	{
 		Tested: Version{3, 4, 23},
-		traits: map[Trait]patches{RequiresAllConnected: {}},
+		traits: map[Trait]patches{
+			RequiresAllConnected:   {},
+			ListsMembersAfterLogin: {from: 42},
+			ReportsProgressEarly:   {before: 31},
+			DropsCompactedDeletes:  {before: 36},
+			ListsMembersOnlyToRoot: {from: 42, before: 43},
+		},
 	},
 	{
 		Tested:       Version{3, 5, 35},
@@ -84,6 +90,7 @@ var etcdMinors = []EtcdMinor{
 			RewordsAuthNotEnabled:  {},
 			UsesStoredMembers:      {},
 			WarnsOfAPIVariable:     {},
+			ListsMembersAfterLogin: {from: 9},
 			RequiresAllConnected:   {before: 11},
 			ListsMembersOnlyToRoot: {from: 9, before: 10},
 		},

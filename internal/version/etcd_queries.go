@@ -32,6 +32,9 @@ func (v Version) Has(t Trait) bool {
 	return has
 }
 
+// IsKnownToHave reports whether a version is known, and has a trait.
+func (v Version) IsKnownToHave(t Trait) bool { return !v.IsZero() && v.Has(t) }
+
 // Lacks reports whether a version is known, and does not have a trait.
 func (v Version) Lacks(t Trait) bool { return !v.IsZero() && !v.Has(t) }
 

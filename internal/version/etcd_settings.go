@@ -6,6 +6,9 @@ var removedIn35 = map[string]string{
 	"debug":              "log-level",
 	"log-output":         "log-outputs",
 	"log-package-levels": "log-level",
+
+	"experimental-backend-bbolt-freelist-type": "backend-bbolt-freelist-type",
+	"next-cluster-version-compatible":          "",
 }
 
 var removedIn36 = map[string]string{

@@ -126,7 +126,7 @@ func (e Evidence) dropsCompactedDeletes() bool {
 		versions = append(versions, v.Version)
 	}
 	return slices.ContainsFunc(versions, func(release string) bool {
-		return version.Etcd(release).Has(version.DropsCompactedDeletes)
+		return version.Etcd(release).IsKnownToHave(version.DropsCompactedDeletes)
 	})
 }
 

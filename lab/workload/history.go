@@ -286,11 +286,11 @@ type Header struct {
 	Profile *Profile `json:"profile,omitempty"`
 }
 
-// EarlyProgress reports whether a member runs an etcd before 3.5.13. Its watch progress
+// EarlyProgress reports whether a member runs an etcd before 3.4.31 or 3.5.13. Its watch progress
 // notifications can overtake events or stay away (etcd issues 15220 and 17507), so they prove nothing.
 func (h Header) EarlyProgress() bool {
 	for _, release := range h.Etcd {
-		if version.Etcd(release).Has(version.ReportsProgressEarly) {
+		if version.Etcd(release).IsKnownToHave(version.ReportsProgressEarly) {
 			return true
 		}
 	}

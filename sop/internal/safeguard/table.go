@@ -484,7 +484,7 @@ var topics = []struct {
 		ByHand: show.Shell("grep etcd_version %s", show.Inventory()),
 	}, {
 		Name: "sound-release",
-		Checks: "refuses an upgrade or a downgrade to 3.5.28 or 3.6.9 while authentication is enabled. Those " +
+		Checks: "refuses an upgrade or a downgrade to 3.4.42, 3.5.28 or 3.6.9 while authentication is enabled. Those " +
 			"releases show the member list only to root",
 		Risk:   "clients that log in as a user other than root cannot read the member list",
 		ByHand: show.Shell("ETCDCTL_USER=unknown ETCDCTL_PASSWORD=none etcdctl user list"),
