@@ -55,6 +55,9 @@ func userServes(user string, logins []plan.ClientCredentials) plan.Condition {
 
 // warnOfLoginUpkeep says what the installer needs in order to keep the logins that come from the inventory.
 func warnOfLoginUpkeep(pl *plan.Plan, v view.View) {
+	if needs := view.InstallerNeedsWithAuth(v); needs != "" {
+		plan.WarnOfFollowUp(pl, needs)
+	}
 	var users []string
 	for user, logins := range loginsByUser(v) {
 		isFromInventory := func(c plan.ClientCredentials) bool { return c.Password == plan.InventoryPassword(v, c.Host) }

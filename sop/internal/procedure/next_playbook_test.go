@@ -199,3 +199,19 @@ func TestDataThatWasLeftBehindIsNamed(t *testing.T) {
 		require.Contains(g.T, statusMessages(g), left)
 	})
 }
+
+func TestAutobaseNeedsLoginsOfItsOwn(t *testing.T) {
+	t.Parallel()
+	withWish(t, "", func(g *fake.Rig) {
+		p := procedure.EnableAuth{}
+		_, v, err := g.AsRoot().Runner.Explain(context.Background(), p)
+		require.NoError(g.T, err)
+		_, followUps := followUpsOf(g, p, v)
+		require.NotContains(g.T, followUps, "autobase")
+
+		v.Wanted.Name = view.AutobaseGroup
+		view.InstallationOn(v, view.AnyHost).Form = config.Env
+		_, followUps = followUpsOf(g, p, v)
+		require.Regexp(g.T, "etcdctl without a login.*confd", followUps)
+	})
+}

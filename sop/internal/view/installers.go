@@ -27,6 +27,7 @@ type installer struct {
 	nameMatters string   // why, if a different name does more than confuse
 	ignores     []string // etcdrill's variables for settings that it does not read
 	keepsLogins string   // how it comes to write the clients' logins; empty if it installs no such client
+	lacksLogin  string   // what it runs without a login, and what to do about that
 
 	sharesCert     bool // it copies the first host's certificate and key to all members, and keeps the CA's key there
 	setsHome       bool // it makes the data directory the home of etcd's user
@@ -62,6 +63,9 @@ var installers = []installer{{
 	ignores: []string{varname.ElectionTimeout, varname.HeartbeatInterval, varname.QuotaBackendBytes, varname.ExtraConfig},
 	keepsLogins: "before you run autobase's playbook, set patroni_etcd_username and patroni_etcd_password, " +
 		"and check with --check --diff that it keeps the login in both files",
+	lacksLogin: "autobase calls etcdctl without a login in its health check and when it adds a member: " +
+		"give those tasks ETCDCTL_USER, and add members with addMember. Its confd is a client too: without a user " +
+		"that may read Patroni's keys in confd.toml, it no longer updates HAProxy's servers",
 
 	sharesCert:     true,
 	setsHome:       true,
@@ -97,6 +101,12 @@ func HowToKeepLogins(v View) string {
 	i, _ := installerOf(v)
 	return cmp.Or(i.keepsLogins, "if a tool writes those files, have it write the user and "+varname.ClientPassword+
 		" as etcd3.username and etcd3.password, and as etcd-user and etcd-password")
+}
+
+// InstallerNeedsWithAuth says which parts of the installer fail once authentication is enabled, or returns "".
+func InstallerNeedsWithAuth(v View) string {
+	i, _ := installerOf(v)
+	return i.lacksLogin
 }
 
 // An UndoneValue is a value that a member has or is about to get, and that the next playbook would undo.
