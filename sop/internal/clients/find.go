@@ -146,7 +146,8 @@ func Find(facts host.Facts, named []string) (all []Client) {
 				}
 			}
 			_, overridden := c.Override(facts)
-			isConfigured := exists(c.Path) || overridden || needsNoFile(c.Env(facts))
+			hasOwnList := overridden && !c.IsOnlyInstalled(facts)
+			isConfigured := exists(c.Path) || hasOwnList || needsNoFile(c.Env(facts))
 			if isConfigured || u.Runs() || c.PID != 0 {
 				add(c)
 			}
@@ -206,10 +207,25 @@ func (c Client) Override(facts host.Facts) (o config.Override, found bool) {
 	case c.Unit == "":
 		return o, false
 	case c.Kind == VIPManager:
-		return config.VIPManagerOverride(facts.Units[c.Unit].Args, c.Env(facts))
+		return config.VIPManagerOverride(expand(facts.Units[c.Unit].Args, c.Env(facts)), c.Env(facts))
 	}
 	_, err := config.PatroniEndpoints(facts.Files[c.Path].Content)
 	return config.PatroniOverride(c.Env(facts), err == nil)
+}
+
+// IsOnlyInstalled reports whether a vip-manager has the unit of Debian's package, and nobody has set the
+// variable from which that takes the endpoints. The package enables the unit, which then fails.
+func (c Client) IsOnlyInstalled(facts host.Facts) bool {
+	unit := facts.Units[c.Unit]
+	o, hasOption := c.Override(facts)
+	isHidden := func(file string) bool { return facts.Files[file].Problem != "" }
+	mayBeSet := len(o.Endpoints) > 0 || unit.EnvIncomplete || slices.ContainsFunc(unit.EnvFiles, isHidden)
+	return c.Kind == VIPManager && hasOption && !mayBeSet
+}
+
+// expand replaces the variables in a unit's command line.
+func expand(args, env []string) []string {
+	return strings.Fields(os.Expand(strings.Join(args, " "), func(name string) string { return lastValue(env, name) }))
 }
 
 func kindOf(content []byte) Kind {

@@ -3,7 +3,6 @@ package clients
 import (
 	"cmp"
 	"errors"
-	"os"
 	"slices"
 	"strings"
 
@@ -94,7 +93,7 @@ func (i PatroniInstance) opener(facts host.Facts) probe.Opener {
 
 func vipManagerAccess(content []byte, env, args []string) Access {
 	m, err := config.ParseVIPManager(content)
-	args = strings.Fields(os.Expand(strings.Join(args, " "), func(name string) string { return lastValue(env, name) }))
+	args = expand(args, env)
 	setting := func(key, inFile string) string {
 		value := lastValue(args, "--"+key)
 		if i := slices.Index(args, "--"+key); i >= 0 && i+1 < len(args) {

@@ -73,7 +73,8 @@ func startedClients(h view.HostView) (all []clients.Client) {
 	}
 	for _, c := range []clients.Client{clients.Usual(clients.Patroni), clients.Usual(clients.VIPManager)} {
 		isFound := slices.ContainsFunc(all, func(o clients.Client) bool { return o.Unit == c.Unit })
-		if !isFound && h.Reachable() && h.Facts.Units[c.Unit].Active == "failed" {
+		hasFailed := h.Facts.Units[c.Unit].Active == "failed" && !c.IsOnlyInstalled(h.Facts)
+		if !isFound && h.Reachable() && hasFailed {
 			all = append(all, c)
 		}
 	}

@@ -44,11 +44,16 @@ func FindOverride(h view.HostView, file string) (o EndpointOverride, found bool)
 		return EndpointOverride{}, false
 	}
 	o.host, o.Source = h.Name, "the unit "+c.Unit
+	setsList := func(variable string) bool {
+		name, _, _ := strings.Cut(variable, "=")
+		isInOptions := textfmt.ContainsAny(strings.Join(u.Args, " "), "$"+name, "${"+name+"}")
+		return name == o.Name || (isInOptions && strings.HasPrefix(o.Name, "--"))
+	}
 	for i, p := range slices.Concat([]string{u.Path}, u.DropIns, u.EnvFiles) { // the last file that sets it wins
 		file := facts.Files[p]
 		has := strings.Contains(string(file.Content), o.Name)
 		if i > len(u.DropIns) {
-			has = slices.ContainsFunc(config.Variables(file.Content), func(e string) bool { return strings.HasPrefix(e, o.Name+"=") })
+			has = slices.ContainsFunc(config.Variables(file.Content), setsList)
 		}
 		if has {
 			o.Source, o.ChangedAt = p, file.Changed

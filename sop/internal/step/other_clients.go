@@ -76,7 +76,9 @@ func ListsWithoutMember(v view.View) (all []advice.Finding) {
 			if c.Kind != clients.Other { // in a file of unknown format, a password can look like an endpoint
 				f.Message += ", only " + strings.Join(endpoints, ", ")
 			}
-			isServiceOnMember := plan.IsMemberHost(v, h.Name) && (c.Unit != "" || c == view.PatroniClient(h))
+			isIdle := h.Facts.Units[c.Unit].Enabled == "disabled" && !view.RunsClient(h, c) // it may have a sample file
+			isService := (c.Unit != "" && !isIdle) || c == view.PatroniClient(h)
+			isServiceOnMember := isService && plan.IsMemberHost(v, h.Name)
 			switch s, _ := plan.ListStatusOf(v, plan.EndpointChange{}.RefreshFor(h.Name, c)); {
 			case s == plan.ListEditable:
 				f.Recommend(ReloadAdvice(v)...)

@@ -167,7 +167,9 @@ func VIPManagersRun(p health.PostgresView) plan.Safeguard {
 		Holds: func(v view.View) error {
 			var all plan.RefusalList
 			for _, h := range p.Hosts {
-				if u := view.HostOrZero(v, h).Facts.Units[plan.VIPManagerClient(view.HostOrZero(v, h)).Unit]; u.Active == "failed" {
+				hv := view.HostOrZero(v, h)
+				c := plan.VIPManagerClient(hv)
+				if u := hv.Facts.Units[c.Unit]; u.Active == "failed" && !c.IsOnlyInstalled(hv.Facts) {
 					all = append(all, plan.RefusalSpec{
 						Host:   h,
 						Found:  "vip-manager has failed" + guard.ExitStatusSuffix(u),
