@@ -25,6 +25,8 @@ type ServiceState struct {
 	UTCOffset     int       // of the host's local time, in seconds
 	Logs          []Log
 	Limits        []Limit
+	// MemoryDenied is set if the unit has run out of memory since its start, and the kernel has killed nothing.
+	MemoryDenied bool `json:",omitempty"`
 }
 
 // A Log is the end of a log, of at most JournalBytes.

@@ -301,7 +301,7 @@ show_dependents() { # UNIT...
 
 unit_runs=
 units() { # UNIT...: the output is in the order of the arguments, followed by their dependents
-	if s=$(systemctl show --no-pager -p "Id,Names,LoadState,ActiveState,SubState,UnitFileState,MainPID,ExecMainStartTimestampMonotonic,ExecMainStatus,FragmentPath,DropInPaths,Environment,EnvironmentFiles,ExecStart,NeedDaemonReload,User,Group,WorkingDirectory,Requires,Requisite,BindsTo,$stop_properties" -- "$@" 2>&1); then
+	if s=$(TZ=UTC systemctl show --no-pager -p "Id,Names,LoadState,ActiveState,SubState,UnitFileState,MainPID,ExecMainStartTimestamp,ExecMainStartTimestampMonotonic,ExecMainStatus,FragmentPath,DropInPaths,Environment,EnvironmentFiles,ExecStart,NeedDaemonReload,User,Group,WorkingDirectory,Requires,Requisite,BindsTo,$stop_properties" -- "$@" 2>&1); then
 		case $s in *MainPID=[1-9]*) unit_runs=1 ;; esac
 		dependents_in "$s"
 		# shellcheck disable=SC2086
@@ -443,7 +443,12 @@ journal() { # NUMBER UNIT BYTES
 service_zone() { result service "$1" zone "$(date +%z)"; } # NUMBER
 
 service_unit() { # NUMBER UNIT BYTES
-	s=$(systemctl show --no-pager -p Result,NRestarts,ExecMainPID,ExecMainCode,ExecMainStatus,ExecMainStartTimestampMonotonic,ExecMainExitTimestampMonotonic,ExecStartPre,ExecStartPost,MemoryCurrent,MemoryMax,MemoryLimit,TasksCurrent,TasksMax -- "$2" 2>/dev/null)
+	s=$(systemctl show --no-pager -p Result,NRestarts,ExecMainPID,ExecMainCode,ExecMainStatus,ExecMainStartTimestampMonotonic,ExecMainExitTimestampMonotonic,ExecStartPre,ExecStartPost,MemoryCurrent,MemoryMax,MemoryLimit,ControlGroup,TasksCurrent,TasksMax -- "$2" 2>/dev/null)
+	cgroup=${s#*ControlGroup=} cgroup=${cgroup%%"$newline"*}
+	case $cgroup in /?*) # the kernel's counters, with cgroup v2 or v1
+		s=$s$newline$(cat "/sys/fs/cgroup$cgroup/memory.events" "/sys/fs/cgroup/memory$cgroup/memory.oom_control" 2>/dev/null)
+		;;
+	esac
 	content service "$1" unit "$s"
 	begin service "$1" journal
 	timeout 3 journalctl -q --no-pager -o short-iso -n 400 -u "$2" 2>/dev/null | tail -c "$3"

@@ -324,6 +324,7 @@ func (a *reading) finish() error {
 	if len(a.q.Processes) > 0 {
 		a.facts.Processes = a.proc.processes(a.q.Processes)
 	}
+	a.correctFileTimes()
 	a.finishServices()
 	slices.Sort(a.facts.Addrs)
 	for pattern, names := range a.facts.Globs {

@@ -21,10 +21,18 @@ type cache struct {
 	versions  fileCache[string]
 	smallDirs map[string]bool // their listing needs no limit
 	recent    *recentAnswer
+	starts    unitStarts
 }
 
 func newCache() cache {
-	return cache{fileCache[[]byte]{}, fileCache[string]{}, fileCache[string]{}, map[string]bool{}, &recentAnswer{dirs: fileCache[host.Dir]{}}}
+	return cache{
+		files:     fileCache[[]byte]{},
+		sums:      fileCache[string]{},
+		versions:  fileCache[string]{},
+		smallDirs: map[string]bool{},
+		recent:    &recentAnswer{dirs: fileCache[host.Dir]{}},
+		starts:    unitStarts{},
+	}
 }
 
 // A fileCache holds one value for each path.

@@ -89,7 +89,10 @@ var failedCommand = regexp.MustCompile(
 func (r *serviceReading) readUnit(shown string) {
 	values := map[string]string{}
 	for line := range strings.SplitSeq(shown, "\n") {
-		key, value, _ := strings.Cut(line, "=")
+		key, value, isProperty := strings.Cut(line, "=")
+		if !isProperty { // a counter of its cgroup
+			key, value, _ = strings.Cut(line, " ")
+		}
 		values[key] = value
 	}
 	number := func(key string) int64 { // zero for "infinity", for 2^64-1 and for "[not set]"
@@ -103,6 +106,7 @@ func (r *serviceReading) readUnit(shown string) {
 	if m := failedCommand.FindStringSubmatch(shown); m != nil {
 		r.FailedCommand = m[1] + m[2]
 	}
+	r.MemoryDenied = number("oom")+number("under_oom") > 0 && number("oom_kill") == 0
 	r.addLimit(host.Memory, "", number("MemoryCurrent"), cmp.Or(number("MemoryMax"), number("MemoryLimit")))
 	r.addLimit(host.Tasks, "", number("TasksCurrent"), number("TasksMax"))
 }

@@ -33,6 +33,7 @@ func (a *reading) units(word, text string) error {
 		}
 		a.facts.Units[a.q.Units[i]] = u
 		a.began = append(a.began, began)
+		a.known.starts.record(a.q.Units[i], u, began, block)
 	}
 	return nil
 }

@@ -71,6 +71,7 @@ func memberSlow(v view.View, s view.MemberState) *advice.Finding {
 		f.Cause = "The member waits for its disk."
 		f.Message += fmt.Sprintf(", and %s took more than a second since it started", textfmt.Pluralize(h.Stalls, "WAL fsync"))
 	}
+	explainBy(f, health.MemberService(v, s).Cause())
 	if health.StallsAlone(v, s) {
 		f.Advise(f.Remedy().OnlyIf("the host is fine, so that a restart of the member may help"))
 	}

@@ -90,6 +90,14 @@ func TestEvidenceAndCause(t *testing.T) {
 			s.exits("signal", 9)
 			s.logs(host.KernelLog, "Out of memory: Killed process 7 (patroni)\n")
 		}, "Killed process 7", "out of memory"},
+		"out of memory, and not killed": {func(s *situation) {
+			s.Limits = []host.Limit{{Resource: host.Memory, Used: 60 << 20, Max: 60 << 20}}
+			s.MemoryDenied = true
+		}, "its MemoryMax is 60.0 MiB", "out of memory"},
+		"the limit was raised since": {func(s *situation) {
+			s.Limits = []host.Limit{{Resource: host.Memory, Used: 60 << 20, Max: 120 << 20}}
+			s.MemoryDenied = true
+		}, "", ""},
 		"the start limit": {func(s *situation) {
 			s.exits("exit-code", 1)
 			s.logs(host.JournalLog, started+"ERROR: no etcd\n"+failed+unit+": Start request repeated too quickly.\n"+failed)

@@ -117,9 +117,21 @@ func (s Service) limitSymptom(l host.Limit) Symptom {
 			Manual: "Delete needless files on that disk, but no file of a database.",
 		}
 	}
-	// The page cache counts too, so a healthy service can be at this limit.
-	return Symptom{Seen: fmt.Sprintf("%s uses %s of memory, and its MemoryMax is %s",
-		s, textfmt.Bytes(l.Used), textfmt.Bytes(l.Max))}
+	return s.memorySymptom(l)
+}
+
+func (s Service) memorySymptom(l host.Limit) Symptom {
+	seen := fmt.Sprintf("%s uses %s of memory, and its MemoryMax is %s", s, textfmt.Bytes(l.Used), textfmt.Bytes(l.Max))
+	if !s.state.MemoryDenied { // the page cache counts too, so a healthy service can be at this limit
+		return Symptom{Seen: seen}
+	}
+	double := shell.Join("systemctl", "set-property", s.Question.Unit, fmt.Sprint("MemoryMax=", 2*l.Max))
+	return Symptom{
+		Seen:   seen,
+		Cause:  "The unit has run out of memory. The kernel has not killed the process, so it hangs.",
+		Manual: "Raise MemoryMax in the unit.",
+		Hint:   advice.Say("To double it without a restart: %s", advice.RunOnHost(s.Host, double)),
+	}
 }
 
 // describeConnections counts the connections of clients, and names the address that has the most.
