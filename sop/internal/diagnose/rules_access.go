@@ -31,7 +31,7 @@ func accessRules() []Rule {
 			Cause: "Authentication is enabled, and the password is wrong or the user lacks the root role."},
 		{ID: "ca-expired", Severity: advice.SeverityCritical, explains: append(access, safeguard.Certificates, safeguard.CAKey), detect: expiredCA,
 			Cause: "No certificate is valid without its CA. Existing connections go on, and new ones fail."},
-		{ID: "client-certificate-unusable", Severity: advice.SeverityError, explains: access, detect: observe.ClientCertificateUnusable,
+		{ID: "client-certificate-unusable", Severity: advice.SeverityError, explains: access, detect: clientCertificateUnusable,
 			Cause: "The admin host has no client certificate that the members accept."},
 		{ID: "ca-mismatch", Severity: advice.SeverityError, explains: append(access, safeguard.Certificates), detect: caMismatch,
 			Cause: "files/pki next to the inventory does not contain the CA that signed the members' certificates."},
@@ -41,6 +41,32 @@ func accessRules() []Rule {
 			meaning: "The hosts run a cluster with another ID than the one that etcdrill has recorded.",
 			Cause:   advice.UnknownCauseWith("the cluster may have been rebuilt by other means, or this may be the wrong inventory")},
 	}
+}
+
+func clientCertificateUnusable(v view.View) []advice.Finding {
+	all := observe.ClientCertificateUnusable(v)
+	rejecting := view.MemberStatesWhere(v, func(s view.MemberState) bool {
+		return view.FailedWith(s.Report, view.FailedClientRejected)
+	})
+	for i := range all {
+		explainByClocks(&all[i], v, rejecting...)
+	}
+	return all
+}
+
+// explainByClocks blames the clocks if each of some members that reject the admin host has a wrong one.
+func explainByClocks(f *advice.Finding, v view.View, rejecting ...view.MemberState) bool {
+	var clocks []string
+	for _, s := range rejecting {
+		clocks = append(clocks, health.ClockProblem(v, s))
+	}
+	if len(clocks) == 0 || slices.Contains(clocks, "") {
+		return false
+	}
+	f.Evidence = clocks
+	f.Cause = "The likely cause is a wrong clock: by the member's time, the certificate or its CA is not valid."
+	f.Advice = advice.Steps{advice.Say("Correct the clock that is wrong, and set up time synchronization there.")}
+	return true
 }
 
 func credentialsMissing(v view.View) []advice.Finding {

@@ -171,6 +171,9 @@ func describeTLS(problem func(view.View, view.MemberState) string) func(view.Vie
 // rejectsCertificates blames the member's CA file only if that file or the TLS alert says so.
 func rejectsCertificates(v view.View, s view.MemberState) *advice.Finding {
 	f := describeTLS(health.PeerTrustProblem)(v, s)
+	if explainByClocks(f, v, s) {
+		return f
+	}
 	if view.HasUnloadedCA(v, s) {
 		f.Message = fmt.Sprintf("etcd on %s needs a restart: it has not loaded %s, which changed after it started",
 			s.Host, strings.Join(view.UnloadedCAFiles(v, s.Host), " and "))

@@ -93,7 +93,7 @@ func describeMissingQuorum(v view.View, o health.Outage) string {
 	switch {
 	case o.QuorumMayServe(v):
 		return "the quorum is not known: etcd runs on a majority, but no member answers"
-	case len(v.LivingVoters()) >= quorum:
+	case health.CountAnsweringVoters(v) >= quorum:
 		return fmt.Sprintf("no quorum: %s, but they have no leader", health.VotersAnswering(v))
 	}
 	return fmt.Sprintf("no quorum: %s, and %d are needed", health.VotersAnswering(v), quorum)

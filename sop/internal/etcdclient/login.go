@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
@@ -123,8 +125,34 @@ func (m *Conn) logIn(ctx context.Context) error {
 		m.session.isBorrowed = true
 		return nil
 	}
+	if err != nil && JudgeAnswer(err) == Unknown {
+		return m.explainUnansweredLogin(err)
+	}
 	return err
 }
+
+// A login goes through raft, so it can time out at a member that answers other requests at once.
+var (
+	ErrLoginWithoutLeader = errors.New("the member has no leader, and a login needs a quorum")
+	ErrLoginTimeout       = errors.New("the member can be reached, but has not completed the login")
+)
+
+// explainUnansweredLogin asks whether the member has a leader. etcd checks that before it asks for a user.
+func (m *Conn) explainUnansweredLogin(failure error) error {
+	m.session.login = nil
+	ctx, stop := context.WithTimeout(clientv3.WithRequireLeader(m.client.Ctx()), leaderCheckTimeout)
+	defer stop()
+	_, err := m.Status(ctx)
+	switch {
+	case Is(err, rpctypes.ErrNoLeader):
+		return ErrLoginWithoutLeader
+	case err == nil, JudgeAnswer(err) == Rejected:
+		return fmt.Errorf("%w: %w", ErrLoginTimeout, failure)
+	}
+	return failure
+}
+
+const leaderCheckTimeout = 2 * time.Second
 
 // LoggedIn reports whether the member asked for a user and accepted it.
 func (m *Conn) LoggedIn() bool { return m.user != "" && !m.session.isBorrowed }

@@ -26,6 +26,7 @@ type stubMember struct {
 	clusterVersion string // "" if its port serves no HTTP
 	storageVersion string
 	isLearner      bool
+	lacksLeader    bool
 
 	mu        sync.Mutex
 	received  []string
@@ -51,7 +52,10 @@ func (s *stubMember) answer(_ any, stream grpc.ServerStream) error {
 	tokens := metadata.ValueFromIncomingContext(stream.Context(), rpctypes.TokenFieldNameGRPC)
 	isLogin := method == pb.Auth_Authenticate_FullMethodName
 	isAdmitted := slices.Equal(tokens, []string{s.token}) || isLogin && len(tokens) == 0
+	needsLeader := len(metadata.ValueFromIncomingContext(stream.Context(), rpctypes.MetadataRequireLeaderKey)) > 0
 	switch {
+	case needsLeader && s.lacksLeader:
+		return rpctypes.ErrGRPCNoLeader
 	case s.rejection != nil && !isAdmitted:
 		return s.rejection
 	case isLogin:
@@ -205,5 +209,16 @@ func TestALearnerBorrowsItsToken(t *testing.T) {
 		member.change(func() { member.token = issued })
 		_, err := c.Status(t.Context())
 		require.NoError(t, err, issued)
+	}
+}
+
+func TestALoginThatTimesOutSaysWhy(t *testing.T) {
+	for want, member := range map[error]*stubMember{
+		ErrLoginWithoutLeader: {lacksLeader: true},
+		ErrLoginTimeout:       {rejection: rpctypes.ErrGRPCUserEmpty},
+	} {
+		expired, stop := context.WithTimeout(t.Context(), 0)
+		require.ErrorIs(t, member.connect(t).logIn(expired), want)
+		stop()
 	}
 }

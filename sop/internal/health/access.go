@@ -1,7 +1,9 @@
 package health
 
 import (
+	"fmt"
 	"slices"
+	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
@@ -65,4 +67,20 @@ func membersMayRejectAnyCertificate(v view.View) bool {
 func cannotUseCA(v view.View, s view.MemberState) bool {
 	lacksAccess := view.RestartCheckOf(v, s.Host).Fault == view.FaultAccess
 	return view.TrustProblem(v, s.Host) != nil || lacksAccess || view.HasUnloadedCA(v, s)
+}
+
+// ClockProblem describes the clock of a member that rejects the admin host's certificate, if that clock is the
+// likely reason. Otherwise it returns "".
+func ClockProblem(v view.View, s view.MemberState) string {
+	const tolerated = time.Hour // certificates are valid that long before they are issued
+	skew := view.HostOrZero(v, s.Host).Skew
+	hasOtherReason := view.FailedWith(s.Report, view.FailedClientCAUnknown) || view.TrustProblem(v, s.Host) != nil
+	if skew.Abs() < tolerated || hasOtherReason || !view.FailedWith(s.Report, view.FailedClientRejected) {
+		return ""
+	}
+	direction := "ahead of"
+	if skew < 0 {
+		direction = "behind"
+	}
+	return fmt.Sprintf("the clock of %s is %v %s the admin host's", s.Host, skew.Abs().Round(time.Minute), direction)
 }

@@ -2,8 +2,11 @@ package health
 
 import (
 	"testing"
+	"time"
 
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/etcdclient"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/internal/viewtest"
@@ -45,4 +48,33 @@ func TestWhetherTheClientCertificateIsToBlame(t *testing.T) {
 	row("a member may not open its files", rejecting().Survey(mayNotOpenFiles), "")
 	row("a member has not loaded its CA file", rejecting().With(hasNewCAFile, B), "")
 	row("the members listen only on localhost", rejecting().With(discovered("", member.FromInventory)), "")
+}
+
+func TestWhetherAClockIsToBlame(t *testing.T) {
+	row := viewtest.RowsOn(t, C, ClockProblem)
+	failing := func(problem string, skew time.Duration) *site {
+		return withOwnCA(healthy().Fail(problem, C)).With(func(n *node) { n.Skew = skew }, C)
+	}
+	const behind = -3 * time.Hour
+	row("it is behind", failing(clientRejected, behind), "the clock of "+C+" is 3h0m0s behind the admin host's")
+	row("it is ahead", failing(clientRejected, 48*time.Hour), "the clock of "+C+" is 48h0m0s ahead of the admin host's")
+	row("it is a minute off", failing(clientRejected, time.Minute), "")
+	row("the port is closed", failing(viewtest.Refused, behind), "")
+	row("the member does not know the CA", failing("remote error: tls: unknown certificate authority", behind), "")
+	row("it has lost its CA file", failing(clientRejected, behind).With(withoutCAFile, C), "")
+}
+
+func TestALoginWithoutAQuorumIsNoFaultOfTheNetwork(t *testing.T) {
+	failing := func(err error, names ...string) *site {
+		return healthy().Fail(err.Error(), names...).With(askedOnItsHost(host.Reply{Status: 200}), names...)
+	}
+	leaderless := func(names ...string) *site { return failing(etcdclient.ErrLoginWithoutLeader, names...) }
+	fault, outage := faultRows(t), outageRows(t)
+	fault("the others are stopped", leaderless(C).Stop(A, B), noFault)
+	fault("the others serve", leaderless(C), FaultPartitioned)
+	fault("it has a leader", failing(etcdclient.ErrLoginTimeout, C), FaultUnresponsive)
+	outage("two are stopped", leaderless(C).Stop(A, B), OutageVotersDown)
+	outage("two hosts are lost", leaderless(C).Lose(A, B), outageDataLost)
+	outage("none has a leader", leaderless(A, B, C), OutageVotersDown)
+	outage("all have a leader", failing(etcdclient.ErrLoginTimeout, A, B, C), OutageVotersSilent)
 }

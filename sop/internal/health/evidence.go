@@ -23,7 +23,9 @@ func Evidence(v view.View, s view.MemberState) (lines []string) {
 	if misplaced := MisplacedData(v, s); misplaced != "" && !s.Alive {
 		lines = append(lines, misplaced)
 	}
-	if runsSteadily(v, s) && !s.Report.Answers() {
+	if view.FailedWith(s.Report, view.FailedLoginTimeout) {
+		lines = append(lines, "etcdrill cannot log in on "+s.Host+": "+textfmt.FirstLine(s.Report.Problem))
+	} else if runsSteadily(v, s) && !s.Report.Answers() {
 		lines = append(lines, FailedConnection{"the admin host", v.ClientURL(s.Host), s.Report.Problem}.String())
 	}
 	for _, c := range FailedPeerConnections(v, s.Host) {

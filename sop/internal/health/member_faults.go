@@ -86,7 +86,7 @@ func MemberFaults() []memberFault {
 		{FaultTLSExpired, intact(has(ExpiryProblem)), caIsValid},
 		{FaultTLSWrongName, intact(has(CertNameProblem)), caIsValid},
 		{FaultTLSWrongUsage, intact(has(CertUsageProblem)), caIsValid},
-		{FaultTLSUntrustedPeers, intact(has(PeerTrustProblem)), caIsValid},
+		{FaultTLSUntrustedPeers, intact(has(PeerTrustProblem)), trustCanBeRepaired},
 		{FaultDiskFull, intact(crashesWith(view.CrashDiskFull)), never},
 		{FaultPortTaken, intact(crashesWith(view.CrashPort)), never},
 		{FaultPermissionDenied, intact(crashesWith(view.CrashPermission)), never},
@@ -224,6 +224,10 @@ func PeerTrustProblem(v view.View, s view.MemberState) string {
 	return ""
 }
 
+func trustCanBeRepaired(v view.View, s view.MemberState) bool {
+	return !CAExpired(v) && ClockProblem(v, s) == ""
+}
+
 func keepsCrashing(v view.View, s view.MemberState) bool {
 	if isBetweenKills(v, s) {
 		return true
@@ -262,12 +266,12 @@ func answersOnlyLocally(v view.View, s view.MemberState) bool {
 	reply := view.HostOrZero(v, s.Host).Facts.HTTP[VersionURL(v, s.Host)]
 	// A member that demands a client certificate answers with a TLS alert.
 	answered := reply.Status != 0 || view.HostFailedWith(reply.Problem, view.FailedTLSAlert)
-	return !s.Alive && answered
+	return !s.Alive && answered && !view.FailedWith(s.Report, view.FailedLoginTimeout)
 }
 
 func isUnresponsive(v view.View, s view.MemberState) bool {
 	lacksOnlyQuorum := !v.Linear && s.WaitsForQuorum()
-	return !s.Alive && !lacksOnlyQuorum
+	return !s.Alive && !lacksOnlyQuorum && !s.ReportsOnlyNoLeader()
 }
 
 func restartMayRevive(v view.View, s view.MemberState) bool {
@@ -286,7 +290,8 @@ func WaitsForBlockedPeers(v view.View, s view.MemberState) bool {
 }
 
 func isPartitioned(v view.View, s view.MemberState) bool {
-	if !s.Alive || s.Report.Leader != 0 {
+	reportsNoLeader := s.Alive && s.Report.Leader == 0
+	if !reportsNoLeader && !s.ReportsOnlyNoLeader() {
 		return false
 	}
 	if len(BlockedPeers(v, s.Host)) > 0 {
@@ -302,7 +307,7 @@ func restartMayReconnect(v view.View, s view.MemberState) bool {
 }
 
 func isGoneWithHost(v view.View, s view.MemberState) bool {
-	answers := s.Report.Answers() || s.Report.Denied != ""
+	answers := s.Report.Answers() || s.Report.Denied != "" || s.ReportsOnlyNoLeader()
 	return v.Exists() && !s.Reachable && !answers
 }
 

@@ -57,7 +57,7 @@ type Outage struct {
 	Unlocated []view.MemberState // hosts whose data directory is unknown
 	// These count the voters that are down.
 	away    int // the host cannot be reached
-	silent  int // etcd runs with its data
+	silent  int // see mayServeUnseen
 	intact  int // the host can be reached, and has the data
 	exiting int // those of intact whose etcd exits with an error
 	removed int // the data is of a member that was removed
@@ -153,12 +153,17 @@ func countVotersDown(v view.View) Outage {
 		Down:      down,
 		Unlocated: view.MemberStatesWhere(v, func(s view.MemberState) bool { return dataUnlocated(v, s) }),
 		away:      count(func(s view.MemberState) bool { return !s.Reachable }),
-		silent:    count(func(s view.MemberState) bool { return s.Unit.Active == "active" && !s.HasLostData() }),
+		silent:    count(mayServeUnseen),
 		intact:    count(func(s view.MemberState) bool { return s.Reachable && !s.HasLostData() }),
 		exiting:   count(func(s view.MemberState) bool { return s.Crash.Line != "" && !s.HasLostData() }),
 		removed:   count(func(s view.MemberState) bool { return s.Data == view.DataRemoved }),
 		joining:   count(func(s view.MemberState) bool { return onlyJoining(v, s.Host) }),
 	}
+}
+
+// mayServeUnseen reports whether a member that does not answer runs with its data, and may have a leader.
+func mayServeUnseen(s view.MemberState) bool {
+	return s.Unit.Active == "active" && !s.HasLostData() && !s.ReportsOnlyNoLeader()
 }
 
 // shouldVote goes by the member list, or else by the one in a database, or else by the inventory.
@@ -261,7 +266,7 @@ func (o Outage) mayBeOutOfReach(v view.View) bool {
 // process with its data. Nothing then shows whether they have a quorum.
 func (o Outage) QuorumMayServe(v view.View) bool {
 	running := slices.DeleteFunc(slices.Clone(o.Down), func(s view.MemberState) bool {
-		return s.Unit.Active != "active" || s.HasLostData() || MemberService(v, s).IsSuspended()
+		return !mayServeUnseen(s) || MemberService(v, s).IsSuspended()
 	})
 	return !v.Exists() && len(running) >= view.Quorum(view.ClusterSize(v))
 }
@@ -407,8 +412,14 @@ func faultOf(v view.View, s view.MemberState) (memberFault, bool) {
 
 // VotersAnswering says how many voters answer.
 func VotersAnswering(v view.View) string {
-	if !v.Exists() {
+	answering := CountAnsweringVoters(v)
+	if !v.Exists() && answering == 0 {
 		return "no member answers"
 	}
-	return fmt.Sprintf("%d of %d voters answer", len(v.LivingVoters()), len(v.Voters()))
+	return fmt.Sprintf("%d of %d voters answer", answering, view.ClusterSize(v))
+}
+
+// CountAnsweringVoters includes the voters that cannot complete a login without a quorum.
+func CountAnsweringVoters(v view.View) int {
+	return len(v.LivingVoters()) + len(view.MemberStatesWhere(v, view.MemberState.ReportsOnlyNoLeader))
 }

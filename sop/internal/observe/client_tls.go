@@ -218,7 +218,10 @@ func loadTLS(f view.ClientFiles) (*tls.Config, error) {
 }
 
 func (s *Observer) issueOneDayCert(ca *pki.CA, trustFile string) (*tls.Config, error) {
-	pair, err := ca.Issue(s.Random, s.Now(), pki.Leaf{Name: "etcdrill", Host: "127.0.0.1", Validity: 24 * time.Hour})
+	now := s.Now()
+	from := earliestValidTime(ca, now)
+	leaf := pki.Leaf{Name: "etcdrill", Host: "127.0.0.1", Validity: now.Sub(from) + 24*time.Hour}
+	pair, err := ca.Issue(s.Random, from, leaf)
 	if err != nil {
 		return nil, fmt.Errorf("issue a client certificate: %w", err)
 	}
@@ -229,4 +232,12 @@ func (s *Observer) issueOneDayCert(ca *pki.CA, trustFile string) (*tls.Config, e
 		}
 	}
 	return pki.TLSConfig(trust, certs.Chain(pair.CertPEM, nil, ca.CertPEM), pair.KeyPEM)
+}
+
+// earliestValidTime returns how far a certificate can be dated back, for members whose clocks are behind.
+func earliestValidTime(ca *pki.CA, now time.Time) time.Time {
+	if now.Before(ca.Cert.NotBefore) || !now.Before(ca.Cert.NotAfter) {
+		return now // the CA then says why it cannot sign
+	}
+	return now.Add(-min(now.Sub(ca.Cert.NotBefore), pki.DefaultValidity))
 }

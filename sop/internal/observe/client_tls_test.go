@@ -329,3 +329,19 @@ func TestUnreadableKey(t *testing.T) {
 		require.ErrorContains(t, err, told)
 	}
 }
+
+func TestOwnCertificateIsValidOnAHostWhoseClockIsBehind(t *testing.T) {
+	now := time.Now()
+	s := observe.NewObserver(&observe.Config{PKI: pki.Dir(t.TempDir()), Now: func() time.Time { return now }, Random: rand.Reader})
+	ca, err := pki.NewCA(rand.Reader, now.AddDate(-1, 0, 0))
+	require.NoError(t, err)
+	require.NoError(t, s.PKI.Save(ca))
+	c, _, err := s.ClientTLS(&inventory.Group{}, view.ClientFiles{}, false)
+	require.NoError(t, err)
+	require.WithinDuration(t, ca.Cert.NotBefore, c.Certificates[0].Leaf.NotBefore, time.Second)
+	require.WithinDuration(t, now.Add(24*time.Hour), c.Certificates[0].Leaf.NotAfter, time.Second)
+
+	now = ca.Cert.NotAfter
+	_, _, err = s.ClientTLS(&inventory.Group{}, view.ClientFiles{}, false)
+	require.ErrorContains(t, err, "the CA expired")
+}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/etcdclient"
 	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 )
 
@@ -31,6 +32,8 @@ const (
 	FailedCertExpired
 	FailedCertName
 	FailedCertUsage
+	FailedLoginTimeout // the network works
+	FailedNoLeader     // that is why the login times out
 
 	// The kinds of what a host reports in Facts.Dials and Facts.HTTP.
 
@@ -61,6 +64,8 @@ var connFailureTexts = map[ConnFailure][]string{
 	FailedCertExpired:         {"certificate has expired or is not yet valid"},
 	FailedCertName:            {"certificate is valid for", "cannot validate certificate for"},
 	FailedCertUsage:           {"incompatible key usage"},
+	FailedLoginTimeout:        {etcdclient.ErrLoginTimeout.Error(), etcdclient.ErrLoginWithoutLeader.Error()},
+	FailedNoLeader:            {etcdclient.ErrLoginWithoutLeader.Error()},
 
 	FailedRefused:     {"refused"},
 	FailedNoAnswer:    {"timeout", "timed out", "deadline exceeded", "no route", "unreachable"},

@@ -242,10 +242,15 @@ func (s MemberState) AwaitsStart() bool {
 }
 
 // WaitsForQuorum reports whether the member's process has started with its own data and
-// does not serve yet.
+// does not serve yet, or cannot complete a login without a quorum.
 func (s MemberState) WaitsForQuorum() bool {
-	return !s.Alive && s.Unit.Active == "activating" && s.Unit.PID != 0 && s.Crash.Kind == CrashNone && !s.HasLostData()
+	isStarting := s.Unit.Active == "activating" && s.Unit.PID != 0 && s.Crash.Kind == CrashNone
+	waits := isStarting || s.ReportsOnlyNoLeader()
+	return waits && !s.Alive && !s.HasLostData()
 }
+
+// ReportsOnlyNoLeader reports whether the member has no leader, and says no more without a login.
+func (s MemberState) ReportsOnlyNoLeader() bool { return FailedWith(s.Report, FailedNoLeader) }
 
 // WorksAsListed reports whether the member answers, and is configured for the peer URL
 // that the member list has.
