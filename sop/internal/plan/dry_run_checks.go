@@ -184,7 +184,7 @@ func resultNaming(names string, checks []failedCheck) string {
 	case has(checkWaits):
 		return "a run would wait for " + names + ", and be REFUSED if the wait times out"
 	case has(checkNeedsRoot):
-		return "no safeguard refuses it so far; some need root and are left to the run"
+		return "no safeguard refuses it so far; the run checks the rest"
 	case has(checkWaived):
 		return "only waived safeguards fail now"
 	}

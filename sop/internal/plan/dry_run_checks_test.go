@@ -35,7 +35,7 @@ func TestEveryFormOfADryRunAgrees(t *testing.T) {
 		{"may pass with time", plan.Safeguard{Holds: open, Passing: plan.Settling}, nil, "would wait for x", "! x fails now, and a run would wait", plan.PlanRecord{Awaited: []string{"x"}}},
 		{"will not pass with time", plan.Safeguard{Holds: fails(plan.RefusalSpec{Permanent: true}.Build()), Passing: plan.Settling}, nil, "REFUSED now, by x", "! x would refuse now", plan.PlanRecord{Refused: []string{"x"}}},
 		{"waived", plan.Safeguard{Holds: open, Risk: "some"}, []string{"x"}, "only waived safeguards fail", "! x fails, and is waived", plan.PlanRecord{}},
-		{"needs root", plan.Safeguard{Holds: fails(&view.Hidden{})}, nil, "some need root", "? x: ", plan.PlanRecord{NeedRoot: []string{"x"}}},
+		{"needs root", plan.Safeguard{Holds: fails(&view.Hidden{})}, nil, "the run checks the rest", "? x: ", plan.PlanRecord{NeedRoot: []string{"x"}}},
 	} {
 		tc.need.Name = "x"
 		wait, change := plan.Step{Until: open}, plan.Step{Until: open, Act: plan.EditInventory{}}

@@ -11,32 +11,25 @@ import (
 
 // outcomeText returns the last lines of a dry run. They follow from the plan's actions alone.
 func (p Plan) outcomeText(v view.View, stages [][]markedStep, checks []failedCheck) string {
-	var acts []Act
-	var mayRestart []string
-	for _, s := range slices.Concat(stages...) {
-		if s.extras.IsPlaceholder && s.ID == StepRestartVIPManager {
-			mayRestart = textfmt.AppendNew(mayRestart, "vip-manager on "+s.Host)
-		} else if s.extras.IsPlaceholder && s.ID == StepRestart {
-			mayRestart = textfmt.AppendNew(mayRestart, "etcd on "+s.Host)
+	steps := slices.DeleteFunc(slices.Concat(stages...), func(s markedStep) bool { return s.mark == markDone })
+	var acts, listed []Act
+	for _, s := range steps {
+		if s.Act == nil {
+			continue
 		}
-		if s.Act != nil && s.mark != markDone {
-			acts = append(acts, s.Act)
+		acts = append(acts, s.Act)
+		if s.possibleRestart() == "" {
+			listed = append(listed, s.Act)
 		}
 	}
-	restarts, stops := interruptedServices(acts)
-	if len(mayRestart) > 0 {
-		restarts = strings.TrimPrefix(restarts+"; not known without root: "+joinFirstFew(mayRestart), "; ")
-	}
-	restarts = textfmt.OrNone(restarts)
-	if hosts := reloadedPatronis(acts); len(hosts) > 0 {
-		restarts += "; Patroni is reloaded on " + joinFirstFew(hosts) +
-			", which also activates any other change in its file"
-	}
+	restarts, stops := interruptedServices(listed)
 	var b strings.Builder
 	for _, row := range [][2]string{
-		{"restarts: ", restarts},
+		{"restarts: ", textfmt.OrNone(restarts) + reloadsText(steps)},
+		{"may restart: ", possibleRestarts(steps)},
 		{"stops: ", stops},
 		{"PostgreSQL: ", postgresEffect(v, acts)},
+		{"root would add: ", whatRootAdds(steps, checks)},
 	} {
 		if row[1] != "" {
 			b.WriteString(textfmt.WrapText(row[0], "  ", textfmt.Plain(row[1], false)))
@@ -77,13 +70,24 @@ func resultText(checks []failedCheck, hosts []string) string {
 	return text
 }
 
-func reloadedPatronis(acts []Act) (hosts []string) {
-	for _, a := range acts {
-		if KindOf(a) == ActReloadPatroni {
-			hosts = textfmt.AppendNew(hosts, HostOfAct(a))
+// reloadsText continues the line of the restarts with the reloads of Patroni.
+func reloadsText(steps []markedStep) string {
+	var hosts []string
+	var condition string
+	for _, s := range steps {
+		if KindOf(s.Act) != ActReloadPatroni {
+			continue
+		}
+		hosts = textfmt.AppendNew(hosts, HostOfAct(s.Act))
+		if s.mark == markUnknown {
+			condition = " if its file is edited"
 		}
 	}
-	return hosts
+	if len(hosts) == 0 {
+		return ""
+	}
+	return "; Patroni is reloaded on " + joinFirstFew(hosts) + condition +
+		", which also activates any other change in its file"
 }
 
 // systemctlOf returns the call of systemctl that an action makes, if any.

@@ -39,6 +39,8 @@ type stageGroup struct {
 	numbers []string
 	hosts   []string // of the titles
 	changes []*changeGroup
+	// possible are the changes that depend on what only root can read.
+	possible []*changeGroup
 }
 
 // A changeGroup is what some steps do on one host.
@@ -69,7 +71,7 @@ func groupStages(p Plan, v view.View, stages [][]markedStep) (groups []*stageGro
 		g.hosts = textfmt.AppendNew(g.hosts, name)
 		for _, s := range stages[i] {
 			isChange := s.Act != nil || s.extras.IsPlaceholder
-			if isChange && s.mark != markDone && !isLeftToDetails(s.Step) {
+			if isChange && s.mark != markDone && !isLeftToDetails(s.Step) && s.possibleRestart() == "" {
 				g.add(stage, s, edits.editOf(s.Step))
 			}
 		}
@@ -99,36 +101,46 @@ func (g *stageGroup) add(stage Stage, s markedStep, edit fileEdit) {
 	if edit.path != "" {
 		change.titles = []string{"edit " + edit.path}
 	}
+	changes := &g.changes
 	if s.mark == markUnknown {
-		change.titles[0] += " (not known without root)"
+		changes = &g.possible
 	}
 	if !change.isEdit() && s.Host == "" && strings.HasPrefix(stage.Title, s.Title) {
 		return
 	}
-	at := slices.IndexFunc(g.changes, func(c *changeGroup) bool {
+	at := slices.IndexFunc(*changes, func(c *changeGroup) bool {
 		isSameFile := c.edit.path != "" && c.edit.path == edit.path
 		return c.host == s.Host && (isSameFile || !c.isEdit() && !change.isEdit())
 	})
 	if at < 0 {
-		g.changes = append(g.changes, change)
+		*changes = append(*changes, change)
 		return
 	}
-	c := g.changes[at]
+	c := (*changes)[at]
 	c.titles = textfmt.AppendNew(c.titles, change.titles...)
 	c.edit.changes = textfmt.AppendNew(c.edit.changes, edit.changes...)
 }
 
-// text lists the changes under the title. Hosts that get the same change share its lines.
+// text lists the changes under the title.
 func (g *stageGroup) text() string {
 	title := strings.ReplaceAll(g.title, hostMark, strings.Join(g.hosts, ", "))
 	if len(g.numbers) > 1 {
 		title += " (in turn: stages " + strings.Join(g.numbers, ", ") + ")"
 	}
+	text := textfmt.WrapText(fmt.Sprintf("%2s ", g.numbers[0]), "   ", textfmt.Plain(title, false))
+	text += g.changesText(g.changes, "     ")
+	if len(g.possible) > 0 {
+		text += "     if needed:\n" + g.changesText(g.possible, "       ")
+	}
+	return text
+}
+
+// changesText lists some changes. Hosts that get the same change share its lines.
+func (g *stageGroup) changesText(changes []*changeGroup, indent string) string {
 	var b strings.Builder
-	b.WriteString(textfmt.WrapText(fmt.Sprintf("%2s ", g.numbers[0]), "   ", textfmt.Plain(title, false)))
 	var order []string
 	hostsOf := map[string][]string{}
-	for _, c := range g.changes {
+	for _, c := range changes {
 		text := strings.Join(append([]string{joinTitles(c.titles)}, c.edit.changes...), "\n")
 		order = textfmt.AppendNew(order, text)
 		hostsOf[text] = textfmt.AppendNew(hostsOf[text], c.host)
@@ -138,9 +150,9 @@ func (g *stageGroup) text() string {
 		if hosts := hostsOf[text]; len(hosts) > 0 && !textfmt.SameItems(hosts, g.hosts) {
 			lines[0] = joinFirstFew(hosts) + ": " + lines[0]
 		}
-		b.WriteString(textfmt.WrapText("     ", "       ", lines[0]))
+		b.WriteString(textfmt.WrapText(indent, indent+"  ", lines[0]))
 		for _, line := range lines[1:] {
-			b.WriteString("       " + line + "\n")
+			b.WriteString(indent + "  " + line + "\n")
 		}
 	}
 	return b.String()

@@ -123,6 +123,9 @@ func (p Plan) Digest(v view.View) string {
 	for _, stage := range p.Stages {
 		fmt.Fprintln(&b)
 		for _, s := range stage.Steps {
+			if s.extras.OnlyIf != "" {
+				continue // a run that needs this exception has another plan than the reviewed one
+			}
 			name := string(s.ID)
 			if !s.ID.Known() { // only the title describes a user's own step
 				name += " " + s.Title

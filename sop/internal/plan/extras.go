@@ -11,6 +11,8 @@ type StepExtras struct {
 	Independent bool
 	// IsPlaceholder is set if it stands for steps that cannot be planned without root; see UnknownWithoutRoot.
 	IsPlaceholder bool
+	// OnlyIf says when the restart that a placeholder stands for is needed, if that is the exception.
+	OnlyIf string
 }
 
 // StepExtrasOf returns the extras of s, to read or to change them.

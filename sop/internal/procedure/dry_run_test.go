@@ -77,8 +77,32 @@ func TestDryRunWithoutRootShowsTheClientsOfARotation(t *testing.T) {
 		pl, v, err := dryRun(g, trust, false)
 		require.NoError(g.T, err)
 		summary := strings.Join(strings.Fields(pl.Summary(v)), " ")
-		require.Contains(g.T, summary, "add the CA to the CA file that "+config.PatroniPath+" names (not known without root)")
-		require.Regexp(g.T, "restarts: .*not known without root: vip-manager on", summary)
+		require.Regexp(g.T, "if needed: .*add the CA to the CA file that "+config.PatroniPath+" names", summary)
+		require.Regexp(g.T, "may restart: vip-manager on", summary)
+	})
+}
+
+func TestDryRunWithoutRootPromisesOnlyWhatTheRunDoes(t *testing.T) {
+	t.Parallel()
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.WithCerts(3)
+		add := procedure.AddMember{Host: fake.Hosts[3]}
+		pl, v, err := dryRun(g, add, false)
+		require.NoError(g.T, err)
+		summary := strings.Join(strings.Fields(pl.Summary(v)), " ")
+		require.Equal(g.T, 1, strings.Count(summary, " root"), summary)
+		require.NotContains(g.T, summary, "restart vip-manager")
+		require.Regexp(g.T, "restarts: none; .* may restart: vip-manager on [^;]*, only if it runs with fewer", summary)
+		require.Contains(g.T, summary, "a value for -expect", "the monitoring targets cannot be planned")
+
+		g.Write(fake.WithPostgres(3, nil, map[string][]string{"pg-test": fake.PgHosts}))
+		pl, v, err = dryRun(g, add, false)
+		require.NoError(g.T, err)
+		require.NotContains(g.T, pl.Summary(v), "-expect")
+		op := g.Operator()
+		op.Runner.Expect = pl.Digest(v)
+		g.MustAs(op, add)
+		require.NotContains(g.T, op.Transcript(), "restart vip-manager")
 	})
 }
 

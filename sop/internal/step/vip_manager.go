@@ -117,6 +117,24 @@ func UnknownVIPRestart(v view.View, h string) []plan.Step {
 	return plan.UnknownWithoutRoot(v, plan.StepRestartVIPManager, "restart vip-manager", h, file)
 }
 
+// unknownRestartFor is UnknownVIPRestart with the condition of vipEndpointsAdequate, if a list of the present
+// voters would stay adequate.
+func unknownRestartFor(v view.View, c plan.EndpointChange, h string) []plan.Step {
+	steps := UnknownVIPRestart(v, h)
+	staying := plan.CountLiveVotersIn(v, v.Endpoints(), c.Without)
+	if c.RestartVIPManagers || c.NewCluster || c.AsWanted || staying < 2 {
+		return steps
+	}
+	condition := "it runs with fewer than two live members in its list"
+	if len(c.Without) > 0 {
+		condition = "it is not known to run with two of the remaining members in its list"
+	}
+	for i := range steps {
+		plan.StepExtrasOf(&steps[i]).OnlyIf = condition
+	}
+	return steps
+}
+
 // vipUpdate returns the updates of vip-manager's files in one PostgreSQL cluster.
 func vipUpdate(v view.View, c plan.EndpointChange, p health.PostgresView) (r EndpointUpdate) {
 	for _, h := range VIPOrder(v, p) {
@@ -132,7 +150,7 @@ func vipUpdate(v view.View, c plan.EndpointChange, p health.PostgresView) (r End
 		isAdequate := vipEndpointsAdequate(a, c.RestartVIPManagers)(v) == nil
 		isSettled := (isAdequate || unchanged) && !vipRestartUnfinished(v, h, p.Name)
 		if isVIPFileHidden(v, h) {
-			r.add(view.VIPConf, []string{h}, UnknownVIPRestart(v, h)...)
+			r.add(view.VIPConf, []string{h}, unknownRestartFor(v, c, h)...)
 			continue
 		}
 		if isSettled {
