@@ -117,6 +117,29 @@ func (v *Inventory) isPostgres(x values) bool {
 	return false
 }
 
+// IsOnlyDatabaseGroup reports whether a database host in an etcd group has no other group that a playbook for
+// the database could use. If the etcd group marks its hosts as database hosts, that other group must do so too.
+func (v *Inventory) IsOnlyDatabaseGroup(group, host string) bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if !slices.ContainsFunc(v.hostsOf(group), func(e entry) bool { return e.host == host }) {
+		return false
+	}
+	return !slices.ContainsFunc(v.hosts[host].entries, func(e entry) bool {
+		isEtcdEntry := slices.Contains(v.below(group), e.group) && !v.hasOtherPurpose(group, e.group)
+		if isEtcdEntry || e.group == "all" || e.group == "ungrouped" {
+			return false
+		}
+		return v.isPostgresGroup(e.group) || !v.isPostgresGroup(group)
+	})
+}
+
+// isPostgresGroup reports whether a group or one of its ancestors marks its hosts as database hosts.
+func (v *Inventory) isPostgresGroup(name string) bool {
+	contains := func(ancestor string) bool { return slices.Contains(v.below(ancestor), name) }
+	return slices.ContainsFunc(postgresGroups, contains) || v.isPostgres(v.groupVars(name))
+}
+
 // postgresEntry returns the entry that marks a host as a PostgreSQL host, or else its first
 // entry.
 func (v *Inventory) postgresEntry(host string) entry {

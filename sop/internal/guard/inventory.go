@@ -109,6 +109,9 @@ func WithInventorySafeguards(traits plan.ProcedureTraits, v view.View, pl plan.P
 	for _, edit := range manualInventoryEdits(pl, v) {
 		plan.WarnOfFollowUp(&pl, edit)
 	}
+	if warning := sharedGroupWarning(pl, v); warning != "" {
+		plan.WarnOfFollowUp(&pl, warning)
+	}
 	if s := clientsKnown(); !traits.IgnoresClients && s.Holds(v) != nil {
 		pl = prependSafeguard(pl, s)
 	}
