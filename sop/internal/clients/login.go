@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
-	"regexp"
-	"slices"
 	"strconv"
 
 	"go.yaml.in/yaml/v3"
@@ -122,31 +120,4 @@ func (c Client) runsAs(facts host.Facts) (user, group string) {
 	}
 	unit := facts.Units[c.Unit]
 	return cmp.Or(c.process(facts).User, unit.User, "root"), unit.Group // it needs root to set an address
-}
-
-var reloadCommand = regexp.MustCompile(`(?m)^[ \t]*ExecReload[ \t]*=[ \t]*\S`)
-
-// MayReload reports whether the client has a unit that is not known to lack ExecReload, or to signal another process.
-func (c Client) MayReload(facts host.Facts) bool {
-	unit := facts.Units[c.Unit]
-	mayHaveCommand := func(file string) bool {
-		content := facts.Files[file].Content
-		return content == nil || reloadCommand.Match(content)
-	}
-	if c.Unit == "" || c.runsBelowScript(facts) {
-		return false
-	}
-	return slices.ContainsFunc(append([]string{unit.Path}, unit.DropIns...), mayHaveCommand)
-}
-
-// runsBelowScript reports whether the client's unit has another main process. SIGHUP would end that
-// process, and the client would keep running with its old settings.
-func (c Client) runsBelowScript(facts host.Facts) (isBelow bool) {
-	for _, p := range processes(facts, c.Kind) {
-		if p.PID == facts.Units[c.Unit].PID {
-			return false
-		}
-		isBelow = isBelow || p.Unit == c.Unit
-	}
-	return isBelow
 }

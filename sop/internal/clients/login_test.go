@@ -74,6 +74,8 @@ func TestMayReloadNeedsACommandAndTheMainProcess(t *testing.T) {
 		"the main process":   {reload, []host.Process{{PID: 11, Unit: c.Unit}, {PID: 10, Unit: c.Unit}}, true},
 		"below a script":     {reload, []host.Process{{PID: 11, Unit: c.Unit}, {PID: 12}}, false},
 		"another unit's":     {reload, []host.Process{{PID: 11, Unit: "other.service"}}, true},
+		"no $MAINPID":        {"[Service]\nExecReload=/bin/kill -s HUP \n", nil, false},
+		"a later reset":      {reload + "ExecReload=\n", nil, false},
 		"a comment":          {"[Service]\n#ExecReload=/bin/kill -s HUP $MAINPID\n", nil, false},
 		"an empty directive": {"[Service]\nExecReload=\nUser=postgres\n", nil, false},
 	} {

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -138,6 +139,9 @@ func (r *run) applyAction(ctx context.Context, s plan.Step, rec journal.Record, 
 	done()
 	r.actedAt = r.observer.Now()
 	r.killPoint(rec, journal.Sent)
+	if harmless, ok := errors.AsType[harmlessFailure](err); ok {
+		err = r.warn(harmless.Error())
+	}
 	outcome := traits.ClassifyError(err)
 	if err != nil {
 		answer = strings.TrimSpace(answer + " " + observe.Explain(err))

@@ -81,7 +81,9 @@ func TestPatroniWithoutExecReload(t *testing.T) {
 		return reloadPatroni(t.Context(), r.observer, plan.TellPatroni{Host: A}, r.view)
 	}
 	require.NoError(t, reload(errors.New("Job type reload is not applicable for unit patroni.service.")))
-	require.ErrorIs(t, reload(errStub), errStub)
+	require.ErrorAs(t, reload(errStub), &harmlessFailure{})
+	require.ErrorIs(t, reload(host.ErrUnreachable), host.ErrUnreachable)
+	require.ErrorIs(t, reload(host.ErrUnknown), host.ErrUnknown)
 
 	r := newStubRun(t, Voters(1).View())
 	r.hosts[A].doErr = errors.New("Job type reload is not applicable for unit patroni.service.")

@@ -2,13 +2,9 @@ package engine
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
-	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/host"
-	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
@@ -75,52 +71,6 @@ func ApplyOnHost(ctx context.Context, s *observe.Observer, name string, a host.A
 		return err
 	}
 	return h.Do(ctx, a)
-}
-
-// reloadPatroni accepts a unit without ExecReload, because a new endpoint list counts only at a start anyway.
-func reloadPatroni(ctx context.Context, s *observe.Observer, a plan.TellPatroni, v view.View) error {
-	if err := sendReload(ctx, s, a, v); err != nil && !lacksExecReload(err) {
-		return err
-	}
-	return recordReload(s, a, v)
-}
-
-func reloadForLogin(ctx context.Context, s *observe.Observer, a plan.ReloadForLogin, v view.View) error {
-	err := sendReload(ctx, s, a.TellPatroni, v)
-	switch {
-	case err == nil:
-		return recordReload(s, a.TellPatroni, v)
-	case lacksExecReload(err):
-		return fmt.Errorf("%w; add ExecReload=/bin/kill -s HUP $MAINPID to the unit, run systemctl daemon-reload, "+
-			"and run the same command again", err)
-	}
-	return err
-}
-
-func sendReload(ctx context.Context, s *observe.Observer, a plan.TellPatroni, v view.View) error {
-	unit := view.PatroniClient(view.HostOrZero(v, a.Host)).Unit
-	return ApplyOnHost(ctx, s, a.Host, host.Systemctl{Verb: host.Reload, Unit: unit}, v)
-}
-
-func lacksExecReload(err error) bool {
-	return strings.Contains(err.Error(), "reload is not applicable")
-}
-
-// recordReload records a reload of Patroni, and the checksum of its file.
-func recordReload(s *observe.Observer, a plan.TellPatroni, v view.View) error {
-	h := view.HostOrZero(v, a.Host)
-	sum := sha256.Sum256(h.Facts.Files[view.PatroniClient(h).Path].Content)
-	pg, _ := v.Wanted.PostgresOn(a.Host)
-	was := health.PostgresState(v, pg.Cluster)
-	reload := view.PatroniRecord{
-		Told:     s.Now().UTC(),
-		Sum:      hex.EncodeToString(sum[:]),
-		Leader:   was.Leader,
-		Timeline: was.Timeline,
-	}
-	return s.StateDir().UpdateClientRecord(func(r *view.ClientRecord) {
-		r.Patroni = view.MergeFacts(r.Patroni, map[string]view.PatroniRecord{a.Host: reload})
-	})
 }
 
 // prepareHostAction resolves an action like resolveHostAction, and applies the rule for certificates to

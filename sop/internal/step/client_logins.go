@@ -274,9 +274,10 @@ func WhyLoginIsNotLoaded(v view.View, c plan.ClientCredentials) string {
 		return client.Unit + " was started before the login in its variables was changed, and needs a restart"
 	}
 	isReloadable := client == view.PatroniClient(h) && client.MayReload(h.Facts)
-	reloaded := v.Admin.Clients.Patroni[c.Host].Told.Add(h.Skew)
+	reload := v.Admin.Clients.Patroni[c.Host]
+	hasWorked := isReloadable && reload.Sum != ""
 	for _, file := range client.Files(h.Facts) {
-		wasReloaded := isReloadable && reloaded.After(h.Facts.Files[file].Changed)
+		wasReloaded := hasWorked && reload.Told.Add(h.Skew).After(h.Facts.Files[file].Changed)
 		if !wasReloaded && StartedAfterChange(c.Host, client.Unit, file)(v) != nil {
 			return fmt.Sprintf("%s was started before %s was changed", client.Unit, file)
 		}
