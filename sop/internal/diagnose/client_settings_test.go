@@ -100,6 +100,7 @@ func TestPortIsOpenedInTheFirewallThatTheHostHas(t *testing.T) {
 		{client, "out iptables", "iptables -I OUTPUT -p tcp -d " + targets},
 		{member, "in firewall-cmd public", "--zone public --add-rich-rule .*address=" + client},
 		{member, "in ufw", "ufw prepend allow proto tcp from " + client + " to any port 2379"},
+		{member, "in ufw rules", "ufw allow .*2379 && .*ufw delete allow .*2379 && .*ufw prepend allow .*2379"},
 		{client, "out ufw", "ufw prepend allow out proto tcp to " + member},
 		{client, "in iptables", ""},
 		{member, "in nft ip6 site input", ""},

@@ -26,6 +26,7 @@ func (r *run) observeFirst(ctx context.Context, forReal bool) (v view.View, err 
 	defer func() {
 		if err == nil {
 			v = r.observer.FindOwnRevisions(ctx, v)
+			r.portTest = r.testNewPorts(ctx, v)
 			v, err = addRemovalEvidence(ctx, r.observer, r.procedure, r.observer.SurveyCopies(ctx, v)), ctx.Err()
 		}
 	}()

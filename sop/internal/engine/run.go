@@ -32,6 +32,8 @@ type run struct {
 	result    Result
 	undo      []plan.Act // the actions of a rollback, while they are applied
 	inLane    bool       // other steps run in parallel, and changes are checked after all of them
+
+	portTest []plan.Safeguard // see testNewPorts
 }
 
 func (r *Runner) newRun(p plan.Procedure) *run {
@@ -123,6 +125,7 @@ func (r *run) makePlan() (err error) {
 	if err != nil || r.plan.NoCluster {
 		return err
 	}
+	r.plan = withPortTest(r.plan, r.portTest)
 	r.plan.Warnings = slices.Concat(r.plan.Warnings,
 		r.unfinishedRollbackWarnings(r.view),
 		r.noRollbackWarnings(r.plan, r.view),

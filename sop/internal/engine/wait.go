@@ -63,6 +63,7 @@ func (r *run) waitUntil(ctx context.Context, rec journal.Record, until plan.Cond
 		}
 		if !r.observer.Now().Before(last) {
 			why = r.withMemberLog(ctx, v, rec.Host, why)
+			why = r.withFirewallAdvice(ctx, v, rec.Host, why)
 			return v, fmt.Errorf("%s: timed out after %v: %w",
 				strings.TrimSpace(rec.Title+" "+rec.Host), patience.Round(100*time.Millisecond), why)
 		}

@@ -230,6 +230,7 @@ type Machine struct {
 	Addrs     map[string]bool   // additional IP addresses
 	Callers   []string          // clients connected to its etcd
 	Distrust  map[string]string // handshake errors by host:port
+	Rejects   int               // a port for which its firewall refuses the connections of other hosts
 	Firewall  string            // the output of the trial that lists its packet filters
 
 	Patroni  *patroniProcess
@@ -766,6 +767,7 @@ func (m *Machine) dial(to string) string {
 		return "dial tcp " + to + ": i/o timeout"
 	case m.W.TracksData && other != m && (m.Partitioned || other.Partitioned):
 		return "connect to " + to + ": context deadline exceeded" // as in the embedded lab
+	case other != m && other.Rejects == Atoi(port):
 	case other.Proc != nil && other.Proc.listens(Atoi(port)), other.Listeners[Atoi(port)] != "":
 		return ""
 	}

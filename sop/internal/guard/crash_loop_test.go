@@ -176,6 +176,7 @@ func TestLearnerComesUpMeanwhile(t *testing.T) {
 		p.Ready, p.Joined = false, time.Now().Add(8*time.Second)
 		g.World.Mu.Unlock()
 		op = g.Operator()
+		op.Runner.Waive = []string{"peers-reach"} // only the first test of the ports
 		op.On = func(r journal.Record) {
 			if r.State == journal.Waiting && r.Title == "learner-alive" {
 				deaf(false)

@@ -310,7 +310,7 @@ func TestRefusalsInTheMiddle(t *testing.T) {
 			func(*fake.Rig) plan.Procedure { return procedure.Restart{Since: time.Now(), Soak: 5 * time.Second} }, "votes", "systemctl restart etcd.service on " + fake.Hosts[2]},
 		{"one of five dies while another is about to restart", 5, false, 0, nil, after("restart etcd", fake.Hosts[1], func(g *fake.Rig) { go m(g, 4).Kill() }),
 			func(*fake.Rig) plan.Procedure { return procedure.Restart{Since: time.Now(), Soak: 5 * time.Second} }, "voters-answer", "systemctl restart etcd.service on " + fake.Hosts[2]},
-		{"voters do not reach the newcomer", 3, false, 0, func(g *fake.Rig) { m(g, 0).Unresponsive[fake.Hosts[3]+":2380"] = true }, nil,
+		{"voters do not reach the newcomer", 3, false, 0, nil, after("add as learner", "", func(g *fake.Rig) { m(g, 0).Unresponsive[fake.Hosts[3]+":2380"] = true }),
 			func(*fake.Rig) plan.Procedure { return procedure.AddMember{Host: fake.Hosts[3]} }, "peers-reach", "promote at"},
 		{"the leadership comes back", 4, false, 1, nil, after("transfer the leadership", "", func(g *fake.Rig) { g.Lead(fake.Hosts[1]) }),
 			func(*fake.Rig) plan.Procedure {

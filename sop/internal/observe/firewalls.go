@@ -23,8 +23,9 @@ if firewall-cmd --state >/dev/null; then
 fi
 if ufw status | grep -q '^Status: active'; then
 	managed="${managed}ip filter,ip6 filter,"
-	echo in ufw
-	ufw status verbose | grep -Eq '(deny|reject) .outgoing|(DENY|REJECT) OUT' && echo out ufw
+	place=$(ufw status | grep -Eq 'DENY|REJECT|LIMIT' && echo ` + view.UFWRules + `)
+	echo in ufw $place
+	ufw status verbose | grep -Eq '(deny|reject) .outgoing|(DENY|REJECT) OUT' && echo out ufw $place
 else
 	for family in ip ip6; do
 		rules=$(${family}tables -S) || continue

@@ -269,8 +269,10 @@ var topics = []struct {
 		ByHand: show.OnHost("df -h %s", show.DataDir()),
 	}, {
 		Name: "peers-reach",
-		Checks: "refuses if the new host and the voters cannot reach each other's peer ports. When a member changes " +
-			"its peer port, the other voters must reach the new port",
+		Checks: "refuses if the new host and the voters cannot reach each other's peer ports, or if a firewall seems " +
+			"to block the new host's client port. When a member changes its peer port, the other voters must reach " +
+			"the new port. You can waive only the test of the new host's ports before the first change",
+		Risk:    "if the ports stay closed, the run stops after it has added the new member",
 		Recalls: []fact.Fact{fact.PeerLinks},
 		ByHand:  show.Shell("nc -z %s %s", show.Host(), show.PeerPort()),
 	}, {

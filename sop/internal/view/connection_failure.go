@@ -34,6 +34,7 @@ const (
 	FailedCertUsage
 	FailedLoginTimeout // the network works
 	FailedNoLeader     // that is why the login times out
+	FailedDial         // there was no TCP connection
 
 	// The kinds of what a host reports in Facts.Dials and Facts.HTTP.
 
@@ -66,6 +67,7 @@ var connFailureTexts = map[ConnFailure][]string{
 	FailedCertUsage:           {"incompatible key usage"},
 	FailedLoginTimeout:        {etcdclient.ErrLoginTimeout.Error(), etcdclient.ErrLoginWithoutLeader.Error()},
 	FailedNoLeader:            {etcdclient.ErrLoginWithoutLeader.Error()},
+	FailedDial:                {"while dialing", "dial tcp"},
 
 	FailedRefused:     {"refused"},
 	FailedNoAnswer:    {"timeout", "timed out", "deadline exceeded", "no route", "unreachable"},

@@ -72,3 +72,8 @@ func CanLead(name string, voters []string, broken []PeerLink, quorum int) bool {
 		return slices.Contains(broken, PeerLink{name, other}) || slices.Contains(broken, PeerLink{other, name})
 	})) >= quorum
 }
+
+// HasEtcdProcess reports whether etcd's unit on a host has a process, which may still be starting.
+func HasEtcdProcess(v View, name string) bool {
+	return HostOrZero(v, name).Facts.Units[UnitName(v, name)].PID != 0
+}

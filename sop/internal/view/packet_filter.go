@@ -5,5 +5,8 @@ package view
 type PacketFilter struct {
 	Program    string // the one that manages it: nft, iptables, ip6tables, firewall-cmd or ufw
 	IsOutgoing bool
-	Place      []string // family, table and chain for nft; the zone for firewall-cmd
+	Place      []string // family, table and chain for nft; the zone for firewall-cmd; perhaps UFWRules
 }
+
+// UFWRules is the Place of a ufw that blocks packets by rules, and not only by its default policy.
+const UFWRules = "rules"
