@@ -66,7 +66,7 @@ func mountPoint(bind string) string {
 }
 
 func (d Directives) isOn(key string) bool {
-	return slices.Contains([]string{"yes", "true", "on", "1"}, d.Last(key).Value)
+	return slices.Contains([]string{"yes", "y", "true", "t", "on", "1"}, strings.ToLower(d.Last(key).Value))
 }
 
 func (d Directives) runsAsRoot(command Directive) bool {

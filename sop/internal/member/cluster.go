@@ -17,15 +17,30 @@ type Cluster struct {
 	Members []Listed // empty if no member answers
 	// Addresses are those of the host names in the member list.
 	Addresses map[string][]string
-	// Recall lets configurations without data and kept copies count, for a restore or a purge.
-	Recall bool
-	// Relocate lets etcd_data replace a directory whose data is lost, as with its disk.
-	Relocate bool
-	// Vacate treats all members as taken down, for a plan that creates a cluster in their place.
-	Vacate bool
+	Mode      Mode
 	// Reserved reports whether a member name belongs to a host with another address.
 	Reserved func(name, address string) bool
 }
+
+// A Mode says what counts as a member's installation.
+type Mode int
+
+// The modes.
+const (
+	// AsFound takes the members as they are.
+	AsFound Mode = iota
+	// Recall lets configurations without data and kept copies count too, as for a purge.
+	Recall
+	// Relocate is Recall for a restore: etcd_data replaces a directory whose data is lost, as with its disk.
+	Relocate
+	// Vacate treats all members as taken down, for a plan that creates the inventory's cluster in their place.
+	Vacate
+	// Rebuild is Vacate for a new cluster that is laid out as the last one was.
+	Rebuild
+)
+
+func (m Mode) countsLeftovers() bool { return m == Recall || m == Relocate || m == Rebuild }
+func (m Mode) replacesMembers() bool { return m == Vacate || m == Rebuild }
 
 // A Host is one host of a Cluster.
 type Host struct {
@@ -145,9 +160,9 @@ func (c Cluster) listNamesHosts() bool {
 func (c Cluster) present(n *node) bool {
 	r, unit := n.Reading, n.Facts.Units[n.Reading.Unit]
 	switch {
-	case c.Recall && r.Own():
+	case c.Mode.countsLeftovers() && r.Own():
 		return true
-	case c.Vacate:
+	case c.Mode.replacesMembers():
 		return false
 	case n.listed != nil && n.listed.Name != "", r.Own() && (r.HasData(n.Facts) || unit.Runs()):
 		return true
@@ -163,7 +178,7 @@ func (c Cluster) adopt(n *node) {
 	if !answers && !r.Own() && r.RunsWithDefaults() && len(c.Members) > 1 && r.Next.Sources["data-dir"] != cmp.Or(r.Conf, settings.CommandLine) {
 		r.DataDir, r.WALDir = "", "" // those of its process, and not of the member
 	}
-	if lost := !r.HasData(n.Facts) && len(n.Facts.Dirs[r.DataDir].Aside) == 0; (c.Relocate && lost || c.Vacate) && n.Spec.IsSet("etcd_data") {
+	if lost := !r.HasData(n.Facts) && len(n.Facts.Dirs[r.DataDir].Aside) == 0; (c.Mode == Relocate && lost || c.Mode.replacesMembers()) && n.Spec.IsSet("etcd_data") {
 		r.Template = r.Template.rewritten(nil, nil, substitution{{r.DataDir, n.Declared.DataDir}})
 		r.DataDir = n.Declared.DataDir
 	}

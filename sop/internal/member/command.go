@@ -19,19 +19,43 @@ var wrappers = []string{"sh", "bash", "dash", "env", "nice", "ionice", "chrt", "
 func isEtcd(program, binary string) bool {
 	name := path.Base(program)
 	version, versioned := strings.CutPrefix(name, "etcd-")
-	return name == path.Base(binary) || name == "etcd" || versioned && host.VersionIn(version) != ""
+	return name == path.Base(binary) || name == "etcd" || (versioned && host.VersionIn(version) != "")
 }
 
 // command finds etcd and its flags in a command line.
 func (s *Start) command(program string, args []string, binary string) error {
-	if s.Args = args; isEtcd(program, binary) {
+	s.Args = args
+	if isEtcd(program, binary) {
 		s.Binary = program
 		return nil
 	}
 	// systemd shows a command line without its quotes, so words are split at every blank.
 	words := strings.Fields(strings.NewReplacer(`"`, "", "'", "").Replace(strings.Join(args, " ")))
+	at := indexOfEtcd(words, binary)
+	if at < 0 || !slices.Contains(wrappers, path.Base(program)) {
+		return fmt.Errorf("the unit runs %s, which may start etcd with any flags", program)
+	}
+	before := words[:at]
+	isOtherWord := func(w string) bool { return !strings.HasPrefix(w, "ETCD_") }
+	variables := s.expanded(slices.DeleteFunc(slices.Clone(before), isOtherWord))
+	s.Binary = words[at]
+	s.Args = s.expanded(untilEndOfCommand(words[at+1:]))
+	s.assign(settings.CommandLine, variables)
+
+	switch {
+	case strings.ContainsAny(strings.Join(slices.Concat(variables, s.Args), " "), "$`"):
+		return errors.New("the unit's command line has a setting that a shell computes")
+	case slices.Contains(before, ".") || slices.Contains(before, "source"):
+		return errors.New("the unit's command line sources a shell file, which may set any variable")
+	}
+	return nil
+}
+
+// indexOfEtcd returns the last word that names etcd before its flags or its output, or -1. An earlier one
+// may be a directory: "cd /var/lib/etcd && exec etcd".
+func indexOfEtcd(words []string, binary string) int {
 	at := -1
-	for i, w := range words { // the last one before any flag of etcd: "cd /var/lib/etcd && exec etcd"
+	for i, w := range words {
 		if at >= 0 && (isSetting(w) || strings.ContainsAny(w, "|>")) {
 			break
 		}
@@ -39,29 +63,30 @@ func (s *Start) command(program string, args []string, binary string) error {
 			at = i
 		}
 	}
-	if at < 0 || !slices.Contains(wrappers, path.Base(program)) {
-		return fmt.Errorf("the unit runs %s, which may start etcd with any flags", program)
-	}
-	before, flags := words[:at], words[at+1:]
-	if end := slices.IndexFunc(flags, func(w string) bool { return strings.ContainsAny(w, "|&;<>") && !isSetting(w) }); end >= 0 {
-		flags = flags[:end]
-	}
-	variables := slices.DeleteFunc(slices.Clone(before), func(w string) bool { return !strings.HasPrefix(w, "ETCD_") })
-	var err error
-	if slices.Contains(before, ".") || slices.Contains(before, "source") {
-		err = errors.New("the unit's command line sources a shell file, which may set any variable")
-	}
-	for _, list := range [][]string{variables, flags} {
-		for i, w := range list {
-			list[i] = os.Expand(strings.TrimSuffix(w, ";"), s.variable)
-			if strings.ContainsAny(list[i], "$`") {
-				err = errors.New("the unit's command line has a setting that a shell computes")
-			}
+	return at
+}
+
+// untilEndOfCommand returns the words before a redirection or the shell's next command.
+func untilEndOfCommand(words []string) []string {
+	for i, w := range words {
+		text, isLast := strings.CutSuffix(w, ";")
+		isOperator := text == "" || strings.ContainsAny(text, "|&;<>")
+		if isOperator && !isSetting(text) {
+			return words[:i]
+		}
+		if isLast {
+			return words[:i+1]
 		}
 	}
-	s.assign(settings.CommandLine, variables)
-	s.Binary, s.Args = words[at], flags
-	return err
+	return words
+}
+
+// expanded returns words with the values of the variables that are known.
+func (s *Start) expanded(words []string) (all []string) {
+	for _, w := range words {
+		all = append(all, os.Expand(strings.TrimSuffix(w, ";"), s.variable))
+	}
+	return all
 }
 
 func isSetting(word string) bool {

@@ -21,7 +21,7 @@ func (c Cluster) setNames(nodes []*node) {
 	var named, unnamed []*node
 	var taken []string
 	for _, m := range c.Members {
-		if m.Name != "" && !c.Vacate {
+		if m.Name != "" && !c.Mode.replacesMembers() {
 			taken = append(taken, m.Name)
 		}
 	}
@@ -30,7 +30,7 @@ func (c Cluster) setNames(nodes []*node) {
 			switch name := n.Reading.Name; {
 			case n.Reading.Origin != origin:
 				continue
-			case n.listed != nil && n.listed.Name != "" && !c.Vacate:
+			case n.listed != nil && n.listed.Name != "" && !c.Mode.replacesMembers():
 				n.in.Name = n.listed.Name
 			case name != "" && !slices.Contains(taken, name) && (n.present || n.listed != nil && origin == FromHost && !n.Spec.HasSeq && n.Spec.MemberName == ""):
 				n.in.Name = name
@@ -68,7 +68,7 @@ func (c Cluster) setNames(nodes []*node) {
 // formerName returns the name of a member whose host or configuration is lost, or "". The
 // configurations of the others still have it. The member list is gone when a rebuild writes it.
 func (c Cluster) formerName(n *node, named []*node) string {
-	if len(c.Members) == 0 || c.Vacate && c.Recall {
+	if len(c.Members) == 0 || c.Mode == Rebuild {
 		return peerName(named, n.in.PeerURL)
 	}
 	return ""

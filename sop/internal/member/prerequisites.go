@@ -50,7 +50,7 @@ func DirectivesIn(files []string, facts host.Facts, expand func(string) string) 
 	all := Directives{}
 	for _, file := range files {
 		f, read := facts.Files[file]
-		if !read || f.Problem != "" && f.Real != "/dev/null" {
+		if !read || (f.Problem != "" && !isMasked(f)) {
 			return nil
 		}
 		for _, a := range unitsyntax.Settings([]byte(expand(string(f.Content)))) {
@@ -143,13 +143,14 @@ func (d Directives) Prerequisites() (all []Prerequisite) {
 
 // managedRoots are where systemd creates the directories that a unit asks for.
 var managedRoots = map[string]string{
-	"StateDirectory": "/var/lib/", "LogsDirectory": "/var/log/", "CacheDirectory": "/var/cache/", "RuntimeDirectory": "/run/",
+	"StateDirectory": "/var/lib/", "LogsDirectory": "/var/log/", "CacheDirectory": "/var/cache/",
+	"RuntimeDirectory": "/run/",
 }
 
 // MayCreate reports whether systemd may create a path for the unit.
 func (d Directives) MayCreate(p string) bool {
 	for key, root := range managedRoots {
-		if d.HasAny(key) && strings.HasPrefix(strings.Replace(p, "/var/run/", "/run/", 1), root) {
+		if d.HasAny(key) && strings.HasPrefix(withoutVarRun(p), root) {
 			return true
 		}
 	}
@@ -158,16 +159,47 @@ func (d Directives) MayCreate(p string) bool {
 
 // MakesReadOnly returns the directive that keeps the unit from writing to a directory, if any.
 func (d Directives) MakesReadOnly(dir string) (Directive, bool) {
-	writable := []string{"/home", "/root"}
-	for _, a := range slices.Concat(d["ReadWritePaths"], d["ReadWriteDirectories"]) {
-		writable = append(writable, a.words()...)
-	}
-	includesDir := func(p string) bool {
-		return strings.HasPrefix(path.Clean(dir)+"/", strings.TrimSuffix(path.Clean(strings.TrimLeft(p, "-+")), "/")+"/")
-	}
 	protect := d.Last("ProtectSystem")
-	isExempt := !path.IsAbs(dir) || d.MayCreate(dir) || d.HasAny("BindPaths") || slices.ContainsFunc(writable, includesDir)
-	return protect, protect.Value == "strict" && !isExempt
+	var protected []string
+	switch {
+	case d.HasAny("BindPaths"): // which are writable
+	case protect.Value == "strict":
+		protected = []string{"/"}
+	case protect.Value == "full":
+		protected = []string{"/usr", "/boot", "/etc"}
+	case d.isOn("ProtectSystem"):
+		protected = []string{"/usr", "/boot"}
+	}
+	includesDir := func(p string) bool { return isWithin(withoutVarRun(dir), withoutVarRun(p)) }
+	return protect, slices.ContainsFunc(protected, includesDir) && !slices.ContainsFunc(d.writablePaths(), includesDir)
+}
+
+// withoutVarRun resolves the link from /var/run to /run.
+func withoutVarRun(p string) string { return strings.Replace(p, "/var/run/", "/run/", 1) }
+
+// writablePaths returns the exceptions from ProtectSystem=.
+func (d Directives) writablePaths() []string {
+	all := []string{"/home", "/root", "/dev"}
+	for _, a := range slices.Concat(d["ReadWritePaths"], d["ReadWriteDirectories"]) {
+		for _, p := range a.words() {
+			all = append(all, strings.TrimLeft(p, "-+"))
+		}
+	}
+	addBelow := func(root, key string) {
+		for _, a := range d[key] {
+			for _, name := range a.words() {
+				if strings.ContainsAny(name, "%:") { // an unknown specifier, or a link to it
+					name = ""
+				}
+				all = append(all, root+name, root+"private/"+name)
+			}
+		}
+	}
+	for key, root := range managedRoots {
+		addBelow(root, key)
+	}
+	addBelow("/etc/", "ConfigurationDirectory")
+	return all
 }
 
 // namedAccounts returns one Directive for each user or group in some assignments. It leaves out
@@ -176,7 +208,7 @@ func (d Directives) namedAccounts(assignments ...Directive) (all []Directive) {
 	for _, a := range assignments {
 		for _, name := range a.words() {
 			isNumber := strings.Trim(name, "0123456789") == ""
-			if name != "root" && !isNumber && !strings.Contains(name, "%") && !d.HasAny("DynamicUser") {
+			if name != "root" && !isNumber && !strings.Contains(name, "%") && !d.isOn("DynamicUser") {
 				all = append(all, Directive{a.Key, name, a.File})
 			}
 		}

@@ -116,11 +116,14 @@ func Absolute(dir, file string) string {
 
 func (r *Reader) fail(err error) { r.Problem = cmp.Or(r.Problem, err) }
 
+// isMasked reports whether a unit or a drop-in is turned off in systemd's way.
+func isMasked(f host.File) bool { return f.Real == "/dev/null" }
+
 // file returns a file that the result can do without.
 func (r *Reader) file(name string) host.File {
 	r.needed.Files = append(r.needed.Files, name)
 	f := r.Facts.Files[name]
-	if r.useCopies && (!f.Exists || f.Real == "/dev/null") {
+	if r.useCopies && (!f.Exists || isMasked(f)) {
 		r.needed.Files = append(r.needed.Files, config.KeptPath(name))
 		return r.Facts.Files[config.KeptPath(name)]
 	}
@@ -135,7 +138,7 @@ func (r *Reader) require(name string) host.File {
 		r.fail(fmt.Errorf("%s has not been read", name))
 	case Denied(f.Problem):
 		r.fail(&Hidden{Host: r.Host, Path: name})
-	case f.Problem != "" && f.Real != "/dev/null": // the way to mask a unit or a drop-in
+	case f.Problem != "" && !isMasked(f):
 		r.fail(fmt.Errorf("%s cannot be read: %s", name, f.Problem))
 	}
 	return f

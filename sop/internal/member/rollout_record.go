@@ -130,7 +130,7 @@ func (c Cluster) readRecords(nodes []*node) {
 			n.before = r.Before
 		}
 	}
-	if c.Relocate {
+	if c.Mode == Relocate {
 		shareRecordedPorts(nodes)
 	}
 }

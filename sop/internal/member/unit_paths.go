@@ -103,19 +103,35 @@ func overriding(unit []byte, moved Renames) []byte {
 	return text
 }
 
-// RequiredMounts returns the mount points whose units the unit does not start without.
-func (r *Reader) RequiredMounts() map[string]Directive {
-	s, all := r.Start(), map[string]Directive{}
+// dependencies returns the assignments in the section [Unit] that have one of some keys.
+func (r *Reader) dependencies(keys ...string) (all []Directive) {
+	s := r.Start()
 	for _, file := range append(s.dropIns, s.unitFile) {
 		for _, a := range unitsyntax.Settings(r.Facts.Files[file].Content) {
-			for _, unit := range strings.Fields(a.Value) {
-				if path.Ext(unit) == ".mount" && slices.Contains([]string{"Requires", "Requisite", "BindsTo"}, a.Key) {
-					all[MountPointOf(unit)] = Directive{a.Key, unit, file}
-				}
+			if a.Section == "Unit" && slices.Contains(keys, a.Key) {
+				all = append(all, Directive{a.Key, r.expand(a.Value), file})
 			}
 		}
 	}
 	return all
+}
+
+// mountsIn returns the mount units that some dependencies name, by their mount points.
+func mountsIn(dependencies []Directive) map[string]Directive {
+	all := map[string]Directive{}
+	for _, d := range dependencies {
+		for _, unit := range strings.Fields(d.Value) { // a backslash is part of a unit's name
+			if path.Ext(unit) == ".mount" {
+				all[MountPointOf(unit)] = Directive{d.Key, unit, d.File}
+			}
+		}
+	}
+	return all
+}
+
+// RequiredMounts returns the mount points whose units the unit does not start without.
+func (r *Reader) RequiredMounts() map[string]Directive {
+	return mountsIn(r.dependencies("Requires", "Requisite", "BindsTo"))
 }
 
 // MountPointOf returns the path that the name of a mount unit stands for.
@@ -126,19 +142,9 @@ func MountPointOf(unit string) string {
 
 // AwaitedPaths returns the paths whose disks systemd mounts before it starts the unit.
 func (r *Reader) AwaitedPaths() []string {
-	s, paths := r.Start(), []string{r.Directives().Last("WorkingDirectory").Value}
-	for _, file := range append(s.dropIns, s.unitFile) {
-		for _, a := range unitsyntax.Settings(r.Facts.Files[file].Content) {
-			for _, word := range (Directive{Value: a.Value}).words() {
-				switch {
-				case a.Section != "Unit":
-				case a.Key == "RequiresMountsFor":
-					paths = append(paths, word)
-				case a.Key == "After" && path.Ext(word) == ".mount":
-					paths = append(paths, MountPointOf(word))
-				}
-			}
-		}
+	paths := []string{r.Directives().Last("WorkingDirectory").Value}
+	for _, d := range r.dependencies("RequiresMountsFor") {
+		paths = append(paths, d.words()...)
 	}
-	return paths
+	return append(paths, slices.Sorted(maps.Keys(mountsIn(r.dependencies("After"))))...)
 }

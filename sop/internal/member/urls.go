@@ -60,6 +60,9 @@ func (c Cluster) match(nodes []*node) {
 			return !n.Outside && (m.AnswersOn == n.Spec.Name || c.has(n, e.host))
 		},
 		func(n *node, _ *Listed, e endpoint) bool {
+			return !n.Outside && !isIP(e.host) && e == parseEndpoint(n.Reading.PeerURL) && shortName(e.host) == shortName(n.hostname())
+		},
+		func(n *node, _ *Listed, e endpoint) bool {
 			return !n.Outside && !isIP(e.host) && (e == parseEndpoint(n.Reading.PeerURL) || shortName(e.host) == shortName(n.hostname()))
 		},
 		func(n *node, _ *Listed, e endpoint) bool { return !isIP(e.host) && c.has(n, e.host) },
@@ -106,7 +109,7 @@ func (c Cluster) setURLs(nodes, siblings []*node) {
 		for _, n := range nodes {
 			declared := parseEndpoint(*side.url(&n.Declared))
 			var urls []string
-			if n.listed != nil && (!c.Vacate || c.Recall) {
+			if n.listed != nil && c.Mode != Vacate {
 				urls = side.listed(n.listed)
 			}
 			hasDefaultPeerURL := side.listen == "listen-peer-urls" && !c.listNamesHosts() && n.Reading.PeerURL != ""
@@ -117,7 +120,7 @@ func (c Cluster) setURLs(nodes, siblings []*node) {
 			if slices.Contains(urls, declared.String()) {
 				e = declared
 			}
-			if listen := n.Reading.Values[side.listen]; e.port != "" && (listen == "" || strings.Contains(listen, ":"+e.port)) {
+			if listen := n.Reading.Values[side.listen]; e.port != "" && (listen == "" || len(PortsInUse([]int{PortOf(e.String())}, listen)) > 0) {
 				if schemes = append(schemes, e.scheme); side.port(n.asked()) == 0 {
 					ports = append(ports, e.port)
 				}
@@ -142,7 +145,7 @@ func (c Cluster) setURLs(nodes, siblings []*node) {
 			}
 			proven := provenPort(nodes, side.listen, side.recorded(n.in.Rollout), side.port(n.in.Rollout.Before))
 			switch asked := side.port(n.asked()); {
-			case c.Relocate && proven != 0:
+			case c.Mode == Relocate && proven != 0:
 				e.port = strconv.Itoa(proven)
 			case asked != 0:
 				e.port = cmp.Or(workingPorts[n], strconv.Itoa(asked))
@@ -173,7 +176,7 @@ func (c Cluster) setURLs(nodes, siblings []*node) {
 
 // worksAt reports whether a member serves an endpoint, or would if it ran. It is false for a new cluster.
 func (c Cluster) worksAt(n *node, e endpoint, listenKey string, siblings []*node) bool {
-	if c.Vacate || c.Relocate || !n.present || e.port == "" {
+	if c.Mode.replacesMembers() || c.Mode == Relocate || !n.present || e.port == "" {
 		return false
 	}
 	hasPort := func(url string) bool { return parseEndpoint(url).port == e.port }

@@ -39,7 +39,7 @@ func (s *Observer) Observe(ctx context.Context, scope view.Scope) (view.View, er
 	} else {
 		expected := v
 		expected.Hosts, expected.Members, expected.Looks = last.Hosts, last.Members, last.Looks
-		expected = view.WithInstallations(expected, member.Cluster{})
+		expected = view.WithInstallations(expected, member.AsFound)
 		v.Wanted = expected.Wanted
 		view.ExtrasOf(&v).Installations = view.ExtrasOf(&expected).Installations
 	}
@@ -76,7 +76,7 @@ func (s *Observer) Observe(ctx context.Context, scope view.Scope) (view.View, er
 		view.ExtrasOf(&v).FirstView = view.ExtrasOf(&last).FirstView
 		wg.Wait()
 		v.Hosts = looked
-		v = view.WithInstallations(v, member.Cluster{})
+		v = view.WithInstallations(v, member.AsFound)
 		s.readDefaultClusters(ctx, &v)
 		s.readPatroniPages(ctx, &v, scope, last)
 		s.readRecovery(ctx, &v, scope, last)
@@ -137,7 +137,7 @@ func (s *Observer) Observe(ctx context.Context, scope view.Scope) (view.View, er
 		return view.View{}, err
 	}
 	view.ExtrasOf(&v).ResolvedAddresses = s.memberAddresses(ctx, v)
-	v = view.WithInstallations(v, member.Cluster{})
+	v = view.WithInstallations(v, member.AsFound)
 	if s.adoptPassword(ctx, &v, scope) {
 		return s.Observe(ctx, scope)
 	}
@@ -168,7 +168,7 @@ func (s *Observer) storeView(v *view.View) {
 		}
 	}
 	if merged {
-		*v = view.WithInstallations(*v, member.Cluster{})
+		*v = view.WithInstallations(*v, member.AsFound)
 	}
 	view.RememberSetAside(v, s.lastView)
 	s.lastView = *v
@@ -245,7 +245,7 @@ func askedWrongPaths(v view.View, h view.HostView) bool {
 // would seem to have no etcd.
 func withUnderstoodHosts(v view.View, hosts []view.HostView) view.View {
 	v.Hosts = hosts
-	v = view.WithInstallations(v, member.Cluster{})
+	v = view.WithInstallations(v, member.AsFound)
 	v.Hosts = slices.DeleteFunc(slices.Clone(hosts), func(h view.HostView) bool { return askedWrongPaths(v, h) })
 	return v
 }

@@ -224,7 +224,7 @@ func (p CreateCluster) tearDown(pl *plan.Plan, v view.View) (view.View, error) {
 	pl.GiveUp = "" // nothing is to be destroyed yet
 	addStages(pl, step.TearDown(v, p.Stamp)...)
 
-	vacated := view.WithInstallations(v, member.Cluster{Vacate: true})
+	vacated := view.WithInstallations(v, member.Vacate)
 	pl.Warnings = append(pl.Warnings, renameWarnings(v, vacated)...)
 	for _, h := range guard.ReachableHosts(vacated) {
 		if h.DataDir != v.Spec(h.Name).DataDir { // it is not set aside

@@ -165,7 +165,7 @@ func (p *relocationPlanner) startNewMember(h string) (steps []plan.Step) {
 	if !slices.Contains(p.withOldData, h) {
 		return startLearner(p.v, h)
 	}
-	vacated := view.WithInstallations(p.v, member.Cluster{Vacate: true})
+	vacated := view.WithInstallations(p.v, member.Vacate)
 	for _, dir := range view.DataDirs(vacated.Spec(h)) {
 		if !slices.Contains(view.DataDirs(p.v.Spec(h)), dir) {
 			steps = append(steps, step.MakeDir(h, step.DataDirectory(p.v, h, dir)))

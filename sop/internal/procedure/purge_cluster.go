@@ -38,7 +38,7 @@ func (p PurgeCluster) Lossy() {}
 
 // Plan implements Procedure.
 func (p PurgeCluster) Plan(v view.View) (plan.Plan, error) {
-	v = view.WithInstallations(v, member.Cluster{Recall: true})
+	v = view.WithInstallations(v, member.Recall)
 	pl := step.TeardownPlan(v, maySaveSnapshot())
 	var wipe []plan.Step
 	for _, spec := range guard.ReachableHosts(v) {

@@ -37,7 +37,7 @@ func (p PurgeHost) Plan(v view.View) (plan.Plan, error) {
 	if err := checkHasNoMember(v, h); err != nil {
 		return plan.Plan{}, err
 	}
-	v = view.WithInstallations(v, member.Cluster{Recall: true})
+	v = view.WithInstallations(v, member.Recall)
 	steps := append([]plan.Step{step.DisableUnit(v, h), step.StopUnit(v, h)}, purgeSteps(v, h)...)
 	pl := step.UnlessDone(plan.Plan{
 		NoCluster: true,

@@ -78,7 +78,7 @@ func (p Restore) Plan(v view.View) (plan.Plan, error) {
 	if len(v.Wanted.Hosts) == 0 {
 		return plan.Plan{}, refuseEmptyGroup(v)
 	}
-	v = view.WithInstallations(v, member.Cluster{Relocate: true})
+	v = view.WithInstallations(v, member.Relocate)
 	record := p.record(v)
 	if record.Done && health.RestoredClusterServes(record, v) {
 		return plan.Plan{Warnings: []string{p.alreadyRestoredWarning(record)}}, nil

@@ -70,79 +70,118 @@ func newSettingsReader(v View, name string, l config.Layout) *member.Reader {
 	return r
 }
 
-// WithInstallations returns v with the installations that its hosts and its member list
-// show. Of c, the caller may set Recall, Relocate or Vacate.
-func WithInstallations(v View, c member.Cluster) View {
+// WithInstallations returns v with the installations that its hosts and its member list show.
+func WithInstallations(v View, asked member.Mode) View {
 	if v.Inventory.extras.LoadedInventory == nil {
 		return v
 	}
-	declared := View{Wanted: *v.Inventory.extras.LoadedInventory.Group, Newcomers: v.Newcomers}
-	g := &declared.Wanted
-	add := func(name string) {
-		if slices.ContainsFunc(c.Hosts, func(h member.Host) bool { return h.Spec.Name == name }) {
-			return
-		}
-		spec, hv := declared.Spec(name), HostOrZero(v, name)
-		if spec.Name != name { // another spelling of an address
-			return
-		}
-		if name == AnyHost && g.IsSet(varname.Scheme) {
-			spec.Vars = map[string]any{varname.Scheme: g.Scheme}
-		}
-		_, inGroup := g.Host(name)
-		h := member.Host{Spec: spec, Outside: !inGroup, Declared: member.Declared(g, spec), Facts: hv.Facts}
-		if previous := v.extras.Installations[name]; previous != nil {
-			h.Previous = *previous
-		}
-		if hv.extras.FoundInstallation != nil {
-			h.Reading = hv.extras.FoundInstallation.Reading
-		}
-		if _, err := HostFacts(v, name); err != nil {
-			if h.Reading.Next, h.Reading.Running, h.Reading.Problem = (settings.Config{}), nil, err; hv.extras.FoundInstallation != nil {
-				h.Facts = hv.extras.FoundInstallation.Facts // its paths have not changed because it is down
-			}
-		}
-		c.Hosts = append(c.Hosts, h)
+	g := *v.Inventory.extras.LoadedInventory.Group
+	v.extras.Installations = member.Cluster{
+		Hosts:     clusterHosts(v, &g),
+		Members:   listedMembers(v),
+		Addresses: v.extras.ResolvedAddresses,
+		Mode:      installationMode(v, &g, asked),
+		Reserved: func(name, address string) bool {
+			cert, isIssued := v.Admin.Issued[name]
+			return isIssued && !pki.IssuedTo(cert, address)
+		},
+	}.Installations()
+	v.Wanted = groupAsInstalled(g, v.extras.Installations)
+	v.Wanted = withFormerHosts(v)
+	v.Wanted.Postgres = observedPostgres(v)
+	return v
+}
+
+// installationMode adapts the mode that a caller asks for to the site.
+func installationMode(v View, g *inventory.Group, asked member.Mode) member.Mode {
+	// Only Pigsty's inventories describe a whole cluster. With others, a new one is laid out as the last was.
+	repeatsLayout := !g.IsSet(varname.Seq)
+	hasUnfinishedRestore := v.Admin.Restoring != nil && !v.Admin.Restoring.Done
+	switch {
+	case asked == member.Vacate && repeatsLayout:
+		return member.Rebuild
+	case asked != member.AsFound:
+		return asked
+	case v.extras.Restoring || hasUnfinishedRestore:
+		return member.Relocate
+	case repeatsLayout && !v.Exists():
+		return member.Recall
 	}
+	return member.AsFound
+}
+
+// clusterHosts returns the hosts of the inventory, the new ones, the others that have etcd, and AnyHost.
+func clusterHosts(v View, g *inventory.Group) (all []member.Host) {
+	var names []string
 	for _, h := range slices.Concat(g.Hosts, v.Newcomers) {
-		add(h.Name)
+		names = append(names, h.Name)
 	}
 	for _, h := range v.Hosts {
 		if h.extras.FoundInstallation != nil {
-			add(h.Name)
+			names = append(names, h.Name)
 		}
 	}
-	add(AnyHost)
+	names = append(names, AnyHost)
+
+	declared := View{Wanted: *g, Newcomers: v.Newcomers}
+	for i, name := range names {
+		spec := declared.Spec(name)
+		isOtherSpelling := spec.Name != name // of an address
+		if !isOtherSpelling && !slices.Contains(names[:i], name) {
+			all = append(all, clusterHost(v, g, spec))
+		}
+	}
+	return all
+}
+
+func clusterHost(v View, g *inventory.Group, spec inventory.Host) member.Host {
+	if spec.Name == AnyHost && g.IsSet(varname.Scheme) {
+		spec.Vars = map[string]any{varname.Scheme: g.Scheme}
+	}
+	_, isInGroup := g.Host(spec.Name)
+	h := member.Host{Spec: spec, Outside: !isInGroup, Declared: member.Declared(g, spec)}
+	h.Facts = HostOrZero(v, spec.Name).Facts
+	if previous := v.extras.Installations[spec.Name]; previous != nil {
+		h.Previous = *previous
+	}
+	found := DiscoveryOn(v, spec.Name)
+	if found != nil {
+		h.Reading = found.Reading
+	}
+	if _, err := HostFacts(v, spec.Name); err != nil {
+		h.Reading.Next = settings.Config{}
+		h.Reading.Running = nil
+		h.Reading.Problem = err
+		if found != nil {
+			h.Facts = found.Facts // its paths have not changed because it is down
+		}
+	}
+	return h
+}
+
+func listedMembers(v View) (all []member.Listed) {
 	for _, m := range v.Members {
 		listed := member.Listed{ID: m.ID, Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs}
 		for _, l := range slices.Backward(answersOf(v, m)) {
 			listed.AnswersOn = l.Host
 			listed.AnswersAt = append(listed.AnswersAt, l.Endpoint)
 		}
-		c.Members = append(c.Members, listed)
+		all = append(all, listed)
 	}
-	c.Relocate = c.Relocate || !c.Vacate && !c.Recall && (v.extras.Restoring || v.Admin.Restoring != nil && !v.Admin.Restoring.Done)
-	// Only Pigsty's inventories describe a whole cluster. With others, a new cluster is laid
-	// out as the last one was.
-	c.Recall = c.Recall || !g.IsSet(varname.Seq) && (c.Vacate || !v.Exists()) || c.Relocate
-	c.Addresses = v.extras.ResolvedAddresses
-	c.Reserved = func(name, address string) bool {
-		cert, issued := v.Admin.Issued[name]
-		return issued && !pki.IssuedTo(cert, address)
-	}
-	v.extras.Installations = c.Installations()
+	return all
+}
 
-	usual := withInstallationPaths(inventory.Host{}, v.extras.Installations[AnyHost])
-	v.Wanted = *g
-	v.Wanted.ClientPort, v.Wanted.PeerPort, v.Wanted.DataDir, v.Wanted.WALDir = usual.ClientPort, usual.PeerPort, usual.DataDir, usual.WALDir
-	v.Wanted.Scheme, _, _ = strings.Cut(v.PeerURL(AnyHost), ":")
-	v.Wanted.Hosts = nil
-	for _, h := range g.Hosts {
-		v.Wanted.Hosts = append(v.Wanted.Hosts, withInstallationPaths(h, v.extras.Installations[h.Name]))
+// groupAsInstalled returns the inventory's group with the scheme, ports and directories that are in use.
+func groupAsInstalled(g inventory.Group, installations map[string]*member.Installation) inventory.Group {
+	usual := installations[AnyHost]
+	g.Scheme, _, _ = strings.Cut(usual.PeerURL, ":")
+	g.ClientPort, g.PeerPort = member.PortOf(usual.ClientURL), member.PortOf(usual.PeerURL)
+	g.DataDir, g.WALDir = usual.DataDir, usual.WALDir
+	g.Hosts = slices.Clone(g.Hosts)
+	for i, h := range g.Hosts {
+		g.Hosts[i] = withInstallationPaths(h, installations[h.Name])
 	}
-	v.Wanted = withFormerHosts(v)
-	v.Wanted.Postgres = observedPostgres(v)
-	return v
+	return g
 }
 
 // withInstallationPaths returns an inventory entry with the directories and ports of an installation.
