@@ -8,6 +8,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
@@ -66,15 +67,24 @@ type Listed struct {
 func Declared(g *inventory.Group, h inventory.Host) Installation {
 	p := config.Pigsty()
 	l := config.Layout{
-		Unit: cmp.Or(g.Unit, p.Unit), Binary: cmp.Or(g.Binary, p.Binary), User: cmp.Or(g.User, p.User), Conf: cmp.Or(g.Conf, p.Conf),
-		CA: cmp.Or(h.CAFile, g.CAFile, p.CA), Cert: cmp.Or(h.CertFile, g.CertFile, p.Cert), Key: cmp.Or(h.KeyFile, g.KeyFile, p.Key), TLS: g.Scheme != "http",
+		Unit:   cmp.Or(g.Unit, p.Unit),
+		Binary: cmp.Or(g.Binary, p.Binary),
+		User:   cmp.Or(g.User, p.User),
+		Conf:   cmp.Or(g.Conf, p.Conf),
+		CA:     cmp.Or(h.CAFile, g.CAFile, p.CA),
+		Cert:   cmp.Or(h.CertFile, g.CertFile, p.Cert),
+		Key:    cmp.Or(h.KeyFile, g.KeyFile, p.Key),
+		TLS:    g.Scheme != "http",
 	}
-	if l.Form = config.Form(cmp.Or(g.ConfForm, string(config.FormOf(l.Conf)))); l.Form == config.Flags {
+	l.Form = cmp.Or(config.Form(g.ConfForm), config.FormOf(l.Conf))
+	if l.Form == config.Flags {
 		l.Conf = l.UnitPath()
 	}
-	in := Installation{Layout: l, Name: g.MemberName(h), DataDir: h.DataDir, WALDir: h.WALDir, PeerURL: g.PeerURL(h), ClientURL: g.ClientURL(h)}
-	in.Wanted = Wanted{Name: in.Name, PeerURL: in.PeerURL, ClientURL: in.ClientURL}
-	return in
+	w := Wanted{Name: g.MemberName(h), PeerURL: g.PeerURL(h), ClientURL: g.ClientURL(h)}
+	return Installation{
+		Layout: l, DataDir: h.DataDir, WALDir: h.WALDir,
+		Name: w.Name, PeerURL: w.PeerURL, ClientURL: w.ClientURL, Wanted: w,
+	}
 }
 
 // A Field is a part of an Installation that a layout variable can set.
@@ -108,46 +118,75 @@ type node struct {
 	before  Choice // see Rollout.Before; zero if the member cannot go back
 }
 
+// isAnyHost reports whether the node stands for the cluster as a whole.
+func (n *node) isAnyHost() bool { return n.Spec.Name == "" }
+
+// hasStarted reports whether the member list has a member on the host that has run.
+func (n *node) hasStarted() bool { return n.listed != nil && n.listed.Name != "" }
+
 // Installations returns the installation of each host, by inventory name.
 func (c Cluster) Installations() map[string]*Installation {
-	var nodes, siblings []*node
+	var nodes []*node
 	for i := range c.Hosts {
 		nodes = append(nodes, &node{Host: &c.Hosts[i], in: c.Hosts[i].Declared})
 	}
 	c.match(nodes)
-	for _, n := range nodes {
-		if n.present = c.present(n); n.present {
-			c.adopt(n)
-			if n.Reading.Values != nil && (n.listed != nil || !c.listNamesHosts() && !n.Outside) {
-				siblings = append(siblings, n)
-			}
-		}
-	}
+	siblings := c.adoptMembers(nodes)
 	c.readRecords(nodes)
 	c.setURLs(nodes, siblings)
+	setTLS(nodes, siblings)
 	c.setNames(nodes)
 	all := map[string]*Installation{}
 	for _, n := range nodes {
-		if !n.present || n.Reading.Template.From == "" {
-			n.derive(siblings)
-			if n.present {
-				c.adopt(n)
-			} else if n.in.Origin == FromInventory && n.Reading.Own() {
-				n.in.Unit = n.Reading.Unit // a second unit would compete for the ports
-			}
-		}
-		n.in.Next, n.in.Problem, n.in.Running = n.Reading.Next, n.Reading.Problem, n.Reading.Running
-		n.in.NextDataDir, n.in.NextWALDir = n.Reading.NextDataDir, n.Reading.NextWALDir
-		if !n.in.Rollout.HasChanges() { // its layout may be known only now
-			n.readRecord()
-		}
-		if n.in.WALDir == DefaultWALDir(n.in.DataDir) {
-			n.in.WALDir = ""
-		}
-		n.in.Wanted = n.wanted()
+		c.completeLayout(n, siblings)
+		n.finish()
 		all[n.Spec.Name] = &n.in
 	}
 	return all
+}
+
+// adoptMembers takes over what the members' hosts show. It returns those that other hosts can learn from.
+func (c Cluster) adoptMembers(nodes []*node) (siblings []*node) {
+	for _, n := range nodes {
+		n.present = c.hasMember(n)
+		if !n.present {
+			continue
+		}
+		c.adopt(n)
+		isOfThisCluster := n.listed != nil || (!c.listNamesHosts() && !n.Outside)
+		if isOfThisCluster && n.Reading.Values != nil {
+			siblings = append(siblings, n)
+		}
+	}
+	return siblings
+}
+
+// completeLayout takes from the siblings what a host does not show itself.
+func (c Cluster) completeLayout(n *node, siblings []*node) {
+	if n.present && n.Reading.Template.From != "" {
+		return
+	}
+	n.derive(siblings)
+	switch {
+	case n.present:
+		c.adopt(n)
+	case n.in.Origin == FromInventory && n.Reading.Own():
+		n.in.Unit = n.Reading.Unit // a second unit would compete for the ports
+	}
+}
+
+// finish adds the host's settings, and what follows from its layout.
+func (n *node) finish() {
+	n.in.Next, n.in.Problem = n.Reading.Next, n.Reading.Problem
+	n.in.NextDataDir, n.in.NextWALDir = n.Reading.NextDataDir, n.Reading.NextWALDir
+	n.in.Running = n.Reading.Running
+	if !n.in.Rollout.HasChanges() { // the record's path may be known only now
+		n.readRecord()
+	}
+	if n.in.WALDir == DefaultWALDir(n.in.DataDir) {
+		n.in.WALDir = ""
+	}
+	n.in.Wanted = n.wanted()
 }
 
 // listNamesHosts is false without a member list, and for one that has only peer URLs on loopback.
@@ -157,28 +196,47 @@ func (c Cluster) listNamesHosts() bool {
 	})
 }
 
-func (c Cluster) present(n *node) bool {
+// hasMember distinguishes a member from a package's etcd and from leftovers.
+func (c Cluster) hasMember(n *node) bool {
 	r, unit := n.Reading, n.Facts.Units[n.Reading.Unit]
 	switch {
 	case c.Mode.countsLeftovers() && r.Own():
 		return true
 	case c.Mode.replacesMembers():
 		return false
-	case n.listed != nil && n.listed.Name != "", r.Own() && (r.HasData(n.Facts) || unit.Runs()):
+	case n.hasStarted():
+		return true
+	case r.Own() && (r.HasData(n.Facts) || unit.Runs()):
 		return true
 	}
-	// Without a member list, an enabled unit is a member that has lost its data or its file.
-	return len(c.Members) == 0 && (unit.Enabled == "enabled" || unit.Runs()) && (r.Own() || r.Opaque || r.Form == config.YAML)
+	// Without a member list, a unit in use is a member that has lost its data or its file.
+	isInUse := unit.Enabled == "enabled" || unit.Runs()
+	mayBeConfigured := r.Own() || r.Opaque || r.Form == config.YAML
+	return len(c.Members) == 0 && isInUse && mayBeConfigured
+}
+
+// showsStrayData reports whether a host's directories are those of a process that has started without the
+// member's configuration.
+func (c Cluster) showsStrayData(n *node) bool {
+	r := n.Reading
+	answersAsMember := n.listed != nil && n.listed.AnswersOn == n.Spec.Name
+	isConfigured := r.Own() || r.Next.Sources["data-dir"] == cmp.Or(r.Conf, settings.CommandLine)
+	return r.RunsWithDefaults() && len(c.Members) > 1 && !answersAsMember && !isConfigured
+}
+
+// mayReplaceDataDir reports whether a member's data directory has nothing that the plan needs.
+func (c Cluster) mayReplaceDataDir(in Installation, facts host.Facts) bool {
+	isLost := !in.HasData(facts) && len(facts.Dirs[in.DataDir].Aside) == 0
+	return c.Mode.replacesMembers() || (c.Mode == Relocate && isLost)
 }
 
 // adopt takes over all that a host shows.
 func (c Cluster) adopt(n *node) {
 	r := n.Reading.Installation
-	answers := n.listed != nil && n.listed.AnswersOn == n.Spec.Name // then its process has its data
-	if !answers && !r.Own() && r.RunsWithDefaults() && len(c.Members) > 1 && r.Next.Sources["data-dir"] != cmp.Or(r.Conf, settings.CommandLine) {
-		r.DataDir, r.WALDir = "", "" // those of its process, and not of the member
+	if c.showsStrayData(n) {
+		r.DataDir, r.WALDir = "", ""
 	}
-	if lost := !r.HasData(n.Facts) && len(n.Facts.Dirs[r.DataDir].Aside) == 0; (c.Mode == Relocate && lost || c.Mode.replacesMembers()) && n.Spec.IsSet("etcd_data") {
+	if n.Spec.IsSet(varname.Data) && c.mayReplaceDataDir(r, n.Facts) {
 		r.Template = r.Template.rewritten(nil, nil, substitution{{r.DataDir, n.Declared.DataDir}})
 		r.DataDir = n.Declared.DataDir
 	}

@@ -15,9 +15,15 @@ import (
 // Editable reports whether a setting can be changed in the configuration, which has content
 // now. It cannot if another file has it: etcd exits if a flag and its variable are both set.
 func (in Installation) Editable(content []byte, name string) bool {
-	source := in.Next.Sources[name]
-	return in.Form == config.YAML || in.Next.Values[name] == "" || in.Form == config.Env && source != settings.CommandLine ||
-		len(findSetting(in.Form, content, settings.Lookup(name))) > 0
+	if in.Form == config.YAML || in.Next.Values[name] == "" || in.takesAsVariable(name) {
+		return true
+	}
+	return len(findSetting(in.Form, content, settings.Lookup(name))) > 0
+}
+
+// takesAsVariable reports whether a setting belongs into a line of its own in an environment file.
+func (in Installation) takesAsVariable(name string) bool {
+	return in.Form == config.Env && in.Next.Sources[name] != settings.CommandLine
 }
 
 // Edit returns the configuration with some settings changed, and all other bytes kept. An
@@ -35,7 +41,7 @@ func (in Installation) Edit(content []byte, changes settings.Values) ([]byte, er
 			content, err = config.SetKey(content, k.Path(), "")
 		case in.Form == config.YAML:
 			content, err = config.SetKey(content, k.Path(), k.YAML(value))
-		case in.Form == config.Env && in.Next.Sources[name] != settings.CommandLine:
+		case in.takesAsVariable(name):
 			content = config.SetVariable(content, k.Variable(), value)
 		default:
 			content, err = setWord(in.Form, content, k, value)
@@ -199,11 +205,18 @@ func setWord(form config.Form, content []byte, k settings.Key, value string) ([]
 // if that would leave "Environment=", which clears all variables.
 func removal(content []byte, w word) (from, to int) {
 	from, to = w.blank, w.end
-	if quote := content[from-1]; from == w.start && to < len(content) && content[to] == quote && (quote == '"' || quote == '\'') {
+	before := content[w.start-1 : w.start]
+	isQuoted := bytes.ContainsAny(before, `"'`) && bytes.HasPrefix(content[w.end:], before)
+	if isQuoted {
 		from, to = from-1, to+1
 	}
 	for _, line := range assignment.FindAllSubmatchIndex(content, -1) {
-		if line[4] <= from && to <= line[5] && len(bytes.Trim(slices.Concat(content[line[4]:from], content[to:line[5]]), " \t\r\n\\")) == 0 {
+		valueStart, valueEnd := line[4], line[5]
+		if from < valueStart || valueEnd < to {
+			continue
+		}
+		rest := slices.Concat(content[valueStart:from], content[to:valueEnd])
+		if len(bytes.Trim(rest, " \t\r\n\\")) == 0 {
 			return line[0], min(line[1]+1, len(content))
 		}
 	}

@@ -9,67 +9,96 @@ import (
 	"strings"
 )
 
-func (n *node) hostname() string { return n.Facts.System.Hostname }
+func (n *node) hostname() string      { return n.Facts.System.Hostname }
+func (n *node) shortHostname() string { return shortName(n.hostname()) }
+func (n *node) inventoryName() string { return n.Spec.Name }
+func (n *node) peerAddress() string   { return parseEndpoint(n.in.PeerURL).host }
+func (n *node) dashedAddress() string { return strings.ReplaceAll(n.peerAddress(), ".", "-") }
 
 func shortName(hostname string) string {
 	short, _, _ := strings.Cut(hostname, ".")
 	return short
 }
 
+// A namer gives out the names of one cluster.
+type namer struct {
+	Cluster
+	named []*node // the hosts that have kept their names
+	taken []string
+}
+
 // setNames keeps the names of members, and continues their pattern for the other hosts.
 func (c Cluster) setNames(nodes []*node) {
-	var named, unnamed []*node
-	var taken []string
-	for _, m := range c.Members {
-		if m.Name != "" && !c.Mode.replacesMembers() {
-			taken = append(taken, m.Name)
+	x := &namer{Cluster: c}
+	x.keepPresentNames(nodes)
+	for _, n := range x.giveKnownNames(nodes) {
+		x.give(n, x.newName(n))
+	}
+}
+
+func (x *namer) give(n *node, name string) {
+	n.in.Name = name
+	x.taken = append(x.taken, name)
+}
+
+func (x *namer) isTaken(name string) bool { return slices.Contains(x.taken, name) }
+
+func (x *namer) keepPresentNames(nodes []*node) {
+	if !x.Mode.replacesMembers() {
+		for _, m := range x.Members {
+			x.taken = append(x.taken, nonEmpty(m.Name)...)
 		}
 	}
-	for _, origin := range []Origin{FromHost, FromCopies, FromInventory} { // an old copy must not take a name that is in use
-		for _, n := range nodes {
-			switch name := n.Reading.Name; {
-			case n.Reading.Origin != origin:
-				continue
-			case n.listed != nil && n.listed.Name != "" && !c.Mode.replacesMembers():
-				n.in.Name = n.listed.Name
-			case name != "" && !slices.Contains(taken, name) && (n.present || n.listed != nil && origin == FromHost && !n.Spec.HasSeq && n.Spec.MemberName == ""):
-				n.in.Name = name
-			default:
-				continue
-			}
-			named, taken = append(named, n), append(taken, n.in.Name)
+	// An old copy must not take a name that is in use.
+	ownFilesFirst := func(a, b *node) int { return cmp.Compare(b.Reading.Origin, a.Reading.Origin) }
+	for _, n := range slices.SortedStableFunc(slices.Values(nodes), ownFilesFirst) {
+		if name := x.presentName(n); name != "" {
+			x.give(n, name)
+			x.named = append(x.named, n)
 		}
 	}
+}
+
+// presentName returns the name that a host has in the member list or in its files, if it keeps that.
+func (x *namer) presentName(n *node) string {
+	isConfiguredToJoin := n.listed != nil && n.Reading.Origin == FromHost
+	isNamedByInventory := n.Spec.HasSeq || n.Spec.MemberName != ""
+	switch {
+	case n.hasStarted() && !x.Mode.replacesMembers():
+		return n.listed.Name
+	case x.isTaken(n.Reading.Name):
+		return ""
+	case n.present || (isConfiguredToJoin && !isNamedByInventory):
+		return n.Reading.Name
+	}
+	return ""
+}
+
+// giveKnownNames applies etcd_member_name and former names. It returns the hosts that need a new name.
+func (x *namer) giveKnownNames(nodes []*node) (unnamed []*node) {
 	for _, n := range nodes {
-		if slices.Contains(named, n) || n.Spec.Name == "" {
+		if slices.Contains(x.named, n) || n.isAnyHost() {
 			continue
 		}
-		if name := c.formerName(n, named); name != "" && !slices.Contains(taken, name) && n.Spec.MemberName == "" {
-			n.in.Name = name
-		} else if n.Spec.MemberName == "" && n.listed != nil { // other hosts must not take the name of one that is joining
+		switch former := x.formerName(n); {
+		case n.Spec.MemberName != "":
+			x.give(n, n.Declared.Name)
+		case former != "" && !x.isTaken(former):
+			x.give(n, former)
+		case n.listed != nil: // other hosts must not take the name of one that is joining
 			unnamed = slices.Insert(unnamed, 0, n)
-			continue
-		} else if n.Spec.MemberName == "" {
+		default:
 			unnamed = append(unnamed, n)
-			continue
 		}
-		taken = append(taken, n.in.Name)
 	}
-	for _, n := range unnamed {
-		free := func(name string) bool {
-			return validName.MatchString(name) && !slices.Contains(taken, name) && !slices.Contains(commonWords, name) &&
-				(c.Reserved == nil || !c.Reserved(name, parseEndpoint(n.in.PeerURL).host))
-		}
-		n.in.Name = cmp.Or(n.nextName(named, taken, free), n.in.Name)
-		taken = append(taken, n.in.Name)
-	}
+	return unnamed
 }
 
 // formerName returns the name of a member whose host or configuration is lost, or "". The
 // configurations of the others still have it. The member list is gone when a rebuild writes it.
-func (c Cluster) formerName(n *node, named []*node) string {
-	if len(c.Members) == 0 || c.Mode == Rebuild {
-		return peerName(named, n.in.PeerURL)
+func (x *namer) formerName(n *node) string {
+	if len(x.Members) == 0 || x.Mode == Rebuild {
+		return peerName(x.named, n.in.PeerURL)
 	}
 	return ""
 }
@@ -98,52 +127,82 @@ func splitNumber(name string) (pattern, digits string) {
 	return "", ""
 }
 
-// nextName returns the name that follows the members' pattern; "" for the inventory's.
-func (n *node) nextName(named []*node, taken []string, free func(string) bool) string {
+func patternOf(name string) string {
+	pattern, _ := splitNumber(name)
+	return pattern
+}
+
+// newName returns the name that follows the members' pattern, or else the inventory's.
+func (x *namer) newName(n *node) string {
 	var patterns []string
-	for _, s := range named {
-		pattern, _ := splitNumber(s.in.Name)
-		patterns = append(patterns, pattern)
+	for _, s := range x.named {
+		patterns = append(patterns, patternOf(s.in.Name))
 	}
 	pattern := mostFrequent(patterns)
-	if own, _ := splitNumber(n.Declared.Name); len(named) == 0 || n.Spec.HasSeq && own == pattern && !slices.Contains(taken, n.Declared.Name) {
-		return ""
+	declared := n.Declared.Name
+	if n.Spec.HasSeq && patternOf(declared) == pattern && !x.isTaken(declared) {
+		return declared
 	}
-	for _, word := range []func(*node) string{
-		(*node).hostname,
-		func(n *node) string { return shortName(n.hostname()) },
-		func(n *node) string { return n.Spec.Name },
-		func(n *node) string { return strings.ReplaceAll(parseEndpoint(n.in.PeerURL).host, ".", "-") },
-	} {
+	return cmp.Or(x.nameAfterHost(n), x.numberedName(n, pattern), declared)
+}
+
+// isFree reports whether a new member may get a name.
+func (x *namer) isFree(name string, n *node) bool {
+	isReserved := x.Reserved != nil && x.Reserved(name, n.peerAddress())
+	return validName.MatchString(name) && !x.isTaken(name) && !slices.Contains(commonWords, name) && !isReserved
+}
+
+// hostWords are what a member may be named after.
+var hostWords = []func(*node) string{
+	(*node).hostname, (*node).shortHostname, (*node).inventoryName, (*node).dashedAddress,
+}
+
+// nameAfterHost returns "" unless most members are named after their hosts.
+func (x *namer) nameAfterHost(n *node) string {
+	for _, word := range hostWords {
 		var votes []string
-		for _, s := range named {
-			if name := ReplaceWord(s.in.Name, word(s), word(n)); name != s.in.Name && isIP(word(s)) == isIP(word(n)) && strings.Contains(word(s), ".") == strings.Contains(word(n), ".") {
-				votes = append(votes, name)
-			} else if word(s) != "" {
-				votes = append(votes, "")
+		for _, s := range x.named {
+			if word(s) != "" {
+				votes = append(votes, nameWith(s.in.Name, word(s), word(n)))
 			}
 		}
-		if name := mostFrequent(votes); free(name) {
+		if name := mostFrequent(votes); x.isFree(name, n) {
 			return name
 		}
 	}
+	return ""
+}
+
+// nameWith replaces a word in a name by one of the same kind. It returns "" if it cannot.
+func nameWith(name, old, word string) string {
+	isSameKind := isIP(old) == isIP(word) && strings.Contains(old, ".") == strings.Contains(word, ".")
+	if replaced := ReplaceWord(name, old, word); isSameKind && replaced != name {
+		return replaced
+	}
+	return ""
+}
+
+// numberedName returns the first free name after the highest number of a pattern, or "".
+func (x *namer) numberedName(n *node, pattern string) string {
 	if pattern == "" {
 		return ""
 	}
 	// The member with the highest number may be removed before this one is added.
-	if previous, _ := splitNumber(n.Previous.Name); previous == pattern && n.Previous.Origin == FromSibling && free(n.Previous.Name) {
-		return n.Previous.Name
+	planned := n.Previous.Name
+	if n.Previous.Origin == FromSibling && patternOf(planned) == pattern && x.isFree(planned, n) {
+		return planned
 	}
 	highest, width := 0, 0
-	for _, name := range taken {
+	for _, name := range x.taken {
 		if p, digits := splitNumber(name); p == pattern {
 			number, _ := strconv.Atoi(digits) // at most nine digits
-			highest, width = max(highest, number), max(width, len(digits))
+			highest = max(highest, number)
+			width = max(width, len(digits))
 		}
 	}
 	const tries = 1000
 	for i := range tries {
-		if name := strings.Replace(pattern, "#", fmt.Sprintf("%0*d", width, highest+1+i), 1); free(name) {
+		if name := strings.Replace(pattern, "#", fmt.Sprintf("%0*d", width, highest+1+i), 1); x.isFree(name, n) {
 			return name
 		}
 	}

@@ -30,145 +30,99 @@ type Reading struct {
 	assumed bool // the host has no such unit
 }
 
-// unitPatterns find units with other names, also after their files were removed.
-var unitPatterns = []string{"/etc/systemd/system/*etcd*.service*", enabledUnits, "/usr/lib/systemd/system/*etcd*.service*"}
-
-const enabledUnits = "/etc/systemd/system/*.wants/*etcd*.service"
-
-// UnitPatterns returns the patterns whose matches Read needs.
-func UnitPatterns() []string { return slices.Clone(unitPatterns) }
-
-// Program is the name under which etcd's processes are requested from a host.
-const Program = "etcd"
-
-// Read finds the installation on a host. expected decides what the facts leave open. With
-// fixedUnit, no other unit than the expected one is chosen.
-//
-// A host can have members of several clusters. So a unit with another name is chosen only
-// if it is the only one with the expected peer port.
-func Read(name string, facts host.Facts, expected Installation, fixedUnit bool) Reading {
-	read := func(unit string) Reading {
-		e := expected
-		e.Unit = unit
-		return readUnit(name, facts, e)
-	}
-	runs := func(r Reading) bool { return facts.Units[r.Unit].Runs() }
-	chosen := read(expected.Unit)
-	fits := func(r Reading) bool {
-		if r.Values == nil {
-			return r.Opaque && runs(r) && (r.Unit == expected.Unit || chosen.Values == nil && !runs(chosen) && slices.Contains(processUnits(facts), r.Unit))
-		}
-		return r.PeerURL == "" || parseEndpoint(r.PeerURL).port == parseEndpoint(expected.PeerURL).port
-	}
-	needed := chosen.Needed
-	var fitting []Reading
-	var members []string
-	if !fits(chosen) || !runs(chosen) {
-		for _, unit := range otherUnits(facts, expected.Unit) {
-			if file := facts.Units[unit].Path; file != "" && path.Base(file) != unit && !strings.Contains(file, "@.") {
-				continue // an alias
-			}
-			r := read(unit)
-			Extend(&needed, r.Needed)
-			if r.Binary == "" && !slices.Contains(processUnits(facts), unit) {
-				continue // such as a backup job
-			}
-			if r.Origin == FromHost {
-				members = append(members, unit)
-			}
-			if fits(r) && (!fits(chosen) || runs(r) || r.Origin > chosen.Origin || chosen.assumed) {
-				fitting = append(fitting, r)
-			}
-		}
-	}
-	if slices.ContainsFunc(fitting, runs) {
-		fitting = slices.DeleteFunc(fitting, func(r Reading) bool { return !runs(r) })
-	}
-	if len(fitting) == 1 && !fixedUnit {
-		chosen = fitting[0]
-	}
-	chosen.Needed, chosen.Others = needed, slices.DeleteFunc(members, func(unit string) bool { return unit == chosen.Unit })
-	return chosen
+// An account is one description of how a unit starts etcd: by its files, its process or the kept copies.
+type account struct {
+	reader *Reader
+	start  Start
+	config settings.Config
 }
 
-// processUnits returns the units that run an etcd process. One that was started by hand
-// belongs to the unit of a login, and is not its main process or that of a wrapper.
-func processUnits(facts host.Facts) []string {
-	var all []string
-	for _, p := range facts.Processes[Program] {
-		if u, asked := facts.Units[p.Unit]; p.Unit != "" && (!asked || u.PID == p.PID || strings.Contains(p.Unit+strings.Join(u.Args, " "), Program)) {
-			all = append(all, p.Unit)
-		}
-	}
-	return all
-}
-
-func otherUnits(facts host.Facts, except string) []string {
-	all := processUnits(facts)
-	for _, pattern := range unitPatterns {
-		for _, file := range facts.Globs[pattern] {
-			all = append(all, strings.TrimSuffix(path.Base(file), config.KeptPath("")))
-		}
-	}
-	slices.Sort(all)
-	return slices.DeleteFunc(slices.Compact(all), func(unit string) bool {
-		return unit == except || path.Ext(unit) != ".service" || strings.Contains(unit, "@.")
-	})
+func (r *Reader) account() (account, error) {
+	s := r.Start()
+	c, err := r.resolve(s)
+	return account{r, s, c}, err
 }
 
 func readUnit(name string, facts host.Facts, expected Installation) Reading {
+	unit := facts.Units[expected.Unit]
+	// Each has its own Problem.
+	plain := Reader{Host: name, Layout: expected.Layout, Facts: facts}
+	next, loaded, running, former := plain, plain, plain, plain
+	loaded.AsLoaded = true
+	former.useCopies = true
+
 	var in Reading
-	in.Unit, in.Needed.Units = expected.Unit, []string{expected.Unit}
-	reader := func() *Reader { return &Reader{Host: name, Layout: expected.Layout, Facts: facts} }
-	next, loaded, running, former := reader(), reader(), reader(), reader()
-	start := next.Start()
-	in.Next, in.Problem = next.resolve(start)
-	if loaded.AsLoaded = true; facts.Units[in.Unit].Stale {
-		_, _ = loaded.Resolve() // only to ask for its files
-	}
+	in.Unit = expected.Unit
+	in.Needed.Units = []string{expected.Unit}
+	a := in.readNextStart(&next)
 	process := running.process()
 	in.Running = running.settingsOf(process, in.Next)
+	a = in.findMember(a, &former)
+	in.setLayout(a, process)
+	in.describe(a.start.Dir, expected.CA)
+	dataFinder{&in, facts, expected}.findData(a.start, process)
 
-	r, c := next, in.Next
-	if file := next.removedConf(start); file != "" { // what is left may describe an earlier state
-		c, in.Problem = settings.Config{}, fmt.Errorf("%s does not exist", file)
+	if unit.Stale {
+		_, _ = loaded.Resolve() // only to ask for its files
 	}
-	in.Opaque = !start.assumed && (start.Binary == "" || next.Problem != nil)
-	if in.Problem == nil && describesMember(c.Values) {
-		in.Origin, in.Values = FromHost, c.Values
-		in.Template = next.template(start, c)
-	} else if in.Running != nil && describesMember(in.Running.Values) {
-		in.Origin, in.Values = FromHost, in.Running.Values
-		if start.Binary == "" || in.Running.File != "" {
-			c = *in.Running
-		}
-	} else if describesMember(c.Values) && (c.File != "" || !in.Opaque) { // in spite of a wrong value or a script
-		in.Origin, in.Values = FromHost, c.Values
-	} else if former.useCopies = true; !in.Opaque {
-		was := former.Start()
-		if kept, err := former.resolve(was); err == nil && describesMember(kept.Values) {
-			r, start, c = former, was, kept
-			in.Origin, in.Values, in.Template = FromCopies, c.Values, former.template(start, c)
-		}
-	}
-	if in.assumed = start.assumed; !in.assumed {
-		in.User = start.User
-		if in.Binary = start.Binary; !path.IsAbs(in.Binary) {
-			in.Binary = process.Exe
-		}
-		in.Conf, in.Form = r.configuration(start, c)
-	}
-	in.describe(start.Dir, expected.CA)
-	in.findData(facts, expected, start, process)
-	if in.Running == nil && facts.Units[in.Unit].Active == "active" { // an answer shows that the process has these URLs
+	if in.Running == nil && unit.Active == "active" { // an answer shows that the process has these URLs
 		for _, url := range UnadvertisedURLs(in.Next.Values) {
 			in.Needed.HTTP = append(in.Needed.HTTP, url+VersionPage)
 		}
 	}
-	for _, r := range []*Reader{next, loaded, running, former} {
-		Extend(&in.Needed, r.needed)
+	for _, needed := range []host.Question{next.needed, loaded.needed, running.needed, former.needed} {
+		Extend(&in.Needed, needed)
 	}
 	return in
+}
+
+func (in *Reading) readNextStart(r *Reader) account {
+	a, err := r.account()
+	in.Next, in.Problem = a.config, err
+	if file := r.removedConf(a.start); file != "" {
+		in.Problem = fmt.Errorf("%s does not exist", file)
+		a.config = settings.Config{} // what is left may describe an earlier state
+	}
+	in.Opaque = !a.start.assumed && (a.start.Binary == "" || r.Problem != nil)
+	return a
+}
+
+// findMember takes Values from the best account that describes a member. It returns that account, or next.
+func (in *Reading) findMember(next account, former *Reader) account {
+	hasFiles := describesMember(next.config.Values)
+	switch {
+	case hasFiles && in.Problem == nil:
+		in.Origin, in.Values = FromHost, next.config.Values
+		in.Template = next.reader.template(next.start, next.config)
+	case in.Running != nil && describesMember(in.Running.Values):
+		in.Origin, in.Values = FromHost, in.Running.Values
+		if next.start.Binary == "" || in.Running.File != "" {
+			next.config = *in.Running
+		}
+	case hasFiles && (next.config.File != "" || !in.Opaque): // in spite of a wrong value or a script
+		in.Origin, in.Values = FromHost, next.config.Values
+	case !in.Opaque:
+		if kept, err := former.account(); err == nil && describesMember(kept.config.Values) {
+			in.Origin, in.Values = FromCopies, kept.config.Values
+			in.Template = former.template(kept.start, kept.config)
+			return kept
+		}
+	}
+	return next
+}
+
+// setLayout fills in the fields that come from the unit.
+func (in *Reading) setLayout(a account, p host.Process) {
+	in.assumed = a.start.assumed
+	if in.assumed {
+		return
+	}
+	in.User = a.start.User
+	in.Binary = a.start.Binary
+	if !path.IsAbs(in.Binary) {
+		in.Binary = p.Exe
+	}
+	in.Conf, in.Form = a.reader.configuration(a.start, a.config)
 }
 
 // StartBlock returns the drop-in that keeps a unit from starting without its configuration.
@@ -193,15 +147,19 @@ func (in *Reading) describe(dir, expectedCA string) {
 	if v == nil {
 		return
 	}
-	in.Name, in.PeerURL, in.ClientURL = cmp.Or(v["name"], "default"), firstRemote(v[peerURLs]), firstRemote(v[clientURLs])
+	in.Name = cmp.Or(v["name"], "default")
+	in.PeerURL, in.ClientURL = firstRemote(v[peerURLs]), firstRemote(v[clientURLs])
 	side := ""
 	if v["cert-file"] == "" {
 		side = "peer-"
 	}
 	in.Cert, in.Key = Absolute(dir, v[side+"cert-file"]), Absolute(dir, v[side+"key-file"])
+	in.TLS = in.Cert != ""
 	// Clients may have a CA of their own. The peers' CA has signed a certificate that serves both.
 	clients, peers := Absolute(dir, v["trusted-ca-file"]), Absolute(dir, v["peer-trusted-ca-file"])
-	if in.CA, in.TLS = cmp.Or(clients, peers), in.Cert != ""; clients != expectedCA && (peers == expectedCA || v["peer-cert-file"] == v["cert-file"]) {
+	servesBoth := v["peer-cert-file"] == v["cert-file"]
+	in.CA = cmp.Or(clients, peers)
+	if clients != expectedCA && (peers == expectedCA || servesBoth) {
 		in.CA = cmp.Or(peers, clients)
 	}
 }
@@ -234,14 +192,16 @@ func (r *Reader) settingsOf(p host.Process, next settings.Config) *settings.Conf
 	default:
 		return nil
 	}
-	if f := r.Facts.Files[next.File]; len(next.Values) > 0 && f.Exists && !f.Changed.After(since) && settings.Flags(s.Args)["config-file"] == next.File {
+	isUnchanged := func(f host.File) bool { return f.Exists && !f.Changed.After(since) }
+	readsSameFile := settings.Flags(s.Args)["config-file"] == next.File
+	if readsSameFile && isUnchanged(r.Facts.Files[next.File]) && len(next.Values) > 0 {
 		return &next // the usual case, without parsing the file again
 	}
 	c, err := settings.Resolve(s.Process, func(file string) ([]byte, error) {
 		file = Absolute(p.Dir, file)
 		f, kept := r.require(file), r.file(config.KeptPath(file))
 		switch {
-		case f.Exists && !f.Changed.After(since):
+		case isUnchanged(f):
 			return f.Content, nil
 		case kept.Changed.After(since) && kept.Problem == "":
 			return kept.Content, nil
@@ -318,14 +278,23 @@ func (r *Reader) template(s Start, c settings.Config) Template {
 	}
 	for _, file := range slices.Concat(s.dropIns, s.envFiles, nonEmpty(Absolute(s.Dir, c.File))) {
 		f := r.file(file)
-		foreign := slices.Contains(s.dropIns, file) && (!isDropIn(r.Layout, file) || strings.HasPrefix(path.Base(file), "etcdrill-") || strings.HasPrefix(file, "/run/"))
-		if _, twice := t.File(file); f.Exists && f.Problem == "" && !foreign && !twice {
+		_, isRepeated := t.File(file)
+		isForeign := slices.Contains(s.dropIns, file) && !isLastingDropIn(r.Layout, file)
+		switch {
+		case isRepeated || isForeign:
+		case f.Exists && f.Problem == "":
 			t.Files = append(t.Files, File{file, f})
-		} else if !f.Exists && slices.Contains(s.envFiles, file) {
+		case !f.Exists && slices.Contains(s.envFiles, file):
 			t.Optional = append(t.Optional, file)
 		}
 	}
 	return t
+}
+
+// isLastingDropIn reports whether a drop-in is the unit's own, and outlasts both a run and a reboot.
+func isLastingDropIn(l config.Layout, file string) bool {
+	isTemporary := strings.HasPrefix(path.Base(file), "etcdrill-") || strings.HasPrefix(file, "/run/")
+	return isDropIn(l, file) && !isTemporary
 }
 
 // Extend adds the units, paths, URLs, programs and processes of more to a question, and
@@ -341,8 +310,14 @@ func Extend(q *host.Question, more host.Question) host.Question {
 		return added
 	}
 	return host.Question{
-		Units: add(&q.Units, more.Units), Files: add(&q.Files, more.Files), Sums: add(&q.Sums, more.Sums), Dirs: add(&q.Dirs, more.Dirs), Globs: add(&q.Globs, more.Globs),
-		HTTP: add(&q.HTTP, more.HTTP), Programs: add(&q.Programs, more.Programs), Processes: add(&q.Processes, more.Processes),
+		Units:     add(&q.Units, more.Units),
+		Files:     add(&q.Files, more.Files),
+		Sums:      add(&q.Sums, more.Sums),
+		Dirs:      add(&q.Dirs, more.Dirs),
+		Globs:     add(&q.Globs, more.Globs),
+		HTTP:      add(&q.HTTP, more.HTTP),
+		Programs:  add(&q.Programs, more.Programs),
+		Processes: add(&q.Processes, more.Processes),
 	}
 }
 

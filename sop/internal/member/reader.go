@@ -187,24 +187,22 @@ func (s *Start) assign(source string, assignments []string) {
 func (r *Reader) unit(s *Start) config.UnitSpec {
 	l, shown := r.Layout, r.Facts.Units[r.Layout.Unit]
 	s.dropIns = r.dropIns()
-	if shown.Load == "loaded" && len(shown.Args) > 0 && (!shown.Stale || r.AsLoaded) && !r.useCopies {
-		if s.unitFile = shown.Path; shown.EnvIncomplete {
+	isLoaded := shown.Load == "loaded" && len(shown.Args) > 0
+	isCurrent := !shown.Stale || r.AsLoaded
+	if isLoaded && isCurrent && !r.useCopies {
+		s.unitFile = shown.Path
+		if shown.EnvIncomplete {
 			r.fail(HiddenVariable(l.Unit))
 		}
-		return config.UnitSpec{Binary: shown.Args[0], Args: shown.Args[1:], Environment: shown.Env, EnvironmentFiles: shown.EnvFiles, User: shown.User, DataDir: shown.Dir}
+		return config.UnitSpec{
+			Binary: shown.Args[0], Args: shown.Args[1:], User: shown.User, DataDir: shown.Dir,
+			Environment: shown.Env, EnvironmentFiles: shown.EnvFiles,
+		}
 	}
 	var text []byte
-	for _, file := range nonEmpty(l.UnitPath(), shown.Path, l.PackagedUnitPath()) {
-		read := r.require
-		if file == l.PackagedUnitPath() && file != shown.Path { // it is masked, or was removed
-			read = r.file
-		}
-		if text = read(file).Content; len(text) > 0 {
-			s.unitFile = file
-			break
-		}
-	}
-	if s.assumed = len(text) == 0; s.assumed {
+	s.unitFile, text = r.findUnitFile(shown.Path)
+	if s.unitFile == "" {
+		s.assumed = true
 		text = DefaultUnit(l, "/")
 	}
 	if Denied(r.Facts.Dirs[l.JoinDropInDir()].Problem) {
@@ -219,6 +217,21 @@ func (r *Reader) unit(s *Start) config.UnitSpec {
 		u.Environment = slices.Concat(u.Environment, shown.Env)
 	}
 	return u
+}
+
+// findUnitFile returns the path and the content of the unit's file, or nothing.
+func (r *Reader) findUnitFile(loaded string) (string, []byte) {
+	packaged := r.Layout.PackagedUnitPath()
+	for _, file := range nonEmpty(r.Layout.UnitPath(), loaded, packaged) {
+		read := r.require
+		if file == packaged && file != loaded { // it is masked, or was removed
+			read = r.file
+		}
+		if text := read(file).Content; len(text) > 0 {
+			return file, text
+		}
+	}
+	return "", nil
 }
 
 // dropIns returns the unit's drop-ins in the order in which systemd reads them.
@@ -251,7 +264,10 @@ func (r *Reader) expand(text string) string {
 	}
 	name := strings.TrimSuffix(r.Layout.Unit, ".service")
 	prefix, instance, _ := strings.Cut(name, "@")
-	pairs := []string{"%%", "%%", "%p", prefix, "%i", instance, "%N", name, "%n", r.Layout.Unit, "%E", "/etc", "%S", "/var/lib", "%L", "/var/log", "%t", "/run"}
+	pairs := []string{
+		"%%", "%%", "%p", prefix, "%i", instance, "%N", name, "%n", r.Layout.Unit,
+		"%E", "/etc", "%S", "/var/lib", "%L", "/var/log", "%t", "/run",
+	}
 	if hostname := r.Facts.System.Hostname; hostname != "" {
 		pairs = append(pairs, "%H", hostname, "%l", shortName(hostname))
 	}
@@ -262,24 +278,25 @@ func (r *Reader) expand(text string) string {
 func (r *Reader) environmentFiles(u config.UnitSpec) []string {
 	var files []string
 	for _, file := range u.EnvironmentFiles {
-		switch file = r.expand(strings.TrimPrefix(file, "-")); {
+		file = r.expand(strings.TrimPrefix(file, "-"))
+		switch {
 		case strings.ContainsAny(file, "%[") || !path.IsAbs(file):
 			r.fail(fmt.Errorf("EnvironmentFile=%s cannot be resolved to a path", file))
 		case strings.ContainsAny(file, "*?"):
 			r.needed.Globs = append(r.needed.Globs, file, config.KeptPath(file))
-			matches := slices.Clone(r.Facts.Globs[file])
+			found := slices.Clone(r.Facts.Globs[file])
 			for known, f := range r.Facts.Files { // a plan may write it
-				if ok, _ := path.Match(file, known); ok && f.Exists {
-					matches = append(matches, known)
+				if matches(file, known) && f.Exists {
+					found = append(found, known)
 				}
 			}
 			for _, kept := range r.Facts.Globs[config.KeptPath(file)] {
 				if r.useCopies {
-					matches = append(matches, strings.TrimSuffix(kept, config.KeptPath("")))
+					found = append(found, strings.TrimSuffix(kept, config.KeptPath("")))
 				}
 			}
-			slices.Sort(matches)
-			files = append(files, slices.Compact(matches)...)
+			slices.Sort(found)
+			files = append(files, slices.Compact(found)...)
 		default:
 			files = append(files, file)
 		}

@@ -172,10 +172,8 @@ func (n *node) walPlace() Place {
 	in := n.in
 	configured := path.Clean(in.Next.Values["wal-dir"])
 	switch {
-	case in.WALDir != "" && slices.ContainsFunc(n.Facts.Dirs[in.WALDir].Entries, isSegment):
-		return Place{Path: in.WALDir, Dir: in.WALDir}
 	case in.WALDir != "":
-		return Place{Path: config.LogIn(in.WALDir), Dir: in.WALDir}
+		return Place{Path: segmentsIn(in.WALDir, n.Facts), Dir: in.WALDir}
 	case strings.HasPrefix(configured, in.DataDir+"/"):
 		return Place{Path: configured, Dir: configured}
 	}

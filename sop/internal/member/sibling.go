@@ -9,32 +9,22 @@ import (
 	"unicode"
 
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 )
 
-// derive gives a host the most frequent installation of its siblings. Its own layout
-// variables win, and those that are set only for a sibling are not passed on.
+// derive gives a host the most frequent installation of its siblings. Its own layout variables win.
 func (n *node) derive(siblings []*node) {
 	siblings = slices.DeleteFunc(slices.Clone(siblings), func(s *node) bool { return s == n })
 	if len(siblings) == 0 {
 		return
 	}
 	for _, f := range fields {
-		var values []string
-		for _, s := range siblings {
-			value := *f.Of(&s.in)
-			if s.Spec.IsSet(f.Variable) && value == *f.Of(&s.Declared) && n.Spec.Name != "" {
-				continue
-			}
-			if !slices.ContainsFunc(siblings, func(o *node) bool { return o != s && *f.Of(&o.in) == value }) {
-				value = s.renaming(n).apply(value)
-			}
-			values = append(values, value)
-		}
-		if len(values) > 0 && !n.Spec.IsSet(f.Variable) {
-			*f.Of(&n.in) = mostFrequent(values)
+		if votes := n.votesOn(f, siblings); len(votes) > 0 && !n.Spec.IsSet(f.Variable) {
+			*f.Of(&n.in) = mostFrequent(votes)
 		}
 	}
-	if n.Spec.IsSet("etcd_conf") && !slices.ContainsFunc(siblings, func(s *node) bool { return s.in.Conf == n.in.Conf }) {
+	hasSameConf := func(s *node) bool { return s.in.Conf == n.in.Conf }
+	if n.Spec.IsSet(varname.Conf) && !slices.ContainsFunc(siblings, hasSameConf) {
 		n.in.Form = n.Declared.Form
 	}
 	if n.in.Form == config.Flags && path.Ext(n.in.Conf) == ".service" {
@@ -42,39 +32,70 @@ func (n *node) derive(siblings []*node) {
 	}
 	n.in.Origin = FromSibling
 
-	models := slices.DeleteFunc(siblings, func(s *node) bool { return s.in.Form != n.in.Form || s.Reading.Template.From == "" })
+	isNoModel := func(s *node) bool { return s.in.Form != n.in.Form || s.Reading.Template.From == "" }
+	if models := slices.DeleteFunc(siblings, isNoModel); len(models) > 0 {
+		n.in.Template = n.usualTemplate(models)
+	}
+}
+
+// votesOn returns the value of a field that each sibling suggests for a host. One that the inventory sets
+// for the sibling is not passed on.
+func (n *node) votesOn(f Field, siblings []*node) (votes []string) {
+	for _, s := range siblings {
+		value := *f.Of(&s.in)
+		isFromVariable := s.Spec.IsSet(f.Variable) && value == *f.Of(&s.Declared)
+		if isFromVariable && !n.isAnyHost() {
+			continue
+		}
+		hasItToo := func(other *node) bool { return other != s && *f.Of(&other.in) == value }
+		if !slices.ContainsFunc(siblings, hasItToo) {
+			value = s.renaming(n).apply(value)
+		}
+		votes = append(votes, value)
+	}
+	return votes
+}
+
+// usualTemplate returns the most frequent version of each file. A file that few members have is an exception.
+func (n *node) usualTemplate(models []*node) Template {
 	var templates []Template
 	var units []string
+	var files []File
 	for _, s := range models {
 		t := s.templateFor(n, models)
-		templates, units = append(templates, t), append(units, string(t.Unit.Content))
+		templates = append(templates, t)
+		units = append(units, string(t.Unit.Content))
+		files = append(files, t.Files...)
 	}
-	if len(templates) == 0 {
-		return
-	}
-	// A file that few members have is an exception. Of the others, the most frequent version counts.
-	t := templates[slices.Index(units, mostFrequent(units))]
-	t.Files = nil
-	for _, candidate := range templates {
-		for _, f := range candidate.Files {
-			var versions []string
-			for _, other := range templates {
-				if same, ok := other.File(f.Path); ok {
-					versions = append(versions, string(same.Content))
-				}
-			}
-			if _, has := t.File(f.Path); !has && (2*len(versions) > len(templates) || f.Path == n.in.Conf) {
-				f.Content = []byte(mostFrequent(versions))
-				t.Files = append(t.Files, f)
-			}
+	usual := templates[slices.Index(units, mostFrequent(units))]
+	usual.Files = nil
+	for _, f := range files {
+		versions := versionsOf(f.Path, templates)
+		isNeeded := 2*len(versions) > len(templates) || f.Path == n.in.Conf
+		if _, isAdded := usual.File(f.Path); isNeeded && !isAdded {
+			f.Content = []byte(mostFrequent(versions))
+			usual.Files = append(usual.Files, f)
 		}
 	}
-	n.in.Template = t
+	return usual
+}
+
+func versionsOf(file string, templates []Template) (contents []string) {
+	for _, t := range templates {
+		if f, exists := t.File(file); exists {
+			contents = append(contents, string(f.Content))
+		}
+	}
+	return contents
 }
 
 // templateFor returns a member's files for another host.
 func (n *node) templateFor(to *node, models []*node) Template {
-	moves := substitution{{n.in.JoinDropInDir(), to.in.JoinDropInDir()}, {"User=" + n.in.User, "User=" + to.in.User}, {"Group=" + n.in.User, "Group=" + to.in.User}}
+	moves := substitution{
+		{n.in.JoinDropInDir(), to.in.JoinDropInDir()},
+		{"User=" + n.in.User, "User=" + to.in.User},
+		{"Group=" + n.in.User, "Group=" + to.in.User},
+	}
 	for _, f := range fields {
 		if from, target := *f.Of(&n.in), *f.Of(&to.in); path.IsAbs(from) {
 			moves = append(moves, [2]string{from, target})
@@ -118,17 +139,20 @@ var commonWords = []string{"etcd", "default", "localhost", "server", "member", "
 
 // renaming replaces what identifies a member by what identifies another.
 func (n *node) renaming(to *node) substitution {
-	if to.Spec.Name == "" {
+	if to.isAnyHost() {
 		return nil
 	}
 	alias := to.Spec.Name
 	if isIP(alias) && !isIP(n.Spec.Name) {
-		alias = cmp.Or(shortName(to.hostname()), alias)
+		alias = cmp.Or(to.shortHostname(), alias)
 	}
 	all := substitution{
-		{parseEndpoint(n.in.PeerURL).host, parseEndpoint(to.in.PeerURL).host},
+		{n.peerAddress(), to.peerAddress()},
 		{parseEndpoint(n.Declared.PeerURL).host, parseEndpoint(to.Declared.PeerURL).host},
-		{n.Spec.Name, alias}, {n.in.Name, to.in.Name}, {n.hostname(), to.hostname()}, {shortName(n.hostname()), shortName(to.hostname())},
+		{n.Spec.Name, alias},
+		{n.in.Name, to.in.Name},
+		{n.hostname(), to.hostname()},
+		{n.shortHostname(), to.shortHostname()},
 	}
 	return slices.DeleteFunc(all, func(pair [2]string) bool { return slices.Contains(commonWords, pair[0]) })
 }
@@ -136,30 +160,41 @@ func (n *node) renaming(to *node) substitution {
 // A substitution is pairs of a word and its replacement.
 type substitution [][2]string
 
-// apply replaces words wherever no letter or digit is next to them. The longest word wins,
-// and then the first.
+// apply replaces words wherever no letter or digit is next to them.
 func (s substitution) apply(text string) string {
-	if !slices.ContainsFunc(s, func(p [2]string) bool { return p[0] != "" && p[0] != p[1] && strings.Contains(text, p[0]) }) {
+	mayApply := func(pair [2]string) bool { return pair[0] != pair[1] && strings.Contains(text, pair[0]) }
+	if !slices.ContainsFunc(s, mayApply) {
 		return text
-	}
-	inWord := func(i int) bool {
-		return i >= 0 && i < len(text) && (unicode.IsLetter(rune(text[i])) || unicode.IsDigit(rune(text[i])))
 	}
 	var b strings.Builder
 	for i := 0; i < len(text); {
-		var best [2]string
-		for _, p := range s {
-			if len(p[0]) > len(best[0]) && p[1] != "" && strings.HasPrefix(text[i:], p[0]) && !inWord(i-1) && !inWord(i+len(p[0])) {
-				best = p
-			}
+		word, replacement := s.wordAt(text, i)
+		if word == "" {
+			word, replacement = text[i:i+1], text[i:i+1]
 		}
-		if best[0] == "" {
-			best = [2]string{text[i : i+1], text[i : i+1]}
-		}
-		b.WriteString(best[1])
-		i += len(best[0])
+		b.WriteString(replacement)
+		i += len(word)
 	}
 	return b.String()
+}
+
+// wordAt returns the word that begins at an offset, if any. The longest wins, and then the first.
+func (s substitution) wordAt(text string, at int) (word, replacement string) {
+	if isAlphanumericAt(text, at-1) {
+		return "", ""
+	}
+	for _, pair := range s {
+		from, to := pair[0], pair[1]
+		isHere := strings.HasPrefix(text[at:], from) && !isAlphanumericAt(text, at+len(from))
+		if isHere && to != "" && len(from) > len(word) {
+			word, replacement = from, to
+		}
+	}
+	return word, replacement
+}
+
+func isAlphanumericAt(text string, i int) bool {
+	return i >= 0 && i < len(text) && (unicode.IsLetter(rune(text[i])) || unicode.IsDigit(rune(text[i])))
 }
 
 // ReplaceWord replaces a word wherever no letter or digit is next to it.
