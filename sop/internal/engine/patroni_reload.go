@@ -52,13 +52,24 @@ func reloadForLogin(ctx context.Context, s *observe.Observer, a plan.ReloadForLo
 // then stop the unit, perhaps with PostgreSQL.
 var errBelowScript = errors.New("the unit's main process is not Patroni")
 
+var errReloadHangs = errors.New("the command has not finished in time")
+
 func sendReload(ctx context.Context, s *observe.Observer, a plan.TellPatroni, v view.View) error {
 	h := view.HostOrZero(v, a.Host)
 	patroni := view.PatroniClient(h)
 	if patroni.RunsBelowScript(h.Facts) {
 		return errBelowScript
 	}
-	return ApplyOnHost(ctx, s, a.Host, host.Systemctl{Verb: host.Reload, Unit: patroni.Unit}, v)
+	err := ApplyOnHost(ctx, s, a.Host, host.Systemctl{Verb: host.Reload, Unit: patroni.Unit}, v)
+	if err == nil || ctx.Err() == nil {
+		return err
+	}
+	// The time is up. Without an answer to this question, the outcome stays unknown.
+	facts, _ := s.QueryHost(context.WithoutCancel(ctx), v, a.Host, host.Question{Units: []string{patroni.Unit}})
+	if facts.Units[patroni.Unit].Active == "reloading" {
+		return errReloadHangs
+	}
+	return err
 }
 
 // isFaultOfUnit reports whether a reload has failed on its host, and not on the way there.
@@ -68,7 +79,7 @@ func isFaultOfUnit(ctx context.Context, err error) bool {
 			return false
 		}
 	}
-	return ctx.Err() == nil
+	return ctx.Err() == nil || errors.Is(err, errReloadHangs)
 }
 
 func lacksExecReload(err error) bool {
@@ -86,6 +97,7 @@ func reloadRepair(ctx context.Context, s *observe.Observer, name string, v view.
 	case lacksExecReload(failed):
 		return "add " + usualLine + " to " + patroni.Unit + ", and run systemctl daemon-reload"
 	}
+	ctx = context.WithoutCancel(ctx)                                                        // the reload may have used up the time
 	facts, _ := s.QueryHost(ctx, v, name, host.Question{Files: patroni.UnitFiles(h.Facts)}) // they are optional
 	facts.Units = h.Facts.Units
 	var places []string

@@ -110,7 +110,7 @@ func describeRoutes(blocked []Route) string {
 	}
 	for _, to := range addresses {
 		texts = append(texts, fmt.Sprintf("%s from %s (%s)",
-			to, strings.Join(sources[to], ", "), strings.Join(failures[to], ", ")))
+			to, strings.Join(slices.Sorted(slices.Values(sources[to])), ", "), strings.Join(failures[to], ", ")))
 	}
 	return strings.Join(texts, "; ")
 }
@@ -128,7 +128,7 @@ func (r Route) failure() string {
 func openingAdvice(v view.View, blocked []Route) advice.Text {
 	commands := OpeningCommands(v, openingsFor(v, blocked))
 	hint := advice.Say("open these ports on the hosts and in the network between them, and check the routes. " +
-		"As root, etcdrill prints the commands for each firewall that it finds on a host")
+		"If a host has a firewall, a run or -plan -sudo prints the commands for it")
 	if len(commands) > 0 {
 		hint = advice.Say("open these ports:"+strings.Repeat(" %s;", len(commands)), commands...).
 			Add(" Only ufw saves such rules: add them to any other firewall's saved rules too. " +

@@ -3,9 +3,11 @@ package observe
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -31,9 +33,16 @@ func seemsOpen(v view.View, r guard.Route) bool {
 		problem, wasTried = v.LookAt(r.To).Problem, true
 	}
 	if view.HostFailedWith(problem, view.FailedRefused) {
-		return !view.HasEtcdProcess(v, r.To)
+		return !shouldListen(v, r.To)
 	}
 	return wasTried && problem == ""
+}
+
+// shouldListen reports whether etcd has run on a host for a while. One that has just started, or is in a crash
+// loop, accepts one connection and refuses another without any firewall.
+func shouldListen(v view.View, name string) bool {
+	uptime, _ := plan.EtcdUptime(v, name)
+	return uptime >= 5*time.Second
 }
 
 // listeningURLs returns the URLs of some routes that accept a connection from their own host.
@@ -41,7 +50,7 @@ func (s *Observer) listeningURLs(ctx context.Context, v view.View, routes []guar
 	var local []guard.Route
 	for _, r := range routes {
 		r.From = r.To
-		if view.HasEtcdProcess(v, r.To) && !slices.Contains(local, r) {
+		if shouldListen(v, r.To) && !slices.Contains(local, r) {
 			local = append(local, r)
 		}
 	}
@@ -90,12 +99,15 @@ func (s *Observer) tryFromHost(ctx context.Context, v view.View, from string, ro
 	return routes
 }
 
-// tryFromHere uses the run's own connections to the members.
+// tryFromHere connects as the run does.
 func (s *Observer) tryFromHere(ctx context.Context, v view.View, routes []guard.Route) []guard.Route {
 	var scope view.Scope
 	view.ScopeExtrasOf(&scope).AllowsSlowMembers = true
 	var targets []memberTarget
 	for _, r := range routes {
+		if c := s.openMember(r.URL); c != nil {
+			_ = s.disconnect(r.URL, c) // gRPC repeats its last error until a new connection is ready
+		}
 		targets = append(targets, memberTarget{endpoint: r.URL, host: r.To})
 	}
 	for i, l := range s.queryMembers(ctx, targets, scope) {

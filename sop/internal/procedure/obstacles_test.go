@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -106,6 +107,31 @@ func TestTimeoutNamesAFirewallThatRefusesConnections(t *testing.T) {
 
 		g.World.Machines[add.Host].Rejects = 0
 		g.Must(add)
+	})
+}
+
+func TestStartingMemberIsNoFirewall(t *testing.T) {
+	t.Parallel()
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		add := procedure.AddMember{Host: fake.Hosts[3]}
+		g.KillAt(add, "promote to voter")
+		require.Contains(g.T, g.Roles(), "learner")
+		m := g.World.Machines[add.Host]
+		verdict := func() string {
+			pl, v, err := dryRun(g, add, true)
+			require.NoError(g.T, err)
+			return oneLine(pl.Summary(v))
+		}
+		m.Rejects = 2379
+		m.Proc.Since = time.Now()
+		require.NotContains(g.T, verdict(), "firewall", "it has only just opened its port")
+		g.Settle()
+		require.Contains(g.T, verdict(), "firewall")
+
+		m.Rejects = 0
+		m.Hidden = true
+		require.NotContains(g.T, verdict(), "firewall", "it takes the connection, and does not answer yet")
 	})
 }
 
