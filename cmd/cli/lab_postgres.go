@@ -23,8 +23,6 @@ func wantedPostgres(c command.Call) (*postgres.Settings, string, error) {
 		return nil, "", fmt.Errorf("PostgreSQL runs only in a container lab: remove -kind=%s", kind)
 	case c.Has("from"):
 		return nil, "", errors.New("the lab runs PostgreSQL only on a new cluster: use -inventory= instead of -from=")
-	case c.Has("layout"):
-		return nil, "", errors.New("the lab runs PostgreSQL only in Pigsty's layout: remove -layout=")
 	}
 	settings, err := postgres.ParseSettings(c.List("patroni")...)
 	if err != nil {

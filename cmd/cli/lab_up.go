@@ -56,10 +56,9 @@ func (p Program) labUp(ctx context.Context, c command.Call) error {
 	}
 	lab, err := up(ctx, want)
 	if err == nil {
-		if patroni != nil {
+		err = p.installCluster(ctx, want, lab.inventory, containers)
+		if err == nil && patroni != nil {
 			err = p.startPostgres(ctx, lab.inventory, *patroni)
-		} else {
-			err = p.installCluster(ctx, want, lab.inventory, containers)
 		}
 		if err != nil {
 			cleanup, stop := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
@@ -131,10 +130,18 @@ func (p Program) wantedLab(ctx context.Context, c command.Call, withPostgres boo
 			return want, errors.New("a layout has its own inventory: remove -inventory= or -layout=")
 		}
 		l, err := scenarios.NewLabLayout(c.Text("layout"), c.List("hosts")...)
-		if err == nil {
-			want.layout, want.inventory, want.hosts = l, l.Inventory, sortedSet(l.Hosts)
+		if err != nil {
+			return want, err
 		}
-		return want, err
+		want.layout, want.inventory, want.hosts = l, l.Inventory, sortedSet(l.Hosts)
+		if withPostgres {
+			if len(l.Databases) == 0 {
+				return want, fmt.Errorf("layout %s has no database hosts to run PostgreSQL on: "+
+					"choose a layout with Patroni, such as -layout=debian", c.Text("layout"))
+			}
+			want.databases = l.Databases
+		}
+		return want, nil
 	}
 	content, spare := scenarios.BuiltIn()
 	inv, err := inventory.Parse("built-in", content)

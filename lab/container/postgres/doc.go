@@ -17,7 +17,7 @@
 // Each host has PostgreSQL, Patroni and vip-manager from Debian's packages. Patroni is
 // that of Debian testing, unless [Settings] selects the stable release's. Patroni keeps
 // its leader key in etcd, and vip-manager puts the virtual IP (VIP) on the host that the
-// key names.
+// key names. With an [Installation], the hosts keep the units and files of another installer.
 //
 // # Measurements
 //

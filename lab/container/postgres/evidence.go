@@ -26,20 +26,20 @@ type Evidence struct {
 	// instance. The watch does not set either field; its caller must.
 	Writes []Write
 	Rows   map[string][]int64
+	NoVIP  bool // the cluster has no virtual IP
 }
 
 // Checkers returns the checkers for this evidence, which read nothing else. They are named
-// no-acked-row-lost, same-primary, one-vip-holder and vip-on-primary.
+// no-acked-row-lost, same-primary and, if there is a VIP, one-vip-holder and vip-on-primary.
 func (e Evidence) Checkers() []check.Checker {
 	named := func(name string, judge func() error) check.Checker {
 		return check.Checker{Name: name, Check: func(context.Context, check.Evidence) error { return judge() }}
 	}
-	return []check.Checker{
-		named("no-acked-row-lost", e.noRowLost),
-		named("same-primary", e.samePrimary),
-		named("one-vip-holder", e.oneHolder),
-		named("vip-on-primary", e.vipOnPrimary),
+	all := []check.Checker{named("no-acked-row-lost", e.noRowLost), named("same-primary", e.samePrimary)}
+	if e.NoVIP {
+		return all
 	}
+	return append(all, named("one-vip-holder", e.oneHolder), named("vip-on-primary", e.vipOnPrimary))
 }
 
 func violation(format string, args ...any) error {
@@ -231,6 +231,9 @@ func (s Span) Length() time.Duration { return s.To.Sub(s.From) }
 
 // Gone returns the periods during which no machine held the VIP, in order.
 func (e Evidence) Gone() []Span {
+	if e.NoVIP {
+		return nil
+	}
 	var all []Span
 	at := e.From
 	for _, h := range e.Holdings { // sorted by start time

@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"net/netip"
 	"net/url"
@@ -9,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"text/template"
+	"time"
 
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
@@ -25,6 +27,10 @@ const (
 	dataDir = "/pg/data"
 	certDir = "/pg/cert"
 	binDir  = "/usr/lib/postgresql/17/bin"
+
+	// An Installation has the directories of Debian's packages.
+	packagedHome    = "/var/lib/postgresql"
+	packagedDataDir = packagedHome + "/17/main"
 )
 
 // A file is a symbolic link if link is set, a directory if it has no content, and otherwise a
@@ -39,7 +45,40 @@ type file struct {
 // secrets are a cluster's passwords.
 type secrets struct{ replication, superuser, rewind string }
 
-// files returns all files to install on an instance's machine.
+// filesFor returns all files to install on an instance's machine.
+func (c *Cluster) filesFor(ctx context.Context, i instance) ([]file, error) {
+	if c.spec.Installed != nil {
+		return c.completedFile(ctx, i, c.spec.Installed.PatroniPath)
+	}
+	if !c.spec.needsCertificates() {
+		return c.files(i, pki.Pair{}, c.secrets)
+	}
+	leaf := pki.Leaf{Name: i.Name, Host: i.Machine.Host(), Validity: 24 * time.Hour}
+	cert, err := c.spec.CA.Issue(c.spec.Random, c.spec.Clock(), leaf)
+	if err != nil {
+		return nil, err
+	}
+	return c.files(i, cert, c.secrets)
+}
+
+// completedFile returns the Patroni file of an Installation with the sections for PostgreSQL.
+func (c *Cluster) completedFile(ctx context.Context, i instance, path string) ([]file, error) {
+	present, err := i.read(ctx, path)
+	if err != nil {
+		return nil, err
+	}
+	values, err := c.values(i, c.secrets)
+	if err != nil {
+		return nil, err
+	}
+	values.Home = packagedHome
+	values.DataDir = packagedDataDir
+	added, err := render(path, postgresYAML, values)
+	content := append(present, added...)
+	return []file{{path: path, owner: "postgres", group: "postgres", mode: 0o640, content: content}}, err
+}
+
+// files returns Pigsty's files for an instance.
 func (c *Cluster) files(i instance, cert pki.Pair, s secrets) ([]file, error) {
 	values, err := c.values(i, s)
 	if err != nil {
@@ -60,13 +99,19 @@ func (c *Cluster) files(i instance, cert pki.Pair, s secrets) ([]file, error) {
 		dir(home, 0o700), link("/pg", home),
 		dir("/pg/bin", 0o700), dir("/pg/conf", 0o700), dir("/pg/log", 0o750), dir("/pg/log/patroni", 0o750), dir("/pg/tmp", 0o700),
 		dir(dataDir, 0o700), dir(certDir, 0o700),
-		{path: certDir + "/ca.crt", owner: own, group: own, mode: 0o644, content: c.spec.CA.CertPEM},
-		{path: certDir + "/server.crt", owner: own, group: own, mode: 0o644, content: cert.CertPEM},
-		{path: certDir + "/server.key", owner: own, group: own, mode: 0o600, content: cert.KeyPEM},
+	}
+	if values.TLS {
+		all = append(all, []file{
+			{path: certDir + "/ca.crt", owner: own, group: own, mode: 0o644, content: c.spec.CA.CertPEM},
+			{path: certDir + "/server.crt", owner: own, group: own, mode: 0o644, content: cert.CertPEM},
+			{path: certDir + "/server.key", owner: own, group: own, mode: 0o600, content: cert.KeyPEM},
+		}...)
+	}
+	all = append(all, []file{
 		{path: VIPManagerPath, owner: "root", group: own, mode: 0o600, content: vip},
 		{path: "/etc/systemd/system/patroni.service", owner: "root", group: "root", mode: 0o644, content: []byte(patroniUnit)},
 		{path: "/etc/systemd/system/vip-manager.service", owner: "root", group: "root", mode: 0o644, content: []byte(vipManagerUnit)},
-	}
+	}...)
 	conf := "/pg/conf/" + i.Name + ".yml"
 	chain := []string{PatroniPath, conf}
 	if c.spec.Generation == 3 {
@@ -85,12 +130,12 @@ type values struct {
 	Mask                                int
 	Hosts                               string   // "ip:2379,ip:2379"
 	Endpoints                           []string // "https://ip:2379"
-	DataDir, CertDir, User              string
+	Home, DataDir, CertDir, User        string
 	Port, PatroniPort                   int
 	Replication, Superuser, Rewind      string
 	EtcdUser, EtcdPassword              string
 	Source                              string // "ip,ip" of the cluster that a standby cluster follows
-	Archives                            bool
+	Archives, TLS                       bool
 	Settings
 }
 
@@ -103,13 +148,17 @@ func (c *Cluster) values(i instance, s secrets) (values, error) {
 		DataDir:   dataDir, CertDir: certDir, User: loadUser, Port: Port, PatroniPort: PatroniPort,
 		Replication: s.replication, Superuser: s.superuser, Rewind: s.rewind,
 		EtcdUser: c.spec.User, EtcdPassword: c.spec.Password, Settings: c.spec.Settings,
-		Archives: !c.spec.NoArchiving,
+		Archives: !c.spec.NoArchiving, TLS: c.spec.needsCertificates(), Home: "/pg",
+	}
+	scheme := "http"
+	if v.TLS {
+		scheme = "https"
 	}
 	var hosts []string
 	for _, e := range v.Endpoints {
 		u, err := url.Parse(e)
-		if err != nil || u.Scheme != "https" || u.Host == "" {
-			return v, fmt.Errorf("endpoint %q is not https://host:port", e)
+		if err != nil || u.Scheme != scheme || u.Host == "" {
+			return v, fmt.Errorf("endpoint %q is not %s://host:port", e, scheme)
 		}
 		hosts = append(hosts, u.Host)
 	}
@@ -157,15 +206,20 @@ restapi:
 
 etcd3:
   hosts: '{{.Hosts}}'
+{{- if .TLS}}
   protocol: https
   cacert: {{.CertDir}}/ca.crt
   cert: {{.CertDir}}/server.crt
   key: {{.CertDir}}/server.key
+{{- end}}
 {{- if .EtcdUser}}
   username: {{printf "%q" .EtcdUser}}
   password: {{printf "%q" .EtcdPassword}}
 {{- end}}
+` + postgresYAML
 
+// postgresYAML is the part of Patroni's file that does not depend on etcd.
+const postgresYAML = `
 bootstrap:
   dcs:
     loop_wait: {{.LoopWait}}               # interval between checks of etcd, in seconds
@@ -219,7 +273,7 @@ postgresql:
   connect_address: {{.Address}}:{{.Port}}
   data_dir: {{.DataDir}}
   bin_dir: ` + binDir + `
-  pgpass: /pg/.pgpass
+  pgpass: {{.Home}}/.pgpass
   basebackup:
     - checkpoint: fast
   use_unix_socket: true
@@ -266,10 +320,12 @@ dcs-endpoints:
 {{- range .Endpoints}}
   - {{.}}
 {{- end}}
+{{- if .TLS}}
 
 etcd-ca-file: {{.CertDir}}/ca.crt
 etcd-cert-file: {{.CertDir}}/server.crt
 etcd-key-file: {{.CertDir}}/server.key
+{{- end}}
 {{- if .EtcdUser}}
 etcd-user: {{printf "%q" .EtcdUser}}
 etcd-password: {{printf "%q" .EtcdPassword}}

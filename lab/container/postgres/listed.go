@@ -18,7 +18,7 @@ type Listed struct {
 }
 
 // Listed reads the etcd endpoints from the Patroni and vip-manager configuration files on
-// every machine. The result is keyed by instance.
+// every machine. The result is keyed by instance. It knows only Pigsty's files.
 func (c *Cluster) Listed(ctx context.Context) (map[string]Listed, error) {
 	found := make([]Listed, len(c.instances))
 	err := c.each(func(n int, i instance) error {

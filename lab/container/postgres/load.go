@@ -59,6 +59,7 @@ type loader struct {
 	load    *Load
 	id      int
 	conn    *pgconn.PgConn
+	tried   int           // failed connections
 	started chan struct{} // closed by the first acknowledged insert
 	writes  []Write
 }
@@ -122,6 +123,9 @@ func (l *Load) pauseAfter(err error) time.Duration {
 	const readOnly = "25006"
 	if said, ok := errors.AsType[*pgconn.PgError](err); ok && said.Code == readOnly {
 		return max(l.spec.Pause, 500*time.Millisecond)
+	}
+	if errors.Is(err, errNotSent) && !l.cluster.spec.hasVIP() { // it may have tried a replica
+		return max(l.spec.Pause, 100*time.Millisecond)
 	}
 	return l.spec.Pause
 }
@@ -190,7 +194,8 @@ func (w *loader) insert(ctx context.Context, id int64) (string, error) {
 	defer cancel()
 	if w.conn == nil {
 		var err error
-		if w.conn, err = w.load.cluster.connect(ctx); err != nil {
+		if w.conn, err = w.load.cluster.connect(ctx, w.tried); err != nil {
+			w.tried++
 			return "", fmt.Errorf("%w: %w", errNotSent, err)
 		}
 	}
@@ -205,11 +210,16 @@ func (w *loader) insert(ctx context.Context, id int64) (string, error) {
 	return string(r.Rows[0][0]), nil
 }
 
-// connect opens a connection to the VIP. It sets the parameters explicitly, so that this
-// process's environment cannot override them.
-func (c *Cluster) connect(ctx context.Context) (*pgconn.PgConn, error) {
-	config, err := pgconn.ParseConfig(fmt.Sprintf("host=%s port=%d user=%s password=%s database=%s sslmode=disable application_name=etcdrill target_session_attrs=any",
-		c.spec.VIP.Addr(), Port, loadUser, c.password, loadDatabase))
+// connect opens a connection to the VIP. Without one, each try goes to the next instance, which must
+// accept writes. It sets the parameters explicitly, so that this process's environment cannot override them.
+func (c *Cluster) connect(ctx context.Context, try int) (*pgconn.PgConn, error) {
+	address, session := c.spec.VIP.Addr().String(), "any"
+	if !c.spec.hasVIP() {
+		address = c.instances[try%len(c.instances)].Machine.Host()
+		session = "read-write"
+	}
+	config, err := pgconn.ParseConfig(fmt.Sprintf("host=%s port=%d user=%s password=%s database=%s sslmode=disable application_name=etcdrill target_session_attrs=%s",
+		address, Port, loadUser, c.password, loadDatabase, session))
 	if err != nil {
 		return nil, errors.New("the load's own connection string is wrong") // err would reveal the password
 	}

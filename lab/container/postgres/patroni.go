@@ -21,6 +21,8 @@ type Topology struct {
 	Replicas map[string]string
 	// Promotions is the number of promotions since the cluster was created.
 	Promotions int
+	// Started is the start time of each instance's postmaster; empty for one that does not run.
+	Started map[string]string
 }
 
 // A State is what Patroni reported about one instance at one time.
@@ -167,9 +169,10 @@ func (c *Cluster) topology(ctx context.Context) (Topology, error) {
 	if err != nil {
 		return Topology{}, err
 	}
-	t := Topology{Replicas: map[string]string{}}
+	t := Topology{Replicas: map[string]string{}, Started: map[string]string{}}
 	for n, r := range replies {
 		name := c.instances[n].Name
+		t.Started[name] = r.Started
 		if !isLeader(r.Role) {
 			if _, known := t.Replicas[name]; !known {
 				t.Replicas[name] = r.State

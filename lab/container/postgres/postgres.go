@@ -48,7 +48,7 @@ type Spec struct {
 	// Endpoints are the client URLs of etcd's voters, to be written to the configuration
 	// files.
 	Endpoints []string
-	// CA signs the client certificates for etcd.
+	// CA signs the client certificates for etcd. Endpoints without TLS need none.
 	CA *pki.CA
 	// User and Password are the login of Patroni and vip-manager at etcd; by default, none.
 	User, Password string
@@ -61,11 +61,31 @@ type Spec struct {
 	// Generation is the Pigsty version whose file layout is used, 3 or 4. The default is 4.
 	// The layouts differ in the chain of links to Patroni's configuration file.
 	Generation int
-	Random     io.Reader        // source of passwords and serial numbers
-	Clock      func() time.Time // source of all recorded times
+	// Installed, if set, takes the place of Pigsty's files, and of Endpoints, CA and User.
+	Installed *Installation
+	Random    io.Reader        // source of passwords and serial numbers
+	Clock     func() time.Time // source of all recorded times
 	// Dial connects to machines that are not on this process's network. If it is nil,
 	// net.Dialer is used.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+}
+
+// An Installation describes the units and files that the machines already have.
+type Installation struct {
+	// PatroniPath is the file that patroni.service reads. It has the names and the sections restapi
+	// and etcd3. Up adds the sections for PostgreSQL.
+	PatroniPath string
+	Instances   []string // the name in each machine's file
+	// NoVIP is set if there is no vip-manager.service. Clients then try each instance, and Spec.VIP
+	// only names their network.
+	NoVIP bool
+}
+
+func (s Spec) hasVIP() bool { return s.Installed == nil || !s.Installed.NoVIP }
+
+// needsCertificates reports whether Up has to issue client certificates for etcd.
+func (s Spec) needsCertificates() bool {
+	return s.Installed == nil && !strings.HasPrefix(s.Endpoints[0], "http://")
 }
 
 func (s Spec) withDefaults() (Spec, error) {
@@ -81,9 +101,11 @@ func (s Spec) withDefaults() (Spec, error) {
 		return s, errors.New("no machines")
 	case !s.VIP.IsValid() || !s.VIP.Addr().Is4():
 		return s, fmt.Errorf("VIP %s is not an IPv4 address with a prefix length", s.VIP)
-	case len(s.Endpoints) == 0:
+	case s.Installed != nil && len(s.Installed.Instances) != len(s.Machines):
+		return s, errors.New("the installation needs one instance name for each machine")
+	case s.Installed == nil && len(s.Endpoints) == 0:
 		return s, errors.New("no etcd endpoints")
-	case s.CA == nil:
+	case s.needsCertificates() && s.CA == nil:
 		return s, errors.New("no CA for the clients of etcd")
 	case s.Generation != 3 && s.Generation != 4:
 		return s, fmt.Errorf("no layout of Pigsty %d is known", s.Generation)
@@ -129,7 +151,11 @@ func Up(ctx context.Context, spec Spec) (*Cluster, error) {
 	}
 	c := &Cluster{spec: spec}
 	for i, m := range spec.Machines {
-		c.instances = append(c.instances, instance{fmt.Sprintf("%s-%d", spec.Cluster, i+1), m})
+		name := fmt.Sprintf("%s-%d", spec.Cluster, i+1)
+		if spec.Installed != nil {
+			name = spec.Installed.Instances[i]
+		}
+		c.instances = append(c.instances, instance{name, m})
 	}
 	if err := c.up(ctx); err != nil {
 		return nil, fmt.Errorf("set up PostgreSQL cluster %s: %w", spec.Cluster, err)
@@ -141,21 +167,17 @@ func (c *Cluster) up(ctx context.Context) error {
 	if err := c.choosePasswords(); err != nil {
 		return err
 	}
-	// Issue the certificates sequentially, because Random may not be safe for concurrent use.
-	var pairs []pki.Pair
+	// One at a time, because Random may not be safe for concurrent use.
+	var files [][]file
 	for _, i := range c.instances {
-		p, err := c.spec.CA.Issue(c.spec.Random, c.spec.Clock(), pki.Leaf{Name: i.Name, Host: i.Machine.Host(), Validity: 24 * time.Hour})
+		own, err := c.filesFor(ctx, i)
 		if err != nil {
 			return err
 		}
-		pairs = append(pairs, p)
+		files = append(files, own)
 	}
 	err := c.each(func(n int, i instance) error {
-		files, err := c.files(i, pairs[n], c.secrets)
-		if err != nil {
-			return err
-		}
-		if err := i.install(ctx, c.spec.Clock(), files); err != nil {
+		if err := i.install(ctx, c.spec.Clock(), files[n]); err != nil {
 			return err
 		}
 		return i.selectPatroni(ctx, c.spec.Settings.Version)
@@ -164,7 +186,7 @@ func (c *Cluster) up(ctx context.Context) error {
 		return err
 	}
 	first := c.instances[0]
-	if err := first.start(ctx); err != nil {
+	if err := c.start(ctx, first); err != nil {
 		return err
 	}
 	if err := await(ctx, lookEvery, func(ctx context.Context) error { return c.leads(ctx, first) }); err != nil {
@@ -173,7 +195,7 @@ func (c *Cluster) up(ctx context.Context) error {
 	err = c.each(func(_ int, i instance) error {
 		switch {
 		case i.Name != first.Name:
-			return i.start(ctx)
+			return c.start(ctx, i)
 		case c.spec.StandbyOf != nil: // it has copied the load's table
 			return nil
 		}
@@ -188,8 +210,11 @@ func (c *Cluster) up(ctx context.Context) error {
 // remove is a script that undoes Up, whatever the state of the instance.
 const remove = `systemctl kill --signal=KILL --kill-whom=all patroni vip-manager 2>/dev/null
 systemctl disable --now patroni vip-manager 2>/dev/null
-runuser -u postgres -- ` + binDir + `/pg_ctl stop -m immediate -D ` + dataDir + ` 2>/dev/null
+for data in ` + dataDir + ` ` + packagedDataDir + `; do
+	runuser -u postgres -- ` + binDir + `/pg_ctl stop -m immediate -D $data 2>/dev/null
+done
 ip -4 address flush secondary
+rm -rf /etc/systemd/system/patroni.service* /etc/systemd/system/vip-manager.service* ` + packagedDataDir + `
 rm -rf /pg /var/run/postgresql/.s.PGSQL.* ` + home + ` ` + PatroniPath + ` ` + VIPManagerPath
 
 // Remove stops the instance on a machine, if it has one, and deletes its data and its
@@ -203,7 +228,7 @@ func Remove(ctx context.Context, m Machine) error {
 
 // Logs writes the logs of Patroni, PostgreSQL and vip-manager on a machine.
 func Logs(ctx context.Context, m Machine, to io.Writer) error {
-	return m.Exec(ctx, nil, to, "sh", "-c", "cat /pg/log/patroni/*.log; journalctl --no-pager -o short-iso-precise -u patroni -u vip-manager")
+	return m.Exec(ctx, nil, to, "sh", "-c", "cat /pg/log/patroni/*.log 2>/dev/null; journalctl --no-pager -o short-iso-precise -u patroni -u vip-manager")
 }
 
 // choosePasswords sets the passwords of the cluster's users.
@@ -286,7 +311,10 @@ func (i instance) install(ctx context.Context, made time.Time, files []file) err
 	return i.systemctl(ctx, "daemon-reload")
 }
 
-func (i instance) start(ctx context.Context) error {
+func (c *Cluster) start(ctx context.Context, i instance) error {
+	if !c.spec.hasVIP() {
+		return i.systemctl(ctx, "enable", "--now", "patroni.service")
+	}
 	return i.systemctl(ctx, "enable", "--now", "patroni.service", "vip-manager.service")
 }
 
@@ -343,6 +371,9 @@ func (c *Cluster) Settled(ctx context.Context) error {
 	}
 	if err := t.settled(len(c.instances)); err != nil {
 		return err
+	}
+	if !c.spec.hasVIP() {
+		return nil
 	}
 	for _, i := range c.instances {
 		held, err := c.holds(ctx, i)

@@ -80,7 +80,7 @@ type ear struct {
 // Watch returns an error, the caller must call Stop.
 func (c *Cluster) Watch(ctx context.Context) (*Watch, error) {
 	watching, cancel := context.WithCancel(ctx)
-	w := &Watch{cluster: c, cancel: cancel, evidence: Evidence{Instances: c.Instances()}}
+	w := &Watch{cluster: c, cancel: cancel, evidence: Evidence{Instances: c.Instances(), NoVIP: !c.spec.hasVIP()}}
 	var err error
 	if w.evidence.Before, err = c.answered(ctx); err != nil {
 		cancel()

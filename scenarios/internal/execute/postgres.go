@@ -63,12 +63,12 @@ func (ex *Executor) startPostgres(ctx context.Context) (err error) {
 		return err
 	}
 	d := ex.Postgres.Database
-	ex.Changes.Volatile = append(ex.Changes.Volatile, rig.PatroniPrefix(d.Spec.Cluster))
+	ex.Changes.Volatile = append(ex.Changes.Volatile, d.Prefix)
 	ex.Summary.Unknown = append(ex.Summary.Unknown, fmt.Sprintf("production's PostgreSQL data, load and settings: the lab runs one empty cluster, %s, with %s", d.Spec.Cluster, d.Spec.Settings))
 	second, err := ex.Rig.StartSynchronousPostgres(ctx, d, ex.Members)
 	if second != nil {
 		ex.Postgres.second = &postgresRun{settings: ex.Postgres.settings, limits: ex.Postgres.limits, Database: second}
-		ex.Changes.Volatile = append(ex.Changes.Volatile, rig.PatroniPrefix(second.Spec.Cluster))
+		ex.Changes.Volatile = append(ex.Changes.Volatile, second.Prefix)
 	}
 	return err
 }

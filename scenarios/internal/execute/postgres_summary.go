@@ -12,7 +12,7 @@ import (
 func summarizeDatabase(e postgres.Evidence, chapters []invocationResult) *result.Database {
 	gap, _, _ := e.WriteGap(e.Began, e.Ended)
 	d := &result.Database{Primary: e.After.Leader, Timeline: e.After.Timeline, AckedRows: e.Acked(), LostRows: len(e.Lost(e.After.Leader)),
-		MaxWriteGapMS: result.Millis(gap), VIPGoneTimes: len(e.Gone()), Procedures: []result.DatabaseImpact{}}
+		MaxWriteGapMS: result.Millis(gap), NoVIP: e.NoVIP, VIPGoneTimes: len(e.Gone()), Procedures: []result.DatabaseImpact{}}
 	if _, known := e.Rows[e.After.Leader]; !known {
 		d.LostRows = 0 // the rows were not read; a checker reports that
 	}

@@ -59,8 +59,6 @@ func (f *reader) fitPostgres(ctx context.Context) {
 				f.fail(n, "%s needs PostgreSQL; add postgres: true", key)
 			}
 		}
-	case start.Layout != "":
-		f.fail(f.at["postgres"], "the lab runs PostgreSQL only in Pigsty's layout; remove postgres or layout")
 	case f.extras().Lab == rig.EmbeddedLab:
 		f.fail(f.at["lab"], "PostgreSQL runs only in the container lab; remove lab or postgres")
 	case start.Blank:
@@ -70,7 +68,7 @@ func (f *reader) fitPostgres(ctx context.Context) {
 			f.sc.Start.Postgres = cmp.Or(rig.CapturedPatroni(scenario.CaptureOf(start).Capture), start.Postgres)
 		}
 		if t, err := scenario.TwinOf(ctx, start); err == nil { // else read reports it
-			f.postgresHosts = rig.PostgresHosts(t.Inventory, scenario.GroupOf(start))
+			f.postgresHosts = t.PostgresHosts(scenario.GroupOf(start))
 		}
 	}
 }

@@ -269,13 +269,13 @@ expect: {failovers: 1, demotions: 2, max-sql-gap: 5s, violations: [max-sql-gap]}
 	require.Equal(t, []string{"10.20.0.21", "10.20.0.23", "10.20.0.24"}, rig.PostgresHosts(twin.FoundingInventory, "etcd"))
 
 	for text, says := range map[string]string{
-		"postgres: yes please":            "expected true, false, or Patroni's settings",
-		"postgres: {ttl: 20}":             "raise ttl to 30",
-		"postgres: {ttl: 30s}":            "whole number of seconds",
-		"postgres: {failsafe: true}":      "unknown key",
-		"expect: {failovers: 0}":          "add postgres: true",
-		"postgres: true\nlab: embedded":   "only in the container lab",
-		"postgres: true\nlayout: percona": "remove postgres or layout",
+		"postgres: yes please":             "expected true, false, or Patroni's settings",
+		"postgres: {ttl: 20}":              "raise ttl to 30",
+		"postgres: {ttl: 30s}":             "whole number of seconds",
+		"postgres: {failsafe: true}":       "unknown key",
+		"expect: {failovers: 0}":           "add postgres: true",
+		"postgres: true\nlab: embedded":    "only in the container lab",
+		"postgres: true\nlayout: hard-way": "layout hard-way has no database hosts",
 	} {
 		require.NoError(t, result.WriteFile("bad.yml", []byte(text+"\nrun: restart\n")))
 		_, err := runner.SuiteSpec{Pattern: "bad.yml"}.Select(t.Context())

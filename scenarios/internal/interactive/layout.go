@@ -15,6 +15,7 @@ type LabLayout struct {
 	Inventory []byte
 	Hosts     []string // addresses of the members and the spare hosts
 	DataDir   string
+	Databases []string // addresses of the database hosts, if the layout has any
 
 	record rig.LayoutRecord
 }
@@ -29,7 +30,11 @@ func NewLabLayout(name string, spares ...string) (*LabLayout, error) {
 		return nil, err
 	}
 	content, err := c.Inventory()
-	return &LabLayout{content, slices.Concat(record.Members, record.Spares), c.DataDir, record}, err
+	l := &LabLayout{Inventory: content, Hosts: slices.Concat(record.Members, record.Spares), DataDir: c.DataDir, record: record}
+	if c.HasDatabase() {
+		l.Databases = record.Members
+	}
+	return l, err
 }
 
 // Install starts the cluster in the new lab that an inventory file belongs to. The error

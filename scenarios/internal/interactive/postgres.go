@@ -11,15 +11,13 @@ import (
 
 // StartPostgres creates the etcd cluster in a new container lab, and starts PostgreSQL, Patroni
 // and vip-manager on it. The lab's inventory needs PostgreSQL hosts; see WithPostgres. It
-// returns a description of the running cluster.
+// returns a description of the running cluster. A lab with a layout keeps its etcd cluster.
 func (l *RunningLab) StartPostgres(ctx context.Context, settings postgres.Settings, path string) (string, error) {
 	r := l.rig
-	o, err := r.Command(ctx, rig.Command{Args: []string{"createCluster"}, Out: result.Dir(r.Backend.Dir()).Path("createCluster"), Env: map[string]string{"PATH": path}})
-	if err == nil && o.Status != 0 {
-		err = fmt.Errorf("createCluster: %s", rig.ErrorMessage(o.Stderr))
-	}
-	if err != nil {
-		return "", err
+	if r.Layout == nil {
+		if err := createCluster(ctx, r, path); err != nil {
+			return "", err
+		}
 	}
 	members, err := r.Hosts()
 	if err != nil {
@@ -29,6 +27,17 @@ func (l *RunningLab) StartPostgres(ctx context.Context, settings postgres.Settin
 	if err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("PostgreSQL cluster %s runs with %s; its primary is on %s, and its virtual IP is %s",
-		d.Spec.Cluster, settings, d.Spec.Machines[0].Host(), d.Spec.VIP.Addr()), nil
+	about := fmt.Sprintf("PostgreSQL cluster %s runs with %s; its primary is on %s", d.Spec.Cluster, settings, d.Spec.Machines[0].Host())
+	if r.Layout == nil || r.Layout.HasVIP() {
+		about += ", and its virtual IP is " + d.Spec.VIP.Addr().String()
+	}
+	return about, nil
+}
+
+func createCluster(ctx context.Context, r *rig.Rig, path string) error {
+	o, err := r.Command(ctx, rig.Command{Args: []string{"createCluster"}, Out: result.Dir(r.Backend.Dir()).Path("createCluster"), Env: map[string]string{"PATH": path}})
+	if err == nil && o.Status != 0 {
+		err = fmt.Errorf("createCluster: %s", rig.ErrorMessage(o.Stderr))
+	}
+	return err
 }

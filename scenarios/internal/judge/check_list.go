@@ -57,6 +57,7 @@ func checkGroups() []checkGroup {
 				"that ends each scenario of the suite `postgres`. " +
 				"If Patroni was paused before the command, it is still paused"},
 			{PostgresRecoversCheck, "at the end, every Patroni reaches etcd, there is a primary, and all replicas stream"},
+			{noRestartCheck, "no instance is stopped or restarted. Only the built-in scenarios `layout-*-patroni` have this check"},
 			{SamePrimaryCheck, "the primary and its timeline never change. Only etcdrill's own end-to-end tests have this check"},
 		}},
 		{"Procedures of etcdrill, but not scripts", [][2]string{

@@ -20,6 +20,7 @@ const (
 	DemotionsCheck        = "demotions"
 	VIPFollowsCheck       = "vip-follows"
 	SQLGapCheck           = "max-sql-gap"
+	noRestartCheck        = "no-postgres-restart"
 )
 
 // PostgresLimits are what a run expects of PostgreSQL. The zero value expects the primary to
@@ -27,6 +28,7 @@ const (
 type PostgresLimits struct {
 	Failovers, Demotions int
 	MaxGap               time.Duration
+	NoRestart            bool // of any instance
 }
 
 // Checkers returns the checks of the evidence.
@@ -52,6 +54,9 @@ func (l PostgresLimits) Checkers(e postgres.Evidence) []check.Checker {
 			all = append(all, c)
 		}
 	}
+	if l.NoRestart {
+		all = append(all, named(noRestartCheck, checkStartTimes(e)))
+	}
 	if l.MaxGap > 0 {
 		longest := func(from, to time.Time) (time.Time, time.Duration) {
 			gap, at, _ := e.WriteGap(from, to)
@@ -68,13 +73,30 @@ func (l PostgresLimits) Checkers(e postgres.Evidence) []check.Checker {
 	return all
 }
 
+// checkStartTimes requires that each instance has the same postmaster at the end as at the start.
+func checkStartTimes(e postgres.Evidence) error {
+	for _, name := range e.Instances {
+		before := e.Before.Started[name]
+		after, answered := e.After.Started[name]
+		switch {
+		case before == "" || !answered:
+			return fmt.Errorf("%w: %s did not report its start time", check.ErrUnknown, name)
+		case after == "":
+			return fmt.Errorf("%w: %s was stopped", check.ErrViolation, name)
+		case after != before:
+			return fmt.Errorf("%w: %s was restarted at %s", check.ErrViolation, name, after)
+		}
+	}
+	return nil
+}
+
 // SamePrimaryCheck fails if the primary or its timeline changes.
 const SamePrimaryCheck = "same-primary"
 
 // CheckNames returns the names of all checks of PostgreSQL.
-func (l PostgresLimits) CheckNames() []string {
+func (l PostgresLimits) CheckNames(hasVIP bool) []string {
 	names := []string{PostgresRecoversCheck}
-	for _, c := range l.Checkers(postgres.Evidence{}) {
+	for _, c := range l.Checkers(postgres.Evidence{NoVIP: !hasVIP}) {
 		names = append(names, c.Name)
 	}
 	return names

@@ -17,6 +17,8 @@ type Cluster struct {
 	// PreparedSpares makes Install give the spare hosts the programs and the user. A script cannot download
 	// etcd in a lab. Otherwise only a package brings them, so that etcdrill's procedures must install them.
 	PreparedSpares bool `json:"-"`
+
+	running runningClients // zero except in InstallDatabase
 }
 
 // A Host is a host of a Cluster, with the identity that a member has there.
@@ -126,7 +128,7 @@ func (c *Cluster) Inventory() ([]byte, error) {
 var templates embed.FS
 
 // render executes one part of the layout's template: "inventory", "package" (the files that
-// come with the programs) or "member" (the files that make a host a member).
+// come with the programs), "member" (the files that make a host a member) or "database" (see InstallDatabase).
 func (c *Cluster) render(part string, h Host) (string, error) {
 	t, err := template.ParseFS(templates, "templates/"+c.Name+".tmpl")
 	if err != nil {
@@ -135,7 +137,8 @@ func (c *Cluster) render(part string, h Host) (string, error) {
 	var text strings.Builder
 	err = t.ExecuteTemplate(&text, part, struct {
 		*Cluster
+		runningClients
 		Self Host
-	}{c, h})
+	}{c, c.running, h})
 	return strings.TrimPrefix(text.String(), "\n"), err
 }

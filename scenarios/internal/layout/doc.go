@@ -10,6 +10,7 @@
 // The units and settings are those of the sources, directive by directive. Left out are autobase's
 // Nice= and IOScheduling*=, which its role omits in containers too. The drop-ins are an
 // administrator's additions, and the unit of percona is a guess, since its guide does not show it.
+// Patroni's units have no watchdog, and percona's is named patroni.service.
 //
 // The package tests etcdrill's discovery, so it uses none of the code with which etcdrill
 // renders or parses units, configurations and certificates.

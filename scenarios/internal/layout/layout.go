@@ -36,6 +36,9 @@ type Layout struct {
 	ServiceNames    []string // in certificates, besides the names and addresses of all members
 
 	Clients []Client // on the hosts of the first members
+	// Namespace and Scope are those of Patroni, which is the first of the Clients. Without them,
+	// the layout has no database hosts.
+	Namespace, Scope string `json:"-"`
 }
 
 // A Pair is a certificate and its key. Hosts share it unless its common name has HOST.
@@ -55,7 +58,8 @@ func All() []Layout {
 		Name: "autobase", Group: "etcd_cluster", Hostname: "pgnode%02d", MemberName: "pgnode%02d", First: 1,
 		BinDir: "/usr/local/bin", Programs: []string{"etcd", "etcdctl"}, User: "etcd", DataDir: "/var/lib/etcd", Conf: "/etc/etcd/etcd.conf",
 		CA: "/etc/etcd/tls/ca.crt", CAKey: "/etc/etcd/tls/ca.key",
-		Pairs: []Pair{{"etcd", "/etc/etcd/tls/server.crt", "/etc/etcd/tls/server.key"}},
+		Pairs:     []Pair{{"etcd", "/etc/etcd/tls/server.crt", "/etc/etcd/tls/server.key"}},
+		Namespace: "/service", Scope: "postgres-cluster",
 		Clients: []Client{
 			{Path: "/etc/patroni/patroni.yml", Service: "patroni"},
 			{Path: "/etc/patroni/vip-manager.yml", Service: "vip-manager"},
@@ -73,10 +77,12 @@ func All() []Layout {
 	}, {
 		Name: "debian", Group: "etcd", Hostname: "db%d", MemberName: "db%d", First: 1, Aliases: true, NamedURLs: true,
 		Packaged: true, BinDir: "/usr/bin", Programs: []string{"etcd"}, User: "etcd", DataDir: "/var/lib/etcd/default", Conf: "/etc/default/etcd",
+		Namespace: "/postgresql-common/", Scope: "17-main",
 		Clients: []Client{{Path: "/etc/patroni/config.yml", Service: "patroni"}},
 	}, {
 		Name: "percona", Group: "etcd", Hostname: "pg-%d", MemberName: "node%d", First: 1,
 		Packaged: true, BinDir: "/usr/bin", Programs: allPrograms, User: "etcd", DataDir: "/var/lib/etcd", Conf: "/etc/etcd/etcd.conf.yaml",
+		Namespace: "/db/", Scope: "cluster_1",
 		Clients: []Client{{Path: "/etc/patroni/patroni.yml", Service: "patroni", Single: true}},
 	}, {
 		Name: "hard-way", Group: "etcd", Hostname: "controller-%d", MemberName: "controller-%d",

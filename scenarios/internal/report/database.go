@@ -8,6 +8,7 @@ type Database struct {
 	Sentence        string
 	Primaries, VIPs []Tenure
 	Pauses          []Span // without an acknowledged insert
+	NoVIP           bool
 }
 
 // A Tenure is a period in which an instance was the primary, or had the virtual IP.
@@ -37,10 +38,14 @@ func (a axis) databaseLanes(d *Database) []lane {
 		}
 		return l
 	}
-	writes := lane{Name: "SQL writes", Bars: a.bars(d.Span, "leader", "acknowledged", "SQL clients write through the virtual IP")}
+	writes := lane{Name: "SQL writes", Bars: a.bars(d.Span, "leader", "acknowledged", "SQL clients write to the primary")}
 	for _, p := range d.Pauses {
 		text := fmt.Sprintf("none for %.1f s", p.To.Sub(p.From).Seconds())
 		writes.Bars = append(writes.Bars, a.bars(p, "fault", text, "SQL writes: "+text)...)
 	}
-	return []lane{tenures("PostgreSQL primary", "no primary", d.Primaries), tenures("Virtual IP", "on no host", d.VIPs), writes}
+	primary := tenures("PostgreSQL primary", "no primary", d.Primaries)
+	if d.NoVIP {
+		return []lane{primary, writes}
+	}
+	return []lane{primary, tenures("Virtual IP", "on no host", d.VIPs), writes}
 }

@@ -18,7 +18,8 @@ type Database struct {
 	MaxWriteGapMS float64          `json:"max_write_gap_ms"`
 	VIPGoneMS     float64          `json:"vip_gone_ms"` // total time on no host
 	VIPGoneTimes  int              `json:"vip_gone_times"`
-	VIPTwiceMS    float64          `json:"vip_twice_ms"` // total time on two hosts
+	VIPTwiceMS    float64          `json:"vip_twice_ms"`     // total time on two hosts
+	NoVIP         bool             `json:"no_vip,omitempty"` // the layout has no virtual IP
 	Procedures    []DatabaseImpact `json:"procedures"`
 
 	Settings  string `json:"settings,omitempty"` // of Patroni
@@ -67,7 +68,7 @@ func ReportedDatabase(d *Database) *report.Database {
 		return nil
 	}
 	span := func(p Period) report.Span { return report.Span{From: p.From, To: p.To} }
-	r := &report.Database{Span: span(d.Observed), Sentence: DatabaseSentence(d)}
+	r := &report.Database{Span: span(d.Observed), Sentence: DatabaseSentence(d), NoVIP: d.NoVIP}
 	for _, p := range d.Primaries {
 		r.Primaries = append(r.Primaries, report.Tenure{Span: span(p), Instance: p.Instance})
 	}

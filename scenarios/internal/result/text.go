@@ -107,12 +107,22 @@ func (d *Database) databaseText() string {
 		return ""
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "\n%-32s %7s %7s %7s %9s\n", "POSTGRESQL DURING", "GAP ms", "QUIET", "ROWS", "NO VIP ms")
-	for _, p := range d.Procedures {
-		fmt.Fprintf(&b, "%-32s %7.0f %7.0f %7d %9.1f\n", wording.Clip(p.Name, 32), p.MaxWriteGapMS, p.QuietGapMS, p.AckedRows, p.VIPGoneMS)
+	ifVIP := func(text string) string {
+		if d.NoVIP {
+			return ""
+		}
+		return text
 	}
-	b.WriteString(wording.Fold("", fmt.Sprintf("primary %s on timeline %d: %d acknowledged rows, %d lost, longest gap %.0f ms; the VIP was absent %s, for %.1f ms in total, and on two hosts at once for %.1f ms",
-		d.Primary, d.Timeline, d.AckedRows, d.LostRows, d.MaxWriteGapMS, wording.Count(d.VIPGoneTimes, "time"), d.VIPGoneMS, d.VIPTwiceMS)))
+	fmt.Fprintf(&b, "\n%-32s %7s %7s %7s%s\n", "POSTGRESQL DURING", "GAP ms", "QUIET", "ROWS", ifVIP(" NO VIP ms"))
+	for _, p := range d.Procedures {
+		fmt.Fprintf(&b, "%-32s %7.0f %7.0f %7d%s\n", wording.Clip(p.Name, 32), p.MaxWriteGapMS, p.QuietGapMS, p.AckedRows,
+			ifVIP(fmt.Sprintf(" %9.1f", p.VIPGoneMS)))
+	}
+	rows := fmt.Sprintf("primary %s on timeline %d: %d acknowledged rows, %d lost, longest gap %.0f ms",
+		d.Primary, d.Timeline, d.AckedRows, d.LostRows, d.MaxWriteGapMS)
+	vip := fmt.Sprintf("; the VIP was absent %s, for %.1f ms in total, and on two hosts at once for %.1f ms",
+		wording.Count(d.VIPGoneTimes, "time"), d.VIPGoneMS, d.VIPTwiceMS)
+	b.WriteString(wording.Fold("", rows+ifVIP(vip)))
 	if d.Settings != "" { // the first releases did not count failovers
 		b.WriteString(wording.Fold("", DatabaseSentence(d)))
 	}

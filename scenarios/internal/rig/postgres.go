@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -44,6 +45,14 @@ func PostgresHosts(content []byte, group string) (hosts []string) {
 		}
 	}
 	return hosts
+}
+
+// PostgresHosts returns the hosts on which a twin can run PostgreSQL.
+func (t *Twin) PostgresHosts(group string) []string {
+	if t.Layout.HasDatabase() {
+		return t.Members
+	}
+	return PostgresHosts(t.Inventory, group)
 }
 
 // WithPostgres returns a lab's inventory with a PostgreSQL cluster. If it has none, the group
@@ -118,10 +127,11 @@ func virtualIP(lab container.Info, wanted string, content []byte) (netip.Prefix,
 // A Database is a PostgreSQL cluster that runs on a rig.
 type Database struct {
 	*postgres.Cluster
-	Spec postgres.Spec
+	Spec   postgres.Spec
+	Prefix string // of its keys in etcd
 }
 
-// StartPostgres starts postgresInstances on the etcd members of the given hosts. Patroni and
+// StartPostgres starts the layout's cluster, or else postgresInstances on the etcd members of the given hosts. Patroni and
 // vip-manager log in as user, unless it is empty. The error wraps errors.ErrUnsupported if this
 // lab cannot run PostgreSQL.
 func (r *Rig) StartPostgres(ctx context.Context, settings postgres.Settings, members []string, user string) (*Database, error) {
@@ -156,6 +166,56 @@ func (r *Rig) startPostgres(ctx context.Context, spec postgres.Spec, members []s
 	}
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute+3*time.Duration(spec.Settings.LoopWait)*time.Second)
 	defer cancel()
+	spec.Random, spec.Clock = rand.Reader, time.Now
+	d := &Database{Spec: spec}
+	var hosts []string
+	var err error
+	if r.Layout != nil && r.Layout.HasDatabase() {
+		hosts, err = r.prepareLayoutDatabase(ctx, d, b.Lab.Info())
+	} else {
+		hosts, err = r.prepareInventoryDatabase(d, b.Lab.Info(), members, instancesIn, takenVIP)
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range hosts {
+		m, err := b.Lab.Machine(name)
+		if err != nil {
+			return nil, err
+		}
+		d.Spec.Machines = append(d.Spec.Machines, m)
+	}
+	if err := r.forgetPatroni(ctx, members, d.Prefix); err != nil {
+		return nil, err
+	}
+	d.Cluster, err = postgres.Up(ctx, d.Spec)
+	if err == nil {
+		err = d.Hears(ctx) // failsafe_mode works only after the primary's next loop has seen the replicas
+	}
+	return d, err
+}
+
+// prepareLayoutDatabase installs the layout's units, describes them in d, and returns their hosts.
+func (r *Rig) prepareLayoutDatabase(ctx context.Context, d *Database, lab container.Info) (hosts []string, err error) {
+	l := r.Layout
+	d.Prefix = path.Join(l.Namespace, l.Scope) + "/"
+	d.Spec.Cluster = l.Scope
+	d.Spec.Installed = &postgres.Installation{PatroniPath: l.Clients[0].Path, NoVIP: !l.HasVIP()}
+	for _, h := range l.Members {
+		hosts = append(hosts, h.Address)
+		d.Spec.Installed.Instances = append(d.Spec.Installed.Instances, h.Member)
+	}
+	d.Spec.VIP, err = virtualIP(lab, "", nil)
+	if err != nil {
+		return nil, err
+	}
+	return hosts, l.InstallDatabase(ctx, r.Backend.Host, d.Spec.VIP)
+}
+
+// prepareInventoryDatabase describes a cluster of the inventory in d, and returns its hosts.
+func (r *Rig) prepareInventoryDatabase(d *Database, lab container.Info, members []string,
+	instancesIn func(*inventory.Group) []inventory.Postgres, takenVIP netip.Addr,
+) (hosts []string, err error) {
 	content, err := os.ReadFile(r.Inventory())
 	if err != nil {
 		return nil, err
@@ -172,35 +232,27 @@ func (r *Rig) startPostgres(ctx context.Context, spec postgres.Spec, members []s
 	if len(instances) == 0 {
 		return nil, errors.New("the inventory has no PostgreSQL host")
 	}
-	spec.Cluster, spec.Password, spec.Random, spec.Clock = instances[0].Cluster, r.Password, rand.Reader, time.Now
-	if spec.VIP, err = virtualIP(b.Lab.Info(), instances[0].VIP, fmt.Appendf(content, " %s", takenVIP)); err != nil {
+	d.Prefix = PatroniPrefix(instances[0].Cluster)
+	d.Spec.Cluster = instances[0].Cluster
+	d.Spec.Password = r.Password
+	d.Spec.VIP, err = virtualIP(lab, instances[0].VIP, fmt.Appendf(content, " %s", takenVIP))
+	if err != nil {
 		return nil, err
-	}
-	if spec.CA, err = r.PKI().Load(); err != nil {
-		return nil, err
-	}
-	for _, p := range instances {
-		m, err := b.Lab.Machine(p.Host)
-		if err != nil {
-			return nil, err
-		}
-		spec.Machines = append(spec.Machines, m)
 	}
 	for _, h := range members {
 		url, err := r.ClientURL(h)
 		if err != nil {
 			return nil, err
 		}
-		spec.Endpoints = append(spec.Endpoints, url)
+		d.Spec.Endpoints = append(d.Spec.Endpoints, url)
 	}
-	if err := r.forgetPatroni(ctx, members, spec.Cluster); err != nil {
-		return nil, err
+	for _, p := range instances {
+		hosts = append(hosts, p.Host)
 	}
-	c, err := postgres.Up(ctx, spec)
-	if err == nil {
-		err = c.Hears(ctx) // failsafe_mode works only after the primary's next loop has seen the replicas
+	if r.Layout == nil || r.Layout.TLS() {
+		d.Spec.CA, err = r.PKI().Load()
 	}
-	return &Database{c, spec}, err
+	return hosts, err
 }
 
 // NeedsContainers is why other labs skip a scenario with PostgreSQL.
@@ -211,7 +263,7 @@ func PatroniPrefix(cluster string) string { return "/pg/" + cluster + "/" }
 
 // forgetPatroni deletes a cluster's keys from the lab's etcd. A snapshot of production has them,
 // and Patroni would wait for the primary that they name.
-func (r *Rig) forgetPatroni(ctx context.Context, members []string, cluster string) error {
+func (r *Rig) forgetPatroni(ctx context.Context, members []string, prefix string) error {
 	forget := func(name string) error {
 		ctx, cancel := context.WithTimeout(ctx, MaxOutage)
 		defer cancel()
@@ -220,7 +272,7 @@ func (r *Rig) forgetPatroni(ctx context.Context, members []string, cluster strin
 			return err
 		}
 		defer etcd.Close()
-		_, err = etcd.Delete(ctx, PatroniPrefix(cluster), clientv3.WithPrefix())
+		_, err = etcd.Delete(ctx, prefix, clientv3.WithPrefix())
 		return err
 	}
 	err := errors.New("there is no etcd cluster")
@@ -229,5 +281,5 @@ func (r *Rig) forgetPatroni(ctx context.Context, members []string, cluster strin
 			return nil
 		}
 	}
-	return fmt.Errorf("delete the old keys of %s: %w", cluster, err)
+	return fmt.Errorf("delete the old keys below %s: %w", prefix, err)
 }

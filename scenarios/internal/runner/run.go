@@ -298,7 +298,7 @@ func NewStand(ctx context.Context, spec rig.MachineSpec, rows []scenario.Scenari
 			if i < 0 {
 				i, machines = len(machines), append(machines, container.MachineSpec{Host: h})
 			}
-			if s.Start.Postgres != nil && slices.Contains(rig.PostgresHosts(t.FoundingInventory, scenario.GroupOf(s.Start)), h) {
+			if s.Start.Postgres != nil && slices.Contains(t.PostgresHosts(scenario.GroupOf(s.Start)), h) {
 				machines[i].Role = image.Database
 			}
 			if h == rig.BuiltInHost(3) && s.Start.Inventory == nil || s.Start.Disks && len(t.Spares) > 0 && h == t.Spares[0] {

@@ -26,7 +26,8 @@ func CheckNames(s Scenario) []string {
 		names = append(names, result.OneClusterCheck, result.BackupCheck)
 	}
 	if s.Start.Postgres != nil {
-		names = append(names, s.extras.PostgresLimits.CheckNames()...)
+		hasVIP := s.Start.Layout == "" || s.Start.layoutOf().HasVIP()
+		names = append(names, s.extras.PostgresLimits.CheckNames(hasVIP)...)
 	}
 	if s.extras.Postgres.SwitchOverAfter {
 		names = append(names, judge.VIPFollowsCheck)

@@ -179,7 +179,7 @@ type Start struct {
 
 	// Postgres, if not nil, runs PostgreSQL, Patroni and vip-manager under load, with these
 	// settings; see WithPostgres for their hosts. It needs the container lab, and excludes
-	// Blank and Layout.
+	// Blank and a Layout without database hosts.
 	Postgres *postgres.Settings
 
 	forScripts            bool // users' commands run in the lab
@@ -239,6 +239,9 @@ func (s Start) layoutTwin() (*rig.Twin, error) {
 	c, err := r.Cluster()
 	if err != nil {
 		return nil, err
+	}
+	if s.Postgres != nil && !c.HasDatabase() {
+		return nil, fmt.Errorf("layout %s has no database hosts; remove postgres, or choose a layout with Patroni, such as debian", s.Layout)
 	}
 	content, err := c.Inventory()
 	return &rig.Twin{Members: r.Members, Spares: r.Spares, Inventory: content, FoundingInventory: content, Layout: s.layoutOf()}, err

@@ -6,6 +6,7 @@ import (
 	"github.com/etcdrill/etcdrill/lab/container/postgres"
 	"github.com/etcdrill/etcdrill/lab/fault"
 	"github.com/etcdrill/etcdrill/scenarios/internal/judge"
+	"github.com/etcdrill/etcdrill/scenarios/internal/layout"
 	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
 )
 
@@ -77,5 +78,26 @@ func postgresScenarios() (all []Scenario) {
 		Ending: Ending{Says: "Safe to walk away"}, Inspections: []Inspection{judge.AuthEnabled()}})
 	auth.Postgres.SwitchOverBefore, auth.Postgres.WithoutLogin = false, true
 	auth.PostgresLimits = judge.PostgresLimits{MaxGap: 2 * time.Second}
+	for _, l := range layout.All() {
+		if l.HasDatabase() {
+			all = append(all, everydayProcedures(l))
+		}
+	}
 	return all
+}
+
+// everydayProcedures changes the members on hosts that also run Patroni. The first host has the primary.
+// Without failsafe mode, a gap in its access to etcd restarts it.
+func everydayProcedures(l layout.Layout) Scenario {
+	sc := Scenario{
+		Name: "layout-" + l.Name + "-patroni", Suites: []string{"postgres"}, Tier: Nightly,
+		Start:       Start{Layout: l.Name, Spares: 1, Postgres: &postgres.Settings{TTL: 22, LoopWait: 2, RetryTimeout: 10}},
+		Procedure:   addSpare,
+		Ending:      followedBy(completes(), "restart", "removeMember "+firstHost, "status -check"),
+		Inspections: []Inspection{judge.NewInspection("like-siblings", judge.LikeSiblings)},
+	}
+	extras := scenario.ExtrasOf(&sc)
+	extras.PostgresLimits.NoRestart = true
+	extras.Postgres.SwitchOverAfter = l.HasVIP()
+	return sc
 }
