@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/etcdrill/etcdrill/internal/atomicfile"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/capture"
 	"github.com/etcdrill/etcdrill/sop/command"
@@ -35,7 +36,7 @@ func (p Program) capture(ctx context.Context, c command.Call) error {
 	}
 	text, err := taken.Marshal()
 	if err == nil {
-		err = replaceFile(file, text)
+		err = atomicfile.Write(file, text, 0o644)
 	}
 	if err != nil {
 		return failed(fmt.Errorf("write the capture: %w", err))
@@ -45,18 +46,4 @@ func (p Program) capture(ctx context.Context, c command.Call) error {
 	}
 	fmt.Fprintf(p.Stderr, "wrote %s; build a lab from it with: %slab:up %s\n", file, p.called(), command.Quoted("-from="+file))
 	return nil
-}
-
-// replaceFile keeps the old content if the new one cannot be written.
-func replaceFile(path string, content []byte) error {
-	f, err := os.CreateTemp(filepath.Dir(path), ".capture")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name())
-	_, err = f.Write(content)
-	if err := errors.Join(err, f.Chmod(0o644), f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(f.Name(), path)
 }

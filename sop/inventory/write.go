@@ -11,6 +11,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/etcdrill/etcdrill/internal/atomicfile"
 )
 
 // ErrChanged means that the file has changed since it was read for the edit.
@@ -75,15 +77,8 @@ func Write(path string, before, after []byte) error {
 	if done, err := unchanged(target, before, after); err != nil || done {
 		return errors.Join(err, os.Remove(temp))
 	}
-	if err := os.Rename(temp, target); err != nil {
-		return errors.Join(fmt.Errorf("replace the inventory file: %w", err), os.Remove(temp))
-	}
-	dir, err := os.Open(filepath.Dir(target))
-	if err != nil {
-		return fmt.Errorf("sync directory of inventory: %w", err)
-	}
-	if err := errors.Join(dir.Sync(), dir.Close()); err != nil {
-		return fmt.Errorf("sync directory of inventory: %w", err)
+	if err := atomicfile.Commit(temp, target); err != nil {
+		return fmt.Errorf("replace the inventory file: %w", err)
 	}
 	return nil
 }
@@ -108,26 +103,7 @@ func stage(target string, content []byte) (path string, err error) {
 	if err != nil {
 		return "", err
 	}
-	if !info.Mode().IsRegular() {
-		return "", fmt.Errorf("%s is not a regular file", target)
-	}
-	f, err := os.CreateTemp(filepath.Dir(target), "."+filepath.Base(target)+".*")
-	if err != nil {
-		return "", err
-	}
-	defer func() {
-		err = errors.Join(err, f.Close())
-		if err != nil {
-			err = errors.Join(err, os.Remove(f.Name()))
-		}
-	}()
-	if err := inherit(f, target, info); err != nil {
-		return "", err
-	}
-	if _, err := f.Write(content); err != nil {
-		return "", err
-	}
-	return f.Name(), f.Sync()
+	return atomicfile.Stage(target, content, func(f *os.File) error { return inherit(f, target, info) })
 }
 
 // inherit copies the owner, mode and extended attributes of target to f, including ACLs and

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/internal/atomicfile"
 	"github.com/etcdrill/etcdrill/sop/internal/certs"
 )
 
@@ -142,10 +143,10 @@ func (d Dir) request(random io.Reader, name string, like *x509.Certificate) (str
 	if err != nil {
 		return "", err
 	}
-	if err := replaceFile(d.CSRPath(name), csr, 0o644); err != nil {
+	if err := atomicfile.Write(d.CSRPath(name), csr, 0o644); err != nil {
 		return "", err
 	}
-	return d.CSRPath(name), syncDir(filepath.Dir(d.KeyPath(name)))
+	return d.CSRPath(name), atomicfile.SyncDir(filepath.Dir(d.KeyPath(name)))
 }
 
 // readFile reads a file. If the file does not exist, missing is true and err is nil.
@@ -195,12 +196,12 @@ func (d Dir) save(ca *CA) error {
 	if err := writeNew(filepath.Join(made, "ca.crt"), ca.CertPEM, 0o644); err != nil {
 		return err
 	}
-	if err := syncDir(made); err != nil {
+	if err := atomicfile.SyncDir(made); err != nil {
 		return err
 	}
 	err = os.Rename(made, home)
 	if err == nil {
-		return syncDir(string(d))
+		return atomicfile.SyncDir(string(d))
 	}
 	entries, readErr := os.ReadDir(home)
 	if readErr != nil {
@@ -220,7 +221,7 @@ func (d Dir) save(ca *CA) error {
 	if err := writeNew(d.CAKeyPath(), ca.keyPEM, 0o600); err != nil {
 		return err
 	}
-	return syncDir(home)
+	return atomicfile.SyncDir(home)
 }
 
 // writeNew writes a file that must not exist yet.
@@ -246,46 +247,6 @@ func writeNew(path string, content []byte, mode fs.FileMode) (err error) {
 	if _, err := f.Write(content); err != nil {
 		return err
 	}
-	return f.Sync()
-}
-
-// replaceFile atomically creates or replaces a file.
-func replaceFile(path string, content []byte, mode fs.FileMode) (err error) {
-	// Follow a symbolic link, because the rename would otherwise replace it.
-	if target, err := filepath.EvalSymlinks(path); err == nil {
-		path = target
-	}
-	f, err := os.CreateTemp(filepath.Dir(path), ".new-*") // mode 0600
-	if err != nil {
-		return err
-	}
-	defer func() {
-		if err != nil {
-			_ = f.Close()
-			_ = os.Remove(f.Name())
-		}
-	}()
-	if _, err := f.Write(content); err != nil {
-		return err
-	}
-	if err := f.Chmod(mode); err != nil {
-		return err
-	}
-	if err := f.Sync(); err != nil {
-		return err
-	}
-	if err := f.Close(); err != nil {
-		return err
-	}
-	return os.Rename(f.Name(), path)
-}
-
-func syncDir(path string) error {
-	f, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
 	return f.Sync()
 }
 
@@ -327,19 +288,16 @@ func (d Dir) savePair(name string, pair Pair) error {
 		}
 	}
 	if len(pair.CSRPEM) > 0 {
-		if err := replaceFile(d.CSRPath(name), pair.CSRPEM, 0o644); err != nil {
+		if err := atomicfile.Write(d.CSRPath(name), pair.CSRPEM, 0o644); err != nil {
 			return err
 		}
 	}
 	// If the run is interrupted between these two writes, CheckLeaf finds that the key does
 	// not match, and a new pair is issued.
-	if err := replaceFile(d.KeyPath(name), pair.KeyPEM, 0o600); err != nil {
+	if err := atomicfile.Write(d.KeyPath(name), pair.KeyPEM, 0o600); err != nil {
 		return err
 	}
-	if err := replaceFile(d.CertPath(name), pair.CertPEM, 0o644); err != nil {
-		return err
-	}
-	return syncDir(filepath.Dir(d.CertPath(name)))
+	return atomicfile.Write(d.CertPath(name), pair.CertPEM, 0o644)
 }
 
 // LoadPair reads a member's certificate and key. If either is missing, the error is

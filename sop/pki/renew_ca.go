@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"time"
+
+	"github.com/etcdrill/etcdrill/internal/atomicfile"
 )
 
 // RenewCA gives a self-signed CA a certificate that is valid for CAValidity from now. The key,
@@ -28,7 +30,7 @@ func (d Dir) RenewCA(random io.Reader, now time.Time, stamp string) error {
 		return fmt.Errorf("renew the CA: %w", err)
 	}
 	return d.rewrite(func(old []byte) ([]byte, error) {
-		if err := replaceFile(d.CACertPath()+".expired-"+stamp, old, 0o644); err != nil {
+		if err := atomicfile.Write(d.CACertPath()+".expired-"+stamp, old, 0o644); err != nil {
 			return nil, err
 		}
 		return RemoveCerts(append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), old...), ca.SigningPEM())

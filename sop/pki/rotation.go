@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+
+	"github.com/etcdrill/etcdrill/internal/atomicfile"
 )
 
 // A CA is replaced in three phases: trust, sign and retire. The CA's directory holds the state:
@@ -102,7 +104,7 @@ func (d Dir) saveBeside(dir string, keyPEM, certPEM []byte) error {
 	if err := writeNew(filepath.Join(made, "ca.crt"), certPEM, 0o644); err != nil {
 		return err
 	}
-	if err := syncDir(made); err != nil {
+	if err := atomicfile.SyncDir(made); err != nil {
 		return err
 	}
 	if err := os.Rename(made, dir); err != nil {
@@ -111,7 +113,7 @@ func (d Dir) saveBeside(dir string, keyPEM, certPEM []byte) error {
 		}
 		return err
 	}
-	return syncDir(filepath.Dir(dir))
+	return atomicfile.SyncDir(filepath.Dir(dir))
 }
 
 // TrustNext appends the new CA's certificate to ca.crt.
@@ -139,10 +141,7 @@ func (d Dir) rewrite(edit func(now []byte) ([]byte, error)) error {
 	if bytes.Equal(now, after) {
 		return nil
 	}
-	if err := replaceFile(d.CACertPath(), after, 0o644); err != nil {
-		return err
-	}
-	return syncDir(filepath.Dir(d.CACertPath()))
+	return atomicfile.Write(d.CACertPath(), after, 0o644)
 }
 
 // SignWithNext makes the new CA the signing CA, and keeps the previous one as the old CA. If
@@ -178,10 +177,7 @@ func (d Dir) signWithNext() error {
 	}); err != nil {
 		return err
 	}
-	if err := replaceFile(d.CAKeyPath(), next.keyPEM, 0o600); err != nil {
-		return err
-	}
-	if err := syncDir(filepath.Dir(d.CAKeyPath())); err != nil {
+	if err := atomicfile.Write(d.CAKeyPath(), next.keyPEM, 0o600); err != nil {
 		return err
 	}
 	return d.drop(d.nextDir())
@@ -200,7 +196,7 @@ func (d Dir) drop(dir string) error {
 	if err := os.RemoveAll(gone); err != nil {
 		return err
 	}
-	return syncDir(filepath.Dir(dir))
+	return atomicfile.SyncDir(filepath.Dir(dir))
 }
 
 // TrustOldNoMore removes the old CA's certificate from ca.crt. Other certificates in the file
@@ -241,7 +237,7 @@ func putAside(dir, stamp string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("archive a CA: %w", err)
 	}
-	return to, syncDir(filepath.Dir(to))
+	return to, atomicfile.SyncDir(filepath.Dir(to))
 }
 
 // --- certificate bundles ---

@@ -3,10 +3,10 @@ package engine
 import (
 	"crypto"
 	"fmt"
-	"os"
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/atomicfile"
 	"github.com/etcdrill/etcdrill/sop/internal/certs"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
@@ -98,7 +98,7 @@ func renewPair(s *observe.Observer, p view.KeyPair, v view.View) (view.RenewedCe
 	name := p.FileName(v)
 	if pair, missing := s.PKI.LoadPair(name); missing == nil && step.KeyIsInPKI(p, v) { // Pigsty installs this copy
 		if step.IsOnlyCopy(p, v) {
-			err = os.WriteFile(s.PKI.CertPath(name)+".supplied-"+step.Stamp(s.Now()), pair.CertPEM, 0o644)
+			err = atomicfile.Write(s.PKI.CertPath(name)+".supplied-"+step.Stamp(s.Now()), pair.CertPEM, 0o644)
 		}
 		if pair.CertPEM = cert; err == nil {
 			err = s.PKI.SavePair(name, pair)

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/atomicfile"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/certs"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -80,5 +81,5 @@ func (r *run) writeSigningRequest(ctx context.Context, request plan.SigningReque
 			return err
 		}
 	}
-	return os.WriteFile(dir.CSRPath(request.Name), text, 0o644)
+	return atomicfile.Write(dir.CSRPath(request.Name), text, 0o644)
 }

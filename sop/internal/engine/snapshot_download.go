@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/etcdrill/etcdrill/internal/atomicfile"
 	"github.com/etcdrill/etcdrill/sop/internal/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/snapshotfile"
@@ -99,15 +100,11 @@ func (d *download) Wait(ctx context.Context) (view.Saved, error) {
 
 // commit gives the verified file its name.
 func (d *download) commit() (view.Saved, error) {
-	if err := os.Rename(d.part.Name(), d.path); err != nil {
+	if err := atomicfile.Commit(d.part.Name(), d.path); err != nil {
 		return view.Saved{}, err
 	}
 	_ = d.part.Close() // it has been synced
 	d.part = nil
-	if dir, err := os.Open(filepath.Dir(d.path)); err == nil {
-		_ = dir.Sync() // some file systems cannot sync a directory
-		_ = dir.Close()
-	}
 	saved := d.saved
 	saved.Path = d.path
 	if abs, err := filepath.Abs(d.path); err == nil {

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/etcdrill/etcdrill/internal/atomicfile"
 	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -112,7 +113,7 @@ func recordSnapshot(s *observe.Observer, saved view.Saved, path string, elsewher
 	if err != nil {
 		return "", fmt.Errorf("save snapshot: %w", err)
 	}
-	if err := os.WriteFile(path+".json", append(b, '\n'), 0o600); err != nil {
+	if err := atomicfile.Write(path+".json", append(b, '\n'), 0o600); err != nil {
 		return "", fmt.Errorf("save snapshot: %w", err)
 	}
 	if elsewhere {
@@ -123,7 +124,7 @@ func recordSnapshot(s *observe.Observer, saved view.Saved, path string, elsewher
 			if abs, err := filepath.Abs(path); err == nil {
 				saved.Path = abs
 				if b, err := json.MarshalIndent(saved, "", "  "); err == nil {
-					_ = os.WriteFile(filepath.Join(s.StateDir().SnapshotsDir(), name), b, 0o600) // best effort
+					_ = atomicfile.Write(filepath.Join(s.StateDir().SnapshotsDir(), name), b, 0o600) // best effort
 				}
 			}
 		}

@@ -52,11 +52,13 @@ func TestJournalsOfAnotherGroup(t *testing.T) {
 	require.True(t, moved)
 }
 
-// A failed write leaves the previous content intact.
+// A record is replaced and never written in place, so a failed write leaves the previous content intact.
 func TestWhatIsNotedIsWhole(t *testing.T) {
 	s := observe.NewObserver(&observe.Config{State: t.TempDir()})
 	require.NoError(t, s.StateDir().RecordClusterID(0xa1))
-	require.NoError(t, os.Mkdir(s.StateDir().ClusterIDPath()+".part", 0o700)) // fails the write, like a full disk
-	require.Error(t, s.StateDir().RecordClusterID(0xb2))
-	require.EqualValues(t, 0xa1, s.StateDir().RecordedClusterID())
+	previous := statedir.Dir{Path: t.TempDir()}
+	require.NoError(t, os.Link(s.StateDir().ClusterIDPath(), previous.ClusterIDPath()))
+	require.NoError(t, s.StateDir().RecordClusterID(0xb2))
+	require.EqualValues(t, 0xb2, s.StateDir().RecordedClusterID())
+	require.EqualValues(t, 0xa1, previous.RecordedClusterID())
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/etcdrill/etcdrill/internal/atomicfile"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -108,12 +109,7 @@ func (d Dir) WriteFile(path string, content []byte) error {
 	if err := Make(d.Path); err != nil {
 		return err
 	}
-	part := path + ".part"
-	if err := os.WriteFile(part, append(content, '\n'), 0o600); err != nil {
-		_ = os.Remove(part)
-		return err
-	}
-	return os.Rename(part, path)
+	return atomicfile.Write(path, append(content, '\n'), 0o600)
 }
 
 // ForgetCluster records that the cluster no longer exists, and that no restore is in progress. The
@@ -126,7 +122,7 @@ func (d Dir) ForgetCluster() error {
 		}
 	}
 	for _, path := range []string{d.progressPath(), d.ClusterIDPath()} {
-		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := atomicfile.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("delete the recorded cluster ID: %w", err)
 		}
 	}
@@ -159,7 +155,9 @@ func Make(dir string) error {
 	path := filepath.Join(dir, ".gitignore")
 	info, err := os.Lstat(path)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && info.Mode().IsRegular() && info.Size() == 0 { // an interrupted write leaves it empty
-		return os.WriteFile(path, []byte("# Written by etcdrill. This directory holds snapshots and other secrets.\n*\n"), 0o644)
+		const ignoreAll = "# Written by etcdrill. This directory holds snapshots and other secrets.\n*\n"
+		// The directory is probably new, and its records are lost if its own name is.
+		return errors.Join(os.WriteFile(path, []byte(ignoreAll), 0o644), atomicfile.SyncDir(filepath.Dir(dir)))
 	}
 	return err
 }

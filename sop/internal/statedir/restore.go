@@ -1,8 +1,7 @@
 package statedir
 
 import (
-	"os"
-
+	"github.com/etcdrill/etcdrill/internal/atomicfile"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -19,7 +18,7 @@ func (d Dir) WriteRestoreRecord(r view.Restoring) error {
 }
 
 // RemoveRestoreRecord deletes the record of a restore.
-func (d Dir) RemoveRestoreRecord() error { return os.Remove(d.restoreRecordPath()) }
+func (d Dir) RemoveRestoreRecord() error { return atomicfile.Remove(d.restoreRecordPath()) }
 
 func (d Dir) seedPath() string { return d.File("seed") + ".json" }
 

@@ -8,6 +8,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/atomicfile"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
@@ -95,7 +96,7 @@ func (d Dir) RecordChange(name string, c *Change) error {
 		all[name] = *c
 	}
 	if len(all) == 0 {
-		return os.Remove(d.changesPath())
+		return atomicfile.Remove(d.changesPath())
 	}
 	b, err := json.Marshal(all)
 	if err == nil {
