@@ -1,5 +1,15 @@
 # Functions that change a host. Each makes one change and is safe to retry. Messages go to
 # standard error.
+#
+# A check that cannot run is a refusal. So test the status of each program that a check calls:
+# the shell drops it early in a pipeline, and in an argument.
+
+# need PROGRAM...: for programs whose failure is also an answer
+need() {
+	for needed; do
+		command -v "$needed" >/dev/null 2>&1 || die "$needed is not installed; install it and run the command again"
+	done
+}
 
 # resolve PATH: sets $real to the path with all symbolic links resolved
 resolve() {
@@ -15,6 +25,7 @@ resolve() {
 
 # check_owner OWNER GROUP: fails as install does if either does not exist
 check_owner() {
+	need id getent
 	id -u -- "$1" >/dev/null 2>&1 || die "install: invalid user '$1'"
 	getent group -- "$2" >/dev/null 2>&1 || die "install: invalid group '$2'"
 }
@@ -170,6 +181,7 @@ replay_log() {
 	program=$1 data=$2 wal=$3 work=$4 segment=$5 offset=$6 to=$7
 	[ -e "$to" ] && return
 	[ -x "$program" ] || die "$program: not found"
+	need grep sleep
 	scratch=$(umask 077 && mktemp -d -- "$work/made-XXXXXX") || exit 1
 	trap 'rm -rf -- "$scratch"' EXIT
 	# Without -L, etcd would follow a symbolic link and change the original data.
@@ -204,7 +216,7 @@ copy_dir() {
 	check_owner "$4" "$5"
 	[ -d "$from" ] || die "cp: cannot stat '$from': No such directory"
 	! is_directory_itself "$to" "$from" || die "cp: '$from' and '$to' are the same file"
-	before=$(stat -c %i -- "$to" 2>/dev/null)
+	before=$(inode_of "$to") || exit 1
 	[ -d "$work" ] || mkdir -m 0700 -- "$work" || exit 1
 	scratch=$(mktemp -d -- "$work/copy-XXXXXX") || exit 1
 	trap 'rm -rf -- "$scratch/new"; rmdir -- "$scratch" "$work" 2>/dev/null' EXIT
@@ -212,7 +224,8 @@ copy_dir() {
 	find "$scratch/new" -exec "${gnu}sync" -- {} + || exit 1
 	copied=$(sums_in "$scratch/new") && original=$(sums_in "$from") || exit 1
 	[ "$copied" = "$original" ] || die "the copy of '$from' differs from the original"
-	[ "$before" = "$(stat -c %i -- "$to" 2>/dev/null)" ] || die "'$to' was replaced during the copy"
+	after=$(inode_of "$to") || exit 1
+	[ "$before" = "$after" ] || die "'$to' was replaced during the copy"
 	if [ -L "$to" ]; then
 		rm -f -- "$to" || exit 1
 	elif [ -e "$to" ]; then
@@ -223,9 +236,16 @@ copy_dir() {
 	sync -- "${to%/*}" || exit 1
 }
 
+inode_of() { # PATH: prints nothing if it does not exist
+	[ -e "$1" ] || [ -L "$1" ] || return 0
+	stat -c %i -- "$1"
+}
+
 # is_directory_itself PATH OTHER: whether OTHER leads to PATH, and PATH is no link
 is_directory_itself() {
-	! [ -L "$1" ] && [ "$(readlink -m -- "$1")" = "$(readlink -m -- "$2")" ]
+	! [ -L "$1" ] || return 1
+	one=$(readlink -m -- "$1") && other=$(readlink -m -- "$2") || die "cannot check whether '$1' is '$2'"
+	[ "$one" = "$other" ]
 }
 
 restore_labels() { # PATH: only where SELinux is on
@@ -242,7 +262,8 @@ link_dir() {
 	ln -sfT -- "$2" "$parent/.$name.new" || exit 1
 	trap 'rm -f -- "$parent/.$name.new"' EXIT
 	if [ -e "$1" ] && ! [ -L "$1" ]; then
-		! mounted "$(readlink -m -- "$1")" || die "mv: cannot move '$1' to '$3': Device or resource busy"
+		real=$(readlink -m -- "$1") || exit 1
+		! is_mount_point "$real" || die "mv: cannot move '$1' to '$3': Device or resource busy"
 		! [ -e "$3/$name" ] || die "mv: cannot overwrite '$3/$name': File exists"
 		[ -d "$3" ] || mkdir -m 0700 -- "$3" || exit 1
 		mv -T -- "$1" "$3/$name" || exit 1
@@ -300,19 +321,28 @@ unit() { # VERB UNIT [--no-block] [--no-reload]
 	exit "$status"
 }
 
-# mounted PATH: whether it is a mount point. mount_below PATH: prints the first mount point
-# below it. mountinfo escapes a space as \040.
-mounted() {
-	cut -d ' ' -f 5 /proc/self/mountinfo | grep -qxF -- "$(mountinfo_escape "$1")"
+# read_mounts PATH: sets $mounts to the mount points, each between newlines, and $escaped to the
+# path as it would stand there. mountinfo escapes a space as \040.
+read_mounts() {
+	mounts=$(cut -d ' ' -f 5 /proc/self/mountinfo) && [ "$mounts" ] &&
+		escaped=$(printf %s "$1" | sed -z -e 's/\\/\\134/g' -e 's/ /\\040/g' -e 's/\t/\\011/g' -e 's/\n/\\012/g') ||
+		die "cannot check for mounts in '$1': that needs cut, sed and /proc/self/mountinfo"
+	mounts=$newline$mounts$newline
 }
-mount_below() {
-	want=$(mountinfo_escape "$1")
-	cut -d ' ' -f 5 /proc/self/mountinfo | while read -r m; do
-		case $m in "$want"/*) printf '%s\n' "$m" && break ;; esac
-	done | sed -e 's/\\040/ /g' -e 's/\\011/	/g' -e 's/\\134/\\/g'
+
+is_mount_point() { # PATH
+	read_mounts "$1"
+	case $mounts in *"$newline$escaped$newline"*) return 0 ;; esac
+	return 1
 }
-mountinfo_escape() {
-	printf %s "$1" | sed -e 's/\\/\\134/g' -e 's/ /\\040/g' -e 's/	/\\011/g'
+
+has_mount_below() { # PATH: sets $mount to the first such mount point
+	read_mounts "$1"
+	mount=
+	case $mounts in *"$newline$escaped"/*) ;; *) return 1 ;; esac
+	mount=$escaped/${mounts#*"$newline$escaped"/}
+	mount=$(printf %s "${mount%%"$newline"*}" | sed -e 's/\\040/ /g' -e 's/\\011/\t/g' -e 's/\\134/\\/g')
+	return 0
 }
 
 set_aside() { # PATH STAMP
@@ -326,8 +356,7 @@ set_aside() { # PATH STAMP
 	for f in * .[!.]* ..?*; do
 		[ -e "$f" ] || [ -L "$f" ] || continue
 		case $f in .removed-*) continue ;; esac
-		mount=$(mount_below "$real/$f")
-		if [ "$mount" ] || mounted "$real/$f"; then # a nested mount would move too, until the next boot
+		if has_mount_below "$real/$f" || is_mount_point "$real/$f"; then # a nested mount would move too, until the next boot
 			die "mv: cannot move '${mount:-$real/$f}' to '$to': Device or resource busy"
 		fi
 		if [ -e "$to/$f" ] || [ -L "$to/$f" ]; then
@@ -346,7 +375,8 @@ set_aside() { # PATH STAMP
 # detach_wal ASIDE: renames a link to a WAL outside it, where another member may write later
 detach_wal() {
 	[ -L "$1/member/wal" ] && ! [ -L "$1/member" ] || return 0
-	case $(readlink -m -- "$1/member/wal") in "$1"/*) return 0 ;; esac
+	wal=$(readlink -m -- "$1/member/wal") || die "cannot check where '$1/member/wal' leads"
+	case $wal in "$1"/*) return 0 ;; esac
 	mv -T -- "$1/member/wal" "$1/member/wal.link" && sync -- "$1/member" || exit 1
 }
 
@@ -359,20 +389,18 @@ delete_in() { # PATH
 	*) die "delete what is in $1: $real is less than two levels deep" ;;
 	esac
 	[ -d "$real" ] || die "delete what is in $1: Not a directory"
-	mount=$(mount_below "$real")
-	[ -z "$mount" ] || die "find: cannot delete '$mount': Device or resource busy"
+	! has_mount_below "$real" || die "find: cannot delete '$mount': Device or resource busy"
 	find "$real" -xdev -mindepth 1 -delete || exit 1
 	sync -- "$real" || exit 1
 }
 
 # The lock file has two lines: the token and the holder. An empty lock file could never be
 # released, so the file is written first and then hard-linked, which is also exclusive.
-# Takeovers are serialized if the host has flock.
+# Takeovers are serialized.
 serialize() {
-	if command -v flock >/dev/null 2>&1; then
-		exec 9</run
-		flock -w 2 9 || die "another process holds /run for more than 2 s"
-	fi
+	need flock
+	exec 9</run
+	flock -w 2 9 || die "another process holds /run for more than 2 s"
 }
 
 claim() { # LOCK TOKEN OWNER SUPERSEDED...
@@ -380,8 +408,7 @@ claim() { # LOCK TOKEN OWNER SUPERSEDED...
 	shift 3
 	serialize
 	new=$(mktemp -- "$lock.new-XXXXXX") || exit 1
-	chmod 0644 -- "$new"
-	printf '%s\n%s\n' "$token" "$owner" >"$new" || { rm -f -- "$new"; exit 1; }
+	chmod 0644 -- "$new" && printf '%s\n%s\n' "$token" "$owner" >"$new" || { rm -f -- "$new"; exit 1; }
 	if ln -T -- "$new" "$lock" 2>/dev/null; then
 		rm -f -- "$new"
 		return
@@ -426,17 +453,23 @@ note() { # $line; a journal that hangs must not delay the change that follows
 # calls the previous policy.
 policy=/usr/sbin/policy-rc.d
 forbid_starts() {
-	if [ -e "$policy" ] && ! grep -q 'written by etcdrill' "$policy"; then
-		mv -fT -- "$policy" "$policy.etcdrill" || exit 1
-	fi
-	start_time=$(cut -d ' ' -f 22 "/proc/$$/stat")
+	start_time=$(cut -d ' ' -f 22 "/proc/$$/stat") || exit 1
 	cat >"$policy.new" <<END || exit 1
 #!/bin/sh
 # written by etcdrill while it installs a package; means nothing afterwards
 [ "\$(cut -d ' ' -f 22 /proc/$$/stat 2>/dev/null)" = $start_time ] && exit 101
 [ ! -x $policy.etcdrill ] || exec $policy.etcdrill "\$@"
 END
-	chmod 0755 "$policy.new" && mv -fT -- "$policy.new" "$policy" || exit 1
+	chmod 0755 "$policy.new" || exit 1
+	if [ -e "$policy" ]; then
+		grep -q 'written by etcdrill' "$policy"
+		case $? in
+		0) ;;
+		1) mv -fT -- "$policy" "$policy.etcdrill" || exit 1 ;;
+		*) die "cannot check who wrote $policy" ;;
+		esac
+	fi
+	mv -fT -- "$policy.new" "$policy" || exit 1
 }
 allow_starts() {
 	if [ -e "$policy.etcdrill" ]; then
@@ -457,7 +490,8 @@ apt_version() {
 	found=$(apt-cache madison -- "$1" | while IFS='| ' read -r _ v _; do
 		case $v in "$prefix" | "$prefix"[!0-9]* | *:"$prefix" | *:"$prefix"[!0-9]*) printf '%s\n' "$v" ;; esac
 	done)
-	printf '%s\n' "${found:-$prefix}" | head -n 1
+	found=${found%%"$newline"*}
+	printf '%s\n' "${found:-$prefix}"
 }
 
 # A package's scripts may call systemctl directly, which ignores policy-rc.d. SYSTEMD_OFFLINE
@@ -476,6 +510,7 @@ apt_install() { # PACKAGE VERSION, which may be older than the installed one
 
 install_package() { # PACKAGE VERSION
 	if command -v apt-get >/dev/null 2>&1; then
+		need dpkg-query apt-cache
 		case $(dpkg-query -W -f '${db:Status-Status} ${Version}' -- "$1" 2>/dev/null) in
 		"installed ${2:-}") return ;;
 		'installed '*) [ "$2" ] || return 0 ;;
@@ -488,6 +523,7 @@ install_package() { # PACKAGE VERSION
 		return "$status"
 	fi
 	if command -v dnf >/dev/null 2>&1; then
+		need rpm
 		have=$(rpm -q --qf '%{VERSION}-%{RELEASE} %{VERSION}\n' -- "$1" 2>/dev/null) && case "$2" in
 		'' | "${have%% *}" | "${have##* }") return ;;
 		esac

@@ -21,7 +21,7 @@
 // standard input. A script runs only if it arrived complete, and in a subshell. Its output,
 // standard error and exit status come back between markers that contain a random word. So no
 // script or file content appears on a command line, and an observation takes one round trip.
-// Any POSIX sh works; the scripts call coreutils, findutils, grep and systemctl.
+// Any POSIX sh works; the scripts call coreutils, findutils, grep, sed, flock and systemctl.
 //
 // A session remembers the files, checksums and versions that it has read, and reads them again
 // only if their fingerprint has changed. See also host.Question.MaxAge.

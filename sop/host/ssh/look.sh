@@ -23,13 +23,13 @@ content() { results="$results+$1 $2 $3$newline$4$newline$mark$newline"; }
 
 # Without one of these, an answer would look like "there is no such file".
 missing_program=
-for p in stat head find grep sha256sum readlink id cat timeout; do
+for p in stat head find grep sha256sum readlink id cat timeout cut tr tail base64 sed; do
 	command -v "$p" >/dev/null || missing_program=$p
 done
 
 start_answer() {
 	[ -z "$missing_program" ] ||
-		die "$missing_program is not installed, so the host's state is unknown; install coreutils, findutils and grep"
+		die "$missing_program is not installed, so the host's state is unknown; install coreutils, findutils, grep and sed"
 	read -r uptime _ </proc/uptime
 }
 
