@@ -28,7 +28,7 @@ import (
 //
 // In a lab, scenarios.Rig.Operator returns a complete Site. For real hosts, set Inventory, Group,
 // Edit, State, PKI, Hosts (see package host/ssh), Dial ([DialMember]), Now (time.Now), Random
-// (crypto/rand.Reader), Deadlines ([StandardDeadlines]) and Self ([Self]).
+// (crypto/rand.Reader), Deadlines ([StandardDeadlines] or [LongerDeadlines]) and Self ([Self]).
 // With authentication, also set User and Password to what Dial logs in with.
 //
 // Fields:
@@ -255,6 +255,10 @@ type Deadlines = plan.Deadlines
 // StandardDeadlines returns the timeouts for production. After Ctrl-C, a run waits for the
 // action in progress, for Calling or Acting at most.
 func StandardDeadlines() Deadlines { return plan.StandardDeadlines() }
+
+// LongerDeadlines returns the timeouts for slow hosts. Pass the TimeoutFactor of the inventory's group,
+// here and in the Config of package host/ssh.
+func LongerDeadlines(factor int) Deadlines { return plan.LongerDeadlines(factor) }
 
 // A Holder identifies the process that holds a lock.
 //

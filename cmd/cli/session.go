@@ -102,7 +102,7 @@ func (s *session) useInventory(inv *inventory.Inventory, name string) (err error
 		Inventory: inv.Path, Loaded: inv, Progress: s.progress(), Group: name, Edit: "edit",
 		State: state, PKI: pki.Dir(keys),
 		Resolve: net.DefaultResolver.LookupHost, Ask: sop.AskVersion, Etcdutl: etcdutl.Run, Free: sop.FreeBytes,
-		Now: time.Now, Random: rand.Reader, Deadlines: sop.StandardDeadlines(), Self: sop.Self(),
+		Now: time.Now, Random: rand.Reader, Deadlines: sop.LongerDeadlines(s.group.TimeoutFactor), Self: sop.Self(),
 		Meter: sop.NewMeter(time.Now),
 	}
 	if s.call.Has("inventory") {
@@ -128,7 +128,7 @@ func (s *session) reachHosts(ctx context.Context, needs access) (tunnel bool, er
 			return false, cmp.Or(ctx.Err(), exitf(sop.ExitUsage, "-askBecomePass: %w", err))
 		}
 	}
-	if s.ssh, err = ssh.New(ssh.Config{ReadOnly: needs.readOnly, Root: needs.root}); err != nil {
+	if s.ssh, err = ssh.New(ssh.Config{ReadOnly: needs.readOnly, Root: needs.root, TimeoutFactor: s.group.TimeoutFactor}); err != nil {
 		return false, infrastructure(err)
 	}
 	s.site.Hosts = func(h inventory.Host) (host.Host, error) {

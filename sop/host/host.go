@@ -175,12 +175,12 @@ type Mount struct {
 const JournalBytes = 128 << 10
 
 // A Trial is a brief run of a program, to see how it responds to arguments, variables and a
-// configuration that it must not act on. The timeout is five seconds, and the environment
-// contains only Env.
+// configuration that it must not act on. The environment contains only Env.
 type Trial struct {
 	Program string   // path on the host
 	Args    []string `json:",omitempty"`
 	Env     []string `json:",omitempty"` // NAME=value
+	Seconds int      `json:",omitempty"` // the timeout without Serve; 0 means 5
 	// Config, if not empty, is written to a file for the duration of the trial and passed as
 	// the first argument: --config-file=FILE.
 	Config []byte `json:",omitempty"`

@@ -67,6 +67,8 @@ type Group struct {
 
 	ClientFiles map[string][]string // etcd_client_files, for each host that has it
 
+	TimeoutFactor int // the largest etcd_timeout_factor of the group, its hosts and its clients
+
 	index *clientIndex
 }
 
@@ -133,7 +135,18 @@ func (v *Inventory) Group(name string) (*Group, error) {
 		g.Others = append(g.Others, v.anyHost(name, clientVariables()))
 	}
 	g.index = indexClients(g)
+	g.TimeoutFactor = v.timeoutFactor(g)
 	return g, nil
+}
+
+func (v *Inventory) timeoutFactor(g *Group) int {
+	factor := v.groupVars(g.Name).positive(varname.TimeoutFactor, 1, maxTimeoutFactor)
+	for _, h := range slices.Concat(g.Hosts, g.Others) {
+		if h.IsSet(varname.TimeoutFactor) {
+			factor = max(factor, v.hostVars(h.Name).positive(varname.TimeoutFactor, 1, maxTimeoutFactor))
+		}
+	}
+	return int(factor)
 }
 
 // withClients resolves all fields of a group except Others.

@@ -216,12 +216,15 @@ func (l *linter) clients() {
 		}
 	}
 	files, _ := known("etcd_client_files")
+	factor, _ := known(varname.TimeoutFactor)
 	for _, name := range l.v.names {
 		x := l.v.hostVars(name)
-		if y, ok := x.get(files.Name); ok && y.unresolved != nil {
-			l.resolved(x, files.Name, true)
-		} else if ok {
-			l.value(y, files)
+		for _, k := range []Variable{files, factor} {
+			if y, ok := x.get(k.Name); ok && y.unresolved != nil {
+				l.resolved(x, k.Name, true)
+			} else if ok {
+				l.value(y, k)
+			}
 		}
 	}
 	for _, p := range l.group.Postgres {
@@ -372,6 +375,10 @@ func (l *linter) value(x variable, k Variable) {
 	case aMillis:
 		if n, ok := number(s); !ok || n < 1 || n > maxElection {
 			said(Fault, fmt.Sprintf("is %s, not a time in ms", s.text), fmt.Sprintf("set it to a number from 1 to %d", maxElection))
+		}
+	case aFactor:
+		if n, ok := number(s); !ok || n < 1 || n > maxTimeoutFactor {
+			said(Fault, fmt.Sprintf("is %s, not a valid factor", s.text), fmt.Sprintf("set it to a whole number from 1 to %d", maxTimeoutFactor))
 		}
 	case aSize:
 		switch n, ok := number(s); {

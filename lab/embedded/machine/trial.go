@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/etcdrill/etcdrill/sop/host"
 )
@@ -50,7 +51,7 @@ func (m *Machine) try(ctx context.Context, t host.Trial) (host.Tried, error) {
 		run.Args = append(run.Args, "--config-file="+path.Join(run.Dir, "etcd.yml"))
 	}
 	run.Args = append(run.Args, t.Args...)
-	cmd, timeout := m.taskCommand(run), askPatience
+	cmd, timeout := m.taskCommand(run), cmp.Or(time.Duration(t.Seconds)*time.Second, askPatience)
 	if t.Serve {
 		timeout = host.TrialServeTimeout
 	}

@@ -35,6 +35,8 @@ type Config struct {
 	Temp string
 	// Shell is the shell for hosts with Spec.Local. Empty means /bin/sh.
 	Shell string
+	// TimeoutFactor multiplies the time limits of a login, and of the programs that read facts. Zero means 1.
+	TimeoutFactor int
 }
 
 // A Client holds the connections of one run. It is safe for concurrent use.
@@ -63,6 +65,7 @@ func New(config Config) (*Client, error) {
 	if config.Program == "" {
 		config.Program = "ssh"
 	}
+	config.TimeoutFactor = max(config.TimeoutFactor, 1)
 	if config.Shell == "" {
 		config.Shell = "/bin/sh"
 	}

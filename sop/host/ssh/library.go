@@ -17,9 +17,9 @@ var (
 )
 
 // library returns the shell functions that the scripts of a session call.
-func library(uid int, readOnly bool) string {
-	functions := fmt.Sprintf("session_uid=%d\n", uid) + preludeScript + lookScript
-	if readOnly {
+func library(uid int, config Config) string {
+	functions := fmt.Sprintf("session_uid=%d timeout_factor=%d\n", uid, config.TimeoutFactor) + preludeScript + lookScript
+	if config.ReadOnly {
 		return functions
 	}
 	return functions + actScript

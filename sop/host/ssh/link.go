@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 )
 
 const (
@@ -135,9 +137,11 @@ func (l *link) try(a *attempt, dial func(*attempt)) {
 }
 
 func (l *link) make(a *attempt) {
-	ctx, stop := context.WithTimeout(l.client.ctx, handshake)
+	factor := l.client.config.TimeoutFactor
+	limit := time.Duration(factor) * handshake
+	ctx, stop := context.WithTimeout(l.client.ctx, limit)
 	defer stop()
-	cmd := exec.Command(l.client.config.Program, masterArgs(l.spec, a.socket)...)
+	cmd := exec.Command(l.client.config.Program, masterArgs(l.spec, a.socket, factor)...)
 	p, err := l.client.start(cmd, syscall.SIGTERM)
 	if err != nil {
 		a.err = &Unreachable{Host: l.spec.Name, Said: err.Error(), Hint: "ssh must be installed on this machine"}
@@ -154,7 +158,7 @@ func (l *link) make(a *attempt) {
 		case <-ctx.Done():
 			p.signal(syscall.SIGTERM)
 			<-p.done
-			a.err = unreachable(l.spec, strings.TrimSpace(p.stderr.String()+"\nssh had not connected after "+handshake.String()))
+			a.err = unreachable(l.spec, strings.TrimSpace(p.stderr.String()+"\nssh had not connected after "+limit.String()+"; "+varname.ForSlowHosts))
 			return
 		case <-tick.C:
 			if _, err := os.Stat(a.socket); err == nil {
@@ -170,7 +174,7 @@ func (l *link) make(a *attempt) {
 // masterArgs returns the arguments of the ssh that holds the master connection. ssh uses the
 // first value of each option, so the required options come first, then the inventory's, then
 // the defaults.
-func masterArgs(s Spec, socket string) []string {
+func masterArgs(s Spec, socket string, timeoutFactor int) []string {
 	args := []string{"-N", "-T"}
 	for _, o := range []string{
 		"BatchMode=yes", "StrictHostKeyChecking=yes",
@@ -182,7 +186,9 @@ func masterArgs(s Spec, socket string) []string {
 	target := s.target()
 	end := len(target) - 2 // before the host
 	args = append(args, target[:end]...)
-	for _, o := range []string{"ConnectTimeout=10", "ServerAliveInterval=3", "ServerAliveCountMax=3"} {
+	for _, o := range []string{
+		fmt.Sprint("ConnectTimeout=", 10*timeoutFactor), "ServerAliveInterval=3", fmt.Sprint("ServerAliveCountMax=", 3*timeoutFactor),
+	} {
 		args = append(args, "-o", o)
 	}
 	return append(args, target[end:]...)

@@ -228,7 +228,7 @@ file_systems() {
 
 mentions() { # ARGUMENT...: the words and the paths, for grep
 	begin mentions 0 are
-	timeout 2 grep -rlZsIwF -D skip "$@" 2>/dev/null
+	timeout $((2 * timeout_factor)) grep -rlZsIwF -D skip "$@" 2>/dev/null
 	end
 }
 
@@ -436,7 +436,7 @@ glob() { # NUMBER NAME...: as the shell has expanded them
 
 journal() { # NUMBER UNIT BYTES
 	begin journal "$1" is
-	timeout 3 journalctl -q --no-pager -o cat -n 400 -u "$2" 2>/dev/null | tail -c "$3"
+	timeout $((3 * timeout_factor)) journalctl -q --no-pager -o cat -n 400 -u "$2" 2>/dev/null | tail -c "$3"
 	end
 }
 
@@ -451,18 +451,18 @@ service_unit() { # NUMBER UNIT BYTES
 	esac
 	content service "$1" unit "$s"
 	begin service "$1" journal
-	timeout 3 journalctl -q --no-pager -o short-iso -n 400 -u "$2" 2>/dev/null | tail -c "$3"
+	timeout $((3 * timeout_factor)) journalctl -q --no-pager -o short-iso -n 400 -u "$2" 2>/dev/null | tail -c "$3"
 	end
 	# With cgroup v1, systemd does not learn that a SIGKILL came from the OOM killer.
 	case $s$newline in *"ExecMainStatus=9$newline"*)
 		pid=${s#*ExecMainPID=} pid=${pid%%"$newline"*}
 		begin service "$1" kernel
-		timeout 2 journalctl -q --no-pager -o cat -k -n 2000 2>/dev/null | grep -F "Killed process $pid " | tail -n 1
+		timeout $((2 * timeout_factor)) journalctl -q --no-pager -o cat -k -n 2000 2>/dev/null | grep -F "Killed process $pid " | tail -n 1
 		end
 		;;
 	*NRestarts=[1-9]*) # it runs again, and only its journal has the last process
 		begin service "$1" kernel
-		timeout 2 journalctl -q --no-pager -o cat -k -n 2000 2>/dev/null | grep -F "Killed process " | tail -n 5
+		timeout $((2 * timeout_factor)) journalctl -q --no-pager -o cat -k -n 2000 2>/dev/null | grep -F "Killed process " | tail -n 5
 		end
 		;;
 	esac
@@ -494,7 +494,7 @@ service_log() { # NUMBER PATH BYTES
 	[ -f "$2" ] && [ -r "$2" ] || return 0
 	begin service "$1" file "$(stat -L -c %Y -- "$2" 2>/dev/null)"
 	printf '%s\0' "$2"
-	timeout 2 tail -c "$3" -- "$2" 2>/dev/null
+	timeout $((2 * timeout_factor)) tail -c "$3" -- "$2" 2>/dev/null
 	end
 }
 
@@ -538,7 +538,7 @@ trial() { # NUMBER SCRIPT USER GROUP GROUPS DATA
 		set -- unshare -n "$@"
 		s=$(unshare -n true 2>&1) || set -- /bin/sh -c 'echo "it needs a network namespace: $0"; exit 75' "$s"
 	fi
-	s=$(printf %s "$script" | env -i "PATH=$PATH" LC_ALL=C ETCDRILL_TRIAL=1 "$@" 2>&1)
+	s=$(printf 'timeout_factor=%s\n%s' "$timeout_factor" "$script" | env -i "PATH=$PATH" LC_ALL=C ETCDRILL_TRIAL=1 "$@" 2>&1)
 	content trial "$number" "exited $?" "$s"
 }
 
@@ -602,7 +602,7 @@ program() { # NUMBER PATH ASK FINGERPRINT: it is not run again if it is unchange
 }
 
 version() { # NUMBER PATH ASK
-	s=$(timeout 5 "$2" "$3" 2>&1 </dev/null)
+	s=$(timeout $((5 * timeout_factor)) "$2" "$3" 2>&1 </dev/null)
 	status=$?
 	set -f
 	# shellcheck disable=SC2086 # to join the lines
@@ -622,10 +622,10 @@ package_versions() { # PACKAGE
 
 package_of() { # PATH: dpkg does not overwrite a file that is diverted
 	f=$(readlink -e -- "$1" 2>/dev/null) || return 0
-	if s=$(timeout 2 dpkg-query -S -- "$f" 2>/dev/null); then
+	if s=$(timeout $((2 * timeout_factor)) dpkg-query -S -- "$f" 2>/dev/null); then
 		case $s in *'diversion '*) return 0 ;; esac
 		s=$(dpkg-query -W -f '${Package} ${Version}' -- "${s%%[:,]*}" 2>/dev/null) && printf 'package 0 dpkg %s %s\n' "$s" "$f"
-	elif s=$(timeout 2 rpm -qf --qf '%{NAME} %{VERSION}-%{RELEASE}\n' -- "$f" 2>/dev/null); then
+	elif s=$(timeout $((2 * timeout_factor)) rpm -qf --qf '%{NAME} %{VERSION}-%{RELEASE}\n' -- "$f" 2>/dev/null); then
 		printf 'package 0 rpm %s %s\n' "${s%%"$newline"*}" "$f"
 	fi
 }
@@ -687,7 +687,7 @@ handshake() { # NUMBER HOST PORT KIND CA CERT KEY, where KIND is ip or hostname
 		[ "$ca" ] && set -- "$@" -CAfile "$ca"
 		[ "$cert" ] && set -- "$@" -cert "$cert"
 		[ "$key" ] && set -- "$@" -key "$key"
-		s=$(printf 'GET /health HTTP/1.0\r\n\r\n' | timeout 3 openssl s_client -quiet -verify_return_error "-verify_$kind" "$h" -connect "$at:$p" "$@" 2>&1)
+		s=$(printf 'GET /health HTTP/1.0\r\n\r\n' | timeout $((3 * timeout_factor)) openssl s_client -quiet -verify_return_error "-verify_$kind" "$h" -connect "$at:$p" "$@" 2>&1)
 		case $s in *HTTP/[0-9]*) s= ;; *) false ;; esac
 	else
 		s='neither curl nor openssl is on the host to try it with' && false

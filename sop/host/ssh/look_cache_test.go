@@ -20,7 +20,7 @@ func askLocally(t *testing.T, q host.Question, known cache, ahead string) (host.
 	bin := t.TempDir()
 	shifted := "#!/bin/sh\nexec " + date + " -d '" + ahead + " seconds' \"$@\"\n"
 	require.NoError(t, os.WriteFile(filepath.Join(bin, "date"), []byte(shifted), 0o755))
-	out, err := exec.Command("sh", "-c", "PATH="+Quote(bin)+":$PATH mark="+mark+"\n"+library(os.Getuid(), true)+question(q, known)).Output()
+	out, err := exec.Command("sh", "-c", "PATH="+Quote(bin)+":$PATH mark="+mark+"\n"+library(os.Getuid(), Config{ReadOnly: true, TimeoutFactor: 1})+question(q, known)).Output()
 	require.NoError(t, err)
 	facts, err := answer(q, out, mark, known)
 	require.NoError(t, err)

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/internal/servicelog"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 )
 
 // A Machine is a real host. It implements host.Host and host.Connector.
@@ -70,7 +71,7 @@ func (m *Machine) Look(ctx context.Context, q host.Question) (host.Facts, error)
 		case errors.Is(err, errCut) && try < 3 && ctx.Err() == nil:
 			continue // nothing was changed, so a retry is safe
 		case err != nil && ctx.Err() != nil:
-			return host.Facts{}, &Unreachable{Host: m.Name(), Said: "it did not answer in time (" + ctx.Err().Error() + ")"}
+			return host.Facts{}, &Unreachable{Host: m.Name(), Said: "it did not answer in time (" + ctx.Err().Error() + ")", Hint: varname.ForSlowHosts}
 		case err != nil:
 			return host.Facts{}, unreachable(m.link.spec, err.Error())
 		case r.status != 0:

@@ -14,6 +14,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 )
 
 // loop is the shell program that a session starts. It is sent one script, the library, which
@@ -129,7 +131,7 @@ func (l *link) open(ctx context.Context, a *attempt) (*session, error) {
 		return nil, wrongPassword(l.spec)
 	}
 	if err := ctx.Err(); err != nil {
-		return nil, &Unreachable{Host: l.spec.Name, Said: "no shell answered in time (" + err.Error() + ")"}
+		return nil, &Unreachable{Host: l.spec.Name, Said: "no shell answered in time (" + err.Error() + ")", Hint: varname.ForSlowHosts}
 	}
 	<-s.process.done
 	said := strings.TrimSpace(strings.ReplaceAll(s.process.stderr.String(), sudoPrompt, ""))
@@ -244,7 +246,7 @@ func (s *session) request(script string) string {
 	if s.mark != "" {
 		return fmt.Sprintf("%s %d\n%s\n", s.mark, strings.Count(script, "\n")+1, script)
 	}
-	first := library(s.uid, s.link.client.config.ReadOnly) + "request=" + Quote(script) + "\n" + serveScript
+	first := library(s.uid, s.link.client.config) + "request=" + Quote(script) + "\n" + serveScript
 	first = strings.TrimRight(first, "\n") // the shell strips them, which would make its length check fail
 	return fmt.Sprintf("%d\n%s", len(first), first)
 }

@@ -1,6 +1,7 @@
 package ssh
 
 import (
+	"cmp"
 	_ "embed"
 	"encoding/base64"
 	"regexp"
@@ -30,7 +31,7 @@ func trialCall(number int, t host.Trial) []string {
 		quoteAll(append([]string{"reads"}, t.Reads...)...),
 		quoteAll(append([]string{"writes"}, t.Writes...)...),
 	}
-	run := []string{"run", t.Program}
+	run := []string{"run", strconv.Itoa(cmp.Or(t.Seconds, 5)), t.Program}
 	if t.Serve {
 		seconds := strconv.Itoa(int(host.TrialServeTimeout.Seconds()))
 		run = []string{"serve", t.DataDir, t.WALDir, seconds, host.TrialServes, t.Program}

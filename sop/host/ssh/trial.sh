@@ -1,6 +1,6 @@
 # Functions of one host.Trial. They run as the trial's user, in a shell that reads them from its
-# standard input. $1 is empty if the user could not be changed. The caller sets $exports, and
-# $config in base64. The variables may be secret, so they are on no command line.
+# standard input. $1 is empty if the user could not be changed. The caller sets $exports, $timeout_factor,
+# and $config in base64. The variables may be secret, so they are on no command line.
 
 is_user=$1
 cd / || exit 75
@@ -47,8 +47,10 @@ writes() { # PATH...
 	done
 }
 
-run() { # PROGRAM ARGUMENT...
-	printf %s "$config" | base64 -d | (eval "$exports" && exec timeout -k 1 5 "$@")
+run() { # SECONDS PROGRAM ARGUMENT...
+	seconds=$(($1 * timeout_factor))
+	shift
+	printf %s "$config" | base64 -d | (eval "$exports" && exec timeout -k 1 "$seconds" "$@")
 }
 
 # copy_data DATA WAL: the order leaves each part at least as new as the one before, as a crash does.
@@ -62,7 +64,7 @@ copy_data() {
 }
 
 serve() { # DATA WAL SECONDS TEXT PROGRAM ARGUMENT...: stops the program when it has logged TEXT
-	data=$1 wal=${2:-$1/member/wal} seconds=$3 text=$4
+	data=$1 wal=${2:-$1/member/wal} seconds=$(($3 * timeout_factor)) text=$4
 	shift 4
 	needs_user
 	# A trial that was killed has left its copy of the data.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/host/ssh"
 )
 
 func TestTrialRunsAsItsUser(t *testing.T) {
@@ -65,4 +66,15 @@ func TestTrialServesOnACopyWithoutANetwork(t *testing.T) {
 	require.Equal(t, host.TrialImpossible, got[3].Status)
 	require.Contains(t, r.shell("cat /data/etcd/member/snap/db"), "original")
 	require.Equal(t, before, r.shell("ls -A /var/tmp"))
+}
+
+func TestTimeLimitOfATrial(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.shell("rm /usr/bin/timeout") // it may be a link to a program with many names
+	r.write("/usr/bin/timeout", "#!/bin/sh\necho $3 s\n", 0o755)
+	q := host.Question{Trials: []host.Trial{{Program: "/bin/true"}, {Program: "/bin/true", Seconds: 30}}}
+	require.Equal(t, []host.Tried{{Said: "5 s"}, {Said: "30 s"}}, look(t, r.machine(), q).Trials)
+	slow := newClient(t, func(c *ssh.Config) { c.TimeoutFactor = 3 }).Host(r.spec("root"))
+	require.Equal(t, []host.Tried{{Said: "15 s"}, {Said: "90 s"}}, look(t, slow, q).Trials)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/secret"
 	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 )
 
 // An Unreachable describes why a host could not be contacted. It wraps host.ErrUnreachable.
@@ -101,6 +102,7 @@ func unreachable(s Spec, said string) *Unreachable {
 		{"No route to host", "check that the host is up and that there is a route to it", false},
 		{"Network is unreachable", "there is no route to the host: you may need a jump host in ~/.ssh/config", false},
 		{"Connection refused", "nothing listens on the SSH port: check ansible_port, and sshd on the host", false},
+		{"timed out during banner exchange", "the host does not answer: check sshd and any jump host; " + varname.ForSlowHosts, false},
 		{"timed out", "the host does not answer: check that it is up and that the firewall allows SSH", false},
 		{"had not connected after", "the host does not answer, or a jump host is slow; try it by hand", true},
 		{"become_method", "set ansible_become_method: sudo for this host, or log in as root", false},

@@ -98,6 +98,7 @@ func (i PatroniInstance) trial(facts host.Facts, script, name string, args ...st
 		Program: "/bin/sh",
 		Args:    append([]string{"-c", script, name, i.RunsAs, dir, cmp.Or(running, configured, "patroni")}, args...),
 		Env:     append(env, "PYTHONDONTWRITEBYTECODE=1"),
+		Seconds: 30, // Python starts slowly on a busy database host
 		User:    i.RunsAs,
 		Group:   i.RunsAsGroup,
 		Groups:  i.opener(facts).Groups,

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -64,8 +65,8 @@ func (r *run) waitUntil(ctx context.Context, rec journal.Record, until plan.Cond
 		if !r.observer.Now().Before(last) {
 			why = r.withMemberLog(ctx, v, rec.Host, why)
 			why = r.withFirewallAdvice(ctx, v, rec.Host, why)
-			return v, fmt.Errorf("%s: timed out after %v: %w",
-				strings.TrimSpace(rec.Title+" "+rec.Host), patience.Round(100*time.Millisecond), why)
+			return v, fmt.Errorf("%s: timed out after %v (%s): %w",
+				strings.TrimSpace(rec.Title+" "+rec.Host), patience.Round(100*time.Millisecond), varname.ForSlowHosts, why)
 		}
 		if text := plan.DescribeFound(why); text != told || r.observer.Now().Sub(toldAt) >= waitRecordInterval {
 			told, toldAt = text, r.observer.Now()

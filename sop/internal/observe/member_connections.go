@@ -3,6 +3,7 @@ package observe
 import (
 	"context"
 	"slices"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
@@ -58,7 +59,11 @@ func (s *Observer) QueryHost(ctx context.Context, v view.View, name string, q ho
 	if err != nil {
 		return host.Facts{}, err
 	}
-	ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Inspecting])
+	timeout := s.Deadlines[plan.Inspecting]
+	for _, t := range q.Trials {
+		timeout += time.Duration(t.Seconds*max(v.Wanted.TimeoutFactor, 1)) * time.Second
+	}
+	ctx, stop := context.WithTimeout(ctx, timeout)
 	defer stop()
 	return h.Look(ctx, q)
 }

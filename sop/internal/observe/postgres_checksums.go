@@ -9,6 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/pgdata"
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -83,7 +84,7 @@ func (s *Observer) checksumsOf(ctx context.Context, v view.View, h view.HostView
 	question := host.Question{Trials: []host.Trial{pgdata.ChecksumTrial(d.location, d.Dir, at)}}
 	facts, err := s.QueryHost(ctx, v, h.Name, question)
 	if err != nil || len(facts.Trials) != 1 {
-		return pgdata.ParseChecksums(host.Tried{Said: "the host did not answer in time"}, at)
+		return pgdata.ParseChecksums(host.Tried{Said: "the host did not answer in time; " + varname.ForSlowHosts}, at)
 	}
 	return pgdata.ParseChecksums(facts.Trials[0], at)
 }

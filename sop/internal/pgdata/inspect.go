@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 )
 
 //go:embed inspect.sh
@@ -54,7 +55,7 @@ func ParseInspection(tried host.Tried) Inspection {
 	const timedOut = 124
 	in := Inspection{timelines: map[int]span{}}
 	if tried.Status == timedOut {
-		in.problem = errors.New("pg_waldump did not finish in time")
+		in.problem = errors.New("pg_waldump did not finish in time; " + varname.ForSlowHosts)
 	}
 	for line := range strings.Lines(tried.Said) {
 		line = strings.TrimSpace(line)

@@ -55,6 +55,18 @@ func StandardDeadlines() Deadlines {
 	}
 }
 
+// LongerDeadlines multiplies the standard timeouts, except for the two that belong to LockTTL: a membership
+// call must end while the run is sure to hold the lock.
+func LongerDeadlines(factor int) Deadlines {
+	all := StandardDeadlines()
+	for p := range TimeoutCount {
+		if p != Calling && p != Expiring {
+			all[p] *= time.Duration(max(factor, 1))
+		}
+	}
+	return all
+}
+
 // HealthInterval is how long voters must have been connected before etcd accepts a
 // membership change (etcdserver.HealthInterval, a constant of the server).
 const HealthInterval = 5 * time.Second

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 )
 
 // patronictlErrors are the errors in patronictl's output that show a stage. The first group is the reason.
@@ -37,7 +38,7 @@ func PatronictlResult(t host.Tried, probed Outcome) (result Result, ran bool) {
 		}
 	}
 	if t.Status == timedOut || t.Status == killed {
-		return Result{Outcome: NotChecked, Reason: "patronictl has not finished in time"}, true
+		return Result{Outcome: NotChecked, Reason: "patronictl has not finished in time; " + varname.ForSlowHosts}, true
 	}
 	lines := strings.Split(strings.TrimSpace(t.Said), "\n")
 	result = Result{Outcome: NotChecked, Reason: "patronictl fails: " + lines[len(lines)-1]}

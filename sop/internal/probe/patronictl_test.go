@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 )
 
 func TestPatronictlResult(t *testing.T) {
@@ -34,8 +35,8 @@ func TestPatronictlResult(t *testing.T) {
 			rejected(StageLogin, "etcdserver: user name is empty")},
 		{host.Tried{Status: 1, Said: "Etcd3Exception: Username or password not set, authentication is not possible"}, Accepted,
 			rejected(StageLogin, "Username or password not set")},
-		{host.Tried{Status: 124}, Accepted, Result{Outcome: NotChecked, Reason: "patronictl has not finished in time"}},
-		{host.Tried{Status: 137}, Accepted, Result{Outcome: NotChecked, Reason: "patronictl has not finished in time"}},
+		{host.Tried{Status: 124}, Accepted, Result{Outcome: NotChecked, Reason: "patronictl has not finished in time; " + varname.ForSlowHosts}},
+		{host.Tried{Status: 137}, Accepted, Result{Outcome: NotChecked, Reason: "patronictl has not finished in time; " + varname.ForSlowHosts}},
 		{host.Tried{Status: 1, Said: "Traceback\nKeyError\n"}, Accepted, rejected("", "patronictl fails: KeyError")},
 		{host.Tried{Status: 1, Said: "KeyError"}, NotChecked, Result{Outcome: NotChecked, Reason: "patronictl fails: KeyError"}},
 		{host.Tried{Status: 127}, Accepted, Result{}},

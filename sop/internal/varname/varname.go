@@ -17,9 +17,13 @@ const (
 	SystemdUnit       = "etcd_systemd_unit"
 	Conf              = "etcd_conf"
 	Scheme            = "etcd_scheme"
+	TimeoutFactor     = "etcd_timeout_factor"
 	CertValidity      = "cert_validity"
 	ClientPassword    = "pg_etcd_password"
 )
+
+// ForSlowHosts is the advice in the message of a timeout that TimeoutFactor lengthens.
+const ForSlowHosts = `for slow hosts, raise ` + TimeoutFactor + ` in the inventory`
 
 // Release returns the variables that say which etcd is installed, from where, and at which path.
 func Release() []string {
