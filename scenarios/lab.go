@@ -108,7 +108,7 @@ type RunningLabSpec = interactive.RunningLabSpec
 //	StartPostgres(ctx context.Context, settings postgres.Settings, path string) (string, error)
 //	    StartPostgres creates the etcd cluster in a new container lab, and starts PostgreSQL, Patroni
 //	    and vip-manager on it. The lab's inventory needs PostgreSQL hosts; see WithPostgres. It
-//	    returns a description of the running cluster.
+//	    returns a description of the running cluster. A lab with a layout keeps its etcd cluster.
 type RunningLab = interactive.RunningLab
 
 // A LabCommand is a command line for bash in a running lab.
@@ -140,6 +140,7 @@ func NewLabLayout(name string, spares ...string) (*LabLayout, error) {
 //	Inventory []byte
 //	Hosts []string // addresses of the members and the spare hosts
 //	DataDir string
+//	Databases []string // addresses of the database hosts, if the layout has any
 //
 // Methods:
 //

@@ -226,6 +226,7 @@ type NextStep = result.NextStep
 //	VIPGoneMS float64 // total time on no host
 //	VIPGoneTimes int
 //	VIPTwiceMS float64 // total time on two hosts
+//	NoVIP bool // the layout has no virtual IP
 //	Procedures []DatabaseImpact
 //	Settings string // of Patroni
 //	Failovers int // times that another instance became the primary

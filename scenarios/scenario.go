@@ -95,7 +95,7 @@ type Scenario = scenario.Scenario
 //	Postgres *postgres.Settings
 //	    Postgres, if not nil, runs PostgreSQL, Patroni and vip-manager under load, with these
 //	    settings; see WithPostgres for their hosts. It needs the container lab, and excludes
-//	    Blank and Layout.
+//	    Blank and a Layout without database hosts.
 type Start = scenario.Start
 
 // A Strike is a fault and its trigger. [ParseFaults] makes strikes from text.

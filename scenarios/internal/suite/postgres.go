@@ -93,6 +93,7 @@ func everydayProcedures(l layout.Layout) Scenario {
 		Name: "layout-" + l.Name + "-patroni", Suites: []string{"postgres"}, Tier: Nightly,
 		Start:       Start{Layout: l.Name, Spares: 1, Postgres: &postgres.Settings{TTL: 22, LoopWait: 2, RetryTimeout: 10}},
 		Procedure:   addSpare,
+		Quiet:       true, // only the SQL load runs; the suite layouts has these procedures under etcd's
 		Ending:      followedBy(completes(), "restart", "removeMember "+firstHost, "status -check"),
 		Inspections: []Inspection{judge.NewInspection("like-siblings", judge.LikeSiblings)},
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
+	"github.com/etcdrill/etcdrill/sop/internal/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -62,7 +63,8 @@ func freeSpace(v view.View, h, dir string) (bytes int64, known bool) {
 	return d.FreeBytes, d.FreeBytes > 0 || d.Exists && d.Problem == ""
 }
 
-const slowMemberHint = "Check for a slow disk (iostat -x 1, and \"slow fdatasync\" in etcd's log), then the CPU and the memory. If a defragmentation is running, wait."
+const slowMemberHint = "Check for a slow disk (iostat -x 1, and \"slow fdatasync\" in etcd's log), then the CPU and the memory. If a defragmentation is running, wait. " +
+	"If the host is always this slow, raise " + varname.TimeoutFactor + " in the inventory."
 
 func memberSlow(v view.View, s view.MemberState) *advice.Finding {
 	f := &advice.Finding{Message: "the member on " + s.Host + " can be reached, but answers too slowly",
