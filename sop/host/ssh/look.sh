@@ -445,8 +445,8 @@ service_zone() { result service "$1" zone "$(date +%z)"; } # NUMBER
 service_unit() { # NUMBER UNIT BYTES
 	s=$(systemctl show --no-pager -p Result,NRestarts,ExecMainPID,ExecMainCode,ExecMainStatus,ExecMainStartTimestampMonotonic,ExecMainExitTimestampMonotonic,ExecStartPre,ExecStartPost,MemoryCurrent,MemoryMax,MemoryLimit,ControlGroup,TasksCurrent,TasksMax -- "$2" 2>/dev/null)
 	cgroup=${s#*ControlGroup=} cgroup=${cgroup%%"$newline"*}
-	case $cgroup in /?*) # the kernel's counters, with cgroup v2 or v1
-		s=$s$newline$(cat "/sys/fs/cgroup$cgroup/memory.events" "/sys/fs/cgroup/memory$cgroup/memory.oom_control" 2>/dev/null)
+	case $cgroup in /?*) # the kernel's counters, with cgroup v2
+		s=$s$newline$(cat "/sys/fs/cgroup$cgroup/memory.events" 2>/dev/null)
 		;;
 	esac
 	content service "$1" unit "$s"

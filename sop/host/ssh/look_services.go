@@ -106,7 +106,7 @@ func (r *serviceReading) readUnit(shown string) {
 	if m := failedCommand.FindStringSubmatch(shown); m != nil {
 		r.FailedCommand = m[1] + m[2]
 	}
-	r.MemoryDenied = number("oom")+number("under_oom") > 0 && number("oom_kill") == 0
+	r.MemoryDenied = number("oom") > 0 && number("oom_kill") == 0
 	r.addLimit(host.Memory, "", number("MemoryCurrent"), cmp.Or(number("MemoryMax"), number("MemoryLimit")))
 	r.addLimit(host.Tasks, "", number("TasksCurrent"), number("TasksMax"))
 }

@@ -30,6 +30,9 @@ type Instance struct {
 	Key     Cell // its member key in this etcd, which lives only as long as it renews it
 	Answer  Cell // of its REST API
 
+	// PrefixDifference names the setting that gives it other keys than its cluster has; empty if there is none.
+	PrefixDifference string
+
 	// isSettled is set if it has had the time to start, and is not being stopped.
 	isSettled bool
 	// wasEdited is set if its file has changed while it runs.
@@ -94,7 +97,7 @@ func Instances(v view.View) (rows []Instance) {
 			}
 		}
 	}
-	return withKeys(v, rows)
+	return withPrefixDifferences(v, withKeys(v, rows))
 }
 
 func instanceRow(v view.View, h view.HostView, i clients.PatroniInstance, otherClusters func() []string) Instance {

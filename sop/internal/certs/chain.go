@@ -74,6 +74,15 @@ func Lineage(ca, bundle []byte) []*x509.Certificate {
 	return pathFrom(c, All(bundle))
 }
 
+// MissingIssuer names the CA that a bundle lacks on the way from a CA to its root, or returns "".
+func MissingIssuer(ca, bundle []byte) string {
+	lineage := Lineage(ca, bundle)
+	if len(lineage) == 0 || slices.ContainsFunc(lineage, isRoot) {
+		return ""
+	}
+	return lineage[len(lineage)-1].Issuer.String()
+}
+
 // IssuingCA returns the CA at the lower end of the chain that a bundle's first certificate belongs to. Of
 // several, it takes the one that expires last. It passes over those that have expired.
 func IssuingCA(bundle []byte, now time.Time) []byte {

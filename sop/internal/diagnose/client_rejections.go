@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/certs"
@@ -129,12 +130,19 @@ func (r rejection) adviseTrust() (cause string) {
 	v, p, f := r.site.view, r.probe, r.finding
 	caFile := fmt.Sprintf("%s (%s in %s)", cmp.Or(p.CA, "the system's CA store"), r.names().CA, p.File)
 	hasFlaw := func(ca *x509.Certificate) bool { return certs.StrictViolation(ca) != "" }
+	hasReason := strings.Contains(p.Reason, bareVerifyFailure+":") || !strings.Contains(p.Reason, bareVerifyFailure)
+	mayBeUntrusted := view.HostFailedWith(p.Reason, view.FailedUntrusted) || !hasReason
+	missingIssuer := certs.MissingIssuer(v.Admin.Signer, v.Admin.CACert)
 	usesOtherName := view.HostOfURL(p.Endpoint) != view.HostOfURL(v.ClientURL(p.MemberHost))
 	switch {
 	case view.HostFailedWith(p.Reason, view.FailedWrongName) && usesOtherName:
 		r.adviseEdit("%s on %s is not valid for %s. Put %s into %s", view.LayoutOn(v, p.MemberHost).Cert, p.MemberHost,
 			view.HostOfURL(p.Endpoint), view.WithoutScheme(v.ClientURL(p.MemberHost)), r.names().Endpoints)
 		return "it does not have the name that the client uses"
+	case mayBeUntrusted && p.CA != "" && p.ByPatronictl && missingIssuer != "":
+		f.Instruct(caFile + " needs the whole chain up to the root CA. Add the certificate of " + missingIssuer +
+			", which files/pki does not have either.")
+		r.replaceTLSFile(editFile(p.Host, p.CA))
 	case view.HostFailedWith(p.Reason, view.FailedUntrusted) && p.CA != "" && view.IsOwnCAInUse(v):
 		f.Instruct(caFile + " needs the members' CA, with its root.")
 		add := advice.RunOnHost(p.Host, shell.Sprintf("{ echo; cat; } >> %s", p.CA))
@@ -146,7 +154,7 @@ func (r rejection) adviseTrust() (cause string) {
 			advice.RotateCA(view.Sign).With(advice.FlagClients), advice.RotateCA(view.Retire)).Afterwards())
 		return "its CA fails OpenSSL's strict checks"
 	default:
-		f.Instruct(fmt.Sprintf("Check that %s has the CA of the members, and that the clocks are right.", caFile))
+		f.Instruct(fmt.Sprintf("Check that %s has the CA of the members with its root, and that the clocks are right.", caFile))
 		f.Recommend(advice.Run(advice.TargetRotateCerts))
 		f.Advise(f.Remedy().OnlyIf("the fault is in " + view.LayoutOn(v, p.MemberHost).Cert + " on the members"))
 	}

@@ -70,7 +70,7 @@ func TestKeyWithoutCertificateIsNamed(t *testing.T) {
 	})
 }
 
-func TestTriggerValueIsCheckedOnAReplica(t *testing.T) {
+func TestTriggerIsCheckedOnAReplica(t *testing.T) {
 	inClientSite(t, func(c *remedyCase, _ *fake.Postgres) {
 		m := c.World.Machines[fake.PgHosts[1]]
 		m.Replace(config.VIPManagerPath, `"pg-test-2"`, "db2")
@@ -79,7 +79,8 @@ func TestTriggerValueIsCheckedOnAReplica(t *testing.T) {
 		require.Contains(t, d.Remedy[0], "restart vip-manager")
 
 		m.Replace(config.VIPManagerPath, "/pg/pg-test/leader", "/pg/other/leader")
-		require.NotContains(t, dueIDs(c.status()), "client-fails", "it watches another cluster")
+		require.Contains(t, c.diagnosis("client-fails", m.Name).Evidence[0],
+			"trigger-key /pg/other/leader, but Patroni's leader key is /pg/pg-test/leader")
 	})
 }
 

@@ -19,6 +19,7 @@ type explanation struct {
 // explanations declares which diagnosis explains which. The first row that holds for an effect applies.
 var explanations = []explanation{
 	{mayBeDueToRun, waitForRun},
+	{isDueToMember, blameMember},
 	{isDueToOldKeys, dropAdvice},
 	{isSymptom, dropAdvice},
 	{isCausedByPrograms, keepInstructions},
@@ -246,4 +247,10 @@ func shareRemedy(p pair) {
 	p.effect.withhold(advice.Say("The commands for " + p.rootID() + " repair this too."))
 }
 
-func (p pair) ownManual() string { return plan.FormatText(p.view, p.effect.Instructions()) }
+func (p pair) ownManual() string {
+	hasSameCause := p.effect.Cause == p.cause.Cause && p.cause.Cause != "" && !advice.IsUnknownCause(p.cause.Cause)
+	if hasSameCause && p.cause.Rule.ID == health.ClusterUnreachable { // it has taken over the members' instructions
+		return ""
+	}
+	return plan.FormatText(p.view, p.effect.Instructions())
+}

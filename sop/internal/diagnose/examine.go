@@ -130,6 +130,10 @@ func investigateClients(ctx context.Context, s *observe.Observer, v view.View) v
 	v, prefixes := s.ReadNamespaces(ctx, v)
 	v = readKeptSlots(ctx, s, v)
 	troubled := troubledClients(v, v.Hosts...)
+	if len(troubled) > 0 {
+		v = s.ReadClusterVersion(ctx, v)
+		view.AdminExtrasOf(&v.Admin).FailedRun = s.StateDir().History().LastFailure()
+	}
 	v = askOwnClients(ctx, s, v, troubled)
 	for _, c := range troubled {
 		services = append(services, c.Service)
@@ -137,5 +141,6 @@ func investigateClients(ctx context.Context, s *observe.Observer, v view.View) v
 			prefixes = append(prefixes, c.prefix)
 		}
 	}
-	return s.ReadScopes(ctx, s.ReadServices(ctx, v, services), prefixes)
+	v = withLoggedRejections(s.ReadServices(ctx, v, services))
+	return s.ReadScopes(ctx, v, prefixes)
 }

@@ -95,8 +95,8 @@ func joinCalls(v view.View, found []advice.Finding, target advice.TargetName) {
 	}
 }
 
-// warnOfRepeatedFailure puts a condition on a remedy that repeats the last run, if a member still exits with the
-// error that ended that run. Safeguards cannot predict such a failure.
+// warnOfRepeatedFailure puts a condition on a remedy that repeats the last run, if the error that ended that
+// run is still there: a member exits with it, or the finding reports it. Safeguards cannot predict such a failure.
 func warnOfRepeatedFailure(v view.View, f *advice.Finding) {
 	failed := view.AdminExtrasOf(&v.Admin).FailedRun
 	if failed.Procedure == "" || f.Condition() != "" {
@@ -109,9 +109,17 @@ func warnOfRepeatedFailure(v view.View, f *advice.Finding) {
 		p, isProcedure := predict.ProcedureOf(c, v)
 		return isProcedure && p.String() == failed.Procedure
 	}
-	if len(exiting) > 0 && slices.ContainsFunc(f.Commands(), isRepeated) {
+	isInError := func(part string) bool { return strings.Contains(failed.Error, strings.TrimPrefix(part, "vip: ")) }
+	isReported := slices.ContainsFunc(strings.Split(f.Message, "; "), isInError)
+	mayBeCorrected := slices.ContainsFunc(v.Hosts, func(h view.HostView) bool { return wasEditedByHand(v, h) })
+	isUnchanged := len(exiting) > 0 || (isReported && !mayBeCorrected)
+	condition := "you have removed the cause of that error"
+	if len(exiting) > 0 {
+		condition += " on " + view.JoinHosts(exiting)
+	}
+	if isUnchanged && slices.ContainsFunc(f.Commands(), isRepeated) {
 		f.Add("The last run, " + failed.Procedure + ", has failed with the same error.")
-		f.Advise(f.Remedy().OnlyIf("you have removed the cause of that error on " + view.JoinHosts(exiting)))
+		f.Advise(f.Remedy().OnlyIf(condition))
 	}
 }
 

@@ -2,6 +2,7 @@ package diagnose
 
 import (
 	"context"
+	"regexp"
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
@@ -45,6 +46,50 @@ func askOwnClients(ctx context.Context, s *observe.Observer, v view.View, troubl
 	}
 	view.SetClientProbes(&v, all)
 	return v
+}
+
+// withLoggedRejections believes a Patroni that logs a failed verification, if its own client could not be tried.
+// OpenSSL is stricter than the probe. A Patroni whose file has changed may use another CA file than the probe.
+func withLoggedRejections(v view.View) view.View {
+	all := slices.Clone(view.ClientProbes(v))
+	for _, t := range troubledClients(v, v.Hosts...) {
+		reason := t.loggedVerifyFailure()
+		if reason == "" {
+			continue
+		}
+		c := clientsOf(v).withFile(t.Host, t.client.Path)
+		changed, _ := c.changedFile()
+		wasTried := slices.ContainsFunc(c.probes(v), func(p view.ClientProbe) bool { return p.ByPatronictl })
+		if changed != "" || wasTried || c.row.Key.IsPresent() {
+			continue
+		}
+		for i, p := range all {
+			if fileOf(p) == (clientFile{t.Host, c.Path}) && observe.MayRepeatWithPatronictl(v, p) {
+				all[i].Outcome = probe.Rejected
+				all[i].Stage = probe.StageServerCert
+				all[i].Reason = reason
+				all[i].ByPatronictl = true
+			}
+		}
+	}
+	view.SetClientProbes(&v, all)
+	return v
+}
+
+// bareVerifyFailure is all that pyOpenSSL says. Python's own ssl adds the reason.
+const bareVerifyFailure = "certificate verify failed"
+
+// failedVerification does not match the errors of PostgreSQL's own connections.
+var failedVerification = regexp.MustCompile(`SSLError.*(` + bareVerifyFailure + `(?:: [^(]*[^(\s])?)`)
+
+// loggedVerifyFailure returns the error with which a Patroni has rejected a server's certificate, or "".
+func (c troubledClient) loggedVerifyFailure() string {
+	for _, q := range c.Quotes() {
+		if match := failedVerification.FindStringSubmatch(q.Text); match != nil {
+			return match[1]
+		}
+	}
+	return ""
 }
 
 func fileOf(p view.ClientProbe) clientFile { return clientFile{p.Host, p.File} }

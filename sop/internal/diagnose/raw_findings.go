@@ -38,7 +38,7 @@ func RawFindings(v view.View) []string {
 	for _, f := range findOutdatedFiles(v) {
 		all = append(all, "drift: "+f.why)
 	}
-	all = slices.Concat(all, step.DescribeOverrides(v), step.MisplacedVIPs(v), step.VIPManagerProblems(v), procedure.RotationFindings(v.Admin))
+	all = slices.Concat(all, step.DescribeOverrides(v), describeVIPs(step.MisplacedVIPs(v)), step.VIPManagerProblems(v), procedure.RotationFindings(v.Admin))
 	for _, h := range engine.PendingUpdates(v) {
 		all = append(all, "pending update: the endpoint lists on "+h+" were not updated")
 	}

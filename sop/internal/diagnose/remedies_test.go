@@ -285,9 +285,16 @@ func remedyCases() map[string]func(c *remedyCase) {
 		},
 		"vip-misplaced": func(c *remedyCase) {
 			c.WithClients(3)
+			c.Settle()
+			c.Etcd()
+			primary := c.World.Machines[fake.PgHosts[0]]
+			primary.VIP.List, primary.Addrs[fake.VIP] = nil, false
+		},
+		"vip-duplicate": func(c *remedyCase) {
+			c.WithClients(3)
 			replica := c.World.Machines[fake.PgHosts[1]]
 			replica.VIP.On, replica.Addrs[fake.VIP] = false, true
-			c.byHand = func() { c.OnHost(replica.Name, host.Systemctl{Verb: host.Restart, Unit: config.VIPManagerUnit}) }
+			replica.VIP.Enabled = false
 		},
 		"versions-mixed": func(c *remedyCase) {
 			c.Must(procedure.PurgeCluster{})
@@ -315,6 +322,10 @@ func (c *remedyCase) status() view.View {
 func (c *remedyCase) execute(a advice.Command) {
 	if a.Shell != "" && a.Host == "" {
 		require.NoError(c.T, exec.Command("sh", "-c", a.Shell).Run(), a.Shell)
+		return
+	}
+	if ip, isFlush := strings.CutPrefix(a.Shell, "ip address flush to "); isFlush {
+		c.World.Machines[a.Host].Addrs[ip] = false
 		return
 	}
 	if regexp.MustCompile(`^(systemctl restart|systemctl stop|patronictl|vi) `).MatchString(a.Shell) {

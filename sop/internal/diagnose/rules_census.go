@@ -21,9 +21,12 @@ func memberRowRule() Rule {
 
 func instanceRowRule() Rule {
 	return Rule{ID: "patroni-inconsistent", Severity: advice.SeverityError, evidence: clientEvidence,
-		detect:  patronisWithOtherStore,
-		meaning: "A running Patroni's file and its key do not agree on which etcd it uses.",
-		Cause:   advice.UnknownCause}
+		detect: func(v view.View) []advice.Finding {
+			return append(patronisWithOtherStore(v), patronisWithOtherPrefix(v)...)
+		},
+		meaning: "A running Patroni's file and its key do not agree on which etcd it uses, " +
+			"or its namespace or scope differs from that of its cluster.",
+		Cause: advice.UnknownCause}
 }
 
 func unexplainedMembers(v view.View, known []Diagnosed) (all []advice.Finding) {
@@ -79,6 +82,30 @@ func patronisWithOtherStore(v view.View) (all []advice.Finding) {
 	return all
 }
 
+// patronisWithOtherPrefix finds the instances that already use other keys than their cluster. unexplainedInstances
+// has those whose file was only edited.
+func patronisWithOtherPrefix(v view.View) (all []advice.Finding) {
+	for _, r := range instancesWith(v, census.NoConflict) {
+		if r.PrefixDifference == "" || !r.Key.IsPresent() {
+			continue
+		}
+		site := clientsOf(v)
+		c := site.withFile(r.Host, r.Config.Path)
+		f := advice.Finding{Host: r.Host, Client: c.subject(), Message: r.PrefixDifference,
+			Cause: "Instances with different keys do not see each other, so each side can have a primary."}
+		f.Instruct("Find out which side has your data, and give the other side the same value. " +
+			"An instance that changes sides loses the rows that only it has.")
+		condition := "the file on " + r.Host + " was the wrong one, and you have corrected it and saved those rows"
+		if c.Unit == "" {
+			f.Add(site.restartOf(c).note)
+		} else { // a pause would be written under the other side's keys
+			f.Advise(advice.Do(c.systemctl("restart")).OnlyIf(condition))
+		}
+		all = append(all, f)
+	}
+	return all
+}
+
 func unexplainedInstances(v view.View, known []Diagnosed) (all []advice.Finding) {
 	for _, r := range instancesWith(v, census.NoKey) {
 		explains := func(d Diagnosed) bool {
@@ -95,6 +122,10 @@ func unexplainedInstances(v view.View, known []Diagnosed) (all []advice.Finding)
 			Advice:   advice.Steps{advice.Say("If etcd has just come back, wait for Patroni's next loop.")},
 		}
 		clientsOf(v).adviseMissingKey(&f)
+		if r.PrefixDifference != "" {
+			f.Evidence = []string{r.PrefixDifference}
+			f.Cause = "Its file names other keys than the rest of its cluster uses."
+		}
 		all = append(all, f)
 	}
 	return all

@@ -2,7 +2,6 @@ package diagnose
 
 import (
 	"cmp"
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -92,7 +91,7 @@ func checkClient(v view.View, h view.HostView, c clients.Client) (t troubledClie
 		pg, _ := v.Wanted.PostgresOn(h.Name)
 		access, isAssumed := observe.ClientAccess(v, h, c)
 		mayUseCluster = isAssumed || len(access.Endpoints) == 0 || census.NamesCluster(v, h.Name, access.Endpoints)
-		t.wrongSetting = wrongTriggerValue(v, h, c)
+		t.wrongSetting = census.TriggerDifference(v, h, c)
 		if t.wrongSetting != "" || (c == plan.VIPManagerClient(h) && step.VIPHealthy(h.Name, pg.Cluster)(v) != nil) {
 			t.trouble = "may not keep the VIP on the leader"
 		}
@@ -132,28 +131,6 @@ func invalidVIPFile(h view.HostView, c clients.Client) string {
 		return ""
 	}
 	return servicelog.Mask(c.Path+" on "+h.Name+": "+err.Error(), servicelog.SecretsIn(string(file.Content))...)
-}
-
-// wrongTriggerValue compares vip-manager with the Patroni on its host whose leader key it watches. On a replica,
-// a difference has no effect until the next switchover.
-func wrongTriggerValue(v view.View, h view.HostView, c clients.Client) string {
-	access, isAssumed := observe.ClientAccess(v, h, c)
-	value := cmp.Or(access.TriggerValue, h.Facts.System.Hostname)
-	if isAssumed || access.Unknown != nil || value == "" {
-		return ""
-	}
-	var names []string
-	for _, i := range view.PatroniInstances(h) {
-		status, _ := view.InstanceStatus(v, h, i) // without an answer, its file has the name
-		if name := cmp.Or(status.Name, i.Name); name != "" && i.Prefix+"leader" == access.Request.Reads {
-			names = append(names, name)
-		}
-	}
-	if len(names) == 0 || slices.Contains(names, value) {
-		return ""
-	}
-	return fmt.Sprintf("%s on %s has the trigger-value %s, but Patroni is named %s there",
-		c.Path, h.Name, cmp.Or(access.TriggerValue, value+" (the host's name, by default)"), names[0])
 }
 
 func patroniTrouble(v view.View, h view.HostView, i clients.PatroniInstance) (trouble string, proof servicelog.Level) {
@@ -271,11 +248,11 @@ func (s siteClients) failureFinding(t troubledClient) advice.Finding {
 		return f
 	}
 	switch {
-	case t.logsErrors():
-		f.Instruct(t.RemoveCause())
 	case t.wrongSetting != "":
 		f.Cause = "The likely cause is the fault in its file."
 		f.Instruct("Correct that file.")
+	case t.logsErrors():
+		f.Instruct(t.RemoveCause())
 	case t.HasExited() && t.HasLogs() && len(t.Quotes()) == 0:
 		f.Instruct("Check its settings, such as the names of files and network interfaces.")
 	}

@@ -29,6 +29,8 @@ func clientRules() []Rule {
 			Cause: "The host of a removed member had Patroni or another client, and its files cannot be checked."},
 		{ID: "host-unreachable", Severity: advice.SeverityWarning, explains: []string{safeguard.ReferencesReachable, safeguard.Reachable}, detect: hostsUnreachable,
 			Cause: "SSH, sudo or a program on the host fails, so its files cannot be checked or updated."},
+		{ID: "vip-duplicate", Severity: advice.SeverityError, detect: duplicateVIPs,
+			Cause: "A host has not released the virtual IP, so connections can reach the wrong instance."},
 		{ID: "vip-misplaced", Severity: advice.SeverityWarning, detect: vipsMisplaced,
 			Cause: "The virtual IP does not follow the PostgreSQL leader."},
 		{ID: "endpoints-overridden", Severity: advice.SeverityInfo, detect: findingsOfTexts(step.DescribeOverrides, ""),
@@ -83,7 +85,7 @@ func vipsMisplaced(v view.View) []advice.Finding {
 			all[i].CausedBy = []advice.Program{{Host: h.Name, Client: c.subject().Name}}
 		}
 	}
-	misplaced := step.MisplacedVIPs(v)
+	misplaced := describeVIPs(slices.DeleteFunc(step.MisplacedVIPs(v), isDuplicateVIP))
 	if len(misplaced) == 0 || !v.Exists() {
 		return all
 	}

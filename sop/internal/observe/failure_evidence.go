@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/service"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -103,4 +104,19 @@ func (s *Observer) readServicesOn(ctx context.Context, v view.View, h *view.Host
 			h.Facts.Callers = connected.Callers
 		}
 	}
+}
+
+// ReadClusterVersion adds the cluster's version to the leader's report, if a member has never served.
+func (s *Observer) ReadClusterVersion(ctx context.Context, v view.View) view.View {
+	leader := slices.IndexFunc(v.Looks, func(l view.Look) bool { return view.IsOwnAnswer(v, l) && l.Leader == l.MemberID })
+	if leader < 0 || !slices.ContainsFunc(v.Members, view.NeverServed) {
+		return v
+	}
+	ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Looking])
+	defer stop()
+	if c, err := s.MemberConn(ctx, v.Looks[leader].Endpoint); err == nil {
+		v.Looks = slices.Clone(v.Looks)
+		v.Looks[leader].Cluster, _ = c.ClusterVersion(ctx) // it stays unknown then
+	}
+	return v
 }

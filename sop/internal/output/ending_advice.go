@@ -14,6 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/predict"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -109,6 +110,15 @@ func (o Ending) withoutOutdatedDials() view.View {
 	return v
 }
 
+// hasWaitedInVainForVIP reports whether the run has failed because of a VIP that is still misplaced.
+func (o Ending) hasWaitedInVainForVIP() bool {
+	if o.Err == nil || o.interrupted() {
+		return false
+	}
+	isInError := func(misplaced error) bool { return strings.Contains(o.Err.Error(), misplaced.Error()) }
+	return slices.ContainsFunc(step.MisplacedVIPs(o.Result.View), isInError)
+}
+
 // continueText returns the lines that say how to go on.
 func (o Ending) continueText(obstacle *plan.Refusal, causes []diagnose.Diagnosed) string {
 	v := o.Result.View
@@ -122,6 +132,9 @@ func (o Ending) continueText(obstacle *plan.Refusal, causes []diagnose.Diagnosed
 		return "Go on:   " + o.Command + " -plan -sudo\n"
 	case obstacle == nil && errors.As(o.Err, new(*guard.Falling)):
 		return "Later:   " + o.Command + "   # when the cause of that exit is removed\n"
+	case obstacle == nil && o.hasWaitedInVainForVIP():
+		status := plan.FormatCommands(o.Caller, v, []advice.Command{advice.StatusAsRoot()})[0]
+		return "Go on:   " + status + "\nLater:   " + o.Command + "   # when the cause is removed\n"
 	case o.Err != nil && obstacle == nil:
 		return "Go on:   " + o.Command + "\n"
 	}

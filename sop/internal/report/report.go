@@ -48,6 +48,7 @@ type Report struct {
 	hasHiddenClients bool // needRoot includes clients
 	lacksCredentials bool // the members answer, but reject the admin host's user
 	isLockedOut      bool // the members may serve others, but cannot be asked from the admin host
+	loginLacksQuorum bool // a member reports only that it has no leader
 
 	entries []entry // one for each of the Diagnoses
 }
@@ -79,6 +80,7 @@ func ReportFor(v view.View, caller advice.Caller) Report {
 	s.Findings, s.Copies = diagnose.RawFindings(v), copyStatuses(v)
 	s.lacksCredentials = view.FirstAuthRejection(v) != nil && !v.Exists()
 	s.isLockedOut = health.AdminHostLockedOut(v)
+	s.loginLacksQuorum = slices.ContainsFunc(view.MemberStates(v), view.MemberState.ReportsOnlyNoLeader)
 	s.Postgres = postgresStatuses(v)
 	s.PostgresImpact = postgresImpact(v, s.Postgres)
 	unchecked := diagnose.UncheckedIn(v)

@@ -89,6 +89,8 @@ func (s Report) quorumText() string {
 		return "quorum not known: the members require credentials\n"
 	case s.isLockedOut:
 		return "quorum not known: the members cannot be asked from this host\n"
+	case s.Voters == 0 && s.loginLacksQuorum:
+		return "NO QUORUM: the members that answer have no leader\n"
 	case s.Voters == 0:
 		return "quorum not known: no etcd member answers\n"
 	}

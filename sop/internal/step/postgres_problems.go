@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/census"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
@@ -186,7 +187,13 @@ func vipManagerProblem(v view.View, p health.PostgresView) (problem PostgresProb
 			}, true
 		}
 		if err := vipFollowsLeader(v, name, p.Name, foundingTime(v)); err != nil {
-			return PostgresProblem{Text: err.Error(), Remedy: restart}, true
+			problem = PostgresProblem{Text: err.Error(), Remedy: restart}
+			h := view.HostOrZero(v, name)
+			if difference := census.TriggerDifference(v, h, plan.VIPManagerClient(h)); difference != "" {
+				problem.Text += ": " + difference
+				problem.Manual = "correct that"
+			}
+			return problem, true
 		}
 	}
 	return PostgresProblem{}, false

@@ -88,13 +88,23 @@ func checkVIPLocation(v view.View, name, cluster, ip string) error {
 	here := slices.Contains(bear, name)
 	switch {
 	case len(bear) > 1 && (here || expected == name):
-		return fmt.Errorf("the VIP %s of %s is on %s", ip, cluster, strings.Join(bear, " and "))
+		return DuplicateVIP{IP: ip, Cluster: cluster, Hosts: bear}
 	case expected == name && !here:
 		return fmt.Errorf("the VIP %s is not on %s, the leader of %s", ip, expected, cluster)
 	case expected != "" && expected != name && here:
 		return fmt.Errorf("the VIP %s is on %s, but %s is the leader of %s", ip, name, expected, cluster)
 	}
 	return nil
+}
+
+// A DuplicateVIP is the error for a VIP that several hosts have.
+type DuplicateVIP struct {
+	IP, Cluster string
+	Hosts       []string
+}
+
+func (d DuplicateVIP) Error() string {
+	return fmt.Sprintf("the VIP %s of %s is on %s", d.IP, d.Cluster, strings.Join(d.Hosts, " and "))
 }
 
 // VIPVersionSupported checks that vip-manager is a version that supports etcd's v3 API.
@@ -206,11 +216,12 @@ func hostsWithVIP(v view.View) []inventory.Postgres {
 }
 
 // MisplacedVIPs reports the VIPs that are not on their leader alone.
-func MisplacedVIPs(v view.View) (all []string) {
+func MisplacedVIPs(v view.View) (all []error) {
 	seen := map[string]bool{}
 	for _, pg := range hostsWithVIP(v) {
 		if err := checkVIPLocation(v, pg.Host, pg.Cluster, VIPOf(v, pg.Host)); err != nil && !seen[err.Error()] {
-			all, seen[err.Error()] = append(all, "vip: "+err.Error()), true
+			all = append(all, err)
+			seen[err.Error()] = true
 		}
 	}
 	return all

@@ -87,7 +87,7 @@ type AdminExtras struct {
 	UnfinishedRun UnfinishedRun
 	// DepartingHosts is set by diagnose.Investigate; see journal.History.DepartingHosts.
 	DepartingHosts map[string]string
-	// FailedRun is the last run, if it has failed; only diagnose.Investigate sets it.
+	// FailedRun is the last run, if it has failed; only package diagnose sets it.
 	FailedRun FailedRun
 	// StoppedCluster is when stopCluster began, if it has made the last change; only diagnose.Investigate sets it.
 	StoppedCluster time.Time
