@@ -20,12 +20,12 @@ func (r *run) testNewPorts(ctx context.Context, v view.View) []plan.Safeguard {
 	if refusal == nil {
 		return nil
 	}
-	check := plan.Check(safeguard.PeersReach, func(view.View) error { return refusal })
+	refuses := func(view.View) error { return refusal }
 	cannotFetchData := func(h string) bool { return guard.PeersReachable(h).Holds(v) != nil }
 	if slices.ContainsFunc(joining, cannotFetchData) { // that is no guess, so no waiver helps
-		return []plan.Safeguard{check}
+		return []plan.Safeguard{plan.Check(safeguard.PeersReach, refuses)}
 	}
-	return []plan.Safeguard{plan.Waivable(check)}
+	return []plan.Safeguard{plan.Waivable(plan.Check(safeguard.PeersReach, refuses))}
 }
 
 // joiningHosts returns the reachable hosts whose members a procedure has yet to promote.
