@@ -325,8 +325,8 @@ type StopMember = procedure.StopMember
 //	    String implements Procedure.
 type StopCluster = procedure.StopCluster
 
-// StartCluster ends a planned outage. It starts the members that are stopped, and then ends as a restore
-// does: it chooses each primary, and resumes Patroni. It needs no record on the admin host.
+// StartCluster ends a planned outage or a repair. It starts the members that are stopped, and then ends as a
+// restore does: it chooses each primary, and resumes Patroni. It needs no record on the admin host.
 //
 // Methods:
 //

@@ -81,6 +81,10 @@ const (
 	StepReloadPatroni        = plan.StepReloadPatroni
 	StepCheckPostgres        = plan.StepCheckPostgres
 	StepWriteLeaderKeys      = plan.StepWriteLeaderKeys
+	StepRecordPatroniStop    = plan.StepRecordPatroniStop
+	StepStopPatroni          = plan.StepStopPatroni
+	StepRecordPatroniStart   = plan.StepRecordPatroniStart
+	StepRestartPatroni       = plan.StepRestartPatroni
 	StepAddClientUser        = plan.StepAddClientUser
 	StepRecordDivergence     = plan.StepRecordDivergence
 	StepStartPatroni         = plan.StepStartPatroni

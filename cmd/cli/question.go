@@ -14,7 +14,13 @@ func (s *session) askBeforeChange(ctx context.Context, changes []string) error {
 	if console, ok := s.Stderr.(*screen.Console); ok {
 		defer console.Answered()
 	}
-	fmt.Fprintf(s.Stderr, "This will move data or change ports:\n  %s\nContinue? [y/N] ", strings.Join(changes, "\n  "))
+	title := "This may lose rows of PostgreSQL"
+	hint := "bring that instance back, and run the same command again"
+	if s.call.Target == "reloadConfig" {
+		title = "This will move data or change ports"
+		hint = "put the members' values in the inventory, or add -only=etcd.conf to apply the settings alone"
+	}
+	fmt.Fprintf(s.Stderr, "%s:\n  %s\nContinue? [y/N] ", title, strings.Join(changes, "\n  "))
 	typed := make(chan string, 1)
 	go func() {
 		line, _ := readLine(s.Stdin) // the end of the input is a no
@@ -34,6 +40,6 @@ func (s *session) askBeforeChange(ctx context.Context, changes []string) error {
 		Found:     "you did not agree to the change",
 		Needed:    "the answer yes",
 		Show:      "the same command with -plan -sudo",
-		Hint:      "put the members' values in the inventory, or add -only=etcd.conf to apply the settings alone",
+		Hint:      hint,
 	}
 }

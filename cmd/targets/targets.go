@@ -381,6 +381,25 @@ func StopCluster(
 	return cli.MageImported(ctx, "stopCluster", plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose, confirm)
 }
 
+// PausePatroni keeps a PostgreSQL cluster from promoting a replica during a repair by hand.
+func PausePatroni(
+	ctx context.Context,
+	scope string, // Patroni's name of the PostgreSQL cluster
+	plan *bool, // dry run: show what would change, and change nothing
+	rehearse *bool, // run it under load on a twin of the cluster in a lab
+	fault *string, // with -rehearse: faults to inject, such as isolate:leader@promote+3s; see fault:list
+	tunnel *bool, // connect to etcd through SSH, if its port cannot be reached from here
+	waive *string, // names of safeguards to skip, comma separated
+	reason *string, // a ticket or a sentence for the journals; required with -waive
+	json *bool, // print one JSON record per line on stdout
+	expect *string, // hash of the reviewed plan; any other plan is refused
+	notAfter *string, // start no change after this time: HH:MM today, or RFC 3339
+	askBecomePass *bool, // prompt for the password of sudo; without a terminal, read it from standard input
+	verbose *bool, // print every step and raw gRPC errors; with -plan, also the safeguards and the manual commands
+) error {
+	return cli.MageImported(ctx, "pausePatroni", scope, plan, rehearse, fault, tunnel, waive, reason, json, expect, notAfter, askBecomePass, verbose)
+}
+
 // StartCluster starts the members and each primary, and resumes Patroni.
 func StartCluster(
 	ctx context.Context,

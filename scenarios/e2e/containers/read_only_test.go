@@ -72,7 +72,7 @@ func (s *site) readOnlyLines(t *testing.T, release, snapshot string) (lines [][]
 	spare := s.host(h13)
 	// By the name of the argument, or of the target and its argument.
 	arguments := map[string]string{
-		"HOST": member, "HOSTS": member, "OLD": member, "NEW": spare, "VERSION": release,
+		"HOST": member, "HOSTS": member, "OLD": member, "NEW": spare, "VERSION": release, "SCOPE": "pg-test",
 		"FILE":           filepath.Join(t.TempDir(), "written"),
 		"addMember HOST": spare,
 		"purgeHost HOST": spare,

@@ -24,6 +24,8 @@ type Procedure struct {
 	// that needs another start has its sweeps among the scenarios of package suite.
 	Arguments string
 
+	// NeedsPatroni is set if it is refused without a running Patroni. Its kill sweep then runs only on fakes.
+	NeedsPatroni bool
 	// Steps are the IDs of all steps that its plans can have.
 	Steps []sop.StepID
 	// waits are the safeguards that it waits for and that a scenario may name like a step.

@@ -21,8 +21,12 @@ func outageProcedures() []Procedure {
 		WholeCluster:  true,
 		EndsCluster:   true,
 	}, {
+		Name:         "pausePatroni",
+		Steps:        []sop.StepID{sop.StepPausePatroni, sop.StepWaitPatroni, sop.StepRecordPatroniStop, sop.StepStopPatroni},
+		NeedsPatroni: true,
+	}, {
 		Name:          "startCluster",
-		Steps:         slices.Concat(start, patroniRecoverySteps(), reconnect),
+		Steps:         slices.Concat(start, patroniRecoverySteps(), primaryReturnSteps(), reconnect),
 		UpdateMembers: judge.MembersOfInventory,
 		Restarts:      true,
 		WholeCluster:  true,

@@ -31,3 +31,13 @@ func patroniRecoverySteps() []sop.StepID {
 		sop.StepStartPostgres, sop.StepCompareInstances, sop.StepElectPrimary, sop.StepWaitPrimary, sop.StepResumePatroni,
 	}
 }
+
+// primaryReturnSteps surround a repair that gives a PostgreSQL cluster without a primary its etcd back.
+func primaryReturnSteps() []sop.StepID {
+	return []sop.StepID{
+		sop.StepRecordPatroniStop, sop.StepStopPatroni, sop.StepWaitCluster, sop.StepPausePatroni,
+		sop.StepRecordDivergence, sop.StepStartPatroni, sop.StepRecordPatroniStart, sop.StepRestartPatroni,
+		sop.StepWaitPatroni, sop.StepStartPostgres, sop.StepCompareInstances, sop.StepElectPrimary,
+		sop.StepWaitPrimary, sop.StepResumePatroni,
+	}
+}

@@ -10,6 +10,7 @@ import (
 // repairProcedures are the remedies of status that work on single members.
 func repairProcedures() []Procedure {
 	start := []sop.StepID{sop.StepStop, sop.StepUnmaskUnit, sop.StepDaemonReload, sop.StepEnableUnit, sop.StepResetFailed, sop.StepWaitMember}
+	start = append(start, primaryReturnSteps()...)
 	return []Procedure{{
 		Name:     "startMember",
 		Steps:    append(slices.Clone(start), sop.StepStart),

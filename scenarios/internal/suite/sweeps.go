@@ -16,7 +16,7 @@ func sweepSetups() []sweepSetup {
 	all := preparedSweeps()
 	for _, p := range scenario.Procedures() {
 		runsIt := func(s sweepSetup) bool { return strings.Fields(s.base.Procedure)[0] == p.Name }
-		if !slices.ContainsFunc(all, runsIt) {
+		if !p.NeedsPatroni && !slices.ContainsFunc(all, runsIt) {
 			name := strings.ToLower(wordBreak.ReplaceAllString(p.Name, "-$1"))
 			all = append(all, sweepSetup{name: name, base: Scenario{Procedure: strings.TrimSpace(p.Name + " " + p.Arguments)}})
 		}

@@ -17,7 +17,9 @@ func TestEveryProcedureHasASweep(t *testing.T) {
 		swept = append(swept, scenario.ProcedureOf(setup.base.Procedure).Name)
 	}
 	for _, p := range scenario.Procedures() {
-		names = append(names, p.Name)
+		if !p.NeedsPatroni {
+			names = append(names, p.Name)
+		}
 	}
 	require.ElementsMatch(t, names, slices.Compact(swept))
 	require.Equal(t, "moveLeader", commands["move-leader"])

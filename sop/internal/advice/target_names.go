@@ -23,6 +23,7 @@ const (
 	TargetRotateCerts    TargetName = "rotateCerts"
 	TargetEnableAuth     TargetName = "enableAuth"
 	TargetStopCluster    TargetName = "stopCluster"
+	TargetPausePatroni   TargetName = "pausePatroni"
 	TargetStartCluster   TargetName = "startCluster"
 	TargetSnapshot       TargetName = "snapshot"
 	TargetRestore        TargetName = "restore"

@@ -11,7 +11,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/patroni"
@@ -201,11 +200,7 @@ func restCell(v view.View, h view.HostView, i clients.PatroniInstance) (patroni.
 	if err == nil {
 		return status, present(status.Role + ", " + status.State)
 	}
-	problem := strings.ToLower(h.Facts.HTTP[view.InstanceURL(v, h, i, "patroni")].Problem)
-	isRefused := textfmt.ContainsAny(problem, "refused", "couldn't connect", "could not connect")
-	inventoryHasPort := view.IsPigstyPostgres(v, h.Name) && i.Client == view.PatroniClient(h)
-	knowsPort := i.REST.Listen != "" || inventoryHasPort
-	if isRefused && knowsPort {
+	if view.IsNotListening(v, h, i) {
 		return status, absent("nothing listens at " + view.InstanceURL(v, h, i, ""))
 	}
 	return status, notRead(err.Error())

@@ -126,16 +126,6 @@ func TestFailedPatroniIsStartedOnlyBesideAPrimary(t *testing.T) {
 	})
 }
 
-func TestPatroniWithTheMostWALIsRestartedFirst(t *testing.T) {
-	inClientSite(t, func(c *remedyCase, pg *fake.Postgres) {
-		c.Demote(pg)
-		c.World.Machines[fake.PgHosts[0]].Patroni.Lacks = 100
-		c.loseEtcd(fake.PgHosts...)
-		r, _ := c.checkedReport()
-		require.Equal(t, fake.PgHosts[1], r.Diagnoses[0].Host)
-	})
-}
-
 func TestVIPManagerWithACorrectedFileNeedsARestart(t *testing.T) {
 	inClientSite(t, func(c *remedyCase, _ *fake.Postgres) {
 		replica := fake.PgHosts[1]
@@ -176,10 +166,12 @@ func TestAuthenticationEnabledByHandIsOneItem(t *testing.T) {
 		c.enableAuthByHand()
 		c.Demote(pg)
 		c.loseEtcd(fake.PgHosts...)
+		c.initializeScope()
 		text := c.requireOneItem(22)
 		require.Equal(t, 1, strings.Count(text, "choice 1:"), text)
 		require.Regexp(t, `(?s)first  Patroni: .*username.*first  vip-manager: .*etcd-user.*`+
-			`choice 1.*user add pg-test.*readwrite /pg/pg-test/.*reload patroni.*restart vip-manager.*choice 2.*auth disable`, text)
+			`choice 1.*pausePatroni.*user add pg-test.*readwrite /pg/pg-test/.*restart vip-manager.*startCluster.*`+
+			`choice 2.*auth disable`, text)
 		require.NotContains(t, text, "as above")
 		require.NotContains(t, text, "not known")
 		require.NotRegexp(t, `(?m)^! vip:|^! PostgreSQL`, text)

@@ -77,7 +77,7 @@ func (c siteClient) isPrimary() bool { return c.row.Status.Leads() && c.row.Stat
 // mayReload reports whether a reload makes a Patroni use the login in its file, and cannot promote it too early.
 func (s siteClients) mayReload(c siteClient) bool {
 	appliesLogin := c.row.Answer.IsPresent() && !c.row.Config.HasOldLoginVariables(c.host.Facts)
-	return appliesLogin && !s.returnOrderOf(c).holdsBack(c)
+	return appliesLogin && !s.needsPause(c)
 }
 
 func (c siteClient) systemctl(verb string) advice.Command {
@@ -118,24 +118,21 @@ func (s siteClients) restartOf(c siteClient) (r restart) {
 	if c.Unit == "" {
 		return restart{note: "Restart it in the way in which it was started."}
 	}
+	if c.isHeld() || s.needsPause(c) { // see pauseDuringRepairs
+		return restart{commands: []advice.Command{startCluster()}}
+	}
 	if c.host.Facts.Units[c.Unit].Stale {
 		r.commands = []advice.Command{advice.RunOnHost(c.host.Name, "systemctl daemon-reload")}
 	}
 	r.commands = append(r.commands, c.systemctl("restart"))
-	order := s.returnOrderOf(c)
 	switch primary := s.primaryWithoutEtcd(c); {
 	case c.Kind != clients.Patroni:
 	case primary != "":
 		r.condition = "the Patroni of the primary on " + primary + " uses this etcd again"
 		r.note = "Until the primary's Patroni uses this etcd, a restart of another one can demote it, or make a second primary."
 	case c.row.Status.Paused:
-	case order.holdsBack(c) || order.doubt != "":
-		if order.holdsBack(c) && order.first.Path != "" {
-			r.commands[len(r.commands)-1] = c.restartUnderLeader()
-		}
-		if order.doubt != "" {
-			r.condition = mayPromote
-		}
+	case s.mayBePromotedUnchecked(c):
+		r.condition = mayPromote
 	case c.learnsOfPause() && c.row.Status.Runs():
 		r.commands = slices.Concat([]advice.Command{c.patronictl("pause", "--wait")}, r.commands,
 			[]advice.Command{c.patronictl("resume", "--wait")})
@@ -221,5 +218,5 @@ func (s siteClients) mayLackLogin(c siteClient) bool {
 	sum := sha256.Sum256(c.host.Facts.Files[c.Path].Content)
 	record := s.view.Admin.Clients.Patroni[c.host.Name]
 	wasReloaded := !record.Owed && record.Sum == hex.EncodeToString(sum[:])
-	return isRequired && c.row.Config.Etcd.User != "" && s.mayReload(c) && !wasReloaded
+	return isRequired && c.row.Config.Etcd.User != "" && s.mayReload(c) && !wasReloaded && !s.mayBePromotedUnchecked(c)
 }

@@ -54,7 +54,7 @@ func (s siteClients) offerLogins(all []advice.Finding, stages map[clientFile]pro
 			c := s.withFile(f.Host, f.Client.File)
 			prefix := c.login().prefix
 			byPrefix[prefix] = append(byPrefix[prefix], &all[i])
-			if s.returnOrderOf(c).doubt != "" {
+			if s.mayBePromotedUnchecked(c) {
 				withoutAuth.OnlyIf = mayPromote
 			}
 			if c.keepsTryingToLogIn() {
@@ -68,7 +68,7 @@ func (s siteClients) offerLogins(all []advice.Finding, stages map[clientFile]pro
 	}
 	for _, findings := range byPrefix {
 		choices := advice.Choices{s.createUsersChoice(findings, stages), withoutAuth}
-		if s.returnOrderOf(s.withFile(findings[0].Host, findings[0].Client.File)).doubt != "" {
+		if s.mayBePromotedUnchecked(s.withFile(findings[0].Host, findings[0].Client.File)) {
 			choices[0].OnlyIf = mayPromote
 		}
 		isAutomatic := canRun && !slices.ContainsFunc(findings, mayHaveWrongPassword)
@@ -91,13 +91,10 @@ func (s siteClients) offerLogins(all []advice.Finding, stages map[clientFile]pro
 // authentication is off, and a reload does not help.
 func (c siteClient) keepsTryingToLogIn() bool { return c.row.Answer.IsPresent() && !c.login().isInFile }
 
-// restartInLoginChoice leaves out a restart that would stop writes; the next status offers it. It leaves the
-// Patronis that are held back to keepReturnOrder.
+// restartInLoginChoice leaves out a restart that would stop writes; the next status offers it.
 func (s siteClients) restartInLoginChoice(c siteClient) []advice.Command {
 	r := s.restartOf(c)
-	order := s.returnOrderOf(c)
-	stopsWrites := r.condition != "" && order.doubt == ""
-	if stopsWrites || order.holdsBack(c) {
+	if stopsWrites := r.condition != "" && r.condition != mayPromote; stopsWrites {
 		return nil
 	}
 	return r.commands

@@ -38,6 +38,7 @@ func TestLeaderlessClusterGetsOnlyChoices(t *testing.T) {
 	first, second := fake.PgHosts[0], fake.PgHosts[1]
 	inClientSite(t, func(c *remedyCase, pg *fake.Postgres) {
 		c.Demote(pg)
+		c.World.Machines[first].Patroni.OtherRecords = true // so the rule has a doubt
 		for behind, best := range map[string]string{first: "pg-test-2", second: "pg-test-1"} {
 			c.World.Machines[first].Patroni.Lacks, c.World.Machines[second].Patroni.Lacks = 0, 0
 			c.World.Machines[behind].Patroni.Lacks = 100
@@ -121,7 +122,8 @@ func TestReloadAndRestartAfterOneCorrectionAreOneItem(t *testing.T) {
 		require.Equal(t, 2, strings.Count(text, "  only if "), "the primary's restart has another condition:\n%s", text)
 
 		c.Demote(pg)
-		require.Regexp(t, `(?s)also   vip-manager.*run .*reload patroni.*run .*restart vip-manager`, c.requireOneItem(24))
+		c.initializeScope()
+		require.Regexp(t, `(?s)also   vip-manager.*run .*pausePatroni.*startCluster.*run .*restart vip-manager`, c.requireOneItem(24))
 	})
 }
 

@@ -33,8 +33,7 @@ func TestWrongEndpointsAreAnOutageAndKeepTheKeys(t *testing.T) {
 		c.Etcd().Keys[key] = &mvccpb.KeyValue{Key: []byte(key), Value: []byte("{}")}
 		for _, wait := range []time.Duration{8 * time.Second, time.Minute} {
 			time.Sleep(wait)
-			require.Regexp(t, `(?s)client-cannot-connect.*Set hosts.*`+pg.Leader+`\s+has\s+to\s+reach\s+etcd\s+first.*`+
-				pg.Leader+`[^\n]*restart patroni.*`+fake.PgHosts[0]+`[^\n]*do patronictl[^\n]* dsn [^\n]*&& exec systemctl restart patroni`, c.requireOneItem(20))
+			require.Regexp(t, `(?s)client-cannot-connect.*Set hosts.*etcdrill pausePatroni pg-test.*etcdrill startCluster`, c.requireOneItem(20))
 			r, _ := c.checkedReport()
 			require.NotRegexp(t, "del --prefix|reloadConfig|patroni-keys-mismatch", r.Text())
 		}
@@ -42,7 +41,7 @@ func TestWrongEndpointsAreAnOutageAndKeepTheKeys(t *testing.T) {
 		pg.Leader = ""
 		require.Empty(t, c.diagnosis("client-cannot-connect", fake.PgHosts[0]).Choices, "both have the same WAL")
 		c.World.Machines[fake.PgHosts[0]].Patroni.OtherRecords = true
-		require.Contains(t, c.diagnosis("client-cannot-connect", fake.PgHosts[0]).Choices[0].OnlyIf, "may be promoted")
+		require.Contains(t, c.diagnosis("client-cannot-connect", fake.PgHosts[0]).Manual, "only seems to have the newest data")
 	})
 }
 
@@ -66,7 +65,7 @@ func TestKeyWithoutCertificateIsNamed(t *testing.T) {
 		require.Contains(t, d.Cause, "sends none")
 		require.Contains(t, d.Manual, "has key but no cert")
 		require.NotContains(t, d.Text(), "openssl")
-		require.Contains(t, d.Text(), "restart patroni")
+		require.Contains(t, d.Text(), "etcdrill startCluster")
 	})
 }
 

@@ -24,7 +24,6 @@ var explanations = []explanation{
 	{isSymptom, dropAdvice},
 	{isCausedByPrograms, keepInstructions},
 	{needsSameLoading, keepAdvice},
-	{waitsForNewerInstance, keepAdvice},
 	{isDueToBothAPIs, dropAdvice},
 	{isBlocked, postpone},
 	{isPrerequisite, postpone},
@@ -140,21 +139,6 @@ func needsSameLoading(p pair) bool {
 	return haveOldSettings && isBesidePatroni && p.cause.isIn(p.view, pg.Cluster)
 }
 
-// waitsForNewerInstance keeps the returnOrder between Patronis that have different diagnoses.
-func waitsForNewerInstance(p pair) bool {
-	areLockedOut := slices.Contains(lockouts, p.cause.Rule.ID) && slices.Contains(lockouts, p.effect.Rule.ID)
-	if !areLockedOut || p.cause.Rule.ID == p.effect.Rule.ID || !p.cause.needsAction() {
-		return false
-	}
-	if pg, _ := p.view.Wanted.PostgresOn(p.effect.Host); !p.cause.isIn(p.view, pg.Cluster) {
-		return false
-	}
-	site := clientsOf(p.view)
-	waiting := site.withFile(p.effect.Host, p.effect.Client.File)
-	order := site.returnOrderOf(waiting)
-	return order.holdsBack(waiting) && order.first.is(site.withFile(p.cause.Host, p.cause.Client.File))
-}
-
 // isDueToBothAPIs is about a rejected client that has no command, in a cluster that uses both APIs of etcd.
 func isDueToBothAPIs(p pair) bool {
 	hasCommand := len(p.effect.Commands())+len(p.effect.Choices())+len(p.effect.Instructions().Commands()) > 0
@@ -194,6 +178,9 @@ func hasSameRemedy(p pair) bool {
 	own, offered := p.effect.Commands(), p.cause.Commands()
 	if !p.isCauseEarlier || len(offered) == 0 || !slices.ContainsFunc(own, isRepair) {
 		return false
+	}
+	if p.cause.Rule.ID == p.effect.Rule.ID && own[0].Calls(advice.TargetPausePatroni) {
+		return false // they are one item already
 	}
 	return areSame(own, offered) || areSame(own, offered[:1])
 }

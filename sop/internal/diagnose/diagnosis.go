@@ -42,6 +42,7 @@ func ApplyRules(v view.View) []Diagnosed {
 			all[i].offer(v)
 		}
 	}
+	pauseDuringOutage(v, all)
 	return all
 }
 
@@ -80,7 +81,7 @@ func (r Rule) complete(v view.View, found []advice.Finding) (all []Diagnosed) {
 	joinCalls(v, found, advice.TargetStartMember)
 	letsClientsIn := slices.Contains(lockouts, r.ID) || r.ID == "client-fails"
 	if letsClientsIn && len(found) > 0 {
-		clientsOf(v).keepReturnOrder(found)
+		clientsOf(v).pauseDuringRepairs(found)
 	}
 	for _, f := range found {
 		f.Severity = cmp.Or(f.Severity, r.Severity)

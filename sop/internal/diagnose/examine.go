@@ -71,7 +71,7 @@ func withPausedScopes(ctx context.Context, s *observe.Observer, v view.View) (vi
 		return v, nil
 	}
 	v = observe.AddPausedScopes(ctx, s, v)
-	needsChoice := hasPausedPatroniWithoutLeader(v) || needsReturnOrder(v)
+	needsChoice := hasPausedPatroniWithoutLeader(v) || hasLeaderlessCluster(v)
 	if v.Linear && needsChoice {
 		v = observe.AddLiveScopes(ctx, s, v, nil)
 	} else if len(recovery.PausedScopes(v)) == 0 {

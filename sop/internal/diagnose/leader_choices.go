@@ -1,17 +1,17 @@
 package diagnose
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/show"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// Only a person can know which instance has all committed rows. So each way to a primary is a choice.
+// Patroni may be about to elect a leader, and not every instance can be read. So each way to a primary is a choice.
 
 // A postgresCluster is the instances of a PostgreSQL cluster, by what they report.
 type postgresCluster struct {
@@ -33,15 +33,32 @@ func (s siteClients) postgresCluster(p health.PostgresView) (pg postgresCluster)
 		}
 	}
 	slices.SortStableFunc(pg.replicas, func(a, b siteClient) int {
-		return cmp.Or(cmp.Compare(b.row.Status.Timeline, a.row.Status.Timeline), cmp.Compare(s.walOf(b), s.walOf(a)))
+		return recovery.CompareWAL(s.instanceOf(b), s.instanceOf(a))
 	})
 	return pg
 }
 
-// walOf returns how much WAL a replica reports.
-func (s siteClients) walOf(c siteClient) uint64 {
-	wal := view.ReplicaReportOf(s.view, c.host, c.row.Config).Log
-	return uint64(max(wal.Received, wal.Replayed))
+func (s siteClients) instanceOf(c siteClient) recovery.Instance {
+	return recovery.ReadInstance(s.view, c.host, c.row.Config)
+}
+
+// adviseByRule replaces the choices if one instance is known to have all rows. Otherwise it names the doubt.
+func adviseByRule(v view.View, f *advice.Finding, cluster string) {
+	for _, scope := range recovery.LiveScopes(v) {
+		choice := scope.Choice(v)
+		if scope.Cluster(v) != cluster || scope.NeedsRoot() || choice.Primary.Host == "" {
+			continue
+		}
+		if doubt := describeDoubt(choice); doubt != "" {
+			f.Instruct("If a failover is in progress, wait for it. " + doubt)
+			continue
+		}
+		f.Advise(advice.Choices{{
+			Keeps:    "all rows, and make " + choice.Primary.String() + " the primary; it has the WAL of all others",
+			OnlyIf:   "no failover is in progress",
+			Commands: []advice.Command{pausePatroni(scope.Name()), startCluster()},
+		}})
+	}
 }
 
 func (c siteClient) patronictl(verb string, args ...string) advice.Command {
@@ -51,7 +68,7 @@ func (c siteClient) patronictl(verb string, args ...string) advice.Command {
 // start returns the command that starts an instance. A Patroni that runs and is not paused does that by itself.
 func (c siteClient) start() (command advice.Command, canStart bool) {
 	if c.row.Process.IsAbsent() {
-		return c.systemctl("start"), c.Unit != ""
+		return c.systemctl("start"), c.Unit != "" && !c.isHeld()
 	}
 	isStopped := c.row.Status.State == "stopped"
 	return c.patronictl("restart", c.row.Name), c.row.Status.Paused && isStopped && c.row.Name != ""

@@ -33,7 +33,8 @@ func clientProbeRules() []Rule {
 			meaning: "Patroni runs, but has not finished starting.",
 			Cause:   advice.UnknownCauseWith("Patroni opens its REST API only once it has reached etcd")},
 		{ID: "postgres-left-paused", Severity: advice.SeverityError, explains: explains, detect: scopesLeftPaused,
-			Cause: "A restore, a rebuild or stopCluster has paused Patroni, and it was not resumed yet. That needs proof of which instance has all committed rows."},
+			Cause: "etcdrill has paused or stopped Patroni, and has not resumed it yet. " +
+				"That needs proof of which instance has all committed rows."},
 		{ID: "postgres-paused", Severity: advice.SeverityInfo, detect: replicasHeldByPause,
 			isUnfinishedChange: true,
 			meaning:            "You have paused Patroni, and so it does not start a replica that is stopped.",
@@ -122,7 +123,7 @@ func clientsRejected(v view.View) (all []advice.Finding) {
 		}
 	}
 	if len(all) > 0 {
-		site().offerLogins(site().sortByPrecedence(all), stages)
+		site().offerLogins(site().primariesFirst(all), stages)
 	}
 	return all
 }

@@ -121,13 +121,25 @@ func clustersWithoutLeader(v view.View) (all []advice.Finding) {
 		if pg := clientsOf(v).postgresCluster(p); !isPaused || len(pg.primaries)+len(pg.replicas) > 0 {
 			f.Advise(append(pg.repairChoices(), pg.failoverChoices()...))
 		}
+		if !isPaused {
+			adviseByRule(v, &f, p.Name)
+		}
 		all = append(all, f)
 	}
 	return all
 }
 
-// scopesLeftPaused finds the scopes that a recovery has not resumed.
+// scopesLeftPaused finds the scopes that a recovery has not resumed, and the Patronis that a repair has left stopped.
 func scopesLeftPaused(v view.View) (all []advice.Finding) {
+	for _, held := range step.HeldPatronis(v) {
+		if !isLeftPaused(v, held.Cluster) {
+			all = append(all, advice.Finding{
+				PostgresClusters: []string{held.Cluster},
+				Message:          held.Text,
+				Advice:           advice.Steps{advice.Do(held.Remedy...)},
+			})
+		}
+	}
 	for _, p := range recovery.PausedScopes(v) {
 		f := advice.Finding{Message: "PostgreSQL cluster " + p.Name() + " is left paused", Evidence: p.Describe()}
 		f.PostgresClusters = []string{p.Cluster(v)}

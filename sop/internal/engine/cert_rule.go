@@ -129,7 +129,7 @@ func (c *certRule) nextCert(v view.View, p view.KeyPair) (cert []byte, isReplace
 	}
 	for _, a := range c.planned {
 		_, isPlain := a.(plan.On)
-		if plan.HostOfAct(a) != p.Host || !isPlain && tlsFileOf(a) == "" {
+		if plan.HostOfAct(a) != p.Host || !isPlain && plan.TLSFileOf(a) == "" {
 			continue
 		}
 		resolved, err := resolveHostAction(c.site, a, v)

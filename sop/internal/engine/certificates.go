@@ -132,20 +132,3 @@ func changeCA(s *observe.Observer, a plan.ChangeCA) (string, error) {
 	}
 	return "", fmt.Errorf("unknown CA change %q", a.Do)
 }
-
-// tlsFileOf returns the path of the TLS file that an action writes, or "".
-func tlsFileOf(a plan.Act) string {
-	switch a := a.(type) {
-	case plan.Install:
-		if plan.IsTLSFile(a.File) {
-			return plan.InstallPath(a)
-		}
-	case plan.InstallRenewedCert:
-		return plan.InstallPath(a.Install)
-	case plan.EditTrust:
-		return a.Path
-	case plan.Resign:
-		return a.Path
-	}
-	return ""
-}

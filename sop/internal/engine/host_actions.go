@@ -83,7 +83,7 @@ func prepareHostAction(ctx context.Context, s *observe.Observer, rule *certRule,
 	if v, err = rule.admit(ctx, v, plan.HostOfAct(a), resolved); err != nil {
 		return nil, err
 	}
-	if w, writes := resolved.(host.WriteFile); writes && tlsFileOf(a) != "" {
+	if w, writes := resolved.(host.WriteFile); writes && plan.TLSFileOf(a) != "" {
 		return prepareTLSWrite(ctx, s, a, w, v)
 	}
 	return resolved, nil

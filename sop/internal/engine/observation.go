@@ -31,6 +31,9 @@ func (r *run) observeFirst(ctx context.Context, forReal bool) (v view.View, err 
 		}
 	}()
 	v, err = r.observeForPlan(ctx, forReal)
+	if err == nil && r.beginReadingPostgres(ctx, v) {
+		v, err = r.observeForPlan(ctx, forReal)
+	}
 	a, ok := plan.ProcedureAs[plan.Awaiter](r.procedure)
 	mayWait := ok && forReal
 	if err != nil || !mayWait || a.Awaits(v) == nil {

@@ -82,7 +82,7 @@ func pausePatroni(ctx context.Context, s *observe.Observer, a plan.PausePatroni,
 	if !found {
 		return fmt.Errorf("%s: %w", a.Prefix, plan.ErrKeysChanged)
 	}
-	return editScope(ctx, s, v, scope.Scope, scope.ConfigRevision, scope.PauseEdits(v))
+	return editScope(ctx, s, v, scope.Scope, scope.ConfigRevision, scope.PauseEdits(v, a))
 }
 
 var errNotPaused = errors.New("the scope is no longer paused")

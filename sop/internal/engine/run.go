@@ -256,6 +256,9 @@ func (r *run) observeUnderLock(ctx context.Context) error {
 		r.view, failed = r.observer.Observe(ctx, scope)
 		return failed != nil, errors.Join(failed, stillReachable(before, r.view))
 	}, r.reportRetry)
+	if failed == nil && r.beginReadingPostgres(ctx, r.view) { // a primary was demoted in the meantime
+		return r.observeUnderLock(ctx)
+	}
 	r.view = r.observer.FindOwnRevisions(ctx, r.view)
 	return errors.Join(failed, ctx.Err())
 }

@@ -29,7 +29,7 @@ type Runner struct {
 	Expect string
 	// Agree asks for confirmation; if it is nil, nothing is confirmed.
 	Agree func(plan.Consent) error
-	// Ask lets the user decline before data moves or a port changes; if it is nil, the run goes ahead.
+	// Ask lets the user decline before data moves, a port changes or rows are at risk; if it is nil, the run goes ahead.
 	Ask func(changes []string) error
 	// Poll is the pause between two observations during a wait.
 	Poll time.Duration
@@ -71,7 +71,7 @@ func InitialPlan(p plan.Procedure, v view.View) (plan.Plan, error) {
 			return plan.Plan{}, err
 		}
 	}
-	pl, err := p.Plan(v)
+	pl, err := fullPlan(p, v)
 	plan.SetConfRenderer(&pl, renderOwnFile)
 	pl = withSharedCerts(pl, v)
 	pl = withBinaryWarnings(p, pl, v)

@@ -11,11 +11,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/pgdata"
 	"github.com/etcdrill/etcdrill/sop/internal/probe"
@@ -44,6 +46,69 @@ func (m *Machine) runLoop(c *Cluster) {
 	}
 	p.Down = false
 	p.Pg.readLeaderKey(m.W, c)
+	if p.Pg.Races && len(c.Alarms) == 0 {
+		m.race(c)
+	}
+}
+
+// race promotes an instance unless another Patroni reports a primary, or more WAL.
+func (m *Machine) race(c *Cluster) {
+	p, pg := m.Patroni, m.Patroni.Pg
+	for _, other := range m.W.Machines {
+		if other == m || !other.offersPatroni() {
+			continue
+		}
+		rival := other.Patroni
+		reports := rival.Pg == pg && !rival.Down && !rival.Silent && !rival.starting
+		if reports && (pg.Leader == other.Name || rival.Lacks < p.Lacks) {
+			return
+		}
+	}
+	pg.Leader = m.Name
+	c.Keys[pg.key("leader")] = &mvccpb.KeyValue{Key: []byte(pg.key("leader")), Value: []byte(p.name)}
+}
+
+func (m *Machine) offersPatroni() bool {
+	return m != nil && m.On && m.Patroni != nil && m.Patroni.On && !m.Patroni.Unreachable
+}
+
+func (p *patroniProcess) logsInTo(c *Cluster) bool {
+	loaded, _ := config.ParsePatroni([]byte(p.Read)) // an invalid file has no login
+	user := c.Users[loaded.User]
+	return !c.Auth || (user != nil && user.Password == loaded.Password)
+}
+
+// StopPatroni also stops PostgreSQL, unless Patroni is paused or has not reached etcd since its start.
+func (m *Machine) StopPatroni() {
+	p := m.Patroni
+	p.On = false
+	if p.Paused || p.starting || p.Down {
+		return
+	}
+	p.Down = true
+	p.wasPrimary = p.Pg.Leader == m.Name
+	if p.wasPrimary {
+		p.Pg.Leader = ""
+	}
+}
+
+// StartPatroni starts a Patroni that is stopped. It reads its file, and waits for etcd.
+func (m *Machine) StartPatroni() {
+	p := m.Patroni
+	if p.On {
+		return
+	}
+	p.On = true
+	p.starting = true
+	p.Restarts++
+	p.Since = time.Now()
+	p.Phase = p.Since
+	p.Read = m.Text(config.PatroniPath)
+	listed, _ := config.PatroniEndpoints([]byte(p.Read)) // an invalid file lists nothing
+	p.at, p.Knows = "", nil
+	for _, endpoint := range listed {
+		p.Knows = append(p.Knows, "https://"+view.WithoutScheme(endpoint))
+	}
 }
 
 func (pg *Postgres) key(name string) string { return "/pg/" + pg.Name + "/" + name }

@@ -40,8 +40,10 @@ type Postgres struct {
 	// Failsafe is Patroni's failsafe_mode, which it reports while it cannot reach etcd.
 	Failsafe bool
 	Stuck    bool // no instance is ever promoted
-	vip      string
-	etcd     uint64 // ID of the etcd cluster that its Patronis last used
+	// Races is set if its Patronis are locked out without a login, and elect a leader whenever there is none.
+	Races bool
+	vip   string
+	etcd  uint64 // ID of the etcd cluster that its Patronis last used
 	// Upset, if set, is called when a host's Patroni reloads its configuration file.
 	Upset func(p *Postgres, m *Machine)
 }
@@ -69,6 +71,7 @@ type patroniProcess struct {
 	Config       string // its copy of the dynamic configuration
 	ConfigSaved  time.Time
 	Elsewhere    bool      // it keeps its keys in another etcd
+	Unreachable  bool      // for the other hosts
 	Silent       bool      // its REST API does not respond
 	Read         string    // the configuration file as last read
 	hup          bool      // a reload is pending for the next loop
@@ -112,6 +115,9 @@ func (p *patroniProcess) reachesEtcd(w *world) bool {
 	}
 	u, _ := url.Parse(p.at) // listener has parsed it
 	member := w.Machines[u.Hostname()].Proc
+	if p.Pg.Races && !p.logsInTo(member.C) {
+		return false
+	}
 	return member.C.ID == p.Pg.etcd || member.servesAPI(probe.Gateway)
 }
 
@@ -357,10 +363,17 @@ func (m *Machine) clientSystemctl(a host.Systemctl) error {
 		if !m.Patroni.On {
 			return errors.New("patroni.service is not active, cannot reload.")
 		}
-		m.Patroni.hup = true
+		m.Patroni.hup = !m.Patroni.starting
 		return nil
 	case a.Unit == config.PatroniUnit && m.Patroni != nil && a.Verb == host.Start:
-		m.Patroni.On, m.Patroni.Phase = true, time.Now()
+		m.StartPatroni()
+		return nil
+	case a.Unit == config.PatroniUnit && m.Patroni != nil && a.Verb == host.Stop:
+		m.StopPatroni()
+		return nil
+	case a.Unit == config.PatroniUnit && m.Patroni != nil && a.Verb == host.Restart:
+		m.StopPatroni()
+		m.StartPatroni()
 		return nil
 	case a.Unit == config.VIPManagerUnit && m.VIP != nil && a.Verb == host.Restart:
 		m.StartVIP(time.Now()) // SIGTERM keeps the address; startup removes it
@@ -372,6 +385,9 @@ func (m *Machine) clientSystemctl(a host.Systemctl) error {
 // get simulates Patroni's REST API.
 func (m *Machine) get(address string) host.Reply {
 	u, err := url.Parse(address)
+	if other := m.W.Machines[view.HostOfURL(address)]; other != m && other.offersPatroni() {
+		return other.get(address)
+	}
 	if err != nil || m.Patroni == nil || !m.Patroni.On || m.Patroni.Silent || m.Patroni.starting || u.Scheme != "http" || u.Port() != "8008" || u.Hostname() != m.Name {
 		return host.Reply{Problem: "connect: connection refused"}
 	}

@@ -31,6 +31,9 @@ func addClientSearch(q *host.Question, v view.View, h view.HostView, search bool
 	for _, c := range view.HostExtrasOf(&h).FoundClients {
 		u := h.Facts.Units[c.Unit]
 		member.Extend(&need, c.Sources(h.Facts))
+		if c.Kind == clients.Patroni && c.Unit != "" {
+			need.Files = append(need.Files, view.HoldRecordPath(c.Unit))
+		}
 		if _, found := c.Override(h.Facts); found { // one of these sets it
 			need.Files = slices.Concat(need.Files, []string{u.Path}, u.DropIns)
 		}

@@ -12,10 +12,10 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// readLiveScopes adds the keys of every Patroni scope, if an observation asks for them. It searches the whole
+// readLiveScopes adds the keys of every Patroni scope. It searches the whole
 // key space, which also finds the scopes whose hosts are not known. A poll reuses the prefixes of that search.
 func (s *Observer) readLiveScopes(ctx context.Context, v *view.View, scope view.Scope, last view.View) {
-	if !view.ScopeExtrasOf(&scope).ReadsLiveScopes || !v.Linear {
+	if !v.Linear {
 		return
 	}
 	known, wasRead := view.LiveScopes(last)

@@ -107,7 +107,10 @@ func (s *Observer) readRecovery(ctx context.Context, v *view.View, scope view.Sc
 	if !view.ReadsPostgresData(*v) {
 		return
 	}
-	s.readLiveScopes(ctx, v, scope, last)
+	if s.run.ReadsLiveScopes || view.ScopeExtrasOf(&scope).ReadsLiveScopes {
+		s.readLiveScopes(ctx, v, scope, last)
+		s.readPatroniLinks(ctx, v, scope)
+	}
 	mayHaveScopes := len(v.Wanted.Postgres) > 0 || view.LastSeed(v.Admin) != nil
 	if mayHaveScopes || view.ScopeExtrasOf(&scope).ReadsPausedScopes {
 		*v = AddPausedScopes(ctx, s, *v)

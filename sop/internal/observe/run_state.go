@@ -19,6 +19,8 @@ type RunState struct {
 	// ReadsPostgresData adds the data directories of PostgreSQL to each observation, and the scopes that a
 	// recovery has paused.
 	ReadsPostgresData bool
+	// ReadsLiveScopes then also adds the keys of every scope.
+	ReadsLiveScopes bool
 
 	// Lock is nil while the run holds no lock.
 	Lock atomic.Pointer[RunLock]

@@ -149,7 +149,7 @@ func RemainingPlan(o Ending) plan.Plan {
 	if o.Err == nil || !o.Result.Changed || o.Result.View.Wanted.Name == "" {
 		return o.Result.Plan
 	}
-	now, err := o.Procedure.Plan(o.Result.View)
+	now, err := procedure.FullPlan(o.Procedure, o.Result.View)
 	if err != nil {
 		return o.Result.Plan
 	}

@@ -121,3 +121,20 @@ func signCommand(v view.View, request, member string) string {
 	days := cmp.Or(v.Wanted.CertValidity, pki.DefaultValidity) / (24 * time.Hour)
 	return shell.Sprintf("openssl x509 -req -copy_extensions copy -days %d -CA files/pki/ca/ca.crt -CAkey files/pki/ca/ca.key -in %s -out files/pki/etcd/%s.crt", max(days, 1), request, member)
 }
+
+// TLSFileOf returns the path of the TLS file that an action writes, or "".
+func TLSFileOf(a Act) string {
+	switch a := a.(type) {
+	case Install:
+		if IsTLSFile(a.File) {
+			return InstallPath(a)
+		}
+	case InstallRenewedCert:
+		return InstallPath(a.Install)
+	case EditTrust:
+		return a.Path
+	case Resign:
+		return a.Path
+	}
+	return ""
+}

@@ -82,7 +82,11 @@ func (a ElectPrimary) ByHand(view.View) []string {
 }
 
 // PausePatroni pauses a scope in the running cluster, and stores the record of that pause.
-type PausePatroni struct{ Prefix string }
+type PausePatroni struct {
+	Prefix  string
+	By      string // see view.Pause
+	GivesUp string // the silent host whose loss the plan has announced; empty if there is none
+}
 
 func (a PausePatroni) String() string { return "add the pause to " + a.Prefix + "config" }
 

@@ -94,9 +94,10 @@ func followsFromUnreachableHost(check []Safeguard, v view.View) func(Safeguard, 
 }
 
 // FirstChange returns the first step that would act.
+// A precaution does not count, so that none is taken for a change that would be refused.
 func FirstChange(p Plan, v view.View) (Step, bool) {
 	for _, s := range p.Steps() {
-		if s.Act != nil && s.Until(v) != nil {
+		if s.Act != nil && !s.extras.IsPrecaution && s.Until(v) != nil {
 			return s, true
 		}
 	}

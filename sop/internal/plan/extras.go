@@ -13,6 +13,8 @@ type StepExtras struct {
 	IsPlaceholder bool
 	// OnlyIf says when the restart that a placeholder stands for is needed, if that is the exception.
 	OnlyIf string
+	// IsPrecaution is set if it only prepares Patroni for the changes of the procedure; see FirstChange.
+	IsPrecaution bool
 }
 
 // StepExtrasOf returns the extras of s, to read or to change them.

@@ -19,6 +19,8 @@ type ProcedureTraits struct {
 	Restores bool
 	// PausesPatroni is set if the procedure pauses Patroni or resumes it, and so reads the instances' data.
 	PausesPatroni bool
+	// LeavesPatroniPaused is set if a pause is the goal of the procedure, whatever the state of PostgreSQL is.
+	LeavesPatroniPaused bool
 	// StopsCluster is set if the goal of the procedure is that no member runs, and all can start again.
 	StopsCluster bool
 	// RepairsVIPs is set if the goal of the procedure is a VIP on each primary.

@@ -44,10 +44,13 @@ func (p EnableAuth) Plan(v view.View) (plan.Plan, error) {
 	if err := checkAuthAllowsUpgrade(v); err != nil {
 		return plan.Plan{}, err
 	}
-	loginHosts, postgres, logins := step.LoginHosts(v), postgresToWatch(v), step.GiveClientsLogins(v)
+	loginHosts := step.LoginHosts(v)
+	postgres := postgresToWatch(v)
+	logins, later := step.GiveClientsLogins(v)
 	pl := plan.Plan{
-		Needs:    append(p.safeguards(v, loginHosts, postgres), logins.Needs...),
-		Warnings: slices.Concat(p.unknownClientWarnings(v), step.PasswordWarnings(v, loginHosts), logins.Warnings()),
+		Needs: slices.Concat(p.safeguards(v, loginHosts, postgres), logins.Needs, later.Needs),
+		Warnings: slices.Concat(p.unknownClientWarnings(v), step.PasswordWarnings(v, loginHosts),
+			logins.Warnings(), later.Warnings()),
 		Stages: slices.Concat(
 			[]plan.Stage{
 				setUpLogins(v, loginHosts),
@@ -55,6 +58,7 @@ func (p EnableAuth) Plan(v view.View) (plan.Plan, error) {
 			},
 			stageIfAny("create the users of the clients", clientUserSteps(v, p.stepSafeguards(clientsCanGetCredentials()))...),
 			stageIfAny("give the clients their logins", logins.Steps()...),
+			stageIfAny("reconnect PostgreSQL", later.Steps()...),
 			[]plan.Stage{p.enableAndVerify(postgres)},
 		),
 	}

@@ -264,21 +264,6 @@ func TestEnableAuthLetsLockedOutClientsIn(t *testing.T) {
 	})
 }
 
-func TestEnableAuthLetsTheNewestInstanceInFirst(t *testing.T) {
-	t.Parallel()
-	fake.InFakeTime(t, 3, func(g *fake.Rig) {
-		withoutLogins(g)
-		enableAuthByHand(g)
-		former := g.World.Machines[fake.PgHosts[0]].Patroni
-		former.Lacks = 100
-		g.Demote(former.Pg)
-		pl, _, err := g.AsRoot().Runner.Explain(g.T.Context(), procedure.EnableAuth{})
-		require.NoError(t, err)
-		first := slices.IndexFunc(pl.Steps(), func(s plan.Step) bool { return s.ID == plan.StepReloadPatroni })
-		require.Equal(t, fake.PgHosts[1], pl.Steps()[first].Host)
-	})
-}
-
 // Authentication is on, and somebody has edited the replica's file. Only a Patroni that works is left alone.
 func TestEnableAuthReloadsAPatroniThatDoesNotSeeTheLeader(t *testing.T) {
 	t.Parallel()

@@ -59,39 +59,7 @@ func CanGiveLogins(v view.View) bool {
 func loginSafeguards(v view.View) []plan.Safeguard {
 	_, newest := view.ReleaseRange(v)
 	needs := []plan.Safeguard{clientsCanGetCredentials(), clientsCanLoadCredentials()}
-	if isOn, _ := view.AuthEnabled(v); isOn { // otherwise each cluster needs a leader
-		needs = append(needs, newestInstanceIsKnown())
-	}
 	return append(needs, patronisLogIn(v, plan.PlannedLogins(v), newest, true)...)
-}
-
-// newestInstanceIsKnown requires the WAL position of each instance of a cluster without a primary. The first one that gets
-// its login is promoted, and an instance that reports none may have more rows.
-func newestInstanceIsKnown() plan.Safeguard {
-	return plan.Waivable(plan.SafeguardSpec{
-		Name: safeguard.PostgresLeader,
-		Show: show.Call(advice.StatusAsRoot()),
-		Holds: func(v view.View) error {
-			var all plan.RefusalList
-			for _, p := range step.PatroniClusters(v) {
-				if leader := p.Reports[p.Leader]; leader.Leads() && leader.Runs() {
-					continue
-				}
-				for _, name := range p.Hosts {
-					if step.ReportedWAL(v, name) > 0 {
-						continue
-					}
-					all = append(all, plan.RefusalSpec{
-						Host:   name,
-						Found:  p.Name + " has no primary, and Patroni on " + name + " reports no WAL position",
-						Needed: "the position of each instance, so that the one with the newest data gets its login first",
-						Hint:   advice.Say("let the clients in with the commands that this prints: %s", advice.StatusAsRoot()),
-					}.Build())
-				}
-			}
-			return all.OrElse(nil)
-		},
-	}.Build())
 }
 
 // checkLoginCanBeWritten refuses a client without a login, unless the run can give it one.

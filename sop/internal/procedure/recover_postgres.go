@@ -99,7 +99,7 @@ func warnOfStoppedPatronis(pl *plan.Plan, v view.View) {
 		c := view.PatroniClient(h)
 		unit := h.Facts.Units[c.Unit]
 		isStopped := unit.Load == "loaded" && unit.Enabled != "disabled" && !view.RunsClient(h, c)
-		if isStopped && plan.UsesCluster(v, plan.EndpointChange{}.RefreshFor(name, c)) {
+		if isStopped && view.HeldBy(h, c.Unit) == "" && plan.UsesCluster(v, plan.EndpointChange{}.RefreshFor(name, c)) {
 			plan.WarnOfFollowUp(pl, fmt.Sprintf("Patroni is stopped on %s, "+
 				"and is started only if its instance is chosen; "+
 				"to start it afterwards:%s", name,

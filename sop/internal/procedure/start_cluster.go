@@ -17,8 +17,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// StartCluster ends a planned outage. It starts the members that are stopped, and then ends as a restore
-// does: it chooses each primary, and resumes Patroni. It needs no record on the admin host.
+// StartCluster ends a planned outage or a repair. It starts the members that are stopped, and then ends as a
+// restore does: it chooses each primary, and resumes Patroni. It needs no record on the admin host.
 type StartCluster struct{}
 
 // String implements Procedure.
@@ -54,8 +54,7 @@ func (p StartCluster) Plan(v view.View) (plan.Plan, error) {
 	}
 	addStages(&pl, stageIfAny("record the start", removeStopRecords(v)...)...)
 
-	resume := step.ResumeScopes(v, view.StoredClusterID(v), view.Saved{})
-	announceChoices(&pl, v, recovery.PausedScopes(v))
+	resume := p.returnPrimaries(&pl, v)
 	addPostgresStage(&pl, resume, step.FinishReconnect(v, len(resume) > 0))
 	if len(resume) > 0 {
 		warnOfStoppedPatronis(&pl, v)
@@ -68,6 +67,27 @@ func (p StartCluster) Plan(v view.View) (plan.Plan, error) {
 			s.Host, whyNotStartable(s), plan.CommandLine(v, advice.StatusAsRoot())))
 	}
 	return step.UnlessDone(pl, v), nil
+}
+
+// returnPrimaries adds the precautions for the scopes that are not paused, and returns the steps that resume all.
+func (p StartCluster) returnPrimaries(pl *plan.Plan, v view.View) []plan.Step {
+	repair := repairBy(p, *pl, v)
+	if !v.Linear { // members that have started at boot may be about to elect a leader
+		repair.LetsIn = true
+	}
+	returns := recovery.Returns(v, repair)
+	var resumed []string
+	for _, r := range returns {
+		if r.Resumes() {
+			resumed = append(resumed, r.Prefix)
+		}
+	}
+	isResumed := func(s recovery.Paused) bool { return slices.Contains(resumed, s.Prefix) }
+	announceChoices(pl, v, slices.DeleteFunc(recovery.PausedScopes(v), isResumed))
+	return slices.Concat(
+		addPrecautions(pl, v, repair.Target, returns),
+		step.ResumeScopes(v, view.StoredClusterID(v), view.Saved{}, resumed...),
+	)
 }
 
 func (p StartCluster) checkHasCluster(v view.View) error {

@@ -2,7 +2,6 @@ package procedure
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -126,8 +125,6 @@ func allKeepTheirData() plan.Safeguard {
 	}}.Build()
 }
 
-var errScopesUnread = errors.New("the keys of Patroni could not be read")
-
 // scopesAreKnown keeps a failed search for Patroni's keys from counting as a cluster without Patroni.
 func scopesAreKnown() plan.Safeguard {
 	return plan.SafeguardSpec{
@@ -137,7 +134,7 @@ func scopesAreKnown() plan.Safeguard {
 			if _, read := view.LiveScopes(v); read {
 				return nil
 			}
-			return plan.RefusalSpec{Found: errScopesUnread.Error(), Needed: "access to all keys", Hint: statusHint()}.Build()
+			return plan.RefusalSpec{Found: step.ErrScopesUnread.Error(), Needed: "access to all keys", Hint: statusHint()}.Build()
 		},
 	}.Build()
 }
@@ -150,12 +147,7 @@ func pauseScopes(v view.View) (steps []plan.Step) {
 	hosts := plan.PostgresHosts(v)
 	for _, s := range recovery.LiveScopes(v) {
 		hosts = append(hosts, s.Hosts(v)...)
-		steps = append(steps, plan.Reading(plan.Step{
-			ID:    plan.StepPausePatroni,
-			Title: "pause Patroni of " + s.Name(),
-			Act:   plan.PausePatroni{Prefix: s.Prefix},
-			Until: isPaused(s),
-		}, fact.OtherHosts(s.Hosts(v)...)))
+		steps = append(steps, step.PauseScope(v, s.Scope, plan.PausePatroni{Prefix: s.Prefix}))
 	}
 	if len(hosts)+len(steps) == 0 {
 		return nil
@@ -170,18 +162,6 @@ func pauseScopes(v view.View) (steps []plan.Step) {
 		Patience: plan.Settling,
 		Longer:   step.PatroniReturnTime,
 	}, fact.OtherHosts(slices.Compact(slices.Sorted(slices.Values(hosts)))...)))
-}
-
-func isPaused(planned recovery.Live) plan.Condition {
-	return func(v view.View) error {
-		if _, read := view.LiveScopes(v); !read {
-			return errScopesUnread
-		}
-		if s, exists := recovery.LiveScope(v, planned.Prefix); exists && !s.IsPaused() {
-			return fmt.Errorf("%s is not paused", s.Name())
-		}
-		return nil
-	}
 }
 
 func recordStop(v view.View, members []view.MemberState) (steps []plan.Step) {

@@ -5,7 +5,10 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/pgdata"
 )
 
 // pauseMark is the value of "pause" that a recovery writes. Patroni reads it as true. patronictl
@@ -83,4 +86,13 @@ func (c dynamicConfig) leaderTTL() int64 {
 	var ttl int64
 	_ = json.Unmarshal(c["ttl"], &ttl) // it is optional
 	return max(ttl, 30)
+}
+
+// maxLagOnFailover returns how many bytes a replica may lack for Patroni to promote it.
+func (c dynamicConfig) maxLagOnFailover() pgdata.LSN {
+	limit, err := strconv.ParseUint(c.text("maximum_lag_on_failover"), 10, 63)
+	if err != nil {
+		return 1 << 20 // Patroni's default
+	}
+	return pgdata.LSN(limit)
 }

@@ -24,6 +24,8 @@ type Instance struct {
 	Config     clients.PatroniInstance
 	// PatroniRuns is also set for a Patroni that waits for etcd, and has no REST API yet.
 	PatroniRuns bool
+	// HeldBy is the target that has stopped its Patroni for a repair; see view.HeldBy.
+	HeldBy string
 	// Status is zero if Patroni does not answer.
 	Status Status
 	Data   pgdata.Dir
@@ -41,6 +43,8 @@ type Instance struct {
 	usualNames []string // of an instance on its host; set if its Name is not known
 	// mayStillReplay is set for a replica whose WAL is known only from what it has replayed so far.
 	mayStillReplay bool
+	// isNotListening is set if its Patroni has no REST API, as while it waits for etcd at its start.
+	isNotListening bool
 	// isDisabled is set if its Patroni is stopped, and would not start at boot either.
 	isDisabled  bool
 	configSaved time.Time // by the admin host's clock
@@ -103,7 +107,9 @@ func ReadInstance(v view.View, h view.HostView, config clients.PatroniInstance) 
 
 	i.mayUseOtherEtcd = !plan.InstanceMayUseCluster(v, h, config)
 	staysOffAtBoot := slices.Contains([]string{"disabled", "masked"}, h.Facts.Units[config.Unit].Enabled)
-	i.isDisabled = i.PatroniIsOff() && staysOffAtBoot
+	i.HeldBy = view.HeldBy(h, config.Unit)
+	i.isDisabled = i.PatroniIsOff() && staysOffAtBoot && i.HeldBy == ""
+	i.isNotListening = view.IsNotListening(v, h, config)
 
 	problem := config.Unreadable
 	if config.DataDir != "" {

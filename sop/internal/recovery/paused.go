@@ -26,7 +26,10 @@ type Paused struct {
 }
 
 func newPaused(v view.View, s Scope, pause view.Pause) Paused {
-	waived := view.ExtrasOf(&v).WaivedSafeguards
+	waived := slices.Clip(view.ExtrasOf(&v).WaivedSafeguards)
+	for _, host := range s.excusedHosts(pause) {
+		waived = append(waived, safeguard.OnHost(safeguard.PostgresLeader, host))
+	}
 	return Paused{Scope: s, Decision: Decide(s, pause, waived), pause: pause, waived: waived}
 }
 

@@ -68,7 +68,7 @@ func (s Live) HasPendingSwitchover() bool {
 }
 
 // PauseEdits returns the changes that pause the scope. An earlier pause stays as it is, with its record.
-func (s Live) PauseEdits(v view.View) []datadir.KeyEdit {
+func (s Live) PauseEdits(v view.View, a plan.PausePatroni) []datadir.KeyEdit {
 	if s.IsPaused() {
 		return nil
 	}
@@ -76,8 +76,13 @@ func (s Live) PauseEdits(v view.View) []datadir.KeyEdit {
 	if config == nil { // Patroni would write its own copy into the missing key, but not into one that has the pause
 		config, _ = s.presentConfig(v, v.Taken)
 	}
+	pause := s.record(v)
+	if a.By != "" {
+		pause.By = a.By
+		pause.Excused = s.Choice(v).excusable(a.GivesUp)
+	}
 	return []datadir.KeyEdit{
-		recordOf(s.record(v)),
+		recordOf(pause),
 		{Key: s.Prefix + "config", Value: config.with("pause", pauseMark).String()},
 		{Key: s.Prefix + "failover", Delete: true}, // even a paused Patroni promotes the instance that it names
 	}

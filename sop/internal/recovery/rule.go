@@ -56,8 +56,7 @@ func comparePreference(a, b Instance) int {
 	return cmp.Or(
 		compareBool(a.runsAsPrimary(), b.runsAsPrimary()),
 		compareBool(a.standing.isElected, b.standing.isElected),
-		cmp.Compare(a.WAL.Timeline, b.WAL.Timeline),
-		cmp.Compare(a.WAL.End, b.WAL.End),
+		CompareWAL(a, b),
 		compareBool(a.IsPrimary(), b.IsPrimary()),
 		compareBool(a.standing.isLastPrimary, b.standing.isLastPrimary),
 		compareBool(a.wroteItsWAL(), b.wroteItsWAL()),
@@ -66,6 +65,11 @@ func comparePreference(a, b Instance) int {
 		compareBool(a.isUp(), b.isUp()),
 		compareBool(!a.Streams(), !b.Streams()),
 	)
+}
+
+// CompareWAL orders instances by timeline and position. That does not prove that one contains the other.
+func CompareWAL(a, b Instance) int {
+	return cmp.Or(cmp.Compare(a.WAL.Timeline, b.WAL.Timeline), cmp.Compare(a.WAL.End, b.WAL.End))
 }
 
 func compareBool(a, b bool) int {

@@ -137,7 +137,9 @@ func (p Paused) adviceIfGone() advice.Text {
 func (p Paused) checkNoDoubt() error {
 	var refusals plan.RefusalList
 	for _, d := range p.doubtsToReport() {
-		refusals = append(refusals, p.refusalFor(d))
+		if !slices.Contains(p.excusedHosts(p.pause), d.Host) {
+			refusals = append(refusals, p.refusalFor(d))
+		}
 	}
 	return refusals.OrElse(nil)
 }

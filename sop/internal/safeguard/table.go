@@ -772,16 +772,17 @@ var topics = []struct {
 			"a second cluster (split brain)",
 		ByHand: show.Shell("etcdctl member list"),
 	}, {
-		Name:   "patroni-paused",
-		Checks: "refuses `stopCluster` unless every Patroni has reported the pause, or is known to be stopped",
+		Name: "patroni-paused",
+		Checks: "refuses `stopCluster` unless every Patroni has reported the pause, or is known to be stopped. " +
+			"It refuses `pausePatroni`, or a repair of etcd, if a Patroni that could promote the wrong instance can be " +
+			"neither paused nor stopped. With a waiver for its host, a repair neither stops nor starts that Patroni",
 		Risk: "a Patroni that is not paused restarts its primary as a replica when etcd stops. If etcdrill could not " +
 			"pause its cluster at all, Patroni may later promote a replica that lacks rows",
 	}, {
 		Name: "postgres-leader",
-		Checks: "refuses a restore or a rebuild if a Patroni cannot be paused. Afterwards, and in `startCluster`, it " +
+		Checks: "refuses a restore or a rebuild if a Patroni cannot be paused. Afterwards, and after a repair, it " +
 			"keeps a PostgreSQL cluster paused until the WAL of one instance is known to contain that of all others. A waiver for a " +
-			"host gives up its instance, whether it is silent, empty, diverged or unable to start. It also refuses " +
-			"`enableAuth` if a locked-out cluster has no primary, and one of its Patronis reports no WAL position",
+			"host gives up its instance, whether it is silent, empty, diverged or unable to start.",
 		Risk: "you give up the waived host, and lose the committed rows that only its instance has",
 	}, {
 		Name: "postgres-config",

@@ -1,10 +1,8 @@
 package step
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"math"
 	"path"
 	"slices"
 
@@ -19,18 +17,22 @@ import (
 // the clients get their logins first, and keep them after a rollback. Patroni loads a login at a reload, and
 // vip-manager at its start.
 
-// GiveClientsLogins returns the steps that write the missing logins, and make the clients load theirs.
-func GiveClientsLogins(v view.View) (r EndpointUpdate) {
+// GiveClientsLogins returns the steps that write the missing logins, and make the clients load theirs. If
+// authentication is on already, a cluster may have no primary yet. The steps that need one are then in later.
+func GiveClientsLogins(v view.View) (first, later EndpointUpdate) {
 	for _, cluster := range PostgresClusters(v) {
 		p := health.PostgresState(v, cluster)
-		if isAuthOn(v) {
-			r.merge(letPatronisIn(v, p).forPostgres(cluster))
-		} else {
-			r.merge(preparePatronis(v, p).forPostgres(cluster))
+		if !isAuthOn(v) {
+			first.merge(preparePatronis(v, p).forPostgres(cluster))
+			first.merge(vipManagerLogins(v, p).forPostgres(cluster))
+			continue
 		}
-		r.merge(vipManagerLogins(v, p).forPostgres(cluster))
+		reloads, wait := letPatronisIn(v, p)
+		first.merge(reloads.forPostgres(cluster))
+		later.merge(wait.forPostgres(cluster))
+		later.merge(vipManagerLogins(v, p).forPostgres(cluster))
 	}
-	return r
+	return first, later
 }
 
 func isAuthOn(v view.View) bool {
@@ -69,13 +71,12 @@ func isReloadUnconfirmed(v view.View, name string) bool {
 	return isRecent && !reload.Applied && !reload.Owed
 }
 
-// letPatronisIn is for a cluster that has authentication already. The first instance that gets in may find
-// no leader key, and take it. So the others wait for the one that should be the primary.
-func letPatronisIn(v view.View, p health.PostgresView) (r EndpointUpdate) {
+// letPatronisIn is for a cluster that has authentication already. A primary that still runs gets in first, and
+// takes its leader key again. Without one the order does not matter, because the run pauses the cluster.
+func letPatronisIn(v view.View, p health.PostgresView) (r, wait EndpointUpdate) {
 	var reloaded []string
-	order := byClaimToPrimary(v, p)
-	_, mustAwaitFirst := p.Reports[order[0]]
-	for _, h := range order {
+	_, mustAwaitPrimary := p.Reports[p.Leader]
+	for _, h := range slices.Backward(p.Hosts) {
 		c, isUnloaded := r.writeLogins(v, h, clients.Patroni)
 		if !isUnloaded {
 			continue
@@ -84,17 +85,17 @@ func letPatronisIn(v view.View, p health.PostgresView) (r EndpointUpdate) {
 		if works {
 			continue
 		}
-		if h != order[0] && mustAwaitFirst {
-			r.add(view.PatroniConf, order[:1], waitUntilPatroniIsIn(p, order[0]))
-			mustAwaitFirst = false
+		if h != p.Leader && mustAwaitPrimary {
+			r.add(view.PatroniConf, []string{p.Leader}, waitUntilPatroniIsIn(p, p.Leader))
+			mustAwaitPrimary = false
 		}
 		r.add(view.PatroniConf, []string{h}, reloadForLogin(c, p))
 		reloaded = append(reloaded, h)
 	}
 	if len(reloaded) == 0 {
-		return r
+		return r, wait
 	}
-	r.add(view.PatroniConf, reloaded, plan.Reading(plan.Step{
+	wait.add(view.PatroniConf, reloaded, plan.Reading(plan.Step{
 		ID:       plan.StepCheckPostgres,
 		Title:    "wait until " + p.Name + " has a primary",
 		Host:     reloaded[0],
@@ -102,28 +103,7 @@ func letPatronisIn(v view.View, p health.PostgresView) (r EndpointUpdate) {
 		Patience: plan.Settling,
 		Longer:   PatroniReturnTime,
 	}, fact.OtherHosts(p.Hosts...)))
-	return r
-}
-
-// byClaimToPrimary returns the hosts with the primary first, and then those with the most WAL.
-func byClaimToPrimary(v view.View, p health.PostgresView) []string {
-	claim := func(name string) uint64 {
-		if p.Reports[name].Leads() {
-			return math.MaxUint64
-		}
-		return ReportedWAL(v, name)
-	}
-	order := slices.Clone(p.Hosts)
-	slices.Reverse(order) // of equal ones, the inventory's primary
-	slices.SortStableFunc(order, func(a, b string) int { return cmp.Compare(claim(b), claim(a)) })
-	return order
-}
-
-// ReportedWAL returns the position that the replica on a host reports, or zero.
-func ReportedWAL(v view.View, name string) uint64 {
-	h := view.HostOrZero(v, name)
-	wal := view.ReplicaReportOf(v, h, view.ManagedPatroni(h)).Log
-	return uint64(max(wal.Received, wal.Replayed))
+	return r, wait
 }
 
 func waitUntilPatroniIsIn(p health.PostgresView, name string) plan.Step {

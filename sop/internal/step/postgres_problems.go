@@ -59,6 +59,7 @@ func PostgresProblems(v view.View) (all []PostgresProblem) {
 			})
 		}
 	}
+	all = append(all, HeldPatronis(v)...)
 	for _, name := range PostgresClusters(v) {
 		p := health.PostgresState(v, name)
 		if isPaused[name] || !hasPatroniOnThisEtcd(v, p) {
@@ -77,6 +78,19 @@ func PostgresProblems(v view.View) (all []PostgresProblem) {
 	return all
 }
 
+// HeldPatronis returns a problem for each Patroni that is stopped for a repair.
+func HeldPatronis(v view.View) (all []PostgresProblem) {
+	for _, i := range recovery.HeldInstances(v) {
+		pg, _ := v.Wanted.PostgresOn(i.Host)
+		all = append(all, PostgresProblem{
+			Cluster: pg.Cluster,
+			Text:    fmt.Sprintf("%s has stopped Patroni of %s for a repair", i.HeldBy, i),
+			Remedy:  []advice.Command{advice.Run(advice.TargetStartCluster)},
+		})
+	}
+	return all
+}
+
 // withWayOutOfPause adds the remedy if a pause keeps Patroni from starting a primary.
 func withWayOutOfPause(p health.PostgresView, problem PostgresProblem) PostgresProblem {
 	isPaused := func(name string) bool { return p.Reports[name].Paused }
@@ -90,7 +104,8 @@ func withWayOutOfPause(p health.PostgresView, problem PostgresProblem) PostgresP
 // PostgresProblemsOf returns the problems of the clusters that a run acts on. A procedure that brings
 // etcd back, changes its members or updates its clients acts on all of them.
 func PostgresProblemsOf(traits plan.ProcedureTraits, pl plan.Plan, v view.View) []PostgresProblem {
-	if traits.RemovesCluster || traits.StopsCluster || traits.IgnoresClients && !traits.Recovers {
+	ignoresPostgres := traits.IgnoresClients && !traits.Recovers && !view.ReadsPostgresData(v)
+	if traits.RemovesCluster || traits.StopsCluster || traits.LeavesPatroniPaused || ignoresPostgres {
 		return nil
 	}
 	answersForVIPs := traits.Recovers || traits.PausesPatroni || traits.RepairsVIPs

@@ -3,6 +3,7 @@ package step
 //lint:file-ignore ST1005 errors may begin with the name Patroni
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -20,8 +21,8 @@ import (
 const crashRecoveryTime = 10 * time.Minute
 
 // ResumeScopes returns the steps that resume the paused scopes of the cluster with this ID. Until
-// that cluster runs, they are planned for the scopes that its seed will pause.
-func ResumeScopes(v view.View, id uint64, snapshot view.Saved) (steps []plan.Step) {
+// that cluster runs, they are planned for the scopes that its seed will pause. It leaves out some prefixes.
+func ResumeScopes(v view.View, id uint64, snapshot view.Saved, except ...string) (steps []plan.Step) {
 	var scopes []recovery.Scope
 	if _, read := view.PausedScopes(v); read && v.ClusterID() == id {
 		for _, p := range recovery.PausedScopes(v) {
@@ -33,7 +34,10 @@ func ResumeScopes(v view.View, id uint64, snapshot view.Saved) (steps []plan.Ste
 		scopes = recovery.Scopes(v, snapshot)
 	}
 	for _, scope := range scopes {
-		steps = append(steps, pausedScope{scope, id, scope.Hosts(v)}.steps(v)...)
+		if !slices.Contains(except, scope.Prefix) {
+			s := pausedScope{Scope: scope, clusterID: id, hosts: scope.Hosts(v), held: scope.Held()}
+			steps = append(steps, s.steps(v)...)
+		}
 	}
 	if v.ClusterID() != id {
 		steps = append(steps, unknownScopes(v, scopes)...)
@@ -56,14 +60,39 @@ func unknownScopes(v view.View, known []recovery.Scope) (steps []plan.Step) {
 // A pausedScope makes the steps for one scope. Each of them decides again from a fresh observation.
 type pausedScope struct {
 	recovery.Scope
-	clusterID uint64
+	clusterID uint64 // zero if the run does not replace the cluster
 	hosts     []string
+	held      []recovery.Instance // a run has stopped their Patronis, or this one will
+	restarts  bool                // see restartLockedOut
+	// unpausedRevision is that of the key "config", if this run has yet to pause the scope.
+	unpausedRevision *int64
+}
+
+func (s pausedScope) holds(i recovery.Instance) bool {
+	_, isHeld := recovery.Scope{Instances: s.held}.Instance(i.Host, i.Config.Path)
+	return isHeld
+}
+
+func (s pausedScope) isItsCluster(v view.View) bool {
+	return s.clusterID == 0 || v.ClusterID() == s.clusterID
+}
+
+// awaitsPause keeps the steps that follow the pause from counting as done before it.
+func (s pausedScope) awaitsPause(v view.View) bool {
+	if s.unpausedRevision == nil {
+		return false
+	}
+	live, _ := recovery.LiveScope(v, s.Prefix)
+	return !live.IsPaused() && live.ConfigRevision == *s.unpausedRevision
 }
 
 func (s pausedScope) steps(v view.View) []plan.Step {
-	var startPatroni, startPostgres []plan.Step
+	var restartPatroni, startPatroni, startPostgres []plan.Step
+	if s.restarts {
+		restartPatroni = s.restartLockedOut(v)
+	}
 	for _, i := range s.Instances {
-		if i.Config.Unit != "" && !i.PatroniRuns && !i.IsRetired() {
+		if i.Config.Unit != "" && !i.PatroniRuns && !i.IsRetired() && !s.holds(i) {
 			startPatroni = append(startPatroni, s.startPatroni(i))
 		}
 		if i.Config.Path != "" && !i.IsRetired() {
@@ -72,11 +101,18 @@ func (s pausedScope) steps(v view.View) []plan.Step {
 	}
 	steps := slices.Concat(
 		[]plan.Step{s.recordDivergence()},
+		s.release(v),
+		restartPatroni,
 		startPatroni,
 		[]plan.Step{s.waitForPatroni()},
 		startPostgres,
 		[]plan.Step{s.waitForPositions(), s.elect(), s.waitForLeader(), s.resume()},
 	)
+	return s.inLane(v, steps...)
+}
+
+// inLane marks steps as those of the scope's PostgreSQL cluster.
+func (s pausedScope) inLane(v view.View, steps ...plan.Step) []plan.Step {
 	for i := range steps {
 		steps[i] = plan.Reading(steps[i], fact.OtherHosts(s.hosts...))
 		plan.StepExtrasOf(&steps[i]).PostgresCluster = s.Cluster(v)
@@ -93,7 +129,7 @@ func (s pausedScope) recordDivergence() plan.Step {
 		Act:   plan.RecordDivergence{Prefix: s.Prefix},
 		Until: func(v view.View) error {
 			p, _ := recovery.PausedScope(v, s.Prefix)
-			if v.ClusterID() == s.clusterID && len(p.DivergenceEdits()) > 0 {
+			if s.isItsCluster(v) && len(p.DivergenceEdits()) > 0 {
 				return fmt.Errorf("instances of %s have different WAL records", p.Name())
 			}
 			return nil
@@ -209,8 +245,11 @@ func (s pausedScope) safeguardsWith(state func(recovery.Paused, view.View) error
 // when returns a condition on the scope, which also holds once it is not paused.
 func (s pausedScope) when(holds func(recovery.Paused, view.View) error) plan.Condition {
 	return func(v view.View) error {
-		if _, read := view.PausedScopes(v); !read || v.ClusterID() != s.clusterID {
-			return fmt.Errorf("the keys of cluster %s cannot be read yet", view.ID(s.clusterID))
+		if _, read := view.PausedScopes(v); !read || !s.isItsCluster(v) {
+			return fmt.Errorf("the keys of cluster %s cannot be read yet", view.ID(cmp.Or(s.clusterID, v.ClusterID())))
+		}
+		if s.awaitsPause(v) {
+			return fmt.Errorf("%s is not paused yet", s.Name())
 		}
 		if p, paused := recovery.PausedScope(v, s.Prefix); paused && !p.IsUnused() {
 			return holds(p, v)

@@ -21,8 +21,20 @@ func outageTargets() []Declaration {
 			return procedure.StopCluster{Since: b.since(procedure.StopCluster{})}, nil
 		},
 	}, {
+		Name: "pausePatroni", Summary: "keeps a PostgreSQL cluster from promoting a replica during a repair by hand",
+		About: "It works even if no Patroni reaches etcd. If etcd accepts no writes, it stops the Patronis that may " +
+			"lack rows instead. `startCluster` undoes both.",
+		Args:     []Arg{{"SCOPE", "Patroni's name of the PostgreSQL cluster"}},
+		Flags:    procedureFlags(),
+		Examples: []string{"etcdrill pausePatroni pg-test"},
+		See:      "reference/postgres-recovery.md",
+		Build: func(_ context.Context, b Builder) (plan.Procedure, error) {
+			return procedure.PausePatroni{Scope: b.arg(0)}, nil
+		},
+	}, {
 		Name: "startCluster", Summary: "starts the members and each primary, and resumes Patroni",
-		About:    "It ends the outage that `stopCluster` began. Run it even if etcd has started at boot.",
+		About: "It ends the outage that `stopCluster` began. Run it even if etcd has started at boot. " +
+			"It also ends `pausePatroni`, and finishes a repair that has left Patroni stopped or paused.",
 		Flags:    procedureFlags(),
 		Examples: []string{"etcdrill startCluster -plan -sudo", "etcdrill startCluster"},
 		See:      "tasks/planned-outage.md",

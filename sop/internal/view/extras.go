@@ -68,6 +68,7 @@ type HostExtras struct {
 	// PatroniLastLoop is its last contact that was not for that page, by the host's clock.
 	PatroniClusterReadAt, PatroniLastLoop time.Time
 
+	OtherPatronis       map[string]host.Reply       // see ReachesPatroni
 	PostgresInspections map[string]host.Tried       // by data directory
 	PostgresChecksums   map[string]pgdata.Checksums // by data directory
 }

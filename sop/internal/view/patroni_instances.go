@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"strconv"
+	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/pgdata"
@@ -105,4 +106,28 @@ func statusAt(h HostView, url string) (patroni.Member, error) {
 		return patroni.Member{}, fmt.Errorf("Patroni on %s: status %d: %w", h.Name, r.Status, err)
 	}
 	return m, nil
+}
+
+// IsNotListening reports whether nothing listens at an address that is known to be an instance's.
+func IsNotListening(v View, h HostView, i clients.PatroniInstance) bool {
+	problem := strings.ToLower(h.Facts.HTTP[InstanceURL(v, h, i, "patroni")].Problem)
+	isRefused := textfmt.ContainsAny(problem, "refused", "couldn't connect", "could not connect")
+	inventoryHasPort := IsPigstyPostgres(v, h.Name) && i.Client == PatroniClient(h)
+	knowsPort := i.REST.Listen != "" || inventoryHasPort
+	return isRefused && knowsPort
+}
+
+// AdvertisedURL returns the URL at which the other Patronis ask an instance for its WAL position.
+func AdvertisedURL(i clients.PatroniInstance) string {
+	scheme := "http"
+	if i.REST.TLS {
+		scheme = "https"
+	}
+	return scheme + "://" + cmp.Or(i.REST.Connect, i.REST.Listen) + "/patroni"
+}
+
+// ReachesPatroni reports whether an instance has answered a request from a host at that URL.
+func ReachesPatroni(from HostView, i clients.PatroniInstance) bool {
+	m, err := patroni.ParseMember(from.extras.OtherPatronis[AdvertisedURL(i)].Body)
+	return err == nil && m.Scope == i.Scope && m.Name == i.Name
 }

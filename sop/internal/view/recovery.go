@@ -28,8 +28,12 @@ const PauseKeys = "/etcdrill/paused"
 // observed later. It is stored in etcd until the scope is resumed.
 type Pause struct {
 	Prefix string `json:"prefix"`
-	// Planned is set if stopCluster has paused the scope. Its keys at that time then stand for the snapshot.
+	// Planned is set if the scope was paused in the running cluster. Its keys at that time then stand for the snapshot.
 	Planned bool `json:"planned,omitempty"`
+	// By is the target that has paused it for a repair. It is empty after stopCluster, a restore or a rebuild.
+	By string `json:"by,omitempty"`
+	// Excused are the hosts that such a repair does not wait for, as long as their data cannot be read.
+	Excused []string `json:"excused,omitempty"`
 	// Named has the address of each instance that the snapshot names, and of each known
 	// instance whose data was missing.
 	Named map[string]string `json:"named,omitempty"`

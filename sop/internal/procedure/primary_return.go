@@ -1,0 +1,190 @@
+package procedure
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/pgdata"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/recovery"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// Any plan that gives Patroni its etcd back gets the precautions of recovery.Returns, a user's plan too.
+// Its actions show whether it does.
+
+// FullPlan returns the plan of a procedure with those precautions.
+func FullPlan(p plan.Procedure, v view.View) (plan.Plan, error) {
+	pl, err := p.Plan(v)
+	if err != nil || TraitsOf(p).PausesPatroni || len(plan.PostgresHosts(v)) == 0 {
+		return pl, err
+	}
+	repair := repairBy(p, pl, v)
+	if repair.LetsIn {
+		warnOfUnreadInstances(&pl, v)
+	}
+	if !view.ReadsPostgresData(v) {
+		return pl, nil
+	}
+	wasEmpty := pl.Empty()
+	after := addPrecautions(&pl, v, repair.Target, recovery.Returns(v, repair))
+	if len(after) == 0 {
+		return pl, nil
+	}
+	if wasEmpty {
+		pl.Needs = []plan.Safeguard{guard.QuorumHolds(), guard.OneCluster(), guard.ClusterIDAsRecorded()}
+	}
+	insertAfterRepair(&pl, v, after)
+	return pl, nil
+}
+
+// NeedsPostgresData reports whether FullPlan depends on Patroni's keys and on the data directories.
+func NeedsPostgresData(p plan.Procedure, v view.View) bool {
+	if recovery.HasBegun(v, targetOf(p)) {
+		return true
+	}
+	if !recovery.MayNeedPrecaution(v) {
+		return false
+	}
+	pl, err := p.Plan(v)
+	return err == nil && repairBy(p, pl, v).LetsIn
+}
+
+func targetOf(p plan.Procedure) string {
+	target, _, _ := strings.Cut(p.String(), " ")
+	return target
+}
+
+func repairBy(p plan.Procedure, pl plan.Plan, v view.View) recovery.Repair {
+	repair := recovery.Repair{Target: targetOf(p)}
+	for _, s := range plan.PendingSteps(pl, v) {
+		switch t := plan.TraitsOfAction(s.Act); {
+		case t.FoundsCluster, t.AddsMember:
+			return recovery.Repair{Target: repair.Target}
+		case t.Kind == plan.ActRestartEtcd, t.Kind == plan.ActStopEtcd:
+			repair.MayRestartOn = append(repair.MayRestartOn, t.Host)
+		}
+		if mayLetPatroniIn(v, s) {
+			repair.LetsIn = true
+		}
+		if grantsAccess(v, s) {
+			repair.GrantsAccess = true
+		}
+	}
+	if started := hostsStartedBy(pl); len(started) > 0 && !willHaveQuorum(v, started) {
+		repair.LetsIn = false
+	}
+	return repair
+}
+
+// mayLetPatroniIn reports whether a Patroni that cannot write to etcd now may be able to after a step.
+func mayLetPatroniIn(v view.View, s plan.Step) bool {
+	t := plan.TraitsOfAction(s.Act)
+	if len(v.Alarms()) > 0 {
+		return t.Kind == plan.ActDisarmAlarm
+	}
+	return t.StartsEtcd || plan.TLSFileOf(s.Act) != "" || grantsAccess(v, s)
+}
+
+func grantsAccess(v view.View, s plan.Step) bool {
+	hasAuth, _ := view.AuthEnabled(v)
+	switch a := s.Act.(type) {
+	case plan.AddClientUser, plan.ReloadForLogin, plan.DisableAuth:
+		return hasAuth
+	case plan.WriteClientLogin:
+		login, _ := a.Login(v) // the step itself reports an error
+		return hasAuth && login.Client.Kind == clients.Patroni
+	}
+	return false
+}
+
+func hostsStartedBy(pl plan.Plan) (hosts []string) {
+	for _, s := range pl.Steps() {
+		if t := plan.TraitsOfAction(s.Act); t.StartsEtcd {
+			hosts = append(hosts, t.Host)
+		}
+	}
+	return hosts
+}
+
+// addPrecautions begins a plan with the steps that come before a repair, and returns those that follow it.
+func addPrecautions(pl *plan.Plan, v view.View, target string, returns []recovery.Return) (after []plan.Step) {
+	var before []plan.Step
+	for _, r := range returns {
+		if r.NeedsRoot() && r.Precaution != recovery.PauseFirst {
+			continue // see warnOfUnreadInstances
+		}
+		announceReturn(pl, v, r)
+		if len(r.Hold) > 0 {
+			pl.Needs = append(slices.Clip(pl.Needs), step.CanHoldPatronis(r))
+		}
+		before = append(before, step.BeforeRepair(v, r, target)...)
+		after = append(after, step.AfterRepair(v, r, target)...)
+	}
+	for n := range before {
+		plan.StepExtrasOf(&before[n]).IsPrecaution = true
+	}
+	pl.Stages = slices.Concat(stageIfAny("keep Patroni from promoting a replica", before...), pl.Stages)
+	return after
+}
+
+func announceReturn(pl *plan.Plan, v view.View, r recovery.Return) {
+	if r.Resumes() {
+		announceChoices(pl, v, []recovery.Paused{r.Paused})
+	}
+	for _, i := range r.Hold {
+		announce(pl, fmt.Sprintf("%s: Patroni of %s is stopped until etcd can store a pause, because it could "+
+			"promote its instance without the last rows", r.Name(), i))
+	}
+	if r.Risk != "" {
+		risk := r.Name() + ": " + r.Risk
+		announce(pl, risk)
+		plan.AskBefore(pl, append(slices.Clip(plan.QuestionOf(*pl)), risk))
+	}
+}
+
+// warnOfUnreadInstances says what a dry run without root cannot plan.
+func warnOfUnreadInstances(pl *plan.Plan, v view.View) {
+	isHidden := func(name string) bool {
+		patroni := view.ManagedPatroni(view.HostOrZero(v, name))
+		return view.CheckReadableOn(v, name, patroni.Path, path.Join(patroni.DataDir, pgdata.ControlFile)) != nil
+	}
+	for _, p := range step.PatroniClusters(v) {
+		if p.Leader == "" && slices.ContainsFunc(p.Hosts, isHidden) {
+			announce(pl, p.Name+" reports no primary, so the run may stop or pause its Patronis; "+
+				"only -plan -sudo shows those steps")
+		}
+	}
+}
+
+// insertAfterRepair puts the steps for PostgreSQL after the plan's changes of etcd. They come before its own steps
+// for PostgreSQL, which need a primary, and before its last waits, so that a member that fails holds nothing up.
+func insertAfterRepair(pl *plan.Plan, v view.View, steps []plan.Step) {
+	isForPostgres := func(s plan.Step) bool { return plan.StepExtrasOf(&s).PostgresCluster != "" }
+	comesFirst := func(s plan.Step) bool {
+		changesEtcd := s.Act != nil && !isForPostgres(s) && s.Until(v) != nil
+		return changesEtcd || mayLetPatroniIn(v, s)
+	}
+	at := len(pl.Stages)
+	for at > 0 && !slices.ContainsFunc(pl.Stages[at-1].Steps, comesFirst) {
+		at--
+	}
+	rest := pl.Stages[at:]
+	isForEtcd := func(s plan.Step) bool { return !isForPostgres(s) }
+	for len(rest) > 0 && !slices.ContainsFunc(rest[0].Steps, isForEtcd) { // so that no cluster waits for another
+		steps = append(steps, rest[0].Steps...)
+		rest = rest[1:]
+	}
+	started := hostsStartedBy(*pl)
+	pl.Stages = slices.Clone(pl.Stages[:at])
+	if !v.Linear || len(started) > 0 {
+		addStages(pl, stage("wait for a quorum", waitForQuorum(started)))
+	}
+	addPostgresStage(pl, steps, step.EndpointUpdate{})
+	addStages(pl, rest...)
+}

@@ -1,0 +1,342 @@
+package procedure_test
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/engine"
+	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// In these tests the second host of each PostgreSQL cluster has all rows, and the first lacks some. The fake
+// Patronis promote the first if they get the chance.
+
+var (
+	startAll     = procedure.StartMember{Hosts: fake.Hosts[:3]}
+	pausePatroni = procedure.PausePatroni{Scope: "pg-test"}
+)
+
+func (s site) replica() *fake.Machine { return s.World.Machines[fake.PgHosts[0]] }
+func (s site) primary() *fake.Machine { return s.World.Machines[fake.PgHosts[1]] }
+func (s site) leader() string         { return s.replica().Patroni.Pg.Leader }
+
+// inOutage runs a test once Patroni has been without etcd for a while. The primaries still run.
+func inOutage(t *testing.T, name string, begin, test func(s site)) {
+	t.Run(name, func(t *testing.T) {
+		onSite(t, func(s site) {
+			cluster := s.Etcd()
+			for _, replica := range []string{fake.PgHosts[0], syncHosts[0]} {
+				s.World.Machines[replica].Patroni.Lacks = 16
+				s.postgresOn(replica).Races = true
+			}
+			s.put("/pg/pg-test/status", `{"optime":4990}`)
+			s.World.Tick()
+			begin(s)
+			time.Sleep(2 * time.Minute)
+			s.World.Tick()
+			delete(cluster.Keys, "/pg/pg-test/leader")
+			delete(cluster.Keys, "/pg/pg-sync/leader")
+			test(s)
+		})
+	})
+}
+
+func stopAllMembers(s site) { s.StopEtcd(fake.Hosts[:3]...) }
+
+// admin can log in. It accepts that a silent Patroni does not report its version.
+func (s site) admin() *fake.Operator {
+	op := s.AsRoot()
+	op.Runner.Waive = []string{safeguard.PatroniVersion}
+	return op
+}
+
+func raiseNoSpace(s site) { s.Etcd().Alarms[s.IDOn(fake.Hosts[0])] = "NOSPACE" }
+
+func lockPatroniOut(s site) {
+	s.Ask("pg_etcd_password: hush")
+	enableAuthByHand(s.Rig)
+}
+
+// silencePrimaries stops the Patroni of one primary. That of the other is restarted, and waits for etcd.
+func (s site) silencePrimaries() {
+	s.primary().StopPatroni()
+	s.World.Machines[syncHosts[1]].StopPatroni()
+	s.World.Machines[syncHosts[1]].StartPatroni()
+}
+
+func (s site) requireAllRows(note ...any) {
+	s.T.Helper()
+	s.Settle()
+	s.World.Tick()
+	s.requireBack(note...)
+	for _, h := range slices.Concat(fake.PgHosts, syncHosts) {
+		require.True(s.T, s.World.Machines[h].Patroni.On, note...)
+		require.NotContains(s.T, s.World.Machines[h].Files, view.HoldRecordPath(config.PatroniUnit), note...)
+	}
+}
+
+func hostsWithStep(pl plan.Plan, id plan.StepID) (hosts []string) {
+	for _, s := range pl.Steps() {
+		if s.ID == id {
+			hosts = append(hosts, s.Host)
+		}
+	}
+	return hosts
+}
+
+// forEachRepair runs a test for each kind of outage, with the procedure that ends it.
+func forEachRepair(t *testing.T, test func(s site, repair plan.Procedure)) {
+	row := func(begin func(site), repair plan.Procedure) {
+		inOutage(t, strings.Fields(repair.String())[0], begin, func(s site) {
+			s.silencePrimaries()
+			test(s, repair)
+		})
+	}
+	row(stopAllMembers, startAll)
+	row(raiseNoSpace, procedure.DisarmAlarm{})
+	row(lockPatroniOut, procedure.EnableAuth{})
+}
+
+func TestRepairsKeepAllRows(t *testing.T) {
+	check := func(s site, repair plan.Procedure) {
+		pl, v, err := s.admin().Runner.ExplainFully(s.T.Context(), repair)
+		require.NoError(s.T, err)
+		require.Contains(s.T, oneLine(pl.Summary(v, safeguard.PatroniVersion)), "pg-test: choice: pg-test-2")
+		require.Regexp(s.T, "pause Patroni of .*resume [^;]*Patroni of pg-test", oneLine(pl.Summary(v)))
+		require.Contains(s.T, endingOf(repair, s.MustAs(s.admin(), repair)), "Safe to walk away")
+		s.requireAllRows()
+	}
+	forEachRepair(t, check)
+	type ownProcedure struct{ procedure.StartMember }
+	for _, repair := range []plan.Procedure{procedure.RepairMember{Hosts: startAll.Hosts}, startCluster, ownProcedure{startAll}} {
+		inOutage(t, fmt.Sprintf("%T", repair), stopAllMembers, func(s site) {
+			s.silencePrimaries()
+			check(s, repair)
+		})
+	}
+	inOutage(t, "without etcdrill, the rows are lost", raiseNoSpace, func(s site) {
+		s.silencePrimaries()
+		clear(s.Etcd().Alarms)
+		s.Settle()
+		s.World.Tick()
+		require.Equal(s.T, s.replica().Name, s.leader())
+	})
+}
+
+func TestWhichPatronisARepairStops(t *testing.T) {
+	row := func(name string, change func(s site), asked string, stopped ...string) {
+		inOutage(t, name, stopAllMembers, func(s site) {
+			change(s)
+			pl, _, err := s.Operator().Runner.Explain(s.T.Context(), startAll)
+			require.NoError(s.T, err)
+			require.ElementsMatch(s.T, stopped, hostsWithStep(pl, plan.StepStopPatroni))
+			require.Len(s.T, hostsWithStep(pl, plan.StepPausePatroni), min(1, len(stopped)))
+			require.Regexp(s.T, asked, strings.Join(plan.QuestionOf(pl), ""))
+		})
+	}
+	const nothing = "^$"
+	replica := fake.PgHosts[0]
+	demoted := func(then func(s site)) func(s site) {
+		return func(s site) {
+			s.Demote(s.primary().Patroni.Pg)
+			then(s)
+		}
+	}
+	row("the primary runs", func(site) {}, nothing)
+	row("its Patroni is dead", func(s site) { s.primary().Patroni.On = false }, nothing, replica)
+	row("its Patroni only answers the replica", func(s site) {
+		s.primary().Patroni.Silent = true
+		s.primary().Patroni.Pg.Failsafe = true
+	}, "may run as the primary")
+	row("its host is silent, and the replica streams", func(s site) { s.primary().Reach = false }, "still hears from a primary")
+	row("all Patronis ask each other", demoted(func(site) {}), nothing)
+	row("one cannot reach the other", demoted(func(s site) { s.primary().Patroni.Unreachable = true }), nothing, replica)
+	row("one has started during the outage", demoted(func(s site) { s.primary().Patroni.Since = time.Now() }), nothing, replica)
+	row("one reports no position", demoted(func(s site) { s.primary().Patroni.Down = true }), nothing, replica)
+	row("they have diverged", demoted(func(s site) { s.replica().Patroni.OtherRecords = true }), nothing, fake.PgHosts...)
+	row("the last primary's host is off", demoted(func(s site) { s.primary().PowerOff() }), "only "+fake.PgHosts[1]+" has are lost")
+	row("the replica's host is off", demoted(func(s site) { s.replica().PowerOff() }), nothing)
+	row("all Patronis are stopped", func(s site) {
+		s.primary().StopPatroni()
+		s.replica().StopPatroni()
+	}, nothing)
+}
+
+func TestRepairThatCannotEndTheOutageStopsNoPatroni(t *testing.T) {
+	inOutage(t, "too few members", stopAllMembers, func(s site) {
+		s.silencePrimaries()
+		s.Must(procedure.StartMember{Hosts: fake.Hosts[:1]})
+		require.True(s.T, s.replica().Patroni.On)
+	})
+	inOutage(t, "a refusal", stopAllMembers, func(s site) {
+		s.silencePrimaries()
+		s.WipeData(fake.Hosts[0])
+		s.Refusal(s.Operator(), startAll, safeguard.MemberData)
+		require.True(s.T, s.replica().Patroni.On)
+	})
+}
+
+func TestRepairInSpecialCases(t *testing.T) {
+	inOutage(t, "a primary without its Patroni keeps running", stopAllMembers, func(s site) {
+		s.primary().Patroni.On = false
+		op := s.Operator()
+		op.Runner.Point = func(engine.Point) { require.Equal(s.T, s.primary().Name, s.leader()) }
+		s.MustAs(op, startAll)
+		s.requireAllRows()
+	})
+	inOutage(t, "a unit that is not enabled is started again", stopAllMembers, func(s site) {
+		s.silencePrimaries()
+		s.replica().Patroni.Disabled = true
+		s.Must(startAll)
+		s.requireAllRows()
+	})
+	inOutage(t, "a doubt holds up only its own cluster", stopAllMembers, func(s site) {
+		s.silencePrimaries()
+		s.replica().Patroni.OtherRecords = true
+		ending := oneLine(s.Ending(startAll))
+		require.Regexp(s.T, "different records.*NOT safe to walk away.*pg-test is left paused", ending)
+		require.Empty(s.T, s.leader())
+		require.JSONEq(s.T, syncConfig, s.key("/pg/pg-sync/config"))
+		require.Equal(s.T, syncHosts[1], s.postgresOn(syncHosts[0]).Leader)
+	})
+	inOutage(t, "a primary that starts in the meantime prevents the stop", stopAllMembers, func(s site) {
+		s.Demote(s.primary().Patroni.Pg)
+		s.primary().Patroni.Unreachable = true
+		op := s.Operator()
+		op.Runner.Point = func(engine.Point) { s.primary().Patroni.Pg.Leader = s.primary().Name }
+		_, err := op.Do(startAll)
+		require.ErrorContains(s.T, err, "runs as the leader")
+		require.True(s.T, s.replica().Patroni.On)
+	})
+	inOutage(t, "a lockout has only just begun", func(site) {}, func(s site) {
+		lockPatroniOut(s)
+		s.primary().StopPatroni()
+		require.Len(s.T, hostsWithStep(s.MustAs(s.admin(), procedure.EnableAuth{}).Plan, plan.StepPausePatroni), 1)
+		s.requireAllRows()
+	})
+	inOutage(t, "a waiver leaves a Patroni alone", stopAllMembers, func(s site) {
+		s.primary().StopPatroni()
+		op := s.Operator()
+		op.Runner.Waive = []string{safeguard.OnHost(safeguard.PatroniPaused, s.replica().Name)}
+		require.Empty(s.T, hostsWithStep(s.MustAs(op, startAll).Plan, plan.StepStopPatroni))
+		require.Contains(s.T, op.Transcript(), "may be promoted without the last rows")
+	})
+}
+
+func TestWhichSilentHostsARepairWaitsFor(t *testing.T) {
+	row := func(name string, silent func(site) *fake.Machine, keys map[string]string, leader string) {
+		inOutage(t, name, lockPatroniOut, func(s site) {
+			s.primary().StopPatroni()
+			silent(s).PowerOff()
+			for key, value := range keys {
+				s.put("/pg/pg-test/"+key, value)
+			}
+			s.MustAs(s.admin(), pausePatroni)
+			s.Etcd().Auth = false
+			_, err := s.Operator().Do(startCluster)
+			require.Equal(s.T, leader, s.leader(), err)
+			if leader == "" {
+				require.ErrorContains(s.T, err, silent(s).Name+" cannot be read")
+			}
+		})
+	}
+	type keys = map[string]string
+	const nobody = ""
+	replica, primary := fake.PgHosts[0], fake.PgHosts[1]
+	row("a replica", site.replica, nil, primary)
+	row("a replica that was promoted", site.replica, keys{"history": `[[1,4000,"no recovery target"]]`}, nobody)
+	row("a replica that has the leader key", site.replica, keys{"leader": "pg-test-1"}, nobody)
+	row("a replica, and the primary has lost WAL", site.replica, keys{"status": `{"optime":6000}`}, nobody)
+	row("a replica, and etcd has no position", site.replica, keys{"status": `{}`}, nobody)
+	row("the primary", site.primary, nil, replica)
+	row("the primary, and the replica lags too far", site.primary, keys{"config": `{"maximum_lag_on_failover":1}`}, nobody)
+	row("the primary, and the replica is not synchronous", site.primary, keys{"config": syncConfig}, nobody)
+	row("the primary, and the replica is synchronous", site.primary,
+		keys{"config": syncConfig, "sync": `{"leader":"pg-test-1","sync_standby":"pg-test-1"}`}, replica)
+}
+
+func TestPausePatroni(t *testing.T) {
+	byHand := func(name string, begin, repair func(s site)) {
+		inOutage(t, name, begin, func(s site) {
+			s.primary().StopPatroni()
+			require.Contains(s.T, endingOf(pausePatroni, s.MustAs(s.admin(), pausePatroni)), "startCluster")
+			require.True(s.T, s.MustAs(s.admin(), pausePatroni).Plan.Empty())
+			repair(s)
+			time.Sleep(time.Minute)
+			_, status := s.Status(s.newAdminHost())
+			require.Regexp(s.T, `(?s)postgres-left-paused.*startCluster`, status)
+			s.MustAs(s.newAdminHost(), startCluster)
+			s.requireAllRows()
+		})
+	}
+	byHand("a lockout", lockPatroniOut, func(s site) { s.Etcd().Auth = false })
+	byHand("an alarm", raiseNoSpace, func(s site) { clear(s.Etcd().Alarms) })
+	inOutage(t, "a primary without etcd", stopAllMembers, func(s site) {
+		require.Contains(s.T, s.Refusal(s.Operator(), pausePatroni, safeguard.PatroniPaused).Found, "runs as the leader")
+	})
+	t.Run("a healthy cluster", func(t *testing.T) {
+		onSite(t, func(s site) {
+			refusal := s.Refusal(s.Operator(), procedure.PausePatroni{Scope: "pg"}, safeguard.PatroniPaused)
+			require.Contains(s.T, refusal.Found, "pg-sync, pg-test")
+			s.Must(pausePatroni)
+			require.True(s.T, s.primary().Patroni.Paused && s.replica().Patroni.Paused)
+			require.JSONEq(s.T, syncConfig, s.key("/pg/pg-sync/config"))
+			s.StopEtcd(fake.Hosts[0])
+			s.Settle()
+			s.Must(startAll)
+			require.Contains(s.T, s.key("/pg/pg-test/config"), "pause", "only startCluster ends this pause")
+			s.Must(startCluster)
+			s.requireAllRows()
+			require.Zero(s.T, s.primary().Patroni.Restarts+s.replica().Patroni.Restarts)
+		})
+	})
+}
+
+func TestRepairsSurviveAKill(t *testing.T) {
+	testenv.Slow(t)
+	sweep := func(s site, p plan.Procedure, finish func(cut site, point int)) {
+		clone := func() site { return site{s.Clone(filepath.Join(fake.TempDir(s.T), "cut"))} }
+		points := 0
+		counting := clone().admin()
+		counting.Runner.Point = func(at engine.Point) { points = at.N }
+		s.MustAs(counting, p)
+		for _, n := range fake.SweepPoints(s.Rig, points) {
+			cut := clone()
+			_, at, err := cut.admin().DieAt(n, p) // lanes race, so a run may have fewer points
+			require.NoError(s.T, err)
+			s.T.Logf("killed at %+v", at)
+			time.Sleep(time.Minute)
+			finish(cut, n)
+			cut.requireAllRows()
+		}
+	}
+	forEachRepair(t, func(s site, repair plan.Procedure) {
+		sweep(s, repair, func(cut site, point int) {
+			if _, startsEtcd := repair.(procedure.StartMember); startsEtcd && point%2 == 0 {
+				cut.Must(startCluster)
+			} else {
+				cut.MustAs(cut.admin(), repair)
+			}
+		})
+	})
+	inOutage(t, "pausePatroni", stopAllMembers, func(s site) {
+		s.silencePrimaries()
+		sweep(s, pausePatroni, func(cut site, _ int) {
+			cut.Must(pausePatroni)
+			require.False(cut.T, cut.replica().Patroni.On)
+			cut.Must(startCluster)
+		})
+	})
+}

@@ -1,0 +1,115 @@
+package recovery
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/pgdata"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// After a restore, an instance that cannot be read keeps its scope paused. After a repair, etcd still has the
+// keys from before the outage. They can show that this instance was a replica, or that Patroni would fail over.
+
+// excuseMissing decides again, without the missing instances that need not be waited for.
+func (r *Return) excuseMissing(v view.View) {
+	if last, found := r.silentLastPrimary(); found {
+		r.GivesUp = last.Host
+		r.Risk = fmt.Sprintf("%s cannot be read, and may have been the last primary. If Patroni's settings allow a "+
+			"failover, %s is promoted, and the rows that only %s has are lost", last, r.Primary, last.Host)
+	}
+	pause := r.pause
+	pause.Excused = r.excusable(r.GivesUp)
+	r.Paused = newPaused(v, r.Scope, pause)
+}
+
+// silentLastPrimary returns the silent instance that has led, if the chosen one has not.
+func (p Paused) silentLastPrimary() (Instance, bool) {
+	if p.Primary.Host == "" || p.Primary.wroteItsWAL() || p.isLastPrimary(p.Primary) {
+		return Instance{}, false
+	}
+	silent := filter(p.Instances, Instance.isSilent)
+	if len(silent) == 1 {
+		return silent[0], true
+	}
+	return find(silent, func(i Instance) bool { return i.isUpstreamOf(p.Primary) })
+}
+
+// excusable returns the hosts that the chosen instance may lead without. The loss of givesUp was announced.
+func (p Paused) excusable(givesUp string) (hosts []string) {
+	for _, i := range p.Instances {
+		isGivenUp := i.Host == givesUp && p.allowsFailover(p.Primary)
+		if i.isMissing() && (isGivenUp || p.isLastPrimary(p.Primary)) {
+			hosts = append(hosts, i.Host)
+		}
+	}
+	return hosts
+}
+
+func (i Instance) isMissing() bool { return !i.hasReadableData() && !plan.IsHiddenError(i.Unread) }
+
+// excusedHosts returns the hosts that the record excuses, and that have not come back with data.
+func (s Scope) excusedHosts(pause view.Pause) []string {
+	return slices.DeleteFunc(slices.Clone(pause.Excused), func(host string) bool {
+		return slices.ContainsFunc(s.Instances, func(i Instance) bool { return i.Host == host && !i.isMissing() })
+	})
+}
+
+// isLastPrimary reports whether the keys show that no instance has led after this one. Until they can be read,
+// only the instance's own Patroni can show that.
+func (s Scope) isLastPrimary(i Instance) bool {
+	if len(s.keys) == 0 {
+		return i.showsThatItLed()
+	}
+	if leader := s.keys["leader"]; leader != "" {
+		return i.isNamed(leader)
+	}
+	position, isKnown := s.leaderPosition()
+	hasLed := i.wroteItsWAL() || i.wasDemoted()
+	return hasLed && isKnown && i.WAL.End >= position && s.isOnLastTimeline(i)
+}
+
+func (s Scope) isOnLastTimeline(i Instance) bool {
+	hasLeftIt := func(f view.Failover) bool { return f.Fork.From >= i.WAL.Timeline }
+	return i.WAL.SystemID == s.keys["initialize"] && !slices.ContainsFunc(s.failovers(), hasLeftIt)
+}
+
+// leaderPosition returns the last position that a leader has written to etcd.
+func (s Scope) leaderPosition() (position pgdata.LSN, isKnown bool) {
+	var status struct {
+		Position pgdata.LSN `json:"optime"`
+	}
+	_ = json.Unmarshal([]byte(s.keys["status"]), &status) // it stays zero then
+	return status.Position, status.Position != 0
+}
+
+// allowsFailover applies Patroni's own limits, which the promotion of a paused instance would pass by. Until
+// the keys can be read, the scope is not paused, so Patroni applies them itself.
+func (s Scope) allowsFailover(i Instance) bool {
+	if len(s.keys) == 0 {
+		return true
+	}
+	position, _ := s.leaderPosition()
+	lagsTooFar := position > i.WAL.End+s.config().maxLagOnFailover()
+	if lagsTooFar || !s.isOnLastTimeline(i) {
+		return false
+	}
+	return !s.config().isSynchronous() || s.hasAllSyncStandbys()
+}
+
+// hasAllSyncStandbys reports whether there were synchronous standbys, and the rule can compare each of them.
+func (s Scope) hasAllSyncStandbys() bool {
+	var sync struct {
+		Standbys string `json:"sync_standby"`
+	}
+	_ = json.Unmarshal([]byte(s.keys["sync"]), &sync) // it names nobody then
+	for name := range strings.SplitSeq(sync.Standbys, ",") {
+		if standby, _ := s.named(name); name == "" || !standby.hasReadableData() {
+			return false
+		}
+	}
+	return true
+}

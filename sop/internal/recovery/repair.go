@@ -1,0 +1,343 @@
+package recovery
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// A repair gives Patroni back the etcd that it had, with its old keys. In a scope without a primary, the first
+// Patroni that reaches etcd may then be promoted. It asks only the Patronis that answer, and measures its lag
+// against a position from before the outage. This file decides what a repair has to do about that.
+
+// A Repair is a run that may give Patroni its etcd back.
+type Repair struct {
+	// Target is the name of its command.
+	Target string
+	// LetsIn is set if it has a change left after which a Patroni may reach etcd.
+	LetsIn bool
+	// GrantsAccess is set if that change is a login or a permission. A Patroni can keep its key alive without them.
+	GrantsAccess bool
+	// MayRestartOn has the hosts on which it may restart Patroni, as by a dependency between units.
+	MayRestartOn []string
+}
+
+// A Precaution is what a repair does so that no instance is promoted that lacks rows.
+type Precaution int
+
+const (
+	// NoPrecaution leaves the scope to Patroni.
+	NoPrecaution Precaution = iota
+	// OnlyWarn leaves it to Patroni although that has a risk, because a stop has a greater one.
+	OnlyWarn
+	// PauseFirst pauses the scope before the repair, and resumes it by the rule.
+	PauseFirst
+	// HoldFirst stops Patronis before the repair, because etcd cannot store a pause. The pause follows the repair.
+	HoldFirst
+	// OnlyResume ends the pause of an earlier run.
+	OnlyResume
+	// OnlyRelease starts the Patronis that an earlier run has stopped.
+	OnlyRelease
+)
+
+// A Return says how one scope gets its primary back.
+type Return struct {
+	// Paused is the scope as if it were paused now.
+	Paused
+	Precaution Precaution
+	// Hold has the instances whose Patronis are stopped before the repair.
+	Hold []Instance
+	// GivesUp is the silent host of the last primary, if a replica may take over without it.
+	GivesUp string
+	// Risk says which rows may be lost; empty if none.
+	Risk string
+}
+
+// Resumes reports whether the repair ends with the rule, and with the end of a pause.
+func (r Return) Resumes() bool {
+	return r.Precaution == PauseFirst || r.Precaution == HoldFirst || r.Precaution == OnlyResume
+}
+
+// AcceptsWrites reports whether etcd can store a pause, or a leader key.
+func AcceptsWrites(v view.View) bool { return v.Linear && len(v.Alarms()) == 0 }
+
+// MayNeedPrecaution reports whether a scope has a running Patroni and no leader, or a Patroni that a run has
+// stopped. It needs neither keys nor data directories.
+func MayNeedPrecaution(v view.View) bool {
+	for _, instances := range readSite(v).byPrefix {
+		s := Scope{Instances: instances}
+		isLeaderless := s.hasPatroniOn() && !s.hasServingLeader()
+		if isLeaderless || len(s.Held()) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// Returns decides for each scope in use. The View must have the data directories.
+func Returns(v view.View, repair Repair) (all []Return) {
+	for _, s := range ScopesInUse(v) {
+		all = append(all, s.returnAfter(v, repair))
+	}
+	return all
+}
+
+func (s Scope) returnAfter(v view.View, repair Repair) Return {
+	r := Return{Paused: newPaused(v, s, Live{Scope: s}.record(v))}
+	paused, isPaused := PausedScope(v, s.Prefix)
+	isUnfinished := repair.finishes(paused.pause.By) || slices.ContainsFunc(s.Instances, repair.finishesHold)
+	canGoOn := isUnfinished && AcceptsWrites(v)
+	hasHolds := len(s.Held()) > 0
+	switch {
+	case !repair.LetsIn && !canGoOn:
+	case isPaused && isUnfinished:
+		r.Paused = paused
+		r.Precaution = OnlyResume
+	case s.hasServingLeader(), s.isKnownToBePaused(v):
+		// A primary in failsafe mode is demoted as soon as the Patroni of a replica stops.
+		if hasHolds {
+			r.Precaution = OnlyRelease
+		}
+	case !hasHolds && !s.canLoseRows(v, repair):
+	case s.whyUnmanageable() != "":
+		r.Precaution = OnlyWarn
+		r.Risk = s.whyUnmanageable() + ". So Patroni is left alone, and may promote an instance that lacks rows"
+	case AcceptsWrites(v):
+		r.Precaution = PauseFirst
+		r.excuseMissing(v)
+	case !hasHolds && r.patronisCompareWAL(v, repair):
+	default:
+		r.excuseMissing(v)
+		r.Hold = filter(r.Instances, r.mustBeHeld)
+		if hasHolds || len(r.Hold) > 0 {
+			r.Precaution = HoldFirst
+		}
+	}
+	return r
+}
+
+// finishes reports whether the repair goes on with what a run of some target has begun. The pause that a
+// user has asked for lasts until startCluster.
+func (r Repair) finishes(target string) bool {
+	switch {
+	case target == "":
+		return false
+	case r.Target == string(advice.TargetStartCluster):
+		return true
+	case target == string(advice.TargetPausePatroni):
+		return false
+	}
+	return r.LetsIn || r.Target == target
+}
+
+func (r Repair) finishesHold(i Instance) bool { return r.finishes(i.HeldBy) }
+
+// HasBegun reports whether a run of a target has left a pause or a stopped Patroni behind.
+func HasBegun(v view.View, target string) bool {
+	repair := Repair{Target: target}
+	pauses, _ := view.PausedScopes(v)
+	isItsPause := func(p view.PausedScope) bool { return repair.finishes(p.By) }
+	return slices.ContainsFunc(pauses, isItsPause) || slices.ContainsFunc(HeldInstances(v), repair.finishesHold)
+}
+
+// HeldInstances returns the instances whose Patronis a run has stopped, or was about to stop.
+func HeldInstances(v view.View) (all []Instance) {
+	for _, h := range v.Hosts {
+		for _, c := range view.HostExtrasOf(&h).FoundClients {
+			if view.HeldBy(h, c.Unit) != "" {
+				all = append(all, ReadInstance(v, h, c.Patroni(h.Facts)))
+			}
+		}
+	}
+	return all
+}
+
+// Held returns those of one scope.
+func (s Scope) Held() []Instance {
+	return filter(s.Instances, func(i Instance) bool { return i.HeldBy != "" })
+}
+
+func (s Scope) hasPatroniOn() bool {
+	return slices.ContainsFunc(s.Instances, func(i Instance) bool { return !i.PatroniIsOff() })
+}
+
+func (s Scope) hasServingLeader() bool { return slices.ContainsFunc(s.Instances, Instance.serves) }
+
+func (i Instance) serves() bool { return i.Runs() && i.Status.Leads() }
+
+// HasLeaderKey reports whether a leader runs, and the leader key names it.
+func (s Scope) HasLeaderKey() bool {
+	leader, _ := s.named(s.keys["leader"])
+	return leader.serves()
+}
+
+// knownConfig is the key "config", or else the newest copy of it.
+func (s Scope) knownConfig(v view.View) dynamicConfig {
+	if config := s.config(); config != nil {
+		return config
+	}
+	config, _ := s.presentConfig(v, v.Taken)
+	return config
+}
+
+func (s Scope) isKnownToBePaused(v view.View) bool {
+	contradicts := func(i Instance) bool { return i.Answers() && !i.Status.Paused }
+	if s.config() == nil && slices.ContainsFunc(s.Instances, contradicts) {
+		return false
+	}
+	return s.knownConfig(v).isOn("pause")
+}
+
+// canLoseRows reports whether a Patroni waits for etcd, and another instance may have rows that its own lacks.
+// A standby cluster gets all its rows from its source.
+func (s Scope) canLoseRows(v view.View, repair Repair) bool {
+	if len(s.Instances) < 2 || s.knownConfig(v).isStandbyCluster() {
+		return false
+	}
+	return slices.ContainsFunc(s.Instances, func(i Instance) bool {
+		mayLackEtcd := repair.GrantsAccess || !s.UsesEtcd(v, i)
+		return mayLackEtcd && !i.PatroniIsOff() && i.hasData()
+	})
+}
+
+// UsesEtcd reports whether a Patroni keeps its key alive, and does not report that it has lost etcd.
+func (s Scope) UsesEtcd(v view.View, i Instance) bool {
+	if _, hasKey := s.keys["members/"+i.Name]; !hasKey || !AcceptsWrites(v) || i.isNotListening {
+		return false
+	}
+	missesLeaderKey := s.keys["leader"] != "" && i.Status.Unlocked
+	ttl := time.Duration(s.config().leaderTTL()) * time.Second
+	return !missesLeaderKey && i.Status.Fresh(view.HostOrZero(v, i.Host).Facts.Clock, ttl)
+}
+
+// whyUnmanageable says why a stop could demote a primary, or why etcdrill could not end a pause; or returns "".
+func (s Scope) whyUnmanageable() string {
+	if i, found := find(s.Instances, Instance.hasUsedV2API); found {
+		return fmt.Sprintf("%s uses the v2 API, so etcdrill cannot pause it", i)
+	}
+	if len(s.keys) == 0 && !slices.ContainsFunc(filter(s.Instances, Instance.hasData), listsMember) {
+		return "its files name no member, so it may use another etcd"
+	}
+	isOutOfReach := func(i Instance) bool { return !i.PatroniIsOff() && !i.isNotListening }
+	i, found := find(s.Instances, isOutOfReach)
+	if found && !slices.ContainsFunc(s.Instances, Instance.Answers) && len(s.Held()) == 0 {
+		return fmt.Sprintf("etcdrill cannot use the REST API of %s", i)
+	}
+	return s.WhyPrimaryMayServe()
+}
+
+// WhyPrimaryMayServe names a sign of a primary under a live Patroni, or returns "". While there is one, no Patroni
+// of the scope may be stopped. A primary that reports a pause does not count, because nothing demotes it.
+func (s Scope) WhyPrimaryMayServe() string {
+	inFailsafeMode := slices.ContainsFunc(s.Instances, func(i Instance) bool { return i.Status.Failsafe })
+	for _, i := range s.Instances {
+		waitsForEtcd := i.isNotListening && !inFailsafeMode // it manages nothing before it opens its REST API
+		switch {
+		case i.Status.Paused, i.PatroniIsOff(), waitsForEtcd:
+		case i.serves():
+			return fmt.Sprintf("%s runs as the leader", i)
+		case i.mayRunAsPrimary():
+			return fmt.Sprintf("%s may run as the primary, and its Patroni does not report that", i)
+		}
+	}
+	silent, found := find(s.Instances, Instance.isSilent)
+	hasUnknownLeader := inFailsafeMode && !slices.ContainsFunc(s.Instances, Instance.wroteItsWAL)
+	if found && (hasUnknownLeader || slices.ContainsFunc(s.Instances, s.streamsFromUnknown)) {
+		return fmt.Sprintf("%s cannot be read, and a replica still hears from a primary", silent)
+	}
+	return ""
+}
+
+func (i Instance) mayRunAsPrimary() bool {
+	return i.IsPrimary() && !i.inspection.IsStopped && !i.IsStopped()
+}
+
+// isSilent is true if the host of an instance does not answer, or is not in the inventory.
+func (i Instance) isSilent() bool {
+	return errors.Is(i.Unread, errSilent) || errors.Is(i.Unread, errNotFound)
+}
+
+func (s Scope) streamsFromUnknown(replica Instance) bool {
+	isSource := func(i Instance) bool { return i.feeds(replica) || i.isUpstreamOf(replica) }
+	return replica.Streams() && !slices.ContainsFunc(filter(s.Instances, Instance.isUp), isSource)
+}
+
+func (i Instance) isUpstreamOf(replica Instance) bool {
+	advertised, _, _ := net.SplitHostPort(i.Config.PostgresConnect)
+	return replica.Data.Upstream != "" && slices.Contains([]string{i.Host, advertised}, replica.Data.Upstream)
+}
+
+// patronisCompareWAL reports whether the Patronis will ask each other, and so promote the right instance by
+// themselves. During an alarm they can still read etcd, so nothing shows whether they remember each other.
+func (r Return) patronisCompareWAL(v view.View, repair Repair) bool {
+	isKnownDifference := func(d Doubt) bool { return d.reason != cannotBeCompared }
+	if v.Linear || r.Primary.Host == "" || slices.ContainsFunc(r.Doubts, isKnownDifference) {
+		return false
+	}
+	for _, i := range r.Instances {
+		reportsPosition := i.Runs() && i.Status.Written != 0 && i.WAL.Timeline == r.Primary.WAL.Timeline
+		if !reportsPosition || slices.Contains(repair.MayRestartOn, i.Host) {
+			return false
+		}
+		if slices.ContainsFunc(r.Instances, func(other Instance) bool { return !i.willAsk(v, other) }) {
+			return false
+		}
+	}
+	return true
+}
+
+// willAsk reports whether a Patroni has read etcd since another one started, and reaches its REST API.
+func (i Instance) willAsk(v view.View, other Instance) bool {
+	here := view.HostOrZero(v, i.Host)
+	there := view.HostOrZero(v, other.Host)
+	started := there.Facts.Units[other.Config.Unit].Since
+	knowsIt := !started.IsZero() && started.Add(-there.Skew).Before(i.Status.LastSeen.Add(-here.Skew))
+	return i.is(other) || (knowsIt && view.ReachesPatroni(here, other.Config))
+}
+
+// mustBeHeld spares the chosen instance if nothing speaks against it, and every primary that may run.
+func (r Return) mustBeHeld(i Instance) bool {
+	return !i.PatroniIsOff() && !r.IsChosen(i) && !i.mayRunAsPrimary()
+}
+
+// NeedsRestart reports whether a Patroni runs without having read the pause, and would read it after a restart.
+func (i Instance) NeedsRestart() bool {
+	namesThisEtcd := listsMember(i) && i.Config.Store == "etcd3" && i.Config.Unreadable == nil
+	return i.PatroniRuns && !i.Status.Paused && i.Config.Unit != "" && namesThisEtcd
+}
+
+// IsForRepair reports whether a repair or pausePatroni has made the pause.
+func (p Paused) IsForRepair() bool { return p.pause.By != "" }
+
+// PauseOnRequest is the precaution for a repair by hand, which may do anything to any Patroni.
+func (s Scope) PauseOnRequest(v view.View) (Return, error) {
+	r := Return{Paused: newPaused(v, s, Live{Scope: s}.record(v))}
+	_, usesV2API := find(s.Instances, Instance.hasUsedV2API)
+	switch why := s.whyUnmanageable(); {
+	case s.isKnownToBePaused(v):
+	case AcceptsWrites(v) && !usesV2API:
+		r.Precaution = PauseFirst
+		if s.WhyPrimaryMayServe() == "" {
+			r.excuseMissing(v)
+		}
+	case why != "":
+		return r, plan.RefusalSpec{
+			Safeguard: safeguard.PatroniPaused,
+			Found:     "no pause can be stored for " + s.Name() + ", and " + why,
+			Needed:    "an etcd that accepts writes, or Patronis that can be stopped without harm",
+			Hint:      advice.Say("stop no Patroni, because that demotes a primary in failsafe mode. Repair etcd first"),
+		}.Build()
+	default:
+		r.Precaution = HoldFirst
+		r.excuseMissing(v)
+		r.Hold = filter(r.Instances, r.mustBeHeld)
+	}
+	return r, nil
+}
