@@ -32,7 +32,7 @@ type Procedure = plan.Procedure
 //	Stages []Stage
 //	NoCluster bool
 //	    NoCluster is set if there is no cluster to store the lock in. The lock is then taken on
-//	    the hosts.
+//	    the hosts. It also declares an outage, so that the steps may end the quorum.
 //	ReadOnly bool
 //	    ReadOnly is set if the plan changes nothing in the cluster or on its hosts. Such a plan
 //	    takes no lock.

@@ -23,7 +23,8 @@ type Member struct {
 	// LastSeen is the time of the instance's last contact with etcd, by its host's clock, in
 	// whole seconds. It is zero if not reported.
 	LastSeen time.Time
-	Paused   bool // maintenance mode
+	Started  time.Time // when PostgreSQL was started; zero if not reported
+	Paused   bool      // maintenance mode
 	// Unlocked means that no instance holds the leader key.
 	Unlocked bool
 	// Failsafe means that etcd is unreachable and the instances are running in failsafe mode.
@@ -44,6 +45,7 @@ func ParseMember(body []byte) (Member, error) {
 		Timeline *int                       `json:"timeline"`
 		Log      json.RawMessage            `json:"xlog"` // positions are numbers, except in old versions
 		LastSeen *float64                   `json:"dcs_last_seen"`
+		Started  string                     `json:"postmaster_start_time"`
 		Pause    bool                       `json:"pause"`
 		Unlocked bool                       `json:"cluster_unlocked"`
 		Failsafe bool                       `json:"failsafe_mode_is_active"`
@@ -63,6 +65,8 @@ func ParseMember(body []byte) (Member, error) {
 	}
 	m := Member{State: r.State, Role: role(r.Role), Version: r.Patroni.Version, Scope: r.Patroni.Scope, Name: r.Patroni.Name,
 		Paused: r.Pause, Unlocked: r.Unlocked, Failsafe: r.Failsafe}
+	started, _ := time.Parse("2006-01-02 15:04:05.999999Z07:00", r.Started) // it is zero then
+	m.Started = started.UTC()
 	if r.Timeline != nil {
 		if m.Timeline = *r.Timeline; m.Timeline < 0 {
 			return Member{}, fmt.Errorf("%w: timeline %d", ErrReply, m.Timeline)

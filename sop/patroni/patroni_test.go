@@ -24,6 +24,7 @@ func TestParseMember(t *testing.T) {
 	m, err := ParseMember([]byte(primary))
 	require.NoError(t, err)
 	require.Equal(t, Member{State: "running", Role: "primary", Timeline: 3, Written: 50331648, Version: "4.0.7", Scope: "pg-test", Name: "pg-test-1",
+		Started:  time.Date(2026, 1, 2, 15, 4, 5, 678901000, time.UTC),
 		LastSeen: time.Unix(1767366245, 0), Pending: []string{"max_connections", "shared_buffers"}}, m)
 	require.True(t, m.Leads())
 	require.True(t, m.Runs())

@@ -283,6 +283,17 @@ func remedyCases() map[string]func(c *remedyCase) {
 			pg.Leader = ""
 			c.byHand = func() { pg.Leader = fake.PgHosts[0] }
 		},
+		"unit-depends-on-etcd": func(c *remedyCase) {
+			c.WithPostgresOnMembers()
+			c.m.DependOnEtcd(fake.Dependent(config.PatroniUnit, "BindsTo=etcd.service"))
+			c.byHand = func() { c.m.DependOnEtcd() }
+		},
+		"patroni-cannot-start": func(c *remedyCase) {
+			c.WithClients(3)
+			replica := c.World.Machines[fake.PgHosts[1]]
+			replica.DependOnEtcd(fake.Dependent(config.PatroniUnit, "Requires=etcd.service"))
+			c.byHand = func() { replica.DependOnEtcd() }
+		},
 		"vip-misplaced": func(c *remedyCase) {
 			c.WithClients(3)
 			c.Settle()

@@ -48,6 +48,7 @@ func Rules() []Rule {
 		healthRules(),
 		storageRules(),
 		withEvidence(clientEvidence, append([]Rule{scopeRule()}, clientProbeRules()...)),
+		dependentUnitRules(),
 		[]Rule{instanceRowRule()},
 		clientRules(),
 		[]Rule{keptSlotRule()},

@@ -97,6 +97,10 @@ func (r *run) runGroup(ctx context.Context, group []numberedStep) error {
 	}
 	switch {
 	case first.Abreast:
+		if err := r.compareBetweenMembers(ctx, group); err != nil {
+			return err
+		}
+		defer r.alignStops(ctx, group)()
 		return r.runByHost(ctx, group)
 	case plan.StepExtrasOf(&first).Independent:
 		return r.runIndependently(ctx, group)

@@ -495,6 +495,9 @@ func (r *run) applyUndo(ctx context.Context, v view.View, name string, acts ...p
 		if err := ctx.Err(); err != nil {
 			return err
 		}
+		if err := r.checkDependentUnits(ctx, v, a); err != nil {
+			return err
+		}
 		if err := r.checkLockHeld(ctx, v); err != nil {
 			return err
 		}

@@ -30,8 +30,9 @@ type run struct {
 	plan      plan.Plan
 	view      view.View // the observation that the next decision is based on
 	result    Result
-	undo      []plan.Act // the actions of a rollback, while they are applied
-	inLane    bool       // other steps run in parallel, and changes are checked after all of them
+	watch     *postgresWatch // nil if no PostgreSQL is known, and before the steps
+	undo      []plan.Act     // the actions of a rollback, while they are applied
+	inLane    bool           // other steps run in parallel, and changes are checked after all of them
 
 	portTest []plan.Safeguard // see testNewPorts
 }
@@ -89,10 +90,15 @@ func (r *run) do(ctx context.Context) error {
 		}
 	}
 	before := r.view
+	if err := r.watchPostgres(ctx); err != nil {
+		return r.recordFailure(err)
+	}
 	if err := r.act(ctx); err != nil {
+		r.compareAfterFailure(ctx, err)
 		return r.planAgainOrFail(ctx, err)
 	}
 	if err := r.verify(ctx, before); err != nil {
+		r.compareAfterFailure(ctx, err)
 		return fmt.Errorf("all steps are done, but the final check failed: %w", err)
 	}
 	return r.finish(ctx)
@@ -356,6 +362,9 @@ func (r *run) finish(ctx context.Context) error {
 	}
 	if err := r.warnOfChangedInventory(ctx); err != nil {
 		return err
+	}
+	if err := r.compareAtEnd(ctx); err != nil {
+		return r.recordFailure(err)
 	}
 	if err := r.judgeClients(ctx); err != nil {
 		return r.recordFailure(err)

@@ -7,9 +7,11 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/etcdclient"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -51,6 +53,8 @@ type Result struct {
 	Changed bool      // whether the run made a change
 	Patch   string    // diff for the inventory, if the user applies it
 	Took    time.Duration
+
+	postgresChanges []health.PostgresChange
 }
 
 // ErrUndecided means that a change was sent and its outcome is unknown.
@@ -73,6 +77,10 @@ func InitialPlan(p plan.Procedure, v view.View) (plan.Plan, error) {
 	}
 	pl, err := fullPlan(p, v)
 	plan.SetConfRenderer(&pl, renderOwnFile)
+	pl = procedure.WithTransfersBeforePeerURLs(pl, v)
+	pl = withQuorumRule(pl, v)
+	pl = withDependentUnits(pl, v)
+	pl = withVIPWarning(pl, v)
 	pl = withSharedCerts(pl, v)
 	pl = withBinaryWarnings(p, pl, v)
 	pl = withStaleClientWarnings(pl, v)

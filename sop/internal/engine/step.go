@@ -141,6 +141,9 @@ func (r *run) clearToAct(ctx context.Context, steps ...numberedStep) error {
 		if err := r.checkDataRules(ctx, r.view, s.Act); err != nil {
 			return err
 		}
+		if err := r.checkDependentUnits(ctx, r.view, s.Act); err != nil {
+			return err
+		}
 	}
 	if !r.plan.NoCluster && !r.plan.ReadOnly {
 		if err := r.checkLockHeld(ctx, r.view); err != nil {
@@ -154,6 +157,7 @@ func (r *run) clearToAct(ctx context.Context, steps ...numberedStep) error {
 		return err
 	}
 	for _, s := range steps {
+		r.watch.noteAction(r.view, s.Act)
 		if err := r.recordChange(ctx, s.Act); err != nil {
 			return err
 		}

@@ -83,6 +83,9 @@ func (r *run) runNext(ctx context.Context, all []numberedStep) (int, error) {
 	if err := r.checkChangesBefore(ctx, s.Step); err != nil {
 		return 0, err
 	}
+	if err := r.compareBetweenMembers(ctx, all); err != nil {
+		return 0, err
+	}
 	if err := r.observeAhead(ctx, all); err != nil {
 		return 0, err
 	}

@@ -186,6 +186,11 @@ func (m *Conn) Close() error {
 	return m.client.Close()
 }
 
+// HoldWatch opens a watch on a key that is never written. The watch lasts until ctx ends.
+func (m *Conn) HoldWatch(ctx context.Context) {
+	<-m.client.Watch(ctx, "\x00", clientv3.WithCreatedNotify())
+}
+
 // UpdatePeerURL changes the peer URL of a member.
 func (m *Conn) UpdatePeerURL(ctx context.Context, id uint64, url string) error {
 	_, err := pb.NewClusterClient(m.conn()).MemberUpdate(ctx, &pb.MemberUpdateRequest{ID: id, PeerURLs: []string{url}})

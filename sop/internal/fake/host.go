@@ -436,6 +436,7 @@ func (m *Machine) Kill() {
 func (m *Machine) Unit() host.Unit {
 	m.load()
 	u := host.Unit{Active: "inactive", Sub: "dead", Load: "loaded", Exit: m.Exit, Path: m.W.unitPath(), Env: m.Env, Args: m.Reloaded[m.W.UnitName].Args}
+	u.Dependents = m.Reloaded[m.W.UnitName].Dependents
 	switch m.Known {
 	case "not-found":
 		u.Load, u.Path, u.Env = "not-found", "", nil

@@ -106,6 +106,41 @@ func CanRestart(name string) plan.Safeguard {
 	})
 }
 
+// KeepsQuorum requires that a cluster that serves, or may serve although the admin host cannot see it,
+// has a quorum without the members on some hosts.
+func KeepsQuorum(names ...string) plan.Safeguard {
+	isStopped := func(s view.MemberState) bool { return slices.Contains(names, s.Host) }
+	return plan.Check(safeguard.Votes, func(v view.View) error {
+		voters := view.MemberStatesWhere(v, func(s view.MemberState) bool { return mayVote(v, s) })
+		before := len(voters)
+		after := len(slices.DeleteFunc(voters, isStopped))
+		quorum := view.Quorum(view.ClusterSize(v))
+		mayServe := v.Linear || before >= quorum
+		if !mayServe || after >= quorum || after == before {
+			return nil
+		}
+		return plan.RefusalSpec{
+			Found:  fmt.Sprintf("%d of %d voters would be left", after, view.ClusterSize(v)),
+			Needed: fmt.Sprintf("%d running voters", quorum),
+			Hint: advice.Say("stop fewer members, or start the stopped ones first; "+
+				"to stop the whole cluster for a planned outage: %s", advice.Run(advice.TargetStopCluster)),
+		}.Build()
+	})
+}
+
+// mayVote reports whether a member counts for the quorum or, if the cluster does not serve, may count.
+func mayVote(v view.View, s view.MemberState) bool {
+	if s.Member.Learner {
+		return false
+	}
+	if v.Linear {
+		return s.Alive && view.CountsForQuorum(v, s.Member)
+	}
+	mayBeMember := s.Listed || !v.Exists()
+	runs := s.Alive || s.Unit.Active == "active"
+	return mayBeMember && runs && !s.HasLostData()
+}
+
 // hasVote reports whether a member is a voter that counts toward the quorum now.
 func hasVote(v view.View, m view.Member) bool { return !m.Learner && view.CountsForQuorum(v, m) }
 

@@ -31,6 +31,7 @@ func addClientSearch(q *host.Question, v view.View, h view.HostView, search bool
 	for _, c := range view.HostExtrasOf(&h).FoundClients {
 		u := h.Facts.Units[c.Unit]
 		member.Extend(&need, c.Sources(h.Facts))
+		member.Extend(&need, host.Question{Units: c.RequiredUnits(h.Facts)})
 		if c.Kind == clients.Patroni && c.Unit != "" {
 			need.Files = append(need.Files, view.HoldRecordPath(c.Unit))
 		}

@@ -56,6 +56,9 @@ func (o Ending) text(formatRefusal func(*plan.Refusal) string) string {
 	o.Caller.Prefix = cmp.Or(o.Caller.Prefix, o.Prefix)
 	o.Result.View = view.WithCaller(o.Result.View, o.Caller)
 	notes := engine.ClosingNotes(o.Procedure, o.Result.Plan, o.Result.View) // of the plan that was carried out
+	for _, c := range engine.PostgresChangesOf(o.Result) {
+		notes = append(notes, "Warning: "+c.Text+".")
+	}
 	followUps := o.followUps()
 	began := o.Result.Plan
 	o.Result.Plan = RemainingPlan(o)
@@ -240,6 +243,10 @@ func (o Ending) safetyText(open []plan.Step) string {
 		return no + risk + "."
 	case down == "" && postgres != "" && (o.Err == nil || o.onlyPostgresRemains()):
 		return no + "etcd is running, but " + postgres + "."
+	case down == "" && errors.As(o.Err, new(engine.PostgresChangedError)):
+		return no + "etcd is running, but PostgreSQL has to be checked:" + plan.CommandLine(v, advice.StatusAsRoot())
+	case o.Err == nil && o.leavesPostgresDown():
+		return no + "the goal is reached, but clients of PostgreSQL may be affected; see the warning above."
 	case o.Err == nil && (down == "" && n.Dead == 0 || o.expectsNoCluster()):
 		return yes + "the goal is reached."
 	case o.Err == nil && down == "" && n.Spare() < 1:
@@ -279,6 +286,13 @@ func (o Ending) safetyText(open []plan.Step) string {
 		return yes + fmt.Sprintf("%d of %d voters answer; a learner is pending, and until it is promoted or removed no other member can be added.", n.Alive(), n.Voters)
 	}
 	return yes + fmt.Sprintf("%d of %d voters answer, and %d may fail.", n.Alive(), n.Voters, n.Spare())
+}
+
+// leavesPostgresDown reports whether an instance or a VIP has gone down during the run.
+func (o Ending) leavesPostgresDown() bool {
+	return slices.ContainsFunc(engine.PostgresChangesOf(o.Result), func(c health.PostgresChange) bool {
+		return c.Kind == health.Stopped || c.Kind == health.Silent || c.Kind == health.VIPLost
+	})
 }
 
 // postgresProblem says why a PostgreSQL cluster that the run acts on is not safe. It is empty if all are.

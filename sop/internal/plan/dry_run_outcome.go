@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -28,7 +29,7 @@ func (p Plan) outcomeText(v view.View, stages [][]markedStep, checks []failedChe
 		{"restarts: ", textfmt.OrNone(restarts) + reloadsText(steps)},
 		{"may restart: ", possibleRestarts(steps)},
 		{"stops: ", stops},
-		{"PostgreSQL: ", postgresEffect(v, acts)},
+		{"PostgreSQL: ", postgresEffect(v, acts, checks)},
 		{"root would add: ", whatRootAdds(steps, checks)},
 	} {
 		if row[1] != "" {
@@ -139,7 +140,7 @@ func interruptedServices(acts []Act) (restarts, stops string) {
 }
 
 // postgresEffect says what some actions mean for the PostgreSQL clusters that use etcd.
-func postgresEffect(v view.View, acts []Act) string {
+func postgresEffect(v view.View, acts []Act, checks []failedCheck) string {
 	var clusters []string
 	for _, p := range v.Wanted.Postgres {
 		clusters = textfmt.AppendNew(clusters, p.Cluster)
@@ -154,10 +155,12 @@ func postgresEffect(v view.View, acts []Act) string {
 	const demotion = "; without failsafe mode, Patroni demotes the primary if that outlasts its retry_timeout"
 	var effect string
 	switch {
+	case slices.Contains(safeguardsOf(checks), safeguard.DependentUnits):
+		effect = "its units depend on etcd's, and would go down with it"
 	case !v.Votes().HasQuorum():
 		effect = "no failover is possible until etcd has a quorum"
 	case !losesQuorum(v, acts):
-		effect = "etcd keeps its quorum, so the primary keeps running"
+		effect = "etcd keeps its quorum; a run checks that the primary stays"
 	case has(ActPausePatroni) || arePrimariesPaused(v):
 		effect = noFailover + "; a paused Patroni keeps its primary running"
 	default:

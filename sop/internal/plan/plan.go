@@ -23,7 +23,7 @@ type Plan struct {
 	Warnings []string
 	Stages   []Stage
 	// NoCluster is set if there is no cluster to store the lock in. The lock is then taken on
-	// the hosts.
+	// the hosts. It also declares an outage, so that the steps may end the quorum.
 	NoCluster bool
 	// ReadOnly is set if the plan changes nothing in the cluster or on its hosts. Such a plan
 	// takes no lock.
@@ -47,10 +47,11 @@ type Plan struct {
 	// then applies. It is nil otherwise.
 	Finishes Procedure
 
-	followUps []string // see WarnOfFollowUp
-	losesOn   []string // see WarnOfLoss
-	question  []string // see AskBefore
-	clearance Clearance
+	followUps   []string // see WarnOfFollowUp
+	losesOn     []string // see WarnOfLoss
+	question    []string // see AskBefore
+	clearance   Clearance
+	keepsQuorum bool // see ForbidOutage
 
 	renderConf ConfRenderer // nil in a plan that no Runner has made
 }
@@ -128,6 +129,12 @@ var ErrInterrupted = errors.New("interrupted")
 // AskBefore makes a run ask a user at a terminal before it makes some changes. Unlike a Consent, that
 // does not stop a script.
 func AskBefore(p *Plan, changes []string) { p.question = changes }
+
+// ForbidOutage keeps a plan from ending a quorum, even with NoCluster or by stopping every voter.
+func ForbidOutage(p *Plan) { p.keepsQuorum = true }
+
+// ForbidsOutage reports whether ForbidOutage was called.
+func ForbidsOutage(p Plan) bool { return p.keepsQuorum }
 
 // QuestionOf returns the changes that AskBefore has set.
 func QuestionOf(p Plan) []string { return p.question }

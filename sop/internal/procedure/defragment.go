@@ -146,7 +146,7 @@ func (p Defragment) memberSteps(v view.View, m view.Member, followsAnother bool)
 }
 
 func defragmentMember(h string, id uint64, done plan.Condition) plan.Step {
-	needs := defragmentSafeguards(guard.CanRestart(h), guard.VotersKeepUp(), guard.NotLeader(id), roomToDefrag(h))
+	needs := defragmentSafeguards(guard.VotersKeepUp(), guard.NotLeader(id), roomToDefrag(h))
 	return plan.Step{
 		ID:       plan.StepDefragment,
 		Title:    "defragment",

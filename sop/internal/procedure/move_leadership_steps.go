@@ -9,6 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -88,4 +89,31 @@ func othersAgreeOnLeader(id uint64, name string) plan.Condition {
 		}
 		return nil
 	}
+}
+
+// WithTransfersBeforePeerURLs moves the leadership away from a member before its peer URL changes. The
+// followers send the renewals of leases to that URL of the leader, and Patroni's leader key has a lease.
+// The Runner applies it to each plan.
+func WithTransfersBeforePeerURLs(pl plan.Plan, v view.View) plan.Plan {
+	if len(v.Voters()) < 2 {
+		return pl
+	}
+	pl.Stages = slices.Clone(pl.Stages)
+	for i, stage := range pl.Stages {
+		var steps []plan.Step
+		for _, s := range stage.Steps {
+			if update, changesURL := s.Act.(plan.UpdatePeerURL); changesURL {
+				m, _ := v.ByID(update.ID)
+				listedAt := v.HostOf(m)
+				transfer := transferIfLeader(listedAt, s.Until, guard.QuorumHolds(), hasTransferee(listedAt))
+				transfer.Until = plan.AnyOf(s.Until, othersAgreeOnLeader(update.ID, update.Host))
+				transfer.Host = update.Host
+				steps = append(steps, transfer)
+				s = step.WithSafeguards(s, guard.NotLeader(update.ID))
+			}
+			steps = append(steps, s)
+		}
+		pl.Stages[i].Steps = steps
+	}
+	return pl
 }

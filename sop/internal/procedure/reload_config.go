@@ -213,7 +213,6 @@ func (p ReloadConfig) applySettings(pl *plan.Plan, v view.View) {
 // settings which do not work stay on one member.
 func (p ReloadConfig) restartMembers(pl *plan.Plan, v view.View, change rollout) {
 	pl.Needs = append(pl.Needs, guard.EveryVoterAnswers(change.stoppedHosts(v)...), memberHostsReachable())
-	pl.Warnings = append(pl.Warnings, noQuorumWarnings(v)...)
 	if p.rollsOut() { // its rounds have the restarts
 		pl.Needs = append(pl.Needs, change.safeguards(v)...)
 		return

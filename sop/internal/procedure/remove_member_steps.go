@@ -29,7 +29,7 @@ func removeLearner(v view.View, m view.Member) plan.Step {
 // transferee is on one of the hosts in to, or on any host if to is empty.
 func removeVoter(v view.View, m view.Member, to []string, more ...plan.Safeguard) []plan.Step {
 	h := v.HostOf(m)
-	needs := guard.MembershipSafeguards(h, othersAnswer(m.ID), guard.CanRemove(m.ID))
+	needs := guard.MembershipSafeguards(h, othersAnswer(m.ID))
 	needs = append(needs, more...)
 	if len(v.Wanted.Postgres) > 0 {
 		needs = append(needs, step.PatroniKnowsAnother(m.ID, v.IDs()))

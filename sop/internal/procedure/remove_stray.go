@@ -84,7 +84,6 @@ func removePendingStray(pl *plan.Plan, v view.View, m view.Member) {
 		guard.QuorumHolds(),
 		guard.OneClusterIgnoring(h),
 		guard.SameMemberList(h),
-		guard.CanRemove(m.ID),
 		stillJoining(m.ID),
 	}
 	pl.Needs = append([]plan.Safeguard{

@@ -137,7 +137,7 @@ func (p RepairMember) restart(v view.View, s view.MemberState) []plan.Step {
 	}
 	return append(steps,
 		transferIfLeader(h, done, guard.QuorumHolds(), hasTransferee(h)),
-		step.RestartEtcd(v, h, done, guard.CanRestart(h)),
+		step.RestartEtcd(v, h, done),
 	)
 }
 
@@ -159,7 +159,7 @@ func repairPeerURL(v view.View, s view.MemberState) []plan.Step {
 	}
 	needs := []plan.Safeguard{guard.QuorumHolds(), peerURLMayChange(s.Host)}
 	if s.WorksAsListed(v) { // the update disconnects it until its restart
-		needs = append(needs, keepsQuorum([]string{s.Host}))
+		needs = append(needs, guard.KeepsQuorum(s.Host))
 	}
 	a := plan.UpdatePeerURL{ID: s.Member.ID, Host: s.Host, URL: v.PeerURL(s.Host)}
 	return []plan.Step{updatePeerURL(a, needs...)}

@@ -1,7 +1,6 @@
 package procedure
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -10,7 +9,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
-	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -42,9 +40,8 @@ func (p Restart) Plan(v view.View) (plan.Plan, error) {
 		return plan.Plan{}, guard.RefuseNoCluster(v, statusHint())
 	}
 	return step.UnlessDone(plan.Plan{
-		Needs:    append(guard.RollingSafeguards(guard.SpareHosts(v)...), allMembersReachable()...),
-		Warnings: noQuorumWarnings(v),
-		Stages:   restartStages(v, p.Since, p.Soak),
+		Needs:  append(guard.RollingSafeguards(guard.SpareHosts(v)...), allMembersReachable()...),
+		Stages: restartStages(v, p.Since, p.Soak),
 	}, v), nil
 }
 
@@ -90,14 +87,4 @@ func prepareRestart(v view.View, h string, done plan.Condition) []plan.Step {
 		steps = append(steps, transferIfLeader(h, done, guard.MembershipSafeguards("", hasTransferee(h))...))
 	}
 	return steps
-}
-
-// noQuorumWarnings returns a warning if the cluster has no quorum while one member restarts.
-func noQuorumWarnings(v view.View) []string {
-	voters := v.Votes().Voters
-	if voters >= 3 {
-		return nil
-	}
-	return []string{fmt.Sprintf("with %s, the cluster accepts no writes while a member restarts",
-		textfmt.Pluralize(voters, "voter"))}
 }

@@ -100,7 +100,6 @@ func (c memberChange) stop(v view.View) []plan.Step {
 	stop := step.StopUnit(v, h)
 	stop.Until = plan.AnyOf(c.hasMoved(), stop.Until)
 	stop.Needs = guard.MembershipSafeguards("",
-		guard.CanRestart(h),
 		guard.EveryVoterAnswers(h),
 		guard.VotersKeepUp(),
 		guard.NotLeader(c.id),

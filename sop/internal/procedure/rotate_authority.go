@@ -105,8 +105,6 @@ func (p RotateAuthority) Plan(v view.View) (plan.Plan, error) {
 	}
 	if p.Stride == view.Sign {
 		pl.Needs = append(pl.Needs, step.VariablesEqual(varname.CertValidity))
-	} else {
-		pl.Warnings = append(pl.Warnings, noQuorumWarnings(v)...)
 	}
 	remaining := step.UnlessDone(pl, v)
 	if remaining.Empty() {

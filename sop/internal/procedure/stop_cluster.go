@@ -65,7 +65,7 @@ func (p StopCluster) Plan(v view.View) (plan.Plan, error) {
 			stageIfAny("back up the cluster", step.LastSnapshot(v, p.Since)...),
 			stageIfAny("pause Patroni", plan.ForClient("patroni", pauseScopes(v)...)...),
 			stageIfAny("record the stop", recordStop(v, members)...),
-			stopLeaderLast(v, members),
+			stopMembers(v, members),
 		),
 	}
 	p.announce(&pl, v)
@@ -187,7 +187,7 @@ func recordStop(v view.View, members []view.MemberState) (steps []plan.Step) {
 	return step.InParallel(steps)
 }
 
-func stopLeaderLast(v view.View, members []view.MemberState) []plan.Stage {
+func stopMembers(v view.View, members []view.MemberState) []plan.Stage {
 	var steps []plan.Step
 	for _, s := range members {
 		steps = append(steps, stopAndAwaitSilence(v, s.Host))

@@ -9,8 +9,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/show"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -33,16 +31,20 @@ func (p StopMember) Plan(v view.View) (plan.Plan, error) {
 	var steps []plan.Step
 	for _, h := range p.Hosts {
 		steps = append(steps, p.transferLeadership(v, h)...)
-		steps = append(steps, step.WithSafeguards(stopAndAwaitSilence(v, h), p.quorumSafeguards(v)...))
+		steps = append(steps, stopAndAwaitSilence(v, h))
 	}
-	return step.UnlessDone(plan.Plan{
+	pl := plan.Plan{
 		Needs:     p.safeguards(v),
 		Reached:   []plan.Safeguard{guard.HostsReachable(p.Hosts...)},
 		NoCluster: !v.Linear || p.stopsStrayCluster(v),
 		Parting:   p.Hosts,
 		Warnings:  append(step.ClientsLeftWithoutMember(v, p.Hosts), p.corruptionWarnings(v)...),
 		Stages:    []plan.Stage{stage("stop etcd", steps...)},
-	}, v), nil
+	}
+	if !p.stopsStrayCluster(v) {
+		plan.ForbidOutage(&pl)
+	}
+	return step.UnlessDone(pl, v), nil
 }
 
 // corruptionWarnings warns against stopping a member whose data may be the right one.
@@ -108,57 +110,10 @@ func (p StopMember) safeguards(v view.View) []plan.Safeguard {
 		guard.CredentialsValid(),
 		guard.ClusterIDAsRecorded(),
 	}
-	needs = append(needs, p.quorumSafeguards(v)...)
 	for _, h := range p.Hosts {
 		if view.MemberStateOn(v, h).Data == view.DataForeign {
 			needs = append(needs, guard.DataBelongsToCluster(h))
 		}
 	}
 	return needs
-}
-
-func (p StopMember) quorumSafeguards(v view.View) []plan.Safeguard {
-	if p.stopsStrayCluster(v) {
-		return nil
-	}
-	return []plan.Safeguard{keepsQuorum(p.Hosts)}
-}
-
-// keepsQuorum requires that a cluster that serves, or may serve although the admin host cannot see it,
-// has a quorum without the members on some hosts.
-func keepsQuorum(names []string) plan.Safeguard {
-	isStopped := func(s view.MemberState) bool { return slices.Contains(names, s.Host) }
-	return plan.SafeguardSpec{
-		Name: safeguard.Votes,
-		Show: show.Shell("etcdctl endpoint status --cluster"),
-		Holds: func(v view.View) error {
-			voters := view.MemberStatesWhere(v, func(s view.MemberState) bool { return mayVote(v, s) })
-			before := len(voters)
-			after := len(slices.DeleteFunc(voters, isStopped))
-			quorum := view.Quorum(view.ClusterSize(v))
-			mayServe := v.Linear || before >= quorum
-			if !mayServe || after >= quorum || after == before {
-				return nil
-			}
-			return plan.RefusalSpec{
-				Found:  fmt.Sprintf("%d of %d voters would be left", after, view.ClusterSize(v)),
-				Needed: fmt.Sprintf("%d running voters", quorum),
-				Hint: advice.Say("stop fewer members, or start the stopped ones first; "+
-					"to stop the whole cluster for a planned outage: %s", advice.Run(advice.TargetStopCluster)),
-			}.Build()
-		},
-	}.Build()
-}
-
-// mayVote reports whether a member counts for the quorum or, if the cluster does not serve, may count.
-func mayVote(v view.View, s view.MemberState) bool {
-	if s.Member.Learner {
-		return false
-	}
-	if v.Linear {
-		return s.Alive && view.CountsForQuorum(v, s.Member)
-	}
-	mayBeMember := s.Listed || !v.Exists()
-	runs := s.Alive || s.Unit.Active == "active"
-	return mayBeMember && runs && !s.HasLostData()
 }

@@ -131,7 +131,7 @@ const largestTriedData = 2 << 30
 
 // warnings returns the warnings that are printed before the upgrade starts.
 func (p Upgrade) warnings(v view.View, to version.Version) []string {
-	all := noQuorumWarnings(v)
+	var all []string
 	low, _ := view.ReleaseRange(v)
 	switch {
 	case !p.Down && low.MinorsUpTo(to) > 0 && hasNoWayBack(v):

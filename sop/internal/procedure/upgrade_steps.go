@@ -73,7 +73,6 @@ func (p Upgrade) restart(v view.View, h string, upgraded plan.Condition) plan.St
 	m, _ := v.At(h)
 	return step.RestartEtcd(v, h, upgraded, guard.MembershipSafeguards("",
 		guard.EveryVoterAnswers(p.failedHosts(v)...),
-		guard.CanRestart(h),
 		guard.UnitReadsConfig(h),
 		guard.VotersKeepUp(),
 		guard.NotLeader(m.ID),

@@ -4,7 +4,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -34,6 +36,11 @@ func postgresImpact(v view.View, clusters []PostgresStatus) (texts []string) {
 	}
 	for _, impact := range impacts {
 		texts = append(texts, "PostgreSQL "+strings.Join(names[impact], ", ")+": "+impact)
+	}
+	if len(impacts) > 0 {
+		for _, warning := range step.VIPOutageWarnings(v) {
+			texts = append(texts, advice.Say(warning).AsSentence().String())
+		}
 	}
 	if hasVIP {
 		texts = append(texts, "Do not restart vip-manager while etcd is down: it removes the VIP until etcd answers.")

@@ -42,6 +42,7 @@ const (
 	EtcdDirectory       = "etcd-directory"
 	SurvivesReboot      = "survives-reboot"
 	InUnit              = "in-unit"
+	DependentUnits      = "dependent-units"
 	KnownLayout         = "known-layout"
 	SharedDirectory     = "shared-directory"
 	BlankHost           = "blank-host"

@@ -219,6 +219,12 @@ var topics = []struct {
 		Checks: "refuses to stop or restart a member whose process was started outside its unit",
 		ByHand: show.OnHost("systemctl status %s; ss -ltnp", show.Unit()),
 	}, {
+		Name: "dependent-units",
+		Checks: "refuses to stop, restart or remove etcd if systemd would stop Patroni, PostgreSQL or vip-manager with " +
+			"it, or could not start them afterwards. In an outage, it refuses only if a running primary may stop",
+		Risk:   "those units stop too. If the primary is among them, its sessions end, and Patroni may fail over",
+		ByHand: show.OnHost("systemctl list-dependencies --reverse %s", show.Unit()),
+	}, {
 		Name: "known-layout",
 		Checks: "refuses if `etcd_conf` names the file of another program. It also refuses to take a cluster down if " +
 			"a later run would be unable to find the members' units and paths",

@@ -60,8 +60,7 @@ func WaitUntilAnswers(h string, answers plan.Condition) plan.Step {
 // again.
 func RestartFollower(v view.View, h string, done plan.Condition) []plan.Step {
 	m, _ := v.At(h)
-	needs := guard.MembershipSafeguards("",
-		guard.CanRestart(h), guard.EveryVoterAnswers(h), guard.VotersKeepUp(), guard.NotLeader(m.ID))
+	needs := guard.MembershipSafeguards("", guard.EveryVoterAnswers(h), guard.VotersKeepUp(), guard.NotLeader(m.ID))
 	return []plan.Step{
 		plan.Reading(RestartEtcd(v, h, done, needs...), fact.OnlyUnit),
 		plan.Reading(WaitUntilAnswers(h, plan.All(guard.MemberComesUp(h), guard.HasLeader, guard.CaughtUp(h))),

@@ -127,12 +127,14 @@ func StopAll(v view.View) []plan.Stage {
 }
 
 // StopStages orders the steps that stop all members, the leader last. A leader that stops with the others
-// spends seven seconds trying to transfer leadership to a member that is also stopping.
+// spends seven seconds trying to transfer leadership to a member that is also stopping. But one that
+// outlives them reports that it has no leader, so all stop together if that would take a VIP down.
 func StopStages(v view.View, steps []plan.Step) []plan.Stage {
 	leader, led := v.Leader()
+	stopsLeaderLast := led && len(VIPsThatNeedQuorum(v)) == 0
 	var stop, last []plan.Step
 	for _, s := range steps {
-		if led && v.HostOf(leader) == s.Host {
+		if stopsLeaderLast && v.HostOf(leader) == s.Host {
 			last = append(last, s)
 		} else {
 			stop = append(stop, s)

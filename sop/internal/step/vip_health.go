@@ -111,16 +111,10 @@ func (d DuplicateVIP) Error() string {
 func VIPVersionSupported(name, cluster string) plan.Safeguard {
 	return plan.Waivable(plan.SafeguardSpec{Name: safeguard.VIPManagerVersion, Show: show.OnHost("vip-manager --version"),
 		Holds: func(v view.View) error {
-			facts, err := view.HostFacts(v, name)
-			if err != nil {
+			if _, err := view.HostFacts(v, name); err != nil {
 				return err
 			}
-			reported, where := "", ""
-			for _, path := range plan.VIPManagerPaths(view.HostOrZero(v, name)) {
-				if b, ok := facts.Programs[path]; ok && reported == "" {
-					reported, where = b.Version, path
-				}
-			}
+			reported, where := vipManagerVersion(v, name)
 			is, known := version.Parse(reported)
 			ip, _ := vipConfig(v, name)
 			switch {
