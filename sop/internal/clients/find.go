@@ -1,7 +1,6 @@
 package clients
 
 import (
-	"bytes"
 	"cmp"
 	"maps"
 	"os"
@@ -160,7 +159,7 @@ func Find(facts host.Facts, named []string) (all []Client) {
 		content := facts.Files[file].Content
 		if k := kindOf(content); k != Other || slices.Contains(named, file) {
 			add(Client{Kind: k, Path: file})
-		} else if bytes.Contains(content, []byte("\netcd:")) { // Patroni's v2 section is reported, but not edited
+		} else if strings.Contains("\n"+string(content), "\netcd:") { // Patroni's v2 section is reported, but not edited
 			add(Client{Kind: Patroni, Path: file})
 		}
 	}
@@ -323,18 +322,20 @@ func started(facts host.Facts, k Kind) (all []Client) {
 // commandLine returns the program in a command line, which may follow an interpreter or a
 // shell, and the absolute path of its configuration. Each is empty if it is not found.
 func commandLine(k Kind, args, env []string, dir string) (binary, file string) {
-	variable := func(name string) string { return lastValue(env, name) }
 	if k == VIPManager {
-		file = variable("VIP_CONFIG")
+		file = lastValue(env, "VIP_CONFIG")
 	}
-	for i, arg := range args {
-		arg = strings.Trim(os.Expand(arg, variable), `"';`)
-		switch value, isOption := strings.CutPrefix(arg, "--config="); {
+	words := wordsOf(args, env)
+	for i, word := range words {
+		value, isOption := strings.CutPrefix(word, "--config=")
+		switch {
 		case binary == "":
-			if slices.Contains(programs[k], path.Base(arg)) {
-				binary = arg
+			if slices.Contains(programs[k], path.Base(word)) {
+				binary = word
 			}
-		case k == Patroni && file == "" && !strings.HasPrefix(arg, "-"), k == VIPManager && (isOption || args[i-1] == "--config"):
+		case k == Patroni && file == "" && !strings.HasPrefix(word, "-"):
+			file = word
+		case k == VIPManager && (isOption || words[i-1] == "--config"):
 			file = value
 		}
 	}
@@ -345,4 +346,20 @@ func commandLine(k Kind, args, env []string, dir string) (binary, file string) {
 		return binary, ""
 	}
 	return binary, path.Clean(file)
+}
+
+// wordsOf returns a command line without its variables and quotes. systemd splits the value of $NAME, but
+// not that of ${NAME}.
+func wordsOf(args, env []string) (words []string) {
+	for _, arg := range args {
+		value := os.Expand(arg, func(name string) string { return lastValue(env, name) })
+		parts := []string{value}
+		if strings.HasPrefix(arg, "$") && !strings.HasPrefix(arg, "${") {
+			parts = strings.Fields(value)
+		}
+		for _, part := range parts {
+			words = append(words, strings.Trim(part, `"';`))
+		}
+	}
+	return words
 }

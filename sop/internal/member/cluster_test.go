@@ -8,6 +8,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
+	"github.com/etcdrill/etcdrill/sop/internal/viewtest"
 )
 
 const byName = "https://etcd#.test:2380"
@@ -18,7 +19,7 @@ func TestWhichEntryIsAHosts(t *testing.T) {
 		return three().on(3, listedAs("it"), listedAt(url), all(events...))
 	}
 	const secondNetwork = "https://192.168.7.#:2380"
-	row := rows(t, func(s *site) bool { return s.last().Name == "it" })
+	row := viewtest.RowsOf(t, func(s *site) bool { return s.last().Name == "it" })
 	row("the inventory's URL", entry(peerURL, lost), true)
 	row("its address with another port", entry("https://10.0.0.#:7001", lost, outside), true)
 	row("the URL of the last observation", entry(byName, peersAt(byName), seenEarlier, lost), true)
@@ -40,7 +41,7 @@ func TestWhichEntryIsAHosts(t *testing.T) {
 	elsewhere := func(m *machine) { m.entry.AnswersOn = "10.0.0.9" }
 	row("a clone of a member that answers", entry(secondNetwork, named("it"), elsewhere), false)
 
-	every := rows(t, namesOf)
+	every := viewtest.RowsOf(t, namesOf)
 	every("a host has a copy of another's configuration",
 		three().on(1, env("ETCD_NAME=node3", peerVar+"https://10.0.0.3:2380")), "node1 node2 node3")
 	every("so, with host names in the URLs",
@@ -57,7 +58,7 @@ func namesOf(s *site) (names string) {
 }
 
 func TestWhetherAHostHasAMember(t *testing.T) {
-	row := rows(t, func(s *site) bool { return s.last().User == "own" })
+	row := viewtest.RowsOf(t, func(s *site) bool { return s.last().User == "own" })
 	own := dropIn("User=own")
 	beside := func(events ...event) *site { return three().on(3, own, all(events...)) }
 	outage := func(events ...event) *site { return three(unlisted).on(3, own, wiped, all(events...)) }
@@ -81,7 +82,7 @@ func TestWhetherAHostHasAMember(t *testing.T) {
 func TestDataDirectoryOfAHost(t *testing.T) {
 	const asked = "/new/etcd"
 	set := variable("etcd_data", asked)
-	row := rows(t, func(s *site) string { return s.last().DataDir })
+	row := viewtest.RowsOf(t, func(s *site) string { return s.last().DataDir })
 	row("a member keeps its own", three(set), dataDir)
 	row("also without its data", three(set, wiped), dataDir)
 	row("a restore replaces a lost disk", three(set, wiped).during(member.Relocate), asked)
@@ -125,7 +126,7 @@ func TestNames(t *testing.T) {
 	const byAddress = "etcd-10-0-0-4"
 	seq, given := variable("etcd_seq", "7"), variable("etcd_member_name", "given")
 	joining := all(installed, wiped, env("ETCD_NAME=written"), listedAt(peerURL))
-	row := rows(t, func(s *site) string { return s.last().Name })
+	row := viewtest.RowsOf(t, func(s *site) string { return s.last().Name })
 	row("a member keeps its name", three(given), "node3")
 	row("also in an outage", three(unlisted).on(3, named("own")), "own")
 	row("a new cluster takes the inventory's", three(variable("etcd_seq", "#")).during(member.Vacate), "etcd-3")
@@ -166,7 +167,7 @@ func TestNames(t *testing.T) {
 	row("a rebuild keeps it too", three(remembers).add().during(member.Rebuild), "former")
 	row("a host that joins again gets a new one", three(remembers).add(), "node4")
 
-	row = rows(t, namesOf)
+	row = viewtest.RowsOf(t, namesOf)
 	row("two new hosts", members(1).add().add(), "node1 node2 node3")
 	row("the one that is joining comes first", members(1).add().add(listedAt(peerURL)), "node1 node3 node2")
 	row("the cluster as a whole takes no number", members(1).add(alias("")).add(), "node1 etcd-0 node2")
@@ -178,7 +179,7 @@ func TestPeerURLs(t *testing.T) {
 	const port7001, plain = "https://10.0.0.#:7001", "http://10.0.0.#:2380"
 	listens := func(port string) event { return env("ETCD_LISTEN_PEER_URLS=https://0.0.0.0:" + port) }
 	asks := variable("etcd_peer_port", "9001")
-	row := rows(t, func(s *site) string { return s.last().PeerURL })
+	row := viewtest.RowsOf(t, func(s *site) string { return s.last().PeerURL })
 	row("a new host has the members' port", three(peersAt(port7001), listens("7001")).add(), "https://10.0.0.4:7001")
 	row("or that of its variable", three(peersAt(port7001)).add(asks), "https://10.0.0.4:9001")
 	row("not one that is set only for them",
@@ -245,7 +246,7 @@ func TestPeerURLs(t *testing.T) {
 		three(byHostname, unlisted).on(3, enabled, unreadable(envFile, denied)), "https://vm3x.test:2380")
 	row("an etcd that is not listed is not", three(byHostname).on(3, unlisted), "https://10.0.0.3:2380")
 
-	row = rows(t, func(s *site) string { return s.last().ClientURL })
+	row = viewtest.RowsOf(t, func(s *site) string { return s.last().ClientURL })
 	published := func(m *machine) { m.entry.ClientURLs = []string{m.own("http://10.0.0.#:4001")} }
 	row("the published client URL",
 		members(1, published, listedAt("http://localhost:2380"), answers), "http://10.0.0.1:4001")
@@ -255,7 +256,7 @@ func TestPeerURLs(t *testing.T) {
 func TestWhetherAHostNeedsCertificates(t *testing.T) {
 	cert := env("ETCD_CERT_FILE=/crt")
 	plainPeers, plainClients := peersAt("http://10.0.0.#:2380"), env("ETCD_ADVERTISE_CLIENT_URLS=http://10.0.0.#:2379")
-	row := rows(t, func(s *site) bool { return s.add().last().TLS })
+	row := viewtest.RowsOf(t, func(s *site) bool { return s.add().last().TLS })
 	row("a new cluster", members(0), true)
 	row("only the peers use TLS", three(cert, plainClients), true)
 	row("only the clients do", three(cert, plainPeers), true)
@@ -265,7 +266,7 @@ func TestWhetherAHostNeedsCertificates(t *testing.T) {
 }
 
 func TestFilesOfANewHost(t *testing.T) {
-	row := rows(t, func(s *site) string {
+	row := viewtest.RowsOf(t, func(s *site) string {
 		in := s.last()
 		return words(in.Unit, string(in.Form), in.Conf+":", pathsOf(in.Template))
 	})

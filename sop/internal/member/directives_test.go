@@ -11,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
+	"github.com/etcdrill/etcdrill/sop/internal/viewtest"
 )
 
 // The rows of this file are lines of a unit. systemd.exec(5) and systemd.unit(5) say what they mean.
@@ -26,7 +27,7 @@ func TestWhatMayMakeAKeyUsable(t *testing.T) {
 			return isGranted
 		}
 	}
-	row := rows(t, grants("/tls/key"))
+	row := viewtest.RowsOf(t, grants("/tls/key"))
 	row("a capability to read", "AmbientCapabilities=CAP_DAC_READ_SEARCH", true)
 	row("a bind mount over it", "BindReadOnlyPaths=/secret:/tls", true)
 	row("a bind mount of it elsewhere", "BindReadOnlyPaths=/tls:/secret", false)
@@ -42,12 +43,12 @@ func TestWhatMayMakeAKeyUsable(t *testing.T) {
 	row("a harmless one", "ExecStartPre=+/bin/sleep 1", false)
 	row("a second command after it", "ExecStartPre=+/bin/sleep 1 ; /opt/prepare", true)
 	row("a line that cannot be parsed", "ExecStartPre=+/bin/sleep '1", true)
-	rows(t, grants("/run/credentials/etcd.service/key"))("a credential by its path", "LoadCredential=key:/k", true)
-	rows(t, grants("%d/key"))("a credential by its specifier", "LoadCredential=key:/k", true)
+	viewtest.RowsOf(t, grants("/run/credentials/etcd.service/key"))("a credential by its path", "LoadCredential=key:/k", true)
+	viewtest.RowsOf(t, grants("%d/key"))("a credential by its specifier", "LoadCredential=key:/k", true)
 }
 
 func TestPrerequisites(t *testing.T) {
-	row := rows(t, func(lines string) (paths string) {
+	row := viewtest.RowsOf(t, func(lines string) (paths string) {
 		for _, p := range directives(lines).Prerequisites() {
 			paths = words(paths, p.Path)
 		}
@@ -65,7 +66,7 @@ func TestPrerequisites(t *testing.T) {
 	row("systemd creates that", "LogsDirectory=etcd\nStandardOutput=append:/var/log/etcd/out", "")
 	row("but no other", "LogsDirectory=etcd\nWorkingDirectory=/srv/etcd", "/srv/etcd")
 
-	missing := rows(t, func(m *machine) bool { return m.reader().MissingPrerequisite() != "" })
+	missing := viewtest.RowsOf(t, func(m *machine) bool { return m.reader().MissingPrerequisite() != "" })
 	needs := unit(startsEtcd, "EnvironmentFile=/vars")
 	missing("a file is missing", blank(needs), true)
 	missing("it exists", blank(needs, file("/vars", "")), false)
@@ -78,7 +79,7 @@ func TestPrerequisites(t *testing.T) {
 }
 
 func TestRequiredAccounts(t *testing.T) {
-	row := rows(t, func(lines string) (names string) {
+	row := viewtest.RowsOf(t, func(lines string) (names string) {
 		d := directives(lines)
 		for _, a := range slices.Concat(d.RequiredUsers(), d.RequiredGroups()) {
 			names = words(names, a.Value)
@@ -93,7 +94,7 @@ func TestRequiredAccounts(t *testing.T) {
 
 func TestReadOnlyDirectories(t *testing.T) {
 	const strict = "ProtectSystem=strict\n"
-	row := rows(t, func(lines string) (readOnly string) {
+	row := viewtest.RowsOf(t, func(lines string) (readOnly string) {
 		for _, name := range []string{"/usr/local/etcd", "/etc/etcd", "/var/lib/etcd", "/home/etcd", "relative"} {
 			if _, is := directives(lines).MakesReadOnly(name); is {
 				readOnly = words(readOnly, name[:4])
@@ -114,14 +115,14 @@ func TestReadOnlyDirectories(t *testing.T) {
 }
 
 func TestStateOfTheUnit(t *testing.T) {
-	row := rows(t, func(m *machine) bool { return m.reader().HasUnit() })
+	row := viewtest.RowsOf(t, func(m *machine) bool { return m.reader().HasUnit() })
 	row("there is a unit", withEnv(), true)
 	row("there is none", blank(), false)
 	row("only root can read it", blank(unreadable(unitFile, denied)), true)
 	row("it is masked", withEnv(shows(host.Unit{Load: "masked"})), false)
 	row("it was unmasked since", withEnv(shows(host.Unit{Load: "masked", Stale: true})), true)
 
-	row = rows(t, func(m *machine) bool { return m.reader().HasNewerUnit() })
+	row = viewtest.RowsOf(t, func(m *machine) bool { return m.reader().HasNewerUnit() })
 	row("it is older than the process", withEnv(active, dropIn("Nice=1")), false)
 	row("it was edited", withEnv(active, touched(unitFile)), true)
 	row("a drop-in was", withEnv(active, dropIn("Nice=1"), touched(override)), true)
@@ -130,7 +131,7 @@ func TestStateOfTheUnit(t *testing.T) {
 
 func TestMounts(t *testing.T) {
 	reader := func(lines string) *member.Reader { return blank(unit(startsEtcd, "[Unit]", lines)).reader() }
-	row := rows(t, func(lines string) string { return words(reader(lines).AwaitedPaths()...) })
+	row := viewtest.RowsOf(t, func(lines string) string { return words(reader(lines).AwaitedPaths()...) })
 	row("it waits for paths", "RequiresMountsFor=/a /b", "/a /b")
 	row("for a mount unit", "After=network.target srv-etcd.mount", "/srv/etcd")
 	row("for one with a hyphen in its path", `After=srv-etcd\x2ddata.mount`, "/srv/etcd-data")
@@ -138,7 +139,7 @@ func TestMounts(t *testing.T) {
 	row("systemd ignores the wrong section", "[Service]\nRequiresMountsFor=/a", "")
 	row("a requirement is no order", "Requires=srv.mount", "")
 
-	row = rows(t, func(lines string) string { return words(slices.Sorted(maps.Keys(reader(lines).RequiredMounts()))...) })
+	row = viewtest.RowsOf(t, func(lines string) string { return words(slices.Sorted(maps.Keys(reader(lines).RequiredMounts()))...) })
 	row("it requires a mount unit", `Requires=network.target srv-etcd\x2ddata.mount`, "/srv/etcd-data")
 	row("a wish is no requirement", "Wants=srv.mount", "")
 }
@@ -160,7 +161,7 @@ func TestUnitFollowsTheData(t *testing.T) {
 		}
 	}
 	dataDropIn := member.DataDropIn(config.JoinDropInDir)
-	row := rows(t, to("/new"))
+	row := viewtest.RowsOf(t, to("/new"))
 	row("the administrator's unit is edited", blank(unit(names)), unitFile)
 	row("a longer path and a comment stay", blank(unit(names+"2", "; "+dataDir)), "")
 	row("a package's directory is overridden", blank(file(packaged, service(names))), dataDropIn)
@@ -168,7 +169,7 @@ func TestUnitFollowsTheData(t *testing.T) {
 	row("a list needs a copy of the unit", blank(file(packaged, service("ReadWritePaths="+dataDir))), unitFile)
 	row("a package's drop-in is hidden",
 		withEnv(file(packagedDropIn, service(names)), shows(host.Unit{DropIns: []string{packagedDropIn}})), override)
-	row = rows(t, to("/new disk"))
+	row = viewtest.RowsOf(t, to("/new disk"))
 	row("a path that needs quotes", blank(unit(names)), "refused")
 	row("which no unit names", withEnv(), "")
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/settings"
+	"github.com/etcdrill/etcdrill/sop/internal/viewtest"
 )
 
 func TestSettingsInHasOnlyThoseOfTheFile(t *testing.T) {
@@ -51,7 +52,7 @@ func edit(changes settings.Values) func(*machine) string {
 
 func TestEdit(t *testing.T) {
 	const next = " \\\n  "
-	row := rows(t, edit(settings.Values{"initial-cluster": "b=http://b:1", "force-new-cluster": "", "max-wals": "9"}))
+	row := viewtest.RowsOf(t, edit(settings.Values{"initial-cluster": "b=http://b:1", "force-new-cluster": "", "max-wals": "9"}))
 	const unchanged = startsEtcd + next + "--initial-cluster-token t \\\n; --max-wals 1\n  --name a" + next
 	row("a flag on each line", blank(unit(unchanged+"--initial-cluster a=http://a:1"+next+"--force-new-cluster")),
 		service(unchanged+"--max-wals=9"+next+"--initial-cluster b=http://b:1"))
@@ -70,7 +71,7 @@ func TestEdit(t *testing.T) {
 		withYAML(file(yamlFile, "max-wals: 1\nforce-new-cluster: true\ninitial-cluster: \"b=http://b:1\"\n")),
 		"max-wals: 9\ninitial-cluster: \"b=http://b:1\"\n")
 
-	row = rows(t, edit(settings.Values{"max-wals": "9"}))
+	row = viewtest.RowsOf(t, edit(settings.Values{"max-wals": "9"}))
 	const elsewhere = "max-wals cannot be changed there: it comes from "
 	row("a variable", withEnv(file(envFile, "ETCD_MAX_WALS=1\n")), "ETCD_MAX_WALS=9\n")
 	row("a flag in a variable", withEnv(file(envFile, `ARGS="--max-wals 1"`)), `ARGS="--max-wals 9"`)
@@ -78,7 +79,7 @@ func TestEdit(t *testing.T) {
 		withEnv(dropIn("ExecStart=", startsEtcd+" --max-wals=2")), elsewhere+"the unit's command line")
 	row("or a flag beside its variable",
 		blank(unit(startsEtcd+peerFlag), dropIn("Environment=ETCD_MAX_WALS=2")), elsewhere+"the unit's Environment=")
-	row = rows(t, edit(settings.Values{"name": "a; reboot"}))
+	row = viewtest.RowsOf(t, edit(settings.Values{"name": "a; reboot"}))
 	row("a value that a shell would run",
 		blank(unit(startsEtcd+peerFlag)), "the value of name needs quotes on a command line")
 }

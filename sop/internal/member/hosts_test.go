@@ -7,10 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"testing"
 	"time"
-
-	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -37,14 +34,6 @@ const (
 )
 
 func started() time.Time { return time.Unix(1000, 0) }
-
-// rows returns the function that checks one row of a table.
-func rows[S, T any](t *testing.T, decide func(S) T) func(situation string, given S, want T) {
-	return func(situation string, given S, want T) {
-		t.Helper()
-		t.Run(situation, func(t *testing.T) { require.Equal(t, want, decide(given)) })
-	}
-}
 
 // words joins those that are not empty.
 func words(all ...string) string { return strings.Join(strings.Fields(strings.Join(all, " ")), " ") }

@@ -9,6 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
+	"github.com/etcdrill/etcdrill/sop/internal/viewtest"
 )
 
 const (
@@ -26,7 +27,7 @@ func TestWhichUnitIsTheMembers(t *testing.T) {
 	has := func(name string) event { return otherUnit(name, startsEtcd+peerFlag) }
 	running := func(name string) event { return all(has(name), runsIn(name, peerFlag)) }
 	scripted := func(name string) event { return all(otherUnit(name, script), runsIn(name, "")) }
-	row := rows(t, func(m *machine) string { return m.read().Unit })
+	row := viewtest.RowsOf(t, func(m *machine) string { return m.read().Unit })
 	row("a blank host", blank(), etcd)
 	row("another unit beside the package's", blank(file(packaged, envUnit), has(second)), second)
 	row("a unit without a peer URL", blank(otherUnit(second, startsEtcd+" --initial-cluster=a="+peerURL)), second)
@@ -65,7 +66,7 @@ func TestWhichUnitIsTheMembers(t *testing.T) {
 	row("etcd is a child of the unit's script", blank(childOf(second)), second)
 	row("etcd was started from a login", blank(childOf("ssh.service")), etcd)
 
-	row = rows(t, func(m *machine) string { return words(m.read().Others...) })
+	row = viewtest.RowsOf(t, func(m *machine) string { return words(m.read().Others...) })
 	row("a second member's unit is named", withEnv(has(second)), second)
 	row("the chosen unit is not", blank(has(second)), "")
 }
@@ -74,7 +75,7 @@ func TestWhereTheConfigurationIs(t *testing.T) {
 	const inUnit, inEnvFile = "flags " + unitFile, "env " + envFile
 	const global = "EnvironmentFile=/etc/environment"
 	hasGlobal := file("/etc/environment", "A=1")
-	row := rows(t, func(m *machine) string { return words(string(m.read().Form), m.read().Conf) })
+	row := viewtest.RowsOf(t, func(m *machine) string { return words(string(m.read().Form), m.read().Conf) })
 	row("a configuration file", withYAML(), "yaml "+yamlFile)
 	row("variables", withEnv(), inEnvFile)
 	row("flags", blank(unit(startsEtcd+peerFlag)), inUnit)
@@ -106,7 +107,7 @@ func managerEnv(assignment string) event {
 }
 
 func TestWhatDescribesTheMember(t *testing.T) {
-	row := rows(t, func(m *machine) string {
+	row := viewtest.RowsOf(t, func(m *machine) string {
 		r := m.read()
 		return words(r.Name, map[member.Origin]string{member.FromCopies: "(removed)"}[r.Origin])
 	})
@@ -137,7 +138,7 @@ func TestWhatDescribesTheMember(t *testing.T) {
 
 func TestNextStart(t *testing.T) {
 	shell := func(line string) *machine { return blank(unit("Environment=N=a", `ExecStart=/bin/sh -c "`+line+`"`)) }
-	row := rows(t, func(m *machine) string {
+	row := viewtest.RowsOf(t, func(m *machine) string {
 		r := m.read()
 		if r.Problem != nil {
 			return r.Problem.Error()
@@ -201,7 +202,7 @@ func TestNextStart(t *testing.T) {
 }
 
 func TestFileThatAPlanWrites(t *testing.T) {
-	row := rows(t, func(name string) string {
+	row := viewtest.RowsOf(t, func(name string) string {
 		return withEnv().reader().Assuming(name, []byte(service("User=db", "ExecStart=", startsEtcd))).Start().User
 	})
 	row("the unit", unitFile, "db")
@@ -212,7 +213,7 @@ func TestFileThatAPlanWrites(t *testing.T) {
 
 func TestSettingsOfTheProcess(t *testing.T) {
 	const unknown = "unknown"
-	row := rows(t, func(m *machine) string {
+	row := viewtest.RowsOf(t, func(m *machine) string {
 		if running := m.read().Running; running != nil {
 			return running.Values["name"]
 		}
@@ -242,7 +243,7 @@ func TestSettingsOfTheProcess(t *testing.T) {
 }
 
 func TestWhereTheDataIs(t *testing.T) {
-	row := rows(t, func(m *machine) string { return words(m.read().DataDirs()...) })
+	row := viewtest.RowsOf(t, func(m *machine) string { return words(m.read().DataDirs()...) })
 	usesOld := runs("--data-dir=/srv/old" + peerFlag)
 	row("etcd's default", blank(unit(startsEtcd+" --name a"+peerFlag, "WorkingDirectory=/w")), "/w/a.etcd")
 	row("a package's etcd is no member", blank(unit(startsEtcd), runs("")), "")
@@ -264,7 +265,7 @@ func TestWhereTheDataIs(t *testing.T) {
 	row("a kept copy is older than that observation", withEnv(olderCopy, wiped), dataDir)
 	row("a kept copy names the data", withEnv(olderCopy, dataIn("/srv/old")), "/srv/old")
 
-	row = rows(t, func(m *machine) string { return m.read().WALDir })
+	row = viewtest.RowsOf(t, func(m *machine) string { return m.read().WALDir })
 	const disk, wal = "/ssd/etcd", "/ssd/etcd/wal"
 	walIn := func(name string) event { return all(env("ETCD_WAL_DIR="+name), file(name, "")) }
 	linked := func(to string) event { return dir(dataDir, host.Dir{WAL: true, Real: "/disk/etcd", WALLink: to}) }
@@ -288,7 +289,7 @@ func TestWhereTheDataIs(t *testing.T) {
 	row("its kept copy names another directory",
 		withEnv(declared, walIn("/ssd/log"), removed(envFile), wiped), "/ssd/log")
 
-	row = rows(t, func(m *machine) string { return m.read().NextWALPattern() })
+	row = viewtest.RowsOf(t, func(m *machine) string { return m.read().NextWALPattern() })
 	row("the next start reads the configured directory", withEnv(usesOld), dataDir+"/member/wal/*.wal")
 	row("or its wal-dir", withEnv(walIn(wal)), wal+"/*.wal")
 	row("a path that is a pattern itself", withEnv(walIn("/ssd/[1]")), "")
@@ -299,7 +300,7 @@ func TestWhereTheDataIs(t *testing.T) {
 func TestWhichCAIsTheMembers(t *testing.T) {
 	twoCAs := env("ETCD_TRUSTED_CA_FILE=/clients", "ETCD_PEER_TRUSTED_CA_FILE=/peers", "ETCD_CERT_FILE=/crt")
 	oneCert := env("ETCD_PEER_CERT_FILE=/crt")
-	row := rows(t, func(m *machine) string { return m.read().CA })
+	row := viewtest.RowsOf(t, func(m *machine) string { return m.read().CA })
 	row("each side has its certificate", withEnv(twoCAs), "/clients")
 	row("one certificate serves both", withEnv(twoCAs, oneCert), "/peers")
 	row("the inventory names the peers' CA", withEnv(twoCAs, variable("etcd_ca_file", "/peers")), "/peers")
@@ -308,7 +309,7 @@ func TestWhichCAIsTheMembers(t *testing.T) {
 }
 
 func TestFilesForOtherHosts(t *testing.T) {
-	row := rows(t, func(m *machine) string {
+	row := viewtest.RowsOf(t, func(m *machine) string {
 		template := m.read().Template
 		return words(pathsOf(template), strings.Join(template.Optional, " "))
 	})
@@ -333,7 +334,7 @@ func pathsOf(t member.Template) (paths string) {
 
 func TestListenersBehindAProxyAreAsked(t *testing.T) {
 	listens := func(url string) event { return env("ETCD_LISTEN_CLIENT_URLS=" + url) }
-	row := rows(t, func(m *machine) string { return words(m.read().Needed.HTTP...) })
+	row := viewtest.RowsOf(t, func(m *machine) string { return words(m.read().Needed.HTTP...) })
 	row("on loopback", withEnv(active, listens("http://127.0.0.1:4001")), "http://127.0.0.1:4001/version")
 	row("on the host's address", withEnv(active, listens("http://10.0.0.1:4001")), "http://10.0.0.1:4001/version")
 	row("not on another host's", withEnv(active, listens("http://10.0.0.2:4001")), "")
@@ -344,18 +345,18 @@ func TestListenersBehindAProxyAreAsked(t *testing.T) {
 }
 
 func TestEtcdWithDefaultSettings(t *testing.T) {
-	row := rows(t, func(m *machine) bool { return member.ListensOnlyOnLocalhost(m.read()) })
+	row := viewtest.RowsOf(t, func(m *machine) bool { return member.ListensOnlyOnLocalhost(m.read()) })
 	row("a package's unit listens on localhost", blank(file(packaged, envUnit)), true)
 	row("it has a client URL", withEnv(env("ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:2379")), false)
 	row("its file is lost", withYAML(deleted(yamlFile)), false)
 	row("there is a file, but no unit", blank(file(config.ConfPath, "name: a")), false)
 
-	row = rows(t, func(m *machine) bool { return m.read().RunsWithDefaults() })
+	row = viewtest.RowsOf(t, func(m *machine) bool { return m.read().RunsWithDefaults() })
 	row("a process whose peers are on localhost", withEnv(runs("--listen-peer-urls=http://localhost:2380")), true)
 	row("on a loopback address", withEnv(runs("--listen-peer-urls=http://127.0.0.1:2380")), true)
 	row("on every address", withEnv(runs("--listen-peer-urls=http://0.0.0.0:2380")), false)
 
-	row = rows(t, func(m *machine) bool { return m.read().Opaque })
+	row = viewtest.RowsOf(t, func(m *machine) bool { return m.read().Opaque })
 	row("a script hides the settings", blank(unit(script)), true)
 	row("so does a file that only root can read", withEnv(unreadable(envFile, denied)), true)
 	row("but not without a unit", blank(unreadable(config.ConfPath, denied)), false)

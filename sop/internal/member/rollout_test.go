@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/sop/internal/member"
+	"github.com/etcdrill/etcdrill/sop/internal/viewtest"
 )
 
 const recordFile = envFile + ".etcdrill-rollout"
@@ -16,7 +17,7 @@ func recorded(more string) event {
 }
 
 func TestWhatARolloutChanges(t *testing.T) {
-	row := rows(t, func(s *site) member.Choice { return s.last().Wanted.Before })
+	row := viewtest.RowsOf(t, func(s *site) member.Choice { return s.last().Wanted.Before })
 	name := variable("etcd_member_name", "new#")
 	same := all(variable("etcd_member_name", "node#"), variable("etcd_port", "2379"), variable("etcd_peer_port", "2380"))
 	row("a default is no request", three(), member.Choice{})
@@ -28,7 +29,7 @@ func TestWhatARolloutChanges(t *testing.T) {
 }
 
 func TestMovesOfTheData(t *testing.T) {
-	row := rows(t, func(s *site) (moves string) {
+	row := viewtest.RowsOf(t, func(s *site) (moves string) {
 		for _, m := range s.last().Wanted.Moves {
 			moves = words(moves, m.From.Dir+">"+m.To.Path)
 		}
@@ -51,7 +52,7 @@ func TestMovesOfTheData(t *testing.T) {
 
 func TestRevertedRollout(t *testing.T) {
 	renamed := recorded(`"names":["old#"],"before":{"name":"old#"}`)
-	row := rows(t, func(s *site) string { return s.last().Wanted.Name })
+	row := viewtest.RowsOf(t, func(s *site) string { return s.last().Wanted.Name })
 	row("the variable was removed halfway", three(renamed), "old3")
 	row("it was changed again", three(renamed, variable("etcd_member_name", "new#")), "new3")
 	row("one host has ended its record", three(renamed).on(1, deleted(recordFile)), "node3")
@@ -63,7 +64,7 @@ func TestRevertedRollout(t *testing.T) {
 	row("the record is an earlier member's", three(file(recordFile, `{"member":9,"names":["old"]}`)), "node3")
 	row("an earlier release has written it", three(file(recordFile, `{"member":#,"names":["old"]}`)), "old")
 
-	damaged := rows(t, func(s *site) bool { return s.last().Rollout.Damage != nil })
+	damaged := viewtest.RowsOf(t, func(s *site) bool { return s.last().Rollout.Damage != nil })
 	damaged("a truncated record is damaged", three(file(recordFile, "{")), true)
 	damaged("a missing one is not", three(), false)
 	damaged("nor one that only root can read", three(unreadable(recordFile, denied)), false)
@@ -72,7 +73,7 @@ func TestRevertedRollout(t *testing.T) {
 func TestRestoreDuringARollout(t *testing.T) {
 	begun := all(variable("etcd_peer_port", "7001"), recorded(`"peer_ports":[2380,7001],"before":{"peer_port":2380}`))
 	both := env("ETCD_LISTEN_PEER_URLS=https://0.0.0.0:7001,https://0.0.0.0:2380")
-	row := rows(t, func(s *site) int { return member.PortOf(s.during(member.Relocate).last().PeerURL) })
+	row := viewtest.RowsOf(t, func(s *site) int { return member.PortOf(s.during(member.Relocate).last().PeerURL) })
 	row("the new port may be blocked", three(begun, both), 2380)
 	row("every member has left the old one", three(begun, env("ETCD_LISTEN_PEER_URLS=https://0.0.0.0:7001")), 7001)
 	row("a host has lost its record", three(begun, both).on(3, reinstalled), 2380)

@@ -71,6 +71,9 @@ func timelineOf(historyFile string) int {
 
 var upstreamHost = regexp.MustCompile(`(?m)^primary_conninfo *= *'(?:.* )?host='*([^ ',]+)`)
 
+// standbyMode matches the line without which recovery.conf ends in a promotion.
+var standbyMode = regexp.MustCompile(`(?mi)^\s*standby_mode[\s=']+(on|t|y|1)`)
+
 // A Dir describes a data directory.
 type Dir struct {
 	Exists bool
@@ -116,7 +119,7 @@ func Read(facts host.Facts, l Location) (Dir, error) {
 		ConfigSaved:     file(ConfigFile).Changed,
 		Owner:           file(ControlFile).Owner,
 		Histories:       map[int][]Fork{},
-		StartsAsStandby: file(standbySignal).Exists || file(recoveryConf).Exists,
+		StartsAsStandby: file(standbySignal).Exists || standbyMode.Match(file(recoveryConf).Content),
 	}
 	if _, asked := facts.Files[path.Join(dir, ControlFile)]; !asked {
 		return d, ErrNotRead
@@ -143,8 +146,9 @@ func Read(facts host.Facts, l Location) (Dir, error) {
 	}
 
 	isUnusedCopy := file(backupLabel).Exists && !d.StartsAsStandby
+	recovers := file(recoverySignal).Exists || file(recoveryConf).Exists
 	switch {
-	case file(recoverySignal).Exists && !d.StartsAsStandby:
+	case recovers && !d.StartsAsStandby:
 		return d, fmt.Errorf("%s is set up for a point-in-time recovery", dir)
 	case !file(ControlFile).Exists, isUnusedCopy:
 		return d, nil
@@ -160,8 +164,8 @@ func Read(facts host.Facts, l Location) (Dir, error) {
 // upstreamIn returns the host in the first of some files that sets primary_conninfo.
 func upstreamIn(files ...host.File) string {
 	for _, file := range files {
-		if found := upstreamHost.FindSubmatch(file.Content); found != nil {
-			return string(found[1])
+		if found := upstreamHost.FindAllSubmatch(file.Content, -1); found != nil {
+			return string(found[len(found)-1][1]) // the last line counts
 		}
 	}
 	return ""

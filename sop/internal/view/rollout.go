@@ -125,7 +125,7 @@ func PathsInUse(v View, name string, values settings.Values) []string {
 	workingDir := SettingsReaderOn(v, name).Start().Dir
 	dataDir := values["data-dir"]
 	if dataDir == "" {
-		dataDir = values["name"] + ".etcd"
+		dataDir = cmp.Or(values["name"], "default") + ".etcd"
 	}
 	dataDir = member.Absolute(workingDir, dataDir)
 	walDir := member.DefaultWALDir(dataDir)

@@ -85,7 +85,7 @@ func LastKnownHosts(v View) []string {
 	}
 	for _, u := range LastKnownPeerURLs(v) {
 		name := v.HostOf(Member{PeerURLs: []string{u}})
-		if _, removed := v.Admin.Removed[name]; !removed {
+		if !isRecordedAsRemoved(v, name) {
 			add(name)
 		}
 	}

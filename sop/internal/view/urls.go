@@ -209,7 +209,7 @@ func CheckHostName(name string) error {
 	if ip, err := netip.ParseAddr(name); err == nil && ip.Zone() == "" {
 		return nil
 	}
-	if _, err := url.Parse("https://" + name); err != nil || name == "" || strings.ContainsAny(name, "/,:* \t") {
+	if _, err := url.Parse("https://" + name); err != nil || name == "" || strings.ContainsAny(name, "/,:*@#? \t") {
 		return fmt.Errorf("%q is not a valid host name or address", name)
 	}
 	return nil
