@@ -56,6 +56,6 @@ func TestUnchangedFilesAreNotReadAgain(t *testing.T) {
 	replace(conf, "two")
 	replace(key, "two")
 	again, _ = askLocally(t, q, known, "60")
-	require.Equal(t, "two", string(again.Files[conf].Content))
+	require.Equal(t, "two", string(again.Files[conf].Content), "its inode, size, owner, mode or ctime has changed")
 	require.NotEqual(t, first.Sums, again.Sums)
 }

@@ -105,9 +105,12 @@ func TestWhenAStepObservesAgain(t *testing.T) {
 	restart, promoted := stepOf(etcdOnC(host.Restart)), stepOf(plan.Promote{Host: C})
 	promoted.Until = isDone
 	require.False(t, observes(Voters(3).View(), restart, false), "the view is newer than the last change")
-	require.True(t, observes(Voters(3).NotInspected(C).View(), restart, false), "it lacks the host")
+	require.True(t, observes(Voters(3).NotInspected(C).View(), restart, false), "the view lacks the step's host")
 	require.True(t, observes(Voters(3).View(), restart, true), "a retry")
-	require.True(t, observes(Voters(3).Edit(func(v *view.View) { v.Taken = Now().Add(-time.Minute) }).View(), restart, false), "it is older")
+	require.True(t, observes(Voters(3).Edit(func(v *view.View) { v.Taken = Now().Add(-time.Minute) }).View(), restart, false), "the run has acted since")
+	pending := stepOf(plan.Promote{Host: C})
+	pending.Until = notDone
+	require.True(t, observes(Voters(3).View(), pending, false), "the step needs every host")
 	require.False(t, observes(Voters(3).View(), promoted, false), "a promotion that is seen to be done")
 	require.True(t, observes(Voters(3).View(), promoted, true), "a retry of it")
 }

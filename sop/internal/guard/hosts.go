@@ -12,7 +12,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
-	"github.com/etcdrill/etcdrill/sop/internal/show"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
@@ -34,123 +33,6 @@ func HostsReachable(names ...string) plan.Safeguard {
 		}
 		return nil
 	})
-}
-
-// HostIsBlank requires that no etcd runs on the host of a new member and that its ports are
-// free. Its data directory may contain only what the pending member of this cluster wrote.
-func HostIsBlank(name string) plan.Safeguard {
-	return plan.SafeguardSpec{Name: safeguard.BlankHost, Show: show.OnHost("systemctl status %s; ss -ltnp; ls -A %s", show.Unit(), show.DataDir()),
-		Holds: OnHost(name, func(v view.View, facts host.Facts) error {
-			m, listed := v.At(name)
-			spec := v.Spec(name)
-			hidden := view.CheckReadableIn(name, facts, view.DataDirs(spec)...)
-			packaged, _ := view.DefaultClusterOn(v, name)
-			if err := CheckNoUsedCluster(v, name); err != nil && isInTheWay(v, name, packaged) {
-				return err
-			}
-			runsUnconfigured := facts.Units[view.UnitName(v, name)].Runs() && !view.InstallationOn(v, name).Own()
-			if hidden != nil && runsUnconfigured { // it may be an unused default cluster
-				return hidden
-			}
-			hasRunBefore := listed && m.Started()
-			lacksWAL := hidden == nil && len(view.WALHead(facts, spec)) == 0
-			if hasRunBefore && lacksWAL && !facts.Units[view.UnitName(v, name)].Runs() {
-				return plan.RefusalSpec{
-					Host: name,
-					Found: fmt.Sprintf("member %s has run on this host before, and its data is missing",
-						view.ID(m.ID)),
-					Needed: "the member's own data, or a new member in its place",
-					Hint: advice.Say("%s, then %s: a member that restarts without its raft log corrupts the cluster",
-						advice.RemoveMember(name), advice.AddMember(name)),
-				}.Build()
-			}
-			for _, path := range view.DataDirs(spec) {
-				d := facts.Dirs[path]
-				if view.IsPermissionProblem(d.Problem) {
-					continue // reported as unknown
-				}
-				if d.Problem != "" {
-					return plan.RefusalSpec{
-						Host:   name,
-						Found:  fmt.Sprintf("%s cannot be read: %s", path, d.Problem),
-						Needed: "a readable data directory",
-						Hint:   advice.Say("check the directory and its disk, then run the same command again"),
-					}.Build()
-				}
-				if len(DirEntries(d)) == 0 {
-					continue
-				}
-				// The member exited before it could write its WAL, for example on a full disk.
-				// If systemd keeps restarting it, it may have written the WAL and published
-				// its name since the host was observed.
-				isNewOrRunning := listed && (!m.Started() || facts.Units[view.UnitName(v, name)].Runs())
-				if isNewOrRunning && !d.WAL && HasOnlyInitialFiles(DirEntries(d)) {
-					continue
-				}
-				own, err := view.Identify(d.WALHead)
-				switch {
-				case listed && d.WAL && err == nil && own.Member == m.ID && own.Cluster == v.ClusterID():
-					continue
-				case err == nil && d.WAL:
-					hint := advice.Say("if the data is no longer needed, delete it: %s",
-						advice.Run(advice.TargetPurgeHost, name))
-					if own.Cluster == view.OwnClusterID(v) {
-						hint = advice.Say("to set the data aside: %s; ", advice.RemoveMember(name)).Join(hint)
-					}
-					return plan.RefusalSpec{
-						Host: name,
-						Found: fmt.Sprintf("%s contains the data of member %s of cluster %s",
-							path, view.ID(own.Member), view.ID(own.Cluster)),
-						Needed: "an empty data directory",
-						Hint:   hint,
-					}.Build()
-				}
-				hint := advice.Say("move the contents elsewhere, or delete them if they are no longer needed: %s",
-					advice.Run(advice.TargetPurgeHost, name))
-				if isUnrelatedDir(d) {
-					hint = advice.Say("move these files elsewhere, or set etcd_data for this host to another directory")
-				}
-				return plan.RefusalSpec{
-					Host:   name,
-					Found:  fmt.Sprintf("%s is not empty: %s", path, strings.Join(DirEntries(d), ", ")),
-					Needed: "an empty data directory",
-					Hint:   hint,
-					Show:   advice.RunOnHost(name, shell.Join("ls", "-A", path)),
-				}.Build()
-			}
-			if listed {
-				return hidden // a running etcd may be this cluster's learner; its responses identify it
-			}
-			if u := facts.Units[view.UnitName(v, name)]; u.Runs() {
-				return plan.RefusalSpec{
-					Host:   name,
-					Found:  fmt.Sprintf("%s is %s on this host (pid %d)", view.UnitName(v, name), u.Active, u.PID),
-					Needed: "no running etcd on the new host",
-					Hint: advice.Say("check whether the host belongs to another cluster; if its etcd is not needed, "+
-						"stop it on that host with %s and run the same command again", show.Systemctl(v, name, "stop")),
-				}.Build()
-			}
-			for _, port := range []int{spec.ClientPort, spec.PeerPort} {
-				if by, taken := facts.Ports[port]; taken {
-					return plan.RefusalSpec{
-						Host:   name,
-						Found:  fmt.Sprintf("port %d is in use by %s (address already in use)", port, by),
-						Needed: "free client and peer ports",
-						Hint:   advice.Say("stop the process that listens on the port"),
-					}.Build()
-				}
-			}
-			if l := v.LookAt(name); l.Answers() {
-				return plan.RefusalSpec{
-					Host: name,
-					Found: fmt.Sprintf("member %s of cluster %s answers on this host",
-						view.ID(l.MemberID), view.ID(l.ClusterID)),
-					Needed: "no running etcd on the new host",
-					Hint:   advice.Say("choose another host, or stop that etcd if it is not needed and run the same command again"),
-				}.Build()
-			}
-			return hidden
-		})}.Build()
 }
 
 // WALParentDir is the directory that holds the WAL.

@@ -260,7 +260,7 @@ func walGlobs(h inventory.Host) []string {
 	return []string{path.Join(h.DataDir, "member/wal/*.wal")}
 }
 
-// A cachedLog is a cached result of reading a log. The field of identifies the state of the
+// A cachedLog is a cached result of reading a log. fileState identifies the state of the
 // files that were read.
 type cachedLog struct {
 	fileState string
@@ -288,9 +288,12 @@ func (s *Observer) readRaftLog(ctx context.Context, h host.Host, spec inventory.
 	ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Installing])
 	defer stop()
 	read := cachedLog{fileState: of}
-	if log, err := datadir.ReadLog(ctx, h.Fetch, names); err != nil {
+	switch log, err := datadir.ReadLog(ctx, h.Fetch, names); {
+	case errors.Is(err, host.ErrUnreachable): // that says nothing about the files
+		return nil, err.Error()
+	case err != nil:
 		read.problem = err.Error()
-	} else {
+	default:
 		read.log = &log
 	}
 	s.mu.Lock()

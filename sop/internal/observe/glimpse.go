@@ -73,7 +73,7 @@ func (s *Observer) observePartly(ctx context.Context, v view.View, spec inventor
 	}
 	view.HostExtrasOf(&hv).FoundInstallation = discoverInstallation(v, spec, hv.Facts, view.HostExtrasOf(&known).FoundInstallation)
 	asked := view.HostExtrasOf(&known).LastQuestion
-	return hv, member.AsksNothing(member.Extend(&asked, view.HostExtrasOf(&hv).FoundInstallation.NeededPaths))
+	return hv, covers(asked, view.HostExtrasOf(&hv).FoundInstallation.NeededPaths)
 }
 
 // wasQueried reports whether everything in a Glimpse was queried before. It does not check sums and

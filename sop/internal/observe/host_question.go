@@ -2,7 +2,6 @@ package observe
 
 import (
 	"slices"
-	"time"
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -18,9 +17,7 @@ func (s *Observer) hostQuestion(v view.View, spec inventory.Host, scope view.Sco
 	if !client {
 		q = memberQuestion(v, spec, scope, known)
 		askData(&q, v, spec, scope, last)
-		if s.run.Lock.Load() != nil && !s.run.Recovers && !scope.Ports && !scope.Logs {
-			q.MaxAge = maxFactAge
-		}
+		q.MaxAge = s.allowedAge(scope)
 	}
 	programs = addClientQueries(&q, v, spec, scope, known, last)
 	if (scope.Auth || view.RootPassword(v) != "") && slices.Contains(q.Dirs, config.ConfDir) {
@@ -45,9 +42,6 @@ func (s *Observer) hostQuestion(v view.View, spec inventory.Host, scope view.Sco
 	return q, programs
 }
 
-// maxFactAge is how long a fact that is costly to read may be reused; see host.Question.MaxAge.
-const maxFactAge = 10 * time.Second
-
 // memberQuestion asks how etcd is installed on a host, and whether it runs.
 func memberQuestion(v view.View, spec inventory.Host, scope view.Scope, known view.HostView) host.Question {
 	l := view.LayoutOn(v, spec.Name)
@@ -63,9 +57,7 @@ func memberQuestion(v view.View, spec inventory.Host, scope view.Scope, known vi
 	if l.TLS && v.Admin.CA == "" { // only needed before a CA is created
 		q.Files = append(q.Files, config.InfraCAPath)
 	}
-	// Facts that are expensive to collect, and that no step changes, are usually reused from
-	// the last observation.
-	if scope.AllHosts || scope.Ports || known.Facts.Clock.IsZero() || askedWrongPaths(v, known) {
+	if needsStableFacts(v, scope, known) {
 		q.Ports, q.Users, q.Etcd = []int{spec.ClientPort, spec.PeerPort}, []string{l.User}, l.Binary
 		q.Ports = withPorts(q.Ports, view.RolloutClientPorts(v, spec.Name), view.RolloutPeerPorts(v, spec.Name))
 		q.Addrs, q.System = true, true

@@ -42,68 +42,106 @@ func hostsToObserve(v view.View, scope view.Scope, last view.View) []inventory.H
 	return hosts
 }
 
+// An inspection is the part of an observation that is about one host.
+type inspection struct {
+	observation
+	spec         inventory.Host
+	isOnlyClient bool
+	known        view.HostView // from the last observation
+	result       view.HostView
+}
+
 func (s *Observer) observeHost(ctx context.Context, v view.View, spec inventory.Host, scope view.Scope) view.HostView {
-	last := s.LastObservation()
-	known, _ := last.Host(spec.Name)
-	part := view.ScopeExtrasOf(&scope).GlimpseOfOthers
-	if spec.Name == scope.Host {
-		part = scope.Glimpse
+	in := s.newInspection(v, spec, scope)
+	if glimpsed, isEnough := in.glimpse(ctx); isEnough {
+		return glimpsed
 	}
-	if part != nil && !askedWrongPaths(v, known) {
-		if hv, ok := s.observePartly(ctx, v, spec, *part); ok {
-			return hv
-		}
-	}
-	hv := view.HostView{Name: spec.Name, Taken: s.Now()}
-	view.HostExtrasOf(&hv).FoundInstallation = view.HostExtrasOf(&known).FoundInstallation
-	h, err := s.HostConn(spec)
+	in.result.Taken = s.Now()
+	conn, err := s.HostConn(spec)
 	if err != nil {
-		hv.Problem = problemText(err)
-		return hv
+		in.result.Problem = problemText(err)
+		return in.result
 	}
-	client := isOnlyClient(v, spec.Name, scope, last)
-	scope.Logs = scope.Logs || view.ScopeExtrasOf(&scope).LogHost == spec.Name && !view.ReportOn(last, spec.Name).Answers()
-	q, programs := s.hostQuestion(v, spec, scope, client, known, last)
-	if scope.Fill && view.IsFullyObserved(known) && !askedWrongPaths(v, known) && sameQuestion(q, view.HostExtrasOf(&known).LastQuestion) {
-		return known
+	q, asksPrograms := s.hostQuestion(v, spec, in.scope, in.isOnlyClient, in.known, in.last)
+	if in.mayReuseAnswer(q) {
+		return in.known
 	}
-	view.HostExtrasOf(&hv).LastQuestion = q
-	s.connect(ctx, h)
-	whole := ctx
-	ctx, stop := context.WithTimeout(ctx, s.timeoutOf(q))
+
+	s.connect(ctx, conn)
+	limited, stop := context.WithTimeout(ctx, s.timeoutOf(q))
 	defer stop()
-	asked := s.Now()
-	facts, err := h.Look(ctx, q)
+	if err := in.ask(limited, conn, q); err != nil {
+		in.result.Problem = problemText(err)
+		return in.result
+	}
+	if in.wouldReuseFromEarlierBoot(q) {
+		scope.Ports = true
+		return s.observeHost(ctx, v, spec, scope)
+	}
+	in.reuseUnaskedFacts(q, asksPrograms)
+	if q.Etcd != "" {
+		in.findListenAddress(limited)
+	}
+	if in.scope.Reach && !in.isOnlyClient {
+		readPackageVersions(limited, v, conn, &in.result.Facts)
+	}
+	if in.scope.Logs && !in.isOnlyClient {
+		in.result.Log, in.result.LogProblem = s.readRaftLog(ctx, conn, spec, in.result.Facts)
+	}
+	withClients := findClients(limited, conn, in.result, v, in.scope, in.last)
+	return s.inspectPostgres(ctx, conn, withClients, v)
+}
+
+func (s *Observer) newInspection(v view.View, spec inventory.Host, scope view.Scope) *inspection {
+	last := s.LastObservation()
+	if view.ScopeExtrasOf(&scope).LogHost == spec.Name && !view.ReportOn(last, spec.Name).Answers() {
+		scope.Logs = true
+	}
+	in := &inspection{
+		observation:  observation{Observer: s, scope: scope, last: last, v: v},
+		spec:         spec,
+		isOnlyClient: isOnlyClient(v, spec.Name, scope, last),
+		known:        view.HostOrZero(last, spec.Name),
+		result:       view.HostView{Name: spec.Name},
+	}
+	view.HostExtrasOf(&in.result).FoundInstallation = view.DiscoveryOn(last, spec.Name)
+	return in
+}
+
+// ask puts a question to the host, and reads the files that its answer names.
+func (in *inspection) ask(ctx context.Context, conn host.Host, q host.Question) error {
+	extras := view.HostExtrasOf(&in.result)
+	extras.LastQuestion = q
+	askedAt := in.Now()
+	facts, err := conn.Look(ctx, q)
 	if err != nil {
-		hv.Problem = problemText(err)
-		view.HostExtrasOf(&hv).LacksSudo = errors.Is(err, host.ErrSudoPassword)
-		view.HostExtrasOf(&hv).LoggedIn = !errors.Is(err, host.ErrUnreachable) && ctx.Err() == nil
-		return hv
+		extras.LacksSudo = errors.Is(err, host.ErrSudoPassword)
+		extras.LoggedIn = !errors.Is(err, host.ErrUnreachable) && ctx.Err() == nil
+		return err
 	}
-	answered := s.Now()
-	keepHostIdentity(&facts, known.Facts, q)
-	found, err := readNamedFiles(ctx, v, h, spec, client, view.HostExtrasOf(&known).FoundInstallation, &facts, &view.HostExtrasOf(&hv).LastQuestion)
+	skew := leastSkew(facts.Clock, askedAt, in.Now())
+	keepHostIdentity(&facts, in.known.Facts, q)
+	found, err := readNamedFiles(ctx, in.v, conn, in.spec, in.isOnlyClient,
+		extras.FoundInstallation, &facts, &extras.LastQuestion)
 	if err != nil {
-		hv.Problem = problemText(err)
-		return hv
+		return err
 	}
-	view.HostExtrasOf(&hv).FoundInstallation = found
-	keepUnaskedFacts(&facts, known.Facts, q, scope, programs)
-	if hv.Listen = known.Listen; q.Etcd != "" && view.IsHostName(view.HostOfURL(v.PeerURL(spec.Name))) {
-		if hv.Listen = cmp.Or(spec.IP, spec.Name); !slices.Contains(facts.Addrs, hv.Listen) {
-			hv.Listen = s.listenAddress(ctx, view.HostOfURL(v.PeerURL(spec.Name)), facts.Addrs)
-		}
+	extras.FoundInstallation = found
+	in.result.Facts = facts
+	in.result.Skew = skew
+	return nil
+}
+
+// findListenAddress is for a member that advertises a name, because etcd listens only on addresses.
+func (in *inspection) findListenAddress(ctx context.Context) {
+	advertised := view.HostOfURL(in.v.PeerURL(in.spec.Name))
+	if !view.IsHostName(advertised) {
+		return
 	}
-	if scope.Reach && !client {
-		readPackageVersions(ctx, v, h, &facts)
+	in.result.Listen = cmp.Or(in.spec.IP, in.spec.Name)
+	if !slices.Contains(in.result.Facts.Addrs, in.result.Listen) {
+		in.result.Listen = in.listenAddress(ctx, advertised, in.result.Facts.Addrs)
 	}
-	if hv.Log, hv.LogProblem = known.Log, known.LogProblem; scope.Logs && !client {
-		hv.Log, hv.LogProblem = s.readRaftLog(whole, h, spec, facts)
-	}
-	hv.Facts = facts
-	view.SetConnections(&hv, view.Connections(known))
-	hv.Skew = leastSkew(facts.Clock, asked, answered)
-	return s.inspectPostgres(whole, h, findClients(ctx, h, hv, v, scope, last), v)
 }
 
 // connect opens the connection to a host, so that its login does not count against a question.
@@ -122,39 +160,6 @@ func (s *Observer) timeoutOf(q host.Question) time.Duration {
 		rounds++ // the host waits for peers that do not respond
 	}
 	return time.Duration(rounds) * s.Deadlines[plan.Inspecting]
-}
-
-// keepHostIdentity reuses the addresses and the system of a host if q did not ask for them.
-func keepHostIdentity(facts *host.Facts, known host.Facts, q host.Question) {
-	if !q.Addrs {
-		facts.Addrs = known.Addrs
-	}
-	if !q.System {
-		facts.System = known.System
-	}
-}
-
-// keepUnaskedFacts reuses the other facts that q did not ask for.
-func keepUnaskedFacts(facts *host.Facts, known host.Facts, q host.Question, scope view.Scope, askedPrograms bool) {
-	if q.Etcd == "" {
-		facts.Ports, facts.Users, facts.Etcd = known.Ports, known.Users, known.Etcd
-	}
-	if len(q.Callers) == 0 {
-		facts.Callers = known.Callers
-	}
-	if !scope.Reach {
-		facts.Dials = view.MergeFacts(known.Dials, facts.Dials)
-	}
-	facts.HTTP = view.MergeFacts(known.HTTP, facts.HTTP)
-	if !askedPrograms {
-		facts.Programs = view.MergeFacts(known.Programs, facts.Programs)
-	}
-	if !q.EtcdPackage {
-		facts.EtcdPackage = known.EtcdPackage
-	}
-	if q.Package == "" {
-		facts.Offers = known.Offers
-	}
 }
 
 // leastSkew returns how far a host's clock is off at least. The host read it at some time between
@@ -203,11 +208,10 @@ func MissingWithoutRoot(v view.View) []string {
 	return all
 }
 
-// --- queries to hosts ---
-
 // scopeIncludes reports whether an observation with this scope includes a host.
 func scopeIncludes(s view.Scope, name string, client bool) bool {
-	return s.AllHosts && (!client || !s.NoClients) || s.Host == name || slices.Contains(s.Also, name)
+	isSkipped := client && s.NoClients
+	return (s.AllHosts && !isSkipped) || s.Host == name || slices.Contains(s.Also, name)
 }
 
 // failedHost returns the view of a host on which a query has failed. It keeps only the installation.

@@ -4,17 +4,57 @@ import (
 	"context"
 	"slices"
 	"sync"
-	"time"
 
+	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcdclient"
-	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/member"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/inventory"
 )
+
+// An observation is one call of Observe.
+type observation struct {
+	*Observer
+	scope view.Scope
+	last  view.View
+	v     view.View // the result, so far
+}
 
 // Observe observes the cluster once. It changes nothing.
 func (s *Observer) Observe(ctx context.Context, scope view.Scope) (view.View, error) {
 	ctx = etcdclient.ForbidChanges(ctx)
+	o := &observation{Observer: s, scope: scope, v: s.newView()}
+	if err := o.readAdminHost(ctx); err != nil {
+		return view.View{}, err
+	}
+	o.expectInstallations()
+
+	hosts := hostsToObserve(o.v, scope, o.last)
+	awaitHosts := o.beginInspections(ctx, hosts)
+	asksMembers := !o.reuseMembers()
+	if asksMembers {
+		stop := o.askMembers(ctx, hosts, awaitHosts)
+		defer stop()
+	}
+	o.v.Hosts = awaitHosts()
+	if err := ctx.Err(); err != nil {
+		return view.View{}, err
+	}
+
+	o.deriveInstallations(ctx, asksMembers)
+	if asksMembers && s.adoptPassword(ctx, &o.v, scope) {
+		return s.Observe(ctx, scope)
+	}
+	o.readWhatTheAnswersName(ctx)
+	if asksMembers {
+		o.completeMembers(ctx)
+	}
+	s.storeView(&o.v)
+	return s.reobserveIfNeeded(ctx, o.v, scope)
+}
+
+// newView returns a View that has only the state of the run.
+func (s *Observer) newView() view.View {
 	v := view.WithCaller(view.View{Taken: s.Now()}, s.Caller)
 	*view.ExtrasOf(&v) = view.Extras{
 		WaivedSafeguards:  s.run.Waived,
@@ -25,220 +65,164 @@ func (s *Observer) Observe(ctx context.Context, scope view.Scope) (view.View, er
 		Survey:            s.survey.Load(),
 		DisabledRules:     s.rulesOff,
 	}
-	if err := s.readInventory(ctx, &v, scope); err != nil {
-		return view.View{}, err
-	}
-	last := s.LastObservation()
-	view.ExtrasOf(&v).LockCheck = s.beginLockCheck()
-	s.readAdminState(ctx, &v, scope)
+	return v
+}
 
-	view.ExtrasOf(&v).Installations = view.ExtrasOf(&last).Installations
-	view.ExtrasOf(&v).ResolvedAddresses = view.ExtrasOf(&last).ResolvedAddresses
-	if view.InventoryExtrasOf(&v.Inventory).LoadedInventory == view.InventoryExtrasOf(&last.Inventory).LoadedInventory && view.HasSubjects(last, scope.Subjects) {
-		v.Wanted = last.Wanted
-	} else {
-		expected := v
-		expected.Hosts, expected.Members, expected.Looks = last.Hosts, last.Members, last.Looks
-		expected = view.WithInstallations(expected, member.AsFound)
-		v.Wanted = expected.Wanted
-		view.ExtrasOf(&v).Installations = view.ExtrasOf(&expected).Installations
+func (o *observation) readAdminHost(ctx context.Context) error {
+	if err := o.readInventory(ctx, &o.v, o.scope); err != nil {
+		return err
 	}
+	o.last = o.LastObservation()
+	view.ExtrasOf(&o.v).LockCheck = o.beginLockCheck()
+	o.readAdminState(ctx, &o.v, o.scope)
+	return nil
+}
 
-	hosts := hostsToObserve(v, scope, last)
-	var wg sync.WaitGroup
-	v.Hosts = make([]view.HostView, len(hosts))
-	view.ExtrasOf(&v).HostIndex = make(map[string]int, len(hosts))
+// expectInstallations decides where to look: where the last observation and the inventory put each member.
+func (o *observation) expectInstallations() {
+	extras := view.ExtrasOf(&o.v)
+	extras.Installations = view.ExtrasOf(&o.last).Installations
+	extras.ResolvedAddresses = view.ExtrasOf(&o.last).ResolvedAddresses
+	loaded := view.InventoryExtrasOf(&o.v.Inventory).LoadedInventory
+	isSameInventory := loaded == view.InventoryExtrasOf(&o.last.Inventory).LoadedInventory
+	if isSameInventory && view.HasSubjects(o.last, o.scope.Subjects) {
+		o.v.Wanted = o.last.Wanted
+		return
+	}
+	expected := o.v
+	expected.Hosts, expected.Members, expected.Looks = o.last.Hosts, o.last.Members, o.last.Looks
+	expected = view.WithInstallations(expected, member.AsFound)
+	o.v.Wanted = expected.Wanted
+	extras.Installations = view.ExtrasOf(&expected).Installations
+}
+
+// beginInspections inspects the hosts of the scope in the background. Until the caller takes the result of
+// await, the View has the hosts as they were last seen.
+func (o *observation) beginInspections(ctx context.Context, hosts []inventory.Host) (await func() []view.HostView) {
+	o.reuseHosts(hosts)
 	var asked []int
 	for i, h := range hosts {
-		old, ok := last.Host(h.Name)
-		if !ok {
-			old = view.HostView{Name: h.Name, Problem: "not inspected"}
-		}
-		v.Hosts[i], view.ExtrasOf(&v).HostIndex[h.Name] = old, i
-		if scopeIncludes(scope, h.Name, isOnlyClient(v, h.Name, scope, last)) {
+		if scopeIncludes(o.scope, h.Name, isOnlyClient(o.v, h.Name, o.scope, o.last)) {
 			asked = append(asked, i)
 		}
 	}
-	// Hosts and members are asked concurrently, so both sides work on copies: v has the hosts
-	// as they were last seen until all of them have answered.
-	wanted, looked := v, slices.Clone(v.Hosts)
-	wg.Go(func() {
-		s.forEachHost(ctx, len(asked), func(i int) {
-			looked[asked[i]] = s.observeHost(ctx, wanted, hosts[asked[i]], scope)
-		}, func(i int) {
-			looked[asked[i]] = view.HostView{Name: hosts[asked[i]].Name, Problem: ctx.Err().Error()}
-		})
-	})
-	if scope.Still && !last.Taken.IsZero() {
-		v.Looks, v.Members, v.Linear, v.Before, v.Lags = last.Looks, last.Members, last.Linear, last.Before, last.Lags
-		view.ExtrasOf(&v).MembersQueriedAt = view.ExtrasOf(&last).MembersQueriedAt
-		view.ExtrasOf(&v).ObservedAuth = view.ExtrasOf(&last).ObservedAuth
-		view.ExtrasOf(&v).FirstView = view.ExtrasOf(&last).FirstView
-		wg.Wait()
-		v.Hosts = looked
-		v = view.WithInstallations(v, member.AsFound)
-		s.readDefaultClusters(ctx, &v)
-		s.readPatroniPages(ctx, &v, scope, last)
-		s.readRecovery(ctx, &v, scope, last)
-		s.observeCerts(ctx, &v, scope, last)
-		s.probeConnections(ctx, &v, scope)
-		s.storeView(&v)
-		return s.reobserveIfNeeded(ctx, v, scope)
+	expected := o.v // a copy, because the members' answers change the View meanwhile
+	results := slices.Clone(o.v.Hosts)
+	inspect := func(i int) { results[asked[i]] = o.observeHost(ctx, expected, hosts[asked[i]], o.scope) }
+	giveUp := func(i int) {
+		results[asked[i]] = view.HostView{Name: hosts[asked[i]].Name, Problem: ctx.Err().Error()}
 	}
-	endpoints := s.memberTargets(v, hosts, last)
-	leader, stop := s.queryLastLeader(ctx, last, scope)
-	defer stop()
-	view.ExtrasOf(&v).MembersQueriedAt = v.Taken
-	v.Looks = s.queryMembers(ctx, endpoints, scope)
-	v.Looks = view.WithoutDefaultClusters(v)
-	// Query the members that are not in the inventory.
-	var more []memberTarget
+	var inspections sync.WaitGroup
+	inspections.Go(func() { o.forEachHost(ctx, len(asked), inspect, giveUp) })
+	return func() []view.HostView {
+		inspections.Wait()
+		return results
+	}
+}
+
+// askMembers reads the members' reports and their list. stop ends the requests that were sent ahead.
+func (o *observation) askMembers(ctx context.Context, hosts []inventory.Host, awaitHosts func() []view.HostView) (stop func()) {
+	targets := o.memberTargets(o.v, hosts, o.last)
+	leader, stopLast := o.queryLastLeader(ctx, o.last, o.scope)
+	o.collectReports(ctx, targets)
+	o.chooseCluster(awaitHosts)
+
+	stopFirst := func() {}
+	switch {
+	case o.last.Taken.IsZero():
+		leader, stopFirst = o.queryFirstLeader(ctx, o.v, o.scope)
+	case o.Now().Sub(o.v.Taken) > ProgressGap: // a member was slow, and the quorum may have been lost since
+		leader = leaderAnswers{}
+	}
+	o.v.Members, o.v.Linear = o.readMemberList(ctx, o.v, o.scope, leader)
+	view.ExtrasOf(&o.v).ObservedAuth = o.observeAuthMode(ctx, o.v, o.last, o.scope, leader)
+	o.queryDetails(ctx, &o.v, o.scope)
+	o.reuseStoredMembers()
+	o.nameHostsOfAnswers()
+	return func() {
+		stopFirst()
+		stopLast()
+	}
+}
+
+// collectReports asks some endpoints, and then the further ones in their member lists.
+func (o *observation) collectReports(ctx context.Context, targets []memberTarget) {
+	view.ExtrasOf(&o.v).MembersQueriedAt = o.v.Taken
+	o.v.Looks = o.queryMembers(ctx, targets, o.scope)
+	o.v.Looks = view.WithoutDefaultClusters(o.v)
+	o.v.Looks = append(o.v.Looks, o.queryMembers(ctx, unaskedMembers(o.v, targets), o.scope)...)
+}
+
+func unaskedMembers(v view.View, asked []memberTarget) (more []memberTarget) {
 	for _, l := range v.Looks {
 		for _, m := range l.Members {
-			for _, u := range view.ReachableClientURLs(v, m) {
-				t := memberTarget{endpoint: u}
-				if !slices.ContainsFunc(endpoints, t.equal) && !slices.ContainsFunc(more, t.equal) {
+			for _, url := range view.ReachableClientURLs(v, m) {
+				t := memberTarget{endpoint: url}
+				if !slices.ContainsFunc(asked, t.equal) && !slices.ContainsFunc(more, t.equal) {
 					more = append(more, t)
 				}
 			}
 		}
 	}
-	v.Looks = append(v.Looks, s.queryMembers(ctx, more, scope)...)
-	evidence := v
-	if view.ChoiceNeedsHosts(v) {
-		wg.Wait()
-		evidence = withUnderstoodHosts(v, looked)
+	return more
+}
+
+// chooseCluster marks the reports of other clusters. It waits for the hosts only if they decide.
+func (o *observation) chooseCluster(awaitHosts func() []view.HostView) {
+	evidence := o.v
+	if view.ChoiceNeedsHosts(o.v) {
+		evidence = withUnderstoodHosts(o.v, awaitHosts())
 	}
-	v.Looks = view.ChooseCluster(evidence, last)
-	if s.Now().Sub(v.Taken) > ProgressGap { // a member was slow, and the quorum may have been lost since
-		leader = leaderAnswers{}
-	}
-	if last.Taken.IsZero() {
-		var stopFirst func()
-		leader, stopFirst = s.queryFirstLeader(ctx, v, scope)
-		defer stopFirst()
-	}
-	v.Members, v.Linear = s.readMemberList(ctx, v, scope, leader)
-	view.ExtrasOf(&v).ObservedAuth = s.observeAuthMode(ctx, v, last, scope, leader)
-	s.queryDetails(ctx, &v, scope)
-	for i := range v.Looks { // Stored is too expensive to read twice, and changes only with the membership
-		if j := slices.IndexFunc(last.Looks, func(o view.Look) bool { return o.Stored != nil && o.MemberID == v.Looks[i].MemberID }); j >= 0 && v.Looks[i].Stored == nil {
-			v.Looks[i].Stored = last.Looks[j].Stored
-		}
-	}
-	for i, l := range v.Looks {
+	o.v.Looks = view.ChooseCluster(evidence, o.last)
+}
+
+func (o *observation) nameHostsOfAnswers() {
+	for i, l := range o.v.Looks {
 		if l.Host == "" && l.Answers() {
-			v.Looks[i].Host = hostOfAnswer(v, l)
+			o.v.Looks[i].Host = hostOfAnswer(o.v, l)
 		}
 	}
-	wg.Wait()
-	v.Hosts = looked
-	if err := ctx.Err(); err != nil {
-		return view.View{}, err
-	}
-	view.ExtrasOf(&v).ResolvedAddresses = s.memberAddresses(ctx, v)
-	v = view.WithInstallations(v, member.AsFound)
-	if s.adoptPassword(ctx, &v, scope) {
-		return s.Observe(ctx, scope)
-	}
-	s.readDefaultClusters(ctx, &v)
-	s.readPatroniPages(ctx, &v, scope, last)
-	s.readRecovery(ctx, &v, scope, last)
-	s.observeCerts(ctx, &v, scope, last)
-	s.probeConnections(ctx, &v, scope)
-	s.probeLogins(ctx, v, last, scope)
-	v.Admin.Connections = s.localAddrs() // includes the connections of this observation
-	before, first := s.earlierViews(v)
-	v.Before = before
-	view.ExtrasOf(&v).FirstView = first
-	v.Lags = s.sampleLags(v)
-	s.storeView(&v)
-	return s.reobserveIfNeeded(ctx, v, scope)
 }
 
-// storeView stores v as the last observation. It first merges in the newer host data of concurrent
-// observations.
-func (s *Observer) storeView(v *view.View) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	merged := false
-	for i, h := range v.Hosts {
-		if o, ok := s.lastView.Host(h.Name); ok && view.LastObserved(o).After(view.LastObserved(h)) {
-			v.Hosts[i], merged = o, true
-		}
+// deriveInstallations replaces the expected installations by those that the answers show.
+func (o *observation) deriveInstallations(ctx context.Context, hasNewList bool) {
+	if hasNewList {
+		view.ExtrasOf(&o.v).ResolvedAddresses = o.memberAddresses(ctx, o.v)
 	}
-	if merged {
-		*v = view.WithInstallations(*v, member.AsFound)
-	}
-	view.RememberSetAside(v, s.lastView)
-	s.lastView = *v
+	o.v = view.WithInstallations(o.v, member.AsFound)
 }
 
-// LastObservation returns the last observation.
-func (s *Observer) LastObservation() view.View {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.lastView
+// readWhatTheAnswersName adds the facts that can be asked for only after both hosts and members have answered.
+func (o *observation) readWhatTheAnswersName(ctx context.Context) {
+	o.readDefaultClusters(ctx, &o.v)
+	o.readPatroniPages(ctx, &o.v, o.scope, o.last)
+	o.readRecovery(ctx, &o.v, o.scope, o.last)
+	o.observeCerts(ctx, &o.v, o.scope, o.last)
+	o.probeConnections(ctx, &o.v, o.scope)
 }
 
-// sampleLags records each learner's lag behind the leader, one sample per observation. The
-// samples of a learner that does not respond are discarded.
-func (s *Observer) sampleLags(v view.View) map[uint64][]uint64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	leader, ok := v.Leader()
-	kept := map[uint64][]uint64{}
-	for _, m := range v.Learners() {
-		l := v.LookOf(m.ID)
-		if !ok || !v.Alive(m) {
-			continue
-		}
-		var lag uint64
-		if head := v.LookOf(leader.ID).Index; head > l.Applied {
-			lag = head - l.Applied
-		}
-		all := append(slices.Clone(s.learnerLags[m.ID]), lag)
-		kept[m.ID] = all[max(0, len(all)-guard.LagSamples):]
-	}
-	s.learnerLags = kept
-	return kept
-}
-
-// ProgressGap is the minimum interval between two observations that distinguishes progress from a
-// stall.
-const ProgressGap = time.Second
-
-// earlierViews returns the observation to compare v with, which is the newest one that is at least a
-// second older, and stores v for later calls. If none is that old, it returns the first
-// observation instead.
-func (s *Observer) earlierViews(v view.View) (found, first *view.View) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for i := range s.recentViews {
-		if v.Taken.Sub(s.recentViews[i].Taken) < ProgressGap {
-			break
-		}
-		found = &s.recentViews[i]
-	}
-	if found == nil && len(s.recentViews) > 0 {
-		first = &s.recentViews[0]
-	}
-	young := slices.IndexFunc(s.recentViews, func(o view.View) bool { return v.Taken.Sub(o.Taken) < ProgressGap })
-	if young < 0 {
-		young = len(s.recentViews)
-	}
-	s.recentViews = append(slices.Clone(s.recentViews[max(0, young-1):]), v)
-	return found, first
+// completeMembers tries the clients' logins, and relates the members' new answers to their earlier ones.
+func (o *observation) completeMembers(ctx context.Context) {
+	o.probeLogins(ctx, o.v, o.last, o.scope)
+	o.v.Admin.Connections = o.localAddrs() // includes the connections of this observation
+	o.v.Before, view.ExtrasOf(&o.v).FirstView = o.earlierViews(o.v)
+	o.v.Lags = o.sampleLags(o.v)
 }
 
 // askedWrongPaths reports whether a host was inspected for another installation than it turned out
 // to have.
 func askedWrongPaths(v view.View, h view.HostView) bool {
-	if view.HostExtrasOf(&h).FoundInstallation == nil || !h.Reachable() {
+	found := view.HostExtrasOf(&h).FoundInstallation
+	if found == nil || !h.Reachable() {
 		return false
 	}
-	in, paths := view.InstallationOn(v, h.Name), view.HostExtrasOf(&h).FoundInstallation.NeededPaths
-	return view.HostExtrasOf(&h).FoundInstallation.Assumed != placementOf(in) || !member.AsksNothing(member.Extend(&paths, installationQuestion(in)))
+	in := view.InstallationOn(v, h.Name)
+	return found.Assumed != placementOf(in) || !covers(found.NeededPaths, installationQuestion(in))
+}
+
+// covers reports whether a question has all the paths of another.
+func covers(asked, needed host.Question) bool {
+	return member.AsksNothing(member.Extend(&asked, needed))
 }
 
 // withUnderstoodHosts returns v with those of the hosts that were inspected in the right places. The others
@@ -257,10 +241,11 @@ func (s *Observer) reobserveIfNeeded(ctx context.Context, v view.View, scope vie
 	again := false
 	for _, h := range v.Hosts {
 		if askedWrongPaths(v, h) {
-			again, scope.Also = true, append(slices.Clip(scope.Also), h.Name)
+			again = true
+			scope.Also = append(slices.Clip(scope.Also), h.Name)
 		}
 	}
-	view.ScopeExtrasOf(&scope).RepeatCount = view.ScopeExtrasOf(&scope).RepeatCount + 1
+	view.ScopeExtrasOf(&scope).RepeatCount++
 	if !again || view.ScopeExtrasOf(&scope).RepeatCount > most || ctx.Err() != nil {
 		v = s.ProbeClients(ctx, v, scope)
 		return v, ctx.Err()

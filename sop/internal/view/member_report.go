@@ -101,7 +101,11 @@ func (l *Look) copyCostlyFields(o Look) {
 // queried for again.
 func (v View) copyCostlyFields(earlier View) {
 	for i, l := range v.Looks {
-		if j := slices.IndexFunc(earlier.Looks, func(o Look) bool { return o.Endpoint == l.Endpoint }); j >= 0 {
+		isSameMember := func(o Look) bool {
+			isReplaced := o.Answers() && l.Answers() && o.MemberID != l.MemberID
+			return o.Endpoint == l.Endpoint && !isReplaced
+		}
+		if j := slices.IndexFunc(earlier.Looks, isSameMember); j >= 0 {
 			v.Looks[i].copyCostlyFields(earlier.Looks[j])
 		}
 	}

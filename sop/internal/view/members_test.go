@@ -163,3 +163,13 @@ func TestReleases(t *testing.T) {
 	offers("of a later one", "3.5.16-4", false)
 	offers("of none", "unknown", false)
 }
+
+func TestReuseOfCostlyAnswers(t *testing.T) {
+	earlier := New().Hashed(1).Hashed(7, A).View()
+	row := Rows(t, func(v view.View) uint32 { return view.WithCostlyFields(v, earlier).Looks[2].Hash })
+	row("the member was not asked again", New(), 1)
+	row("it is silent for a moment", New().Hang(C), 1)
+	row("the member has given a new one", New().Hashed(2), 2)
+	row("or has failed to", New().With(func(n *Node) { n.Look.Unhashed = "timeout" }), 0)
+	row("another member answers at the URL", New().Foreign(C), 0)
+}
