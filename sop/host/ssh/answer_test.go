@@ -38,7 +38,7 @@ func anAnswer() string {
 		"sum 0 exists\n", raw("sums 0 are", "00ff  /a\n"),
 		raw("dir 0 wal", "w"), raw("found 0 are", "/d\x00\x00d\x000\x001.5\x00/d\x00.removed-x\x00d\x000\x007.5\x00/d\x00.removed-x/y\x00f\x002\x001\x00/d\x00z\x00f\x003\x001\x00/d\x00cut"),
 		raw("mounts 0 are", "1 2 0:1 / /d rw - ext4 x rw\n"), "dir 0 at /", raw("spaces 0 are", "/\x0010\x004096\x00"),
-		"user 0 there", raw("listeners 0 are", "0: 00000000:0016 00000000:0000 0A 0:0 0:0 0 0 0 77 1"), "holder 0 77 sshd", "holder 0 77 (activate)", raw("callers 0 are", "   1: 0A0A0A0A:0016 0D0A0A0A:C350 01 00000000:00000000\n"), raw("glob 0 has", "/b"), raw("glob 0 has", "/a"), raw("addrs 0 ip", "2: eth0 inet 10.10.10.11/24 brd 10.10.10.255"),
+		"user 0 there", raw("listeners 0 are", "0: 00000000:0016 00000000:0000 0A 0:0 0:0 0 0 0 77 1"), "holder 0 of 77 sshd", "holder 0 of 77 (activate)", raw("callers 0 are", "   1: 0A0A0A0A:0016 0D0A0A0A:C350 01 00000000:00000000\n"), raw("glob 0 has", "/b"), raw("glob 0 has", "/a"), raw("addrs 0 ip", "2: eth0 inet 10.10.10.11/24 brd 10.10.10.255"),
 		"program 0 exited 0 etcd Version: 3.7.3", "program 1 problem Permission denied",
 		raw("dials 0 are", "=0 0\n"), "dial 0 exited 1 " + b64("bash: connect: Connection refused\nbash: line 1: /dev/tcp/h/1: Connection refused"), "handshake 0 exited 0 ",
 		"http 0 part " + b64("HTTP/1.1 100 Continue\r\n\r\nHTTP/2 200 \r\nA: b\r\n\r\nbody\netcdrill:0\n"),

@@ -1,6 +1,6 @@
 # Functions that read facts from a host. Each result is a line: its kind, the index of the
 # request, a keyword and a value. Binary content follows a line that begins with a plus, and
-# ends at a line with $mark.
+# ends at a line with $mark. look_protocol.go lists the kinds and the keywords.
 #
 # Hosts are polled often, and a new process costs milliseconds, a subshell most of all. So one
 # program handles all files and writes its output itself, and the rest is done by builtins.
@@ -387,7 +387,7 @@ listeners() { # ports as in /proc/net/tcp: "094B|094C"
 			/proc/*) pid=${l#/proc/} pid=${pid%%/*} ;;
 			*)
 				l=${l##*socket:\[}
-				printf 'holder 0 %s %s\n' "${l%]}" "$(cat "/proc/$pid/comm" 2>/dev/null)"
+				printf 'holder 0 of %s %s\n' "${l%]}" "$(cat "/proc/$pid/comm" 2>/dev/null)"
 				;;
 			esac
 		done

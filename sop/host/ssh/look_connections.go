@@ -2,6 +2,7 @@ package ssh
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -30,10 +31,10 @@ func (a *reading) listeners(tables string) error {
 }
 
 // addresses parses the output of a program, which is ip or hostname.
-func (a *reading) addresses(program, text string) {
+func (a *reading) addresses(text string, hasInterfaces bool) {
 	for l := range strings.Lines(text) {
 		words := strings.Fields(l)
-		if program == "ip" && len(words) > 3 { // 2: eth0 inet 10.10.10.10/24 brd 10.10.10.255
+		if hasInterfaces && len(words) > 3 { // 2: eth0 inet 10.10.10.10/24 brd 10.10.10.255
 			words = words[3:4]
 		}
 		for _, word := range words {
@@ -145,4 +146,31 @@ func cutHead(text string) (head, body string, ok bool) {
 		return text[:j], text[j+2:], true
 	}
 	return text, "", false
+}
+
+// socketHolder names the program that has the socket with an inode. Until it executes its program, a process
+// that systemd starts has its parent's sockets and a name in parentheses.
+func (a *reading) socketHolder(r result) {
+	inode, program, _ := strings.Cut(r.value, " ")
+	if port, ok := a.inodes[inode]; ok && program != "" && !strings.HasPrefix(program, "(") {
+		a.facts.Ports[port] = program
+	}
+}
+
+func (a *reading) callers(r result) (err error) {
+	a.facts.Callers, err = host.CallersIn(r.text(), a.q.Callers)
+	return err
+}
+
+func (a *reading) singleDial(r result) error {
+	problem, err := connectionError(r.value)
+	return errors.Join(err, a.dial(r.index, problem))
+}
+
+func (a *reading) handshake(r result) error {
+	_, err := asked(a.q.TLS, r.index)
+	if err == nil {
+		a.facts.Handshakes[r.index], err = connectionError(r.value)
+	}
+	return err
 }

@@ -15,37 +15,38 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-func (a *reading) file(i int, word, value string) error {
-	name, err := asked(a.q.Files, i)
-	if err != nil {
-		return err
-	}
-	f := a.facts.Files[name]
-	switch word {
-	case "real":
-		f.Real = value
-	case "read":
-		a.files = append(a.files, i)
-	case "same":
-		was, err := a.known.files.get(name, a.stats)
-		if err != nil {
-			return err
-		}
-		a.cached[i] = bytes.Clone(was)
-	case "problem":
-		f.Exists, f.Problem = true, value // existence could not be checked
-	}
-	a.facts.Files[name] = f
-	return nil
+// ofFile returns the parser of a result that changes the facts about a file.
+func ofFile(set func(*host.File, result)) parser {
+	return func(a *reading, r result) error { return update(a.facts.Files, a.q.Files, r, set) }
 }
 
-func (a *reading) sum(i int, word string) error {
-	name, err := asked(a.q.Sums, i)
+// fileProblem is also for a file whose existence could not be checked.
+func fileProblem(f *host.File, r result) { f.Exists, f.Problem = true, r.value }
+
+func (a *reading) fileInHeads(r result) error {
+	a.files = append(a.files, r.index)
+	_, err := asked(a.q.Files, r.index)
+	return err
+}
+
+func (a *reading) sameFile(r result) error {
+	name, err := asked(a.q.Files, r.index)
 	if err != nil {
 		return err
 	}
-	a.facts.Sums[name] = "" // unknown, until sha256sum has reported it
-	if word == "same" {
+	was, err := a.known.files.get(name, a.stats)
+	a.cached[r.index] = bytes.Clone(was)
+	return err
+}
+
+// unknownSum stands until sha256sum has reported the file.
+func (a *reading) unknownSum(r result) error {
+	return update(a.facts.Sums, a.q.Sums, r, func(sum *string, _ result) { *sum = "" })
+}
+
+func (a *reading) sameSum(r result) error {
+	name, err := asked(a.q.Sums, r.index)
+	if err == nil {
 		a.facts.Sums[name], err = a.known.sums.get(name, a.stats)
 	}
 	return err
@@ -65,38 +66,75 @@ func (a *reading) readSums(text string) {
 	}
 }
 
-func (a *reading) dir(i int, word, value string, head []byte) error {
-	name, err := asked(a.q.Dirs, i)
+// ofDir returns the parser of a result that changes the facts about a directory.
+func ofDir(set func(*host.Dir, result)) parser {
+	return func(a *reading, r result) error { return update(a.facts.Dirs, a.q.Dirs, r, set) }
+}
+
+func realDir(d *host.Dir, r result) {
+	if r.value != path.Clean(r.subject) {
+		d.Real = r.value
+	}
+}
+
+func walHead(d *host.Dir, r result) {
+	d.WAL = true
+	if len(r.content) > 0 {
+		d.WALHead = r.content
+	}
+}
+
+func (a *reading) sameDir(r result) error {
+	name, err := asked(a.q.Dirs, r.index)
 	if err != nil {
 		return err
 	}
-	d := a.facts.Dirs[name]
-	switch word {
-	case "real":
-		if value != path.Clean(name) {
-			d.Real = value
+	if _, cached := a.known.recent.dirs[name]; !cached || !a.steady {
+		return fmt.Errorf("%s is reported as unchanged, but was never listed", name)
+	}
+	a.sameDirs[name] = true
+	return nil
+}
+
+func (a *reading) dirInListing(r result) error {
+	return update(a.listed, a.q.Dirs, r, func(isReported *bool, _ result) { *isReported = false })
+}
+
+func (a *reading) existingPart(r result) error {
+	return update(a.at, a.q.Dirs, r, func(part *string, r result) { *part = r.value })
+}
+
+func (a *reading) freeSpaces(r result) error {
+	return records(r.content, 3, func(fields []string) error {
+		blocks, err := strconv.ParseInt(fields[1], 10, 64)
+		if err != nil {
+			return err
 		}
-	case "link":
-		d.WALLink = path.Clean(value)
-	case "same":
-		if _, cached := a.known.recent.dirs[name]; !cached || !a.steady {
-			return fmt.Errorf("%s is reported as unchanged, but was never listed", name)
-		}
-		a.sameDirs[name] = true
-	case "listed":
-		a.listed[name] = false
-	case "at":
-		a.at[name] = value
-	case "problem":
-		d.Problem = value
-	case "wal":
-		d.WAL = true
-		if len(head) > 0 {
-			d.WALHead = head
+		size, err := strconv.ParseInt(fields[2], 10, 64)
+		a.spaces[fields[0]] = blocks * size
+		return err
+	})
+}
+
+func (a *reading) mountPoints(r result) {
+	for l := range strings.Lines(r.text()) {
+		if f := strings.Fields(l); len(f) > 4 {
+			a.mounts = append(a.mounts, unescaped(f[4]))
 		}
 	}
-	a.facts.Dirs[name] = d
-	return nil
+}
+
+func (a *reading) mentions(r result) error {
+	err := records(r.content, 1, func(fields []string) error {
+		a.facts.Mentions = append(a.facts.Mentions, fields[0])
+		return nil
+	})
+	slices.Sort(a.facts.Mentions)
+	return err
+}
+
+func (a *reading) globMatch(r result) error {
+	return update(a.facts.Globs, a.q.Globs, r, func(all *[]string, r result) { *all = append(*all, r.text()) })
 }
 
 // found parses the output of find for everything in the directories. Each record has the

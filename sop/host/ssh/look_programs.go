@@ -7,40 +7,52 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-func (a *reading) program(i int, word, value string) error {
-	name := a.q.Etcd
-	if i > 0 {
-		var err error
-		if name, err = asked(a.q.Programs, i-1); err != nil {
+// ofProgram returns the parser of a result about etcd, which has the index 0, or about another program.
+func ofProgram(set func(*reading, *host.Binary, result) error) parser {
+	return func(a *reading, r result) error {
+		name, err := asked(append([]string{a.q.Etcd}, a.q.Programs...), r.index)
+		if err != nil {
 			return err
 		}
-	}
-	b := host.Binary{Path: name}
-	switch word {
-	case "problem":
-		b.Problem = value
-	case "same":
-		var err error
-		if b.Version, err = a.known.versions.get(name, a.stats); err != nil {
-			return err
-		}
-	case "exited":
-		status, out, _ := strings.Cut(value, " ")
-		if b.Version = host.VersionIn(out); b.Version == "" {
-			b.Problem = "it does not print its version"
-			if status != "0" {
-				b.Problem += ": exit status " + status
-			}
+		b := host.Binary{Path: name}
+		err = set(a, &b, r)
+		if r.index == 0 {
+			a.facts.Etcd = b
 		} else {
-			a.known.versions.put(name, a.stats[name], b.Version)
+			a.facts.Programs[name] = b
 		}
+		return err
 	}
-	if i == 0 {
-		a.facts.Etcd = b
-	} else {
-		a.facts.Programs[name] = b
+}
+
+func (a *reading) programProblem(b *host.Binary, r result) error {
+	b.Problem = r.value
+	return nil
+}
+
+func (a *reading) sameVersion(b *host.Binary, _ result) (err error) {
+	b.Version, err = a.known.versions.get(b.Path, a.stats)
+	return err
+}
+
+func (a *reading) printedVersion(b *host.Binary, r result) error {
+	status, out, _ := strings.Cut(r.value, " ")
+	b.Version = host.VersionIn(out)
+	switch {
+	case b.Version != "":
+		a.known.versions.put(b.Path, a.stats[b.Path], b.Version)
+	case status == "0":
+		b.Problem = "it does not print its version"
+	default:
+		b.Problem = "it does not print its version: exit status " + status
 	}
 	return nil
+}
+
+func (a *reading) etcdPackage(r result) {
+	if words := strings.SplitN(r.value, " ", 3); len(words) == 3 {
+		a.facts.EtcdPackage = host.PackagedFile{Manager: r.word, Name: words[0], Version: words[1], Path: words[2]}
+	}
 }
 
 // maxTrialOutput is how much of the end of a trial's output is kept.

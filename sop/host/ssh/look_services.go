@@ -43,34 +43,43 @@ type serviceReading struct {
 	began, ended time.Duration
 }
 
-// service parses one result about a service. It skips what it does not understand, because the rest is
-// still evidence.
-func (a *reading) service(i int, word, value, content string) error {
-	service, err := asked(a.q.Services, i)
-	if err != nil {
-		return err
+// ofService returns the parser of a result about a service.
+func ofService(add func(*serviceReading, result)) parser {
+	return func(a *reading, r result) error {
+		var names []string
+		for _, s := range a.q.Services {
+			names = append(names, s.Name)
+		}
+		return update(a.services, names, r, add)
 	}
-	r := a.services[service.Name]
-	switch numbers := numbersIn(value); {
-	case word == "zone":
-		local, _ := time.Parse("-0700", value)
-		_, r.UTCOffset = local.Zone()
-	case word == "unit":
-		r.readUnit(content)
-	case word == host.JournalLog, word == host.KernelLog:
-		r.addLog(host.Log{Source: word, Text: content})
-	case word == "file" && len(numbers) == 1:
-		name, text, _ := strings.Cut(content, "\x00")
-		r.addLog(host.Log{Source: name, Text: text, Modified: time.Unix(numbers[0], 0)})
-	case word == "files" && len(numbers) == 2:
-		r.addLimit(host.OpenFiles, "", numbers[0], numbers[1])
-	case word == "disk" && len(numbers) == 5:
-		freeBlocks, blocks, blockSize, freeInodes, inodes := numbers[0], numbers[1], numbers[2], numbers[3], numbers[4]
-		r.addLimit(host.DiskSpace, content, (blocks-freeBlocks)*blockSize, blocks*blockSize)
-		r.addLimit(host.Inodes, content, inodes-freeInodes, inodes)
+}
+
+func serviceZone(s *serviceReading, r result) {
+	local, _ := time.Parse("-0700", r.value)
+	_, s.UTCOffset = local.Zone()
+}
+
+func serviceJournal(s *serviceReading, r result) { s.addLog(host.Log{Source: r.word, Text: r.text()}) }
+
+func serviceLogFile(s *serviceReading, r result) {
+	if numbers := numbersIn(r.value); len(numbers) == 1 {
+		name, text, _ := strings.Cut(r.text(), "\x00")
+		s.addLog(host.Log{Source: name, Text: text, Modified: time.Unix(numbers[0], 0)})
 	}
-	a.services[service.Name] = r
-	return nil
+}
+
+func serviceOpenFiles(s *serviceReading, r result) {
+	if numbers := numbersIn(r.value); len(numbers) == 2 {
+		s.addLimit(host.OpenFiles, "", numbers[0], numbers[1])
+	}
+}
+
+func serviceDisk(s *serviceReading, r result) {
+	if n := numbersIn(r.value); len(n) == 5 {
+		freeBlocks, blocks, blockSize, freeInodes, inodes := n[0], n[1], n[2], n[3], n[4]
+		s.addLimit(host.DiskSpace, r.text(), (blocks-freeBlocks)*blockSize, blocks*blockSize)
+		s.addLimit(host.Inodes, r.text(), inodes-freeInodes, inodes)
+	}
 }
 
 func numbersIn(text string) (numbers []int64) {

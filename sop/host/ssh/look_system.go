@@ -45,29 +45,31 @@ func unixTime(text string) (time.Time, error) {
 	return time.Unix(s, ns), nil
 }
 
-func (a *reading) system(word, value, content string) {
+// managerEnvironment parses the output of systemctl show-environment, once its exit status is known.
+func (a *reading) managerEnvironment(status result) {
 	s := &a.facts.System
-	switch word {
-	case "name":
-		s.Hostname = value
-	case "platform":
-		s.Platform = value
-	case "env":
-		a.managerEnv = content
-	case "exited":
-		if value != "0" {
-			s.Problem = "systemctl show-environment: " + cmp.Or(strings.TrimSpace(a.managerEnv), "failed")
-			return
+	if status.value != "0" {
+		s.Problem = "systemctl show-environment: " + cmp.Or(strings.TrimSpace(a.managerEnv), "failed")
+		return
+	}
+	for l := range strings.SplitSeq(a.managerEnv, "\n") {
+		_, text, ok := strings.Cut(l, "=")
+		// systemd quotes special characters as $'...'. Old versions quote nothing.
+		if w, _ := Words(l); strings.HasPrefix(text, "$'") && len(w) == 1 {
+			l = w[0]
 		}
-		for l := range strings.SplitSeq(a.managerEnv, "\n") {
-			_, text, ok := strings.Cut(l, "=")
-			// systemd quotes special characters as $'...'. Old versions quote nothing.
-			if w, _ := Words(l); strings.HasPrefix(text, "$'") && len(w) == 1 {
-				l = w[0]
-			}
-			if ok {
-				s.Env = append(s.Env, l)
-			}
+		if ok {
+			s.Env = append(s.Env, l)
 		}
 	}
+}
+
+func (a *reading) existingUser(r result) error {
+	return update(a.facts.Users, a.q.Users, r, func(exists *bool, _ result) { *exists = true })
+}
+
+func (a *reading) missingGroup(r result) error {
+	name, err := asked(a.q.Groups, r.index)
+	a.facts.MissingGroups = append(a.facts.MissingGroups, name)
+	return err
 }

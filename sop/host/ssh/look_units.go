@@ -13,11 +13,8 @@ import (
 
 // units parses the output of systemctl show, which has one block per unit. The blocks of their
 // dependents follow.
-func (a *reading) units(word, text string) error {
-	if word != "are" {
-		return fmt.Errorf("systemctl show: %s", strings.TrimSpace(text))
-	}
-	blocks := strings.Split(strings.TrimSpace(text), "\n\n")
+func (a *reading) units(r result) error {
+	blocks := strings.Split(strings.TrimSpace(r.text()), "\n\n")
 	if len(blocks) < len(a.q.Units) {
 		return fmt.Errorf("systemctl show reported %d units instead of %d", len(blocks), len(a.q.Units))
 	}
@@ -117,14 +114,22 @@ type unitFiles struct {
 	incomplete bool
 }
 
-func (a *reading) unitFile(i int, word string, content []byte) error {
-	name, err := asked(a.q.Units, i)
-	if err != nil {
-		return err
-	}
-	files := a.unitText[name]
-	a.unitText[name] = unitFiles{slices.Concat(files.text, content, []byte("\n")), files.incomplete || word != "is"}
-	return nil
+func (a *reading) unitsProblem(r result) error {
+	return fmt.Errorf("systemctl show: %s", strings.TrimSpace(r.text()))
+}
+
+func (a *reading) unitFile(r result) error {
+	return update(a.unitText, a.q.Units, r, func(files *unitFiles, r result) {
+		files.text = slices.Concat(files.text, r.content, []byte("\n"))
+	})
+}
+
+func (a *reading) unreadUnitFile(r result) error {
+	return update(a.unitText, a.q.Units, r, func(files *unitFiles, _ result) { files.incomplete = true })
+}
+
+func (a *reading) journal(r result) error {
+	return update(a.facts.Journals, a.q.Journals, r, func(log *string, r result) { *log = r.text() })
 }
 
 // withHiddenVariables takes the variables that systemd did not show from the unit's files. It
