@@ -90,61 +90,86 @@ func addRemovalEvidence(ctx context.Context, s *observe.Observer, p plan.Procedu
 	return v
 }
 
-// observeForPlan observes everything that a plan is made from. Some hosts are observed twice,
-// because their files say what else to ask them.
+// observeForPlan observes everything that a plan is made from.
 //
 // An election shows only between two observations that are a second apart. If the cluster
 // is steady, that second cannot change the plan, so it is left to confirmLeader: a
 // refusal or an empty plan does not wait for it.
 func (r *run) observeForPlan(ctx context.Context, forReal bool) (view.View, error) {
-	subjects := subjectsOf(r.procedure)
-	first := r.observer.LastObservation() // the caller may have just observed the members
-	isOutdated := first.Linear && r.observer.Now().Sub(view.ExtrasOf(&first).MembersQueriedAt) >= observe.ProgressGap
-	if !first.Linear {
-		var err error
-		if first, err = r.observer.Observe(ctx, fact.Scope(r.subjects())); err != nil {
-			return first, err
-		}
-	}
-	_, lossy := plan.ProcedureAs[plan.Destructive](r.procedure)
-	d, asks := plan.ProcedureAs[plan.BackendInspector](r.procedure)
-	once, err := r.observer.Observe(ctx, r.scope(r.subjects(), fact.EveryHost, fact.PeerLinks,
-		fact.If(forReal, fact.Hashes),
-		fact.If(lossy, fact.Dependents),
-		fact.If(forReal && len(subjects) > 0, fact.DiskLatency),
-	))
-	if err != nil || !once.Exists() {
-		return once, err
-	}
-	if !first.Exists() || isOutdated {
-		first = once
-	}
-	v, err := r.observer.Observe(ctx, r.scope(r.subjects(), fact.EveryHost, fact.PeerLinks, fact.OnlyMissing,
-		fact.If(asks && d.Deep(once), fact.StoredMembers),
-		fact.If(forReal, fact.InventoryWritable),
-	))
+	first, err := r.firstSightOfMembers(ctx)
 	if err != nil {
-		return once, err
+		return first, err
 	}
+	whole, err := r.observer.Observe(ctx, r.planScope(forReal))
+	if err != nil || !whole.Exists() {
+		return whole, err
+	}
+	if !first.Exists() {
+		first = whole
+	}
+	v, err := r.observer.Observe(ctx, r.remainingScope(whole, forReal))
+	if err != nil {
+		return whole, err
+	}
+	v, err = r.ruleOutElection(ctx, v, first, forReal)
+	if err != nil {
+		return whole, err
+	}
+	return view.WithCostlyFields(v, whole), nil
+}
+
+// firstSightOfMembers returns the observation with which the leader is compared. The caller may have made
+// one. If that is too old, the result is empty, and the next observation takes its place.
+func (r *run) firstSightOfMembers(ctx context.Context) (view.View, error) {
+	last := r.observer.LastObservation()
+	switch {
+	case !last.Linear:
+		return r.observer.Observe(ctx, fact.Scope(r.subjects()))
+	case r.observer.Now().Sub(view.ExtrasOf(&last).MembersQueriedAt) >= observe.ProgressGap:
+		return view.View{}, nil
+	}
+	return last, nil
+}
+
+// planScope has every host, and the members' costly answers.
+func (r *run) planScope(forReal bool) view.Scope {
+	_, isDestructive := plan.ProcedureAs[plan.Destructive](r.procedure)
+	return r.scope(r.subjects(), fact.EveryHost, fact.PeerLinks,
+		fact.If(forReal, fact.Hashes),
+		fact.If(isDestructive, fact.Dependents),
+		fact.If(forReal && len(subjectsOf(r.procedure)) > 0, fact.DiskLatency),
+	)
+}
+
+// remainingScope has what only an observation of planScope shows to be needed. The files of a host say what
+// else to ask it.
+func (r *run) remainingScope(v view.View, forReal bool) view.Scope {
+	inspector, inspectsBackends := plan.ProcedureAs[plan.BackendInspector](r.procedure)
+	return r.scope(r.subjects(), fact.EveryHost, fact.PeerLinks, fact.OnlyMissing,
+		fact.If(inspectsBackends && inspector.Deep(v), fact.StoredMembers),
+		fact.If(forReal, fact.InventoryWritable),
+	)
+}
+
+// ruleOutElection sets when the leader counts as stable. It returns v if the cluster has been steady since
+// first. Otherwise it waits until then, and observes the members again.
+func (r *run) ruleOutElection(ctx context.Context, v, first view.View, forReal bool) (_ view.View, err error) {
 	r.stableAt = first.Taken.Add(observe.ProgressGap)
 	if steadySince(v, first) {
 		if seen, ok := TermRecordedAt(r.observer, v); ok && seen.Before(first.Taken) {
 			r.stableAt = seen.Add(observe.ProgressGap)
 		}
-		return view.WithCostlyFields(v, once), nil
+		return v, nil
 	}
 	if forReal {
 		err = r.awaitStableLeader(ctx)
-	} else {
+	} else { // a dry run has no journal
 		err = wait.Sleep(ctx, r.stableAt.Sub(r.observer.Now()))
 	}
 	if err != nil {
-		return once, err
-	}
-	if v, err = r.observer.Observe(ctx, r.scope(r.subjects())); err != nil {
 		return v, err
 	}
-	return view.WithCostlyFields(v, once), nil
+	return r.observer.Observe(ctx, r.scope(r.subjects()))
 }
 
 // steadySince reports whether nothing is in motion: the leader and its term are the same,
