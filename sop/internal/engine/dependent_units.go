@@ -93,12 +93,12 @@ func isProtected(pl plan.Plan, v view.View, name string, unit guard.DependentUni
 	if !isOutage(pl, v) {
 		return unit.Role != guard.RunsOther
 	}
-	return unit.Role == guard.RunsDatabase && unit.Runs && primaryMayNeed(v, name, unit.Name)
+	return unit.Role == guard.RunsDatabase && unit.Runs && primaryMayNeed(pl, v, name, unit.Name)
 }
 
 // primaryMayNeed reports whether a running primary may stop with a unit, while etcd is away. A
 // primary that is not paused may be in failsafe mode, in which it needs the Patroni of every replica.
-func primaryMayNeed(v view.View, name, unit string) bool {
+func primaryMayNeed(pl plan.Plan, v view.View, name, unit string) bool {
 	h := view.HostOrZero(v, name)
 	if view.PatroniClient(h).RunsIn(h.Facts) != unit {
 		return true // its role is not known
@@ -111,7 +111,8 @@ func primaryMayNeed(v view.View, name, unit string) bool {
 	case own.Leads() && own.Runs():
 		return true
 	case primary.Leads() && primary.Runs():
-		return !primary.Paused && !v.Linear
+		pauses := func(s plan.Step) bool { return plan.KindOf(s.Act) == plan.ActPausePatroni }
+		return !primary.Paused && !slices.ContainsFunc(pl.Steps(), pauses)
 	}
 	return !answers
 }

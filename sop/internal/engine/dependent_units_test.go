@@ -68,6 +68,8 @@ func TestWhatGoesDownWithEtcd(t *testing.T) {
 		row("PartOf= does not block a start", silent, replica, acts{removeUnit}, partOf)
 
 		outage := acts{stopOn(primary), stopOn(replica), stopOn(fake.Hosts[2])}
+		row("an outage without a pause stops a replica", refused, replica, outage, patroniUnit)
+		outage = append(acts{plan.PausePatroni{Prefix: "/pg/pg-test/"}}, outage...)
 		row("a planned outage stops the primary", refused, primary, outage, patroniUnit)
 		row("a planned outage stops a replica", named, replica, outage, patroniUnit)
 		row("a planned outage stops vip-manager", named, primary, outage, unit(config.VIPManagerUnit))

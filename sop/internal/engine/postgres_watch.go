@@ -15,6 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -47,17 +48,17 @@ type postgresWatch struct {
 	unchecked   []string // those of them since the last comparison
 }
 
-// watchPostgres remembers the instances that use this etcd. During an outage, it leaves out the
+// watchPostgres remembers the instances that use this etcd. In a repair, it leaves out the
 // clusters without a primary: the repair is meant to change those.
 func (r *run) watchPostgres(ctx context.Context) error {
 	if r.plan.ReadOnly {
 		return nil
 	}
 	v := r.view
-	isRepair := traitsOf(r.procedure).Recovers || !v.Linear || len(view.ActiveAlarms(v)) > 0
+	isRepair := traitsOf(r.procedure).Recovers || !recovery.AcceptsWrites(v) || view.ReadsPostgresData(v)
 	w := &postgresWatch{
 		before:    v,
-		instances: instancesToWatch(v),
+		instances: instancesToWatch(v, isRepair),
 		isRolling: !isRepair && !r.plan.NoCluster && !isOutage(r.plan, v),
 		announced: announcedStops(r.plan, v),
 	}
@@ -83,7 +84,7 @@ func (r *run) watchPostgres(ctx context.Context) error {
 	return nil
 }
 
-func instancesToWatch(v view.View) (all []health.InstanceState) {
+func instancesToWatch(v view.View, isRepair bool) (all []health.InstanceState) {
 	hasPrimary := map[string]bool{}
 	for _, h := range v.Hosts {
 		for _, i := range view.PatroniInstances(h) {
@@ -96,17 +97,16 @@ func instancesToWatch(v view.View) (all []health.InstanceState) {
 		}
 	}
 	return slices.DeleteFunc(all, func(s health.InstanceState) bool {
-		lacksLeaderKey := !v.Linear || s.Report.Unlocked
-		return lacksLeaderKey && !hasPrimary[s.Config.Prefix]
+		return isRepair && !hasPrimary[s.Config.Prefix]
 	})
 }
 
 // announcedStops returns the hosts on which a plan stops Patroni or PostgreSQL, by an action of its own
 // or through a dependency. The latter was either named or waived.
 func announcedStops(pl plan.Plan, v view.View) (hosts []string) {
-	isDatabase := func(u guard.DependentUnit) bool { return u.Role == guard.RunsDatabase }
+	isDatabase := func(u guard.DependentUnit) bool { return u.Role == guard.RunsDatabase && u.Runs }
 	hasDatabase := func(d guard.Dependency) bool { return slices.ContainsFunc(d.Units, isDatabase) }
-	for _, s := range pl.Steps() {
+	for _, s := range plan.PendingSteps(pl, v) {
 		name := plan.HostOfAct(s.Act)
 		on, _ := s.Act.(plan.On)
 		call, _ := on.Act.(host.Systemctl)
@@ -228,7 +228,7 @@ func (r *run) leaderChanges(ctx context.Context) (changes []health.PostgresChang
 		was, is := r.watch.leaders[prefix], leaders[prefix]
 		if was != is {
 			text := fmt.Sprintf("the leader in %sleader was %s, and is now %s", prefix, was, cmp.Or(is, "missing"))
-			changes = append(changes, health.PostgresChange{Kind: health.LeaderChanged, Text: text})
+			changes = append(changes, health.PostgresChange{Kind: health.LeaderChanged, Prefix: prefix, Text: text})
 		}
 	}
 	return changes
@@ -266,7 +266,7 @@ func (r *run) endsRun(c health.PostgresChange) bool {
 	switch c.Kind {
 	case health.LeaderChanged:
 		return !slices.ContainsFunc(w.instances, func(i health.InstanceState) bool {
-			return i.IsPrimary() && slices.Contains(w.announced, i.Host)
+			return i.Config.Prefix == c.Prefix && i.IsPrimary() && slices.Contains(w.announced, i.Host)
 		})
 	case health.Silent, health.Stopped, health.Restarted:
 		_, wasChanged := r.audited.Load(c.Host)

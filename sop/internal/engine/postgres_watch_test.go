@@ -12,10 +12,14 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/output"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // afterStep returns an operator in whose run something happens once a step is done on a host.
@@ -69,6 +73,9 @@ func TestRollingChangeEndsWhenPostgresChanges(t *testing.T) {
 				g.WithPostgresOnMembers()
 				setLeaderKey(g.Etcd(), "pg-test-1")
 				name, restart := fake.Hosts[c.member], procedure.Restart{Since: time.Now()}
+				idle := fake.Dependent("postgresql.service", "PartOf=etcd.service")
+				idle.Runs = false
+				g.World.Machines[name].DependOnEtcd(idle) // that announces nothing
 				ending, err := endingOf(afterRestartOn(g, name, func() { c.effect(g.World.Machines[name]) }), restart)
 				require.ErrorAs(g.T, err, new(engine.PostgresChangedError))
 				require.Contains(g.T, ending, c.want)
@@ -146,5 +153,44 @@ func TestStopClusterWatchesTheVIP(t *testing.T) {
 func restartsOf(g *fake.Rig) []string {
 	return slices.DeleteFunc(slices.Clone(g.World.Sent), func(sent string) bool {
 		return !strings.Contains(sent, "restart etcd.service")
+	})
+}
+
+func TestWaiverExcusesOnlyTheFailoverOfItsOwnCluster(t *testing.T) {
+	for _, ownFailsOver := range []bool{true, false} {
+		fake.InFakeTime(t, 3, func(g *fake.Rig) {
+			failing, next := g.WithPostgresOnMembers(), fake.Hosts[1]
+			other := g.Postgres("pg-other", "10.10.10.4", fake.PgHosts...)
+			if !ownFailsOver {
+				failing, next = other, fake.PgHosts[1]
+			}
+			g.Write(fake.WithPostgres(3, nil, map[string][]string{"pg-test": fake.Hosts[:3], "pg-other": fake.PgHosts}))
+			g.World.Machines[fake.Hosts[0]].DependOnEtcd(fake.Dependent(config.PatroniUnit, requiresEtcd))
+			g.Waive = []string{safeguard.DependentUnits}
+			op := afterRestartOn(g, fake.Hosts[0], func() { failing.Leader = next })
+			_, err := op.Do(procedure.Restart{Since: time.Now()})
+			require.Equal(g.T, ownFailsOver, err == nil, "%v", err)
+		})
+	}
+}
+
+func TestOwnProcedureIsNotEndedWhileItsMemberIsStopped(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.WithPostgresOnMembers()
+		name, since := fake.Hosts[0], time.Now()
+		stopAndStart := ownProcedure(func(v view.View) plan.Plan {
+			var steps []plan.Step
+			for _, h := range fake.Hosts[:2] {
+				stop := step.StopUnit(v, h)
+				stop.Until = plan.AnyOf(guard.UnitStartedAfter(h, since), stop.Until)
+				steps = append(steps, stop, step.StartUnit(v, h), step.WaitUntilAnswers(h, guard.MemberAnswers(h)))
+			}
+			return plan.Plan{Stages: []plan.Stage{{Title: "cycle", Steps: steps}}}
+		})
+		second := g.World.Machines[fake.Hosts[1]].Proc
+		_, err := afterStep(g, plan.StepStop, name, g.World.Machines[name].RestartPostgres).Do(stopAndStart)
+		require.ErrorAs(g.T, err, new(engine.PostgresChangedError))
+		require.Len(g.T, g.Look().LivingVoters(), 3)
+		require.Same(g.T, second, g.World.Machines[fake.Hosts[1]].Proc)
 	})
 }

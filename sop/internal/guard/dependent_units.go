@@ -116,8 +116,11 @@ func (d Dependency) Fix() advice.Text {
 	case d.Line == "":
 		edit = fmt.Sprintf("replace what declares that dependency by %s in %s. It may be a link in %s.requires, "+
 			"or RequiredBy= or PropagatesStopTo= in %s", wants, d.File, d.Name, d.On)
-	case !strings.HasPrefix(d.File, "/etc/"): // an upgrade of its package would undo an edit
-		_, below, _ := strings.Cut(d.File, "/systemd/system/")
+	case !strings.HasPrefix(d.File, "/etc/"): // its package or its generator would undo an edit
+		below := path.Base(d.File)
+		if path.Ext(below) == ".conf" {
+			below = d.Name + ".d/" + below
+		}
 		edit = fmt.Sprintf("copy %s to /etc/systemd/system/%s. In the copy, remove %s from %s=, and add the line %s",
 			d.File, below, d.On, d.Directive, wants)
 	case !plainDependency.MatchString(d.Line):

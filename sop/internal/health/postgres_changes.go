@@ -43,9 +43,10 @@ const (
 
 // A PostgresChange is one difference.
 type PostgresChange struct {
-	Kind ChangeKind
-	Host string // empty if it is about a whole cluster
-	Text string
+	Kind   ChangeKind
+	Host   string // empty if it is about a whole cluster
+	Prefix string // of the cluster's keys
+	Text   string
 }
 
 // CompareInstance returns the most serious difference between two states of an instance.
@@ -56,7 +57,7 @@ func CompareInstance(was, is InstanceState) PostgresChange {
 		subject = "the primary of " + name
 	}
 	change := func(kind ChangeKind, text string) PostgresChange {
-		return PostgresChange{Kind: kind, Host: was.Host, Text: text}
+		return PostgresChange{Kind: kind, Host: was.Host, Prefix: was.Config.Prefix, Text: text}
 	}
 	unitWasActive := was.Unit.Active == "active"
 	switch {
