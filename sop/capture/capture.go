@@ -94,6 +94,19 @@ type Host struct {
 	// Installation is how etcd is or would be installed; nil on a host that is only a client.
 	Installation *Installation `yaml:"installation,omitempty"`
 	Clients      []Client      `yaml:"clients,omitempty"`
+	Dependents   []Dependent   `yaml:"dependents,omitempty"`
+}
+
+// A Dependent is a unit that systemd stops together with etcd. It has an entry for each such directive.
+type Dependent struct {
+	Unit      string `yaml:"unit" rule:"name"`
+	Directive string `yaml:"directive" rule:"Requires|Requisite|BindsTo|PartOf|StopPropagatedFrom"`
+	// Through is the Dependent that the directive names. It is empty for etcd's unit.
+	Through string `yaml:"through,omitempty" rule:"name"`
+	// Role is "postgres" for Patroni and PostgreSQL, "vip-manager", or empty for any other unit.
+	Role    string `yaml:"role,omitempty" rule:"postgres|vip-manager"`
+	Runs    bool   `yaml:"runs,omitempty"`
+	Enabled bool   `yaml:"enabled,omitempty"`
 }
 
 // Reach says how a host is unreachable from the admin host. It is empty if it is reachable.

@@ -261,6 +261,12 @@ func (r *reader) hosts(c *Capture) {
 		for j, client := range h.Clients {
 			refer(fmt.Sprint(place, ".clients.", j, ".endpoints"), true, client.Endpoints...)
 		}
+		for j, d := range h.Dependents {
+			isNamed := func(other Dependent) bool { return other.Unit == d.Through }
+			if d.Through != "" && !slices.ContainsFunc(h.Dependents, isNamed) {
+				r.fail(r.lines[fmt.Sprint(place, ".dependents.", j, ".through")], "%s is not in this host's dependents", d.Through)
+			}
+		}
 		if h.Member != nil || h.Data != "" || slices.Contains(h.Has, SetAside) {
 			refer(place, true, h.Name)
 			if members++; members == MaxMembers+1 {

@@ -96,6 +96,38 @@ func TestTwinHasTheCapturedState(t *testing.T) {
 	}
 }
 
+func TestTwinKeepsTheDependenciesOfUnits(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	labtest.NeedNamespaces(t)
+	c, err := capture.Read(storedCapture)
+	require.NoError(t, err)
+	c.Hosts[1].Dependents = []capture.Dependent{
+		{Unit: "db.target", Directive: "PartOf", Runs: true},
+		{Unit: "ha@main.service", Directive: "Requires", Through: "db.target", Role: "postgres", Runs: true, Enabled: true},
+	}
+	twin, rig := builtTwin(t, c)
+
+	o := twin.Operator(rig, true)
+	defer o.Site.Close()
+	_, err = o.Runner.Do(t.Context(), sop.Restart{Since: time.Now()})
+	require.ErrorContains(t, err, "dependent-units")
+
+	text, err := captureOf(t, twin, rig).Marshal()
+	require.NoError(t, err)
+	again, err := capture.Parse("twin.yml", text)
+	require.NoError(t, err)
+	const target = "stub@db.target.service"
+	require.Equal(t, []capture.Dependent{
+		{Unit: target, Directive: "PartOf"},
+		{Unit: "postgres@ha-main.service", Directive: "Requires", Through: target, Role: "postgres", Runs: true, Enabled: true},
+	}, again.Hosts[1].Dependents)
+	require.Empty(t, again.Hosts[0].Dependents)
+
+	_, err = capture.Parse("twin.yml", []byte(strings.Replace(string(text), "through: ", "through: no-", 1)))
+	require.ErrorContains(t, err, "is not in this host's dependents")
+}
+
 // A large twin has the cached hashes that production needs for replaceMember.
 func TestLargeTwinHasCachedHashes(t *testing.T) {
 	testenv.Slow(t)

@@ -72,11 +72,10 @@ type databaseStubs struct {
 
 const stubMarker = "# A stub of the lab"
 
-// removeStubs is shell code that undoes InstallDatabaseStubs on a container.
-const removeStubs = `for unit in patroni vip-manager; do
-	grep -qs '^` + stubMarker + `' /etc/systemd/system/$unit.service || continue
-	systemctl disable --now $unit 2>/dev/null
-	rm -f /etc/systemd/system/$unit.service ` + config.PatroniPath + `* ` + config.VIPManagerPath + `*
+// removeStubs is shell code that undoes InstallDatabaseStubs and installDependents on a container.
+const removeStubs = `for unit in $(grep -ls '^` + stubMarker + `' /etc/systemd/system/*.service); do
+	systemctl disable --now ${unit##*/} 2>/dev/null
+	rm -rf $unit $unit.d ` + config.PatroniPath + `* ` + config.VIPManagerPath + `*
 	rm -rf ` + stubCertDir + `
 done`
 
@@ -123,7 +122,14 @@ func (s databaseStubs) acts(p inventory.Postgres, instance string) []host.Act {
 	return slices.Concat(acts, s.service("patroni"), s.service("vip-manager"))
 }
 
-func (s databaseStubs) service(name string) (acts []host.Act) {
+// service returns the actions that install, enable and start a stub.
+func (s databaseStubs) service(name string) []host.Act {
+	unit := name + ".service"
+	return append(s.unit(name), host.Systemctl{Verb: host.Enable, Unit: unit}, host.Systemctl{Verb: host.Start, Unit: unit})
+}
+
+// unit returns the actions that install the stub NAME.service.
+func (s databaseStubs) unit(name string) (acts []host.Act) {
 	file := func(at, content string, mode fs.FileMode) host.Act {
 		return host.WriteFile{Path: at, Content: []byte(content), Owner: "root", Group: "root", Mode: mode}
 	}
@@ -134,8 +140,7 @@ func (s databaseStubs) service(name string) (acts []host.Act) {
 	}
 	unit := name + ".service"
 	text := stubMarker + "\n[Service]\n" + commands + "\n\n[Install]\nWantedBy=multi-user.target\n"
-	return append(acts, file("/etc/systemd/system/"+unit, text, 0o644), host.Systemctl{Verb: host.DaemonReload},
-		host.Systemctl{Verb: host.Enable, Unit: unit}, host.Systemctl{Verb: host.Start, Unit: unit})
+	return append(acts, file("/etc/systemd/system/"+unit, text, 0o644), host.Systemctl{Verb: host.DaemonReload})
 }
 
 // patroni returns the parts of Pigsty's file that concern etcd.

@@ -48,6 +48,9 @@ func NewCapturedTwin(c *capture.Capture, spares ...string) (*CapturedTwin, error
 	if err != nil {
 		return nil, err
 	}
+	if slices.ContainsFunc(t.Hosts, func(h capture.Host) bool { return len(h.Dependents) > 0 }) {
+		t.Unlike = append(t.Unlike, "the names and files of the units that depend on etcd: the twin has its own, with the same dependencies")
+	}
 	return &CapturedTwin{Twin: t, Limits: slices.Clone(t.Unlike)}, nil
 }
 
@@ -179,6 +182,9 @@ func (t *CapturedTwin) BuildOn(ctx context.Context, r *Rig) error {
 	if err := t.Build(ctx, lab); err != nil {
 		return err
 	}
+	if err := t.installDependents(ctx, r); err != nil {
+		return fmt.Errorf("build the twin: install the units that depend on etcd: %w", err)
+	}
 	if t.Auth {
 		r.Password = LabPassword
 	}
@@ -285,7 +291,8 @@ func (t *CapturedTwin) compareDiagnoses(ctx context.Context, r *Rig) error {
 		if slices.Contains(notReproduced, d) {
 			continue
 		}
-		if len(t.Databases) > 0 && strings.HasPrefix(d, "endpoints-without-member") { // Patroni's files are not written yet
+		needsPatroni := strings.HasPrefix(d, "endpoints-without-member") || d == "unit-depends-on-etcd"
+		if len(t.Databases) > 0 && needsPatroni { // its files are not written yet
 			continue
 		}
 		if !slices.Contains(own, d) {

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -75,6 +76,7 @@ func (c *capturer) addEtcdHost(v view.View, name string) {
 	h.Version, h.Enabled = cmp.Or(installed, h.Version), s.Unit.Enabled == "enabled"
 	h.Has, h.Data = c.partsOf(v, h), c.dataOf(v, s, h)
 	c.describeService(v, s, h)
+	h.Dependents = dependentsOn(v, name)
 	for _, other := range v.Wanted.Hosts {
 		problem, tried := view.PeerLink{name, other.Name}.DialResult(v, 0)
 		blocked := tried && problem != "" && !view.HostFailedWith(problem, view.FailedRefused)
@@ -83,6 +85,26 @@ func (c *capturer) addEtcdHost(v view.View, name string) {
 			h.CutOff = append(h.CutOff, other.Name)
 		}
 	}
+}
+
+// unusualInName matches what a unit's name may have and a name in a capture may not, such as systemd's escapes.
+var unusualInName = regexp.MustCompile(`^\W|[^\w.@-]`)
+
+func dependentsOn(v view.View, name string) (all []capture.Dependent) {
+	roles := map[guard.UnitRole]string{guard.RunsDatabase: "postgres", guard.RunsVIP: "vip-manager"}
+	plain := func(unit string) string { return unusualInName.ReplaceAllString(unit, "_") }
+	h := view.HostOrZero(v, name)
+	etcd := view.UnitName(v, name)
+	for _, d := range h.Facts.Units[etcd].Dependents {
+		captured := capture.Dependent{
+			Unit: plain(d.Name), Directive: d.Directive, Role: roles[guard.RoleOf(h, d)], Runs: d.Runs, Enabled: d.Enabled,
+		}
+		if d.On != etcd {
+			captured.Through = plain(d.On)
+		}
+		all = append(all, captured)
+	}
+	return all
 }
 
 // wasMember stands in for the member list if no member answers.
