@@ -20,21 +20,10 @@ const rootPassword = "password-of-root"
 func passwordOf(scope string) string { return "password-of-" + scope }
 
 // prepareAuthentication gives each scope a user, as Pigsty 4 does, and ages the cluster.
-func (s *site) prepareAuthentication(ctx context.Context, ca *pki.CA) error {
+func (s *site) prepareAuthentication(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	config, err := clientTLS(ca, s.lab.Info().Gateway.String())
-	if err != nil {
-		return err
-	}
-	etcd, err := clientv3.New(clientv3.Config{
-		Context:   ctx,
-		Endpoints: s.endpoints()[:1],
-		TLS:       config,
-		Username:  "root",
-		Password:  rootPassword,
-		Logger:    zap.NewNop(),
-	})
+	etcd, err := s.connectToEtcd(ctx)
 	if err != nil {
 		return fmt.Errorf("log in to etcd: %w", err)
 	}
@@ -48,6 +37,19 @@ func (s *site) prepareAuthentication(ctx context.Context, ca *pki.CA) error {
 		}
 	}
 	return age(ctx, etcd)
+}
+
+func (s *site) connectToEtcd(ctx context.Context) (*clientv3.Client, error) {
+	tlsConfig, err := clientTLS(s.ca, s.lab.Info().Gateway.String())
+	if err != nil {
+		return nil, err
+	}
+	config := clientv3.Config{Context: ctx, Endpoints: s.endpoints()[:1], TLS: tlsConfig, Logger: zap.NewNop()}
+	if s.auth == on {
+		config.Username = "root"
+		config.Password = rootPassword
+	}
+	return clientv3.New(config)
 }
 
 func clientTLS(ca *pki.CA, host string) (*tls.Config, error) {

@@ -17,6 +17,9 @@ func (s *site) strike(ctx context.Context) error {
 	if err := s.awaitSteadyState(ctx); err != nil {
 		return err
 	}
+	if s.outage != noOutage {
+		return s.beginOutage(ctx)
+	}
 	// etcd must not start at boot: without data, it could found a new cluster.
 	const loseData = `systemctl disable --quiet etcd
 systemctl kill --signal=KILL etcd

@@ -7,6 +7,9 @@
 // or a rebuild that may be killed. The test builds the site in a container lab. An operator then
 // runs the etcdrill binary, and does whatever its refusals and status advise.
 //
+// Every third seed draws an outage that loses no data of etcd instead: a lost quorum, NOSPACE or a lockout.
+// A replica lags, and Patronis are stopped, killed or restarted. The operator only follows status.
+//
 // A failure prints the history in a form for -history.replay, in which keys may be left out:
 //
 //	go test ./scenarios/internal/pghistory -v -history.replay='victim=primary events=snapshot,switchover,lag'
@@ -15,6 +18,7 @@
 //
 //   - No committed row and no slot is lost, unless a waiver gave up every host that had it.
 //   - A scope never has two primaries.
+//   - A primary that has outlasted an outage is not demoted by its repair.
 //   - After a recovery or a status -check that exits with 0, writes through the VIP work.
 //   - Once every host can be read or was given up, the advice leads to working writes.
 //

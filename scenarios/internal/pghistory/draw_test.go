@@ -56,6 +56,9 @@ func TestFixedSeeds(t *testing.T) {
 func TestParseRejectsImpossibleHistories(t *testing.T) {
 	for text, says := range map[string]string{
 		"mode=fast":                      "mode is one of",
+		"outage=lockout":                 "needs auth=on",
+		"patroni=killed":                 "needs an outage",
+		"outage=quorum victim=primary":   "no victim",
 		"mood=sync":                      "unknown keys",
 		"events=snapshot,flood":          "unknown event",
 		"events=snapshot,lag,switchover": "switchover needs a healthy replica",

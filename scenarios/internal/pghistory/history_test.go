@@ -26,6 +26,8 @@ type history struct {
 	order     []int // shop's instances, from 1, in the order in which they reach etcd again
 	recovery  recovery
 	killed    killPoint
+	outage    outage
+	mishap    mishap
 }
 
 type (
@@ -118,6 +120,10 @@ func oneOf[T ~string](key string, field *T, values ...T) dimension {
 
 // dimensions lists the most harmless value of each dimension first. It is the default of parse.
 func (h *history) dimensions() []dimension {
+	return append(h.disasterDimensions(), h.outageDimensions()...)
+}
+
+func (h *history) disasterDimensions() []dimension {
 	return []dimension{
 		oneOf("inventory", &h.inventory, pigsty, bare),
 		oneOf("etcd", &h.etcd, ownHost, ownHost, sharedHosts),
@@ -145,10 +151,8 @@ func (h history) instances() int {
 
 func draw(seed uint64) history {
 	random := rand.New(rand.NewPCG(seed, 0))
-	var h history
-	for _, d := range h.dimensions() {
-		d.set(d.values[random.IntN(len(d.values))])
-	}
+	h := history{outage: noOutage, mishap: noMishap}
+	drawValues(random, h.disasterDimensions())
 	for _, n := range random.Perm(h.instances()) {
 		h.order = append(h.order, n+1)
 	}
@@ -156,7 +160,16 @@ func draw(seed uint64) history {
 	for h.checkEvents() != nil {
 		h.events = drawEvents(random, h.shape)
 	}
+	if seed%3 == 0 {
+		h.drawOutage(random)
+	}
 	return h
+}
+
+func drawValues(random *rand.Rand, all []dimension) {
+	for _, d := range all {
+		d.set(d.values[random.IntN(len(d.values))])
+	}
 }
 
 func drawEvents(random *rand.Rand, s shape) []event {
@@ -207,7 +220,7 @@ func (h history) checkEvents() error {
 			replicas--
 		}
 	}
-	if h.recovery == restore && !slices.Contains(h.events, snapshot) {
+	if h.outage == noOutage && h.recovery == restore && !slices.Contains(h.events, snapshot) {
 		return errors.New("a restore needs a snapshot")
 	}
 	return nil
@@ -258,7 +271,7 @@ func parse(text string) (history, error) {
 	if len(given) > 0 {
 		return h, fmt.Errorf("unknown keys: %v", given)
 	}
-	return h, h.checkEvents()
+	return h, errors.Join(h.checkEvents(), h.checkOutage())
 }
 
 func texts[T ~string](values []T) (all []string) {

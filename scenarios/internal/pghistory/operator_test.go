@@ -122,6 +122,9 @@ func (h history) createCluster(options ...string) []string {
 
 // recoverSite runs the history's recovery, and then follows status.
 func (o *operator) recoverSite(ctx context.Context) error {
+	if o.site.outage != noOutage {
+		return o.endOutage(ctx)
+	}
 	command := []string{"restore", filepath.Join(o.dir, snapshotFile)}
 	if o.site.recovery == rebuild {
 		command = o.site.createCluster("-clean=true")

@@ -19,6 +19,7 @@ type property string
 const (
 	nothingLost    property = "data is lost"
 	onePrimary     property = "two primaries"
+	noDemotion     property = "a running primary was demoted"
 	honestExit     property = "exit status 0 without writes"
 	adviceRecovers property = "the advice does not recover the database"
 )

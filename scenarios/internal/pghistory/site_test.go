@@ -31,6 +31,7 @@ type site struct {
 	history
 	lab         *container.Lab
 	log         *log.Logger // the transcript
+	ca          *pki.CA
 	members     []*container.Machine
 	shop, other *scope // other may be nil
 	lastRow     atomic.Int64
@@ -148,25 +149,25 @@ func (s *site) endpoints() (urls []string) {
 
 // startScopes starts Patroni on the etcd cluster, and commits the first rows.
 func (s *site) startScopes(ctx context.Context) (err error) {
-	ca, err := pki.Dir(filepath.Join(s.lab.Info().Dir, "files", "pki")).Load()
+	s.ca, err = pki.Dir(filepath.Join(s.lab.Info().Dir, "files", "pki")).Load()
 	if err != nil {
 		return err
 	}
 	if s.auth == on {
-		if err := s.prepareAuthentication(ctx, ca); err != nil {
+		if err := s.prepareAuthentication(ctx); err != nil {
 			return err
 		}
 	}
 	var source *postgres.Cluster
 	if s.hostsOf("other") != nil {
-		if s.other, source, err = s.startScope(ctx, "other", ca, nil); err != nil {
+		if s.other, source, err = s.startScope(ctx, "other", s.ca, nil); err != nil {
 			return err
 		}
 	}
 	if s.shape != standby {
 		source = nil
 	}
-	if s.shop, _, err = s.startScope(ctx, "shop", ca, source); err != nil {
+	if s.shop, _, err = s.startScope(ctx, "shop", s.ca, source); err != nil {
 		return err
 	}
 	if s.shape == standby {

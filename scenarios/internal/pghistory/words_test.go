@@ -67,6 +67,10 @@ func (h history) inWords() string {
 	for _, e := range h.events {
 		lines = append(lines, eventWords[e])
 	}
+	if h.outage != noOutage {
+		lines = append(lines, outageWords[h.outage], mishapWords[h.mishap], "The operator follows status.", killWords[h.killed])
+		return strings.TrimSpace(strings.Join(lines, "\n"))
+	}
 	lines = append(lines, disasterWords[h.disaster])
 	if h.victim != noHost {
 		lines = append(lines, fmt.Sprintf(damageWords[h.damage], h.victim))

@@ -1,0 +1,157 @@
+package pghistory
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/etcdrill/etcdrill/internal/parallel"
+	"github.com/etcdrill/etcdrill/lab/container"
+)
+
+// An outage takes the place of the disaster, and loses no data of etcd. The operator only follows status.
+
+type (
+	outage string
+	// A mishap is what happens to Patroni during an outage.
+	mishap string
+)
+
+const (
+	noOutage   outage = "no"
+	lostQuorum outage = "quorum"
+	noSpace    outage = "nospace"
+	lockout    outage = "lockout"
+
+	noMishap      mishap = "none"
+	leaderStopped mishap = "stopped"
+	leaderKilled  mishap = "killed"
+	allRestarted  mishap = "restarted"
+)
+
+var (
+	outageWords = map[outage]string{
+		lostQuorum: "Most members of etcd are stopped.",
+		noSpace:    "etcd raises NOSPACE.",
+		lockout:    "The user of shop loses its role in etcd.",
+	}
+	mishapWords = map[mishap]string{
+		noMishap:      "Every Patroni keeps running.",
+		leaderStopped: "The Patroni of the leader is stopped.",
+		leaderKilled:  "The Patroni of the leader is killed, and its PostgreSQL keeps running.",
+		allRestarted:  "Every Patroni is restarted.",
+	}
+)
+
+func (h *history) outageDimensions() []dimension {
+	return []dimension{
+		oneOf("outage", &h.outage, noOutage, lostQuorum, noSpace, lockout),
+		oneOf("patroni", &h.mishap, noMishap, leaderStopped, leaderKilled, allRestarted),
+	}
+}
+
+// drawOutage replaces the disaster of a history. A replica always lags, so that a wrong promotion loses rows.
+func (h *history) drawOutage(random *rand.Rand) {
+	for h.outage == noOutage {
+		drawValues(random, h.outageDimensions())
+	}
+	h.disaster = etcdAlone
+	h.victim = noHost
+	if h.shape == standby {
+		h.shape = twoScopes
+	}
+	if h.outage == lockout {
+		h.auth = on
+	}
+	if h.killed == whenSeeded {
+		h.killed = whenPaused
+	}
+	isLeftOut := func(e event) bool { return e == promotion || slices.Contains(impairments, e) }
+	h.events = append(slices.DeleteFunc(h.events, isLeftOut), lagReplica)
+}
+
+func (h history) checkOutage() error {
+	switch {
+	case h.outage == lockout && h.auth == off:
+		return errors.New("a lockout needs auth=on")
+	case h.outage == noOutage && h.mishap != noMishap:
+		return errors.New("the key patroni needs an outage")
+	case h.outage != noOutage && (h.disaster != etcdAlone || h.victim != noHost):
+		return errors.New("an outage has no power cut and no victim")
+	}
+	return nil
+}
+
+func (s *site) beginOutage(ctx context.Context) error {
+	s.log.Print(outageWords[s.outage])
+	if err := s.takeEtcdAway(ctx); err != nil {
+		return err
+	}
+	s.log.Print(mishapWords[s.mishap])
+	switch s.mishap {
+	case leaderStopped:
+		return s.shop.leader.shell(ctx, "systemctl stop patroni")
+	case leaderKilled:
+		return s.shop.leader.shell(ctx, "systemctl kill --kill-whom=main --signal=KILL patroni")
+	case allRestarted:
+		return parallel.Each(s.allInstances(), func(i *instance) error { return i.shell(ctx, "systemctl restart patroni") })
+	}
+	return nil
+}
+
+func (s *site) takeEtcdAway(ctx context.Context) error {
+	if s.outage == lostQuorum {
+		return s.stopMajority(ctx)
+	}
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	etcd, err := s.connectToEtcd(ctx)
+	if err != nil {
+		return err
+	}
+	defer etcd.Close()
+	if s.outage == lockout {
+		_, err := etcd.UserRevokeRole(ctx, s.shop.name, s.shop.name)
+		return err
+	}
+	list, err := etcd.MemberList(ctx)
+	if err != nil {
+		return err
+	}
+	alarm := &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, Alarm: pb.AlarmType_NOSPACE, MemberID: list.Members[0].ID}
+	_, err = pb.NewMaintenanceClient(etcd.ActiveConnection()).Alarm(ctx, alarm)
+	return err
+}
+
+// stopMajority returns once the leader is demoted, or in failsafe mode.
+func (s *site) stopMajority(ctx context.Context) error {
+	err := parallel.Each(s.members[:len(s.members)/2+1], func(m *container.Machine) error {
+		_, err := m.Run(ctx, "systemctl", "stop", "etcd")
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return await(ctx, stepTimeout, func() error { return s.shop.leader.missesEtcd(ctx) })
+}
+
+// endOutage follows status, and requires that a primary which has outlasted the outage keeps running.
+func (o *operator) endOutage(ctx context.Context) error {
+	const startOfPrimary = "SELECT pg_postmaster_start_time()::text WHERE NOT pg_is_in_recovery()"
+	s := o.site
+	before, _ := s.shop.leader.sql.query(ctx, startOfPrimary) // it is empty if no primary runs
+	o.killsAt = s.killed
+	if err := o.followStatus(ctx); err != nil {
+		return err
+	}
+	after, _ := s.shop.leader.read(ctx, startOfPrimary)
+	// In the other cases, Patroni may demote it before etcdrill has changed anything.
+	isSettled := s.outage == lostQuorum || s.mishap == leaderKilled
+	if isSettled && len(before) > 0 && !slices.Equal(before, after) {
+		o.oracle.report(noDemotion, errors.New(s.shop.leader.name))
+	}
+	return parallel.Each(s.shop.instances, func(i *instance) error { return i.unblock(ctx, replicationTraffic) })
+}
