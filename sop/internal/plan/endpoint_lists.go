@@ -45,7 +45,7 @@ func ListsThisCluster(v view.View, name string, f view.File, content []byte) boo
 }
 
 // KnownURLs returns the client URLs that mean this cluster in a host's files. For a former host, or
-// one with a pending update, they include those of removed members.
+// one with a pending update, they include those of removed members. A restore onto other hosts adds the old ones.
 func KnownURLs(v view.View, name string) []string {
 	var urls []string
 	for _, m := range v.Members {
@@ -59,7 +59,7 @@ func KnownURLs(v view.View, name string) []string {
 			urls = append(urls, v.ClientURL(removed))
 		}
 	}
-	return urls
+	return append(urls, view.RestoreInProgress(v).OldEndpoints...)
 }
 
 // listStatus is the relation of a client's file to this cluster.

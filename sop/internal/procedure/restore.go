@@ -103,17 +103,18 @@ func (p Restore) Plan(v view.View) (plan.Plan, error) {
 			data.stages(v, canPause),
 			p.startStages(v, data),
 			p.userStages(v, record),
-			[]plan.Stage{stage("update the endpoint lists", forOthers...)},
+			[]plan.Stage{stage("update the endpoint lists", judgedAsRecorded(forOthers, record)...)},
 		),
 	}
 	if pl.Consent == nil { // otherwise it would affect the old cluster's data, which must be kept
 		pl.GiveUp = string(advice.TargetDestroyCluster)
 	}
-	warnOfStoppedPatronis(&pl, v)
-	announcePause(&pl, v, data)
+	p.announceStranded(&pl, v, record)
+	warnOfStoppedPatronis(&pl, asRecorded(v, record))
+	announcePause(&pl, asRecorded(v, record), data)
+	p.announceAuthOff(&pl, v, record)
 	p.announceLogins(&pl, v, record)
-	resume := step.ResumeScopes(v, view.ExpectedClusterID(v, record.Token), p.Snapshot)
-	addPostgresStage(&pl, resume, step.ReconnectPostgres(v, record.Token), forPostgres...)
+	p.addPostgresSteps(&pl, v, record, forPostgres)
 	addStages(&pl, finishRestore(v, data))
 	return step.UnlessDone(pl, v), nil
 }

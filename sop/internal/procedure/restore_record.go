@@ -44,6 +44,7 @@ func (p Restore) record(v view.View) view.Restoring {
 		r.Former = append(slices.Clone(r.Former), id)
 	}
 	step.RecordRestoreSettings(&r, v)
+	p.recordStranded(&r, v)
 	r.Code = plan.ConsentFor(v, "", p.String()).Code
 	beginsAgain := earlier != nil && earlier.SHA256 == r.SHA256 && p.mustBeginAgain(v, *earlier)
 	if beginsAgain && !health.MayHaveStarted(*earlier, v) {

@@ -143,7 +143,7 @@ func revisionIsBumped(record view.Restoring) plan.Condition {
 // at each step rather than in advance, because PostgreSQL is unhealthy while etcd is down.
 func (p Restore) clientUpdates(v view.View, record view.Restoring) step.EndpointUpdate {
 	change := plan.EndpointChange{Without: p.droppedHosts(v), NewCluster: true}
-	return step.UpdateEndpoints(withNewCluster(v, record.Token), change)
+	return step.UpdateEndpoints(withNewCluster(asRecorded(v, record), record.Token), change)
 }
 
 // droppedHosts returns the hosts that had a member when the snapshot was taken, and will have none.

@@ -66,3 +66,17 @@ func (p Restore) announceLogins(pl *plan.Plan, v view.View, record view.Restorin
 		}
 	}
 }
+
+// announceAuthOff warns of a snapshot from before authentication was enabled. If no member can say whether
+// it is on, the logins of the clients and of the admin host are the sign.
+func (p Restore) announceAuthOff(pl *plan.Plan, v view.View, record view.Restoring) {
+	if p.Snapshot.Auth || v.ClusterID() == view.ExpectedClusterID(v, record.Token) {
+		return
+	}
+	isOn, isKnown := view.AuthEnabled(v)
+	hasLogins := len(clientUsers(v)) > 0 || view.RootPassword(v) != ""
+	if isOn || (!isKnown && hasLogins) {
+		announce(pl, "authentication is off in the snapshot, so the restored cluster asks no client for a login; "+
+			"to turn it on afterwards, run"+plan.CommandLine(v, advice.Run(advice.TargetEnableAuth)))
+	}
+}

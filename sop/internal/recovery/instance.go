@@ -210,6 +210,14 @@ func (i Instance) seesLeaderKey() bool {
 	return i.Answers() && !i.Status.Unlocked && !i.Status.Failsafe
 }
 
+// IsWithoutEtcd reports whether its Patroni is known to see no leader key in any etcd.
+func (i Instance) IsWithoutEtcd() bool {
+	if i.Answers() {
+		return !i.seesLeaderKey()
+	}
+	return i.PatroniIsOff() || i.isNotListening
+}
+
 func (i Instance) hasData() bool { return i.Runs() || i.Data.HasData }
 
 func (i Instance) hasReadableData() bool { return i.hasData() && i.Unread == nil }

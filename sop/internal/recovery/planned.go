@@ -125,12 +125,18 @@ func (p Paused) ResumedBy() advice.TargetName {
 // ShutdownCommands returns the commands that stop the instances that run. The primary comes first, because
 // it sends all its WAL to the replicas before it exits.
 func (s Scope) ShutdownCommands() (all []advice.Command) {
-	running := filter(s.Instances, func(i Instance) bool { return i.isUp() && i.Data.Owner != "" })
-	slices.SortStableFunc(running, func(a, b Instance) int { return compareBool(b.leads(), a.leads()) })
+	running := filter(s.LeaderFirst(), func(i Instance) bool { return i.isUp() && i.Data.Owner != "" })
 	for _, i := range running {
 		all = append(all, advice.RunOnHost(i.Host, i.stopCommand()))
 	}
 	return all
+}
+
+// LeaderFirst returns the instances in the order in which they are stopped.
+func (s Scope) LeaderFirst() []Instance {
+	return slices.SortedStableFunc(slices.Values(s.Instances), func(a, b Instance) int {
+		return compareBool(b.leads(), a.leads())
+	})
 }
 
 func (i Instance) leads() bool { return i.IsPrimary() || i.Status.Leads() }

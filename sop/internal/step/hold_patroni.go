@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -16,6 +17,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/show"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -193,12 +195,21 @@ func cannotBePromoted(i recovery.Instance) plan.Safeguard {
 // reads most settings only at its start, and ignores a reload while it waits for etcd.
 func (s pausedScope) restartLockedOut(v view.View) (steps []plan.Step) {
 	var arePaused []plan.Condition
-	for _, i := range s.Instances {
+	for _, i := range s.LeaderFirst() {
 		if !i.NeedsRestart() || s.holds(i) || isLeftAlone(v, i) {
 			continue
 		}
-		isDone := s.needsNoRestart(i, unitOfPatroni(v, i).PID)
-		arePaused = append(arePaused, isDone)
+		isDone := s.needsNoRestart(v, i)
+		needs := []plan.Safeguard{cannotBePromoted(i)}
+		if isStranded(v, i) {
+			needs = append(needs, listsNewMember(i))
+		} else {
+			arePaused = append(arePaused, isDone)
+		}
+		if hasConsentForRestart(v, i) { // it must not go down unless it can come back
+			file := plan.EndpointChange{}.RefreshFor(i.Host, i.Config.Client)
+			needs = slices.Concat(needs, recovery.Safeguards(s.Prefix), []plan.Safeguard{ClientCanConnect(file, true)})
+		}
 		if unitOfPatroni(v, i).Stale {
 			steps = append(steps, loadUnitOfPatroni(i))
 		}
@@ -206,14 +217,14 @@ func (s pausedScope) restartLockedOut(v view.View) (steps []plan.Step) {
 			ID:       plan.StepRestartPatroni,
 			Title:    "restart Patroni unless it reports the pause",
 			Host:     i.Host,
-			Needs:    []plan.Safeguard{cannotBePromoted(i)},
+			Needs:    needs,
 			Act:      patroniUnitAction(i, host.Restart),
 			Until:    isDone,
 			Patience: plan.Starting,
 		})
 	}
-	if len(steps) == 0 {
-		return nil
+	if len(arePaused) == 0 {
+		return steps
 	}
 	return slices.Insert(steps, 0, plan.Step{
 		ID:       plan.StepWaitPatroni,
@@ -225,16 +236,48 @@ func (s pausedScope) restartLockedOut(v view.View) (steps []plan.Step) {
 }
 
 // needsNoRestart holds once a Patroni reports the pause or has another process, and while a primary may serve.
-func (s pausedScope) needsNoRestart(planned recovery.Instance, pid int) plan.Condition {
+func (s pausedScope) needsNoRestart(before view.View, planned recovery.Instance) plan.Condition {
+	pid := unitOfPatroni(before, planned).PID
+	hasConsent := hasConsentForRestart(before, planned)
 	return s.when(func(p recovery.Paused, v view.View) error {
 		i, _ := p.Instance(planned.Host, planned.Config.Path)
 		now := unitOfPatroni(v, planned).PID
 		wasRestarted := now != 0 && now != pid
-		if wasRestarted || !i.NeedsRestart() || p.WhyPrimaryMayServe() != "" {
+		mayStopWrites := p.WhyPrimaryMayServe() != "" && !hasConsent
+		if wasRestarted || !i.NeedsRestart() || mayStopWrites {
 			return nil
 		}
 		return fmt.Errorf("Patroni of %s does not report the pause", i)
 	})
+}
+
+// isStranded reports whether a restore has replaced all members that a Patroni knows.
+func isStranded(v view.View, i recovery.Instance) bool {
+	isManaged := i.Config.Client == view.PatroniClient(view.HostOrZero(v, i.Host))
+	return isManaged && slices.Contains(view.RestoreInProgress(v).Stranded, i.Host)
+}
+
+// hasConsentForRestart is true for a primary whose restart the consent of a restore names.
+func hasConsentForRestart(v view.View, i recovery.Instance) bool {
+	return isStranded(v, i) && i.Runs() && i.Status.Leads() && i.IsWithoutEtcd()
+}
+
+// listsNewMember refuses a restart that cannot help, as when a variable overrides the edited file.
+func listsNewMember(i recovery.Instance) plan.Safeguard {
+	s := enoughLiveEndpoints(plan.Refresh{Host: i.Host})
+	s.Holds = func(v view.View) error {
+		endpoints := plan.ClientEndpoints(view.HostOrZero(v, i.Host), i.Config.Client)
+		if hasLiveVoter(v, i.Host, endpoints) {
+			return nil
+		}
+		return plan.RefusalSpec{
+			Host:   i.Host,
+			Found:  "none of the endpoints of Patroni answers: " + textfmt.OrNone(strings.Join(endpoints, ", ")),
+			Needed: "an available voter in its endpoint list",
+			Hint:   advice.Say("correct " + i.Config.Path + " or the variable that overrides it, and run the same command again"),
+		}.Build()
+	}
+	return s
 }
 
 func loadUnitOfPatroni(i recovery.Instance) plan.Step {

@@ -36,6 +36,7 @@ func ResumeScopes(v view.View, id uint64, snapshot view.Saved, except ...string)
 	for _, scope := range scopes {
 		if !slices.Contains(except, scope.Prefix) {
 			s := pausedScope{Scope: scope, clusterID: id, hosts: scope.Hosts(v), held: scope.Held()}
+			s.restarts = slices.ContainsFunc(scope.Instances, func(i recovery.Instance) bool { return isStranded(v, i) })
 			steps = append(steps, s.steps(v)...)
 		}
 	}

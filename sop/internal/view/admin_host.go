@@ -149,6 +149,10 @@ type Restoring struct {
 	// hosts whose old members had them. The first release recorded neither.
 	Settings     map[string]map[string]string `json:"settings,omitempty"`
 	SettingsFrom []string                     `json:"settings_from,omitempty"`
+	// Stranded are the hosts whose Patroni listed only members that the new cluster lacks. If there
+	// are any, OldEndpoints are the client URLs of those members.
+	Stranded     []string `json:"stranded,omitempty"`
+	OldEndpoints []string `json:"old_endpoints,omitempty"`
 	// Ended is the time of the first observation of the run that finished the restore; zero
 	// until then.
 	Ended time.Time `json:"ended,omitzero"`

@@ -76,3 +76,11 @@ func DescribeLostWrites(r Restoring) string {
 	}
 	return fmt.Sprintf("%s: the snapshot is at %s, and %s had revision %d; any later writes are lost too", gone, at, r.Where, r.Newest)
 }
+
+// RestoreInProgress returns the record of the restore that this run carries out, or the zero value.
+func RestoreInProgress(v View) Restoring {
+	if r := v.Admin.Restoring; r != nil && !r.Done && v.extras.Restoring {
+		return *r
+	}
+	return Restoring{}
+}

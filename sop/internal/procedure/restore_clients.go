@@ -1,0 +1,91 @@
+package procedure
+
+import (
+	"slices"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/recovery"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// After a restore onto other hosts, a Patroni may list no member any more. It is stranded: it needs a new
+// list and a restart before it can read the pause.
+
+// recordStranded adds those Patronis to the record of a restore. It adds none if one of them may still
+// work, because the restore then makes a copy of a cluster that is in use.
+func (p Restore) recordStranded(r *view.Restoring, v view.View) {
+	var old, wanted, stranded []string
+	for _, name := range p.droppedHosts(v) {
+		old = append(old, v.ClientURL(name))
+	}
+	for _, h := range v.Wanted.Hosts {
+		wanted = append(wanted, v.ClientURL(h.Name))
+	}
+	for _, h := range v.Hosts {
+		patroni := view.ManagedPatroni(h)
+		listed := patroni.Etcd.Endpoints
+		if !config.MeetsCluster(listed, old) || config.MeetsCluster(listed, wanted) {
+			continue
+		}
+		if !recovery.ReadInstance(v, h, patroni).IsWithoutEtcd() {
+			return
+		}
+		stranded = append(stranded, h.Name)
+	}
+	if len(stranded) > 0 {
+		r.OldEndpoints = old
+		r.Stranded = stranded
+	}
+}
+
+// asRecorded returns v as it is once the restore has begun. The old endpoints then stand for this cluster.
+func asRecorded(v view.View, record view.Restoring) view.View {
+	if len(record.Stranded) > 0 {
+		v.Admin.Restoring = &record
+	}
+	return v
+}
+
+// judgedAsRecorded lets a dry run show the edits of files that list only old endpoints.
+func judgedAsRecorded(steps []plan.Step, record view.Restoring) []plan.Step {
+	for n, s := range steps {
+		steps[n].Until = func(v view.View) error { return s.Until(asRecorded(v, record)) }
+	}
+	return steps
+}
+
+// addPostgresSteps ends a restore. The clients' files are edited last, unless a Patroni is stranded.
+func (p Restore) addPostgresSteps(pl *plan.Plan, v view.View, record view.Restoring, updates []plan.Step) {
+	v = asRecorded(v, record)
+	var first, last []plan.Step
+	for _, s := range judgedAsRecorded(updates, record) {
+		if _, isEdit := s.Act.(plan.Refresh); isEdit && len(record.Stranded) > 0 {
+			first = append(first, s)
+		} else {
+			last = append(last, s)
+		}
+	}
+	resume := step.ResumeScopes(v, view.ExpectedClusterID(v, record.Token), p.Snapshot)
+	addPostgresStage(pl, slices.Concat(first, resume), step.ReconnectPostgres(v, record.Token), last...)
+}
+
+// announceStranded asks for consent if a primary has to be restarted.
+func (p Restore) announceStranded(pl *plan.Plan, v view.View, record view.Restoring) {
+	for _, name := range record.Stranded {
+		h := view.HostOrZero(v, name)
+		i := recovery.ReadInstance(v, h, view.ManagedPatroni(h))
+		if !i.PatroniRuns || i.Status.Paused || !i.IsWithoutEtcd() {
+			continue
+		}
+		line := "Patroni on " + name + " knows only the old members, so it is restarted with the new list"
+		if i.Runs() && i.Status.Leads() {
+			line += ". That also restarts its primary: writes stop, and all sessions end"
+			if pl.Consent == nil {
+				pl.Consent = &plan.Consent{Verb: "restore a snapshot, and restart a primary", Code: record.Code}
+			}
+		}
+		announce(pl, line)
+	}
+}

@@ -1,0 +1,116 @@
+package procedure_test
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+)
+
+// onOtherHost runs a test in which the only host of etcd is lost, and the inventory has a new one.
+func onOtherHost(t *testing.T, name string, test func(g *fake.Rig, pg *fake.Postgres)) {
+	t.Run(name, func(t *testing.T) {
+		t.Parallel()
+		fake.InFakeTime(t, 1, func(g *fake.Rig) {
+			pg := g.WithClients(1)
+			pg.Failsafe = true
+			leaderKey(g, "pg-test-1")
+			g.Must(g.Snapshot())
+			g.World.Machines[fake.Hosts[0]].PowerOff()
+			g.Write(strings.Replace(g.Read(), fake.Hosts[0]+": { etcd_seq: 1", fake.Hosts[3]+": { etcd_seq: 4", 1))
+			time.Sleep(2 * time.Minute)
+			test(g, pg)
+		})
+	})
+}
+
+func withoutOldHost(g *fake.Rig) *fake.Operator {
+	op := g.Operator()
+	op.Runner.Waive = []string{safeguard.OnHost(safeguard.Unfenced, fake.Hosts[0])}
+	return op
+}
+
+func requireClientsMoved(g *fake.Rig) {
+	g.T.Helper()
+	requireResumed(g)
+	require.Equal(g.T, fake.PgHosts[:1], g.Bearers())
+	for _, h := range fake.PgHosts {
+		m := g.World.Machines[h]
+		require.Equal(g.T, fake.PgHosts[0], m.Patroni.Pg.Leader)
+		require.Contains(g.T, m.Patroni.Read, fake.Hosts[3]+":2379")
+		require.Equal(g.T, fake.ClientURLs(4), m.VIP.List)
+	}
+}
+
+func TestRestoreOntoOtherHosts(t *testing.T) {
+	onOtherHost(t, "a running primary needs consent", func(g *fake.Rig, _ *fake.Postgres) {
+		pl, v, err := withoutOldHost(g).Runner.Explain(g.T.Context(), g.Restore(time.Now()))
+		require.NoError(g.T, err)
+		require.Contains(g.T, strings.Join(pl.Consent.Shown, " "), "restarts its primary")
+		require.Contains(g.T, oneLine(pl.Summary(v)), "edit "+config.PatroniPath)
+		require.Equal(g.T, fake.PgHosts, hostsWithStep(pl, plan.StepRestartPatroni), "the primary comes first")
+		g.MustAs(withoutOldHost(g), g.Restore(time.Now()))
+		requireClientsMoved(g)
+	})
+	onOtherHost(t, "a demoted one does not", func(g *fake.Rig, pg *fake.Postgres) {
+		g.Demote(pg)
+		require.Nil(g.T, g.MustAs(withoutOldHost(g), g.Restore(time.Now())).Plan.Consent)
+		requireClientsMoved(g)
+	})
+	onOtherHost(t, "with a doubt, the primary keeps running", func(g *fake.Rig, pg *fake.Postgres) {
+		g.World.Machines[fake.PgHosts[1]].Patroni.OtherRecords = true
+		_, err := withoutOldHost(g).Do(g.Restore(time.Now()))
+		require.ErrorContains(g.T, err, safeguard.PostgresLeader)
+		require.Equal(g.T, fake.PgHosts[0], pg.Leader)
+		require.Zero(g.T, g.World.Machines[fake.PgHosts[1]].Patroni.Restarts)
+	})
+	onOtherHost(t, "a copy leaves the clients of the original alone", func(g *fake.Rig, pg *fake.Postgres) {
+		pg.Failsafe = false
+		g.World.Machines[fake.PgHosts[1]].Patroni.Seen = time.Now()
+		pl, _, err := withoutOldHost(g).Runner.Explain(g.T.Context(), g.Restore(time.Now()))
+		require.NoError(g.T, err)
+		require.Empty(g.T, hostsWithStep(pl, plan.StepRefreshPatroni))
+		require.Empty(g.T, hostsWithStep(pl, plan.StepRestartPatroni))
+	})
+}
+
+func TestRestoreOntoOtherHostsSurvivesAKill(t *testing.T) {
+	testenv.Slow(t)
+	onOtherHost(t, "restore", func(g *fake.Rig, _ *fake.Postgres) {
+		began := time.Now()
+		clone := func() *fake.Rig { return g.Clone(filepath.Join(fake.TempDir(g.T), "cut")) }
+		whole := clone()
+		for _, n := range fake.SweepPoints(g, whole.Count(whole.Restore(began), safeguard.Unfenced)) {
+			cut := clone()
+			_, at, err := withoutOldHost(cut).DieAt(n, cut.Restore(began))
+			require.NoError(g.T, err)
+			g.T.Logf("killed at %+v", at)
+			cut.MustAs(withoutOldHost(cut), cut.Restore(began))
+			requireClientsMoved(cut)
+		}
+	})
+}
+
+func TestRestoreSaysThatItTurnsAuthenticationOff(t *testing.T) {
+	t.Parallel()
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		g.LoseQuorum()
+		shown := func(op *fake.Operator) string {
+			pl, _, err := op.Runner.Explain(g.T.Context(), g.Restore(time.Now()))
+			require.NoError(t, err)
+			return strings.Join(pl.Consent.Shown, " ")
+		}
+		require.NotContains(t, shown(g.Operator()), "authentication")
+		enableAuthByHand(g)
+		require.Contains(t, shown(g.AsRoot()), "authentication is off in the snapshot")
+	})
+}
