@@ -69,7 +69,7 @@ func repairBy(p plan.Procedure, pl plan.Plan, v view.View) recovery.Repair {
 		case t.Kind == plan.ActRestartEtcd, t.Kind == plan.ActStopEtcd:
 			repair.MayRestartOn = append(repair.MayRestartOn, t.Host)
 		}
-		if mayLetPatroniIn(v, s) {
+		if mayLetPatroniIn(v, s) || waitsForElection(v, s) {
 			repair.LetsIn = true
 		}
 		if grantsAccess(v, s) {
@@ -89,6 +89,12 @@ func mayLetPatroniIn(v view.View, s plan.Step) bool {
 		return t.Kind == plan.ActDisarmAlarm
 	}
 	return t.StartsEtcd || plan.TLSFileOf(s.Act) != "" || grantsAccess(v, s)
+}
+
+// waitsForElection is true if the members may have been started already, at boot or by an interrupted run.
+func waitsForElection(v view.View, s plan.Step) bool {
+	isWait := s.ID == plan.StepWaitMember || s.ID == plan.StepWaitCluster
+	return isWait && !v.Linear && len(v.Alarms()) == 0
 }
 
 func grantsAccess(v view.View, s plan.Step) bool {

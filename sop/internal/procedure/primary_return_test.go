@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -224,6 +225,13 @@ func TestRepairInSpecialCases(t *testing.T) {
 		lockPatroniOut(s)
 		s.primary().StopPatroni()
 		require.Len(s.T, hostsWithStep(s.MustAs(s.admin(), procedure.EnableAuth{}).Plan, plan.StepPausePatroni), 1)
+		s.requireAllRows()
+	})
+	inOutage(t, "a killed run is repeated during the election", stopAllMembers, func(s site) {
+		s.silencePrimaries()
+		s.KillAtNth(startAll, "start etcd", 3)
+		require.NoError(s.T, s.World.Machines[fake.Hosts[2]].Systemctl(host.Systemctl{Verb: host.Start, Unit: config.UnitName}))
+		s.Must(startAll)
 		s.requireAllRows()
 	})
 	inOutage(t, "a waiver leaves a Patroni alone", stopAllMembers, func(s site) {

@@ -72,9 +72,6 @@ func (p StartCluster) Plan(v view.View) (plan.Plan, error) {
 // returnPrimaries adds the precautions for the scopes that are not paused, and returns the steps that resume all.
 func (p StartCluster) returnPrimaries(pl *plan.Plan, v view.View) []plan.Step {
 	repair := repairBy(p, *pl, v)
-	if !v.Linear { // members that have started at boot may be about to elect a leader
-		repair.LetsIn = true
-	}
 	returns := recovery.Returns(v, repair)
 	var resumed []string
 	for _, r := range returns {
