@@ -570,6 +570,10 @@ func Quorum(n int) int { return view.Quorum(n) }
 //	    Settings are those of the new members, by host and flag name. SettingsFrom are the
 //	    hosts whose old members had them. The first release recorded neither.
 //	SettingsFrom []string
+//	Stranded []string
+//	    Stranded are the hosts whose Patroni listed only members that the new cluster lacks. If there
+//	    are any, OldEndpoints are the client URLs of those members.
+//	OldEndpoints []string
 //	Ended time.Time
 //	    Ended is the time of the first observation of the run that finished the restore; zero
 //	    until then.

@@ -118,7 +118,8 @@ func (s siteClients) restartOf(c siteClient) (r restart) {
 	if c.Unit == "" {
 		return restart{note: "Restart it in the way in which it was started."}
 	}
-	if c.isHeld() || s.needsPause(c) { // see pauseDuringRepairs
+	needsPause := s.needsPause(c)
+	if c.isHeld() || (needsPause && !s.restartMayStopWrites(c)) { // see pauseDuringRepairs
 		return restart{commands: []advice.Command{startCluster()}}
 	}
 	if c.host.Facts.Units[c.Unit].Stale {
@@ -131,6 +132,8 @@ func (s siteClients) restartOf(c siteClient) (r restart) {
 		r.condition = "the Patroni of the primary on " + primary + " uses this etcd again"
 		r.note = "Until the primary's Patroni uses this etcd, a restart of another one can demote it, or make a second primary."
 	case c.row.Status.Paused:
+	case needsPause:
+		r.condition = "writes may stop while PostgreSQL restarts"
 	case s.mayBePromotedUnchecked(c):
 		r.condition = mayPromote
 	case c.learnsOfPause() && c.row.Status.Runs():

@@ -55,7 +55,14 @@ func (s siteClients) needsPause(c siteClient) bool {
 	scope, hasKeys := recovery.LiveScope(s.view, c.row.Config.Prefix)
 	paused, _ := recovery.PausedScope(s.view, c.row.Config.Prefix)
 	hasOtherPause := scope.IsPaused() && !paused.IsForRepair()
-	return hasKeys && !hasOtherPause && scope.WhyPrimaryMayServe() == ""
+	hasSilentLeader := scope.WhyPrimaryMayServe() != "" && scope.Choice(s.view).Leader() != ""
+	return hasKeys && !hasOtherPause && !hasSilentLeader
+}
+
+// restartMayStopWrites is true for a Patroni that startCluster does not restart.
+func (s siteClients) restartMayStopWrites(c siteClient) bool {
+	scope, _ := recovery.LiveScope(s.view, c.row.Config.Prefix)
+	return s.instanceOf(c).MayRunAsPrimary() || scope.WhyPrimaryMayServe() != ""
 }
 
 // mayBePromotedUnchecked reports whether a Patroni would need a pause, and cannot get one.

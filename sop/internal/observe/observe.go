@@ -61,6 +61,7 @@ func (s *Observer) newView() view.View {
 		Recovering:        s.run.Recovers,
 		Restoring:         s.run.Restores,
 		ReadsPostgresData: s.run.ReadsPostgresData,
+		OnlyRepairs:       s.run.OnlyRepairs,
 		BadDonors:         s.run.FailedDonors,
 		Survey:            s.survey.Load(),
 		DisabledRules:     s.rulesOff,

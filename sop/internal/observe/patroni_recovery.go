@@ -107,7 +107,7 @@ func (s *Observer) readRecovery(ctx context.Context, v *view.View, scope view.Sc
 	if !view.ReadsPostgresData(*v) {
 		return
 	}
-	if s.run.ReadsLiveScopes || view.ScopeExtrasOf(&scope).ReadsLiveScopes {
+	if s.run.OnlyRepairs || view.ScopeExtrasOf(&scope).ReadsLiveScopes {
 		s.readLiveScopes(ctx, v, scope, last)
 		s.readPatroniLinks(ctx, v, scope)
 	}

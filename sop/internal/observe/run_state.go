@@ -19,8 +19,8 @@ type RunState struct {
 	// ReadsPostgresData adds the data directories of PostgreSQL to each observation, and the scopes that a
 	// recovery has paused.
 	ReadsPostgresData bool
-	// ReadsLiveScopes then also adds the keys of every scope.
-	ReadsLiveScopes bool
+	// OnlyRepairs is set if they are read for the precautions of a repair. Those also need the keys of every scope.
+	OnlyRepairs bool
 
 	// Lock is nil while the run holds no lock.
 	Lock atomic.Pointer[RunLock]

@@ -52,7 +52,7 @@ func NeedsPostgresData(p plan.Procedure, v view.View) bool {
 		return false
 	}
 	pl, err := p.Plan(v)
-	return err == nil && repairBy(p, pl, v).LetsIn
+	return err == nil && repairBy(p, pl, v).GivesEtcdBack(v)
 }
 
 func targetOf(p plan.Procedure) string {

@@ -162,6 +162,10 @@ func TestWhichPatronisARepairStops(t *testing.T) {
 		s.primary().Patroni.Pg.Failsafe = true
 	}, "may run as the primary")
 	row("its host is silent, and the replica streams", func(s site) { s.primary().Reach = false }, "still hears from a primary")
+	row("no Patroni answers", func(s site) {
+		s.primary().Patroni.Silent = true
+		s.replica().Patroni.Silent = true
+	}, "may run as the primary")
 	row("all Patronis ask each other", demoted(func(site) {}), nothing)
 	row("one cannot reach the other", demoted(func(s site) { s.primary().Patroni.Unreachable = true }), nothing, replica)
 	row("one has started during the outage", demoted(func(s site) { s.primary().Patroni.Since = time.Now() }), nothing, replica)
@@ -189,7 +193,30 @@ func TestRepairThatCannotEndTheOutageStopsNoPatroni(t *testing.T) {
 	})
 }
 
+func TestRunOnHealthyEtcdLeavesSilentPatronisAlone(t *testing.T) {
+	for name, silent := range map[string][]string{"the primary's": fake.PgHosts[1:], "all": fake.PgHosts} {
+		t.Run(name, func(t *testing.T) {
+			onSite(t, func(s site) {
+				for _, h := range silent {
+					s.World.Machines[h].Patroni.Silent = true
+				}
+				pl, v, err := s.Operator().Runner.Explain(s.T.Context(), procedure.Restart{Since: time.Now()})
+				require.NoError(s.T, err)
+				require.False(s.T, view.ReadsPostgresData(v))
+				require.Empty(s.T, hostsWithStep(pl, plan.StepPausePatroni))
+				require.Empty(s.T, plan.QuestionOf(pl))
+			})
+		})
+	}
+}
+
 func TestRepairInSpecialCases(t *testing.T) {
+	inOutage(t, "the silent Patroni of a running primary is not restarted", stopAllMembers, func(s site) {
+		s.primary().Patroni.Silent = true
+		require.Contains(s.T, oneLine(s.Ending(startAll)), "does not answer")
+		require.Equal(s.T, s.primary().Name, s.leader())
+		require.Zero(s.T, s.primary().Patroni.Restarts)
+	})
 	inOutage(t, "a primary without its Patroni keeps running", stopAllMembers, func(s site) {
 		s.primary().Patroni.On = false
 		op := s.Operator()

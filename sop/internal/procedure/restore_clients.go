@@ -80,7 +80,7 @@ func (p Restore) announceStranded(pl *plan.Plan, v view.View, record view.Restor
 			continue
 		}
 		line := "Patroni on " + name + " knows only the old members, so it is restarted with the new list"
-		if i.Runs() && i.Status.Leads() {
+		if i.MayLead() {
 			line += ". That also restarts its primary: writes stop, and all sessions end"
 			if pl.Consent == nil {
 				pl.Consent = &plan.Consent{Verb: "restore a snapshot, and restart a primary", Code: record.Code}

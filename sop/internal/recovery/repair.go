@@ -201,15 +201,29 @@ func (s Scope) canLoseRows(v view.View, repair Repair) bool {
 	if len(s.Instances) < 2 || s.knownConfig(v).isStandbyCluster() {
 		return false
 	}
-	return slices.ContainsFunc(s.Instances, func(i Instance) bool {
-		mayLackEtcd := repair.GrantsAccess || !s.UsesEtcd(v, i)
-		return mayLackEtcd && !i.PatroniIsOff() && i.hasData()
+	return slices.ContainsFunc(s.Instances, func(i Instance) bool { return s.getsEtcdBack(v, repair, i) && i.hasData() })
+}
+
+// getsEtcdBack reports whether a running Patroni may lack etcd now, and may find no leader after the repair.
+func (s Scope) getsEtcdBack(v view.View, repair Repair, i Instance) bool {
+	if i.PatroniIsOff() {
+		return false
+	}
+	leader, _ := s.named(s.keys["leader"])
+	hasLiveLeader := !leader.PatroniIsOff() && s.UsesEtcd(v, leader)
+	return repair.GrantsAccess || (!hasLiveLeader && !s.UsesEtcd(v, i))
+}
+
+// GivesEtcdBack reports whether the repair does that for any Patroni. It needs the keys, and no data directory.
+func (r Repair) GivesEtcdBack(v view.View) bool {
+	return r.LetsIn && slices.ContainsFunc(ScopesInUse(v), func(s Scope) bool {
+		return slices.ContainsFunc(s.Instances, func(i Instance) bool { return i.HeldBy != "" || s.getsEtcdBack(v, r, i) })
 	})
 }
 
 // UsesEtcd reports whether a Patroni keeps its key alive, and does not report that it has lost etcd.
 func (s Scope) UsesEtcd(v view.View, i Instance) bool {
-	if _, hasKey := s.keys["members/"+i.Name]; !hasKey || !AcceptsWrites(v) || i.isNotListening {
+	if _, hasKey := s.keys["members/"+i.Name]; !hasKey || !AcceptsWrites(v) {
 		return false
 	}
 	missesLeaderKey := s.keys["leader"] != "" && i.Status.Unlocked
@@ -237,13 +251,15 @@ func (s Scope) whyUnmanageable() string {
 // of the scope may be stopped. A primary that reports a pause does not count, because nothing demotes it.
 func (s Scope) WhyPrimaryMayServe() string {
 	inFailsafeMode := slices.ContainsFunc(s.Instances, func(i Instance) bool { return i.Status.Failsafe })
+	missesLeader := slices.ContainsFunc(s.Instances, func(i Instance) bool { return i.Status.Unlocked })
 	for _, i := range s.Instances {
-		waitsForEtcd := i.isNotListening && !inFailsafeMode // it manages nothing before it opens its REST API
+		// A Patroni manages nothing before it opens its REST API. A closed port alone may be a wrong address.
+		waitsForEtcd := i.isNotListening && missesLeader && !inFailsafeMode && !i.isNamed(s.keys["leader"])
 		switch {
 		case i.Status.Paused, i.PatroniIsOff(), waitsForEtcd:
 		case i.serves():
 			return fmt.Sprintf("%s runs as the leader", i)
-		case i.mayRunAsPrimary():
+		case i.MayRunAsPrimary():
 			return fmt.Sprintf("%s may run as the primary, and its Patroni does not report that", i)
 		}
 	}
@@ -255,9 +271,13 @@ func (s Scope) WhyPrimaryMayServe() string {
 	return ""
 }
 
-func (i Instance) mayRunAsPrimary() bool {
+// MayRunAsPrimary is true for a primary that is not known to be stopped, whether or not its Patroni answers.
+func (i Instance) MayRunAsPrimary() bool {
 	return i.IsPrimary() && !i.inspection.IsStopped && !i.IsStopped()
 }
+
+// MayLead is also true for the running leader of a standby cluster.
+func (i Instance) MayLead() bool { return i.serves() || i.MayRunAsPrimary() }
 
 // isSilent is true if the host of an instance does not answer, or is not in the inventory.
 func (i Instance) isSilent() bool {
@@ -304,7 +324,7 @@ func (i Instance) willAsk(v view.View, other Instance) bool {
 
 // mustBeHeld spares the chosen instance if nothing speaks against it, and every primary that may run.
 func (r Return) mustBeHeld(i Instance) bool {
-	return !i.PatroniIsOff() && !r.IsChosen(i) && !i.mayRunAsPrimary()
+	return !i.PatroniIsOff() && !r.IsChosen(i) && !i.MayRunAsPrimary()
 }
 
 // NeedsRestart reports whether a Patroni runs without having read the pause, and would read it after a restart.

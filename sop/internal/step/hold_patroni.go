@@ -199,6 +199,9 @@ func (s pausedScope) restartLockedOut(v view.View) (steps []plan.Step) {
 		if !i.NeedsRestart() || s.holds(i) || isLeftAlone(v, i) {
 			continue
 		}
+		if i.MayRunAsPrimary() && !isStranded(v, i) {
+			continue
+		}
 		isDone := s.needsNoRestart(v, i)
 		needs := []plan.Safeguard{cannotBePromoted(i)}
 		if isStranded(v, i) {
@@ -243,8 +246,8 @@ func (s pausedScope) needsNoRestart(before view.View, planned recovery.Instance)
 		i, _ := p.Instance(planned.Host, planned.Config.Path)
 		now := unitOfPatroni(v, planned).PID
 		wasRestarted := now != 0 && now != pid
-		mayStopWrites := p.WhyPrimaryMayServe() != "" && !hasConsent
-		if wasRestarted || !i.NeedsRestart() || mayStopWrites {
+		mayStopWrites := i.MayRunAsPrimary() || p.WhyPrimaryMayServe() != ""
+		if wasRestarted || !i.NeedsRestart() || (mayStopWrites && !hasConsent) {
 			return nil
 		}
 		return fmt.Errorf("Patroni of %s does not report the pause", i)
@@ -259,7 +262,7 @@ func isStranded(v view.View, i recovery.Instance) bool {
 
 // hasConsentForRestart is true for a primary whose restart the consent of a restore names.
 func hasConsentForRestart(v view.View, i recovery.Instance) bool {
-	return isStranded(v, i) && i.Runs() && i.Status.Leads() && i.IsWithoutEtcd()
+	return isStranded(v, i) && i.MayLead() && i.IsWithoutEtcd()
 }
 
 // listsNewMember refuses a restart that cannot help, as when a variable overrides the edited file.

@@ -157,7 +157,7 @@ func checkPrimaryServes(v view.View, p health.PostgresView) error {
 
 // wasRecovered reports whether a recovery has found a database of Patroni on a host, and may start it.
 func wasRecovered(v view.View, name string) bool {
-	if !view.ReadsPostgresData(v) {
+	if !view.ReadsPostgresData(v) || view.ExtrasOf(&v).OnlyRepairs {
 		return false
 	}
 	i := instanceOn(v, name)

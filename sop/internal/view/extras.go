@@ -49,6 +49,9 @@ type Extras struct {
 	PatroniConfigs    map[string]string
 	ReadsPostgresData bool
 
+	// OnlyRepairs is set if that data is read for a repair, which starts no cluster that was stopped on purpose.
+	OnlyRepairs bool
+
 	setAside map[string][]host.Aside // see SetAsideIn
 }
 
