@@ -19,6 +19,9 @@ type ReloadLine struct {
 // killWithoutProcess matches what is left of the usual command if a shell has expanded $MAINPID.
 var killWithoutProcess = regexp.MustCompile(`^\S*\bkill\s+(-s\s+|-)\w+$`)
 
+// reloadsByAPI matches a command that asks Patroni's REST API for the reload.
+var reloadsByAPI = regexp.MustCompile(`^\S*\b(patronictl|curl)\s`)
+
 func (l ReloadLine) mayWork() bool { return !killWithoutProcess.MatchString(l.command) }
 
 // String quotes no unknown command, which may have a password.
@@ -55,7 +58,7 @@ func (c Client) ReloadLines(facts host.Facts) (all []ReloadLine) {
 // MayReload reports whether the client has a unit that is not known to lack a working ExecReload, or to signal
 // another process.
 func (c Client) MayReload(facts host.Facts) bool {
-	if c.Unit == "" || c.RunsBelowScript(facts) {
+	if c.Unit == "" || c.ReloadSignalsScript(facts) {
 		return false
 	}
 	isUnread := func(file string) bool { return facts.Files[file].Content == nil }
@@ -63,9 +66,14 @@ func (c Client) MayReload(facts host.Facts) bool {
 		slices.ContainsFunc(c.ReloadLines(facts), ReloadLine.mayWork)
 }
 
-// RunsBelowScript reports whether the client's unit has another main process. SIGHUP would end that
-// process, and the client would keep running with its old settings.
-func (c Client) RunsBelowScript(facts host.Facts) (isBelow bool) {
+// ReloadSignalsScript reports whether a reload may signal a main process that is not the client. SIGHUP would
+// end that process, and the client would keep running with its old settings.
+func (c Client) ReloadSignalsScript(facts host.Facts) (isBelow bool) {
+	lines := c.ReloadLines(facts)
+	maySignal := func(l ReloadLine) bool { return !reloadsByAPI.MatchString(l.command) }
+	if len(lines) > 0 && !slices.ContainsFunc(lines, maySignal) {
+		return false
+	}
 	for _, p := range processes(facts, c.Kind) {
 		if p.PID == facts.Units[c.Unit].PID {
 			return false

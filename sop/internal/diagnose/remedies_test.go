@@ -288,6 +288,11 @@ func remedyCases() map[string]func(c *remedyCase) {
 			c.m.DependOnEtcd(fake.Dependent(config.PatroniUnit, "BindsTo=etcd.service"))
 			c.byHand = func() { c.m.DependOnEtcd() }
 		},
+		"client-stopped": func(c *remedyCase) {
+			c.WithClients(3)
+			c.World.Machines[fake.PgHosts[1]].VIP.On = false
+			c.byHand = func() { c.OnHost(fake.PgHosts[1], host.Systemctl{Verb: host.Restart, Unit: config.VIPManagerUnit}) }
+		},
 		"patroni-cannot-start": func(c *remedyCase) {
 			c.WithClients(3)
 			replica := c.World.Machines[fake.PgHosts[1]]

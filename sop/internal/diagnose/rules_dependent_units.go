@@ -25,6 +25,11 @@ func dependentUnitRules() []Rule {
 		Severity: advice.SeverityInfo,
 		Cause:    "systemd stops Patroni, PostgreSQL or vip-manager whenever etcd stops or restarts on the same host.",
 		detect:   unitsThatDependOnEtcd,
+	}, {
+		ID:       "client-stopped",
+		Severity: advice.SeverityInfo,
+		Cause:    "An enabled Patroni or vip-manager was stopped, by a person or together with another unit.",
+		detect:   stoppedClients,
 	}}
 }
 
@@ -100,4 +105,30 @@ func blockedPatroni(v view.View, h view.HostView, i clients.PatroniInstance, req
 		f.Advise(start)
 	}
 	return f
+}
+
+// stoppedClients finds the enabled units that are stopped while their cluster has a running primary. Without
+// one, the order of the starts matters, and other rules have the advice.
+func stoppedClients(v view.View) (all []advice.Finding) {
+	for _, pg := range v.Wanted.Postgres {
+		h := view.HostOrZero(v, pg.Host)
+		for _, c := range startedClients(h) {
+			unit := h.Facts.Units[c.Unit]
+			isManaged := c == view.ManagedClient(h, c.Kind)
+			isStopped := unit.Enabled == "enabled" && unit.Active == "inactive"
+			if !v.Linear || !isManaged || !isStopped || view.HeldBy(h, c.Unit) != "" {
+				continue
+			}
+			cluster := health.PostgresState(v, pg.Cluster)
+			isBlocked := func(required string) bool { return whyUnitCannotStart(v, h, required) != "" }
+			if !cluster.Reports[cluster.Leader].Leads() || slices.ContainsFunc(c.RequiredUnits(h.Facts), isBlocked) {
+				continue
+			}
+			f := advice.Finding{Host: h.Name, Message: fmt.Sprintf("%s on %s is enabled but stopped, so that host "+
+				"is not ready for a failover; unless that is intended, start the unit", c.Unit, h.Name)}
+			f.Instruct("Its journal says when it was stopped.")
+			all = append(all, f)
+		}
+	}
+	return all
 }

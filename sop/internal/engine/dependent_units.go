@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -160,7 +161,9 @@ func withDependentUnits(pl plan.Plan, v view.View) plan.Plan {
 		}
 		for _, d := range guard.DependenciesOn(v, effect.host) {
 			if harm := effect.describe(d, isOnlyNamed); harm != "" {
-				plan.WarnOfFollowUp(&pl, "check the units that depend on etcd: "+harm)
+				pl.Warnings = append(pl.Warnings, harm)
+				plan.WarnOfFollowUp(&pl, fmt.Sprintf("check %s on %s: a start of etcd does not bring back what has "+
+					"stopped with it", strings.Join(d.Names(isOnlyNamed), ", "), d.Host))
 			}
 		}
 	}

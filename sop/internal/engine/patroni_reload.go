@@ -57,7 +57,7 @@ var errReloadHangs = errors.New("the command has not finished in time")
 func sendReload(ctx context.Context, s *observe.Observer, a plan.TellPatroni, v view.View) error {
 	h := view.HostOrZero(v, a.Host)
 	patroni := view.PatroniClient(h)
-	if patroni.RunsBelowScript(h.Facts) {
+	if patroni.ReloadSignalsScript(h.Facts) {
 		return errBelowScript
 	}
 	err := ApplyOnHost(ctx, s, a.Host, host.Systemctl{Verb: host.Reload, Unit: patroni.Unit}, v)

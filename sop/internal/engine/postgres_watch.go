@@ -30,7 +30,7 @@ type PostgresChangedError struct{ Seen []string }
 func (e PostgresChangedError) Error() string {
 	return "PostgreSQL did not keep running as it was: " + strings.Join(e.Seen, "; ") + ". " +
 		"No further member is changed. If you did not cause that, look for the cause in Patroni's log " +
-		"and in etcd's unit, such as an ExecStopPost=, before you go on"
+		"and in etcd's unit, such as an ExecStopPost=. Remove it, and start what has stopped, before you go on"
 }
 
 // A postgresWatch is the state of PostgreSQL before a run's first change.

@@ -127,7 +127,7 @@ func (d Dependency) Fix() advice.Text {
 		edit = fmt.Sprintf("remove %s from %s= in %s, and add the line %s", d.On, d.Directive, d.File, wants)
 	default:
 		sed := shell.Join("sed", "-i", "--follow-symlinks", "s/^"+d.Line+"$/"+wants+"/", d.File)
-		return advice.Say("%s", advice.RunOnHost(d.Host, sed+" && "+reload))
+		return advice.Say("%s; %s", advice.RunOnHost(d.Host, sed), advice.RunOnHost(d.Host, reload))
 	}
 	return advice.Say("on "+d.Host+", "+edit).Add(". Then run %s", advice.RunOnHost(d.Host, reload))
 }
