@@ -12,8 +12,11 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/predict"
+	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -85,6 +88,7 @@ func TestClientsStandUnderThePartitionOfTheirHost(t *testing.T) {
 		v := c.status()
 		require.Equal(t, "member-partitioned", c.standsUnder(v, "patroni-without-etcd"))
 		require.Empty(t, c.standsUnder(v, "vip-duplicate"))
+		require.NotContains(t, diagnosesByID(v), "client-cannot-connect")
 	})
 }
 
@@ -211,5 +215,18 @@ func TestFailedUnitOfAnUnusedPackageNeedsNoAction(t *testing.T) {
 		require.Empty(t, dueIDs(c.status()))
 		unit.Args = []string{"/usr/bin/vip-manager", "--config=/etc/lost.yml"}
 		require.Contains(t, dueIDs(c.status()), "client-fails")
+	})
+}
+
+func TestRefusedStartIsNotAdvisedAgainWithoutRoot(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		g.StopEtcd(fake.Hosts[2])
+		v := (&remedyCase{Rig: g, newRun: g.Plain}).status()
+		require.True(t, fake.Due(v)[0].Commands()[0].Calls(advice.TargetStartMember))
+		view.AdminExtrasOf(&v.Admin).FailedRun = journal.History{{
+			{Procedure: "startMember " + fake.Hosts[2], State: journal.Refused, Safeguard: safeguard.SettingsReadable},
+		}}.LastFailure()
+		require.Equal(t, []advice.Command{advice.StatusAsRoot()}, fake.Due(v)[0].Commands())
 	})
 }

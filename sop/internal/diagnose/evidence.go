@@ -97,6 +97,9 @@ func explainConnection(f *advice.Finding, c health.FailedConnection, port string
 // explainPeerConnections adds failed connections between members to a finding, and explains the first.
 func explainPeerConnections(f *advice.Finding, failed []health.FailedConnection) {
 	explainConnection(f, mostTelling(failed), "peer")
+	if len(failed) > 2 { // more than both directions of one link
+		f.Add("Check the other connections that fail too.")
+	}
 	f.Message += "; " + failed[0].String()
 	var alike []string
 	for _, c := range failed[1:] {

@@ -88,3 +88,9 @@ func dependsOn(v view.View, c siteClient, member view.MemberState) bool {
 	hasDiscoveredOthers := c.row.Answer.IsPresent() && !c.row.Config.Etcd.UseProxies
 	return isListed(member.Member) && !hasDiscoveredOthers && !slices.ContainsFunc(v.Voters(), canBeUsed)
 }
+
+// isCutOff reports whether the member on a host has no leader, because its connections to its peers fail.
+func isCutOff(v view.View, name string) bool {
+	m, _ := v.At(name)
+	return view.IsPartitioned(v, m) && len(health.FailedPeerConnections(v, name)) > 0
+}

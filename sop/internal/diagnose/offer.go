@@ -109,6 +109,12 @@ func warnOfRepeatedFailure(v view.View, f *advice.Finding) {
 		p, isProcedure := predict.ProcedureOf(c, v)
 		return isProcedure && p.String() == failed.Procedure
 	}
+	if failed.RefusedBy != "" && slices.ContainsFunc(f.Commands(), isRepeated) && settingsNeedRoot(v, f.Host) {
+		f.Cause = "Safeguard " + failed.RefusedBy + " has refused the last run, " + failed.Procedure +
+			". Only root can see whether its reason is still there."
+		f.Recommend(advice.StatusAsRoot())
+		return
+	}
 	isInError := func(part string) bool { return strings.Contains(failed.Error, strings.TrimPrefix(part, "vip: ")) }
 	isReported := slices.ContainsFunc(strings.Split(f.Message, "; "), isInError)
 	mayBeCorrected := slices.ContainsFunc(v.Hosts, func(h view.HostView) bool { return wasEditedByHand(v, h) })
@@ -121,6 +127,10 @@ func warnOfRepeatedFailure(v view.View, f *advice.Finding) {
 		f.Add("The last run, " + failed.Procedure + ", has failed with the same error.")
 		f.Advise(f.Remedy().OnlyIf(condition))
 	}
+}
+
+func settingsNeedRoot(v view.View, name string) bool {
+	return name != "" && plan.IsHiddenError(view.CheckReadableOn(v, name, view.LayoutOn(v, name).Conf))
 }
 
 // isRepair reports whether a command is a call that does more than diagnose again.

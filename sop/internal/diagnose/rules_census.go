@@ -123,6 +123,7 @@ func unexplainedInstances(v view.View, known []Diagnosed) (all []advice.Finding)
 		}
 		clientsOf(v).adviseMissingKey(&f)
 		if r.PrefixDifference != "" {
+			f.Message += " below " + r.Config.Prefix
 			f.Evidence = []string{r.PrefixDifference}
 			f.Cause = "Its file names other keys than the rest of its cluster uses."
 		}

@@ -143,6 +143,11 @@ func clientsCannotConnect(v view.View) (all []advice.Finding) {
 	}
 	for _, r := range probesByClient(v) {
 		unreachable := r.with(probe.Unreachable)
+		if !r.isLockedOut(v) { // the finding about the partition says enough
+			unreachable = slices.DeleteFunc(slices.Clone(unreachable), func(p view.ClientProbe) bool {
+				return isCutOff(v, p.Host) || isCutOff(v, p.MemberHost)
+			})
+		}
 		if len(unreachable) == 0 {
 			continue
 		}

@@ -81,7 +81,7 @@ func (h History) LastFailure() view.FailedRun {
 	}
 	run := h[len(h)-1]
 	if end := run[len(run)-1]; end.State == Failed || end.State == Refused {
-		return view.FailedRun{Procedure: end.Procedure, Error: end.Detail}
+		return view.FailedRun{Procedure: end.Procedure, Error: end.Detail, RefusedBy: end.Safeguard}
 	}
 	return view.FailedRun{}
 }

@@ -137,7 +137,12 @@ func (s PostgresStatus) text() string {
 	add(s.VIP != "" && len(s.VIPHosts) > 0, "VIP "+s.VIP+" on "+strings.Join(s.VIPHosts, ", "))
 	add(s.VIP != "" && len(s.VIPHosts) == 0, "VIP "+s.VIP+" not found on any host")
 	inDoubt := len(s.WithoutEtcd) + len(s.unchecked) + len(s.unconfirmed) + len(s.keyless)
-	add(inDoubt == 0 && len(s.Unanswered) < len(s.Hosts), "Patroni reaches etcd")
+	answering := slices.DeleteFunc(slices.Clone(s.Hosts), func(h string) bool { return slices.Contains(s.Unanswered, h) })
+	reaches := "Patroni reaches etcd"
+	if len(s.Unanswered) > 0 {
+		reaches += " on " + strings.Join(answering, ", ")
+	}
+	add(inDoubt == 0 && len(answering) > 0, reaches)
 	add(len(s.unconfirmed) > 0, "Patroni has not recently seen a leader key on "+strings.Join(s.unconfirmed, ", "))
 	add(len(s.WithoutEtcd) == 0 && len(s.unchecked) > 0, "Patroni's access to etcd not checked")
 	add(len(s.WithoutEtcd) > 0, "Patroni cannot use etcd on "+strings.Join(s.WithoutEtcd, ", "))

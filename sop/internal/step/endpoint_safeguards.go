@@ -15,6 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/show"
+	"github.com/etcdrill/etcdrill/sop/internal/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -79,7 +80,7 @@ func clientFileEditable(a plan.Refresh) plan.Safeguard {
 				Host:   a.Host,
 				Found:  why.Error(),
 				Needed: "a list of endpoints that can be edited in place",
-				Hint:   advice.Say("edit the endpoints by hand"),
+				Hint:   advice.Say(editByHandHint(v, a)),
 			}
 			if o, found := plan.FindOverride(view.HostOrZero(v, a.Host), plan.RefreshPath(a)); found {
 				r.Needed = "an endpoint list that still has available voters after the change"
@@ -89,6 +90,29 @@ func clientFileEditable(a plan.Refresh) plan.Safeguard {
 			r.Hint = r.Hint.Add(", or add -waive=references-editable:" + a.Host)
 			return r.Build()
 		}}.Build())
+}
+
+// editByHandHint has the new list, and all files of the same kind on the host that need it.
+func editByHandHint(v view.View, a plan.Refresh) string {
+	files := []string{plan.RefreshPath(a)}
+	h := view.HostOrZero(v, a.Host)
+	for _, c := range view.HostExtrasOf(&h).FoundClients {
+		other := a
+		other.At = c.Path
+		status, _ := plan.ListStatusOf(v, other)
+		if plan.ClientFileKinds[c.Kind] == a.File && status == plan.ListNotEditable {
+			files = textfmt.AppendNew(files, c.Path)
+		}
+	}
+	list := slices.Clone(plan.WantedEndpoints(a, v))
+	hint := "edit the endpoints by hand in " + strings.Join(files, " and ")
+	if a.File != view.PatroniConf {
+		return hint + ": they should be " + strings.Join(list, ",")
+	}
+	for i, url := range list {
+		list[i] = view.WithoutScheme(url)
+	}
+	return hint + `: in the section etcd3, replace them by "hosts: ` + strings.Join(list, ",") + `"`
 }
 
 // ownFileEditable checks that a member's or etcdctl's file can be edited in place. After the

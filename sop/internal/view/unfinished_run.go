@@ -13,4 +13,7 @@ type UnfinishedRun struct {
 }
 
 // A FailedRun is a command that has ended with an error.
-type FailedRun struct{ Procedure, Error string }
+type FailedRun struct {
+Procedure, Error string
+RefusedBy string // the safeguard; empty for any other error
+}
