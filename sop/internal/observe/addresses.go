@@ -9,9 +9,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// etcHosts has the addresses of host names that the admin host may not know.
-const etcHosts = "/etc/hosts"
-
 // memberAddresses resolves the host names in the member list, each once in a run.
 func (s *Observer) memberAddresses(ctx context.Context, v view.View) map[string][]string {
 	var urls []string
@@ -32,7 +29,7 @@ func (s *Observer) resolveNames(ctx context.Context, v view.View, urls []string)
 		found, asked := all[name]
 		for _, h := range v.Hosts {
 			if len(found) == 0 {
-				found = HostsFileAddresses(h.Facts.Files[etcHosts].Content, name)
+				found = HostsFileAddresses(h.Facts.Files[view.HostsFile].Content, name)
 			}
 		}
 		if len(found) == 0 && !asked && s.Resolve != nil {

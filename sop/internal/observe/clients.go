@@ -35,6 +35,9 @@ func addClientSearch(q *host.Question, v view.View, h view.HostView, search bool
 		if c.Kind == clients.Patroni && c.Unit != "" {
 			need.Files = append(need.Files, view.HoldRecordPath(c.Unit))
 		}
+		if slices.ContainsFunc(plan.ClientEndpoints(h, c), hasHostName) {
+			need.Files = append(need.Files, view.HostsFile)
+		}
 		if _, found := c.Override(h.Facts); found { // one of these sets it
 			need.Files = slices.Concat(need.Files, []string{u.Path}, u.DropIns)
 		}
@@ -57,6 +60,10 @@ func addClientSearch(q *host.Question, v view.View, h view.HostView, search bool
 		more.Addrs, q.Addrs = true, true
 	}
 	return more
+}
+
+func hasHostName(endpoint string) bool {
+	return view.IsHostName(view.HostOfURL(endpoint))
 }
 
 // findClients completes the observation of a host with its clients.

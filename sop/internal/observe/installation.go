@@ -62,7 +62,7 @@ func installationQuestion(in *member.Installation) host.Question {
 		q.Globs = append(append(q.Globs, dir), view.WorkingDirGlobs(dir)...)
 	}
 	if in.PeerURL != "" && view.IsHostName(view.HostOfURL(in.PeerURL)) {
-		q.Files = append(q.Files, etcHosts)
+		q.Files = append(q.Files, view.HostsFile)
 	}
 	return q
 }

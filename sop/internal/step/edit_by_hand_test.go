@@ -9,6 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 func TestRefusalNamesEveryLoopbackListAndItsReplacement(t *testing.T) {
@@ -25,5 +26,21 @@ func TestRefusalNamesEveryLoopbackListAndItsReplacement(t *testing.T) {
 		require.Contains(t, hint, config.PatroniPath)
 		require.Contains(t, hint, "/etc/patroni/dcs.yml")
 		require.Contains(t, hint, `"hosts: `+fake.Hosts[1]+":2379,"+fake.Hosts[2]+`:2379"`)
+	})
+}
+
+func TestListOfNamesFromTheHostsFileNeedsNoEditByHand(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.WithClients(3)
+		name := fake.PgHosts[0]
+		byName, err := config.EditPatroni([]byte(g.Content(name, config.PatroniPath)), []string{"a:2379", "b:2379", "c:2379"})
+		require.NoError(t, err)
+		g.PutFile(name, config.PatroniPath, string(byName))
+		g.PutFile(name, view.HostsFile, fake.Hosts[0]+" a\n"+fake.Hosts[1]+" b\n"+fake.Hosts[2]+" c\n")
+		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+		g.Must(procedure.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()})
+		listed, err := config.PatroniEndpoints([]byte(g.Content(name, config.PatroniPath)))
+		require.NoError(t, err)
+		require.True(t, config.SameEndpoints(listed, []string{"b:2379", "c:2379", fake.Hosts[3] + ":2379"}), listed)
 	})
 }

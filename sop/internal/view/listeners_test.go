@@ -85,6 +85,10 @@ func TestURLsThatNameAMember(t *testing.T) {
 	row := on(B)
 	row("its client URL", New().With(advertises(port4001), C), []string{port4001})
 	row("its host's name", New().With(called("db3")), []string{ClientURL(C), "db3:2379"})
+	hostsFile := func(on, text string) *Site { return New().Edit(FileOn(on, view.HostsFile, TextFile(text))) }
+	row("its name in /etc/hosts", hostsFile(B, A+" db1\n"+C+" db3 # db4\n"), []string{ClientURL(C), "db3:2379"})
+	row("not in that of another host", hostsFile(A, C+" db3\n"), []string{ClientURL(C)})
+	row("not a name of loopback", hostsFile(B, "127.0.1.1 proxy "+C), []string{ClientURL(C)})
 	row("which is not localhost", New().With(called("localhost.localdomain")), []string{ClientURL(C)})
 	row("none before its first start", New().Unstarted(C), nil)
 	row("not loopback on another host", New().With(advertises(behindProxy), C), []string{ClientURL(C)})

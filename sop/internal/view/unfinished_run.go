@@ -14,6 +14,6 @@ type UnfinishedRun struct {
 
 // A FailedRun is a command that has ended with an error.
 type FailedRun struct {
-Procedure, Error string
-RefusedBy string // the safeguard; empty for any other error
+	Procedure, Error string
+	RefusedBy        string // the safeguard; empty for any other error
 }

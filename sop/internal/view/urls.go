@@ -60,7 +60,8 @@ func URLsNamingMember(v View, m Member, on string) []string {
 	urls := ReachableClientURLs(v, m)
 	if h, ok := v.Host(v.HostOf(m)); ok && len(urls) > 0 { // a client may use the host's name instead of its address
 		port := urls[0][strings.LastIndexByte(urls[0], ':')+1:]
-		for _, name := range []string{h.Name, h.Facts.System.Hostname} {
+		aliases := namesInHostsFile(HostOrZero(v, on), HostOfURL(urls[0]))
+		for _, name := range append([]string{h.Name, h.Facts.System.Hostname}, aliases...) {
 			if name != "" && IsHostName(name) && !strings.HasPrefix(name, "localhost") {
 				urls = append(slices.Clip(urls), name+":"+port)
 			}
@@ -78,6 +79,21 @@ func URLsNamingMember(v View, m Member, on string) []string {
 		}
 	}
 	return urls
+}
+
+// HostsFile has the addresses of host names that the admin host may not know.
+const HostsFile = "/etc/hosts"
+
+// namesInHostsFile returns the names that a host has for an address, or beside another name.
+func namesInHostsFile(h HostView, address string) (names []string) {
+	for line := range strings.Lines(string(h.Facts.Files[HostsFile].Content)) {
+		line, _, _ = strings.Cut(line, "#")
+		words := strings.Fields(line)
+		if slices.Contains(words, address) && !IsLoopback(words[0]) {
+			names = append(names, words[1:]...)
+		}
+	}
+	return names
 }
 
 // AtPort returns a URL or a host:port with another port.
