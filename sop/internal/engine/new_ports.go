@@ -48,9 +48,14 @@ func joiningHosts(p plan.Procedure, v view.View) (names []string) {
 func withPortTest(pl plan.Plan, test []plan.Safeguard) plan.Plan {
 	checksPeers := func(s plan.Safeguard) bool { return s.Name == safeguard.PeersReach }
 	at := slices.IndexFunc(pl.Needs, checksPeers)
-	if at >= 0 && len(test) > 0 {
-		pl.Needs = slices.Insert(slices.DeleteFunc(slices.Clone(pl.Needs), checksPeers), at, test...)
+	if at < 0 || len(test) == 0 {
+		return pl
 	}
+	others := slices.DeleteFunc(slices.Clone(pl.Needs), checksPeers)
+	if test[0].Risk != "" { // a guess comes after what the other safeguards know
+		at = len(others)
+	}
+	pl.Needs = slices.Insert(others, at, test...)
 	return pl
 }
 
