@@ -56,9 +56,10 @@ func (h relocatedClients) Look(ctx context.Context, q host.Question) (host.Facts
 		u.Args = append(u.Args, commands[swapped(name)]...)
 		units[swapped(name)] = u
 	}
+	const mainPID = 4000 // of the fake Patroni's unit; another process would not be sent a reload
 	for unit, args := range commands {
 		if slices.Contains(q.Processes, args[0]) {
-			f.Processes = view.MergeFacts(f.Processes, map[string][]host.Process{args[0]: {{PID: 9, Unit: unit, Args: args}}})
+			f.Processes = view.MergeFacts(f.Processes, map[string][]host.Process{args[0]: {{PID: mainPID, Unit: unit, Args: args}}})
 		}
 	}
 	f.Files, f.Units = files, units
