@@ -174,8 +174,8 @@ func TestSettingsOfAPatroni(t *testing.T) {
 	row("one that merges a list", withPatroni("<<: [[namespace, /pg]]"), "/service/shop/")
 
 	row = viewtest.RowsOf(t, func(s server) string { return s.instance().Etcd.CA })
-	inDir := func(u *host.Unit) { u.Dir = "/work" }
-	row("a relative path", withPatroni("  cacert: ca.crt").with(usualUnit, inDir), "/work/ca.crt")
+	inDir := func(u *host.Unit) { u.Dir = "/opt/site" }
+	row("a relative path", withPatroni("  cacert: ca.crt").with(usualUnit, inDir), "/opt/site/ca.crt")
 	row("an absolute one", withPatroni("  cacert: /ca.crt").with(usualUnit, inDir), "/ca.crt")
 	row("none", withPatroni("").with(usualUnit, inDir), "")
 	row("the user's home is not known",

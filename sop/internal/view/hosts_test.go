@@ -106,10 +106,10 @@ func worksIn(dir string) func(*Node) {
 
 func TestDirectoriesOfAnInstallation(t *testing.T) {
 	row := onC(t, func(v view.View, name string) string { return view.WorkingDir(view.InstallationOn(v, name)) })
-	row("a working directory of its own", New().With(worksIn("/work")), "/work")
+	row("a working directory of its own", New().With(worksIn("/opt/site")), "/opt/site")
 	row("one above the data", New().With(worksIn("/data")), "")
 	row("the user's home", New().With(worksIn("~")), "")
-	row("one with a specifier", New().With(worksIn("/work/%i")), "")
+	row("one with a specifier", New().With(worksIn("/opt/site/%i")), "")
 
 	logs := settings.Values{"log-outputs": "stderr,/dev/stdout,/log/a,/log/b"}
 	require.Equal(t, []string{"/log"}, view.LogDirs(logs))

@@ -38,8 +38,8 @@ func TestWhichCopyOfAMoveIsNewer(t *testing.T) {
 		moving().With(written(original, time.Minute)).With(func(n *Node) { n.Dir.WALLink = copied }), "")
 	row("it uses neither", moving().Set("wal-dir", "/third").With(written(copied, time.Minute)), "")
 
-	paths := view.PathsInUse(New().With(worksIn("/work")).View(), C, nil)
-	require.Equal(t, "/work/default.etcd/member/snap", paths[0], "without a name and a data directory")
+	paths := view.PathsInUse(New().With(worksIn("/opt/site")).View(), C, nil)
+	require.Equal(t, "/opt/site/default.etcd/member/snap", paths[0], "without a name and a data directory")
 }
 
 func TestWhatARolloutLeavesBehind(t *testing.T) {
