@@ -60,12 +60,19 @@ func TestFullDatabase(t *testing.T) {
 	})
 	labtest.Chain(t, "compact", func(t *testing.T) {
 		p := sop.Compact{Revision: labtest.Observe(t, rig).Revision() - 2, Keep: 2}
-		labtest.MustRun(t, rig, p)
+		// A reader, such as a backup, keeps the freed pages in use. The member counts them again only when it
+		// writes, and under NOSPACE it does not.
+		g.Ask(t, []string{h11}, func(_ context.Context, c *clientv3.Client) {
+			backup, err := c.SnapshotWithVersion(t.Context())
+			require.NoError(t, err)
+			defer backup.Snapshot.Close()
+			res := labtest.MustRun(t, rig, p)
+			require.Greater(t, res.View.LookAt(h11).DBUsed, int64(quota/2), "its own figure is out of date")
+		})
 		g.Known = nil
 		g.Unchanged(t, p)
-		var used int64
 		labtest.Eventually(t, "what was compacted is not in use any more", func() bool {
-			used = 0
+			var used int64
 			for _, d := range sop.AlarmsOf(labtest.Observe(t, rig)).Databases {
 				used = max(used, d.Used)
 			}
@@ -73,7 +80,7 @@ func TestFullDatabase(t *testing.T) {
 		})
 		g.Known = nil
 		r := g.Refused(t, sop.DisarmAlarm{}, "alarm-cause")
-		require.Contains(t, r.Hint, "defrag", "the file is as large as it was")
+		require.Contains(t, r.Hint, "release the unused space", "the file is as large as it was")
 	})
 	labtest.Chain(t, "defragment", func(t *testing.T) {
 		last := labtest.Leader(t, labtest.Observe(t, rig))

@@ -64,6 +64,7 @@ func CheckQuotaRoom(v view.View) error {
 }
 
 func checkQuotaRoomOn(v view.View, h string, l view.Look, quota int64) error {
+	used := view.SizeInUse(v, l)
 	limit := MaxQuotaShare * float64(quota)
 	needed := fmt.Sprintf("at most %.0f %% of the quota", 100*MaxQuotaShare)
 	switch {
@@ -77,11 +78,11 @@ func checkQuotaRoomOn(v view.View, h string, l view.Look, quota int64) error {
 		}.Build()
 	case float64(l.DBSize) <= limit:
 		return nil
-	case float64(l.DBUsed) <= limit:
+	case float64(used) <= limit:
 		return plan.RefusalSpec{
 			Host: h,
 			Found: fmt.Sprintf("the database takes %s of the quota of %s, and %s of it is in use",
-				textfmt.Bytes(l.DBSize), textfmt.Bytes(quota), textfmt.Bytes(l.DBUsed)),
+				textfmt.Bytes(l.DBSize), textfmt.Bytes(quota), textfmt.Bytes(used)),
 			Needed: needed,
 			Hint: advice.Say("release the unused space: %s; to free more, first run %s",
 				defragEverything(), advice.Compact()),
@@ -89,7 +90,7 @@ func checkQuotaRoomOn(v view.View, h string, l view.Look, quota int64) error {
 	}
 	return plan.RefusalSpec{
 		Host:   h,
-		Found:  fmt.Sprintf("%s of the quota of %s is in use", textfmt.Bytes(l.DBUsed), textfmt.Bytes(quota)),
+		Found:  fmt.Sprintf("%s of the quota of %s is in use", textfmt.Bytes(used), textfmt.Bytes(quota)),
 		Needed: needed,
 		Hint: advice.Say("run %s, then %s. If that is not enough, delete keys, "+
 			"or raise etcd_quota_backend_bytes in the inventory and run %s",

@@ -50,7 +50,7 @@ func AlarmsOf(v view.View) AlarmReport {
 	}
 	for _, m := range v.Members {
 		l := v.LookOf(m.ID)
-		d := Database{Host: v.HostOf(m), Size: l.DBSize, Used: l.DBUsed, Quota: QuotaOfMember(v, l)}
+		d := Database{Host: v.HostOf(m), Size: l.DBSize, Used: view.SizeInUse(v, l), Quota: QuotaOfMember(v, l)}
 		if !l.Answers() {
 			d = Database{Host: v.HostOf(m), Problem: textfmt.FirstLine(l.Problem)}
 		}

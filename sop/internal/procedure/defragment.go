@@ -92,7 +92,7 @@ func (p Defragment) minFreed() int64 { return max(p.Least, LeastEver) }
 // freesEnough reports whether defragmenting a member frees enough space. minUnusedShare does not apply if
 // the database is full, or so large that guard.QuotaHasHeadroom refuses.
 func (p Defragment) freesEnough(l view.Look, v view.View) bool {
-	unused := l.DBSize - sizeInUse(l, v)
+	unused := l.DBSize - view.SizeInUse(v, l)
 	if !l.Answers() || unused < p.minFreed() {
 		return false
 	}
@@ -100,23 +100,10 @@ func (p Defragment) freesEnough(l view.Look, v view.View) bool {
 	return isSparse || len(v.Alarms()) > 0 || guard.IsNearQuota(l.DBSize, QuotaOfMember(v, l))
 }
 
-// sizeInUse returns how much of a member's database is in use. After a compaction, one member may still
-// report its old figure. All voters have the same keys, so another's figure counts if it is far lower.
-func sizeInUse(l view.Look, v view.View) int64 {
-	used := l.DBUsed
-	for _, m := range v.LivingVoters() {
-		other := v.LookOf(m.ID)
-		if 2*other.DBUsed <= l.DBUsed {
-			used = min(used, other.DBUsed)
-		}
-	}
-	return used
-}
-
 // describeGain describes how much space defragmenting a member would free.
 func (p Defragment) describeGain(v view.View, m view.Member) string {
 	l := v.LookOf(m.ID)
-	used := sizeInUse(l, v)
+	used := view.SizeInUse(v, l)
 	text := fmt.Sprintf("%s: %s of %s are in use", v.HostOf(m), textfmt.Bytes(used), textfmt.Bytes(l.DBSize))
 	switch {
 	case !l.Answers():
@@ -134,7 +121,7 @@ func (p Defragment) describeGain(v view.View, m view.Member) string {
 func (p Defragment) memberSteps(v view.View, m view.Member, followsAnother bool) (steps []plan.Step) {
 	h := v.HostOf(m)
 	before := v.LookOf(m.ID)
-	before.DBUsed = sizeInUse(before, v)
+	before.DBUsed = view.SizeInUse(v, before)
 	done := p.defragmented(m.ID, before)
 	if followsAnother && p.Soak > 0 {
 		steps = append(steps, soakBeforeChange(h, p.Soak, done))

@@ -22,7 +22,7 @@ type Look struct {
 	Term                uint64
 	Index, Applied      uint64 // raft index and applied index
 	Version             string
-	DBSize, DBUsed      int64 // backend size in bytes, allocated and in use
+	DBSize, DBUsed      int64 // backend size in bytes, allocated and in use; see SizeInUse
 	Quota               int64 // bytes; zero if the member does not report it (3.5)
 	Learner             bool
 	Downgrading         bool     // a downgrade is in progress
@@ -117,6 +117,21 @@ func WithCostlyFields(v View, earlier View) View {
 	v.Looks = slices.Clone(v.Looks)
 	v.copyCostlyFields(earlier)
 	return v
+}
+
+// SizeInUse estimates how much of a member's database would remain after a defragmentation. Its own DBUsed
+// is only an upper bound: it counts the pages that a compaction has freed until it writes while no older
+// reader is open, and under NOSPACE it does not write. All voters have the same keys, so the figure of
+// another voter is used if it is at most half as large.
+func SizeInUse(v View, l Look) int64 {
+	used := l.DBUsed
+	for _, m := range v.LivingVoters() {
+		other := v.LookOf(m.ID)
+		if 2*other.DBUsed <= l.DBUsed {
+			used = min(used, other.DBUsed)
+		}
+	}
+	return used
 }
 
 // LookOf returns a member's report. If the member was not queried or did not answer, the

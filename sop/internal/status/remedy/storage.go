@@ -22,7 +22,7 @@ func Shrink(v view.View, keep int64, share float64) (remedy []advice.Command, lo
 		l := r.Report
 		quota := procedure.QuotaOfMember(v, l)
 		compacted = max(compacted, l.Compacted)
-		if quota != 0 && float64(l.DBUsed) > share*float64(quota) {
+		if quota != 0 && float64(view.SizeInUse(v, l)) > share*float64(quota) {
 			fits = false
 		}
 	}

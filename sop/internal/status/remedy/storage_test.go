@@ -20,9 +20,10 @@ func TestHowADatabaseIsShrunk(t *testing.T) {
 		commands, _ := Shrink(v, 10, 0.5)
 		return commands
 	})
-	full := func() *site { return healthy().With(using(40, 100)).With(using(90, 100), A) }
+	full := func() *site { return healthy().With(using(40, 100)).With(using(70, 100), A) }
 	row("most of it is free", healthy().With(using(40, 100)), "defrag")
 	row("one member uses most of its quota", full(), "compact; defrag")
+	row("its figure is out of date", full().With(using(35, 100), B), "defrag")
 	row("its history was compacted already", full().With(func(n *node) { n.Look.Compacted = viewtest.Revision - 10 }), "")
 	row("defrag would be refused", full().Stop(C), "compact")
 	row("the quota is not known", healthy().With(using(90, 0)).With(unreadableSettings), "defrag")
