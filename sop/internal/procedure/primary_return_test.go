@@ -340,6 +340,27 @@ func TestWhichSilentHostsARepairWaitsFor(t *testing.T) {
 		keys{"config": syncConfig, "sync": `{"leader":"pg-test-1","sync_standby":"pg-test-1"}`}, replica)
 }
 
+func TestPauseWhileTheKeyIsAheadOfThePrimary(t *testing.T) {
+	row := func(name string, warns bool, change func(s site)) {
+		t.Run(name, func(t *testing.T) {
+			onSite(t, func(s site) {
+				s.put("/pg/pg-test/members/pg-test-2",
+					`{"api_url":"http://`+fake.PgHosts[1]+`:8008/patroni","timeline":1,"xlog_location":6000}`)
+				change(s)
+				warnings := strings.Join(plannedBy(s.Rig, s.admin(), pausePatroni).Warnings, "\n")
+				require.Equal(s.T, warns, strings.Contains(warnings, "lacks WAL"), warnings)
+			})
+		})
+	}
+	row("it serves, and has written since it was read", false, func(site) {})
+	row("it is stopped", true, func(s site) { s.primary().Patroni.Down = true })
+	row("its Patroni is locked out", true, func(s site) {
+		s.primary().Patroni.Pg.Races = true
+		lockPatroniOut(s)
+		time.Sleep(time.Minute)
+	})
+}
+
 func TestPausePatroni(t *testing.T) {
 	byHand := func(name string, begin, repair func(s site)) {
 		inOutage(t, name, begin, func(s site) {

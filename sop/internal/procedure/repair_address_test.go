@@ -181,16 +181,91 @@ func TestRenumberingSurvivesAKill(t *testing.T) {
 	})
 }
 
-func TestRenumberingRestartsNoMemberThatOtherUnitsNeed(t *testing.T) {
-	beforeRenumbering(t, "an exporter requires etcd", func(g *fake.Rig) {
-		g.Renumber(oldA, newA)
-		restarted := func() []string {
-			pl, _, err := g.Operator().Runner.Explain(g.T.Context(), repairOf(newA))
-			require.NoError(g.T, err)
-			return hostsWithStep(pl, plan.StepRestart)
-		}
-		require.ElementsMatch(g.T, []string{newA, oldB, oldC}, restarted())
+func plannedBy(g *fake.Rig, op *fake.Operator, p plan.Procedure) plan.Plan {
+	g.T.Helper()
+	pl, _, err := op.Runner.Explain(g.T.Context(), p)
+	require.NoError(g.T, err)
+	return pl
+}
+
+func TestRenumberingRestartsOtherMembers(t *testing.T) {
+	row := func(name string, change func(g *fake.Rig), others ...string) {
+		beforeRenumbering(t, name, func(g *fake.Rig) {
+			g.Renumber(oldA, newA)
+			change(g)
+			restarted := hostsWithStep(plannedBy(g, g.Operator(), repairOf(newA)), plan.StepRestart)
+			require.ElementsMatch(g.T, append(others, newA), restarted)
+		})
+	}
+	row("so that Patroni learns the address", func(*fake.Rig) {}, oldB, oldC)
+	row("not if another unit requires etcd", func(g *fake.Rig) {
 		g.World.Machines[oldB].DependOnEtcd(fake.Dependent("exporter.service", "Requires=etcd.service"))
-		require.Equal(g.T, []string{newA}, restarted())
 	})
+	row("not without Patroni", func(g *fake.Rig) {
+		for _, h := range fake.PgHosts {
+			g.World.Machines[h].PowerOff()
+		}
+		g.Write(strings.Replace(fake.InventoryText(3, "", ""), oldA, newA, 1))
+	})
+}
+
+func TestRenumberingUpdatesThePeerURL(t *testing.T) {
+	row := func(name string, stopped, repaired []string, updates int) {
+		beforeRenumbering(t, name, func(g *fake.Rig) {
+			g.StopEtcd(stopped...)
+			g.Renumber(oldA, newA)
+			pl := plannedBy(g, g.Operator(), repairOf(repaired...))
+			require.Len(g.T, hostsWithStep(pl, plan.StepUpdatePeerURL), updates)
+		})
+	}
+	row("once, in a cluster that serves", nil, []string{newA}, 1)
+	row("only of the moved member", []string{oldB, oldC}, []string{newA, oldB, oldC}, 1)
+	row("not without a quorum", []string{oldB, oldC}, []string{newA}, 0)
+}
+
+func TestRenumberingTheOnlyMember(t *testing.T) {
+	t.Parallel()
+	fake.InFakeTime(t, 1, func(g *fake.Rig) {
+		g.World.TracksData = true
+		g.UpWith()
+		g.Renumber(oldA, newA)
+		g.Must(repairOf(newA))
+		require.Equal(g.T, []string{"https://" + newA + ":2380"}, g.Look().Members[0].PeerURLs)
+	})
+}
+
+func TestRenumberingRestartsPatronis(t *testing.T) {
+	primary, replica := fake.PgHosts[0], fake.PgHosts[1]
+	row := func(name string, pairs []string, changePrimary func(m *fake.Machine), restarted ...string) {
+		beforeRenumbering(t, name, func(g *fake.Rig) {
+			g.Must(g.Snapshot())
+			g.StopEtcd(oldA, oldB, oldC)
+			g.Renumber(pairs...)
+			time.Sleep(time.Minute)
+			changePrimary(g.World.Machines[primary])
+			pl := plannedBy(g, g.Operator(), g.Restore(time.Now()))
+			require.Equal(g.T, restarted, hostsWithStep(pl, plan.StepRestartPatroni))
+			require.NotContains(g.T, strings.Join(pl.Warnings, " "), "may still work")
+		})
+	}
+	all := []string{oldA, newA, oldB, newB, oldC, newC}
+	two := all[:4]
+	unchanged := func(*fake.Machine) {}
+	silent := func(m *fake.Machine) { m.Patroni.Silent = true }
+	row("that know only old addresses", all, unchanged, primary, replica)
+	row("whose file was edited after their start", all, editPatroni(all...), primary, replica)
+	row("not one of another etcd", two, editPatroni(oldA, "10.9.9.1", oldB, "10.9.9.2", oldC, "10.9.9.3"))
+	row("not if a member keeps its address", two, unchanged)
+	row("if the primary's does not list that member", two, editPatroni(oldC, oldA), primary, replica)
+	row("if the primary's does not answer", two, silent, primary, replica)
+	row("not if a member takes an old address", []string{oldA, oldB, oldB, oldC, oldC, newA}, unchanged)
+	row("not without a new address", nil, silent)
+}
+
+// editPatroni returns a function that replaces old with new texts in Patroni's file.
+func editPatroni(pairs ...string) func(*fake.Machine) {
+	return func(m *fake.Machine) {
+		file := m.Files[config.PatroniPath]
+		file.Content = []byte(strings.NewReplacer(pairs...).Replace(string(file.Content)))
+	}
 }

@@ -103,6 +103,24 @@ func TestRestoreOntoOtherHosts(t *testing.T) {
 	})
 }
 
+func TestRestoreOntoOtherHostsAnnouncesRestarts(t *testing.T) {
+	row := func(name string, changePrimary func(m *fake.Machine), ofPatroni, ofPostgres bool) {
+		onOtherHost(t, name, func(g *fake.Rig, _ *fake.Postgres) {
+			changePrimary(g.World.Machines[fake.PgHosts[0]])
+			pl := plannedBy(g, withoutOldHost(g), g.Restore(time.Now()))
+			text := strings.Join(pl.Warnings, "\n")
+			require.Equal(g.T, ofPatroni, strings.Contains(text, fake.PgHosts[0]+" knows only the old members"), text)
+			require.Equal(g.T, ofPostgres, pl.Consent != nil, text)
+			require.NotContains(g.T, text, "may still work")
+		})
+	}
+	row("of a primary", func(*fake.Machine) {}, true, true)
+	row("only of a paused Patroni", func(m *fake.Machine) { m.Patroni.Paused = true }, true, false)
+	row("not of a stopped Patroni", (*fake.Machine).StopPatroni, false, false)
+	row("not of one that uses another etcd", editPatroni(fake.Hosts[0], "10.9.9.1"), false, false)
+	row("not of one that lists a new member", editPatroni(fake.Hosts[0], fake.Hosts[3]+":2379,"+fake.Hosts[0]), false, false)
+}
+
 func TestRestoreOntoOtherHostsSurvivesAKill(t *testing.T) {
 	testenv.Slow(t)
 	onOtherHost(t, "restore", func(g *fake.Rig, _ *fake.Postgres) {

@@ -103,8 +103,17 @@ func (s Live) record(v view.View) view.Pause {
 	return found
 }
 
-// Choice applies the rule to a scope that a user has paused.
-func (s Live) Choice(v view.View) Paused { return newPaused(v, s.Scope, s.record(v)) }
+// Choice applies the rule to a scope that has no record of a pause.
+func (s Live) Choice(v view.View) Paused {
+	pause := s.record(v)
+	if key := pause.Leader; key != nil {
+		// A primary that serves moves on, and its key is read after its own position.
+		if i, _ := s.named(key.Name); i.runsAsPrimary() && i.seesLeaderKey() {
+			key.WAL.End = min(key.WAL.End, i.WAL.End)
+		}
+	}
+	return newPaused(v, s.Scope, pause)
+}
 
 // DescribeDoubt says what speaks against the Primary. It is empty if nothing does.
 func (p Paused) DescribeDoubt() string {

@@ -92,7 +92,7 @@ func Returns(v view.View, repair Repair) (all []Return) {
 }
 
 func (s Scope) returnAfter(v view.View, repair Repair) Return {
-	r := Return{Paused: newPaused(v, s, Live{Scope: s}.record(v))}
+	r := Return{Paused: Live{Scope: s}.Choice(v)}
 	paused, isPaused := PausedScope(v, s.Prefix)
 	isUnfinished := repair.finishes(paused.pause.By) || slices.ContainsFunc(s.Instances, repair.finishesHold)
 	canGoOn := isUnfinished && AcceptsWrites(v)
@@ -371,7 +371,7 @@ func (p Paused) IsForRepair() bool { return p.pause.By != "" }
 
 // PauseOnRequest is the precaution for a repair by hand, which may do anything to any Patroni.
 func (s Scope) PauseOnRequest(v view.View) (Return, error) {
-	r := Return{Paused: newPaused(v, s, Live{Scope: s}.record(v))}
+	r := Return{Paused: Live{Scope: s}.Choice(v)}
 	_, usesV2API := find(s.Instances, Instance.hasUsedV2API)
 	switch why := s.whyUnmanageable(); {
 	case s.isKnownToBePaused(v):
