@@ -230,7 +230,8 @@ func (r *Rig) prepareInventoryDatabase(d *Database, lab container.Info, members 
 	}
 	instances := instancesIn(g)
 	if len(instances) == 0 {
-		return nil, errors.New("the inventory has no PostgreSQL host")
+		return nil, errors.New("the inventory has no PostgreSQL host; remove postgres from the scenario, " +
+			"or list all hosts by address, give the database hosts pg_cluster, and capture again")
 	}
 	d.Prefix = PatroniPrefix(instances[0].Cluster)
 	d.Spec.Cluster = instances[0].Cluster

@@ -201,6 +201,28 @@ func TestMembersThatShareAName(t *testing.T) {
 }
 
 // The data is not the cause, so no history is given up.
+func TestBlankHostsMayReplaceALostCluster(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		d := report.ReportOf(g.Examine()).Diagnoses[0]
+		require.Equal(g.T, []string{"etcdrill createCluster"}, d.Remedy)
+		require.Contains(g.T, d.Cause, "use restore")
+	})
+}
+
+func TestNoSpaceWhileOneMemberOverstatesItsUse(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		g.Waste(8<<30, fake.Hosts[:3]...)
+		id := g.IDOn(fake.Hosts[0])
+		g.Etcd().OverstatesUse = id
+		g.Etcd().Alarms[id] = "NOSPACE"
+		refusal := g.Refusal(g.Operator(), procedure.DisarmAlarm{}, "alarm-cause")
+		require.Contains(g.T, refusal.Hint, "release the unused space")
+		d := report.ReportOf(g.Examine()).Diagnoses[0]
+		require.Equal(g.T, []string{"etcdrill defrag -least=0", "etcdrill alarm:disarm"}, d.Remedy)
+	})
+}
+
 func TestNoSpaceFromOneMembersQuota(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()

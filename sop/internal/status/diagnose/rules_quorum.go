@@ -33,7 +33,8 @@ func quorumRules() []Rule {
 	return []Rule{
 		critical(health.ProcedureInterrupted, "A procedure that builds the cluster was interrupted."),
 		critical(health.ClusterMoved, "The inventory is outdated: it lists hosts whose members were removed.", safeguard.MovedAway),
-		critical(health.NoCluster, "No cluster has started on these hosts, or it was destroyed."),
+		critical(health.NoCluster, "No cluster has started on these hosts, or it was destroyed. "+
+			"If they replace a lost cluster that has a backup, use restore instead of createCluster."),
 		stopped,
 		unreachable,
 		critical(health.SplitCluster, "The hosts have data with different histories (split brain).",

@@ -115,7 +115,7 @@ func restoreLastBackup(r remains, f *advice.Finding) bool {
 		saved.Revision, saved.Taken.UTC().Format(time.RFC3339))
 	if older := usableCopies(r.onHosts); len(older) > 0 {
 		loses += "; the data on " + strings.Join(hostsOfCopies(older), ", ") +
-			" has a lower raft index and is set aside, with any writes of a later cluster that had the same ID"
+			" has no higher raft index and is set aside, with any writes of a later cluster that had the same ID"
 	}
 	f.Advise(f.Remedy().Losing(loses))
 	f.Recommend(slices.Concat(stopAll(r.view), Restore(r.view, saved.Path))...)
