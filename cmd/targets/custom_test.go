@@ -14,6 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/internal/repository"
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/lab/embedded"
+	"github.com/etcdrill/etcdrill/sop"
 )
 
 // A walkthrough is the module of docs/lab/go-procedures.md, with the additions in testdata.
@@ -67,10 +68,12 @@ func (w walkthrough) run(t *testing.T, status int, script string) string {
 	sh.Env = w.env
 	out, err := sh.CombinedOutput()
 	t.Logf("$ %s\n%s", script, out)
-	if sh.ProcessState.ExitCode() != status && regexp.MustCompile(`starved\s+of\s+CPU`).Match(out) {
+	got := sh.ProcessState.ExitCode()
+	mayBeUndecided := got == sop.ExitUndecided || got == sop.ExitOK // a skipped Go test exits with 0
+	if got != status && mayBeUndecided && regexp.MustCompile(`starved\s+of\s+CPU`).Match(out) {
 		t.Skip("NOT TESTED: NOT DECIDED, because the lab was starved of CPU")
 	}
-	require.Equal(t, status, sh.ProcessState.ExitCode(), "%s: %v", script, err)
+	require.Equal(t, status, got, "%s: %v", script, err)
 	return string(out)
 }
 
