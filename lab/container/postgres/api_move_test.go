@@ -75,7 +75,7 @@ func TestMoveToV3(t *testing.T) {
 	sh(machines[0], "etcdctl --endpoints="+endpoint+" --cacert=/etc/etcd/ca.crt --cert=/etc/etcd/server.crt "+
 		"--key=/etc/etcd/server.key del --prefix /pg/")
 
-	sh(primary.Machine, pause)
+	printed := sh(primary.Machine, pause)
 	move(rename, func(ctx context.Context) error {
 		var r struct {
 			Unlocked bool `json:"cluster_unlocked"`
@@ -85,7 +85,8 @@ func TestMoveToV3(t *testing.T) {
 		}
 		return errors.New("the replica still sees the leader key of v2")
 	})
-	sh(primary.Machine, resume)
+	printed += sh(primary.Machine, resume)
+	require.Contains(t, string(page), "```text\n"+printed+"```", "the page shows what patronictl prints")
 	require.NoError(t, await(ctx, lookEvery, func(ctx context.Context) error {
 		return errors.Join(c.CheckPause(ctx, false), c.leads(ctx, primary))
 	}))

@@ -123,6 +123,11 @@ var manualSettings = map[string]pageSetting{
 		hasVaryingStages: true,
 		lines:            map[string]lineSetting{"-inventory=none": {before: "etcdrill lab:fault wipe:10.10.10.11"}},
 	},
+	"docs/tasks/upgrade.md": {
+		start: withCluster("-etcd=3.5.35,3.6.16"),
+		etcds: []string{"3.5.35", "3.6.16"},
+		lines: map[string]lineSetting{"status": {prints: `etcd\s+3\.6\.16`}},
+	},
 
 	"docs/lab/ci.md": {
 		start: ownInventory + "etcdrill scenario:init -inventory=pigsty.yml\n" + oneScenario,
