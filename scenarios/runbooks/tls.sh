@@ -12,7 +12,7 @@ etcd_files='/etc/etcd/etcd.conf.yaml /etc/etcd/etcd.conf /etc/default/etcd'
 patroni_files='/etc/patroni/patroni.yml /etc/patroni/config.yml'
 vip_files='/etc/default/vip-manager.yml /etc/patroni/vip-manager.yml'
 etcdctl_files=/etc/profile.d/etcdctl.sh
-extra_names='localhost 127.0.0.1' # by which clients reach a member, besides its addresses and host name
+extra_names='localhost 127.0.0.1 ::1' # by which clients reach a member, besides its addresses and host name
 tls_dir=/etc/etcd-tls
 
 fail() {
@@ -58,7 +58,7 @@ patroni_value() {
 	on "$1" "grep -m1 '^$2:' ${patroni_file[$1]}" | awk '{ print $2 }' | tr -d "\"'"
 }
 
-declare -A etcd_file etcdctl_file patroni_file vip_file scope_of
+declare -A etcd_file etcdctl_file patroni_file vip_file scope_of key_of
 find_files() {
 	local host
 	for host in "${members[@]}"; do
@@ -70,6 +70,7 @@ find_files() {
 		patroni_file[$host]=$(first_file "$host" "$patroni_files")
 		[ -n "${patroni_file[$host]}" ] || fail "$host has none of $patroni_files; adapt patroni_files"
 		scope_of[$host]=$(patroni_value "$host" scope) || fail "Patroni's file on $host has no scope"
+		key_of[$host]=${scope_of[$host]}/members/$(patroni_value "$host" name) || fail "Patroni's file on $host has no name"
 		vip_file[$host]=
 		if on "$host" 'systemctl -q is-active vip-manager || systemctl -q is-enabled vip-manager' 2>/dev/null; then
 			vip_file[$host]=$(first_file "$host" "$vip_files")
@@ -92,22 +93,50 @@ each_file() {
 	done
 }
 
-# check_site SCHEME refuses a site on which the restarts would stop PostgreSQL, or leave a host behind.
-check_site() {
-	local status host count key listed=
-	status=$(etcdrill status -check -sudo 2>&1) || fail "repair the cluster first: $status"
-	[[ $status != *unit-depends-on-etcd* ]] || fail "remove the dependency on etcd first: $status"
-	count=$(etcdctl_over "$1" member list | wc -l)
-	((count == ${#etcd_file[@]})) || fail "the cluster has $count members; list them all"
+# check_unit HOST FILE KIND refuses a unit on which an edit of the file would have no effect.
+check_unit() {
+	local unit=$3 overrides settings file
+	case $3 in
+	etcd) overrides='(client|peer).urls' ;;
+	patroni) overrides='PATRONI_ETCD3?_(PROTOCOL|URL|PROXY|SRV|CACERT|CERT|KEY)' ;;
+	vip) unit=vip-manager overrides=dcs.endpoints ;;
+	*) return 0 ;;
+	esac
+	settings=$(on "$1" "systemctl show -p ExecStart -p Environment -p EnvironmentFiles $unit")
+	while read -r file; do
+		settings+=$'\n'$(on "$1" "[ ! -f $file ] || awk '!/^#/ && !(FILENAME == \"$2\" && /^ETCD_/)' $file" </dev/null)
+	done < <(awk -F'[= ]' '/^EnvironmentFiles=./ { print $2 }' <<<"$settings")
+	[[ $settings == *"$2"* ]] || fail "$1 has no unit $unit that reads $2; adapt $3_files, or the unit's name in this script"
+	! grep -ioE "$overrides" <<<"$settings" >&2 || fail "the unit $unit on $1 has the setting above; set it only in $2"
+}
+
+# check_health accepts the pause of an interrupted run.
+check_health() {
+	local status host
+	status=$(etcdrill status -check -sudo 2>&1) || grep -qx 'Needs action: postgres-left-paused' <<<"$status" ||
+		fail "repair the cluster first: $status"
 	for host in "${databases[@]}"; do
 		on "$host" 'systemctl -q is-active patroni' || fail "start the unit patroni on $host first"
+	done
+}
+
+# check_site SERVING refuses a site on which the restarts would stop PostgreSQL, or leave a host behind.
+check_site() {
+	local status host count keys key
+	each_file check_unit
+	for host in "${databases[@]}"; do
 		[ "$(on "$host" 'systemctl show -p KillMode patroni')" = KillMode=process ] ||
 			fail "a restart of Patroni on $host would stop PostgreSQL; set KillMode=process in its unit"
-		listed+=" ${scope_of[$host]}/members/$(patroni_value "$host" name) "
 	done
-	for key in $(etcdctl_over "$1" get / --prefix --keys-only | grep -oE '[^/]+/members/[^/]+$'); do
-		[[ $listed == *" $key "* ]] || fail "the Patroni $key uses this etcd; list its host too"
-	done
+	status=$(etcdrill status -sudo 2>&1) || true # an interrupted run leaves the cluster unhealthy
+	[[ $status != *unit-depends-on-etcd* ]] || fail "remove the dependency on etcd first: $status"
+	[ -n "$1" ] || return 0
+	count=$(etcdctl_over "$1" member list | wc -l)
+	((count == ${#etcd_file[@]})) || fail "the cluster has $count members; list them all"
+	keys=$(etcdctl_over "$1" get / --prefix --keys-only)
+	while read -r key; do
+		[[ " ${key_of[*]} " == *" $key "* ]] || fail "the Patroni $key uses this etcd; list its host too"
+	done < <(grep -oE '[^/]+/members/[^/]+$' <<<"$keys")
 }
 
 create_ca() {
@@ -219,6 +248,7 @@ prepare() {
 	each_file check_editable
 	create_ca
 	issue admin admin extendedKeyUsage=clientAuth
+	check_health
 	check_site http
 	for host in "${members[@]}"; do
 		names=$(names_of "$host")
@@ -236,25 +266,36 @@ check_prepared() {
 # use_version HOST FILE replaces the file atomically, and keeps a symbolic link to it.
 use_version() { on "$1" "f=\$(realpath $2); cp -p $2.$scheme \$f.next; mv \$f.next \$f"; }
 
-# all_paused looks for etcdrill's pause in what each Patroni has saved, so it works while etcd is down.
-all_paused() {
-	local host data
+# saved_pauses_are COUNT looks for etcdrill's pause in what each Patroni has saved, so it works while etcd is down.
+saved_pauses_are() {
+	local host saved count=0
 	for host in "${databases[@]}"; do
-		data=$(patroni_value "$host" ' *data_dir')
-		on "$host" "grep -q '\"pause\": \"on\"' $data/patroni.dynamic.json" || return
+		saved=$(on "$host" "cat $(patroni_value "$host" ' *data_dir')/patroni.dynamic.json") || return
+		[[ $saved != *'"pause": "on"'* ]] || count=$((count + 1))
+	done
+	((count == $1))
+}
+
+# all_paused SERVING also asks etcd if it can, because a saved pause may have ended since.
+all_paused() {
+	local scope key
+	saved_pauses_are ${#databases[@]} || return
+	[ -n "$1" ] || return 0
+	for scope in "${scopes[@]}"; do
+		key=$(etcdctl_over "$1" get / --prefix --keys-only | grep "/$scope/config$") || return
+		[[ $(etcdctl_over "$1" get "$key") =~ \"pause\":\ ?\"on\" ]] || return
 	done
 }
 
-pause_has_ended() { ! all_paused; }
-
 # serving_scheme prints nothing if etcd has no quorum.
 serving_scheme() {
-	local candidate
+	local candidate output
 	for candidate in http https; do
-		if etcdctl_over "$candidate" get / >/dev/null 2>&1; then
+		if output=$(etcdctl_over "$candidate" get / 2>&1); then
 			echo "$candidate"
 			return
 		fi
+		[[ ! $output =~ etcdserver:\ (user|permission|authentication) ]] || fail 'log in as root; see etcdrill clientEnv'
 	done
 }
 
@@ -288,11 +329,11 @@ set_inventory_scheme() {
 	done
 }
 
-# leads_since SCOPE REVISION. A restarted Patroni writes its leader key again, with a new lease.
-leads_since() {
-	etcdctl_over "$scheme" get / --prefix --keys-only -w fields | awk -v key="/$1/leader\"" -v since="$2" '
-		/^"Key"/ { is_leader = index($0, key) }
-		/^"ModRevision"/ && is_leader && $3 > since { found = 1 }
+# written_since KEY REVISION. A restarted Patroni writes its keys again, with a new lease.
+written_since() {
+	etcdctl_over "$scheme" get / --prefix --keys-only -w fields | awk -v key="/$1\"" -v since="$2" '
+		/^"Key"/ { matches = index($0, key) }
+		/^"ModRevision"/ && matches && $3 > since { found = 1 }
 		END { exit !found }'
 }
 
@@ -301,11 +342,13 @@ switch_scheme() {
 	each_file check_prepared
 	issue admin admin extendedKeyUsage=clientAuth
 	serving=$(serving_scheme)
+	check_site "$serving"
 	echo '== pause Patroni'
-	if ! all_paused; then
-		check_site "$serving"
+	if ! all_paused "$serving"; then
+		check_health
+		[ -n "$serving" ] || fail 'etcdctl cannot reach the cluster; see etcdrill clientEnv'
 		for scope in "${scopes[@]}"; do etcdrill pausePatroni "$scope"; done
-		wait_for 'every Patroni to save the pause; if you had paused one yourself, resume it' all_paused
+		wait_for 'every Patroni to save the pause; if you had paused one yourself, resume it' all_paused "$serving"
 	fi
 
 	echo "== restart the members with $scheme"
@@ -319,16 +362,22 @@ switch_scheme() {
 
 	echo '== restart Patroni, and then vip-manager'
 	revision=$(etcdctl_over "$scheme" get / -w fields | awk '/^"Revision"/ { print $3 }')
-	all_paused || fail 'Patroni was resumed, so its restart would stop PostgreSQL; run etcdrill status -sudo'
+	all_paused "$scheme" || fail 'Patroni was resumed, so its restart would stop PostgreSQL; run etcdrill status -sudo'
 	restart_together patroni "${databases[@]}"
-	for scope in "${scopes[@]}"; do wait_for "the leader key of $scope" leads_since "$scope" "$revision"; done
+	for host in "${databases[@]}"; do
+		wait_for "Patroni on $host to reach etcd; see its log" written_since "${key_of[$host]}" "$revision"
+	done
+	for scope in "${scopes[@]}"; do
+		wait_for "the leader key of $scope; if its primary is stopped, run etcdrill startCluster" \
+			written_since "$scope/leader" "$revision"
+	done
 	for host in "${databases[@]}"; do
 		[ -z "${vip_file[$host]}" ] || on "$host" 'systemctl restart vip-manager'
 	done
 
 	echo '== resume Patroni'
 	etcdrill startCluster
-	wait_for 'Patroni to resume' pause_has_ended
+	wait_for 'Patroni to resume' saved_pauses_are 0
 }
 
 case $1 in
