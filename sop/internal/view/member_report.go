@@ -22,7 +22,7 @@ type Look struct {
 	Term                uint64
 	Index, Applied      uint64 // raft index and applied index
 	Version             string
-	DBSize, DBUsed      int64 // backend size in bytes, allocated and in use; see SizeInUse
+	DBSize, DBUsed      int64 // backend size in bytes, allocated and in use
 	Quota               int64 // bytes; zero if the member does not report it (3.5)
 	Learner             bool
 	Downgrading         bool     // a downgrade is in progress
