@@ -368,7 +368,7 @@ switch_scheme() {
 		wait_for "Patroni on $host to reach etcd; see its log" written_since "${key_of[$host]}" "$revision"
 	done
 	for scope in "${scopes[@]}"; do
-		wait_for "the leader key of $scope; if its primary is stopped, run etcdrill startCluster" \
+		wait_for "the leader key of $scope; if its primary is stopped, run etcdrill startCluster, and then this again" \
 			written_since "$scope/leader" "$revision"
 	done
 	for host in "${databases[@]}"; do
