@@ -358,13 +358,21 @@ func recordReadable(c memberChange) plan.Safeguard {
 // checkScheme refuses an inventory that has another scheme than the members.
 func checkScheme(v view.View) error {
 	for _, h := range v.Wanted.Hosts {
-		if present, differs := view.OtherScheme(v, h.Name); differs {
-			return plan.RefusalSpec{
-				Safeguard: safeguard.InventorySettings, Host: h.Name,
-				Found: fmt.Sprintf("the member uses %s, and the inventory does not. %s", present, SchemeIsKept),
-				Hint:  advice.Say("set etcd_scheme: " + present + " in " + view.FilesWithVariables(v, varname.Scheme)),
-			}.Build()
+		present, differs := view.OtherScheme(v, h.Name)
+		if !differs {
+			continue
 		}
+		refusal := plan.RefusalSpec{
+			Safeguard: safeguard.InventorySettings, Host: h.Name,
+			Found: fmt.Sprintf("the member uses %s, and the inventory does not. %s", present, SchemeIsKept),
+			Hint:  advice.Say("set etcd_scheme: " + present + " in " + view.FilesWithVariables(v, varname.Scheme)),
+		}
+		if m, _ := v.At(h.Name); slices.Contains(m.ClientURLs, v.ClientURL(h.Name)) {
+			refusal.Found = fmt.Sprintf("the member's configuration has %s, but it advertises %s", present, v.ClientURL(h.Name))
+			refusal.Hint = advice.Say("correct the URLs and TLS settings of etcd on " + h.Name +
+				" before it restarts, and also those in your installer's templates")
+		}
+		return refusal.Build()
 	}
 	return nil
 }

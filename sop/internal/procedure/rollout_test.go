@@ -331,3 +331,17 @@ func TestRestoreWithPortsThatAreNotRolledOut(t *testing.T) {
 		require.NotContains(g.T, g.Content(fake.Hosts[0], config.ConfPath), ":2379")
 	})
 }
+
+func TestAnotherSchemeIsCorrectedWhereItChanged(t *testing.T) {
+	t.Parallel()
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		hint := func() string { return g.Refusal(g.Operator(), fake.RollOut(), safeguard.InventorySettings).Hint }
+		g.UpWith()
+		g.Write(fake.InventoryText(3, "", "        etcd_scheme: http\n"))
+		require.Contains(g.T, hint(), "set etcd_scheme: https")
+
+		g.Write(fake.InventoryText(3, "", "        etcd_scheme: https\n"))
+		g.ReplaceInConf(fake.Hosts[1], `advertise-client-urls: "https`, `advertise-client-urls: "http`)
+		require.Contains(g.T, hint(), "TLS settings of etcd on "+fake.Hosts[1])
+	})
+}
