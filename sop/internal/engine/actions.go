@@ -59,7 +59,7 @@ func execute(ctx context.Context, s *observe.Observer, rule *certRule, a plan.Ac
 		}
 		return "", s.PKI.Save(ca)
 	case plan.IssueCert:
-		return issueCerts(s, a, v)
+		return "", issueCerts(s, a, v)
 	case plan.RenewCert:
 		return renewCert(s, a, v)
 	case plan.ChangeCA:

@@ -16,19 +16,17 @@ import (
 	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
-func issueCerts(s *observe.Observer, a plan.IssueCert, v view.View) (string, error) {
+func issueCerts(s *observe.Observer, a plan.IssueCert, v view.View) error {
 	ca, err := s.PKI.Load()
 	if err != nil {
-		return "", err
+		return err
 	}
-	var names []string
 	for _, p := range guard.PairsToIssue(v, a.Host) {
 		if err := issuePair(s, ca, p, v); err != nil {
-			return "", fmt.Errorf("issue the certificate of %s: %w", p.FileName(v), err)
+			return fmt.Errorf("issue the certificate of %s: %w", p.FileName(v), err)
 		}
-		names = append(names, p.FileName(v))
 	}
-	return strings.Join(names, ", "), nil
+	return nil
 }
 
 func issuePair(s *observe.Observer, ca *pki.CA, p view.KeyPair, v view.View) error {

@@ -55,7 +55,7 @@ func (t *Terminal) appendByStage(r journal.Record) {
 
 // routineAnswers are the actions whose answers only name a member.
 var routineAnswers = []plan.ActKind{
-	plan.ActAddLearner, plan.ActPromote, plan.ActRemoveMember, plan.ActTransferLeader, plan.ActIssueCert,
+	plan.ActAddLearner, plan.ActPromote, plan.ActRemoveMember, plan.ActTransferLeader,
 }
 
 // beginStage prints the title of a stage at its first step that does something, or else once all are skipped.
