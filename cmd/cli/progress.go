@@ -41,10 +41,19 @@ func (w printedWarnings) contain(line string) bool {
 	return slices.ContainsFunc(w, func(warning string) bool { return strings.HasSuffix(line, warning) })
 }
 
-// confirm asks for consent, on the terminal if there is one. It does not repeat the warnings above it.
+// shorten replaces the lines of a question that were printed as warnings with a reference to those.
+func (w printedWarnings) shorten(lines []string) []string {
+	rest := slices.DeleteFunc(slices.Clone(lines), w.contain)
+	if len(rest) < len(lines) {
+		rest = append(rest, "Read the warnings above too: you also consent to what they describe.")
+	}
+	return rest
+}
+
+// confirm asks for consent, on the terminal if there is one.
 func (s *session) confirm(ctx context.Context, c sop.Consent, warned printedWarnings) error {
 	if !s.call.Bool("json") {
-		c.Shown = slices.DeleteFunc(slices.Clone(c.Shown), warned.contain)
+		c.Shown = warned.shorten(c.Shown)
 	}
 	agreement := sop.Agreement{Given: s.call.Text("confirm"), Out: s.Stderr}
 	if isTerminal(s.Stdin) {

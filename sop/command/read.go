@@ -185,7 +185,7 @@ func (p *reader) call(t Target) error {
 	var flags []string // in canonical form, in the order in which they were typed
 	set := func(f Flag, value string, hasValue bool) error {
 		if c.Has(f.Name) {
-			return fmt.Errorf("-%s is given twice", f.Name)
+			return fmt.Errorf("-%s is given twice; give it once, with commas if it takes a list", f.Name)
 		}
 		if !hasValue {
 			c.Flags[f.Name], flags = "true", append(flags, "-"+f.Name)

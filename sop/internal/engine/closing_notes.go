@@ -27,7 +27,7 @@ func setAsideNotes(p plan.Plan, v view.View) []string {
 			continue
 		}
 		for _, aside := range view.SetAsideIn(v, on.Host, a.Path) {
-			if path.Base(aside.Path) == host.AsidePrefix+a.Stamp {
+			if path.Base(aside.Path) == host.AsidePrefix+a.Stamp && aside.Bytes > 0 {
 				notes = append(notes, setAsideNote(on.Host, aside.Path))
 			}
 		}

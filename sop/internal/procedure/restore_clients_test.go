@@ -55,6 +55,7 @@ func TestRestoreOntoOtherHosts(t *testing.T) {
 		pl, v, err := withoutOldHost(g).Runner.Explain(g.T.Context(), g.Restore(time.Now()))
 		require.NoError(g.T, err)
 		require.Contains(g.T, strings.Join(pl.Consent.Shown, " "), "restarts its primary")
+		require.Contains(g.T, pl.Consent.Shown, "writes to PostgreSQL stop: pg-test-1 on "+fake.PgHosts[0])
 		require.Contains(g.T, oneLine(pl.Summary(v)), "edit "+config.PatroniPath)
 		require.Equal(g.T, fake.PgHosts, hostsWithStep(pl, plan.StepRestartPatroni), "the primary comes first")
 		g.MustAs(withoutOldHost(g), g.Restore(time.Now()))
@@ -100,6 +101,37 @@ func TestRestoreOntoOtherHosts(t *testing.T) {
 		require.Contains(g.T, strings.Join(pl.Warnings, " "), fake.PgHosts[1]+" may still work")
 		require.Empty(g.T, hostsWithStep(pl, plan.StepRefreshPatroni))
 		require.Empty(g.T, hostsWithStep(pl, plan.StepRestartPatroni))
+	})
+}
+
+func TestStatusBeforeRestoreOntoOtherHosts(t *testing.T) {
+	row := func(name string, showsPostgres bool, change func(m *fake.Machine)) {
+		onOtherHost(t, name, func(g *fake.Rig, _ *fake.Postgres) {
+			for _, h := range fake.PgHosts {
+				change(g.World.Machines[h])
+			}
+			_, text := g.Status(g.Operator())
+			require.Equal(g.T, showsPostgres, strings.Contains(text, "PostgreSQL pg-test"), text)
+			require.Equal(g.T, showsPostgres, strings.Contains(oneLine(text), "Do not stop or restart Patroni"), text)
+		})
+	}
+	row("Patroni has lost the old members", true, func(*fake.Machine) {})
+	row("it works with an unknown etcd", false, func(m *fake.Machine) { m.Patroni.Seen = time.Now() })
+	row("it uses another store", false, editPatroni("etcd3:", "consul:"))
+	row("it is stopped", false, (*fake.Machine).StopPatroni)
+	onOtherHost(t, "the inventory still has the lost host", func(g *fake.Rig, _ *fake.Postgres) {
+		g.Write(strings.Replace(g.Read(), fake.Hosts[3], fake.Hosts[0], 1))
+		_, text := g.Status(g.Operator())
+		require.Contains(g.T, oneLine(text), "restore a backup onto others")
+	})
+}
+
+func TestRestoreOntoOtherHostsNamesNoEmptyCopy(t *testing.T) {
+	onOtherHost(t, "the new host had no data", func(g *fake.Rig, _ *fake.Postgres) {
+		restore := g.Restore(time.Now())
+		require.NotContains(g.T, endingOf(restore, g.MustAs(withoutOldHost(g), restore)), "Data set aside")
+		_, text := g.Status(g.Operator())
+		require.NotContains(g.T, text, "set aside")
 	})
 }
 

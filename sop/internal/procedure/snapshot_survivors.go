@@ -65,8 +65,7 @@ func (p Snapshot) fromSurvivors(v view.View) (plan.Plan, error) {
 		best := slices.IndexFunc(all, func(s view.Survivor) bool { return s.Host == from.Host })
 		pl.Warnings = append(pl.Warnings, describeSurvivors(v, all, best)...)
 		plan.WarnOfFollowUp(&pl, "writes that none of these members has are lost; "+
-			"to create a cluster from the snapshot:"+
-			plan.CommandLine(v, advice.Run(advice.TargetRestore, p.File)))
+			"to create a cluster from the snapshot, run restore with the waivers that status prints")
 	}
 	return pl, nil
 }

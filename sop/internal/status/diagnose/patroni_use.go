@@ -26,8 +26,11 @@ func EtcdUses(v view.View) map[string]EtcdUse {
 	uses := map[string]EtcdUse{}
 	for _, r := range census.Instances(v) {
 		h, access := view.HostOrZero(v, r.Host), results[clientFile{r.Host, r.Config.Path}]
+		// Before a restore onto other hosts, the inventory no longer has the members that it lists.
+		mayBeStranded := isDown && r.ListsUnknownMembers() && reportedLoss(h, r.Status, access) != ""
 		switch {
-		case r.Config.Client != view.PatroniClient(h) || !r.MayUseCluster():
+		case r.Config.Client != view.PatroniClient(h):
+		case !r.MayUseCluster() && !mayBeStranded:
 		case !r.Answer.IsPresent():
 			uses[r.Host] = UseUnanswered
 		case isDown || access == accessFails || reportedLoss(h, r.Status, access) != "":

@@ -64,7 +64,10 @@ func setAsideNotes(v view.View) []string {
 	for _, h := range v.Hosts {
 		for _, d := range view.DataDirs(v.Spec(h.Name)) {
 			for _, a := range h.Facts.Dirs[d].Aside {
-				all = append(all, describe(h.Name, a))
+				isEmpty := a.Bytes == 0 && h.Facts.Dirs[d].Problem == ""
+				if !isEmpty {
+					all = append(all, describe(h.Name, a))
+				}
 			}
 		}
 		for _, a := range view.OldCopiesOn(v, h.Name) {

@@ -88,6 +88,7 @@ func outageFinding(v view.View, o health.Outage) advice.Finding {
 			isRejected := func(s view.MemberState) bool { return view.FailedWith(s.Report, view.FailedNoRoute) }
 			explainClientConnection(&f, v, running[max(0, slices.IndexFunc(running, isRejected))]) // see mostTelling
 		default:
+			f.Add("If all these hosts are lost for good, restore a backup onto others: see docs/tasks/backup-restore.md.")
 			mentionOwnStop(v, &f)
 		}
 		return f
