@@ -85,6 +85,7 @@ var manualSettings = map[string]pageSetting{
 			"stopMember":              {before: "etcdrill lab:fault power-off:10.10.10.11,power-off:10.10.10.12"},
 			"snapshot file.db":        {before: "etcdrill lab:fault stop:10.10.10.10"},
 			"addMember":               {after: `etcdrill lab:exec 'etcdctl get /app/text' | grep -q second`},
+			"unfenced:10.10.10.10":    {before: loseAllHosts, after: `etcdrill lab:exec 'etcdctl get /greeting' | grep -q hello`},
 		},
 	},
 	"docs/tasks/change-ports-and-directories.md": {
@@ -158,6 +159,13 @@ var manualSettings = map[string]pageSetting{
 		lines: map[string]lineSetting{"scenario:run etcd-scenarios/": {before: oneScenario}},
 	},
 }
+
+// loseAllHosts begins again in a new lab. It leaves a backup, and an inventory with three other hosts.
+var loseAllHosts = "etcdrill lab:down; rm backup.db*\n" + withCluster("") + `
+etcdrill lab:exec 'etcdctl put /greeting hello'
+etcdrill snapshot backup.db
+etcdrill lab:fault power-off:10.10.10.10,power-off:10.10.10.11,power-off:10.10.10.12
+sed -i 's/\.10:/.13:/; s/\.11:/.14:/; s/\.12:/.15:/; s/etcd_seq: /&1/' "$INVENTORY"`
 
 // fillQuota overwrites one key until etcd raises NOSPACE.
 const fillQuota = `
