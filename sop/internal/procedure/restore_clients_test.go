@@ -10,9 +10,11 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // onOtherHost runs a test in which the only host of etcd is lost, and the inventory has a new one.
@@ -119,6 +121,13 @@ func TestStatusBeforeRestoreOntoOtherHosts(t *testing.T) {
 	row("it works with an unknown etcd", false, func(m *fake.Machine) { m.Patroni.Seen = time.Now() })
 	row("it uses another store", false, editPatroni("etcd3:", "consul:"))
 	row("it is stopped", false, (*fake.Machine).StopPatroni)
+	onOtherHost(t, "the restore is advised although an empty cluster would be refused", func(g *fake.Rig, _ *fake.Postgres) {
+		v := g.Examine()
+		view.AdminExtrasOf(&v.Admin).OnlyPatroniEvidence = "the last snapshot"
+		first := fake.Due(v)[0]
+		require.True(g.T, advice.CallsAny(first.Commands(), advice.TargetRestore), first.Instructions())
+		require.Contains(g.T, first.Condition(), "etcd on "+fake.Hosts[0]+" is stopped")
+	})
 	onOtherHost(t, "the inventory still has the lost host", func(g *fake.Rig, _ *fake.Postgres) {
 		g.Write(strings.Replace(g.Read(), fake.Hosts[3], fake.Hosts[0], 1))
 		_, text := g.Status(g.Operator())

@@ -14,6 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/status/predict"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -119,6 +120,11 @@ func restoreLastBackup(r remains, f *advice.Finding) bool {
 	}
 	f.Advise(f.Remedy().Losing(loses))
 	f.Recommend(slices.Concat(stopAll(r.view), Restore(r.view, saved.Path))...)
+	_, unfenced := hostsOutOfControl(r.view, saved.Path)
+	unlisted := slices.DeleteFunc(unfenced, func(h string) bool { return slices.Contains(r.gone, h) })
+	if len(unlisted) > 0 && f.Condition() != "" {
+		f.Advise(f.Remedy().OnlyIf(f.Condition() + staysStopped(unlisted)))
+	}
 	return true
 }
 
@@ -220,7 +226,7 @@ func describeLoss(r remains) advice.Finding {
 	var steps []string
 	if gone != "" {
 		steps = append(steps, "Bring "+gone+" back and run status again: nothing is lost then.")
-		condition += ", and etcd on " + gone + " is stopped and never starts again"
+		condition += staysStopped(r.gone)
 	}
 	mayBeElsewhere := func(s view.MemberState) bool { return health.DataMayBeElsewhere(r.view, s) }
 	if elsewhere := view.MemberStatesWhere(r.view, mayBeElsewhere); len(elsewhere) > 0 {
@@ -232,6 +238,11 @@ func describeLoss(r remains) advice.Finding {
 		f.Advise(advice.Say(strings.Join(steps, " ")), f.Remedy().OnlyIf(condition))
 	}
 	return f
+}
+
+// staysStopped continues the condition of a remedy that cannot stop etcd on some hosts.
+func staysStopped(hosts []string) string {
+	return ", and etcd on " + strings.Join(hosts, ", ") + " is stopped and never starts again"
 }
 
 // WithEmptyRebuild makes a restore one of two choices, if the cluster has only Patroni's keys.
@@ -248,6 +259,10 @@ func WithEmptyRebuild(v view.View, f advice.Finding) advice.Finding {
 		create = create.With(advice.FlagAuth)
 		loses = "etcd's users and roles other than root: Patroni is locked out until you create its user again"
 	}
+	rebuild := slices.Concat(stopAll(v), forgetGoneHosts(v), []advice.Command{create})
+	if r := predict.SequenceRefusal(v, rebuild); r != nil && r.Safeguard == safeguard.MovedAway {
+		return f // the hosts are new, and a choice that is refused would hide the restore too
+	}
 	f.Message += "; " + evidence + " has only Patroni's keys"
 	f.Advise(advice.Choices{{
 		Keeps:    "etcd's keys, users and roles; the latest primary of each PostgreSQL cluster stays the primary",
@@ -257,7 +272,7 @@ func WithEmptyRebuild(v view.View, f advice.Finding) advice.Finding {
 	}, {
 		Keeps:    "each latest primary, which writes Patroni's keys and its present configuration to an empty cluster",
 		Loses:    loses,
-		Commands: slices.Concat(stopAll(v), forgetGoneHosts(v), []advice.Command{create}),
+		Commands: rebuild,
 		OnlyIf:   f.Condition(),
 	}})
 	f.Advise(advice.Do())
