@@ -183,7 +183,7 @@ func (w *Wound) Gone() (from, to time.Time) {
 			return from, to
 		}
 		exited := w.Struck // a power loss logs no exit
-		loggedExit := saidAfter(log, config.UnitName+": Main process exited", w.Struck)
+		loggedExit := firstLoggedAfter(log, config.UnitName+": Main process exited", w.Struck)
 		isCrashPoint := w.Fault.Kind() == crashAt{}.Kind()
 		if isCrashPoint && !loggedExit.IsZero() {
 			exited = loggedExit
@@ -191,7 +191,7 @@ func (w *Wound) Gone() (from, to time.Time) {
 		if ended.IsZero() || exited.Before(ended) {
 			ended = exited
 		}
-		back := saidAfter(log, config.UnitName+": Started.", exited)
+		back := firstLoggedAfter(log, config.UnitName+": Started.", exited)
 		if back.IsZero() {
 			return ended, time.Time{}
 		}
@@ -202,9 +202,9 @@ func (w *Wound) Gone() (from, to time.Time) {
 	return ended, started
 }
 
-// saidAfter returns the time of the first service manager message after the given time that
+// firstLoggedAfter returns the time of the first service manager message after the given time that
 // contains text. It returns the zero time if there is none.
-func saidAfter(log, text string, after time.Time) time.Time {
+func firstLoggedAfter(log, text string, after time.Time) time.Time {
 	for line := range strings.Lines(log) {
 		when, rest, _ := strings.Cut(line, " ")
 		if !strings.Contains(rest, text) {

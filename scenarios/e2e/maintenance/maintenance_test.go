@@ -80,7 +80,8 @@ func TestFullDatabase(t *testing.T) {
 		})
 		g.Known = nil
 		r := g.Refused(t, sop.DisarmAlarm{}, "alarm-cause")
-		require.Contains(t, r.Hint, "release the unused space", "the file is as large as it was")
+		require.Contains(t, r.Hint, "defrag", "the file is as large as it was")
+		require.Contains(t, r.Hint, "release the unused space")
 	})
 	labtest.Chain(t, "defragment", func(t *testing.T) {
 		last := labtest.Leader(t, labtest.Observe(t, rig))

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -265,7 +266,8 @@ func TestRenumberingRestartsPatronis(t *testing.T) {
 // editPatroni returns a function that replaces old with new texts in Patroni's file.
 func editPatroni(pairs ...string) func(*fake.Machine) {
 	return func(m *fake.Machine) {
-		file := m.Files[config.PatroniPath]
-		file.Content = []byte(strings.NewReplacer(pairs...).Replace(string(file.Content)))
+		for pair := range slices.Chunk(pairs, 2) {
+			m.Replace(config.PatroniPath, pair[0], pair[1])
+		}
 	}
 }

@@ -107,7 +107,7 @@ func (s Live) record(v view.View) view.Pause {
 func (s Live) Choice(v view.View) Paused {
 	pause := s.record(v)
 	if key := pause.Leader; key != nil {
-		// A primary that serves moves on, and its key is read after its own position.
+		// The key is read after the instance, so a serving primary may have written more WAL in between.
 		if i, _ := s.named(key.Name); i.runsAsPrimary() && i.seesLeaderKey() {
 			key.WAL.End = min(key.WAL.End, i.WAL.End)
 		}

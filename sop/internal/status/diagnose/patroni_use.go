@@ -26,7 +26,7 @@ func EtcdUses(v view.View) map[string]EtcdUse {
 	uses := map[string]EtcdUse{}
 	for _, r := range census.Instances(v) {
 		h, access := view.HostOrZero(v, r.Host), results[clientFile{r.Host, r.Config.Path}]
-		// Before a restore onto other hosts, the inventory no longer has the members that it lists.
+		// Before a restore onto other hosts, the inventory no longer has the members that Patroni lists.
 		mayBeStranded := isDown && r.ListsUnknownMembers() && reportedLoss(h, r.Status, access) != ""
 		switch {
 		case r.Config.Client != view.PatroniClient(h):

@@ -200,7 +200,6 @@ func TestMembersThatShareAName(t *testing.T) {
 	})
 }
 
-// The data is not the cause, so no history is given up.
 func TestBlankHostsMayReplaceALostCluster(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		d := report.ReportOf(g.Examine()).Diagnoses[0]
@@ -223,6 +222,7 @@ func TestNoSpaceWhileOneMemberOverstatesItsUse(t *testing.T) {
 	})
 }
 
+// The data is not the cause, so no history is given up.
 func TestNoSpaceFromOneMembersQuota(t *testing.T) {
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
