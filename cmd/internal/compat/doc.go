@@ -21,6 +21,7 @@
 //	etcd.conf.etcdrill-rollout  from a host, in a rollout of ports, directories and a name (not 9dc2760)
 //
 // c020071 has only what stopCluster writes: paused.json, and etcd.etcdrill-stopped from a host.
+// 64db33e has only the files of a stopped Patroni: patroni.etcdrill-stopped, and the drop-in etcdrill-stopped.conf.
 //
 // The keys and passwords in stored.zip belong to a lab that no longer exists.
 package compat

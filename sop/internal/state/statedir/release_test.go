@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/state/statedir"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -59,4 +60,21 @@ func TestRecordsOfPlannedStopOpen(t *testing.T) {
 	stored, err := os.ReadFile(view.StopRecordBeside(filepath.Join(recordsOf("c020071"), "etcd.service")))
 	require.NoError(t, err)
 	require.Equal(t, string(stored), string(view.StopRecord(0x62943107bb10b005)), "a record is recognized by its bytes")
+}
+
+func TestRecordsOfStoppedPatroniOpen(t *testing.T) {
+	const unit = "patroni.service"
+	stored := func(pathOnHost string) []byte {
+		content, err := os.ReadFile(filepath.Join(recordsOf("64db33e"), filepath.Base(pathOnHost)))
+		require.NoError(t, err)
+		return content
+	}
+	const record = "/etc/systemd/system/patroni.etcdrill-stopped"
+	var h view.HostView
+	h.Facts.Files = map[string]host.File{record: {Content: stored(record)}}
+	require.Equal(t, view.Hold{By: "startMember", Units: []string{unit, "pgbouncer.service"}}, view.HoldOf(h, unit))
+
+	const dropIn = "/etc/systemd/system/patroni.service.d/etcdrill-stopped.conf"
+	require.Equal(t, dropIn, view.StartBlockPath(unit))
+	require.Equal(t, string(stored(dropIn)), string(view.StartBlock(unit)))
 }
