@@ -10,17 +10,18 @@ import (
 )
 
 // From version 5 on, vip-manager takes the VIP down when its member reports that it has no leader. It
-// keeps the VIP while no member answers at all. Earlier versions keep it in both cases.
+// keeps the VIP while no member answers at all. Versions 2.3 to 4 keep it in both cases, and
+// earlier ones in neither.
 
 // A ManagedVIP is a virtual IP, and a host whose vip-manager runs for it.
 type ManagedVIP struct{ Cluster, Host, IP string }
 
-// VIPsThatNeedQuorum returns the running vip-managers of version 5 or newer, or of an unknown version.
+// VIPsThatNeedQuorum returns the running vip-managers that drop the VIP, or whose version is unknown.
 func VIPsThatNeedQuorum(v view.View) (all []ManagedVIP) {
 	for _, pg := range v.Wanted.Postgres {
 		reported, _ := vipManagerVersion(v, pg.Host)
 		release, isKnown := version.Parse(reported)
-		keepsVIP := isKnown && release.Before(5, 0, 0)
+		keepsVIP := isKnown && !release.Before(2, 3, 0) && release.Before(5, 0, 0)
 		mayUseCluster := isVIPFileHidden(v, pg.Host) || hasOwnVIP(v, pg.Host)
 		if vipManagerRuns(v, pg.Host) && mayUseCluster && !keepsVIP {
 			all = append(all, ManagedVIP{Cluster: pg.Cluster, Host: pg.Host, IP: VIPOf(v, pg.Host)})
@@ -39,7 +40,7 @@ func VIPOutageWarnings(v view.View) []string {
 		return nil
 	}
 	return []string{"the VIP of " + strings.Join(clusters, ", ") + " can go down until etcd serves again, even if " +
-		"the primary runs: vip-manager 5 and newer removes it when a member reports that it has no leader"}
+		"the primary runs: vip-manager 5 and newer, and before 2.3, removes it when a member reports that it has no leader"}
 }
 
 // vipManagerVersion returns what the program reports, and its path.
