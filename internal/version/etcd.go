@@ -61,7 +61,7 @@ var etcdMinors = []EtcdMinor{
 		},
 	},
 	{
-		Tested:       Version{3, 5, 35},
+		Tested:       Version{3, 5, 37},
 		MinimumPatch: 32,
 		Removed:      removedIn35,
 		traits: map[Trait]patches{
@@ -81,7 +81,7 @@ var etcdMinors = []EtcdMinor{
 		},
 	},
 	{
-		Tested:       Version{3, 6, 16},
+		Tested:       Version{3, 6, 18},
 		MinimumPatch: 11,
 		Removed:      removedIn36,
 		traits: map[Trait]patches{
@@ -96,7 +96,7 @@ var etcdMinors = []EtcdMinor{
 		},
 	},
 	{
-		Tested:  Version{3, 7, 3},
+		Tested:  Version{3, 7, 5},
 		Removed: removedIn37,
 		traits:  map[Trait]patches{FailsOnOldLogEntries: {}},
 	},

@@ -12,7 +12,7 @@ func TestTraitsBeginAndEndAtTheirReleases(t *testing.T) {
 		trait         Trait
 		with, without []string
 	}{
-		"from a minor version on": {AppliesAuthStatus, []string{"3.5.0", "3.7.3", "4.0.0"}, []string{"3.4.23", "3.3.1", ""}},
+		"from a minor version on": {AppliesAuthStatus, []string{"3.5.0", "3.7.5", "4.0.0"}, []string{"3.4.23", "3.3.1", ""}},
 		"from a patch release on": {CanBumpRevision, []string{"3.5.10", "3.6.0", "3.7.0-rc.1"}, []string{"3.4.40", "3.5.9"}},
 		"a bug of one minor":      {DefragmentsUnsafely, []string{"3.5.0", "3.5.5"}, []string{"3.4.23", "3.5.6", "3.6.0", ""}},
 		"a bug of single releases": {
@@ -38,8 +38,8 @@ func TestTraitsBeginAndEndAtTheirReleases(t *testing.T) {
 	assert.Contains(t, Etcd("3.5.0").RemovedSettings(), "next-cluster-version-compatible")
 	assert.Equal(t, "3.5.10", CanBumpRevision.Since().String())
 	assert.Equal(t, "3.5.6", DefragmentsUnsafely.FixedFor(Etcd("3.5.2")).String())
-	assert.Equal(t, "3.5.35", Etcd("3.5.31").NextUpgrade().String())
-	assert.Equal(t, "3.6.16", Etcd("3.5.32").NextUpgrade().String())
+	assert.Equal(t, "3.5.37", Etcd("3.5.31").NextUpgrade().String())
+	assert.Equal(t, "3.6.18", Etcd("3.5.32").NextUpgrade().String())
 }
 
 func TestEveryTraitIsInARow(t *testing.T) {

@@ -57,7 +57,7 @@ func machine(t testing.TB, l *container.Lab, name string) *container.Machine {
 func TestMachines(t *testing.T) {
 	t.Parallel()
 	l := up(t, container.Spec{Machines: []container.MachineSpec{
-		{Host: "10.10.10.10"}, {Host: "10.10.10.11", Etcd: "3.6.16"}, {Host: "10.10.10.13", Disk: 64 << 20},
+		{Host: "10.10.10.10"}, {Host: "10.10.10.11", Etcd: "3.6.18"}, {Host: "10.10.10.13", Disk: 64 << 20},
 	}, Etcd: image.DefaultEtcd})
 	i := l.Info()
 	host := i.Host("10.10.10.10")
@@ -132,7 +132,7 @@ func TestMachines(t *testing.T) {
 	})
 
 	t.Run("etcd's versions", func(t *testing.T) {
-		for name, version := range map[string]string{"10.10.10.10": image.DefaultEtcd, "10.10.10.11": "3.6.16"} {
+		for name, version := range map[string]string{"10.10.10.10": image.DefaultEtcd, "10.10.10.11": "3.6.18"} {
 			said := script(t, machine(t, l, name), "etcd --version; etcdctl version; etcdutl version")
 			require.Contains(t, said, "etcd Version: "+version)
 			require.Contains(t, said, "etcdctl version: "+version)
@@ -307,17 +307,17 @@ func faults(t *testing.T, l *container.Lab) {
 		require.Contains(t, out, "REMOTE HOST IDENTIFICATION HAS CHANGED")
 	})
 	t.Run("another etcd", func(t *testing.T) {
-		require.NoError(t, a.Install(ctx, "3.6.16"))
-		require.Contains(t, script(t, a, "etcd --version"), "etcd Version: 3.6.16")
+		require.NoError(t, a.Install(ctx, "3.6.18"))
+		require.Contains(t, script(t, a, "etcd --version"), "etcd Version: 3.6.18")
 	})
 	t.Run("etcd as a package", func(t *testing.T) {
-		require.NoError(t, a.Stock(ctx, image.DefaultEtcd, "3.6.16"))
+		require.NoError(t, a.Stock(ctx, image.DefaultEtcd, "3.6.18"))
 		require.Contains(t, script(t, a, "etcd --version"), "etcd Version: "+image.DefaultEtcd)
-		require.Contains(t, script(t, a, "apt-get -y --allow-downgrades install etcd=3.6.16-1 && etcdutl version"), "etcdutl version: 3.6.16")
+		require.Contains(t, script(t, a, "apt-get -y --allow-downgrades install etcd=3.6.18-1 && etcdutl version"), "etcdutl version: 3.6.18")
 
 		require.NoError(t, a.Stock(ctx, image.DefaultEtcd))
 		require.Contains(t, script(t, a, "etcd --version"), "etcd Version: "+image.DefaultEtcd)
-		require.NotContains(t, script(t, a, "apt-cache madison etcd"), "3.6.16")
+		require.NotContains(t, script(t, a, "apt-cache madison etcd"), "3.6.18")
 		require.ErrorIs(t, a.Stock(ctx, "3.4.0"), image.ErrVersion)
 	})
 }

@@ -87,7 +87,7 @@ func TestLoadIsRecordedAndLeavesNothingRunning(t *testing.T) {
 	requireNothingRuns(t)
 
 	require.True(t, h.Complete)
-	require.Equal(t, map[string]string{c.Endpoint(0): "3.7.3"}, h.Etcd)
+	require.Equal(t, map[string]string{c.Endpoint(0): "3.7.5"}, h.Etcd)
 	require.Equal(t, 8, h.Clients)
 	require.Equal(t, l.Acked(), h.Acked())
 	require.Len(t, h.Marks, 2)

@@ -1,6 +1,6 @@
 // Package image builds and caches the images of container labs.
 //
-//	ref, built, err := image.Maker{Docker: client, Cache: dir, Log: os.Stderr}.Ensure(ctx, image.Machine, "3.7.3")
+//	ref, built, err := image.Maker{Docker: client, Cache: dir, Log: os.Stderr}.Ensure(ctx, image.Machine, "3.7.5")
 //
 // An image is built from the embedded Dockerfile, the files in the directory root, and
 // real etcd binaries. Its tag is a hash of these inputs, so any change gives a new image.

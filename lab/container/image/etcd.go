@@ -22,7 +22,7 @@ import (
 
 // DefaultEtcd is the etcd version that machines get by default. It is the version that
 // etcdrill itself is built with.
-const DefaultEtcd = "3.7.3"
+const DefaultEtcd = "3.7.5"
 
 //go:embed etcd
 var modules embed.FS

@@ -60,7 +60,7 @@ func TestRef(t *testing.T) {
 
 // Each module requires all of etcd's programs at the version that it is named after.
 func TestModules(t *testing.T) {
-	require.Len(t, Versions(), 4)
+	require.Len(t, Versions(), 7)
 	for _, v := range Versions() {
 		mod, sum, err := module(v)
 		require.NoError(t, err)

@@ -98,7 +98,7 @@ func TestMoveToV3(t *testing.T) {
 func installEtcd35(t *testing.T, m Machine) {
 	cache, err := os.UserCacheDir()
 	require.NoError(t, err)
-	dir, err := image.Etcd(t.Context(), filepath.Join(cache, "etcdrill", "images"), "3.5.35", runtime.GOARCH, t.Output())
+	dir, err := image.Etcd(t.Context(), filepath.Join(cache, "etcdrill", "images"), "3.5.37", runtime.GOARCH, t.Output())
 	require.NoError(t, err)
 	binary, err := os.Open(filepath.Join(dir, "etcd"))
 	require.NoError(t, err)

@@ -52,10 +52,10 @@ func TestCopyProgram(t *testing.T) {
 func TestPackages(t *testing.T) {
 	other := filepath.Join(t.TempDir(), "etcd")
 	require.NoError(t, os.WriteFile(other, []byte("#!/bin/sh"), 0o755))
-	m := newMachine(t, func(c *machine.Config) { c.Versions = map[string]string{"3.6.16": other} })
-	require.Equal(t, []string{"3.6.16", machine.EmbeddedVersion()}, look(t, m, host.Question{Package: "etcd"}).Offers)
+	m := newMachine(t, func(c *machine.Config) { c.Versions = map[string]string{"3.6.18": other} })
+	require.Equal(t, []string{"3.6.18", machine.EmbeddedVersion()}, look(t, m, host.Question{Package: "etcd"}).Offers)
 	require.Empty(t, look(t, m, host.Question{Package: "postgresql"}).Offers)
-	do(t, m, host.InstallPackage{Package: "etcd", Version: "3.6.16*"})
+	do(t, m, host.InstallPackage{Package: "etcd", Version: "3.6.18*"})
 	require.Equal(t, "#!/bin/sh", string(file(t, m, "/usr/bin/etcd").Content))
 	do(t, m, host.InstallPackage{Package: "etcd"})
 	require.Equal(t, "#!/bin/sh", string(file(t, m, "/usr/bin/etcd").Content), "what is there stays")

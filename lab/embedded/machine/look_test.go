@@ -60,7 +60,7 @@ func main() {
 
 	m := newMachine(t)
 	const program = "/usr/bin/other"
-	for n, version := range []string{"3.5.16", "3.5.35"} {
+	for n, version := range []string{"3.5.16", "3.5.37"} {
 		require.NoError(t, os.WriteFile(filepath.Join(m.Root(), "version"), []byte(version), 0o644))
 		executable(t, m, program, string(content))
 		for range 3 {

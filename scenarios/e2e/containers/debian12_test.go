@@ -39,8 +39,8 @@ func TestFromDebian12(t *testing.T) {
 		{"a used cluster is left alone", usedClusterIsLeftAlone},
 		{"grown to three", grownToThree},
 		{"half an upgrade is rolled back", halfUpgradeRolledBack},
-		{"upgraded to 3.5", upgradedTo("3.5.35")},
-		{"upgraded to 3.6", upgradedTo("3.6.16")},
+		{"upgraded to 3.5", upgradedTo("3.5.37")},
+		{"upgraded to 3.6", upgradedTo("3.6.18")},
 		{"first member removed", func(t *testing.T, s *site) {
 			s.succeeds(t, "removeMember", s.host(h10), "-waive=spare", "-reason=test")
 			s.written = stopWriting()
@@ -187,7 +187,7 @@ func (s *site) membersRunning(t *testing.T, version string) int {
 }
 
 func halfUpgradeRolledBack(t *testing.T, s *site) {
-	require.Contains(t, s.upgradeOneMember(t, "3.5.35"), "upgrade 3.4.23 -downgrade")
+	require.Contains(t, s.upgradeOneMember(t, "3.5.37"), "upgrade 3.4.23 -downgrade")
 	s.passes(t, "upgrade", "3.4.23", "-downgrade")
 	require.Equal(t, 3, s.membersRunning(t, "3.4.23"))
 }

@@ -37,7 +37,7 @@ func TestKnownEtcdBugs(t *testing.T) {
 			affected := run("")
 			require.Equal(t, scenarios.Violation, affected.Verdict)
 			require.Contains(t, strings.Join(affected.Reasons, "\n")+affected.Summary.Text(), reason)
-			require.Equal(t, scenarios.Pass, run("3.5.35").Verdict)
+			require.Equal(t, scenarios.Pass, run("3.5.37").Verdict)
 		})
 	}
 }

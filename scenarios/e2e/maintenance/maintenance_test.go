@@ -115,7 +115,7 @@ func TestFullDatabase(t *testing.T) {
 // whole database for such a request, which would block writes to a large database.
 func TestHashIsKept(t *testing.T) {
 	t.Parallel()
-	for _, version := range []string{"3.5.35", "3.6.16", "3.7.3"} {
+	for _, version := range []string{"3.5.37", "3.6.18", "3.7.5"} {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
 			rig := labtest.BuildSpec(t, labtest.WithEtcds(t, version))

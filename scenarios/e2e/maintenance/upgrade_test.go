@@ -32,11 +32,11 @@ func runAll(t *testing.T, rig *scenarios.Rig, version string) {
 // version differently from the other programs.
 func TestEtcdutlOfAnotherVersion(t *testing.T) {
 	t.Parallel()
-	rig := labtest.BuildSpec(t, labtest.WithEtcds(t, "3.5.35"))
+	rig := labtest.BuildSpec(t, labtest.WithEtcds(t, "3.5.37"))
 	const path = "/usr/bin/etcdutl"
 	f, err := rig.Lab.Host(h10).Look(t.Context(), host.Question{Programs: []string{path}})
 	require.NoError(t, err)
-	require.Equal(t, host.Binary{Path: path, Version: "3.5.35"}, f.Programs[path])
+	require.Equal(t, host.Binary{Path: path, Version: "3.5.37"}, f.Programs[path])
 }
 
 // TestPromotionsThatWereNotStored reproduces etcd issues 19557 and 20793 on real members. etcd
@@ -44,7 +44,7 @@ func TestEtcdutlOfAnotherVersion(t *testing.T) {
 // uses the backend.
 func TestPromotionsThatWereNotStored(t *testing.T) {
 	t.Parallel()
-	spec := labtest.WithEtcds(t, "3.5.16", "3.5.35", "3.6.16")
+	spec := labtest.WithEtcds(t, "3.5.16", "3.5.37", "3.6.18")
 	spec.Spares = []string{h13, h14}
 	promoted := func(t *testing.T, token string) *scenarios.Rig {
 		rig := labtest.BuildSpec(t, spec)
@@ -59,7 +59,7 @@ func TestPromotionsThatWereNotStored(t *testing.T) {
 		t.Parallel()
 		rig := promoted(t, "naive")
 		h := rig.Lab.Host(h10)
-		require.NoError(t, h.Do(t.Context(), host.InstallPackage{Package: "etcd", Version: "3.6.16"}))
+		require.NoError(t, h.Do(t.Context(), host.InstallPackage{Package: "etcd", Version: "3.6.18"}))
 		require.NoError(t, h.Do(t.Context(), host.Systemctl{Verb: host.Restart, Unit: config.UnitName, NoBlock: true}))
 		log := filepath.Join(rig.Lab.Root(h10), "var", "log", "journal-"+config.UnitName+".log")
 		labtest.Eventually(t, "it says why", func() bool {
@@ -73,20 +73,20 @@ func TestPromotionsThatWereNotStored(t *testing.T) {
 	t.Run("ours refuses, and says the way", func(t *testing.T) {
 		t.Parallel()
 		rig := promoted(t, "ours")
-		r := labtest.RefusedBy(t, rig, labtest.Upgrade("3.6.16"), "patch-level")
-		require.Equal(t, "first: `upgrade 3.5.35`", r.Hint)
-		labtest.MustRun(t, rig, labtest.Upgrade("3.5.35"))
-		runAll(t, rig, "3.5.35")
+		r := labtest.RefusedBy(t, rig, labtest.Upgrade("3.6.18"), "patch-level")
+		require.Equal(t, "first: `upgrade 3.5.37`", r.Hint)
+		labtest.MustRun(t, rig, labtest.Upgrade("3.5.37"))
+		runAll(t, rig, "3.5.37")
 
 		// All members run the version that etcd's upgrade guide requires, but that is not
 		// enough. A member only repairs the entries of members that it receives an update from
 		// after its own start.
-		r = labtest.RefusedBy(t, rig, labtest.Upgrade("3.6.16"), "stored-members")
+		r = labtest.RefusedBy(t, rig, labtest.Upgrade("3.6.18"), "stored-members")
 		require.Contains(t, r.Found, "as a learner, although it was promoted")
 		require.Contains(t, r.Hint, "restart")
 		labtest.MustRun(t, rig, sop.Restart{Since: time.Now()})
-		labtest.MustRun(t, rig, labtest.Upgrade("3.6.16"))
-		runAll(t, rig, "3.6.16")
+		labtest.MustRun(t, rig, labtest.Upgrade("3.6.18"))
+		runAll(t, rig, "3.6.18")
 		require.Equal(t, []string{h10, h11, h12, h13, h14}, labtest.Voters(labtest.Observe(t, rig)))
 		labtest.RequireConsistent(t, rig)
 	})
@@ -96,9 +96,9 @@ func TestPromotionsThatWereNotStored(t *testing.T) {
 // The other members still have entries from 3.5 in their logs, which make 3.7 panic.
 func TestUpgradeBegunByHand(t *testing.T) {
 	t.Parallel()
-	rig := labtest.BuildSpec(t, labtest.WithEtcds(t, "3.5.35", "3.6.16", "3.7.3"))
+	rig := labtest.BuildSpec(t, labtest.WithEtcds(t, "3.5.37", "3.6.18", "3.7.5"))
 	labtest.MustRun(t, rig, labtest.Create("by-hand"))
-	labtest.MustRun(t, rig, labtest.Upgrade("3.6.16"))
+	labtest.MustRun(t, rig, labtest.Upgrade("3.6.18"))
 	restart := host.Systemctl{Verb: host.Restart, Unit: config.UnitName}
 	was, err := os.ReadFile(filepath.Join(rig.Lab.Root(h10), config.ConfPath))
 	require.NoError(t, err)
@@ -106,11 +106,11 @@ func TestUpgradeBegunByHand(t *testing.T) {
 	labtest.Act(t, rig, h10, conf, restart)
 	labtest.On(rig).PutKeys(t, h10, "/kept", 40)
 	conf.Content = was
-	labtest.Act(t, rig, h10, conf, host.InstallPackage{Package: "etcd", Version: "3.7.3"}, restart)
-	labtest.Eventually(t, "it runs 3.7", func() bool { return labtest.Observe(t, rig).LookAt(h10).Version == "3.7.3" })
+	labtest.Act(t, rig, h10, conf, host.InstallPackage{Package: "etcd", Version: "3.7.5"}, restart)
+	labtest.Eventually(t, "it runs 3.7", func() bool { return labtest.Observe(t, rig).LookAt(h10).Version == "3.7.5" })
 
-	labtest.MustRun(t, rig, labtest.Upgrade("3.7.3"))
-	runAll(t, rig, "3.7.3")
+	labtest.MustRun(t, rig, labtest.Upgrade("3.7.5"))
+	runAll(t, rig, "3.7.5")
 	labtest.RequireConsistent(t, rig)
 }
 
@@ -118,23 +118,23 @@ func TestUpgradeBegunByHand(t *testing.T) {
 // versions.
 func TestUpgradeFromABinary(t *testing.T) {
 	t.Parallel()
-	spec := labtest.WithEtcds(t, "3.5.35", "3.6.16")
+	spec := labtest.WithEtcds(t, "3.5.37", "3.6.18")
 	rig := labtest.BuildSpec(t, spec)
 	labtest.MustRun(t, rig, labtest.Create("binary"))
-	from := spec.Versions["3.6.16"]
+	from := spec.Versions["3.6.18"]
 	content, err := os.ReadFile(rig.Inventory())
 	require.NoError(t, err)
 	text := strings.Replace(string(content), "etcd_cluster: etcd", "etcd_cluster: etcd\n        etcd_binary_from: "+from+"\n        etcd_binary_sha256: "+labtest.SumOfFile(t, from), 1)
 	require.NotEqual(t, string(content), text)
 	require.NoError(t, os.WriteFile(rig.Inventory(), []byte(text), 0o600))
 
-	labtest.MustRun(t, rig, labtest.Upgrade("3.6.16"))
-	runAll(t, rig, "3.6.16")
+	labtest.MustRun(t, rig, labtest.Upgrade("3.6.18"))
+	runAll(t, rig, "3.6.18")
 	for _, h := range []string{h10, h11, h12} {
-		facts, err := rig.Lab.Host(h).Look(context.Background(), host.Question{Programs: []string{"/usr/bin/etcd-3.5.35", "/usr/bin/etcd-3.6.16"}})
+		facts, err := rig.Lab.Host(h).Look(context.Background(), host.Question{Programs: []string{"/usr/bin/etcd-3.5.37", "/usr/bin/etcd-3.6.18"}})
 		require.NoError(t, err)
-		require.Equal(t, "3.5.35", facts.Programs["/usr/bin/etcd-3.5.35"].Version)
-		require.Equal(t, "3.6.16", facts.Programs["/usr/bin/etcd-3.6.16"].Version)
+		require.Equal(t, "3.5.37", facts.Programs["/usr/bin/etcd-3.5.37"].Version)
+		require.Equal(t, "3.6.18", facts.Programs["/usr/bin/etcd-3.6.18"].Version)
 	}
 	labtest.RequireConsistent(t, rig)
 }
@@ -142,14 +142,14 @@ func TestUpgradeFromABinary(t *testing.T) {
 // A twin starts with the etcd version that production runs.
 func TestRehearseUpgrade(t *testing.T) {
 	t.Parallel()
-	spec := labtest.WithEtcds(t, "3.6.16")
+	spec := labtest.WithEtcds(t, "3.6.18")
 	sum, err := scenarios.Rehearse(t.Context(), scenarios.RehearseSpec{
-		Inventory: spec.Inventory, Args: []string{"upgrade", "3.7.3"}, Version: spec.Version, Cache: labtest.EtcdCache(t),
+		Inventory: spec.Inventory, Args: []string{"upgrade", "3.7.5"}, Version: spec.Version, Cache: labtest.EtcdCache(t),
 		Executable: labtest.Program(t), Root: t.TempDir(), Out: labtest.OutputDir(t), Seed: 3, Rate: labtest.Rate, Report: t.Output(),
 	})
 	require.NoError(t, err)
 	require.Equal(t, scenarios.Pass, sum.Verdict, sum.Reasons)
-	require.Contains(t, labtest.Titles(sum.Procedures[1].Steps), "install etcd 3.7.3")
+	require.Contains(t, labtest.Titles(sum.Procedures[1].Steps), "install etcd 3.7.5")
 	require.NotContains(t, strings.Join(sum.Unknown, "\n"), "production's etcd ")
 }
 
@@ -159,14 +159,14 @@ func TestRehearseWithoutProductionsEtcd(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	spec := scenarios.RehearseSpec{
-		Inventory: []byte(labtest.ThreeHosts), Args: []string{"restart"}, Version: "3.6.16", Cache: "/dev/null/none",
+		Inventory: []byte(labtest.ThreeHosts), Args: []string{"restart"}, Version: "3.6.18", Cache: "/dev/null/none",
 		Executable: labtest.Program(t), Root: t.TempDir(), Out: labtest.OutputDir(t), Seed: 3, Rate: labtest.Rate, Report: t.Output(),
 	}
 	sum, err := scenarios.Rehearse(t.Context(), spec)
 	require.NoError(t, err)
 	require.Equal(t, scenarios.Pass, sum.Verdict, sum.Reasons)
-	require.Contains(t, strings.Join(sum.Unknown, "\n"), "production's etcd 3.6.16: it could not be built here")
-	spec.Args = []string{"upgrade", "3.7.3"}
+	require.Contains(t, strings.Join(sum.Unknown, "\n"), "production's etcd 3.6.18: it could not be built here")
+	spec.Args = []string{"upgrade", "3.7.5"}
 	sum, err = scenarios.Rehearse(t.Context(), spec)
 	require.Error(t, err, "of an upgrade nothing is")
 	require.Equal(t, scenarios.Infra, sum.Verdict)

@@ -125,9 +125,9 @@ var manualSettings = map[string]pageSetting{
 		lines:            map[string]lineSetting{"-inventory=none": {before: "etcdrill lab:fault wipe:10.10.10.11"}},
 	},
 	"docs/tasks/upgrade.md": {
-		start: withCluster("-etcd=3.5.35,3.6.16"),
-		etcds: []string{"3.5.35", "3.6.16"},
-		lines: map[string]lineSetting{"status": {prints: `etcd\s+3\.6\.16`}},
+		start: withCluster("-etcd=3.5.37,3.6.18"),
+		etcds: []string{"3.5.37", "3.6.18"},
+		lines: map[string]lineSetting{"status": {prints: `etcd\s+3\.6\.18`}},
 	},
 
 	"docs/lab/ci.md": {
@@ -143,7 +143,7 @@ var manualSettings = map[string]pageSetting{
 			"scenario:run":         {prints: `report\.html`},
 		},
 	},
-	"docs/lab/labs.md": {start: noLab, etcds: []string{"3.5.35"}},
+	"docs/lab/labs.md": {start: noLab, etcds: []string{"3.5.37"}},
 	"docs/lab/rehearsals.md": {
 		lines: map[string]lineSetting{
 			"status -rehearse": {before: "etcdrill lab:fault stop:10.10.10.11", prints: "startMember"},

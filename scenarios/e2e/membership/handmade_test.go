@@ -206,7 +206,7 @@ func TestHandmadeUnitThatIsOneMembers(t *testing.T) {
 // variable.
 func TestHandmadeOptions(t *testing.T) {
 	t.Parallel()
-	spec := labtest.WithEtcds(t, "3.5.35", "3.6.16")
+	spec := labtest.WithEtcds(t, "3.5.37", "3.6.18")
 	spec.Inventory = []byte(handmadeAlone())
 	rig := labtest.BuildSpec(t, spec)
 	given := func(options string) host.Act {
@@ -217,7 +217,7 @@ func TestHandmadeOptions(t *testing.T) {
 		host.MakeDir{Path: "/var/lib/etcd/default", Owner: "etcd", Group: "etcd", Mode: 0o700},
 		host.Systemctl{Verb: host.Enable, Unit: "etcd.service"}, host.Systemctl{Verb: host.Start, Unit: "etcd.service"})
 
-	_, err := labtest.Run(t, rig, labtest.Upgrade("3.6.16"), plainly(rig))
+	_, err := labtest.Run(t, rig, labtest.Upgrade("3.6.18"), plainly(rig))
 	var r *sop.Refusal
 	require.ErrorAs(t, err, &r)
 	require.Equal(t, "options-known", r.Safeguard)
@@ -225,9 +225,9 @@ func TestHandmadeOptions(t *testing.T) {
 	require.False(t, r.Changed)
 
 	labtest.Act(t, rig, h10, given("--max-txn-ops=256"))
-	res, err := labtest.Run(t, rig, labtest.Upgrade("3.6.16"), plainly(rig))
+	res, err := labtest.Run(t, rig, labtest.Upgrade("3.6.18"), plainly(rig))
 	require.NoError(t, err)
-	require.Equal(t, "3.6.16", res.View.Looks[0].Version)
+	require.Equal(t, "3.6.18", res.View.Looks[0].Version)
 }
 
 // handmadeYAML is the inventory of a cluster with TLS and a custom unit, configuration file

@@ -36,7 +36,7 @@ func (h failsAtWAL) Do(ctx context.Context, a host.Act) error {
 func TestRestoreWithoutEtcdutl(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	for _, version := range []string{"", "3.5.35", "3.6.16"} {
+	for _, version := range []string{"", "3.5.37", "3.6.18"} {
 		t.Run(cmp.Or(version, "built in"), func(t *testing.T) {
 			t.Parallel()
 			spec := labtest.WithEtcds(t, version)

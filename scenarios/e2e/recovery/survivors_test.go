@@ -95,7 +95,7 @@ func touch(t *testing.T, rig *scenarios.Rig, name string) {
 func TestRestoreFromSurvivors(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	for _, version := range []string{"", "3.6.16", "3.5.35"} {
+	for _, version := range []string{"", "3.6.18", "3.5.37"} {
 		t.Run("etcd "+version, func(t *testing.T) {
 			t.Parallel()
 			spec := labtest.WithEtcds(t, version)
@@ -163,7 +163,7 @@ func TestRestoreFromSurvivors(t *testing.T) {
 func TestRestoreFromALearner(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	for _, version := range []string{"", "3.6.16", "3.5.35"} {
+	for _, version := range []string{"", "3.6.18", "3.5.37"} {
 		t.Run("etcd "+version, func(t *testing.T) {
 			t.Parallel()
 			spec := labtest.WithEtcds(t, version)

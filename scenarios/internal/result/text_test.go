@@ -11,7 +11,7 @@ import (
 
 // TestReport checks the format of the report: ASCII, and at most 80 columns except for paths.
 func TestReport(t *testing.T) {
-	s := Summary{Verdict: Violation, Seed: 1, EtcdVersion: "3.7.3", AckedWrites: 123456, LostWrites: 3, MaxWriteGapMS: 12345.6, Dir: "/d",
+	s := Summary{Verdict: Violation, Seed: 1, EtcdVersion: "3.7.5", AckedWrites: 123456, LostWrites: 3, MaxWriteGapMS: 12345.6, Dir: "/d",
 		Checks: []Finding{{Checker: "no-acked-write-lost", Verdict: Violation}}, Unknown: []string{strings.Repeat("word ", 40)},
 		Procedures: []Procedure{
 			{Name: strings.Repeat("long ", 20), Verdict: Violation, Seconds: 1234.5, UnderLoad: true, MaxWriteGapMS: 12345, QuietGapMS: 12345, AckedWrites: 1234567, LostWrites: 12345, Output: "operators/1-x",

@@ -40,7 +40,7 @@ func TestForLab(t *testing.T) {
 		require.NoError(t, err)
 		return g
 	}
-	text, left := ForLab([]byte(user), read([]byte(user)), "3.7.3")
+	text, left := ForLab([]byte(user), read([]byte(user)), "3.7.5")
 	require.Equal(t, user, strings.ReplaceAll(string(text), "production_etcd", "etcd"))
 	require.Len(t, left, 4)
 	require.Contains(t, left[0], "3.6.4")
@@ -53,7 +53,7 @@ func TestForLab(t *testing.T) {
 	require.Equal(t, "3.6.4", read(text).Version)
 	require.Len(t, left, 3)
 
-	text, left = ForLab([]byte(BuiltInInventory), read([]byte(BuiltInInventory)), "3.7.3")
+	text, left = ForLab([]byte(BuiltInInventory), read([]byte(BuiltInInventory)), "3.7.5")
 	require.Equal(t, BuiltInInventory, string(text))
 	require.Empty(t, left)
 }

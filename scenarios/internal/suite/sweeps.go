@@ -47,8 +47,8 @@ func preparedSweeps() []sweepSetup {
 		{name: "restart", sampled: true, base: Scenario{Procedure: "restart"}},
 		{name: "reload", sampled: true, base: Scenario{Procedure: "reloadConfig -restart=true", Strikes: staleEnv}},
 		{name: "client-env", base: Scenario{Procedure: "clientEnv -install", Strikes: staleEnv}},
-		{name: "upgrade", sampled: true, base: Scenario{Start: Start{Etcd: "3.6.16"}, Procedure: "upgrade 3.7.3", Inspections: []Inspection{judge.AllRunVersion("3.7.3")}}},
-		{name: "downgrade", base: Scenario{Start: Start{Etcd: "3.7.3"}, Procedure: "upgrade 3.6.16 -downgrade", Inspections: []Inspection{judge.AllRunVersion("3.6.16")}}},
+		{name: "upgrade", sampled: true, base: Scenario{Start: Start{Etcd: "3.6.18"}, Procedure: "upgrade 3.7.5", Inspections: []Inspection{judge.AllRunVersion("3.7.5")}}},
+		{name: "downgrade", base: Scenario{Start: Start{Etcd: "3.7.5"}, Procedure: "upgrade 3.6.18 -downgrade", Inspections: []Inspection{judge.AllRunVersion("3.6.18")}}},
 		{name: "defragment", sampled: true, base: Scenario{Start: Start{Waste: 8}, Procedure: "defrag -least=1MiB"}},
 		// A temporarily small quota leaves an alarm whose cause is gone.
 		{name: "disarm", base: Scenario{Procedure: "alarm:disarm", Quiet: true, Strikes: []Strike{

@@ -65,8 +65,8 @@ func (s phase) next(random *rand.Rand) []phase {
 		return all
 	}
 	// After the upgrade, the etcd on the blank hosts is too old to use.
-	can("upgrade 3.7.3", s.members, nil, sop.StepInstallRelease, sop.StepTransferLeader, sop.StepRestart)
-	all[len(all)-1].needs.Etcd = "3.6.16"
+	can("upgrade 3.7.5", s.members, nil, sop.StepInstallRelease, sop.StepTransferLeader, sop.StepRestart)
+	all[len(all)-1].needs.Etcd = "3.6.18"
 	if len(s.blank) > 2 {
 		can("migrate "+strings.Join(s.blank[:3], ","), s.blank[:3], s.blank[3:], moveStepsToStrike()...)
 	}

@@ -46,7 +46,7 @@ func TestDraw(t *testing.T) {
 			case "migrate":
 				leaves, joins = slices.Clone(members), strings.Split(words[1], ",")
 			case "upgrade":
-				require.Equal(t, "3.6.16", s.Start.Etcd)
+				require.Equal(t, "3.6.18", s.Start.Etcd)
 				blank = nil // the spare hosts' etcd is now too old
 			}
 			require.Subset(t, members, leaves, commands)

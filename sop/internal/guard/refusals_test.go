@@ -802,7 +802,7 @@ func TestHints(t *testing.T) {
 			g.UpWith()
 			g.KillAtNth(procedure.Upgrade{Version: "3.5.16", Down: true}, "restart etcd", 2)
 			r := g.Refusal(g.Operator(), procedure.Upgrade{Version: "3.6.16"}, "patch-level")
-			require.Equal(g.T, "first: `upgrade 3.5.35 -downgrade`", r.Hint)
+			require.Equal(g.T, "first: `upgrade 3.5.37 -downgrade`", r.Hint)
 			r = g.Refusal(g.Operator(), procedure.Upgrade{Version: "3.6.13", Down: true}, "not-newer")
 			require.Contains(g.T, r.Found, "the oldest member runs 3.5.16")
 			require.Equal(g.T, "first: `upgrade 3.6.16`", g.Refusal(g.Operator(), procedure.Upgrade{Version: "3.6.13"}, "not-older").Hint)

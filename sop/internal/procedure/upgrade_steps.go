@@ -128,7 +128,8 @@ func waitForStorageVersion(minor string) plan.Step {
 // immediately.
 //
 // A starting member reads the raft log from its last raft snapshot. That may predate 3.6,
-// because one is taken every 10000 entries, and 3.7.3 panics on entries from 3.5. On a cluster
+// because one is taken every 10000 entries, and 3.7 panics on v2 requests from 3.5. From 3.7.4
+// on, it skips only those that set a member's attributes or the cluster version. On a cluster
 // that never ran 3.5, this costs a few seconds.
 func forceRaftSnapshots(down, up string) []plan.Step {
 	lower := enableDowngrade(down)

@@ -45,9 +45,9 @@ func maintenanceTargets() []Declaration {
 			boolean("downgrade").about("go to an older version, or roll back an upgrade"),
 		), soak(), twinData()),
 		Examples: []string{
-			"etcdrill upgrade 3.6.16 -rehearse",
-			"etcdrill upgrade 3.6.16",
-			"etcdrill upgrade 3.5.35 -downgrade",
+			"etcdrill upgrade 3.6.18 -rehearse",
+			"etcdrill upgrade 3.6.18",
+			"etcdrill upgrade 3.5.37 -downgrade",
 		},
 		See: "tasks/upgrade.md",
 		Build: func(_ context.Context, b Builder) (plan.Procedure, error) {

@@ -44,6 +44,9 @@ func TestReleases(t *testing.T) {
 	}
 	for i, client := range clients {
 		for _, b := range compile(t, m, client) {
+			if b.isNewerEtcd() {
+				continue
+			}
 			// Structs have gained fields between releases, so only the last one's order is kept.
 			if !b.isUnkeyed() || i == len(clients)-1 && !b.hasNewField(additions) {
 				t.Errorf("a program for release %s breaks on %s: %s\n\t%s", releases[i], b.label, b.message, b.code)
@@ -74,6 +77,11 @@ func read(t *testing.T, path string) string {
 type breakage struct{ label, code, message string }
 
 func (b breakage) isUnkeyed() bool { return strings.HasSuffix(b.label, unkeyedSuffix) }
+
+// isNewerEtcd reports whether the line pins the value of the one constant that follows etcd's releases.
+func (b breakage) isNewerEtcd() bool {
+	return b.label == "image.DefaultEtcd" && strings.Contains(b.message, "duplicate key")
+}
 
 // hasNewField reports whether the struct of an unkeyed literal was extended on purpose.
 func (b breakage) hasNewField(additions []string) bool {

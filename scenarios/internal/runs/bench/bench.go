@@ -387,17 +387,17 @@ func migrateRound(ctx context.Context, b *session) error {
 func upgradeBenchInvocations(context.Context, *execute.Executor) ([]execute.Invocation, error) {
 	return []execute.Invocation{
 		{Command: "createCluster"},
-		{Name: "to 3.6", Command: "upgrade 3.6.16 -soak=0s", UnderLoad: true, AfterHealthInterval: true, Quiet: 10 * time.Second},
-		{Name: "to 3.7", Command: "upgrade 3.7.3 -soak=0s", UnderLoad: true, AfterHealthInterval: true, Quiet: 10 * time.Second},
+		{Name: "to 3.6", Command: "upgrade 3.6.18 -soak=0s", UnderLoad: true, AfterHealthInterval: true, Quiet: 10 * time.Second},
+		{Name: "to 3.7", Command: "upgrade 3.7.5 -soak=0s", UnderLoad: true, AfterHealthInterval: true, Quiet: 10 * time.Second},
 	}, nil
 }
 
 func upgradeRound(ctx context.Context, b *session) error {
-	versions, err := rig.Etcds(ctx, b.spec.Cache, b.spec.Report, "3.5.35", "3.6.16", "3.7.3")
+	versions, err := rig.Etcds(ctx, b.spec.Cache, b.spec.Report, "3.5.37", "3.6.18", "3.7.5")
 	if err != nil {
 		return err
 	}
-	sum, err := b.runOnLab(ctx, upgradeBenchInvocations, rig.Spec{Version: "3.5.35", Versions: versions})
+	sum, err := b.runOnLab(ctx, upgradeBenchInvocations, rig.Spec{Version: "3.5.37", Versions: versions})
 	if err != nil {
 		return err
 	}

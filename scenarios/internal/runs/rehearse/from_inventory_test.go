@@ -22,14 +22,14 @@ func TestTwinOfWhatOnlyProductionHas(t *testing.T) {
 	}
 	require.Contains(t, strings.Join(twin.Limits, "\n"), "etcd_client_key")
 
-	twin, err = newRehearsal(RehearseSpec{Inventory: []byte(strings.Replace(text, "3.6.4", "3.6.16", 1)), Group: "etcd", Args: []string{"restart"}, Version: "3.6.16"})
+	twin, err = newRehearsal(RehearseSpec{Inventory: []byte(strings.Replace(text, "3.6.4", "3.6.18", 1)), Group: "etcd", Args: []string{"restart"}, Version: "3.6.18"})
 	require.NoError(t, err)
-	require.Contains(t, string(twin.FoundingInventory), "        etcd_version: 3.6.16", "the twin has it too")
+	require.Contains(t, string(twin.FoundingInventory), "        etcd_version: 3.6.18", "the twin has it too")
 
-	twin, err = newRehearsal(RehearseSpec{Inventory: []byte(rig.BuiltInInventory + "        etcd_version: 3.6.16\n"), Group: "etcd", Args: []string{"createCluster"}})
+	twin, err = newRehearsal(RehearseSpec{Inventory: []byte(rig.BuiltInInventory + "        etcd_version: 3.6.18\n"), Group: "etcd", Args: []string{"createCluster"}})
 	require.NoError(t, err)
-	require.Equal(t, "3.6.16", twin.version, "nobody runs etcd yet, and this is what is to come")
-	require.Contains(t, string(twin.FoundingInventory), "        etcd_version: 3.6.16")
+	require.Equal(t, "3.6.18", twin.version, "nobody runs etcd yet, and this is what is to come")
+	require.Contains(t, string(twin.FoundingInventory), "        etcd_version: 3.6.18")
 }
 
 func TestTwinListsAliasesByAddress(t *testing.T) {

@@ -25,7 +25,7 @@ func TestStandInsForEtcd(t *testing.T) {
 		{"3.5.30", "", []string{"3.5.35", machine.EmbeddedVersion()}},
 		{"3.4.30", "", []string{"3.5.16", machine.EmbeddedVersion()}},
 		{"3.6.5", "3.7.3", []string{"3.6.16"}},
-		{"3.6.5", "3.6.16", []string{}},
+		{"3.6.5", "3.6.16", []string{"3.6.18"}},
 		{"3.4.30", "3.5.35", []string{}},
 	} {
 		require.Equal(t, c.want, standInsFor(c.production, c.to), "%+v", c)

@@ -120,11 +120,11 @@ func TestMutantsOfOneProcedureLeaveOthersAlone(t *testing.T) {
 func TestMutantsKeepTheOptionalMethods(t *testing.T) {
 	m, err := MutantNamed("ignore-clocks")
 	require.NoError(t, err)
-	upgrade := m.Procedure(sop.Upgrade{Version: "3.7.3"})
+	upgrade := m.Procedure(sop.Upgrade{Version: "3.7.5"})
 	require.IsNotType(t, sop.Upgrade{}, upgrade)
 	target, ok := sop.ProcedureAs[sop.VersionTargeter](upgrade)
 	require.True(t, ok)
-	require.Equal(t, "3.7.3", target.Target())
+	require.Equal(t, "3.7.5", target.Target())
 	_, ok = sop.ProcedureAs[sop.BackendInspector](upgrade)
 	require.True(t, ok)
 	_, ok = sop.ProcedureAs[sop.Destructive](upgrade)

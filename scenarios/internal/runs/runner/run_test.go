@@ -204,7 +204,7 @@ func TestReproduced(t *testing.T) {
 func TestWithoutGo(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
 	spec := SuiteSpec{PlaySpec: execute.PlaySpec{Cache: t.TempDir()}}
-	for _, start := range []scenario.Start{{Etcd: "3.6.16"}, {Points: true}} {
+	for _, start := range []scenario.Start{{Etcd: "3.6.18"}, {Points: true}} {
 		r := RunOne(t.Context(), spec, scenario.Scenario{Name: "x", Start: start, Procedure: "restart"}, 7)
 		require.Equal(t, result.Skipped, r.Verdict)
 		require.Contains(t, resultLine(r), "install Go")

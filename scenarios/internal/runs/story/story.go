@@ -90,13 +90,13 @@ func Membership() Tale {
 func Renewal() Tale {
 	return Tale{
 		Name:   "renewal",
-		Etcd:   "3.5.35",
-		Spares: []container.MachineSpec{{Host: "10.10.10.13", Etcd: "3.5.35"}, {Host: "10.10.10.14"}, {Host: "10.10.10.15"}},
+		Etcd:   "3.5.37",
+		Spares: []container.MachineSpec{{Host: "10.10.10.13", Etcd: "3.5.37"}, {Host: "10.10.10.14"}, {Host: "10.10.10.15"}},
 		Chapters: []Chapter{
-			{Name: "upgrade to 3.6", Command: "upgrade 3.6.16 -soak=0s", Etcd: "3.6.16"},
-			{Name: "part of an upgrade to 3.7", Command: "upgrade 3.7.3 -soak=0s", Etcd: "3.7.3", Until: "restart etcd"},
-			{Name: "rollback to 3.6", Command: "upgrade 3.6.16 -downgrade=true -soak=0s", Etcd: "3.6.16"},
-			{Name: "upgrade to 3.7", Command: "upgrade 3.7.3 -soak=0s", Etcd: "3.7.3"},
+			{Name: "upgrade to 3.6", Command: "upgrade 3.6.18 -soak=0s", Etcd: "3.6.18"},
+			{Name: "part of an upgrade to 3.7", Command: "upgrade 3.7.5 -soak=0s", Etcd: "3.7.5", Until: "restart etcd"},
+			{Name: "rollback to 3.6", Command: "upgrade 3.6.18 -downgrade=true -soak=0s", Etcd: "3.6.18"},
+			{Name: "upgrade to 3.7", Command: "upgrade 3.7.5 -soak=0s", Etcd: "3.7.5"},
 			{Name: "migrate", Command: "migrate SPARES"},
 		},
 	}

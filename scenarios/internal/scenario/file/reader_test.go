@@ -146,7 +146,7 @@ func TestScenarioFileErrors(t *testing.T) {
 		{"run: lab:down", "is not an etcdrill command for a cluster", false},
 		{"run: restart -sook=1s", "did you mean -soak?", false},
 		{"run: restart -rehearse", "remove -rehearse", false},
-		{"run: upgrade 3.7.3", "set it with etcd:", false},
+		{"run: upgrade 3.7.5", "set it with etcd:", false},
 		{run + "before: [etcdctl put a 1]", `write "shell: etcdctl put a 1"`, false},
 		{run + "faults:\n  - kill\n  - pause@restat", "a.yml:4: fault \"pause@restat\": restart has no step restat; did you mean restart?", false},
 		{run + "faults: ['kill:10.9.9.9']", "the lab has no host 10.9.9.9", false},
@@ -219,9 +219,9 @@ func TestExploreExamplesAreValid(t *testing.T) {
 }
 
 func TestEtcdFlagReplacesTheVersion(t *testing.T) {
-	for _, sc := range validFiles(t, runner.SuiteSpec{Pattern: "../../../etcd-bugs/", Etcd: "3.5.35"}) {
-		require.Equal(t, "3.5.35", scenario.EtcdVersions(sc)[0])
-		require.Contains(t, execute.RerunCommand(execute.Result{Scenario: sc}, ""), " -etcd=3.5.35")
+	for _, sc := range validFiles(t, runner.SuiteSpec{Pattern: "../../../etcd-bugs/", Etcd: "3.5.37"}) {
+		require.Equal(t, "3.5.37", scenario.EtcdVersions(sc)[0])
+		require.Contains(t, execute.RerunCommand(execute.Result{Scenario: sc}, ""), " -etcd=3.5.37")
 	}
 	_, err := runner.SuiteSpec{Pattern: "../../../etcd-bugs/", Etcd: "3.4.0"}.Select(t.Context())
 	require.ErrorContains(t, err, "from 3.5.0 on")
