@@ -36,7 +36,7 @@ func (r *run) runBatch(ctx context.Context, all []numberedStep, fullAfter bool) 
 	if err != nil || len(open) == 0 {
 		return err
 	}
-	if err := r.guardBatch(ctx, open, before); err != nil {
+	if err := r.passGate(ctx, before, open...); err != nil {
 		return err
 	}
 	made, outcome, failure := r.applyBatch(ctx, open, r.view)
@@ -67,17 +67,6 @@ func (r *run) skipDone(all []numberedStep, began time.Time) (open []numberedStep
 		}
 	}
 	return open, nil
-}
-
-// guardBatch is guardStep for a batch.
-func (r *run) guardBatch(ctx context.Context, open []numberedStep, scope view.Scope) error {
-	if err := r.tryAhead(ctx, scope, open...); err != nil {
-		return err
-	}
-	if err := r.requireNow(ctx, batchSafeguards(open), open[0].Host); err != nil {
-		return err
-	}
-	return r.clearToAct(ctx, open...)
 }
 
 // awaitBatch waits for the effect of each action. One observation usually shows them all.
@@ -144,9 +133,11 @@ func (r *run) scopeAfterBatch(all, open []numberedStep, full bool) view.Scope {
 
 // batchSize returns how many of the next steps form one batch.
 func batchSize(all []numberedStep) int {
-	joins := func(s numberedStep) bool { return s.Together && s.Host == all[0].Host }
+	joins := func(s numberedStep) bool {
+		return s.Together && s.Host == all[0].Host && plan.TraitsOfAction(s.Act).ChangesHost
+	}
 	n := 1
-	for all[0].Together && n < len(all) && joins(all[n]) {
+	for joins(all[0]) && n < len(all) && joins(all[n]) {
 		n++
 	}
 	return n

@@ -21,7 +21,7 @@ func withoutBlindStops(pl plan.Plan, v view.View) plan.Plan {
 		return pl
 	}
 	endsRunningMember := func(s plan.Step) bool {
-		return stopsOrRestartsEtcd(v, s.Act) && view.MemberStateOn(v, s.Host).Unit.Active == "active"
+		return plan.StopsOrRestartsEtcd(v, s.Act) && view.MemberStateOn(v, s.Host).Unit.Active == "active"
 	}
 	if !slices.ContainsFunc(plan.PendingSteps(pl, v), endsRunningMember) {
 		return pl

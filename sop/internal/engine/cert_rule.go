@@ -48,7 +48,7 @@ type certRule struct {
 
 func (r *run) newCertRule() *certRule {
 	rule := &certRule{site: r.observer, waived: r.Waive, unsent: map[string][]byte{}}
-	if r.undo != nil {
+	if r.isRollback() {
 		rule.purpose, rule.planned = plan.RestoresCerts, r.undo
 		return rule
 	}

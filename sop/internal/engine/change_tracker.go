@@ -11,7 +11,6 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
-	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/state/statedir"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -128,7 +127,7 @@ func (r *run) effectOf(v view.View, a plan.Act) (effect, bool) {
 	}
 	on, _ := a.(plan.On)
 	switch {
-	case guard.IsEtcdUnit(v, on):
+	case plan.IsEtcdUnit(v, on):
 		e.starts = t.StartsEtcd
 		stopsUntilLater := t.Kind == plan.ActStopEtcd && slices.Contains(effectsOf(r.plan).started, e.host)
 		e.stops = t.Kind == plan.ActRestartEtcd || stopsUntilLater

@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/state/statedir"
@@ -52,7 +51,7 @@ func (r *run) noRollbackWarnings(pl plan.Plan, v view.View) (warnings []string) 
 	for _, name := range effectsOf(pl).started {
 		restarts := func(s plan.Step) bool {
 			on, _ := s.Act.(plan.On)
-			startsEtcd := plan.TraitsOfAction(on).StartsEtcd && guard.IsEtcdUnit(v, on)
+			startsEtcd := plan.TraitsOfAction(on).StartsEtcd && plan.IsEtcdUnit(v, on)
 			return on.Host == name && startsEtcd && s.Until(v) != nil
 		}
 		if !isServingVoter(v, name) || !slices.ContainsFunc(pl.Steps(), restarts) {

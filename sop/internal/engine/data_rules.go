@@ -79,8 +79,12 @@ func (e PlanEffects) failingSafeguards(v view.View, open []plan.Step) (failing [
 }
 
 // checkDataRules checks the rules immediately before an action.
-func (r *run) checkDataRules(ctx context.Context, v view.View, a plan.Act) error {
-	e := effectsOf(r.plan)
+func (r *run) checkDataRules(ctx context.Context, a plan.Act) error {
+	v := r.view
+	var e PlanEffects // a rollback has none of the plan's consents and exemptions
+	if !r.isRollback() {
+		e = effectsOf(r.plan)
+	}
 	e.removed = nil // a member that is still listed now counts
 	if e.risksQuorum(v, a) {
 		// A member that has just restarted needs a moment to connect. The guard reports the rest.
@@ -102,7 +106,7 @@ func (e PlanEffects) safeguardsFor(v view.View, a plan.Act) (needs []plan.Safegu
 	if actsOnEtcdUnit(v, a) && plan.RuleApplies(plan.RuleKeepCopies, v) {
 		needs = append(needs, e.copySafeguards(t)...)
 	}
-	if stopsOrRestartsEtcd(v, a) && !slices.Contains(e.removed, t.Host) { // a removed member exits by itself
+	if plan.StopsOrRestartsEtcd(v, a) && !slices.Contains(e.removed, t.Host) { // a removed member exits by itself
 		needs = append(needs, guard.RunsInUnit(t.Host))
 	}
 	if e.leadsToNewCluster(t) && plan.RuleApplies(plan.RuleOneCluster, v) {
@@ -119,7 +123,7 @@ func (e PlanEffects) safeguardsFor(v view.View, a plan.Act) (needs []plan.Safegu
 
 func actsOnEtcdUnit(v view.View, a plan.Act) bool {
 	on, _ := a.(plan.On)
-	return guard.IsEtcdUnit(v, on)
+	return plan.IsEtcdUnit(v, on)
 }
 
 // copySafeguards returns the safeguards that keep a start or a stop of etcd from losing a copy.

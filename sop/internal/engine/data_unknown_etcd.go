@@ -14,15 +14,9 @@ import (
 // No action stops, restarts or empties an etcd that may be somebody else's (view.RunsUnknownEtcd) without
 // the user's consent. That is the confirmation code if the plan discards data, or else a waiver of own-data.
 
-// stopsOrRestartsEtcd reports whether an action ends the process of etcd's unit.
-func stopsOrRestartsEtcd(v view.View, a plan.Act) bool {
-	kind := plan.KindOf(a)
-	return actsOnEtcdUnit(v, a) && (kind == plan.ActStopEtcd || kind == plan.ActRestartEtcd)
-}
-
 // endsEtcd reports whether an action takes the process or the data of the etcd on its host.
 func endsEtcd(v view.View, a plan.Act) bool {
-	return stopsOrRestartsEtcd(v, a) || discardsData(v, plan.TraitsOfAction(a))
+	return plan.StopsOrRestartsEtcd(v, a) || discardsData(v, plan.TraitsOfAction(a))
 }
 
 // clearanceFor returns the hosts on which the open steps of a plan may end etcd without another check.

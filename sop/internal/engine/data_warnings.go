@@ -18,7 +18,7 @@ func (e PlanEffects) withDataWarnings(p plan.Plan, v view.View, open []plan.Step
 	p.Warnings = slices.Clip(p.Warnings)
 	for _, s := range open {
 		t := plan.TraitsOfAction(s.Act)
-		if stopsOrRestartsEtcd(v, s.Act) && e.isMeantToReturn(t.Host) {
+		if plan.StopsOrRestartsEtcd(v, s.Act) && e.isMeantToReturn(t.Host) {
 			p.Warnings = append(p.Warnings, observe.RestartWarnings(v, t.Host)...)
 		}
 		if loss := unconfirmedLossBy(v, t); loss != "" {

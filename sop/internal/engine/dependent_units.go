@@ -27,14 +27,14 @@ func removesEtcdUnit(v view.View, a plan.Act) bool {
 		layout := view.LayoutOn(v, on.Host)
 		return act.Path == layout.UnitPath() || act.Path == layout.Conf
 	case host.Systemctl:
-		return act.Verb == host.Mask && guard.IsEtcdUnit(v, on)
+		return act.Verb == host.Mask && plan.IsEtcdUnit(v, on)
 	}
 	return false
 }
 
 // endsProcess reports whether etcd exits because of an action. A removed member exits by itself.
 func endsProcess(v view.View, a plan.Act) bool {
-	return stopsOrRestartsEtcd(v, a) || plan.KindOf(a) == plan.ActRemoveMember
+	return plan.StopsOrRestartsEtcd(v, a) || plan.KindOf(a) == plan.ActRemoveMember
 }
 
 // A unitEffect is what some actions do to the units that depend on etcd on one host.
@@ -171,8 +171,8 @@ func withDependentUnits(pl plan.Plan, v view.View) plan.Plan {
 }
 
 // checkDependentUnits checks one action, immediately before it.
-func (r *run) checkDependentUnits(ctx context.Context, v view.View, a plan.Act) error {
+func (r *run) checkDependentUnits(ctx context.Context, a plan.Act) error {
 	needs := []plan.Safeguard{dependentsSurvive(r.plan, a)}
-	_, err := r.checkSafeguards(ctx, needs, v, plan.HostOfAct(a))
+	_, err := r.checkSafeguards(ctx, needs, r.view, plan.HostOfAct(a))
 	return err
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/state/journal"
-	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 func (r *run) killPoint(rec journal.Record, state journal.State) {
@@ -97,7 +96,7 @@ func (r *run) reasonSuffix() string {
 // writeAuditLine writes an audit line to a host's journal before the run's first change on that host.
 // It is called after all safeguards of that change have passed. It is not a step and has no
 // kill point. A failure to write the line is only a warning.
-func (r *run) writeAuditLine(ctx context.Context, a plan.Act, v view.View) error {
+func (r *run) writeAuditLine(ctx context.Context, a plan.Act) error {
 	t := plan.TraitsOfAction(a)
 	name := t.Host
 	if !t.ChangesHost || !r.markAudited(name) {
@@ -109,14 +108,14 @@ func (r *run) writeAuditLine(ctx context.Context, a plan.Act, v view.View) error
 		detail := "the audit line could not be written to the host's journal: " + err.Error()
 		return r.record(journal.Record{State: journal.Warned, Host: name, Detail: detail})
 	}
-	h, _ := r.observer.HostConn(v.Spec(name)) // ApplyOnHost reports the error
+	h, _ := r.observer.HostConn(r.view.Spec(name)) // ApplyOnHost reports the error
 	if queue, ok := h.(host.NoteQueuer); ok {
 		queue.QueueNote(host.Note{Line: line}, func(err error) { _ = warn(err) }) // the next record fails too
 		return nil
 	}
 	own, stop := context.WithTimeout(context.WithoutCancel(ctx), r.observer.Deadlines[plan.Looking])
 	defer stop()
-	if err := ApplyOnHost(own, r.observer, name, host.Note{Line: line}, v); err != nil {
+	if err := ApplyOnHost(own, r.observer, name, host.Note{Line: line}, r.view); err != nil {
 		return warn(err)
 	}
 	return nil

@@ -61,7 +61,7 @@ func addRemovalEvidence(ctx context.Context, s *observe.Observer, p plan.Procedu
 		if reliesOnLinks && !e.replacesCluster() {
 			takes = true
 		}
-		if stopsOrRestartsEtcd(v, step.Act) && view.ReportOn(v, t.Host).Answers() {
+		if plan.StopsOrRestartsEtcd(v, step.Act) && view.ReportOn(v, t.Host).Answers() {
 			stops = true
 			if e.isMeantToReturn(t.Host) || traitsOf(p).StopsCluster {
 				returning = append(returning, t.Host)

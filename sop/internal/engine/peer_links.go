@@ -25,7 +25,7 @@ import (
 func affectedVoter(v view.View, a plan.Act) string {
 	t := plan.TraitsOfAction(a)
 	disconnects := slices.Contains([]plan.ActKind{plan.ActRemoveMember, plan.ActDefragment, plan.ActUpdatePeerURL}, t.Kind)
-	if !stopsOrRestartsEtcd(v, a) && !disconnects {
+	if !plan.StopsOrRestartsEtcd(v, a) && !disconnects {
 		return ""
 	}
 	if !v.Linear || !slices.Contains(plan.WorkingVoters(v), t.Host) {

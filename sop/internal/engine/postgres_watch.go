@@ -114,7 +114,7 @@ func announcedStops(pl plan.Plan, v view.View) (hosts []string) {
 			continue
 		}
 		isOwnAction := guard.RoleOf(view.HostOrZero(v, name), host.Dependent{Name: call.Unit}) == guard.RunsDatabase
-		isPassedOn := guard.IsEtcdUnit(v, on) && slices.ContainsFunc(guard.DependenciesOn(v, name), hasDatabase)
+		isPassedOn := plan.IsEtcdUnit(v, on) && slices.ContainsFunc(guard.DependenciesOn(v, name), hasDatabase)
 		if isOwnAction || isPassedOn {
 			hosts = append(hosts, name)
 		}
@@ -124,7 +124,7 @@ func announcedStops(pl plan.Plan, v view.View) (hosts []string) {
 
 // disturbsMember reports whether an action is a reason for a comparison.
 func disturbsMember(v view.View, a plan.Act) bool {
-	return stopsOrRestartsEtcd(v, a) || affectedVoter(v, a) != ""
+	return plan.StopsOrRestartsEtcd(v, a) || affectedVoter(v, a) != ""
 }
 
 // noteAction is called before each action of a step.

@@ -23,11 +23,6 @@ type interruption struct {
 	isPredictable bool
 }
 
-// interrupts reports whether an action stops, restarts or blocks the member on its host.
-func interrupts(v view.View, a plan.Act) bool {
-	return stopsOrRestartsEtcd(v, a) || plan.KindOf(a) == plan.ActDefragment
-}
-
 // interruptionsOf follows the steps of a plan. It leaves out the hosts that are known to have no voter by then.
 func interruptionsOf(pl plan.Plan, v view.View) (all []interruption) {
 	var stopped []string
@@ -37,7 +32,7 @@ func interruptionsOf(pl plan.Plan, v view.View) (all []interruption) {
 		for j, s := range stage.Steps {
 			t := plan.TraitsOfAction(s.Act)
 			votes, hasChanged := isVoter[t.Host]
-			if interrupts(v, s.Act) && (votes || (!hasChanged && mayHaveVoter(v, t.Host))) {
+			if plan.Interrupts(v, s.Act) && (votes || (!hasChanged && mayHaveVoter(v, t.Host))) {
 				if t.Kind == plan.ActStopEtcd {
 					stopped = textfmt.AppendNew(stopped, t.Host)
 				}
@@ -45,7 +40,7 @@ func interruptionsOf(pl plan.Plan, v view.View) (all []interruption) {
 					stage:         i,
 					step:          j,
 					host:          t.Host,
-					away:          textfmt.AppendNew(interruptedAtOnce(v, stage.Steps, j), stopped...),
+					away:          textfmt.AppendNew(plan.InterruptedAtOnce(v, stage.Steps, j), stopped...),
 					stopped:       slices.Clone(stopped),
 					isPredictable: isPredictable,
 				})
@@ -68,25 +63,6 @@ func mayHaveVoter(v view.View, name string) bool {
 	return !v.Linear || (isListed && !m.Learner)
 }
 
-// interruptedAtOnce returns the hosts of one step, and of the interruptions that run in parallel with it.
-func interruptedAtOnce(v view.View, steps []plan.Step, at int) (hosts []string) {
-	first, last := at, at
-	if steps[at].Abreast {
-		for first > 0 && steps[first-1].Abreast {
-			first--
-		}
-		for last+1 < len(steps) && steps[last+1].Abreast {
-			last++
-		}
-	}
-	for _, s := range steps[first : last+1] {
-		if interrupts(v, s.Act) {
-			hosts = textfmt.AppendNew(hosts, plan.HostOfAct(s.Act))
-		}
-	}
-	return hosts
-}
-
 // declaresOutage reports whether a plan may end the quorum.
 func declaresOutage(pl plan.Plan, v view.View) bool {
 	stopsEveryVoter := func(i interruption) bool {
@@ -99,15 +75,9 @@ func declaresOutage(pl plan.Plan, v view.View) bool {
 	return pl.NoCluster || slices.ContainsFunc(interruptionsOf(pl, v), stopsEveryVoter)
 }
 
-// endsQuorum reports whether too few voters of a cluster that serves are left at some step of a plan.
-func endsQuorum(pl plan.Plan, v view.View) bool {
-	leavesTooFew := func(i interruption) bool { return guard.KeepsQuorum(i.away...).Holds(v) != nil }
-	return slices.ContainsFunc(interruptionsOf(pl, v), leavesTooFew)
-}
-
 // isOutage reports whether the cluster does not serve, or a plan is meant to end that.
 func isOutage(pl plan.Plan, v view.View) bool {
-	return !v.Linear || (declaresOutage(pl, v) && endsQuorum(pl, v))
+	return !v.Linear || (declaresOutage(pl, v) && plan.EndsQuorum(pl.Steps(), v))
 }
 
 // withQuorumRule gives each step that interrupts or removes a voter the safeguard votes.

@@ -10,7 +10,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/state/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -77,25 +76,10 @@ func InitialPlan(p plan.Procedure, v view.View) (plan.Plan, error) {
 	}
 	pl, err := fullPlan(p, v)
 	plan.SetConfRenderer(&pl, renderOwnFile)
-	pl = procedure.WithTransfersBeforePeerURLs(pl, v)
-	pl = withQuorumRule(pl, v)
-	pl = withDependentUnits(pl, v)
-	pl = withVIPWarning(pl, v)
-	pl = withSharedCerts(pl, v)
-	pl = withBinaryWarnings(p, pl, v)
-	pl = withStaleClientWarnings(pl, v)
-	pl = withAPIServerWarning(p, pl, v)
-	pl = withDisabledUnitWarning(pl, v)
-	pl = withStrictCertWarning(pl, v)
-	pl = withProtectionWarnings(pl, v)
-	pl = withKnownLockouts(p, pl, v)
-	pl = guard.WithStartSafeguards(pl, v)
-	pl = withEndpointsKept(pl, v)
-	pl = guard.WithDirSafeguards(pl, v)
-	pl = withCertSafeguards(p, pl, v)
-	pl = applyDataRules(pl, v)
-	pl = withoutBlindStops(pl, v)
-	return guard.WithInventorySafeguards(traitsOf(p), v, pl), err
+	for _, rule := range planRules() {
+		pl = rule.apply(p, pl, v)
+	}
+	return pl, err
 }
 
 // InitState creates the state that the lanes of a run share, unless an earlier run has.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/etcdrill/etcdrill/internal/wait"
@@ -45,7 +44,7 @@ func (r *run) runStep(ctx context.Context, s numberedStep) error {
 		case s.Act == nil:
 			return r.runWait(ctx, s, scopes.until, began)
 		}
-		if err := r.guardStep(ctx, s, scopes.before); err != nil {
+		if err := r.passGate(ctx, scopes.before, s); err != nil {
 			return err
 		}
 		outcome, failure := r.applyAction(ctx, s.Step, s.rec, r.view)
@@ -81,88 +80,6 @@ func (r *run) runWait(ctx context.Context, s numberedStep, scope view.Scope, beg
 
 func (r *run) timeoutOf(s numberedStep) time.Duration {
 	return r.observer.Deadlines[s.Patience] + s.Longer
-}
-
-// guardStep makes every check that comes before the action of a step.
-func (r *run) guardStep(ctx context.Context, s numberedStep, scope view.Scope) error {
-	if err := r.tryAhead(ctx, scope, s); err != nil {
-		return err
-	}
-	if err := r.requireNow(ctx, s.Needs, s.Host); err != nil {
-		return err
-	}
-	if err := r.probeRemainingVoters(ctx, s); err != nil {
-		return err
-	}
-	if err := r.tryBindsBefore(ctx, s.Act); err != nil {
-		return err
-	}
-	if plan.TraitsOfAction(s.Act).ChangesMembership {
-		// The observation waited for hosts, so query the members again for current answers.
-		if err := r.look(ctx, fact.Scope(fact.Subjects(r.plan.Subjects))); err != nil {
-			return err
-		}
-		if err := r.require(ctx, s.Needs, s.Host); err != nil {
-			return err
-		}
-	}
-	return r.clearToAct(ctx, s)
-}
-
-// tryAhead makes the trial starts and the client probes that the actions of some steps need. They take
-// time, so they come before the safeguards.
-func (r *run) tryAhead(ctx context.Context, scope view.Scope, steps ...numberedStep) error {
-	for _, s := range steps {
-		if err := r.tryStartBefore(ctx, s.Act); err != nil {
-			return err
-		}
-		if err := r.probeClientsBefore(ctx, scope, s.Act); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// probeRemainingVoters writes through the other voters before one is removed. A voter whose disk has
-// stalled since the run began still responds, but cannot help them to commit.
-func (r *run) probeRemainingVoters(ctx context.Context, s numberedStep) error {
-	name, costsVote := removesVoter(r.view, s.Act)
-	if !costsVote {
-		return nil
-	}
-	parting := append(slices.Clone(r.plan.Parting), name)
-	return r.probeVoters(ctx, r.view, parting, func(why string) { _ = r.recordWait(s, why) })
-}
-
-// clearToAct makes the last checks before the actions of some steps on one host, and records what
-// a rollback needs. The lock and the time are checked after all possible waits.
-func (r *run) clearToAct(ctx context.Context, steps ...numberedStep) error {
-	for _, s := range steps {
-		if err := r.checkDataRules(ctx, r.view, s.Act); err != nil {
-			return err
-		}
-		if err := r.checkDependentUnits(ctx, r.view, s.Act); err != nil {
-			return err
-		}
-	}
-	if !r.plan.NoCluster && !r.plan.ReadOnly {
-		if err := r.checkLockHeld(ctx, r.view); err != nil {
-			return err
-		}
-	}
-	if err := r.checkNotAfter(); err != nil {
-		return err
-	}
-	if err := r.writeAuditLine(ctx, steps[0].Act, r.view); err != nil {
-		return err
-	}
-	for _, s := range steps {
-		r.watch.noteAction(r.view, s.Act)
-		if err := r.recordChange(ctx, s.Act); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // decideRetry says whether to send an action again, and pauses if etcd needs that. It returns an

@@ -27,7 +27,7 @@ func startAfter(pl plan.Plan, v view.View, a plan.Act) (observe.NextStart, bool)
 	copied, copies := on.Act.(host.CopyProgram)
 	kind := plan.KindOf(a)
 	swapsBinary := copies && replacesBinary(v, a)
-	if !stopsOrRestartsEtcd(v, a) && !swapsBinary {
+	if !plan.StopsOrRestartsEtcd(v, a) && !swapsBinary {
 		return observe.NextStart{}, false
 	}
 	e := effectsOf(pl)

@@ -15,7 +15,7 @@ import (
 
 // withVIPWarning names the VIPs that a plan puts at risk by ending the quorum, even for a restart.
 func withVIPWarning(pl plan.Plan, v view.View) plan.Plan {
-	if v.Linear && endsQuorum(pl, v) {
+	if v.Linear && plan.EndsQuorum(pl.Steps(), v) {
 		pl.Warnings = slices.Concat(pl.Warnings, step.VIPOutageWarnings(v))
 	}
 	return pl

@@ -32,6 +32,27 @@ func restartSafeguards(name string, reader func(view.View) *member.Reader) []pla
 	return all
 }
 
+// RollbackSafeguards are StartSafeguards for the files that a rollback puts back. The member has run with
+// them, so only what can have changed since is checked too: the size of the database, the host's addresses
+// and the peers' certificates. Whether it would answer at its present URLs is not, because those may be
+// the change. A member that does not answer loses nothing by a start that fails.
+func RollbackSafeguards(name string, earlier func(view.View) *member.Reader) []plan.Safeguard {
+	all := StartSafeguards(name, earlier)
+	readable := &all[len(all)-1]
+	readable.Holds = plan.All(readable.Holds, func(v view.View) error {
+		c, _ := earlier(v).Resolve() // the first condition reports the error
+		var quotaErr error
+		if plan.QuotaIn(c.Values) != plan.QuotaIn(view.InstallationOn(v, name).Next.Values) {
+			quotaErr = checkQuotaFits(v, name, c)
+		}
+		if !view.ReportOn(v, name).Answers() {
+			return quotaErr
+		}
+		return cmp.Or(quotaErr, CheckListenersOpen(v, name, c), CheckPeersAllowed(v, name, c))
+	})
+	return all
+}
+
 // accessSafeguards refuse before the first change if a running member lacks a prerequisite of its start, or
 // the access to a file. If the plan writes files there, that may repair it, and the trial before the stop decides.
 func accessSafeguards(pl plan.Plan, v view.View, name string) []plan.Safeguard {

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -42,7 +41,7 @@ func WithStartSafeguards(p plan.Plan, v view.View) plan.Plan {
 			if update, ok := s.Act.(plan.UpdatePeerURL); ok && update.URL != v.PeerURL(t.Host) {
 				relisted = append(relisted, t.Host) // a later start can be checked only against the new URL
 			}
-			if on, _ := s.Act.(plan.On); !t.StartsEtcd || !IsEtcdUnit(v, on) {
+			if on, _ := s.Act.(plan.On); !t.StartsEtcd || !plan.IsEtcdUnit(v, on) {
 				continue
 			}
 			now := func(v view.View) *member.Reader {
@@ -71,13 +70,6 @@ func WithStartSafeguards(p plan.Plan, v view.View) plan.Plan {
 		}
 	}
 	return p
-}
-
-// IsEtcdUnit reports whether a systemctl action is about this cluster's unit. A user's own
-// procedure may restart any other service.
-func IsEtcdUnit(v view.View, on plan.On) bool {
-	s, ok := on.Act.(host.Systemctl)
-	return ok && strings.TrimSuffix(s.Unit, ".service") == strings.TrimSuffix(view.UnitName(v, on.Host), ".service")
 }
 
 // writtenSettingsFile returns the file that an action writes, if settings may be in it.

@@ -13,13 +13,11 @@ import (
 // outcomeText returns the last lines of a dry run. They follow from the plan's actions alone.
 func (p Plan) outcomeText(v view.View, stages [][]markedStep, checks []failedCheck) string {
 	steps := slices.DeleteFunc(slices.Concat(stages...), func(s markedStep) bool { return s.mark == markDone })
-	var acts, listed []Act
+	var open []Step
+	var listed []Act
 	for _, s := range steps {
-		if s.Act == nil {
-			continue
-		}
-		acts = append(acts, s.Act)
-		if s.possibleRestart() == "" {
+		open = append(open, s.Step)
+		if s.Act != nil && s.possibleRestart() == "" {
 			listed = append(listed, s.Act)
 		}
 	}
@@ -29,7 +27,7 @@ func (p Plan) outcomeText(v view.View, stages [][]markedStep, checks []failedChe
 		{"restarts: ", textfmt.OrNone(restarts) + reloadsText(steps)},
 		{"may restart: ", possibleRestarts(steps)},
 		{"stops: ", stops},
-		{"PostgreSQL: ", postgresEffect(v, acts, checks)},
+		{"PostgreSQL: ", postgresEffect(v, open, checks)},
 		{"root would add: ", whatRootAdds(steps, checks)},
 	} {
 		if row[1] != "" {
@@ -139,8 +137,8 @@ func interruptedServices(acts []Act) (restarts, stops string) {
 	return list(true), list(false)
 }
 
-// postgresEffect says what some actions mean for the PostgreSQL clusters that use etcd.
-func postgresEffect(v view.View, acts []Act, checks []failedCheck) string {
+// postgresEffect says what some steps mean for the PostgreSQL clusters that use etcd.
+func postgresEffect(v view.View, steps []Step, checks []failedCheck) string {
 	var clusters []string
 	for _, p := range v.Wanted.Postgres {
 		clusters = textfmt.AppendNew(clusters, p.Cluster)
@@ -149,7 +147,7 @@ func postgresEffect(v view.View, acts []Act, checks []failedCheck) string {
 		return "no Patroni is known to use this cluster"
 	}
 	has := func(kind ActKind) bool {
-		return slices.ContainsFunc(acts, func(a Act) bool { return KindOf(a) == kind })
+		return slices.ContainsFunc(steps, func(s Step) bool { return KindOf(s.Act) == kind })
 	}
 	const noFailover = "etcd loses its quorum, so no failover is possible"
 	const demotion = "; without failsafe mode, Patroni demotes the primary if that outlasts its retry_timeout"
@@ -159,7 +157,7 @@ func postgresEffect(v view.View, acts []Act, checks []failedCheck) string {
 		effect = "its units depend on etcd's, and would go down with it"
 	case !v.Votes().HasQuorum():
 		effect = "no failover is possible until etcd has a quorum"
-	case !losesQuorum(v, acts):
+	case !EndsQuorum(steps, v):
 		effect = "etcd keeps its quorum; a run checks that the primary stays"
 	case has(ActPausePatroni) || arePrimariesPaused(v):
 		effect = noFailover + "; a paused Patroni keeps its primary running"
@@ -190,38 +188,4 @@ func arePrimariesPaused(v view.View) bool {
 		}
 	}
 	return true
-}
-
-// losesQuorum reports whether fewer than a majority of the voters run at some time during some actions.
-func losesQuorum(v view.View, acts []Act) bool {
-	runs := map[string]bool{} // by the host of each voter
-	for _, m := range v.Voters() {
-		runs[v.HostOf(m)] = v.Alive(m)
-	}
-	for _, a := range acts {
-		t := TraitsOfAction(a)
-		_, isVoter := runs[t.Host]
-		pausesMember := t.Kind == ActRestartEtcd || t.Kind == ActDefragment
-		switch {
-		case t.Kind == ActPromote:
-			runs[t.Host] = true
-		case t.Kind == ActRemoveMember:
-			delete(runs, t.Host)
-		case isVoter && (t.Kind == ActStopEtcd || pausesMember):
-			runs[t.Host] = false
-		}
-		running := 0
-		for _, isRunning := range runs {
-			if isRunning {
-				running++
-			}
-		}
-		if running < view.Quorum(len(runs)) {
-			return true
-		}
-		if isVoter && (t.StartsEtcd || pausesMember) {
-			runs[t.Host] = true
-		}
-	}
-	return false
 }

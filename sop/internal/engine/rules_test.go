@@ -1,0 +1,113 @@
+package engine
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
+	. "github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/state/statedir"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+func TestRulesComeAfterThoseTheyNeed(t *testing.T) {
+	var earlier []string
+	row := func(name string, after []string) {
+		require.NotContains(t, earlier, name)
+		require.Subset(t, earlier, after, "rules before %q", name)
+		earlier = append(earlier, name)
+	}
+	for _, rule := range planRules() {
+		row(rule.name, rule.after)
+		require.Equal(t, rule.inRollback == nil, rule.notInRollback != "", "%q applies to a rollback, or says why not", rule.name)
+	}
+	earlier = nil
+	for _, rule := range (&run{}).actionRules(view.Scope{}) {
+		row(rule.name, rule.after)
+	}
+}
+
+// Each row is refused as a step, in a batch and in a rollback, unless the table exempts a rollback.
+func TestEveryActionPassesTheGate(t *testing.T) {
+	mkdir := onC(host.MakeDir{Path: "/dir"})
+	for _, c := range []struct {
+		situation  string
+		site       *Site
+		act        plan.Act
+		prepare    func(r *stubRun)
+		want       string
+		inRollback bool
+	}{
+		{"the lock is lost", Voters(3), mkdir, func(r *stubRun) { r.observer.Run().Lock.Store(nil) }, "the lock was lost", true},
+		{"the time is over", Voters(3), mkdir, func(r *stubRun) { r.NotAfter = Now().Add(-time.Second) }, "-notAfter", false},
+		{"the member has no data", Voters(3).Stop(C).Wipe(C), etcdOnC(host.Start), nil, "member-data", true},
+		{"Patroni stops with etcd", Voters(3).Edit(UnitOn(C, func(u *host.Unit) {
+			u.Dependents = []host.Dependent{{Name: config.PatroniUnit, Directive: "Requires", On: config.UnitName, Runs: true}}
+		})), etcdOnC(host.Stop), nil, "dependent-units", true},
+	} {
+		s := numberedStep{Step: stepOf(c.act)}
+		s.Until = notDone
+		ways := map[string]func(r *stubRun, ctx context.Context) error{
+			"step": func(r *stubRun, ctx context.Context) error { return r.runStep(ctx, s) },
+			"batch": func(r *stubRun, ctx context.Context) error {
+				return r.runBatch(ctx, append(batchOf(notDone), s), false)
+			},
+			"rollback": func(r *stubRun, ctx context.Context) error { return r.applyUndo(ctx, r.view, C, c.act) },
+		}
+		for way, send := range ways {
+			t.Run(c.situation+"/"+way, func(t *testing.T) {
+				r := newStubRun(t, c.site.View())
+				r.lockedAt = Now().Add(-time.Second) // so that the view is fresh
+				if c.prepare != nil {
+					c.prepare(r)
+				}
+				err := send(r, t.Context())
+				if way == "rollback" && !c.inRollback {
+					require.NoError(t, err)
+					require.Len(t, r.hosts[C].done, 1)
+					return
+				}
+				require.ErrorContains(t, err, c.want)
+				require.Empty(t, r.hosts[C].done)
+			})
+		}
+	}
+}
+
+func TestRollbackRestartsNoMemberAtTheCostOfTheQuorum(t *testing.T) {
+	r := newStubRun(t, Voters(3).Stop(B).View())
+	require.ErrorContains(t, r.applyUndo(t.Context(), r.view, C, etcdOnC(host.Restart)), "would lose the quorum")
+	require.NoError(t, r.applyUndo(t.Context(), r.view, C, onC(host.MakeDir{Path: "/dir"})))
+}
+
+func TestWhichEarlierSettingsARollbackStartsWith(t *testing.T) {
+	row := func(situation, setting string, now *Site, want string, edits ...func(*statedir.Change)) {
+		t.Run(situation, func(t *testing.T) {
+			key, _, _ := strings.Cut(setting, " ")
+			present := string(view.HostOrZero(now.View(), C).Facts.Files[config.ConfPath].Content)
+			earlier := strings.ReplaceAll(present, "\n"+key, "\n#"+key) + setting + "\n"
+			c := changeOnC(slices.Concat([]func(*statedir.Change){restarts}, edits)...)
+			c.Files = []statedir.ReplacedFile{{Path: config.ConfPath, Old: TextFile(earlier)}}
+			r := newStubRun(t, now.View())
+			obstacle, err := r.whyRulesForbid(t.Context(), r.view, undo{host: C, change: c})
+			require.NoError(t, err)
+			require.Contains(t, obstacle, want)
+			require.Equal(t, want == "", obstacle == "", obstacle)
+		})
+	}
+	const smallQuota, lostAddress = "quota-backend-bytes: 1024", "listen-client-urls: https://192.0.2.1:2379"
+	row("the database has outgrown the earlier quota", smallQuota, Voters(3), "would raise NOSPACE")
+	row("and the member is stopped", smallQuota, Voters(3).Stop(C), "would raise NOSPACE")
+	row("the member has just run with that quota", smallQuota, Voters(3).Set("quota-backend-bytes", "1024", C).Stop(C), "")
+	row("the member is not restarted", smallQuota, Voters(3), "", func(c *statedir.Change) { c.Restarts = false })
+	row("the host has lost an earlier address", lostAddress, Voters(3), "does not have the address")
+	row("and the member is down anyway", lostAddress, Voters(3).Stop(C), "")
+	row("the change was a new port", "listen-client-urls: https://"+C+":2179", Voters(3), "")
+}
