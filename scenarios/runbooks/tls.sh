@@ -102,10 +102,10 @@ check_unit() {
 	vip) unit=vip-manager overrides=dcs.endpoints ;;
 	*) return 0 ;;
 	esac
-	settings=$(on "$1" "systemctl show -p ExecStart -p Environment -p EnvironmentFiles $unit")
+	settings=$(on "$1" "systemctl show $unit" | awk '/^(ExecStart|Environment|EnvironmentFiles?)=/')
 	while read -r file; do
 		settings+=$'\n'$(on "$1" "[ ! -f $file ] || awk '!/^#/ && !(FILENAME == \"$2\" && /^ETCD_/)' $file" </dev/null)
-	done < <(awk -F'[= ]' '/^EnvironmentFiles=./ { print $2 }' <<<"$settings")
+	done < <(awk -F'[= ]' '/^EnvironmentFiles?=./ { print $2 }' <<<"$settings")
 	[[ $settings == *"$2"* ]] || fail "$1 has no unit $unit that reads $2; adapt $3_files, or the unit's name in this script"
 	! grep -ioE "$overrides" <<<"$settings" >&2 || fail "the unit $unit on $1 has the setting above; set it only in $2"
 }
@@ -162,7 +162,8 @@ issue() {
 # install_certificate HOST UNIT NAME EXTENSION... gives the unit's user a new key and certificate.
 install_certificate() {
 	local user
-	user=$(on "$1" "systemctl show -p User --value $2")
+	user=$(on "$1" "systemctl show -p User $2")
+	user=${user#User=}
 	issue "$3" "$2-$1" "${@:4}"
 	on "$1" "install -D -m 0644 /dev/stdin $tls_dir/ca.crt" <"$ca/ca.crt"
 	on "$1" "install -m 0644 /dev/stdin $tls_dir/$3.crt" <"$tmp/$3.crt"

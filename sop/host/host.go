@@ -377,6 +377,8 @@ type Unit struct {
 	// Dependents are the units that stop together with it, through any number of other units. A unit
 	// is listed once for each directive that has this effect.
 	Dependents []Dependent `json:",omitempty"`
+	// DependentsProblem says why Dependents may be incomplete.
+	DependentsProblem string `json:",omitempty"`
 }
 
 // Runs reports whether the unit has, or is about to have, a process.

@@ -277,6 +277,16 @@ values_of() {
 	done
 }
 
+# show_properties PROPERTIES UNIT...: sets $shown to the output of systemctl show, or to its error.
+# systemd 219 fails if it lacks one of the properties, so it is then asked for all that it has.
+show_properties() {
+	properties=$1
+	shift
+	shown=$(TZ=UTC systemctl show --no-pager -p "$properties" -- "$@" 2>&1) && return
+	shown=$(TZ=UTC systemctl show --no-pager --all -- "$@" 2>&1) || return
+	shown=$(printf '%s\n' "$shown" | grep -aE "^(\$|(EnvironmentFile|$(printf %s "$properties" | tr , '|'))=)")
+}
+
 stop_properties=RequiredBy,RequisiteOf,BoundBy,ConsistsOf,PropagatesStopTo
 dependents_in() { values_of "$1" RequiredBy RequisiteOf BoundBy ConsistsOf PropagatesStopTo; }
 
@@ -290,7 +300,8 @@ show_dependents() { # UNIT...
 		case $unit in \"*) unit=${unit#\"} unit=$(printf %b "${unit%\"}") ;; esac
 		case "$seen " in *" $unit "*) continue ;; esac
 		seen="$seen $unit"
-		block=$(systemctl show --no-pager -p "Id,Names,ActiveState,UnitFileState,FragmentPath,DropInPaths,ExecStart,$stop_properties" -- "$unit") || continue
+		show_properties "Id,Names,ActiveState,UnitFileState,FragmentPath,DropInPaths,ExecStart,$stop_properties" "$unit" || continue
+		block=$shown
 		printf '\n%s\n' "$block"
 		values_of "$block" FragmentPath DropInPaths
 		grep -sHE '^[[:space:]]*(Requires|Requisite|BindsTo|PartOf|StopPropagatedFrom)[[:space:]]*=' $values /dev/null
@@ -301,14 +312,15 @@ show_dependents() { # UNIT...
 
 unit_runs=
 units() { # UNIT...: the output is in the order of the arguments, followed by their dependents
-	if s=$(TZ=UTC systemctl show --no-pager -p "Id,Names,LoadState,ActiveState,SubState,UnitFileState,MainPID,ExecMainStartTimestamp,ExecMainStartTimestampMonotonic,ExecMainStatus,FragmentPath,DropInPaths,Environment,EnvironmentFiles,ExecStart,NeedDaemonReload,User,Group,WorkingDirectory,KillMode,Requires,Requisite,BindsTo,$stop_properties" -- "$@" 2>&1); then
+	if show_properties "Id,Names,LoadState,ActiveState,SubState,UnitFileState,MainPID,ExecMainStartTimestamp,ExecMainStartTimestampMonotonic,ExecMainStatus,FragmentPath,DropInPaths,Environment,EnvironmentFiles,ExecStart,NeedDaemonReload,User,Group,WorkingDirectory,KillMode,Requires,Requisite,BindsTo,$stop_properties" "$@"; then
+		s=$shown
 		case $s in *MainPID=[1-9]*) unit_runs=1 ;; esac
 		dependents_in "$s"
 		# shellcheck disable=SC2086
 		content units 0 are "$s$newline${values:+$(show_dependents $values)}"
 		case $s in *'[unprintable]'*) flush && printf '%s\n' "$s" | unit_files ;; esac
 	else
-		content units 0 problem "$s"
+		content units 0 problem "$shown"
 	fi
 }
 
@@ -443,7 +455,8 @@ journal() { # NUMBER UNIT BYTES
 service_zone() { result service "$1" zone "$(date +%z)"; } # NUMBER
 
 service_unit() { # NUMBER UNIT BYTES
-	s=$(systemctl show --no-pager -p Result,NRestarts,ExecMainPID,ExecMainCode,ExecMainStatus,ExecMainStartTimestampMonotonic,ExecMainExitTimestampMonotonic,ExecStartPre,ExecStartPost,MemoryCurrent,MemoryMax,MemoryLimit,ControlGroup,TasksCurrent,TasksMax -- "$2" 2>/dev/null)
+	show_properties Result,NRestarts,ExecMainPID,ExecMainCode,ExecMainStatus,ExecMainStartTimestampMonotonic,ExecMainExitTimestampMonotonic,ExecStartPre,ExecStartPost,MemoryCurrent,MemoryMax,MemoryLimit,ControlGroup,TasksCurrent,TasksMax "$2"
+	s=$shown
 	cgroup=${s#*ControlGroup=} cgroup=${cgroup%%"$newline"*}
 	case $cgroup in /?*) # the kernel's counters, with cgroup v2
 		s=$s$newline$(cat "/sys/fs/cgroup$cgroup/memory.events" 2>/dev/null)

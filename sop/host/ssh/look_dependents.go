@@ -1,6 +1,8 @@
 package ssh
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -50,7 +52,8 @@ func (s shownUnit) required() (units []string) {
 	return slices.Compact(units)
 }
 
-// dependentsOf returns host.Unit.Dependents. others has the blocks of those units.
+// dependentsOf returns host.Unit.Dependents. others has the blocks of those units. After an error, it returns
+// those that it has found.
 func dependentsOf(name string, own shownUnit, others []string) (all []host.Dependent, err error) {
 	shown := map[string]shownUnit{}
 	for _, block := range others {
@@ -59,12 +62,14 @@ func dependentsOf(name string, own shownUnit, others []string) (all []host.Depen
 		}
 	}
 	shown[name] = own
+	isLoaded := slices.Contains(own.list("LoadState"), "loaded")
+	if isLoaded && !strings.Contains(string(own), "\nRequiredBy=") {
+		err = errors.New("systemctl show has no property RequiredBy")
+	}
 	reached := []string{name}
 	for i := 0; i < len(reached); i++ {
-		direct, err := directDependents(reached[i], shown)
-		if err != nil {
-			return nil, err
-		}
+		direct, problem := directDependents(reached[i], shown)
+		err = cmp.Or(err, problem)
 		for _, d := range direct {
 			if !slices.Contains(reached, d.Name) {
 				reached = append(reached, d.Name)
@@ -72,7 +77,7 @@ func dependentsOf(name string, own shownUnit, others []string) (all []host.Depen
 		}
 		all = append(all, direct...)
 	}
-	return all, nil
+	return all, err
 }
 
 func directDependents(on string, shown map[string]shownUnit) (all []host.Dependent, err error) {
@@ -80,12 +85,10 @@ func directDependents(on string, shown map[string]shownUnit) (all []host.Depende
 	for _, directive := range unitsyntax.StopDirectives() {
 		for _, name := range slices.Sorted(slices.Values(shown[on].list(directive.Reverse))) {
 			block, isShown := shown[name]
-			if !isShown {
-				return nil, fmt.Errorf("systemctl show has left out %s, which depends on %s", name, on)
-			}
-			u, _, err := unitOf(string(block))
-			if err != nil {
-				return nil, err
+			u, _, invalid := unitOf(string(block))
+			if !isShown || invalid != nil {
+				err = fmt.Errorf("systemctl show does not describe %s, which depends on %s", name, on)
+				u.Active = "active" // so that it is protected
 			}
 			d := host.Dependent{
 				Name:      name,
@@ -104,5 +107,5 @@ func directDependents(on string, shown map[string]shownUnit) (all []host.Depende
 			all = append(all, d)
 		}
 	}
-	return all, nil
+	return all, err
 }

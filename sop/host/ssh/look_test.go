@@ -138,7 +138,7 @@ func TestUnits(t *testing.T) {
 	m := r.machine()
 	r.shell("mkdir -p /run/units")
 	r.write("/run/units/etcd.service", "Id=etcd.service\nLoadState=loaded\nActiveState=active\nSubState=running\nUnitFileState=enabled\nMainPID=4711\n"+
-		"ExecMainStartTimestampMonotonic=1000000\nExecMainStatus=0\nFragmentPath=/etc/systemd/system/etcd.service\nEnvironment=A=b \"C=d e\" $'F=g\\nh'\nNeedDaemonReload=yes\nKillMode=process\n"+
+		"ExecMainStartTimestampMonotonic=1000000\nExecMainStatus=0\nFragmentPath=/etc/systemd/system/etcd.service\nEnvironment=A=b \"C=d e\" $'F=g\\nh'\nNeedDaemonReload=yes\nRequiredBy=\nKillMode=process\n"+
 		"DropInPaths=/etc/systemd/system/etcd.service.d/a.conf /run/b.conf\nEnvironmentFiles=/etc/default/etcd (ignore_errors=yes)\nEnvironmentFile=/etc/a b (ignore_errors=no)\n"+
 		"ExecStart={ path=/usr/bin/etcd ; argv[]=/usr/bin/etcd --config-file /etc/etcd/etcd.conf ; ignore_errors=no ; start_time=[n/a] ; stop_time=[n/a] ; pid=0 ; code=(null) ; status=0/0 }\n", 0o644)
 	r.write("/run/units/vip.service", "Id=vip.service\nLoadState=masked\nActiveState=failed\nSubState=failed\nUnitFileState=masked\nMainPID=0\n"+
@@ -620,6 +620,28 @@ func TestUnitsThatStopWithAnother(t *testing.T) {
 	}, units[etcdUnit].Dependents)
 
 	r.write("/run/units/db.target", "", 0o644)
-	_, err := r.machine().Look(t.Context(), q)
-	require.ErrorContains(t, err, "has left out db.target", "a dependent that cannot be read is not absent")
+	etcd := look(t, r.machine(), q).Units[etcdUnit]
+	require.Contains(t, etcd.DependentsProblem, "does not describe db.target")
+	require.Equal(t, host.Dependent{Name: "db.target", Directive: "Requires", On: etcdUnit, Runs: true}, etcd.Dependents[0],
+		"a dependent that cannot be read is not absent")
+}
+
+// systemd 219 fails if it is asked for a property that it lacks.
+func TestOldSystemdLosesOnlyWhatItLacks(t *testing.T) {
+	r := newRig(t)
+	r.shell("mkdir -p /run/units")
+	r.write("/run/units/.old", "", 0o644)
+	r.write("/run/units/etcd.service", "Id=etcd.service\nLoadState=loaded\nActiveState=active\nRequiredBy=ha.service\n"+
+		"EnvironmentFile=/etc/etcd.conf (ignore_errors=yes)\nResult=timeout\n", 0o644)
+	r.write("/run/units/ha.service", "Id=ha.service\nLoadState=loaded\nActiveState=inactive\n", 0o644)
+	facts := look(t, r.machine(), host.Question{
+		Units:    []string{etcdUnit, "ha.service"},
+		Services: []host.Service{{Name: "etcd", Unit: etcdUnit}},
+	})
+	require.Equal(t, host.Unit{
+		Load: "loaded", Active: "active", EnvFiles: []string{"/etc/etcd.conf"},
+		Dependents: []host.Dependent{{Name: "ha.service", Directive: "Requires", On: etcdUnit}},
+	}, facts.Units[etcdUnit])
+	require.Contains(t, facts.Units["ha.service"].DependentsProblem, "no property RequiredBy")
+	require.Equal(t, "timeout", facts.Services["etcd"].Result)
 }

@@ -21,12 +21,13 @@ func (a *reading) units(r result) error {
 	a.facts.Units = map[string]host.Unit{}
 	for i, block := range blocks[:len(a.q.Units)] {
 		u, began, err := unitOf(block)
-		if err == nil {
-			u.Requires = shownUnit(block).required()
-			u.Dependents, err = dependentsOf(a.q.Units[i], shownUnit(block), blocks[len(a.q.Units):])
-		}
 		if err != nil {
 			return fmt.Errorf("unit %s: %w", a.q.Units[i], err)
+		}
+		u.Requires = shownUnit(block).required()
+		u.Dependents, err = dependentsOf(a.q.Units[i], shownUnit(block), blocks[len(a.q.Units):])
+		if err != nil {
+			u.DependentsProblem = err.Error()
 		}
 		a.facts.Units[a.q.Units[i]] = u
 		a.began = append(a.began, began)

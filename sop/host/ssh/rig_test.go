@@ -269,6 +269,7 @@ for w; do
 done
 case $verb in
 show)
+	[ ! -e /run/units/.old ] || case $* in *RequisiteOf* | *NRestarts*) exit 1 ;; esac
 	first=y
 	for u in $unit; do
 		[ "$first" ] || echo

@@ -13,6 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/system/unitsyntax"
+	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -155,6 +156,11 @@ func withDependentUnits(pl plan.Plan, v view.View) plan.Plan {
 		pl.Needs = append(slices.Clip(pl.Needs), need)
 	}
 	pl.Warnings = slices.Clip(pl.Warnings)
+	for _, a := range acts {
+		if unknown := guard.UnknownDependencies(v, plan.HostOfAct(a)); unknown != "" && endsProcess(v, a) {
+			pl.Warnings = textfmt.AppendNew(pl.Warnings, unknown)
+		}
+	}
 	for _, effect := range unitEffects(pl, v, acts...) {
 		isOnlyNamed := func(u guard.DependentUnit) bool {
 			return path.Ext(u.Name) != ".target" && !isProtected(pl, v, effect.host, u)

@@ -14,6 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 const requiresEtcd = "Requires=etcd.service"
@@ -128,5 +129,20 @@ func TestDependencyThatAppearsDuringARunIsRefused(t *testing.T) {
 			g.World.Machines[fake.Hosts[1]].DependOnEtcd(fake.Dependent(config.PatroniUnit, requiresEtcd))
 		})
 		require.True(g.T, g.Refused(op, procedure.Restart{Since: time.Now()}, safeguard.DependentUnits).Changed)
+	})
+}
+
+func TestPlanSaysThatDependentsAreUnknown(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		name := fake.Hosts[1]
+		v := g.LookAtHosts()
+		units := view.HostOrZero(v, name).Facts.Units
+		unit := units[config.UnitName]
+		unit.DependentsProblem = "too old"
+		units[config.UnitName] = unit
+		want := "it is not known which units stop together with etcd on " + name + ": too old"
+		require.Contains(g.T, initialPlanOf(g.T, v, acts{restartOn(name)}).Warnings, want)
+		require.NotContains(g.T, initialPlanOf(g.T, v, acts{startOn(name)}).Warnings, want)
 	})
 }

@@ -42,6 +42,15 @@ func DependenciesOn(v view.View, name string) []Dependency {
 	return DependenciesOnUnit(view.HostOrZero(v, name), view.UnitName(v, name))
 }
 
+// UnknownDependencies says why DependenciesOn may be incomplete, or returns "".
+func UnknownDependencies(v view.View, name string) string {
+	problem := view.HostOrZero(v, name).Facts.Units[view.UnitName(v, name)].DependentsProblem
+	if problem == "" {
+		return ""
+	}
+	return "it is not known which units stop together with etcd on " + name + ": " + problem
+}
+
 // DependenciesOnUnit returns the dependencies on any unit that was observed.
 func DependenciesOnUnit(h view.HostView, unit string) (all []Dependency) {
 	dependents := h.Facts.Units[unit].Dependents
