@@ -94,6 +94,10 @@ func TestEvidenceAndCause(t *testing.T) {
 			s.Limits = []host.Limit{{Resource: host.Memory, Used: 60 << 20, Max: 60 << 20}}
 			s.MemoryDenied = true
 		}, "its MemoryMax is 60.0 MiB", "out of memory"},
+		"so, and the kernel has reclaimed pages": {func(s *situation) {
+			s.Limits = []host.Limit{{Resource: host.Memory, Used: 50 << 20, Max: 60 << 20}}
+			s.MemoryDenied = true
+		}, "its MemoryMax is 60.0 MiB", "out of memory"},
 		"the limit was raised since": {func(s *situation) {
 			s.Limits = []host.Limit{{Resource: host.Memory, Used: 60 << 20, Max: 120 << 20}}
 			s.MemoryDenied = true

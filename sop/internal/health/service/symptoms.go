@@ -88,7 +88,10 @@ func isReached(l host.Limit) bool {
 func (s Service) limitSymptom(l host.Limit) Symptom {
 	connections := int64(len(s.facts.Callers[s.Port]))
 	acceptsNoMore := l.Resource == host.OpenFiles && connections > 0 && connections >= l.Max-s.ReservedFiles
-	if !isReached(l) && !acceptsNoMore {
+	// After a failed allocation, the kernel reclaims pages, so the use may be well below the limit.
+	// The counter outlasts a change of the limit, and the advice is to double it.
+	wasDenied := l.Resource == host.Memory && s.state.MemoryDenied && l.Used > l.Max/2
+	if !isReached(l) && !acceptsNoMore && !wasDenied {
 		return Symptom{}
 	}
 	switch l.Resource {
