@@ -166,7 +166,7 @@ func (c Cluster) completeLayout(n *node, siblings []*node) {
 	if n.present && n.Reading.Template.From != "" {
 		return
 	}
-	n.derive(siblings)
+	n.derive(siblings, !n.present && !c.Mode.countsLeftovers())
 	switch {
 	case n.present:
 		c.adopt(n)

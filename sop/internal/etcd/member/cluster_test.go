@@ -100,7 +100,12 @@ func TestDataDirectoryOfAHost(t *testing.T) {
 		three(env("ETCD_DATA_DIR=/data/etcd")).on(1, installed).add(), "/data/etcd")
 	row("one that has each member's name", three(env("ETCD_DATA_DIR=/srv/node#")).add(), "/srv/node4")
 	row("one that has the first member's name on all",
-		members(2, env("ETCD_DATA_DIR=/srv/node1")).add(), "/srv/node1")
+		members(2, env("ETCD_DATA_DIR=/srv/node1")).add(), "/srv/node3")
+	row("so, on a disk that all may have", members(2, env("ETCD_DATA_DIR=/node1/etcd")).add(), "/node1/etcd")
+	row("so, and a member has lost its file",
+		three(env("ETCD_DATA_DIR=/srv/node1")).on(3, deleted(envFile)), "/srv/node1")
+	row("one that has another member's name", members(2, env("ETCD_DATA_DIR=/srv/node2.etcd")).
+		on(2, env("ETCD_DATA_DIR=/srv/node1.etcd")).add(), "/srv/node3.etcd")
 	aliased := all(alias("db#y"), variable("ip", "10.0.0.#"), env("ETCD_DATA_DIR=/srv/db#y"))
 	row("one that has each host's alias",
 		three(aliased).add(aliased, reinstalled), "/srv/db4y")

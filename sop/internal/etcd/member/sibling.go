@@ -13,7 +13,7 @@ import (
 )
 
 // derive gives a host the most frequent installation of its siblings. Its own layout variables win.
-func (n *node) derive(siblings []*node) {
+func (n *node) derive(siblings []*node, isNew bool) {
 	siblings = slices.DeleteFunc(slices.Clone(siblings), func(s *node) bool { return s == n })
 	if len(siblings) == 0 {
 		return
@@ -22,6 +22,9 @@ func (n *node) derive(siblings []*node) {
 		if votes := n.votesOn(f, siblings); len(votes) > 0 && !n.Spec.IsSet(f.Variable) {
 			*f.Of(&n.in) = mostFrequent(votes)
 		}
+	}
+	if isNew {
+		n.renameDirs(siblings)
 	}
 	hasSameConf := func(s *node) bool { return s.in.Conf == n.in.Conf }
 	if n.Spec.IsSet(varname.Conf) && !slices.ContainsFunc(siblings, hasSameConf) {
@@ -35,6 +38,23 @@ func (n *node) derive(siblings []*node) {
 	isNoModel := func(s *node) bool { return s.in.Form != n.in.Form || s.Reading.Template.From == "" }
 	if models := slices.DeleteFunc(siblings, isNoModel); len(models) > 0 {
 		n.in.Template = n.usualTemplate(models)
+	}
+}
+
+// renameDirs takes the siblings' numbered names out of the last part of the data directories. Several members can
+// have one such name, if their files are copies. Other words and the parent directories may belong to the site.
+func (n *node) renameDirs(siblings []*node) {
+	isWord := func(pair [2]string) bool { return !strings.ContainsFunc(pair[0], unicode.IsDigit) }
+	var names substitution
+	for _, s := range siblings {
+		names = append(names, slices.DeleteFunc(s.renaming(n), isWord)...)
+	}
+	for _, f := range fields {
+		dir := f.Of(&n.in)
+		if isData := dir == &n.in.DataDir || dir == &n.in.WALDir; isData && !n.Spec.IsSet(f.Variable) {
+			parent, name := path.Split(*dir)
+			*dir = parent + names.apply(name)
+		}
 	}
 }
 
