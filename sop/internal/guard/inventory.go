@@ -110,7 +110,7 @@ func WithInventorySafeguards(traits plan.ProcedureTraits, v view.View, pl plan.P
 		plan.WarnOfFollowUp(&pl, edit)
 	}
 	if warning := sharedGroupWarning(pl, v); warning != "" {
-		plan.WarnOfFollowUp(&pl, warning)
+		pl.Warnings = append(pl.Warnings, warning) // before the edit, when it can still be avoided
 	}
 	if s := clientsKnown(); !traits.IgnoresClients && s.Holds(v) != nil {
 		pl = prependSafeguard(pl, s)

@@ -20,7 +20,10 @@ func sharedGroupWarning(pl plan.Plan, v view.View) string {
 	group, databases := v.Wanted.Name, databasesOnlyInEtcdGroup(v)
 	var added, removed, effects []string
 	for _, edit := range edits {
+		_, isListed := v.Wanted.Host(edit.Host)
+		isTakenBack := slices.Contains(edits, plan.EditInventory{Host: edit.Host, Remove: !edit.Remove})
 		switch {
+		case isListed != edit.Remove, isTakenBack: // the group stays as it is
 		case edit.Remove && slices.Contains(databases, edit.Host):
 			removed = textfmt.AppendNew(removed, edit.Host)
 		case !edit.Remove && !view.HasPostgres(view.HostOrZero(v, edit.Host)):
