@@ -186,7 +186,7 @@ func checkNoSecondCluster(v view.View) error {
 	return plan.RefusalSpec{
 		Found:  evidence + "; they may have a quorum",
 		Needed: needed,
-		Hint:   advice.Say(health.HiddenPeersHint(v)).Add(", or stop etcd there, then run %s", advice.Status()),
+		Hint:   advice.Say(health.HiddenPeersHint(v)).Add(", or stop etcd there, then run %s", advice.StatusAsRoot()),
 	}.Build()
 }
 
@@ -262,7 +262,7 @@ func (e PlanEffects) sourceAgrees(a plan.Act) plan.Safeguard {
 				Host:   sources[0],
 				Found:  view.DivergenceEvidence(v, sources[0]).Error(),
 				Needed: "a member that has the majority's data",
-				Hint:   advice.Say("to rebuild that member: %s", advice.Status()),
+				Hint:   advice.Say("to rebuild that member: %s", advice.StatusAsRoot()),
 			}.Build()
 		}
 		return guard.IgnoringReports(guard.SameHash(), func(v view.View, l view.Look) bool {

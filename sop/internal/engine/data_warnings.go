@@ -28,7 +28,7 @@ func (e PlanEffects) withDataWarnings(p plan.Plan, v view.View, open []plan.Step
 	if !e.confirmed {
 		for _, r := range view.RivalCopies(v) {
 			p.Warnings = append(p.Warnings, fmt.Sprintf("the hosts do not have the same data: %s; to compare the copies:%s",
-				r.Evidence, plan.CommandLine(v, advice.Status())))
+				r.Evidence, plan.CommandLine(v, advice.StatusAsRoot())))
 		}
 	}
 	for _, name := range emptiedBy(v, open) {

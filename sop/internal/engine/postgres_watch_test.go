@@ -127,7 +127,7 @@ func TestStopClusterWatchesTheVIP(t *testing.T) {
 	for _, c := range []struct {
 		version          string
 		isAtRisk, isLost bool
-	}{{"4.2.0", false, false}, {"5.0.0", true, false}, {"5.0.0", true, true}, {"", true, false}} {
+	}{{"2.2.1", true, false}, {"2.3.0", false, false}, {"4.2.0", false, false}, {"5.0.0", true, false}, {"5.0.0", true, true}, {"", true, false}} {
 		fake.InFakeTime(t, 3, func(g *fake.Rig) {
 			g.WithPostgresOnMembers()
 			for key, value := range map[string]string{"/pg/pg-test/initialize": "7000000000000000001", "/pg/pg-test/config": "{}"} {

@@ -23,7 +23,7 @@ func SameHash() plan.Safeguard {
 					Found:  copies.Compare(c, others[0]).Why + ": the data is corrupt on at least one of them",
 					Needed: "the same data on all members",
 					Hint: advice.Say("find the corrupt member before any data is copied from it: %s",
-						advice.Status()),
+						advice.StatusAsRoot()),
 				}.Build()
 			}
 		}

@@ -1,6 +1,7 @@
 package procedure_test
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
@@ -177,12 +179,37 @@ func TestEditOfTheOnlyGroupOfTheDatabaseHostsIsExplained(t *testing.T) {
 		want := "would install PostgreSQL on " + add.Host + " too. To split the group, list " +
 			strings.Join(fake.Hosts[:2], ", ") + " directly"
 		require.Contains(g.T, summary(add), want)
-		require.Contains(g.T, oneLine(g.Ending(add)), want)
+		op := g.Operator()
+		res, err := op.Do(add)
+		before, after, _ := strings.Cut(oneLine(op.Printed(add, res, err)), "add as learner")
+		require.Contains(g.T, before, want)
+		require.NotEmpty(g.T, after)
+		require.NotContains(g.T, after, "To split")
+		require.NotContains(g.T, summary(add), "To split", "the host is in the group already")
+		require.Contains(g.T, summary(procedure.Migrate{Hosts: fake.Hosts[1:5], Stamp: fake.StampNow()}),
+			"would install PostgreSQL on "+fake.Hosts[4]+" too, and would no longer manage PostgreSQL on "+fake.Hosts[0])
 		require.Contains(g.T, summary(remove(0)), "no longer manage PostgreSQL on "+fake.Hosts[0])
 		require.NotContains(g.T, summary(remove(2)), "To split", "it has no database")
 
 		g.Write(fake.WithPostgres(4, nil, map[string][]string{"pg-test": fake.Hosts[:2]}))
 		require.NotContains(g.T, summary(remove(0)), "To split")
 		require.NotContains(g.T, summary(procedure.AddMember{Host: fake.Hosts[4]}), "To split")
+	})
+}
+
+func TestResumedRunDoesNotWaitForAnotherCA(t *testing.T) {
+	t.Parallel()
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		restart := procedure.Restart{Since: time.Now()}
+		g.KillAtNth(restart, "restart etcd", 1)
+		time.Sleep(time.Minute)
+		op, began := g.Operator(), time.Now()
+		op.Site.Dial = func(context.Context, string) (observe.Etcd, error) {
+			return nil, errors.New("x509: certificate signed by unknown authority")
+		}
+		_, err := op.Do(restart)
+		require.Error(g.T, err)
+		require.Less(g.T, time.Since(began), op.Site.Deadlines[plan.Starting]/2)
 	})
 }

@@ -11,14 +11,16 @@ import (
 )
 
 // RunningMembersAnswer holds when every running etcd on a reachable host answers. Rejecting the admin
-// host's credentials counts as an answer.
+// host's credentials counts as an answer, and so does a certificate that its CA does not fit.
 func RunningMembersAnswer(v view.View) error {
 	for _, spec := range v.Wanted.Hosts {
 		h, ok := v.Host(spec.Name)
 		l := v.LookAt(spec.Name)
 		runs := ok && h.Reachable() && h.Facts.Units[view.UnitName(v, h.Name)].Runs()
 		rejectsAdmin := l.Denied != "" || view.FailedWith(l, view.FailedNoClientCertificate)
-		if runs && !l.Answers() && !rejectsAdmin {
+		isUp := h.Facts.Units[view.UnitName(v, spec.Name)].Active == "active"
+		hasOtherCA := isUp && view.FailedWith(l, view.FailedUnknownAuthority, view.FailedClientRejected)
+		if runs && !l.Answers() && !rejectsAdmin && !hasOtherCA {
 			return fmt.Errorf("etcd on %s is running but does not answer yet", spec.Name)
 		}
 	}

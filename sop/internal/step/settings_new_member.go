@@ -58,7 +58,7 @@ func PendingSettingWarnings(v view.View, name string) []string {
 }
 
 func acceptsSettings(name string, of func(view.View) plan.CarriedSettings) plan.Safeguard {
-	return plan.Waivable(plan.SafeguardSpec{Name: safeguard.SameSettings, Show: show.Call(advice.Status()),
+	return plan.Waivable(plan.SafeguardSpec{Name: safeguard.SameSettings, Show: show.Call(advice.StatusAsRoot()),
 		Holds: func(v view.View) error {
 			c := of(v)
 			if len(c.Unknown) > 0 {
