@@ -2,6 +2,7 @@ package maintenance
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -42,6 +43,45 @@ func TestAuthRefuses(t *testing.T) {
 				require.Contains(t, r.Hint, "ETCDCTL_USER")
 				require.NotContains(t, r.Text(), labtest.Password)
 			}
+		})
+	}
+}
+
+// Releases differ in what they answer without a login. On each, status notices what a snapshot would lack.
+func TestStatusNeedsRootsLogin(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	for _, version := range []string{"3.5.16", "3.6.18", "3.7.5"} {
+		t.Run(version, func(t *testing.T) {
+			t.Parallel()
+			spec := labtest.WithEtcds(t, version)
+			spec.Inventory = []byte(labtest.OneHost)
+			rig := labtest.BuildSpec(t, spec)
+			labtest.MustRun(t, rig, labtest.Create("login"))
+			labtest.On(rig).Ask(t, []string{h10}, func(ctx context.Context, c *clientv3.Client) {
+				_, err := c.UserAdd(ctx, "reader", labtest.Password)
+				require.NoError(t, err)
+				labtest.TurnAuthOn(ctx, t, c)
+			})
+			row := func(want string, login labtest.Option) {
+				o := rig.Operator("status")
+				defer o.Site.Close()
+				login(o)
+				v, err := o.Site.Examine(t.Context())
+				require.NoError(t, err)
+				require.Contains(t, sop.ReportOf(v).Text(), want)
+				if strings.HasPrefix(want, "Needs action") {
+					snapshot := sop.Snapshot{File: filepath.Join(t.TempDir(), "saved.db"), Since: time.Now()}
+					_, err = labtest.Run(t, rig, snapshot, login)
+					refusal, isRefused := errors.AsType[*sop.Refusal](err)
+					require.True(t, isRefused, err)
+					require.Contains(t, refusal.Hint, "etcd_root_password")
+				}
+			}
+			row("Needs action: credentials-missing", func(*scenarios.Operator) {})
+			row("Needs action: credentials-rejected", labtest.AsUser(rig, "root", "wrong"))
+			row("Needs action: credentials-rejected", labtest.AsUser(rig, "reader", labtest.Password))
+			row("\nNothing ", labtest.AsUser(rig, "root", labtest.Password))
 		})
 	}
 }

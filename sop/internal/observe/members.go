@@ -66,7 +66,8 @@ func (s *Observer) queryMembers(ctx context.Context, targets []memberTarget, sco
 // read the whole database go to one voter at a time, because running them on all voters at
 // once would stall the writes of a large cluster.
 func (s *Observer) queryDetails(ctx context.Context, v *view.View, scope view.Scope) {
-	user := scope.AllHosts && s.Login().User != ""
+	// Older releases give their status and their members to anybody, so only a request for root shows a missing login.
+	user := scope.AllHosts && (s.Login().User != "" || view.ExtrasOf(v).ObservedAuth.Enabled)
 	if !scope.Hash && !scope.Who && !user && !scope.Disks && !scope.Stored && !scope.Compacted && !scope.Serving && !scope.Auth {
 		return
 	}

@@ -142,6 +142,7 @@ func ScopeExtrasOf(s *Scope) *ScopeExtras { return &s.extras }
 // LookExtras are the fields of a Look that are not public.
 type LookExtras struct {
 	ReportedHealth *etcdclient.Health // nil if not queried or not reported
+	ReadProblem    string             // why a read of a key has failed; only status tries one
 
 	isSeparate bool  // the answer is not from the inventory's cluster, whatever its ID; see ChooseCluster
 	outsider   *Look // such an answer, if it was taken out of the reports

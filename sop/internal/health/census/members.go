@@ -101,6 +101,9 @@ func processCell(v view.View, s view.MemberState) Cell {
 	case s.Report.Answers(): // in a container, for example
 		return notRead("it runs outside " + unit)
 	}
+	if s.Unit.Load == "not-found" {
+		return absent(unit + " is not installed")
+	}
 	return absent(unit + " is " + s.Unit.Active)
 }
 

@@ -7,9 +7,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/health/census"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/system/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -84,6 +86,14 @@ func (c siteClient) systemctl(verb string) advice.Command {
 	return advice.RunOnHost(c.host.Name, shell.Join("systemctl", verb, c.Unit))
 }
 
+// startCommand starts or restarts a client.
+func (s siteClients) startCommand(c siteClient, verb host.Verb) advice.Command {
+	if c.Kind != clients.Patroni {
+		return c.systemctl(string(verb))
+	}
+	return recovery.StartPatroni(s.view, recovery.ReadInstance(s.view, c.host, c.Patroni(c.host.Facts)), verb)
+}
+
 // editFile is the command for a repair that is only an edit.
 func editFile(host, file string) advice.Command {
 	return advice.RunOnHost(host, shell.Join("vi", file))
@@ -124,7 +134,7 @@ func (s siteClients) restartOf(c siteClient) (r restart) {
 	if c.host.Facts.Units[c.Unit].Stale {
 		r.commands = []advice.Command{advice.RunOnHost(c.host.Name, "systemctl daemon-reload")}
 	}
-	r.commands = append(r.commands, c.systemctl("restart"))
+	r.commands = append(r.commands, s.startCommand(c, host.Restart))
 	switch primary := s.primaryWithoutEtcd(c); {
 	case c.Kind != clients.Patroni:
 	case primary != "":

@@ -47,7 +47,7 @@ func Examine(ctx context.Context, s *observe.Observer) (view.View, error) {
 			view.ExtrasOf(&v).SlowHosts = slices.DeleteFunc(slow, func(h string) bool { return v.LookAt(h).Fsync < time.Second })
 		}
 	}
-	if v, err = withPausedScopes(ctx, s, v); err != nil {
+	if v, err = withPausedScopes(ctx, s, s.TryReads(ctx, v)); err != nil {
 		return v, err
 	}
 	if !running && v.Linear {
@@ -55,6 +55,7 @@ func Examine(ctx context.Context, s *observe.Observer) (view.View, error) {
 	}
 	v = s.ProbeClients(ctx, Investigate(ctx, s, v), view.ProbeClients(view.Scope{}))
 	v = readFirewalls(ctx, s, investigateClients(ctx, s, v))
+	v = readUnmanagedInstances(ctx, s, v)
 	if !running { // one may have begun meanwhile
 		holder, running = s.LocalRun()
 	}

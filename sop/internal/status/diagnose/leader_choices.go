@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/show"
@@ -15,11 +16,13 @@ import (
 
 // A postgresCluster is the instances of a PostgreSQL cluster, by what they report.
 type postgresCluster struct {
+	site                siteClients
 	primaries, replicas []siteClient // they run; the replica with the most WAL is the first
 	down                []siteClient // PostgreSQL is not known to run
 }
 
 func (s siteClients) postgresCluster(p health.PostgresView) (pg postgresCluster) {
+	pg.site = s
 	for _, name := range slices.Backward(p.Hosts) { // the usual primary is the last
 		c := s.withFile(name, view.PatroniClient(view.HostOrZero(s.view, name)).Path)
 		c.host.Name = name
@@ -66,9 +69,9 @@ func (c siteClient) patronictl(verb string, args ...string) advice.Command {
 }
 
 // start returns the command that starts an instance. A Patroni that runs and is not paused does that by itself.
-func (c siteClient) start() (command advice.Command, canStart bool) {
+func (s siteClients) start(c siteClient) (command advice.Command, canStart bool) {
 	if c.row.Process.IsAbsent() {
-		return c.systemctl("start"), c.Unit != "" && !c.isHeld()
+		return s.startCommand(c, host.Start), c.Unit != "" && !c.isHeld()
 	}
 	isStopped := c.row.Status.State == "stopped"
 	return c.patronictl("restart", c.row.Name), c.row.Status.Paused && isStopped && c.row.Name != ""
@@ -84,7 +87,7 @@ func (pg postgresCluster) startChoices() (all advice.Choices) {
 		if len(pg.primaries) > 0 {
 			choice.OnlyIf = c.host.Name + " is a replica that was not stopped on purpose"
 		}
-		if command, canStart := c.start(); canStart {
+		if command, canStart := pg.site.start(c); canStart {
 			choice.Commands = []advice.Command{command}
 			all = append(all, choice)
 		}

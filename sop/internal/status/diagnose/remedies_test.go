@@ -305,6 +305,17 @@ func remedyCases() map[string]func(c *remedyCase) {
 			c.World.Machines[fake.PgHosts[1]].VIP.On = false
 			c.byHand = func() { c.OnHost(fake.PgHosts[1], host.Systemctl{Verb: host.Restart, Unit: config.VIPManagerUnit}) }
 		},
+		"member-cannot-read": func(c *remedyCase) { c.failRequests(context.DeadlineExceeded, "get") },
+		"postgres-second-primary": func(c *remedyCase) {
+			former := c.failOver(c.WithClients(3))
+			c.startByHand(former)
+			c.rejoins(former)
+		},
+		"postgres-diverged": func(c *remedyCase) {
+			former := c.failOver(c.WithClients(3))
+			former.Patroni.Lacks = -16
+			c.rejoins(former)
+		},
 		"patroni-cannot-start": func(c *remedyCase) {
 			c.WithClients(3)
 			replica := c.World.Machines[fake.PgHosts[1]]
@@ -356,7 +367,7 @@ func (c *remedyCase) execute(a advice.Command) {
 		c.World.Machines[a.Host].Addrs[ip] = false
 		return
 	}
-	if regexp.MustCompile(`^(systemctl restart|systemctl stop|patronictl|vi) `).MatchString(a.Shell) {
+	if regexp.MustCompile(`^(systemctl restart|systemctl stop|patronictl|vi|runuser|mkdir) `).MatchString(a.Shell) {
 		return // byHand stands for an edit or a client's restart; client_advice_test.go checks those commands
 	}
 	if a.Shell != "" {
@@ -428,7 +439,7 @@ func TestEveryDiagnosisHasATestOfItsRemedy(t *testing.T) {
 	notes := []string{"leader-not-preferred", "voter-count", "slow-disk", "data-set-aside", "endpoints-overridden", "former-host-unreachable", // they have no remedy
 		"slow-peer-link", "database-fragmented", "auto-compaction-off", "run-in-progress", "leader-changes", "requests-failing", "open-files-high",
 		"playbook-undoes-value", "member-name-shared", "member-inconsistent", "replication-slot-kept", "member-killed-repeatedly",
-		"postgres-paused"}
+		"postgres-paused", "postgres-without-patroni"}
 	untested := slices.DeleteFunc(diagnose.DiagnosisIDs(), func(id string) bool { return slices.Contains(tested, id) || slices.Contains(notes, id) })
 	require.Empty(t, untested, "add a case to remedyCases, or a scenario to suite diagnosis")
 }

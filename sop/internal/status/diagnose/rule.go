@@ -47,6 +47,7 @@ func Rules() []Rule {
 		[]Rule{memberRowRule(), killedRule()},
 		healthRules(),
 		storageRules(),
+		silentPatroniRules(),
 		withEvidence(clientEvidence, append([]Rule{scopeRule()}, clientProbeRules()...)),
 		dependentUnitRules(),
 		[]Rule{instanceRowRule()},

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/health/census"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
@@ -99,7 +100,7 @@ func patronisWithOtherPrefix(v view.View) (all []advice.Finding) {
 		if c.Unit == "" {
 			f.Add(site.restartOf(c).note)
 		} else { // a pause would be written under the other side's keys
-			f.Advise(advice.Do(c.systemctl("restart")).OnlyIf(condition))
+			f.Advise(advice.Do(site.startCommand(c, host.Restart)).OnlyIf(condition))
 		}
 		all = append(all, f)
 	}

@@ -5,12 +5,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
-	"github.com/etcdrill/etcdrill/sop/internal/system/shell"
+	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -97,7 +98,7 @@ func blockedPatroni(v view.View, h view.HostView, i clients.PatroniInstance, req
 	})
 	f.Advise(guard.FixDependencies(blocking).AsSentence())
 	if !runs {
-		start := advice.Do(advice.RunOnHost(h.Name, shell.Join("systemctl", "start", i.Unit))).Afterwards()
+		start := advice.Do(recovery.StartPatroni(v, recovery.ReadInstance(v, h, i), host.Start)).Afterwards()
 		pg, _ := v.Wanted.PostgresOn(h.Name)
 		if health.PostgresState(v, pg.Cluster).Leader == "" {
 			start = start.OnlyIf("no other instance has newer rows")
@@ -123,6 +124,9 @@ func stoppedClients(v view.View) (all []advice.Finding) {
 			isBlocked := func(required string) bool { return whyUnitCannotStart(v, h, required) != "" }
 			if !cluster.Reports[cluster.Leader].Leads() || slices.ContainsFunc(c.RequiredUnits(h.Facts), isBlocked) {
 				continue
+			}
+			if c.Kind == clients.Patroni && recovery.RewindWarning(v, recovery.ReadInstance(v, h, c.Patroni(h.Facts))) != "" {
+				continue // silentPatroniRules say how to start it
 			}
 			f := advice.Finding{Host: h.Name, Message: fmt.Sprintf("%s on %s is enabled but stopped, so that host "+
 				"is not ready for a failover; unless that is intended, start the unit", c.Unit, h.Name)}

@@ -18,6 +18,9 @@ func healthRules() []Rule {
 		{ID: "peer-link-down", Severity: advice.SeverityError, detect: linksDown,
 			meaning: "Two members that both serve cannot reach each other.",
 			Cause:   advice.UnknownCauseWith("the members report each other as inactive")},
+		{ID: "member-cannot-read", Severity: advice.SeverityError, detect: failedReads,
+			meaning: "A member has a leader and reports its status, but fails a read of a key.",
+			Cause:   advice.UnknownCauseWith("it may be catching up, or unable to apply its log")},
 		{ID: "disk-nearly-full", Severity: advice.SeverityWarning, detect: disksNearlyFull,
 			Cause: "etcd exits when it cannot allocate its next WAL segment or grow its database."},
 	}
@@ -41,6 +44,20 @@ func linksDown(v view.View) (all []advice.Finding) {
 		}
 		f.Add("Do not stop or restart another member until the link works.")
 		all = append(all, f)
+	}
+	return all
+}
+
+func failedReads(v view.View) (all []advice.Finding) {
+	for _, s := range view.MemberStates(v) {
+		problem := view.LookExtrasOf(&s.Report).ReadProblem
+		if problem != "" && !slices.Contains(view.ExtrasOf(&v).SlowHosts, s.Host) {
+			all = append(all, advice.Finding{
+				Host:    s.Host,
+				Message: "the member on " + s.Host + " cannot read a key: " + textfmt.FirstLine(problem),
+				Advice:  advice.Steps{advice.Say("If it has just started, wait. Otherwise check its disk, and etcd's log.")},
+			})
+		}
 	}
 	return all
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/etcdclient"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
@@ -234,5 +235,21 @@ func TestNoSpaceFromOneMembersQuota(t *testing.T) {
 		require.Equal(g.T, "alarm-nospace", d.ID)
 		require.Contains(g.T, d.Manual, "Set quota-backend-bytes to 8589934592 in /etc/etcd/etcd.conf on "+h)
 		require.Equal(g.T, []string{"etcdrill stopMember " + h, "etcdrill startMember " + h, "etcdrill alarm:disarm"}, d.Remedy)
+	})
+}
+
+func TestReinstalledHostHasNoFilesToCheck(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		name := fake.Hosts[2]
+		g.WipeData(name)
+		delete(g.World.Machines[name].Files, config.DefaultDataDir)
+		layout := view.LayoutOn(g.Examine(), name)
+		g.OnHost(name, host.RemoveFile{Path: layout.Conf}, host.RemoveFile{Path: layout.UnitPath()},
+			host.Systemctl{Verb: host.DaemonReload})
+		r, text := g.Status(g.Operator())
+		require.Equal(t, "not installed", r.Members[2].Unit)
+		require.Contains(t, text, "etcd is not installed on "+name)
+		require.NotContains(t, text, layout.Conf)
 	})
 }

@@ -273,7 +273,7 @@ func unitStartCause(v view.View, s view.MemberState) string {
 func memberStopped(v view.View, s view.MemberState) *advice.Finding {
 	state := s.Unit.Active + guard.ExitStatusSuffix(s.Unit)
 	if s.Unit.Load != "loaded" {
-		state = s.Unit.Load
+		state = strings.Replace(s.Unit.Load, "not-found", "not installed", 1)
 	}
 	f := &advice.Finding{Message: fmt.Sprintf("the member on %s is down: %s is %s", s.Host, view.UnitName(v, s.Host), state),
 		Advice: advice.Steps{advice.Do(adviseStart(s)...).Afterwards()}}

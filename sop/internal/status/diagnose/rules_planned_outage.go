@@ -5,13 +5,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/show"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
-	"github.com/etcdrill/etcdrill/sop/internal/system/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -135,7 +135,7 @@ func adviseStartOfPrimary(v view.View, f *advice.Finding, cluster string) {
 		return
 	}
 	const resumeLast = "Resume Patroni only once the primary runs. Otherwise a replica is promoted, whatever it lacks."
-	remedy := advice.Do(commandsThatMakePrimary(p.Primary)...).Afterwards()
+	remedy := advice.Do(commandsThatMakePrimary(v, p.Primary)...).Afterwards()
 	if doubt := p.DescribeDoubt(); doubt != "" {
 		f.Instruct(p.Primary.String() + " seems to have the newest data, but " + doubt + ". " + resumeLast)
 		remedy = remedy.OnlyIf("you have checked that no other instance has rows that " + p.Primary.Name + " lacks").
@@ -146,10 +146,10 @@ func adviseStartOfPrimary(v view.View, f *advice.Finding, cluster string) {
 	f.Advise(remedy)
 }
 
-func commandsThatMakePrimary(i recovery.Instance) (all []advice.Command) {
+func commandsThatMakePrimary(v view.View, i recovery.Instance) (all []advice.Command) {
 	patroni := show.Patroni{Host: i.Host, Config: i.Config}
 	if i.PatroniIsOff() {
-		all = append(all, advice.RunOnHost(i.Host, shell.Join("systemctl", "start", i.Config.Unit)))
+		all = append(all, recovery.StartPatroni(v, i, host.Start))
 	}
 	if !i.Runs() {
 		all = append(all, patroni.Ctl("restart", i.Name, "--force"))

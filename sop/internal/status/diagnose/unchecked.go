@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/copies"
+	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/probe"
@@ -23,7 +24,7 @@ func UncheckedIn(v view.View) Unchecked {
 	hiddenClients, otherClients := uncheckedClients(v)
 	return Unchecked{
 		NeedRoot:      slices.Concat(observe.MissingWithoutRoot(v), hiddenData(v), hiddenClients),
-		Others:        slices.Concat(otherClients, uncheckedInstances(v), uncheckedData(v), uncheckedHealth(v)),
+		Others:        slices.Concat(otherClients, uncheckedInstances(v), uncheckedPostgres(v), uncheckedData(v), uncheckedHealth(v)),
 		HiddenClients: len(hiddenClients) > 0,
 	}
 }
@@ -78,6 +79,9 @@ func sharesHash(a, b copies.Copy) bool {
 func uncheckedHealth(v view.View) (all []string) {
 	var noMetrics, noSpace []string
 	for _, s := range view.MemberStatesWhere(v, func(s view.MemberState) bool { return view.ExtrasOf(&v).Examined && s.Alive && !s.Member.Learner }) {
+		if unknown := guard.UnknownDependencies(v, s.Host); unknown != "" {
+			all = append(all, unknown)
+		}
 		if view.LookExtrasOf(&s.Report).ReportedHealth == nil {
 			noMetrics = append(noMetrics, s.Host)
 		}

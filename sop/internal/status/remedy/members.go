@@ -123,6 +123,10 @@ func StartStopped(v view.View) []advice.Command {
 
 // FindDataHint says how to give members their own data back.
 func FindDataHint(v view.View, states ...view.MemberState) string {
+	if !slices.ContainsFunc(states, func(s view.MemberState) bool { return s.Unit.Load != "not-found" }) {
+		return fmt.Sprintf("etcd is not installed on %s. Check that the address leads to the right machine, and that "+
+			"its disks are mounted. If not, correct that and run status again.", view.JoinHosts(states))
+	}
 	return fmt.Sprintf("On %s, check that the data disk is mounted, and that data-dir and wal-dir in %s name the directories "+
 		"that the member last served from. If not, stop etcd there, correct that and run status again. Never start it with an older copy.",
 		view.JoinHosts(states), health.SettingFile(v, states[0].Host, "data-dir"))

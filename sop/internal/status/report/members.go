@@ -29,6 +29,9 @@ type MemberStatus struct {
 // roleUnknown is the role of a host when no member can be asked for the member list.
 const roleUnknown = "unknown"
 
+// notInstalled is the state of a unit that does not exist.
+const notInstalled = "not installed"
+
 // memberStatuses has a line for each row of the census.
 func memberStatuses(v view.View, leader uint64) (all []MemberStatus) {
 	for _, r := range census.Members(v) {
@@ -81,13 +84,15 @@ func unitState(v view.View, name string) string {
 		return "unreachable"
 	}
 	u := h.Facts.Units[view.UnitName(v, name)]
-	state := u.Active
-	if u.Load == "masked" {
-		state = "masked"
-	} else if u.Enabled != "" {
-		state += ", " + u.Enabled
+	switch {
+	case u.Load == "masked":
+		return "masked"
+	case u.Load == "not-found" && !u.Runs():
+		return notInstalled
+	case u.Enabled != "":
+		return u.Active + ", " + u.Enabled
 	}
-	return state
+	return u.Active
 }
 
 // membersText is the table of the members, and why some do not answer. Unless listsAll is set, it
@@ -100,7 +105,8 @@ func (s Report) membersText(w *findingWriter, listsAll bool) string {
 		isDiagnosed := slices.ContainsFunc(s.Diagnoses, func(d Diagnosis) bool {
 			return strings.Contains(w.clean(d.Message), w.clean(m.Problem)) || d.Host == m.Host && d.NeedsAction() && !listsAll
 		})
-		if m.Problem != "" && !isDiagnosed {
+		hasNoEtcd := m.Unit == notInstalled && !listsAll // why it cannot be asked does not matter
+		if m.Problem != "" && !isDiagnosed && !hasNoEtcd {
 			problems = append(problems, plan.Note{Host: m.Host, Text: m.Host + ": " + w.clean(m.Problem)})
 		}
 	}

@@ -33,7 +33,7 @@ type PostgresStatus struct {
 
 	reportsContact bool // a Patroni reports that it has reached etcd within the last minute
 
-	primaries []string // the hosts that report being the primary
+	primaries []string // the hosts that run as the primary
 	unchecked []string // the hosts whose Patroni reports no problem, but was not probed
 	unread    []string // those of Unanswered that could not be inspected
 	keyless   []string // the hosts whose Patroni has no key in this etcd
@@ -46,6 +46,7 @@ const failsafeOff, failsafeOn, failsafeActive = "off", "on", "active"
 
 func postgresStatuses(v view.View) (all []PostgresStatus) {
 	uses := diagnose.EtcdUses(v)
+	secondPrimaries := diagnose.SecondPrimaries(v)
 	for _, name := range step.PostgresClusters(v) {
 		p := health.PostgresState(v, name)
 		if !slices.ContainsFunc(p.Hosts, func(h string) bool { return uses[h] != diagnose.UseUnknown }) {
@@ -54,6 +55,9 @@ func postgresStatuses(v view.View) (all []PostgresStatus) {
 		s := PostgresStatus{Name: name, Hosts: slices.Sorted(slices.Values(p.Hosts)), Primary: p.Leader}
 		for _, h := range s.Hosts {
 			s.addPatroni(v, p, view.HostOrZero(v, h), uses[h])
+			if slices.Contains(secondPrimaries, h) {
+				s.primaries = append(s.primaries, h)
+			}
 			if ip := step.VIPOf(v, h); ip != "" && !view.IsLoopback(ip) {
 				s.VIP = ip
 			}
@@ -125,10 +129,10 @@ func (s PostgresStatus) text() string {
 		}
 	}
 	switch {
-	case s.Primary != "":
-		parts = append(parts, "primary "+s.Primary)
 	case len(s.primaries) > 1:
 		parts = append(parts, "SEVERAL PRIMARIES: "+strings.Join(s.primaries, ", "))
+	case s.Primary != "":
+		parts = append(parts, "primary "+s.Primary)
 	case len(s.Unanswered) > 0:
 		parts = append(parts, "primary not known")
 	default:

@@ -1,0 +1,168 @@
+package diagnose
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/internal/health/census"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/recovery"
+	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// Where no Patroni vouches for an instance, these rules go by PostgreSQL's own process and files.
+
+func silentPatroniRules() []Rule {
+	return []Rule{{
+		ID:       "postgres-second-primary",
+		Severity: advice.SeverityError,
+		Cause:    "Two instances of one cluster accept writes (split brain), and each gets rows that the other lacks.",
+		detect:   func(v view.View) []advice.Finding { return divergedInstances(v, recovery.SecondPrimary) },
+	}, {
+		ID:       "postgres-diverged",
+		Severity: advice.SeverityError,
+		Cause:    "When its Patroni starts or reaches etcd, also after a reboot, it removes the rows that only this instance has.",
+		detect:   func(v view.View) []advice.Finding { return divergedInstances(v, recovery.Diverged) },
+	}, {
+		ID:       "postgres-without-patroni",
+		Severity: advice.SeverityInfo,
+		Cause:    "Nothing demotes or restarts a PostgreSQL whose Patroni is stopped.",
+		detect:   instancesWithoutPatroni,
+	}}
+}
+
+// unmanagedInstances returns the instances whose Patroni is stopped, has no key, or shows no sign of life.
+func unmanagedInstances(v view.View) (all []recovery.Instance) {
+	for _, r := range census.Instances(v) {
+		showsLife := r.Key.IsPresent() || (r.Answer.IsPresent() && !r.Key.IsAbsent())
+		isManaged := r.Process.IsPresent() && showsLife
+		if !isManaged && !r.IsOnlyAKey() && !r.Store.IsAbsent() {
+			all = append(all, recovery.ReadInstance(v, view.HostOrZero(v, r.Host), r.Config))
+		}
+	}
+	return all
+}
+
+// readUnmanagedInstances adds their data directories, and those of their siblings.
+func readUnmanagedInstances(ctx context.Context, s *observe.Observer, v view.View) view.View {
+	var hosts []string
+	for _, i := range unmanagedInstances(v) {
+		_, wasInspected := view.PostgresInspections(view.HostOrZero(v, i.Host))[i.Config.DataDir]
+		if i.Config.DataDir == "" || wasInspected {
+			continue
+		}
+		for _, each := range append(recovery.Siblings(v, i), i) {
+			hosts = textfmt.AppendNew(hosts, each.Host)
+		}
+	}
+	return s.AddPostgresData(ctx, v, hosts)
+}
+
+func divergedInstances(v view.View, wanted recovery.Divergence) (all []advice.Finding) {
+	for _, i := range unmanagedInstances(v) {
+		d, primary := recovery.DivergenceOf(v, i)
+		if d != wanted {
+			continue
+		}
+		f := advice.Finding{Host: i.Host, Message: fmt.Sprintf("%s has WAL that the primary %s lacks", i, primary)}
+		if d == recovery.SecondPrimary {
+			f.Message = fmt.Sprintf("PostgreSQL on %s runs as a second primary, beside %s", i.Host, primary)
+			f.Instruct("Move its clients to " + primary.Host + ".")
+		} else if i.IsRetired() {
+			f.Severity = advice.SeverityInfo
+			f.Message += "; copy " + i.Config.DataDir + " before you start its Patroni, which removes those rows"
+		}
+		adviseRejoin(v, &f, i, primary)
+		all = append(all, withoutCommandsIfNote(f))
+	}
+	return all
+}
+
+func adviseRejoin(v view.View, f *advice.Finding, i, primary recovery.Instance) {
+	f.Add("Do not start or repair that Patroni before " + i.Config.DataDir + " is copied. " +
+		"The copy needs as much free space. Recover the rows from it by hand.")
+	if !primary.Answers() {
+		f.Instruct("No Patroni manages either. Decide which one stays the primary, and move all clients there.")
+		f.Advise(advice.Do(recovery.SaveData(i)).OnlyIf("you keep " + primary.Host))
+		return
+	}
+	command := recovery.SaveData(i)
+	if i.Config.Unit != "" && i.HeldBy == "" {
+		verb := host.Start
+		if i.PatroniRuns {
+			verb = host.Restart
+		}
+		command = recovery.StartPatroni(v, i, verb)
+	}
+	f.Advise(advice.Do(command).Afterwards().Losing("the rows that only " + i.Host + " has; they stay in the copy"))
+}
+
+// instancesWithoutPatroni needs action only for a primary that another Patroni is about to replace.
+func instancesWithoutPatroni(v view.View) (all []advice.Finding) {
+	for _, i := range unmanagedInstances(v) {
+		if d, _ := recovery.DivergenceOf(v, i); !i.RunsWithoutPatroni() || d >= recovery.Diverged {
+			continue
+		}
+		f := advice.Finding{Host: i.Host, Message: "PostgreSQL on " + i.Host + " runs as a replica without its Patroni"}
+		if i.IsPrimary() {
+			f.Message = "PostgreSQL on " + i.Host + " runs as the primary without its Patroni"
+		}
+		mayPromote := func(other recovery.Instance) bool { return other.Answers() && !other.Status.Paused }
+		if i.IsPrimary() && slices.ContainsFunc(recovery.Siblings(v, i), mayPromote) {
+			f.Severity = advice.SeverityWarning
+			f.Message += ", so another Patroni can promote a second one"
+			if i.Config.Unit == "" {
+				f.Instruct("Start that Patroni in the way in which it was started.")
+			} else {
+				start := advice.Do(recovery.StartPatroni(v, i, host.Start))
+				f.Advise(start.OnlyIf("there has been no failover since this status"))
+			}
+		}
+		all = append(all, f)
+	}
+	return all
+}
+
+// uncheckedPostgres says where neither Patroni nor the data directory shows that a start of Patroni is safe.
+func uncheckedPostgres(v view.View) (all []string) {
+	for _, i := range unmanagedInstances(v) {
+		if i.Answers() || (i.Config.Unit == "" && !i.PatroniRuns) {
+			continue
+		}
+		if unknown := i.WhyStateIsUnknown(); unknown != nil {
+			why := textfmt.FirstLine(unknown.Error())
+			if plan.IsHiddenError(unknown) {
+				why = "that needs root"
+			}
+			all = append(all, "whether PostgreSQL runs on "+i.Host+", where Patroni does not answer, was not seen ("+why+
+				"); a start of that Patroni removes any rows that only that host has")
+		} else if d, _ := recovery.DivergenceOf(v, i); d == recovery.MayDiverge {
+			all = append(all, recovery.RewindWarning(v, i)+"; the WAL could not be compared. To save them first:"+
+				plan.CommandLine(v, recovery.SaveData(i)))
+		}
+	}
+	for _, pg := range v.Wanted.Postgres {
+		h := view.HostOrZero(v, pg.Host)
+		if !h.Reachable() || len(view.PatroniInstances(h)) > 0 {
+			continue
+		}
+		if cluster := health.PostgresState(v, pg.Cluster); len(cluster.Reports) > 0 && cluster.Unresponsive[h.Name] != nil {
+			all = append(all, "no Patroni was found on "+h.Name+", so PostgreSQL was not checked there")
+		}
+	}
+	return all
+}
+
+// SecondPrimaries returns the hosts on which PostgreSQL runs as a primary beside another, without Patroni.
+func SecondPrimaries(v view.View) (hosts []string) {
+	for _, f := range divergedInstances(v, recovery.SecondPrimary) {
+		hosts = append(hosts, f.Host)
+	}
+	return hosts
+}

@@ -1,0 +1,130 @@
+package diagnose_test
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/fake"
+)
+
+// failOver stops the primary's Patroni, and promotes the replica. It returns the former primary.
+func (c *remedyCase) failOver(pg *fake.Postgres) *fake.Machine {
+	former := c.World.Machines[pg.Leader]
+	former.StopPatroni()
+	former.Patroni.Behind = 1
+	pg.Leader = fake.PgHosts[1]
+	pg.Timeline++
+	time.Sleep(time.Minute)
+	return former
+}
+
+// inspectionSays replaces a word in what the script says about a data directory.
+func (c *remedyCase) inspectionSays(m *fake.Machine, old, word string) {
+	c.amend(func(_ string, _ host.Question, f *host.Facts) {
+		for i := range f.Trials {
+			f.Trials[i].Said = strings.Replace(f.Trials[i].Said, old, word, 1)
+		}
+	}, m.Name)
+}
+
+func (c *remedyCase) startByHand(m *fake.Machine) { c.inspectionSays(m, "stopped", "running") }
+
+// rejoins stands for the commands that save an instance, and start its Patroni.
+func (c *remedyCase) rejoins(m *fake.Machine) {
+	c.byHand = func() {
+		c.newRun = c.Operator
+		m.Patroni.Behind, m.Patroni.Lacks = 0, 0
+		m.StartPatroni()
+		time.Sleep(time.Minute)
+	}
+}
+
+func TestPostgresIsReadWherePatroniIsSilent(t *testing.T) {
+	const copies = `mkdir -m 700 /pg/data.timeline-1 && cp -aLT /pg/data /pg/data.timeline-1`
+	const starts = " && systemctl start patroni.service"
+	row := func(name string, needsAction bool, said string, change func(c *remedyCase, former *fake.Machine)) {
+		t.Run(name, func(t *testing.T) {
+			inClientSite(t, func(c *remedyCase, pg *fake.Postgres) {
+				change(c, c.failOver(pg))
+				r, _ := c.checkedReport()
+				text := strings.Join(strings.Fields(r.Text()), " ")
+				require.Equal(t, needsAction, r.NeedsAction(), text)
+				require.Regexp(t, said, text)
+				require.NotRegexp(t, `[^&] systemctl (re)?start patroni|'systemctl (re)?start patroni`, text, "a start without a copy")
+				if needsAction {
+					require.NotContains(t, text, "start the unit")
+				}
+			})
+		})
+	}
+	row("it was stopped cleanly", false, `start the unit \[client-stopped\]`, func(*remedyCase, *fake.Machine) {})
+	row("it was started by hand", true, "SEVERAL PRIMARIES.*postgres-second-primary.*pg_ctl stop -D /pg/data && "+copies+starts,
+		(*remedyCase).startByHand)
+	row("it has WAL after the fork", true, "postgres-diverged.*'"+copies+starts,
+		func(_ *remedyCase, former *fake.Machine) { former.Patroni.Lacks = -16 })
+	row("it has other WAL before the fork", true, "postgres-diverged",
+		func(_ *remedyCase, former *fake.Machine) { former.Patroni.OtherRecords = true })
+	row("so, and is retired", false, "copy /pg/data before you start", func(_ *remedyCase, former *fake.Machine) {
+		former.Patroni.OtherRecords = true
+		former.Patroni.Disabled = true
+	})
+	row("so, and its unit has failed", true, "postgres-diverged.*client-fails.*"+copies+" && systemctl restart patroni",
+		func(c *remedyCase, former *fake.Machine) {
+			former.Patroni.OtherRecords = true
+			c.amend(func(_ string, q host.Question, f *host.Facts) {
+				reportService(q, f, config.PatroniUnit, host.ServiceState{Result: "exit-code"})
+			}, former.Name)
+		})
+	row("its WAL cannot be read", false, "could not be compared.*"+copies, func(c *remedyCase, former *fake.Machine) {
+		c.inspectionSays(former, "\nwal ", "\npg_waldump was not found ")
+	})
+	row("without root", false, `PostgreSQL runs on \S+ where Patroni does not answer, was not seen \(that needs root\)`,
+		func(c *remedyCase, former *fake.Machine) {
+			c.amend(func(_ string, _ host.Question, f *host.Facts) {
+				if _, asked := f.Files[config.PatroniPath]; asked {
+					f.Files[config.PatroniPath] = host.File{Exists: true, Problem: "Permission denied"}
+				}
+			}, former.Name)
+		})
+}
+
+func TestPostgresWithoutItsPatroni(t *testing.T) {
+	for name, needsAction := range map[string]bool{fake.PgHosts[0]: true, fake.PgHosts[1]: false} {
+		inClientSite(t, func(c *remedyCase, _ *fake.Postgres) {
+			c.World.Machines[name].Patroni.On = false
+			require.Equal(t, needsAction, c.diagnosis("postgres-without-patroni", name).NeedsAction(), name)
+		})
+	}
+}
+
+// failRequests makes the third member fail some kinds of request.
+func (c *remedyCase) failRequests(err error, kinds ...string) {
+	c.World.Hazards = func(at, what string) fake.Fault {
+		if strings.Contains(at, fake.Hosts[2]) && slices.Contains(kinds, what) {
+			return fake.Fault{Err: err}
+		}
+		return fake.Fault{}
+	}
+	c.byHand = func() { c.World.Hazards = nil }
+}
+
+func TestStatusTriesARead(t *testing.T) {
+	for id, err := range map[string]error{
+		"member-cannot-read":  errors.New("etcdserver: request timed out"),
+		"credentials-missing": rpctypes.ErrUserEmpty,
+	} {
+		inClientSite(t, func(c *remedyCase, _ *fake.Postgres) {
+			c.failRequests(err, "get")
+			r, _ := c.checkedReport()
+			require.Contains(t, r.Text(), "Needs action: "+id)
+		})
+	}
+}
