@@ -301,13 +301,6 @@ func (g *Rig) Create() procedure.CreateCluster {
 	return procedure.CreateCluster{Token: token, Stamp: StampNow()}
 }
 
-// UpWith creates the inventory's cluster and lets it settle.
-func (g *Rig) UpWith() {
-	g.T.Helper()
-	g.Must(g.Create())
-	time.Sleep(6 * time.Second)
-}
-
 // Etcd returns the only running cluster.
 func (g *Rig) Etcd() *Cluster {
 	g.T.Helper()

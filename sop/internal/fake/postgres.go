@@ -534,24 +534,6 @@ func hostsLine(text string) string {
 	return fmt.Sprint(hosts, err)
 }
 
-// cloneClients copies the state of the clients to a machine of another world.
-func (m *Machine) cloneClients(to *Machine, pgs map[*Postgres]*Postgres) {
-	to.Addrs, to.Programs, to.Distrust, to.Reloaded = maps.Clone(m.Addrs), maps.Clone(m.Programs), maps.Clone(m.Distrust), maps.Clone(m.Reloaded)
-	if m.Patroni != nil {
-		p := *m.Patroni
-		if pgs[p.Pg] == nil {
-			pg := *p.Pg
-			pgs[p.Pg] = &pg
-		}
-		p.Pg = pgs[p.Pg]
-		to.Patroni = &p
-	}
-	if m.VIP != nil {
-		v := *m.VIP
-		to.VIP = &v
-	}
-}
-
 // Postgres creates a PostgreSQL cluster on the given hosts, with the first host as leader. Its
 // configuration files list the current voters.
 func (g *Rig) Postgres(name, vip string, on ...string) *Postgres {
