@@ -327,37 +327,6 @@ func RemoveCerts(text, certs []byte) ([]byte, error) {
 	return out, nil
 }
 
-// SignedBy reports whether one of the authorities signed a certificate, directly or through
-// the intermediates that follow it in certPEM. Validity periods and names are ignored.
-func SignedBy(certPEM, authorities []byte) bool {
-	certs, err := parseCerts(certPEM)
-	if err != nil {
-		return false
-	}
-	cas, err := parseCerts(authorities)
-	if err != nil {
-		return false
-	}
-	for i, at := range certs {
-		if i > 0 && certs[i-1].CheckSignatureFrom(at) != nil {
-			return false
-		}
-		if slices.ContainsFunc(cas, func(ca *x509.Certificate) bool { return vouches(ca, at) }) {
-			return true
-		}
-	}
-	return false
-}
-
-// vouches reports whether other programs would find ca as the issuer of c. They look up the
-// issuer by name and, if both certificates have one, by key identifier. A valid signature
-// alone is not enough, for example if the CA was created again with the same key.
-func vouches(ca, c *x509.Certificate) bool {
-	return bytes.Equal(c.RawIssuer, ca.RawSubject) &&
-		(len(c.AuthorityKeyId) == 0 || len(ca.SubjectKeyId) == 0 || bytes.Equal(c.AuthorityKeyId, ca.SubjectKeyId)) &&
-		c.CheckSignatureFrom(ca) == nil
-}
-
 // Resign reissues a certificate of another party, with the same public key, subject, addresses
 // and usages. It does not need the private key. The new certificate is valid from now for as
 // long as the old one's total lifetime, but not beyond the CA's expiry.

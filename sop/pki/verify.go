@@ -1,6 +1,7 @@
 package pki
 
 import (
+	"bytes"
 	"crypto/x509"
 	"slices"
 
@@ -50,4 +51,46 @@ func verifyChains(q chainQuery) ([][]*x509.Certificate, error) {
 	return leaf.Verify(x509.VerifyOptions{
 		Roots: roots, Intermediates: intermediates, CurrentTime: latest, KeyUsages: []x509.ExtKeyUsage{q.usage},
 	})
+}
+
+// SignedBy reports whether one of the authorities signed a certificate, directly or through
+// the intermediates that follow it in certPEM. Validity periods and names are ignored.
+func SignedBy(certPEM, authorities []byte) bool {
+	isSigned, _ := signatureOf(signatureQuery{string(certPEM), string(authorities)}) // it has no error
+	return isSigned
+}
+
+type signatureQuery struct{ certPEM, authorities string }
+
+var signatureOf = memo.Of(func(q signatureQuery) (bool, error) {
+	return isSignedBy([]byte(q.certPEM), []byte(q.authorities)), nil
+})
+
+func isSignedBy(certPEM, authorities []byte) bool {
+	certs, err := parseCerts(certPEM)
+	if err != nil {
+		return false
+	}
+	cas, err := parseCerts(authorities)
+	if err != nil {
+		return false
+	}
+	for i, at := range certs {
+		if i > 0 && certs[i-1].CheckSignatureFrom(at) != nil {
+			return false
+		}
+		if slices.ContainsFunc(cas, func(ca *x509.Certificate) bool { return vouches(ca, at) }) {
+			return true
+		}
+	}
+	return false
+}
+
+// vouches reports whether other programs would find ca as the issuer of c. They look up the
+// issuer by name and, if both certificates have one, by key identifier. A valid signature
+// alone is not enough, for example if the CA was created again with the same key.
+func vouches(ca, c *x509.Certificate) bool {
+	return bytes.Equal(c.RawIssuer, ca.RawSubject) &&
+		(len(c.AuthorityKeyId) == 0 || len(ca.SubjectKeyId) == 0 || bytes.Equal(c.AuthorityKeyId, ca.SubjectKeyId)) &&
+		c.CheckSignatureFrom(ca) == nil
 }

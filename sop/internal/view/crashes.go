@@ -11,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/internal/version"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
+	"github.com/etcdrill/etcdrill/sop/internal/memo"
 	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
 )
 
@@ -69,6 +70,11 @@ var crashSignatures = []struct {
 // HasServed reports whether a journal shows that etcd has served clients.
 func HasServed(journal string) bool { return strings.Contains(journal, readyToServe) }
 
+// Most diagnoses ask for the state of each member, and parsing a log is slow.
+var lastFatalLine = memo.Of(func(journal string) (servicelog.Line, error) {
+	return servicelog.LastFatal(servicelog.SinceLastExit(journal)), nil
+})
+
 // CrashFromLog finds out why the process of a unit exits. It reads no run before the last that has ended,
 // and not past the last time that the member served: older errors were overcome.
 func CrashFromLog(u host.Unit, journal string) Crash {
@@ -85,7 +91,7 @@ func CrashFromLog(u host.Unit, journal string) Crash {
 			_, journal, _ = strings.Cut(journal[at:], "\n")
 		}
 	}
-	deciding := servicelog.LastFatal(servicelog.SinceLastExit(journal))
+	deciding, _ := lastFatalLine(journal) // it has no error
 	for _, s := range crashSignatures {
 		if textfmt.ContainsAny(strings.ToLower(deciding.Text), s.texts...) {
 			return Crash{s.kind, deciding.String(), deciding.At}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
+	"github.com/etcdrill/etcdrill/sop/internal/memo"
 	"github.com/etcdrill/etcdrill/sop/internal/system/hostlocal"
 )
 
@@ -15,12 +16,18 @@ import (
 type endpoint struct{ scheme, host, port string }
 
 func parseEndpoint(text string) endpoint {
+	e, _ := endpointOf(text) // the zero value stands for any text that is no endpoint
+	return e
+}
+
+// Each observation compares the same few URLs many times.
+var endpointOf = memo.Of(func(text string) (endpoint, error) {
 	u, err := url.Parse(text)
 	if err != nil || !strings.HasPrefix(u.Scheme, "http") || u.Port() == "" {
-		return endpoint{}
+		return endpoint{}, err
 	}
-	return endpoint{u.Scheme, u.Hostname(), u.Port()}
-}
+	return endpoint{u.Scheme, u.Hostname(), u.Port()}, nil
+})
 
 func (e endpoint) String() string { return e.scheme + "://" + net.JoinHostPort(e.host, e.port) }
 

@@ -76,10 +76,10 @@ func (i PatroniInstance) UsesEtcd() bool { return i.Store == "etcd3" || i.Store 
 
 // Patroni reads the configuration of a client that is a Patroni.
 func (c Client) Patroni(facts host.Facts) PatroniInstance {
-	settings, invalid := c.patroniSettings(facts)
-	i, invalidStore := settings.instance()
+	i, invalid := instanceOf(c.patroniSources(facts))
 	i.Client = c
-	i.Unreadable = cmp.Or(c.checkReadable(facts), invalid, invalidStore, i.checkComplete())
+	i.Etcd.Endpoints = slices.Clone(i.Etcd.Endpoints)
+	i.Unreadable = cmp.Or(c.checkReadable(facts), invalid, i.checkComplete())
 
 	unit, process := facts.Units[c.Unit], c.process(facts)
 	dir := cmp.Or(process.Dir, unit.Dir)
@@ -115,14 +115,19 @@ func PatroniInstances(facts host.Facts, found []Client) (all []PatroniInstance) 
 		}
 	}
 	for _, i := range unused {
-		_, invalid := i.patroniSettings(facts)
-		isKnown := invalid == nil && i.checkReadable(facts) == nil
-		onlyForPatronictl := isKnown && i.Name == "" && i.DataDir == ""
-		if !onlyForPatronictl && !slices.ContainsFunc(all, i.isSameAs) {
+		if !i.isOnlyForPatronictl(facts) && !slices.ContainsFunc(all, i.isSameAs) {
 			all = append(all, i)
 		}
 	}
 	return all
+}
+
+func (i PatroniInstance) isOnlyForPatronictl(facts host.Facts) bool {
+	if i.Name != "" || i.DataDir != "" {
+		return false
+	}
+	_, invalid := i.patroniSettings(facts)
+	return invalid == nil && i.checkReadable(facts) == nil
 }
 
 // IgnoresLoginVariables reports whether the instance has PATRONI_ETCD3_USERNAME, and Patroni ignores it
@@ -174,34 +179,6 @@ func (c Client) checkReadable(facts host.Facts) error {
 		return fmt.Errorf("the variables of process %d cannot be read: %s", p.PID, p.Problem)
 	}
 	return nil
-}
-
-// patroniSettings merges the sources of the settings. It skips files that cannot be read.
-func (c Client) patroniSettings(facts host.Facts) (s patroniSettings, invalid error) {
-	s = patroniSettings{}
-	env := c.startEnv(facts)
-	hasFile := false
-	for _, name := range c.Files(facts) {
-		file := facts.Files[name]
-		hasFile = hasFile || file.Exists || file.Problem != ""
-		if !file.Exists || file.Problem != "" {
-			continue
-		}
-		if err := s.mergeFile(file.Content); err != nil {
-			invalid = cmp.Or(invalid, fmt.Errorf("%s: %w", name, err))
-		}
-	}
-	if whole := lastValue(env, wholeConfiguration); whole != "" && !hasFile { // the other variables do not apply to it
-		if err := s.mergeFile([]byte(whole)); err != nil {
-			return s, fmt.Errorf("%s: %w", wholeConfiguration, err)
-		}
-		return s, nil
-	}
-	s.mergeVariables(env)
-	if !hasFile && s["scope"] == "" {
-		return s, fmt.Errorf("%s does not exist", c.Path)
-	}
-	return s, invalid
 }
 
 // wholeConfiguration is the variable that holds the YAML of a Patroni without a file.
