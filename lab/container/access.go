@@ -32,6 +32,9 @@ func newKey(comment string) (keyPair, error) {
 	return keyPair{pem.EncodeToMemory(block), strings.TrimSpace(string(ssh.MarshalAuthorizedKey(p)))}, nil
 }
 
+// keyExchange takes a fraction of the CPU time of sntrup761, which OpenSSH 9 prefers. A lab pays for both ends.
+const keyExchange = "curve25519-sha256"
+
 // commonArgs returns the lab's ssh options in the format of ansible_ssh_common_args. They
 // select the lab's own keys and known hosts instead of the user's.
 func (i Info) commonArgs() string {
@@ -40,6 +43,7 @@ func (i Info) commonArgs() string {
 		"-o GlobalKnownHostsFile=/dev/null",
 		"-o StrictHostKeyChecking=yes",
 		"-o IdentitiesOnly=yes",
+		"-o KexAlgorithms=" + keyExchange,
 	}
 	if i.Gate != "" {
 		args = append(args, fmt.Sprintf("-o ProxyCommand=\"ssh -F %s -W %%h:%%p gate\"", i.SSHConfig))
@@ -57,5 +61,6 @@ func (i Info) sshConfig() string {
 	}
 	fmt.Fprintf(&b, "Host *\n  User dba\n  IdentityFile %s\n  IdentitiesOnly yes\n  UserKnownHostsFile %s\n  GlobalKnownHostsFile /dev/null\n  StrictHostKeyChecking yes\n",
 		i.Key, i.KnownHosts)
+	b.WriteString("  KexAlgorithms " + keyExchange + "\n")
 	return b.String()
 }

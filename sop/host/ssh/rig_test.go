@@ -96,6 +96,7 @@ func newRig(t *testing.T, options ...string) *rig {
 	put("authorized_keys", string(public), 0o644)
 	put("systemctl", fakeSystemctl, 0o755)
 	put("sshd_config", fmt.Sprintf("Port %d\nListenAddress 127.0.0.1\nHostKey /etc/ssh/rig/host_key\nAuthorizedKeysFile /etc/ssh/rig/authorized_keys\n"+
+		"KexAlgorithms -sntrup*\n"+ // OpenSSH 9 prefers it, and it is slow
 		"StrictModes no\nUsePAM no\nPasswordAuthentication no\nKbdInteractiveAuthentication no\nPermitRootLogin yes\nPrintMotd no\nLogLevel VERBOSE\n%s\n",
 		r.port, strings.Join(options, "\n")), 0o644)
 	r.trust(filepath.Join(files, "host_key.pub"))
