@@ -833,7 +833,7 @@ func (Scenario) Run(
 	coverage *bool, // print the coverage table even for three runs or fewer
 	inventory *string, // run on a twin of this inventory, except for files that name their own
 	markdown *string, // write a summary to this file as Markdown
-	strict *bool, // fail a scenario that has a warning or is skipped
+	strict *bool, // fail a scenario that has a warning or is skipped, unless it expects that
 	etcd *string, // start with this etcd version, in place of the one that each scenario names
 ) error {
 	return cli.Mage(ctx, "scenario:run", pattern, lab, seed, count, walk, mutant, junit, shrink, shard, coverage, inventory, markdown, strict, etcd)

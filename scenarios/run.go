@@ -51,7 +51,7 @@ func RunSuite(ctx context.Context, spec SuiteSpec) (SuiteResult, error) {
 //	    Markdown is a file to write a summary to, as for a CI job; empty for none.
 //	Shrink bool // minimize failing scenarios and print them
 //	Strict bool
-//	    Strict makes a scenario fail if it has a warning or is skipped.
+//	    Strict makes a scenario fail if it has a warning or is skipped, unless it expects that.
 //	Etcd string
 //	    Etcd, if not empty, replaces the etcd version at the start of each scenario.
 //	ShowCoverage bool

@@ -71,7 +71,8 @@ func (w walkthrough) run(t *testing.T, status int, script string) string {
 	got := sh.ProcessState.ExitCode()
 	mayBeUndecided := got == sop.ExitUndecided || got == sop.ExitOK // a skipped Go test exits with 0
 	if got != status && mayBeUndecided && regexp.MustCompile(`starved\s+of\s+CPU`).Match(out) {
-		t.Skip("NOT TESTED: NOT DECIDED, because the lab was starved of CPU")
+		testenv.Starved(t, script)
+		t.SkipNow()
 	}
 	require.Equal(t, status, got, "%s: %v", script, err)
 	return string(out)

@@ -4,6 +4,8 @@
 // A test that lacks a program is skipped with the words NOT TESTED. .ci/run installs every
 // program and sets TESTENV_STRICT, which turns such a skip into a failure.
 //
+// A test that calls Starved runs once more at the end of .ci/run, alone.
+//
 // A test that calls Slow runs in .ci/run, and not in `go tool mage test`.
 package testenv
 
@@ -31,6 +33,16 @@ func Missing(t testing.TB, reason string) {
 		t.Fatalf("NOT TESTED, which TESTENV_STRICT does not allow: %s", reason)
 	}
 	t.Skipf("NOT TESTED: %s", reason)
+}
+
+// Starved reports a check that a lab could not decide for lack of CPU. .ci/starved looks for this
+// message, and runs the test again with TESTENV_ALONE, under which it is a failure.
+func Starved(t testing.TB, check string) {
+	t.Helper()
+	if os.Getenv("TESTENV_ALONE") != "" {
+		t.Fatalf("the lab was starved of CPU although the test ran alone: %s", check)
+	}
+	t.Logf("NOT TESTED: NOT DECIDED, because the lab was starved of CPU: %s", check)
 }
 
 // Slow skips the test under -short, unless -run selects it. It is for tests that take more than

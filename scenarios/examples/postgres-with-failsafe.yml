@@ -11,5 +11,6 @@ script: echo outage; sleep 16
 faults:
   - crash:followers@/outage/+15s
 expect:
+  skipped-on: [embedded, loopback] # PostgreSQL needs the container lab
   failovers: 0
   demotions: 0

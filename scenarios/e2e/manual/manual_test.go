@@ -144,7 +144,7 @@ func (r *reader) enter(line string) (output string, ran bool) {
 	r.t.Logf("$ %s\n%s", line, output)                               // with -v, for the writer of a page
 	isVerdict := status == sop.ExitUndecided || status == sop.ExitOK // a starved script can outlast its fault
 	if status != setting.status && isVerdict && starved.MatchString(output) {
-		r.t.Logf("NOT TESTED: NOT DECIDED, because the lab was starved of CPU: %s", line)
+		testenv.Starved(r.t, line)
 		return output, false
 	}
 	require.Equal(r.t, setting.status, status, "%s\n%s", line, output)

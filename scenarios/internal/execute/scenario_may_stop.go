@@ -10,9 +10,6 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
 )
 
-// RerunWarning names the warning that a command which has stopped cannot be run again.
-const RerunWarning = "can-run-again"
-
 // linger keeps the faults active for a moment after the command. Otherwise an outage that its
 // last change caused would end before a client could notice it.
 func (p *scenarioRunner) linger(ctx context.Context, ex *Executor) {
@@ -32,7 +29,7 @@ func (p *scenarioRunner) secondRun(again Invocation) Invocation {
 	again.Check = func(_ context.Context, ex *Executor, o rig.Outcome) error {
 		ex.GaveUp = o.Status != 0
 		if ex.GaveUp {
-			ex.Summary.Warnings = append(ex.Summary.Warnings, result.Finding{Checker: RerunWarning, Verdict: result.Warning,
+			ex.Summary.Warnings = append(ex.Summary.Warnings, result.Finding{Checker: result.RerunWarning, Verdict: result.Warning,
 				Reason: fmt.Sprintf("the command stopped, and a second run without faults ended with status %d\n%s", o.Status, rig.LastLines(o.Stderr))})
 		}
 		return nil

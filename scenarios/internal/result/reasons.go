@@ -15,6 +15,9 @@ const (
 	ClientsCheck   = "clients" // why etcd rejects the clients, from their files or their errors
 )
 
+// RerunWarning names the warning that a command which has stopped cannot be run again.
+const RerunWarning = "can-run-again"
+
 // causeRank orders reasons from the most specific cause, 0, to those that may be consequences.
 func causeRank(reason string) int {
 	causes := []string{

@@ -68,6 +68,8 @@ type Extras struct {
 	Lab         string        // the only kind of lab that it runs on; empty for any
 	MaxWriteGap time.Duration // 0 sets no limit of its own
 	Violations  []string      // the checks that must fail
+	Warnings    []string      // the warnings that -strict allows
+	SkippedOn   []string      // the kinds of lab on which -strict allows a skip
 
 	IntendedChanges changes.Intended
 	StatesMembers   bool // expect.members is set, which counts learners

@@ -25,7 +25,7 @@ func scenarioTargets() []Declaration {
 			boolean("coverage").about("print the coverage table even for three runs or fewer"),
 			text("inventory").about("run on a twin of this inventory, except for files that name their own"),
 			text("markdown").about("write a summary to this file as Markdown"),
-			boolean("strict").addedIn(3).about("fail a scenario that has a warning or is skipped"),
+			boolean("strict").addedIn(3).about("fail a scenario that has a warning or is skipped, unless it expects that"),
 			text("etcd").addedIn(3).about("start with this etcd version, in place of the one that each scenario names"),
 		},
 		Examples: []string{

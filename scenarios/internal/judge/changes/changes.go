@@ -66,13 +66,20 @@ const (
 // Jobs declares that a run schedules jobs for later. It is no part of a State.
 const Jobs Kind = "jobs"
 
-// Warning returns the name of the warning about a harmful change of this kind, if there is one.
-func (k Kind) Warning() string {
-	return map[Kind]string{
-		Keys: "keys-kept", Authentication: "authentication-kept", Alarms: "no-new-alarm", Endpoints: "endpoints-current", Units: "former-members-disabled",
-		PeerURLs: "peer-urls-kept",
-	}[k]
+var warnings = map[Kind]string{
+	Keys:           "keys-kept",
+	Authentication: "authentication-kept",
+	Alarms:         "no-new-alarm",
+	Endpoints:      "endpoints-current",
+	Units:          "former-members-disabled",
+	PeerURLs:       "peer-urls-kept",
 }
+
+// Warning returns the name of the warning about a harmful change of this kind, if there is one.
+func (k Kind) Warning() string { return warnings[k] }
+
+// Warnings returns the names of all those warnings.
+func Warnings() []string { return slices.Sorted(maps.Values(warnings)) }
 
 // A Change is one difference.
 type Change struct {

@@ -81,7 +81,7 @@ func TestExploreOutcomes(t *testing.T) {
 		{result.Procedure{Status: 1}, nil, search.Stopped, ""},
 		{result.Procedure{}, []string{"available", result.QuorumCheck, judge.RecoversCheck}, search.Violation, result.QuorumCheck},
 		{result.Procedure{Status: 1}, []string{judge.RecoversCheck}, search.Violation, judge.RecoversCheck},
-		{result.Procedure{Killed: true}, []string{judge.RecoversCheck}, search.Warning, execute.RerunWarning},
+		{result.Procedure{Killed: true}, []string{judge.RecoversCheck}, search.Warning, result.RerunWarning},
 	} {
 		c.main.Main = true
 		sum := result.Summary{Verdict: result.Pass, Procedures: []result.Procedure{c.main}}

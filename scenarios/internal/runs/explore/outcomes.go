@@ -112,11 +112,11 @@ func outcomeOf(t search.Trial, r execute.Result) search.Outcome {
 	if i := slices.IndexFunc(r.Summary.Procedures, func(p result.Procedure) bool { return p.Main }); i >= 0 {
 		main = r.Summary.Procedures[i]
 	}
-	warning := slices.IndexFunc(r.Summary.Warnings, func(f result.Finding) bool { return f.Checker == execute.RerunWarning })
+	warning := slices.IndexFunc(r.Summary.Warnings, func(f result.Finding) bool { return f.Checker == result.RerunWarning })
 	switch f, violated := gravest(r.Summary.Blamed); {
 	case violated && f.Checker == judge.RecoversCheck && main.Killed && scenario.IsScript(scenario.CommandWords(r.Scenario.Procedure)):
 		// No script can prevent that it is killed between a stop and a start.
-		return because(search.Warning, result.Finding{Checker: execute.RerunWarning, Reason: "the script was killed, and a second run left a member down"})
+		return because(search.Warning, result.Finding{Checker: result.RerunWarning, Reason: "the script was killed, and a second run left a member down"})
 	case violated:
 		return because(search.Violation, f)
 	case r.Verdict != result.Pass:

@@ -55,7 +55,7 @@ type SuiteSpec struct {
 	// Markdown is a file to write a summary to, as for a CI job; empty for none.
 	Markdown string
 	Shrink   bool // minimize failing scenarios and print them
-	// Strict makes a scenario fail if it has a warning or is skipped.
+	// Strict makes a scenario fail if it has a warning or is skipped, unless it expects that.
 	Strict bool
 	// Etcd, if not empty, replaces the etcd version at the start of each scenario.
 	Etcd string

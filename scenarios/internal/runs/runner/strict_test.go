@@ -26,3 +26,22 @@ func TestStrict(t *testing.T) {
 	scenario.ExtrasOf(&skipped.Scenario).FinalState = map[string]string{}
 	require.Equal(t, result.Skipped, strict.applyStrict(t.Context(), skipped).Verdict, "a kill point that the run did not need")
 }
+
+func TestStrictAllowsOnlyWhatTheScenarioExpects(t *testing.T) {
+	t.Parallel()
+	var sc scenario.Scenario
+	scenario.ExtrasOf(&sc).Warnings = []string{"keys-kept"}
+	scenario.ExtrasOf(&sc).SkippedOn = []string{"embedded"}
+	warned := func(name string) execute.Result {
+		summary := result.Summary{Warnings: []result.Finding{{Checker: name}}}
+		return execute.Result{Scenario: sc, Verdict: result.Pass, Summary: summary}
+	}
+	skipped := execute.Result{Scenario: sc, Verdict: result.Skipped, Reasons: []string{"it needs another lab"}}
+	verdict := func(lab string, r execute.Result) result.Verdict {
+		return SuiteSpec{Strict: true, Lab: lab}.applyStrict(t.Context(), r).Verdict
+	}
+	require.Equal(t, result.Pass, verdict("embedded", warned("keys-kept")))
+	require.Equal(t, result.Violation, verdict("embedded", warned("clients")))
+	require.Equal(t, result.Skipped, verdict("embedded", skipped))
+	require.Equal(t, result.Violation, verdict("container", skipped))
+}

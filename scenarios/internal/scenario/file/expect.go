@@ -9,7 +9,9 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/internal/judge"
 	"github.com/etcdrill/etcdrill/scenarios/internal/judge/changes"
 	"github.com/etcdrill/etcdrill/scenarios/internal/moment"
+	"github.com/etcdrill/etcdrill/scenarios/internal/result"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result/wording"
+	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
 	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/command"
@@ -30,6 +32,8 @@ func (f *reader) expectKeys() yamlKeys {
 		"demotions":     func(n *yaml.Node) { f.extras().PostgresLimits.Demotions = f.number(n, 255) },
 		"max-sql-gap":   f.maxSQLGap,
 		"violations":    nil,
+		"warnings":      f.warnings,
+		"skipped-on":    f.skippedOn,
 		"changes":       f.intendedChanges,
 	})
 }
@@ -136,6 +140,28 @@ func (f *reader) violations() {
 			f.extras().Violations = append(f.extras().Violations, name)
 		}
 	}
+}
+
+func (f *reader) warnings(n *yaml.Node) {
+	known := append(changes.Warnings(), result.ClientsCheck, result.RerunWarning)
+	f.extras().Warnings = f.namesFrom(known, n, "warning")
+}
+
+func (f *reader) skippedOn(n *yaml.Node) {
+	known := []string{rig.EmbeddedLab, rig.ContainerLab, rig.LoopbackLab}
+	f.extras().SkippedOn = f.namesFrom(known, n, "kind of lab")
+}
+
+// namesFrom reads a list whose items must be known.
+func (f *reader) namesFrom(known []string, n *yaml.Node, noun string) (names []string) {
+	for _, item := range f.list(n) {
+		name := f.text(item)
+		if name != "" && !slices.Contains(known, name) {
+			f.fail(item, "there is no %s %q; %s", noun, name, wording.Suggest(name, known))
+		}
+		names = append(names, name)
+	}
+	return names
 }
 
 // intendedChanges reads expect.changes.
