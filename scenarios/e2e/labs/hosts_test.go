@@ -73,7 +73,8 @@ func TestEmbeddedHostsAreFaithful(t *testing.T) {
 		})
 	}
 	t.Run("container", func(t *testing.T) {
-		container := labtest.RunOnTwoContainerLabs(t, writeHostCases(t, hostCases()))
+		decided := slices.DeleteFunc(hostCases(), func(c hostCase) bool { return c.root == scenarios.Unknown })
+		container := labtest.RunOnTwoContainerLabs(t, writeHostCases(t, decided))
 		labtest.RequireLabsAgree(t, embedded, container)
 	})
 }
@@ -132,7 +133,8 @@ func TestComparisonOfLabs(t *testing.T) {
 	unknown := &scenarios.Summary{Verdict: scenarios.Unknown}
 	warned := &scenarios.Summary{Verdict: scenarios.Pass, Warnings: []scenarios.Finding{{Checker: "keys-kept"}}}
 	require.True(t, labtest.LabsAgree(pass, pass))
-	require.True(t, labtest.LabsAgree(unknown, violation))
+	require.False(t, labtest.LabsAgree(unknown, violation))
+	require.False(t, labtest.LabsAgree(unknown, unknown))
 	require.False(t, labtest.LabsAgree(pass, violation))
 	require.False(t, labtest.LabsAgree(violation, pass))
 	require.False(t, labtest.LabsAgree(pass, unknown))

@@ -185,17 +185,11 @@ func TestKilled(t *testing.T) {
 			t.Logf("kill points %v of %d, -kill.seed=%d", chosen, n, seed)
 			for _, at := range chosen {
 				ok := t.Run(fmt.Sprintf("at %d", at), func(t *testing.T) {
-					v.prepare(t, g)
-					got := operator(t, g, v, func(args []string) {
-						o := labtest.RunCommand(t, g, scenarios.Command{Args: args, Kill: &scenarios.Kill{Point: at}})
-						if !o.Killed {
-							// The number of steps can vary with what the members do.
-							require.Zero(t, o.Status, "%s", o.Stderr)
-							t.Logf("it was done before point %d", at)
-						}
-						finish(t, g, scenarios.Command{Args: args})
-					})
-					require.Equal(t, undisturbed, got)
+					// The number of steps can vary with what the members do, so a run may end before its point.
+					for point := at; !killAndResume(t, g, v, point, undisturbed); point /= 2 {
+						require.Greater(t, point, 1, "the run was not killed even at its first point")
+						t.Logf("it was done before point %d; trying an earlier one", point)
+					}
 				})
 				if !ok {
 					return // the lab's state is unusable for the next point
@@ -203,6 +197,23 @@ func TestKilled(t *testing.T) {
 			}
 		})
 	}
+}
+
+// killAndResume kills a run at a point, runs the command again, and requires an end state.
+// It reports whether the run reached that point.
+func killAndResume(t *testing.T, g *labtest.Cluster, v victim, point int, want map[string]string) (killed bool) {
+	t.Helper()
+	v.prepare(t, g)
+	got := operator(t, g, v, func(args []string) {
+		o := labtest.RunCommand(t, g, scenarios.Command{Args: args, Kill: &scenarios.Kill{Point: point}})
+		killed = o.Killed
+		if !killed {
+			require.Zero(t, o.Status, "%s", o.Stderr)
+		}
+		finish(t, g, scenarios.Command{Args: args})
+	})
+	require.Equal(t, want, got)
+	return killed
 }
 
 // operator calls f to run etcdrill, under a workload if there is a cluster, and returns the

@@ -94,9 +94,8 @@ func runbookCases() []runbookCase {
 	}
 }
 
-// Harmful runbooks fail for the right reason, correct ones pass, and both labs give the same verdict
-// unless the embedded one does not know. Each kind of lab fills the machine,
-// so the test runs alone.
+// Harmful runbooks fail for the right reason, correct ones pass, and both labs give the same verdict.
+// Each kind of lab fills the machine, so the test runs alone.
 func TestRunbookVerdicts(t *testing.T) {
 	testenv.Slow(t)
 	labtest.NeedNamespaces(t)
@@ -115,7 +114,7 @@ func TestRunbookVerdicts(t *testing.T) {
 		}
 		return sums
 	}
-	var embedded map[string]*scenarios.Summary
+	var embedded, container map[string]*scenarios.Summary
 	t.Run("embedded", func(t *testing.T) {
 		embedded = run(t, labtest.RunEmbedded, slices.DeleteFunc(runbookCases(), runbookCase.needsAnsible))
 		for _, example := range examples {
@@ -125,11 +124,11 @@ func TestRunbookVerdicts(t *testing.T) {
 	})
 	t.Run("container", func(t *testing.T) {
 		testenv.NeedPrograms(t, "ansible-playbook")
-		container := run(t, labtest.RunOnTwoContainerLabs, slices.DeleteFunc(runbookCases(), runbookCase.isEmbeddedOnly))
-		if embedded != nil { // -run may have left it out
-			labtest.RequireLabsAgree(t, embedded, container)
-		}
+		container = run(t, labtest.RunOnTwoContainerLabs, slices.DeleteFunc(runbookCases(), runbookCase.isEmbeddedOnly))
 	})
+	if embedded != nil && container != nil { // -run or the lack of Docker may have left one out
+		labtest.RequireLabsAgree(t, embedded, container)
+	}
 }
 
 func (c runbookCase) needsAnsible() bool { return strings.HasPrefix(c.name, "ansible-") }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/lab/container"
 	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/scenarios/internal/execute"
@@ -46,7 +47,7 @@ func RunScenarios(t *testing.T, spec scenarios.SuiteSpec, pattern string) map[st
 	return sums
 }
 
-// RequireLabsAgree requires the same verdicts on both labs, or unknown on the embedded one.
+// RequireLabsAgree requires the same outcome of each scenario that ran on both labs.
 func RequireLabsAgree(t *testing.T, embedded, container map[string]*scenarios.Summary) {
 	t.Helper()
 	compared := 0
@@ -54,6 +55,10 @@ func RequireLabsAgree(t *testing.T, embedded, container map[string]*scenarios.Su
 	for name, real := range container {
 		simulated, ran := embedded[name]
 		if !ran || real.Verdict == scenarios.Skipped || simulated.Verdict == scenarios.Skipped {
+			continue
+		}
+		if isStarved(simulated) || isStarved(real) {
+			testenv.Starved(t, name)
 			continue
 		}
 		compared++
@@ -64,13 +69,18 @@ func RequireLabsAgree(t *testing.T, embedded, container map[string]*scenarios.Su
 				name, OutcomeOf(real), real.Reasons, OutcomeOf(simulated), simulated.Reasons))
 		}
 	}
-	require.Empty(t, disagreements, "the labs disagree")
+	require.Empty(t, disagreements, "the labs disagree, or do not know")
 	require.GreaterOrEqual(t, compared, 2, "too few scenarios ran on both labs")
 }
 
-// LabsAgree reports whether the embedded lab has the container lab's outcome, or does not know.
+func isStarved(sum *scenarios.Summary) bool {
+	return sum.Verdict == scenarios.Unknown && strings.Contains(strings.Join(sum.Reasons, " "), "starved of CPU")
+}
+
+// LabsAgree reports whether both labs have decided, and with the same outcome.
 func LabsAgree(simulated, real *scenarios.Summary) bool {
-	return simulated.Verdict == scenarios.Unknown || OutcomeOf(simulated) == OutcomeOf(real)
+	isDecided := simulated.Verdict == scenarios.Pass || simulated.Verdict == scenarios.Violation
+	return isDecided && OutcomeOf(simulated) == OutcomeOf(real)
 }
 
 // OutcomeOf returns a run's verdict. A pass includes its warnings and its expected violations.
