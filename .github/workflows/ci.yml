@@ -28,6 +28,7 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version: "1.26.x"
+          check-latest: true
       - name: Check, as root
         if: matrix.user == 'root'
         # The clone belongs to another user, and git does not show root its state.

@@ -25,6 +25,7 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version: "1.26.x"
+          check-latest: true
       - name: Run the scenarios
         # All shards need the same seed.
         run: >-
@@ -67,8 +68,27 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version: "1.26.x"
+          check-latest: true
       - name: Test
         run: sudo env "PATH=$PATH" GOFLAGS=-buildvcs=false go test ${{ matrix.test }} -count=1 -timeout=200m
+  fuzz:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 150
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26.x"
+          check-latest: true
+      - name: Fuzz
+        run: .ci/fuzz 2m
+      - name: Keep the failing inputs
+        if: failure()
+        uses: actions/upload-artifact@v7
+        with:
+          name: fuzz
+          path: "**/testdata/fuzz/"
+          if-no-files-found: ignore
   histories: # recovery under real Patroni, with fresh seeds
     runs-on: ubuntu-24.04
     timeout-minutes: 150
@@ -77,6 +97,7 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version: "1.26.x"
+          check-latest: true
       - name: Test
         run: >-
           sudo env "PATH=$PATH" GOFLAGS=-buildvcs=false
@@ -101,6 +122,7 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version: "1.26.x"
+          check-latest: true
       - name: Check
         run: sudo env "PATH=$PATH" GOFLAGS=-buildvcs=false .ci/run check
       - name: Make the run directories readable
@@ -127,6 +149,7 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version: "1.26.x"
+          check-latest: true
       - uses: ./.github/actions/scenarios
         with:
           scenarios: pr,migration,upgrade,recovery,diagnosis,layouts
@@ -145,6 +168,7 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version: "1.26.x"
+          check-latest: true
       - uses: ./.github/actions/scenarios
         with:
           scenarios: scenarios/examples/
@@ -158,6 +182,7 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version: "1.26.x"
+          check-latest: true
       - uses: ./.github/actions/scenarios
         with:
           scenarios: scenarios/runbooks/tls.yml

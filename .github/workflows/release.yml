@@ -17,6 +17,7 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version: "1.26.x"
+          check-latest: true
       - name: Check
         run: sudo env "PATH=$PATH" GOFLAGS=-buildvcs=false .ci/run full
       - name: Check for known vulnerabilities

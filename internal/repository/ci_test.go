@@ -40,6 +40,21 @@ func TestWorkflowRunsEveryPart(t *testing.T) {
 	require.Contains(t, ReadFile(t, ".github/workflows/ci.yml"), matrix)
 }
 
+func TestNightlyFuzzesEveryTarget(t *testing.T) {
+	testenv.NeedPrograms(t, "bash")
+	var declared []string
+	for _, f := range sources(t) {
+		for _, d := range f.ast.Decls {
+			if fn, isFunc := d.(*ast.FuncDecl); isFunc && f.test && strings.HasPrefix(fn.Name.Name, "Fuzz") {
+				declared = append(declared, "./"+f.dir, fn.Name.Name)
+			}
+		}
+	}
+	require.NotEmpty(t, declared)
+	require.ElementsMatch(t, declared, outputOf(t, ".ci/fuzz", "list"))
+	require.Regexp(t, `run: \.ci/fuzz \w+\n`, ReadFile(t, ".github/workflows/nightly.yml"))
+}
+
 // go test passes if -run matches nothing, so a command would not notice that its test has moved.
 func TestCommandsNameExistingTests(t *testing.T) {
 	selection := regexp.MustCompile(`\./([\w/]+)(?: -v)? -run '?(Test\w+)`)

@@ -76,29 +76,48 @@ func FuzzEdit(f *testing.F) {
 	for i, s := range seeds(f) {
 		f.Add(s, []string{"10.9.9.9", "fd00::99", "10.10.10.13"}[i%3], 40+i)
 	}
+	f.Fuzz(checkEdits)
+}
+
+// FuzzEditINI is FuzzEdit for files in the INI format.
+func FuzzEditINI(f *testing.F) {
+	for i, content := range []string{
+		"[etcd]\n10.10.10.10 etcd_seq=1\n10.10.10.11 etcd_seq=2 # the second\n\n[etcd:vars]\netcd_cluster=etcd\n",
+		"admin ansible_connection=local\n[etcd]\r\n  db1 ansible_host=10.0.0.1\r\n  db2:2222 note='a # b'",
+		"[etcd:children]\nsite\n[site]\ndb[1:3]\n; db4\n[pg]\ndb1 tags=\"['a', {'b': 1.5}]\"\n[all:vars]\nok=True\n",
+		"\ufeff[etcd]\n#10.9.9.9 etcd_seq=4\n10.10.10.10 etcd_seq=1\n[pg]\n10.10.10.10\n[etcd]\n10.10.10.11 etcd_seq=2\n",
+	} {
+		f.Add([]byte(content), []string{"10.9.9.9", "fd00::99", "db4"}[i%3], 40+i)
+	}
 	f.Fuzz(func(t *testing.T, content []byte, host string, seq int) {
-		v, err := Parse("x.yml", content)
-		if err != nil {
-			return
-		}
-		for _, name := range append(v.Groups(), "etcd") {
-			checkAdd(t, v, content, name, host, seq)
-			g, err := v.Group(name)
-			if err != nil || len(g.Hosts) == 0 {
-				continue
-			}
-			gone := g.Hosts[seq&0xff%len(g.Hosts)].Name
-			if after, err := RemoveHost(content, name, gone); err == nil {
-				now, err := Parse("x.yml", after)
-				require.NoError(t, err)
-				g, err := now.Group(name)
-				require.NoError(t, err)
-				_, ok := g.Host(gone)
-				require.False(t, ok)
-				requireSameBut(t, v, now, gone)
-			}
+		if anyINIHeading.Match(content) {
+			checkEdits(t, content, host, seq)
 		}
 	})
+}
+
+func checkEdits(t *testing.T, content []byte, host string, seq int) {
+	v, err := Parse("x.yml", content)
+	if err != nil {
+		return
+	}
+	for _, name := range append(v.Groups(), "etcd") {
+		checkAdd(t, v, content, name, host, seq)
+		g, err := v.Group(name)
+		if err != nil || len(g.Hosts) == 0 {
+			continue
+		}
+		gone := g.Hosts[seq&0xff%len(g.Hosts)].Name
+		if after, err := RemoveHost(content, name, gone); err == nil {
+			now, err := Parse("x.yml", after)
+			require.NoError(t, err)
+			g, err := now.Group(name)
+			require.NoError(t, err)
+			_, ok := g.Host(gone)
+			require.False(t, ok)
+			requireSameBut(t, v, now, gone)
+		}
+	}
 }
 
 func checkAdd(t *testing.T, v *Inventory, content []byte, name, host string, seq int) {

@@ -13,7 +13,8 @@ type Setting struct{ Section, Key, Value string }
 func Settings(content []byte) []Setting {
 	var settings []Setting
 	section, pending := "", ""
-	for line := range strings.Lines(string(content)) {
+	text := strings.TrimPrefix(string(content), "\ufeff")
+	for line := range strings.Lines(text + "\n\n") { // the empty line ends a continuation in the last one
 		line = strings.TrimSpace(line)
 		comment := strings.HasPrefix(line, "#") || strings.HasPrefix(line, ";")
 		if comment {
