@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/internal/targetinfo"
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/command"
 )
@@ -26,6 +27,7 @@ func mustRegister(t *testing.T, targets ...sop.Target) {
 }
 
 func TestInvalidCustomTargets(t *testing.T) {
+	testenv.Slow(t)
 	for want, edit := range map[string]func(*sop.Target){
 		"taken by restart":   func(d *sop.Target) { d.Name = "Restart" },
 		"taken by addMember": func(d *sop.Target) { d.Name = "add-member" },

@@ -8,10 +8,13 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
 )
 
 // The names are concatenated from pieces so that this file does not break its own rule.
 func TestNoRegistryHostIsNamed(t *testing.T) {
+	testenv.Slow(t)
 	const why = "the machine that builds decides where modules, packages and images come from"
 	banned := []string{
 		"proxy.gol" + "ang.org", "sum.gol" + "ang.org", "deb.deb" + "ian.org", "security.deb" + "ian.org",

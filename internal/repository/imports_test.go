@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
 )
 
 // A border forbids the packages under one path to import certain other packages.
@@ -77,6 +79,7 @@ func TestImportsGoOneWay(t *testing.T) {
 
 // The import rules also apply to transitive dependencies.
 func TestDependenciesGoOneWay(t *testing.T) {
+	testenv.Slow(t)
 	const besides = "its own helpers for tests are in the package that makes containers; nothing of ours can reach them"
 	excused := exceptions{
 		"lab: github.com/testcontainers/testcontainers-go imports testing":           besides,

@@ -9,11 +9,14 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
 )
 
 // A new lab can take the name of a lab that is shutting down. Removing the files of the old
 // lab leaves those of the new one intact.
 func TestTakesTheNameOfAnEndingLab(t *testing.T) {
+	testenv.Slow(t)
 	dir := root(t)
 	const rounds, files = 50, 300
 	for range rounds {

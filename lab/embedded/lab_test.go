@@ -23,6 +23,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/lab/embedded/netswitch"
 	"github.com/etcdrill/etcdrill/lab/shelf"
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -461,6 +462,7 @@ func TestKeptLabOutlivesItsCreator(t *testing.T) {
 }
 
 func TestDownOfAStoppedSupervisor(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	lab := up(t, Spec{})
 	_, line := run(t, lab, Admin, "deaf")
@@ -474,6 +476,7 @@ func TestDownOfAStoppedSupervisor(t *testing.T) {
 // End removes a lab in any state. It leaves another lab unchanged, including that lab's
 // faults.
 func TestEnd(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	dir := root(t)
 	neighbour := up(t, Spec{Root: dir, Name: "neighbour"})

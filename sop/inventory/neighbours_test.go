@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
 )
 
 func TestVariablesBesideThePlaybooks(t *testing.T) {
@@ -38,6 +40,7 @@ func TestVariablesAboveTheInventoryGetAWarning(t *testing.T) {
 }
 
 func TestSecretsInSSHOptions(t *testing.T) {
+	testenv.Slow(t)
 	needAnsible(t)
 	tree{
 		"pw": "x", "ansible.cfg": "[defaults]\nvault_password_file=pw\n", "group_vars/all.yml": "hop: CANARY\n",

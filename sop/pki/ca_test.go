@@ -142,6 +142,7 @@ func TestIssueRefuses(t *testing.T) {
 
 // OpenSSL, which an administrator would use to check them, accepts the generated files.
 func TestOpenSSLAgrees(t *testing.T) {
+	testenv.Slow(t)
 	testenv.NeedPrograms(t, "openssl")
 	d := Dir(t.TempDir())
 	ca, err := NewCA(rand.Reader, time.Now())

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/internal/targetinfo"
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/command"
 )
@@ -85,6 +86,7 @@ func TestHelpOfASafeguard(t *testing.T) {
 }
 
 func TestHelpOfADiagnosis(t *testing.T) {
+	testenv.Slow(t)
 	for _, id := range sop.DiagnosisIDs() {
 		text, err := Topic(id, command.Targets(), "etcdrill ")
 		require.NoError(t, err)

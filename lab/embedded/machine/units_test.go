@@ -103,6 +103,7 @@ func TestStopOfAFrozenProcess(t *testing.T) {
 }
 
 func TestRestartPolicies(t *testing.T) {
+	testenv.Slow(t)
 	for _, c := range []struct {
 		policy, options string
 		signal          syscall.Signal
@@ -206,6 +207,7 @@ func TestReadyAndGoneAtOnce(t *testing.T) {
 }
 
 func TestStartLimit(t *testing.T) {
+	testenv.Slow(t)
 	m := newMachine(t)
 	idle(t, m, "x.service", "Type=simple\nRestartSec=1ms\nRestart=always", "--status=1")
 	do(t, m, systemctl(host.Start, "x.service"))

@@ -189,6 +189,7 @@ func TestEnableAuth(t *testing.T) {
 // Authentication is enabled while etcdrill is running. Its connections were opened without
 // logging in, and it logs in once that is required.
 func TestAuthIsTurnedOnMeanwhile(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	rig := labtest.Build(t, labtest.ThreeHosts)
 	labtest.MustRun(t, rig, labtest.Create("meanwhile"))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
@@ -17,6 +18,7 @@ import (
 
 // A member is not stopped if its start would fail outside of what a trial start runs.
 func TestStartPrerequisites(t *testing.T) {
+	testenv.Slow(t)
 	const inDropIn = "= in " + fake.TestDropIn
 	for _, c := range []struct{ unit, setting, found string }{
 		{unit: "EnvironmentFile=/etc/etcd/more.env", found: "EnvironmentFile" + inDropIn + " needs /etc/etcd/more.env, which does not exist"},

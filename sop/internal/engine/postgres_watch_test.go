@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
@@ -51,6 +52,7 @@ func setLeaderKey(c *fake.Cluster, name string) {
 }
 
 func TestRollingChangeEndsWhenPostgresChanges(t *testing.T) {
+	testenv.Slow(t)
 	for _, c := range []struct {
 		name   string
 		member int // whose restart has the effect; the first has the primary

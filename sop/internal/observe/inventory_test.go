@@ -59,6 +59,7 @@ func TestUnknownValuesRefuseEveryChange(t *testing.T) {
 // The user changes the inventory after each step of a run in turn. The run must finish with the values that it
 // was planned with, and the files must keep both the user's change and the run's own edit.
 func TestRunningPlanKeepsItsInventory(t *testing.T) {
+	testenv.Slow(t)
 	newHost := fake.Hosts[3]
 	changes := map[string]func(g *fake.Rig){
 		"a value in the inventory": func(g *fake.Rig) {

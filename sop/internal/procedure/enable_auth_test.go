@@ -171,6 +171,7 @@ func TestEnableAuthWithAnOldPatroni(t *testing.T) {
 
 // Credentials in a file do not count until the program has read them.
 func TestEnableAuthWithClientsNotTold(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithClients(3)
@@ -221,6 +222,7 @@ func TestPlanEnableAuthWithoutRoot(t *testing.T) {
 
 // The run waits for an election to finish, and then repeats its queries about users.
 func TestEnableAuthAfterAnElection(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.WithClients(3)

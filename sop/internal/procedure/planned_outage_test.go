@@ -215,6 +215,7 @@ func TestDryRunOfAStopPredictsNoDemotion(t *testing.T) {
 }
 
 func TestStartClusterNamesThePauseThatItKeeps(t *testing.T) {
+	testenv.Slow(t)
 	onSite(t, func(s site) {
 		const note = " is still paused"
 		s.put("/pg/pg-test/config", `{"pause":true}`)
@@ -232,6 +233,7 @@ func TestStartClusterNamesThePauseThatItKeeps(t *testing.T) {
 }
 
 func TestHostsThatAreOffArePartOfThePlannedOutage(t *testing.T) {
+	testenv.Slow(t)
 	onSite(t, func(s site) {
 		const repair = "repair SSH access"
 		status := func(op *fake.Operator) string {
@@ -302,6 +304,7 @@ func TestStartClusterStartsTheMembers(t *testing.T) {
 }
 
 func TestStartClusterWithoutAMember(t *testing.T) {
+	testenv.Slow(t)
 	for why, lose := range map[string]func(s site){
 		"its host cannot be reached": func(s site) { s.World.Machines[fake.Hosts[0]].PowerOff() },
 		"it does not have its data":  func(s site) { s.WipeData(fake.Hosts[0]) },
@@ -320,6 +323,7 @@ func TestStartClusterWithoutAMember(t *testing.T) {
 
 // Even a replica's host is a doubt, because nothing shows what was done to it during the outage.
 func TestStartClusterWithoutAnInstance(t *testing.T) {
+	testenv.Slow(t)
 	for n, why := range []string{"whether somebody has promoted it", "may have been the last primary"} {
 		t.Run(why, func(t *testing.T) {
 			onSite(t, func(s site) {
@@ -354,6 +358,7 @@ func TestRecoveryIsSeenAfterItsRun(t *testing.T) {
 }
 
 func TestStartClusterDistrustsDisksFromBeforeTheStop(t *testing.T) {
+	testenv.Slow(t)
 	onSite(t, func(s site) {
 		s.put("/pg/pg-test/members/pg-test-2", `{"api_url":"http://`+fake.PgHosts[1]+`:8008/patroni","timeline":1,"xlog_location":5000}`)
 		s.Must(stopCluster)
@@ -364,6 +369,7 @@ func TestStartClusterDistrustsDisksFromBeforeTheStop(t *testing.T) {
 }
 
 func TestStopClusterWaitsForEveryPatroni(t *testing.T) {
+	testenv.Slow(t)
 	replica := fake.PgHosts[0]
 	for name, silence := range map[string]func(m *fake.Machine){
 		"that does not answer": func(m *fake.Machine) { m.Patroni.Silent = true },
@@ -421,6 +427,7 @@ func (p replanned) Plan(view.View) (plan.Plan, error) { return p.next, p.refusal
 func (p replanned) Unwrap() plan.Procedure            { return p.StartCluster }
 
 func TestRerunIsNotOfferedForTheUsersPause(t *testing.T) {
+	testenv.Slow(t)
 	onSite(t, func(s site) {
 		s.put("/pg/pg-test/config", `{"pause":true}`)
 		s.Settle()
@@ -446,6 +453,7 @@ func TestRerunIsNotOfferedForTheUsersPause(t *testing.T) {
 }
 
 func TestPlannedOutageKeepsTheUsersPause(t *testing.T) {
+	testenv.Slow(t)
 	onSite(t, func(s site) {
 		const paused = `{"pause":true}`
 		s.put("/pg/pg-test/config", paused)
@@ -658,6 +666,7 @@ func TestKeysOfAPausedScopeStayWhileAnInstanceMayExist(t *testing.T) {
 }
 
 func TestStatusWhileHostsAreOff(t *testing.T) {
+	testenv.Slow(t)
 	onSite(t, func(s site) {
 		s.Must(stopCluster)
 		s.powerCycle(fake.Hosts[:3]...)

@@ -136,6 +136,7 @@ func forEachRepair(t *testing.T, test func(s site, repair plan.Procedure)) {
 }
 
 func TestRepairsKeepAllRows(t *testing.T) {
+	testenv.Slow(t)
 	check := func(s site, repair plan.Procedure) {
 		pl, v, err := s.admin().Runner.ExplainFully(s.T.Context(), repair)
 		require.NoError(s.T, err)
@@ -249,6 +250,7 @@ func TestRunOnHealthyEtcdLeavesSilentPatronisAlone(t *testing.T) {
 }
 
 func TestRepairInSpecialCases(t *testing.T) {
+	testenv.Slow(t)
 	inOutage(t, "the silent Patroni of a running primary is not restarted", stopAllMembers, func(s site) {
 		s.primary().Patroni.Silent = true
 		require.Contains(s.T, oneLine(s.Ending(startAll)), "does not answer")
@@ -309,6 +311,7 @@ func TestRepairInSpecialCases(t *testing.T) {
 }
 
 func TestWhichSilentHostsARepairWaitsFor(t *testing.T) {
+	testenv.Slow(t)
 	row := func(name string, silent func(site) *fake.Machine, keys map[string]string, leader string) {
 		inOutage(t, name, lockPatroniOut, func(s site) {
 			s.primary().StopPatroni()
@@ -400,6 +403,7 @@ func TestPausePatroni(t *testing.T) {
 }
 
 func TestHeldPatronis(t *testing.T) {
+	testenv.Slow(t)
 	inOutage(t, "one that a person had stopped cannot start, and is not started", raiseNoSpace, func(s site) {
 		s.primary().StopPatroni()
 		s.replica().StopPatroni()
@@ -436,6 +440,7 @@ func TestHeldPatronis(t *testing.T) {
 }
 
 func TestPatroniThatLosesEtcdDuringThePause(t *testing.T) {
+	testenv.Slow(t)
 	for _, killMode := range []string{"process", "control-group"} {
 		inOutage(t, killMode, func(s site) { s.Must(pausePatroni) }, func(s site) {
 			s.primary().Patroni.KillMode = killMode
@@ -457,6 +462,7 @@ func TestPatroniThatLosesEtcdDuringThePause(t *testing.T) {
 }
 
 func TestRepairAdoptsAnotherDatabaseOnlyWithAWaiver(t *testing.T) {
+	testenv.Slow(t)
 	onSite(t, func(s site) {
 		s.primary().StopPatroni()
 		s.put("/pg/pg-test/initialize", "7000000000000000002")

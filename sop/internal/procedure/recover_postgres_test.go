@@ -352,6 +352,7 @@ func (h tornHost) Look(ctx context.Context, q host.Question) (host.Facts, error)
 }
 
 func TestOneTornObservationDoesNotStopARecovery(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	inBothRecoveries(t, func(g *fake.Rig, pg *fake.Postgres, command func() plan.Procedure) {
 		g.Demote(pg)

@@ -59,6 +59,7 @@ func requireServesAt(g *fake.Rig, hosts ...string) {
 }
 
 func TestRenumberingOneHostAtATime(t *testing.T) {
+	testenv.Slow(t)
 	beforeRenumbering(t, "Patroni always knows a member", func(g *fake.Rig) {
 		g.Lead(oldC) // Patroni is connected to it
 		for _, pair := range [][]string{{oldA, newA}, {oldB, newB}, {oldC, newC}} {
@@ -111,6 +112,7 @@ func lastContact(g *fake.Rig) time.Time {
 }
 
 func TestRenumberingAMajority(t *testing.T) {
+	testenv.Slow(t)
 	row := func(name string, pairs ...string) {
 		beforeRenumbering(t, name, func(g *fake.Rig) {
 			hosts := strings.Fields(strings.NewReplacer(pairs...).Replace(oldA + " " + oldB + " " + oldC))

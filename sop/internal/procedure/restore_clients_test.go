@@ -53,6 +53,7 @@ func requireClientsMoved(g *fake.Rig) {
 }
 
 func TestRestoreOntoOtherHosts(t *testing.T) {
+	testenv.Slow(t)
 	onOtherHost(t, "a running primary needs consent", func(g *fake.Rig, _ *fake.Postgres) {
 		pl, v, err := withoutOldHost(g).Runner.Explain(g.T.Context(), g.Restore(time.Now()))
 		require.NoError(g.T, err)

@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
 )
 
 // releases are the commits that have a client in testdata, the oldest first.
@@ -25,6 +27,7 @@ var (
 )
 
 func TestReleases(t *testing.T) {
+	testenv.Slow(t)
 	m := load(t, *source)
 	current := generateClient(t, m)
 	require.Empty(t, compile(t, m, current), "the generator is wrong")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/lab/workload"
 )
 
@@ -102,6 +103,7 @@ func TestTextIsEscaped(t *testing.T) {
 }
 
 func TestMillionOperationsFit(t *testing.T) {
+	testenv.Slow(t)
 	r := election()
 	random := rand.New(rand.NewPCG(1, 2))
 	r.History.Ops = make([]workload.Op, 1_000_000)

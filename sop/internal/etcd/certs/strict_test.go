@@ -14,6 +14,7 @@ import (
 
 // OpenSSL makes each chain, and must agree with the verdict on it.
 func TestStrictViolationsAreOpenSSLs(t *testing.T) {
+	testenv.Slow(t)
 	testenv.NeedPrograms(t, "openssl", "sh")
 	const (
 		constraints = "basicConstraints=critical,CA:true\n"

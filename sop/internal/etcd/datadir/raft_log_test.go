@@ -12,6 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
 )
 
 // A segment is a WAL file under construction.
@@ -361,6 +363,7 @@ func (n *simNode) log() RaftLog {
 // In any history, the chosen survivor has every committed entry that another survivor has. The
 // exception is entries that no survivor can know to be committed.
 func TestFurthestOfAnyHistory(t *testing.T) {
+	testenv.Slow(t)
 	contradicted := 0
 	for seed := range uint64(300) {
 		s := &sim{random: rand.New(rand.NewPCG(seed, 1))}

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 )
@@ -92,6 +93,7 @@ func (c *remedyCase) closeClientPorts(clients ...string) {
 }
 
 func TestPortIsOpenedInTheFirewallThatTheHostHas(t *testing.T) {
+	testenv.Slow(t)
 	member, client := fake.Hosts[0], fake.PgHosts[0]
 	sources, targets := strings.Join(fake.PgHosts, ","), strings.Join(fake.Hosts[:3], ",")
 	for _, test := range []struct{ host, filter, want string }{
