@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -146,23 +147,8 @@ func (r *run) rollBackFailedMembers(ctx context.Context, v view.View, failed err
 			results = append(results, err)
 		}
 	}
-	for _, name := range r.changes.pending() {
-		if c, err := r.changeOn(name); err == nil && isLeftStopped(v, name, c) {
-			c.Failure = &statedir.ChangeFailure{Safeguard: safeguard.MemberReturns, Found: failed.Error()}
-			v, err = r.rollBack(ctx, name, c, v)
-			results = append(results, err)
-		}
-	}
-	if len(results) == 0 {
-		return v, failed
-	}
-	return v, errors.Join(results...)
-}
-
-// isLeftStopped reports whether a run has stopped a member for a change, and has not started it again.
-func isLeftStopped(v view.View, name string, c statedir.Change) bool {
-	h := view.HostOrZero(v, name)
-	return c.Restarts && h.Reachable() && !h.Facts.Units[view.UnitName(v, name)].Runs()
+	v, undone := r.undoOwnStops(ctx, v, failed)
+	return v, cmp.Or(errors.Join(append(results, undone)...), failed)
 }
 
 // rollBackIfDown rolls back the change on a host if its member does not serve, unless there is

@@ -135,7 +135,17 @@ func (r *run) requireWithCurrentMembers(ctx context.Context, steps []numberedSte
 	return r.require(ctx, s.Needs, s.Host)
 }
 
-func (r *run) checkLock(ctx context.Context, _ []numberedStep) error {
+func (r *run) checkLock(ctx context.Context, steps []numberedStep) error {
+	if r.isRollback() {
+		name := steps[0].Host
+		c, err := r.changeOn(name)
+		if err != nil {
+			return err
+		}
+		if isDownForChange(r.view, name, c) {
+			return r.checkLockOrClaim(ctx, name)
+		}
+	}
 	if r.plan.NoCluster || r.plan.ReadOnly {
 		return nil
 	}

@@ -104,7 +104,7 @@ func acquireLock(ctx context.Context, s *observe.Observer, v view.View, procedur
 		}
 	}
 	if where.onHosts {
-		if err := lockHosts(ctx, s, l, v, self); err != nil {
+		if err := lockHosts(ctx, s, l, v, self.Claims); err != nil {
 			releaseLockParts(ctx, s, l)
 			return err
 		}

@@ -149,9 +149,7 @@ func keepLeaseAlive(s *observe.Observer, l *observe.RunLock) {
 				return
 			}
 			if err := renewLease(ctx, s, l.Lease); errors.Is(err, rpctypes.ErrLeaseNotFound) {
-				l.Mu.Lock()
-				l.Lost = err
-				l.Mu.Unlock()
+				l.MarkLost(err)
 				return
 			}
 		}

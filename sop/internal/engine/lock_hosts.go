@@ -75,6 +75,15 @@ func acquireLockFile(ctx context.Context, s *observe.Observer, l *observe.RunLoc
 	if b, err := os.ReadFile(path); err == nil {
 		_ = json.Unmarshal(b, &l.FormerHolder) // the file is empty if the lock was released
 	}
+	if err := writeHolder(f, *self); err != nil {
+		f.Close()
+		return err
+	}
+	l.File = f
+	return nil
+}
+
+func writeHolder(f *os.File, self observe.Holder) error {
 	b, err := json.Marshal(self)
 	if err == nil {
 		err = f.Truncate(0)
@@ -83,11 +92,19 @@ func acquireLockFile(ctx context.Context, s *observe.Observer, l *observe.RunLoc
 		_, err = f.WriteAt(b, 0)
 	}
 	if err != nil {
-		f.Close()
 		return fmt.Errorf("take the lock: %w", err)
 	}
-	l.File = f
 	return nil
+}
+
+// claimHost adds a host to a lock that is held. The lock file names it first, so that the next run
+// releases it if this one is killed.
+func claimHost(ctx context.Context, s *observe.Observer, l *observe.RunLock, v view.View, name string) error {
+	l.Self.Claims = append(l.Self.Claims, name)
+	if err := writeHolder(l.File, l.Self); err != nil {
+		return err
+	}
+	return lockHosts(ctx, s, l, v, []string{name})
 }
 
 // unlockStaleHosts releases the host locks that a killed run left behind, except on hosts that are
@@ -104,8 +121,8 @@ func unlockStaleHosts(ctx context.Context, s *observe.Observer, v view.View, for
 	}
 }
 
-func lockHosts(ctx context.Context, s *observe.Observer, l *observe.RunLock, v view.View, self observe.Holder) error {
-	claim := host.Claim{Owner: self.String(), Token: claimToken(self)}
+func lockHosts(ctx context.Context, s *observe.Observer, l *observe.RunLock, v view.View, hosts []string) error {
+	claim := host.Claim{Owner: l.Self.String(), Token: claimToken(l.Self)}
 	if l.FormerHolder.File != "" {
 		claim.Supersedes = []string{claimToken(l.FormerHolder)} // the admin host may have rebooted since
 	}
@@ -122,8 +139,8 @@ func lockHosts(ctx context.Context, s *observe.Observer, l *observe.RunLock, v v
 		return nil
 	}
 	// The first host decides between two runs. If both asked all hosts at once, both could lose.
-	first := min(1, len(self.Claims))
-	for _, names := range [][]string{self.Claims[:first], self.Claims[first:]} {
+	first := min(1, len(hosts))
+	for _, names := range [][]string{hosts[:first], hosts[first:]} {
 		l.LockedHosts = append(l.LockedHosts, names...) // even if an answer is lost
 		if err := parallel.FirstError(names, take); err != nil {
 			return err

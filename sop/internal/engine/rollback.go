@@ -22,7 +22,8 @@ import (
 func (r *run) rollBack(ctx context.Context, name string, c statedir.Change, v view.View) (view.View, error) {
 	r.changes.setState(name, changeNone)
 	if r.observer.Run().Lock.Load() == nil { // see resumeChanges
-		if err := r.withPlan(plan.Plan{Parting: []string{name}}).takeLock(ctx, v); err != nil {
+		locking := plan.Plan{Parting: []string{name}, NoCluster: !v.Linear && isDownForChange(v, name, c)}
+		if err := r.withPlan(locking).takeLock(ctx, v); err != nil {
 			return v, err
 		}
 		defer releaseLock(ctx, r.observer)

@@ -76,6 +76,10 @@ func refusalAfterRollback(v view.View, name string, failure statedir.ChangeFailu
 		Show:   show.OnHost("journalctl -u %s -n 40", show.Unit()).On(v, name),
 		Hint:   advice.Say("correct the cause, then run the same command again"),
 	}
+	if failure.Cause == statedir.StepFailed { // the member's log does not have the cause
+		refusal.Needed = "a run that can go on while it has a member stopped"
+		refusal.Show = advice.StatusAsRoot()
+	}
 	if failure.Safeguard != failed.Name {
 		refusal.Show = advice.StatusAsRoot()
 		failed = clientsAccepted()

@@ -69,7 +69,7 @@ func (r *run) do(ctx context.Context) error {
 		return err
 	}
 	if err := r.resumeAndPlan(ctx); err != nil {
-		return r.recordFailure(r.withSigningRequests(ctx, err))
+		return r.failBeforeSteps(ctx, err)
 	}
 	if err := r.announce(); err != nil {
 		return err
@@ -78,18 +78,18 @@ func (r *run) do(ctx context.Context) error {
 		return r.finishWithoutSteps(ctx)
 	}
 	if err := r.guard(ctx); err != nil {
-		return r.recordFailure(r.withSigningRequests(ctx, err))
+		return r.failBeforeSteps(ctx, err)
 	}
 	if err := r.confirm(); err != nil {
 		return r.recordFailure(err)
 	}
 	if !r.plan.ReadOnly {
 		if err := r.lock(ctx); err != nil {
-			return r.recordFailure(err)
+			return r.failBeforeSteps(ctx, err)
 		}
 		defer releaseLock(ctx, r.observer)
 		if err := r.replan(ctx); err != nil {
-			return r.recordFailure(err)
+			return r.failBeforeSteps(ctx, err)
 		}
 	}
 	before := r.view

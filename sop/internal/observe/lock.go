@@ -49,8 +49,8 @@ type RunLock struct {
 	Stop               context.CancelFunc
 	Done               chan struct{}
 
-	Mu   sync.Mutex
-	Lost error
+	mu   sync.Mutex
+	lost error
 }
 
 // ErrLockLost means that the run no longer holds its lock.
@@ -65,11 +65,8 @@ func (s *Observer) CheckLock(ctx context.Context) error {
 	if l.Lease == 0 {
 		return nil // locks on hosts do not expire; only a reboot ends them
 	}
-	l.Mu.Lock()
-	lost := l.Lost
-	l.Mu.Unlock()
-	if lost != nil {
-		return fmt.Errorf("%w: %w", ErrLockLost, lost)
+	if err := l.KnownLoss(); err != nil {
+		return err
 	}
 	c, err := s.AnyVoter(ctx)
 	if err != nil {
@@ -82,9 +79,26 @@ func (s *Observer) CheckLock(ctx context.Context) error {
 		return fmt.Errorf("check the lock: %w", err)
 	}
 	if len(r.Kvs) == 0 || clientv3.LeaseID(r.Kvs[0].Lease) != l.Lease {
-		return ErrLockLost
+		l.MarkLost(errors.New("its key has been deleted or replaced"))
 	}
-	return nil
+	return l.KnownLoss()
+}
+
+// MarkLost records why the lock in the cluster is gone.
+func (l *RunLock) MarkLost(why error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.lost = why
+}
+
+// KnownLoss returns ErrLockLost if the lock was seen to be gone. It does not ask etcd.
+func (l *RunLock) KnownLoss() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.lost == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: %w", ErrLockLost, l.lost)
 }
 
 // beginLockCheck calls held in the background, so that the check shares its round trip with an

@@ -60,8 +60,12 @@ type ChangeFailure struct {
 // A FailureCause identifies the cause of a ChangeFailure.
 type FailureCause string
 
-// CommonNameRejected means that etcd's HTTP gateway rejects a client's certificate for its common name.
-const CommonNameRejected FailureCause = "common-name-rejected"
+const (
+	// CommonNameRejected means that etcd's HTTP gateway rejects a client's certificate for its common name.
+	CommonNameRejected FailureCause = "common-name-rejected"
+	// StepFailed means that the run could not go on while it had the member stopped.
+	StepFailed FailureCause = "step-failed"
+)
 
 func (d Dir) changesPath() string { return d.File("rollback") + ".json" }
 
