@@ -73,7 +73,7 @@ func (r *run) skipDone(all []numberedStep, began time.Time) (open []numberedStep
 func (r *run) awaitBatch(ctx context.Context, open []numberedStep, scope view.Scope, began time.Time) error {
 	for i, s := range open {
 		if i == 0 || s.Until(r.view) != nil {
-			if err := r.await(ctx, s.rec, s.Until, r.observer.Deadlines[s.Patience], scope); err != nil {
+			if err := r.await(ctx, s.rec, s.Until, r.timeoutOf(s), scope); err != nil {
 				return err
 			}
 		}
@@ -88,7 +88,11 @@ func (r *run) awaitBatch(ctx context.Context, open []numberedStep, scope view.Sc
 // returns the steps after that one which have to be sent again.
 func (r *run) settleBatch(ctx context.Context, open []numberedStep, made int, failure error, scope view.Scope, began time.Time) (rest []numberedStep, err error) {
 	// The actions may still be in flight. Each is checked separately below.
-	_ = r.await(ctx, open[made].rec, batchCondition(open), r.observer.Deadlines[plan.Brief], scope)
+	timeout := r.observer.Deadlines[plan.Brief]
+	for _, s := range open {
+		timeout = max(timeout, r.timeoutOf(s))
+	}
+	_ = r.await(ctx, open[made].rec, batchCondition(open), timeout, scope)
 	if ctx.Err() != nil {
 		return nil, undecidedError(open[made], failure, ctx.Err())
 	}

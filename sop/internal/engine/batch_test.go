@@ -8,16 +8,21 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
+	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/output"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/state/journal"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
@@ -188,5 +193,28 @@ func TestBatchInterrupted(t *testing.T) {
 		require.ErrorIs(g.T, err, engine.ErrUndecided)
 		require.Equal(g.T, 4, output.ExitStatus(err, true))
 		g.Must(procedure.AddMember{Host: fake.Hosts[3]})
+	})
+}
+
+func TestBatchHonoursLonger(t *testing.T) {
+	fake.InFakeTime(t, 1, func(g *fake.Rig) {
+		g.UpWith()
+		run := func(longer time.Duration) error {
+			due := time.Now().Add(time.Minute)
+			isLate := func(v view.View) error {
+				if v.Taken.Before(due) {
+					return errors.New("not yet")
+				}
+				return nil
+			}
+			mkdir := step.MakeDir(fake.Hosts[0], config.OwnedFile{Path: "/srv/a", Owner: "root", Group: "root", Mode: 0o755})
+			mkdir.Until, mkdir.Longer = isLate, longer
+			_, err := g.Operator().Do(ownProcedure(func(view.View) plan.Plan {
+				return plan.Plan{Stages: []plan.Stage{{Steps: step.Batched(mkdir, mkdir)}}}
+			}))
+			return err
+		}
+		require.ErrorContains(t, run(0), "timed out")
+		require.NoError(t, run(time.Minute))
 	})
 }

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -71,6 +72,10 @@ func planRules() []planRule {
 		apply:         forAnyProcedure(withProtectionWarnings),
 		notInRollback: onlyWarns,
 	}, {
+		name:          "damaged journals",
+		apply:         forAnyProcedure(withJournalDamage),
+		notInRollback: "a rollback reads the record of the change, and no journal",
+	}, {
 		name:          "known lockouts",
 		apply:         withKnownLockouts,
 		notInRollback: "the clients worked with what a rollback puts back, and it probes them afterwards",
@@ -116,4 +121,9 @@ func forAnyProcedure(edit func(plan.Plan, view.View) plan.Plan) planEdit {
 
 func withInventorySafeguards(p plan.Procedure, pl plan.Plan, v view.View) plan.Plan {
 	return guard.WithInventorySafeguards(traitsOf(p), v, pl)
+}
+
+func withJournalDamage(pl plan.Plan, v view.View) plan.Plan {
+	pl.Warnings = slices.Concat(pl.Warnings, view.AdminExtrasOf(&v.Admin).JournalDamage)
+	return pl
 }

@@ -111,3 +111,11 @@ func TestWhichEarlierSettingsARollbackStartsWith(t *testing.T) {
 	row("and the member is down anyway", lostAddress, Voters(3).Stop(C), "")
 	row("the change was a new port", "listen-client-urls: https://"+C+":2179", Voters(3), "")
 }
+
+func TestTrialStartClaimsOnlyTheRollbacksThatItSees(t *testing.T) {
+	r := newStubRun(t, Voters(3).View()).withDamagedRecord()
+	require.Contains(t, r.tryOtherChanges(t.Context(), r.view, []string{C}), "The files on "+C+" may still be changed")
+	r = newStubRun(t, Voters(3).View())
+	require.Empty(t, r.tryOtherChanges(t.Context(), r.view, []string{C}), "nothing was replaced there")
+	require.Empty(t, r.recorded(C, changeOnC(editsConf)).tryOtherChanges(t.Context(), r.view, []string{C}), "the change stays")
+}

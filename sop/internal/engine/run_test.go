@@ -1,6 +1,7 @@
 package engine_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -494,5 +495,22 @@ func TestInventoryWithoutThoseWhoServe(t *testing.T) {
 		g.Refusal(g.Operator(), procedure.PurgeHost{Host: fake.Hosts[0]}, "no-member")
 		g.Write(whole)
 		g.Must(procedure.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()})
+	})
+}
+
+func TestDamagedJournalIsReportedAndReadOn(t *testing.T) {
+	fake.InFakeTime(t, 4, func(g *fake.Rig) {
+		g.UpWith()
+		g.Must(procedure.RemoveMember{Host: fake.Hosts[3], Stamp: fake.StampNow()})
+		files, err := filepath.Glob(filepath.Join(g.Dir, ".etcdrill/runs/*-removeMember/journal.jsonl"))
+		require.NoError(t, err)
+		text, err := os.ReadFile(files[0])
+		require.NoError(t, err)
+		require.NoError(t, os.WriteFile(files[0], bytes.Replace(text, []byte("\n{"), []byte("\n?"), 1), 0o600))
+
+		pl, v, err := g.Operator().Runner.Explain(t.Context(), procedure.Restart{Since: time.Now()})
+		require.NoError(t, err)
+		require.Contains(t, strings.Join(pl.Warnings, "\n"), files[0]+": line 2 of the journal is damaged")
+		require.Contains(t, v.Admin.Removed, fake.Hosts[3])
 	})
 }

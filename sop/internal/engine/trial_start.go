@@ -1,8 +1,10 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -180,14 +182,25 @@ func (r *run) refuseStart(ctx context.Context, v view.View, name string, s plan.
 	}
 	r.changes.setState(name, changeNone)
 	if others := r.changes.pending(); len(others) > 0 { // the run may have given them the same fault
-		_, _ = r.tryPendingChanges(ctx, v) // what it leaves is named below
-		recorded, _ := r.observer.StateDir().Changes()
-		undone := slices.DeleteFunc(others, func(h string) bool { return replacesAnything(recorded[h]) })
-		if len(undone) > 0 {
-			refusal.Found += ". The trial start fails on " + strings.Join(undone, ", ") +
-				" too, and the change is rolled back there"
-		}
+		refusal.Found += r.tryOtherChanges(ctx, v, others)
 	}
 	refusal.Found += r.pendingElsewhere(v, name)
 	return err
+}
+
+// tryOtherChanges tries the pending changes on some hosts, and names those that it has rolled back.
+func (r *run) tryOtherChanges(ctx context.Context, v view.View, hosts []string) string {
+	before, unread := r.observer.StateDir().Changes()
+	_, _ = r.tryPendingChanges(ctx, v) // pendingElsewhere names what it leaves
+	after, err := r.observer.StateDir().Changes()
+	if err := cmp.Or(unread, err); err != nil {
+		return fmt.Sprintf(". The files on %s may still be changed: %v", strings.Join(hosts, ", "), err)
+	}
+	undone := slices.DeleteFunc(hosts, func(h string) bool {
+		return !replacesAnything(before[h]) || replacesAnything(after[h])
+	})
+	if len(undone) == 0 {
+		return ""
+	}
+	return ". The trial start fails on " + strings.Join(undone, ", ") + " too, and the change is rolled back there"
 }

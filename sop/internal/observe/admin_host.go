@@ -82,8 +82,11 @@ func (s *Observer) readAdminState(ctx context.Context, v *view.View, scope view.
 	view.AdminExtrasOf(a).RecordedLostAuth = state.ReadLostAuth()
 	a.Removed, a.Added, a.Begun = last.Removed, last.Added, last.Begun
 	view.AdminExtrasOf(a).UnfinishedRun = view.AdminExtrasOf(&last).UnfinishedRun
+	view.AdminExtrasOf(a).JournalDamage = view.AdminExtrasOf(&last).JournalDamage
 	if a.Removed == nil { // read once: the history before this run
-		history := state.History().OfCluster(a.ClusterID)
+		all, damage := state.HistoryAndDamage()
+		view.AdminExtrasOf(a).JournalDamage = damage
+		history := all.OfCluster(a.ClusterID)
 		a.Removed, a.Added, a.Begun = history.Memberships()
 		view.AdminExtrasOf(a).UnfinishedRun = history.Unfinished()
 	}

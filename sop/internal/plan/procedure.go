@@ -73,12 +73,15 @@ type MultiHost interface {
 }
 
 // ProcedureAs returns the outermost procedure of type T among p and the procedures that
-// it wraps. T is an interface or the type of a procedure. Use it instead of a type
-// assertion, which sees only the Wrapper.
+// it wraps. T is an interface or the type of a procedure, which a pointer to it matches too.
+// Use it instead of a type assertion, which sees only the Wrapper.
 func ProcedureAs[T any](p Procedure) (T, bool) {
 	for layer := range WrappedProcedures(p) {
 		if t, ok := layer.(T); ok {
 			return t, true
+		}
+		if t, ok := any(layer).(*T); ok {
+			return *t, true
 		}
 	}
 	var none T

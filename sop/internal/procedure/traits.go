@@ -32,7 +32,7 @@ func TraitsOf(p plan.Procedure) (t plan.ProcedureTraits) {
 // but may plan anything, so it has no traits.
 func ownTraits(p plan.Procedure) (plan.ProcedureTraits, bool) {
 	declarer, ok := p.(interface{ traits() plan.ProcedureTraits })
-	if !ok || reflect.TypeOf(p).PkgPath() != reflect.TypeFor[AddMember]().PkgPath() {
+	if !ok || reflect.Indirect(reflect.ValueOf(p)).Type().PkgPath() != reflect.TypeFor[AddMember]().PkgPath() {
 		return plan.ProcedureTraits{}, false
 	}
 	return declarer.traits(), true

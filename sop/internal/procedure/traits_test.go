@@ -18,12 +18,16 @@ func TestTraitsPassThroughWrappersOnly(t *testing.T) {
 		{fake.Wrapped{Procedure: fake.Wrapped{Procedure: procedure.Restore{}}}, true},
 		{embedding{}, false},
 		{fake.Wrapped{Procedure: embedding{}}, false},
-		{&procedure.Restore{}, false},
+		{&procedure.Restore{}, true},
+		{&embedding{}, false},
 		{procedure.Upgrade{}, false},
 		{nil, false},
 	} {
 		if got := procedure.TraitsOf(c.p).Restores; got != c.want {
 			t.Errorf("%T: restores = %v, want %v", c.p, got, c.want)
+		}
+		if _, got := plan.ProcedureAs[procedure.Restore](c.p); got != c.want {
+			t.Errorf("%T: is a Restore = %v, want %v", c.p, got, c.want)
 		}
 	}
 }

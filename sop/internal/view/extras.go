@@ -89,6 +89,8 @@ type AdminExtras struct {
 	LastSeenCopy copies.Copy
 	// UnfinishedRun is the one from before this run; see journal.History.Unfinished.
 	UnfinishedRun UnfinishedRun
+	// JournalDamage describes the journals of earlier runs that cannot be read in full.
+	JournalDamage []string
 	// DepartingHosts is set by diagnose.Investigate; see journal.History.DepartingHosts.
 	DepartingHosts map[string]string
 	// FailedRun is the last run, if it has failed; only package diagnose sets it.

@@ -1,6 +1,9 @@
 package journal
 
 import (
+	"bufio"
+	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -145,21 +148,26 @@ func (j *FileJournal) Append(r Record) error {
 func (j *FileJournal) Close() error { return j.file.Close() }
 
 // ReadJournal reads the records of a journal. It ignores a last line that a crash has
-// truncated, because that action never ran. Records of the first release get the step IDs,
-// action kinds and other fields that their text implies.
-func ReadJournal(r io.Reader) ([]Record, error) {
-	var all []Record
-	dec := json.NewDecoder(r)
-	for {
+// truncated, because that action never ran. If another line is damaged, it returns all other
+// records and an error. Records of the first release get the step IDs, action kinds and other
+// fields that their text implies.
+func ReadJournal(r io.Reader) (all []Record, damage error) {
+	lines := bufio.NewReader(r)
+	for n := 1; ; n++ {
+		line, err := lines.ReadBytes('\n')
+		isLast := errors.Is(err, io.EOF)
+		if err != nil && !isLast {
+			return all, fmt.Errorf("read journal: %w", err)
+		}
 		var rec Record
-		err := dec.Decode(&rec)
-		switch {
+		switch err := json.Unmarshal(line, &rec); {
 		case err == nil:
 			all = append(all, rec.upgraded())
-		case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-			return all, nil
-		default:
-			return all, fmt.Errorf("read journal after record %d: %w", len(all), err)
+		case !isLast && len(bytes.TrimSpace(line)) > 0:
+			damage = cmp.Or(damage, fmt.Errorf("line %d of the journal is damaged: %w", n, err))
+		}
+		if isLast {
+			return all, damage
 		}
 	}
 }

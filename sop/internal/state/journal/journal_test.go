@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -43,11 +44,18 @@ func TestReadJournal(t *testing.T) {
 		require.NoError(t, err, "cut off at %d", cut)
 		require.Equal(t, want[:2], got, "cut off at %d", cut)
 	}
-	// A corrupt line in the middle is an error, and the records before it are returned.
+	// A corrupt line in the middle is an error, and the other records are returned.
 	broken := bytes.Replace(content, []byte(`"seq":2`), []byte(`"seq":"x"`), 1)
 	got, err = journal.ReadJournal(bytes.NewReader(broken))
-	require.Error(t, err)
-	require.Equal(t, want[:1], got)
+	require.ErrorContains(t, err, "line 2 ")
+	require.Equal(t, []journal.Record{want[0], want[2]}, got)
+	// So is one that was cut short, wherever that is.
+	second := bytes.IndexByte(content, '\n') + 1
+	for cut := second + 1; cut < last-1; cut++ {
+		got, err := journal.ReadJournal(bytes.NewReader(slices.Concat(content[:cut], content[last-1:])))
+		require.Error(t, err, "cut off at %d", cut)
+		require.Equal(t, []journal.Record{want[0], want[2]}, got, "cut off at %d", cut)
+	}
 	// Reopening the journal appends to it and never truncates it.
 	j, err = journal.OpenJournal(path)
 	require.NoError(t, err)

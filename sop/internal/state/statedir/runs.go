@@ -15,33 +15,49 @@ import (
 )
 
 // History reads the journals of this group's runs.
-func (d Dir) History() journal.History { return d.readHistory("*") }
-
-// HistoryOf reads the journals of this group's runs of one target. That leaves out rehearsals,
-// which may be stored in the same directory, because their names contain no target.
-func (d Dir) HistoryOf(target string) journal.History { return d.readHistory("*-" + target + "*") }
-
-// readHistory reads the runs whose names match a pattern. It leaves out the runs of other
-// inventory groups, which share the directory.
-func (d Dir) readHistory(pattern string) (history journal.History) {
-	for _, name := range GlobIn(d.RunsDir(), pattern+"/journal.jsonl") { // names sort by start time
-		records := readRun(name)
-		if len(records) > 0 && cmp.Or(records[0].Group, d.Group) == d.Group {
-			history = append(history, records)
-		}
-	}
+func (d Dir) History() journal.History {
+	history, _ := d.HistoryAndDamage()
 	return history
 }
 
-// readRun reads as much as it can of a journal, which may be truncated.
-func readRun(name string) []journal.Record {
+// HistoryAndDamage is History, and describes each journal that cannot be read in full.
+func (d Dir) HistoryAndDamage() (journal.History, []string) { return d.readHistory("*") }
+
+// HistoryOf reads the journals of this group's runs of one target. That leaves out rehearsals,
+// which may be stored in the same directory, because their names contain no target.
+func (d Dir) HistoryOf(target string) journal.History {
+	history, _ := d.readHistory("*-" + target + "*")
+	return history
+}
+
+// readHistory reads the runs whose names match a pattern. It leaves out the runs of other
+// inventory groups, which share the directory.
+func (d Dir) readHistory(pattern string) (history journal.History, damage []string) {
+	for _, name := range GlobIn(d.RunsDir(), pattern+"/journal.jsonl") { // names sort by start time
+		records, err := readRun(name)
+		if len(records) > 0 && cmp.Or(records[0].Group, d.Group) != d.Group {
+			continue
+		}
+		if len(records) > 0 {
+			history = append(history, records)
+		}
+		isLink := filepath.Base(filepath.Dir(name)) == "latest"
+		if err != nil && !isLink {
+			damage = append(damage, fmt.Sprintf("%s: %v; a change of members that it records may be missed, "+
+				"so check the members with status, then repair or delete that file", name, err))
+		}
+	}
+	return history, damage
+}
+
+// readRun reads as much as it can of a journal.
+func readRun(name string) ([]journal.Record, error) {
 	f, err := os.Open(name)
 	if err != nil {
-		return nil
+		return nil, errors.Unwrap(err) // the caller names the file
 	}
 	defer f.Close()
-	records, _ := journal.ReadJournal(f)
-	return records
+	return journal.ReadJournal(f)
 }
 
 // BeginRun opens the journal of a run, and points the symlink runs/latest to the run's
@@ -78,7 +94,7 @@ func (d Dir) GroupsBehind(f view.InventoryFile) map[view.Stride][]string {
 	changes := map[view.Stride]plan.CAVerb{view.Trust: plan.TrustNext, view.Sign: plan.SignWithNext}
 	gone := map[view.Stride][]uint64{} // IDs of the clusters that completed each phase
 	for _, name := range GlobIn(d.RunsDir(), "*-rotateCerts*/journal.jsonl") {
-		records := readRun(name)
+		records, _ := readRun(name) // HistoryAndDamage reports the error
 		for _, r := range records {
 			for stride, do := range changes {
 				switch {

@@ -31,8 +31,9 @@ func UncheckedIn(v view.View) Unchecked {
 
 // uncheckedData says what could not be checked about the data.
 func uncheckedData(v view.View) (all []string) {
+	all = slices.Clone(view.AdminExtrasOf(&v.Admin).JournalDamage)
 	if view.ExtrasOf(&v).Survey == nil {
-		return nil
+		return all
 	}
 	voters := slices.DeleteFunc(view.RunningCopies(v), func(c copies.Copy) bool { return !c.Voter })
 	var unhashed []string
