@@ -2,6 +2,7 @@ package sop
 
 import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -222,6 +223,30 @@ type Refresh = plan.Refresh
 //	    ByHand implements Act.
 //	String() string
 type On = plan.On
+
+// CallEtcd calls a function of your own with a client of one voter, which is logged in as the run is.
+// etcdrill cannot tell what it does, and calls it again after an interruption if the condition of its
+// step does not hold, so it must be safe to repeat. A dry run never calls it.
+//
+// Fields:
+//
+//	Summary string
+//	    Summary says what it does, in the imperative and in lower case. Plans and journals show it.
+//	Func func(ctx context.Context, c *clientv3.Client) error
+//	    Func must return when ctx ends, and must not keep the client. Do not change members with it: the
+//	    actions for that have safeguards.
+//
+// Methods:
+//
+//	ByHand(View) []string
+//	    ByHand implements Act.
+//	String() string
+type CallEtcd = plan.CallEtcd
+
+// StartMemberStep returns the step that starts the member on a host, and waits until it serves and has
+// caught up. If a run has stopped that member and cannot reach this step, it starts the member anyway.
+// Members that need each other for a quorum must start together: set Abreast in their steps.
+func StartMemberStep(v View, host string) Step { return procedure.StartMemberStep(v, host) }
 
 // TellPatroni reloads Patroni on a host, with systemctl reload, which sends SIGHUP.
 //
@@ -487,6 +512,7 @@ const (
 	ActPausePatroni        = plan.ActPausePatroni
 	ActResumePatroni       = plan.ActResumePatroni
 	ActEnableAuth          = plan.ActEnableAuth
+	ActCallEtcd            = plan.ActCallEtcd // a function of your own procedure
 	ActSaveSnapshot        = plan.ActSaveSnapshot
 	ActFetchSnapshot       = plan.ActFetchSnapshot
 	ActAddToInventory      = plan.ActAddToInventory
@@ -523,6 +549,7 @@ const (
 	ActReplayLog           = plan.ActReplayLog
 	ActHostLock            = plan.ActHostLock // takes or releases a host's lock
 	ActHostLog             = plan.ActHostLog  // writes a line to a host's journal
+	ActCommand             = plan.ActCommand  // of your own procedure
 )
 
 // KindOf returns the kind of an action. It is empty for nil and for a type that this

@@ -2,7 +2,7 @@ package sop
 
 import "time"
 
-// A Target declares a procedure of your own as a command, such as "drain HOST". Pass it to Register of
+// A Target declares a procedure of your own as a command, such as "patchHost HOST". Pass it to Register of
 // package cmd/cli. The command then has the options of a built-in procedure, and scenarios can run it.
 // See docs/lab/go-procedures.md.
 type Target struct {

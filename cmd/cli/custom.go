@@ -24,8 +24,8 @@ const programWord = "etcdrill"
 //
 // If the command line begins with one of these targets, or with the word etcdrill, Register runs it and exits:
 //
-//	mage drain 10.10.10.11 -plan
-//	mage etcdrill scenario:run drain.yml
+//	mage patchHost 10.10.10.11 -plan
+//	mage etcdrill scenario:run patch.yml
 //
 // It does the same in the processes that a lab starts from this program. For any other command line it
 // returns. If a declaration is invalid, it prints the error and exits with sop.ExitUsage.
@@ -82,7 +82,7 @@ func firstTarget(args []string) int {
 }
 
 // checkOptionsPassed refuses a call of a custom target from a Mage function, if the user has typed an option
-// for it that the call lacks. Mage would run "build drain HOST -plan" for real, and complain of -plan afterwards.
+// for it that the call lacks. Mage would run "build patchHost HOST -plan" for real, and complain of -plan afterwards.
 func checkOptionsPassed(c command.Call, typed []string) error {
 	if _, isCustom := targetinfo.CustomNamed(c.Target); !isCustom {
 		return nil

@@ -1,11 +1,14 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"runtime/debug"
 	"slices"
 	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdrill/etcdrill/sop"
 )
@@ -66,6 +69,9 @@ func (p customProcedure) Plan(v sop.View) (sop.Plan, error) {
 			}
 			s.Until = p.condition("Until of step "+string(s.ID), s.Until)
 			s.Needs = p.safeguards(s.Needs)
+			if call, ok := s.Act.(sop.CallEtcd); ok && call.Func != nil {
+				s.Act = p.function("Func of step "+string(s.ID), call)
+			}
 			plan.Stages[i].Steps = append(plan.Stages[i].Steps, s)
 		}
 	}
@@ -85,6 +91,15 @@ func (p customProcedure) condition(place string, holds sop.Condition) sop.Condit
 		defer locatePanic(p.title, place)
 		return holds(v)
 	}
+}
+
+func (p customProcedure) function(place string, call sop.CallEtcd) sop.CallEtcd {
+	inner := call.Func
+	call.Func = func(ctx context.Context, c *clientv3.Client) error {
+		defer locatePanic(p.title, place)
+		return inner(ctx, c)
+	}
+	return call
 }
 
 // A customPanic is the report of a panic in a user's code.

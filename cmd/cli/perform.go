@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/etcdrill/etcdrill/scenarios"
@@ -112,10 +113,29 @@ func (s *session) run(ctx context.Context, p sop.Procedure) error {
 	return s.finish(p, res, err)
 }
 
-// doAndEndProgress ends the live list after a panic too, so that it does not overwrite the report.
+// doAndEndProgress ends the live list after a panic too, so that it does not overwrite the report. The journal
+// and the output of -json then get the last record that the engine could not write.
 func doAndEndProgress(ctx context.Context, r *sop.Runner, p sop.Procedure, end func(error)) (_ sop.Result, err error) {
-	err = errors.New("panic") // unless Do returns
-	defer func() { end(err) }()
+	last := sop.Record{Run: r.Run, Group: r.Site.Group}
+	journal := r.Journal
+	r.Journal = sop.Tee(journal, sop.JournalFunc(func(rec sop.Record) error {
+		last = rec
+		return nil
+	}))
+	defer func() {
+		value := recover()
+		if value == nil {
+			end(err)
+			return
+		}
+		reason, _, _ := strings.Cut(fmt.Sprint(value), "\n")
+		_ = journal.Append(sop.Record{ // the panic is reported anyway
+			Time: time.Now(), Run: last.Run, Group: last.Group, Procedure: p.String(), Seq: last.Seq + 1,
+			State: sop.Failed, Detail: reason,
+		})
+		end(errors.New("panic"))
+		panic(value)
+	}()
 	return r.Do(ctx, p)
 }
 

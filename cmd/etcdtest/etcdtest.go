@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -23,7 +24,8 @@ import (
 func init() {
 	embedded.Main(os.Args)
 	procedure := startedAsEtcdrill() && os.Getenv(targetinfo.EnvRegisters) != "true"
-	if procedure || filepath.Base(os.Args[0]) == "etcdctl" { // the latter in a scenario's shell commands
+	isTool := slices.Contains([]string{"etcdctl", "etcdrill-tool"}, filepath.Base(os.Args[0])) // for commands in a lab
+	if procedure || isTool {
 		cli.Main()
 	}
 }

@@ -2,8 +2,10 @@ package etcdtest
 
 import (
 	"fmt"
+	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/etcdrill/etcdrill/internal/targetinfo"
@@ -11,12 +13,18 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// KillAtEachStep tests that a command, such as "drain LEADER", can resume. It first runs the command without
+// maxSweepLabs does not grow with the CPUs, because the members of all labs sync to one disk.
+const maxSweepLabs = 4
+
+var oneSweep sync.Mutex
+
+// KillAtEachStep tests that a command, such as "patchHost LEADER", can resume. It first runs the command without
 // interruption. Then it kills the command before, during and after the action of each step, each time in a new
 // lab under load, and runs it again. Every second run must succeed, pass the built-in checks, and leave the
 // same state as the uninterrupted run.
 //
 // The first member, 10.10.10.10, is the leader when the command starts, so that all runs have the same steps.
+// At most four labs exist at once, or two with one CPU, however many tests call it in parallel.
 // For checks of your own, or a sample of the kills, use RunScenario with [scenarios.Sweep].
 func KillAtEachStep(t testing.TB, command string, options ...Option) {
 	t.Helper()
@@ -26,7 +34,13 @@ func KillAtEachStep(t testing.TB, command string, options ...Option) {
 		}
 	})
 	sc := scenarios.Scenario{Name: "kill", Procedure: command, Sweep: &scenarios.Sweep{}}
-	uninterrupted := RunScenario(t, sc, append(slices.Clip(options), sameLeader)...)
+	fewLabs := func(s *settings) error {
+		s.AtOnce = min(maxSweepLabs, 2*runtime.GOMAXPROCS(0))
+		return nil
+	}
+	oneSweep.Lock()
+	defer oneSweep.Unlock()
+	uninterrupted := RunScenario(t, sc, append(slices.Clip(options), sameLeader, fewLabs)...)
 	if missing := undeclaredSteps(uninterrupted); len(missing) > 0 {
 		t.Errorf("etcdtest: %s has steps that faults and scenario:explore cannot use: add %s to its Target.Steps",
 			command, strings.Join(missing, ", "))

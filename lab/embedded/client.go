@@ -19,6 +19,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/etcdrill/etcdrill/internal/labcommand"
 	"github.com/etcdrill/etcdrill/lab/embedded/baddisk"
 	"github.com/etcdrill/etcdrill/lab/embedded/netswitch"
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -235,6 +236,9 @@ func (h *remote) Look(ctx context.Context, q host.Question) (host.Facts, error) 
 }
 
 func (h *remote) Do(ctx context.Context, a host.Act) error {
+	if command, ok := a.(host.Command); ok && labcommand.Run != nil {
+		return labcommand.Run(ctx, h.lab.socket, h.name, command.Args)
+	}
 	body, err := host.Marshal(a)
 	if err != nil {
 		return err

@@ -13,7 +13,7 @@ import (
 
 // An Act is a value that describes one change on one host. The set is closed: WriteFile,
 // RemoveFile, MakeDir, Systemctl, SetAside, Delete, Claim, Release, PutProgram, CopyProgram,
-// PutFile, RestoreData, ReplayLog, CopyDir, LinkDir, InstallPackage, AddUser and Note.
+// PutFile, RestoreData, ReplayLog, CopyDir, LinkDir, InstallPackage, AddUser, Note and Command.
 type Act interface {
 	// String describes the act, in the imperative and in lower case.
 	String() string
@@ -202,6 +202,18 @@ type AddUser struct {
 // Note writes one line to the host's systemd journal with the tag etcdrill, as an audit trail.
 type Note struct{ Line string }
 
+// A Command runs a program as root, in the directory /, without a shell and without input. It fails unless
+// the exit status is 0. etcdrill cannot tell what it does, and runs it again after an interruption if the
+// condition of its step does not hold, so it must be safe to repeat. A host runs one command at a time,
+// and keeps the output of the last in /run/etcdrill-command.log.
+type Command struct {
+	// Args are the program and its arguments. Plans and journals show them, so they must have no secrets.
+	Args []string
+	// TakesDown declares that the command stops or restarts the member, or reboots its host. It then has
+	// the safeguards of a restart of etcd, such as those for the quorum and for dependent units.
+	TakesDown bool `json:",omitempty"`
+}
+
 func (WriteFile) act()      {}
 func (RemoveFile) act()     {}
 func (MakeDir) act()        {}
@@ -220,6 +232,7 @@ func (LinkDir) act()        {}
 func (InstallPackage) act() {}
 func (AddUser) act()        {}
 func (Note) act()           {}
+func (Command) act()        {}
 
 func (a WriteFile) String() string   { return "write " + a.Path }
 func (a RemoveFile) String() string  { return "remove " + a.Path }
@@ -236,6 +249,7 @@ func (a CopyDir) String() string     { return "copy directory " + a.From + " to 
 func (a LinkDir) String() string     { return "link " + a.Path + " to " + a.Target }
 func (a AddUser) String() string     { return "add user " + a.Name }
 func (a Note) String() string        { return "write a line to the host's journal" }
+func (a Command) String() string     { return "run " + shell.Join(a.Args...) }
 func (a CopyProgram) String() string { return "copy program " + a.From + " to " + a.Path }
 func (a InstallPackage) String() string {
 	if a.Version == "" {
@@ -423,6 +437,9 @@ func (a AddUser) Commands() []string {
 // Commands implements Act.
 func (a Note) Commands() []string { return []string{"logger -t etcdrill ..."} }
 
+// Commands implements Act.
+func (a Command) Commands() []string { return []string{shell.Join(a.Args...)} }
+
 // AsidePrefix is the name prefix of data that was set aside.
 const AsidePrefix = ".removed-"
 
@@ -486,6 +503,8 @@ func Unmarshal(data []byte) (Act, error) {
 		return decode[AddUser](e.Act)
 	case "note":
 		return decode[Note](e.Act)
+	case "command":
+		return decode[Command](e.Act)
 	}
 	return nil, fmt.Errorf("read act: unknown kind %q", e.Kind)
 }
@@ -541,6 +560,8 @@ func kindOf(a Act) (string, bool) {
 		return "add-user", true
 	case Note:
 		return "note", true
+	case Command:
+		return "command", true
 	}
 	return "", false
 }

@@ -448,6 +448,22 @@ note() { # $line; a journal that hangs must not delay the change that follows
 	fi
 }
 
+# run_command LOG PROGRAM ARGUMENT...: waits for the command of an interrupted run, which may outlive its
+# connection. The output goes to a file, so that neither a lost connection nor a daemon that the program
+# leaves behind holds anything up. The program's status could be taken for one of ours.
+run_command() {
+	log=$1
+	shift
+	need flock env tail
+	(umask 077 && : >>"$log") && exec 9<"$log" && flock 9 && cd / || exit 1
+	env -- "$@" </dev/null >"$log" 2>&1 9<&- && return
+	status=$?
+	tail -c 2000 -- "$log" >&2
+	echo "(exit status $status)" >&2
+	[ "$status" -gt 128 ] && exit 128
+	exit 1
+}
+
 # Debian starts the services that it installs, unless policy-rc.d forbids it. Our policy
 # forbids it only while this process runs, so a leftover file is harmless. Otherwise it
 # calls the previous policy.

@@ -40,7 +40,8 @@ func (r *recentAnswer) conditions(q host.Question) []string {
 // countUnitChanges is called after some acts. No fingerprint shows that a unit has begun to stop.
 func (l *link) countUnitChanges(acts ...host.Act) {
 	for _, a := range acts {
-		if _, changes := a.(host.Systemctl); changes {
+		switch a.(type) {
+		case host.Systemctl, host.Command:
 			l.unitChanges.Add(1)
 		}
 	}

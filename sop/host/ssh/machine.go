@@ -198,6 +198,9 @@ func (m *Machine) change(ctx context.Context, a host.Act, script string, data *p
 
 // verdict converts the result of an act's script into a status and an error.
 func (m *Machine) verdict(a host.Act, r reply, uid int, err error) (int, error) {
+	if c, _ := a.(host.Command); c.TakesDown && r.status == statusSignaled {
+		err = errors.New("a signal has ended it, as a shutdown does")
+	}
 	switch {
 	case err != nil:
 		return 0, fmt.Errorf("%w: %s on %s: %w", host.ErrUnknown, a, m.Name(), err)

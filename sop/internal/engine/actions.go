@@ -22,7 +22,7 @@ func execute(ctx context.Context, s *observe.Observer, rule *certRule, a plan.Ac
 	defer s.InvalidateAdminState()
 	switch a := a.(type) {
 	case plan.AddLearner, plan.Expel, plan.Downgrade, plan.CancelDowngrade, plan.CompactTo, plan.ClearAlarm,
-		plan.ChangeAuth, plan.DisableAuth:
+		plan.ChangeAuth, plan.DisableAuth, plan.CallEtcd:
 		return callVoter(ctx, s, a, v)
 	case plan.Promote:
 		return promoteLearner(ctx, s.Connections, a, v)
@@ -130,6 +130,9 @@ func (r *run) applyAction(ctx context.Context, s plan.Step, rec journal.Record, 
 	r.killPoint(rec, journal.Recorded)
 	began := r.observer.Now()
 	timeout := r.observer.Deadlines[traits.Timeout]
+	if traits.IsOpaque {
+		timeout += s.Longer
+	}
 	own, done := r.actionContext(ctx, timeout)
 	if traits.ReadOnly {
 		done()

@@ -103,7 +103,7 @@ type effect struct {
 	written string // see statedir.ReplacedFile.Written
 	live    bool   // it takes effect without a restart
 
-	replacesBinary, replacesPeerURL, stops, starts bool
+	replacesBinary, replacesPeerURL, stops, starts, runsCommand bool
 }
 
 // affectsClients reports whether the member may answer differently as soon as the action is applied.
@@ -127,6 +127,10 @@ func (r *run) effectOf(v view.View, a plan.Act) (effect, bool) {
 	}
 	on, _ := a.(plan.On)
 	switch {
+	case t.Kind == plan.ActCommand: // it belongs to a change only if the run has begun one there
+		e.runsCommand = true
+		e.starts = t.StartsEtcd
+		return e, isUnderChange
 	case plan.IsEtcdUnit(v, on):
 		e.starts = t.StartsEtcd
 		stopsUntilLater := t.Kind == plan.ActStopEtcd && slices.Contains(effectsOf(r.plan).started, e.host)
@@ -267,6 +271,7 @@ func pendingPart(c statedir.Change, v view.View, name string) *statedir.Change {
 	}
 	c.Files = slices.DeleteFunc(slices.Clone(c.Files), func(f statedir.ReplacedFile) bool { return f.Live })
 	c.Restarts, c.Clients, c.Failure = false, nil, nil
+	c.Commands = false
 	c.PeerURL = "" // the member list has the new one already
 	if !replacesAnything(c) && len(c.LockedOut) == 0 {
 		return nil
@@ -326,6 +331,7 @@ func (r *run) recordChange(ctx context.Context, a plan.Act) error {
 	}
 	c.Procedure, c.Time = r.procedure.String(), r.observer.Now()
 	c.Restarts = c.Restarts || e.stops || e.starts
+	c.Commands = c.Commands || e.runsCommand
 	c.Cluster = r.view.ClusterID()
 	c.Clients, _ = r.changes.acceptedClients(e.host)
 	switch {

@@ -40,6 +40,8 @@ func callVoter(ctx context.Context, s *observe.Observer, a plan.Act, v view.View
 		return "", c.Disarm(ctx, a.Alarm.Member, a.Alarm.Kind)
 	case plan.ChangeAuth:
 		return "", changeAuth(ctx, s, c.Auth(), a)
+	case plan.CallEtcd:
+		return "", callFunction(ctx, c, a)
 	case plan.DisableAuth:
 		_, err = c.Auth().AuthDisable(ctx, &pb.AuthDisableRequest{})
 		_ = s.Close() // the tokens of existing connections are no longer valid

@@ -27,6 +27,14 @@ type planEdit func(p plan.Procedure, pl plan.Plan, v view.View) plan.Plan
 func planRules() []planRule {
 	const onlyWarns = "it only warns of what a plan leaves behind, and a rollback returns to what was there"
 	return []planRule{{
+		name:          "commands and functions",
+		apply:         forAnyProcedure(withOpaqueActions),
+		notInRollback: "a rollback runs no code of a user",
+	}, {
+		name:          "quorum for commands",
+		apply:         forAnyProcedure(withQuorumForCommands),
+		notInRollback: "a rollback only waits for a command, and may be what brings the quorum back",
+	}, {
 		name:          "transfers before peer URLs",
 		apply:         forAnyProcedure(procedure.WithTransfersBeforePeerURLs),
 		notInRollback: "prepareRestart transfers the leadership before the first action",

@@ -108,6 +108,9 @@ func announcedStops(pl plan.Plan, v view.View) (hosts []string) {
 	hasDatabase := func(d guard.Dependency) bool { return slices.ContainsFunc(d.Units, isDatabase) }
 	for _, s := range plan.PendingSteps(pl, v) {
 		name := plan.HostOfAct(s.Act)
+		if plan.TakesDown(s.Act) { // it may reboot the host
+			hosts = append(hosts, name)
+		}
 		on, _ := s.Act.(plan.On)
 		call, _ := on.Act.(host.Systemctl)
 		if call.Verb != host.Stop && call.Verb != host.Restart {

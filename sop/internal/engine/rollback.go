@@ -93,6 +93,11 @@ func (r *run) undoBeforeRestart(ctx context.Context, name string, v view.View) (
 
 // undoOnMember rolls back the change on a member.
 func (r *run) undoOnMember(ctx context.Context, name string, c statedir.Change) (none undoOutcome, _ error) {
+	if c.Commands { // one may still be at work on the member's files
+		if err := r.applyUndo(ctx, r.observer.LastObservation(), name, awaitCommands(name)); err != nil {
+			return none, err
+		}
+	}
 	v, err := r.observeWithBinary(ctx, name)
 	if err != nil {
 		return none, err

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -79,7 +80,7 @@ func InitialPlan(p plan.Procedure, v view.View) (plan.Plan, error) {
 	for _, rule := range planRules() {
 		pl = rule.apply(p, pl, v)
 	}
-	return pl, err
+	return pl, cmp.Or(err, checkOpaqueActions(pl))
 }
 
 // InitState creates the state that the lanes of a run share, unless an earlier run has.

@@ -27,7 +27,6 @@ import (
 func startAfter(pl plan.Plan, v view.View, a plan.Act) (observe.NextStart, bool) {
 	on, _ := a.(plan.On)
 	copied, copies := on.Act.(host.CopyProgram)
-	kind := plan.KindOf(a)
 	swapsBinary := copies && replacesBinary(v, a)
 	if !plan.StopsOrRestartsEtcd(v, a) && !swapsBinary {
 		return observe.NextStart{}, false
@@ -39,7 +38,7 @@ func startAfter(pl plan.Plan, v view.View, a plan.Act) (observe.NextStart, bool)
 		return observe.NextStart{}, false
 	}
 	next := presentStart(v, on.Host)
-	if kind == plan.ActRestartEtcd {
+	if plan.RestartsEtcd(a) {
 		next.Files.AsLoaded = true
 		return next, true
 	}

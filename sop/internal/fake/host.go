@@ -899,6 +899,11 @@ func (m *Machine) Do(a host.Act) error {
 	case host.Note:
 		m.Notes = append(slices.Clip(m.Notes), a.Line)
 		return nil
+	case host.Command: // the fake knows one program
+		if a.Args[0] == "touch" {
+			m.Lay(a.Args[1], "root", "root", 0o644, "")
+		}
+		return nil
 	case host.AddUser:
 		m.Users[a.Name] = true
 		return nil

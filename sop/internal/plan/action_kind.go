@@ -25,6 +25,7 @@ const (
 	ActGrantRole       ActKind = "grant-role"
 	ActEnableAuth      ActKind = "enable-auth"
 	ActDisableAuth     ActKind = "disable-auth" // only in a rollback
+	ActCallEtcd        ActKind = "call-etcd"    // a function of a user's procedure
 )
 
 // Changes on the admin host.
@@ -69,6 +70,7 @@ const (
 	ActLinkDir           ActKind = "link-dir"
 	ActHostLock          ActKind = "host-lock" // takes or releases a host's lock
 	ActHostLog           ActKind = "host-log"  // writes a line to a host's journal
+	ActCommand           ActKind = "command"   // of a user's procedure
 )
 
 // KindOf returns the kind of an action. It is empty for nil and for a type that this

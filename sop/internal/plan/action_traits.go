@@ -52,6 +52,8 @@ type ActionTraits struct {
 	// ReadOnly is set if the action only saves a snapshot. It does not count as a change
 	// and may be interrupted.
 	ReadOnly bool
+	// IsOpaque is set if the action is a user's command or function, whose effects are not known.
+	IsOpaque bool
 	// Idempotent is set if the action may be retried when its outcome is unknown.
 	Idempotent bool
 	// Timeout names the deadline of the action itself.
@@ -113,6 +115,8 @@ func declaredActionTraits(a Act) ActionTraits {
 		return ActionTraits{Kind: ActStartPostgres, Host: a.Host}
 	case ChangeAuth:
 		return ActionTraits{Kind: authKinds[a.Verb], ClassifyError: JudgeEtcdError}
+	case CallEtcd:
+		return ActionTraits{Kind: ActCallEtcd, IsOpaque: true, ClassifyError: JudgeEtcdError}
 
 	case SaveSnapshot:
 		return ActionTraits{Kind: ActSaveSnapshot, IsDataSource: true, ReadOnly: true, Timeout: Saving}
@@ -253,6 +257,8 @@ func hostActionTraits(a host.Act) ActionTraits {
 		return ActionTraits{Kind: ActHostLock}
 	case host.Note:
 		return ActionTraits{Kind: ActHostLog}
+	case host.Command: // after a reboot, the member starts with whatever its files say
+		return ActionTraits{Kind: ActCommand, IsOpaque: true, StartsEtcd: a.TakesDown, Timeout: Installing}
 	}
 	return ActionTraits{}
 }

@@ -127,6 +127,9 @@ func (h hostStates) apply(a Act) {
 // propertySetBy returns the property that an action sets, and its state afterwards.
 func propertySetBy(a Act) (property hostProperty, state, known bool) {
 	t := TraitsOfAction(a)
+	if t.IsOpaque {
+		return hostProperty{}, false, false
+	}
 	if t.StartsEtcd || t.Kind == ActStopEtcd {
 		return hostProperty{host: t.Host, kind: etcdRuns}, t.StartsEtcd, true
 	}

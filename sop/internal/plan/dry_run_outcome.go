@@ -95,6 +95,9 @@ func systemctlOf(a Act) (call host.Systemctl, isClient bool) {
 		call, _ = client.Act.(host.Systemctl)
 		return call, true
 	}
+	if TakesDown(a) {
+		return host.Systemctl{Verb: host.Restart}, false
+	}
 	on, _ := a.(On)
 	call, _ = on.Act.(host.Systemctl)
 	return call, KindOf(a) == ActSystemctl

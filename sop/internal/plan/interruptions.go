@@ -9,18 +9,28 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// IsEtcdUnit reports whether a systemctl action is about this cluster's unit. A user's own
-// procedure may restart any other service.
+// IsEtcdUnit reports whether an action is about this cluster's unit. A user's own procedure may restart
+// any other service. A command that takes the member down counts as a restart of its unit.
 func IsEtcdUnit(v view.View, on On) bool {
 	s, ok := on.Act.(host.Systemctl)
-	return ok && strings.TrimSuffix(s.Unit, ".service") == strings.TrimSuffix(view.UnitName(v, on.Host), ".service")
+	isNamed := ok && strings.TrimSuffix(s.Unit, ".service") == strings.TrimSuffix(view.UnitName(v, on.Host), ".service")
+	return isNamed || TakesDown(on)
 }
+
+// TakesDown reports whether an action is a user's command that takes the member or its host down.
+func TakesDown(a Act) bool {
+	on, _ := a.(On)
+	command, _ := on.Act.(host.Command)
+	return command.TakesDown
+}
+
+// RestartsEtcd reports whether an action is a restart of etcd, or has the rules of one.
+func RestartsEtcd(a Act) bool { return KindOf(a) == ActRestartEtcd || TakesDown(a) }
 
 // StopsOrRestartsEtcd reports whether an action ends the process of etcd's unit.
 func StopsOrRestartsEtcd(v view.View, a Act) bool {
 	on, _ := a.(On)
-	kind := KindOf(a)
-	return IsEtcdUnit(v, on) && (kind == ActStopEtcd || kind == ActRestartEtcd)
+	return IsEtcdUnit(v, on) && (KindOf(a) == ActStopEtcd || RestartsEtcd(a))
 }
 
 // Interrupts reports whether an action stops, restarts or blocks the member on its host.

@@ -191,3 +191,16 @@ func unlessOneExits(c plan.Condition, names []string) plan.Condition {
 		return err
 	}
 }
+
+// StartMemberStep returns the step of a user's procedure that starts a member and waits until it serves.
+func StartMemberStep(v view.View, h string) plan.Step {
+	return plan.Step{
+		ID:       plan.StepStart,
+		Title:    "start etcd",
+		Host:     h,
+		Act:      step.StartUnit(v, h).Act,
+		Until:    plan.All(guard.MemberComesUp(h), followsLeader(h), guard.CaughtUp(h)),
+		Patience: plan.Starting,
+		Etcd:     true,
+	}
+}

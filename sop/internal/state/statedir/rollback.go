@@ -30,6 +30,8 @@ type Change struct {
 	PeerURL string         `json:"peer_url,omitempty"` // the replaced one
 	// Restarts is set before that process is stopped.
 	Restarts bool `json:"restarts,omitempty"`
+	// Commands is set before a user's command is sent, which may outlive the run.
+	Commands bool `json:"commands,omitempty"`
 	// Clients identify the requests of clients that were accepted before the change.
 	Clients []string `json:"clients,omitempty"`
 	// LockedOut are the Clients of a change that locked one out and was not rolled back. No other
