@@ -35,13 +35,15 @@ func newWalkthrough(t *testing.T) walkthrough {
 	w := walkthrough{page: repository.ReadFile(t, "docs/lab/go-procedures.md"), dir: newModule(t)}
 	ops := filepath.Join(w.dir, "ops")
 	require.NoError(t, os.Mkdir(ops, 0o700))
-	lines := 0
+	registerMore := strings.NewReplacer(
+		"Register(ops.PatchHost, ops.AddPgUser)", "Register(append(ops.More, ops.PatchHost, ops.AddPgUser)...)",
+		"Register(PatchHost, AddPgUser)", "Register(append(More, PatchHost, AddPgUser)...)")
 	for _, block := range w.blocks("go|yaml") {
 		comment, content, _ := strings.Cut(block, "\n")
-		lines += strings.Count(strings.TrimLeft(content, "\n"), "\n")
-		require.NoError(t, os.WriteFile(filepath.Join(w.dir, strings.Fields(comment)[1]), []byte(block), 0o600))
+		file := strings.Fields(comment)[1]
+		require.Less(t, strings.Count(strings.TrimLeft(content, "\n"), "\n"), 80, "lines of %s", file)
+		require.NoError(t, os.WriteFile(filepath.Join(w.dir, file), []byte(registerMore.Replace(block)), 0o600))
 	}
-	require.Less(t, lines, 80, "lines that a team has to write")
 	copyFile(t, "testdata/mistakes.go", ops)
 	copyFile(t, "testdata/mistakes_test.go", ops)
 	copyFile(t, "testdata/calls_drain.go", w.dir)
@@ -82,42 +84,49 @@ func TestCustomTarget(t *testing.T) {
 	w := newWalkthrough(t)
 	t.Cleanup(func() { w.run(t, 0, "mage etcdrill lab:down") })
 	out := w.run(t, 0, strings.Join(w.blocks("sh"), ""))
-	require.Contains(t, out, "drain hands over the leadership")
-	require.Contains(t, out, " mage etcdrill drain 10.10.10.11 -expect=")
-	require.Contains(t, out, "drain 10.10.10.11: done")
+	require.Contains(t, out, "patchHost patches and reboots a host")
+	require.Regexp(t, `cannot tell what this command does: run sh -c\s+'apt-get`, out)
+	require.Contains(t, out, " mage etcdrill patchHost 10.10.10.11 -expect=")
+	require.Contains(t, out, "addPgUser pg-shop: done", "the rehearsal has left it something to do")
 	for _, row := range []struct {
 		line   string
 		status int
 		prints string
 	}{
-		{"cat results.xml", 0, `<testcase name="drain`},
+		{"cat results.xml", 0, `<testcase name="user`},
+		{"mage addPgUser pg-shop", 0, "nothing to do"},
+		{"mage patchHost 10.10.10.11", 1, `(?s)does\s+not\s+support\s+.apt-get.*etcd\s+was\s+started\s+again`},
+		{"PATCH=true mage patchHost 10.10.10.11", 0, "patchHost 10.10.10.11: done"},
+		{"mage drain 10.10.10.11", 0, "drain 10.10.10.11: done"},
+		{"mage patchHost 10.10.10.12", 3, "safeguard votes"},
 		{"mage status", 0, "my own status"},
 		{"mage etcdrill drain --json 10.10.10.11", 0, `"procedure":"drain 10.10.10.11"`},
 		{"mage status drain 10.10.10.11", 0, "nothing to do"},
 		{"mage status drain 10.10.10.12 -plan", 2, "Mage does not pass -plan"},
 		{"mage drain", 2, "HOST is missing"},
 		{"mage drain 10.10.10.12 -rehearse -fault=pause@handover", 2, "drain has no step handover; .*hand-over"},
-		{"mage etcd:scenario:list -match=drain.yml", 0, "drain LEADER"},
+		{"mage etcd:scenario:list -match=user.yml", 0, "addPgUser pg-shop"},
 		{"mage etcdrill help", 0, `Your own procedures +drain`},
 		{"mage etcdrill startMember 10.10.10.11", 0, "the goal is reached"},
 		{"mage crash", 1, `(?s)crash panicked in Until of step wait: a bug.*mistakes\.go:\d+`},
+		{"mage crash -json 2>/dev/null", 1, `"state":"failed".*crash panicked in Until of step wait: a bug.*\n$`},
 	} {
 		require.Regexp(t, row.prints, w.run(t, row.status, row.line))
 	}
 }
 
-var bothSweeps = flag.Bool("both-sweeps", false, "also kill the correct drain at each step, which takes ten more labs")
+var bothSweeps = flag.Bool("both-sweeps", false, "also kill the page's procedures at each step, which takes about 30 more labs")
 
 func TestKillCustom(t *testing.T) {
 	w := newWalkthrough(t)
 	runGo(t, w.dir, "test", "-vet=off", "-ldflags=-s -w", "-c", "./ops")
 	if *bothSweeps {
-		w.run(t, 0, "./ops.test -test.v -test.run=TestDrainResumes")
+		w.run(t, 0, "./ops.test -test.v -test.run=Resumes$")
 	}
 
 	out := w.run(t, 1, "./ops.test -test.run=TestHastyDrain")
 	require.Regexp(t, `^--- FAIL.*\n.*: hastydrain LEADER did not pass when it was killed at step hand-over `, out)
-	require.Contains(t, out, w.blocks("text")[0])
+	require.Contains(t, out, "at step hand-over (answered) and run again.")
 	require.NotContains(t, out, "kill.hand-over.began.1: violation", "it can resume before its first change")
 	require.Contains(t, out, "etcd still runs on")
 	require.Contains(t, out, "add stop to its Target.Steps")

@@ -607,3 +607,44 @@ func TestDoAllCutAtTheEnd(t *testing.T) {
 	require.ErrorIs(t, err, host.ErrUnknown)
 	require.ErrorContains(t, err, "write /c")
 }
+
+func TestCommand(t *testing.T) {
+	t.Parallel()
+	eachShell(t, func(t *testing.T, r *rig) {
+		m := r.machine()
+		script := func(text string, args ...string) host.Command {
+			return host.Command{Args: append([]string{"sh", "-c", text, "sh"}, args...)}
+		}
+		do(t, m, script(`cat; pwd; printf '%s|' "$@"`, "a b", "$(id)", "it's\n"))
+		require.Equal(t, "/\na b|$(id)|it's\n|", r.read("/run/etcdrill-command.log"))
+
+		err := m.Do(t.Context(), script("echo no space; exit 75"))
+		require.Contains(t, failure(t, err).Output, "no space\n(exit status 75)")
+		require.NotErrorIs(t, err, host.ErrClaimed)
+		failure(t, m.Do(t.Context(), host.Command{Args: []string{"die", "a function of the library"}}))
+		failure(t, m.Do(t.Context(), host.Command{}))
+
+		killed := script("kill $$")
+		failure(t, m.Do(t.Context(), killed))
+		killed.TakesDown = true
+		require.ErrorIs(t, m.Do(t.Context(), killed), host.ErrUnknown)
+	})
+}
+
+func TestCommandWaitsForOneThatHasLostItsConnection(t *testing.T) {
+	testenv.Slow(t)
+	r := newRig(t)
+	m := r.machine()
+	look(t, m, host.Question{})
+	r.hold()
+	done := make(chan error, 1)
+	go func() {
+		done <- m.Do(t.Context(), host.Command{Args: []string{"systemctl", "--no-ask-password", "start", "--", etcdUnit}})
+	}()
+	await(t, "systemctl was called", r.holds)
+	require.NoError(t, unix.Kill(r.masters()[0].pid, unix.SIGKILL))
+	require.ErrorIs(t, <-done, host.ErrUnknown)
+	require.Equal(t, "locked", r.shell("flock -n /run/etcdrill-command.log true || echo locked"))
+	r.shell("rm /run/units/.hold")
+	do(t, m, host.Command{Args: []string{"test", "-e", "/run/units/.started"}})
+}

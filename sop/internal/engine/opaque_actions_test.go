@@ -176,9 +176,9 @@ func TestFunctionRunsUnderTheLockAndNotInADryRun(t *testing.T) {
 			return plan.Plan{Stages: []plan.Stage{{Title: "write", Steps: []plan.Step{s}}}}
 		})
 		op := g.Operator()
-		_, _, err := op.Runner.ExplainFully(t.Context(), p)
+		_, _, err := op.Runner.ExplainFully(g.T.Context(), p)
 		require.NoError(t, err)
-		_, err = op.Runner.Preflight(t.Context(), p)
+		_, err = op.Runner.Preflight(g.T.Context(), p)
 		require.NoError(t, err)
 		require.NotContains(t, g.Etcd().Keys, "/mine")
 

@@ -508,7 +508,7 @@ func TestDamagedJournalIsReportedAndReadOn(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, os.WriteFile(files[0], bytes.Replace(text, []byte("\n{"), []byte("\n?"), 1), 0o600))
 
-		pl, v, err := g.Operator().Runner.Explain(t.Context(), procedure.Restart{Since: time.Now()})
+		pl, v, err := g.Operator().Runner.Explain(g.T.Context(), procedure.Restart{Since: time.Now()})
 		require.NoError(t, err)
 		require.Contains(t, strings.Join(pl.Warnings, "\n"), files[0]+": line 2 of the journal is damaged")
 		require.Contains(t, v.Admin.Removed, fake.Hosts[3])
