@@ -204,8 +204,9 @@ type Note struct{ Line string }
 
 // A Command runs a program as root, in the directory /, without a shell and without input. It fails unless
 // the exit status is 0. etcdrill cannot tell what it does, and runs it again after an interruption if the
-// condition of its step does not hold, so it must be safe to repeat. A host runs one command at a time,
-// and keeps the output of the last in /run/etcdrill-command.log.
+// condition of its step does not hold, so it must be safe to repeat. Its output is appended to
+// /var/log/etcdrill-command.log. It fails if another one still runs on the host. Without Args, it only waits
+// until none does.
 type Command struct {
 	// Args are the program and its arguments. Plans and journals show them, so they must have no secrets.
 	Args []string
@@ -249,13 +250,18 @@ func (a CopyDir) String() string     { return "copy directory " + a.From + " to 
 func (a LinkDir) String() string     { return "link " + a.Path + " to " + a.Target }
 func (a AddUser) String() string     { return "add user " + a.Name }
 func (a Note) String() string        { return "write a line to the host's journal" }
-func (a Command) String() string     { return "run " + shell.Join(a.Args...) }
 func (a CopyProgram) String() string { return "copy program " + a.From + " to " + a.Path }
 func (a InstallPackage) String() string {
 	if a.Version == "" {
 		return "install package " + a.Package
 	}
 	return "install package " + a.Package + " " + a.Version
+}
+func (a Command) String() string {
+	if len(a.Args) == 0 {
+		return "wait until no command runs"
+	}
+	return "run " + shell.Join(a.Args...)
 }
 func (a Systemctl) String() string {
 	if a.Unit == "" {

@@ -128,16 +128,13 @@ func callOf(a host.Act) ([]string, error) {
 	case host.Note:
 		return []string{"note"}, nil
 	case host.Command:
-		if len(a.Args) == 0 {
-			return nil, errors.New("no program is named")
-		}
 		return append([]string{"run_command", commandLog}, a.Args...), nil
 	}
 	return nil, errNoAct
 }
 
-// commandLog has the output of the last host.Command, and is locked while one runs.
-const commandLog = "/run/etcdrill-command.log"
+// commandLog has the output of each host.Command, and is locked while one runs.
+const commandLog = "/var/log/etcdrill-command.log"
 
 // statusSignaled is the status of run_command if a signal has ended the program.
 const statusSignaled = 128

@@ -448,17 +448,23 @@ note() { # $line; a journal that hangs must not delay the change that follows
 	fi
 }
 
-# run_command LOG PROGRAM ARGUMENT...: waits for the command of an interrupted run, which may outlive its
-# connection. The output goes to a file, so that neither a lost connection nor a daemon that the program
-# leaves behind holds anything up. The program's status could be taken for one of ours.
+# run_command LOG [PROGRAM ARGUMENT...]: a program can outlive its connection, so it holds a lock. It does
+# not wait for that lock, because its safeguards were checked for now. The output goes to a file, so that a
+# daemon that it leaves behind holds nothing up. Its own status could be taken for one of ours.
 run_command() {
 	log=$1
 	shift
-	need flock env tail
-	(umask 077 && : >>"$log") && exec 9<"$log" && flock 9 && cd / || exit 1
-	env -- "$@" </dev/null >"$log" 2>&1 9<&- && return
+	need flock tail wc
+	(umask 077 && : >>"$log") && exec 9<"$log" && cd / || exit 1
+	if [ $# = 0 ]; then
+		flock 9
+		return
+	fi
+	flock -w 2 9 || die "another command still runs on this host; its output is in $log"
+	size=$(wc -c <"$log") || exit 1
+	(exec "$@") </dev/null >>"$log" 2>&1 9<&- && return
 	status=$?
-	tail -c 2000 -- "$log" >&2
+	tail -c "+$((size + 1))" -- "$log" | tail -c 2000 >&2
 	echo "(exit status $status)" >&2
 	[ "$status" -gt 128 ] && exit 128
 	exit 1

@@ -616,13 +616,12 @@ func TestCommand(t *testing.T) {
 			return host.Command{Args: append([]string{"sh", "-c", text, "sh"}, args...)}
 		}
 		do(t, m, script(`cat; pwd; printf '%s|' "$@"`, "a b", "$(id)", "it's\n"))
-		require.Equal(t, "/\na b|$(id)|it's\n|", r.read("/run/etcdrill-command.log"))
+		require.Equal(t, "/\na b|$(id)|it's\n|", r.read("/var/log/etcdrill-command.log"))
 
 		err := m.Do(t.Context(), script("echo no space; exit 75"))
-		require.Contains(t, failure(t, err).Output, "no space\n(exit status 75)")
+		require.Equal(t, "no space\n(exit status 75)", failure(t, err).Output)
 		require.NotErrorIs(t, err, host.ErrClaimed)
 		failure(t, m.Do(t.Context(), host.Command{Args: []string{"die", "a function of the library"}}))
-		failure(t, m.Do(t.Context(), host.Command{}))
 
 		killed := script("kill $$")
 		failure(t, m.Do(t.Context(), killed))
@@ -631,7 +630,7 @@ func TestCommand(t *testing.T) {
 	})
 }
 
-func TestCommandWaitsForOneThatHasLostItsConnection(t *testing.T) {
+func TestCommandOutlivesItsConnection(t *testing.T) {
 	testenv.Slow(t)
 	r := newRig(t)
 	m := r.machine()
@@ -644,7 +643,8 @@ func TestCommandWaitsForOneThatHasLostItsConnection(t *testing.T) {
 	await(t, "systemctl was called", r.holds)
 	require.NoError(t, unix.Kill(r.masters()[0].pid, unix.SIGKILL))
 	require.ErrorIs(t, <-done, host.ErrUnknown)
-	require.Equal(t, "locked", r.shell("flock -n /run/etcdrill-command.log true || echo locked"))
+	hasStarted := host.Command{Args: []string{"test", "-e", "/run/units/.started"}}
+	require.Contains(t, failure(t, m.Do(t.Context(), hasStarted)).Output, "another command still runs")
 	r.shell("rm /run/units/.hold")
-	do(t, m, host.Command{Args: []string{"test", "-e", "/run/units/.started"}})
+	do(t, m, host.Command{}, hasStarted)
 }

@@ -138,7 +138,9 @@ func (r *run) applyAction(ctx context.Context, s plan.Step, rec journal.Record, 
 		done()
 		own, done = context.WithTimeout(r.withByteProgress(ctx, rec), timeout) // it changes nothing, so it may be interrupted
 	}
+	stopWatching := r.watchQuorumDuring(own, s.Act, v)
 	answer, err := execute(own, r.observer, r.newCertRule(), s.Act, v)
+	stopWatching()
 	done()
 	r.actedAt = r.observer.Now()
 	r.killPoint(rec, journal.Sent)

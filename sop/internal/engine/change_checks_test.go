@@ -90,7 +90,9 @@ func TestStoppedMemberIsRolledBackAfterAFailedStep(t *testing.T) {
 	c := changeOnC(editsConf, restarts)
 	require.ErrorContains(t, afterFailure(newStubRun(t, Voters(3).Stop(C).View()).recorded(C, c)), editedSince)
 	require.Equal(t, errStub, afterFailure(newStubRun(t, Voters(3).View()).recorded(C, c)), "it still runs")
-	require.Equal(t, errStub, afterFailure(newStubRun(t, Voters(3).Stop(C).View()).withDamagedRecord()))
+	unknown := afterFailure(newStubRun(t, Voters(3).Stop(C).View()).withDamagedRecord())
+	require.ErrorIs(t, unknown, errStub)
+	require.ErrorContains(t, unknown, damagedRecord)
 }
 
 func logOfC(text string) Change {

@@ -26,7 +26,11 @@ type gateFunc func(ctx context.Context, steps []numberedStep) error
 // scope is what the steps' safeguards read.
 func (r *run) actionRules(scope view.Scope) []actionRule {
 	probeClients := func(ctx context.Context, a plan.Act) error { return r.probeClientsBefore(ctx, scope, a) }
+	awaitCommand := func(ctx context.Context, a plan.Act) error { return r.awaitEarlierCommand(ctx, scope, a) }
 	return []actionRule{{
+		name:  "earlier command",
+		apply: forEachAction(awaitCommand),
+	}, {
 		name:          "trial start",
 		apply:         forEachAction(r.tryStartBefore),
 		notInRollback: "the member has run with these files; whyOldBinaryFails tries a binary that may be too old",
@@ -37,7 +41,7 @@ func (r *run) actionRules(scope view.Scope) []actionRule {
 	}, {
 		name:  "safeguards",
 		apply: r.requireSafeguards,
-		after: []string{"trial start", "clients before the change"},
+		after: []string{"earlier command", "trial start", "clients before the change"},
 	}, {
 		name:  "writes of the remaining voters",
 		apply: r.probeRemainingVoters,

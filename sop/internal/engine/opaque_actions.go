@@ -5,14 +5,20 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/plan/fact"
+	"github.com/etcdrill/etcdrill/sop/internal/state/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/system/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -20,7 +26,8 @@ import (
 // A user's procedure can run a command on a host, and call a function with a client of etcd. What those do
 // is not known, so their only rules are the general ones, and what a command declares.
 
-// withOpaqueActions names each such action in a warning, and makes the plan take the lock.
+// withOpaqueActions names each such action in a warning. The plan then takes the lock, and needs the
+// cluster that was recorded for the inventory.
 func withOpaqueActions(pl plan.Plan, v view.View) plan.Plan {
 	pl.Stages = slices.Clone(pl.Stages)
 	for i := range pl.Stages {
@@ -32,8 +39,12 @@ func withOpaqueActions(pl plan.Plan, v view.View) plan.Plan {
 			pl.ReadOnly = false
 			steps[j].Together = false                             // it has a timeout of its own
 			steps[j].Host = cmp.Or(plan.HostOfAct(s.Act), s.Host) // the gate observes the host of the step
-			if s.Until(v) != nil {
-				pl.Warnings = textfmt.AppendNew(slices.Clip(pl.Warnings), describeOpaque(s.Act))
+			if s.Until(v) == nil {
+				continue
+			}
+			pl.Warnings = textfmt.AppendNew(slices.Clip(pl.Warnings), describeOpaque(v, s.Act))
+			if same := guard.ClusterIDAsRecorded(); same.Holds(v) != nil {
+				pl.Needs = append(slices.Clip(pl.Needs), same)
 			}
 		}
 		pl.Stages[i].Steps = steps
@@ -41,14 +52,18 @@ func withOpaqueActions(pl plan.Plan, v view.View) plan.Plan {
 	return pl
 }
 
-func describeOpaque(a plan.Act) string {
+func describeOpaque(v view.View, a plan.Act) string {
 	switch {
 	case plan.KindOf(a) == plan.ActCallEtcd:
 		return "etcdrill cannot tell what this Go function does to etcd: " + a.String()
-	case plan.TakesDown(a):
-		return "etcdrill cannot tell what this command does, except that it takes the member down: " + a.String()
+	case !plan.TakesDown(a):
+		return "etcdrill cannot tell what this command does: " + a.String()
 	}
-	return "etcdrill cannot tell what this command does: " + a.String()
+	text := "etcdrill cannot tell what this command does, except that it takes the member down: " + a.String()
+	if postgres, _ := view.PatroniStatusOn(v, plan.HostOfAct(a)); postgres.Leads() {
+		text += "; that host has a PostgreSQL primary"
+	}
+	return text
 }
 
 // checkOpaqueActions returns an error for an action that could only fail once earlier steps have run.
@@ -108,7 +123,54 @@ type sharedLease struct{ clientv3.Lease }
 
 func (sharedLease) Close() error { return nil }
 
-// awaitCommands returns an action that ends once no command runs on a host, since those run one at a time.
-func awaitCommands(name string) plan.Act {
-	return plan.On{Host: name, Act: host.Command{Args: []string{"true", "wait until the last command has ended"}}}
+// awaitEarlierCommand lets a command wait for one of an interrupted run. It then observes the scope again.
+func (r *run) awaitEarlierCommand(ctx context.Context, scope view.Scope, a plan.Act) error {
+	if plan.KindOf(a) != plan.ActCommand {
+		return nil
+	}
+	began := r.observer.Now()
+	err := r.awaitCommands(ctx, r.view, plan.HostOfAct(a))
+	if err != nil || r.observer.Now().Sub(began) < observe.ProgressGap {
+		return err
+	}
+	return r.look(ctx, scope)
+}
+
+// awaitCommands returns when no command runs on a host.
+func (r *run) awaitCommands(ctx context.Context, v view.View, name string) error {
+	ctx, stop := context.WithTimeout(ctx, r.observer.Deadlines[plan.Installing])
+	defer stop()
+	report := time.AfterFunc(waitRecordInterval, func() {
+		_ = r.record(journal.Record{State: journal.Waiting, Host: name, Detail: "an earlier command still runs on " + name})
+	})
+	defer report.Stop()
+	return ApplyOnHost(ctx, r.observer, name, host.Command{}, v)
+}
+
+// watchQuorumDuring warns at once if the cluster loses its quorum while a command runs, and the run has
+// that host's member stopped. It does not start the member, whose files the command may be working on.
+func (r *run) watchQuorumDuring(ctx context.Context, a plan.Act, v view.View) (stop func()) {
+	name := plan.HostOfAct(a)
+	isStoppedForCommand := plan.KindOf(a) == plan.ActCommand && r.changes.state(name) == changeRecorded
+	if !isStoppedForCommand || !v.Linear {
+		return func() {}
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		const enoughForAnElection = 2
+		for misses := 0; wait.Sleep(ctx, 2*observe.ProgressGap) == nil; {
+			if now, err := r.observer.Observe(ctx, fact.Scope()); err != nil || now.Linear {
+				misses = 0
+			} else if misses++; misses == enoughForAnElection {
+				start := plan.CommandOnHost(v, name, shell.Join("systemctl", "start", view.UnitName(v, name)))
+				_ = r.warn("etcd has lost its quorum, and the member on " + name + " stays stopped until " +
+					"the command has ended; if the command does not need that, start it now: " + start)
+			}
+		}
+	})
+	return func() {
+		cancel()
+		watching.Wait()
+	}
 }

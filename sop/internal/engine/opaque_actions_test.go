@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -41,6 +42,7 @@ func TestRulesOfACommand(t *testing.T) {
 		require.Equal(t, isRefused, objection(initialPlanOf(t, v, all, changes...), v, name) != nil, situation)
 	}
 	patch := commandOn(b, "patch")
+	row("a command", voters(3), acts{patch}, safeguard.Quorum, false)
 	row("a reboot", voters(3), acts{rebootOn(b)}, safeguard.Votes, false)
 	row("a reboot while a voter is down", voters(3).Stop(c), acts{rebootOn(b)}, safeguard.Votes, true)
 	row("a reboot while the plan has stopped another", voters(3), acts{stopOn(c), rebootOn(b)}, safeguard.Votes, true)
@@ -51,6 +53,8 @@ func TestRulesOfACommand(t *testing.T) {
 	row("on one of two voters", voters(2).Stop(b), acts{patch}, safeguard.Quorum, false)
 	row("a built-in action without a quorum", voters(3).Stop(b, c), acts{startOn(b)}, safeguard.Quorum, false)
 
+	other := voters(3).Edit(viewtest.OnAdminHost(func(a *view.AdminView) { a.ClusterID = 7 }))
+	row("another cluster than the recorded one", other, acts{patch}, guard.ClusterIDAsRecorded().Name, true)
 	forced := voters(3).Edit(viewtest.ConfLine(b, "force-new-cluster: true"))
 	row("a reboot into force-new-cluster", forced, acts{rebootOn(b)}, safeguard.SafeSettings, true)
 	row("a reboot of a member without data", voters(3).Stop(a).Wipe(a), acts{rebootOn(a)}, safeguard.MemberData, true)
@@ -103,16 +107,16 @@ func patching(takesDown bool) plan.Procedure {
 
 func TestOutcomesOfACommand(t *testing.T) {
 	const touch, start = "run touch " + markerFile, "systemctl start etcd.service"
-	const await, restart = "run true 'wait until the last command has ended'", "systemctl restart etcd.service"
+	const await, restart = "wait until no command runs", "systemctl restart etcd.service"
 	for situation, c := range map[string]struct {
 		fault fake.Fault
 		fails bool
 		sent  []string
 	}{
-		"it succeeds":                      {sent: []string{touch, start}},
-		"its connection breaks":            {fault: fake.Fault{Lost: true}, sent: []string{touch, start}},
-		"it breaks, and nothing is to see": {fault: fake.Fault{Drop: true}, fails: true, sent: []string{await, restart}},
-		"it fails":                         {fault: fake.Fault{Err: errors.New("exit status 1")}, fails: true, sent: []string{await, restart}},
+		"it succeeds":                      {sent: []string{await, touch, start}},
+		"its connection breaks":            {fault: fake.Fault{Lost: true}, sent: []string{await, touch, start}},
+		"it breaks, and nothing is to see": {fault: fake.Fault{Drop: true}, fails: true, sent: []string{await, await, restart}},
+		"it fails":                         {fault: fake.Fault{Err: errors.New("exit status 1")}, fails: true, sent: []string{await, await, restart}},
 	} {
 		for _, takesDown := range []bool{false, true} {
 			t.Run(fmt.Sprint(situation, takesDown), func(t *testing.T) {
@@ -188,4 +192,58 @@ func TestFunctionRunsUnderTheLockAndNotInADryRun(t *testing.T) {
 			return r.State == journal.Recorded && r.ActKind == plan.ActCallEtcd && r.Act == write.Summary
 		}))
 	})
+}
+
+func TestCommandsNeedAQuorumBeforeTheFirstChange(t *testing.T) {
+	needs := func(site *viewtest.Site, changes ...func(*plan.Plan)) bool {
+		pl := initialPlanOf(t, site.View(), acts{commandOn(viewtest.A, "patch"), startOn(viewtest.B)}, changes...)
+		return slices.ContainsFunc(pl.Needs, func(s plan.Safeguard) bool { return s.Name == safeguard.Quorum })
+	}
+	require.True(t, needs(viewtest.Voters(3).Stop(viewtest.B, viewtest.C)))
+	require.False(t, needs(viewtest.Voters(3).Stop(viewtest.B, viewtest.C), firstStepIsDone), "only the start is left")
+	require.False(t, needs(viewtest.Voters(3)))
+}
+
+func TestLossOfTheQuorumDuringACommandIsReportedAtOnce(t *testing.T) {
+	const warning = "etcd has lost its quorum, and the member on 10.10.10.11 stays stopped"
+	for _, losesVoter := range []bool{true, false} {
+		fake.InFakeTime(t, 3, func(g *fake.Rig) {
+			g.UpWith()
+			g.World.Hazards = func(name, what string) fake.Fault {
+				isCommand := strings.HasPrefix(what, "run touch")
+				if isCommand && losesVoter {
+					otherVoter(g, name).Partitioned = true
+				}
+				return fake.Fault{Lost: isCommand} // it takes until its timeout
+			}
+			op := g.Operator()
+			_, _ = op.Do(patching(false))
+			requireQuorum(g, op, "after the command")
+			isWarning := func(r journal.Record) bool { return strings.HasPrefix(r.Detail, warning) }
+			at := slices.IndexFunc(op.Records, isWarning)
+			require.Equal(t, losesVoter, at >= 0, op.Transcript())
+			if losesVoter {
+				require.Equal(t, plan.ActCommand, op.Records[at-1].ActKind)
+				require.Less(t, op.Records[at].Time.Sub(op.Records[at-1].Time), 15*time.Second)
+			}
+		})
+	}
+}
+
+func TestRebootIsCheckedWithTheUnitOnTheDisk(t *testing.T) {
+	const b, dropIn = viewtest.B, config.JoinDropInDir + "/forced.conf"
+	pl := initialPlanOf(t, viewtest.Voters(3).View(), acts{rebootOn(b), restartOn(b)})
+	forced := "[Service]\nExecStart=\nExecStart=/usr/bin/etcd --force-new-cluster\n"
+	later := viewtest.Voters(3).Edit(
+		viewtest.FileOn(b, dropIn, viewtest.TextFile(forced)),
+		viewtest.UnitOn(b, func(u *host.Unit) {
+			u.DropIns = []string{dropIn}
+			u.Stale = true
+		}),
+	).View()
+	refuses := func(s plan.Step) bool {
+		return objection(plan.Plan{Needs: s.Needs}, later, safeguard.SafeSettings) != nil
+	}
+	require.True(t, refuses(pl.Steps()[0]))
+	require.False(t, refuses(pl.Steps()[1]), "a restart uses the unit that is loaded")
 }

@@ -56,14 +56,13 @@ func requireQuorum(g *fake.Rig, op *fake.Operator, situation string) {
 	g.Settle()
 	require.True(g.T, g.Look().Linear, "%s\n%s", situation, op.Transcript())
 	for _, h := range fake.Hosts[:3] {
-		if m := g.World.Machines[h]; m.Unit().Runs() {
-			require.False(g.T, m.File(host.LockPath).Exists, "the lock of %s is released", h)
-		}
+		require.False(g.T, g.World.Machines[h].File(host.LockPath).Exists, "the lock of %s is released", h)
 	}
 }
 
-// Another voter fails after each action on the first member that a procedure interrupts, from its first stop
-// or restart on. The two that are left must serve when the run has ended.
+// Another voter fails after an action of a procedure that interrupts members. The two that are left must serve
+// when the run has ended. It fails at a sample of the actions (all with -exhaustive), and at each from the one
+// before the first stop to the first start.
 func TestRunUndoesItsOwnStop(t *testing.T) {
 	testenv.Slow(t)
 	type sweep struct {
@@ -74,37 +73,50 @@ func TestRunUndoesItsOwnStop(t *testing.T) {
 		(*fake.Rig).UpWith,
 		func(*fake.Rig) plan.Procedure { return stopAndStart{time.Now()} },
 	}}
+	builtIn := []string{
+		"restart", "upgrade", "reload and restart", "roll out a name",
+		"roll out the data directory", "roll out the WAL directory",
+	}
 	for _, c := range fake.Sweeps() {
-		if slices.Contains([]string{"restart", "upgrade", "roll out the data directory", "roll out the WAL directory"}, c.Name) {
+		if slices.Contains(builtIn, c.Name) {
 			sweeps[c.Name] = sweep{c.Prepare, func(g *fake.Rig) plan.Procedure { return c.Procedure(g)() }}
 		}
 	}
-	require.Len(t, sweeps, 5)
+	require.Len(t, sweeps, len(builtIn)+1)
 	for name, c := range sweeps {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			fake.InFakeTime(t, 3, func(g *fake.Rig) {
 				c.prepare(g)
 				g.Settle()
-				for kind, inject := range voterFaults {
-					for n, isLast := 1, false; !isLast; n++ {
-						cut := g.Clone(filepath.Join(fake.TempDir(g.T), "cut"))
-						op, left := cut.Operator(), n
-						var at engine.Point
-						op.Runner.Point = func(pt engine.Point) {
-							interrupts := pt.ActKind == plan.ActStopEtcd || pt.ActKind == plan.ActRestartEtcd
-							if pt.State != journal.Answered || left == 0 || (left == n && !interrupts) {
-								return
-							}
-							if left--; left == 0 {
-								at = pt
-								inject(otherVoter(cut, pt.Host))
-							}
+				// run injects a fault after the nth action, and returns the actions.
+				run := func(n int, kind string) (actions []engine.Point) {
+					cut := g.Clone(filepath.Join(fake.TempDir(g.T), "cut"))
+					op := cut.Operator()
+					op.Runner.Point = func(pt engine.Point) {
+						if pt.State != journal.Answered {
+							return
 						}
-						_, _ = op.Do(c.procedure(cut))
-						require.Zero(g.T, left, op.Transcript())
-						requireQuorum(cut, op, fmt.Sprintf("%s after %+v", kind, at))
-						isLast = at.ActKind == plan.ActStartEtcd || at.ActKind == plan.ActRestartEtcd
+						if actions = append(actions, pt); len(actions) == n {
+							voterFaults[kind](otherVoter(cut, pt.Host))
+						}
+					}
+					_, _ = op.Do(c.procedure(cut))
+					requireQuorum(cut, op, fmt.Sprintf("%s after action %d", kind, n))
+					return actions
+				}
+				actions := run(0, "no fault")
+				first := func(kind plan.ActKind) int {
+					return slices.IndexFunc(actions, func(pt engine.Point) bool { return pt.ActKind == kind })
+				}
+				points := fake.SweepPoints(g, len(actions))
+				for n := max(first(plan.ActStopEtcd), 1); n <= first(plan.ActStartEtcd)+1; n++ {
+					points = append(points, n)
+				}
+				slices.Sort(points)
+				for _, n := range slices.Compact(points) {
+					for kind := range voterFaults {
+						run(n, kind)
 					}
 				}
 			})

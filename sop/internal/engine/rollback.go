@@ -94,13 +94,16 @@ func (r *run) undoBeforeRestart(ctx context.Context, name string, v view.View) (
 // undoOnMember rolls back the change on a member.
 func (r *run) undoOnMember(ctx context.Context, name string, c statedir.Change) (none undoOutcome, _ error) {
 	if c.Commands { // one may still be at work on the member's files
-		if err := r.applyUndo(ctx, r.observer.LastObservation(), name, awaitCommands(name)); err != nil {
+		if err := r.awaitCommands(ctx, r.observer.LastObservation(), name); err != nil {
 			return none, err
 		}
 	}
 	v, err := r.observeWithBinary(ctx, name)
 	if err != nil {
 		return none, err
+	}
+	if c.Commands && !replacesAnything(c) && view.ReportOn(v, name).Answers() {
+		return undoOutcome{text: "etcd runs again on " + name}, nil
 	}
 	if !c.Restarts { // the rest has not taken effect
 		c.Files = slices.DeleteFunc(slices.Clone(c.Files), func(f statedir.ReplacedFile) bool { return !f.Live })

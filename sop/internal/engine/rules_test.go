@@ -2,6 +2,8 @@ package engine
 
 import (
 	"context"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	. "github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
+	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/state/statedir"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -118,4 +121,86 @@ func TestTrialStartClaimsOnlyTheRollbacksThatItSees(t *testing.T) {
 	r = newStubRun(t, Voters(3).View())
 	require.Empty(t, r.tryOtherChanges(t.Context(), r.view, []string{C}), "nothing was replaced there")
 	require.Empty(t, r.recorded(C, changeOnC(editsConf)).tryOtherChanges(t.Context(), r.view, []string{C}), "the change stays")
+}
+
+func TestWhichPlansCheckTheLock(t *testing.T) {
+	checks := func(pl plan.Plan) bool {
+		r := newStubRun(t, Voters(3).View())
+		r.plan = pl
+		r.observer.Run().Lock.Store(nil)
+		return r.checkLock(t.Context(), batchOf(notDone)) != nil
+	}
+	require.True(t, checks(plan.Plan{}))
+	require.False(t, checks(plan.Plan{NoCluster: true}), "its lock is on the hosts")
+	require.False(t, checks(plan.Plan{ReadOnly: true}), "it has none")
+}
+
+func TestLockOfARollbackWhileEtcdIsSilent(t *testing.T) {
+	mkdir := onC(host.MakeDir{Path: "/dir"})
+	undoWith := func(site *Site, c statedir.Change, prepare func(l *observe.RunLock)) (sent []string, err error) {
+		r := newStubRun(t, site.View()).recorded(C, c)
+		file, err := os.Create(filepath.Join(t.TempDir(), "lock"))
+		require.NoError(t, err)
+		defer file.Close()
+		l := &observe.RunLock{File: file, Lease: 1}
+		r.observer.Run().Lock.Store(l)
+		prepare(l)
+		err = r.applyUndo(t.Context(), r.view, C, mkdir, mkdir)
+		for _, a := range r.hosts[C].done {
+			sent = append(sent, a.String())
+		}
+		return sent, err
+	}
+	asItIs := func(*observe.RunLock) {}
+	claim, made := host.Claim{}.String(), mkdir.Act.String()
+
+	sent, err := undoWith(Voters(3).Stop(C), changeOnC(restarts), asItIs)
+	require.NoError(t, err)
+	require.Equal(t, []string{claim, made, made}, sent, "the run locks the host of the member that it has stopped, once")
+
+	sent, _ = undoWith(Voters(3).Stop(C), changeOnC(restarts), func(l *observe.RunLock) { l.Lease = 0 })
+	require.Equal(t, []string{made, made}, sent, "the usual check passes")
+
+	sent, err = undoWith(Voters(3).Stop(C), changeOnC(restarts), func(l *observe.RunLock) { l.MarkLost(errStub) })
+	require.ErrorIs(t, err, observe.ErrLockLost)
+	require.Empty(t, sent)
+
+	_, err = undoWith(Voters(3), changeOnC(restarts), asItIs)
+	require.ErrorContains(t, err, "check the lock", "the member serves")
+	_, err = undoWith(Voters(3).Stop(C), changeOnC(), asItIs)
+	require.ErrorContains(t, err, "check the lock", "somebody else has stopped it")
+
+	r := newStubRun(t, Voters(3).Stop(C).View())
+	r.observer.Run().Lock.Store(nil)
+	require.ErrorIs(t, r.checkLockOrClaim(t.Context(), C), observe.ErrLockLost)
+}
+
+func TestWhichStopsAreUndone(t *testing.T) {
+	row := func(situation string, site *Site, state changeState, want bool) {
+		r := newStubRun(t, site.View()).recorded(C, changeOnC(restarts)).withoutObservations()
+		r.changes.setState(C, state)
+		_, err := r.undoOwnStops(t.Context(), r.view, errStub) // a rollback fails at its first observation
+		require.Equal(t, want, err != nil, situation)
+	}
+	row("it is stopped", Voters(3).Stop(C), changeRecorded, true)
+	row("the stop has left its unit failed", Voters(3).UnitIs("failed", C).Edit(newProcess(C)), changeRecorded, true)
+	row("it is still stopping", Voters(3).UnitIs("deactivating", C), changeRecorded, true)
+	row("the stop has failed", Voters(3), changeRecorded, false)
+	row("its host is down", Voters(3).Lose(C), changeRecorded, false)
+	row("the start has failed", Voters(3).Stop(C), changeUnchecked, true)
+	row("it was started, and has exited", Voters(3).UnitIs("failed", C).Edit(newProcess(C)), changeUnchecked, false)
+	row("somebody has stopped it since it passed", Voters(3).Stop(C), changePassed, false)
+	require.False(t, isLeftStopped(Voters(3).Stop(C).View(), C, changeOnC()), "the run has only changed its files")
+}
+
+func TestWhichRefusedRerunsUndoAStop(t *testing.T) {
+	undoes := func(site *Site, failed error) bool {
+		r := newStubRun(t, site.View()).recorded(C, changeOnC(restarts)).withoutObservations()
+		r.changes.setState(C, changeRecorded)
+		return strings.Contains(r.failBeforeSteps(t.Context(), failed).Error(), "rollback")
+	}
+	refusal := plan.RefusalSpec{Found: "no quorum"}.Build()
+	require.True(t, undoes(Voters(3).Stop(B, C), refusal))
+	require.False(t, undoes(Voters(3).Stop(C), refusal), "the cluster serves, so the refusal changes nothing")
+	require.False(t, undoes(Voters(3).Stop(B, C), ErrPlanChanged))
 }

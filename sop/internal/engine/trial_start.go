@@ -39,7 +39,7 @@ func startAfter(pl plan.Plan, v view.View, a plan.Act) (observe.NextStart, bool)
 	}
 	next := presentStart(v, on.Host)
 	if plan.RestartsEtcd(a) {
-		next.Files.AsLoaded = true
+		next.Files.AsLoaded = !plan.TakesDown(a) // a reboot loads the unit again
 		return next, true
 	}
 	later := slices.DeleteFunc(pl.Steps(), func(s plan.Step) bool {

@@ -900,7 +900,7 @@ func (m *Machine) Do(a host.Act) error {
 		m.Notes = append(slices.Clip(m.Notes), a.Line)
 		return nil
 	case host.Command: // the fake knows one program
-		if a.Args[0] == "touch" {
+		if len(a.Args) == 2 && a.Args[0] == "touch" {
 			m.Lay(a.Args[1], "root", "root", 0o644, "")
 		}
 		return nil

@@ -50,6 +50,10 @@ func WithStartSafeguards(p plan.Plan, v view.View) plan.Plan {
 				return r
 			}
 			p.Stages[i].Steps[j].Needs = slices.Concat(s.Needs, safeguards(t.Host, now))
+			if plan.TakesDown(s.Act) { // a reboot loads the unit's files as they are on the disk
+				onDisk := func(v view.View) *member.Reader { return view.SettingsReaderOn(v, t.Host) }
+				p.Stages[i].Steps[j].Needs = slices.Concat(p.Stages[i].Steps[j].Needs, safeguards(t.Host, onDisk))
+			}
 			isDone := s.Until(v) == nil && !slices.Contains(stopped, t.Host)
 			if isDone || slices.Contains(started, t.Host) || slices.Contains(relisted, t.Host) {
 				continue

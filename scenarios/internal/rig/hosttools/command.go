@@ -1,6 +1,7 @@
 package hosttools
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -28,7 +29,7 @@ func runCommand(ctx context.Context, socket, name string, args []string) error {
 		_, err := lab.Host(name).Look(ctx, host.Question{})
 		return err
 	}
-	if err := reach(); err != nil {
+	if err := reach(); err != nil || len(args) == 0 { // here, no command outlives its caller
 		return err
 	}
 	dir, err := os.MkdirTemp(lab.Info().Dir, "command-")
@@ -40,6 +41,8 @@ func runCommand(ctx context.Context, socket, name string, args []string) error {
 	if err != nil {
 		return err
 	}
+	log := filepath.Join(lab.Root(name), commandLog)
+	earlier, _ := os.ReadFile(log) // there may be none
 	status, err := tools.runAsRoot(ctx, name, args)
 	failure := &host.Failure{Host: name, Act: host.Command{Args: args}.String(), Err: err}
 	switch {
@@ -50,14 +53,15 @@ func runCommand(ctx context.Context, socket, name string, args []string) error {
 	case reach() != nil:
 		failure.Err = fmt.Errorf("%w: the connection was lost", host.ErrUnknown)
 	case err == nil:
-		output, _ := os.ReadFile(filepath.Join(lab.Root(name), commandLog)) // the status says enough
+		all, _ := os.ReadFile(log) // the status says enough
+		output := bytes.TrimPrefix(all, earlier)
 		failure.Output = fmt.Sprintf("%s(exit status %d)", output[max(0, len(output)-2000):], status)
 	}
 	return failure
 }
 
 // commandLog is where host.Command keeps the output.
-const commandLog = "/run/etcdrill-command.log"
+const commandLog = "/var/log/etcdrill-command.log"
 
 func installForCommand(ctx context.Context, dir string, lab *embedded.Lab) (*Installed, error) {
 	const program = "libexec/etcdrill"
@@ -74,7 +78,7 @@ func installForCommand(ctx context.Context, dir string, lab *embedded.Lab) (*Ins
 
 // runAsRoot returns the exit status of a program. It kills the program when ctx ends.
 func (i *Installed) runAsRoot(ctx context.Context, name string, args []string) (int, error) {
-	argv := slices.Concat([]string{"bash", "--norc", "-c", `cd / && exec -- "$@" >"$0" 2>&1`, commandLog}, args)
+	argv := slices.Concat([]string{"bash", "--norc", "-c", `cd / && exec -- "$@" >>"$0" 2>&1`, commandLog}, args)
 	p, err := i.lab.Confine(ctx, i.Confined(name, root, argv...), nil, nil, nil)
 	if err != nil {
 		return 0, err

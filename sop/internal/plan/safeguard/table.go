@@ -420,7 +420,7 @@ var topics = []struct {
 	}, {
 		Name: "member-returns",
 		Checks: "stops the run if a member does not serve requests after etcdrill has changed its files, its binary " +
-			"or its peer URL. The change is then rolled back on that member",
+			"or its peer URL, or if the run cannot go on while it has the member stopped. The change is then rolled back on that member",
 	}, {
 		Name: "same-settings",
 		Checks: "refuses to add or restore a member if the existing members have different settings, or if etcdrill " +
