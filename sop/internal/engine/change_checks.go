@@ -134,7 +134,7 @@ func serves(id uint64, name string) plan.Condition {
 // does not serve, or is still stopped, it rolls the change back. Otherwise it returns the step's error.
 func (r *run) rollBackFailedMembers(ctx context.Context, v view.View, failed error) (view.View, error) {
 	if ctx.Err() != nil || errors.Is(failed, plan.ErrInterrupted) {
-		return v, failed
+		return v, r.withRunningCommands(failed)
 	}
 	var results []error
 	mayBeCausedByChange := !errors.Is(failed, plan.ErrRefused) && !errors.Is(failed, ErrUndecided)

@@ -151,8 +151,11 @@ func (r *run) awaitCommands(ctx context.Context, v view.View, name string) error
 // that host's member stopped. It does not start the member, whose files the command may be working on.
 func (r *run) watchQuorumDuring(ctx context.Context, a plan.Act, v view.View) (stop func()) {
 	name := plan.HostOfAct(a)
-	isStoppedForCommand := plan.KindOf(a) == plan.ActCommand && r.changes.state(name) == changeRecorded
-	if !isStoppedForCommand || !v.Linear {
+	if plan.KindOf(a) != plan.ActCommand || !v.Linear {
+		return func() {}
+	}
+	c, _ := r.changeOn(name) // the gate has just read it
+	if !isDownForChange(v, name, c) {
 		return func() {}
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -173,4 +176,16 @@ func (r *run) watchQuorumDuring(ctx context.Context, a plan.Act, v view.View) (s
 		cancel()
 		watching.Wait()
 	}
+}
+
+// withRunningCommands adds to the error of an interrupted run what a command has left behind.
+func (r *run) withRunningCommands(failed error) error {
+	for _, name := range r.changes.pending() {
+		c, _ := r.changeOn(name) // the next run reports the error
+		if c.Commands && c.Restarts {
+			failed = fmt.Errorf("%w; etcd on %s stays stopped, and a command may still run there: "+
+				"the same etcdrill command waits for it and goes on", failed, name)
+		}
+	}
+	return failed
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
@@ -106,6 +107,7 @@ func patching(takesDown bool) plan.Procedure {
 }
 
 func TestOutcomesOfACommand(t *testing.T) {
+	testenv.Slow(t)
 	const touch, start = "run touch " + markerFile, "systemctl start etcd.service"
 	const await, restart = "wait until no command runs", "systemctl restart etcd.service"
 	for situation, c := range map[string]struct {
@@ -147,6 +149,7 @@ func TestOutcomesOfACommand(t *testing.T) {
 }
 
 func TestNoCommandBeginsWhileTheStopCostsTheQuorum(t *testing.T) {
+	testenv.Slow(t)
 	for kind, inject := range voterFaults {
 		fake.InFakeTime(t, 3, func(g *fake.Rig) {
 			g.UpWith()
@@ -205,6 +208,7 @@ func TestCommandsNeedAQuorumBeforeTheFirstChange(t *testing.T) {
 }
 
 func TestLossOfTheQuorumDuringACommandIsReportedAtOnce(t *testing.T) {
+	testenv.Slow(t)
 	const warning = "etcd has lost its quorum, and the member on 10.10.10.11 stays stopped"
 	for _, losesVoter := range []bool{true, false} {
 		fake.InFakeTime(t, 3, func(g *fake.Rig) {
@@ -246,4 +250,23 @@ func TestRebootIsCheckedWithTheUnitOnTheDisk(t *testing.T) {
 	}
 	require.True(t, refuses(pl.Steps()[0]))
 	require.False(t, refuses(pl.Steps()[1]), "a restart uses the unit that is loaded")
+}
+
+func TestMemberThatAFailedCommandHasStartedKeepsRunning(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		hasFailed := false
+		g.World.Hazards = func(name, what string) fake.Fault {
+			if strings.HasPrefix(what, "run touch") {
+				hasFailed = true
+				return fake.Fault{Err: errors.New("exit status 1")}
+			}
+			if hasFailed && what == (host.Command{}).String() { // it starts etcd while the rollback waits for it
+				g.World.Machines[name].Start(time.Now())
+			}
+			return fake.Fault{}
+		}
+		require.Contains(t, g.Refused(g.Operator(), patching(false), safeguard.MemberReturns).Found, "etcd runs again")
+		require.Empty(t, restartsSince(g, 0))
+	})
 }

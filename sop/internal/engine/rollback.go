@@ -102,7 +102,8 @@ func (r *run) undoOnMember(ctx context.Context, name string, c statedir.Change) 
 	if err != nil {
 		return none, err
 	}
-	if c.Commands && !replacesAnything(c) && view.ReportOn(v, name).Answers() {
+	onlyNeedsStart := c.Failure.Cause == statedir.StepFailed && !replacesAnything(c)
+	if onlyNeedsStart && !isLeftStopped(v, name, c) {
 		return undoOutcome{text: "etcd runs again on " + name}, nil
 	}
 	if !c.Restarts { // the rest has not taken effect

@@ -58,9 +58,13 @@ func (r *run) whyUnsafeToStart(_ context.Context, v view.View, u undo) (string, 
 		return "", nil
 	}
 	restored := func(v view.View) *member.Reader { return filesAfterUndo(v, u.host, u.change) }
+	files := "the earlier files"
+	if len(u.change.Files) == 0 {
+		files = "the member's files"
+	}
 	for _, s := range guard.RollbackSafeguards(u.host, restored) {
 		if why := plan.UnwaivedError(s, s.Holds(v), r.Waive); why != nil {
-			return "the earlier files are not safe to start with: " + plan.DescribeFound(why), nil
+			return files + " are not safe to start with: " + plan.DescribeFound(why), nil
 		}
 	}
 	return "", nil

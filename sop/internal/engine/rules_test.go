@@ -204,3 +204,18 @@ func TestWhichRefusedRerunsUndoAStop(t *testing.T) {
 	require.False(t, undoes(Voters(3).Stop(C), refusal), "the cluster serves, so the refusal changes nothing")
 	require.False(t, undoes(Voters(3).Stop(B, C), ErrPlanChanged))
 }
+
+func TestInterruptedRunNamesItsCommand(t *testing.T) {
+	names := func(edits ...func(*statedir.Change)) bool {
+		r := newStubRun(t, Voters(3).Stop(C).View()).recorded(C, changeOnC(edits...))
+		r.changes.setState(C, changeRecorded)
+		_, err := r.rollBackFailedMembers(canceled(), r.view, errStub)
+		require.ErrorIs(t, err, errStub)
+		return strings.Contains(err.Error(), "etcd on "+C+" stays stopped, and a command may still run")
+	}
+	require.True(t, names(restarts, runsCommand))
+	require.False(t, names(restarts))
+	require.False(t, names(runsCommand))
+}
+
+func runsCommand(c *statedir.Change) { c.Commands = true }
