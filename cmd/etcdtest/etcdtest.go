@@ -24,8 +24,8 @@ import (
 func init() {
 	embedded.Main(os.Args)
 	procedure := startedAsEtcdrill() && os.Getenv(targetinfo.EnvRegisters) != "true"
-	isTool := slices.Contains([]string{"etcdctl", "etcdrill-tool"}, filepath.Base(os.Args[0])) // for commands in a lab
-	if procedure || isTool {
+	isTool := slices.Contains([]string{"etcdctl", "etcdutl", "etcdrill-tool"}, filepath.Base(os.Args[0]))
+	if procedure || isTool { // commands in a lab start those
 		cli.Main()
 	}
 }

@@ -12,10 +12,12 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/fact"
+	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/state/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/system/shell"
@@ -26,8 +28,8 @@ import (
 // A user's procedure can run a command on a host, and call a function with a client of etcd. What those do
 // is not known, so their only rules are the general ones, and what a command declares.
 
-// withOpaqueActions names each such action in a warning. The plan then takes the lock, and needs the
-// cluster that was recorded for the inventory.
+// withOpaqueActions names each such action in a warning. The plan then takes the lock, and is refused
+// where every built-in one would be.
 func withOpaqueActions(pl plan.Plan, v view.View) plan.Plan {
 	pl.Stages = slices.Clone(pl.Stages)
 	for i := range pl.Stages {
@@ -43,13 +45,35 @@ func withOpaqueActions(pl plan.Plan, v view.View) plan.Plan {
 				continue
 			}
 			pl.Warnings = textfmt.AppendNew(slices.Clip(pl.Warnings), describeOpaque(v, s.Act))
-			if same := guard.ClusterIDAsRecorded(); same.Holds(v) != nil {
-				pl.Needs = append(slices.Clip(pl.Needs), same)
-			}
+			holds := func(need plan.Safeguard) bool { return need.Holds(v) == nil }
+			pl.Needs = slices.Concat(pl.Needs, slices.DeleteFunc(basicSafeguards(pl, s.Act), holds))
 		}
 		pl.Stages[i].Steps = steps
 	}
 	return pl
+}
+
+func basicSafeguards(pl plan.Plan, a plan.Act) []plan.Safeguard {
+	needs := []plan.Safeguard{guard.CredentialsValid(), guard.ClusterIDAsRecorded()}
+	if name := plan.HostOfAct(a); name != "" {
+		return append(needs, hostIsKnown(name), guard.HostsReachable(name))
+	}
+	if pl.NoCluster { // an earlier step may start the members
+		return needs
+	}
+	return append(needs, guard.QuorumHolds())
+}
+
+func hostIsKnown(name string) plan.Safeguard {
+	return plan.Check(safeguard.KnownHost, func(v view.View) error {
+		if _, isObserved := v.Host(name); isObserved {
+			return nil
+		}
+		return plan.RefusalSpec{
+			Found: fmt.Sprintf("%q is not among the inventory's hosts of members and of their clients", name),
+			Hint:  advice.Say("check the name; for another host, give the procedure the method Subject"),
+		}.Build()
+	})
 }
 
 func describeOpaque(v view.View, a plan.Act) string {

@@ -54,6 +54,13 @@ func TestRulesOfACommand(t *testing.T) {
 	row("on one of two voters", voters(2).Stop(b), acts{patch}, safeguard.Quorum, false)
 	row("a built-in action without a quorum", voters(3).Stop(b, c), acts{startOn(b)}, safeguard.Quorum, false)
 
+	call := plan.CallEtcd{Summary: "call", Func: func(context.Context, *clientv3.Client) error { return nil }}
+	row("a function", voters(3), acts{call}, safeguard.Quorum, false)
+	row("a function without a quorum", voters(3).Stop(b, c), acts{call}, safeguard.Quorum, true)
+	row("after a start of the cluster", voters(3).Stop(b, c), acts{call}, safeguard.Quorum, false, withoutCluster)
+	row("a wrong password", voters(3).Deny(a, b, c), acts{call}, safeguard.Auth, true)
+	row("a mistyped host", voters(3), acts{commandOn(viewtest.E, "patch")}, safeguard.KnownHost, true)
+	row("a host that is down", voters(3).Lose(b), acts{patch}, safeguard.Reachable, true)
 	other := voters(3).Edit(viewtest.OnAdminHost(func(a *view.AdminView) { a.ClusterID = 7 }))
 	row("another cluster than the recorded one", other, acts{patch}, guard.ClusterIDAsRecorded().Name, true)
 	forced := voters(3).Edit(viewtest.ConfLine(b, "force-new-cluster: true"))

@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/plan/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/state/statedir"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -84,4 +85,16 @@ func (r *run) checkLockOrClaim(ctx context.Context, name string) error {
 		return err
 	}
 	return claimHost(ctx, r.observer, l, r.view, name)
+}
+
+// staysWithoutQuorum reports whether it is no use to wait for a member that was just started.
+func (r *run) staysWithoutQuorum(ctx context.Context, v view.View, started string) bool {
+	if v.Linear {
+		return false
+	}
+	v, err := r.observer.Observe(ctx, r.scope(fact.EveryHost))
+	running := view.MemberStatesWhere(v, func(s view.MemberState) bool {
+		return s.Host == started || s.Alive || s.Unit.Runs()
+	})
+	return err == nil && len(running) < view.Quorum(view.ClusterSize(v))
 }

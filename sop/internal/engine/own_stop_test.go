@@ -191,3 +191,18 @@ func TestRefusedRerunUndoesTheStopOfAKilledRun(t *testing.T) {
 		})
 	}
 }
+
+func TestUndoneStopDoesNotWaitForAQuorumThatCannotCome(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		op := g.Operator()
+		op.Runner.Point = func(pt engine.Point) {
+			if pt.ActKind == plan.ActStopEtcd && pt.State == journal.Answered {
+				g.World.Machines[fake.Hosts[0]].PowerOff()
+				g.World.Machines[fake.Hosts[2]].PowerOff()
+			}
+		}
+		require.Contains(t, g.Refused(op, patching(false), "member-returns").Found, "too few other voters")
+		require.True(t, g.World.Machines[fake.Hosts[1]].Unit().Runs())
+	})
+}

@@ -134,6 +134,9 @@ func (r *run) undoOnMember(ctx context.Context, name string, c statedir.Change) 
 		}
 	}
 	done := rolledBack(name, c)
+	if c.Failure.Cause == statedir.StepFailed && r.staysWithoutQuorum(ctx, v, name) {
+		return undoOutcome{text: done + ", but too few other voters are known to run for a quorum"}, nil
+	}
 	if v, err = r.awaitMember(ctx, name, servesWith(c, name), plan.Starting, v); err != nil {
 		return undoOutcome{text: fmt.Sprintf("%s, but the member still does not serve: %v", done, err)}, ctx.Err()
 	}

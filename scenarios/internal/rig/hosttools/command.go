@@ -69,6 +69,8 @@ func installForCommand(ctx context.Context, dir string, lab *embedded.Lab) (*Ins
 	err = errors.Join(err,
 		os.Mkdir(filepath.Join(dir, path.Dir(program)), 0o700),
 		os.WriteFile(filepath.Join(dir, program), nil, 0o700), // Confine mounts the binary here
+		os.Symlink(path.Base(program), filepath.Join(dir, path.Dir(program), "etcdctl")),
+		os.Symlink(path.Base(program), filepath.Join(dir, path.Dir(program), "etcdutl")),
 	)
 	if err != nil {
 		return nil, err
@@ -78,7 +80,7 @@ func installForCommand(ctx context.Context, dir string, lab *embedded.Lab) (*Ins
 
 // runAsRoot returns the exit status of a program. It kills the program when ctx ends.
 func (i *Installed) runAsRoot(ctx context.Context, name string, args []string) (int, error) {
-	argv := slices.Concat([]string{"bash", "--norc", "-c", `cd / && exec -- "$@" >>"$0" 2>&1`, commandLog}, args)
+	argv := slices.Concat([]string{"bash", "--norc", "-c", `cd / && exec -- "$@" >>` + commandLog + " 2>&1", "bash"}, args)
 	p, err := i.lab.Confine(ctx, i.Confined(name, root, argv...), nil, nil, nil)
 	if err != nil {
 		return 0, err
