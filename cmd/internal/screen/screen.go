@@ -84,6 +84,8 @@ func (s *Screen) Append(r sop.Record) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
+	case r.Note:
+		s.say(r, normal)
 	case r.State == sop.Warned:
 		s.say(r, yellow)
 	case r.Step > 0 && r.Step <= len(s.steps):

@@ -14,6 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/state/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -84,12 +85,44 @@ func keptPauseNotes(v view.View) (notes []string) {
 	return notes
 }
 
+// primaryNotes name the primary of each PostgreSQL cluster that a plan has waited for.
+func primaryNotes(pl plan.Plan, v view.View) (notes []string) {
+	for _, s := range pl.Steps() {
+		if s.ID != plan.StepWaitPrimary {
+			continue
+		}
+		p := health.PostgresState(v, plan.StepExtrasOf(&s).PostgresCluster)
+		if report := p.Reports[p.Leader]; report.Runs() && report.Role == "primary" {
+			note := fmt.Sprintf("The primary of %s is %s on %s.", report.Scope, step.PatroniInstanceName(v, p.Leader), p.Leader)
+			notes = textfmt.AppendNew(notes, note)
+		}
+	}
+	return notes
+}
+
+// keptSlotNotes name the slots in ignore_slots of the scopes that a repair has resumed. Its plan could not, because
+// only the keys show which slots belong to members.
+func keptSlotNotes(pl plan.Plan, v view.View) (notes []string) {
+	resumed := resumedPrefixes(pl)
+	for _, s := range recovery.LiveScopes(v) {
+		if !resumed[s.Prefix] || len(s.Instances) == 0 {
+			continue
+		}
+		for _, warning := range step.KeptSlotWarnings(v, s.Name(), s.LeaderFirst()[0], view.LiveKeysOf(v, s.Prefix)["config"]) {
+			if !slices.Contains(plan.FollowUpWarnings(pl), warning) {
+				notes = append(notes, "Warning: "+warning)
+			}
+		}
+	}
+	return notes
+}
+
 // ClosingNotes are the facts that the last lines of a run must not leave out, whether
 // or not it reached its goal. v is the last observation.
 func ClosingNotes(p plan.Procedure, pl plan.Plan, v view.View) []string {
 	notes := setAsideNotes(pl, v)
 	notes = append(notes, oldCopyNotes(pl, v, notes)...)
-	notes = append(notes, keptPauseNotes(v)...)
+	notes = slices.Concat(notes, keptPauseNotes(v), keptSlotNotes(pl, v), primaryNotes(pl, v))
 	if traitsOf(p).OnlySaves {
 		notes = append(notes, unrestorableNotes(pl, v)...)
 	}

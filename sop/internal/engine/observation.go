@@ -101,6 +101,7 @@ func (r *run) observeForPlan(ctx context.Context, forReal bool) (view.View, erro
 		return first, err
 	}
 	whole, err := r.observer.Observe(ctx, r.planScope(forReal))
+	r.noteOutage(whole)
 	if err != nil || !whole.Exists() {
 		return whole, err
 	}

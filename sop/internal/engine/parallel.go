@@ -28,9 +28,10 @@ type runState struct {
 	killPointLock parallel.Semaphore // serializes kill points
 	killPoints    int
 
-	changes      *changeTracker
-	failedDonors map[string]string // see observe.RunState
-	latest       *observe.RunState // of the latest run
+	changes       *changeTracker
+	failedDonors  map[string]string // see observe.RunState
+	pausedForRule pausedError       // the last one of this call of Do
+	latest        *observe.RunState // of the latest run
 }
 
 func newRunState() *runState {

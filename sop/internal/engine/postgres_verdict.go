@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/fact"
+	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/state/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -34,7 +36,9 @@ func (r *run) checkPostgres(ctx context.Context, v view.View) (view.View, error)
 	if isSafe(v) == nil {
 		return v, nil
 	}
-	if left := step.PatroniReturnTime - r.observer.Now().Sub(r.actedAt); r.changed.Load() && left > 0 {
+	left := recovery.ReturnTimeOn(v, plan.PostgresHosts(v)...) - r.observer.Now().Sub(cmp.Or(r.actedAt, r.lockedAt))
+	hasWaitedForPrimary := slices.ContainsFunc(r.plan.Steps(), func(s plan.Step) bool { return s.ID == plan.StepWaitPrimary })
+	if (r.changed.Load() || hasWaitedForPrimary) && left > 0 {
 		rec := journal.Record{Title: "check PostgreSQL"}
 		scope := r.scope(fact.OtherHosts(plan.PostgresHosts(v)...), fact.VIPManagerProbes)
 		hasSettled := r.hasNoProblem(func(p step.PostgresProblem) bool { return p.MayPass })

@@ -55,10 +55,16 @@ func (r *run) watchPostgres(ctx context.Context) error {
 		return nil
 	}
 	v := r.view
-	isRepair := traitsOf(r.procedure).Recovers || !recovery.AcceptsWrites(v) || view.ReadsPostgresData(v)
+	traits := traitsOf(r.procedure)
+	isRepair := traits.Recovers || traits.PausesPatroni || !recovery.AcceptsWrites(v)
+	instances := instancesToWatch(v, isRepair || view.ReadsPostgresData(v))
+	if !isRepair { // the run may restart the Patronis of a cluster that it resumes
+		resumed := resumedPrefixes(r.plan)
+		instances = slices.DeleteFunc(instances, func(i health.InstanceState) bool { return resumed[i.Config.Prefix] })
+	}
 	w := &postgresWatch{
 		before:    v,
-		instances: instancesToWatch(v, isRepair),
+		instances: instances,
 		isRolling: !isRepair && !r.plan.NoCluster && !isOutage(r.plan, v),
 		announced: announcedStops(r.plan, v),
 	}
@@ -84,7 +90,17 @@ func (r *run) watchPostgres(ctx context.Context) error {
 	return nil
 }
 
-func instancesToWatch(v view.View, isRepair bool) (all []health.InstanceState) {
+func resumedPrefixes(pl plan.Plan) map[string]bool {
+	prefixes := map[string]bool{}
+	for _, s := range pl.Steps() {
+		if resume, resumes := s.Act.(plan.ResumePatroni); resumes {
+			prefixes[resume.Prefix] = true
+		}
+	}
+	return prefixes
+}
+
+func instancesToWatch(v view.View, needsPrimary bool) (all []health.InstanceState) {
 	hasPrimary := map[string]bool{}
 	for _, h := range v.Hosts {
 		for _, i := range view.PatroniInstances(h) {
@@ -97,7 +113,7 @@ func instancesToWatch(v view.View, isRepair bool) (all []health.InstanceState) {
 		}
 	}
 	return slices.DeleteFunc(all, func(s health.InstanceState) bool {
-		return isRepair && !hasPrimary[s.Config.Prefix]
+		return needsPrimary && !hasPrimary[s.Config.Prefix]
 	})
 }
 

@@ -222,3 +222,19 @@ func TestRollingChangeWatchesAClusterWithoutAPrimary(t *testing.T) {
 		require.ErrorAs(g.T, err, new(engine.PostgresChangedError))
 	})
 }
+
+func TestAnEarlierStopDoesNotEndTheComparison(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.WithPostgresOnMembers()
+		setLeaderKey(g.Etcd(), "pg-test-1")
+		g.Etcd().Keys["/pg/pg-test/initialize"] = &mvccpb.KeyValue{Key: []byte("/pg/pg-test/initialize"), Value: []byte("7000000000000000001")}
+		held := g.World.Machines[fake.Hosts[2]]
+		held.StopPatroni()
+		record := view.Hold{By: "restart", Units: []string{config.PatroniUnit}}.Record()
+		held.Lay(view.HoldRecordPath(config.PatroniUnit), "root", "root", 0o644, string(record))
+		op := afterRestartOn(g, fake.Hosts[0], g.World.Machines[fake.Hosts[0]].RestartPostgres)
+		result, err := op.Do(procedure.Restart{Since: time.Now()})
+		require.True(g.T, view.ReadsPostgresData(result.View))
+		require.ErrorAs(g.T, err, new(engine.PostgresChangedError))
+	})
+}

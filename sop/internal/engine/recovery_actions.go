@@ -13,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdrill/etcdrill/internal/version"
+	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
@@ -111,13 +112,19 @@ func startPostgres(ctx context.Context, s *observe.Observer, a plan.StartPostgre
 		}
 	}
 	rest := instance.Config.REST
-	return instance.Describe(), probe.Post(ctx, h, probe.Request{
+	err = probe.Post(ctx, h, probe.Request{
 		URL:      view.InstanceURL(v, view.HostOrZero(v, a.Host), instance.Config, "restart"),
 		User:     rest.User,
 		Password: rest.Password,
 		Cert:     rest.Cert,
 		Key:      rest.Key,
 	})
+	if err == nil || ctx.Err() != nil || errors.Is(err, probe.ErrUnavailable) { // Patroni has tried, or still does
+		return instance.Describe(), err
+	}
+	answer := fmt.Sprintf("%s; systemd starts it, because Patroni's REST API cannot be used (%v)", instance.Describe(), err)
+	_, err = host.DoAll(ctx, h, instance.StartBySystemd(v))
+	return answer, err
 }
 
 func electPrimary(ctx context.Context, s *observe.Observer, a plan.ElectPrimary, v view.View) (string, error) {
@@ -158,6 +165,13 @@ func editScope(ctx context.Context, s *observe.Observer, v view.View, scope reco
 	if err != nil {
 		return err
 	}
+	return editKeys(ctx, voter, scope, configRevision, edits, conditions...)
+}
+
+// editKeys is editScope on a given connection.
+func editKeys(ctx context.Context, voter observe.Etcd, scope recovery.Scope, configRevision int64,
+	edits []datadir.KeyEdit, conditions ...clientv3.Cmp,
+) error {
 	var ops []clientv3.Op
 	for _, e := range edits {
 		if e.Delete {

@@ -30,6 +30,7 @@ type run struct {
 	plan      plan.Plan
 	view      view.View // the observation that the next decision is based on
 	result    Result
+	keeper    *keyKeeper     // nil before the steps
 	watch     *postgresWatch // nil if no PostgreSQL is known, and before the steps
 	undo      []plan.Act     // the actions of a rollback, while they are applied
 	inLane    bool           // other steps run in parallel, and changes are checked after all of them
@@ -99,7 +100,7 @@ func (r *run) do(ctx context.Context) error {
 	if err := recordAddressChanges(r.observer.StateDir(), r.procedure, r.view); err != nil {
 		return r.recordFailure(err)
 	}
-	if err := r.act(ctx); err != nil {
+	if err := r.actKeepingKeys(ctx); err != nil {
 		r.compareAfterFailure(ctx, err)
 		return r.planAgainOrFail(ctx, err)
 	}
@@ -172,7 +173,7 @@ func (r *run) announce() error {
 
 // checkReviewed returns ErrPlanChanged if another plan was reviewed.
 func (r *run) checkReviewed() error {
-	if r.Expect == "" {
+	if r.Expect == "" || r.pausedForRule != nil { // the reviewed plan has announced that pause
 		return nil
 	}
 	if digest := r.plan.Digest(r.view); digest != r.Expect {
@@ -184,9 +185,11 @@ func (r *run) checkReviewed() error {
 func (r *run) warnOfPlan(warnings []string) error {
 	hosts := plan.HostNames(r.view)
 	followUps := plan.MergeTexts(plan.FollowUpWarnings(r.plan), hosts)
+	information := plan.InformationOf(r.plan, hosts)
 	for _, w := range plan.MergeTexts(warnings, hosts) {
-		isFollowUp := !r.plan.Empty() && slices.Contains(followUps, w)
-		if err := r.record(journal.Record{State: journal.Warned, Detail: w, FollowUp: isFollowUp}); err != nil {
+		rec := journal.Record{State: journal.Warned, Detail: w, Note: slices.Contains(information, w)}
+		rec.FollowUp = !r.plan.Empty() && slices.Contains(followUps, w)
+		if err := r.record(rec); err != nil {
 			return err
 		}
 	}

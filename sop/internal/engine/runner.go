@@ -104,6 +104,7 @@ func (r *Runner) TakeAwayLock() *observe.RunLock {
 func (r *Runner) Do(ctx context.Context, p plan.Procedure) (Result, error) {
 	ctx = etcdclient.AllowChanges(ctx)
 	began := r.Site.Now()
+	defer func() { r.pausedForRule = nil }()
 	for {
 		run := r.newRun(p)
 		err := run.do(ctx)

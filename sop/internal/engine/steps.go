@@ -65,6 +65,10 @@ func (r *run) runInOrder(ctx context.Context, all []numberedStep) error {
 	}
 	for len(all) > 0 {
 		n, err := r.runNext(ctx, all)
+		if warning := plan.StepExtrasOf(&all[0].Step).IfItFails; err != nil && warning != "" && ctx.Err() == nil {
+			n = countWithWarning(all, warning)
+			err = r.warn(warning + ": " + err.Error())
+		}
 		if err != nil {
 			return err
 		}
@@ -73,9 +77,20 @@ func (r *run) runInOrder(ctx context.Context, all []numberedStep) error {
 	return nil
 }
 
+// countWithWarning returns how many of the next steps are given up together.
+func countWithWarning(all []numberedStep, warning string) (n int) {
+	for n < len(all) && plan.StepExtrasOf(&all[n].Step).IfItFails == warning {
+		n++
+	}
+	return n
+}
+
 // runNext runs the first of some steps, or the batch that begins with it. It returns how many those are.
 func (r *run) runNext(ctx context.Context, all []numberedStep) (int, error) {
 	s := all[0]
+	if pause := plan.StepExtrasOf(&s.Step).KeepsKey; pause != nil {
+		return 1, r.runKeyStep(ctx, s, r.keeper.keys[pause.Prefix])
+	}
 	nothingHasChanged := r.actedAt.IsZero()
 	if nothingHasChanged && needsOnlyBasicView(s.Step) && s.Until(r.view) == nil {
 		return 1, r.record(r.endRecord(s, journal.Skipped, 0))

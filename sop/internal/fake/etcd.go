@@ -108,7 +108,12 @@ type MemberEntry struct {
 type lease struct {
 	ttl int64
 	Due time.Time
+	// patroni is the host whose Patroni renews it, and restarts counts the earlier processes of that Patroni.
+	patroni  string
+	restarts int
 }
+
+func (l *lease) renew(now time.Time) { l.Due = now.Add(time.Duration(l.ttl) * time.Second) }
 
 // A Process is one running etcd process.
 type Process struct {
@@ -552,8 +557,11 @@ func (c *Cluster) elect(now time.Time) {
 	c.Since = now
 }
 
-// NextTerm starts a new term and appends an entry.
+// NextTerm starts a new term and appends an entry. The new leader gives every lease its whole TTL again.
 func (c *Cluster) NextTerm() {
+	for _, l := range c.Leases {
+		l.renew(time.Now())
+	}
 	c.term++
 	c.Head++
 	c.runs = append(slices.Clip(c.runs), walRun{from: c.Head, term: c.term, history: c.history})
@@ -620,6 +628,9 @@ func (c *Cluster) tick(now time.Time) (moved bool) {
 	}
 	if c.Leader != 0 {
 		for _, id := range slices.Sorted(maps.Keys(c.Leases)) {
+			if c.isRenewedByPatroni(c.Leases[id]) {
+				c.Leases[id].renew(now)
+			}
 			if now.After(c.Leases[id].Due) {
 				c.Revoke(id)
 			}
@@ -1493,7 +1504,7 @@ func (l leaseClient) KeepAliveOnce(ctx context.Context, id clientv3.LeaseID) (r 
 		if !ok {
 			return rpctypes.ErrLeaseNotFound
 		}
-		le.Due = now.Add(time.Duration(le.ttl) * time.Second)
+		le.renew(now)
 		r = &clientv3.LeaseKeepAliveResponse{ID: id, TTL: le.ttl}
 		return nil
 	})

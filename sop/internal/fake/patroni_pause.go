@@ -44,11 +44,48 @@ func (m *Machine) runLoop(c *Cluster) {
 		m.runPausedLoop(c)
 		return
 	}
-	p.Down = false
+	p.Down = p.Down && p.Broken && p.Pg.Races
 	p.Pg.readLeaderKey(m.W, c)
-	if p.Pg.Races && len(c.Alarms) == 0 {
+	if !p.Pg.Races || len(c.Alarms) > 0 {
+		return
+	}
+	switch holder := string(c.Keys[p.Pg.key("leader")].GetValue()); {
+	case p.Down && holder == p.name:
+		delete(c.Keys, p.Pg.key("leader"))
+	case p.Down:
+	case holder == p.name:
+		m.Lead(c)
+	case holder == "":
 		m.race(c)
 	}
+}
+
+// Lead makes the instance the primary, and attaches the leader key to a lease of its Patroni.
+func (m *Machine) Lead(c *Cluster) {
+	p, key := m.Patroni, m.Patroni.Pg.key("leader")
+	p.Pg.Leader = m.Name
+	if m.holdsLeaderKey(c) {
+		return
+	}
+	id := leaseIDs.Add(1)
+	c.Leases[id] = &lease{ttl: int64(leaderTTL / time.Second), patroni: m.Name, restarts: p.Restarts}
+	c.Leases[id].renew(time.Now())
+	c.Keys[key] = &mvccpb.KeyValue{Key: []byte(key), Value: []byte(p.name), Lease: id}
+}
+
+func (m *Machine) holdsLeaderKey(c *Cluster) bool {
+	key := c.Keys[m.Patroni.Pg.key("leader")]
+	l := c.Leases[key.GetLease()]
+	return l != nil && l.patroni == m.Name && c.isRenewedByPatroni(l)
+}
+
+func (c *Cluster) isRenewedByPatroni(l *lease) bool {
+	m := c.w.Machines[l.patroni]
+	if m == nil || !m.On || len(c.Alarms) > 0 {
+		return false
+	}
+	p := m.Patroni
+	return p.On && !p.starting && p.Restarts == l.restarts && p.reachesEtcd(c.w)
 }
 
 // race promotes an instance unless another Patroni reports a primary, or more WAL.
@@ -64,8 +101,7 @@ func (m *Machine) race(c *Cluster) {
 			return
 		}
 	}
-	pg.Leader = m.Name
-	c.Keys[pg.key("leader")] = &mvccpb.KeyValue{Key: []byte(pg.key("leader")), Value: []byte(p.name)}
+	m.Lead(c)
 }
 
 func (m *Machine) offersPatroni() bool {
@@ -159,17 +195,25 @@ func (h *Host) Post(ctx context.Context, r probe.Request) error {
 	switch {
 	case p == nil || !p.On || p.starting || path.Base(r.URL) != "restart":
 		return errors.New("connection refused")
+	case p.Allowlist:
+		return errors.New("status 403: Access is denied")
 	case r.Password != "Patroni.API":
 		return errors.New("status 401")
 	case !p.Down:
 		return errors.New("the fake's own rule: a running PostgreSQL was restarted")
 	case p.Broken:
-		return errors.New("status 503: restart failed")
+		return fmt.Errorf("%w: restart failed", probe.ErrUnavailable)
 	}
-	if p.Down = false; p.wasPrimary {
-		p.Pg.Leader = h.m.Name
-	}
+	h.m.startPostgres()
 	return nil
+}
+
+func (m *Machine) startPostgres() {
+	p := m.Patroni
+	p.Down = false
+	if p.wasPrimary {
+		p.Pg.Leader = m.Name
+	}
 }
 
 // lookAtPostgresData answers the questions about the data directory.
@@ -186,6 +230,9 @@ func (m *Machine) lookAtPostgresData(q host.Question, f *host.Facts) {
 	}
 	if !isPrimary {
 		files["standby.signal"] = nil
+	}
+	if !isPrimary && p.Upstream != "" {
+		files["postgresql.conf"] = []byte("primary_conninfo = 'host=" + p.Upstream + "'\n")
 	}
 	history := ""
 	for timeline := 2; timeline <= p.Pg.Timeline-p.Behind; timeline++ {

@@ -74,6 +74,9 @@ type patroniProcess struct {
 	Config        string // its copy of the dynamic configuration
 	ConfigSaved   time.Time
 	Elsewhere     bool      // it keeps its keys in another etcd
+	CutOff        bool      // from etcd
+	Allowlist     bool      // its REST API denies each POST
+	Upstream      string    // the host in its primary_conninfo
 	Unreachable   bool      // for the other hosts
 	Silent        bool      // its REST API does not respond
 	Read          string    // the configuration file as last read
@@ -113,7 +116,7 @@ func (p *patroniProcess) follow(w *world, now time.Time) {
 // reachesEtcd reports whether Patroni can read its keys. It does not find a new cluster whose member
 // has no HTTP gateway.
 func (p *patroniProcess) reachesEtcd(w *world) bool {
-	if !w.serves() || w.listener(p.at) == 0 || w.turnsAway(p) {
+	if p.CutOff || !w.serves() || w.listener(p.at) == 0 || w.turnsAway(p) {
 		return false
 	}
 	u, _ := url.Parse(p.at) // listener has parsed it
@@ -385,6 +388,9 @@ func (m *Machine) clientSystemctl(a host.Systemctl) error {
 		m.StopPatroni()
 		m.StartPatroni()
 		return nil
+	case m.Files["/run/systemd/system/"+a.Unit] != nil && m.Patroni != nil && a.Verb == host.Start:
+		m.startPostgres()
+		return nil
 	case a.Unit == config.VIPManagerUnit && m.VIP != nil && (a.Verb == host.Restart || a.Verb == host.Start):
 		m.StartVIP(time.Now()) // SIGTERM keeps the address; startup removes it
 		return nil
@@ -439,8 +445,14 @@ func (m *Machine) get(address string) host.Reply {
 			}
 			page.(map[string]any)["pending_restart"], page.(map[string]any)["pending_restart_reason"] = true, reasons
 		}
-		if p.Pg.Leader == "" || time.Since(p.Seen) > leaderTTL {
+		c := m.W.clusterAt([]string{p.at})
+		seesKey := p.Pg.Races && c != nil && c.Keys[p.Pg.key("leader")] != nil
+		if (p.Pg.Leader == "" && !seesKey) || time.Since(p.Seen) > leaderTTL {
 			page.(map[string]any)["cluster_unlocked"] = true
+		}
+	case "/leader":
+		if c := m.W.clusterAt([]string{p.at}); c == nil || !m.holdsLeaderKey(c) {
+			return host.Reply{Status: 503}
 		}
 	case "/cluster":
 		if p.reachesEtcd(m.W) { // it reads etcd for this page
@@ -554,6 +566,7 @@ func (g *Rig) Postgres(name, vip string, on ...string) *Postgres {
 	now := time.Now()
 	for i, h := range on {
 		m := g.World.Machine(h)
+		m.Mkdir("/run/systemd/system", "root", "root", 0o755)
 		m.Users["postgres"] = true
 		instance := fmt.Sprintf("%s-%d", name, i+1)
 		m.Lay(config.PatroniPath, "postgres", "postgres", 0o640, patroniText(name, instance, h, bare))

@@ -20,10 +20,20 @@ func (s *Observer) memberAddresses(ctx context.Context, v view.View) map[string]
 
 // resolveNames returns the addresses that are known already, and those of the host names in some URLs.
 func (s *Observer) resolveNames(ctx context.Context, v view.View, urls []string) map[string][]string {
-	all := view.ExtrasOf(&v).ResolvedAddresses
+	var names []string
 	for _, u := range urls {
-		name := view.HostOfURL(u)
-		if _, inGroup := v.Wanted.Host(name); inGroup || !view.IsHostName(name) {
+		if _, inGroup := v.Wanted.Host(view.HostOfURL(u)); !inGroup {
+			names = append(names, view.HostOfURL(u))
+		}
+	}
+	return s.resolveHosts(ctx, v, names)
+}
+
+// resolveHosts is resolveNames for hosts. It skips those that are addresses.
+func (s *Observer) resolveHosts(ctx context.Context, v view.View, names []string) map[string][]string {
+	all := view.ExtrasOf(&v).ResolvedAddresses
+	for _, name := range names {
+		if name == "" || !view.IsHostName(name) || len(all[name]) > 0 {
 			continue
 		}
 		found, asked := all[name]

@@ -53,6 +53,9 @@ type inspection struct {
 
 func (s *Observer) observeHost(ctx context.Context, v view.View, spec inventory.Host, scope view.Scope) view.HostView {
 	in := s.newInspection(v, spec, scope)
+	if s.staysSilent(in.last, scope, spec.Name) {
+		return in.known
+	}
 	if glimpsed, isEnough := in.glimpse(ctx); isEnough {
 		return glimpsed
 	}

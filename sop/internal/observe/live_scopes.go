@@ -62,13 +62,7 @@ func (s *Observer) findScopePrefixes(ctx context.Context, v view.View) (prefixes
 // AddLiveScopes returns v with the keys below some prefixes, and below those of the instances on its hosts. If
 // any cannot be read, it adds none.
 func AddLiveScopes(ctx context.Context, s *Observer, v view.View, prefixes []string) view.View {
-	for _, h := range v.Hosts {
-		for _, i := range view.PatroniInstances(h) {
-			if i.Prefix != "" {
-				prefixes = append(prefixes, i.Prefix)
-			}
-		}
-	}
+	prefixes = append(prefixes, instancePrefixes(v)...)
 	voter, err := s.VoterFor(ctx, v, 0)
 	if err != nil {
 		return v
@@ -76,7 +70,7 @@ func AddLiveScopes(ctx context.Context, s *Observer, v view.View, prefixes []str
 	var scopes []view.ScopeKeys
 	for _, prefix := range slices.Compact(slices.Sorted(slices.Values(prefixes))) {
 		keys, err := wait.WithTimeout(ctx, s.Deadlines[plan.Calling], func(ctx context.Context) (view.ScopeKeys, error) {
-			return readScopeKeys(ctx, voter, prefix)
+			return ReadScopeKeys(ctx, voter, prefix)
 		})
 		if err != nil {
 			return v
@@ -84,4 +78,15 @@ func AddLiveScopes(ctx context.Context, s *Observer, v view.View, prefixes []str
 		scopes = append(scopes, keys)
 	}
 	return view.WithLiveScopes(v, scopes)
+}
+
+func instancePrefixes(v view.View) (prefixes []string) {
+	for _, h := range v.Hosts {
+		for _, i := range view.PatroniInstances(h) {
+			if i.Prefix != "" {
+				prefixes = append(prefixes, i.Prefix)
+			}
+		}
+	}
+	return prefixes
 }

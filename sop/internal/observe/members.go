@@ -168,10 +168,13 @@ func (s *Observer) queryMember(ctx context.Context, t memberTarget, scope view.S
 	missed, slow := s.timedOut[t.endpoint]
 	last := s.lastView
 	s.mu.Unlock()
+	i := slices.IndexFunc(last.Looks, func(o view.Look) bool { return o.Endpoint == t.endpoint })
+	if i >= 0 && !last.Looks[i].Answers() && s.staysSilent(last, scope, last.Looks[i].Host) {
+		return last.Looks[i]
+	}
 	if slow && !scope.AllHosts && !view.ScopeExtrasOf(&scope).AllowsSlowMembers { // do not wait the full timeout at every poll
 		patience = missed.nextTimeout(patience)
 		const again = 2 * time.Second
-		i := slices.IndexFunc(last.Looks, func(o view.Look) bool { return o.Endpoint == t.endpoint })
 		if i >= 0 && s.Now().Sub(missed.at) < again {
 			return last.Looks[i]
 		}

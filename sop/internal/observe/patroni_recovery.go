@@ -3,6 +3,7 @@ package observe
 import (
 	"context"
 	"encoding/json"
+	"slices"
 	"strings"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -18,6 +19,7 @@ import (
 // askPostgresData adds the data directories of the instances on a host to a question.
 func askPostgresData(q *host.Question, h view.HostView) {
 	for _, i := range view.PatroniInstances(h) {
+		member.Extend(q, host.Question{Files: []string{view.HostsFile}}) // see resolvePostgresHosts
 		if i.DataDir != "" {
 			member.Extend(q, pgdata.Question(h.Facts, i.Location()))
 		}
@@ -28,6 +30,9 @@ func askPostgresData(q *host.Question, h view.HostView) {
 // An instance whose inspection fails is left without a result.
 func (s *Observer) inspectPostgres(ctx context.Context, on host.Host, h view.HostView, v view.View) view.HostView {
 	if !view.ReadsPostgresData(v) || !h.Reachable() {
+		return h
+	}
+	if s.run.SkipsWAL.Load() {
 		return h
 	}
 	results := map[string]host.Tried{}
@@ -77,7 +82,7 @@ func AddPausedScopes(ctx context.Context, s *Observer, v view.View) view.View {
 			scope.Pause = view.Pause{ConfigDoubt: "the record of the pause cannot be read"}
 		}
 		scope.Prefix = strings.TrimPrefix(string(record.Key), view.PauseKeys)
-		present, err := readScopeKeys(ctx, voter, scope.Prefix)
+		present, err := ReadScopeKeys(ctx, voter, scope.Prefix)
 		if err != nil {
 			return v
 		}
@@ -86,7 +91,8 @@ func AddPausedScopes(ctx context.Context, s *Observer, v view.View) view.View {
 	return view.WithPausedScopes(v, scopes)
 }
 
-func readScopeKeys(ctx context.Context, voter Etcd, prefix string) (view.ScopeKeys, error) {
+// ReadScopeKeys reads the keys of one scope.
+func ReadScopeKeys(ctx context.Context, voter Etcd, prefix string) (view.ScopeKeys, error) {
 	scope := view.ScopeKeys{Prefix: prefix, Keys: map[string]string{}}
 	keys, err := voter.KV().Get(ctx, prefix, clientv3.WithPrefix())
 	if err != nil {
@@ -95,8 +101,11 @@ func readScopeKeys(ctx context.Context, voter Etcd, prefix string) (view.ScopeKe
 	for _, kv := range keys.Kvs {
 		name := strings.TrimPrefix(string(kv.Key), scope.Prefix)
 		scope.Keys[name] = string(kv.Value)
-		if name == "config" {
+		switch name {
+		case "config":
 			scope.ConfigRevision = kv.ModRevision
+		case "leader":
+			scope.LeaderLease = kv.Lease
 		}
 	}
 	return scope, nil
@@ -109,11 +118,46 @@ func (s *Observer) readRecovery(ctx context.Context, v *view.View, scope view.Sc
 	}
 	if s.run.OnlyRepairs || view.ScopeExtrasOf(&scope).ReadsLiveScopes {
 		s.readLiveScopes(ctx, v, scope, last)
-		s.readPatroniLinks(ctx, v, scope)
+		view.ExtrasOf(v).SurvivingLeaderKeys = view.ExtrasOf(&last).SurvivingLeaderKeys
+		if scope.AllHosts {
+			s.readSurvivingLeaderKeys(ctx, v)
+		}
 	}
 	mayHaveScopes := len(v.Wanted.Postgres) > 0 || view.LastSeed(v.Admin) != nil
 	if mayHaveScopes || view.ScopeExtrasOf(&scope).ReadsPausedScopes {
 		*v = AddPausedScopes(ctx, s, *v)
 	}
-	s.readChecksums(ctx, v)
+	if !s.run.SkipsWAL.Load() {
+		s.readChecksums(ctx, v)
+	}
+	if scope.AllHosts {
+		s.resolvePostgresHosts(ctx, v)
+	}
+}
+
+// resolvePostgresHosts resolves the names that are needed to match the hosts in primary_conninfo and in
+// Patroni's keys with those of the inventory.
+func (s *Observer) resolvePostgresHosts(ctx context.Context, v *view.View) {
+	var listed, others []string
+	for _, h := range v.Hosts {
+		listed = append(listed, h.Name, v.Spec(h.Name).IP, v.Spec(h.Name).Addr)
+		for _, i := range view.PatroniInstances(h) {
+			data, _ := pgdata.Read(h.Facts, i.Location()) // it names no host then
+			others = append(others, data.Upstream)
+		}
+	}
+	scopes, _ := view.LiveScopes(*v)
+	for _, scope := range scopes {
+		for _, value := range scope.Keys {
+			others = append(others, view.HostOfURL(advertisedURL(value)))
+		}
+	}
+	slices.Sort(listed)
+	others = slices.DeleteFunc(others, func(address string) bool {
+		_, isListed := slices.BinarySearch(listed, address)
+		return isListed || address == ""
+	})
+	if len(others) > 0 {
+		view.ExtrasOf(v).ResolvedAddresses = s.resolveHosts(ctx, *v, slices.Concat(others, listed))
+	}
 }

@@ -78,7 +78,9 @@ func (o Ending) text(formatRefusal func(*plan.Refusal) string) string {
 		b.WriteString(textfmt.WrapText("", "  ", note))
 	}
 	open := o.openSteps(began)
-	b.WriteString(textfmt.WrapText("", "  ", o.safetyText(open)))
+	safety := o.safetyText(open)
+	b.WriteString(o.leftBehindText(began, safety))
+	b.WriteString(textfmt.WrapText("", "  ", safety))
 	if o.Err != nil && o.Result.Changed && len(open) > 0 && !o.onlyPostgresRemains() {
 		s := open[0]
 		what := s.Title
@@ -131,6 +133,25 @@ func pausedScopesText(v view.View) string {
 		b.WriteString("The instances of " + p.Name() + ":\n")
 		for _, line := range p.Describe() {
 			b.WriteString(textfmt.WrapText("  ", "    ", textfmt.Plain(line, false)))
+		}
+	}
+	return b.String()
+}
+
+// leftBehindText names the stopped and the paused Patronis that the line about safety leaves out.
+func (o Ending) leftBehindText(began plan.Plan, safety string) string {
+	v := o.Result.View
+	if !view.ReadsPostgresData(v) {
+		return ""
+	}
+	left := slices.Concat(step.HeldPatronis(v), step.UnrecordedStops(began, v))
+	if o.Err != nil {
+		left = append(left, step.PausesLeft(v)...)
+	}
+	var b strings.Builder
+	for _, p := range left {
+		if !strings.Contains(safety, p.Text) {
+			b.WriteString(textfmt.WrapText("", "  ", p.WithRemedy(v)))
 		}
 	}
 	return b.String()

@@ -77,7 +77,10 @@ func (t *Terminal) warn(r journal.Record) {
 	}
 	if text := t.said.Fresh(r.Detail); text != "" {
 		t.warned = append(t.warned, r.Detail)
-		t.line(t.clock(r), "warning: "+text)
+		if !r.Note {
+			text = "warning: " + text
+		}
+		t.line(t.clock(r), text)
 	}
 }
 

@@ -73,9 +73,14 @@ func (p Plan) notes(v view.View, checks []failedCheck) (notes []string) {
 	}
 	notes = MergeTexts(notes, HostNames(v))
 	var said textfmt.Said
+	information := InformationOf(p, HostNames(v))
 	for _, w := range MergeTexts(p.Warnings, HostNames(v)) {
+		label := "warning: "
+		if slices.Contains(information, w) {
+			label = "note: "
+		}
 		if w = said.Fresh(ShortenRPCErrors(w)); w != "" {
-			notes = append(notes, "warning: "+w)
+			notes = append(notes, label+w)
 		}
 	}
 	if p.Expected != "" && !p.Empty() {

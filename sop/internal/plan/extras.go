@@ -15,6 +15,11 @@ type StepExtras struct {
 	OnlyIf string
 	// IsPrecaution is set if it only prepares Patroni for the changes of the procedure; see FirstChange.
 	IsPrecaution bool
+	// IfItFails is set if the run goes on after a failure of the step. It is the warning about that.
+	IfItFails string
+	// KeepsKey is set if the run keeps a leader key from its first step up to this one. It is the pause that the
+	// run makes if that is not enough.
+	KeepsKey *PausePatroni
 }
 
 // StepExtrasOf returns the extras of s, to read or to change them.

@@ -182,3 +182,12 @@ func WarnsOfLoss(p Plan, host string) bool { return slices.Contains(p.losesOn, h
 
 // FollowUpWarnings returns the warnings that WarnOfFollowUp has added.
 func FollowUpWarnings(p Plan) []string { return p.followUps }
+
+// Inform adds a line that is printed among the warnings, but is not called one.
+func Inform(p *Plan, text string) {
+	p.Warnings = append(slices.Clip(p.Warnings), text)
+	p.information = append(slices.Clip(p.information), text)
+}
+
+// InformationOf returns the lines that Inform has added, merged as MergeTexts does.
+func InformationOf(p Plan, hosts []string) []string { return MergeTexts(p.information, hosts) }

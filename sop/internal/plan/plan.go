@@ -48,6 +48,7 @@ type Plan struct {
 	Finishes Procedure
 
 	followUps   []string // see WarnOfFollowUp
+	information []string // see Inform
 	losesOn     []string // see WarnOfLoss
 	question    []string // see AskBefore
 	clearance   Clearance

@@ -103,7 +103,7 @@ func waitForPause(v view.View, planned recovery.Scope) plan.Step {
 			return nil
 		},
 		Patience: plan.Settling,
-		Longer:   step.PatroniReturnTime,
+		Longer:   planned.Timing(v).ReturnTime(),
 	}, fact.OtherHosts(planned.Hosts(v)...))
 }
 

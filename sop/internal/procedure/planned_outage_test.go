@@ -60,8 +60,10 @@ func onSite(t *testing.T, test func(s site)) {
 	})
 }
 
-func (s site) put(key, value string) {
-	s.Etcd().Keys[key] = &mvccpb.KeyValue{Key: []byte(key), Value: []byte(value)}
+func (s site) put(key, value string) { s.Etcd().Keys[key] = keyValue(key, value) }
+
+func keyValue(key, value string) *mvccpb.KeyValue {
+	return &mvccpb.KeyValue{Key: []byte(key), Value: []byte(value)}
 }
 
 func (s site) key(name string) string { return string(s.Etcd().Keys[name].GetValue()) }

@@ -63,17 +63,18 @@ func targetOf(p plan.Procedure) string {
 func repairBy(p plan.Procedure, pl plan.Plan, v view.View) recovery.Repair {
 	repair := recovery.Repair{Target: targetOf(p)}
 	for _, s := range plan.PendingSteps(pl, v) {
-		switch t := plan.TraitsOfAction(s.Act); {
-		case t.FoundsCluster, t.AddsMember && len(v.Alarms()) == 0:
+		t := plan.TraitsOfAction(s.Act)
+		if t.FoundsCluster || (t.AddsMember && len(v.Alarms()) == 0) {
 			return recovery.Repair{Target: repair.Target}
-		case t.Kind == plan.ActRestartEtcd, t.Kind == plan.ActStopEtcd:
-			repair.MayRestartOn = append(repair.MayRestartOn, t.Host)
 		}
 		if mayLetPatroniIn(v, s) || waitsForElection(v, s) {
 			repair.LetsIn = true
 		}
 		if grantsAccess(v, s) {
 			repair.GrantsAccess = true
+		}
+		if repair.GrantsAccess || plan.TLSFileOf(s.Act) != "" {
+			repair.MayEndLockout = true
 		}
 	}
 	if started := hostsStartedBy(pl); len(started) > 0 && !willHaveQuorum(v, started) {
@@ -140,9 +141,12 @@ func addPrecautions(pl *plan.Plan, v view.View, target string, returns []recover
 }
 
 func announceReturn(pl *plan.Plan, v view.View, r recovery.Return) {
-	if r.Resumes() {
-		announceChoices(pl, v, []recovery.Paused{r.Paused})
+	switch {
+	case r.Resumes():
+		announceChoice(pl, v, r.Paused)
 		warnOfKillMode(pl, v, r)
+	case r.Precaution == recovery.LeaveToPatroni, r.Precaution == recovery.KeepKey:
+		inform(pl, r.Name(), r.DescribeWithoutPause())
 	}
 	for _, i := range r.Hold {
 		announce(pl, fmt.Sprintf("%s: Patroni of %s is kept stopped until etcd can store a pause, because it could "+

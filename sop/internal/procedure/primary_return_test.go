@@ -2,6 +2,7 @@ package procedure_test
 
 import (
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -43,20 +44,34 @@ func inOutage(t *testing.T, name string, begin, test func(s site)) {
 			for _, replica := range []string{fake.PgHosts[0], syncHosts[0]} {
 				s.World.Machines[replica].Patroni.Lacks = 16
 				s.postgresOn(replica).Races = true
+				primary := s.World.Machines[s.postgresOn(replica).Leader]
+				primary.Lead(cluster)
+				s.World.Machines[replica].Patroni.Upstream = primary.Name
 			}
 			s.put("/pg/pg-test/status", `{"optime":4990}`)
 			s.World.Tick()
 			begin(s)
 			time.Sleep(2 * time.Minute)
 			s.World.Tick()
-			delete(cluster.Keys, "/pg/pg-test/leader")
-			delete(cluster.Keys, "/pg/pg-sync/leader")
 			test(s)
 		})
 	})
 }
 
 func stopAllMembers(s site) { s.StopEtcd(fake.Hosts[:3]...) }
+
+// loseKeysAndQuorum leaves a member that shows that the leader keys are gone.
+func loseKeysAndQuorum(s site) {
+	s.StopEtcd(fake.Hosts[:2]...)
+	s.dropLeaderKeys()
+}
+
+func (s site) dropLeaderKeys() {
+	for _, c := range s.World.Clusters {
+		delete(c.Keys, "/pg/pg-test/leader")
+		delete(c.Keys, "/pg/pg-sync/leader")
+	}
+}
 
 // admin can log in. It accepts that a silent Patroni does not report its version.
 func (s site) admin() *fake.Operator {
@@ -125,10 +140,10 @@ func forEachRepair(t *testing.T, test func(s site, repair plan.Procedure)) {
 			test(s, repair)
 		})
 	}
-	row(stopAllMembers, startAll)
+	row(loseKeysAndQuorum, startAll)
 	row(raiseNoSpace, procedure.DisarmAlarm{})
 	row(lockPatroniOut, procedure.EnableAuth{})
-	row(stopAllMembers, procedure.RepairMember{Hosts: startAll.Hosts})
+	row(loseKeysAndQuorum, procedure.RepairMember{Hosts: startAll.Hosts[:2]})
 	inOutage(t, "rotateCerts", expireCerts, func(s site) {
 		s.silencePrimaries()
 		test(s, procedure.RotateCerts{Since: time.Now()})
@@ -148,7 +163,7 @@ func TestRepairsKeepAllRows(t *testing.T) {
 	forEachRepair(t, check)
 	type ownProcedure struct{ procedure.StartMember }
 	for _, repair := range []plan.Procedure{startCluster, ownProcedure{startAll}} {
-		inOutage(t, fmt.Sprintf("%T", repair), stopAllMembers, func(s site) {
+		inOutage(t, fmt.Sprintf("%T", repair), loseKeysAndQuorum, func(s site) {
 			s.silencePrimaries()
 			check(s, repair)
 		})
@@ -201,10 +216,7 @@ func TestWhichPatronisARepairStops(t *testing.T) {
 		s.primary().Patroni.Silent = true
 		s.replica().Patroni.Silent = true
 	}, "may run as the primary")
-	row("all Patronis ask each other", demoted(func(site) {}), nothing)
-	row("one cannot reach the other", demoted(func(s site) { s.primary().Patroni.Unreachable = true }), nothing, replica)
-	row("one has started during the outage", demoted(func(s site) { s.primary().Patroni.Since = time.Now() }), nothing, replica)
-	row("one reports no position", demoted(func(s site) { s.primary().Patroni.Down = true }), nothing, replica)
+	row("it is demoted", demoted(func(site) {}), nothing)
 	row("they have diverged", demoted(func(s site) { s.replica().Patroni.OtherRecords = true }), nothing, fake.PgHosts...)
 	row("the last primary's host is off", demoted(func(s site) { s.primary().PowerOff() }), "only "+fake.PgHosts[1]+" has are lost")
 	row("the replica's host is off", demoted(func(s site) { s.replica().PowerOff() }), nothing)
@@ -264,7 +276,7 @@ func TestRepairInSpecialCases(t *testing.T) {
 		s.MustAs(op, startAll)
 		s.requireAllRows()
 	})
-	inOutage(t, "a unit that is not enabled is started again", stopAllMembers, func(s site) {
+	inOutage(t, "a unit that is not enabled is started again", loseKeysAndQuorum, func(s site) {
 		s.silencePrimaries()
 		s.replica().Patroni.Disabled = true
 		s.Must(startAll)
@@ -279,9 +291,8 @@ func TestRepairInSpecialCases(t *testing.T) {
 		require.JSONEq(s.T, syncConfig, s.key("/pg/pg-sync/config"))
 		require.Equal(s.T, syncHosts[1], s.postgresOn(syncHosts[0]).Leader)
 	})
-	inOutage(t, "a primary that starts in the meantime prevents the stop", stopAllMembers, func(s site) {
+	inOutage(t, "a primary that starts in the meantime prevents the stop", loseKeysAndQuorum, func(s site) {
 		s.Demote(s.primary().Patroni.Pg)
-		s.primary().Patroni.Unreachable = true
 		op := s.Operator()
 		op.Runner.Point = func(engine.Point) { s.primary().Patroni.Pg.Leader = s.primary().Name }
 		_, err := op.Do(startAll)
@@ -301,12 +312,60 @@ func TestRepairInSpecialCases(t *testing.T) {
 		s.Must(startAll)
 		s.requireAllRows()
 	})
-	inOutage(t, "a waiver leaves a Patroni alone", stopAllMembers, func(s site) {
+	inOutage(t, "a waiver leaves a Patroni alone", loseKeysAndQuorum, func(s site) {
 		s.primary().StopPatroni()
 		op := s.Operator()
 		op.Runner.Waive = []string{safeguard.OnHost(safeguard.PatroniPaused, s.replica().Name)}
 		require.Empty(s.T, hostsWithStep(s.MustAs(op, startAll).Plan, plan.StepStopPatroni))
 		require.Contains(s.T, op.Transcript(), "may be promoted without the last rows")
+	})
+}
+
+func TestAPauseEndsWithAPrimary(t *testing.T) {
+	testenv.Slow(t)
+	row := func(name string, test func(s site)) {
+		inOutage(t, name, loseKeysAndQuorum, func(s site) {
+			s.primary().StopPatroni()
+			test(s)
+		})
+	}
+	fails := func(s site, m *fake.Machine, action string) {
+		s.World.Hazards = func(where, what string) fake.Fault {
+			if where == m.Name && strings.Contains(what, action) {
+				return fake.Fault{Err: errors.New("Read-only file system")}
+			}
+			return fake.Fault{}
+		}
+	}
+	row("the REST API denies the start", func(s site) {
+		s.primary().Patroni.Allowlist = true
+		require.Contains(s.T, oneLine(s.Ending(startAll)), "The primary of pg-test is pg-test-2")
+		s.requireAllRows()
+	})
+	row("the chosen instance does not wait for the others", func(s site) {
+		op := s.Operator()
+		op.Runner.Point = func(at engine.Point) {
+			if at.StepID == plan.StepRecordPatroniStart {
+				require.Equal(s.T, s.primary().Name, s.leader())
+			}
+		}
+		require.NotEmpty(s.T, hostsWithStep(s.MustAs(op, startAll).Plan, plan.StepRecordPatroniStart))
+	})
+	row("the replica's host cannot be written", func(s site) {
+		fails(s, s.replica(), "/etc/systemd/system")
+		op := s.Operator()
+		s.MustAs(op, startAll)
+		require.Contains(s.T, oneLine(op.Transcript()), "a reboot or a playbook can start Patroni of pg-test-1")
+		s.requireAllRows()
+	})
+	row("a failed repair names the stop", func(s site) {
+		s.World.Starts = func(*fake.Machine) bool { return false }
+		require.Regexp(s.T, "has stopped Patroni of pg-test-1 .* startCluster", oneLine(s.Ending(startAll)))
+	})
+	row("it also names one without a record", func(s site) {
+		fails(s, s.replica(), "/etc/systemd/system")
+		s.World.Starts = func(*fake.Machine) bool { return false }
+		require.Regexp(s.T, s.replica().Name+" is stopped.*systemctl start patroni", oneLine(s.Ending(startAll)))
 	})
 }
 

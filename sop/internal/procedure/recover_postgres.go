@@ -56,39 +56,43 @@ func announce(pl *plan.Plan, line string) {
 	}
 }
 
-func announceChoices(pl *plan.Plan, v view.View, scopes []recovery.Paused) {
-	for _, p := range scopes {
-		for _, line := range p.DescribeChoice() {
-			announce(pl, p.Name()+": "+line)
-		}
-		for _, i := range p.Unfit() {
-			plan.WarnOfFollowUp(pl, fmt.Sprintf("%s is given up, and Patroni may take it for a healthy replica of %s "+
-				"although it has other WAL; a failover to it would lose rows, so stop its Patroni or tag it nofailover "+
-				"until it has a new copy of the primary's data", i, p.Name()))
-		}
-		warnOfKeptSlots(pl, v, p)
-		switch {
-		case p.IsUnused() && slices.ContainsFunc(p.Instances, recovery.Instance.IsRetired):
-			plan.WarnOfFollowUp(pl, fmt.Sprintf("%s stays stopped and paused, because its Patronis are disabled; "+
-				"to use it again, start them and run:%s", p.Name(),
-				plan.CommandLine(v, advice.Run(p.ResumedBy()))))
-		case !p.IsUnused() && p.ConfigDoubt != "":
-			announce(pl, p.Name()+": it stays paused until you have checked its configuration: "+p.ConfigDoubt)
+// inform is announce for lines about a scope that are no warnings.
+func inform(pl *plan.Plan, scope string, lines []string) {
+	for _, line := range lines {
+		plan.Inform(pl, scope+": "+line)
+		if pl.Consent != nil {
+			pl.Consent.Shown = append(pl.Consent.Shown, scope+": "+line)
 		}
 	}
 }
 
-// warnOfKeptSlots names the replication slots that no member and no setting accounts for.
-func warnOfKeptSlots(pl *plan.Plan, v view.View, p recovery.Paused) {
-	if p.Primary.Host == "" || !p.IsChosen(p.Primary) {
-		return
+func announceChoices(pl *plan.Plan, v view.View, scopes []recovery.Paused) {
+	for _, p := range scopes {
+		announceChoice(pl, v, p)
+		if p.Primary.Host == "" || !p.IsChosen(p.Primary) {
+			continue
+		}
+		config, _ := p.ResumedConfig()
+		for _, warning := range step.KeptSlotWarnings(v, p.Name(), p.Primary, config) {
+			plan.WarnOfFollowUp(pl, warning)
+		}
 	}
-	config, _ := p.ResumedConfig()
-	for _, slot := range recovery.KeptSlots(config) {
-		drop := advice.RunOnHost(p.Primary.Host, shell.Join(slot.DropCommand(p.Primary.Config)...))
-		plan.WarnOfFollowUp(pl, fmt.Sprintf("the replication slot %s of %s is kept in ignore_slots, because its "+
-			"owner is not known. It holds WAL until it is used or dropped. To drop it, run%s",
-			slot.Name, p.Name(), plan.CommandLine(v, drop)))
+}
+
+func announceChoice(pl *plan.Plan, v view.View, p recovery.Paused) {
+	inform(pl, p.Name(), p.DescribeChoice())
+	for _, i := range p.Unfit() {
+		plan.WarnOfFollowUp(pl, fmt.Sprintf("%s is given up, and Patroni may take it for a healthy replica of %s "+
+			"although it has other WAL; a failover to it would lose rows, so stop its Patroni or tag it nofailover "+
+			"until it has a new copy of the primary's data", i, p.Name()))
+	}
+	switch {
+	case p.IsUnused() && slices.ContainsFunc(p.Instances, recovery.Instance.IsRetired):
+		plan.WarnOfFollowUp(pl, fmt.Sprintf("%s stays stopped and paused, because its Patronis are disabled; "+
+			"to use it again, start them and run:%s", p.Name(),
+			plan.CommandLine(v, advice.Run(p.ResumedBy()))))
+	case !p.IsUnused() && p.ConfigDoubt != "":
+		announce(pl, p.Name()+": it stays paused until you have checked its configuration: "+p.ConfigDoubt)
 	}
 }
 
@@ -96,7 +100,7 @@ func warnOfKeptSlots(pl *plan.Plan, v view.View, p recovery.Paused) {
 func warnOfStoppedPatronis(pl *plan.Plan, v view.View, returns ...recovery.Return) {
 	paused := recovery.PausedScopes(v)
 	for _, r := range returns {
-		if r.Resumes() {
+		if r.Resumes() || r.StartsPatroni() {
 			paused = append(paused, r.Paused)
 		}
 	}

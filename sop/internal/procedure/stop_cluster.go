@@ -160,7 +160,7 @@ func pauseScopes(v view.View) (steps []plan.Step) {
 			return plan.UnwaivedError(seen, seen.Holds(v), view.ExtrasOf(&v).WaivedSafeguards)
 		},
 		Patience: plan.Settling,
-		Longer:   step.PatroniReturnTime,
+		Longer:   recovery.ReturnTimeOn(v, hosts...),
 	}, fact.OtherHosts(slices.Compact(slices.Sorted(slices.Values(hosts)))...)))
 }
 

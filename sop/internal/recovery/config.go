@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"encoding/json"
 	"maps"
 	"reflect"
@@ -86,6 +87,11 @@ func (c dynamicConfig) leaderTTL() int64 {
 	var ttl int64
 	_ = json.Unmarshal(c["ttl"], &ttl) // it is optional
 	return max(ttl, 30)
+}
+
+// failsOverAtOnce reports whether Patroni gives the leader key up instead of starting a primary that has crashed.
+func (c dynamicConfig) failsOverAtOnce() bool {
+	return cmp.Or(c.text("primary_start_timeout"), c.text("master_start_timeout")) == "0"
 }
 
 // maxLagOnFailover returns how many bytes a replica may lack for Patroni to promote it.

@@ -114,3 +114,15 @@ func (p Paused) isConfigSettled() bool {
 	isWaived := slices.Contains(p.waived, forScope) || slices.Contains(p.waived, safeguard.PostgresConfig)
 	return p.ConfigDoubt == "" || isWaived
 }
+
+// DescribeWithoutPause is DescribeChoice for the precautions that need no pause.
+func (r Return) DescribeWithoutPause() (lines []string) {
+	for _, i := range r.Instances {
+		lines = append(lines, i.Describe())
+	}
+	if r.Precaution == LeaveToPatroni {
+		return append(lines, "choice: left to Patroni, because no readable instance lacks rows")
+	}
+	return append(lines, fmt.Sprintf("choice: %s. The leader key is kept until it is ready; "+
+		"if that fails, Patroni is paused", r.Primary))
+}

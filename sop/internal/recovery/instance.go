@@ -46,6 +46,8 @@ type Instance struct {
 	// isNotListening is set if its Patroni has no REST API, as while it waits for etcd at its start.
 	isNotListening bool
 	killMode       string // of its unit
+	isStopping     bool   // its unit is
+	upstreamHost   string // the inventory's name for Data.Upstream, if a host of its scope is silent
 	// isDisabled is set if its Patroni is stopped, and would not start at boot either.
 	isDisabled  bool
 	configSaved time.Time // by the admin host's clock
@@ -110,6 +112,7 @@ func ReadInstance(v view.View, h view.HostView, config clients.PatroniInstance) 
 	i.HeldBy = view.HeldBy(h, config.Unit)
 	i.isDisabled = i.PatroniIsOff() && staysOffAtBoot && i.HeldBy == ""
 	i.killMode = h.Facts.Units[config.Unit].KillMode
+	i.isStopping = h.Facts.Units[config.Unit].Active == "deactivating"
 	i.isNotListening = view.IsNotListening(v, h, config)
 
 	problem := config.Unreadable
@@ -204,6 +207,18 @@ func (i Instance) mayBePromoted() bool {
 		return !i.Status.Tags.forbidPromotion()
 	}
 	return !i.Config.NoFailover
+}
+
+// failoverPriority prefers the loaded tags too. Patroni's default is 1.
+func (i Instance) failoverPriority() int {
+	tag := i.Config.FailoverPriority
+	if i.Answers() {
+		tag = strings.Trim(string(i.Status.Tags.Priority), `"`)
+	}
+	if priority, err := strconv.Atoi(tag); err == nil {
+		return priority
+	}
+	return 1
 }
 
 // seesLeaderKey reports whether its Patroni can use some etcd now.

@@ -19,7 +19,7 @@ func (r *Return) excuseMissing(v view.View) {
 	if last, found := r.silentLastPrimary(); found {
 		r.GivesUp = last.Host
 		r.Risk = fmt.Sprintf("%s cannot be read, and may have been the last primary. If Patroni's settings allow a "+
-			"failover, %s is promoted, and the rows that only %s has are lost", last, r.Primary, last.Host)
+			"failover, a replica is promoted, and the rows that only %s has are lost", last, last.Host)
 	}
 	r.decideWithoutExcused(v)
 }
@@ -97,8 +97,7 @@ func (s Scope) isLastPrimary(i Instance) bool {
 		return i.isNamed(leader)
 	}
 	position, isKnown := s.leaderPosition()
-	hasLed := i.wroteItsWAL() || i.wasDemoted()
-	return hasLed && isKnown && i.WAL.End >= position && s.isOnLastTimeline(i)
+	return i.hasLed() && isKnown && i.WAL.End >= position && s.isOnLastTimeline(i)
 }
 
 func (s Scope) isOnLastTimeline(i Instance) bool {

@@ -36,10 +36,10 @@ func LiveScopes(v view.View) (all []Live) {
 
 // LiveScope returns the scope with this prefix among LiveScopes.
 func LiveScope(v view.View, prefix string) (Live, bool) {
-	for _, s := range LiveScopes(v) {
-		if s.Prefix == prefix {
-			return s, true
-		}
+	stored, _ := view.LiveScopes(v)
+	one := slices.DeleteFunc(slices.Clone(stored), func(k view.ScopeKeys) bool { return k.Prefix != prefix })
+	for _, s := range LiveScopes(view.WithLiveScopes(v, one)) {
+		return s, true
 	}
 	return Live{}, false
 }
@@ -62,10 +62,10 @@ func (s Live) IsPaused() bool { return s.config().isOn("pause") }
 func (s Live) IsPausedByUser() bool { return s.IsPaused() && !s.config().isPausedByRecovery() }
 
 // HasPendingSwitchover reports whether somebody has asked for a switchover that has not happened yet.
-func (s Live) HasPendingSwitchover() bool {
-	_, exists := s.keys["failover"]
-	return exists
-}
+func (s Live) HasPendingSwitchover() bool { return isPending(s.keys["failover"]) }
+
+// isPending reads the key "failover". Patroni leaves an empty object there after a switchover.
+func isPending(failover string) bool { return len(parseConfig([]byte(failover))) > 0 }
 
 // PauseEdits returns the changes that pause the scope. An earlier pause stays as it is, with its record.
 func (s Live) PauseEdits(v view.View, a plan.PausePatroni) []datadir.KeyEdit {

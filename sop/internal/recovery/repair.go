@@ -25,8 +25,8 @@ type Repair struct {
 	LetsIn bool
 	// GrantsAccess is set if that change is a login or a permission. A Patroni can keep its key alive without them.
 	GrantsAccess bool
-	// MayRestartOn has the hosts on which it may restart Patroni, as by a dependency between units.
-	MayRestartOn []string
+	// MayEndLockout is also set if it is a certificate. A leader key expires while its Patroni is locked out.
+	MayEndLockout bool
 }
 
 // A Precaution is what a repair does so that no instance is promoted that lacks rows.
@@ -45,6 +45,10 @@ const (
 	OnlyResume
 	// OnlyRelease starts the Patronis that an earlier run has stopped.
 	OnlyRelease
+	// LeaveToPatroni only waits for a primary, because any instance may lead.
+	LeaveToPatroni
+	// KeepKey renews the lease of the leader key until the chosen instance is ready.
+	KeepKey
 )
 
 // A Return says how one scope gets its primary back.
@@ -97,6 +101,11 @@ func (s Scope) returnAfter(v view.View, repair Repair) Return {
 	isUnfinished := repair.finishes(paused.pause.By) || slices.ContainsFunc(s.Instances, repair.finishesHold)
 	canGoOn := isUnfinished && AcceptsWrites(v)
 	hasHolds := len(s.Held()) > 0
+	if repair.findsKeyToKeep(v, s) {
+		if again, exists := r.withoutPause(v, repair); exists && s.whyUnmanageable() == "" {
+			return again
+		}
+	}
 	switch {
 	case !repair.LetsIn && !canGoOn:
 	case isPaused && isUnfinished:
@@ -118,8 +127,10 @@ func (s Scope) returnAfter(v view.View, repair Repair) Return {
 	case AcceptsWrites(v):
 		r.Precaution = PauseFirst
 		r.excuseMissing(v)
-	case !hasHolds && r.patronisCompareWAL(v, repair):
 	default:
+		if fast, exists := r.withoutPause(v, repair); exists {
+			return fast
+		}
 		r.excuseMissing(v)
 		r.warnOfSilentReplica(v)
 		toHold := Scope{Instances: filter(r.Instances, r.mustBeHeld)}
@@ -129,6 +140,22 @@ func (s Scope) returnAfter(v view.View, repair Repair) Return {
 		}
 	}
 	return r
+}
+
+// StartsMembers reports whether a target is one with which a user ends a loss of the quorum.
+func StartsMembers(target string) bool {
+	starters := []advice.TargetName{advice.TargetStartMember, advice.TargetRepairMember, advice.TargetStartCluster}
+	return slices.Contains(starters, advice.TargetName(target))
+}
+
+// findsKeyToKeep reports whether the leader key names an instance that does not lead, as after a killed run of
+// a command that starts members.
+func (r Repair) findsKeyToKeep(v view.View, s Scope) bool {
+	if !StartsMembers(r.Target) || !AcceptsWrites(v) {
+		return false
+	}
+	isLeftToItself := len(s.Instances) < 2 || s.config().isOn("pause") || s.config().isStandbyCluster()
+	return s.keys["leader"] != "" && s.hasPatroniOn() && !s.hasServingLeader() && !isLeftToItself
 }
 
 // finishes reports whether the repair goes on with what a run of some target has begun. The pause that a
@@ -232,11 +259,12 @@ func (s Scope) getsEtcdBack(v view.View, repair Repair, i Instance) bool {
 
 // GivesEtcdBack reports whether the repair does that for any Patroni. It needs the keys, and no data directory.
 func (r Repair) GivesEtcdBack(v view.View) bool {
-	return r.LetsIn && slices.ContainsFunc(ScopesInUse(v), func(s Scope) bool {
-		return slices.ContainsFunc(s.Instances, func(i Instance) bool {
+	return slices.ContainsFunc(ScopesInUse(v), func(s Scope) bool {
+		waits := func(i Instance) bool {
 			mayWaitUnseen := i.isSilent() && !AcceptsWrites(v)
 			return i.HeldBy != "" || mayWaitUnseen || s.getsEtcdBack(v, r, i)
-		})
+		}
+		return r.findsKeyToKeep(v, s) || (r.LetsIn && slices.ContainsFunc(s.Instances, waits))
 	})
 }
 
@@ -314,35 +342,10 @@ func (s Scope) streamsFromUnknown(replica Instance) bool {
 
 func (i Instance) isUpstreamOf(replica Instance) bool {
 	advertised, _, _ := net.SplitHostPort(i.Config.PostgresConnect)
-	return replica.Data.Upstream != "" && slices.Contains([]string{i.Host, advertised}, replica.Data.Upstream)
-}
-
-// patronisCompareWAL reports whether the Patronis will ask each other, and so promote the right instance by
-// themselves. During an alarm they can still read etcd, so nothing shows whether they remember each other.
-func (r Return) patronisCompareWAL(v view.View, repair Repair) bool {
-	isKnownDifference := func(d Doubt) bool { return d.reason != cannotBeCompared }
-	if v.Linear || r.Primary.Host == "" || slices.ContainsFunc(r.Doubts, isKnownDifference) {
+	if replica.Data.Upstream == "" {
 		return false
 	}
-	for _, i := range r.Instances {
-		reportsPosition := i.Runs() && i.Status.Written != 0 && i.WAL.Timeline == r.Primary.WAL.Timeline
-		if !reportsPosition || slices.Contains(repair.MayRestartOn, i.Host) {
-			return false
-		}
-		if slices.ContainsFunc(r.Instances, func(other Instance) bool { return !i.willAsk(v, other) }) {
-			return false
-		}
-	}
-	return true
-}
-
-// willAsk reports whether a Patroni has read etcd since another one started, and reaches its REST API.
-func (i Instance) willAsk(v view.View, other Instance) bool {
-	here := view.HostOrZero(v, i.Host)
-	there := view.HostOrZero(v, other.Host)
-	started := there.Facts.Units[other.Config.Unit].Since
-	knowsIt := !started.IsZero() && started.Add(-there.Skew).Before(i.Status.LastSeen.Add(-here.Skew))
-	return i.is(other) || (knowsIt && view.ReachesPatroni(here, other.Config))
+	return i.Host == replica.upstreamHost || slices.Contains([]string{i.Host, advertised}, replica.Data.Upstream)
 }
 
 // mustBeHeld spares the chosen instance if nothing speaks against it, and every primary that may run. A Patroni

@@ -1,19 +1,16 @@
 package recovery
 
 import (
-	"fmt"
-	"maps"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// An outage is a scope before a repair. Unless it is changed, etcd has no quorum, the primary a is stopped
-// together with its Patroni, and the replica b runs and lacks rows.
+// An outage is a scope before a repair. Unless it is changed, etcd has no quorum and a member that may still lead,
+// the primary a is stopped together with its Patroni, and the replica b runs and lacks rows.
 type outage struct {
 	site      *viewtest.Site
 	instances []Instance
@@ -92,23 +89,6 @@ func (o *outage) by(repair Repair) *outage {
 	return o
 }
 
-// connected lets the Patronis reach each other. They were started at some time.
-func (o *outage) connected(since time.Time) *outage {
-	replies := map[string]host.Reply{}
-	for _, i := range o.instances {
-		body := fmt.Appendf(nil, `{"role":"replica","state":"running","patroni":{"scope":"shop","name":%q}}`, i.Name)
-		replies[view.AdvertisedURL(i.Config)] = host.Reply{Status: 200, Body: body}
-	}
-	for _, i := range o.instances {
-		o.site.Edit(viewtest.OnHost(i.Host, func(h *view.HostView) {
-			h.Facts.Units[i.Config.Unit] = host.Unit{Since: since}
-			view.HostExtrasOf(h).OtherPatronis = maps.Clone(replies)
-			delete(view.HostExtrasOf(h).OtherPatronis, view.AdvertisedURL(i.Config))
-		}))
-	}
-	return o
-}
-
 func (o *outage) scope() Scope {
 	return Scope{Prefix: viewtest.ScopePrefix, Instances: o.instances, keys: o.keys}
 }
@@ -118,9 +98,12 @@ func (o *outage) precaution() string {
 }
 
 func describeReturn(r Return) string {
-	words := []string{[]string{"nothing", "warn", "pause", "hold", "resume", "release"}[r.Precaution]}
+	words := []string{[]string{"nothing", "warn", "pause", "hold", "resume", "release", "leave", "keep"}[r.Precaution]}
 	for _, i := range r.Hold {
 		words = append(words, i.Name)
+	}
+	if r.StartsPatroni() {
+		words = append(words, "start")
 	}
 	if r.Risk != "" {
 		words = append(words, "ask")
@@ -224,29 +207,6 @@ func TestNoPatroniIsStoppedWhileAPrimaryMayServe(t *testing.T) {
 	row("no host is silent", o().a(anOrphan).b("running replica streaming"), "hold b")
 }
 
-func TestWhenPatronisCompareTheirWAL(t *testing.T) {
-	row := viewtest.RowsOf(t, (*outage).precaution)
-	early := viewtest.Now().Add(-time.Hour)
-	o := func() *outage { return newOutage().a(aReplica, startedAt(1)).b(aReplica, startedAt(-1)) }
-	withB := func(words string, change func(*Instance)) *outage {
-		return o().b(words, startedAt(-1), change).connected(early)
-	}
-	row("they reach each other", o().connected(early), "nothing")
-	row("they do not", o(), "hold b")
-	row("one advertises another address", o().connected(early).b(aReplica, startedAt(-1),
-		func(i *Instance) { i.Config.REST.Connect = "other:8008" }), "hold b")
-	row("they have started since", o().connected(viewtest.Now()), "hold b")
-	row("their start is not known", o().connected(time.Time{}), "hold b")
-	row("an alarm", o().full().connected(early), "hold b")
-	row("the repair may restart one", o().connected(early).by(Repair{LetsIn: true, MayRestartOn: []string{hostA}}), "hold b")
-	row("one reports no position", withB(aReplica, func(i *Instance) { i.Status.Written = 0 }), "hold b")
-	row("one is stopping", withB(aReplica, func(i *Instance) { i.Status.State = "stopping" }), "hold b")
-	row("one is on another timeline", o().a(aReplica, startedAt(1),
-		func(i *Instance) { i.WAL = instance("a", 2, 9).WAL }).connected(early), "hold a b doubt")
-	row("they have diverged", withB("running replica diverged", seesNoLeader), "hold a b doubt")
-	row("a stop is recorded", withB(aReplica, heldBy("startMember")), "hold b")
-}
-
 func TestRepairAfterAnEarlierRun(t *testing.T) {
 	row := viewtest.RowsOf(t, (*outage).precaution)
 	held := func(by string) *outage { return newOutage().b(aDownReplica, heldBy(by)) }
@@ -267,7 +227,7 @@ func TestRepairAfterAnEarlierRun(t *testing.T) {
 func TestRepairWithASilentHost(t *testing.T) {
 	row := viewtest.RowsOf(t, (*outage).precaution)
 	noA := func() *outage { return newOutage().a("silent") }
-	row("the primary's", noA(), "nothing ask")
+	row("the primary's", noA(), "leave ask")
 	row("the primary's, and the replica is stopped", noA().b(aDownReplica), "nothing")
 	row("the primary's, in a lockout", noA().serving(), "pause ask")
 	row("it has left its key", noA().serving("members/a", `{"role":"primary","xlog_location":9}`), "pause ask")

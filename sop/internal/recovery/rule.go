@@ -60,6 +60,7 @@ func comparePreference(a, b Instance) int {
 		compareBool(a.IsPrimary(), b.IsPrimary()),
 		compareBool(a.standing.isLastPrimary, b.standing.isLastPrimary),
 		compareBool(a.wroteItsWAL(), b.wroteItsWAL()),
+		cmp.Compare(a.failoverPriority(), b.failoverPriority()),
 		cmp.Compare(len(a.Data.Slots), len(b.Data.Slots)),
 		compareBool(a.standing.ledInSnapshot, b.standing.ledInSnapshot),
 		compareBool(a.isUp(), b.isUp()),

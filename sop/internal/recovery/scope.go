@@ -230,6 +230,9 @@ func (s site) scope(prefix string, keys, named map[string]string, remembered []s
 		if i.Name == "" {
 			scope.Instances[n].usualNames = usualNamesOn(s.view, i.Host)
 		}
+		if i.Data.Upstream != "" && slices.ContainsFunc(scope.Instances, Instance.isSilent) {
+			scope.Instances[n].upstreamHost = s.hostAt(i.Data.Upstream)
+		}
 	}
 	return scope
 }
@@ -308,12 +311,13 @@ var (
 	errNotFound = errors.New("it was not found on the hosts of the inventory")
 )
 
-// hostAt returns the inventory's name for an address.
+// hostAt returns the inventory's name for an address or a host name.
 func (s site) hostAt(address string) string {
+	wanted := aliasesOf(s.view, address)
 	for _, h := range s.view.Hosts {
 		spec := s.view.Spec(h.Name)
-		hasAddress := spec.IP == address || spec.Addr == address
-		if address != "" && hasAddress {
+		aliases := aliasesOf(s.view, h.Name, spec.IP, spec.Addr)
+		if slices.ContainsFunc(wanted, func(alias string) bool { return slices.Contains(aliases, alias) }) {
 			return h.Name
 		}
 	}
@@ -321,6 +325,17 @@ func (s site) hostAt(address string) string {
 		return view.CurrentHost(s.view, address)
 	}
 	return address
+}
+
+// aliasesOf returns some addresses and host names, and the addresses that those names resolve to.
+func aliasesOf(v view.View, hosts ...string) (all []string) {
+	for _, name := range hosts {
+		if name != "" {
+			resolved := slices.Clone(view.ExtrasOf(&v).ResolvedAddresses[name])
+			all = append(append(all, name), slices.DeleteFunc(resolved, view.IsLoopback)...)
+		}
+	}
+	return all
 }
 
 // mayBelong reports whether an instance whose configuration is unknown may be in a scope.

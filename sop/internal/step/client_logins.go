@@ -10,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -86,7 +87,7 @@ func letPatronisIn(v view.View, p health.PostgresView) (r, wait EndpointUpdate) 
 			continue
 		}
 		if h != p.Leader && mustAwaitPrimary {
-			r.add(view.PatroniConf, []string{p.Leader}, waitUntilPatroniIsIn(p, p.Leader))
+			r.add(view.PatroniConf, []string{p.Leader}, waitUntilPatroniIsIn(v, p, p.Leader))
 			mustAwaitPrimary = false
 		}
 		r.add(view.PatroniConf, []string{h}, reloadForLogin(c, p))
@@ -101,12 +102,12 @@ func letPatronisIn(v view.View, p health.PostgresView) (r, wait EndpointUpdate) 
 		Host:     reloaded[0],
 		Until:    postgresUsesEtcd(p.Name),
 		Patience: plan.Settling,
-		Longer:   PatroniReturnTime,
+		Longer:   recovery.ReturnTimeOn(v, p.Hosts...),
 	}, fact.OtherHosts(p.Hosts...)))
 	return r, wait
 }
 
-func waitUntilPatroniIsIn(p health.PostgresView, name string) plan.Step {
+func waitUntilPatroniIsIn(v view.View, p health.PostgresView, name string) plan.Step {
 	return plan.Reading(plan.Step{
 		ID:    plan.StepCheckPostgres,
 		Title: "wait until Patroni reaches etcd",
@@ -122,7 +123,7 @@ func waitUntilPatroniIsIn(p health.PostgresView, name string) plan.Step {
 			return nil
 		},
 		Patience: plan.Settling,
-		Longer:   PatroniReturnTime,
+		Longer:   recovery.ReturnTimeOn(v, p.Hosts...),
 	}, fact.OtherHosts(p.Hosts...))
 }
 

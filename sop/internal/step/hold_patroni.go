@@ -30,8 +30,12 @@ func holdPatronis(v view.View, r recovery.Return, target string) (steps []plan.S
 		if i.HeldBy != "" && i.PatroniIsOff() {
 			hold.By = i.HeldBy
 		}
-		steps = append(steps, writeForHold(i, "record the stop of Patroni", record, hold.Record()))
-		steps = append(steps, blockPatroni(i)...)
+		files := append([]plan.Step{writeForHold(i, "record the stop of Patroni", record, hold.Record())}, blockPatroni(i)...)
+		for _, s := range files { // a full or read-only disk must not keep etcd down
+			plan.StepExtrasOf(&s).IfItFails = "a reboot or a playbook can start Patroni of " + i.String() + " during the repair"
+			s.Until = namingWaiver(i, s.Until)
+			steps = append(steps, s)
+		}
 		steps = append(steps,
 			plan.Reading(plan.Step{
 				ID:       plan.StepStopPatroni,
@@ -39,12 +43,26 @@ func holdPatronis(v view.View, r recovery.Return, target string) (steps []plan.S
 				Host:     i.Host,
 				Needs:    []plan.Safeguard{noPrimaryServes(r.Prefix)},
 				Act:      clientUnitAction(i.Host, i.Config.Unit, host.Stop),
-				Until:    patroniIsOff(i),
+				Until:    namingWaiver(i, patroniIsOff(i)),
 				Patience: plan.Starting,
 			}, fact.OtherHosts(r.Hosts(v)...)),
 		)
 	}
 	return plan.ForClient("patroni", InParallel(steps)...)
+}
+
+// namingWaiver adds the way on to the error of a condition.
+func namingWaiver(i recovery.Instance, holds plan.Condition) plan.Condition {
+	return func(v view.View) error {
+		if err := holds(v); err != nil {
+			return fmt.Errorf("%w; to go on without that, stop its Patroni yourself, and add %s", err, waiverOfHold(i))
+		}
+		return nil
+	}
+}
+
+func waiverOfHold(i recovery.Instance) string {
+	return "-waive=" + safeguard.OnHost(safeguard.PatroniPaused, i.Host)
 }
 
 // UnitsStoppedWith returns the units that a hold of a Patroni stops, or has stopped. Its own is the first, if it ran.
@@ -113,7 +131,8 @@ func CanHoldPatronis(r recovery.Return) plan.Safeguard {
 					Host:   i.Host,
 					Found:  fmt.Sprintf("%s may be promoted without the last rows, and this run cannot stop its Patroni", i),
 					Needed: "a Patroni that is stopped, or that has a systemd unit",
-					Hint:   advice.Say("stop that Patroni until " + r.Name() + " has a primary, and run the same command again"),
+					Hint: advice.Say("stop that Patroni until " + r.Name() + " has a primary, and run the same command again. " +
+						"To repair etcd at the risk of those rows, add " + waiverOfHold(i)),
 				}.Build())
 			}
 			return refusals.OrElse(nil)
@@ -159,8 +178,8 @@ func noPrimaryServes(prefix string) plan.Safeguard {
 }
 
 // release returns the steps that undo holdPatronis.
-func (s pausedScope) release(v view.View) (steps []plan.Step) {
-	for _, i := range s.held {
+func release(v view.View, held []recovery.Instance) (steps []plan.Step) {
+	for _, i := range held {
 		steps = append(steps, unblockPatroni(i)...)
 		if !isLeftAlone(v, i) {
 			for _, unit := range UnitsStoppedWith(v, i) {
@@ -190,8 +209,7 @@ func startAgain(i recovery.Instance, unit string) plan.Step {
 		Act:   clientUnitAction(i.Host, unit, host.Start),
 		Until: func(v view.View) error {
 			if u := view.HostOrZero(v, i.Host).Facts.Units[unit]; !u.Runs() || u.Active == "deactivating" {
-				return fmt.Errorf("%s on %s is stopped; to go on without it, add -waive=%s",
-					name, i.Host, safeguard.OnHost(safeguard.PatroniPaused, i.Host))
+				return fmt.Errorf("%s on %s is stopped; to go on without it, add %s", name, i.Host, waiverOfHold(i))
 			}
 			return nil
 		},

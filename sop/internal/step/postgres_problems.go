@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/health/census"
@@ -22,8 +23,9 @@ type PostgresProblem struct {
 	// MayPass is set if Patroni may repair it by itself.
 	MayPass bool
 	// Remedy has the commands that repair it, if they are known. Manual is what a person has to do before them.
-	Remedy []advice.Command
-	Manual string
+	Remedy  []advice.Command
+	Manual  string
+	isPause bool
 	// onlyAfterSwitchover is set if the clients are served until the primary changes.
 	onlyAfterSwitchover bool
 }
@@ -50,14 +52,9 @@ func PostgresProblems(v view.View) (all []PostgresProblem) {
 		return nil
 	}
 	isPaused := map[string]bool{}
-	for _, p := range recovery.PausedScopes(v) {
-		if !p.IsUnused() {
-			isPaused[p.Cluster(v)] = true
-			all = append(all, PostgresProblem{
-				Cluster: p.Cluster(v),
-				Text:    "PostgreSQL cluster " + p.Name() + " is left paused",
-			})
-		}
+	for _, p := range PausesLeft(v) {
+		isPaused[p.Cluster] = true
+		all = append(all, p)
 	}
 	all = append(all, HeldPatronis(v)...)
 	for _, name := range PostgresClusters(v) {
@@ -78,13 +75,56 @@ func PostgresProblems(v view.View) (all []PostgresProblem) {
 	return all
 }
 
+// PausesLeft returns a problem for each scope that waits to be resumed.
+func PausesLeft(v view.View) (all []PostgresProblem) {
+	for _, p := range recovery.PausedScopes(v) {
+		if !p.IsUnused() {
+			all = append(all, PostgresProblem{
+				Cluster: p.Cluster(v),
+				Text:    "PostgreSQL cluster " + p.Name() + " is left paused",
+				Remedy:  []advice.Command{advice.Run(p.ResumedBy())},
+				isPause: true,
+			})
+		}
+	}
+	return all
+}
+
+// UnrecordedStops returns a problem for each Patroni that a plan has stopped on a host that it could not write to.
+func UnrecordedStops(pl plan.Plan, v view.View) (all []PostgresProblem) {
+	for _, s := range pl.Steps() {
+		stop, _ := s.Act.(plan.RestartClient)
+		call, _ := stop.Act.(host.Systemctl)
+		if s.ID != plan.StepStopPatroni || s.Until(v) != nil || view.HeldBy(view.HostOrZero(v, s.Host), call.Unit) != "" {
+			continue
+		}
+		all = append(all, PostgresProblem{
+			Text:   "Patroni on " + s.Host + " is stopped",
+			Manual: "wait until its cluster has a primary",
+			Remedy: []advice.Command{advice.RunOnHost(s.Host, shell.Join("systemctl", "start", call.Unit))},
+		})
+	}
+	return all
+}
+
+// KeptSlotWarnings name the replication slots that a recovery has added to ignore_slots in a configuration.
+func KeptSlotWarnings(v view.View, scope string, primary recovery.Instance, config string) (warnings []string) {
+	for _, slot := range recovery.KeptSlots(config) {
+		drop := advice.RunOnHost(primary.Host, shell.Join(slot.DropCommand(primary.Config)...))
+		warnings = append(warnings, fmt.Sprintf("the replication slot %s of %s is kept in ignore_slots, because its "+
+			"owner is not known. It holds WAL until it is used or dropped. To drop it, run%s",
+			slot.Name, scope, plan.CommandLine(v, drop)))
+	}
+	return warnings
+}
+
 // HeldPatronis returns a problem for each Patroni that is stopped for a repair.
 func HeldPatronis(v view.View) (all []PostgresProblem) {
 	for _, i := range recovery.HeldInstances(v) {
 		pg, _ := v.Wanted.PostgresOn(i.Host)
 		all = append(all, PostgresProblem{
 			Cluster: pg.Cluster,
-			Text:    fmt.Sprintf("%s has stopped Patroni of %s for a repair", i.HeldBy, i),
+			Text:    fmt.Sprintf("%s has stopped Patroni of %s for a repair, and blocked its start", i.HeldBy, i),
 			Remedy:  []advice.Command{advice.Run(advice.TargetStartCluster)},
 		})
 	}
@@ -103,17 +143,24 @@ func withWayOutOfPause(p health.PostgresView, problem PostgresProblem) PostgresP
 
 // PostgresProblemsOf returns the problems of the clusters that a run acts on. A procedure that brings
 // etcd back, changes its members or updates its clients acts on all of them.
-func PostgresProblemsOf(traits plan.ProcedureTraits, pl plan.Plan, v view.View) []PostgresProblem {
+func PostgresProblemsOf(traits plan.ProcedureTraits, pl plan.Plan, v view.View) (all []PostgresProblem) {
 	ignoresPostgres := traits.IgnoresClients && !traits.Recovers && !view.ReadsPostgresData(v)
 	if traits.RemovesCluster || traits.StopsCluster || traits.LeavesPatroniPaused || ignoresPostgres {
 		return nil
 	}
 	answersForVIPs := traits.Recovers || traits.PausesPatroni || traits.RepairsVIPs
-	actsOnAll := answersForVIPs || traits.ChangesVoters(v) || len(traits.NewMembers(v)) > 0
-	return slices.DeleteFunc(PostgresProblems(v), func(problem PostgresProblem) bool {
+	actsOnAll := answersForVIPs || view.ReadsPostgresData(v) || traits.ChangesVoters(v) || len(traits.NewMembers(v)) > 0
+	for _, problem := range PostgresProblems(v) {
 		hasStep := slices.ContainsFunc(pl.Steps(), func(s plan.Step) bool { return plan.StepExtrasOf(&s).PostgresCluster == problem.Cluster })
-		return (!actsOnAll && !hasStep) || (problem.onlyAfterSwitchover && !answersForVIPs)
-	})
+		if problem.isPause && (hasStep || traits.PausesPatroni) {
+			problem.Remedy = nil // the same command goes on
+		}
+		isIgnored := problem.onlyAfterSwitchover && !answersForVIPs
+		if (actsOnAll || hasStep) && !isIgnored {
+			all = append(all, problem)
+		}
+	}
+	return all
 }
 
 // hasPatroniOnThisEtcd reports whether a Patroni that uses this etcd answers, has crashed, or has a
@@ -157,11 +204,12 @@ func checkPrimaryServes(v view.View, p health.PostgresView) error {
 
 // wasRecovered reports whether a recovery has found a database of Patroni on a host, and may start it.
 func wasRecovered(v view.View, name string) bool {
-	if !view.ReadsPostgresData(v) || view.ExtrasOf(&v).OnlyRepairs {
+	if !view.ReadsPostgresData(v) {
 		return false
 	}
 	i := instanceOn(v, name)
-	return i.Data.Config != nil && !i.IsRetired()
+	mayStart := i.PatroniRuns || !view.ExtrasOf(&v).OnlyRepairs
+	return i.Data.Config != nil && !i.IsRetired() && mayStart
 }
 
 func instanceOn(v view.View, name string) recovery.Instance {

@@ -18,6 +18,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan/show"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/probe"
+	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/system/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -26,10 +27,6 @@ import (
 // Patroni notices a new etcd cluster by itself. vip-manager reads the leader key once, and then
 // watches it from the old cluster's revision, so it can miss every later change. It is restarted
 // once the primary holds the key: before that, the restart would take the VIP down.
-
-// PatroniReturnTime is how long a run waits for Patroni to use a new cluster. It covers the expiry
-// of a leader key, a leader race and a promotion.
-const PatroniReturnTime = 90 * time.Second
 
 // ReconnectPostgres returns the steps that follow the start of the cluster with this token. It
 // leaves out the PostgreSQL clusters that have one of the given hosts.
@@ -48,9 +45,9 @@ func reconnect(v view.View, id uint64, founded time.Time, without []string) (r E
 			ID:       plan.StepCheckPostgres,
 			Title:    "wait until the primary of " + p.Name + " holds its leader key",
 			Until:    usesNewCluster(p.Name, id),
-			Rest:     PatroniReturnTime,
+			Rest:     recovery.ReturnTimeOn(v, p.Hosts...),
 			Patience: plan.Settling,
-			Longer:   PatroniReturnTime,
+			Longer:   recovery.ReturnTimeOn(v, p.Hosts...),
 		}, fact.OtherHosts(p.Hosts...)))
 		r.merge(own.forPostgres(p.Name))
 		r.merge(restartVIPManagers(v, p, founded, vipManagerHosts(v, p)).forPostgres(p.Name).skippingUnready(v, id))

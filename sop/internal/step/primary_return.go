@@ -3,7 +3,9 @@ package step
 import (
 	"errors"
 	"fmt"
+	"slices"
 
+	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/fact"
@@ -40,8 +42,11 @@ func pauseForRepair(v view.View, r recovery.Return, target string) plan.Step {
 
 // BeforeRepair returns the steps of a precaution that come before etcd is back.
 func BeforeRepair(v view.View, r recovery.Return, target string) []plan.Step {
-	if r.Precaution == recovery.PauseFirst {
+	switch {
+	case r.Precaution == recovery.PauseFirst:
 		return []plan.Step{pauseForRepair(v, r, target)}
+	case r.StartsPatroni() && !mayStartEtcd(v, r.Primary):
+		return plan.ForClient("patroni", startChosen(r))
 	}
 	return holdPatronis(v, r, target)
 }
@@ -57,13 +62,69 @@ func AfterRepair(v view.View, r recovery.Return, target string) []plan.Step {
 	if live, exists := recovery.LiveScope(v, r.Prefix); exists && !live.IsPaused() {
 		s.unpausedRevision = &live.ConfigRevision
 	}
+	if r.Primary.Host != "" && r.IsChosen(r.Primary) {
+		s.chosen = &r.Primary
+	}
 	switch r.Precaution {
+	case recovery.LeaveToPatroni, recovery.KeepKey:
+		s.hosts = slices.DeleteFunc(s.hosts, func(name string) bool { return !view.HostOrZero(v, name).Reachable() })
+		if r.StartsPatroni() && mayStartEtcd(v, r.Primary) {
+			return s.inLane(v, startChosen(r), waitForPrimary(v, r, target))
+		}
+		return s.inLane(v, waitForPrimary(v, r, target))
 	case recovery.HoldFirst:
 		return append(s.inLane(v, pauseForRepair(v, r, target)), s.steps(v)...)
 	case recovery.PauseFirst, recovery.OnlyResume:
 		return s.steps(v)
 	case recovery.OnlyRelease:
-		return s.inLane(v, s.release(v)...)
+		return s.inLane(v, release(v, s.held)...)
 	}
 	return nil
+}
+
+// mayStartEtcd reports whether the start of a Patroni could start a member out of turn, by Requires= or Wants=.
+func mayStartEtcd(v view.View, i recovery.Instance) bool {
+	_, isMember := v.Wanted.Host(i.Host)
+	return isMember && !view.MemberStateOn(v, i.Host).Unit.Runs()
+}
+
+// startChosen starts the Patroni of the chosen instance, unless that would now have it rewound.
+func startChosen(r recovery.Return) plan.Step {
+	i := r.Primary
+	s := plan.Step{
+		ID:    plan.StepStartPatroni,
+		Title: "start Patroni of " + i.Name + ", which has the newest data",
+		Host:  i.Host,
+		Act:   clientUnitAction(i.Host, i.Config.Unit, host.Start),
+		Until: func(v view.View) error {
+			if !unitOfPatroni(v, i).Runs() && r.CheckNotOvertaken(view.LiveKeysOf(v, r.Prefix)) == nil {
+				return fmt.Errorf("%s on %s is stopped", i.Config.Unit, i.Host)
+			}
+			return nil
+		},
+	}
+	plan.StepExtrasOf(&s).IfItFails = "Patroni of " + i.String() + " has not started"
+	return s
+}
+
+// waitForPrimary waits for the instance that Patroni makes the primary.
+func waitForPrimary(v view.View, r recovery.Return, target string) plan.Step {
+	s := plan.Step{
+		ID:    plan.StepWaitPrimary,
+		Title: "wait until " + r.Name() + " has a primary",
+		Until: func(v view.View) error {
+			live, exists := recovery.LiveScope(v, r.Prefix)
+			if !exists {
+				return ErrScopesUnread
+			}
+			return live.CheckHasPrimary()
+		},
+		Patience: plan.Settling,
+		Longer:   r.Timing(v).ReturnTime(),
+	}
+	if r.Precaution == recovery.KeepKey {
+		s.Title = "keep the leader key, and " + s.Title
+		plan.StepExtrasOf(&s).KeepsKey = &plan.PausePatroni{Prefix: r.Prefix, By: target, GivesUp: r.GivesUp}
+	}
+	return s
 }

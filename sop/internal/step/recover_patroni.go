@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -16,9 +15,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
-
-// crashRecoveryTime is how long a run waits for PostgreSQL to start.
-const crashRecoveryTime = 10 * time.Minute
 
 // ResumeScopes returns the steps that resume the paused scopes of the cluster with this ID. Until
 // that cluster runs, they are planned for the scopes that its seed will pause. It leaves out some prefixes.
@@ -65,6 +61,8 @@ type pausedScope struct {
 	hosts     []string
 	held      []recovery.Instance // a run has stopped their Patronis, or this one will
 	restarts  bool                // see restartLockedOut
+	// chosen is the instance that a repair expects to lead. The steps for the others do not hold it up.
+	chosen *recovery.Instance
 	// unpausedRevision is that of the key "config", if this run has yet to pause the scope.
 	unpausedRevision *int64
 }
@@ -88,10 +86,7 @@ func (s pausedScope) awaitsPause(v view.View) bool {
 }
 
 func (s pausedScope) steps(v view.View) []plan.Step {
-	var restartPatroni, startPatroni, startPostgres []plan.Step
-	if s.restarts {
-		restartPatroni = s.restartLockedOut(v)
-	}
+	var startPatroni, startPostgres []plan.Step
 	for _, i := range s.Instances {
 		isStartedByRelease := s.holds(i) && len(UnitsStoppedWith(v, i)) > 0
 		if i.Config.Unit != "" && !i.PatroniRuns && !i.IsRetired() && !isStartedByRelease {
@@ -101,16 +96,33 @@ func (s pausedScope) steps(v view.View) []plan.Step {
 			startPostgres = append(startPostgres, s.startPostgres(i))
 		}
 	}
+	heldFirst, heldLater := s.chosenAndOthers(s.held)
+	first, later := s.chosenAndOthers(s.LeaderFirst())
 	steps := slices.Concat(
 		[]plan.Step{s.recordDivergence()},
-		s.release(v),
-		restartPatroni,
+		release(v, heldFirst),
+		s.restartLockedOut(v, first),
 		startPatroni,
-		[]plan.Step{s.waitForPatroni()},
+		[]plan.Step{s.waitForPatroni(v)},
 		startPostgres,
-		[]plan.Step{s.waitForPositions(), s.elect(), s.waitForLeader(), s.resume()},
+		[]plan.Step{s.waitForPositions(), s.elect()},
+		release(v, heldLater),
+		s.restartLockedOut(v, later),
+		[]plan.Step{s.waitForLeader(v), s.resume()},
 	)
 	return s.inLane(v, steps...)
+}
+
+// chosenAndOthers divides some instances. Without a chosen one, all come first.
+func (s pausedScope) chosenAndOthers(all []recovery.Instance) (first, later []recovery.Instance) {
+	for _, i := range all {
+		if s.chosen == nil || i.Host == s.chosen.Host {
+			first = append(first, i)
+		} else {
+			later = append(later, i)
+		}
+	}
+	return first, later
 }
 
 // inLane marks steps as those of the scope's PostgreSQL cluster.
@@ -156,13 +168,13 @@ func (s pausedScope) startPatroni(i recovery.Instance) plan.Step {
 	}
 }
 
-func (s pausedScope) waitForPatroni() plan.Step {
+func (s pausedScope) waitForPatroni(v view.View) plan.Step {
 	return plan.Step{
 		ID:       plan.StepWaitPatroni,
 		Title:    "wait until Patroni of " + s.Name() + " reports the pause",
 		Until:    s.unlessRefused(func(p recovery.Paused, _ view.View) error { return p.CheckConnected() }),
 		Patience: plan.Settling,
-		Longer:   PatroniReturnTime,
+		Longer:   s.Timing(v).ReturnTime(),
 	}
 }
 
@@ -185,7 +197,7 @@ func (s pausedScope) startPostgres(i recovery.Instance) plan.Step {
 			}
 			return nil
 		}),
-		Longer: crashRecoveryTime,
+		Longer: recovery.CrashRecoveryTime,
 	}
 }
 
@@ -219,13 +231,13 @@ func (s pausedScope) elect() plan.Step {
 
 func leads(p recovery.Paused, _ view.View) error { return p.CheckLeads() }
 
-func (s pausedScope) waitForLeader() plan.Step {
+func (s pausedScope) waitForLeader(v view.View) plan.Step {
 	return plan.Step{
 		ID:       plan.StepWaitPrimary,
 		Title:    "wait until it holds the leader key",
 		Until:    s.unlessRefused(leads),
 		Patience: plan.Settling,
-		Longer:   PatroniReturnTime,
+		Longer:   s.Timing(v).ReturnTime(),
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
@@ -16,14 +15,14 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// patroniLoopTime is how long a Patroni gets to read etcd by itself: its loop_wait and two of its retry_timeout.
-const patroniLoopTime = 30 * time.Second
-
 // restartLockedOut returns the steps that restart each Patroni which does not find the pause by itself. Patroni
 // reads most settings only at its start, and ignores a reload while it waits for etcd.
-func (s pausedScope) restartLockedOut(v view.View) (steps []plan.Step) {
+func (s pausedScope) restartLockedOut(v view.View, instances []recovery.Instance) (steps []plan.Step) {
+	if !s.restarts {
+		return nil
+	}
 	var arePaused []plan.Condition
-	for _, i := range s.LeaderFirst() {
+	for _, i := range instances {
 		if !s.NeedsRestart(v, i) || s.holds(i) || isLeftAlone(v, i) {
 			continue
 		}
@@ -61,8 +60,9 @@ func (s pausedScope) restartLockedOut(v view.View) (steps []plan.Step) {
 		ID:       plan.StepWaitPatroni,
 		Title:    "give the Patronis of " + s.Name() + " time to reach etcd",
 		Until:    plan.All(arePaused...),
-		Rest:     patroniLoopTime,
+		Rest:     s.Timing(v).ReadTime(),
 		Patience: plan.Starting,
+		Longer:   s.Timing(v).ReadTime(),
 	})
 }
 

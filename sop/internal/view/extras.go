@@ -51,6 +51,8 @@ type Extras struct {
 
 	// OnlyRepairs is set if that data is read for a repair, which starts no cluster that was stopped on purpose.
 	OnlyRepairs bool
+	// SurvivingLeaderKeys are those of a member without a quorum, by prefix. One that it lacks is empty.
+	SurvivingLeaderKeys map[string]string
 
 	setAside map[string][]host.Aside // see SetAsideIn
 }
@@ -71,7 +73,6 @@ type HostExtras struct {
 	// PatroniLastLoop is its last contact that was not for that page, by the host's clock.
 	PatroniClusterReadAt, PatroniLastLoop time.Time
 
-	OtherPatronis       map[string]host.Reply       // see ReachesPatroni
 	PostgresInspections map[string]host.Tried       // by data directory
 	PostgresChecksums   map[string]pgdata.Checksums // by data directory
 }

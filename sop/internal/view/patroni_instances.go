@@ -116,18 +116,3 @@ func IsNotListening(v View, h HostView, i clients.PatroniInstance) bool {
 	knowsPort := i.REST.Listen != "" || inventoryHasPort
 	return isRefused && knowsPort
 }
-
-// AdvertisedURL returns the URL at which the other Patronis ask an instance for its WAL position.
-func AdvertisedURL(i clients.PatroniInstance) string {
-	scheme := "http"
-	if i.REST.TLS {
-		scheme = "https"
-	}
-	return scheme + "://" + cmp.Or(i.REST.Connect, i.REST.Listen) + "/patroni"
-}
-
-// ReachesPatroni reports whether an instance has answered a request from a host at that URL.
-func ReachesPatroni(from HostView, i clients.PatroniInstance) bool {
-	m, err := patroni.ParseMember(from.extras.OtherPatronis[AdvertisedURL(i)].Body)
-	return err == nil && m.Scope == i.Scope && m.Name == i.Name
-}

@@ -97,6 +97,17 @@ type ScopeKeys struct {
 	Prefix         string
 	Keys           map[string]string // by their names without the prefix
 	ConfigRevision int64
+	LeaderLease    int64
+}
+
+// LiveKeysOf returns the keys of one of the LiveScopes, or nil.
+func LiveKeysOf(v View, prefix string) map[string]string {
+	for _, scope := range v.recovery.live {
+		if scope.Prefix == prefix {
+			return scope.Keys
+		}
+	}
+	return nil
 }
 
 // recoveryState is the part of a View about recoveries under Patroni.

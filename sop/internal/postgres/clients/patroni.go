@@ -35,6 +35,8 @@ type PatroniInstance struct {
 	PostgresConnect string
 	// NoFailover is set if its tags forbid a promotion.
 	NoFailover bool
+	// FailoverPriority is the text of that tag; "" if it has none.
+	FailoverPriority string
 	// RunsAs is the user who opens its files; "" if unknown. RunsAsGroup is its unit's Group=.
 	RunsAs, RunsAsGroup string
 
@@ -198,6 +200,7 @@ func (s patroniSettings) instance() (i PatroniInstance, invalid error) {
 	i.DataDir = s["postgresql.data_dir"]
 	i.ConfigDir = s["postgresql.config_dir"]
 	i.NoFailover = s.forbidsFailover()
+	i.FailoverPriority = s["tags.failover_priority"]
 	i.BinDir = s["postgresql.bin_dir"]
 	i.PostgresConnect = s["postgresql.connect_address"]
 	i.REST = s.restAccess()

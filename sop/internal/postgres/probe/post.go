@@ -3,6 +3,7 @@ package probe
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -11,6 +12,9 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/host"
 )
+
+// ErrUnavailable means that a service has accepted a POST, and could not carry it out.
+var ErrUnavailable = errors.New("status 503")
 
 // A PostSimulator is a host without a network, which answers a POST itself.
 type PostSimulator interface {
@@ -55,6 +59,9 @@ func Post(ctx context.Context, h host.Host, r Request) error {
 	}
 	const longest = 200
 	reason, _ := io.ReadAll(io.LimitReader(response.Body, longest)) // the status matters more
+	if response.StatusCode == http.StatusServiceUnavailable {
+		return fmt.Errorf("POST %s: %w: %s", r.URL, ErrUnavailable, strings.TrimSpace(string(reason)))
+	}
 	return fmt.Errorf("POST %s: status %d: %s", r.URL, response.StatusCode, strings.TrimSpace(string(reason)))
 }
 

@@ -59,6 +59,8 @@ type Record struct {
 	Safeguard string `json:"safeguard,omitempty"`
 	// FollowUp is set on a warning about what to do after the run. An Ending prints it.
 	FollowUp bool `json:"follow_up,omitempty"`
+	// Note is set if a record with the state Warned only informs, such as of the PostgreSQL instances.
+	Note bool `json:"note,omitempty"`
 	// Cluster is the cluster ID in hexadecimal, and Term the raft term of its leader, in the
 	// records that begin and finish a run.
 	Cluster string `json:"cluster,omitempty"`

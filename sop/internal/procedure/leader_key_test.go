@@ -1,0 +1,195 @@
+package procedure_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
+	"github.com/etcdrill/etcdrill/sop/internal/engine"
+	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/state/journal"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// afterPowerCut runs a test while all members are stopped, and the Patronis of pg-test wait for etcd.
+func afterPowerCut(t *testing.T, name string, test func(s site)) {
+	inOutage(t, name, stopAllMembers, func(s site) {
+		s.CutPower(s.primary().Patroni.Pg)
+		test(s)
+	})
+}
+
+// pauses counts the pauses of a run, and calls a function at each of its records.
+func (s site) pauses(op *fake.Operator, each func(journal.Record)) *int {
+	n := new(0)
+	op.On = func(r journal.Record) {
+		if r.ActKind == plan.ActPausePatroni && r.State == journal.Recorded {
+			*n++
+		}
+		each(r)
+	}
+	return n
+}
+
+// mustRepair requires that the last primary leads again, after so many pauses and without a stop.
+func (s site) mustRepair(p plan.Procedure, pauses int) (transcript string) {
+	s.T.Helper()
+	op := s.Operator()
+	made := s.pauses(op, func(r journal.Record) { require.NotEqual(s.T, plan.StepStopPatroni, r.StepID) })
+	result := s.MustAs(op, p)
+	require.Equal(s.T, s.primary().Name, s.leader(), "it leads when the run ends")
+	require.Equal(s.T, pauses, *made, op.Transcript())
+	require.Regexp(s.T, "The primary of pg-test is pg-test-2 .*Safe to walk away", oneLine(endingOf(p, result)))
+	s.requireAllRows()
+	return oneLine(op.Printed(p, result, nil))
+}
+
+func (s site) startMembersByHand() {
+	for _, h := range fake.Hosts[:3] {
+		s.World.Machines[h].Start(time.Now())
+	}
+	s.awaitQuorum()
+}
+
+// slowPrimary lets the primary's Patroni reach etcd only after its key would have expired.
+func (s site) slowPrimary() {
+	s.primary().Patroni.Config = `{"ttl":30,"retry_timeout":30}`
+	s.primary().Patroni.ConfigSaved = time.Now()
+	s.primary().Patroni.CutOff = true
+	time.AfterFunc(50*time.Second, func() {
+		s.World.Mu.Lock()
+		defer s.World.Mu.Unlock()
+		s.primary().Patroni.CutOff = false
+	})
+}
+
+func TestTheLeaderKeyIsKept(t *testing.T) {
+	testenv.Slow(t)
+	for _, repair := range []plan.Procedure{startAll, startCluster, procedure.RepairMember{Hosts: startAll.Hosts}} {
+		afterPowerCut(t, repair.String(), func(s site) {
+			s.primary().Patroni.On = false
+			s.mustRepair(repair, 0)
+			require.Zero(s.T, s.replica().Patroni.Restarts)
+		})
+	}
+	afterPowerCut(t, "for longer than its TTL", func(s site) {
+		s.slowPrimary()
+		s.mustRepair(startAll, 0)
+	})
+	afterPowerCut(t, "by hand, it expires", func(s site) {
+		s.primary().Patroni.CutOff = true
+		s.startMembersByHand()
+		s.Settle()
+		require.Equal(s.T, "pg-test-2", s.key("/pg/pg-test/leader"), "it outlasts the outage")
+		time.Sleep(time.Minute)
+		s.World.Tick()
+		require.Equal(s.T, s.replica().Name, s.leader())
+	})
+	afterPowerCut(t, "by a second run", func(s site) {
+		s.primary().Patroni.On = false
+		s.startMembersByHand()
+		s.mustRepair(startAll, 0)
+	})
+	afterPowerCut(t, "after a failed step", func(s site) {
+		s.slowPrimary()
+		s.World.Hazards = func(where, what string) fake.Fault {
+			if where == fake.Hosts[2] && strings.Contains(what, "start") {
+				return fake.Fault{Err: errors.New("no such unit")}
+			}
+			return fake.Fault{}
+		}
+		_, err := s.Operator().Do(startAll)
+		require.ErrorContains(s.T, err, "no such unit")
+		s.requireAllRows()
+	})
+	afterPowerCut(t, "the choice is no warning", func(s site) {
+		pl, v, err := s.Operator().Runner.ExplainFully(s.T.Context(), startAll)
+		require.NoError(s.T, err)
+		require.Contains(s.T, oneLine(pl.Summary(v)), "note: pg-test: choice: pg-test-2")
+		require.NotContains(s.T, s.mustRepair(startAll, 0), "warning: pg-test")
+	})
+}
+
+func TestPatroniDecidesAmongEqualInstances(t *testing.T) {
+	testenv.Slow(t)
+	afterPowerCut(t, "the last primary is started", func(s site) {
+		s.replica().Patroni.Lacks = 0
+		s.primary().Patroni.On = false
+		require.Contains(s.T, s.mustRepair(startAll, 0), "choice: left to Patroni")
+	})
+	afterPowerCut(t, "its host is lost", func(s site) {
+		s.primary().PowerOff()
+		require.Contains(s.T, oneLine(s.Ending(startAll)), "The primary of pg-test is pg-test-1")
+	})
+	afterPowerCut(t, "a silent host is asked once before the repair", func(s site) {
+		s.primary().PowerOff()
+		op := s.Operator()
+		var asked []time.Time
+		op.Runner.Point = func(at engine.Point) {
+			if at.ActKind == plan.ActStartEtcd {
+				asked = append(asked, view.HostOrZero(op.Site.LastObservation(), s.primary().Name).Taken)
+			}
+		}
+		result := s.MustAs(op, startAll)
+		require.Less(s.T, asked[0].Sub(op.Records[0].Time), time.Duration(0), "not again under the lock")
+		require.True(s.T, view.HostOrZero(result.View, s.primary().Name).Taken.After(asked[0]), "but with the quorum")
+	})
+	afterPowerCut(t, "it promotes nobody", func(s site) {
+		s.primary().PowerOff()
+		s.replica().Patroni.Broken = true
+		_, err := s.Operator().Do(startAll)
+		require.ErrorContains(s.T, err, "no Patroni of pg-test has taken the leader key")
+	})
+}
+
+func TestARepairWithoutAPrimaryFails(t *testing.T) {
+	testenv.Slow(t)
+	inOutage(t, "after a planned outage", func(s site) { s.Must(stopCluster) }, func(s site) {
+		s.CutPower(s.primary().Patroni.Pg)
+		_, err := s.Operator().Do(startAll)
+		require.ErrorAs(s.T, err, new(engine.PostgresError))
+		require.Regexp(s.T, "is left paused; to repair it: .*startCluster", oneLine(err.Error()))
+	})
+}
+
+func TestAPauseTakesThePlaceOfTheLeaderKey(t *testing.T) {
+	testenv.Slow(t)
+	row := func(name, reason string, change func(s site, c *fake.Cluster)) {
+		var cluster *fake.Cluster
+		begin := func(s site) {
+			cluster = s.Etcd()
+			stopAllMembers(s)
+		}
+		inOutage(t, name, begin, func(s site) {
+			s.CutPower(s.primary().Patroni.Pg)
+			s.replica().Patroni.Phase = time.Now() // its next loop is far away
+			s.primary().Patroni.Phase = time.Now()
+			change(s, cluster)
+			require.Contains(s.T, s.mustRepair(startAll, 1), reason)
+		})
+	}
+	row("the key is gone", "its leader key is gone", func(s site, _ *fake.Cluster) { s.dropLeaderKeys() })
+	row("a failover is pending", "a failover is pending", func(_ site, c *fake.Cluster) {
+		c.Keys["/pg/pg-test/failover"] = keyValue("/pg/pg-test/failover", `{"member":"pg-test-1"}`)
+	})
+	row("the primary's Patroni does not reach etcd", "has not reached etcd", func(s site, _ *fake.Cluster) {
+		s.primary().Patroni.ForgetMembers()
+	})
+}
+
+func TestAReplicaThatHasWonIsReported(t *testing.T) {
+	afterPowerCut(t, "it had the key", func(s site) {
+		for _, c := range s.World.Clusters {
+			c.Keys["/pg/pg-test/leader"] = keyValue("/pg/pg-test/leader", "pg-test-1")
+		}
+		require.Regexp(s.T, "pg-test-1 on .* has taken the leader key.*copy /pg/data on "+s.primary().Name+".*NOT safe",
+			oneLine(s.Ending(startAll)))
+		require.True(s.T, s.primary().Patroni.Down)
+	})
+}
