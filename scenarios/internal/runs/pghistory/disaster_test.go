@@ -12,6 +12,10 @@ import (
 	"github.com/etcdrill/etcdrill/lab/container"
 )
 
+const killEtcd = `systemctl disable --quiet etcd
+systemctl kill --signal=KILL etcd
+systemctl stop etcd`
+
 // strike makes the disaster happen, and returns once every Patroni has noticed it.
 func (s *site) strike(ctx context.Context) error {
 	if err := s.awaitSteadyState(ctx); err != nil {
@@ -21,10 +25,7 @@ func (s *site) strike(ctx context.Context) error {
 		return s.beginOutage(ctx)
 	}
 	// etcd must not start at boot: without data, it could found a new cluster.
-	const loseData = `systemctl disable --quiet etcd
-systemctl kill --signal=KILL etcd
-systemctl stop etcd
-rm -r /data/etcd/member`
+	const loseData = killEtcd + "\nrm -r /data/etcd/member"
 	s.log.Print(disasterWords[s.disaster])
 	if s.disaster == powerCut { // before Patroni can shut PostgreSQL down cleanly
 		if err := s.crashInstances(ctx); err != nil {

@@ -7,8 +7,9 @@
 // or a rebuild that may be killed. The test builds the site in a container lab. An operator then
 // runs the etcdrill binary, and does whatever its refusals and status advise.
 //
-// Every third seed draws an outage that loses no data of etcd instead: a lost quorum, NOSPACE or a lockout.
-// A replica lags, and Patronis are stopped, killed or restarted. The operator only follows status.
+// Every third seed draws an outage that loses no data of etcd instead: a lost quorum, a power cut, NOSPACE
+// or a lockout. A replica lags, and Patronis are stopped, killed, restarted or cut off from etcd. The operator only
+// follows status. Each history logs the time from the first command to the first write.
 //
 // A failure prints the history in a form for -history.replay, in which keys may be left out:
 //

@@ -148,6 +148,8 @@ func testHistory(ctx context.Context, t *testing.T, h history, etcdrill string) 
 		judge.checkEnd(ctx)
 	}
 	stopWatching()
+	s.log.Print(judge.timeToWrite())
+	t.Log(judge.timeToWrite())
 	require.NoError(t, ctx.Err(), "INTERRUPTED, so the history was not judged")
 	for _, violation := range judge.violations {
 		t.Error(violation)

@@ -155,6 +155,9 @@ func (o *operator) recoverSite(ctx context.Context) error {
 // insist runs a command. While it exits with one of the statuses, insist runs it again with the
 // consent and the waivers that its refusal names.
 func (o *operator) insist(ctx context.Context, command []string, statuses ...int) (result outcome, err error) {
+	if command[0] != "status" {
+		o.oracle.repairBegan.CompareAndSwap(nil, new(time.Now()))
+	}
 	for range maxRounds {
 		if err := o.prepareWaivers(ctx, command); err != nil {
 			return result, err

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -36,6 +37,9 @@ const (
 type oracle struct {
 	site      *site
 	abandoned []*instance // waivers have given up their hosts
+
+	repairBegan atomic.Pointer[time.Time] // with the first command other than status
+	firstWrite  atomic.Pointer[time.Time] // to shop since then
 
 	mu         sync.Mutex
 	violations []string
@@ -71,13 +75,30 @@ func (o *oracle) watch(ctx context.Context) (stop func()) {
 	for _, sc := range o.site.scopes() {
 		repeat(func() { o.checkPrimaries(ctx, sc) })
 		if sc.source == nil {
-			repeat(func() { _, _ = sc.insert(ctx, sc.vip) }) // only a committed row is recorded
+			repeat(func() { o.write(ctx, sc) })
 		}
 	}
 	return func() {
 		cancel()
 		running.Wait()
 	}
+}
+
+func (o *oracle) write(ctx context.Context, sc *scope) {
+	hasBegun := o.repairBegan.Load() != nil
+	_, err := sc.insert(ctx, sc.vip) // only a committed row is recorded
+	if err == nil && hasBegun && sc == o.site.shop {
+		o.firstWrite.CompareAndSwap(nil, new(time.Now()))
+	}
+}
+
+// timeToWrite is a measurement, and no property: it depends on the load of the machine.
+func (o *oracle) timeToWrite() string {
+	first := o.firstWrite.Load()
+	if first == nil {
+		return "no write to shop was seen after a command"
+	}
+	return fmt.Sprintf("the first write came %.1f s after the command", first.Sub(*o.repairBegan.Load()).Seconds())
 }
 
 func (sc *scope) primaries(ctx context.Context) []*instance {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"slices"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
@@ -25,11 +26,13 @@ const (
 	lostQuorum outage = "quorum"
 	noSpace    outage = "nospace"
 	lockout    outage = "lockout"
+	blackout   outage = "power"
 
 	noMishap      mishap = "none"
 	leaderStopped mishap = "stopped"
 	leaderKilled  mishap = "killed"
 	allRestarted  mishap = "restarted"
+	leaderCutOff  mishap = "cut-off"
 )
 
 var (
@@ -37,19 +40,21 @@ var (
 		lostQuorum: "Most members of etcd are stopped.",
 		noSpace:    "etcd raises NOSPACE.",
 		lockout:    "The user of shop loses its role in etcd.",
+		blackout:   "All hosts lose power, and etcd does not start at boot.",
 	}
 	mishapWords = map[mishap]string{
 		noMishap:      "Every Patroni keeps running.",
 		leaderStopped: "The Patroni of the leader is stopped.",
 		leaderKilled:  "The Patroni of the leader is killed, and its PostgreSQL keeps running.",
 		allRestarted:  "Every Patroni is restarted.",
+		leaderCutOff:  "The Patroni of the leader cannot reach etcd until its key would have expired.",
 	}
 )
 
 func (h *history) outageDimensions() []dimension {
 	return []dimension{
-		oneOf("outage", &h.outage, noOutage, lostQuorum, noSpace, lockout),
-		oneOf("patroni", &h.mishap, noMishap, leaderStopped, leaderKilled, allRestarted),
+		oneOf("outage", &h.outage, noOutage, lostQuorum, noSpace, lockout, blackout),
+		oneOf("patroni", &h.mishap, noMishap, leaderStopped, leaderKilled, allRestarted, leaderCutOff),
 	}
 }
 
@@ -57,6 +62,11 @@ func (h *history) outageDimensions() []dimension {
 func (h *history) drawOutage(random *rand.Rand) {
 	for h.outage == noOutage {
 		drawValues(random, h.outageDimensions())
+	}
+	if h.outage == blackout {
+		drawValues(random, []dimension{oneOf("patroni", &h.mishap, noMishap, leaderStopped, leaderCutOff)})
+	} else if h.mishap == leaderCutOff {
+		h.mishap = noMishap
 	}
 	h.disaster = etcdAlone
 	h.victim = noHost
@@ -80,7 +90,7 @@ func (h history) checkOutage() error {
 	case h.outage == noOutage && h.mishap != noMishap:
 		return errors.New("the key patroni needs an outage")
 	case h.outage != noOutage && (h.disaster != etcdAlone || h.victim != noHost):
-		return errors.New("an outage has no power cut and no victim")
+		return errors.New("an outage has no other disaster and no victim")
 	}
 	return nil
 }
@@ -96,6 +106,8 @@ func (s *site) beginOutage(ctx context.Context) error {
 		return s.shop.leader.shell(ctx, "systemctl stop patroni")
 	case leaderKilled:
 		return s.shop.leader.shell(ctx, "systemctl kill --kill-whom=main --signal=KILL patroni")
+	case leaderCutOff:
+		return s.shop.leader.block(ctx, etcdTraffic)
 	case allRestarted:
 		return parallel.Each(s.allInstances(), func(i *instance) error { return i.shell(ctx, "systemctl restart patroni") })
 	}
@@ -103,8 +115,11 @@ func (s *site) beginOutage(ctx context.Context) error {
 }
 
 func (s *site) takeEtcdAway(ctx context.Context) error {
-	if s.outage == lostQuorum {
+	switch s.outage {
+	case lostQuorum:
 		return s.stopMajority(ctx)
+	case blackout:
+		return s.cutPower(ctx)
 	}
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
@@ -138,13 +153,45 @@ func (s *site) stopMajority(ctx context.Context) error {
 	return await(ctx, stepTimeout, func() error { return s.shop.leader.missesEtcd(ctx) })
 }
 
+// cutPower returns once the hosts have booted. Their Patronis wait for etcd.
+func (s *site) cutPower(ctx context.Context) error {
+	if err := s.crashInstances(ctx); err != nil {
+		return err
+	}
+	err := parallel.Each(s.members, func(m *container.Machine) error {
+		_, err := m.Run(ctx, "sh", "-ec", killEtcd)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return parallel.Each(s.allInstances(), func(i *instance) error { return i.powerCycle(ctx) })
+}
+
+// reconnectLeader ends the mishap leaderCutOff, or does so at once when the operator is done.
+func (o *operator) reconnectLeader(ctx, operating context.Context) error {
+	const delay = 3 * ttl / 2 * time.Second
+	_ = await(operating, commandTimeout, func() error {
+		if began := o.oracle.repairBegan.Load(); began == nil || time.Since(*began) < delay {
+			return errors.New("the key could still be there")
+		}
+		return nil
+	})
+	return o.site.shop.leader.unblock(ctx, etcdTraffic)
+}
+
 // endOutage follows status, and requires that a primary which has outlasted the outage keeps running.
 func (o *operator) endOutage(ctx context.Context) error {
 	const startOfPrimary = "SELECT pg_postmaster_start_time()::text WHERE NOT pg_is_in_recovery()"
 	s := o.site
 	before, _ := s.shop.leader.sql.query(ctx, startOfPrimary) // it is empty if no primary runs
 	o.killsAt = s.killed
-	if err := o.followStatus(ctx); err != nil {
+	operating, done := context.WithCancel(ctx)
+	reconnected := make(chan error)
+	go func() { reconnected <- o.reconnectLeader(ctx, operating) }()
+	err := o.followStatus(ctx)
+	done()
+	if err := errors.Join(err, <-reconnected); err != nil {
 		return err
 	}
 	after, _ := s.shop.leader.read(ctx, startOfPrimary)
