@@ -163,7 +163,7 @@ func (k *keyKeeper) tend(ctx context.Context, c observe.Etcd, key *keptKey) erro
 	}
 	renewal := renewIfHalfSpent(ctx, c, clientv3.LeaseID(scope.LeaderLease))
 	if verdict == recovery.RenewKey {
-		return renewal
+		return cmp.Or(renewal, k.updateStatus(ctx, c, key, scope))
 	}
 	key.pausedFor = why
 	key.failure = key.CheckNotOvertaken(scope.Keys)
@@ -186,6 +186,22 @@ func renewIfHalfSpent(ctx context.Context, c observe.Etcd, lease clientv3.LeaseI
 	if err == nil && 2*left.TTL <= left.GrantedTTL {
 		_, err = c.Lease().KeepAliveOnce(ctx, lease)
 	}
+	return err
+}
+
+// updateStatus writes only over the value that it has read, because the leader writes that key too.
+func (k *keyKeeper) updateStatus(ctx context.Context, c observe.Etcd, key *keptKey, scope view.ScopeKeys) error {
+	status, name := key.CurrentStatus(scope.Keys), scope.Prefix+"status"
+	if status == "" {
+		return nil
+	}
+	note := fmt.Sprintf("%s gets the position of %s, so that maximum_lag_on_failover counts the rows of the outage", name, key.Primary)
+	if err := k.run.record(journal.Record{State: journal.Warned, Note: true, Detail: note}); err != nil {
+		return err
+	}
+	k.run.changed.Store(true)
+	isUnchanged := clientv3.Compare(clientv3.Value(name), "=", scope.Keys["status"])
+	_, err := c.KV().Txn(ctx).If(isUnchanged).Then(clientv3.OpPut(name, status)).Commit()
 	return err
 }
 

@@ -108,6 +108,14 @@ func TestTheLeaderKeyIsKept(t *testing.T) {
 		require.ErrorContains(s.T, err, "no such unit")
 		s.requireAllRows()
 	})
+	afterPowerCut(t, "with the position that Patroni measures the lag against", func(s site) {
+		for _, c := range s.World.Clusters {
+			c.Keys["/pg/pg-test/config"] = keyValue("/pg/pg-test/config", `{"maximum_lag_on_failover":10}`)
+		}
+		s.slowPrimary()
+		s.MustAs(s.Operator(), startAll)
+		require.JSONEq(s.T, `{"optime":5000}`, s.key("/pg/pg-test/status"))
+	})
 	afterPowerCut(t, "the choice is no warning", func(s site) {
 		pl, v, err := s.Operator().Runner.ExplainFully(s.T.Context(), startAll)
 		require.NoError(s.T, err)

@@ -160,6 +160,22 @@ func (s Scope) WatchKey(v view.View) *KeyWatch {
 	return &KeyWatch{Return: r, limit: s.Timing(v).reconnectTime()}
 }
 
+// CurrentStatus returns the key "status" with the position of the chosen instance, or "" if that would change no
+// failover. Patroni measures maximum_lag_on_failover against that position. The one in etcd is from before the
+// outage, so a replica could pass that lacks all rows written since, if the chosen instance fails to start.
+func (w *KeyWatch) CurrentStatus(keys map[string]string) string {
+	stored := Scope{keys: keys}
+	position, isKnown := stored.leaderPosition()
+	passesWrongly := func(i Instance) bool {
+		reach := i.WAL.End + stored.config().maxLagOnFailover()
+		return position <= reach && reach < w.Primary.WAL.End
+	}
+	if !isKnown || !w.expects(keys["leader"]) || !slices.ContainsFunc(w.lagging(), passesWrongly) {
+		return ""
+	}
+	return parseConfig([]byte(keys["status"])).with("optime", fmt.Sprint(uint64(w.Primary.WAL.End))).String()
+}
+
 // A PatroniReport is what the Patroni of the chosen instance says. It is zero if it does not answer.
 type PatroniReport struct {
 	Status   Status

@@ -208,3 +208,17 @@ func TestAHostIsOneHostByNameAndByAddress(t *testing.T) {
 	row("that address is loopback", names{"db": {"127.0.1.1"}, hostB: {"127.0.1.1"}}, "db")
 	row("it does not resolve", nil, "db")
 }
+
+func TestWhenTheStoredPositionIsCorrected(t *testing.T) {
+	o := stoppedEtcd() // the primary is at 9, and the replica at 5
+	row := viewtest.RowsOf(t, func(changed map[string]string) string {
+		keys := map[string]string{"leader": "a", "config": `{"maximum_lag_on_failover":2}`, "status": `{"optime":7,"slots":{"s":1}}`}
+		return o.scope().WatchKey(o.site.View()).CurrentStatus(view.MergeFacts(keys, changed))
+	})
+	type keys = map[string]string
+	row("the replica would pass", nil, `{"optime":9,"slots":{"s":1}}`)
+	row("it is within the limit", keys{"config": `{"maximum_lag_on_failover":4}`}, "")
+	row("etcd shows its lag already", keys{"status": `{"optime":8}`}, "")
+	row("etcd has no position", keys{"status": ""}, "")
+	row("another instance has the key", keys{"leader": "b"}, "")
+}
