@@ -31,7 +31,7 @@ hosts:
     service: running
     enabled: true
     data: own
-    etcd: 3.7.3
+    etcd: 3.7.5
     has: [certificate, config, etcdutl, issued-certificate, unit, user]
     certificate-expires: 2046-12-23T05:56:44Z
     installation:
@@ -73,7 +73,7 @@ hosts:
     service: stopped
     enabled: true
     data: own
-    etcd: 3.7.3
+    etcd: 3.7.5
     has: [certificate, config, etcdutl, issued-certificate, unit, user]
     certificate-expires: 2046-12-23T05:56:44Z
     installation:
@@ -117,7 +117,7 @@ hosts:
     service: running
     enabled: true
     data: own
-    etcd: 3.7.3
+    etcd: 3.7.5
     has: [certificate, config, etcdutl, issued-certificate, unit, user]
     certificate-expires: 2046-12-23T05:57:56Z
     installation:
