@@ -201,6 +201,7 @@ func TestRecoveryRemembersThatInstancesHaveDiverged(t *testing.T) {
 					m.On = true
 				}
 				mustStayPaused(g, command(), "have different records")
+				require.Contains(t, g.Ending(command()), "cp -aLT /pg/data /pg/data.timeline-1")
 				m.Patroni.OtherRecords = false
 				mustStayPaused(g, command(), "earlier in this recovery")
 

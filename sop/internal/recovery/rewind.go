@@ -126,8 +126,23 @@ func (i Instance) saveLine() string {
 	dir := path.Clean(i.Config.DataDir)
 	saved := fmt.Sprintf("%s.timeline-%d", dir, i.WAL.Timeline)
 	line := shell.Sprintf("mkdir -m 700 %s && cp -aLT %s %s", saved, dir, saved)
-	if i.isUp() {
+	switch {
+	case i.hasActivePatroni() && i.Config.Unit != "":
+		return shell.Join("systemctl", "stop", i.Config.Unit) + " && " + line
+	case i.isUp():
 		return i.stopCommand() + " && " + line
 	}
 	return line
+}
+
+// hasActivePatroni reports whether Patroni would start PostgreSQL again during a copy.
+func (i Instance) hasActivePatroni() bool { return i.Answers() && !i.Status.Paused }
+
+// copyAdvice goes on from the advice to copy a data directory before an instance is given up. It has no command
+// that stops a Patroni, because that can demote a primary in failsafe mode.
+func copyAdvice(i Instance) advice.Text {
+	if !i.hasReadableData() || i.standing.isSnapshot || i.hasActivePatroni() {
+		return advice.Text{}
+	}
+	return advice.Say(". Before you give up "+i.String()).Add(", run %s", SaveData(i))
 }

@@ -68,6 +68,7 @@ func detectAll(v view.View) (all []Diagnosed) {
 		all = append(all, r.complete(v, found)...)
 	}
 	all = append(all, memberRowRule().complete(v, unexplainedMembers(v, all))...)
+	all = append(all, failedReadRule().complete(v, unexplainedReads(v, all))...)
 	all = append(all, instanceRowRule().complete(v, unexplainedInstances(v, all))...)
 	all = append(all, blockedRule().complete(v, unexplainedFailures(v, all))...)
 	all = append(all, failingClientRule().complete(v, unexplainedClientFailures(v, all))...)

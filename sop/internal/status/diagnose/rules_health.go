@@ -18,9 +18,7 @@ func healthRules() []Rule {
 		{ID: "peer-link-down", Severity: advice.SeverityError, detect: linksDown,
 			meaning: "Two members that both serve cannot reach each other.",
 			Cause:   advice.UnknownCauseWith("the members report each other as inactive")},
-		{ID: "member-cannot-read", Severity: advice.SeverityError, detect: failedReads,
-			meaning: "A member has a leader and reports its status, but fails a read of a key.",
-			Cause:   advice.UnknownCauseWith("it may be catching up, or unable to apply its log")},
+		failedReadRule(),
 		{ID: "disk-nearly-full", Severity: advice.SeverityWarning, detect: disksNearlyFull,
 			Cause: "etcd exits when it cannot allocate its next WAL segment or grow its database."},
 	}
@@ -48,10 +46,23 @@ func linksDown(v view.View) (all []advice.Finding) {
 	return all
 }
 
-func failedReads(v view.View) (all []advice.Finding) {
+func failedReadRule() Rule {
+	return Rule{ID: "member-cannot-read", Severity: advice.SeverityError,
+		meaning: "A member has a leader and reports its status, but fails a read of a key.",
+		Cause:   advice.UnknownCauseWith("it may be catching up, or unable to apply its log")}
+}
+
+// unexplainedReads reports nothing beside another failure of etcd, which may be the cause.
+func unexplainedReads(v view.View, known []Diagnosed) (all []advice.Finding) {
+	isFailureOfEtcd := func(d Diagnosed) bool {
+		isFailure := d.Severity == advice.SeverityCritical || d.Severity == advice.SeverityError
+		return isFailure && d.Client.File == "" && len(d.PostgresClusters) == 0
+	}
+	if slices.ContainsFunc(known, isFailureOfEtcd) {
+		return nil
+	}
 	for _, s := range view.MemberStates(v) {
-		problem := view.LookExtrasOf(&s.Report).ReadProblem
-		if problem != "" && !slices.Contains(view.ExtrasOf(&v).SlowHosts, s.Host) {
+		if problem := view.LookExtrasOf(&s.Report).ReadProblem; problem != "" {
 			all = append(all, advice.Finding{
 				Host:    s.Host,
 				Message: "the member on " + s.Host + " cannot read a key: " + textfmt.FirstLine(problem),

@@ -96,6 +96,16 @@ func TestPostgresIsReadWherePatroniIsSilent(t *testing.T) {
 		})
 }
 
+func TestPatroniWithoutEtcdIsStoppedForTheCopy(t *testing.T) {
+	inClientSite(t, func(c *remedyCase, pg *fake.Postgres) {
+		former := c.failOver(pg)
+		former.Patroni.On, former.Patroni.OtherRecords = true, true
+		c.loseEtcd(former.Name)
+		require.Regexp(t, "systemctl stop patroni.service && mkdir .* && systemctl restart patroni.service",
+			c.diagnosis("postgres-diverged", former.Name).Remedy[0])
+	})
+}
+
 func TestPostgresWithoutItsPatroni(t *testing.T) {
 	for name, needsAction := range map[string]bool{fake.PgHosts[0]: true, fake.PgHosts[1]: false} {
 		inClientSite(t, func(c *remedyCase, _ *fake.Postgres) {
