@@ -258,7 +258,7 @@ func constantLike(name string, value ast.Expr) bool {
 	switch selector(call.Fun) {
 	case "errors.New", "fmt.Errorf":
 		return strings.HasPrefix(name, "Err") || strings.HasPrefix(name, "err")
-	case "regexp.MustCompile", "memo.Of":
+	case "regexp.MustCompile", "memo.Of", "memo.ByKey":
 		return true
 	}
 	return false

@@ -209,8 +209,8 @@ func TestCommandsNeedAQuorumBeforeTheFirstChange(t *testing.T) {
 		pl := initialPlanOf(t, site.View(), acts{commandOn(viewtest.A, "patch"), startOn(viewtest.B)}, changes...)
 		return slices.ContainsFunc(pl.Needs, func(s plan.Safeguard) bool { return s.Name == safeguard.Quorum })
 	}
-	require.True(t, needs(viewtest.Voters(3).Stop(viewtest.B, viewtest.C)))
-	require.False(t, needs(viewtest.Voters(3).Stop(viewtest.B, viewtest.C), firstStepIsDone), "only the start is left")
+	require.True(t, needs(viewtest.Voters(3).Stop(viewtest.B, viewtest.C).Leaderless()))
+	require.False(t, needs(viewtest.Voters(3).Stop(viewtest.B, viewtest.C).Leaderless(), firstStepIsDone), "only the start is left")
 	require.False(t, needs(viewtest.Voters(3)))
 }
 

@@ -200,9 +200,9 @@ func TestWhichRefusedRerunsUndoAStop(t *testing.T) {
 		return strings.Contains(r.failBeforeSteps(t.Context(), failed).Error(), "rollback")
 	}
 	refusal := plan.RefusalSpec{Found: "no quorum"}.Build()
-	require.True(t, undoes(Voters(3).Stop(B, C), refusal))
+	require.True(t, undoes(Voters(3).Stop(B, C).Leaderless(), refusal))
 	require.False(t, undoes(Voters(3).Stop(C), refusal), "the cluster serves, so the refusal changes nothing")
-	require.False(t, undoes(Voters(3).Stop(B, C), ErrPlanChanged))
+	require.False(t, undoes(Voters(3).Stop(B, C).Leaderless(), ErrPlanChanged))
 }
 
 func TestInterruptedRunNamesItsCommand(t *testing.T) {
