@@ -47,6 +47,10 @@ func planRules() []planRule {
 		apply:         forAnyProcedure(withDependentUnits),
 		notInRollback: "the gate checks each action; the earlier files are right for the next start even if it refuses",
 	}, {
+		name:          "Patronis that may rewind",
+		apply:         forAnyProcedure(withRewindWarnings),
+		notInRollback: "a rollback starts no Patroni",
+	}, {
 		name:          "VIPs in an outage",
 		apply:         forAnyProcedure(withVIPWarning),
 		notInRollback: "the plan has warned of the same restart",

@@ -89,8 +89,8 @@ func reloadsText(steps []markedStep) string {
 		", which also activates any other change in its file"
 }
 
-// systemctlOf returns the call of systemctl that an action makes, if any.
-func systemctlOf(a Act) (call host.Systemctl, isClient bool) {
+// SystemctlOf returns the call of systemctl that an action makes, if any.
+func SystemctlOf(a Act) (call host.Systemctl, isClient bool) {
 	if client, ok := a.(RestartClient); ok {
 		call, _ = client.Act.(host.Systemctl)
 		return call, true
@@ -109,7 +109,7 @@ func interruptedServices(acts []Act) (restarts, stops string) {
 	var order []service
 	runsAgain := map[service]bool{}
 	for _, a := range acts {
-		call, isClient := systemctlOf(a)
+		call, isClient := SystemctlOf(a)
 		s := service{"etcd", HostOfAct(a)}
 		if isClient {
 			s.name = strings.TrimSuffix(call.Unit, ".service")

@@ -90,7 +90,7 @@ func stageSkipReason(stage Stage, v view.View) string {
 
 // isLeftToDetails reports whether a step only serves the one beside it, or is named in the last lines.
 func isLeftToDetails(s Step) bool {
-	call, _ := systemctlOf(s.Act)
+	call, _ := SystemctlOf(s.Act)
 	servesAnother := call.Verb == host.DaemonReload || call.Verb == host.ResetFailed || s.ID == StepMakeDropInDir
 	return servesAnother || KindOf(s.Act) == ActReloadPatroni
 }

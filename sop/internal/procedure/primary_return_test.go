@@ -230,6 +230,33 @@ func TestWhichPatronisARepairStops(t *testing.T) {
 	}, nothing)
 }
 
+// A failed repair leaves a Patroni stopped, and the user brings etcd and the primary back by hand.
+func TestReleaseNamesTheRowsThatPatroniMayRemove(t *testing.T) {
+	testenv.Slow(t)
+	for _, hasDiverged := range []bool{true, false} {
+		inOutage(t, fmt.Sprint("diverged=", hasDiverged), loseKeysAndQuorum, func(s site) {
+			s.primary().StopPatroni()
+			s.KillAtNth(startAll, "start etcd", 1)
+			require.False(s.T, s.replica().Patroni.On)
+			s.primary().StartPatroni()
+			for _, h := range fake.Hosts[:2] {
+				s.OnHost(h, host.Systemctl{Verb: host.Start, Unit: config.UnitName})
+			}
+			time.Sleep(time.Minute)
+			s.World.Tick()
+			require.Equal(s.T, s.primary().Name, s.leader())
+			s.replica().Patroni.OtherRecords = hasDiverged
+
+			question := oneLine(strings.Join(plan.QuestionOf(plannedBy(s.Rig, s.Operator(), startCluster)), ""))
+			if hasDiverged {
+				require.Regexp(s.T, "pg-test-1.* may have rows .* cp -aLT /pg/data", question)
+			} else {
+				require.Empty(s.T, question)
+			}
+		})
+	}
+}
+
 func TestRepairThatCannotEndTheOutageStopsNoPatroni(t *testing.T) {
 	inOutage(t, "too few members", stopAllMembers, func(s site) {
 		s.silencePrimaries()

@@ -5,11 +5,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
-	"github.com/etcdrill/etcdrill/sop/internal/system/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -81,6 +81,10 @@ func announceChoices(pl *plan.Plan, v view.View, scopes []recovery.Paused) {
 
 func announceChoice(pl *plan.Plan, v view.View, p recovery.Paused) {
 	inform(pl, p.Name(), p.DescribeChoice())
+	for _, i := range p.GivenUpWithData() {
+		announce(pl, fmt.Sprintf("%s: %s is given up, and its Patroni may remove the rows that %s lacks; "+
+			"to save them, first run%s", p.Name(), i, p.Primary, plan.CommandLine(v, recovery.SaveData(i))))
+	}
 	for _, i := range p.Unfit() {
 		plan.WarnOfFollowUp(pl, fmt.Sprintf("%s is given up, and Patroni may take it for a healthy replica of %s "+
 			"although it has other WAL; a failover to it would lose rows, so stop its Patroni or tag it nofailover "+
@@ -112,10 +116,10 @@ func warnOfStoppedPatronis(pl *plan.Plan, v view.View, returns ...recovery.Retur
 		isChosen := func(p recovery.Paused) bool { return p.Primary.Host == name && p.IsChosen(p.Primary) }
 		willStart := len(view.HoldOf(h, c.Unit).Units) > 0 || slices.ContainsFunc(paused, isChosen)
 		if isStopped && !willStart && plan.UsesCluster(v, plan.EndpointChange{}.RefreshFor(name, c)) {
+			start := recovery.StartPatroni(v, recovery.ReadInstance(v, h, c.Patroni(h.Facts)), host.Start)
 			plan.WarnOfFollowUp(pl, fmt.Sprintf("Patroni is stopped on %s, "+
 				"and is started only if its instance is chosen; "+
-				"to start it afterwards:%s", name,
-				plan.CommandLine(v, advice.RunOnHost(name, shell.Join("systemctl", "start", c.Unit)))))
+				"to start it afterwards:%s", name, plan.CommandLine(v, start)))
 		}
 	}
 }

@@ -201,12 +201,13 @@ func TestRecoveryRemembersThatInstancesHaveDiverged(t *testing.T) {
 					m.On = true
 				}
 				mustStayPaused(g, command(), "have different records")
-				require.Contains(t, g.Ending(command()), "cp -aLT /pg/data /pg/data.timeline-1")
+				require.Contains(t, oneLine(g.Ending(command())), "cp -aLT /pg/data /pg/data.timeline-1")
 				m.Patroni.OtherRecords = false
 				mustStayPaused(g, command(), "earlier in this recovery")
 
 				g.Waive = []string{"postgres-leader:" + other}
-				g.Must(command())
+				warnings := oneLine(strings.Join(g.Must(command()).Plan.Warnings, " "))
+				require.Regexp(t, "is given up, and its Patroni may remove .* cp -aLT /pg/data", warnings)
 				require.Equal(t, last, pg.Leader)
 				requireResumed(g)
 			})

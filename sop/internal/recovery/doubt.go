@@ -80,7 +80,7 @@ func (p Paused) refusalFor(d Doubt) *plan.Refusal {
 		Host:   d.Host,
 		Found:  p.describeDoubt(d),
 		Needed: "an instance of " + p.Name() + " whose WAL contains that of all others",
-		Hint:   p.adviceFor(d).Join(copyAdvice(d.Instance)),
+		Hint:   p.adviceFor(d).Join(p.copyAdvice(d.Instance)),
 	}.Build()
 }
 
@@ -167,7 +167,7 @@ func (p Paused) adviceFor(d Doubt) advice.Text {
 	}
 	return advice.Say(fmt.Sprintf("copy both data directories, because Patroni may rewind the one that you give up. "+
 		"Decide which has the rows that you need, and stop PostgreSQL on the other one. To keep %s, add %s. To keep %s, add %s",
-		chosen, waiverFor(other.Host), other, waiverFor(chosen.Host))).Join(copyAdvice(chosen))
+		chosen, waiverFor(other.Host), other, waiverFor(chosen.Host))).Join(p.copyAdvice(chosen))
 }
 
 // stopCommand returns the command that stops an instance on its host. A paused Patroni leaves

@@ -138,11 +138,26 @@ func (i Instance) saveLine() string {
 // hasActivePatroni reports whether Patroni would start PostgreSQL again during a copy.
 func (i Instance) hasActivePatroni() bool { return i.Answers() && !i.Status.Paused }
 
-// copyAdvice goes on from the advice to copy a data directory before an instance is given up. It has no command
-// that stops a Patroni, because that can demote a primary in failsafe mode.
-func copyAdvice(i Instance) advice.Text {
-	if !i.hasReadableData() || i.standing.isSnapshot || i.hasActivePatroni() {
+// copyAdvice goes on from the advice to copy a data directory before an instance is given up.
+func (s Scope) copyAdvice(i Instance) advice.Text {
+	if !s.canCopy(i) {
 		return advice.Text{}
 	}
 	return advice.Say(". Before you give up "+i.String()).Add(", run %s", SaveData(i))
+}
+
+// canCopy is false if SaveData would stop a Patroni while a primary serves. That demotes it in failsafe mode.
+func (s Scope) canCopy(i Instance) bool {
+	mayDemotePrimary := i.hasActivePatroni() && s.hasServingLeader()
+	return i.hasReadableData() && !i.standing.isSnapshot && !mayDemotePrimary
+}
+
+// GivenUpWithData returns the instances that a waiver has given up, and whose rows can still be saved.
+func (p Paused) GivenUpWithData() (all []Instance) {
+	for _, d := range p.Doubts {
+		if d.standing.isGivenUp && p.canCopy(d.Instance) {
+			all = append(all, d.Instance)
+		}
+	}
+	return all
 }
