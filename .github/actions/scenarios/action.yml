@@ -21,7 +21,7 @@ inputs:
     description: The seed. All shards need the same one.
     default: ${{ github.run_id }}
   strict:
-    description: Fail if a scenario has a warning or is skipped.
+    description: Fail if a scenario has a warning or is skipped, unless it expects that.
     default: "false"
   etcdrill:
     description: The path of an etcdrill program. By default, the action builds the version that it belongs to, which needs Go.
