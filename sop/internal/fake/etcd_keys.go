@@ -1,0 +1,215 @@
+package fake
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// This file has keys and leases.
+
+// kvClient implements the server side of the KV calls that the lock and the probes use.
+type kvClient struct {
+	pb.KVClient
+	e *Client
+}
+
+func (k kvClient) Range(ctx context.Context, in *pb.RangeRequest, _ ...grpc.CallOption) (r *pb.RangeResponse, err error) {
+	needs := linear
+	if in.Serializable {
+		needs = local
+	}
+	err = k.e.call(ctx, "get", needs, func(c *Cluster, p *Process, _ time.Time) error {
+		if err := c.full(); errors.Is(err, rpctypes.ErrCorrupt) {
+			return err
+		}
+		r = c.read(p, in)
+		return nil
+	})
+	return r, err
+}
+
+func (c *Cluster) read(p *Process, in *pb.RangeRequest) *pb.RangeResponse {
+	r := &pb.RangeResponse{Header: c.header(p)}
+	keys := c.Keys
+	if strings.HasPrefix(string(in.Key), "/pg/") {
+		keys = view.MergeFacts(c.memberKeys(), c.Keys)
+	}
+	for _, k := range slices.Sorted(maps.Keys(keys)) {
+		isInRange := k >= string(in.Key) && (k < string(in.RangeEnd) || string(in.RangeEnd) == "\x00")
+		if k == string(in.Key) || isInRange {
+			r.Count++
+			if !in.CountOnly {
+				r.Kvs = append(r.Kvs, keys[k])
+			}
+		}
+	}
+	return r
+}
+
+func (c *Cluster) full() error {
+	for _, a := range c.Alarms {
+		switch a {
+		case "NOSPACE":
+			return rpctypes.ErrNoSpace
+		case "CORRUPT":
+			return rpctypes.ErrCorrupt
+		}
+	}
+	return nil
+}
+
+func (c *Cluster) Put(in *pb.PutRequest) error {
+	if err := c.full(); err != nil {
+		return err
+	}
+	if _, ok := c.Leases[in.Lease]; in.Lease != 0 && !ok {
+		return rpctypes.ErrLeaseNotFound
+	}
+	c.Revision++
+	c.Head++
+	kv := &mvccpb.KeyValue{Key: in.Key, Value: in.Value, Lease: in.Lease, CreateRevision: c.Revision, ModRevision: c.Revision, Version: 1}
+	if old := c.Keys[string(in.Key)]; old != nil {
+		kv.CreateRevision, kv.Version = old.CreateRevision, old.Version+1
+	}
+	c.Keys[string(in.Key)] = kv
+	return nil
+}
+
+func (k kvClient) Put(ctx context.Context, in *pb.PutRequest, _ ...grpc.CallOption) (r *pb.PutResponse, err error) {
+	err = k.e.call(ctx, "put", linear, func(c *Cluster, p *Process, _ time.Time) error {
+		r = &pb.PutResponse{Header: c.header(p)}
+		return c.Put(in)
+	})
+	return r, err
+}
+
+func (k kvClient) DeleteRange(ctx context.Context, in *pb.DeleteRangeRequest, _ ...grpc.CallOption) (r *pb.DeleteRangeResponse, err error) {
+	err = k.e.call(ctx, "delete", linear, func(c *Cluster, p *Process, _ time.Time) error {
+		if _, ok := c.Keys[string(in.Key)]; ok {
+			delete(c.Keys, string(in.Key))
+			c.Revision++
+		}
+		c.Head++
+		r = &pb.DeleteRangeResponse{Header: c.header(p)}
+		return nil
+	})
+	return r, err
+}
+
+func (k kvClient) Txn(ctx context.Context, in *pb.TxnRequest, _ ...grpc.CallOption) (r *pb.TxnResponse, err error) {
+	err = k.e.call(ctx, "put", linear, func(c *Cluster, p *Process, _ time.Time) error {
+		if err := c.full(); err != nil {
+			return err
+		}
+		r = &pb.TxnResponse{Header: c.header(p), Succeeded: true}
+		for _, cmp := range in.Compare {
+			kv := c.Keys[string(cmp.Key)]
+			if kv == nil {
+				kv = &mvccpb.KeyValue{}
+			}
+			switch cmp.Target {
+			case pb.Compare_CREATE:
+				r.Succeeded = r.Succeeded && kv.CreateRevision == cmp.GetCreateRevision()
+			case pb.Compare_MOD:
+				r.Succeeded = r.Succeeded && kv.ModRevision == cmp.GetModRevision()
+			case pb.Compare_VALUE:
+				r.Succeeded = r.Succeeded && bytes.Equal(kv.Value, cmp.GetValue())
+			default:
+				return fmt.Errorf("the fake knows no comparison %v", cmp.Target)
+			}
+		}
+		ops := in.Failure
+		if r.Succeeded {
+			ops = in.Success
+		}
+		for _, op := range ops {
+			switch {
+			case op.GetRequestPut() != nil:
+				if err := c.Put(op.GetRequestPut()); err != nil {
+					return err
+				}
+				r.Responses = append(r.Responses, &pb.ResponseOp{Response: &pb.ResponseOp_ResponsePut{ResponsePut: &pb.PutResponse{}}})
+			case op.GetRequestDeleteRange() != nil:
+				delete(c.Keys, string(op.GetRequestDeleteRange().Key))
+			case op.GetRequestRange() != nil:
+				r.Responses = append(r.Responses, &pb.ResponseOp{Response: &pb.ResponseOp_ResponseRange{ResponseRange: c.read(p, op.GetRequestRange())}})
+			default:
+				return fmt.Errorf("the fake knows no operation %v", op)
+			}
+		}
+		return nil
+	})
+	return r, err
+}
+
+// leaseClient implements the lease calls that the lock uses.
+type leaseClient struct {
+	clientv3.Lease
+	e *Client
+}
+
+var leaseIDs atomic.Int64
+
+func (l leaseClient) Grant(ctx context.Context, ttl int64) (r *clientv3.LeaseGrantResponse, err error) {
+	err = l.e.call(ctx, "grant", linear, func(c *Cluster, _ *Process, now time.Time) error {
+		if err := c.full(); err != nil {
+			return err
+		}
+		id := leaseIDs.Add(1)
+		c.Leases[id] = &lease{ttl: ttl, Due: now.Add(time.Duration(ttl) * time.Second)}
+		c.Head++
+		r = &clientv3.LeaseGrantResponse{ID: clientv3.LeaseID(id), TTL: ttl}
+		return nil
+	})
+	return r, err
+}
+
+func (l leaseClient) Revoke(ctx context.Context, id clientv3.LeaseID) (*clientv3.LeaseRevokeResponse, error) {
+	err := l.e.call(ctx, "revoke", linear, func(c *Cluster, _ *Process, _ time.Time) error {
+		if _, ok := c.Leases[int64(id)]; !ok {
+			return rpctypes.ErrLeaseNotFound
+		}
+		c.Revoke(int64(id))
+		return nil
+	})
+	return &clientv3.LeaseRevokeResponse{}, err
+}
+
+func (l leaseClient) TimeToLive(ctx context.Context, id clientv3.LeaseID, _ ...clientv3.LeaseOption) (r *clientv3.LeaseTimeToLiveResponse, err error) {
+	err = l.e.call(ctx, "ttl", linear, func(c *Cluster, _ *Process, now time.Time) error {
+		r = &clientv3.LeaseTimeToLiveResponse{ID: id, TTL: -1}
+		if le, ok := c.Leases[int64(id)]; ok {
+			r.TTL, r.GrantedTTL = int64(le.Due.Sub(now)/time.Second), le.ttl
+		}
+		return nil
+	})
+	return r, err
+}
+
+func (l leaseClient) KeepAliveOnce(ctx context.Context, id clientv3.LeaseID) (r *clientv3.LeaseKeepAliveResponse, err error) {
+	err = l.e.call(ctx, "keepalive", linear, func(c *Cluster, _ *Process, now time.Time) error {
+		le, ok := c.Leases[int64(id)]
+		if !ok {
+			return rpctypes.ErrLeaseNotFound
+		}
+		le.renew(now)
+		r = &clientv3.LeaseKeepAliveResponse{ID: id, TTL: le.ttl}
+		return nil
+	})
+	return r, err
+}
