@@ -2,6 +2,7 @@ package procedure_test
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -121,6 +122,26 @@ func TestTheLeaderKeyIsKept(t *testing.T) {
 		require.NoError(s.T, err)
 		require.Contains(s.T, oneLine(pl.Summary(v)), "note: pg-test: choice: pg-test-2")
 		require.NotContains(s.T, s.mustRepair(startAll, 0), "warning: pg-test")
+	})
+}
+
+// With After=etcd.service, systemd starts Patroni only once that member has a quorum.
+func TestPatroniBesideAnActivatingMemberIsStartedAfterTheRepair(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		pg := g.WithPostgresOnMembers()
+		g.StopEtcd(fake.Hosts[:3]...)
+		g.CutPower(pg)
+		g.World.Machines[fake.Hosts[0]].Patroni.On = false
+		g.World.Machines[fake.Hosts[0]].Start(time.Now())
+		time.Sleep(time.Minute)
+
+		pl, v, err := g.Operator().Runner.Explain(g.T.Context(), procedure.StartMember{Hosts: fake.Hosts[1:3]})
+		require.NoError(g.T, err)
+		require.Equal(g.T, "activating", view.MemberStateOn(v, fake.Hosts[0]).Unit.Active)
+		first := func(id plan.StepID) int {
+			return slices.IndexFunc(pl.Steps(), func(s plan.Step) bool { return s.ID == id })
+		}
+		require.Greater(g.T, first(plan.StepStartPatroni), first(plan.StepStart))
 	})
 }
 

@@ -224,7 +224,7 @@ func (w *KeyWatch) Judge(keys map[string]string, report PatroniReport, now time.
 	case !chosen.Answers():
 		return RenewKey, fmt.Sprintf("Patroni of %s does not answer yet", w.Primary)
 	}
-	return RenewKey, fmt.Sprintf("%s is not ready yet; its state is %s", w.Primary, chosen.Status.State)
+	return RenewKey, fmt.Sprintf("%s is not ready yet; it is a %s %s", w.Primary, chosen.Status.State, chosen.Status.Role)
 }
 
 // makesProgress is true while the last primary renews its key, and while a replica starts or replays its WAL.

@@ -45,7 +45,7 @@ func BeforeRepair(v view.View, r recovery.Return, target string) []plan.Step {
 	switch {
 	case r.Precaution == recovery.PauseFirst:
 		return []plan.Step{pauseForRepair(v, r, target)}
-	case r.StartsPatroni() && !mayStartEtcd(v, r.Primary):
+	case r.StartsPatroni() && !dependsOnOwnMember(v, r.Primary):
 		return plan.ForClient("patroni", startChosen(r))
 	}
 	return holdPatronis(v, r, target)
@@ -68,7 +68,7 @@ func AfterRepair(v view.View, r recovery.Return, target string) []plan.Step {
 	switch r.Precaution {
 	case recovery.LeaveToPatroni, recovery.KeepKey:
 		s.hosts = slices.DeleteFunc(s.hosts, func(name string) bool { return !view.HostOrZero(v, name).Reachable() })
-		if r.StartsPatroni() && mayStartEtcd(v, r.Primary) {
+		if r.StartsPatroni() && dependsOnOwnMember(v, r.Primary) {
 			return s.inLane(v, startChosen(r), waitForPrimary(v, r, target))
 		}
 		return s.inLane(v, waitForPrimary(v, r, target))
@@ -82,10 +82,11 @@ func AfterRepair(v view.View, r recovery.Return, target string) []plan.Step {
 	return nil
 }
 
-// mayStartEtcd reports whether the start of a Patroni could start a member out of turn, by Requires= or Wants=.
-func mayStartEtcd(v view.View, i recovery.Instance) bool {
+// dependsOnOwnMember reports whether a Patroni has to be started after the repair. By Requires= or Wants= it could
+// start a member out of turn, and by After= it would wait for one that is activating until there is a quorum.
+func dependsOnOwnMember(v view.View, i recovery.Instance) bool {
 	_, isMember := v.Wanted.Host(i.Host)
-	return isMember && !view.MemberStateOn(v, i.Host).Unit.Runs()
+	return isMember && view.MemberStateOn(v, i.Host).Unit.Active != "active"
 }
 
 // startChosen starts the Patroni of the chosen instance, unless that would now have it rewound.
