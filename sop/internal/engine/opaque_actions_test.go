@@ -216,7 +216,7 @@ func TestCommandsNeedAQuorumBeforeTheFirstChange(t *testing.T) {
 
 func TestLossOfTheQuorumDuringACommandIsReportedAtOnce(t *testing.T) {
 	testenv.Slow(t)
-	const warning = "etcd has lost its quorum, and the member on 10.10.10.11 stays stopped"
+	warning := "etcd has lost its quorum, and the member on " + fake.Hosts[1] + " stays stopped"
 	for _, losesVoter := range []bool{true, false} {
 		fake.InFakeTime(t, 3, func(g *fake.Rig) {
 			g.UpWith()
