@@ -108,6 +108,8 @@ func JSONLines(w io.Writer) Journal { return output.JSONLines(w) }
 //	    FollowUp is set on a warning about what to do after the run. An Ending prints it.
 //	Note bool
 //	    Note is set if a record with the state Warned only informs, such as of the PostgreSQL instances.
+//	Routine bool
+//	    Routine is set on a note about one of many healthy PostgreSQL clusters. Another record sums those up.
 //	Cluster string
 //	    Cluster is the cluster ID in hexadecimal, and Term the raft term of its leader, in the
 //	    records that begin and finish a run.

@@ -59,20 +59,25 @@ func readLine(r io.Reader) (line []byte, err error) {
 	}
 }
 
-// progress reports how far the observation of many hosts has come, every two seconds.
+// progress counts the hosts of the first observation of a large site, if that takes some seconds. The
+// later ones are part of a stage, which has its own line.
 func (p Program) progress() func(done, total int) {
 	const many, interval = 100, 2 * time.Second
 	var mu sync.Mutex // observations may overlap
 	var last time.Time
+	var isOver bool
 	return func(done, total int) {
 		mu.Lock()
 		defer mu.Unlock()
+		endsQuarter := 4*done/total > 4*(done-1)/total
 		switch now := time.Now(); {
-		case total < many:
-		case done == 1:
+		case total < many, isOver:
+		case done == total:
+			isOver = true
+		case last.IsZero():
 			last = now
 			fmt.Fprintf(p.Stderr, "checking %d hosts\n", total)
-		case now.Sub(last) >= interval:
+		case endsQuarter && now.Sub(last) >= interval:
 			last = now
 			fmt.Fprintf(p.Stderr, "checked %d of %d hosts\n", done, total)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/cmd/internal/labdir"
 	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/sop"
+	"github.com/etcdrill/etcdrill/sop/capture"
 	"github.com/etcdrill/etcdrill/sop/command"
 )
 
@@ -42,6 +43,9 @@ func (s *session) rehearse(ctx context.Context, p sop.Procedure, faults []scenar
 	}
 	v, err := s.observe(ctx, sop.Scope{})
 	if err != nil {
+		return failed(err)
+	}
+	if err := capture.CheckSize(&v.Wanted); err != nil {
 		return failed(err)
 	}
 	lab, err := s.drillSpec(s.call)

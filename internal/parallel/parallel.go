@@ -35,8 +35,8 @@ func Errors[T any](limit int, all []T, do func(T) error) []error {
 	return errs
 }
 
-// A Semaphore is a lock that one goroutine holds at a time. It is not a mutex, because its holder may
-// block for a long time.
+// A Semaphore is a lock that as many goroutines hold at a time as its capacity allows. Unlike with a
+// mutex, a holder may block for a long time.
 type Semaphore chan struct{}
 
 // Acquire blocks until the semaphore is free, and takes it.

@@ -4,10 +4,11 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
 // Version is the version of the format that is written.
@@ -15,10 +16,24 @@ const Version = 1
 
 // The limits of a capture.
 const (
-	MaxBytes   = 1 << 20
-	MaxHosts   = 200
-	MaxMembers = 15 // hosts with a member or with data
+	MaxSiteBytes = 16 << 20
+	MaxSiteHosts = 4000
+	MaxMembers   = 15 // hosts with a member or with data
 )
+
+// The limits of earlier releases, which cannot read a larger capture.
+const (
+	MaxBytes = 1 << 20
+	MaxHosts = 200
+)
+
+// CheckSize returns an error if a group and its clients have too many hosts for a capture.
+func CheckSize(g *inventory.Group) error {
+	if n := len(g.Hosts) + len(g.Others); n > MaxSiteHosts {
+		return fmt.Errorf("this cluster and its clients have %d hosts, and a capture or a rehearsal takes at most %d", n, MaxSiteHosts)
+	}
+	return nil
+}
 
 // A Capture describes a cluster at one moment.
 type Capture struct {
@@ -241,8 +256,10 @@ type Timing struct {
 
 // Host returns the host with a name, or nil.
 func (c *Capture) Host(name string) *Host {
-	if i := slices.IndexFunc(c.Hosts, func(h Host) bool { return h.Name == name }); i >= 0 {
-		return &c.Hosts[i]
+	for i := range c.Hosts {
+		if c.Hosts[i].Name == name {
+			return &c.Hosts[i]
+		}
 	}
 	return nil
 }

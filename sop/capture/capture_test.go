@@ -58,13 +58,13 @@ func TestBadValuesAreRefusedWithTheirLine(t *testing.T) {
 func TestOtherFilesAreRefused(t *testing.T) {
 	good := versionOne(t)
 	for text, says := range map[string]string{
-		"":                                   "not a capture",
-		"all: {}":                            "not a capture",
-		"a: [":                               "invalid YAML",
-		"version: 1":                         "the key hosts is missing",
-		good + "---\na: b":                   "one YAML document",
-		good + strings.Repeat("#", MaxBytes): "at most 1 MiB",
-		"version: 1\nhosts: [" + strings.Repeat("{},", MaxHosts+1) + "]":                   "at most 200 items",
+		"":                                       "not a capture",
+		"all: {}":                                "not a capture",
+		"a: [":                                   "invalid YAML",
+		"version: 1":                             "the key hosts is missing",
+		good + "---\na: b":                       "one YAML document",
+		good + strings.Repeat("#", MaxSiteBytes): "at most 16 MiB",
+		"version: 1\nhosts: [" + strings.Repeat("{},", MaxSiteHosts+1) + "]":               "at most 4000 items",
 		strings.Replace(good, "https://10.10.10.10:2380", "https://192.0.2.1:2380", 1):     "not the address of this host",
 		strings.Replace(good, "10.10.10.10: {etcd_seq: 1}", "192.0.2.1: {etcd_seq: 1}", 1): "in the inventory and not in hosts",
 	} {

@@ -31,7 +31,7 @@ func Read(path string) (*Capture, error) {
 		return nil, fmt.Errorf("read the capture: %w", err)
 	}
 	defer f.Close()
-	content, err := io.ReadAll(io.LimitReader(f, MaxBytes+1))
+	content, err := io.ReadAll(io.LimitReader(f, MaxSiteBytes+1))
 	if err != nil {
 		return nil, fmt.Errorf("read the capture: %w", err)
 	}
@@ -44,8 +44,8 @@ var syntaxError = regexp.MustCompile(`(?s)^(?:yaml: )?(?:line (\d+): )?(.*)$`)
 func Parse(path string, content []byte) (*Capture, error) {
 	r := &reader{path: path, lines: map[string]int{}}
 	var doc, second yaml.Node
-	if len(content) > MaxBytes {
-		r.fail(1, "a capture has at most %d MiB", MaxBytes>>20)
+	if len(content) > MaxSiteBytes {
+		r.fail(1, "a capture has at most %d MiB", MaxSiteBytes>>20)
 		return nil, r.err()
 	}
 	d := yaml.NewDecoder(bytes.NewReader(content))
@@ -94,7 +94,7 @@ func (r *reader) plain(n *yaml.Node, depth int) {
 	switch {
 	case n.Alias != nil || n.Anchor != "" || n.Tag == "!!merge":
 		r.fail(n.Line, "a capture has no YAML anchors or aliases")
-	case depth > 40 || len(n.Content) > 4000:
+	case depth > 40 || len(n.Content) > 2*MaxSiteHosts:
 		r.fail(n.Line, "this value is too deep or too long for a capture")
 	default:
 		for _, child := range n.Content {
@@ -191,8 +191,8 @@ func (r *reader) value(n *yaml.Node, v reflect.Value, place, rule string) {
 			v.SetMapIndex(reflect.ValueOf(key.Value), item)
 		})
 	case reflect.Slice:
-		if n.Kind != yaml.SequenceNode || len(n.Content) > MaxHosts {
-			r.fail(n.Line, "expected a list of at most %d items", MaxHosts)
+		if n.Kind != yaml.SequenceNode || len(n.Content) > MaxSiteHosts {
+			r.fail(n.Line, "expected a list of at most %d items", MaxSiteHosts)
 			return
 		}
 		v.Set(reflect.MakeSlice(v.Type(), len(n.Content), len(n.Content)))
@@ -303,8 +303,12 @@ func (r *reader) inventory(c *Capture) {
 		r.fail(r.lines[".inventory"], "%v", err)
 		return
 	}
+	byName := map[string]*Host{}
+	for i := range c.Hosts {
+		byName[c.Hosts[i].Name] = &c.Hosts[i]
+	}
 	for _, listed := range slices.Concat(g.Hosts, g.Others) {
-		if h := c.Host(listed.Name); h == nil {
+		if h := byName[listed.Name]; h == nil {
 			r.fail(r.lines[".inventory"], "%s is in the inventory and not in hosts", listed.Name)
 		} else if listed.IP != "" && listed.IP != h.Address {
 			r.fail(r.lines[".inventory"], "the inventory gives %s the address %s, and hosts gives it %s", h.Name, listed.IP, h.Address)

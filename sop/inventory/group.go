@@ -134,7 +134,7 @@ func (v *Inventory) Group(name string) (*Group, error) {
 	for _, name := range g.Clients() {
 		g.Others = append(g.Others, v.anyHost(name, clientVariables()))
 	}
-	g.index = indexClients(g)
+	g.IndexClients()
 	g.TimeoutFactor = v.timeoutFactor(g)
 	return g, nil
 }

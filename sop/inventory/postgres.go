@@ -172,6 +172,9 @@ type clientIndex struct {
 	clusters   map[string][]Postgres
 }
 
+// IndexClients makes the lookups of clients take constant time again, after a change of Postgres or Others.
+func (g *Group) IndexClients() { g.index = indexClients(g) }
+
 func indexClients(g *Group) *clientIndex {
 	x := &clientIndex{g.Postgres, g.Others, g.InfraHosts, map[string]int{}, map[string]int{}, map[string]bool{}, map[string][]Postgres{}}
 	for _, p := range g.Postgres {

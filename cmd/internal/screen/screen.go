@@ -84,6 +84,7 @@ func (s *Screen) Append(r sop.Record) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
+	case r.Routine:
 	case r.Note:
 		s.say(r, normal)
 	case r.State == sop.Warned:

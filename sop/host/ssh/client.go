@@ -47,6 +47,7 @@ type Client struct {
 	ctx    context.Context
 	stop   context.CancelFunc
 	starts chan func() // functions to run on the thread that starts all processes
+	logins loginQueue
 
 	mu      sync.Mutex
 	links   map[string]*link
@@ -82,7 +83,8 @@ func New(config Config) (*Client, error) {
 		return nil, fmt.Errorf("make a directory for control sockets: %w", err)
 	}
 	lock, _ := lockDir(dir) // where locks do not work, the process ID has to do
-	c := &Client{config: config, dir: dir, lock: lock, limit: maxConnections, links: map[string]*link{}, starts: make(chan func())}
+	c := &Client{config: config, dir: dir, lock: lock, limit: connectionLimit(), links: map[string]*link{}, starts: make(chan func())}
+	c.logins.places = make(chan struct{}, parallelLogins)
 	c.ctx, c.stop = context.WithCancel(context.Background())
 	go func() {
 		// The kernel signals a child when the thread that started it exits, not when the

@@ -13,7 +13,9 @@
 // directory. Concurrent callers wait for that connection and share it. A lost connection is
 // opened again by the next call. Host keys are always checked, and ssh never prompts for a
 // password. Each ssh process has its own session, so Ctrl-C reaches only etcdrill, and it
-// exits when etcdrill does, even after SIGKILL. At most 150 idle connections are kept.
+// exits when etcdrill does, even after SIGKILL. At most 150 idle connections are kept, and
+// fewer under a low limit of open files. Once an sshd has dropped a login because of MaxStartups,
+// only eight logins are made at a time.
 //
 // # Sessions
 //

@@ -137,6 +137,14 @@ func (l *link) try(a *attempt, dial func(*attempt)) {
 }
 
 func (l *link) make(a *attempt) {
+	l.client.logins.run(l.client.ctx, func() bool {
+		a.err = nil
+		l.logIn(a)
+		return a.err != nil && a.master != nil && wasDropped(a.master.stderr.String())
+	})
+}
+
+func (l *link) logIn(a *attempt) {
 	factor := l.client.config.TimeoutFactor
 	limit := time.Duration(factor) * handshake
 	ctx, stop := context.WithTimeout(l.client.ctx, limit)

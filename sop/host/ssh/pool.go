@@ -3,12 +3,18 @@ package ssh
 import (
 	"slices"
 	"syscall"
+
+	"github.com/etcdrill/etcdrill/sop/internal/system/platform"
 )
 
 // maxConnections is how many hosts a Client stays connected to. Beyond it, the
 // connection that has been idle longest is closed, and made again when it is
 // needed. Connections in use are never closed: callers bound how many those are.
 const maxConnections = 150
+
+// connectionLimit is maxConnections, or what fits into half of the process's open files. A connection with
+// both sessions has ten.
+func connectionLimit() int { return min(maxConnections, max(1, platform.OpenFileLimit()/24)) }
 
 // used notes that a link has just been used, and closes those that are too many.
 func (c *Client) used(l *link) {

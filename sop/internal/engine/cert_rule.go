@@ -53,9 +53,7 @@ func (r *run) newCertRule() *certRule {
 		return rule
 	}
 	rule.purpose = traitsOf(r.procedure).CertPurpose
-	for _, s := range r.plan.Steps() {
-		rule.planned = append(rule.planned, s.Act)
-	}
+	rule.planned = r.acts
 	return rule
 }
 

@@ -42,6 +42,9 @@ func (r *run) probeClients(ctx context.Context, v view.View, names ...string) []
 	if slices.Contains(names, statedir.WholeCluster) {
 		names = nil
 	}
+	if focus := view.ExtrasOf(&v).Focus; focus != nil { // a change of a member concerns every client
+		v = view.Widened(*focus.Site, v, []view.View{v})
+	}
 	return view.ClientProbes(r.observer.ProbeClients(ctx, v, view.ProbeClients(view.Scope{}, names...)))
 }
 

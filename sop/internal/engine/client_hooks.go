@@ -39,6 +39,7 @@ func (r *run) recordClientsAfterSteps() error {
 		completeAddressChanges(r.observer.StateDir(), r.view),
 		r.observer.StateDir().RecordAppliedReloads(r.view),
 		r.recordTestedEdits(r.view),
+		r.observer.StateDir().MergeClientUpdates(),
 	)
 }
 
@@ -51,6 +52,7 @@ func (r *run) recordClientsWithoutSteps() error {
 		recordPendingUpdates(r.observer, r.procedure, r.view),
 		completeAddressChanges(r.observer.StateDir(), r.view),
 		r.recordTestedEdits(r.view),
+		r.observer.StateDir().MergeClientUpdates(),
 	)
 }
 

@@ -85,6 +85,17 @@ func keptPauseNotes(v view.View) (notes []string) {
 	return notes
 }
 
+// stoppedClusterNotes name the PostgreSQL clusters that startCluster has left as stopCluster found them.
+func stoppedClusterNotes(p plan.Procedure, v view.View) (notes []string) {
+	for _, s := range recovery.PausedScopes(v) {
+		if s.StaysStopped() && !traitsOf(p).StopsCluster {
+			notes = append(notes, fmt.Sprintf("%s was stopped before stopCluster, and stays stopped and paused. "+
+				"To use it again, start its Patronis, and run%s", s.Name(), plan.CommandLine(v, advice.Run(s.ResumedBy()))))
+		}
+	}
+	return notes
+}
+
 // primaryNotes name the primary of each PostgreSQL cluster that a plan has waited for.
 func primaryNotes(pl plan.Plan, v view.View) (notes []string) {
 	for _, s := range pl.Steps() {
@@ -96,6 +107,9 @@ func primaryNotes(pl plan.Plan, v view.View) (notes []string) {
 			note := fmt.Sprintf("The primary of %s is %s on %s.", report.Scope, step.PatroniInstanceName(v, p.Leader), p.Leader)
 			notes = textfmt.AppendNew(notes, note)
 		}
+	}
+	if len(notes) > view.ManyClusters {
+		return []string{fmt.Sprintf("%d PostgreSQL clusters have their primary; status -verbose lists them.", len(notes))}
 	}
 	return notes
 }
@@ -122,7 +136,7 @@ func keptSlotNotes(pl plan.Plan, v view.View) (notes []string) {
 func ClosingNotes(p plan.Procedure, pl plan.Plan, v view.View) []string {
 	notes := setAsideNotes(pl, v)
 	notes = append(notes, oldCopyNotes(pl, v, notes)...)
-	notes = slices.Concat(notes, keptPauseNotes(v), keptSlotNotes(pl, v), primaryNotes(pl, v))
+	notes = slices.Concat(notes, keptPauseNotes(v), stoppedClusterNotes(p, v), keptSlotNotes(pl, v), primaryNotes(pl, v))
 	if traitsOf(p).OnlySaves {
 		notes = append(notes, unrestorableNotes(pl, v)...)
 	}

@@ -83,7 +83,7 @@ func (r *run) checkDataRules(ctx context.Context, a plan.Act) error {
 	v := r.view
 	var e PlanEffects // a rollback has none of the plan's consents and exemptions
 	if !r.isRollback() {
-		e = effectsOf(r.plan)
+		e = r.effects
 	}
 	e.removed = nil // a member that is still listed now counts
 	if e.risksQuorum(v, a) {

@@ -118,11 +118,12 @@ func (k *keyKeeper) askPatronis(ctx context.Context) {
 		if !k.hasQuorum.Load() {
 			continue
 		}
-		parallel.Errors(observe.MaxParallelHosts, k.open(), func(key *keptKey) error {
+		open := k.open()
+		k.run.observer.ForEachHost(ctx, len(open), func(i int) {
+			key := open[i]
 			h := k.run.observer.AskPatroni(ctx, v, key.Primary.Host, key.Primary.Config)
 			key.report.Store(new(key.ReportOf(v, h)))
-			return nil
-		})
+		}, func(int) {})
 	}
 }
 
@@ -135,7 +136,7 @@ func (k *keyKeeper) keep(ctx context.Context) {
 		}
 		k.hasQuorum.Store(true)
 		for err == nil && len(k.open()) > 0 {
-			failures := parallel.Errors(maxParallelClusters, k.open(), func(key *keptKey) error { return k.tend(ctx, c, key) })
+			failures := parallel.Errors(observe.MaxParallelRequests, k.open(), func(key *keptKey) error { return k.tend(ctx, c, key) })
 			err = cmp.Or(wait.Sleep(ctx, keyPollDelay), errors.Join(failures...))
 		}
 		_ = c.Close() // every request has been answered

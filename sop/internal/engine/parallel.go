@@ -2,7 +2,6 @@ package engine
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -10,12 +9,13 @@ import (
 	"github.com/etcdrill/etcdrill/internal/parallel"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // Steps that write files on different hosts are independent, and so are the steps of different
 // PostgreSQL clusters. They run in parallel. Each host or cluster has its own lane, in which its
-// steps keep their order. A lane is a copy of the run. It shares only the runState, and
-// keeps its own observations of its hosts.
+// steps keep their order. A lane is a copy of the run, and shares only the runState. The lane of a
+// PostgreSQL cluster observes only that cluster; see view.Focus.
 
 // A runState is the state that the lanes of a run share.
 type runState struct {
@@ -77,10 +77,17 @@ func waitsInLane(s plan.Step) bool {
 
 func clusterOf(s numberedStep) string { return plan.StepExtrasOf(&s.Step).PostgresCluster }
 
+func prefixOf(s numberedStep) string { return plan.StepExtrasOf(&s.Step).Prefix }
+
+// isForPostgres reports whether a step concerns only one PostgreSQL cluster or one scope.
+func isForPostgres(s numberedStep) bool { return inClusterLane(s.Step) || prefixOf(s) != "" }
+
 // groupSize returns how many of the next steps are scheduled in the same way.
 func groupSize(all []numberedStep) int {
 	differs := func(s numberedStep) bool {
-		return s.Abreast != all[0].Abreast || inClusterLane(s.Step) != inClusterLane(all[0].Step)
+		return s.Abreast != all[0].Abreast ||
+			inClusterLane(s.Step) != inClusterLane(all[0].Step) ||
+			(!s.Abreast && isForPostgres(s) != isForPostgres(all[0]))
 	}
 	if n := slices.IndexFunc(all, differs); n >= 0 {
 		return n
@@ -91,7 +98,7 @@ func groupSize(all []numberedStep) int {
 // runGroup runs steps that are scheduled in the same way. Lanes check no changes, so those are checked first.
 func (r *run) runGroup(ctx context.Context, group []numberedStep) error {
 	first := group[0].Step
-	if first.Abreast || inClusterLane(first) {
+	if first.Abreast || isForPostgres(group[0]) {
 		if err := r.finishChanges(ctx); err != nil {
 			return err
 		}
@@ -102,34 +109,32 @@ func (r *run) runGroup(ctx context.Context, group []numberedStep) error {
 			return err
 		}
 		defer r.alignStops(ctx, group)()
-		return r.runByHost(ctx, group)
+		return r.runUntilFailure(ctx, lanesBy(group, func(s numberedStep) string { return s.Host }))
 	case plan.StepExtrasOf(&first).Independent:
 		return r.runIndependently(ctx, group)
 	case inClusterLane(first):
 		return r.runByCluster(ctx, group)
+	case isForPostgres(group[0]):
+		return r.runUntilFailure(ctx, lanesBy(group, prefixOf))
 	}
 	return r.runInOrder(ctx, group)
 }
 
-// runByHost runs the steps of several hosts in parallel. After the first failure no other step
-// starts, and changes in flight are completed.
-func (r *run) runByHost(ctx context.Context, all []numberedStep) error {
+// runUntilFailure runs some lanes in parallel. After the first failure no other step starts, and changes in
+// flight are completed.
+func (r *run) runUntilFailure(ctx context.Context, lanes [][]numberedStep) error {
 	ctx, stop := context.WithCancel(context.WithValue(ctx, runContextKey{}, ctx))
 	defer stop()
-	lanes := lanesBy(all, func(s numberedStep) string { return s.Host })
-	return r.runLanes(lanes, observe.MaxParallelHosts, func(lane *run, steps []numberedStep) error {
-		return lane.runInOrder(ctx, steps)
-	}, stop)
+	return r.runLanes(lanes, observe.ParallelHosts(), func(l lane) error { return l.runInOrder(ctx, l.steps) }, stop)
 }
 
-// maxParallelClusters is how many PostgreSQL clusters are updated in parallel. With three hosts each,
-// their SSH connections stay open.
-const maxParallelClusters = 50
+// parallelClusters is how many PostgreSQL clusters are changed in parallel. With three hosts each, their SSH
+// connections stay open.
+func parallelClusters() int { return min(50, observe.ParallelHosts()) }
 
 // runByCluster runs the steps of several PostgreSQL clusters. First come those that an earlier run has
 // begun, and then the one with the most changes, each alone, so that a harmful change hits one
-// database. The others follow in parallel. After a failure no other cluster starts. One that has
-// started is completed, because its last steps may roll back a change.
+// database. The others follow in parallel. Among many of those, one may fail for a reason of its own.
 func (r *run) runByCluster(ctx context.Context, all []numberedStep) error {
 	var alone, lanes [][]numberedStep
 	for _, steps := range lanesBy(all, clusterOf) {
@@ -141,87 +146,45 @@ func (r *run) runByCluster(ctx context.Context, all []numberedStep) error {
 	}
 	slices.SortStableFunc(lanes, func(a, b []numberedStep) int { return len(b) - len(a) })
 	first := min(1, len(lanes))
-	for _, steps := range append(alone, lanes[:first]...) {
-		if err := r.runInOrder(ctx, steps); err != nil {
-			return err
-		}
+	if err := r.runClusters(ctx, append(alone, lanes[:first]...), 1, 0); err != nil {
+		return err
 	}
-	if len(lanes) == first {
-		return nil
+	tolerated := 0
+	if len(lanes) > view.ManyClusters {
+		tolerated = 1
 	}
-	var failed atomic.Bool
-	return r.runLanes(lanes[first:], maxParallelClusters, func(lane *run, steps []numberedStep) error {
-		if failed.Load() {
+	return r.runClusters(ctx, lanes[first:], parallelClusters(), tolerated)
+}
+
+// runClusters starts no further cluster once more than the tolerated number have failed. One that has started
+// is completed, because its last steps may roll back a change.
+func (r *run) runClusters(ctx context.Context, lanes [][]numberedStep, atOnce, tolerated int) error {
+	var failures atomic.Int64
+	return r.runLanes(lanes, atOnce, func(l lane) error {
+		if failures.Load() > int64(tolerated) {
 			return nil
 		}
-		return lane.runInOrder(ctx, steps)
-	}, func() { failed.Store(true) })
+		return l.runInOrder(ctx, l.steps)
+	}, func() { failures.Add(1) })
 }
 
 // runIndependently runs the steps of several PostgreSQL clusters in parallel. A failure ends only the
-// steps of its own cluster.
+// steps of its own cluster. A cluster that has its primary lets those go first that have not begun.
 func (r *run) runIndependently(ctx context.Context, all []numberedStep) error {
-	err := r.runLanes(lanesBy(all, clusterOf), maxParallelClusters, func(lane *run, steps []numberedStep) error {
-		return lane.runInOrder(ctx, steps)
+	err := r.runLanes(lanesBy(all, clusterOf), parallelClusters(), func(l lane) error {
+		urgent := slices.IndexFunc(l.steps, func(s numberedStep) bool { return prefixOf(s) == "" })
+		if urgent <= 0 {
+			return l.runInOrder(ctx, l.steps)
+		}
+		if err := l.runInOrder(ctx, l.steps[:urgent]); err != nil {
+			return err
+		}
+		l.yield()
+		return l.runInOrder(ctx, l.steps[urgent:])
 	}, func() {})
 	if err == nil || ctx.Err() != nil {
 		return err
 	}
 	r.view = observe.AddPausedScopes(ctx, r.observer, r.view)
 	return PostgresError{err}
-}
-
-// newLane returns a copy of the run that keeps its own view and its own time of the last change.
-func (r *run) newLane() *run {
-	runner, lane := *r.Runner, *r
-	lane.Runner, lane.inLane = &runner, true
-	return &lane
-}
-
-// runLanes runs at most atOnce lanes in parallel, and calls stop when one fails. If the outcome of
-// a change is unknown, that error is returned together with the first failure.
-func (r *run) runLanes(lanes [][]numberedStep, atOnce int, work func(*run, []numberedStep) error, stop func()) error {
-	var wg sync.WaitGroup
-	var first, unsure, worst sync.Once
-	var failed, undecided error
-	var panicked any // takes precedence over any error
-	runners := make([]*run, len(lanes))
-	places := make(parallel.Semaphore, atOnce)
-	for i, steps := range lanes {
-		own := r.newLane()
-		runners[i] = own
-		places.Acquire()
-		wg.Go(func() {
-			defer places.Release()
-			defer func() {
-				if why := recover(); why != nil {
-					worst.Do(func() { panicked = why })
-					stop()
-				}
-			}()
-			if err := work(own, steps); err != nil {
-				first.Do(func() { failed = err })
-				if errors.Is(err, ErrUndecided) {
-					unsure.Do(func() { undecided = err })
-				}
-				stop()
-			}
-		})
-	}
-	wg.Wait()
-	if panicked != nil {
-		panic(panicked)
-	}
-	if undecided != nil && !errors.Is(failed, ErrUndecided) {
-		failed = errors.Join(failed, undecided)
-	}
-	for _, own := range runners {
-		if own.actedAt.After(r.actedAt) {
-			r.actedAt = own.actedAt
-		}
-	}
-	if last := r.observer.LastObservation(); last.Taken.After(r.view.Taken) {
-		r.view = last // the last observation includes those of all lanes
-	}
-	return failed
 }

@@ -121,7 +121,7 @@ func recordReload(s *observe.Observer, a plan.TellPatroni, v view.View, hasWorke
 		sum := sha256.Sum256(h.Facts.Files[view.PatroniClient(h).Path].Content)
 		reload.Sum = hex.EncodeToString(sum[:])
 	}
-	return s.StateDir().UpdateClientRecord(func(r *view.ClientRecord) {
+	return s.StateDir().UpdateClientRecordOn(a.Host, func(r *view.ClientRecord) {
 		r.Patroni = view.MergeFacts(r.Patroni, map[string]view.PatroniRecord{a.Host: reload})
 	})
 }

@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
+	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/fact"
@@ -39,11 +41,8 @@ func (r *run) checkPostgres(ctx context.Context, v view.View) (view.View, error)
 	left := recovery.ReturnTimeOn(v, plan.PostgresHosts(v)...) - r.observer.Now().Sub(cmp.Or(r.actedAt, r.lockedAt))
 	hasWaitedForPrimary := slices.ContainsFunc(r.plan.Steps(), func(s plan.Step) bool { return s.ID == plan.StepWaitPrimary })
 	if (r.changed.Load() || hasWaitedForPrimary) && left > 0 {
-		rec := journal.Record{Title: "check PostgreSQL"}
-		scope := r.scope(fact.OtherHosts(plan.PostgresHosts(v)...), fact.VIPManagerProbes)
-		hasSettled := r.hasNoProblem(func(p step.PostgresProblem) bool { return p.MayPass })
 		var err error
-		if v, err = r.waitUntil(ctx, rec, hasSettled, left, scope, v); ctx.Err() != nil {
+		if v, err = r.awaitPostgres(ctx, v, left); ctx.Err() != nil {
 			return v, err
 		}
 	}
@@ -51,6 +50,37 @@ func (r *run) checkPostgres(ctx context.Context, v view.View) (view.View, error)
 		return v, PostgresError{err}
 	}
 	return v, nil
+}
+
+// awaitPostgres waits while a cluster has a problem that may pass. It polls only the hosts of those clusters,
+// and then observes all.
+func (r *run) awaitPostgres(ctx context.Context, v view.View, timeout time.Duration) (_ view.View, err error) {
+	mayPass := func(p step.PostgresProblem) bool { return p.MayPass }
+	hasSettled := r.hasNoProblem(mayPass)
+	scopeOf := func(hosts []string) view.Scope { return r.scope(fact.OtherHosts(hosts...), fact.VIPManagerProbes) }
+	deadline := r.observer.Now().Add(timeout)
+	for {
+		var hosts []string
+		for _, p := range step.PostgresProblemsOf(traitsOf(r.procedure), r.plan, v) {
+			if mayPass(p) {
+				hosts = append(hosts, health.PostgresState(v, p.Cluster).Hosts...)
+			}
+		}
+		rec := journal.Record{Title: "check PostgreSQL"}
+		v, err = r.waitUntil(ctx, rec, hasSettled, deadline.Sub(r.observer.Now()), scopeOf(hosts), v)
+		all := plan.PostgresHosts(v)
+		if len(hosts) >= len(all) || ctx.Err() != nil {
+			return v, err
+		}
+		whole, failed := r.observer.Observe(ctx, scopeOf(all))
+		if failed != nil {
+			return v, failed
+		}
+		v = whole
+		if err != nil || hasSettled(v) == nil {
+			return v, err
+		}
+	}
 }
 
 // hasNoProblem holds while PostgreSQL has none of the problems that count.

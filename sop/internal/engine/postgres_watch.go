@@ -41,11 +41,18 @@ type postgresWatch struct {
 	// isRolling is set if a difference may end the run. That never holds for a repair or an outage.
 	isRolling bool
 	// announced are the hosts on which the user expects the run to stop an instance.
-	announced []string
+	announced   []string
+	ownFailover failover // zero if there was none
 
 	mu          sync.Mutex
 	interrupted []string // the hosts whose etcd the run has interrupted
 	unchecked   []string // those of them since the last comparison
+}
+
+// A failover is the one change of a leader that a site with many clusters may have had anyway.
+type failover struct {
+	prefix, leader string
+	wasRepeated    bool
 }
 
 // watchPostgres remembers the instances that use this etcd. In a repair, it leaves out the
@@ -249,8 +256,28 @@ func (r *run) leaderChanges(ctx context.Context) (changes []health.PostgresChang
 			text := fmt.Sprintf("the leader in %sleader was %s, and is now %s", prefix, was, cmp.Or(is, "missing"))
 			changes = append(changes, health.PostgresChange{Kind: health.LeaderChanged, Prefix: prefix, Text: text})
 		}
+		r.watch.noteLeader(prefix, is)
 	}
 	return changes
+}
+
+// noteLeader excuses the first completed failover among many clusters, unless that cluster shares a host with
+// a member that the run has interrupted. A second failover, of any cluster, ends the run.
+func (w *postgresWatch) noteLeader(prefix, leader string) {
+	isBesideMember := func(i health.InstanceState) bool {
+		return i.Config.Prefix == prefix && slices.Contains(w.interrupted, i.Host)
+	}
+	switch own := &w.ownFailover; {
+	case own.prefix == prefix:
+		own.wasRepeated = own.wasRepeated || leader != own.leader
+	case own.prefix != "", leader == "", leader == w.leaders[prefix]:
+	case len(w.leaders) > view.ManyClusters && !slices.ContainsFunc(w.instances, isBesideMember):
+		*own = failover{prefix: prefix, leader: leader}
+	}
+}
+
+func (f failover) explains(c health.PostgresChange) bool {
+	return f.prefix != "" && f.prefix == c.Prefix && !f.wasRepeated
 }
 
 func leaderKeysUnread(err error) health.PostgresChange {
@@ -284,7 +311,7 @@ func (r *run) endsRun(c health.PostgresChange) bool {
 	}
 	switch c.Kind {
 	case health.LeaderChanged:
-		return !slices.ContainsFunc(w.instances, func(i health.InstanceState) bool {
+		return !w.ownFailover.explains(c) && !slices.ContainsFunc(w.instances, func(i health.InstanceState) bool {
 			return i.Config.Prefix == c.Prefix && i.IsPrimary() && slices.Contains(w.announced, i.Host)
 		})
 	case health.Silent, health.Stopped, health.Restarted:

@@ -126,7 +126,7 @@ func TestTrialStartClaimsOnlyTheRollbacksThatItSees(t *testing.T) {
 func TestWhichPlansCheckTheLock(t *testing.T) {
 	checks := func(pl plan.Plan) bool {
 		r := newStubRun(t, Voters(3).View())
-		r.plan = pl
+		r.setPlan(pl)
 		r.observer.Run().Lock.Store(nil)
 		return r.checkLock(t.Context(), batchOf(notDone)) != nil
 	}

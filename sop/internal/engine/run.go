@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
@@ -34,6 +35,12 @@ type run struct {
 	watch     *postgresWatch // nil if no PostgreSQL is known, and before the steps
 	undo      []plan.Act     // the actions of a rollback, while they are applied
 	inLane    bool           // other steps run in parallel, and changes are checked after all of them
+
+	// waitedUntil is when a lane got its turn, if it had to wait. What it has seen before is too old.
+	waitedUntil time.Time
+	// effects and acts are those of the plan, so that no action has to walk it.
+	effects PlanEffects
+	acts    []plan.Act
 
 	portTest []plan.Safeguard // see testNewPorts
 }
@@ -132,9 +139,10 @@ func (r *run) resumeAndPlan(ctx context.Context) (err error) {
 
 // makePlan is InitialPlan with the warnings that need the admin host's records. From now on, the run
 // keeps the inventory that the plan is made from.
-func (r *run) makePlan() (err error) {
+func (r *run) makePlan() error {
 	r.observer.Run().Inventory.Store(view.InventoryExtrasOf(&r.view.Inventory).LoadedInventory)
-	r.plan, err = InitialPlan(r.procedure, r.view)
+	pl, err := InitialPlan(r.procedure, r.view)
+	r.setPlan(pl)
 	if err != nil || r.plan.NoCluster {
 		return err
 	}
@@ -190,6 +198,11 @@ func (r *run) warnOfPlan(warnings []string) error {
 		rec := journal.Record{State: journal.Warned, Detail: w, Note: slices.Contains(information, w)}
 		rec.FollowUp = !r.plan.Empty() && slices.Contains(followUps, w)
 		if err := r.record(rec); err != nil {
+			return err
+		}
+	}
+	for _, note := range plan.FoldedWarnings(r.plan) {
+		if err := r.record(journal.Record{State: journal.Warned, Detail: note, Note: true, Routine: true}); err != nil {
 			return err
 		}
 	}
@@ -420,8 +433,17 @@ func (r *run) guardEmptyPlan(ctx context.Context) error {
 // withPlan returns a copy of the run for checks that do not belong to its plan, such as those of a rollback.
 func (r *run) withPlan(pl plan.Plan) *run {
 	other := *r
-	other.plan = pl
+	other.setPlan(pl)
 	return &other
+}
+
+func (r *run) setPlan(pl plan.Plan) {
+	r.plan = pl
+	r.effects = effectsOf(pl)
+	r.acts = nil
+	for _, s := range pl.Steps() {
+		r.acts = append(r.acts, s.Act)
+	}
 }
 
 // forgetAbandonedRestore removes the record of an unfinished restore once the old cluster is in use again.

@@ -137,7 +137,8 @@ func (r *run) requireNow(ctx context.Context, needs []plan.Safeguard, host strin
 }
 
 func (r *run) membersQueriedSinceChange() bool {
-	return view.ExtrasOf(&r.view).MembersQueriedAt.After(r.actedAt)
+	queried := view.ExtrasOf(&r.view).MembersQueriedAt
+	return queried.After(r.actedAt) && queried.After(r.waitedUntil)
 }
 
 // guardFirstChange checks the safeguards of the first change before anything is changed.

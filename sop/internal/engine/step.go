@@ -10,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/state/journal"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -36,6 +37,9 @@ func (r *run) runStep(ctx context.Context, s numberedStep) error {
 		if err := r.observeBefore(ctx, s.Step, scopes, try > 0); err != nil {
 			return err
 		}
+		if err := r.awaitKeys(ctx, s, scopes.before); err != nil {
+			return err
+		}
 		switch isDone := s.Until(r.view) == nil; {
 		case isDone && try == 0:
 			return r.recordEnd(s, journal.Skipped, began)
@@ -56,6 +60,23 @@ func (r *run) runStep(ctx context.Context, s numberedStep) error {
 			return r.awaitEffect(ctx, s, scopes.until, failure, began)
 		}
 	}
+}
+
+// awaitKeys keeps a scope that could not be read from passing for one that is not paused. Neither the
+// condition of an action nor its safeguards could then decide whether it is needed.
+func (r *run) awaitKeys(ctx context.Context, s numberedStep, scope view.Scope) error {
+	extras := plan.StepExtrasOf(&s.Step)
+	areRead := func(v view.View) error {
+		if !view.HasReadPauseOf(v, extras.Prefix) {
+			return step.ErrScopesUnread
+		}
+		return nil
+	}
+	followsRepair := extras.Independent && extras.Prefix != ""
+	if s.Act == nil || !followsRepair || areRead(r.view) == nil {
+		return nil
+	}
+	return r.await(ctx, s.rec, areRead, r.observer.Deadlines[plan.Settling], fact.Add(scope, fact.MembersAgain))
 }
 
 // runWait runs a step that has no action.

@@ -254,11 +254,11 @@ func TestOneLaneDoesNotHoldUpTheOthers(t *testing.T) {
 	s := stepOf(onC(host.MakeDir{}))
 	s.Needs = []plan.Safeguard{{Name: safeguard.PostgresLeader, Holds: notDone}}
 	r := newStubRun(t, Voters(3).View())
-	r.plan = planOf(s)
+	r.setPlan(planOf(s))
 	require.ErrorIs(t, r.guardFirstChange(t.Context()), plan.ErrRefused)
 
 	plan.StepExtrasOf(&s).Independent = true
-	r.plan = planOf(s)
+	r.setPlan(planOf(s))
 	require.NoError(t, r.guardFirstChange(t.Context()))
 
 	_, isVerdict := errors.AsType[PostgresError](r.runIndependently(canceled(), batchOf(notDone)))
@@ -281,7 +281,7 @@ func TestPlanThatChangesUnderTheLock(t *testing.T) {
 
 func TestRunDoesNotBeginWithoutItsJournal(t *testing.T) {
 	r := newStubRun(t, Voters(1).View()).withFullJournal()
-	r.plan = planOf(stepOf(plan.CompactTo{}))
+	r.setPlan(planOf(stepOf(plan.CompactTo{})))
 	require.ErrorIs(t, r.announce(), errStub)
 }
 
@@ -305,7 +305,7 @@ func TestLinksAreProbedAgainAfterAWaitForAChangeOfMembers(t *testing.T) {
 		r := newStubRun(t, Voters(3).Edit(func(v *view.View) { v.Taken = Now().Add(-time.Second) }).View())
 		s := stepOf(a)
 		s.Needs = []plan.Safeguard{{Name: safeguard.LearnerAlive, Passing: plan.Electing, Holds: notDone}}
-		r.plan = planOf(s)
+		r.setPlan(planOf(s))
 		require.ErrorIs(t, r.guardFirstChange(t.Context()), plan.ErrRefused)
 		return r.hosts[A].questions
 	}

@@ -103,7 +103,7 @@ func (r *run) observeAhead(ctx context.Context, all []numberedStep) error {
 // isAfterLastChange reports whether a time is after the run's last action, or else after it took the lock.
 func (r *run) isAfterLastChange(t time.Time) bool {
 	since := cmp.Or(r.actedAt, r.lockedAt)
-	return !since.IsZero() && t.After(since)
+	return !since.IsZero() && t.After(since) && t.After(r.waitedUntil)
 }
 
 // isFresh reports whether the run's view can stand for a new observation of a scope. If partly is set, a

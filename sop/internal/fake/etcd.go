@@ -258,17 +258,24 @@ func (c *Cluster) tick(now time.Time) (moved bool) {
 			moved = true
 		}
 	}
-	if c.Leader != 0 {
-		for _, id := range slices.Sorted(maps.Keys(c.Leases)) {
-			if c.isRenewedByPatroni(c.Leases[id]) {
-				c.Leases[id].renew(now)
-			}
-			if now.After(c.Leases[id].Due) {
-				c.Revoke(id)
-			}
-		}
+	if c.w.large == nil {
+		c.tickLeases(now)
 	}
 	return moved
+}
+
+func (c *Cluster) tickLeases(now time.Time) {
+	if c.Leader == 0 {
+		return
+	}
+	for _, id := range slices.Sorted(maps.Keys(c.Leases)) {
+		if c.isRenewedByPatroni(c.Leases[id]) {
+			c.Leases[id].renew(now)
+		}
+		if now.After(c.Leases[id].Due) {
+			c.Revoke(id)
+		}
+	}
 }
 
 // lag returns how many entries a learner is behind. The number decreases over time.

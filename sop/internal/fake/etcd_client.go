@@ -2,6 +2,7 @@ package fake
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -53,7 +54,8 @@ func (e *Client) call(ctx context.Context, what string, needs int, f func(c *Clu
 	if e.op.Dead.Load() {
 		return ErrKilled
 	}
-	if err := wait.Sleep(ctx, latency); err != nil {
+	e.op.EtcdRequests.Add(1)
+	if err := wait.Sleep(ctx, cmp.Or(e.op.EtcdLatency, latency)); err != nil {
 		return gone(ctx)
 	}
 	for {

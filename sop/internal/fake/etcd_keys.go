@@ -45,20 +45,36 @@ func (k kvClient) Range(ctx context.Context, in *pb.RangeRequest, _ ...grpc.Call
 
 func (c *Cluster) read(p *Process, in *pb.RangeRequest) *pb.RangeResponse {
 	r := &pb.RangeResponse{Header: c.header(p)}
-	keys := c.Keys
-	if strings.HasPrefix(string(in.Key), "/pg/") {
-		keys = view.MergeFacts(c.memberKeys(), c.Keys)
-	}
-	for _, k := range slices.Sorted(maps.Keys(keys)) {
-		isInRange := k >= string(in.Key) && (k < string(in.RangeEnd) || string(in.RangeEnd) == "\x00")
-		if k == string(in.Key) || isInRange {
-			r.Count++
-			if !in.CountOnly {
-				r.Kvs = append(r.Kvs, keys[k])
-			}
+	from, end := string(in.Key), string(in.RangeEnd)
+	for name, kv := range c.keysFrom(from, end) {
+		isInRange := name >= from && (name < end || end == "\x00")
+		if name == from || isInRange {
+			r.Kvs = append(r.Kvs, kv)
 		}
 	}
+	slices.SortFunc(r.Kvs, func(a, b *mvccpb.KeyValue) int { return bytes.Compare(a.Key, b.Key) })
+	r.Count = int64(len(r.Kvs))
+	if in.CountOnly {
+		r.Kvs = nil
+	}
 	return r
+}
+
+// keysFrom returns at least the keys in a range.
+func (c *Cluster) keysFrom(from, end string) map[string]*mvccpb.KeyValue {
+	rest, isPatronis := strings.CutPrefix(from, "/pg/")
+	scope, _, _ := strings.Cut(rest, "/")
+	switch {
+	case isPatronis && c.w.large != nil && c.w.large.clusters[scope] != nil:
+		return c.keysOf(c.w.large.clusters[scope])
+	case isPatronis:
+		return view.MergeFacts(c.memberKeys(slices.Collect(maps.Values(c.w.Machines))), c.Keys)
+	case end == "" && c.Keys[from] == nil:
+		return nil
+	case end == "":
+		return map[string]*mvccpb.KeyValue{from: c.Keys[from]}
+	}
+	return c.Keys
 }
 
 func (c *Cluster) full() error {

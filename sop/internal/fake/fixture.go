@@ -132,6 +132,10 @@ type Operator struct {
 	Records []journal.Record
 	Consent []plan.Consent
 	On      func(journal.Record) // called for each journal record
+
+	// HostLatency and EtcdLatency are the time of one call. Zero means a millisecond.
+	HostLatency, EtcdLatency time.Duration
+	HostCalls, EtcdRequests  atomic.Int64
 }
 
 // Operator creates a run that confirms every prompt.
@@ -523,13 +527,15 @@ func BackendOf(c *Cluster, id uint64) ([]byte, error) {
 	for _, ghost := range c.Ghosts[id] {
 		members[view.ID(ghost)] = fmt.Sprintf(`{"id":%d,"peerURLs":["https://10.10.10.99:2380"],"name":"ghost"}`, ghost)
 	}
-	return BackendBytes(filepath.Join(dir, "db"), min(int(c.Revision)-1, 200), members, c.Applied[id]+c.beyond[id], c.leaders()...)
+	keys := c.leaders()
+	revisions := min(int(c.Revision)-1, 200+len(keys))
+	return BackendBytes(filepath.Join(dir, "db"), revisions, members, c.Applied[id]+c.beyond[id], keys...)
 }
 
-// leaders returns Patroni's leader keys.
+// leaders returns Patroni's leader keys, and in a large world its other keys too.
 func (c *Cluster) leaders() (all []*mvccpb.KeyValue) {
 	for _, k := range slices.Sorted(maps.Keys(c.Keys)) {
-		if strings.HasSuffix(k, "/leader") {
+		if strings.HasSuffix(k, "/leader") || (c.w.large != nil && strings.HasPrefix(k, "/pg/")) {
 			all = append(all, c.Keys[k])
 		}
 	}
@@ -551,7 +557,8 @@ func BackendBytes(path string, n int, members map[string]string, index uint64, f
 		}
 		for i := range n {
 			rev := make([]byte, 17)
-			rev[7], rev[8] = byte(i+2), '_'
+			binary.BigEndian.PutUint64(rev, uint64(i+2))
+			rev[8] = '_'
 			if n == len(first) && first[i].ModRevision != 0 {
 				binary.BigEndian.PutUint64(rev, uint64(first[i].ModRevision))
 			}

@@ -44,7 +44,8 @@ func (h *Host) enter(ctx context.Context) error {
 	if h.Op.Dead.Load() {
 		return ErrKilled
 	}
-	if err := wait.Sleep(ctx, latency); err != nil {
+	h.Op.HostCalls.Add(1)
+	if err := wait.Sleep(ctx, cmp.Or(h.Op.HostLatency, latency)); err != nil {
 		return fmt.Errorf("%w: %w", host.ErrUnreachable, err)
 	}
 	h.m.W.Mu.Lock()
@@ -53,6 +54,9 @@ func (h *Host) enter(ctx context.Context) error {
 		h.m.W.Mu.Unlock()
 		<-ctx.Done()
 		return fmt.Errorf("%w: connection timed out", host.ErrUnreachable)
+	}
+	if h.m.W.large != nil {
+		h.m.tickClients(time.Now())
 	}
 	return nil
 }

@@ -347,10 +347,6 @@ func (m *Machine) setAside(a host.SetAside) error {
 }
 
 // StopTime is how long etcd takes to stop. bootTime is how long it takes to read its data.
-const (
-	StopTime = 80 * time.Millisecond
-	bootTime = 100 * time.Millisecond
-)
 
 // claimed returns an error that names the holder if another run holds the host's lock.
 func (m *Machine) claimed(a host.Claim) error {

@@ -45,7 +45,7 @@ func (m *Machine) runLoop(c *Cluster) {
 		return
 	}
 	p.Down = p.Down && p.Broken && p.Pg.Races
-	p.Pg.readLeaderKey(m.W, c)
+	p.Pg.readLeaderKey(c)
 	if !p.Pg.Races || len(c.Alarms) > 0 {
 		return
 	}
@@ -91,7 +91,7 @@ func (c *Cluster) isRenewedByPatroni(l *lease) bool {
 // race promotes an instance unless another Patroni reports a primary, or more WAL.
 func (m *Machine) race(c *Cluster) {
 	p, pg := m.Patroni, m.Patroni.Pg
-	for _, other := range m.W.Machines {
+	for _, other := range pg.Machines {
 		if other == m || !other.offersPatroni() {
 			continue
 		}
@@ -177,7 +177,7 @@ func (m *Machine) runPausedLoop(c *Cluster) {
 
 // CutPower stops PostgreSQL on every host of a cluster. The Patronis start again, and wait for etcd.
 func (g *Rig) CutPower(pg *Postgres) {
-	for _, m := range g.World.Machines {
+	for _, m := range pg.Machines {
 		if p := m.Patroni; p != nil && p.Pg == pg {
 			p.Down, p.wasPrimary, p.starting = true, pg.Leader == m.Name, true
 		}
@@ -225,7 +225,7 @@ func (m *Machine) lookAtPostgresData(q host.Question, f *host.Facts) {
 	}
 	isPrimary := p.Pg.Leader == m.Name || p.Down && p.wasPrimary
 	files := map[string][]byte{
-		pgdata.ControlFile: controlFile(isPrimary, p.Pg.Timeline-p.Behind),
+		pgdata.ControlFile: controlFile(p.Pg.systemID, isPrimary, p.Pg.Timeline-p.Behind),
 		pgdata.ConfigFile:  []byte(p.Config),
 	}
 	if !isPrimary {
@@ -280,7 +280,7 @@ func (p *patroniProcess) checksums(positions []string) host.Tried {
 	return host.Tried{Said: said}
 }
 
-func controlFile(isPrimary bool, timeline int) []byte {
+func controlFile(systemID uint64, isPrimary bool, timeline int) []byte {
 	const inArchiveRecovery, inProduction, end = 5, 6, 288
 	file := make([]byte, end)
 	binary.LittleEndian.PutUint64(file, systemID)

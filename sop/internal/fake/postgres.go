@@ -43,8 +43,11 @@ type Postgres struct {
 	// Races is set if its Patronis are locked out without a login or by an expired certificate, and elect a
 	// leader whenever there is none.
 	Races bool
-	vip   string
-	etcd  uint64 // ID of the etcd cluster that its Patronis last used
+	// Machines are its hosts, by name.
+	Machines []*Machine
+	systemID uint64
+	vip      string
+	etcd     uint64 // ID of the etcd cluster that its Patronis last used
 	// Upset, if set, is called when a host's Patroni reloads its configuration file.
 	Upset func(p *Postgres, m *Machine)
 }
@@ -127,10 +130,10 @@ func (p *patroniProcess) reachesEtcd(w *world) bool {
 	return member.C.ID == p.Pg.etcd || member.servesAPI(probe.Gateway)
 }
 
-// memberKeys returns the keys that the running Patronis keep alive in a cluster.
-func (c *Cluster) memberKeys() map[string]*mvccpb.KeyValue {
+// memberKeys returns the keys that the running Patronis on some hosts keep alive in a cluster.
+func (c *Cluster) memberKeys(on []*Machine) map[string]*mvccpb.KeyValue {
 	keys := map[string]*mvccpb.KeyValue{}
-	for _, m := range c.w.Machines {
+	for _, m := range on {
 		p := m.Patroni
 		if !m.On || p == nil || !p.On || p.starting || p.Elsewhere || time.Since(p.Seen) > leaderTTL {
 			continue
@@ -226,18 +229,18 @@ func (m *Machine) tickClients(now time.Time) {
 
 // readLeaderKey is Patroni's first loop on a new etcd cluster without a pause. The instance in the leader
 // key is promoted. Without that key a primary stays, or else an instance with the most data wins.
-func (pg *Postgres) readLeaderKey(w *world, c *Cluster) {
+func (pg *Postgres) readLeaderKey(c *Cluster) {
 	if pg.etcd == c.ID || pg.Stuck {
 		return
 	}
 	pg.etcd = c.ID
 	named := string(c.Keys[pg.key("leader")].GetValue())
 	var best *Machine
-	for _, h := range slices.Sorted(maps.Keys(w.Machines)) {
-		switch m := w.Machines[h]; {
+	for _, m := range pg.Machines {
+		switch {
 		case !m.On || m.Patroni == nil || m.Patroni.Pg != pg || !m.Patroni.On:
 		case m.Patroni.name == named:
-			pg.Leader = h
+			pg.Leader = m.Name
 		case best == nil || cmp.Or(m.Patroni.Behind-best.Patroni.Behind, m.Patroni.Lacks-best.Patroni.Lacks) <= 0:
 			best = m
 		}
@@ -419,7 +422,7 @@ func (m *Machine) get(address string) host.Reply {
 	case "/patroni":
 		page = map[string]any{
 			"state": "running", "role": role(m.Name), "timeline": p.Pg.Timeline - p.Behind, "dcs_last_seen": p.Seen.Add(m.Skew).Unix(), "server_version": 170005,
-			"database_system_identifier": fmt.Sprint(systemID),
+			"database_system_identifier": fmt.Sprint(p.Pg.systemID),
 			"xlog":                       map[string]any{"received_location": walEnd - p.Lacks, "replayed_location": 4000},
 			"patroni":                    map[string]any{"version": p.Version, "scope": p.Pg.Name, "name": p.name},
 		}
@@ -459,8 +462,9 @@ func (m *Machine) get(address string) host.Reply {
 			p.Seen = time.Now()
 		}
 		var members []any
-		for _, h := range slices.Sorted(maps.Keys(m.W.Machines)) {
-			if o := m.W.Machines[h].Patroni; o != nil && o.Pg == p.Pg {
+		for _, on := range p.Pg.Machines {
+			h := on.Name
+			if o := on.Patroni; o != nil && o.Pg == p.Pg {
 				r := role(h)
 				if r == "primary" {
 					r = "leader"
@@ -562,7 +566,7 @@ func (g *Rig) Postgres(name, vip string, on ...string) *Postgres {
 	}
 	slices.Sort(urls)
 	slices.Sort(bare)
-	pg := &Postgres{Name: name, Leader: on[0], Timeline: 1, vip: vip, etcd: c.ID}
+	pg := &Postgres{Name: name, Leader: on[0], Timeline: 1, systemID: systemID, vip: vip, etcd: c.ID}
 	now := time.Now()
 	for i, h := range on {
 		m := g.World.Machine(h)
@@ -590,7 +594,9 @@ func (g *Rig) Postgres(name, vip string, on ...string) *Postgres {
 		m.Programs[config.VIPManagerBin] = "3.0.0"
 		m.VIP = &VIPManager{version: "3.0.0", Enabled: true}
 		m.StartVIP(now)
+		pg.Machines = append(pg.Machines, m)
 	}
+	slices.SortFunc(pg.Machines, func(a, b *Machine) int { return strings.Compare(a.Name, b.Name) })
 	return pg
 }
 

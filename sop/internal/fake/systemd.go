@@ -194,6 +194,11 @@ func (m *Machine) Unit() host.Unit {
 	return u
 }
 
+const (
+	StopTime = 80 * time.Millisecond
+	bootTime = 100 * time.Millisecond
+)
+
 func (m *Machine) Systemctl(a host.Systemctl) error {
 	now := time.Now()
 	if a.Unit != m.W.UnitName && a.Unit != "" {

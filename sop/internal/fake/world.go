@@ -28,6 +28,7 @@ type world struct {
 	Machines map[string]*Machine // by address, which is also the inventory name
 	Clusters map[uint64]*Cluster // by history, including those that no longer run
 	pids     int
+	large    *largeWorld // nil unless WithManyClusters was called
 
 	// Hazards injects faults. It is called before each request to a member and each action on a
 	// host takes effect. Examples of what: "add", "promote", "put", "write
@@ -100,6 +101,10 @@ func (w *world) Tick() {
 			break
 		}
 	}
+	if w.large != nil {
+		w.large.tickPatronis(w)
+		return
+	}
 	for _, m := range w.Machines {
 		if m.On {
 			m.tickClients(time.Now())
@@ -109,7 +114,11 @@ func (w *world) Tick() {
 }
 
 func (w *world) tickOnce(now time.Time) (moved bool) {
-	for _, name := range slices.Sorted(maps.Keys(w.Machines)) {
+	names := Hosts // no other host of a large world has etcd
+	if w.large == nil {
+		names = slices.Sorted(maps.Keys(w.Machines))
+	}
+	for _, name := range names {
 		if m := w.Machines[name]; m.On && m.tick(now) {
 			moved = true
 		}

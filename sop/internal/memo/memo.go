@@ -6,8 +6,9 @@ package memo
 
 import "sync"
 
-// capacity limits the results that are kept for one function.
-const capacity = 1024
+// capacity limits the results that are kept for one function. It covers two files on each of a thousand
+// hosts, before and after an edit.
+const capacity = 4096
 
 // Of returns a function that calls compute only for a key whose result it does not have.
 // compute must depend on nothing but its key. Callers share a result, and must not change it.

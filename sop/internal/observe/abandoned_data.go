@@ -28,7 +28,7 @@ func (s *Observer) findAbandonedData(ctx context.Context, v view.View) view.View
 	states := view.MemberStatesWhere(v, func(m view.MemberState) bool { return m.Alive && m.Reachable })
 	byHost, problems := make([][]copies.Copy, len(states)), make([]error, len(states))
 	read := func(i int) { byHost[i], problems[i] = s.readUnusedData(ctx, v, states[i]) }
-	s.forEachHost(ctx, len(states), read, read)
+	s.ForEachHost(ctx, len(states), read, read)
 	unused := slices.Concat(byHost...)
 
 	var position view.CopySurvey

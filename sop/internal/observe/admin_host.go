@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/certs"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/state/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/internal/state/statedir"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -78,7 +79,7 @@ func (s *Observer) readAdminState(ctx context.Context, v *view.View, scope view.
 		view.AdminExtrasOf(a).StateFreeBytes = s.Free(s.State)
 	}
 	a.Restoring = state.ReadRestoreRecord()
-	view.AdminExtrasOf(a).LastSeed = state.ReadSeed()
+	s.readRecordsOfClients(a)
 	view.AdminExtrasOf(a).RecordedLostAuth = state.ReadLostAuth()
 	a.Removed, a.Added, a.Begun = last.Removed, last.Added, last.Begun
 	view.AdminExtrasOf(a).UnfinishedRun = view.AdminExtrasOf(&last).UnfinishedRun
@@ -92,12 +93,22 @@ func (s *Observer) readAdminState(ctx context.Context, v *view.View, scope view.
 	}
 	a.Connections = s.localAddrs()
 	a.Debts = state.ReadPendingUpdates()
-	a.Clients = state.ReadClientRecord()
 	view.AdminExtrasOf(a).RecordedClientHosts = state.ReadClientHosts()
 	view.AdminExtrasOf(a).RecordedAddresses = state.ReadAddressChanges()
 	if a.Behind = last.Behind; scope.AllHosts && scope.Trust {
 		a.Behind = state.GroupsBehind(v.Inventory)
 	}
+}
+
+// readRecordsOfClients reads the records that grow with the site. A lane changes only the entries of its own hosts.
+func (s *Observer) readRecordsOfClients(a *view.AdminView) {
+	if s.focus == nil {
+		view.AdminExtrasOf(a).LastSeed = s.StateDir().ReadSeed()
+		a.Clients = s.StateDir().ReadClientRecord()
+		return
+	}
+	view.AdminExtrasOf(a).LastSeed = view.LastSeed(s.focus.Site.Admin)
+	a.Clients = s.StateDir().WithClientUpdates(s.focus.Site.Admin.Clients, plan.HostNames(s.LastObservation()))
 }
 
 // InvalidateAdminState invalidates the cached state of the admin host, which an action may have changed.

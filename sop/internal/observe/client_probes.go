@@ -54,7 +54,7 @@ func (s *Observer) runProbes(ctx context.Context, v view.View, byHost [][]planne
 		return config, err
 	})}
 	run := func(i int) { s.probeHost(ctx, v, prober, byHost[i]) }
-	s.forEachHost(ctx, len(byHost), run, run) // after ctx has ended, each request fails at once
+	s.ForEachHost(ctx, len(byHost), run, run) // after ctx has ended, each request fails at once
 }
 
 // probeHost gives an outcome to the probes of one host that have none.

@@ -7,6 +7,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"github.com/etcdrill/etcdrill/internal/parallel"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/etcdclient"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -17,7 +18,8 @@ import (
 // Connections are the connections to the hosts and the members of a site. Each is opened on first use.
 type Connections struct {
 	config        *Config
-	liveEndpoints func() []string // of the voters that last responded
+	liveEndpoints func() []string    // of the voters that last responded
+	hostPlaces    parallel.Semaphore // see ForEachHost
 
 	lock    sync.Mutex
 	members map[string]Etcd      // by endpoint

@@ -67,19 +67,15 @@ func evidenceQuestion(v view.View, name string) (q host.Question) {
 // time is left out.
 func (s *Observer) ReadServices(ctx context.Context, v view.View, failing []service.Service) view.View {
 	hosts := slices.Clone(v.Hosts)
-	var wg sync.WaitGroup
-	room := make(chan struct{}, MaxParallelHosts)
-	for i, h := range hosts {
-		own := slices.DeleteFunc(slices.Clone(failing), func(one service.Service) bool { return one.Host != h.Name })
-		if len(own) > 0 {
-			room <- struct{}{}
-			wg.Go(func() {
-				s.readServicesOn(ctx, v, &hosts[i], own)
-				<-room
-			})
-		}
+	byHost := map[string][]service.Service{}
+	for _, one := range failing {
+		byHost[one.Host] = append(byHost[one.Host], one)
 	}
-	wg.Wait()
+	s.ForEachHost(ctx, len(hosts), func(i int) {
+		if own := byHost[hosts[i].Name]; len(own) > 0 {
+			s.readServicesOn(ctx, v, &hosts[i], own)
+		}
+	}, func(int) {})
 	v.Hosts = hosts
 	return v
 }

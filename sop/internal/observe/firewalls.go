@@ -56,7 +56,7 @@ func (s *Observer) ReadFirewalls(ctx context.Context, v view.View, names []strin
 		Seconds: 30,
 	}
 	hosts := slices.Clone(v.Hosts)
-	s.forEachHost(ctx, len(hosts), func(i int) {
+	s.ForEachHost(ctx, len(hosts), func(i int) {
 		if h := &hosts[i]; h.Reachable() && slices.Contains(names, h.Name) {
 			view.HostExtrasOf(h).PacketFilters = parsePacketFilters(s.runTrial(ctx, v, h.Name, trial).Said)
 		}

@@ -33,13 +33,25 @@ func hostsToObserve(v view.View, scope view.Scope, last view.View) []inventory.H
 	for _, h := range scope.Subjects {
 		add(h)
 	}
-	for _, h := range v.Wanted.Clients() {
+	for _, h := range clientsToObserve(v, scope) {
 		add(h)
 	}
 	for _, h := range last.Hosts {
 		add(h.Name)
 	}
 	return hosts
+}
+
+// clientsToObserve adds a host to a focus only if the scope asks for it.
+func clientsToObserve(v view.View, scope view.Scope) []string {
+	focus := view.ExtrasOf(&v).Focus
+	if focus == nil || (scope.AllHosts && !scope.NoClients) {
+		return v.Wanted.Clients()
+	}
+	return slices.DeleteFunc(append([]string{scope.Host}, scope.Also...), func(name string) bool {
+		_, isKnown := focus.Site.Host(name)
+		return !isKnown
+	})
 }
 
 // An inspection is the part of an observation that is about one host.

@@ -28,24 +28,10 @@ func (s *Observer) readSurvivingLeaderKeys(ctx context.Context, v *view.View) {
 		return
 	}
 	newest := slices.MaxFunc(survivors, func(a, b view.Look) int { return cmp.Compare(a.Revision, b.Revision) })
-	holders := map[string]string{}
+	connect := func(ctx context.Context) (Etcd, error) { return s.MemberConn(ctx, newest.Endpoint) }
+	prefixes := slices.Compact(slices.Sorted(slices.Values(instancePrefixes(*v))))
+	holders, _ := readLeaderKeys(ctx, s.Deadlines[plan.Looking], connect, prefixes, clientv3.WithSerializable()) // a login needs a quorum
 	view.ExtrasOf(v).SurvivingLeaderKeys = holders
-	for _, prefix := range slices.Compact(slices.Sorted(slices.Values(instancePrefixes(*v)))) {
-		key, err := wait.WithTimeout(ctx, s.Deadlines[plan.Looking], func(ctx context.Context) (*clientv3.GetResponse, error) {
-			c, err := s.MemberConn(ctx, newest.Endpoint)
-			if err != nil {
-				return nil, err
-			}
-			return c.KV().Get(ctx, prefix+"leader", clientv3.WithSerializable())
-		})
-		if err != nil { // a login needs a quorum
-			return
-		}
-		holders[prefix] = ""
-		for _, kv := range key.Kvs {
-			holders[prefix] = string(kv.Value)
-		}
-	}
 }
 
 // DialQuorum logs in to the first member that shows a quorum. The connection is the caller's own, because an

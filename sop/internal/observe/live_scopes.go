@@ -18,6 +18,10 @@ func (s *Observer) readLiveScopes(ctx context.Context, v *view.View, scope view.
 	if !v.Linear {
 		return
 	}
+	if s.focus != nil {
+		*v = s.withLiveScopes(ctx, *v, s.focus.Prefixes)
+		return
+	}
 	known, wasRead := view.LiveScopes(last)
 	var prefixes []string
 	for _, k := range known {
@@ -63,29 +67,38 @@ func (s *Observer) findScopePrefixes(ctx context.Context, v view.View) (prefixes
 // any cannot be read, it adds none.
 func AddLiveScopes(ctx context.Context, s *Observer, v view.View, prefixes []string) view.View {
 	prefixes = append(prefixes, instancePrefixes(v)...)
+	return s.withLiveScopes(ctx, v, slices.Compact(slices.Sorted(slices.Values(prefixes))))
+}
+
+func (s *Observer) withLiveScopes(ctx context.Context, v view.View, prefixes []string) view.View {
 	voter, err := s.VoterFor(ctx, v, 0)
 	if err != nil {
 		return v
 	}
-	var scopes []view.ScopeKeys
-	for _, prefix := range slices.Compact(slices.Sorted(slices.Values(prefixes))) {
-		keys, err := wait.WithTimeout(ctx, s.Deadlines[plan.Calling], func(ctx context.Context) (view.ScopeKeys, error) {
-			return ReadScopeKeys(ctx, voter, prefix)
-		})
-		if err != nil {
-			return v
-		}
-		scopes = append(scopes, keys)
+	scopes, err := s.readKeysOfScopes(ctx, voter, prefixes)
+	if err != nil {
+		return v
 	}
 	return view.WithLiveScopes(v, scopes)
 }
 
+func (s *Observer) readKeysOfScopes(ctx context.Context, voter Etcd, prefixes []string) ([]view.ScopeKeys, error) {
+	return readEach(ctx, s.Deadlines[plan.Calling], prefixes, func(ctx context.Context, prefix string) (view.ScopeKeys, error) {
+		return ReadScopeKeys(ctx, voter, prefix)
+	})
+}
+
 func instancePrefixes(v view.View) (prefixes []string) {
 	for _, h := range v.Hosts {
-		for _, i := range view.PatroniInstances(h) {
-			if i.Prefix != "" {
-				prefixes = append(prefixes, i.Prefix)
-			}
+		prefixes = append(prefixes, prefixesOn(h)...)
+	}
+	return prefixes
+}
+
+func prefixesOn(h view.HostView) (prefixes []string) {
+	for _, i := range view.PatroniInstances(h) {
+		if i.Prefix != "" {
+			prefixes = append(prefixes, i.Prefix)
 		}
 	}
 	return prefixes

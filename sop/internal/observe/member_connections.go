@@ -31,7 +31,7 @@ func (s *Observer) Connect(ctx context.Context, further ...string) {
 			specs = append(specs, v.Spec(name))
 		}
 	}
-	for _, spec := range specs[:min(len(specs), MaxParallelHosts)] {
+	for _, spec := range specs[:min(len(specs), ParallelHosts())] {
 		h, _ := s.HostConn(spec)
 		go s.connect(ctx, h)
 	}
@@ -59,6 +59,7 @@ func (s *Observer) QueryHost(ctx context.Context, v view.View, name string, q ho
 	if err != nil {
 		return host.Facts{}, err
 	}
+	s.connect(ctx, h) // again, if the site has more hosts than connections
 	timeout := s.Deadlines[plan.Inspecting]
 	for _, t := range q.Trials {
 		timeout += time.Duration(t.Seconds*max(v.Wanted.TimeoutFactor, 1)) * time.Second

@@ -65,6 +65,8 @@ func (s *Observer) newView() view.View {
 		BadDonors:         s.run.FailedDonors,
 		Survey:            s.survey.Load(),
 		DisabledRules:     s.rulesOff,
+		Focus:             s.focus,
+		Derived:           new(view.Derivations),
 	}
 	return v
 }
@@ -114,7 +116,7 @@ func (o *observation) beginInspections(ctx context.Context, hosts []inventory.Ho
 		results[asked[i]] = view.HostView{Name: hosts[asked[i]].Name, Problem: ctx.Err().Error()}
 	}
 	var inspections sync.WaitGroup
-	inspections.Go(func() { o.forEachHost(ctx, len(asked), inspect, giveUp) })
+	inspections.Go(func() { o.ForEachHost(ctx, len(asked), inspect, giveUp) })
 	return func() []view.HostView {
 		inspections.Wait()
 		return results

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/etcdrill/etcdrill/internal/parallel"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/state/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -16,14 +17,13 @@ type Observer struct {
 	*Config
 	*Connections
 	*caches
+	*memory
 	run *RunState // empty outside a run
 }
 
 // caches hold what earlier observations have learned.
 type caches struct {
 	mu           sync.Mutex
-	lastView     view.View
-	recentViews  []view.View                   // observations of the last second, and one older one
 	timedOut     map[string]queryTimeoutRecord // by endpoint; those that timed out in the last observation
 	logCache     map[string]cachedLog          // by host
 	programCache map[string]view.Program       // last result of reading each program to install, by path
@@ -39,19 +39,28 @@ type caches struct {
 	rulesOff      view.DataRuleSet // always empty in the product, which has no way to set it; see fake.DisableRules
 
 	stateUpdates sync.Mutex // see statedir.Dir.Updates
-	adminMu      sync.Mutex // held while the admin host's state is read
-	admin        view.AdminView
-	adminCached  bool // admin is still current
+}
+
+// A memory has the last observations. An Observer with a focus has its own.
+type memory struct {
+	focus       *view.Focus // nil for the whole site
+	lastView    view.View   // guarded by caches.mu, like recentViews
+	recentViews []view.View // observations of the last second, and one older one
+
+	adminMu     sync.Mutex // held while the admin host's state is read
+	admin       view.AdminView
+	adminCached bool // admin is still current
 }
 
 // NewObserver returns an Observer that has no connections yet, and has observed nothing.
 func NewObserver(c *Config) *Observer {
-	s := &Observer{Config: c, run: new(RunState), caches: &caches{
+	s := &Observer{Config: c, run: new(RunState), memory: new(memory), caches: &caches{
 		timedOut:     map[string]queryTimeoutRecord{},
 		logCache:     map[string]cachedLog{},
 		programCache: map[string]view.Program{},
 	}}
 	s.Connections = &Connections{config: c, liveEndpoints: s.LiveEndpoints, hosts: map[string]host.Host{}}
+	s.hostPlaces = make(parallel.Semaphore, ParallelHosts())
 	return s
 }
 

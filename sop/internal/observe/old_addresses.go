@@ -50,7 +50,7 @@ func (s *Observer) readHBAFiles(ctx context.Context, v view.View) map[string]map
 			answers[at], _ = s.QueryHost(ctx, v, h.Name, q) // a file that was not read shows no address
 		}
 	}
-	s.forEachHost(ctx, len(v.Hosts), read, func(int) {})
+	s.ForEachHost(ctx, len(v.Hosts), read, func(int) {})
 	files := map[string]map[string]host.File{}
 	for at, h := range v.Hosts {
 		files[h.Name] = answers[at].Files

@@ -26,7 +26,7 @@ func (s *Observer) RepeatWithPatronictl(ctx context.Context, v view.View, probes
 		byHost[p.Host] = append(byHost[p.Host], p)
 	}
 	results := make([][]view.ClientProbe, len(hosts))
-	s.forEachHost(ctx, len(hosts), func(i int) {
+	s.ForEachHost(ctx, len(hosts), func(i int) {
 		for _, p := range byHost[hosts[i]] {
 			if own, ran := s.runPatronictl(ctx, v, p); ran {
 				results[i] = append(results[i], own)
@@ -88,7 +88,7 @@ const (
 func (s *Observer) ReadTLSStrictness(ctx context.Context, v view.View, hosts []string,
 	instances map[string][]clients.PatroniInstance) []TLSStrictness {
 	all := make([]TLSStrictness, len(hosts))
-	s.forEachHost(ctx, len(hosts), func(n int) {
+	s.ForEachHost(ctx, len(hosts), func(n int) {
 		for _, i := range instances[hosts[n]] {
 			trial := i.StrictTLSTrial(view.HostOrZero(v, hosts[n]).Facts)
 			switch isStrict, isKnown := clients.IsStrictTLS(s.runTrial(ctx, v, hosts[n], trial)); {

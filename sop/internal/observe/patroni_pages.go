@@ -31,7 +31,7 @@ func (s *Observer) readPatroniPages(ctx context.Context, v *view.View, scope vie
 	}
 	hosts := slices.Clone(v.Hosts)
 	skip := func(int) {}
-	s.forEachHost(ctx, len(inspected), func(n int) {
+	s.ForEachHost(ctx, len(inspected), func(n int) {
 		h := &hosts[inspected[n]]
 		s.readPagesOn(ctx, *v, h, needsClientSearch(scope, view.HostOrZero(last, h.Name)))
 	}, skip)

@@ -8,6 +8,9 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"go.etcd.io/etcd/api/v3/mvccpb"
+
+	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -60,35 +63,55 @@ func reportsEndOfWAL(v view.View, h view.HostView, i clients.PatroniInstance) bo
 	return err == nil && member.Runs() && member.Role == "primary"
 }
 
-// AddPausedScopes returns v with the scopes that a recovery has paused, if they can be read.
+// AddPausedScopes returns v with the scopes that a recovery has paused, if all can be read.
 func AddPausedScopes(ctx context.Context, s *Observer, v view.View) view.View {
 	if !v.Linear {
 		return v
 	}
-	ctx, cancel := context.WithTimeout(ctx, s.Deadlines[plan.Calling])
-	defer cancel()
-	voter, err := s.VoterFor(ctx, v, 0)
+	voter, err := wait.WithTimeout(ctx, s.Deadlines[plan.Calling], func(ctx context.Context) (Etcd, error) {
+		return s.VoterFor(ctx, v, 0)
+	})
 	if err != nil {
 		return v
 	}
-	records, err := voter.KV().Get(ctx, view.PauseKeys+"/", clientv3.WithPrefix())
+	records, err := s.readPauseRecords(ctx, voter)
 	if err != nil {
 		return v
 	}
-	scopes := make([]view.PausedScope, len(records.Kvs))
-	for n, record := range records.Kvs {
-		scope := &scopes[n]
-		if err := json.Unmarshal(record.Value, &scope.Pause); err != nil {
-			scope.Pause = view.Pause{ConfigDoubt: "the record of the pause cannot be read"}
+	scopes := make([]view.PausedScope, len(records))
+	prefixes := make([]string, len(records))
+	for n, record := range records {
+		if err := json.Unmarshal(record.Value, &scopes[n].Pause); err != nil {
+			scopes[n].Pause = view.Pause{ConfigDoubt: "the record of the pause cannot be read"}
 		}
-		scope.Prefix = strings.TrimPrefix(string(record.Key), view.PauseKeys)
-		present, err := ReadScopeKeys(ctx, voter, scope.Prefix)
-		if err != nil {
-			return v
-		}
-		scope.Keys, scope.ConfigRevision = present.Keys, present.ConfigRevision
+		prefixes[n] = strings.TrimPrefix(string(record.Key), view.PauseKeys)
+	}
+	present, err := s.readKeysOfScopes(ctx, voter, prefixes)
+	if err != nil {
+		return v
+	}
+	for n, keys := range present {
+		scopes[n].Prefix = keys.Prefix
+		scopes[n].Keys = keys.Keys
+		scopes[n].ConfigRevision = keys.ConfigRevision
 	}
 	return view.WithPausedScopes(v, scopes)
+}
+
+// readPauseRecords reads those of the focus, or else all in one request.
+func (s *Observer) readPauseRecords(ctx context.Context, voter Etcd) ([]*mvccpb.KeyValue, error) {
+	prefixes, options := []string{"/"}, []clientv3.OpOption{clientv3.WithPrefix()}
+	if s.focus != nil {
+		prefixes, options = s.focus.Prefixes, nil
+	}
+	found, err := readEach(ctx, s.Deadlines[plan.Calling], prefixes, func(ctx context.Context, prefix string) ([]*mvccpb.KeyValue, error) {
+		reply, err := voter.KV().Get(ctx, view.PauseKeys+prefix, options...)
+		if err != nil {
+			return nil, err
+		}
+		return reply.Kvs, nil
+	})
+	return slices.Concat(found...), err
 }
 
 // ReadScopeKeys reads the keys of one scope.

@@ -6,7 +6,6 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"sync"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -16,17 +15,24 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
 // ReadScopes returns v with Patroni's keys under some prefixes, and the system identifiers of their
 // instances. It leaves out a scope whose keys cannot be read, or that has not been initialized.
 func (s *Observer) ReadScopes(ctx context.Context, v view.View, prefixes []string) view.View {
 	scopes := make([]view.PatroniScope, len(prefixes))
-	var wg sync.WaitGroup
-	for i, prefix := range prefixes {
-		wg.Go(func() { scopes[i] = s.readScope(ctx, v, prefix) })
+	hostsOf := map[string][]view.HostView{} // by prefix
+	for _, h := range v.Hosts {
+		for _, prefix := range slices.Compact(slices.Sorted(slices.Values(prefixesOn(h)))) {
+			hostsOf[prefix] = append(hostsOf[prefix], h)
+		}
 	}
-	wg.Wait()
+	unplaced := slices.DeleteFunc(slices.Clone(v.Wanted.Postgres), func(pg inventory.Postgres) bool {
+		return view.ManagedPatroni(view.HostOrZero(v, pg.Host)).Prefix != ""
+	})
+	read := func(i int) { scopes[i] = s.readScope(ctx, v, prefixes[i], hostsOf[prefixes[i]], unplaced) }
+	s.ForEachHost(ctx, len(prefixes), read, func(int) {})
 	isUninitialized := func(p view.PatroniScope) bool { return p.Initialize == "" }
 	view.ExtrasOf(&v).PatroniScopes = slices.DeleteFunc(scopes, isUninitialized)
 	return v
@@ -98,14 +104,17 @@ func namespaceOf(i clients.PatroniInstance) string {
 	return i.ScopePrefix
 }
 
-func (s *Observer) readScope(ctx context.Context, v view.View, prefix string) view.PatroniScope {
+// readScope gets the hosts that have an instance of the scope, and those whose scope is not known.
+func (s *Observer) readScope(ctx context.Context, v view.View, prefix string, hosts []view.HostView,
+	unplaced []inventory.Postgres,
+) view.PatroniScope {
 	keys := s.keysBelow(ctx, v, prefix)
 	scope := view.PatroniScope{Prefix: prefix, Initialize: keys["initialize"], Leader: keys["leader"]}
 	if scope.Initialize == "" {
 		return scope
 	}
 	var clusters []string
-	for _, h := range v.Hosts {
+	for _, h := range hosts {
 		for _, i := range view.PatroniInstances(h) {
 			if i.Prefix != prefix {
 				continue
@@ -125,10 +134,9 @@ func (s *Observer) readScope(ctx context.Context, v view.View, prefix string) vi
 			}
 		}
 	}
-	for _, pg := range v.Wanted.Postgres {
+	for _, pg := range unplaced {
 		isOfScope := slices.Contains(clusters, pg.Cluster) || strings.Contains(prefix, "/"+pg.Cluster+"/")
-		mayBelong := isOfScope || !view.IsPigstyPostgres(v, pg.Host)
-		if mayBelong && view.ManagedPatroni(view.HostOrZero(v, pg.Host)).Prefix == "" {
+		if isOfScope || !view.IsPigstyPostgres(v, pg.Host) {
 			scope.Unread = append(scope.Unread, pg.Host)
 		}
 	}
@@ -143,7 +151,7 @@ func (s *Observer) readScope(ctx context.Context, v view.View, prefix string) vi
 
 // keysBelow returns the keys under a prefix by the rest of their names; none if they cannot be read.
 func (s *Observer) keysBelow(ctx context.Context, v view.View, prefix string) map[string]string {
-	const most = 10_000
+	const most = 50_000 // a site has about three keys for each host
 	ctx, cancel := context.WithTimeout(ctx, s.Deadlines[plan.Calling])
 	defer cancel()
 	voter, err := s.VoterFor(ctx, v, 0)

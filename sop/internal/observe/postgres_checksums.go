@@ -3,7 +3,6 @@ package observe
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -24,29 +23,34 @@ type dataDir struct {
 func (s *Observer) readChecksums(ctx context.Context, v *view.View) {
 	dirs := make([][]dataDir, len(v.Hosts))
 	tails := map[string][]pgdata.TailEnds{} // by system identifier
+	forks := map[timeline][]pgdata.TailEnds{}
 	for n, h := range v.Hosts {
 		for _, i := range view.PatroniInstances(h) {
 			data, err := pgdata.Read(h.Facts, i.Location())
 			if err == nil && data.HasData && h.Reachable() {
 				dirs[n] = append(dirs[n], dataDir{data, i.Location()})
 				tails[data.SystemID] = append(tails[data.SystemID], tailsOf(*v, h, i)...)
+				addForks(forks, data)
 			}
 		}
 	}
-	all := slices.Concat(dirs...)
-	for _, d := range all {
-		tails[d.SystemID] = append(tails[d.SystemID], forksFrom(d, all)...)
+	for _, d := range slices.Concat(dirs...) {
+		own := timeline{d.SystemID, d.Timeline}
+		tails[d.SystemID] = append(tails[d.SystemID], forks[own]...)
+		delete(forks, own)
 	}
-	for _, pause := range view.KnownPauses(*v) {
-		for _, seen := range pause.Diverged {
-			tails[seen.SystemID] = append(tails[seen.SystemID], seen.Tail.Ends())
-		}
+	for _, seen := range divergedInstances(*v) {
+		tails[seen.SystemID] = append(tails[seen.SystemID], seen.Tail.Ends())
+	}
+	positions := map[string][]pgdata.LSN{}
+	for systemID, ends := range tails {
+		positions[systemID] = pgdata.Positions(ends)
 	}
 	hosts := slices.Clone(v.Hosts)
-	s.forEachHost(ctx, len(hosts), func(n int) {
+	s.ForEachHost(ctx, len(hosts), func(n int) {
 		sums := map[string]pgdata.Checksums{}
 		for _, d := range dirs[n] {
-			sums[d.location.DataDir] = s.checksumsOf(ctx, *v, hosts[n], d, pgdata.Positions(tails[d.SystemID]))
+			sums[d.location.DataDir] = s.checksumsOf(ctx, *v, hosts[n], d, positions[d.SystemID])
 		}
 		view.HostExtrasOf(&hosts[n]).PostgresChecksums = sums
 	}, func(int) {})
@@ -61,17 +65,36 @@ func tailsOf(v view.View, h view.HostView, i clients.PatroniInstance) []pgdata.T
 	return append(inspected, pgdata.TailEnds{Last: reported})
 }
 
-// forksFrom returns where other instances have left the timeline of one. If a failover has abandoned the
-// rest of its WAL, it is compared there.
-func forksFrom(d dataDir, all []dataDir) (ends []pgdata.TailEnds) {
-	for _, other := range all {
-		for _, fork := range slices.Concat(slices.Collect(maps.Values(other.Histories))...) {
-			if other.SystemID == d.SystemID && fork.From == d.Timeline {
-				ends = append(ends, pgdata.TailEnds{Last: fork.At})
-			}
+// A timeline is one of a database.
+type timeline struct {
+	systemID string
+	number   int
+}
+
+// addForks notes where the history of an instance has left each timeline. If a failover has abandoned the
+// rest of another instance's WAL, that instance is compared there.
+func addForks(forks map[timeline][]pgdata.TailEnds, data pgdata.Dir) {
+	for _, history := range data.Histories {
+		for _, fork := range history {
+			left := timeline{data.SystemID, fork.From}
+			forks[left] = append(forks[left], pgdata.TailEnds{Last: fork.At})
 		}
 	}
-	return ends
+}
+
+// divergedInstances returns those in the records of the scopes on the hosts of a View.
+func divergedInstances(v view.View) (all []view.DivergedInstance) {
+	prefixes := instancePrefixes(v)
+	paused, _ := view.PausedScopes(v)
+	for _, scope := range paused { // the files of its instances may be unreadable
+		prefixes = append(prefixes, scope.Prefix)
+	}
+	for _, prefix := range slices.Compact(slices.Sorted(slices.Values(prefixes))) {
+		for _, pause := range view.KnownPauses(v, prefix) {
+			all = append(all, pause.Diverged...)
+		}
+	}
+	return all
 }
 
 // checksumsOf reuses the checksums of an earlier observation, unless the host was inspected again, the

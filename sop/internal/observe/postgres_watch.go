@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+
 	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/etcdclient"
@@ -14,23 +16,33 @@ import (
 
 // ReadLeaderKeys returns the name in the leader key below each prefix, or "" if there is no such key.
 func (s *Observer) ReadLeaderKeys(ctx context.Context, v view.View, prefixes []string) (map[string]string, error) {
+	connect := func(ctx context.Context) (Etcd, error) { return s.VoterFor(ctx, v, 0) }
+	return readLeaderKeys(ctx, s.Deadlines[plan.Calling], connect, prefixes)
+}
+
+func readLeaderKeys(ctx context.Context, timeout time.Duration, connect func(context.Context) (Etcd, error),
+	prefixes []string, options ...clientv3.OpOption,
+) (map[string]string, error) {
 	leaders := map[string]string{}
-	for _, prefix := range prefixes {
-		name, err := wait.WithTimeout(ctx, s.Deadlines[plan.Calling], func(ctx context.Context) (string, error) {
-			voter, err := s.VoterFor(ctx, v, 0)
-			if err != nil {
-				return "", err
-			}
-			found, err := voter.KV().Get(ctx, prefix+"leader")
-			if err != nil || len(found.Kvs) == 0 {
-				return "", err
-			}
-			return string(found.Kvs[0].Value), nil
-		})
-		if err != nil {
-			return nil, err
+	if len(prefixes) == 0 {
+		return leaders, nil
+	}
+	c, err := wait.WithTimeout(ctx, timeout, connect)
+	if err != nil {
+		return nil, err
+	}
+	names, err := readEach(ctx, timeout, prefixes, func(ctx context.Context, prefix string) (string, error) {
+		found, err := c.KV().Get(ctx, prefix+"leader", options...)
+		if err != nil || len(found.Kvs) == 0 {
+			return "", err
 		}
-		leaders[prefix] = name
+		return string(found.Kvs[0].Value), nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	for i, prefix := range prefixes {
+		leaders[prefix] = names[i]
 	}
 	return leaders, nil
 }

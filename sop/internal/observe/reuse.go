@@ -74,11 +74,15 @@ const maxSilenceAge = time.Minute
 // staysSilent reports whether a host is taken for as silent as it was. Each attempt costs seconds, in which
 // PostgreSQL is down. The hosts that the user has named are always asked.
 func (s *Observer) staysSilent(last view.View, scope view.Scope, name string) bool {
-	if !s.run.EndsOutage.Load() || last.Linear || slices.Contains(scope.Subjects, name) || scope.Host == name {
+	if last.Linear || slices.Contains(scope.Subjects, name) || scope.Host == name {
 		return false
 	}
 	h := view.HostOrZero(last, name)
-	return !h.Reachable() && s.Now().Sub(h.Taken) < maxSilenceAge
+	if h.Reachable() || s.Now().Sub(h.Taken) >= maxSilenceAge {
+		return false
+	}
+	restoresLargeSite := s.run.Restores && view.HasManyClusters(last)
+	return s.run.EndsOutage.Load() || (restoresLargeSite && isOnlyClient(last, name, scope, last))
 }
 
 // mayReuseAnswer reports whether the host's whole last answer stands for the answer to q.

@@ -73,7 +73,7 @@ func (s *Observer) tryRoutes(ctx context.Context, v view.View, routes []guard.Ro
 		routesFrom[r.From] = append(routesFrom[r.From], r)
 	}
 	tried := make([][]guard.Route, len(sources))
-	s.forEachHost(ctx, len(sources), func(i int) {
+	s.ForEachHost(ctx, len(sources), func(i int) {
 		switch from := sources[i]; {
 		case from == "":
 			tried[i] = s.tryFromHere(ctx, v, routesFrom[from])

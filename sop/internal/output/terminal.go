@@ -36,8 +36,10 @@ type Terminal struct {
 	positions []stagePosition      // by Record.Step - 1; empty if the plan is not known
 	waits     map[string]time.Time // when each reason was last printed, by waitKey
 	starts    waitStarts
-	lastWait  string   // the reason that was printed last in this stage
-	warned    []string // the warnings that were printed in this run
+	counters  map[int]*clusterCounter // by the number of each stage that has many PostgreSQL clusters
+	counter   *clusterCounter         // that of the present stage
+	lastWait  string                  // the reason that was printed last in this stage
+	warned    []string                // the warnings that were printed in this run
 	said      textfmt.Said
 	answers   map[int]string // by step, to be printed when the step ends
 	failed    error
@@ -69,7 +71,10 @@ func (t *Terminal) Append(r journal.Record) error {
 }
 
 func (t *Terminal) warn(r journal.Record) {
-	if r.FollowUp || t.repeatsWaiver(r) {
+	if r.Routine && t.Verbose {
+		t.line(t.clock(r), r.Detail)
+	}
+	if r.Routine || r.FollowUp || t.repeatsWaiver(r) {
 		return
 	}
 	if !t.Verbose {

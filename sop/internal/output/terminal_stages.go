@@ -14,15 +14,19 @@ import (
 type stagePosition struct {
 	number, of int
 	isSkipped  bool
+	cluster    string // the PostgreSQL cluster that it belongs to
 }
 
 // Planned lets the Terminal number the stages. It implements PlanJournal.
 func (t *Terminal) Planned(p plan.Plan) {
 	t.positions, t.stage = nil, ""
+	t.counters = map[int]*clusterCounter{}
 	for i, stage := range p.Stages {
-		for range stage.Steps {
-			t.positions = append(t.positions, stagePosition{number: i + 1, of: len(p.Stages)})
+		for _, s := range stage.Steps {
+			cluster := plan.StepExtrasOf(&s).PostgresCluster
+			t.positions = append(t.positions, stagePosition{number: i + 1, of: len(p.Stages), cluster: cluster})
 		}
+		t.counters[i+1] = newClusterCounter(stage)
 	}
 }
 
@@ -31,10 +35,21 @@ func (t *Terminal) appendByStage(r journal.Record) {
 	t.beginStage(r)
 	waited := t.starts.follow(r)
 	const under = "  "
+	if r.Step > 0 && r.Step <= len(t.positions) {
+		at := t.positions[r.Step-1]
+		t.counter = t.counters[at.number]
+		if text := t.counter.follow(r, at.cluster); text != "" {
+			t.line(t.clock(r)+under, text)
+		}
+	}
+	if t.counter.leavesOut(r, waited) {
+		return
+	}
 	switch r.State {
 	case journal.Waiting:
 		if text, isDue := t.waitText(r, waited); isDue {
 			t.line(t.clock(r)+under, "waiting: "+text)
+			t.counter.noteWait(r)
 		}
 	case journal.Answered:
 		t.answers[r.Step] = ""

@@ -46,7 +46,7 @@ func (p Plan) body(v view.View, checks []failedCheck) string {
 	if names := safeguardNames(p.Needs); names != "" && !p.Empty() {
 		b.WriteString(textfmt.WrapList("   preflight checks: ", names))
 	}
-	for _, note := range p.notes(v, checks) {
+	for _, note := range append(p.notes(v, checks), p.folded...) {
 		fmt.Fprintf(&b, "   %s\n", strings.Join(textfmt.Lines(note), "\n     "))
 	}
 	if p.Empty() {

@@ -7,6 +7,8 @@ package plan
 type StepExtras struct {
 	// PostgresCluster names the PostgreSQL cluster that the step belongs to; see runByCluster in package engine.
 	PostgresCluster string
+	// Prefix is that of the one Patroni scope whose keys the step reads; see ForScope.
+	Prefix string
 	// Independent is set if the failure of another PostgreSQL cluster does not stop it; see Independently.
 	Independent bool
 	// IsPlaceholder is set if it stands for steps that cannot be planned without root; see UnknownWithoutRoot.

@@ -185,8 +185,8 @@ func FollowUpWarnings(p Plan) []string { return p.followUps }
 
 // Inform adds a line that is printed among the warnings, but is not called one.
 func Inform(p *Plan, text string) {
-	p.Warnings = append(slices.Clip(p.Warnings), text)
-	p.information = append(slices.Clip(p.information), text)
+	p.Warnings = append(p.Warnings, text)
+	p.information = append(p.information, text)
 }
 
 // InformationOf returns the lines that Inform has added, merged as MergeTexts does.

@@ -47,10 +47,12 @@ type Plan struct {
 	// then applies. It is nil otherwise.
 	Finishes Procedure
 
-	followUps   []string // see WarnOfFollowUp
-	information []string // see Inform
-	losesOn     []string // see WarnOfLoss
-	question    []string // see AskBefore
+	followUps   []string      // see WarnOfFollowUp
+	information []string      // see Inform
+	losesOn     []string      // see WarnOfLoss
+	question    []string      // see AskBefore
+	routine     []routineNote // see MarkRoutine
+	folded      []string      // see FoldRoutine
 	clearance   Clearance
 	keepsQuorum bool // see ForbidOutage
 
@@ -159,6 +161,15 @@ func UnknownWithoutRoot(v view.View, id StepID, title, host string, files ...str
 func ForClient(kind string, steps ...Step) []Step {
 	for i := range steps {
 		steps[i].forClient = kind
+	}
+	return steps
+}
+
+// ForScope marks steps that concern one Patroni scope. They get its keys, and no other scope's. Consecutive
+// steps of different scopes run in parallel.
+func ForScope(prefix string, steps ...Step) []Step {
+	for i := range steps {
+		steps[i].extras.Prefix = prefix
 	}
 	return steps
 }

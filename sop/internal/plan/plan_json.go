@@ -1,6 +1,10 @@
 package plan
 
-import "github.com/etcdrill/etcdrill/sop/internal/view"
+import (
+	"slices"
+
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
 
 // A PlanRecord is the machine-readable form of a plan.
 type PlanRecord struct {
@@ -34,7 +38,8 @@ type StepRecord struct {
 
 // Record returns the machine-readable form of a plan.
 func (p Plan) Record(name string, v view.View, waived ...string) PlanRecord {
-	rec := PlanRecord{Procedure: name, Hash: p.Digest(v), Warnings: p.Warnings, Expected: p.Expected, Steps: []StepRecord{}}
+	rec := PlanRecord{Procedure: name, Hash: p.Digest(v), Expected: p.Expected, Steps: []StepRecord{}}
+	rec.Warnings = slices.Concat(p.Warnings, p.folded)
 	if p.Consent != nil {
 		rec.Consent = p.Consent.Code
 	}

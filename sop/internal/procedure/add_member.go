@@ -87,6 +87,10 @@ func (p AddMember) Plan(v view.View) (plan.Plan, error) {
 	}
 	pl.Stages = append(stageIfAny(vacateTitle, vacateHost(v, h)...), pl.Stages...)
 	p.warnOfEvenSize(&pl, v)
+	for _, name := range hostsToSkip(v) {
+		plan.WarnOfFollowUp(&pl, "the endpoint lists on "+name+" are not updated, because that host does not answer; "+
+			"when it is back, run"+plan.CommandLine(v, advice.ReloadConfig()))
+	}
 	if hasRunningVoter(v, h) { // it may have joined from another admin host
 		pl.Stages = []plan.Stage{
 			stage("promote to voter", removeJoinDropIn(v, h)...),
@@ -111,11 +115,28 @@ func (p AddMember) safeguards(v view.View, endpoints step.EndpointUpdate) []plan
 		needs = append(needs, newMemberSafeguards(v, h)...)
 		needs = append(needs, guard.CanPromote(h))
 	}
-	needs = slices.Concat(needs, step.EndpointHostsReachable(v, h), endpoints.Needs)
+	needs = slices.Concat(needs, step.EndpointHostsReachable(v, append(hostsToSkip(v), h)...), endpoints.Needs)
 	if !hasMember(v, h) { // refuse before etcd is installed if the member cannot be added
 		needs = append(needs, guard.EveryVoterAnswers())
 	}
 	return needs
+}
+
+// hostsToSkip returns the silent hosts of one among many PostgreSQL clusters. Such a site usually has one, and
+// a list that lacks only the new member goes on working. Silent hosts in several clusters may have a common cause.
+func hostsToSkip(v view.View) (names []string) {
+	clusters := map[string]bool{}
+	for _, pg := range v.Wanted.Postgres {
+		h := view.HostOrZero(v, pg.Host)
+		if !h.Reachable() && !view.RefusesAccess(h) && v.Wanted.IsClient(pg.Host) && !plan.IsMemberHost(v, pg.Host) {
+			names = append(names, pg.Host)
+			clusters[pg.Cluster] = true
+		}
+	}
+	if len(clusters) > 1 || !view.HasManyClusters(v) {
+		return nil
+	}
+	return names
 }
 
 // newMemberSafeguards returns the safeguards for the host of a new member.

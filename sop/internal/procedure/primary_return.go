@@ -145,14 +145,19 @@ func announceReturn(pl *plan.Plan, v view.View, r recovery.Return) {
 	case r.Resumes():
 		announceChoice(pl, v, r.Paused)
 		warnOfKillMode(pl, v, r)
-	case r.Precaution == recovery.LeaveToPatroni, r.Precaution == recovery.KeepKey:
-		inform(pl, r.Name(), r.DescribeWithoutPause())
+	case r.Precaution == recovery.LeaveToPatroni:
+		inform(pl, r.Paused, "left to Patroni, because no instance lacks rows", r.DescribeWithoutPause())
+	case r.Precaution == recovery.KeepKey:
+		inform(pl, r.Paused, "the leader key is kept until the instance with the most WAL is ready", r.DescribeWithoutPause())
+	case r.WillStayDown(v):
+		announce(pl, r.Name()+" will stay down: a user has paused its Patroni, and its primary is not running")
 	}
 	for _, i := range r.Hold {
-		announce(pl, fmt.Sprintf("%s: Patroni of %s is kept stopped until etcd can store a pause, because it could "+
+		const summary = "the Patronis that could promote a replica are kept stopped until etcd can store a pause"
+		announceRoutine(pl, r.Name(), summary, fmt.Sprintf("%s: Patroni of %s is kept stopped until etcd can store a pause, because it could "+
 			"promote its instance without the last rows", r.Name(), i))
 		if units := step.UnitsStoppedWith(v, i); len(units) > 1 {
-			announce(pl, fmt.Sprintf("%s: these units on %s are stopped and started together with Patroni: %s",
+			announceRoutine(pl, r.Name(), "other units are stopped and started together with Patroni", fmt.Sprintf("%s: these units on %s are stopped and started together with Patroni: %s",
 				r.Name(), i.Host, strings.Join(units[1:], ", ")))
 		}
 	}
@@ -182,7 +187,8 @@ func warnOfUnreadInstances(pl *plan.Plan, v view.View) {
 	}
 	for _, p := range step.PatroniClusters(v) {
 		if p.Leader == "" && slices.ContainsFunc(p.Hosts, isHidden) {
-			announce(pl, p.Name+" reports no primary, so the run may stop or pause its Patronis; "+
+			const summary = "no primary is reported, so the run may stop or pause Patronis, which only -plan -sudo shows"
+			announceRoutine(pl, p.Name, summary, p.Name+" reports no primary, so the run may stop or pause its Patronis; "+
 				"only -plan -sudo shows those steps")
 		}
 	}

@@ -3,7 +3,6 @@ package procedure
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
@@ -40,7 +39,7 @@ func announcePause(pl *plan.Plan, v view.View, d memberData) {
 		announceChoices(pl, v, recovery.PausedScopes(v))
 		return
 	}
-	announce(pl, "Patroni of "+strings.Join(names, ", ")+" comes back paused, with its present configuration. "+
+	announce(pl, "Patroni of "+view.JoinClusters(names)+" comes back paused, with its present configuration. "+
 		"It is resumed once the instance that has the WAL of all others is the primary, unless it was paused before")
 	announceChoices(pl, v, recovery.Preview(v, d.snapshot, view.SeedOf(v, d.record.Token)))
 	if d.snapshot.Auth && !d.raisesRaftIndex {
@@ -56,12 +55,23 @@ func announce(pl *plan.Plan, line string) {
 	}
 }
 
-// inform is announce for lines about a scope that are no warnings.
-func inform(pl *plan.Plan, scope string, lines []string) {
+// announceRoutine is announce for a line that many clusters may get; see plan.MarkRoutine.
+func announceRoutine(pl *plan.Plan, cluster, summary, line string) {
+	announce(pl, line)
+	plan.MarkRoutine(pl, cluster, summary, line)
+}
+
+// inform is announce for the lines about the choice in a scope, which are no warnings.
+func inform(pl *plan.Plan, p recovery.Paused, summary string, lines []string) {
+	isRoutine := p.IsRoutine()
 	for _, line := range lines {
-		plan.Inform(pl, scope+": "+line)
+		line = p.Name() + ": " + line
+		plan.Inform(pl, line)
 		if pl.Consent != nil {
-			pl.Consent.Shown = append(pl.Consent.Shown, scope+": "+line)
+			pl.Consent.Shown = append(pl.Consent.Shown, line)
+		}
+		if isRoutine {
+			plan.MarkRoutine(pl, p.Name(), summary, line)
 		}
 	}
 }
@@ -80,7 +90,7 @@ func announceChoices(pl *plan.Plan, v view.View, scopes []recovery.Paused) {
 }
 
 func announceChoice(pl *plan.Plan, v view.View, p recovery.Paused) {
-	inform(pl, p.Name(), p.DescribeChoice())
+	inform(pl, p, "the instance that has the WAL of all others is chosen", p.DescribeChoice())
 	for _, i := range p.GivenUpWithData() {
 		announce(pl, fmt.Sprintf("%s: %s is given up, and its Patroni may remove the rows that %s lacks; "+
 			"to save them, first run%s", p.Name(), i, p.Primary, plan.CommandLine(v, recovery.SaveData(i))))
@@ -108,13 +118,16 @@ func warnOfStoppedPatronis(pl *plan.Plan, v view.View, returns ...recovery.Retur
 			paused = append(paused, r.Paused)
 		}
 	}
+	isChosen := map[string]bool{}
+	for _, p := range paused {
+		isChosen[p.Primary.Host] = isChosen[p.Primary.Host] || (p.IsChosen(p.Primary) && !p.StaysStopped())
+	}
 	for _, name := range plan.PostgresHosts(v) {
 		h := view.HostOrZero(v, name)
 		c := view.PatroniClient(h)
 		unit := h.Facts.Units[c.Unit]
 		isStopped := unit.Load == "loaded" && unit.Enabled != "disabled" && !view.RunsClient(h, c)
-		isChosen := func(p recovery.Paused) bool { return p.Primary.Host == name && p.IsChosen(p.Primary) }
-		willStart := len(view.HoldOf(h, c.Unit).Units) > 0 || slices.ContainsFunc(paused, isChosen)
+		willStart := len(view.HoldOf(h, c.Unit).Units) > 0 || isChosen[name]
 		if isStopped && !willStart && plan.UsesCluster(v, plan.EndpointChange{}.RefreshFor(name, c)) {
 			start := recovery.StartPatroni(v, recovery.ReadInstance(v, h, c.Patroni(h.Facts)), host.Start)
 			plan.WarnOfFollowUp(pl, fmt.Sprintf("Patroni is stopped on %s, "+

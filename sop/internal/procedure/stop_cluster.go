@@ -202,12 +202,13 @@ func (p StopCluster) announce(pl *plan.Plan, v view.View) {
 			announce(pl, "Patroni of "+s.Name()+" is already paused. startCluster will not start its primary, or resume it")
 			continue
 		}
-		if s.Choice(v).IsUnused() {
+		if s.Choice(v).IsUnused() || (s.IsStopped() && !s.IsPaused()) {
 			plan.WarnOfFollowUp(pl, s.Name()+" has no Patroni in use, and stays paused after startCluster. "+
 				"To use it again, start its Patronis, and run startCluster once more")
 			continue
 		}
-		announce(pl, "Patroni of "+s.Name()+" is paused until startCluster. Its PostgreSQL keeps running, without failover")
+		announceRoutine(pl, s.Name(), "Patroni is paused until startCluster, and PostgreSQL keeps running without failover",
+			"Patroni of "+s.Name()+" is paused until startCluster. Its PostgreSQL keeps running, without failover")
 		if s.HasPendingSwitchover() && !s.IsPaused() {
 			announce(pl, "the pending switchover of "+s.Name()+" is canceled")
 		}
@@ -229,7 +230,9 @@ func adviseShutdown(pl *plan.Plan, v view.View) {
 			lines += plan.CommandLine(v, c)
 		}
 		if lines != "" {
-			plan.WarnOfFollowUp(pl, "before you switch hosts off, shut "+s.Name()+" down in this order:"+lines)
+			text := "before you switch hosts off, shut " + s.Name() + " down in this order:" + lines
+			plan.WarnOfFollowUp(pl, text)
+			plan.MarkRoutine(pl, s.Name(), "before you switch hosts off, shut each down, its primary first", text)
 		}
 	}
 }

@@ -42,6 +42,8 @@ func (c dynamicConfig) with(name, value string) dynamicConfig {
 	return changed
 }
 
+func (c dynamicConfig) isPausedByUser() bool { return c.isOn("pause") && !c.isPausedByRecovery() }
+
 func (c dynamicConfig) sameSettings(other dynamicConfig) bool { return len(c.differences(other)) == 0 }
 
 // differences returns the names of the settings in which two configurations differ. It leaves out the

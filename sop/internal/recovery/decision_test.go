@@ -381,25 +381,25 @@ func TestThePauseRecordsInstancesThatHaveDiverged(t *testing.T) {
 		"the primary is behind it": instance("b stopped replica", 1, 9),
 	} {
 		scope := Scope{Instances: []Instance{primary, other, silent, lagging}}
-		_, pause := scope.newPause(site{}, view.Saved{})
+		_, pause := scope.newPause(emptySite(view.View{}), view.Saved{})
 		require.Len(t, pause.Diverged, 2, name)
 		require.Equal(t, primary.tail, pause.Diverged[0].Tail, name)
 		require.Equal(t, recorded(other).Diverged, pause.Diverged[1:], name)
 		require.Equal(t, []string{"c"}, pause.Missing)
 		require.Empty(t, Decide(scope, pause, nil).newlyDiverged, "the first tail stays")
 	}
-	_, pause := Scope{Instances: []Instance{primary, silent, lagging}}.newPause(site{}, view.Saved{})
+	_, pause := Scope{Instances: []Instance{primary, silent, lagging}}.newPause(emptySite(view.View{}), view.Saved{})
 	require.Empty(t, pause.Diverged)
 
 	unread := []Instance{instance("a running primary unreadable", 1, 5), instance("b replica by hand", 1, 9)}
-	_, pause = Scope{Instances: unread}.newPause(site{}, view.Saved{})
+	_, pause = Scope{Instances: unread}.newPause(emptySite(view.View{}), view.Saved{})
 	require.Empty(t, pause.Diverged, "a comparison that fails is a doubt only for this run")
 }
 
 func TestADemotedPrimaryStaysADoubtOnceItHasAnUpstream(t *testing.T) {
 	impostor := instance("a running primary recycled", 1, 9)
 	scope := Scope{Instances: []Instance{impostor, instance("b running replica demoted", 1, 5)}}
-	_, pause := scope.newPause(site{}, view.Saved{})
+	_, pause := scope.newPause(emptySite(view.View{}), view.Saved{})
 
 	scope.Instances[1] = instance("b running replica demoted following", 1, 5)
 	_, refusal := decideWith(scope, view.Pause{Diverged: pause.Diverged}, nil)
@@ -417,7 +417,7 @@ func TestAReplicaHasAtLeastWhatItHasReplayed(t *testing.T) {
 func TestADivergenceIsNotHeldAgainstAThirdInstance(t *testing.T) {
 	follower, impostor := instance("c stopped replica", 1, 5), instance("b stopped replica diverged", 1, 9)
 	scope := Scope{Instances: []Instance{instance("a running primary", 1, 6), impostor, follower}}
-	_, pause := scope.newPause(site{}, view.Saved{})
+	_, pause := scope.newPause(emptySite(view.View{}), view.Saved{})
 	require.Len(t, pause.Diverged, 3)
 
 	scope.Instances[0] = instance("a running primary recycled", 1, 29)
@@ -429,7 +429,7 @@ func TestADivergenceIsNotHeldAgainstAThirdInstance(t *testing.T) {
 func TestTheUpstreamOfAReplicaIsAnInstance(t *testing.T) {
 	replica := instance("a running replica", 1, 5)
 	replica.Data.Upstream = "10.0.0.2"
-	s := site{byPrefix: map[string][]Instance{"/pg/a/": {replica}}}
+	s := siteOf(view.View{}, map[string][]Instance{"/pg/a/": {replica}})
 	unknown := Decide(s.scope("/pg/a/", nil, nil, nil), view.Pause{}, nil).Doubts
 	require.Len(t, unknown, 1)
 	require.Equal(t, "10.0.0.2", unknown[0].Host)
@@ -450,7 +450,7 @@ func TestAHostThatShowsNoInstanceMayHaveMoreRows(t *testing.T) {
 		"a replica has it upstream": {streaming, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := site{view: v, byPrefix: map[string][]Instance{"/pg/a/": {c.instance}}}
+			s := siteOf(v, map[string][]Instance{"/pg/a/": {c.instance}})
 			unknown := Decide(s.scope("/pg/a/", nil, nil, c.remembered), view.Pause{}, nil).Doubts
 			require.Len(t, unknown, 1)
 			require.Equal(t, former+": no instance was found", unknown[0].Describe())
@@ -480,13 +480,11 @@ func TestAHostOfAnotherScopeIsNoDoubt(t *testing.T) {
 			replica.Data.Upstream = c.upstream
 			outsider := instance(other+" running primary "+c.instance, 1, 5)
 			outsider.Config.PostgresConnect = other + ":5432"
-			s := site{
-				view:     view.View{Hosts: []view.HostView{{Name: other}}},
-				byPrefix: map[string][]Instance{"/pg/a/": {replica}, "/pg/b/": {outsider}},
-			}
+			byPrefix := map[string][]Instance{"/pg/a/": {replica}, "/pg/b/": {outsider}}
 			if c.promoted {
-				s.byPrefix["/pg/a/"] = []Instance{replica, instance("b stopped primary", 2, 9)}
+				byPrefix["/pg/a/"] = []Instance{replica, instance("b stopped primary", 2, 9)}
 			}
+			s := siteOf(view.View{Hosts: []view.HostView{{Name: other}}}, byPrefix)
 			c.pause.Prefix = "/pg/a/"
 			scope := s.scope("/pg/a/", nil, nil, s.rememberedBy(c.pause))
 			require.Len(t, Decide(scope, c.pause, nil).Doubts, c.doubts)
@@ -497,13 +495,10 @@ func TestAHostOfAnotherScopeIsNoDoubt(t *testing.T) {
 func TestADoubtNamesTheOtherNamespaceOfItsHost(t *testing.T) {
 	stray := instance("b running primary", 1, 9)
 	stray.Config.Prefix = "/service/shop/"
-	s := site{
-		view: view.View{Hosts: []view.HostView{{Name: "b"}}},
-		byPrefix: map[string][]Instance{
-			"/pg/shop/":      {instance("a running replica", 1, 5)},
-			"/service/shop/": {stray},
-		},
-	}
+	s := siteOf(view.View{Hosts: []view.HostView{{Name: "b"}}}, map[string][]Instance{
+		"/pg/shop/":      {instance("a running replica", 1, 5)},
+		"/service/shop/": {stray},
+	})
 	p := newPaused(s.view, s.scope("/pg/shop/", nil, nil, []string{"b"}), view.Pause{})
 	require.Len(t, p.Doubts, 1)
 	require.Contains(t, p.Doubts[0].Describe(), "the Patroni there uses /service/shop/")
@@ -524,20 +519,21 @@ func TestPatronictlForAScopeWithoutInstances(t *testing.T) {
 func TestASecondInstanceDoesNotHideAMissingOne(t *testing.T) {
 	old, unmounted := instance("a stopped primary", 1, 5), instance("b empty", 0, 0)
 	unmounted.Config.Prefix = "/pg/a/"
-	_, pause := Scope{Prefix: "/pg/a/", Instances: []Instance{old, unmounted}}.newPause(site{}, view.Saved{})
-	s := site{byPrefix: map[string][]Instance{"/pg/a/": {old}, "/pg/b/": {instance("b running primary foreign", 1, 5)}}}
+	_, pause := Scope{Prefix: "/pg/a/", Instances: []Instance{old, unmounted}}.newPause(emptySite(view.View{}), view.Saved{})
+	s := siteOf(view.View{}, map[string][]Instance{"/pg/a/": {old}, "/pg/b/": {instance("b running primary foreign", 1, 5)}})
 	require.Equal(t, []string{"a", "b"}, s.rememberedBy(pause))
 	require.Len(t, Decide(s.scope("/pg/a/", nil, pause.Named, s.rememberedBy(pause)), pause, nil).Doubts, 1)
 }
 
 func TestTheInventoryKeepsAHostInItsScope(t *testing.T) {
 	for cluster, doubts := range map[string]int{"shop": 1, "other": 0} {
-		s := site{byPrefix: map[string][]Instance{
+		var v view.View
+		v.Wanted.Hosts = []inventory.Host{{Name: "b", Vars: map[string]any{"pg_cluster": cluster}}}
+		v.Wanted.Postgres = []inventory.Postgres{{Host: "b", Cluster: cluster}}
+		s := siteOf(v, map[string][]Instance{
 			"/pg/shop/":  {instance("a stopped primary", 1, 5)},
 			"/pg/other/": {instance("b stopped primary", 2, 9)},
-		}}
-		s.view.Wanted.Hosts = []inventory.Host{{Name: "b", Vars: map[string]any{"pg_cluster": cluster}}}
-		s.view.Wanted.Postgres = []inventory.Postgres{{Host: "b", Cluster: cluster}}
+		})
 		require.Len(t, Decide(s.scope("/pg/shop/", nil, nil, nil), view.Pause{}, nil).Doubts, doubts, cluster)
 	}
 }
@@ -578,4 +574,16 @@ func TestThePauseRecordsTheWALOfTheSnapshot(t *testing.T) {
 	promoted := time.Unix(50, 0).UTC()
 	require.Equal(t, &view.InstanceWAL{Name: "b", WAL: pgdata.WAL{SystemID: id, Timeline: 2, End: 900}}, seed.Pauses[0].Leader)
 	require.Equal(t, []view.Failover{{SystemID: id, Fork: pgdata.Fork{From: 1, At: 700}, Time: promoted}}, seed.Pauses[0].Failovers)
+}
+
+// siteOf returns a site with some instances, by the prefix of their scope.
+func siteOf(v view.View, byPrefix map[string][]Instance) site {
+	s := emptySite(v)
+	for prefix, instances := range byPrefix {
+		for _, i := range instances {
+			i.Config.Prefix = prefix
+			s.add(i)
+		}
+	}
+	return s
 }

@@ -67,6 +67,13 @@ func (p Paused) DescribeChoice() (lines []string) {
 	return append(lines, "choice: "+p.choiceText())
 }
 
+// IsRoutine reports whether DescribeChoice has nothing that a person has to check.
+func (p Paused) IsRoutine() bool {
+	isUnusual := func(i Instance) bool { return !i.isComparable() || i.isDisabled }
+	hasDoubt := len(p.Doubts) > 0 || p.ConfigDoubt != ""
+	return p.Primary.Host != "" && !hasDoubt && !p.IsUnused() && !slices.ContainsFunc(p.Instances, isUnusual)
+}
+
 // NeedsRoot reports whether only root can read one of the instances.
 func (s Scope) NeedsRoot() bool {
 	return slices.ContainsFunc(s.Instances, func(i Instance) bool { return plan.IsHiddenError(i.Unread) })
@@ -74,6 +81,8 @@ func (s Scope) NeedsRoot() bool {
 
 func (p Paused) choiceText() string {
 	switch open := unwaived(p.Doubts); {
+	case p.StaysStopped():
+		return "none, because " + p.Name() + " was stopped before stopCluster"
 	case p.IsUnused():
 		return "none, because no Patroni of " + p.Name() + " is in use"
 	case p.NeedsRoot():

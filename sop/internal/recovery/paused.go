@@ -47,13 +47,15 @@ func Preview(v view.View, snapshot view.Saved, seed *view.Seed) (all []Paused) {
 	if seed == nil {
 		seed = new(NewSeed(v, snapshot))
 	}
+	edited := map[string]string{}
+	for _, edit := range seed.Edits {
+		edited[edit.Key] = edit.Value
+	}
 	site := readSite(v)
 	for _, pause := range seed.Pauses {
 		keys := map[string]string{}
-		for _, edit := range seed.Edits {
-			if edit.Key == pause.Prefix+"config" {
-				keys["config"] = edit.Value
-			}
+		if config, isEdited := edited[pause.Prefix+"config"]; isEdited {
+			keys["config"] = config
 		}
 		all = append(all, newPaused(v, site.scope(pause.Prefix, keys, pause.Named, site.rememberedBy(pause)), pause))
 	}
@@ -63,36 +65,38 @@ func Preview(v view.View, snapshot view.Saved, seed *view.Seed) (all []Paused) {
 // PausedScopes returns the scopes of the running cluster that wait to be resumed.
 func PausedScopes(v view.View) (all []Paused) {
 	stored, _ := view.PausedScopes(v)
-	if len(stored) == 0 {
-		return nil
-	}
-	site := readSite(v)
 	for _, p := range stored {
-		if !parseConfig([]byte(p.Keys["config"])).isPausedByRecovery() {
-			continue
+		if paused, waits := readPaused(v, p); waits {
+			all = append(all, paused)
 		}
-		named := namedIn(p.Keys)
-		maps.Copy(named, p.Named)
-		paused := newPaused(v, site.scope(p.Prefix, p.Keys, named, site.rememberedBy(p.Pause)), p.Pause)
-		paused.ConfigRevision = p.ConfigRevision
-		all = append(all, paused)
 	}
 	return all
 }
 
-// PausedScope returns the scope with this prefix, if it waits to be resumed.
+// PausedScope returns the scope with this prefix, if it waits to be resumed. See view.HasReadPauseOf.
 func PausedScope(v view.View, prefix string) (Paused, bool) {
-	stored, _ := view.PausedScopes(v)
-	one := slices.DeleteFunc(slices.Clone(stored), func(p view.PausedScope) bool { return p.Prefix != prefix })
-	for _, p := range PausedScopes(view.WithPausedScopes(v, one)) {
-		return p, true
+	stored, _ := view.PausedScopeOf(v, prefix)
+	return readPaused(v, stored)
+}
+
+func readPaused(v view.View, p view.PausedScope) (_ Paused, waits bool) {
+	if !parseConfig([]byte(p.Keys["config"])).isPausedByRecovery() {
+		return Paused{}, false
 	}
-	return Paused{}, false
+	site := readSite(v)
+	named := namedIn(p.Keys)
+	maps.Copy(named, p.Named)
+	paused := newPaused(v, site.scope(p.Prefix, p.Keys, named, site.rememberedBy(p.Pause)), p.Pause)
+	paused.ConfigRevision = p.ConfigRevision
+	return paused, true
 }
 
 // IsUnused reports whether nobody uses a scope: each instance is gone or retired, and either none had
-// run when the snapshot was taken, or all are given up. It stays paused in case one returns.
+// run when the snapshot was taken, or all are given up. Or it StaysStopped. It stays paused in case one returns.
 func (p Paused) IsUnused() bool {
+	if p.StaysStopped() {
+		return true
+	}
 	if slices.ContainsFunc(p.Instances, Instance.mayBeInUse) {
 		return false
 	}
@@ -100,6 +104,13 @@ func (p Paused) IsUnused() bool {
 	hasRunSinceSnapshot := p.pause.HadMembers || len(membersIn(p.keys)) > 0
 	return !hasRunSinceSnapshot || !slices.ContainsFunc(p.Instances, isKept)
 }
+
+// StaysStopped reports whether a scope was stopped before stopCluster, and nobody has started a part of it since.
+func (p Paused) StaysStopped() bool {
+	return p.pause.WasStopped && !slices.ContainsFunc(p.Instances, Instance.isStarted)
+}
+
+func (i Instance) isStarted() bool { return !i.PatroniIsOff() || i.isUp() }
 
 // isGone is false for an instance whose host is silent.
 func (i Instance) isGone() bool { return i.isAbsent || errors.Is(i.Unread, errNotFound) }

@@ -25,23 +25,33 @@ type Live struct {
 // LiveScopes returns the scopes in view.LiveScopes that Patroni has created.
 func LiveScopes(v view.View) (all []Live) {
 	stored, _ := view.LiveScopes(v)
-	site := readSite(v)
-	for _, k := range stored {
-		if arePatronis(k.Keys) {
-			all = append(all, Live{site.scope(k.Prefix, k.Keys, namedIn(k.Keys), nil), k.ConfigRevision})
+	for _, keys := range stored {
+		if s, exists := readLive(v, keys); exists {
+			all = append(all, s)
 		}
 	}
 	return all
 }
 
-// LiveScope returns the scope with this prefix among LiveScopes.
+// LiveScope returns the scope with this prefix among LiveScopes. See view.HasReadKeysOf.
 func LiveScope(v view.View, prefix string) (Live, bool) {
-	stored, _ := view.LiveScopes(v)
-	one := slices.DeleteFunc(slices.Clone(stored), func(k view.ScopeKeys) bool { return k.Prefix != prefix })
-	for _, s := range LiveScopes(view.WithLiveScopes(v, one)) {
-		return s, true
+	keys, _ := view.LiveScopeOf(v, prefix)
+	return readLive(v, keys)
+}
+
+func readLive(v view.View, k view.ScopeKeys) (_ Live, exists bool) {
+	if !arePatronis(k.Keys) {
+		return Live{}, false
 	}
-	return Live{}, false
+	return Live{readSite(v).scope(k.Prefix, k.Keys, namedIn(k.Keys), nil), k.ConfigRevision}, true
+}
+
+// PresentScope returns a scope by its keys, or else by the hosts.
+func PresentScope(v view.View, prefix string) Scope {
+	if live, exists := LiveScope(v, prefix); exists {
+		return live.Scope
+	}
+	return readSite(v).scope(prefix, nil, nil, nil)
 }
 
 // ScopesInUse returns the scopes that use the cluster. Without its keys, it goes by the hosts.
@@ -59,7 +69,31 @@ func ScopesInUse(v view.View) (all []Scope) {
 func (s Live) IsPaused() bool { return s.config().isOn("pause") }
 
 // IsPausedByUser reports whether the scope has a pause that etcdrill must not end.
-func (s Live) IsPausedByUser() bool { return s.IsPaused() && !s.config().isPausedByRecovery() }
+func (s Live) IsPausedByUser() bool { return s.config().isPausedByUser() }
+
+// IsStopped reports whether the scope has data, and each Patroni and each instance was seen to be stopped.
+// One that a repair has stopped does not count.
+func (s Live) IsStopped() bool {
+	mayBeWanted := func(i Instance) bool {
+		mayRun := i.isStarted() || (i.hasData() && !i.inspection.IsStopped)
+		return mayRun || i.HeldBy != "" || (i.Unread != nil && !i.isGone())
+	}
+	return slices.ContainsFunc(s.Instances, Instance.hasData) && !slices.ContainsFunc(s.Instances, mayBeWanted)
+}
+
+// IsKeptDownByUser reports whether a Patroni reports a user's pause, and none of some instances may lead.
+// Nothing starts or promotes one then.
+func IsKeptDownByUser(instances []Instance) bool {
+	reportsUsersPause := func(i Instance) bool { return i.Status.Paused && parseConfig(i.Data.Config).isPausedByUser() }
+	return slices.ContainsFunc(instances, reportsUsersPause) && !slices.ContainsFunc(instances, Instance.MayLead)
+}
+
+// WillStayDown is IsKeptDownByUser before the Patronis have reached etcd.
+func (s Scope) WillStayDown(v view.View) bool {
+	isPausedByUser := s.isKnownToBePaused(v) && s.knownConfig(v).isPausedByUser()
+	mayLead := func(i Instance) bool { return i.MayLead() || i.Unread != nil }
+	return isPausedByUser && s.hasPatroniOn() && !slices.ContainsFunc(s.Instances, mayLead)
+}
 
 // HasPendingSwitchover reports whether somebody has asked for a switchover that has not happened yet.
 func (s Live) HasPendingSwitchover() bool { return isPending(s.keys["failover"]) }
@@ -80,6 +114,8 @@ func (s Live) PauseEdits(v view.View, a plan.PausePatroni) []datadir.KeyEdit {
 	if a.By != "" {
 		pause.By = a.By
 		pause.Excused = s.Choice(v).excusable(a.GivesUp)
+	} else {
+		pause.WasStopped = s.IsStopped()
 	}
 	return []datadir.KeyEdit{
 		recordOf(pause),

@@ -28,7 +28,7 @@ func (s site) addressesByName(prefix string, keys map[string]string, snapshot vi
 	if !s.isRenumbered() {
 		return named
 	}
-	scope := Scope{Prefix: prefix, keys: keys, Instances: s.byPrefix[prefix]}
+	scope := Scope{Prefix: prefix, keys: keys, Instances: s.inScope(prefix)}
 	hasLastKeys := snapshot.Survivor && !snapshot.Behind && len(keys) > 0
 	primary, hasLed := find(scope.Instances, scope.isLastPrimary)
 	upstreams := slices.Compact(s.upstreamsOf(scope))

@@ -20,7 +20,7 @@ func TestWhetherAnOldUpstreamIsAFurtherInstance(t *testing.T) {
 		for pair := range slices.Chunk(pairs, 2) {
 			keys[pair[0]] = pair[1]
 		}
-		s := site{view: v, byPrefix: map[string][]Instance{prefix: {primary, replica}}}
+		s := siteOf(v, map[string][]Instance{prefix: {primary, replica}})
 		scope := s.scope(prefix, keys, s.addressesByName(prefix, keys, snapshot), nil)
 		require.Equal(t, want, slices.Contains(hostsOf(scope), old), name)
 	}

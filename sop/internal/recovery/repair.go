@@ -3,7 +3,6 @@ package recovery
 import (
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"time"
 
@@ -341,11 +340,10 @@ func (s Scope) streamsFromUnknown(replica Instance) bool {
 }
 
 func (i Instance) isUpstreamOf(replica Instance) bool {
-	advertised, _, _ := net.SplitHostPort(i.Config.PostgresConnect)
 	if replica.Data.Upstream == "" {
 		return false
 	}
-	return i.Host == replica.upstreamHost || slices.Contains([]string{i.Host, advertised}, replica.Data.Upstream)
+	return i.Host == replica.upstreamHost || slices.Contains([]string{i.Host, i.advertisedHost()}, replica.Data.Upstream)
 }
 
 // mustBeHeld spares the chosen instance if nothing speaks against it, and every primary that may run. A Patroni

@@ -8,6 +8,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/system/shell"
+	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -72,7 +73,8 @@ func primaryBeside(v view.View, i Instance) (primary Instance, found bool) {
 
 // Siblings returns the other instances whose files name the same keys.
 func Siblings(v view.View, i Instance) (all []Instance) {
-	for _, h := range v.Hosts {
+	for _, name := range view.Derive(v, hostsByPrefixIn).hosts[i.Config.Prefix] {
+		h := view.HostOrZero(v, name)
 		for _, config := range view.PatroniInstances(h) {
 			isSameCluster := config.Prefix != "" && config.Prefix == i.Config.Prefix
 			if isSameCluster && h.Reachable() && !i.isAt(h.Name, config.Path) {
@@ -81,6 +83,19 @@ func Siblings(v view.View, i Instance) (all []Instance) {
 		}
 	}
 	return all
+}
+
+// hostsByPrefix also has the instances that an index leaves out, such as those of another store.
+type hostsByPrefix struct{ hosts map[string][]string }
+
+func hostsByPrefixIn(v view.View) *hostsByPrefix {
+	hosts := map[string][]string{}
+	for _, h := range v.Hosts {
+		for _, config := range view.PatroniInstances(h) {
+			hosts[config.Prefix] = textfmt.AppendNew(hosts[config.Prefix], h.Name)
+		}
+	}
+	return &hostsByPrefix{hosts}
 }
 
 // RunsWithoutPatroni reports whether PostgreSQL was seen to run, and its Patroni is stopped.

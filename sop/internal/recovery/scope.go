@@ -84,84 +84,6 @@ func (s Scope) exists() bool {
 	return len(s.keys) > 0 || slices.ContainsFunc(s.Instances, hasRun)
 }
 
-// A site is the instances on all hosts.
-type site struct {
-	view     view.View
-	byPrefix map[string][]Instance
-	unplaced []Instance // their scope is unknown
-	absent   []Instance
-}
-
-func readSite(v view.View) site {
-	s := site{view: v, byPrefix: map[string][]Instance{}}
-	for _, h := range v.Hosts {
-		if h.Reachable() {
-			s.addInstancesOn(h)
-		} else if mayHavePatroni(v, h.Name) {
-			s.unplaced = append(s.unplaced, Instance{Host: h.Name, Unread: errSilent})
-		}
-	}
-	return s
-}
-
-func (s *site) addInstancesOn(h view.HostView) {
-	hasInstance := false
-	for _, config := range view.PatroniInstances(h) {
-		if i := ReadInstance(s.view, h, config); !i.isOnlyAFile() {
-			hasInstance = true
-			s.add(i)
-		}
-	}
-	if _, listed := s.view.Wanted.PostgresOn(h.Name); listed && !hasInstance {
-		s.absent = append(s.absent, Instance{Host: h.Name, isAbsent: true})
-	}
-}
-
-// isOnlyAFile is true for a valid configuration without a data directory, for which no Patroni answers.
-func (i Instance) isOnlyAFile() bool {
-	hasNoDataDir := i.Config.DataDir == "" && i.Config.Unreadable == nil
-	return hasNoDataDir && !i.Answers()
-}
-
-func (s *site) add(i Instance) {
-	usesOtherStore := i.Config.Store != "" && !i.Config.UsesEtcd()
-	if usesOtherStore {
-		return
-	}
-	if prefix := i.Config.Prefix; prefix != "" {
-		s.byPrefix[prefix] = append(s.byPrefix[prefix], i)
-		return
-	}
-	mayHaveData := i.hasData() || i.Unread != nil
-	if mayHaveData || i.PatroniRuns {
-		i.Unread = cmp.Or(i.Unread, view.CheckReadableOn(s.view, i.Host, i.Config.Path), i.Config.Unreadable)
-		s.unplaced = append(s.unplaced, i)
-	}
-}
-
-// mayHavePatroni reports whether there is a sign of Patroni for a host that cannot be asked. Without
-// Pigsty's variables, a Patroni beside one member is such a sign for the other members.
-func mayHavePatroni(v view.View, name string) bool {
-	if _, listed := v.Wanted.PostgresOn(name); listed {
-		return true
-	}
-	if view.CurrentHost(v, name) != name {
-		return false
-	}
-	_, isMember := v.Wanted.Host(name)
-	isFormerHost := slices.ContainsFunc(view.FormerHosts(v), func(c view.ClientHost) bool { return c.Name == name })
-	if !isMember && !isFormerHost {
-		return false
-	}
-	for _, other := range v.Wanted.Hosts {
-		hasPatroni := len(view.PatroniInstances(view.HostOrZero(v, other.Name))) > 0
-		if hasPatroni && !view.IsPigstyPostgres(v, other.Name) {
-			return true
-		}
-	}
-	return false
-}
-
 // scopes returns the scopes of the snapshot, and those on the hosts that may use this etcd.
 func (s site) scopes(snapshot view.Saved) (all []Scope) {
 	keys := keysByScope(view.PatroniKeys(snapshot))
@@ -191,7 +113,9 @@ func (i Instance) worksWithOtherEtcd() bool {
 // scope accounts for every instance of one scope. named has the addresses of those that keys name,
 // and remembered the hosts that the scope had when it was paused.
 func (s site) scope(prefix string, keys, named map[string]string, remembered []string) Scope {
-	scope := Scope{Prefix: prefix, keys: keys, Instances: slices.Clone(s.byPrefix[prefix])}
+	scope := Scope{Prefix: prefix, keys: keys, Instances: s.inScope(prefix)}
+	unplaced := s.search(func(x *index) []Instance { return x.unplaced })
+	absent := s.search(func(x *index) []Instance { return x.absent })
 	if slices.ContainsFunc(scope.Instances, listsMember) {
 		isInNamesake := func(i Instance) bool { // a scope of the same name in another etcd
 			return i.worksWithOtherEtcd() && named[i.Name] == ""
@@ -203,14 +127,14 @@ func (s site) scope(prefix string, keys, named map[string]string, remembered []s
 			continue
 		}
 		host := s.hostAt(named[name])
-		missing, isSilent := find(s.unplaced, func(i Instance) bool { return i.Host == host })
+		missing, isSilent := find(unplaced, func(i Instance) bool { return i.Host == host })
 		if !isSilent {
 			missing = Instance{Host: cmp.Or(host, name), Unread: errNotFound}
 		}
 		missing.Name = name
 		scope.Instances = append(scope.Instances, missing)
 	}
-	for _, i := range slices.Concat(s.unplaced, s.absent) {
+	for _, i := range append(unplaced, absent...) {
 		isListed := slices.ContainsFunc(scope.Instances, func(o Instance) bool { return o.Host == i.Host && o.Unread != nil })
 		if !isListed && s.mayBelong(i, scope) {
 			scope.Instances = append(scope.Instances, i)
@@ -245,35 +169,22 @@ func (s site) rememberedBy(pause view.Pause) []string {
 		if view.IsPigstyPostgres(s.view, host) || slices.Contains(slices.Collect(maps.Values(pause.Named)), host) {
 			return false
 		}
-		isInOtherScope := func(i Instance) bool { return i.Host == host && i.hasData() }
-		return slices.Contains(pause.Missing, host) && slices.ContainsFunc(s.outside(pause.Prefix), isInOtherScope)
+		return slices.Contains(pause.Missing, host) && slices.ContainsFunc(s.othersOn(host, pause.Prefix), Instance.hasData)
 	})
 }
 
 // straysOf returns the hosts that pg_cluster puts in a scope, and that have an instance of another one.
 func (s site) straysOf(scope Scope) (hosts []string) {
-	for _, i := range s.outside(scope.Prefix) {
-		if pg, _ := s.view.Wanted.PostgresOn(i.Host); pg.Cluster == scope.Name() && view.IsPigstyPostgres(s.view, i.Host) {
-			hosts = append(hosts, i.Host)
-		}
+	for _, i := range s.outside(scope.Prefix, func(x *index) []Instance { return x.byCluster[scope.Name()] }) {
+		hosts = append(hosts, i.Host)
 	}
 	return hosts
-}
-
-// outside returns the instances of all scopes but one.
-func (s site) outside(prefix string) (all []Instance) {
-	for _, other := range slices.Sorted(maps.Keys(s.byPrefix)) {
-		if other != prefix {
-			all = append(all, s.byPrefix[other]...)
-		}
-	}
-	return all
 }
 
 // missingOn stands for an instance that a host may have, although none was found there.
 func (s site) missingOn(host, prefix string) Instance {
 	if h, observed := s.view.Host(host); observed && h.Reachable() {
-		other, _ := find(s.outside(prefix), func(i Instance) bool { return i.Host == host })
+		other, _ := find(s.othersOn(host, prefix), func(Instance) bool { return true })
 		return Instance{Host: host, isAbsent: true, otherPrefix: other.Config.Prefix}
 	}
 	return Instance{Host: host, Unread: errNotFound}
@@ -282,19 +193,26 @@ func (s site) missingOn(host, prefix string) Instance {
 // upstreamsOf returns the hosts that the replicas of a scope are set up to stream from, unless an
 // instance advertises that address. Such a host may have the primary, and be in no other source.
 func (s site) upstreamsOf(scope Scope) (hosts []string) {
-	// After the promotion of a standby cluster, a replica may still name the cluster that it followed.
-	formerSources := filter(s.outside(scope.Prefix), scope.hasForkedFrom)
 	for _, i := range scope.Instances {
-		isAdvertised := slices.ContainsFunc(slices.Concat(scope.Instances, formerSources), func(o Instance) bool {
-			address, _, _ := net.SplitHostPort(o.Config.PostgresConnect)
-			return address == i.Data.Upstream
-		})
-		followsOtherCluster := parseConfig(i.Data.Config).isStandbyCluster()
-		if i.Data.Upstream != "" && !isAdvertised && !followsOtherCluster {
-			hosts = append(hosts, s.hostAt(i.Data.Upstream))
+		upstream := i.Data.Upstream
+		advertisesIt := func(o Instance) bool { return o.advertisedHost() == upstream }
+		if upstream == "" || slices.ContainsFunc(scope.Instances, advertisesIt) {
+			continue
+		}
+		// After the promotion of a standby cluster, a replica may still name the cluster that it followed.
+		others := s.outside(scope.Prefix, func(x *index) []Instance { return x.byAddress[upstream] })
+		isFormerSource := slices.ContainsFunc(others, scope.hasForkedFrom)
+		if !isFormerSource && !parseConfig(i.Data.Config).isStandbyCluster() {
+			hosts = append(hosts, s.hostAt(upstream))
 		}
 	}
 	return hosts
+}
+
+// advertisedHost returns the address that an instance gives its replicas.
+func (i Instance) advertisedHost() string {
+	address, _, _ := net.SplitHostPort(i.Config.PostgresConnect)
+	return address
 }
 
 // hasForkedFrom reports whether the scope has had a promotion that a copy of its database has not
@@ -313,13 +231,8 @@ var (
 
 // hostAt returns the inventory's name for an address or a host name.
 func (s site) hostAt(address string) string {
-	wanted := aliasesOf(s.view, address)
-	for _, h := range s.view.Hosts {
-		spec := s.view.Spec(h.Name)
-		aliases := aliasesOf(s.view, h.Name, spec.IP, spec.Addr)
-		if slices.ContainsFunc(wanted, func(alias string) bool { return slices.Contains(aliases, alias) }) {
-			return h.Name
-		}
+	if host, found := s.hostWith(aliasesOf(s.view, address)); found {
+		return host
 	}
 	if s.isRenumbered() {
 		return view.CurrentHost(s.view, address)

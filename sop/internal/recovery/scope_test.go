@@ -212,17 +212,17 @@ func TestARememberedHostThatIsSilentIsNotEmpty(t *testing.T) {
 
 func TestTheSourceOfAStandbyClusterIsNoInstance(t *testing.T) {
 	replica := changed(instance("b running replica following", 1, 5), withConfig(standbyConfig, 1))
-	require.Empty(t, site{}.upstreamsOf(scopeOf("", replica)))
+	require.Empty(t, emptySite(view.View{}).upstreamsOf(scopeOf("", replica)))
 }
 
 func TestAPrimaryHasNoUpstream(t *testing.T) {
 	primary := changed(instance("a running primary", 1, 9), func(i *Instance) { i.Config.PostgresConnect = "a:5432" })
-	require.Empty(t, site{}.upstreamsOf(scopeOf("", primary)))
+	require.Empty(t, emptySite(view.View{}).upstreamsOf(scopeOf("", primary)))
 }
 
 func TestTheHostOfAnAddress(t *testing.T) {
 	v := viewtest.New().With(func(n *viewtest.Node) { n.Spec.IP, n.Spec.Addr = "10.1.0.2", "10.2.0.2" }, hostB).View()
 	for address, want := range map[string]string{"10.1.0.2": hostB, "10.2.0.2": hostB, "10.9.9.9": "10.9.9.9", "": ""} {
-		require.Equal(t, want, site{view: v}.hostAt(address))
+		require.Equal(t, want, emptySite(v).hostAt(address))
 	}
 }

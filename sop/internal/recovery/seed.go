@@ -85,8 +85,8 @@ func (s Scope) hostsToRemember(earlier []string) (hosts []string) {
 
 // unfinishedPause returns the record of the recovery whose pause a configuration has, or the zero value.
 func (s Scope) unfinishedPause(v view.View, config dynamicConfig) view.Pause {
-	for _, earlier := range view.KnownPauses(v) {
-		if earlier.Prefix == s.Prefix && config.isPausedByRecovery() {
+	for _, earlier := range view.KnownPauses(v, s.Prefix) {
+		if config.isPausedByRecovery() {
 			return earlier
 		}
 	}

@@ -103,7 +103,7 @@ func TestWhetherAScopeHadMembers(t *testing.T) {
 			instance: instance("a empty", 0, 0), keys: map[string]string{"members/a": memberKey}, want: true,
 		},
 	} {
-		_, pause := Scope{Instances: []Instance{c.instance}, keys: c.keys}.newPause(site{}, view.Saved{})
+		_, pause := Scope{Instances: []Instance{c.instance}, keys: c.keys}.newPause(emptySite(view.View{}), view.Saved{})
 		require.Equal(t, c.want, pause.HadMembers, name)
 	}
 }
@@ -118,7 +118,7 @@ func TestThePauseNamesAnInstanceThatOnlyLacksItsData(t *testing.T) {
 		"its file has no name":  {changed(unmounted, withoutName), map[string]string{}},
 		"its file has no scope": {instance("a empty", 0, 0), map[string]string{}},
 	} {
-		_, pause := scopeOf("", c.instance).newPause(site{}, view.Saved{})
+		_, pause := scopeOf("", c.instance).newPause(emptySite(view.View{}), view.Saved{})
 		require.Equal(t, c.want, pause.Named, name)
 	}
 }

@@ -163,14 +163,12 @@ func noPrimaryServes(prefix string) plan.Safeguard {
 		Name: safeguard.PostgresLeader,
 		Show: show.Call(advice.StatusAsRoot()),
 		Holds: func(v view.View) error {
-			for _, s := range recovery.ScopesInUse(v) {
-				if why := s.WhyPrimaryMayServe(); s.Prefix == prefix && why != "" {
-					return plan.RefusalSpec{
-						Found:  why,
-						Needed: "no running primary, because the stop of any Patroni could demote it",
-						Hint:   advice.Say("run the same command again"),
-					}.Build()
-				}
+			if why := recovery.PresentScope(v, prefix).WhyPrimaryMayServe(); why != "" {
+				return plan.RefusalSpec{
+					Found:  why,
+					Needed: "no running primary, because the stop of any Patroni could demote it",
+					Hint:   advice.Say("run the same command again"),
+				}.Build()
 			}
 			return nil
 		},

@@ -166,13 +166,14 @@ func ForcePatroniDiscovery(v view.View, h string, going []string) []plan.Step {
 // staticPatroniHosts are the hosts whose running Patroni uses this cluster and does not
 // discover its members.
 func staticPatroniHosts(v view.View) (names []string) {
+	users := PatroniHosts(v)
 	for _, p := range v.Wanted.Postgres {
 		if !view.UnitRuns(v, p.Host, view.PatroniClient(view.HostOrZero(v, p.Host)).Unit) {
 			continue
 		}
 		start := health.PatroniStartOn(v, p.Host)
 		isListed := func(m view.Member) bool { return plan.ListsMember(v, start.Endpoints, p.Host, m) }
-		ours := slices.Contains(PatroniHosts(v), p.Host) || slices.ContainsFunc(v.Members, isListed)
+		ours := slices.Contains(users, p.Host) || slices.ContainsFunc(v.Members, isListed)
 		if start.UseProxies && ours {
 			names = append(names, p.Host)
 		}

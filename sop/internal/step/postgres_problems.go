@@ -63,7 +63,7 @@ func PostgresProblems(v view.View) (all []PostgresProblem) {
 			continue
 		}
 		if err := cmp.Or(checkPrimaryServes(v, p), checkPatronisReachEtcd(v, p)); err != nil {
-			all = append(all, withWayOutOfPause(p, PostgresProblem{Cluster: name, Text: err.Error(), MayPass: true}))
+			all = append(all, withWayOutOfPause(v, p, PostgresProblem{Cluster: name, Text: err.Error(), MayPass: true}))
 		} else if err := checkLeaderVIPManager(v, p); err != nil {
 			all = append(all, PostgresProblem{Cluster: name, Text: err.Error()})
 		} else if problem, found := vipManagerProblem(v, p); found {
@@ -132,13 +132,28 @@ func HeldPatronis(v view.View) (all []PostgresProblem) {
 }
 
 // withWayOutOfPause adds the remedy if a pause keeps Patroni from starting a primary.
-func withWayOutOfPause(p health.PostgresView, problem PostgresProblem) PostgresProblem {
+func withWayOutOfPause(v view.View, p health.PostgresView, problem PostgresProblem) PostgresProblem {
 	isPaused := func(name string) bool { return p.Reports[name].Paused }
-	if p.Leader == "" && slices.ContainsFunc(p.Hosts, isPaused) {
+	problem.MayPass = !isKeptDownByUser(v, p)
+	if !problem.MayPass || (p.Leader == "" && slices.ContainsFunc(p.Hosts, isPaused)) {
 		problem.Text += ", and is paused"
 		problem.Remedy = []advice.Command{advice.StatusAsRoot()}
 	}
 	return problem
+}
+
+func isKeptDownByUser(v view.View, p health.PostgresView) bool {
+	var instances []recovery.Instance
+	for _, name := range p.Hosts {
+		instances = append(instances, instanceOn(v, name))
+	}
+	return recovery.IsKeptDownByUser(instances)
+}
+
+// staysStopped reports whether the instance on a host is in a scope that was stopped before stopCluster, and still is.
+func staysStopped(v view.View, name string) bool {
+	p, _ := recovery.PausedScope(v, view.ManagedPatroni(view.HostOrZero(v, name)).Prefix)
+	return p.StaysStopped()
 }
 
 // PostgresProblemsOf returns the problems of the clusters that a run acts on. A procedure that brings
@@ -150,8 +165,12 @@ func PostgresProblemsOf(traits plan.ProcedureTraits, pl plan.Plan, v view.View) 
 	}
 	answersForVIPs := traits.Recovers || traits.PausesPatroni || traits.RepairsVIPs
 	actsOnAll := answersForVIPs || view.ReadsPostgresData(v) || traits.ChangesVoters(v) || len(traits.NewMembers(v)) > 0
+	inPlan := map[string]bool{}
+	for _, s := range pl.Steps() {
+		inPlan[plan.StepExtrasOf(&s).PostgresCluster] = true
+	}
 	for _, problem := range PostgresProblems(v) {
-		hasStep := slices.ContainsFunc(pl.Steps(), func(s plan.Step) bool { return plan.StepExtrasOf(&s).PostgresCluster == problem.Cluster })
+		hasStep := inPlan[problem.Cluster]
 		if problem.isPause && (hasStep || traits.PausesPatroni) {
 			problem.Remedy = nil // the same command goes on
 		}
@@ -208,7 +227,7 @@ func wasRecovered(v view.View, name string) bool {
 		return false
 	}
 	i := instanceOn(v, name)
-	mayStart := i.PatroniRuns || !view.ExtrasOf(&v).OnlyRepairs
+	mayStart := i.PatroniRuns || (!view.ExtrasOf(&v).OnlyRepairs && !staysStopped(v, name))
 	return i.Data.Config != nil && !i.IsRetired() && mayStart
 }
 

@@ -192,6 +192,7 @@ func checkLeaderKey(p health.PostgresView) error {
 
 // usesNewCluster holds when a primary holds its leader key, and has reached etcd since the members
 // of the cluster with this ID started. Until then, Patroni may report what it read from the old one.
+// It also holds for a PostgreSQL cluster that nothing will start.
 func usesNewCluster(cluster string, id uint64) plan.Condition {
 	return func(v view.View) error {
 		if v.ClusterID() != id {
@@ -199,6 +200,10 @@ func usesNewCluster(cluster string, id uint64) plan.Condition {
 		}
 		p := health.PostgresState(v, cluster)
 		if err := checkPrimaryServes(v, p); err != nil {
+			isStopped := slices.ContainsFunc(p.Hosts, func(h string) bool { return staysStopped(v, h) })
+			if isStopped || isKeptDownByUser(v, p) {
+				return nil
+			}
 			return err
 		}
 		seen := p.Reports[p.Leader].LastSeen
@@ -302,9 +307,7 @@ func restartVIPManagers(v view.View, p health.PostgresView, founded time.Time, h
 				Longer:   VIPTimeout,
 			}, fact.OtherHosts(p.Hosts...)))
 		if ip, _ := vipConfig(v, h); view.HasAddress(v, h, ip) {
-			r.warn(view.VIPConf, h, fmt.Sprintf("vip-manager on %s is restarted: "+
-				"the VIP %s is down until vip-manager has reconnected to etcd",
-				h, ip))
+			r.warn(view.VIPConf, h, vipRestartWarning(h, ip))
 		}
 	}
 	return r

@@ -18,12 +18,12 @@ var ErrScopesUnread = errors.New("the keys of Patroni could not be read")
 
 // PauseScope returns the step that pauses a scope in the running cluster.
 func PauseScope(v view.View, s recovery.Scope, pause plan.PausePatroni) plan.Step {
-	return plan.Reading(plan.Step{
+	step := plan.Reading(plan.Step{
 		ID:    plan.StepPausePatroni,
 		Title: "pause Patroni of " + s.Name(),
 		Act:   pause,
 		Until: func(v view.View) error {
-			if _, read := view.LiveScopes(v); !read {
+			if !view.HasReadKeysOf(v, s.Prefix) {
 				return ErrScopesUnread
 			}
 			if now, exists := recovery.LiveScope(v, s.Prefix); exists && !now.IsPaused() {
@@ -32,6 +32,7 @@ func PauseScope(v view.View, s recovery.Scope, pause plan.PausePatroni) plan.Ste
 			return nil
 		},
 	}, fact.OtherHosts(s.Hosts(v)...))
+	return plan.ForScope(s.Prefix, step)[0]
 }
 
 // pauseForRepair is PauseScope for a run of some target.
@@ -46,9 +47,9 @@ func BeforeRepair(v view.View, r recovery.Return, target string) []plan.Step {
 	case r.Precaution == recovery.PauseFirst:
 		return []plan.Step{pauseForRepair(v, r, target)}
 	case r.StartsPatroni() && !dependsOnOwnMember(v, r.Primary):
-		return plan.ForClient("patroni", startChosen(r))
+		return plan.ForClient("patroni", plan.ForScope(r.Prefix, startChosen(r))...)
 	}
-	return holdPatronis(v, r, target)
+	return plan.ForScope(r.Prefix, holdPatronis(v, r, target)...)
 }
 
 // AfterRepair returns the steps that then give the scope its primary, and undo the precaution.

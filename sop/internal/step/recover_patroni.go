@@ -44,8 +44,14 @@ func ResumeScopes(v view.View, id uint64, snapshot view.Saved, except ...string)
 
 // unknownScopes returns a placeholder for each other Patroni, if only root can read which scope it has.
 func unknownScopes(v view.View, known []recovery.Scope) (steps []plan.Step) {
+	isKnown := map[string]bool{}
+	for _, s := range known {
+		for _, h := range s.Hosts(v) {
+			isKnown[h] = true
+		}
+	}
 	for _, h := range plan.PostgresHosts(v) {
-		if slices.ContainsFunc(known, func(s recovery.Scope) bool { return slices.Contains(s.Hosts(v), h) }) {
+		if isKnown[h] {
 			continue
 		}
 		steps = append(steps, plan.UnknownWithoutRoot(v, plan.StepElectPrimary,
@@ -127,11 +133,12 @@ func (s pausedScope) chosenAndOthers(all []recovery.Instance) (first, later []re
 
 // inLane marks steps as those of the scope's PostgreSQL cluster.
 func (s pausedScope) inLane(v view.View, steps ...plan.Step) []plan.Step {
+	cluster := s.Cluster(v)
 	for i := range steps {
 		steps[i] = plan.Reading(steps[i], fact.OtherHosts(s.hosts...))
-		plan.StepExtrasOf(&steps[i]).PostgresCluster = s.Cluster(v)
+		plan.StepExtrasOf(&steps[i]).PostgresCluster = cluster
 	}
-	return plan.ForClient("patroni", steps...)
+	return plan.ForClient("patroni", plan.ForScope(s.Prefix, steps...)...)
 }
 
 // recordDivergence has no safeguards, because it is needed when they refuse the other steps.
@@ -259,7 +266,7 @@ func (s pausedScope) safeguardsWith(state func(recovery.Paused, view.View) error
 // when returns a condition on the scope, which also holds once it is not paused.
 func (s pausedScope) when(holds func(recovery.Paused, view.View) error) plan.Condition {
 	return func(v view.View) error {
-		if _, read := view.PausedScopes(v); !read || !s.isItsCluster(v) {
+		if !view.HasReadPauseOf(v, s.Prefix) || !s.isItsCluster(v) {
 			return fmt.Errorf("the keys of cluster %s cannot be read yet", view.ID(cmp.Or(s.clusterID, v.ClusterID())))
 		}
 		if s.awaitsPause(v) {

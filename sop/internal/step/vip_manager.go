@@ -173,6 +173,17 @@ func vipRestartWarning(name, ip string) string {
 	return fmt.Sprintf("vip-manager on %s is restarted: the VIP %s is down until vip-manager has reconnected to etcd", name, ip)
 }
 
+// MarkVIPRestarts marks the warnings about the restarts of vip-manager in a plan as routine.
+func MarkVIPRestarts(pl *plan.Plan, v view.View) {
+	const summary = "vip-manager is restarted, and the VIP is down until it has reconnected to etcd"
+	for _, s := range pl.Steps() {
+		if s.ID == plan.StepRestartVIPManager {
+			ip, _ := vipConfig(v, s.Host)
+			plan.MarkRoutine(pl, plan.StepExtrasOf(&s).PostgresCluster, summary, vipRestartWarning(s.Host, ip))
+		}
+	}
+}
+
 // lastVIPEdit returns etcdrill's last edit of vip-manager's file on a host, or the zero value.
 func lastVIPEdit(v view.View, name string) view.VIPEdit {
 	edits := v.Admin.Clients.VIP[name]

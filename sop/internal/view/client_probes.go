@@ -47,8 +47,8 @@ func ProbeClients(s Scope, memberHosts ...string) Scope {
 	return s
 }
 
-// ProbeVIPManagers is ProbeClients for the vip-manager on the Scope's Host, or for all
-// vip-managers if it has no Host.
+// ProbeVIPManagers is ProbeClients for the vip-manager on the Scope's Host, or for those on its
+// other hosts if it has no Host. Without those too, it probes all.
 func ProbeVIPManagers(s Scope) Scope {
 	s.probesClients, s.probesOnlyVIPManagers, s.Still = true, true, false // only members that answer are probed
 	return s
@@ -56,7 +56,15 @@ func ProbeVIPManagers(s Scope) Scope {
 
 // ProbesClient reports whether a Scope probes a kind of client on a host.
 func ProbesClient(s Scope, host string, kind clients.Kind) bool {
-	return s.probesClients && (!s.probesOnlyVIPManagers || kind == clients.VIPManager && (s.Host == "" || s.Host == host))
+	switch {
+	case !s.probesOnlyVIPManagers:
+		return s.probesClients
+	case kind != clients.VIPManager:
+		return false
+	case s.Host != "":
+		return s.Host == host
+	}
+	return s.AllHosts || len(s.Also) == 0 || slices.Contains(s.Also, host)
 }
 
 // ProbesClients reports whether a Scope comes from ProbeClients.

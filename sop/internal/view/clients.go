@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 	"github.com/etcdrill/etcdrill/sop/patroni"
 )
@@ -27,6 +29,29 @@ func HasPostgres(h HostView) bool {
 	return slices.ContainsFunc(h.extras.FoundClients, func(c clients.Client) bool { return c.Kind != clients.Other })
 }
 
+// ManyClusters is the number of PostgreSQL clusters above which the healthy ones are only counted.
+const ManyClusters = 10
+
+// HasManyClusters reports whether a site has more than ManyClusters.
+func HasManyClusters(v View) bool {
+	clusters := map[string]bool{}
+	for _, pg := range v.Wanted.Postgres {
+		clusters[pg.Cluster] = true
+		if len(clusters) > ManyClusters {
+			return true
+		}
+	}
+	return false
+}
+
+// JoinClusters lists the names of some PostgreSQL clusters, or counts them if they are many.
+func JoinClusters(names []string) string {
+	if len(names) > ManyClusters {
+		return textfmt.Pluralize(len(names), "cluster")
+	}
+	return strings.Join(names, ", ")
+}
+
 // IsPigstyPostgres reports whether Pigsty's variables describe the PostgreSQL on a host.
 func IsPigstyPostgres(v View, name string) bool {
 	spec := inventoryEntry(v, name)
@@ -42,29 +67,45 @@ func inventoryEntry(v View, name string) inventory.Host {
 	return h
 }
 
-// observedPostgres returns the inventory's PostgreSQL hosts and those that were found. Without
+// withObservedPostgres returns the group with the PostgreSQL hosts that were found too. Without
 // Pigsty's variables, the scope in Patroni's file says which cluster a host belongs to.
-func observedPostgres(v View) []inventory.Postgres {
-	listed := v.Wanted
-	all := slices.Clone(listed.Postgres)
+func withObservedPostgres(v View) inventory.Group {
+	g := v.Wanted
+	var found []inventory.Postgres
+	scopes := map[string]string{} // of the hosts that the group has in another cluster
 	for _, h := range v.Hosts {
-		if _, ok := listed.PostgresOn(h.Name); !ok && HasPostgres(h) {
-			all = append(all, inventory.Postgres{Host: h.Name, Cluster: "PostgreSQL"})
+		p, isListed := g.PostgresOn(h.Name)
+		if !isListed && !HasPostgres(h) {
+			continue
+		}
+		if !isListed {
+			p = inventory.Postgres{Host: h.Name, Cluster: "PostgreSQL"}
+			found = append(found, p)
+		}
+		if IsPigstyPostgres(v, h.Name) {
+			continue
+		}
+		if scope := scopeOn(v, h); scope != "" && scope != p.Cluster {
+			scopes[p.Host] = scope
 		}
 	}
-	for i, p := range all {
-		if !IsPigstyPostgres(v, p.Host) {
-			scope, _ := PatroniInstanceOn(v, p.Host)
-			if in := ManagedPatroni(HostOrZero(v, p.Host)); in.Prefix != in.ScopePrefix { // each group of Citus has its own leader
-				scope += "/" + path.Base(in.Prefix)
-			}
-			all[i].Cluster = cmp.Or(scope, p.Cluster)
-		}
+	if len(found)+len(scopes) == 0 {
+		return g
 	}
-	if slices.Equal(all, listed.Postgres) {
-		return listed.Postgres // keeps the group's index valid
+	g.Postgres = slices.Concat(g.Postgres, found)
+	for i, p := range g.Postgres {
+		g.Postgres[i].Cluster = cmp.Or(scopes[p.Host], p.Cluster)
 	}
-	return all
+	g.IndexClients()
+	return g
+}
+
+func scopeOn(v View, h HostView) string {
+	scope, _ := PatroniInstanceOn(v, h.Name)
+	if in := ManagedPatroni(h); in.Prefix != in.ScopePrefix { // each group of Citus has its own leader
+		scope += "/" + path.Base(in.Prefix)
+	}
+	return scope
 }
 
 // PatroniRESTURL returns the URL of a page of Patroni's REST API, for a request from its own host.
@@ -116,6 +157,7 @@ func withFormerHosts(v View) inventory.Group {
 			}
 		}
 		g.Others, g.ClientFiles = append(slices.Clip(g.Others), spec), MergeFacts(g.ClientFiles, map[string][]string{c.Name: c.Files})
+		g.IndexClients()
 	}
 	return g
 }

@@ -54,6 +54,11 @@ type Extras struct {
 	// SurvivingLeaderKeys are those of a member without a quorum, by prefix. One that it lacks is empty.
 	SurvivingLeaderKeys map[string]string
 
+	// Focus is nil in a View of the whole site.
+	Focus *Focus
+	// Derived is nil in a View that was not observed; see Derive.
+	Derived *Derivations
+
 	setAside map[string][]host.Aside // see SetAsideIn
 }
 

@@ -91,6 +91,9 @@ func (v View) Host(name string) (HostView, bool) {
 			return h, true
 		}
 	}
+	if f := v.extras.Focus; f != nil {
+		return f.Site.Host(name)
+	}
 	return HostView{}, false
 }
 

@@ -86,9 +86,16 @@ func WithInstallations(v View, asked member.Mode) View {
 			return isIssued && !pki.IssuedTo(cert, address)
 		},
 	}.Installations()
+	if f := v.extras.Focus; f != nil { // the other clients stay as they were
+		declared := g.Hosts
+		g = f.Site.Wanted
+		g.Hosts = declared
+	}
 	v.Wanted = groupAsInstalled(g, v.extras.Installations)
-	v.Wanted = withFormerHosts(v)
-	v.Wanted.Postgres = observedPostgres(v)
+	if v.extras.Focus == nil {
+		v.Wanted = withFormerHosts(v)
+	}
+	v.Wanted = withObservedPostgres(v)
 	return v
 }
 

@@ -61,10 +61,10 @@ func StoredClusterID(v View) uint64 {
 	return cmp.Or(OwnClusterID(v), stored)
 }
 
-// LiveScopes returns the keys of every Patroni scope in the cluster, and whether they were read. See
+// LiveScopes returns the keys of every Patroni scope in the cluster, and whether all were read. See
 // ScopeExtras.ReadsLiveScopes.
 func LiveScopes(v View) (scopes []ScopeKeys, read bool) {
-	return v.recovery.live, v.recovery.liveRead
+	return v.recovery.live, v.recovery.liveRead && v.extras.Focus == nil
 }
 
 // WithLiveScopes returns v with what LiveScopes returns.

@@ -32,6 +32,8 @@ type Pause struct {
 	Planned bool `json:"planned,omitempty"`
 	// By is the target that has paused it for a repair. It is empty after stopCluster, a restore or a rebuild.
 	By string `json:"by,omitempty"`
+	// WasStopped is set if stopCluster has found all its Patronis and instances stopped.
+	WasStopped bool `json:"was_stopped,omitempty"`
 	// Excused are the hosts that such a repair does not wait for, as long as their data cannot be read.
 	Excused []string `json:"excused,omitempty"`
 	// Named has the address of each instance that the snapshot names, and of each known
@@ -100,14 +102,30 @@ type ScopeKeys struct {
 	LeaderLease    int64
 }
 
-// LiveKeysOf returns the keys of one of the LiveScopes, or nil.
-func LiveKeysOf(v View, prefix string) map[string]string {
-	for _, scope := range v.recovery.live {
-		if scope.Prefix == prefix {
-			return scope.Keys
+// LiveScopeOf returns one of the LiveScopes.
+func LiveScopeOf(v View, prefix string) (_ ScopeKeys, exists bool) {
+	for i := range v.recovery.live {
+		if v.recovery.live[i].Prefix == prefix {
+			return v.recovery.live[i], true
 		}
 	}
-	return nil
+	return ScopeKeys{}, false
+}
+
+// LiveKeysOf returns the keys of one of the LiveScopes, or nil.
+func LiveKeysOf(v View, prefix string) map[string]string {
+	scope, _ := LiveScopeOf(v, prefix)
+	return scope.Keys
+}
+
+// PausedScopeOf returns one of the PausedScopes.
+func PausedScopeOf(v View, prefix string) (_ PausedScope, exists bool) {
+	for i := range v.recovery.paused {
+		if v.recovery.paused[i].Prefix == prefix {
+			return v.recovery.paused[i], true
+		}
+	}
+	return PausedScope{}, false
 }
 
 // recoveryState is the part of a View about recoveries under Patroni.
@@ -118,9 +136,9 @@ type recoveryState struct {
 	liveRead bool
 }
 
-// PausedScopes returns the scopes that have a Pause, and whether those keys were read.
+// PausedScopes returns the scopes that have a Pause, and whether those keys were read for the whole site.
 func PausedScopes(v View) (scopes []PausedScope, read bool) {
-	return v.recovery.paused, v.recovery.keysRead
+	return v.recovery.paused, v.recovery.keysRead && v.extras.Focus == nil
 }
 
 // WithPausedScopes returns v with the scopes that were read from its cluster.
@@ -141,13 +159,18 @@ func PostgresInspections(h HostView) map[string]host.Tried { return h.extras.Pos
 // PostgresChecksums returns the checksums of the WAL of the instances on a host, by data directory.
 func PostgresChecksums(h HostView) map[string]pgdata.Checksums { return h.extras.PostgresChecksums }
 
-// KnownPauses returns the records of pauses in the cluster, and then those of the last seed, which may be older.
-func KnownPauses(v View) (all []Pause) {
-	for _, scope := range v.recovery.paused {
+// KnownPauses returns the records of a scope's pauses: that in the cluster, and then that of the last seed,
+// which may be older.
+func KnownPauses(v View, prefix string) (all []Pause) {
+	if scope, exists := PausedScopeOf(v, prefix); exists {
 		all = append(all, scope.Pause)
 	}
 	if seed := v.Admin.extras.LastSeed; seed != nil {
-		all = append(all, seed.Pauses...)
+		for i := range seed.Pauses {
+			if seed.Pauses[i].Prefix == prefix {
+				all = append(all, seed.Pauses[i])
+			}
+		}
 	}
 	return all
 }

@@ -25,17 +25,20 @@ type Twin struct {
 
 	group   *inventory.Group
 	written map[string]bool // the keys that Build has generated and not deleted
+	leftOut map[string]bool // the hosts that are not in the sample
 }
 
-// New adds spare hosts to a copy of a capture, and fills in what the capture leaves open.
+// New adds spare hosts to a copy of a capture, and fills in what the capture leaves open. Of many
+// PostgreSQL clusters, it takes a sample.
 func New(c *capture.Capture, spares ...string) (*Twin, error) {
-	t := &Twin{Capture: *c, Unlike: slices.Clone(c.Unknown), written: map[string]bool{}}
+	t := &Twin{Capture: *c, Unlike: slices.Clone(c.Unknown), written: map[string]bool{}, leftOut: map[string]bool{}}
 	t.Hosts = slices.Clone(c.Hosts)
 	group, err := c.EtcdGroup()
 	if err != nil {
 		return nil, err
 	}
 	t.group = group
+	t.sample(spares)
 	for i := range t.Hosts {
 		if h := &t.Hosts[i]; h.Installation != nil {
 			h.Installation = t.withDefaults(*h.Installation)

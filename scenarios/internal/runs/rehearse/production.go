@@ -110,15 +110,25 @@ func (rh *rehearsal) preflight(main *execute.Invocation) execute.Action {
 		case own.Problem != "":
 			rh.differs = "production would begin the procedure, but the twin does not: " + own.Problem
 		default:
-			c := planComparison{hosts: rh.production.Capture.Hosts, inLab: ex.Rig.Backend.Here, databases: rh.Captured.Databases}
+			hosts, plan := rh.sampledProduction()
+			c := planComparison{hosts: hosts, inLab: ex.Rig.Backend.Here, databases: rh.Captured.Databases}
 			c.postgresRuns = ex.Postgres != nil && ex.Postgres.Database != nil
-			rh.differs, rh.leftOut = c.compare(rh.production.Preflight.Plan, own.Plan)
+			rh.differs, rh.leftOut = c.compare(plan, own.Plan)
 			rh.containersRunMore = ex.Postgres == nil && main.UnderLoad && slices.ContainsFunc(rh.leftOut, func(step sop.StepRecord) bool {
 				return slices.Contains(rh.Captured.PostgresHosts, step.Host)
 			})
 		}
 		return nil
 	}}
+}
+
+// sampledProduction returns production's hosts and plan, without the hosts that the twin leaves out.
+func (rh *rehearsal) sampledProduction() ([]capture.Host, sop.PlanRecord) {
+	leavesOut := rh.Captured.LeavesOut
+	hosts := slices.DeleteFunc(slices.Clone(rh.production.Capture.Hosts), func(h capture.Host) bool { return leavesOut(h.Name) })
+	plan := rh.production.Preflight.Plan
+	plan.Steps = slices.DeleteFunc(slices.Clone(plan.Steps), func(s sop.StepRecord) bool { return leavesOut(s.Host) })
+	return hosts, plan
 }
 
 // differences describes what only one of two lists has, or returns "". Their order is ignored,

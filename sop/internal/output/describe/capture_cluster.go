@@ -55,6 +55,13 @@ type capturer struct {
 
 // observeForCapture makes both observations, and returns a capturer that has described nothing yet.
 func observeForCapture(ctx context.Context, s *observe.Observer, subjects []string) (*capturer, error) {
+	last := s.LastObservation()
+	loaded, err := s.CurrentInventory(ctx, view.InventoryExtrasOf(&last.Inventory).LoadedInventory)
+	if err == nil { // otherwise the observation reports it
+		if err := capture.CheckSize(loaded.Group); err != nil {
+			return nil, err
+		}
+	}
 	v, err := diagnose.Examine(ctx, s)
 	if err != nil {
 		return nil, err
@@ -200,7 +207,9 @@ func lagOf(v view.View, c copies.Copy, last uint64) int64 {
 func (c *capturer) finish() (*capture.Capture, error) {
 	c.Restrict()
 	c.Unknown = uniqueInOrder(c.Unknown)
-	c.Unknown = c.Unknown[:min(len(c.Unknown), capture.MaxHosts)]
+	const mostUnknown = 200
+	c.Unknown = c.Unknown[:min(len(c.Unknown), mostUnknown)]
+	c.Diagnoses = c.Diagnoses[:min(len(c.Diagnoses), capture.MaxSiteHosts)]
 	text, err := c.Marshal()
 	if err != nil {
 		return nil, err
@@ -217,8 +226,10 @@ func (c *capturer) noteUnknown(format string, args ...any) {
 }
 
 func uniqueInOrder[T comparable](all []T) (unique []T) {
+	isListed := map[T]bool{}
 	for _, one := range all {
-		if !slices.Contains(unique, one) {
+		if !isListed[one] {
+			isListed[one] = true
 			unique = append(unique, one)
 		}
 	}

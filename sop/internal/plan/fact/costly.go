@@ -56,7 +56,7 @@ func PeerLinks(s *view.Scope) { s.Reach = true }
 func Handshakes(s *view.Scope) { s.Shake = true }
 
 // VIPManagerProbes is the members' answers to the request of the vip-manager on the Host, or of
-// every vip-manager if there is no Host.
+// those on the other hosts if there is no Host.
 func VIPManagerProbes(s *view.Scope) { *s = view.ProbeVIPManagers(*s) }
 
 // Hashes is the hash of each member's data.

@@ -61,6 +61,8 @@ type Record struct {
 	FollowUp bool `json:"follow_up,omitempty"`
 	// Note is set if a record with the state Warned only informs, such as of the PostgreSQL instances.
 	Note bool `json:"note,omitempty"`
+	// Routine is set on a note about one of many healthy PostgreSQL clusters. Another record sums those up.
+	Routine bool `json:"routine,omitempty"`
 	// Cluster is the cluster ID in hexadecimal, and Term the raft term of its leader, in the
 	// records that begin and finish a run.
 	Cluster string `json:"cluster,omitempty"`

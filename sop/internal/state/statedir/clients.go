@@ -21,35 +21,13 @@ import (
 // assumed to use the endpoints from before the oldest one.
 const maxEdits = 32
 
-// ClientRecordPath returns the file in the state directory that holds this group's view.ClientRecord.
-func (d Dir) ClientRecordPath() string { return d.File("clients") + ".json" }
-
-// ReadClientRecord reads the record. An unreadable record counts as empty. The processes are then
-// assumed to use the current contents of their files.
-func (d Dir) ReadClientRecord() view.ClientRecord {
-	return *cmp.Or(readRecord[view.ClientRecord](d.ClientRecordPath()), new(view.ClientRecord))
-}
-
-// UpdateClientRecord reads the record, applies update and writes it back.
-func (d Dir) UpdateClientRecord(update func(*view.ClientRecord)) error {
-	d.Updates.Lock()
-	defer d.Updates.Unlock()
-	r := d.ReadClientRecord()
-	update(&r)
-	return d.writeClientRecord(r)
-}
-
-func (d Dir) writeClientRecord(r view.ClientRecord) error {
-	return writeRecord(d, d.ClientRecordPath(), "the clients' endpoints", r)
-}
-
 // RecordEdit records an edit that is about to be made. back means that it rolls back the
 // previous edit.
 func (d Dir) RecordEdit(name, file string, v view.View, after []byte, back bool) error {
 	d.Updates.Lock()
 	defer d.Updates.Unlock()
 	h, _ := v.Host(name)
-	r := d.ReadClientRecord()
+	r := d.clientRecordOn(name)
 	switch file {
 	case view.PatroniClient(h).Path:
 		if bytes.Equal(h.Facts.Files[view.PatroniClient(h).Path].Content, after) {
@@ -91,7 +69,7 @@ func (d Dir) RecordEdit(name, file string, v view.View, after []byte, back bool)
 	default:
 		return nil
 	}
-	return d.writeClientRecord(r)
+	return d.writeClientRecordOn(name, r)
 }
 
 // RecordLoginEdit is RecordEdit for a new login. The recorded edits of vip-manager's endpoints then no longer
@@ -100,7 +78,7 @@ func (d Dir) RecordLoginEdit(name, file string, v view.View, after []byte) error
 	if file != plan.VIPManagerClient(view.HostOrZero(v, name)).Path {
 		return d.RecordEdit(name, file, v, after, false)
 	}
-	return d.UpdateClientRecord(func(r *view.ClientRecord) { delete(r.VIP, name) })
+	return d.UpdateClientRecordOn(name, func(r *view.ClientRecord) { delete(r.VIP, name) })
 }
 
 // RecordAppliedReloads notes the reloads that Patroni has carried out, so that no later run waits for them.
@@ -130,9 +108,11 @@ func (d Dir) RecordTestedEdits(hosts []string) error {
 		return nil
 	}
 	return d.UpdateClientRecord(func(r *view.ClientRecord) {
+		tested := map[string]bool{}
 		for _, name := range hosts {
-			r.VIPTested = view.MergeFacts(r.VIPTested, map[string]bool{name: true})
+			tested[name] = true
 		}
+		r.VIPTested = view.MergeFacts(r.VIPTested, tested)
 	})
 }
 

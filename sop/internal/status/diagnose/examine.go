@@ -83,10 +83,10 @@ func withPausedScopes(ctx context.Context, s *observe.Observer, v view.View) (vi
 	if err != nil {
 		return v, err
 	}
-	for _, name := range plan.PostgresHosts(v) {
-		at := slices.IndexFunc(v.Hosts, func(h view.HostView) bool { return h.Name == name })
-		if at >= 0 {
-			v.Hosts = slices.Replace(slices.Clone(v.Hosts), at, at+1, view.HostOrZero(hosts, name))
+	v.Hosts = slices.Clone(v.Hosts)
+	for at, h := range v.Hosts {
+		if _, isListed := v.Wanted.PostgresOn(h.Name); isListed {
+			v.Hosts[at] = view.HostOrZero(hosts, h.Name)
 		}
 	}
 	return v, nil

@@ -161,11 +161,10 @@ func (s PostgresStatus) text() string {
 
 // postgresText has a line for each cluster. Of many, it leaves out the normal ones unless verbose is set.
 func (s Report) postgresText(verbose bool) string {
-	const many = 10
 	var b strings.Builder
 	omitted := 0
 	for _, p := range s.Postgres {
-		if !verbose && len(s.Postgres) > many && p.isNormal() {
+		if !verbose && len(s.Postgres) > view.ManyClusters && p.isNormal() {
 			omitted++
 		} else {
 			b.WriteString(p.text())

@@ -35,7 +35,7 @@ func postgresImpact(v view.View, clusters []PostgresStatus) (texts []string) {
 		names[impact], hasVIP = append(names[impact], s.Name), hasVIP || len(s.VIPHosts) > 0
 	}
 	for _, impact := range impacts {
-		texts = append(texts, "PostgreSQL "+strings.Join(names[impact], ", ")+": "+impact)
+		texts = append(texts, "PostgreSQL "+clusterList(names[impact])+": "+impact)
 	}
 	if len(impacts) > 0 {
 		for _, warning := range step.VIPOutageWarnings(v) {
@@ -46,6 +46,13 @@ func postgresImpact(v view.View, clusters []PostgresStatus) (texts []string) {
 		texts = append(texts, "Do not restart vip-manager while etcd is down: it removes the VIP until etcd answers.")
 	}
 	return texts
+}
+
+func clusterList(names []string) string {
+	if len(names) > view.ManyClusters {
+		return "(" + view.JoinClusters(names) + ")"
+	}
+	return view.JoinClusters(names)
 }
 
 func (s PostgresStatus) impact() string {
