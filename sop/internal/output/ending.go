@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -22,6 +23,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/patroni"
 )
 
 // An Ending describes how a run ended, and what to do next.
@@ -80,6 +82,7 @@ func (o Ending) text(formatRefusal func(*plan.Refusal) string) string {
 	open := o.openSteps(began)
 	safety := o.safetyText(open)
 	b.WriteString(o.leftBehindText(began, safety))
+	b.WriteString(o.missingPrimariesText())
 	b.WriteString(textfmt.WrapText("", "  ", safety))
 	if o.Err != nil && o.Result.Changed && len(open) > 0 && !o.onlyPostgresRemains() {
 		s := open[0]
@@ -155,6 +158,25 @@ func (o Ending) leftBehindText(began plan.Plan, safety string) string {
 		}
 	}
 	return b.String()
+}
+
+// missingPrimariesText is for an etcd that accepts no writes. The line about safety is then only about etcd.
+func (o Ending) missingPrimariesText() string {
+	v := o.Result.View
+	if recovery.AcceptsWrites(v) || o.expectsNoCluster() {
+		return ""
+	}
+	var names []string
+	for _, p := range step.PatroniClusters(v) {
+		reports := slices.Collect(maps.Values(p.Reports))
+		if len(reports) > 0 && !slices.ContainsFunc(reports, patroni.Member.Leads) {
+			names = append(names, p.Name)
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	return textfmt.WrapText("", "  ", "No Patroni reports a primary of "+plan.JoinFirstFew(names)+".")
 }
 
 // subjectIsJoining reports whether the procedure is about a learner or an unstarted member. What an

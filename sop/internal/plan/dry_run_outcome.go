@@ -85,7 +85,7 @@ func reloadsText(steps []markedStep) string {
 	if len(hosts) == 0 {
 		return ""
 	}
-	return "; Patroni is reloaded on " + joinFirstFew(hosts) + condition +
+	return "; Patroni is reloaded on " + JoinFirstFew(hosts) + condition +
 		", which also activates any other change in its file"
 }
 
@@ -133,7 +133,7 @@ func interruptedServices(acts []Act) (restarts, stops string) {
 			}
 		}
 		for i, name := range names {
-			names[i] += " on " + joinFirstFew(hostsOf[name])
+			names[i] += " on " + JoinFirstFew(hostsOf[name])
 		}
 		return strings.Join(names, "; ")
 	}
@@ -173,7 +173,7 @@ func postgresEffect(v view.View, steps []Step, checks []failedCheck) string {
 	if has(ActStartPostgres) || has(ActWriteLeaderKeys) {
 		effect += "; if no primary runs, the instance with the newest data becomes the primary"
 	}
-	return joinFirstFew(clusters) + ": " + effect
+	return JoinFirstFew(clusters) + ": " + effect
 }
 
 // arePrimariesPaused reports whether the primary of each PostgreSQL cluster reports a pause.

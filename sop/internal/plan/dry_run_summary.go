@@ -148,7 +148,7 @@ func (g *stageGroup) changesText(changes []*changeGroup, indent string) string {
 	for _, text := range order {
 		lines := strings.Split(textfmt.Plain(text, false), "\n")
 		if hosts := hostsOf[text]; len(hosts) > 0 && !textfmt.SameItems(hosts, g.hosts) {
-			lines[0] = joinFirstFew(hosts) + ": " + lines[0]
+			lines[0] = JoinFirstFew(hosts) + ": " + lines[0]
 		}
 		b.WriteString(textfmt.WrapText(indent, indent+"  ", lines[0]))
 		for _, line := range lines[1:] {
@@ -177,8 +177,8 @@ func joinTitles(titles []string) string {
 	return b.String()
 }
 
-// joinFirstFew joins the start of a list of hosts, and counts the rest.
-func joinFirstFew(hosts []string) string {
+// JoinFirstFew joins the start of a list of hosts, and counts the rest.
+func JoinFirstFew(hosts []string) string {
 	const most = 8
 	if len(hosts) > most+1 {
 		return fmt.Sprintf("%s and %d more", strings.Join(hosts[:most], ", "), len(hosts)-most)

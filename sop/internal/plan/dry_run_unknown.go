@@ -35,7 +35,7 @@ func possibleRestarts(steps []markedStep) string {
 		}
 	}
 	for _, name := range programs {
-		text := name + " on " + joinFirstFew(hosts[name])
+		text := name + " on " + JoinFirstFew(hosts[name])
 		if !slices.Contains(conditions[name], "") {
 			text += ", only if " + conditions[name][0]
 		}

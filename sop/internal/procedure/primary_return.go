@@ -153,9 +153,10 @@ func announceReturn(pl *plan.Plan, v view.View, r recovery.Return) {
 		announce(pl, r.Name()+" will stay down: a user has paused its Patroni, and its primary is not running")
 	}
 	for _, i := range r.Hold {
-		const summary = "the Patronis that could promote a replica are kept stopped until etcd can store a pause"
-		announceRoutine(pl, r.Name(), summary, fmt.Sprintf("%s: Patroni of %s is kept stopped until etcd can store a pause, because it could "+
-			"promote its instance without the last rows", r.Name(), i))
+		const summary = "the Patronis that could promote a replica will be stopped until etcd can store a pause"
+		detail := fmt.Sprintf("%s: Patroni of %s will be stopped until etcd can store a pause, because it could "+
+			"promote its instance without the last rows", r.Name(), i)
+		announceRoutine(pl, r.Name(), summary, detail)
 		if units := step.UnitsStoppedWith(v, i); len(units) > 1 {
 			announceRoutine(pl, r.Name(), "other units are stopped and started together with Patroni", fmt.Sprintf("%s: these units on %s are stopped and started together with Patroni: %s",
 				r.Name(), i.Host, strings.Join(units[1:], ", ")))

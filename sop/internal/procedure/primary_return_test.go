@@ -260,7 +260,8 @@ func TestReleaseNamesTheRowsThatPatroniMayRemove(t *testing.T) {
 func TestRepairThatCannotEndTheOutageStopsNoPatroni(t *testing.T) {
 	inOutage(t, "too few members", stopAllMembers, func(s site) {
 		s.silencePrimaries()
-		s.Must(procedure.StartMember{Hosts: fake.Hosts[:1]})
+		one := procedure.StartMember{Hosts: fake.Hosts[:1]}
+		require.Regexp(s.T, "No Patroni reports a primary of .*pg-test", endingOf(one, s.Must(one)))
 		require.True(s.T, s.replica().Patroni.On)
 	})
 	inOutage(t, "a refusal", stopAllMembers, func(s site) {

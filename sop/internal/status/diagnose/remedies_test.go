@@ -311,6 +311,7 @@ func remedyCases() map[string]func(c *remedyCase) {
 			c.startByHand(former)
 			c.rejoins(former)
 		},
+		"postgres-standby-name-shared": func(c *remedyCase) { c.streamsTwice(c.WithClients(3), "sync", "potential") },
 		"postgres-diverged": func(c *remedyCase) {
 			former := c.failOver(c.WithClients(3))
 			former.Patroni.Lacks = -16

@@ -27,32 +27,52 @@ func silentPatroniRules() []Rule {
 	}, {
 		ID:       "postgres-diverged",
 		Severity: advice.SeverityError,
-		Cause:    "When its Patroni starts or reaches etcd, also after a reboot, it removes the rows that only this instance has.",
+		Cause:    "When its Patroni starts, reaches etcd or is resumed, also after a reboot, it removes the rows that only this instance has.",
 		detect:   func(v view.View) []advice.Finding { return divergedInstances(v, recovery.Diverged) },
 	}, {
 		ID:       "postgres-without-patroni",
 		Severity: advice.SeverityInfo,
 		Cause:    "Nothing demotes or restarts a PostgreSQL whose Patroni is stopped.",
 		detect:   instancesWithoutPatroni,
-	}}
+	}, sharedStandbyNameRule()}
 }
 
 // unmanagedInstances returns the instances whose Patroni is stopped, has no key, or shows no sign of life.
-func unmanagedInstances(v view.View) (all []recovery.Instance) {
+func unmanagedInstances(v view.View) []recovery.Instance {
+	return instancesWhere(v, func(_ recovery.Instance, isManaged bool) bool { return !isManaged })
+}
+
+// unprovenInstances adds the replicas that do not stream from their primary. A pause, or a rewind that is
+// turned off, can leave a diverged instance under a Patroni that runs. A recovery reports those of its own pause.
+func unprovenInstances(v view.View) []recovery.Instance {
+	return instancesWhere(v, func(i recovery.Instance, isManaged bool) bool {
+		if !isManaged || !i.Answers() || i.Status.Leads() || i.Streams() {
+			return !isManaged
+		}
+		_, isInRecovery := recovery.PausedScope(v, i.Config.Prefix)
+		leads := func(other recovery.Instance) bool { return other.Status.Leads() }
+		return !isInRecovery && slices.ContainsFunc(recovery.Siblings(v, i), leads)
+	})
+}
+
+func instancesWhere(v view.View, isWanted func(i recovery.Instance, isManaged bool) bool) (all []recovery.Instance) {
 	for _, r := range census.Instances(v) {
+		if r.IsOnlyAKey() || r.Store.IsAbsent() {
+			continue
+		}
 		showsLife := r.Key.IsPresent() || (r.Answer.IsPresent() && !r.Key.IsAbsent())
-		isManaged := r.Process.IsPresent() && showsLife
-		if !isManaged && !r.IsOnlyAKey() && !r.Store.IsAbsent() {
-			all = append(all, recovery.ReadInstance(v, view.HostOrZero(v, r.Host), r.Config))
+		i := recovery.ReadInstance(v, view.HostOrZero(v, r.Host), r.Config)
+		if isWanted(i, r.Process.IsPresent() && showsLife) {
+			all = append(all, i)
 		}
 	}
 	return all
 }
 
-// readUnmanagedInstances adds their data directories, and those of their siblings.
-func readUnmanagedInstances(ctx context.Context, s *observe.Observer, v view.View) view.View {
+// readUnprovenInstances adds their data directories, and those of their siblings.
+func readUnprovenInstances(ctx context.Context, s *observe.Observer, v view.View) view.View {
 	var hosts []string
-	for _, i := range unmanagedInstances(v) {
+	for _, i := range unprovenInstances(v) {
 		_, wasInspected := view.PostgresInspections(view.HostOrZero(v, i.Host))[i.Config.DataDir]
 		if i.Config.DataDir == "" || wasInspected {
 			continue
@@ -65,7 +85,7 @@ func readUnmanagedInstances(ctx context.Context, s *observe.Observer, v view.Vie
 }
 
 func divergedInstances(v view.View, wanted recovery.Divergence) (all []advice.Finding) {
-	for _, i := range unmanagedInstances(v) {
+	for _, i := range unprovenInstances(v) {
 		d, primary := recovery.DivergenceOf(v, i)
 		if d != wanted {
 			continue
@@ -85,15 +105,18 @@ func divergedInstances(v view.View, wanted recovery.Divergence) (all []advice.Fi
 }
 
 func adviseRejoin(v view.View, f *advice.Finding, i, primary recovery.Instance) {
-	f.Add("Do not start or repair that Patroni before " + i.Config.DataDir + " is copied. " +
+	f.Add("Do not start, resume or repair that Patroni before " + i.Config.DataDir + " is copied. " +
 		"The copy needs as much free space. Recover the rows from it by hand.")
 	if !primary.Answers() {
 		f.Instruct("No Patroni manages either. Decide which one stays the primary, and move all clients there.")
 		f.Advise(advice.Do(recovery.SaveData(i)).OnlyIf("you keep " + primary.Host))
 		return
 	}
+	if i.Answers() {
+		f.Add("After the copy, resume Patroni if it is paused. If the instance then does not stream, reinitialize it.")
+	}
 	command := recovery.SaveData(i)
-	if i.Config.Unit != "" && i.HeldBy == "" {
+	if i.Config.Unit != "" && i.HeldBy == "" && !i.Status.Paused {
 		verb := host.Start
 		if i.PatroniRuns {
 			verb = host.Restart

@@ -2,6 +2,7 @@ package diagnose_test
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -103,6 +104,46 @@ func TestPatroniWithoutEtcdIsStoppedForTheCopy(t *testing.T) {
 		c.loseEtcd(former.Name)
 		require.Regexp(t, "systemctl stop patroni.service && mkdir .* && systemctl restart patroni.service",
 			c.diagnosis("postgres-diverged", former.Name).Remedy[0])
+	})
+}
+
+func TestReplicaThatDoesNotStreamIsCompared(t *testing.T) {
+	for _, hasDiverged := range []bool{true, false} {
+		inClientSite(t, func(c *remedyCase, pg *fake.Postgres) {
+			former := c.failOver(pg)
+			former.StartPatroni()
+			time.Sleep(time.Minute)
+			former.Patroni.OtherRecords = hasDiverged
+			c.amendReplies(former.Name, `"replication_state":"streaming"`, `"replication_state":""`)
+			r, _ := c.checkedReport()
+			require.Equal(t, hasDiverged, strings.Contains(r.Text(), "postgres-diverged"), r.Text())
+		})
+	}
+}
+
+// amendReplies replaces a text in what the Patroni on a host answers.
+func (c *remedyCase) amendReplies(name, old, text string) {
+	c.amend(func(_ string, _ host.Question, f *host.Facts) {
+		for url, reply := range f.HTTP {
+			reply.Body = []byte(strings.Replace(string(reply.Body), old, text, 1))
+			f.HTTP[url] = reply
+		}
+	}, name)
+}
+
+// streamsTwice gives the primary two connections with one name.
+func (c *remedyCase) streamsTwice(pg *fake.Postgres, first, second string) {
+	const sender = `{"application_name":"pg-test-2","state":"streaming","client_addr":%q,"sync_state":%q}`
+	senders := fmt.Sprintf(sender, "10.10.10.99", first) + "," + fmt.Sprintf(sender, fake.PgHosts[1], second)
+	c.amendReplies(pg.Leader, `"role":"primary"`, `"role":"primary","replication":[`+senders+`]`)
+	c.byHand = func() { c.newRun = c.Operator }
+}
+
+func TestAsynchronousStandbysMayShareAName(t *testing.T) {
+	inClientSite(t, func(c *remedyCase, pg *fake.Postgres) {
+		c.streamsTwice(pg, "async", "async")
+		r, _ := c.checkedReport()
+		require.False(t, r.NeedsAction(), r.Text())
 	})
 }
 
