@@ -421,6 +421,7 @@ func TestHostLooksAndDoes(t *testing.T) {
 }
 
 func TestKeptLabOutlivesItsCreator(t *testing.T) {
+	testenv.Slow(t)
 	needNamespaces(t)
 	dir := root(t)
 	for _, keep := range []string{"keep", "end"} {
@@ -577,6 +578,7 @@ func TestDoctor(t *testing.T) {
 // A user namespace that limits network namespaces to zero simulates a system that does not
 // allow labs.
 func TestWhereNamespacesAreForbidden(t *testing.T) {
+	testenv.Slow(t)
 	needNamespaces(t)
 	dir := root(t)
 	cmd := exec.Command(executable(t), "inside", "forbidden", dir)
@@ -596,6 +598,7 @@ func TestWhereNamespacesAreForbidden(t *testing.T) {
 }
 
 func TestManyLabsAtOnce(t *testing.T) {
+	testenv.Slow(t)
 	needNamespaces(t)
 	dir := root(t)
 	const many = 4

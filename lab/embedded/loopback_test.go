@@ -17,6 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/lab/embedded/netswitch"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
@@ -103,6 +104,7 @@ func TestLoopbackMembers(t *testing.T) {
 // Whichever of the guard and the supervisor dies, no process of the lab survives: not
 // even one that has lost its parent and left its session.
 func TestLoopbackLeavesNothingRunning(t *testing.T) {
+	testenv.Slow(t)
 	for name, end := range map[string]func(*Lab) error{
 		"down":       func(l *Lab) error { return l.Down(context.Background()) },
 		"supervisor": func(l *Lab) error { return syscall.Kill(l.Info().PID, syscall.SIGKILL) },

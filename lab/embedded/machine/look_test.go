@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/lab/embedded/machine"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
@@ -39,6 +40,7 @@ func TestPrograms(t *testing.T) {
 // Getting the version of a real program means running it, so the version is cached until the
 // file is replaced.
 func TestVersionIsToldOnce(t *testing.T) {
+	testenv.Slow(t)
 	source := filepath.Join(t.TempDir(), "main.go")
 	require.NoError(t, os.WriteFile(source, []byte(`package main
 

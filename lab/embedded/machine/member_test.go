@@ -178,6 +178,7 @@ func TestOwnersDecideWhetherEtcdStarts(t *testing.T) {
 // As on a real host, a member with a separate wal-dir starts only if the etcd user can delete
 // and create that directory.
 func TestLogInADirectoryOfItsOwn(t *testing.T) {
+	testenv.Slow(t)
 	p := places(t, 1, "http")[0]
 	p.Machine = newMachine(t, func(c *machine.Config) { c.Mounts = []string{"/wal/etcd", "/data/etcd/disk"} })
 	p.install(t, []place{p}, "new", "60")
@@ -318,6 +319,7 @@ func connectOnce(ctx context.Context, p place, id uint64) (*clientv3.MemberRemov
 }
 
 func TestStartWithoutQuorumTimesOut(t *testing.T) {
+	testenv.Slow(t)
 	all := places(t, 3, "http")
 	all[0].install(t, all, "new", "1")
 	require.ErrorContains(t, all[0].Do(t.Context(), systemctl(host.Start, etcdUnit)), "a timeout was exceeded")

@@ -79,6 +79,7 @@ func TestWriteFile(t *testing.T) {
 }
 
 func TestWriteThroughLinks(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	r := newRig(t)
 	m := r.machine()
@@ -96,6 +97,7 @@ func TestWriteThroughLinks(t *testing.T) {
 // Rewriting a file keeps what an administrator set on it: ACLs, and attributes such as an
 // SELinux label. Only the ACL is checked here.
 func TestWriteKeepsAccess(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	testenv.NeedPrograms(t, "setfacl", "getfacl")
 	r := newRig(t)
@@ -127,6 +129,7 @@ func TestDiskFull(t *testing.T) {
 }
 
 func TestMakeAndRemove(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {
 		m := r.machine()
@@ -152,6 +155,7 @@ func TestMakeAndRemove(t *testing.T) {
 }
 
 func TestSetAside(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {
 		m := r.machine()
@@ -184,6 +188,7 @@ func TestSetAside(t *testing.T) {
 }
 
 func TestDelete(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {
 		m := r.machine()
@@ -207,6 +212,7 @@ func TestDelete(t *testing.T) {
 }
 
 func TestClaim(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {
 		m := r.machine()
@@ -344,6 +350,7 @@ func TestPutProgram(t *testing.T) {
 }
 
 func TestCopyProgram(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	testenv.NeedPrograms(t, "sudo")
 	eachShell(t, func(t *testing.T, r *rig) {
@@ -361,6 +368,7 @@ func TestCopyProgram(t *testing.T) {
 }
 
 func TestAddUserAndNote(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	r := newRig(t)
 	m := r.machine()
@@ -461,6 +469,7 @@ END
 // dnf cannot be run with a real package on this Debian system, so the test checks how it is
 // called.
 func TestInstallPackageByDnf(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	r := newRig(t)
 	m := r.machine()
@@ -476,6 +485,7 @@ func TestInstallPackageByDnf(t *testing.T) {
 
 // No secret appears on a local or remote command line, or in an error.
 func TestSecretsStayOffCommandLines(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	r := newRig(t, "SetEnv PATH=/recorded:/usr/sbin:/usr/bin:/sbin:/bin")
 	// Wrap the host's programs so that each records its arguments before it runs.
@@ -522,6 +532,7 @@ func TestActThatIsNone(t *testing.T) {
 
 // DoAll runs several actions in one command and stops at the first failure.
 func TestDoAll(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {
 		c := newClient(t)
@@ -561,6 +572,7 @@ func TestDoAll(t *testing.T) {
 }
 
 func TestDoAllReloadsOnce(t *testing.T) {
+	testenv.Slow(t)
 	r := newRig(t)
 	enable := host.Systemctl{Verb: host.Enable, Unit: etcdUnit}
 	_, err := r.machine().DoAll(t.Context(), []host.Act{enable, host.Systemctl{Verb: host.DaemonReload}, enable})
@@ -609,6 +621,7 @@ func TestDoAllCutAtTheEnd(t *testing.T) {
 }
 
 func TestCommand(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {
 		m := r.machine()

@@ -91,6 +91,7 @@ func (r *rig) masters() []proc {
 }
 
 func TestOneHandshake(t *testing.T) {
+	testenv.Slow(t)
 	r := newRig(t)
 	c := newClient(t)
 	const many = 20
@@ -288,6 +289,7 @@ func TestSudoSpeaksOtherLanguages(t *testing.T) {
 
 // Ubuntu's sudo is sudo-rs, which prints different messages.
 func TestOtherSudo(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	r := newRig(t)
 	for _, said := range []string{"interactive authentication is required", "I'm sorry plain. I'm afraid I can't do that"} {
@@ -300,6 +302,7 @@ func TestOtherSudo(t *testing.T) {
 
 // A login shell's output, and its use of standard input, do not affect the session.
 func TestNoisyLogin(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	testenv.NeedPrograms(t, "sudo")
 	r := newRig(t)
@@ -386,6 +389,7 @@ func socketOf(r *rig) string {
 
 // The context is cancelled before the change finishes.
 func TestDeadlineInTheMiddle(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	testenv.NeedPrograms(t, "sudo")
 	r := newRig(t)
@@ -470,6 +474,7 @@ func TestCutWhileSending(t *testing.T) {
 
 // A script that arrives only in part is not run.
 func TestCutWhileAsking(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	r := newRig(t)
 	// This ssh wrapper forwards only part of the library, or of a later request.
@@ -489,6 +494,7 @@ func TestCutWhileAsking(t *testing.T) {
 
 // The rest of an upload that has failed is not taken for requests.
 func TestUploadIsNeverRun(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	r := newRig(t)
 	m := r.machine()
@@ -684,6 +690,7 @@ func TestTunnelForbidden(t *testing.T) {
 
 // Hardened hosts may allow only one session at a time.
 func TestFewSessions(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	r := newRig(t, "MaxSessions 1")
 	m := newClient(t).Host(r.spec("root"))

@@ -6,10 +6,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
 func TestServices(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {
 		r.write("/usr/bin/systemctl", `#!/bin/sh

@@ -90,6 +90,7 @@ func TestFiles(t *testing.T) {
 }
 
 func TestDirs(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {
 		r.shell(`mkdir -p /data/etcd/member/wal /data/blank /data/mounted '/data/a b' /data/walonly /data/walin/wal
@@ -167,6 +168,7 @@ func TestUnits(t *testing.T) {
 
 // systemd 239 quotes nothing, and hides a variable whose value has a blank.
 func TestUnitsOfSystemd239(t *testing.T) {
+	testenv.Slow(t)
 	r := newRig(t)
 	m := r.machine()
 	r.shell("mkdir -p /run/units")
@@ -188,6 +190,7 @@ func TestUnitsOfSystemd239(t *testing.T) {
 // In an LXC container, /proc/uptime is the container's own, but systemd uses the clock of the
 // underlying machine. A unit's start time must not appear to be in the future.
 func TestUnitsInContainer(t *testing.T) {
+	testenv.Slow(t)
 	r := newRig(t)
 	began := time.Now()
 	up, err := os.ReadFile("/proc/uptime")
@@ -201,6 +204,7 @@ func TestUnitsInContainer(t *testing.T) {
 }
 
 func TestPortsUsersProgramsNames(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {
 		r.write("/usr/bin/etcd", "#!/bin/sh\necho 'etcd Version: 3.7.3'; echo 'Go Version: go1.26.8'\n", 0o755)
@@ -244,6 +248,7 @@ func TestPortsUsersProgramsNames(t *testing.T) {
 // Each trial runs a program with its own arguments, environment and configuration, and leaves
 // no files behind.
 func TestTrials(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {
 		r.write("/usr/bin/etcd", "#!/bin/sh\necho \"args: $*\"; echo \"name: $ETCD_NAME\"; env | grep -c ^SECRET=; [ \"$1\" ] && cat \"${1#--config-file=}\"; exit 2\n", 0o755)
@@ -264,6 +269,7 @@ func TestTrials(t *testing.T) {
 }
 
 func TestTrialVariablesAreOnNoCommandLine(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	r := newRig(t)
 	r.write("/usr/bin/etcd", "#!/bin/sh\necho \"$ETCD_TOKEN\"; tr '\\0' ' ' </proc/$PPID/cmdline\n", 0o755)
@@ -273,6 +279,7 @@ func TestTrialVariablesAreOnNoCommandLine(t *testing.T) {
 }
 
 func TestFailingProgramsDoNotHideFiles(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	r := newRig(t)
 	r.write("/etc/x", "x", 0o644)
@@ -286,6 +293,7 @@ func TestFailingProgramsDoNotHideFiles(t *testing.T) {
 
 // A file's change time is its inode's ctime, because its mtime can be set to any value.
 func TestFileChanged(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {
 		m := r.machine()
@@ -341,6 +349,7 @@ func TestVersionIsAskedOnce(t *testing.T) {
 
 // Look reports the versions that the package manager can install.
 func TestOffers(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {
 		r.write("/usr/bin/apt-cache", "#!/bin/sh\n[ \"$*\" = 'madison -- etcd-server' ] && printf ' etcd-server | 3.6.16-1 | http://mirror.example trixie/main amd64 Packages\\n etcd-server | 3.5.16-4+b1 | http://mirror.example trixie/main amd64 Packages\\n'\n", 0o755)
@@ -350,6 +359,7 @@ func TestOffers(t *testing.T) {
 }
 
 func TestAddresses(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	r := newRig(t)
 	var want []string
@@ -507,6 +517,7 @@ func certificate(t *testing.T, parent *x509.Certificate, signer any) (pair tls.C
 // Without root privileges, Look returns everything that is readable and reports the rest as
 // inaccessible.
 func TestReadOnly(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	r := newRig(t)
 	r.write("/usr/bin/sudo", "#!/bin/sh\necho called >>/tmp/sudo\nexit 1\n", 0o755)
@@ -538,6 +549,7 @@ func TestReadOnly(t *testing.T) {
 // A directory may be world-readable, as a mounted disk is, but hold data that only etcd can
 // read. Its contents are then reported as unknown.
 func TestHiddenData(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	r := newRig(t)
 	r.shell("mkdir -p /data/etcd/member/wal /data/wal /data/blank; echo x >/data/wal/0.wal; chmod 0600 /data/wal/0.wal; chmod 0700 /data/etcd/member")
@@ -553,6 +565,7 @@ func TestHiddenData(t *testing.T) {
 
 // Look changes nothing on the host.
 func TestLookChangesNothing(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	r := newRig(t)
 	m := r.machine()
@@ -591,6 +604,7 @@ func TestLookEndsWithItsContext(t *testing.T) {
 }
 
 func TestUnitsThatStopWithAnother(t *testing.T) {
+	testenv.Slow(t)
 	r := newRig(t)
 	r.shell("mkdir -p /run/units")
 	unit := func(name string, properties ...string) {
@@ -628,6 +642,7 @@ func TestUnitsThatStopWithAnother(t *testing.T) {
 
 // systemd 219 fails if it is asked for a property that it lacks.
 func TestOldSystemdLosesOnlyWhatItLacks(t *testing.T) {
+	testenv.Slow(t)
 	r := newRig(t)
 	r.shell("mkdir -p /run/units")
 	r.write("/run/units/.old", "", 0o644)

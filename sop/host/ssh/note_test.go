@@ -5,10 +5,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
 func TestQueuedNote(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {
 		c := newClient(t)

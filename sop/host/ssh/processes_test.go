@@ -72,6 +72,7 @@ func TestServiceOfAProcess(t *testing.T) {
 }
 
 func TestSystem(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	r := newRig(t)
 	r.write("/usr/bin/systemctl", "#!/bin/sh\ncat <<'E'\nLANG=C\nETCD_NAME=$'it\\'s'\nOLD=a b\nE\n", 0o755)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/host/ssh"
 )
 
@@ -43,6 +44,7 @@ func words() []string {
 }
 
 func TestQuote(t *testing.T) {
+	testenv.Slow(t)
 	for _, shell := range shells(t) {
 		for _, w := range words() {
 			require.Equal(t, w+".", echoed(t, shell, ssh.Quote(w)), "%s: %q", shell, w)

@@ -14,6 +14,7 @@ import (
 )
 
 func TestFetch(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {
 		m := r.machine()
@@ -46,6 +47,7 @@ func TestFetch(t *testing.T) {
 
 // A read-only client can read as root if Config.Root is set.
 func TestFetchAsRoot(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	r := newRig(t)
 	r.write("/data/secret", "log", 0o600)
@@ -77,6 +79,7 @@ while :; do sleep 0.05; done
 `
 
 func TestReplayLog(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {
 		m := r.machine()
@@ -117,6 +120,7 @@ func TestReplayLog(t *testing.T) {
 // If the WAL or the whole member directory is a symbolic link to another disk, the link's
 // target is copied, not the link.
 func TestReplayLogBehindLinks(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {
 		m := r.machine()
@@ -140,6 +144,7 @@ func TestReplayLogBehindLinks(t *testing.T) {
 }
 
 func TestCopyDir(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {
 		m := r.machine()
@@ -163,6 +168,7 @@ func TestCopyDir(t *testing.T) {
 }
 
 func TestLinkDir(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {
 		m := r.machine()
@@ -195,6 +201,7 @@ func TestLinkDir(t *testing.T) {
 }
 
 func TestSetAsideRenamesALinkToTheWAL(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {
 		m := r.machine()
@@ -213,6 +220,7 @@ func TestSetAsideRenamesALinkToTheWAL(t *testing.T) {
 }
 
 func TestMountsAndSearch(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {
 		r.shell("mkdir -p /data/conf")

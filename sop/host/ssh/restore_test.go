@@ -30,6 +30,7 @@ for a; do case $a in *-dir=*) ;; *) printf '%s\n' "$a" ;; esac; done >"$data/mem
 `
 
 func TestPutFile(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	eachShell(t, func(t *testing.T, r *rig) {
 		m := r.machine()

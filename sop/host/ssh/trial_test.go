@@ -69,6 +69,7 @@ func TestTrialServesOnACopyWithoutANetwork(t *testing.T) {
 }
 
 func TestTimeLimitOfATrial(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	r := newRig(t)
 	r.shell("rm /usr/bin/timeout") // it may be a link to a program with many names

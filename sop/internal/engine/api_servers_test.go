@@ -8,12 +8,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 )
 
 func TestChangeOfMembersWarnsOfAPIServers(t *testing.T) {
+	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		content, err := os.ReadFile(g.Inventory())

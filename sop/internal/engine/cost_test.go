@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -35,6 +36,7 @@ func (h countingHost) Look(ctx context.Context, q host.Question) (host.Facts, er
 // Hosts are observed in full only so often, and yet always between the last change and one
 // whose safeguards depend on them.
 func TestFullObservations(t *testing.T) {
+	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		run := func(p plan.Procedure, most int32) {
 			op := g.Operator()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
@@ -49,6 +50,7 @@ func namesUnknownEtcd(c plan.Consent) bool {
 }
 
 func TestUnknownEtcdIsNotStoppedWithoutConsent(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	fake.InFakeTime(t, 4, func(g *fake.Rig) {
 		m := withStagingCopy(g)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
@@ -37,6 +38,7 @@ func TestBrokenLinksCountInEveryProcedure(t *testing.T) {
 }
 
 func TestBrokenLinksCountForSeveralMembersAndTheLeader(t *testing.T) {
+	testenv.Slow(t)
 	fake.InFakeTime(t, 5, func(g *fake.Rig) {
 		g.UpWith()
 		g.Lead(fake.Hosts[0])

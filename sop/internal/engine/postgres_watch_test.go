@@ -126,6 +126,7 @@ func TestComparisonDoesNotEndARepair(t *testing.T) {
 }
 
 func TestStopClusterWatchesTheVIP(t *testing.T) {
+	testenv.Slow(t)
 	for _, c := range []struct {
 		version          string
 		isAtRisk, isLost bool

@@ -410,6 +410,7 @@ func TestResumedRollbackChecksTheHosts(t *testing.T) {
 }
 
 func TestRemovalWarnsOfUnknownClients(t *testing.T) {
+	testenv.Slow(t)
 	for _, p := range []plan.Procedure{procedure.RemoveMember{Host: fake.Hosts[1], Stamp: "20260102T150405Z"}, procedure.ReplaceMember{Old: fake.Hosts[1], New: fake.Hosts[4], Stamp: "20260102T150405Z"}} {
 		fake.InFakeTime(t, 4, func(g *fake.Rig) {
 			g.UpWith()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
@@ -43,6 +44,7 @@ func (fixedPlan) String() string { return "fixed" }
 func (p fixedPlan) Plan(view.View) (plan.Plan, error) { return p.plan, nil }
 
 func TestRefusalNamesEveryMissingWaiver(t *testing.T) {
+	testenv.Slow(t)
 	onHosts := func(name string, hosts ...string) plan.Safeguard {
 		return plan.Safeguard{Name: name, Risk: "harm by " + name, Holds: func(view.View) error {
 			return plan.RefusalSpec{Found: name + " fails"}.BuildForHosts(hosts)

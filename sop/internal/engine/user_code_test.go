@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
@@ -76,6 +77,7 @@ func TestPanicReleasesTheLock(t *testing.T) {
 }
 
 func TestPlanThatNeverBecomesEmpty(t *testing.T) {
+	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		_, err := g.Operator().Do(faultyProcedure{reach: func(string) {}})

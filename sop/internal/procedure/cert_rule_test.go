@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
@@ -206,6 +207,7 @@ func withCompanyCerts(t *testing.T, test func(g *fake.Rig, company *companyCA)) 
 }
 
 func TestNoProcedureLeavesTheCompanyCA(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	h := fake.Hosts[1]
 	repair := func() plan.Procedure { return procedure.RepairMember{Hosts: []string{h}, Since: time.Now()} }

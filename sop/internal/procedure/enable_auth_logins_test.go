@@ -176,6 +176,7 @@ func TestMissingPasswordIsNotADifferentOne(t *testing.T) {
 
 // A file that no process reads needs no reload. A user without a password is kept.
 func TestEnableAuthCompletesTheLoginOfAnUnusedFile(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		withoutLogins(g)

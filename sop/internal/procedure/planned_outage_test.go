@@ -654,6 +654,7 @@ func TestInterruptedStopLeadsToStartCluster(t *testing.T) {
 }
 
 func TestKeysOfAPausedScopeStayWhileAnInstanceMayExist(t *testing.T) {
+	testenv.Slow(t)
 	onSite(t, func(s site) {
 		s.put("/pg/pg-test/members/pg-test-2", `{"api_url":"http://`+fake.PgHosts[1]+`:8008/patroni"}`)
 		s.Must(stopCluster)

@@ -140,6 +140,7 @@ func TestRenumberingAMajority(t *testing.T) {
 }
 
 func TestClonesOfRunningMembersAreRefused(t *testing.T) {
+	testenv.Slow(t)
 	beforeRenumbering(t, "the originals serve", func(g *fake.Rig) {
 		g.Must(g.Snapshot())
 		for original, clone := range map[string]string{oldA: newA, oldB: newB, oldC: newC} {

@@ -165,6 +165,7 @@ func TestRestoreGivenUp(t *testing.T) {
 // If a restore was never completed but its cluster has served clients, a rerun does not
 // recreate the data of a single member that lost it.
 func TestRestoreGoesOnAfterItsClusterHasServed(t *testing.T) {
+	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		g.LoseQuorum()
@@ -190,6 +191,7 @@ func TestRestoreGoesOnAfterItsClusterHasServed(t *testing.T) {
 // A restore resumes on a host that lost power after the new WAL was in place but before the
 // data was. The new WAL has the same name as the old one, which was set aside.
 func TestRestoreAfterALogWithoutItsData(t *testing.T) {
+	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.Write(fake.InventoryText(3, "", "        etcd_wal_dir: /wal/etcd\n"))
 		g.UpWith()
@@ -348,6 +350,7 @@ func TestRestoreRefusals(t *testing.T) {
 // If the admin host reaches no member or only one, the cluster is not assumed to have lost
 // quorum. It is not restored over, rebuilt or destroyed.
 func TestRestoreOverAClusterThatIsOutOfReach(t *testing.T) {
+	testenv.Slow(t)
 	for name, reached := range map[string][]string{"no member answers": nil, "one answers": fake.Hosts[:1]} {
 		t.Run(name, func(t *testing.T) {
 			fake.InFakeTime(t, 3, func(g *fake.Rig) {
@@ -407,6 +410,7 @@ func TestRestoreWithClients(t *testing.T) {
 // destroyCluster abandons a restore, even one that was interrupted before it recorded the
 // cluster ID.
 func TestGiveUpARestore(t *testing.T) {
+	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		g.LoseQuorum()
@@ -418,6 +422,7 @@ func TestGiveUpARestore(t *testing.T) {
 // A CA that expires soon does not block a restore. An expired CA is detected before the old
 // members are taken down.
 func TestRestoreWithACAThatEnds(t *testing.T) {
+	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		g.LoseQuorum()
@@ -667,6 +672,7 @@ func TestSurvivorsThatWereSetAside(t *testing.T) {
 // If a restore with -again is interrupted near its end, the same command completes it, however
 // much later it is run.
 func TestRestoreAgainIsEnded(t *testing.T) {
+	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		g.Must(g.Snapshot())

@@ -62,6 +62,7 @@ func TestStatusNamesAnOutdatedWAL(t *testing.T) {
 }
 
 func TestEarlierDataIsNoOldCopy(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	first := fake.Hosts[0]
 	withWish(t, "", func(g *fake.Rig) {
@@ -107,6 +108,7 @@ func TestPurgeSparesOtherFilesInAnOldCopy(t *testing.T) {
 }
 
 func TestDataThatIsSetAsideHasNoLinkToTheWAL(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	first := fake.Hosts[0]
 	withWish(t, "etcd_wal_dir: "+newWALDir, func(g *fake.Rig) {
@@ -124,6 +126,7 @@ func TestDataThatIsSetAsideHasNoLinkToTheWAL(t *testing.T) {
 }
 
 func TestUnitThatWasLeftBehindIsRepaired(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	first := fake.Hosts[0]
 	withWish(t, "etcd_data: "+newDataDir, func(g *fake.Rig) {

@@ -110,6 +110,7 @@ func TestRemoveLivingBesideADead(t *testing.T) {
 // A partitioned member is treated as dead: the status reports it, adding a member is refused,
 // and removing it does not lower the fault tolerance.
 func TestCutOffIsAsGoodAsDead(t *testing.T) {
+	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		g.Lead(fake.Hosts[1])

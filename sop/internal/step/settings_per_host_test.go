@@ -78,6 +78,7 @@ func TestSettingOfOneHostIsAppliedToThatHost(t *testing.T) {
 }
 
 func TestValueThatMustBeEqualIsRefused(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for name, variable := range map[string]string{
 		"etcd_heartbeat_interval":  "etcd_heartbeat_interval: 150",

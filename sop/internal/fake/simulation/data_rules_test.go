@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
@@ -30,6 +31,7 @@ func losesWrites(g *fake.Rig, name string) {
 }
 
 func TestEachDataRuleRefusesUnlessSwitchedOff(t *testing.T) {
+	testenv.Slow(t)
 	a, b, c := fake.Hosts[0], fake.Hosts[1], fake.Hosts[2]
 	emptied := func(g *fake.Rig) { g.OnHost(a, host.Delete{Path: config.DefaultDataDir + "/member"}) }
 	cutOff := func(g *fake.Rig) {
@@ -121,6 +123,7 @@ func TestEachDataRuleRefusesUnlessSwitchedOff(t *testing.T) {
 }
 
 func TestMemberThatLostWritesIsAvoidedAndRebuilt(t *testing.T) {
+	testenv.Slow(t)
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {
 		g.UpWith()
 		v := g.Look()
@@ -149,6 +152,7 @@ func TestConsentNamesTheLastCopy(t *testing.T) {
 // The first member loses a write while the second is down, and the third starts empty and copies
 // the first. The two are a quorum, and their next write takes the revision of the lost one.
 func TestDiscardingAWriteThatTheQuorumLostNeedsConsent(t *testing.T) {
+	testenv.Slow(t)
 	only := fake.Hosts[1]
 	for name, events := range map[string]string{
 		"damaged WAL": "damage-wal 1 2; lose-writes 0; unlink 2",

@@ -61,6 +61,7 @@ func TestVoterThatNeverStartedIsNotCalledLost(t *testing.T) {
 }
 
 func TestIdentityIsNamed(t *testing.T) {
+	testenv.Slow(t)
 	for text, want := range map[string]string{
 		"3 env new root; same-ids":           "separate clusters with the same IDs",
 		"3 env new root; never-start":        "the same member name, vm",

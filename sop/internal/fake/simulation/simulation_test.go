@@ -253,6 +253,7 @@ func TestSimulationFinishesAnInterruptedReplacement(t *testing.T) {
 }
 
 func TestSimulationFailsWithoutEachRule(t *testing.T) {
+	testenv.Slow(t)
 	for _, tc := range []struct {
 		off      view.DataRuleSet
 		incident string

@@ -87,6 +87,7 @@ func TestSurvivorsAvoidAMemberThatLostWrites(t *testing.T) {
 }
 
 func TestSurvivorsNeedAWaiverToFallBackToLostWrites(t *testing.T) {
+	testenv.Slow(t)
 	afterLostWrites(t, "5 pigsty root records; lose-writes 1; lose-host 0 2 3; stop 1 4", func(s *simulation) {
 		s.World.Hazards = func(where, what string) fake.Fault {
 			if where == fake.Hosts[4] && strings.HasPrefix(what, "bring a copy") {

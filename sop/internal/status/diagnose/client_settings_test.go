@@ -27,6 +27,7 @@ func (c *remedyCase) restartPatronisWith(old, replacement string) {
 }
 
 func TestWrongEndpointsAreAnOutageAndKeepTheKeys(t *testing.T) {
+	testenv.Slow(t)
 	inClientSite(t, func(c *remedyCase, pg *fake.Postgres) {
 		pg.Leader = fake.PgHosts[1]
 		c.restartPatronisWith(":2379", "0:2379")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
@@ -53,6 +54,7 @@ func healthyCase(g *fake.Rig, amend func(host.Question, *host.Facts)) *remedyCas
 }
 
 func TestEtcdWithDefaultSettingsIsNoSecondCluster(t *testing.T) {
+	testenv.Slow(t)
 	const defaultDir = "/default.etcd"
 	runsWithDefaults := func(q host.Question, f *host.Facts) {
 		if len(q.Processes) > 0 {

@@ -87,6 +87,7 @@ func TestWipedMemberIsNotBlamedOnItsEndpoints(t *testing.T) {
 
 // Missing data is replaced without a question only if the member's own directory is in place.
 func TestEmptiedDirectoryIsDistinguishedFromAnUnmountedDisk(t *testing.T) {
+	testenv.Slow(t)
 	const dir = config.DefaultDataDir
 	untouched := func(m *fake.Machine) { m.Mkdir(dir, "etcd", "etcd", 0o700) }
 	emptied := func(m *fake.Machine) { untouched(m); m.Files[dir].Since = time.Now() }

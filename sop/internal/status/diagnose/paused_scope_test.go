@@ -5,11 +5,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 )
 
 func TestKeysOfAPausedScopeAreKeptWhileAFileNamesIt(t *testing.T) {
+	testenv.Slow(t)
 	const deletion = "etcdctl del --prefix /pg/pg-test/"
 	inClientSite(t, func(c *remedyCase, pg *fake.Postgres) {
 		c.Lose(fake.Hosts[:3]...)
