@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// misplacedKeys warns of valid YAML that a wrong indentation has given another meaning.
-func (l *linter) misplacedKeys(h Host) {
+// checkMisplacedKeys warns of valid YAML that a wrong indentation has given another meaning.
+func (l *linter) checkMisplacedKeys(h Host) {
 	if slices.Contains([]string{"vars", "hosts", "children"}, h.Name) {
 		l.add(h.at(), Warning, h.Name+" is read as the name of a host", "indent it as far as the hosts: above it")
 	}

@@ -72,9 +72,9 @@ func (g *Group) unnumberedName(h Host) string {
 	return h.Name
 }
 
-// addresses warns about address variables that cannot be used. They often refer to Ansible's
+// checkAddresses warns about address variables that cannot be used. They often refer to Ansible's
 // facts. That is no error, because a member's URLs are read from its host.
-func (l *linter) addresses(h Host) {
+func (l *linter) checkAddresses(h Host) {
 	x := l.v.hostVars(h.Name)
 	for _, name := range x.addressSources() {
 		y, _ := x.get(name)
