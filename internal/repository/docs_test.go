@@ -145,6 +145,37 @@ func TestPagesGiveValidCommands(t *testing.T) {
 	require.Greater(t, checked, 100, "command lines were found at all")
 }
 
+// A command in a sentence may have placeholders, or lack its arguments. So only its options are checked.
+func TestSentencesGiveValidOptions(t *testing.T) {
+	options := map[string][]string{}
+	for _, target := range command.Targets() {
+		for _, flag := range target.Flags {
+			options[target.Name] = append(options[target.Name], flag.Name)
+		}
+	}
+	codeSpan := regexp.MustCompile("`(?:etcdrill )?([^`\n]+)`")
+	option := regexp.MustCompile(` -(\w+)`)
+	for _, name := range Pages(t) {
+		for _, span := range codeSpan.FindAllStringSubmatch(ReadFile(t, name), -1) {
+			text := span[1]
+			if strings.Contains(text, "-waive=") && !strings.Contains(text, "-reason") && !isGenerated(t, name) {
+				t.Errorf("%s: %s needs -reason", name, span[0])
+			}
+			target, _, _ := strings.Cut(text, " ")
+			for _, found := range option.FindAllStringSubmatch(text, -1) {
+				if known, isTarget := options[target]; isTarget && !slices.Contains(known, found[1]) {
+					t.Errorf("%s: %s: %s has no option -%s", name, span[0], target, found[1])
+				}
+			}
+		}
+	}
+}
+
+// isGenerated is true for the pages that define the options one by one.
+func isGenerated(t *testing.T, page string) bool {
+	return strings.HasPrefix(ReadFile(t, page), "<!-- Code generated")
+}
+
 // codeBlocks returns the lines of a page that are indented, or fenced as sh.
 func codeBlocks(page string) string {
 	var b strings.Builder

@@ -20,9 +20,10 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// TestManual types the command lines of the README, docs/tasks and docs/lab as a reader would, in one lab
-// for each page. It checks each exit status, and the output that the page shows. manualSettings has what a
-// page assumes. A block that cannot run has a comment before it: <!-- not run: REASON -->.
+// TestManual types the command lines of the README, firstChangePage, docs/tasks and docs/lab as a reader
+// would, in one lab for each page. It checks each exit status, and the output that the page shows.
+// manualSettings has what a page assumes. A block that cannot run has a comment before it:
+// <!-- not run: REASON -->.
 func TestManual(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -46,9 +47,12 @@ func TestManual(t *testing.T) {
 
 func manualPages(t *testing.T) []string {
 	return slices.DeleteFunc(repository.Pages(t), func(name string) bool {
-		return name != "README.md" && !strings.HasPrefix(name, "docs/tasks/") && !strings.HasPrefix(name, "docs/lab/")
+		isInGuides := strings.HasPrefix(name, "docs/tasks/") || strings.HasPrefix(name, "docs/lab/")
+		return name != "README.md" && name != firstChangePage && !isInGuides
 	})
 }
+
+const firstChangePage = "docs/operating/first-change.md"
 
 // rehearsalsPage runs the rehearsals that other pages repeat. They are slow, and change nothing for later lines.
 const rehearsalsPage = "docs/lab/rehearsals.md"

@@ -68,11 +68,24 @@ var manualSettings = map[string]pageSetting{
 	"README.md": {
 		start: withCluster("-hosts=10.10.10.13,10.10.10.20,10.10.10.21,10.10.10.22") + ownInventory,
 		lines: map[string]lineSetting{
+			"status -sudo": {
+				before: "etcdrill lab:fault stop:10.10.10.11,stop:10.10.10.12",
+				after:  "etcdrill startMember 10.10.10.11,10.10.10.12",
+			},
 			"export INVENTORY=~/pigsty": {before: `ln -s "$(dirname "$INVENTORY")" pigsty`},
 			"scenario:run":              {before: oneScenario, after: "test -s results.xml"},
 		},
 	},
 
+	firstChangePage: {
+		lines: map[string]lineSetting{
+			"-expect=": {
+				before:  `etcdrill addMember 10.10.10.13 -plan -sudo | sed -n 's/.*-expect=\(\w*\).*/\1/p' >hash`,
+				replace: []string{"912a5eee97f6", "$(cat hash)", "23:00", "2999-01-01T00:00:00Z"},
+			},
+			"journal.jsonl": {before: `ln -s "$(dirname "$INVENTORY")/.etcdrill" .`, prints: "CHG-1234"},
+		},
+	},
 	"docs/tasks/authentication.md": {
 		lines: map[string]lineSetting{"enableAuth -plan": {before: setVariable("etcd_root_password: Manual.Root")}},
 	},
