@@ -46,9 +46,10 @@ var (
 	clientSideID = regexp.MustCompile(`^(?:client-(?:rejected|cannot-connect|fails)$|patroni-|postgres-|vip-|endpoints-)`)
 	// onlyLooks matches the commands that change nothing. status -sudo is none of them: it leads to a repair.
 	onlyLooks = regexp.MustCompile(`etcdrill status$|patronictl .*\blist\b|journalctl|systemctl --failed`)
-	// refersElsewhere matches advice that another diagnosis, a run or a refusal takes the place of.
+	// refersElsewhere matches advice that another diagnosis, a run or a refusal takes the place of. It also
+	// matches advice about a program that has no known unit.
 	refersElsewhere = regexp.MustCompile(`Repair [a-z-]+ first|repair this too|Wait until that run|would refuse it now|` +
-		`in the way in which it was started`)
+		`in the way in which it was started|another application_name`)
 )
 
 // ClientDeadEnds returns the IDs of the diagnoses on the clients' side that need action, and have no command

@@ -830,7 +830,7 @@ var topics = []struct {
 		Name: "survivors",
 		Checks: "refuses `snapshot -survivors` if etcdrill cannot read a member's log, because that log may have " +
 			"newer writes. A log that seems to be missing might be on a disk that is not mounted. If a host's data " +
-			"is really lost, add `-waive=survivors:HOST`. You also need that waiver if a member has writes that the " +
+			"is really lost, add `-waive=survivors:HOST -reason=TEXT`. You also need that waiver if a member has writes that the " +
 			"snapshot would lack",
 		Risk:   "acknowledged writes that no other member has are lost",
 		ByHand: show.OnHost("etcdutl snapshot status %s/member/snap/db", show.DataDir()),
