@@ -168,8 +168,7 @@ func (o Ending) missingPrimariesText() string {
 	}
 	var names []string
 	for _, p := range step.PatroniClusters(v) {
-		reports := slices.Collect(maps.Values(p.Reports))
-		if len(reports) > 0 && !slices.ContainsFunc(reports, patroni.Member.Leads) {
+		if !slices.ContainsFunc(slices.Collect(maps.Values(p.Reports)), patroni.Member.Leads) {
 			names = append(names, p.Name)
 		}
 	}

@@ -45,12 +45,13 @@ func unmanagedInstances(v view.View) []recovery.Instance {
 // unprovenInstances adds the replicas that do not stream from their primary. A pause, or a rewind that is
 // turned off, can leave a diverged instance under a Patroni that runs. A recovery reports those of its own pause.
 func unprovenInstances(v view.View) []recovery.Instance {
+	// A paused Patroni goes on reporting the role of a stopped instance.
+	leads := func(i recovery.Instance) bool { return i.Runs() && i.Status.Leads() }
 	return instancesWhere(v, func(i recovery.Instance, isManaged bool) bool {
-		if !isManaged || !i.Answers() || i.Status.Leads() || i.Streams() {
+		if !isManaged || !i.Answers() || leads(i) || i.Streams() {
 			return !isManaged
 		}
 		_, isInRecovery := recovery.PausedScope(v, i.Config.Prefix)
-		leads := func(other recovery.Instance) bool { return other.Status.Leads() }
 		return !isInRecovery && slices.ContainsFunc(recovery.Siblings(v, i), leads)
 	})
 }

@@ -121,6 +121,19 @@ func TestReplicaThatDoesNotStreamIsCompared(t *testing.T) {
 	}
 }
 
+func TestStoppedPrimaryUnderAPauseIsCompared(t *testing.T) {
+	inClientSite(t, func(c *remedyCase, pg *fake.Postgres) {
+		former := c.failOver(pg)
+		former.StartPatroni()
+		time.Sleep(time.Minute)
+		former.Patroni.OtherRecords = true
+		c.amendReplies(former.Name, `"replication_state":"streaming","role":"replica"`, `"pause":true,"role":"primary"`)
+		c.amendReplies(former.Name, `"state":"running"`, `"state":"stopped"`)
+		c.inspectionSays(former, "running", "stopped")
+		require.Contains(t, c.diagnosis("postgres-diverged", former.Name).Remedy[0], "cp -aLT /pg/data")
+	})
+}
+
 // amendReplies replaces a text in what the Patroni on a host answers.
 func (c *remedyCase) amendReplies(name, old, text string) {
 	c.amend(func(_ string, _ host.Question, f *host.Facts) {
