@@ -20,6 +20,7 @@ type Connections struct {
 	config        *Config
 	liveEndpoints func() []string    // of the voters that last responded
 	hostPlaces    parallel.Semaphore // see ForEachHost
+	hostTurns     sync.Map           // a parallel.Semaphore by host; see awaitTurnOn
 
 	lock    sync.Mutex
 	members map[string]Etcd      // by endpoint

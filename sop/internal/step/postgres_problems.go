@@ -200,7 +200,7 @@ func checkPrimaryServes(v view.View, p health.PostgresView) error {
 	if err := checkLeaderKey(p); err != nil {
 		return err
 	}
-	primary := instanceOn(v, p.Leader)
+	primary := instanceOfCluster(v, p.Leader, p.Name)
 	switch {
 	case primary.LacksSyncStandby():
 		return fmt.Errorf("the primary of %s, on %s, cannot commit without a synchronous standby", p.Name, p.Leader)
@@ -234,6 +234,19 @@ func wasRecovered(v view.View, name string) bool {
 func instanceOn(v view.View, name string) recovery.Instance {
 	h := view.HostOrZero(v, name)
 	return recovery.ReadInstance(v, h, view.ManagedPatroni(h))
+}
+
+// instanceOfCluster is instanceOn for a host that may have instances of several clusters.
+func instanceOfCluster(v view.View, name, cluster string) recovery.Instance {
+	h := view.HostOrZero(v, name)
+	if view.ManagedPatroni(h).Scope != cluster {
+		for _, config := range view.PatroniInstances(h) {
+			if config.Scope == cluster {
+				return recovery.ReadInstance(v, h, config)
+			}
+		}
+	}
+	return instanceOn(v, name)
 }
 
 func checkPatronisReachEtcd(v view.View, p health.PostgresView) error {
