@@ -251,10 +251,23 @@ func (l *link) session(ctx context.Context) (*session, error) {
 		}
 		s, err := l.open(ctx, a)
 		// If the connection turns out to be dead, reconnect. Nothing was sent yet.
-		if err == nil || try > 0 || ctx.Err() != nil || a.master.alive() {
+		if err == nil || try > 0 || ctx.Err() != nil || !a.hasEnded(err) {
 			return s, err
 		}
 	}
+}
+
+// hasEnded reports whether the connection is gone, after a session could not be opened on it. A master
+// stops serving a moment before it exits, and ssh then tries the ProxyCommand of clientArgs.
+func (a *attempt) hasEnded(ofSession error) bool {
+	if strings.Contains(ofSession.Error(), "_exchange_identification") {
+		const timeToExit = time.Second
+		select {
+		case <-a.master.done:
+		case <-time.After(timeToExit):
+		}
+	}
+	return !a.master.alive()
 }
 
 // release returns a session for reuse, or closes it if it cannot be reused.

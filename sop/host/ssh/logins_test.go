@@ -1,10 +1,13 @@
 package ssh_test
 
 import (
+	"bufio"
 	"fmt"
+	"net"
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -24,11 +27,37 @@ func TestManyLoginsAtOneSSHD(t *testing.T) {
 	for i := range 40 {
 		hosts = append(hosts, c.Host(r.spec("root", func(h *inventory.Host) { h.Name = fmt.Sprint("host", i) })))
 	}
-	require.NoError(t, parallel.Each(hosts, func(h *ssh.Machine) error {
-		_, err := h.Look(t.Context(), host.Question{})
-		return err
-	}))
-	log, err := os.ReadFile(r.log)
-	require.NoError(t, err)
-	require.Contains(t, strings.ToLower(string(log)), "maxstartups", "sshd has dropped some")
+	drops := func() int {
+		log, _ := os.ReadFile(r.log) // it counts none then
+		return strings.Count(strings.ToLower(string(log)), "past maxstartups")
+	}
+	others := r.beginLogins(10)
+	before := drops()
+	ended := make(chan error, 1)
+	go func() {
+		ended <- parallel.Each(hosts, func(h *ssh.Machine) error {
+			_, err := h.Look(t.Context(), host.Question{})
+			return err
+		})
+	}()
+	require.Eventually(t, func() bool { return drops() > before }, patience, 10*time.Millisecond, "sshd drops a login")
+	for _, conn := range others {
+		require.NoError(t, conn.Close())
+	}
+	require.NoError(t, <-ended)
+}
+
+// beginLogins returns connections that sshd has accepted, and that do not log in.
+func (r *rig) beginLogins(n int) (all []net.Conn) {
+	for len(all) < n {
+		conn, err := net.Dial("tcp", r.address())
+		require.NoError(r.t, err)
+		banner, _ := bufio.NewReader(conn).ReadString('\n') // it has none if it is dropped
+		if strings.HasPrefix(banner, "SSH-2.0") {
+			all = append(all, conn)
+		} else {
+			require.NoError(r.t, conn.Close())
+		}
+	}
+	return all
 }
