@@ -2,7 +2,6 @@ package membership
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"errors"
 	"flag"
@@ -34,65 +33,22 @@ var (
 
 // A victim is a procedure whose etcdrill process is killed during the test.
 type victim struct {
-	args   func(t *testing.T, g *labtest.Cluster) []string
-	spares []string
+	args func(t *testing.T, g *labtest.Cluster) []string
 	// prepare puts the lab into the procedure's starting state. It works both on a new lab and
 	// after the procedure has run.
 	prepare func(t *testing.T, g *labtest.Cluster)
 	loaded  bool // the cluster exists throughout, so a workload runs
-	// after makes checks in addition to the end state. began is the start time of the first
-	// run.
-	after func(t *testing.T, g *labtest.Cluster, began time.Time)
+	// after makes checks in addition to the end state.
+	after func(t *testing.T, g *labtest.Cluster)
 }
 
 func words(w ...string) func(*testing.T, *labtest.Cluster) []string {
 	return func(*testing.T, *labtest.Cluster) []string { return w }
 }
 
-// reset returns a host to its state before it was ever a member.
-func reset(t *testing.T, g *labtest.Cluster, name string) {
-	t.Helper()
-	v := labtest.Observe(t, g.Rig)
-	if _, in := v.At(name); in {
-		labtest.MustRun(t, g.Rig, labtest.Remove(name), labtest.Waiving("spare"))
-	}
-	labtest.MustRun(t, g.Rig, sop.PurgeHost{Host: name})
-	for _, pattern := range []string{"etcd/etcd-4.*", "csr/etcd-4.*"} {
-		names, err := filepath.Glob(filepath.Join(filepath.Dir(g.Inventory()), "files", "pki", pattern))
-		require.NoError(t, err)
-		for _, n := range names {
-			require.NoError(t, os.Remove(n))
-		}
-	}
-}
-
+// victims leaves out the procedures whose kill sweeps .ci/run samples.
 func victims() map[string]victim {
 	return map[string]victim{
-		"addMember": {
-			args: words("addMember", h13), spares: []string{h13}, loaded: true,
-			prepare: func(t *testing.T, g *labtest.Cluster) {
-				labtest.EnsureCluster(t, g)
-				reset(t, g, h13)
-			},
-		},
-		"removeMember of the leader": {
-			args: words("removeMember", h10, "-waive=spare", "-reason=test"), loaded: true,
-			prepare: func(t *testing.T, g *labtest.Cluster) {
-				labtest.EnsureCluster(t, g)
-				if _, in := labtest.Observe(t, g.Rig).At(h10); !in {
-					content, err := os.ReadFile(g.Inventory())
-					require.NoError(t, err)
-					// Reuse the old etcd_seq so that all runs are comparable.
-					content = bytes.Replace(content, []byte("      hosts:\n"), []byte("      hosts:\n        "+h10+": { etcd_seq: 1 }\n"), 1)
-					require.NoError(t, os.WriteFile(g.Inventory(), content, 0o644))
-					labtest.MustRun(t, g.Rig, sop.PurgeHost{Host: h10})
-					labtest.MustRun(t, g.Rig, sop.AddMember{Host: h10})
-					// addMember leaves this empty directory, and createCluster does not.
-					require.NoError(t, os.Remove(filepath.Join(g.Lab.Root(h10), config.JoinDropInDir)))
-				}
-				lead(t, g, h10)
-			},
-		},
 		"createCluster": {
 			args: words("createCluster"),
 			prepare: func(t *testing.T, g *labtest.Cluster) {
@@ -123,21 +79,9 @@ func victims() map[string]victim {
 			args: func(t *testing.T, g *labtest.Cluster) []string {
 				return []string{"restore", filepath.Join(g.State(), "kept.db"), "-confirm=" + sop.ID(labtest.Observe(t, g.Rig).ClusterID())}
 			},
-			after: func(t *testing.T, g *labtest.Cluster, _ time.Time) {
+			after: func(t *testing.T, g *labtest.Cluster) {
 				for _, name := range []string{h10, h11, h12} {
 					require.EqualValues(t, 5, g.CountKeys(t, name, "/kept"))
-				}
-			},
-		},
-		"restart": {
-			args: words("restart"), loaded: true,
-			prepare: func(t *testing.T, g *labtest.Cluster) {
-				labtest.EnsureCluster(t, g)
-				lead(t, g, h11)
-			},
-			after: func(t *testing.T, g *labtest.Cluster, began time.Time) {
-				for _, name := range g.Lab.Info().Hosts {
-					require.True(t, labtest.UnitOf(t, g.Rig, name).Since.After(began), "etcd on %s was not restarted", name)
 				}
 			},
 		},
@@ -173,7 +117,7 @@ func TestKilled(t *testing.T) {
 	for name, v := range victims() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			rig := labtest.BuildSpec(t, scenarios.RigSpec{Inventory: []byte(labtest.ThreeHosts), Spares: v.spares, Executable: exe})
+			rig := labtest.BuildSpec(t, scenarios.RigSpec{Inventory: []byte(labtest.ThreeHosts), Executable: exe})
 			g := labtest.On(rig)
 			v.prepare(t, g)
 			points := filepath.Join(t.TempDir(), "points")
@@ -240,7 +184,7 @@ func operator(t *testing.T, g *labtest.Cluster, v victim, f func(args []string))
 		f(args)
 	}
 	if v.after != nil {
-		v.after(t, g, began)
+		v.after(t, g)
 	}
 	return left(t, g)
 }
