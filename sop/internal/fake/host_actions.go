@@ -1,5 +1,7 @@
 package fake
 
+//lint:file-ignore ST1005 the errors have the texts of apt
+
 import (
 	"bytes"
 	"cmp"
