@@ -96,7 +96,7 @@ func TestCustomTarget(t *testing.T) {
 		{"cat results.xml", 0, `<testcase name="user`},
 		{"mage addPgUser pg-shop", 0, "nothing to do"},
 		{"mage patchHost 10.10.10.11", 1, `(?s)does\s+not\s+support\s+.apt-get.*etcd\s+was\s+started\s+again`},
-		{"PATCH='etcdutl defrag --data-dir /data/etcd' mage patchHost 10.10.10.11", 0, "patchHost 10.10.10.11: done"},
+		{"PATCH='etcdutl version' mage patchHost 10.10.10.11", 0, "patchHost 10.10.10.11: done"},
 		{"mage drain 10.10.10.11", 0, "drain 10.10.10.11: done"},
 		{"mage patchHost 10.10.10.12", 3, "safeguard votes"},
 		{"mage status", 0, "my own status"},
