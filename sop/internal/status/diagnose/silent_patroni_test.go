@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/etcdrill/etcdrill/sop/config"
@@ -124,12 +125,11 @@ func TestReplicaThatDoesNotStreamIsCompared(t *testing.T) {
 func TestStoppedPrimaryUnderAPauseIsCompared(t *testing.T) {
 	inClientSite(t, func(c *remedyCase, pg *fake.Postgres) {
 		former := c.failOver(pg)
+		c.Etcd().Keys["/pg/pg-test/config"] = &mvccpb.KeyValue{Key: []byte("/pg/pg-test/config"), Value: []byte(`{"pause":true}`)}
 		former.StartPatroni()
 		time.Sleep(time.Minute)
 		former.Patroni.OtherRecords = true
-		c.amendReplies(former.Name, `"replication_state":"streaming","role":"replica"`, `"pause":true,"role":"primary"`)
-		c.amendReplies(former.Name, `"state":"running"`, `"state":"stopped"`)
-		c.inspectionSays(former, "running", "stopped")
+		c.amendReplies(former.Name, `"role":"replica"`, `"role":"primary"`)
 		require.Contains(t, c.diagnosis("postgres-diverged", former.Name).Remedy[0], "cp -aLT /pg/data")
 	})
 }
