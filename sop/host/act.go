@@ -203,7 +203,7 @@ type AddUser struct {
 type Note struct{ Line string }
 
 // A Command runs a program as root, in the directory /, without a shell and without input. It fails unless
-// the exit status is 0. etcdrill cannot tell what it does, and runs it again after an interruption if the
+// the exit status is 0. etcdrill does not know what it does, and runs it again after an interruption if the
 // condition of its step does not hold, so it must be safe to repeat. Its output is appended to
 // /var/log/etcdrill-command.log. It fails if another one still runs on the host. Without Args, it only waits
 // until none does.

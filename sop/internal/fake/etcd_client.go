@@ -92,7 +92,8 @@ func (e *Client) try(ctx context.Context, what string, needs int, f func(c *Clus
 	}
 	p := m.Proc
 	if p == nil || !p.Booted || !p.servesClientsOn(urlPort(e.endpoint)) || m.Rejects == view.EndpointPort(e.endpoint) {
-		return false, status.Error(codes.Unavailable, fmt.Sprintf(`connection error: desc = "transport: Error while dialing: dial tcp %s: connect: connection refused"`, view.WithoutScheme(e.endpoint)))
+		const refused = `connection error: desc = "transport: Error while dialing: dial tcp %s: connect: connection refused"`
+		return false, status.Errorf(codes.Unavailable, refused, view.WithoutScheme(e.endpoint))
 	}
 	if !p.Ready {
 		return true, nil

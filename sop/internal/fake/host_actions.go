@@ -216,7 +216,14 @@ func (m *Machine) Do(a host.Act) error {
 		if d := m.Files[path.Dir(a.Path)]; d == nil || !d.dir {
 			return fmt.Errorf("install: cannot create regular file %q: No such file or directory", a.Path)
 		}
-		m.Files[a.Path] = &Node{Content: fmt.Appendf(nil, "snapshot of revision %d", saved.Revision), Owner: "root", Group: "root", Mode: 0o600, Data: &store{Writes: WritesIn(content)}, keys: keys}
+		m.Files[a.Path] = &Node{
+			Content: fmt.Appendf(nil, "snapshot of revision %d", saved.Revision),
+			Owner:   "root",
+			Group:   "root",
+			Mode:    0o600,
+			Data:    &store{Writes: WritesIn(content)},
+			keys:    keys,
+		}
 		return nil
 	case host.RestoreData:
 		return m.restoreData(a)

@@ -69,7 +69,14 @@ type Fault struct {
 }
 
 func newWorld(addresses ...string) *world {
-	w := &world{Machines: map[string]*Machine{}, Clusters: map[uint64]*Cluster{}, Transfer: 300 * time.Millisecond, Packaged: "3.7.3", ConfPath: config.ConfPath, UnitName: config.UnitName}
+	w := &world{
+		Machines: map[string]*Machine{},
+		Clusters: map[uint64]*Cluster{},
+		Transfer: 300 * time.Millisecond,
+		Packaged: "3.7.3",
+		ConfPath: config.ConfPath,
+		UnitName: config.UnitName,
+	}
 	for _, a := range addresses {
 		w.Machine(a)
 	}

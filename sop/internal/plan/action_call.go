@@ -10,7 +10,7 @@ import (
 )
 
 // CallEtcd calls a function of your own with a client of one voter, which is logged in as the run is.
-// etcdrill cannot tell what it does, and calls it again after an interruption if the condition of its
+// etcdrill does not know what it does, and calls it again after an interruption if the condition of its
 // step does not hold, so it must be safe to repeat. A dry run never calls it.
 type CallEtcd struct {
 	// Summary says what it does, in the imperative and in lower case. Plans and journals show it.

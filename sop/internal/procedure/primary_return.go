@@ -158,8 +158,10 @@ func announceReturn(pl *plan.Plan, v view.View, r recovery.Return) {
 			"promote its instance without the last rows", r.Name(), i)
 		announceRoutine(pl, r.Name(), summary, detail)
 		if units := step.UnitsStoppedWith(v, i); len(units) > 1 {
-			announceRoutine(pl, r.Name(), "other units are stopped and started together with Patroni", fmt.Sprintf("%s: these units on %s are stopped and started together with Patroni: %s",
-				r.Name(), i.Host, strings.Join(units[1:], ", ")))
+			const summary = "other units are stopped and started together with Patroni"
+			detail := fmt.Sprintf("%s: these units on %s are stopped and started together with Patroni: %s",
+				r.Name(), i.Host, strings.Join(units[1:], ", "))
+			announceRoutine(pl, r.Name(), summary, detail)
 		}
 	}
 	if r.Risk != "" {

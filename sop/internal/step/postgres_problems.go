@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/health/census"
@@ -93,8 +92,7 @@ func PausesLeft(v view.View) (all []PostgresProblem) {
 // UnrecordedStops returns a problem for each Patroni that a plan has stopped on a host that it could not write to.
 func UnrecordedStops(pl plan.Plan, v view.View) (all []PostgresProblem) {
 	for _, s := range pl.Steps() {
-		stop, _ := s.Act.(plan.RestartClient)
-		call, _ := stop.Act.(host.Systemctl)
+		call, _ := plan.SystemctlOf(s.Act)
 		if s.ID != plan.StepStopPatroni || s.Until(v) != nil || view.HeldBy(view.HostOrZero(v, s.Host), call.Unit) != "" {
 			continue
 		}

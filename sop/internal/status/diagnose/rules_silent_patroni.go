@@ -38,36 +38,46 @@ func silentPatroniRules() []Rule {
 }
 
 // unmanagedInstances returns the instances whose Patroni is stopped, has no key, or shows no sign of life.
-func unmanagedInstances(v view.View) []recovery.Instance {
-	return instancesWhere(v, func(_ recovery.Instance, isManaged bool) bool { return !isManaged })
+func unmanagedInstances(v view.View) (all []recovery.Instance) {
+	for _, r := range census.Instances(v) {
+		if mayUseThisEtcd(r) && !isManaged(r) {
+			all = append(all, recovery.ReadInstance(v, view.HostOrZero(v, r.Host), r.Config))
+		}
+	}
+	return all
 }
 
 // unprovenInstances adds the replicas that do not stream from their primary. A pause, or a rewind that is
-// turned off, can leave a diverged instance under a Patroni that runs. A recovery reports those of its own pause.
-func unprovenInstances(v view.View) []recovery.Instance {
-	// A paused Patroni goes on reporting the role of a stopped instance.
-	leads := func(i recovery.Instance) bool { return i.Runs() && i.Status.Leads() }
-	return instancesWhere(v, func(i recovery.Instance, isManaged bool) bool {
-		if !isManaged || !i.Answers() || leads(i) || i.Streams() {
-			return !isManaged
-		}
-		_, isInRecovery := recovery.PausedScope(v, i.Config.Prefix)
-		return !isInRecovery && slices.ContainsFunc(recovery.Siblings(v, i), leads)
-	})
-}
-
-func instancesWhere(v view.View, isWanted func(i recovery.Instance, isManaged bool) bool) (all []recovery.Instance) {
+// turned off, can leave a diverged instance under a Patroni that runs.
+func unprovenInstances(v view.View) (all []recovery.Instance) {
 	for _, r := range census.Instances(v) {
-		if r.IsOnlyAKey() || r.Store.IsAbsent() {
+		if !mayUseThisEtcd(r) {
 			continue
 		}
-		showsLife := r.Key.IsPresent() || (r.Answer.IsPresent() && !r.Key.IsAbsent())
 		i := recovery.ReadInstance(v, view.HostOrZero(v, r.Host), r.Config)
-		if isWanted(i, r.Process.IsPresent() && showsLife) {
+		if !isManaged(r) || failsToFollow(v, i) {
 			all = append(all, i)
 		}
 	}
 	return all
+}
+
+func mayUseThisEtcd(r census.Instance) bool { return !r.IsOnlyAKey() && !r.Store.IsAbsent() }
+
+func isManaged(r census.Instance) bool {
+	showsLife := r.Key.IsPresent() || (r.Answer.IsPresent() && !r.Key.IsAbsent())
+	return r.Process.IsPresent() && showsLife
+}
+
+// failsToFollow is false during the pause of a recovery, which reports its own instances.
+func failsToFollow(v view.View, i recovery.Instance) bool {
+	// A paused Patroni goes on reporting the role of a stopped instance.
+	leads := func(i recovery.Instance) bool { return i.Runs() && i.Status.Leads() }
+	if !i.Answers() || leads(i) || i.Streams() {
+		return false
+	}
+	_, isInRecovery := recovery.PausedScope(v, i.Config.Prefix)
+	return !isInRecovery && slices.ContainsFunc(recovery.Siblings(v, i), leads)
 }
 
 // readUnprovenInstances adds their data directories, and those of their siblings.
