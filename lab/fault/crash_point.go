@@ -48,7 +48,7 @@ const (
 )
 
 // CrashAt crashes etcd on a role's hosts the next time it reaches a failpoint. systemd
-// restarts it. The members must be built with failpoints.
+// restarts it. The members must be built with failpoints, by image.EtcdWithPoints.
 func CrashAt(who Role, p Point) Fault { return crashAt{who, p} }
 
 type crashAt struct {
@@ -89,7 +89,7 @@ func (c crashAt) Plan(ctx context.Context, g *Ground) (Harm, error) {
 				return err
 			}
 			said[name] = len(log)
-			if _, err := pointed(ctx, g.Lab.(Dialer), name, c.point, http.MethodPut, fmt.Sprintf("panic(%q)", string(c.point))); err != nil {
+			if _, err := pointed(ctx, g.Lab.(Dialer), name, c.point, http.MethodPut, "return"); err != nil {
 				return err
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -23,11 +24,18 @@ const (
 		gofailModule + " v0.2.0/go.mod h1:nL3ILMGfkXTekKI3clMBNazKnjUZjYLKmBHzsVAnC1o=\n"
 )
 
+// crashOnReturn makes the action "return" of a point without a value crash etcd. The panic has a goroutine of its own.
+// gofail's own panic first runs the deferred functions of the caller, which close the WAL and the transport. Another
+// goroutine can then panic first, and the log does not show that the point was reached.
+const crashOnReturn = "$0\n$1// go func() { panic(\"failpoint panic: $2\") }(); select {}"
+
+var pointWithoutValue = regexp.MustCompile(`(?m)^([ \t]*)// gofail: var (\w+) struct\{\}$`)
+
 // EtcdWithPoints is like Etcd, but compiles in the gofail points, so that etcd can be made to
 // crash in the middle of an operation. That etcd listens for gofail commands at the address in
 // the environment variable GOFAIL_HTTP. The directory has no etcdctl or etcdutl.
 func EtcdWithPoints(ctx context.Context, cache, version, arch string, log io.Writer) (string, error) {
-	key, err := keyOfEtcd(version, arch, gofailMod, gofailSum)
+	key, err := keyOfEtcd(version, arch, gofailMod, gofailSum, crashOnReturn)
 	if err != nil {
 		return "", err
 	}
@@ -84,7 +92,7 @@ func buildWithPoints(ctx context.Context, work, version, arch string) error {
 	return buildProgram(ctx, work, arch, "etcd")
 }
 
-// copySource copies a module without its tests, and returns the directories that contain
+// copySource copies a module without its tests, applies crashOnReturn, and returns the directories that contain
 // gofail points.
 func copySource(from, to string) (with []string, err error) {
 	err = filepath.WalkDir(from, func(name string, e fs.DirEntry, err error) error {
@@ -108,7 +116,7 @@ func copySource(from, to string) (with []string, err error) {
 		if dir := filepath.Join(to, filepath.Dir(rel)); strings.HasSuffix(rel, ".go") && strings.Contains(string(content), "// gofail:") && !slices.Contains(with, dir) {
 			with = append(with, dir)
 		}
-		return os.WriteFile(filepath.Join(to, rel), content, 0o644)
+		return os.WriteFile(filepath.Join(to, rel), pointWithoutValue.ReplaceAll(content, []byte(crashOnReturn)), 0o644)
 	})
 	return with, err
 }
