@@ -2,6 +2,7 @@ package container
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -33,7 +34,7 @@ type reach struct {
 
 // translate derives the lab's inventory from another inventory. It maps the addresses,
 // replaces all Ansible connection variables with the lab's, and drops the hosts that are not
-// machines of the lab. It also returns the dropped hosts.
+// machines of the lab. An alias stays if its ip or its ansible_host is one. It also returns the dropped hosts.
 func translate(content []byte, mapped func(netip.Addr) (netip.Addr, bool), machine func(host string) bool, r reach) (text []byte, left []string, err error) {
 	if iniHeading.Match(content) {
 		text, err = translateINI(address.Replace(content, mapped), machine, r)
@@ -47,7 +48,7 @@ func translate(content []byte, mapped func(netip.Addr) (netip.Addr, bool), machi
 		return nil, nil, errors.New("read inventory: its top level is not a mapping")
 	}
 	root := doc.Content[0]
-	t := translator{machine: machine, seen: map[*yaml.Node]bool{}}
+	t := translator{machine: machine, machineOf: aliasResolver(address.Replace(content, mapped), machine), seen: map[*yaml.Node]bool{}}
 	for i := 0; i+1 < len(root.Content); i += 2 {
 		t.group(root.Content[i+1])
 	}
@@ -109,10 +110,26 @@ func check(text []byte, machine func(host string) bool) error {
 	return errors.Join(errs...)
 }
 
+// aliasResolver returns a function that gives the machine which an alias of an inventory stands for, or "".
+func aliasResolver(content []byte, machine func(host string) bool) func(name string) string {
+	inv, err := inventory.Parse("of the lab", content)
+	return func(name string) string {
+		if err != nil || machine(name) { // check reports the error
+			return ""
+		}
+		h := inv.Host(name)
+		if _, err := netip.ParseAddr(name); err != nil && machine(cmp.Or(h.IP, h.Addr)) {
+			return cmp.Or(h.IP, h.Addr)
+		}
+		return ""
+	}
+}
+
 type translator struct {
-	machine func(host string) bool
-	left    []string
-	seen    map[*yaml.Node]bool // aliases may form cycles
+	machine   func(host string) bool
+	machineOf func(alias string) string
+	left      []string
+	seen      map[*yaml.Node]bool // aliases may form cycles
 }
 
 // group translates a group and its descendants.
@@ -152,6 +169,14 @@ func (t *translator) hosts(n *yaml.Node) {
 		switch {
 		case key.Value == "<<":
 			t.merged(resolved(value), t.hosts)
+		case t.machineOf(key.Value) != "":
+			own := &yaml.Node{Kind: yaml.MappingNode, Style: yaml.FlowStyle}
+			if vars := resolved(value); vars != nil && vars.Kind == yaml.MappingNode {
+				t.vars(vars)
+				own.Content = slices.Clone(vars.Content)
+			}
+			own.Content = append(own.Content, scalar("ansible_host"), scalar(t.machineOf(key.Value)))
+			value = own
 		case !t.machine(key.Value):
 			t.left = append(t.left, key.Value)
 			continue

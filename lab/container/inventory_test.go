@@ -180,3 +180,17 @@ func TestNames(t *testing.T) {
 	require.ErrorContains(t, i.Holds("10.10.10.11", "10.10.10.11"), "not a host of lab x")
 	require.False(t, bytes.Contains([]byte(i.commonArgs()), []byte("Proxy")))
 }
+
+func TestAliasOfAMachineStays(t *testing.T) {
+	machine := func(h string) bool { return h == "198.19.4.10" || h == "198.19.4.11" }
+	content := "etcd: {hosts: {a: {ansible_host: 10.10.10.10, ansible_port: 2222}, far: {ansible_host: 10.9.9.9}}}\n" +
+		"postgres_cluster: {hosts: {a: , db: {ip: 10.10.10.11}}}\n"
+	text, left, err := translate([]byte(content), example().addr, machine, reach{"k", "a"})
+	require.NoError(t, err)
+	require.Equal(t, []string{"far"}, left)
+	require.NoError(t, check(text, machine))
+	inv, err := inventory.Parse("", text)
+	require.NoError(t, err)
+	require.Equal(t, "198.19.4.10", inv.Host("a").Addr)
+	require.Equal(t, "198.19.4.11", inv.Host("db").Addr)
+}
