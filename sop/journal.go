@@ -192,6 +192,13 @@ type PlanRecord = plan.PlanRecord
 //	ByHand []string
 //	ForClient string
 //	    ForClient is the kind of client, such as "patroni", for whose sake alone a member is touched.
+//	PostgresCluster string
+//	    PostgresCluster is the PostgreSQL cluster that the step belongs to, if there is one.
+//	Settings map[string]string
+//	    Settings has the new value of each setting that the step changes in a member's configuration. It is empty
+//	    for a setting that is removed. Of a new file, it has those that all members share.
+//	Members []string
+//	    Members are the hosts whose members a list of endpoints or peers will have.
 type StepRecord = plan.StepRecord
 
 // A PlanJournal is a Journal that wants to know the steps in advance, to show progress.

@@ -41,6 +41,7 @@ func TestBadValuesAreRefusedWithTheirLine(t *testing.T) {
 		{"peer-url: https://10.10.10.10:2380", "peer-url: https://a:b@10.10.10.10:2380", "expected a URL"},
 		{"election-timeout:", "log-outputs:", "cannot have this setting"},
 		{`election-timeout: "1000"`, "election-timeout: soon", "whole number"},
+		{`election-timeout: "1000"`, "listen-metrics-urls: unix:///run/x", "expected URLs"},
 		{"endpoints: [10.10.10.10", "endpoints: [192.0.2.1", "192.0.2.1 is not in hosts"},
 		{"etcd_cluster: etcd", `etcd_cluster: "{{ lookup('pipe', 'id') }}"`, "without a template"},
 		{"etcd_cluster: etcd", "ansible_connection: local", "cannot have this variable"},
@@ -71,4 +72,17 @@ func TestOtherFilesAreRefused(t *testing.T) {
 		_, err := Parse("prod.yml", []byte(text))
 		require.ErrorContains(t, err, says)
 	}
+}
+
+func TestSettingsThatAreURLsAreKept(t *testing.T) {
+	text := strings.NewReplacer(
+		`election-timeout: "1000"`, "listen-metrics-urls: http://10.10.10.10:2381,http://127.0.0.1:2381",
+		"etcd_cluster: etcd", `etcd_extra_config: {listen-client-http-urls: "https://<address>:2382"}`,
+	).Replace(versionOne(t))
+	c, err := Parse("prod.yml", []byte(text))
+	require.NoError(t, err)
+	c.Restrict()
+	kept, err := c.Marshal()
+	require.NoError(t, err)
+	require.YAMLEq(t, text, string(kept))
 }

@@ -23,6 +23,7 @@ var (
 	aVersion   = regexp.MustCompile(`^3\.\d{1,2}\.\d{1,3}(-(alpha|beta|rc)\.\d{1,2})?$`)
 	aProcedure = regexp.MustCompile(`^[a-z][A-Za-z]*( [\w.:,=-]+)*$`)
 	aWordList  = regexp.MustCompile(`^[A-Za-z0-9][\w.,=-]*$`)
+	aListenURL = regexp.MustCompile(`^https?://(localhost|[\d.]+|\[[\da-fA-F:.]+\]|<(client-)?address>):\d{1,5}$`)
 	kernelPath = regexp.MustCompile(`^/(proc|sys|dev)(/|$)`)
 )
 
@@ -72,6 +73,9 @@ var textSettings = []string{
 // checkSetting accepts the settings that have no effect outside a member's own host.
 func checkSetting(name, value string) error {
 	k := settings.Lookup(name)
+	if k.Type == settings.URLs && k.Class == settings.ClusterWide {
+		return checkListenURLs(value)
+	}
 	plain := k.Type == settings.Bool || k.Type == settings.Int || k.Type == settings.Duration || slices.Contains(textSettings, name)
 	outside := strings.Contains(name, "tracing") || strings.Contains(name, "mlock") || name == "enable-log-rotation"
 	if !plain || outside || k.Class != settings.ClusterWide && k.Class != settings.Dangerous {
@@ -84,15 +88,28 @@ func checkSetting(name, value string) error {
 	return err
 }
 
+// checkListenURLs accepts the URLs on which a member listens. The inventory may have a placeholder for the host.
+func checkListenURLs(value string) error {
+	for _, item := range settings.Items(value) {
+		if !aListenURL.MatchString(item) {
+			return errors.New("expected URLs such as http://127.0.0.1:2381")
+		}
+	}
+	return nil
+}
+
 // Restrict leaves out each value that Read would refuse, and notes its key in Unknown.
 func (c *Capture) Restrict() {
 	var left []string
 	restrict(reflect.ValueOf(c).Elem(), "", "", &left)
 	slices.Sort(left)
 	for _, key := range slices.Compact(left) {
-		c.Unknown = append(c.Unknown, key+": it is left out of the capture")
+		c.Unknown = append(c.Unknown, LeftOut(key))
 	}
 }
+
+// LeftOut returns the entry of Unknown for something that Restrict has left out.
+func LeftOut(what string) string { return what + ": it is left out of the capture" }
 
 func restrict(v reflect.Value, key, rule string, left *[]string) {
 	switch x := v.Addr().Interface().(type) {

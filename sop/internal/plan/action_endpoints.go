@@ -87,6 +87,18 @@ func WantedEndpoints(a Refresh, v view.View) []string {
 	return slices.Compact(urls)
 }
 
+// listedHosts returns the sorted hosts of the voters that the file must list.
+func (a Refresh) listedHosts(v view.View) []string {
+	hosts := slices.Clone(a.With)
+	for _, m := range v.Voters() {
+		if name := v.HostOf(m); !slices.Contains(a.Without, name) {
+			hosts = append(hosts, name)
+		}
+	}
+	slices.Sort(hosts)
+	return slices.Compact(hosts)
+}
+
 // withNewAddresses does not apply to a removal, which may name its member by the old address.
 func (a Refresh) withNewAddresses(v view.View) view.View {
 	if len(a.Without) > 0 {

@@ -216,3 +216,25 @@ func TestNoProcedureReportsAnUnreachableHostTwice(t *testing.T) {
 		})
 	}
 }
+
+func TestRecordHasTheValuesThatAPlanSets(t *testing.T) {
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		g.Settle()
+		stepOf := func(p plan.Procedure, id plan.StepID) plan.StepRecord {
+			planned, v, err := g.Operator().Runner.ExplainFully(g.T.Context(), p)
+			require.NoError(g.T, err)
+			steps := planned.Record("", v).Steps
+			return steps[slices.IndexFunc(steps, func(s plan.StepRecord) bool { return s.ID == id })]
+		}
+		add := procedure.AddMember{Host: fake.Hosts[3]}
+		inherited := stepOf(add, plan.StepWriteConfig).Settings
+		require.Equal(g.T, "24h", inherited["auto-compaction-retention"])
+		require.NotContains(g.T, inherited, "initial-cluster-token", "it is generated")
+		require.Equal(g.T, fake.Hosts[:4], stepOf(add, plan.StepRefreshClientEnv).Members)
+
+		g.Write(strings.Replace(g.Read(), "etcd_cluster:", "etcd_extra_config: {max-txn-ops: 256}\n        etcd_cluster:", 1))
+		edited := stepOf(procedure.ReloadConfig{Settings: true}, plan.StepEditSettings).Settings
+		require.Equal(g.T, map[string]string{"max-txn-ops": "256"}, edited)
+	})
+}

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -34,6 +35,13 @@ type StepRecord struct {
 	ByHand  []string `json:"by_hand,omitempty"`
 	// ForClient is the kind of client, such as "patroni", for whose sake alone a member is touched.
 	ForClient string `json:"for_client,omitempty"`
+	// PostgresCluster is the PostgreSQL cluster that the step belongs to, if there is one.
+	PostgresCluster string `json:"postgres_cluster,omitempty"`
+	// Settings has the new value of each setting that the step changes in a member's configuration. It is empty
+	// for a setting that is removed. Of a new file, it has those that all members share.
+	Settings map[string]string `json:"settings,omitempty"`
+	// Members are the hosts whose members a list of endpoints or peers will have.
+	Members []string `json:"members,omitempty"`
 }
 
 // Record returns the machine-readable form of a plan.
@@ -45,9 +53,16 @@ func (p Plan) Record(name string, v view.View, waived ...string) PlanRecord {
 	}
 	checks := p.failedChecks(v, waived)
 	rec.Refused, rec.Awaited, rec.NeedRoot = safeguardsWith(checkRefuses, checks), safeguardsWith(checkWaits, checks), safeguardsWith(checkNeedsRoot, checks)
+	edits := newEditReader(p, v)
 	for i, steps := range markSteps(p, v) {
 		for _, s := range steps {
 			sr := StepRecord{Stage: p.Stages[i].Title, ID: s.ID, ActKind: KindOf(s.Act), Title: s.Title, Host: s.Host, Holds: s.Until(v) == nil, ForClient: s.forClient}
+			sr.PostgresCluster = cmp.Or(s.extras.PostgresCluster, s.extras.Prefix)
+			if refresh, ok := s.Act.(Refresh); ok {
+				sr.Members = refresh.listedHosts(v)
+			} else if s.mark != markDone {
+				sr.Settings = edits.changedSettings(s.Act)
+			}
 			for _, n := range s.Needs {
 				sr.Needs = append(sr.Needs, n.Name)
 			}
