@@ -35,7 +35,7 @@ func networksOf(hosts []string) ([]netip.Prefix, error) {
 	for _, h := range hosts {
 		a, err := netip.ParseAddr(h)
 		if err != nil || !a.Is4() {
-			return nil, fmt.Errorf("host %s is not an IPv4 address, which container labs require; the embedded lab (-kind=embedded) also supports names and IPv6", h)
+			return nil, fmt.Errorf("host %s is not an IPv4 address, which container labs require; the embedded lab (-kind=embedded) also supports IPv6", h)
 		}
 		if seen[a] {
 			return nil, fmt.Errorf("host %s is listed twice", h)

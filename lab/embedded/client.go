@@ -195,9 +195,13 @@ func (l *Lab) Counters(ctx context.Context) (map[netswitch.Link]netswitch.Counte
 // if it is powered off, or partitioned from Admin in either direction.
 func (l *Lab) Host(name string) host.Host { return &remote{lab: l, name: name} }
 
+// Console is like Host, but does not use the lab's network. So it reaches every host that is powered on.
+func (l *Lab) Console(name string) host.Host { return &remote{lab: l, name: name, isConsole: true} }
+
 type remote struct {
-	lab  *Lab
-	name string
+	lab       *Lab
+	name      string
+	isConsole bool
 }
 
 func (h *remote) Name() string { return h.name }
@@ -222,7 +226,7 @@ func (h *remote) DialContext(ctx context.Context, address string) (net.Conn, err
 }
 
 func (h *remote) Look(ctx context.Context, q host.Question) (host.Facts, error) {
-	r, err := h.lab.ask(ctx, request{Op: opLook, At: h.name, Question: &q})
+	r, err := h.lab.ask(ctx, request{Op: opLook, At: h.name, Question: &q, Console: h.isConsole})
 	if errors.Is(err, ErrGone) || errors.Is(err, errNotHeard) {
 		return host.Facts{}, fmt.Errorf("%w: %s: %w", host.ErrUnreachable, h.name, err)
 	}
@@ -243,7 +247,7 @@ func (h *remote) Do(ctx context.Context, a host.Act) error {
 	if err != nil {
 		return err
 	}
-	_, err = h.lab.ask(ctx, request{Op: opDo, At: h.name, Act: body})
+	_, err = h.lab.ask(ctx, request{Op: opDo, At: h.name, Act: body, Console: h.isConsole})
 	switch {
 	case errors.Is(err, errNotHeard):
 		return fmt.Errorf("%w: %s on %s: %w", host.ErrUnknown, a, h.name, err)
@@ -259,7 +263,7 @@ func (h *remote) Fetch(ctx context.Context, path string, w io.Writer) error {
 		return fmt.Errorf("%w: %s: %w", host.ErrUnreachable, h.name, err)
 	}
 	defer conn.Close()
-	_, files, err := h.lab.over(ctx, conn, request{Op: opFetch, At: h.name, Path: path})
+	_, files, err := h.lab.over(ctx, conn, request{Op: opFetch, At: h.name, Path: path, Console: h.isConsole})
 	switch {
 	case errors.Is(err, errNotHeard):
 		return fmt.Errorf("%w: %s: %w", host.ErrUnreachable, h.name, err)

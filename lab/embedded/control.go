@@ -59,6 +59,7 @@ type request struct {
 	On       bool            `json:",omitempty"`
 	Signal   syscall.Signal  `json:",omitempty"`
 	Rule     *netswitch.Rule `json:",omitempty"`
+	Console  bool            `json:",omitempty"` // look, do, fetch: ignore the links to Admin
 	Keep     bool            `json:",omitempty"` // down: keep the directory
 	Version  string          `json:",omitempty"`
 	Offset   time.Duration   `json:",omitempty"` // clock: the offset; reboot: the delay

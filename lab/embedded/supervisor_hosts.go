@@ -39,9 +39,9 @@ func (s *supervisor) guest(name string) (*node, error) {
 	return n, nil
 }
 
-// reachable returns an error if Admin cannot reach the host. Otherwise it returns a context
+// reachable returns an error if a request cannot reach the host. Otherwise it returns a context
 // that is cancelled at power off.
-func (s *supervisor) reachable(n *node) (context.Context, error) {
+func (s *supervisor) reachable(n *node, r request) (context.Context, error) {
 	_, powered, err := n.inside()
 	if err != nil {
 		return nil, fmt.Errorf("%w: connect to %s: no route to host", host.ErrUnreachable, n.name)
@@ -49,10 +49,13 @@ func (s *supervisor) reachable(n *node) (context.Context, error) {
 	if n.shuttingDown.Load() {
 		return nil, fmt.Errorf("%w: connect to %s: connection refused", host.ErrUnreachable, n.name)
 	}
+	if r.Console {
+		return powered, nil
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, l := range []netswitch.Link{{From: Admin, To: n.name}, {From: n.name, To: Admin}} {
-		if r := s.rules[l]; r.Cut && (len(r.Ports) == 0 || slices.Contains(r.Ports, 22)) {
+		if rule := s.rules[l]; rule.Cut && (len(rule.Ports) == 0 || slices.Contains(rule.Ports, 22)) {
 			return nil, fmt.Errorf("%w: connect to %s: connection timed out", host.ErrUnreachable, n.name)
 		}
 	}
@@ -64,7 +67,7 @@ func (s *supervisor) look(ctx context.Context, r request) (*host.Facts, error) {
 	if err != nil {
 		return nil, err
 	}
-	powered, err := s.reachable(n)
+	powered, err := s.reachable(n, r)
 	if err != nil {
 		return nil, err
 	}
@@ -94,7 +97,7 @@ func (s *supervisor) do(ctx context.Context, r request) error {
 	if err != nil {
 		return err
 	}
-	powered, err := s.reachable(n)
+	powered, err := s.reachable(n, r)
 	if err != nil {
 		return err
 	}
@@ -119,7 +122,7 @@ func (s *supervisor) do(ctx context.Context, r request) error {
 func (s *supervisor) fetch(conn *net.UnixConn, r request) {
 	n, err := s.guest(r.At)
 	if err == nil {
-		_, err = s.reachable(n)
+		_, err = s.reachable(n, r)
 	}
 	var f *os.File
 	if err == nil {

@@ -68,5 +68,5 @@ func editFile(ctx context.Context, g *Ground, name, path string, edit func(strin
 	if err != nil {
 		return err
 	}
-	return g.Lab.Host(name).Do(ctx, host.WriteFile{Path: path, Content: []byte(edit(string(f.Content))), Owner: f.Owner, Group: f.Group, Mode: f.Mode})
+	return hostIn(g.Lab, name).Do(ctx, host.WriteFile{Path: path, Content: []byte(edit(string(f.Content))), Owner: f.Owner, Group: f.Group, Mode: f.Mode})
 }

@@ -61,13 +61,13 @@ func (c corrupt) Plan(ctx context.Context, g *Ground) (Harm, error) {
 			return err
 		}
 		// A graceful stop commits the pending writes to the backend.
-		if err := etcdunit.Do(ctx, g.Lab.Host(name), host.Systemctl{Verb: host.Stop}); err != nil {
+		if err := etcdunit.Do(ctx, hostIn(g.Lab, name), host.Systemctl{Verb: host.Stop}); err != nil {
 			return err
 		}
 		if err := spoil(backend); err != nil {
 			return err
 		}
-		if err := etcdunit.Do(ctx, g.Lab.Host(name), host.Systemctl{Verb: host.Start}); err != nil {
+		if err := etcdunit.Do(ctx, hostIn(g.Lab, name), host.Systemctl{Verb: host.Start}); err != nil {
 			return err
 		}
 		if err := awaitAnswer(ctx, g, name); err != nil {

@@ -174,7 +174,7 @@ type damageTarget struct {
 }
 
 func (t *damageTarget) do(ctx context.Context, a host.Act) error {
-	return t.Lab.Host(t.name).Do(ctx, a)
+	return hostIn(t.Lab, t.name).Do(ctx, a)
 }
 
 func (t *damageTarget) stop(ctx context.Context) error {
@@ -206,7 +206,7 @@ func (t *damageTarget) powerOff(ctx context.Context) (err error) {
 }
 
 func (t *damageTarget) start(ctx context.Context) error {
-	err := etcdunit.Do(ctx, t.Lab.Host(t.name), host.Systemctl{Verb: host.Start, NoBlock: true})
+	err := etcdunit.Do(ctx, hostIn(t.Lab, t.name), host.Systemctl{Verb: host.Start, NoBlock: true})
 	t.noEffect = errors.Join(t.noEffect, err) // a former member has no unit
 	return nil
 }

@@ -85,7 +85,7 @@ func (t *damageTarget) deleteLastWrite(ctx context.Context) error {
 // editData edits the last file that matches a pattern: in place if the lab allows that, and
 // otherwise a copy, which then replaces the file.
 func (t *damageTarget) editData(ctx context.Context, pattern string, edit func(*os.File) error) error {
-	on := t.Lab.Host(t.name)
+	on := hostIn(t.Lab, t.name)
 	facts, err := on.Look(ctx, host.Question{Globs: []string{pattern}})
 	matches := facts.Globs[pattern]
 	if err != nil || len(matches) == 0 {

@@ -258,7 +258,7 @@ initial-cluster-token: other
 				host.Systemctl{Verb: host.DaemonReload},
 				host.Systemctl{Verb: host.Start, Unit: config.UnitName},
 			} {
-				if err := g.Lab.Host(name).Do(ctx, a); err != nil {
+				if err := hostIn(g.Lab, name).Do(ctx, a); err != nil {
 					return err
 				}
 			}

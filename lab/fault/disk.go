@@ -1,6 +1,7 @@
 package fault
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -69,13 +70,13 @@ func (a ailing) Plan(ctx context.Context, g *Ground) (Harm, error) {
 func ail(g *Ground, hosts []string, f baddisk.Fault) Harm {
 	harm := func(c baddisk.Counts) int64 { return c.Refused + c.Slowed }
 	var before int64
-	return Harm{Hosts: hosts, Remedy: Remedy{Disks: hosts},
+	return Harm{Hosts: hosts, Remedy: Remedy{Disks: hosts}, disk: f,
 		Do: func(ctx context.Context) (err error) {
 			if before, err = counted(ctx, g, hosts, harm); err != nil {
 				return err
 			}
 			for _, name := range hosts {
-				if err := g.Lab.(Disks).Disk(ctx, name, f); err != nil {
+				if err := g.setDisk(ctx, name, f); err != nil {
 					return err
 				}
 			}
@@ -121,7 +122,7 @@ func (p powerLoss) Probe(g *Ground) error {
 
 func (p powerLoss) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	h, err := p.off.Plan(ctx, g)
-	if err != nil {
+	if err = cmp.Or(err, g.needsPower(h.Hosts)); err != nil {
 		return h, err
 	}
 	lost := func(c baddisk.Counts) int64 { return c.Lost }
@@ -139,7 +140,7 @@ func (p powerLoss) Plan(ctx context.Context, g *Ground) (Harm, error) {
 		if err := off(ctx); err != nil {
 			return err
 		}
-		return h.Remedy.Apply(ctx, g.Lab)
+		return errors.Join(g.restoreDisks(ctx, h.Hosts), Remedy{Power: h.Hosts}.Apply(ctx, g.Lab))
 	}
 	h.Bit = func(ctx context.Context) error {
 		after, err := counted(ctx, g, h.Hosts, lost)

@@ -66,6 +66,9 @@ type Harm struct {
 	// the members restart by themselves after a while.
 	Passing, Returns bool
 	Effects          Effects
+
+	rule netswitch.Rule // of Remedy.Links
+	disk baddisk.Fault  // of Remedy.Disks
 }
 
 // Effects say what a fault does to the members on its hosts. The checks use them to distinguish damage
@@ -121,6 +124,8 @@ type Ground struct {
 	Layout func(host string) Paths
 	// Addresses has the address of each host name in the members' URLs.
 	Addresses map[string]string
+
+	injected []*Wound // in their order; see overlap.go
 }
 
 // Restarted are clients that can be restarted with the current endpoints.
@@ -129,6 +134,19 @@ type Restarted interface{ RestartStale() }
 // A Lab provides the hosts into which faults are injected.
 type Lab interface {
 	Host(name string) host.Host
+}
+
+// consoles is a lab that reaches its hosts without the network that faults break.
+type consoles interface {
+	Console(name string) host.Host
+}
+
+// hostIn returns a host of a lab, through its console if it has one.
+func hostIn(lab Lab, name string) host.Host {
+	if c, ok := lab.(consoles); ok {
+		return c.Console(name)
+	}
+	return lab.Host(name)
 }
 
 // Members is a lab that can send signals to a host's etcd process.
@@ -209,6 +227,9 @@ type Wound struct {
 	harm   Harm
 	id     int
 	healed bool
+
+	tookEffect bool   // Bit has returned nil
+	postponed  Remedy // the parts of its removal that wait for another fault's
 }
 
 // UnreachableFrom returns the hosts that cannot be reached from a host until the fault
@@ -235,15 +256,17 @@ func (w *Wound) UnreachableFrom(from string) []string {
 	return hosts
 }
 
-// Strike injects a fault. It first writes the Remedy to the journal.
+// Strike injects a fault. It first writes the Remedy to the journal. The error wraps ErrMasked if an
+// earlier fault in g has left this one nothing to act on.
 func Strike(ctx context.Context, g *Ground, f Fault) (*Wound, error) {
 	if err := f.Probe(g); err != nil {
 		return nil, fmt.Errorf("%s: %w", f, err)
 	}
 	harm, err := f.Plan(ctx, g)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", f, err)
+		return nil, g.explain(f, nil, err)
 	}
+	g.noteEffects(ctx, harm.Hosts)
 	w := &Wound{Fault: f, Hosts: harm.Hosts, ground: g, harm: harm, Struck: g.now()}
 	if w.id, err = g.Journal.struck(f, harm, w.Struck); err != nil {
 		return nil, fmt.Errorf("%s: %w", f, err)
@@ -252,8 +275,11 @@ func Strike(ctx context.Context, g *Ground, f Fault) (*Wound, error) {
 		// The fault may have been partly injected.
 		healing, stop := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 		defer stop()
-		return nil, errors.Join(fmt.Errorf("%s: %w", f, err), w.Heal(healing))
+		err = g.explain(f, harm.Hosts, err)
+		g.injected = append(g.injected, w)
+		return nil, errors.Join(err, w.Heal(healing))
 	}
+	g.injected = append(g.injected, w)
 	return w, nil
 }
 
@@ -267,30 +293,44 @@ func (g *Ground) now() time.Time {
 // Bit returns nil if the fault took effect, and else what is missing. It may be called
 // more than once, and after Heal.
 func (w *Wound) Bit(ctx context.Context) error {
-	if w.harm.Bit == nil {
+	if w.harm.Bit == nil || w.tookEffect {
 		return nil
 	}
 	if err := w.harm.Bit(ctx); err != nil {
 		return fmt.Errorf("%s never took effect: %w", w.Fault, err)
 	}
+	w.tookEffect = true
 	return nil
 }
 
-// Heal removes the fault. A second call does nothing.
+// Heal removes the fault. A second call does nothing. What another fault still needs, and what needs a
+// host that another fault keeps off, is removed together with that other fault.
 func (w *Wound) Heal(ctx context.Context) error {
 	if w.healed {
 		return nil
 	}
-	err := w.harm.Remedy.Apply(ctx, w.ground.Lab)
+	w.healed = true
+	w.postponed = w.harm.Remedy
+	err := w.removeWhatIsFree(ctx)
 	if w.harm.Undo != nil {
 		err = errors.Join(err, w.harm.Undo(ctx))
 	}
 	if err != nil {
+		w.healed = false
 		return fmt.Errorf("heal %s: %w", w.Fault, err)
 	}
-	w.healed, w.Mended = true, w.ground.now()
-	if _, lasting := w.Fault.(*lastingDamage); lasting || w.harm.Passing && w.harm.Remedy.Empty() && w.Fault.Band() == Disk {
-		w.Mended = time.Time{} // the damage is permanent
+	return errors.Join(w.noteIfRemoved(), w.ground.resumeRemovals(ctx))
+}
+
+// noteIfRemoved records the removal of the fault, unless a part of it is postponed.
+func (w *Wound) noteIfRemoved() error {
+	if !w.postponed.Empty() {
+		return nil
+	}
+	_, isLasting := w.Fault.(*lastingDamage)
+	damagesData := w.harm.Passing && w.harm.Remedy.Empty() && w.Fault.Band() == Disk
+	if !isLasting && !damagesData {
+		w.Mended = w.ground.now()
 	}
 	return w.ground.Journal.healed(w.id, w.ground.now())
 }

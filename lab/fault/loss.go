@@ -192,7 +192,7 @@ func restartWith(ctx context.Context, g *Ground, h host.Host, line string) error
 func onEach(ctx context.Context, g *Ground, who Role, do func(ctx context.Context, h host.Host) error) (Harm, error) {
 	return onAll(ctx, g, who, time.Minute, func(ctx context.Context, hosts []string) error {
 		for _, name := range hosts {
-			if err := do(ctx, g.Lab.Host(name)); err != nil {
+			if err := do(ctx, hostIn(g.Lab, name)); err != nil {
 				return err
 			}
 		}

@@ -159,10 +159,10 @@ func onLinks(ctx context.Context, g *Ground, pairs []netswitch.Link, rule netswi
 	for _, p := range pairs {
 		hosts = append(hosts, p.From, p.To)
 	}
-	return Harm{Hosts: sorted(hosts), Remedy: Remedy{Links: pairs},
+	return Harm{Hosts: sorted(hosts), Remedy: Remedy{Links: pairs}, rule: rule,
 		Do: func(ctx context.Context) error {
 			for _, p := range pairs {
-				if err := lab.Link(ctx, p.From, p.To, rule); err != nil {
+				if err := g.setLink(ctx, p, rule); err != nil {
 					return err
 				}
 			}

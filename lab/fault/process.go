@@ -1,6 +1,7 @@
 package fault
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -62,6 +63,10 @@ func (k kill) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	}
 	h.Do = func(ctx context.Context) error {
 		for i, name := range hosts {
+			if k.down && g.keepsCrashed(name) { // this fault only keeps it down for longer
+				before[i] = -1
+				continue
+			}
 			u, err := runningUnit(ctx, g.Lab, name)
 			if err != nil {
 				return err
@@ -71,7 +76,7 @@ func (k kill) Plan(ctx context.Context, g *Ground) (Harm, error) {
 				return err
 			}
 			if k.down { // otherwise systemd would restart it
-				if err := g.Lab.Host(name).Do(ctx, host.Systemctl{Verb: host.Stop, Unit: u.Name}); err != nil {
+				if err := hostIn(g.Lab, name).Do(ctx, host.Systemctl{Verb: host.Stop, Unit: u.Name}); err != nil {
 					return err
 				}
 			}
@@ -202,7 +207,7 @@ func (c cycle) Probe(g *Ground) error { return c.off.Probe(g) }
 
 func (c cycle) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	h, err := c.off.Plan(ctx, g)
-	if err != nil {
+	if err = cmp.Or(err, g.needsPower(h.Hosts)); err != nil {
 		return h, err
 	}
 	off := h.Do

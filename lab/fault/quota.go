@@ -245,7 +245,7 @@ func (s smallQuota) Plan(ctx context.Context, g *Ground) (Harm, error) {
 			if err := editFile(ctx, g, name, config.ConfPath, s.edit); err != nil {
 				return err
 			}
-			if err := etcdunit.Do(ctx, g.Lab.Host(name), host.Systemctl{Verb: host.Restart, NoBlock: true}); err != nil {
+			if err := etcdunit.Do(ctx, hostIn(g.Lab, name), host.Systemctl{Verb: host.Restart, NoBlock: true}); err != nil {
 				return err
 			}
 		}

@@ -101,13 +101,13 @@ func (r Remedy) Apply(ctx context.Context, lab Lab) error {
 			try("check "+h, err)
 			continue // it should no longer run, or is already running
 		}
-		try("start etcd on "+h, lab.Host(h).Do(ctx, host.Systemctl{Verb: host.Start, Unit: u.Name, NoBlock: true}))
+		try("start etcd on "+h, hostIn(lab, h).Do(ctx, host.Systemctl{Verb: host.Start, Unit: u.Name, NoBlock: true}))
 	}
 	return errors.Join(errs...)
 }
 
 func unit(ctx context.Context, lab Lab, name string) (etcdunit.Unit, error) {
-	return etcdunit.Find(ctx, lab.Host(name))
+	return etcdunit.Find(ctx, hostIn(lab, name))
 }
 
 func running(ctx context.Context, lab Lab, name string) bool {
@@ -149,7 +149,7 @@ func putBack(ctx context.Context, lab Lab, files []Kept) error {
 		writes = append(writes, host.WriteFile{Path: k.Path, Content: original, Owner: f.Owner, Group: f.Group, Mode: f.Mode, Secret: true})
 	}
 	for _, w := range writes {
-		if err := lab.Host(files[0].Host).Do(ctx, w); err != nil {
+		if err := hostIn(lab, files[0].Host).Do(ctx, w); err != nil {
 			return err
 		}
 	}
@@ -158,7 +158,7 @@ func putBack(ctx context.Context, lab Lab, files []Kept) error {
 
 // fileOf is a file of a host.
 func fileOf(ctx context.Context, lab Lab, name, path string) (host.File, error) {
-	facts, err := lab.Host(name).Look(ctx, host.Question{Files: []string{path}})
+	facts, err := hostIn(lab, name).Look(ctx, host.Question{Files: []string{path}})
 	if err != nil {
 		return host.File{}, err
 	}

@@ -79,6 +79,9 @@ func (t trust) Plan(ctx context.Context, g *Ground) (Harm, error) {
 			return Harm{}, err
 		}
 		for path, content := range files {
+			if g.hasReplaced(name, path) {
+				return Harm{}, fmt.Errorf("%s on %s is already replaced", path, name)
+			}
 			f, err := fileOf(ctx, g.Lab, name, path)
 			if err != nil {
 				return Harm{}, err
@@ -90,7 +93,7 @@ func (t trust) Plan(ctx context.Context, g *Ground) (Harm, error) {
 			sum := sha256.Sum256(content)
 			h.Remedy.Files = append(h.Remedy.Files, Kept{Host: name, Path: path, Copy: kept, Wrote: hex.EncodeToString(sum[:])})
 			writes = append(writes, func(ctx context.Context) error {
-				return g.Lab.Host(name).Do(ctx, host.WriteFile{Path: path, Content: content, Owner: f.Owner, Group: f.Group, Mode: f.Mode, Secret: path == g.paths(name).Key})
+				return hostIn(g.Lab, name).Do(ctx, host.WriteFile{Path: path, Content: content, Owner: f.Owner, Group: f.Group, Mode: f.Mode, Secret: path == g.paths(name).Key})
 			})
 		}
 	}
@@ -102,6 +105,9 @@ func (t trust) Plan(ctx context.Context, g *Ground) (Harm, error) {
 			}
 		}
 		for _, name := range hosts {
+			if mistrusts(ctx, g, name, name) == nil { // that needs no link, but a member that runs
+				continue
+			}
 			if t.kind == "wrong CA" {
 				felt = errors.Join(felt, mistrusts(ctx, g, name, others[0]))
 			} else {
@@ -118,7 +124,7 @@ func (t trust) Plan(ctx context.Context, g *Ground) (Harm, error) {
 // rejects the other member's certificate. It checks on the rejecting side, because the
 // rejected side may not receive the reason.
 func mistrusts(ctx context.Context, g *Ground, name, other string) error {
-	f, err := g.Lab.Host(name).Look(ctx, host.Question{TLS: []host.Handshake{
+	f, err := hostIn(g.Lab, name).Look(ctx, host.Question{TLS: []host.Handshake{
 		{Address: net.JoinHostPort(other, "2379"), CA: g.paths(name).CA, Cert: g.paths(name).Cert, Key: g.paths(name).Key}}})
 	if err != nil {
 		return err

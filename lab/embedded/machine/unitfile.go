@@ -44,6 +44,7 @@ type definition struct {
 
 	kind          string // Type=
 	exec          []string
+	commands      int      // the number of ExecStart= settings
 	ignoreFailure bool     // ExecStart=-...
 	reload        []string // ExecReload=
 	env           []string
@@ -187,16 +188,11 @@ func (d *definition) set(section, key, value string) error {
 	case "[Service]ExecStart":
 		if value == "" {
 			d.exec = nil
+			d.commands = 0
 			return nil
 		}
-		if d.exec != nil {
-			return errors.New("more than one ExecStart")
-		}
-		at := strings.IndexAny(value, "/")
+		d.commands++
 		prefix := strings.TrimLeft(value, "-@:+!|")
-		if at < 0 || len(value)-len(prefix) > at {
-			return errors.New("no absolute path")
-		}
 		d.ignoreFailure = strings.Contains(value[:len(value)-len(prefix)], "-")
 		d.exec, err = words(prefix)
 	case "[Service]ExecReload":
@@ -244,13 +240,20 @@ func (d *definition) set(section, key, value string) error {
 // check returns an error for settings that a lab host cannot emulate. Refusing such a unit is
 // better than starting it differently than systemd would.
 func (d *definition) check() error {
-	if len(d.exec) == 0 {
-		return errors.New("service has no ExecStart= setting")
-	}
 	switch d.kind {
 	case "simple", "exec", "notify", "notify-reload":
 	default:
 		return saidf("Type=%s is not supported on a lab host", d.kind)
+	}
+	switch {
+	case len(d.exec) == 0:
+		return errors.New("service has no ExecStart= setting")
+	case d.commands > 1:
+		return errors.New("more than one ExecStart")
+	case !strings.Contains(d.exec[0], "/"): // systemd searches for it
+		return saidf("ExecStart= without an absolute path is not supported on a lab host")
+	case !path.IsAbs(d.exec[0]):
+		return errors.New("no absolute path")
 	}
 	switch d.restart {
 	case "no", "always", "on-failure", "on-success", "on-abnormal":
