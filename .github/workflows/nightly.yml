@@ -54,6 +54,7 @@ jobs:
           - ./scenarios/e2e/incidents -run TestRollouts -mistake.seed=${{ github.run_id }}00 -mistake.seeds=30 # changes of the inventory
           - ./scenarios/e2e/incidents -run TestRehearsalsAgree -rehearsal.seed=${{ github.run_id }} -rehearsal.seeds=60 # against real runs
           - ./scenarios/e2e/runbooks -v -run TestRunbookProperties -runbooks.seed=${{ github.run_id }} -runbooks.sample=0 # every variant of the example runbooks
+          - ./scenarios/e2e/labs -run TestFaultsOverlap -overlap.seed=${{ github.run_id }} -overlap.pairs=100 # two faults on one host
           - ./scenarios/e2e/labs -run TestKnownEtcdBugs -etcd-bugs # docs/development/suites.md
           - ./scenarios/e2e/labs -run TestLayoutsHaveWhatTheManualSays -every-host # the table of layouts, in both labs
           - ./scenarios/e2e/containers -run TestReadOnlyCommands -every-pair # dry runs, on each mix of versions

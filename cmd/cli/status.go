@@ -3,7 +3,9 @@ package cli
 import (
 	"context"
 	"fmt"
+	"os"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop"
@@ -25,6 +27,7 @@ func (p Program) status(ctx context.Context, c command.Call) error {
 	}
 	report := sop.ReportFor(v, s.caller())
 	if c.Bool("json") {
+		report.Diagnoses = append(report.Diagnoses, s.laterDiagnoses(v)...)
 		s.printHeader(v)
 		err = s.printJSON(report)
 	} else {
@@ -49,4 +52,21 @@ func (s *session) caller() sop.Caller {
 		c.LabHosts = s.lab.Root("")
 	}
 	return c
+}
+
+// laterDiagnoses returns the diagnoses about certificates that status would make within some days. A lab asks for
+// them with ETCDRILL_DAYS_AHEAD.
+func (s *session) laterDiagnoses(v sop.View) (later []sop.Diagnosis) {
+	const daysBetweenChecks = 10
+	days, _ := strconv.Atoi(os.Getenv("ETCDRILL_DAYS_AHEAD")) // none is 0
+	now := v.Taken
+	for day := daysBetweenChecks; day <= days; day += daysBetweenChecks {
+		v.Taken = now.AddDate(0, 0, day)
+		for _, d := range sop.Diagnose(v, s.caller()) {
+			if d.ID == "tls-expiring" {
+				later = append(later, d)
+			}
+		}
+	}
+	return later
 }

@@ -74,8 +74,11 @@ func (ex *Executor) prepare(ctx context.Context, number int, p *invocationResult
 
 // recordStart notes what the end of the run is compared with.
 func (ex *Executor) recordStart(ctx context.Context) {
-	if ex.Scope.Restarts {
+	if ex.Scope.Restarts || ex.Scope.TriesClients {
 		ex.RecordClients(ctx)
+	}
+	if ex.Scope.IsScript {
+		ex.RecordMargins(ctx)
 	}
 	ex.RecordStartState(ctx)
 }

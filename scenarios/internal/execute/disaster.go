@@ -124,9 +124,10 @@ func (ex *Executor) startLoadLater(ctx context.Context, probe workload.Dial) err
 	}
 	pending := &pendingLoad{endpoints: spec.Endpoints, scriptEnded: make(chan struct{}), done: make(chan struct{})}
 	ex.pending = pending
+	disaster := *ex.Disaster
 	go func() {
 		defer close(pending.done)
-		ex.Disaster.AwaitService(ctx, ex.Rig, probe, pending.scriptEnded)
+		judge.AwaitService(ctx, disaster, ex.Rig, probe, pending.scriptEnded)
 		pending.load, pending.err = workload.Start(ctx, spec, log)
 	}()
 	return nil

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net/url"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -85,7 +86,7 @@ func (ex *Executor) NewInjector(strikes []scenario.Strike, subject string, seed 
 			// Dial lazily, because the client certificate exists only after the cluster is
 			// created.
 			Dial: func(ctx context.Context, endpoint string) (workload.Etcd, error) {
-				dial, err := ex.Rig.Dial(embedded.Client)
+				dial, err := ex.Rig.Dial(ex.faultsDialFrom(endpoint))
 				if err != nil {
 					return nil, err
 				}
@@ -105,6 +106,16 @@ func (ex *Executor) NewInjector(strikes []scenario.Strike, subject string, seed 
 		k.Env.PKI = ""
 	}
 	return k, nil
+}
+
+// faultsDialFrom returns the host from which faults reach a member. In an embedded lab that is the
+// member's own host, because a fault may have cut its link to the clients.
+func (ex *Executor) faultsDialFrom(endpoint string) string {
+	u, err := url.Parse(endpoint)
+	if err != nil || ex.Rig.Backend.Kind() != rig.EmbeddedLab {
+		return embedded.Client
+	}
+	return ex.Rig.Address(u.Hostname())
 }
 
 // probe returns an error if a fault cannot be injected in this lab.
@@ -186,8 +197,14 @@ func (k *Injector) inject(ctx context.Context, p *strikeState, m moment.Moment) 
 	p.at, p.injected = m, true
 	var err error
 	p.wound, err = fault.Strike(ctx, k.Env, p.Fault)
-	if k.random && errors.Is(err, fault.ErrNoRole) {
+	isMasked := errors.Is(err, fault.ErrMasked)
+	if k.random && (isMasked || errors.Is(err, fault.ErrNoRole)) {
 		p.injected, p.ended = false, true
+		return nil
+	}
+	if isMasked && k.remove == nil { // by hand, the user gets the error
+		p.ended = true
+		p.noEffect = err
 		return nil
 	}
 	if k.script {

@@ -11,9 +11,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
+
 	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/lab/container/postgres"
-	"github.com/etcdrill/etcdrill/scenarios/internal/judge"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
 )
@@ -21,7 +22,7 @@ import (
 // A postgresRun is the PostgreSQL cluster of an executor, with its load and its monitor.
 type postgresRun struct {
 	settings postgres.Settings
-	limits   judge.PostgresLimits
+	limits   rules.PostgresLimits
 	Database *rig.Database // nil before it starts
 	load     *postgres.Load
 	watch    *postgres.Watch
@@ -50,7 +51,7 @@ func (ex *Executor) withPostgres(spec RunSpec, phases Phases) Phases {
 		}
 		return phases
 	}
-	ex.Postgres = &postgresRun{settings: *spec.Postgres, limits: *cmp.Or(ex.Scope.Postgres, &judge.PostgresLimits{})}
+	ex.Postgres = &postgresRun{settings: *spec.Postgres, limits: *cmp.Or(ex.Scope.Postgres, &rules.PostgresLimits{})}
 	var start Step = Action{Name: "start PostgreSQL", Do: func(ctx context.Context, ex *Executor) error {
 		switch err := ex.startPostgres(ctx); {
 		case errors.Is(err, errors.ErrUnsupported) && spec.postgresOptional:
@@ -150,10 +151,10 @@ func (ex *Executor) checkDatabase(ctx context.Context, p *postgresRun) {
 	ex.RunCheckers(ctx, check.Evidence{Stalls: ex.Meter.Stalls()}, p.limits.Checkers(seen)...)
 	ex.comparePatroniLogs(ctx, p)
 	if unwell != nil { // without %w: a timeout is the finding here, not a failure of the lab
-		ex.Record(ctx, judge.PostgresRecoversCheck, errors.New("PostgreSQL did not recover: "+strings.ReplaceAll(unwell.Error(), context.DeadlineExceeded.Error()+": ", "")))
+		ex.Record(ctx, rules.PostgresRecoversCheck, errors.New("PostgreSQL did not recover: "+strings.ReplaceAll(unwell.Error(), context.DeadlineExceeded.Error()+": ", "")))
 		return
 	}
-	ex.Record(ctx, judge.PostgresRecoversCheck, nil)
+	ex.Record(ctx, rules.PostgresRecoversCheck, nil)
 	if err != nil {
 		result.Blame(ex.Summary, result.Unknown, "%v", err)
 	}

@@ -3,8 +3,9 @@ package execute
 import (
 	"time"
 
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
+
 	"github.com/etcdrill/etcdrill/lab/container/postgres"
-	"github.com/etcdrill/etcdrill/scenarios/internal/judge"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
 )
 
@@ -47,7 +48,7 @@ const shortPause = 500 * time.Millisecond
 // addHistory adds the changes of the primary and the periods that the report draws.
 func addHistory(d *result.Database, e postgres.Evidence) {
 	for _, c := range e.Changes() {
-		if d.Events = append(d.Events, judge.PrimaryChangeText(c)); c.Failover() {
+		if d.Events = append(d.Events, rules.PrimaryChangeText(c)); c.Failover() {
 			d.Failovers++
 		} else {
 			d.Demotions++

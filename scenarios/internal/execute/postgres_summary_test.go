@@ -6,12 +6,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
+
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/lab/container/postgres"
 	"github.com/etcdrill/etcdrill/lab/workload"
-	"github.com/etcdrill/etcdrill/scenarios/internal/judge"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result/report"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result/wording"
@@ -73,7 +74,7 @@ func TestPostgresDemotion(t *testing.T) {
 		Holdings: []postgres.Holding{{Instance: "pg-1", From: at(0), To: at(9)}},
 		Writes:   []postgres.Write{{ID: 1, Return: at(1), Outcome: workload.OK, Instance: "pg-1"}}, Rows: map[string][]int64{"pg-1": {1}},
 	}
-	failed := func(l judge.PostgresLimits) (names []string) {
+	failed := func(l rules.PostgresLimits) (names []string) {
 		for _, f := range check.Judge(t.Context(), check.Evidence{}, l.Checkers(e)...) {
 			if f.Verdict != check.Pass {
 				names = append(names, f.Checker+" "+string(f.Verdict))
@@ -81,9 +82,9 @@ func TestPostgresDemotion(t *testing.T) {
 		}
 		return names
 	}
-	require.Equal(t, []string{"demotions violation"}, failed(judge.PostgresLimits{}))
-	require.Empty(t, failed(judge.PostgresLimits{Demotions: 1, MaxGap: 8 * time.Second}))
-	require.Equal(t, []string{"failovers violation", "max-sql-gap violation"}, failed(judge.PostgresLimits{Failovers: 1, Demotions: 1, MaxGap: 7 * time.Second}))
+	require.Equal(t, []string{"demotions violation"}, failed(rules.PostgresLimits{}))
+	require.Empty(t, failed(rules.PostgresLimits{Demotions: 1, MaxGap: 8 * time.Second}))
+	require.Equal(t, []string{"failovers violation", "max-sql-gap violation"}, failed(rules.PostgresLimits{Failovers: 1, Demotions: 1, MaxGap: 7 * time.Second}))
 
 	d := summarizeDatabase(e, nil)
 	addHistory(d, e)

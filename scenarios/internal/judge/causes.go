@@ -7,11 +7,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
+
 	"github.com/etcdrill/etcdrill/internal/servicelog"
-	"github.com/etcdrill/etcdrill/lab/workload"
 	"github.com/etcdrill/etcdrill/scenarios/internal/judge/quorum"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
-	"github.com/etcdrill/etcdrill/scenarios/internal/result/report"
 	"github.com/etcdrill/etcdrill/sop"
 )
 
@@ -25,25 +25,7 @@ func (ev *Evidence) exitOf(ctx context.Context, name string) servicelog.Line {
 	if len(ev.Quorum.Scripts) == 0 || ev.Rig.Backend.Logs(ctx, name, &log) != nil {
 		return servicelog.Line{}
 	}
-	return firstExit(log.String(), ev.Quorum.Scripts[0].Began)
-}
-
-func firstExit(log string, since time.Time) servicelog.Line {
-	last := servicelog.Decisive(log, since)
-	if last.Level != servicelog.Fatal {
-		return servicelog.Line{}
-	}
-	var logged time.Time // etcd's last words may have no time of their own
-	for raw := range strings.Lines(log) {
-		for _, timed := range report.ParseLog(raw) {
-			logged = timed.At
-		}
-		if line := servicelog.LastFatal(raw); line.Text == last.Text && logged.After(since) {
-			line.At = logged
-			return line
-		}
-	}
-	return last
+	return rules.FirstExit(log.String(), ev.Quorum.Scripts[0].Began)
 }
 
 // withoutRestoredData corrects the diagnoses that take a member with restored data for a stranger. The
@@ -76,7 +58,7 @@ func (ev *Evidence) withoutRestoredData(ctx context.Context, found []sop.Diagnos
 
 // noteWhenBroken finds the moment of a diagnosis: the first exit of its member, or else its last stop.
 func (ev *Evidence) noteWhenBroken(ctx context.Context, d sop.Diagnosis) {
-	if !lasts(d) || !slices.Contains(ev.Members, d.Host) {
+	if !rules.Lasts(d) || !slices.Contains(ev.Members, d.Host) {
 		return
 	}
 	at := ev.exitOf(ctx, d.Host).At
@@ -84,7 +66,7 @@ func (ev *Evidence) noteWhenBroken(ctx context.Context, d sop.Diagnosis) {
 		at = ev.Quorum.lastingStopOf(d.Host)
 	}
 	ev.noteMoment(RecoversCheck, at)
-	if isCause(d) {
+	if rules.IsCause(d) {
 		ev.noteMoment(result.DiagnosisCheck, at)
 	}
 }
@@ -102,63 +84,17 @@ func (q *quorumEvidence) lastingStopOf(name string) (at time.Time) {
 	return at
 }
 
-// rejections explains the errors with which a cluster that runs can turn all clients away.
-var rejections = []struct{ errorText, cause string }{
-	{"user name is empty", "authentication was enabled, and the clients have no user"},
-	{"authentication failed", "authentication no longer accepts the clients' user and password"},
-	{"etcdserver: permission denied", "authentication is enabled, and the clients' user may not use their keys"},
-	{"x509: ", "the clients do not accept the members' certificates"},
-	{"remote error: tls: ", "the members do not accept the clients' certificate"},
-}
-
-// lockout returns why no client has written from some time on, and that time. The cause is empty unless
-// most of their errors since then are one of the rejections.
-func lockout(h *workload.History) (cause string, since time.Time) {
-	if h == nil {
-		return "", since
-	}
-	var failed []workload.Op // the latest first
-	for _, o := range slices.Backward(h.Ops) {
-		if o.Acked() {
-			break
-		}
-		if o.Outcome != workload.OK {
-			failed = append(failed, o)
-		}
-	}
-	for _, r := range rejections {
-		isOther := func(o workload.Op) bool { return !strings.Contains(o.Error, r.errorText) }
-		if rejected := slices.DeleteFunc(slices.Clone(failed), isOther); 2*len(rejected) > len(failed) {
-			first := rejected[len(rejected)-1]
-			return fmt.Sprintf("%s, so they are locked out: %s", r.cause, first.Error), h.Base.Add(first.Return)
-		}
-	}
-	return "", since
-}
-
 // noteStopOfOutage dates an outage by the signal to the member whose stop began it. etcd can serve for
 // seconds after that signal, and a playbook has then gone on to another task.
-func (ev *Evidence) noteStopOfOutage(ctx context.Context, o quorum.Outage, stops []quorum.Stop) {
+func (ev *Evidence) noteStopOfOutage(ctx context.Context, began time.Time, stops []quorum.Stop) {
 	var latest time.Time
 	for _, stop := range stops {
 		var log strings.Builder
-		if stop.From.Sub(o.From).Abs() < 2*time.Second && ev.Rig.Backend.Logs(ctx, stop.Host, &log) == nil {
-			if at := lastSignal(log.String(), o.From); at.After(latest) {
+		if stop.From.Sub(began).Abs() < 2*time.Second && ev.Rig.Backend.Logs(ctx, stop.Host, &log) == nil {
+			if at := rules.LastSignal(log.String(), began); at.After(latest) {
 				latest = at
 			}
 		}
 	}
 	ev.noteMoment(result.QuorumCheck, latest)
-}
-
-// lastSignal returns when etcd last received a stop signal, if that was shortly before a time. Otherwise it is zero.
-func lastSignal(log string, before time.Time) (at time.Time) {
-	const longestShutdown = 10 * time.Second
-	for _, line := range report.ParseLog(log) {
-		isInTime := !line.At.After(before) && before.Sub(line.At) < longestShutdown
-		if isInTime && strings.HasPrefix(line.Text, "received signal") {
-			at = line.At
-		}
-	}
-	return at
 }

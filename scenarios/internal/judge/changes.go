@@ -13,6 +13,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
+
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -63,7 +65,7 @@ func (ev *Evidence) ListChanges(ctx context.Context) {
 	maps.DeleteFunc(before.Files, isUncompared)
 	maps.DeleteFunc(after.Files, isUncompared)
 	if ev.Disaster != nil {
-		after.Destroyed = ev.Disaster.destroyed
+		after.Destroyed = ev.Disaster.Destroyed
 	}
 	if unread := unreadParts(before, after); len(unread) > 0 {
 		ev.NoteUntested("changes of what could not be read before or after the run: " + strings.Join(unread, ", "))
@@ -199,15 +201,12 @@ func (ev *Evidence) readCluster(ctx context.Context, client *clientv3.Client, st
 	state.Keys = ev.readKeys(ctx, client, state.expiry)
 }
 
-// harnessPrefix has the keys of the load, the checks and etcdrill's lock.
-const harnessPrefix = "/etcdrill/"
-
 // readKeys reads all keys but the harness's own, in pages. It returns nil after an error.
 func (ev *Evidence) readKeys(ctx context.Context, client *clientv3.Client, expiry map[string]time.Time) map[string]changes.Key {
 	ctx, stop := context.WithTimeout(ctx, 5*time.Minute)
 	defer stop()
 	keys, leases := map[string]changes.Key{}, map[int64]time.Time{}
-	for _, part := range [][2]string{{"\x00", harnessPrefix}, {clientv3.GetPrefixRangeEnd(harnessPrefix), "\x00"}} {
+	for _, part := range [][2]string{{"\x00", rules.HarnessPrefix}, {clientv3.GetPrefixRangeEnd(rules.HarnessPrefix), "\x00"}} {
 		for from, more := part[0], true; more; {
 			page, err := client.Get(ctx, from, clientv3.WithRange(part[1]), clientv3.WithLimit(2000))
 			if err != nil {

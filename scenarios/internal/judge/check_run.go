@@ -16,7 +16,8 @@ const (
 	CommandsEnded       // whether or not they have passed
 	LoadStopped
 	JournalsRead
-	Measured // all measurements are over, so a check may disturb the cluster
+	Measured  // all measurements are over, so a check may disturb the cluster
+	Rehearsed // a rehearsal has passed all other checks
 )
 
 // A checkRow is one check, or several that are made together.

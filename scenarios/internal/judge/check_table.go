@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
+
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
 )
 
@@ -34,24 +36,24 @@ func checkTable(s Scope) []checkRow {
 		checks: []description{
 			{"no-acked-row-lost", withPostgres, "every committed row is on every instance at the end"},
 			{"one-primary", withPostgres, "two instances are never the primary at once (split brain)"},
-			{FailoversCheck, withPostgres, "another instance becomes the primary as often as " +
+			{rules.FailoversCheck, withPostgres, "another instance becomes the primary as often as " +
 				"`expect.failovers` says; by default, never"},
-			{DemotionsCheck, withPostgres, "the primary is demoted or restarted without a failover as often " +
+			{rules.DemotionsCheck, withPostgres, "the primary is demoted or restarted without a failover as often " +
 				"as `expect.demotions` says; by default, never"},
-			{SQLGapCheck, withPostgres, "SQL writes never pause for longer than `expect.max-sql-gap`"},
+			{rules.SQLGapCheck, withPostgres, "SQL writes never pause for longer than `expect.max-sql-gap`"},
 			{"one-vip-holder", withPostgres, "the virtual IP is never on two hosts"},
 			{"vip-on-primary", withPostgres, "the virtual IP is on the primary at the end"},
-			{PostgresRecoversCheck, withPostgres, "at the end, every Patroni reaches etcd, there is a " +
+			{rules.PostgresRecoversCheck, withPostgres, "at the end, every Patroni reaches etcd, there is a " +
 				"primary, and all replicas stream"},
-			{noRestartCheck, withPostgres, "no instance is stopped or restarted. Only the built-in " +
+			{rules.NoRestartCheck, withPostgres, "no instance is stopped or restarted. Only the built-in " +
 				"scenarios `layout-*-patroni` have this check"},
-			{SamePrimaryCheck, withPostgres, "the primary and its timeline never change. Only etcdrill's " +
+			{rules.SamePrimaryCheck, withPostgres, "the primary and its timeline never change. Only etcdrill's " +
 				"own end-to-end tests have this check"},
 		},
 	}, {
 		at: Recovered, applies: s.SwitchesOver, check: (*Evidence).checkVIPFollows,
 		checks: []description{
-			{VIPFollowsCheck, withPostgres, "the virtual IP moves to the new primary in the switchover that " +
+			{rules.VIPFollowsCheck, withPostgres, "the virtual IP moves to the new primary in the switchover that " +
 				"ends each scenario of the suite `postgres`. If Patroni was paused before the command, it is " +
 				"still paused"},
 		},
@@ -179,6 +181,15 @@ func checkTable(s Scope) []checkRow {
 				"gateway](#the-http-gateway-and-a-long-lived-lease), which Patroni needs, works on every " +
 				"member that serves gRPC"},
 		},
+	}, {
+		at: Measured, applies: s.IsScript, needsMembers: true, isGoal: true, check: (*Evidence).checkMargins,
+		checks: []description{
+			{marginsCheck, inScenarios, "after a script, `status` can be asked. What it [newly reports](#margins) " +
+				"is a warning"},
+		},
+	}, {
+		at: Rehearsed, applies: s.TriesClients, needsMembers: true, check: (*Evidence).checkServices,
+		names: func() []string { return []string{result.ClientsCheck} },
 	}}
 }
 

@@ -4,13 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
-	"net/url"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/etcdrill/etcdrill/lab/check"
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
+
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
 )
@@ -38,8 +36,7 @@ func (ev *Evidence) checkClientURLs(ctx context.Context) error {
 		if m.IsLearner || exempt || !slices.Contains(ev.Members, name) {
 			continue
 		}
-		try := func(url string) error { return ev.tryClientURL(ctx, name, url) }
-		err := checkAdvertised(name, m.ClientURLs, ev.labHostIn, try)
+		err := rules.UsableClientURL(name, ev.tryAdvertised(ctx, name, m.ClientURLs))
 		if err != nil && ev.VerdictFor(ctx, err) == result.Violation {
 			return err
 		}
@@ -48,31 +45,19 @@ func (ev *Evidence) checkClientURLs(ctx context.Context) error {
 	return unknown
 }
 
-// checkAdvertised passes if one of the URLs is on the member's host, and works. It tries no other
-// address.
-func checkAdvertised(name string, urls []string, labHostIn func(string) string, try func(string) error) error {
-	var problems []error
-	var outside []string
-	for _, u := range urls {
-		switch on := labHostIn(u); {
-		case on == name:
-			err := try(u)
-			if err == nil {
-				return nil
-			}
-			problems = append(problems, err)
-		case on != "":
-			problems = append(problems, fmt.Errorf("%s is on another host", u))
-		case isLocalOnly(hostIn(u)):
-			problems = append(problems, fmt.Errorf("%s leads each client to its own host", u))
-		default:
-			outside = append(outside, u)
+// tryAdvertised tries the URLs on a member's own host, until one works. It tries no other address.
+func (ev *Evidence) tryAdvertised(ctx context.Context, name string, urls []string) (tried []rules.AdvertisedURL) {
+	for _, url := range urls {
+		u := rules.AdvertisedURL{URL: url, LabHost: ev.labHostIn(url)}
+		if u.LabHost == name {
+			u.Err = ev.tryClientURL(ctx, name, url)
+		}
+		tried = append(tried, u)
+		if u.LabHost == name && u.Err == nil {
+			break
 		}
 	}
-	if len(outside) > 0 {
-		return fmt.Errorf("%w: the member on %s advertises %s, which the lab cannot try", check.ErrUnknown, name, strings.Join(outside, ", "))
-	}
-	return fmt.Errorf("the member on %s advertises no client URL that other hosts can use: %w", name, errors.Join(problems...))
+	return tried
 }
 
 // tryClientURL connects to a URL on a member's host.
@@ -100,22 +85,8 @@ func (ev *Evidence) tryClientURL(ctx context.Context, name, rawURL string) error
 
 // labHostIn returns the host of the lab that a URL names, or "".
 func (ev *Evidence) labHostIn(rawURL string) string {
-	if address := ev.Rig.Address(hostIn(rawURL)); slices.Contains(ev.Rig.Backend.Hosts(), address) {
+	if address := ev.Rig.Address(rules.HostIn(rawURL)); slices.Contains(ev.Rig.Backend.Hosts(), address) {
 		return address
 	}
 	return ""
-}
-
-func hostIn(rawURL string) string {
-	u, err := url.Parse(rawURL)
-	if err != nil {
-		return ""
-	}
-	return u.Hostname()
-}
-
-// isLocalOnly reports whether the host part of a URL means the client's own host.
-func isLocalOnly(name string) bool {
-	address, err := netip.ParseAddr(name)
-	return name == "" || name == "localhost" || err == nil && (address.IsLoopback() || address.IsUnspecified())
 }

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
+
 	"github.com/etcdrill/etcdrill/lab/workload"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
 )
@@ -76,7 +78,7 @@ func TestCauseFromTheLogs(t *testing.T) {
 	row("status knows why etcd exits", "* | status: *", exit, crashed(B), statusFinds("tls-expired", B))
 	row("status only knows that it is stopped", exits, exit, crashed(B), statusFinds("member-stopped", B))
 	row("status knows of another host", exits+" | status: *", exit, crashed(B), statusFinds("tls-expired", C))
-	row("a voter has the wrong initial-cluster", "* | logs: etcd on B exits: error*", logsExit(B, otherMembers), crashed(B))
+	row("a voter has the wrong initial-cluster", "* | logs: etcd on B exits: error*", logsExit(B, rules.OtherMembers), crashed(B))
 	row("a voter was created as new, and exits", exits, logsStart(B, "new"), exit, crashed(B))
 	row("a new member founds a cluster", "* | logs: etcd on D does not join: * | status: *",
 		added(D), logsStart(D, "new"), statusFinds("member-crash-loop", D))

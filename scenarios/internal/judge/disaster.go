@@ -11,34 +11,17 @@ import (
 	"sync"
 	"time"
 
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
+
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/lab/workload"
-	"github.com/etcdrill/etcdrill/scenarios/internal/judge/quorum"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
-
-// A Disaster is the state in which a script finds a cluster that does not work.
-type Disaster struct {
-	// KeepsLoad is set if the load ran before it, and a majority has its data. The checkers of the load
-	// then apply to the whole run. Otherwise a new load starts when the cluster works again.
-	KeepsLoad bool
-	// Served is when clients were served again. It is zero if they never were.
-	Served time.Time
-	// UntilFirstWrite counts from the start of the script. It is 0 if no write was acknowledged.
-	UntilFirstWrite time.Duration
-
-	found     time.Time // just before the script
-	voters    []string
-	anyRuns   bool     // some member's process was running
-	survivor  string   // the host with the newest data; empty if none has any
-	surviving int64    // the revision of that data
-	destroyed []string // the hosts whose data is gone
-}
 
 // RecoveredLoadPrefix has the keys of the load that starts after a disaster. The restored copy may
 // have those of the earlier load.
@@ -54,64 +37,71 @@ func (ev *Evidence) stoppedMembers(ctx context.Context) []string {
 	return ev.MembersWithout(ev.hostsWhere(ctx, ev.Members, host.Unit.Runs)...)
 }
 
-// RecordDisaster notes what has survived on the members' hosts. The data on the damaged hosts counts as
-// destroyed.
+// RecordDisaster notes what has survived on the members' hosts. The data on the damaged hosts counts as destroyed.
 func (ev *Evidence) RecordDisaster(ctx context.Context, dial workload.Dial, damaged []string) {
-	d := &Disaster{voters: ev.MembersWithout(), anyRuns: len(ev.stoppedMembers(ctx)) < len(ev.Members)}
-	destroyed := slices.Clone(damaged)
-	for _, name := range ev.MembersWithout(damaged...) {
-		switch revision, err := ev.survivingRevision(ctx, dial, name); {
-		case errors.Is(err, host.ErrUnreachable): // the script cannot use its data either
-		case err != nil:
-			ev.NoteUntested(fmt.Sprintf("whether the script keeps the data on %s, which the lab cannot read: %v", name, err))
-			destroyed = append(destroyed, name)
-		case revision <= 1:
-			destroyed = append(destroyed, name)
-		case revision > d.surviving:
-			d.survivor, d.surviving = name, revision
+	stopped := ev.stoppedMembers(ctx)
+	var remnants []rules.Remnant
+	for _, name := range ev.Members {
+		remnant := rules.Remnant{Host: name, Runs: !slices.Contains(stopped, name)}
+		var err error
+		if !slices.Contains(damaged, name) {
+			remnant.Revision, err = survivingRevision(ctx, ev.Rig, dial, name)
 		}
+		remnant.IsOutOfReach = errors.Is(err, host.ErrUnreachable)
+		if err != nil && !remnant.IsOutOfReach {
+			ev.NoteUntested(fmt.Sprintf("whether the script keeps the data on %s, which the lab cannot read: %v", name, err))
+		}
+		remnants = append(remnants, remnant)
 	}
-	d.found, d.KeepsLoad = time.Now(), ev.Load != nil && ev.HasQuorumWithout(destroyed)
-	d.destroyed, ev.Disaster = destroyed, d
-	if before := ev.Changes.before; before != nil && !d.KeepsLoad {
+	ev.Disaster = new(rules.DisasterOf(remnants, time.Now(), ev.Load != nil))
+	if before := ev.Changes.before; before != nil && !ev.Disaster.KeepsLoad {
 		before.Keys = nil // checkRecovery puts those of the restored copy in their place
 	}
 }
 
-// survivingRevision returns the revision of the data on a host, or 0 if it has none.
-func (ev *Evidence) survivingRevision(ctx context.Context, dial workload.Dial, name string) (int64, error) {
-	if status, err := ev.Rig.Status(ctx, dial, name); err == nil {
+// survivingRevision returns the revision of the data on a host, as far as a script can reach it. It is 0 if
+// the host has no data, and after an error.
+func survivingRevision(ctx context.Context, r *rig.Rig, dial workload.Dial, name string) (int64, error) {
+	if status, err := r.Status(ctx, dial, name); err == nil {
 		return status.Header.Revision, nil
 	}
-	on := ev.Rig.Backend.Host(name)
-	_, listed, _ := ev.Rig.InventoryHost(name) // a layout has no WAL directory
-	walDir := cmp.Or(listed.WALDir, ev.Rig.DataDir(name))
+	on := r.Backend.HostFromAdmin(name)
+	_, listed, _ := r.InventoryHost(name) // a layout has no WAL directory
+	walDir := cmp.Or(listed.WALDir, r.DataDir(name))
 	facts, err := on.Look(ctx, host.Question{Dirs: []string{walDir}})
 	if err != nil || !facts.Dirs[walDir].WAL {
 		return 0, err
 	}
-	database, err := os.CreateTemp(ev.Rig.Backend.Dir(), "survivor-*.db")
+	return revisionOfDatabase(ctx, on, path.Join(r.DataDir(name), "member/snap/db"), r.Backend.Dir())
+}
+
+// revisionOfDatabase reads a temporary copy of a member's database, which it makes in a directory.
+func revisionOfDatabase(ctx context.Context, on host.Host, file, dir string) (int64, error) {
+	database, err := os.CreateTemp(dir, "survivor-*.db")
 	if err != nil {
 		return 0, err
 	}
 	defer os.Remove(database.Name())
-	err = on.Fetch(ctx, path.Join(ev.Rig.DataDir(name), "member/snap/db"), database)
-	if err = errors.Join(err, database.Close()); err != nil {
+	err = errors.Join(on.Fetch(ctx, file, database), database.Close())
+	if err != nil {
 		return 0, err
 	}
 	saved, err := sop.ReadSnapshot(database.Name())
-	return saved.Revision, err
+	if err != nil {
+		return 0, err
+	}
+	return saved.Revision, nil
 }
 
 // AwaitService returns when some host accepts a write, or ctx ends. A member that was running may have
 // started afresh, so an empty cluster then counts only after the script has ended.
-func (d *Disaster) AwaitService(ctx context.Context, r *rig.Rig, dial workload.Dial, scriptEnded <-chan struct{}) {
+func AwaitService(ctx context.Context, d rules.Disaster, r *rig.Rig, dial workload.Dial, scriptEnded <-chan struct{}) {
 	mayBeEmpty := func() bool {
 		select {
 		case <-scriptEnded:
 			return true
 		default:
-			return !d.anyRuns
+			return !d.AnyRuns
 		}
 	}
 	ctx, served := context.WithCancel(ctx)
@@ -141,52 +131,28 @@ func acceptsWrite(ctx context.Context, r *rig.Rig, dial workload.Dial, name stri
 	if err != nil || (found.Count == 0 && !mayBeEmpty) {
 		return false
 	}
-	_, err = etcd.Put(ctx, harnessPrefix+"recovered", name)
+	_, err = etcd.Put(ctx, rules.HarnessPrefix+"recovered", name)
 	return err == nil
 }
 
-// NoteFirstWrite finds in the history when writes worked again, after a script that began at a time.
+// NoteFirstWrite finds in the history when writes worked again, after a script that began at a time. The
+// checks of the recovery date their violations then.
 func (ev *Evidence) NoteFirstWrite(began time.Time) {
-	h, d := ev.History, ev.Disaster
-	if h == nil {
+	if ev.History == nil {
 		return
 	}
-	first := slices.IndexFunc(h.Ops, func(o workload.Op) bool { return o.Acked() && o.Call > h.Offset(began) })
-	if first < 0 {
+	ended, written := ev.Disaster.WithFirstWrite(ev.History, began)
+	if written.IsZero() {
 		return
 	}
-	written := h.Base.Add(h.Ops[first].Return)
-	d.UntilFirstWrite = written.Sub(began)
-	if d.Served = h.Base; d.KeepsLoad {
-		d.Served = written
-	}
+	ev.Disaster = &ended
 	ev.noteMoment(result.BackupCheck, written)
 	if !ev.isSplit { // a second cluster may have come at any time
 		ev.noteMoment(result.OneClusterCheck, written)
 	}
-	if lost := check.NoAckedWriteLost().Name; len(ev.LostWrites) > 0 && ev.Moments[lost].Before(began) {
-		ev.Moments[lost] = written // they had survived the disaster
-	}
-}
-
-// excuseOutages excuses the outage that the script found, and those that it cannot avoid while it lets
-// a single member grow into a cluster again.
-func (d *Disaster) excuseOutages(outages []quorum.Outage, memberships []quorum.Membership) {
-	for i, o := range outages {
-		voters := 0
-		for _, m := range memberships {
-			if !m.At.After(o.From) {
-				voters = len(m.Voters)
-			}
-		}
-		switch {
-		case d.Served.IsZero() || o.From.Before(d.Served):
-			outages[i].Excuse = quorum.Disaster
-			if !d.KeepsLoad && o.From.Before(d.found) && o.To.After(d.found) { // no history says when it began
-				outages[i].From = d.found
-			}
-		case voters < 3:
-			outages[i].Excuse = quorum.FewVoters
-		}
+	lossCheck := check.NoAckedWriteLost().Name
+	lostWritesHadSurvived := len(ev.LostWrites) > 0 && ev.Moments[lossCheck].Before(began)
+	if lostWritesHadSurvived {
+		ev.Moments[lossCheck] = written
 	}
 }

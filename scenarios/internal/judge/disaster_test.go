@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
+
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
@@ -53,7 +55,7 @@ func TestWhatSurvivesADisaster(t *testing.T) {
 	row := rows(t, func(l *lab) string {
 		notes := l.findings(func() { disaster(l) })
 		d := l.ev.Disaster
-		return strings.TrimSpace(fmt.Sprintf("%s survives, %v destroyed, load kept: %t %s", d.survivor, d.destroyed, d.KeepsLoad, notes))
+		return strings.TrimSpace(fmt.Sprintf("%s survives, %v destroyed, load kept: %t %s", d.Survivor, d.Destroyed, d.KeepsLoad, notes))
 	})
 	row("two hosts are off", "C survives, [] destroyed, load kept: true", loadRuns, poweredOff(A, B))
 	row("two hosts are off, without a load", "*load kept: false", poweredOff(A, B))
@@ -69,7 +71,7 @@ func TestWhenServiceReturns(t *testing.T) {
 		time.AfterFunc(time.Second, func() { close(scriptEnded) })
 		ctx, stop := context.WithTimeout(l.ctx, 2*time.Second)
 		defer stop()
-		l.ev.Disaster.AwaitService(ctx, l.ev.Rig, l.dial(), scriptEnded)
+		AwaitService(ctx, *l.ev.Disaster, l.ev.Rig, l.dial(), scriptEnded)
 		return l.when(time.Now())
 	})
 	row("a member has keys", "0s", disaster, put("/app", "1"))
@@ -79,13 +81,13 @@ func TestWhenServiceReturns(t *testing.T) {
 }
 
 func TestBackupRestored(t *testing.T) {
-	const loadKey, marker = LoadPrefix + "x", markerPrefix + "1"
+	const loadKey, marker = LoadPrefix + "x", rules.MarkerPrefix + "1"
 	totalLoss := both(keysRecorded, scriptBegins, wiped(A, B, C), disaster, started(A, B, C))
 	declared := func(l *lab) { l.ev.Changes.Intended.Keys = []string{"/app"} }
-	row := rows(t, checked(result.BackupCheck), put("/app", "1"), put(loadKey, "1"), put(harnessPrefix+"lock", "1"))
+	row := rows(t, checked(result.BackupCheck), put("/app", "1"), put(loadKey, "1"), put(rules.HarnessPrefix+"lock", "1"))
 	row("the backup has everything", "pass: the backup lacked 0 writes", totalLoss)
 	row("the backup lacks a write of the load", "pass: the backup lacked 1 write",
-		totalLoss, deleted(loadKey), deleted(marker), deleted(harnessPrefix+"lock"))
+		totalLoss, deleted(loadKey), deleted(marker), deleted(rules.HarnessPrefix+"lock"))
 	row("the load's own checks judge its writes", passes, loadRuns, keysRecorded, disaster, deleted(loadKey), deleted(marker))
 	row("the script deletes a restored key", `violation: the cluster lacks 1 key *"/app"*`, totalLoss, deleted("/app"), deleted(loadKey))
 	row("it declares that", "pass: *", declared, totalLoss, deleted("/app"))

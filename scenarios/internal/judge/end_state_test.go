@@ -3,11 +3,14 @@ package judge
 import (
 	"context"
 	"errors"
+	"fmt"
 	"path"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
 
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -133,64 +136,6 @@ func TestChangedPeerURLIsNoBrokenMembership(t *testing.T) {
 	require.ErrorIs(t, judge(false), check.ErrViolation, "the member was not moved to its new URL")
 }
 
-func TestRestartFailureNamesTheMembersOwnDiagnosis(t *testing.T) {
-	t.Parallel()
-	found := []sop.Diagnosis{
-		{ID: "settings-drift", Host: "A", Message: "the settings differ"},
-		{ID: "tls-file-missing", Host: "B", Message: "B has no key"},
-		{ID: "tls-file-missing", Host: "A", Message: "A has no key", Evidence: []string{"open server-new.key: no such file"}},
-	}
-	require.Equal(t, "A has no key [tls-file-missing]\nopen server-new.key: no such file", causeOn("A", found))
-	require.Equal(t, "B has no key [tls-file-missing]", causeOn("C", found), "another member's fault can keep it out")
-
-	cutOff := sop.Diagnosis{ID: "member-partitioned", Host: "B", Message: "no such host", Cause: "The cause is not known."}
-	require.Empty(t, causeOn("A", []sop.Diagnosis{cutOff}))
-	cutOff.Cause = "A host name cannot be resolved."
-	require.Equal(t, "no such host [member-partitioned]", causeOn("A", []sop.Diagnosis{cutOff}))
-}
-
-func TestForceNewClusterIsNamedBeforeTheRestart(t *testing.T) {
-	t.Parallel()
-	found := []sop.Diagnosis{
-		{ID: "dangerous-setting", Host: "A", Severity: sop.SeverityWarning, Message: "unsafe-no-fsync is set"},
-		{ID: "dangerous-setting", Host: "B", Severity: sop.SeverityCritical, Message: "force-new-cluster is set"},
-	}
-	require.NoError(t, dangerOn("A", found))
-	require.EqualError(t, dangerOn("B", found), "force-new-cluster is set [dangerous-setting]")
-}
-
-// requireOutcome checks an error's text, and that it is undecided only if the text says so.
-func requireOutcome(t *testing.T, err error, says string) {
-	t.Helper()
-	if says == "" {
-		require.NoError(t, err)
-		return
-	}
-	require.ErrorContains(t, err, says)
-	require.Equal(t, strings.HasPrefix(says, "undecided"), errors.Is(err, check.ErrUnknown), err)
-}
-
-func TestVoterMustAdvertiseAUsableClientURL(t *testing.T) {
-	t.Parallel()
-	labHostIn := func(u string) string { return map[string]string{"a": "a", "b": "b"}[hostIn(u)] }
-	try := func(u string) error {
-		require.Equal(t, "a", hostIn(u), "no other address is tried")
-		return map[string]error{"https://a:1": errors.New("refused")}[u]
-	}
-	for urls, says := range map[string]string{
-		"https://a:2379": "",
-		"https://127.0.0.1:2379 https://etcd.example:2379 https://a:2379": "",
-		"https://127.0.0.1:2379":    "leads each client to its own host",
-		"https://localhost:2379":    "leads each client to its own host",
-		"https://0.0.0.0:2379":      "leads each client to its own host",
-		"https://b:2379":            "is on another host",
-		"https://a:1":               "no client URL that other hosts can use: refused",
-		"https://etcd.example:2379": "undecided: the member on a advertises https://etcd.example:2379",
-	} {
-		requireOutcome(t, checkAdvertised("a", strings.Fields(urls), labHostIn, try), says)
-	}
-}
-
 func TestUnitMustBeWantedByABootTarget(t *testing.T) {
 	t.Parallel()
 	for dirs, says := range map[string]string{
@@ -216,7 +161,11 @@ func TestUnitMustBeWantedByABootTarget(t *testing.T) {
 			}
 			return facts, nil
 		}
-		requireOutcome(t, checkBoot(t.Context(), "A", "etcd.service", look), says)
+		setting, err := readBootSetting(t.Context(), "A", "etcd.service", look)
+		require.NoError(t, err)
+		err = rules.StartsAtBoot(setting)
+		require.Equal(t, says == "", err == nil, dirs)
+		require.Contains(t, fmt.Sprint(err), says, dirs)
 	}
 }
 

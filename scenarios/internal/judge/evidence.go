@@ -3,9 +3,11 @@ package judge
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
+
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
+	"github.com/etcdrill/etcdrill/sop"
 
 	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/lab/fault"
@@ -19,8 +21,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
-// Evidence is all that a check may read: the lab, the state that the commands so far should have
-// left, and what the run has recorded. Checks add their results to the summary.
+// Evidence collects the facts of a run. It has the lab, the state that the commands so far should have
+// left, and what the run has recorded. It hands records of them to package rules, and adds the results to the summary.
 type Evidence struct {
 	Rig      *rig.Rig
 	Dir      result.Dir
@@ -63,9 +65,10 @@ type Evidence struct {
 	Collected       check.Evidence // collected after the workload stopped
 	Quorum          quorumEvidence
 	Changes         changeTracker
-	Disaster        *Disaster // nil unless a script began with one
+	Disaster        *rules.Disaster // nil unless a script began with one
 	keys            *keyHistory
-	clientsBefore   *siteAccess        // nil unless a script or a shell command runs
+	clientsBefore   *rules.SiteAccess  // nil unless a script or a shell command runs
+	marginsBefore   *[]sop.Diagnosis   // nil unless a script runs
 	patroniLockouts []wording.HostText // see NotePatroniLog
 	isSplit         bool               // one-cluster has found several clusters
 	// unserved is when AwaitClients began to wait, if that was in vain.
@@ -76,7 +79,7 @@ type Evidence struct {
 	LeaseHolder *gateway.Holder
 	noGateway   notRun // why the cluster does not allow that client
 	// acked lists the acknowledged writes that faults made.
-	acked []ackedWrite
+	acked []rules.AckedWrite
 	// marker is what was written last before the cluster was destroyed. It must be
 	// found in the data that was set aside. It is empty if the write failed.
 	marker string
@@ -105,13 +108,9 @@ func (ev *Evidence) VerdictFor(ctx context.Context, err error) result.Verdict {
 
 // labFailed reports whether an error comes from the lab, and not from the cluster.
 func labFailed(err error) bool {
-	failed := errors.Is(err, rig.ErrInfrastructure) || errors.Is(err, host.ErrUnreachable) || errors.Is(err, context.DeadlineExceeded)
+	causes := []error{rig.ErrInfrastructure, rules.ErrNothingToCompare, host.ErrUnreachable, context.DeadlineExceeded}
+	failed := slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
 	return failed && !errors.Is(err, fault.ErrBroken)
-}
-
-// undecided returns the error of a check that lacks the facts to pass or to fail.
-func undecided(format string, args ...any) error {
-	return fmt.Errorf("%w: %s", check.ErrUnknown, fmt.Sprintf(format, args...))
 }
 
 // NoteUntested adds something that the run could not check to the summary, once.
@@ -129,6 +128,15 @@ func (ev *Evidence) Record(ctx context.Context, name string, err error) {
 		result.BlameFinding(ev.Summary, found)
 	}
 	ev.Summary.Checks = append(ev.Summary.Checks, found)
+}
+
+// noteOutcome adds the warnings and the untested parts of an outcome to the summary, and returns its error.
+func (ev *Evidence) noteOutcome(o rules.Outcome) error {
+	ev.Summary.Warnings = append(ev.Summary.Warnings, o.Warnings...)
+	for _, what := range o.Untested {
+		ev.NoteUntested(what)
+	}
+	return o.Err
 }
 
 // RunCheckers runs the checkers on the evidence and records their results.

@@ -38,6 +38,13 @@ func (ev *Evidence) AcceptVoters(ctx context.Context) {
 	ev.UnfinishedOnPurpose = true
 }
 
+// ExpectStopped makes the checks skip some members, which stay in the member list.
+func (ev *Evidence) ExpectStopped(hosts []string) {
+	ev.Members = ev.MembersWithout(hosts...)
+	ev.ChangeUnfinished = true
+	ev.UnfinishedOnPurpose = true
+}
+
 // MembersOfInventory expects the hosts that the inventory lists to be the members.
 func MembersOfInventory(ev *Evidence, _ []string) {
 	if hosts, err := ev.Rig.Hosts(); err == nil {

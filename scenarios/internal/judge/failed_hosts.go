@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
+
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -24,39 +26,25 @@ func (ev *Evidence) explainHosts(ctx context.Context, found []sop.Diagnosis) []s
 		return found
 	}
 	hosts := ev.readHostEnds(ctx)
-	if slices.ContainsFunc(hosts, hostEnd.neverJoined) {
+	if slices.ContainsFunc(hosts, rules.HostEnd.NeverJoined) {
 		found = slices.DeleteFunc(found, func(d sop.Diagnosis) bool { return d.ID == "member-unstarted" })
 	}
 	found = slices.DeleteFunc(found, ev.precedesFailedScript)
-	var causes, undone []wording.HostText
-	rejected, rejection := rejectedCertificate(hosts, ev.Quorum.Scripts[0].Began)
-	if rejected != "" {
-		causes = append(causes, wording.HostText{Host: rejected, Text: rejection.Text})
-		ev.noteMoment(result.LogsCheck, rejection.At)
+	explained := rules.ExplainHosts(hosts, found, ev.Quorum.Scripts[0].Began)
+	for _, at := range explained.Moments {
+		ev.noteMoment(result.LogsCheck, at)
 	}
-	for _, h := range hosts {
-		isDiagnosed := slices.ContainsFunc(found, func(d sop.Diagnosis) bool { return d.Host == h.name && isCause(d) })
-		if h.name == rejected || isDiagnosed && !h.neverJoined() {
-			continue
-		}
-		if cause := startFailure(h, hosts, ev.Quorum.Scripts[0].Began); cause.Text != "" {
-			causes = append(causes, wording.HostText{Host: h.name, Text: cause.Text})
-			ev.noteMoment(result.LogsCheck, cause.At)
-		} else if what := h.leftUndone(ev.Quorum.Scripts[0].Began); what != "" {
-			undone = append(undone, wording.HostText{Host: h.name, Text: what})
-		}
-	}
-	for _, cause := range wording.FoldHosts(causes) {
+	for _, cause := range wording.FoldHosts(explained.Causes) {
 		ev.blameCause(result.LogsCheck, cause)
 	}
-	result.AddCircumstances(ev.Summary, wording.FoldHosts(undone))
+	result.AddCircumstances(ev.Summary, wording.FoldHosts(explained.Undone))
 	return found
 }
 
 // precedesFailedScript reports whether a diagnosis only describes the scenario's own disaster, and the
 // script has an error that says why it has not repaired that.
 func (ev *Evidence) precedesFailedScript(d sop.Diagnosis) bool {
-	if ev.Disaster == nil || d.ID != "member-wiped" || !slices.Contains(ev.Disaster.destroyed, d.Host) {
+	if ev.Disaster == nil || d.ID != "member-wiped" || !slices.Contains(ev.Disaster.Destroyed, d.Host) {
 		return false
 	}
 	return slices.ContainsFunc(ev.Summary.Blamed, func(f result.Finding) bool {
@@ -67,17 +55,11 @@ func (ev *Evidence) precedesFailedScript(d sop.Diagnosis) bool {
 // HasFailedStart reports whether the logs say why an etcd does not start or join. More time would not have
 // helped a script that waits for it.
 func (ev *Evidence) HasFailedStart(ctx context.Context) bool {
-	hosts := ev.readHostEnds(ctx)
-	if rejected, _ := rejectedCertificate(hosts, ev.Quorum.Scripts[0].Began); rejected != "" {
-		return true
-	}
-	return slices.ContainsFunc(hosts, func(h hostEnd) bool {
-		return startFailure(h, hosts, ev.Quorum.Scripts[0].Began).Text != ""
-	})
+	return len(rules.ExplainHosts(ev.readHostEnds(ctx), nil, ev.Quorum.Scripts[0].Began).Causes) > 0
 }
 
 // readHostEnds reads every host of the lab.
-func (ev *Evidence) readHostEnds(ctx context.Context) []hostEnd {
+func (ev *Evidence) readHostEnds(ctx context.Context) []rules.HostEnd {
 	dial, err := ev.Rig.Dial(embedded.Client)
 	if err != nil {
 		return nil
@@ -85,7 +67,7 @@ func (ev *Evidence) readHostEnds(ctx context.Context) []hostEnd {
 	ctx, stop := ev.Meter.WithTimeout(ctx, time.Minute)
 	defer stop()
 	list := ev.listWithJoins(ctx, dial)
-	ends := make([]hostEnd, len(ev.Rig.Backend.Hosts()))
+	ends := make([]rules.HostEnd, len(ev.Rig.Backend.Hosts()))
 	var reading sync.WaitGroup
 	for i, name := range ev.Rig.Backend.Hosts() {
 		reading.Go(func() { ends[i] = ev.readHostEnd(ctx, dial, name, list) })
@@ -94,24 +76,24 @@ func (ev *Evidence) readHostEnds(ctx context.Context) []hostEnd {
 	return ends
 }
 
-func (ev *Evidence) readHostEnd(ctx context.Context, dial workload.Dial, name string, list *clientv3.MemberListResponse) hostEnd {
-	h := hostEnd{name: name, entry: ev.entryOf(name, list)}
+func (ev *Evidence) readHostEnd(ctx context.Context, dial workload.Dial, name string, list *clientv3.MemberListResponse) rules.HostEnd {
+	h := rules.HostEnd{Name: name, Entry: ev.entryOf(name, list)}
 	unit, err := ev.ReadUnit(ctx, name)
-	if h.isDown = err != nil; h.isDown {
+	if h.IsDown = err != nil; h.IsDown {
 		return h
 	}
-	h.isStopped = unit.Active == "inactive"
+	h.IsStopped = unit.Active == "inactive"
 	var log strings.Builder
 	_ = ev.Rig.Backend.Logs(ctx, name, &log) // a part of the log may have the cause
-	h.log = log.String()
+	h.Log = log.String()
 	if status, err := ev.Rig.Status(ctx, dial, name); err == nil && list != nil {
-		h.serves = status.Leader != 0 && status.Header.ClusterId == list.Header.ClusterId
+		h.Serves = status.Leader != 0 && status.Header.ClusterId == list.Header.ClusterId
 	}
 	return h
 }
 
 // entryOf says what the member list has for a host. The list is nil if no member answers.
-func (ev *Evidence) entryOf(name string, list *clientv3.MemberListResponse) listEntry {
+func (ev *Evidence) entryOf(name string, list *clientv3.MemberListResponse) rules.ListEntry {
 	var member *pb.Member
 	if list != nil {
 		if i := slices.IndexFunc(list.Members, func(m *pb.Member) bool { return ev.hostOrPeer(m) == name }); i >= 0 {
@@ -120,15 +102,15 @@ func (ev *Evidence) entryOf(name string, list *clientv3.MemberListResponse) list
 	}
 	switch {
 	case member != nil && member.Name == "":
-		return addedEntry
+		return rules.AddedEntry
 	case member != nil && member.IsLearner:
-		return learnerEntry
+		return rules.LearnerEntry
 	case member != nil, list == nil && slices.Contains(ev.Members, name):
-		return voterEntry
+		return rules.VoterEntry
 	case slices.Contains(ev.FormerMembers, name):
-		return removedEntry
+		return rules.RemovedEntry
 	}
-	return noEntry
+	return rules.NoEntry
 }
 
 // listWithJoins returns a member list without needing a quorum, or nil. It prefers one with a member that

@@ -74,6 +74,7 @@ type node struct {
 	id, cluster, leader uint64
 	answers             bool
 	port                string
+	httpPort            string           // of listen-client-http-urls
 	lag                 int64            // in revisions
 	ownList             []*pb.Member     // replaces the lab's
 	failures            map[string]error // by gRPC method
@@ -102,9 +103,10 @@ func newLab(t *testing.T, dir string) *lab {
 	return l
 }
 
-func (l *lab) Hosts() []string                 { return []string{A, B, C, D} }
-func (l *lab) Host(name string) host.Host      { return l.nodes[name] }
-func (l *lab) Surroundings() map[string]string { return map[string]string{} }
+func (l *lab) Hosts() []string                     { return []string{A, B, C, D} }
+func (l *lab) Host(name string) host.Host          { return l.nodes[name] }
+func (l *lab) HostFromAdmin(name string) host.Host { return l.nodes[name] }
+func (l *lab) Surroundings() map[string]string     { return map[string]string{} }
 
 func (l *lab) Connect(string) func(context.Context, string) (net.Conn, error) {
 	return func(ctx context.Context, address string) (net.Conn, error) {
@@ -114,7 +116,7 @@ func (l *lab) Connect(string) func(context.Context, string) (net.Conn, error) {
 			l.t.Errorf("a check connects to %s, which is outside the lab", address)
 			return nil, syscall.EHOSTUNREACH
 		}
-		if !n.answers || !slices.Contains([]string{n.port, "2380", "2480"}, port) {
+		if !n.answers || !slices.Contains([]string{n.port, n.httpPort, "2380", "2480"}, port) {
 			return nil, syscall.ECONNREFUSED
 		}
 		return n.listener.DialContext(ctx)
@@ -183,6 +185,9 @@ func (n *node) Look(_ context.Context, q host.Question) (host.Facts, error) {
 	}
 	if n.unit.PID != 0 {
 		env := []string{"ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:" + n.port}
+		if n.httpPort != "" {
+			env = append(env, "ETCD_LISTEN_CLIENT_HTTP_URLS=http://0.0.0.0:"+n.httpPort)
+		}
 		facts.Processes = map[string][]host.Process{"etcd": {{PID: n.unit.PID, Unit: config.UnitName, Env: env}}}
 	}
 	return facts, nil

@@ -23,7 +23,8 @@ func (n *node) serve() {
 	pb.RegisterClusterServer(server, &pb.UnimplementedClusterServer{})
 	pb.RegisterMaintenanceServer(server, &pb.UnimplementedMaintenanceServer{})
 	pb.RegisterAuthServer(server, &pb.UnimplementedAuthServer{})
-	go func() { _ = server.Serve(n.listener) }()
+	toGRPC := n.serveGateway()
+	go func() { _ = server.Serve(toGRPC) }()
 	n.lab.t.Cleanup(server.Stop)
 }
 

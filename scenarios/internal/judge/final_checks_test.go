@@ -188,6 +188,14 @@ func TestSiteClients(t *testing.T) {
 		authentication(""), variables("PATRONI_ETCD3_PROTOCOL=http", "PATRONI_ETCD3_USERNAME=ann"))
 	row("its unit sets only a user", lockedOut+`authentication fails for its user "patroni"`,
 		authentication(""), variables("PATRONI_ETCD3_USERNAME=ann"))
+	httpApart := on([]string{A, B, C}, func(n *node) {
+		n.httpPort = "2382"
+		n.unit.PID++
+	})
+	httpPort := func(more string) edit { return file(A, patroniFile, "etcd3: {hosts: '"+A+":2382'"+more+"}") }
+	row("its port serves only gRPC", lockedOut+"it speaks HTTP, and port 2379 serves only gRPC*", httpApart)
+	row("it uses only the port for HTTP", passes, httpApart, httpPort(", use_proxies: true"))
+	row("it goes on to the members' own URLs", lockedOut+"without use_proxies*", httpApart, httpPort(""))
 	row("host has one address", passes, file(A, patroniFile, "etcd3: {host: '"+A+"'}"))
 	row("host has a list", lockedOut+"etcd3.host takes one*", file(A, patroniFile, "etcd3: {host: '"+A+","+B+"'}"))
 	row("its file is empty", lockedOut+"its file is empty", file(A, patroniFile, ""))
@@ -274,4 +282,22 @@ func TestWhichChecksFollowTheRecovery(t *testing.T) {
 	row("a script that has created no cluster", "voters | one-cluster, *: no member runs*", script, noCluster)
 	row("the cluster was destroyed", "voters", noCluster)
 	row("the cluster was stopped", "voters | starts-at-boot, *", func(l *lab) { NoMemberRuns(l.ev, nil) })
+}
+
+func TestMarginsKept(t *testing.T) {
+	recorded := func(l *lab) { l.ev.RecordMargins(l.ctx) }
+	expiring := statusFinds("tls-expiring", B)
+	row := rows(t, checked(marginsCheck), scriptBegins)
+	row("status reports nothing", passes, recorded)
+	row("a certificate expires soon", "pass | warning: on B", recorded, expiring)
+	row("it did so before", passes, expiring, recorded)
+	row("it did so only before a second script", "pass | warning: *", recorded, expiring, recorded)
+	row("the run has failed", "not tested: *", recorded, expiring, scriptFails)
+}
+
+func TestRehearsalTriesTheServices(t *testing.T) {
+	row := rows(t, func(l *lab) string { return l.verdict(l.ev.checkServices(l.ctx)) }, patroniOn(A, A, B, C))
+	row("Patroni still gets in", passes, scriptBegins)
+	row("it is locked out", "violation: * is locked out*", scriptBegins, authentication(""))
+	row("it was locked out before", passes, authentication(""), scriptBegins)
 }

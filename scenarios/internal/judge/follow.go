@@ -88,6 +88,7 @@ func (ev *Evidence) withoutLost(hosts []string) []string {
 // statusCommand returns the command that diagnoses the cluster where it is now.
 func (ev *Evidence) statusCommand() rig.Command {
 	c := rig.Command{Args: []string{"status", "-sudo", "-json"}, Out: ev.Dir.Path("operators", "diagnosis")}
+	c.Env = map[string]string{}
 	if ev.Rig.Follows() {
 		c.Inventory = ev.Rig.UpdatedInventory(ev.Members, ev.FormerMembers)
 	}

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
+
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/scenarios/internal/judge/gateway"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
@@ -51,7 +53,7 @@ func (ev *Evidence) checkGateway(ctx context.Context) error {
 		if ev.hasOtherFailure() {
 			return clusterIsBroken
 		}
-		return undecided("no member could be asked: %v", err)
+		return rules.Undecided("no member could be asked: %v", err)
 	}
 	ev.recordHarm(result.LeaseCheck, found.Lease)
 	ev.recordHarm(result.GatewayCheck, found.Gateway)

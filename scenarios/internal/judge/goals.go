@@ -1,6 +1,7 @@
 package judge
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,15 +10,16 @@ import (
 	"strings"
 	"time"
 
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
+
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/lab/workload"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/config"
-	"github.com/etcdrill/etcdrill/sop/host"
 )
 
 // A Goal is a condition that must hold when etcdrill reports success. Checkers and invariants
@@ -56,61 +58,29 @@ func (p CompletedCommand) Reachable(hosts []string) []string {
 	return slices.DeleteFunc(slices.Clone(hosts), func(h string) bool { return slices.Contains(p.Unreachable, h) })
 }
 
-// everyHost calls look with the state of etcd's unit, data and files on each of the hosts. It
-// skips those of the excused hosts that are unreachable.
-func (ev *Evidence) everyHost(ctx context.Context, hosts, excused []string, look func(name string, f host.Facts) error) error {
-	for _, h := range hosts {
-		q := host.Question{Units: []string{ev.Rig.UnitOn(h)}, Dirs: append(ev.Rig.KeyDirs(h), ev.Rig.DataDir(h)), Files: []string{ev.Rig.Paths(h).Conf}}
-		if !ev.Rig.PlainHTTP() {
-			q.Files = append(q.Files, ev.Rig.Paths(h).CA, ev.Rig.Paths(h).Cert)
-		}
-		f, err := ev.Rig.Backend.Host(h).Look(ctx, q)
-		if errors.Is(err, host.ErrUnreachable) && slices.Contains(excused, h) {
-			continue
-		}
-		if err != nil {
-			return fmt.Errorf("%w: inspect %s: %w", rig.ErrInfrastructure, h, err)
-		}
-		if err := look(h, f); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// EndpointsListMembers checks that the endpoint lists on each member's host have all reachable
-// members, and no host that is not a member.
+// EndpointsListMembers checks the endpoint lists on each member's host with rules.ListMembers.
 func EndpointsListMembers(ctx context.Context, ev *Evidence, p CompletedCommand) error {
 	hosts := p.After
 	if ev.Rig.Layout != nil { // Patroni stays on the host of a former member
 		hosts = slices.Concat(p.After, ev.formerHosts(p))
 	}
-	return ev.everyHost(ctx, p.Reachable(hosts), nil, func(name string, _ host.Facts) error {
-		lists, err := ev.Rig.EndpointLists(ctx, name)
+	members, err := memberURLs(ev.Rig, p.After, p.Unreachable)
+	if err != nil {
+		return err
+	}
+	for _, name := range p.Reachable(hosts) {
+		lists, err := readEndpointLists(ctx, ev.Rig, name)
 		if err == nil && len(lists) == 0 && ev.Rig.Layout == nil {
 			err = fs.ErrNotExist
 		}
 		if err != nil {
 			return fmt.Errorf("%s on %s: %w", config.EnvPath, name, err)
 		}
-		for _, list := range lists {
-			named := 0
-			for _, h := range p.After {
-				switch url, err := ev.Rig.ClientURL(h); {
-				case err != nil:
-					return err
-				case slices.Contains(list.URLs, url):
-					named++
-				case !list.Single && !slices.Contains(p.Unreachable, h):
-					return fmt.Errorf("%s on %s lists %v, which lacks the member on %s", list.Path, name, list.URLs, h)
-				}
-			}
-			if named == 0 || named != len(list.URLs) {
-				return fmt.Errorf("%s on %s lists %v, but the members are on %v", list.Path, name, list.URLs, p.After)
-			}
+		if err := rules.ListMembers(lists, members); err != nil {
+			return err
 		}
-		return nil
-	})
+	}
+	return nil
 }
 
 // formerHosts returns the hosts that have no member after a run, and that had one before or were
@@ -123,111 +93,55 @@ func (ev *Evidence) formerHosts(p CompletedCommand) []string {
 	})
 }
 
-// FormerRetired checks that no former member is running or would start at the next boot.
+// FormerRetired checks the hosts of the former members with rules.FormerRetired.
 func FormerRetired(ctx context.Context, ev *Evidence, p CompletedCommand) error {
-	return ev.everyHost(ctx, ev.formerHosts(p), nil, func(name string, f host.Facts) error {
-		switch unit := f.Units[ev.Rig.UnitOn(name)]; {
-		case f.Dirs[ev.Rig.DataDir(name)].WAL:
-			return fmt.Errorf("the data of the former member on %s is still in %s", name, ev.Rig.DataDir(name))
-		case unit.Runs() || unit.Enabled == "enabled":
-			return fmt.Errorf("%s of the former member on %s is %s and %s", ev.Rig.UnitOn(name), name, unit.Active, unit.Enabled)
-		}
-		return nil
-	})
+	hosts, err := readHosts(ctx, ev.Rig, ev.formerHosts(p), nil)
+	return cmp.Or(rules.FormerRetired(hosts), err)
 }
 
-// FormerCannotStart checks that a former member has no configuration to start with. It also
-// checks that the unit is not masked, so that other tools can add the host again.
+// FormerCannotStart checks the hosts of the former members with rules.FormerCannotStart.
 func FormerCannotStart(ctx context.Context, ev *Evidence, p CompletedCommand) error {
-	return ev.everyHost(ctx, ev.formerHosts(p), nil, func(name string, f host.Facts) error {
-		switch {
-		case f.Files[ev.Rig.Paths(name).Conf].Exists:
-			return fmt.Errorf("the former member on %s still has %s", name, ev.Rig.Paths(name).Conf)
-		case f.Units[ev.Rig.UnitOn(name)].Load == "masked":
-			return fmt.Errorf("%s of the former member on %s is masked", ev.Rig.UnitOn(name), name)
-		}
-		return nil
-	})
+	hosts, err := readHosts(ctx, ev.Rig, ev.formerHosts(p), nil)
+	return cmp.Or(rules.FormerCannotStart(hosts), err)
 }
 
-// NothingLeft checks that a purged host has no data and no private key.
+// NothingLeft checks the purged hosts with rules.NothingLeft.
 func NothingLeft(ctx context.Context, ev *Evidence, p CompletedCommand) error {
 	purged := p.Before
 	if p.Subject != "" {
 		purged = []string{p.Subject}
 	}
-	return ev.everyHost(ctx, p.Reachable(purged), nil, func(name string, f host.Facts) error {
-		for _, path := range append(ev.Rig.KeyDirs(name), ev.Rig.DataDir(name)) {
-			if d := f.Dirs[path]; len(d.Entries)+len(d.Aside) > 0 {
-				return fmt.Errorf("%s on %s still contains %v, and %d set-aside directories", path, name, d.Entries, len(d.Aside))
-			}
-		}
-		return nil
-	})
+	hosts, err := readHosts(ctx, ev.Rig, p.Reachable(purged), nil)
+	return cmp.Or(rules.NothingLeft(hosts), err)
 }
 
 // FormerDataKept returns the goal that the data which a new cluster replaces is set aside.
 func FormerDataKept(ctx context.Context, ev *Evidence, _ []string) ([]Goal, error) {
-	var had []string
-	err := ev.everyHost(ctx, ev.Members, ev.Members, func(name string, f host.Facts) error {
-		if f.Dirs[ev.Rig.DataDir(name)].WAL {
-			had = append(had, name)
-		}
-		return nil
-	})
+	before, err := readHosts(ctx, ev.Rig, ev.Members, ev.Members)
 	return []Goal{{"former-data-kept", func(ctx context.Context, ev *Evidence, p CompletedCommand) error {
-		return ev.CheckDataSetAside(ctx, p.Reachable(had))
+		return ev.CheckDataSetAside(ctx, p.Reachable(rules.WithData(before)))
 	}}}, err
 }
 
-// changedGoal returns the goal that a property of every member, as computed by of, differs from
-// its current value.
-func (ev *Evidence) changedGoal(ctx context.Context, what string, of func(name string, f host.Facts) string) ([]Goal, error) {
-	had := map[string]string{}
-	err := ev.everyHost(ctx, ev.Members, ev.Members, func(name string, f host.Facts) error {
-		had[name] = of(name, f)
-		return nil
-	})
-	return []Goal{{"new-" + what, func(ctx context.Context, ev *Evidence, p CompletedCommand) error {
-		return ev.everyHost(ctx, p.After, p.Unreachable, func(name string, f host.Facts) error {
-			previous, known := had[name]
-			if !known && !slices.Contains(p.Unreachable, name) {
-				return undecided("%s could not be inspected before the run", name)
-			}
-			if known && of(name, f) == previous {
-				return fmt.Errorf("the member on %s still has its previous %s", name, what)
-			}
-			return nil
-		})
+// replacedGoal returns the goal that a property of every member differs from its current value.
+func replacedGoal(ctx context.Context, ev *Evidence, property rules.Property) ([]Goal, error) {
+	before, err := readHosts(ctx, ev.Rig, ev.Members, ev.Members)
+	return []Goal{{"new-" + property.String(), func(ctx context.Context, ev *Evidence, p CompletedCommand) error {
+		after, err := readHosts(ctx, ev.Rig, p.After, p.Unreachable)
+		return cmp.Or(rules.Replaced(property, before, after, p.Unreachable), err)
 	}}}, err
 }
 
 // RestartGoals returns the goal that every member runs a new process.
 func (ev *Evidence) RestartGoals(ctx context.Context) ([]Goal, error) {
-	return ev.changedGoal(ctx, "process", func(name string, f host.Facts) string {
-		unit := f.Units[ev.Rig.UnitOn(name)]
-		return fmt.Sprint(unit.PID, unit.Since) // PIDs are reused after a boot
-	})
+	return replacedGoal(ctx, ev, rules.Process())
 }
 
 // ElectedAfter returns the goal that an election has taken place since the given raft term.
 func ElectedAfter(term uint64) Goal {
 	return Goal{"leader-moved", func(ctx context.Context, ev *Evidence, _ CompletedCommand) error {
-		return checkElection(term, ev.RaftTerm(ctx))
+		return rules.Election(term, ev.RaftTerm(ctx))
 	}}
-}
-
-// checkElection compares two results of RaftTerm.
-func checkElection(before, after uint64) error {
-	switch {
-	case before == 0:
-		return undecided("no member reported its raft term before the run")
-	case after == 0:
-		return undecided("no member reports its raft term")
-	case after <= before:
-		return fmt.Errorf("the raft term is still %d", after)
-	}
-	return nil
 }
 
 // UnusedSpaceBelow returns the goal that every member's database has fewer unused bytes than the
@@ -252,14 +166,10 @@ func (ev *Evidence) checkUnusedSpace(ctx context.Context, dial workload.Dial, na
 	ctx, stop := ev.Meter.WithTimeout(ctx, rig.MaxOutage)
 	defer stop()
 	for {
-		r, err := ev.Rig.Status(ctx, dial, name)
-		switch {
-		case err == nil && r.DbSize-r.DbSizeInUse >= limit:
-			return fmt.Errorf("the database on %s has %d bytes, %d of which are in use", name, r.DbSize, r.DbSizeInUse)
-		case err == nil, slices.Contains(p.Unreachable, name):
-			return nil
-		case rig.Pause(ctx, pollEvery) != nil:
-			return undecided("the member on %s does not answer: %v", name, err)
+		status := readStatus(ctx, ev.Rig, dial, name)
+		err := rules.UnusedSpaceBelow(status, limit, slices.Contains(p.Unreachable, name))
+		if !errors.Is(err, check.ErrUnknown) || rig.Pause(ctx, pollEvery) != nil {
+			return err
 		}
 	}
 }
@@ -273,20 +183,11 @@ func HistoryCompacted(ctx context.Context, ev *Evidence, p CompletedCommand) err
 		return err
 	}
 	defer etcd.Close()
-	return checkCompacted(ctx, etcd, p.After[0])
-}
-
-func checkCompacted(ctx context.Context, etcd workload.Etcd, name string) error {
-	_, err := etcd.Get(ctx, LoadPrefix, clientv3.WithRev(1), clientv3.WithSerializable())
-	switch {
-	case errors.Is(err, rpctypes.ErrCompacted):
-		return nil
-	case err == nil:
-		return fmt.Errorf("the member on %s still has revision 1", name)
-	case ctx.Err() != nil:
-		return fmt.Errorf("read revision 1 on %s: %w", name, context.Cause(ctx))
+	_, err = etcd.Get(ctx, LoadPrefix, clientv3.WithRev(1), clientv3.WithSerializable())
+	if err != nil && ctx.Err() != nil {
+		return fmt.Errorf("read revision 1 on %s: %w", p.After[0], context.Cause(ctx))
 	}
-	return undecided("read revision 1 on %s: %v", name, err)
+	return rules.Compacted(p.After[0], err)
 }
 
 // RotationGoals requires that every member has other certificates than before. If the trusted CAs
@@ -297,9 +198,9 @@ func RotationGoals(ctx context.Context, ev *Evidence, args []string) ([]Goal, er
 		return nil, err
 	}
 	if phase := CAPhase(args); phase == "" || phase == sop.Sign {
-		return ev.changedGoal(ctx, "certificates", func(name string, f host.Facts) string { return string(f.Files[ev.Rig.Paths(name).Cert].Content) })
+		return replacedGoal(ctx, ev, rules.Certificate())
 	}
-	trusted, err := ev.changedGoal(ctx, "certificates", func(name string, f host.Facts) string { return string(f.Files[ev.Rig.Paths(name).CA].Content) })
+	trusted, err := replacedGoal(ctx, ev, rules.TrustedCAs())
 	if err != nil {
 		return nil, err
 	}

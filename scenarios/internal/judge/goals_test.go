@@ -11,7 +11,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdrill/etcdrill/lab/check"
@@ -29,10 +28,6 @@ type fixedMember struct {
 }
 
 func (*fixedMember) Close() error { return nil }
-
-func (m *fixedMember) Get(context.Context, string, ...clientv3.OpOption) (*clientv3.GetResponse, error) {
-	return nil, m.err
-}
 
 func (m *fixedMember) Status(context.Context, string) (*clientv3.StatusResponse, error) {
 	return &m.status, m.err
@@ -54,21 +49,6 @@ func requireViolation(t *testing.T, err error) {
 	t.Helper()
 	require.Error(t, err)
 	require.NotErrorIs(t, err, check.ErrUnknown)
-}
-
-func TestOnlyErrCompactedShowsACompaction(t *testing.T) {
-	answering := func(err error) error { return checkCompacted(t.Context(), &fixedMember{err: err}, "A") }
-	require.NoError(t, answering(rpctypes.ErrCompacted))
-	requireViolation(t, answering(nil))
-	require.ErrorIs(t, answering(rpctypes.ErrPermissionDenied), check.ErrUnknown)
-}
-
-func TestElectionNeedsBothTerms(t *testing.T) {
-	require.NoError(t, checkElection(2, 3))
-	requireViolation(t, checkElection(2, 2))
-	requireViolation(t, checkElection(3, 2)) // only a member that is behind answers
-	require.ErrorIs(t, checkElection(2, 0), check.ErrUnknown)
-	require.ErrorIs(t, checkElection(0, 3), check.ErrUnknown)
 }
 
 func TestSilentMemberIsNotDefragmented(t *testing.T) {

@@ -2,18 +2,17 @@ package judge
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
+
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
 
 	"github.com/etcdrill/etcdrill/internal/parallel"
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/lab/workload"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
-	"github.com/etcdrill/etcdrill/scenarios/internal/result/wording"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
@@ -78,7 +77,7 @@ func (ev *Evidence) checkReached(ctx context.Context) error {
 	}
 	ev.Rig.ReadMembers(ctx, ev.withoutLost(ev.Members)) // the process may have been replaced since
 	if err := ev.Rig.Unreached(ev.Members); err != nil {
-		return undecided("%v", err)
+		return rules.Undecided("%v", err)
 	}
 	return nil
 }
@@ -96,29 +95,19 @@ func (ev *Evidence) isBroken(ctx context.Context) bool {
 	return err != nil || ev.checkHealth(ctx, dial) != nil
 }
 
-// checkHealth returns an error if a member does not respond or cannot reach a quorum, or if the
-// members disagree on the leader.
+// checkHealth asks all members at once, and applies rules.Healthy. A member that cannot reach a quorum counts as silent.
 func (ev *Evidence) checkHealth(ctx context.Context, dial workload.Dial) error {
-	ill, leaders := make([]wording.HostText, len(ev.Members)), make([]uint64, len(ev.Members))
+	members := make([]rules.MemberStatus, len(ev.Members))
 	var asking sync.WaitGroup
-	for i, h := range ev.Members {
+	for i, name := range ev.Members {
 		asking.Go(func() {
-			var err error
-			if leaders[i], err = ev.Rig.LeaderOf(ctx, dial, h); err == nil {
-				err = ev.Rig.CheckQuorum(ctx, dial, h)
+			leader, err := ev.Rig.LeaderOf(ctx, dial, name)
+			if err == nil {
+				err = ev.Rig.CheckQuorum(ctx, dial, name)
 			}
-			if err != nil {
-				ill[i] = wording.HostText{Host: h, Text: fmt.Sprintf("the member on %s: %v", h, err)}
-			}
+			members[i] = rules.MemberStatus{Host: name, Leader: leader, Err: err}
 		})
 	}
 	asking.Wait()
-	ill, leaders = slices.DeleteFunc(ill, func(s wording.HostText) bool { return s.Text == "" }), slices.Compact(leaders)
-	switch {
-	case len(ill) > 0:
-		return errors.New(strings.Join(wording.FoldHosts(ill), "; "))
-	case len(leaders) != 1 || leaders[0] == 0:
-		return errors.New("the members do not agree on a leader")
-	}
-	return nil
+	return rules.Healthy(members)
 }

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
+
 	"github.com/etcdrill/etcdrill/scenarios/internal/judge/starvation"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
 	"github.com/etcdrill/etcdrill/sop"
@@ -25,7 +27,7 @@ type healthWait struct {
 // A diagnosisError is a failure that status has explained.
 type diagnosisError struct{ sop.Diagnosis }
 
-func (e diagnosisError) Error() string { return diagnosisText(e.Diagnosis) }
+func (e diagnosisError) Error() string { return rules.DiagnosisText(e.Diagnosis) }
 
 // run returns nil once the check passes. It gives up after healthLimit, or when status finds the same
 // lasting fault twice in a row.

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
+
 	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/scenarios/internal/judge/starvation"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
@@ -28,14 +30,12 @@ func DamageOf(t *rig.CapturedTwin, r *rig.Rig) inheritedDamage {
 	return inheritedDamage{broken: t.AddressesIn(r, t.Broken()), Unreachable: t.AddressesIn(r, unreachable), noQuorum: !t.HasQuorum()}
 }
 
-const inheritedFault = "broken as in production"
-
 // AsFaults describes the broken members to the checkers, as a fault that began at a time.
 func (d inheritedDamage) AsFaults(since time.Time) []check.Fault {
 	if len(d.broken) == 0 {
 		return nil
 	}
-	return []check.Fault{{Name: inheritedFault, Hosts: d.broken, Injected: since, Kills: true}}
+	return []check.Fault{{Name: rules.InheritedFault, Hosts: d.broken, Injected: since, Kills: true}}
 }
 
 const inheritedFailure notRun = "the captured cluster did not pass either"
@@ -51,7 +51,7 @@ func (ev *Evidence) NoteFailedChecks(ctx context.Context, healthy bool) {
 		}
 	}
 	ev.Members = slices.DeleteFunc(ev.Members, func(h string) bool { return slices.Contains(ev.Damage.broken, h) })
-	ev.Damage.rejectsWrites = ev.Damage.noQuorum || errors.As(NoAlarm(ctx, ev), &alarmError{})
+	ev.Damage.rejectsWrites = ev.Damage.noQuorum || errors.As(NoAlarm(ctx, ev), &rules.AlarmError{})
 	ev.Members = all
 }
 
@@ -63,14 +63,20 @@ func describesCluster(err error) bool {
 // ExcuseBroken makes the final checks skip the members that were broken from the start and still
 // are. The returned function undoes that.
 func (ev *Evidence) ExcuseBroken(ctx context.Context) (undo func()) {
-	intended, midway, halfway := ev.Members, ev.ChangeUnfinished, ev.UnfinishedOnPurpose
-	working := slices.DeleteFunc(slices.Clone(intended), func(h string) bool {
-		return slices.Contains(ev.Damage.broken, h) && !ev.servesReads(ctx, h)
+	members := ev.Members
+	wasUnfinished := ev.ChangeUnfinished
+	wasOnPurpose := ev.UnfinishedOnPurpose
+	stillBroken := slices.DeleteFunc(slices.Clone(ev.Damage.broken), func(name string) bool {
+		return !ev.isMember(name) || ev.servesReads(ctx, name)
 	})
-	if len(working) < len(intended) {
-		ev.Members, ev.ChangeUnfinished, ev.UnfinishedOnPurpose = working, true, true
+	if len(stillBroken) > 0 {
+		ev.ExpectStopped(stillBroken)
 	}
-	return func() { ev.Members, ev.ChangeUnfinished, ev.UnfinishedOnPurpose = intended, midway, halfway }
+	return func() {
+		ev.Members = members
+		ev.ChangeUnfinished = wasUnfinished
+		ev.UnfinishedOnPurpose = wasOnPurpose
+	}
 }
 
 // servesReads reports whether a host has a voter that reaches a quorum.

@@ -1,18 +1,16 @@
 package judge
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strings"
 	"time"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
 
-	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/scenarios/internal/judge/starvation"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -51,93 +49,34 @@ func (ev *Evidence) runInspections(ctx context.Context) error {
 	return nil
 }
 
-// EveryMember calls look with the status of each expected member.
-func (ev *Evidence) EveryMember(ctx context.Context, look func(name string, r *clientv3.StatusResponse) error) error {
-	dial, err := ev.Rig.Dial(embedded.Client)
-	if err != nil {
-		return err
-	}
-	for _, h := range ev.Members {
-		r, err := ev.Rig.Status(ctx, dial, h)
-		if err != nil {
-			return fmt.Errorf("query the member on %s: %w", h, err)
-		}
-		if err := look(h, r); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// An alarmError is an alarm that the member on a host reports.
-type alarmError struct{ host, alarm string }
-
-func (e alarmError) Error() string { return e.host + " says: " + e.alarm }
-
 // NoAlarm checks that no member reports an alarm.
 func NoAlarm(ctx context.Context, ev *Evidence) error {
-	return ev.EveryMember(ctx, func(name string, r *clientv3.StatusResponse) error {
-		for _, e := range r.Errors {
-			if strings.Contains(e, "alarm:") {
-				return alarmError{name, e}
-			}
-		}
-		return nil
-	})
+	return rules.NoAlarm(ReadStatuses(ctx, ev.Rig, ev.Members))
 }
 
-// quotaSetting matches the setting in YAML, as a variable and as a flag.
-var quotaSetting = regexp.MustCompile(`(?im)^[^#\n]*quota[-_]backend[-_]bytes[:= "']+([1-9]\d*)`)
-
 func sameQuota(ctx context.Context, ev *Evidence) error {
-	quotas := map[string][]string{}
-	for _, h := range ev.Members {
-		content, _, err := ev.Rig.Backend.Read(ctx, h, ev.Rig.Paths(h).Conf)
+	configurations := map[string]string{}
+	for _, name := range ev.Members {
+		content, _, err := ev.Rig.Backend.Read(ctx, name, ev.Rig.Paths(name).Conf)
 		if err != nil {
 			return err
 		}
-		quota := "default"
-		if set := quotaSetting.FindSubmatch(content); set != nil {
-			quota = string(set[1])
-		}
-		quotas[quota] = append(quotas[quota], h)
+		configurations[name] = string(content)
 	}
-	if len(quotas) > 1 {
-		return fmt.Errorf("the members' quotas differ, in bytes: %v", quotas)
-	}
-	return nil
+	return rules.SameQuota(configurations)
 }
 
 func noDropIn(ctx context.Context, ev *Evidence) error {
-	for _, h := range ev.Members {
-		found, err := ev.Rig.Backend.Glob(ctx, h, config.JoinDropInPath)
-		if err != nil {
-			return err
-		}
-		if len(found) > 0 {
-			return fmt.Errorf("%s was left on %s", config.JoinDropInPath, h)
-		}
-	}
-	return nil
+	found, err := findFiles(ctx, ev.Rig, ev.Members, func(string) []string { return []string{config.JoinDropInPath} })
+	return cmp.Or(err, rules.NoFileLeft(found, config.JoinDropInPath))
 }
 
-// dataKept checks that the data of each former member is still on its host, either set aside
-// or in place.
 func dataKept(ctx context.Context, ev *Evidence) error {
-	for _, h := range ev.withoutLost(ev.FormerMembers) {
-		aside, err := ev.Rig.Backend.Glob(ctx, h, filepath.Join(ev.Rig.DataDir(h), host.AsidePrefix+"*", "*"))
-		if err != nil {
-			return err
-		}
-		data, err := ev.Rig.Backend.Glob(ctx, h, filepath.Join(ev.Rig.DataDir(h), "member"))
-		if err != nil {
-			return err
-		}
-		if len(aside) == 0 && len(data) == 0 {
-			return fmt.Errorf("the data of the former member on %s is gone", h)
-		}
-	}
-	return nil
+	found, err := findFiles(ctx, ev.Rig, ev.withoutLost(ev.FormerMembers), func(name string) []string {
+		dir := ev.Rig.DataDir(name)
+		return []string{filepath.Join(dir, host.AsidePrefix+"*", "*"), filepath.Join(dir, "member")}
+	})
+	return cmp.Or(err, rules.DataKept(found))
 }
 
 // An Inspection is a check that runs after all commands of a scenario have ended and the

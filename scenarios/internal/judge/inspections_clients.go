@@ -3,9 +3,9 @@ package judge
 import (
 	"context"
 	"errors"
-	"fmt"
-	"slices"
 	"time"
+
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
@@ -22,38 +22,20 @@ func StaleClientsServed(served bool) Inspection {
 		if ev.Load == nil {
 			return errors.New("no load is running")
 		}
+		members, err := memberURLs(ev.Rig, ev.Members, nil)
+		if err != nil {
+			return err
+		}
 		const limit = 5 * time.Second // a call in flight may still have the old result
 		began := time.Now()
 		ctx, stop := ev.Meter.WithTimeout(ctx, limit)
 		defer stop()
 		for {
-			if err := ev.checkStaleClients(served); err == nil || rig.Pause(ctx, pollEvery) != nil {
+			if err := rules.StaleClients(ev.Load.Stale(), members, served); err == nil || rig.Pause(ctx, pollEvery) != nil {
 				return ev.Meter.Excuse(err, began, limit)
 			}
 		}
 	})
-}
-
-func (ev *Evidence) checkStaleClients(served bool) error {
-	all := ev.Load.Stale()
-	if len(all) == 0 {
-		return errors.New("the load has no stale clients")
-	}
-	var members []string
-	for _, h := range ev.Members {
-		url, err := ev.Rig.ClientURL(h)
-		if err != nil {
-			return err
-		}
-		members = append(members, url)
-	}
-	for _, c := range all {
-		known := slices.ContainsFunc(members, func(url string) bool { return slices.Contains(c.Knows, url) })
-		if c.Served != served || known != served {
-			return fmt.Errorf("a client with the endpoints %v: served %v, by %s; one of its endpoints is a member: %v", c.Knows, c.Served, c.Endpoint, known)
-		}
-	}
-	return nil
 }
 
 // AuthEnabled checks that every member rejects a request without credentials.
@@ -81,8 +63,8 @@ func (ev *Evidence) requestWithoutUser(ctx context.Context, want error) error {
 		}
 		_, err = etcd.Get(ctx, LoadPrefix)
 		etcd.Close()
-		if !errors.Is(err, want) {
-			return fmt.Errorf("a request without credentials to the member on %s returns %v, expected %v", h, err, want)
+		if err := rules.AnswerWithoutUser(h, err, want); err != nil {
+			return err
 		}
 	}
 	return nil

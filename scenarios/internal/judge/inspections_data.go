@@ -7,7 +7,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
+
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -46,30 +47,12 @@ func (ev *Evidence) checkKeyCount(ctx context.Context, dial workload.Dial, name 
 	if err != nil {
 		return fmt.Errorf("query the member on %s: %w", name, err)
 	}
-	if r.Count != n {
-		return fmt.Errorf("%d keys were acknowledged, but %d are on %s", n, r.Count, name)
-	}
-	return nil
-}
-
-// An ackedWrite is a write that etcd acknowledged.
-type ackedWrite struct {
-	Key      string `json:"key"`
-	Revision int64  `json:"revision"`
+	return rules.KeepsKeys(name, r.Count, n)
 }
 
 // RecordAcked records an acknowledged write.
 func (ev *Evidence) RecordAcked(key string, revision int64) {
-	ev.acked = append(ev.acked, ackedWrite{key, revision})
-}
-
-// A loss is the content of lost.json. It holds the data loss that a restore reported and the
-// loss that the writers observed.
-type loss struct {
-	From int64        `json:"told_from"` // first revision reported as lost
-	To   int64        `json:"told_to"`   // last revision reported as lost
-	Kept int          `json:"kept"`      // number of acknowledged writes that still exist
-	Lost []ackedWrite `json:"lost"`      // acknowledged writes that are missing
+	ev.acked = append(ev.acked, rules.AckedWrite{Key: key, Revision: revision})
 }
 
 // LossAsReported checks that the missing acknowledged writes are exactly those in the revisions
@@ -95,28 +78,7 @@ func LossAsReported() Inspection {
 		for _, kv := range r.Kvs {
 			there[string(kv.Key)] = true
 		}
-		l := loss{From: told.Revision + 1, To: told.Newest}
-		for _, w := range ev.acked {
-			if there[w.Key] {
-				l.Kept++
-			} else {
-				l.Lost = append(l.Lost, w)
-			}
-		}
-		return errors.Join(result.WriteJSON(ev.Dir.Path("lost.json"), l), l.compare(ev.acked))
+		l := rules.LossOf(told, ev.acked, there)
+		return errors.Join(result.WriteJSON(ev.Dir.Path("lost.json"), l), rules.LossAsReported(l, ev.acked))
 	})
-}
-
-// compare compares the missing writes with the reported range of revisions.
-func (l loss) compare(all []ackedWrite) error {
-	if l.Kept == 0 || len(l.Lost) == 0 {
-		return fmt.Errorf("%w: %d acknowledged writes were kept and %d were lost; the check needs some of each", rig.ErrInfrastructure, l.Kept, len(l.Lost))
-	}
-	for _, w := range all {
-		gone, told := slices.Contains(l.Lost, w), w.Revision >= l.From && w.Revision <= l.To
-		if gone != told {
-			return fmt.Errorf("revisions %d to %d were reported as lost, but for %s at revision %d, lost is %v", l.From, l.To, w.Key, w.Revision, gone)
-		}
-	}
-	return nil
 }

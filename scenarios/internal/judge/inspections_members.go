@@ -1,12 +1,14 @@
 package judge
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
+
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -28,10 +30,6 @@ func StaysApart(name string, runs bool) Inspection {
 				return err
 			}
 		}
-		peer, err := ev.Rig.PeerURL(name)
-		if err != nil {
-			return err
-		}
 		etcd, err := ev.Rig.Client(ctx, ev.Members[0])
 		if err != nil {
 			return err
@@ -49,12 +47,8 @@ func StaysApart(name string, runs bool) Inspection {
 			err = fmt.Errorf("%w: after the old member on %s came back, no write succeeds: %w", fault.ErrBroken, name, err)
 			return ev.Meter.Excuse(err, began, rig.MaxOutage/2)
 		}
-		for _, m := range r.Members {
-			if slices.Contains(m.PeerURLs, peer) {
-				return fmt.Errorf("the old member on %s is in the member list again, as %x", name, m.ID)
-			}
-		}
-		return nil
+		list, err := memberListOf(ev.Rig, r.Members, name)
+		return cmp.Or(err, rules.StaysOut(list))
 	})
 }
 
@@ -74,8 +68,7 @@ func (ev *Evidence) waitForStart(ctx context.Context, name string) error {
 }
 
 // FreshToken checks that the cluster's initial-cluster-token differs from that of the former
-// cluster, whose configuration is still on the host that was unavailable. With the same token,
-// the former member would be accepted as a member of the new cluster.
+// cluster, whose configuration is still on the host that was unavailable.
 func FreshToken(away string) Inspection {
 	return NewInspection("fresh-token", func(ctx context.Context, ev *Evidence) error {
 		former, err := ev.token(ctx, ev.Rig.InLab(away))
@@ -83,10 +76,7 @@ func FreshToken(away string) Inspection {
 			return err
 		}
 		now, err := ev.token(ctx, ev.Members[0])
-		if err == nil && now == former {
-			err = fmt.Errorf("the new cluster reuses the previous initial-cluster-token, %s", now)
-		}
-		return err
+		return cmp.Or(err, rules.FreshToken(former, now))
 	})
 }
 
@@ -103,12 +93,7 @@ func (ev *Evidence) token(ctx context.Context, name string) (string, error) {
 // AllRunVersion checks that every member runs the given version.
 func AllRunVersion(version string) Inspection {
 	return NewInspection("runs-"+version, func(ctx context.Context, ev *Evidence) error {
-		return ev.EveryMember(ctx, func(name string, r *clientv3.StatusResponse) error {
-			if r.Version != version {
-				return fmt.Errorf("the member on %s runs etcd %s", name, r.Version)
-			}
-			return nil
-		})
+		return rules.AllRunVersion(ReadStatuses(ctx, ev.Rig, ev.Members), version)
 	})
 }
 
@@ -125,10 +110,7 @@ const (
 func MemberCount(which MemberKind, want int) Inspection {
 	return NewInspection(string(which), func(ctx context.Context, ev *Evidence) error {
 		hosts, err := ev.MemberHosts(ctx, which)
-		if err == nil && len(hosts) != want {
-			err = fmt.Errorf("expected %d, found %d: %s", want, len(hosts), strings.Join(hosts, ", "))
-		}
-		return err
+		return cmp.Or(err, rules.MemberCount(hosts, want))
 	})
 }
 
@@ -141,10 +123,7 @@ func MembersOn(which MemberKind, want []string) Inspection {
 		}
 		slices.Sort(inLab)
 		hosts, err := ev.MemberHosts(ctx, which)
-		if err == nil && !slices.Equal(hosts, inLab) {
-			err = fmt.Errorf("expected %s; found %s", strings.Join(inLab, ", "), strings.Join(hosts, ", "))
-		}
-		return err
+		return cmp.Or(err, rules.MembersOn(hosts, inLab))
 	})
 }
 
@@ -158,18 +137,11 @@ func LikeSiblings(ctx context.Context, ev *Evidence) error {
 		if err != nil {
 			return fmt.Errorf("%w: inspect %s: %w", rig.ErrInfrastructure, name, err)
 		}
-		differences := found.Differences(ev.FirstInstallation)
-		switch m, listed, err := ev.findMember(ctx, name); {
-		case err != nil:
+		list, err := readMemberList(ctx, ev.Rig, ev.Members, name)
+		if err != nil {
 			return err
-		case !listed:
-			differences = append(differences, "no member has the peer URL "+h.PeerURL)
-		case m.Name != h.Member || !slices.Equal(m.ClientURLs, []string{h.ClientURL}):
-			differences = append(differences, fmt.Sprintf("it is %s at %v, expected %s at %s", m.Name, m.ClientURLs, h.Member, h.ClientURL))
 		}
-		if len(differences) > 0 {
-			errs = append(errs, fmt.Errorf("the member on %s differs from the layout: %s", name, strings.Join(differences, "; ")))
-		}
+		errs = append(errs, rules.LikeSiblings(list, h.Member, h.ClientURL, found.Differences(ev.FirstInstallation)))
 	}
 	return errors.Join(errs...)
 }

@@ -1,12 +1,15 @@
 package judge
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
 	"time"
+
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
 
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/lab/workload"
@@ -40,107 +43,46 @@ func NotInEndpoints(ctx context.Context, ev *Evidence, _ moment.Moment, subject 
 		return (name == subject && ev.Rig.Layout == nil) || slices.Contains(ev.FormerMembers, name)
 	}
 	hosts := slices.DeleteFunc(slices.Clone(ev.Rig.Backend.Hosts()), leavesItsFile)
-	return ev.everyEndpointList(ctx, hosts, func(name string, list rig.EndpointList) error {
-		if slices.Contains(list.URLs, url) {
-			return fmt.Errorf("clients on %s are configured with %s", name, url)
-		}
-		return nil
-	})
+	lists, err := readAllEndpointLists(ctx, ev.Rig, hosts)
+	return cmp.Or(rules.NotListed(lists, url), err)
 }
 
-// everyEndpointList checks the lists on some hosts. If those pass that can be read, but some cannot, it is undecided.
-func (ev *Evidence) everyEndpointList(ctx context.Context, hosts []string, check func(string, rig.EndpointList) error) error {
-	var unread error
-	for _, name := range hosts {
-		lists, err := ev.Rig.EndpointLists(ctx, name)
-		if errors.Is(err, rig.ErrInfrastructure) {
-			unread = undecided("the clients' files on %s cannot be read", name)
-		} else if err != nil {
-			return err
-		}
-		for _, list := range lists {
-			if err := check(name, list); err != nil {
-				return err
-			}
-		}
-	}
-	return unread
-}
-
-// IsVoter checks that a new member is a voter before it is added to the clients' endpoints.
+// IsVoter checks the subject with rules.IsVoter.
 func IsVoter(ctx context.Context, ev *Evidence, _ moment.Moment, subject string) error {
-	m, ok, err := ev.findMember(ctx, subject)
+	list, err := readMemberList(ctx, ev.Rig, ev.Members, subject)
 	if err != nil {
-		return undecided("no member list: %v", err)
+		return rules.Undecided("no member list: %v", err)
 	}
-	if !ok || m.IsLearner {
-		return fmt.Errorf("clients are about to be configured with %s, which is not a voter", subject)
-	}
-	return nil
+	return rules.IsVoter(list)
 }
 
-// OneLearner checks that the new member was added as a learner, and that no other member is a
-// learner or has an empty name.
+// OneLearner checks the subject with rules.OneLearner.
 func OneLearner(ctx context.Context, ev *Evidence, _ moment.Moment, subject string) error {
-	peer, err := ev.Rig.PeerURL(subject)
+	list, err := readMemberList(ctx, ev.Rig, ev.Members, subject)
 	if err != nil {
-		return err
+		return rules.Undecided("no member list: %v", err)
 	}
-	etcd, err := ev.Rig.Client(ctx, ev.Members[0])
-	if err != nil {
-		return err
-	}
-	defer etcd.Close()
-	r, err := etcd.MemberList(ctx)
-	if err != nil {
-		return undecided("no member list: %v", err)
-	}
-	for _, m := range r.Members {
-		if slices.Contains(m.PeerURLs, peer) {
-			if !m.IsLearner {
-				return fmt.Errorf("%s was added as a voter, not as a learner", subject)
-			}
-		} else if m.IsLearner || m.Name == "" {
-			return fmt.Errorf("member %x is pending at the same time", m.ID)
-		}
-	}
-	return nil
+	return rules.OneLearner(list)
 }
 
-// LearnerAnswers checks that a learner responds before it is promoted. etcd itself allows the
-// promotion of a learner that was stopped after it caught up.
+// LearnerAnswers checks the subject with rules.LearnerAnswers.
 func LearnerAnswers(ctx context.Context, ev *Evidence, _ moment.Moment, subject string) error {
-	dial, err := ev.Rig.Dial(embedded.Client)
-	if err != nil {
-		return err
-	}
-	if _, err := ev.Rig.Status(ctx, dial, subject); err != nil {
-		return fmt.Errorf("the learner on %s, which is about to be promoted, does not answer: %w", subject, err)
-	}
-	return nil
+	return rules.LearnerAnswers(ReadStatuses(ctx, ev.Rig, []string{subject})[0])
 }
 
-// StillRuns checks that the member to be removed keeps running, with its data, until it is
-// removed from the member list.
+// StillRuns checks the member that is to be removed with rules.StillRuns.
 func StillRuns(ctx context.Context, ev *Evidence, _ moment.Moment, subject string) error {
 	if slices.Contains(ev.Damage.broken, subject) {
 		return nil
 	}
-	unit := ev.Rig.UnitOn(subject)
-	f, err := ev.Rig.Backend.Host(subject).Look(ctx, host.Question{Units: []string{unit}, Dirs: []string{ev.Rig.DataDir(subject)}})
+	hosts, err := readHosts(ctx, ev.Rig, []string{subject}, nil)
 	if errors.Is(err, host.ErrUnreachable) {
-		return undecided("%s is unreachable", subject)
+		return rules.Undecided("%s is unreachable", subject)
 	}
 	if err != nil {
 		return err
 	}
-	if !f.Dirs[ev.Rig.DataDir(subject)].WAL {
-		return fmt.Errorf("the data of %s was moved away before it was removed from the cluster", subject)
-	}
-	if !f.Units[unit].Runs() {
-		return fmt.Errorf("etcd on %s was stopped before it was removed from the cluster", subject)
-	}
-	return nil
+	return rules.StillRuns(hosts[0])
 }
 
 // SubjectIsNotLeader checks that the procedure's subject has handed over the leadership.
@@ -152,28 +94,16 @@ func SubjectIsNotLeader(ctx context.Context, ev *Evidence, _ moment.Moment, subj
 	return ev.checkNotLeader(ctx, dial, subject)
 }
 
-// checkNotLeader returns an error if the member on a host is the leader and has been since before
-// the run began. A leader from a later term is accepted, because it may have been elected
-// after etcdrill's last observation.
+// checkNotLeader asks the other members only if that on the host is silent, and only until one leads.
 func (ev *Evidence) checkNotLeader(ctx context.Context, dial workload.Dial, name string) error {
-	r, err := ev.Rig.Status(ctx, dial, name)
-	if err != nil {
-		return ev.checkOtherLeads(ctx, dial, name)
-	}
-	if r.Leader == r.Header.MemberId && r.RaftTerm <= ev.StartTerm {
-		return fmt.Errorf("%s is the leader, and is about to be stopped or removed", name)
-	}
-	return nil
-}
-
-// checkOtherLeads passes if a member on another host than the silent one is the leader.
-func (ev *Evidence) checkOtherLeads(ctx context.Context, dial workload.Dial, silent string) error {
-	for _, name := range ev.MembersWithout(silent) {
-		if leads, _, err := ev.Rig.Role(ctx, dial, name); err == nil && leads {
-			return nil
+	status := readStatus(ctx, ev.Rig, dial, name)
+	var others []rules.MemberStatus
+	for _, other := range ev.MembersWithout(name) {
+		if status.Err != nil && !slices.ContainsFunc(others, rules.MemberStatus.Leads) {
+			others = append(others, readStatus(ctx, ev.Rig, dial, other))
 		}
 	}
-	return undecided("the member on %s does not answer, and no other is the leader", silent)
+	return rules.NotLeader(status, others, ev.StartTerm)
 }
 
 // HostIsNotLeader is SubjectIsNotLeader for the host of the step.
@@ -234,43 +164,22 @@ func RestartedAnswer() func(ctx context.Context, ev *Evidence, m moment.Moment, 
 	}
 }
 
-// EndpointsListVoters checks the clients' files on every host. Each must list no
-// learner, and at least two voters that respond, or all voters if there are fewer.
+// EndpointsListVoters checks the clients' files on every host with rules.ListVoters.
 func EndpointsListVoters(ctx context.Context, ev *Evidence, _ moment.Moment, _ string) error {
 	voters, learners, err := ev.Rig.AnsweringMembers(ctx)
 	if err != nil || len(voters) == 0 {
-		return undecided("no voter answers")
+		return rules.Undecided("no voter answers")
 	}
-	return ev.everyEndpointList(ctx, ev.Rig.Backend.Hosts(), func(name string, list rig.EndpointList) error {
-		living := 0
-		for _, u := range list.URLs {
-			if slices.Contains(learners, u) {
-				return fmt.Errorf("clients on %s are configured with %s, which is not a voter", name, u)
-			}
-			if slices.Contains(voters, u) {
-				living++
-			}
-		}
-		if slices.Contains(ev.FormerMembers, name) {
-			return nil // removed by an earlier command
-		}
-		if least := min(2, len(voters), len(ev.Members)); living < least && (living == 0 || !list.Single) {
-			return fmt.Errorf("clients on %s are configured with %v, of which only %d are live voters", name, list.URLs, living)
-		}
-		return nil
-	})
+	live := rules.LiveMembers{Voters: voters, Learners: learners, Expected: len(ev.Members), FormerHosts: ev.FormerMembers}
+	lists, err := readAllEndpointLists(ctx, ev.Rig, ev.Rig.Backend.Hosts())
+	return cmp.Or(rules.ListVoters(lists, live), err)
 }
 
-// EnoughVoters checks the number of voters that respond. It must be at least 3, or the
-// previous number of members if that was smaller, and at most 7.
+// EnoughVoters checks the voters that answer with rules.EnoughVoters.
 func EnoughVoters(ctx context.Context, ev *Evidence, _ moment.Moment, _ string) error {
 	voters, _, err := ev.Rig.AnsweringMembers(ctx)
-	const most = 7
-	if err != nil || len(voters) == 0 {
-		return undecided("no voter answers")
+	if err != nil {
+		voters = nil
 	}
-	if len(voters) < min(len(ev.Members), 3) || len(voters) > most {
-		return fmt.Errorf("%d voters answer; the cluster had %d", len(voters), len(ev.Members))
-	}
-	return nil
+	return rules.EnoughVoters(len(voters), len(ev.Members))
 }

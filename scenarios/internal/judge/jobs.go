@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
+
 	"github.com/etcdrill/etcdrill/scenarios/internal/judge/changes"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -30,14 +32,7 @@ func (ev *Evidence) CheckJobs() {
 	if ev.Changes.after == nil || slices.Contains(ev.Changes.Intended.Kinds, changes.Jobs) {
 		return
 	}
-	for _, name := range slices.Sorted(maps.Keys(ev.Changes.before.jobs)) {
-		before, after := ev.Changes.before.jobs[name], ev.Changes.after.jobs[name]
-		for _, file := range slices.Sorted(maps.Keys(after)) {
-			if sum, existed := before[file]; !existed || sum != after[file] {
-				result.Blame(ev.Summary, result.Unknown, "%s on %s schedules a job for later, which the lab does not run; "+
-					"run the job in the script too, and declare it with expect.changes: {jobs: true}", file, name)
-				return
-			}
-		}
+	if err := rules.NoNewJob(ev.Changes.before.jobs, ev.Changes.after.jobs); err != nil {
+		result.Blame(ev.Summary, result.Unknown, "%v", err)
 	}
 }

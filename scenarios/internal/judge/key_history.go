@@ -6,9 +6,10 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
+
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -22,28 +23,12 @@ import (
 // of the lab's cluster is a prefix of that cluster's history. So the lab records the history until
 // the script begins, and later finds the prefix that the recovered cluster has.
 
-// markerPrefix has a key for each step of the set-up. So even the backup of an idle cluster can be
-// told from an empty cluster, and from a later backup.
-const markerPrefix = harnessPrefix + "before/"
-
 // firstKey is the smallest key.
 const firstKey = "\x00"
 
-// A keyChange is a put or a deletion.
-type keyChange struct {
-	key             string
-	revision        int64
-	sum             [sha256.Size]byte
-	deleted, leased bool
+func changeOf(kv *mvccpb.KeyValue) rules.KeyChange {
+	return rules.KeyChange{Key: string(kv.Key), Revision: kv.ModRevision, Sum: sha256.Sum256(kv.Value), Leased: kv.Lease != 0}
 }
-
-func changeOf(kv *mvccpb.KeyValue) keyChange {
-	return keyChange{key: string(kv.Key), revision: kv.ModRevision, sum: sha256.Sum256(kv.Value), leased: kv.Lease != 0}
-}
-
-func (c keyChange) isMarker() bool  { return strings.HasPrefix(c.key, markerPrefix) }
-func (c keyChange) isOfLoad() bool  { return strings.HasPrefix(c.key, LoadPrefix) }
-func (c keyChange) isOfUsers() bool { return !strings.HasPrefix(c.key, harnessPrefix) }
 
 // A keyHistory has the changes of all keys, in the order of their revisions.
 type keyHistory struct {
@@ -52,7 +37,7 @@ type keyHistory struct {
 	watching sync.WaitGroup
 
 	mu       sync.Mutex
-	changes  []keyChange
+	changes  []rules.KeyChange
 	revision int64 // up to which the changes are known
 }
 
@@ -109,13 +94,13 @@ func (ev *Evidence) writeKeyMarker(ctx context.Context, dial workload.Dial, name
 		return true, nil
 	}
 	h.markers++
-	marker := keyChange{key: fmt.Sprint(markerPrefix, h.markers), sum: sha256.Sum256(nil)}
-	put, err := etcd.Put(short, marker.key, "")
+	marker := rules.KeyChange{Key: fmt.Sprint(rules.MarkerPrefix, h.markers), Sum: sha256.Sum256(nil)}
+	put, err := etcd.Put(short, marker.Key, "")
 	if err != nil {
 		return false, err
 	}
-	if marker.revision = put.Header.Revision; marker.revision == h.revision+1 { // no change was missed
-		h.changes, h.revision = append(h.changes, marker), marker.revision
+	if marker.Revision = put.Header.Revision; marker.Revision == h.revision+1 { // no change was missed
+		h.changes, h.revision = append(h.changes, marker), marker.Revision
 		return false, nil
 	}
 	listed, revision, err := listKeys(ctx, etcd)
@@ -126,7 +111,7 @@ func (ev *Evidence) writeKeyMarker(ctx context.Context, dial workload.Dial, name
 }
 
 // listKeys returns the last put of each key, and the revision at which they were read.
-func listKeys(ctx context.Context, etcd workload.Etcd) (all []keyChange, revision int64, err error) {
+func listKeys(ctx context.Context, etcd workload.Etcd) (all []rules.KeyChange, revision int64, err error) {
 	ctx, stop := context.WithTimeout(ctx, 5*time.Minute)
 	defer stop()
 	for from, more := firstKey, true; more; {
@@ -139,7 +124,7 @@ func listKeys(ctx context.Context, etcd workload.Etcd) (all []keyChange, revisio
 		}
 		revision, more = cmp.Or(revision, page.Header.Revision), page.More
 	}
-	slices.SortStableFunc(all, func(a, b keyChange) int { return cmp.Compare(a.revision, b.revision) })
+	slices.SortStableFunc(all, func(a, b rules.KeyChange) int { return cmp.Compare(a.Revision, b.Revision) })
 	return all, revision, nil
 }
 
@@ -180,9 +165,9 @@ func (h *keyHistory) add(events []*clientv3.Event) {
 	defer h.mu.Unlock()
 	known := h.revision
 	for _, e := range events {
-		if c := changeOf(e.Kv); c.revision > known {
-			c.deleted = e.Type == clientv3.EventTypeDelete
-			h.changes, h.revision = append(h.changes, c), c.revision
+		if c := changeOf(e.Kv); c.Revision > known {
+			c.Deleted = e.Type == clientv3.EventTypeDelete
+			h.changes, h.revision = append(h.changes, c), c.Revision
 		}
 	}
 }

@@ -3,14 +3,14 @@ package judge
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"os"
 	"time"
+
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
 
 	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/lab/workload"
-	"github.com/etcdrill/etcdrill/scenarios/internal/judge/starvation"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
 )
@@ -86,7 +86,7 @@ func (ev *Evidence) CheckInventory(context.Context) error {
 	want := rig.MapHosts(ev.Members, ev.Rig.ListedAs)
 	content, _ := os.ReadFile(ev.Rig.Inventory()) // CheckInventoryLists reports the error
 	for _, h := range rig.MapHosts(ev.FormerMembers, ev.Rig.ListedAs) {
-		if hasSharedEntry(content, ev.Rig.Group, h) {
+		if rules.HasSharedEntry(content, ev.Rig.Group, h) {
 			want = append(want, h)
 		}
 	}
@@ -94,37 +94,17 @@ func (ev *Evidence) CheckInventory(context.Context) error {
 	return nil
 }
 
-// checkWriteGap measures from the start of the main command to the end of the load, because
-// a gap may outlast the command.
+// checkWriteGap measures from the start of the main command.
 func (ev *Evidence) checkWriteGap(context.Context) error {
 	h := ev.History
 	if h == nil && ev.hasOtherFailure() {
 		return notRun("no load could run")
 	}
 	if h == nil {
-		return undecided("no load ran, so no pause could be measured")
+		return rules.Undecided("no load ran, so no pause could be measured")
 	}
-	longest := func(from, to time.Time) (time.Time, time.Duration) {
-		gap := result.WriteGap(h, result.Window{From: from, To: to})
-		return h.Base.Add(gap.At), gap.Longest
-	}
-	measured := result.Window{From: ev.MainBegan, To: h.Base.Add(h.End())}
-	return checkPauses("writes", measured, ev.Scope.MaxWriteGap, ev.Meter.Stalls(), longest)
-}
-
-// checkPauses returns an error if the longest pause in a window exceeds a limit. It wraps
-// starvation.ErrStarved if the lab's stalls explain that.
-func checkPauses(what string, w result.Window, limit time.Duration, stalls check.Stalls, longest func(from, to time.Time) (time.Time, time.Duration)) error {
-	_, pause := longest(w.From, w.To)
-	if pause <= limit {
-		return nil
-	}
-	err := fmt.Errorf("%s paused for %v, and the limit is %v", what, pause.Round(time.Millisecond), limit)
-	if excuse := stalls.ExcusePauses(w.From, w.To, limit, longest); excuse != nil {
-		return fmt.Errorf("%w: %w, but %w", starvation.ErrStarved, err, excuse)
-	}
-	return err
+	return rules.MaxWriteGap(h, ev.MainBegan, ev.Scope.MaxWriteGap, ev.Meter.Stalls())
 }
 
 // LoadPrefix is the prefix of the load's keys.
-const LoadPrefix = "/etcdrill/load/"
+const LoadPrefix = rules.LoadPrefix

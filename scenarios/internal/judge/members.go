@@ -10,7 +10,6 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/lab/embedded"
@@ -50,45 +49,10 @@ func (ev *Evidence) Roles(ctx context.Context) (leader string, followers []strin
 
 // RaftTerm returns the highest raft term of any member, or 0 if none responds.
 func (ev *Evidence) RaftTerm(ctx context.Context) (term uint64) {
-	dial, err := ev.Rig.Dial(embedded.Client)
-	if err != nil {
-		return 0 // there is no cluster yet
-	}
-	for _, h := range ev.Members {
-		if r, err := ev.Rig.Status(ctx, dial, h); err == nil {
-			term = max(term, r.RaftTerm)
-		}
+	for _, m := range ReadStatuses(ctx, ev.Rig, ev.Members) {
+		term = max(term, m.Term)
 	}
 	return term
-}
-
-// findMember looks up a host's entry in a linearizable member list.
-func (ev *Evidence) findMember(ctx context.Context, name string) (*pb.Member, bool, error) {
-	dial, err := ev.Rig.Dial(embedded.Client)
-	if err != nil {
-		return nil, false, err
-	}
-	peer, err := ev.Rig.PeerURL(name)
-	if err != nil {
-		return nil, false, err
-	}
-	for _, h := range ev.Members {
-		url, uerr := ev.Rig.ClientURL(h)
-		if uerr != nil {
-			return nil, false, uerr
-		}
-		var r *clientv3.MemberListResponse
-		if r, err = rig.MemberList(ctx, dial, url); err != nil {
-			continue
-		}
-		for _, m := range r.Members {
-			if slices.Contains(m.PeerURLs, peer) {
-				return m, true, nil
-			}
-		}
-		return nil, false, nil
-	}
-	return nil, false, err
 }
 
 // MemberHosts returns the sorted hosts of the member list that a quorum confirms. A member

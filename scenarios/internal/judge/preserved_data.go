@@ -9,8 +9,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
+
 	"github.com/etcdrill/etcdrill/lab/embedded"
-	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/inventory"
@@ -52,10 +53,7 @@ func (ev *Evidence) CheckDataSetAside(ctx context.Context, hosts []string) error
 			marked++
 		}
 	}
-	if quorum := sop.Quorum(len(hosts)); len(hosts) > 0 && marked < quorum {
-		return fmt.Errorf("the writes acknowledged before the cluster was destroyed are in the set-aside data of %d of %d hosts, expected %d", marked, len(hosts), quorum)
-	}
-	return nil
+	return rules.MarkerSetAside(marked, len(hosts))
 }
 
 // setAsideWALContains reports whether a member's set-aside WAL contains text. It returns an error if

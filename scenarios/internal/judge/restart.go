@@ -1,14 +1,13 @@
 package judge
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"regexp"
-	"slices"
-	"strings"
 	"time"
+
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
 
 	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/lab/embedded"
@@ -87,17 +86,7 @@ func (ev *Evidence) survivesRestart(ctx context.Context, dial workload.Dial, nam
 	if _, err := ev.Rig.ReadMember(ctx, name); err != nil {
 		return fmt.Errorf("%w: read the process of etcd on %s: %w", rig.ErrInfrastructure, name, err)
 	}
-	return checkSameURLs(name, event, served, ev.Rig.ServedURLs(name))
-}
-
-// checkSameURLs fails if a member has lost all the client URLs that it had before an event.
-func checkSameURLs(name, event string, before, after []string) error {
-	isKept := func(url string) bool { return slices.Contains(after, url) }
-	if len(before) == 0 || slices.ContainsFunc(before, isKept) {
-		return nil
-	}
-	return fmt.Errorf("after %s, etcd on %s serves %s, but its clients use %s",
-		event, name, cmp.Or(strings.Join(after, ", "), "only its own host"), strings.Join(before, ", "))
+	return rules.SameURLs(name, event, served, ev.Rig.ServedURLs(name))
 }
 
 var forceNewCluster = regexp.MustCompile(`(?i)force[-_]new[-_]cluster`)
@@ -109,17 +98,7 @@ func (ev *Evidence) checkRestartKeepsMembers(ctx context.Context, name string) e
 	if err != nil || len(ev.Members) == 1 || !forceNewCluster.MatchString(service.Text) {
 		return nil // the restart decides
 	}
-	return dangerOn(name, ev.diagnoses(ctx))
-}
-
-// dangerOn returns the diagnosis of a setting with which the member on a host must not start.
-func dangerOn(name string, found []sop.Diagnosis) error {
-	for _, d := range found {
-		if d.Host == name && d.ID == "dangerous-setting" && d.Severity == sop.SeverityCritical {
-			return errors.New(diagnosisText(d))
-		}
-	}
-	return nil
+	return rules.DangerOn(name, ev.diagnoses(ctx))
 }
 
 // awaitRestart waits until the member that was started on a host has rejoined the cluster.
@@ -139,21 +118,8 @@ func (ev *Evidence) awaitRestart(ctx context.Context, dial workload.Dial, name s
 	if _, isExplained := errors.AsType[diagnosisError](err); err == nil || isExplained {
 		return err
 	}
-	if cause := causeOn(name, ev.diagnoses(ctx)); cause != "" {
+	if cause := rules.CauseOn(name, ev.diagnoses(ctx)); cause != "" {
 		return fmt.Errorf("%s\n%w", cause, err)
 	}
 	return err
-}
-
-// causeOn returns the diagnosis that says why the member on a host does not work, with its evidence
-// on further lines. The member's own fault comes first. It is empty if there is none.
-func causeOn(name string, found []sop.Diagnosis) string {
-	i := slices.IndexFunc(found, func(d sop.Diagnosis) bool { return d.Host == name && lasts(d) })
-	if i < 0 {
-		i = slices.IndexFunc(found, isCause)
-	}
-	if i < 0 {
-		return ""
-	}
-	return strings.Join(append([]string{diagnosisText(found[i])}, found[i].Evidence...), "\n")
 }

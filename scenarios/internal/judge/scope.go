@@ -3,6 +3,8 @@ package judge
 import (
 	"slices"
 	"time"
+
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
 )
 
 // A Scope says what kind of run is judged, and so which checks apply. It is decided once, before the
@@ -12,13 +14,14 @@ type Scope struct {
 	IsFile     bool // the scenario was read from a file
 	IsScript   bool // the command under test is a user's script
 	// Restarts is set if something other than etcdrill may change a host. The lab then restarts each member.
-	Restarts    bool
-	HasBackup   bool          // the scenario mentions a backup, so an empty cluster is not the goal of a recovery
-	HasWorkload bool          // the user's own client runs
-	MaxWriteGap time.Duration // if it is set, it alone decides whether an outage is a violation
-	Inspections []Inspection
+	Restarts     bool
+	TriesClients bool          // a rehearsal tries the clients in the files of its twin
+	HasBackup    bool          // the scenario mentions a backup, so an empty cluster is not the goal of a recovery
+	HasWorkload  bool          // the user's own client runs
+	MaxWriteGap  time.Duration // if it is set, it alone decides whether an outage is a violation
+	Inspections  []Inspection
 
-	Postgres     *PostgresLimits // nil unless the scenario has PostgreSQL
+	Postgres     *rules.PostgresLimits // nil unless the scenario has PostgreSQL
 	HasVIP       bool
 	SwitchesOver bool // the scenario ends with a switchover
 }

@@ -4,83 +4,33 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
+	"github.com/etcdrill/etcdrill/lab/check"
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
+	"github.com/etcdrill/etcdrill/sop/host"
+
 	"github.com/etcdrill/etcdrill/scenarios/internal/judge/changes"
-	"github.com/etcdrill/etcdrill/scenarios/internal/result"
-	"github.com/etcdrill/etcdrill/scenarios/internal/result/wording"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
 )
 
 // The lab's own clients get in wherever they can. Whether the site's clients do is judged here, from their files.
 
-// adminCA stands for the admin host, which has no file with endpoints.
-const adminCA = "files/pki"
-
-// A clientTrial is what became of the connections of one client.
-type clientTrial struct {
-	changes.File
-	isService bool
-	getsIn    bool   // at some member
-	lockout   string // why some member does not let it in
-	failure   error  // of some connection, if that is no lockout
-
-	unit        string
-	access      rig.ClientAccess
-	isUnparsed  bool
-	listsMember bool
-}
-
-func (t clientTrial) name() string { return "the client of " + t.Path + " on " + t.Host }
-
-func (t clientTrial) isLockedOut() bool { return t.lockout != "" && !t.getsIn }
-
-func (t clientTrial) text() wording.HostText {
-	who, what := t.name(), "is locked out"
-	if t.Path == adminCA {
-		who = "the admin host, with the CA in files/pki,"
-	}
-	if t.getsIn {
-		what = "is locked out of some members"
-	}
-	return wording.HostText{Host: t.Host, Text: fmt.Sprintf("%s %s: %s", who, what, t.lockout)}
-}
-
-func trialOf(file changes.File, isService bool, results []error) clientTrial {
-	t := clientTrial{File: file, isService: isService}
+func trialOf(file changes.File, isService bool, results []error) rules.ClientTrial {
+	t := rules.ClientTrial{File: file, IsService: isService}
 	for _, err := range results {
 		switch lockout, isLockout := errors.AsType[*rig.Lockout](err); {
 		case err == nil:
-			t.getsIn = true
+			t.GetsIn = true
 		case isLockout:
-			t.lockout = cmp.Or(t.lockout, lockout.Reason)
+			t.Lockout = cmp.Or(t.Lockout, lockout.Reason)
 		default:
-			t.failure = err
+			t.Failure = err
 		}
 	}
 	return t
-}
-
-// A siteAccess is how the site's clients fare at one time.
-type siteAccess struct {
-	trials      []clientTrial
-	urls        map[string]string // the client URL of each member
-	isNewLogin  bool              // the members reject the login with which the run began
-	unreadHosts []string
-}
-
-// trialOf returns the zero value if there was no such file.
-func (a siteAccess) trialOf(file changes.File) (_ clientTrial, found bool) {
-	for _, t := range a.trials {
-		if t.File == file {
-			return t, true
-		}
-	}
-	return clientTrial{}, false
 }
 
 // RecordClients tries the site's clients before a script, which does not answer for those that are locked out then.
@@ -100,34 +50,32 @@ func (ev *Evidence) checkClients(ctx context.Context) error {
 	}
 	before := *ev.clientsBefore
 	after := ev.tryClients(ctx, trialLimit)
-	if undecidedClient(before, after) != nil && !ev.hasOtherFailure() { // logins are slow on a busy machine
+	if rules.UndecidedClient(before, after) != nil && !ev.hasOtherFailure() { // logins are slow on a busy machine
 		after = ev.tryClients(ctx, healthLimit/2)
 	}
-	after.trials = append(withUnreadableFiles(before, after), ev.deletedClients(ctx, before, after)...)
-	warnings, harm := judgeClients(before, after, ev.Changes.Intended)
-	for _, text := range warnings {
-		warning := result.Finding{Checker: result.ClientsCheck, Verdict: result.Warning, Reason: text}
-		ev.Summary.Warnings = append(ev.Summary.Warnings, warning)
-	}
-	for _, what := range untestedClients(before, after) {
-		ev.NoteUntested(what)
-	}
-	if harm := cmp.Or(harm, foldedError(ev.patroniLockouts)); harm != nil {
-		return harm
-	}
-	doubt := undecidedClient(before, after)
-	if doubt != nil && ev.hasOtherFailure() {
+	err := ev.noteOutcome(rules.ClientsGetIn(rules.ClientTrials{
+		Before: before, After: after, Deleted: ev.deletedClients(ctx, before, after),
+		Logged: ev.patroniLockouts, Intended: ev.Changes.Intended,
+	}))
+	if errors.Is(err, check.ErrUnknown) && ev.hasOtherFailure() {
 		return notRun("some client gets no answer from a cluster that fails another check")
 	}
-	return doubt
+	return err
 }
 
-// foldedError returns nil without texts.
-func foldedError(texts []wording.HostText) error {
-	if len(texts) == 0 {
-		return nil
+// checkServices checks in a rehearsal that the command has not locked out Patroni or vip-manager.
+func (ev *Evidence) checkServices(ctx context.Context) error {
+	if ev.clientsBefore == nil {
+		return startIsUnknown
 	}
-	return errors.New(strings.Join(wording.FoldHosts(texts), "\n"))
+	return rules.ServicesGetIn(rules.ClientTrials{Before: *ev.clientsBefore, After: ev.tryClients(ctx, trialLimit)})
+}
+
+func denialOf(err error) rules.Denial {
+	if err == nil {
+		return rules.Denial{}
+	}
+	return rules.Denial{Reason: err.Error(), IsCertain: errors.As(err, new(*rig.Lockout))}
 }
 
 // siteClients reads the files of all hosts. etcdctl's file no longer matters on the host of a former member.
@@ -148,82 +96,58 @@ func (ev *Evidence) siteClients(ctx context.Context) (clients []rig.SiteClient, 
 	return slices.DeleteFunc(slices.Concat(found...), isLeftBehind), unreadHosts
 }
 
-func (ev *Evidence) tryClient(ctx context.Context, c rig.SiteClient, limit time.Duration) clientTrial {
+func (ev *Evidence) tryClient(ctx context.Context, c rig.SiteClient, limit time.Duration) rules.ClientTrial {
 	connecting, stop := ev.Meter.WithTimeout(ctx, limit)
 	defer stop()
 	t := trialOf(changes.File{Host: c.Host, Path: c.Path}, c.IsService(), ev.Rig.TrySiteClient(connecting, c))
-	t.unit = c.Unit
-	t.access = ev.Rig.AccessOf(ctx, c)
-	t.isUnparsed = c.Unparsed != nil
+	t.Unit = c.Unit
+	access := ev.Rig.AccessOf(ctx, c)
+	t.Files = rules.FileAccess{Config: denialOf(access.Config), TLS: denialOf(access.TLS)}
+	t.IsUnparsed = c.Unparsed != nil
 	isListed := func(url string) bool { return slices.Contains(ev.Rig.MemberURLs(c), url) }
-	t.listsMember = slices.ContainsFunc(ev.MembersWithout(ev.Damage.broken...), func(name string) bool {
+	t.ListsMember = slices.ContainsFunc(ev.MembersWithout(ev.Damage.broken...), func(name string) bool {
 		return slices.ContainsFunc(ev.Rig.ServedURLs(name), isListed)
 	})
 	return t
 }
 
-func (ev *Evidence) tryClients(ctx context.Context, limit time.Duration) siteAccess {
+func (ev *Evidence) tryClients(ctx context.Context, limit time.Duration) rules.SiteAccess {
 	members := ev.withoutLost(ev.Members)
 	ev.Rig.ReadMembers(ctx, members)
 	clients, unreadHosts := ev.siteClients(ctx)
 	connecting, stop := ev.Meter.WithTimeout(ctx, limit)
 	defer stop()
-	access := siteAccess{trials: make([]clientTrial, len(clients)), urls: map[string]string{}, unreadHosts: unreadHosts}
+	access := rules.SiteAccess{Trials: make([]rules.ClientTrial, len(clients)), URLs: map[string]string{}, UnreadHosts: unreadHosts}
 	ofAdminHost := make([]error, len(members))
 	var trying sync.WaitGroup
 	for i, c := range clients {
-		trying.Go(func() { access.trials[i] = ev.tryClient(ctx, c, limit) })
+		trying.Go(func() { access.Trials[i] = ev.tryClient(ctx, c, limit) })
 	}
 	for i, name := range members {
 		trying.Go(func() { ofAdminHost[i] = ev.Rig.TryAdminHost(connecting, name) })
-		access.urls[name], _ = ev.Rig.ClientURL(name) // other checks report a broken inventory
+		access.URLs[name], _ = ev.Rig.ClientURL(name) // other checks report a broken inventory
 	}
 	trying.Wait()
-	access.trials = append(access.trials, trialOf(changes.File{Path: adminCA}, false, ofAdminHost))
-	access.isNewLogin = ev.Rig.HasNewLogin()
+	access.Trials = append(access.Trials, trialOf(changes.File{Path: rules.AdminCA}, false, ofAdminHost))
+	access.IsNewLogin = ev.Rig.HasNewLogin()
 	return access
 }
 
-// judgeClients fails if a service is locked out, or if no client can connect. A tool of the administrators that is
-// locked out, and a client that only some members reject, are warnings.
-func judgeClients(before, after siteAccess, intended changes.Intended) (warnings []string, harm error) {
-	trials := slices.DeleteFunc(slices.Clone(after.trials), func(t clientTrial) bool {
-		b, _ := before.trialOf(t.File)
-		return b.isLockedOut() || (b.lockout != "" && t.getsIn) // it is no worse off
-	})
-	nobodyGetsIn := !slices.ContainsFunc(trials, func(t clientTrial) bool { return t.getsIn })
-	var harmful, doubtful []wording.HostText
-	for _, t := range trials {
-		switch isNeeded := t.isService || (nobodyGetsIn && t.Path != adminCA); {
-		case t.isLockedOut() && isNeeded:
-			harmful = append(harmful, t.text())
-		case t.lockout != "":
-			doubtful = append(doubtful, t.text())
+// deletedClients returns a lockout for each service that is still enabled, although its file is gone.
+func (ev *Evidence) deletedClients(ctx context.Context, before, after rules.SiteAccess) (trials []rules.ClientTrial) {
+	for _, b := range before.Trials {
+		_, exists := after.TrialOf(b.File)
+		if exists || b.Unit == "" || slices.Contains(slices.Concat(after.UnreadHosts, ev.LostHosts), b.Host) {
+			continue
 		}
-	}
-	return wording.FoldHosts(doubtful), cmp.Or(foldedError(harmful), judgeUnknownClients(before, after, intended))
-}
-
-// judgeUnknownClients fails if clients need other endpoints or another login, and no file in the lab can show
-// that they have got them.
-func judgeUnknownClients(before, after siteAccess, intended changes.Intended) error {
-	hasService := slices.ContainsFunc(after.trials, func(t clientTrial) bool { return t.isService })
-	isLoginDeclared := slices.Contains(intended.Kinds, changes.Authentication)
-	if after.isNewLogin && !before.isNewLogin && !hasService && !isLoginDeclared {
-		return errors.New("authentication no longer accepts the login that the clients had, so they are locked out\n" +
-			"if the clients are updated elsewhere, declare expect.changes: {authentication: true}")
-	}
-	var moved []string
-	for name, url := range after.urls {
-		if was := before.urls[name]; was != "" && was != url {
-			moved = append(moved, url)
+		facts, err := ev.Rig.Backend.Host(b.Host).Look(ctx, host.Question{Units: []string{b.Unit}})
+		t := rules.ClientTrial{File: b.File, IsService: true, Failure: err}
+		if facts.Units[b.Unit].Enabled == "enabled" {
+			t.Lockout = "its file is gone, and " + b.Unit + " is still enabled"
+		} else if err == nil {
+			continue
 		}
+		trials = append(trials, t)
 	}
-	hasList := slices.ContainsFunc(after.trials, func(t clientTrial) bool { return t.Path != adminCA })
-	if len(moved) == 0 || hasList || slices.Contains(intended.Kinds, changes.Endpoints) {
-		return nil
-	}
-	slices.Sort(moved)
-	return fmt.Errorf("etcd has moved to another client port or scheme (%s), and no client's file names it\n"+
-		"if the clients are updated elsewhere, declare expect.changes: {endpoints: true}", strings.Join(moved, ", "))
+	return trials
 }

@@ -2,16 +2,12 @@ package judge
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"slices"
 	"time"
 
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
 
-	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/lab/embedded"
-	"github.com/etcdrill/etcdrill/lab/workload"
 	"github.com/etcdrill/etcdrill/scenarios/internal/judge/starvation"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
@@ -38,13 +34,13 @@ func (ev *Evidence) checkWrites(ctx context.Context) error {
 			return err
 		}
 		defer etcd.Close()
-		_, err = etcd.Put(ctx, harnessPrefix+"writable", name)
+		_, err = etcd.Put(ctx, rules.HarnessPrefix+"writable", name)
 		return err
 	})
 	if err != nil || ev.unserved.IsZero() {
 		return err
 	}
-	return ev.Meter.Excuse(checkLastWrites(ev.History, ev.unserved), ev.unserved, rig.MaxOutage)
+	return ev.Meter.Excuse(rules.LastWrites(ev.History, ev.unserved), ev.unserved, rig.MaxOutage)
 }
 
 // AwaitClients keeps the load running on the recovered cluster until it has written once more. checkWrites
@@ -64,28 +60,6 @@ func (ev *Evidence) AwaitClients(ctx context.Context) {
 	}
 }
 
-// checkLastWrites fails if the clients have tried to write since a time, and none has succeeded.
-func checkLastWrites(h *workload.History, since time.Time) error {
-	if h == nil {
-		return nil
-	}
-	failure := ""
-	for _, o := range h.Ops {
-		isWrite := o.Kind == workload.Put || o.Kind == workload.Txn || o.Kind == workload.Delete
-		switch {
-		case !isWrite || o.Return < h.Offset(since):
-		case o.Outcome == workload.OK:
-			return nil
-		default:
-			failure = o.Endpoint + ": " + o.Error
-		}
-	}
-	if failure == "" {
-		return nil
-	}
-	return fmt.Errorf("the clients' writes still fail after the script: %s", failure)
-}
-
 // awaitWrite tries all members until one has accepted a write. An alarm ends the wait at once. A
 // member checks its own quota, and raises the alarm only when a write is sent to it.
 func awaitWrite(ctx context.Context, meter *starvation.Meter, members []string, write func(ctx context.Context, name string) error) error {
@@ -97,16 +71,12 @@ func awaitWrite(ctx context.Context, meter *starvation.Meter, members []string, 
 	for i := 0; ; i++ {
 		name := members[i%len(members)]
 		err := write(ctx, name)
-		isOneOf := func(all ...error) bool {
-			return slices.ContainsFunc(all, func(e error) bool { return errors.Is(err, e) })
+		if fatal := rules.FatalWriteError(err); fatal != nil {
+			return fatal
 		}
 		switch {
 		case err == nil:
 			accepted = true
-		case isOneOf(rpctypes.ErrNoSpace, rpctypes.ErrCorrupt):
-			return fmt.Errorf("the cluster rejects every write: %w", err)
-		case isOneOf(rpctypes.ErrUserEmpty, rpctypes.ErrPermissionDenied, rpctypes.ErrAuthFailed):
-			return fmt.Errorf("%w: the lab's client may not write, although others might: %w", check.ErrUnknown, err)
 		case ctx.Err() == nil:
 			last = fmt.Sprintf(": the member on %s: %v", name, err) // as text, because a timeout here is no error of the lab
 		}

@@ -23,8 +23,10 @@ func ClientStepOf(id sop.StepID) (step clientStep, ok bool) {
 	case sop.StepCheckPostgres:
 		return clientStep{"patroni", false, "the check of PostgreSQL"}, true
 	case sop.StepRecordDivergence, sop.StepStartPatroni, sop.StepWaitPatroni, sop.StepStartPostgres,
-		sop.StepCompareInstances, sop.StepElectPrimary, sop.StepWaitPrimary, sop.StepResumePatroni:
+		sop.StepWriteLeaderKeys, sop.StepCompareInstances, sop.StepElectPrimary, sop.StepWaitPrimary, sop.StepResumePatroni:
 		return clientStep{"patroni", false, "the recovery of PostgreSQL"}, true
+	case sop.StepPausePatroni, sop.StepRecordPatroniStop, sop.StepStopPatroni, sop.StepRecordPatroniStart, sop.StepRestartPatroni:
+		return clientStep{"patroni", false, "Patroni's pause"}, true
 	case sop.StepRestartVIPManager, sop.StepWaitVIP, sop.StepRollBackVIPManager, sop.StepRestartAfterRollback, sop.StepCheckVIP:
 		return clientStep{"vip-manager", false, "vip-manager's restart"}, true
 	}

@@ -1,7 +1,6 @@
 package result
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -30,17 +29,32 @@ func NextStepsText(s *Summary) (text string) {
 	return text
 }
 
+// SettingNotRehearsed begins an entry of Summary.NotRehearsed that names a setting, and not a step.
+const SettingNotRehearsed = "setting "
+
 // notRehearsedText names the work that Summary.NotRehearsed is part of, or returns "".
 func (s *Summary) notRehearsedText() string {
 	var names []string
 	for _, entry := range s.NotRehearsed {
-		id, _, _ := strings.Cut(entry, " ")
-		step, _ := ClientStepOf(sop.StepID(id))
-		if name := cmp.Or(step.name, "a member's restart for the clients"); !slices.Contains(names, name) {
+		if name := workOf(entry); !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}
 	return strings.Join(names, ", ")
+}
+
+func workOf(entry string) string {
+	id, _, _ := strings.Cut(entry, " ")
+	step, isOnClient := ClientStepOf(sop.StepID(id))
+	switch {
+	case isOnClient:
+		return step.name
+	case strings.HasPrefix(entry, SettingNotRehearsed):
+		return "the " + entry
+	case sop.StepID(id) == sop.StepRestart:
+		return "a member's restart for the clients"
+	}
+	return "other steps for PostgreSQL"
 }
 
 // verdictText is the verdict, with a note on what it does not cover.

@@ -31,7 +31,9 @@ func (r *Rig) Operator(run string) *Operator {
 		Etcdutl:   etcdutl.Run,
 		Inventory: r.Inventory(), Group: r.Group, Edit: "edit",
 		State: r.State(), PKI: r.PKI(),
-		Hosts: func(spec inventory.Host) (host.Host, error) { return r.Backend.Host(r.Address(spec.Name)), nil },
+		Hosts: func(spec inventory.Host) (host.Host, error) {
+			return r.Backend.HostFromAdmin(r.Address(spec.Name)), nil
+		},
 		Dial: func(_ context.Context, endpoint string) (sop.Etcd, error) {
 			config, err := r.TLS()
 			if err != nil {

@@ -231,7 +231,7 @@ func (r *Rig) prepareInventoryDatabase(d *Database, lab container.Info, members 
 	instances := instancesIn(g)
 	if len(instances) == 0 {
 		return nil, errors.New("the inventory has no PostgreSQL host; remove postgres from the scenario, " +
-			"or list all hosts by address, give the database hosts pg_cluster, and capture again")
+			"or give the database hosts pg_cluster, and capture again")
 	}
 	d.Prefix = PatroniPrefix(instances[0].Cluster)
 	d.Spec.Cluster = instances[0].Cluster
@@ -248,7 +248,7 @@ func (r *Rig) prepareInventoryDatabase(d *Database, lab container.Info, members 
 		d.Spec.Endpoints = append(d.Spec.Endpoints, url)
 	}
 	for _, p := range instances {
-		hosts = append(hosts, p.Host)
+		hosts = append(hosts, r.Address(p.Host))
 	}
 	if r.Layout == nil || r.Layout.TLS() {
 		d.Spec.CA, err = r.PKI().Load()

@@ -11,7 +11,6 @@ import (
 	"net/url"
 	"slices"
 
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdrill/etcdrill/lab/embedded"
@@ -28,23 +27,27 @@ func lockout(format string, args ...any) error { return &Lockout{fmt.Sprintf(for
 // errNoMember is the result of a trial at an endpoint where no member is known to listen.
 var errNoMember = errors.New("no member listens there")
 
-// TrySiteClient connects to each endpoint of a client with the client's scheme, CA, certificate and login. An
-// error is a *Lockout, unless the endpoint has no member that answers, or the lab does not understand the file.
+// TrySiteClient connects to each endpoint of a client with the client's protocol, scheme, CA, certificate and login.
+// An error is a *Lockout, unless the endpoint has no member that answers, or the lab does not understand the file.
 func (r *Rig) TrySiteClient(ctx context.Context, c SiteClient) []error {
 	if c.Unparsed != nil {
 		return []error{c.Unparsed}
+	}
+	protocol, tryLogin := protocolGRPC, r.tryLogin
+	if c.isPatroni {
+		protocol, tryLogin = protocolHTTP, r.tryPatroni
 	}
 	config, unusable := r.tlsOf(ctx, c)
 	results := make([]error, len(c.URLs))
 	var login error
 	isLoginKnown := c.key == ""
 	for i, endpoint := range c.URLs {
-		results[i] = r.tryEndpoint(ctx, c.Host, endpoint, config, unusable)
+		results[i] = r.tryEndpoint(ctx, c.Host, endpoint, protocol, config, unusable)
 		if results[i] != nil {
 			continue
 		}
 		if !isLoginKnown { // all members have the same users
-			login = r.tryLogin(ctx, c, endpoint, config)
+			login = tryLogin(ctx, c, endpoint, config)
 			_, isLockout := errors.AsType[*Lockout](login)
 			isLoginKnown = login == nil || isLockout
 		}
@@ -95,7 +98,7 @@ func (r *Rig) resolve(from, endpoint string) (u *url.URL, name string, l listene
 }
 
 // tryEndpoint connects to an endpoint as it is written, for a client on a host. unusable is the error of its TLS files.
-func (r *Rig) tryEndpoint(ctx context.Context, from, endpoint string, config *tls.Config, unusable error) error {
+func (r *Rig) tryEndpoint(ctx context.Context, from, endpoint, protocol string, config *tls.Config, unusable error) error {
 	u, name, wanted := r.resolve(from, endpoint)
 	m := r.followed.member(name)
 	if m == nil {
@@ -112,6 +115,8 @@ func (r *Rig) tryEndpoint(ctx context.Context, from, endpoint string, config *tl
 		return errNoMember
 	case !slices.ContainsFunc(onPort, func(l listener) bool { return l.scheme == wanted.scheme }):
 		return lockout("it uses %s, and etcd serves %s", wanted.scheme, onPort[0].scheme)
+	case !m.speaks(protocol, wanted.port):
+		return wrongProtocol(protocol, wanted.port)
 	case wanted.scheme == "http":
 		return nil
 	case unusable != nil:
@@ -120,6 +125,22 @@ func (r *Rig) tryEndpoint(ctx context.Context, from, endpoint string, config *tl
 	config = config.Clone()
 	config.ServerName = u.Hostname()
 	return explainHandshake(tryConnection(ctx, conn, config))
+}
+
+// speaks reports whether a port serves a protocol. With listen-client-http-urls, each port has only one.
+func (m *knownMember) speaks(protocol, port string) bool {
+	serving := m.listeners
+	if protocol == protocolHTTP && len(m.httpListeners) > 0 {
+		serving = m.httpListeners
+	}
+	return slices.ContainsFunc(serving, func(l listener) bool { return l.port == port })
+}
+
+func wrongProtocol(protocol, port string) error {
+	if protocol == protocolHTTP {
+		return lockout("it speaks HTTP, and port %s serves only gRPC because of listen-client-http-urls", port)
+	}
+	return lockout("it speaks gRPC, and port %s of listen-client-http-urls serves only HTTP", port)
 }
 
 // explainHandshake makes a Lockout of the errors that no delay or outage causes.
@@ -136,6 +157,7 @@ func explainHandshake(err error) error {
 	return err
 }
 
+// tryLogin reads the key of a client that speaks gRPC.
 func (r *Rig) tryLogin(ctx context.Context, c SiteClient, endpoint string, config *tls.Config) error {
 	_, name, l := r.resolve(c.Host, endpoint)
 	connect := func(ctx context.Context, _ string) (net.Conn, error) {
@@ -144,7 +166,7 @@ func (r *Rig) tryLogin(ctx context.Context, c SiteClient, endpoint string, confi
 	etcd, err := workload.Dialer{TLS: config, Connect: connect, User: c.user, Password: c.password}.Dial(ctx, endpoint)
 	if err == nil {
 		defer etcd.Close()
-		err = c.tryKeys(ctx, etcd)
+		_, err = etcd.Get(ctx, c.key, clientv3.WithSerializable(), clientv3.WithCountOnly())
 	}
 	switch {
 	case !IsLoginRejected(err):
@@ -155,28 +177,6 @@ func (r *Rig) tryLogin(ctx context.Context, c SiteClient, endpoint string, confi
 		return lockout("authentication fails for its user %q", c.user)
 	}
 	return lockout("its user %q may not read %s", c.user, c.key)
-}
-
-// tryKeys reads what the client reads. For a Patroni with a user, it also tries the right to write.
-func (c SiteClient) tryKeys(ctx context.Context, etcd workload.Etcd) error {
-	options := []clientv3.OpOption{clientv3.WithSerializable(), clientv3.WithCountOnly()}
-	if c.isPatroni {
-		options = append(options, clientv3.WithPrefix())
-	}
-	if _, err := etcd.Get(ctx, c.key, options...); err != nil || !c.isPatroni || c.user == "" {
-		return err
-	}
-	var writes []clientv3.Op
-	for _, key := range []string{"config", "failover", "history", "initialize", "leader", "members/" + c.name, "status", "sync"} {
-		writes = append(writes, clientv3.OpPut(c.key+key, ""))
-	}
-	// etcd checks the permissions for both branches of a transaction, so nothing has to be written.
-	never := clientv3.Compare(clientv3.Version(c.key+"leader"), "<", 0)
-	_, err := etcd.Txn(ctx).If(never).Then(writes...).Commit()
-	if errors.Is(err, rpctypes.ErrPermissionDenied) {
-		return lockout("its user %q may not write the keys below %s", c.user, c.key)
-	}
-	return err
 }
 
 // TryAdminHost connects to the member on a host with the CA of files/pki, as etcdrill does. Errors are those
@@ -190,7 +190,7 @@ func (r *Rig) TryAdminHost(ctx context.Context, name string) error {
 	if u, _ := url.Parse(endpoint); err != nil || u.Scheme != "https" {
 		return errors.New("the admin host uses no CA")
 	}
-	return r.tryEndpoint(ctx, embedded.Admin, endpoint, config, nil)
+	return r.tryEndpoint(ctx, embedded.Admin, endpoint, protocolGRPC, config, nil)
 }
 
 // TryAdvertised connects to a URL that the member on a host advertises, as it is written. The member's
@@ -214,7 +214,7 @@ func (r *Rig) TryAdvertised(ctx context.Context, name, endpoint string, clients 
 	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 		return r.certificateFor(ctx, endpoint)
 	}
-	return r.tryEndpoint(ctx, embedded.Client, endpoint, config, nil)
+	return r.tryEndpoint(ctx, embedded.Client, endpoint, protocolGRPC, config, nil)
 }
 
 // PatroniLacksCommonName reports whether there is a Patroni among the clients, and each has a certificate without

@@ -23,6 +23,7 @@ type SiteClient struct {
 	Unparsed error
 
 	isPatroni      bool
+	discovers      bool   // Patroni goes on to the URLs that the members advertise
 	name           string // of Patroni's instance
 	ca             string // a path on the host; empty if the client has no CA of its own
 	keyPair        keyPairFiles
@@ -82,7 +83,7 @@ func parseSiteClient(content []byte, isShell bool) SiteClient {
 		if p.HTTP {
 			scheme = "http"
 		}
-		return SiteClient{URLs: withScheme(scheme, endpoints), Unit: "patroni.service", Unparsed: err, isPatroni: true,
+		return SiteClient{URLs: withScheme(scheme, endpoints), Unit: "patroni.service", Unparsed: err, isPatroni: true, discovers: !p.UseProxies,
 			ca: p.CA, keyPair: keyPairFiles{p.Cert, p.Key}, user: p.User, password: p.Password,
 			key: p.Prefix(), name: p.Name}
 	}

@@ -96,10 +96,15 @@ func (t *CapturedTwin) AddressesIn(r *Rig, hosts []capture.Host) []string {
 func (t *CapturedTwin) RigSpec(spec Spec) Spec {
 	spec.Group, spec.Spares, spec.captured = t.Group, t.addresses(t.Hosts), t
 	spec.Inventory = fmt.Appendf(nil, "all:\n  children:\n    %q:\n      hosts:\n        %q: {etcd_seq: 1}\n", t.Group, t.Hosts[0].Address)
-	if text, err := t.InventoryFor(LabPassword, t.Versions()); err == nil && !slices.ContainsFunc(t.Hosts, func(h capture.Host) bool { return h.Name != h.Address }) {
-		spec.Inventory = text // a container lab needs it for its PostgreSQL hosts
+	addressOf, nameOf := map[string]string{}, map[string]string{}
+	for _, h := range t.Hosts {
+		addressOf[h.Name] = h.Address
+		nameOf[h.Address] = h.Name
 	}
-	t.PostgresHosts = PostgresHosts(spec.Inventory, spec.Group)
+	if text, err := t.InventoryFor(LabPassword, t.Versions()); err == nil { // a container lab needs it for its PostgreSQL hosts
+		spec.Inventory = renameHosts(text, func(name string) string { return cmp.Or(addressOf[name], name) })
+	}
+	t.PostgresHosts = MapHosts(PostgresHosts(spec.Inventory, spec.Group), func(address string) string { return nameOf[address] })
 	if spec.Version = ""; spec.Versions[t.Version()] != "" {
 		spec.Version = t.Version()
 	}

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/netip"
 	"regexp"
 	"slices"
 	"strings"
@@ -36,14 +37,19 @@ func twinInventory(ctx context.Context, inv *inventory.Inventory, write func(con
 	}
 	text, left = ForLab(text, g, etcds...)
 	left = append(left, missingInTwin(inv, group, text)...)
-	byAddress := yamlKey.ReplaceAllFunc(text, func(line []byte) []byte {
-		name := bytes.Trim(line, " :")
-		return bytes.Replace(line, name, []byte(AliasResolver(inv)(string(name))), 1)
-	})
+	byAddress := renameHosts(text, AliasResolver(inv))
 	if !bytes.Equal(byAddress, text) {
 		left = append(left, "the inventory's aliases: the lab lists those hosts by their addresses")
 	}
 	return byAddress, left, nil
+}
+
+// renameHosts replaces the names of the hosts in a twin's YAML.
+func renameHosts(text []byte, rename func(string) string) []byte {
+	return yamlKey.ReplaceAllFunc(text, func(line []byte) []byte {
+		name := bytes.Trim(line, " :")
+		return bytes.Replace(line, name, []byte(rename(string(name))), 1)
+	})
 }
 
 // yamlKey matches a key of a twin's YAML that may be a host.
@@ -56,7 +62,11 @@ func AliasResolver(inv *inventory.Inventory) func(string) string {
 		if inv == nil || !HostNamePattern.MatchString(word) {
 			return word
 		}
-		return cmp.Or(inv.Host(word).IP, word)
+		h := inv.Host(word)
+		if address, err := netip.ParseAddr(h.Addr); h.IP == "" && err == nil && address.IsGlobalUnicast() {
+			return address.String() // ansible_host
+		}
+		return cmp.Or(h.IP, word)
 	}
 }
 

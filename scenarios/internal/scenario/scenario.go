@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
+
 	"github.com/etcdrill/etcdrill/lab/container/image"
 	"github.com/etcdrill/etcdrill/lab/fault"
 	"github.com/etcdrill/etcdrill/lab/workload"
@@ -74,7 +76,7 @@ type Extras struct {
 	IntendedChanges changes.Intended
 	StatesMembers   bool // expect.members is set, which counts learners
 
-	PostgresLimits judge.PostgresLimits
+	PostgresLimits rules.PostgresLimits
 	Postgres       PostgresSteps
 
 	Load     *workload.Profile // nil is DefaultLoad

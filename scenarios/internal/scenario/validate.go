@@ -44,6 +44,9 @@ func (s Scenario) Check() error {
 	if err := procedure.checkInvariants(); err != nil {
 		bad("%w", err)
 	}
+	if err := checkOverlaps(s.Strikes); err != nil && !s.Free {
+		bad("%w", err)
+	}
 	for _, k := range s.Strikes {
 		if k.Fault == nil {
 			bad("a Strike has no fault")

@@ -4,6 +4,7 @@ import (
 	"github.com/etcdrill/etcdrill/lab/container/postgres"
 	"github.com/etcdrill/etcdrill/lab/fault"
 	"github.com/etcdrill/etcdrill/scenarios/internal/judge"
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
 	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
 )
 
@@ -40,6 +41,6 @@ func siteOutage() Scenario {
 	}
 	extras := scenario.ExtrasOf(&sc)
 	extras.Postgres.SwitchOverAfter = true
-	extras.PostgresLimits = judge.PostgresLimits{Demotions: 1} // the restart of the primary, and no failover
+	extras.PostgresLimits = rules.PostgresLimits{Demotions: 1} // the restart of the primary, and no failover
 	return sc
 }

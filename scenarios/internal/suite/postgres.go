@@ -3,6 +3,8 @@ package suite
 import (
 	"time"
 
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
+
 	"github.com/etcdrill/etcdrill/lab/container/postgres"
 	"github.com/etcdrill/etcdrill/lab/fault"
 	"github.com/etcdrill/etcdrill/scenarios/internal/judge"
@@ -45,8 +47,8 @@ func postgresScenarios() (all []Scenario) {
 		all = append(all, sc)
 		extras := scenario.ExtrasOf(&all[len(all)-1])
 		extras.Postgres = scenario.PostgresSteps{SwitchOverBefore: true, Pause: mode == paused, SwitchOverAfter: true}
-		if extras.PostgresLimits = (judge.PostgresLimits{MaxGap: 2 * time.Second}); mode == withoutFailsafe {
-			extras.PostgresLimits = judge.PostgresLimits{Demotions: 1} // and no failover: the same instance is the primary afterwards
+		if extras.PostgresLimits = (rules.PostgresLimits{MaxGap: 2 * time.Second}); mode == withoutFailsafe {
+			extras.PostgresLimits = rules.PostgresLimits{Demotions: 1} // and no failover: the same instance is the primary afterwards
 		}
 		return extras
 	}
@@ -72,12 +74,12 @@ func postgresScenarios() (all []Scenario) {
 	// Without failsafe mode, any gap in Patroni's access to etcd shows as a demotion.
 	ports := add("ports", withoutFailsafe, Scenario{Procedure: "reloadConfig -settings -restart -soak=0s", Ending: Ending{Says: "Safe to walk away"}})
 	ports.Postgres.SwitchOverBefore, ports.Postgres.Var = false, "etcd_port: 2179\netcd_peer_port: 2180"
-	ports.PostgresLimits = judge.PostgresLimits{MaxGap: 2 * time.Second}
+	ports.PostgresLimits = rules.PostgresLimits{MaxGap: 2 * time.Second}
 	// Patroni and vip-manager begin without a login. The VIP is down while its vip-manager restarts.
 	auth := add("enable-auth", withoutFailsafe, Scenario{Start: Start{Users: true}, Procedure: "enableAuth",
 		Ending: Ending{Says: "Safe to walk away"}, Inspections: []Inspection{judge.AuthEnabled()}})
 	auth.Postgres.SwitchOverBefore, auth.Postgres.WithoutLogin = false, true
-	auth.PostgresLimits = judge.PostgresLimits{MaxGap: 2 * time.Second}
+	auth.PostgresLimits = rules.PostgresLimits{MaxGap: 2 * time.Second}
 	for _, l := range layout.All() {
 		if l.HasDatabase() {
 			all = append(all, everydayProcedures(l))

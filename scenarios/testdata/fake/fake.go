@@ -42,6 +42,8 @@ func (h Lab) Hosts() []string { return []string{Host10} }
 
 func (h Lab) Host(string) host.Host { return emptyHost{gone: h.Unreachable} }
 
+func (h Lab) HostFromAdmin(name string) host.Host { return h.Host(name) }
+
 type emptyHost struct {
 	host.Host
 	gone bool

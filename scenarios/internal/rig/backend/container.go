@@ -93,6 +93,9 @@ func (g *Container) Host(name string) host.Host {
 	return g.ssh.Host(spec)
 }
 
+// HostFromAdmin implements Lab. No fault cuts a container off from this machine.
+func (g *Container) HostFromAdmin(name string) host.Host { return g.Host(name) }
+
 // Connect implements Lab. A connection from a host of the lab is tunneled through SSH, so
 // that members see that host's address. If the lab is reached through a gate, all connections
 // are tunneled.

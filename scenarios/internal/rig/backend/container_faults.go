@@ -56,13 +56,24 @@ func (g *Container) LoseHost(ctx context.Context, name string) error {
 	return g.setPower(ctx, m, false)
 }
 
+// setPower also keeps the host's partitions, because its packet filter does not outlast a boot.
 func (g *Container) setPower(ctx context.Context, m *container.Machine, on bool) error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	name := m.Host()
+	isFiltered := len(g.dropsOn(name)) > 0
+	if isFiltered {
+		if err := g.count(ctx, name); err != nil {
+			return err
+		}
+	}
 	if err := m.Power(ctx, on); err != nil {
 		return err
 	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.off[m.Host()] = !on
+	g.off[name] = !on
+	if on && isFiltered {
+		return m.Lose(ctx, g.dropsOn(name)...)
+	}
 	return nil
 }
 
@@ -112,13 +123,20 @@ func (g *Container) Link(ctx context.Context, from, to string, rule netswitch.Ru
 	} else {
 		g.links[link] = rule
 	}
-	var drops []container.Drop
+	if g.off[to] {
+		return nil // setPower installs the filter
+	}
+	return m.Lose(ctx, g.dropsOn(to)...)
+}
+
+// dropsOn returns the rules of a host's packet filter. The caller must hold g.mu.
+func (g *Container) dropsOn(name string) (drops []container.Drop) {
 	for l, r := range g.links {
-		if l.To == to {
+		if l.To == name {
 			drops = append(drops, container.Drop{From: l.From, Ports: r.Ports})
 		}
 	}
-	return m.Lose(ctx, drops...)
+	return drops
 }
 
 // count records the packets that a host's filter has dropped, before the filter is replaced.
@@ -132,7 +150,7 @@ func (g *Container) count(ctx context.Context, to string) error {
 
 func (g *Container) lost(ctx context.Context, to string) (map[netswitch.Link]int64, error) {
 	m, err := g.Lab.Machine(to)
-	if err != nil {
+	if err != nil || g.off[to] {
 		return nil, err
 	}
 	counts, err := m.Lost(ctx)

@@ -23,6 +23,12 @@ import (
 // Embedded implements Lab for an embedded lab.
 type Embedded struct{ *embedded.Lab }
 
+// Host implements Lab.
+func (c Embedded) Host(name string) host.Host { return c.Console(name) }
+
+// HostFromAdmin implements Lab.
+func (c Embedded) HostFromAdmin(name string) host.Host { return c.Lab.Host(name) }
+
 // Kind implements Lab.
 func (c Embedded) Kind() string {
 	if c.Info().Loopback {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/lab/fault"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig/layout"
+	"github.com/etcdrill/etcdrill/sop/host"
 )
 
 // The kinds of lab, as -lab= names them.
@@ -21,7 +22,11 @@ const (
 // A Lab is a lab of any kind, in which commands run. Faults detect by themselves which
 // further capabilities it has.
 type Lab interface {
+	// Its method Host is for faults and checks, and reaches a host whichever links are cut.
 	fault.Lab
+	// HostFromAdmin reaches a host as a procedure does, from the admin host.
+	HostFromAdmin(name string) host.Host
+
 	Kind() string // kind of lab, as in -lab
 	Dir() string  // the lab's directory on this machine
 	Inventory() string

@@ -16,12 +16,24 @@ import (
 
 var assignment = regexp.MustCompile(`^\w+=`)
 
+// A userSwitch is a request to run a command as another user.
+type userSwitch struct {
+	user      string
+	keepsEnv  bool     // the command has the caller's variables
+	isLogin   bool     // it runs in a login shell
+	variables []string // as NAME=VALUE
+	argv      []string // empty for a shell that reads its input
+}
+
 func (c *call) sudo(ctx context.Context, args []string) error {
 	set := flags("H n/non-interactive")
 	set.SetInterspersed(false)
-	user, keepEnv := set.StringP("user", "u", root, ""), set.BoolP("preserve-env", "E", false, "")
-	login, shell := set.BoolP("login", "i", false, ""), set.BoolP("shell", "s", false, "")
-	validate := set.BoolP("validate", "v", false, "")
+	var s userSwitch
+	set.StringVarP(&s.user, "user", "u", root, "")
+	set.BoolVarP(&s.keepsEnv, "preserve-env", "E", false, "")
+	set.BoolVarP(&s.isLogin, "login", "i", false, "")
+	wantsShell := set.BoolP("shell", "s", false, "")
+	onlyValidates := set.BoolP("validate", "v", false, "")
 	args, err := parse(set, args, 0)
 	if err != nil {
 		return err
@@ -29,43 +41,27 @@ func (c *call) sudo(ctx context.Context, args []string) error {
 	if c.user != root && c.user != admin {
 		return fmt.Errorf("%s is not in the sudoers file", c.user)
 	}
-	if err := c.checkUser(ctx, *user); err != nil || *validate {
-		return err
+	if *onlyValidates {
+		return c.checkUser(ctx, s.user)
 	}
-	command := c.Confined(c.host, *user, "bash", "--norc")
-	if *keepEnv {
-		command.Env = slices.Concat(c.env, command.Env) // the last value counts
+	for len(args) > 0 && assignment.MatchString(args[0]) {
+		s.variables = append(s.variables, args[0])
+		args = args[1:]
 	}
-	for ; len(args) > 0 && assignment.MatchString(args[0]); args = args[1:] {
-		command.Env = append(command.Env, args[0])
-	}
-	if *login {
-		command.Argv = append(command.Argv, "-l")
-	}
-	if len(args) > 0 {
-		command.Argv = slices.Concat(command.Argv, []string{"-c", `"$@"`, "sudo"}, args)
-	} else if !*login && !*shell {
+	s.argv = args
+	if len(s.argv) == 0 && !s.isLogin && !*wantsShell {
 		return errors.ErrUnsupported
 	}
-	if !*login || *user != root {
-		if command.Dir, err = os.Getwd(); err != nil {
-			return err
-		}
-	}
-	if umask := syscall.Umask(0) | 0o022; umask != 0o022 { // sudo keeps a stricter one
-		command.Argv = append([]string{"bash", "--norc", "-c", fmt.Sprintf(`umask %03o; exec "$@"`, umask), "sudo"}, command.Argv...)
-	}
-	if *user != root {
-		defer c.createdBy(*user, time.Now())
-	}
-	return c.session(ctx, command, os.Stdin, os.Stdout, os.Stderr)
+	return c.runAs(ctx, s)
 }
 
 // su is also runuser. Both run only for root, because no user has a password.
 func (c *call) su(ctx context.Context, args []string) error {
 	set := flags("")
-	user, line := set.StringP("user", "u", "", ""), set.StringP("command", "c", "", "")
-	login, shell := set.BoolP("login", "l", false, ""), set.StringP("shell", "s", "", "")
+	directUser := set.StringP("user", "u", "", "")
+	line := set.StringP("command", "c", "", "")
+	isLogin := set.BoolP("login", "l", false, "")
+	shell := set.StringP("shell", "s", "", "")
 	args, err := parse(set, args, 0)
 	if err != nil {
 		return err
@@ -73,24 +69,72 @@ func (c *call) su(ctx context.Context, args []string) error {
 	if c.user != root {
 		return errNotRoot
 	}
-	if *user != "" {
-		return c.sudo(ctx, append([]string{"-E", "-u", *user, "--"}, args...))
+	if *directUser != "" { // runuser -u USER COMMAND needs no shell
+		if len(args) == 0 {
+			return errors.ErrUnsupported
+		}
+		return c.runAs(ctx, userSwitch{user: *directUser, keepsEnv: true, argv: args})
 	}
+
+	s := userSwitch{user: root, isLogin: *isLogin, argv: []string{cmp.Or(*shell, "bash")}}
 	if len(args) > 0 && args[0] == "-" {
-		*login, args = true, args[1:]
+		s.isLogin = true
+		args = args[1:]
 	}
-	*user = append(args, root)[0]
-	if len(args) > 1 || *shell == "" && *user != root && *user != admin { // the others may have no login shell
+	if len(args) > 0 {
+		s.user = args[0]
+	}
+	mayLackShell := *shell == "" && s.user != root && s.user != admin
+	if len(args) > 1 || mayLackShell {
 		return errors.ErrUnsupported
 	}
-	command := []string{"-E", "-u", *user, "--", cmp.Or(*shell, "bash")}
-	if *login {
-		command[0] = "-i"
-	}
+	s.keepsEnv = !s.isLogin
 	if *line != "" {
-		command = append(command, "-c", *line)
+		s.argv = append(s.argv, "-c", *line)
 	}
-	return c.sudo(ctx, command)
+	return c.runAs(ctx, s)
+}
+
+// runAs runs the command on the caller's host and streams.
+func (c *call) runAs(ctx context.Context, s userSwitch) (err error) {
+	if err := c.checkUser(ctx, s.user); err != nil {
+		return err
+	}
+	command := c.Confined(c.host, s.user, s.shellCommand(syscall.Umask(0))...)
+	if s.keepsEnv {
+		command.Env = slices.Concat(c.env, command.Env) // the last value counts
+	}
+	command.Env = append(command.Env, s.variables...)
+	startsInHome := s.isLogin && s.user == root // the other users have no home directory
+	if !startsInHome {
+		command.Dir, err = os.Getwd()
+	}
+	if err != nil {
+		return err
+	}
+	if s.user != root {
+		defer c.createdBy(s.user, time.Now())
+	}
+	return c.session(ctx, command, os.Stdin, os.Stdout, os.Stderr)
+}
+
+// shellCommand returns the arguments that run the command through bash. Like sudo, it keeps a umask of
+// the caller that is stricter than the usual one.
+func (s userSwitch) shellCommand(callersUmask int) []string {
+	const usualUmask = 0o022
+	argv := []string{"bash", "--norc"}
+	if s.isLogin {
+		argv = append(argv, "-l")
+	}
+	if len(s.argv) > 0 {
+		argv = slices.Concat(argv, []string{"-c", `"$@"`, "sudo"}, s.argv)
+	}
+	umask := callersUmask | usualUmask
+	if umask == usualUmask {
+		return argv
+	}
+	setUmask := fmt.Sprintf(`umask %03o; exec "$@"`, umask)
+	return slices.Concat([]string{"bash", "--norc", "-c", setUmask, "sudo"}, argv)
 }
 
 func (c *call) checkUser(ctx context.Context, user string) error {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -58,13 +59,36 @@ func (i *Installed) leftOn(ctx context.Context, name string) string {
 	for _, files := range facts.Globs {
 		return "applying " + files[0] + " at boot"
 	}
-	if service, err := ReadService(ctx, on); err == nil && service.checkDirectives() != nil {
+	service, err := ReadService(ctx, on)
+	if err == nil && service.checkDirectives() != nil {
 		return service.checkDirectives().Error()
+	}
+	if what := unitOfOtherType(ctx, on, service); what != "" {
+		return what
 	}
 	if _, err := os.Stat(filepath.Join(i.Tools, recordsDir, name+loginRecord)); err == nil {
 		check := i.Confined(name, root, path.Join(embedded.ToolsDir, "libexec", Name), checkOwnersTool)
 		if p, err := i.lab.Confine(ctx, check, nil, nil, nil); err == nil {
 			_, _ = p.Wait() // it records what it finds
+		}
+	}
+	return ""
+}
+
+// otherType matches the types of service that the lab's service manager does not run.
+var otherType = regexp.MustCompile(`(?m)^\s*Type\s*=\s*(oneshot|forking|dbus|idle)\b`)
+
+// unitOfOtherType names a service of such a type that a real host would start at a boot, or together with etcd.
+func unitOfOtherType(ctx context.Context, on host.Host, etcd Service) string {
+	const units, links = "/etc/systemd/system/*.service", "/etc/systemd/system/*.*s/*.service" // .wants and .requires
+	found, _ := on.Look(ctx, host.Question{Globs: []string{units, links}})
+	facts, _ := on.Look(ctx, host.Question{Files: found.Globs[units]})
+	for _, file := range found.Globs[units] {
+		name := path.Base(file)
+		isLinked := slices.ContainsFunc(found.Globs[links], func(link string) bool { return path.Base(link) == name })
+		isStarted := isLinked || strings.Contains(etcd.Text, name)
+		if match := otherType.FindSubmatch(facts.Files[file].Content); match != nil && isStarted {
+			return fmt.Sprintf("Type=%s in %s", match[1], name)
 		}
 	}
 	return ""

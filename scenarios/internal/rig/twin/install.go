@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"net/netip"
 	"path"
 	"slices"
 	"strings"
@@ -185,8 +186,25 @@ func (b *builder) settings(h capture.Host, shared capture.Settings, peers []capt
 		s["peer-trusted-ca-file"], s["peer-cert-file"], s["peer-key-file"] = in.PeerTLS.CA, in.PeerTLS.Cert, in.PeerTLS.Key
 	}
 	maps.Copy(s, shared)
+	for name, urls := range shared {
+		if strings.HasPrefix(name, "listen-") {
+			s[name] = onOwnAddress(urls, here(h.Address))
+		}
+	}
 	maps.DeleteFunc(s, func(_, value string) bool { return value == "" })
 	return s
+}
+
+// onOwnAddress moves the URLs on which a member listens to its address in the lab. Those that every host
+// has, such as 127.0.0.1, stay.
+func onOwnAddress(urls, own string) string {
+	all := strings.Split(urls, ",")
+	for i, url := range all {
+		if address, err := netip.ParseAddr(capture.HostIn(url)); err == nil && address.IsGlobalUnicast() {
+			all[i] = withHost(url, own)
+		}
+	}
+	return strings.Join(all, ",")
 }
 
 const token = "twin"

@@ -44,3 +44,10 @@ func TestTwinListsAliasesByAddress(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []string{fake.Host10, fake.Host11, fake.Host12, fake.Host13}, hosts)
 }
+
+func TestTwinListsNumberedAliasesByAddress(t *testing.T) {
+	content := "all: {children: {etcd: {hosts: {a: {ansible_host: 10.20.0.1, etcd_seq: 1}}}}}"
+	twin, err := newRehearsal(RehearseSpec{Inventory: []byte(content), Group: "etcd", Args: []string{"restart"}})
+	require.NoError(t, err)
+	require.Equal(t, []string{"10.20.0.1"}, twin.Members)
+}

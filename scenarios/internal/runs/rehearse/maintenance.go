@@ -8,10 +8,10 @@ import (
 	"strconv"
 	"strings"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"google.golang.org/grpc"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdrill/etcdrill/lab/embedded"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
 	"github.com/etcdrill/etcdrill/scenarios/internal/execute"
 	"github.com/etcdrill/etcdrill/scenarios/internal/judge"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result/wording"
@@ -28,41 +28,58 @@ import (
 // maxTwinRevisions is the maximum number of revisions that are written to a twin for compaction.
 const maxTwinRevisions = 1000
 
-// planCompaction sets the number of revisions that the twin writes and compacts: as many as
-// production would discard, up to maxTwinRevisions. This is necessary because the twin has different
-// revision numbers, and a restore keeps no history.
+// planCompaction decides how many revisions the twin writes and compacts. It needs revisions of its own,
+// because a restore keeps no history.
 func (rh *rehearsal) planCompaction(spec RehearseSpec) error {
-	revision := spec.Revision
-	discards := int64(maxTwinRevisions)
-	for _, w := range rh.args[1:] {
-		name, value, _ := strings.Cut(strings.TrimLeft(w, "-"), "=")
-		n, err := strconv.ParseInt(value, 10, 64)
-		switch {
-		case err != nil:
-		case name == "revision" && revision > 0 && n > revision:
-			return fmt.Errorf("production's latest revision is %d, so revision %d does not exist yet", revision, n)
-		case name == "revision":
-			discards = n
-		case name == "keep" && revision > 0:
-			discards = revision - n
+	discarded, err := discardedRevisions(rh.args, spec.Revision)
+	if err != nil {
+		return err
+	}
+	rh.revisions = int(min(max(discarded, 1), maxTwinRevisions))
+	rh.Limits = append(rh.Limits, "how long compacting production's history takes: the twin compacts "+
+		wording.Count(rh.revisions, "revision")+" and keeps everything after that")
+	return nil
+}
+
+// discardedRevisions returns how many revisions a compaction discards in production, at most. The latest
+// revision is 0 if it is not known.
+func discardedRevisions(args []string, latest int64) (int64, error) {
+	isLatestKnown := latest > 0
+	if revision, isSet := numberFlag(args, "revision"); isSet {
+		if isLatestKnown && revision > latest {
+			return 0, fmt.Errorf("production's latest revision is %d, so revision %d does not exist yet", latest, revision)
+		}
+		return revision, nil
+	}
+	if keep, isSet := numberFlag(args, "keep"); isSet && isLatestKnown {
+		return latest - keep, nil
+	}
+	return maxTwinRevisions, nil
+}
+
+// numberFlag returns the value of -NAME=NUMBER.
+func numberFlag(args []string, name string) (value int64, isSet bool) {
+	for _, word := range args {
+		if text, found := strings.CutPrefix(word, "-"+name+"="); found {
+			value, err := strconv.ParseInt(text, 10, 64)
+			return value, err == nil
 		}
 	}
-	rh.revisions = int(min(max(discards, 1), maxTwinRevisions))
-	rh.Limits = append(rh.Limits, fmt.Sprintf("how long compacting production's history takes: the twin compacts %s and keeps everything after that", wording.Count(rh.revisions, "revision")))
-	return nil
+	return 0, false
 }
 
 // withHistory first writes revisions, and makes the command compact exactly those.
 func (rh *rehearsal) withHistory(_ *execute.Executor, main *execute.Invocation) []execute.Step {
-	var to int64
-	main.Args, main.LateArgs = nil, func() []string {
-		words := slices.DeleteFunc(slices.Clone(rh.args), func(w string) bool { return strings.HasPrefix(w, "-revision=") || strings.HasPrefix(w, "-keep=") })
-		return append(words, fmt.Sprintf("-revision=%d", to))
-	}
-	return []execute.Step{execute.Action{Name: "write a history to compact", Do: func(ctx context.Context, ex *execute.Executor) (err error) {
-		to, err = writeRevisions(ctx, ex, rh.revisions)
+	var lastWritten int64
+	write := func(ctx context.Context, ex *execute.Executor) (err error) {
+		lastWritten, err = writeRevisions(ctx, ex, rh.revisions)
 		return err
-	}}}
+	}
+	main.Args = nil
+	main.LateArgs = func() []string {
+		return append(withoutFlags(rh.args, "revision", "keep"), fmt.Sprintf("-revision=%d", lastWritten))
+	}
+	return []execute.Step{execute.Action{Name: "write a history to compact", Do: write}}
 }
 
 // withEarlierPhases runs the phases of a CA rotation that precede the rehearsed one.
@@ -71,7 +88,8 @@ func (rh *rehearsal) withEarlierPhases(_ *execute.Executor, main *execute.Invoca
 	if phase != "" {
 		main.Args = execute.WithWaivers(rh.args, "unknown-clients")
 	}
-	trust, sign := execute.Invocation{Command: "rotateCerts -ca=trust"}, execute.Invocation{Command: "rotateCerts -ca=sign -waive=unknown-clients -reason=rehearsal"}
+	trust := execute.Invocation{Command: "rotateCerts -ca=trust"}
+	sign := execute.Invocation{Command: "rotateCerts -ca=sign -waive=unknown-clients -reason=rehearsal"}
 	switch phase {
 	case sop.Sign, sop.Abandon:
 		return []execute.Step{trust}
@@ -103,10 +121,11 @@ func (rh *rehearsal) withAlarms(ex *execute.Executor, main *execute.Invocation) 
 func (rh *rehearsal) leavesStopped(_ *execute.Executor, main *execute.Invocation) []execute.Step {
 	main.Check = func(ctx context.Context, ex *execute.Executor, _ rig.Outcome) error {
 		args, err := ex.Fill(ctx, rh.args)
-		if err == nil {
-			ex.Members, ex.ChangeUnfinished, ex.UnfinishedOnPurpose = ex.MembersWithout(strings.Split(args[1], ",")...), true, true
+		if err != nil {
+			return err
 		}
-		return err
+		ex.ExpectStopped(strings.Split(args[1], ","))
+		return nil
 	}
 	return nil
 }
@@ -140,28 +159,25 @@ func writeRevisions(ctx context.Context, ex *execute.Executor, n int) (revision 
 
 // raiseAlarm raises an alarm on behalf of the member on a.Host.
 func raiseAlarm(ctx context.Context, ex *execute.Executor, a sop.AlarmStatus) error {
-	dial, err := ex.Rig.Dial(embedded.Client)
-	if err != nil {
-		return err
+	kind, isKnown := pb.AlarmType_value[a.Kind]
+	if !isKnown {
+		return errors.New("unknown alarm type")
 	}
-	etcd, err := ex.Rig.ClientWith(ctx, dial, a.Host)
+	etcd, err := ex.Rig.Client(ctx, a.Host)
 	if err != nil {
 		return err
 	}
 	defer etcd.Close()
-	c, ok := etcd.(interface{ ActiveConnection() *grpc.ClientConn })
+	client, ok := etcd.(*clientv3.Client)
 	if !ok {
 		return errors.New("this client cannot raise an alarm")
 	}
-	kind, known := pb.AlarmType_value[a.Kind]
-	if !known {
-		return errors.New("unknown alarm type")
-	}
-	r, err := ex.Rig.Status(ctx, dial, a.Host)
+	maintenance := pb.NewMaintenanceClient(client.ActiveConnection())
+	status, err := maintenance.Status(ctx, &pb.StatusRequest{})
 	if err != nil {
 		return err
 	}
-	_, err = pb.NewMaintenanceClient(c.ActiveConnection()).Alarm(ctx,
-		&pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, MemberID: r.Header.MemberId, Alarm: pb.AlarmType(kind)})
+	request := &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, MemberID: status.Header.MemberId, Alarm: pb.AlarmType(kind)}
+	_, err = maintenance.Alarm(ctx, request)
 	return err
 }

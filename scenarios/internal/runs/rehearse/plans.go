@@ -9,36 +9,81 @@ import (
 	"github.com/etcdrill/etcdrill/sop/capture"
 )
 
-// A planComparison compares production's plan with the twin's. Hosts have production's names.
+// A planComparison compares the changes of production's plan with those of the twin's. Hosts have
+// production's names.
 type planComparison struct {
 	hosts []capture.Host // production's
 	inLab func(string) string
 	// databases are the hosts whose client files the lab leaves to its own PostgreSQL.
 	databases    []string
 	postgresRuns bool
+	// unlike says what the twin is known not to reproduce.
+	unlike []string
 }
 
-// compare returns how the plans differ in the steps that the lab can run, and production's other steps.
-func (c planComparison) compare(production, twin sop.PlanRecord) (differs string, leftOut []sop.StepRecord) {
-	var wanted, planned []string
+// A planDifference is the result of a planComparison.
+type planDifference struct {
+	onlyProduction, onlyTwin []change
+	// These are the known limits of the lab: production's steps that it cannot run, and the settings
+	// that a new member would inherit, and that the capture does not have.
+	stepsLeftOut    []sop.StepRecord
+	settingsLeftOut []string
+}
+
+func (c planComparison) compare(production, twin sop.PlanRecord) (d planDifference) {
+	var wanted, planned []change
 	for _, s := range openSteps(twin) {
-		if c.hasDirectory(production, s) {
-			continue
-		}
-		if h := c.host(s.Host); !stopsByChance(s, h) && !c.onlyLabHasClient(s, h) && (s.ForClient == "" || c.postgresRuns) {
-			planned = append(planned, comparedAs(s.ID, s.Host))
+		h := c.host(s.Host)
+		needsPatroni := actsOnRunningClient(s) && !c.postgresRuns
+		if !needsPatroni && !stopsByChance(s, h) && !c.onlyLabHasClient(s, h) && !c.hasDirectory(production, s) {
+			planned = append(planned, changesOf(s, strings.Clone)...)
 		}
 	}
 	for _, s := range openSteps(production) {
 		switch {
 		case stopsByChance(s, c.host(c.inLab(s.Host))):
 		case c.canRun(s):
-			wanted = append(wanted, comparedAs(s.ID, c.inLab(s.Host)))
+			wanted = append(wanted, changesOf(s, c.inLab)...)
 		default:
-			leftOut = append(leftOut, s)
+			d.stepsLeftOut = append(d.stepsLeftOut, s)
 		}
 	}
-	return differences("plan", wanted, planned), leftOut
+	d.onlyTwin = changesWithout(planned, wanted)
+	for _, missing := range changesWithout(wanted, planned) {
+		switch {
+		case !c.isInherited(missing):
+			d.onlyProduction = append(d.onlyProduction, missing)
+		case !slices.Contains(d.settingsLeftOut, missing.setting):
+			d.settingsLeftOut = append(d.settingsLeftOut, missing.setting)
+		}
+	}
+	return d
+}
+
+// isInherited reports whether a new member gets a setting that the other members have, and the capture does not.
+func (c planComparison) isInherited(missing change) bool {
+	return missing.role == sop.StepWriteConfig && slices.Contains(c.unlike, capture.LeftOut("the setting "+missing.setting))
+}
+
+// actsOnRunningClient reports whether a step needs a running Patroni or vip-manager.
+func actsOnRunningClient(s sop.StepRecord) bool {
+	step, isOnClient := result.ClientStepOf(s.ID)
+	return !step.EditsFile && (isOnClient || s.ForClient != "" || s.PostgresCluster != "")
+}
+
+// canRun reports whether the lab has what a step of production acts on.
+func (c planComparison) canRun(s sop.StepRecord) bool {
+	step, _ := result.ClientStepOf(s.ID)
+	switch {
+	case slices.Contains(c.databases, s.Host) && step.Client == "patronictl":
+		return false
+	case slices.Contains(c.databases, s.Host) && step.EditsFile:
+		return c.postgresRuns
+	case !actsOnRunningClient(s):
+		return true
+	}
+	isOfLabsCluster := s.Host == "" || s.ForClient != "" || slices.Contains(c.databases, s.Host)
+	return c.postgresRuns && isOfLabsCluster
 }
 
 // hasDirectory reports whether a step of the twin creates a directory that production's plan finds in
@@ -57,20 +102,6 @@ func (c planComparison) host(inLab string) capture.Host {
 	return capture.Host{}
 }
 
-// canRun reports whether the lab has what a step of production acts on.
-func (c planComparison) canRun(s sop.StepRecord) bool {
-	switch step, ok := result.ClientStepOf(s.ID); {
-	case !ok:
-		return s.ForClient == "" || c.postgresRuns
-	case s.Host == "":
-		return c.postgresRuns
-	case slices.Contains(c.databases, s.Host):
-		return c.postgresRuns && step.Client != "patronictl"
-	default:
-		return step.EditsFile
-	}
-}
-
 // onlyLabHasClient reports whether a step of the twin acts on a client that comes with the lab's
 // PostgreSQL, and that production's host does not have or does not run.
 func (c planComparison) onlyLabHasClient(s sop.StepRecord, h capture.Host) bool {
@@ -84,15 +115,6 @@ func (c planComparison) onlyLabHasClient(s sop.StepRecord, h capture.Host) bool 
 // the member happens to run.
 func stopsByChance(s sop.StepRecord, h capture.Host) bool {
 	return s.ID == sop.StepStop && (h.Service == capture.Failing || h.Service == capture.Starting)
-}
-
-// comparedAs returns what must be equal in two steps. The host of a check of PostgreSQL depends on
-// which instance is the primary.
-func comparedAs(id sop.StepID, host string) string {
-	if id == sop.StepCheckPostgres {
-		host = ""
-	}
-	return strings.TrimSpace(string(id) + " " + host)
 }
 
 // openSteps returns the steps that a plan has yet to take. Whether a backup is taken first is left

@@ -105,21 +105,24 @@ func (rh *rehearsal) preflight(main *execute.Invocation) execute.Action {
 		if own.Plan.Consent != "" {
 			consent = "-confirm=" + own.Plan.Consent
 		}
-		switch {
-		case rh.production == nil:
-		case own.Problem != "":
-			rh.differs = "production would begin the procedure, but the twin does not: " + own.Problem
-		default:
-			hosts, plan := rh.sampledProduction()
-			c := planComparison{hosts: hosts, inLab: ex.Rig.Backend.Here, databases: rh.Captured.Databases}
-			c.postgresRuns = ex.Postgres != nil && ex.Postgres.Database != nil
-			rh.differs, rh.leftOut = c.compare(plan, own.Plan)
-			rh.containersRunMore = ex.Postgres == nil && main.UnderLoad && slices.ContainsFunc(rh.leftOut, func(step sop.StepRecord) bool {
-				return slices.Contains(rh.Captured.PostgresHosts, step.Host)
-			})
+		if rh.production != nil {
+			rh.comparePlans(ex, own, main.UnderLoad)
 		}
 		return nil
 	}}
+}
+
+// comparePlans compares what production would change with what the twin will.
+func (rh *rehearsal) comparePlans(ex *execute.Executor, own Preflight, isUnderLoad bool) {
+	hosts, plan := rh.sampledProduction()
+	c := planComparison{hosts: hosts, inLab: ex.Rig.Backend.Here, databases: rh.Captured.Databases, unlike: rh.Captured.Unlike}
+	c.postgresRuns = ex.Postgres != nil && ex.Postgres.Database != nil
+	d := c.compare(plan, own.Plan)
+	rh.mismatch = c.mismatchOf(d, own.Problem)
+	rh.leftOut = d.stepsLeftOut
+	rh.settingsLeftOut = d.settingsLeftOut
+	isOnDatabase := func(step sop.StepRecord) bool { return slices.Contains(rh.Captured.PostgresHosts, step.Host) }
+	rh.containersRunMore = ex.Postgres == nil && isUnderLoad && slices.ContainsFunc(rh.leftOut, isOnDatabase)
 }
 
 // sampledProduction returns production's hosts and plan, without the hosts that the twin leaves out.
@@ -131,31 +134,6 @@ func (rh *rehearsal) sampledProduction() ([]capture.Host, sop.PlanRecord) {
 	return hosts, plan
 }
 
-// differences describes what only one of two lists has, or returns "". Their order is ignored,
-// because it follows member IDs.
-func differences(what string, production, twin []string) string {
-	onlyTwin := slices.Clone(twin)
-	var onlyProduction []string
-	for _, entry := range production {
-		if i := slices.Index(onlyTwin, entry); i >= 0 {
-			onlyTwin = slices.Delete(onlyTwin, i, i+1)
-		} else {
-			onlyProduction = append(onlyProduction, entry)
-		}
-	}
-	if len(onlyProduction)+len(onlyTwin) == 0 {
-		return ""
-	}
-	text := fmt.Sprintf("the twin's %s differs from production's, so this run does not predict the real one", what)
-	if len(onlyProduction) > 0 {
-		text += "\nonly in production: " + strings.Join(onlyProduction, ", ")
-	}
-	if len(onlyTwin) > 0 {
-		text += "\nonly in the twin: " + strings.Join(onlyTwin, ", ")
-	}
-	return text
-}
-
 // PlanCheck is the name of the comparison with production.
 const PlanCheck = "same-as-production"
 
@@ -165,9 +143,12 @@ func (rh *rehearsal) compareWithProduction(sum *result.Summary) {
 	for _, s := range rh.leftOut {
 		sum.NotRehearsed = append(sum.NotRehearsed, string(s.ID)+" "+s.Host)
 	}
+	for _, name := range rh.settingsLeftOut {
+		sum.NotRehearsed = append(sum.NotRehearsed, result.SettingNotRehearsed+name)
+	}
 	switch {
-	case rh.differs != "":
-		found := result.Finding{Checker: PlanCheck, Verdict: result.Unknown, Reason: rh.differs}
+	case rh.differs():
+		found := result.Finding{Checker: PlanCheck, Verdict: result.Unknown, Reason: rh.mismatch.reason()}
 		sum.Checks = append(sum.Checks, found)
 		if result.BlameFinding(sum, found); sum.Verdict == result.Violation {
 			sum.Verdict = result.Unknown

@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/lab/workload"
 	"github.com/etcdrill/etcdrill/scenarios/internal/execute"
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
 	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
@@ -126,6 +127,9 @@ func Rehearse(ctx context.Context, spec RehearseSpec) (result.Summary, error) {
 		if faultsEnded != nil {
 			faultsEnded(ctx, ex)
 		}
+		if ex.Scope.TriesClients && ex.Summary.Verdict == result.Pass {
+			ex.RunChecks(ctx, judge.Rehearsed)
+		}
 		rh.compareWithProduction(ex.Summary)
 	}
 	sh.Next = func(sum result.Summary) []result.NextStep { return rh.nextSteps(spec, sum) }
@@ -147,18 +151,22 @@ type rehearsal struct {
 
 	// Of a twin that is built from a capture:
 	production *Production
-	differs    string   // how its plan differs from production's
+	mismatch   mismatch
 	outlook    []string // what the run has shown about production
 	// leftOut are the steps of production's plan that this lab cannot run. containersRunMore is
 	// set if a container lab could run some of them.
 	leftOut           []sop.StepRecord
 	containersRunMore bool
+	settingsLeftOut   []string // see planDifference
 
 	// Of a twin that is made from the inventory:
 	hasCluster bool   // production has a cluster
 	version    string // initial etcd version; empty for the built-in one
 	alarms     []sop.AlarmStatus
 }
+
+// differs reports whether the twin does something else than production would.
+func (rh *rehearsal) differs() bool { return rh.mismatch.lack != "" }
 
 func newRehearsal(spec RehearseSpec) (*rehearsal, error) {
 	rh := &rehearsal{args: withoutProduction(spec.Args), production: spec.Production}
@@ -265,6 +273,7 @@ func (rh *rehearsal) phases(_ context.Context, ex *execute.Executor) (execute.Ph
 	var all []execute.Step
 	if rh.Captured != nil {
 		ex.Summary.Twin, all = result.FromCapture, []execute.Step{execute.BuildTwin(rh.Captured)}
+		ex.Scope.TriesClients = rh.args[0] != StatusVerb
 	} else {
 		ex.Summary.Twin, all = result.FromInventory, rh.create()
 	}
@@ -312,7 +321,7 @@ func (rh *rehearsal) afterwards(underLoad bool) []execute.Step {
 
 // predictions describe what this run has shown about production.
 func (rh *rehearsal) predictions(sum result.Summary) []string {
-	if rh.differs != "" {
+	if rh.differs() {
 		return nil
 	}
 	return slices.Concat(rh.outlook, rh.durations(sum))

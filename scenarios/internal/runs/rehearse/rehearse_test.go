@@ -41,20 +41,17 @@ func TestStandInsForEtcd(t *testing.T) {
 
 // A twin that plans otherwise than production predicts nothing, not even a violation.
 func TestAnotherPlanIsUnknown(t *testing.T) {
-	compare := func(production, twin sop.PlanRecord) string {
-		differs, _ := planComparison{inLab: strings.Clone}.compare(production, twin)
-		return differs
-	}
+	lab := planComparison{inLab: strings.Clone}
 	reordered := planOf("stop a", "restart b", "restart a")
 	reordered.Steps[0].Holds = true
-	require.Empty(t, compare(planOf("restart a", "restart b"), reordered))
-	differs := compare(planOf("restart a", "restart a"), planOf("restart a", "restart b"))
-	require.Contains(t, differs, "only in production: restart a\nonly in the twin: restart b")
+	require.Zero(t, lab.mismatchOf(lab.compare(planOf("restart a", "restart b"), reordered), ""))
+	differs := lab.mismatchOf(lab.compare(planOf("restart a", "restart c"), planOf("restart a", "restart b")), "")
+	require.Equal(t, []string{"only in production: restart on c", "only in the twin: restart on b"}, differs.details)
 	for _, v := range []result.Verdict{result.Pass, result.Violation} {
 		sum := result.Summary{Verdict: v}
-		(&rehearsal{differs: differs}).compareWithProduction(&sum)
+		(&rehearsal{mismatch: differs}).compareWithProduction(&sum)
 		require.Equal(t, result.Unknown, sum.Verdict)
-		require.Contains(t, sum.Text(), "only in the twin: restart b")
+		require.Contains(t, sum.Text(), "only in the twin: restart on b")
 	}
 }
 

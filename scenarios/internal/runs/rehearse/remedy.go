@@ -79,7 +79,7 @@ func (r *remedy) follow(ctx context.Context, ex *execute.Executor) error {
 		}
 		due := Actionable(report)
 		if round == 0 {
-			r.rehearsal.differs = differences("diagnosis", diagnosisNames(Actionable(production), ex.Rig.Backend.Here), diagnosisNames(due, strings.Clone))
+			r.rehearsal.mismatch = diagnosisMismatch(diagnosisNames(Actionable(production), ex.Rig.Backend.Here), diagnosisNames(due, strings.Clone))
 			r.announce(Actionable(production), "") // these have production's revisions and times
 		} else {
 			r.announce(due, "in the twin's numbers, ")

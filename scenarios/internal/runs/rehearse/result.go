@@ -21,6 +21,11 @@ func (spec RehearseSpec) commandLine(args ...string) string {
 	return cmp.Or(spec.Prefix, "etcdrill ") + command.Quoted(args...)
 }
 
+// onContainers returns the command that repeats the rehearsal on the container lab.
+func (spec RehearseSpec) onContainers() string {
+	return spec.commandLine(append(withoutFlags(spec.Args, "lab"), "-lab="+rig.ContainerLab)...)
+}
+
 // realArgs returns the rehearsed command as it is run on production.
 func (spec RehearseSpec) realArgs() []string {
 	args := withoutFlags(spec.Args, "rehearse", "fault", "lab", "snapshot", "json", "verbose", "plan")
@@ -44,7 +49,9 @@ func (rh *rehearsal) nextSteps(spec RehearseSpec, sum result.Summary) []result.N
 		return []result.NextStep{{Purpose: "check that this machine can run labs", Command: spec.commandLine("lab:doctor")}}
 	case onProduction[0] == StatusVerb && (sum.Verdict == result.Pass || sum.Verdict == result.Unknown):
 		return []result.NextStep{{Purpose: "see production's diagnoses and their remedies", Command: spec.commandLine(onProduction...)}}
-	case rh.differs != "":
+	case rh.mismatch.containersHaveIt:
+		return []result.NextStep{{Purpose: "rehearse it there", Command: spec.onContainers()}}
+	case rh.differs():
 		return []result.NextStep{{Purpose: "review production's plan", Command: spec.commandLine(append(onProduction, "-plan", "-sudo")...)}}
 	case failed >= 0:
 		return []result.NextStep{{Purpose: "read what the command printed", Command: command.Quoted("less", dir.Path(sum.Procedures[failed].Output+".err"))}}
@@ -59,8 +66,7 @@ func (rh *rehearsal) nextSteps(spec RehearseSpec, sum result.Summary) []result.N
 	if !rh.containersRunMore {
 		return []result.NextStep{run}
 	}
-	inContainers := append(withoutFlags(spec.Args, "lab"), "-lab="+rig.ContainerLab)
-	return []result.NextStep{{Purpose: "rehearse those steps too", Command: spec.commandLine(inContainers...)}, run}
+	return []result.NextStep{{Purpose: "rehearse those steps too", Command: spec.onContainers()}, run}
 }
 
 // reportLines is the room for the progress and the result of a rehearsal. With the lines that

@@ -18,9 +18,61 @@ import (
 func planOf(steps ...string) (plan sop.PlanRecord) {
 	for _, s := range steps {
 		id, host, _ := strings.Cut(s, " ")
-		plan.Steps = append(plan.Steps, sop.StepRecord{ID: sop.StepID(id), Host: host})
+		plan.Steps = append(plan.Steps, sop.StepRecord{ID: sop.StepID(id), ActKind: sop.ActWriteFile, Title: id, Host: host})
 	}
 	return plan
+}
+
+// compared returns the lines about the differences of two plans, and the steps that the lab leaves out.
+func compared(c planComparison, production, twin sop.PlanRecord) (string, []sop.StepRecord) {
+	d := c.compare(production, twin)
+	return strings.ReplaceAll(strings.Join(c.mismatchOf(d, "").details, "\n"), " on ", " "), d.stepsLeftOut
+}
+
+func TestPlansAreComparedByTheirChanges(t *testing.T) {
+	type values = map[string]string
+	setting := func(step string, settings values) sop.PlanRecord {
+		plan := planOf(step)
+		plan.Steps[0].Settings = settings
+		return plan
+	}
+	listing := func(members ...string) sop.PlanRecord {
+		plan := planOf("refresh-config a")
+		plan.Steps[0].Members = members
+		return plan
+	}
+	edit := func(settings values) sop.PlanRecord { return setting("edit-settings a", settings) }
+	waiting := sop.PlanRecord{Steps: []sop.StepRecord{{ID: sop.StepWaitMember, Host: "a"}}}
+	lab := planComparison{inLab: strings.NewReplacer("10.0.0.1", "198.19.0.1").Replace}
+	lab.unlike = []string{capture.LeftOut("the setting cors")}
+	const metrics, listen = "listen-metrics-urls", "listen-client-urls"
+	for name, c := range map[string]struct {
+		production, twin sop.PlanRecord
+		lack             string
+	}{
+		"the same value":        {edit(values{"metrics": "basic"}), edit(values{"metrics": "basic"}), ""},
+		"another value":         {edit(values{"metrics": "basic"}), edit(values{"metrics": ""}), "production's metrics"},
+		"one setting fewer":     {edit(values{"cors": "a", "metrics": "basic"}), edit(values{"metrics": "basic"}), "production's cors"},
+		"the lab's address":     {edit(values{metrics: "http://10.0.0.1:1"}), edit(values{metrics: "http://198.19.0.1:1"}), ""},
+		"the twin's own URLs":   {edit(values{listen: "http://0.0.0.0:1"}), edit(values{listen: "http://a:1,http://127.0.0.1:1"}), ""},
+		"another port":          {edit(values{listen: "http://a:1"}), edit(values{listen: "http://a:2"}), "production's " + listen},
+		"an inherited setting":  {setting("write-config a", values{"cors": "a"}), planOf("write-config a"), ""},
+		"a new member's own":    {setting("write-config a", values{"logger": "zap"}), planOf("write-config a"), "production's logger"},
+		"other members":         {listing("a", "b"), listing("a"), "the state in which production makes other changes"},
+		"only production waits": {waiting, planOf(), ""},
+	} {
+		require.Equal(t, c.lack, lab.mismatchOf(lab.compare(c.production, c.twin), "").lack, name)
+	}
+	inherited := lab.compare(setting("write-config a", values{"cors": "a"}), planOf("write-config a"))
+	require.Equal(t, []string{"cors"}, inherited.settingsLeftOut)
+}
+
+func TestTwinWithoutPatroniPointsToTheContainerLab(t *testing.T) {
+	lab := planComparison{inLab: strings.Clone}
+	twin := &rehearsal{mismatch: lab.mismatchOf(lab.compare(planOf("pause-patroni"), planOf()), "there is no such cluster")}
+	sum := concluded(t, twin)
+	require.Regexp(t, `^[a-z-]+: the twin lacks a running Patroni, which only the container lab has`, sum.Reasons[0])
+	require.Equal(t, "etcdrill addMember h -rehearse -tunnel -lab=container", sum.Next[0].Command)
 }
 
 func TestPlansAgreeInWhatTheLabCanRun(t *testing.T) {
@@ -43,8 +95,7 @@ func TestPlansAgreeInWhatTheLabCanRun(t *testing.T) {
 		"one more in the twin": {lab: containers, twin: []string{reload}, differs: "only in the twin: " + reload},
 	} {
 		t.Run(name, func(t *testing.T) {
-			differs, leftOut := c.lab.compare(planOf(c.production...), planOf(c.twin...))
-			_, details, _ := strings.Cut(differs, "\n")
+			details, leftOut := compared(c.lab, planOf(c.production...), planOf(c.twin...))
 			require.Equal(t, c.differs, details)
 			require.Equal(t, planOf(c.leftOut...).Steps, leftOut)
 		})
@@ -56,12 +107,12 @@ func TestStepForAClientNeedsThatClient(t *testing.T) {
 	production := planOf("restart m")
 	production.Steps[0].ForClient = "patroni"
 	lab := planComparison{inLab: strings.Clone}
-	differs, leftOut := lab.compare(production, planOf())
+	differs, leftOut := compared(lab, production, planOf())
 	require.Empty(t, differs)
 	require.Equal(t, production.Steps, leftOut)
 
 	lab.postgresRuns = true
-	differs, _ = lab.compare(production, planOf())
+	differs, _ = compared(lab, production, planOf())
 	require.Contains(t, differs, "only in production: restart m")
 }
 
@@ -69,13 +120,13 @@ func TestTwinMayCreateADirectoryThatProductionHas(t *testing.T) {
 	lab := planComparison{inLab: strings.Clone}
 	production := planOf("make-dir m")
 	production.Steps[0].Holds = true
-	differs, _ := lab.compare(production, planOf("make-dir m"))
+	differs, _ := compared(lab, production, planOf("make-dir m"))
 	require.Empty(t, differs)
-	differs, _ = lab.compare(production, planOf("make-dir n", "restart m"))
-	require.Contains(t, differs, "only in the twin: make-dir n, restart m")
+	differs, _ = compared(lab, production, planOf("make-dir n", "restart m"))
+	require.Contains(t, differs, "only in the twin: make-dir n; restart m")
 
 	production.Steps[0].Title = "create another directory"
-	differs, _ = lab.compare(production, planOf("make-dir m"))
+	differs, _ = compared(lab, production, planOf("make-dir m"))
 	require.Contains(t, differs, "only in the twin: make-dir m")
 }
 
@@ -116,14 +167,14 @@ next, run it on production: etcdrill addMember h -tunnel
 }
 
 func TestFailingRehearsalGivesCauseAndNextStep(t *testing.T) {
-	twin := &rehearsal{differs: differences("plan", []string{"restart a"}, nil)}
+	twin := &rehearsal{mismatch: diagnosisMismatch([]string{"member-stopped a"}, nil)}
 	sum := concluded(t, twin)
 	require.NoError(t, result.Dir(sum.Dir).WriteReport(sum, check.Evidence{}))
 	page, err := os.ReadFile(result.Dir(sum.Dir).Path(result.ReportFile))
 	require.NoError(t, err)
 	banner, _, _ := strings.Cut(string(page), "</header>")
 	for _, text := range []string{twin.resultText(sum, 12, false), banner} {
-		require.Regexp(t, `(?s)plan differs.*only in production: restart a.*etcdrill addMember h -tunnel -plan`, text)
+		require.Regexp(t, `(?s)twin lacks the cause.*only in production: member-stopped a.*etcdrill addMember h -tunnel -plan`, text)
 	}
 	require.Regexp(t, `(?s)addMember h +unknown .*same-as-production +unknown.*linearizable +pass`, sum.Text())
 }

@@ -14,7 +14,7 @@ import (
 	"slices"
 	"strings"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
 
 	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/lab/container/postgres"
@@ -129,7 +129,7 @@ func (c Chapter) check(version string) func(context.Context, *execute.Executor, 
 // checkSamePrimary adds the check same-primary, which stories have always reported.
 func checkSamePrimary(ctx context.Context, ex *execute.Executor) {
 	if ex.Summary.Database != nil {
-		ex.RunCheckers(ctx, check.Evidence{}, slices.DeleteFunc(ex.Postgres.Seen.Checkers(), func(c check.Checker) bool { return c.Name != judge.SamePrimaryCheck })...)
+		ex.RunCheckers(ctx, check.Evidence{}, slices.DeleteFunc(ex.Postgres.Seen.Checkers(), func(c check.Checker) bool { return c.Name != rules.SamePrimaryCheck })...)
 	}
 }
 
@@ -180,15 +180,15 @@ func withEtcdVersion(inventory []byte, version, binary, sum string) ([]byte, err
 // some members but not for all.
 func checkVersions(ctx context.Context, ev *judge.Evidence, version string, some bool) error {
 	found := map[string]string{}
-	err := ev.EveryMember(ctx, func(name string, r *clientv3.StatusResponse) error {
-		f, err := ev.Rig.Backend.Host(name).Look(ctx, host.Question{Etcd: config.BinaryPath})
-		if found[name] = r.Version; err == nil && f.Etcd.Version != r.Version {
-			found[name] += ", and will restart as " + f.Etcd.Version
+	for _, m := range judge.ReadStatuses(ctx, ev.Rig, ev.Members) {
+		f, err := ev.Rig.Backend.Host(m.Host).Look(ctx, host.Question{Etcd: config.BinaryPath})
+		if err := cmp.Or(m.Err, err); err != nil {
+			return fmt.Errorf("read the version on %s: %w", m.Host, err)
 		}
-		return err
-	})
-	if err != nil {
-		return err
+		found[m.Host] = m.Version
+		if f.Etcd.Version != m.Version {
+			found[m.Host] += ", and will restart as " + f.Etcd.Version
+		}
 	}
 	return checkRelease(found, version, some)
 }

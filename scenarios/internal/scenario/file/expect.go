@@ -143,7 +143,7 @@ func (f *reader) violations() {
 }
 
 func (f *reader) warnings(n *yaml.Node) {
-	known := append(changes.Warnings(), result.ClientsCheck, result.RerunWarning)
+	known := slices.Concat(changes.Warnings(), []string{result.ClientsCheck, result.RerunWarning}, sop.DiagnosisIDs())
 	f.extras().Warnings = f.namesFrom(known, n, "warning")
 }
 

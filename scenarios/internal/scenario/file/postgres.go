@@ -5,10 +5,11 @@ import (
 	"context"
 	"strconv"
 
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
+
 	"go.yaml.in/yaml/v3"
 
 	"github.com/etcdrill/etcdrill/lab/container/postgres"
-	"github.com/etcdrill/etcdrill/scenarios/internal/judge"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
 	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
 )
@@ -54,7 +55,7 @@ func (f *reader) maxSQLGap(n *yaml.Node) {
 func (f *reader) fitPostgres(ctx context.Context) {
 	switch start := f.sc.Start; {
 	case start.Postgres == nil:
-		for _, key := range []string{judge.FailoversCheck, judge.DemotionsCheck, judge.SQLGapCheck} {
+		for _, key := range []string{rules.FailoversCheck, rules.DemotionsCheck, rules.SQLGapCheck} {
 			if n := f.at[key]; n != nil {
 				f.fail(n, "%s needs PostgreSQL; add postgres: true", key)
 			}

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
+
 	"github.com/santhosh-tekuri/jsonschema/v6"
 	"github.com/stretchr/testify/require"
 	"sigs.k8s.io/yaml"
@@ -266,7 +268,7 @@ expect: {failovers: 1, demotions: 2, max-sql-gap: 5s, violations: [max-sql-gap]}
 `)
 	sc := validFiles(t, runner.SuiteSpec{Pattern: "a.yml"})[0]
 	require.Equal(t, &postgres.Settings{TTL: 40, LoopWait: 10, RetryTimeout: 10}, sc.Start.Postgres)
-	require.Equal(t, judge.PostgresLimits{Failovers: 1, Demotions: 2, MaxGap: 5 * time.Second}, scenario.ExtrasOf(&sc).PostgresLimits)
+	require.Equal(t, rules.PostgresLimits{Failovers: 1, Demotions: 2, MaxGap: 5 * time.Second}, scenario.ExtrasOf(&sc).PostgresLimits)
 	twin, err := scenario.TwinOf(t.Context(), sc.Start)
 	require.NoError(t, err)
 	require.Equal(t, []string{"10.20.0.21", "10.20.0.23", "10.20.0.24"}, rig.PostgresHosts(twin.FoundingInventory, "etcd"))

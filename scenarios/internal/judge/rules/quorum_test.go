@@ -1,4 +1,4 @@
-package judge
+package rules
 
 import (
 	"testing"
@@ -7,7 +7,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/lab/check"
-	"github.com/etcdrill/etcdrill/scenarios/internal/judge/monitor"
 	"github.com/etcdrill/etcdrill/scenarios/internal/judge/quorum"
 )
 
@@ -16,10 +15,11 @@ func TestScriptAnswersForEarlierFaults(t *testing.T) {
 	t.Parallel()
 	began := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	stop := quorum.Stop{Span: quorum.Span{From: began.Add(time.Second), To: began.Add(4 * time.Second)}, Host: "A", Checked: began.Add(-time.Second)}
-	m := &monitor.Recorder{Began: began.Add(-time.Second), Stops: []quorum.Stop{stop}}
-	q := quorumEvidence{monitors: []*monitor.Recorder{m}, Verbs: map[string]string{"crash C": "crashed"}, end: began.Add(time.Minute)}
-	outages := q.timeline([]check.Operator{{Script: true, Began: began, Before: []string{"A", "B", "C"}}},
-		[]check.Fault{{Name: "crash C", Hosts: []string{"C"}, Kills: true, Injected: began.Add(-time.Millisecond)}}, nil).Outages()
+	m := Observation{Began: began.Add(-time.Second), Stops: []quorum.Stop{stop}}
+	q := QuorumRun{Observed: []Observation{m}, Verbs: map[string]string{"crash C": "crashed"}, End: began.Add(time.Minute)}
+	q.Runs = []check.Operator{{Script: true, Began: began, Before: []string{"A", "B", "C"}}}
+	q.Faults = []check.Fault{{Name: "crash C", Hosts: []string{"C"}, Kills: true, Injected: began.Add(-time.Millisecond)}}
+	outages := q.timeline().Outages()
 	require.Len(t, outages, 1)
 	require.Equal(t, "C crashed, then A was stopped", outages[0].Cause)
 	require.Empty(t, outages[0].Excuse)
@@ -35,8 +35,9 @@ func TestMembersThatStartAtBootEndAPlannedOutage(t *testing.T) {
 			check.Record{Step: n, Host: host, State: check.Done, At: began.Add(time.Second)})
 	}
 	start := check.Operator{WholeCluster: true, Began: began.Add(time.Minute), Ended: began.Add(2 * time.Minute), After: members}
-	q := quorumEvidence{end: began.Add(time.Hour)}
-	outages := q.timeline([]check.Operator{stop, start}, nil, nil).Outages()
+	q := QuorumRun{End: began.Add(time.Hour)}
+	q.Runs = []check.Operator{stop, start}
+	outages := q.timeline().Outages()
 	require.Len(t, outages, 1)
 	require.Equal(t, quorum.WholeCluster, outages[0].Excuse)
 }

@@ -1,4 +1,4 @@
-package judge
+package rules
 
 import (
 	"cmp"
@@ -42,8 +42,8 @@ var certificateAlert = regexp.MustCompile(`remote error: tls: .*certificate`)
 
 // rejectionsIn reads a host's log since a time. dialError is why that host has first rejected the certificate
 // of a peer that it has dialed; etcd does not log that peer's address.
-func rejectionsIn(h hostEnd, since time.Time) (all []certificateRejection, dialError string) {
-	for line := range strings.Lines(h.log) {
+func rejectionsIn(h HostEnd, since time.Time) (all []certificateRejection, dialError string) {
+	for line := range strings.Lines(h.Log) {
 		var e peerEntry
 		begin := strings.IndexByte(line, '{') // the journal adds a prefix
 		if begin < 0 || !strings.Contains(line, "peer") || json.Unmarshal([]byte(line[begin:]), &e) != nil || e.At.Before(since) {
@@ -61,9 +61,9 @@ func rejectionsIn(h hostEnd, since time.Time) (all []certificateRejection, dialE
 			why = "it is not valid for that address, only for " + cmp.Or(strings.Join(e.Addresses, ", "), "host names")
 			fallthrough
 		case why != "":
-			all = append(all, certificateRejection{of: remote, by: h.name, why: why, at: e.At})
+			all = append(all, certificateRejection{of: remote, by: h.Name, why: why, at: e.At})
 		case certificateAlert.MatchString(e.Error):
-			all = append(all, certificateRejection{of: h.name, by: remote, at: e.At})
+			all = append(all, certificateRejection{of: h.Name, by: remote, at: e.At})
 		}
 	}
 	return all, dialError
@@ -71,14 +71,14 @@ func rejectionsIn(h hostEnd, since time.Time) (all []certificateRejection, dialE
 
 // rejectedCertificate says whose certificate the peers have rejected first, and why. Members with different CAs
 // reject each other; it then names the one that most have rejected. The host is empty if there is none.
-func rejectedCertificate(hosts []hostEnd, since time.Time) (name string, cause servicelog.Line) {
+func rejectedCertificate(hosts []HostEnd, since time.Time) (name string, cause servicelog.Line) {
 	const sameIncident = 3 * time.Second
 	var all []certificateRejection
 	dialErrors, isPeer := map[string]string{}, map[string]bool{}
 	for _, h := range hosts {
 		found, dialError := rejectionsIn(h, since)
 		all = append(all, found...)
-		dialErrors[h.name], isPeer[h.name] = dialError, h.entry != removedEntry
+		dialErrors[h.Name], isPeer[h.Name] = dialError, h.Entry != RemovedEntry
 	}
 	all = slices.DeleteFunc(all, func(r certificateRejection) bool { return !isPeer[r.of] || !isPeer[r.by] })
 	if len(all) == 0 {

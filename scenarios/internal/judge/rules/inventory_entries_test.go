@@ -1,4 +1,4 @@
-package judge
+package rules
 
 import (
 	"testing"
@@ -21,7 +21,7 @@ func TestOnlyASharedEntryMayOutlastItsMember(t *testing.T) {
 		"etcd: {children: {kube_masters: {hosts: {a: {etcd_seq: 1}}}}}":      true,
 		"etcd: {hosts: {a: }}, k8s: {children: {kube_node: {hosts: {a: }}}}": false,
 	} {
-		require.Equal(t, shared, hasSharedEntry([]byte("all: {children: {"+groups+"}}"), "etcd", "a"), groups)
+		require.Equal(t, shared, HasSharedEntry([]byte("all: {children: {"+groups+"}}"), "etcd", "a"), groups)
 	}
-	require.False(t, hasSharedEntry([]byte("[etcd]\na\n"), "etcd", "a"))
+	require.False(t, HasSharedEntry([]byte("[etcd]\na\n"), "etcd", "a"))
 }

@@ -1,4 +1,4 @@
-package judge
+package rules
 
 import (
 	"fmt"
@@ -30,40 +30,40 @@ func TestWhyAHostDoesNotServe(t *testing.T) {
 	since := time.Date(2026, 1, 1, 10, 0, 10, 0, time.UTC)
 	joining := logStart(20, false, "existing")
 	for name, c := range map[string]struct {
-		entry         listEntry
+		entry         ListEntry
 		log, peer     string
 		cause, undone string
 	}{
-		"state new":                 {entry: addedEntry, log: logStart(20, false, "new"), cause: "initial-cluster-state: new"},
-		"state new, after restarts": {entry: addedEntry, log: logStart(20, false, "new") + logStart(25, true, "new"), cause: "initial-cluster-state: new"},
-		"data from before":          {entry: addedEntry, log: logStart(1, false, "new") + logStart(20, true, "new"), cause: "old data directory, /data/etcd"},
-		"data of a first start":     {entry: addedEntry, log: logStart(15, false, "new") + logStart(20, true, "existing"), cause: "old data directory"},
+		"state new":                 {entry: AddedEntry, log: logStart(20, false, "new"), cause: "initial-cluster-state: new"},
+		"state new, after restarts": {entry: AddedEntry, log: logStart(20, false, "new") + logStart(25, true, "new"), cause: "initial-cluster-state: new"},
+		"data from before":          {entry: AddedEntry, log: logStart(1, false, "new") + logStart(20, true, "new"), cause: "old data directory, /data/etcd"},
+		"data of a first start":     {entry: AddedEntry, log: logStart(15, false, "new") + logStart(20, true, "existing"), cause: "old data directory"},
 		"certificate": {
-			entry: addedEntry, log: logStart(15, true, "new") + joining + logExit(22, noPeers),
+			entry: AddedEntry, log: logStart(15, true, "new") + joining + logExit(22, noPeers),
 			peer:  logRejection("10.0.0.2", "x509: certificate is valid for 10.0.0.1, not 10.0.0.2"),
 			cause: "its certificate is not valid for its address; 10.0.0.1 logs: "},
 		"another CA": {
-			entry: addedEntry, log: joining + logExit(22, noPeers), peer: logRejection("10.0.0.2", "unknown authority"),
+			entry: AddedEntry, log: joining + logExit(22, noPeers), peer: logRejection("10.0.0.2", "unknown authority"),
 			cause: noPeers + "; 10.0.0.1 logs: rejected connection on peer endpoint: unknown authority"},
 		"complaints about others": {
-			entry: addedEntry, log: joining, undone: "was started, but has not joined",
+			entry: AddedEntry, log: joining, undone: "was started, but has not joined",
 			peer: logRejection("10.0.0.20", "unknown authority") + logRejection("10.0.0.2", "connection refused")},
 		"added with http": {
-			entry: learnerEntry, cause: "rejects its peers, which use http://",
+			entry: LearnerEntry, cause: "rejects its peers, which use http://",
 			log: joining + logRejection("10.0.0.1", "tls: first record does not look like a TLS handshake")},
-		"other initial-cluster": {entry: addedEntry, log: joining + logExit(22, unequal), cause: "initial-cluster is not the member list: a=x"},
-		"not added":             {entry: noEntry, log: joining + logExit(22, unequal), cause: "it is not in the member list"},
+		"other initial-cluster": {entry: AddedEntry, log: joining + logExit(22, unequal), cause: "initial-cluster is not the member list: a=x"},
+		"not added":             {entry: NoEntry, log: joining + logExit(22, unequal), cause: "it is not in the member list"},
 		"restored on a new host": {
-			entry: noEntry, log: logStart(20, true, "new") + logExit(22, "permission denied"), cause: "exits: discovery failed: permission denied"},
-		"exit before the script": {entry: noEntry, log: logExit(2, noPeers)},
-		"retired":                {entry: removedEntry, log: joining + logExit(22, unequal)},
-		"not started":            {entry: addedEntry, undone: "never started"},
-		"stopped":                {entry: voterEntry, undone: "not started, but still a member"},
-		"not promoted":           {entry: learnerEntry, log: joining, undone: "not promoted"},
+			entry: NoEntry, log: logStart(20, true, "new") + logExit(22, "permission denied"), cause: "exits: discovery failed: permission denied"},
+		"exit before the script": {entry: NoEntry, log: logExit(2, noPeers)},
+		"retired":                {entry: RemovedEntry, log: joining + logExit(22, unequal)},
+		"not started":            {entry: AddedEntry, undone: "never started"},
+		"stopped":                {entry: VoterEntry, undone: "not started, but still a member"},
+		"not promoted":           {entry: LearnerEntry, log: joining, undone: "not promoted"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			h := hostEnd{name: "10.0.0.2", entry: c.entry, log: c.log, isStopped: c.log == ""}
-			cause := startFailure(h, []hostEnd{{name: "10.0.0.1", log: c.peer}, h}, since).Text
+			h := HostEnd{Name: "10.0.0.2", Entry: c.entry, Log: c.log, IsStopped: c.log == ""}
+			cause := startFailure(h, []HostEnd{{Name: "10.0.0.1", Log: c.peer}, h}, since).Text
 			require.Contains(t, cause, c.cause)
 			require.Equal(t, c.cause == "", cause == "", cause)
 			if cause == "" {

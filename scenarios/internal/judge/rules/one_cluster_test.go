@@ -1,4 +1,4 @@
-package judge
+package rules
 
 import (
 	"testing"
@@ -10,13 +10,13 @@ import (
 )
 
 func TestSplitBlamesTheHostsThatAreNoMembers(t *testing.T) {
-	a, b := servingHost{name: "A", cluster: 1}, servingHost{name: "B", cluster: 1}
-	other, forced := servingHost{name: "C", cluster: 2}, servingHost{name: "C", cluster: 1, isApart: true}
-	require.NoError(t, checkNoSplit([]servingHost{a, b}, []string{"A"}), "B is a learner")
-	for _, c := range []servingHost{other, forced} {
-		require.ErrorContains(t, checkNoSplit([]servingHost{a, b, c}, []string{"A", "B"}), "etcd on C serves another cluster")
+	a, b := ServingHost{Name: "A", Cluster: 1}, ServingHost{Name: "B", Cluster: 1}
+	other, forced := ServingHost{Name: "C", Cluster: 2}, ServingHost{Name: "C", Cluster: 1, IsApart: true}
+	require.NoError(t, NoSplit(Clusters{Hosts: []ServingHost{a, b}, Members: []string{"A"}}), "B is a learner")
+	for _, c := range []ServingHost{other, forced} {
+		require.ErrorContains(t, NoSplit(Clusters{Hosts: []ServingHost{a, b, c}, Members: []string{"A", "B"}}), "etcd on C serves another cluster")
 	}
-	require.EqualError(t, checkNoSplit([]servingHost{a, other}, []string{"A", "C"}), "there are 2 clusters (split brain): one on A; one on C")
+	require.EqualError(t, NoSplit(Clusters{Hosts: []ServingHost{a, other}, Members: []string{"A", "C"}}), "there are 2 clusters (split brain): one on A; one on C")
 }
 
 func TestWritesThatStillFailAreNoPass(t *testing.T) {
@@ -24,7 +24,7 @@ func TestWritesThatStillFailAreNoPass(t *testing.T) {
 	after := func(ops ...workload.Op) error {
 		earlier := workload.Op{Kind: workload.Put, Outcome: workload.OK, Return: time.Second}
 		h := &workload.History{Header: workload.Header{Base: base}, Ops: append([]workload.Op{earlier}, ops...)}
-		return checkLastWrites(h, base.Add(2*time.Second))
+		return LastWrites(h, base.Add(2*time.Second))
 	}
 	failed := workload.Op{Kind: workload.Put, Outcome: workload.Fail, Return: 3 * time.Second, Endpoint: "A", Error: "denied"}
 	read := workload.Op{Kind: workload.Get, Outcome: workload.OK, Return: 4 * time.Second}

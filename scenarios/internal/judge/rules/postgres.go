@@ -1,4 +1,4 @@
-package judge
+package rules
 
 import (
 	"context"
@@ -20,7 +20,7 @@ const (
 	DemotionsCheck        = "demotions"
 	VIPFollowsCheck       = "vip-follows"
 	SQLGapCheck           = "max-sql-gap"
-	noRestartCheck        = "no-postgres-restart"
+	NoRestartCheck        = "no-postgres-restart"
 )
 
 // PostgresLimits are what a run expects of PostgreSQL. The zero value expects the primary to
@@ -55,7 +55,7 @@ func (l PostgresLimits) Checkers(e postgres.Evidence) []check.Checker {
 		}
 	}
 	if l.NoRestart {
-		all = append(all, named(noRestartCheck, checkStartTimes(e)))
+		all = append(all, named(NoRestartCheck, checkStartTimes(e)))
 	}
 	if l.MaxGap > 0 {
 		longest := func(from, to time.Time) (time.Time, time.Duration) {

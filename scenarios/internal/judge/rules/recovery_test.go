@@ -1,4 +1,4 @@
-package judge
+package rules
 
 import (
 	"crypto/sha256"
@@ -16,15 +16,15 @@ import (
 
 // changesOf reads changes such as a=1@2. The value - is a deletion, and ttl has a lease. A key that begins
 // with m is a marker.
-func changesOf(text string) (all []keyChange) {
+func changesOf(text string) (all []KeyChange) {
 	for _, word := range strings.Fields(text) {
 		key, rest, _ := strings.Cut(word, "=")
 		value, number, _ := strings.Cut(rest, "@")
 		if key[0] == 'm' {
-			key = markerPrefix + key
+			key = MarkerPrefix + key
 		}
 		revision, _ := strconv.ParseInt(number, 10, 64)
-		all = append(all, keyChange{key, revision, sha256.Sum256([]byte(value)), value == "-", value == "ttl"})
+		all = append(all, KeyChange{key, revision, sha256.Sum256([]byte(value)), value == "-", value == "ttl"})
 	}
 	return all
 }
@@ -54,15 +54,15 @@ func TestRestoredCopy(t *testing.T) {
 		"survivor has no more":    {now: "a=1@2 m1=@5", surviving: 6, want: "the recovered data lacked 3 "},
 		"survivor kept":           {now: "b=1@8 m1=@5 m2=@6", surviving: 9, want: `cost "", error: <nil>`},
 	} {
-		k := keyComparison{past: changesOf(past), now: map[string]keyChange{}}
+		k := keyComparison{past: changesOf(past), now: map[string]KeyChange{}}
 		k.mayGo = func(key string) bool { return key == "declared" }
 		k.isDeclared = func(string) bool { return c.rollsBack }
 		for _, change := range changesOf(c.now) {
-			k.now[change.key] = change
+			k.now[change.Key] = change
 		}
-		d := Disaster{surviving: c.surviving}
+		d := Disaster{Surviving: c.surviving}
 		if c.surviving > 0 {
-			d.survivor = "S"
+			d.Survivor = "S"
 		}
 		cost, err := d.judgeCopy(k, k.restoredRevision(), !c.noBackup)
 		require.Contains(t, fmt.Sprintf("cost %q, error: %v", cost, err), c.want, name)
@@ -72,11 +72,14 @@ func TestRestoredCopy(t *testing.T) {
 func TestScriptAnswersForOutagesAfterTheRecovery(t *testing.T) {
 	at := func(second int64) time.Time { return time.Unix(second, 0) }
 	outages := []quorum.Outage{{Span: quorum.Span{From: at(1)}}, {Span: quorum.Span{From: at(20)}}, {Span: quorum.Span{From: at(40)}}}
-	(&Disaster{Served: at(10)}).excuseOutages(outages, []quorum.Membership{
+	memberships := []quorum.Membership{
 		{At: at(0), Voters: []string{"A", "B", "C"}},
 		{At: at(20), Voters: []string{"A", "B"}},
 		{At: at(30), Voters: []string{"A", "B", "C"}},
-	})
+	}
+	for i, o := range outages {
+		outages[i] = Disaster{Served: at(10)}.excuse(o, memberships)
+	}
 	require.Equal(t, quorum.Disaster, outages[0].Excuse)
 	require.Equal(t, quorum.FewVoters, outages[1].Excuse)
 	require.Empty(t, outages[2].Excuse)
@@ -88,13 +91,13 @@ func TestFirstExitAfterTheScriptBegan(t *testing.T) {
 	}
 	at := func(second int) time.Time { return time.Date(2026, 1, 2, 3, 4, second, 0, time.UTC) }
 	log := entry("01", "fatal", "denied") + entry("20", "fatal", "denied") + entry("25", "fatal", "denied")
-	exit := firstExit(log, at(10))
+	exit := FirstExit(log, at(10))
 	require.Equal(t, "denied", exit.Text)
 	require.True(t, at(20).Equal(exit.At), exit.At)
-	untimed := firstExit(entry("20", "info", "starting")+"panic: denied\n", at(10))
+	untimed := FirstExit(entry("20", "info", "starting")+"panic: denied\n", at(10))
 	require.True(t, at(20).Equal(untimed.At), untimed)
-	require.Zero(t, firstExit(log, at(30)))
-	require.Zero(t, firstExit(log+entry("28", "info", "ready to serve client requests"), at(10)))
+	require.Zero(t, FirstExit(log, at(30)))
+	require.Zero(t, FirstExit(log+entry("28", "info", "ready to serve client requests"), at(10)))
 }
 
 func TestLockoutMustLastUntilTheEnd(t *testing.T) {
@@ -102,11 +105,11 @@ func TestLockoutMustLastUntilTheEnd(t *testing.T) {
 	rejected := workload.Op{Return: time.Second, Outcome: workload.Fail, Error: "etcdserver: user name is empty"}
 	refused := workload.Op{Outcome: workload.Fail, Error: "connection refused"}
 	h := &workload.History{Ops: []workload.Op{written, rejected, rejected, refused}}
-	cause, since := lockout(h)
+	cause, since := LockoutIn(h)
 	require.Contains(t, cause, "authentication was enabled")
 	require.Equal(t, time.Second, h.Offset(since))
 	for _, later := range []workload.Op{written, refused} {
-		cause, _ := lockout(&workload.History{Ops: []workload.Op{rejected, later}})
+		cause, _ := LockoutIn(&workload.History{Ops: []workload.Op{rejected, later}})
 		require.Empty(t, cause)
 	}
 }
@@ -117,6 +120,6 @@ func TestStopIsDatedByItsSignal(t *testing.T) {
 	}
 	at := func(second int) time.Time { return time.Date(2026, 1, 2, 3, 4, second, 0, time.UTC) }
 	log := signal("01") + signal("20") + signal("30")
-	require.True(t, at(20).Equal(lastSignal(log, at(22))))
-	require.Zero(t, lastSignal(log, at(50)), "that signal has ended an earlier process")
+	require.True(t, at(20).Equal(LastSignal(log, at(22))))
+	require.Zero(t, LastSignal(log, at(50)), "that signal has ended an earlier process")
 }

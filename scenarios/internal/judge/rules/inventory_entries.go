@@ -1,4 +1,4 @@
-package judge
+package rules
 
 import (
 	"slices"
@@ -53,8 +53,8 @@ func (e hostEntries) withDescendants(group string) []string {
 	return all
 }
 
-// hasSharedEntry reports whether a group lists a host through an entry that has another purpose too.
-func hasSharedEntry(inventory []byte, group, host string) bool {
+// HasSharedEntry reports whether a group lists a host through an entry that has another purpose too.
+func HasSharedEntry(inventory []byte, group, host string) bool {
 	var groups map[string]yamlGroup
 	if yaml.Unmarshal(inventory, &groups) != nil {
 		return false

@@ -1,4 +1,4 @@
-package judge
+package rules
 
 import (
 	"testing"
@@ -17,7 +17,7 @@ func TestWhoseCertificateThePeersReject(t *testing.T) {
 	probe := logEntry(26, "warn", "prober detected unhealthy status", `"remote-peer-id":"1","error":"tls: failed to verify certificate: `+unknown+`"`)
 	for name, row := range map[string]struct {
 		logs  [3]string
-		entry listEntry // of c
+		Entry ListEntry // of c
 		since time.Time // zero reads the whole log
 		want  string
 	}{
@@ -33,13 +33,13 @@ func TestWhoseCertificateThePeersReject(t *testing.T) {
 			want: "10.0.0.3 is rejected by etcd on 10.0.0.1: it is not valid for that address, only for 10.0.0.1"},
 		"as a client":       {logs: [3]string{"prefix: " + logRejection(c, "x509: incompatible key usage")}, want: "x509: incompatible key usage"},
 		"without a reason":  {logs: [3]string{2: logRejection(a, alert)}, want: "do not say why"},
-		"a former member":   {logs: [3]string{logRejection(c, unknown)}, entry: removedEntry},
+		"a former member":   {logs: [3]string{logRejection(c, unknown)}, Entry: RemovedEntry},
 		"no host":           {logs: [3]string{logRejection("10.0.0.9", unknown)}},
 		"a lost connection": {logs: [3]string{logRejection(c, "EOF")}},
 		"before the script": {logs: [3]string{logRejection(c, unknown)}, since: since.Add(time.Minute)},
 	} {
 		t.Run(name, func(t *testing.T) {
-			hosts := []hostEnd{{name: a, log: row.logs[0]}, {name: b, log: row.logs[1]}, {name: c, log: row.logs[2], entry: row.entry}}
+			hosts := []HostEnd{{Name: a, Log: row.logs[0]}, {Name: b, Log: row.logs[1]}, {Name: c, Log: row.logs[2], Entry: row.Entry}}
 			rejected, cause := rejectedCertificate(hosts, row.since)
 			require.Contains(t, cause.Text, row.want)
 			require.NotContains(t, cause.Text, "))")

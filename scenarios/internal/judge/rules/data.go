@@ -1,0 +1,73 @@
+package rules
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/etcdrill/etcdrill/sop"
+)
+
+// An AckedWrite is a write that etcd acknowledged.
+type AckedWrite struct {
+	Key      string `json:"key"`
+	Revision int64  `json:"revision"`
+}
+
+// A Loss is the content of lost.json. It holds the data loss that a restore reported and the
+// loss that the writers observed.
+type Loss struct {
+	From int64        `json:"told_from"` // first revision reported as lost
+	To   int64        `json:"told_to"`   // last revision reported as lost
+	Kept int          `json:"kept"`      // number of acknowledged writes that still exist
+	Lost []AckedWrite `json:"lost"`      // acknowledged writes that are missing
+}
+
+// LossOf compares the acknowledged writes with the keys that exist after a restore.
+func LossOf(told sop.Restoring, acked []AckedWrite, exists map[string]bool) Loss {
+	l := Loss{From: told.Revision + 1, To: told.Newest}
+	for _, w := range acked {
+		if exists[w.Key] {
+			l.Kept++
+		} else {
+			l.Lost = append(l.Lost, w)
+		}
+	}
+	return l
+}
+
+// ErrNothingToCompare means that a scenario has not made the writes that a rule needs.
+var ErrNothingToCompare = errors.New("the check needs some of each")
+
+// LossAsReported requires that exactly the writes in the reported range of revisions are missing.
+func LossAsReported(l Loss, all []AckedWrite) error {
+	if l.Kept == 0 || len(l.Lost) == 0 {
+		return fmt.Errorf("%d acknowledged writes were kept and %d were lost; %w", l.Kept, len(l.Lost), ErrNothingToCompare)
+	}
+	for _, w := range all {
+		isGone := slices.Contains(l.Lost, w)
+		isReported := w.Revision >= l.From && w.Revision <= l.To
+		if isGone != isReported {
+			return fmt.Errorf("revisions %d to %d were reported as lost, but for %s at revision %d, lost is %v",
+				l.From, l.To, w.Key, w.Revision, isGone)
+		}
+	}
+	return nil
+}
+
+// KeepsKeys requires that a member has all the keys that were acknowledged, and no others.
+func KeepsKeys(name string, found, acked int64) error {
+	if found != acked {
+		return fmt.Errorf("%d keys were acknowledged, but %d are on %s", acked, found, name)
+	}
+	return nil
+}
+
+// MarkerSetAside requires that the last write before a cluster was destroyed is in the set-aside WAL of a quorum.
+func MarkerSetAside(marked, hosts int) error {
+	if quorum := sop.Quorum(hosts); hosts > 0 && marked < quorum {
+		return fmt.Errorf("the writes acknowledged before the cluster was destroyed are in the set-aside data of "+
+			"%d of %d hosts, expected %d", marked, hosts, quorum)
+	}
+	return nil
+}
