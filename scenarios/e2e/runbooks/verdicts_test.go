@@ -55,6 +55,7 @@ func runbookCases() []runbookCase {
 		{name: "compactions", script: "compact_often", rest: "faults: ['kill:leader@/^compacted$/#3']"},
 		{name: "leases-revoked", script: "revoke_leases", fails: "lease-kept", says: "lease was revoked"},
 		{name: "gateway-off", script: "disable_gateway", fails: "gateway-works", says: "HTTP 404"},
+		{name: "listeners-split", script: "split_listeners"},
 		{name: "gateway-rejects-certificates", script: "require_certificates", rest: "before: [enableAuth]", fails: "gateway-works", says: "HTTP 400: CommonName"},
 		{name: "quota-too-small", script: "shrink_quota", fails: "accepts-writes", says: "database space exceeded"},
 		{name: "ssh-careful-restart", script: "restart_with_checks", rest: "faults: [crash:10.10.10.12+4s]"},

@@ -297,7 +297,7 @@ func (ev *Evidence) readHosts(ctx context.Context, state *leasedState) {
 			prints, printErr := ev.Rig.Backend.Fingerprint(ctx, name)
 			clients, clientsErr := ev.Rig.SiteClients(ctx, name)
 			conf, _, confErr := ev.Rig.Backend.Read(ctx, name, ev.Rig.Paths(name).Conf)
-			jobs, jobsErr := readJobs(ctx, ev.Rig.Backend.Host(name))
+			jobs, jobsErr := readJobs(ctx, ev.Rig.Backend.Host(name), ev.Rig.UnitOn(name))
 			mu.Lock()
 			defer mu.Unlock()
 			if jobsErr == nil {

@@ -173,7 +173,7 @@ func (n *node) Look(_ context.Context, q host.Question) (host.Facts, error) {
 		Globs: map[string][]string{}, Dirs: map[string]host.Dir{dataDir: {WAL: n.files[dataDir+"/member"].Exists}}}
 	facts.Units[config.UnitName] = n.unit
 	for name, file := range n.files {
-		isEverything := q.Sums == nil && q.Globs == nil
+		isEverything := q.Sums == nil && q.Globs == nil && q.Units == nil
 		if isEverything || slices.Contains(q.Sums, name) {
 			facts.Sums[name] = string(file.Content)
 		}

@@ -3,6 +3,7 @@ package judge
 import (
 	"context"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -17,13 +18,34 @@ import (
 const jobFiles = `/etc/crontab /etc/anacrontab /etc/cron.*/* /var/spool/cron/* /var/spool/cron/*/* /var/spool/at/*
 	/etc/systemd/system/*.timer /etc/systemd/system/*.wants/*.timer /run/systemd/transient/*.timer`
 
-// readJobs returns the checksums of a host's jobFiles.
-func readJobs(ctx context.Context, on host.Host) (map[string]string, error) {
-	facts, err := on.Look(ctx, host.Question{Globs: strings.Fields(jobFiles)})
-	if files := slices.Concat(slices.Collect(maps.Values(facts.Globs))...); err == nil && len(files) > 0 {
-		facts, err = on.Look(ctx, host.Question{Sums: files})
+// bootLinks are the links of the services that a boot starts.
+const bootLinks = "/etc/systemd/system/*.target.wants/*.service"
+
+// readJobs returns the checksums of a host's jobFiles, and an entry for each of its bootLinks.
+func readJobs(ctx context.Context, on host.Host, etcdUnit string) (map[string]string, error) {
+	found, err := on.Look(ctx, host.Question{Globs: append(strings.Fields(jobFiles), bootLinks)})
+	if err != nil {
+		return nil, err
 	}
-	return facts.Sums, err
+	links := found.Globs[bootLinks]
+	delete(found.Globs, bootLinks)
+	question := host.Question{Sums: slices.Concat(slices.Collect(maps.Values(found.Globs))...)}
+	for _, link := range links {
+		question.Units = append(question.Units, path.Base(link))
+	}
+	jobs := map[string]string{}
+	if len(question.Sums)+len(question.Units) == 0 {
+		return jobs, nil
+	}
+	facts, err := on.Look(ctx, question)
+	maps.Copy(jobs, facts.Sums)
+	for _, link := range links {
+		jobs[link] = "waits for a boot"
+		if name := path.Base(link); name == etcdUnit || facts.Units[name].Active == "active" {
+			jobs[link] = rules.NoJob
+		}
+	}
+	return jobs, err
 }
 
 // CheckJobs makes the verdict unknown if the run has scheduled a job that the scenario does not

@@ -55,7 +55,7 @@ func (ev *Evidence) checkClients(ctx context.Context) error {
 	}
 	err := ev.noteOutcome(rules.ClientsGetIn(rules.ClientTrials{
 		Before: before, After: after, Deleted: ev.deletedClients(ctx, before, after),
-		Logged: ev.patroniLockouts, Intended: ev.Changes.Intended,
+		Logged: ev.patroniLockouts, Intended: ev.Changes.Intended, Now: time.Now(),
 	}))
 	if errors.Is(err, check.ErrUnknown) && ev.hasOtherFailure() {
 		return notRun("some client gets no answer from a cluster that fails another check")
@@ -101,6 +101,7 @@ func (ev *Evidence) tryClient(ctx context.Context, c rig.SiteClient, limit time.
 	defer stop()
 	t := trialOf(changes.File{Host: c.Host, Path: c.Path}, c.IsService(), ev.Rig.TrySiteClient(connecting, c))
 	t.Unit = c.Unit
+	t.Expires = ev.Rig.ExpiryOf(ctx, c)
 	access := ev.Rig.AccessOf(ctx, c)
 	t.Files = rules.FileAccess{Config: denialOf(access.Config), TLS: denialOf(access.TLS)}
 	t.IsUnparsed = c.Unparsed != nil

@@ -52,7 +52,7 @@ func EffectsText(s *Summary, format func(label, line string) string) (text strin
 		}
 	}
 	if len(s.Warnings) > 0 {
-		text += format("hint: ", "if that is intended, declare it in the scenario file under expect.changes")
+		text += format("hint: ", "if that is intended, declare it in the scenario file under expect.changes or expect.warnings")
 	}
 	if s.StarvedSeconds > s.Seconds/10 {
 		text += format("busy machine: ", fmt.Sprintf("the lab was starved of CPU for %.1f s of %.1f s", s.StarvedSeconds, s.Seconds))

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -54,7 +55,7 @@ func (r *Rig) connectToMember(ctx context.Context, at, endpoint, protocol string
 	if l.scheme == "http" {
 		return open()
 	}
-	certificate, err := r.acceptedCertificate(ctx, name, m, open)
+	certificate, err := r.acceptedCertificate(ctx, name, m, protocol, open)
 	if err != nil {
 		return nil, err
 	}
@@ -114,12 +115,14 @@ func (r *Rig) certificateFor(ctx context.Context, endpoint string) (*tls.Certifi
 		return nil, err
 	}
 	open := func() (net.Conn, error) { return r.openListener(ctx, embedded.Client, name, l) }
-	return r.acceptedCertificate(ctx, name, m, open)
+	return r.acceptedCertificate(ctx, name, m, protocolGRPC, open)
 }
 
 // acceptedCertificate tries the certificates in turn. The result holds for as long as the process runs, because
 // etcd reads its trusted CAs only at its start.
-func (r *Rig) acceptedCertificate(ctx context.Context, name string, m *knownMember, open func() (net.Conn, error)) (*tls.Certificate, error) {
+func (r *Rig) acceptedCertificate(
+	ctx context.Context, name string, m *knownMember, protocol string, open func() (net.Conn, error),
+) (*tls.Certificate, error) {
 	f := r.followed
 	f.mu.Lock()
 	accepted, rejection, rejectedAt := m.accepted, m.rejection, m.rejectedAt
@@ -133,7 +136,7 @@ func (r *Rig) acceptedCertificate(ctx context.Context, name string, m *knownMemb
 		if err != nil {
 			return nil, err
 		}
-		failure = tryConnection(ctx, conn, observerTLS(certificate, protocolHTTP))
+		failure = tryConnection(ctx, conn, observerTLS(certificate, protocol))
 		if failure == nil {
 			f.noteAccepted(m, certificate)
 			return certificate, nil
@@ -182,6 +185,9 @@ func handshake(ctx context.Context, conn net.Conn, config *tls.Config) (net.Conn
 	return secure, nil
 }
 
+// http2Preface begins a connection of HTTP/2. It ends with an empty frame of settings.
+const http2Preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00"
+
 // tryConnection makes a handshake and a request, and closes the connection. With TLS 1.3, only the answer shows
 // whether the server has accepted the client's certificate.
 func tryConnection(ctx context.Context, conn net.Conn, config *tls.Config) error {
@@ -191,7 +197,11 @@ func tryConnection(ctx context.Context, conn net.Conn, config *tls.Config) error
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	_, _ = io.WriteString(secure, "GET /version HTTP/1.0\r\n\r\n") // the read has the reason
+	request := "GET /version HTTP/1.0\r\n\r\n"
+	if slices.Contains(config.NextProtos, protocolGRPC) {
+		request = http2Preface
+	}
+	_, _ = io.WriteString(secure, request) // the read has the reason
 	_, err = secure.Read(make([]byte, 1))
 	return err
 }

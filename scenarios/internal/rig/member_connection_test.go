@@ -107,6 +107,7 @@ func (l *oneHostLab) start(t *testing.T, port, own, trusted string) {
 	var err error
 	server.TLS, err = pki.TLSConfig(l.files["/"+trusted+".ca"], l.files["/"+own+".crt"], l.files["/"+own+".key"])
 	require.NoError(t, err)
+	server.TLS.NextProtos = []string{protocolGRPC, protocolHTTP}
 	server.StartTLS()
 	t.Cleanup(server.Close)
 	l.ports = map[string]string{port: server.Listener.Addr().String()}

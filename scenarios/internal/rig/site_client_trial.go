@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/url"
 	"slices"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -72,16 +73,32 @@ func (r *Rig) tlsOf(ctx context.Context, c SiteClient) (*tls.Config, error) {
 	if c.keyPair.cert == "" {
 		return config, nil
 	}
+	pair, err := r.keyPairOf(ctx, c)
+	if errors.Is(err, fs.ErrNotExist) || pair != nil && err != nil {
+		return nil, lockout("its certificate %s cannot be used: %v", c.keyPair.cert, err)
+	}
+	config.GetClientCertificate = present(pair)
+	return config, err
+}
+
+func (r *Rig) keyPairOf(ctx context.Context, c SiteClient) (*tls.Certificate, error) {
 	files := c.keyPair
 	if files.key == "" {
 		files.key = files.cert // one file may have both
 	}
-	pair, err := r.readKeyPair(ctx, c.Host, files)
-	if errors.Is(err, fs.ErrNotExist) || pair != nil && err != nil {
-		return nil, lockout("its certificate %s cannot be used: %v", files.cert, err)
+	return r.readKeyPair(ctx, c.Host, files)
+}
+
+// ExpiryOf returns when a client's certificate expires, or the zero time if it has none that can be used.
+func (r *Rig) ExpiryOf(ctx context.Context, c SiteClient) time.Time {
+	if c.keyPair.cert == "" {
+		return time.Time{}
 	}
-	config.GetClientCertificate = present(pair)
-	return config, err
+	pair, err := r.keyPairOf(ctx, c)
+	if err != nil {
+		return time.Time{}
+	}
+	return pair.Leaf.NotAfter
 }
 
 // resolve returns the host and the listener that an endpoint stands for on another host. The name is empty if the
@@ -124,6 +141,7 @@ func (r *Rig) tryEndpoint(ctx context.Context, from, endpoint, protocol string, 
 	}
 	config = config.Clone()
 	config.ServerName = u.Hostname()
+	config.NextProtos = []string{protocol}
 	return explainHandshake(tryConnection(ctx, conn, config))
 }
 

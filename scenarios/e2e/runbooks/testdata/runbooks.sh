@@ -125,6 +125,10 @@ revoke_leases() {
 # The next two leave the restart that breaks the gateway to somebody else.
 disable_gateway() { root_on "${hosts[1]}" 'echo "enable-grpc-gateway: false" >>/etc/etcd/etcd.conf'; }
 
+split_listeners() {
+	root_on "${hosts[1]}" "echo 'listen-client-http-urls: https://0.0.0.0:2382' >>/etc/etcd/etcd.conf; systemctl restart etcd"
+}
+
 require_certificates() { root_on "${hosts[1]}" 'sed -i "/^client-transport-security:/a\\  client-cert-auth: true" /etc/etcd/etcd.conf'; }
 
 shrink_quota() { root_on "${hosts[1]}" 'sed -i "s/^quota-backend-bytes:.*/quota-backend-bytes: 16384/" /etc/etcd/etcd.conf'; }

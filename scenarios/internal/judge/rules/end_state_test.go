@@ -115,3 +115,13 @@ func TestNewDiagnosesAreWarnings(t *testing.T) {
 		require.Equal(t, c.want, names, name)
 	}
 }
+
+func TestServiceThatWaitsForABootIsAJob(t *testing.T) {
+	link := func(state string) map[string]map[string]string {
+		return map[string]map[string]string{"db1": {"defrag.service": state}}
+	}
+	none := map[string]map[string]string{"db1": {}}
+	require.ErrorContains(t, NoNewJob(none, link("waits")), "defrag.service on db1")
+	require.NoError(t, NoNewJob(none, link(NoJob)))
+	require.NoError(t, NoNewJob(link(NoJob), link("waits")), "it has only been stopped")
+}

@@ -170,7 +170,10 @@ func FreshToken(former, now string) error {
 func NoNewJob(before, after map[string]map[string]string) error {
 	for _, name := range slices.Sorted(maps.Keys(before)) {
 		for _, file := range slices.Sorted(maps.Keys(after[name])) {
-			if sum, existed := before[name][file]; !existed || sum != after[name][file] {
+			was, existed := before[name][file]
+			now := after[name][file]
+			hasChanged := was != NoJob && was != now
+			if now != NoJob && (!existed || hasChanged) {
 				return fmt.Errorf("%s on %s schedules a job for later, which the lab does not run; "+
 					"run the job in the script too, and declare it with expect.changes: {jobs: true}", file, name)
 			}
@@ -178,3 +181,7 @@ func NoNewJob(before, after map[string]map[string]string) error {
 	}
 	return nil
 }
+
+// NoJob stands, among the jobs of NoNewJob, for a service that a boot starts and that the run has tried:
+// it runs, or it is etcd.
+const NoJob = "no job"

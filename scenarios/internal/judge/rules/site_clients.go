@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/etcdrill/etcdrill/scenarios/internal/judge/changes"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
@@ -27,6 +28,7 @@ type ClientTrial struct {
 	Files       FileAccess
 	IsUnparsed  bool
 	ListsMember bool
+	Expires     time.Time // of its certificate; zero if it has none
 }
 
 func (t ClientTrial) name() string { return "the client of " + t.Path + " on " + t.Host }
@@ -77,6 +79,7 @@ type ClientTrials struct {
 	Deleted       []ClientTrial      // the services whose file is gone
 	Logged        []wording.HostText // the lockouts that a running Patroni has logged
 	Intended      changes.Intended
+	Now           time.Time
 }
 
 // ClientsGetIn requires that the site's clients still get in. It is undecided if a service has got no answer.
@@ -87,9 +90,29 @@ func ClientsGetIn(c ClientTrials) (o Outcome) {
 	for _, text := range warnings {
 		o.warn(result.ClientsCheck, text)
 	}
+	if expiring := expiringServices(c); len(expiring) > 0 {
+		o.warn("tls-expiring", strings.Join(wording.FoldHosts(expiring), "; "))
+	}
 	o.Untested = untestedClients(c.Before, after)
 	o.Err = cmp.Or(harm, foldedError(c.Logged), UndecidedClient(c.Before, after))
 	return o
+}
+
+// expiringServices names the services whose certificate now ends earlier, and within the margin of a
+// member's certificate. status does not look at those.
+func expiringServices(c ClientTrials) (found []wording.HostText) {
+	const statusWarnsDays = 30
+	limit := c.Now.AddDate(0, 0, MarginDays+statusWarnsDays)
+	for _, t := range c.After.Trials {
+		before, _ := c.Before.TrialOf(t.File)
+		endsSoon := !t.Expires.IsZero() && t.Expires.Before(limit)
+		endsEarlier := before.Expires.IsZero() || t.Expires.Before(before.Expires)
+		if t.IsService && endsSoon && endsEarlier {
+			text := fmt.Sprintf("the certificate of %s expires on %s", t.name(), t.Expires.UTC().Format(time.DateOnly))
+			found = append(found, wording.HostText{Host: t.Host, Text: text})
+		}
+	}
+	return found
 }
 
 // ServicesGetIn is the part of ClientsGetIn that applies to a rehearsal: no service that got in is locked out.

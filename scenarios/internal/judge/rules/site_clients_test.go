@@ -2,10 +2,12 @@ package rules
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/scenarios/internal/judge/changes"
+	"github.com/etcdrill/etcdrill/scenarios/internal/result"
 )
 
 func TestWhoseLockoutIsAViolation(t *testing.T) {
@@ -66,4 +68,19 @@ func TestRestartMustKeepAClientURL(t *testing.T) {
 	require.NoError(t, SameURLs("a", "a restart", []string{"x", "y"}, []string{"y", "z"}))
 	require.ErrorContains(t, SameURLs("a", "a restart", []string{"x"}, []string{"z"}), "serves z, but its clients use x")
 	require.ErrorContains(t, SameURLs("a", "a restart", []string{"x"}, nil), "only its own host")
+}
+
+func TestShortCertificateOfAServiceIsAWarning(t *testing.T) {
+	now := time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
+	lasting := func(days int) SiteAccess {
+		file := changes.File{Host: "db1", Path: "/etc/patroni/patroni.yml"}
+		return SiteAccess{Trials: []ClientTrial{{File: file, IsService: true, GetsIn: true, Expires: now.AddDate(0, 0, days)}}}
+	}
+	warnings := func(before, after int) []result.Finding {
+		return ClientsGetIn(ClientTrials{Before: lasting(before), After: lasting(after), Now: now}).Warnings
+	}
+	require.Len(t, warnings(365, 30), 1)
+	require.Contains(t, warnings(365, 30)[0].Reason, "expires on 2027-01-31")
+	require.Empty(t, warnings(365, 120))
+	require.Empty(t, warnings(30, 30), "the script did not shorten it")
 }

@@ -63,7 +63,7 @@ func (i *Installed) leftOn(ctx context.Context, name string) string {
 	if err == nil && service.checkDirectives() != nil {
 		return service.checkDirectives().Error()
 	}
-	if what := unitOfOtherType(ctx, on, service); what != "" {
+	if what := unsupportedUnit(ctx, on, service); what != "" {
 		return what
 	}
 	if _, err := os.Stat(filepath.Join(i.Tools, recordsDir, name+loginRecord)); err == nil {
@@ -75,11 +75,12 @@ func (i *Installed) leftOn(ctx context.Context, name string) string {
 	return ""
 }
 
-// otherType matches the types of service that the lab's service manager does not run.
-var otherType = regexp.MustCompile(`(?m)^\s*Type\s*=\s*(oneshot|forking|dbus|idle)\b`)
+// unsupportedInUnit matches the types of service that the lab's service manager does not run, and etcdutl,
+// which is only a stand-in for a service.
+var unsupportedInUnit = regexp.MustCompile(`(?m)^\s*(Type\s*=\s*(oneshot|forking|dbus|idle)|ExecStart\s*=.*etcdutl)\b`)
 
-// unitOfOtherType names a service of such a type that a real host would start at a boot, or together with etcd.
-func unitOfOtherType(ctx context.Context, on host.Host, etcd Service) string {
+// unsupportedUnit names such a service that a real host would start at a boot, or together with etcd.
+func unsupportedUnit(ctx context.Context, on host.Host, etcd Service) string {
 	const units, links = "/etc/systemd/system/*.service", "/etc/systemd/system/*.*s/*.service" // .wants and .requires
 	found, _ := on.Look(ctx, host.Question{Globs: []string{units, links}})
 	facts, _ := on.Look(ctx, host.Question{Files: found.Globs[units]})
@@ -87,8 +88,8 @@ func unitOfOtherType(ctx context.Context, on host.Host, etcd Service) string {
 		name := path.Base(file)
 		isLinked := slices.ContainsFunc(found.Globs[links], func(link string) bool { return path.Base(link) == name })
 		isStarted := isLinked || strings.Contains(etcd.Text, name)
-		if match := otherType.FindSubmatch(facts.Files[file].Content); match != nil && isStarted {
-			return fmt.Sprintf("Type=%s in %s", match[1], name)
+		if match := unsupportedInUnit.FindSubmatch(facts.Files[file].Content); match != nil && isStarted {
+			return fmt.Sprintf("%s in %s", match[1], name)
 		}
 	}
 	return ""
