@@ -145,6 +145,11 @@ func (s *session) ending(p sop.Procedure, res sop.Result, err error) sop.Ending 
 	if s.call.Bool("plan") {
 		again = s.dryRunCommand(s.call.Bool("sudo")) // the advice must not turn a dry run into a real one
 	}
+	refusal, isRefused := errors.AsType[*sop.Refusal](err)
+	isOnlyPostponed := isRefused && refusal.Safeguard == "not-after" && !res.Changed
+	if isOnlyPostponed && s.call.Has("expect") {
+		again += " -expect=" + s.call.Text("expect") // the review still holds
+	}
 	return sop.Ending{Procedure: p, Err: err, Result: res, Command: again, Prefix: s.prefix(), Now: time.Now(), Waive: waived(s.call), Caller: s.caller()}
 }
 

@@ -83,7 +83,7 @@ var manualSettings = map[string]pageSetting{
 				before:  `etcdrill addMember 10.10.10.13 -plan -sudo | sed -n 's/.*-expect=\(\w*\).*/\1/p' >hash`,
 				replace: []string{"912a5eee97f6", "$(cat hash)", "23:00", "2999-01-01T00:00:00Z"},
 			},
-			"journal.jsonl": {before: `ln -s "$(dirname "$INVENTORY")/.etcdrill" .`, prints: "CHG-1234"},
+			"journal.jsonl": {prints: "CHG-1234"},
 		},
 	},
 	"docs/tasks/authentication.md": {
