@@ -38,6 +38,8 @@ type run struct {
 
 	// waitedUntil is when a lane got its turn, if it had to wait. What it has seen before is too old.
 	waitedUntil time.Time
+	// silentSince is when a lane began to wait for a slow host; see slowHostsAnswer.
+	silentSince time.Time
 	// effects and acts are those of the plan, so that no action has to walk it.
 	effects PlanEffects
 	acts    []plan.Act

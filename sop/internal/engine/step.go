@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/etcdrill/etcdrill/internal/wait"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/fact"
+	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/state/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -39,6 +41,11 @@ func (r *run) runStep(ctx context.Context, s numberedStep) error {
 		}
 		if err := r.awaitKeys(ctx, s, scopes.before); err != nil {
 			return err
+		}
+		if answer := r.slowHostsAnswer(s); answer(r.view) != nil {
+			if err := r.await(ctx, s.rec, answer, r.observer.Deadlines[plan.Starting], scopes.before); err != nil {
+				return err
+			}
 		}
 		switch isDone := s.Until(r.view) == nil; {
 		case isDone && try == 0:
@@ -79,6 +86,28 @@ func (r *run) awaitKeys(ctx context.Context, s numberedStep, scope view.Scope) e
 	return r.await(ctx, s.rec, areRead, r.observer.Deadlines[plan.Settling], fact.Add(scope, fact.MembersAgain))
 }
 
+// slowHostsAnswer fails for a while if a paused scope cannot go on, and a host of it has fallen silent during the
+// run. Its steps would otherwise be skipped or refused, although that host may only be overloaded.
+func (r *run) slowHostsAnswer(s numberedStep) plan.Condition {
+	return func(v view.View) error {
+		at := slices.IndexFunc(plan.OtherHostsOf(s.Step), func(name string) bool {
+			return view.HostOrZero(r.result.View, name).Reachable() && !view.HostOrZero(v, name).Reachable()
+		})
+		if at < 0 || !plan.StepExtrasOf(&s.Step).Independent {
+			r.silentSince = time.Time{}
+			return nil
+		}
+		if p, isPaused := recovery.PausedScope(v, prefixOf(s)); !isPaused || p.Obstacle(v) == nil {
+			return nil
+		}
+		r.silentSince = cmp.Or(r.silentSince, r.observer.Now())
+		if r.observer.Now().Sub(r.silentSince) >= r.observer.Deadlines[plan.Starting]/2 {
+			return nil // the safeguards report it
+		}
+		return fmt.Errorf("%s does not answer", plan.OtherHostsOf(s.Step)[at])
+	}
+}
+
 // runWait runs a step that has no action.
 func (r *run) runWait(ctx context.Context, s numberedStep, scope view.Scope, began time.Time) error {
 	until := s.Until
@@ -88,6 +117,7 @@ func (r *run) runWait(ctx context.Context, s numberedStep, scope view.Scope, beg
 	if s.Rest > 0 {
 		until = plan.AnyOf(until, r.idleFor(s.Rest))
 	}
+	until = plan.All(r.slowHostsAnswer(s), until)
 	scope = fact.Add(scope, fact.If(s.Etcd && scope.Glimpse != nil, fact.MostlyMembers))
 	err := r.await(ctx, s.rec, until, r.limitTimeout(r.timeoutOf(s)), scope)
 	switch {
