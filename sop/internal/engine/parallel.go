@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -173,10 +174,13 @@ func (r *run) runClusters(ctx context.Context, lanes [][]numberedStep, atOnce, t
 func (r *run) runIndependently(ctx context.Context, all []numberedStep) error {
 	err := r.runLanes(lanesBy(all, clusterOf), parallelClusters(), func(l lane) error {
 		urgent := slices.IndexFunc(l.steps, func(s numberedStep) bool { return prefixOf(s) == "" })
-		if urgent <= 0 {
+		if urgent < 0 {
+			return l.runEachScope(ctx, l.steps)
+		}
+		if urgent == 0 {
 			return l.runInOrder(ctx, l.steps)
 		}
-		if err := l.runInOrder(ctx, l.steps[:urgent]); err != nil {
+		if err := l.runEachScope(ctx, l.steps[:urgent]); err != nil {
 			return err
 		}
 		l.yield()
@@ -187,4 +191,16 @@ func (r *run) runIndependently(ctx context.Context, all []numberedStep) error {
 	}
 	r.view = observe.AddPausedScopes(ctx, r.observer, r.view)
 	return PostgresError{err}
+}
+
+// runEachScope runs the steps of some scopes that share a lane. A failure ends only the steps of its own scope.
+func (r *run) runEachScope(ctx context.Context, all []numberedStep) (failed error) {
+	for _, steps := range lanesBy(all, prefixOf) {
+		if err := r.runInOrder(ctx, steps); failed == nil {
+			failed = err
+		} else if errors.Is(err, ErrUndecided) {
+			failed = errors.Join(failed, err)
+		}
+	}
+	return failed
 }
