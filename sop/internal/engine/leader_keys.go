@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -238,17 +239,21 @@ func (k *keyKeeper) finish(ctx context.Context) {
 // outcome adds the keeper's result to that of the steps.
 func (k *keyKeeper) outcome(ofSteps error) error {
 	var paused pausedError
+	var failed error
+	failures := map[string]error{}
+	maps.Copy(failures, k.run.keyFailures)
 	for _, key := range k.keys {
 		switch {
 		case key.failure != nil:
-			return PostgresError{key.failure}
+			failed, failures[key.pause.Prefix] = PostgresError{key.failure}, key.failure
 		case key.pausedFor != "":
 			paused = append(paused, key.Name()+" is paused, because "+key.pausedFor)
 		}
 	}
 	if len(paused) == 0 || errors.Is(ofSteps, context.Canceled) {
-		return ofSteps
+		return cmp.Or(failed, ofSteps)
 	}
+	k.run.keyFailures = failures // they must not leave the other scopes paused
 	slices.Sort(paused)
 	return paused
 }

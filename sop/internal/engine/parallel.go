@@ -32,6 +32,7 @@ type runState struct {
 	changes       *changeTracker
 	failedDonors  map[string]string // see observe.RunState
 	pausedForRule pausedError       // the last one of this call of Do
+	keyFailures   map[string]error  // by prefix; this call of Do leaves those scopes alone
 	latest        *observe.RunState // of the latest run
 }
 
@@ -196,7 +197,11 @@ func (r *run) runIndependently(ctx context.Context, all []numberedStep) error {
 // runEachScope runs the steps of some scopes that share a lane. A failure ends only the steps of its own scope.
 func (r *run) runEachScope(ctx context.Context, all []numberedStep) (failed error) {
 	for _, steps := range lanesBy(all, prefixOf) {
-		if err := r.runInOrder(ctx, steps); failed == nil {
+		err := r.keyFailures[prefixOf(steps[0])] // a replica that has taken the key may be in its promotion
+		if err == nil {
+			err = r.runInOrder(ctx, steps)
+		}
+		if failed == nil {
 			failed = err
 		} else if errors.Is(err, ErrUndecided) {
 			failed = errors.Join(failed, err)

@@ -106,12 +106,17 @@ func (r *Runner) TakeAwayLock() *observe.RunLock {
 func (r *Runner) Do(ctx context.Context, p plan.Procedure) (Result, error) {
 	ctx = etcdclient.AllowChanges(ctx)
 	began := r.Site.Now()
-	defer func() { r.pausedForRule = nil }()
+	defer func() { r.pausedForRule, r.keyFailures = nil, nil }()
 	for {
 		run := r.newRun(p)
 		err := run.do(ctx)
 		if errors.Is(err, errPlanAgain) {
 			continue
+		}
+		for _, failure := range r.keyFailures {
+			if !errors.Is(err, failure) {
+				err = errors.Join(err, PostgresError{failure})
+			}
 		}
 		run.result.Took = r.Site.Now().Sub(began)
 		run.result.Changed = r.changed.Load()

@@ -189,6 +189,7 @@ func TestOvertakenClusterLeavesNoOtherPaused(t *testing.T) {
 				err := s.powerCut()
 				if isOvertaken {
 					require.ErrorContains(s.T, err, "has taken the leader key of pg-000")
+					require.True(s.T, s.Clusters[0].Machines[0].Patroni.Down, "its old primary is not started")
 				} else {
 					require.NoError(s.T, err)
 				}
