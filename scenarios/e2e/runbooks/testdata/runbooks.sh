@@ -23,7 +23,7 @@ restore_elsewhere() {
 	local ca=$HOME/files/pki/ca peer=https://$1:2380
 	ssh "$1" sudo tar -C / -x <"$HOME/member.tar"
 	openssl req -new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=etcd-1 -keyout "$HOME/server.key" |
-		openssl x509 -req -CA "$ca/ca.crt" -CAkey "$ca/ca.key" -set_serial 7 -extfile <(echo "subjectAltName=IP:$1,IP:127.0.0.1") -out "$HOME/server.crt"
+		openssl x509 -req -CA "$ca/ca.crt" -CAkey "$ca/ca.key" -set_serial 7 -days 365 -extfile <(echo "subjectAltName=IP:$1,IP:127.0.0.1") -out "$HOME/server.crt"
 	tar -C "$HOME" -c server.crt server.key backup.db | ssh "$1" sudo tar -C /etc/etcd -x
 	root_on "$1" "sed -i s/10.10.10.10/$1/g /etc/etcd/etcd.conf
 		etcdutl snapshot restore /etc/etcd/backup.db --data-dir /data/etcd --name etcd-1 --initial-cluster etcd-1=$peer --initial-advertise-peer-urls $peer

@@ -46,7 +46,7 @@ func (m Margins) isScriptsDoing(d sop.Diagnosis) bool {
 		return false
 	case "inventory-urls-wrong", "member-not-in-inventory", "host-not-member", "cluster-changed", "cluster-moved", "procedures-blocked":
 		return false // a script need not keep etcdrill's inventory and records
-	case "learner-left":
+	case "learner-left", "member-unstarted":
 		return !m.StatesMembers
 	case "endpoints-outdated", "endpoints-without-member", "addresses-outdated":
 		return !slices.Contains(m.Covered, changes.Endpoints)
