@@ -107,8 +107,8 @@ func TestRunbookVerdicts(t *testing.T) {
 		runbooks = append(runbooks, runbookDir+"/"+name+"-careful.yml", runbookDir+"/"+name+"-careless.yml")
 	}
 	type runner func(t *testing.T, pattern string) map[string]*scenarios.Summary
-	run := func(t *testing.T, runAll runner, cases []runbookCase) map[string]*scenarios.Summary {
-		files := slices.Concat([]string{writeRunbookCases(t, cases)}, runbooks, examples)
+	run := func(t *testing.T, runAll runner, cases []runbookCase, more ...string) map[string]*scenarios.Summary {
+		files := slices.Concat([]string{writeRunbookCases(t, cases)}, more, examples)
 		sums := runAll(t, strings.Join(files, ","))
 		for _, c := range cases {
 			t.Run(c.name, func(t *testing.T) { c.verify(t, *sums[c.name]) })
@@ -117,10 +117,14 @@ func TestRunbookVerdicts(t *testing.T) {
 	}
 	var embedded, container map[string]*scenarios.Summary
 	t.Run("embedded", func(t *testing.T) {
-		embedded = run(t, labtest.RunEmbedded, slices.DeleteFunc(runbookCases(), runbookCase.needsAnsible))
-		for _, example := range examples {
-			sum := embedded[strings.TrimSuffix(filepath.Base(example), ".yml")]
-			require.Equal(t, scenarios.Pass, sum.Verdict, sum.Text())
+		embedded = run(t, labtest.RunEmbedded, slices.DeleteFunc(runbookCases(), runbookCase.needsAnsible), runbooks...)
+		for _, file := range slices.Concat(examples, runbooks) {
+			name := strings.TrimSuffix(filepath.Base(file), ".yml")
+			want := scenarios.Pass
+			if name == "restore-careless" { // the other careless ones do harm only under a fault
+				want = scenarios.Violation
+			}
+			require.Equal(t, want, embedded[name].Verdict, embedded[name].Text())
 		}
 	})
 	t.Run("container", func(t *testing.T) {
