@@ -12,6 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result/wording"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+	"github.com/etcdrill/etcdrill/scenarios/internal/rig/twin"
 	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
 	"github.com/etcdrill/etcdrill/sop/command"
 )
@@ -97,6 +98,7 @@ func (rh *rehearsal) resultText(sum result.Summary, room int, verbose bool) stri
 	}{
 		{"fault: ", result.FaultLines(&sum)}, {"outage: ", result.OutageLines(&sum)}, {"warning: ", result.WarningLines(&sum)},
 		{"rerun: ", rerunLines(sum)}, {"expect: ", rh.predictions(sum)},
+		{"left out: ", slices.DeleteFunc(slices.Clone(sum.Unknown), func(text string) bool { return !twin.NamesSample(text) })},
 	} {
 		for _, line := range part.lines {
 			b.WriteString(wording.Fold(part.label, line))

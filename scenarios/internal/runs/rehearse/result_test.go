@@ -166,6 +166,15 @@ next, run it on production: etcdrill addMember h -tunnel
 	}
 }
 
+func TestClustersThatWereLeftOutAreNamed(t *testing.T) {
+	twin := &rehearsal{}
+	sum := concluded(t, twin)
+	sum.Unknown = []string{"the disks", "20 of the 30 PostgreSQL clusters, with 60 hosts: the twin has only pg-a"}
+	text := twin.resultText(sum, 12, false)
+	require.Contains(t, text, "left out: 20 of the 30 PostgreSQL clusters")
+	require.NotContains(t, text, "the disks")
+}
+
 func TestFailingRehearsalGivesCauseAndNextStep(t *testing.T) {
 	twin := &rehearsal{mismatch: diagnosisMismatch([]string{"member-stopped a"}, nil)}
 	sum := concluded(t, twin)
