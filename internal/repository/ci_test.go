@@ -27,7 +27,8 @@ func outputOf(t *testing.T, program string, args ...string) []string {
 func TestPartsCoverEveryPackageOnce(t *testing.T) {
 	testenv.Slow(t)
 	testenv.NeedPrograms(t, "bash")
-	parts := outputOf(t, ".ci/run", "list")
+	hasNoPackages := func(part string) bool { return part == "code" || part == "suites" }
+	parts := slices.DeleteFunc(outputOf(t, ".ci/run", "list"), hasNoPackages)
 	covered := outputOf(t, ".ci/test", append([]string{"-list"}, parts...)...)
 	covered = append(covered, outputOf(t, ".ci/race", "list")...)
 	all := outputOf(t, "go", "list", "-find", "./...")
