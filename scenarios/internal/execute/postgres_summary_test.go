@@ -6,13 +6,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
-
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/lab/container/postgres"
 	"github.com/etcdrill/etcdrill/lab/workload"
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result/report"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result/wording"

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
-
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 

@@ -7,10 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
-
 	"github.com/etcdrill/etcdrill/internal/servicelog"
 	"github.com/etcdrill/etcdrill/scenarios/internal/judge/quorum"
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
 	"github.com/etcdrill/etcdrill/sop"
 )

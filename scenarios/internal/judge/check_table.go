@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
-
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
 )
 

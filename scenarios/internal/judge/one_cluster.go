@@ -5,12 +5,11 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
-
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/lab/workload"
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
 )
 

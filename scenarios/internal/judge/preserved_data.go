@@ -9,9 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
-
 	"github.com/etcdrill/etcdrill/lab/embedded"
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/inventory"

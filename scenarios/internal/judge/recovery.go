@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
-
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
 )

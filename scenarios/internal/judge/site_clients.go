@@ -9,11 +9,10 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/lab/check"
-	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
-	"github.com/etcdrill/etcdrill/sop/host"
-
 	"github.com/etcdrill/etcdrill/scenarios/internal/judge/changes"
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+	"github.com/etcdrill/etcdrill/sop/host"
 )
 
 // The lab's own clients get in wherever they can. Whether the site's clients do is judged here, from their files.

@@ -45,8 +45,7 @@ func worstStateFor(f fault.Fault) hostState {
 // kindOf returns the zero value for a fault that no fault spec names.
 func kindOf(f fault.Fault) faultKind {
 	for _, k := range faultKinds() {
-		isSameKind := k.example().Kind() == f.Kind()
-		if isSameKind {
+		if k.example().Kind() == f.Kind() {
 			return k
 		}
 	}

@@ -6,13 +6,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
-
 	"github.com/etcdrill/etcdrill/lab/container/image"
 	"github.com/etcdrill/etcdrill/lab/fault"
 	"github.com/etcdrill/etcdrill/lab/workload"
 	"github.com/etcdrill/etcdrill/scenarios/internal/judge"
 	"github.com/etcdrill/etcdrill/scenarios/internal/judge/changes"
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
 	"github.com/etcdrill/etcdrill/scenarios/internal/moment"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
 )

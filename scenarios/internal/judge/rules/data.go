@@ -24,8 +24,8 @@ type Loss struct {
 }
 
 // LossOf compares the acknowledged writes with the keys that exist after a restore.
-func LossOf(told sop.Restoring, acked []AckedWrite, exists map[string]bool) Loss {
-	l := Loss{From: told.Revision + 1, To: told.Newest}
+func LossOf(announced sop.Restoring, acked []AckedWrite, exists map[string]bool) Loss {
+	l := Loss{From: announced.Revision + 1, To: announced.Newest}
 	for _, w := range acked {
 		if exists[w.Key] {
 			l.Kept++

@@ -12,7 +12,7 @@ const HarnessPrefix = "/etcdrill/"
 const LoadPrefix = HarnessPrefix + "load/"
 
 // MarkerPrefix has a key for each step of the set-up. So even the backup of an idle cluster can be
-// told from an empty cluster, and from a later backup.
+// distinguished from an empty cluster, and from a later backup.
 const MarkerPrefix = HarnessPrefix + "before/"
 
 // A KeyChange is a put or a deletion.

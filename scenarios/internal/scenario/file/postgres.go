@@ -5,11 +5,10 @@ import (
 	"context"
 	"strconv"
 
-	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
-
 	"go.yaml.in/yaml/v3"
 
 	"github.com/etcdrill/etcdrill/lab/container/postgres"
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
 	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
 )
