@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"os"
+	"strconv"
 	"time"
 
 	"github.com/etcdrill/etcdrill/scenarios"
@@ -11,9 +12,10 @@ import (
 
 // hooks let the scenario harness stop, kill and sabotage a run. The zero value does nothing.
 type hooks struct {
-	point  func(sop.Point) // called at each kill point; may be nil
-	gate   *scenarios.Gate
-	mutant scenarios.Mutant
+	daysAhead int             // see laterDiagnoses
+	point     func(sop.Point) // called at each kill point; may be nil
+	gate      *scenarios.Gate
+	mutant    scenarios.Mutant
 }
 
 // openHooks reads the test hooks from the environment. Outside a lab they are ignored
@@ -27,6 +29,7 @@ func (s *session) openHooks() (h hooks, err error) {
 		}
 		return value
 	}
+	h.daysAhead, _ = strconv.Atoi(get("ETCDRILL_DAYS_AHEAD")) // none is 0
 	// The number of the kill point to die at, and a file that gets a line for each point.
 	if h.point, err = scenarios.KillPoints(get("ETCDRILL_KILL"), get("ETCDRILL_POINTS"), s.Stderr); err != nil {
 		return h, err

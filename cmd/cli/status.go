@@ -3,9 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop"
@@ -58,9 +56,8 @@ func (s *session) caller() sop.Caller {
 // them with ETCDRILL_DAYS_AHEAD.
 func (s *session) laterDiagnoses(v sop.View) (later []sop.Diagnosis) {
 	const daysBetweenChecks = 10
-	days, _ := strconv.Atoi(os.Getenv("ETCDRILL_DAYS_AHEAD")) // none is 0
 	now := v.Taken
-	for day := daysBetweenChecks; day <= days; day += daysBetweenChecks {
+	for day := daysBetweenChecks; day <= s.hooks.daysAhead; day += daysBetweenChecks {
 		v.Taken = now.AddDate(0, 0, day)
 		for _, d := range sop.Diagnose(v, s.caller()) {
 			if d.ID == "tls-expiring" {
