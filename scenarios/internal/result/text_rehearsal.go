@@ -53,6 +53,8 @@ func workOf(entry string) string {
 		return "the " + entry
 	case sop.StepID(id) == sop.StepRestart:
 		return "a member's restart for the clients"
+	case sop.StepID(id) == sop.StepBackUpConfig, sop.StepID(id) == sop.StepBackUpUnit:
+		return "the backup of a replaced file"
 	}
 	return "other steps for PostgreSQL"
 }

@@ -24,24 +24,34 @@ type planComparison struct {
 // A planDifference is the result of a planComparison.
 type planDifference struct {
 	onlyProduction, onlyTwin []change
-	// These are the known limits of the lab: production's steps that it cannot run, and the settings
-	// that a new member would inherit, and that the capture does not have.
+	// These are the known limits of the lab: production's steps that it cannot run, the backups of
+	// files that the twin does not need, and the settings that a new member would inherit, and that the
+	// capture does not have.
 	stepsLeftOut    []sop.StepRecord
+	backupsLeftOut  []sop.StepRecord
 	settingsLeftOut []string
 }
 
 func (c planComparison) compare(production, twin sop.PlanRecord) (d planDifference) {
-	var wanted, planned []change
+	var wanted, planned, backups []change
 	for _, s := range openSteps(twin) {
 		h := c.host(s.Host)
 		needsPatroni := actsOnRunningClient(s) && !c.postgresRuns
-		if !needsPatroni && !stopsByChance(s, h) && !c.onlyLabHasClient(s, h) && !c.hasDirectory(production, s) {
+		switch {
+		case backsUpFile(s):
+			backups = append(backups, changesOf(s, strings.Clone)...)
+		case needsPatroni, stopsByChance(s, h), c.onlyLabHasClient(s, h), c.hasDirectory(production, s):
+		default:
 			planned = append(planned, changesOf(s, strings.Clone)...)
 		}
 	}
 	for _, s := range openSteps(production) {
 		switch {
 		case stopsByChance(s, c.host(c.inLab(s.Host))):
+		case backsUpFile(s):
+			if len(changesWithout(changesOf(s, c.inLab), backups)) > 0 {
+				d.backupsLeftOut = append(d.backupsLeftOut, s)
+			}
 		case c.canRun(s):
 			wanted = append(wanted, changesOf(s, c.inLab)...)
 		default:
@@ -58,6 +68,12 @@ func (c planComparison) compare(production, twin sop.PlanRecord) (d planDifferen
 		}
 	}
 	return d
+}
+
+// backsUpFile reports whether a step keeps a copy of a file that the plan replaces. Whether that is
+// needed depends on the file's text, which a capture does not have.
+func backsUpFile(s sop.StepRecord) bool {
+	return s.ID == sop.StepBackUpConfig || s.ID == sop.StepBackUpUnit
 }
 
 // isInherited reports whether a new member gets a setting that the other members have, and the capture does not.

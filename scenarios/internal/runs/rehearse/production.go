@@ -120,6 +120,7 @@ func (rh *rehearsal) comparePlans(ex *execute.Executor, own Preflight, isUnderLo
 	d := c.compare(plan, own.Plan)
 	rh.mismatch = c.mismatchOf(d, own.Problem)
 	rh.leftOut = d.stepsLeftOut
+	rh.backupsLeftOut = d.backupsLeftOut
 	rh.settingsLeftOut = d.settingsLeftOut
 	isOnDatabase := func(step sop.StepRecord) bool { return slices.Contains(rh.Captured.PostgresHosts, step.Host) }
 	rh.containersRunMore = ex.Postgres == nil && isUnderLoad && slices.ContainsFunc(rh.leftOut, isOnDatabase)
@@ -140,7 +141,7 @@ const PlanCheck = "same-as-production"
 // compareWithProduction records whether the twin planned as production would. If it did not, even a
 // violation says nothing about production.
 func (rh *rehearsal) compareWithProduction(sum *result.Summary) {
-	for _, s := range rh.leftOut {
+	for _, s := range slices.Concat(rh.leftOut, rh.backupsLeftOut) {
 		sum.NotRehearsed = append(sum.NotRehearsed, string(s.ID)+" "+s.Host)
 	}
 	for _, name := range rh.settingsLeftOut {

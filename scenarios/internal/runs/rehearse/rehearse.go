@@ -157,7 +157,9 @@ type rehearsal struct {
 	// set if a container lab could run some of them.
 	leftOut           []sop.StepRecord
 	containersRunMore bool
-	settingsLeftOut   []string // see planDifference
+	// See planDifference for these two.
+	backupsLeftOut  []sop.StepRecord
+	settingsLeftOut []string
 
 	// Of a twin that is made from the inventory:
 	hasCluster bool   // production has a cluster

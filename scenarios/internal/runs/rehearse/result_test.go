@@ -3,6 +3,7 @@ package rehearse
 import (
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -128,6 +129,30 @@ func TestTwinMayCreateADirectoryThatProductionHas(t *testing.T) {
 	production.Steps[0].Title = "create another directory"
 	differs, _ = compared(lab, production, planOf("make-dir m"))
 	require.Contains(t, differs, "only in the twin: make-dir m")
+}
+
+// A package leaves a file of comments on a new host. Production keeps a copy of it, and the twin has none.
+func TestBackupOfAFileIsAKnownLimit(t *testing.T) {
+	const write, config, unit = "write-config a", "back-up-config a", "back-up-unit a"
+	const named = "pass (not rehearsed: the backup of a replaced file)"
+	lab := planComparison{inLab: strings.Clone}
+	for name, c := range map[string]struct {
+		production, twin []string
+		verdict          string
+	}{
+		"both make it":            {[]string{config, write}, []string{config, write}, "pass"},
+		"only production":         {[]string{config, write}, []string{write}, named},
+		"of a unit":               {[]string{unit, config, write}, []string{config, write}, named},
+		"only on another host":    {[]string{config, write}, []string{"back-up-config b", write}, named},
+		"only the twin":           {[]string{write}, []string{config, write}, "pass"},
+		"the twin writes nothing": {[]string{config, write}, nil, "unknown: same-as-production"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			d := lab.compare(planOf(c.production...), planOf(c.twin...))
+			sum := concluded(t, &rehearsal{mismatch: lab.mismatchOf(d, ""), backupsLeftOut: d.backupsLeftOut})
+			require.Regexp(t, "^"+regexp.QuoteMeta(c.verdict)+"[:\n]", result.Conclusion(&sum))
+		})
+	}
 }
 
 func TestRerunIsNamed(t *testing.T) {
