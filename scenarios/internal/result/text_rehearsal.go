@@ -32,6 +32,12 @@ func NextStepsText(s *Summary) (text string) {
 // SettingNotRehearsed begins an entry of Summary.NotRehearsed that names a setting, and not a step.
 const SettingNotRehearsed = "setting "
 
+// BacksUpFile reports whether a step keeps a copy of a file that its plan replaces. A twin may not
+// need that step, because a capture does not have the file's text.
+func BacksUpFile(id sop.StepID) bool {
+	return id == sop.StepBackUpConfig || id == sop.StepBackUpUnit
+}
+
 // notRehearsedText names the work that Summary.NotRehearsed is part of, or returns "".
 func (s *Summary) notRehearsedText() string {
 	var names []string
@@ -53,7 +59,7 @@ func workOf(entry string) string {
 		return "the " + entry
 	case sop.StepID(id) == sop.StepRestart:
 		return "a member's restart for the clients"
-	case sop.StepID(id) == sop.StepBackUpConfig, sop.StepID(id) == sop.StepBackUpUnit:
+	case BacksUpFile(sop.StepID(id)):
 		return "the backup of a replaced file"
 	}
 	return "other steps for PostgreSQL"

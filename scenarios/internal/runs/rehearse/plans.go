@@ -38,7 +38,7 @@ func (c planComparison) compare(production, twin sop.PlanRecord) (d planDifferen
 		h := c.host(s.Host)
 		needsPatroni := actsOnRunningClient(s) && !c.postgresRuns
 		switch {
-		case backsUpFile(s):
+		case result.BacksUpFile(s.ID):
 			backups = append(backups, changesOf(s, strings.Clone)...)
 		case needsPatroni, stopsByChance(s, h), c.onlyLabHasClient(s, h), c.hasDirectory(production, s):
 		default:
@@ -48,7 +48,7 @@ func (c planComparison) compare(production, twin sop.PlanRecord) (d planDifferen
 	for _, s := range openSteps(production) {
 		switch {
 		case stopsByChance(s, c.host(c.inLab(s.Host))):
-		case backsUpFile(s):
+		case result.BacksUpFile(s.ID):
 			if len(changesWithout(changesOf(s, c.inLab), backups)) > 0 {
 				d.backupsLeftOut = append(d.backupsLeftOut, s)
 			}
@@ -68,12 +68,6 @@ func (c planComparison) compare(production, twin sop.PlanRecord) (d planDifferen
 		}
 	}
 	return d
-}
-
-// backsUpFile reports whether a step keeps a copy of a file that the plan replaces. Whether that is
-// needed depends on the file's text, which a capture does not have.
-func backsUpFile(s sop.StepRecord) bool {
-	return s.ID == sop.StepBackUpConfig || s.ID == sop.StepBackUpUnit
 }
 
 // isInherited reports whether a new member gets a setting that the other members have, and the capture does not.
