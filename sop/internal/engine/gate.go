@@ -16,6 +16,8 @@ type actionRule struct {
 	after []string // the rules that must come earlier
 	// notInRollback says why the actions of a rollback skip the rule. It is empty if they do not.
 	notInRollback string
+	// notForKeeper says the same for the writes of the keyKeeper.
+	notForKeeper string
 }
 
 // A gateFunc gets one step, or the steps of one batch.
@@ -39,9 +41,10 @@ func (r *run) actionRules(scope view.Scope) []actionRule {
 		apply:         forEachAction(probeClients),
 		notInRollback: "the record of the change has them, and they are probed after the rollback",
 	}, {
-		name:  "safeguards",
-		apply: r.requireSafeguards,
-		after: []string{"earlier command", "trial start", "clients before the change"},
+		name:         "safeguards",
+		apply:        r.requireSafeguards,
+		after:        []string{"earlier command", "trial start", "clients before the change"},
+		notForKeeper: "an observation can outlast the leader key; its transaction compares the keys that it has read",
 	}, {
 		name:  "writes of the remaining voters",
 		apply: r.probeRemainingVoters,
@@ -70,6 +73,7 @@ func (r *run) actionRules(scope view.Scope) []actionRule {
 		apply:         func(context.Context, []numberedStep) error { return r.checkNotAfter() },
 		after:         []string{"lock"},
 		notInRollback: "a rollback belongs to the change that it undoes",
+		notForKeeper:  "its writes protect the rows from a repair that has begun",
 	}, {
 		name:  "audit line",
 		apply: forEachAction(r.writeAuditLine),
@@ -86,10 +90,11 @@ func (r *run) actionRules(scope view.Scope) []actionRule {
 	}}
 }
 
-// passGate applies the rules to a step, to a batch, or to an action of a rollback. No action is sent without it.
+// passGate applies the rules to a step, to a batch, to an action of a rollback, or to a write of the keyKeeper.
+// No action is sent without it.
 func (r *run) passGate(ctx context.Context, scope view.Scope, steps ...numberedStep) error {
 	for _, rule := range r.actionRules(scope) {
-		if r.isRollback() && rule.notInRollback != "" {
+		if r.whyExempt(rule) != "" {
 			continue
 		}
 		if err := rule.apply(ctx, steps); err != nil {
@@ -97,6 +102,16 @@ func (r *run) passGate(ctx context.Context, scope view.Scope, steps ...numberedS
 		}
 	}
 	return nil
+}
+
+func (r *run) whyExempt(rule actionRule) string {
+	switch {
+	case r.isRollback():
+		return rule.notInRollback
+	case r.isKeeper:
+		return rule.notForKeeper
+	}
+	return ""
 }
 
 func forEachAction(apply func(context.Context, plan.Act) error) gateFunc {
@@ -150,7 +165,9 @@ func (r *run) checkLock(ctx context.Context, steps []numberedStep) error {
 			return r.checkLockOrClaim(ctx, name)
 		}
 	}
-	if r.plan.NoCluster || r.plan.ReadOnly {
+	// The keeper has the view in which the lock was taken. A lock on the hosts does not expire.
+	isLockedOnHosts := r.isKeeper && !grantsLeases(r.view)
+	if r.plan.NoCluster || r.plan.ReadOnly || isLockedOnHosts {
 		return nil
 	}
 	return r.checkLockHeld(ctx, r.view)

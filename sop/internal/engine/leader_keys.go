@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -33,7 +32,9 @@ const keyPollDelay = 500 * time.Millisecond
 type keyKeeper struct {
 	run       *run // a lane, whose view is that of the plan
 	keys      map[string]*keptKey
-	hasQuorum atomic.Bool // it has seen one
+	earlier   []view.KeptKey // those that earlier runs have abandoned
+	hasQuorum atomic.Bool    // it has seen one
+	isEnding  atomic.Bool    // the run was interrupted, so a pause has to take the place of each key
 }
 
 // A keptKey is the leader key of one scope.
@@ -44,9 +45,11 @@ type keptKey struct {
 	waiting atomic.Pointer[string] // why it is still kept
 	done    chan struct{}
 
-	// These are final once done is closed.
-	pausedFor string // why the run pauses the scope; empty if it does not
-	failure   error
+	// These are final once done is closed, or the keeper has stopped.
+	pausedFor   string // why the run pauses the scope; empty if it does not
+	failure     error
+	cannotPause bool      // etcd or the gate has refused the pause for good
+	expiresAt   time.Time // of the key's lease; zero until that was read
 }
 
 func (k *keptKey) isDone() bool {
@@ -67,7 +70,9 @@ func (r *run) actKeepingKeys(ctx context.Context) error {
 	if len(r.keeper.keys) == 0 {
 		return r.act(ctx)
 	}
-	keeping, stop := context.WithCancel(ctx)
+	r.keeper.earlier = r.observer.StateDir().ReadKeptKeys()
+	r.keeper.recordAbandonedKeys()
+	keeping, stop := context.WithCancel(context.WithoutCancel(ctx)) // it outlasts an interrupt
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer stop()
@@ -75,16 +80,25 @@ func (r *run) actKeepingKeys(ctx context.Context) error {
 	running.Go(func() { r.keeper.keep(keeping) })
 
 	err := r.act(ctx)
-	if err != nil && r.changed.Load() {
-		r.keeper.finish(ctx)
+	mayHaveQuorum := r.changed.Load() || r.keeper.run.view.Votes().HasQuorum()
+	if mayHaveQuorum {
+		r.keeper.finish(ctx, err)
 	}
 	stop()
 	running.Wait()
-	return r.keeper.outcome(err)
+	r.keeper.recordAbandonedKeys()
+	if mayHaveQuorum {
+		r.result.rowsAtRisk = r.keeper.risks()
+	}
+	if r.keeper.isEnding.Load() {
+		r.observePauses(ctx)
+	}
+	return r.keeper.outcome(ctx, err)
 }
 
 func (r *run) newKeyKeeper() *keyKeeper {
 	k := &keyKeeper{run: r.newLane(), keys: map[string]*keptKey{}}
+	k.run.isKeeper = true
 	for _, s := range r.plan.Steps() {
 		if pause := plan.StepExtrasOf(&s).KeepsKey; pause != nil {
 			k.keys[pause.Prefix] = &keptKey{pause: *pause, done: make(chan struct{})}
@@ -130,17 +144,26 @@ func (k *keyKeeper) askPatronis(ctx context.Context) {
 
 // keep connects again after any error, because its member may have been restarted.
 func (k *keyKeeper) keep(ctx context.Context) {
-	for len(k.open()) > 0 && ctx.Err() == nil {
-		c, err := k.run.observer.DialQuorum(ctx, k.run.view)
-		if err != nil {
-			continue
+	for len(k.open()) > 0 {
+		if c, err := k.run.observer.DialQuorum(ctx, k.run.view); err == nil {
+			k.hasQuorum.Store(true)
+			k.keepThrough(ctx, c)
+			_ = c.Close() // every request has been answered
 		}
-		k.hasQuorum.Store(true)
-		for err == nil && len(k.open()) > 0 {
-			failures := parallel.Errors(observe.MaxParallelRequests, k.open(), func(key *keptKey) error { return k.tend(ctx, c, key) })
-			err = cmp.Or(wait.Sleep(ctx, keyPollDelay), errors.Join(failures...))
+		if ctx.Err() != nil {
+			return
 		}
-		_ = c.Close() // every request has been answered
+	}
+}
+
+// keepThrough tends the keys on one connection, until none is left or a request fails.
+func (k *keyKeeper) keepThrough(ctx context.Context, c observe.Etcd) {
+	tend := func(key *keptKey) error { return k.tend(ctx, c, key) }
+	for len(k.open()) > 0 {
+		failures := parallel.Errors(observe.MaxParallelRequests, k.open(), tend)
+		if cmp.Or(wait.Sleep(ctx, keyPollDelay), errors.Join(failures...)) != nil {
+			return
+		}
 	}
 }
 
@@ -163,99 +186,104 @@ func (k *keyKeeper) tend(ctx context.Context, c observe.Etcd, key *keptKey) erro
 		close(key.done)
 		return nil
 	}
-	renewal := renewIfHalfSpent(ctx, c, clientv3.LeaseID(scope.LeaderLease))
-	if verdict == recovery.RenewKey {
-		return cmp.Or(renewal, k.updateStatus(ctx, c, key, scope))
+	renewal := k.renewIfHalfSpent(ctx, c, key, clientv3.LeaseID(scope.LeaderLease))
+	switch {
+	case verdict == recovery.PauseNow:
+		return k.pause(ctx, c, key, scope, why)
+	case k.isEnding.Load():
+		return k.pause(ctx, c, key, scope, "the run was interrupted")
 	}
-	key.pausedFor = why
-	key.failure = key.CheckNotOvertaken(scope.Keys)
-	err = k.pause(ctx, c, key, scope)
-	if plan.IsEtcdError(err, rpctypes.ErrNoSpace, rpctypes.ErrPermissionDenied) { // another attempt would fail too
-		key.failure = cmp.Or(key.failure, fmt.Errorf("%s has to be paused, because %s: %w", key.Name(), why, ExplainedError{err}))
-	} else if err != nil {
-		return err
-	}
-	close(key.done)
-	return nil
+	return cmp.Or(renewal, k.updateStatus(ctx, c, key, scope))
 }
 
 // renewIfHalfSpent does not renew sooner, because that would delay a failover that has to wait for the expiry.
-func renewIfHalfSpent(ctx context.Context, c observe.Etcd, lease clientv3.LeaseID) error {
+func (k *keyKeeper) renewIfHalfSpent(ctx context.Context, c observe.Etcd, key *keptKey, lease clientv3.LeaseID) error {
+	now := k.run.observer.Now()
 	if lease == clientv3.NoLease {
+		key.expiresAt = now // the key is gone
 		return nil
 	}
 	left, err := c.Lease().TimeToLive(ctx, lease)
-	if err == nil && 2*left.TTL <= left.GrantedTTL {
-		_, err = c.Lease().KeepAliveOnce(ctx, lease)
+	if err != nil {
+		return err
+	}
+	key.expiresAt = now.Add(time.Duration(left.TTL) * time.Second)
+	if 2*left.TTL > left.GrantedTTL {
+		return nil
+	}
+	if _, err = c.Lease().KeepAliveOnce(ctx, lease); err == nil {
+		key.expiresAt = now.Add(time.Duration(left.GrantedTTL) * time.Second)
 	}
 	return err
 }
 
 // updateStatus writes only over the value that it has read, because the leader writes that key too.
 func (k *keyKeeper) updateStatus(ctx context.Context, c observe.Etcd, key *keptKey, scope view.ScopeKeys) error {
-	status, name := key.CurrentStatus(scope.Keys), scope.Prefix+"status"
+	status := key.CurrentStatus(scope.Keys)
 	if status == "" {
 		return nil
 	}
-	note := fmt.Sprintf("%s gets the position of %s, so that maximum_lag_on_failover counts the rows of the outage", name, key.Primary)
-	if err := k.run.record(journal.Record{State: journal.Warned, Note: true, Detail: note}); err != nil {
-		return err
+	name := scope.Prefix + "status"
+	s := plan.Step{
+		ID:    plan.StepWaitPrimary,
+		Title: "correct the position of " + key.Name(),
+		Act:   plan.CorrectLeaderPosition{Prefix: scope.Prefix},
 	}
-	k.run.changed.Store(true)
-	isUnchanged := clientv3.Compare(clientv3.Value(name), "=", scope.Keys["status"])
-	_, err := c.KV().Txn(ctx).If(isUnchanged).Then(clientv3.OpPut(name, status)).Commit()
-	return err
-}
-
-// pause waits for no observation, because a replica may be about to take the key.
-func (k *keyKeeper) pause(ctx context.Context, c observe.Etcd, key *keptKey, keys view.ScopeKeys) error {
-	r := k.run
-	rec := journal.Record{State: journal.Recorded, StepID: plan.StepPausePatroni, Title: "pause Patroni of " + key.Name()}
-	if err := r.record(journal.RecordWithAction(rec, key.pause)); err != nil {
+	return k.write(ctx, s, func() error {
+		k.note(fmt.Sprintf("%s gets the position of %s, so that maximum_lag_on_failover counts the rows of the outage",
+			name, key.Primary))
+		isUnchanged := clientv3.Compare(clientv3.Value(name), "=", scope.Keys["status"])
+		_, err := c.KV().Txn(ctx).If(isUnchanged).Then(clientv3.OpPut(name, status)).Commit()
 		return err
-	}
-	r.changed.Store(true)
-	v := view.WithLiveScopes(r.view, []view.ScopeKeys{keys})
-	scope, _ := recovery.LiveScope(v, keys.Prefix)
-	return editKeys(ctx, c, scope.Scope, scope.ConfigRevision, scope.PauseEdits(v, key.pause))
-}
-
-// finish goes on after a step has failed, if the members that were started before it elect a leader.
-func (k *keyKeeper) finish(ctx context.Context) {
-	r := k.run
-	began := r.observer.Now()
-	_ = wait.Poll(ctx, keyPollDelay, func() error { // the failure of the step is the result
-		timeout := r.observer.Deadlines[plan.Brief]
-		if k.hasQuorum.Load() {
-			timeout = recovery.CrashRecoveryTime
-		}
-		if len(k.open()) > 0 && r.observer.Now().Sub(began) < timeout {
-			return errors.New("a leader key is still kept")
-		}
-		return nil
 	})
 }
 
-// outcome adds the keeper's result to that of the steps.
-func (k *keyKeeper) outcome(ofSteps error) error {
-	var paused pausedError
-	var failed error
-	failures := map[string]error{}
-	maps.Copy(failures, k.run.keyFailures)
-	for _, key := range k.keys {
-		switch {
-		case key.failure != nil:
-			failed, failures[key.pause.Prefix] = PostgresError{key.failure}, key.failure
-		case key.pausedFor != "":
-			paused = append(paused, key.Name()+" is paused, because "+key.pausedFor)
-		}
+// pause waits for no observation, because a replica may be about to take the key. It returns an error if
+// another attempt may succeed.
+func (k *keyKeeper) pause(ctx context.Context, c observe.Etcd, key *keptKey, keys view.ScopeKeys, why string) error {
+	key.pausedFor = why
+	key.failure = key.CheckNotOvertaken(keys.Keys)
+	s := plan.Step{ID: plan.StepPausePatroni, Title: "pause Patroni of " + key.Name(), Act: key.pause}
+	err := k.write(ctx, s, func() error {
+		v := view.WithLiveScopes(k.run.view, []view.ScopeKeys{keys})
+		scope, _ := recovery.LiveScope(v, keys.Prefix)
+		return editKeys(ctx, c, scope.Scope, scope.ConfigRevision, scope.PauseEdits(v, key.pause))
+	})
+	switch {
+	case errors.Is(err, observe.ErrLockLost), plan.IsEtcdError(err, rpctypes.ErrNoSpace, rpctypes.ErrPermissionDenied):
+		key.cannotPause = true
+		key.failure = cmp.Or(key.failure, fmt.Errorf("%s has to be paused, because %s: %w", key.Name(), why, ExplainedError{err}))
+	case err != nil:
+		key.waiting.Store(new(why + ", and the pause has failed: " + observe.Explain(err)))
+		return err
 	}
-	if len(paused) == 0 || errors.Is(ofSteps, context.Canceled) {
-		return cmp.Or(failed, ofSteps)
+	close(key.done)
+	return nil
+}
+
+// write takes the action of a step through the gate, and sends it on the keeper's connection. Unlike a step,
+// it goes on if the journal fails: a closed terminal or a full disk on the admin host must not cost rows.
+func (k *keyKeeper) write(ctx context.Context, s plan.Step, send func() error) error {
+	r := k.run.newLane() // the keys are tended in parallel
+	rec := journal.RecordWithAction(journal.Record{StepID: s.ID, Title: s.Title}, s.Act)
+	if err := r.passGate(ctx, view.Scope{}, numberedStep{s, rec}); err != nil {
+		return err
 	}
-	k.run.keyFailures = failures // they must not leave the other scopes paused
-	slices.Sort(paused)
-	return paused
+	_ = r.record(journal.RecordWithState(rec, journal.Recorded, "", 0))
+	r.changed.Store(true)
+	began := r.observer.Now()
+	err := send()
+	var answer string
+	if err != nil {
+		answer = observe.Explain(err)
+	}
+	_ = r.record(journal.RecordWithState(rec, journal.Answered, answer, r.observer.Now().Sub(began)))
+	return err
+}
+
+// note ignores a failure of the journal, as write does.
+func (k *keyKeeper) note(text string) {
+	_ = k.run.record(journal.Record{State: journal.Warned, Note: true, Detail: text})
 }
 
 // A pausedError is the setback after which the next plan gives some scopes their primaries by the rule.

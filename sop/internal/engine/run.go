@@ -35,6 +35,7 @@ type run struct {
 	watch     *postgresWatch // nil if no PostgreSQL is known, and before the steps
 	undo      []plan.Act     // the actions of a rollback, while they are applied
 	inLane    bool           // other steps run in parallel, and changes are checked after all of them
+	isKeeper  bool           // this copy makes the writes of the keyKeeper
 
 	// waitedUntil is when a lane got its turn, if it had to wait. What it has seen before is too old.
 	waitedUntil time.Time
@@ -390,7 +391,7 @@ func (r *run) finish(ctx context.Context) error {
 	if err := r.compareAtEnd(ctx); err != nil {
 		return r.recordFailure(err)
 	}
-	if err := r.judgeClients(ctx); err != nil {
+	if err := r.giveVerdict(ctx); err != nil {
 		return r.recordFailure(err)
 	}
 	end := journal.Record{State: journal.Finished, Term: agreedTerm(r.view)}
@@ -398,6 +399,12 @@ func (r *run) finish(ctx context.Context) error {
 		end.Cluster = view.ID(r.view.ClusterID())
 	}
 	return r.record(end)
+}
+
+// giveVerdict judges the clients, and what has become of the leader keys that an earlier run could not keep.
+func (r *run) giveVerdict(ctx context.Context) error {
+	ofClients := r.judgeClients(ctx)
+	return errors.Join(r.checkAbandonedKeys(ctx), ofClients)
 }
 
 // finishWithoutSteps ends a run whose plan is empty. It does what a killed run may have left undone.
@@ -418,7 +425,7 @@ func (r *run) finishWithoutSteps(ctx context.Context) error {
 	if err := r.recordClientsWithoutSteps(); err != nil {
 		return err
 	}
-	if err := r.judgeClients(ctx); err != nil {
+	if err := r.giveVerdict(ctx); err != nil {
 		return r.recordFailure(err)
 	}
 	return r.record(journal.Record{State: journal.Finished, Detail: "nothing to do"})

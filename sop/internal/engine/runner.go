@@ -56,6 +56,7 @@ type Result struct {
 	Took    time.Duration
 
 	postgresChanges []health.PostgresChange
+	rowsAtRisk      []string // see RowsAtRiskOf
 }
 
 // ErrUndecided means that a change was sent and its outcome is unknown.

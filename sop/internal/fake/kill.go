@@ -28,6 +28,16 @@ func (g *Rig) Count(p plan.Procedure, waive ...string) (n int) {
 // Settle waits for the delayed effects of a run: removed members stop and leases expire.
 func (g *Rig) Settle() { time.Sleep(15 * time.Second) }
 
+// LetPatroniLoop lets time pass in steps, so that each loop of Patroni sees the leases that have expired before it.
+func (g *Rig) LetPatroniLoop(d time.Duration) {
+	for range d / LoopWait {
+		time.Sleep(LoopWait)
+		g.World.Mu.Lock()
+		g.World.Tick()
+		g.World.Mu.Unlock()
+	}
+}
+
 type sweep struct {
 	Name    string
 	Hosts   int

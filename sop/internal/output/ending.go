@@ -275,6 +275,8 @@ func (o Ending) safetyText(open []plan.Step) string {
 	const yes, no = "Safe to walk away: ", "NOT safe to walk away: "
 	down, risk, postgres := whyNotServing(v), cmp.Or(guard.DataRisk(v), guard.QuotaRisk(v)), o.postgresProblem()
 	switch {
+	case len(engine.RowsAtRiskOf(o.Result)) > 0:
+		return no + strings.Join(engine.RowsAtRiskOf(o.Result), " ")
 	case errors.Is(o.Err, engine.ErrUndecided):
 		return no + "a change was sent, and it is not yet known whether it took effect."
 	case down == "" && o.Err == nil && risk != "":

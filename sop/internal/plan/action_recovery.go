@@ -93,6 +93,19 @@ func (a PausePatroni) String() string { return "add the pause to " + a.Prefix + 
 // ByHand implements Act.
 func (a PausePatroni) ByHand(view.View) []string { return []string{"patronictl pause --wait"} }
 
+// CorrectLeaderPosition gives the key "status" of a scope the position of the instance that is to lead. It is
+// no step of a plan: the engine sends it while it keeps the leader key.
+type CorrectLeaderPosition struct{ Prefix string }
+
+func (a CorrectLeaderPosition) String() string {
+	return "correct the leader's position in " + a.Prefix + "status"
+}
+
+// ByHand implements Act.
+func (a CorrectLeaderPosition) ByHand(view.View) []string {
+	return []string{"# by hand, maximum_lag_on_failover does not count the rows of the outage"}
+}
+
 // ResumePatroni ends the pause of a scope.
 type ResumePatroni struct{ Prefix string }
 

@@ -103,7 +103,7 @@ func declaredActionTraits(a Act) ActionTraits {
 		return ActionTraits{Kind: ActCompact, Idempotent: true, Timeout: Rewriting, ClassifyError: JudgeEtcdError}
 	case ClearAlarm:
 		return ActionTraits{Kind: ActDisarmAlarm, Idempotent: true, ClassifyError: JudgeEtcdError}
-	case ElectPrimary, RecordDivergence:
+	case ElectPrimary, RecordDivergence, CorrectLeaderPosition:
 		return ActionTraits{Kind: ActWriteLeaderKeys, Idempotent: true, ClassifyError: judgeKeyEdit}
 	case PausePatroni:
 		return ActionTraits{Kind: ActPausePatroni, Idempotent: true, ClassifyError: judgeKeyEdit}

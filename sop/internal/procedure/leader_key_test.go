@@ -1,7 +1,9 @@
 package procedure_test
 
 import (
+	"context"
 	"errors"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -220,5 +222,37 @@ func TestAReplicaThatHasWonIsReported(t *testing.T) {
 		require.Regexp(s.T, "pg-test-1 on .* has taken the leader key.*copy /pg/data on "+s.primary().Name+".*NOT safe",
 			oneLine(s.Ending(startAll)))
 		require.True(s.T, s.primary().Patroni.Down)
+	})
+}
+
+// The interrupt comes at any record of the journal, so also while the run waits.
+func TestRepairsSurviveAnInterrupt(t *testing.T) {
+	testenv.Slow(t)
+	sweep := func(s site, repair plan.Procedure) {
+		clone := func() site { return site{s.Clone(filepath.Join(fake.TempDir(s.T), "cut"))} }
+		counting := clone().admin()
+		s.MustAs(counting, repair)
+		for _, n := range fake.SweepPoints(s.Rig, len(counting.Records)) {
+			cut := clone()
+			op := cut.admin()
+			ctx, interrupt := context.WithCancel(s.T.Context())
+			op.On = func(r journal.Record) {
+				if r.Seq == n {
+					interrupt()
+				}
+			}
+			result, _ := op.DoCtx(ctx, repair) // lanes race, so it may have ended before
+			interrupt()
+			if len(engine.RowsAtRiskOf(result)) == 0 { // otherwise it has asked for a second run at once
+				cut.LetPatroniLoop(2 * time.Minute)
+			}
+			cut.MustAs(cut.admin(), repair)
+			cut.requireAllRows(op.Transcript())
+		}
+	}
+	forEachRepair(t, sweep)
+	afterPowerCut(t, "the leader key is kept", func(s site) {
+		s.primary().Patroni.On = false
+		sweep(s, startAll)
 	})
 }

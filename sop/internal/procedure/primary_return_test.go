@@ -576,7 +576,7 @@ func TestRepairsSurviveAKill(t *testing.T) {
 			_, at, err := cut.admin().DieAt(n, p) // lanes race, so a run may have fewer points
 			require.NoError(s.T, err)
 			s.T.Logf("killed at %+v", at)
-			time.Sleep(time.Minute)
+			cut.LetPatroniLoop(time.Minute)
 			finish(cut, n)
 			cut.requireAllRows()
 		}

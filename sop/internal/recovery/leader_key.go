@@ -148,7 +148,7 @@ const (
 // A KeyWatch follows one scope from the return of the quorum until its leader key need not be kept any more.
 type KeyWatch struct {
 	Return
-	limit               time.Duration
+	ttl, limit          time.Duration
 	began, lastProgress time.Time
 	position            int64 // that a chosen replica has last reported
 }
@@ -157,7 +157,8 @@ type KeyWatch struct {
 func (s Scope) WatchKey(v view.View) *KeyWatch {
 	r := Return{Paused: Live{Scope: s}.Choice(v), Precaution: KeepKey}
 	r.excuseMissing(v)
-	return &KeyWatch{Return: r, limit: s.Timing(v).reconnectTime()}
+	timing := s.Timing(v)
+	return &KeyWatch{Return: r, ttl: timing.TTL, limit: timing.reconnectTime()}
 }
 
 // CurrentStatus returns the key "status" with the position of the chosen instance, or "" if that would change no

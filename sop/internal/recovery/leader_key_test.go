@@ -1,7 +1,9 @@
 package recovery
 
 import (
+	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -162,6 +164,38 @@ func TestOnlyThePageLeaderShowsThatPatroniHasTheKey(t *testing.T) {
 		h.Facts.HTTP = map[string]host.Reply{view.InstanceURL(v, h, w.Primary.Config, "leader"): {Status: status}}
 		require.Equal(t, want, w.ReportOf(v, h).HoldsKey)
 	}
+}
+
+func TestWhatBecameOfAnAbandonedKey(t *testing.T) {
+	o := stoppedEtcd() // the primary is at 9, and the replica at 5
+	kept := o.scope().WatchKey(o.site.View()).Record("startMember")
+	row := viewtest.RowsOf(t, func(o *outage) string {
+		fate := o.scope().fateOf(kept, nil)
+		return fmt.Sprintf("lost=%t open=%t", fate.Loss != "", fate.IsOpen)
+	})
+	const settled, open, lost, gone = "lost=false open=false", "lost=false open=true", "lost=true open=true", "lost=true open=false"
+	now := func(keys ...string) *outage { return stoppedEtcd().serving(keys...) }
+	row("nobody leads", now("leader", ""), open)
+	row("the key still names the last primary", now("leader", "a"), open)
+	row("that one leads", now("leader", "a").a("running primary"), settled)
+	row("the replica has just taken the key", now("leader", "b"), lost)
+	row("its timeline lacks WAL", now("leader", "b", "history", "[[1,5]]"), lost)
+	row("and the last primary follows it", now("leader", "b", "history", "[[1,5]]").a("running replica streaming"), gone)
+	row("it had caught up", now("leader", "b", "history", "[[1,9]]"), settled)
+	row("an instance that was silent has just taken the key", now("leader", "x"), open)
+	row("the scope has another database", now("leader", "b", "initialize", "7000000000000000002"), settled)
+}
+
+func TestTheRowsAtRisk(t *testing.T) {
+	row := viewtest.RowsOf(t, func(o *outage) string {
+		_, instances, _ := strings.Cut(o.scope().WatchKey(o.site.View()).DescribeRowsAtRisk(), "promotes ")
+		return instances
+	})
+	equal := func() *outage { return stoppedEtcd().b(aReplica, followsA, caughtUp) }
+	row("a replica lags", stoppedEtcd(), "b on "+hostB+", which lacks 4 B of WAL.")
+	row("it lacks a slot", equal().a("stopped primary slot"), "b on "+hostB+".")
+	row("a replica is silent", equal().c("silent"), "c on "+hostC+", which cannot be read.")
+	row("the last primary is", equal().a("silent").c(aReplica, followsA), "c on "+hostC+", which lacks 5 B of WAL.")
 }
 
 func TestWhenAScopeHasAPrimaryAgain(t *testing.T) {

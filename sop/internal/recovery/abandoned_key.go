@@ -1,0 +1,120 @@
+package recovery
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
+	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// A run abandons a leader key if it is killed, or if it ends while etcd cannot store a pause. The key then expires.
+
+// DescribeRowsAtRisk says what a promotion would lose.
+func (w *KeyWatch) DescribeRowsAtRisk() string {
+	var lacks []string
+	for _, i := range w.Instances {
+		switch {
+		case i.isSilent() && i.Host != w.GivesUp:
+			lacks = append(lacks, i.String()+", which cannot be read")
+		case !slices.ContainsFunc(w.lagging(), i.is):
+		case i.WAL.End < w.Primary.WAL.End:
+			lacks = append(lacks, fmt.Sprintf("%s, which lacks %s of WAL", i, walBetween(i.WAL.End, w.Primary.WAL.End)))
+		default:
+			lacks = append(lacks, i.String())
+		}
+	}
+	return fmt.Sprintf("Without a pause, %s loses the rows that only %s has if Patroni promotes %s.",
+		w.Name(), w.Primary, strings.Join(lacks, ", or "))
+}
+
+func walBetween(from, to pgdata.LSN) string { return textfmt.Bytes(int64(to - from)) }
+
+// DescribeTimeLeft says when that can happen. expiresAt is zero if etcd has not served since the outage.
+func (w *KeyWatch) DescribeTimeLeft(expiresAt, now time.Time) string {
+	left := int(expiresAt.Sub(now).Seconds())
+	switch {
+	case expiresAt.IsZero():
+		return fmt.Sprintf("The leader key prevents that for only %d seconds once etcd has a quorum, "+
+			"so run the same command again at once.", int(w.ttl.Seconds()))
+	case left > 0:
+		return fmt.Sprintf("The leader key prevents that for only %d more seconds, so run the same command again at once.", left)
+	}
+	return "The leader key is gone, so that can happen at any moment."
+}
+
+// Record returns what a later run needs for FateOf.
+func (w *KeyWatch) Record(target string) view.KeptKey {
+	i := w.Primary
+	kept := view.KeptKey{
+		Prefix: w.Prefix, By: target,
+		Host: i.Host, Name: i.Name, DataDir: i.Config.DataDir, WAL: i.WAL,
+	}
+	for _, other := range w.lagging() {
+		kept.Lagging = append(kept.Lagging, other.Name)
+	}
+	return kept
+}
+
+// A Fate is what has become of the rows that an abandoned key protected.
+type Fate struct {
+	// Loss says which promotion has left them behind, and Advice how to save them. Both are empty if none has.
+	Loss, Advice string
+	// IsOpen is set if a later run has to check again.
+	IsOpen bool
+}
+
+// FateOf needs the keys of the scope. A loss is reported until the instance with the rows runs again, or is given up.
+func FateOf(v view.View, kept view.KeptKey) Fate {
+	if !view.HasReadKeysOf(v, kept.Prefix) {
+		return Fate{IsOpen: true}
+	}
+	live, _ := LiveScope(v, kept.Prefix)
+	return live.fateOf(kept, view.ExtrasOf(&v).WaivedSafeguards)
+}
+
+func (s Scope) fateOf(kept view.KeptKey, waived []string) Fate {
+	holder := s.keys["leader"]
+	switch {
+	case s.keys["initialize"] != kept.WAL.SystemID, isWaived(waived, kept.Host):
+		return Fate{}
+	case holder == "":
+		return Fate{IsOpen: true}
+	case holder == kept.Name:
+		return Fate{IsOpen: !s.HasLeaderKey()}
+	}
+	lacks := "rows"
+	switch at, hasForked := s.forkFrom(kept.WAL.Timeline); {
+	case hasForked && at < kept.WAL.End:
+		lacks = walBetween(at, kept.WAL.End) + " of WAL"
+	case hasForked:
+		return Fate{}
+	case !slices.Contains(kept.Lagging, holder): // a new leader writes the key "history" only after its promotion
+		return Fate{IsOpen: true}
+	}
+	fate := Fate{Loss: fmt.Sprintf("%s of %s was promoted after %s had ended too early, and lacks %s that %s on %s had",
+		holder, s.Name(), kept.By, lacks, kept.Name, kept.Host)}
+	if i, _ := s.named(kept.Name); i.Streams() {
+		fate.Advice = fmt.Sprintf("%s has lost rows. Patroni has made %s a replica, so %s there no longer has them.",
+			s.Name(), i, kept.DataDir)
+		return fate
+	}
+	fate.IsOpen = true
+	fate.Advice = fmt.Sprintf("Rows of %s are only in %s on %s, and Patroni removes them when it runs there. "+
+		"Copy that directory while Patroni and PostgreSQL are stopped. Then start Patroni, or add %s.",
+		s.Name(), kept.DataDir, kept.Host, waiverFor(kept.Host))
+	return fate
+}
+
+// forkFrom returns where a promotion has left a timeline.
+func (s Scope) forkFrom(timeline int) (at pgdata.LSN, hasForked bool) {
+	for _, f := range s.failovers() {
+		if f.Fork.From == timeline {
+			return f.Fork.At, true
+		}
+	}
+	return 0, false
+}
