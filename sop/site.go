@@ -122,6 +122,8 @@ func (s *Site) FindPassword(ctx context.Context) {
 
 // Connect begins to connect to the hosts of the members and to further hosts, so that the first
 // observation of each waits less. It does not wait, and leaves all errors to that observation.
+// From then on until Close, observations wait only once for a host that does not answer. It is
+// tried again in the background, and is read again as soon as it answers.
 func (s *Site) Connect(ctx context.Context, further ...string) { s.inner().Connect(ctx, further...) }
 
 // Close closes the connections and removes temporary files.

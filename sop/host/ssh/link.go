@@ -20,7 +20,8 @@ const (
 	// lingering is how long the children of an exited process may keep its streams open.
 	lingering = 200 * time.Millisecond
 	// retryWait is how long a caller waits for a connection if the last attempt took longer than
-	// that to fail. A silent host therefore costs the full timeout only once.
+	// that to fail. A silent host therefore costs the full timeout only once. For as long after
+	// that failure, callers do not wait at all.
 	retryWait = time.Second
 	// glance is the polling interval for a control socket to appear.
 	glance = 10 * time.Millisecond
@@ -46,7 +47,8 @@ type link struct {
 	mu          sync.Mutex
 	attempt     *attempt
 	tries       int
-	slowFailure error // error of the last attempt, if that took longer than retryWait
+	slowFailure error     // error of the last attempt, if that took longer than retryWait
+	failedAt    time.Time // of slowFailure
 	idle        []*session
 	tunnels     int // open ones
 	connections int
@@ -100,8 +102,11 @@ func (l *link) connect(ctx context.Context) (*attempt, error) {
 		l.attempt = a
 		go l.try(a, l.make)
 	}
-	failed := l.slowFailure
+	failed, failedAt := l.slowFailure, l.failedAt
 	l.mu.Unlock()
+	if failed != nil && time.Since(failedAt) < retryWait {
+		return nil, failed
+	}
 	var enough <-chan time.Time
 	if failed != nil {
 		timer := time.NewTimer(retryWait)
@@ -132,6 +137,7 @@ func (l *link) try(a *attempt, dial func(*attempt)) {
 	l.slowFailure = nil
 	if wasSlow {
 		l.slowFailure = a.err
+		l.failedAt = time.Now()
 	}
 	close(a.done)
 }
@@ -140,7 +146,7 @@ func (l *link) make(a *attempt) {
 	l.client.logins.run(l.client.ctx, func() bool {
 		a.err = nil
 		l.logIn(a)
-		return a.err != nil && a.master != nil && wasDropped(a.master.stderr.String())
+		return a.err != nil && a.master != nil && wasDropped(a.master)
 	})
 }
 
@@ -156,17 +162,20 @@ func (l *link) logIn(a *attempt) {
 		return
 	}
 	a.master = p
+	began := time.Now()
 	tick := time.NewTicker(glance)
 	defer tick.Stop()
 	for {
 		select {
 		case <-p.done:
-			a.err = l.explainHostKey(ctx, unreachable(l.spec, p.stderr.String()))
+			a.err = l.explainHostKey(ctx, loginFailure(l.spec, p, time.Since(began)))
 			return
 		case <-ctx.Done():
 			p.signal(syscall.SIGTERM)
 			<-p.done
-			a.err = unreachable(l.spec, strings.TrimSpace(p.stderr.String()+"\nssh had not connected after "+limit.String()+"; "+varname.ForSlowHosts))
+			late := unreachable(l.spec, p.stderr.String()+"\nssh had not connected after "+limit.String()+"; "+varname.ForSlowHosts)
+			late.isSilent = true
+			a.err = late
 			return
 		case <-tick.C:
 			if _, err := os.Stat(a.socket); err == nil {

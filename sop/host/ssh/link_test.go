@@ -19,13 +19,15 @@ func TestConnectingAfterAFailure(t *testing.T) {
 	refused, timedOut, connected := ending{errEarlier, 20 * time.Millisecond}, ending{errEarlier, handshake}, ending{nil, slowHandshake}
 	for name, c := range map[string]struct {
 		earlier []ending
+		idle    time.Duration // since the last of those
 		waits   time.Duration
 		err     error
 	}{
-		"sshd was not running yet":   {[]ending{refused}, slowHandshake, nil},
-		"the host did not answer":    {[]ending{timedOut}, retryWait, errEarlier},
-		"the host has booted since":  {[]ending{timedOut, refused}, slowHandshake, nil},
-		"a slow connection was lost": {[]ending{timedOut, connected}, slowHandshake, nil},
+		"sshd was not running yet":   {[]ending{refused}, 0, slowHandshake, nil},
+		"the host did not answer":    {[]ending{timedOut}, retryWait, retryWait, errEarlier},
+		"it has only just timed out": {[]ending{timedOut}, 0, 0, errEarlier},
+		"the host has booted since":  {[]ending{timedOut, refused}, 0, slowHandshake, nil},
+		"a slow connection was lost": {[]ending{timedOut, connected}, 0, slowHandshake, nil},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			l := newLink(nil, Spec{}, "")
@@ -40,6 +42,7 @@ func TestConnectingAfterAFailure(t *testing.T) {
 			for _, e := range c.earlier {
 				<-start(e).done
 			}
+			<-time.After(c.idle)
 			l.attempt = start(connected)
 			defer func() { <-l.attempt.done }()
 

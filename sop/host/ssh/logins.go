@@ -2,6 +2,7 @@ package ssh
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -67,9 +68,32 @@ func (q *loginQueue) enter(ctx context.Context) (leave func()) {
 	}
 }
 
-// wasDropped reports whether ssh says that a connection was closed before sshd sent its version. It says the
-// same if a jump host could not reach the host, but then with the reason.
-func wasDropped(said string) bool {
+// wasDropped reports whether ssh has ended because its connection was closed before sshd sent its version. It says
+// the same if a jump host could not reach the host, but then with the reason. Since OpenSSH 9.5 that message
+// is below LogLevel=ERROR. A higher level would also print sshd's banner, whose words could pass for errors.
+func wasDropped(ssh *process) bool {
+	const failed = 255
+	said := ssh.stderr.String()
+	if said == "" {
+		return ssh.status() == failed
+	}
 	return textfmt.ContainsAny(said, "kex_exchange_identification", "ssh_exchange_identification", "Connection closed by", "Connection reset by") &&
 		!textfmt.ContainsAny(said, "open failed", "forwarding failed", "Permission denied", "Host key", "timed out")
+}
+
+// loginFailure explains why ssh has ended without a connection, after some time.
+func loginFailure(s Spec, ssh *process, took time.Duration) *Unreachable {
+	said := ssh.stderr.String()
+	switch {
+	case said != "":
+	case wasDropped(ssh):
+		said = "the connection was closed before the login: sshd may be at its limit MaxStartups, " +
+			"or a jump host cannot reach the host"
+	default:
+		said = fmt.Sprintf("ssh ended without a message (%v)", ssh.cmd.ProcessState)
+	}
+	u := unreachable(s, said)
+	jumpHostGaveUp := wasDropped(ssh) && took > loginTurn
+	u.isSilent = jumpHostGaveUp || textfmt.ContainsAny(said, "timed out", "No route to host", "Host is down")
+	return u
 }

@@ -2,9 +2,12 @@ package ssh_test
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"net"
 	"os"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -18,6 +21,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
+// dropInLog matches the line of OpenSSH 9 and that of OpenSSH 10.
+var dropInLog = regexp.MustCompile(`(?i)drop connection #.* maxstartups`)
+
 // One sshd stands for the jump host: the logins of all hosts count against its MaxStartups.
 func TestManyLoginsAtOneSSHD(t *testing.T) {
 	testenv.Slow(t)
@@ -29,7 +35,7 @@ func TestManyLoginsAtOneSSHD(t *testing.T) {
 	}
 	drops := func() int {
 		log, _ := os.ReadFile(r.log) // it counts none then
-		return strings.Count(strings.ToLower(string(log)), "past maxstartups")
+		return len(dropInLog.FindAll(log, -1))
 	}
 	others := r.beginLogins(10)
 	before := drops()
@@ -45,6 +51,30 @@ func TestManyLoginsAtOneSSHD(t *testing.T) {
 		require.NoError(t, conn.Close())
 	}
 	require.NoError(t, <-ended)
+}
+
+// These are the ways in which ssh ends without a connection. A script takes its place.
+func TestWhyALoginHasFailed(t *testing.T) {
+	for name, c := range map[string]struct {
+		script, reason string
+		isSilent       bool
+	}{
+		"a drop, since OpenSSH 9.5": {"exit 255", "closed before the login", false},
+		"no message":                {"exit 3", "ssh ended without a message (exit status 3)", false},
+		"no route":                  {"echo 'No route to host' >&2; exit 255", "No route to host", true},
+		"a timeout":                 {"echo 'Connection timed out' >&2; exit 255", "Connection timed out", true},
+		"a refusal":                 {"echo 'Connection refused' >&2; exit 255", "Connection refused", false},
+		"a denial":                  {"echo 'Permission denied (publickey).' >&2; exit 255", "Permission denied", false},
+	} {
+		program := filepath.Join(t.TempDir(), "ssh")
+		require.NoError(t, os.WriteFile(program, []byte("#!/bin/sh\n"+c.script+"\n"), 0o755))
+		client, err := ssh.New(ssh.Config{Program: program})
+		require.NoError(t, err)
+		_, err = client.Host(ssh.Spec{Name: "db", Addr: "127.0.0.1"}).Look(t.Context(), host.Question{})
+		require.NoError(t, client.Close())
+		require.ErrorContains(t, err, c.reason, name)
+		require.Equal(t, c.isSilent, errors.Is(err, os.ErrDeadlineExceeded), name)
+	}
 }
 
 // beginLogins returns connections that sshd has accepted, and that do not log in.

@@ -2,6 +2,7 @@ package ssh
 
 import (
 	"fmt"
+	"os"
 	"regexp"
 	"strings"
 
@@ -18,6 +19,7 @@ type Unreachable struct {
 	Hint string // suggested fix; may be empty
 
 	password bool // the host answered, and sudo lacks a valid password
+	isSilent bool // no sshd answered the login
 	// commands are those at the end of the Hint, each on a line of its own, and prose is the rest of it.
 	prose, commands string
 }
@@ -56,8 +58,10 @@ func (u *Unreachable) advise(prose string, commands ...string) *Unreachable {
 }
 
 // Is reports whether target is host.ErrSudoPassword and the cause is a missing or wrong sudo
-// password.
-func (u *Unreachable) Is(target error) bool { return u.password && target == host.ErrSudoPassword }
+// password, or whether it is os.ErrDeadlineExceeded and the login got no answer at all.
+func (u *Unreachable) Is(target error) bool {
+	return (u.password && target == host.ErrSudoPassword) || (u.isSilent && target == os.ErrDeadlineExceeded)
+}
 
 // Unwrap returns host.ErrUnreachable.
 func (u *Unreachable) Unwrap() error { return host.ErrUnreachable }

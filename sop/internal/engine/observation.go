@@ -17,10 +17,27 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// observeFirst makes the first observation of a run. It waits for members that an interrupted run
-// restarted and that are still starting. If that wait times out, the safeguards report the
-// state that they find.
-func (r *run) observeFirst(ctx context.Context, forReal bool) (v view.View, err error) {
+// observeFirst makes the first observation of a run. It makes it again if a silent host answers whose data the
+// plan would give up.
+func (r *run) observeFirst(ctx context.Context, forReal bool) (view.View, error) {
+	defer r.observer.RememberSilence(ctx)()
+	var awaited []string
+	for {
+		v, err := r.observeWithEvidence(ctx, forReal)
+		if err != nil {
+			return v, err
+		}
+		answered, err := r.awaitHostsAtRisk(ctx, v, awaited, forReal)
+		if len(answered) == 0 || err != nil {
+			return v, err
+		}
+		awaited = append(awaited, answered...)
+	}
+}
+
+// observeWithEvidence observes all that a plan and its safeguards read. It waits for members that an interrupted
+// run restarted and that are still starting. If that wait times out, the safeguards report the state that they find.
+func (r *run) observeWithEvidence(ctx context.Context, forReal bool) (v view.View, err error) {
 	r.observer.ForgetSurvey()
 	defer r.observer.PrepareHealth(ctx)()
 	defer func() {
@@ -101,7 +118,6 @@ func (r *run) observeForPlan(ctx context.Context, forReal bool) (view.View, erro
 		return first, err
 	}
 	whole, err := r.observer.Observe(ctx, r.planScope(forReal))
-	r.noteOutage(whole)
 	if err != nil || !whole.Exists() {
 		return whole, err
 	}

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"context"
-	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -27,12 +26,4 @@ func (r *run) beginReadingPostgres(ctx context.Context, v view.View) bool {
 		state.OnlyRepairs = true
 	}
 	return true
-}
-
-// noteOutage spares the later observations the silent hosts, if the run starts members for which PostgreSQL waits.
-func (r *run) noteOutage(v view.View) {
-	target, _, _ := strings.Cut(r.procedure.String(), " ")
-	if !v.Linear && recovery.StartsMembers(target) && recovery.MayNeedPrecaution(v) {
-		r.observer.Run().EndsOutage.Store(true)
-	}
 }

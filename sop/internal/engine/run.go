@@ -284,6 +284,7 @@ func (r *run) observeUnderLock(ctx context.Context) error {
 	scope := r.scope(r.subjects(), fact.EveryHost, fact.InventoryWritable)
 	var failed error
 	_ = r.retry(ctx, func() (final bool, err error) { // the safeguards report a host that stays silent
+		r.observer.AwaitAnswer(ctx, r.observer.Deadlines[plan.Inspecting], fallenSilent(before, r.view)...)
 		r.view, failed = r.observer.Observe(ctx, scope)
 		return failed != nil, errors.Join(failed, stillReachable(before, r.view))
 	}, r.reportRetry)

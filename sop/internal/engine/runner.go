@@ -106,6 +106,7 @@ func (r *Runner) TakeAwayLock() *observe.RunLock {
 // can be called again after any outcome.
 func (r *Runner) Do(ctx context.Context, p plan.Procedure) (Result, error) {
 	ctx = etcdclient.AllowChanges(ctx)
+	defer r.Site.RememberSilence(ctx)()
 	began := r.Site.Now()
 	defer func() { r.pausedForRule, r.keyFailures = nil, nil }()
 	for {

@@ -88,6 +88,9 @@ func countWithWarning(all []numberedStep, warning string) (n int) {
 // runNext runs the first of some steps, or the batch that begins with it. It returns how many those are.
 func (r *run) runNext(ctx context.Context, all []numberedStep) (int, error) {
 	s := all[0]
+	if err := r.awaitLastPrimary(ctx, s); err != nil {
+		return 0, err
+	}
 	if pause := plan.StepExtrasOf(&s.Step).KeepsKey; pause != nil {
 		return 1, r.runKeyStep(ctx, s, r.keeper.keys[pause.Prefix])
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -41,8 +40,6 @@ func (s *Observer) dialFromHosts(ctx context.Context, v view.View, peers []view.
 		return nil
 	}
 	q := host.Question{Dial: ports}
-	ctx, stop := context.WithTimeout(ctx, 2*s.Deadlines[plan.Inspecting])
-	defer stop()
 	askers := guard.ReachableHosts(v)
 	answers := make([]host.Facts, len(askers))
 	var wg sync.WaitGroup
@@ -50,7 +47,7 @@ func (s *Observer) dialFromHosts(ctx context.Context, v view.View, peers []view.
 		answers[i] = view.HostOrZero(v, spec.Name).Facts
 		unasked := slices.ContainsFunc(q.Dial, func(to string) bool { _, asked := answers[i].Dials[to]; return !asked })
 		if h, err := s.HostConn(spec); err == nil && unasked {
-			wg.Go(func() { answers[i], _ = h.Look(ctx, q) }) // a host that does not answer gives no evidence
+			wg.Go(func() { answers[i], _ = s.askHost(ctx, spec.Name, h, q, s.timeoutOf(q)) }) // a host that does not answer gives no evidence
 		}
 	}
 	wg.Wait()

@@ -39,6 +39,7 @@ func (s *Observer) hostQuestion(v view.View, spec inventory.Host, scope view.Sco
 	if scope.Reach || view.ScopeExtrasOf(&scope).ProbesLinks {
 		askPeerPorts(&q, v, spec, scope)
 	}
+	s.askAboutSilentMembers(&q, v, last, spec.Name)
 	addSettingsQueries(&q, v, spec.Name, scope, last)
 	addCertQueries(&q, spec.Name, last)
 	return q, programs

@@ -65,8 +65,10 @@ type inspection struct {
 
 func (s *Observer) observeHost(ctx context.Context, v view.View, spec inventory.Host, scope view.Scope) view.HostView {
 	in := s.newInspection(v, spec, scope)
-	if s.staysSilent(in.last, scope, spec.Name) {
-		return in.known
+	if last, isSilent := s.silenceOf(spec.Name, scope); isSilent {
+		in.result.Taken = last.began
+		in.result.Problem = problemText(last.failure)
+		return in.result
 	}
 	if glimpsed, isEnough := in.glimpse(ctx); isEnough {
 		return glimpsed
@@ -85,7 +87,7 @@ func (s *Observer) observeHost(ctx context.Context, v view.View, spec inventory.
 	s.connect(ctx, conn)
 	limited, stop := context.WithTimeout(ctx, s.timeoutOf(q))
 	defer stop()
-	if err := in.ask(limited, conn, q); err != nil {
+	if err := in.ask(ctx, limited, conn, q); err != nil {
 		in.result.Problem = problemText(err)
 		return in.result
 	}
@@ -123,20 +125,21 @@ func (s *Observer) newInspection(v view.View, spec inventory.Host, scope view.Sc
 	return in
 }
 
-// ask puts a question to the host, and reads the files that its answer names.
-func (in *inspection) ask(ctx context.Context, conn host.Host, q host.Question) error {
+// ask puts a question to the host, and reads the files that its answer names. limited is ctx with
+// the timeout of the inspection.
+func (in *inspection) ask(ctx, limited context.Context, conn host.Host, q host.Question) error {
 	extras := view.HostExtrasOf(&in.result)
 	extras.LastQuestion = q
 	askedAt := in.Now()
-	facts, err := conn.Look(ctx, q)
+	facts, err := in.askConnected(ctx, in.spec.Name, conn, q, in.timeoutOf(q), in.result.Taken)
 	if err != nil {
 		extras.LacksSudo = errors.Is(err, host.ErrSudoPassword)
-		extras.LoggedIn = !errors.Is(err, host.ErrUnreachable) && ctx.Err() == nil
+		extras.LoggedIn = !errors.Is(err, host.ErrUnreachable) && limited.Err() == nil
 		return err
 	}
 	skew := leastSkew(facts.Clock, askedAt, in.Now())
 	keepHostIdentity(&facts, in.known.Facts, q)
-	found, err := readNamedFiles(ctx, in.v, conn, in.spec, in.isOnlyClient,
+	found, err := readNamedFiles(limited, in.v, conn, in.spec, in.isOnlyClient,
 		extras.FoundInstallation, &facts, &extras.LastQuestion)
 	if err != nil {
 		return err

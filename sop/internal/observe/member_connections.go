@@ -19,7 +19,12 @@ func isAuthError(err error) bool {
 
 // Connect begins to connect to the hosts of the members and to further hosts, so that the first
 // observation of each waits less. It does not wait, and leaves all errors to that observation.
+// From then on until Close, a silent host costs one timeout, as it does in a run.
 func (s *Observer) Connect(ctx context.Context, further ...string) {
+	release := s.RememberSilence(ctx)
+	s.mu.Lock()
+	s.connectHolds = append(s.connectHolds, release)
+	s.mu.Unlock()
 	var v view.View
 	if s.readInventory(ctx, &v, view.Scope{Subjects: further}) != nil {
 		return
@@ -59,12 +64,9 @@ func (s *Observer) QueryHost(ctx context.Context, v view.View, name string, q ho
 	if err != nil {
 		return host.Facts{}, err
 	}
-	s.connect(ctx, h) // again, if the site has more hosts than connections
 	timeout := s.Deadlines[plan.Inspecting]
 	for _, t := range q.Trials {
 		timeout += time.Duration(t.Seconds*max(v.Wanted.TimeoutFactor, 1)) * time.Second
 	}
-	ctx, stop := context.WithTimeout(ctx, timeout)
-	defer stop()
-	return h.Look(ctx, q)
+	return s.askHost(ctx, name, h, q, timeout)
 }

@@ -57,10 +57,10 @@ func (s *Observer) SlowHosts(ctx context.Context, v view.View) (names []string) 
 	slow := make([]bool, len(v.Looks))
 	var wg sync.WaitGroup
 	for i, l := range v.Looks {
-		s.mu.Lock()
-		_, timedOut := s.timedOut[l.Endpoint]
-		s.mu.Unlock()
-		if timedOut {
+		if s.isSilentForAll(l.Host) && !l.Answers() {
+			continue
+		}
+		if _, timedOut := s.lastTimeout(l.Endpoint); timedOut {
 			wg.Go(func() { slow[i] = s.isOnlySlow(ctx, s.openMember(l.Endpoint), l.Endpoint) })
 		} else if h := view.LookExtrasOf(&l).ReportedHealth; h != nil && !v.Linear {
 			slow[i] = h.Stalls > 0 && len(h.Peers)+1 >= view.Quorum(len(v.Members))

@@ -164,14 +164,13 @@ func (s *Observer) queryDetailsOf(ctx context.Context, l *view.Look, scope view.
 func (s *Observer) queryMember(ctx context.Context, t memberTarget, scope view.Scope) view.Look {
 	l := view.Look{Endpoint: t.endpoint, Host: t.host}
 	patience := s.queryTimeout(scope)
-	s.mu.Lock()
-	missed, slow := s.timedOut[t.endpoint]
-	last := s.lastView
-	s.mu.Unlock()
-	i := slices.IndexFunc(last.Looks, func(o view.Look) bool { return o.Endpoint == t.endpoint })
-	if i >= 0 && !last.Looks[i].Answers() && s.staysSilent(last, scope, last.Looks[i].Host) {
-		return last.Looks[i]
+	if failure := s.silenceOfMember(t, scope); failure != nil {
+		l.Problem = Explain(failure)
+		return l
 	}
+	missed, slow := s.lastTimeout(t.endpoint)
+	last := s.LastObservation()
+	i := slices.IndexFunc(last.Looks, func(o view.Look) bool { return o.Endpoint == t.endpoint })
 	if slow && !scope.AllHosts && !view.ScopeExtrasOf(&scope).AllowsSlowMembers { // do not wait the full timeout at every poll
 		patience = missed.nextTimeout(patience)
 		const again = 2 * time.Second
@@ -188,7 +187,7 @@ func (s *Observer) queryMember(ctx context.Context, t memberTarget, scope view.S
 			l.Denied = l.Problem // with authentication enabled, 3.6.9 and newer deny even Status
 		}
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-			s.recordTimeout(t.endpoint, patience)
+			s.recordTimeout(t.endpoint, patience, err)
 		} else {
 			s.clearTimeout(t.endpoint)
 		}
@@ -294,6 +293,7 @@ func (s *Observer) readHash(ctx context.Context, c Etcd, l *view.Look, large boo
 type queryTimeoutRecord struct {
 	at      time.Time
 	timeout time.Duration // the timeout that expired
+	failure error
 }
 
 // nextTimeout returns the timeout for the next poll of the same endpoint. It starts at a quarter of
@@ -306,15 +306,23 @@ func (m queryTimeoutRecord) nextTimeout(all time.Duration) time.Duration {
 	return min(2*m.timeout, all)
 }
 
-func (s *Observer) recordTimeout(endpoint string, patience time.Duration) {
+// lastTimeout reports whether the last query at the address of an endpoint has timed out, with or without TLS.
+func (s *Observer) lastTimeout(endpoint string) (missed queryTimeoutRecord, hasTimedOut bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.timedOut[endpoint] = queryTimeoutRecord{s.Now(), patience}
+	missed, hasTimedOut = s.timedOut[view.WithoutScheme(endpoint)]
+	return missed, hasTimedOut
+}
+
+func (s *Observer) recordTimeout(endpoint string, patience time.Duration, failure error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.timedOut[view.WithoutScheme(endpoint)] = queryTimeoutRecord{s.Now(), patience, failure}
 }
 
 // clearTimeout records that a query of an endpoint ended in time, even if with an error.
 func (s *Observer) clearTimeout(endpoint string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.timedOut, endpoint)
+	delete(s.timedOut, view.WithoutScheme(endpoint))
 }

@@ -24,7 +24,7 @@ type Observer struct {
 // caches hold what earlier observations have learned.
 type caches struct {
 	mu           sync.Mutex
-	timedOut     map[string]queryTimeoutRecord // by endpoint; those that timed out in the last observation
+	timedOut     map[string]queryTimeoutRecord // by address:port; those that timed out in the last observation
 	logCache     map[string]cachedLog          // by host
 	programCache map[string]view.Program       // last result of reading each program to install, by path
 	learnerLags  map[uint64][]uint64
@@ -37,6 +37,9 @@ type caches struct {
 	survey        atomic.Pointer[view.CopySurvey]
 	plainSnapshot snapshotfile.PlainCopy
 	rulesOff      view.DataRuleSet // always empty in the product, which has no way to set it; see fake.DisableRules
+
+	silences     silences
+	connectHolds []func() // release what Connect holds of silences; guarded by mu
 
 	stateUpdates sync.Mutex // see statedir.Dir.Updates
 }
@@ -81,6 +84,13 @@ func (s *Observer) ForgetRecentViews() {
 
 // Close closes the connections and removes temporary files.
 func (s *Observer) Close() error {
+	s.mu.Lock()
+	holds := s.connectHolds
+	s.connectHolds = nil
+	s.mu.Unlock()
+	for _, release := range holds {
+		release()
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return errors.Join(s.plainSnapshot.Remove(), s.closeMembers())

@@ -121,9 +121,7 @@ func (s *Observer) readPasswordFile(ctx context.Context, spec inventory.Host) (s
 	if err != nil {
 		return "", err
 	}
-	ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Connecting]+s.Deadlines[plan.Inspecting])
-	defer stop()
-	facts, err := h.Look(ctx, host.Question{Files: []string{config.PassPath}})
+	facts, err := s.askHost(ctx, spec.Name, h, host.Question{Files: []string{config.PassPath}}, s.Deadlines[plan.Inspecting])
 	f := facts.Files[config.PassPath]
 	switch {
 	case err != nil:

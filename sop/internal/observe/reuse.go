@@ -3,7 +3,6 @@ package observe
 import (
 	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -66,23 +65,6 @@ func (in *inspection) glimpse(ctx context.Context) (h view.HostView, isEnough bo
 		return view.HostView{}, false
 	}
 	return in.observePartly(ctx, in.v, in.spec, *part)
-}
-
-// maxSilenceAge is how long a run that ends an outage goes without asking a silent host again.
-const maxSilenceAge = time.Minute
-
-// staysSilent reports whether a host is taken for as silent as it was. Each attempt costs seconds, in which
-// PostgreSQL is down. The hosts that the user has named are always asked.
-func (s *Observer) staysSilent(last view.View, scope view.Scope, name string) bool {
-	if last.Linear || slices.Contains(scope.Subjects, name) || scope.Host == name {
-		return false
-	}
-	h := view.HostOrZero(last, name)
-	if h.Reachable() || s.Now().Sub(h.Taken) >= maxSilenceAge {
-		return false
-	}
-	restoresLargeSite := s.run.Restores && view.HasManyClusters(last)
-	return s.run.EndsOutage.Load() || (restoresLargeSite && isOnlyClient(last, name, scope, last))
 }
 
 // mayReuseAnswer reports whether the host's whole last answer stands for the answer to q.

@@ -78,24 +78,6 @@ func wasUnreachable(r *reuse) {
 	r.machine.Reach = true
 }
 
-func TestReuseOfASilentHost(t *testing.T) {
-	inCluster(t, func(g *fake.Rig) {
-		row := func(name string, event func(*reuse)) {
-			r := &reuse{Rig: g.Clone(fake.TempDir(g.T)), scope: view.Scope{AllHosts: true}}
-			r.machine = r.World.Machine(fake.Hosts[0])
-			r.site = r.AsRoot().Site.During(&observe.RunState{})
-			r.site.Run().EndsOutage.Store(true)
-			r.machine.PowerOff()
-			r.observe(r.scope)
-			require.False(g.T, inspectsHost(r), "before: %s", name)
-			event(r)
-			require.True(g.T, inspectsHost(r), name)
-		}
-		row("a minute has passed", func(*reuse) { time.Sleep(time.Minute) })
-		row("the command names the host", func(r *reuse) { r.scope.Subjects = fake.Hosts[:1] })
-	})
-}
-
 func TestReuseOfAHost(t *testing.T) {
 	inCluster(t, func(g *fake.Rig) {
 		name := fake.Hosts[0]

@@ -22,8 +22,6 @@ type RunState struct {
 	ReadsPostgresData bool
 	// OnlyRepairs is set if they are read for the precautions of a repair. Those also need the keys of every scope.
 	OnlyRepairs bool
-	// EndsOutage is set once the run has seen a PostgreSQL cluster that waits for it; see Observer.staysSilent.
-	EndsOutage atomic.Bool
 	// SkipsWAL leaves out the inspection of their WAL, during steps that do not apply the rule.
 	SkipsWAL atomic.Bool
 

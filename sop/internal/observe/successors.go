@@ -73,8 +73,5 @@ func (s *Observer) queryOutsider(ctx context.Context, v view.View, name string, 
 	if err != nil {
 		return host.Facts{}, err
 	}
-	s.connect(ctx, h)
-	ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Inspecting])
-	defer stop()
-	return h.Look(ctx, q)
+	return s.askHost(ctx, name, h, q, s.Deadlines[plan.Inspecting])
 }

@@ -22,6 +22,8 @@ type StepExtras struct {
 	// KeepsKey is set if the run keeps a leader key from its first step up to this one. It is the pause that the
 	// run makes if that is not enough.
 	KeepsKey *PausePatroni
+	// AwaitedPrimary is set if the step waits for a failover that gives up the rows of a silent host.
+	AwaitedPrimary *AwaitedPrimary
 }
 
 // StepExtrasOf returns the extras of s, to read or to change them.

@@ -422,6 +422,9 @@ func TestMigrateStaleClientsOutOfSight(t *testing.T) {
 			if r.State != journal.Waiting || r.Title != "stale-clients" || !strings.Contains(r.Detail, "10.10.10.50") && !strings.Contains(r.Detail, "cannot be inspected") {
 				return
 			}
+			if len(told) > 0 && r.Detail == told[len(told)-1] { // a long wait repeats its reason
+				return
+			}
 			told = append(told, r.Detail)
 			g.World.Mu.Lock()
 			defer g.World.Mu.Unlock()

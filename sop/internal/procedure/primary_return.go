@@ -127,6 +127,7 @@ func addPrecautions(pl *plan.Plan, v view.View, target string, returns []recover
 			continue // see warnOfUnreadInstances
 		}
 		announceReturn(pl, v, r)
+		plan.AwaitBefore(pl, r.HostsToAwait(v, target)...)
 		if len(r.Hold) > 0 {
 			pl.Needs = append(slices.Clip(pl.Needs), step.CanHoldPatronis(r))
 		}

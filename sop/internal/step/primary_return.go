@@ -128,5 +128,9 @@ func waitForPrimary(v view.View, r recovery.Return, target string) plan.Step {
 		s.Title = "keep the leader key, and " + s.Title
 		plan.StepExtrasOf(&s).KeepsKey = &plan.PausePatroni{Prefix: r.Prefix, By: target, GivesUp: r.GivesUp}
 	}
+	if r.KeyDelaysFailover(v, target) {
+		pause := plan.Independently([]plan.Step{pauseForRepair(v, r, target)})[0]
+		plan.StepExtrasOf(&s).AwaitedPrimary = &plan.AwaitedPrimary{Host: r.GivesUp, Pause: pause}
+	}
 	return s
 }

@@ -20,6 +20,7 @@ import (
 // observes again a second later, so that an election is not taken for a failure, and then
 // collects the evidence of Investigate. It changes nothing.
 func Examine(ctx context.Context, s *observe.Observer) (view.View, error) {
+	defer s.RememberSilence(ctx)()
 	holder, running := s.LocalRun()
 	everything := view.Scope{AllHosts: true, Hash: true, Disks: true}
 	view.ScopeExtrasOf(&everything).ProbesLinks = true
