@@ -135,6 +135,8 @@ type Question struct {
 	// is only the service's report about itself, and an attacker could gain nothing from the
 	// decisions that depend on it.
 	HTTP []string `json:",omitempty"`
+	// HTTPCredentials has the client certificates that some of those URLs need. A GET sends no login.
+	HTTPCredentials map[string]HTTPCredentials `json:",omitempty"`
 	// TLS are handshakes to attempt from the host, with files on the host.
 	TLS []Handshake `json:",omitempty"`
 	// Journals are systemd units whose latest log lines to read.
@@ -155,6 +157,13 @@ type Question struct {
 	// same process, no unit has started or stopped, and neither the units' files nor the entries of
 	// the directories have changed.
 	MaxAge time.Duration `json:",omitempty"`
+}
+
+// HTTPCredentials identify a client to an HTTP server. A host puts none of the passwords on a command line.
+type HTTPCredentials struct {
+	Cert, Key      string // paths on the host; Key is empty if the key is in Cert
+	KeyPassword    string
+	User, Password string // for basic authentication
 }
 
 // A Search looks for text files that contain one of some words. It follows no symbolic link below

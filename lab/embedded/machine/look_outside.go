@@ -3,6 +3,7 @@
 package machine
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -17,6 +18,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/keypair"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
@@ -41,7 +43,7 @@ func (m *Machine) lookOutside(ctx context.Context, q host.Question, facts *host.
 	var wg sync.WaitGroup
 	replies := make([]host.Reply, len(q.HTTP))
 	for i, url := range q.HTTP {
-		wg.Go(func() { replies[i] = m.get(ctx, url) })
+		wg.Go(func() { replies[i] = m.get(ctx, url, q.HTTPCredentials[url]) })
 	}
 	if len(q.TLS) > 0 {
 		facts.Handshakes = make([]string, len(q.TLS))
@@ -137,8 +139,34 @@ func (t tree) lookup(name string) (string, error) {
 }
 
 // get sends an HTTP GET request from the host, like curl --insecure.
-func (m *Machine) get(ctx context.Context, url string) host.Reply {
-	return m.fetch(ctx, url, &tls.Config{InsecureSkipVerify: true})
+func (m *Machine) get(ctx context.Context, url string, c host.HTTPCredentials) host.Reply {
+	config := &tls.Config{InsecureSkipVerify: true}
+	if c.Cert != "" { // like curl, it connects before it loads the key
+		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			pair, err := m.loadKeyPair(c.Cert, cmp.Or(c.Key, c.Cert), c.KeyPassword)
+			if err != nil {
+				return nil, fmt.Errorf("cannot load the client certificate: %w", err)
+			}
+			return &pair, nil
+		}
+	}
+	return m.fetch(ctx, url, config)
+}
+
+func (m *Machine) loadKeyPair(certFile, keyFile, password string) (tls.Certificate, error) {
+	cert, err := m.root.read(certFile)
+	if err != nil {
+		return tls.Certificate{}, m.inside(err)
+	}
+	key, err := m.root.read(keyFile)
+	if err != nil {
+		return tls.Certificate{}, m.inside(err)
+	}
+	pair, err := keypair.Load(cert, key, password)
+	if err != nil {
+		return tls.Certificate{}, fmt.Errorf("%s and %s: %w", certFile, keyFile, err)
+	}
+	return pair, nil
 }
 
 func (m *Machine) fetch(ctx context.Context, url string, config *tls.Config) host.Reply {
@@ -184,17 +212,9 @@ func (m *Machine) shake(ctx context.Context, h host.Handshake) error {
 		}
 	}
 	if h.Cert != "" || h.Key != "" {
-		cert, err := m.root.read(h.Cert)
+		pair, err := m.loadKeyPair(h.Cert, h.Key, "")
 		if err != nil {
-			return m.inside(err)
-		}
-		key, err := m.root.read(h.Key)
-		if err != nil {
-			return m.inside(err)
-		}
-		pair, err := tls.X509KeyPair(cert, key)
-		if err != nil {
-			return fmt.Errorf("%s and %s: %w", h.Cert, h.Key, err)
+			return err
 		}
 		config.Certificates = []tls.Certificate{pair}
 	}

@@ -561,3 +561,10 @@ install_package() { # PACKAGE VERSION
 	fi
 	die "cannot install $1: neither apt-get nor dnf is on this host"
 }
+
+# Patroni answers a restart when PostgreSQL accepts connections, which a crash recovery can delay for long.
+post() { # URL CURL-CONFIG CERT KEY
+	command -v curl >/dev/null 2>&1 || exit 127
+	curl_as "$2" "$3" "$4" --connect-timeout $((10 * timeout_factor)) --max-time 3600 -X POST "$1"
+	printf '\netcdrill:%s\n' "$?"
+}

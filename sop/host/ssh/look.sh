@@ -666,16 +666,77 @@ dial() { # NUMBER HOST PORT
 	printf 'dial %s exited %s %s\n' "$1" "$?" "$(b64 "$s")"
 }
 
-http() { # NUMBER URL
-	{
-		if command -v curl >/dev/null 2>&1; then
-			curl -q -sS -i -k -g --noproxy '*' --max-time 3 "$2" 2>&1 </dev/null
-		elif command -v wget >/dev/null 2>&1; then
-			wget -q --save-headers --content-on-error --max-redirect=0 --no-check-certificate --no-proxy -T 3 -t 1 -O - "$2" 2>&1 </dev/null
+# explain_key_pair says why a client certificate could not be loaded. The programs' own messages vary.
+explain_key_pair() { # CERT KEY
+	for f; do
+		s=$(head -c 1 -- "$f" 2>&1) && continue
+		printf 'cannot load the client certificate: %s: %s\n' "$f" "${s##*: }"
+		return
+	done
+	if grep -q ENCRYPTED -- "$2"; then
+		printf 'cannot load the client certificate: %s has another password, or is not the key of %s\n' "$2" "$1"
+	else
+		printf 'cannot load the client certificate: %s is not a certificate with its key in %s\n' "$1" "$2"
+	fi
+}
+
+# curl_as passes CONFIG, which has passwords, on standard input. curl connects before it loads the key, so
+# a closed port is reported as such to any user.
+curl_as() { # CONFIG CERT KEY ARGUMENT...
+	config=$1 cert=$2 key=$3
+	shift 3
+	{ said=$(printf %s "$config" | curl -q -K - -sS -i -k -g --noproxy '*' "$@" 2>&1 >&4); } 4>&1
+	status=$?
+	case $status in
+	0) ;;
+	58) explain_key_pair "$cert" "$key" ;;
+	*) printf '\n%s\n' "$said" ;;
+	esac
+	return "$status"
+}
+
+wget_page() { # ARGUMENT...
+	{ said=$(wget -nv --save-headers --content-on-error --max-redirect=0 --no-check-certificate --no-proxy -T 3 -t 1 -O - "$@" 2>&1 >&4); } 4>&1
+	status=$?
+	case $status in 1 | 4 | 5) printf '\n%s\n' "${said##*"$newline"}" ;; esac
+	return "$status"
+}
+
+# wget takes no password for a key, so openssl decrypts that into a pipe.
+wget_as() { # URL CERT KEY PASSWORD
+	if ! [ -r "$2" ] || ! [ -r "$3" ]; then
+		explain_key_pair "$2" "$3"
+	elif ! grep -q ENCRYPTED -- "$3"; then
+		wget_page "--certificate=$2" "--private-key=$3" "$1" </dev/null
+	elif ! command -v openssl >/dev/null 2>&1; then
+		echo 'neither curl nor openssl is on the host to decrypt the key with'
+	elif plain_key=$(printf '%s\n' "$4" | openssl pkey -in "$3" -passin stdin 2>/dev/null); then
+		printf '%s\n' "$plain_key" | wget_page "--certificate=$2" --private-key=/dev/stdin "$1"
+	else
+		explain_key_pair "$2" "$3"
+	fi
+}
+
+get() { # URL [CURL-CONFIG CERT KEY PASSWORD]
+	if command -v curl >/dev/null 2>&1; then
+		if [ "$2" ]; then
+			curl_as "$2" "$3" "$4" --max-time 3 "$1"
 		else
-			echo 'neither curl nor wget is on the host to ask with'
-			false
+			curl -q -sS -i -k -g --noproxy '*' --max-time 3 "$1" 2>&1 </dev/null
 		fi
+	elif ! command -v wget >/dev/null 2>&1; then
+		echo 'neither curl nor wget is on the host to ask with'
+	elif [ "$2" ]; then
+		wget_as "$1" "$3" "$4" "$5"
+	else
+		wget_page "$1" </dev/null
+	fi
+}
+
+http() { # NUMBER, and the arguments of get
+	{
+		shift
+		get "$@"
 		printf '\netcdrill:%s\n' "$?"
 	} | head -c 81920 | base64 -w 3000 | while read -r l || [ "$l" ]; do printf 'http %s part %s\n' "$1" "$l"; done
 }

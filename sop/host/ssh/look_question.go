@@ -168,7 +168,7 @@ func (s *script) askInBackground(q host.Question, known cache) {
 	}
 	for i, u := range q.HTTP {
 		if strings.HasPrefix(u, "http://") || strings.HasPrefix(u, "https://") {
-			s.call("in_background", "http", strconv.Itoa(i), u)
+			s.call(append([]string{"in_background", "http", strconv.Itoa(i)}, getArguments(u, q.HTTPCredentials[u])...)...)
 		}
 	}
 	for i, h := range q.TLS {

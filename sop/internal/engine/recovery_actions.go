@@ -111,15 +111,10 @@ func startPostgres(ctx context.Context, s *observe.Observer, a plan.StartPostgre
 			return "", err
 		}
 	}
-	rest := instance.Config.REST
-	err = probe.Post(ctx, h, probe.Request{
-		URL:      view.InstanceURL(v, view.HostOrZero(v, a.Host), instance.Config, "restart"),
-		User:     rest.User,
-		Password: rest.Password,
-		Cert:     rest.Cert,
-		Key:      rest.Key,
-	})
-	if err == nil || ctx.Err() != nil || errors.Is(err, probe.ErrUnavailable) { // Patroni has tried, or still does
+	url := view.InstanceURL(v, view.HostOrZero(v, a.Host), instance.Config, "restart")
+	err = probe.Post(ctx, h, url, instance.Config.REST.Credentials)
+	mayHaveTried := ctx.Err() != nil || errors.Is(err, probe.ErrUnavailable) || errors.Is(err, host.ErrUnknown)
+	if err == nil || mayHaveTried {
 		return instance.Describe(), err
 	}
 	answer := fmt.Sprintf("%s; systemd starts it, because Patroni's REST API cannot be used (%v)", instance.Describe(), err)

@@ -20,7 +20,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
-	"github.com/etcdrill/etcdrill/sop/internal/postgres/probe"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -185,27 +184,46 @@ func (g *Rig) CutPower(pg *Postgres) {
 	pg.Leader = ""
 }
 
-// Post implements probe.PostSimulator for Patroni's /restart.
-func (h *Host) Post(ctx context.Context, r probe.Request) error {
+// Post implements probe.Poster for Patroni's /restart.
+func (h *Host) Post(ctx context.Context, url string, c host.HTTPCredentials) (host.Reply, error) {
 	if err := h.enter(ctx); err != nil {
-		return err
+		return host.Reply{}, err
 	}
 	defer h.m.W.Mu.Unlock()
 	p := h.m.Patroni
 	switch {
-	case p == nil || !p.On || p.starting || path.Base(r.URL) != "restart":
-		return errors.New("connection refused")
+	case p == nil || !p.On || p.starting || path.Base(url) != "restart":
+		return host.Reply{Problem: "connection refused"}, nil
+	case p.rejection(url, c) != "":
+		return host.Reply{Problem: p.rejection(url, c)}, nil
 	case p.Allowlist:
-		return errors.New("status 403: Access is denied")
-	case r.Password != "Patroni.API":
-		return errors.New("status 401")
+		return host.Reply{Status: 403, Body: []byte("Access is denied")}, nil
+	case c.Password != "Patroni.API":
+		return host.Reply{Status: 401}, nil
 	case !p.Down:
-		return errors.New("the fake's own rule: a running PostgreSQL was restarted")
+		return host.Reply{}, errors.New("the fake's own rule: a running PostgreSQL was restarted")
 	case p.Broken:
-		return fmt.Errorf("%w: restart failed", probe.ErrUnavailable)
+		return host.Reply{Status: 503, Body: []byte("restart failed")}, nil
 	}
 	h.m.startPostgres()
-	return nil
+	return host.Reply{Status: 200}, nil
+}
+
+// rejection says why the REST API accepts no connection of a client, in the words of a host, or returns "".
+func (p *patroniProcess) rejection(url string, c host.HTTPCredentials) string {
+	switch usesTLS := strings.HasPrefix(url, "https://"); {
+	case p.ClientCert.Cert == "" && !usesTLS:
+		return ""
+	case p.ClientCert.Cert == "":
+		return "curl: (35) error:0A00010B:SSL routines::wrong version number"
+	case !usesTLS:
+		return "curl: (56) Recv failure: Connection reset by peer"
+	case c.Cert != p.ClientCert.Cert:
+		return "curl: (56) OpenSSL SSL_read: tlsv1 alert unknown ca"
+	case c.Key != p.ClientCert.Key || c.KeyPassword != p.ClientCert.KeyPassword:
+		return "cannot load the client certificate: " + c.Key + " has another password"
+	}
+	return ""
 }
 
 func (m *Machine) startPostgres() {

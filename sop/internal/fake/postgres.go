@@ -58,6 +58,8 @@ type patroniProcess struct {
 	Python func(host.Trial) host.Tried
 	// Process is listed among the processes of the host, if it is set.
 	Process *host.Process
+	// ClientCert, if set, makes its REST API use TLS, and accept only this certificate.
+	ClientCert host.HTTPCredentials
 
 	Pg            *Postgres
 	name          string
@@ -402,15 +404,18 @@ func (m *Machine) clientSystemctl(a host.Systemctl) error {
 }
 
 // get simulates Patroni's REST API.
-func (m *Machine) get(address string) host.Reply {
+func (m *Machine) get(address string, c host.HTTPCredentials) host.Reply {
 	u, err := url.Parse(address)
 	if other := m.W.Machines[view.HostOfURL(address)]; other != m && other.offersPatroni() {
-		return other.get(address)
+		return other.get(address, c)
 	}
-	if err != nil || m.Patroni == nil || !m.Patroni.On || m.Patroni.Silent || m.Patroni.starting || u.Scheme != "http" || u.Port() != "8008" || u.Hostname() != m.Name {
+	if err != nil || m.Patroni == nil || !m.Patroni.On || m.Patroni.Silent || m.Patroni.starting || u.Port() != "8008" || u.Hostname() != m.Name {
 		return host.Reply{Problem: "connect: connection refused"}
 	}
 	p := m.Patroni
+	if problem := p.rejection(address, c); problem != "" {
+		return host.Reply{Problem: problem}
+	}
 	role := func(h string) string {
 		if p.Pg.Leader == h {
 			return "primary"
@@ -490,7 +495,7 @@ func (m *Machine) lookAtClients(q host.Question, f *host.Facts) {
 		if f.HTTP == nil {
 			f.HTTP = map[string]host.Reply{}
 		}
-		f.HTTP[u] = m.get(u)
+		f.HTTP[u] = m.get(u, q.HTTPCredentials[u])
 	}
 	if q.EtcdPackage {
 		f.EtcdPackage = m.EtcdPackage

@@ -44,10 +44,11 @@ func addClientSearch(q *host.Question, v view.View, h view.HostView, search bool
 		}
 	}
 	if _, listed := v.Wanted.PostgresOn(h.Name); listed || view.HasPostgres(h) {
-		need.HTTP = append(need.HTTP, view.PatroniRESTURL(v, h, "patroni")) // readPatroniPages asks for the other pages
+		pages := []string{view.PatroniRESTURL(v, h, "patroni")} // readPatroniPages asks for the other pages
 		for _, i := range view.PatroniInstances(h) {
-			need.HTTP = append(need.HTTP, view.InstanceURL(v, h, i, "patroni"))
+			pages = append(pages, view.InstanceURL(v, h, i, "patroni"))
 		}
+		member.Extend(&need, view.PatroniQuestion(v, h, pages...))
 		if view.ReadsPostgresData(v) {
 			askPostgresData(&need, h)
 		}

@@ -11,7 +11,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdrill/etcdrill/internal/wait"
-	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -85,7 +84,7 @@ func (s *Observer) dialIfQuorate(ctx context.Context, endpoint string, clusterID
 func (s *Observer) AskPatroni(ctx context.Context, v view.View, name string, i clients.PatroniInstance) view.HostView {
 	h := view.HostOrZero(v, name)
 	pages := []string{view.InstanceURL(v, h, i, "patroni"), view.InstanceURL(v, h, i, "leader")}
-	facts, _ := s.QueryHost(ctx, v, name, host.Question{HTTP: pages}) // it has no pages then
+	facts, _ := s.QueryHost(ctx, v, name, view.PatroniQuestion(v, h, pages...)) // it has no pages then
 	h.Facts.HTTP = facts.HTTP
 	return h
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -47,7 +46,7 @@ func (s *Observer) readPagesOn(ctx context.Context, v view.View, h *view.HostVie
 			return
 		}
 		asked = append(asked, urls...)
-		facts, err := s.QueryHost(ctx, v, h.Name, host.Question{HTTP: urls})
+		facts, err := s.QueryHost(ctx, v, h.Name, view.PatroniQuestion(v, *h, urls...))
 		h.Facts.HTTP = view.MergeFacts(h.Facts.HTTP, facts.HTTP)
 		if cluster := view.PatroniRESTURL(v, *h, "cluster"); slices.Contains(urls, cluster) {
 			view.HostExtrasOf(h).PatroniClusterReadAt = s.Now()

@@ -53,7 +53,8 @@ func (s *Observer) RereadInstances(ctx context.Context, v view.View, name string
 	h := view.HostOrZero(v, name)
 	q := host.Question{Addrs: true}
 	for _, i := range view.PatroniInstances(h) {
-		member.Extend(&q, host.Question{Units: []string{i.Unit}, HTTP: []string{view.InstanceURL(v, h, i, "patroni")}})
+		member.Extend(&q, host.Question{Units: []string{i.Unit}})
+		member.Extend(&q, view.PatroniQuestion(v, h, view.InstanceURL(v, h, i, "patroni")))
 	}
 	facts, err := s.QueryHost(ctx, v, name, q)
 	if err != nil {

@@ -59,7 +59,7 @@ func founderSafeguards(v view.View, token string, rebuild bool) (needs []plan.Sa
 // seedSafeguards returns the safeguards for data that is made before the members start.
 func seedSafeguards(v view.View, data memberData, canPause plan.Safeguard) (needs []plan.Safeguard) {
 	if data.isYetToBeSeeded(v) {
-		needs = append(needs, canPause)
+		needs = append(needs, canPause, step.CanResumePatroni(view.Saved{}))
 	}
 	if data.isSeeded {
 		for _, h := range guard.ReachableHostNames(v) {

@@ -60,7 +60,7 @@ func (p Restore) safeguards(v view.View, data memberData, canPause plan.Safeguar
 		needs = append(needs, p.roomForCopy())
 	}
 	if data.isYetToBeSeeded(v) {
-		needs = append(needs, canPause)
+		needs = append(needs, canPause, step.CanResumePatroni(p.Snapshot))
 	}
 	if data.lacksSeed(v) {
 		needs = append(needs, sameDataForAll(data))

@@ -47,6 +47,11 @@ const (
 	FailedNameLookup
 	FailedWrongName // as Go or OpenSSL reports it, like the next
 	FailedUntrusted
+	failedNoHTTPTool    // the request was not sent
+	failedClientKeyPair // the host cannot load the client certificate or its key
+	failedDenied
+	failedTLSProtocol
+	failedClosed // with TLS 1.3, a client may miss the alert about its certificate
 
 	// The kinds of HostView.Problem.
 	failedHostKey
@@ -78,6 +83,12 @@ var connFailureTexts = map[ConnFailure][]string{
 	FailedWrongName:   {"certificate is valid for", "cannot validate certificate for", "not valid for", "t match"},
 	FailedUntrusted:   {"unknown authority", "issuer certificate", "self-signed certificate", "self signed certificate"},
 	FailedNameLookup:  {"no such host", "name or service not known", "in name resolution", "could not resolve", "no address associated", "lookup "},
+
+	failedNoHTTPTool:    {"neither curl nor"},
+	failedClientKeyPair: {"cannot load the client certificate"},
+	failedDenied:        {"permission denied"},
+	failedTLSProtocol:   {"wrong version number", "http response to https client", "unable to establish ssl"},
+	failedClosed:        {"connection reset", "broken pipe", "empty reply", "no data received", "read error", "eof"},
 
 	failedHostKey: {"host key verification failed", "host key is known", "host identification has changed"},
 	failedLogin:   {"permission denied (", "too many authentication failures", "sudoers"},

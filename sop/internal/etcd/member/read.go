@@ -309,7 +309,18 @@ func Extend(q *host.Question, more host.Question) host.Question {
 		*to = append(slices.Clip(*to), added...)
 		return added
 	}
+	for url, credentials := range more.HTTPCredentials {
+		if q.HTTPCredentials[url] != credentials { // it is asked again
+			q.HTTP = slices.DeleteFunc(slices.Clone(q.HTTP), func(asked string) bool { return asked == url })
+			all := map[string]host.HTTPCredentials{}
+			maps.Copy(all, q.HTTPCredentials)
+			all[url] = credentials
+			q.HTTPCredentials = all
+		}
+	}
 	return host.Question{
+		HTTPCredentials: more.HTTPCredentials,
+
 		Units:     add(&q.Units, more.Units),
 		Files:     add(&q.Files, more.Files),
 		Sums:      add(&q.Sums, more.Sums),

@@ -49,7 +49,7 @@ func TestStepIDs(t *testing.T) {
 func identifier(t *testing.T, name string) (joined string) {
 	require.Regexp(t, `^(etcd_)?[a-z]+(-[a-z]+)*$`, name)
 	for _, word := range regexp.MustCompile(`[a-z]+`).FindAllString(name, -1) {
-		if slices.Contains([]string{"ca", "id", "tls", "url", "vip", "wal"}, word) {
+		if slices.Contains([]string{"api", "ca", "id", "tls", "url", "vip", "wal"}, word) {
 			word = strings.ToUpper(word)
 		}
 		joined += strings.ToUpper(word[:1]) + word[1:]

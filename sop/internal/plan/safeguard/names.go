@@ -145,6 +145,7 @@ const (
 	Unfenced            = "unfenced"
 	PatroniPaused       = "patroni-paused"
 	PostgresLeader      = "postgres-leader"
+	PatroniAPI          = "patroni-api"
 	PostgresConfig      = "postgres-config"
 	Etcdutl             = "etcdutl"
 	Restored            = "restored"

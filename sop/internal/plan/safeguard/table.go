@@ -793,6 +793,12 @@ var topics = []struct {
 			"host gives up its instance, whether it is silent, empty, diverged or unable to start.",
 		Risk: "you give up the waived host, and lose the committed rows that only its instance has",
 	}, {
+		Name: "patroni-api",
+		Checks: "refuses a restore or a rebuild if the REST API of a running Patroni cannot be used, and its instance " +
+			"may have to become the primary",
+		Risk: "etcd is restored, but that PostgreSQL cluster stays paused, perhaps without a primary, until you have " +
+			"repaired the access and run the command again",
+	}, {
 		Name: "postgres-config",
 		Checks: "keeps a PostgreSQL cluster paused after a restore or a rebuild if the copies of its dynamic " +
 			"configuration disagree, or may be outdated",

@@ -20,8 +20,8 @@ type Patroni struct {
 
 // Ctl returns a call of patronictl for the instance's cluster.
 func (p Patroni) Ctl(verb string, args ...string) advice.Command {
-	words := []string{"patronictl"}
-	if file := cmp.Or(p.Config.Dir, p.Config.Path); file != "" {
+	words := append(slices.Clone(p.Config.Ctl.Wrapper), "patronictl")
+	if file := cmp.Or(p.Config.Dir, p.Config.Path); file != "" && !p.Config.Ctl.HasNoFile {
 		words = append(words, "-c", file)
 	}
 	words = append(words, verb)

@@ -43,6 +43,7 @@ type PatroniInstance struct {
 	Store string     // "etcd3", "etcd", "consul", ...; "" if unknown
 	Etcd  EtcdAccess // zero with another store
 	REST  RESTAccess
+	Ctl   CtlContext
 
 	// Unreadable says why its configuration is not fully known; nil if it is. The other fields
 	// then hold what could be read.
@@ -60,14 +61,6 @@ type EtcdAccess struct {
 	UseProxies     bool // it does not discover the members
 }
 
-// A RESTAccess says where an instance's REST API is, and what patronictl would use for a POST.
-type RESTAccess struct {
-	Listen, Connect string // host:port
-	TLS             bool
-	User, Password  string
-	Cert, Key       string // paths on the host
-}
-
 // Location says where the files of its PostgreSQL are.
 func (i PatroniInstance) Location() pgdata.Location {
 	return pgdata.Location{DataDir: i.DataDir, ConfigDir: i.ConfigDir, BinDir: i.BinDir}
@@ -78,7 +71,8 @@ func (i PatroniInstance) UsesEtcd() bool { return i.Store == "etcd3" || i.Store 
 
 // Patroni reads the configuration of a client that is a Patroni.
 func (c Client) Patroni(facts host.Facts) PatroniInstance {
-	i, invalid := instanceOf(c.patroniSources(facts))
+	from := c.patroniSources(facts)
+	i, invalid := instanceOf(from)
 	i.Client = c
 	i.Etcd.Endpoints = slices.Clone(i.Etcd.Endpoints)
 	i.Unreadable = cmp.Or(c.checkReadable(facts), invalid, i.checkComplete())
@@ -89,9 +83,11 @@ func (c Client) Patroni(facts host.Facts) PatroniInstance {
 	if c.isStartedDirectly(facts) {
 		i.RunsAs, dir = cmp.Or(i.RunsAs, "root"), cmp.Or(dir, "/")
 	}
-	paths := []*string{&i.DataDir, &i.ConfigDir, &i.Etcd.CA, &i.Etcd.Cert, &i.Etcd.Key, &i.REST.Cert, &i.REST.Key}
-	for _, file := range paths {
-		if *file != "" && !path.IsAbs(*file) && path.IsAbs(dir) {
+	tlsFiles := []*string{&i.Etcd.CA, &i.Etcd.Cert, &i.Etcd.Key, &i.REST.Credentials.Cert, &i.REST.Credentials.Key}
+	isRelative := func(file *string) bool { return *file != "" && !path.IsAbs(*file) }
+	i.Ctl = c.ctlContext(facts, from, slices.ContainsFunc(tlsFiles, isRelative))
+	for _, file := range append(tlsFiles, &i.DataDir, &i.ConfigDir) {
+		if isRelative(file) && path.IsAbs(dir) {
 			*file = path.Join(dir, *file)
 		}
 	}
@@ -225,26 +221,6 @@ func (s patroniSettings) forbidsFailover() bool {
 	}
 	priority, err := strconv.Atoi(s["tags.failover_priority"])
 	return err == nil && priority <= 0
-}
-
-func (s patroniSettings) restAccess() RESTAccess {
-	r := RESTAccess{
-		Listen:  s["restapi.listen"],
-		Connect: s["restapi.connect_address"],
-		TLS:     s["restapi.certfile"] != "",
-	}
-	for _, section := range []string{"restapi.", "ctl."} { // the later one wins
-		if login := s[section+"auth"]; login != "" {
-			r.User, r.Password, _ = strings.Cut(login, ":")
-		}
-		if user := s[section+"authentication.username"]; user != "" {
-			r.User, r.Password = user, s[section+"authentication.password"]
-		}
-		if cert := s[section+"certfile"]; cert != "" {
-			r.Cert, r.Key = cert, s[section+"keyfile"]
-		}
-	}
-	return r
 }
 
 // etcdAccess has package config interpret the merged section. The keys of etcd and etcd3 are the same.

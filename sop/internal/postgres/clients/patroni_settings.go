@@ -143,27 +143,32 @@ var patroniStores = []string{"consul", "etcd", "etcd3", "exhibitor", "kubernetes
 
 // plainVariables maps the variables that are used, without "PATRONI_", to their keys.
 var plainVariables = map[string]string{
-	"NAME":                       "name",
-	"NAMESPACE":                  "namespace",
-	"SCOPE":                      "scope",
-	"RESTAPI_LISTEN":             "restapi.listen",
-	"RESTAPI_CONNECT_ADDRESS":    "restapi.connect_address",
-	"RESTAPI_CERTFILE":           "restapi.certfile",
-	"RESTAPI_KEYFILE":            "restapi.keyfile",
-	"RESTAPI_USERNAME":           "restapi.authentication.username",
-	"RESTAPI_PASSWORD":           "restapi.authentication.password",
-	"CTL_CERTFILE":               "ctl.certfile",
-	"CTL_KEYFILE":                "ctl.keyfile",
-	"CTL_USERNAME":               "ctl.authentication.username",
-	"CTL_PASSWORD":               "ctl.authentication.password",
-	"POSTGRESQL_CONNECT_ADDRESS": "postgresql.connect_address",
-	"POSTGRESQL_DATA_DIR":        "postgresql.data_dir",
-	"POSTGRESQL_CONFIG_DIR":      "postgresql.config_dir",
-	"POSTGRESQL_BIN_DIR":         "postgresql.bin_dir",
-	"CITUS_GROUP":                "citus.group",
-	"CITUS_DATABASE":             "citus.database",
-	"RAFT_SELF_ADDR":             "raft.self_addr",
-	"RAFT_PARTNER_ADDRS":         "raft.partner_addrs",
+	"NAME":                              "name",
+	"NAMESPACE":                         "namespace",
+	"SCOPE":                             "scope",
+	"RESTAPI_LISTEN":                    "restapi.listen",
+	"RESTAPI_CONNECT_ADDRESS":           "restapi.connect_address",
+	"RESTAPI_CERTFILE":                  "restapi.certfile",
+	"RESTAPI_KEYFILE":                   "restapi.keyfile",
+	"RESTAPI_USERNAME":                  "restapi.authentication.username",
+	"RESTAPI_PASSWORD":                  "restapi.authentication.password",
+	"RESTAPI_KEYFILE_PASSWORD":          "restapi.keyfile_password",
+	"RESTAPI_VERIFY_CLIENT":             "restapi.verify_client",
+	"RESTAPI_ALLOWLIST":                 "restapi.allowlist",
+	"RESTAPI_ALLOWLIST_INCLUDE_MEMBERS": "restapi.allowlist_include_members",
+	"CTL_KEYFILE_PASSWORD":              "ctl.keyfile_password",
+	"CTL_CERTFILE":                      "ctl.certfile",
+	"CTL_KEYFILE":                       "ctl.keyfile",
+	"CTL_USERNAME":                      "ctl.authentication.username",
+	"CTL_PASSWORD":                      "ctl.authentication.password",
+	"POSTGRESQL_CONNECT_ADDRESS":        "postgresql.connect_address",
+	"POSTGRESQL_DATA_DIR":               "postgresql.data_dir",
+	"POSTGRESQL_CONFIG_DIR":             "postgresql.config_dir",
+	"POSTGRESQL_BIN_DIR":                "postgresql.bin_dir",
+	"CITUS_GROUP":                       "citus.group",
+	"CITUS_DATABASE":                    "citus.database",
+	"RAFT_SELF_ADDR":                    "raft.self_addr",
+	"RAFT_PARTNER_ADDRS":                "raft.partner_addrs",
 }
 
 // storeVariables are the keys that PATRONI_STORE_KEY can set. Any of them creates the store's section.
@@ -175,7 +180,11 @@ var storeVariables = []string{
 // mergeVariables applies the environment, as _build_environment_configuration in patroni/config.py does.
 func (s patroniSettings) mergeVariables(env []string) {
 	for name, key := range plainVariables {
-		if value := lastValue(env, "PATRONI_"+name); value != "" {
+		value := lastValue(env, "PATRONI_"+name)
+		if key == "restapi.allowlist" && value != "" {
+			value, _ = listInVariable(value) // Patroni ignores an invalid list too
+		}
+		if value != "" {
 			s.set(key, value)
 		}
 	}

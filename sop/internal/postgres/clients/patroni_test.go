@@ -67,7 +67,9 @@ func TestPatroniIsReadAsPatroniReadsIt(t *testing.T) {
 			i.Etcd = EtcdAccess{Endpoints: []string{"c:2379"}, Key: i.Etcd.Key, User: "u", Password: "p", ByURL: true}
 		}},
 		"ctl before restapi": {"restapi: {certfile: /r, authentication: {username: r, password: s}}", []string{"PATRONI_CTL_USERNAME=c", "PATRONI_CTL_PASSWORD=d"},
-			func(i *instance) { i.REST = RESTAccess{TLS: true, User: "c", Password: "d", Cert: "/r"} }},
+			func(i *instance) {
+				i.REST = RESTAccess{TLS: true, HasWrongLogin: true, Credentials: host.HTTPCredentials{User: "c", Password: "d"}}
+			}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			want := instance{

@@ -1,6 +1,7 @@
 package probe
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -10,37 +11,66 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/keypair"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
 
 // ErrUnavailable means that a service has accepted a POST, and could not carry it out.
 var ErrUnavailable = errors.New("status 503")
 
-// A PostSimulator is a host without a network, which answers a POST itself.
-type PostSimulator interface {
-	Post(ctx context.Context, r Request) error
+// A Poster is a host that sends a POST itself, so that the private key stays there. It returns
+// errors.ErrUnsupported if it lacks the program for that.
+type Poster interface {
+	Post(ctx context.Context, url string, c host.HTTPCredentials) (host.Reply, error)
 }
 
-// Post sends a POST without a body to r.URL, from a host, with the login and the client certificate
-// of r. The URL is that of a service on the host itself, so its certificate is not verified.
-func Post(ctx context.Context, h host.Host, r Request) error {
-	if s, ok := h.(PostSimulator); ok {
-		return s.Post(ctx, r)
+// longestReason is how much of a response's body an error quotes.
+const longestReason = 200
+
+// Post sends a POST without a body from a host. The URL is that of a service on the host itself, so its
+// certificate is not verified.
+func Post(ctx context.Context, h host.Host, url string, c host.HTTPCredentials) error {
+	reply, err := host.Reply{}, errors.ErrUnsupported
+	if poster, canPost := h.(Poster); canPost {
+		reply, err = poster.Post(ctx, url, c)
 	}
+	if errors.Is(err, errors.ErrUnsupported) {
+		reply, err = forwardPost(ctx, h, url, c)
+	}
+	reason := strings.TrimSpace(string(reply.Body[:min(len(reply.Body), longestReason)]))
+	switch {
+	case err != nil:
+		return fmt.Errorf("POST %s: %w", url, err)
+	case reply.Status == 0:
+		return fmt.Errorf("POST %s: %s", url, reply.Problem)
+	case reply.Status == http.StatusOK:
+		return nil
+	case reply.Status == http.StatusServiceUnavailable:
+		return fmt.Errorf("POST %s: %w: %s", url, ErrUnavailable, reason)
+	}
+	return fmt.Errorf("POST %s: status %d: %s", url, reply.Status, reason)
+}
+
+// forwardPost makes the request in this process, over a connection that the host opens.
+func forwardPost(ctx context.Context, h host.Host, url string, c host.HTTPCredentials) (host.Reply, error) {
 	from, forwards := h.(Forwarder)
 	if !forwards {
-		return fmt.Errorf("%s cannot forward a connection", h.Name())
+		return host.Reply{}, fmt.Errorf("%s cannot forward a connection", h.Name())
 	}
-	config, err := postConfig(ctx, h, r)
+	config := &tls.Config{InsecureSkipVerify: true}
+	if c.Cert != "" {
+		pair, err := readKeyPair(ctx, h, c)
+		if err != nil {
+			return host.Reply{}, err
+		}
+		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
+	}
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, url, nil)
 	if err != nil {
-		return err
+		return host.Reply{}, err
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, r.URL, nil)
-	if err != nil {
-		return err
-	}
-	if r.User != "" {
-		request.SetBasicAuth(r.User, r.Password)
+	if c.User != "" {
+		request.SetBasicAuth(c.User, c.Password)
 	}
 	transport := &http.Transport{
 		TLSClientConfig:   config,
@@ -51,36 +81,28 @@ func Post(ctx context.Context, h host.Host, r Request) error {
 	}
 	response, err := transport.RoundTrip(request)
 	if err != nil {
-		return fmt.Errorf("POST %s: %w", r.URL, err)
+		return host.Reply{}, err
 	}
 	defer response.Body.Close()
-	if response.StatusCode == http.StatusOK {
-		return nil
-	}
-	const longest = 200
-	reason, _ := io.ReadAll(io.LimitReader(response.Body, longest)) // the status matters more
-	if response.StatusCode == http.StatusServiceUnavailable {
-		return fmt.Errorf("POST %s: %w: %s", r.URL, ErrUnavailable, strings.TrimSpace(string(reason)))
-	}
-	return fmt.Errorf("POST %s: status %d: %s", r.URL, response.StatusCode, strings.TrimSpace(string(reason)))
+	body, _ := io.ReadAll(io.LimitReader(response.Body, longestReason)) // the status matters more
+	return host.Reply{Status: response.StatusCode, Body: body}, nil
 }
 
-func postConfig(ctx context.Context, h host.Host, r Request) (*tls.Config, error) {
-	if !r.UsesTLS() || r.Cert == "" {
-		return &tls.Config{InsecureSkipVerify: true}, nil
-	}
-	q := host.Question{Files: []string{r.Cert}}
-	if r.Key != "" {
-		q.Files = appendOnce(q.Files, r.Key)
-	}
-	facts, err := h.Look(ctx, q)
+func readKeyPair(ctx context.Context, h host.Host, c host.HTTPCredentials) (tls.Certificate, error) {
+	key := cmp.Or(c.Key, c.Cert)
+	names := appendOnce([]string{c.Cert}, key)
+	facts, err := h.Look(ctx, host.Question{Files: names})
 	if err != nil {
-		return nil, err
+		return tls.Certificate{}, err
 	}
-	config, err := clientConfig(r, facts.Files)
+	for _, name := range names {
+		if f := facts.Files[name]; !f.Exists || f.Problem != "" {
+			return tls.Certificate{}, fmt.Errorf("%s cannot be read: %s", name, cmp.Or(f.Problem, "it does not exist"))
+		}
+	}
+	pair, err := keypair.Load(facts.Files[c.Cert].Content, facts.Files[key].Content, c.KeyPassword)
 	if err != nil {
-		return nil, err
+		return tls.Certificate{}, fmt.Errorf("%s and its key cannot be loaded: %w", c.Cert, err)
 	}
-	config.InsecureSkipVerify = true
-	return config, nil
+	return pair, nil
 }

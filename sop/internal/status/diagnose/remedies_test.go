@@ -48,6 +48,15 @@ func (c *remedyCase) setVars(vars string) {
 	c.byHand = func() { c.Write(fake.InventoryText(3, "", "")) }
 }
 
+// mistypeInCtl protects a Patroni's REST API, and makes an edit of its file that a person undoes.
+func (c *remedyCase) mistypeInCtl(right, wrong string) {
+	c.WithClients(3)
+	m := c.World.Machines[fake.PgHosts[1]]
+	m.RequireClientCert()
+	m.Replace(config.PatroniPath, right, wrong)
+	c.byHand = func() { m.Replace(config.PatroniPath, wrong, right) }
+}
+
 // A loggingHost has a fixed journal.
 type loggingHost struct {
 	host.Host
@@ -342,8 +351,10 @@ func remedyCases() map[string]func(c *remedyCase) {
 			c.UpWith()
 			c.m.Is("3.7.3")
 		},
-		"clock-skew":    func(c *remedyCase) { c.m.Skew, c.byHand = time.Minute, func() { c.m.Skew = 0 } },
-		"unit-disabled": func(c *remedyCase) { c.OnHost(c.m.Name, host.Systemctl{Verb: host.Disable, Unit: config.UnitName}) },
+		"clock-skew":              func(c *remedyCase) { c.m.Skew, c.byHand = time.Minute, func() { c.m.Skew = 0 } },
+		"unit-disabled":           func(c *remedyCase) { c.OnHost(c.m.Name, host.Systemctl{Verb: host.Disable, Unit: config.UnitName}) },
+		"patroni-api-unusable":    func(c *remedyCase) { c.mistypeInCtl(fake.KeyPassword, "mistyped") },
+		"patroni-api-credentials": func(c *remedyCase) { c.mistypeInCtl("ctl:", "ctl:\n  auth: postgres:mistyped") },
 		"procedures-blocked": func(c *remedyCase) {
 			c.Etcd().Lists[c.IDOn(c.m.Name)] = c.Look().Members[1:]
 			c.byHand = func() { clear(c.Etcd().Lists) }
@@ -368,7 +379,7 @@ func (c *remedyCase) execute(a advice.Command) {
 		c.World.Machines[a.Host].Addrs[ip] = false
 		return
 	}
-	if regexp.MustCompile(`^(systemctl restart|systemctl stop|patronictl|vi|runuser|mkdir) `).MatchString(a.Shell) {
+	if regexp.MustCompile(`^(systemctl restart|systemctl reload|systemctl stop|patronictl|vi|runuser|mkdir) `).MatchString(a.Shell) {
 		return // byHand stands for an edit or a client's restart; client_advice_test.go checks those commands
 	}
 	if a.Shell != "" {

@@ -50,6 +50,7 @@ func Rules() []Rule {
 		silentPatroniRules(),
 		withEvidence(clientEvidence, append([]Rule{scopeRule()}, clientProbeRules()...)),
 		dependentUnitRules(),
+		patroniRESTRules(),
 		[]Rule{instanceRowRule()},
 		clientRules(),
 		[]Rule{keptSlotRule()},
