@@ -22,6 +22,7 @@
 //
 // c020071 has only what stopCluster writes: paused.json, and etcd.etcdrill-stopped from a host.
 // 64db33e has only the files of a stopped Patroni: patroni.etcdrill-stopped, and the drop-in etcdrill-stopped.conf.
+// 9c26240 has only interface.txt, because it has no new format.
 //
 // The keys and passwords in stored.zip belong to a lab that no longer exists.
 package compat

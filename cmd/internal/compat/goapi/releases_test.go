@@ -17,7 +17,7 @@ import (
 )
 
 // releases are the commits that have a client in testdata, the oldest first.
-var releases = []string{"0486b30", "cdc751e", "f3a3c9f", "730d342", "94ee255", "ea62eff", "9dc2760", "c020071", "64db33e"}
+var releases = []string{"0486b30", "cdc751e", "f3a3c9f", "730d342", "94ee255", "ea62eff", "9dc2760", "c020071", "64db33e", "9c26240"}
 
 const additionsFile = "testdata/additions.txt"
 
