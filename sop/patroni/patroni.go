@@ -1,222 +1,92 @@
 package patroni
 
-import (
-	"encoding/json"
-	"errors"
-	"fmt"
-	"slices"
-	"strings"
-	"time"
-
-	"github.com/etcdrill/etcdrill/internal/version"
-)
+import "github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 
 // A Member is the status that one Patroni instance reports about itself.
-type Member struct {
-	State    string // running, streaming, starting, stopped, ...
-	Role     string // primary, replica, standby_leader
-	Timeline int    // 0 if not reported
-	Written  int64  // WAL position in bytes; 0 if not reported
-	Version  string // Patroni version
-	Scope    string // the PostgreSQL cluster's name
-	Name     string // instance name; "" in old versions
-	// LastSeen is the time of the instance's last contact with etcd, by its host's clock, in
-	// whole seconds. It is zero if not reported.
-	LastSeen time.Time
-	Started  time.Time // when PostgreSQL was started; zero if not reported
-	Paused   bool      // maintenance mode
-	// Unlocked means that no instance holds the leader key.
-	Unlocked bool
-	// Failsafe means that etcd is unreachable and the instances are running in failsafe mode.
-	Failsafe bool
-	// Pending lists the parameters that require a restart of PostgreSQL, sorted. It holds
-	// "unknown" if this Patroni version does not name them.
-	Pending []string
-}
+//
+// Fields:
+//
+//	State string // running, streaming, starting, stopped, ...
+//	Role string // primary, replica, standby_leader
+//	Timeline int // 0 if not reported
+//	Written int64 // WAL position in bytes; 0 if not reported
+//	Version string // Patroni version
+//	Scope string // the PostgreSQL cluster's name
+//	Name string // instance name; "" in old versions
+//	LastSeen time.Time
+//	    LastSeen is the time of the instance's last contact with etcd, by its host's clock, in
+//	    whole seconds. It is zero if not reported.
+//	Started time.Time // when PostgreSQL was started; zero if not reported
+//	Paused bool // maintenance mode
+//	Unlocked bool
+//	    Unlocked means that no instance holds the leader key.
+//	Failsafe bool
+//	    Failsafe means that etcd is unreachable and the instances are running in failsafe mode.
+//	Pending []string
+//	    Pending lists the parameters that require a restart of PostgreSQL, sorted. It holds
+//	    "unknown" if this Patroni version does not name them.
+//
+// Methods:
+//
+//	Fresh(clock time.Time, d time.Duration) bool
+//	    Fresh reports whether the instance has been in contact with etcd within the last d, by its
+//	    own clock. A version that is too old to report this is assumed to be fresh.
+//	Leads() bool
+//	    Leads reports whether the instance considers itself the leader.
+//	LogsIn() bool
+//	    LogsIn reports whether this Patroni version is compatible with authentication in etcd
+//	    3.5.28, 3.6 and later. Older versions request the member list without authenticating, and
+//	    treat the response that authentication is not enabled as a failure.
+//	Runs() bool
+//	    Runs reports whether the instance's PostgreSQL is running.
+type Member = dcs.Member
+
+// A Cluster is the state of all instances, as one instance read it from etcd.
+//
+// Fields:
+//
+//	Leader string // name; "" when there is none
+//	Timeline int // the leader's timeline; 0 if not reported
+//	Members []Listed
+//	Paused bool
+type Cluster = dcs.Cluster
+
+// A Listed is one instance of a Cluster.
+//
+// Fields:
+//
+//	Name string
+//	Role string // leader, standby_leader, replica, sync_standby, quorum_standby
+//	State string
+//	Host string // PostgreSQL host; "" if not reported
+//	Timeline int
+type Listed = dcs.Listed
+
+// Dynamic holds the timing settings of Patroni's dynamic configuration in etcd.
+//
+// Fields:
+//
+//	TTL time.Duration // TTL of the leader key
+//	LoopWait time.Duration // pause between iterations of Patroni's loop
+type Dynamic = dcs.Dynamic
 
 // ErrReply means that a response is not a valid Patroni response.
-var ErrReply = errors.New("not a reply from Patroni")
+var ErrReply = dcs.ErrReply
+
+// FirstToLogIn lists the first version of each release line for which Member.LogsIn is true.
+const FirstToLogIn = dcs.FirstToLogIn
+
+// DefaultLoopWait is Patroni's default for loop_wait.
+const DefaultLoopWait = dcs.DefaultLoopWait
 
 // ParseMember parses the response to GET /patroni.
 func ParseMember(body []byte) (Member, error) {
-	var r struct {
-		State    string                     `json:"state"`
-		Role     string                     `json:"role"`
-		Timeline *int                       `json:"timeline"`
-		Log      json.RawMessage            `json:"xlog"` // positions are numbers, except in old versions
-		LastSeen *float64                   `json:"dcs_last_seen"`
-		Started  string                     `json:"postmaster_start_time"`
-		Pause    bool                       `json:"pause"`
-		Unlocked bool                       `json:"cluster_unlocked"`
-		Failsafe bool                       `json:"failsafe_mode_is_active"`
-		Pending  bool                       `json:"pending_restart"`
-		Reason   map[string]json.RawMessage `json:"pending_restart_reason"`
-		Patroni  *struct {
-			Version string `json:"version"`
-			Scope   string `json:"scope"`
-			Name    string `json:"name"`
-		} `json:"patroni"`
-	}
-	if err := json.Unmarshal(body, &r); err != nil {
-		return Member{}, fmt.Errorf("%w: %w", ErrReply, err)
-	}
-	if r.State == "" || r.Role == "" || r.Patroni == nil || r.Patroni.Scope == "" {
-		return Member{}, fmt.Errorf("%w: it lacks one of state, role, patroni.scope", ErrReply)
-	}
-	m := Member{State: r.State, Role: role(r.Role), Version: r.Patroni.Version, Scope: r.Patroni.Scope, Name: r.Patroni.Name,
-		Paused: r.Pause, Unlocked: r.Unlocked, Failsafe: r.Failsafe}
-	started, _ := time.Parse("2006-01-02 15:04:05.999999Z07:00", r.Started) // it is zero then
-	m.Started = started.UTC()
-	if r.Timeline != nil {
-		if m.Timeline = *r.Timeline; m.Timeline < 0 {
-			return Member{}, fmt.Errorf("%w: timeline %d", ErrReply, m.Timeline)
-		}
-	}
-	var log struct {
-		Location int64 `json:"location"` // reported by a primary
-		Received int64 `json:"received_location"`
-		Replayed int64 `json:"replayed_location"`
-	}
-	if json.Unmarshal(r.Log, &log) == nil {
-		m.Written = max(log.Location, log.Received, log.Replayed)
-	}
-	if r.LastSeen != nil {
-		const most = 1 << 40
-		if *r.LastSeen < 0 || *r.LastSeen > most {
-			return Member{}, fmt.Errorf("%w: dcs_last_seen %v", ErrReply, *r.LastSeen)
-		}
-		if *r.LastSeen > 0 {
-			m.LastSeen = time.Unix(int64(*r.LastSeen), 0)
-		}
-	}
-	for name := range r.Reason {
-		m.Pending = append(m.Pending, name)
-	}
-	slices.Sort(m.Pending)
-	if r.Pending && len(m.Pending) == 0 {
-		m.Pending = []string{"unknown"}
-	}
-	return m, nil
-}
-
-// role returns the current name of a role.
-func role(s string) string {
-	if s = strings.ToLower(s); s == "master" {
-		return "primary"
-	}
-	return s
-}
-
-// Leads reports whether the instance considers itself the leader.
-func (m Member) Leads() bool { return m.Role == "primary" || m.Role == "standby_leader" }
-
-// Runs reports whether the instance's PostgreSQL is running.
-func (m Member) Runs() bool { return m.State == "running" || m.State == "streaming" }
-
-// FirstToLogIn lists the first version of each release line for which LogsIn is true.
-const FirstToLogIn = "4.1.1, 4.0.8 or 3.3.9"
-
-// LogsIn reports whether this Patroni version is compatible with authentication in etcd
-// 3.5.28, 3.6 and later. Older versions request the member list without authenticating, and
-// treat the response that authentication is not enabled as a failure.
-func (m Member) LogsIn() bool {
-	v, ok := version.Parse(m.Version)
-	return ok && (!v.Before(4, 1, 1) || v.Line() == "4.0" && v.Patch >= 8 || v.Line() == "3.3" && v.Patch >= 9)
-}
-
-// Fresh reports whether the instance has been in contact with etcd within the last d, by its
-// own clock. A version that is too old to report this is assumed to be fresh.
-func (m Member) Fresh(clock time.Time, d time.Duration) bool {
-	return m.LastSeen.IsZero() || clock.Sub(m.LastSeen) <= d
-}
-
-// A Cluster is the state of all instances, as one instance read it from etcd.
-type Cluster struct {
-	Leader   string // name; "" when there is none
-	Timeline int    // the leader's timeline; 0 if not reported
-	Members  []Listed
-	Paused   bool
-}
-
-// A Listed is one instance of a Cluster.
-type Listed struct {
-	Name     string
-	Role     string // leader, standby_leader, replica, sync_standby, quorum_standby
-	State    string
-	Host     string // PostgreSQL host; "" if not reported
-	Timeline int
+	report, err := dcs.ParseReport(body)
+	return report.Member, err
 }
 
 // ParseCluster parses the response to GET /cluster.
-func ParseCluster(body []byte) (Cluster, error) {
-	var r struct {
-		Members []struct {
-			Name     string          `json:"name"`
-			Role     string          `json:"role"`
-			State    string          `json:"state"`
-			Host     string          `json:"host"`
-			Timeline json.RawMessage `json:"timeline"` // a number, or "unknown"
-		} `json:"members"`
-		Pause bool `json:"pause"`
-	}
-	if err := json.Unmarshal(body, &r); err != nil {
-		return Cluster{}, fmt.Errorf("%w: %w", ErrReply, err)
-	}
-	if r.Members == nil {
-		return Cluster{}, fmt.Errorf("%w: it lacks members", ErrReply)
-	}
-	c := Cluster{Paused: r.Pause}
-	for _, m := range r.Members {
-		if m.Name == "" || m.Role == "" {
-			return Cluster{}, fmt.Errorf("%w: a member without name or role", ErrReply)
-		}
-		l := Listed{Name: m.Name, Role: m.Role, State: m.State, Host: m.Host}
-		if json.Unmarshal(m.Timeline, &l.Timeline) != nil || l.Timeline < 0 {
-			l.Timeline = 0
-		}
-		if l.Role == "leader" || l.Role == "standby_leader" || l.Role == "master" {
-			if c.Leader != "" {
-				return Cluster{}, fmt.Errorf("%w: two leaders, %s and %s", ErrReply, c.Leader, l.Name)
-			}
-			c.Leader, c.Timeline = l.Name, l.Timeline
-		}
-		c.Members = append(c.Members, l)
-	}
-	return c, nil
-}
-
-// Dynamic holds the timing settings of Patroni's dynamic configuration in etcd.
-type Dynamic struct {
-	TTL      time.Duration // TTL of the leader key
-	LoopWait time.Duration // pause between iterations of Patroni's loop
-}
-
-// DefaultLoopWait is Patroni's default for loop_wait.
-const DefaultLoopWait = 10 * time.Second
+func ParseCluster(body []byte) (Cluster, error) { return dcs.ParseCluster(body) }
 
 // ParseDynamic parses the response to GET /config.
-func ParseDynamic(body []byte) (Dynamic, error) {
-	var r struct {
-		TTL      *float64 `json:"ttl"`
-		LoopWait *float64 `json:"loop_wait"`
-	}
-	if err := json.Unmarshal(body, &r); err != nil {
-		return Dynamic{}, fmt.Errorf("%w: %w", ErrReply, err)
-	}
-	// The defaults are those of patroni/config.py.
-	d := Dynamic{TTL: 30 * time.Second, LoopWait: DefaultLoopWait}
-	for _, f := range []struct {
-		seconds *float64
-		into    *time.Duration
-	}{{r.TTL, &d.TTL}, {r.LoopWait, &d.LoopWait}} {
-		const most = 24 * 60 * 60
-		if f.seconds == nil {
-			continue
-		}
-		if *f.seconds <= 0 || *f.seconds > most {
-			return Dynamic{}, fmt.Errorf("%w: %v seconds", ErrReply, *f.seconds)
-		}
-		*f.into = time.Duration(*f.seconds * float64(time.Second))
-	}
-	return d, nil
-}
+func ParseDynamic(body []byte) (Dynamic, error) { return dcs.ParseDynamic(body) }

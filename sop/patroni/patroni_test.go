@@ -67,7 +67,9 @@ func TestParseCluster(t *testing.T) {
 	c, err := ParseCluster([]byte(cluster))
 	require.NoError(t, err)
 	require.Equal(t, Cluster{Leader: "pg-test-1", Timeline: 3, Members: []Listed{
-		{"pg-test-1", "leader", "running", "10.10.10.21", 3}, {"pg-test-2", "quorum_standby", "streaming", "10.10.10.22", 3}, {"pg-test-3", "replica", "stopped", "", 0},
+		{Name: "pg-test-1", Role: "leader", State: "running", Host: "10.10.10.21", Timeline: 3},
+		{Name: "pg-test-2", Role: "quorum_standby", State: "streaming", Host: "10.10.10.22", Timeline: 3},
+		{Name: "pg-test-3", Role: "replica", State: "stopped"},
 	}}, c)
 	c, err = ParseCluster([]byte(`{"members": [], "pause": true}`))
 	require.NoError(t, err)

@@ -23,7 +23,7 @@ func main() {
 	}
 }
 
-var publicPackages = []string{"sop", "scenarios"}
+var publicPackages = []string{"sop", "sop/patroni", "scenarios"}
 
 // generate returns the new content of each file that has an alias, by its path.
 func generate(root string, packages ...string) (map[string][]byte, error) {

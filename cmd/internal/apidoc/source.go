@@ -95,7 +95,8 @@ func readAPI(root, dir string) (*api, error) {
 		}
 		return err
 	}
-	if err := fs.WalkDir(os.DirFS(root), path.Join(dir, "internal"), readInternal); err != nil {
+	layer, _, _ := strings.Cut(dir, "/") // sop/patroni uses the internal packages of sop
+	if err := fs.WalkDir(os.DirFS(root), path.Join(layer, "internal"), readInternal); err != nil {
 		return nil, err
 	}
 	public, err := a.readPackage(root, dir)

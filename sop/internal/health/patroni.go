@@ -9,8 +9,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
-	"github.com/etcdrill/etcdrill/sop/patroni"
 )
 
 // A PostgresView is the state of a PostgreSQL cluster, as its Patroni instances report it.
@@ -20,14 +20,14 @@ type PostgresView struct {
 	Hosts        []string  // all hosts: replicas first, the leader last
 	Leader       string    // host; "" if unknown, or if several claim to be the leader
 	Timeline     int       // the leader's; 0 when unknown
-	Reports      map[string]patroni.Member
+	Reports      map[string]dcs.Report
 	Unresponsive map[string]error // why a host did not respond
 	Problem      string           // a problem of the cluster as a whole
 }
 
 // PostgresState returns the state of one PostgreSQL cluster.
 func PostgresState(v view.View, cluster string) PostgresView {
-	p := PostgresView{Name: cluster, ObservedAt: v.Taken, Reports: map[string]patroni.Member{}, Unresponsive: map[string]error{}}
+	p := PostgresView{Name: cluster, ObservedAt: v.Taken, Reports: map[string]dcs.Report{}, Unresponsive: map[string]error{}}
 	var leaders, wanted []string
 	for _, h := range v.Wanted.PostgresOf(cluster) {
 		p.Hosts = append(p.Hosts, h.Host)
@@ -103,23 +103,23 @@ func listedLeader(v view.View, p PostgresView) string {
 }
 
 // leaderListedOn returns the leader on the page /cluster of a host's Patroni, if this observation has read it.
-func leaderListedOn(v view.View, name string) (patroni.Listed, bool) {
+func leaderListedOn(v view.View, name string) (dcs.Listed, bool) {
 	h := view.HostOrZero(v, name)
 	if view.HostExtrasOf(&h).PatroniClusterReadAt.Before(h.Taken) {
-		return patroni.Listed{}, false
+		return dcs.Listed{}, false
 	}
-	c, _ := patroni.ParseCluster(h.Facts.HTTP[view.PatroniRESTURL(v, h, "cluster")].Body) // a bad page lists nobody
+	c, _ := dcs.ParseCluster(h.Facts.HTTP[view.PatroniRESTURL(v, h, "cluster")].Body) // a bad page lists nobody
 	for _, l := range c.Members {
 		if l.Name == c.Leader {
 			return l, true
 		}
 	}
-	return patroni.Listed{}, false
+	return dcs.Listed{}, false
 }
 
 // ReloadApplied reports whether Patroni's main loop, which applies a reload, has contacted etcd
 // since the reload. A contact that etcdrill's request for /cluster caused counts only after loop_wait.
-func ReloadApplied(v view.View, h view.HostView, m patroni.Member, reloaded time.Time) bool {
+func ReloadApplied(v view.View, h view.HostView, m dcs.Report, reloaded time.Time) bool {
 	loopWait := LoopWaitOf(v, h, view.ManagedPatroni(h))
 	hasLooped := ReportedAfter(h, view.HostExtrasOf(&h).PatroniLastLoop, reloaded)
 	return hasLooped || ReportedAfter(h, m.LastSeen, reloaded.Add(loopWait))
@@ -133,10 +133,10 @@ func ReportedAfter(h view.HostView, reported, than time.Time) bool {
 
 // LoopWaitOf returns an instance's loop_wait as it last reported it, or the default.
 func LoopWaitOf(v view.View, h view.HostView, i clients.PatroniInstance) time.Duration {
-	if d, err := patroni.ParseDynamic(h.Facts.HTTP[view.InstanceURL(v, h, i, "config")].Body); err == nil {
+	if d, err := dcs.ParseDynamic(h.Facts.HTTP[view.InstanceURL(v, h, i, "config")].Body); err == nil {
 		return d.LoopWait
 	}
-	return patroni.DefaultLoopWait
+	return dcs.DefaultLoopWait
 }
 
 // PatroniStartOn returns what is known about the start of the Patroni on a host. Its
@@ -166,6 +166,6 @@ const MaxPatroniSilence = 60 * time.Second
 
 // SeesLeaderKey reports whether an instance's last read of etcd succeeded and showed a leader key. Patroni
 // forgets the key when a read fails.
-func SeesLeaderKey(h view.HostView, m patroni.Member) bool {
+func SeesLeaderKey(h view.HostView, m dcs.Report) bool {
 	return !m.Unlocked && !m.Failsafe && m.Fresh(h.Facts.Clock, MaxPatroniSilence)
 }

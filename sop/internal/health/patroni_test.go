@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/patroni"
 )
@@ -73,7 +74,7 @@ func TestWhetherPatroniHasAppliedAReload(t *testing.T) {
 	} {
 		var h view.HostView
 		view.HostExtrasOf(&h).PatroniLastLoop = reloaded.Add(c.lastLoop)
-		m := patroni.Member{LastSeen: reloaded.Add(c.lastSeen)}
+		m := dcs.Report{Member: dcs.Member{LastSeen: reloaded.Add(c.lastSeen)}}
 		require.Equal(t, c.want, ReloadApplied(view.View{}, h, m, reloaded), name)
 	}
 }
@@ -95,8 +96,8 @@ func TestWhichEndpointsPatroniStartedWith(t *testing.T) {
 
 func TestWhetherPatroniSeesTheLeaderKey(t *testing.T) {
 	h := view.HostView{Facts: host.Facts{Clock: viewtest.Now()}}
-	require.True(t, SeesLeaderKey(h, patroni.Member{LastSeen: viewtest.Now()}))
-	require.False(t, SeesLeaderKey(h, patroni.Member{Unlocked: true}), "there is no key")
-	require.False(t, SeesLeaderKey(h, patroni.Member{Failsafe: true}), "it is in failsafe mode")
-	require.False(t, SeesLeaderKey(h, patroni.Member{LastSeen: viewtest.Now().Add(-time.Hour)}), "its main loop hangs")
+	require.True(t, SeesLeaderKey(h, dcs.Report{Member: patroni.Member{LastSeen: viewtest.Now()}}))
+	require.False(t, SeesLeaderKey(h, dcs.Report{Member: patroni.Member{Unlocked: true}}), "there is no key")
+	require.False(t, SeesLeaderKey(h, dcs.Report{Member: patroni.Member{Failsafe: true}}), "it is in failsafe mode")
+	require.False(t, SeesLeaderKey(h, dcs.Report{Member: patroni.Member{LastSeen: viewtest.Now().Add(-time.Hour)}}), "its main loop hangs")
 }

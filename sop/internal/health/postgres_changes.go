@@ -6,16 +6,16 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
-	"github.com/etcdrill/etcdrill/sop/patroni"
 )
 
 // An InstanceState is what a run remembers of a PostgreSQL instance, in order to notice a change.
 type InstanceState struct {
 	Host   string
 	Config clients.PatroniInstance
-	Report patroni.Member // zero if Patroni does not answer
-	Unit   host.Unit      // of Patroni; zero if it has none, or if the host does not answer
+	Report dcs.Report // zero if Patroni does not answer
+	Unit   host.Unit  // of Patroni; zero if it has none, or if the host does not answer
 }
 
 // InstanceStateOn reads the state of one instance from the facts of its host.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	"go.etcd.io/etcd/client/v3"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -15,8 +15,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
-	"github.com/etcdrill/etcdrill/sop/patroni"
 )
 
 func needsClientSearch(scope view.Scope, known view.HostView) bool {
@@ -110,7 +110,7 @@ func findClients(ctx context.Context, on host.Host, h view.HostView, v view.View
 	}
 	view.HostExtrasOf(&h).PatroniClusterReadAt = view.HostExtrasOf(&known).PatroniClusterReadAt
 	view.HostExtrasOf(&h).PatroniLastLoop = view.HostExtrasOf(&known).PatroniLastLoop
-	m, err := patroni.ParseMember(h.Facts.HTTP[view.PatroniRESTURL(v, h, "patroni")].Body)
+	m, err := dcs.ParseReport(h.Facts.HTTP[view.PatroniRESTURL(v, h, "patroni")].Body)
 	if err == nil && health.ReportedAfter(h, m.LastSeen, view.HostExtrasOf(&h).PatroniClusterReadAt) {
 		view.HostExtrasOf(&h).PatroniLastLoop = m.LastSeen
 	}

@@ -171,8 +171,9 @@ func (s *Observer) resolvePostgresHosts(ctx context.Context, v *view.View) {
 	}
 	scopes, _ := view.LiveScopes(*v)
 	for _, scope := range scopes {
-		for _, value := range scope.Keys {
-			others = append(others, view.HostOfURL(advertisedURL(value)))
+		for _, name := range scope.Keys.MemberNames() {
+			member, _ := scope.Keys.Member(name) // it names no host then
+			others = append(others, member.Address())
 		}
 	}
 	slices.Sort(listed)

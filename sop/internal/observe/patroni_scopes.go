@@ -2,7 +2,6 @@ package observe
 
 import (
 	"context"
-	"encoding/json"
 	"path"
 	"slices"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health/census"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
@@ -51,39 +51,28 @@ func (s *Observer) ReadNamespaces(ctx context.Context, v view.View) (_ view.View
 			}
 		}
 	}
-	configs := map[string]string{}
-	members := view.MemberKeys{URLs: map[string]string{}}
+	var listed view.ListedKeys
+	all := map[string]string{}
 	for namespace := range namespaces {
 		keys := s.keysBelow(ctx, v, namespace)
 		if keys != nil {
-			members.Prefixes = append(members.Prefixes, namespace)
+			listed.Namespaces = append(listed.Namespaces, namespace)
 		}
 		for name, value := range keys {
-			switch dir, base := path.Split(namespace + name); {
-			case base == "initialize":
-				idle = append(idle, dir)
-			case base == "config":
-				configs[dir] = value
-			case path.Base(dir) == "members":
-				inUse[strings.TrimSuffix(dir, "members/")] = true
-				members.URLs[namespace+name] = advertisedURL(value)
-			}
+			all[namespace+name] = value
 		}
 	}
-	view.ExtrasOf(&v).PatroniConfigs = configs
-	view.ExtrasOf(&v).MemberKeys = members
-	view.ExtrasOf(&v).ResolvedAddresses = s.resolveNames(ctx, v, unplacedEndpoints(v))
-	slices.Sort(idle)
-	return v, slices.DeleteFunc(slices.Compact(idle), func(prefix string) bool { return inUse[prefix] })
-}
-
-// advertisedURL returns the URL of the REST API in the value of a member key, or "".
-func advertisedURL(value string) string {
-	var member struct {
-		URL string `json:"api_url"`
+	listed.ByPrefix = dcs.ByPrefix(all)
+	for prefix, keys := range listed.ByPrefix {
+		_, isInitialized := keys["initialize"]
+		if isInitialized && !inUse[prefix] && len(keys.MemberNames()) == 0 {
+			idle = append(idle, prefix)
+		}
 	}
-	_ = json.Unmarshal([]byte(value), &member) // it stays empty then
-	return member.URL
+	slices.Sort(idle)
+	view.ExtrasOf(&v).ListedKeys = listed
+	view.ExtrasOf(&v).ResolvedAddresses = s.resolveNames(ctx, v, unplacedEndpoints(v))
+	return v, idle
 }
 
 // unplacedEndpoints returns the endpoints that have to be resolved to see whether a Patroni's file names this etcd.
@@ -109,7 +98,7 @@ func (s *Observer) readScope(ctx context.Context, v view.View, prefix string, ho
 	unplaced []inventory.Postgres,
 ) view.PatroniScope {
 	keys := s.keysBelow(ctx, v, prefix)
-	scope := view.PatroniScope{Prefix: prefix, Initialize: keys["initialize"], Leader: keys["leader"]}
+	scope := view.PatroniScope{Prefix: prefix, Initialize: keys.SystemID(), Leader: keys.Leader()}
 	if scope.Initialize == "" {
 		return scope
 	}
@@ -119,7 +108,7 @@ func (s *Observer) readScope(ctx context.Context, v view.View, prefix string, ho
 			if i.Prefix != prefix {
 				continue
 			}
-			delete(keys, "members/"+i.Name)
+			delete(keys, dcs.MembersDir+i.Name)
 			instance, isKnown := s.readInstance(ctx, v, h, i)
 			if !plan.InstanceMayUseCluster(v, h, i) {
 				scope.Elsewhere = append(scope.Elsewhere, instance)
@@ -140,17 +129,13 @@ func (s *Observer) readScope(ctx context.Context, v view.View, prefix string, ho
 			scope.Unread = append(scope.Unread, pg.Host)
 		}
 	}
-	for key := range keys {
-		if name, isMember := strings.CutPrefix(key, "members/"); isMember {
-			scope.Unread = append(scope.Unread, name)
-		}
-	}
+	scope.Unread = append(scope.Unread, keys.MemberNames()...)
 	scope.Unread = slices.Compact(slices.Sorted(slices.Values(scope.Unread)))
 	return scope
 }
 
 // keysBelow returns the keys under a prefix by the rest of their names; none if they cannot be read.
-func (s *Observer) keysBelow(ctx context.Context, v view.View, prefix string) map[string]string {
+func (s *Observer) keysBelow(ctx context.Context, v view.View, prefix string) dcs.Keys {
 	const most = 50_000 // a site has about three keys for each host
 	ctx, cancel := context.WithTimeout(ctx, s.Deadlines[plan.Calling])
 	defer cancel()
@@ -162,7 +147,7 @@ func (s *Observer) keysBelow(ctx context.Context, v view.View, prefix string) ma
 	if err != nil || page.More {
 		return nil
 	}
-	keys := map[string]string{}
+	keys := dcs.Keys{}
 	for _, kv := range page.Kvs {
 		keys[strings.TrimPrefix(string(kv.Key), prefix)] = string(kv.Value)
 	}
@@ -172,15 +157,10 @@ func (s *Observer) keysBelow(ctx context.Context, v view.View, prefix string) ma
 // readInstance takes the system identifier from Patroni's report, or else from pg_control.
 func (s *Observer) readInstance(ctx context.Context, v view.View, h view.HostView,
 	i clients.PatroniInstance) (instance view.ScopeInstance, isKnown bool) {
-	var reported struct {
-		ID string `json:"database_system_identifier"`
-	}
-	if _, err := view.InstanceStatus(v, h, i); err == nil {
-		_ = json.Unmarshal(h.Facts.HTTP[view.InstanceURL(v, h, i, "patroni")].Body, &reported) // it stays empty then
-	}
-	instance = view.ScopeInstance{Host: h.Name, Config: i, SystemID: reported.ID}
-	if reported.ID != "" || i.DataDir == "" {
-		return instance, reported.ID != ""
+	reported, _ := view.InstanceStatus(v, h, i) // it is zero without an answer
+	instance = view.ScopeInstance{Host: h.Name, Config: i, SystemID: reported.SystemID}
+	if reported.SystemID != "" || i.DataDir == "" {
+		return instance, reported.SystemID != ""
 	}
 	name := path.Join(i.DataDir, pgdata.ControlFile)
 	facts, err := s.QueryHost(ctx, v, h.Name, host.Question{Files: []string{name}})

@@ -61,7 +61,7 @@ func (s *Observer) readChecksums(ctx context.Context, v *view.View) {
 func tailsOf(v view.View, h view.HostView, i clients.PatroniInstance) []pgdata.TailEnds {
 	inspected := pgdata.ParseInspection(view.PostgresInspections(h)[i.DataDir]).Tails()
 	member, _ := view.InstanceStatus(v, h, i) // it is zero without an answer
-	reported := cmp.Or(view.ReplicaReportOf(v, h, i).Log.Replayed, pgdata.LSN(member.Written))
+	reported := cmp.Or(member.Replayed, pgdata.LSN(member.Written))
 	return append(inspected, pgdata.TailEnds{Last: reported})
 }
 

@@ -17,13 +17,13 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/status/report"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
-	"github.com/etcdrill/etcdrill/sop/patroni"
 )
 
 // An Ending describes how a run ended, and what to do next.
@@ -168,7 +168,7 @@ func (o Ending) missingPrimariesText() string {
 	}
 	var names []string
 	for _, p := range step.PatroniClusters(v) {
-		if !slices.ContainsFunc(slices.Collect(maps.Values(p.Reports)), patroni.Member.Leads) {
+		if !slices.ContainsFunc(slices.Collect(maps.Values(p.Reports)), dcs.Report.Leads) {
 			names = append(names, p.Name)
 		}
 	}

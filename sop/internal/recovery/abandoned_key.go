@@ -77,9 +77,9 @@ func FateOf(v view.View, kept view.KeptKey) Fate {
 }
 
 func (s Scope) fateOf(kept view.KeptKey, waived []string) Fate {
-	holder := s.keys["leader"]
+	holder := s.keys.Leader()
 	switch {
-	case s.keys["initialize"] != kept.WAL.SystemID, isWaived(waived, kept.Host):
+	case s.keys.SystemID() != kept.WAL.SystemID, isWaived(waived, kept.Host):
 		return Fate{}
 	case holder == "":
 		return Fate{IsOpen: true}
@@ -111,7 +111,8 @@ func (s Scope) fateOf(kept view.KeptKey, waived []string) Fate {
 
 // forkFrom returns where a promotion has left a timeline.
 func (s Scope) forkFrom(timeline int) (at pgdata.LSN, hasForked bool) {
-	for _, f := range s.failovers() {
+	failovers, _ := s.failovers() // after an error, the caller goes by the leader key
+	for _, f := range failovers {
 		if f.Fork.From == timeline {
 			return f.Fork.At, true
 		}

@@ -1,7 +1,6 @@
 package recovery
 
 import (
-	"encoding/json"
 	"fmt"
 	"slices"
 
@@ -89,7 +88,7 @@ func (s Scope) configDoubt(pause view.Pause, primary Instance) string {
 		return pause.ConfigDoubt
 	}
 	mayHaveLed := []Instance{primary}
-	if s.config().isStandbyCluster() { // any of them may have been promoted
+	if s.config().IsStandbyCluster() { // any of them may have been promoted
 		mayHaveLed = s.Instances
 	}
 	wasUnread := func(i Instance) bool { return slices.Contains(pause.MayHaveNewerConfig, i.Host) }
@@ -113,8 +112,8 @@ func (s Scope) standingOf(i Instance, pause view.Pause, waived []string) standin
 		isGivenUp:     isWaived(waived, i.Host),
 		isLastPrimary: i.isNamed(pause.Primary),
 		isConfirmed:   i.isNamed(pause.Primary) && pause.Confirmed,
-		isElected:     i.isNamed(s.failoverCandidate()),
-		hasSource:     s.config().isStandbyCluster() && !i.IsPrimary(),
+		isElected:     s.asksToPromote(i),
+		hasSource:     s.config().IsStandbyCluster() && !i.IsPrimary(),
 		hasReturned:   slices.Contains(pause.Missing, i.Host),
 		ledInSnapshot: pause.Leader != nil && i.isNamed(pause.Leader.Name),
 		diverged:      recordedDivergence(pause, i),
@@ -125,7 +124,7 @@ func (s Scope) standingOf(i Instance, pause view.Pause, waived []string) standin
 		st.hasLedItsTimeline = st.isLastPrimary || ledInSnapshotsTimeline
 	}
 	if i.wroteItsWAL() {
-		st.ownSlots = slices.DeleteFunc(s.withoutTemporarySlots(i.Data.Slots), s.config().isPermanentSlot)
+		st.ownSlots = slices.DeleteFunc(s.withoutTemporarySlots(i.Data.Slots), s.config().IsPermanentSlot)
 	}
 	primary := pause.Writer[i.Host].WAL
 	st.wasAheadOfPrimary = primary.Timeline == i.WAL.Timeline && primary.End < i.WAL.End
@@ -165,14 +164,14 @@ func (s Scope) snapshotInstance(pause view.Pause, waived []string) []Instance {
 	i.standing = standing{
 		isSnapshot: true,
 		isGivenUp:  isWaived(waived, i.Host),
-		hasSource:  s.config().isStandbyCluster(),
+		hasSource:  s.config().IsStandbyCluster(),
 	}
 	return []Instance{i}
 }
 
 // hindranceOf says what keeps an instance with data from leading whatever its WAL is, or returns "".
 func (s Scope) hindranceOf(i Instance) hindrance {
-	isStandbyCluster := s.config().isStandbyCluster()
+	isStandbyCluster := s.config().IsStandbyCluster()
 	needsPromotion := !isStandbyCluster && !i.IsPrimary()
 	switch {
 	case i.Unread != nil:
@@ -189,11 +188,10 @@ func (s Scope) hindranceOf(i Instance) hindrance {
 	return ""
 }
 
-// failoverCandidate returns the instance that the key "failover" names, or "".
-func (s Scope) failoverCandidate() string {
-	var pending struct{ Member string }
-	_ = json.Unmarshal([]byte(s.keys["failover"]), &pending) // there is usually none
-	return pending.Member
+// asksToPromote reports whether the key "failover" is known to name an instance.
+func (s Scope) asksToPromote(i Instance) bool {
+	request, err := s.keys.Failover()
+	return err == nil && i.isNamed(request.Candidate)
 }
 
 func isWaived(waived []string, host string) bool {

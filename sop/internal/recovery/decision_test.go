@@ -13,6 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
@@ -87,10 +88,10 @@ func instance(words string, timeline int, end pgdata.LSN) Instance {
 		i.EndUnknown = errors.New("pg_waldump was not found")
 	}
 	if is("feeds") {
-		i.Status.Senders = []Sender{{Name: "b", State: "streaming"}}
+		i.Status.Senders = []dcs.Sender{{Name: "b", State: "streaming"}}
 	}
 	if is("streaming") {
-		i.report.State = "streaming"
+		i.Status.Replication = "streaming"
 	}
 	if is("starting") {
 		i.Status.State, i.inspection.Runs = "starting", true
@@ -409,7 +410,7 @@ func TestADemotedPrimaryStaysADoubtOnceItHasAnUpstream(t *testing.T) {
 
 func TestAReplicaHasAtLeastWhatItHasReplayed(t *testing.T) {
 	i := instance("a running replica demoted", 1, 9)
-	i.Data.Timeline, i.Status.Written, i.report.Log.Replayed = 1, 50, 50
+	i.Data.Timeline, i.Status.Written, i.Status.Replayed = 1, 50, 50
 	i.readWAL(i.inspection)
 	require.EqualValues(t, 50, i.WAL.End)
 }

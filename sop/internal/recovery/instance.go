@@ -4,18 +4,16 @@ package recovery
 
 import (
 	"cmp"
-	"encoding/json"
 	"path"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
-	"github.com/etcdrill/etcdrill/sop/patroni"
 )
 
 // An Instance is one PostgreSQL under Patroni, or a host that may have one and cannot be read.
@@ -27,7 +25,7 @@ type Instance struct {
 	// HeldBy is the target that has stopped its Patroni for a repair; see view.HeldBy.
 	HeldBy string
 	// Status is zero if Patroni does not answer.
-	Status Status
+	Status dcs.Report
 	Data   pgdata.Dir
 	// Unread says why neither Patroni nor the data directory shows its state; nil if one does.
 	Unread error
@@ -39,8 +37,7 @@ type Instance struct {
 	inspection pgdata.Inspection
 	checksums  pgdata.Checksums
 	tail       pgdata.Tail // zero if it could not be read
-	report     view.ReplicaReport
-	usualNames []string // of an instance on its host; set if its Name is not known
+	usualNames []string    // of an instance on its host; set if its Name is not known
 	// mayStillReplay is set for a replica whose WAL is known only from what it has replayed so far.
 	mayStillReplay bool
 	// isNotListening is set if its Patroni has no REST API, as while it waits for etcd at its start.
@@ -59,51 +56,13 @@ type Instance struct {
 	otherPrefix string
 }
 
-// A Status is the answer of a Patroni to GET /patroni.
-type Status struct {
-	patroni.Member `json:"-"`
-	SystemID       string   `json:"database_system_identifier"`
-	Senders        []Sender `json:"replication"`
-	Tags           tags     `json:"tags"`
-}
-
-// The tags of an instance have the types that its file gives them, so a value in quotes is a string.
-type tags struct {
-	NoFailover json.RawMessage `json:"nofailover"`
-	Priority   json.RawMessage `json:"failover_priority"`
-}
-
-// forbidPromotion reads the tags as Patroni does: nofailover wins, and any text in it counts as true.
-func (t tags) forbidPromotion() bool {
-	switch string(t.NoFailover) {
-	case "", "null":
-		priority, err := strconv.Atoi(strings.Trim(string(t.Priority), `"`))
-		return err == nil && priority <= 0
-	case "false", "0", `""`:
-		return false
-	}
-	return true
-}
-
-// A Sender is a connection over which another instance streams.
-type Sender struct {
-	Name    string `json:"application_name"`
-	Address string `json:"client_addr"`
-	State   string `json:"state"`
-	Sync    string `json:"sync_state"`
-}
-
 // ReadInstance returns the state of an instance that was found on a host.
 func ReadInstance(v view.View, h view.HostView, config clients.PatroniInstance) Instance {
 	i := Instance{Host: h.Name, Config: config, PatroniRuns: view.RunsClient(h, config.Client)}
-	if member, err := view.InstanceStatus(v, h, config); err == nil {
-		reply := h.Facts.HTTP[view.InstanceURL(v, h, config, "patroni")]
-		_ = json.Unmarshal(reply.Body, &i.Status) // a field of another type stays empty
-		i.Status.Member, i.report = member, view.ReplicaReportOf(v, h, config)
-	}
+	i.Status, _ = view.InstanceStatus(v, h, config) // it stays zero then
 	namesAreKnown := config.Name != "" && i.Status.Name != ""
 	if namesAreKnown && i.Status.Name != config.Name { // another instance answers at its address
-		i.Status, i.report = Status{}, view.ReplicaReport{}
+		i.Status = dcs.Report{}
 	}
 	i.Name = cmp.Or(i.Status.Name, config.Name)
 
@@ -145,7 +104,7 @@ func (i *Instance) readWAL(in pgdata.Inspection) {
 	i.WAL, i.EndUnknown = i.Data.ReadWAL(in)
 	i.WAL.SystemID = cmp.Or(i.Status.SystemID, i.WAL.SystemID)
 	// A replica has replayed more than its files show if an older copy of the primary has overwritten them.
-	isReportBetter := i.EndUnknown != nil || i.report.Log.Replayed > i.WAL.End
+	isReportBetter := i.EndUnknown != nil || i.Status.Replayed > i.WAL.End
 	hasReport := i.Runs() && i.Status.Written != 0
 	if hasReport && isReportBetter {
 		i.useReportedWAL()
@@ -161,7 +120,7 @@ func (i *Instance) useReportedWAL() {
 	i.EndUnknown = nil
 	i.mayStillReplay = !i.IsPrimary() && !i.Streams()
 	// A replica replays a segment switch before it has received the padding that follows.
-	replayed := i.report.Log.Replayed
+	replayed := i.Status.Replayed
 	if mayLackPadding := i.Streams() && i.checksums.IsSegmentEnd(replayed); !mayLackPadding {
 		i.tail = i.tailAt(replayed)
 	}
@@ -179,7 +138,7 @@ func (i Instance) String() string {
 }
 
 // Answers reports whether its Patroni has answered.
-func (i Instance) Answers() bool { return i.Status.State != "" }
+func (i Instance) Answers() bool { return i.Status.Answers() }
 
 // PatroniIsOff is false for a Patroni that answers, even if its process was not found.
 func (i Instance) PatroniIsOff() bool { return !i.PatroniRuns && !i.Answers() }
@@ -199,12 +158,12 @@ func (i Instance) IsStopped() bool {
 }
 
 // Streams reports whether it receives WAL from another instance.
-func (i Instance) Streams() bool { return i.report.State == "streaming" }
+func (i Instance) Streams() bool { return i.Status.Streams() }
 
 // mayBePromoted prefers the tags that Patroni has loaded to those in its file.
 func (i Instance) mayBePromoted() bool {
 	if i.Answers() {
-		return !i.Status.Tags.forbidPromotion()
+		return !i.Status.Tags.ForbidPromotion()
 	}
 	return !i.Config.NoFailover
 }
@@ -213,7 +172,7 @@ func (i Instance) mayBePromoted() bool {
 func (i Instance) failoverPriority() int {
 	tag := i.Config.FailoverPriority
 	if i.Answers() {
-		tag = strings.Trim(string(i.Status.Tags.Priority), `"`)
+		tag = i.Status.Tags.PriorityText()
 	}
 	if priority, err := strconv.Atoi(tag); err == nil {
 		return priority
@@ -292,10 +251,10 @@ func (i Instance) feeds(other Instance) bool {
 	if other.hasData() && !other.Streams() { // the connection may be that of an instance with the same name
 		return false
 	}
-	return slices.ContainsFunc(i.Status.Senders, func(s Sender) bool { return s.State == "streaming" && s.leadsTo(other) })
+	return slices.ContainsFunc(i.Status.Senders, func(s dcs.Sender) bool { return s.Streams() && other.isServedBy(s) })
 }
 
-func (s Sender) leadsTo(i Instance) bool {
+func (i Instance) isServedBy(s dcs.Sender) bool {
 	if i.Name == "" {
 		return s.Address == i.Host
 	}
@@ -304,8 +263,7 @@ func (s Sender) leadsTo(i Instance) bool {
 
 // LacksSyncStandby reports whether commits on a primary wait, because strict synchronous mode has no standby.
 func (i Instance) LacksSyncStandby() bool {
-	config := parseConfig(i.Data.Config)
-	isSync := func(s Sender) bool { return s.Sync == "sync" || s.Sync == "quorum" }
-	isStrict := config.isSynchronous() && config.isOn("synchronous_mode_strict")
-	return isStrict && i.IsPrimary() && !slices.ContainsFunc(i.Status.Senders, isSync)
+	config := dcs.ParseConfig(i.Data.Config)
+	isStrict := config.IsSynchronous() && config.IsOn("synchronous_mode_strict")
+	return isStrict && i.IsPrimary() && !slices.ContainsFunc(i.Status.Senders, dcs.Sender.IsSynchronous)
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -131,7 +132,7 @@ func TestWhereTheWALEnds(t *testing.T) {
 			i.tail, i.Data.Timeline = pgdata.Tail{}, 1
 			i.Status.Written = int64(c.reported)
 			if !i.IsPrimary() {
-				i.report.Log.Replayed = c.reported
+				i.Status.Replayed = c.reported
 			}
 			i.readWAL(c.inspection)
 			require.Equal(t, c.isReported, i.EndUnknown == nil && i.WAL.End == c.reported)
@@ -178,21 +179,21 @@ func TestTwoInstancesAreNotTheSame(t *testing.T) {
 func TestWhoStreamsFromThePrimary(t *testing.T) {
 	streaming, silent := instance("b running replica streaming", 1, 9), changed(instance("b silent", 0, 0), withoutName)
 	for name, c := range map[string]struct {
-		sender Sender
+		sender dcs.Sender
 		other  Instance
 		want   bool
 	}{
-		"a sender has its name":     {Sender{Name: "b", State: "streaming"}, streaming, true},
-		"a sender has another name": {Sender{Name: "c", Address: "b", State: "streaming"}, streaming, false},
-		"it still catches up":       {Sender{Name: "b", State: "catchup"}, streaming, false},
+		"a sender has its name":     {dcs.Sender{Name: "b", State: "streaming"}, streaming, true},
+		"a sender has another name": {dcs.Sender{Name: "c", Address: "b", State: "streaming"}, streaming, false},
+		"it still catches up":       {dcs.Sender{Name: "b", State: "catchup"}, streaming, false},
 		"a clone streams under its name": {
-			Sender{Name: "b", State: "streaming"}, instance("b stopped replica", 1, 9), false,
+			dcs.Sender{Name: "b", State: "streaming"}, instance("b stopped replica", 1, 9), false,
 		},
-		"a sender has the address of a silent host": {Sender{Name: "c", Address: "b", State: "streaming"}, silent, true},
-		"a sender has another address":              {Sender{Address: "c", State: "streaming"}, silent, false},
+		"a sender has the address of a silent host": {dcs.Sender{Name: "c", Address: "b", State: "streaming"}, silent, true},
+		"a sender has another address":              {dcs.Sender{Address: "c", State: "streaming"}, silent, false},
 	} {
 		primary := instance("a running primary", 1, 9)
-		primary.Status.Senders = []Sender{c.sender}
+		primary.Status.Senders = []dcs.Sender{c.sender}
 		require.Equal(t, c.want, primary.feeds(c.other), name)
 	}
 }
@@ -211,7 +212,7 @@ func TestWhetherCommitsWaitForAStandby(t *testing.T) {
 		"a replica commits nothing":                {"running replica", strict, "", false},
 	} {
 		i := instance("a "+c.words, 1, 9)
-		i.Data.Config, i.Status.Senders = []byte(c.config), []Sender{{Sync: c.standby}}
+		i.Data.Config, i.Status.Senders = []byte(c.config), []dcs.Sender{{Sync: c.standby}}
 		require.Equal(t, c.want, i.LacksSyncStandby(), name)
 	}
 }

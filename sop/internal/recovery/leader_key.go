@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -66,7 +67,7 @@ func (r Return) canKeepKey(v view.View, repair Repair) bool {
 		return false
 	case !r.Primary.hasLed() && r.GivesUp == "", slices.ContainsFunc(r.lagging(), followsNobody):
 		return false
-	case r.Primary.isStopping, r.knownConfig(v).failsOverAtOnce(): // its Patroni deletes the key then
+	case r.Primary.isStopping, r.knownConfig(v).FailsOverAtOnce(): // its Patroni deletes the key then
 		return false
 	}
 	return !isKnown || r.expects(holder)
@@ -84,7 +85,7 @@ func mayExpireLeases(v view.View) bool {
 
 func (s Scope) knownKeyHolder(v view.View) (name string, isKnown bool) {
 	if len(s.keys) > 0 {
-		return s.keys["leader"], true
+		return s.keys.Leader(), true
 	}
 	name, isKnown = view.ExtrasOf(&v).SurvivingLeaderKeys[s.Prefix]
 	return name, isKnown
@@ -108,9 +109,9 @@ func (r Return) StartsPatroni() bool {
 }
 
 // CheckNotOvertaken returns an error if the leader key names a replica that lacks rows of the chosen instance.
-func (r Return) CheckNotOvertaken(keys map[string]string) error {
+func (r Return) CheckNotOvertaken(keys dcs.Keys) error {
 	for _, i := range r.lagging() {
-		if i.isNamed(keys["leader"]) && !i.PatroniIsOff() {
+		if i.isNamed(keys.Leader()) && !i.PatroniIsOff() {
 			return fmt.Errorf("%s has taken the leader key of %s, although it lacks rows that %s has. "+
 				"Patroni may rewind that instance. To save those rows, stop its Patroni, and copy %s on %s",
 				i, r.Name(), r.Primary, r.Primary.Config.DataDir, r.Primary.Host)
@@ -121,14 +122,14 @@ func (r Return) CheckNotOvertaken(keys map[string]string) error {
 
 // CheckHasPrimary returns an error until an instance leads. One that is out of reach counts if a replica streams.
 func (s Scope) CheckHasPrimary() error {
-	holder, _ := s.named(s.keys["leader"])
+	holder, _ := s.named(s.keys.Leader())
 	switch {
-	case s.keys["leader"] == "":
+	case s.keys.Leader() == "":
 		return fmt.Errorf("no Patroni of %s has taken the leader key", s.Name())
 	case holder.serves(), !holder.Answers() && slices.ContainsFunc(s.Instances, Instance.Streams):
 		return nil
 	}
-	return fmt.Errorf("%s holds the leader key of %s, but does not run as the primary", s.keys["leader"], s.Name())
+	return fmt.Errorf("%s holds the leader key of %s, but does not run as the primary", s.keys.Leader(), s.Name())
 }
 
 // A KeyVerdict says what to do next about a leader key.
@@ -164,40 +165,40 @@ func (s Scope) WatchKey(v view.View) *KeyWatch {
 // CurrentStatus returns the key "status" with the position of the chosen instance, or "" if that would change no
 // failover. Patroni measures maximum_lag_on_failover against that position. The one in etcd is from before the
 // outage, so a replica could pass that lacks all rows written since, if the chosen instance fails to start.
-func (w *KeyWatch) CurrentStatus(keys map[string]string) string {
+func (w *KeyWatch) CurrentStatus(keys dcs.Keys) string {
 	stored := Scope{keys: keys}
 	position, isKnown := stored.leaderPosition()
 	passesWrongly := func(i Instance) bool {
-		reach := i.WAL.End + stored.config().maxLagOnFailover()
+		reach := i.WAL.End + stored.config().MaxLagOnFailover()
 		return position <= reach && reach < w.Primary.WAL.End
 	}
-	if !isKnown || !w.expects(keys["leader"]) || !slices.ContainsFunc(w.lagging(), passesWrongly) {
+	if !isKnown || !w.expects(keys.Leader()) || !slices.ContainsFunc(w.lagging(), passesWrongly) {
 		return ""
 	}
-	return parseConfig([]byte(keys["status"])).with("optime", fmt.Sprint(uint64(w.Primary.WAL.End))).String()
+	return dcs.ParseConfig([]byte(keys["status"])).With("optime", fmt.Sprint(uint64(w.Primary.WAL.End))).String()
 }
 
 // A PatroniReport is what the Patroni of the chosen instance says. It is zero if it does not answer.
 type PatroniReport struct {
-	Status   Status
+	Status   dcs.Report
 	HoldsKey bool // etcd cannot show that, because a Patroni that kept running goes on with the same lease
 }
 
 // ReportOf reads a PatroniReport from the pages /patroni and /leader.
 func (w *KeyWatch) ReportOf(v view.View, h view.HostView) (report PatroniReport) {
 	config := w.Primary.Config
-	report.Status.Member, _ = view.InstanceStatus(v, h, config) // it stays zero then
+	report.Status, _ = view.InstanceStatus(v, h, config) // it stays zero then
 	report.HoldsKey = h.Facts.HTTP[view.InstanceURL(v, h, config, "leader")].Status == http.StatusOK
 	return report
 }
 
 // Judge decides from the present keys of the scope, and gives the reason.
-func (w *KeyWatch) Judge(keys map[string]string, report PatroniReport, now time.Time) (KeyVerdict, string) {
+func (w *KeyWatch) Judge(keys dcs.Keys, report PatroniReport, now time.Time) (KeyVerdict, string) {
 	if w.began.IsZero() {
 		w.began = now
 		w.lastProgress = now
 	}
-	holder := keys["leader"]
+	holder := keys.Leader()
 	chosen := Instance{Status: report.Status}
 	isHolder := w.Primary.isNamed(holder)
 	if w.makesProgress(chosen, isHolder && report.HoldsKey) {
@@ -206,15 +207,15 @@ func (w *KeyWatch) Judge(keys map[string]string, report PatroniReport, now time.
 	isOverdue := now.Sub(w.began) > CrashRecoveryTime
 	hasAllWAL := chosen.Runs() && chosen.Status.Written >= int64(w.Primary.WAL.End)
 	switch {
-	case parseConfig([]byte(keys["config"])).isOn("pause"):
+	case Scope{keys: keys}.config().IsPaused():
 		return IsPaused, ""
-	case !arePatronis(keys), isHolder && chosen.serves():
+	case !keys.ArePatronis(), isHolder && chosen.serves():
 		return ReleaseKey, ""
 	case holder == "":
 		return PauseNow, "its leader key is gone"
 	case !w.expects(holder):
 		return PauseNow, "its leader key names " + holder
-	case isPending(keys["failover"]):
+	case mayHavePendingFailover(keys):
 		return PauseNow, "a switchover or a failover is pending"
 	case !isHolder && hasAllWAL && chosen.seesLeaderKey():
 		return ReleaseKey, ""

@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/patroni"
 )
@@ -117,7 +118,7 @@ func (m moment) verdict() string {
 }
 
 func reports(m patroni.Member, holdsKey bool) PatroniReport {
-	return PatroniReport{Status: Status{Member: m}, HoldsKey: holdsKey}
+	return PatroniReport{Status: dcs.Report{Member: m}, HoldsKey: holdsKey}
 }
 
 func TestHowLongAKeyIsKept(t *testing.T) {
@@ -210,7 +211,7 @@ func TestWhenAScopeHasAPrimaryAgain(t *testing.T) {
 
 func TestWaitsFollowTheSettings(t *testing.T) {
 	row := viewtest.RowsOf(t, func(config string) [3]float64 {
-		timing := parseConfig([]byte(config)).timing()
+		timing := timingOf(dcs.ParseConfig([]byte(config)))
 		return [3]float64{timing.ReadTime().Seconds(), timing.reconnectTime().Seconds(), timing.ReturnTime().Seconds()}
 	})
 	row("the defaults", `{}`, [3]float64{30, 40, 90})

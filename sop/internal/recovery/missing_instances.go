@@ -1,12 +1,11 @@
 package recovery
 
 import (
-	"encoding/json"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -78,13 +77,12 @@ func (s Scope) excusedHosts(pause view.Pause) []string {
 // announcesMostWAL reports whether the key of an instance shows a replica that is ahead of all others, as a demoted
 // primary is. Its host is then silent only for the admin host. The key that a dead primary leaves has another role.
 func (s Scope) announcesMostWAL(i Instance) bool {
-	var member struct {
-		Role     string     `json:"role"`
-		Position pgdata.LSN `json:"xlog_location"`
+	member, err := s.keys.Member(i.Name)
+	if err != nil { // the key may say that
+		return true
 	}
-	_ = json.Unmarshal([]byte(s.keys["members/"+i.Name]), &member) // it may have no key
 	mayBeAsFar := func(other Instance) bool { return other.runsAsPrimary() || other.WAL.End >= member.Position }
-	return member.Role == "replica" && !slices.ContainsFunc(s.Instances, mayBeAsFar)
+	return member.Role == dcs.RoleReplica && !slices.ContainsFunc(s.Instances, mayBeAsFar)
 }
 
 // isLastPrimary reports whether the keys show that no instance has led after this one. Until they can be read,
@@ -93,7 +91,7 @@ func (s Scope) isLastPrimary(i Instance) bool {
 	if len(s.keys) == 0 {
 		return i.showsThatItLed()
 	}
-	if leader := s.keys["leader"]; leader != "" {
+	if leader := s.keys.Leader(); leader != "" {
 		return i.isNamed(leader)
 	}
 	position, isKnown := s.leaderPosition()
@@ -101,17 +99,15 @@ func (s Scope) isLastPrimary(i Instance) bool {
 }
 
 func (s Scope) isOnLastTimeline(i Instance) bool {
+	failovers, err := s.failovers()
 	hasLeftIt := func(f view.Failover) bool { return f.Fork.From >= i.WAL.Timeline }
-	return i.WAL.SystemID == s.keys["initialize"] && !slices.ContainsFunc(s.failovers(), hasLeftIt)
+	return err == nil && i.WAL.SystemID == s.keys.SystemID() && !slices.ContainsFunc(failovers, hasLeftIt)
 }
 
 // leaderPosition returns the last position that a leader has written to etcd.
 func (s Scope) leaderPosition() (position pgdata.LSN, isKnown bool) {
-	var status struct {
-		Position pgdata.LSN `json:"optime"`
-	}
-	_ = json.Unmarshal([]byte(s.keys["status"]), &status) // it stays zero then
-	return status.Position, status.Position != 0
+	status, err := s.keys.Status()
+	return status.Position, err == nil && status.Position != 0
 }
 
 // allowsFailover applies Patroni's own limits, which the promotion of a paused instance would pass by. Until
@@ -120,24 +116,24 @@ func (s Scope) allowsFailover(i Instance) bool {
 	if len(s.keys) == 0 {
 		return true
 	}
-	position, _ := s.leaderPosition()
-	lagsTooFar := position > i.WAL.End+s.config().maxLagOnFailover()
+	status, invalidStatus := s.keys.Status()
+	_, invalidConfig := s.keys.Config()
+	if invalidStatus != nil || invalidConfig != nil {
+		return false
+	}
+	lagsTooFar := status.Position > i.WAL.End+s.config().MaxLagOnFailover()
 	if lagsTooFar || !s.isOnLastTimeline(i) {
 		return false
 	}
-	return !s.config().isSynchronous() || s.hasAllSyncStandbys()
+	return !s.config().IsSynchronous() || s.hasAllSyncStandbys()
 }
 
 // hasAllSyncStandbys reports whether there were synchronous standbys, and the rule can compare each of them.
 func (s Scope) hasAllSyncStandbys() bool {
-	var sync struct {
-		Standbys string `json:"sync_standby"`
+	sync, err := s.keys.Sync()
+	isUnread := func(name string) bool {
+		standby, _ := s.named(name)
+		return !standby.hasReadableData()
 	}
-	_ = json.Unmarshal([]byte(s.keys["sync"]), &sync) // it names nobody then
-	for name := range strings.SplitSeq(sync.Standbys, ",") {
-		if standby, _ := s.named(name); name == "" || !standby.hasReadableData() {
-			return false
-		}
-	}
-	return true
+	return err == nil && len(sync.StandbyNames()) > 0 && !slices.ContainsFunc(sync.StandbyNames(), isUnread)
 }

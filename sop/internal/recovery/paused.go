@@ -80,7 +80,7 @@ func PausedScope(v view.View, prefix string) (Paused, bool) {
 }
 
 func readPaused(v view.View, p view.PausedScope) (_ Paused, waits bool) {
-	if !parseConfig([]byte(p.Keys["config"])).isPausedByRecovery() {
+	if !(Scope{keys: p.Keys}).config().IsPausedByRecovery() {
 		return Paused{}, false
 	}
 	site := readSite(v)
@@ -123,10 +123,10 @@ func (i Instance) mayBeInUse() bool {
 }
 
 // IsStandbyCluster reports whether the scope follows another cluster, and so has no primary.
-func (p Paused) IsStandbyCluster() bool { return p.config().isStandbyCluster() }
+func (p Paused) IsStandbyCluster() bool { return p.config().IsStandbyCluster() }
 
 // Leader returns the value of the leader key.
-func (p Paused) Leader() string { return p.keys["leader"] }
+func (p Paused) Leader() string { return p.keys.Leader() }
 
 // IsChosen reports whether an instance is the Primary, and nothing speaks against that.
 func (p Paused) IsChosen(i Instance) bool {
@@ -222,7 +222,7 @@ func (p Paused) ElectionEdits() (edits []datadir.KeyEdit) {
 	if p.Leader() == placeholder {
 		edits = append(edits, datadir.KeyEdit{Key: p.Prefix + "leader", Delete: true})
 	}
-	if id := p.Primary.WAL.SystemID; id != "" && id != p.keys["initialize"] {
+	if id := p.Primary.WAL.SystemID; id != "" && id != p.keys.SystemID() {
 		edits = append(edits, datadir.KeyEdit{Key: p.Prefix + "initialize", Value: id})
 	}
 	if p.IsStandbyCluster() {
@@ -231,11 +231,12 @@ func (p Paused) ElectionEdits() (edits []datadir.KeyEdit) {
 	// This is what patronictl switchover writes. With a former leader in it, the key stays until
 	// the promotion is complete.
 	request, _ := json.Marshal(map[string]string{"leader": placeholder, "member": p.Primary.Name})
-	switch pending := p.failoverCandidate(); {
-	case pending == p.Primary.Name:
+	pending, invalid := p.keys.Failover()
+	switch {
+	case p.asksToPromote(p.Primary):
 	case !p.Primary.IsPrimary():
 		edits = append(edits, datadir.KeyEdit{Key: p.Prefix + "failover", Value: string(request)})
-	case pending != "":
+	case pending.Candidate != "", invalid != nil:
 		edits = append(edits, datadir.KeyEdit{Key: p.Prefix + "failover", Delete: true})
 	}
 	return edits
@@ -247,14 +248,15 @@ func (p Paused) CheckLeads() error {
 	if p.IsStandbyCluster() {
 		return nil
 	}
-	var sync struct{ Leader string }
-	_ = json.Unmarshal([]byte(p.keys["sync"]), &sync) // it exists only in synchronous mode
+	sync, invalid := p.keys.Sync()
 	switch {
 	case !p.Primary.Runs() || !p.Primary.IsPrimary():
 		return fmt.Errorf("%s does not run as the primary yet", p.Primary)
 	case p.Leader() != p.Primary.Name || !p.Primary.seesKeysOfPause():
 		return fmt.Errorf("%s does not hold the leader key yet", p.Primary)
-	case p.config().isSynchronous() && sync.Leader != p.Primary.Name:
+	case p.config().IsSynchronous() && invalid != nil:
+		return invalid
+	case p.config().IsSynchronous() && sync.Leader != p.Primary.Name:
 		return fmt.Errorf("%s has not written the key sync yet", p.Primary)
 	}
 	return nil
@@ -267,9 +269,9 @@ func (i Instance) seesKeysOfPause() bool { return i.Status.Paused && i.seesLeade
 // the slots on disk that the configuration does not name, and returns those. The slots of a replica count
 // only if the configuration is in doubt: a stopped one may have a slot that was removed on purpose.
 func (p Paused) ResumedConfig() (config string, keptSlots []string) {
-	resumed := p.config().with("pause", "")
+	resumed := p.config().With("pause", "")
 	if len(resumed) == 0 { // Patroni would replace an empty one with its own copy, which has the pause
-		resumed = resumed.with("ttl", "30")
+		resumed = resumed.With("ttl", "30")
 	}
 	slots := slices.Clone(p.Primary.Data.Slots)
 	for _, i := range p.Instances {
@@ -278,18 +280,15 @@ func (p Paused) ResumedConfig() (config string, keptSlots []string) {
 		}
 	}
 	slots = slices.DeleteFunc(slots, p.isRetainedSlot)
-	resumed, keptSlots = resumed.keepingSlots(p.withoutTemporarySlots(slots))
+	resumed, keptSlots = keepingSlots(resumed, p.withoutTemporarySlots(slots))
 	return resumed.String(), keptSlots
 }
 
 // isRetainedSlot reports whether Patroni keeps a slot for a member, and drops it in time. It also creates
 // such a slot for a name that statusKey has guessed, which no instance may turn out to have.
 func (s Scope) isRetainedSlot(slot string) bool {
-	var status struct {
-		Slots []string `json:"retain_slots"`
-	}
-	_ = json.Unmarshal([]byte(s.keys["status"]), &status) // without it, the slot is kept
-	return slices.Contains(status.Slots, slot)
+	status, err := s.keys.Status()
+	return err == nil && slices.Contains(status.RetainedSlots, slot) // in doubt, the recovery keeps the slot
 }
 
 // Unfit returns the instances that are given up, and whose other WAL Patroni may not notice, because it

@@ -9,6 +9,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/show"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -40,7 +41,7 @@ func LiveScope(v view.View, prefix string) (Live, bool) {
 }
 
 func readLive(v view.View, k view.ScopeKeys) (_ Live, exists bool) {
-	if !arePatronis(k.Keys) {
+	if !k.Keys.ArePatronis() {
 		return Live{}, false
 	}
 	return Live{readSite(v).scope(k.Prefix, k.Keys, namedIn(k.Keys), nil), k.ConfigRevision}, true
@@ -66,10 +67,10 @@ func ScopesInUse(v view.View) (all []Scope) {
 }
 
 // IsPaused reports whether anybody has paused the scope.
-func (s Live) IsPaused() bool { return s.config().isOn("pause") }
+func (s Live) IsPaused() bool { return s.config().IsPaused() }
 
 // IsPausedByUser reports whether the scope has a pause that etcdrill must not end.
-func (s Live) IsPausedByUser() bool { return s.config().isPausedByUser() }
+func (s Live) IsPausedByUser() bool { return s.config().IsPausedByUser() }
 
 // IsStopped reports whether the scope has data, and each Patroni and each instance was seen to be stopped.
 // One that a repair has stopped does not count.
@@ -84,22 +85,25 @@ func (s Live) IsStopped() bool {
 // IsKeptDownByUser reports whether a Patroni reports a user's pause, and none of some instances may lead.
 // Nothing starts or promotes one then.
 func IsKeptDownByUser(instances []Instance) bool {
-	reportsUsersPause := func(i Instance) bool { return i.Status.Paused && parseConfig(i.Data.Config).isPausedByUser() }
+	reportsUsersPause := func(i Instance) bool { return i.Status.Paused && dcs.ParseConfig(i.Data.Config).IsPausedByUser() }
 	return slices.ContainsFunc(instances, reportsUsersPause) && !slices.ContainsFunc(instances, Instance.MayLead)
 }
 
 // WillStayDown is IsKeptDownByUser before the Patronis have reached etcd.
 func (s Scope) WillStayDown(v view.View) bool {
-	isPausedByUser := s.isKnownToBePaused(v) && s.knownConfig(v).isPausedByUser()
+	isPausedByUser := s.isKnownToBePaused(v) && s.knownConfig(v).IsPausedByUser()
 	mayLead := func(i Instance) bool { return i.MayLead() || i.Unread != nil }
 	return isPausedByUser && s.hasPatroniOn() && !slices.ContainsFunc(s.Instances, mayLead)
 }
 
-// HasPendingSwitchover reports whether somebody has asked for a switchover that has not happened yet.
-func (s Live) HasPendingSwitchover() bool { return isPending(s.keys["failover"]) }
+// HasPendingSwitchover reports whether somebody may have asked for a switchover that has not happened yet.
+func (s Live) HasPendingSwitchover() bool { return mayHavePendingFailover(s.keys) }
 
-// isPending reads the key "failover". Patroni leaves an empty object there after a switchover.
-func isPending(failover string) bool { return len(parseConfig([]byte(failover))) > 0 }
+// mayHavePendingFailover is also true for a key that cannot be decoded. Patroni reads any text there as a request.
+func mayHavePendingFailover(keys dcs.Keys) bool {
+	request, err := keys.Failover()
+	return err != nil || request.IsPending()
+}
 
 // PauseEdits returns the changes that pause the scope. An earlier pause stays as it is, with its record.
 func (s Live) PauseEdits(v view.View, a plan.PausePatroni) []datadir.KeyEdit {
@@ -119,7 +123,7 @@ func (s Live) PauseEdits(v view.View, a plan.PausePatroni) []datadir.KeyEdit {
 	}
 	return []datadir.KeyEdit{
 		recordOf(pause),
-		{Key: s.Prefix + "config", Value: config.with("pause", pauseMark).String()},
+		{Key: s.Prefix + "config", Value: config.With("pause", dcs.PauseMark).String()},
 		{Key: s.Prefix + "failover", Delete: true}, // even a paused Patroni promotes the instance that it names
 	}
 }
@@ -129,7 +133,7 @@ func (s Live) PauseEdits(v view.View, a plan.PausePatroni) []datadir.KeyEdit {
 // The primary is never confirmed. An outage may last for days, in which somebody can promote a replica or
 // put an older disk under the primary. So an instance that cannot be read afterwards is a doubt.
 func (s Live) record(v view.View) view.Pause {
-	now := view.Saved{Leaders: map[string]string{s.Prefix + "leader": s.keys["leader"]}, Taken: v.Taken}
+	now := view.Saved{Leaders: map[string]string{s.Prefix + "leader": s.keys.Leader()}, Taken: v.Taken}
 	_, found := s.newPause(readSite(v), now)
 	found.Planned = true
 	found.Confirmed = false
@@ -274,5 +278,5 @@ func (i Instance) hasSeenPause() bool {
 	if i.Answers() {
 		return i.Status.Paused
 	}
-	return parseConfig(i.Data.Config).isOn("pause")
+	return dcs.ParseConfig(i.Data.Config).IsPaused()
 }

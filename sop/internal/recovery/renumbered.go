@@ -15,7 +15,7 @@ func (s site) isRenumbered() bool { return len(view.AddressChanges(s.view)) > 0 
 // isOldAddress reports whether an instance that was found in a scope has left an address.
 func (s site) isOldAddress(address string, scope Scope, named map[string]string) bool {
 	return s.isRenumbered() && slices.ContainsFunc(scope.Instances, func(i Instance) bool {
-		isSameDatabase := i.hasReadableData() && cmp.Or(scope.keys["initialize"], i.WAL.SystemID) == i.WAL.SystemID
+		isSameDatabase := i.hasReadableData() && cmp.Or(scope.keys.SystemID(), i.WAL.SystemID) == i.WAL.SystemID
 		return isSameDatabase && named[i.Name] == address
 	})
 }

@@ -4,11 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -153,8 +153,8 @@ func (r Repair) findsKeyToKeep(v view.View, s Scope) bool {
 	if !StartsMembers(r.Target) || !AcceptsWrites(v) {
 		return false
 	}
-	isLeftToItself := len(s.Instances) < 2 || s.config().isOn("pause") || s.config().isStandbyCluster()
-	return s.keys["leader"] != "" && s.hasPatroniOn() && !s.hasServingLeader() && !isLeftToItself
+	isLeftToItself := len(s.Instances) < 2 || s.config().IsPaused() || s.config().IsStandbyCluster()
+	return s.keys.Leader() != "" && s.hasPatroniOn() && !s.hasServingLeader() && !isLeftToItself
 }
 
 // finishes reports whether the repair goes on with what a run of some target has begun. The pause that a
@@ -208,12 +208,12 @@ func (i Instance) serves() bool { return i.Runs() && i.Status.Leads() }
 
 // HasLeaderKey reports whether a leader runs, and the leader key names it.
 func (s Scope) HasLeaderKey() bool {
-	leader, _ := s.named(s.keys["leader"])
+	leader, _ := s.named(s.keys.Leader())
 	return leader.serves()
 }
 
 // knownConfig is the key "config", or else the newest copy of it.
-func (s Scope) knownConfig(v view.View) dynamicConfig {
+func (s Scope) knownConfig(v view.View) dcs.Config {
 	if config := s.config(); config != nil {
 		return config
 	}
@@ -226,13 +226,13 @@ func (s Scope) isKnownToBePaused(v view.View) bool {
 	if s.config() == nil && slices.ContainsFunc(s.Instances, contradicts) {
 		return false
 	}
-	return s.knownConfig(v).isOn("pause")
+	return s.knownConfig(v).IsPaused()
 }
 
 // canLoseRows reports whether a Patroni waits for etcd, and another instance may have rows that its own lacks.
 // A standby cluster gets all its rows from its source.
 func (s Scope) canLoseRows(v view.View, repair Repair) bool {
-	if len(s.Instances) < 2 || s.knownConfig(v).isStandbyCluster() {
+	if len(s.Instances) < 2 || s.knownConfig(v).IsStandbyCluster() {
 		return false
 	}
 	return slices.ContainsFunc(s.Instances, func(i Instance) bool {
@@ -242,7 +242,7 @@ func (s Scope) canLoseRows(v view.View, repair Repair) bool {
 
 // hasOtherDatabase reports whether Patroni refuses an instance because of its system identifier.
 func (s Scope) hasOtherDatabase(i Instance) bool {
-	wanted := s.keys["initialize"]
+	wanted := s.keys.SystemID()
 	return wanted != "" && i.WAL.SystemID != "" && i.WAL.SystemID != wanted
 }
 
@@ -251,7 +251,7 @@ func (s Scope) getsEtcdBack(v view.View, repair Repair, i Instance) bool {
 	if i.PatroniIsOff() {
 		return false
 	}
-	leader, _ := s.named(s.keys["leader"])
+	leader, _ := s.named(s.keys.Leader())
 	hasLiveLeader := !leader.PatroniIsOff() && s.UsesEtcd(v, leader)
 	return repair.GrantsAccess || (!hasLiveLeader && !s.UsesEtcd(v, i))
 }
@@ -269,16 +269,15 @@ func (r Repair) GivesEtcdBack(v view.View) bool {
 
 // UsesEtcd reports whether a Patroni keeps its key alive, and does not report that it has lost etcd.
 func (s Scope) UsesEtcd(v view.View, i Instance) bool {
-	if _, hasKey := s.keys["members/"+i.Name]; !hasKey || !AcceptsWrites(v) {
+	if !s.keys.HasMember(i.Name) || !AcceptsWrites(v) {
 		return false
 	}
-	missesLeaderKey := s.keys["leader"] != "" && i.Status.Unlocked
+	missesLeaderKey := s.keys.Leader() != "" && i.Status.Unlocked
 	return !missesLeaderKey && s.hasReadEtcdRecently(v, i)
 }
 
 func (s Scope) hasReadEtcdRecently(v view.View, i Instance) bool {
-	ttl := time.Duration(s.config().leaderTTL()) * time.Second
-	return i.Status.Fresh(view.HostOrZero(v, i.Host).Facts.Clock, ttl)
+	return i.Status.Fresh(view.HostOrZero(v, i.Host).Facts.Clock, leaderTTL(s.config()))
 }
 
 // whyUnmanageable says why a stop could demote a primary, or why etcdrill could not end a pause; or returns "".
@@ -304,7 +303,7 @@ func (s Scope) WhyPrimaryMayServe() string {
 	missesLeader := slices.ContainsFunc(s.Instances, func(i Instance) bool { return i.Status.Unlocked })
 	for _, i := range s.Instances {
 		// A Patroni manages nothing before it opens its REST API. A closed port alone may be a wrong address.
-		waitsForEtcd := i.isNotListening && missesLeader && !inFailsafeMode && !i.isNamed(s.keys["leader"])
+		waitsForEtcd := i.isNotListening && missesLeader && !inFailsafeMode && !i.isNamed(s.keys.Leader())
 		switch {
 		case i.Status.Paused, i.PatroniIsOff(), waitsForEtcd:
 		case i.serves():

@@ -242,6 +242,9 @@ func TestRepairWithASilentHost(t *testing.T) {
 	row("no standby was synchronous", noA().b(aReplica, withoutName).serving("config", synchronous), "pause ask doubt")
 	row("another one was", noA().serving("config", synchronous, "sync", `{"sync_standby":"c"}`), "pause ask doubt")
 	row("the replica was", noA().serving("config", synchronous, "sync", `{"sync_standby":"b"}`), "pause ask")
+	for _, key := range []string{"members/a", "status", "history", "config"} {
+		row("the key "+key+" cannot be decoded", noA().serving(key, "{"), "pause ask doubt")
+	}
 
 	noC := func() *outage { return newOutage().c("silent") }
 	row("a replica's", noC().serving(), "pause")

@@ -141,10 +141,24 @@ func (p Paused) checkNoDoubt() error {
 			refusals = append(refusals, p.refusalFor(d))
 		}
 	}
+	if len(p.pause.UndecodableKeys) > 0 {
+		refusals = append(refusals, p.refuseUndecodableKeys())
+	}
 	if p.IsForRepair() && p.hasOtherDatabase(p.Primary) {
 		refusals = append(refusals, p.refuseOtherDatabase())
 	}
 	return refusals.OrElse(nil)
+}
+
+func (p Paused) refuseUndecodableKeys() *plan.Refusal {
+	return plan.RefusalSpec{
+		Host: p.Name(),
+		Found: fmt.Sprintf("these keys below %s could not be decoded, and may have named an instance or its position: %s",
+			p.Prefix, strings.Join(p.pause.UndecodableKeys, ", ")),
+		Needed: "every instance of " + p.Name(),
+		Hint: advice.Say("check that no instance is missing, and that " + p.Primary.String() +
+			" has the newest rows. Then add " + waiverFor(p.Name())),
+	}.Build()
 }
 
 // refuseOtherDatabase keeps a repair from giving the clients another database: an election rewrites "initialize".
@@ -152,7 +166,7 @@ func (p Paused) refuseOtherDatabase() *plan.Refusal {
 	return plan.RefusalSpec{
 		Host:   p.Name(),
 		Found:  fmt.Sprintf("%s has database %s", p.Primary, p.Primary.WAL.SystemID),
-		Needed: "database " + p.keys["initialize"] + ", to which the keys of " + p.Name() + " belong",
+		Needed: "database " + p.keys.SystemID() + ", to which the keys of " + p.Name() + " belong",
 		Hint: advice.Say("check that the right data disk is mounted, and " + runAgain +
 			". If the old database is no longer needed, add " + waiverFor(p.Name())),
 	}.Build()

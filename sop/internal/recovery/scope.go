@@ -2,15 +2,13 @@ package recovery
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"maps"
 	"net"
-	"net/url"
 	"path"
 	"slices"
-	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -21,7 +19,7 @@ type Scope struct {
 	// Instances has every instance that the inventory, a host or a key names, and every unreadable
 	// host that may have one.
 	Instances []Instance
-	keys      map[string]string // by their names without the prefix
+	keys      dcs.Keys
 }
 
 // Name returns the name that Patroni has for the scope, with the group of Citus if there is one.
@@ -63,7 +61,12 @@ func (s Scope) named(name string) (Instance, bool) {
 	return find(s.Instances, func(i Instance) bool { return i.Name == name })
 }
 
-func (s Scope) config() dynamicConfig { return parseConfig([]byte(s.keys["config"])) }
+// config returns the key "config". It is nil if that is absent or cannot be decoded. Patroni goes on with its own
+// copy in both cases, and presentConfig says which it is.
+func (s Scope) config() dcs.Config {
+	config, _ := s.keys.Config()
+	return config
+}
 
 // Scopes returns the scopes that a recovery pauses: those with data on the hosts, and those in the
 // snapshot. A rebuild has no snapshot, and passes the zero value.
@@ -89,7 +92,7 @@ func (s site) scopes(snapshot view.Saved) (all []Scope) {
 	keys := keysByScope(view.PatroniKeys(snapshot))
 	for prefix, instances := range s.byPrefix {
 		if keys[prefix] == nil && !useOtherEtcd(instances) {
-			keys[prefix] = map[string]string{}
+			keys[prefix] = dcs.Keys{}
 		}
 	}
 	for _, prefix := range slices.Sorted(maps.Keys(keys)) {
@@ -112,7 +115,7 @@ func (i Instance) worksWithOtherEtcd() bool {
 
 // scope accounts for every instance of one scope. named has the addresses of those that keys name,
 // and remembered the hosts that the scope had when it was paused.
-func (s site) scope(prefix string, keys, named map[string]string, remembered []string) Scope {
+func (s site) scope(prefix string, keys dcs.Keys, named map[string]string, remembered []string) Scope {
 	scope := Scope{Prefix: prefix, keys: keys, Instances: s.inScope(prefix)}
 	unplaced := s.search(func(x *index) []Instance { return x.unplaced })
 	absent := s.search(func(x *index) []Instance { return x.absent })
@@ -202,7 +205,7 @@ func (s site) upstreamsOf(scope Scope) (hosts []string) {
 		// After the promotion of a standby cluster, a replica may still name the cluster that it followed.
 		others := s.outside(scope.Prefix, func(x *index) []Instance { return x.byAddress[upstream] })
 		isFormerSource := slices.ContainsFunc(others, scope.hasForkedFrom)
-		if !isFormerSource && !parseConfig(i.Data.Config).isStandbyCluster() {
+		if !isFormerSource && !dcs.ParseConfig(i.Data.Config).IsStandbyCluster() {
 			hosts = append(hosts, s.hostAt(upstream))
 		}
 	}
@@ -265,62 +268,31 @@ func (s site) mayBelong(i Instance, scope Scope) bool {
 }
 
 // keysByScope divides the keys of a snapshot by scope. Keys that only have the names of Patroni's are left out.
-func keysByScope(keys map[string]string) map[string]map[string]string {
-	scopes := map[string]map[string]string{}
-	for key, value := range keys {
-		prefix, _ := path.Split(key)
-		if path.Base(prefix) == "members" {
-			prefix = strings.TrimSuffix(prefix, "members/")
-		}
-		if scopes[prefix] == nil {
-			scopes[prefix] = map[string]string{}
-		}
-		scopes[prefix][strings.TrimPrefix(key, prefix)] = value
-	}
-	maps.DeleteFunc(scopes, func(_ string, keys map[string]string) bool { return !arePatronis(keys) })
+func keysByScope(keys map[string]string) map[string]dcs.Keys {
+	scopes := dcs.ByPrefix(keys)
+	maps.DeleteFunc(scopes, func(_ string, keys dcs.Keys) bool { return !keys.ArePatronis() })
 	return scopes
 }
 
-// arePatronis reports whether Patroni has written the keys below a prefix.
-func arePatronis(keys map[string]string) bool {
-	hasSystemID := len(keys["initialize"]) >= 10 && strings.Trim(keys["initialize"], "0123456789") == ""
-	return hasSystemID || len(membersIn(keys)) > 0
-}
-
-// membersIn returns the address of each instance that has a key below "members".
-func membersIn(keys map[string]string) map[string]string {
+// membersIn returns the address of each instance that has a member key. It is "" if the key cannot be decoded.
+func membersIn(keys dcs.Keys) map[string]string {
 	members := map[string]string{}
-	for key, value := range keys {
-		var member struct {
-			API string `json:"api_url"`
-		}
-		name, isMember := strings.CutPrefix(key, "members/")
-		_ = json.Unmarshal([]byte(value), &member) // the value of another program has no api_url
-		if isMember && member.API != "" {
-			members[name] = addressIn(member.API)
+	for _, name := range keys.MemberNames() {
+		member, err := keys.Member(name)
+		if err != nil || member.APIURL != "" { // the value of another program has no api_url
+			members[name] = member.Address()
 		}
 	}
 	return members
 }
 
 // namedIn returns the address of each instance that the keys "members" and "failsafe" name.
-func namedIn(keys map[string]string) map[string]string {
-	var failsafe map[string]string
-	_ = json.Unmarshal([]byte(keys["failsafe"]), &failsafe) // it exists only in failsafe mode
-	named := map[string]string{}
-	for name, api := range failsafe {
-		named[name] = addressIn(api)
+func namedIn(keys dcs.Keys) map[string]string {
+	named, _ := keys.Failsafe() // see undecodableKeys
+	for name, address := range membersIn(keys) {
+		named[name] = cmp.Or(address, named[name])
 	}
-	maps.Copy(named, membersIn(keys))
 	return named
-}
-
-func addressIn(api string) string {
-	u, err := url.Parse(api)
-	if err != nil {
-		return ""
-	}
-	return u.Hostname()
 }
 
 // wasNotRead reports whether the observation left out the data directory, as that of status does.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -24,10 +25,10 @@ func NewSeed(v view.View, snapshot view.Saved) (seed view.Seed) {
 		record := datadir.KeyEdit{Key: view.PauseKeys + s.Prefix}
 		wasPaused := s.isPausedByUser(config, pause)
 		if wasPaused {
-			config = config.with("pause", "true")
+			config = config.With("pause", "true")
 			record.Delete = true
 		} else {
-			config = config.with("pause", pauseMark)
+			config = config.With("pause", dcs.PauseMark)
 			record = recordOf(pause)
 			seed.Pauses = append(seed.Pauses, pause)
 		}
@@ -47,7 +48,7 @@ func NewSeed(v view.View, snapshot view.Saved) (seed view.Seed) {
 }
 
 // newPause returns the configuration that a scope gets, without the pause, and the record of the pause.
-func (s Scope) newPause(site site, snapshot view.Saved) (dynamicConfig, view.Pause) {
+func (s Scope) newPause(site site, snapshot view.Saved) (dcs.Config, view.Pause) {
 	config, pause := s.presentConfig(site.view, snapshot.Taken)
 	earlier := s.unfinishedPause(site.view, config)
 	pause.Prefix = s.Prefix
@@ -56,7 +57,9 @@ func (s Scope) newPause(site site, snapshot view.Saved) (dynamicConfig, view.Pau
 	isInUse := func(i Instance) bool { return i.hasData() && listsMember(i) && !i.IsRetired() }
 	pause.HadMembers = len(membersIn(s.keys)) > 0 || slices.ContainsFunc(s.Instances, isInUse)
 	pause.Primary, pause.Confirmed = s.lastPrimary()
-	pause.Leader, pause.Failovers = s.leaderIn(snapshot), s.failovers()
+	pause.Leader = s.leaderIn(snapshot)
+	pause.Failovers, _ = s.failovers() // one that cannot be decoded excuses no WAL
+	pause.UndecodableKeys = s.undecodableKeys(snapshot)
 	for _, i := range s.Instances {
 		if i.hasReadableData() {
 			continue
@@ -84,9 +87,9 @@ func (s Scope) hostsToRemember(earlier []string) (hosts []string) {
 }
 
 // unfinishedPause returns the record of the recovery whose pause a configuration has, or the zero value.
-func (s Scope) unfinishedPause(v view.View, config dynamicConfig) view.Pause {
+func (s Scope) unfinishedPause(v view.View, config dcs.Config) view.Pause {
 	for _, earlier := range view.KnownPauses(v, s.Prefix) {
-		if config.isPausedByRecovery() {
+		if config.IsPausedByRecovery() {
 			return earlier
 		}
 	}
@@ -97,18 +100,18 @@ func (s Scope) unfinishedPause(v view.View, config dynamicConfig) view.Pause {
 // that is not its own system identifier.
 func (s Scope) systemID(pause view.Pause) string {
 	if i, found := s.servingLeader(pause); found {
-		return cmp.Or(i.WAL.SystemID, s.keys["initialize"])
+		return cmp.Or(i.WAL.SystemID, s.keys.SystemID())
 	}
 	withData, _ := find(s.Instances, Instance.hasData)
-	return cmp.Or(Decide(s, pause, nil).Primary.WAL.SystemID, withData.WAL.SystemID, s.keys["initialize"])
+	return cmp.Or(Decide(s, pause, nil).Primary.WAL.SystemID, withData.WAL.SystemID, s.keys.SystemID())
 }
 
-func (s Scope) isPausedByUser(config dynamicConfig, pause view.Pause) bool {
-	if config.isPausedByRecovery() {
+func (s Scope) isPausedByUser(config dcs.Config, pause view.Pause) bool {
+	if config.IsPausedByRecovery() {
 		return false
 	}
 	if pause.ConfigDoubt == "" {
-		return config.isOn("pause")
+		return config.IsPaused()
 	}
 	return slices.ContainsFunc(s.Instances, func(i Instance) bool { return i.Status.Paused })
 }
@@ -150,14 +153,14 @@ func (s Scope) servingLeader(pause view.Pause) (Instance, bool) {
 
 // leaderKey names the instance that leads now, so that the VIP stays where it is. If that is no
 // longer true when Patroni connects, the paused instance deletes the key.
-func (s Scope) leaderKey(config dynamicConfig, pause view.Pause, wasPaused bool) datadir.KeyEdit {
+func (s Scope) leaderKey(config dcs.Config, pause view.Pause, wasPaused bool) datadir.KeyEdit {
 	key := datadir.KeyEdit{Key: s.Prefix + "leader"}
 	leader, serves := s.servingLeader(pause)
 	mayKeepKey := serves && !slices.ContainsFunc(s.Instances, leader.wouldRewind)
 	needsFreeKey := wasPaused || s.mayBeLedOutOfSight()
 	switch {
 	case mayKeepKey && leader.isKnownToFit(config, pause):
-		key.Value, key.TTL = leader.Name, config.leaderTTL()
+		key.Value, key.TTL = leader.Name, int64(leaderTTL(config).Seconds())
 	case mayKeepKey, needsFreeKey:
 		key.Delete = true
 	default:
@@ -175,11 +178,11 @@ func (i Instance) wouldRewind(other Instance) bool {
 
 // isKnownToFit reports whether a leader has the role that the configuration asks for. A paused standby
 // leader keeps its key, and is rewound to follow its source, so that source must not be in doubt.
-func (i Instance) isKnownToFit(config dynamicConfig, pause view.Pause) bool {
+func (i Instance) isKnownToFit(config dcs.Config, pause view.Pause) bool {
 	if i.IsPrimary() {
-		return !config.isStandbyCluster()
+		return !config.IsStandbyCluster()
 	}
-	return config.isStandbyCluster() && pause.ConfigDoubt == ""
+	return config.IsStandbyCluster() && pause.ConfigDoubt == ""
 }
 
 // mayBeLedOutOfSight reports whether an instance that cannot be read may be serving as the leader.
@@ -241,7 +244,7 @@ func Unpausable(v view.View, snapshot view.Saved, wasInUse bool) error {
 
 // hasKnownConfig also counts a copy of the dynamic configuration that this observation has left out.
 func (s Scope) hasKnownConfig(v view.View) bool {
-	hasCopy := func(i Instance) bool { return parseConfig(i.Data.Config) != nil || i.wasNotRead(v) }
+	hasCopy := func(i Instance) bool { return dcs.ParseConfig(i.Data.Config) != nil || i.wasNotRead(v) }
 	return s.config() != nil || slices.ContainsFunc(s.Instances, hasCopy)
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -81,7 +82,7 @@ func TestWhoGetsTheLeaderKey(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			key := scopeOf("", c.instances...).leaderKey(parseConfig([]byte(c.config)), c.pause, c.wasPaused)
+			key := scopeOf("", c.instances...).leaderKey(dcs.ParseConfig([]byte(c.config)), c.pause, c.wasPaused)
 			require.Equal(t, c.want, key.Value)
 			require.Equal(t, c.want == free, key.Delete)
 		})
@@ -133,7 +134,7 @@ func TestWhichEarlierPauseIsCarriedOver(t *testing.T) {
 		"the pause is of another scope": {"/pg/other/", `{"pause":"on"}`, false},
 	} {
 		v := view.WithPausedScopes(view.View{}, []view.PausedScope{{Pause: view.Pause{Prefix: c.prefix}}})
-		require.Equal(t, c.want, scopeOf("").unfinishedPause(v, parseConfig([]byte(c.config))).Prefix != "", name)
+		require.Equal(t, c.want, scopeOf("").unfinishedPause(v, dcs.ParseConfig([]byte(c.config))).Prefix != "", name)
 	}
 }
 
@@ -149,7 +150,7 @@ func TestWhetherTheUserHasPausedAScope(t *testing.T) {
 		"only an outdated copy has the pause":       {primary, `{"pause":true}`, "old", false},
 		"the copy is in doubt, and Patroni says so": {changed(primary, seesPause), `{}`, "old", true},
 	} {
-		isPaused := scopeOf("", c.instance).isPausedByUser(parseConfig([]byte(c.config)), view.Pause{ConfigDoubt: c.doubt})
+		isPaused := scopeOf("", c.instance).isPausedByUser(dcs.ParseConfig([]byte(c.config)), view.Pause{ConfigDoubt: c.doubt})
 		require.Equal(t, c.want, isPaused, name)
 	}
 }
@@ -179,7 +180,7 @@ func TestWhetherACopyOfTheConfigurationIsOutdated(t *testing.T) {
 		},
 	} {
 		scope := scopeOf(c.snapshot, c.other, replica)
-		isOutdated := scope.hasOutdatedConfig(replica, parseConfig([]byte(present)), time.Unix(150, 0))
+		isOutdated := scope.hasOutdatedConfig(replica, dcs.ParseConfig([]byte(present)), time.Unix(150, 0))
 		require.Equal(t, c.want, isOutdated, name)
 	}
 }
@@ -187,7 +188,7 @@ func TestWhetherACopyOfTheConfigurationIsOutdated(t *testing.T) {
 func TestASnapshotWithoutTheScopeConfirmsNoConfiguration(t *testing.T) {
 	primary := changed(instance("a stopped primary", 1, 9), withConfig(`{}`, 100))
 	replica := changed(instance("b stopped replica", 1, 9), withConfig(`{"slots":{"cdc":{}}}`, 50))
-	require.False(t, scopeOf("", primary, replica).hasOutdatedConfig(replica, dynamicConfig{}, time.Unix(150, 0)))
+	require.False(t, scopeOf("", primary, replica).hasOutdatedConfig(replica, dcs.Config{}, time.Unix(150, 0)))
 }
 
 func TestTheKeysBelongToTheDatabaseThatServes(t *testing.T) {
@@ -243,7 +244,9 @@ func TestWhatASnapshotDoesNotProve(t *testing.T) {
 		s.keys = map[string]string{"initialize": systemID, "members/b": `{"timeline":2}`, "history": `[[1,700]]`}
 		s.keys[c.key] = c.value
 		require.Equal(t, c.hasLeader, s.leaderIn(saved) != nil, name)
-		require.Equal(t, c.hasFailover, len(s.failovers()) > 0, name)
+		failovers, err := s.failovers()
+		require.Equal(t, c.hasFailover, len(failovers) > 0, name)
+		require.Equal(t, c.key == "history", err != nil, name)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -82,31 +83,24 @@ func slotsOnlyOn(other, leader Instance) []string {
 	return slices.DeleteFunc(slices.Clone(other.standing.ownSlots), isKept)
 }
 
-func (c dynamicConfig) ignoredSlots() (entries []dynamicConfig) {
-	_ = json.Unmarshal(c["ignore_slots"], &entries) // it is optional
-	return entries
-}
-
-func (c dynamicConfig) isPermanentSlot(slot string) bool { return parseConfig(c["slots"])[slot] != nil }
-
-// keepingSlots returns a copy with which Patroni drops none of these replication slots, and the
+// keepingSlots returns a configuration with which Patroni drops none of these replication slots, and the
 // slots that it had to add to ignore_slots for that.
-func (c dynamicConfig) keepingSlots(slots []string) (_ dynamicConfig, added []string) {
-	ignored := c.ignoredSlots()
+func keepingSlots(c dcs.Config, slots []string) (_ dcs.Config, added []string) {
+	ignored := c.IgnoredSlots()
 	for _, slot := range slots {
-		isIgnored := slices.ContainsFunc(ignored, func(entry dynamicConfig) bool { return entry.text("name") == slot })
-		if c.isPermanentSlot(slot) || isIgnored {
+		isIgnored := slices.ContainsFunc(ignored, func(entry dcs.Config) bool { return entry.Text("name") == slot })
+		if c.IsPermanentSlot(slot) || isIgnored {
 			continue
 		}
 		name, _ := json.Marshal(slot)
-		ignored = append(ignored, dynamicConfig{"name": name}.with("kept_by", keptMark))
+		ignored = append(ignored, dcs.Config{"name": name}.With("kept_by", keptMark))
 		added = append(added, slot)
 	}
 	if len(added) == 0 {
 		return c, nil
 	}
 	list, _ := json.Marshal(ignored) // its values were parsed from JSON
-	return c.with("ignore_slots", string(list)), added
+	return c.With("ignore_slots", string(list)), added
 }
 
 // A KeptSlot is a replication slot that a recovery has added to ignore_slots.
@@ -128,11 +122,11 @@ func (k KeptSlot) DropCommand(i clients.PatroniInstance) []string {
 
 // KeptSlots returns the kept slots in a dynamic configuration. One that is permanent now is left out.
 func KeptSlots(config string) (kept []KeptSlot) {
-	c := parseConfig([]byte(config))
-	for _, entry := range c.ignoredSlots() {
-		name := entry.text("name")
+	c := dcs.ParseConfig([]byte(config))
+	for _, entry := range c.IgnoredSlots() {
+		name := entry.Text("name")
 		isValid := name == slotName(name) // it becomes part of a statement
-		if isValid && string(entry["kept_by"]) == keptMark && !c.isPermanentSlot(name) {
+		if isValid && string(entry["kept_by"]) == keptMark && !c.IsPermanentSlot(name) {
 			kept = append(kept, KeptSlot{Name: name})
 		}
 	}

@@ -1,9 +1,7 @@
 package recovery
 
 import (
-	"encoding/json"
-	"errors"
-
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -14,38 +12,38 @@ import (
 // leaderIn returns what the leader of the scope had reported in a snapshot, or nil.
 func (s Scope) leaderIn(snapshot view.Saved) *view.InstanceWAL {
 	name := snapshot.Leaders[s.Prefix+"leader"]
-	var member struct {
-		Timeline int        `json:"timeline"`
-		Position pgdata.LSN `json:"xlog_location"`
-	}
-	_ = json.Unmarshal([]byte(s.keys["members/"+name]), &member) // there may be no leader
-	if member.Timeline == 0 || s.keys["initialize"] == "" || s.config().isPausedByRecovery() {
+	member, err := s.keys.Member(name)
+	if err != nil { // see undecodableKeys
 		return nil
 	}
-	wal := pgdata.WAL{SystemID: s.keys["initialize"], Timeline: member.Timeline, End: member.Position}
+	if member.Timeline == 0 || s.keys.SystemID() == "" || s.config().IsPausedByRecovery() {
+		return nil
+	}
+	wal := pgdata.WAL{SystemID: s.keys.SystemID(), Timeline: member.Timeline, End: member.Position}
 	return &view.InstanceWAL{Name: name, WAL: wal}
 }
 
-// failovers returns the promotions in the snapshot's key "history". Each entry has the old timeline,
-// the position of the fork, a reason, and usually the time.
-func (s Scope) failovers() (all []view.Failover) {
-	var entries [][]json.RawMessage
-	_ = json.Unmarshal([]byte(s.keys["history"]), &entries) // it exists only after a promotion
-	if s.config().isPausedByRecovery() {                    // a primary that was never chosen may have written it
-		return nil
+// failovers returns the promotions in the key "history".
+func (s Scope) failovers() (all []view.Failover, err error) {
+	if s.config().IsPausedByRecovery() { // a primary that was never chosen may have written it
+		return nil, nil
 	}
-	for _, entry := range entries {
-		f := view.Failover{SystemID: s.keys["initialize"]}
-		if len(entry) < 2 {
-			continue
-		}
-		if errors.Join(json.Unmarshal(entry[0], &f.Fork.From), json.Unmarshal(entry[1], &f.Fork.At)) != nil {
-			continue
-		}
-		if len(entry) > 3 {
-			_ = json.Unmarshal(entry[3], &f.Time) // without a time, the failover excuses nothing
-		}
-		all = append(all, f)
+	history, err := s.keys.History()
+	for _, p := range history {
+		all = append(all, view.Failover{SystemID: s.keys.SystemID(), Fork: p.Fork, Time: p.Time})
 	}
-	return all
+	return all, err
+}
+
+// undecodableKeys returns the keys that may hide an instance or the leader's position, because they cannot be
+// decoded. Any other member key still names its instance. The remaining keys can only excuse something, so the
+// rule is stricter without them.
+func (s Scope) undecodableKeys(snapshot view.Saved) (names []string) {
+	ofLeader := dcs.MembersDir + snapshot.Leaders[s.Prefix+"leader"]
+	for _, invalid := range s.keys.Undecodable() {
+		if invalid.Key == "failsafe" || invalid.Key == ofLeader {
+			names = append(names, invalid.Key)
+		}
+	}
+	return names
 }

@@ -1,29 +1,23 @@
 package recovery
 
 import (
-	"strconv"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// A Timing has the settings of Patroni that say how long it may take.
-type Timing struct{ TTL, LoopWait, RetryTimeout time.Duration }
+// A Timing says how long a recovery waits for Patroni.
+type Timing dcs.Timing
 
-func (c dynamicConfig) timing() Timing {
-	seconds := func(name string, otherwise int) time.Duration {
-		n, err := strconv.Atoi(c.text(name))
-		if err != nil || n <= 0 {
-			n = otherwise
-		}
-		return time.Duration(n) * time.Second
-	}
-	return Timing{TTL: seconds("ttl", 30), LoopWait: seconds("loop_wait", 10), RetryTimeout: seconds("retry_timeout", 10)}
-}
+func timingOf(c dcs.Config) Timing { return Timing(c.Timing()) }
+
+// leaderTTL returns the TTL of a seeded leader key. It is at least Patroni's default.
+func leaderTTL(c dcs.Config) time.Duration { return max(c.Timing().TTL, dcs.DefaultTTL) }
 
 // Timing returns that of the scope's dynamic configuration.
-func (s Scope) Timing(v view.View) Timing { return s.knownConfig(v).timing() }
+func (s Scope) Timing(v view.View) Timing { return timingOf(s.knownConfig(v)) }
 
 // ReadTime is how long a Patroni may take to read a change from etcd.
 func (t Timing) ReadTime() time.Duration { return t.LoopWait + 2*t.RetryTimeout }
@@ -45,7 +39,9 @@ func ReturnTimeOn(v view.View, hosts ...string) time.Duration {
 		for _, i := range view.PatroniInstances(h) {
 			data, _ := pgdata.Read(h.Facts, i.Location()) // only a recovery reads it
 			page := h.Facts.HTTP[view.InstanceURL(v, h, i, "config")].Body
-			longest = max(longest, parseConfig(data.Config).timing().ReturnTime(), parseConfig(page).timing().ReturnTime())
+			for _, config := range [][]byte{data.Config, page} {
+				longest = max(longest, timingOf(dcs.ParseConfig(config)).ReturnTime())
+			}
 		}
 	}
 	return longest

@@ -20,9 +20,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/show"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
-	"github.com/etcdrill/etcdrill/sop/patroni"
 )
 
 // MaxPatroniSilence is how recently Patroni must have reached etcd.
@@ -38,7 +38,7 @@ func unlistedInstances(v view.View, p health.PostgresView) (warnings []string) {
 	if view.IsPigstyPostgres(v, h.Name) || !plan.UsesCluster(v, plan.EndpointChange{}.RefreshFor(h.Name, view.PatroniClient(h))) {
 		return nil
 	}
-	c, _ := patroni.ParseCluster(h.Facts.HTTP[view.PatroniRESTURL(v, h, "cluster")].Body) // no answer lists no instance
+	c, _ := dcs.ParseCluster(h.Facts.HTTP[view.PatroniRESTURL(v, h, "cluster")].Body) // no answer lists no instance
 	for _, m := range c.Members {
 		if !slices.ContainsFunc(p.Hosts, func(name string) bool { return name == m.Host || PatroniInstanceName(v, name) == m.Name }) {
 			warnings = append(warnings, fmt.Sprintf("Patroni of %s also runs on %s, "+
@@ -233,7 +233,7 @@ func reloadWarnings(v view.View, name string) []string {
 	m, err := view.PatroniStatusOn(v, name)
 	f := view.ManagedPatroni(h)
 	if err == nil {
-		c, _ := patroni.ParseCluster(h.Facts.HTTP[view.PatroniRESTURL(v, h, "cluster")].Body)
+		c, _ := dcs.ParseCluster(h.Facts.HTTP[view.PatroniRESTURL(v, h, "cluster")].Body)
 		differs := func(what, file, runs string) {
 			if file != "" && runs != "" && file != runs {
 				seen = append(seen, fmt.Sprintf("%s is %s in the file and %s in the running Patroni", what, file, runs))

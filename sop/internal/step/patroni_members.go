@@ -14,9 +14,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/show"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/system/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
-	"github.com/etcdrill/etcdrill/sop/patroni"
 )
 
 // Patroni caches the etcd member list, and reloading its configuration does not replace that
@@ -60,7 +60,7 @@ func PatroniDiscoveryTime(v view.View) time.Duration {
 	for _, name := range PatroniHosts(v) {
 		asks := PatroniAsks
 		h := view.HostOrZero(v, name)
-		if d, err := patroni.ParseDynamic(h.Facts.HTTP[view.PatroniRESTURL(v, h, "config")].Body); err == nil {
+		if d, err := dcs.ParseDynamic(h.Facts.HTTP[view.PatroniRESTURL(v, h, "config")].Body); err == nil {
 			asks = 10*d.TTL + d.LoopWait
 		}
 		longest = max(longest, asks)

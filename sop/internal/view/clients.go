@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
 	"github.com/etcdrill/etcdrill/sop/inventory"
-	"github.com/etcdrill/etcdrill/sop/patroni"
 )
 
 // ManagedClient returns the Patroni or vip-manager of a host that etcdrill reloads, restarts and checks.
@@ -206,9 +206,9 @@ type VIPEdit struct {
 }
 
 // PatroniStatusOn returns the status that Patroni on a host reports.
-func PatroniStatusOn(v View, name string) (patroni.Member, error) {
+func PatroniStatusOn(v View, name string) (dcs.Report, error) {
 	if _, err := HostFacts(v, name); err != nil {
-		return patroni.Member{}, err
+		return dcs.Report{}, err
 	}
 	h := HostOrZero(v, name)
 	return statusAt(h, PatroniRESTURL(v, h, "patroni"))

@@ -41,12 +41,11 @@ type Extras struct {
 	Survey        *CopySurvey // nil if the copies were not surveyed
 	SlowHosts     []string    // see observe.Observer.SlowHosts; only diagnose.Examine sets it
 	Examined      bool        // by diagnose.Examine, so the facts about links are current
-	MemberKeys    MemberKeys
+	ListedKeys    ListedKeys
 	DisabledRules DataRuleSet
 
 	// See the functions with these names.
 	PatroniScopes     []PatroniScope
-	PatroniConfigs    map[string]string
 	ReadsPostgresData bool
 
 	// OnlyRepairs is set if that data is read for a repair, which starts no cluster that was stopped on purpose.

@@ -4,16 +4,14 @@ package view
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"net"
 	"strconv"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
-	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
-	"github.com/etcdrill/etcdrill/sop/patroni"
 )
 
 // PatroniInstances returns every Patroni that was found on a host, running or stopped.
@@ -47,33 +45,12 @@ func InstanceURL(v View, h HostView, i clients.PatroniInstance, page string) str
 	return scheme + "://" + net.JoinHostPort(address, port) + "/" + page
 }
 
-// A ReplicaReport is what a replica says about its replication on its page /patroni.
-type ReplicaReport struct {
-	// State is "streaming", for example. It is "" if the replica gets no WAL, and before Patroni 3.0.4.
-	State string `json:"replication_state"`
-	Log   struct {
-		Received pgdata.LSN `json:"received_location"`
-		Replayed pgdata.LSN `json:"replayed_location"`
-	} `json:"xlog"`
-}
-
-// ReplicaReportOf returns the report of an instance. It is zero for a primary, and without an answer.
-func ReplicaReportOf(v View, h HostView, i clients.PatroniInstance) (report ReplicaReport) {
-	_ = json.Unmarshal(h.Facts.HTTP[InstanceURL(v, h, i, "patroni")].Body, &report) // it stays empty then
-	return report
-}
-
-// ReplicationState returns the State of an instance's ReplicaReport.
-func ReplicationState(v View, h HostView, i clients.PatroniInstance) string {
-	return ReplicaReportOf(v, h, i).State
-}
-
 // InstanceStatus returns what an instance reports on its page /patroni. On a host with several
 // instances, the answer of another one at the same address is an error.
-func InstanceStatus(v View, h HostView, i clients.PatroniInstance) (patroni.Member, error) {
+func InstanceStatus(v View, h HostView, i clients.PatroniInstance) (dcs.Report, error) {
 	if !h.Reachable() {
 		_, err := HostFacts(v, h.Name)
-		return patroni.Member{}, cmp.Or(err, fmt.Errorf("Patroni on %s was not queried", h.Name))
+		return dcs.Report{}, cmp.Or(err, fmt.Errorf("Patroni on %s was not queried", h.Name))
 	}
 	m, err := statusAt(h, InstanceURL(v, h, i, "patroni"))
 	if err != nil || len(PatroniInstances(h)) < 2 {
@@ -85,25 +62,25 @@ func InstanceStatus(v View, h HostView, i clients.PatroniInstance) (patroni.Memb
 	isGuessed := i.REST.Listen == "" && i.REST.Connect == "" && i.Client != PatroniClient(h)
 	switch {
 	case differs(i.Scope, m.Scope) || differs(i.Name, m.Name):
-		return patroni.Member{}, fmt.Errorf("Patroni on %s (%s) does not answer: %s of %s has its address",
+		return dcs.Report{}, fmt.Errorf("Patroni on %s (%s) does not answer: %s of %s has its address",
 			h.Name, i.Path, m.Name, m.Scope)
 	case isGuessed && i.Name == "":
-		return patroni.Member{}, fmt.Errorf("Patroni on %s (%s): the address of its REST API is not known", h.Name, i.Path)
+		return dcs.Report{}, fmt.Errorf("Patroni on %s (%s): the address of its REST API is not known", h.Name, i.Path)
 	}
 	return m, nil
 }
 
-func statusAt(h HostView, url string) (patroni.Member, error) {
+func statusAt(h HostView, url string) (dcs.Report, error) {
 	r, asked := h.Facts.HTTP[url]
 	switch {
 	case !asked:
-		return patroni.Member{}, fmt.Errorf("Patroni on %s was not queried", h.Name)
+		return dcs.Report{}, fmt.Errorf("Patroni on %s was not queried", h.Name)
 	case r.Status == 0:
-		return patroni.Member{}, fmt.Errorf("Patroni on %s does not answer: %s", h.Name, textfmt.FirstLine(r.Problem))
+		return dcs.Report{}, fmt.Errorf("Patroni on %s does not answer: %s", h.Name, textfmt.FirstLine(r.Problem))
 	}
-	m, err := patroni.ParseMember(r.Body)
+	m, err := dcs.ParseReport(r.Body)
 	if err != nil {
-		return patroni.Member{}, fmt.Errorf("Patroni on %s: status %d: %w", h.Name, r.Status, err)
+		return dcs.Report{}, fmt.Errorf("Patroni on %s: status %d: %w", h.Name, r.Status, err)
 	}
 	return m, nil
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 )
 
 // ScopeOfPatroniKey returns the scope that a key belongs to, or "" if Patroni has no key of that
@@ -51,13 +52,24 @@ type ScopeInstance struct {
 // PatroniScopes returns the scopes that status has read because one of their instances fails, or none is known.
 func PatroniScopes(v View) []PatroniScope { return v.extras.PatroniScopes }
 
-// MemberKeys are the keys with which running Patronis announce themselves. Only status reads them.
-type MemberKeys struct {
-	Prefixes []string          // those under which all keys were read
-	URLs     map[string]string // of the REST API that each key advertises, by key
+// ListedKeys are the keys in the namespaces of the known instances. Only status reads them.
+type ListedKeys struct {
+	Namespaces []string // the prefixes under which all keys were read
+	ByPrefix   map[string]dcs.Keys
 }
 
 // Covers reports whether a key would have been read.
-func (k MemberKeys) Covers(key string) bool {
-	return slices.ContainsFunc(k.Prefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
+func (k ListedKeys) Covers(key string) bool {
+	return slices.ContainsFunc(k.Namespaces, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
+}
+
+// PatroniKeysOf returns the present keys of a scope. It returns nil if the observation has read none.
+func PatroniKeysOf(v View, prefix string) dcs.Keys {
+	if keys := v.extras.ListedKeys.ByPrefix[prefix]; keys != nil {
+		return keys
+	}
+	if paused, exists := PausedScopeOf(v, prefix); exists {
+		return paused.Keys
+	}
+	return LiveKeysOf(v, prefix)
 }

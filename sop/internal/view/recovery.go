@@ -5,6 +5,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/datadir"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
 )
 
@@ -62,6 +63,8 @@ type Pause struct {
 	Leader *InstanceWAL `json:"snapshot_leader,omitempty"`
 	// Failovers are the promotions that the snapshot's key "history" records.
 	Failovers []Failover `json:"failovers,omitempty"`
+	// UndecodableKeys may have named a further instance, or the leader's position.
+	UndecodableKeys []string `json:"undecodable_keys,omitempty"`
 }
 
 // A DivergedInstance has the tail of an instance's WAL from the time when a difference was seen.
@@ -90,14 +93,14 @@ type Failover struct {
 // A PausedScope is a Pause with the present keys of its scope.
 type PausedScope struct {
 	Pause
-	Keys           map[string]string // by their names without the prefix
+	Keys           dcs.Keys // by their names without the prefix
 	ConfigRevision int64
 }
 
 // ScopeKeys are the present keys of a scope.
 type ScopeKeys struct {
 	Prefix         string
-	Keys           map[string]string // by their names without the prefix
+	Keys           dcs.Keys // by their names without the prefix
 	ConfigRevision int64
 	LeaderLease    int64
 }
@@ -113,7 +116,7 @@ func LiveScopeOf(v View, prefix string) (_ ScopeKeys, exists bool) {
 }
 
 // LiveKeysOf returns the keys of one of the LiveScopes, or nil.
-func LiveKeysOf(v View, prefix string) map[string]string {
+func LiveKeysOf(v View, prefix string) dcs.Keys {
 	scope, _ := LiveScopeOf(v, prefix)
 	return scope.Keys
 }
@@ -146,9 +149,6 @@ func WithPausedScopes(v View, scopes []PausedScope) View {
 	v.recovery.paused, v.recovery.keysRead = scopes, true
 	return v
 }
-
-// PatroniConfigs returns the dynamic configurations that status has read, by the prefix of their scope.
-func PatroniConfigs(v View) map[string]string { return v.extras.PatroniConfigs }
 
 // ReadsPostgresData reports whether an observation includes the data directories of PostgreSQL.
 func ReadsPostgresData(v View) bool { return v.extras.ReadsPostgresData }

@@ -11,9 +11,9 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
-	"github.com/etcdrill/etcdrill/sop/patroni"
 )
 
 // An Instance is the row of one Patroni.
@@ -21,7 +21,7 @@ type Instance struct {
 	Host   string
 	Name   string                  // the one that it reports, or else that in its file or its key
 	Config clients.PatroniInstance // zero if only its key is known
-	Status patroni.Member          // valid if the Answer is present
+	Status dcs.Report              // valid if the Answer is present
 
 	File    Cell // its configuration
 	Process Cell
@@ -195,7 +195,7 @@ func isAddressOf(v view.View, host, url string) bool {
 }
 
 // restCell is absent only if nothing listens at an address that is known to be the instance's.
-func restCell(v view.View, h view.HostView, i clients.PatroniInstance) (patroni.Member, Cell) {
+func restCell(v view.View, h view.HostView, i clients.PatroniInstance) (dcs.Report, Cell) {
 	status, err := view.InstanceStatus(v, h, i)
 	if err == nil {
 		return status, present(status.Role + ", " + status.State)

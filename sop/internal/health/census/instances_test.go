@@ -6,6 +6,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
 )
@@ -15,14 +16,17 @@ type patroniChange = func(*viewtest.Patroni)
 // onA starts the instance a on A. This etcd has no member key.
 func onA(changes ...patroniChange) *site {
 	return healthy().Patroni("a", A, changes...).Edit(func(v *view.View) {
-		view.ExtrasOf(v).MemberKeys = view.MemberKeys{Prefixes: []string{"/pg/"}, URLs: map[string]string{}}
+		view.ExtrasOf(v).ListedKeys = view.ListedKeys{
+			Namespaces: []string{"/pg/"},
+			ByPrefix:   map[string]dcs.Keys{viewtest.ScopePrefix: {}},
+		}
 	})
 }
 
 // key adds the member key of an instance, which advertises an address.
 func key(name, address string) func(*view.View) {
 	return func(v *view.View) {
-		view.ExtrasOf(v).MemberKeys.URLs[viewtest.ScopePrefix+"members/"+name] = "http://" + address + ":8008/patroni"
+		view.ExtrasOf(v).ListedKeys.ByPrefix[viewtest.ScopePrefix]["members/"+name] = `{"api_url":"http://` + address + `:8008/patroni"}`
 	}
 }
 
@@ -138,7 +142,7 @@ func TestWhoseMemberKeyItIs(t *testing.T) {
 	})
 	const nat = "10.8.8.8"
 	advertises := func(p *viewtest.Patroni) { p.Connect = nat + ":8008" }
-	listsAllKeys := func(v *view.View) { view.ExtrasOf(v).MemberKeys.Prefixes = []string{""} }
+	listsAllKeys := func(v *view.View) { view.ExtrasOf(v).ListedKeys.Namespaces = []string{""} }
 	unnamed := func(p *viewtest.Patroni) { p.Name = "" }
 	row("it has the host's address", withKey(listing(elsewhere)), "+")
 	row("it has the advertised address", onA(listing(elsewhere), advertises).Edit(key("a", nat)), "+")

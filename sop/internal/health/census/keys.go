@@ -6,16 +6,16 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // withKeys gives each instance its member key, and adds a row for each key that is left.
 func withKeys(v view.View, rows []Instance) []Instance {
-	keys := view.ExtrasOf(&v).MemberKeys
-	left := maps.Clone(keys.URLs)
+	left := advertisedURLs(v)
 	for n, r := range rows {
 		rows[n].Key = keyCell(v, r, rows)
-		if rows[n].Key.IsPresent() {
+		if rows[n].Key.IsPresent() || left[r.keyName()] == "" {
 			delete(left, r.keyName())
 		}
 	}
@@ -33,12 +33,27 @@ func withKeys(v view.View, rows []Instance) []Instance {
 	return rows
 }
 
-func (r Instance) keyName() string { return r.Config.Prefix + "members/" + r.Name }
+// advertisedURLs returns the URL of the REST API in each member key, by key. It is "" if that cannot be decoded.
+func advertisedURLs(v view.View) map[string]string {
+	urls := map[string]string{}
+	for prefix, keys := range view.ExtrasOf(&v).ListedKeys.ByPrefix {
+		for _, name := range keys.MemberNames() {
+			member, _ := keys.Member(name) // the key still gets its row
+			urls[prefix+dcs.MembersDir+name] = member.APIURL
+		}
+	}
+	return urls
+}
+
+func (r Instance) keyName() string { return r.Config.Prefix + dcs.MembersDir + r.Name }
 
 // keyCell does not go by the name alone: a cloned host, or a cluster on another etcd, can have the same one.
 func keyCell(v view.View, r Instance, rows []Instance) Cell {
-	keys, key := view.ExtrasOf(&v).MemberKeys, r.keyName()
-	url, exists := keys.URLs[key]
+	listed := view.ExtrasOf(&v).ListedKeys
+	key := r.keyName()
+	exists := listed.ByPrefix[r.Config.Prefix].HasMember(r.Name)
+	member, invalid := listed.ByPrefix[r.Config.Prefix].Member(r.Name)
+	url := member.APIURL
 	isWriter := func(o Instance) bool {
 		isAdvertised := strings.HasPrefix(view.WithoutScheme(url), o.Config.REST.Connect+"/")
 		hasItsAddress := isAdvertised || isAddressOf(v, o.Host, url)
@@ -49,10 +64,12 @@ func keyCell(v view.View, r Instance, rows []Instance) Cell {
 		return notRead("its name is not known")
 	case !exists && r.Config.Store == "etcd":
 		return notRead("it uses the v2 API")
-	case !keys.Covers(key):
+	case !listed.Covers(key):
 		return notRead("the keys were not listed")
 	case !exists:
 		return absent("no " + key)
+	case invalid != nil:
+		return notRead(invalid.Error())
 	case isWriter(r), r.Store.IsPresent() && !slices.ContainsFunc(rows, isWriter):
 		return present(key)
 	}

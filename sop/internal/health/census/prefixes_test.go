@@ -10,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -68,7 +69,9 @@ func TestWhetherVIPManagerWatchesItsPatroni(t *testing.T) {
 		return settingIn(TriggerDifference(v, view.HostOrZero(v, A), clients.Usual(clients.VIPManager)))
 	})
 	right, other := vipManagers(leaderKey, "a", A), vipManagers("/pg/crm/leader", "a", A)
-	inContainer := func(v *view.View) { view.ExtrasOf(v).MemberKeys.URLs["/pg/crm/members/a"] = "http://" + A + ":8009" }
+	inContainer := func(v *view.View) {
+		view.ExtrasOf(v).ListedKeys.ByPrefix["/pg/crm/"] = dcs.Keys{"members/a": `{"api_url":"http://` + A + `:8009"}`}
+	}
 	row("both agree", withKey().Edit(right), "")
 	row("it waits for another name", withKey().Edit(vipManagers(leaderKey, "b", A)), A+": trigger-value b")
 	row("it watches another key", withKey().Edit(other), A+": trigger-key /pg/crm/leader")

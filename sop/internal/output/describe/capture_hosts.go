@@ -3,9 +3,9 @@ package describe
 import (
 	"bytes"
 	"cmp"
-	"encoding/json"
 	"maps"
 	"net"
+	"net/http"
 	"path"
 	"regexp"
 	"slices"
@@ -13,12 +13,14 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/capture"
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/pki"
@@ -404,10 +406,7 @@ func (c *capturer) clientsOn(v view.View, name string) (all []capture.Client) {
 			case p.Etcd.OneHost:
 				client.EndpointKey = "host"
 			}
-			timing := capture.Timing{TTL: 30, LoopWait: 10, RetryTimeout: 10} // Patroni's defaults
-			if reply := hv.Facts.HTTP[view.InstanceURL(v, hv, p, "config")]; reply.Status == 200 && json.Unmarshal(reply.Body, &timing) == nil && min(timing.TTL, timing.LoopWait, timing.RetryTimeout) >= 0 {
-				client.Timing = &timing
-			}
+			client.Timing = timingIn(hv.Facts.HTTP[view.InstanceURL(v, hv, p, "config")])
 		case clients.VIPManager:
 			m, _ := config.ParseVIPManager(file.Content)
 			client.Login, client.TLS = m.User != "", capture.TLS{CA: m.CA, Cert: m.Cert, Key: m.Key}
@@ -420,4 +419,19 @@ func (c *capturer) clientsOn(v view.View, name string) (all []capture.Client) {
 		}
 	}
 	return all
+}
+
+// timingIn returns nil unless a reply has Patroni's dynamic configuration.
+func timingIn(reply host.Reply) *capture.Timing {
+	dynamic := dcs.ParseConfig(reply.Body)
+	if reply.Status != http.StatusOK || dynamic == nil {
+		return nil
+	}
+	timing := dynamic.Timing()
+	return &capture.Timing{
+		TTL:          int64(timing.TTL.Seconds()),
+		LoopWait:     int64(timing.LoopWait.Seconds()),
+		RetryTimeout: int64(timing.RetryTimeout.Seconds()),
+		Failsafe:     dynamic.IsOn("failsafe_mode"),
+	}
 }

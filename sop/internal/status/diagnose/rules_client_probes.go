@@ -11,10 +11,10 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/health/census"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/probe"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
-	"github.com/etcdrill/etcdrill/sop/patroni"
 )
 
 // clientProbeRules are about whether Patroni and vip-manager can use the cluster.
@@ -200,7 +200,7 @@ const maxLoopTime = 25 * time.Second
 
 // reportedLoss returns how a Patroni reports that it cannot use etcd, or "". Replicas report failsafe
 // mode too when only their primary has lost etcd, and a primary still reports it after etcd is back.
-func reportedLoss(h view.HostView, m patroni.Member, access etcdAccess) string {
+func reportedLoss(h view.HostView, m dcs.Report, access etcdAccess) string {
 	silence := h.Facts.Clock.Sub(m.LastSeen).Round(time.Second)
 	isOverdue := !m.Fresh(h.Facts.Clock, maxLoopTime)
 	mayHaveRecovered := access == accessWorks && !m.Unlocked && !isOverdue
@@ -217,7 +217,7 @@ func reportedLoss(h view.HostView, m patroni.Member, access etcdAccess) string {
 
 // confirmsAccess reports whether a Patroni's own report shows that it uses etcd. The probe cannot show that,
 // because it logs in again and opens a new connection.
-func confirmsAccess(h view.HostView, m patroni.Member) bool {
+func confirmsAccess(h view.HostView, m dcs.Report) bool {
 	return !m.Unlocked && m.Fresh(h.Facts.Clock, maxLoopTime)
 }
 

@@ -2,7 +2,6 @@ package diagnose
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -147,13 +146,11 @@ func patroniTrouble(v view.View, h view.HostView, i clients.PatroniInstance) (tr
 		return "sees no leader key", servicelog.Error
 	case reportedLoss(h, m, accessNotChecked) != "":
 		return reportedLoss(h, m, accessNotChecked), servicelog.Error
-	case m.Runs() && m.Role == "replica" && !hasNoReplicationState.MatchString(m.Version) && view.ReplicationState(v, h, i) == "":
+	case m.Runs() && m.Role == "replica" && m.ReportsReplication() && m.Replication == "":
 		return notStreaming, servicelog.Fatal
 	}
 	return "", servicelog.Error
 }
-
-var hasNoReplicationState = regexp.MustCompile(`^([12]\.|3\.0\.[0-3]$|$)`)
 
 // troubledClientsOf returns a finding's client, or all those on its host if it names none.
 func troubledClientsOf(v view.View, f advice.Finding) []troubledClient {

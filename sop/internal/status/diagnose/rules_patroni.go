@@ -13,11 +13,11 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/show"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/status/remedy"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
-	"github.com/etcdrill/etcdrill/sop/patroni"
 )
 
 // These rules go by what the instances of a PostgreSQL cluster report. The probe cannot see such faults.
@@ -36,7 +36,7 @@ func patroniStartFailures(v view.View) (all []advice.Finding) {
 				Host: r.Host,
 				Message: fmt.Sprintf("Patroni %s on %s would not start again: it has a login, and authentication is off",
 					r.Status.Version, r.Host),
-				Cause: "With etcd 3.6 and later, that needs Patroni " + patroni.FirstToLogIn + ".",
+				Cause: "With etcd 3.6 and later, that needs Patroni " + dcs.FirstToLogIn + ".",
 				Advice: advice.Steps{advice.Say("Upgrade Patroni, or remove the user from " + r.Config.Path + "."),
 					advice.Do(editFile(r.Host, r.Config.Path)).OnlyIf("you remove the user")},
 			})
@@ -64,7 +64,7 @@ func (s siteClients) stuckAtStart(r census.Instance, access etcdAccess, needsNew
 		f.Instruct("Check restapi.listen in " + r.Config.Path + ".")
 	case needsNewerPatroni:
 		f.Cause = advice.UnknownCauseWith("it has a login while authentication is off, " +
-			"and with etcd 3.6 and later that needs Patroni " + patroni.FirstToLogIn)
+			"and with etcd 3.6 and later that needs Patroni " + dcs.FirstToLogIn)
 		f.Instruct("If Patroni is older, upgrade it, or remove the user from " + r.Config.Path + ".")
 	case access == accessWorks && s.explainByUnloadedFile(&f, c):
 		f.Evidence = nil

@@ -52,7 +52,7 @@ func keptSlotsOn(v view.View, h view.HostView, i clients.PatroniInstance) []reco
 	isGone := func(slot recovery.KeptSlot) bool {
 		return wereListed && !slices.ContainsFunc(dirs, func(dir string) bool { return path.Base(dir) == slot.Name })
 	}
-	return slices.DeleteFunc(recovery.KeptSlots(view.PatroniConfigs(v)[i.Prefix]), isGone)
+	return slices.DeleteFunc(recovery.KeptSlots(view.PatroniKeysOf(v, i.Prefix)["config"]), isGone)
 }
 
 func findKeptSlots(v view.View) (all []advice.Finding) {

@@ -25,7 +25,7 @@ func patronisWithWrongEndpoints(v view.View) []census.Instance {
 
 // hasKeysHere reports whether the cluster of an instance has used this etcd.
 func hasKeysHere(v view.View, r census.Instance) bool {
-	return r.Key.IsPresent() || view.PatroniConfigs(v)[r.Config.Prefix] != ""
+	return r.Key.IsPresent() || view.PatroniKeysOf(v, r.Config.Prefix)["config"] != ""
 }
 
 func hasWrongEndpoints(v view.View, name, file string) bool {

@@ -1,12 +1,12 @@
 package report
 
 import (
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/status/diagnose"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
@@ -101,14 +101,13 @@ func (s *PostgresStatus) addPatroni(v view.View, p health.PostgresView, h view.H
 	if !m.LastSeen.IsZero() && m.Fresh(h.Facts.Clock, health.MaxPatroniSilence) {
 		s.reportsContact = true
 	}
-	var dynamic struct {
-		Failsafe bool `json:"failsafe_mode"`
-	}
-	switch page := h.Facts.HTTP[view.PatroniRESTURL(v, h, "config")]; {
+	page := h.Facts.HTTP[view.PatroniRESTURL(v, h, "config")]
+	config := dcs.ParseConfig(page.Body)
+	switch {
 	case m.Failsafe:
 		s.Failsafe = failsafeActive
-	case s.Failsafe != "" || page.Status != 200 || json.Unmarshal(page.Body, &dynamic) != nil: // Patroni needs etcd for this page
-	case dynamic.Failsafe:
+	case s.Failsafe != "" || page.Status != 200 || config == nil: // Patroni needs etcd for this page
+	case config.IsOn("failsafe_mode"):
 		s.Failsafe = failsafeOn
 	default:
 		s.Failsafe = failsafeOff
