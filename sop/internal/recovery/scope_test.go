@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -167,7 +168,7 @@ func TestAnInstanceThatAKeyNamesIsNoNamesake(t *testing.T) {
 }
 
 func TestTheKeysOfAScopeOnTheHostsAreThoseOfTheSnapshot(t *testing.T) {
-	keys := map[string]string{"initialize": systemID}
+	keys := dcs.Keys{"initialize": systemID}
 	require.Equal(t, keys, Scopes(viewtest.New().Patroni("a", hostA).View(), snapshotWith(keys))[0].keys)
 }
 
