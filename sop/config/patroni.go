@@ -28,7 +28,8 @@ func (d *document) patroniHosts() ([]string, error) {
 		return []string{patroniAddress(u)}, nil
 	}
 	hosts, err := d.list("etcd3", "hosts")
-	if err == nil && len(hosts) == 0 {
+	isOneHost := err == nil && len(hosts) == 0
+	if isOneHost {
 		hosts, err = d.list("etcd3", "host")
 	}
 	port, perr := d.text("etcd3", "port")
@@ -38,8 +39,12 @@ func (d *document) patroniHosts() ([]string, error) {
 	if len(hosts) > 0 {
 		hosts = withoutScheme(hosts)
 		for i, h := range hosts {
-			if !strings.Contains(h, ":") { // Patroni appends the port
+			colon := strings.LastIndexByte(h, ':')
+			switch hasPort := colon > strings.LastIndexByte(h, ']'); {
+			case !hasPort:
 				hosts[i] = h + ":" + cmp.Or(port, "2379")
+			case isOneHost && port != "": // Patroni prefers it to the port in host, but not to those in hosts
+				hosts[i] = h[:colon+1] + port
 			}
 		}
 		return hosts, nil

@@ -8,3 +8,4 @@ package main
 //go:generate go test ../../../sop/internal/plan/namegen -rewrite
 //go:generate go run . ../../../docs
 //go:generate go test ../../../sop/internal/status/diagnose -run TestReference -rewrite
+//go:generate go test ../../../sop/internal/postgres/clients -run TestReference -rewrite

@@ -114,6 +114,9 @@ func (k KeptSlot) DropCommand(i clients.PatroniInstance) []string {
 		user = "postgres"
 	}
 	command := []string{"runuser", "-u", user, "--", path.Join(i.BinDir, "psql"), "-d", "postgres"}
+	if path.IsAbs(i.SocketDir) {
+		command = append(command, "-h", i.SocketDir)
+	}
 	if _, port, err := net.SplitHostPort(i.PostgresConnect); err == nil {
 		command = append(command, "-p", port)
 	}

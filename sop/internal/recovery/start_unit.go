@@ -1,9 +1,7 @@
 package recovery
 
 import (
-	"cmp"
 	"fmt"
-	"path"
 	"strconv"
 	"strings"
 
@@ -29,8 +27,7 @@ KillSignal=SIGINT
 func (i Instance) StartBySystemd(v view.View) []host.Act {
 	noSpecifiers := strings.NewReplacer("%", "%%").Replace
 	argument := func(text string) string { return strings.ReplaceAll(noSpecifiers(strconv.Quote(text)), "$", "$$") }
-	settings := path.Join(cmp.Or(i.Config.ConfigDir, i.Config.DataDir), "postgresql.conf")
-	program := path.Join(i.Config.BinDir, "postgres")
+	settings, program := i.Config.Location().SettingsFile(), i.Config.PostgresProgram()
 	text := fmt.Appendf(nil, startUnit, i.Data.Owner, argument(i.Config.DataDir), argument(settings), argument(program))
 
 	ofPatroni := view.HostOrZero(v, i.Host).Facts.Units[i.Config.Unit]

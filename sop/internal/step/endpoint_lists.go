@@ -8,6 +8,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -170,9 +171,25 @@ func (r *EndpointUpdate) include(v view.View, a plan.Refresh) bool {
 		return plan.IsHiddenError(why)
 	case plan.ListEditable:
 		r.Needs = append(r.Needs, ClientCanConnect(a, false))
+		r.warn(a.File, a.Host, unfollowedSettings(v, a)...)
 		return true
 	}
 	return false
+}
+
+// unfollowedSettings names the settings because of which it is not enough to update a Patroni's list. A proxy in
+// a list that is updated is a member.
+func unfollowedSettings(v view.View, a plan.Refresh) (warnings []string) {
+	if a.File != view.PatroniConf {
+		return nil
+	}
+	h := view.HostOrZero(v, a.Host)
+	for _, key := range plan.ClientReading(h, plan.RefreshPath(a)).Patroni(h.Facts).Unfollowed {
+		if key.Name != clients.ProxyKey {
+			warnings = append(warnings, fmt.Sprintf("Patroni on %s has the setting %s: %s", a.Host, key.Name, key.Consequence))
+		}
+	}
+	return warnings
 }
 
 // Refresh returns the step that updates the endpoints in a file.

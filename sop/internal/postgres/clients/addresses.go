@@ -29,8 +29,11 @@ func (i PatroniInstance) AddressesIn(facts host.Facts, key string) (addresses []
 
 // HBAFile returns the path of the instance's pg_hba.conf, or "" if it is not known.
 func (i PatroniInstance) HBAFile() string {
+	if path.IsAbs(i.hbaFile) {
+		return i.hbaFile
+	}
 	if dir := cmp.Or(i.ConfigDir, i.DataDir); path.IsAbs(dir) {
-		return path.Join(dir, "pg_hba.conf")
+		return path.Join(dir, cmp.Or(i.hbaFile, "pg_hba.conf"))
 	}
 	return ""
 }
@@ -46,7 +49,10 @@ var hbaRule = regexp.MustCompile(`(?m)(?:^|,)[ \t]*host\w*\s+(\S+)\s+(\S+)\s+(\S
 
 // HBARules returns the instance's rules, and the place to edit them. file is the content of its HBAFile.
 func (i PatroniInstance) HBARules(facts host.Facts, file []byte) (rules []HBARule, place string) {
-	values, _ := i.patroniSettings(facts) // Unreadable has the error
+	values, _ := i.patroniSettings(facts)                                                           // Unreadable has the error
+	if i.HBAFile() != path.Join(cmp.Or(i.ConfigDir, i.DataDir), "pg_hba.conf") && i.hbaFile != "" { // Patroni then ignores pg_hba
+		delete(values, "postgresql.pg_hba")
+	}
 	text := cmp.Or(values["postgresql.pg_hba"], string(file))
 	switch {
 	case values["postgresql.pg_hba"] != "":

@@ -40,7 +40,7 @@ func (c Client) LogFiles(facts host.Facts) []string {
 		return nil
 	}
 	settings, _ := c.patroniSettings(facts) // a Patroni that cannot read its settings logs to standard error
-	dir := cmp.Or(lastValue(c.startEnv(facts), "PATRONI_LOG_DIR"), settings["log.dir"])
+	dir := settings["log.dir"]
 	if dir == "" {
 		return nil
 	}

@@ -210,7 +210,14 @@ func (c Client) Override(facts host.Facts) (o config.Override, found bool) {
 		return config.VIPManagerOverride(expand(facts.Units[c.Unit].Args, c.Env(facts)), c.Env(facts))
 	}
 	_, err := config.PatroniEndpoints(facts.Files[c.Path].Content)
-	return config.PatroniOverride(c.Env(facts), err == nil)
+	o, found = config.PatroniOverride(c.Env(facts), err == nil)
+	if len(o.Endpoints) == 0 {
+		return o, found
+	}
+	if i := c.Patroni(facts); i.Store == "etcd3" && len(i.Etcd.Endpoints) > 0 { // port or url may be set elsewhere
+		o.Endpoints = i.Etcd.Endpoints
+	}
+	return o, found
 }
 
 // IsOnlyInstalled reports whether a vip-manager has the unit of Debian's package, and nobody has set the

@@ -31,6 +31,11 @@ type PatroniInstance struct {
 	DataDir     string // absolute; "" if unknown
 	ConfigDir   string // has postgresql.conf; "" if that is DataDir
 	BinDir      string // PostgreSQL's programs; "" if they are in Patroni's PATH
+	// ConfigName, PostgresName and PgCtlName replace "postgresql" in postgresql.conf, and the names of two
+	// programs. They are empty by default.
+	ConfigName, PostgresName, PgCtlName string
+	SocketDir                           string // the first of unix_socket_directories; "" if the local configuration has none
+	hbaFile                             string // see HBAFile
 	// PostgresConnect is the advertised host:port of PostgreSQL.
 	PostgresConnect string
 	// NoFailover is set if its tags forbid a promotion.
@@ -44,6 +49,8 @@ type PatroniInstance struct {
 	Etcd  EtcdAccess // zero with another store
 	REST  RESTAccess
 	Ctl   CtlContext
+
+	Unfollowed []UnfollowedKey
 
 	// Unreadable says why its configuration is not fully known; nil if it is. The other fields
 	// then hold what could be read.
@@ -63,7 +70,22 @@ type EtcdAccess struct {
 
 // Location says where the files of its PostgreSQL are.
 func (i PatroniInstance) Location() pgdata.Location {
-	return pgdata.Location{DataDir: i.DataDir, ConfigDir: i.ConfigDir, BinDir: i.BinDir}
+	return pgdata.Location{DataDir: i.DataDir, ConfigDir: i.ConfigDir, ConfigName: i.ConfigName, BinDir: i.BinDir}
+}
+
+// PostgresProgram returns the path of the server's program, or its name if it is in Patroni's PATH.
+func (i PatroniInstance) PostgresProgram() string {
+	return i.program(cmp.Or(i.PostgresName, "postgres"))
+}
+
+// PgCtlProgram is PostgresProgram for pg_ctl.
+func (i PatroniInstance) PgCtlProgram() string { return i.program(cmp.Or(i.PgCtlName, "pg_ctl")) }
+
+func (i PatroniInstance) program(name string) string {
+	if path.IsAbs(name) {
+		return name
+	}
+	return path.Join(i.BinDir, name)
 }
 
 // UsesEtcd reports whether the instance's store is known to be an etcd.
@@ -86,7 +108,7 @@ func (c Client) Patroni(facts host.Facts) PatroniInstance {
 	tlsFiles := []*string{&i.Etcd.CA, &i.Etcd.Cert, &i.Etcd.Key, &i.REST.Credentials.Cert, &i.REST.Credentials.Key}
 	isRelative := func(file *string) bool { return *file != "" && !path.IsAbs(*file) }
 	i.Ctl = c.ctlContext(facts, from, slices.ContainsFunc(tlsFiles, isRelative))
-	for _, file := range append(tlsFiles, &i.DataDir, &i.ConfigDir) {
+	for _, file := range append(tlsFiles, &i.DataDir, &i.ConfigDir, &i.BinDir) {
 		if isRelative(file) && path.IsAbs(dir) {
 			*file = path.Join(dir, *file)
 		}
@@ -198,6 +220,12 @@ func (s patroniSettings) instance() (i PatroniInstance, invalid error) {
 	i.NoFailover = s.forbidsFailover()
 	i.FailoverPriority = s["tags.failover_priority"]
 	i.BinDir = s["postgresql.bin_dir"]
+	i.ConfigName = s["postgresql.config_base_name"]
+	i.PostgresName = s["postgresql.bin_name.postgres"]
+	i.PgCtlName = s["postgresql.bin_name.pg_ctl"]
+	i.hbaFile = s["postgresql.parameters.hba_file"]
+	i.SocketDir, _, _ = strings.Cut(s["postgresql.parameters.unix_socket_directories"], ",")
+	i.Unfollowed = s.unfollowedKeys(i.Store)
 	i.PostgresConnect = s["postgresql.connect_address"]
 	i.REST = s.restAccess()
 	if i.Scope != "" {
@@ -216,8 +244,8 @@ func (s patroniSettings) instance() (i PatroniInstance, invalid error) {
 
 // forbidsFailover reads the tags as Patroni does: nofailover wins over failover_priority.
 func (s patroniSettings) forbidsFailover() bool {
-	if tag := strings.ToLower(s["tags.nofailover"]); tag != "" {
-		return !slices.Contains([]string{"false", "no", "off", "0"}, tag)
+	if tag := s["tags.nofailover"]; tag != "" {
+		return !isFalse(tag)
 	}
 	priority, err := strconv.Atoi(s["tags.failover_priority"])
 	return err == nil && priority <= 0

@@ -2,7 +2,6 @@ package clients
 
 import (
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -52,6 +51,7 @@ func (s patroniSettings) mergeSection(prefix string, section *yaml.Node, depth i
 	}
 	for name, value := range entries(section, map[*yaml.Node]bool{}) {
 		key := prefix + name
+		isQuoted := value.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle) != 0
 		switch {
 		case strings.Contains(name, "."): // a parameter of PostgreSQL, which must not pass for a section's key
 		case value.Kind == yaml.MappingNode:
@@ -60,6 +60,8 @@ func (s patroniSettings) mergeSection(prefix string, section *yaml.Node, depth i
 			s.mergeSection(key+".", value, depth-1)
 		case value.ShortTag() == "!!null":
 			s.remove(key)
+		case isQuoted && keyNamed(key).kind == truthValue:
+			s[key] = strconv.FormatBool(value.Value != "")
 		default:
 			s.remove(key)
 			s[key] = textOf(value)
@@ -138,118 +140,33 @@ func textOf(n *yaml.Node) string {
 	return strings.Join(items, ",")
 }
 
-// patroniStores are the sections that select a store, in the order in which Patroni tries them.
-var patroniStores = []string{"consul", "etcd", "etcd3", "exhibitor", "kubernetes", "raft", "zookeeper"}
-
-// plainVariables maps the variables that are used, without "PATRONI_", to their keys.
-var plainVariables = map[string]string{
-	"NAME":                              "name",
-	"NAMESPACE":                         "namespace",
-	"SCOPE":                             "scope",
-	"RESTAPI_LISTEN":                    "restapi.listen",
-	"RESTAPI_CONNECT_ADDRESS":           "restapi.connect_address",
-	"RESTAPI_CERTFILE":                  "restapi.certfile",
-	"RESTAPI_KEYFILE":                   "restapi.keyfile",
-	"RESTAPI_USERNAME":                  "restapi.authentication.username",
-	"RESTAPI_PASSWORD":                  "restapi.authentication.password",
-	"RESTAPI_KEYFILE_PASSWORD":          "restapi.keyfile_password",
-	"RESTAPI_VERIFY_CLIENT":             "restapi.verify_client",
-	"RESTAPI_ALLOWLIST":                 "restapi.allowlist",
-	"RESTAPI_ALLOWLIST_INCLUDE_MEMBERS": "restapi.allowlist_include_members",
-	"CTL_KEYFILE_PASSWORD":              "ctl.keyfile_password",
-	"CTL_CERTFILE":                      "ctl.certfile",
-	"CTL_KEYFILE":                       "ctl.keyfile",
-	"CTL_USERNAME":                      "ctl.authentication.username",
-	"CTL_PASSWORD":                      "ctl.authentication.password",
-	"POSTGRESQL_CONNECT_ADDRESS":        "postgresql.connect_address",
-	"POSTGRESQL_DATA_DIR":               "postgresql.data_dir",
-	"POSTGRESQL_CONFIG_DIR":             "postgresql.config_dir",
-	"POSTGRESQL_BIN_DIR":                "postgresql.bin_dir",
-	"CITUS_GROUP":                       "citus.group",
-	"CITUS_DATABASE":                    "citus.database",
-	"RAFT_SELF_ADDR":                    "raft.self_addr",
-	"RAFT_PARTNER_ADDRS":                "raft.partner_addrs",
+// keepDeclared deletes the values that patroniKeys does not declare as used. The sections stay.
+func (s patroniSettings) keepDeclared() {
+	maps.DeleteFunc(s, func(name, _ string) bool {
+		if inStore, isV2 := strings.CutPrefix(name, "etcd."); isV2 {
+			name = "etcd3." + inStore
+		}
+		k := keyNamed(name)
+		isUsed := k.treatment == followed || k.treatment == unfollowed
+		return !isUsed && !strings.HasSuffix(name, ".")
+	})
 }
 
-// storeVariables are the keys that PATRONI_STORE_KEY can set. Any of them creates the store's section.
-var storeVariables = []string{
-	"host", "hosts", "port", "use_proxies", "protocol", "srv", "srv_suffix", "url", "proxy",
-	"cacert", "cert", "key", "verify", "token", "dc", "namespace", "context", "labels", "use_endpoints", "pod_ip",
+// An UnfollowedKey is a setting of an instance that etcdrill cannot follow.
+type UnfollowedKey struct {
+	Name        string
+	Consequence string
 }
 
-// mergeVariables applies the environment, as _build_environment_configuration in patroni/config.py does.
-func (s patroniSettings) mergeVariables(env []string) {
-	for name, key := range plainVariables {
-		value := lastValue(env, "PATRONI_"+name)
-		if key == "restapi.allowlist" && value != "" {
-			value, _ = listInVariable(value) // Patroni ignores an invalid list too
-		}
-		if value != "" {
-			s.set(key, value)
-		}
-	}
-	for _, store := range patroniStores {
-		inEnv := storeSettingsIn(env, store)
-		if len(inEnv) == 0 {
-			continue // Patroni then ignores the store's USERNAME and PASSWORD too
-		}
-		for _, key := range []string{"username", "password"} {
-			if value := lastValue(env, storeVariable(store, key)); value != "" {
-				inEnv[key] = value
-			}
-		}
-		for key, value := range inEnv {
-			s.set(store+"."+key, value)
+// unfollowedKeys returns those that are set. The section of a store that is not in use does not count.
+func (s patroniSettings) unfollowedKeys(store string) (all []UnfollowedKey) {
+	for _, k := range patroniKeys {
+		section, _, _ := strings.Cut(k.name, ".")
+		isSet := s[k.name] != "" || s.hasSection(k.name)
+		isInUse := section == store || !k.isOfStore()
+		if k.treatment == unfollowed && isSet && isInUse {
+			all = append(all, UnfollowedKey{Name: k.name, Consequence: k.note})
 		}
 	}
-}
-
-func (s patroniSettings) set(key, value string) {
-	s[key] = value
-	if section, _, nested := strings.Cut(key, "."); nested {
-		s[section+"."] = ""
-	}
-}
-
-func storeVariable(store, key string) string {
-	return strings.ToUpper(fmt.Sprintf("PATRONI_%s_%s", store, key))
-}
-
-// storeSettingsIn returns the valid settings of a store in the environment, without its login. An empty
-// variable counts.
-func storeSettingsIn(env []string, store string) map[string]string {
-	found := map[string]string{}
-	if len(env) == 0 {
-		return found
-	}
-	for _, key := range storeVariables {
-		value, valid := lookup(env, storeVariable(store, key))
-		switch {
-		case !valid:
-		case key == "hosts":
-			value, valid = listInVariable(value)
-		case key == "port" && value != "":
-			_, err := strconv.Atoi(value)
-			valid = err == nil
-		case key == "use_proxies" || key == "verify" || key == "use_endpoints":
-			valid = slices.Contains(booleans, strings.ToLower(value))
-		}
-		if valid {
-			found[key] = value
-		}
-	}
-	return found
-}
-
-var booleans = []string{"on", "true", "yes", "1", "off", "false", "no", "0"}
-
-// listInVariable parses a YAML list whose brackets are optional.
-func listInVariable(value string) (items string, valid bool) {
-	isYAML := strings.HasPrefix(strings.TrimSpace(value), "-") || strings.Contains(value, "[")
-	if !isYAML {
-		value = "[" + value + "]"
-	}
-	parsed := patroniSettings{}
-	err := parsed.mergeFile([]byte("list:\n " + strings.ReplaceAll(value, "\n", "\n ")))
-	return parsed["list"], err == nil
+	return all
 }

@@ -66,6 +66,7 @@ func (from patroniSources) key() string {
 // merge applies the files in their order, and then the variables.
 func (from patroniSources) merge() (s patroniSettings, invalid error) {
 	s = patroniSettings{}
+	defer s.keepDeclared()
 	for _, file := range from.files {
 		if err := s.mergeFile(file.content); err != nil {
 			invalid = cmp.Or(invalid, fmt.Errorf("%s: %w", file.name, err))

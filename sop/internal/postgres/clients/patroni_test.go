@@ -58,6 +58,7 @@ func TestPatroniIsReadAsPatroniReadsIt(t *testing.T) {
 		"a later store":       {"zookeeper: {hosts: z}", nil, unchanged},
 		"v2 by a variable": {"{}", []string{"PATRONI_ETCD_HOST=c:1"}, func(i *instance) {
 			i.Store, i.Etcd = "etcd", EtcdAccess{Endpoints: []string{"c:1"}, OneHost: true}
+			i.Unfollowed = []UnfollowedKey{{Name: "etcd", Consequence: keyNamed("etcd").note}}
 		}},
 		"a login in variables": {"{}", []string{"PATRONI_ETCD3_HOSTS='c:1','d:2'", "PATRONI_ETCD3_USERNAME=u"}, func(i *instance) {
 			i.Etcd.Endpoints, i.Etcd.User = []string{"c:1", "d:2"}, "u"

@@ -2,9 +2,7 @@ package clients
 
 import (
 	"cmp"
-	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/system/shell"
@@ -20,21 +18,6 @@ type CtlContext struct {
 	Wrapper []string
 	// HasNoFile is set if the whole configuration is in variables.
 	HasNoFile bool
-}
-
-// ctlSections begin the names of the variables that patronictl uses, after "PATRONI_". It gets the
-// scope as an argument, and the addresses of the REST APIs from etcd.
-var ctlSections = []string{
-	"CTL_", "ETCD_", "ETCD3_", "NAMESPACE=", "CITUS_", "CONFIGURATION=",
-	"RESTAPI_USERNAME=", "RESTAPI_PASSWORD=", "RESTAPI_CAFILE=",
-}
-
-func hasCtlVariable(env []string) bool {
-	return slices.ContainsFunc(env, func(variable string) bool {
-		name, isPatronis := strings.CutPrefix(variable, "PATRONI_")
-		begins := func(section string) bool { return strings.HasPrefix(name, section) }
-		return isPatronis && slices.ContainsFunc(ctlSections, begins)
-	})
 }
 
 func (c Client) ctlContext(facts host.Facts, from patroniSources, hasRelativeTLSFile bool) CtlContext {

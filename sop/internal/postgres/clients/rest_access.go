@@ -107,7 +107,3 @@ func (s patroniSettings) login(section string) string {
 	}
 	return s[section+".auth"]
 }
-
-func isTrue(value string) bool {
-	return slices.Contains([]string{"on", "true", "yes", "1"}, strings.ToLower(value))
-}

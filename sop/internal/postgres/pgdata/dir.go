@@ -30,24 +30,25 @@ const (
 	slots     = "pg_replslot/*"
 )
 
-// settings is the file in which Patroni writes primary_conninfo. It need not be in the data directory.
-const settings = "postgresql.conf"
-
 // A Location says where the files of an instance are.
 type Location struct {
-	DataDir   string
-	ConfigDir string // empty if postgresql.conf is in DataDir
-	BinDir    string // empty if it is not known
+	DataDir    string
+	ConfigDir  string // empty if postgresql.conf is in DataDir
+	ConfigName string // the name of that file without ".conf"; empty for the usual one
+	BinDir     string // empty if it is not known
 }
 
-func (l Location) settingsFile() string { return path.Join(cmp.Or(l.ConfigDir, l.DataDir), settings) }
+// SettingsFile returns the file in which Patroni writes primary_conninfo. It need not be in the data directory.
+func (l Location) SettingsFile() string {
+	return path.Join(cmp.Or(l.ConfigDir, l.DataDir), cmp.Or(l.ConfigName, "postgresql")+".conf")
+}
 
 // SlotPattern matches the directory of each replication slot.
 func (l Location) SlotPattern() string { return path.Join(l.DataDir, slots) }
 
 // files returns the files to read. Which history files there are is known only after a first answer.
 func (l Location) files(facts host.Facts) []string {
-	all := []string{l.settingsFile()}
+	all := []string{l.SettingsFile()}
 	names := []string{
 		ControlFile, ConfigFile, standbySignal, recoverySignal, recoveryConf, backupLabel, usedLabel, autoSettings,
 	}
@@ -142,7 +143,7 @@ func Read(facts host.Facts, l Location) (Dir, error) {
 	d.ConfigIsOwn = !file(usedLabel).Exists || d.ConfigSaved.After(file(usedLabel).Changed)
 
 	if d.StartsAsStandby {
-		d.Upstream = upstreamIn(file(recoveryConf), file(autoSettings), facts.Files[l.settingsFile()])
+		d.Upstream = upstreamIn(file(recoveryConf), file(autoSettings), facts.Files[l.SettingsFile()])
 	}
 
 	isUnusedCopy := file(backupLabel).Exists && !d.StartsAsStandby

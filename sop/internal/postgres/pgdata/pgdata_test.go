@@ -51,7 +51,7 @@ func TestRead(t *testing.T) {
 		}
 		return Read(facts, Location{DataDir: "/d", ConfigDir: "/etc/pg"})
 	}
-	d, err := read(standbySignal, backupLabel, "../etc/pg/"+settings)
+	d, err := read(standbySignal, backupLabel, "../etc/pg/postgresql.conf")
 	require.NoError(t, err)
 	require.True(t, d.HasData && d.StartsAsStandby)
 	require.Equal(t, "10.0.0.2", d.Upstream)

@@ -24,8 +24,9 @@ func UncheckedIn(v view.View) Unchecked {
 	hiddenClients, otherClients := uncheckedClients(v)
 	hiddenAPIs, otherAPIs := uncheckedRESTAPIs(v)
 	return Unchecked{
-		NeedRoot:      slices.Concat(observe.MissingWithoutRoot(v), hiddenData(v), hiddenClients, hiddenAPIs),
-		Others:        slices.Concat(otherClients, otherAPIs, uncheckedInstances(v), uncheckedPostgres(v), uncheckedData(v), uncheckedHealth(v)),
+		NeedRoot: slices.Concat(observe.MissingWithoutRoot(v), hiddenData(v), hiddenClients, hiddenAPIs),
+		Others: slices.Concat(otherClients, otherAPIs, unfollowedSettings(v),
+			uncheckedInstances(v), uncheckedPostgres(v), uncheckedData(v), uncheckedHealth(v)),
 		HiddenClients: len(hiddenClients) > 0,
 	}
 }

@@ -1,0 +1,34 @@
+package diagnose
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/health/census"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// unfollowedSettings has a line for each setting of Patroni that etcdrill cannot follow.
+func unfollowedSettings(v view.View) (lines []string) {
+	var keys []clients.UnfollowedKey
+	hosts := map[clients.UnfollowedKey][]string{}
+	for _, r := range census.Instances(v) {
+		for _, key := range r.Config.Unfollowed {
+			isMemberAsProxy := key.Name == clients.ProxyKey && r.Store.IsPresent()
+			if !mayUseThisEtcd(r) || isMemberAsProxy {
+				continue
+			}
+			if hosts[key] == nil {
+				keys = append(keys, key)
+			}
+			hosts[key] = textfmt.AppendNew(hosts[key], r.Host)
+		}
+	}
+	for _, key := range keys {
+		lines = append(lines, fmt.Sprintf("Patroni on %s has the setting %s: %s",
+			strings.Join(hosts[key], ", "), key.Name, key.Consequence))
+	}
+	return lines
+}
