@@ -33,6 +33,7 @@ type runState struct {
 	failedDonors  map[string]string // see observe.RunState
 	pausedForRule pausedError       // the last one of this call of Do
 	keyFailures   map[string]error  // by prefix; this call of Do leaves those scopes alone
+	unstopped     map[string]error  // by prefix, of the latest run; see goOnWithoutStops
 	latest        *observe.RunState // of the latest run
 }
 
@@ -87,6 +88,9 @@ func isForPostgres(s numberedStep) bool { return inClusterLane(s.Step) || prefix
 // groupSize returns how many of the next steps are scheduled in the same way.
 func groupSize(all []numberedStep) int {
 	differs := func(s numberedStep) bool {
+		if isPrecaution(s) || isPrecaution(all[0]) {
+			return isPrecaution(s) != isPrecaution(all[0])
+		}
 		return s.Abreast != all[0].Abreast ||
 			inClusterLane(s.Step) != inClusterLane(all[0].Step) ||
 			(!s.Abreast && isForPostgres(s) != isForPostgres(all[0]))
@@ -106,6 +110,8 @@ func (r *run) runGroup(ctx context.Context, group []numberedStep) error {
 		}
 	}
 	switch {
+	case isPrecaution(group[0]):
+		return r.runPrecautions(ctx, group)
 	case first.Abreast:
 		if err := r.compareBetweenMembers(ctx, group); err != nil {
 			return err
@@ -199,7 +205,7 @@ func (r *run) runEachScope(ctx context.Context, all []numberedStep) (failed erro
 	for _, steps := range lanesBy(all, prefixOf) {
 		err := r.keyFailures[prefixOf(steps[0])] // a replica that has taken the key may be in its promotion
 		if err == nil {
-			err = r.runInOrder(ctx, steps)
+			err = r.runScope(ctx, steps)
 		}
 		if failed == nil {
 			failed = err

@@ -17,6 +17,7 @@ type numberedStep struct {
 // runStages runs the steps of the plan, and checks the changes that are left unchecked after the last.
 func (r *run) runStages(ctx context.Context) error {
 	journal.AnnouncePlan(r.Journal, r.plan)
+	r.unstopped = map[string]error{}
 	ctx, stop := prefetchSnapshot(ctx, r.observer, r.plan, r.view)
 	defer stop()
 	for _, stage := range numberSteps(r.plan) {

@@ -105,7 +105,7 @@ var StepAreas = []struct {
 		{"add-client-user", "create the user that Patroni or vip-manager logs in as"},
 		{"record-divergence", "record which instances have different WAL records, for later runs"},
 		{"start-patroni", "start a stopped Patroni whose instance may have the newest data, or that a repair has stopped"},
-		{"wait-patroni", "wait until Patroni reports the pause"},
+		{"wait-patroni", "wait until Patroni reports the pause, or has stopped"},
 		{"start-postgres", "have a paused Patroni start PostgreSQL"},
 		{"compare-instances", "wait until the instance with the newest data is known"},
 		{"elect-primary", "have that instance take the leader key"},

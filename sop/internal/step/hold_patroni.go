@@ -36,6 +36,10 @@ func holdPatronis(v view.View, r recovery.Return, target string) (steps []plan.S
 			s.Until = namingWaiver(i, s.Until)
 			steps = append(steps, s)
 		}
+		cannotPromote := patroniIsOff(i)
+		if target != string(advice.TargetPausePatroni) { // all other clusters wait for etcd; see awaitStops
+			cannotPromote = plan.AnyOf(patroniShutsDown(i), cannotPromote)
+		}
 		steps = append(steps,
 			plan.Reading(plan.Step{
 				ID:       plan.StepStopPatroni,
@@ -43,12 +47,28 @@ func holdPatronis(v view.View, r recovery.Return, target string) (steps []plan.S
 				Host:     i.Host,
 				Needs:    []plan.Safeguard{noPrimaryServes(r.Prefix)},
 				Act:      clientUnitAction(i.Host, i.Config.Unit, host.Stop),
-				Until:    namingWaiver(i, patroniIsOff(i)),
+				Until:    namingWaiver(i, cannotPromote),
 				Patience: plan.Starting,
 			}, fact.OtherHosts(r.Hosts(v)...)),
 		)
 	}
 	return plan.ForClient("patroni", InParallel(steps)...)
+}
+
+// awaitStops returns the steps that wait for the end of those stops, once the pause is stored.
+func awaitStops(v view.View, r recovery.Return) (steps []plan.Step) {
+	for _, i := range toHold(v, r) {
+		if !i.PatroniIsOff() {
+			steps = append(steps, plan.Step{
+				ID:       plan.StepWaitPatroni,
+				Title:    "wait until Patroni has stopped",
+				Host:     i.Host,
+				Until:    patroniIsOff(i),
+				Patience: plan.Starting,
+			})
+		}
+	}
+	return steps
 }
 
 // namingWaiver adds the way on to the error of a condition.
@@ -153,6 +173,18 @@ func patroniIsOff(i recovery.Instance) plan.Condition {
 		}
 		if !recovery.ReadInstance(v, view.HostOrZero(v, i.Host), i.Config).PatroniIsOff() {
 			return fmt.Errorf("Patroni of %s runs", i)
+		}
+		return nil
+	}
+}
+
+// patroniShutsDown holds once systemd has signaled a Patroni, and its REST API is gone. The signal ends its loop at
+// once, so it promotes nothing any more. The rest can take long: it stops PostgreSQL, and then tries to tell etcd.
+func patroniShutsDown(i recovery.Instance) plan.Condition {
+	return func(v view.View) error {
+		wasSignaled := unitOfPatroni(v, i).Sub == "stop-sigterm"
+		if !wasSignaled || recovery.ReadInstance(v, view.HostOrZero(v, i.Host), i.Config).Answers() {
+			return fmt.Errorf("Patroni of %s has not begun to shut down", i)
 		}
 		return nil
 	}

@@ -74,7 +74,7 @@ func AfterRepair(v view.View, r recovery.Return, target string) []plan.Step {
 		}
 		return s.inLane(v, waitForPrimary(v, r, target))
 	case recovery.HoldFirst:
-		return append(s.inLane(v, pauseForRepair(v, r, target)), s.steps(v)...)
+		return slices.Concat(s.inLane(v, pauseForRepair(v, r, target)), s.inLane(v, awaitStops(v, r)...), s.steps(v))
 	case recovery.PauseFirst, recovery.OnlyResume:
 		return s.steps(v)
 	case recovery.OnlyRelease:
