@@ -14,7 +14,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/state/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
-	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -96,24 +95,6 @@ func stoppedClusterNotes(p plan.Procedure, v view.View) (notes []string) {
 	return notes
 }
 
-// primaryNotes name the primary of each PostgreSQL cluster that a plan has waited for.
-func primaryNotes(pl plan.Plan, v view.View) (notes []string) {
-	for _, s := range pl.Steps() {
-		if s.ID != plan.StepWaitPrimary {
-			continue
-		}
-		p := health.PostgresState(v, plan.StepExtrasOf(&s).PostgresCluster)
-		if report := p.Reports[p.Leader]; report.Runs() && report.Role == "primary" {
-			note := fmt.Sprintf("The primary of %s is %s on %s.", report.Scope, step.PatroniInstanceName(v, p.Leader), p.Leader)
-			notes = textfmt.AppendNew(notes, note)
-		}
-	}
-	if len(notes) > view.ManyClusters {
-		return []string{fmt.Sprintf("%d PostgreSQL clusters have their primary; status -verbose lists them.", len(notes))}
-	}
-	return notes
-}
-
 // keptSlotNotes name the slots in ignore_slots of the scopes that a repair has resumed. Its plan could not, because
 // only the keys show which slots belong to members.
 func keptSlotNotes(pl plan.Plan, v view.View) (notes []string) {
@@ -136,7 +117,7 @@ func keptSlotNotes(pl plan.Plan, v view.View) (notes []string) {
 func ClosingNotes(p plan.Procedure, pl plan.Plan, v view.View) []string {
 	notes := setAsideNotes(pl, v)
 	notes = append(notes, oldCopyNotes(pl, v, notes)...)
-	notes = slices.Concat(notes, keptPauseNotes(v), stoppedClusterNotes(p, v), keptSlotNotes(pl, v), primaryNotes(pl, v))
+	notes = slices.Concat(notes, keptPauseNotes(v), stoppedClusterNotes(p, v), keptSlotNotes(pl, v))
 	if traitsOf(p).OnlySaves {
 		notes = append(notes, unrestorableNotes(pl, v)...)
 	}

@@ -124,6 +124,7 @@ func (r *run) do(ctx context.Context) error {
 // observe reads all that a plan is made from.
 func (r *run) observe(ctx context.Context) (err error) {
 	r.view, err = r.observeFirst(ctx, true)
+	r.result.firstView = r.view
 	return err
 }
 

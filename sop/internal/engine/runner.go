@@ -56,7 +56,8 @@ type Result struct {
 	Took    time.Duration
 
 	postgresChanges []health.PostgresChange
-	rowsAtRisk      []string // see RowsAtRiskOf
+	firstView       view.View // before the first plan
+	rowsAtRisk      []string  // see RowsAtRiskOf
 }
 
 // ErrUndecided means that a change was sent and its outcome is unknown.
@@ -109,9 +110,12 @@ func (r *Runner) Do(ctx context.Context, p plan.Procedure) (Result, error) {
 	defer r.Site.RememberSilence(ctx)()
 	began := r.Site.Now()
 	defer func() { r.pausedForRule, r.keyFailures = nil, nil }()
+	var first *run
 	for {
 		run := r.newRun(p)
 		err := run.do(ctx)
+		first = cmp.Or(first, run)
+		run.result.firstView = first.result.firstView
 		if errors.Is(err, errPlanAgain) {
 			continue
 		}

@@ -58,6 +58,7 @@ func (o Ending) text(formatRefusal func(*plan.Refusal) string) string {
 	o.Caller.Prefix = cmp.Or(o.Caller.Prefix, o.Prefix)
 	o.Result.View = view.WithCaller(o.Result.View, o.Caller)
 	notes := engine.ClosingNotes(o.Procedure, o.Result.Plan, o.Result.View) // of the plan that was carried out
+	notes = append(notes, engine.PostgresNotesOf(o.Result)...)
 	for _, c := range engine.PostgresChangesOf(o.Result) {
 		notes = append(notes, "Warning: "+c.Text+".")
 	}
@@ -65,7 +66,12 @@ func (o Ending) text(formatRefusal func(*plan.Refusal) string) string {
 	began := o.Result.Plan
 	o.Result.Plan = RemainingPlan(o)
 	obstacle := o.obstacle()
+	open := o.openSteps(began)
+	safety, unsafeBecause := o.verdict(began, open)
 	causes := o.causes(obstacle)
+	if len(causes) == 0 {
+		causes = unsafeBecause
+	}
 	if o.Err != nil {
 		b.WriteString(o.reason(len(causes) > 0, formatRefusal))
 	}
@@ -74,13 +80,11 @@ func (o Ending) text(formatRefusal func(*plan.Refusal) string) string {
 	}
 	b.WriteString(report.Explain(causes, o.Result.View, o.Caller))
 	if o.onlyPostgresRemains() {
-		b.WriteString(pausedScopesText(o.Result.View))
+		b.WriteString(o.pausedScopesText())
 	}
 	for _, note := range plan.MergeTexts(notes, plan.HostNames(o.Result.View)) {
 		b.WriteString(textfmt.WrapText("", "  ", note))
 	}
-	open := o.openSteps(began)
-	safety := o.safetyText(open)
 	b.WriteString(o.leftBehindText(began, safety))
 	b.WriteString(o.missingPrimariesText())
 	b.WriteString(textfmt.WrapText("", "  ", safety))
@@ -96,7 +100,7 @@ func (o Ending) text(formatRefusal func(*plan.Refusal) string) string {
 		b.WriteString(textfmt.WrapText("", "  ", "Pending: "+what))
 	}
 	hasWorkLeft := obstacle != nil || len(open) > 0
-	if hasWorkLeft || !o.needsOnlyRemedies() {
+	if !o.awaitsChoice() && (hasWorkLeft || !o.needsOnlyRemedies()) {
 		b.WriteString(o.continueText(obstacle, causes))
 	}
 	b.WriteString(o.wayBackText(began))
@@ -127,18 +131,6 @@ func (o Ending) currentPlanText() string {
 		return o.Result.Plan.Text(o.Result.View)
 	}
 	return o.Result.Plan.Summary(o.Result.View, o.Waive...)
-}
-
-// pausedScopesText shows the instances of each scope that is left paused.
-func pausedScopesText(v view.View) string {
-	var b strings.Builder
-	for _, p := range recovery.PausedScopes(v) {
-		b.WriteString("The instances of " + p.Name() + ":\n")
-		for _, line := range p.Describe() {
-			b.WriteString(textfmt.WrapText("  ", "    ", textfmt.Plain(line, false)))
-		}
-	}
-	return b.String()
 }
 
 // leftBehindText names the stopped and the paused Patronis that the line about safety leaves out.
@@ -213,6 +205,9 @@ func (o Ending) reason(diagnosed bool, formatRefusal func(*plan.Refusal) string)
 		const word = "Error: "
 		return strings.TrimPrefix(textfmt.WrapText(word, "  ", o.Err.Error()), word)
 	}
+	if o.awaitsChoice() { // the choices follow
+		return formatRefusal(&plan.Refusal{Safeguard: r.Safeguard, Host: r.Host, Found: r.Found, Changed: r.Changed})
+	}
 	shown := *r
 	aboutCluster := []string{
 		safeguard.Quorum, safeguard.VotersAnswer, safeguard.Spare,
@@ -268,68 +263,67 @@ func (o Ending) openSteps(began plan.Plan) []plan.Step {
 	return open
 }
 
-// safetyText says whether it is safe to leave. It is only if the cluster serves requests, or
+// safetyOfCluster says whether it is safe to leave. It is only if the cluster serves requests, or
 // was destroyed on purpose.
-func (o Ending) safetyText(open []plan.Step) string {
+func (o Ending) safetyOfCluster(open []plan.Step) safety {
 	v, n := o.Result.View, o.Result.View.Votes()
-	const yes, no = "Safe to walk away: ", "NOT safe to walk away: "
 	down, risk, postgres := whyNotServing(v), cmp.Or(guard.DataRisk(v), guard.QuotaRisk(v)), o.postgresProblem()
 	switch {
 	case len(engine.RowsAtRiskOf(o.Result)) > 0:
-		return no + strings.Join(engine.RowsAtRiskOf(o.Result), " ")
+		return notSafe(strings.Join(engine.RowsAtRiskOf(o.Result), " "))
 	case errors.Is(o.Err, engine.ErrUndecided):
-		return no + "a change was sent, and it is not yet known whether it took effect."
+		return notSafe("a change was sent, and it is not yet known whether it took effect.")
 	case down == "" && o.Err == nil && risk != "":
-		return no + "the goal is reached, but " + risk + "."
+		return notSafe("the goal is reached, but " + risk + ".")
 	case down == "" && !o.Result.Changed && risk != "":
-		return no + "nothing was changed, but " + risk + "."
+		return notSafe("nothing was changed, but " + risk + ".")
 	case down == "" && risk != "":
-		return no + risk + "."
+		return notSafe(risk + ".")
 	case down == "" && postgres != "" && (o.Err == nil || o.onlyPostgresRemains()):
-		return no + "etcd is running, but " + postgres + "."
+		return notSafe("etcd is running, but " + postgres + ".")
 	case down == "" && errors.As(o.Err, new(engine.PostgresChangedError)):
-		return no + "etcd is running, but PostgreSQL has to be checked:" + plan.CommandLine(v, advice.StatusAsRoot())
+		return notSafe("etcd is running, but PostgreSQL has to be checked:" + plan.CommandLine(v, advice.StatusAsRoot()))
 	case o.Err == nil && o.leavesPostgresDown():
-		return no + "the goal is reached, but clients of PostgreSQL may be affected; see the warning above."
+		return notSafe("the goal is reached, but clients of PostgreSQL may be affected; see the warning above.")
 	case o.Err == nil && (down == "" && n.Dead == 0 || o.expectsNoCluster()):
-		return yes + "the goal is reached."
+		return safe("the goal is reached.")
 	case o.Err == nil && down == "" && n.Spare() < 1:
-		return no + fmt.Sprintf("the goal is reached, but only %d of %d voters answer, and none may fail.", n.Alive(), n.Voters)
+		return notSafe(fmt.Sprintf("the goal is reached, but only %d of %d voters answer, and none may fail.", n.Alive(), n.Voters))
 	case o.Err == nil && down == "":
-		return yes + fmt.Sprintf("the goal is reached. Only %d of %d voters answer, and %d may fail.", n.Alive(), n.Voters, n.Spare())
+		return safe(fmt.Sprintf("the goal is reached. Only %d of %d voters answer, and %d may fail.", n.Alive(), n.Voters, n.Spare()))
 	case o.Err == nil && (!o.observed() || health.AdminHostLockedOut(v)):
-		return "The goal is reached. It is not known whether the cluster serves requests."
+		return safety{text: "The goal is reached. It is not known whether the cluster serves requests."}
 	case o.Err == nil:
-		return no + "the goal is reached, but " + down + "."
+		return notSafe("the goal is reached, but " + down + ".")
 	case down == "" && postgres != "" && !o.Result.Changed:
-		return no + postgres + "."
+		return notSafe(postgres + ".")
 	case !o.Result.Changed && down == "":
-		return yes + "nothing was changed."
+		return safe("nothing was changed.")
 	case !o.Result.Changed && o.hasSeenNoCluster():
-		return "The run has ended, and nothing was changed."
+		return safety{text: "The run has ended, and nothing was changed."}
 	case !o.Result.Changed:
-		return no + "nothing was changed, but " + down + "."
+		return notSafe("nothing was changed, but " + down + ".")
 	case !o.observed():
-		return no + "changes were made, and the cluster has not been checked since."
+		return notSafe("changes were made, and the cluster has not been checked since.")
 	case o.onlyPostgresRemains() && len(open) > 0:
-		return no + fmt.Sprintf("etcd is running, but %d steps for PostgreSQL remain.", len(open))
+		return notSafe(fmt.Sprintf("etcd is running, but %d steps for PostgreSQL remain.", len(open)))
 	case o.Result.Plan.NoCluster && len(open) > 0 && n.HasQuorum():
-		return no + fmt.Sprintf("%d steps remain. Do not rely on the cluster on these hosts until they are done.", len(open))
+		return notSafe(fmt.Sprintf("%d steps remain. Do not rely on the cluster on these hosts until they are done.", len(open)))
 	case o.Result.Plan.NoCluster && len(open) > 0:
-		return no + fmt.Sprintf("%d steps remain. etcd is unavailable on these hosts until they are done.", len(open))
+		return notSafe(fmt.Sprintf("%d steps remain. etcd is unavailable on these hosts until they are done.", len(open)))
 	case o.locksOut() && v.Exists() && n.HasQuorum():
-		return no + "authentication may be enabled, and some clients may be locked out. To roll back:" +
-			plan.CommandLine(v, advice.DisableAuth())
+		return notSafe("authentication may be enabled, and some clients may be locked out. To roll back:" +
+			plan.CommandLine(v, advice.DisableAuth()))
 	case down != "":
-		return no + down + "."
+		return notSafe(down + ".")
 	case postgres != "":
-		return no + postgres + "."
+		return notSafe(postgres + ".")
 	case n.Spare() < 1:
-		return no + fmt.Sprintf("%d of %d voters answer, and none may fail.", n.Alive(), n.Voters)
+		return notSafe(fmt.Sprintf("%d of %d voters answer, and none may fail.", n.Alive(), n.Voters))
 	case len(v.Learners()) > 0:
-		return yes + fmt.Sprintf("%d of %d voters answer; a learner is pending, and until it is promoted or removed no other member can be added.", n.Alive(), n.Voters)
+		return safe(fmt.Sprintf("%d of %d voters answer; a learner is pending, and until it is promoted or removed no other member can be added.", n.Alive(), n.Voters))
 	}
-	return yes + fmt.Sprintf("%d of %d voters answer, and %d may fail.", n.Alive(), n.Voters, n.Spare())
+	return safe(fmt.Sprintf("%d of %d voters answer, and %d may fail.", n.Alive(), n.Voters, n.Spare()))
 }
 
 // leavesPostgresDown reports whether an instance or a VIP has gone down during the run.

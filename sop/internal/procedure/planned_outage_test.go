@@ -366,7 +366,7 @@ func TestStartClusterDistrustsDisksFromBeforeTheStop(t *testing.T) {
 		s.Must(stopCluster)
 		s.powerCycle()
 		s.World.Machines[fake.PgHosts[1]].Patroni.Lacks = 16
-		mustStayPaused(s.Rig, startCluster, "lacks WAL that pg-test-2 had at the stop")
+		mustStayPaused(s.Rig, startCluster, "lacks WAL that pg-test-2 had before the pause")
 	})
 }
 

@@ -131,33 +131,33 @@ func TestWhatADoubtSays(t *testing.T) {
 		},
 		"a host shows no instance": {
 			a: primary, b: Instance{Host: "b", isAbsent: true}, found: "no instance was found on b",
-			hint: "bring that host",
+			hint: "brought b or its disk back",
 		},
 		"a data directory is empty": {
-			a: primary, b: instance("b empty", 0, 0), found: "has no data", hint: "bring that host",
+			a: primary, b: instance("b empty", 0, 0), found: "has no data", hint: "brought b or its disk back",
 		},
 		"Patroni's file is damaged": {
 			a: primary, b: changed(instance("b stopped replica", 1, 4), withDamagedFile),
-			found: "b on b cannot be read", hint: "bring that host",
+			found: "b on b cannot be read", hint: "brought b or its disk back",
 		},
 		"it is damaged, and another database": {
-			a: primary, b: foreignAndDamaged, found: "different system identifiers", hint: "repair /etc/patroni.yml",
+			a: primary, b: foreignAndDamaged, found: "different system identifiers", hint: "repaired /etc/patroni.yml",
 		},
 		"pg_waldump is missing": {
-			a: primary, b: instance("b stopped replica uninspected", 1, 4), found: "not known where", hint: "correct that",
+			a: primary, b: instance("b stopped replica uninspected", 1, 4), found: "not known where", hint: "can be read again",
 		},
 		"a running primary is behind a replica": {
 			a: instance("a stopped replica", 1, 9), b: instance("b running primary", 1, 5), pause: ledInSnapshot("a", 1, 8),
-			found: "b on b runs as a primary, but a on a has WAL", hint: "copy both",
+			found: "b on b runs as a primary, but a on a has WAL", hint: "cp -aLT",
 		},
 		"a running primary has diverged from a replica": {
 			a: instance("a running primary", 1, 9), b: instance("b stopped replica", 2, 9),
-			found: "have diverged: each", hint: "copy both",
+			found: "have diverged: each", hint: "cp -aLT",
 		},
 		"a running primary cannot lead": {
 			a: instance("a stopped replica", 1, 5), b: changed(instance("b primary by hand", 1, 9), withoutUnit),
 			found: "b on b may have rows that a on a lacks, but its Patroni is stopped",
-			hint:  "instead, stop its PostgreSQL, copy",
+			hint:  "pg_ctl stop",
 		},
 		"a disabled instance has diverged": {
 			a: instance("a running primary", 1, 9), b: instance("b stopped replica disabled", 2, 9),
@@ -165,15 +165,15 @@ func TestWhatADoubtSays(t *testing.T) {
 		},
 		"a replica with nofailover is ahead": {
 			a: stopped, b: instance("b stopped replica nofailover", 1, 9), found: "may have rows",
-			hint: "remove nofailover",
+			hint: "removed nofailover",
 		},
 		"a primary has a slot": {
 			a: instance("a stopped replica", 1, 9), b: instance("b stopped primary slot", 1, 5),
-			found: "lacks replication slots", hint: "To give those slots up",
+			found: "lacks replication slots", hint: "lose the replication slots of b",
 		},
 		"a disabled primary has a slot": {
 			a: instance("a stopped replica", 1, 9), b: instance("b stopped primary slot disabled", 1, 9),
-			found: "lacks replication slots", hint: "to keep b on b, start Patroni",
+			found: "lacks replication slots", hint: "systemctl start",
 		},
 		"no instance that has data can be read": {
 			a: changed(stopped, withDamagedFile), b: instance("b empty", 0, 0), found: "the data of no instance",
@@ -185,11 +185,11 @@ func TestWhatADoubtSays(t *testing.T) {
 		},
 		"a replica is ahead, and Patroni's file is damaged": {
 			a: stopped, b: changed(instance("b stopped replica", 1, 9), withDamagedFile),
-			found: "b on b may have rows that a on a lacks, but the configuration", hint: "repair /etc/patroni.yml on b",
+			found: "b on b may have rows that a on a lacks, but the configuration", hint: "repaired /etc/patroni.yml on b",
 		},
 		"a host that had diverged shows no instance": {
 			a: primary, b: Instance{Host: "b", isAbsent: true}, pause: recorded(instance("b diverged", 1, 9)),
-			found: "earlier in this recovery", hint: "bring that host",
+			found: "earlier in this recovery", hint: "brought b or its disk back",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

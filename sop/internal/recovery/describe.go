@@ -52,19 +52,44 @@ func describeWAL(w pgdata.WAL) string {
 	return fmt.Sprintf("timeline %d since %s, at %s", w.Timeline, w.Start(), w.End)
 }
 
-// DescribeChoice returns one line for each instance, and one for the choice.
-func (p Paused) DescribeChoice() (lines []string) {
-	for _, i := range p.Instances {
-		lines = append(lines, i.Describe())
+// describeInstances returns one line for each instance, with how far it is behind the one that has the most WAL.
+func (s Scope) describeInstances() (lines []string) {
+	var furthest Instance
+	if comparable := filter(s.Instances, Instance.isComparable); len(comparable) > 0 {
+		furthest = slices.MaxFunc(comparable, CompareWAL)
 	}
-	if leader := p.pause.Leader; leader != nil {
-		when := "in the snapshot"
-		if p.pause.Planned {
-			when = "at the stop"
+	for _, i := range s.Instances {
+		line := i.Describe()
+		if lag, isBehind := i.lagBehind(furthest); isBehind {
+			line += fmt.Sprintf("; %s behind %s", lag, furthest.Name)
 		}
-		lines = append(lines, fmt.Sprintf("%s: %s led, %s", when, leader.Name, describeWAL(leader.WAL)))
+		if i.hasReadableData() && s.hindranceOf(i) == tagsForbidPromotion {
+			line += "; " + string(tagsForbidPromotion)
+		}
+		lines = append(lines, line)
 	}
-	return append(lines, "choice: "+p.choiceText())
+	return lines
+}
+
+// DescribeChoice returns one line for each instance, and one for the choice.
+func (p Paused) DescribeChoice() []string {
+	return append(slices.Concat(p.describeInstances(), p.describeLeaderKey()), "choice: "+p.choiceText())
+}
+
+// describeLeaderKey does not say that the holder of that key has led: a replica takes it before its promotion.
+func (p Paused) describeLeaderKey() []string {
+	holder := p.pause.Leader
+	if holder == nil {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s: the leader key named %s, %s", p.whenKeysWereRead(), holder.Name, describeWAL(holder.WAL))}
+}
+
+func (p Paused) whenKeysWereRead() string {
+	if p.pause.Planned {
+		return "before the pause"
+	}
+	return "when the snapshot was taken"
 }
 
 // IsRoutine reports whether DescribeChoice has nothing that a person has to check.
@@ -103,9 +128,12 @@ func (p Paused) choiceText() string {
 	return fmt.Sprintf("%s; given up: %s", p.Primary, strings.Join(givenUp, ", "))
 }
 
-// Describe is DescribeChoice for a recovery that has stopped. If it only waits for the chosen instance
-// to run, the last line says how to go on without that instance.
+// Describe is DescribeChoice for a recovery that has stopped. If there are Choices, it only lists the instances.
+// If it only waits for the chosen instance to run, the last line says how to go on without that instance.
 func (p Paused) Describe() []string {
+	if len(p.Choices()) > 0 {
+		return p.describeInstances()
+	}
 	lines := p.DescribeChoice()
 	if p.waitsOnlyForPrimary() && p.hasAlternative() {
 		lines = append(lines, fmt.Sprintf("if %s cannot be started, copy its data directory, and give it up with %s",
@@ -125,10 +153,8 @@ func (p Paused) isConfigSettled() bool {
 }
 
 // DescribeWithoutPause is DescribeChoice for the precautions that need no pause.
-func (r Return) DescribeWithoutPause() (lines []string) {
-	for _, i := range r.Instances {
-		lines = append(lines, i.Describe())
-	}
+func (r Return) DescribeWithoutPause() []string {
+	lines := r.describeInstances()
 	if r.Precaution == LeaveToPatroni {
 		return append(lines, "choice: left to Patroni, because no readable instance lacks rows")
 	}

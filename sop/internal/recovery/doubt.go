@@ -8,10 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/plan/show"
 	"github.com/etcdrill/etcdrill/sop/internal/system/shell"
 )
 
@@ -51,23 +49,6 @@ const (
 	primaryInStandbyCluster hindrance = "it is a primary, and the configuration has standby_cluster"
 )
 
-// remedy says how to remove the hindrance from an instance.
-func (h hindrance) remedy(i Instance) advice.Text {
-	switch h {
-	case patroniFileIsUnusable:
-		return advice.Say("repair " + i.Config.Path + " on " + i.Host)
-	case patroniIsDisabled:
-		start := advice.RunOnHost(i.Host, shell.Join("systemctl", "start", i.Config.Unit))
-		return advice.Say("start Patroni on "+i.Host).Add(": %s", start)
-	case patroniHasNoUnit:
-		return advice.Say("start Patroni on " + i.Host)
-	case tagsForbidPromotion:
-		return advice.Say("remove nofailover or failover_priority from " + i.Config.Path + " on " + i.Host +
-			", reload its Patroni")
-	}
-	return advice.Say("remove standby_cluster: %s", show.Patroni{Host: i.Host, Config: i.Config}.Ctl("edit-config"))
-}
-
 const runAgain = "run the same command again"
 
 func waiverFor(host string) string {
@@ -80,7 +61,7 @@ func (p Paused) refusalFor(d Doubt) *plan.Refusal {
 		Host:   d.Host,
 		Found:  p.describeDoubt(d),
 		Needed: "an instance of " + p.Name() + " whose WAL contains that of all others",
-		Hint:   p.adviceFor(d).Join(p.copyAdvice(d.Instance)),
+		Hint:   p.choicesHint(),
 	}.Build()
 }
 
@@ -93,10 +74,8 @@ func (p Paused) describeDoubt(d Doubt) string {
 	switch {
 	case other.standing.isSnapshot && other.WAL.SystemID != chosen.WAL.SystemID:
 		return fmt.Sprintf("%s has another system identifier than the database in the snapshot", chosen)
-	case other.standing.isSnapshot && p.pause.Planned:
-		return fmt.Sprintf("%s lacks WAL that %s had at the stop", chosen, other.Name)
 	case other.standing.isSnapshot:
-		return fmt.Sprintf("%s lacks WAL that %s had when the snapshot was taken", chosen, other.Name)
+		return fmt.Sprintf("%s lacks WAL that %s had %s", chosen, other.Name, p.whenKeysWereRead())
 	case d.reason == takesWrites && chosen.runsAsPrimary():
 		return fmt.Sprintf("%s and %s both run as primaries", chosen, other)
 	case d.reason == cannotBeCompared && other.Unread != nil:
@@ -138,36 +117,6 @@ func (p Paused) describeDoubt(d Doubt) string {
 		return fmt.Sprintf("%s has WAL that %s lacks", other, chosen)
 	}
 	return fmt.Sprintf("%s and %s have diverged: each has WAL that the other lacks", chosen, other)
-}
-
-func (p Paused) adviceFor(d Doubt) advice.Text {
-	chosen, other := p.Primary, d.Instance
-	giveUp := fmt.Sprintf("copy its data directory, which Patroni may rewind, and add %s", waiverFor(other.Host))
-	if other.runsAsPrimary() {
-		giveUp = "stop its PostgreSQL, " + giveUp
-	}
-	switch h := p.hindranceOf(other); {
-	case other.standing.isSnapshot:
-		return advice.Say("bring back the newer data if it still exists, and " + runAgain +
-			". If it was given up on purpose, as in a point-in-time recovery, add " + waiverFor(other.Host))
-	case other.otherPrefix != "":
-		return advice.Say("if its Patroni has the wrong scope or namespace, correct that and restart it. Otherwise bring " +
-			"the missing instance back. Then " + runAgain + ". If that instance is gone for good, add " + waiverFor(other.Host))
-	case d.reason == cannotBeCompared && other.Unread == nil && other.hasData():
-		return advice.Say("correct that, and " + runAgain + ". To give that instance up instead, " + giveUp)
-	case d.reason == cannotBeCompared, !other.hasData():
-		return advice.Say("bring that host or its disk back, and " + runAgain +
-			". If its PostgreSQL is down for good, add " + waiverFor(other.Host))
-	case d.reason == hasOtherSlots && h == "":
-		return advice.Say("if the primary's newer data still exists, put it back, and " + runAgain +
-			". To give those slots up, " + giveUp)
-	case h != "":
-		keep := advice.Say("to keep " + other.String() + ", ").Join(h.remedy(other))
-		return keep.Add(", and " + runAgain + ". To give it up instead, " + giveUp)
-	}
-	return advice.Say(fmt.Sprintf("copy both data directories, because Patroni may rewind the one that you give up. "+
-		"Decide which has the rows that you need, and stop PostgreSQL on the other one. To keep %s, add %s. To keep %s, add %s",
-		chosen, waiverFor(other.Host), other, waiverFor(chosen.Host))).Join(p.copyAdvice(chosen))
 }
 
 // stopCommand returns the command that stops an instance on its host. A paused Patroni leaves

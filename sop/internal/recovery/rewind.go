@@ -153,14 +153,6 @@ func (i Instance) saveLine() string {
 // hasActivePatroni reports whether Patroni would start PostgreSQL again during a copy.
 func (i Instance) hasActivePatroni() bool { return i.Answers() && !i.Status.Paused }
 
-// copyAdvice goes on from the advice to copy a data directory before an instance is given up.
-func (s Scope) copyAdvice(i Instance) advice.Text {
-	if !s.canCopy(i) {
-		return advice.Text{}
-	}
-	return advice.Say(". Before you give up "+i.String()).Add(", run %s", SaveData(i))
-}
-
 // canCopy is false if SaveData would stop a Patroni while a primary serves. That demotes it in failsafe mode.
 func (s Scope) canCopy(i Instance) bool {
 	mayDemotePrimary := i.hasActivePatroni() && s.hasServingLeader()
@@ -176,3 +168,6 @@ func (p Paused) GivenUpWithData() (all []Instance) {
 	}
 	return all
 }
+
+// IsKnownToBeDown reports whether its Patroni or an inspection shows that PostgreSQL accepts no connections.
+func (i Instance) IsKnownToBeDown() bool { return !i.isUp() && (i.Answers() || i.inspection.IsStopped) }

@@ -112,7 +112,7 @@ func (p Paused) checkHasCandidate() error {
 		return plan.RefusalSpec{
 			Found:  fmt.Sprintf("no instance of %s can lead: %s has data, but %s", p.Name(), i, p.hindranceOf(i)),
 			Needed: "an instance that Patroni can make the leader",
-			Hint:   p.hindranceOf(i).remedy(i).Add(", and " + runAgain),
+			Hint:   p.hindranceOf(i).remedy(i),
 		}.Build()
 	}
 	return plan.RefusalSpec{
@@ -172,11 +172,13 @@ func (p Paused) refuseOtherDatabase() *plan.Refusal {
 	}.Build()
 }
 
-// doubtsToReport leaves out the snapshot if the instance that had its position is in doubt itself.
-func (p Paused) doubtsToReport() []Doubt {
-	return slices.DeleteFunc(slices.Clone(p.Doubts), func(snapshot Doubt) bool {
+func (p Paused) doubtsToReport() []Doubt { return withoutImpliedSnapshot(p.Doubts) }
+
+// withoutImpliedSnapshot leaves out the snapshot if the instance that had its position is in doubt itself.
+func withoutImpliedSnapshot(doubts []Doubt) []Doubt {
+	return slices.DeleteFunc(slices.Clone(doubts), func(snapshot Doubt) bool {
 		hadPosition := func(d Doubt) bool { return !d.standing.isSnapshot && d.Name == snapshot.Name }
-		return snapshot.standing.isSnapshot && slices.ContainsFunc(p.Doubts, hadPosition)
+		return snapshot.standing.isSnapshot && slices.ContainsFunc(doubts, hadPosition)
 	})
 }
 
@@ -186,7 +188,7 @@ func (p Paused) checkWaiversSuffice() error {
 		return plan.RefusalSpec{
 			Found:  p.describeDoubt(open[0]) + ", and the waivers give up every instance that could lead",
 			Needed: "waivers only for the instances that you give up",
-			Hint:   advice.Say("remove the other waivers of this safeguard, and ").Join(p.adviceFor(open[0])),
+			Hint:   advice.Say("remove the other waivers of this safeguard. Then, ").Join(p.choicesHint()),
 		}.Build()
 	}
 	for _, d := range p.Doubts {

@@ -160,6 +160,9 @@ func scopesLeftPaused(v view.View) (all []advice.Finding) {
 			f.AddText(plan.HintOf(r).AsSentence())
 			f.Advise(f.Remedy().Afterwards())
 		}
+		if choices := remedy.PrimaryChoices(v, p); len(choices) > 0 {
+			f.Advice = advice.Steps{choices}
+		}
 		all = append(all, f)
 	}
 	return all

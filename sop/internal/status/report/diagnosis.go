@@ -100,3 +100,10 @@ func Explain(found []diagnose.Diagnosed, v view.View, caller advice.Caller) stri
 	w := findingWriter{hosts: plan.HostNames(v)}
 	return w.format(findings)
 }
+
+// ChoicesText formats choices as status does.
+func ChoicesText(all []Choice) string {
+	var w findingWriter
+	w.choices("", all)
+	return w.out.String()
+}

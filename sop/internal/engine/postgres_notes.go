@@ -1,0 +1,77 @@
+package engine
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/recovery"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/patroni"
+)
+
+// PostgresNotesOf says for the last lines what has become of PostgreSQL since the first observation of a run.
+func PostgresNotesOf(r Result) []string { return slices.Concat(primaryNotes(r), replicaNotes(r)) }
+
+// primaryNotes name the primary of each PostgreSQL cluster that had none, or that the plan has waited for.
+func primaryNotes(r Result) (notes []string) {
+	v := r.View
+	for _, name := range textfmt.AppendNew(awaitedClusters(r.Plan), leaderlessClusters(r.firstView)...) {
+		p := health.PostgresState(v, name)
+		if report := p.Reports[p.Leader]; report.Runs() && report.Role == "primary" {
+			note := fmt.Sprintf("The primary of %s is %s on %s.", report.Scope, step.PatroniInstanceName(v, p.Leader), p.Leader)
+			notes = textfmt.AppendNew(notes, note)
+		}
+	}
+	if len(notes) > view.ManyClusters {
+		return []string{fmt.Sprintf("%d PostgreSQL clusters have their primary; status -verbose lists them.", len(notes))}
+	}
+	return notes
+}
+
+func awaitedClusters(pl plan.Plan) (names []string) {
+	for _, s := range pl.Steps() {
+		if s.ID == plan.StepWaitPrimary {
+			names = textfmt.AppendNew(names, plan.StepExtrasOf(&s).PostgresCluster)
+		}
+	}
+	return names
+}
+
+func leaderlessClusters(v view.View) (names []string) {
+	serves := func(m patroni.Member) bool { return m.Runs() && m.Leads() }
+	for _, p := range step.PatroniClusters(v) {
+		if !slices.ContainsFunc(slices.Collect(maps.Values(p.Reports)), serves) {
+			names = append(names, p.Name)
+		}
+	}
+	return names
+}
+
+// replicaNotes name the instances that served reads when a run began, and are down at its end. They leave out those
+// that PostgresChangesOf names.
+func replicaNotes(r Result) []string {
+	instanceIn := func(v view.View, name string) recovery.Instance {
+		h := view.HostOrZero(v, name)
+		return recovery.ReadInstance(v, h, view.ManagedPatroni(h))
+	}
+	var down []string
+	for _, name := range plan.PostgresHosts(r.firstView) {
+		was := instanceIn(r.firstView, name)
+		isNamed := func(c health.PostgresChange) bool { return c.Host == name }
+		if !was.Runs() || was.IsPrimary() || slices.ContainsFunc(r.postgresChanges, isNamed) {
+			continue
+		}
+		if instanceIn(r.View, name).IsKnownToBeDown() {
+			down = append(down, was.String())
+		}
+	}
+	if len(down) == 0 {
+		return nil
+	}
+	return []string{"Warning: these replicas served reads before the run, and are down now: " + plan.JoinFirstFew(down) + "."}
+}

@@ -1,0 +1,60 @@
+package output
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/recovery"
+	"github.com/etcdrill/etcdrill/sop/internal/status/remedy"
+	"github.com/etcdrill/etcdrill/sop/internal/status/report"
+	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
+)
+
+// awaitsChoice reports whether the run was refused because a person has to choose a primary.
+func (o Ending) awaitsChoice() bool {
+	r, isRefused := errors.AsType[*plan.Refusal](o.Err)
+	if !isRefused || r.Safeguard != safeguard.PostgresLeader || !o.onlyPostgresRemains() {
+		return false
+	}
+	hasChoices := func(p recovery.Paused) bool { return len(p.Choices()) > 0 }
+	return slices.ContainsFunc(recovery.PausedScopes(o.Result.View), hasChoices)
+}
+
+// pausedScopesText shows the instances of each scope that is left paused, and the choices of its primary.
+func (o Ending) pausedScopesText() string {
+	var b strings.Builder
+	for _, p := range recovery.PausedScopes(o.Result.View) {
+		b.WriteString("The instances of " + p.Name() + ":\n")
+		for _, line := range p.Describe() {
+			b.WriteString(textfmt.WrapText("  ", "    ", textfmt.Plain(line, false)))
+		}
+		var choices []report.Choice
+		for _, c := range remedy.PrimaryChoices(o.Result.View, p) {
+			last := len(c.Commands) - 1
+			commands := plan.FormatCommands(o.Caller, o.Result.View, c.Commands[:last])
+			commands = append(commands, o.resumeCommand(c.Commands[last]))
+			choices = append(choices, report.Choice{Keeps: c.Keeps, Loses: c.Loses, OnlyIf: c.OnlyIf, Commands: commands})
+		}
+		b.WriteString(report.ChoicesText(choices))
+	}
+	return b.String()
+}
+
+// resumeCommand prefers the command that was typed to a call that resumes a scope. But no option can be given twice.
+func (o Ending) resumeCommand(call advice.Command) string {
+	isOwnOption := func(word string) bool { return strings.HasPrefix(strings.TrimLeft(word, `'"-`), "reason") }
+	if len(o.Waive) == 0 && !slices.ContainsFunc(strings.Fields(o.Command), isOwnOption) {
+		options := call.Words()[1+len(call.Operands):]
+		return strings.TrimSpace(o.Command + " " + advice.QuoteWords(options))
+	}
+	for _, waiver := range o.Waive {
+		if name, _, _ := strings.Cut(waiver, ":"); name != safeguard.PostgresLeader {
+			call = call.WithWaivers("as-before", waiver)
+		}
+	}
+	return plan.FormatCommand(o.Caller, o.Result.View, call)
+}
