@@ -7,15 +7,18 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/plan/show"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
-	"github.com/etcdrill/etcdrill/sop/patroni"
 )
 
 // PostgresNotesOf says for the last lines what has become of PostgreSQL since the first observation of a run.
-func PostgresNotesOf(r Result) []string { return slices.Concat(primaryNotes(r), replicaNotes(r)) }
+func PostgresNotesOf(r Result) []string {
+	return slices.Concat(primaryNotes(r), replicaNotes(r), restartNotes(r))
+}
 
 // primaryNotes name the primary of each PostgreSQL cluster that had none, or that the plan has waited for.
 func primaryNotes(r Result) (notes []string) {
@@ -43,7 +46,7 @@ func awaitedClusters(pl plan.Plan) (names []string) {
 }
 
 func leaderlessClusters(v view.View) (names []string) {
-	serves := func(m patroni.Member) bool { return m.Runs() && m.Leads() }
+	serves := func(m dcs.Report) bool { return m.Runs() && m.Leads() }
 	for _, p := range step.PatroniClusters(v) {
 		if !slices.ContainsFunc(slices.Collect(maps.Values(p.Reports)), serves) {
 			names = append(names, p.Name)
@@ -55,10 +58,6 @@ func leaderlessClusters(v view.View) (names []string) {
 // replicaNotes name the instances that served reads when a run began, and are down at its end. They leave out those
 // that PostgresChangesOf names.
 func replicaNotes(r Result) []string {
-	instanceIn := func(v view.View, name string) recovery.Instance {
-		h := view.HostOrZero(v, name)
-		return recovery.ReadInstance(v, h, view.ManagedPatroni(h))
-	}
 	var down []string
 	for _, name := range plan.PostgresHosts(r.firstView) {
 		was := instanceIn(r.firstView, name)
@@ -73,5 +72,29 @@ func replicaNotes(r Result) []string {
 	if len(down) == 0 {
 		return nil
 	}
-	return []string{"Warning: these replicas served reads before the run, and are down now: " + plan.JoinFirstFew(down) + "."}
+	return []string{"Warning: these replicas served reads before the run, and are down now: " + plan.JoinFirstFew(down) +
+		". Patroni starts them, unless it is stopped or paused."}
+}
+
+// restartNotes name the scheduled restarts that have ended during a run. Patroni forgets one when it stops.
+func restartNotes(r Result) (notes []string) {
+	for _, name := range plan.PostgresHosts(r.firstView) {
+		was := instanceIn(r.firstView, name)
+		if !was.Status.Restart.IsAfter(r.View.Taken) {
+			continue
+		}
+		now := instanceIn(r.View, name)
+		isForgotten := now.Answers() && now.Status.Restart.At == ""
+		if isForgotten || now.HeldBy != "" {
+			again := show.Patroni{Host: name, Config: was.Config}.Ctl("restart", was.Name, "--scheduled", was.Status.Restart.At)
+			notes = append(notes, fmt.Sprintf("Warning: the scheduled restart of %s is canceled, because Patroni or "+
+				"PostgreSQL was stopped there. If you still need it, run%s", was, plan.CommandLine(r.View, again)))
+		}
+	}
+	return notes
+}
+
+func instanceIn(v view.View, name string) recovery.Instance {
+	h := view.HostOrZero(v, name)
+	return recovery.ReadInstance(v, h, view.ManagedPatroni(h))
 }

@@ -137,12 +137,18 @@ func resumePatroni(ctx context.Context, s *observe.Observer, a plan.ResumePatron
 		return "", errNotPaused
 	}
 	config, keptSlots := scope.ResumedConfig()
+	var notes []string
 	if len(keptSlots) > 0 {
-		answer = "added to ignore_slots, so that Patroni does not drop them: " + strings.Join(keptSlots, ", ")
+		notes = append(notes, "added to ignore_slots, so that Patroni does not drop them: "+strings.Join(keptSlots, ", "))
 	}
+	request, outcome := scope.ResumedRequest(s.Now())
+	if outcome != "" {
+		notes = append(notes, outcome)
+	}
+	answer = strings.Join(notes, "; ")
 	edits := []datadir.KeyEdit{
 		{Key: a.Prefix + "config", Value: config},
-		{Key: a.Prefix + "failover", Delete: true},
+		request,
 		{Key: view.PauseKeys + a.Prefix, Delete: true},
 	}
 	var stillLeads []clientv3.Cmp

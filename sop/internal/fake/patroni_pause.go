@@ -117,6 +117,7 @@ func (p *patroniProcess) logsInTo(c *Cluster) bool {
 func (m *Machine) StopPatroni() {
 	p := m.Patroni
 	p.On = false
+	p.RestartAt = ""
 	sparesPostgres := (p.Paused || p.starting) && p.KillMode == "process"
 	if sparesPostgres || p.Down {
 		return

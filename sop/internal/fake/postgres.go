@@ -81,6 +81,7 @@ type patroniProcess struct {
 	Elsewhere     bool      // it keeps its keys in another etcd
 	CutOff        bool      // from etcd
 	Allowlist     bool      // its REST API denies each POST
+	RestartAt     string    // of a scheduled restart
 	Upstream      string    // the host in its primary_conninfo
 	Unreachable   bool      // for the other hosts
 	Silent        bool      // its REST API does not respond
@@ -445,6 +446,9 @@ func (m *Machine) get(address string, c host.HTTPCredentials) host.Reply {
 		}
 		if p.Pg.Failsafe && time.Since(p.Seen) > LoopWait {
 			page.(map[string]any)["failsafe_mode_is_active"] = true
+		}
+		if p.RestartAt != "" {
+			page.(map[string]any)["scheduled_restart"] = map[string]string{"schedule": p.RestartAt}
 		}
 		if len(p.pending) > 0 {
 			reasons := map[string]any{}

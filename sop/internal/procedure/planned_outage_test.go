@@ -788,7 +788,7 @@ func TestStopClusterAfterAnEarlierPause(t *testing.T) {
 		s.powerCycle()
 		s.awaitQuorum()
 		s.put("/pg/pg-test/failover", `{"member":"pg-test-1","scheduled_at":"2030-01-01T00:00:00+00:00"}`)
-		require.NotContains(s.T, strings.Join(s.Must(stopCluster).Plan.Warnings, " "), "is canceled")
+		require.NotContains(s.T, strings.Join(s.Must(stopCluster).Plan.Warnings, " "), "switchover")
 	})
 }
 

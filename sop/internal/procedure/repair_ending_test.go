@@ -74,3 +74,43 @@ func TestADecisionFitsOnOneScreen(t *testing.T) {
 		require.Equal(s.T, s.primary().Name, s.leader())
 	})
 }
+
+func TestARepairKeepsAScheduledSwitchover(t *testing.T) {
+	const key = "/pg/pg-test/failover"
+	const request = `{"leader":"pg-test-2","member":"pg-test-1","scheduled_at":"2030-01-01T02:00:00+00:00"}`
+	scheduled := func(begin func(site)) func(site) {
+		return func(s site) {
+			s.put(key, request)
+			begin(s)
+		}
+	}
+	inOutage(t, "the leader key is kept", scheduled(stopAllMembers), func(s site) {
+		s.CutPower(s.primary().Patroni.Pg)
+		s.mustRepair(startAll, 0)
+		require.Equal(s.T, request, s.key(key))
+	})
+	inOutage(t, "under a pause", scheduled(loseKeysAndQuorum), func(s site) {
+		s.primary().StopPatroni()
+		op := s.Operator()
+		require.Contains(s.T, oneLine(op.Printed(startAll, s.MustAs(op, startAll), nil)), "is scheduled again")
+		require.Equal(s.T, request, s.key(key))
+	})
+	inOutage(t, "across a kill", scheduled(loseKeysAndQuorum), func(s site) {
+		s.primary().StopPatroni()
+		s.KillAt(startAll, "resume Patroni of pg-test")
+		require.Empty(s.T, s.key(key))
+		s.LetPatroniLoop(time.Minute)
+		s.MustAs(s.newAdminHost(), startCluster)
+		require.Equal(s.T, request, s.key(key))
+		s.requireAllRows()
+	})
+}
+
+func TestARepairNamesAScheduledRestartThatItCancels(t *testing.T) {
+	inOutage(t, "the replica's Patroni is stopped", loseKeysAndQuorum, func(s site) {
+		s.primary().StopPatroni()
+		s.replica().Patroni.RestartAt = "2030-01-01T02:00:00+00:00"
+		require.Regexp(s.T, "scheduled restart of pg-test-1 .* is canceled.* restart pg-test pg-test-1 --scheduled '2030",
+			oneLine(s.Ending(startAll)))
+	})
+}

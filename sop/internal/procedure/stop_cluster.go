@@ -209,8 +209,8 @@ func (p StopCluster) announce(pl *plan.Plan, v view.View) {
 		}
 		announceRoutine(pl, s.Name(), "Patroni is paused until startCluster, and PostgreSQL keeps running without failover",
 			"Patroni of "+s.Name()+" is paused until startCluster. Its PostgreSQL keeps running, without failover")
-		if s.HasPendingSwitchover() && !s.IsPaused() {
-			announce(pl, "the pending switchover of "+s.Name()+" is canceled")
+		if request := s.DescribeRequest(); request != "" && !s.IsPaused() {
+			announce(pl, request)
 		}
 	}
 	adviseShutdown(pl, v)

@@ -73,7 +73,11 @@ func (s Scope) describeInstances() (lines []string) {
 
 // DescribeChoice returns one line for each instance, and one for the choice.
 func (p Paused) DescribeChoice() []string {
-	return append(slices.Concat(p.describeInstances(), p.describeLeaderKey()), "choice: "+p.choiceText())
+	lines := slices.Concat(p.describeInstances(), p.describeLeaderKey())
+	if request := p.DescribeRequest(); request != "" {
+		lines = append(lines, request)
+	}
+	return append(lines, "choice: "+p.choiceText())
 }
 
 // describeLeaderKey does not say that the holder of that key has led: a replica takes it before its promotion.

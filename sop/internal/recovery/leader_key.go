@@ -215,7 +215,7 @@ func (w *KeyWatch) Judge(keys dcs.Keys, report PatroniReport, now time.Time) (Ke
 		return PauseNow, "its leader key is gone"
 	case !w.expects(holder):
 		return PauseNow, "its leader key names " + holder
-	case mayHavePendingFailover(keys):
+	case w.mayPromoteWrongly(keys, now):
 		return PauseNow, "a switchover or a failover is pending"
 	case !isHolder && hasAllWAL && chosen.seesLeaderKey():
 		return ReleaseKey, ""

@@ -96,9 +96,6 @@ func (s Scope) WillStayDown(v view.View) bool {
 	return isPausedByUser && s.hasPatroniOn() && !slices.ContainsFunc(s.Instances, mayLead)
 }
 
-// HasPendingSwitchover reports whether somebody may have asked for a switchover that has not happened yet.
-func (s Live) HasPendingSwitchover() bool { return mayHavePendingFailover(s.keys) }
-
 // mayHavePendingFailover is also true for a key that cannot be decoded. Patroni reads any text there as a request.
 func mayHavePendingFailover(keys dcs.Keys) bool {
 	request, err := keys.Failover()
@@ -115,6 +112,7 @@ func (s Live) PauseEdits(v view.View, a plan.PausePatroni) []datadir.KeyEdit {
 		config, _ = s.presentConfig(v, v.Taken)
 	}
 	pause := s.record(v)
+	pause.Request = s.operatorsRequest()
 	if a.By != "" {
 		pause.By = a.By
 		pause.Excused = s.Choice(v).excusable(a.GivesUp)

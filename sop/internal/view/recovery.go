@@ -61,6 +61,8 @@ type Pause struct {
 	Writer map[string]InstanceWAL `json:"writer,omitempty"`
 	// Leader is the leader of the scope in the snapshot; nil if there is none.
 	Leader *InstanceWAL `json:"snapshot_leader,omitempty"`
+	// Request is the key "failover" that a pause in the running cluster has deleted; empty if there was none.
+	Request string `json:"failover_request,omitempty"`
 	// Failovers are the promotions that the snapshot's key "history" records.
 	Failovers []Failover `json:"failovers,omitempty"`
 	// UndecodableKeys may have named a further instance, or the leader's position.

@@ -25,6 +25,7 @@ type Report struct {
 	Replication string
 	// Replayed is how far a replica has replayed its WAL.
 	Replayed pgdata.LSN
+	Restart  ScheduledRestart
 }
 
 // A Sender is a connection over which another instance streams.
@@ -90,6 +91,7 @@ type statusPage struct {
 	Senders     []Sender                   `json:"replication"`
 	Tags        Tags                       `json:"tags"`
 	Replication string                     `json:"replication_state"`
+	Restart     ScheduledRestart           `json:"scheduled_restart"`
 	Patroni     struct {
 		Version string `json:"version"`
 		Scope   string `json:"scope"`
@@ -112,6 +114,7 @@ func ParseReport(body []byte) (Report, error) {
 		Senders:     page.Senders,
 		Tags:        page.Tags,
 		Replication: page.Replication,
+		Restart:     page.Restart,
 	}
 	var log struct {
 		Location int64 `json:"location"` // reported by a primary
