@@ -110,6 +110,10 @@ type MemberStatus = report.MemberStatus
 //	Failsafe string
 //	    Failsafe is the state of Patroni's failsafe mode: off, on, or active while it keeps the
 //	    primary running. It is empty if it is not known.
+//	Activities map[string]string
+//	    Activities says what the instance on each host is doing: primary, standby leader, replica, starting,
+//	    in crash recovery, promoting, stopping, restarting, rewinding, taking a base backup, bootstrapping,
+//	    stopped, failed, without data, or unknown.
 type PostgresStatus = report.PostgresStatus
 
 // A CopyStatus describes one copy of the data in a Report. Numbers that are zero are unknown.

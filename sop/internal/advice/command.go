@@ -41,6 +41,19 @@ type Command struct {
 	OnSomeHosts bool        // Shell is for the hosts that the text around it names
 	Copy        *RemoteFile // instead of those: a file to fetch
 	Connects    bool        // the command on the admin host connects to a member
+
+	interrupts string // the file of the Patroni on Host that it stops, or whose PostgreSQL it stops
+}
+
+// Interrupting marks a command that stops or restarts a Patroni or its PostgreSQL. file is that Patroni's.
+func (a Command) Interrupting(file string) Command {
+	a.interrupts = file
+	return a
+}
+
+// Interrupts reports whether the command has that mark for the Patroni with a file on a host.
+func (a Command) Interrupts(host, file string) bool {
+	return a.interrupts != "" && a.Host == host && a.interrupts == file
 }
 
 // RunOnHost advises a shell command that root runs on a host. Prefer Run: it has

@@ -137,3 +137,31 @@ func (f Finding) Condition() string {
 		return r.condition
 	}
 }
+
+// RemoveAdviceWith removes each instruction, remedy and choice that has an unwanted command. It reports whether
+// there was one.
+func (f *Finding) RemoveAdviceWith(isUnwanted func(Command) bool) (found bool) {
+	hasUnwanted := func(commands []Command) bool {
+		has := slices.ContainsFunc(commands, isUnwanted)
+		found = found || has
+		return has
+	}
+	var kept Steps
+	for _, s := range f.Advice {
+		switch step := s.(type) {
+		case Text:
+			if hasUnwanted(step.Commands()) {
+				continue
+			}
+		case Remedy:
+			if hasUnwanted(step.Commands) {
+				continue
+			}
+		case Choices:
+			s = slices.DeleteFunc(slices.Clone(step), func(c Choice) bool { return hasUnwanted(c.Commands) })
+		}
+		kept = append(kept, s)
+	}
+	f.Advice = kept
+	return found
+}

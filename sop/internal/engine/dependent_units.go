@@ -107,14 +107,13 @@ func primaryMayNeed(pl plan.Plan, v view.View, name, unit string) bool {
 	}
 	pg, _ := v.Wanted.PostgresOn(name)
 	cluster := health.PostgresState(v, pg.Cluster)
-	own, answers := cluster.Reports[name]
-	primary := cluster.Reports[cluster.Leader]
+	_, answers := cluster.Reports[name]
 	switch {
-	case own.Leads() && own.Runs():
+	case cluster.States[name].Leads():
 		return true
-	case primary.Leads() && primary.Runs():
+	case cluster.States[cluster.Leader].Leads():
 		pauses := func(s plan.Step) bool { return plan.KindOf(s.Act) == plan.ActPausePatroni }
-		return !primary.Paused && !slices.ContainsFunc(pl.Steps(), pauses)
+		return !cluster.Reports[cluster.Leader].Paused && !slices.ContainsFunc(pl.Steps(), pauses)
 	}
 	return !answers
 }

@@ -65,9 +65,12 @@ func (r *run) actionRules(scope view.Scope) []actionRule {
 		name:  "dependent units",
 		apply: forEachAction(r.checkDependentUnits),
 	}, {
+		name:  "busy Patronis",
+		apply: forEachAction(r.checkBusyPatronis),
+	}, {
 		name:  "lock",
 		apply: r.checkLock,
-		after: []string{"safeguards", "data", "dependent units"},
+		after: []string{"safeguards", "data", "dependent units", "busy Patronis"},
 	}, {
 		name:          "-notAfter",
 		apply:         func(context.Context, []numberedStep) error { return r.checkNotAfter() },

@@ -84,7 +84,7 @@ func describeOpaque(v view.View, a plan.Act) string {
 		return "etcdrill cannot tell what this command does: " + a.String()
 	}
 	text := "etcdrill cannot tell what this command does, except that it takes the member down: " + a.String()
-	if postgres, _ := view.PatroniStatusOn(v, plan.HostOfAct(a)); postgres.Leads() {
+	if view.PostgresStateOn(v, plan.HostOfAct(a)).Leads() {
 		text += "; that host has a PostgreSQL primary"
 	}
 	return text

@@ -47,6 +47,10 @@ func planRules() []planRule {
 		apply:         forAnyProcedure(withDependentUnits),
 		notInRollback: "the gate checks each action; the earlier files are right for the next start even if it refuses",
 	}, {
+		name:          "busy Patronis",
+		apply:         forAnyProcedure(withBusyPatronis),
+		notInRollback: "the gate checks each action",
+	}, {
 		name:          "Patronis that may rewind",
 		apply:         forAnyProcedure(withRewindWarnings),
 		notInRollback: "a rollback starts no Patroni",

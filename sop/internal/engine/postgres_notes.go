@@ -2,13 +2,12 @@ package engine
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/show"
-	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
@@ -25,8 +24,9 @@ func primaryNotes(r Result) (notes []string) {
 	v := r.View
 	for _, name := range textfmt.AppendNew(awaitedClusters(r.Plan), leaderlessClusters(r.firstView)...) {
 		p := health.PostgresState(v, name)
-		if report := p.Reports[p.Leader]; report.Runs() && report.Role == "primary" {
-			note := fmt.Sprintf("The primary of %s is %s on %s.", report.Scope, step.PatroniInstanceName(v, p.Leader), p.Leader)
+		if p.States[p.Leader].Activity == activity.Primary {
+			scope, _ := view.PatroniInstanceOn(v, p.Leader)
+			note := fmt.Sprintf("The primary of %s is %s on %s.", scope, step.PatroniInstanceName(v, p.Leader), p.Leader)
 			notes = textfmt.AppendNew(notes, note)
 		}
 	}
@@ -46,9 +46,8 @@ func awaitedClusters(pl plan.Plan) (names []string) {
 }
 
 func leaderlessClusters(v view.View) (names []string) {
-	serves := func(m dcs.Report) bool { return m.Runs() && m.Leads() }
 	for _, p := range step.PatroniClusters(v) {
-		if !slices.ContainsFunc(slices.Collect(maps.Values(p.Reports)), serves) {
+		if len(p.Primaries()) == 0 {
 			names = append(names, p.Name)
 		}
 	}
@@ -65,7 +64,7 @@ func replicaNotes(r Result) []string {
 		if !was.Runs() || was.IsPrimary() || slices.ContainsFunc(r.postgresChanges, isNamed) {
 			continue
 		}
-		if instanceIn(r.View, name).IsKnownToBeDown() {
+		if now := view.PostgresStateOn(r.View, name); now.IsDown() || now.ReplacesData() {
 			down = append(down, was.String())
 		}
 	}

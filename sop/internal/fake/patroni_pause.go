@@ -43,7 +43,8 @@ func (m *Machine) runLoop(c *Cluster) {
 		m.runPausedLoop(c)
 		return
 	}
-	p.Down = p.Down && p.Broken && p.Pg.Races
+	staysDown := (p.Broken && p.Pg.Races) || p.Processes != ""
+	p.Down = p.Down && staysDown
 	p.Pg.readLeaderKey(c)
 	if !p.Pg.Races || len(c.Alarms) > 0 {
 		return
@@ -273,16 +274,13 @@ func (m *Machine) lookAtPostgresData(q host.Question, f *host.Facts) {
 // inspectPostgres answers pgdata.InspectionTrial and pgdata.ChecksumTrial.
 func (m *Machine) inspectPostgres(t host.Trial) host.Tried {
 	const length = 24
-	p, state := m.Patroni, "running"
+	p := m.Patroni
 	if positions := t.Args[len(pgdata.InspectionTrial(pgdata.Location{}, pgdata.Dir{}).Args):]; len(positions) > 0 {
 		return p.checksums(positions)
 	}
-	if p.Down {
-		state = "stopped"
-	}
 	record := fmt.Sprintf("rmgr: XLOG len (rec/tot): %[1]d/ %[1]d, tx: 0, lsn: 0/%[2]X, prev 0/0, desc: NOOP",
 		length, walEnd-p.Lacks-length)
-	return host.Tried{Said: fmt.Sprintf("%s\nwal %d 0 16777216 8192 |%s\n", state, p.Pg.Timeline-p.Behind, record)}
+	return host.Tried{Said: fmt.Sprintf("wal %d 0 16777216 8192 |%s\n", p.Pg.Timeline-p.Behind, record)}
 }
 
 // checksums are the same on all instances up to the end of their WAL, except for OtherRecords.

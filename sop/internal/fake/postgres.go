@@ -58,6 +58,8 @@ type patroniProcess struct {
 	Python func(host.Trial) host.Tried
 	// Process is listed among the processes of the host, if it is set.
 	Process *host.Process
+	// Processes, if set, replaces what activity.Instance.Trial prints about its PostgreSQL, and keeps that Down.
+	Processes string
 	// ClientCert, if set, makes its REST API use TLS, and accept only this certificate.
 	ClientCert host.HTTPCredentials
 

@@ -47,9 +47,9 @@ var (
 	// onlyLooks matches the commands that change nothing. status -sudo is none of them: it leads to a repair.
 	onlyLooks = regexp.MustCompile(`etcdrill status$|patronictl .*\blist\b|journalctl|systemctl --failed`)
 	// refersElsewhere matches advice that another diagnosis, a run or a refusal takes the place of. It also
-	// matches advice about a program that has no known unit.
+	// matches advice about a program that has no known unit, and the advice to let Patroni finish its work.
 	refersElsewhere = regexp.MustCompile(`Repair [a-z-]+ first|repair this too|Wait until that run|would refuse it now|` +
-		`in the way in which it was started|another application_name`)
+		`in the way in which it was started|another application_name|Wait while .* is |It goes on once that is repaired`)
 )
 
 // ClientDeadEnds returns the IDs of the diagnoses on the clients' side that need action, and have no command

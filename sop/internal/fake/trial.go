@@ -11,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -30,6 +31,9 @@ func (m *Machine) try(t host.Trial) host.Tried {
 	}
 	if slices.Contains(t.Args, observe.FirewallTrialName) {
 		return host.Tried{Said: m.Firewall}
+	}
+	if slices.Contains(t.Args, activity.TrialName) {
+		return m.postgresProcesses()
 	}
 	if slices.Contains(t.Args, pgdata.InspectionName) {
 		return m.inspectPostgres(t)

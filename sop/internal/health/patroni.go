@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -15,11 +17,14 @@ import (
 
 // A PostgresView is the state of a PostgreSQL cluster, as its Patroni instances report it.
 type PostgresView struct {
-	Name         string
-	ObservedAt   time.Time // time of the observation
-	Hosts        []string  // all hosts: replicas first, the leader last
-	Leader       string    // host; "" if unknown, or if several claim to be the leader
-	Timeline     int       // the leader's; 0 when unknown
+	Name       string
+	ObservedAt time.Time // time of the observation
+	Hosts      []string  // all hosts: replicas first, the leader last
+	// Leader is the host that runs as the leader, or else the one that holds the leader key, whose PostgreSQL may be
+	// down. It is "" if that is not known, or if several claim to be the leader.
+	Leader       string
+	Timeline     int                       // the leader's; 0 when unknown
+	States       map[string]activity.State // of each host
 	Reports      map[string]dcs.Report
 	Unresponsive map[string]error // why a host did not respond
 	Problem      string           // a problem of the cluster as a whole
@@ -27,20 +32,27 @@ type PostgresView struct {
 
 // PostgresState returns the state of one PostgreSQL cluster.
 func PostgresState(v view.View, cluster string) PostgresView {
-	p := PostgresView{Name: cluster, ObservedAt: v.Taken, Reports: map[string]dcs.Report{}, Unresponsive: map[string]error{}}
+	p := PostgresView{
+		Name:         cluster,
+		ObservedAt:   v.Taken,
+		States:       map[string]activity.State{},
+		Reports:      map[string]dcs.Report{},
+		Unresponsive: map[string]error{},
+	}
 	var leaders, wanted []string
 	for _, h := range v.Wanted.PostgresOf(cluster) {
 		p.Hosts = append(p.Hosts, h.Host)
 		if h.Role == "primary" {
 			wanted = append(wanted, h.Host)
 		}
+		p.States[h.Host] = view.PostgresStateOn(v, h.Host)
 		m, err := view.PatroniStatusOn(v, h.Host)
 		if err != nil {
 			p.Unresponsive[h.Host] = err
 			continue
 		}
 		p.Reports[h.Host] = m
-		if m.Leads() && m.Runs() {
+		if p.States[h.Host].LeadsUnderPatroni() {
 			leaders = append(leaders, h.Host)
 		}
 	}
@@ -48,7 +60,7 @@ func PostgresState(v view.View, cluster string) PostgresView {
 	case 1:
 		p.Leader = leaders[0]
 	case 0:
-		p.Leader = listedLeader(v, p)
+		p.Leader = cmp.Or(listedLeader(v, p), silentKeyHolder(v, p))
 		if p.Leader == "" && len(p.Reports) > 0 {
 			p.Problem = "there is no leader in " + cluster
 		}
@@ -68,6 +80,40 @@ func PostgresState(v view.View, cluster string) PostgresView {
 		p.Hosts = movedToEnd(p.Hosts, wanted)
 	}
 	return p
+}
+
+// Primaries returns the hosts whose instances accept writes, or lead a standby cluster. The holder of the leader
+// key counts without being read only if a replica streams, because the key outlives a primary.
+func (p PostgresView) Primaries() (hosts []string) {
+	for _, name := range p.Hosts {
+		if p.States[name].Leads() {
+			hosts = append(hosts, name)
+		}
+	}
+	state, isListed := p.States[p.Leader]
+	isOutOfSight := p.Leader != "" && (!isListed || state.Activity == activity.Unknown)
+	if isOutOfSight && len(hosts) == 0 && slices.ContainsFunc(p.Hosts, p.mayStream) {
+		return []string{p.Leader}
+	}
+	slices.Sort(hosts)
+	return hosts
+}
+
+func (p PostgresView) mayStream(name string) bool {
+	report := p.Reports[name]
+	isTooOldToSay := p.States[name].IsConfirmed && report.Name == ""
+	return report.Streams() || isTooOldToSay
+}
+
+// silentKeyHolder returns the host that the leader key names, if its Patroni runs and its REST API cannot be used.
+func silentKeyHolder(v view.View, p PostgresView) string {
+	for name := range p.Unresponsive {
+		h := view.HostOrZero(v, name)
+		if s := view.InstanceSources(v, h, view.ManagedPatroni(h)); s.PatroniRuns && s.HoldsLeaderKey {
+			return name
+		}
+	}
+	return ""
 }
 
 func movedToEnd(hosts, last []string) []string {

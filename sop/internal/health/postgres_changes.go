@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -14,6 +15,7 @@ import (
 type InstanceState struct {
 	Host   string
 	Config clients.PatroniInstance
+	State  activity.State
 	Report dcs.Report // zero if Patroni does not answer
 	Unit   host.Unit  // of Patroni; zero if it has none, or if the host does not answer
 }
@@ -21,11 +23,11 @@ type InstanceState struct {
 // InstanceStateOn reads the state of one instance from the facts of its host.
 func InstanceStateOn(v view.View, h view.HostView, i clients.PatroniInstance) InstanceState {
 	report, _ := view.InstanceStatus(v, h, i) // it is zero then
-	return InstanceState{Host: h.Name, Config: i, Report: report, Unit: h.Facts.Units[i.Unit]}
+	return InstanceState{Host: h.Name, Config: i, State: view.InstanceState(v, h, i), Report: report, Unit: h.Facts.Units[i.Unit]}
 }
 
 // IsPrimary reports whether the instance runs as the leader of its cluster.
-func (s InstanceState) IsPrimary() bool { return s.Report.Leads() && s.Report.Runs() }
+func (s InstanceState) IsPrimary() bool { return s.State.LeadsUnderPatroni() }
 
 // A ChangeKind says how PostgreSQL differs from an earlier time.
 type ChangeKind int
@@ -63,14 +65,14 @@ func CompareInstance(was, is InstanceState) PostgresChange {
 	switch {
 	case unitWasActive && is.Unit.PID == 0, unitWasActive && is.Unit.Active == "deactivating":
 		return change(Stopped, fmt.Sprintf("Patroni of %s has stopped: %s is %s", name, was.Config.Unit, is.Unit.Active))
-	case unitWasActive && was.Report.State == "" && is.Unit.PID != was.Unit.PID:
+	case unitWasActive && !was.Report.Answers() && is.Unit.PID != was.Unit.PID:
 		return change(Restarted, "Patroni of "+name+" has restarted, and so may have its PostgreSQL")
-	case !was.Report.Runs():
+	case !was.State.IsConfirmed:
 		return PostgresChange{}
-	case is.Report.State == "":
+	case !is.Report.Answers():
 		return change(Silent, "the Patroni of "+subject+" no longer answers")
-	case !is.Report.Runs():
-		return change(Silent, subject+" is now in the state "+is.Report.State)
+	case !is.State.IsConfirmed:
+		return change(Silent, subject+" is now "+is.State.Describe())
 	case was.IsPrimary() && !is.IsPrimary():
 		return change(LeaderChanged, subject+" is now a replica")
 	case !was.IsPrimary() && is.IsPrimary():

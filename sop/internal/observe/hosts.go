@@ -106,7 +106,8 @@ func (s *Observer) observeHost(ctx context.Context, v view.View, spec inventory.
 		in.result.Log, in.result.LogProblem = s.readRaftLog(ctx, conn, spec, in.result.Facts)
 	}
 	withClients := findClients(limited, conn, in.result, v, in.scope, in.last)
-	return s.inspectPostgres(ctx, conn, withClients, v)
+	withProcesses := s.readPostgresProcesses(ctx, conn, withClients, v)
+	return s.inspectPostgres(ctx, conn, withProcesses, v)
 }
 
 func (s *Observer) newInspection(v view.View, spec inventory.Host, scope view.Scope) *inspection {

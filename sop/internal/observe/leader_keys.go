@@ -86,5 +86,6 @@ func (s *Observer) AskPatroni(ctx context.Context, v view.View, name string, i c
 	pages := []string{view.InstanceURL(v, h, i, "patroni"), view.InstanceURL(v, h, i, "leader")}
 	facts, _ := s.QueryHost(ctx, v, name, view.PatroniQuestion(v, h, pages...)) // it has no pages then
 	h.Facts.HTTP = facts.HTTP
+	view.HostExtrasOf(&h).PostgresProcesses = nil // they are older than those pages
 	return h
 }

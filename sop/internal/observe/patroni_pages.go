@@ -94,5 +94,5 @@ func leaderAnswered(v view.View, name string) bool {
 		return false
 	}
 	p := health.PostgresState(v, pg.Cluster)
-	return p.Reports[p.Leader].Leads() && p.Reports[p.Leader].Runs()
+	return p.States[p.Leader].LeadsUnderPatroni()
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -59,8 +60,8 @@ func (s *Observer) inspectPostgres(ctx context.Context, on host.Host, h view.Hos
 // reportsEndOfWAL is true for a running primary. A replica may have more WAL than it reports, and only
 // its files show the last record, at which it is compared.
 func reportsEndOfWAL(v view.View, h view.HostView, i clients.PatroniInstance) bool {
-	member, err := view.InstanceStatus(v, h, i)
-	return err == nil && member.Runs() && member.Role == "primary"
+	state := view.InstanceState(v, h, i)
+	return state.IsConfirmed && state.Activity == activity.Primary
 }
 
 // AddPausedScopes returns v with the scopes that a recovery has paused, if all can be read.

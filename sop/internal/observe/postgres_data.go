@@ -27,6 +27,7 @@ func (s *Observer) AddPostgresData(ctx context.Context, v view.View, hosts []str
 		h.Facts.Files = view.MergeFacts(h.Facts.Files, read.Facts.Files)
 		h.Facts.Globs = view.MergeFacts(h.Facts.Globs, read.Facts.Globs)
 		h.Facts.HTTP = view.MergeFacts(h.Facts.HTTP, read.Facts.HTTP)
+		view.HostExtrasOf(h).PostgresProcesses = view.HostExtrasOf(&read).PostgresProcesses
 		view.HostExtrasOf(h).PostgresInspections = view.PostgresInspections(read)
 		view.HostExtrasOf(h).PostgresChecksums = view.PostgresChecksums(read)
 	}

@@ -62,6 +62,7 @@ func (s *Observer) RereadInstances(ctx context.Context, v view.View, name string
 	}
 	h.Facts.Units = view.MergeFacts(h.Facts.Units, facts.Units)
 	h.Facts.HTTP = facts.HTTP
+	view.HostExtrasOf(&h).PostgresProcesses = nil // they are older than those pages
 	h.Facts.Addrs = facts.Addrs
 	return h
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -17,7 +16,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
-	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/status/report"
@@ -160,7 +158,7 @@ func (o Ending) missingPrimariesText() string {
 	}
 	var names []string
 	for _, p := range step.PatroniClusters(v) {
-		if !slices.ContainsFunc(slices.Collect(maps.Values(p.Reports)), dcs.Report.Leads) {
+		if len(p.Primaries()) == 0 {
 			names = append(names, p.Name)
 		}
 	}

@@ -181,7 +181,7 @@ func arePrimariesPaused(v view.View) bool {
 	isPaused := map[string]bool{}
 	for _, p := range v.Wanted.Postgres {
 		status, _ := view.PatroniStatusOn(v, p.Host) // it is zero without an answer
-		if status.Leads() {
+		if view.PostgresStateOn(v, p.Host).Leads() {
 			isPaused[p.Cluster] = status.Paused
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -80,7 +81,9 @@ func instance(words string, timeline int, end pgdata.LSN) Instance {
 	if is("running primary") {
 		i.Status.Role = "primary"
 	}
-	i.inspection.Runs = is("by hand")
+	if is("by hand") {
+		i.sources.Processes = serverOf(i, activity.ReadyServer)
+	}
 	if is("foreign") {
 		i.WAL.SystemID = "2"
 	}
@@ -94,7 +97,8 @@ func instance(words string, timeline int, end pgdata.LSN) Instance {
 		i.Status.Replication = "streaming"
 	}
 	if is("starting") {
-		i.Status.State, i.inspection.Runs = "starting", true
+		i.Status.State = "starting"
+		i.sources.Processes = serverOf(i, activity.StartingServer)
 	}
 	if is("answering") {
 		i.Status.State = "stopped"
@@ -123,6 +127,17 @@ func instance(words string, timeline int, end pgdata.LSN) Instance {
 		i.Data.Updated = time.Unix(200, 0)
 	}
 	return i
+}
+
+// serverOf returns the processes of an instance whose postmaster runs.
+func serverOf(i Instance, state activity.Server) activity.Processes {
+	isStandby := i.Data.StartsAsStandby
+	return activity.Processes{
+		Server:       state,
+		IsStandby:    isStandby,
+		HasStartup:   isStandby,
+		HasWALWriter: !isStandby && state == activity.ReadyServer,
+	}
 }
 
 func TestDecide(t *testing.T) {

@@ -20,6 +20,8 @@ func (i Instance) Describe() string {
 			i, i.otherPrefix)
 	case i.isAbsent:
 		return fmt.Sprintf("%s: no instance was found", i)
+	case i.State().ReplacesData():
+		return fmt.Sprintf("%s: %s", i, i.State().Activity)
 	case !i.hasData():
 		return fmt.Sprintf("%s: no data", i)
 	}
@@ -27,11 +29,13 @@ func (i Instance) Describe() string {
 	if i.IsPrimary() {
 		role = "primary"
 	}
-	switch {
-	case i.isUp():
+	switch state := i.State(); {
+	case state.Serves():
 		role = "running " + role
-	case i.inspection.IsStopped, i.IsStopped():
+	case state.IsDown():
 		role = "stopped " + role
+	case state.EndsByItself():
+		role += " that is " + string(state.Activity)
 	default:
 		role += " that may be running"
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
@@ -33,7 +34,8 @@ type Instance struct {
 	WAL        pgdata.WAL
 	EndUnknown error
 
-	standing   standing // set by Decide
+	sources    activity.Sources // see State
+	standing   standing         // set by Decide
 	inspection pgdata.Inspection
 	checksums  pgdata.Checksums
 	tail       pgdata.Tail // zero if it could not be read
@@ -58,8 +60,8 @@ type Instance struct {
 
 // ReadInstance returns the state of an instance that was found on a host.
 func ReadInstance(v view.View, h view.HostView, config clients.PatroniInstance) Instance {
-	i := Instance{Host: h.Name, Config: config, PatroniRuns: view.RunsClient(h, config.Client)}
-	i.Status, _ = view.InstanceStatus(v, h, config) // it stays zero then
+	sources := view.InstanceSources(v, h, config)
+	i := Instance{Host: h.Name, Config: config, PatroniRuns: sources.PatroniRuns, Status: sources.Report, sources: sources}
 	namesAreKnown := config.Name != "" && i.Status.Name != ""
 	if namesAreKnown && i.Status.Name != config.Name { // another instance answers at its address
 		i.Status = dcs.Report{}
@@ -83,7 +85,9 @@ func ReadInstance(v view.View, h view.HostView, config clients.PatroniInstance) 
 		hidden := view.CheckReadableOn(v, h.Name, config.Path, path.Join(config.DataDir, pgdata.ControlFile))
 		problem = cmp.Or(hidden, problem)
 	}
-	if !i.Runs() {
+	if state := i.State(); state.ReplacesData() {
+		i.Data.HasData = false
+	} else if !state.IsConfirmed {
 		i.Unread = problem
 	}
 	tried, wasInspected := view.PostgresInspections(h)[config.DataDir]
@@ -143,19 +147,28 @@ func (i Instance) Answers() bool { return i.Status.Answers() }
 // PatroniIsOff is false for a Patroni that answers, even if its process was not found.
 func (i Instance) PatroniIsOff() bool { return !i.PatroniRuns && !i.Answers() }
 
+// State says what the instance is doing.
+func (i Instance) State() activity.State {
+	sources := i.sources
+	sources.Report = i.Status
+	sources.PatroniRuns = i.PatroniRuns
+	return activity.Classify(sources)
+}
+
 // Runs reports whether Patroni reports PostgreSQL as running.
-func (i Instance) Runs() bool { return i.Status.Runs() }
+func (i Instance) Runs() bool { return i.State().IsConfirmed }
+
+// HasInvalidData reports whether its data directory has files, and no database that Patroni accepts.
+func (i Instance) HasInvalidData() bool { return i.sources.Processes.Data == activity.InvalidData }
 
 // isUp reports whether PostgreSQL runs, with or without Patroni.
-func (i Instance) isUp() bool { return i.Runs() || i.inspection.Runs }
+func (i Instance) isUp() bool { return i.State().HasServer }
 
-func (i Instance) runsAsPrimary() bool { return i.isUp() && i.IsPrimary() }
+// runsAsPrimary includes a server that will accept writes once it has started.
+func (i Instance) runsAsPrimary() bool { return i.isUp() && i.MayRunAsPrimary() }
 
-// IsStopped reports whether Patroni reports PostgreSQL as down, and is not starting or stopping it.
-func (i Instance) IsStopped() bool {
-	isReportedDown := slices.Contains([]string{"stopped", "crashed", "start failed", "restart failed"}, i.Status.State)
-	return isReportedDown && !i.isUp()
-}
+// IsStopped reports whether nothing runs in its data directory, and its Patroni answers.
+func (i Instance) IsStopped() bool { return i.Answers() && i.State().IsDown() }
 
 // Streams reports whether it receives WAL from another instance.
 func (i Instance) Streams() bool { return i.Status.Streams() }
@@ -224,8 +237,8 @@ func (i Instance) lastWrite() time.Time {
 
 // IsPrimary reports whether it runs as a primary, or would be one after a start.
 func (i Instance) IsPrimary() bool {
-	if i.Runs() {
-		return i.Status.Role == "primary"
+	if state := i.State(); state.IsConfirmed || state.Writes == activity.AcceptsWrites {
+		return state.Writes == activity.AcceptsWrites
 	}
 	return i.Data.HasData && !i.Data.InRecovery && !i.Data.StartsAsStandby
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -22,12 +23,14 @@ const CrashRecoveryTime = 10 * time.Minute
 // withoutPause returns the precaution that needs neither a stop nor a pause, if there is one.
 func (r Return) withoutPause(v view.View, repair Repair) (_ Return, exists bool) {
 	r.excuseMissing(v)
+	open := slices.DeleteFunc(slices.Clone(r.Doubts), func(d Doubt) bool { return !d.needsRule() })
+	isRealDoubt := func(d Doubt) bool { return !r.isProvenReplica(v, d) }
 	switch {
 	case len(r.Held()) > 0, r.Primary.Host == "":
 		return r, false
-	case slices.ContainsFunc(r.Doubts, Doubt.needsRule), slices.ContainsFunc(r.Instances, Instance.MayRunAsPrimary):
+	case slices.ContainsFunc(open, isRealDoubt), slices.ContainsFunc(r.Instances, Instance.MayRunAsPrimary):
 		return r, false
-	case r.anyMayLead():
+	case len(open) == 0 && r.anyMayLead(): // otherwise the leader key has to confirm the choice
 		r.Precaution = LeaveToPatroni
 	case r.canKeepKey(v, repair):
 		r.Precaution = KeepKey
@@ -39,7 +42,7 @@ func (r Return) withoutPause(v view.View, repair Repair) (_ Return, exists bool)
 
 // needsRule is false for a silent host and for an excused one. The leader key shows whether those have led.
 func (d Doubt) needsRule() bool {
-	isUnreadable := d.isMissing() || d.standing.isSnapshot
+	isUnreadable := d.isMissing() || d.isUnmeasuredStandby() || d.standing.isSnapshot
 	isExcused := isUnreadable && d.standing.isGivenUp
 	return !d.isSilent() && !isExcused
 }
@@ -123,10 +126,11 @@ func (r Return) CheckNotOvertaken(keys dcs.Keys) error {
 // CheckHasPrimary returns an error until an instance leads. One that is out of reach counts if a replica streams.
 func (s Scope) CheckHasPrimary() error {
 	holder, _ := s.named(s.keys.Leader())
+	isOutOfSight := !holder.Answers() && holder.State().Activity == activity.Unknown
 	switch {
 	case s.keys.Leader() == "":
 		return fmt.Errorf("no Patroni of %s has taken the leader key", s.Name())
-	case holder.serves(), !holder.Answers() && slices.ContainsFunc(s.Instances, Instance.Streams):
+	case holder.State().Leads(), isOutOfSight && slices.ContainsFunc(s.Instances, Instance.Streams):
 		return nil
 	}
 	return fmt.Errorf("%s holds the leader key of %s, but does not run as the primary", s.keys.Leader(), s.Name())
@@ -226,7 +230,7 @@ func (w *KeyWatch) Judge(keys dcs.Keys, report PatroniReport, now time.Time) (Ke
 	case !chosen.Answers():
 		return RenewKey, fmt.Sprintf("Patroni of %s does not answer yet", w.Primary)
 	}
-	return RenewKey, fmt.Sprintf("%s is not ready yet; it is a %s %s", w.Primary, chosen.Status.State, chosen.Status.Role)
+	return RenewKey, fmt.Sprintf("%s is not ready yet; it is %s", w.Primary, chosen.State().Describe())
 }
 
 // makesProgress is true while the last primary renews its key, and while a replica starts or replays its WAL.
@@ -236,5 +240,5 @@ func (w *KeyWatch) makesProgress(chosen Instance, holdsKey bool) bool {
 	if w.GivesUp == "" || holdsKey {
 		return holdsKey
 	}
-	return chosen.seesLeaderKey() && (hasMoved || chosen.Status.State == "starting")
+	return chosen.seesLeaderKey() && (hasMoved || chosen.State().Activity == activity.Starting)
 }

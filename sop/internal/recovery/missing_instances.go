@@ -56,7 +56,7 @@ func (p Paused) silentLastPrimary() (Instance, bool) {
 func (p Paused) excusable(givesUp string) (hosts []string) {
 	for _, i := range p.Instances {
 		isGivenUp := i.Host == givesUp && p.allowsFailover(p.Primary)
-		if i.isMissing() && (isGivenUp || p.isLastPrimary(p.Primary)) {
+		if p.mayBeExcused(i) && (isGivenUp || p.isLastPrimary(p.Primary)) {
 			hosts = append(hosts, i.Host)
 		}
 	}
@@ -69,7 +69,7 @@ func (i Instance) isMissing() bool { return !i.hasReadableData() && !plan.IsHidd
 func (s Scope) excusedHosts(pause view.Pause) []string {
 	return slices.DeleteFunc(slices.Clone(pause.Excused), func(host string) bool {
 		return slices.ContainsFunc(s.Instances, func(i Instance) bool {
-			return i.Host == host && (!i.isMissing() || s.announcesMostWAL(i))
+			return i.Host == host && (!s.mayBeExcused(i) || s.announcesMostWAL(i))
 		})
 	})
 }

@@ -173,8 +173,10 @@ func (p Paused) CheckConnected() error {
 		return fmt.Errorf("Patroni of %s does not answer", i)
 	case !i.Status.Paused:
 		return fmt.Errorf("Patroni of %s has not read the new etcd cluster yet", i)
+	case !i.Runs() && i.State().Serves():
+		return fmt.Errorf("Patroni of %s has not noticed yet that its PostgreSQL runs", i)
 	case !i.Runs() && !i.IsStopped():
-		return fmt.Errorf("PostgreSQL of %s is %s", i, i.Status.State)
+		return fmt.Errorf("PostgreSQL of %s is %s", i, i.State().Activity)
 	}
 	return nil
 }

@@ -87,7 +87,7 @@ func TestWhetherThePrimaryIsConnected(t *testing.T) {
 		"Patroni has not seen the pause": {instance("a running primary", 1, 9), "has not read the new etcd"},
 		"PostgreSQL runs":                {changed(instance("a running primary", 1, 9), seesPause), ""},
 		"PostgreSQL is stopped":          {changed(instance("a primary answering", 1, 9), seesPause), ""},
-		"PostgreSQL was started by hand": {changed(instance("a primary answering by hand", 1, 9), seesPause), "is stopped"},
+		"PostgreSQL was started by hand": {changed(instance("a primary answering by hand", 1, 9), seesPause), "has not noticed"},
 		"PostgreSQL is about to start": {
 			changed(instance("a primary", 1, 9), func(i *Instance) { i.Status.State, i.Status.Paused = "starting", true }),
 			"is starting",

@@ -76,7 +76,7 @@ func (s Live) IsPausedByUser() bool { return s.config().IsPausedByUser() }
 // One that a repair has stopped does not count.
 func (s Live) IsStopped() bool {
 	mayBeWanted := func(i Instance) bool {
-		mayRun := i.isStarted() || (i.hasData() && !i.inspection.IsStopped)
+		mayRun := i.isStarted() || (i.hasData() && !i.State().IsDown())
 		return mayRun || i.HeldBy != "" || (i.Unread != nil && !i.isGone())
 	}
 	return slices.ContainsFunc(s.Instances, Instance.hasData) && !slices.ContainsFunc(s.Instances, mayBeWanted)
@@ -186,7 +186,7 @@ func (s Scope) LeaderFirst() []Instance {
 	})
 }
 
-func (i Instance) leads() bool { return i.IsPrimary() || i.Status.Leads() }
+func (i Instance) leads() bool { return i.IsPrimary() || i.State().Leads() }
 
 // CanSeePause requires that every Patroni that may run can be asked whether it has seen a pause.
 func CanSeePause() plan.Safeguard { return pauseSafeguard(Instance.whyPauseIsUnverifiable) }

@@ -8,6 +8,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -204,7 +205,7 @@ func (s Scope) hasPatroniOn() bool {
 
 func (s Scope) hasServingLeader() bool { return slices.ContainsFunc(s.Instances, Instance.serves) }
 
-func (i Instance) serves() bool { return i.Runs() && i.Status.Leads() }
+func (i Instance) serves() bool { return i.State().LeadsUnderPatroni() }
 
 // HasLeaderKey reports whether a leader runs, and the leader key names it.
 func (s Scope) HasLeaderKey() bool {
@@ -320,9 +321,9 @@ func (s Scope) WhyPrimaryMayServe() string {
 	return ""
 }
 
-// MayRunAsPrimary is true for a primary that is not known to be stopped, whether or not its Patroni answers.
+// MayRunAsPrimary is true for a primary that accepts writes, soon will, or may. Its Patroni need not answer.
 func (i Instance) MayRunAsPrimary() bool {
-	return i.IsPrimary() && !i.inspection.IsStopped && !i.IsStopped()
+	return i.IsPrimary() && i.State().Writes != activity.AcceptsNoWrites
 }
 
 // MayLead is also true for the running leader of a standby cluster.
@@ -345,10 +346,10 @@ func (i Instance) isUpstreamOf(replica Instance) bool {
 	return i.Host == replica.upstreamHost || slices.Contains([]string{i.Host, i.advertisedHost()}, replica.Data.Upstream)
 }
 
-// mustBeHeld spares the chosen instance if nothing speaks against it, and every primary that may run. A Patroni
-// that is stopped already is held too if a reboot would start it.
+// mustBeHeld spares the chosen instance if nothing speaks against it, every primary that may run, and every
+// instance that a stop would damage. A Patroni that is stopped already is held too if a reboot would start it.
 func (r Return) mustBeHeld(i Instance) bool {
-	if r.IsChosen(i) || i.MayRunAsPrimary() {
+	if r.IsChosen(i) || i.MayRunAsPrimary() || i.State().LostByStop() != "" {
 		return false
 	}
 	startsAtBoot := i.Config.Unit != "" && !i.isDisabled

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -48,7 +49,9 @@ func placed(on string, i Instance, changes []func(*Instance)) Instance {
 	i.Config.Store = "etcd3"
 	i.Config.REST.Listen = on + ":8008"
 	i.PatroniRuns = i.Answers()
-	i.inspection.IsStopped = !i.isUp()
+	if !i.isUp() {
+		i.sources.Processes.Server = activity.NoServer
+	}
 	if i.Runs() {
 		i.Status.Written = 1
 	}
@@ -192,7 +195,7 @@ func TestNoPatroniIsStoppedWhileAPrimaryMayServe(t *testing.T) {
 	row("the replica sees a leader", closed(), "warn ask")
 	row("the replica is in failsafe mode", closed().b(aReplica, seesNoLeader, inFailsafeMode), "warn ask")
 	row("it has the leader key", closed().b(aReplica, seesNoLeader).full("leader", "a"), "warn ask")
-	row("only Patroni knows that it is down", o().a("answering primary", func(i *Instance) { i.inspection.IsStopped = false }), "hold b")
+	row("only Patroni knows that it is down", o().a("answering primary", func(i *Instance) { i.sources.Processes = activity.Processes{} }), "hold b")
 	row("a silent host feeds the replica", o().a("silent").b("running replica streaming"), "warn ask")
 	row("a silent host calls the replica", o().a("silent").b(aReplica, inFailsafeMode), "warn ask")
 	withSilentC := func() *outage { return o().full().c("silent") }

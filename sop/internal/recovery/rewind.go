@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
 	"github.com/etcdrill/etcdrill/sop/internal/system/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -98,30 +99,30 @@ func hostsByPrefixIn(v view.View) *hostsByPrefix {
 	return &hostsByPrefix{hosts}
 }
 
-// RunsWithoutPatroni reports whether PostgreSQL was seen to run, and its Patroni is stopped.
-func (i Instance) RunsWithoutPatroni() bool { return i.PatroniIsOff() && i.isUp() }
+// RunsWithoutPatroni reports whether PostgreSQL was seen to serve, and its Patroni is stopped.
+func (i Instance) RunsWithoutPatroni() bool { return i.PatroniIsOff() && i.State().Serves() }
 
 // WhyStateIsUnknown returns nil if it was seen whether PostgreSQL runs, or that it has no data.
 func (i Instance) WhyStateIsUnknown() error {
-	switch {
-	case i.isUp(), i.inspection.IsStopped:
+	switch state := i.State(); {
+	case state.Activity != activity.Unknown:
 		return nil
 	case i.Unread != nil:
 		return i.Unread
 	case i.Config.DataDir == "":
 		return errors.New("its data directory is not known")
 	}
-	return i.EndUnknown
+	return errors.New(i.State().Evidence)
 }
 
 // StartPatroni is the advice to start or to restart the Patroni of an instance. If that may remove rows, the
 // command saves the data directory first, and starts nothing unless it has.
 func StartPatroni(v view.View, i Instance, verb host.Verb) advice.Command {
-	line := shell.Join("systemctl", string(verb), i.Config.Unit)
+	command := advice.RunOnHost(i.Host, shell.Join("systemctl", string(verb), i.Config.Unit))
 	if d, _ := DivergenceOf(v, i); d != NotDiverged {
-		line = i.saveLine() + " && " + line
+		command.Shell = i.saveLine() + " && " + command.Shell
 	}
-	return advice.RunOnHost(i.Host, line)
+	return command.Interrupting(i.Config.Path) // even a start does, if pg_rewind has outlived its Patroni
 }
 
 // RewindWarning says what the start of an instance's Patroni may remove. It is empty if nothing.
@@ -134,16 +135,25 @@ func RewindWarning(v view.View, i Instance) string {
 }
 
 // SaveData is the advice to stop an instance, and to copy its data directory.
-func SaveData(i Instance) advice.Command { return advice.RunOnHost(i.Host, i.saveLine()) }
+func SaveData(i Instance) advice.Command {
+	return advice.RunOnHost(i.Host, i.saveLine()).Interrupting(i.Config.Path)
+}
 
-// saveLine follows the links to the WAL and to tablespaces. It fails rather than write over an earlier copy.
+// CopyLine is the shell line that copies a data directory. It follows the links to the WAL and to tablespaces, and
+// fails rather than write over an earlier copy.
+func CopyLine(dir, saved string) string {
+	return shell.Sprintf("mkdir -m 700 %s && cp -aLT %s %s", saved, dir, saved)
+}
+
+// unlessRewinding makes a line fail if Patroni has begun a rewind since the line was printed.
+const unlessRewinding = "! pgrep -ax pg_rewind && "
+
 func (i Instance) saveLine() string {
 	dir := path.Clean(i.Config.DataDir)
-	saved := fmt.Sprintf("%s.timeline-%d", dir, i.WAL.Timeline)
-	line := shell.Sprintf("mkdir -m 700 %s && cp -aLT %s %s", saved, dir, saved)
+	line := CopyLine(dir, fmt.Sprintf("%s.timeline-%d", dir, i.WAL.Timeline))
 	switch {
 	case i.hasActivePatroni() && i.Config.Unit != "":
-		return shell.Join("systemctl", "stop", i.Config.Unit) + " && " + line
+		return unlessRewinding + shell.Join("systemctl", "stop", i.Config.Unit) + " && " + line
 	case i.isUp():
 		return i.stopCommand() + " && " + line
 	}
@@ -151,12 +161,18 @@ func (i Instance) saveLine() string {
 }
 
 // hasActivePatroni reports whether Patroni would start PostgreSQL again during a copy.
-func (i Instance) hasActivePatroni() bool { return i.Answers() && !i.Status.Paused }
+func (i Instance) hasActivePatroni() bool {
+	if i.Answers() {
+		return !i.Status.Paused
+	}
+	return i.PatroniRuns && i.sources.Key.State != "" && !i.sources.Key.Paused
+}
 
 // canCopy is false if SaveData would stop a Patroni while a primary serves. That demotes it in failsafe mode.
+// It is also false if SaveData would interrupt the instance.
 func (s Scope) canCopy(i Instance) bool {
 	mayDemotePrimary := i.hasActivePatroni() && s.hasServingLeader()
-	return i.hasReadableData() && !i.standing.isSnapshot && !mayDemotePrimary
+	return i.hasReadableData() && !i.standing.isSnapshot && !mayDemotePrimary && !i.State().EndsByItself()
 }
 
 // GivenUpWithData returns the instances that a waiver has given up, and whose rows can still be saved.
@@ -168,6 +184,3 @@ func (p Paused) GivenUpWithData() (all []Instance) {
 	}
 	return all
 }
-
-// IsKnownToBeDown reports whether its Patroni or an inspection shows that PostgreSQL accepts no connections.
-func (i Instance) IsKnownToBeDown() bool { return !i.isUp() && (i.Answers() || i.inspection.IsStopped) }

@@ -144,7 +144,7 @@ func (i Instance) isUnopposedPrimary() bool {
 
 // servingLeader returns the instance that leads now, if only one does or one is confirmed.
 func (s Scope) servingLeader(pause view.Pause) (Instance, bool) {
-	leaders := filter(s.Instances, func(i Instance) bool { return i.Runs() && i.Status.Leads() })
+	leaders := filter(s.Instances, Instance.serves)
 	if len(leaders) == 1 {
 		return leaders[0], true
 	}

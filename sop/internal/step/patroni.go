@@ -168,8 +168,8 @@ func PostgresKeepsRunning(was health.PostgresView, told []string) plan.Condition
 			m, hv := is.Reports[h], view.HostOrZero(v, h)
 			clock := hv.Facts.Clock
 			switch {
-			case !m.Runs() && was.Reports[h].Runs():
-				return fmt.Errorf("PostgreSQL on %s is %s", h, m.State)
+			case !is.States[h].IsConfirmed && was.States[h].IsConfirmed:
+				return fmt.Errorf("PostgreSQL on %s is %s", h, is.States[h].Describe())
 			case m.Unlocked && !was.Reports[h].Unlocked, m.Failsafe && !was.Reports[h].Failsafe:
 				return fmt.Errorf("Patroni on %s no longer sees the leader key of %s in etcd", h, was.Name)
 			case was.Timeline != 0 && m.Timeline != 0 && m.Timeline != was.Timeline && m.Timeline != was.Reports[h].Timeline:

@@ -209,7 +209,7 @@ func staticPatronisKeepVoter(v view.View, leaving view.Member) error {
 			Needed: "a Patroni that was started with the endpoint of a remaining member",
 			Show:   advice.RunOnHost(name, shell.Sprintf("systemctl show -p ExecMainStartTimestamp %s; stat -L %s", unit, c.Path)),
 			Hint: advice.Say("restart Patroni on this host (on a primary, switch over first) with %s, "+
-				"then run the same command again", advice.RunOnHost(name, shell.Join("systemctl", "restart", unit))),
+				"then run the same command again", advice.RunOnHost(name, shell.Join("systemctl", "restart", unit)).Interrupting(c.Path)),
 			Permanent: true,
 		}.Build())
 	}

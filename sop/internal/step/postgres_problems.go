@@ -11,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/health/census"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/system/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -189,8 +190,14 @@ func hasPatroniOnThisEtcd(v view.View, p health.PostgresView) bool {
 		_, answers := p.Reports[name]
 		usesCluster := plan.UsesCluster(v, plan.EndpointChange{}.RefreshFor(name, c))
 		hasCrashed := h.Facts.Units[c.Unit].Active == "failed"
-		return usesCluster && (answers || hasCrashed || wasRecovered(v, name))
+		return usesCluster && (answers || hasCrashed || hasMemberKey(v, h) || wasRecovered(v, name))
 	})
+}
+
+// hasMemberKey shows a Patroni at work even if its REST API cannot be used.
+func hasMemberKey(v view.View, h view.HostView) bool {
+	s := view.InstanceSources(v, h, view.ManagedPatroni(h))
+	return s.PatroniRuns && s.Key.State != ""
 }
 
 // checkPrimaryServes returns an error unless a primary runs, holds the leader key, and can commit.
@@ -202,18 +209,13 @@ func checkPrimaryServes(v view.View, p health.PostgresView) error {
 	switch {
 	case primary.LacksSyncStandby():
 		return fmt.Errorf("the primary of %s, on %s, cannot commit without a synchronous standby", p.Name, p.Leader)
-	case primary.Runs() && primary.Status.Leads():
+	case primary.State().Leads():
 		return nil
-	case primary.Answers():
-		return fmt.Errorf("%s holds the leader key of %s, but does not run as the primary", p.Leader, p.Name)
-	}
-	// The key outlives a crashed primary. A replica that streams shows that it is only out of reach.
-	for _, name := range p.Hosts {
-		replica := instanceOn(v, name)
-		isTooOldToSay := replica.Runs() && replica.Status.Name == ""
-		if replica.Streams() || isTooOldToSay {
-			return nil
-		}
+	case primary.State().Activity != activity.Unknown:
+		return fmt.Errorf("%s holds the leader key of %s, but does not run as the primary: it is %s",
+			p.Leader, p.Name, primary.State().Describe())
+	case slices.Contains(p.Primaries(), p.Leader):
+		return nil
 	}
 	return fmt.Errorf("%s holds the leader key of %s, but does not answer, and no replica streams from it",
 		p.Leader, p.Name)

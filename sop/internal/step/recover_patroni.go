@@ -12,7 +12,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
-	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -200,7 +199,7 @@ func (s pausedScope) startPostgres(i recovery.Instance) plan.Step {
 		Act:   plan.StartPostgres{Prefix: s.Prefix, Host: i.Host, File: i.Config.Path},
 		Until: s.when(func(p recovery.Paused, _ view.View) error {
 			if p.IsChosen(i) && p.MustStartPrimary() {
-				return fmt.Errorf("PostgreSQL of %s is %s", p.Primary, textfmt.OrNone(p.Primary.Status.State))
+				return fmt.Errorf("PostgreSQL of %s is %s", p.Primary, p.Primary.State().Activity)
 			}
 			return nil
 		}),

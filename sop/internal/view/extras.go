@@ -8,6 +8,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/copies"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/etcdclient"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/pgdata"
 	"github.com/etcdrill/etcdrill/sop/pki"
@@ -77,6 +78,8 @@ type HostExtras struct {
 	// PatroniLastLoop is its last contact that was not for that page, by the host's clock.
 	PatroniClusterReadAt, PatroniLastLoop time.Time
 
+	// PostgresProcesses are by the file of their Patroni. An instance whose report settles its activity has none.
+	PostgresProcesses   map[string]activity.Processes
 	PostgresInspections map[string]host.Tried       // by data directory
 	PostgresChecksums   map[string]pgdata.Checksums // by data directory
 }

@@ -26,4 +26,6 @@
 // The first rule holds in asynchronous mode too: a row counts as long as one instance has it, so
 // only a wrong promotion can lose a row. The operator gives up only instances that are lost or
 // worthless, so a waiver that is not needed breaks the last rule.
+//
+// TestActivities uses the same site to hold a real Patroni in each activity that status knows.
 package pghistory

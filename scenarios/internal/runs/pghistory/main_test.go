@@ -41,11 +41,16 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-func TestHistories(t *testing.T) {
-	testenv.Slow(t)
+func needDocker(t *testing.T) {
 	if _, err := container.Answers(t.Context()); errors.Is(err, container.ErrNoDocker) {
 		t.Skipf("NOT TESTED: %v", err)
 	}
+}
+
+func TestHistories(t *testing.T) {
+	testenv.Slow(t)
+	needDocker(t)
+	t.Parallel()
 	etcdrill := binaryUnderTest(t)
 	ctx := interruptible(t)
 	if *replay != "" {
@@ -106,8 +111,10 @@ func binaryUnderTest(t *testing.T) string {
 	return path
 }
 
-func testHistory(ctx context.Context, t *testing.T, h history, etcdrill string) {
-	t.Log(h)
+const setUpFailed = "SET-UP FAILED, so nothing was tested: %v"
+
+// newOperator starts the hosts of a history. They are removed when the test ends.
+func newOperator(ctx context.Context, t *testing.T, h history, etcdrill string) *operator {
 	evidence := evidenceDir(t)
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -121,7 +128,6 @@ func testHistory(ctx context.Context, t *testing.T, h history, etcdrill string) 
 	t.Cleanup(func() { require.NoError(t, transcript.Close()) })
 	fmt.Fprintf(transcript, "%s\n%s\n\n", h, h.inWords())
 
-	const setUpFailed = "SET-UP FAILED, so nothing was tested: %v"
 	s, err := startHosts(ctx, h, t.TempDir(), log.New(transcript, "== ", log.Ltime|log.LUTC))
 	if err != nil {
 		t.Fatalf(setUpFailed, err)
@@ -136,14 +142,19 @@ func testHistory(ctx context.Context, t *testing.T, h history, etcdrill string) 
 		}
 		require.NoError(t, s.remove(ctx))
 	})
-	judge := &oracle{site: s}
-	admin := &operator{site: s, oracle: judge, binary: etcdrill, dir: t.TempDir()}
+	return &operator{site: s, oracle: &oracle{site: s}, binary: etcdrill, dir: t.TempDir()}
+}
+
+func testHistory(ctx context.Context, t *testing.T, h history, etcdrill string) {
+	t.Log(h)
+	admin := newOperator(ctx, t, h, etcdrill)
+	s, judge := admin.site, admin.oracle
 	if err := liveUntilDisaster(ctx, s, admin); err != nil {
 		t.Fatalf(setUpFailed, err)
 	}
 
 	stopWatching := judge.watch(ctx)
-	err = admin.recoverSite(ctx)
+	err := admin.recoverSite(ctx)
 	if err == nil {
 		judge.checkEnd(ctx)
 	}

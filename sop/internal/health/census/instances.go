@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -21,6 +22,7 @@ type Instance struct {
 	Host   string
 	Name   string                  // the one that it reports, or else that in its file or its key
 	Config clients.PatroniInstance // zero if only its key is known
+	State  activity.State          // of its PostgreSQL
 	Status dcs.Report              // valid if the Answer is present
 
 	File    Cell // its configuration
@@ -103,6 +105,7 @@ func instanceRow(v view.View, h view.HostView, i clients.PatroniInstance, otherC
 	r := Instance{Host: h.Name, Config: i, File: fileCell(h, i), Process: absent("none")}
 	r.Store = storeCell(v, r, otherClusters)
 	r.Status, r.Answer = restCell(v, h, i)
+	r.State = view.InstanceState(v, h, i)
 	r.Name = cmp.Or(r.Status.Name, i.Name)
 
 	if i.MainPID(h.Facts) != 0 || r.Answer.IsPresent() {

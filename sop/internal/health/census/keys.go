@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -27,7 +28,8 @@ func withKeys(v view.View, rows []Instance) []Instance {
 		unread := unreadHost(v, host)
 		rows = append(rows, Instance{
 			Host: host, Name: path.Base(key), Key: present(key),
-			File: unread, Process: unread, Store: unread, Answer: unread,
+			State: activity.State{Activity: activity.Unknown, Evidence: "only its member key was read"},
+			File:  unread, Process: unread, Store: unread, Answer: unread,
 		})
 	}
 	return rows

@@ -144,6 +144,7 @@ const (
 	LivingQuorum        = "living-quorum"
 	Unfenced            = "unfenced"
 	PatroniPaused       = "patroni-paused"
+	PatroniBusy         = "patroni-busy"
 	PostgresLeader      = "postgres-leader"
 	PatroniAPI          = "patroni-api"
 	PostgresConfig      = "postgres-config"

@@ -787,6 +787,11 @@ var topics = []struct {
 		Risk: "a Patroni that is not paused restarts its primary as a replica when etcd stops. If etcdrill could not " +
 			"pause its cluster at all, Patroni may later promote a replica that lacks rows",
 	}, {
+		Name: "patroni-busy",
+		Checks: "refuses to stop or restart a Patroni, also together with etcd, while it rewinds its instance, takes a " +
+			"base backup or bootstraps a cluster",
+		Risk: "Patroni cancels that work. After a cancelled pg_rewind the data directory is unusable, and Patroni may delete it",
+	}, {
 		Name: "postgres-leader",
 		Checks: "refuses a restore or a rebuild if a Patroni cannot be paused. Afterwards, and after a repair, it " +
 			"keeps a PostgreSQL cluster paused until the WAL of one instance is known to contain that of all others. A waiver for a " +

@@ -31,7 +31,11 @@ func (p Patroni) Ctl(verb string, args ...string) advice.Command {
 	if isCitus := p.Config.Prefix != p.Config.ScopePrefix; isCitus {
 		words = append(words, "--group", path.Base(p.Config.Prefix))
 	}
-	return advice.RunOnHost(p.Host, shell.Join(append(words, args...)...))
+	command := advice.RunOnHost(p.Host, shell.Join(append(words, args...)...))
+	if verb == "restart" || verb == "reinit" {
+		return command.Interrupting(p.Config.Path)
+	}
+	return command
 }
 
 // PatroniOn returns the main instance of the first of some hosts that was inspected.

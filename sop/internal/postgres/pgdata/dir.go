@@ -80,6 +80,8 @@ type Dir struct {
 	Exists bool
 	// HasData is false for an empty directory, and for a copy that has not been started yet.
 	HasData bool
+	// IsUnusedCopy is set for a base backup, whole or in part, that has not been started.
+	IsUnusedCopy bool
 	Control
 	// StartsAsStandby is set if a start keeps the instance in recovery.
 	StartsAsStandby bool
@@ -146,12 +148,12 @@ func Read(facts host.Facts, l Location) (Dir, error) {
 		d.Upstream = upstreamIn(file(recoveryConf), file(autoSettings), facts.Files[l.SettingsFile()])
 	}
 
-	isUnusedCopy := file(backupLabel).Exists && !d.StartsAsStandby
+	d.IsUnusedCopy = file(backupLabel).Exists && !d.StartsAsStandby
 	recovers := file(recoverySignal).Exists || file(recoveryConf).Exists
 	switch {
 	case recovers && !d.StartsAsStandby:
 		return d, fmt.Errorf("%s is set up for a point-in-time recovery", dir)
-	case !file(ControlFile).Exists, isUnusedCopy:
+	case !file(ControlFile).Exists, d.IsUnusedCopy:
 		return d, nil
 	}
 	control, err := ParseControl(file(ControlFile).Content)

@@ -18,7 +18,7 @@ func FuzzInstance(f *testing.F) {
 	const (
 		checkpoint = "rmgr: XLOG len (rec/tot): 114/ 114, tx: 0, lsn: 0/015007F8, prev 0/01500718, desc: CHECKPOINT_SHUTDOWN"
 		walSwitch  = "rmgr: XLOG len (rec/tot): 24/ 24, tx: 0, lsn: 0/01501FF0, prev 0/015007F8, desc: SWITCH"
-		inspection = "stopped\nwal 1 16777216 16777216 8192 " + checkpoint + "|" + checkpoint +
+		inspection = "wal 1 16777216 16777216 8192 " + checkpoint + "|" + checkpoint +
 			"\nwal 2 16777216 16777216 8192 " + checkpoint + "|" + walSwitch
 		sums     = "oldest 16777216 16777216 later\nsum 2 22022160 1234 5244944"
 		settings = "primary_conninfo = 'user=r host=10.0.0.2 port=5432'\n"

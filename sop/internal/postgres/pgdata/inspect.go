@@ -33,10 +33,6 @@ func InspectionTrial(l Location, d Dir) host.Trial {
 
 // An Inspection has what the files of a data directory do not show.
 type Inspection struct {
-	// Runs is set if a postmaster runs in the directory, and IsStopped if none does. Neither is set
-	// if that is not known.
-	Runs, IsStopped bool
-
 	timelines map[int]span
 	problem   error
 }
@@ -60,10 +56,6 @@ func ParseInspection(tried host.Tried) Inspection {
 	for line := range strings.Lines(tried.Said) {
 		line = strings.TrimSpace(line)
 		switch found := timelineLine.FindStringSubmatch(line); {
-		case line == "running":
-			in.Runs = true
-		case line == "stopped":
-			in.IsStopped = true
 		case found != nil:
 			sizes := walSizes{segment: number(found[3], 10), page: number(found[4], 10)}
 			first, last := parseRecord(found[5]), parseRecord(found[6])

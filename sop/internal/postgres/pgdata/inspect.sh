@@ -1,10 +1,10 @@
 # shellcheck shell=sh
-# Says whether PostgreSQL runs in a data directory, and which record is the last of each timeline.
+# Says which record is the last of each timeline in a data directory.
 # It changes nothing.
 #
 # Arguments: the data directory, the directory of PostgreSQL's programs or '', the first timeline,
 #            and the position at which a start would begin to replay.
-# Output:    'running' or 'stopped', and then for each timeline:
+# Output:    for each timeline:
 #            wal TIMELINE START SEGMENT_SIZE PAGE_SIZE FIRST_RECORD|LAST_RECORD
 #            START is where its last unbroken run of segments begins. The records are those of its
 #            last segment, as pg_waldump prints them. Any other line is an error.
@@ -22,14 +22,6 @@ positions=$*
 fail() {
 	printf '%s\n' "$*"
 	exit 1
-}
-
-# After a reboot, the process ID in postmaster.pid may belong to another program.
-postmaster_runs() {
-	{ read -r pid <"$dir/postmaster.pid" && read -r name <"/proc/${pid#-}/comm"; } 2>/dev/null || return 1
-	[ "$name" = postgres ] || [ "$name" = postmaster ] || return 1
-	cwd=$(readlink "/proc/${pid#-}/cwd") || return 0
-	[ "$cwd" = "$(pwd -P)" ]
 }
 
 # The version has to be that of the data, so the programs that last ran on it come first.
@@ -144,7 +136,6 @@ print_checksums() { # SEGMENT...
 headers() { head -q -c 56 -- "$@" | od -An -v -w56 -tx4; }
 
 cd -- "$dir" || exit
-[ -n "$positions" ] || if postmaster_runs; then echo running; else echo stopped; fi
 # The owner can write the files that name the program, so no other user may run it.
 [ "$(stat -L -c %u global/pg_control)" = "$(id -u)" ] || fail "the WAL cannot be read as the owner of $dir"
 [ -n "$positions" ] || find_waldump || fail 'pg_waldump was not found'

@@ -143,11 +143,8 @@ printf '%s\n' "listen_addresses = ''" "unix_socket_directories = '$PWD'" 'fsync 
 	written := s.sql(a, "select pg_current_wal_flush_lsn()")
 	s.awaitReceipt(b, written)
 
-	_, inspection := s.inspect(a)
-	require.True(t, inspection.Runs)
 	s.crash(b)
 	d, inspection := s.inspect(b)
-	require.True(t, inspection.IsStopped)
 	require.Equal(t, s.dir, d.Upstream)
 	require.WithinRange(t, d.Updated, began, time.Now())
 	require.WithinRange(t, d.RedoTime, began, time.Now())

@@ -74,7 +74,7 @@ func (c siteClient) learnsOfPause() bool { return c.usesEtcd() && !c.row.Key.IsA
 
 func (c siteClient) isInFailsafeMode() bool { return c.isPrimary() && c.row.Status.Failsafe }
 
-func (c siteClient) isPrimary() bool { return c.row.Status.Leads() && c.row.Status.Runs() }
+func (c siteClient) isPrimary() bool { return c.row.State.LeadsUnderPatroni() }
 
 // mayReload reports whether a reload makes a Patroni use the login in its file, and cannot promote it too early.
 func (s siteClients) mayReload(c siteClient) bool {
@@ -83,7 +83,11 @@ func (s siteClients) mayReload(c siteClient) bool {
 }
 
 func (c siteClient) systemctl(verb string) advice.Command {
-	return advice.RunOnHost(c.host.Name, shell.Join("systemctl", verb, c.Unit))
+	command := advice.RunOnHost(c.host.Name, shell.Join("systemctl", verb, c.Unit))
+	if c.Kind == clients.Patroni && verb != "reload" {
+		return command.Interrupting(c.Path)
+	}
+	return command
 }
 
 // startCommand starts or restarts a client.
@@ -151,7 +155,7 @@ func (s siteClients) restartOf(c siteClient) (r restart) {
 		if i := s.instanceOf(c); i.PatroniRuns && i.MayRunAsPrimary() {
 			r.condition = "writes may stop while PostgreSQL restarts, and " + mayPromote
 		}
-	case c.learnsOfPause() && c.row.Status.Runs():
+	case c.learnsOfPause() && c.row.State.IsConfirmed:
 		r.commands = slices.Concat([]advice.Command{c.patronictl("pause", "--wait")}, r.commands,
 			[]advice.Command{c.patronictl("resume", "--wait")})
 		r.note = "The pause keeps PostgreSQL running during the restart, if the unit has KillMode=process."
@@ -167,7 +171,7 @@ func (s siteClients) restartOf(c siteClient) (r restart) {
 func (s siteClients) primaryWithoutEtcd(c siteClient) string {
 	for _, r := range s.rows {
 		isOther := r.Host != c.host.Name || r.Config.Path != c.Path
-		if !isOther || r.Config.Prefix != c.row.Config.Prefix || !r.Status.Leads() {
+		if !isOther || r.Config.Prefix != c.row.Config.Prefix {
 			continue
 		}
 		other := siteClient{Client: r.Config.Client, host: view.HostOrZero(s.view, r.Host), row: r}
@@ -181,9 +185,9 @@ func (s siteClients) primaryWithoutEtcd(c siteClient) string {
 // wouldJoinAsReplica reports whether a Patroni runs a replica, and a primary of its cluster uses this etcd.
 func (s siteClients) wouldJoinAsReplica(c siteClient) bool {
 	leadsHere := func(r census.Instance) bool {
-		return r.Config.Prefix == c.row.Config.Prefix && r.Status.Leads() && r.Key.IsPresent() && !r.Status.Unlocked
+		return r.Config.Prefix == c.row.Config.Prefix && r.State.LeadsUnderPatroni() && r.Key.IsPresent() && !r.Status.Unlocked
 	}
-	return !c.row.Status.Leads() && slices.ContainsFunc(s.rows, leadsHere)
+	return !c.row.State.Leads() && slices.ContainsFunc(s.rows, leadsHere)
 }
 
 // follow makes the restart the remedy of a finding, after its manual step.

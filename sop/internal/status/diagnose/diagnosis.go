@@ -30,6 +30,7 @@ type Dependence struct {
 // refers to one that explains it, or offers its own advice.
 func ApplyRules(v view.View) []Diagnosed {
 	all := detectAll(v)
+	waitForActivities(v, all)
 	late := func(d Diagnosed) int {
 		return slices.Index([]advice.Severity{advice.SeverityWarning, advice.SeverityInfo}, d.Severity)
 	}
@@ -73,7 +74,8 @@ func detectAll(v view.View) (all []Diagnosed) {
 	all = append(all, blockedRule().complete(v, unexplainedFailures(v, all))...)
 	all = append(all, failingClientRule().complete(v, unexplainedClientFailures(v, all))...)
 	dropRepeatedQuotes(all)
-	return append(all, postgresRule().complete(v, unexplainedPostgresProblems(v, all))...)
+	all = append(all, postgresRule().complete(v, unexplainedPostgresProblems(v, all))...)
+	return append(all, failedInstanceRule().complete(v, unexplainedFailedInstances(v, all))...)
 }
 
 // complete adds to the findings of a rule what is the same for all rules.

@@ -31,7 +31,7 @@ func duplicateVIPs(v view.View) (all []advice.Finding) {
 		}
 		f := advice.Finding{Message: vip.Error(), PostgresClusters: []string{vip.Cluster}}
 		pg := health.PostgresState(v, vip.Cluster)
-		if pg.Reports[pg.Leader].Leads() {
+		if pg.States[pg.Leader].Leads() {
 			f.Message += ", and the primary is on " + pg.Leader
 			f.Recommend(releaseVIPExceptOn(v, vip, pg.Leader)...)
 		} else {

@@ -56,7 +56,7 @@ func Examine(ctx context.Context, s *observe.Observer) (view.View, error) {
 	}
 	v = s.ProbeClients(ctx, Investigate(ctx, s, v), view.ProbeClients(view.Scope{}))
 	v = readFirewalls(ctx, s, investigateClients(ctx, s, v))
-	v = readUnprovenInstances(ctx, s, v)
+	v = s.MeasureProgress(ctx, readUnprovenInstances(ctx, s, v))
 	if !running { // one may have begun meanwhile
 		holder, running = s.LocalRun()
 	}

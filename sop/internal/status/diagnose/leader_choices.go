@@ -8,6 +8,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/show"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -29,7 +30,7 @@ func (s siteClients) postgresCluster(p health.PostgresView) (pg postgresCluster)
 		switch {
 		case c.isPrimary():
 			pg.primaries = append(pg.primaries, c)
-		case c.row.Status.Runs():
+		case c.row.State.IsConfirmed:
 			pg.replicas = append(pg.replicas, c)
 		default:
 			pg.down = append(pg.down, c)
@@ -73,7 +74,7 @@ func (s siteClients) start(c siteClient) (command advice.Command, canStart bool)
 	if c.row.Process.IsAbsent() {
 		return s.startCommand(c, host.Start), c.Unit != "" && !c.isHeld()
 	}
-	isStopped := c.row.Status.State == "stopped"
+	isStopped := c.row.State.Activity == activity.Stopped
 	return c.patronictl("restart", c.row.Name), c.row.Status.Paused && isStopped && c.row.Name != ""
 }
 

@@ -19,7 +19,7 @@ import (
 // It is false if all Patronis run, and etcdrill cannot use their REST APIs.
 func (s siteClients) isInLeaderlessCluster(c siteClient) bool {
 	rows := s.clusterOf(c)
-	leads := func(r census.Instance) bool { return r.Status.Leads() && r.Status.Runs() }
+	leads := func(r census.Instance) bool { return r.State.LeadsUnderPatroni() }
 	if c.Kind != clients.Patroni || slices.ContainsFunc(rows, leads) {
 		return false
 	}
@@ -173,7 +173,7 @@ func (s siteClients) primariesFirst(all []advice.Finding) []advice.Finding {
 		switch c := s.withFile(f.Host, f.Client.File); {
 		case c.Kind != clients.Patroni:
 			ranks[clientFile{f.Host, f.Client.File}] = 1
-		case c.row.Status.Leads():
+		case c.row.State.Leads():
 			ranks[clientFile{f.Host, f.Client.File}] = -1
 		}
 	}
@@ -214,7 +214,7 @@ func (d Diagnosed) isRepairOfEtcdByHand() bool {
 
 // scopesWithSilentInstance returns the leaderless scopes in which a Patroni runs, and one reports no WAL position.
 func (s siteClients) scopesWithSilentInstance() (names []string) {
-	isSilent := func(r census.Instance) bool { return !r.Status.Runs() }
+	isSilent := func(r census.Instance) bool { return !r.State.IsConfirmed }
 	for _, r := range s.rows {
 		c := s.withFile(r.Host, r.Config.Path)
 		name := cmp.Or(r.Config.Scope, r.Status.Scope)

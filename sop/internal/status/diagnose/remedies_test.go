@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
@@ -325,6 +326,15 @@ func remedyCases() map[string]func(c *remedyCase) {
 			former := c.failOver(c.WithClients(3))
 			former.Patroni.Lacks = -16
 			c.rejoins(former)
+		},
+		"postgres-busy":    func(c *remedyCase) { c.replicaShows(rewinding) },
+		"postgres-stalled": func(c *remedyCase) { c.replicaShows(rewinding + idle) },
+		"postgres-failed":  func(c *remedyCase) { c.replicaShows(invalidData) },
+		"patroni-key-invalid": func(c *remedyCase) {
+			c.WithClients(3)
+			const key = "/pg/pg-test/history"
+			c.Etcd().Keys[key] = &mvccpb.KeyValue{Key: []byte(key), Value: []byte("[[1,")}
+			c.byHand = func() { delete(c.Etcd().Keys, key) }
 		},
 		"patroni-cannot-start": func(c *remedyCase) {
 			c.WithClients(3)

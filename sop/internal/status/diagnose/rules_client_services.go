@@ -3,7 +3,6 @@ package diagnose
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/etcdrill/etcdrill/internal/servicelog"
 	"github.com/etcdrill/etcdrill/sop/config"
@@ -13,6 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health/service"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/probe"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
@@ -133,12 +133,17 @@ func invalidVIPFile(h view.HostView, c clients.Client) string {
 }
 
 func patroniTrouble(v view.View, h view.HostView, i clients.PatroniInstance) (trouble string, proof servicelog.Level) {
+	state := view.InstanceState(v, h, i)
+	// A start or a copy that fails again and again looks like one that has just begun, apart from the errors in the log.
+	mayFailRepeatedly := state.Activity == activity.WithoutData || state.Activity == activity.TakingBaseBackup
+	isAtWork := isUnderWay(state) && state.Activity != activity.Stopped && state.Lasted > 0
 	switch m, err := view.InstanceStatus(v, h, i); {
+	case isAtWork:
 	case err != nil:
 		return "does not answer", servicelog.Error
-	case strings.HasSuffix(m.State, "failed") || m.State == "crashed":
+	case state.Activity == activity.Failed, mayFailRepeatedly && !m.Paused:
 		return "reports the state " + m.State, servicelog.Error
-	case !m.Runs() && !m.Paused:
+	case !state.IsConfirmed && !m.Paused:
 		return "reports the state " + m.State, servicelog.Fatal
 	case m.Unlocked && m.Paused && reportedLoss(h, m, accessNotChecked) == "":
 		return "sees no leader key", servicelog.Fatal // the pause explains that, whatever it logged while etcd was down
@@ -146,7 +151,7 @@ func patroniTrouble(v view.View, h view.HostView, i clients.PatroniInstance) (tr
 		return "sees no leader key", servicelog.Error
 	case reportedLoss(h, m, accessNotChecked) != "":
 		return reportedLoss(h, m, accessNotChecked), servicelog.Error
-	case m.Runs() && m.Role == "replica" && m.ReportsReplication() && m.Replication == "":
+	case state.IsConfirmed && state.Activity == activity.Replica && m.ReportsReplication() && m.Replication == "":
 		return notStreaming, servicelog.Fatal
 	}
 	return "", servicelog.Error

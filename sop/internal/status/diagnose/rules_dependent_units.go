@@ -122,7 +122,7 @@ func stoppedClients(v view.View) (all []advice.Finding) {
 			}
 			cluster := health.PostgresState(v, pg.Cluster)
 			isBlocked := func(required string) bool { return whyUnitCannotStart(v, h, required) != "" }
-			if !cluster.Reports[cluster.Leader].Leads() || slices.ContainsFunc(c.RequiredUnits(h.Facts), isBlocked) {
+			if !cluster.States[cluster.Leader].Leads() || slices.ContainsFunc(c.RequiredUnits(h.Facts), isBlocked) {
 				continue
 			}
 			if c.Kind == clients.Patroni && recovery.RewindWarning(v, recovery.ReadInstance(v, h, c.Patroni(h.Facts))) != "" {

@@ -10,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/show"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -77,9 +78,10 @@ func replicasHeldByPause(v view.View) (all []advice.Finding) {
 		return nil
 	}
 	for _, p := range step.PatroniClusters(v) {
-		stopped := slices.DeleteFunc(slices.Clone(p.Hosts), func(h string) bool { return p.Reports[h].State != "stopped" })
-		primary := p.Reports[p.Leader]
-		isPausedPrimary := primary.Paused && primary.Runs()
+		stopped := slices.DeleteFunc(slices.Clone(p.Hosts), func(h string) bool {
+			return !p.Reports[h].Answers() || p.States[h].Activity != activity.Stopped
+		})
+		isPausedPrimary := p.Reports[p.Leader].Paused && p.States[p.Leader].Leads()
 		if !isPausedPrimary || len(stopped) == 0 || isLeftPaused(v, p.Name) {
 			continue
 		}

@@ -122,7 +122,7 @@ func rebuildAsReplica(i view.ScopeInstance) advice.Remedy {
 	} else {
 		condition += ", and you stop its Patroni before and start it afterwards"
 	}
-	return advice.Do(advice.RunOnHost(i.Host, line)).OnlyIf(condition).
+	return advice.Do(advice.RunOnHost(i.Host, line).Interrupting(i.Config.Path)).OnlyIf(condition).
 		Losing("the service of its present database, whose files stay in " + aside)
 }
 

@@ -11,6 +11,8 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health/census"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/plan/show"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -71,8 +73,7 @@ func isManaged(r census.Instance) bool {
 
 // failsToFollow is false during the pause of a recovery, which reports its own instances.
 func failsToFollow(v view.View, i recovery.Instance) bool {
-	// A paused Patroni goes on reporting the role of a stopped instance.
-	leads := func(i recovery.Instance) bool { return i.Runs() && i.Status.Leads() }
+	leads := func(i recovery.Instance) bool { return i.State().LeadsUnderPatroni() }
 	if !i.Answers() || leads(i) || i.Streams() {
 		return false
 	}
@@ -116,6 +117,10 @@ func divergedInstances(v view.View, wanted recovery.Divergence) (all []advice.Fi
 }
 
 func adviseRejoin(v view.View, f *advice.Finding, i, primary recovery.Instance) {
+	if i.State().EndsByItself() && !i.PatroniIsOff() {
+		adviseBeforeRewind(f, i)
+		return
+	}
 	f.Add("Do not start, resume or repair that Patroni before " + i.Config.DataDir + " is copied. " +
 		"The copy needs as much free space. Recover the rows from it by hand.")
 	if !primary.Answers() {
@@ -135,6 +140,19 @@ func adviseRejoin(v view.View, f *advice.Finding, i, primary recovery.Instance) 
 		command = recovery.StartPatroni(v, i, verb)
 	}
 	f.Advise(advice.Do(command).Afterwards().Losing("the rows that only " + i.Host + " has; they stay in the copy"))
+}
+
+// adviseBeforeRewind is for a Patroni that is about to make its instance a replica. A pause interrupts nothing.
+func adviseBeforeRewind(f *advice.Finding, i recovery.Instance) {
+	f.Cause = "Its Patroni is making it a replica, and removes the rows that only this instance has."
+	f.AddText(waitFor(i))
+	if i.Answers() && !i.Status.Paused {
+		f.AddChoices(advice.Choice{
+			Keeps:    "those rows, unless Patroni has decided on the rewind already; status then says how to copy them",
+			OnlyIf:   "you need those rows, and can do without a failover until you resume Patroni",
+			Commands: []advice.Command{show.Patroni{Host: i.Host, Config: i.Config}.Ctl("pause")},
+		})
+	}
 }
 
 // instancesWithoutPatroni needs action only for a primary that another Patroni is about to replace.
@@ -181,6 +199,11 @@ func uncheckedPostgres(v view.View) (all []string) {
 				plan.CommandLine(v, recovery.SaveData(i)))
 		}
 	}
+	for _, r := range census.Instances(v) {
+		if mayUseThisEtcd(r) && isManaged(r) && r.State.Activity == activity.Unknown {
+			all = append(all, "what PostgreSQL on "+r.Host+" is doing is not known: "+r.State.Evidence)
+		}
+	}
 	for _, pg := range v.Wanted.Postgres {
 		h := view.HostOrZero(v, pg.Host)
 		if !h.Reachable() || len(view.PatroniInstances(h)) > 0 {
@@ -191,12 +214,4 @@ func uncheckedPostgres(v view.View) (all []string) {
 		}
 	}
 	return all
-}
-
-// SecondPrimaries returns the hosts on which PostgreSQL runs as a primary beside another, without Patroni.
-func SecondPrimaries(v view.View) (hosts []string) {
-	for _, f := range divergedInstances(v, recovery.SecondPrimary) {
-		hosts = append(hosts, f.Host)
-	}
-	return hosts
 }

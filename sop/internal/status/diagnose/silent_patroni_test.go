@@ -37,7 +37,9 @@ func (c *remedyCase) inspectionSays(m *fake.Machine, old, word string) {
 	}, m.Name)
 }
 
-func (c *remedyCase) startByHand(m *fake.Machine) { c.inspectionSays(m, "stopped", "running") }
+func (c *remedyCase) startByHand(m *fake.Machine) {
+	c.inspectionSays(m, "server none 0", "server ready 60\nchild walwriter 0")
+}
 
 // rejoins stands for the commands that save an instance, and start its Patroni.
 func (c *remedyCase) rejoins(m *fake.Machine) {
@@ -86,7 +88,7 @@ func TestPostgresIsReadWherePatroniIsSilent(t *testing.T) {
 			}, former.Name)
 		})
 	row("its WAL cannot be read", false, "could not be compared.*"+copies, func(c *remedyCase, former *fake.Machine) {
-		c.inspectionSays(former, "\nwal ", "\npg_waldump was not found ")
+		c.inspectionSays(former, "wal ", "pg_waldump was not found ")
 	})
 	row("without root", false, `PostgreSQL runs on \S+ where Patroni does not answer, was not seen \(that needs root\)`,
 		func(c *remedyCase, former *fake.Machine) {

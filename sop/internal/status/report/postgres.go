@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/health"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/status/diagnose"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
@@ -30,6 +31,14 @@ type PostgresStatus struct {
 	// Failsafe is the state of Patroni's failsafe mode: off, on, or active while it keeps the
 	// primary running. It is empty if it is not known.
 	Failsafe string `json:"failsafe,omitempty"`
+	// Activities says what the instance on each host is doing: primary, standby leader, replica, starting,
+	// in crash recovery, promoting, stopping, restarting, rewinding, taking a base backup, bootstrapping,
+	// stopped, failed, without data, or unknown.
+	Activities map[string]string `json:"activities,omitempty"`
+
+	keyHolder      string   // the host that holds the leader key, if it is no primary
+	mayHavePrimary bool     // an instance of which that is not known may accept writes
+	unusual        []string // describes the instances that are known not to serve
 
 	reportsContact bool // a Patroni reports that it has reached etcd within the last minute
 
@@ -46,32 +55,47 @@ const failsafeOff, failsafeOn, failsafeActive = "off", "on", "active"
 
 func postgresStatuses(v view.View) (all []PostgresStatus) {
 	uses := diagnose.EtcdUses(v)
-	secondPrimaries := diagnose.SecondPrimaries(v)
 	for _, name := range step.PostgresClusters(v) {
 		p := health.PostgresState(v, name)
 		if !slices.ContainsFunc(p.Hosts, func(h string) bool { return uses[h] != diagnose.UseUnknown }) {
 			continue
 		}
-		s := PostgresStatus{Name: name, Hosts: slices.Sorted(slices.Values(p.Hosts)), Primary: p.Leader}
+		s := PostgresStatus{Name: name, Hosts: slices.Sorted(slices.Values(p.Hosts))}
 		for _, h := range s.Hosts {
 			s.addPatroni(v, p, view.HostOrZero(v, h), uses[h])
-			if slices.Contains(secondPrimaries, h) {
-				s.primaries = append(s.primaries, h)
-			}
 			if ip := step.VIPOf(v, h); ip != "" && !view.IsLoopback(ip) {
 				s.VIP = ip
 			}
 		}
-		if m, answers := p.Reports[p.Leader]; answers && !(m.Leads() && m.Runs()) { // its key outlives it
-			s.Primary = ""
-		}
-		if !slices.ContainsFunc(s.Hosts, func(h string) bool { return p.Reports[h].Runs() }) { // as after a power cycle
-			s.Primary = ""
-		}
+		s.addPrimary(p)
 		s.VIPHosts = slices.DeleteFunc(slices.Clone(s.Hosts), func(h string) bool { return !view.HasAddress(v, h, s.VIP) })
 		all = append(all, s)
 	}
 	return all
+}
+
+// addPrimary adds what the instances are doing. The holder of the leader key is no primary for that reason.
+func (s *PostgresStatus) addPrimary(p health.PostgresView) {
+	s.primaries = p.Primaries()
+	switch {
+	case slices.Contains(s.primaries, p.Leader):
+		s.Primary = p.Leader
+	case len(s.primaries) == 1:
+		s.Primary = s.primaries[0]
+	default:
+		s.keyHolder = p.Leader
+	}
+	_, isListed := p.States[s.keyHolder]
+	s.mayHavePrimary = s.keyHolder != "" && !isListed
+	s.Activities = map[string]string{}
+	for _, name := range s.Hosts {
+		state := p.States[name]
+		s.Activities[name] = string(state.Activity)
+		s.mayHavePrimary = s.mayHavePrimary || state.Writes == activity.MayAcceptWrites
+		if state.IsDown() || state.EndsByItself() {
+			s.unusual = append(s.unusual, name+" is "+state.String())
+		}
+	}
 }
 
 // addPatroni adds what the Patroni on one host reports.
@@ -94,9 +118,6 @@ func (s *PostgresStatus) addPatroni(v view.View, p health.PostgresView, h view.H
 	case diagnose.UseNotProbed, diagnose.UseUnknown:
 		s.unchecked = append(s.unchecked, h.Name)
 	}
-	if m.Leads() && m.Runs() {
-		s.primaries = append(s.primaries, h.Name)
-	}
 	s.Paused = s.Paused || m.Paused
 	if !m.LastSeen.IsZero() && m.Fresh(h.Facts.Clock, health.MaxPatroniSilence) {
 		s.reportsContact = true
@@ -117,7 +138,7 @@ func (s *PostgresStatus) addPatroni(v view.View, p health.PostgresView, h view.H
 // isNormal reports whether there is nothing to notice about the cluster.
 func (s PostgresStatus) isNormal() bool {
 	return s.Primary != "" && (s.VIP == "" || slices.Equal(s.VIPHosts, []string{s.Primary})) &&
-		len(s.WithoutEtcd)+len(s.Unanswered)+len(s.unconfirmed)+len(s.keyless) == 0 && !s.Paused && s.Failsafe != failsafeActive
+		len(s.WithoutEtcd)+len(s.Unanswered)+len(s.unconfirmed)+len(s.keyless)+len(s.unusual) == 0 && !s.Paused && s.Failsafe != failsafeActive
 }
 
 func (s PostgresStatus) text() string {
@@ -132,11 +153,13 @@ func (s PostgresStatus) text() string {
 		parts = append(parts, "SEVERAL PRIMARIES: "+strings.Join(s.primaries, ", "))
 	case s.Primary != "":
 		parts = append(parts, "primary "+s.Primary)
-	case len(s.Unanswered) > 0:
+	case s.mayHavePrimary:
 		parts = append(parts, "primary not known")
 	default:
 		parts = append(parts, "NO PRIMARY")
 	}
+	add(s.keyHolder != "", s.keyHolder+" holds the leader key")
+	parts = append(parts, s.unusual...)
 	add(s.VIP != "" && len(s.VIPHosts) > 0, "VIP "+s.VIP+" on "+strings.Join(s.VIPHosts, ", "))
 	add(s.VIP != "" && len(s.VIPHosts) == 0, "VIP "+s.VIP+" not found on any host")
 	inDoubt := len(s.WithoutEtcd) + len(s.unchecked) + len(s.unconfirmed) + len(s.keyless)

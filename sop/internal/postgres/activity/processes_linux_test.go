@@ -1,0 +1,85 @@
+package activity
+
+import (
+	"bufio"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
+	"github.com/etcdrill/etcdrill/sop/host"
+)
+
+// These tests give the script what a lab cannot easily have. TestActivities in package pghistory has the real programs.
+
+func runScript(t *testing.T, i Instance, idleSeconds int) Processes {
+	trial := i.Trial(false)
+	trial.Args[len(trial.Args)-1] = strconv.Itoa(idleSeconds)
+	said, err := exec.CommandContext(t.Context(), trial.Program, trial.Args...).CombinedOutput()
+	require.NoError(t, err, "%s", said)
+	return ParseProcesses(host.Tried{Said: string(said)})
+}
+
+// startScript runs a shell script under the name of a program, until the test ends.
+func startScript(t *testing.T, name, body string, args ...string) *exec.Cmd {
+	link := filepath.Join(t.TempDir(), name)
+	require.NoError(t, os.Symlink("/bin/sh", link))
+	cmd := exec.CommandContext(t.Context(), link, append([]string{"-c", "echo started; " + body, name}, args...)...)
+	_, err := cmd.StdinPipe() // it stays open, so that a read waits
+	require.NoError(t, err)
+	output, err := cmd.StdoutPipe()
+	require.NoError(t, err)
+	require.NoError(t, cmd.Start())
+	t.Cleanup(func() { _ = cmd.Wait() }) // it has been killed
+	_, err = bufio.NewReader(output).ReadString('\n')
+	require.NoError(t, err)
+	return cmd
+}
+
+func TestWhatADataDirectoryHas(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "a b")
+	has := func() Data { return runScript(t, Instance{DataDir: dir}, 0).Data }
+	write := func(name, content string) {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))
+	}
+	require.Equal(t, EmptyData, has(), "it does not exist")
+	require.NoError(t, os.MkdirAll(filepath.Join(dir, "lost+found"), 0o700))
+	require.Equal(t, EmptyData, has(), "it is a mount point")
+	require.NoError(t, os.Mkdir(filepath.Join(dir, "global"), 0o700))
+	write("PG_VERSION", "17\n")
+	write("global/pg_control", string(make([]byte, 8192)))
+	require.Equal(t, InvalidData, has(), "the control file has only zeros")
+	write("global/pg_control", "12345678")
+	require.Equal(t, ValidData, has())
+
+	write("postmaster.pid", strconv.Itoa(startScript(t, "postgres", "read -r _").Process.Pid)+"\n")
+	require.Equal(t, NoServer, runScript(t, Instance{DataDir: dir}, 0).Server, "that process runs in another directory")
+}
+
+func TestWhoseWorkerItIs(t *testing.T) {
+	dir := t.TempDir()
+	startScript(t, "pg_rewind", "read -r _", "-D", dir+"2", "--source-server", "host=a")
+	require.Empty(t, runScript(t, Instance{DataDir: dir}, 0).Workers, "it works on another instance")
+
+	startScript(t, "renamed", "read -r _", "-D", dir, "--source-server", "host=a")
+	require.Contains(t, runScript(t, Instance{PatroniPID: os.Getpid()}, 0).Workers, Rewind, "it is a child of Patroni")
+}
+
+func TestOnlyAWorkerThatDoesNothingIsIdle(t *testing.T) {
+	testenv.Slow(t)
+	isIdle := func(body string, idleSeconds int) bool {
+		dir := t.TempDir()
+		require.NoError(t, os.Mkdir(filepath.Join(dir, "base"), 0o700))
+		startScript(t, "pg_rewind", body, "-D", dir, "--source-server", "host=a")
+		return runScript(t, Instance{DataDir: dir}, idleSeconds).IsIdle
+	}
+	const inTheFuture = -int(time.Hour / time.Second) // so that no file counts as new
+	require.True(t, isIdle("read -r _", inTheFuture))
+	require.False(t, isIdle("read -r _", 3600), "a file is new")
+	require.False(t, isIdle("while sleep 0.05; do echo >/dev/null; done", inTheFuture), "it works without changing a file")
+}

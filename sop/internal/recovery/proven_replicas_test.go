@@ -1,0 +1,57 @@
+package recovery
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
+)
+
+func busyWith(work activity.Work) func(*Instance) {
+	return func(i *Instance) {
+		i.PatroniRuns = true
+		i.isNotListening = true
+		i.sources.Processes.Workers = map[activity.Work]time.Duration{work: time.Second}
+	}
+}
+
+func TestOnlyARealDoubtTakesTheSlowPath(t *testing.T) {
+	row := viewtest.RowsOf(t, (*outage).precaution)
+	halfACopy := func(i *Instance) { i.Data.IsUnusedCopy = true }
+	damaged := func(i *Instance) { i.Unread = errors.New("its checksum is wrong") }
+	mayRun := func(i *Instance) { i.sources.Processes = activity.Processes{} }
+	ahead := func(i *Instance) { i.WAL.End = 20 }
+	const unmeasured = "stopped replica uninspected"
+
+	o := stoppedEtcd
+	row("a replica has no data, and another follows the primary", o().c("empty"), "keep start")
+	row("and that one has all rows", o().b(aReplica, followsA, caughtUp).c("empty"), "keep start")
+	row("its control file is damaged", o().c("empty", damaged), "keep start")
+	row("it may run", o().c("empty", damaged, mayRun), "hold a b c doubt")
+	row("its WAL cannot be read", o().c(unmeasured, followsA), "keep start")
+	row("it is known to be ahead", o().c(unmeasured+" nofailover", followsA, ahead), "hold a b c doubt")
+	row("it follows nobody", o().c(unmeasured), "hold a b c doubt")
+	row("it was a primary", o().c("stopped primary uninspected"), "hold a b c doubt")
+	row("no instance is known to have led", o().a(aDownReplica).c("empty"), "hold a b c doubt")
+
+	// No instance is set up to follow the primary.
+	unproven := func() *outage { return o().b(aReplica, func(i *Instance) { i.Data.Upstream = hostC }) }
+	row("the empty instance may have led", unproven().c("empty"), "hold a b c doubt")
+	row("a survivor shows that it has not", unproven().c("empty").survivorShows("a"), "keep start")
+	row("it has half a base backup", unproven().c("empty", halfACopy), "keep start")
+	row("it is being rewound", unproven().c("empty", busyWith(activity.Rewind)), "keep start")
+
+	lockout := func() *outage { return newOutage().serving() }
+	row("under a pause, the keys excuse a standby", lockout().c(unmeasured, followsA), "pause")
+	row("but none that is ahead", lockout().c(unmeasured+" nofailover", followsA, ahead), "pause doubt")
+}
+
+func TestARepairStopsNoPatroniThatReplacesItsData(t *testing.T) {
+	row := viewtest.RowsOf(t, (*outage).precaution)
+	o := func() *outage { return stoppedEtcd().full("leader", "a") }
+	row("it rewinds", o().c("empty", busyWith(activity.Rewind)), "hold b")
+	row("it takes a base backup", o().c("empty", busyWith(activity.BaseBackup)), "hold b")
+	row("it only replays its WAL", o().c(aDownReplica, followsA, busyWith(activity.SingleUser)), "hold b c")
+}
