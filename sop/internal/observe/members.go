@@ -171,6 +171,9 @@ func (s *Observer) queryMember(ctx context.Context, t memberTarget, scope view.S
 	missed, slow := s.lastTimeout(t.endpoint)
 	last := s.LastObservation()
 	i := slices.IndexFunc(last.Looks, func(o view.Look) bool { return o.Endpoint == t.endpoint })
+	if !slow && s.isSilentForAll(t.host) { // its host has had the full timeout, and so will the retries
+		patience /= 4
+	}
 	if slow && !scope.AllHosts && !view.ScopeExtrasOf(&scope).AllowsSlowMembers { // do not wait the full timeout at every poll
 		patience = missed.nextTimeout(patience)
 		const again = 2 * time.Second
@@ -188,7 +191,7 @@ func (s *Observer) queryMember(ctx context.Context, t memberTarget, scope view.S
 		}
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			s.recordTimeout(t.endpoint, patience, err)
-		} else {
+		} else if !hasNoConnection(err) {
 			s.clearTimeout(t.endpoint)
 		}
 		return l

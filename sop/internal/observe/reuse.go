@@ -3,6 +3,8 @@ package observe
 import (
 	"cmp"
 	"context"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -69,10 +71,12 @@ func (in *inspection) glimpse(ctx context.Context) (h view.HostView, isEnough bo
 
 // mayReuseAnswer reports whether the host's whole last answer stands for the answer to q.
 func (in *inspection) mayReuseAnswer(q host.Question) bool {
-	if !in.scope.Fill || !view.IsFullyObserved(in.known) || askedWrongPaths(in.v, in.known) {
+	if !in.scope.Fill || askedWrongPaths(in.v, in.known) {
 		return false
 	}
-	return sameQuestion(q, view.HostExtrasOf(&in.known).LastQuestion)
+	rest := in.known // without the connections that would not be tried again
+	rest.Facts.Dials = withoutKeys(rest.Facts.Dials, slices.Collect(maps.Keys(in.knownDials(in.spec.Name, q.Dial))))
+	return view.IsFullyObserved(rest) && sameQuestion(q, view.HostExtrasOf(&in.known).LastQuestion)
 }
 
 // needsStableFacts reports whether a member's host is asked for the costly facts that most steps do not

@@ -138,6 +138,14 @@ func TestADeadHostCostsOneTimeout(t *testing.T) {
 		o.observeAll()
 		require.EqualValues(o.t, 1, o.dials.Load())
 	})
+	withDeadHost(t, "the hosts that could not connect to it are not inspected again for that", func(o *outage) {
+		first := view.HostOrZero(o.observeAll(), fake.Hosts[0])
+		o.observeAll()
+		second := view.HostOrZero(o.site.LastObservation(), fake.Hosts[0])
+		require.True(o.t, second.Taken.After(first.Taken))
+		filled := o.observe(view.Scope{AllHosts: true, Reach: true, Fill: true})
+		require.Equal(o.t, second.Taken, view.HostOrZero(filled, fake.Hosts[0]).Taken)
+	})
 	withDeadHost(t, "in status", func(o *outage) {
 		o.forget()
 		o.machine.W.Machines[fake.Hosts[1]].PowerOff() // without a quorum, it asks for more evidence

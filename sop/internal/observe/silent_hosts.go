@@ -171,12 +171,12 @@ func peerOwners(v view.View) map[string]string {
 	return owners
 }
 
-// askAboutSilentMembers has a host try the peer ports of members that have timed out, and whose hosts have not
+// askAboutSilentMembers has a host try the peer ports of members that do not answer, and whose hosts have not
 // answered yet. A later observation would try them anyway, and now the timeouts run at the same time.
 func (s *Observer) askAboutSilentMembers(q *host.Question, v, last view.View, from string) {
 	for _, l := range last.Looks {
 		isUninspected := l.Host != "" && l.Host != from && view.HostOrZero(last, l.Host).Taken.IsZero()
-		if _, hasTimedOut := s.lastTimeout(l.Endpoint); !hasTimedOut || !isUninspected {
+		if l.Answers() || !isUninspected {
 			continue
 		}
 		address := view.WithoutScheme(v.PeerURL(l.Host))
@@ -225,9 +225,15 @@ func (s *Observer) retryMember(ctx context.Context, endpoint string) error {
 	if err == nil {
 		_, err = c.Status(ctx)
 	}
-	if err != nil && (ctx.Err() != nil || view.HostFailedWith(err.Error(), view.FailedNoRoute)) {
+	if err != nil && (ctx.Err() != nil || hasNoConnection(err)) {
 		return err
 	}
 	s.clearTimeout(endpoint)
 	return nil
+}
+
+// hasNoConnection reports whether an attempt to connect has got no answer. gRPC repeats that error at once, but a
+// new connection to the same address would wait again.
+func hasNoConnection(err error) bool {
+	return view.FailedWith(view.Look{Problem: err.Error()}, view.FailedDial) && view.HostFailedWith(err.Error(), view.FailedNoAnswer)
 }
