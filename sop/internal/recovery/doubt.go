@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 
@@ -122,6 +121,6 @@ func (p Paused) describeDoubt(d Doubt) string {
 // stopCommand returns the command that stops an instance on its host. A paused Patroni leaves
 // PostgreSQL running when it exits, and does not start it again.
 func (i Instance) stopCommand() string {
-	program := path.Join(i.Config.BinDir, "pg_ctl")
+	program := i.Config.PgCtlProgram()
 	return shell.Sprintf("runuser -u %s -- %s stop -D %s", i.Data.Owner, program, i.Config.DataDir)
 }

@@ -12,4 +12,5 @@ import (
 func TestPrintedCommandsFollowPatronisPaths(t *testing.T) {
 	config := clients.PatroniInstance{BinDir: "/opt/bin", PgCtlName: "edb-ctl", SocketDir: "/run/pg", DataDir: "/data"}
 	require.Contains(t, strings.Join(KeptSlot{Name: "cdc"}.DropCommand(config), " "), "/opt/bin/psql -d postgres -h /run/pg")
+	require.Contains(t, Instance{Config: config}.stopCommand(), "/opt/bin/edb-ctl stop -D /data")
 }
