@@ -31,14 +31,16 @@ func (s *Observer) readPostgresProcesses(ctx context.Context, on host.Host, h vi
 }
 
 // MeasureProgress reads the processes of the instances again whose activity has lasted long, and watches
-// whether it makes progress.
+// whether it makes progress. It also reads those of a promotion that only the keys have shown.
 func (s *Observer) MeasureProgress(ctx context.Context, v view.View) view.View {
 	var slow []int
 	instances := map[int][]clients.PatroniInstance{}
 	for n, h := range v.Hosts {
 		instances[n] = slices.DeleteFunc(view.PatroniInstances(h), func(i clients.PatroniInstance) bool {
 			state := view.InstanceState(v, h, i)
-			return !state.EndsByItself() || state.Lasted < activity.StallTime
+			_, wasRead := view.HostExtrasOf(&h).PostgresProcesses[i.Path]
+			isRecent := wasRead && state.Lasted < activity.StallTime
+			return !state.EndsByItself() || isRecent
 		})
 		if len(instances[n]) > 0 {
 			slow = append(slow, n)
@@ -47,7 +49,8 @@ func (s *Observer) MeasureProgress(ctx context.Context, v view.View) view.View {
 	hosts := slices.Clone(v.Hosts)
 	s.ForEachHost(ctx, len(slow), func(at int) {
 		n := slow[at]
-		facts, _ := s.QueryHost(ctx, v, hosts[n].Name, processesQuestion(hosts[n], instances[n], true)) // the earlier result stays then
+		q := processesQuestion(hosts[n], instances[n], true)
+		facts, _ := s.QueryHost(ctx, v, hosts[n].Name, q) // the earlier result stays then
 		hosts[n] = withProcesses(hosts[n], instances[n], facts)
 	}, func(int) {})
 	v.Hosts = hosts

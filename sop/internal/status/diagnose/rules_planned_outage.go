@@ -10,7 +10,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/show"
-	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -79,7 +78,7 @@ func replicasHeldByPause(v view.View) (all []advice.Finding) {
 	}
 	for _, p := range step.PatroniClusters(v) {
 		stopped := slices.DeleteFunc(slices.Clone(p.Hosts), func(h string) bool {
-			return !p.Reports[h].Answers() || p.States[h].Activity != activity.Stopped
+			return !p.Reports[h].Answers() || !p.States[h].IsDown()
 		})
 		isPausedPrimary := p.Reports[p.Leader].Paused && p.States[p.Leader].Leads()
 		if !isPausedPrimary || len(stopped) == 0 || isLeftPaused(v, p.Name) {
