@@ -44,15 +44,15 @@ type link struct {
 	connecting    chan struct{} // held by Machine.Connect; it guards connectCalled
 	connectCalled bool
 
-	mu          sync.Mutex
-	attempt     *attempt
-	tries       int
-	slowFailure error     // error of the last attempt, if that took longer than retryWait
-	failedAt    time.Time // of slowFailure
-	idle        []*session
-	tunnels     int // open ones
-	connections int
-	commands    int
+	mu            sync.Mutex
+	attempt       *attempt
+	tries         int
+	slowFailure   error        // error of the last attempt, if that took longer than retryWait
+	hasJustFailed *atomic.Bool // true for retryWait after slowFailure
+	idle          []*session
+	tunnels       int // open ones
+	connections   int
+	commands      int
 
 	unitChanges atomic.Int64 // calls of systemctl that may have changed a unit
 }
@@ -102,9 +102,9 @@ func (l *link) connect(ctx context.Context) (*attempt, error) {
 		l.attempt = a
 		go l.try(a, l.make)
 	}
-	failed, failedAt := l.slowFailure, l.failedAt
+	failed, hasJustFailed := l.slowFailure, l.hasJustFailed
 	l.mu.Unlock()
-	if failed != nil && time.Since(failedAt) < retryWait {
+	if failed != nil && hasJustFailed.Load() {
 		return nil, failed
 	}
 	var enough <-chan time.Time
@@ -137,7 +137,10 @@ func (l *link) try(a *attempt, dial func(*attempt)) {
 	l.slowFailure = nil
 	if wasSlow {
 		l.slowFailure = a.err
-		l.failedAt = time.Now()
+		hasJustFailed := new(atomic.Bool)
+		hasJustFailed.Store(true)
+		time.AfterFunc(retryWait, func() { hasJustFailed.Store(false) })
+		l.hasJustFailed = hasJustFailed
 	}
 	close(a.done)
 }
@@ -162,13 +165,14 @@ func (l *link) logIn(a *attempt) {
 		return
 	}
 	a.master = p
-	began := time.Now()
+	quick, stopQuick := context.WithTimeout(ctx, loginTurn)
+	defer stopQuick()
 	tick := time.NewTicker(glance)
 	defer tick.Stop()
 	for {
 		select {
 		case <-p.done:
-			a.err = l.explainHostKey(ctx, loginFailure(l.spec, p, time.Since(began)))
+			a.err = l.explainHostKey(ctx, loginFailure(l.spec, p, quick.Err() != nil))
 			return
 		case <-ctx.Done():
 			p.signal(syscall.SIGTERM)

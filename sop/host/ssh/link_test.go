@@ -24,7 +24,7 @@ func TestConnectingAfterAFailure(t *testing.T) {
 		err     error
 	}{
 		"sshd was not running yet":   {[]ending{refused}, 0, slowHandshake, nil},
-		"the host did not answer":    {[]ending{timedOut}, retryWait, retryWait, errEarlier},
+		"the host did not answer":    {[]ending{timedOut}, 2 * retryWait, retryWait, errEarlier},
 		"it has only just timed out": {[]ending{timedOut}, 0, 0, errEarlier},
 		"the host has booted since":  {[]ending{timedOut, refused}, 0, slowHandshake, nil},
 		"a slow connection was lost": {[]ending{timedOut, connected}, 0, slowHandshake, nil},

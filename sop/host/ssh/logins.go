@@ -81,8 +81,8 @@ func wasDropped(ssh *process) bool {
 		!textfmt.ContainsAny(said, "open failed", "forwarding failed", "Permission denied", "Host key", "timed out")
 }
 
-// loginFailure explains why ssh has ended without a connection, after some time.
-func loginFailure(s Spec, ssh *process, took time.Duration) *Unreachable {
+// loginFailure explains why ssh has ended without a connection.
+func loginFailure(s Spec, ssh *process, wasSlow bool) *Unreachable {
 	said := ssh.stderr.String()
 	switch {
 	case said != "":
@@ -93,7 +93,7 @@ func loginFailure(s Spec, ssh *process, took time.Duration) *Unreachable {
 		said = fmt.Sprintf("ssh ended without a message (%v)", ssh.cmd.ProcessState)
 	}
 	u := unreachable(s, said)
-	jumpHostGaveUp := wasDropped(ssh) && took > loginTurn
+	jumpHostGaveUp := wasDropped(ssh) && wasSlow
 	u.isSilent = jumpHostGaveUp || textfmt.ContainsAny(said, "timed out", "No route to host", "Host is down")
 	return u
 }
