@@ -326,7 +326,7 @@ func TestVerdictOnADeadPrimary(t *testing.T) {
 		res, err := g.Operator().Do(p)
 		require.ErrorAs(t, err, new(engine.PostgresError))
 		require.Equal(t, output.ExitFailed, output.ExitStatus(err, res.Changed))
-		require.Regexp(t, "NOT safe to walk away.*does not answer, and no replica streams", endingOf(p, res))
+		require.Regexp(t, "NOT safe to walk away.*does not run as the primary: it is stopped", endingOf(p, res))
 		require.Contains(t, g.Ending(p), "Go on:   x reloadConfig", "no other command is known")
 		needsAction := false
 		for _, d := range report.Diagnose(g.Examine(), advice.Caller{Embedded: true}) {
