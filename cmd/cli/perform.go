@@ -98,19 +98,26 @@ func (s *session) run(ctx context.Context, p sop.Procedure) error {
 		fmt.Fprint(s.Stdout, res.Patch)
 	}
 	if err != nil && res.Changed {
-		// A change that was in flight may have taken effect by now. Mage leaves little
-		// time after Ctrl-C; otherwise members that are down must have time to be missed.
-		limit := 800 * time.Millisecond
-		if ctx.Err() == nil {
-			limit = 3 * s.site.Deadlines[sop.Inspecting]
-		}
-		last, stop := context.WithTimeout(context.WithoutCancel(ctx), limit)
+		// A change that was in flight may have taken effect by now.
+		last, stop := context.WithTimeout(context.WithoutCancel(ctx), s.timeForLastObservation(ctx, err))
 		if v, err := s.site.Observe(last, sop.ScopeOf(p, sop.Scope{AllHosts: true, Subjects: sop.SubjectsOf(p)})); err == nil {
 			res.View = v
 		}
 		stop()
 	}
 	return s.finish(p, res, err)
+}
+
+// timeForLastObservation limits the observation after a run has failed. If it takes longer, the run's own is used.
+func (s *session) timeForLastObservation(ctx context.Context, failure error) time.Duration {
+	refusal, isRefused := errors.AsType[*sop.Refusal](failure)
+	switch {
+	case ctx.Err() != nil: // Mage leaves little time after Ctrl-C
+		return 800 * time.Millisecond
+	case isRefused && refusal.Safeguard == "postgres-leader": // a database is down until the user has read the choices
+		return s.site.Deadlines[sop.Looking]
+	}
+	return 3 * s.site.Deadlines[sop.Inspecting] // members that are down must have time to be missed
 }
 
 // doAndEndProgress ends the live list after a panic too, so that it does not overwrite the report. The journal
