@@ -64,7 +64,7 @@ func (k *keptKey) isDone() bool {
 // actKeepingKeys is act beside a keyKeeper, if the plan has a key to keep.
 func (r *run) actKeepingKeys(ctx context.Context) error {
 	state := r.observer.Run()
-	state.SkipsWAL.Store(state.OnlyRepairs && len(resumedPrefixes(r.plan)) == 0)
+	state.SkipsWAL.Store(r.stepsNeedNoWAL())
 	defer state.SkipsWAL.Store(false)
 	r.keeper = r.newKeyKeeper()
 	if len(r.keeper.keys) == 0 {
@@ -94,6 +94,11 @@ func (r *run) actKeepingKeys(ctx context.Context) error {
 		r.observePauses(ctx)
 	}
 	return r.keeper.outcome(ctx, err)
+}
+
+// stepsNeedNoWAL reports whether the run is a repair that chooses no primary after its plan.
+func (r *run) stepsNeedNoWAL() bool {
+	return r.observer.Run().OnlyRepairs && len(resumedPrefixes(r.plan)) == 0
 }
 
 func (r *run) newKeyKeeper() *keyKeeper {

@@ -267,6 +267,13 @@ func TestASecondRunReportsAPromotion(t *testing.T) {
 			test(c)
 		})
 	}
+	afterPowerCut(t, "after a kill", func(c powerCut) {
+		c.KillAt(startAllMembers, "start etcd")
+		c.primary.StopPatroni()
+		c.startByHand()
+		require.Equal(c.T, c.replica.Name, c.leaderLater())
+		require.ErrorContains(c.T, c.runAgain().err, "was promoted")
+	})
 	row("until the rows are given up", func(c powerCut) {
 		for range 2 {
 			end := c.runAgain()
@@ -310,6 +317,7 @@ func TestTheKeepersWritesPassTheGate(t *testing.T) {
 		c.after(20*time.Second, c.reconnect)
 		c.MustAs(c.op, startAllMembers)
 		require.JSONEq(c.T, `{"optime":5000}`, status(c))
+		require.NotContains(c.T, c.op.Transcript(), "going on under a pause")
 		require.Regexp(c.T, "(?s)recorded +correct the position of pg-test.*answered +correct the position", c.op.Transcript())
 	})
 	afterPowerCut(t, "it needs the lock", func(c powerCut) {

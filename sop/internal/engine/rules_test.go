@@ -84,6 +84,29 @@ func TestEveryActionPassesTheGate(t *testing.T) {
 	}
 }
 
+func TestWhichActionsNeedTheLockInTheCluster(t *testing.T) {
+	row := func(situation string, site *Site, change func(r *run), want bool) {
+		r := newStubRun(t, site.View())
+		r.observer.Run().Lock.Store(nil)
+		change(r.run)
+		err := r.checkLock(t.Context(), []numberedStep{{}})
+		require.Equal(t, want, err != nil, "%s: %v", situation, err)
+	}
+	asKeeper := func(r *run) { r.isKeeper = true }
+	row("a step during an election", Voters(3).Unconfirmed(), func(*run) {}, true)
+	row("the keeper, if the run began during one", Voters(3).Unconfirmed(), asKeeper, false)
+	row("the keeper otherwise", Voters(3), asKeeper, true)
+	row("a plan without a cluster", Voters(3), func(r *run) { r.plan.NoCluster = true }, false)
+	row("one that only reads", Voters(3), func(r *run) { r.plan.ReadOnly = true }, false)
+}
+
+func TestOnlyARepairSkipsTheWAL(t *testing.T) {
+	r := newStubRun(t, Voters(3).View())
+	require.False(t, r.stepsNeedNoWAL())
+	r.observer.Run().OnlyRepairs = true
+	require.True(t, r.stepsNeedNoWAL())
+}
+
 func TestRollbackRestartsNoMemberAtTheCostOfTheQuorum(t *testing.T) {
 	r := newStubRun(t, Voters(3).Stop(B).View())
 	require.ErrorContains(t, r.applyUndo(t.Context(), r.view, C, etcdOnC(host.Restart)), "would lose the quorum")

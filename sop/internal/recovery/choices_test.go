@@ -64,3 +64,21 @@ func TestTheListOfInstancesShowsTheLag(t *testing.T) {
 		"c on c: replica that may be running, timeline 1, at 0/5; 4 B behind b",
 	}, pausedWith(scope, view.Pause{}).Describe())
 }
+
+func TestWhenALagIsKnown(t *testing.T) {
+	row := viewtest.RowsOf(t, func(pair [2]Instance) string {
+		lag, _ := pair[0].lagBehind(pair[1])
+		return lag
+	})
+	behind, ahead := instance("a stopped replica", 1, 5), instance("b stopped replica", 1, 9)
+	row("it is behind", [2]Instance{behind, ahead}, "4 B")
+	row("its end is not known", [2]Instance{instance("a stopped replica uninspected", 1, 5), ahead}, "")
+	row("that of the other is not", [2]Instance{behind, instance("b stopped replica uninspected", 1, 9)}, "")
+	row("the other is another database", [2]Instance{behind, instance("b stopped replica foreign", 1, 9)}, "")
+}
+
+func TestOnlyARunningPatroniHasToReloadItsTags(t *testing.T) {
+	require.Contains(t, tagsForbidPromotion.commands(instance("b running replica", 1, 9))[0].Shell, " reload ")
+	require.Empty(t, tagsForbidPromotion.commands(instance("b stopped replica", 1, 9)))
+	require.Empty(t, patroniFileIsUnusable.commands(instance("b running replica", 1, 9)))
+}
