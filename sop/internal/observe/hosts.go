@@ -84,7 +84,10 @@ func (s *Observer) observeHost(ctx context.Context, v view.View, spec inventory.
 		return in.known
 	}
 
-	s.connect(ctx, conn)
+	if err := in.connectUnlessDead(ctx, conn); err != nil {
+		in.result.Problem = problemText(err)
+		return in.result
+	}
 	limited, stop := context.WithTimeout(ctx, s.timeoutOf(q))
 	defer stop()
 	if err := in.ask(ctx, limited, conn, q); err != nil {
