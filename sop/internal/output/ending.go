@@ -204,7 +204,10 @@ func (o Ending) reason(diagnosed bool, formatRefusal func(*plan.Refusal) string)
 		return strings.TrimPrefix(textfmt.WrapText(word, "  ", o.Err.Error()), word)
 	}
 	if o.awaitsChoice() { // the choices follow
-		return formatRefusal(&plan.Refusal{Safeguard: r.Safeguard, Host: r.Host, Found: r.Found, Changed: r.Changed})
+		brief := plan.RefusalSpec{Host: r.Host, Found: r.Found}.Build()
+		brief.Safeguard = r.Safeguard // in the spec, it would add the safeguard's command
+		brief.Changed = r.Changed
+		return formatRefusal(brief)
 	}
 	shown := *r
 	aboutCluster := []string{
