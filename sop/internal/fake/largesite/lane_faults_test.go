@@ -144,10 +144,8 @@ func TestHostDiesWhilePatronisAreStopped(t *testing.T) {
 		s.CutPowerOfDatabases()
 		s.atStep(plan.StepStopPatroni, func() { s.Clusters[2].Machines[2].On = false })
 		require.Error(s.T, s.run(procedure.DisarmAlarm{}))
-		require.Empty(s.T, s.Clusters[0].Leader, "the other clusters wait for the next run")
-		s.prepare = nil
-		require.NoError(s.T, s.run(procedure.DisarmAlarm{}))
 		s.requirePrimaries(s.Clusters[:2])
+		require.Empty(s.T, s.Clusters[2].Leader, "only the cluster of that host waits for the next run")
 	})
 }
 
