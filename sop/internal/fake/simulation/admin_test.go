@@ -99,6 +99,7 @@ func (s *simulation) runRemedies(found []diagnose.Diagnosed, running []*fake.Pro
 			unknown := unknownToStatus{data: !hadRoot}
 			unknown.rejoined = a.Calls("removeMember") && down[a.Operand()] && s.World.Machines[a.Operand()].Linked()
 			sent := len(s.World.Sent)
+			hasStartedBefore := s.startedOutOfSight() > unseen // its start may time out while the command runs
 			err := s.run(a, 0)
 			if err == nil {
 				untouched = untouched && a.Calls("forgetHost", "snapshot")
@@ -109,7 +110,7 @@ func (s *simulation) runRemedies(found []diagnose.Diagnosed, running []*fake.Pro
 			}
 			isNew := func(p *fake.Process) bool { return !slices.Contains(running, p) }
 			unknown.started = untouched && len(s.World.Sent) == sent && slices.ContainsFunc(s.running(), isNew)
-			unknown.startedOutOfSight = s.startedOutOfSight() > unseen
+			unknown.startedOutOfSight = hasStartedBefore || s.startedOutOfSight() > unseen
 			if !s.excuses(a, err, unknown) {
 				s.violates(adviceAllowed, "%s: %s: %v", d.Rule.ID, a.Target, err)
 			}
