@@ -113,8 +113,11 @@ func (s Sources) isAboutToPromote() bool {
 }
 
 // byWorker finds what Patroni has no state for. pg_rewind and initdb run a server in single-user mode themselves,
-// so they come first.
+// so they come first. None of them works under a postmaster, so one that is seen beside it has another directory.
 func byWorker(s Sources) (State, bool) {
+	if server := s.Processes.Server; server.exists() && server != SingleUserServer {
+		return State{}, false
+	}
 	for _, row := range []struct {
 		work     Work
 		activity Activity
@@ -179,7 +182,7 @@ func byServer(s Sources) (State, bool) {
 		return s.serving(dcs.RolePrimary, "its postmaster runs, and is not in recovery"), true
 	case isUp && p.HasStartup && (p.IsStandby || p.PromotionRequest.Exists):
 		return s.serving(s.standbyRole(), "its postmaster runs in recovery"), true
-	case p.IsStandby:
+	case p.IsStandby && !isUp:
 		state.Activity = Starting
 		state.Evidence = "its postmaster runs, and accepts no connections yet"
 	case p.HasStartup:

@@ -127,6 +127,7 @@ func TestClassify(t *testing.T) {
 	row("it runs a crash recovery first", reporting("stopped", "primary", "worker rewind 9\n"+singleUser), Rewinding, no, endsByItself)
 	row("it has outlived Patroni", withoutPatroni(rewinds), Rewinding, no, endsByItself)
 	row("it is seen without root", reporting("stopped", "primary", "worker rewind 7\n"+hidden), Rewinding, no, endsByItself)
+	row("a copy of a primary is made on its host", withoutPatroni("worker basebackup 7\n"+primaryUp), Primary, yes, stays)
 	row("single-user mode", reporting("stopped", "primary", singleUser), CrashRecovery, no, endsByItself)
 	row("a crashed primary is started", reporting("starting", "primary", primaryReplay), CrashRecovery, notYet, endsByItself)
 	row("a primary has no child yet", withoutPatroni("server starting 0\n"), Starting, notYet, endsByItself)
@@ -136,6 +137,7 @@ func TestClassify(t *testing.T) {
 	row("pg_basebackup has outlived Patroni", withoutPatroni("worker basebackup 7\n"+halfACopy), TakingBaseBackup, no, endsByItself)
 
 	row("the checkpoint before a restart", reporting("restarting", "primary", primaryUp), Restarting, yes, endsByItself)
+	row("between the stop and the start", reporting("restarting", "primary", justStopped), Restarting, no, endsByItself)
 	row("a restart that cannot be seen", reporting("restarting", "primary", hidden), Restarting, maybe, endsByItself)
 	row("a copy that cannot be seen", reporting("creating replica", "replica", hidden), TakingBaseBackup, no, endsByItself)
 	row("a shutdown outlasts Patroni", withoutPatroni(shutsDown), Stopping, no, endsByItself)
@@ -144,6 +146,8 @@ func TestClassify(t *testing.T) {
 	row("between two actions of Patroni", reporting("stopped", "demoted", justStopped), Stopped, no, endsByItself)
 	row("it archives WAL before a rewind", reporting("stopped", "demoted", "worker other 5\n"+longStopped), Starting, no, endsByItself)
 	row("it only runs pg_controldata", reporting("stopped", "demoted", "worker other 0\n"+longStopped), Failed, no, stays)
+	row("its first start has failed", reporting("start failed", "uninitialized", hidden), Failed, no, stays)
+	row("an unknown state without data", reporting("unknown", "uninitialized", hidden), Unknown, maybe, stays)
 	row("it is paused", reporting("stopped", "primary", justStopped, paused, holdsKey), Stopped, no, stays)
 	row("it has no etcd", reporting("stopped", "primary", longStopped, lostEtcd), Stopped, no, stays)
 	row("system ID is invalid", reporting("stopped", "replica", "worker other 5\n"+halfACopy), Failed, no, stays)
@@ -155,14 +159,59 @@ func TestClassify(t *testing.T) {
 	row("standby.signal beside a primary", withoutPatroni(primaryUp+"standby file 0\n"), Primary, yes, stays)
 	row("hot_standby is off", withoutPatroni("server standby 9\nchild startup 0\nstandby file 0\n"), Replica, no, stays)
 	row("the titles show no role", withoutPatroni("server ready 600\n"), Unknown, maybe, stays)
+	row("nor beside standby.signal", withoutPatroni("server ready 600\nstandby file 0\n"), Unknown, maybe, stays)
 	row("a suspended postmaster", withoutPatroni("server suspended 0\n"), Unknown, maybe, stays)
 	row("nothing runs", withoutPatroni(longStopped), Stopped, no, stays)
 	row("nothing could be read", withoutPatroni(hidden), Unknown, maybe, stays)
 
+	row("Patroni has no key either", withOnlyAKey("", "", longStopped), Stopped, no, stays)
 	row("only the key says primary", withOnlyAKey("running", "primary", hidden), Primary, yes, stays)
 	row("the key outlives the primary", withOnlyAKey("running", "primary", justStopped), Stopped, no, endsByItself)
 	row("the key outlives Patroni", Sources{Key: dcs.MemberKey{State: "running", Role: "primary"}}, Unknown, maybe, stays)
 	row("only the key knows the standby leader", withOnlyAKey("running", "standby_leader", replicaUp), StandbyLeader, no, stays)
+}
+
+func TestWhatFollowsFromAState(t *testing.T) {
+	row := func(name string, s Sources, want ...string) {
+		state := Classify(s)
+		var got []string
+		for property, holds := range map[string]bool{
+			"serves": state.Serves(), "leads": state.Leads(), "under Patroni": state.LeadsUnderPatroni(),
+			"server": state.HasServer, "down": state.IsDown(), "copied": state.ReplacesData(),
+		} {
+			if holds {
+				got = append(got, property)
+			}
+		}
+		require.ElementsMatch(t, want, got, name)
+		require.Equal(t, state.ReplacesData(), state.LostByStop() != "", name)
+	}
+	row("a primary", reporting("running", "primary", notRead), "serves", "leads", "under Patroni", "server")
+	row("without its Patroni", withoutPatroni(primaryUp), "serves", "leads", "server")
+	row("a standby leader", reporting("running", "standby_leader", notRead), "serves", "leads", "under Patroni", "server")
+	row("a replica", reporting("running", "replica", notRead), "serves", "server")
+	row("a crash recovery", withoutPatroni(singleUser), "server")
+	row("stopped", withoutPatroni(longStopped), "down")
+	row("failed", withoutPatroni(halfACopy), "down")
+	row("without data", withoutPatroni(emptyDir), "down")
+	row("a rewind", withoutPatroni(rewinds), "copied")
+	row("a base backup", reporting("creating replica", "replica", emptyDir), "copied")
+	row("a bootstrap", reporting("initializing new cluster", "uninitialized", emptyDir), "copied")
+	row("unknown", withoutPatroni(hidden))
+}
+
+func TestWhichReportNeedsTheProcesses(t *testing.T) {
+	require.False(t, NeedsProcesses(reporting("running", "primary", notRead).Report))
+	require.False(t, NeedsProcesses(reporting("running", "replica", notRead, streaming).Report))
+	require.True(t, NeedsProcesses(reporting("running", "replica", notRead).Report), "it may be promoting")
+	require.True(t, NeedsProcesses(reporting("stopped", "primary", notRead).Report), "that is only its last role")
+}
+
+func TestTheEndOfARecoveryHasBothChildren(t *testing.T) {
+	for _, said := range []string{"child startup 0\nchild walwriter 0\n", "child walwriter 0\nchild startup 0\n"} {
+		require.True(t, found(said).HasStartup, said)
+		require.True(t, found(said).HasWALWriter, said)
+	}
 }
 
 func TestWhenAnActivityIsStalled(t *testing.T) {
@@ -175,7 +224,8 @@ func TestWhenAnActivityIsStalled(t *testing.T) {
 		"worker basebackup 61\n" + emptyDir + idle:   false, // it waits for a checkpoint
 		"worker basebackup 301\n" + emptyDir + idle:  true,
 		"server stopping 61\ndata valid 61\n" + idle: true,
-		replicaUp + idle: false,
+		"worker rewind 61\n" + emptyDir + idle:       true,
+		replicaUp + idle:                             false,
 	} {
 		require.Equal(t, want, Classify(withoutPatroni(said)).IsStalled, said)
 	}
@@ -184,6 +234,8 @@ func TestWhenAnActivityIsStalled(t *testing.T) {
 func TestAnActivityIsShownWithItsDuration(t *testing.T) {
 	require.Equal(t, "rewinding for 7s (pg_rewind runs)", Classify(withoutPatroni(rewinds)).Describe())
 	require.Equal(t, "restarting for 7s", Classify(reporting("restarting", "replica", shutsDown)).String())
+	require.Equal(t, "starting", Classify(withoutPatroni("server starting 0\n")).String())
+	require.Equal(t, "stopped", State{Activity: Stopped, Lasted: time.Minute}.String())
 	require.Equal(t, "a primary", Classify(withoutPatroni(primaryUp)).String())
 }
 
