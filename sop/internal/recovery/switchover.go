@@ -32,7 +32,11 @@ func (w *KeyWatch) mayPromoteWrongly(keys dcs.Keys, now time.Time) bool {
 		return slices.ContainsFunc(w.Instances, mayLagTooFar)
 	}
 	candidate, _ := w.named(request.Candidate)
-	return mayLagTooFar(candidate)
+	// It also wins against a replica with more rows, which would win an ordinary failover.
+	mayHaveMore := func(i Instance) bool {
+		return !i.is(w.Primary) && (!i.isComparable() || CompareWAL(i, candidate) > 0)
+	}
+	return mayLagTooFar(candidate) || slices.ContainsFunc(w.Instances, mayHaveMore)
 }
 
 // operatorsRequest returns the key "failover", unless it is empty, or a recovery has written it.
