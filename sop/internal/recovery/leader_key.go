@@ -49,8 +49,8 @@ func (d Doubt) needsRule() bool {
 
 // anyMayLead reports whether no promotion loses a row or a slot. A silent replica may lag, and its Patroni may run.
 func (r Return) anyMayLead() bool {
-	isSilentReplica := func(i Instance) bool { return i.isSilent() && i.Host != r.GivesUp }
-	return len(r.lagging()) == 0 && !slices.ContainsFunc(r.Instances, isSilentReplica)
+	mayLag := func(i Instance) bool { return i.isBeingCopied() || (i.isSilent() && i.Host != r.GivesUp) }
+	return len(r.lagging()) == 0 && !slices.ContainsFunc(r.Instances, mayLag)
 }
 
 // lagging returns the readable instances that lack something of the chosen one.

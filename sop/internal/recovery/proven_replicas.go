@@ -30,6 +30,6 @@ func (r Return) isProvenReplica(v view.View, d Doubt) bool {
 		return false
 	}
 	holder, _ := r.knownKeyHolder(v)
-	isBeingCopied := d.State().ReplacesData() || d.Data.IsUnusedCopy
-	return r.Primary.isNamed(holder) || isBeingCopied || slices.ContainsFunc(r.Instances, r.Primary.isUpstreamOf)
+	isCopy := d.isBeingCopied() || d.Data.IsUnusedCopy
+	return r.Primary.isNamed(holder) || isCopy || slices.ContainsFunc(r.Instances, r.Primary.isUpstreamOf)
 }

@@ -17,6 +17,8 @@ func busyWith(work activity.Work) func(*Instance) {
 	}
 }
 
+func patroniIsKilled(i *Instance) { i.PatroniRuns = false }
+
 func TestOnlyARealDoubtTakesTheSlowPath(t *testing.T) {
 	row := viewtest.RowsOf(t, (*outage).precaution)
 	halfACopy := func(i *Instance) { i.Data.IsUnusedCopy = true }
@@ -28,6 +30,9 @@ func TestOnlyARealDoubtTakesTheSlowPath(t *testing.T) {
 	o := stoppedEtcd
 	row("a replica has no data, and another follows the primary", o().c("empty"), "keep start")
 	row("and that one has all rows", o().b(aReplica, followsA, caughtUp).c("empty"), "keep start")
+	demoted := func() *outage { return o().a(aReplica, startedAt(1)).b(aReplica, followsA, caughtUp) }
+	row("an excused replica has no data", demoted().c("empty"), "leave")
+	row("it may have an old copy soon", demoted().c("empty", busyWith(activity.BaseBackup)), "keep")
 	row("its control file is damaged", o().c("empty", damaged), "keep start")
 	row("it may run", o().c("empty", damaged, mayRun), "hold a b c doubt")
 	row("its WAL cannot be read", o().c(unmeasured, followsA), "keep start")
@@ -51,7 +56,10 @@ func TestOnlyARealDoubtTakesTheSlowPath(t *testing.T) {
 func TestARepairStopsNoPatroniThatReplacesItsData(t *testing.T) {
 	row := viewtest.RowsOf(t, (*outage).precaution)
 	o := func() *outage { return stoppedEtcd().full("leader", "a") }
-	row("it rewinds", o().c("empty", busyWith(activity.Rewind)), "hold b")
-	row("it takes a base backup", o().c("empty", busyWith(activity.BaseBackup)), "hold b")
+	row("it rewinds", o().c("empty", busyWith(activity.Rewind)), "hold b ask")
+	row("it takes a base backup", o().c("empty", busyWith(activity.BaseBackup)), "hold b ask")
+	row("no other Patroni runs", o().b("empty", busyWith(activity.BaseBackup)), "hold ask")
+	row("no instance has rows yet", o().a("empty").b("empty", busyWith(activity.Initdb)), "nothing")
+	row("the copy has outlived its Patroni", o().c("empty", busyWith(activity.BaseBackup), patroniIsKilled), "hold b c")
 	row("it only replays its WAL", o().c(aDownReplica, followsA, busyWith(activity.SingleUser)), "hold b c")
 }

@@ -136,7 +136,7 @@ func (s Scope) returnAfter(v view.View, repair Repair) Return {
 		toHold := Scope{Instances: filter(r.Instances, r.mustBeHeld)}
 		if hasHolds || toHold.hasPatroniOn() {
 			r.Precaution = HoldFirst
-			r.Hold = toHold.Instances
+			r.holdUnlessCopying(toHold.Instances)
 		}
 	}
 	return r
@@ -236,8 +236,10 @@ func (s Scope) canLoseRows(v view.View, repair Repair) bool {
 	if len(s.Instances) < 2 || s.knownConfig(v).IsStandbyCluster() {
 		return false
 	}
-	return slices.ContainsFunc(s.Instances, func(i Instance) bool {
-		return s.getsEtcdBack(v, repair, i) && i.hasData() && !s.hasOtherDatabase(i)
+	hasRows := slices.ContainsFunc(s.Instances, Instance.hasData)
+	return hasRows && slices.ContainsFunc(s.Instances, func(i Instance) bool {
+		mayBePromoted := i.hasData() || i.isBeingCopied()
+		return s.getsEtcdBack(v, repair, i) && mayBePromoted && !s.hasOtherDatabase(i)
 	})
 }
 
@@ -346,14 +348,33 @@ func (i Instance) isUpstreamOf(replica Instance) bool {
 	return i.Host == replica.upstreamHost || slices.Contains([]string{i.Host, i.advertisedHost()}, replica.Data.Upstream)
 }
 
-// mustBeHeld spares the chosen instance if nothing speaks against it, every primary that may run, and every
-// instance that a stop would damage. A Patroni that is stopped already is held too if a reboot would start it.
+// mustBeHeld spares the chosen instance if nothing speaks against it, and every primary that may run. A Patroni
+// that is stopped already is held too if a reboot would start it.
 func (r Return) mustBeHeld(i Instance) bool {
-	if r.IsChosen(i) || i.MayRunAsPrimary() || i.State().LostByStop() != "" {
+	if r.IsChosen(i) || i.MayRunAsPrimary() {
 		return false
 	}
 	startsAtBoot := i.Config.Unit != "" && !i.isDisabled
 	return !i.PatroniIsOff() || startsAtBoot
+}
+
+// isBeingCopied is true for an instance that has no usable data now, and may become a replica at any moment.
+func (i Instance) isBeingCopied() bool { return i.State().ReplacesData() }
+
+// holdUnlessCopying leaves a Patroni running whose stop would destroy something, because etcd cannot wait for the end
+// of a copy. A repair stores its pause right after the quorum. PauseOnRequest stores none, so it spares no Patroni.
+func (r *Return) holdUnlessCopying(instances []Instance) {
+	for _, i := range instances {
+		if i.PatroniIsOff() || !i.isBeingCopied() {
+			r.Hold = append(r.Hold, i)
+			continue
+		}
+		if r.Risk != "" {
+			r.Risk += ". "
+		}
+		r.Risk += fmt.Sprintf("%s is %s, so its Patroni is not stopped. If etcd is back before this run has stored "+
+			"the pause, that instance may be promoted without the last rows", i, i.State().Activity)
+	}
 }
 
 // NeedsRestart reports whether a Patroni runs without reading the pause, and would read it after a restart.

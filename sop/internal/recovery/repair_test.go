@@ -318,6 +318,7 @@ func TestPauseOnRequest(t *testing.T) {
 	row("etcd serves", newOutage().serving(), "pause")
 	row("the v2 API", newOutage().serving().b(aReplica, onV2API), "refused")
 	row("etcd is away", newOutage(), "hold b")
+	row("a copy may end before the repair", newOutage().c("empty", busyWith(activity.BaseBackup)), "hold a b c doubt")
 	row("a primary serves without it", newOutage().a("running primary"), "refused")
 	row("the primary's host may come back", newOutage().a("silent"), "hold b doubt")
 	row("a replica's host may come back", newOutage().a(aReplica, startedAt(1)).b("silent"), "hold")

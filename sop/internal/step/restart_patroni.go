@@ -26,7 +26,7 @@ func (s pausedScope) restartLockedOut(v view.View, instances []recovery.Instance
 		if !s.NeedsRestart(v, i) || s.holds(i) || isLeftAlone(v, i) {
 			continue
 		}
-		if restartStopsPrimary(i) && !isStranded(v, i) {
+		if restartDoesHarm(i) && !isStranded(v, i) {
 			continue
 		}
 		isDone := s.needsNoRestart(v, i)
@@ -70,7 +70,12 @@ func restartStopsPrimary(i recovery.Instance) bool {
 	return i.MayRunAsPrimary() && !i.RestartSparesPostgres()
 }
 
-// needsNoRestart holds once a Patroni reads the pause or has another process, and while a restart may stop writes.
+// restartDoesHarm includes a copy that is under way. The safeguard against that would refuse the whole repair.
+func restartDoesHarm(i recovery.Instance) bool {
+	return restartStopsPrimary(i) || i.State().LostByStop() != ""
+}
+
+// needsNoRestart holds once a Patroni reads the pause or has another process, and while a restart may do harm.
 func (s pausedScope) needsNoRestart(before view.View, planned recovery.Instance) plan.Condition {
 	pid := unitOfPatroni(before, planned).PID
 	hasConsent := hasConsentForRestart(before, planned)
@@ -79,7 +84,8 @@ func (s pausedScope) needsNoRestart(before view.View, planned recovery.Instance)
 		now := unitOfPatroni(v, planned).PID
 		wasRestarted := now != 0 && now != pid
 		mayStopWrites := restartStopsPrimary(i) || p.WhyPrimaryMayServe() != ""
-		if wasRestarted || !p.NeedsRestart(v, i) || (mayStopWrites && !hasConsent) {
+		hasBegunCopy := i.State().LostByStop() != "" && !isStranded(v, planned)
+		if wasRestarted || !p.NeedsRestart(v, i) || (mayStopWrites && !hasConsent) || hasBegunCopy {
 			return nil
 		}
 		return fmt.Errorf("Patroni of %s has not read the pause from etcd", i)

@@ -1,0 +1,40 @@
+package procedure_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
+)
+
+func TestACopyHoldsUpNoRepair(t *testing.T) {
+	inOutage(t, "a replica takes a base backup", loseKeysAndQuorum, func(s site) {
+		s.silencePrimaries()
+		s.replica().Patroni.Down = true
+		s.replica().Patroni.Processes = "worker basebackup 9\nserver none 0"
+		isRefused := func(p plan.Procedure) (plan.Plan, bool) {
+			pl, v, err := s.admin().Runner.Explain(s.T.Context(), p)
+			require.NoError(s.T, err)
+			for _, need := range pl.Needs {
+				if need.Name == safeguard.PatroniBusy && need.Holds(v) != nil {
+					return pl, true
+				}
+			}
+			return pl, false
+		}
+
+		_, refused := isRefused(pausePatroni)
+		require.True(s.T, refused, "nothing would keep that replica from being promoted during a repair by hand")
+
+		pl, refused := isRefused(startAll)
+		require.False(s.T, refused)
+		require.Len(s.T, hostsWithStep(pl, plan.StepPausePatroni), 2)
+		require.NotContains(s.T, hostsWithStep(pl, plan.StepStopPatroni), fake.PgHosts[0])
+		require.NotContains(s.T, hostsWithStep(pl, plan.StepRestartPatroni), fake.PgHosts[0])
+		require.Contains(s.T, strings.Join(plan.QuestionOf(pl), ""), "so its Patroni is not stopped")
+	})
+}
