@@ -107,7 +107,7 @@ func (s State) String() string {
 	case s.Activity == Failed:
 		return "in a failed state"
 	case s.EndsByItself() && s.Lasted >= time.Second:
-		return string(s.Activity) + " for " + s.Lasted.String()
+		return string(s.Activity) + " for the last " + s.Lasted.String()
 	}
 	return string(s.Activity)
 }

@@ -105,6 +105,8 @@ type Processes struct {
 	QuietFor time.Duration
 	// IsIdle is set if no file has changed for StallTime, and the processes did nothing while they were watched.
 	IsIdle bool
+	// SuspendedPID is one of those processes that a signal has suspended, or "".
+	SuspendedPID string
 
 	// Problem says why Server is not known, as a clause.
 	Problem string
@@ -150,6 +152,8 @@ func (p *Processes) addLine(fields []string) {
 		p.PromotionRequest.Age = age
 	case "idle":
 		p.IsIdle = true
+	case "suspended":
+		p.SuspendedPID = word
 	case "hidden":
 		p.Problem = "its data directory could not be read"
 	}

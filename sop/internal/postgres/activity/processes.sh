@@ -164,7 +164,11 @@ print_idle() {
 	[ "$idle_seconds" != 0 ] && [ -n "$watched" ] && has_no_new_file || return 0
 	before=$(work_done)
 	sleep 1
-	[ "$before" != "$(work_done)" ] || echo 'idle instance 0'
+	[ "$before" = "$(work_done)" ] || return 0
+	echo 'idle instance 0'
+	for pid in $watched; do
+		! read_stat "$pid" || [ "$state" != T ] || echo "suspended $pid 0"
+	done
 }
 
 [ "$patroni" = 0 ] || print_children_of_patroni "$patroni"

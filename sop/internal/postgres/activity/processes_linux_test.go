@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"syscall"
 	"testing"
 	"time"
 
@@ -68,6 +69,14 @@ func TestWhoseWorkerItIs(t *testing.T) {
 
 	startScript(t, "renamed", "read -r _", "-D", dir, "--source-server", "host=a")
 	require.Contains(t, runScript(t, Instance{PatroniPID: os.Getpid()}, 0).Workers, Rewind, "it is a child of Patroni")
+}
+
+func TestASuspendedWorkerIsNamed(t *testing.T) {
+	testenv.Slow(t)
+	dir := t.TempDir()
+	worker := startScript(t, "pg_rewind", "read -r _", "-D", dir, "--source-server", "host=a").Process
+	require.NoError(t, worker.Signal(syscall.SIGSTOP))
+	require.Equal(t, strconv.Itoa(worker.Pid), runScript(t, Instance{DataDir: dir}, 60).SuspendedPID)
 }
 
 func TestOnlyAWorkerThatDoesNothingIsIdle(t *testing.T) {

@@ -58,9 +58,9 @@ func TestAFormerPrimaryIsNotInterrupted(t *testing.T) {
 			})
 		})
 	}
-	row("a rewind", rewinding, false, `is rewinding for 1m10s \(pg_rewind runs\); wait, .* destroys the whole data directory`)
+	row("a rewind", rewinding, false, `is rewinding for the last 1m10s \(pg_rewind runs\); wait, .* destroys the whole data directory`)
 	row("a rewind that hangs", rewinding+idle, true, `makes no progress \[postgres-stalled`)
-	row("a crash recovery", singleUser, true, "in crash recovery for 9s.*postgres-diverged.*Wait while .*patronictl .* pause")
+	row("a crash recovery", singleUser, true, "in crash recovery for the last 9s.*postgres-diverged.*Wait while .*patronictl .* pause")
 	row("the moment before the rewind", "server none 0\ndata valid 2\n", true, "Patroni is about to start or rewind it")
 }
 
@@ -69,9 +69,27 @@ func TestTheHolderOfTheLeaderKeyIsNoPrimaryWhileItIsDown(t *testing.T) {
 		c.shows(c.World.Machines[pg.Leader], replaying)
 		text, needsAction := c.flatReport()
 		require.True(t, needsAction, text)
-		require.Contains(t, text, "NO PRIMARY; "+pg.Leader+" holds the leader key; "+pg.Leader+" is in crash recovery for 9s")
+		require.Contains(t, text, "NO PRIMARY; "+pg.Leader+" holds the leader key; "+pg.Leader+" is in crash recovery for the last 9s")
 		require.Regexp(t, "postgres-not-safe.*Wait while", text)
 		require.NotRegexp(t, anyInterruption, text)
+	})
+}
+
+func TestAStalledPrimaryIsTheFirstFinding(t *testing.T) {
+	inClientSite(t, func(c *remedyCase, pg *fake.Postgres) {
+		c.shows(c.World.Machines[pg.Leader], "server starting 90\nchild startup 0\n"+idle+"suspended 42 0")
+		text, _ := c.flatReport()
+		require.Contains(t, text, "Needs action: postgres-stalled, then postgres-not-safe")
+		require.Contains(t, text, "kill -CONT 42")
+	})
+}
+
+func TestWithoutRootTheProgressIsNotKnown(t *testing.T) {
+	inClientSite(t, func(c *remedyCase, pg *fake.Postgres) {
+		c.shows(c.World.Machines[pg.Leader], "hidden directory 0")
+		c.amendReplies(pg.Leader, `"state":"stopped"`, `"state":"restarting"`)
+		text, _ := c.flatReport()
+		require.Regexp(t, "is restarting .* needs -sudo.*Wait while .* etcdrill status -sudo", text)
 	})
 }
 

@@ -57,12 +57,30 @@ func instancesWhere(v view.View, holds func(activity.State) bool) (all []recover
 
 func isUnderWay(s activity.State) bool { return s.EndsByItself() && !s.IsStalled }
 
+const notWatched = "its progress was not checked, which needs -sudo"
+
+// isWatched reports whether the observation would have shown that an activity is stalled.
+func isWatched(v view.View, i recovery.Instance) bool {
+	return processesOf(v, i).Server != activity.UnknownServer
+}
+
+func processesOf(v view.View, i recovery.Instance) activity.Processes {
+	return view.InstanceSources(v, view.HostOrZero(v, i.Host), i.Config).Processes
+}
+
+func hasLeadingSibling(v view.View, i recovery.Instance) bool {
+	return slices.ContainsFunc(recovery.Siblings(v, i), func(other recovery.Instance) bool { return other.State().Leads() })
+}
+
 func busyInstances(v view.View) (all []advice.Finding) {
 	for _, i := range instancesWhere(v, isUnderWay) {
 		f := advice.Finding{Host: i.Host, Message: fmt.Sprintf("%s is %s", i, i.State().Describe())}
 		f.Message += "; wait, and do not stop its Patroni"
 		if lost := i.State().LostByStop(); lost != "" {
 			f.Message += ", because that destroys " + lost
+		}
+		if !isWatched(v, i) {
+			f.Message += "; " + notWatched
 		}
 		f.AddText(waitFor(i))
 		all = append(all, f)
@@ -77,6 +95,17 @@ func stalledInstances(v view.View) (all []advice.Finding) {
 		f.Instruct("Find out what it waits for, such as " + usualObstacle(state.Activity) + ". It goes on once that is repaired.")
 		if lost := state.LostByStop(); lost != "" {
 			f.Add("A stop of its Patroni destroys " + lost + ".")
+		}
+		if state.Writes == activity.WillAcceptWrites && state.Activity != activity.Promoting {
+			f.Add("After primary_start_timeout, Patroni may promote a replica, which can lack rows.")
+		}
+		if !hasLeadingSibling(v, i) {
+			f.Severity = advice.SeverityError
+		}
+		if pid := processesOf(v, i).SuspendedPID; pid != "" {
+			f.Cause = "A signal has suspended its process " + pid + "."
+			resume := advice.RunOnHost(i.Host, shell.Join("kill", "-CONT", pid))
+			f.Advice = advice.Steps{advice.Do(resume).OnlyIf("that process was not suspended on purpose")}
 		}
 		adviseLog(&f, i)
 		all = append(all, f)
@@ -167,11 +196,17 @@ func waitForActivities(v view.View, all []Diagnosed) {
 	for _, i := range instancesWhere(v, activity.State.EndsByItself) {
 		for n := range all {
 			d := &all[n]
-			if d.isSymptomOf(v, i) {
-				d.Cause = fmt.Sprintf("The likely cause is that %s is %s.", i, i.State().Activity)
-				d.Advice = advice.Steps{waitFor(i)}
-			} else {
-				d.spare(i)
+			d.spare(i)
+			if !d.isSymptomOf(v, i) {
+				continue
+			}
+			d.Cause = fmt.Sprintf("The likely cause is that %s is %s.", i, i.State().Activity)
+			if i.State().IsStalled { // its choices stay, because waiting may not help
+				continue
+			}
+			d.Advice = advice.Steps{waitFor(i)}
+			if !isWatched(v, i) {
+				d.Advise(advice.Do(advice.StatusAsRoot()).Afterwards())
 			}
 		}
 	}
@@ -187,9 +222,7 @@ func (d Diagnosed) isSymptomOf(v view.View, i recovery.Instance) bool {
 	}
 	state := i.State()
 	needsLeader := state.Activity == activity.Rewinding || state.Activity == activity.TakingBaseBackup
-	leads := func(other recovery.Instance) bool { return other.State().Leads() }
-	mayBringPrimary := !i.PatroniIsOff() && !needsLeader && !state.IsStalled
-	return mayBringPrimary && !slices.ContainsFunc(recovery.Siblings(v, i), leads)
+	return !i.PatroniIsOff() && !needsLeader && !hasLeadingSibling(v, i)
 }
 
 func waitFor(i recovery.Instance) advice.Text {

@@ -85,10 +85,10 @@ func adviseRESTEdit(v view.View, f *advice.Finding, r census.Instance) {
 	c := clientsOf(v).withFile(r.Host, r.Config.Path)
 	if file := r.Config.RESTVariablesFile(c.host.Facts); file != "" {
 		f.Add("Variables override Patroni's file. Patroni reads them at its next start; pause it before a restart.")
-		f.Advise(advice.Do(editFile(r.Host, file)))
+		f.Advise(advice.Do(editFile(r.Host, file)).Afterwards())
 		return
 	}
-	f.Advise(advice.Do(editFile(r.Host, r.Config.Path), c.reload()))
+	f.Advise(advice.Do(editFile(r.Host, r.Config.Path), c.reload()).Afterwards())
 }
 
 // lacksCtlCertificate is false for a Patroni before 3.1, which presents the API's own certificate instead.

@@ -46,6 +46,8 @@ type PostgresStatus struct {
 	unchecked []string // the hosts whose Patroni reports no problem, but was not probed
 	unread    []string // those of Unanswered that could not be inspected
 	keyless   []string // the hosts whose Patroni has no key in this etcd
+	// apiNeedsRoot and apiUnusable are those of Unanswered whose REST API listens, and could not be asked.
+	apiNeedsRoot, apiUnusable []string
 	// unconfirmed are the hosts whose Patroni shows neither that it uses etcd nor that it has lost it.
 	unconfirmed []string
 }
@@ -106,6 +108,11 @@ func (s *PostgresStatus) addPatroni(v view.View, p health.PostgresView, h view.H
 	}
 	if !answers {
 		s.Unanswered = append(s.Unanswered, h.Name)
+		if obstacle, exists := view.RESTObstacleOf(v, h, view.ManagedPatroni(h)); obstacle.NeedsRoot {
+			s.apiNeedsRoot = append(s.apiNeedsRoot, h.Name)
+		} else if exists {
+			s.apiUnusable = append(s.apiUnusable, h.Name)
+		}
 		return
 	}
 	switch use {
@@ -173,7 +180,10 @@ func (s PostgresStatus) text() string {
 	add(len(s.WithoutEtcd) == 0 && len(s.unchecked) > 0, "Patroni's access to etcd not checked")
 	add(len(s.WithoutEtcd) > 0, "Patroni cannot use etcd on "+strings.Join(s.WithoutEtcd, ", "))
 	add(len(s.keyless) > 0, "Patroni has no key in this etcd on "+strings.Join(s.keyless, ", "))
-	silent := slices.DeleteFunc(slices.Clone(s.Unanswered), func(h string) bool { return slices.Contains(s.unread, h) })
+	explained := slices.Concat(s.unread, s.apiNeedsRoot, s.apiUnusable)
+	silent := slices.DeleteFunc(slices.Clone(s.Unanswered), func(h string) bool { return slices.Contains(explained, h) })
+	add(len(s.apiNeedsRoot) > 0, "Patroni was not asked on "+strings.Join(s.apiNeedsRoot, ", ")+", because that needs -sudo")
+	add(len(s.apiUnusable) > 0, "Patroni's REST API cannot be used on "+strings.Join(s.apiUnusable, ", "))
 	add(len(silent) > 0, "Patroni does not answer on "+strings.Join(silent, ", "))
 	add(len(s.unread) > 0, strings.Join(s.unread, ", ")+" not inspected")
 	add(s.Paused, "paused")
