@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/activity"
 )
@@ -51,6 +53,29 @@ func TestOnlyARealDoubtTakesTheSlowPath(t *testing.T) {
 	lockout := func() *outage { return newOutage().serving() }
 	row("under a pause, the keys excuse a standby", lockout().c(unmeasured, followsA), "pause")
 	row("but none that is ahead", lockout().c(unmeasured+" nofailover", followsA, ahead), "pause doubt")
+}
+
+func TestWhichInstanceIsAnUnmeasuredStandby(t *testing.T) {
+	row := viewtest.RowsOf(t, Instance.isUnmeasuredStandby)
+	c := func(words string, changes ...func(*Instance)) Instance {
+		return newOutage().c(words, append(changes, followsA)...).instances[2]
+	}
+	const unmeasured = "stopped replica uninspected"
+	row("its WAL cannot be read", c(unmeasured), true)
+	row("it can", c(aDownReplica), false)
+	row("it has written that WAL itself", c(unmeasured, func(i *Instance) { i.Data.InRecovery = false }), false)
+	row("its control file is damaged", c(unmeasured, func(i *Instance) { i.Unread = errors.New("a wrong checksum") }), false)
+}
+
+func TestOnlyAnInstanceThatHasLedProvesAReplica(t *testing.T) {
+	isProven := func(o *outage, why reason) bool {
+		o.c("empty", busyWith(activity.Rewind))
+		r := Return{Paused: Paused{Scope: o.scope(), Decision: Decision{Primary: o.instances[0]}}}
+		return r.isProvenReplica(o.site.View(), Doubt{Instance: o.instances[2], reason: why})
+	}
+	require.True(t, isProven(newOutage(), cannotBeCompared))
+	require.False(t, isProven(newOutage(), divergedBefore), "it is known to differ")
+	require.False(t, isProven(newOutage().a(aDownReplica), cannotBeCompared), "the chosen instance has not led")
 }
 
 func TestARepairStopsNoPatroniThatReplacesItsData(t *testing.T) {
