@@ -17,6 +17,8 @@ type StepExtras struct {
 	OnlyIf string
 	// IsPrecaution is set if it only prepares Patroni for the changes of the procedure; see FirstChange.
 	IsPrecaution bool
+	// WasStopped is set on the stop of a Patroni that did not run when the plan was made.
+	WasStopped bool
 	// IfItFails is set if the run goes on after a failure of the step. It is the warning about that.
 	IfItFails string
 	// KeepsKey is set if the run keeps a leader key from its first step up to this one. It is the pause that the

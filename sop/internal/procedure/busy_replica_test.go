@@ -1,6 +1,7 @@
 package procedure_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/step"
 )
 
 func TestACopyHoldsUpNoRepair(t *testing.T) {
@@ -36,5 +38,18 @@ func TestACopyHoldsUpNoRepair(t *testing.T) {
 		require.NotContains(s.T, hostsWithStep(pl, plan.StepStopPatroni), fake.PgHosts[0])
 		require.NotContains(s.T, hostsWithStep(pl, plan.StepRestartPatroni), fake.PgHosts[0])
 		require.Contains(s.T, strings.Join(plan.QuestionOf(pl), ""), "so its Patroni is not stopped")
+	})
+}
+
+func TestARunAnswersOnlyForThePatronisThatItStops(t *testing.T) {
+	inOutage(t, "a Patroni was stopped before", loseKeysAndQuorum, func(s site) {
+		s.silencePrimaries()
+		s.replica().StopPatroni()
+		s.replica().Patroni.OtherRecords = true
+		pl, v, err := s.admin().Runner.Explain(s.T.Context(), pausePatroni)
+		require.NoError(s.T, err)
+		stopsIt := func(each plan.Step) bool { return each.ID == plan.StepStopPatroni && each.Host == s.replica().Name }
+		require.True(s.T, slices.ContainsFunc(pl.Steps(), stopsIt))
+		require.Empty(s.T, step.UnrecordedStops(pl, v))
 	})
 }

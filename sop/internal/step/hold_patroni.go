@@ -40,17 +40,17 @@ func holdPatronis(v view.View, r recovery.Return, target string) (steps []plan.S
 		if target != string(advice.TargetPausePatroni) { // all other clusters wait for etcd; see awaitStops
 			cannotPromote = plan.AnyOf(patroniShutsDown(i), cannotPromote)
 		}
-		steps = append(steps,
-			plan.Reading(plan.Step{
-				ID:       plan.StepStopPatroni,
-				Title:    "stop Patroni and its replica",
-				Host:     i.Host,
-				Needs:    []plan.Safeguard{noPrimaryServes(r.Prefix)},
-				Act:      clientUnitAction(i.Host, i.Config.Unit, host.Stop),
-				Until:    namingWaiver(i, cannotPromote),
-				Patience: plan.Starting,
-			}, fact.OtherHosts(r.Hosts(v)...)),
-		)
+		stop := plan.Reading(plan.Step{
+			ID:       plan.StepStopPatroni,
+			Title:    "stop Patroni and its replica",
+			Host:     i.Host,
+			Needs:    []plan.Safeguard{noPrimaryServes(r.Prefix)},
+			Act:      clientUnitAction(i.Host, i.Config.Unit, host.Stop),
+			Until:    namingWaiver(i, cannotPromote),
+			Patience: plan.Starting,
+		}, fact.OtherHosts(r.Hosts(v)...))
+		plan.StepExtrasOf(&stop).WasStopped = i.PatroniIsOff()
+		steps = append(steps, stop)
 	}
 	return plan.ForClient("patroni", InParallel(steps)...)
 }

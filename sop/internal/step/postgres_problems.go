@@ -91,10 +91,12 @@ func PausesLeft(v view.View) (all []PostgresProblem) {
 }
 
 // UnrecordedStops returns a problem for each Patroni that a plan has stopped on a host that it could not write to.
+// One that was stopped before may have the only copy of some rows, so the advice to start it last would lose them.
 func UnrecordedStops(pl plan.Plan, v view.View) (all []PostgresProblem) {
 	for _, s := range pl.Steps() {
 		call, _ := plan.SystemctlOf(s.Act)
-		if s.ID != plan.StepStopPatroni || s.Until(v) != nil || view.HeldBy(view.HostOrZero(v, s.Host), call.Unit) != "" {
+		stopsIt := s.ID == plan.StepStopPatroni && !plan.StepExtrasOf(&s).WasStopped
+		if !stopsIt || s.Until(v) != nil || view.HeldBy(view.HostOrZero(v, s.Host), call.Unit) != "" {
 			continue
 		}
 		all = append(all, PostgresProblem{

@@ -63,13 +63,20 @@ print_children_of_patroni() {
 	done
 }
 
+writes_to_dir() { # ARGUMENTS
+	for option in '-D ' -D --pgdata= '--pgdata ' --target-pgdata= '--target-pgdata '; do
+		case " $1 " in
+		*" $option$dir "* | *" $option$dir/ "* | *" $option$real_dir "*) return 0 ;;
+		esac
+	done
+	return 1
+}
+
 # These programs outlive a Patroni that was killed, and an operator may have started one.
 print_other_workers() {
 	for pid in $(grep -lsxE 'pg_rewind|pg_basebackup|initdb' /proc/[0-9]*/comm | pids_of); do
 		arguments=$(arguments_of "$pid")
-		case " $arguments " in
-		*[\ =D]"$dir "* | *[\ =D]"$dir/ "* | *[\ =D]"$real_dir "*) print_worker "$pid" "$arguments" ;;
-		esac
+		! writes_to_dir "$arguments" || print_worker "$pid" "$arguments"
 	done
 }
 

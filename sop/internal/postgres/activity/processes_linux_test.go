@@ -65,7 +65,8 @@ func TestWhatADataDirectoryHas(t *testing.T) {
 func TestWhoseWorkerItIs(t *testing.T) {
 	dir := t.TempDir()
 	startScript(t, "pg_rewind", "read -r _", "-D", dir+"2", "--source-server", "host=a")
-	require.Empty(t, runScript(t, Instance{DataDir: dir}, 0).Workers, "it works on another instance")
+	startScript(t, "pg_rewind", "read -r _", "-D", "/mnt/SSD"+dir, "--source-pgdata="+dir)
+	require.Empty(t, runScript(t, Instance{DataDir: dir}, 0).Workers, "they write to other directories")
 
 	startScript(t, "renamed", "read -r _", "-D", dir, "--source-server", "host=a")
 	require.Contains(t, runScript(t, Instance{PatroniPID: os.Getpid()}, 0).Workers, Rewind, "it is a child of Patroni")
