@@ -232,8 +232,8 @@ func TestWhenAnActivityIsStalled(t *testing.T) {
 }
 
 func TestAnActivityIsShownWithItsDuration(t *testing.T) {
-	require.Equal(t, "rewinding for 7s (pg_rewind runs)", Classify(withoutPatroni(rewinds)).Describe())
-	require.Equal(t, "restarting for 7s", Classify(reporting("restarting", "replica", shutsDown)).String())
+	require.Equal(t, "rewinding for the last 7s (pg_rewind runs)", Classify(withoutPatroni(rewinds)).Describe())
+	require.Equal(t, "restarting for the last 7s", Classify(reporting("restarting", "replica", shutsDown)).String())
 	require.Equal(t, "starting", Classify(withoutPatroni("server starting 0\n")).String())
 	require.Equal(t, "stopped", State{Activity: Stopped, Lasted: time.Minute}.String())
 	require.Equal(t, "a primary", Classify(withoutPatroni(primaryUp)).String())

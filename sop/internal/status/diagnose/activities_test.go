@@ -79,7 +79,7 @@ func TestAStalledPrimaryIsTheFirstFinding(t *testing.T) {
 	inClientSite(t, func(c *remedyCase, pg *fake.Postgres) {
 		c.shows(c.World.Machines[pg.Leader], "server starting 90\nchild startup 0\n"+idle+"suspended 42 0")
 		text, _ := c.flatReport()
-		require.Contains(t, text, "Needs action: postgres-stalled, then postgres-not-safe")
+		require.Contains(t, text, "Needs action: postgres-stalled; then run status again")
 		require.Contains(t, text, "kill -CONT 42")
 	})
 }

@@ -22,6 +22,7 @@ var explanations = []explanation{
 	{isDueToMember, blameMember},
 	{isDueToOldKeys, dropAdvice},
 	{isSymptom, dropAdvice},
+	{isDueToStall, dropAdvice},
 	{isCausedByPrograms, keepInstructions},
 	{needsSameLoading, keepAdvice},
 	{isDueToBothAPIs, dropAdvice},
@@ -105,6 +106,13 @@ func isSymptom(p pair) bool {
 	clusters := p.effect.PostgresClusters
 	lacksCause := slices.ContainsFunc(clusters, func(cluster string) bool { return !isExplained(cluster) })
 	return len(clusters) > 0 && !lacksCause && p.cause.isIn(p.view, clusters[0])
+}
+
+// isDueToStall is about a stalled instance in a cluster without a primary; only that is an error.
+func isDueToStall(p pair) bool {
+	pg, _ := p.view.Wanted.PostgresOn(p.cause.Host)
+	keepsPrimaryDown := p.cause.Rule.ID == "postgres-stalled" && p.cause.Severity == advice.SeverityError
+	return keepsPrimaryDown && p.effect.Rule.ID == "postgres-not-safe" && p.effect.isIn(p.view, pg.Cluster)
 }
 
 // isIn reports whether a diagnosis is about a PostgreSQL cluster, or one of its hosts.
