@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/show"
@@ -16,7 +17,7 @@ import (
 
 // PostgresNotesOf says for the last lines what has become of PostgreSQL since the first observation of a run.
 func PostgresNotesOf(r Result) []string {
-	return slices.Concat(primaryNotes(r), replicaNotes(r), restartNotes(r))
+	return slices.Concat(primaryNotes(r), replicaNotes(r), failedInstanceNotes(r), restartNotes(r))
 }
 
 // primaryNotes name the primary of each PostgreSQL cluster that had none, or that the plan has waited for.
@@ -73,6 +74,24 @@ func replicaNotes(r Result) []string {
 	}
 	return []string{"Warning: these replicas served reads before the run, and are down now: " + plan.JoinFirstFew(down) +
 		". Patroni starts them, unless it is stopped or paused."}
+}
+
+// failedInstanceNotes name the instances that stay down until a person acts, in the clusters that had no primary.
+// The run was not asked to repair them, so its verdict does not cover them.
+func failedInstanceNotes(r Result) []string {
+	var failed []string
+	for _, cluster := range leaderlessClusters(r.firstView) {
+		for _, pg := range r.View.Wanted.PostgresOf(cluster) {
+			if i := instanceIn(r.View, pg.Host); i.State().Activity == activity.Failed && !i.PatroniIsOff() {
+				failed = append(failed, i.String())
+			}
+		}
+	}
+	if len(failed) == 0 {
+		return nil
+	}
+	return []string{"Warning: Patroni cannot start " + plan.JoinFirstFew(failed) + ". To see why, run" +
+		plan.CommandLine(r.View, advice.StatusAsRoot())}
 }
 
 // restartNotes name the scheduled restarts that have ended during a run. Patroni forgets one when it stops.

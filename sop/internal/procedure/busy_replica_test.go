@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
@@ -51,5 +52,15 @@ func TestARunAnswersOnlyForThePatronisThatItStops(t *testing.T) {
 		stopsIt := func(each plan.Step) bool { return each.ID == plan.StepStopPatroni && each.Host == s.replica().Name }
 		require.True(s.T, slices.ContainsFunc(pl.Steps(), stopsIt))
 		require.Empty(s.T, step.UnrecordedStops(pl, v))
+	})
+}
+
+func TestTheLastLinesNameAFailedReplica(t *testing.T) {
+	inOutage(t, "its data directory is invalid", loseKeysAndQuorum, func(s site) {
+		s.silencePrimaries()
+		s.replica().Patroni.Down = true
+		s.replica().Patroni.Processes = "server none 0\ndata invalid 600"
+		result, _ := s.admin().Do(startAll) // the verdict on the cluster is tested elsewhere
+		require.Regexp(s.T, "Patroni cannot start .* on "+s.replica().Name, strings.Join(engine.PostgresNotesOf(result), "\n"))
 	})
 }

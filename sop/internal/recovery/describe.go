@@ -22,6 +22,8 @@ func (i Instance) Describe() string {
 		return fmt.Sprintf("%s: no instance was found", i)
 	case i.State().ReplacesData():
 		return fmt.Sprintf("%s: %s", i, i.State().Activity)
+	case i.HasInvalidData():
+		return fmt.Sprintf("%s: no valid data", i)
 	case !i.hasData():
 		return fmt.Sprintf("%s: no data", i)
 	}

@@ -111,14 +111,17 @@ func clustersWithoutLeader(v view.View) (all []advice.Finding) {
 		if f.Evidence = clientWarnings(v, p.Hosts); f.Evidence != nil {
 			f.Cause = "The likely cause is in what Patroni has logged."
 		}
+		isDecided := false
 		if isPaused {
 			f.Message += ", and is paused"
 			f.Instruct("Before you resume, start Patroni on the primary's host, and have it restart its "+
 				"PostgreSQL. Otherwise a replica is promoted, whatever it lacks. To see the instances: %s", list)
-			adviseStartOfPrimary(v, &f, p.Name)
+			isDecided = adviseStartOfPrimary(v, &f, p.Name)
 		}
 		// If all instances are stopped under a pause, nothing here shows which one to start.
-		if pg := clientsOf(v).postgresCluster(p); !isPaused || len(pg.primaries)+len(pg.replicas) > 0 {
+		pg := clientsOf(v).postgresCluster(p)
+		hasChoices := !isPaused || len(pg.primaries)+len(pg.replicas) > 0
+		if hasChoices && !isDecided {
 			f.Advise(append(pg.repairChoices(), pg.failoverChoices()...))
 		}
 		if !isPaused {

@@ -109,7 +109,8 @@ func hasPausedPatroniWithoutLeader(v view.View) bool {
 }
 
 // adviseStartOfPrimary names the instance that a recovery would choose in a cluster that a user has paused.
-func adviseStartOfPrimary(v view.View, f *advice.Finding, cluster string) {
+// It reports whether that instance has all rows, so that there is nothing to choose.
+func adviseStartOfPrimary(v view.View, f *advice.Finding, cluster string) (isDecided bool) {
 	scopes := slices.DeleteFunc(recovery.LiveScopes(v), func(s recovery.Live) bool { return s.Cluster(v) != cluster })
 	f.Cause = pauseStartsNothing
 	isHidden := func(h string) bool {
@@ -119,21 +120,21 @@ func adviseStartOfPrimary(v view.View, f *advice.Finding, cluster string) {
 	if needsRoot || slices.ContainsFunc(health.PostgresState(v, cluster).Hosts, isHidden) {
 		f.Instruct("Do not resume Patroni before the right instance runs as the primary. Only root can read which one that is.")
 		f.Recommend(advice.StatusAsRoot())
-		return
+		return false
 	}
 	if len(scopes) == 0 {
-		return
+		return false
 	}
 	p := scopes[0].Choice(v)
 	f.Evidence = p.DescribeChoice()
 	if p.Primary.Host == "" {
-		return
+		return false
 	}
 	if p.IsStandbyCluster() {
 		f.Instruct("Patroni elects the leader of a standby cluster once it is resumed.")
 		resume := advice.Do(show.Patroni{Host: p.Primary.Host, Config: p.Primary.Config}.Ctl("resume"))
 		f.Advise(resume.OnlyIf("no instance was promoted, and the pause is no longer needed"))
-		return
+		return false
 	}
 	const resumeLast = "Resume Patroni only once the primary runs. Otherwise a replica is promoted, whatever it lacks."
 	remedy := advice.Do(commandsThatMakePrimary(v, p.Primary)...).Afterwards()
@@ -145,6 +146,7 @@ func adviseStartOfPrimary(v view.View, f *advice.Finding, cluster string) {
 		f.Instruct(p.Primary.String() + " has the WAL of all other instances. " + resumeLast)
 	}
 	f.Advise(remedy)
+	return p.DescribeDoubt() == ""
 }
 
 func commandsThatMakePrimary(v view.View, i recovery.Instance) (all []advice.Command) {

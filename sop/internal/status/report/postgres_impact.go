@@ -69,6 +69,8 @@ func (s PostgresStatus) impact() string {
 		return "the primary still runs. Without etcd, Patroni demotes it within its ttl unless failsafe mode is on. " + keepPatroni + "failsafe mode needs every Patroni."
 	case len(s.Unanswered) == 0:
 		return "there is no primary, so writes fail until etcd is back. Patroni then promotes one by itself, unless it is paused. Do not promote an instance by hand."
+	case !s.mayHavePrimary:
+		return "there is no primary, so writes fail until etcd is back. Do not promote an instance by hand."
 	}
 	return "no running primary was found, so writes fail unless one runs on " + strings.Join(s.Unanswered, ", ") + ", where Patroni does not answer. " +
 		"A silent Patroni also ends failsafe mode. There is no failover without etcd. Do not promote an instance by hand."
