@@ -144,7 +144,7 @@ printf '%s\n' "listen_addresses = ''" "unix_socket_directories = '$PWD'" 'fsync 
 	s.awaitReceipt(b, written)
 
 	s.crash(b)
-	d, inspection := s.inspect(b)
+	d, _ := s.inspect(b)
 	require.Equal(t, s.dir, d.Upstream)
 	require.WithinRange(t, d.Updated, began, time.Now())
 	require.WithinRange(t, d.RedoTime, began, time.Now())
@@ -165,7 +165,7 @@ printf '%s\n' "listen_addresses = ''" "unix_socket_directories = '$PWD'" 'fsync 
 	// A start would ignore all WAL after a damaged page.
 	s.sh(`cp -a 1 4; segment=$(ls 4/pg_wal | grep -A2 "$(pg_controldata 4 | sed -n 's/.*REDO WAL file: *//p')" | tail -n 1)
 dd if=/dev/zero of="4/pg_wal/$segment" bs=8192 seek=5 count=1 conv=notrunc`)
-	d, inspection = s.inspect("4")
+	d, inspection := s.inspect("4")
 	_, err := d.ReadWAL(inspection)
 	require.ErrorContains(t, err, "its WAL is damaged")
 
