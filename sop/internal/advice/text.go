@@ -114,6 +114,9 @@ func (t Text) Inline(format func(Command) string) string {
 // String returns t on one line, for a place that names its commands and does not offer them.
 func (t Text) String() string { return t.Inline(Command.String) }
 
+// afterCommand are the characters that are dropped after a command.
+const afterCommand = ".,;: "
+
 // Lines returns t with each command on an indented line of its own, as format writes it. Punctuation after a
 // command is dropped: it would be copied with the command, or begin the next line.
 func (t Text) Lines(format func(Command) string) string {
@@ -121,7 +124,7 @@ func (t Text) Lines(format func(Command) string) string {
 	var prose string
 	endProse := func() {
 		if len(lines) > 0 {
-			prose = strings.TrimLeft(prose, ".,;: ")
+			prose = strings.TrimLeft(prose, afterCommand)
 		}
 		if prose = strings.TrimSpace(prose); prose != "" {
 			lines = append(lines, prose)
@@ -137,4 +140,29 @@ func (t Text) Lines(format func(Command) string) string {
 	}
 	endProse()
 	return strings.Join(lines, "\n")
+}
+
+// cutLastCommands separates t from the commands that end it.
+func (t Text) cutLastCommands() (before Text, commands []Command) {
+	before = t
+	for i, p := range slices.Backward(t.parts) {
+		if p.command != nil {
+			before = Text{t.parts[:i]}
+			commands = slices.Insert(commands, 0, *p.command)
+		} else if strings.Trim(p.prose, afterCommand) != "" {
+			break
+		}
+	}
+	return before, commands
+}
+
+// withCommandLines replaces each command with the line that format writes for it.
+func (t Text) withCommandLines(format func(Command) string) Text {
+	parts := slices.Clone(t.parts)
+	for i, p := range parts {
+		if p.command != nil {
+			parts[i].command = new(Shell(format(*p.command)))
+		}
+	}
+	return Text{parts}
 }

@@ -15,6 +15,11 @@ const CommandIndent = "  "
 // IsCommandLine reports whether a line of a text is a command.
 func IsCommandLine(line string) bool { return strings.HasPrefix(line, CommandIndent) }
 
+// HasCommand reports whether a line of a text is a command.
+func HasCommand(text string) bool {
+	return IsCommandLine(text) || strings.Contains(text, "\n"+CommandIndent)
+}
+
 // OwnLine returns a command as a part of a text. Whatever is joined to it stays out of its line.
 func OwnLine(command string) string { return "\n" + CommandIndent + command + "\n" }
 
