@@ -129,6 +129,7 @@ func (l *linter) checkIsResolved(x values, name string, ofClients bool) {
 	}
 	f := y.at().finding(Fault, fmt.Sprintf("%s on %s %s", y.name, y.on, y.unresolved.why), y.unresolved.fix)
 	f.Unresolved = true
+	f.isOfConnection = strings.HasPrefix(y.name, "ansible_")
 	// A password may not be needed. Where it is, the login fails before any change.
 	switch instead := map[string]string{"etcd_root_password": "pass it as ETCDCTL_PASSWORD if authentication is enabled", "ansible_become_password": "use -askBecomePass if sudo needs it"}[name]; {
 	case instead != "" && (f.Fix == "" || y.unresolved.ask):

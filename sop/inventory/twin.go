@@ -45,7 +45,7 @@ func (v *Inventory) twin(ctx context.Context, group string, spares []string, for
 	}
 	var unknown []error
 	for _, f := range planned.Lint(group) {
-		if f.Unresolved && f.Level == Fault && !strings.HasPrefix(f.Text, "ansible_") {
+		if f.Unresolved && f.Level == Fault && !f.isOfConnection {
 			unknown = append(unknown, errors.New(f.String()))
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"os/exec"
 	"regexp"
-	"strings"
 )
 
 // forgetsKeys matches the option with which ssh keeps no host keys.
@@ -26,7 +25,7 @@ func keepingHostKeys(args []string) (kept []string) {
 
 // explainHostKey corrects the hint for an unknown host key if ssh's own configuration keeps no keys.
 func (l *link) explainHostKey(ctx context.Context, u *Unreachable) *Unreachable {
-	if !strings.HasPrefix(u.Hint, unknownKey) {
+	if !u.hasUnknownKey {
 		return u
 	}
 	settings, err := exec.CommandContext(ctx, l.client.config.Program, append([]string{"-G"}, l.spec.target()...)...).Output()

@@ -20,6 +20,8 @@ type Unreachable struct {
 
 	password bool // the host answered, and sudo lacks a valid password
 	isSilent bool // no sshd answered the login
+	// hasUnknownKey is set if the host's key is not in known_hosts.
+	hasUnknownKey bool
 	// commands are those at the end of the Hint, each on a line of its own, and prose is the rest of it.
 	prose, commands string
 }
@@ -66,8 +68,6 @@ func (u *Unreachable) Is(target error) bool {
 // Unwrap returns host.ErrUnreachable.
 func (u *Unreachable) Unwrap() error { return host.ErrUnreachable }
 
-const unknownKey = "the host's key is not in known_hosts: compare its fingerprint and connect once by hand"
-
 const changedKey = "REMOTE HOST IDENTIFICATION HAS CHANGED"
 
 // offendingFile finds the file that has the host's old key.
@@ -91,12 +91,14 @@ func unreachable(s Spec, said string) *Unreachable {
 		return u.advise("the host's key differs from the one in known_hosts: find out why first; "+
 			"if the host was reinstalled, delete the old key and connect once by hand", s.forgetKey(said), by)
 	}
+	if textfmt.ContainsAny(strings.ToLower(said), "host key verification failed", "host key is known") {
+		u.hasUnknownKey = true
+		return u.advise("the host's key is not in known_hosts: compare its fingerprint and connect once by hand", by)
+	}
 	for _, h := range []struct {
 		words, hint string
 		showsLogin  bool
 	}{
-		{"Host key verification failed", unknownKey, true},
-		{"host key is known", unknownKey, true},
 		{"Bad owner or permissions", "correct the owner and mode of the file that ssh names", false},
 		{"UNPROTECTED PRIVATE KEY", "correct the mode of the key: chmod 600", false},
 		{"Too many authentication failures", "the agent offers too many keys: name one with ansible_ssh_private_key_file, or IdentitiesOnly in ~/.ssh/config", false},
