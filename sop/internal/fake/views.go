@@ -35,13 +35,13 @@ func ClusterView(voters, dead, learners int) view.View {
 
 var ErrAny = errors.New("any")
 
-func holds(view.View) error       { return nil }
-func alwaysHolds(view.View) error { return ErrAny }
+func holds(view.View) error      { return nil }
+func neverHolds(view.View) error { return ErrAny }
 func Add(h string) plan.Plan {
 	return plan.Plan{GiveUp: "removeMember " + h, Stages: []plan.Stage{{Title: "s", Steps: []plan.Step{
 		{Title: "save a snapshot", Until: holds, Act: plan.SaveSnapshot{}},
-		{Title: "add as learner", Until: alwaysHolds, Act: plan.AddLearner{Host: h}},
-		{Title: "wait", Host: h, Until: alwaysHolds},
-		{Title: "promote to voter", Until: alwaysHolds, Act: plan.Promote{Host: h}},
+		{Title: "add as learner", Until: neverHolds, Act: plan.AddLearner{Host: h}},
+		{Title: "wait", Host: h, Until: neverHolds},
+		{Title: "promote to voter", Until: neverHolds, Act: plan.Promote{Host: h}},
 	}}}}
 }
