@@ -512,7 +512,12 @@ const (
 	ActPausePatroni        = plan.ActPausePatroni
 	ActResumePatroni       = plan.ActResumePatroni
 	ActEnableAuth          = plan.ActEnableAuth
-	ActCallEtcd            = plan.ActCallEtcd // a function of your own procedure
+	ActCallEtcd            = plan.ActCallEtcd  // a function of your own procedure
+	ActCallLocal           = plan.ActCallLocal // a function of a runbook, on the admin host
+	ActPutKey              = plan.ActPutKey
+	ActDeleteKeys          = plan.ActDeleteKeys
+	ActRemoveRole          = plan.ActRemoveRole
+	ActGrantPermission     = plan.ActGrantPermission
 	ActSaveSnapshot        = plan.ActSaveSnapshot
 	ActFetchSnapshot       = plan.ActFetchSnapshot
 	ActAddToInventory      = plan.ActAddToInventory

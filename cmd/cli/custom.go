@@ -1,12 +1,15 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"regexp"
 	"slices"
 	"strings"
+	"text/tabwriter"
 
 	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/sop"
@@ -38,6 +41,9 @@ func Register(targets ...sop.Target) {
 	line, isOurs := customLine(os.Args[1:])
 	isChild := waitsForRegister() && startedByEtcdrill()
 	if !isOurs && !isChild {
+		if isListing(os.Args[1:]) {
+			listTargets(os.Stdout)
+		}
 		return
 	}
 	if !isChild {
@@ -110,14 +116,8 @@ func register(targets []sop.Target) error {
 	taken := append(command.Targets(), command.Target{Name: programWord}, command.Target{Name: "script"})
 	var all []targetinfo.Custom
 	for _, t := range targets {
-		c := targetinfo.Custom{Name: t.Name, Summary: t.Summary, Args: t.Args, LeavesStopped: t.LeavesStopped}
-		for _, id := range t.Steps {
-			c.Steps = append(c.Steps, string(id))
-		}
-		if t.Build != nil {
-			c.Build = customBuilder(t).build
-		}
-		if err := checkDeclaration(c, taken); err != nil {
+		c := customOf(t)
+		if err := cmp.Or(checkDeclaration(c, taken), checkOptions(c), checkSafeguards(c, all)); err != nil {
 			return fmt.Errorf("register target %q: %w", t.Name, err)
 		}
 		all = append(all, c)
@@ -125,6 +125,33 @@ func register(targets []sop.Target) error {
 	}
 	targetinfo.Register(all)
 	return nil
+}
+
+func customOf(t sop.Target) targetinfo.Custom {
+	c := targetinfo.Custom{
+		Name:          t.Name,
+		Summary:       t.Summary,
+		Args:          t.Args,
+		ArgHelp:       t.ArgHelp,
+		LeavesStopped: t.LeavesStopped,
+		Runbook:       *targetinfo.RunbookOf(&t),
+	}
+	for _, id := range t.Steps {
+		c.Steps = append(c.Steps, string(id))
+	}
+	for _, o := range t.Options {
+		c.Options = append(c.Options, targetinfo.Option(o))
+	}
+	for _, s := range t.Safeguards {
+		c.Safeguards = append(c.Safeguards, targetinfo.Safeguard(s))
+	}
+	switch {
+	case c.Runbook != nil:
+		c.Build = c.Runbook.Build
+	case t.Build != nil:
+		c.Build = customBuilder(t).build
+	}
+	return c
 }
 
 var (
@@ -145,7 +172,9 @@ func checkDeclaration(c targetinfo.Custom, taken []command.Target) error {
 		return errors.New("its Summary is empty: say what it does, for the help")
 	case c.Build == nil:
 		return errors.New("its Build is nil: set it to a function that returns the procedure")
-	case len(c.Steps) == 0:
+	case c.Runbook != nil && c.Runbook.Mistake != nil:
+		return c.Runbook.Mistake
+	case c.Runbook == nil && len(c.Steps) == 0:
 		return errors.New("its Steps are empty: list the IDs of its steps, so that faults can name them")
 	case c.LeavesStopped && !c.HasSubject():
 		return errors.New("with LeavesStopped, the first argument must be HOST or HOSTS")
@@ -161,4 +190,62 @@ func checkDeclaration(c targetinfo.Custom, taken []command.Target) error {
 		}
 	}
 	return nil
+}
+
+func checkOptions(c targetinfo.Custom) error {
+	everyProcedure, _ := command.Find("removeMember", command.Targets()) // it has the options of a custom target
+	taken := []string{"help"}
+	if c.Runbook != nil {
+		taken = append(taken, "resume", "soak")
+	}
+	for _, f := range everyProcedure.Flags {
+		taken = append(taken, strings.ToLower(f.Name))
+	}
+	for _, o := range c.Options {
+		switch {
+		case !targetName.MatchString(o.Name):
+			return fmt.Errorf("option %q is invalid: write a word without the dash, such as ticket", o.Name)
+		case slices.Contains(taken, strings.ToLower(o.Name)):
+			return fmt.Errorf("the target has an option -%s already: choose another name", o.Name)
+		}
+		taken = append(taken, strings.ToLower(o.Name))
+	}
+	return nil
+}
+
+// checkSafeguards lets targets share a safeguard, if they agree on whether it can be waived.
+func checkSafeguards(c targetinfo.Custom, others []targetinfo.Custom) error {
+	for _, s := range c.Safeguards {
+		isBuiltIn := slices.ContainsFunc(command.Safeguards(), func(b command.Safeguard) bool { return b.Name == s.Name })
+		switch {
+		case !stepID.MatchString(s.Name):
+			return fmt.Errorf("safeguard name %q is invalid: write lower-case words with hyphens, such as not-primary", s.Name)
+		case isBuiltIn:
+			return fmt.Errorf("%s is a built-in safeguard: choose another name", s.Name)
+		}
+		contradicts := func(o targetinfo.Safeguard) bool { return o.Name == s.Name && (o.Risk == "") != (s.Risk == "") }
+		for _, other := range others {
+			if slices.ContainsFunc(other.Safeguards, contradicts) {
+				return fmt.Errorf("safeguard %s has a Risk in only one of this target and %s: "+
+					"give it one in both, or use two names", s.Name, other.Name)
+			}
+		}
+	}
+	return nil
+}
+
+// listTargets adds the custom targets to the output of "mage -l", which has only the magefile's functions.
+func listTargets(w io.Writer) {
+	table := tabwriter.NewWriter(w, 0, 4, 4, ' ', 0)
+	fmt.Fprintln(table, "Procedures:")
+	for _, c := range targetinfo.Registered() {
+		fmt.Fprintf(table, "  %s\t%s\n", strings.Join(append([]string{c.Name}, c.Args...), " "), c.Summary)
+	}
+	fmt.Fprintf(table, "  %s COMMAND\truns a built-in command, such as status or help\n\n", programWord)
+	_ = table.Flush() // Mage reports an output that is closed
+}
+
+// isListing reports whether Mage is about to list its targets.
+func isListing(args []string) bool {
+	return slices.Contains(mageOptions(), "-l") || slices.Equal(args, []string{"-l"})
 }

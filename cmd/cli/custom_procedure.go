@@ -6,22 +6,23 @@ import (
 	"fmt"
 	"runtime/debug"
 	"slices"
-	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/sop"
 )
 
 // A customBuilder makes the procedures of a custom target.
 type customBuilder sop.Target
 
-func (t customBuilder) build(title string, args []string, began time.Time) (fmt.Stringer, error) {
-	if len(args) != len(t.Args) { // no parser has checked a Plan.GiveUp
+func (t customBuilder) build(call targetinfo.Call) (fmt.Stringer, error) {
+	title := call.Title
+	if len(call.Args) != len(t.Args) { // no parser has checked a Plan.GiveUp
 		return nil, exitf(sop.ExitUsage, "%s: it needs the arguments %v", title, t.Args)
 	}
 	defer locatePanic(title, "Build")
-	p, err := t.Build(sop.TargetCall{Args: slices.Clone(args), Began: began})
+	p, err := t.Build(sop.TargetCall{Args: slices.Clone(call.Args), Options: call.Options, Began: call.Began})
 	switch {
 	case errors.As(err, new(*sop.Refusal)):
 		return nil, err
@@ -30,15 +31,16 @@ func (t customBuilder) build(title string, args []string, began time.Time) (fmt.
 	case p == nil:
 		return nil, fmt.Errorf("%s: Build returned neither a procedure nor an error", title)
 	}
-	return customProcedure{title, p, t.Files}, nil
+	return customProcedure{title, p, t.Files, t.Safeguards}, nil
 }
 
 // A customProcedure wraps a user's procedure. It has the command line as its name, by which the next run
 // finds its journal, and it reports mistakes in the user's code.
 type customProcedure struct {
-	title string
-	inner sop.Procedure
-	files []string
+	title    string
+	inner    sop.Procedure
+	files    []string
+	declared []sop.TargetSafeguard
 }
 
 func (p customProcedure) String() string        { return p.title }
@@ -82,6 +84,11 @@ func (p customProcedure) safeguards(all []sop.Safeguard) []sop.Safeguard {
 	all = slices.Clone(all)
 	for i, s := range all {
 		all[i].Holds = p.condition("safeguard "+s.Name, s.Holds)
+		for _, d := range p.declared {
+			if d.Name == s.Name && s.Risk == "" {
+				all[i].Risk = d.Risk
+			}
+		}
 	}
 	return all
 }

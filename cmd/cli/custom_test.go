@@ -4,7 +4,6 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -80,7 +79,7 @@ func (f planFunc) Plan(sop.View) (sop.Plan, error) { return f(), nil }
 
 func TestMistakesInCustomCode(t *testing.T) {
 	build := func(f func(sop.TargetCall) (sop.Procedure, error)) error {
-		_, err := customBuilder{Build: f}.build("drain", nil, time.Time{})
+		_, err := customBuilder{Build: f}.build(targetinfo.Call{Title: "drain"})
 		return err
 	}
 	for status, err := range map[int]error{

@@ -48,7 +48,7 @@ func (s *session) showPlan(ctx context.Context, p sop.Procedure) error {
 	if e := s.call.Text("expect"); e != "" && e != hash {
 		return failed(fmt.Errorf("%w: %s was reviewed, but the current plan is %s", sop.ErrPlanChanged, e, hash))
 	}
-	return nil
+	return dryRunRefusal(p, plan.Objections(v, r.Waive...))
 }
 
 // resolutionText says how to resolve the first refusal that a dry run has shown.

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/scenarios"
 	"github.com/etcdrill/etcdrill/sop"
 )
@@ -16,6 +17,8 @@ type hooks struct {
 	point     func(sop.Point) // called at each kill point; may be nil
 	gate      *scenarios.Gate
 	mutant    scenarios.Mutant
+
+	isRehearsal bool // the lab is the twin of a runbook
 }
 
 // openHooks reads the test hooks from the environment. Outside a lab they are ignored
@@ -30,6 +33,7 @@ func (s *session) openHooks() (h hooks, err error) {
 		return value
 	}
 	h.daysAhead, _ = strconv.Atoi(get("ETCDRILL_DAYS_AHEAD")) // none is 0
+	h.isRehearsal = get(targetinfo.EnvRehearsal) != ""
 	// The number of the kill point to die at, and a file that gets a line for each point.
 	if h.point, err = scenarios.KillPoints(get("ETCDRILL_KILL"), get("ETCDRILL_POINTS"), s.Stderr); err != nil {
 		return h, err

@@ -47,6 +47,9 @@ func (p Program) perform(ctx context.Context, c command.Call) error {
 		return failed(err)
 	}
 	built = s.hooks.mutant.Procedure(built)
+	if book, isRunbook := runbookOf(built); isRunbook && s.hooks.isRehearsal {
+		book.Rehearse()
+	}
 	switch {
 	case c.Bool("rehearse"):
 		return s.rehearse(ctx, built, faults)
@@ -89,7 +92,11 @@ func (s *session) run(ctx context.Context, p sop.Procedure) error {
 	if isTerminal(s.Stdin) && r.Expect == "" { // a plan that was reviewed is no surprise
 		r.Ask = func(changes []string) error { return s.askBeforeChange(ctx, changes) }
 	}
+	if _, isRunbook := runbookOf(p); isRunbook && s.hooks.isRehearsal {
+		r.Agree = func(sop.Consent) error { return nil } // the twin's plan cannot show the codes of later procedures
+	}
 	res, err := doAndEndProgress(ctx, &r, p, endProgress)
+	s.forgetResume(p)
 	switch {
 	case err != nil || !res.Changed || res.Patch == "":
 	case s.call.Bool("json"):

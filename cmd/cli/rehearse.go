@@ -76,6 +76,9 @@ func (s *session) rehearse(ctx context.Context, p sop.Procedure, faults []scenar
 	if s.call.Bool("json") {
 		err = errors.Join(err, s.printJSON(sum))
 	}
+	if refused := rehearsalRefusal(p, spec.Production); refused != nil && err == nil {
+		return refused
+	}
 	return judged(ctx, sum.Verdict, err)
 }
 

@@ -51,7 +51,7 @@ func KillAtEachStep(t testing.TB, command string, options ...Option) {
 func undeclaredSteps(r scenarios.Result) (ids []string) {
 	name, _, _ := strings.Cut(r.Scenario.Procedure, " ")
 	target, isCustom := targetinfo.CustomNamed(name)
-	if !isCustom {
+	if !isCustom || target.Runbook != nil { // a runbook declares nothing
 		return nil
 	}
 	for _, m := range r.Points {

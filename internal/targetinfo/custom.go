@@ -11,9 +11,45 @@ import (
 type Custom struct {
 	Name, Summary string
 	Args, Steps   []string
+	ArgHelp       []string
+	Options       []Option
+	Safeguards    []Safeguard
 	LeavesStopped bool
-	// Build returns a sop.Procedure, which this package cannot import. title is its name in the journal.
-	Build func(title string, args []string, began time.Time) (fmt.Stringer, error)
+	Runbook       *Runbook // nil for a planner
+	// Build returns a sop.Procedure, which this package cannot import.
+	Build func(Call) (fmt.Stringer, error)
+}
+
+// An Option is sop.TargetOption.
+type Option struct {
+	Name, Help string
+	IsSwitch   bool
+}
+
+// A Safeguard is sop.TargetSafeguard.
+type Safeguard struct{ Name, Risk string }
+
+// A Call is one call of a custom target.
+type Call struct {
+	Title   string // its name in the journal: the target, its arguments, and its own options
+	Args    []string
+	Options map[string]string // the target's own that were given
+	Began   time.Time
+	// These are for a runbook.
+	Resume string        // the value of -resume
+	Soak   time.Duration // the pause between two members
+}
+
+// CustomSafeguards returns the safeguards of all custom targets.
+func CustomSafeguards() (all []Safeguard) {
+	for _, c := range registered {
+		for _, s := range c.Safeguards {
+			if !slices.ContainsFunc(all, func(other Safeguard) bool { return other.Name == s.Name }) {
+				all = append(all, s)
+			}
+		}
+	}
+	return all
 }
 
 // HasSubject reports whether the first argument names hosts.

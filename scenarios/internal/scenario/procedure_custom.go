@@ -18,6 +18,14 @@ func customProcedure(c targetinfo.Custom) Procedure {
 	for _, id := range c.Steps {
 		p.Steps = append(p.Steps, sop.StepID(id))
 	}
+	if c.Runbook != nil {
+		for _, called := range Procedures() {
+			if slices.Contains(c.Runbook.Calls, called.Name) {
+				p.Steps = append(p.Steps, called.Steps...)
+				p.GapFactor = max(p.GapFactor, called.GapFactor)
+			}
+		}
+	}
 	if c.HasSubject() {
 		p.Subject = hostInArgument(1)
 	}

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +25,8 @@ func execute(ctx context.Context, s *observe.Observer, rule *certRule, a plan.Ac
 	case plan.AddLearner, plan.Expel, plan.Downgrade, plan.CancelDowngrade, plan.CompactTo, plan.ClearAlarm,
 		plan.ChangeAuth, plan.DisableAuth, plan.CallEtcd:
 		return callVoter(ctx, s, a, v)
+	case plan.Call:
+		return "", a.Func(ctx, v)
 	case plan.Promote:
 		return promoteLearner(ctx, s.Connections, a, v)
 	case plan.UpdatePeerURL:
@@ -133,17 +136,18 @@ func (r *run) applyAction(ctx context.Context, s plan.Step, rec journal.Record, 
 	if traits.IsOpaque {
 		timeout += s.Longer
 	}
-	own, done := r.actionContext(ctx, timeout)
+	own, done := r.actionContext(ctx, cmp.Or(plan.TrackerOf(s).Timeout, timeout))
 	if traits.ReadOnly {
 		done()
 		own, done = context.WithTimeout(r.withByteProgress(ctx, rec), timeout) // it changes nothing, so it may be interrupted
 	}
 	stopWatching := r.watchQuorumDuring(own, s.Act, v)
-	answer, err := execute(own, r.observer, r.newCertRule(), s.Act, v)
+	answer, finish := r.executeTracked(own, s, v)
 	stopWatching()
 	done()
 	r.actedAt = r.observer.Now()
 	r.killPoint(rec, journal.Sent)
+	err := finish()
 	if harmless, ok := errors.AsType[harmlessFailure](err); ok {
 		err = r.warn(harmless.Error())
 	}

@@ -14,8 +14,10 @@ import (
 // Explain is a dry run: it returns the plan and the View that it is based on, and takes no
 // step.
 func (r *Runner) Explain(ctx context.Context, p plan.Procedure) (plan.Plan, view.View, error) {
-	run := r.newRun(p)
-	var err error
+	run, err := r.openRun(ctx, p)
+	if err != nil {
+		return run.plan, run.view, err
+	}
 	if run.view, err = run.observeFirst(ctx, false); err == nil {
 		err = run.makePlan()
 	}
@@ -35,8 +37,10 @@ func (r *Runner) Guard(ctx context.Context, p plan.Procedure, pl plan.Plan, v vi
 // It returns the error that Do would end with, and nil if Do would begin or has nothing to do.
 // It does not ask for consent, and ignores Expect and NotAfter. It needs no Journal.
 func (r *Runner) Preflight(ctx context.Context, p plan.Procedure) (Result, error) {
-	run := r.withoutJournal().newRun(p)
-	err := run.observeAndPlan(ctx)
+	run, err := r.withoutJournal().openRun(ctx, p)
+	if err == nil {
+		err = run.observeAndPlan(ctx)
+	}
 	res := Result{Plan: run.plan, View: run.view}
 	if err != nil {
 		return res, err
@@ -57,8 +61,10 @@ func (r *Runner) Preflight(ctx context.Context, p plan.Procedure) (Result, error
 // members' hashes and the lock. Unlike Preflight, it does not wait for safeguards: the plan's
 // Objections are what would refuse the run. It changes nothing, and needs no Journal.
 func (r *Runner) ExplainFully(ctx context.Context, p plan.Procedure) (plan.Plan, view.View, error) {
-	run := r.withoutJournal().newRun(p)
-	err := run.observeAndPlan(ctx)
+	run, err := r.withoutJournal().openRun(ctx, p)
+	if err == nil {
+		err = run.observeAndPlan(ctx)
+	}
 	if err == nil {
 		err = run.addFindingsToPlan(ctx)
 	}

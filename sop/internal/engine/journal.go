@@ -42,6 +42,9 @@ func (r *Runner) Record(rec journal.Record) error {
 // record is Record for the run's procedure.
 func (r *run) record(rec journal.Record) error {
 	rec.Procedure = r.procedure.String()
+	if r.part.omits(rec) {
+		return nil
+	}
 	return r.Record(rec)
 }
 

@@ -204,7 +204,7 @@ func (r *run) takeLock(ctx context.Context, v view.View) error {
 			return lockRefusal(err)
 		}
 	}
-	if err := acquireLock(ctx, r.observer, v, r.procedure.String(), lockScopeOf(r.plan, v), waiting); err != nil {
+	if err := r.acquireLock(ctx, v, waiting); err != nil {
 		return lockRefusal(err)
 	}
 	if r.plan.NoCluster || !hasQuorum || hasAlarm {

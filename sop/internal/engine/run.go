@@ -28,6 +28,7 @@ type run struct {
 	*Runner
 	observer  *observe.Observer // the Runner's Site, with the state of this run
 	procedure plan.Procedure
+	sequence  Sequence // nil unless the plan is the outline of one
 	plan      plan.Plan
 	view      view.View // the observation that the next decision is based on
 	result    Result
@@ -50,7 +51,11 @@ type run struct {
 
 func (r *Runner) newRun(p plan.Procedure) *run {
 	r.InitState()
+	previous := r.latest
 	r.latest = r.stateFor(p)
+	if r.part != nil {
+		r.latest.Lock.Store(previous.Lock.Swap(nil))
+	}
 	r.Site.SetLastRun(r.stateFor(p)) // this copy never gets a lock or an inventory
 	return &run{Runner: r, observer: r.Site.During(r.latest), procedure: p}
 }
@@ -98,7 +103,7 @@ func (r *run) do(ctx context.Context) error {
 		if err := r.lock(ctx); err != nil {
 			return r.failBeforeSteps(ctx, err)
 		}
-		defer releaseLock(ctx, r.observer)
+		defer r.releaseLock(ctx)
 		if err := r.replan(ctx); err != nil {
 			return r.failBeforeSteps(ctx, err)
 		}
@@ -146,6 +151,9 @@ func (r *run) resumeAndPlan(ctx context.Context) (err error) {
 func (r *run) makePlan() error {
 	r.observer.Run().Inventory.Store(view.InventoryExtrasOf(&r.view.Inventory).LoadedInventory)
 	pl, err := InitialPlan(r.procedure, r.view)
+	if err == nil && r.sequence != nil {
+		pl = r.sequence.Outline(pl, r.view)
+	}
 	r.setPlan(pl)
 	if err != nil || r.plan.NoCluster {
 		return err

@@ -40,6 +40,7 @@ type Runner struct {
 	Point func(p Point)
 
 	*runState
+	part     *partOf   // nil unless it runs a part of a Sequence
 	actedAt  time.Time // when the last action returned
 	lockedAt time.Time // when the lock was taken
 	digest   string    // digest of the plan that is being run
@@ -108,6 +109,9 @@ func (r *Runner) TakeAwayLock() *observe.RunLock {
 func (r *Runner) Do(ctx context.Context, p plan.Procedure) (Result, error) {
 	ctx = etcdclient.AllowChanges(ctx)
 	defer r.Site.RememberSilence(ctx)()
+	if _, isSequence := plan.ProcedureAs[Sequence](p); isSequence {
+		return r.doSequence(ctx, p)
+	}
 	began := r.Site.Now()
 	defer func() { r.pausedForRule, r.keyFailures = nil, nil }()
 	var first *run

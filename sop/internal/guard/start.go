@@ -44,6 +44,9 @@ func WithStartSafeguards(p plan.Plan, v view.View) plan.Plan {
 			if on, _ := s.Act.(plan.On); !t.StartsEtcd || !plan.IsEtcdUnit(v, on) {
 				continue
 			}
+			if plan.TakesDown(s.Act) && !view.IsMemberHost(v, t.Host) {
+				continue
+			}
 			now := func(v view.View) *member.Reader {
 				r := view.SettingsReaderOn(v, t.Host)
 				r.AsLoaded = true

@@ -25,7 +25,9 @@ func (s *Observer) CheckOnlyPatroni(ctx context.Context, v view.View) view.View 
 		}
 	}
 	expected := func(key string) bool {
-		return scopes[view.ScopeOfPatroniKey(key)] || strings.HasPrefix(key, view.LockKey) || strings.HasPrefix(key, view.PauseKeys)
+		isOwn := strings.HasPrefix(key, view.LockKey) || strings.HasPrefix(key, view.PauseKeys) ||
+			strings.HasPrefix(key, view.RunbookKeys)
+		return isOwn || scopes[view.ScopeOfPatroniKey(key)]
 	}
 	if only, known := s.memberHasOnly(ctx, v, expected); known {
 		if only {

@@ -36,7 +36,7 @@ func ExitStatus(err error, changed bool) int {
 		return ExitFailed
 	case errors.Is(err, plan.ErrRefused), errors.Is(err, engine.ErrPlanChanged):
 		return ExitRefused
-	case errors.Is(err, view.ErrInventory):
+	case errors.Is(err, view.ErrInventory), errors.Is(err, plan.ErrUsage):
 		return ExitUsage
 	}
 	return ExitFailed

@@ -28,6 +28,15 @@ const (
 	ActCallEtcd        ActKind = "call-etcd"    // a function of a user's procedure
 )
 
+// Steps of a runbook.
+const (
+	ActPutKey          ActKind = "put-key"
+	ActDeleteKeys      ActKind = "delete-keys"
+	ActRemoveRole      ActKind = "remove-role"
+	ActGrantPermission ActKind = "grant-permission"
+	ActCallLocal       ActKind = "call-local" // a function on the admin host
+)
+
 // Changes on the admin host.
 const (
 	ActSaveSnapshot        ActKind = "save-snapshot"

@@ -117,6 +117,8 @@ func declaredActionTraits(a Act) ActionTraits {
 		return ActionTraits{Kind: authKinds[a.Verb], ClassifyError: JudgeEtcdError}
 	case CallEtcd:
 		return ActionTraits{Kind: ActCallEtcd, IsOpaque: true, ClassifyError: JudgeEtcdError}
+	case Call:
+		return ActionTraits{Kind: a.Kind, ClassifyError: JudgeEtcdError}
 
 	case SaveSnapshot:
 		return ActionTraits{Kind: ActSaveSnapshot, IsDataSource: true, ReadOnly: true, Timeout: Saving}

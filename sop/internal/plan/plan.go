@@ -124,7 +124,8 @@ type Step struct {
 	// Try is set if they need a test start of the new etcd with Host's configuration.
 	Try bool
 
-	extras StepExtras
+	extras  StepExtras
+	tracker Tracker // see Tracked
 }
 
 // ErrInterrupted means that a signal, or the loss of the terminal, stopped a run before its

@@ -123,7 +123,7 @@ func waivable(element string) error {
 	if name == "all" {
 		return errors.New("you cannot waive all safeguards; name each one")
 	}
-	if safeguard.Named(name).Name != "" {
+	if slices.ContainsFunc(safeguard.All(), func(d safeguard.Declaration) bool { return d.Name == name }) {
 		return fmt.Errorf("safeguard %s cannot be waived; run the command without it to see what to do instead", name)
 	}
 	hint := ""

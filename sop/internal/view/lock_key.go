@@ -6,3 +6,6 @@ package view
 // that is conditional on a key, so a call that was sent before the lock was lost cannot be
 // fenced. And Ansible does not take the lock.
 const LockKey = "/etcdrill/lock"
+
+// RunbookKeys is the prefix of the keys that tell other admin hosts of an unfinished runbook.
+const RunbookKeys = "/etcdrill/runbooks/"

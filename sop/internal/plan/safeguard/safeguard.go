@@ -3,6 +3,7 @@ package safeguard
 import (
 	"slices"
 
+	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/show"
@@ -27,13 +28,16 @@ type Declaration struct {
 	Recalls []fact.Fact
 }
 
-// All lists every safeguard, by topic.
+// All lists every safeguard, by topic. Those that a user's program has registered come last.
 func All() (all []Declaration) {
 	for _, topic := range topics {
 		for _, d := range topic.safeguards {
 			d.Topic = topic.name
 			all = append(all, d)
 		}
+	}
+	for _, s := range targetinfo.CustomSafeguards() {
+		all = append(all, Declaration{Name: s.Name, Topic: "Your own safeguards", Checks: "is a check of your own", Risk: s.Risk})
 	}
 	return all
 }

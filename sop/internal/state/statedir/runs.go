@@ -39,7 +39,7 @@ func (d Dir) readHistory(pattern string) (history journal.History, damage []stri
 			continue
 		}
 		if len(records) > 0 {
-			history = append(history, records)
+			history = append(history, journal.SplitRuns(records)...)
 		}
 		isLink := filepath.Base(filepath.Dir(name)) == "latest"
 		if err != nil && !isLink {

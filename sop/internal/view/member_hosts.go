@@ -1,0 +1,8 @@
+package view
+
+// IsMemberHost reports whether the inventory's group or the member list has a host.
+func IsMemberHost(v View, name string) bool {
+	_, isWanted := v.Wanted.Host(name)
+	_, isListed := MemberOnHost(v, name)
+	return isWanted || isListed
+}
