@@ -40,9 +40,6 @@ type Finding struct {
 	// Clients is set on a Warning if the set of etcd's clients, or the way to reach one, is
 	// unknown. Changes that update clients are then refused.
 	Clients bool
-
-	// isOfConnection is set if what is unresolved only says how to log in to a host.
-	isOfConnection bool
 }
 
 func compareFindings(a, b Finding) int {

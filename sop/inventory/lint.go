@@ -12,7 +12,11 @@ import (
 
 // Lint checks everything that affects one group and returns all findings, sorted by file and
 // line.
-func (v *Inventory) Lint(name string) []Finding {
+func (v *Inventory) Lint(name string) []Finding { return v.lint(name).findings() }
+
+func (l *linter) findings() []Finding { return slices.SortedFunc(maps.Keys(l.found), compareFindings) }
+
+func (v *Inventory) lint(name string) *linter {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	l := &linter{v: v, name: name, found: map[Finding]bool{}}
@@ -30,7 +34,7 @@ func (v *Inventory) Lint(name string) []Finding {
 		l.checkClusterSize()
 		l.checkClientHosts()
 	}
-	return slices.SortedFunc(maps.Keys(l.found), compareFindings)
+	return l
 }
 
 func (v *Inventory) describeEtcdGroups() string {
@@ -45,6 +49,8 @@ type linter struct {
 	name  string
 	group *Group
 	found map[Finding]bool
+	// ofConnections are those of the findings whose unresolved variable only says how to log in to a host.
+	ofConnections []Finding
 
 	numbered bool // otherwise the inventory is not Pigsty's, and has the variables and defaults of another tool
 }
@@ -129,7 +135,6 @@ func (l *linter) checkIsResolved(x values, name string, ofClients bool) {
 	}
 	f := y.at().finding(Fault, fmt.Sprintf("%s on %s %s", y.name, y.on, y.unresolved.why), y.unresolved.fix)
 	f.Unresolved = true
-	f.isOfConnection = strings.HasPrefix(y.name, "ansible_")
 	// A password may not be needed. Where it is, the login fails before any change.
 	switch instead := map[string]string{"etcd_root_password": "pass it as ETCDCTL_PASSWORD if authentication is enabled", "ansible_become_password": "use -askBecomePass if sudo needs it"}[name]; {
 	case instead != "" && (f.Fix == "" || y.unresolved.ask):
@@ -140,4 +145,7 @@ func (l *linter) checkIsResolved(x values, name string, ofClients bool) {
 		f.Level, f.Clients = Warning, true
 	}
 	l.found[f] = true
+	if strings.HasPrefix(y.name, "ansible_") {
+		l.ofConnections = append(l.ofConnections, f)
+	}
 }

@@ -44,8 +44,9 @@ func (v *Inventory) twin(ctx context.Context, group string, spares []string, for
 		}
 	}
 	var unknown []error
-	for _, f := range planned.Lint(group) {
-		if f.Unresolved && f.Level == Fault && !f.isOfConnection {
+	linted := planned.lint(group)
+	for _, f := range linted.findings() {
+		if f.Unresolved && f.Level == Fault && !slices.Contains(linted.ofConnections, f) {
 			unknown = append(unknown, errors.New(f.String()))
 		}
 	}
