@@ -160,6 +160,9 @@ func (s Service) quote(log host.Log, pick func(log string, since time.Time) serv
 	if s.HasExited() {
 		since = cmp.Or(s.state.Ended, s.facts.Clock).Add(-recent)
 	}
+	if _, wholeLines, found := strings.Cut(log.Text, "\n"); found && len(log.Text) >= host.JournalBytes {
+		log.Text = wholeLines // the end of a longer log begins within a line
+	}
 	switch isJournal := log.Source == host.JournalLog; {
 	case log.Source == host.KernelLog:
 		return Quote{}

@@ -71,6 +71,11 @@ func TestEvidenceAndCause(t *testing.T) {
 			s.logs(logFile, ago(20*time.Second, "CRITICAL: earlier"))
 			s.logs(host.JournalLog, started+"CRITICAL: earlier\n"+failed+started+failed)
 		}, "has exited with status 1", ""},
+		"a long log begins within a line": {func(s *situation) {
+			s.exits("exit-code", 1)
+			whole := ago(9*time.Second, "ERROR: system ID mismatch")
+			s.logs(logFile, "d of a line, FATAL: "+strings.Repeat("x", host.JournalBytes)+"\n"+whole)
+		}, "(" + logFile + "): ERROR: system ID", "logged"},
 		"a secret": {func(s *situation) {
 			s.exits("exit-code", 1)
 			s.logs(host.JournalLog, "ComposerError: found undefined alias 'hush'\n")
