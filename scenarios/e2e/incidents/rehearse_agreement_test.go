@@ -190,9 +190,10 @@ func (s *simulation) randomCommand(r *rand.Rand) []string {
 }
 
 // rehearsal runs a command with -rehearse as a user does, from outside the lab.
-func (s *simulation) rehearsal(args []string) (sum result.Summary, printed string) {
+func (s *simulation) rehearsal(args []string, env ...string) (sum result.Summary, printed string) {
 	cmd := exec.CommandContext(s.t.Context(), s.Rig.Executable, append(rig.MapHostsInArgs(args, s.Rig.ListedAs), "-rehearse")...)
 	cmd.Dir, cmd.Env = s.t.TempDir(), append(os.Environ(), "INVENTORY="+s.Rig.Inventory(), "CLUSTER="+s.Rig.Group, "ETCDRILL_LAB=embedded")
+	cmd.Env = append(cmd.Env, env...)
 	out, _ := cmd.CombinedOutput()
 	require.NoError(s.t, result.Dir(filepath.Join(cmd.Dir, ".etcdrill/runs/latest")).Read(result.SummaryFile, &sum), "%s", out)
 	require.Equal(s.t, sum.Verdict == result.Pass, cmd.ProcessState.Success(), "%s", out)
@@ -307,4 +308,25 @@ func TestRehearseRemedy(t *testing.T) {
 	require.Equal(t, result.Pass, sum.Verdict)
 	require.Regexp(t, `measured on the twin: \d+ of the \d+ generated keys`, printed)
 	s.requireUnchanged(before)
+}
+
+// The twin restores a snapshot with its users, so it plans as production does, and keeps authentication on.
+func TestRehearseRestoreWithAuthentication(t *testing.T) {
+	testenv.Slow(t)
+	labtest.NeedNamespaces(t)
+	t.Parallel()
+	s, _ := newSimulation(t, incident.Cluster{Members: 1, Layout: incident.Pigsty, Records: true})
+	const password = "only-in-production"
+	login := map[string]string{"ETCDCTL_USER": "root", "ETCDCTL_PASSWORD": password}
+	file := s.Dir.Path("backup.db")
+	for _, args := range [][]string{{"enableAuth"}, {"snapshot", file}} {
+		o, err := s.Rig.Command(t.Context(), rig.Command{Args: args, Env: login, Out: s.Dir.Path("command")})
+		require.NoError(t, err)
+		require.Zero(t, o.Status, o.Stderr)
+	}
+	restore := []string{"restore", file, "-waive=living-quorum", "-reason=test"}
+	sum, printed := s.rehearsal(restore, "ETCDCTL_USER=root", "ETCDCTL_PASSWORD="+password)
+	require.Equal(t, result.Pass, sum.Verdict, printed)
+	require.Contains(t, sum.Checks, result.Finding{Checker: rehearse.PlanCheck, Verdict: result.Pass})
+	require.Empty(t, sum.Warnings, printed)
 }

@@ -42,10 +42,15 @@ func RootSetUp(args []string) []Step {
 	if !slices.Contains(args, "-auth") && !slices.Contains(args, "-auth=true") {
 		return nil
 	}
-	return []Step{Action{Name: "a password for root", Do: func(_ context.Context, ex *Executor) error {
+	return []Step{RootLogin()}
+}
+
+// RootLogin makes etcdrill and the load log in as root, with the lab's password.
+func RootLogin() Step {
+	return Action{Name: "a password for root", Do: func(_ context.Context, ex *Executor) error {
 		ex.logIn(rig.RootUser)
 		return nil
-	}}}
+	}}
 }
 
 // logIn gives etcdrill root's password, and makes the load log in as a user.

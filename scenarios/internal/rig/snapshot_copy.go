@@ -11,17 +11,51 @@ import (
 	"time"
 
 	"go.etcd.io/bbolt"
+	"go.etcd.io/etcd/api/v3/authpb"
+	"golang.org/x/crypto/bcrypt"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// withoutUsers copies a snapshot into dir and disables authentication in the copy, because a
-// lab does not have production's passwords. The original is not modified.
-func withoutUsers(ctx context.Context, of sop.Saved, dir string) (path string, err error) {
+// A lab does not have production's passwords, so it restores a copy of a snapshot with one of these edits.
+
+// disableAuth turns authentication off.
+func disableAuth(tx *bbolt.Tx) error {
+	return tx.Bucket([]byte("auth")).Put([]byte("authEnabled"), []byte{0})
+}
+
+// setLabPasswords gives LabPassword to each user that has a password. Users, roles and authentication stay.
+func setLabPasswords(tx *bbolt.Tx) error {
+	hash, err := bcrypt.GenerateFromPassword([]byte(LabPassword), bcrypt.MinCost)
+	if err != nil {
+		return err
+	}
+	users := tx.Bucket([]byte("authUsers"))
+	edited := map[string][]byte{} // a bucket must not change while it is read
+	err = users.ForEach(func(name, value []byte) (err error) {
+		var user authpb.User
+		if err := proto.Unmarshal(value, &user); err != nil {
+			return fmt.Errorf("user %q: %w", name, err)
+		}
+		if len(user.Password) > 0 {
+			user.Password = hash
+			edited[string(name)], err = proto.Marshal(&user)
+		}
+		return err
+	})
+	for name, value := range edited {
+		err = errors.Join(err, users.Put([]byte(name), value))
+	}
+	return err
+}
+
+// editedCopy copies a snapshot into dir, and edits the copy. The original is not modified.
+func editedCopy(ctx context.Context, of sop.Saved, dir string, edit func(*bbolt.Tx) error) (path string, err error) {
 	path = filepath.Join(dir, filepath.Base(of.Path))
 	defer func() {
 		if err != nil {
-			err = fmt.Errorf("copy %s without its users: %w", of.Path, err)
+			err = fmt.Errorf("copy %s for the lab: %w", of.Path, err)
 		}
 	}()
 	if err := copyBackend(ctx, of, path); err != nil {
@@ -31,8 +65,7 @@ func withoutUsers(ctx context.Context, of sop.Saved, dir string) (path string, e
 	if err != nil {
 		return "", err
 	}
-	err = db.Update(func(tx *bbolt.Tx) error { return tx.Bucket([]byte("auth")).Put([]byte("authEnabled"), []byte{0}) })
-	if err := errors.Join(err, db.Close()); err != nil {
+	if err := errors.Join(db.Update(edit), db.Close()); err != nil {
 		return "", err
 	}
 	return path, seal(ctx, path)

@@ -31,22 +31,28 @@ func (t *Twin) LoadSnapshot(ctx context.Context, path, out string) (remove func(
 	if err != nil {
 		return nil, err
 	}
-	t.SetRestoredSnapshot(&saved)
+	t.Snapshot = &saved
 	t.Data = t.Snapshot
-	return t.DisableAuth(ctx, out)
+	return t.ReplacePasswords(ctx, out)
 }
 
-// DisableAuth replaces the twin's snapshot with a copy in which authentication is off.
-func (t *Twin) DisableAuth(ctx context.Context, out string) (remove func(), err error) {
+// ReplacePasswords replaces a snapshot that has authentication with a copy that needs none of production's
+// passwords. Only the twin of a capture has logins for its clients, so any other gets a copy without authentication.
+func (t *Twin) ReplacePasswords(ctx context.Context, out string) (remove func(), err error) {
 	if t.Snapshot == nil || !t.Snapshot.Auth {
 		return func() {}, nil
 	}
+	edit, limit := disableAuth, "authentication: it is enabled in the snapshot and disabled in the twin"
+	if t.Captured != nil {
+		edit, limit = setLabPasswords, "the passwords in the snapshot: in the twin, every user has the lab's password"
+	}
+	t.Limits = append(t.Limits, limit)
 	dir, err := os.MkdirTemp(out, "twin")
 	if err != nil {
 		return nil, err
 	}
 	remove = func() { _ = os.RemoveAll(dir) }
-	if t.Snapshot.Path, err = withoutUsers(ctx, *t.Snapshot, dir); err != nil {
+	if t.Snapshot.Path, err = editedCopy(ctx, *t.Snapshot, dir, edit); err != nil {
 		remove()
 		return nil, err
 	}
@@ -65,14 +71,6 @@ func (t *Twin) DataDirs(r *Rig) (map[string]string, error) {
 		dirs[r.Backend.Here(name)] = cmp.Or(h.DataDir, g.DataDir)
 	}
 	return dirs, nil
-}
-
-// SetRestoredSnapshot records the snapshot that is restored into the twin.
-func (t *Twin) SetRestoredSnapshot(saved *sop.Saved) {
-	t.Snapshot = saved
-	if saved.Auth {
-		t.Limits = append(t.Limits, "authentication: it is enabled in the snapshot and disabled in the twin")
-	}
 }
 
 // AddSpare adds a spare host, unless the twin has that host.

@@ -34,6 +34,8 @@ type CapturedTwin struct {
 	*build.Twin
 	Snapshot string   // absolute path of a snapshot that replaces the generated data
 	Limits   []string // what is known beforehand not to be reproduced
+	// LackedDiagnoses names the diagnoses that only production has. BuildOn finds them.
+	LackedDiagnoses []string
 
 	etcd     string   // the version that the hosts have at first; empty for the lab's own
 	Packages []string // the versions that they can install
@@ -216,7 +218,7 @@ func plainSnapshot(ctx context.Context, path, dir string) (sop.Saved, error) {
 	if err != nil {
 		return saved, err
 	}
-	if saved.Path, err = withoutUsers(ctx, saved, dir); err != nil {
+	if saved.Path, err = editedCopy(ctx, saved, dir, disableAuth); err != nil {
 		return saved, err
 	}
 	f, err := os.Open(saved.Path)
@@ -285,26 +287,40 @@ func (t *CapturedTwin) compareDiagnoses(ctx context.Context, r *Rig) error {
 	if err != nil {
 		return fmt.Errorf("examine the twin: %w", err)
 	}
-	var captured, own []string
+	var captured, own []capture.Diagnosis
 	for _, d := range t.Diagnoses {
-		captured = append(captured, strings.TrimSpace(d.ID+" "+r.Backend.Here(d.Host)))
+		captured = append(captured, capture.Diagnosis{ID: d.ID, Host: r.Backend.Here(d.Host)})
 	}
 	for _, d := range sop.Diagnose(v, sop.Caller{}) {
-		own = append(own, strings.TrimSpace(d.ID+" "+d.Host))
+		own = append(own, capture.Diagnosis{ID: d.ID, Host: d.Host})
 	}
-	for _, d := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(captured, own)))) {
-		if slices.Contains(notReproduced, d) {
-			continue
-		}
-		needsPatroni := strings.HasPrefix(d, "endpoints-without-member") || d == "unit-depends-on-etcd"
-		if len(t.Databases) > 0 && needsPatroni { // its files are not written yet
-			continue
-		}
-		if !slices.Contains(own, d) {
-			t.Unlike = append(t.Unlike, "the diagnosis "+d+": the twin does not have it")
-		} else if !slices.Contains(captured, d) {
-			t.Unlike = append(t.Unlike, "the absence of the diagnosis "+d+": only the twin has it")
+	all := slices.SortedFunc(slices.Values(slices.Concat(captured, own)), func(a, b capture.Diagnosis) int {
+		return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Host, b.Host))
+	})
+	for _, d := range slices.Compact(all) {
+		name := strings.TrimSpace(d.ID + " " + d.Host)
+		switch {
+		case t.mayDiffer(d):
+		case !slices.Contains(own, d):
+			t.LackedDiagnoses = append(t.LackedDiagnoses, name)
+			t.Unlike = append(t.Unlike, "the diagnosis "+name+": the twin does not have it")
+		case !slices.Contains(captured, d):
+			t.Unlike = append(t.Unlike, "the absence of the diagnosis "+name+": only the twin has it")
 		}
 	}
 	return nil
+}
+
+// mayDiffer reports whether the twin is not meant to agree with production on a diagnosis.
+func (t *CapturedTwin) mayDiffer(d capture.Diagnosis) bool {
+	awaitsPostgres := len(t.Databases) > 0 // the files of its clients are not written yet
+	switch {
+	case d.ID == "endpoints-without-member":
+		return awaitsPostgres
+	case d.Host != "":
+		return false
+	case d.ID == "unit-depends-on-etcd":
+		return awaitsPostgres
+	}
+	return slices.Contains(notReproduced, d.ID)
 }

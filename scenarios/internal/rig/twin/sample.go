@@ -1,6 +1,7 @@
 package twin
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -51,14 +52,10 @@ func (t *Twin) sample(spares []string) {
 		}
 	}
 	t.removeLeftOut()
-	t.noteDifference("%d of the %d PostgreSQL clusters, with %d hosts%s%s",
-		len(hostsOf), len(clusters), len(t.leftOut), hasOnly, strings.Join(kept, ", "))
+	t.SampleNote = fmt.Sprintf("%d of the %d PostgreSQL clusters, with %d hosts: the twin has only %s",
+		len(hostsOf), len(clusters), len(t.leftOut), strings.Join(kept, ", "))
+	t.noteDifference("%s", t.SampleNote)
 }
-
-const hasOnly = ": the twin has only "
-
-// NamesSample reports whether a text of Unlike says which PostgreSQL clusters were left out.
-func NamesSample(text string) bool { return strings.Contains(text, hasOnly) }
 
 // postgresClusters returns the clusters in the order of the inventory. Without pg_cluster, the scope of a
 // host's Patroni says which one it belongs to.

@@ -40,6 +40,7 @@ func TestSampleHasTheUnusualClusters(t *testing.T) {
 
 	require.Equal(t, []string{"20 of the 30 PostgreSQL clusters, with 40 hosts: the twin has only " +
 		"pg-00, pg-22, pg-20, pg-21, pg-01, pg-02, pg-03, pg-04, pg-05, pg-06"}, twin.Unlike)
+	require.Equal(t, twin.Unlike[0], twin.SampleNote)
 	require.Len(t, twin.Hosts, 21)
 	require.Equal(t, []string{"10.1.20.2"}, twin.Admin.Pending)
 	require.True(t, twin.LeavesOut("10.1.15.1"))

@@ -22,6 +22,8 @@ type Twin struct {
 	capture.Capture
 	// Unlike lists what the twin does not reproduce. Build adds to it.
 	Unlike []string
+	// SampleNote is the entry of Unlike that says which PostgreSQL clusters were left out. It is empty if none was.
+	SampleNote string
 
 	group   *inventory.Group
 	written map[string]bool // the keys that Build has generated and not deleted

@@ -43,7 +43,7 @@ func (c planComparison) mismatchOf(d planDifference, refusal string) (m mismatch
 	case refusal == "" && len(lackedSettings) > 0:
 		m.lack = "production's " + wording.List(lackedSettings)
 	default:
-		m.lack = lackedState(c.unlike, "the state in which production makes other changes")
+		m.lack = c.lackedState()
 	}
 	return m
 }
@@ -62,18 +62,24 @@ func diagnosisMismatch(production, twin []string) (m mismatch) {
 	return m
 }
 
-// lackedState returns the most likely of the known differences, or a default.
-func lackedState(unlike []string, otherwise string) string {
-	for _, text := range unlike {
-		what, _, _ := strings.Cut(text, ": ")
-		switch {
-		case strings.HasPrefix(what, "the diagnosis "):
-			return "the cause of " + what
-		case strings.HasPrefix(what, "the inventory's ") && text == capture.LeftOut(what):
-			return what
+// lackedState returns the most likely of the known differences.
+func (c planComparison) lackedState() string {
+	for _, entry := range c.notCaptured {
+		if variable, isVariable := leftOutVariable(entry); isVariable {
+			return variable
 		}
 	}
-	return otherwise
+	if len(c.lackedDiagnoses) > 0 {
+		return "the cause of the diagnosis " + c.lackedDiagnoses[0]
+	}
+	return "the state in which production makes other changes"
+}
+
+// leftOutVariable reads an entry of Capture.Unknown. The format of captures has only that text for a variable
+// of the inventory that was left out.
+func leftOutVariable(entry string) (variable string, isVariable bool) {
+	what, isLeftOut := strings.CutSuffix(entry, capture.LeftOut(""))
+	return what, isLeftOut && strings.HasPrefix(what, "the inventory's ")
 }
 
 // settingsOf returns the names of the settings among some changes, each once.

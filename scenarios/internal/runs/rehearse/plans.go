@@ -17,8 +17,8 @@ type planComparison struct {
 	// databases are the hosts whose client files the lab leaves to its own PostgreSQL.
 	databases    []string
 	postgresRuns bool
-	// unlike says what the twin is known not to reproduce.
-	unlike []string
+	// notCaptured is Capture.Unknown, and lackedDiagnoses names the diagnoses that only production has.
+	notCaptured, lackedDiagnoses []string
 }
 
 // A planDifference is the result of a planComparison.
@@ -72,7 +72,7 @@ func (c planComparison) compare(production, twin sop.PlanRecord) (d planDifferen
 
 // isInherited reports whether a new member gets a setting that the other members have, and the capture does not.
 func (c planComparison) isInherited(missing change) bool {
-	return missing.role == sop.StepWriteConfig && slices.Contains(c.unlike, capture.LeftOut("the setting "+missing.setting))
+	return missing.role == sop.StepWriteConfig && slices.Contains(c.notCaptured, capture.LeftOut("the setting "+missing.setting))
 }
 
 // actsOnRunningClient reports whether a step needs a running Patroni or vip-manager.

@@ -115,7 +115,9 @@ func (rh *rehearsal) preflight(main *execute.Invocation) execute.Action {
 // comparePlans compares what production would change with what the twin will.
 func (rh *rehearsal) comparePlans(ex *execute.Executor, own Preflight, isUnderLoad bool) {
 	hosts, plan := rh.sampledProduction()
-	c := planComparison{hosts: hosts, inLab: ex.Rig.Backend.Here, databases: rh.Captured.Databases, unlike: rh.Captured.Unlike}
+	c := planComparison{hosts: hosts, inLab: ex.Rig.Backend.Here, databases: rh.Captured.Databases}
+	c.notCaptured = rh.Captured.Unknown
+	c.lackedDiagnoses = rh.Captured.LackedDiagnoses
 	c.postgresRuns = ex.Postgres != nil && ex.Postgres.Database != nil
 	d := c.compare(plan, own.Plan)
 	rh.mismatch = c.mismatchOf(d, own.Problem)

@@ -103,7 +103,7 @@ func Rehearse(ctx context.Context, spec RehearseSpec) (result.Summary, error) {
 	if err != nil {
 		return fail(err)
 	}
-	remove, err := rh.DisableAuth(ctx, spec.Out)
+	remove, err := rh.ReplacePasswords(ctx, spec.Out)
 	if err != nil {
 		return fail(err)
 	}
@@ -196,8 +196,9 @@ func newRehearsal(spec RehearseSpec) (*rehearsal, error) {
 	if err != nil {
 		return nil, err
 	}
-	if rh.Data = &saved; spec.Production == nil {
-		rh.SetRestoredSnapshot(rh.Data)
+	rh.Data = &saved
+	if spec.Production == nil {
+		rh.Snapshot = rh.Data
 	}
 	rh.Limits = append(rh.Limits, "production's load, disks and network: the data is production's, as of "+asOf(saved)+", but all members share this machine's disk and processors")
 	return rh, nil

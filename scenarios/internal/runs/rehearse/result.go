@@ -12,7 +12,6 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result/wording"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
-	"github.com/etcdrill/etcdrill/scenarios/internal/rig/twin"
 	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
 	"github.com/etcdrill/etcdrill/sop/command"
 )
@@ -98,7 +97,7 @@ func (rh *rehearsal) resultText(sum result.Summary, room int, verbose bool) stri
 	}{
 		{"fault: ", result.FaultLines(&sum)}, {"outage: ", result.OutageLines(&sum)}, {"warning: ", result.WarningLines(&sum)},
 		{"rerun: ", rerunLines(sum)}, {"expect: ", rh.predictions(sum)},
-		{"left out: ", slices.DeleteFunc(slices.Clone(sum.Unknown), func(text string) bool { return !twin.NamesSample(text) })},
+		{"left out: ", rh.sampleLines()},
 	} {
 		for _, line := range part.lines {
 			b.WriteString(wording.Fold(part.label, line))
@@ -113,6 +112,14 @@ func (rh *rehearsal) resultText(sum result.Summary, room int, verbose bool) stri
 	fmt.Fprintf(&b, "report, with %s of this lab: %s\n", wording.Count(len(sum.Unknown), "limit"), result.Dir(sum.Dir).Path(result.ReportFile))
 	b.WriteString(result.Conclusion(&sum))
 	return changesWithin(result.ChangeLines(&sum), room-strings.Count(b.String(), "\n")) + b.String()
+}
+
+// sampleLines says which PostgreSQL clusters the twin has left out.
+func (rh *rehearsal) sampleLines() []string {
+	if rh.Captured == nil {
+		return nil
+	}
+	return ListOf(rh.Captured.SampleNote)
 }
 
 // rerunLines says that the command had to be run again, as it would on production.

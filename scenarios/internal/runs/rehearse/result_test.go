@@ -11,6 +11,8 @@ import (
 
 	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
+	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
+	build "github.com/etcdrill/etcdrill/scenarios/internal/rig/twin"
 	"github.com/etcdrill/etcdrill/sop"
 	"github.com/etcdrill/etcdrill/sop/capture"
 )
@@ -45,7 +47,7 @@ func TestPlansAreComparedByTheirChanges(t *testing.T) {
 	edit := func(settings values) sop.PlanRecord { return setting("edit-settings a", settings) }
 	waiting := sop.PlanRecord{Steps: []sop.StepRecord{{ID: sop.StepWaitMember, Host: "a"}}}
 	lab := planComparison{inLab: strings.NewReplacer("10.0.0.1", "198.19.0.1").Replace}
-	lab.unlike = []string{capture.LeftOut("the setting cors")}
+	lab.notCaptured = []string{capture.LeftOut("the setting cors")}
 	const metrics, listen = "listen-metrics-urls", "listen-client-urls"
 	for name, c := range map[string]struct {
 		production, twin sop.PlanRecord
@@ -194,7 +196,9 @@ next, run it on production: etcdrill addMember h -tunnel
 func TestClustersThatWereLeftOutAreNamed(t *testing.T) {
 	twin := &rehearsal{}
 	sum := concluded(t, twin)
-	sum.Unknown = []string{"the disks", "20 of the 30 PostgreSQL clusters, with 60 hosts: the twin has only pg-a"}
+	const note = "20 of the 30 PostgreSQL clusters, with 60 hosts: the twin has only pg-a"
+	twin.Captured = &rig.CapturedTwin{Twin: &build.Twin{SampleNote: note}}
+	sum.Unknown = []string{"the disks", note}
 	text := twin.resultText(sum, 12, false)
 	require.Contains(t, text, "left out: 20 of the 30 PostgreSQL clusters")
 	require.NotContains(t, text, "the disks")

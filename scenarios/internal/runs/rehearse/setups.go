@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/scenarios/internal/execute"
 	"github.com/etcdrill/etcdrill/scenarios/internal/judge"
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/changes"
 	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
 	"github.com/etcdrill/etcdrill/sop"
 )
@@ -78,12 +79,15 @@ func twinSetupOf(name string) twinSetup {
 			prepare: func(rh *rehearsal, _ RehearseSpec) error {
 				if len(rh.args) > 1 {
 					if saved, err := sop.ReadSnapshot(rh.args[1]); err == nil { // else the procedure reports what is wrong
-						rh.SetRestoredSnapshot(&saved)
+						rh.Snapshot = &saved
 					}
 				}
 				return nil
 			},
-			adjust: func(rh *rehearsal, _ *execute.Executor, main *execute.Invocation) []execute.Step {
+			adjust: func(rh *rehearsal, ex *execute.Executor, main *execute.Invocation) []execute.Step {
+				if rh.Data == nil { // the snapshot cannot have the keys that the twin has generated
+					ex.Changes.Intended.Kinds = append(ex.Changes.Intended.Kinds, changes.Keys)
+				}
 				args := slices.Clone(rh.args)
 				if rh.Snapshot != nil {
 					args[1] = rh.Snapshot.Path
@@ -92,6 +96,9 @@ func twinSetupOf(name string) twinSetup {
 				// Its instances of PostgreSQL are not in the twin either.
 				if main.Args = execute.WithWaivers(args, "snapshot-cluster", "last-copy", "versions", "postgres-leader"); rh.Captured == nil {
 					main.Args = execute.WithWaivers(main.Args, "living-quorum", "unfenced")
+				}
+				if rh.Captured != nil && rh.Snapshot != nil && rh.Snapshot.Auth {
+					return []execute.Step{execute.RootLogin()} // production's preflight has checked its own
 				}
 				return nil
 			},
