@@ -20,6 +20,9 @@ import (
 // KeptPrefix is the prefix of the keys that Write creates.
 const KeptPrefix = "/etcdrill/kept/"
 
+// KeptValue is the value of those keys.
+const KeptValue = "x"
+
 // Write writes the given number of keys, and waits for each to be acknowledged. It is
 // harmless.
 func Write(n int) Fault { return write{n} }
@@ -80,7 +83,7 @@ func putThrough(ctx context.Context, g *Ground, open map[string]workload.Etcd, v
 	}
 	ctx, stop := context.WithTimeout(ctx, time.Second)
 	defer stop()
-	r, err := c.Put(ctx, key, "x")
+	r, err := c.Put(ctx, key, KeptValue)
 	if err == nil && g.Acked != nil {
 		g.Acked(key, r.Header.Revision)
 	}

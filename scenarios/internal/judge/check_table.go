@@ -80,7 +80,8 @@ func checkTable(s Scope) []checkRow {
 			{"former-data-kept", inSingleScenarios, "the data that a procedure has replaced is set aside"},
 			{"fresh-token", inSingleScenarios, "a new cluster does not reuse the `initial-cluster-token` of " +
 				"the former one"},
-			{"keeps-N", inSingleScenarios, "every member has exactly N of the keys that the scenario wrote"},
+			{"keeps-N", inSingleScenarios, "every member has the first N of the keys that the scenario wrote, " +
+				"with their values, and no others"},
 			{"like-siblings", inSingleScenarios, "every member is installed in the same way as the others " +
 				"of its layout"},
 			{"loss-as-told", inSingleScenarios, "a restore loses exactly the revisions that it has " +

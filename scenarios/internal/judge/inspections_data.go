@@ -10,24 +10,22 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdrill/etcdrill/lab/embedded"
 	"github.com/etcdrill/etcdrill/lab/fault"
-	"github.com/etcdrill/etcdrill/lab/workload"
 	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// KeepsKeys checks that every member has exactly n of the keys that a fault wrote.
+// KeepsKeys checks that every member has the first n of the keys that faults wrote, with their values, and no others.
 func KeepsKeys(n int64) Inspection {
 	return NewInspection(fmt.Sprintf("keeps-%d", n), func(ctx context.Context, ev *Evidence) error {
-		dial, err := ev.Rig.Dial(embedded.Client)
-		if err != nil {
-			return err
-		}
-		for _, h := range ev.Members {
-			if err := ev.checkKeyCount(ctx, dial, h, n); err != nil {
+		for _, name := range ev.Members {
+			found, err := ev.keptKeys(ctx, name)
+			if err != nil {
+				return err
+			}
+			if err := rules.KeepsKeys(name, found, ev.acked, int(n), fault.KeptValue); err != nil {
 				return err
 			}
 		}
@@ -35,18 +33,22 @@ func KeepsKeys(n int64) Inspection {
 	})
 }
 
-// checkKeyCount checks that the member on a host has exactly n of the keys that a fault wrote.
-func (ev *Evidence) checkKeyCount(ctx context.Context, dial workload.Dial, name string, n int64) error {
-	etcd, err := ev.Rig.ClientWith(ctx, dial, name)
+// keptKeys reads the keys that faults wrote from the member on a host, with their values.
+func (ev *Evidence) keptKeys(ctx context.Context, name string) (map[string]string, error) {
+	etcd, err := ev.Rig.Client(ctx, name)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer etcd.Close()
-	r, err := etcd.Get(ctx, fault.KeptPrefix, clientv3.WithPrefix(), clientv3.WithCountOnly())
+	r, err := etcd.Get(ctx, fault.KeptPrefix, clientv3.WithPrefix())
 	if err != nil {
-		return fmt.Errorf("query the member on %s: %w", name, err)
+		return nil, fmt.Errorf("query the member on %s: %w", name, err)
 	}
-	return rules.KeepsKeys(name, r.Count, n)
+	found := map[string]string{}
+	for _, kv := range r.Kvs {
+		found[string(kv.Key)] = string(kv.Value)
+	}
+	return found, nil
 }
 
 // RecordAcked records an acknowledged write.
@@ -64,20 +66,11 @@ func LossAsReported() Inspection {
 		} else if err := json.Unmarshal(b, &told); err != nil {
 			return fmt.Errorf("read the record of the restore: %w", err)
 		}
-		etcd, err := ev.Rig.Client(ctx, ev.Members[0])
+		found, err := ev.keptKeys(ctx, ev.Members[0])
 		if err != nil {
 			return err
 		}
-		defer etcd.Close()
-		r, err := etcd.Get(ctx, fault.KeptPrefix, clientv3.WithPrefix())
-		if err != nil {
-			return fmt.Errorf("query the member on %s: %w", ev.Members[0], err)
-		}
-		there := map[string]bool{}
-		for _, kv := range r.Kvs {
-			there[string(kv.Key)] = true
-		}
-		l := rules.LossOf(told, ev.acked, there)
+		l := rules.LossOf(told, ev.acked, found)
 		return errors.Join(result.WriteJSON(ev.Dir.Path("lost.json"), l), rules.LossAsReported(l, ev.acked))
 	})
 }

@@ -3,7 +3,9 @@ package rules
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	"github.com/etcdrill/etcdrill/sop"
 )
@@ -24,10 +26,10 @@ type Loss struct {
 }
 
 // LossOf compares the acknowledged writes with the keys that exist after a restore.
-func LossOf(announced sop.Restoring, acked []AckedWrite, exists map[string]bool) Loss {
+func LossOf(announced sop.Restoring, acked []AckedWrite, found map[string]string) Loss {
 	l := Loss{From: announced.Revision + 1, To: announced.Newest}
 	for _, w := range acked {
-		if exists[w.Key] {
+		if _, exists := found[w.Key]; exists {
 			l.Kept++
 		} else {
 			l.Lost = append(l.Lost, w)
@@ -55,12 +57,35 @@ func LossAsReported(l Loss, all []AckedWrite) error {
 	return nil
 }
 
-// KeepsKeys requires that a member has all the keys that were acknowledged, and no others.
-func KeepsKeys(name string, found, acked int64) error {
-	if found != acked {
-		return fmt.Errorf("%d keys were acknowledged, but %d are on %s", acked, found, name)
+// KeepsKeys requires that a member has the first n of the acknowledged writes, each with a value, and no other key.
+func KeepsKeys(name string, found map[string]string, acked []AckedWrite, n int, value string) error {
+	if len(acked) < n {
+		return fmt.Errorf("%d keys should be on %s, but only %d were acknowledged", n, name, len(acked))
 	}
-	return nil
+	others := maps.Clone(found)
+	var missing, changed []string
+	for _, w := range acked[:n] {
+		switch has, exists := found[w.Key]; {
+		case !exists:
+			missing = append(missing, w.Key)
+		case has != value:
+			changed = append(changed, w.Key)
+		}
+		delete(others, w.Key)
+	}
+	var problems []string
+	note := func(what string, keys []string) {
+		if len(keys) > 0 {
+			problems = append(problems, fmt.Sprintf("%d %s, such as %s", len(keys), what, slices.Min(keys)))
+		}
+	}
+	note("missing", missing)
+	note("with another value", changed)
+	note("unexpected", slices.Collect(maps.Keys(others)))
+	if len(problems) == 0 {
+		return nil
+	}
+	return fmt.Errorf("the keys on %s are not the first %d that were acknowledged: %s", name, n, strings.Join(problems, "; "))
 }
 
 // MarkerSetAside requires that the last write before a cluster was destroyed is in the set-aside WAL of a quorum.

@@ -14,3 +14,24 @@ func TestLossIsHeldAgainstWhatWasTold(t *testing.T) {
 	require.ErrorContains(t, LossAsReported(Loss{From: 8, To: 9, Kept: 2, Lost: all[2:]}, all), "b at revision 8, lost is false")
 	require.ErrorIs(t, LossAsReported(Loss{From: 8, To: 9, Kept: 3}, all), ErrNothingToCompare, "nothing was tried")
 }
+
+func TestKeepsKeysComparesKeysAndValues(t *testing.T) {
+	type keys = map[string]string
+	row := func(name string, n int, found keys, want string) {
+		t.Run(name, func(t *testing.T) {
+			err := KeepsKeys("A", found, []AckedWrite{{"a", 7}, {"b", 8}}, n, "x")
+			if want == "" {
+				require.NoError(t, err)
+			} else {
+				require.ErrorContains(t, err, want)
+			}
+		})
+	}
+	row("all keys are there", 2, keys{"a": "x", "b": "x"}, "")
+	row("a restore has kept the first", 1, keys{"a": "x"}, "")
+	row("a restore has kept none", 0, nil, "")
+	row("the later one is there instead", 1, keys{"b": "x"}, ": 1 missing, such as a; 1 unexpected, such as b")
+	row("a key was replaced by another", 2, keys{"a": "x", "c": "x"}, ": 1 missing, such as b; 1 unexpected, such as c")
+	row("a value has changed", 2, keys{"a": "x", "b": ""}, ": 1 with another value, such as b")
+	row("too few keys were written", 3, keys{"a": "x", "b": "x", "c": "x"}, "only 2 were acknowledged")
+}
