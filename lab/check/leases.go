@@ -2,6 +2,7 @@ package check
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/etcdrill/etcdrill/lab/workload"
@@ -97,7 +98,7 @@ func (t *timeline) endedByHand(id int64, by time.Duration) bool {
 
 // checkEarly finds keys that disappeared, without a delete, before their lease could expire.
 func (t *timeline) checkEarly(leases map[int64]lease, found *faults) {
-	early := func(id int64, key string, at time.Duration, how string) {
+	early := func(id int64, key string, at time.Duration, how fmt.Stringer) {
 		l, known := leases[id]
 		if known && at < l.until && !t.endedByHand(id, at) {
 			found.add("%s was gone at %s, but its lease %x could not expire before %s (%s): %s",
@@ -122,7 +123,7 @@ func (t *timeline) checkEarly(leases map[int64]lease, found *faults) {
 			continue
 		}
 		if c, _ := t.judge(i); c.revision > 0 && !c.dead && !t.deletable(k, o.Return) {
-			early(t.leaseOf(c), o.Key, o.Return, o.String())
+			early(t.leaseOf(c), o.Key, o.Return, o)
 		}
 	}
 }

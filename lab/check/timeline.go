@@ -24,7 +24,35 @@ func (f *faults) add(format string, a ...any) {
 		f.more++
 		return
 	}
-	f.listed = append(f.listed, fmt.Errorf(format, a...))
+	err := fmt.Errorf(format, a...)
+	if op := firstOp(a); op != nil {
+		err = opError{err, op.Return}
+	}
+	f.listed = append(f.listed, err)
+}
+
+// An opError is an error that quotes an operation.
+type opError struct {
+	error
+	returned time.Duration
+}
+
+func (e opError) Unwrap() error { return e.error }
+
+// Returned is when the operation ended, as an offset in its history.
+func (e opError) Returned() time.Duration { return e.returned }
+
+// firstOp returns the first operation among the arguments of a format, or nil.
+func firstOp(args []any) *workload.Op {
+	for _, arg := range args {
+		switch quoted := arg.(type) {
+		case workload.Op:
+			return &quoted
+		case *workload.Op:
+			return quoted
+		}
+	}
+	return nil
 }
 
 // and adds the errors of o.
@@ -398,15 +426,20 @@ func (t *timeline) leaseOf(c change) int64 {
 	return 0
 }
 
-// describe describes a change and its origin.
-func (t *timeline) describe(c change) string {
+// A phrase is a text in place of an operation.
+type phrase string
+
+func (p phrase) String() string { return string(p) }
+
+// describe returns the operation that has made a change, or else what is known about the change.
+func (t *timeline) describe(c change) fmt.Stringer {
 	switch {
 	case c.op >= 0:
-		return t.ops[c.op].String()
+		return &t.ops[c.op]
 	case c.event >= 0:
-		return t.log.Events[c.event].String() + ", not made by any client"
+		return phrase(t.log.Events[c.event].String() + ", not made by any client")
 	}
-	return fmt.Sprintf("change of %s at revision %d", t.names[c.key], c.revision)
+	return phrase(fmt.Sprintf("change of %s at revision %d", t.names[c.key], c.revision))
 }
 
 // checkRevisions checks that each revision has one change. The exception is the end of a

@@ -122,6 +122,7 @@ func (ex *Executor) checkCommands(ctx context.Context) {
 	}
 	if k := ex.script.injector; k != nil {
 		ex.Quorum.Verbs = k.verbs()
+		ex.LostUnsyncedData = k.hasCutPower()
 	}
 	ex.Quorum.Runs = ex.sinceMain(ex.Collected.Operators)
 	ex.RunChecks(ctx, judge.JournalsRead)

@@ -39,6 +39,7 @@ func installDatabaseStubs(ctx context.Context, ex *Executor) error {
 	if err != nil {
 		return err
 	}
+	ex.StubHosts = hosts
 	checked := ", and the inventory has no database host with their files"
 	if len(hosts) > 0 {
 		checked = "; their files on " + wording.List(hosts) + " are tried at the end"

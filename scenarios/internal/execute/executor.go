@@ -27,6 +27,8 @@ type Executor struct {
 	// Env is added to the standard environment of each etcdrill process.
 	Env     map[string]string
 	Profile workload.Profile // the workload's profile
+	// VersionRange names the first and the last version of etcd, if a story upgrades it.
+	VersionRange string
 	// FixedEndpoints keeps the workload from polling the hosts' endpoint lists.
 	FixedEndpoints bool
 	// usesGateway adds a client to the workload that holds a lease through the HTTP gateway.

@@ -380,6 +380,18 @@ func (k *Injector) verbs() map[string]string {
 	return verbs
 }
 
+// hasCutPower reports whether a fault was injected that loses unsynced data.
+func (k *Injector) hasCutPower() bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, p := range k.strikes {
+		if p.wound != nil && p.Fault.Kind() == fault.PowerLoss(fault.Voters).Kind() {
+			return true
+		}
+	}
+	return false
+}
+
 // Close closes the fault journal.
 func (k *Injector) Close() error { return k.Env.Journal.Close() }
 

@@ -94,6 +94,8 @@ type Result struct {
 	fallback   string // see FallbackOf
 	missedTurn bool   // see MissedTurn
 	stopping   []int  // see StoppingMoments
+
+	failsOnlyStrictly bool
 }
 
 // Struck is the result of one Strike of a scenario.
@@ -210,13 +212,16 @@ func RerunCommand(r Result, prefix string) string {
 	return again
 }
 
-// StrictPrefix begins each reason that only -strict gives.
-const StrictPrefix = "-strict allows no "
-
-// FailsOnlyStrictly reports whether strictly has changed the result.
-func FailsOnlyStrictly(r Result) bool {
-	return len(r.Reasons) > 0 && strings.HasPrefix(r.Reasons[0], StrictPrefix)
+// FailStrictly returns a result as a violation, for reasons that only -strict gives.
+func FailStrictly(r Result, reasons []string) Result {
+	r.Verdict = result.Violation
+	r.Reasons = reasons
+	r.failsOnlyStrictly = true
+	return r
 }
+
+// FailsOnlyStrictly reports whether a result comes from FailStrictly.
+func FailsOnlyStrictly(r Result) bool { return r.failsOnlyStrictly }
 
 // LimitedResult returns the result of a scenario that is not run, because it would meet a limit of its lab.
 func LimitedResult(spec PlaySpec, sc scenario.Scenario, limit string) Result {

@@ -1,6 +1,7 @@
 package execute
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -17,10 +18,9 @@ func (ex *Executor) summarize() {
 	sum.Faults = ex.Collected.Faults
 	if ex.History != nil {
 		sum.AckedWrites, sum.LostWrites = ex.History.Acked(), len(ex.LostWrites)
-		if !upgraded(sum) {
-			sum.EtcdVersion = judge.EtcdVersions(ex.History)
-		}
+		sum.EtcdVersion = judge.EtcdVersions(ex.History)
 	}
+	sum.EtcdVersion = cmp.Or(ex.VersionRange, sum.EtcdVersion)
 	for _, p := range ex.Results {
 		if p.Unlisted {
 			sum.Time = result.AddTime(sum.Time, p.other)
@@ -35,9 +35,6 @@ func (ex *Executor) summarize() {
 		sum.MaxWriteGapMS = result.Millis(result.LongestGap(sum, ex.History))
 	}
 }
-
-// upgraded reports whether EtcdVersion names the first and the last version of a story.
-func upgraded(s *result.Summary) bool { return strings.Contains(s.EtcdVersion, " to ") }
 
 // summarizeCommand summarizes one command.
 func (ex *Executor) summarizeCommand(p invocationResult) result.Procedure {

@@ -3,6 +3,7 @@ package judge
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 )
 
@@ -96,15 +97,21 @@ func (ev *Evidence) runRow(ctx context.Context, row checkRow) {
 
 // noteNotRun lists checks as not tested, in one line for each reason.
 func (ev *Evidence) noteNotRun(why notRun, names ...string) {
-	ending := ": " + string(why)
-	listed := strings.Join(names, ", ")
-	for i, line := range ev.Summary.Unknown {
-		if earlier, found := strings.CutSuffix(line, ending); found {
-			ev.Summary.Unknown[i] = earlier + ", " + listed + ending
-			return
-		}
+	if ev.checksNotRun == nil {
+		ev.checksNotRun = map[notRun][]string{}
 	}
-	ev.NoteUntested(listed + ending)
+	earlier := slices.Index(ev.Summary.Unknown, why.line(ev.checksNotRun[why]))
+	ev.checksNotRun[why] = append(ev.checksNotRun[why], names...)
+	line := why.line(ev.checksNotRun[why])
+	if earlier >= 0 {
+		ev.Summary.Unknown[earlier] = line
+	} else {
+		ev.NoteUntested(line)
+	}
+}
+
+func (why notRun) line(checks []string) string {
+	return strings.Join(checks, ", ") + ": " + string(why)
 }
 
 // An executor has the processes that some checks need.

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/etcdrill/etcdrill/scenarios/internal/judge/changes"
 	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result/wording"
@@ -22,14 +23,15 @@ func (ev *Evidence) Diagnose(ctx context.Context) {
 	if ev.Summary.Verdict != result.Violation || len(ev.Members) == 0 || result.CheckFailed(ev.Summary, result.RestartCheck) {
 		return
 	}
-	var causes []wording.HostText
-	for _, d := range ev.explainHosts(ctx, ev.diagnoses(ctx)) {
+	facts := ev.runFacts()
+	found := ev.explainHosts(ctx, rules.WithoutIdleRisks(ev.diagnoses(ctx), facts))
+	for _, d := range found {
 		ev.noteWhenBroken(ctx, d)
-		isSaid := d.ID == "split-cluster" && ev.isSplit
-		if rules.IsCause(d) && !isSaid {
-			result.RemoveQuote(ev.Summary, rules.DiagnosisText(d))
-			causes = append(causes, wording.HostText{Host: d.Host, Text: rules.DiagnosisText(d)})
-		}
+	}
+	var causes []wording.HostText
+	for _, d := range rules.Causes(found, facts) {
+		ev.unquote(d)
+		causes = append(causes, wording.HostText{Host: d.Host, Text: rules.CauseText(d)})
 	}
 	for _, cause := range wording.FoldHosts(causes) {
 		ev.blameCause(result.DiagnosisCheck, cause)
@@ -37,6 +39,36 @@ func (ev *Evidence) Diagnose(ctx context.Context) {
 	if cause, since := rules.LockoutIn(ev.History); cause != "" && ev.isLockoutUnexplained() {
 		ev.blameCause(result.ClientsCheck, cause)
 		ev.noteMoment(result.ClientsCheck, since)
+	}
+}
+
+// runFacts returns what the lab knows about the run, and status does not.
+func (ev *Evidence) runFacts() rules.RunFacts {
+	facts := rules.RunFacts{
+		LostUnsyncedData: ev.LostUnsyncedData,
+		FailedToRecover:  ev.FailedToRecover(),
+		SplitIsReported:  ev.isSplit,
+		ClientsFailed:    result.CheckFailed(ev.Summary, result.ClientsCheck),
+		ClientURLsFailed: result.CheckFailed(ev.Summary, ClientURLCheck),
+		MembersMoved:     slices.ContainsFunc(ev.Members, ev.Rig.HasMoved),
+	}
+	if ev.marginsBefore != nil {
+		facts.Before = *ev.marginsBefore
+	}
+	if before, after := ev.Changes.before, ev.Changes.after; before != nil && after != nil {
+		facts.EditedHosts = changes.EditedHosts(before.State, after.State)
+	}
+	for _, f := range ev.Collected.Faults {
+		facts.FaultedHosts = append(facts.FaultedHosts, f.Hosts...)
+	}
+	return facts
+}
+
+// unquote takes a diagnosis out of the reason of cluster-recovers, because it gets a reason of its own.
+func (ev *Evidence) unquote(d sop.Diagnosis) {
+	if rules.IsSame(d, ev.recoveryFault) {
+		reason := notRecovered(diagnosisError{ev.recoveryFault}).Error()
+		result.Reword(ev.Summary, result.Finding{Checker: RecoversCheck, Verdict: result.Violation, Reason: reason}, notRecoveredText)
 	}
 }
 
@@ -69,7 +101,20 @@ func (ev *Evidence) askStatus(ctx context.Context, daysAhead int) ([]sop.Diagnos
 	for i, d := range due { // status has the inventory's names
 		due[i].Host = ev.Rig.Address(d.Host)
 	}
-	return slices.DeleteFunc(due, func(d sop.Diagnosis) bool { return ev.isAboutThePast(ctx, d) }), err
+	return slices.DeleteFunc(due, func(d sop.Diagnosis) bool { return ev.isAboutStub(ctx, d) || ev.isAboutThePast(ctx, d) }), err
+}
+
+// isAboutStub reports whether a diagnosis rests on the silence of the lab's stub for Patroni, which never opens a
+// REST API. What status finds in the stub's files, or by trying their endpoints, still counts.
+func (ev *Evidence) isAboutStub(ctx context.Context, d sop.Diagnosis) bool {
+	switch {
+	case !slices.Contains(ev.StubHosts, d.Host):
+		return false
+	case d.ID == "client-cannot-connect": // status tries only members, and endpoints-current reports a file without any
+		clients, _ := ev.Rig.SiteClients(ctx, d.Host) // without the files, the diagnosis counts
+		return slices.ContainsFunc(clients, func(c rig.SiteClient) bool { return c.IsService() && !ev.listsMember(c) })
+	}
+	return d.ID == "patroni-start-fails"
 }
 
 // lastingFaults returns the diagnoses that waiting does not change. A member that has never joined

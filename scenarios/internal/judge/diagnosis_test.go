@@ -6,9 +6,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/lab/workload"
 	"github.com/etcdrill/etcdrill/scenarios/internal/judge/rules"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
+	"github.com/etcdrill/etcdrill/sop"
 )
 
 func diagnosedReasons(l *lab) string {
@@ -61,6 +65,77 @@ func TestCauseFromStatus(t *testing.T) {
 	row("the wiped member has another fault", "* | status: on B *", scriptFails, statusFinds("tls-expired", B))
 	row("the script has succeeded, and left the disaster", "* | * | status: on B *", failed("voters"), statusFinds("member-wiped", B),
 		func(l *lab) { result.Blame(l.ev.Summary, result.Unknown, "a fault was not triggered") })
+}
+
+// lastFinding edits the diagnosis that statusFinds has added last.
+func lastFinding(change func(*sop.Diagnosis)) edit {
+	return func(l *lab) { change(&l.diagnoses[len(l.diagnoses)-1]) }
+}
+
+func statusQuotes(id, name, line string) edit {
+	return both(statusFinds(id, name), lastFinding(func(d *sop.Diagnosis) {
+		d.Cause = "The cause is not known."
+		d.Evidence = []string{line}
+	}))
+}
+
+func TestWhichCauseComesFirst(t *testing.T) {
+	const alone = "the script failed"
+	noFsync := both(statusFinds("dangerous-setting", A), lastFinding(func(d *sop.Diagnosis) { d.Severity = sop.SeverityWarning }))
+	powerCut := func(l *lab) { l.ev.LostUnsyncedData = true }
+	earlier := func(l *lab) { l.ev.RecordMargins(l.ctx) }
+	edits := func(name string) edit { return file(name, confFile, "other settings") }
+	faultOn := func(name string) edit {
+		return func(l *lab) { l.ev.Collected.Faults = []check.Fault{{Hosts: []string{name}}} }
+	}
+	row := rows(t, func(l *lab) string {
+		l.ev.ListChanges(l.ctx)
+		return diagnosedReasons(l)
+	}, scriptBegins, scriptFails)
+
+	damaged := statusFinds("member-data-damaged", B)
+	row("a power cut meets unsafe-no-fsync", "* | status: on A [dangerous-setting] | status: on B *", damaged, noFsync, powerCut)
+	row("that setting is older than the script", "* | status: on A * | status: on B *", noFsync, earlier, damaged, powerCut)
+	row("without a power cut, it explains nothing", "* | status: on B [member-data-damaged]", damaged, noFsync)
+	row("nor does it hide why etcd exits", "* | logs: etcd on A exits: denied", noFsync, logsExit(A, "denied"), crashed(A))
+
+	expired := statusFinds("tls-expired", C)
+	row("nothing points to a host", "* | status: on B * | status: on C *", damaged, expired)
+	row("the script has edited one host", "* | status: on C * | status: on B *", damaged, expired, edits(C))
+	row("one finding is older than the script", "* | status: on C * | status: on B *", damaged, earlier, expired)
+
+	const quoted = " | status: on B [member-partitioned]\ntls: no cipher suite"
+	quote := statusQuotes("member-partitioned", B, "tls: no cipher suite")
+	row("status quotes the log of an edited host", alone+quoted, quote, edits(B))
+	row("it quotes that of another host", alone, quote, edits(C))
+	row("the host may still be recovering from a fault", alone, quote, edits(B), faultOn(B))
+	row("the lab has waited for it in vain", "* | cluster-recovers: failed"+quoted, quote, faultOn(B), failed(RecoversCheck))
+	row("a known cause comes before a quote", "* | status: on C [tls-expired]"+quoted, quote, edits(B), expired)
+	row("the quote is about all members", "* | status: * [quorum-lost]\nrejected", statusQuotes("quorum-lost", "", "rejected"), edits(C))
+	row("status knows why a member hangs", "* | status: on B [member-unresponsive]\nIt is out of files.",
+		statusFinds("member-unresponsive", B), lastFinding(func(d *sop.Diagnosis) { d.Cause = "It is out of files." }))
+
+	row("status knows why Patroni fails", "* | status: on A [client-fails]", statusFinds("client-fails", A))
+	row("the check of its file has said why", "* | clients: failed", statusFinds("client-fails", A), failed(result.ClientsCheck))
+
+	wrongURLs := statusFinds("inventory-urls-wrong", "")
+	otherPort := both(on([]string{A}, func(n *node) {
+		n.port = "2479"
+		n.unit.PID++
+	}), func(l *lab) { l.ev.Rig.ReadMembers(l.ctx, l.ev.Members) })
+	row("no member listens where it should", "* | * | status: * [inventory-urls-wrong]", wrongURLs, failed(ClientURLCheck))
+	row("only the inventory is outdated", alone, wrongURLs)
+	row("the script has moved the members", "* | client-urls-work: failed", wrongURLs, failed(ClientURLCheck), otherPort)
+}
+
+func TestCauseIsSaidOnce(t *testing.T) {
+	waits := func(l *lab) {
+		l.ev.Scope.IsFile = true
+		checked(RecoversCheck)(l)
+	}
+	row := rows(t, diagnosedReasons, stopped(B))
+	row("it is a cause", "cluster-recovers: the cluster did not recover | status: on B [tls-expired]", statusFinds("tls-expired", B), waits)
+	row("it is none", "cluster-recovers: the cluster did not recover: on B [member-stopped]", statusFinds("member-stopped", B), waits)
 }
 
 func TestCauseFromTheLogs(t *testing.T) {
@@ -129,4 +204,19 @@ func TestWhenAMemberBroke(t *testing.T) {
 	row("it was stopped before another", "1s", monitored, after(time.Second), stopped(B), after(time.Second), stopped(C), isStopped)
 	row("it was started again", "never", monitored, stopped(B), after(time.Second), started(B), isStopped)
 	row("it was down from the start", "never", stopped(B), monitored, isStopped)
+}
+
+func TestViolationIsDatedByItsOperation(t *testing.T) {
+	began := time.Unix(100, 0)
+	write := func(second time.Duration, value string) workload.Op {
+		return workload.Op{Kind: workload.Put, Key: "/load/a", Value: value, Outcome: workload.OK, Revision: 5,
+			Call: (second - 1) * time.Second, Return: second * time.Second}
+	}
+	history := &workload.History{Header: workload.Header{Prefix: "/load/", Base: began}, Complete: true}
+	history.Ops = []workload.Op{write(2, "first"), write(7, "second")} // both claim one revision
+	ev := &Evidence{Summary: &result.Summary{}}
+	linearizable := check.Linearizable()
+	ev.RunCheckers(t.Context(), check.Evidence{History: history}, linearizable)
+	require.Equal(t, result.Violation, ev.Summary.Verdict, ev.Summary.Reasons)
+	require.Equal(t, began.Add(2*time.Second), ev.Moments[linearizable.Name], ev.Summary.Reasons)
 }

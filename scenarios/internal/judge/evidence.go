@@ -51,6 +51,11 @@ type Evidence struct {
 	// initially, or a run was not expected to edit it.
 	InventoryMayDiffer bool
 
+	// StubHosts have the units of Patroni and vip-manager, with programs that do nothing.
+	StubHosts []string
+	// LostUnsyncedData is set if a fault has cut the power of a member's disk.
+	LostUnsyncedData bool
+
 	Damage inheritedDamage
 	// FirstInstallation is the installation of the first member of a layout, at the start.
 	FirstInstallation layout.Description
@@ -66,10 +71,12 @@ type Evidence struct {
 	Changes         changeTracker
 	Disaster        *rules.Disaster // nil unless a script began with one
 	keys            *keyHistory
-	clientsBefore   *rules.SiteAccess  // nil unless a script or a shell command runs
-	marginsBefore   *[]sop.Diagnosis   // nil unless a script runs
-	patroniLockouts []wording.HostText // see NotePatroniLog
-	isSplit         bool               // one-cluster has found several clusters
+	clientsBefore   *rules.SiteAccess   // nil unless a script or a shell command runs
+	marginsBefore   *[]sop.Diagnosis    // nil unless a script runs
+	patroniLockouts []wording.HostText  // see NotePatroniLog
+	isSplit         bool                // one-cluster has found several clusters
+	recoveryFault   sop.Diagnosis       // with which cluster-recovers has given up, if any
+	checksNotRun    map[notRun][]string // their names, by the reason
 	// unserved is when AwaitClients began to wait, if that was in vain.
 	unserved time.Time
 	// Moments has the times at which violations happened, by check, where the check has found that.
@@ -152,8 +159,16 @@ func (ev *Evidence) RunCheckers(ctx context.Context, e check.Evidence, checkers 
 			if n := len(lost.Writes); n > 0 && e.History != nil { // the last one still existed then
 				ev.noteMoment(f.Checker, e.History.Base.Add(lost.Writes[n-1].Return))
 			}
+		} else if quoted, ok := errors.AsType[opError](f.Err); ok && e.History != nil {
+			ev.noteMoment(f.Checker, e.History.Base.Add(quoted.Returned()))
 		}
 	}
+}
+
+// An opError is the error of a checker that quotes an operation of the load.
+type opError interface {
+	error
+	Returned() time.Duration
 }
 
 // noteMoment keeps the earliest time for a check. A zero time is ignored.

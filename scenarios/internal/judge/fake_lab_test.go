@@ -73,7 +73,7 @@ type node struct {
 
 	id, cluster, leader uint64
 	answers             bool
-	port                string
+	address, port       string           // of listen-client-urls
 	httpPort            string           // of listen-client-http-urls
 	lag                 int64            // in revisions
 	ownList             []*pb.Member     // replaces the lab's
@@ -92,7 +92,7 @@ func newLab(t *testing.T, dir string) *lab {
 	l.ev = &Evidence{Rig: rig.OnFakeLab(r), Dir: result.Dir(dir), Members: []string{A, B, C}, MainBegan: l.began,
 		Summary: &result.Summary{Verdict: result.Pass}, Progress: func(string, ...any) {}}
 	for i, name := range l.Hosts() {
-		l.nodes[name] = &node{lab: l, name: name, id: uint64(i + 1), cluster: 1, leader: 1, port: "2379",
+		l.nodes[name] = &node{lab: l, name: name, id: uint64(i + 1), cluster: 1, leader: 1, address: "0.0.0.0", port: "2379",
 			unit: host.Unit{Active: "inactive"}, others: map[string]host.Unit{}, files: map[string]host.File{},
 			failures: map[string]error{}}
 		l.nodes[name].serve()
@@ -184,7 +184,7 @@ func (n *node) Look(_ context.Context, q host.Question) (host.Facts, error) {
 		}
 	}
 	if n.unit.PID != 0 {
-		env := []string{"ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:" + n.port}
+		env := []string{"ETCD_LISTEN_CLIENT_URLS=http://" + n.address + ":" + n.port}
 		if n.httpPort != "" {
 			env = append(env, "ETCD_LISTEN_CLIENT_HTTP_URLS=http://0.0.0.0:"+n.httpPort)
 		}

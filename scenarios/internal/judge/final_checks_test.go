@@ -67,6 +67,7 @@ func TestClientURLsWork(t *testing.T) {
 	row("a voter advertises localhost", unusable, scriptBegins, advertises(B, local))
 	row("a voter advertises no host", unusable, scriptBegins, advertises(B, "http://:2379"))
 	row("a voter advertises a closed port", unusable, scriptBegins, advertises(B, "http://"+B+":1"))
+	row("a voter listens only on loopback", unusable+" only at 127.0.0.1 (listen-client-urls)", scriptBegins, onLoopback(B))
 	row("it advertised localhost before", passes, advertises(B, local), scriptBegins)
 	row("a learner advertises localhost", passes, scriptBegins, advertises(B, local), isLearner(B))
 	row("a new voter advertises localhost", "violation: the member on D *", scriptBegins, joined(D), expected, advertises(D, local))
@@ -162,6 +163,7 @@ func TestInventoryAgrees(t *testing.T) {
 func TestSiteClients(t *testing.T) {
 	const lockedOut = "violation: the client of " + patroniFile + " on A is locked out: "
 	const unreadable = lockedOut + "its user postgres cannot read " + patroniFile + "*"
+	const unproven = "not tested: * on A* | not tested: clients: no client of " + patroniFile + " reaches a member"
 	const rejected, gaveUp = "etcdserver: user name is empty\n", "ERROR: Error communicating with DCS\n"
 	patroniLogs := func(before, during string) edit {
 		return func(l *lab) { l.ev.NotePatroniLog(A, before, before+during) }
@@ -218,7 +220,13 @@ func TestSiteClients(t *testing.T) {
 	row("it was uninstalled", passes, withoutFile(A, patroniFile))
 	row("its file no longer names any endpoint", "unknown: *", file(A, patroniFile, "etcd3: {srv: example}\n"))
 	row("its requests fail", "unknown: *", rejects("Range", rpctypes.ErrGRPCTimeout, A, B, C))
-	row("it lists no member, which endpoints-current reports", "pass | not tested: * on A*", patroniOn(A, D))
+	row("it lists no member, which endpoints-current reports", unproven, patroniOn(A, D))
+	row("only one of two lists no member", "pass | not tested: * on A*", patroniOn(A, D), patroniOn(B, A))
+	row("the members listen only on loopback", lockedOut+"etcd listens on port 2379 only at 127.0.0.1*", onLoopback(A, B, C))
+	row("one member does so", "pass | warning: * locked out of some members: * only at 127.0.0.1*", onLoopback(B))
+	closedPort := func(name string) edit { return advertises(name, "http://"+name+":1") }
+	row("the members advertise closed ports", "unknown: *without use_proxies*", closedPort(A), closedPort(B), closedPort(C))
+	row("one advertises a name outside the lab", passes, closedPort(A), closedPort(B), advertises(C, "http://etcd.example:2379"))
 	row("its host does not answer", "pass | not tested: * on A*", withoutSSH(A))
 	row("the cluster is broken, as expected", "not tested: *", stopped(A, B, C), failedAsExpected(RecoversCheck))
 
@@ -226,11 +234,11 @@ func TestSiteClients(t *testing.T) {
 	computed := file(A, config.EnvPath, "export ETCDCTL_ENDPOINTS=$(cat /list)\n")
 	row = rows(t, checked(result.ClientsCheck))
 	row("the site has no client", passes, scriptBegins)
-	row("its file was broken before", "pass | not tested: * on A*", broken, scriptBegins)
+	row("its file was broken before", unproven, broken, scriptBegins)
 	row("the script has repaired its file", passes, broken, scriptBegins, patroniOn(A, A))
 	row("the shell computes etcdctl's endpoints", "pass | not tested: *", withEtcdctl, scriptBegins, computed)
 	row("it does so on a former member's host", passes, withEtcdctl, scriptBegins, computed, removed(A))
-	row("its file named no endpoint before", "pass | not tested: * on A*", file(A, patroniFile, "scope: pg\n"), scriptBegins)
+	row("its file named no endpoint before", unproven, file(A, patroniFile, "scope: pg\n"), scriptBegins)
 	row("another host's file was broken before", lockedOut+"* | not tested: * on B*",
 		file(B, patroniFile, "@"), patroniOn(A, A), scriptBegins, broken)
 	row("a file that was unreadable before hides no other lockout", lockedOut+"authentication fails* | not tested: *",
@@ -290,6 +298,13 @@ func TestMarginsKept(t *testing.T) {
 	row := rows(t, checked(marginsCheck), scriptBegins)
 	row("status reports nothing", passes, recorded)
 	row("a certificate expires soon", "pass | warning: on B", recorded, expiring)
+	stubOnA := func(l *lab) { l.ev.StubHosts = []string{A} }
+	row("the lab's stub opens no REST API", passes, stubOnA, recorded, statusFinds("patroni-start-fails", A))
+	row("a real Patroni opens none", "pass | warning: on B", stubOnA, recorded, statusFinds("patroni-start-fails", B))
+	cannotConnect := statusFinds("client-cannot-connect", A)
+	row("the stub's endpoints cannot be reached", "pass | warning: on A", stubOnA, patroniOn(A, B), recorded, cannotConnect)
+	row("its file lists no member, which endpoints-current reports", passes, stubOnA, patroniOn(A, D), recorded, cannotConnect)
+	row("the stub's file has the wrong scope", "pass | warning: on A", stubOnA, recorded, statusFinds("patroni-inconsistent", A))
 	row("it did so before", passes, expiring, recorded)
 	row("it did so only before a second script", "pass | warning: *", recorded, expiring, recorded)
 	row("the run has failed", "not tested: *", recorded, expiring, scriptFails)

@@ -2,6 +2,7 @@ package judge
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -50,11 +51,17 @@ func (ev *Evidence) WaitForRecovery(ctx context.Context, askStatus bool) error {
 		wait.failed = ev.checkReached
 	}
 	if err := wait.run(ctx); err != nil {
-		return fmt.Errorf("the cluster did not recover: %w", err)
+		found, _ := errors.AsType[diagnosisError](err)
+		ev.recoveryFault = found.Diagnosis
+		return notRecovered(err)
 	}
 	ev.awaitHosts(ctx)
 	return nil
 }
+
+const notRecoveredText = "the cluster did not recover"
+
+func notRecovered(why error) error { return fmt.Errorf("%s: %w", notRecoveredText, why) }
 
 // awaitHosts waits until the lab can log in to the hosts of the members. After a reboot, etcd may serve before
 // sshd does.

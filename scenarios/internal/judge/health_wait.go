@@ -52,7 +52,7 @@ func (w healthWait) run(parent context.Context) error {
 		if w.diagnose != nil && time.Since(asked)-w.meter.Since(asked) >= diagnoseEvery {
 			found := w.diagnose(ctx)
 			for _, d := range found {
-				if slices.ContainsFunc(suspected, func(s sop.Diagnosis) bool { return s.ID == d.ID && s.Host == d.Host }) && w.check(ctx) != nil {
+				if slices.ContainsFunc(suspected, func(s sop.Diagnosis) bool { return rules.IsSame(s, d) }) && w.check(ctx) != nil {
 					return diagnosisError{d}
 				}
 			}

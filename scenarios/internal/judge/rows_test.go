@@ -155,6 +155,14 @@ func crashLoop(name string) edit {
 
 func disabled(hosts ...string) edit { return on(hosts, func(n *node) { n.unit.Enabled = "disabled" }) }
 
+// onLoopback restarts members with 127.0.0.1 in listen-client-urls.
+func onLoopback(hosts ...string) edit {
+	return on(hosts, func(n *node) {
+		n.address = "127.0.0.1"
+		n.unit.PID++
+	})
+}
+
 func withoutSSH(hosts ...string) edit { return on(hosts, func(n *node) { n.isOff = true }) }
 
 func poweredOff(hosts ...string) edit { return both(silent(hosts...), withoutSSH(hosts...)) }

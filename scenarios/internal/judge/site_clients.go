@@ -59,6 +59,9 @@ func (ev *Evidence) checkClients(ctx context.Context) error {
 	if errors.Is(err, check.ErrUnknown) && ev.hasOtherFailure() {
 		return notRun("some client gets no answer from a cluster that fails another check")
 	}
+	if path := rules.ServiceWithoutAccess(after); err == nil && path != "" {
+		return notRun("no client of " + path + " reaches a member")
+	}
 	return err
 }
 
@@ -104,11 +107,16 @@ func (ev *Evidence) tryClient(ctx context.Context, c rig.SiteClient, limit time.
 	access := ev.Rig.AccessOf(ctx, c)
 	t.Files = rules.FileAccess{Config: denialOf(access.Config), TLS: denialOf(access.TLS)}
 	t.IsUnparsed = c.Unparsed != nil
+	t.ListsMember = ev.listsMember(c)
+	return t
+}
+
+// listsMember reports whether a client's file has a URL that a member serves.
+func (ev *Evidence) listsMember(c rig.SiteClient) bool {
 	isListed := func(url string) bool { return slices.Contains(ev.Rig.MemberURLs(c), url) }
-	t.ListsMember = slices.ContainsFunc(ev.MembersWithout(ev.Damage.broken...), func(name string) bool {
+	return slices.ContainsFunc(ev.MembersWithout(ev.Damage.broken...), func(name string) bool {
 		return slices.ContainsFunc(ev.Rig.ServedURLs(name), isListed)
 	})
-	return t
 }
 
 func (ev *Evidence) tryClients(ctx context.Context, limit time.Duration) rules.SiteAccess {

@@ -28,7 +28,7 @@ func (d Dir) WriteReport(sum Summary, e check.Evidence) error {
 		Etcd: sum.EtcdVersion, Seed: sum.Seed, Began: sum.Began, Seconds: sum.Seconds, Acked: sum.AckedWrites, Lost: sum.LostWrites,
 		Expect: sum.Expect, MustFail: sum.ExpectedViolations, Limits: sum.Unknown, History: e.History,
 		Commands: reportedCommands(sum.Procedures, e.Operators), Checks: reportedChecks(sum), Database: ReportedDatabase(sum.Database),
-		Explained: StartsWithCause(sum.Reasons), Outages: OutageLines(&sum), Changes: ChangeLines(&sum), Warnings: WarningLines(&sum),
+		Explained: StartsWithCause(&sum), Outages: OutageLines(&sum), Changes: ChangeLines(&sum), Warnings: WarningLines(&sum),
 	}
 	r.Workload, r.NotRehearsed = sum.WorkloadOutput, sum.notRehearsedText()
 	r.Recovery = RecoveryText(&sum)

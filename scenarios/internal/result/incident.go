@@ -32,25 +32,18 @@ func Locate(s *Summary, h *workload.History, known map[string]time.Time) {
 	l.putFailedScriptFirst()
 	s.ViolatedAt = l.incident()
 	tasks := tasksOf(s)
-	for i, f := range s.Blamed {
-		at := slices.Index(s.Reasons, reasonOf(f))
-		if len(tasks) == 0 || f.Verdict != Violation || at < 0 || namesTask.MatchString(f.Reason) {
-			continue
+	for _, f := range l.violations() {
+		if len(tasks) > 0 && !namesTask.MatchString(f.Reason) {
+			Reword(s, f, extendFirstLine(f.Reason, " ("+taskText(tasks, l.momentOf(f))+")"))
 		}
-		first, rest, hasMore := strings.Cut(f.Reason, "\n")
-		if f.Reason = first + " (" + taskText(tasks, l.momentOf(f)) + ")"; hasMore {
-			f.Reason += "\n" + rest
-		}
-		s.Blamed[i], s.Reasons[at] = f, reasonOf(f)
 	}
 }
 
 // violations returns the findings in the order of the reasons.
 func (l locator) violations() (all []Finding) {
 	for _, reason := range l.sum.Reasons {
-		i := slices.IndexFunc(l.sum.Blamed, func(f Finding) bool { return reasonOf(f) == reason })
-		if i >= 0 && l.sum.Blamed[i].Verdict == Violation {
-			all = append(all, l.sum.Blamed[i])
+		if f := findingOf(l.sum, reason); f.Verdict == Violation {
+			all = append(all, f)
 		}
 	}
 	return all
@@ -111,9 +104,6 @@ func (l locator) incident() time.Time {
 	return at.UTC()
 }
 
-// quotedOp finds the end of an operation that a checker quotes; see workload.Op.String.
-var quotedOp = regexp.MustCompile(` at [0-9][^ ]*\.\.([0-9][^ :]*):`)
-
 // momentOf returns zero for a violation that only the final state shows.
 func (l locator) momentOf(f Finding) time.Time {
 	if at := l.known[f.Checker]; !at.IsZero() {
@@ -132,11 +122,6 @@ func (l locator) momentOf(f Finding) time.Time {
 	case "":
 		if i := slices.IndexFunc(l.sum.Procedures, func(p Procedure) bool { return p.Verdict == Violation }); i >= 0 {
 			return spanOf(l.sum.Procedures[i].Began, l.sum.Procedures[i].Seconds).To
-		}
-	}
-	if m := quotedOp.FindStringSubmatch(f.Reason); m != nil && l.history != nil {
-		if offset, err := time.ParseDuration(m[1]); err == nil {
-			return l.history.Base.Add(offset)
 		}
 	}
 	return time.Time{}

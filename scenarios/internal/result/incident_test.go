@@ -45,7 +45,7 @@ func TestCauseOfAnOutageComesBeforeIt(t *testing.T) {
 	s := playbookRun()
 	record(&s, QuorumCheck, Violation, "5 s")
 	record(&s, RecoversCheck, Violation, "no recovery: etcd exits")
-	RemoveQuote(&s, "etcd exits")
+	Reword(&s, s.Blamed[1], "no recovery")
 	record(&s, DiagnosisCheck, Violation, "etcd exits")
 	Conclude(&s)
 	Locate(&s, nil, map[string]time.Time{DiagnosisCheck: atSecond(52)})

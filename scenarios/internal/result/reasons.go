@@ -18,16 +18,27 @@ const (
 // RerunWarning names the warning that a command which has stopped cannot be run again.
 const RerunWarning = "can-run-again"
 
-// causeRank orders reasons from the most specific cause, 0, to those that may be consequences.
-func causeRank(reason string) int {
+// causeRank orders checkers from that of the most specific cause, 0, to those that may find consequences.
+func causeRank(checker string) int {
 	causes := []string{
 		LogsCheck, DiagnosisCheck, ClientsCheck, OneClusterCheck, BackupCheck, RestartCheck, WritesCheck, ClientURLCheck,
 		QuorumCheck, LeaseCheck, GatewayCheck, check.NoAckedWriteLost().Name,
 	}
-	if i := slices.IndexFunc(causes, func(name string) bool { return strings.HasPrefix(reason, name+": ") }); i >= 0 {
+	if i := slices.Index(causes, checker); i >= 0 {
 		return i
 	}
 	return len(causes)
+}
+
+// namesCause reports whether a finding is more specific than a failed command or a consequence.
+func namesCause(f Finding) bool { return causeRank(f.Checker) < causeRank("") }
+
+// findingOf returns the finding behind an entry of Summary.Reasons, or the zero value.
+func findingOf(s *Summary, reason string) Finding {
+	if i := slices.IndexFunc(s.Blamed, func(f Finding) bool { return reasonOf(f) == reason }); i >= 0 {
+		return s.Blamed[i]
+	}
+	return Finding{}
 }
 
 // Conclude finishes the reasons of a run. A check that a violation kept from deciding is marked as
@@ -58,10 +69,10 @@ func Conclude(s *Summary) {
 		return
 	}
 	rank := func(reason string) int {
-		if slices.ContainsFunc(s.Blamed, func(f Finding) bool { return f.Verdict != Violation && reason == reasonOf(f) }) {
-			return causeRank("") + 1
+		if f := findingOf(s, reason); f.Verdict == Violation {
+			return causeRank(f.Checker)
 		}
-		return causeRank(reason)
+		return causeRank("") + 1
 	}
 	slices.SortStableFunc(s.Reasons, func(a, b string) int { return cmp.Compare(rank(a), rank(b)) })
 }
@@ -92,26 +103,22 @@ func AddHint(s *Summary, hint string) {
 	if hint == "" || s.Verdict != Violation || len(s.Reasons) == 0 {
 		return
 	}
-	line := "\nhint: " + hint
-	if i := slices.IndexFunc(s.Blamed, func(f Finding) bool { return reasonOf(f) == s.Reasons[0] }); i >= 0 {
-		s.Blamed[i].Reason += line
-	}
-	s.Reasons[0] += line
+	first := findingOf(s, s.Reasons[0])
+	Reword(s, first, first.Reason+"\nhint: "+hint)
 }
 
-// RemoveQuote shortens the reasons that end with a text, because another reason is going to say that.
-func RemoveQuote(s *Summary, text string) {
-	for i, f := range s.Blamed {
-		if at := slices.Index(s.Reasons, reasonOf(f)); at >= 0 {
-			s.Blamed[i].Reason = strings.TrimSuffix(f.Reason, ": "+text)
-			s.Reasons[at] = reasonOf(s.Blamed[i])
-		}
+// Reword gives a finding another reason, if the summary has that finding.
+func Reword(s *Summary, f Finding, reason string) {
+	i, at := slices.Index(s.Blamed, f), slices.Index(s.Reasons, reasonOf(f))
+	if i >= 0 && at >= 0 {
+		s.Blamed[i].Reason = reason
+		s.Reasons[at] = reasonOf(s.Blamed[i])
 	}
 }
 
 // StartsWithCause reports whether the first reason is a cause, under which the others are folded.
-func StartsWithCause(reasons []string) bool {
-	return len(reasons) > 0 && causeRank(reasons[0]) < causeRank("")
+func StartsWithCause(s *Summary) bool {
+	return len(s.Reasons) > 0 && namesCause(findingOf(s, s.Reasons[0]))
 }
 
 // FindingKind returns the part of a finding that is the same in every run: the checker, and the first

@@ -17,12 +17,12 @@ func TestTheCauseComesFirst(t *testing.T) {
 	Blame(&s, Infra, "take the lab down: busy")
 	Blame(&s, Violation, "script: status 1")
 	Conclude(&s)
-	require.False(t, StartsWithCause(s.Reasons))
+	require.False(t, StartsWithCause(&s))
 	record(&s, QuorumCheck, Violation, "27 s")
 	BlameFinding(&s, Finding{Checker: DiagnosisCheck, Verdict: Violation, Reason: "etcd exits"})
 	Conclude(&s)
 	require.Equal(t, []string{"status: etcd exits", "quorum-kept: 27 s", "script: status 1", "take the lab down: busy"}, s.Reasons)
-	require.True(t, StartsWithCause(s.Reasons))
+	require.True(t, StartsWithCause(&s))
 }
 
 func TestConsequencesAreNoFurtherReasons(t *testing.T) {

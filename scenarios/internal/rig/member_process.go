@@ -154,7 +154,7 @@ func (r *Rig) ServedURLs(name string) (urls []string) {
 		return []string{usual}
 	}
 	for _, l := range slices.Concat(m.listeners, m.httpListeners) {
-		if l.loopback == "" {
+		if l.isPublic() {
 			urls = append(urls, l.urlOn(u.Hostname()))
 		}
 	}

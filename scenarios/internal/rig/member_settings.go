@@ -30,6 +30,9 @@ type listener struct {
 	loopback     string // the address, if only clients on the member's host can connect
 }
 
+// isPublic reports whether clients on other hosts can connect.
+func (l listener) isPublic() bool { return l.loopback == "" }
+
 // defaultListenURL is etcd's default.
 const defaultListenURL = "http://localhost:2379"
 
@@ -138,6 +141,6 @@ func bestListener(all []listener, usual listener) (listener, bool) {
 	if slices.Contains(all, usual) {
 		return usual, true
 	}
-	public := slices.IndexFunc(all, func(l listener) bool { return l.loopback == "" })
+	public := slices.IndexFunc(all, listener.isPublic)
 	return all[max(public, 0)], true
 }

@@ -2,6 +2,7 @@ package rig
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -10,6 +11,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -106,19 +108,38 @@ func (r *Rig) tryPatroni(ctx context.Context, c SiteClient, endpoint string, con
 	if err != nil {
 		return err
 	}
-	var locked error
+	var advertised []string
 	for _, m := range list.Members {
-		for _, advertised := range m.ClientURLs {
-			err := r.tryEndpoint(ctx, c.Host, advertised, protocolHTTP, config, nil)
-			if err == nil {
-				return nil
-			}
-			if _, isLockout := errors.AsType[*Lockout](err); isLockout {
-				locked = lockout("without use_proxies it goes on to the members' own URLs, such as %s, and %v", advertised, err)
-			}
+		advertised = append(advertised, m.ClientURLs...)
+	}
+	return r.tryDiscovered(ctx, c, advertised, config)
+}
+
+// tryDiscovered returns nil if Patroni can use one of the URLs that the members advertise. The lab does not
+// try a URL outside itself, and so does not hold that against Patroni.
+func (r *Rig) tryDiscovered(ctx context.Context, c SiteClient, advertised []string, config *tls.Config) error {
+	const goesOn = "without use_proxies it goes on to the members' own URLs, such as"
+	var locked, failed error
+	leavesLab := false
+	for _, endpoint := range advertised {
+		if _, name, _ := r.resolve(c.Host, endpoint); !slices.Contains(r.Backend.Hosts(), name) {
+			leavesLab = true
+			continue
+		}
+		err := r.tryEndpoint(ctx, c.Host, endpoint, protocolHTTP, config, nil)
+		switch _, isLockout := errors.AsType[*Lockout](err); {
+		case err == nil:
+			return nil
+		case isLockout:
+			locked = lockout("%s %s, and %v", goesOn, endpoint, err)
+		default:
+			failed = fmt.Errorf("%s %s: %w", goesOn, endpoint, err)
 		}
 	}
-	return locked
+	if leavesLab {
+		return locked
+	}
+	return cmp.Or(locked, failed)
 }
 
 func (c SiteClient) tryPatronisKeys(ctx context.Context, session *gatewaySession) error {

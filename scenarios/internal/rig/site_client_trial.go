@@ -121,12 +121,15 @@ func (r *Rig) tryEndpoint(ctx context.Context, from, endpoint, protocol string, 
 	if m == nil {
 		return errNoMember
 	}
+	onPort := slices.DeleteFunc(slices.Concat(m.listeners, m.httpListeners), func(l listener) bool { return l.port != wanted.port })
+	if len(onPort) > 0 && wanted.isPublic() && !slices.ContainsFunc(onPort, listener.isPublic) {
+		return lockout("etcd listens on port %s only at %s (listen-client-urls)", wanted.port, onPort[0].loopback)
+	}
 	conn, err := r.openListener(ctx, embedded.Client, name, wanted)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	onPort := slices.DeleteFunc(slices.Concat(m.listeners, m.httpListeners), func(l listener) bool { return l.port != wanted.port })
 	switch {
 	case len(onPort) == 0:
 		return errNoMember

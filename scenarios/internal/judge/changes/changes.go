@@ -150,20 +150,20 @@ func some(all []string) string {
 	return strings.Join(all, ", ")
 }
 
-// groups collects names under a text, and keeps the order of the texts.
-type groups struct {
-	texts []string
-	names map[string][]string
+// groups collects names under a key, and keeps the order of the keys.
+type groups[K comparable] struct {
+	keys  []K
+	names map[K][]string
 }
 
-func (g *groups) add(text, name string) {
+func (g *groups[K]) add(key K, name string) {
 	if g.names == nil {
-		g.names = map[string][]string{}
+		g.names = map[K][]string{}
 	}
-	if g.names[text] == nil {
-		g.texts = append(g.texts, text)
+	if g.names[key] == nil {
+		g.keys = append(g.keys, key)
 	}
-	g.names[text] = append(g.names[text], name)
+	g.names[key] = append(g.names[key], name)
 }
 
 // hostOf returns the host on which a state has a member, or "".
@@ -295,13 +295,13 @@ func (c *comparison) alarms() {
 }
 
 func (c *comparison) versions() {
-	var g groups
+	var g groups[string]
 	for _, host := range names(c.before.Versions, c.after.Versions) {
 		if was, now := c.before.Versions[host], c.after.Versions[host]; was != "" && now != "" && was != now {
 			g.add(fmt.Sprintf("etcd %s was replaced by %s", was, now), host)
 		}
 	}
-	for _, text := range g.texts {
+	for _, text := range g.keys {
 		c.add(Versions, false, "%s on %s", text, some(g.names[text]))
 	}
 }
@@ -319,24 +319,35 @@ func (c *comparison) files() {
 	if c.before.Files == nil || c.after.Files == nil {
 		return
 	}
-	var hosts, paths groups
+	type edit struct{ verb, path string }
+	var hosts groups[edit]
 	for _, f := range sortedFiles(c.before.Files, c.after.Files) {
 		switch was, now := c.before.Files[f], c.after.Files[f]; {
 		case was == "":
-			hosts.add("created "+f.Path, f.Host)
+			hosts.add(edit{"created", f.Path}, f.Host)
 		case now == "":
-			hosts.add("deleted "+f.Path, f.Host)
+			hosts.add(edit{"deleted", f.Path}, f.Host)
 		case was != now:
-			hosts.add("changed "+f.Path, f.Host)
+			hosts.add(edit{"changed", f.Path}, f.Host)
 		}
 	}
-	for _, text := range hosts.texts {
-		verb, path, _ := strings.Cut(text, " ")
-		paths.add(verb+" on "+some(hosts.names[text]), path)
+	var paths groups[string]
+	for _, e := range hosts.keys {
+		paths.add(e.verb+" on "+some(hosts.names[e]), e.path)
 	}
-	for _, text := range paths.texts {
+	for _, text := range paths.keys {
 		c.add(Files, false, "%s: %s", text, strings.Join(paths.names[text], ", "))
 	}
+}
+
+// EditedHosts returns the hosts on which a configuration file was created, deleted or changed.
+func EditedHosts(before, after State) (hosts []string) {
+	for _, f := range sortedFiles(before.Files, after.Files) {
+		if before.Files[f] != after.Files[f] && !slices.Contains(hosts, f.Host) {
+			hosts = append(hosts, f.Host)
+		}
+	}
+	return hosts
 }
 
 func (c *comparison) former(host string) bool {
@@ -359,7 +370,7 @@ func (c *comparison) endpoints() {
 	if len(c.after.Members) == 0 {
 		return
 	}
-	var g groups
+	var g groups[string]
 	for _, f := range sortedFiles(c.after.Endpoints) {
 		was, now := c.before.Endpoints[f], c.after.Endpoints[f]
 		wasStale, isStale := unserved(was, c.before.Served), unserved(now, c.after.Served)
@@ -375,7 +386,7 @@ func (c *comparison) endpoints() {
 			g.add(fmt.Sprintf("%s lists %s, where there is no member,", f.Path, some(stale)), f.Host)
 		}
 	}
-	for _, text := range g.texts {
+	for _, text := range g.keys {
 		c.add(Endpoints, true, "%s on %s", text, some(g.names[text]))
 	}
 }

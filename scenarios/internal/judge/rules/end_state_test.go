@@ -25,8 +25,14 @@ func TestRestartFailureNamesTheMembersOwnDiagnosis(t *testing.T) {
 
 	cutOff := sop.Diagnosis{ID: "member-partitioned", Host: "B", Message: "no such host", Cause: "The cause is not known."}
 	require.Empty(t, CauseOn("A", []sop.Diagnosis{cutOff}))
-	cutOff.Cause = "A host name cannot be resolved."
-	require.Equal(t, "no such host [member-partitioned]", CauseOn("A", []sop.Diagnosis{cutOff}))
+	cutOff.Evidence = []string{"a line of its log"}
+	require.Empty(t, CauseOn("A", []sop.Diagnosis{cutOff}))
+	require.Equal(t, "no such host [member-partitioned]\na line of its log", CauseOn("B", []sop.Diagnosis{cutOff}))
+	cutOff = sop.Diagnosis{ID: "member-partitioned", Host: "B", Message: "no leader", Cause: "A host name cannot be resolved."}
+	require.Equal(t, "no leader [member-partitioned]\nA host name cannot be resolved.", CauseOn("A", []sop.Diagnosis{cutOff}))
+
+	noFsync := sop.Diagnosis{ID: "dangerous-setting", Host: "A", Severity: sop.SeverityWarning}
+	require.Empty(t, CauseOn("A", []sop.Diagnosis{noFsync}), "etcd starts with that setting")
 }
 
 func TestForceNewClusterIsNamedBeforeTheRestart(t *testing.T) {

@@ -28,7 +28,7 @@ const MarginDays = 60
 func MarginsKept(m Margins) (o Outcome) {
 	found := map[string][]wording.HostText{}
 	for i, d := range m.After {
-		isSame := func(other sop.Diagnosis) bool { return other.ID == d.ID && other.Host == d.Host }
+		isSame := func(other sop.Diagnosis) bool { return IsSame(other, d) }
 		isNew := !slices.ContainsFunc(m.Before, isSame) && !slices.ContainsFunc(m.After[:i], isSame)
 		if isNew && m.isScriptsDoing(d) {
 			found[d.ID] = append(found[d.ID], wording.HostText{Host: d.Host, Text: sop.Plain(d.Message, true)})

@@ -50,6 +50,18 @@ func UndecidedClient(before, after SiteAccess) error {
 	return nil
 }
 
+// ServiceWithoutAccess returns the path of the file of a service that gets in on none of its hosts, or "".
+// The trials then do not show that the site's clients work.
+func ServiceWithoutAccess(a SiteAccess) string {
+	for _, t := range a.Trials {
+		getsIn := func(other ClientTrial) bool { return other.Path == t.Path && other.GetsIn }
+		if t.IsService && !slices.ContainsFunc(a.Trials, getsIn) {
+			return t.Path
+		}
+	}
+	return ""
+}
+
 // untestedClients says what the trials do not show.
 func untestedClients(before, after SiteAccess) []string {
 	var texts []wording.HostText

@@ -56,7 +56,7 @@ func ExplainHosts(hosts []HostEnd, found []sop.Diagnosis, since time.Time) (e Ex
 		blame(rejected, rejection)
 	}
 	for _, h := range hosts {
-		isDiagnosed := slices.ContainsFunc(found, func(d sop.Diagnosis) bool { return d.Host == h.Name && IsCause(d) })
+		isDiagnosed := slices.ContainsFunc(found, func(d sop.Diagnosis) bool { return d.Host == h.Name && IsCause(d) && !isOfClient(d) })
 		if h.Name == rejected || (isDiagnosed && !h.NeverJoined()) {
 			continue
 		}

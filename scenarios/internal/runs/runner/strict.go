@@ -23,16 +23,16 @@ func (spec SuiteSpec) applyStrict(ctx context.Context, r execute.Result) execute
 	case r.Verdict == result.Pass:
 		for _, w := range r.Summary.Warnings {
 			if !slices.Contains(expected.Warnings, w.Checker) {
-				reasons = append(reasons, execute.StrictPrefix+"warning: "+w.Checker+": "+w.Reason)
+				reasons = append(reasons, "-strict allows no warning: "+w.Checker+": "+w.Reason)
 			}
 		}
 	case r.Verdict == result.Skipped && !mayBeSkipped:
 		for _, why := range r.Reasons {
-			reasons = append(reasons, execute.StrictPrefix+"skipped scenario: "+why)
+			reasons = append(reasons, "-strict allows no skipped scenario: "+why)
 		}
 	}
 	if len(reasons) > 0 {
-		r.Verdict, r.Reasons = result.Violation, reasons
+		return execute.FailStrictly(r, reasons)
 	}
 	return r
 }

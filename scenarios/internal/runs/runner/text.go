@@ -92,7 +92,7 @@ func Failure(r execute.Result, prefix string) string {
 	fmt.Fprintf(&b, "\n%s  %s\n", r.Verdict, r.Scenario.Name)
 	fmt.Fprintf(&b, "  scenario: %s\n", scenario.Sentence(r.Scenario))
 	for i, why := range r.Reasons {
-		if i > 0 && result.StartsWithCause(r.Reasons) {
+		if i > 0 && result.StartsWithCause(&r.Summary) {
 			fmt.Fprintf(&b, "       also: %s\n", wording.Clip(wording.FirstLine(why), 200))
 		} else {
 			fmt.Fprintf(&b, "  why: %s\n", strings.ReplaceAll(why, "\n", "\n       | "))

@@ -48,7 +48,7 @@ func (spec StorySpec) invocations(ex *execute.Executor, st *rig.Stand) []execute
 		if c.Etcd != "" {
 			r.Begin = func(ctx context.Context, _ []string) error {
 				if c.Etcd != spec.Tale.Etcd {
-					ex.Summary.EtcdVersion = spec.Tale.Etcd + " to " + c.Etcd
+					ex.VersionRange = spec.Tale.Etcd + " to " + c.Etcd
 				}
 				dir, err := rig.ContainersOf(st).Programs(ctx, c.Etcd, spec.Report)
 				if err != nil {
