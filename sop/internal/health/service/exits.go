@@ -22,6 +22,10 @@ func (s Service) IsInCrashLoop() bool {
 	return s.facts.Clock.Sub(s.state.Began) < max(YoungProcess, 2*min(s.lastExit().Ran, longestRun/2))
 }
 
+// ExitsRepeatedly reports whether it is in a crash loop with at least two restarts. After a single restart, the new
+// process may just not be ready yet.
+func (s Service) ExitsRepeatedly() bool { return s.IsInCrashLoop() && s.state.Restarts > 1 }
+
 // IsKilledRepeatedly reports whether it is in a crash loop, and a signal has ended each of its last two runs.
 func (s Service) IsKilledRepeatedly() bool {
 	exits := servicelog.Exits(s.logText(host.JournalLog))

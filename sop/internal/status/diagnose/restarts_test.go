@@ -57,6 +57,32 @@ func TestOOMKillIsNamedAtEachMoment(t *testing.T) {
 	})
 }
 
+func TestOneRestartOfPatroniIsNoCrashLoop(t *testing.T) {
+	for restarts, isLoop := range map[int]bool{1: false, 2: true} {
+		fake.InFakeTime(t, 3, func(g *fake.Rig) {
+			g.WithClients(3)
+			replica := fake.PgHosts[1]
+			g.World.Machines[replica].Patroni.On = false
+			c := &remedyCase{Rig: g}
+			c.amend(func(_ string, q host.Question, f *host.Facts) {
+				if u, asked := f.Units[config.PatroniUnit]; asked {
+					u.Active = "active"
+					u.Sub = "running"
+					u.PID = 77
+					u.Since = time.Now()
+					f.Units[config.PatroniUnit] = u
+				}
+				if len(q.Services) > 0 {
+					state := host.ServiceState{Result: "success", Restarts: restarts, Began: time.Now()}
+					f.Services = map[string]host.ServiceState{config.PatroniUnit: state}
+				}
+			}, replica)
+			text := strings.Join(strings.Fields(report.ReportOf(c.status()).Text()), " ")
+			require.Equal(t, isLoop, strings.Contains(text, "exits after each start"), text)
+		})
+	}
+}
+
 func TestContactWithEtcdNeedsAPatroniThatReportsIt(t *testing.T) {
 	const contact = "Patroni reached etcd"
 	fake.InFakeTime(t, 3, func(g *fake.Rig) {

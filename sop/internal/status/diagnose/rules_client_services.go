@@ -106,7 +106,7 @@ func checkClient(v view.View, h view.HostView, c clients.Client) (t troubledClie
 		t.trouble = "is suspended"
 	case t.HasExited():
 		t.trouble = "has failed"
-	case t.trouble != "" && t.IsInCrashLoop():
+	case t.trouble != "" && t.ExitsRepeatedly():
 		t.trouble = "exits after each start"
 	}
 	if t.trouble != "" && c.Kind != clients.Patroni {
@@ -219,7 +219,7 @@ func unexplainedClientFailures(v view.View, known []Diagnosed) (all []advice.Fin
 		if c.wrongSetting != "" {
 			evidence = append(evidence, c.wrongSetting)
 		}
-		isProven := c.Cause().Cause != "" || c.HasExited() || c.IsInCrashLoop() || c.logsErrors() || c.wrongSetting != ""
+		isProven := c.Cause().Cause != "" || c.HasExited() || c.ExitsRepeatedly() || c.logsErrors() || c.wrongSetting != ""
 		isShown := func(d Diagnosed) bool {
 			return d.Severity != advice.SeverityInfo && slices.Contains(d.Evidence, evidence[0])
 		}
