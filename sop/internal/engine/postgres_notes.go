@@ -78,20 +78,29 @@ func replicaNotes(r Result) []string {
 
 // failedInstanceNotes name the instances that stay down until a person acts, in the clusters that had no primary.
 // The run was not asked to repair them, so its verdict does not cover them.
-func failedInstanceNotes(r Result) []string {
-	var failed []string
+func failedInstanceNotes(r Result) (notes []string) {
+	var failed, exited []string
 	for _, cluster := range leaderlessClusters(r.firstView) {
 		for _, pg := range r.View.Wanted.PostgresOf(cluster) {
-			if i := instanceIn(r.View, pg.Host); i.State().Activity == activity.Failed && !i.PatroniIsOff() {
+			i := instanceIn(r.View, pg.Host)
+			unit := view.HostOrZero(r.View, pg.Host).Facts.Units[i.Config.Unit]
+			switch {
+			case !i.PatroniIsOff() && i.State().Activity == activity.Failed:
 				failed = append(failed, i.String())
+			case i.PatroniIsOff() && unit.Active == "failed": // Patroni exits if it is started while etcd is down
+				exited = append(exited, i.String())
 			}
 		}
 	}
-	if len(failed) == 0 {
-		return nil
+	status := plan.CommandLine(r.View, advice.StatusAsRoot())
+	if len(failed) > 0 {
+		notes = append(notes, "Warning: Patroni cannot start "+plan.JoinFirstFew(failed)+". To see why, run"+status)
 	}
-	return []string{"Warning: Patroni cannot start " + plan.JoinFirstFew(failed) + ". To see why, run" +
-		plan.CommandLine(r.View, advice.StatusAsRoot())}
+	if len(exited) > 0 {
+		notes = append(notes, "Warning: Patroni has exited, and stays down, for "+plan.JoinFirstFew(exited)+
+			". For the command that starts it safely, run"+status)
+	}
+	return notes
 }
 
 // restartNotes name the scheduled restarts that have ended during a run. Patroni forgets one when it stops.

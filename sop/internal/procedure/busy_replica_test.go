@@ -7,11 +7,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 func TestACopyHoldsUpNoRepair(t *testing.T) {
@@ -62,5 +65,18 @@ func TestTheLastLinesNameAFailedReplica(t *testing.T) {
 		s.replica().Patroni.Processes = "server none 0\ndata invalid 600"
 		result, _ := s.admin().Do(startAll) // the verdict on the cluster is tested elsewhere
 		require.Regexp(s.T, "Patroni cannot start .* on "+s.replica().Name, strings.Join(engine.PostgresNotesOf(result), "\n"))
+	})
+}
+
+func TestTheLastLinesNameAPatroniThatHasExited(t *testing.T) {
+	afterPowerCut(t, "it was started while etcd was down", func(s site) {
+		s.replica().Patroni.On = false
+		s.replica().Patroni.Disabled = true
+		result := s.Must(startAll)
+		require.NotContains(s.T, strings.Join(engine.PostgresNotesOf(result), "\n"), "has exited", "it was only stopped")
+
+		view.HostOrZero(result.View, s.replica().Name).Facts.Units[config.PatroniUnit] = host.Unit{Active: "failed"}
+		notes := strings.Join(engine.PostgresNotesOf(result), "\n")
+		require.Regexp(s.T, "Patroni has exited, and stays down, for .* on "+s.replica().Name, notes)
 	})
 }

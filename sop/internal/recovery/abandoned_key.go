@@ -104,7 +104,8 @@ func (s Scope) fateOf(kept view.KeptKey, waived []string) Fate {
 	}
 	fate.IsOpen = true
 	fate.Advice = fmt.Sprintf("Rows of %s are only in %s on %s, and Patroni removes them when it runs there. "+
-		"Copy that directory while Patroni and PostgreSQL are stopped. Then start Patroni, or add %s.",
+		"Copy that directory while Patroni and PostgreSQL are stopped; status -sudo prints the command. "+
+		"Then start Patroni, or add %s -reason=TEXT.",
 		s.Name(), kept.DataDir, kept.Host, waiverFor(kept.Host))
 	return fate
 }
