@@ -70,7 +70,7 @@ func (r *run) answersOrStaysSilent(names ...string) plan.Condition {
 	}
 }
 
-// awaitLastPrimary comes before the wait for a failover. If the silent last primary answers in time, it pauses the
+// awaitLastPrimary comes before a failover. If the silent last primary answers in time, it pauses the
 // scope, and returns the setback after which the rule chooses the primary.
 func (r *run) awaitLastPrimary(ctx context.Context, s numberedStep) error {
 	last := plan.StepExtrasOf(&s.Step).AwaitedPrimary
@@ -78,11 +78,11 @@ func (r *run) awaitLastPrimary(ctx context.Context, s numberedStep) error {
 		return nil
 	}
 	scope := fact.Add(r.scopesOf(s.Step).until, fact.OtherHosts(last.Host))
-	isOver := plan.AnyOf(s.Until, r.answersOrStaysSilent(last.Host))
+	isOver := plan.AnyOf(last.TooLate, r.answersOrStaysSilent(last.Host))
 	if err := r.await(ctx, s.rec, isOver, 2*r.observer.SilenceLimit(), scope); err != nil {
 		return err
 	}
-	if s.Until(r.view) == nil || !view.HostOrZero(r.view, last.Host).Reachable() {
+	if last.TooLate(r.view) == nil || !view.HostOrZero(r.view, last.Host).Reachable() {
 		return nil
 	}
 	pause := numberedStep{Step: last.Pause, rec: s.rec}

@@ -1,14 +1,17 @@
 package procedure_test
 
 import (
+	"cmp"
 	"context"
 	"reflect"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
@@ -132,5 +135,63 @@ func TestRowsAreNotGivenUpAfterOneTimeout(t *testing.T) {
 			h, _ := v.Host(s.replica().Name)
 			require.True(s.T, h.Reachable())
 		})
+	})
+}
+
+// withDoubtAndSilentPrimary is an outage in which the primary's host is silent, and the best replica has nofailover.
+func withDoubtAndSilentPrimary(t *testing.T, name string, test func(s site, best *fake.Machine)) {
+	t.Run(name, func(t *testing.T) {
+		t.Parallel()
+		fake.InFakeTime(t, 3, func(g *fake.Rig) {
+			hosts := []string{"10.10.10.41", "10.10.10.42", "10.10.10.43"}
+			s := site{g}
+			g.UpWith()
+			pg := g.Postgres("shop", fake.VIP, hosts...)
+			g.Write(fake.WithPostgres(3, nil, map[string][]string{"shop": hosts}))
+			s.put("/pg/shop/initialize", "7000000000000000001")
+			s.put("/pg/shop/config", `{"ttl":30}`)
+			s.put("/pg/shop/status", `{"optime":4990}`)
+			g.Settle()
+			primary := pg.Machines[0]
+			best := pg.Machines[1]
+			lagging := pg.Machines[2]
+			primary.Lead(s.Etcd())
+			best.Patroni.Upstream = primary.Name
+			best.Lay(config.PatroniPath, "postgres", "postgres", 0o640, best.Text(config.PatroniPath)+"tags: {nofailover: true}\n")
+			lagging.Patroni.Upstream = primary.Name
+			lagging.Patroni.Lacks = 16
+			stopAllMembers(s)
+			s.CutPower(pg)
+			primary.Patroni.On = false
+			primary.Reach = false
+			test(s, best)
+		})
+	})
+}
+
+func TestADoubtDoesNotMakeEtcdWaitForASilentPrimary(t *testing.T) {
+	withDoubtAndSilentPrimary(t, "the doubt stays", func(s site, best *fake.Machine) {
+		best.Patroni.On = false // a fake Patroni that answers reports no tags
+		op := s.Operator()
+		began := time.Now()
+		atFirstStart(op, func() { require.Less(s.T, time.Since(began), op.Site.SilenceLimit(), op.Transcript()) })
+		_, err := op.Do(startAll)
+		require.ErrorContains(s.T, err, "its tags forbid a promotion", op.Transcript())
+	})
+	withDoubtAndSilentPrimary(t, "the doubt ends during the run", func(s site, best *fake.Machine) {
+		op := s.Operator()
+		began := time.Now()
+		var promotedAfter time.Duration
+		op.Runner.Point = func(at engine.Point) {
+			switch at.ActKind {
+			case plan.ActStartEtcd:
+				text := strings.Replace(best.Text(config.PatroniPath), "nofailover: true", "", 1)
+				best.Lay(config.PatroniPath, "postgres", "postgres", 0o640, text)
+			case plan.TraitsOfAction(plan.ElectPrimary{}).Kind:
+				promotedAfter = cmp.Or(promotedAfter, time.Since(began))
+			}
+		}
+		s.MustAs(op, startAll)
+		require.GreaterOrEqual(s.T, promotedAfter, op.Site.SilenceLimit(), op.Transcript())
 	})
 }

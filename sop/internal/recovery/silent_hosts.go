@@ -1,13 +1,19 @@
 package recovery
 
-import "github.com/etcdrill/etcdrill/sop/internal/view"
+import (
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
 
 // One timeout is enough to plan without a host, but not to give up the rows that only it may have. This file says
 // for which silent hosts a run waits longer.
 
 // HostsToAwait returns the silent hosts whose rows may be lost as soon as a repair by some target begins.
 func (r Return) HostsToAwait(v view.View, target string) []string {
-	if r.Risk == "" || r.KeyDelaysFailover(v, target) {
+	if r.Risk == "" || r.KeyDelaysFailover(v, target) || r.HoldDelaysFailover(v) {
 		return nil
 	}
 	return r.silentHosts()
@@ -23,6 +29,19 @@ func (r Return) KeyDelaysFailover(v view.View, target string) bool {
 		return StartsMembers(target) && r.canKeepKey(v, Repair{Target: target})
 	}
 	return r.Precaution == KeepKey
+}
+
+// HoldDelaysFailover reports whether every Patroni but that of the silent last primary is stopped until the pause.
+// Only the run can then promote a replica, so it can repair etcd first, and wait for that host before the promotion.
+func (r Return) HoldDelaysFailover(v view.View) bool {
+	if r.Precaution != HoldFirst || r.GivesUp == "" || len(r.silentHosts()) > 1 {
+		return false
+	}
+	waivesHold := func(waiver string) bool { return strings.HasPrefix(waiver, safeguard.PatroniPaused) }
+	keepsRunning := func(i Instance) bool {
+		return !i.isSilent() && !i.PatroniIsOff() && !slices.ContainsFunc(r.Hold, i.is)
+	}
+	return !slices.ContainsFunc(view.ExtrasOf(&v).WaivedSafeguards, waivesHold) && !slices.ContainsFunc(r.Instances, keepsRunning)
 }
 
 // HostsToAwaitForResume returns the silent hosts that may have more rows than the chosen instance of a paused scope.

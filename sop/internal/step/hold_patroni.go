@@ -30,7 +30,8 @@ func holdPatronis(v view.View, r recovery.Return, target string) (steps []plan.S
 		if i.HeldBy != "" && i.PatroniIsOff() {
 			hold.By = i.HeldBy
 		}
-		files := append([]plan.Step{writeForHold(i, "record the stop of Patroni", record, hold.Record())}, blockPatroni(i)...)
+		files := Batched(writeForHold(i, "record the stop of Patroni", record, hold.Record()))
+		files = append(files, blockPatroni(i)...)
 		for _, s := range files { // a full or read-only disk must not keep etcd down
 			plan.StepExtrasOf(&s).IfItFails = "a reboot or a playbook can start Patroni of " + i.String() + " during the repair"
 			s.Until = namingWaiver(i, s.Until)
@@ -108,11 +109,11 @@ func writeForHold(i recovery.Instance, title, file string, content []byte) plan.
 // blockPatroni returns the steps after which systemd refuses to start a Patroni.
 func blockPatroni(i recovery.Instance) []plan.Step {
 	file := view.StartBlockPath(i.Config.Unit)
-	return []plan.Step{
+	writes := Batched(
 		MakeDropInDir(i.Host, path.Dir(file)),
 		writeForHold(i, "block any start of Patroni", file, view.StartBlock(i.Config.Unit)),
-		loadUnitOfPatroni(i, func(u host.Unit) bool { return slices.Contains(u.DropIns, file) }),
-	}
+	)
+	return append(writes, loadUnitOfPatroni(i, func(u host.Unit) bool { return slices.Contains(u.DropIns, file) }))
 }
 
 // unblockPatroni undoes blockPatroni.

@@ -74,7 +74,12 @@ func AfterRepair(v view.View, r recovery.Return, target string) []plan.Step {
 		}
 		return s.inLane(v, waitForPrimary(v, r, target))
 	case recovery.HoldFirst:
-		return slices.Concat(s.inLane(v, pauseForRepair(v, r, target)), s.inLane(v, awaitStops(v, r)...), s.steps(v))
+		underPause := s.steps(v)
+		if r.HoldDelaysFailover(v) {
+			election := slices.IndexFunc(underPause, func(step plan.Step) bool { return step.ID == plan.StepElectPrimary })
+			plan.StepExtrasOf(&underPause[election]).AwaitedPrimary = awaitedPrimary(v, r, target, s.resume().Until)
+		}
+		return slices.Concat(s.inLane(v, pauseForRepair(v, r, target)), s.inLane(v, awaitStops(v, r)...), underPause)
 	case recovery.PauseFirst, recovery.OnlyResume:
 		return s.steps(v)
 	case recovery.OnlyRelease:
@@ -129,8 +134,12 @@ func waitForPrimary(v view.View, r recovery.Return, target string) plan.Step {
 		plan.StepExtrasOf(&s).KeepsKey = &plan.PausePatroni{Prefix: r.Prefix, By: target, GivesUp: r.GivesUp}
 	}
 	if r.KeyDelaysFailover(v, target) {
-		pause := plan.Independently([]plan.Step{pauseForRepair(v, r, target)})[0]
-		plan.StepExtrasOf(&s).AwaitedPrimary = &plan.AwaitedPrimary{Host: r.GivesUp, Pause: pause}
+		plan.StepExtrasOf(&s).AwaitedPrimary = awaitedPrimary(v, r, target, s.Until)
 	}
 	return s
+}
+
+func awaitedPrimary(v view.View, r recovery.Return, target string, tooLate plan.Condition) *plan.AwaitedPrimary {
+	pause := plan.Independently([]plan.Step{pauseForRepair(v, r, target)})[0]
+	return &plan.AwaitedPrimary{Host: r.GivesUp, TooLate: tooLate, Pause: pause}
 }
