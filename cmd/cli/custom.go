@@ -4,12 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"regexp"
 	"slices"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/sop"
@@ -41,9 +39,6 @@ func Register(targets ...sop.Target) {
 	line, isOurs := customLine(os.Args[1:])
 	isChild := waitsForRegister() && startedByEtcdrill()
 	if !isOurs && !isChild {
-		if isListing(os.Args[1:]) {
-			listTargets(os.Stdout)
-		}
 		return
 	}
 	if !isChild {
@@ -232,20 +227,4 @@ func checkSafeguards(c targetinfo.Custom, others []targetinfo.Custom) error {
 		}
 	}
 	return nil
-}
-
-// listTargets adds the custom targets to the output of "mage -l", which has only the magefile's functions.
-func listTargets(w io.Writer) {
-	table := tabwriter.NewWriter(w, 0, 4, 4, ' ', 0)
-	fmt.Fprintln(table, "Procedures:")
-	for _, c := range targetinfo.Registered() {
-		fmt.Fprintf(table, "  %s\t%s\n", strings.Join(append([]string{c.Name}, c.Args...), " "), c.Summary)
-	}
-	fmt.Fprintf(table, "  %s COMMAND\truns a built-in command, such as status or help\n\n", programWord)
-	_ = table.Flush() // Mage reports an output that is closed
-}
-
-// isListing reports whether Mage is about to list its targets.
-func isListing(args []string) bool {
-	return slices.Contains(mageOptions(), "-l") || slices.Equal(args, []string{"-l"})
 }

@@ -61,10 +61,23 @@ func (s *Screen) preflight() {
 	s.stages, s.steps = []*stage{{title: "preflight checks", began: s.now()}}, nil
 }
 
+// endEarlierPlan makes room for another plan: that of the next part of a runbook, or of a run that starts over.
+func (s *Screen) endEarlierPlan() {
+	if s.steps == nil && len(s.stages) > 0 {
+		return
+	}
+	if len(s.stages) == 1 { // only the final check was left
+		s.advance(done)
+	}
+	s.end(failed)
+	s.preflight()
+}
+
 // Planned ends the preflight checks and lists the stages. It implements sop.PlanJournal.
 func (s *Screen) Planned(plan sop.Plan) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.endEarlierPlan()
 	for i, p := range plan.Stages {
 		st := &stage{title: fmt.Sprintf("%d/%d %s", i+1, len(plan.Stages), p.Title)}
 		for _, ps := range p.Steps {
@@ -92,10 +105,7 @@ func (s *Screen) Append(r sop.Record) error {
 	case r.Step > 0 && r.Step <= len(s.steps):
 		s.follow(r, s.steps[r.Step-1])
 	case r.State == sop.Began:
-		if s.steps != nil { // the run starts over with a new plan
-			s.end(failed)
-			s.preflight()
-		}
+		s.endEarlierPlan()
 		s.waitFor("")
 		s.say(r, normal)
 	case r.State == sop.Waiting:

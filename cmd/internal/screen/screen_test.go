@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -105,6 +106,27 @@ done      0.0s  final check
 18:50:18 UTC addMember h4: done
 `)
 	require.Contains(t, w.output(), "\x1b[32mdone\x1b[0m")
+}
+
+func TestEachPartOfARunbookHasItsOwnList(t *testing.T) {
+	w := newWindow(t, 80, 24)
+	r := start(w)
+	part := func(title string) {
+		r.Planned(sop.Plan{Stages: []sop.Stage{{Title: title, Steps: []sop.Step{{Title: title}}}}})
+		r.record(1, sop.Recorded, "")
+	}
+	r.record(0, sop.Finished, "nothing to do") // a built-in procedure
+	part("silence")
+	r.record(1, sop.Done, "")
+	part("patch")
+	part("unsilence")
+	r.record(1, sop.Done, "")
+	r.record(0, sop.Finished, "")
+	r.Close(nil)
+	for _, line := range []string{`done\S* .*1/1 silence`, `failed\S* .*1/1 patch`, `done\S* .*1/1 unsilence`} {
+		require.Eventually(t, func() bool { return regexp.MustCompile("(?i)" + line).MatchString(w.output()) },
+			time.Minute, time.Millisecond, line)
+	}
 }
 
 func TestRunThatStopsShowsWhere(t *testing.T) {

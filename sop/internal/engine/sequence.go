@@ -36,6 +36,8 @@ type Parts interface {
 	CleanUp(ctx context.Context, p plan.Procedure) error
 	// Warn journals a warning.
 	Warn(text string) error
+	// Note journals a line that only informs.
+	Note(text string) error
 }
 
 // A partOf links the Runner of a part to the run of its Sequence.
@@ -146,7 +148,8 @@ type partRunner struct {
 
 // runParts leaves the run with the result of the last part, and with what all parts have left to the user.
 func (r *run) runParts(ctx context.Context) error {
-	parts := &partRunner{whole: r, announced: plan.MergeTexts(r.plan.Warnings, plan.HostNames(r.view))}
+	merged := plan.MergeTexts(r.plan.Warnings, plan.HostNames(r.view))
+	parts := &partRunner{whole: r, announced: slices.Concat(r.plan.Warnings, merged)}
 	r.result.Patch = ""
 	err := r.sequence.RunParts(ctx, r.view, parts)
 	for _, text := range parts.followUps {
@@ -186,6 +189,11 @@ func (p *partRunner) CleanUp(ctx context.Context, part plan.Procedure) error {
 
 // Warn implements Parts.
 func (p *partRunner) Warn(text string) error { return p.whole.warn(text) }
+
+// Note implements Parts.
+func (p *partRunner) Note(text string) error {
+	return p.whole.record(journal.Record{State: journal.Warned, Detail: text, Note: true})
+}
 
 func (p *partRunner) run(ctx context.Context, r *Runner, part plan.Procedure) (Result, error) {
 	r.Site.ForgetHistory() // the earlier parts have added to it
