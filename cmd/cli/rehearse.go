@@ -64,6 +64,9 @@ func (s *session) rehearse(ctx context.Context, p sop.Procedure, faults []scenar
 	if spec.Production, err = s.readProduction(ctx, p); err != nil {
 		return failed(err)
 	}
+	if err := readForTwin(ctx, p, spec.Production); err != nil {
+		return failed(err)
+	}
 	if spec.Production == nil || spec.Production.Preflight.Problem == "" {
 		if err := argsForTwin(spec.Args, p); err != nil {
 			return err

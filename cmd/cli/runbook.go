@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"slices"
 
 	"github.com/etcdrill/etcdrill/internal/targetinfo"
@@ -46,4 +47,15 @@ func rehearsalRefusal(p sop.Procedure, production *scenarios.Production) error {
 		return exitf(pre.Status, "a run would not begin")
 	}
 	return nil
+}
+
+// readForTwin adds the keys, users and roles that a runbook needs in its twin.
+func readForTwin(ctx context.Context, p sop.Procedure, production *scenarios.Production) error {
+	book, isRunbook := runbookOf(p)
+	if !isRunbook || production == nil || production.Preflight.Problem != "" {
+		return nil
+	}
+	data, err := book.ReadForTwin(ctx)
+	*targetinfo.TwinDataOf(production) = data
+	return err
 }

@@ -28,12 +28,24 @@ var oneSweep sync.Mutex
 // For checks of your own, or a sample of the kills, use RunScenario with [scenarios.Sweep].
 func KillAtEachStep(t testing.TB, command string, options ...Option) {
 	t.Helper()
+	sweep(t, command, scenarios.Sweep{}, options)
+}
+
+// KillAtEachStepWithElection is KillAtEachStep with another leader for each second run. That finds a procedure
+// whose steps depend on who leads.
+func KillAtEachStepWithElection(t testing.TB, command string, options ...Option) {
+	t.Helper()
+	sweep(t, command, scenarios.Sweep{Unseat: true}, options)
+}
+
+func sweep(t testing.TB, command string, kills scenarios.Sweep, options []Option) {
+	t.Helper()
 	sameLeader := WithStart(func(s *scenarios.Start) {
 		if s.Hosts != 1 && !s.Blank {
 			s.Before = slices.Concat([]string{"moveLeader -to=10.10.10.10"}, s.Before)
 		}
 	})
-	sc := scenarios.Scenario{Name: "kill", Procedure: command, Sweep: &scenarios.Sweep{}}
+	sc := scenarios.Scenario{Name: "kill", Procedure: withConsent(command), Sweep: &kills}
 	fewLabs := func(s *settings) error {
 		s.AtOnce = min(maxSweepLabs, 2*runtime.GOMAXPROCS(0))
 		return nil
@@ -45,6 +57,15 @@ func KillAtEachStep(t testing.TB, command string, options ...Option) {
 		t.Errorf("etcdtest: %s has steps that faults and scenario:explore cannot use: add %s to its Target.Steps",
 			command, strings.Join(missing, ", "))
 	}
+}
+
+// withConsent confirms the deletions of a runbook, as a scenario file does.
+func withConsent(command string) string {
+	name, _, _ := strings.Cut(command, " ")
+	if target, _ := targetinfo.CustomNamed(name); target.Runbook != nil && !strings.Contains(command, " -confirm=") {
+		return command + " -confirm=CONSENT"
+	}
+	return command
 }
 
 // undeclaredSteps returns the steps in which a custom target has acted, and which its declaration lacks.

@@ -83,7 +83,7 @@ func safeguards(t *testing.T) []string {
 	nameOf, used := map[string]string{}, map[string]bool{}
 	var names []ast.Expr
 	for _, f := range sources(t) {
-		if f.test || !within(f.dir, []string{"sop/internal"}) {
+		if f.test || !within(f.dir, []string{"sop/internal", "sop/runbook"}) {
 			continue
 		}
 		ast.Inspect(f.ast, func(n ast.Node) bool {

@@ -100,6 +100,7 @@ const (
 	DropsUser      Effect = "drop user"     // deletes a user, with its password and roles
 	MakesUser      Effect = "make user"     // adds a user or grants it a role
 	SavesSnapshot  Effect = "save snapshot" // only reads the cluster
+	CallsFunction  Effect = "call function" // of a runbook, on the admin host
 	Other          Effect = "other"
 )
 

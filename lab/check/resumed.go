@@ -87,6 +87,9 @@ func mayRepeat(s step, earlier []step) bool {
 	case MovesLeader:
 		// Only the leader can transfer the leadership, so the member was elected again.
 		return true
+	case CallsFunction:
+		// A runbook may silence and unsilence its alerts in every run.
+		return true
 	case MakesUser:
 		// A password cannot be verified while authentication is disabled, so the rerun re-creates a
 		// user that the killed run may have added.

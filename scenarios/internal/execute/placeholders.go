@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
 	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
 	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
@@ -71,7 +72,12 @@ func (ex *Executor) consent(ctx context.Context, words []string) (string, error)
 	took, _ := timeSpent(o)
 	ex.Summary.Time = result.AddTime(ex.Summary.Time, took)
 	var plan sop.PlanRecord
-	if err := json.Unmarshal([]byte(o.Stdout), &plan); err != nil {
+	err = json.Unmarshal([]byte(o.Stdout), &plan)
+	if custom, _ := targetinfo.CustomNamed(args[0]); custom.Runbook != nil && plan.Consent == "" {
+		id, _ := ex.clusterID(ctx) // for a procedure that is not planned yet; without a cluster, the run is refused
+		return id, nil
+	}
+	if err != nil {
 		return "", fmt.Errorf("%w: exit status %d: %s", err, o.Status, rig.ErrorMessage(o.Stderr))
 	}
 	return cmp.Or(plan.Consent, ex.installedID), nil

@@ -65,7 +65,8 @@ func (p *scenarioRunner) mainCommand(ex *Executor) Invocation {
 	r.AfterHealthInterval = p.scope.IsScript // a runbook does not expect the refusals of a cluster that is seconds old
 
 	ending := p.sc.Ending
-	r.Untouched = ending.Untouched
+	// etcd writes a request for its users to the WAL. The checker refusals-harmless applies anyway.
+	r.Untouched = ending.Untouched && !scenario.ProcedureOf(p.sc.Procedure).MayReadUsers
 	r.Statuses = ending.Statuses
 	r.mustBeKilled = ending.Killed
 	r.mayBeKilled = ending.MayDie

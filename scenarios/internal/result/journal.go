@@ -45,6 +45,8 @@ func effectOf(kind sop.ActKind) check.Effect {
 		return check.MovesLeader
 	case sop.ActEnableDowngrade, sop.ActCancelDowngrade:
 		return check.TurnsVersion
+	case sop.ActCallLocal:
+		return check.CallsFunction
 	case sop.ActRemoveUser:
 		return check.DropsUser
 	case sop.ActAddUser, sop.ActGrantRole:

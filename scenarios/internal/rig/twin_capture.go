@@ -276,7 +276,7 @@ func (t *CapturedTwin) backUp(ctx context.Context, r *Rig, taken time.Time) erro
 }
 
 // notReproduced are the diagnoses about production's hardware, history and other runs.
-var notReproduced = []string{"slow-disk", "slow-peer-link", "database-fragmented", "auto-compaction-off", "run-in-progress"}
+var notReproduced = []string{"slow-disk", "slow-peer-link", "database-fragmented", "auto-compaction-off", "run-in-progress", "runbook-unfinished"}
 
 // compareDiagnoses lists the diagnoses that only production or only the twin has. So a state that a
 // capture cannot describe is not lost silently.

@@ -27,6 +27,8 @@ type Procedure struct {
 
 	// IsCustom is set if a user's program has registered it; see customProcedure.
 	IsCustom bool
+	// MayReadUsers is set for a runbook, whose checks and conditions can do so before a refusal.
+	MayReadUsers bool
 	// LeavesStopped is sop.Target.LeavesStopped.
 	LeavesStopped bool
 

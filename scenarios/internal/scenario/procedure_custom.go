@@ -19,6 +19,7 @@ func customProcedure(c targetinfo.Custom) Procedure {
 		p.Steps = append(p.Steps, sop.StepID(id))
 	}
 	if c.Runbook != nil {
+		p.MayReadUsers = true
 		for _, called := range Procedures() {
 			if slices.Contains(c.Runbook.Calls, called.Name) {
 				p.Steps = append(p.Steps, called.Steps...)

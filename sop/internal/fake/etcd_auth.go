@@ -89,6 +89,13 @@ func (a authClient) UserDelete(ctx context.Context, in *pb.AuthUserDeleteRequest
 	})
 }
 
+func (a authClient) RoleDelete(ctx context.Context, in *pb.AuthRoleDeleteRequest, _ ...grpc.CallOption) (*pb.AuthRoleDeleteResponse, error) {
+	return nil, a.change(ctx, func(c *Cluster) error {
+		delete(c.Roles, in.Role)
+		return nil
+	})
+}
+
 func (a authClient) UserAdd(ctx context.Context, in *pb.AuthUserAddRequest, _ ...grpc.CallOption) (*pb.AuthUserAddResponse, error) {
 	return nil, a.change(ctx, func(c *Cluster) error {
 		if c.Users[in.Name] != nil {

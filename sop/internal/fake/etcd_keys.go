@@ -116,8 +116,11 @@ func (k kvClient) Put(ctx context.Context, in *pb.PutRequest, _ ...grpc.CallOpti
 
 func (k kvClient) DeleteRange(ctx context.Context, in *pb.DeleteRangeRequest, _ ...grpc.CallOption) (r *pb.DeleteRangeResponse, err error) {
 	err = k.e.call(ctx, "delete", linear, func(c *Cluster, p *Process, _ time.Time) error {
-		if _, ok := c.Keys[string(in.Key)]; ok {
-			delete(c.Keys, string(in.Key))
+		before := len(c.Keys)
+		for _, kv := range c.read(p, &pb.RangeRequest{Key: in.Key, RangeEnd: in.RangeEnd}).Kvs {
+			delete(c.Keys, string(kv.Key))
+		}
+		if len(c.Keys) < before {
 			c.Revision++
 		}
 		c.Head++

@@ -133,6 +133,8 @@ type Operator struct {
 	Consent []plan.Consent
 	On      func(journal.Record) // called for each journal record
 
+	HasOwnSteps bool // it runs a runbook, whose step IDs are not the built-in ones
+
 	// HostLatency and EtcdLatency are the time of one call. Zero means a millisecond.
 	HostLatency, EtcdLatency time.Duration
 	HostCalls, EtcdRequests  atomic.Int64
@@ -186,7 +188,9 @@ func (op *Operator) Journal(p plan.Procedure) journal.Journal {
 		if op.Dead.Load() {
 			return ErrKilled
 		}
-		checkIdentified(op.Rig.T, r)
+		if !op.HasOwnSteps {
+			checkIdentified(op.Rig.T, r)
+		}
 		op.Mu.Lock()
 		defer op.Mu.Unlock()
 		op.Records = append(op.Records, r)

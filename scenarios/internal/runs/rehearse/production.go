@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/lab/check"
 	"github.com/etcdrill/etcdrill/scenarios/internal/execute"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result"
@@ -26,7 +27,12 @@ type Production struct {
 	Preflight Preflight
 	// Status is the cluster's status, for a rehearsal of its remedy.
 	Status sop.Report
+
+	forRunbook
 }
+
+// forRunbook hides what only the twin of a runbook needs; see targetinfo.TwinDataOf.
+type forRunbook = targetinfo.HiddenTwinData
 
 // A Preflight is the result of sop.Runner.Preflight.
 type Preflight struct {

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/internal/targetinfo"
 	"github.com/etcdrill/etcdrill/scenarios/internal/execute"
 	"github.com/etcdrill/etcdrill/scenarios/internal/judge"
 	"github.com/etcdrill/etcdrill/scenarios/internal/judge/changes"
@@ -23,6 +24,9 @@ type twinSetup struct {
 
 // twinSetupOf returns the setup for a target.
 func twinSetupOf(name string) twinSetup {
+	if custom, _ := targetinfo.CustomNamed(name); custom.Runbook != nil {
+		return runbookSetup()
+	}
 	switch name {
 	case "createCluster":
 		return twinSetup{adjust: func(rh *rehearsal, _ *execute.Executor, _ *execute.Invocation) []execute.Step {

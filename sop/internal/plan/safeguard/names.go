@@ -156,4 +156,8 @@ const (
 	Survivors           = "survivors"
 	DataQuorum          = "data-quorum"
 	LogApplied          = "log-applied"
+	RunbookRecord       = "runbook-record"
+	StaysStopped        = "stays-stopped"
+	KeysInUse           = "keys-in-use"
+	LoginInUse          = "login-in-use"
 )

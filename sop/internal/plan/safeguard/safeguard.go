@@ -36,6 +36,9 @@ func All() (all []Declaration) {
 			all = append(all, d)
 		}
 	}
+	for _, d := range ofRunbooks {
+		all = append(all, Named(d.Name))
+	}
 	for _, s := range targetinfo.CustomSafeguards() {
 		all = append(all, Declaration{Name: s.Name, Topic: "Your own safeguards", Checks: "is a check of your own", Risk: s.Risk})
 	}
@@ -50,6 +53,12 @@ func Named(name string) Declaration {
 				d.Topic = topic.name
 				return d
 			}
+		}
+	}
+	for _, d := range ofRunbooks {
+		if d.Name == name {
+			d.Topic = "Runbooks in Go"
+			return d
 		}
 	}
 	return Declaration{}
