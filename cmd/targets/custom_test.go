@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -17,10 +18,12 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// A walkthrough is the module of docs/lab/go-procedures.md, with the additions in testdata.
+const teamDir, tutorialPage, plannersPage = "docs/lab/team", "docs/lab/go-procedures.md", "docs/lab/go-planners.md"
+
+// A walkthrough is a copy of the module in teamDir, with the planner of its page and the additions in testdata.
 type walkthrough struct {
-	page, dir string
-	env       []string
+	dir string
+	env []string
 }
 
 func newWalkthrough(t *testing.T) walkthrough {
@@ -32,18 +35,14 @@ func newWalkthrough(t *testing.T) walkthrough {
 	if err := embedded.Namespaces(t.Context(), self); err != nil {
 		t.Skip("NOT TESTED: the page's addresses need a lab with namespaces:", err)
 	}
-	w := walkthrough{page: repository.ReadFile(t, "docs/lab/go-procedures.md"), dir: newModule(t)}
+	w := walkthrough{dir: newModule(t)}
+	team := filepath.Join(repository.Root(t), teamDir)
 	ops := filepath.Join(w.dir, "ops")
-	require.NoError(t, os.Mkdir(ops, 0o700))
-	registerMore := strings.NewReplacer(
-		"Register(ops.PatchHost, ops.AddPgUser)", "Register(append(ops.More, ops.PatchHost, ops.AddPgUser)...)",
-		"Register(PatchHost, AddPgUser)", "Register(append(More, PatchHost, AddPgUser)...)")
-	for _, block := range w.blocks("go|yaml") {
-		comment, content, _ := strings.Cut(block, "\n")
-		file := strings.Fields(comment)[1]
-		require.Less(t, strings.Count(strings.TrimLeft(content, "\n"), "\n"), 80, "lines of %s", file)
-		require.NoError(t, os.WriteFile(filepath.Join(w.dir, file), []byte(registerMore.Replace(block)), 0o600))
-	}
+	require.NoError(t, os.CopyFS(ops, os.DirFS(filepath.Join(team, "ops"))))
+	require.NoError(t, os.CopyFS(filepath.Join(w.dir, "scenarios"), os.DirFS(filepath.Join(team, "scenarios"))))
+	copyFile(t, filepath.Join(team, "magefile.go"), w.dir)
+	copyFile(t, filepath.Join(team, "magefile_list.go"), w.dir)
+	require.NoError(t, os.WriteFile(filepath.Join(ops, "set_motd.go"), []byte(blocksOf(t, plannersPage, "go")[0]), 0o600))
 	copyFile(t, "testdata/mistakes.go", ops)
 	copyFile(t, "testdata/mistakes_test.go", ops)
 	copyFile(t, "testdata/calls_drain.go", w.dir)
@@ -55,8 +54,8 @@ func newWalkthrough(t *testing.T) walkthrough {
 	return w
 }
 
-func (w walkthrough) blocks(language string) (all []string) {
-	for _, m := range regexp.MustCompile("(?s)```(?:"+language+")\n(.*?)```").FindAllStringSubmatch(w.page, -1) {
+func blocksOf(t *testing.T, page, language string) (all []string) {
+	for _, m := range regexp.MustCompile("(?s)```(?:"+language+")\n(.*?)```").FindAllStringSubmatch(repository.ReadFile(t, page), -1) {
 		all = append(all, m[1])
 	}
 	return all
@@ -80,32 +79,54 @@ func (w walkthrough) run(t *testing.T, status int, script string) string {
 	return string(out)
 }
 
+func TestTutorialShowsTheModule(t *testing.T) {
+	blocks := blocksOf(t, tutorialPage, "go|yaml")
+	require.NotEmpty(t, blocks)
+	for _, block := range blocks {
+		comment, content, _ := strings.Cut(block, "\n")
+		file := strings.Fields(comment)[1]
+		require.Equal(t, repository.ReadFile(t, teamDir+"/"+file), strings.TrimLeft(content, "\n"), file)
+	}
+}
+
 func TestCustomTarget(t *testing.T) {
 	w := newWalkthrough(t)
 	t.Cleanup(func() { w.run(t, 0, "mage etcdrill lab:down") })
-	out := w.run(t, 0, strings.Join(w.blocks("sh"), ""))
-	require.Contains(t, out, "patchHost patches and reboots a host")
+	out := w.run(t, 0, strings.Join(slices.Concat(blocksOf(t, tutorialPage, "sh"), blocksOf(t, plannersPage, "sh")), ""))
+	require.Regexp(t, `\n  offboardPg +deletes the keys`, out, "mage -l")
+	require.Regexp(t, `-skip\S* +hosts to leave out`, out)
 	require.Regexp(t, `cannot tell what this command does: run sh -c\s+'apt-get`, out)
-	require.Contains(t, out, " mage etcdrill patchHost 10.10.10.11 -expect=")
-	require.Contains(t, out, "addPgUser pg-shop: done", "the rehearsal has left it something to do")
+	require.Contains(t, out, " mage etcdrill patchHosts -skip=10.10.10.10 -expect=")
+	require.Contains(t, out, "maintain: done")
+	require.Contains(t, out, "setMotd: done")
+	require.Contains(t, out, `authentication-kept: user "pg-shop" was deleted`, "the twin had that user")
 	for _, row := range []struct {
 		line   string
 		status int
 		prints string
 	}{
-		{"cat results.xml", 0, `<testcase name="user`},
+		{"cat results.xml", 0, `<testcase name="offboard-killed`},
 		{"mage addPgUser pg-shop", 0, "nothing to do"},
-		{"mage patchHost 10.10.10.11", 1, `(?s)does\s+not\s+support\s+.apt-get.*etcd\s+was\s+started\s+again`},
-		{"PATCH='etcdutl version' mage patchHost 10.10.10.11", 0, "patchHost 10.10.10.11: done"},
+		{"mage addPgUser 'pg;shop'", 2, "is not the name of a cluster"},
+		{"mage setMotd -waive=three-voters -reason=test", 0, "nothing to do"},
+		{"mage etcdrill lab:exec -- etcdctl put /ops/freeze audit", 0, "OK"},
+		{"mage maintain", 3, `(?s)safeguard no-freeze.*frozen: audit`},
+		{"mage maintain -plan", 3, "refused by safeguard no-freeze"},
+		{"mage maintain -rehearse", 3, "refused by safeguard no-freeze"},
+		{"mage maintain -plan -waive=no-freeze -reason=test", 0, "not planned until its turn comes"},
+		{"mage patchHosts", 1, `(?s)does\s+not\s+support\s+.apt-get.*etcd\s+was\s+started\s+again`},
+		{"mage patchHosts -resume=start-over", 1, `mage etcdrill patchHosts( +#.*)?\n`},
+		{"mage patchHosts -resume=abandon", 0, "patchHosts: done"},
+		{"UPGRADE='etcdutl version' mage patchHosts -skip=10.10.10.10,10.10.10.12", 0, "10.10.10.12: done"},
 		{"mage drain 10.10.10.11", 0, "drain 10.10.10.11: done"},
-		{"mage patchHost 10.10.10.12", 3, "safeguard votes"},
+		{"mage patchHosts -skip=10.10.10.10,10.10.10.11", 3, "safeguard votes"},
 		{"mage status", 0, "my own status"},
 		{"mage etcdrill drain --json 10.10.10.11", 0, `"procedure":"drain 10.10.10.11"`},
 		{"mage status drain 10.10.10.11", 0, "nothing to do"},
 		{"mage status drain 10.10.10.12 -plan", 2, "Mage does not pass -plan"},
 		{"mage drain", 2, "HOST is missing"},
 		{"mage drain 10.10.10.12 -rehearse -fault=pause@handover", 2, "drain has no step handover; .*hand-over"},
-		{"mage etcd:scenario:list -match=user.yml", 0, "addPgUser pg-shop"},
+		{"mage etcd:scenario:list -match=scenarios/offboard-refused.yml", 0, "offboardPg pg-shop"},
 		{"mage etcdrill help", 0, `Your own procedures +drain`},
 		{"mage etcdrill startMember 10.10.10.11", 0, "the goal is reached"},
 		{"mage crash", 1, `(?s)crash panicked in Until of step wait: a bug.*mistakes\.go:\d+`},
@@ -115,13 +136,13 @@ func TestCustomTarget(t *testing.T) {
 	}
 }
 
-var bothSweeps = flag.Bool("both-sweeps", false, "also kill the page's procedures at each step, which takes about 30 more labs")
+var bothSweeps = flag.Bool("both-sweeps", false, "also kill the tutorial's runbooks at each step, which takes a lab for each kill")
 
 func TestKillCustom(t *testing.T) {
 	w := newWalkthrough(t)
 	runGo(t, w.dir, "test", "-vet=off", "-ldflags=-s -w", "-c", "./ops")
 	if *bothSweeps {
-		w.run(t, 0, "./ops.test -test.v -test.run=Resumes$")
+		w.run(t, 0, "./ops.test -test.v -test.run=Resume$")
 	}
 
 	out := w.run(t, 1, "./ops.test -test.run=TestHastyDrain")

@@ -46,7 +46,8 @@ func parseSources(t *testing.T) []source {
 	t.Helper()
 	var all []source
 	for _, name := range Files(t) {
-		if path.Ext(name) != ".go" || strings.Contains(name, "testdata/") {
+		isUsersCode := strings.HasPrefix(name, "docs/") // a module of its own
+		if path.Ext(name) != ".go" || strings.Contains(name, "testdata/") || isUsersCode {
 			continue
 		}
 		fset := token.NewFileSet()

@@ -11,7 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// This file adds targets to the module of docs/lab/go-procedures.md: drain, which leaves a member stopped, and
+// This file adds targets to the module in docs/lab/team: drain, which leaves a member stopped, and
 // some wrong ones.
 
 // More are registered together with the page's targets.
@@ -62,11 +62,12 @@ func init() {
 	hasty.Build = func(c sop.TargetCall) (sop.Procedure, error) {
 		return planFunc(drain{c.Args[0]}.planOnlyForLeader), nil
 	}
-	patch = cmp.Or(os.Getenv("PATCH"), patch)
+	upgrade = cmp.Or(os.Getenv("UPGRADE"), upgrade)
 	More = append(More, hasty, sop.Target{
 		Name: "crash", Summary: "panics", Steps: []sop.StepID{"wait"},
 		Build: func(sop.TargetCall) (sop.Procedure, error) { return planFunc(planCrash), nil },
 	})
+	All = slices.Concat(More, All, []sop.Target{SetMotd})
 }
 
 func (d drain) planOnlyForLeader(v sop.View) (sop.Plan, error) {
