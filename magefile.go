@@ -828,7 +828,7 @@ func (Scenario) Run(
 	walk *time.Duration, // how long the soak tier runs (until Ctrl-C)
 	mutant *string, // run with this deliberately wrong implementation of the procedures
 	junit *string, // write the results to this file as JUnit XML
-	shrink *bool, // reduce a failed scenario to a minimal one, and write it as a file, or print a built-in one as Go
+	shrink *bool, // reduce a failed scenario to a minimal one, and write it as a file
 	shard *string, // run only part I of N equal parts, written I/N; give every part the same -seed
 	coverage *bool, // print the coverage table even for three runs or fewer
 	inventory *string, // run on a twin of this inventory, except for files that name their own
@@ -879,8 +879,9 @@ func (Scenario) List(
 	ctx context.Context,
 	match *string, // only a tier, a suite, names or files, as for scenario:run; the value mutants lists the deliberately wrong procedures. You can also give the value without the option's name
 	inventory *string, // as for scenario:run; shows which scenarios do not fit this inventory
+	yaml *bool, // print the scenarios as a scenario file, to copy and change
 ) error {
-	return cli.Mage(ctx, "scenario:list", match, inventory)
+	return cli.Mage(ctx, "scenario:list", match, inventory, yaml)
 }
 
 // Report writes the report.html of a saved run again.

@@ -7,6 +7,7 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/internal/runs/explore"
 	"github.com/etcdrill/etcdrill/scenarios/internal/runs/runner"
 	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
+	"github.com/etcdrill/etcdrill/scenarios/internal/scenario/file"
 )
 
 // RunSuite runs scenarios, each on a lab of its own. An error means that none was run. In a Go
@@ -49,7 +50,7 @@ func RunSuite(ctx context.Context, spec SuiteSpec) (SuiteResult, error) {
 //	JUnit string // JUnit file to write; empty for none
 //	Markdown string
 //	    Markdown is a file to write a summary to, as for a CI job; empty for none.
-//	Shrink bool // minimize failing scenarios and print them
+//	Shrink bool // minimize failing scenarios, and write them as files
 //	Strict bool
 //	    Strict makes a scenario fail if it has a warning or is skipped, unless it expects that.
 //	Etcd string
@@ -166,6 +167,13 @@ type Struck = execute.Struck
 // ListText is scenario:list: one line for each scenario, with its name, tier, suites and
 // a description. A single scenario is described in full.
 func ListText(all []Scenario) string { return scenario.ListText(all) }
+
+// Overview is scenario:list on a terminal: each scenario with its description.
+func Overview(all []Scenario) string { return scenario.Overview(all) }
+
+// FileText returns scenarios that [SuiteSpec]'s Select has returned, as the text of one scenario file.
+// It fails for a scenario with a fault or a check that is written in Go.
+func FileText(all []Scenario) (string, error) { return file.Text(all) }
 
 // An ExploreSpec describes a search for the faults under which a scenario's command does harm.
 //

@@ -57,7 +57,7 @@ import (
 //	Check() error
 //	    Check validates a scenario before anything runs.
 //	Source() string
-//	    Source is the scenario as Go source, to be added to a suite. What cannot be expressed in
+//	    Source is the scenario as Go source. What cannot be expressed in
 //	    source is noted in comments.
 type Scenario = scenario.Scenario
 

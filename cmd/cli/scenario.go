@@ -161,6 +161,9 @@ func (p Program) scenarioMutants(ctx context.Context, c command.Call) error {
 
 func (p Program) scenarioList(ctx context.Context, c command.Call) error {
 	pattern := c.Text("match")
+	if c.Bool("yaml") && (pattern == "" || pattern == "mutants") {
+		return exitf(sop.ExitUsage, "-yaml needs the scenarios to print, such as: %sscenario:list leader-killed-at-promote -yaml", p.called())
+	}
 	if pattern == "mutants" {
 		for _, m := range scenarios.Mutants() {
 			fmt.Fprintf(p.Stdout, "%s\t%s\n", m.Name, m.Does)
@@ -171,7 +174,18 @@ func (p Program) scenarioList(ctx context.Context, c command.Call) error {
 	if err != nil {
 		return exit(sop.ExitUsage, err)
 	}
-	fmt.Fprint(p.Stdout, scenarios.ListText(all))
+	switch {
+	case c.Bool("yaml"):
+		text, err := scenarios.FileText(all)
+		if err != nil {
+			return exit(sop.ExitUsage, err)
+		}
+		fmt.Fprint(p.Stdout, text)
+	case isTerminal(p.Stdout):
+		fmt.Fprint(p.Stdout, scenarios.Overview(all))
+	default:
+		fmt.Fprint(p.Stdout, scenarios.ListText(all))
+	}
 	return nil
 }
 

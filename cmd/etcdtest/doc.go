@@ -8,8 +8,9 @@
 //	}
 //
 // Start returns a [scenarios.Cluster], and removes it when the test ends. RunScenario runs a
-// [scenarios.Scenario] under load, with all built-in checkers and your own. [KillAtEachStep] tests
-// that a procedure can resume. All three know the targets of [cli.Register].
+// [scenarios.Scenario] under load, with all built-in checkers and your own. [RunSuite] runs
+// scenario files or a built-in suite, with a subtest for each scenario. [KillAtEachStep] tests that a
+// procedure can resume. All of them know the targets of [cli.Register].
 //
 // No etcd or etcdrill binary and no TestMain is needed: the lab starts the test binary again
 // as its members and as etcdrill, and this package's init function takes over in those

@@ -65,6 +65,13 @@ func RunScenario(t testing.TB, sc scenarios.Scenario, options ...Option) scenari
 	if err != nil {
 		t.Fatalf("etcdtest: run scenario %s: %v", sc.Name, err)
 	}
+	report(t, sc, res)
+	return res.Results[0]
+}
+
+// report logs the result of one scenario, and fails the test unless it has passed.
+func report(t testing.TB, sc scenarios.Scenario, res scenarios.SuiteResult) {
+	t.Helper()
 	for _, r := range res.Results { // a kill sweep has several
 		if r.Verdict != scenarios.Pass && (r.Verdict != scenarios.Skipped || res.Verdict != scenarios.Pass) {
 			t.Errorf("%setcdtest: scenario %s: %s: %s",
@@ -74,7 +81,6 @@ func RunScenario(t testing.TB, sc scenarios.Scenario, options ...Option) scenari
 	if r := res.Results[0]; r.Dir != "" {
 		t.Log("\n" + r.Summary.Text())
 	}
-	return res.Results[0]
 }
 
 // labContext is the test's context, with the Docker engine that the user has named.

@@ -7,7 +7,7 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios"
 )
 
-// An Option configures Start or RunScenario.
+// An Option configures Start, RunScenario or RunSuite.
 type Option func(*settings) error
 
 type settings struct {

@@ -737,7 +737,7 @@ func (Scenario) Run(
 	walk *time.Duration, // how long the soak tier runs (until Ctrl-C)
 	mutant *string, // run with this deliberately wrong implementation of the procedures
 	junit *string, // write the results to this file as JUnit XML
-	shrink *bool, // reduce a failed scenario to a minimal one, and write it as a file, or print a built-in one as Go
+	shrink *bool, // reduce a failed scenario to a minimal one, and write it as a file
 	shard *string, // run only part I of N equal parts, written I/N; give every part the same -seed
 	coverage *bool, // print the coverage table even for three runs or fewer
 	inventory *string, // run on a twin of this inventory, except for files that name their own

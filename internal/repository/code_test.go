@@ -202,9 +202,10 @@ func receiver(d *ast.FuncDecl) string {
 
 func TestNoPackageVariables(t *testing.T) {
 	excused := exceptions{
-		"internal/targetinfo/custom.go registered": "a program's targets are set once, and are the same for all its labs",
-		"internal/labcommand/doc.go Run":           "an init function sets it once, and it has no state",
-		"cmd/etcdtest/kill.go oneSweep":            "it limits the labs of the whole process",
+		"internal/targetinfo/custom.go registered":  "a program's targets are set once, and are the same for all its labs",
+		"scenarios/internal/suite/all.go fromFiles": "it is what the embedded files say, and callers get copies",
+		"internal/labcommand/doc.go Run":            "an init function sets it once, and it has no state",
+		"cmd/etcdtest/kill.go oneSweep":             "it limits the labs of the whole process",
 	}
 	defer excused.allUsed(t)
 	v := violations{}

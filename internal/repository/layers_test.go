@@ -35,7 +35,7 @@ var layers = map[string]map[string][]string{
 	},
 	"scenarios": {
 		"wording": nil, "moment": {"wording"}, "result": {"moment"}, "rig": {"result"}, "monitor": {"rig"},
-		"rules": {"result"}, "judge": {"monitor", "rules"}, "scenario": {"judge"}, "file": {"scenario"}, "suite": {"scenario"},
+		"rules": {"result"}, "judge": {"monitor", "rules"}, "scenario": {"judge"}, "file": {"scenario"}, "suite": {"file"},
 		"execute": {"scenario"}, "interactive": {"execute"}, "rehearse": {"execute"}, "story": {"execute"},
 		"bench": {"rehearse"}, "runner": {"execute", "file", "suite"}, "explore": {"runner"},
 	},

@@ -83,7 +83,9 @@ func (o operator) Source() string { return o.source }
 func (l links) Source() string {
 	switch l.kind {
 	case "cut":
-		return fmt.Sprintf("fault.Cut(%s, %s)", l.from.source(), l.to.source())
+		if len(l.rule.Ports) == 0 {
+			return fmt.Sprintf("fault.Cut(%s, %s)", l.from.source(), l.to.source())
+		}
 	case "one-way cut":
 		return fmt.Sprintf("fault.CutOneWay(%s, %s)", l.from.source(), l.to.source())
 	case "isolation":

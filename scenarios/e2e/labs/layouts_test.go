@@ -13,7 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/internal/judge"
 	"github.com/etcdrill/etcdrill/scenarios/internal/runs/runner"
 	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
-	"github.com/etcdrill/etcdrill/scenarios/internal/suite"
+	"github.com/etcdrill/etcdrill/scenarios/internal/scenario/mistake"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 )
@@ -29,10 +29,10 @@ func TestLikeSiblingsFindsDifferences(t *testing.T) {
 
 	rig, name := execute.ExecutorOf(c).Rig, c.Members()[1]
 	h := rig.Backend.Host(name)
-	require.NoError(t, suite.Rewrite(ctx, h, config.UnitPath, func(unit []byte) ([]byte, error) {
+	require.NoError(t, mistake.Rewrite(ctx, h, config.UnitPath, func(unit []byte) ([]byte, error) {
 		return []byte(strings.Replace(string(unit), ",https://127.0.0.1:2379", "", 1)), nil
 	}))
-	require.NoError(t, suite.Rewrite(ctx, h, rig.Paths(name).Cert, func([]byte) ([]byte, error) { return rig.PKI().LoadCert() }))
+	require.NoError(t, mistake.Rewrite(ctx, h, rig.Paths(name).Cert, func([]byte) ([]byte, error) { return rig.PKI().LoadCert() }))
 	require.NoError(t, h.Do(ctx, host.RemoveFile{Path: "/usr/local/bin/etcdctl"}))
 	require.NoError(t, h.Do(ctx, host.MakeDir{Path: rig.DataDir(name), Mode: 0o755}))
 	err = judge.LikeSiblings(ctx, &execute.ExecutorOf(c).Evidence)

@@ -200,7 +200,7 @@ func (spec PlaySpec) limitsOf(sc scenario.Scenario) []string {
 func RerunCommand(r Result, prefix string) string {
 	what := r.Scenario.Name
 	if file := scenario.ExtrasOf(&r.Scenario).File; file != "" {
-		what = command.Quoted(file)
+		what = command.Quoted(file + scenario.ExtrasOf(&r.Scenario).Selector)
 	}
 	again := fmt.Sprintf("%sscenario:run %s%s -seed=%d%s", prefix, what, scenario.ExtrasOf(&r.Scenario).InventoryFlag+scenario.ExtrasOf(&r.Scenario).EtcdFlag, r.Seed, r.lab)
 	if FailsOnlyStrictly(r) {

@@ -44,8 +44,8 @@ func checkTable(s Scope) []checkRow {
 			{"vip-on-primary", withPostgres, "the virtual IP is on the primary at the end"},
 			{rules.PostgresRecoversCheck, withPostgres, "at the end, every Patroni reaches etcd, there is a " +
 				"primary, and all replicas stream"},
-			{rules.NoRestartCheck, withPostgres, "no instance is stopped or restarted. Only the built-in " +
-				"scenarios `layout-*-patroni` have this check"},
+			{rules.NoRestartCheck, withPostgres, "no instance is stopped or restarted. A scenario " +
+				"asks for this check in `expect.checks`"},
 			{rules.SamePrimaryCheck, withPostgres, "the primary and its timeline never change. Only etcdrill's " +
 				"own end-to-end tests have this check"},
 		},
@@ -53,7 +53,7 @@ func checkTable(s Scope) []checkRow {
 		at: Recovered, applies: s.SwitchesOver, check: (*Evidence).checkVIPFollows,
 		checks: []description{
 			{rules.VIPFollowsCheck, withPostgres, "the virtual IP moves to the new primary in the switchover that " +
-				"ends each scenario of the suite `postgres`. If Patroni was paused before the command, it is " +
+				"`expect.checks` asks for. If Patroni was paused before the command, it is " +
 				"still paused"},
 		},
 	}, {
@@ -222,7 +222,7 @@ const (
 	afterDisaster     section = "Scripts that [begin with a disaster](runbooks.md#testing-a-recovery)"
 	withPostgres      section = "Runs with [PostgreSQL](scenarios.md#postgresql)"
 	ofProcedures      section = "Procedures of etcdrill, but not scripts"
-	inSingleScenarios section = "Single built-in scenarios"
+	inSingleScenarios section = "Scenarios that [ask for them](scenarios.md#more-checks)"
 )
 
 // CheckList describes the built-in checks, as tables in Markdown.

@@ -92,6 +92,29 @@ func ListText(all []Scenario) string {
 	return b.String()
 }
 
+// Overview is scenario:list on a terminal: each scenario with its description, or else its Sentence. A
+// single scenario has both.
+func Overview(all []Scenario) string {
+	var entries []string
+	for _, s := range all {
+		entry := fmt.Sprintf("%s (%s)\n", s.Name, strings.Join(s.Suites, ", "))
+		if s.Tier != "" {
+			entry = fmt.Sprintf("%s (%s; %s)\n", s.Name, s.Tier, strings.Join(s.Suites, ", "))
+		}
+		if s.extras.Description != "" {
+			entry += wording.Fold("  ", s.extras.Description)
+		}
+		if s.extras.Description == "" || len(all) == 1 {
+			entry += wording.Fold("  Scenario: ", Sentence(s))
+		}
+		if why := cmp.Or(s.extras.SkipReason, s.Pending); why != "" {
+			entry += wording.Fold("  SKIPPED: ", why)
+		}
+		entries = append(entries, entry)
+	}
+	return strings.Join(entries, "\n")
+}
+
 // brief is a scenario's procedure and first fault.
 func (s Scenario) brief() string {
 	text, _, _ := strings.Cut(s.Procedure, " ")

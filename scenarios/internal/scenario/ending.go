@@ -38,6 +38,9 @@ func Refuses(safeguard string) Ending {
 // then succeed. A refusal before the first change is not accepted.
 func Survives(then ...string) Ending { return Ending{Statuses: []int{0, 1, 4, 130}, Then: then} }
 
+// Stops expects the procedure to stop after a change.
+func Stops() Ending { return Ending{Statuses: []int{1, 4, 130}} }
+
 // MayEndMidway reports whether the procedure may end after a change but before its goal.
 func MayEndMidway(e Ending) bool {
 	return e.Killed || e.MayDie || slices.ContainsFunc(e.Statuses, func(status int) bool { return status != 0 && status != 3 })

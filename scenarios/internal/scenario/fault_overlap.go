@@ -30,19 +30,24 @@ func stateDuring(f fault.Fault) hostState {
 	return etcdRuns
 }
 
+// needsRunningHost are the faults that are known to need a host that is on, but no etcd.
+var needsRunningHost = []string{"crash", "reboot", "power-loss", "disk-full", "slow-disk", "lose-data", "expired-cert", "wrong-ca"}
+
 // worstStateFor returns the worst state of a host in which a fault can still be injected.
 func worstStateFor(f fault.Fault) hostState {
 	name := kindOf(f).name
 	switch {
-	case name == "", name == "power-off", name == "lose-host", name == "unlist", f.Band() == fault.Network:
+	case name == "lose-host", name == "unlist", f.Band() == fault.Network:
 		return hostIsOff
 	case slices.Contains([]string{"kill", "pause", "failpoint", "truncate", "flip", "corrupt"}, name):
 		return etcdRuns
+	case isDamage(f), slices.Contains(needsRunningHost, name):
+		return etcdIsDown
 	}
-	return etcdIsDown
+	return hostIsOff
 }
 
-// kindOf returns the zero value for a fault that no fault spec names.
+// kindOf returns the first kind whose faults have the same Kind, or the zero value.
 func kindOf(f fault.Fault) faultKind {
 	for _, k := range faultKinds() {
 		if k.example().Kind() == f.Kind() {

@@ -14,10 +14,20 @@ import (
 	"github.com/etcdrill/etcdrill/lab/fault"
 	"github.com/etcdrill/etcdrill/scenarios/internal/moment"
 	"github.com/etcdrill/etcdrill/scenarios/internal/result/wording"
+	"github.com/etcdrill/etcdrill/scenarios/internal/rig"
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-const faultSyntax = "NAME[=VALUE][:TARGET][@STEP[#N][*COUNT]][+DURATION]"
+const faultSyntax = "NAME[=VALUE][:TARGET][@STEP[.STATE][#N][*COUNT]][+DURATION]"
+
+// The words of a fault spec that stand in place of a step and of a duration.
+const (
+	atExit   = "exit"
+	untilEnd = "end"
+)
+
+// optionalOption is the option that allows the moment of a fault to never come.
+const optionalOption = "optional"
 
 // patternSyntax matches /REGEXP/, which stands in place of a step.
 const patternSyntax = `/(?:[^/\\]|\\.)+/`
@@ -34,12 +44,29 @@ var faultSpec = regexp.MustCompile(`^([^=:@+]+)(?:=([^:@+]+))?(?::([^@+]+))?(?:@
 func ParseFaults(specs, procedure string) ([]Strike, error) {
 	var strikes []Strike
 	for _, spec := range SplitSpecs(specs) {
-		s, err := parseFault(strings.TrimSpace(spec), ProcedureOf(procedure))
+		more, err := FaultSpec{Text: spec}.Parse(procedure)
 		if err != nil {
-			return nil, UsageError(fmt.Errorf("fault %q: %w", spec, err))
+			return nil, err
 		}
-		count, _ := strconv.Atoi(faultSpec.FindStringSubmatch(strings.TrimSpace(spec))[6]) // none is 0
-		strikes = append(strikes, repeated(s, count)...)
+		strikes = append(strikes, more...)
+	}
+	return strikes, nil
+}
+
+// A FaultSpec is one fault as a scenario file has it.
+type FaultSpec struct {
+	Text    string
+	Options []FaultOption
+}
+
+// A FaultOption holds what the text of a fault spec has no place for.
+type FaultOption struct{ Name, Value string }
+
+// Parse is ParseFaults for one spec. It returns several strikes if the spec has a count.
+func (spec FaultSpec) Parse(procedure string) ([]Strike, error) {
+	strikes, err := spec.parse(ProcedureOf(procedure))
+	if err != nil {
+		return nil, UsageError(fmt.Errorf("fault %q: %w", spec.Text, err))
 	}
 	return strikes, nil
 }
@@ -54,76 +81,167 @@ func SplitSpecs(specs string) (all []string) {
 	return all
 }
 
-func parseFault(spec string, procedure Procedure) (s Strike, err error) {
-	m := faultSpec.FindStringSubmatch(spec)
+func (spec FaultSpec) parse(procedure Procedure) ([]Strike, error) {
+	m := faultSpec.FindStringSubmatch(strings.TrimSpace(spec.Text))
 	if m == nil {
-		return s, errors.New("write " + faultSyntax + ", such as isolate:leader@promote+3s")
+		return nil, errors.New("write " + faultSyntax + ", such as isolate:leader@promote+3s")
 	}
-	name, value, target, step, nth, duration := m[1], m[2], fault.Role(m[3]), m[4], m[5], m[7]
+	name, value, target, step, nth, count, lasts := m[1], m[2], fault.Role(m[3]), m[4], m[5], m[6], m[7]
+	kind, names, found := faultNamed(name)
+	if !found {
+		return nil, fmt.Errorf("there is no fault %s; %s", name, wording.Suggest(name, names))
+	}
+	v, err := kind.parse(value, spec.Options)
+	if err != nil {
+		return nil, err
+	}
+	if err := kind.checkTarget(target, v, step, procedure); err != nil {
+		return nil, err
+	}
+	s := Strike{Fault: kind.build(cmp.Or(target, fault.Leader), v), Perhaps: v.options[optionalOption].word == "true"}
+	if s.At, err = kind.parseMoment(step, procedure); err != nil {
+		return nil, err
+	}
+	if err := kind.checkMoment(s.At, target, nth, count, procedure); err != nil {
+		return nil, err
+	}
+	s.At.Nth, _ = strconv.Atoi(nth) // none is 0
+	if err := kind.setDuration(&s, lasts); err != nil {
+		return nil, err
+	}
+	times, _ := strconv.Atoi(count) // none is 0
+	return repeated(s, times), nil
+}
+
+// parse reads the value and the options of a fault.
+func (k faultKind) parse(value string, options []FaultOption) (faultValue, error) {
+	v, err := k.value.parse(k.name, value)
+	if err != nil {
+		return v, err
+	}
+	v.options = map[string]faultValue{}
+	known := append(slices.Clone(k.options), optional(optionalOption, choice("true", "true", "false")))
 	var names []string
-	for _, k := range faultKinds() {
-		names = append(names, k.name)
+	for _, p := range known {
+		names = append(names, p.name)
 	}
-	i := slices.Index(names, name)
-	if i < 0 {
-		return s, fmt.Errorf("there is no fault %s; %s", name, wording.Suggest(name, names))
+	for _, o := range options {
+		i := slices.Index(names, o.Name)
+		if i < 0 {
+			return v, fmt.Errorf("%s has no option %s; %s", k.name, o.Name, wording.Suggest(o.Name, names))
+		}
+		if o.Value == "" {
+			continue
+		}
+		if v.options[o.Name], err = known[i].parse(o.Name, o.Value); err != nil {
+			return v, err
+		}
 	}
-	kind := faultKinds()[i]
-	v, err := kind.parse(value)
-	_, onOutput := moment.OutputPattern(step)
-	_, timed := moment.Delay(moment.At{Step: step})
+	for _, p := range known {
+		if _, isSet := v.options[p.name]; !isSet && !p.optional {
+			return v, fmt.Errorf("%s needs the option %s, which only a scenario file can set: write the fault, a colon, and {%s}", k.name, p.name, k.optionsText())
+		}
+	}
+	if run, isSet := v.options["run"]; isSet {
+		return v, CheckCommand(strings.TrimPrefix(run.word, rig.ElsewherePrefix))
+	}
+	return v, nil
+}
+
+func (k faultKind) checkTarget(target fault.Role, v faultValue, step string, procedure Procedure) error {
 	switch {
-	case err != nil:
-		return s, err
-	case len(procedure.StepNames()) == 0 && (step != "" || kind.onProcess):
-		return s, fmt.Errorf("%s has no steps, so it takes neither @STEP nor a fault that needs one", procedure.Name)
-	case !timed && isDuration(step):
-		return s, fmt.Errorf("@%s is not a time after the start; leave it out to start the fault before the procedure", step)
-	case value == string(target) && net.ParseIP(value) != nil:
-		return s, fmt.Errorf("%s has no link to itself; name two different hosts", value)
-	case timed && (kind.onProcess || target == fault.Target || nth != ""):
-		return s, fmt.Errorf("@%s is a time, not a step, so it excludes #N, target, kill-operator and lose-reply", step)
-	case procedure.Name == ScriptVerb && kind.at != "":
-		return s, fmt.Errorf("%s works only on etcdrill's own procedures", name)
-	case onOutput && procedure.Name != ScriptVerb:
-		return s, fmt.Errorf("only a script takes a pattern; %s has the steps %s", procedure.Name, strings.Join(procedure.StepNames(), ", "))
-	case onOutput && target == fault.Target:
-		return s, errors.New("a line of output has no target; name a role or a host")
-	case kind.onProcess && target != "":
-		return s, fmt.Errorf("%s acts on the etcdrill process, and takes no target", name)
-	case kind.onProcess && step == "":
-		return s, fmt.Errorf("%s needs a step: write %[1]s@STEP with one of %s", name, strings.Join(procedure.StepNames(), ", "))
-	case kind.momentary && duration != "":
-		return s, fmt.Errorf("%s is instantaneous and takes no duration; use crash or power-off for a lasting fault", name)
+	case target == "":
+	case k.hits == hitsProcess:
+		return fmt.Errorf("%s acts on the etcdrill process, and takes no target", k.name)
+	case k.hits == hitsSite:
+		return fmt.Errorf("%s does not act on one host, and takes no target", k.name)
+	case target.Check() != nil:
+		return fmt.Errorf("the target %s is neither an IP address nor a role; %s", target, wording.Suggest(string(target), asStrings(fault.Roles())))
+	case v.role() == target && net.ParseIP(v.word) != nil:
+		return fmt.Errorf("%s has no link to itself; name two different hosts", target)
 	case target == fault.Target && step == "":
-		return s, errors.New("target is the host of a step, so it needs @STEP")
+		return errors.New("target is the host of a step, so it needs @STEP")
 	case target == fault.Subject && procedure.Subject == nil:
-		return s, fmt.Errorf("%s is not about one host, so it has no subject", procedure.Name)
+		return fmt.Errorf("%s is not about one host, so it has no subject", procedure.Name)
 	}
-	if !kind.onProcess {
-		target = cmp.Or(target, fault.Leader)
-		if target.Check() != nil {
-			return s, fmt.Errorf("the target %s is neither an IP address nor a role; %s", target, wording.Suggest(string(target), strings.Split(roleNames(), ", ")))
+	return nil
+}
+
+// stepStates are the moments of a step that a spec can name, in their order.
+func stepStates() []sop.State {
+	return []sop.State{sop.Began, sop.Recorded, moment.Applied, sop.Sent, sop.Answered, sop.Waiting, sop.Done}
+}
+
+// parseMoment reads what follows the @, up to #N.
+func (k faultKind) parseMoment(step string, procedure Procedure) (moment.At, error) {
+	at := moment.At{Step: step, State: cmp.Or(k.at, sop.Began)}
+	names, isScript := procedure.StepNames(), procedure.Name == ScriptVerb
+	_, onOutput := moment.OutputPattern(step)
+	_, timed := moment.Delay(at)
+	switch {
+	case len(names) == 0 && (step != "" || k.hits == hitsProcess):
+		return at, fmt.Errorf("%s has no steps, so it takes neither @STEP nor a fault that needs one", procedure.Name)
+	case isScript && k.needsProcedure():
+		return at, fmt.Errorf("%s works only on etcdrill's own procedures", k.name)
+	case step == "":
+		return moment.At{}, nil
+	case timed, slices.Contains(names, step):
+		return at, nil
+	case step == atExit:
+		return moment.Afterwards(), nil
+	case isDuration(step):
+		return at, fmt.Errorf("@%s is not a time after the start; leave it out to start the fault before the procedure", step)
+	case onOutput && !isScript:
+		return at, fmt.Errorf("only a script takes a pattern; %s has the steps %s", procedure.Name, strings.Join(names, ", "))
+	case onOutput:
+		return at, procedure.checkMoment(at)
+	case isScript || !strings.Contains(step, "."):
+		return at, procedure.checkStepName(step)
+	}
+	dot := strings.LastIndex(step, ".")
+	at = moment.At{Step: step[:dot], State: sop.State(step[dot+1:])}
+	if err := procedure.checkStepName(at.Step); err != nil {
+		return at, err
+	}
+	if !slices.Contains(stepStates(), at.State) {
+		return at, fmt.Errorf("a step has no state %q; %s", at.State, wording.Suggest(string(at.State), asStrings(stepStates())))
+	}
+	return at, procedure.checkMoment(at)
+}
+
+// checkMoment rejects what needs a step, if the moment is none.
+func (k faultKind) checkMoment(at moment.At, target fault.Role, nth, count string, procedure Procedure) error {
+	_, onOutput := moment.OutputPattern(at.Step)
+	_, timed := moment.Delay(at)
+	needsStep := k.hits == hitsProcess || target == fault.Target || nth != ""
+	switch {
+	case timed && needsStep:
+		return fmt.Errorf("@%s is a time, not a step, so it excludes #N, target and the faults of etcdrill itself", at.Step)
+	case at == moment.Afterwards() && (needsStep || count != ""):
+		return errors.New("@exit is not a step, so it excludes #N, *COUNT, target and the faults of etcdrill itself")
+	case onOutput && target == fault.Target:
+		return errors.New("a line of output has no target; name a role or a host")
+	case k.hits == hitsProcess && at.Step == "":
+		return fmt.Errorf("%s needs a step: write %[1]s@STEP with one of %s", k.name, strings.Join(procedure.StepNames(), ", "))
+	}
+	return nil
+}
+
+// setDuration reads what follows the +.
+func (k faultKind) setDuration(s *Strike, lasts string) (err error) {
+	switch {
+	case lasts == "":
+	case lasts == untilEnd && k.hits != hitsProcess:
+		s.Stays = true
+	case k.momentary:
+		return fmt.Errorf("%s is instantaneous and takes no duration; use crash or power-off for a lasting fault", k.name)
+	default:
+		s.For, err = time.ParseDuration(lasts)
+		if err != nil || s.For <= 0 {
+			return fmt.Errorf("+%s is not a positive duration, such as +3s, and not +end", lasts)
 		}
 	}
-	s.Fault = kind.build(target, v)
-	if step != "" {
-		if onOutput {
-			if err := procedure.checkMoment(moment.At{Step: step}); err != nil {
-				return s, err
-			}
-		} else if err := procedure.checkStepName(step); err != nil && !timed {
-			return s, err
-		}
-		s.At = moment.At{Step: step, State: cmp.Or(kind.at, sop.Began)}
-		s.At.Nth, _ = strconv.Atoi(nth) // none is 0
-	}
-	if duration != "" {
-		if s.For, err = time.ParseDuration(duration); err != nil || s.For <= 0 {
-			return s, fmt.Errorf("+%s is not a positive duration, such as +3s", duration)
-		}
-	}
-	return s, nil
+	return nil
 }
 
 // checkStepName accepts any task for a script, because only a run shows which tasks there are.
@@ -142,31 +260,6 @@ func (p Procedure) checkStepName(step string) error {
 func isDuration(text string) bool {
 	_, err := time.ParseDuration(text)
 	return err == nil
-}
-
-// parse reads the parameter of a fault; an empty text stands for the default.
-func (k faultKind) parse(text string) (v faultValue, err error) {
-	switch {
-	case k.value == "" && text != "":
-		return v, fmt.Errorf("%s takes no value", k.name)
-	case k.value == "":
-	case k.choices != nil:
-		if v.word = text; !slices.Contains(k.choices, text) && (k.value != "ROLE" || fault.Role(text).Check() != nil) {
-			return v, fmt.Errorf("write %s=%s; %s", k.name, k.value, wording.Suggest(text, k.choices))
-		}
-	case strings.HasSuffix(k.value, "%"):
-		number, percent := strings.CutSuffix(cmp.Or(text, k.value), "%")
-		n, err := strconv.ParseFloat(number, 64)
-		if err != nil || !percent || !(n > 0 && n <= 100) {
-			return v, fmt.Errorf("%s takes a percentage above 0, such as %[1]s=%s", k.name, k.value)
-		}
-		v.fraction = n / 100
-	default:
-		if v.duration, err = time.ParseDuration(cmp.Or(text, k.value)); err != nil || v.duration <= 0 {
-			return v, fmt.Errorf("%s takes a positive duration, such as %[1]s=%s", k.name, k.value)
-		}
-	}
-	return v, nil
 }
 
 // repeated returns a fault n times: at multiples of its time, or at consecutive occurrences

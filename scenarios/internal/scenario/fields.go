@@ -30,5 +30,5 @@ func SetMayStop(e *Ending, on bool) { e.mayStop = on }
 // DiagnosisOf returns the diagnosis whose remedy is followed, or nil.
 func DiagnosisOf(e Ending) *DiagnosisTest { return e.diagnosis }
 
-// FollowsRemedy returns the ending in which status finds a diagnosis, and its remedy is followed.
-func FollowsRemedy(d *DiagnosisTest) Ending { return Ending{diagnosis: d} }
+// SetDiagnosis sets what DiagnosisOf returns.
+func SetDiagnosis(e *Ending, d *DiagnosisTest) { e.diagnosis = d }

@@ -34,11 +34,16 @@ func (f renamedFault) Roles() (roles []fault.Role) {
 // MoveToTwin moves a scenario that was written for the built-in inventory to a twin of the
 // run's inventory. One that does not fit there is marked as skipped.
 func MoveToTwin(ctx context.Context, s Scenario, all *Inventories) (Scenario, error) {
+	return MoveToTwinOf(ctx, s, all, all.Fallback, "")
+}
+
+// MoveToTwinOf is MoveToTwin for a group of any inventory.
+func MoveToTwinOf(ctx context.Context, s Scenario, all *Inventories, path, group string) (Scenario, error) {
 	if s.Start.Layout != "" {
 		s.extras.SkipReason = "its layout has an inventory of its own"
 		return s, nil
 	}
-	if err := all.Use(ctx, &s, all.Fallback, ""); err != nil {
+	if err := all.Use(ctx, &s, path, group); err != nil {
 		return s, err
 	}
 	g, err := s.Start.Inventory.Group(s.Start.Group)
@@ -65,11 +70,30 @@ func MoveToTwin(ctx context.Context, s Scenario, all *Inventories) (Scenario, er
 	return s, nil
 }
 
+// BeforeMove undoes MoveToTwin, except that the scenario keeps the etcd version of the inventory.
+func BeforeMove(s Scenario) Scenario {
+	if s.extras.Renamed == nil {
+		return s
+	}
+	back := rig.HostMap{}
+	for builtIn, own := range s.extras.Renamed {
+		back[own] = builtIn
+	}
+	s.extras.Renamed = nil
+	s.Start.Inventory = nil
+	s.Start.Group = ""
+	s.Start.SpareHosts = nil
+	s.Start.Before = back.ReplaceEach(s.Start.Before)
+	s.Procedure = back.Replace(s.Procedure)
+	s.Ending.Says = back.Replace(s.Ending.Says)
+	s.Ending.Then = back.ReplaceEach(s.Ending.Then)
+	return s // the Source of a fault still has the built-in addresses
+}
+
 // whyNotOnTwin says why a scenario cannot run on a twin of a group. It is empty if it can.
 func (s Scenario) whyNotOnTwin(g *inventory.Group) string {
-	commands := slices.Concat(s.Start.Before, []string{s.Procedure}, s.Ending.Then)
 	uses := func(is func(Procedure) bool) bool {
-		return slices.ContainsFunc(commands, func(c string) bool { return is(ProcedureOf(strings.TrimPrefix(c, rig.ElsewherePrefix))) })
+		return slices.ContainsFunc(Commands(s), func(c string) bool { return is(ProcedureOf(c)) })
 	}
 	wipes := uses(func(p Procedure) bool { return p.WholeCluster && p.Subject == nil })
 	// More members change the arithmetic of the quorum, and with it what is refused.

@@ -64,13 +64,18 @@ type Scenario struct {
 type Extras struct {
 	FinalState map[string]string // the expected final state, for a sweep
 
-	File        string        // that it was read from; empty if it is written in Go
+	File        string        // that it was read from; empty if it is built in, or written in Go
+	Selector    string        // "#NAME", if that file has several scenarios
 	Description string        // by the file's author
 	Lab         string        // the only kind of lab that it runs on; empty for any
 	MaxWriteGap time.Duration // 0 sets no limit of its own
 	Violations  []string      // the checks that must fail
 	Warnings    []string      // the warnings that -strict allows
 	SkippedOn   []string      // the kinds of lab on which -strict allows a skip
+
+	// IsPortable is set if a file has the key cluster, so that its addresses are those of the built-in inventory.
+	IsPortable  bool
+	NamedChecks []string // the CheckTerms that have added Inspections
 
 	IntendedChanges changes.Intended
 	StatesMembers   bool // expect.members is set, which counts learners
@@ -139,6 +144,15 @@ func Tiers() []Tier { return []Tier{Smoke, PR, Nightly, Soak} }
 // Suites returns the names of all built-in suites.
 func Suites() []string {
 	return []string{"safeguard", "learner", "reload", "removal", "migration", "operator", "network", "disk", "trust", "maintenance", "recovery", "diagnosis", "upgrade", "layouts", "postgres", "soak"}
+}
+
+// Commands returns all commands of a scenario in their order, without the prefix ELSEWHERE.
+func Commands(s Scenario) []string {
+	all := slices.Concat(s.Start.Before, []string{s.Procedure}, s.Ending.Then)
+	for i := range all {
+		all[i] = strings.TrimPrefix(all[i], rig.ElsewherePrefix)
+	}
+	return all
 }
 
 // EtcdVersions returns the etcd versions that a scenario uses.

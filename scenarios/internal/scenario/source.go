@@ -7,10 +7,9 @@ import (
 
 	"github.com/etcdrill/etcdrill/lab/fault"
 	"github.com/etcdrill/etcdrill/scenarios/internal/moment"
-	"github.com/etcdrill/etcdrill/sop"
 )
 
-// Source is the scenario as Go source, to be added to a suite. What cannot be expressed in
+// Source is the scenario as Go source. What cannot be expressed in
 // source is noted in comments.
 func (s Scenario) Source() string {
 	var b strings.Builder
@@ -158,19 +157,7 @@ func (s Start) startSource() string {
 }
 
 func atSource(a moment.At) string {
-	if a == moment.Afterwards() {
-		return "afterwards()"
-	}
-	names := map[sop.State]string{sop.Began: "before", sop.Recorded: "recorded", moment.Applied: "applied", sop.Answered: "answered", sop.Waiting: "waiting", sop.Done: "after"}
-	name, ok := names[a.State]
-	if !ok {
-		return fmt.Sprintf("At{Step: %q, State: %q, Nth: %d}", a.Step, a.State, a.Nth)
-	}
-	s := fmt.Sprintf("%s(%q)", name, a.Step)
-	if a.Nth > 1 {
-		s = fmt.Sprintf("nth(%s, %d)", s, a.Nth)
-	}
-	return s
+	return fmt.Sprintf("At{Step: %q, State: %q, Nth: %d}", a.Step, a.State, a.Nth)
 }
 
 func (e Ending) endingSource() string {

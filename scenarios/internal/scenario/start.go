@@ -50,10 +50,6 @@ func MembersOf(s Start) []string {
 	return slices.DeleteFunc(s.listedHosts(), func(h string) bool { return slices.Contains(s.SpareHosts, h) })
 }
 
-// AddSynchronousCluster gives a start with PostgreSQL and the built-in inventory a second PostgreSQL cluster, in
-// strict synchronous mode. Both get the load and the checks.
-func AddSynchronousCluster(s *Start) { s.hasSynchronousCluster = true }
-
 // TwinOf describes the lab and the cluster of a start.
 func TwinOf(ctx context.Context, s Start) (*rig.Twin, error) {
 	if s.from != nil {
@@ -183,7 +179,7 @@ type Start struct {
 	Postgres *postgres.Settings
 
 	forScripts            bool // users' commands run in the lab
-	hasSynchronousCluster bool // see AddSynchronousCluster
+	hasSynchronousCluster bool // a second PostgreSQL cluster, in strict synchronous mode, gets the load and the checks too
 }
 
 // A CapturedStart is the capture that a scenario starts from.

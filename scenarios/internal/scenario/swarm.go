@@ -58,9 +58,8 @@ func SupportedKinds(supports func(fault.Fault) bool) []search.Kind {
 
 func faultOfKind(k search.Kind) fault.Fault {
 	name, value, _ := strings.Cut(k.Name, "=")
-	all := faultKinds()
-	kind := all[slices.IndexFunc(all, func(f faultKind) bool { return f.name == name })]
-	v, _ := kind.parse(value) // TestExploreMoments parses each
+	kind, _, _ := faultNamed(name)
+	v, _ := kind.parse(value, nil) // TestExploreMoments parses each
 	return kind.build(fault.Role(k.Target), v)
 }
 

@@ -84,7 +84,10 @@ func CommandWords(line string) []string {
 }
 
 // CheckCommand validates a scenario's command line with etcdrill's own parser.
-func CheckCommand(line string) error {
+func CheckCommand(line string) error { return CheckCommandOf(line, command.Targets()) }
+
+// CheckCommandOf is CheckCommand for a caller with many lines, because listing the targets takes time.
+func CheckCommandOf(line string, targets []command.Target) error {
 	words := CommandWords(line)
 	if IsScript(words) {
 		return nil
@@ -102,13 +105,13 @@ func CheckCommand(line string) error {
 	if len(words) == 0 {
 		return errors.New("the command is empty")
 	}
-	request, err := command.Read(words, command.Targets())
+	request, err := command.Read(words, targets)
 	if err != nil {
 		return err
 	}
 	// The harness finds a procedure and its host by their positions.
-	if t, _ := command.Find(words[0], command.Targets()); t.Site && !slices.EqualFunc(words, request.Words, strings.EqualFold) {
-		return fmt.Errorf("in Go, write the command in canonical form: %s", command.Quoted(command.ForMage(CommandWords(line), command.Targets())...))
+	if t, _ := command.Find(words[0], targets); t.Site && !slices.EqualFunc(words, request.Words, strings.EqualFold) {
+		return fmt.Errorf("in Go, write the command in canonical form: %s", command.Quoted(command.ForMage(CommandWords(line), targets)...))
 	}
 	return nil
 }

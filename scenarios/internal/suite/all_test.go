@@ -13,13 +13,16 @@ import (
 func TestRowsMakeSense(t *testing.T) {
 	all, err := All("", 0)
 	require.NoError(t, err)
-	suites, tiers := map[string]int{}, map[Tier]int{}
+	suites, tiers := map[string]int{}, map[scenario.Tier]int{}
 	for _, s := range all {
 		require.NoError(t, s.Check())
 		for _, name := range s.Suites {
 			suites[name]++
 		}
 		tiers[s.Tier]++
+		require.NotEmpty(t, s.Tier, s.Name)
+		require.Subset(t, scenario.Suites(), s.Suites, s.Name)
+		require.NotEmpty(t, scenario.ExtrasOf(&s).Description, s.Name)
 	}
 	for _, name := range scenario.Suites() {
 		require.Positive(t, suites[name], "suite %s is empty", name)
@@ -27,7 +30,7 @@ func TestRowsMakeSense(t *testing.T) {
 	for _, tier := range scenario.Tiers() {
 		require.Positive(t, tiers[tier], "tier %s has nothing of its own", tier)
 	}
-	require.Contains(t, scenario.ListText([]Scenario{{Name: "x", Pending: "there is no such procedure"}}), "PENDING: there is no such procedure")
+	require.Contains(t, scenario.ListText([]scenario.Scenario{{Name: "x", Pending: "there is no such procedure"}}), "PENDING: there is no such procedure")
 }
 
 // A scenario that accepts exit status 0 must not also accept a refusal (status 3). Faults are
@@ -59,20 +62,12 @@ func TestSource(t *testing.T) {
 	all, err := All("walk-1", 5)
 	require.NoError(t, err)
 	for _, s := range all {
-		if s.Pending != "" {
-			continue
-		}
 		_, err := parser.ParseExpr("[]Scenario{\n" + s.Source() + "}")
 		require.NoError(t, err, "%s:\n%s", s.Name, s.Source())
 	}
-	i := slices.IndexFunc(all, func(s Scenario) bool { return s.Name == "leader-paused-at-promote" })
-	require.Equal(t, `	{Name: "leader-paused-at-promote", Suites: []string{"learner", "reload"}, Tier: "pr", Start: Start{Spares: 1},
-		Strikes: []Strike{
-			{At: recorded("promote"), Fault: fault.Pause(fault.Leader), For: 3 * time.Second}, // once recorded: "promote": pause leader
-		},
-		Procedure: "addMember 10.10.10.13", Ending: Ending{Statuses: []int{0, 1, 4, 130}, Then: []string{"AGAIN"}},
-	},
-`, all[i].Source())
+	i := slices.IndexFunc(all, func(s scenario.Scenario) bool { return s.Name == "leader-paused-at-promote" })
+	require.Contains(t, all[i].Source(),
+		`{At: At{Step: "promote", State: "recorded", Nth: 0}, Fault: fault.Pause(fault.Leader), For: 3 * time.Second},`)
 }
 
 func TestBuiltInScenariosUseStepIDs(t *testing.T) {

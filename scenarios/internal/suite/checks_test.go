@@ -15,7 +15,7 @@ func TestEveryCheckIsListed(t *testing.T) {
 	t.Parallel()
 	builtIn, err := All("", 0)
 	require.NoError(t, err)
-	script := Scenario{Procedure: "script true", Inspections: []Inspection{judge.MemberCount(judge.AllMembers, 1), judge.MemberCount(judge.OnlyVoters, 1)}}
+	script := scenario.Scenario{Procedure: "script true", Inspections: []judge.Inspection{judge.MemberCount(judge.AllMembers, 1), judge.MemberCount(judge.OnlyVoters, 1)}}
 	scenario.ExtrasOf(&script).MaxWriteGap = time.Second
 	list, number := judge.CheckList(), regexp.MustCompile(`[0-9.]+$`)
 	for _, sc := range append(builtIn, script) {

@@ -1,11 +1,9 @@
-// Package suite holds the built-in scenarios, one file per suite.
+// Package suite returns the built-in scenarios. It reads most of them from the files in scenarios/suites, and
+// computes the others:
 //
-// They are tables in the words of vocabulary.go:
+//	sweeps.go    the kill sweeps of each procedure
+//	layouts.go   the procedures on each layout
+//	walk.go      the random walk
 //
-//	{Name: "leader-paused-at-promote", Suites: []string{"learner"}, Tier: PR, Start: oneSpare(),
-//		Strikes:   []Strike{brief(recorded(sop.StepPromote), fault.Pause(fault.Leader), partitionTime)},
-//		Procedure: addSpare, Ending: survives(sameAgain)},
-//
-// sweeps.go has the kill sweeps of each procedure, walk.go the random walk, and mistakes.go the
-// faults that an administrator causes by hand. The package only describes scenarios, and runs none.
+// The package only describes scenarios, and runs none.
 package suite

@@ -6,8 +6,9 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/lab/fault"
-	"github.com/etcdrill/etcdrill/scenarios/internal/judge"
+	"github.com/etcdrill/etcdrill/scenarios/internal/moment"
 	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
+	"github.com/etcdrill/etcdrill/scenarios/internal/scenario/mistake"
 	"github.com/etcdrill/etcdrill/sop/config"
 )
 
@@ -18,7 +19,7 @@ func sweepSetups() []sweepSetup {
 		runsIt := func(s sweepSetup) bool { return strings.Fields(s.base.Procedure)[0] == p.Name }
 		if !p.NeedsPatroni && !slices.ContainsFunc(all, runsIt) {
 			name := strings.ToLower(wordBreak.ReplaceAllString(p.Name, "-$1"))
-			all = append(all, sweepSetup{name: name, base: Scenario{Procedure: strings.TrimSpace(p.Name + " " + p.Arguments)}})
+			all = append(all, sweepSetup{name: name, base: scenario.Scenario{Procedure: strings.TrimSpace(p.Name + " " + p.Arguments)}})
 		}
 	}
 	return all
@@ -29,50 +30,120 @@ var wordBreak = regexp.MustCompile(`:|([A-Z])`)
 
 // preparedSweeps returns the sweeps that need more than a healthy cluster, or run in more ways.
 func preparedSweeps() []sweepSetup {
-	// A sweep compares final states, so the same member must be the leader in every run.
-	leads := func(host fault.Role) []Strike { return []Strike{from(fault.Lead(host))} }
-	migration := Scenario{Start: threeSpares(), Procedure: migrateToSpares, Strikes: leads(firstHost)}
-	staleEnv := []Strike{from(fault.Edit(secondHost, config.EnvPath, "https://"+thirdHost+":2379", "https://10.10.10.99:2379"))}
-	crashed := lasts(At{}, fault.Crash(thirdHost))
+	return slices.Concat(lifecycleSweeps(), membershipSweeps(), maintenanceSweeps(), securitySweeps(), recoverySweeps())
+}
+
+func lifecycleSweeps() []sweepSetup {
+	const stopCluster = "stopCluster -confirm=CLUSTERID"
 	return []sweepSetup{
-		{name: "create", sampled: true, base: Scenario{Start: Start{Blank: true}, Procedure: "createCluster", Quiet: true}},
-		{name: "destroy", sampled: true, base: Scenario{Procedure: "destroyCluster -confirm=CLUSTERID", Quiet: true}},
-		{name: "purge", base: Scenario{Procedure: "purgeCluster -confirm=CLUSTERID", Quiet: true}},
-		{name: "purge-host", base: Scenario{
-			Start: Start{Spares: 1, Before: []string{addSpare, removeSpare}}, Procedure: "purgeHost " + spareHost + " -confirm=CONSENT"}},
-		{name: "add", sampled: true, elsewhere: true, base: Scenario{Start: oneSpare(), Procedure: addSpare}},
-		{name: "remove-leader", sampled: true, elsewhere: true, base: Scenario{Procedure: removeThird, Strikes: leads(thirdHost)}},
-		{name: "replace", sampled: true, base: Scenario{Start: oneSpare(), Procedure: replaceThird, Strikes: leads(thirdHost)}},
-		{name: "migrate", unseat: true, elsewhere: true, base: migration},
-		{name: "restart", sampled: true, base: Scenario{Procedure: "restart"}},
-		{name: "reload", sampled: true, base: Scenario{Procedure: "reloadConfig -restart=true", Strikes: staleEnv}},
-		{name: "client-env", base: Scenario{Procedure: "clientEnv -install", Strikes: staleEnv}},
-		{name: "upgrade", sampled: true, base: Scenario{Start: Start{Etcd: "3.6.18"}, Procedure: "upgrade 3.7.5", Inspections: []Inspection{judge.AllRunVersion("3.7.5")}}},
-		{name: "downgrade", base: Scenario{Start: Start{Etcd: "3.7.5"}, Procedure: "upgrade 3.6.18 -downgrade", Inspections: []Inspection{judge.AllRunVersion("3.6.18")}}},
-		{name: "defragment", sampled: true, base: Scenario{Start: Start{Waste: 8}, Procedure: "defrag -least=1MiB"}},
-		// A temporarily small quota leaves an alarm whose cause is gone.
-		{name: "disarm", base: Scenario{Procedure: "alarm:disarm", Quiet: true, Strikes: []Strike{
-			lasts(At{}, fault.Crash(thirdHost)), lasts(At{}, fault.SmallQuota(thirdHost, 1<<10)), from(fault.Write(1)), from(fault.AwaitAlarm()),
-			lasts(At{}, fault.SmallQuota(thirdHost, 8<<30)), from(fault.AwaitAlarm()),
-		}}},
-		{name: "rotate", base: Scenario{Procedure: "rotateCerts"}},
-		{name: "rotate-ca-trust", base: Scenario{Procedure: trustCA}},
-		{name: "rotate-ca-sign", base: Scenario{Start: Start{Before: []string{trustCA}}, Procedure: signCA}},
-		{name: "rotate-ca-retire", base: Scenario{Start: Start{Before: []string{trustCA, signCA}}, Procedure: retireCA}},
-		{name: "rotate-ca-abandon", base: Scenario{Start: Start{Before: []string{trustCA}}, Procedure: "rotateCerts -ca=abandon"}},
-		{name: "enable-auth", sampled: true,
-			base: Scenario{Start: Start{Users: true}, Procedure: "enableAuth", Inspections: []Inspection{judge.AuthEnabled()}}},
-		{name: "restore", base: Scenario{Quiet: true, Start: Start{Before: []string{"clientEnv -check", "snapshot DIR/s.db"}},
-			Strikes: []Strike{lasts(At{}, fault.Crash(fault.Voters))}, Procedure: "restore DIR/s.db -confirm=CONSENT"}},
-		{name: "start", base: Scenario{Strikes: []Strike{crashed}, Procedure: "startMember " + thirdHost}},
-		{name: "stop", base: Scenario{Procedure: "stopMember " + thirdHost,
-			Strikes: []Strike{from(fault.Lead(thirdHost)), lasts(afterwards(), startsAtEnd(thirdHost))}}},
-		{name: "stop-cluster", base: Scenario{Quiet: true, Procedure: stopCluster}},
-		{name: "start-cluster", base: Scenario{Quiet: true, Start: Start{Before: []string{stopCluster}}, Procedure: "startCluster"}},
-		{name: "repair", base: Scenario{Procedure: "repairMember " + thirdHost,
-			Strikes: []Strike{crashed, from(fault.Edit(thirdHost, config.ConfPath, thirdHost+":2379", thirdHost+":2479"))}}},
-		{name: "forget", base: Scenario{Quiet: true, Procedure: "forgetHost " + secondHost + "," + thirdHost,
-			Strikes: []Strike{lasts(At{}, fault.PowerOff(secondHost)), lasts(At{}, fault.PowerOff(thirdHost))}}},
+		{name: "create", sampled: true, base: scenario.Scenario{Start: scenario.Start{Blank: true}, Procedure: "createCluster", Quiet: true}},
+		{name: "destroy", sampled: true, base: scenario.Scenario{Procedure: "destroyCluster -confirm=CLUSTERID", Quiet: true}},
+		{name: "purge", base: scenario.Scenario{Procedure: "purgeCluster -confirm=CLUSTERID", Quiet: true}},
+		{name: "purge-host", base: scenario.Scenario{
+			Start:     scenario.Start{Spares: 1, Before: []string{addSpare, "removeMember " + spareHost}},
+			Procedure: "purgeHost " + spareHost + " -confirm=CONSENT",
+		}},
+		{name: "stop-cluster", base: scenario.Scenario{Procedure: stopCluster, Quiet: true}},
+		{name: "start-cluster", base: scenario.Scenario{
+			Start:     scenario.Start{Before: []string{stopCluster}},
+			Procedure: "startCluster",
+			Quiet:     true,
+		}},
+	}
+}
+
+// membershipSweeps choose the leader. A sweep compares final states, so the same member must lead in every run.
+func membershipSweeps() []sweepSetup {
+	return []sweepSetup{
+		{name: "add", sampled: true, elsewhere: true, base: scenario.Scenario{Start: scenario.Start{Spares: 1}, Procedure: addSpare}},
+		{name: "remove-leader", sampled: true, elsewhere: true, base: scenario.Scenario{
+			Strikes:   []scenario.Strike{{Fault: fault.Lead(thirdHost)}},
+			Procedure: removeThird,
+		}},
+		{name: "replace", sampled: true, base: scenario.Scenario{
+			Start:     scenario.Start{Spares: 1},
+			Strikes:   []scenario.Strike{{Fault: fault.Lead(thirdHost)}},
+			Procedure: "replaceMember " + thirdHost + " " + spareHost,
+		}},
+		{name: "migrate", unseat: true, elsewhere: true, base: scenario.Scenario{
+			Start:     scenario.Start{Spares: 3},
+			Strikes:   []scenario.Strike{{Fault: fault.Lead(firstHost)}},
+			Procedure: "migrate 10.10.10.13,10.10.10.14,10.10.10.15",
+		}},
+	}
+}
+
+func maintenanceSweeps() []sweepSetup {
+	staleEndpoint := []scenario.Strike{
+		{Fault: fault.Edit(secondHost, config.EnvPath, "https://"+thirdHost+":2379", "https://10.10.10.99:2379")},
+	}
+	upgrade := scenario.Scenario{Start: scenario.Start{Etcd: "3.6.18"}, Procedure: "upgrade 3.7.5"}
+	downgrade := scenario.Scenario{Start: scenario.Start{Etcd: "3.7.5"}, Procedure: "upgrade 3.6.18 -downgrade"}
+	alarmWithoutCause := []scenario.Strike{ // the quota is small only for a while
+		{Fault: fault.Crash(thirdHost), Stays: true},
+		{Fault: fault.SmallQuota(thirdHost, 1<<10), Stays: true},
+		{Fault: fault.Write(1)},
+		{Fault: fault.AwaitAlarm()},
+		{Fault: fault.SmallQuota(thirdHost, 8<<30), Stays: true},
+		{Fault: fault.AwaitAlarm()},
+	}
+	return []sweepSetup{
+		{name: "restart", sampled: true, base: scenario.Scenario{Procedure: "restart"}},
+		{name: "reload", sampled: true, base: scenario.Scenario{Strikes: staleEndpoint, Procedure: "reloadConfig -restart=true"}},
+		{name: "client-env", base: scenario.Scenario{Strikes: staleEndpoint, Procedure: "clientEnv -install"}},
+		{name: "upgrade", sampled: true, base: withChecks(upgrade, "runs=3.7.5")},
+		{name: "downgrade", base: withChecks(downgrade, "runs=3.6.18")},
+		{name: "defragment", sampled: true, base: scenario.Scenario{Start: scenario.Start{Waste: 8}, Procedure: "defrag -least=1MiB"}},
+		{name: "disarm", base: scenario.Scenario{Strikes: alarmWithoutCause, Procedure: "alarm:disarm", Quiet: true}},
+	}
+}
+
+func securitySweeps() []sweepSetup {
+	const (
+		trust  = "rotateCerts -ca=trust"
+		sign   = "rotateCerts -ca=sign -waive=unknown-clients -reason=scenario"
+		retire = "rotateCerts -ca=retire -waive=unknown-clients -reason=scenario"
+	)
+	trusted := scenario.Start{Before: []string{trust}}
+	signed := scenario.Start{Before: []string{trust, sign}}
+	enableAuth := scenario.Scenario{Start: scenario.Start{Users: true}, Procedure: "enableAuth"}
+	return []sweepSetup{
+		{name: "rotate", base: scenario.Scenario{Procedure: "rotateCerts"}},
+		{name: "rotate-ca-trust", base: scenario.Scenario{Procedure: trust}},
+		{name: "rotate-ca-sign", base: scenario.Scenario{Start: trusted, Procedure: sign}},
+		{name: "rotate-ca-retire", base: scenario.Scenario{Start: signed, Procedure: retire}},
+		{name: "rotate-ca-abandon", base: scenario.Scenario{Start: trusted, Procedure: "rotateCerts -ca=abandon"}},
+		{name: "enable-auth", sampled: true, base: withChecks(enableAuth, "asks-for-users")},
+	}
+}
+
+func recoverySweeps() []sweepSetup {
+	crashed := scenario.Strike{Fault: fault.Crash(thirdHost), Stays: true}
+	wrongPort := scenario.Strike{Fault: fault.Edit(thirdHost, config.ConfPath, thirdHost+":2379", thirdHost+":2479")}
+	return []sweepSetup{
+		{name: "restore", base: scenario.Scenario{
+			Start:     scenario.Start{Before: []string{"clientEnv -check", "snapshot DIR/s.db"}}, // the check makes revisions
+			Strikes:   []scenario.Strike{{Fault: fault.Crash(fault.Voters), Stays: true}},
+			Procedure: restoreSnapshot,
+			Quiet:     true,
+		}},
+		{name: "start", base: scenario.Scenario{Strikes: []scenario.Strike{crashed}, Procedure: "startMember " + thirdHost}},
+		{name: "stop", base: scenario.Scenario{
+			Strikes: []scenario.Strike{
+				{Fault: fault.Lead(thirdHost)},
+				{At: moment.Afterwards(), Fault: mistake.StartOnRemoval(thirdHost), Stays: true},
+			},
+			Procedure: "stopMember " + thirdHost,
+		}},
+		{name: "repair", base: scenario.Scenario{Strikes: []scenario.Strike{crashed, wrongPort}, Procedure: "repairMember " + thirdHost}},
+		{name: "forget", base: scenario.Scenario{
+			Strikes: []scenario.Strike{
+				{Fault: fault.PowerOff(secondHost), Stays: true},
+				{Fault: fault.PowerOff(thirdHost), Stays: true},
+			},
+			Procedure: "forgetHost " + secondHost + "," + thirdHost,
+			Quiet:     true,
+		}},
 	}
 }
 
@@ -80,28 +151,47 @@ func preparedSweeps() []sweepSetup {
 // gives the scenario sweep-NAME in tier nightly, which tries every point.
 type sweepSetup struct {
 	name      string
-	base      Scenario // the run without a kill
-	sampled   bool     // also sample-NAME in tier pr, which tries one point
-	elsewhere bool     // also sweep-NAME-elsewhere; see Sweep.Elsewhere
-	unseat    bool     // see Sweep.Unseat
+	base      scenario.Scenario // the run without a kill
+	sampled   bool              // also sample-NAME in tier pr, which tries one point
+	elsewhere bool              // also sweep-NAME-elsewhere; see Sweep.Elsewhere
+	unseat    bool              // see Sweep.Unseat
 }
 
 // sweepScenarios returns the scenarios of the kill sweeps.
-func sweepScenarios() []Scenario {
-	var all []Scenario
+func sweepScenarios() []scenario.Scenario {
+	var all []scenario.Scenario
 	for _, setup := range sweepSetups() {
-		add := func(name string, tier Tier, sweep Sweep) {
+		add := func(name string, tier scenario.Tier, sweep scenario.Sweep) {
 			s := setup.base
-			s.Name, s.Suites, s.Tier, s.Sweep = name, []string{"operator"}, tier, &sweep
-			all = append(all, s)
+			s.Name = name
+			s.Suites = []string{"operator"}
+			s.Tier = tier
+			s.Sweep = &sweep
+			all = append(all, described(s, sweepDescription(s)))
 		}
 		if setup.sampled {
-			add("sample-"+setup.name, PR, Sweep{Points: 1})
+			add("sample-"+setup.name, scenario.PR, scenario.Sweep{Points: 1})
 		}
-		add("sweep-"+setup.name, Nightly, Sweep{Unseat: setup.unseat})
+		add("sweep-"+setup.name, scenario.Nightly, scenario.Sweep{Unseat: setup.unseat})
 		if setup.elsewhere {
-			add("sweep-"+setup.name+"-elsewhere", Nightly, Sweep{Elsewhere: true})
+			add("sweep-"+setup.name+"-elsewhere", scenario.Nightly, scenario.Sweep{Elsewhere: true})
 		}
 	}
 	return all
+}
+
+func sweepDescription(s scenario.Scenario) string {
+	points, where := "each point", ""
+	if s.Sweep.Points > 0 {
+		points = "one point, which the seed chooses,"
+	}
+	if s.Sweep.Elsewhere {
+		where = " on another admin host"
+	}
+	if s.Sweep.Unseat {
+		where = " under another leader"
+	}
+	command := scenario.ProcedureOf(s.Procedure).Name
+	return "etcdrill is killed at " + points + " of " + command + ", and the command runs again" + where + ". " +
+		"It must end in the same state as a run without a kill, or an interruption would leave work that nobody finishes."
 }

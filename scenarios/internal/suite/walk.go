@@ -12,11 +12,14 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
+const walkDescription = "The seed chooses two to four procedures for one cluster, and faults during one of them. " +
+	"This finds what goes wrong only after another procedure, or in a combination that nobody has written down."
+
 // WalkScenario generates the n-th scenario of a random walk: two to four procedures in sequence on one
 // cluster, with random faults during one of them.
-func WalkScenario(seed int64, n int) Scenario {
+func WalkScenario(seed int64, n int) scenario.Scenario {
 	random := rand.New(rand.NewPCG(uint64(seed), uint64(n)))
-	sc := Scenario{Name: fmt.Sprintf("walk-%d", n), Suites: []string{"soak"}, Tier: Soak, Start: Start{Spares: 5}}
+	sc := scenario.Scenario{Name: fmt.Sprintf("walk-%d", n), Suites: []string{"soak"}, Tier: scenario.Soak, Start: scenario.Start{Spares: 5}}
 	at := phase{members: []string{firstHost, secondHost, thirdHost}}
 	for i := range sc.Start.Spares {
 		at.blank = append(at.blank, rig.BuiltInHost(3+i))
@@ -33,15 +36,15 @@ func WalkScenario(seed int64, n int) Scenario {
 	sc.Start.Before, sc.Procedure = commands[:hurt], commands[hurt]
 	sc = scenario.AddRandomFaults(sc, random, way[hurt].steps, scenario.EmbeddedSupports)
 	sc.Ending.Then = append(sc.Ending.Then, commands[hurt+1:]...)
-	return sc
+	return described(sc, walkDescription)
 }
 
 // A phase is one phase of a random walk: a procedure, and the state of the cluster after it.
 type phase struct {
 	command        string
-	steps          []string // steps at which faults may be injected
-	needs          Start    // the etcd version and the waste that the walk must begin with
-	members, blank []string // hosts afterwards; blank hosts have never run etcd
+	steps          []string       // steps at which faults may be injected
+	needs          scenario.Start // the etcd version and the waste that the walk must begin with
+	members, blank []string       // hosts afterwards; blank hosts have never run etcd
 }
 
 // next returns the phases that can follow s.
@@ -79,18 +82,16 @@ func (s phase) next(random *rand.Rand) []phase {
 
 // WalkScenarioNamed returns the scenario of a random walk with the given name, and whether the name is
 // that of such a scenario.
-func WalkScenarioNamed(name string, seed int64) (Scenario, bool) {
+func WalkScenarioNamed(name string, seed int64) (scenario.Scenario, bool) {
 	var n int
 	if _, err := fmt.Sscanf(name, "walk-%d", &n); err != nil {
-		return Scenario{}, false
+		return scenario.Scenario{}, false
 	}
 	s := WalkScenario(seed, n)
 	return s, s.Name == name
 }
 
-// stepsOfMove returns the steps of a migration at which random faults are injected.
-func stepsOfMove() []string { return scenario.StepNames(moveStepsToStrike()) }
-
+// moveStepsToStrike returns the steps of a migration at which random faults are injected.
 func moveStepsToStrike() []sop.StepID {
 	return []sop.StepID{sop.StepAddLearner, sop.StepStart, sop.StepPromote, sop.StepRefreshClientEnv, sop.StepTransferLeader, sop.StepRemoveMember, sop.StepSetAsideData}
 }

@@ -30,7 +30,7 @@ func TestDraw(t *testing.T) {
 			blank = append(blank, rig.BuiltInHost(3+i))
 		}
 		commands := slices.Concat(s.Start.Before, []string{s.Procedure}, s.Ending.Then[1:])
-		require.Equal(t, sameAgain, s.Ending.Then[0])
+		require.Equal(t, scenario.SameAgain, s.Ending.Then[0])
 		require.GreaterOrEqual(t, len(commands), 2)
 		for _, c := range commands {
 			words := strings.Fields(c)
@@ -77,7 +77,7 @@ func TestDraw(t *testing.T) {
 // A swarm draws only faults that the container lab supports. One unsupported fault would skip
 // the whole scenario.
 func TestSwarmsOnMachines(t *testing.T) {
-	row := Scenario{Name: "swarm", Procedure: "migrate 10.10.10.13,10.10.10.14,10.10.10.15", Swarm: stepsOfMove()}
+	row := scenario.Scenario{Name: "swarm", Procedure: "migrate 10.10.10.13,10.10.10.14,10.10.10.15", Swarm: scenario.StepNames(moveStepsToStrike())}
 	kinds := map[string]bool{}
 	for seed := range int64(100) {
 		for _, k := range scenario.ExpandSwarm(row, seed, scenario.ContainerSupports).Strikes {

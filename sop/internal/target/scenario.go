@@ -19,8 +19,7 @@ func scenarioTargets() []Declaration {
 				more("This shows what a failure looks like; `scenario:list mutants` lists the names"),
 			text("junit").about("write the results to this file as JUnit XML").
 				more("Each result has its seed and the command that repeats it"),
-			boolean("shrink").about("reduce a failed scenario to a minimal one, and write it as a file, or print " +
-				"a built-in one as Go"),
+			boolean("shrink").about("reduce a failed scenario to a minimal one, and write it as a file"),
 			shard(),
 			boolean("coverage").about("print the coverage table even for three runs or fewer"),
 			text("inventory").about("run on a twin of this inventory, except for files that name their own"),
@@ -75,14 +74,20 @@ func scenarioTargets() []Declaration {
 		Alone:    true,
 	}, {
 		Name: "scenario:list", Summary: "lists scenarios: name, tier, suites and purpose",
-		About: "A single scenario is shown in full.",
+		About: "On a terminal, it shows each scenario's description. In a pipe, it prints one line for each, with tabs.",
 		Flags: []Flag{
 			bare(text("match")).about("only a tier, a suite, names or files, as for scenario:run; " +
 				"the value mutants lists the deliberately wrong procedures. " +
 				"You can also give the value without the option's name"),
 			text("inventory").about("as for scenario:run; shows which scenarios do not fit this inventory"),
+			boolean("yaml").addedIn(11).about("print the scenarios as a scenario file, to copy and change"),
 		},
-		Examples: []string{"etcdrill scenario:list", "etcdrill scenario:list smoke", "etcdrill scenario:list mutants"},
+		Examples: []string{
+			"etcdrill scenario:list",
+			"etcdrill scenario:list smoke",
+			"etcdrill scenario:list leader-killed-at-promote -yaml",
+			"etcdrill scenario:list mutants",
+		},
 		See:      "development/suites.md",
 	}, {
 		Name: "scenario:report", Summary: "writes the report.html of a saved run again",

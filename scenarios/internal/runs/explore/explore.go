@@ -137,6 +137,9 @@ func (x *exploration) prepare(ctx context.Context) error {
 		return scenario.UsageError(fmt.Errorf("%s is not one scenario file; name a file with the key run or script. scenario:init writes some", x.Pattern))
 	}
 	x.scenario = picked[0]
+	if why := scenario.ExtrasOf(&x.scenario).SkipReason; why != "" {
+		return scenario.UsageError(fmt.Errorf("%s does not fit the inventory: %s", x.Pattern, why))
+	}
 	if lab := scenario.ExtrasOf(&x.scenario).Lab; lab != "" && (lab == rig.ContainerLab) != (x.Lab == rig.ContainerLab) {
 		return scenario.UsageError(fmt.Errorf("%s needs -lab=%s", x.Pattern, lab))
 	}
@@ -144,9 +147,9 @@ func (x *exploration) prepare(ctx context.Context) error {
 		return err
 	}
 	fmt.Fprint(x.Report, runner.Preamble(x.ExploreSpec.SuiteSpec, picked, nil))
-	if len(x.scenario.Strikes) > 0 {
+	if len(x.document.Get("faults").Content) > 0 || len(x.scenario.Swarm) > 0 {
 		fmt.Fprintf(x.Report, "note: the faults of %s are not used\n", x.Pattern)
-		x.document = withoutEnding(x.document.Without("faults"))
+		x.document = withoutEnding(x.document.Without("faults", "random-faults"))
 	}
 	if err := os.MkdirAll(x.Dir, 0o755); err != nil {
 		return scenario.UsageError(fmt.Errorf("cannot create the directory for the findings: %w", err))
@@ -164,7 +167,9 @@ func (x *exploration) prepare(ctx context.Context) error {
 
 // withoutEnding removes the expectations that depend on the faults.
 func withoutEnding(d file.Document) file.Document {
-	expect := file.Document(d.Get("expect").Content).Without("exit-status", "output", "refusal", "rerun", "may-stop", "max-write-gap", "violations")
+	expect := file.Document(d.Get("expect").Content).Without(
+		"outcome", "exit-status", "output", "refusal", "untouched", "diagnosis", "rerun", "may-stop", "max-write-gap", "violations",
+	)
 	return d.WithItems("expect", yaml.MappingNode, expect)
 }
 

@@ -54,7 +54,7 @@ type SuiteSpec struct {
 	JUnit  string        // JUnit file to write; empty for none
 	// Markdown is a file to write a summary to, as for a CI job; empty for none.
 	Markdown string
-	Shrink   bool // minimize failing scenarios and print them
+	Shrink   bool // minimize failing scenarios, and write them as files
 	// Strict makes a scenario fail if it has a warning or is skipped, unless it expects that.
 	Strict bool
 	// Etcd, if not empty, replaces the etcd version at the start of each scenario.

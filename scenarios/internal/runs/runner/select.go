@@ -38,7 +38,7 @@ func (spec SuiteSpec) sourceOf() SuiteSource { return *cmp.Or(spec.Source, &Suit
 // SelectScenarios is Select, and also returns the YAML files in directories that are not scenarios.
 func SelectScenarios(ctx context.Context, spec SuiteSpec) (picked []scenario.Scenario, ignored []string, err error) {
 	all := spec.sourceOf().Scenarios
-	if all == nil {
+	if all == nil && !hasOnlyPaths(spec.Pattern) {
 		if all, err = suite.All(spec.Pattern, spec.Seed); err != nil {
 			return nil, nil, err
 		}
@@ -70,7 +70,7 @@ func SelectScenarios(ctx context.Context, spec SuiteSpec) (picked []scenario.Sce
 			}
 		}
 	}
-	files, ignored, err := file.ReadAll(ctx, paths, inventories)
+	files, ignored, err := readFiles(ctx, paths, inventories)
 	if err != nil {
 		return nil, nil, scenario.UsageError(err)
 	}
@@ -81,6 +81,46 @@ func SelectScenarios(ctx context.Context, spec SuiteSpec) (picked []scenario.Sce
 		picked = append(picked, sc)
 	}
 	return picked, ignored, spec.setVersion(picked)
+}
+
+// readFiles reads the scenarios of files and directories. After a path, #PATTERN picks some of them.
+func readFiles(ctx context.Context, paths []string, inventories *scenario.Inventories) ([]scenario.Scenario, []string, error) {
+	var whole, partial []string
+	for _, p := range paths {
+		if strings.Contains(p, "#") && !exists(p) {
+			partial = append(partial, p)
+		} else {
+			whole = append(whole, p)
+		}
+	}
+	all, ignored, err := file.ReadAll(ctx, whole, inventories)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, p := range partial {
+		i := strings.LastIndex(p, "#")
+		some, _, err := file.ReadAll(ctx, []string{p[:i]}, inventories)
+		if err != nil {
+			return nil, nil, err
+		}
+		if some, err = Pick(some, p[i+1:]); err != nil {
+			return nil, nil, fmt.Errorf("%s: %w", p[:i], err)
+		}
+		for _, sc := range some {
+			isSame := func(other scenario.Scenario) bool {
+				return other.Name == sc.Name && scenario.ExtrasOf(&other).File == scenario.ExtrasOf(&sc).File
+			}
+			if !slices.ContainsFunc(all, isSame) {
+				all = append(all, sc)
+			}
+		}
+	}
+	return all, ignored, nil
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
 }
 
 // setVersion applies spec.Etcd.
@@ -107,19 +147,25 @@ func (spec SuiteSpec) inventoriesOf() *scenario.Inventories {
 // splitPattern separates the paths in a pattern from tiers, suites and names. A directory
 // that is named like one of those needs a slash.
 func splitPattern(all []scenario.Scenario, pattern string) (names, paths []string) {
-	exists := func(path string) bool { _, err := os.Stat(path); return err == nil }
 	if strings.Contains(pattern, ",") && exists(pattern) {
 		return nil, []string{pattern}
 	}
 	for p := range strings.SplitSeq(pattern, ",") {
 		named := slices.ContainsFunc(all, func(s scenario.Scenario) bool { return matches(s, p) })
-		if strings.Contains(p, "/") || file.IsYAML(p) || !named && exists(p) {
+		if isPath(p) || (!named && exists(p)) {
 			paths = append(paths, p)
 		} else {
 			names = append(names, p)
 		}
 	}
 	return names, paths
+}
+
+func isPath(part string) bool { return strings.ContainsAny(part, "/#") || file.IsYAML(part) }
+
+// hasOnlyPaths reports whether a pattern can do without reading the built-in scenarios.
+func hasOnlyPaths(pattern string) bool {
+	return !slices.ContainsFunc(strings.Split(pattern, ","), func(part string) bool { return !isPath(part) })
 }
 
 // Preamble is what a run prints first: its inventories, and what it does not use.

@@ -2,6 +2,7 @@ package runner
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 
@@ -14,39 +15,60 @@ import (
 	"github.com/etcdrill/etcdrill/sop/command"
 )
 
-// shrinkReport reduces a failed scenario, and says how to run the result. That is a scenario file
-// in the run's directory, or Go source for a scenario that is written in Go.
+// shrinkReport reduces a failed scenario, writes the result as a file into the run's directory, and says how
+// to run it.
 func (spec SuiteSpec) shrinkReport(ctx context.Context, r execute.Result) (string, error) {
-	if scenario.ExtrasOf(&r.Scenario).File == "" {
-		return fmt.Sprintf("This is the smallest scenario that still fails. Put it in place of %s, then run: %s\n\n%s",
-			r.Scenario.Name, execute.RerunCommand(r, spec.Prefix), Shrink(ctx, r, spec).Source()), nil
-	}
-	d, err := file.DocumentOf(r.Scenario)
-	if err != nil {
-		return "", err
-	}
 	fails := spec.failsLike(ctx, r)
-	d = search.Shrink(d, SmallerDocuments, func(d file.Document) bool {
+	failsAsFile := func(d file.Document) bool {
 		dir, err := os.MkdirTemp(r.Dir, "shrink-") // a file of the same name would change the seeds
 		if err != nil {
 			return false
 		}
 		sc, err := ScenarioOf(ctx, spec, d, dir)
 		return err == nil && fails(sc) // a part may be needed for the file to be valid
-	})
+	}
+	if scenario.ExtrasOf(&r.Scenario).File != "" {
+		d, err := file.DocumentOf(r.Scenario)
+		if err != nil {
+			return "", err
+		}
+		return spec.saveShrunk(r, search.Shrink(d, SmallerDocuments, failsAsFile))
+	}
+	smallest := shrink(r.Scenario, fails)
+	d, err := file.DocumentOf(smallest)
+	if err == nil && !failsAsFile(d) {
+		err = errors.New("as a file, it has not failed in the same way")
+	}
+	if err != nil {
+		return fmt.Sprintf("The smallest scenario that still fails is shown in Go, because %v:\n\n%s", err, smallest.Source()), nil
+	}
+	return spec.saveShrunk(r, d)
+}
+
+func (spec SuiteSpec) saveShrunk(r execute.Result, d file.Document) (string, error) {
 	path, err := d.Save(r.Dir)
-	scenario.ExtrasOf(&r.Scenario).File, scenario.ExtrasOf(&r.Scenario).InventoryFlag = path, ""
-	return fmt.Sprintf("The smallest scenario that still fails is in %s. Run it: %s", command.Quoted(path), execute.RerunCommand(r, spec.Prefix)), err
+	extras := scenario.ExtrasOf(&r.Scenario)
+	extras.File = path
+	extras.Selector = ""
+	extras.InventoryFlag = ""
+	again := execute.RerunCommand(r, spec.Prefix)
+	return fmt.Sprintf("The smallest scenario that still fails is in %s. Run it: %s", command.Quoted(path), again), err
 }
 
 // SmallerDocuments returns the variants of a file that lack one fault or one command.
 func SmallerDocuments(d file.Document) (all []file.Document) {
-	var specs []string
+	var specs []*yaml.Node
 	for _, n := range d.Get("faults").Content {
-		specs = append(specs, scenario.SplitSpecs(n.Value)...)
+		if n.Kind != yaml.ScalarNode { // it has options
+			specs = append(specs, n)
+			continue
+		}
+		for _, spec := range scenario.SplitSpecs(n.Value) {
+			specs = append(specs, &yaml.Node{Kind: yaml.ScalarNode, Tag: n.Tag, Value: spec})
+		}
 	}
 	for _, fewer := range search.WithoutOne(specs) {
-		all = append(all, d.WithFaults(fewer))
+		all = append(all, d.WithItems("faults", yaml.SequenceNode, fewer))
 	}
 	for _, key := range []string{"before", "after"} {
 		for _, fewer := range search.WithoutOne(d.Get(key).Content) {

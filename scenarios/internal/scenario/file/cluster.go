@@ -29,31 +29,37 @@ func (f *reader) inventory(ctx context.Context, root *yaml.Node, all *scenario.I
 	if n := f.at["layout"]; n != nil {
 		return f.layout(n)
 	}
-	path, group := all.Fallback, ""
-	if n := f.at["group"]; n != nil {
-		group = f.text(n)
-	}
-	if n := f.at["inventory"]; n != nil {
-		if path = f.text(n); path == "" {
-			return false
-		}
-		path = f.resolve(path)
-		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-			f.fail(n, "inventory %s does not exist%s", path, cmp.Or(nearestFile(path), "; paths are relative to the scenario file"))
-			return false
-		}
-	}
-	if path == "" {
-		if group != "" {
-			f.fail(f.at["group"], "group needs an inventory: add inventory:, or run with -inventory=FILE")
-		}
-		return true
+	path, group, isValid := f.inventoryPath(all)
+	if !isValid || path == "" || f.extras().IsPortable { // moveToInventory loads it then
+		return isValid
 	}
 	if err := all.Use(ctx, &f.sc, path, group); err != nil {
 		f.fail(cmp.Or(f.at["inventory"], root), "%v", err)
 		return false
 	}
 	return true
+}
+
+// inventoryPath returns the inventory of the file or of the run. The path is empty for the built-in one.
+func (f *reader) inventoryPath(all *scenario.Inventories) (path, group string, isValid bool) {
+	path = all.Fallback
+	if n := f.at["group"]; n != nil {
+		group = f.text(n)
+	}
+	if n := f.at["inventory"]; n != nil {
+		if path = f.text(n); path == "" {
+			return "", "", false
+		}
+		path = f.resolve(path)
+		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+			f.fail(n, "inventory %s does not exist%s", path, cmp.Or(nearestFile(path), "; paths are relative to the scenario file"))
+			return "", "", false
+		}
+	}
+	if path == "" && group != "" {
+		f.fail(f.at["group"], "group needs an inventory: add inventory:, or run with -inventory=FILE")
+	}
+	return path, group, true
 }
 
 // layout reads the key that takes the place of an inventory, and reports whether it is valid.
@@ -67,8 +73,10 @@ func (f *reader) layout(n *yaml.Node) bool {
 	if start.Layout = f.text(n); start.Layout == "" {
 		return false
 	}
-	_, spares := rig.BuiltIn()
-	start.SpareHosts = append(spares, start.SpareHosts...)
+	if !f.extras().IsPortable {
+		_, spares := rig.BuiltIn()
+		start.SpareHosts = append(spares, start.SpareHosts...)
+	}
 	_, err := layout.Named(start.Layout)
 	if err != nil {
 		f.fail(n, "%v", err)
@@ -133,7 +141,7 @@ func (f *reader) snapshot(n *yaml.Node) {
 
 // from reads the key that takes the place of an inventory, and reports whether it is valid.
 func (f *reader) from(n *yaml.Node) bool {
-	for _, key := range []string{"inventory", "group", "layout", "etcd"} {
+	for _, key := range []string{"inventory", "group", "layout", "etcd", "cluster"} {
 		if f.at[key] != nil {
 			f.fail(f.at[key], "a capture has its own inventory, layout and etcd version; remove %s or from", key)
 		}

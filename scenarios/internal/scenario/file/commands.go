@@ -1,6 +1,7 @@
 package file
 
 import (
+	"cmp"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -21,7 +22,7 @@ func (f *reader) commands(root *yaml.Node) {
 	sc := &f.sc
 	sc.Dir = f.absolute(root, ".")
 	for _, n := range f.items("before") {
-		sc.Start.Before = append(sc.Start.Before, f.commandOrShell(n))
+		f.before(n)
 	}
 	switch run, script := f.at["run"], f.at["script"]; {
 	case run != nil && script != nil:
@@ -37,17 +38,73 @@ func (f *reader) commands(root *yaml.Node) {
 		f.timeout(n)
 	}
 	for _, n := range f.items("after") {
-		sc.Ending.Then = append(sc.Ending.Then, f.commandOrShell(n))
+		sc.Ending.Then = append(sc.Ending.Then, f.after(n))
 	}
-	for _, line := range append([]string{sc.Procedure}, sc.Ending.Then...) {
-		// Acknowledged writes do not outlive the cluster.
+	sc.Quiet = sc.Quiet || replacesCluster(*sc)
+}
+
+// replacesCluster reports whether the test acts on the whole cluster, which acknowledged writes do not outlive.
+func replacesCluster(sc scenario.Scenario) bool {
+	return slices.ContainsFunc(scenario.Commands(sc)[len(sc.Start.Before):], func(line string) bool {
 		p := scenario.ProcedureOf(line)
-		sc.Quiet = sc.Quiet || p.WholeCluster && p.Subject == nil
+		return p.WholeCluster && p.Subject == nil
+	})
+}
+
+// before reads an item of before. The lab runs the commands first, then changes the inventory, and then
+// does the fault specs, so the file has to list them in that order.
+func (f *reader) before(n *yaml.Node) {
+	setVars := &f.extras().Postgres.Var
+	switch key := onlyKey(n); {
+	case key == "do":
+		f.preparations = append(f.preparations, unaliased(n.Content[1]))
+	case len(f.preparations) > 0:
+		f.fail(n, `move this above the first "do:"; those come last, when the clients have started`)
+	case *setVars != "":
+		f.fail(n, `move this above "vars:"; the inventory changes once, after the commands`)
+	case key == "vars":
+		*setVars = f.variables(unaliased(n.Content[1]))
+		if f.at["cluster"] == nil || f.at["layout"] != nil {
+			f.fail(n, "vars needs the key cluster, and no layout; otherwise, edit $INVENTORY in a shell command")
+		}
+	default:
+		f.sc.Start.Before = append(f.sc.Start.Before, f.commandOrShell(n))
 	}
 }
 
+// onlyKey returns the key of a mapping that has exactly one.
+func onlyKey(n *yaml.Node) string {
+	if n.Kind != yaml.MappingNode || len(n.Content) != 2 {
+		return ""
+	}
+	return n.Content[0].Value
+}
+
+// after reads an item of after, which may use the words AGAIN and ELSEWHERE.
+func (f *reader) after(n *yaml.Node) string {
+	if n.Kind != yaml.ScalarNode {
+		return f.commandOrShell(n)
+	}
+	rest := *n
+	prefix := ""
+	if line, isElsewhere := strings.CutPrefix(n.Value, rig.ElsewherePrefix); isElsewhere {
+		rest.Value = line
+		prefix = rig.ElsewherePrefix
+		if scenario.RunsScript(f.sc) {
+			f.fail(n, "ELSEWHERE works only after an etcdrill command under run, not after a script")
+		}
+	}
+	if strings.TrimSpace(rest.Value) == scenario.SameAgain {
+		return prefix + scenario.SameAgain
+	}
+	return prefix + f.commandOrShell(&rest)
+}
+
+// expectsRefusal reports whether a safeguard must refuse the command.
+func (f *reader) expectsRefusal() bool { return f.at["refusal"] != nil || f.outcome == refusedOutcome }
+
 func (f *reader) run(n *yaml.Node) {
-	refused := f.at["refusal"] != nil
+	refused := f.expectsRefusal()
 	words := f.command(n, !refused)
 	if words == nil {
 		return
@@ -78,8 +135,8 @@ func (f *reader) script(n *yaml.Node) {
 			f.fail(n, "%s is not executable; run chmod +x %[1]s", f.resolve(program))
 		}
 	}
-	if refusal := f.at["refusal"]; refusal != nil {
-		f.fail(refusal, "a script has no safeguards; use exit-status and output")
+	if f.expectsRefusal() {
+		f.fail(cmp.Or(f.at["refusal"], f.at["outcome"]), "a script has no safeguards; use exit-status and output")
 	}
 }
 
@@ -123,11 +180,11 @@ func (f *reader) command(n *yaml.Node, consent bool) []string {
 		words = words[1:]
 	}
 	var names []string
-	targets := slices.DeleteFunc(command.Targets(), func(t command.Target) bool { return !t.Site })
+	targets := slices.DeleteFunc(slices.Clone(f.targets), func(t command.Target) bool { return !t.Site })
 	for _, t := range targets {
 		names = append(names, t.Name)
 	}
-	words = command.ForMage(words, command.Targets())
+	words = command.ForMage(words, f.targets)
 	if t, err := command.Find(words[0], targets); err == nil {
 		words[0] = t.Name // also if the rest of the line is wrong
 	}
@@ -140,7 +197,7 @@ func (f *reader) command(n *yaml.Node, consent bool) []string {
 		f.fail(n, "%q is not an etcdrill command for a cluster; %s", words[0], hint)
 		return nil
 	}
-	if err := scenario.CheckCommand(command.Quoted(words...)); err != nil {
+	if err := scenario.CheckCommandOf(command.Quoted(words...), f.targets); err != nil {
 		f.fail(n, "%v", err)
 		return nil
 	}
@@ -152,7 +209,9 @@ func (f *reader) command(n *yaml.Node, consent bool) []string {
 		f.fail(n, "a scenario already runs in a lab; remove -rehearse, and use the keys faults and snapshot")
 		return nil
 	}
-	if consent && !has("-confirm") && slices.ContainsFunc(targets[i].Flags, func(f command.Flag) bool { return f.Name == "confirm" }) {
+	takesConsent := slices.ContainsFunc(targets[i].Flags, func(f command.Flag) bool { return f.Name == "confirm" })
+	runsAsWritten := !consent || f.extras().IsPortable
+	if takesConsent && !runsAsWritten && !has("-confirm") {
 		words = append(words, "-confirm=CONSENT")
 	}
 	copy(words[1:], rig.MapHostsInArgs(words[1:], rig.AliasResolver(f.sc.Start.Inventory)))
@@ -165,7 +224,12 @@ func (f *reader) prepare(n *yaml.Node, words []string) {
 	start := &f.sc.Start
 	for _, w := range words[1:] {
 		for h := range strings.SplitSeq(w, ",") {
-			if _, err := netip.ParseAddr(h); err == nil && !strings.HasPrefix(w, "-") && !slices.Contains(slices.Concat(scenario.MembersOf(*start), start.SpareHosts), h) {
+			_, err := netip.ParseAddr(h)
+			switch {
+			case err != nil, strings.HasPrefix(w, "-"), slices.Contains(f.labHosts(), h):
+			case f.extras().IsPortable:
+				f.inLab(n, h)
+			default:
 				start.SpareHosts = append(start.SpareHosts, h)
 			}
 		}
@@ -174,7 +238,9 @@ func (f *reader) prepare(n *yaml.Node, words []string) {
 	case "enableAuth":
 		start.Users = true
 	case "upgrade":
-		if words[1] = strings.TrimPrefix(words[1], "v"); f.knownVersion(n, words[1]) && start.Etcd == "" && f.at["etcd"] == nil {
+		words[1] = strings.TrimPrefix(words[1], "v")
+		mayBeUnknown := n == f.at["run"] && f.expectsRefusal()
+		if (mayBeUnknown || f.knownVersion(n, words[1])) && start.Etcd == "" && f.at["etcd"] == nil {
 			f.fail(n, "upgrade needs the version to start from; set it with etcd:")
 		}
 	case "snapshot": // the lab has this machine's files, and must not write a real backup

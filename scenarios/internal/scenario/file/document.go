@@ -18,17 +18,37 @@ import (
 // variants of the file. Its methods return copies.
 type Document []*yaml.Node
 
-// DocumentOf returns the file of a scenario, in a form that can be saved in any directory.
-func DocumentOf(sc scenario.Scenario) (Document, error) {
-	content, err := os.ReadFile(scenario.ExtrasOf(&sc).File)
+// asWritten returns the document of a scenario that was read from a file.
+func asWritten(sc scenario.Scenario) (Document, error) {
+	extras := scenario.ExtrasOf(&sc)
+	content, err := os.ReadFile(extras.File)
 	if err != nil {
 		return nil, err
 	}
 	roots := (&yamlReader{}).documents(content)
-	if len(roots) != 1 {
-		return nil, fmt.Errorf("%s has changed since it was read", scenario.ExtrasOf(&sc).File)
+	if extras.Selector != "" {
+		roots = slices.DeleteFunc(roots, func(root *yaml.Node) bool {
+			return unquoted(unaliased(Document(root.Content).Get("name"))).Value != sc.Name
+		})
 	}
-	d := Document(plainNode(roots[0]).Content).WithText("name", sc.Name).WithText("dir", sc.Dir)
+	if len(roots) != 1 {
+		return nil, fmt.Errorf("%s has changed since it was read", extras.File)
+	}
+	return plainNode(roots[0]).Content, nil
+}
+
+// DocumentOf returns the file of a scenario, in a form that can be saved in any directory. A scenario
+// without a file gets one, unless it has a part that no file can say.
+func DocumentOf(sc scenario.Scenario) (Document, error) {
+	d, err := documentFor(sc)
+	if err != nil {
+		return nil, err
+	}
+	dir, err := filepath.Abs(sc.Dir)
+	if err != nil {
+		return nil, err
+	}
+	d = d.WithText("name", nameInFile(sc)).WithText("dir", dir)
 	if scenario.ExtrasOf(&sc).EtcdFlag != "" {
 		d = d.WithText("etcd", sc.Start.Etcd)
 	}
@@ -40,9 +60,16 @@ func DocumentOf(sc scenario.Scenario) (Document, error) {
 		if err != nil {
 			return nil, err
 		}
-		d = d.WithText("inventory", PathFrom(sc.Dir, path))
+		d = d.WithText("inventory", PathFrom(dir, path))
 	}
 	return d.WithText("group", scenario.GroupOf(sc.Start)), nil
+}
+
+func documentFor(sc scenario.Scenario) (Document, error) {
+	if scenario.ExtrasOf(&sc).File == "" {
+		return write(sc)
+	}
+	return asWritten(sc)
 }
 
 // plainNode copies a node without comments and aliases, which may refer to what is removed.
@@ -118,6 +145,14 @@ func (d Document) WithFaults(specs []string) Document {
 	return d.WithItems("faults", yaml.SequenceNode, items)
 }
 
+func (d Document) encode() ([]byte, error) {
+	var content bytes.Buffer
+	encoder := yaml.NewEncoder(&content)
+	encoder.SetIndent(2)
+	err := errors.Join(encoder.Encode(&yaml.Node{Kind: yaml.MappingNode, Content: d}), encoder.Close())
+	return wrapDescription(content.Bytes()), err
+}
+
 // Save writes the document into a directory, and returns the path. It replaces no file.
 func (d Document) Save(dir string) (string, error) {
 	abs, err := filepath.Abs(dir)
@@ -129,17 +164,15 @@ func (d Document) Save(dir string) (string, error) {
 		if n > 1 {
 			d = d.WithText("name", fmt.Sprintf("%s.%d", name, n))
 		}
-		var content bytes.Buffer
-		encoder := yaml.NewEncoder(&content)
-		encoder.SetIndent(2)
-		if err := errors.Join(encoder.Encode(&yaml.Node{Kind: yaml.MappingNode, Content: d}), encoder.Close()); err != nil {
+		content, err := d.encode()
+		if err != nil {
 			return "", err
 		}
 		path := filepath.Join(dir, d.Get("name").Value+".yml")
 		switch old, err := os.ReadFile(path); {
 		case errors.Is(err, os.ErrNotExist):
-			return path, result.WriteFile(path, content.Bytes())
-		case err != nil || bytes.Equal(old, content.Bytes()):
+			return path, result.WriteFile(path, content)
+		case err != nil || bytes.Equal(old, content):
 			return path, err
 		}
 	}

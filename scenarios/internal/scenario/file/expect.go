@@ -19,7 +19,10 @@ import (
 
 func (f *reader) expectKeys() yamlKeys {
 	ending := &f.sc.Ending
-	return f.noting(yamlKeys{
+	keys := f.noting(yamlKeys{
+		"outcome":       func(n *yaml.Node) { f.outcome = f.oneOf(outcomeNames(), n, "outcome") },
+		"untouched":     nil,
+		"diagnosis":     nil,
 		"exit-status":   f.exitStatus,
 		"refusal":       f.refusal,
 		"output":        func(n *yaml.Node) { ending.Says = f.text(n) },
@@ -36,6 +39,8 @@ func (f *reader) expectKeys() yamlKeys {
 		"skipped-on":    f.skippedOn,
 		"changes":       f.intendedChanges,
 	})
+	keys["checks"] = func(n *yaml.Node) { f.at[namedChecksKey] = n }
+	return keys
 }
 
 func (f *reader) exitStatus(n *yaml.Node) {
@@ -79,29 +84,46 @@ func (f *reader) members(n *yaml.Node, which judge.MemberKind) {
 func (f *reader) ending() {
 	e := &f.sc.Ending
 	f.extras().StatesMembers = f.at["members"] != nil
-	if n := f.at["refusal"]; n != nil {
-		for _, key := range []string{"exit-status", "output"} {
-			if f.at[key] != nil {
-				f.fail(f.at[key], "refusal already sets the exit status and the output; remove %s", key)
-			}
-		}
-		refused := scenario.Refuses(unquoted(n).Value)
-		e.Says, e.Statuses = refused.Says, refused.Statuses
-		// Faults, logins, Patroni and the load make members write. The checker refusals-harmless applies anyway.
-		e.Untouched = len(f.sc.Strikes) == 0 && !f.sc.Start.Users && f.sc.Start.Postgres == nil && len(e.Then) == 0 && !scenario.Reruns(*e) && f.extras().MaxWriteGap == 0
-		if slices.ContainsFunc(f.sc.Strikes, func(k scenario.Strike) bool { return k.At != moment.At{} }) {
-			e.Statuses = []int{sop.ExitFailed, sop.ExitRefused} // a refusal after the first change has status 1
-		}
+	if f.expectsRefusal() {
+		f.refusedEnding()
+	}
+	f.applyOutcome()
+	if n := f.at["untouched"]; n != nil {
+		e.Untouched = f.boolean(n)
 	}
 	if scenario.Reruns(*e) && e.Statuses == nil {
 		e.Statuses, e.MayDie = []int{sop.ExitOK, sop.ExitFailed, sop.ExitRefused, sop.ExitUndecided, sop.ExitInfrastructure}, true
 	}
-	if n := f.at["load"]; n != nil && (f.sc.Quiet || e.Untouched) {
+	if n := f.at["load"]; f.extras().Load != nil && (f.sc.Quiet || e.Untouched) {
 		f.fail(n, "no client writes in a scenario that only expects a refusal, or that creates, restores or removes the whole cluster; remove load")
 	}
 	if f.extras().MaxWriteGap > 0 && f.sc.Quiet {
-		f.fail(f.at["max-write-gap"], "max-write-gap cannot be measured: no client writes in a scenario that creates, restores or removes the whole cluster")
+		f.fail(f.at["max-write-gap"], "max-write-gap cannot be measured: no client writes in a scenario that has load: false, or that creates, restores or removes the whole cluster")
 	}
+}
+
+func (f *reader) refusedEnding() {
+	e := &f.sc.Ending
+	for _, key := range []string{"exit-status", "output"} {
+		if f.at[key] != nil {
+			f.fail(f.at[key], "refusal already sets the exit status and the output; remove %s", key)
+		}
+	}
+	refused := scenario.Refuses(unquoted(cmp.Or(f.at["refusal"], &yaml.Node{})).Value)
+	e.Says = refused.Says
+	e.Statuses = refused.Statuses
+	e.Untouched = isQuietRefusal(f.sc)
+	if slices.ContainsFunc(f.sc.Strikes, func(k scenario.Strike) bool { return k.At != moment.At{} }) {
+		e.Statuses = []int{sop.ExitFailed, sop.ExitRefused} // a refusal after the first change has status 1
+	}
+}
+
+// isQuietRefusal is the default of expect.untouched for a refusal. Faults, logins, Patroni and the load make
+// members write. The checker refusals-harmless applies anyway.
+func isQuietRefusal(sc scenario.Scenario) bool {
+	membersWrite := len(sc.Strikes) > 0 || sc.Start.Users || sc.Start.Postgres != nil
+	needsLoad := len(sc.Ending.Then) > 0 || scenario.Reruns(sc.Ending) || scenario.ExtrasOf(&sc).MaxWriteGap > 0
+	return !membersWrite && !needsLoad
 }
 
 // checks reads the user's check commands.
@@ -128,7 +150,7 @@ func (f *reader) violations() {
 	names := scenario.CheckNames(f.sc)
 	for i, name := range names {
 		if slices.Contains(names[:i], name) {
-			f.fail(f.at["checks"], "two checks are named %q; give each its own name:", name)
+			f.fail(cmp.Or(f.at["checks"], f.at[namedChecksKey]), "two checks are named %q; give each its own name:", name)
 		}
 	}
 	for _, n := range f.items("violations") {
@@ -155,11 +177,7 @@ func (f *reader) skippedOn(n *yaml.Node) {
 // namesFrom reads a list whose items must be known.
 func (f *reader) namesFrom(known []string, n *yaml.Node, noun string) (names []string) {
 	for _, item := range f.list(n) {
-		name := f.text(item)
-		if name != "" && !slices.Contains(known, name) {
-			f.fail(item, "there is no %s %q; %s", noun, name, wording.Suggest(name, known))
-		}
-		names = append(names, name)
+		names = append(names, f.oneOf(known, item, noun))
 	}
 	return names
 }
@@ -189,7 +207,7 @@ func (f *reader) mayStop() {
 	if !scenario.MayStop(*e) {
 		return
 	}
-	for _, key := range []string{"exit-status", "output", "refusal", "rerun"} {
+	for _, key := range []string{"exit-status", "output", "refusal", "rerun", "outcome"} {
 		if f.at[key] != nil {
 			f.fail(f.at[key], "may-stop accepts any ending of the command; remove %s or may-stop", key)
 		}

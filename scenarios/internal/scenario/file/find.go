@@ -26,13 +26,15 @@ func ReadAll(ctx context.Context, paths []string, inventories *scenario.Inventor
 		files, err := yamlFiles(path)
 		found := false
 		for _, file := range files {
-			sc, err := Read(ctx, file, inventories)
+			some, err := readFile(ctx, file, inventories)
 			if errors.Is(err, errNotScenario) {
 				ignored = append(ignored, file)
 				continue
 			}
 			if found = true; !seen[file] {
-				seen[file], all, errs = true, append(all, sc), append(errs, err)
+				seen[file] = true
+				all = append(all, some...)
+				errs = append(errs, err)
 			}
 		}
 		if err == nil && !found {

@@ -7,8 +7,12 @@ import (
 	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
 )
 
-// load reads the rate and the mix of the built-in clients.
+// load reads the rate and the mix of the built-in clients, or false for no clients.
 func (f *reader) load(n *yaml.Node) {
+	if on, isBoolean := asBoolean(n); isBoolean && !on {
+		f.sc.Quiet = true
+		return
+	}
 	p := scenario.DefaultLoad()
 	weight := func(w *float64) func(*yaml.Node) {
 		return func(n *yaml.Node) { *w = float64(f.number(n, 1000)) }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -12,21 +13,24 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/etcdrill/etcdrill/lab/fault"
 	"github.com/etcdrill/etcdrill/scenarios/internal/scenario"
+	"github.com/etcdrill/etcdrill/sop/command"
 )
 
-// A reader turns one YAML file into a Scenario. docs/lab/scenarios.md and
+// A reader turns one YAML document into a Scenario. docs/lab/scenarios.md and
 // scenario.schema.json describe the format.
 type reader struct {
 	yamlReader
-	sc scenario.Scenario
+	sc      scenario.Scenario
+	targets []command.Target
 	// at has the value of each key that the file sets, those of expect included.
 	at  map[string]*yaml.Node
 	dir string // that paths are relative to
 	// snapshots are the files that commands write, as the scenario file names them.
 	snapshots     []string
 	postgresHosts []string
+	outcome       string       // the value of expect.outcome
+	preparations  []*yaml.Node // the fault specs under before
 }
 
 func (f *reader) extras() *scenario.Extras { return scenario.ExtrasOf(&f.sc) }
@@ -35,29 +39,35 @@ func (f *reader) extras() *scenario.Extras { return scenario.ExtrasOf(&f.sc) }
 // by the methods that read calls.
 func (f *reader) keys() yamlKeys {
 	return f.noting(yamlKeys{
-		"name":        func(n *yaml.Node) { f.sc.Name = f.text(n) },
-		"description": func(n *yaml.Node) { f.extras().Description = f.text(n) },
-		"dir":         nil,
-		"load":        f.load,
-		"workload":    func(n *yaml.Node) { f.extras().Workload, f.extras().ShellChecks = f.text(n), true },
-		"inventory":   nil,
-		"from":        nil,
-		"layout":      nil,
-		"group":       nil,
-		"hosts":       func(n *yaml.Node) { f.sc.Start.SpareHosts = f.hosts(n) },
-		"etcd":        f.version,
-		"versions":    nil,
-		"snapshot":    f.snapshot,
-		"lab":         f.lab,
-		"postgres":    f.postgres,
-		"before":      nil,
-		"run":         nil,
-		"script":      nil,
-		"timeout":     nil,
-		"faults":      nil,
-		"after":       nil,
-		"expect":      func(n *yaml.Node) { f.mapping(n, f.expectKeys()) },
-		"checks":      f.checks,
+		"name":           func(n *yaml.Node) { f.sc.Name = f.text(n) },
+		"description":    func(n *yaml.Node) { f.extras().Description = f.text(n) },
+		"tier":           f.tier,
+		"suites":         f.suites,
+		"dir":            nil,
+		"cluster":        f.cluster,
+		"with":           nil,
+		"load":           f.load,
+		"workload":       func(n *yaml.Node) { f.extras().Workload, f.extras().ShellChecks = f.text(n), true },
+		"inventory":      nil,
+		"from":           nil,
+		"layout":         nil,
+		"group":          nil,
+		"hosts":          func(n *yaml.Node) { f.sc.Start.SpareHosts = f.hosts(n) },
+		"etcd":           f.version,
+		"versions":       nil,
+		"snapshot":       f.snapshot,
+		"lab":            f.lab,
+		"postgres":       f.postgres,
+		"before":         nil,
+		"run":            nil,
+		"script":         nil,
+		"timeout":        nil,
+		"leader-timeout": func(n *yaml.Node) { f.sc.Patience = f.duration(n, "leader-timeout", "8s") },
+		"faults":         nil,
+		"random-faults":  nil,
+		"after":          nil,
+		"expect":         func(n *yaml.Node) { f.mapping(n, f.expectKeys()) },
+		"checks":         f.checks,
 	})
 }
 
@@ -84,28 +94,97 @@ func (f *reader) items(key string) []*yaml.Node {
 // errNotScenario marks a YAML file of another kind, such as an inventory or a playbook.
 var errNotScenario = errors.New("not a scenario file")
 
-// Read reads a file. The error lists all that is wrong with it.
+// Read reads a file that has one scenario. The error lists all that is wrong with it.
 func Read(ctx context.Context, path string, inventories *scenario.Inventories) (scenario.Scenario, error) {
-	content, err := readUpToLimit(path)
-	if err != nil {
+	all, err := readFile(ctx, path, inventories)
+	if len(all) == 0 {
 		return scenario.Scenario{}, err
 	}
-	f := &reader{yamlReader: yamlReader{path: path}, at: map[string]*yaml.Node{}, sc: scenario.Scenario{Suites: []string{"files"}}}
-	f.extras().File = path
-	roots := f.documents(content)
+	if len(all) > 1 {
+		err = errors.Join(err, fmt.Errorf("%s has several scenarios", path))
+	}
+	return all[0], err
+}
+
+func readFile(ctx context.Context, path string, inventories *scenario.Inventories) ([]scenario.Scenario, error) {
+	content, err := readUpToLimit(path)
+	if err != nil {
+		return nil, err
+	}
+	return parse(ctx, path, content, inventories)
+}
+
+// ReadBuiltIn reads the content of a file of the built-in suites. Its scenarios have neither a file nor a directory.
+func ReadBuiltIn(path string, content []byte) ([]scenario.Scenario, error) {
+	all, err := parse(context.Background(), path, content, &scenario.Inventories{})
+	for i := range all {
+		all[i].Dir = ""
+		scenario.ExtrasOf(&all[i]).File = ""
+		scenario.ExtrasOf(&all[i]).Selector = ""
+	}
+	return all, err
+}
+
+// parse reads a scenario from each YAML document.
+func parse(ctx context.Context, path string, content []byte, inventories *scenario.Inventories) (all []scenario.Scenario, err error) {
+	whole := &yamlReader{path: path}
+	roots := whole.documents(content)
 	if len(roots) > 0 && (isScenario(roots[0]) || looksLikeScenario(content)) {
-		f.checkCharacters(roots[0])
+		for _, root := range roots {
+			whole.checkCharacters(root)
+		}
 	}
-	switch {
-	case len(f.errs) > 0:
-	case len(roots) == 0 || !isScenario(roots[0]):
-		return scenario.Scenario{}, errNotScenario
-	case len(roots) > 1:
-		f.fail(roots[1], "a file holds one scenario; move this document to a file of its own")
-	default:
-		f.read(ctx, roots[0], inventories)
+	if len(whole.errs) > 0 {
+		return nil, whole.err()
 	}
-	return f.sc, f.err()
+	if len(roots) == 0 || !isScenario(roots[0]) {
+		return nil, errNotScenario
+	}
+	targets := command.Targets()
+	for _, root := range roots {
+		f := &reader{yamlReader: yamlReader{path: path}, targets: targets, at: map[string]*yaml.Node{}}
+		f.sc.Suites = []string{defaultSuite}
+		f.extras().File = path
+		f.read(ctx, root, inventories)
+		if len(roots) > 1 {
+			f.nameAmong(all, root)
+		}
+		all = append(all, f.sc)
+		whole.errs = append(whole.errs, f.errs...)
+	}
+	return all, whole.err()
+}
+
+// nameAmong checks the name of a scenario that shares its file with others.
+func (f *reader) nameAmong(earlier []scenario.Scenario, root *yaml.Node) {
+	f.extras().Selector = "#" + f.sc.Name
+	if f.at["name"] == nil {
+		f.fail(root, "this file has several scenarios, so each needs the key name")
+	} else if slices.ContainsFunc(earlier, func(sc scenario.Scenario) bool { return sc.Name == f.sc.Name }) {
+		f.fail(f.at["name"], "an earlier scenario of this file has the name %s", f.sc.Name)
+	}
+}
+
+// defaultSuite is the suite of a scenario that names none.
+const defaultSuite = "files"
+
+func (f *reader) suites(n *yaml.Node) {
+	var names []string
+	for _, item := range f.list(n) {
+		name := f.text(item)
+		if notInName.MatchString(strings.ReplaceAll(name, "-", "")) {
+			f.fail(item, "the name of a suite has lower-case letters, digits, dots and hyphens")
+		}
+		names = append(names, name)
+	}
+	if len(names) > 0 {
+		f.sc.Suites = names
+	}
+}
+
+func (f *reader) tier(n *yaml.Node) {
+	tiers := []string{string(scenario.Smoke), string(scenario.PR), string(scenario.Nightly)}
+	f.sc.Tier = scenario.Tier(f.oneOf(tiers, n, "tier"))
 }
 
 // isScenario reports whether a document has one of the keys that mark a scenario.
@@ -126,8 +205,11 @@ func (f *reader) read(ctx context.Context, root *yaml.Node, inventories *scenari
 	hasInventory := f.inventory(ctx, root, inventories)
 	f.commands(root)
 	f.versions()
+	f.terms("with", scenario.StartTerms())
 	f.fitPostgres(ctx)
 	f.faults(hasInventory)
+	f.randomFaults()
+	f.namedChecks()
 	for _, key := range []string{"members", "voters"} {
 		if n := f.at[key]; n != nil && hasInventory {
 			for _, host := range n.Content {
@@ -136,12 +218,16 @@ func (f *reader) read(ctx context.Context, root *yaml.Node, inventories *scenari
 		}
 	}
 	f.ending()
+	f.diagnosis()
 	f.violations()
 	if len(f.errs) > 0 {
 		return
 	}
-	if _, err := scenario.TwinOf(ctx, f.sc.Start); err != nil {
-		f.fail(cmp.Or(f.at["inventory"], f.at["layout"], f.at["from"], root), "%v", err)
+	if f.extras().IsPortable {
+		f.moveToInventory(ctx, root, inventories)
+	}
+	if _, err := scenario.TwinOf(ctx, f.sc.Start); err != nil && f.extras().SkipReason == "" {
+		f.fail(cmp.Or(f.at["inventory"], f.at["layout"], f.at["from"], f.at["cluster"], root), "%v", err)
 	}
 }
 
@@ -186,40 +272,4 @@ func (f *reader) absolute(n *yaml.Node, path string) string {
 		f.fail(n, "%v", err)
 	}
 	return abs
-}
-
-// faults reads the fault specs. Their hosts can be checked only if the inventory was read.
-func (f *reader) faults(checkHosts bool) {
-	for _, n := range f.items("faults") {
-		specs := f.text(n)
-		if specs == "" || f.sc.Procedure == "" { // the steps depend on the procedure
-			continue
-		}
-		strikes, err := scenario.ParseFaults(specs, f.sc.Procedure)
-		if err != nil {
-			f.fail(n, "%v", err)
-		}
-		for _, k := range strikes {
-			f.sc.Start.Disks = f.sc.Start.Disks || scenario.NeedsDisks(k.Fault)
-			f.sc.Start.Points = f.sc.Start.Points || scenario.NeedsFailpoints(k.Fault)
-			for _, r := range k.Fault.Roles() {
-				if checkHosts && !slices.Contains(fault.Roles(), r) {
-					f.inLab(n, string(r))
-				}
-			}
-			if k.Fault.Kind() == fault.KillOperator().Kind() {
-				f.sc.Ending.MayDie = true
-				if !scenario.Reruns(f.sc.Ending) && f.at["after"] == nil {
-					f.fail(n, "this fault kills the command; add rerun: true under expect, or commands that clean up under after")
-				}
-			}
-		}
-		f.sc.Strikes = append(f.sc.Strikes, strikes...)
-	}
-}
-
-func (f *reader) inLab(n *yaml.Node, host string) {
-	if hosts := slices.Concat(scenario.MembersOf(f.sc.Start), f.sc.Start.SpareHosts); !slices.Contains(hosts, host) && !slices.Contains(f.postgresHosts, host) {
-		f.fail(n, "the lab has no host %s; it has %s. Add spare hosts under hosts", host, strings.Join(hosts, ", "))
-	}
 }

@@ -41,12 +41,20 @@ func validate(t *testing.T, content []byte) error {
 	require.NoError(t, c.AddResource("scenario.schema.json", doc))
 	compiled, err := c.Compile("scenario.schema.json")
 	require.NoError(t, err)
-	if content, err = yaml.YAMLToJSONStrict(content); err != nil {
-		return err
+	for document := range bytes.SplitSeq(content, []byte("\n---\n")) {
+		if document, err = yaml.YAMLToJSONStrict(document); err != nil {
+			return err
+		}
+		value, err := jsonschema.UnmarshalJSON(bytes.NewReader(document))
+		require.NoError(t, err)
+		if value == nil { // only comments
+			continue
+		}
+		if err := compiled.Validate(value); err != nil {
+			return err
+		}
 	}
-	value, err := jsonschema.UnmarshalJSON(bytes.NewReader(content))
-	require.NoError(t, err)
-	return compiled.Validate(value)
+	return nil
 }
 
 // validFiles returns the scenarios of a pattern, which the schema and Check must accept too.
@@ -141,7 +149,31 @@ func TestScenarioFileErrors(t *testing.T) {
 		{run + "expect: {max-write-gap: 10}", "a.yml:2: max-write-gap is a positive duration", true},
 		{run + "expect: {refusal: spare, exit-status: 3}", "remove exit-status", true},
 		{run + "checks: [{name: a}]", "a.yml:2: this check has no shell command", true},
-		{run + "---\n" + run, "a.yml:3: a file holds one scenario", false},
+		{run + "---\n" + run, "a.yml:3: this file has several scenarios, so each needs the key name", false},
+		{"name: a\n" + run + "---\nname: a\n" + run, "a.yml:4: an earlier scenario of this file has the name a", false},
+		{run + "tier: nigtly", "did you mean nightly?", true},
+		{run + "cluster: mine", "expected built-in", true},
+		{run + "cluster: {members: 0}", "from 1 to 9", true},
+		{run + "cluster: built-in\nhosts: [10.0.0.1]", "remove hosts", false},
+		{"run: addMember 10.10.10.14\ncluster: {spares: 1}", "a.yml:1: the lab has no host 10.10.10.14", false},
+		{run + "with: [pasword]", "did you mean passwords?", false},
+		{run + "with: [switchover]", "switchover needs PostgreSQL", false},
+		{run + "with: [stale-clients=1]", "needs infra-host", false},
+		{run + "before: [do: write=5, status]", `move this above the first "do:"`, false},
+		{run + "before: [do: kill@restart]", "move this to faults", false},
+		{run + "before: [vars: {a: 1}]", "vars needs the key cluster", false},
+		{run + "faults:\n- delay: {jiter: 1s}", "did you mean jitter?", false},
+		{run + "faults:\n- second-run@restart: {run: restrat, exit-status: 3}", "restrat", false},
+		{run + "random-faults: [restart]", "write after: [AGAIN]", false},
+		{run + "expect: {outcome: stop}", "did you mean stops?", true},
+		{run + "expect: {outcome: stops, exit-status: 1}", "keep one of them", false},
+		{run + "expect: {outcome: killed}", "no fault kills the command", false},
+		{run + "expect: {diagnosis: member-stopped}", `make "status -json" the last command`, false},
+		{"run: status -json\nexpect: {diagnosis: member-stoped}", "did you mean member-stopped?", false},
+		{"run: status -json\nexpect: {diagnosis: {message: a}}", "the id of the diagnosis is missing", true},
+		{run + "expect: {checks: [like-siblings]}", "needs a layout", false},
+		{run + "expect: {checks: [fresh-token]}", "write fresh-token=HOST", false},
+		{"run: destroyCluster\nexpect: {checks: [no-alarm]}", "leaves none running", false},
 		{run + "name: walk", "reserved", false},
 		{"run: addMembr 10.0.0.1", "did you mean addMember?", false},
 		{"run: lab:down", "is not an etcdrill command for a cluster", false},
@@ -193,6 +225,67 @@ note: ignoring YAML files that are not scenarios: s/playbook.yml
 		require.ErrorContains(t, err, want)
 	}
 	require.Len(t, validFiles(t, runner.SuiteSpec{Pattern: "./learner"}), 1)
+}
+
+func TestSeveralScenariosInOneFile(t *testing.T) {
+	fake.ChdirToFiles(t, "a.yml", "name: one\ntier: pr\nrun: restart\n---\nname: two\nsuites: [mine]\nrun: moveLeader\n")
+	for pattern, want := range map[string][]string{
+		"a.yml":            {"one", "two"},
+		"a.yml#two":        {"two"},
+		"a.yml#pr":         {"one"},
+		"./#mine":          {"two"},
+		"a.yml,a.yml#mine": {"one", "two"},
+	} {
+		var names []string
+		for _, sc := range validFiles(t, runner.SuiteSpec{Pattern: pattern}) {
+			names = append(names, sc.Name)
+		}
+		require.Equal(t, want, names, pattern)
+	}
+	two := validFiles(t, runner.SuiteSpec{Pattern: "a.yml#two"})[0]
+	require.Contains(t, execute.RerunCommand(execute.Result{Scenario: two}, ""), "a.yml#two")
+	d, err := file.DocumentOf(two)
+	require.NoError(t, err)
+	require.Equal(t, "moveLeader", d.Get("run").Value)
+	_, err = runner.SuiteSpec{Pattern: "a.yml#twoo"}.Select(t.Context())
+	require.ErrorContains(t, err, "did you mean two?")
+}
+
+func TestBuiltInAddressesStandForThoseOfAnInventory(t *testing.T) {
+	const text = "cluster: {spares: 1}\nrun: replaceMember 10.10.10.12 10.10.10.13\nfaults: [crash:10.10.10.12+end]\n"
+	fake.ChdirToFiles(t, "a.yml", text, "own.yml", text+"inventory: pigsty.yml", "five.yml", "cluster: {members: 5}\nrun: restart")
+	for _, spec := range []runner.SuiteSpec{{Pattern: "a.yml", Inventory: "pigsty.yml"}, {Pattern: "own.yml"}} {
+		sc := validFiles(t, spec)[0]
+		require.Equal(t, "replaceMember 10.20.0.3 10.20.0.4", sc.Procedure)
+		require.Equal(t, []fault.Role{"10.20.0.3"}, sc.Strikes[0].Fault.Roles())
+	}
+	five := validFiles(t, runner.SuiteSpec{Pattern: "five.yml", Inventory: "pigsty.yml"})[0]
+	require.Contains(t, scenario.ExtrasOf(&five).SkipReason, "it needs 5 members")
+}
+
+// -shrink saves a built-in scenario that ran on a twin.
+func TestSavedScenarioKeepsItsInventory(t *testing.T) {
+	fake.ChdirToFiles(t)
+	picked, err := runner.SuiteSpec{Pattern: "replace-dead", Inventory: "pigsty.yml"}.Select(t.Context())
+	require.NoError(t, err)
+	d, err := file.DocumentOf(picked[0])
+	require.NoError(t, err)
+	path, err := d.Save("saved")
+	require.NoError(t, err)
+	saved := validFiles(t, runner.SuiteSpec{Pattern: path})[0]
+	require.Contains(t, scenario.Sentence(saved), "crash 10.20.0.3")
+	require.Equal(t, scenario.Sentence(picked[0]), scenario.Sentence(saved))
+}
+
+func TestBuiltInFilesMatchTheSchema(t *testing.T) {
+	paths, err := filepath.Glob("../../../suites/*/*.yml")
+	require.NoError(t, err)
+	require.NotEmpty(t, paths)
+	for _, path := range paths {
+		content, err := os.ReadFile(path)
+		require.NoError(t, err)
+		require.NoError(t, validate(t, content), path)
+	}
 }
 
 func TestScenarioFileStarters(t *testing.T) {

@@ -140,6 +140,16 @@ func (r *yamlReader) text(n *yaml.Node) string {
 	return ""
 }
 
+// oneOf reads a word that must be known. The noun is for the error.
+func (r *yamlReader) oneOf(known []string, n *yaml.Node, noun string) string {
+	word := r.text(n)
+	if word != "" && !slices.Contains(known, word) {
+		r.fail(n, "there is no %s %q; %s", noun, word, wording.Suggest(word, known))
+		return ""
+	}
+	return word
+}
+
 // unquoted returns a value as if it had no quotes. Templates and editors add them to numbers and booleans.
 func unquoted(n *yaml.Node) *yaml.Node {
 	return &yaml.Node{Kind: n.Kind, Value: strings.TrimSpace(n.Value)}

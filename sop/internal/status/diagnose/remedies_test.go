@@ -451,11 +451,18 @@ func TestRemedyEndsItsDiagnosis(t *testing.T) {
 func TestEveryDiagnosisHasATestOfItsRemedy(t *testing.T) {
 	tested := slices.Collect(maps.Keys(remedyCases()))
 	// These follow the advice on real members. Package sop cannot import them.
-	for file, pattern := range map[string]string{"internal/suite/diagnosis.go": `diagnosed\("([a-z-]+)"`, "e2e/recovery/data_copies_test.go": `, \S*(?i:one|two|three)\w*, "([a-z-]+)"`} {
-		source, err := os.ReadFile("../../../../scenarios/" + file)
+	for files, pattern := range map[string]string{
+		"suites/diagnosis/*.yml":           `diagnosis: \{id: ([a-z-]+)`,
+		"e2e/recovery/data_copies_test.go": `, \S*(?i:one|two|three)\w*, "([a-z-]+)"`,
+	} {
+		paths, err := filepath.Glob("../../../../scenarios/" + files)
 		require.NoError(t, err)
-		for _, m := range regexp.MustCompile(pattern).FindAllSubmatch(source, -1) {
-			tested = append(tested, string(m[1]))
+		for _, path := range paths {
+			source, err := os.ReadFile(path)
+			require.NoError(t, err)
+			for _, m := range regexp.MustCompile(pattern).FindAllSubmatch(source, -1) {
+				tested = append(tested, string(m[1]))
+			}
 		}
 	}
 	notes := []string{"leader-not-preferred", "voter-count", "slow-disk", "data-set-aside", "endpoints-overridden", "former-host-unreachable", // they have no remedy
