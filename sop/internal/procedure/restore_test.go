@@ -415,7 +415,22 @@ func TestGiveUpARestore(t *testing.T) {
 		g.UpWith()
 		g.LoseQuorum()
 		g.KillAt(g.Restore(time.Now()), "record the cluster ID")
+		restored := g.LookAtHosts()
+		require.Len(t, restored.LivingVoters(), 3, "the restored cluster serves")
+		require.NotNil(t, restored.Admin.Restoring)
+
 		g.Must(procedure.DestroyCluster{Stamp: fake.StampNow()})
+		v := g.LookAtHosts()
+		require.False(t, v.Exists())
+		require.Nil(t, v.Admin.Restoring, "no later run may continue the restore")
+		for _, s := range view.MemberStates(v) {
+			require.False(t, s.Unit.Runs(), s.Host)
+			require.Equal(t, view.DataMissing, s.Data, s.Host)
+			require.NotEmpty(t, view.HostOrZero(v, s.Host).Facts.Dirs[v.Spec(s.Host).DataDir].Aside, "%s keeps its data", s.Host)
+		}
+
+		g.Must(g.Create())
+		require.NotEqual(t, restored.ClusterID(), g.Look().ClusterID(), "a new cluster has taken its place")
 	})
 }
 
