@@ -21,12 +21,25 @@ type Finding struct {
 	Evidence      []string
 	Advice        Steps
 
+	// Parts are the notes that the Message is made of, if it has several or is about a host without being that
+	// host's finding; see FindingOf.
+	Parts []Note
+
+	// Errors are those that it reports, if a run can end with them.
+	Errors []error
+
 	Client Client // zero unless it is about one Patroni or vip-manager
 	// PostgresClusters are those that it is about, if it is about no single host.
 	PostgresClusters []string
 	// CausedBy has the programs whose failures together lead to it, if those are known.
 	CausedBy []Program
 }
+
+// FindingOf returns a finding whose message is made of some written notes.
+func FindingOf(parts ...Note) Finding { return Finding{Message: JoinParts(parts), Parts: parts} }
+
+// JoinParts returns the message that is made of some written notes.
+func JoinParts(parts []Note) string { return strings.Join(NoteStrings(parts), "; ") }
 
 // A Program is etcd or one of its clients, on a host.
 type Program struct {

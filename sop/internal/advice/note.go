@@ -104,6 +104,9 @@ func (n Note) String() string {
 	return Say(n.Details).Join(n.Advice).Lines(Command.String)
 }
 
+// SaysTheSame reports whether two notes have the same details.
+func (n Note) SaysTheSame(other Note) bool { return n.Details == other.Details }
+
 // CompareNotes orders notes by their details, for those that are found in no fixed order.
 func CompareNotes(a, b Note) int { return cmp.Compare(a.Details, b.Details) }
 

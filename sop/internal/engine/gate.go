@@ -26,6 +26,10 @@ type gateFunc func(ctx context.Context, steps []numberedStep) error
 // actionRules are applied in this order. What takes time comes before the safeguards, so that those see
 // fresh answers. The lock and the time are checked after all waits, and records follow all refusals.
 // scope is what the steps' safeguards read.
+//
+// The gate comes only before an action that is going to be sent. So the two waits at the start of a step, awaitKeys
+// and slowHostsAnswer, are no rows: they come before the step's condition is tested, and keep unread keys or a slow
+// host from making the step look done. A rollback and the keyKeeper have no such condition.
 func (r *run) actionRules(scope view.Scope) []actionRule {
 	probeClients := func(ctx context.Context, a plan.Act) error { return r.probeClientsBefore(ctx, scope, a) }
 	awaitCommand := func(ctx context.Context, a plan.Act) error { return r.awaitEarlierCommand(ctx, scope, a) }

@@ -115,7 +115,7 @@ func (o Ending) hasWaitedInVainForVIP() bool {
 	if o.Err == nil || o.interrupted() {
 		return false
 	}
-	isInError := func(misplaced error) bool { return strings.Contains(o.Err.Error(), misplaced.Error()) }
+	isInError := func(misplaced error) bool { return errors.Is(o.Err, misplaced) }
 	return slices.ContainsFunc(step.MisplacedVIPs(o.Result.View), isInError)
 }
 

@@ -1,6 +1,7 @@
 package step
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/show"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
@@ -90,11 +92,24 @@ func checkVIPLocation(v view.View, name, cluster, ip string) error {
 	case len(bear) > 1 && (here || expected == name):
 		return DuplicateVIP{IP: ip, Cluster: cluster, Hosts: bear}
 	case expected == name && !here:
-		return fmt.Errorf("the VIP %s is not on %s, the leader of %s", ip, expected, cluster)
+		return StrayVIP{IP: ip, Cluster: cluster, Leader: expected}
 	case expected != "" && expected != name && here:
-		return fmt.Errorf("the VIP %s is on %s, but %s is the leader of %s", ip, name, expected, cluster)
+		return StrayVIP{IP: ip, Cluster: cluster, Leader: expected, Host: name}
 	}
 	return nil
+}
+
+// A StrayVIP is the error for a VIP that is not on the leader.
+type StrayVIP struct {
+	IP, Cluster, Leader string
+	Host                string // where it is instead; empty if that is not the point
+}
+
+func (e StrayVIP) Error() string {
+	if e.Host == "" {
+		return fmt.Sprintf("the VIP %s is not on %s, the leader of %s", e.IP, e.Leader, e.Cluster)
+	}
+	return fmt.Sprintf("the VIP %s is on %s, but %s is the leader of %s", e.IP, e.Host, e.Leader, e.Cluster)
 }
 
 // A DuplicateVIP is the error for a VIP that several hosts have.
@@ -209,20 +224,26 @@ func hostsWithVIP(v view.View) []inventory.Postgres {
 	})
 }
 
+// Is reports whether target is a DuplicateVIP for the same address and cluster.
+func (e DuplicateVIP) Is(target error) bool {
+	other, isDuplicate := errors.AsType[DuplicateVIP](target)
+	return isDuplicate && other.IP == e.IP && other.Cluster == e.Cluster
+}
+
 // MisplacedVIPs reports the VIPs that are not on their leader alone.
 func MisplacedVIPs(v view.View) (all []error) {
-	seen := map[string]bool{}
 	for _, pg := range hostsWithVIP(v) {
-		if err := checkVIPLocation(v, pg.Host, pg.Cluster, VIPOf(v, pg.Host)); err != nil && !seen[err.Error()] {
+		err := checkVIPLocation(v, pg.Host, pg.Cluster, VIPOf(v, pg.Host))
+		isSame := func(other error) bool { return errors.Is(err, other) }
+		if err != nil && !slices.ContainsFunc(all, isSame) {
 			all = append(all, err)
-			seen[err.Error()] = true
 		}
 	}
 	return all
 }
 
 // VIPManagerProblems reports vip-managers that have failed, and files whose VIP differs from the inventory's.
-func VIPManagerProblems(v view.View) (all []string) {
+func VIPManagerProblems(v view.View) (all []advice.Note) {
 	for _, pg := range hostsWithVIP(v) {
 		h, ip := view.HostOrZero(v, pg.Host), VIPOf(v, pg.Host)
 		var state string
@@ -233,13 +254,13 @@ func VIPManagerProblems(v view.View) (all []string) {
 			state = "is stopped"
 		}
 		if state != "" && !view.IsLoopback(ip) {
-			all = append(all, fmt.Sprintf("vip: vip-manager on %s %s: "+
+			all = append(all, advice.NoteOn(pg.Host, "vip: vip-manager on %s %s: "+
 				"the VIP %s does not follow a failover from or to that host",
-				pg.Host, state, ip))
+				pg.Host, state, ip).OfClient(clients.VIPManager.Title()))
 		}
 		if vipDiffers(pg, ip) {
-			all = append(all, fmt.Sprintf("vip: %s on %s has %s, the inventory has %s",
-				plan.VIPManagerClient(h).Path, pg.Host, ip, pg.VIP))
+			all = append(all, advice.NoteOn(pg.Host, "vip: %s on %s has %s, the inventory has %s",
+				plan.VIPManagerClient(h).Path, pg.Host, ip, pg.VIP).OfClient(clients.VIPManager.Title()))
 		}
 	}
 	return all

@@ -1,5 +1,7 @@
 package view
 
+import "strings"
+
 // An UnfinishedRun is a command that has made changes from this admin host, in one run or in several,
 // and has not reached its goal.
 type UnfinishedRun struct {
@@ -17,3 +19,6 @@ type FailedRun struct {
 	Procedure, Error string
 	RefusedBy        string // the safeguard; empty for any other error
 }
+
+// EndedWith reports whether the run has failed with an error. Its journal has that only as text.
+func (r FailedRun) EndedWith(text string) bool { return text != "" && strings.Contains(r.Error, text) }

@@ -13,11 +13,12 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-func describeVIPs(misplaced []error) (texts []string) {
+func describeVIPs(misplaced []error) (notes []advice.Note) {
 	for _, err := range misplaced {
-		texts = append(texts, "vip: "+err.Error())
+		stray, _ := errors.AsType[step.StrayVIP](err)
+		notes = append(notes, advice.Note{PostgresCluster: stray.Cluster, Details: "vip: " + err.Error()})
 	}
-	return texts
+	return notes
 }
 
 func isDuplicateVIP(err error) bool { return errors.As(err, new(step.DuplicateVIP)) }

@@ -103,7 +103,7 @@ func warnOfRepeatedFailure(v view.View, f *advice.Finding) {
 		return
 	}
 	exiting := view.MemberStatesWhere(v, func(s view.MemberState) bool {
-		return s.Crash.Line != "" && strings.Contains(failed.Error, s.Crash.Line)
+		return failed.EndedWith(s.Crash.Line)
 	})
 	isRepeated := func(c advice.Command) bool {
 		p, isProcedure := predict.ProcedureOf(c, v)
@@ -115,8 +115,8 @@ func warnOfRepeatedFailure(v view.View, f *advice.Finding) {
 		f.Recommend(advice.StatusAsRoot())
 		return
 	}
-	isInError := func(part string) bool { return strings.Contains(failed.Error, strings.TrimPrefix(part, "vip: ")) }
-	isReported := slices.ContainsFunc(strings.Split(f.Message, "; "), isInError)
+	isReported := failed.EndedWith(f.Message) ||
+		slices.ContainsFunc(f.Errors, func(err error) bool { return failed.EndedWith(err.Error()) })
 	mayBeCorrected := slices.ContainsFunc(v.Hosts, func(h view.HostView) bool { return wasEditedByHand(v, h) })
 	isUnchanged := len(exiting) > 0 || (isReported && !mayBeCorrected)
 	condition := "you have removed the cause of that error"

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -38,7 +39,8 @@ func RawFindings(v view.View) []string {
 	for _, f := range findOutdatedFiles(v) {
 		all = append(all, "drift: "+f.why)
 	}
-	all = slices.Concat(all, step.DescribeOverrides(v), describeVIPs(step.MisplacedVIPs(v)), step.VIPManagerProblems(v), procedure.RotationFindings(v.Admin))
+	ofVIPs := slices.Concat(describeVIPs(step.MisplacedVIPs(v)), step.VIPManagerProblems(v))
+	all = slices.Concat(all, step.DescribeOverrides(v), advice.NoteStrings(ofVIPs), procedure.RotationFindings(v.Admin))
 	for _, h := range engine.PendingUpdates(v) {
 		all = append(all, "pending update: the endpoint lists on "+h+" were not updated")
 	}

@@ -53,6 +53,21 @@ func findingsOfTexts(texts func(view.View) []string, manual string) func(view.Vi
 	}
 }
 
+// findingsOfNotes makes a finding of each note, for failures of a running cluster that no command repairs.
+func findingsOfNotes(notes func(view.View) []advice.Note, manual string) func(view.View) []advice.Finding {
+	return func(v view.View) (all []advice.Finding) {
+		if !v.Exists() {
+			return nil
+		}
+		for _, n := range notes(v) {
+			f := advice.FindingOf(n)
+			f.Instruct(manual)
+			all = append(all, f)
+		}
+		return all
+	}
+}
+
 // listsWithoutMember adds etcdctl's environment on the members to the files of other clients. reloadConfig
 // leaves it alone if it lists no member, because it may then be meant for another cluster.
 func listsWithoutMember(v view.View) []advice.Finding {
@@ -79,20 +94,21 @@ func listsWithoutMember(v view.View) []advice.Finding {
 }
 
 func vipsMisplaced(v view.View) []advice.Finding {
-	all := findingsOfTexts(step.VIPManagerProblems, "Check the state and the log of vip-manager's unit on that host.")(v)
+	all := findingsOfNotes(step.VIPManagerProblems, "Check the state and the log of vip-manager's unit on that host.")(v)
 	for i, f := range all {
-		h := view.HostOrZero(v, plan.NoteOf(f.Message, plan.HostNames(v)).Host)
-		if c := (siteClient{Client: plan.VIPManagerClient(h), host: h}); h.Name != "" && c.Unit != "" {
+		h := view.HostOrZero(v, f.Parts[0].Host)
+		if c := (siteClient{Client: plan.VIPManagerClient(h), host: h}); c.Unit != "" {
 			all[i].Advise(advice.Do(c.systemctl("restart")).Afterwards())
 			all[i].CausedBy = []advice.Program{{Host: h.Name, Client: c.subject().Name}}
 		}
 	}
-	misplaced := describeVIPs(slices.DeleteFunc(step.MisplacedVIPs(v), isDuplicateVIP))
+	misplaced := slices.DeleteFunc(step.MisplacedVIPs(v), isDuplicateVIP)
 	if len(misplaced) == 0 || !v.Exists() {
 		return all
 	}
-	f := advice.Finding{Message: strings.Join(misplaced, "; "),
-		Advice: advice.Steps{advice.Do(step.SkippingClients(v, advice.Run(advice.TargetReloadConfig).With(advice.FlagVIPs), ""))}}
+	f := advice.FindingOf(describeVIPs(misplaced)...)
+	f.Errors = misplaced
+	f.Recommend(step.SkippingClients(v, advice.Run(advice.TargetReloadConfig).With(advice.FlagVIPs), ""))
 	for _, pg := range v.Wanted.Postgres {
 		isMisplaced := step.VIPOf(v, pg.Host) != "" && step.VIPHealthy(pg.Host, pg.Cluster)(v) != nil
 		if isMisplaced && !slices.Contains(f.PostgresClusters, pg.Cluster) {
@@ -189,24 +205,26 @@ func endpointsOutdated(v view.View) (all []advice.Finding) {
 	if !v.Linear || len(strayMembers(v)) > 0 || slices.ContainsFunc(view.MemberStates(v), func(s view.MemberState) bool { return s.HasWrongPeerURL(v) }) {
 		return nil
 	}
-	var used, unused []string
-	var hosts []string
+	var used []advice.Note
+	var unused, hosts []string
 	for _, f := range findOutdatedFiles(v) {
 		switch {
 		case slices.Contains(engine.PendingUpdates(v), f.host):
 		case f.unused:
 			unused = append(unused, f.why)
 		default:
-			used, hosts = append(used, f.why), append(hosts, f.host)
+			used = append(used, advice.Note{Host: f.host, Details: f.why})
+			hosts = append(hosts, f.host)
 		}
 	}
-	switch hosts, used = slices.Compact(hosts), slices.Compact(used); {
-	case len(hosts) == 1:
-		return []advice.Finding{{Host: hosts[0], Message: strings.Join(used, "; "),
-			Advice: advice.Steps{advice.Do(step.ReloadAdvice(v)...)}}}
-	case len(hosts) > 1:
-		return []advice.Finding{{Message: strings.Join(used, "; "),
-			Advice: advice.Steps{advice.Do(step.ReloadAdvice(v)...)}}}
+	switch hosts = slices.Compact(hosts); {
+	case len(hosts) > 0:
+		f := advice.FindingOf(slices.CompactFunc(used, advice.Note.SaysTheSame)...)
+		if len(hosts) == 1 {
+			f.Host = hosts[0]
+		}
+		f.Recommend(step.ReloadAdvice(v)...)
+		return []advice.Finding{f}
 	case len(unused) > 0:
 		return []advice.Finding{{Severity: advice.SeverityInfo,
 			Message: strings.Join(unused, "; ") + "; etcd reads this only if its data directory is empty",

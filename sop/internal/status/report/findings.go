@@ -19,6 +19,21 @@ type entry struct {
 	clientFile  string
 	// hasOwnRemedy is set if the Remedy is more than the advice to check again.
 	hasOwnRemedy bool
+
+	parts            []advice.Note // see advice.Finding
+	postgresClusters []string
+}
+
+// subjects returns notes that say what an entry is about.
+func (e entry) subjects() []advice.Note {
+	if len(e.parts) > 0 {
+		return e.parts
+	}
+	subject := advice.Note{Host: e.Host, Client: e.client}
+	if len(e.postgresClusters) == 1 {
+		subject.PostgresCluster = e.postgresClusters[0]
+	}
+	return []advice.Note{subject}
 }
 
 func entriesOf(found []diagnose.Diagnosed, v view.View, caller advice.Caller) (all []entry) {
@@ -30,6 +45,9 @@ func entriesOf(found []diagnose.Diagnosed, v view.View, caller advice.Caller) (a
 			client:       d.Client.Name,
 			clientFile:   d.Client.File,
 			hasOwnRemedy: len(d.Commands()) > 0 && d.Condition() == "",
+
+			parts:            d.Parts,
+			postgresClusters: d.PostgresClusters,
 		})
 	}
 	return all

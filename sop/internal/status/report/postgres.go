@@ -76,6 +76,21 @@ func postgresStatuses(v view.View) (all []PostgresStatus) {
 	return all
 }
 
+// otherClusters returns the names and the hosts of the inventory's clusters that are not among some.
+func otherClusters(v view.View, known []PostgresStatus) (others []PostgresStatus) {
+	for _, name := range step.PostgresClusters(v) {
+		if slices.ContainsFunc(known, func(s PostgresStatus) bool { return s.Name == name }) {
+			continue
+		}
+		s := PostgresStatus{Name: name}
+		for _, pg := range v.Wanted.PostgresOf(name) {
+			s.Hosts = append(s.Hosts, pg.Host)
+		}
+		others = append(others, s)
+	}
+	return others
+}
+
 // addPrimary adds what the instances are doing. The holder of the leader key is no primary for that reason.
 func (s *PostgresStatus) addPrimary(p health.PostgresView) {
 	s.primaries = p.Primaries()
@@ -191,15 +206,23 @@ func (s PostgresStatus) text() string {
 	return statusLine("", "PostgreSQL "+s.Name+": "+strings.Join(parts, "; "))
 }
 
-// postgresText has a line for each cluster. Of many, it leaves out the normal ones unless verbose is set.
-func (s Report) postgresText(verbose bool) string {
+// postgresText has a line for each cluster. Of many, it only counts the normal ones unless verbose is set.
+func (s Report) postgresText(verbose bool, alike alikeClusters) string {
 	var b strings.Builder
 	omitted := 0
 	for _, p := range s.Postgres {
-		if !verbose && len(s.Postgres) > view.ManyClusters && p.isNormal() {
+		isPlain := p.isNormal() && len(alike.others[p.Name]) == 0
+		switch {
+		case alike.isCounted[p.Name]:
+		case !verbose && len(s.Postgres) > view.ManyClusters && isPlain:
 			omitted++
-		} else {
-			b.WriteString(p.text())
+		default:
+			b.WriteString(p.text() + alike.othersText(p.Name))
+		}
+	}
+	for _, p := range s.uninspected {
+		if others := alike.othersText(p.Name); others != "" {
+			b.WriteString(statusLine("", "PostgreSQL "+p.Name+" on "+strings.Join(p.Hosts, ", ")+": its state is not known") + others)
 		}
 	}
 	if omitted > 0 {

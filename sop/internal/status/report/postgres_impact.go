@@ -11,8 +11,8 @@ import (
 )
 
 // postgresImpact says what an outage of etcd means for the databases, and what not to touch. It
-// has one text for all clusters that are in the same state.
-func postgresImpact(v view.View, clusters []PostgresStatus) (texts []string) {
+// has one note for all clusters that are in the same state.
+func postgresImpact(v view.View, clusters []PostgresStatus) (notes []advice.Note) {
 	if v.Linear || len(clusters) == 0 {
 		return nil
 	}
@@ -35,17 +35,21 @@ func postgresImpact(v view.View, clusters []PostgresStatus) (texts []string) {
 		names[impact], hasVIP = append(names[impact], s.Name), hasVIP || len(s.VIPHosts) > 0
 	}
 	for _, impact := range impacts {
-		texts = append(texts, "PostgreSQL "+clusterList(names[impact])+": "+impact)
+		note := advice.NewNote("PostgreSQL " + clusterList(names[impact]) + ": " + impact)
+		if len(names[impact]) == 1 {
+			note = note.In(names[impact][0])
+		}
+		notes = append(notes, note)
 	}
 	if len(impacts) > 0 {
 		for _, warning := range step.VIPOutageWarnings(v) {
-			texts = append(texts, advice.Say(warning).AsSentence().String())
+			notes = append(notes, advice.NewNote(advice.Say(warning).AsSentence().String()))
 		}
 	}
 	if hasVIP {
-		texts = append(texts, "Do not restart vip-manager while etcd is down: it removes the VIP until etcd answers.")
+		notes = append(notes, advice.NewNote("Do not restart vip-manager while etcd is down: it removes the VIP until etcd answers."))
 	}
-	return texts
+	return notes
 }
 
 func clusterList(names []string) string {

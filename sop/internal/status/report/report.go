@@ -50,6 +50,10 @@ type Report struct {
 	isLockedOut      bool // the members may serve others, but cannot be asked from the admin host
 	loginLacksQuorum bool // a member reports only that it has no leader
 
+	notes []advice.Note // those behind PostgresImpact
+	// uninspected are the PostgreSQL clusters of the inventory that Postgres lacks. They have only a name and hosts.
+	uninspected []PostgresStatus
+
 	entries []entry // one for each of the Diagnoses
 }
 
@@ -82,7 +86,9 @@ func ReportFor(v view.View, caller advice.Caller) Report {
 	s.isLockedOut = health.AdminHostLockedOut(v)
 	s.loginLacksQuorum = slices.ContainsFunc(view.MemberStates(v), view.MemberState.ReportsOnlyNoLeader)
 	s.Postgres = postgresStatuses(v)
-	s.PostgresImpact = postgresImpact(v, s.Postgres)
+	s.uninspected = otherClusters(v, s.Postgres)
+	s.notes = postgresImpact(v, s.Postgres)
+	s.PostgresImpact = advice.NoteStrings(s.notes)
 	unchecked := diagnose.UncheckedIn(v)
 	s.hosts, s.needRoot, s.hasHiddenClients = plan.HostNames(v), unchecked.NeedRoot, unchecked.HiddenClients
 	s.Unknown = slices.Concat(unchecked.NeedRoot, unchecked.Others)

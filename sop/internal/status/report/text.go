@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/status/diagnose"
 	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
@@ -16,7 +17,8 @@ import (
 func (s Report) Text() string { return s.format("", true, false) }
 
 // Format is Text after the place, which is PROD or LAB. Unless verbose is set, it does not list
-// what only root can read. With verbose, it keeps raw gRPC errors.
+// what only root can read, and shows only one of many PostgreSQL clusters that have the same trouble.
+// With verbose, it keeps raw gRPC errors.
 func (s Report) Format(place string, verbose bool) string { return s.format(place, verbose, verbose) }
 
 func (s Report) format(place string, listsAll, rawErrors bool) string {
@@ -24,9 +26,13 @@ func (s Report) format(place string, listsAll, rawErrors bool) string {
 	if s.ClusterID != "" {
 		head += " (" + s.ClusterID + ")"
 	}
+	var alike alikeClusters
+	if !listsAll {
+		alike = s.findAlikeClusters(s.currentEntries())
+	}
 	overview := statusLine("", head)
-	for _, text := range s.PostgresImpact {
-		overview += statusLine("", text)
+	for _, n := range alike.shownNotes(advice.NotesBehind(s.PostgresImpact, s.notes)) {
+		overview += statusLine("", n.String())
 	}
 	w := &findingWriter{
 		hosts:       s.hosts,
@@ -37,9 +43,10 @@ func (s Report) format(place string, listsAll, rawErrors bool) string {
 	if len(s.Copies) > 0 {
 		overview += "\n" + copyTable(s.Copies) + "\n"
 	}
-	overview += s.postgresText(listsAll) + s.snapshotText() + s.notesText(w, listsAll)
-	due := group(slices.DeleteFunc(s.currentEntries(), func(e entry) bool { return !e.NeedsAction() }))
-	blocks := []string{strings.TrimRight(overview, "\n") + "\n", w.format(due), s.quorumText() + s.nextText(due)}
+	overview += s.postgresText(listsAll, alike) + s.snapshotText() + s.notesText(w, listsAll, alike)
+	due := group(slices.DeleteFunc(alike.shownEntries(s.currentEntries()), func(e entry) bool { return !e.NeedsAction() }))
+	end := alike.closingText() + s.quorumText() + s.nextText(due)
+	blocks := []string{strings.TrimRight(overview, "\n") + "\n", w.format(due), end}
 	return strings.Join(slices.DeleteFunc(blocks, func(b string) bool { return b == "" }), "\n")
 }
 
@@ -59,7 +66,7 @@ func (s Report) snapshotText() string {
 }
 
 // notesText lists what needs no action.
-func (s Report) notesText(w *findingWriter, verbose bool) string {
+func (s Report) notesText(w *findingWriter, verbose bool, alike alikeClusters) string {
 	var b strings.Builder
 	list := func(mark string, notes []string) {
 		for _, note := range plan.MergeTexts(notes, s.hosts) {
@@ -69,7 +76,7 @@ func (s Report) notesText(w *findingWriter, verbose bool) string {
 	if s.Diagnoses == nil { // a Report that was stored by an older version
 		list("! ", s.Findings)
 	}
-	b.WriteString(w.format(group(slices.DeleteFunc(s.currentEntries(), entry.NeedsAction))))
+	b.WriteString(w.format(group(slices.DeleteFunc(alike.shownEntries(s.currentEntries()), entry.NeedsAction))))
 	list("- ", s.Warnings)
 	unknown := s.Unknown
 	if !verbose && len(s.needRoot) > 0 {
