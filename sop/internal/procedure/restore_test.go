@@ -417,19 +417,18 @@ func TestGiveUpARestore(t *testing.T) {
 		g.KillAt(g.Restore(time.Now()), "record the cluster ID")
 		restored := g.LookAtHosts()
 		require.Len(t, restored.LivingVoters(), 3, "the restored cluster serves")
-		require.NotNil(t, restored.Admin.Restoring)
+		require.False(t, restored.Admin.Restoring.Done)
 
 		g.Must(procedure.DestroyCluster{Stamp: fake.StampNow()})
-		v := g.LookAtHosts()
-		require.False(t, v.Exists())
-		require.Nil(t, v.Admin.Restoring, "no later run may continue the restore")
-		for _, s := range view.MemberStates(v) {
-			require.False(t, s.Unit.Runs(), s.Host)
-			require.Equal(t, view.DataMissing, s.Data, s.Host)
-			require.NotEmpty(t, view.HostOrZero(v, s.Host).Facts.Dirs[v.Spec(s.Host).DataDir].Aside, "%s keeps its data", s.Host)
+		require.True(t, g.Look().Admin.Restoring.Done, "no later run may continue the restore")
+		for _, h := range fake.Hosts[:3] {
+			m := g.World.Machines[h]
+			require.False(t, m.Unit().Runs(), h)
+			require.Empty(t, m.DirFacts("/data/etcd").Entries, h)
+			require.NotEmpty(t, m.DirFacts("/data/etcd").Aside, "%s keeps its data", h)
 		}
 
-		g.Must(g.Create())
+		g.UpWith()
 		require.NotEqual(t, restored.ClusterID(), g.Look().ClusterID(), "a new cluster has taken its place")
 	})
 }
