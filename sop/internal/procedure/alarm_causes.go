@@ -78,7 +78,7 @@ func checkQuotaRoomOn(v view.View, h string, l view.Look, quota int64) error {
 		}.Build()
 	case float64(l.DBSize) <= limit:
 		return nil
-	case float64(used) <= limit:
+	case float64(SizeAfterDefrag(v, l)) <= limit:
 		return plan.RefusalSpec{
 			Host: h,
 			Found: fmt.Sprintf("the database takes %s of the quota of %s, and %s of it is in use",
@@ -96,6 +96,14 @@ func checkQuotaRoomOn(v view.View, h string, l view.Look, quota int64) error {
 			"or raise etcd_quota_backend_bytes in the inventory and run %s",
 			advice.Compact(), defragEverything(), step.RollOutSettings(v)),
 	}.Build()
+}
+
+// defragRemainder is the unused space that a defragmentation may leave: etcd's next commits free a few pages again.
+const defragRemainder = 16 << 10
+
+// SizeAfterDefrag returns the size to which a defragmentation is sure to shrink a member's database.
+func SizeAfterDefrag(v view.View, l view.Look) int64 {
+	return min(l.DBSize, view.SizeInUse(v, l)+defragRemainder)
 }
 
 // QuotaOfMember returns the quota that a member reports, or else the one in its configuration

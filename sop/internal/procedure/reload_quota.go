@@ -46,9 +46,24 @@ func onlyNoSpace(v view.View) error {
 	return guard.NoAlarm().Holds(v)
 }
 
+// minUsefulQuota is the quota below which etcd's own records and free pages leave too little room to shrink anything.
+const minUsefulQuota = 1 << 20
+
+// HasTinyQuota reports whether only a larger quota can make room on a member.
+func HasTinyQuota(v view.View, l view.Look) bool {
+	quota := QuotaOfMember(v, l)
+	return quota > 0 && quota < minUsefulQuota
+}
+
 // LiveKeysAdvice says how to make room if compaction cannot.
 func LiveKeysAdvice(v view.View, l view.Look) string {
-	return fmt.Sprintf("The live keys alone fill the quota. Delete keys, or set etcd_quota_backend_bytes: "+
-		"%d in %s; status then gives the commands that roll it out (%s).",
-		2*max(l.DBSize, QuotaOfMember(v, l)), view.FilesWithVariables(v, varname.QuotaBackendBytes), step.RollOutSettings(v))
+	const etcdDefault = 2 << 30
+	problem := "The live keys alone fill the quota. Delete keys, or set"
+	quota := 2 * max(l.DBSize, QuotaOfMember(v, l))
+	if HasTinyQuota(v, l) {
+		problem = "The quota is too small for etcd; its unit is bytes. Set"
+		quota = max(quota, etcdDefault)
+	}
+	return fmt.Sprintf("%s etcd_quota_backend_bytes: %d in %s; status then gives the commands that roll it out (%s).",
+		problem, quota, view.FilesWithVariables(v, varname.QuotaBackendBytes), step.RollOutSettings(v))
 }

@@ -14,23 +14,24 @@ import (
 )
 
 // Shrink compacts the history but for keep revisions and defragments. It returns nothing
-// if that was done and the live keys alone are too large for a share of the quota.
+// if that was done and the live keys alone are too large for a share of the quota, or if that quota is tiny.
 func Shrink(v view.View, keep int64, share float64) (remedy []advice.Command, loses string) {
 	var compacted int64
-	fits := true
+	fits, isHopeless := true, false
 	for _, r := range census.ServingVoters(v) {
 		l := r.Report
 		quota := procedure.QuotaOfMember(v, l)
 		compacted = max(compacted, l.Compacted)
-		if quota != 0 && float64(view.SizeInUse(v, l)) > share*float64(quota) {
+		if quota != 0 && float64(procedure.SizeAfterDefrag(v, l)) > share*float64(quota) {
 			fits = false
+			isHopeless = isHopeless || procedure.HasTinyQuota(v, l)
 		}
 	}
 	defrag := advice.Run(advice.TargetDefrag).WithValue(advice.FlagLeast, "0")
 	switch {
 	case fits:
 		return []advice.Command{defrag}, ""
-	case v.Revision()-keep <= compacted+1:
+	case isHopeless, v.Revision()-keep <= compacted+1:
 		return nil, ""
 	}
 	compact := advice.Run(advice.TargetCompact).WithValue(advice.FlagKeep, fmt.Sprint(keep))
