@@ -38,6 +38,7 @@ type Command struct {
 
 	Host, Shell string
 	Input       string      // a file on the admin host that is the standard input of Shell on Host
+	Output      string      // a file on the admin host that gets the standard output of Shell on Host
 	OnSomeHosts bool        // Shell is for the hosts that the text around it names
 	Copy        *RemoteFile // instead of those: a file to fetch
 	Connects    bool        // the command on the admin host connects to a member

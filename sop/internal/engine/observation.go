@@ -151,7 +151,7 @@ func (r *run) firstSightOfMembers(ctx context.Context) (view.View, error) {
 // planScope has every host, and the members' costly answers.
 func (r *run) planScope(forReal bool) view.Scope {
 	_, isDestructive := plan.ProcedureAs[plan.Destructive](r.procedure)
-	return r.scope(r.subjects(), fact.EveryHost, fact.PeerLinks,
+	return r.scope(r.subjects(), fact.EveryHost, fact.PeerLinks, fact.ProxyMembers,
 		fact.If(forReal, fact.Hashes),
 		fact.If(isDestructive, fact.Dependents),
 		fact.If(forReal && len(subjectsOf(r.procedure)) > 0, fact.DiskLatency),

@@ -75,6 +75,10 @@ func planRules() []planRule {
 		apply:         withAPIServerWarning,
 		notInRollback: onlyWarns,
 	}, {
+		name:          "proxies",
+		apply:         withProxyWarnings,
+		notInRollback: onlyWarns,
+	}, {
 		name:          "disabled units",
 		apply:         forAnyProcedure(withDisabledUnitWarning),
 		notInRollback: onlyWarns,

@@ -41,6 +41,7 @@ type Machine struct {
 	Notes        []string // lines written to its system journal
 
 	Listeners map[int]string    // other programs, by port
+	proxies   map[int]*proxy    // those of them that forward to members
 	Programs  map[string]string // versions by path
 	Addrs     map[string]bool   // additional IP addresses
 	Callers   []string          // clients connected to its etcd

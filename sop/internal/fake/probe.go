@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/etcd/api/v3/authpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"github.com/etcdrill/etcdrill/internal/version"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/probe"
@@ -21,12 +22,22 @@ import (
 
 // Probe implements probe.Simulator. A member answers by the settings that it started with.
 func (h *Host) Probe(ctx context.Context, r probe.Request) probe.Result {
-	result := h.request(ctx, r)
+	result := withStage(h.request(ctx, r))
+	if result.Stage == probe.StageServerCert { // the probe goes on with its own CA
+		r.CA = ""
+		if next := withStage(h.request(ctx, r)); next.Outcome == probe.Rejected && next.Stage != result.Stage {
+			result.Further = []probe.Failure{next.Failure()}
+		}
+	}
+	return result
+}
+
+func withStage(result probe.Result) probe.Result {
 	says := func(text string) bool { return strings.Contains(result.Reason, text) }
 	switch {
 	case result.Outcome == probe.Unreachable:
 		result.Stage = probe.StageConnection
-	case result.Outcome != probe.Rejected:
+	case result.Outcome != probe.Rejected, result.Stage != "":
 	case result.KeyDenied:
 		result.Stage = probe.StageFiles
 	case says("does not look like"):
@@ -51,6 +62,14 @@ func (h *Host) request(ctx context.Context, r probe.Request) probe.Result {
 	}
 	m := h.m
 	defer m.W.Mu.Unlock()
+	result := h.answer(r)
+	files := map[string]host.File{r.CA: m.File(r.CA), r.Cert: m.File(r.Cert), r.Key: m.File(r.Key)}
+	result.Files = probe.DescribeFiles(r, files, result.Outcome)
+	return result
+}
+
+func (h *Host) answer(r probe.Request) probe.Result {
+	m := h.m
 	if h.Op.Plain {
 		key := host.Facts{Files: map[string]host.File{r.Key: {}}}
 		if r.Key != "" {
@@ -71,6 +90,9 @@ func (h *Host) request(ctx context.Context, r probe.Request) probe.Result {
 		return probe.Result{Outcome: probe.Unreachable, Link: probe.LinkFails, Reason: problem}
 	}
 	p := m.W.Machines[name].Proc
+	if proxy := m.W.Machines[name].proxies[Atoi(port)]; proxy != nil {
+		p = proxy.pick(m.W)
+	}
 	switch {
 	case r.API == probe.TCP:
 		return probe.Result{Outcome: probe.NotChecked, Link: probe.LinkWorks, Reason: "no request was sent"}
@@ -87,7 +109,53 @@ func (h *Host) request(ctx context.Context, r probe.Request) probe.Result {
 	if reason := m.rejection(r, p); reason != "" {
 		return probe.Result{Outcome: probe.Rejected, Link: probe.LinkWorks, Reason: reason, Denied: strings.HasPrefix(reason, "etcdserver: ")}
 	}
-	return probe.Result{Outcome: probe.Accepted, Link: probe.LinkWorks}
+	result := probe.Result{Outcome: probe.Accepted, Link: probe.LinkWorks, Origin: probe.Origin{Cluster: p.C.ID, Member: p.ID}}
+	if err := p.memberListDenial(r); err != nil {
+		result.Outcome, result.Stage, result.Reason = probe.Rejected, probe.StageMemberList, err.Error()
+	}
+	return result
+}
+
+// memberListDenial is for a client that may read its keys.
+func (p *Process) memberListDenial(r probe.Request) error {
+	release, user := version.Etcd(p.Version), p.C.Users[r.User]
+	isRoot := user != nil && slices.Contains(user.Roles, view.RootName)
+	switch {
+	case !p.C.Auth || !r.ListsMembers || r.API != probe.Gateway:
+		return nil
+	case r.ListsBeforeLogin && release.Has(version.ListsMembersAfterLogin):
+		return rpctypes.ErrUserEmpty
+	case !isRoot && release.Has(version.ListsMembersOnlyToRoot):
+		return rpctypes.ErrPermissionDenied
+	}
+	return nil
+}
+
+// A proxy forwards each connection to the next of its members that serves, as etcd's gateway does.
+type proxy struct {
+	hosts []string
+	turn  int
+}
+
+func (p *proxy) pick(w *world) *Process {
+	for range p.hosts {
+		p.turn++
+		if member := w.Machines[p.hosts[p.turn%len(p.hosts)]].Proc; member != nil && member.Ready {
+			return member
+		}
+	}
+	return nil
+}
+
+// RunProxy starts a proxy for the members on some hosts, or replaces the one on that port.
+func (m *Machine) RunProxy(port int, hosts ...string) {
+	m.W.Mu.Lock()
+	defer m.W.Mu.Unlock()
+	m.Listeners[port] = "proxy"
+	if m.proxies == nil {
+		m.proxies = map[int]*proxy{}
+	}
+	m.proxies[port] = &proxy{hosts: hosts}
 }
 
 // setting returns the value of a setting that the process started with, or "".
@@ -142,8 +210,7 @@ func (m *Machine) rejection(r probe.Request, p *Process) string {
 	case user == nil || user.Password != r.Password:
 		return rpctypes.ErrAuthFailed.Error()
 	}
-	onlyRootLists := r.ListsMembers && (p.Version == "3.6.9" || p.Version == "3.5.28")
-	if user == nil || !slices.Contains(user.Roles, view.RootName) && (onlyRootLists || !p.C.mayRead(user, r.Reads)) {
+	if user == nil || !slices.Contains(user.Roles, view.RootName) && !p.C.mayRead(user, r.Reads) {
 		return rpctypes.ErrPermissionDenied.Error()
 	}
 	return ""

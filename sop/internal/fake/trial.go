@@ -38,6 +38,9 @@ func (m *Machine) try(t host.Trial) host.Tried {
 	if slices.Contains(t.Args, pgdata.InspectionName) {
 		return m.inspectPostgres(t)
 	}
+	if slices.Contains(t.Args, clients.VersionTrialName) && m.Patroni != nil {
+		return host.Tried{Said: m.Patroni.Version + "\n"}
+	}
 	if slices.Contains(t.Args, clients.PatronictlTrialName) || slices.Contains(t.Args, clients.StrictTLSTrialName) {
 		return m.runPython(t)
 	}

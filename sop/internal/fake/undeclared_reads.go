@@ -37,6 +37,10 @@ var spoilers = map[string]func(v *view.View, h *view.HostView){
 		rejected.Outcome, rejected.Reason = probe.Rejected, "spoiled"
 		view.SetClientProbes(v, append(slices.Clip(view.ClientProbes(*v)), rejected))
 	},
+	"ProxyMembers": func(_ *view.View, h *view.HostView) {
+		spoiled := view.Route{ClientProbe: view.ClientProbe{Endpoint: "spoiled"}, LeadsHere: true}
+		view.HostExtrasOf(h).Routes = []view.Route{spoiled}
+	},
 	"Trial": func(_ *view.View, h *view.HostView) {
 		h.Facts.Trials = []host.Tried{{Status: 1, Said: "spoiled"}}
 	},

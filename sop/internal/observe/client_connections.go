@@ -55,6 +55,7 @@ func planConnections(v view.View, h view.HostView) (all []plannedProbe) {
 		for _, m := range v.LivingVoters() {
 			for _, url := range view.ReachableClientURLs(v, m) {
 				r := a.Request
+				r.ListsMembers = false // it depends on the login
 				if r.URL, r.User, r.Password = url, "", ""; r.API == "" || r.UsesTLS() && r.CA == "" {
 					r.API = probe.TCP // how the client talks to etcd is unknown
 				}

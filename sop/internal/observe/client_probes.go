@@ -10,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/dcs"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/probe"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -23,7 +24,7 @@ type plannedProbe struct {
 	assumed bool // the client's file cannot be read, so it may use another cluster or API
 }
 
-// ProbeClients returns v with the probes that the scope asks for. Requests go only to members.
+// ProbeClients returns v with the probes that the scope asks for.
 func (s *Observer) ProbeClients(ctx context.Context, v view.View, scope view.Scope) view.View {
 	if !view.ProbesClients(scope) {
 		return v
@@ -81,6 +82,9 @@ func (s *Observer) probeHost(ctx context.Context, v view.View, prober *probe.Pro
 		p := open[i]
 		p.Outcome, p.Reason, p.Link = result.Outcome, result.Reason, result.Link
 		p.Stage, p.Denied, p.KeyDenied = result.Stage, result.Denied, result.KeyDenied
+		p.Further = result.Further
+		p.Origin = result.Origin
+		p.Files = result.Files
 		p.CA, p.Cert, p.Key = p.request.CA, p.request.Cert, p.request.Key
 		switch {
 		case p.Outcome == probe.Accepted:
@@ -99,6 +103,9 @@ func ClientAccess(v view.View, h view.HostView, c clients.Client) (a clients.Acc
 	a = c.Access(h.Facts)
 	if c.Kind == clients.VIPManager && vipManagerUsesV2(h) {
 		a.Request.API = probe.V2
+	}
+	if installed := view.HostExtrasOf(&h).InstalledPatronis[c.Path]; installed != "" {
+		a.Request.ListsBeforeLogin = a.Discovers && !dcs.Member{Version: installed}.LogsIn()
 	}
 	if view.CheckReadableIn(h.Name, h.Facts, c.Files(h.Facts)...) == nil {
 		a.Request.Anonymous = view.CheckReadableIn(h.Name, h.Facts, h.Facts.Units[c.Unit].EnvFiles...) != nil
@@ -120,36 +127,62 @@ func vipManagerUsesV2(h view.HostView) bool {
 	return false
 }
 
-// planProbes returns the probes of one client; none if it lists no member of this cluster.
+// planProbes returns the probes of one client; none if it does not use this cluster.
 func planProbes(v view.View, h view.HostView, c clients.Client, scope view.Scope) (all []plannedProbe) {
 	if c.Kind == clients.Other || !view.ProbesClient(scope, h.Name, c.Kind) {
 		return nil
 	}
 	a, assumed := ClientAccess(v, h, c)
-	if !slices.ContainsFunc(v.Members, func(m view.Member) bool { return plan.ListsMember(v, a.Endpoints, h.Name, m) }) {
+	switch {
+	case listsAnyMember(v, h.Name, a.Endpoints):
+	case !view.IsBehindProxy(h, c.Path):
 		return nil
+	case view.ProbesMember(scope, ""): // a proxy may lead to any member
+		all = planProxyProbes(v, h, c, a)
 	}
 	for _, m := range v.Voters() {
 		if !view.ProbesMember(scope, v.HostOf(m)) {
 			continue
 		}
 		for _, url := range urlsUsedFor(v, h.Name, a, m) {
-			p := plannedProbe{request: a.Request, member: m, assumed: assumed, ClientProbe: view.ClientProbe{Host: h.Name, Kind: c.Kind, File: c.Path,
-				API: a.Request.API, Idle: isIdle(h, c), Discovers: a.Request.ListsMembers, Endpoint: url, MemberHost: v.HostOf(m), Outcome: probe.NotChecked}}
-			switch p.request.URL = url; {
-			case a.Unknown != nil:
-				p.Reason = a.Unknown.Error()
-			case !v.Alive(m):
-				p.Reason = "the member does not answer"
-			case !v.Linear:
-				p.Reason = "the cluster has no quorum"
-			default:
-				p.Outcome = ""
+			p := planProbe(v, h, c, a, url)
+			p.member = m
+			p.MemberHost = v.HostOf(m)
+			p.assumed = assumed
+			if a.Unknown == nil && !v.Alive(m) {
+				p.Outcome, p.Reason = probe.NotChecked, "the member does not answer"
 			}
 			all = append(all, p)
 		}
 	}
 	return all
+}
+
+func listsAnyMember(v view.View, on string, endpoints []string) bool {
+	return slices.ContainsFunc(v.Members, func(m view.Member) bool { return plan.ListsMember(v, endpoints, on, m) })
+}
+
+// planProxyProbes returns a probe for each endpoint of a client that lists no member.
+func planProxyProbes(v view.View, h view.HostView, c clients.Client, a clients.Access) (all []plannedProbe) {
+	a.Request.ThroughProxy = true
+	for _, endpoint := range a.Endpoints {
+		all = append(all, planProbe(v, h, c, a, a.URL(endpoint)))
+	}
+	return all
+}
+
+func planProbe(v view.View, h view.HostView, c clients.Client, a clients.Access, url string) plannedProbe {
+	p := plannedProbe{request: a.Request, ClientProbe: view.ClientProbe{
+		Host: h.Name, Kind: c.Kind, File: c.Path, API: a.Request.API, Idle: isIdle(h, c), Discovers: a.Discovers, Endpoint: url,
+	}}
+	p.request.URL = url
+	switch {
+	case a.Unknown != nil:
+		p.Outcome, p.Reason = probe.NotChecked, a.Unknown.Error()
+	case !v.Linear:
+		p.Outcome, p.Reason = probe.NotChecked, "the cluster has no quorum"
+	}
+	return p
 }
 
 // urlsUsedFor returns the URLs at which a client on a host uses a member.
@@ -159,7 +192,7 @@ func urlsUsedFor(v view.View, on string, a clients.Access, m view.Member) (urls 
 			urls = append(urls, a.URL(e))
 		}
 	}
-	if advertised := view.ReachableClientURLs(v, m); a.Request.ListsMembers && len(advertised) > 0 && !config.MeetsCluster(urls, advertised) {
+	if advertised := view.ReachableClientURLs(v, m); a.Discovers && len(advertised) > 0 && !config.MeetsCluster(urls, advertised) {
 		urls = append(urls, advertised[0])
 	}
 	return urls

@@ -84,6 +84,7 @@ func findClients(ctx context.Context, on host.Host, h view.HostView, v view.View
 	known := view.HostOrZero(last, h.Name)
 	search := needsClientSearch(scope, known)
 	view.HostExtrasOf(&h).FoundClients = view.HostExtrasOf(&known).FoundClients
+	view.HostExtrasOf(&h).Routes = view.HostExtrasOf(&known).Routes
 	if !search && view.HasPostgres(h) {
 		h.Facts.Processes = clients.KeepProcesses(h.Facts, known.Facts)
 	}

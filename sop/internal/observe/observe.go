@@ -206,6 +206,7 @@ func (o *observation) readWhatTheAnswersName(ctx context.Context) {
 	o.readRecovery(ctx, &o.v, o.scope, o.last)
 	o.observeCerts(ctx, &o.v, o.scope, o.last)
 	o.probeConnections(ctx, &o.v, o.scope)
+	o.traceRoutes(ctx, &o.v, o.scope, o.last)
 }
 
 // completeMembers tries the clients' logins, and relates the members' new answers to their earlier ones.

@@ -3,8 +3,10 @@ package observe
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/etcdrill/etcdrill/internal/servicelog"
+	"github.com/etcdrill/etcdrill/internal/version"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/probe"
@@ -72,6 +74,40 @@ func (s *Observer) runTrial(ctx context.Context, v view.View, name string, t hos
 		return host.Tried{Status: host.TrialImpossible}
 	}
 	return facts.Trials[0]
+}
+
+// ReadPatroniVersions adds HostExtras.InstalledPatronis if etcd lists its members only after a login. What counts
+// is the version that starts next, and a Patroni that cannot list the members never gets to report its own.
+func (s *Observer) ReadPatroniVersions(ctx context.Context, v view.View) view.View {
+	needsLogin := func(l view.Look) bool { return version.Etcd(l.Version).IsKnownToHave(version.ListsMembersAfterLogin) }
+	if isEnabled, _ := view.AuthEnabled(v); !isEnabled || !v.Linear || !slices.ContainsFunc(v.Looks, needsLogin) {
+		return v
+	}
+	hosts := slices.Clone(v.Hosts)
+	s.ForEachHost(ctx, len(hosts), func(n int) {
+		versions := map[string]string{}
+		for _, i := range view.PatroniInstances(hosts[n]) {
+			if hosts[n].Reachable() && i.Unreadable == nil && !isIdle(hosts[n], i.Client) {
+				versions[i.Path] = s.installedVersion(ctx, v, hosts[n], i)
+			}
+		}
+		view.HostExtrasOf(&hosts[n]).InstalledPatronis = versions
+	}, func(int) {})
+	v.Hosts = hosts
+	return v
+}
+
+// installedVersion takes the running version if that is new enough, or if the host cannot say more.
+func (s *Observer) installedVersion(ctx context.Context, v view.View, h view.HostView, i clients.PatroniInstance) string {
+	running, _ := view.InstanceStatus(v, h, i) // without an answer, it has no version
+	if running.LogsIn() {
+		return running.Version
+	}
+	tried := s.runTrial(ctx, v, h.Name, i.VersionTrial(h.Facts))
+	if installed, isVersion := version.Parse(strings.TrimSpace(tried.Said)); isVersion && tried.Status == 0 {
+		return installed.String()
+	}
+	return running.Version
 }
 
 // A TLSStrictness says whether the Patronis on a host verify certificates by OpenSSL's strict rules.

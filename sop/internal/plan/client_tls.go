@@ -4,7 +4,9 @@ import (
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/pki"
 )
 
 // A client's configuration file names the files with its trusted CAs and its certificate.
@@ -64,13 +66,8 @@ func KnownClients(v view.View) []ClientTLS {
 			if !f.Exists || f.Problem != "" {
 				continue
 			}
-			if own, _ := EndpointsIn(a.File, f.Content); !ListsThisCluster(v, name, a.File, f.Content) && !(IsMemberHost(v, name) && listsOnlyLoopback(v, name, own)) {
-				if s, _ := ListStatusOf(v, Refresh{Host: name, File: a.File, At: a.At}); s != ListOverridden {
-					continue
-				}
-			}
 			c, ok := ClientTLSOf(view.HostOrZero(v, name), a)
-			if !ok {
+			if !ok || !hasTLSWithMembers(v, c, a, facts.Files) {
 				continue
 			}
 			for _, p := range []*string{&c.CA, &c.Cert} {
@@ -82,6 +79,21 @@ func KnownClients(v view.View) []ClientTLS {
 		}
 	}
 	return all
+}
+
+// hasTLSWithMembers is false for a client of another cluster, and for one whose proxy has a CA of its own.
+func hasTLSWithMembers(v view.View, c ClientTLS, a Refresh, files map[string]host.File) bool {
+	content := files[c.From].Content
+	own, _ := EndpointsIn(a.File, content) // an invalid file lists nothing
+	usesOwnMember := IsMemberHost(v, c.Host) && listsOnlyLoopback(v, c.Host, own)
+	if usesOwnMember || ListsThisCluster(v, c.Host, a.File, content) {
+		return true
+	}
+	s, _ := ListStatusOf(v, Refresh{Host: c.Host, File: a.File, At: a.At})
+	if s == ListProxied {
+		return pki.HoldsCerts(files[c.CA].Content, v.Admin.Signer)
+	}
+	return s == ListOverridden
 }
 
 // A PEMFile is a certificate file on a host.

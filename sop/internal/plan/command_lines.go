@@ -28,6 +28,8 @@ func FormatCommand(c advice.Caller, v view.View, a advice.Command) string {
 		return copyCommand(c, v, *a.Copy)
 	case a.Input != "":
 		return FormatCommand(c, v, advice.RunOnHost(a.Host, a.Shell)) + " < " + shell.Quote(a.Input)
+	case a.Output != "":
+		return FormatCommand(c, v, advice.RunOnHost(a.Host, a.Shell)) + " > " + shell.Quote(a.Output)
 	case a.Connects && c.Embedded:
 		return "# with lab:exec: " + a.Shell
 	case a.OnSomeHosts && c.Embedded:

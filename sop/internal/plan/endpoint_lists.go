@@ -70,6 +70,7 @@ const (
 	ListAbsent      listStatus = iota // no file, or the host was not observed
 	ListForeign                       // lists another cluster, or no endpoints
 	listLocalOnly                     // lists only the member on its own host; not changed
+	ListProxied                       // lists no member, and reaches this cluster through a proxy; not changed
 	ListOverridden                    // an acceptable override lists this cluster; not changed
 	ListEditable                      // lists this cluster, and can be edited
 	ListNotEditable                   // lists or may list this cluster, but cannot be edited
@@ -83,6 +84,9 @@ func ListStatusOf(v view.View, a Refresh) (listStatus, error) {
 	}
 	if why := view.CheckReadableIn(a.Host, facts, append(slices.Clone(facts.Units[ClientUnit(v, a)].EnvFiles), RefreshPath(a))...); why != nil {
 		return ListNotEditable, why
+	}
+	if view.IsBehindProxy(view.HostOrZero(v, a.Host), RefreshPath(a)) {
+		return ListProxied, nil
 	}
 	f := facts.Files[RefreshPath(a)]
 	if o, found := FindOverride(view.HostOrZero(v, a.Host), RefreshPath(a)); found {

@@ -337,6 +337,10 @@ func patronisLogIn(v view.View, logins []plan.ClientCredentials, with version.Ve
 	if !needsLogin && !with.Has(version.RewordsAuthNotEnabled) {
 		return nil
 	}
+	listsOnlyToRoot := func(l view.Look) bool { return version.Etcd(l.Version).IsKnownToHave(version.ListsMembersOnlyToRoot) }
+	if authEnabled && slices.ContainsFunc(v.Looks, listsOnlyToRoot) {
+		return nil // no Patroni can start, and so show its version, until etcd has another release
+	}
 	var all []plan.Safeguard
 	for _, c := range logins {
 		isPatroni := c.Path == view.PatroniClient(view.HostOrZero(v, c.Host)).Path

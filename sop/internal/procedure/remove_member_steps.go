@@ -30,6 +30,9 @@ func removeLearner(v view.View, m view.Member) plan.Step {
 func removeVoter(v view.View, m view.Member, to []string, more ...plan.Safeguard) []plan.Step {
 	h := v.HostOf(m)
 	needs := guard.MembershipSafeguards(h, othersAnswer(m.ID))
+	if len(view.Proxies(v)) > 0 {
+		needs = append(needs, step.ProxiesKnowAnother(m.ID))
+	}
 	needs = append(needs, more...)
 	if len(v.Wanted.Postgres) > 0 {
 		needs = append(needs, step.PatroniKnowsAnother(m.ID, v.IDs()))

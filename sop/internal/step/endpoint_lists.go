@@ -8,7 +8,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
-	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -177,17 +176,14 @@ func (r *EndpointUpdate) include(v view.View, a plan.Refresh) bool {
 	return false
 }
 
-// unfollowedSettings names the settings because of which it is not enough to update a Patroni's list. A proxy in
-// a list that is updated is a member.
+// unfollowedSettings names the settings because of which it is not enough to update a Patroni's list.
 func unfollowedSettings(v view.View, a plan.Refresh) (warnings []string) {
 	if a.File != view.PatroniConf {
 		return nil
 	}
 	h := view.HostOrZero(v, a.Host)
 	for _, key := range plan.ClientReading(h, plan.RefreshPath(a)).Patroni(h.Facts).Unfollowed {
-		if key.Name != clients.ProxyKey {
-			warnings = append(warnings, fmt.Sprintf("Patroni on %s has the setting %s: %s", a.Host, key.Name, key.Consequence))
-		}
+		warnings = append(warnings, fmt.Sprintf("Patroni on %s has the setting %s: %s", a.Host, key.Name, key.Consequence))
 	}
 	return warnings
 }

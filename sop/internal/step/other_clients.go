@@ -11,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/probe"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -65,7 +66,7 @@ func ListsWithoutMember(v view.View) (all []advice.Finding) {
 		for _, c := range view.HostExtrasOf(&h).FoundClients {
 			endpoints := plan.ClientEndpoints(h, c)
 			isListed := func(m view.Member) bool { return plan.ListsMember(v, endpoints, h.Name, m) }
-			if len(endpoints) == 0 || slices.ContainsFunc(v.Members, isListed) {
+			if len(endpoints) == 0 || slices.ContainsFunc(v.Members, isListed) || view.IsBehindProxy(h, c.Path) {
 				continue
 			}
 			if slices.Contains(v.Admin.Debts, h.Name) || config.MeetsCluster(endpoints, elsewhere()) {
@@ -74,7 +75,7 @@ func ListsWithoutMember(v view.View) (all []advice.Finding) {
 			f := advice.Finding{Host: h.Name, Message: fmt.Sprintf("%s on %s lists no current member", c.Path, h.Name)}
 			f.Client.File = c.Path
 			if c.Kind != clients.Other { // in a file of unknown format, a password can look like an endpoint
-				f.Message += ", only " + strings.Join(endpoints, ", ")
+				f.Message += ", only " + strings.Join(endpoints, ", ") + describeRoutes(view.RoutesOf(h, c.Path))
 			}
 			isIdle := h.Facts.Units[c.Unit].Enabled == "disabled" && !view.RunsClient(h, c) // it may have a sample file
 			isService := (c.Unit != "" && !isIdle) || c == view.PatroniClient(h)
@@ -86,14 +87,31 @@ func ListsWithoutMember(v view.View) (all []advice.Finding) {
 				f.Severity = advice.SeverityInfo
 				fallthrough
 			default:
-				f.Instruct(fmt.Sprintf("If this client uses this cluster and no proxy, "+
-					"put one of %s in its list.", strings.Join(v.VoterURLs(), ",")))
+				f.Instruct(fmt.Sprintf("If this client uses this cluster, "+
+					"put one of %s in its list, or in that of its proxy.", strings.Join(v.VoterURLs(), ",")))
 				f.Add("Then run %s", advice.ReloadConfig())
 			}
 			all = append(all, f)
 		}
 	}
 	return all
+}
+
+// describeRoutes says what has come of the first request of a client that does not reach this cluster.
+func describeRoutes(routes []view.Route) string {
+	if len(routes) == 0 {
+		return ""
+	}
+	switch r := routes[0]; {
+	case r.Origin.Cluster != 0:
+		return "; another cluster answers there: " + view.ID(r.Origin.Cluster)
+	case r.Outcome == probe.Accepted:
+		return "; the answer from there has no cluster ID"
+	case r.Outcome == probe.NotChecked:
+		return "; where that leads was not checked: " + r.Reason
+	default:
+		return "; a request to " + r.Address() + " fails: " + r.Reason
+	}
 }
 
 // overrideHint says how to fix an override. The suggested list also has live members for a program

@@ -45,6 +45,7 @@ func PatroniHosts(v view.View) (names []string) {
 				return false
 			}
 			return plan.ListsThisCluster(v, h.Name, view.PatroniConf, h.Facts.Files[c.Path].Content) ||
+				view.IsBehindProxy(h, c.Path) ||
 				config.MeetsCluster(plan.ClientEndpoints(h, c), plan.KnownURLs(v, h.Name))
 		}) {
 			names = append(names, p.Host)
@@ -168,12 +169,14 @@ func ForcePatroniDiscovery(v view.View, h string, going []string) []plan.Step {
 func staticPatroniHosts(v view.View) (names []string) {
 	users := PatroniHosts(v)
 	for _, p := range v.Wanted.Postgres {
-		if !view.UnitRuns(v, p.Host, view.PatroniClient(view.HostOrZero(v, p.Host)).Unit) {
+		h := view.HostOrZero(v, p.Host)
+		if !view.UnitRuns(v, p.Host, view.PatroniClient(h).Unit) {
 			continue
 		}
 		start := health.PatroniStartOn(v, p.Host)
 		isListed := func(m view.Member) bool { return plan.ListsMember(v, start.Endpoints, p.Host, m) }
-		ours := slices.Contains(users, p.Host) || slices.ContainsFunc(v.Members, isListed)
+		listsMembersNow := slices.Contains(users, p.Host) && !view.IsBehindProxy(h, view.PatroniClient(h).Path)
+		ours := listsMembersNow || slices.ContainsFunc(v.Members, isListed)
 		if start.UseProxies && ours {
 			names = append(names, p.Host)
 		}

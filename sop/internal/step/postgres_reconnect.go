@@ -361,7 +361,7 @@ func listsLiveVoter(h string) plan.Safeguard {
 			return err
 		}
 		endpoints := plan.ClientEndpoints(hv, c)
-		if hasLiveVoter(v, h, endpoints) {
+		if hasLiveVoter(v, h, endpoints) || view.IsBehindProxy(hv, c.Path) {
 			return nil
 		}
 		return plan.RefusalSpec{

@@ -107,8 +107,9 @@ func hasConsentForRestart(v view.View, i recovery.Instance) bool {
 func listsNewMember(i recovery.Instance) plan.Safeguard {
 	s := enoughLiveEndpoints(plan.Refresh{Host: i.Host})
 	s.Holds = func(v view.View) error {
-		endpoints := plan.ClientEndpoints(view.HostOrZero(v, i.Host), i.Config.Client)
-		if hasLiveVoter(v, i.Host, endpoints) {
+		h := view.HostOrZero(v, i.Host)
+		endpoints := plan.ClientEndpoints(h, i.Config.Client)
+		if hasLiveVoter(v, i.Host, endpoints) || view.IsBehindProxy(h, i.Config.Path) {
 			return nil
 		}
 		return plan.RefusalSpec{

@@ -24,13 +24,21 @@ type ClientProbe struct {
 	CA, Cert, Key string // paths on the client's host
 
 	Endpoint   string // URL, as the client uses it
-	MemberHost string
+	MemberHost string // empty if the endpoint is no member's, such as that of a proxy
 
 	Outcome           probe.Outcome
 	Reason            string // empty if accepted
 	Stage             probe.Stage
 	Link              probe.Link
-	Denied, KeyDenied bool // see probe.Result
+	Denied, KeyDenied bool // see probe.Result, also for the following
+	Further           []probe.Failure
+	Origin            probe.Origin
+	Files             probe.TLSFiles
+}
+
+// Failures returns all reasons for a rejection.
+func (p ClientProbe) Failures() []probe.Failure {
+	return append([]probe.Failure{{Stage: p.Stage, Reason: p.Reason, Link: p.Link}}, p.Further...)
 }
 
 // Client names the client in a message.

@@ -74,6 +74,9 @@ type HostExtras struct {
 	LoggedIn          bool             // the Problem arose after the login: a program on the host failed
 	LastQuestion      host.Question    // the query of the observation at Taken
 	PacketFilters     []PacketFilter   // read only if a client cannot connect
+	Routes            []Route          // see observe.traceRoutes
+	// InstalledPatronis has the versions by the file of each Patroni. Only status reads them, and only if they matter.
+	InstalledPatronis map[string]string
 	// PatroniClusterReadAt is when Patroni's page /cluster was last read. Patroni contacts etcd to answer.
 	// PatroniLastLoop is its last contact that was not for that page, by the host's clock.
 	PatroniClusterReadAt, PatroniLastLoop time.Time
@@ -142,6 +145,8 @@ type ScopeExtras struct {
 	ReadsLiveScopes bool
 	// ReadsPausedScopes adds PausedScopes, even if no PostgreSQL host is known.
 	ReadsPausedScopes bool
+	// SamplesProxies adds Route.Members.
+	SamplesProxies bool
 	// AllowsSlowMembers gives the members more time to answer.
 	AllowsSlowMembers bool
 }

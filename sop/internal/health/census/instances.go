@@ -167,6 +167,8 @@ func storeCell(v view.View, r Instance, otherClusters func() []string) Cell {
 		return absent(i.Store)
 	case NamesCluster(v, r.Host, endpoints):
 		return present("this etcd")
+	case view.IsBehindProxy(view.HostOrZero(v, r.Host), i.Path):
+		return present("this etcd, through " + list)
 	case config.MeetsCluster(endpoints, otherClusters()):
 		return absent("the etcd at " + list)
 	}

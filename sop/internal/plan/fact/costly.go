@@ -24,6 +24,7 @@ func AllCostly() []Costly {
 		{Name: "PeerLinks", IsIn: func(s view.Scope) bool { return s.Reach }},
 		{Name: "Handshakes", IsIn: func(s view.Scope) bool { return s.Shake }, NeedsWholeHost: true},
 		{Name: "VIPManagerProbes", IsIn: view.ProbesClients},
+		{Name: "ProxyMembers", IsIn: func(s view.Scope) bool { return view.ScopeExtrasOf(&s).SamplesProxies }},
 		{Name: "Hashes", IsIn: func(s view.Scope) bool { return s.Hash }},
 		{Name: "Trial", IsIn: func(s view.Scope) bool { return s.Try }, NeedsWholeHost: true},
 		{Name: "Dependents", IsIn: func(s view.Scope) bool { return s.Who }},
@@ -58,6 +59,9 @@ func Handshakes(s *view.Scope) { s.Shake = true }
 // VIPManagerProbes is the members' answers to the request of the vip-manager on the Host, or of
 // those on the other hosts if there is no Host.
 func VIPManagerProbes(s *view.Scope) { *s = view.ProbeVIPManagers(*s) }
+
+// ProxyMembers is the members that answer through each proxy of the clients.
+func ProxyMembers(s *view.Scope) { view.ScopeExtrasOf(s).SamplesProxies = true }
 
 // Hashes is the hash of each member's data.
 func Hashes(s *view.Scope) { s.Hash = true }

@@ -105,6 +105,7 @@ const (
 	PortUnused          = "port-unused"
 	StaleClients        = "stale-clients"
 	PatroniKnows        = "patroni-knows"
+	ProxyKnows          = "proxy-knows"
 	PostgresSound       = "postgres-sound"
 	VIPManagerVersion   = "vip-manager-version"
 	VIPManagerFile      = "vip-manager-file"

@@ -581,6 +581,13 @@ var topics = []struct {
 		Risk: "Patroni knows no remaining member until it is restarted: the primary is demoted, or runs on without " +
 			"etcd",
 	}, {
+		Name: "proxy-knows",
+		Checks: "refuses to remove a running member while a proxy or a load balancer of the clients may forward to no " +
+			"other. It sends a series of requests through the proxy, and another voter must answer one of them",
+		Risk:   "the clients behind the proxy lose etcd until its list has a member, and Patroni demotes its primary",
+		Reads:  []fact.Fact{fact.ProxyMembers},
+		ByHand: show.OnHost("ss -tn state established sport = :%s", show.ClientPort()),
+	}, {
 		Name: "postgres-sound",
 		Checks: "refuses to reload Patroni or to restart vip-manager if the PostgreSQL cluster has no leader, or if " +
 			"a Patroni does not see the leader key",

@@ -15,6 +15,7 @@ import (
 const (
 	PatronictlTrialName = "etcdrill-patronictl"
 	StrictTLSTrialName  = "etcdrill-strict-tls"
+	VersionTrialName    = "etcdrill-patroni-version"
 )
 
 // findPatroni begins both scripts. Root never runs a program that may belong to another user.
@@ -26,7 +27,7 @@ shift 3
 const patronictlScript = findPatroni + `case $patroni in *.py) suffix=.py ;; *) suffix= ;; esac
 exec "${patroni%/*}/patronictl$suffix" "$@" >/dev/null`
 
-const strictTLSScript = findPatroni + `read -r line <"$patroni"
+const pythonScript = findPatroni + `read -r line <"$patroni"
 case $line in '#!'*python*) exec ${line#??} -c "$1" ;; *) exit 127 ;; esac`
 
 // strictTLSProgram prints whether the TLS context that Patroni gets from urllib3 has OpenSSL's strict checks.
@@ -74,7 +75,7 @@ func (e EtcdAccess) urlLogin() string {
 
 // StrictTLSTrial returns a trial whose result IsStrictTLS reads.
 func (i PatroniInstance) StrictTLSTrial(facts host.Facts) host.Trial {
-	return i.trial(facts, strictTLSScript, StrictTLSTrialName, strictTLSProgram)
+	return i.trial(facts, pythonScript, StrictTLSTrialName, strictTLSProgram)
 }
 
 // IsStrictTLS reports whether a Patroni verifies certificates by OpenSSL's strict rules.
@@ -82,6 +83,14 @@ func IsStrictTLS(t host.Tried) (isStrict, isKnown bool) {
 	lines := strings.Split(strings.TrimSpace(t.Said), "\n")
 	answer := lines[len(lines)-1]
 	return answer == "strict", t.Status == 0 && slices.Contains([]string{"strict", "lenient"}, answer)
+}
+
+// versionProgram does not run Patroni's own program, which may be a wrapper that starts it whatever its arguments are.
+const versionProgram = `from patroni.version import __version__; print(__version__)`
+
+// VersionTrial returns a trial that prints the version of the installed Patroni.
+func (i PatroniInstance) VersionTrial(facts host.Facts) host.Trial {
+	return i.trial(facts, pythonScript, VersionTrialName, versionProgram)
 }
 
 // trial runs a script as the instance's user, in its directory and with its variables.

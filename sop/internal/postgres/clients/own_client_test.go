@@ -60,9 +60,9 @@ func TestTrialsUsePatronisInstallation(t *testing.T) {
 	}
 	require.Equal(t, host.Tried{Said: "argument"}, run(patronictlScript, "root", link))
 	require.Equal(t, 127, run(patronictlScript, "root", dir+"/missing").Status)
-	isStrict, isKnown := IsStrictTLS(run(strictTLSScript, "root", link))
+	isStrict, isKnown := IsStrictTLS(run(pythonScript, "root", link))
 	require.True(t, isStrict && isKnown)
-	_, isKnown = IsStrictTLS(run(strictTLSScript, "root", dir+"/patronictl"))
+	_, isKnown = IsStrictTLS(run(pythonScript, "root", dir+"/patronictl"))
 	require.False(t, isKnown, "a shell script")
 	_, isKnown = IsStrictTLS(host.Tried{Said: "something else"})
 	require.False(t, isKnown)

@@ -59,9 +59,6 @@ func (k patroniKey) forCtl() patroniKey {
 	return k
 }
 
-// ProxyKey is followed if the proxy is a member.
-const ProxyKey = "etcd3.proxy"
-
 // The notes that several keys share.
 const (
 	usesDNS     = "etcdrill neither reads nor changes SRV records, so keep them in step with the members yourself"
@@ -90,8 +87,8 @@ var patroniKeys = []patroniKey{
 	follow("etcd3.hosts", "ETCD3_HOSTS", "the endpoints, which are probed and updated").as(listValue),
 	follow("etcd3.port", "ETCD3_PORT", "the default port in `hosts`; it replaces the port in `host`").as(numberValue),
 	follow("etcd3.url", "ETCD3_URL", "one endpoint; it replaces `hosts`, `host`, `protocol` and the login"),
-	report(ProxyKey, "ETCD3_PROXY", "etcdrill sends no request through a proxy that is not a member, "+
-		"and does not update the proxy's own endpoints"),
+	follow("etcd3.proxy", "ETCD3_PROXY", "like `url` with `use_proxies`; the probe goes through the proxy, "+
+		"whose own list of members you update"),
 	report("etcd3.srv", "ETCD3_SRV", usesDNS),
 	report("etcd3.discovery_srv", "", usesDNS),
 	report("etcd3.srv_domain", "", usesDNS),

@@ -17,6 +17,7 @@ type Access struct {
 	Request   probe.Request // without a URL
 	Endpoints []string      // some may lack a scheme
 	TLS       bool          // for endpoints without a scheme
+	Discovers bool          // it goes on to use the URLs that the members advertise
 	// TriggerValue is the name of the leader for which a vip-manager takes the VIP; empty for its host's name.
 	TriggerValue string
 	// Unknown says why Request may not be the client's; nil if it is.
@@ -61,11 +62,11 @@ var storeAPIs = map[string]probe.API{"etcd3": probe.Gateway, "etcd": probe.V2}
 
 func (c Client) patroniAccess(facts host.Facts) Access {
 	i := c.Patroni(facts)
-	a := Access{Endpoints: i.Etcd.Endpoints, TLS: i.Etcd.TLS}
+	a := Access{Endpoints: i.Etcd.Endpoints, TLS: i.Etcd.TLS, Discovers: !i.Etcd.UseProxies}
 	a.Request = probe.Request{
 		API:          storeAPIs[i.Store],
 		Reads:        cmp.Or(i.Prefix, "/"), // patronictl needs no scope
-		ListsMembers: !i.Etcd.UseProxies,
+		ListsMembers: true,                  // with use_proxies too, once at its start
 		CA:           i.Etcd.CA,
 		Cert:         i.Etcd.Cert,
 		Key:          i.Etcd.Key,

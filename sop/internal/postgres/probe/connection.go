@@ -17,6 +17,7 @@ type connection struct {
 	raw     *watchedConn
 	timeout time.Duration
 	release func()
+	origin  Origin // of the last answer to a read
 }
 
 // connect opens a connection, with TLS unless config is nil. Release it even after an error.

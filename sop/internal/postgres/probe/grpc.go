@@ -37,8 +37,9 @@ func newGRPCSession(c *connection, r Request) (grpcSession, error) {
 }
 
 // rangeRequest counts the keys that a client reads. That needs the same permission as reading them.
-func rangeRequest(key string) *pb.RangeRequest {
-	r := &pb.RangeRequest{Key: []byte(key), Serializable: true, CountOnly: true}
+func rangeRequest(request Request) *pb.RangeRequest {
+	key := request.Reads
+	r := &pb.RangeRequest{Key: []byte(key), Serializable: !request.ThroughProxy, CountOnly: true}
 	if strings.HasSuffix(key, "/") {
 		r.RangeEnd = []byte(clientv3.GetPrefixRangeEnd(key))
 	}
@@ -51,7 +52,8 @@ func (s grpcSession) read(ctx context.Context, token string) error {
 	if token != "" {
 		ctx = metadata.AppendToOutgoingContext(ctx, rpctypes.TokenFieldNameGRPC, token)
 	}
-	_, err := pb.NewKVClient(s.client).Range(ctx, rangeRequest(s.request.Reads))
+	reply, err := pb.NewKVClient(s.client).Range(ctx, rangeRequest(s.request))
+	s.conn.origin = Origin{Cluster: reply.GetHeader().GetClusterId(), Member: reply.GetHeader().GetMemberId()}
 	return s.convert(err)
 }
 

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 )
 
@@ -18,15 +19,32 @@ type httpSession struct {
 }
 
 func (s httpSession) read(_ context.Context, token string) error {
-	r := rangeRequest(s.request.Reads)
-	_, err := s.post("/v3/kv/range", token, struct {
+	r := rangeRequest(s.request)
+	body, err := s.post("/v3/kv/range", token, struct {
 		Key          []byte `json:"key"`
 		RangeEnd     []byte `json:"range_end,omitempty"`
 		Serializable bool   `json:"serializable"`
 		CountOnly    bool   `json:"count_only"`
 	}{r.Key, r.RangeEnd, r.Serializable, r.CountOnly})
-	if err == nil && s.request.ListsMembers {
-		_, err = s.post("/v3/cluster/member/list", token, struct{}{})
+	var reply struct {
+		Header struct {
+			Cluster uint64 `json:"cluster_id,string"`
+			Member  uint64 `json:"member_id,string"`
+		}
+	}
+	if json.Unmarshal(body, &reply) == nil {
+		s.conn.origin = Origin(reply.Header)
+	}
+	return err
+}
+
+// A memberListError is etcd's denial of the member list.
+type memberListError struct{ error }
+
+func (s httpSession) listMembers(token string) error {
+	_, err := s.post("/v3/cluster/member/list", token, struct{}{})
+	if deniesAccess(err) {
+		return memberListError{err}
 	}
 	return err
 }
@@ -48,7 +66,7 @@ func (s httpSession) readV2() error {
 		if err != nil {
 			return err
 		}
-		if s.request.User != "" && !s.request.Anonymous {
+		if s.request.LogsIn() {
 			r.SetBasicAuth(s.request.User, s.request.Password)
 		}
 		_, err = s.do(r)
@@ -95,6 +113,9 @@ func (s httpSession) do(r *http.Request) ([]byte, error) {
 		return nil, s.conn.explain(err)
 	}
 	defer response.Body.Close()
+	if id, err := strconv.ParseUint(response.Header.Get("X-Etcd-Cluster-Id"), 16, 64); err == nil { // only the v2 API has it
+		s.conn.origin.Cluster = id
+	}
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxBody))
 	if err != nil || response.StatusCode == http.StatusOK {
 		return body, err

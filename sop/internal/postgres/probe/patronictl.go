@@ -18,6 +18,7 @@ var patronictlErrors = []struct {
 	{StageClientCert, regexp.MustCompile(`\] ((?:tlsv1\w*|sslv3|ssl/tls) alert [\w ]*(?:certificate|unknown ca)[\w ]*)`)},
 	{StageFiles, regexp.MustCompile(`\] ((?:ee key|ca key|ca md) too \w+|PEM lib|key values mismatch)`)},
 	{StageHandshake, regexp.MustCompile(`\[SSL: [A-Z0-9_]*(?:ALERT|CIPHER|PROTOCOL|VERSION)\w*\] ([^(\n]*)`)},
+	{StageMemberList, regexp.MustCompile(`Failed to get list of machines.*(etcdserver: permission denied)`)},
 	{StagePermission, regexp.MustCompile(`(etcdserver: permission denied)`)},
 	{StageLogin, regexp.MustCompile(`(etcdserver: (?:user name is empty|authentication failed[\w ,]*)|Username or password not set)`)},
 }

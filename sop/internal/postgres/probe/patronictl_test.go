@@ -44,6 +44,6 @@ func TestPatronictlResult(t *testing.T) {
 	} {
 		got, ran := PatronictlResult(c.tried, c.probed)
 		require.Equal(t, c.want, got, c.tried)
-		require.Equal(t, c.want != Result{}, ran, c.tried)
+		require.Equal(t, c.want.Outcome != "", ran, c.tried)
 	}
 }

@@ -31,6 +31,10 @@ type Request struct {
 	User, Password string
 	Reads          string // a key, or a prefix if it ends with a slash
 	ListsMembers   bool   // the client also reads the member list
+	// ListsBeforeLogin is set if it asks for that list first, and so without its login.
+	ListsBeforeLogin bool
+	// ThroughProxy is set if the URL is no member's. The read is then linearizable, so that no cache answers it.
+	ThroughProxy bool
 	// Anonymous is set if the client's certificate and login are unknown. The request is then
 	// made with the Prober's own certificate, and the client is at best not checked.
 	Anonymous bool
@@ -52,6 +56,9 @@ func (r Request) Address() string {
 
 // UsesTLS reports whether the URL has the scheme https.
 func (r Request) UsesTLS() bool { return strings.HasPrefix(r.URL, "https://") }
+
+// LogsIn reports whether the client sends a login. Patroni and vip-manager do so only with both its parts.
+func (r Request) LogsIn() bool { return r.User != "" && r.Password != "" && !r.Anonymous }
 
 // Handshake returns the request's connection. It has no files if that is not known to use TLS.
 func (r Request) Handshake() host.Handshake {
@@ -81,7 +88,24 @@ type Result struct {
 	Denied  bool // the member rejects the login, or its absence
 	// KeyDenied is set if the Opener may not read one of the TLS files. The client's open connections still work.
 	KeyDenied bool
+	// Further has the failures that would come next, once this one is repaired.
+	Further []Failure
+	Origin  Origin
+	Files   TLSFiles
 }
+
+// A Failure is one reason for which a member rejects a client.
+type Failure struct {
+	Stage  Stage
+	Reason string
+	Link   Link
+}
+
+// Failure returns the first failure of a result.
+func (r Result) Failure() Failure { return Failure{Stage: r.Stage, Reason: r.Reason, Link: r.Link} }
+
+// An Origin has the IDs of the etcd that has answered. An ID is zero if no answer had it.
+type Origin struct{ Cluster, Member uint64 }
 
 // A Stage is a part of a request that can fail.
 type Stage string
@@ -97,6 +121,7 @@ const (
 	StageAPI        Stage = "the API"
 	StageLogin      Stage = "the login"
 	StagePermission Stage = "the permissions"
+	StageMemberList Stage = "the member list"
 )
 
 // A Link says whether the client's connection works, including TLS, whatever becomes of its request.
@@ -126,7 +151,7 @@ type Prober struct {
 	// Timeout bounds each question to a host, and each request to a member.
 	Timeout time.Duration
 
-	logins sync.Map // *memberLogins by API and URL
+	logins sync.Map // *memberLogins by loginPlace
 }
 
 // Run makes the requests of the clients on one host, in parallel. It returns a result for each.
@@ -151,92 +176,12 @@ func (p *Prober) Run(ctx context.Context, h host.Host, requests []Request) []Res
 		case denials[i] != "":
 			results[i] = Result{Outcome: Rejected, Reason: denials[i], Stage: StageFiles, Link: LinkFails, KeyDenied: true}
 		default:
-			wg.Go(func() { results[i], silent[i] = p.try(ctx, from, r, files) })
+			wg.Go(func() { results[i], silent[i] = p.try(ctx, clientHost{h.Name(), from}, r, files) })
 		}
 	}
 	wg.Wait()
 	p.explainSilence(ctx, h, requests, results, silent)
 	return results
-}
-
-// try makes one request. silent is set if not a single byte came back.
-func (p *Prober) try(ctx context.Context, from Forwarder, r Request, files map[string]host.File) (result Result, silent bool) {
-	if problem := fileProblem(r, files); problem != "" {
-		return Result{Outcome: Rejected, Reason: problem, Stage: StageFiles, Link: LinkFails}, false
-	}
-	config, unknown, err := p.tlsConfig(r, files)
-	if err != nil {
-		return Result{Outcome: NotChecked, Reason: err.Error()}, false
-	}
-	if r.Anonymous = r.Anonymous || unknown != nil; r.Anonymous && r.API == GRPC {
-		return Result{Outcome: NotChecked, Reason: reasonOf(unknown)}, false // an observation already uses gRPC with that certificate
-	}
-	c, err := connect(ctx, from, r.Address(), config, p.Timeout)
-	defer c.release()
-	if err == nil {
-		err = p.converse(ctx, c, r)
-	}
-	result = classify(err)
-	switch {
-	case result.Outcome == Rejected && isUnverified(err) && (r.Anonymous || r.CA == ""):
-		result = Result{Outcome: NotChecked, Reason: "the member's certificate cannot be verified: " + result.Reason}
-	case r.Anonymous:
-		result = anonymousResult(r, err, result, unknown)
-	}
-	return result, result.Outcome == Unreachable && !c.received()
-}
-
-// A session is a connection on which one API is spoken. An empty token means no login.
-type session interface {
-	read(ctx context.Context, token string) error
-	login(ctx context.Context) (token string, err error)
-}
-
-// converse reads without a login first, which tests everything that depends on the connection.
-func (p *Prober) converse(ctx context.Context, c *connection, r Request) error {
-	var s session = httpSession{c, r}
-	switch r.API {
-	case V2:
-		return httpSession{c, r}.readV2()
-	case GRPC:
-		g, err := newGRPCSession(c, r)
-		if err != nil {
-			return err
-		}
-		defer g.client.Close()
-		s = g
-	}
-	err := s.read(ctx, "")
-	if r.User == "" || r.Anonymous || err != nil && !deniesAccess(err) {
-		return err
-	}
-	token, loginErr := p.token(ctx, s, r)
-	switch {
-	case isAuthDisabled(loginErr):
-		return nil
-	case loginErr != nil:
-		return loginErr
-	}
-	return s.read(ctx, token)
-}
-
-// memberLogins are the results of the logins at one member, by user and password.
-type memberLogins struct {
-	sync.Mutex
-	results map[[2]string]func() (string, error)
-}
-
-// token logs in once for all clients that share a user, and one user at a time, because a
-// login costs the member 50 ms of CPU time.
-func (p *Prober) token(ctx context.Context, s session, r Request) (string, error) {
-	stored, _ := p.logins.LoadOrStore(string(r.API)+r.URL, &memberLogins{results: map[[2]string]func() (string, error){}})
-	logins, key := stored.(*memberLogins), [2]string{r.User, r.Password}
-	logins.Lock()
-	defer logins.Unlock()
-	if logins.results[key] == nil {
-		logins.results[key] = sync.OnceValues(func() (string, error) { return s.login(ctx) })
-	}
-	return logins.results[key]()
 }
 
 // explainSilence lets the host itself connect to the addresses from which nothing came back.

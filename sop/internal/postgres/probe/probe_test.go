@@ -38,6 +38,8 @@ type clientHost struct {
 	handshake         string // the result of its own handshakes
 }
 
+func (clientHost) Name() string { return "db" }
+
 func (h clientHost) Look(_ context.Context, q host.Question) (host.Facts, error) {
 	f := host.Facts{Files: map[string]host.File{}, Dials: map[string]string{}}
 	for _, name := range q.Files {
@@ -70,8 +72,11 @@ func (h clientHost) DialContext(ctx context.Context, address string) (net.Conn, 
 	if h.forbidsForwarding {
 		return nil, errors.New("forwarding request failed")
 	}
-	return new(net.Dialer).DialContext(ctx, "tcp", address)
+	return new(net.Dialer).DialContext(ctx, "tcp", strings.Replace(address, otherHostName, "127.0.0.1", 1))
 }
+
+// otherHostName is a name of this machine that no certificate has.
+const otherHostName = "balancer.test"
 
 // issue writes a new CA and a certificate with a common name.
 func issue(t *testing.T) (files transport.TLSInfo, config *tls.Config) {
@@ -188,9 +193,58 @@ func TestProbesOfRealMembers(t *testing.T) {
 		})
 	}
 
+	t.Run("all reasons", func(t *testing.T) {
+		foreignCA := func(r *request) { r.CA = foreign.TrustedCAFile }
+		foreignCert := func(r *request) { r.Cert, r.Key = foreign.CertFile, foreign.KeyFile }
+		wrongPassword := func(r *request) { r.Password = "other" }
+		otherKeys := func(r *request) { r.Reads = "/other/" }
+		oldPatroni := func(r *request) { r.ListsBeforeLogin = true }
+		otherName := func(r *request) { r.URL = strings.Replace(r.URL, "127.0.0.1", otherHostName, 1) }
+		stagesOf := func(url string, changes ...func(*request)) (stages []probe.Stage) {
+			r := request{API: probe.Gateway, URL: url, CA: files.TrustedCAFile, Cert: files.CertFile, Key: files.KeyFile,
+				User: "pg", Password: "hush", Reads: "/pg/test/", ListsMembers: true}
+			for _, change := range changes {
+				change(&r)
+			}
+			p := probe.Prober{Timeout: 10 * time.Second, Own: func() (*tls.Config, error) { return own, nil }}
+			got := p.Run(t.Context(), clientHost{}, []request{r})[0]
+			if got.Outcome == accepted {
+				return nil
+			}
+			for _, f := range append([]probe.Failure{got.Failure()}, got.Further...) {
+				stages = append(stages, f.Stage)
+			}
+			return stages
+		}
+		type stages = []probe.Stage
+		const server, client, list = probe.StageServerCert, probe.StageClientCert, probe.StageMemberList
+		require.Equal(t, stages{server}, stagesOf(withAuth, foreignCA))
+		require.Equal(t, stages{server, client}, stagesOf(withAuth, foreignCA, foreignCert))
+		require.Equal(t, stages{server, client, probe.StageLogin}, stagesOf(withAuth, foreignCA, foreignCert, wrongPassword))
+		require.Equal(t, stages{client, client}, stagesOf(withCertAuth, foreignCert), "its issuer, and its common name")
+		require.Equal(t, stages{server, server}, stagesOf(withAuth, otherName, foreignCA, wrongPassword), "no login is sent")
+		require.Equal(t, stages{list}, stagesOf(withAuth, oldPatroni))
+		require.Equal(t, stages{probe.StagePermission, list}, stagesOf(withAuth, oldPatroni, otherKeys))
+		require.Empty(t, stagesOf(open, oldPatroni))
+	})
+
+	t.Run("origin", func(t *testing.T) {
+		r := request{API: probe.Gateway, URL: withAuth, CA: files.TrustedCAFile, Cert: files.CertFile, Key: files.KeyFile,
+			User: "pg", Password: "hush", Reads: "/pg/test/", ThroughProxy: true}
+		overGRPC, other := r, r
+		overGRPC.API = probe.GRPC
+		other.URL = open
+		got := (&probe.Prober{Timeout: 10 * time.Second}).Run(t.Context(), clientHost{}, []request{r, overGRPC, other})
+		require.NotZero(t, got[0].Origin.Member)
+		require.Equal(t, got[0].Origin, got[1].Origin)
+		require.NotEqual(t, got[0].Origin.Cluster, got[2].Origin.Cluster)
+	})
+
 	p := probe.Prober{Timeout: 10 * time.Second}
 	v2 := []request{{API: probe.V2, URL: open, CA: files.TrustedCAFile, Cert: files.CertFile, Key: files.KeyFile, Reads: "/pg/test/"}}
-	require.Equal(t, probe.Result{Outcome: rejected, Reason: "the member does not serve the v2 API (status 404)", Stage: probe.StageAPI, Link: probe.LinkWorks}, p.Run(t.Context(), clientHost{}, v2)[0])
+	noV2 := p.Run(t.Context(), clientHost{}, v2)[0]
+	require.Equal(t, rejected, noV2.Outcome)
+	require.Equal(t, probe.Failure{Reason: "the member does not serve the v2 API (status 404)", Stage: probe.StageAPI, Link: probe.LinkWorks}, noV2.Failure())
 	for problem, link := range map[string]probe.Link{"": probe.LinkWorks, "bad certificate": probe.LinkFails} {
 		got := p.Run(t.Context(), clientHost{forbidsForwarding: true, handshake: problem}, v2)[0]
 		require.Equal(t, notChecked, got.Outcome)

@@ -77,6 +77,7 @@ func isAlert(err error) bool {
 func classify(err error) Result {
 	response, fromHTTP := errors.AsType[*httpError](err)
 	_, fromEtcd := errors.AsType[etcdError](err)
+	_, isListDenied := errors.AsType[memberListError](err)
 	_, notTLS := errors.AsType[tls.RecordHeaderError](err)
 	rejectedAt := func(stage Stage, link Link) Result {
 		return Result{Outcome: Rejected, Reason: err.Error(), Stage: stage, Link: link, Denied: deniesAccess(err)}
@@ -92,6 +93,8 @@ func classify(err error) Result {
 		return rejectedAt(StageClientCert, LinkFails)
 	case fromHTTP:
 		return rejectedAt(response.stage(), LinkWorks)
+	case isListDenied:
+		return rejectedAt(StageMemberList, LinkWorks)
 	case isOneOf(err, rpctypes.ErrPermissionDenied):
 		return rejectedAt(StagePermission, LinkWorks)
 	case deniesAccess(err):

@@ -13,8 +13,10 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/etcd/certs"
 )
 
 // readTLSFiles reads the files that the requests name. They do not become part of a view. denials says
@@ -52,6 +54,29 @@ func (p *Prober) readTLSFiles(ctx context.Context, h host.Host, requests []Reque
 		}
 	}
 	return facts.Files, denials, err
+}
+
+// TLSFiles describes a client's TLS files. It has no key.
+type TLSFiles struct {
+	Newest    string // the file that has changed last
+	ChangedAt time.Time
+	// Chain and CAs are the certificates in its certificate file and in its CA file. Only a rejected client has them.
+	Chain, CAs []*x509.Certificate
+}
+
+// DescribeFiles describes the files that a request names.
+func DescribeFiles(r Request, files map[string]host.File, outcome Outcome) (d TLSFiles) {
+	for _, name := range []string{r.CA, r.Cert, r.Key} {
+		if changed := files[name].Changed; changed.After(d.ChangedAt) {
+			d.Newest = name
+			d.ChangedAt = changed
+		}
+	}
+	if outcome == Rejected {
+		d.Chain = certs.All(files[r.Cert].Content)
+		d.CAs = certs.All(files[r.CA].Content)
+	}
+	return d
 }
 
 // fileProblem says why the client cannot use its own TLS files, or returns "". If the host has none of

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -22,21 +23,32 @@ import (
 // A siteClient is a Patroni or a vip-manager on its host.
 type siteClient struct {
 	clients.Client
-	host view.HostView
-	row  census.Instance // zero for vip-manager
+	host    view.HostView
+	row     census.Instance // zero for vip-manager
+	results clientResults
 }
 
 // siteClients finds the clients of a View, and how to make them load their files.
 type siteClients struct {
-	view view.View
-	rows []census.Instance
+	view    view.View
+	rows    []census.Instance
+	results func() map[clientFile]clientResults
 }
 
-func clientsOf(v view.View) siteClients { return siteClients{v, census.Instances(v)} }
+func clientsOf(v view.View) siteClients {
+	results := sync.OnceValue(func() map[clientFile]clientResults {
+		byFile := map[clientFile]clientResults{}
+		for _, r := range probesByClient(v) {
+			byFile[fileOf(r[0])] = r
+		}
+		return byFile
+	})
+	return siteClients{view: v, rows: census.Instances(v), results: results}
+}
 
 // withFile returns the client that reads a file on a host.
 func (s siteClients) withFile(name, file string) siteClient {
-	c := siteClient{host: view.HostOrZero(s.view, name)}
+	c := siteClient{host: view.HostOrZero(s.view, name), results: s.results()[clientFile{name, file}]}
 	for _, found := range slices.Concat(view.HostExtrasOf(&c.host).FoundClients, startedClients(c.host)) {
 		if found.Path == file && c.Path == "" {
 			c.Client = found
@@ -60,6 +72,9 @@ func (c siteClient) changedFile() (file string, at time.Time) {
 		if !unit.Since.IsZero() && changed.After(unit.Since) && changed.After(at) {
 			file, at = name, changed
 		}
+	}
+	if tls := c.unloadedTLSFile(); tls.ChangedAt.After(at) {
+		return tls.Newest, tls.ChangedAt
 	}
 	return file, at
 }
@@ -128,6 +143,9 @@ type restart struct {
 
 // restartOf pauses a Patroni that can learn of a pause, so that its PostgreSQL keeps running.
 func (s siteClients) restartOf(c siteClient) (r restart) {
+	if s.restartMustWait(c) {
+		return restart{note: "Do not restart " + c.Kind.Title() + " yet: status advises that once the members accept its files."}
+	}
 	if c.Unit == "" {
 		return restart{note: "Restart it in the way in which it was started."}
 	}

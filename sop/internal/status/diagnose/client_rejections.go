@@ -24,11 +24,11 @@ type rejection struct {
 	client  siteClient
 	probe   view.ClientProbe
 	finding *advice.Finding
+	repair  *clientRepair
 }
 
-// explain gives the finding the cause and the advice for the stage at which the request has failed.
-func (r rejection) explain() {
-	var cause string
+// advise gives the finding the advice for the stage at which the request has failed.
+func (r rejection) advise() (cause string) {
 	switch p := r.probe; {
 	case p.KeyDenied:
 		cause = r.adviseFileAccess()
@@ -47,6 +47,11 @@ func (r rejection) explain() {
 		cause = r.adviseClientCert()
 	case p.Stage == probe.StageLogin, p.Stage == probe.StagePermission:
 		cause = r.adviseLogin()
+	case p.Stage == probe.StageMemberList:
+		cause = r.adviseMemberList()
+	case p.MemberHost == "" && p.API != probe.V2:
+		cause = "the proxy does not serve it"
+		r.adviseEdit("Make the proxy forward the %s to the members' client ports, or list the members in its place", p.API)
 	case p.API == probe.V2:
 		cause = r.adviseV3()
 	default:
@@ -54,17 +59,18 @@ func (r rejection) explain() {
 		r.adviseRollout("Patroni needs true for " + r.ofMember("enable-grpc-gateway") +
 			", and a certificate there that also allows client authentication")
 	}
-	request := "The request"
-	if r.probe.ByPatronictl {
-		request = "The request of Patroni's own client"
-	}
-	r.finding.Cause = request + " fails at " + string(r.probe.Stage) + ": " + cause + "."
+	return cause
 }
 
 func (r rejection) names() clients.SettingNames { return r.probe.Kind.SettingNames() }
 
+// memberHost takes any voter for a request through a proxy.
+func (r rejection) memberHost() string {
+	return cmp.Or(r.probe.MemberHost, r.site.view.HostOf(r.site.view.Voters()[0]))
+}
+
 func (r rejection) ofMember(key string) string {
-	return key + " in " + health.SettingFile(r.site.view, r.probe.MemberHost, key) + " on " + r.probe.MemberHost
+	return key + " in " + health.SettingFile(r.site.view, r.memberHost(), key) + " on " + r.memberHost()
 }
 
 // adviseEdit asks for an edit of the client's file, and makes the client load it.
@@ -78,11 +84,7 @@ func (r rejection) adviseEdit(format string, names ...any) {
 	r.restart()
 }
 
-func (r rejection) restart() {
-	if view.RunsClient(r.client.host, r.client.Client) || !r.probe.Idle {
-		r.site.restartOf(r.client).follow(r.finding)
-	}
-}
+func (r rejection) restart() { r.repair.needsRestart = true }
 
 // replaceTLSFile advises commands that change a TLS file. Patroni reads it for each connection.
 func (r rejection) replaceTLSFile(commands ...advice.Command) {
@@ -133,8 +135,13 @@ func (r rejection) adviseTrust() (cause string) {
 	hasReason := strings.Contains(p.Reason, bareVerifyFailure+":") || !strings.Contains(p.Reason, bareVerifyFailure)
 	mayBeUntrusted := view.HostFailedWith(p.Reason, view.FailedUntrusted) || !hasReason
 	missingIssuer := certs.MissingIssuer(v.Admin.Signer, v.Admin.CACert)
-	usesOtherName := view.HostOfURL(p.Endpoint) != view.HostOfURL(v.ClientURL(p.MemberHost))
+	usesOtherName := view.HostOfURL(p.Endpoint) != view.HostOfURL(v.ClientURL(r.memberHost()))
 	switch {
+	case view.HostFailedWith(p.Reason, view.FailedWrongName) && p.MemberHost == "":
+		f.Instruct("Add " + view.HostOfURL(p.Endpoint) + " to the certificate that the proxy presents. " +
+			"If it passes TLS through, those are the members': docs/tasks/certificates.md#add-a-name.")
+		f.Advise(advice.Do(advice.Run(advice.TargetRotateCerts)).OnlyIf("you have supplied such certificates for the members"))
+		return "it does not have the name of the proxy"
 	case view.HostFailedWith(p.Reason, view.FailedWrongName) && usesOtherName:
 		r.adviseEdit("%s on %s is not valid for %s. Put %s into %s", view.LayoutOn(v, p.MemberHost).Cert, p.MemberHost,
 			view.HostOfURL(p.Endpoint), view.WithoutScheme(v.ClientURL(p.MemberHost)), r.names().Endpoints)
@@ -145,8 +152,8 @@ func (r rejection) adviseTrust() (cause string) {
 		r.replaceTLSFile(editFile(p.Host, p.CA))
 	case view.HostFailedWith(p.Reason, view.FailedUntrusted) && p.CA != "" && view.IsOwnCAInUse(v):
 		f.Instruct(caFile + " needs the members' CA, with its root.")
-		add := advice.RunOnHost(p.Host, shell.Sprintf("{ echo; cat; } >> %s", p.CA))
-		add.Input = view.AdminExtrasOf(&v.Admin).PKIDir.CACertPath()
+		add := appendTo(plan.PEMFile{Host: p.Host, Path: p.CA}, adminCAFile(v))
+		r.repair.addsMembersCA = []advice.Command{add}
 		r.replaceTLSFile(add)
 	case p.ByPatronictl && slices.ContainsFunc(certs.Lineage(v.Admin.Signer, v.Admin.CACert), hasFlaw):
 		f.Instruct("The members' CA in " + caFile + " has to be replaced.")
@@ -156,39 +163,84 @@ func (r rejection) adviseTrust() (cause string) {
 	default:
 		f.Instruct(fmt.Sprintf("Check that %s has the CA of the members with its root, and that the clocks are right.", caFile))
 		f.Recommend(advice.Run(advice.TargetRotateCerts))
-		f.Advise(f.Remedy().OnlyIf("the fault is in " + view.LayoutOn(v, p.MemberHost).Cert + " on the members"))
+		f.Advise(f.Remedy().OnlyIf("the fault is in " + view.LayoutOn(v, r.memberHost()).Cert + " on the members"))
 	}
 	return "the client does not accept it"
 }
 
-// adviseClientCert installs a new pair beside the old one, which PostgreSQL may use too.
+// adviseClientCert names what is wrong with the client's certificate, and advises once for all such reasons.
 func (r rejection) adviseClientCert() (cause string) {
+	v, p := r.site.view, r.probe
+	var foreign *foreignCA
+	if p.Link != probe.LinkWorks {
+		foreign = foreignIssuer(v, p, r.memberHost())
+	}
+	switch {
+	case p.Cert == "":
+		cause = "the member requires one, and the client sends none"
+	case isAboutCommonName(p):
+		cause = "it has a common name, which etcd's HTTP gateway rejects while authentication is enabled"
+		r.finding.AddChoices(disableAuthChoice(v, "authentication is not needed"))
+	case foreign != nil:
+		cause = "it is from a CA that the members do not trust (" + foreign.name() + ")"
+	case r.hasExpiredCert():
+		cause = "it has expired"
+	default:
+		cause = "the member does not accept it"
+	}
+	if !r.repair.hasCertAdvice {
+		r.repair.hasCertAdvice = true
+		r.adviseOtherCert(foreign)
+	}
+	return cause
+}
+
+// isAboutCommonName is true for the only objection to a certificate that comes after the handshake.
+func isAboutCommonName(p view.ClientProbe) bool {
+	return p.Stage == probe.StageClientCert && p.Link == probe.LinkWorks
+}
+
+func (r rejection) hasExpiredCert() bool {
+	chain := r.probe.Files.Chain
+	return len(chain) > 0 && r.site.view.Taken.After(chain[0].NotAfter)
+}
+
+// adviseOtherCert installs a new pair beside the old one, which PostgreSQL may use too. If that needs a key that
+// is not here, the members can trust a foreign CA instead; offerTrust adds the commands for that.
+func (r rejection) adviseOtherCert(foreign *foreignCA) {
 	v, p, f := r.site.view, r.probe, r.finding
-	cause = "the member does not accept it"
 	check := fmt.Sprintf("%s (%s in %s) does not fit client-cert-auth and %s.",
 		p.Cert, r.names().Cert, p.File, r.ofMember("trusted-ca-file"))
 	if p.Cert == "" {
-		cause = "the member requires one, and the client sends none"
 		check = fmt.Sprintf("%s has no %s.", p.File, r.names().Cert)
 	}
+	hasCommonName := slices.ContainsFunc(r.client.results.reasons(), isAboutCommonName)
+	needsOnlyTrust := foreign != nil && !hasCommonName && !r.hasExpiredCert()
 	switch {
 	case p.Cert == "" && p.Key != "":
 		r.adviseEdit("The client's file has %s but no %s: look for a misspelt name. Set %[2]s to the certificate of %[3]s",
 			r.names().Key, r.names().Cert, p.Key)
-	case v.Admin.External || !view.IsOwnCAInUse(v):
-		r.adviseEdit("%s Have one issued without a common name, and set %s and %s", check, r.names().Cert, r.names().Key)
-	default:
+	case canIssueCertificates(v):
 		pair := path.Join(path.Dir(p.File), string(p.Kind)+"-etcd.pem")
 		owner := cmp.Or(r.client.row.Config.RunsAs, r.client.host.Facts.Files[p.File].Owner, "root")
-		f.Recommend(issueClientPair(v, p.Host, owner, pair)...)
+		f.Advise(advice.Do(issueClientPair(v, p.Host, owner, pair)...).Afterwards())
 		f.Instruct(fmt.Sprintf("%s In %s on the client's host, set both %s and %s to %s, which the commands create.",
 			check, p.File, r.names().Cert, r.names().Key, pair))
 		r.restart()
+		if needsOnlyTrust && foreign.position > 0 {
+			r.repair.untrustedCA = foreign
+		}
+	case needsOnlyTrust:
+		r.repair.untrustedCA = foreign
+		if foreign.position == 0 && len(foreign.additions(v)) > 0 {
+			f.Add("Save the certificate of " + foreign.name() + " as " + foreign.copy + ".")
+		}
+		f.Add("The commands make the members trust both CAs, so every certificate from that CA gets access to etcd.")
+	case hasCommonName:
+		r.adviseEdit("%s Have one issued without a common name, and set %s and %s", check, r.names().Cert, r.names().Key)
+	default:
+		r.adviseEdit("%s Have one issued by the members' CA, and set %s and %s", check, r.names().Cert, r.names().Key)
 	}
-	if isAfterHandshake := p.Link == probe.LinkWorks; isAfterHandshake {
-		f.AddChoices(disableAuthChoice(v, "authentication is not needed"))
-	}
-	return cause
 }
 
 // issueClientPair makes a file with a key and its certificate. That has no common name, which etcd's gateway rejects.

@@ -54,7 +54,8 @@ func Examine(ctx context.Context, s *observe.Observer) (view.View, error) {
 	if !running && v.Linear {
 		holder, running = s.RemoteRun(ctx)
 	}
-	v = s.ProbeClients(ctx, Investigate(ctx, s, v), view.ProbeClients(view.Scope{}))
+	v = s.ReadPatroniVersions(ctx, Investigate(ctx, s, v))
+	v = s.ProbeClients(ctx, v, view.ProbeClients(view.Scope{}))
 	v = readFirewalls(ctx, s, investigateClients(ctx, s, v))
 	v = s.MeasureProgress(ctx, readUnprovenInstances(ctx, s, v))
 	if !running { // one may have begun meanwhile
@@ -144,5 +145,5 @@ func investigateClients(ctx context.Context, s *observe.Observer, v view.View) v
 		}
 	}
 	v = withLoggedRejections(s.ReadServices(ctx, v, services))
-	return s.ReadScopes(ctx, v, prefixes)
+	return withFailedProxies(s.ReadScopes(ctx, v, prefixes))
 }

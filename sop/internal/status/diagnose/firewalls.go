@@ -18,7 +18,7 @@ func neededOpenings(v view.View) []guard.Opening {
 	var incoming, outgoing []guard.Opening
 	for _, r := range probesByClient(v) {
 		for _, p := range r.with(probe.Unreachable) {
-			if !r.isLockedOut(v) || p.Idle {
+			if !r.isLockedOut(v) || p.Idle || p.MemberHost == "" {
 				continue
 			}
 			port := view.EndpointPort(p.Endpoint)

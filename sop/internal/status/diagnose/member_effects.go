@@ -55,14 +55,8 @@ func (p pair) clientHasOwnFault(c siteClient) bool {
 		return t.wrongSetting != "" || (shown.Cause != "" && !shown.IsLogged)
 	}
 	hasWrongFile := c.row.File.IsAbsent() || c.row.PrefixDifference != "" || hasWrongEndpoints(p.view, c.host.Name, c.Path)
-	return hasWrongFile || slices.ContainsFunc(c.probes(p.view), isRejected) ||
+	return hasWrongFile || slices.ContainsFunc(c.results, isRejected) ||
 		slices.ContainsFunc(troubledClientsOf(p.view, p.effect.Finding), failsOnItsHost)
-}
-
-func (c siteClient) probes(v view.View) clientResults {
-	return slices.DeleteFunc(slices.Clone(view.ClientProbes(v)), func(p view.ClientProbe) bool {
-		return fileOf(p) != clientFile{c.host.Name, c.Path}
-	})
 }
 
 func hasFirstClusterVersion(v view.View) bool {
@@ -77,7 +71,7 @@ func (c siteClient) waitsForGateway() bool {
 // isCutOffWith reports whether neither a member nor a client on its host reaches the other members.
 func isCutOffWith(v view.View, member view.MemberState, c siteClient) bool {
 	reachesAnother := func(p view.ClientProbe) bool { return p.MemberHost != member.Host && p.Link == probe.LinkWorks }
-	return len(health.FailedPeerConnections(v, member.Host)) > 0 && !slices.ContainsFunc(c.probes(v), reachesAnother)
+	return len(health.FailedPeerConnections(v, member.Host)) > 0 && !slices.ContainsFunc(c.results, reachesAnother)
 }
 
 // dependsOn reports whether a client lists a member, and knows of none that serves.

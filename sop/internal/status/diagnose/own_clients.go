@@ -59,7 +59,7 @@ func withLoggedRejections(v view.View) view.View {
 		}
 		c := clientsOf(v).withFile(t.Host, t.client.Path)
 		changed, _ := c.changedFile()
-		wasTried := slices.ContainsFunc(c.probes(v), func(p view.ClientProbe) bool { return p.ByPatronictl })
+		wasTried := slices.ContainsFunc(c.results, func(p view.ClientProbe) bool { return p.ByPatronictl })
 		if changed != "" || wasTried || c.row.Key.IsPresent() {
 			continue
 		}

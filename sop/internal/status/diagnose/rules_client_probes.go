@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -86,14 +87,15 @@ func (r clientResults) isLockedOut(v view.View) bool {
 // unchecked returns the probes that were not made although their member serves.
 func (r clientResults) unchecked(v view.View) clientResults {
 	return slices.DeleteFunc(r.with(probe.NotChecked), func(p view.ClientProbe) bool {
-		return !v.Linear || !census.MemberOn(v, p.MemberHost).Alive
+		isDown := p.MemberHost != "" && !census.MemberOn(v, p.MemberHost).Alive
+		return !v.Linear || isDown
 	})
 }
 
 func (r clientResults) memberHosts() string {
 	var hosts []string
 	for _, p := range r {
-		hosts = append(hosts, p.MemberHost)
+		hosts = append(hosts, cmp.Or(p.MemberHost, view.WithoutScheme(p.Endpoint)))
 	}
 	slices.Sort(hosts)
 	return strings.Join(slices.Compact(hosts), ", ")
@@ -115,15 +117,24 @@ func (r clientResults) finding(failure string) advice.Finding {
 
 func clientsRejected(v view.View) (all []advice.Finding) {
 	site, stages := sync.OnceValue(func() siteClients { return clientsOf(v) }), map[clientFile]probe.Stage{}
+	repairs := map[clientFile]clientRepair{}
 	for _, r := range probesByClient(v) {
-		if rejected := r.with(probe.Rejected); len(rejected) > 0 {
-			f, p := rejected.finding("cannot use etcd on"), rejected[0]
-			rejection{site(), site().withFile(p.Host, p.File), p, &f}.explain()
-			all, stages[fileOf(p)] = append(all, withoutCommandsIfNote(f)), p.Stage
+		rejected := r.with(probe.Rejected)
+		if len(rejected) == 0 {
+			continue
 		}
+		f, file := rejected.finding("cannot use etcd on"), fileOf(rejected[0])
+		if r.failsOnlyAtStart(v) {
+			f = rejected.finding("works, but at its next start would get no member list from")
+			f.Severity = advice.SeverityWarning
+		}
+		repairs[file] = site().explainRejection(&f, r.reasons())
+		stages[file] = rejected[0].Stage
+		all = append(all, withoutCommandsIfNote(f))
 	}
 	if len(all) > 0 {
-		site().offerLogins(site().primariesFirst(all), stages)
+		offerTrust(v, site().primariesFirst(all), repairs)
+		site().offerLogins(all, stages)
 	}
 	return all
 }
@@ -158,7 +169,9 @@ func clientsCannotConnect(v view.View) (all []advice.Finding) {
 		if !r.isLockedOut(v) { // it fails over to another member
 			f.Severity = advice.SeverityInfo
 		}
-		if !explainByFirewall(&f, v, unreachable) {
+		if p.MemberHost == "" {
+			site().adviseProxy(&f, p)
+		} else if !explainByFirewall(&f, v, unreachable) {
 			site().restartOf(site().withFile(p.Host, p.File)).offer(&f, "you have corrected the endpoints")
 		}
 		all = append(all, withoutCommandsIfNote(f))
@@ -182,6 +195,8 @@ func accessByFile(v view.View) map[clientFile]etcdAccess {
 	all := map[clientFile]etcdAccess{}
 	for _, r := range probesByClient(v) {
 		switch file := (clientFile{r[0].Host, r[0].File}); {
+		case r.failsOnlyAtStart(v):
+			all[file] = accessWorks
 		case r.isLockedOut(v):
 			all[file] = accessFails
 		case len(r.with(probe.Accepted)) > 0:

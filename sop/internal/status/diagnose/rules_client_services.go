@@ -89,7 +89,8 @@ func checkClient(v view.View, h view.HostView, c clients.Client) (t troubledClie
 	} else {
 		pg, _ := v.Wanted.PostgresOn(h.Name)
 		access, isAssumed := observe.ClientAccess(v, h, c)
-		mayUseCluster = isAssumed || len(access.Endpoints) == 0 || census.NamesCluster(v, h.Name, access.Endpoints)
+		mayUseCluster = isAssumed || len(access.Endpoints) == 0 || census.NamesCluster(v, h.Name, access.Endpoints) ||
+			view.IsBehindProxy(h, c.Path)
 		t.wrongSetting = census.TriggerDifference(v, h, c)
 		if t.wrongSetting != "" || (c == plan.VIPManagerClient(h) && step.VIPHealthy(h.Name, pg.Cluster)(v) != nil) {
 			t.trouble = "may not keep the VIP on the leader"
@@ -208,8 +209,9 @@ func clientWarnings(v view.View, hosts []string) (lines []string) {
 // failingClientRule covers the failures of clients that have no rule of their own.
 func failingClientRule() Rule {
 	return Rule{ID: "client-fails", Severity: advice.SeverityError,
-		meaning: "Patroni or vip-manager has exited, is suspended, or does not work and logs errors.",
-		Cause:   advice.UnknownCause}
+		meaning: "Patroni or vip-manager has exited, is suspended, or does not work and logs errors. " +
+			"As a note, it also names a vip-manager that still runs with earlier TLS files.",
+		Cause: advice.UnknownCause}
 }
 
 // unexplainedClientFailures reports each client whose host shows a failure, unless a diagnosis has that evidence.
@@ -236,7 +238,7 @@ func unexplainedClientFailures(v view.View, known []Diagnosed) (all []advice.Fin
 		}
 		all = append(all, withoutCommandsIfNote(f))
 	}
-	return all
+	return append(all, unloadedTLSFiles(v, all)...)
 }
 
 func (s siteClients) failureFinding(t troubledClient) advice.Finding {

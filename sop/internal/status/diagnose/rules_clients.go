@@ -3,6 +3,7 @@ package diagnose
 import (
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
@@ -24,7 +25,7 @@ func clientRules() []Rule {
 		{ID: "endpoints-outdated", Severity: advice.SeverityWarning, detect: endpointsOutdated,
 			Cause: "A file lists endpoints that differ from the cluster's voters."},
 		{ID: "endpoints-without-member", Severity: advice.SeverityWarning, detect: listsWithoutMember,
-			Cause: "A client's file lists no current member. Unless it uses another cluster or a proxy, the client cannot reach etcd after its next start."},
+			Cause: "A client's file lists no current member, and no proxy that is known to lead to one. Unless it uses another cluster, the client cannot reach etcd after its next start."},
 		{ID: "addresses-outdated", Severity: advice.SeverityWarning, detect: outdatedAddresses,
 			Cause: "A host has a new address, and a setting of Patroni, PostgreSQL or vip-manager still has the old one."},
 		{ID: "former-host-unreachable", Severity: advice.SeverityInfo, detect: findingsOfTexts(view.UnreachableFormerHosts, ""),
@@ -71,9 +72,19 @@ func findingsOfNotes(notes func(view.View) []advice.Note, manual string) func(vi
 // listsWithoutMember adds etcdctl's environment on the members to the files of other clients. reloadConfig
 // leaves it alone if it lists no member, because it may then be meant for another cluster.
 func listsWithoutMember(v view.View) []advice.Finding {
-	all := slices.DeleteFunc(step.ListsWithoutMember(v), func(f advice.Finding) bool {
-		return hasWrongEndpoints(v, f.Host, f.Client.File) // that is an outage, which another rule reports
-	})
+	var all []advice.Finding
+	site := sync.OnceValue(func() siteClients { return clientsOf(v) })
+	for _, f := range step.ListsWithoutMember(v) {
+		c := site().withFile(f.Host, f.Client.File)
+		if c.results.isLockedOut(v) || hasWrongEndpoints(v, f.Host, f.Client.File) {
+			continue // that is an outage, which another rule reports
+		}
+		if c.worksThroughUncheckedProxy() {
+			f.Severity = advice.SeverityInfo
+			f.Instruct("Patroni has its key in this etcd, so its proxy works.")
+		}
+		all = append(all, f)
+	}
 	for _, r := range census.MembersWhere(v, census.Member.IsConsistent) {
 		file := view.HostOrZero(v, r.Host).Facts.Files[config.EnvPath]
 		env, _ := config.ParseClientEnv(file.Content) // one that cannot be read lists nothing

@@ -16,8 +16,7 @@ func unfollowedSettings(v view.View) (lines []string) {
 	hosts := map[clients.UnfollowedKey][]string{}
 	for _, r := range census.Instances(v) {
 		for _, key := range r.Config.Unfollowed {
-			isMemberAsProxy := key.Name == clients.ProxyKey && r.Store.IsPresent()
-			if !mayUseThisEtcd(r) || isMemberAsProxy {
+			if !mayUseThisEtcd(r) {
 				continue
 			}
 			if hosts[key] == nil {

@@ -16,7 +16,6 @@ func TestSettingsThatCannotBeFollowedAreReported(t *testing.T) {
 	name := fake.PgHosts[1]
 	for _, row := range []struct{ edited, inStatus, inRun string }{
 		{"etcd3:\n  srv: example.com", "has the setting etcd3.srv", "has the setting etcd3.srv"},
-		{"etcd3:\n  proxy: https://proxy:2379", "has the setting etcd3.proxy", "lists proxy:2379 and no member"},
 		{"etcd:", "has the setting etcd:", "uses etcd's v2 API"},
 		{"etcd3:\n  proxy: https://" + fake.Hosts[0] + ":2379", "", ""},
 	} {

@@ -10,7 +10,7 @@ import (
 )
 
 // patronisWithWrongEndpoints returns the Patronis that run, reach no etcd, and list no member of a known one.
-// No probe shows them, because requests go only to members.
+// No probe shows them, because a failed request does not say which cluster it was meant for.
 func patronisWithWrongEndpoints(v view.View) []census.Instance {
 	rows := instancesWith(v, census.NoConflict, census.NotListening)
 	return slices.DeleteFunc(rows, func(r census.Instance) bool {
