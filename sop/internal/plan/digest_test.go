@@ -2,6 +2,7 @@ package plan_test
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -50,55 +51,76 @@ func TestDigest(t *testing.T) {
 	require.Equal(t, pl(wait), reworded.Digest(view.View{}))
 }
 
-// The digest of a reviewed plan is unchanged when the plan is computed again later.
+// The digest of a reviewed plan is unchanged when the plan is computed again later. That holds also
+// for a review of the same steps without root, unless the dry run says otherwise.
 func TestDigestLater(t *testing.T) {
 	testenv.Slow(t)
-	yes := true
-	for name, p := range map[string]func(g *fake.Rig) plan.Procedure{
-		"createCluster": func(g *fake.Rig) plan.Procedure {
-			p := g.Create()
-			p.Clean = &yes
-			return p
-		},
-		"destroyCluster": func(*fake.Rig) plan.Procedure { return procedure.DestroyCluster{Stamp: fake.StampNow()} },
-		"removeMember": func(*fake.Rig) plan.Procedure {
-			return procedure.RemoveMember{Host: fake.Hosts[2], Stamp: fake.StampNow()}
-		},
-		"replaceMember": func(*fake.Rig) plan.Procedure {
-			return procedure.ReplaceMember{Old: fake.Hosts[2], New: fake.Hosts[3], Stamp: fake.StampNow()}
-		},
-		"migrate": func(*fake.Rig) plan.Procedure {
-			return procedure.Migrate{Hosts: fake.Hosts[2:5], Stamp: fake.StampNow()}
-		},
-		"restore": func(g *fake.Rig) plan.Procedure { return g.Restore(time.Now()) },
-		"rotateCerts -ca=trust": func(*fake.Rig) plan.Procedure {
-			return procedure.RotateAuthority{Stride: view.Trust, Stamp: fake.StampNow()}
-		},
-		"rotateCerts -ca=retire": func(*fake.Rig) plan.Procedure {
-			return procedure.RotateAuthority{Stride: view.Retire, Stamp: fake.StampNow()}
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			fake.InFakeTime(t, 3, func(g *fake.Rig) {
-				g.UpWith()
-				g.Lead(fake.Hosts[0])
-				switch name {
-				case "restore":
-					g.LoseQuorum()
-				case "rotateCerts -ca=retire":
-					g.Must(procedure.RotateAuthority{Stride: view.Trust, Stamp: fake.StampNow()})
-					g.Must(procedure.RotateAuthority{Stride: view.Sign, Stamp: fake.StampNow()})
+	t.Parallel()
+	for _, c := range fake.Sweeps() {
+		t.Run(c.Name, func(t *testing.T) {
+			fake.InFakeTime(t, c.Hosts, func(g *fake.Rig) {
+				c.Prepare(g)
+				g.Settle()
+				next := c.Procedure(g)
+				explain := func(op *fake.Operator) (plan.Plan, view.View, error) {
+					op.Runner.Waive = c.Waive
+					return op.Runner.Explain(context.Background(), next())
 				}
-				var digests []string
-				for range 2 {
-					plan, v, err := g.Operator().Runner.Explain(context.Background(), p(g))
-					require.NoError(t, err)
-					require.False(t, plan.Empty())
-					digests = append(digests, plan.Digest(v))
-					time.Sleep(time.Minute)
+				reviewed, v, err := explain(g.Operator())
+				require.NoError(t, err)
+				time.Sleep(2 * time.Second)
+				later, laterView, err := explain(g.Operator())
+				require.NoError(t, err)
+				require.Equal(t, reviewed.Digest(v), later.Digest(laterView))
+
+				plain, plainView, err := explain(g.Plain())
+				if err != nil || len(plain.Steps()) != len(reviewed.Steps()) {
+					return // it is another plan
 				}
-				require.Equal(t, digests[0], digests[1])
+				if summary := strings.Join(strings.Fields(plain.Summary(plainView)), " "); !strings.Contains(summary, "a value for -expect") {
+					require.Equal(t, reviewed.Digest(v), plain.Digest(plainView), "without root")
+				}
 			})
 		})
 	}
+}
+
+// An edit of the inventory after the review changes the digest, although the steps stay the same.
+func TestDigestCoversTheInventorysValues(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	newHost, oldHost := fake.Hosts[3], fake.Hosts[1]
+	add, rollOut := procedure.AddMember{Host: newHost}, fake.RollOut()
+	edits := []struct {
+		procedure       plan.Procedure
+		host, variable  string
+		reviewed, later string
+	}{
+		{add, newHost, "etcd_peer_port", "2380", "2480"},
+		{add, newHost, "etcd_port", "2379", "2479"},
+		{add, newHost, "etcd_member_name", "one", "other"},
+		{add, newHost, "etcd_data", "/data/one", "/data/other"},
+		{add, newHost, "etcd_election_timeout", "2000", "3000"},
+		{add, newHost, "cert_validity", "300d", "400d"},
+		{rollOut, oldHost, "etcd_election_timeout", "2000", "3000"},
+		{rollOut, oldHost, "etcd_peer_port", "2480", "2580"},
+		{rollOut, oldHost, "etcd_port", "2479", "2579"},
+	}
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		for _, e := range edits {
+			digestWith := func(value string) string {
+				if e.variable == "cert_validity" {
+					g.Ask(e.variable + ": " + value)
+				} else {
+					g.AskOf(e.host, e.variable+": "+value)
+				}
+				pl, v, err := g.Operator().Runner.Explain(context.Background(), e.procedure)
+				require.NoError(g.T, err)
+				require.False(g.T, pl.Empty())
+				return pl.Digest(v)
+			}
+			require.NotEqual(g.T, digestWith(e.reviewed), digestWith(e.later), "%s: %s", e.procedure, e.variable)
+		}
+	})
 }

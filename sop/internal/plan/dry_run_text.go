@@ -1,8 +1,6 @@
 package plan
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 	"slices"
 	"strings"
@@ -118,36 +116,6 @@ func (s markedStep) text(v view.View, edits *editReader) string {
 	return b.String()
 }
 
-// Digest identifies a plan: two plans with the same steps have the same digest. It does
-// not depend on which steps are already satisfied, since a rerun changes that, nor on the
-// timestamp in the names of data that is set aside. A built-in step counts by its ID, host,
-// safeguards and action, so rewording a title does not change the digest.
-func (p Plan) Digest(v view.View) string {
-	var b strings.Builder
-	fmt.Fprintln(&b, view.ID(v.ClusterID()))
-	for _, stage := range p.Stages {
-		fmt.Fprintln(&b)
-		for _, s := range stage.Steps {
-			if s.extras.OnlyIf != "" {
-				continue // a run that needs this exception has another plan than the reviewed one
-			}
-			name := string(s.ID)
-			if !s.ID.Known() { // only the title describes a user's own step
-				name += " " + s.Title
-			}
-			fmt.Fprintln(&b, s.Host, name, safeguardNames(s.Needs))
-			if s.Act != nil {
-				fmt.Fprintln(&b, s.Act.String())
-			}
-		}
-	}
-	text := b.String()
-	if p.Stamp != "" {
-		text = strings.ReplaceAll(text, p.Stamp, "STAMP")
-	}
-	return Digest(text)
-}
-
 func safeguardNames(needs []Safeguard) string {
 	var names []string
 	for _, s := range needs {
@@ -156,10 +124,4 @@ func safeguardNames(needs []Safeguard) string {
 		}
 	}
 	return strings.Join(names, ", ")
-}
-
-// Digest returns a short hash of text, for plan hashes and confirmation codes.
-func Digest(text string) string {
-	sum := sha256.Sum256([]byte(text))
-	return hex.EncodeToString(sum[:6])
 }

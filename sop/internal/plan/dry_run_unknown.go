@@ -53,7 +53,11 @@ func whatRootAdds(steps []markedStep, checks []failedCheck) string {
 	if names := safeguardsWith(checkNeedsRoot, checks); len(names) > 0 {
 		parts = append(parts, "the result of "+strings.Join(names, ", "))
 	}
-	changesDigest := func(s markedStep) bool { return s.extras.IsPlaceholder && s.extras.OnlyIf == "" }
+	lacksRoot := len(parts) > 0
+	changesDigest := func(s markedStep) bool {
+		_, recordsSettings := s.Act.(NoteRestore) // of the old members
+		return (s.extras.IsPlaceholder && s.extras.OnlyIf == "") || (recordsSettings && lacksRoot)
+	}
 	if slices.ContainsFunc(steps, changesDigest) {
 		parts = append(parts, "a value for -expect that a run accepts")
 	}

@@ -13,6 +13,8 @@ type StepExtras struct {
 	Independent bool
 	// IsPlaceholder is set if it stands for steps that cannot be planned without root; see UnknownWithoutRoot.
 	IsPlaceholder bool
+	// HasGeneratedContent is set if the file that it writes does not count for the digest; see WithGeneratedContent.
+	HasGeneratedContent bool
 	// OnlyIf says when the restart that a placeholder stands for is needed, if that is the exception.
 	OnlyIf string
 	// IsPrecaution is set if it only prepares Patroni for the changes of the procedure; see FirstChange.

@@ -67,7 +67,8 @@ func handRolloutOn(v view.View, h string, restore view.Restoring) []plan.Step {
 		return nil
 	}
 	record.Member, record.Copied = view.ExpectedMemberID(v.PeerURL(h), restore.Token), nil
-	return append(steps, step.WriteRecord(v, h, plan.StepBeginRollout, "record the restored member", record))
+	write := step.WriteRecord(v, h, plan.StepBeginRollout, "record the restored member", record)
+	return append(steps, plan.WithGeneratedContent(write)) // the member's ID follows from the token
 }
 
 func setOldDataAside(v view.View, spec inventory.Host, dir string, record view.Restoring) plan.Step {
