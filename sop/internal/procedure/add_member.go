@@ -162,7 +162,7 @@ func newMemberSafeguards(v view.View, h string) []plan.Safeguard {
 func (p AddMember) warnings(v view.View, endpoints step.EndpointUpdate) []string {
 	return slices.Concat(
 		endpoints.Warnings(),
-		step.LoginWarnings(v),
+		step.NewMemberLoginWarnings(v),
 		view.LayoutWarnings(v),
 		step.UncreatedFileWarnings(v, p.Host),
 		step.PendingSettingWarnings(v, p.Host),

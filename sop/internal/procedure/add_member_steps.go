@@ -52,7 +52,7 @@ func startLearner(v view.View, h string) []plan.Step {
 	return slices.Concat(
 		step.IssueCerts(v, h),
 		step.PrepareHost(v, h),
-		step.SetUpLoginIfEnabled(v, h),
+		step.SetUpLoginLikeMembers(v, h),
 		configureLearner(v, h),
 		step.Batched(step.UnblockStart(v, h)...),
 		reloadForStart(v, h), // not batched with the file writes, which determine whether it is needed

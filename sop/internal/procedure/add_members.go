@@ -24,7 +24,7 @@ func (p AddMember) planSeveral(v view.View) (plan.Plan, error) {
 	pl := r.plan(v)
 	needs := withoutSafeguard(r.safeguards(v, guard.ClusterSafeguards(hosts...)), safeguard.Spare)
 	pl.Needs = append(needs, pl.Needs...)
-	pl.Warnings = slices.Concat(pl.Warnings, step.LoginWarnings(v), view.LayoutWarnings(v))
+	pl.Warnings = slices.Concat(pl.Warnings, step.NewMemberLoginWarnings(v), view.LayoutWarnings(v))
 	if voters := len(v.Voters()) + len(r.Joining); voters%2 == 0 {
 		pl.Warnings = append(pl.Warnings, evenVotersWarning(voters))
 	}

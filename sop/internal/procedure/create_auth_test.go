@@ -216,3 +216,38 @@ func TestClientLogin(t *testing.T) {
 		require.Equal(t, os.FileMode(0o600), info.Mode())
 	})
 }
+
+func TestNoHostGetsAPasswordThatNoMemberKeeps(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	for name, procedureFor := range map[string]func(*fake.Rig) plan.Procedure{
+		"replaceMember": func(*fake.Rig) plan.Procedure { return fake.Replace(2, 4) },
+		"restore": func(g *fake.Rig) plan.Procedure {
+			g.MustAs(g.AsRoot(), g.Snapshot())
+			for _, name := range fake.Hosts[1:3] {
+				g.World.Machines[name].Kill()
+			}
+			g.Settle()
+			return g.Restore(time.Now())
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			fake.InFakeTime(t, 3, func(g *fake.Rig) {
+				g.MustAs(g.AsRoot(), createWithAuth(g))
+				for _, name := range fake.Hosts[:3] {
+					delete(g.World.Machines[name].Files, config.PassPath)
+					delete(g.World.Machines[name].Files, config.EnvPath)
+				}
+				g.Settle()
+
+				g.MustAs(g.AsRoot(), procedureFor(g))
+
+				for _, name := range fake.Hosts[:4] {
+					for path, file := range g.World.Machines[name].Files {
+						require.NotEqual(g.T, fake.Secret, string(file.Content), "%s on %s", path, name)
+					}
+				}
+			})
+		})
+	}
+}

@@ -91,7 +91,7 @@ func (p Restore) prepareStages(v view.View, d memberData) []plan.Stage {
 			step.ProvideSettingsFiles(v, h, plan.RestoredSettings(d.record, v, h), d.record.SettingsFrom,
 				restored),
 		)
-		if p.Snapshot.Auth && view.RootPassword(v) != "" {
+		if p.Snapshot.Auth && view.RootPassword(v) != "" && step.MembersKeepPassword(v) {
 			files = append(files, step.SetUpLogin(v, h)...)
 		}
 	}

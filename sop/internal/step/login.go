@@ -15,6 +15,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/show"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
+	"github.com/etcdrill/etcdrill/sop/inventory"
 )
 
 // On a cluster with authentication, a host logs in as it does with Pigsty 4: root's
@@ -57,6 +58,39 @@ func SetUpLoginIfEnabled(v view.View, h string, between ...plan.Step) []plan.Ste
 		return between
 	}
 	return SetUpLogin(v, h, between...)
+}
+
+// SetUpLoginLikeMembers is SetUpLoginIfEnabled for a new member. Its host gets root's password only if the
+// site already keeps that on a member's host.
+func SetUpLoginLikeMembers(v view.View, h string) []plan.Step {
+	if !MembersKeepPassword(v) {
+		return nil
+	}
+	return SetUpLoginIfEnabled(v, h)
+}
+
+// MembersKeepPassword reports whether a host of the inventory's group is known to have etcd.pass.
+func MembersKeepPassword(v view.View) bool {
+	return slices.ContainsFunc(v.Wanted.Hosts, func(h inventory.Host) bool { return keepsPassword(v, h.Name) })
+}
+
+func keepsPassword(v view.View, name string) bool {
+	facts := view.HostOrZero(v, name).Facts
+	if facts.Sums[config.PassPath] != "" || guard.PasswordPath(v, name) != "" {
+		return true
+	}
+	// Without root, only the etcdctl.sh that reads the file shows that it exists.
+	isHidden := view.CheckReadableIn(name, facts, config.PassPath, config.ConfDir) != nil
+	env, err := config.ParseClientEnv(facts.Files[config.EnvPath].Content)
+	return isHidden && err == nil && env.UserFile == config.PassPath
+}
+
+// NewMemberLoginWarnings is LoginWarnings for SetUpLoginLikeMembers.
+func NewMemberLoginWarnings(v view.View) []string {
+	if !MembersKeepPassword(v) {
+		return nil
+	}
+	return LoginWarnings(v)
 }
 
 // LoginWarnings says why SetUpLoginIfEnabled plans nothing although authentication is enabled.
