@@ -7,6 +7,7 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"text/tabwriter"
 )
@@ -168,10 +169,10 @@ func (r Report) Text() string {
 		return place{strings.TrimPrefix(file, dir), line}.String()
 	}
 	for _, section := range []struct {
-		title string
-		hosts []ReportHost
-	}{{"members", r.Members}, {"clients", r.Clients}} {
-		fmt.Fprintf(&b, "\n%s: %d\n", section.title, len(section.hosts))
+		title, count string
+		hosts        []ReportHost
+	}{{"members", strconv.Itoa(len(r.Members)), r.Members}, {"clients", r.countClients(), r.Clients}} {
+		fmt.Fprintf(&b, "\n%s: %s\n", section.title, section.count)
 		w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 		variables := func(vars map[string]ReportValue, show func(string) bool) {
 			for _, name := range slices.Sorted(maps.Keys(vars)) {
@@ -205,6 +206,23 @@ func (r Report) Text() string {
 	}
 	fmt.Fprintf(&b, "errors: %d, warnings: %d\n", len(r.Errors), len(r.Warnings))
 	return trailingSpace.ReplaceAllString(b.String(), "\n")
+}
+
+// countClients counts the database hosts among the members too.
+func (r Report) countClients() string {
+	shared := 0
+	for _, m := range r.Members {
+		if slices.Contains(m.Roles, "postgres") {
+			shared++
+		}
+	}
+	switch {
+	case shared > 0:
+		return fmt.Sprintf("%d, of which %d on the members' hosts above", shared+len(r.Clients), shared)
+	case len(r.Clients) == 0:
+		return "none listed; those on the members' hosts are found anyway"
+	}
+	return strconv.Itoa(len(r.Clients))
 }
 
 var trailingSpace = regexp.MustCompile(` +\n`)

@@ -196,9 +196,13 @@ func (p Migrate) checkEnoughHosts(v view.View) error {
 	}
 	hint := advice.Say(fmt.Sprintf("give at least %d hosts; ", need)).
 		Add("to shrink the cluster, remove one member at a time: %s", advice.RemoveMember("HOST"))
+	found := fmt.Sprintf("%s given for a cluster of %d voters", textfmt.Pluralize(len(p.Hosts), "host"), len(v.Voters()))
+	if voters < len(v.Voters()) {
+		found += fmt.Sprintf(", which had %d before its latest additions", voters)
+	}
 	return plan.RefusalSpec{
 		Safeguard: safeguard.EnoughHosts,
-		Found:     fmt.Sprintf("%s given for a cluster of %d members", textfmt.Pluralize(len(p.Hosts), "host"), voters),
+		Found:     found,
 		Hint:      hint,
 	}.Build()
 }

@@ -22,7 +22,8 @@ func (c *Cluster) Inventory(connection map[string]string) string {
 	for name, value := range connection {
 		all[name] = quoted(value)
 	}
-	if c.unit != "" {
+	hasOtherUnit := func(h *Host) bool { return h.Problem == nil && h.Reading.Unit != c.unit }
+	if c.unit != "" && !slices.ContainsFunc(c.Hosts, hasOtherUnit) {
 		group["etcd_systemd_unit"] = quoted(c.unit)
 	}
 	if !slices.ContainsFunc(c.Hosts, func(h *Host) bool { return strings.Contains(h.PeerURL+h.ClientURL, "https:") }) {
@@ -54,9 +55,29 @@ func (c *Cluster) Inventory(connection map[string]string) string {
 		setUnless(vars, "ansible_host", quoted(h.Addr), quoted(h.Name))
 		setUnless(vars, "etcd_peer_port", parse(h.PeerURL).Port(), peerPort)
 		setUnless(vars, "etcd_port", parse(h.ClientURL).Port(), clientPort)
-		fmt.Fprintf(&b, "        %s: { %s }\n", quoted(h.Name), strings.Join(pairs(vars), ", "))
+		b.WriteString(entry(h, vars))
 	}
-	return b.String() + section("      ", "vars", group)
+	return b.String() + section("      ", "vars", group) + c.databaseGroup()
+}
+
+// databaseGroup lists the hosts that have Patroni, so that they stay in the inventory when their members leave.
+func (c *Cluster) databaseGroup() string {
+	var entries string
+	for _, h := range c.Hosts {
+		if h.HasPatroni {
+			vars := map[string]string{}
+			setUnless(vars, "ansible_host", quoted(h.Addr), quoted(h.Name))
+			entries += entry(h, vars)
+		}
+	}
+	if entries == "" {
+		return ""
+	}
+	return "    postgres_cluster:\n      hosts:\n" + entries
+}
+
+func entry(h *Host, vars map[string]string) string {
+	return fmt.Sprintf("        %s: { %s }\n", quoted(h.Name), strings.Join(pairs(vars), ", "))
 }
 
 // numberedPrefix returns the etcd_cluster of members that are named as Pigsty names them, or "".

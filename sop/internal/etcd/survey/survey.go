@@ -40,6 +40,7 @@ type Host struct {
 	Reading                    member.Reading
 	Facts                      host.Facts
 	Problem                    error // why its installation is unknown
+	HasPatroni                 bool  // the caller sets it
 }
 
 // A Cluster is the result of a survey.
@@ -104,7 +105,7 @@ func (s Survey) read(ctx context.Context, h *Host) error {
 		if h.Facts, err = s.Look(ctx, h.Addr, asked); err != nil {
 			return err
 		}
-		h.Reading = member.Read(h.Addr, h.Facts, expected, s.Unit != "")
+		h.Reading = member.Read(h.Addr, h.Facts, expected, s.Unit != "" && h.PeerURL == "") // another host has its own name for it
 		if r := h.Reading; r.Origin != member.FromHost && len(r.Others) == 1 && s.Unit == "" && h.PeerURL == "" {
 			only := expected
 			only.Unit = r.Others[0]

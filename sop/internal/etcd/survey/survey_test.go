@@ -97,3 +97,21 @@ func TestHostWithTheDefaultPeerURLIsNotCalledLeftOut(t *testing.T) {
 	require.NoError(t, err)
 	require.NotContains(t, strings.Join(c.Warnings, "\n"), "left out")
 }
+
+func TestPatronisOnTheMembersHostsGetADatabaseGroup(t *testing.T) {
+	c, err := surveyOf().From(t.Context(), "gate")
+	require.NoError(t, err)
+	c.Hosts[0].HasPatroni = true
+
+	inv, err := inventory.Parse("etcd.yml", []byte(c.Inventory(nil)))
+	require.NoError(t, err)
+	g, err := inv.Group("etcd")
+	require.NoError(t, err)
+	require.Len(t, g.Postgres, 1)
+	require.Equal(t, "10.0.0.1", g.Postgres[0].Host)
+	require.False(t, inv.IsOnlyDatabaseGroup("etcd", "10.0.0.1"))
+
+	report, err := inv.Report("etcd")
+	require.NoError(t, err)
+	require.Contains(t, report.Text(), "clients: 1, of which 1 on the members' hosts")
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
@@ -11,6 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/survey"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
@@ -49,6 +51,12 @@ func DraftInventory(ctx context.Context, s *observe.Observer, from inventory.Hos
 	var sources []advice.CredentialSource
 	var v view.View // only for the connection settings in commands
 	for _, h := range c.Hosts {
+		if h.Problem == nil {
+			h.HasPatroni, err = hasPatroni(func(q host.Question) (host.Facts, error) { return look(ctx, h.Addr, q) })
+			if err != nil {
+				return "", "", fmt.Errorf("look for Patroni on %s: %w", h.Addr, err)
+			}
+		}
 		sources = append(sources, advice.CredentialSource{Host: h.Addr, Installation: &h.Reading.Installation, Facts: h.Facts})
 		v.Newcomers = append(v.Newcomers, at(h.Addr))
 	}
@@ -71,6 +79,27 @@ func DraftInventory(ctx context.Context, s *observe.Observer, from inventory.Hos
 		}
 	}
 	return c.Inventory(connection), notes, nil
+}
+
+// hasPatroni reports whether a host has a Patroni that runs, or that has a unit and a configuration.
+func hasPatroni(look func(host.Question) (host.Facts, error)) (bool, error) {
+	const rounds = 8 // each answer may name further files
+	var facts host.Facts
+	var asked host.Question
+	for range rounds {
+		if member.AsksNothing(member.Extend(&asked, clients.Question(facts, nil))) {
+			break
+		}
+		var err error
+		if facts, err = look(asked); err != nil {
+			return false, err
+		}
+	}
+	return slices.ContainsFunc(clients.Find(facts, nil), func(c clients.Client) bool {
+		isConfigured := c.Unit != "" && facts.Files[c.Path].Exists
+		runs := c.PID != 0 || facts.Units[c.Unit].Runs()
+		return c.Kind == clients.Patroni && (isConfigured || runs)
+	}), nil
 }
 
 // memberListAt reads one member's list, which needs no quorum.
