@@ -61,10 +61,11 @@ type Procedure = plan.Procedure
 //	    Details is Text with a legend before it, and with the last lines of Summary after it. The
 //	    checks that decide the result are only in those lines.
 //	Digest(v View) string
-//	    Digest identifies a plan: two plans with the same steps have the same digest. It does
-//	    not depend on which steps are already satisfied, since a rerun changes that, nor on the
-//	    timestamp in the names of data that is set aside. A built-in step counts by its ID, host,
-//	    safeguards and action, so rewording a title does not change the digest.
+//	    Digest identifies a plan: two plans with the same steps have the same digest. A step counts
+//	    by its ID, its host, its safeguards, the fields of its action, and the names, addresses and
+//	    settings that the action takes from the inventory. So rewording the title of a built-in step
+//	    does not change the digest. Nor does it depend on which steps are already satisfied, since a
+//	    rerun changes that, or on the timestamps and tokens that each run generates.
 //	Empty() bool
 //	    Empty reports whether there is nothing to do.
 //	Objections(v View, names ...string) []*Refusal

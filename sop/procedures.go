@@ -51,6 +51,8 @@ type AddMember = procedure.AddMember
 // and its CORRUPT alarm is disarmed; see ReplaceMember. etcd serves no clients under that
 // alarm, so the endpoint lists are updated afterwards.
 //
+// On a host that a restore has given up, it stops the old cluster's member and sets its data aside.
+//
 // Fields:
 //
 //	Host string // inventory name of the host whose member is removed

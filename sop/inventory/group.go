@@ -88,6 +88,8 @@ type Host struct {
 	IP                        string // the address that the inventory gives an alias for etcd; "" unless set
 	MemberName                string // etcd_member_name; "" unless set
 	CAFile, CertFile, KeyFile string // paths on this host; "" unless set
+	// These are as in Group, for this host; "" unless set.
+	Unit, Binary, User, Conf, ConfForm string
 
 	Addr       string // for SSH only: ansible_host, or Name if that is unset
 	SSHUser    string // "" means ssh's default
@@ -271,6 +273,11 @@ func (v *Inventory) host(at place, x values, used []string) Host {
 		CAFile:         x.text("etcd_ca_file", ""),
 		CertFile:       x.text("etcd_cert_file", ""),
 		KeyFile:        x.text("etcd_key_file", ""),
+		Unit:           matching(x.text("etcd_systemd_unit", ""), unitPattern, ""),
+		Binary:         x.text("etcd_binary", ""),
+		User:           matching(x.text("etcd_user", ""), namePattern, ""),
+		Conf:           x.text("etcd_conf", ""),
+		ConfForm:       x.text("etcd_conf_form", ""),
 		Addr:           x.text("ansible_host", x.host),
 		SSHUser:        x.text("ansible_user", ""),
 		SSHPort:        x.port("ansible_port", 0),

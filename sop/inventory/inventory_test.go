@@ -132,7 +132,7 @@ func TestValidity(t *testing.T) {
 func TestReference(t *testing.T) {
 	ref := Reference()
 	require.Equal(t, len(Variables)+2, strings.Count(ref, "\n"))
-	require.Contains(t, ref, "| `etcd_data` | `/data/etcd` | group | data directory; absolute and at least two levels deep;")
+	require.Contains(t, ref, "| `etcd_data` | `/data/etcd` | any | data directory; absolute and at least two levels deep;")
 	seen := map[string]bool{}
 	for _, v := range Variables {
 		require.False(t, seen[v.Name], v.Name)
@@ -162,6 +162,7 @@ func TestDefaults(t *testing.T) {
 		for i := range g.Hosts {
 			h := &g.Hosts[i]
 			h.Vars, h.CAFile, h.CertFile, h.KeyFile = nil, "", "", "" // these have no defaults
+			h.Unit, h.Binary, h.User, h.Conf = "", "", "", ""
 		}
 	}
 	written.PackageSet = false

@@ -152,9 +152,9 @@ ansible_become_password: !unsafe "{{ braces"
 }
 
 func TestValueThatDiffersByHostIsRefused(t *testing.T) {
-	v, err := Parse("x.yml", []byte(trio+"  vars: { etcd_conf: '/etc/etcd/{{ inventory_hostname }}.yml' }\n"))
+	v, err := Parse("x.yml", []byte(trio+"  vars: { etcd_package: 'etcd-{{ inventory_hostname }}' }\n"))
 	require.NoError(t, err)
-	require.Contains(t, lintText(v), "line 8: error: etcd_conf on all.vars gives the members different values")
+	require.Contains(t, lintText(v), "line 8: error: etcd_package on all.vars gives the members different values")
 }
 
 func TestConfig(t *testing.T) {

@@ -120,6 +120,15 @@ var manualSettings = map[string]pageSetting{
 			"reloadConfig": {before: `sed -i s/8388608/17179869184/ "$INVENTORY"`},
 		},
 	},
+	"docs/tasks/lost-location.md": {
+		start: withCluster("") + "etcdrill lab:exec 'etcdctl put /greeting hello'",
+		lines: map[string]lineSetting{
+			"stopMember":                  {before: "etcdrill lab:fault power-off:10.10.10.10,power-off:10.10.10.11"},
+			"status -sudo":                {before: "etcdrill lab:heal\n" + awaitOldCluster},
+			"-waive=own-data:10.10.10.11": {after: rebootOldHosts},
+			"addMember":                   {after: `etcdrill lab:exec 'etcdctl get /greeting' | grep -q hello`},
+		},
+	},
 	"docs/tasks/reload-clients.md": {
 		start: withCluster("") +
 			`etcdrill lab:exec 'sed -i s/10.12:/10.19:/ /etc/profile.d/etcdctl.sh' -host=10.10.10.10`,
@@ -136,6 +145,11 @@ var manualSettings = map[string]pageSetting{
 	"docs/tasks/replace-member.md": {
 		hasVaryingStages: true,
 		lines:            map[string]lineSetting{"-inventory=none": {before: "etcdrill lab:fault wipe:10.10.10.11"}},
+	},
+	"docs/tasks/shared-witness.md": {
+		lines: map[string]lineSetting{
+			"addMember 10.10.10.13 -plan": {before: `mkdir "$(dirname "$INVENTORY")/host_vars"; cp 10.10.10.13.yml "$_"`},
+		},
 	},
 	"docs/tasks/upgrade.md": {
 		start: withCluster("-etcd=3.5.37,3.6.18"),
@@ -179,6 +193,19 @@ etcdrill lab:exec 'etcdctl put /greeting hello'
 etcdrill snapshot backup.db
 etcdrill lab:fault power-off:10.10.10.10,power-off:10.10.10.11,power-off:10.10.10.12
 sed -i 's/\.10:/.13:/; s/\.11:/.14:/; s/\.12:/.15:/; s/etcd_seq: /&1/' "$INVENTORY"`
+
+// awaitOldCluster returns once the members on the hosts that have come back accept a write.
+const awaitOldCluster = `
+for _ in $(seq 30); do
+	etcdrill lab:exec 'ETCDCTL_ENDPOINTS=https://10.10.10.10:2379 etcdctl put /greeting other' && exit
+done
+false`
+
+// rebootOldHosts checks that no old member starts at boot.
+const rebootOldHosts = `
+etcdrill lab:fault power-off:10.10.10.10,power-off:10.10.10.11
+etcdrill lab:heal
+etcdrill status -sudo | { ! grep old-cluster; }`
 
 // fillQuota overwrites one key until etcd raises NOSPACE.
 const fillQuota = `

@@ -113,6 +113,11 @@ func planRules() []planRule {
 		apply:         forAnyProcedure(guard.WithDirSafeguards),
 		notInRollback: "a rollback empties no directory, and replaces only files that the change has written",
 	}, {
+		name:          "members of other clusters",
+		apply:         forAnyProcedure(guard.WithSharedHostSafeguards),
+		after:         []string{"shared certificates"},
+		notInRollback: "a rollback replaces only files that the change has written",
+	}, {
 		name:       "certificates",
 		apply:      withCertSafeguards,
 		after:      []string{"shared certificates"},

@@ -115,6 +115,9 @@ func (r *run) do(ctx context.Context) error {
 	if err := recordAddressChanges(r.observer.StateDir(), r.procedure, r.view); err != nil {
 		return r.recordFailure(err)
 	}
+	if err := recordLostHosts(r.observer.StateDir(), r.procedure, r.view); err != nil {
+		return r.recordFailure(err)
+	}
 	if err := r.actKeepingKeys(ctx); err != nil {
 		r.compareAfterFailure(ctx, err)
 		return r.planAgainOrFail(ctx, err)
@@ -389,6 +392,7 @@ func (r *run) finish(ctx context.Context) error {
 	}
 	if !r.plan.ReadOnly {
 		r.forgetAbandonedRestore()
+		forgetReturnedHosts(r.view)
 	}
 	if failed := r.observer.StateDir().RecordProgress(r.view); failed != nil {
 		if err := r.warn("the cluster's revision was not recorded: " + failed.Error()); err != nil {

@@ -118,8 +118,15 @@ func (h joiningHost) refuseUnreadable(path string, d host.Dir) error {
 
 func (h joiningHost) refuseDataOf(owner view.Identity, path string) error {
 	hint := advice.Say("if the data is no longer needed, delete it: %s", advice.Run(advice.TargetPurgeHost, h.name))
-	if owner.Cluster == view.OwnClusterID(h.v) {
+	_, isOld := view.OldMemberOn(h.v, h.name)
+	switch {
+	case owner.Cluster == view.OwnClusterID(h.v):
 		hint = advice.Say("to set the data aside: %s; ", advice.RemoveMember(h.name)).Join(hint)
+	case isOld:
+		remove := advice.RemoveMember(h.name).WithWaivers("TEXT", safeguard.OnHost(safeguard.OwnData, h.name))
+		hint = advice.Say("that is the cluster which this one has replaced; to stop its member and set the data aside: %s", remove)
+	case h.isUsedByOtherMember(path):
+		hint = advice.Say("that member is in use; ").Join(ownInstallationHint(h.v, h.name))
 	}
 	return plan.RefusalSpec{
 		Host: h.name,
@@ -128,6 +135,12 @@ func (h joiningHost) refuseDataOf(owner view.Identity, path string) error {
 		Needed: "an empty data directory",
 		Hint:   hint,
 	}.Build()
+}
+
+// isUsedByOtherMember reports whether another cluster's data belongs to a member that serves, or has a unit of its own.
+func (h joiningHost) isUsedByOtherMember(dir string) bool {
+	serves := !h.isListed && h.unit.Active == "active"
+	return serves || view.IsUsedByOtherMember(h.v, h.name, dir)
 }
 
 func (h joiningHost) refuseOtherFiles(path string, d host.Dir) error {
@@ -168,11 +181,15 @@ func (h joiningHost) checkUnitStopped() error {
 func (h joiningHost) checkPortsFree() error {
 	for _, port := range []int{h.spec.ClientPort, h.spec.PeerPort} {
 		if by, isTaken := h.facts.Ports[port]; isTaken {
+			hint := advice.Say("stop the process that listens on the port")
+			if view.IsSharedHost(h.v, h.name) {
+				hint = ownInstallationHint(h.v, h.name)
+			}
 			return plan.RefusalSpec{
 				Host:   h.name,
 				Found:  fmt.Sprintf("port %d is in use by %s (address already in use)", port, by),
 				Needed: "free client and peer ports",
-				Hint:   advice.Say("stop the process that listens on the port"),
+				Hint:   hint,
 			}.Build()
 		}
 	}

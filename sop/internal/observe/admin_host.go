@@ -79,6 +79,7 @@ func (s *Observer) readAdminState(ctx context.Context, v *view.View, scope view.
 		view.AdminExtrasOf(a).StateFreeBytes = s.Free(s.State)
 	}
 	a.Restoring = state.ReadRestoreRecord()
+	view.AdminExtrasOf(a).LostHosts = state.ReadLostHosts()
 	s.readRecordsOfClients(a)
 	view.AdminExtrasOf(a).RecordedLostAuth = state.ReadLostAuth()
 	a.Removed, a.Added, a.Begun = last.Removed, last.Added, last.Begun

@@ -30,6 +30,9 @@ func (s *Observer) hostQuestion(v view.View, spec inventory.Host, scope view.Sco
 	askClientPorts(&q, v, spec, scope)
 	q.Files = textfmt.AppendNew(q.Files, s.run.Files...)
 	if client {
+		if needsClientSearch(scope, known) {
+			member.Extend(&q, member.UseQuestion()) // see FindOldMembers
+		}
 		return q, programs
 	}
 	s.addUpgradeQueries(&q, v, scope, known)

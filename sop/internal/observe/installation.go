@@ -70,7 +70,12 @@ func installationQuestion(in *member.Installation) host.Question {
 // discoverInstallation reads the installation in some facts. known is the last discovery, or nil.
 func discoverInstallation(v view.View, spec inventory.Host, facts host.Facts, known *view.Discovery) *view.Discovery {
 	expected := view.InstallationOn(v, spec.Name)
-	d := &view.Discovery{Reading: member.Read(spec.Name, facts, *expected, spec.IsSet(varname.SystemdUnit)), Facts: facts, Assumed: placementOf(expected)}
+	var peerURLs []string
+	if _, isInGroup := v.Wanted.Host(spec.Name); !isInGroup && !spec.IsSet(varname.PeerPort) {
+		peerURLs = view.WantedPeerURLs(v)
+	}
+	reading := member.Read(spec.Name, facts, *expected, spec.IsSet(varname.SystemdUnit), peerURLs...)
+	d := &view.Discovery{Reading: reading, Facts: facts, Assumed: placementOf(expected)}
 	if known != nil {
 		d.NeededPaths = known.NeededPaths
 	}

@@ -139,7 +139,9 @@ func quotaOrDefault(n int64) int64 {
 func separatePairSettings(v view.View, h string, model map[string]string) map[string]string {
 	values, sums := map[string]string{}, view.HostOrZero(v, h).Facts.Sums
 	for _, role := range view.SeparateRoles {
-		if cert, key := role.SettingNames(); model[cert] != view.LayoutOn(v, h).Cert && sums[model[cert]] != "" && sums[model[key]] != "" {
+		cert, key := role.SettingNames()
+		hasPair := sums[model[cert]] != "" && sums[model[key]] != "" && !view.IsUsedByOtherMember(v, h, model[key])
+		if hasPair && model[cert] != view.LayoutOn(v, h).Cert {
 			values[cert], values[key] = model[cert], model[key]
 		}
 	}

@@ -43,6 +43,8 @@ type ProcedureTraits struct {
 	// NewMembers returns the hosts whose members the procedure adds, or has added in an
 	// interrupted run.
 	NewMembers func(view.View) []string
+	// LostHosts returns the hosts that the procedure gives up without stopping their members.
+	LostHosts func(view.View) []string
 	// NextPhase says how to continue once a procedure with several phases has finished one.
 	NextPhase func(view.View) []string
 }

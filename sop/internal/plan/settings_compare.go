@@ -142,7 +142,10 @@ func normalizedValue(v view.View, m MemberConfig, name string) string {
 	text := m.Values[name]
 	if name == ClientCASetting || name == PeerCASetting {
 		if f := view.HostOrZero(v, m.Host).Facts.Files[text]; len(f.Content) > 0 && bytes.Equal(f.Content, v.Admin.CACert) {
-			return view.LayoutOn(v, m.Host).CA
+			text = view.LayoutOn(v, m.Host).CA
+		}
+		if hasOwnCAPath(v, m.Host) && text == caPathOn(v, m.Host) {
+			return usualCAPath(v)
 		}
 	}
 	return text
@@ -207,9 +210,9 @@ func differingFiles(v view.View, members []MemberConfig, common settings.Values)
 	for _, f := range SharedSettingFiles(view.LayoutOn(v, view.AnyHost), common) {
 		compare(f.Key, f.Path, func(h view.HostView) (string, bool) { return h.Facts.Sums[f.Path], h.Facts.Sums[f.Path] != "" })
 	}
-	if ca, r := view.LayoutOn(v, view.AnyHost).CA, v.Admin.Rotation; common[ClientCASetting] == ca && r.Next == nil && r.Old == nil {
+	if ca, r := usualCAPath(v), v.Admin.Rotation; common[ClientCASetting] == ca && r.Next == nil && r.Old == nil {
 		compare(ClientCASetting, ca, func(h view.HostView) (string, bool) {
-			held := h.Facts.Files[ca].Content
+			held := h.Facts.Files[caPathOn(v, h.Name)].Content
 			return string(bytes.Join(OtherCAs(v, held), nil)), view.TrustsCA(v, held)
 		})
 	}

@@ -87,6 +87,7 @@ func CarrySettings(v view.View, name string, members []MemberConfig) CarriedSett
 	if allDisableProxy(members) {
 		c.Values["proxy"] = "off"
 	}
+	setOwnCAPath(v, name, c.Values)
 	maps.Copy(c.Values, separatePairSettings(v, name, own))
 	return c
 }

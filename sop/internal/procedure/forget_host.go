@@ -24,6 +24,10 @@ type ForgetHost struct {
 // String implements Procedure.
 func (p ForgetHost) String() string { return "forgetHost " + strings.Join(p.Hosts, ",") }
 
+func (p ForgetHost) traits() plan.ProcedureTraits {
+	return plan.ProcedureTraits{LostHosts: p.stillInInventory}
+}
+
 // stillInInventory are the hosts that the inventory still has.
 func (p ForgetHost) stillInInventory(v view.View) []string {
 	return slices.DeleteFunc(slices.Clone(p.Hosts),

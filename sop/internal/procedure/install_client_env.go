@@ -1,6 +1,8 @@
 package procedure
 
 import (
+	"slices"
+
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -26,7 +28,7 @@ func (p InstallClientEnv) Plan(v view.View) (plan.Plan, error) {
 			Hint:      statusHint(),
 		}.Build()
 	}
-	hosts := plan.ClientEnvHosts(v)
+	hosts := slices.DeleteFunc(plan.ClientEnvHosts(v), func(h string) bool { return plan.LeavesLoginFiles(v, h) })
 	var steps []plan.Step
 	for _, h := range hosts {
 		steps = append(steps, step.SetUpLoginIfEnabled(v, h, ifReachable(v, installClientEnv(v, h)))...)

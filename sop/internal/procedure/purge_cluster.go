@@ -67,7 +67,7 @@ func maySaveSnapshot() plan.Safeguard {
 // environment.
 func purgeSteps(v view.View, h string) []plan.Step {
 	l := view.LayoutOn(v, h)
-	deletesDir := ownsConfDir(v, h) && clientUsing(v, h, l.OwnDir()+"/") == ""
+	deletesDir := ownsConfDir(v, h) && !view.IsSharedHost(v, h) && clientUsing(v, h, l.OwnDir()+"/") == ""
 	steps := slices.Concat(
 		deleteOldCopies(v, h), // before the record and the configuration, by which they are found
 		deleteData(v, h),
@@ -79,9 +79,11 @@ func purgeSteps(v view.View, h string) []plan.Step {
 			step.UnmaskUnit(v, h),
 			step.RemoveFile(plan.StepRemoveUnit, h, l.UnitPath(), "remove the unit file"),
 			step.RemoveFile(plan.StepRemoveDropIn, h, l.JoinDropInPath(), "remove the join drop-in"),
-			step.RemoveFile(plan.StepRemoveClientEnv, h, config.EnvPath, "remove etcdctl's environment"),
 		},
 	)
+	if !plan.LeavesLoginFiles(v, h) {
+		steps = append(steps, step.RemoveFile(plan.StepRemoveClientEnv, h, config.EnvPath, "remove etcdctl's environment"))
+	}
 	for _, file := range []string{member.DataDropIn(l.JoinDropInDir()), view.StopRecordPath(v, h)} {
 		if view.HostOrZero(v, h).Facts.Files[file].Exists {
 			steps = append(steps, step.RemoveFile(plan.StepRemoveDropIn, h, file, "remove "+file))
@@ -146,7 +148,7 @@ func removeKey(v view.View, h string, deletesDir bool) []plan.Step {
 	isNamedForEtcd := strings.Contains(l.Key, "etcd") || l.Key == v.Spec(h).KeyFile
 	isOwn := view.InstallationOn(v, h).Own() && clientUsing(v, h, l.Key) == "" && isNamedForEtcd
 	goesWithDir := deletesDir && path.Dir(l.Key) == l.OwnDir()
-	if !l.TLS || !isOwn || goesWithDir {
+	if !l.TLS || !isOwn || view.IsUsedByOtherMember(v, h, l.Key) || goesWithDir {
 		return nil
 	}
 	return []plan.Step{step.OnHost(plan.StepRemoveKey, "remove the key", h,
@@ -162,7 +164,7 @@ func removeConfig(v view.View, h string, deletesDir bool) []plan.Step {
 	}
 	remove := step.RemoveFile(plan.StepRemoveConfig, h, l.Conf, "remove the configuration")
 	steps := append(step.BackUpConf(v, h), step.WithSafeguards(remove, stopped))
-	if guard.PasswordPath(v, h) != "" {
+	if guard.PasswordPath(v, h) != "" && !plan.LeavesLoginFiles(v, h) {
 		steps = append(steps, removePassword(h))
 	}
 	return steps

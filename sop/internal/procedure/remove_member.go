@@ -28,6 +28,8 @@ import (
 // A member whose hash differs from the majority's is removed like a member that is down,
 // and its CORRUPT alarm is disarmed; see ReplaceMember. etcd serves no clients under that
 // alarm, so the endpoint lists are updated afterwards.
+//
+// On a host that a restore has given up, it stops the old cluster's member and sets its data aside.
 type RemoveMember struct {
 	Host string // inventory name of the host whose member is removed
 	// Stamp is the timestamp in the names of data that is set aside:
@@ -60,6 +62,9 @@ func (p RemoveMember) Asks(s *view.Scope) {
 // this admin host, which makes this a rerun.
 func (p RemoveMember) Refuses(v view.View) error {
 	h := p.Host
+	if _, isOld := view.OldMemberOn(v, h); isOld {
+		return nil
+	}
 	if err := refuseAmbiguousHost(v, h); err != nil {
 		return err
 	}
@@ -76,6 +81,9 @@ func (p RemoveMember) Plan(v view.View) (plan.Plan, error) {
 	h := p.Host
 	if err := view.CheckHostSpelling(v, h); err != nil {
 		return plan.Plan{}, refuseInvalidHost(h, err)
+	}
+	if hasMemberOfOldCluster(v, h) {
+		return removeOldMember{host: h, stamp: p.Stamp}.Plan(v)
 	}
 	if !v.Exists() {
 		takeDown := advice.Say("; to take the whole cluster down: %s", advice.Run(advice.TargetDestroyCluster))

@@ -61,6 +61,7 @@ func (p Restore) traits() plan.ProcedureTraits {
 		Recovers:      true,
 		Restores:      true,
 		PausesPatroni: true,
+		LostHosts:     func(v view.View) []string { return p.unfencedHosts(v, p.record(v)) },
 		ChangesVoters: func(v view.View) bool {
 			hasOtherHosts := len(p.droppedHosts(v)) > 0 || len(p.Snapshot.PeerURLs) != len(v.Wanted.Hosts)
 			return hasOtherHosts || len(view.AddressChanges(v)) > 0

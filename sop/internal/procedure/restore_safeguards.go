@@ -191,35 +191,10 @@ func unresponsiveOldMembers(r view.Restoring, v view.View) []string {
 }
 
 // oldMembersInInventory checks that every member of the old cluster is on a host of the inventory,
-// where the restore fences it. It uses the member lists of the responding members. If none
-// responds, it uses the snapshot's members, except those that were removed by runs from this
-// admin host.
+// where the restore fences it.
 func (p Restore) oldMembersInInventory(note view.Restoring) plan.Safeguard {
 	return plan.Waivable(plan.Check(safeguard.Unfenced, func(v view.View) error {
-		if v.ClusterID() == view.ExpectedClusterID(v, note.Token) {
-			return nil
-		}
-		var names []string
-		add := func(name string) {
-			_, wanted := v.Wanted.Host(name)
-			isElsewhere := !wanted && name != "" && !hostlocal.InURL(name)
-			if isElsewhere && !slices.Contains(names, name) {
-				names = append(names, name)
-			}
-		}
-		for _, l := range v.Looks {
-			for _, m := range l.Members {
-				add(view.CurrentHost(v, v.HostOf(m)))
-			}
-		}
-		if !v.Exists() {
-			for _, u := range p.Snapshot.PeerURLs {
-				name := view.HostOfStoredURL(v, u)
-				if _, removed := v.Admin.Removed[name]; !removed {
-					add(name)
-				}
-			}
-		}
+		names := p.unfencedHosts(v, note)
 		if len(names) == 0 {
 			return nil
 		}
@@ -230,6 +205,37 @@ func (p Restore) oldMembersInInventory(note view.Restoring) plan.Safeguard {
 				"then add -waive=unfenced"),
 		}.BuildForHosts(names).OrElse(nil)
 	}))
+}
+
+// unfencedHosts returns the old members' hosts that the inventory lacks. It uses the member lists
+// of the responding members. If none responds, it uses the snapshot's members, except those that
+// were removed by runs from this admin host.
+func (p Restore) unfencedHosts(v view.View, note view.Restoring) []string {
+	if v.ClusterID() == view.ExpectedClusterID(v, note.Token) {
+		return nil
+	}
+	var names []string
+	add := func(name string) {
+		_, wanted := v.Wanted.Host(name)
+		isElsewhere := !wanted && name != "" && !hostlocal.InURL(name)
+		if isElsewhere && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	for _, l := range v.Looks {
+		for _, m := range l.Members {
+			add(view.CurrentHost(v, v.HostOf(m)))
+		}
+	}
+	if !v.Exists() {
+		for _, u := range p.Snapshot.PeerURLs {
+			name := view.HostOfStoredURL(v, u)
+			if _, removed := v.Admin.Removed[name]; !removed {
+				add(name)
+			}
+		}
+	}
+	return names
 }
 
 // enoughHosts checks that the reachable hosts form a quorum of the new cluster.

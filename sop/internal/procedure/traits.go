@@ -22,6 +22,9 @@ func TraitsOf(p plan.Procedure) (t plan.ProcedureTraits) {
 	if t.NewMembers == nil {
 		t.NewMembers = func(view.View) []string { return nil }
 	}
+	if t.LostHosts == nil {
+		t.LostHosts = func(view.View) []string { return nil }
+	}
 	if t.NextPhase == nil {
 		t.NextPhase = func(view.View) []string { return nil }
 	}

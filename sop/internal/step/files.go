@@ -28,7 +28,7 @@ func makeDirs(v view.View, h string) []plan.Step {
 			dir = in.Place(config.ConfDirectory())
 		}
 		step := WithSafeguards(MakeDir(h, dir), EtcdUserExists(h))
-		if d != in.OwnDir() { // others may use it too
+		if d != in.OwnDir() || view.IsSharedHost(v, h) { // others may use it too
 			step.Until = guard.IsDirectory(h, d)
 		}
 		steps = append(steps, step)
@@ -80,10 +80,11 @@ func UncreatedFileWarnings(v view.View, h string) (warnings []string) {
 }
 
 // BackUpUnit keeps a copy of a unit before its file is removed or replaced, unless it is the
-// one that etcdrill writes from the inventory.
+// one that etcdrill writes from the inventory. On a shared host, the copy also shows which unit was this cluster's.
 func BackUpUnit(v view.View, h string, or ...plan.Condition) []plan.Step {
 	file, declared := view.LayoutOn(v, h).UnitPath(), member.Declared(&v.Wanted, v.Spec(h))
-	if bytes.Equal(view.HostOrZero(v, h).Facts.Files[file].Content, guard.WantedUnit(&declared)) {
+	isDeclared := bytes.Equal(view.HostOrZero(v, h).Facts.Files[file].Content, guard.WantedUnit(&declared))
+	if isDeclared && !view.IsSharedHost(v, h) {
 		return nil
 	}
 	return BackUpFile(plan.StepBackUpUnit, v, h, file, "back up the unit", append(or, guard.UnitFileState(h, "masked"))...)
@@ -151,19 +152,22 @@ func WriteSecretLike(like host.File, path string, content []byte) host.WriteFile
 // PrepareHost returns the steps that create the directories and the unit on a host, and install
 // its certificate.
 func PrepareHost(v view.View, h string) []plan.Step {
-	return slices.Concat(Batched(append(makeDirs(v, h), installTLS(v, h)...)...), writeUnit(v, h), Batched(writeClientEnv(h)))
+	return slices.Concat(Batched(append(makeDirs(v, h), installTLS(v, h)...)...), writeUnit(v, h), Batched(writeClientEnv(v, h)...))
 }
 
 // writeClientEnv writes etcdctl.sh on a host that has none.
-func writeClientEnv(h string) plan.Step {
+func writeClientEnv(v view.View, h string) []plan.Step {
+	if plan.LeavesLoginFiles(v, h) {
+		return nil
+	}
 	env := plan.Install{Host: h, File: view.EnvFile}
-	return plan.Step{
+	return []plan.Step{{
 		ID:    plan.StepWriteClientEnv,
 		Title: "write etcdctl's environment",
 		Host:  h,
 		Act:   env,
 		Until: plan.AnyOf(guard.FileExists(h, config.EnvPath), guard.FileInstalled(env)),
-	}
+	}}
 }
 
 // MakeDir returns the step that creates a directory with its owner and mode.

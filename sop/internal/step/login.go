@@ -24,6 +24,9 @@ import (
 // SetUpLogin let etcdctl on a host log in as root. The steps in between run when etcd.pass
 // is there, and may write etcdctl.sh.
 func SetUpLogin(v view.View, h string, between ...plan.Step) []plan.Step {
+	if plan.LeavesLoginFiles(v, h) {
+		return between
+	}
 	var steps []plan.Step
 	if !view.HostOrZero(v, h).Facts.Dirs[config.ConfDir].Exists {
 		steps = append(steps, plan.Step{
@@ -75,6 +78,9 @@ func MembersKeepPassword(v view.View) bool {
 }
 
 func keepsPassword(v view.View, name string) bool {
+	if plan.LeavesLoginFiles(v, name) {
+		return false
+	}
 	facts := view.HostOrZero(v, name).Facts
 	if facts.Sums[config.PassPath] != "" || guard.PasswordPath(v, name) != "" {
 		return true
@@ -161,7 +167,8 @@ func LoginHosts(v view.View) []string {
 func HostsWithOtherPassword(v view.View, names []string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 		h := view.HostOrZero(v, name)
-		return view.RootPassword(v) == "" || !h.Reachable() || h.Facts.Sums[config.PassPath] == "" || hasPassword(name)(v) == nil
+		hasOwnFile := h.Reachable() && h.Facts.Sums[config.PassPath] != "" && !plan.LeavesLoginFiles(v, name)
+		return view.RootPassword(v) == "" || !hasOwnFile || hasPassword(name)(v) == nil
 	})
 }
 

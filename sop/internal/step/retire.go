@@ -54,7 +54,7 @@ func addClientEnv(v view.View, h string) []plan.Step {
 	if !wasRead || f.Exists || f.Problem != "" {
 		return nil
 	}
-	return []plan.Step{writeClientEnv(h)}
+	return writeClientEnv(v, h)
 }
 
 // ForwardClients makes the etcdctl.sh on a removed member's host list the remaining members. It leaves a file
@@ -62,7 +62,7 @@ func addClientEnv(v view.View, h string) []plan.Step {
 func ForwardClients(v view.View, h string) []plan.Step {
 	edit := plan.Refresh{Host: h, File: view.EnvFile, Without: []string{h}}
 	f := view.HostOrZero(v, h).Facts.Files[config.EnvPath]
-	if _, err := plan.RefreshedContent(v, f.Content, edit); err != nil || !f.Exists {
+	if _, err := plan.RefreshedContent(v, f.Content, edit); err != nil || !f.Exists || plan.LeavesLoginFiles(v, h) {
 		return nil
 	}
 	return Batched(Refresh(edit))

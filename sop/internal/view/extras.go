@@ -39,9 +39,10 @@ type Extras struct {
 	PublicKeys map[string]crypto.PublicKey
 	// BadDonors says, by host, why this run could not make a snapshot of the data there.
 	BadDonors     map[string]string
-	Survey        *CopySurvey // nil if the copies were not surveyed
-	SlowHosts     []string    // see observe.Observer.SlowHosts; only diagnose.Examine sets it
-	Examined      bool        // by diagnose.Examine, so the facts about links are current
+	Survey        *CopySurvey     // nil if the copies were not surveyed
+	SlowHosts     []string        // see observe.Observer.SlowHosts; only diagnose.Examine sets it
+	Examined      bool            // by diagnose.Examine, so the facts about links are current
+	OldMembers    OldMemberSearch // only diagnose.Examine sets it
 	ListedKeys    ListedKeys
 	DisabledRules DataRuleSet
 
@@ -111,6 +112,7 @@ type AdminExtras struct {
 	// ActiveRun describes the run that holds the cluster's lock; only diagnose.Examine sets it.
 	ActiveRun           string
 	RecordedClientHosts []ClientHost
+	LostHosts           []LostHost
 	RecordedAddresses   []AddressChange // see KnownAddressChanges
 	// OnlyPatroniEvidence names what shows that the cluster has only Patroni's keys; empty if nothing does.
 	OnlyPatroniEvidence string

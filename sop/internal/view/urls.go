@@ -242,3 +242,11 @@ func WithoutScheme(url string) string {
 // IsLoopback reports whether ip is a loopback address. Until 3.7, Pigsty wrote 127.0.0.1 for a
 // cluster without a VIP.
 func IsLoopback(ip string) bool { return hostlocal.Is(ip) }
+
+// WantedPeerURLs returns the peer URLs of the inventory's hosts.
+func WantedPeerURLs(v View) (urls []string) {
+	for _, h := range v.Wanted.Hosts {
+		urls = append(urls, v.PeerURL(h.Name))
+	}
+	return urls
+}

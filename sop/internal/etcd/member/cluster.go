@@ -67,16 +67,16 @@ type Listed struct {
 func Declared(g *inventory.Group, h inventory.Host) Installation {
 	p := config.Pigsty()
 	l := config.Layout{
-		Unit:   cmp.Or(g.Unit, p.Unit),
-		Binary: cmp.Or(g.Binary, p.Binary),
-		User:   cmp.Or(g.User, p.User),
-		Conf:   cmp.Or(g.Conf, p.Conf),
+		Unit:   cmp.Or(h.Unit, g.Unit, p.Unit),
+		Binary: cmp.Or(h.Binary, g.Binary, p.Binary),
+		User:   cmp.Or(h.User, g.User, p.User),
+		Conf:   cmp.Or(h.Conf, g.Conf, p.Conf),
 		CA:     cmp.Or(h.CAFile, g.CAFile, p.CA),
 		Cert:   cmp.Or(h.CertFile, g.CertFile, p.Cert),
 		Key:    cmp.Or(h.KeyFile, g.KeyFile, p.Key),
 		TLS:    g.Scheme != "http",
 	}
-	l.Form = cmp.Or(config.Form(g.ConfForm), config.FormOf(l.Conf))
+	l.Form = cmp.Or(config.Form(h.ConfForm), config.Form(g.ConfForm), config.FormOf(l.Conf))
 	if l.Form == config.Flags {
 		l.Conf = l.UnitPath()
 	}
@@ -120,6 +120,10 @@ type node struct {
 
 // isAnyHost reports whether the node stands for the cluster as a whole.
 func (n *node) isAnyHost() bool { return n.Spec.Name == "" }
+
+// keepsOwnLayout reports whether a host's own files count although they are only those of a former member.
+// On a shared host, the siblings' unit, paths and ports may be those of the other cluster's member.
+func (n *node) keepsOwnLayout() bool { return n.Reading.Own() && len(n.Reading.OtherMembers) > 0 }
 
 // hasStarted reports whether the member list has a member on the host that has run.
 func (n *node) hasStarted() bool { return n.listed != nil && n.listed.Name != "" }

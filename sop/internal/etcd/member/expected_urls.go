@@ -130,6 +130,8 @@ func (s *urlSurvey) expectedPort(n *node) string {
 	switch {
 	case s.Mode == Relocate && proven != 0:
 		return strconv.Itoa(proven)
+	case asked == 0 && n.Outside && n.keepsOwnLayout() && s.configured(n) != "":
+		return parseEndpoint(s.configured(n)).port
 	case asked == 0:
 		return majority(s.ports, s.declared(n).port)
 	case s.worksAt(n, advertised):

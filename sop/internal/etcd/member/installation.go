@@ -2,6 +2,7 @@ package member
 
 import (
 	"errors"
+	"path"
 	"slices"
 	"strings"
 
@@ -82,6 +83,21 @@ func (in Installation) Own() bool { return in.Origin >= FromCopies }
 
 // DataDirs returns the data directory, and that of the WAL if there is one.
 func (in Installation) DataDirs() []string { return nonEmpty(in.DataDir, in.WALDir) }
+
+// Paths returns the program, the files and the directories that the member uses.
+func (in Installation) Paths() []string {
+	paths := []string{in.Binary, in.Conf, in.CA, in.Cert, in.Key, in.DataDir, in.WALDir, in.Template.Unit.Path}
+	for _, f := range in.Template.Files {
+		paths = append(paths, f.Path)
+	}
+	for key, value := range in.Next.Values {
+		if settings.Lookup(key).Type == settings.File && path.IsAbs(value) {
+			paths = append(paths, value)
+		}
+	}
+	slices.Sort(paths)
+	return nonEmpty(slices.Compact(paths)...)
+}
 
 func nonEmpty(all ...string) []string {
 	return slices.DeleteFunc(all, func(s string) bool { return s == "" })

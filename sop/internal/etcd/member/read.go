@@ -24,6 +24,8 @@ type Reading struct {
 	Opaque bool
 	// Others are further units that are configured for a member.
 	Others []string
+	// OtherMembers are the members of other clusters that run on the host, or start at boot.
+	OtherMembers []Installation
 	// Needed asks for all facts that the reading depends on.
 	Needed host.Question
 
@@ -89,7 +91,7 @@ func (in *Reading) readNextStart(r *Reader) account {
 
 // findMember takes Values from the best account that describes a member. It returns that account, or next.
 func (in *Reading) findMember(next account, former *Reader) account {
-	hasFiles := describesMember(next.config.Values)
+	hasFiles := describesMember(next.config.Values) && !isOfOtherUnit(next, former)
 	switch {
 	case hasFiles && in.Problem == nil:
 		in.Origin, in.Values = FromHost, next.config.Values
@@ -109,6 +111,17 @@ func (in *Reading) findMember(next account, former *Reader) account {
 		}
 	}
 	return next
+}
+
+// isOfOtherUnit reports whether the expected configuration is not that of a removed unit, whose kept copy
+// describes another member.
+func isOfOtherUnit(next account, former *Reader) bool {
+	if !next.start.assumed {
+		return false
+	}
+	kept, err := former.account()
+	hasOwnMember := err == nil && !kept.start.assumed && describesMember(kept.config.Values)
+	return hasOwnMember && kept.config.Values[peerURLs] != next.config.Values[peerURLs]
 }
 
 // setLayout fills in the fields that come from the unit.

@@ -26,6 +26,11 @@ func (n *node) derive(siblings []*node, isNew bool) {
 	if isNew {
 		n.renameDirs(siblings)
 	}
+	for _, f := range fields {
+		if n.keepsOwnLayout() && !n.Spec.IsSet(f.Variable) {
+			*f.Of(&n.in) = cmp.Or(*f.Of(&n.Reading.Installation), *f.Of(&n.in))
+		}
+	}
 	hasSameConf := func(s *node) bool { return s.in.Conf == n.in.Conf }
 	if n.Spec.IsSet(varname.Conf) && !slices.ContainsFunc(siblings, hasSameConf) {
 		n.in.Form = n.Declared.Form

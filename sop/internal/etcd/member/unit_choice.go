@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
 )
 
 // unitPatterns find units with other names, also after their files were removed.
@@ -20,20 +21,28 @@ func UnitPatterns() []string { return slices.Clone(unitPatterns) }
 // Program is the name under which etcd's processes are requested from a host.
 const Program = "etcd"
 
+// UseQuestion asks for what ShowsUse needs.
+func UseQuestion() host.Question {
+	return host.Question{Processes: []string{Program}, Globs: []string{enabledUnits}}
+}
+
+// ShowsUse reports whether an etcd runs on a host, or may start at boot.
+func ShowsUse(facts host.Facts) bool {
+	return len(facts.Processes[Program]) > 0 || len(facts.Globs[enabledUnits]) > 0
+}
+
 // Read finds the installation on a host. expected decides what the facts leave open. With
 // fixedUnit, no other unit than the expected one is chosen.
 //
 // A host can have members of several clusters. So a unit with another name is chosen only
-// if it is the only one with the expected peer port.
-func Read(name string, facts host.Facts, expected Installation, fixedUnit bool) Reading {
+// if it is the only one with the expected peer port. peerURLs are those of the cluster's members,
+// for a host whose port the inventory does not know: the only unit that names one of them wins.
+func Read(name string, facts host.Facts, expected Installation, fixedUnit bool, peerURLs ...string) Reading {
 	c := unitChoice{facts: facts, expected: expected, usual: readUnit(name, facts, expected)}
-	if c.fits(c.usual) && c.runs(c.usual) {
-		return c.usual
-	}
 	others, needed := c.readOthers(name)
 	chosen := c.usual
-	if better := c.betterThanUsual(others); len(better) == 1 && !fixedUnit {
-		chosen = better[0]
+	if !fixedUnit {
+		chosen = c.choose(others, peerURLs)
 	}
 	chosen.Needed = needed
 	for _, r := range others {
@@ -41,7 +50,45 @@ func Read(name string, facts host.Facts, expected Installation, fixedUnit bool) 
 			chosen.Others = append(chosen.Others, r.Unit)
 		}
 	}
+	for _, r := range append(others, c.usual) {
+		if c.isOtherMember(r, chosen) {
+			chosen.OtherMembers = append(chosen.OtherMembers, r.Installation)
+		}
+	}
 	return chosen
+}
+
+func (c unitChoice) choose(others []Reading, peerURLs []string) Reading {
+	isStranger := func(r Reading) bool { return !r.NamesAnyPeer(peerURLs) }
+	related := slices.DeleteFunc(slices.Clone(others), isStranger)
+	if c.usual.Origin == FromHost && isStranger(c.usual) && len(related) == 1 {
+		return related[0]
+	}
+	if c.fits(c.usual) && c.runs(c.usual) {
+		return c.usual
+	}
+	if better := c.betterThanUsual(others); len(better) == 1 {
+		return better[0]
+	}
+	return c.usual
+}
+
+// NamesAnyPeer reports whether the member's initial-cluster has the address and port of one of some URLs.
+func (in Reading) NamesAnyPeer(urls []string) bool {
+	return slices.ContainsFunc(settings.Items(in.Values["initial-cluster"]), func(item string) bool {
+		_, url, _ := strings.Cut(item, "=")
+		named := parseEndpoint(url)
+		return named.host != "" && slices.ContainsFunc(urls, func(url string) bool {
+			return parseEndpoint(url).host == named.host && parseEndpoint(url).port == named.port
+		})
+	})
+}
+
+// isOtherMember leaves out a unit that is out of use, and a second unit for the chosen member's own files.
+func (c unitChoice) isOtherMember(r, chosen Reading) bool {
+	isInUse := c.runs(r) || c.facts.Units[r.Unit].Enabled == "enabled"
+	isSameMember := r.PeerURL == chosen.PeerURL && !chosen.assumed
+	return r.Unit != chosen.Unit && r.Origin == FromHost && !r.assumed && isInUse && !isSameMember
 }
 
 // A unitChoice compares the units of a host with the usual one, which has the expected name.

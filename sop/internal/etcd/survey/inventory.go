@@ -53,6 +53,9 @@ func (c *Cluster) Inventory(connection map[string]string) string {
 			vars["etcd_member_name"] = quoted(h.Member)
 		}
 		setUnless(vars, "ansible_host", quoted(h.Addr), quoted(h.Name))
+		if len(h.Reading.OtherMembers) > 0 {
+			setUnless(vars, "etcd_systemd_unit", quoted(h.Reading.Unit), group["etcd_systemd_unit"])
+		}
 		setUnless(vars, "etcd_peer_port", parse(h.PeerURL).Port(), peerPort)
 		setUnless(vars, "etcd_port", parse(h.ClientURL).Port(), clientPort)
 		b.WriteString(entry(h, vars))

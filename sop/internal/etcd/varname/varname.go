@@ -25,9 +25,9 @@ const (
 // ForSlowHosts is the advice in the message of a timeout that TimeoutFactor lengthens.
 const ForSlowHosts = `for slow hosts, raise ` + TimeoutFactor + ` in the inventory`
 
-// Release returns the variables that say which etcd is installed, from where, and at which path.
+// Release returns the variables that say which etcd is installed, and from where.
 func Release() []string {
-	return []string{Version, "etcd_package", "etcd_package_version", "etcd_binary", "etcd_binary_from", "etcd_binary_sha256"}
+	return []string{Version, "etcd_package", "etcd_package_version", "etcd_binary_from", "etcd_binary_sha256"}
 }
 
 // Settings returns the variables that hold settings of etcd.
@@ -39,7 +39,7 @@ func Settings() []string {
 func SameOnAllMembers() []string {
 	return append(Release(),
 		"etcd_cluster", HeartbeatInterval, QuotaBackendBytes, RootPassword,
-		"etcd_client_cert", "etcd_client_key", "etcd_client_ca", SystemdUnit, Conf, "etcd_conf_form", Scheme, "etcd_user",
+		"etcd_client_cert", "etcd_client_key", "etcd_client_ca", Scheme,
 		CertValidity, "admin_ip", "prometheus_sd_dir",
 	)
 }

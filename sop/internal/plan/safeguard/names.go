@@ -63,6 +63,7 @@ const (
 	AbsentPeers         = "absent-peers"
 	MovedAway           = "moved-away"
 	OwnData             = "own-data"
+	SharedHost          = "shared-host"
 	NoMember            = "no-member"
 	NoAlarm             = "no-alarm"
 	AlarmCause          = "alarm-cause"

@@ -339,6 +339,12 @@ var topics = []struct {
 		Risk:   "a member of another cluster is stopped, and its data is set aside",
 		ByHand: show.Shell("ETCDCTL_ENDPOINTS=%s etcdctl endpoint status -w json", show.ClientURL()),
 	}, {
+		Name: "shared-host",
+		Checks: "refuses to change the unit, the binary, a file or a directory that a member of another cluster " +
+			"on the same host uses. A new member on such a host needs its ports in the inventory",
+		Risk:   "the other cluster's member may lose its data, or fail at its next start",
+		ByHand: show.OnHost("systemctl list-units --all '*etcd*'; ss -ltnp"),
+	}, {
 		Name: "no-member",
 		Checks: "refuses to purge or clear a host that still belongs to a cluster. The member list must not have the " +
 			"host under any name, address or port, and no etcd of another cluster may run there. You can waive this " +

@@ -29,6 +29,7 @@ func Examine(ctx context.Context, s *observe.Observer) (view.View, error) {
 		return v, err
 	}
 	view.ExtrasOf(&v).Examined = true
+	first := v
 	slow := s.SlowHosts(ctx, v)
 	if len(slow) > 0 || v.Exists() && (!v.Linear || view.CheckLeaderAgreed(v) != nil || len(view.SuspectLinks(v)) > 0 || guard.SameMemberList().Holds(v) != nil) {
 		if err := wait.Sleep(ctx, observe.ProgressGap); err != nil {
@@ -58,6 +59,7 @@ func Examine(ctx context.Context, s *observe.Observer) (view.View, error) {
 	v = s.ProbeClients(ctx, v, view.ProbeClients(view.Scope{}))
 	v = readFirewalls(ctx, s, investigateClients(ctx, s, v))
 	v = s.MeasureProgress(ctx, readUnprovenInstances(ctx, s, v))
+	view.ExtrasOf(&v).OldMembers = s.FindOldMembers(ctx, first)
 	if !running { // one may have begun meanwhile
 		holder, running = s.LocalRun()
 	}

@@ -118,6 +118,10 @@ func remedyCases() map[string]func(c *remedyCase) {
 		"data-dir-differs":     func(c *remedyCase) { c.Ask("etcd_data: /data/other") },
 		"layout-differs":       func(c *remedyCase) { c.setVars("etcd_conf: /etc/etcd/other.conf") },
 		"inventory-urls-wrong": func(c *remedyCase) { c.Ask("etcd_peer_port: 2390") },
+		"old-cluster": func(c *remedyCase) {
+			c.loseLocation()
+			c.returnLocation()
+		},
 		"member-outside-unit": func(c *remedyCase) {
 			m := c.World.Machines[fake.Hosts[0]]
 			m.ByHand, c.byHand = true, m.Kill

@@ -39,6 +39,7 @@ func Rules() []Rule {
 	return slices.Concat(
 		inventoryRules(),
 		accessRules(),
+		[]Rule{oldClusterRule()},
 		SettingsRules(),
 		withEvidence(memberEvidence, quorumRules()),
 		copyRules(),

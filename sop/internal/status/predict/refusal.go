@@ -22,6 +22,8 @@ func Refusal(v view.View, call advice.Command, assumed ...string) *plan.Refusal 
 	switch {
 	case !isProcedure:
 		return nil
+	case removesOldMember(v, call): // that needs only its host, which the View lacks
+		return nil
 	case !IsPlannable(call):
 		return c.recovery(p)
 	}
@@ -32,6 +34,11 @@ func Refusal(v view.View, call advice.Command, assumed ...string) *plan.Refusal 
 		return c.safeguards(guard.CredentialsValid(), guard.QuorumHolds(), guard.EveryVoterAnswers())
 	}
 	return c.procedure(p)
+}
+
+func removesOldMember(v view.View, call advice.Command) bool {
+	isOperand := func(m view.OldMember) bool { return m.Host == call.Operand() }
+	return call.Calls(advice.TargetRemoveMember) && slices.ContainsFunc(view.ExtrasOf(&v).OldMembers.Found, isOperand)
 }
 
 // FirstRefusal returns the first of some safeguards that is sure to refuse. It skips what

@@ -1,0 +1,113 @@
+package guard
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
+	"github.com/etcdrill/etcdrill/sop/internal/etcd/varname"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// WithSharedHostSafeguards refuses a plan that changes the unit or a file of another cluster's member.
+func WithSharedHostSafeguards(p plan.Plan, v view.View) plan.Plan {
+	var hosts []string
+	pending := map[string][]plan.Act{}
+	for _, s := range p.Steps() {
+		if name := plan.HostOfAct(s.Act); view.IsSharedHost(v, name) && s.Until(v) != nil {
+			hosts = textfmt.AppendNew(hosts, name)
+			pending[name] = append(pending[name], s.Act)
+		}
+	}
+	for _, name := range hosts {
+		p.Needs = append(slices.Clip(p.Needs), leavesOtherMembers(name, pending[name]))
+	}
+	return p
+}
+
+func leavesOtherMembers(name string, acts []plan.Act) plan.Safeguard {
+	return plan.Waivable(plan.Check(safeguard.SharedHost, func(v view.View) error {
+		for _, other := range view.OtherMembersOn(v, name) {
+			var changed []string
+			for _, a := range acts {
+				changed = textfmt.AppendNew(changed, partsChangedBy(v, a, other)...)
+			}
+			if len(changed) > 0 {
+				return refuseSharedParts(v, name, other, changed)
+			}
+		}
+		if slices.Contains(acts, plan.Act(plan.AddLearner{Host: name})) {
+			return checkPortsAreInInventory(v, name)
+		}
+		return nil
+	}))
+}
+
+// partsChangedBy returns the unit, files and directories of another member that an action changes.
+func partsChangedBy(v view.View, a plan.Act, other member.Installation) (parts []string) {
+	on, _ := a.(plan.On)
+	if act, isSystemctl := on.Act.(host.Systemctl); isSystemctl && act.Unit == other.Unit {
+		return []string{other.Unit}
+	}
+	resolved := func(path string) string { return view.RealPath(v, plan.HostOfAct(a), path) }
+	for _, changed := range plan.ChangedPaths(a, v) {
+		if changed == "" {
+			continue
+		}
+		for _, theirs := range other.Paths() {
+			if view.IsWithin(resolved(theirs), resolved(changed)) || view.IsWithin(resolved(changed), resolved(theirs)) {
+				parts = append(parts, theirs)
+			}
+		}
+	}
+	return parts
+}
+
+func refuseSharedParts(v view.View, name string, other member.Installation, parts []string) error {
+	ours := view.InstallationOn(v, name)
+	hint := ownInstallationHint(v, name)
+	if view.IsMembersHost(v, name) && ours.Own() { // variables do not move the files of an existing member
+		hint = advice.Say(fmt.Sprintf("give one of the members its own copy, and name that in its unit or configuration; "+
+			"or, if the change suits both, add -waive=%s", safeguard.OnHost(safeguard.SharedHost, name)))
+	}
+	return plan.RefusalSpec{
+		Host: name,
+		Found: fmt.Sprintf("the plan changes what the member of another cluster in %s uses: %s",
+			other.Unit, strings.Join(parts, ", ")),
+		Needed: "a unit, files and directories that only this cluster's member uses",
+		Hint:   hint,
+	}.Build()
+}
+
+// checkPortsAreInInventory refuses ports that only the files of a former member show. Once the host is
+// in the inventory, its ports are what tells its members apart.
+func checkPortsAreInInventory(v view.View, name string) error {
+	in, spec := view.InstallationOn(v, name), v.Spec(name)
+	lacksPeerPort := !spec.IsSet(varname.PeerPort) && member.PortOf(in.PeerURL) != v.Wanted.PeerPort
+	lacksClientPort := !spec.IsSet(varname.Port) && member.PortOf(in.ClientURL) != v.Wanted.ClientPort
+	if !lacksPeerPort && !lacksClientPort {
+		return nil
+	}
+	return plan.RefusalSpec{
+		Host:   name,
+		Found:  "the host has a member of another cluster too, and the inventory does not have the ports of the new one",
+		Needed: "an inventory that tells the members on this host apart",
+		Hint:   ownInstallationHint(v, name),
+	}.Build()
+}
+
+// ownInstallationHint says how a new member can share a host with that of another cluster.
+func ownInstallationHint(v view.View, name string) advice.Text {
+	variables := []string{varname.SystemdUnit, varname.Conf, varname.Data, varname.Port, varname.PeerPort}
+	if view.LayoutOn(v, view.AnyHost).TLS {
+		variables = append(variables, "etcd_ca_file", "etcd_cert_file", "etcd_key_file")
+	}
+	return advice.Say(fmt.Sprintf("to share the host, give %s values that the other member does not use for %s "+
+		"(see docs/tasks/shared-witness.md)", name, strings.Join(variables, ", ")))
+}

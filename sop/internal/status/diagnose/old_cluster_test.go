@@ -1,0 +1,112 @@
+package diagnose_test
+
+import (
+	"os"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/internal/testenv"
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/status/diagnose"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+// loseLocation restores the cluster on the third host, without the other two.
+func (c *remedyCase) loseLocation() {
+	c.Must(c.Snapshot())
+	for _, name := range fake.Hosts[:2] {
+		c.World.Machines[name].PowerOff()
+	}
+	c.Settle()
+	c.Must(procedure.ForgetHost{Hosts: fake.Hosts[:2]})
+	op := c.Operator()
+	op.Runner.Waive = []string{"unfenced"}
+	c.MustAs(op, c.Restore(time.Now()))
+}
+
+func (c *remedyCase) returnLocation() {
+	for _, name := range fake.Hosts[:2] {
+		c.World.Machines[name].PowerOn()
+	}
+	c.Settle()
+}
+
+func (c *remedyCase) oldCluster() (diagnose.Diagnosed, bool) {
+	all := diagnose.ApplyRules(c.status())
+	if i := slices.IndexFunc(all, func(d diagnose.Diagnosed) bool { return d.Rule.ID == "old-cluster" }); i >= 0 {
+		return all[i], true
+	}
+	return diagnose.Diagnosed{}, false
+}
+
+func (c *remedyCase) lostHosts() []view.LostHost { return c.Operator().Site.StateDir().ReadLostHosts() }
+
+func afterLostLocation(t *testing.T, test func(c *remedyCase)) {
+	testenv.Slow(t)
+	t.Parallel()
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		c := &remedyCase{Rig: g, newRun: g.Operator}
+		c.loseLocation()
+		test(c)
+	})
+}
+
+func TestLostHostsAreWatchedUntilTheirMembersAreGone(t *testing.T) {
+	afterLostLocation(t, func(c *remedyCase) {
+		v := c.status()
+		require.Empty(c.T, fake.Due(v))
+		require.Len(c.T, view.ExtrasOf(&v).OldMembers.Unreachable, 2)
+		require.Contains(c.T, diagnose.UncheckedIn(v).Others[len(diagnose.UncheckedIn(v).Others)-1], fake.Hosts[1])
+
+		c.returnLocation()
+		d, _ := c.oldCluster()
+		require.Equal(c.T, advice.SeverityCritical, d.Severity)
+		require.Empty(c.T, d.Condition(), "the records prove which cluster is the old one")
+		c.Refusal(c.Operator(), procedure.RemoveMember{Host: fake.Hosts[0], Stamp: fake.StampNow()}, "own-data")
+
+		for _, name := range fake.Hosts[:2] {
+			require.NoError(c.T, c.World.Machines[name].Systemctl(host.Systemctl{Verb: host.Stop, Unit: config.UnitName}))
+		}
+		c.Settle()
+		d, _ = c.oldCluster()
+		require.Equal(c.T, advice.SeverityWarning, d.Severity)
+
+		for _, command := range d.Commands() {
+			c.execute(command)
+		}
+		require.Empty(c.T, c.lostHosts())
+		require.NotEmpty(c.T, c.World.Machines[fake.Hosts[0]].DirFacts(config.DefaultDataDir).Aside, "the old data is kept")
+		c.Must(procedure.AddMember{Host: fake.Hosts[0] + "," + fake.Hosts[1]})
+	})
+}
+
+// Another admin host, or an earlier release, has made the restore.
+func TestOldMembersOnClientHostsAreFoundWithoutRecords(t *testing.T) {
+	afterLostLocation(t, func(c *remedyCase) {
+		for _, h := range c.lostHosts() {
+			require.NoError(c.T, os.Remove(h.RecordPath))
+		}
+		require.NoError(c.T, c.Operator().Site.StateDir().RemoveRestoreRecord())
+		c.returnLocation()
+		_, isFound := c.oldCluster()
+		require.False(c.T, isFound, "no such host is read")
+
+		c.Write(c.Read() + "    db: { hosts: { " + fake.Hosts[0] + ": { etcd_client_files: [] } } }\n")
+		d, isFound := c.oldCluster()
+		require.True(c.T, isFound)
+		require.NotEmpty(c.T, d.Condition(), "only a person knows which cluster is the old one")
+
+		// A cluster that names none of our members is somebody else's.
+		c.World.Machines[fake.Hosts[0]].Replace(config.ConfPath, fake.Hosts[2], "10.9.9.9")
+		_, isFound = c.oldCluster()
+		require.False(c.T, isFound)
+	})
+}

@@ -1,0 +1,95 @@
+package diagnose
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+const oldClusterID = "old-cluster"
+
+func oldClusterRule() Rule {
+	return Rule{ID: oldClusterID, Severity: advice.SeverityCritical, detect: oldCluster,
+		Cause: ("Hosts that a restore or a rebuild had given up are back. A majority of their members " +
+			"serves as a second cluster, and a Patroni that connects to it can become a second primary.")}
+}
+
+// oldCluster returns one finding for all old members, so that their commands are printed together.
+func oldCluster(v view.View) []advice.Finding {
+	members := view.ExtrasOf(&v).OldMembers.Found
+	if len(members) == 0 {
+		return nil
+	}
+	if slices.ContainsFunc(members, func(m view.OldMember) bool { return m.Cluster == 0 }) {
+		message := "etcd runs on " + view.JoinOldMembers(members) + ", and may be that of the old cluster"
+		return []advice.Finding{needsRootFinding(message)}
+	}
+	f := describeOldMembers(members)
+	var stops []advice.Command
+	for _, m := range members {
+		if m.Unit == "" {
+			f.Add(m.Host+" cannot be inspected. Stop and disable etcd there by hand. Once SSH works, run %s",
+				advice.StatusAsRoot())
+			continue
+		}
+		waiver := safeguard.OnHost(safeguard.OwnData, m.Host)
+		stops = append(stops, advice.RemoveMember(m.Host).WithWaivers(oldClusterID, waiver))
+	}
+	remedy := advice.Do(stops...).Losing(secondPrimaryLoss(v, members)).Afterwards()
+	if slices.ContainsFunc(members, func(m view.OldMember) bool { return !m.IsProven }) {
+		remedy = remedy.OnlyIf("this inventory's cluster has replaced that one")
+		f.Evidence = append(f.Evidence, recordsToDelete(v, members)...)
+	}
+	f.Advise(remedy)
+	return []advice.Finding{f}
+}
+
+func describeOldMembers(members []view.OldMember) advice.Finding {
+	var f advice.Finding
+	for _, m := range members {
+		if m.Unit != "" {
+			f.Evidence = append(f.Evidence,
+				fmt.Sprintf("%s on %s has data of cluster %s in %s", m.Unit, m.Host, view.ID(m.Cluster), m.DataDir))
+		}
+	}
+	running := slices.DeleteFunc(slices.Clone(members), func(m view.OldMember) bool { return !m.Runs })
+	if len(running) > 0 {
+		f.Message = "etcd of the old cluster runs on " + view.JoinOldMembers(running) + " (split brain)"
+		return f
+	}
+	f.Severity = advice.SeverityWarning
+	f.Message = "etcd of the old cluster is stopped on " + view.JoinOldMembers(members) +
+		", but a reboot, another unit or a playbook can start it again"
+	return f
+}
+
+// secondPrimaryLoss is empty if no Patroni can have used the old members.
+func secondPrimaryLoss(v view.View, members []view.OldMember) string {
+	if len(v.Wanted.Postgres) == 0 || !slices.ContainsFunc(members, func(m view.OldMember) bool { return m.Runs }) {
+		return ""
+	}
+	return "the rows that only a second primary has, if there is one: its Patroni then follows this cluster's " +
+		"leader, and may rewind it; see docs/tasks/lost-location.md to save them first, and to reinitialize it afterwards"
+}
+
+// recordsToDelete is for a cluster that was restored as a copy of one that goes on.
+func recordsToDelete(v view.View, members []view.OldMember) (lines []string) {
+	for _, m := range members {
+		if lost, wasLost := view.LostHostNamed(v, m.Host); wasLost {
+			lines = append(lines, "if etcd on "+m.Host+" is meant to run, delete "+lost.RecordPath)
+		}
+	}
+	return lines
+}
+
+// uncheckedLostHosts names the hosts on which an old member may start unnoticed.
+func uncheckedLostHosts(v view.View) (all []string) {
+	for _, h := range view.ExtrasOf(&v).OldMembers.Unreachable {
+		all = append(all, fmt.Sprintf("whether an old member runs on %s, which was given up and cannot be reached; "+
+			"if it is gone for good, delete %s", h.Name, h.RecordPath))
+	}
+	return all
+}
