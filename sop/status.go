@@ -63,7 +63,8 @@ func (s *Site) Investigate(ctx context.Context, v View) View {
 //
 //	Format(place string, verbose bool) string
 //	    Format is Text after the place, which is PROD or LAB. Unless verbose is set, it does not list
-//	    what only root can read. With verbose, it keeps raw gRPC errors.
+//	    what only root can read, and shows only one of many PostgreSQL clusters that have the same trouble.
+//	    With verbose, it keeps raw gRPC errors.
 //	NeedsAction() bool
 //	    NeedsAction reports whether any diagnosis does.
 //	Text() string
