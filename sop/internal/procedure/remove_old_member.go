@@ -42,8 +42,9 @@ func warnOfDivergedInstances(pl *plan.Plan, v view.View, h string) {
 	for _, i := range view.PatroniInstances(view.HostOrZero(v, h)) {
 		reinit := show.Patroni{Host: h, Config: i}.Ctl("reinit", i.Name, "--force")
 		plan.WarnOfFollowUp(pl, fmt.Sprintf("if the old cluster has had a PostgreSQL primary since its hosts came back, "+
-			"Patroni may take %s for a healthy replica although it has diverged; to replace its data with a copy "+
-			"of the primary's, once all old members are stopped:%s", i.Name, plan.CommandLine(v, reinit)))
+			"Patroni may take %s for a healthy replica although it has diverged. This command replaces its data "+
+			"with the primary's, and so deletes the rows that only it has; copy %s first if you need them, and run "+
+			"it once all old members are stopped:%s", i.Name, i.DataDir, plan.CommandLine(v, reinit)))
 	}
 }
 
