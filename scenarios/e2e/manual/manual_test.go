@@ -20,7 +20,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop"
 )
 
-// TestManual types the command lines of the README, firstChangePage, docs/tasks and docs/lab as a reader
+// TestManual types the command lines of the README, two pages for operators, docs/tasks and docs/lab as a reader
 // would, in one lab for each page. It checks each exit status, and the output that the page shows.
 // manualSettings has what a page assumes. A block that cannot run has a comment before it:
 // <!-- not run: REASON -->.
@@ -48,11 +48,14 @@ func TestManual(t *testing.T) {
 func manualPages(t *testing.T) []string {
 	return slices.DeleteFunc(repository.Pages(t), func(name string) bool {
 		isInGuides := strings.HasPrefix(name, "docs/tasks/") || strings.HasPrefix(name, "docs/lab/")
-		return name != "README.md" && name != firstChangePage && !isInGuides
+		return !isInGuides && !slices.Contains([]string{"README.md", firstChangePage, outagePage}, name)
 	})
 }
 
-const firstChangePage = "docs/operating/first-change.md"
+const (
+	firstChangePage = "docs/operating/first-change.md"
+	outagePage      = "docs/operating/outage.md"
+)
 
 // rehearsalsPage runs the rehearsals that other pages repeat. They are slow, and change nothing for later lines.
 const rehearsalsPage = "docs/lab/rehearsals.md"
@@ -70,7 +73,14 @@ type reader struct {
 func newReader(t *testing.T, page string) *reader {
 	setting := manualSettings[page]
 	r := &reader{t: t, page: page, setting: setting, unused: maps.Clone(setting.lines)}
+	if setting.network != "" {
+		labtest.ContainerSuite(t) // skips the test without Docker
+	}
 	r.home, r.run = readersShell(t)
+	if setting.network != "" {
+		require.NoError(t, os.MkdirAll(labtest.EtcdCache(t), 0o755))
+		r.prepare("mkdir -p .cache/etcdrill; ln -s '" + labtest.EtcdCache(t) + "' .cache/etcdrill/images")
+	}
 	r.prepare("export SOURCE='" + repository.Root(t) + "'")
 	if len(setting.etcds) > 0 {
 		built, err := scenarios.Etcds(t.Context(), labtest.EtcdCache(t), t.Output(), setting.etcds...)
@@ -138,6 +148,9 @@ func (r *reader) enter(line string) (output string, ran bool) {
 		r.prepare(setting.before)
 	}
 	typed := strings.NewReplacer(setting.replace...).Replace(line)
+	if r.setting.network != "" {
+		typed = strings.ReplaceAll(typed, r.setting.network, "${NETWORK}")
+	}
 	if bareEtcdctl.MatchString(typed) {
 		typed = onAdminHost(typed)
 	}
@@ -190,7 +203,7 @@ func readersShell(t *testing.T) (home string, run func(script string) (string, e
 		return string(out), err
 	}
 	t.Cleanup(func() {
-		out, err := run(`for lab in .cache/etcdrill/labs/*/; do [ ! -d "$lab" ] || etcdrill lab:down -name="$(basename "$lab")"; done`)
+		out, err := run(`for lab in .cache/etcdrill/{labs,containers}/*/; do [ ! -d "$lab" ] || etcdrill lab:down -name="$(basename "$lab")"; done`)
 		require.NoError(t, err, out)
 		require.NoError(t, os.RemoveAll(home))
 	})

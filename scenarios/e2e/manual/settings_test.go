@@ -12,6 +12,9 @@ import (
 type pageSetting struct {
 	start string   // a script that creates the lab; by default, one with a healthy cluster of three
 	etcds []string // other releases of etcd that it needs
+	// network is set for a page that uses the container lab. It is the part of the page's addresses that
+	// stands for $NETWORK.
+	network string
 	// varying begins a line of the shown output whose words depend on timing; empty if there is none.
 	varying string
 	// hasVaryingStages is set if the number of stages depends on which member leads.
@@ -84,6 +87,18 @@ var manualSettings = map[string]pageSetting{
 				replace: []string{"912a5eee97f6", "$(cat hash)", "23:00", "2999-01-01T00:00:00Z"},
 			},
 			"journal.jsonl": {prints: "CHG-1234"},
+		},
+	},
+	outagePage: {
+		start:   noLab,
+		network: "198.19.0",
+		lines: map[string]lineSetting{
+			"lab:up":          {after: `export NETWORK=$(sed -n 's/^ *\([0-9.]*\)\.12:.*/\1/p' "$INVENTORY" | head -1)`},
+			"create table":    {after: awaitAnswer("11", "select count(*) from orders", "1000")},
+			"lab:fault":       {after: awaitDemotion},
+			"check -sudo":     {before: awaitHealth},
+			"pg_ctl promote":  {before: awaitDemotion},
+			"systemctl start": {after: awaitAnswer("11", "select count(*) from orders", "1503") + awaitHealth},
 		},
 	},
 	"docs/tasks/authentication.md": {
@@ -231,3 +246,18 @@ ls -A | cmp - listing
 test "$(etcdctl get /app/newer --print-value-only)" = new
 etcdctl del /app/newer
 etcdctl get /app/ --prefix --hex | cmp - keys`
+
+// await returns a script that waits until a command succeeds, for at most two minutes.
+func await(command string) string {
+	return "until " + command + `; do [ "$SECONDS" -lt 120 ] || exit 1; sleep 1; done` + "\n"
+}
+
+// awaitAnswer waits until PostgreSQL on a host of a container lab gives an answer. host is the end of its address.
+func awaitAnswer(host, query, answer string) string {
+	return await(`etcdrill lab:exec 'sudo -u postgres psql -Atc "` + query + `"' -host=$NETWORK.` + host + " | grep -qx " + answer)
+}
+
+var (
+	awaitDemotion = awaitAnswer("10", "select pg_is_in_recovery()", "t")
+	awaitHealth   = await("etcdrill status -check -sudo >/dev/null")
+)
