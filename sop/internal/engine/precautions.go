@@ -101,7 +101,8 @@ func (r *run) goOnWithoutStops(stops []numberedStep) error {
 		if !slices.ContainsFunc(r.plan.Steps(), pausesIt) { // the stops are the goal of the plan
 			return failure
 		}
-		r.unstopped[prefix] = failure
+		r.unstopped[prefix] = fmt.Errorf("%w. This run may have blocked its start, so run the same command "+
+			"once more when that host is back", failure)
 		risks = append(risks, fmt.Sprintf("%v. If that Patroni still runs, it may promote its instance as soon as "+
 			"etcd is back, and the rows that this instance lacks are lost", failure))
 	}

@@ -128,7 +128,7 @@ func TestAHostThatDiesWhilePatronisAreStopped(t *testing.T) {
 			require.Equal(s.T, syncHosts[1], s.otherLeader())
 			require.Contains(s.T, s.key("/pg/pg-test/config"), `"pause"`)
 			require.Contains(s.T, strings.Join(asked, ""), "If that Patroni still runs")
-			require.Regexp(s.T, "stopped answering before its Patroni of pg-test.*NOT safe.*pg-test is left paused",
+			require.Regexp(s.T, "stopped answering before its Patroni of pg-test.*may have blocked its start.*NOT safe.*pg-test is left paused",
 				oneLine(op.Printed(startAll, result, err)))
 
 			s.replica().Reach = true

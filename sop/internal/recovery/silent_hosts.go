@@ -37,10 +37,14 @@ func (r Return) HoldDelaysFailover(v view.View) bool {
 	if r.Precaution != HoldFirst || r.GivesUp == "" || len(r.silentHosts()) > 1 {
 		return false
 	}
-	waivesHold := func(waiver string) bool { return strings.HasPrefix(waiver, safeguard.PatroniPaused) }
-	keepsRunning := func(i Instance) bool {
-		return !i.isSilent() && !i.PatroniIsOff() && !slices.ContainsFunc(r.Hold, i.is)
+	// GivesUp may also be a replica, whose Patroni could promote it. So all others have to follow that host.
+	silent, _ := r.silentLastPrimary()
+	followsAnother := func(i Instance) bool { return i.hasData() && !silent.isUpstreamOf(i) }
+	if slices.ContainsFunc(r.Instances, followsAnother) {
+		return false
 	}
+	waivesHold := func(waiver string) bool { return strings.HasPrefix(waiver, safeguard.PatroniPaused) }
+	keepsRunning := func(i Instance) bool { return !i.PatroniIsOff() && !slices.ContainsFunc(r.Hold, i.is) }
 	return !slices.ContainsFunc(view.ExtrasOf(&v).WaivedSafeguards, waivesHold) && !slices.ContainsFunc(r.Instances, keepsRunning)
 }
 

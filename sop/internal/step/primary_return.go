@@ -76,8 +76,7 @@ func AfterRepair(v view.View, r recovery.Return, target string) []plan.Step {
 	case recovery.HoldFirst:
 		underPause := s.steps(v)
 		if r.HoldDelaysFailover(v) {
-			election := slices.IndexFunc(underPause, func(step plan.Step) bool { return step.ID == plan.StepElectPrimary })
-			plan.StepExtrasOf(&underPause[election]).AwaitedPrimary = awaitedPrimary(v, r, target, s.resume().Until)
+			underPause = s.stepsAwaiting(v, awaitedPrimary(v, r, target, s.resume().Until))
 		}
 		return slices.Concat(s.inLane(v, pauseForRepair(v, r, target)), s.inLane(v, awaitStops(v, r)...), underPause)
 	case recovery.PauseFirst, recovery.OnlyResume:
@@ -86,6 +85,25 @@ func AfterRepair(v view.View, r recovery.Return, target string) []plan.Step {
 		return s.inLane(v, release(v, s.held)...)
 	}
 	return nil
+}
+
+// stepsAwaiting is steps with a wait for the silent last primary before the election. If that host answers, the run
+// makes a new plan there, because this one has no steps that start its instance.
+func (s pausedScope) stepsAwaiting(v view.View, last *plan.AwaitedPrimary) []plan.Step {
+	s.chosen = nil // all Patronis are started first, because a new plan knows only the stops that have a record
+	steps := s.steps(v)
+	answers := func(v view.View) error {
+		_, err := view.HostFacts(v, last.Host)
+		return err
+	}
+	election := slices.IndexFunc(steps, func(step plan.Step) bool { return step.ID == plan.StepElectPrimary })
+	for n, step := range steps[:election] {
+		if step.Act == nil {
+			steps[n].Until = plan.AnyOf(answers, step.Until)
+		}
+	}
+	plan.StepExtrasOf(&steps[election]).AwaitedPrimary = last
+	return steps
 }
 
 // dependsOnOwnMember reports whether a Patroni has to be started after the repair. By Requires= or Wants= it could
