@@ -115,6 +115,7 @@ func TestCustomTarget(t *testing.T) {
 		{"mage maintain -rehearse", 3, "refused by safeguard no-freeze"},
 		{"mage maintain -plan -waive=no-freeze -reason=test", 0, "not planned until its turn comes"},
 		{"mage patchHosts", 1, `(?s)does\s+not\s+support\s+.apt-get.*etcd\s+was\s+started\s+again`},
+		{"mage etcdrill status", 0, `(?s)runbook-unfinished.* mage etcdrill patchHosts`},
 		{"mage patchHosts -resume=start-over", 1, `mage etcdrill patchHosts( +#.*)?\n`},
 		{"mage patchHosts -resume=abandon", 0, "patchHosts: done"},
 		{"UPGRADE='etcdutl version' mage patchHosts -skip=10.10.10.10,10.10.10.12", 0, "10.10.10.12: done"},

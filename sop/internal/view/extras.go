@@ -101,6 +101,8 @@ type AdminExtras struct {
 	LastSeenCopy copies.Copy
 	// UnfinishedRun is the one from before this run; see journal.History.Unfinished.
 	UnfinishedRun UnfinishedRun
+	// UnfinishedRunbooks is set by diagnose.Examine.
+	UnfinishedRunbooks []UnfinishedRunbook
 	// JournalDamage describes the journals of earlier runs that cannot be read in full.
 	JournalDamage []string
 	// DepartingHosts is set by diagnose.Investigate; see journal.History.DepartingHosts.

@@ -60,6 +60,7 @@ func Examine(ctx context.Context, s *observe.Observer) (view.View, error) {
 	v = readFirewalls(ctx, s, investigateClients(ctx, s, v))
 	v = s.MeasureProgress(ctx, readUnprovenInstances(ctx, s, v))
 	view.ExtrasOf(&v).OldMembers = s.FindOldMembers(ctx, first)
+	view.AdminExtrasOf(&v.Admin).UnfinishedRunbooks = s.StateDir().UnfinishedRunbooks()
 	if !running { // one may have begun meanwhile
 		holder, running = s.LocalRun()
 	}

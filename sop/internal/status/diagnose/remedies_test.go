@@ -472,7 +472,9 @@ func TestEveryDiagnosisHasATestOfItsRemedy(t *testing.T) {
 	notes := []string{"leader-not-preferred", "voter-count", "slow-disk", "data-set-aside", "endpoints-overridden", "former-host-unreachable", // they have no remedy
 		"slow-peer-link", "database-fragmented", "auto-compaction-off", "run-in-progress", "leader-changes", "requests-failing", "open-files-high",
 		"playbook-undoes-value", "member-name-shared", "member-inconsistent", "replication-slot-kept", "member-killed-repeatedly",
-		"postgres-paused", "postgres-without-patroni"}
+		"postgres-paused", "postgres-without-patroni",
+		"runbook-unfinished", // package runbook tests its advice
+	}
 	untested := slices.DeleteFunc(diagnose.DiagnosisIDs(), func(id string) bool { return slices.Contains(tested, id) || slices.Contains(notes, id) })
 	require.Empty(t, untested, "add a case to remedyCases, or a scenario to suite diagnosis")
 }

@@ -59,7 +59,7 @@ func Rules() []Rule {
 		authRules(),
 		maintenanceRules(),
 		trendRules(),
-		[]Rule{failingClientRule(), postgresRule(), blockedRule(), runRule()},
+		[]Rule{failingClientRule(), postgresRule(), blockedRule(), runbookRule(), runRule()},
 	)
 }
 

@@ -1,0 +1,41 @@
+package diagnose
+
+import (
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
+
+func runbookRule() Rule {
+	return Rule{
+		ID:       "runbook-unfinished",
+		Severity: advice.SeverityWarning,
+		Cause:    "A runbook in Go has failed or was interrupted on this admin host.",
+		detect:   unfinishedRunbooks,
+	}
+}
+
+func unfinishedRunbooks(v view.View) (all []advice.Finding) {
+	admin := view.AdminExtrasOf(&v.Admin)
+	if admin.ActiveRun != "" { // it may be that runbook
+		return nil
+	}
+	for _, r := range admin.UnfinishedRunbooks {
+		f := advice.Finding{Message: r.Call + " is unfinished"}
+		if r.Problem != "" {
+			f.Message += ", and " + r.Problem
+			f.Instruct("Run it with -resume=start-over or -resume=abandon.")
+			all = append(all, f)
+			continue
+		}
+		f.Message += " since " + formatMinute(r.Updated)
+		if r.Next != "" {
+			f.Message += ", at the step: " + r.Next
+		}
+		if r.Stopped != "" && !view.MemberStateOn(v, r.Stopped).Alive {
+			f.Message += "; it has stopped etcd on " + r.Stopped + ", where its command may still run"
+		}
+		f.Instruct("To continue it, run %s. To give it up, add -resume=abandon.", advice.Shell(r.Command))
+		all = append(all, f)
+	}
+	return all
+}
