@@ -88,7 +88,7 @@ func scenarioTargets() []Declaration {
 			"etcdrill scenario:list leader-killed-at-promote -yaml",
 			"etcdrill scenario:list mutants",
 		},
-		See:      "development/suites.md",
+		See: "development/suites.md",
 	}, {
 		Name: "scenario:report", Summary: "writes the report.html of a saved run again",
 		Args:     []Arg{{"DIR", "directory of the run, such as .etcdrill/runs/latest"}},
