@@ -130,7 +130,7 @@ func valueOfKey(literal *ast.CompositeLit, key string) ast.Expr {
 
 // Every command line in a code block is one that etcdrill accepts.
 func TestPagesGiveValidCommands(t *testing.T) {
-	call := regexp.MustCompile(`(?m)^ *(?:\$ )?(?:[A-Z_]+=\S+ )*(?:(?:export \w+=|eval ")\$\()?(?:go tool mage|etcdrill) ([a-z][^#)|>\n]*)`)
+	call := regexp.MustCompile(`(?m)^ *(?:\$ )?(?:[A-Z_]+=\S+ )*(?:(?:export \w+=|eval ")\$\()?(?:go tool mage|etcdrill) ([a-z](?:'[^'\n]*'|[^#)|>\n])*)`)
 	word := regexp.MustCompile(`(?:'[^']*'|"[^"]*"|\S)+`)
 	variable := regexp.MustCompile(`"\$\w+"`)
 	checked := 0

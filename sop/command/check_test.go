@@ -246,7 +246,7 @@ func TestEverythingHasHelp(t *testing.T) {
 
 // TestWaivable checks that Waivable lists exactly the safeguards that are passed to plan.Waivable.
 func TestWaivable(t *testing.T) {
-	paths := repository.ProductSources(t, "sop/internal")
+	paths := slices.Concat(repository.ProductSources(t, "sop/internal"), repository.ProductSources(t, "sop/runbook"))
 	functions := map[string]ast.Node{}
 	constants := map[string]string{} // of package safeguard
 	var waivable []ast.Expr

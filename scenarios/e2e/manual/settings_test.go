@@ -97,7 +97,7 @@ var manualSettings = map[string]pageSetting{
 			"create table":    {after: awaitAnswer("11", "select count(*) from orders", "1000")},
 			"lab:fault":       {after: awaitDemotion},
 			"check -sudo":     {before: awaitHealth},
-			"pg_ctl promote":  {before: awaitDemotion},
+			"by-hand.log":     {before: awaitDemotion},
 			"systemctl start": {after: awaitAnswer("11", "select count(*) from orders", "1503") + awaitHealth},
 		},
 	},
