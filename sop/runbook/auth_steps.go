@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"maps"
 	"slices"
 	"strings"
 
@@ -142,7 +143,7 @@ func (r *Runbook) GrantPrefix(role, prefix string, access Access) *Step {
 	isIt := func(p *authpb.Permission) bool {
 		return string(p.Key) == prefix && string(p.RangeEnd) == end && p.PermType == kind
 	}
-	return r.addChange(etcdChange{
+	s := r.addChange(etcdChange{
 		id:      "grant-prefix",
 		kind:    plan.ActGrantPermission,
 		title:   fmt.Sprintf("give the role %s %s access to %s", role, access, prefix),
@@ -153,6 +154,15 @@ func (r *Runbook) GrantPrefix(role, prefix string, access Access) *Step {
 		},
 		holds: authShows("that permission", func(a *view.AuthState) bool { return slices.ContainsFunc(a.Roles[role], isIt) }),
 	})
+	if access == Read { // etcd replaces the role's permission for the same prefix
+		allowsWrites := func(p *authpb.Permission) bool {
+			return string(p.Key) == prefix && string(p.RangeEnd) == end && p.PermType != clientv3.PermRead
+		}
+		s.safeguard = loginIsUnused(func(a *view.AuthState, user string) bool {
+			return slices.Contains(a.Users[user], role) && slices.ContainsFunc(a.Roles[role], allowsWrites)
+		})
+	}
+	return s
 }
 
 // GrantRole gives a user a role.
@@ -204,6 +214,19 @@ func loginIsUnused(isAffected func(a *view.AuthState, user string) bool) func(*e
 				return err
 			}
 			var refusals plan.RefusalList
+			affectsAUser := slices.ContainsFunc(slices.Collect(maps.Keys(auth.Users)), func(user string) bool {
+				return isAffected(auth, user)
+			})
+			for _, name := range plan.PostgresHosts(v) {
+				if affectsAUser && !view.HostOrZero(v, name).Reachable() {
+					refusals = append(refusals, plan.RefusalSpec{
+						Host:   name,
+						Found:  "the host cannot be reached, so it is not known as whom its Patroni logs in",
+						Needed: "no running client that depends on the user or the role",
+						Hint:   advice.Say("bring that host back, and run the same command again"),
+					}.Build())
+				}
+			}
 			for _, login := range plan.ClientLogins(v) {
 				if isAffected(auth, login.User) && view.RunsClient(view.HostOrZero(v, login.Host), login.Client) {
 					refusals = append(refusals, plan.RefusalSpec{

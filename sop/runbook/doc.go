@@ -43,7 +43,7 @@
 // A run refuses to continue with other arguments or steps, on another cluster or admin host, or after more
 // than a day. The refusal names the way out, which is a value of the option -resume:
 //
-//	continue      go on, although the record is old
+//	continue      go on, although the record or the result of a step with Once is old
 //	repeat-step   run the step that was under way again, although it is marked with Once
 //	skip-step     take that step as done
 //	start-over    forget the record, and begin at the first step

@@ -155,11 +155,28 @@ func (e *execution) resume(list *Runbook, v view.View) error {
 	if block := e.openBlock(); block != nil && !block.isRebooting(v) {
 		block.reconcile(v)
 	}
+	if err := e.checkOnceInBlocks(); err != nil {
+		return err
+	}
 	if slices.ContainsFunc(list.steps, isUnfinished) {
 		for _, s := range list.steps {
 			if s.isInEveryRun && s.progress.State == statedir.StepDone {
 				s.progress = statedir.StepProgress{}
 			}
+		}
+	}
+	return nil
+}
+
+// checkOnceInBlocks asks before a block begins again without its steps that must not run twice. One of those
+// may have copied files that etcd has changed since.
+func (e *execution) checkOnceInBlocks() error {
+	isDoneOnce := func(s *Step) bool { return s.isOnce && s.isFinished() }
+	for _, p := range e.remainingParts() {
+		beginsAgain := p.isBlock() && !p.steps[0].isBegun() && slices.ContainsFunc(p.steps, isDoneOnce)
+		if beginsAgain && e.call.Resume == "" {
+			return e.refuse("etcd on "+p.steps[0].host+" has run since a step with Once, which is not repeated",
+				"if the result of that step is still valid, add -resume=continue; "+waysToGiveUp)
 		}
 	}
 	return nil

@@ -180,7 +180,8 @@ func TestOnceIsNotRepeatedWithItsBlock(t *testing.T) {
 		s.failing["mount "+b] = true
 		s.mustFail(call{list: list})
 		clear(s.failing)
-		s.mustRun(call{list: list})
+		s.mustRefuse(call{list: list}, safeguard.RunbookRecord, "has run since a step with Once")
+		s.mustRun(call{list: list, resume: "continue"})
 		require.Equal(t, []string{"format " + b, "mount " + b, "mount " + b}, s.log)
 	})
 }

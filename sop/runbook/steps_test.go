@@ -119,6 +119,14 @@ func TestLoginOfARunningPatroniIsNotDeleted(t *testing.T) {
 		s.mustRefuse(deleteUser, safeguard.LoginInUse, "logs in as patroni")
 		deleteRole := call{list: func(r *runbook.Runbook) { r.DeleteRole("patroni") }, admin: g.AsRoot()}
 		s.mustRefuse(deleteRole, safeguard.LoginInUse, "logs in as patroni")
+		grantRead := call{list: func(r *runbook.Runbook) { r.GrantPrefix("patroni", "/pg/", runbook.Read) }, admin: g.AsRoot()}
+		s.mustRefuse(grantRead, safeguard.LoginInUse, "logs in as patroni")
+
+		for _, name := range fake.PgHosts {
+			g.World.Machines[name].Reach = false
+		}
+		deleteUser.admin = g.AsRoot()
+		s.mustRefuse(deleteUser, safeguard.LoginInUse, "cannot be reached")
 	})
 }
 

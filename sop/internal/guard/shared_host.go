@@ -34,6 +34,9 @@ func WithSharedHostSafeguards(p plan.Plan, v view.View) plan.Plan {
 func leavesOtherMembers(name string, acts []plan.Act) plan.Safeguard {
 	return plan.Waivable(plan.Check(safeguard.SharedHost, func(v view.View) error {
 		for _, other := range view.OtherMembersOn(v, name) {
+			if slices.ContainsFunc(acts, isReboot) {
+				return refuseReboot(name, other)
+			}
 			var changed []string
 			for _, a := range acts {
 				changed = textfmt.AppendNew(changed, partsChangedBy(v, a, other)...)
@@ -47,6 +50,22 @@ func leavesOtherMembers(name string, acts []plan.Act) plan.Safeguard {
 		}
 		return nil
 	}))
+}
+
+func isReboot(a plan.Act) bool {
+	on, _ := a.(plan.On)
+	command, _ := on.Act.(host.Command)
+	return slices.Equal(command.Args, []string{"systemctl", "reboot"})
+}
+
+func refuseReboot(name string, other member.Installation) error {
+	return plan.RefusalSpec{
+		Host:   name,
+		Found:  "a reboot also stops the member of another cluster in " + other.Unit,
+		Needed: "a cluster that keeps its quorum without that member",
+		Hint: advice.Say("run status with that cluster's inventory; if one more voter may fail, add -waive=" +
+			safeguard.OnHost(safeguard.SharedHost, name)),
+	}.Build()
 }
 
 // partsChangedBy returns the unit, files and directories of another member that an action changes.

@@ -92,8 +92,14 @@ func IdentifyOldMember(v View, name string, found *Discovery, answer Look) (OldM
 	case OwnClusterID(v): // force-new-cluster keeps the ID; a member that was removed does not serve
 		return m, serves && v.Linear
 	}
-	m.IsProven = m.Cluster == record.Cluster || (wasReplaced && namesOurPeer)
-	return m, m.IsProven || wasReplaced || namesOurPeer || record.Cluster == 0
+	// An ID alone proves nothing: a new cluster with the same token and addresses gets the same one.
+	hasOldID := m.Cluster == record.Cluster || wasReplaced
+	m.IsProven = hasOldID && namesOurPeer
+	servesInGroup := func(l Look) bool { return l.Answers() && l.ClusterID == m.Cluster && isInInventory(v, l.Host) }
+	if !m.IsProven && slices.ContainsFunc(v.Looks, servesInGroup) {
+		return OldMember{}, false // the inventory may be outdated, and this the cluster that is in use
+	}
+	return m, hasOldID || namesOurPeer || record.Cluster == 0
 }
 
 // JoinOldMembers lists the hosts of some old members.

@@ -110,3 +110,37 @@ func TestOldMembersOnClientHostsAreFoundWithoutRecords(t *testing.T) {
 		require.False(c.T, isFound)
 	})
 }
+
+func TestALostHostWithTheOldIDMayHaveBeenReused(t *testing.T) {
+	afterLostLocation(t, func(c *remedyCase) {
+		c.returnLocation()
+		for _, name := range fake.Hosts[:2] {
+			c.World.Machines[name].Replace(config.ConfPath, fake.Hosts[2], "10.9.9.9")
+		}
+		d, isFound := c.oldCluster()
+		require.True(c.T, isFound)
+		require.NotEmpty(c.T, d.Condition())
+	})
+}
+
+// Another admin host has neither the records nor the new inventory, so its majority is the old cluster.
+func TestAnOutdatedInventoryTakesNoMemberInUseForAnOldOne(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		c := &remedyCase{Rig: g, newRun: g.Operator}
+		outdated := c.Read()
+		c.loseLocation()
+		added := fake.Hosts[3]
+		c.Must(procedure.AddMember{Host: added})
+		c.returnLocation()
+		for _, h := range c.lostHosts() {
+			require.NoError(t, os.Remove(h.RecordPath))
+		}
+		require.NoError(t, c.Operator().Site.StateDir().RemoveRestoreRecord())
+		c.Write(outdated + "    db: { hosts: { " + added + ": { etcd_client_files: [] } } }\n")
+		d, isFound := c.oldCluster()
+		require.False(t, isFound, d.Message)
+	})
+}

@@ -13,8 +13,8 @@ const oldClusterID = "old-cluster"
 
 func oldClusterRule() Rule {
 	return Rule{ID: oldClusterID, Severity: advice.SeverityCritical, detect: oldCluster,
-		Cause: ("Hosts that a restore or a rebuild had given up are back. A majority of their members " +
-			"serves as a second cluster, and a Patroni that connects to it can become a second primary.")}
+		Cause: "Hosts that a restore or a rebuild had given up are back. A majority of their members " +
+			"serves as a second cluster, and a Patroni that connects to it can become a second primary."}
 }
 
 // oldCluster returns one finding for all old members, so that their commands are printed together.
@@ -23,8 +23,9 @@ func oldCluster(v view.View) []advice.Finding {
 	if len(members) == 0 {
 		return nil
 	}
-	if slices.ContainsFunc(members, func(m view.OldMember) bool { return m.Cluster == 0 }) {
-		message := "etcd runs on " + view.JoinOldMembers(members) + ", and may be that of the old cluster"
+	message := "etcd runs on " + view.JoinOldMembers(members) + ", and may be that of the old cluster"
+	members = slices.DeleteFunc(slices.Clone(members), func(m view.OldMember) bool { return m.Cluster == 0 })
+	if len(members) == 0 {
 		return []advice.Finding{needsRootFinding(message)}
 	}
 	f := describeOldMembers(members)
@@ -40,7 +41,7 @@ func oldCluster(v view.View) []advice.Finding {
 	}
 	remedy := advice.Do(stops...).Losing(secondPrimaryLoss(v, members)).Afterwards()
 	if slices.ContainsFunc(members, func(m view.OldMember) bool { return !m.IsProven }) {
-		remedy = remedy.OnlyIf("this inventory's cluster has replaced that one")
+		remedy = remedy.OnlyIf("this inventory's cluster has replaced that one, and those hosts have not been given to another")
 		f.Evidence = append(f.Evidence, recordsToDelete(v, members)...)
 	}
 	f.Advise(remedy)
