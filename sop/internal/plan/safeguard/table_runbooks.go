@@ -22,7 +22,7 @@ var ofRunbooks = []Declaration{{
 	Risk:   "a running client loses its keys; Patroni may then demote its primary, or promote a replica that lacks rows",
 	ByHand: show.Shell("etcdctl lease list"),
 }, {
-	Name:   "login-in-use",
+	Name: "login-in-use",
 	Checks: "refuses to delete the user that a running Patroni or vip-manager logs in as, or a role of that user, or to " +
 		"take write access from such a role. It also refuses while a database host cannot be reached",
 	Risk:   "that client is locked out; if it is Patroni, its PostgreSQL stops accepting writes",
