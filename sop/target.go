@@ -38,10 +38,13 @@ type Target struct {
 	// An error is reported as a wrong argument, with ExitUsage, unless it is a *Refusal.
 	Build func(TargetCall) (Procedure, error)
 
+	//lint:ignore U1000 targetinfo.RunbookOf reaches it through an interface
 	fromRunbook
 }
 
 // fromRunbook hides what only package runbook sets; see targetinfo.RunbookOf.
+//
+//lint:ignore U1000 targetinfo.RunbookOf reaches it through an interface
 type fromRunbook = targetinfo.HiddenRunbook
 
 // A TargetOption is an option of a [Target], written -name=value.

@@ -225,9 +225,9 @@ func hostsWithVIP(v view.View) []inventory.Postgres {
 }
 
 // Is reports whether target is a DuplicateVIP for the same address and cluster.
-func (e DuplicateVIP) Is(target error) bool {
+func (d DuplicateVIP) Is(target error) bool {
 	other, isDuplicate := errors.AsType[DuplicateVIP](target)
-	return isDuplicate && other.IP == e.IP && other.Cluster == e.Cluster
+	return isDuplicate && other.IP == d.IP && other.Cluster == d.Cluster
 }
 
 // MisplacedVIPs reports the VIPs that are not on their leader alone.

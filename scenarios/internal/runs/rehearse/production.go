@@ -28,10 +28,13 @@ type Production struct {
 	// Status is the cluster's status, for a rehearsal of its remedy.
 	Status sop.Report
 
+	//lint:ignore U1000 targetinfo.TwinDataOf reaches it through an interface
 	forRunbook
 }
 
 // forRunbook hides what only the twin of a runbook needs; see targetinfo.TwinDataOf.
+//
+//lint:ignore U1000 targetinfo.TwinDataOf reaches it through an interface
 type forRunbook = targetinfo.HiddenTwinData
 
 // A Preflight is the result of sop.Runner.Preflight.
