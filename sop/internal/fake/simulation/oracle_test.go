@@ -161,11 +161,23 @@ func (s *simulation) judgeStatus(found []diagnose.Diagnosed) {
 	switch f := s.faults(); {
 	case len(found) == 0 && f.visible != "":
 		s.violates(honestStatus, "it passes, but %s", f.visible)
+	case len(found) == 1 && found[0].Rule.ID == "old-cluster" && critical < 0 && s.hasLeftoverMember():
 	case len(found) > 0 && f == faults{}:
 		s.violates(honestStatus, "it reports %s on a healthy cluster", found[0].Rule.ID)
 	case critical >= 0 && f.visible+f.hidden == "":
 		s.violates(honestStatus, "it calls %s critical, but only %s", found[critical].Rule.ID, f.harmless)
 	}
+}
+
+// hasLeftoverMember reports whether a host outside the inventory still has the configuration and the WAL of a member.
+func (s *simulation) hasLeftoverMember() bool {
+	for _, m := range s.World.Machines {
+		_, unconfigured := m.Configured()
+		if unconfigured == nil && s.walOn(m) != nil && !slices.Contains(s.listed(), m.Name) {
+			return true
+		}
+	}
+	return false
 }
 
 // watch returns a function that judges what one command has done since.
