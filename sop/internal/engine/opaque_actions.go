@@ -84,7 +84,7 @@ func describeOpaque(v view.View, a plan.Act) string {
 		return "etcdrill cannot tell what this command does: " + a.String()
 	}
 	text := "etcdrill cannot tell what this command does, except that it takes the member down: " + a.String()
-	if command, _ := a.(plan.On).Act.(host.Command); slices.Equal(command.Args, []string{"systemctl", "reboot"}) {
+	if guard.IsReboot(a) {
 		text = "the run includes a reboot on " + plan.HostOfAct(a)
 	}
 	if view.PostgresStateOn(v, plan.HostOfAct(a)).Leads() {

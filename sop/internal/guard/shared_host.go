@@ -34,7 +34,7 @@ func WithSharedHostSafeguards(p plan.Plan, v view.View) plan.Plan {
 func leavesOtherMembers(name string, acts []plan.Act) plan.Safeguard {
 	return plan.Waivable(plan.Check(safeguard.SharedHost, func(v view.View) error {
 		for _, other := range view.OtherMembersOn(v, name) {
-			if slices.ContainsFunc(acts, isReboot) {
+			if slices.ContainsFunc(acts, IsReboot) {
 				return refuseReboot(name, other)
 			}
 			var changed []string
@@ -52,7 +52,8 @@ func leavesOtherMembers(name string, acts []plan.Act) plan.Safeguard {
 	}))
 }
 
-func isReboot(a plan.Act) bool {
+// IsReboot reports whether an action reboots its host, as the step Reboot of a runbook does.
+func IsReboot(a plan.Act) bool {
 	on, _ := a.(plan.On)
 	command, _ := on.Act.(host.Command)
 	return slices.Equal(command.Args, []string{"systemctl", "reboot"})
