@@ -66,7 +66,9 @@ func (p Program) inventoryInit(ctx context.Context, c command.Call) error {
 	if mark != "" {
 		dir = filepath.Dir(s.inv.Path)
 	}
-	fmt.Fprintf(p.Stderr, "%sSave the inventory in %s.\nList Patroni hosts that are not members in the group postgres_cluster.\nThen run: INVENTORY=FILE %sstatus\n", notes, dir, p.called())
+	fmt.Fprintf(p.Stderr, "%sSave the inventory in %s.\n"+
+		"List Patroni hosts that are not members in the group postgres_cluster.\n"+
+		"Then run: INVENTORY=FILE %sstatus\n", notes, dir, p.called())
 	return nil
 }
 

@@ -25,7 +25,8 @@ func clientRules() []Rule {
 		{ID: "endpoints-outdated", Severity: advice.SeverityWarning, detect: endpointsOutdated,
 			Cause: "A file lists endpoints that differ from the cluster's voters."},
 		{ID: "endpoints-without-member", Severity: advice.SeverityWarning, detect: listsWithoutMember,
-			Cause: "A client's file lists no current member, and no proxy that is known to lead to one. Unless it uses another cluster, the client cannot reach etcd after its next start."},
+			Cause: "A client's file lists no current member, and no proxy that is known to lead to one. " +
+				"Unless it uses another cluster, the client cannot reach etcd after its next start."},
 		{ID: "addresses-outdated", Severity: advice.SeverityWarning, detect: outdatedAddresses,
 			Cause: "A host has a new address, and a setting of Patroni, PostgreSQL or vip-manager still has the old one."},
 		{ID: "former-host-unreachable", Severity: advice.SeverityInfo, detect: findingsOfTexts(view.UnreachableFormerHosts, ""),
