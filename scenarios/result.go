@@ -99,6 +99,8 @@ type Summary = result.Summary
 //	Checker string
 //	Verdict Verdict
 //	Reason string
+//	Task string
+//	    Task is what the Reason says of a playbook's task, if anything: `during the task "stop"`.
 type Finding = result.Finding
 
 // A Procedure is one command in a Summary.

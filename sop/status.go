@@ -153,6 +153,8 @@ func Diagnose(v View, caller Caller) []Diagnosis { return report.Diagnose(v, cal
 //	    Message says what was found in this cluster.
 //	Cause string
 //	    Cause explains the kind of failure in one sentence, or says that the cause is not known.
+//	CauseUnknown bool
+//	    CauseUnknown is set if the Cause only says that it is not known, and perhaps what it may be.
 //	Evidence []string
 //	    Evidence is what else was seen: failed connections, errors in etcd's log, and differences
 //	    between a member's data, its configuration, the member list and the inventory.

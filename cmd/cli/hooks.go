@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"strconv"
@@ -18,7 +19,8 @@ type hooks struct {
 	gate      *scenarios.Gate
 	mutant    scenarios.Mutant
 
-	isRehearsal bool // the lab is the twin of a runbook
+	isRehearsal       bool            // the lab is the twin of a runbook
+	productionAnswers map[string]bool // see targetinfo.TwinData
 }
 
 // openHooks reads the test hooks from the environment. Outside a lab they are ignored
@@ -34,6 +36,7 @@ func (s *session) openHooks() (h hooks, err error) {
 	}
 	h.daysAhead, _ = strconv.Atoi(get("ETCDRILL_DAYS_AHEAD")) // none is 0
 	h.isRehearsal = get(targetinfo.EnvRehearsal) != ""
+	_ = json.Unmarshal([]byte(get(targetinfo.EnvRehearsal)), &h.productionAnswers) // without them, the twin's keys decide
 	// The number of the kill point to die at, and a file that gets a line for each point.
 	if h.point, err = scenarios.KillPoints(get("ETCDRILL_KILL"), get("ETCDRILL_POINTS"), s.Stderr); err != nil {
 		return h, err

@@ -48,7 +48,7 @@ func (p Program) perform(ctx context.Context, c command.Call) error {
 	}
 	built = s.hooks.mutant.Procedure(built)
 	if book, isRunbook := runbookOf(built); isRunbook && s.hooks.isRehearsal {
-		book.Rehearse()
+		book.Rehearse(s.hooks.productionAnswers)
 	}
 	switch {
 	case c.Bool("rehearse"):

@@ -2,6 +2,7 @@ package runbook_test
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/output"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/state/journal"
@@ -169,6 +171,47 @@ func TestRefusedContinuationStartsTheMember(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The step after Require has nothing to do in the second run, so the check has to guard a later one.
+func TestContinuedRunKeepsTheCheckOfASkippedStep(t *testing.T) {
+	list := func(r *runbook.Runbook) {
+		r.Require(runbook.NoKeys("/ops/freeze"))
+		r.Put("/ops/busy", "yes").EveryRun()
+		for _, host := range []string{b, c} {
+			r.WhileStopped(host, func() { r.Command("patch", host, "patch") })
+		}
+	}
+	for _, state := range []string{"began", "answered"} {
+		for _, busy := range []string{"yes", "no"} {
+			t.Run(state+", busy is "+busy, func(t *testing.T) {
+				onSite(t, func(s *site) {
+					s.killAt(call{list: list}, "patch", state)
+					s.Settle()
+					s.takeLog()
+					s.put("/ops/busy", busy, 0)
+					s.put("/ops/freeze", "", 0)
+					o := s.run(call{list: list})
+					refusal, isRefusal := errors.AsType[*plan.Refusal](o.err)
+					require.True(t, isRefusal, "%v", o.err)
+					require.Equal(t, "no-keys", refusal.Safeguard)
+					require.Empty(t, s.log)
+					require.Empty(t, s.stopped())
+				})
+			})
+		}
+	}
+}
+
+func TestFailedCommandInABlockIsNoRefusal(t *testing.T) {
+	onSite(t, func(s *site) {
+		o := s.mustFail(call{list: func(r *runbook.Runbook) {
+			r.WhileStopped(b, func() { r.Local("boom", func(context.Context) error { return errors.New("no luck") }) })
+		}})
+		require.NotErrorIs(t, o.err, plan.ErrRefused)
+		require.ErrorContains(t, o.err, "no luck")
+		require.Empty(t, s.stopped())
+	})
 }
 
 func TestPrimarysHostIsRefusedBeforeTheFirstChange(t *testing.T) {

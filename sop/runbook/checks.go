@@ -128,11 +128,17 @@ func checkInstances(v view.View, name string, isRight func(activity.State) bool)
 	return nil
 }
 
+// key distinguishes the checks of one name that read other keys.
+func (c Check) key() string { return c.Name + " " + c.Prefix }
+
 func (c Check) observedHost() string { return cmp.Or(c.observes, c.Host) }
 
 // Require makes a check a safeguard: if it fails, the run is refused. It must hold before the run's first change,
 // and again just before the next step that changes something. It is also repeated before a later DeletePrefix that
 // overlaps its Prefix, and before each later stop or reboot of its Host.
+//
+// Once that next step has begun, it may be why the check fails. So a continued run does not check it again, unless
+// that step is marked with EveryRun. To check before each host, call Require in the loop.
 func (r *Runbook) Require(c Check) {
 	r.validate(c)
 	switch {
@@ -144,7 +150,6 @@ func (r *Runbook) Require(c Check) {
 	}
 	required := &requirement{Check: c, line: usersLine()}
 	r.requirements = append(r.requirements, required)
-	r.unplaced = append(r.unplaced, required)
 }
 
 func (r *Runbook) validate(c Check) {
@@ -163,8 +168,10 @@ func (r *Runbook) validate(c Check) {
 type requirement struct {
 	Check
 	line string
-	// next is the next step that changes something. Once that has begun, it may be why the check fails.
-	next *Step
+	// later are the later steps that can change something.
+	later []*Step
+	// isOver is set once one of those has begun, which may be why the check fails from then on.
+	isOver bool
 	// harmful are the later steps that delete its keys or take its host down.
 	harmful []*Step
 }
@@ -174,11 +181,8 @@ func (r *Runbook) placeRequirements(s *Step) {
 	if s.changesNothing() || s.kind == startStep {
 		return
 	}
-	for _, required := range r.unplaced {
-		required.next = s
-	}
-	r.unplaced = nil
 	for _, required := range r.requirements {
+		required.later = append(required.later, s)
 		if required.Host == s.host && (s.kind == stopStep || s.kind == rebootStep) {
 			required.harmful = append(required.harmful, s)
 		}
@@ -196,10 +200,34 @@ func (r *Runbook) guardDeletion(s *Step) {
 	}
 }
 
+// endRequirementsBefore is called for a step that begins.
+func (r *Runbook) endRequirementsBefore(s *Step) {
+	for _, required := range r.requirements {
+		required.isOver = required.isOver || slices.Contains(required.later, s)
+	}
+}
+
+// endEarlierRequirements ends those whose next step an earlier run has reached.
+func (r *Runbook) endEarlierRequirements() {
+	for _, required := range r.requirements {
+		if len(required.later) > 0 {
+			required.isOver = required.later[0].isBegun() || required.later[0].isFinished()
+		}
+	}
+}
+
+// next returns the step that the check comes before, or nil. A step that had nothing to do passes it on.
+func (q *requirement) next() *Step {
+	at := slices.IndexFunc(q.later, isUnfinished)
+	if q.isOver || at < 0 {
+		return nil
+	}
+	return q.later[at]
+}
+
 // guards reports whether the check has to hold before a step.
 func (q *requirement) guards(s *Step) bool {
-	isNext := q.next == s && !s.isBegun()
-	return !s.isFinished() && (isNext || slices.Contains(q.harmful, s))
+	return !s.isFinished() && (q.next() == s || slices.Contains(q.harmful, s))
 }
 
 // safeguardOf returns a check as the engine takes it.
@@ -210,6 +238,12 @@ func (e *execution) safeguardOf(c Check) plan.Safeguard {
 	}
 	s.Holds = func(v view.View) error {
 		err := e.evaluate(c, v)
+		if holds, isDecided := e.productionAnswers[c.key()]; isDecided {
+			err = nil
+			if !holds {
+				err = errors.New("it fails on production, with the values that the twin lacks")
+			}
+		}
 		if err == nil || errors.Is(err, plan.ErrRefused) {
 			return err
 		}

@@ -54,8 +54,9 @@
 // # Rehearsals
 //
 // A twin has production's users and roles, and the names of the keys that the steps, checks and questions name.
-// It has no value and no password of production. Its snapshots and password files stay in the lab. The default
-// lab has only basic programs and no PostgreSQL; for apt or Patroni, add -lab=container.
+// It has no value and no password of production. So a required check that depends on values gets production's
+// answer, and a wait for keys is left out. Its snapshots and password files stay in the lab. The default lab has
+// only basic programs and no PostgreSQL; for apt or Patroni, add -lab=container.
 //
 // docs/lab/go-procedures.md is a tutorial, and docs/lab/team is a module to copy.
 package runbook

@@ -28,9 +28,9 @@ import (
 // An execution is one call of a runbook. It is an engine.Sequence: it divides the list into parts, and the
 // engine runs each as a procedure.
 type execution struct {
-	book        *definition
-	call        targetinfo.Call
-	isRehearsal bool
+	book *definition
+	call targetinfo.Call
+	twinSettings
 
 	site  *observe.Observer
 	reads *reader
@@ -45,6 +45,7 @@ type execution struct {
 	leftStopped string
 
 	decisive   *part          // see decisivePart
+	current    *part          // the part that has its turn, or has had the last one
 	last       plan.Procedure // the built-in procedure that has run last, if the last part was one
 	parts      engine.Parts   // nil until the steps begin
 	changedAt  time.Time      // when the last step ended
@@ -66,7 +67,7 @@ func (e *execution) name() string { return e.book.target.Name }
 
 // Open implements engine.Sequence.
 func (e *execution) Open(ctx context.Context, site *observe.Observer, v view.View) (plan.Procedure, error) {
-	*e = execution{book: e.book, call: e.call, isRehearsal: e.isRehearsal, site: site, first: v}
+	*e = execution{book: e.book, call: e.call, twinSettings: e.twinSettings, site: site, first: v}
 	e.reads = newReader(ctx, site)
 	if err := e.readRecord(ctx, v); err != nil {
 		return nil, err
@@ -136,7 +137,7 @@ func checkHosts(list *Runbook, v view.View) error {
 		}
 	}
 	for _, required := range list.requirements {
-		isDue := required.next == nil || !required.next.isFinished()
+		isDue := len(required.later) == 0 || !required.later[0].isFinished()
 		if name := required.observedHost(); name != "" && isDue {
 			check(required.line, name, false)
 		}
@@ -262,6 +263,7 @@ func (e *execution) runSteps(ctx context.Context) error {
 
 func (e *execution) runPart(ctx context.Context, p *part) error {
 	e.noteChange()
+	e.current = p
 	e.last = nil
 	p.isRunning = true
 	if p.isBuiltIn() {
@@ -324,8 +326,9 @@ func (e *execution) restartAfterFailure(ctx context.Context, failed error) error
 	}
 	name := block.steps[0].host
 	v, err := e.site.Observe(ctx, fact.Scope(fact.Host(name)))
-	if err != nil || len(block.unfinished()) == 0 {
-		return err // without steps left, it is the start that has failed
+	hasStartFailed := len(block.unfinished()) == 0 && e.current.steps[0] == block.steps[0]
+	if err != nil || hasStartFailed {
+		return err
 	}
 	if guard.UnitStopped(name)(v) == nil {
 		if err := e.startMember(ctx, name, v); err != nil {

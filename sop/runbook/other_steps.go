@@ -128,7 +128,7 @@ func recoverAsError(err *error) {
 }
 
 // WaitFor waits until a check holds. The step's ID is the check's name. Use it instead of Require for
-// something that earlier steps bring about.
+// something that earlier steps bring about. A rehearsal leaves out a wait for keys: their writer is not in the twin.
 func (r *Runbook) WaitFor(c Check) *Step {
 	r.validate(c)
 	return r.add(&Step{
@@ -139,6 +139,9 @@ func (r *Runbook) WaitFor(c Check) *Step {
 		details: c.Prefix,
 		timeout: waitTimeout,
 		holds: func(e *execution, v view.View) error {
+			if e.isRehearsal && c.Prefix != "" {
+				return nil
+			}
 			if name := c.observedHost(); name != "" && view.HostOrZero(v, name).Taken.Before(e.changedAt) {
 				return fmt.Errorf("%s has not been inspected since the last step", name)
 			}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/internal/targetinfo"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
@@ -57,7 +58,7 @@ func (e *execution) Outline(decisive plan.Plan, v view.View) plan.Plan {
 	}
 	pl.Needs = slices.Concat(e.firstSafeguards(), pl.Needs)
 	e.addConsent(&pl, v)
-	e.addNotes(&pl)
+	e.addNotes(&pl, v)
 	return pl
 }
 
@@ -82,8 +83,8 @@ func (e *execution) addParts(pl *plan.Plan, parts []*part, decisive plan.Plan, v
 		}
 	}
 	if len(unplanned) > 0 {
-		plan.Inform(pl, "this plan leaves out the steps, restarts and safeguards of "+strings.Join(unplanned, ", ")+
-			", which depend on earlier steps")
+		plan.Warn(pl, v, advice.Notef("this plan leaves out the steps, restarts and safeguards of %s, "+
+			"which depend on earlier steps", strings.Join(unplanned, ", ")).As(advice.Information))
 	}
 }
 
@@ -127,7 +128,7 @@ func (e *execution) addPart(pl *plan.Plan, p *part, v view.View) {
 	if !p.isBuiltIn() {
 		if planned, err := engine.InitialPlan(p, v); err == nil && !planned.Empty() {
 			pl.Stages = append(pl.Stages, planned.Stages...)
-			pl.Warnings = slices.Concat(pl.Warnings, planned.Warnings)
+			plan.Warn(pl, v, plan.NotesOf(planned)...)
 			return
 		}
 	}
@@ -148,7 +149,7 @@ func laterStage(id plan.StepID, title string) plan.Stage {
 // ready-made steps up to the first step that may satisfy them.
 func (e *execution) firstSafeguards() (needs []plan.Safeguard) {
 	for _, required := range e.list.requirements {
-		guardsNoStep := required.next == nil && !e.isSaved
+		guardsNoStep := len(required.later) == 0 && !e.isSaved
 		if guardsNoStep || slices.ContainsFunc(e.list.steps, required.guards) {
 			needs = append(needs, e.safeguardOf(required.Check))
 		}
@@ -173,7 +174,7 @@ func (e *execution) addConsent(pl *plan.Plan, v view.View) {
 	for _, s := range slices.Concat(e.list.steps, e.list.finalSteps) {
 		if s.deletes != "" && !s.isFinished() && !slices.Contains(needless, s) {
 			lines = append(lines, e.describeDeletion(s, v))
-			pl.Warnings = append(slices.Clip(pl.Warnings), "it deletes "+lines[len(lines)-1])
+			plan.Warn(pl, v, advice.NewNote("it deletes "+lines[len(lines)-1]))
 		}
 	}
 	if len(lines) == 0 {
@@ -189,7 +190,7 @@ func (e *execution) addConsent(pl *plan.Plan, v view.View) {
 }
 
 // addNotes says what becomes of an earlier run.
-func (e *execution) addNotes(pl *plan.Plan) {
+func (e *execution) addNotes(pl *plan.Plan, v view.View) {
 	if e.found == nil {
 		return
 	}
@@ -203,5 +204,5 @@ func (e *execution) addNotes(pl *plan.Plan) {
 	if stopped := cmp.Or(e.leftStopped, e.stoppedHost()); stopped != "" {
 		note += "; that run has stopped etcd on " + stopped
 	}
-	plan.Inform(pl, note)
+	plan.Warn(pl, v, advice.NewNote(note).As(advice.Information))
 }

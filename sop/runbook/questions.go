@@ -165,7 +165,7 @@ func isInInventory(v view.View, host string) bool {
 
 func unknownHost(v view.View, host string) string {
 	text := fmt.Sprintf("the inventory has no host %q", host)
-	if near, ok := textfmt.Nearest(host, plan.HostNames(v)); ok {
+	if near, ok := textfmt.Nearest(host, view.HostNames(v)); ok {
 		text += "; did you mean " + near + "?"
 	}
 	return text

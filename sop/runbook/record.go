@@ -165,6 +165,7 @@ func (e *execution) resume(list *Runbook, v view.View) error {
 			}
 		}
 	}
+	list.endEarlierRequirements()
 	return nil
 }
 
@@ -268,6 +269,7 @@ func (e *execution) begin(ctx context.Context, s *Step, v view.View) error {
 		s.progress = before
 		return err
 	}
+	e.list.endRequirementsBefore(s)
 	e.hasActed = true
 	e.hasResumed = true
 	return e.mark(ctx, v)

@@ -29,10 +29,9 @@ type Runbook struct {
 
 	steps, finalSteps []*Step
 	requirements      []*requirement
-	unplaced          []*requirement // those that wait for the next step
-	prefixes          []string       // of the keys that a twin needs
-	stopped           *Step          // the stop of the WhileStopped that is being listed
-	isFinal           bool           // a Finally is being listed
+	prefixes          []string // of the keys that a twin needs
+	stopped           *Step    // the stop of the WhileStopped that is being listed
+	isFinal           bool     // a Finally is being listed
 	mistakes          []error
 }
 

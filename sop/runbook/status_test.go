@@ -19,6 +19,8 @@ func TestStatusNamesTheCommandThatContinues(t *testing.T) {
 		s.Settle()
 		require.Contains(t, status(), "at the step: switch on "+b+"; it has stopped etcd on "+b)
 		require.Contains(t, status(), "book 'a b'")
+		require.Contains(t, status(), "Needs action: runbook-unfinished")
+		require.NotContains(t, status(), "startMember", "the runbook's command may need the member stopped")
 		s.mustRun(book)
 		require.NotContains(t, status(), "unfinished")
 

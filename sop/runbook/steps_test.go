@@ -374,7 +374,7 @@ func TestRehearsalLeavesProductionAlone(t *testing.T) {
 			r.Local("log", s.function("log")).InRehearsals().Reads("/other/")
 		}})
 		book := p.(targetinfo.RunningRunbook)
-		book.Rehearse()
+		book.Rehearse(nil)
 		_, err := op.Runner.Preflight(s.T.Context(), p)
 		require.NoError(t, err)
 		data, err := book.ReadForTwin(s.T.Context())
@@ -390,6 +390,48 @@ func TestRehearsalLeavesProductionAlone(t *testing.T) {
 		require.NoError(t, err)
 		require.Empty(t, written)
 	})
+}
+
+func TestTwinTakesProductionsAnswerAboutValues(t *testing.T) {
+	hasValue := func(name, key, value string) runbook.Check {
+		return runbook.Check{Name: name, Prefix: key, Holds: func(_ context.Context, s runbook.State) error {
+			if s.Keys[key] != value {
+				return errors.New("it has another value")
+			}
+			return nil
+		}}
+	}
+	for _, c := range []struct {
+		name, onProduction, wanted string
+		isRefused                  bool
+	}{
+		{"it holds only with the value", "open", "open", false},
+		{"it fails only with the value", "frozen", "", true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			onSite(t, func(s *site) {
+				book := call{list: func(r *runbook.Runbook) {
+					r.Require(hasValue("state", "/flag/state", c.wanted))
+					r.Command("switch", a, "switch")
+					r.WaitFor(hasValue("acked", "/flag/ack", "yes"))
+				}}
+				s.put("/flag/state", c.onProduction, 0)
+				op, p := s.prepare(book)
+				_, _, err := op.Runner.Explain(s.T.Context(), p)
+				require.NoError(t, err)
+				data, err := p.(targetinfo.RunningRunbook).ReadForTwin(s.T.Context())
+				require.NoError(t, err)
+				require.Len(t, data.Limits, 2, "the report names the check and the wait")
+
+				s.put("/flag/state", "", 0) // as in a twin
+				op, p = s.prepare(book)
+				p.(targetinfo.RunningRunbook).Rehearse(data.Answers)
+				_, err = op.Do(p)
+				require.Equal(t, c.isRefused, errors.Is(err, plan.ErrRefused), "%v", err)
+				require.Equal(t, c.isRefused, err != nil, "%v", err)
+			})
+		})
+	}
 }
 
 func TestReviewCoversLaterSteps(t *testing.T) {

@@ -8,18 +8,27 @@ import (
 	"github.com/etcdrill/etcdrill/internal/targetinfo"
 )
 
+// twinSettings are those of an execution on a twin.
+type twinSettings struct {
+	isRehearsal       bool
+	productionAnswers map[string]bool // see targetinfo.TwinData
+}
+
 // Rehearse implements targetinfo.RunningRunbook.
-func (e *execution) Rehearse() {
-	e.isRehearsal = true
+func (e *execution) Rehearse(productionAnswers map[string]bool) {
+	e.twinSettings = twinSettings{isRehearsal: true, productionAnswers: productionAnswers}
 	e.call.Resume = "" // a twin has no record
 }
 
-// ReadForTwin implements targetinfo.RunningRunbook. It asks etcd for no value.
+// ReadForTwin implements targetinfo.RunningRunbook. Its result has no value of a key.
 func (e *execution) ReadForTwin(ctx context.Context) (targetinfo.TwinData, error) {
 	data := targetinfo.TwinData{Keys: map[string]bool{}}
 	for _, s := range slices.Concat(e.list.steps, e.list.finalSteps) {
 		if s.kind == localFunctionStep && !s.isInRehearsals {
 			data.Limits = append(data.Limits, "step "+string(s.id)+": a rehearsal calls no function on the admin host")
+		}
+		if s.kind == waitStep && s.details != "" {
+			data.Limits = append(data.Limits, "step "+string(s.id)+": a rehearsal does not wait for the keys of a client")
 		}
 	}
 	if e.isSaved {
@@ -29,6 +38,8 @@ func (e *execution) ReadForTwin(ctx context.Context) (targetinfo.TwinData, error
 		return data, nil
 	}
 	reads := newReader(ctx, e.site)
+	e.reads = reads
+	e.addAnswers(&data)
 	for _, prefix := range e.list.prefixes {
 		found, err := reads.keys(e.first, below(prefix))
 		if err != nil {
@@ -45,4 +56,33 @@ func (e *execution) ReadForTwin(ctx context.Context) (targetinfo.TwinData, error
 		data.Users, data.Roles = auth.Users, auth.Roles
 	}
 	return data, err
+}
+
+// withoutValues returns a check that sees its keys as a twin has them.
+func withoutValues(c Check) Check {
+	holds := c.Holds
+	c.Holds = func(ctx context.Context, s State) error {
+		for key := range s.Keys {
+			s.Keys[key] = ""
+		}
+		return holds(ctx, s)
+	}
+	return c
+}
+
+// addAnswers adds the result of each required check that would be another one without the values of its keys.
+func (e *execution) addAnswers(data *targetinfo.TwinData) {
+	data.Answers = map[string]bool{}
+	for _, required := range e.list.requirements {
+		if required.Prefix == "" || required.Holds == nil {
+			continue
+		}
+		holds := e.evaluate(required.Check, e.first) == nil
+		holdsWithoutValues := e.evaluate(withoutValues(required.Check), e.first) == nil
+		if holds != holdsWithoutValues {
+			data.Answers[required.key()] = holds
+			data.Limits = append(data.Limits, "check "+required.Name+": it reads values, "+
+				"so the twin takes production's answer")
+		}
+	}
 }

@@ -147,7 +147,7 @@ func TestOracleOfMistakes(t *testing.T) {
 	} {
 		require.Equal(t, isExplained, explanation(edits, log, []sop.Diagnosis{{Message: message}}) != "", message)
 	}
-	require.NotEmpty(t, explanation(edits, log, []sop.Diagnosis{{Cause: "The cause is not known."}}))
+	require.NotEmpty(t, explanation(edits, log, []sop.Diagnosis{{Cause: "The cause is not known.", CauseUnknown: true}}))
 	require.Empty(t, explanation(edits, log, []sop.Diagnosis{{Message: "/etc/etcd.env", Severity: sop.SeverityInfo}}))
 
 	for _, c := range []struct {
@@ -156,7 +156,7 @@ func TestOracleOfMistakes(t *testing.T) {
 	}{
 		{sop.Diagnosis{ID: "tls-file-missing"}, false},
 		{sop.Diagnosis{ID: "member-crash-loop"}, false},
-		{sop.Diagnosis{ID: "member-slow", Cause: "The cause is not known."}, false},
+		{sop.Diagnosis{ID: "member-slow", Cause: "The cause is not known.", CauseUnknown: true}, false},
 		{sop.Diagnosis{ID: "peer-url-wrong"}, true},
 		{sop.Diagnosis{ID: "member-wiped"}, true},
 		{sop.Diagnosis{ID: "quorum-lost", Manual: "Restore the connections."}, true},

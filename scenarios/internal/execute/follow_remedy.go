@@ -33,7 +33,9 @@ func (p *scenarioRunner) followRemedies(ctx context.Context, ex *Executor, first
 		return err
 	case len(due) == 0:
 		return fmt.Errorf("status found nothing that needs action; want %s", d.ID)
-	case due[0].ID != d.ID || !strings.Contains(due[0].Message, ex.Rig.InLab(d.Message)):
+	case due[0].ID != d.ID:
+		return fmt.Errorf("the first diagnosis is %s (%s); want %s", due[0].ID, due[0].Message, d.ID)
+	case !strings.Contains(due[0].Message, ex.Rig.InLab(d.Message)):
 		return fmt.Errorf("the first diagnosis is %s (%s); want %s (%s)", due[0].ID, due[0].Message, d.ID, d.Message)
 	case d.Loses && underCondition(due[0]).Loses == "":
 		return fmt.Errorf("%s does not announce that its remedy loses writes", d.ID)

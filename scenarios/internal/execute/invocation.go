@@ -80,6 +80,7 @@ type invocationResult struct {
 	quiet    result.Window // the quiet window before the invocation
 	Verdict  result.Verdict
 	reason   string
+	task     string       // see result.Finding
 	other    result.Spent // time spent before and after the process
 
 	before, after []string // expected members
@@ -129,7 +130,11 @@ func (r Invocation) acceptedStatuses() []int {
 func (r Invocation) allowsKill() bool { return r.Kill != nil || r.mustBeKilled || r.mayBeKilled }
 
 func (p invocationResult) finding() result.Finding {
-	return result.Finding{Verdict: p.Verdict, Reason: p.reason}
+	return result.Finding{Verdict: p.Verdict, Reason: p.reason, Task: p.task}
 }
 
-func (p *invocationResult) setFinding(f result.Finding) { p.Verdict, p.reason = f.Verdict, f.Reason }
+func (p *invocationResult) setFinding(f result.Finding) {
+	p.Verdict = f.Verdict
+	p.reason = f.Reason
+	p.task = f.Task
+}

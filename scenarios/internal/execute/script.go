@@ -69,7 +69,9 @@ func (ex *Executor) runScript(ctx context.Context, p *invocationResult) (rig.Out
 		lackedCPU = errors.Is(e.timeout, starvation.ErrStarved)
 	}
 	e.isStarved = lackedCPU && !ex.HasFailedStart(ctx)
-	p.setFinding(scriptVerdict(p.Invocation, e))
+	found := scriptVerdict(p.Invocation, e)
+	found.Task = rig.FailedTask(o.Stdout)
+	p.setFinding(found)
 	return o, nil
 }
 

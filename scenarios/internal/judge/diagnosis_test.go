@@ -75,6 +75,7 @@ func lastFinding(change func(*sop.Diagnosis)) edit {
 func statusQuotes(id, name, line string) edit {
 	return both(statusFinds(id, name), lastFinding(func(d *sop.Diagnosis) {
 		d.Cause = "The cause is not known."
+		d.CauseUnknown = true
 		d.Evidence = []string{line}
 	}))
 }

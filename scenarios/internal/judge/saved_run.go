@@ -52,7 +52,7 @@ func recheck(ctx context.Context, was result.Summary, e check.Evidence) result.S
 	// Keep the findings that do not come from these checkers.
 	for _, b := range was.Blamed {
 		if !anew(b.Checker) {
-			result.BlameFinding(&now, b)
+			result.BlameFinding(&now, result.WithStoredTask(b))
 		}
 	}
 	for _, p := range was.Procedures {

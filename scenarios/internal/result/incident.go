@@ -33,8 +33,11 @@ func Locate(s *Summary, h *workload.History, known map[string]time.Time) {
 	s.ViolatedAt = l.incident()
 	tasks := tasksOf(s)
 	for _, f := range l.violations() {
-		if len(tasks) > 0 && !namesTask.MatchString(f.Reason) {
-			Reword(s, f, extendFirstLine(f.Reason, " ("+taskText(tasks, l.momentOf(f))+")"))
+		if len(tasks) > 0 && f.Task == "" {
+			located := f
+			located.Task = taskText(tasks, l.momentOf(f))
+			located.Reason = extendFirstLine(f.Reason, taskNote(located.Task))
+			replaceFinding(s, f, located)
 		}
 	}
 }
@@ -150,12 +153,17 @@ func tasksOf(s *Summary) (tasks []Step) {
 	return tasks
 }
 
-var (
-	// taskNote matches what Locate adds to a reason.
-	taskNote = regexp.MustCompile(` \((during|before|after|found after) the (last )?(task|handler) ".*\)`)
-	// namesTask also matches the error of a playbook that has failed.
-	namesTask = regexp.MustCompile(taskNote.String() + `|Ansible task "`)
-)
+func taskNote(task string) string { return " (" + task + ")" }
+
+// taskInOlderReason matches the task in a reason that a release without Finding.Task has stored.
+var taskInOlderReason = regexp.MustCompile(
+	`(during|before|after|found after) the (last )?(task|handler) "[^)]*|Ansible task ".*`)
+
+// WithStoredTask returns a stored finding with its Task, which older releases wrote only into the Reason.
+func WithStoredTask(f Finding) Finding {
+	f.Task = cmp.Or(f.Task, taskInOlderReason.FindString(f.Reason))
+	return f
+}
 
 // taskText says where among the tasks a moment lies. The moment is zero if it is not known.
 func taskText(tasks []Step, at time.Time) string {

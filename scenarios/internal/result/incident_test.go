@@ -41,6 +41,15 @@ func TestViolationsNameTheirTasks(t *testing.T) {
 	require.Equal(t, kind, FindingKind(s.Blamed[0]))
 }
 
+func TestReasonOfAnOlderReleaseKeepsItsOneTask(t *testing.T) {
+	for _, reason := range []string{`disabled (found after the last task "start")`, `Ansible task "start" failed on a`} {
+		s := playbookRun()
+		BlameFinding(&s, WithStoredTask(Finding{Verdict: Violation, Reason: reason}))
+		Locate(&s, nil, nil)
+		require.Equal(t, []string{reason}, s.Reasons)
+	}
+}
+
 func TestCauseOfAnOutageComesBeforeIt(t *testing.T) {
 	s := playbookRun()
 	record(&s, QuorumCheck, Violation, "5 s")

@@ -109,10 +109,16 @@ func AddHint(s *Summary, hint string) {
 
 // Reword gives a finding another reason, if the summary has that finding.
 func Reword(s *Summary, f Finding, reason string) {
-	i, at := slices.Index(s.Blamed, f), slices.Index(s.Reasons, reasonOf(f))
+	reworded := f
+	reworded.Reason = reason
+	replaceFinding(s, f, reworded)
+}
+
+func replaceFinding(s *Summary, old, changed Finding) {
+	i, at := slices.Index(s.Blamed, old), slices.Index(s.Reasons, reasonOf(old))
 	if i >= 0 && at >= 0 {
-		s.Blamed[i].Reason = reason
-		s.Reasons[at] = reasonOf(s.Blamed[i])
+		s.Blamed[i] = changed
+		s.Reasons[at] = reasonOf(changed)
 	}
 }
 
@@ -124,7 +130,7 @@ func StartsWithCause(s *Summary) bool {
 // FindingKind returns the part of a finding that is the same in every run: the checker, and the first
 // line of the reason without the words that contain a digit.
 func FindingKind(f Finding) string {
-	line, _, _ := strings.Cut(taskNote.ReplaceAllString(f.Reason, ""), "\n")
+	line, _, _ := strings.Cut(strings.Replace(f.Reason, taskNote(f.Task), "", 1), "\n")
 	words := slices.DeleteFunc(strings.Fields(line), func(w string) bool { return strings.ContainsAny(w, "0123456789") })
 	return f.Checker + ": " + strings.Join(words, " ")
 }

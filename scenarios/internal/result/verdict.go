@@ -35,6 +35,8 @@ type Finding struct {
 	Checker string  `json:"checker,omitempty"`
 	Verdict Verdict `json:"verdict"`
 	Reason  string  `json:"reason,omitempty"`
+	// Task is what the Reason says of a playbook's task, if anything: `during the task "stop"`.
+	Task string `json:"task,omitempty"`
 }
 
 // Blame records a reason why the run did not pass, and updates the verdict.

@@ -52,7 +52,7 @@ func ScriptError(o Outcome) string {
 	if end == "" {
 		return ""
 	}
-	headline := cmp.Or(failedTask(o.Stdout), end[strings.LastIndexByte(end, '\n')+1:])
+	headline := cmp.Or(FailedTask(o.Stdout), end[strings.LastIndexByte(end, '\n')+1:])
 	if end == headline {
 		return ": " + headline
 	}
@@ -77,8 +77,8 @@ func foldRepeats(text string) string {
 	return strings.Join(lines, "\n")
 }
 
-// failedTask describes the last Ansible task that failed and was not ignored, if there is one.
-func failedTask(output string) string {
+// FailedTask describes the last Ansible task that failed and was not ignored, if there is one.
+func FailedTask(output string) string {
 	var task string
 	var failures []string
 	lines := OutputLines(output)

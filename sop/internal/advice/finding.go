@@ -1,6 +1,9 @@
 package advice
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // A Severity says how urgent a Diagnosis is.
 type Severity string
@@ -17,8 +20,8 @@ const (
 type Finding struct {
 	Host, Message string
 	Severity      Severity // overrides the rule's, if set
-	Cause         string   // likewise
-	Evidence      []string
+	Cause         Cause    // likewise
+	Evidence      []Note
 	Advice        Steps
 
 	// Parts are the notes that the Message is made of, if it has several or is about a host without being that
@@ -38,6 +41,19 @@ type Finding struct {
 // FindingOf returns a finding whose message is made of some written notes.
 func FindingOf(parts ...Note) Finding { return Finding{Message: JoinParts(parts), Parts: parts} }
 
+// EvidenceBesideMessage returns the evidence without what the message says already.
+func (f Finding) EvidenceBesideMessage() (shown []Note) {
+	for _, n := range f.Evidence {
+		if n.Quoted != "" && strings.Contains(f.Message, n.Quoted) {
+			n.Details = n.Brief
+		}
+		if !strings.Contains(f.Message, n.Details) && !slices.ContainsFunc(shown, n.SaysTheSame) {
+			shown = append(shown, n)
+		}
+	}
+	return shown
+}
+
 // JoinParts returns the message that is made of some written notes.
 func JoinParts(parts []Note) string { return strings.Join(NoteStrings(parts), "; ") }
 
@@ -53,15 +69,22 @@ type Client struct {
 	HasOldSettings bool // the file was corrected, and the program has not loaded it
 }
 
-// UnknownCause is the cause of a finding that has no evidence for one.
-const UnknownCause = "The cause is not known."
-
-// UnknownCauseWith adds what is known, or what the cause may be.
-func UnknownCauseWith(text string) string {
-	return strings.TrimSuffix(UnknownCause, ".") + ": " + text + "."
+// A Cause explains a finding in one sentence. The zero Cause says nothing.
+type Cause struct {
+	Text      string
+	IsUnknown bool // the Text only says so, and perhaps what the cause may be
 }
 
-// IsUnknownCause reports whether a cause is UnknownCause, or comes from UnknownCauseWith.
-func IsUnknownCause(cause string) bool {
-	return strings.HasPrefix(cause, strings.TrimSuffix(UnknownCause, "."))
+// KnownCause returns a cause for which there is evidence.
+func KnownCause(text string) Cause { return Cause{Text: text} }
+
+// IsKnown reports whether c states a cause.
+func (c Cause) IsKnown() bool { return c.Text != "" && !c.IsUnknown }
+
+// UnknownCause is the cause of a finding that has no evidence for one.
+func UnknownCause() Cause { return Cause{Text: "The cause is not known.", IsUnknown: true} }
+
+// UnknownCauseWith adds what is known, or what the cause may be.
+func UnknownCauseWith(text string) Cause {
+	return Cause{Text: "The cause is not known: " + text + ".", IsUnknown: true}
 }

@@ -15,6 +15,10 @@ type Note struct {
 	Details string
 	Advice  Text // continues the details
 
+	// Quoted is the line of another program that the details end with, if any. Brief stands for the details
+	// where that line is printed already; if it is empty, the note is left out there.
+	Quoted, Brief string
+
 	summary string // see Routine
 }
 
@@ -87,6 +91,12 @@ func (n Note) Advise(prose string, commands ...Command) Note {
 // such cluster, and takes the place of those notes if they are many; see Summaries.
 func (n Note) Routine(summary string) Note {
 	n.summary = summary
+	return n
+}
+
+// WithAdvice returns n with more advice.
+func (n Note) WithAdvice(t Text) Note {
+	n.Advice = n.Advice.Join(t)
 	return n
 }
 

@@ -3,6 +3,7 @@ package engine
 import (
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -10,9 +11,9 @@ import (
 // withAPIServerWarning says that a change of members leaves kube-apiserver's endpoint list as it is.
 func withAPIServerWarning(p plan.Procedure, pl plan.Plan, v view.View) plan.Plan {
 	if len(v.Wanted.APIServers) > 0 && !pl.Empty() && traitsOf(p).ChangesVoters(v) {
-		plan.WarnOfFollowUp(&pl, "etcdrill does not update kube-apiserver: afterwards, "+
-			"put the new members' endpoints into "+
-			"--etcd-servers on "+strings.Join(v.Wanted.APIServers, ", ")+", and into any other client of etcd there")
+		plan.WarnOfFollowUp(&pl, v, advice.NewNote("etcdrill does not update kube-apiserver").
+			Advise(": afterwards, put the new members' endpoints into --etcd-servers on "+
+				strings.Join(v.Wanted.APIServers, ", ")+", and into any other client of etcd there"))
 	}
 	return pl
 }

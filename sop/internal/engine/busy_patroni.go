@@ -11,7 +11,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
-	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -75,7 +74,7 @@ func withBusyPatronis(pl plan.Plan, v view.View) plan.Plan {
 				pl.Needs = append(slices.Clip(pl.Needs), stopDestroysNothing(s.Act))
 				continue
 			}
-			pl.Warnings = textfmt.AppendNew(slices.Clip(pl.Warnings), fmt.Sprintf(
+			plan.Warn(&pl, v, advice.NoteOn(i.Host,
 				"%s is %s. The stop of its Patroni interrupts that, and destroys no data", i, i.State().Activity))
 		}
 	}

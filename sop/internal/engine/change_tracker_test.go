@@ -183,7 +183,8 @@ func TestWarningsOfChangesWithoutRollback(t *testing.T) {
 				return
 			}
 			require.Len(t, warnings, 1)
-			require.Contains(t, warnings[0], c.want)
+			require.Contains(t, warnings[0].Details, c.want)
+			require.Equal(t, C, warnings[0].Host)
 		})
 	}
 }

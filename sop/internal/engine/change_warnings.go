@@ -1,12 +1,12 @@
 package engine
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/state/statedir"
@@ -15,15 +15,15 @@ import (
 )
 
 // unfinishedRollbackWarnings says in a dry run that the real run would finish a rollback instead.
-func (r *run) unfinishedRollbackWarnings(v view.View) (warnings []string) {
+func (r *run) unfinishedRollbackWarnings(v view.View) (warnings []advice.Note) {
 	recorded, _ := r.observer.StateDir().Changes() // a real run reports the error
 	for name, c := range recorded {
 		if c.Failure != nil && isResumed(c, r.procedure, v, name) {
-			warnings = append(warnings, "a run takes none of these steps: "+
-				"it finishes an interrupted rollback, which began because "+c.Failure.Found)
+			warnings = append(warnings, advice.NoteOn(name, "a run takes none of these steps: "+
+				"it finishes an interrupted rollback, which began because %s", c.Failure.Found))
 		}
 	}
-	slices.Sort(warnings)
+	slices.SortFunc(warnings, advice.CompareNotes)
 	return warnings
 }
 
@@ -43,7 +43,7 @@ func editedSinceRecord(c *statedir.Change, h view.HostView) (files []string) {
 }
 
 // noRollbackWarnings warns of restarts that bring a change into effect that etcdrill has not made.
-func (r *run) noRollbackWarnings(pl plan.Plan, v view.View) (warnings []string) {
+func (r *run) noRollbackWarnings(pl plan.Plan, v view.View) (warnings []advice.Note) {
 	recorded, _ := r.observer.StateDir().Changes() // a real run reports the error
 	lastWrites := sync.OnceValue(func() map[string]time.Time {
 		return r.observer.StateDir().History().LastFileWrites()
@@ -66,11 +66,11 @@ func (r *run) noRollbackWarnings(pl plan.Plan, v view.View) (warnings []string) 
 			return isRecorded || h.Facts.Files[file].Changed.Add(-h.Skew).Before(lastWrites()[name].Add(time.Second))
 		})
 		for _, file := range editedSinceRecord(c, h) {
-			warnings = append(warnings, fmt.Sprintf("%s on %s was edited again after %s: "+
+			warnings = append(warnings, advice.NoteOn(name, "%s on %s was edited again after %s: "+
 				"if the member then fails or rejects a client, the run stops, but cannot roll that change back", file, name, c.Procedure))
 		}
 		for _, file := range foreign {
-			warnings = append(warnings, fmt.Sprintf("%s on %s was changed since etcd started, "+
+			warnings = append(warnings, advice.NoteOn(name, "%s on %s was changed since etcd started, "+
 				"and not from this admin host: "+
 				"if the member then fails or rejects a client, the run stops, but cannot roll that change back", file, name))
 		}
@@ -102,7 +102,7 @@ func voterRemovedBy(v view.View, a plan.Act) (view.Member, bool) {
 func withStaleClientWarnings(pl plan.Plan, v view.View) plan.Plan {
 	for _, name := range leavingVoters(pl, v) {
 		if found := step.ClientsOnlyOn(v, name, false); len(found) > 0 {
-			pl.Warnings = append(slices.Clip(pl.Warnings), fmt.Sprintf("these clients are connected only to "+
+			plan.Warn(&pl, v, advice.NoteOn(name, "these clients are connected only to "+
 				"the member on %s, and etcdrill does not update them: %s; "+
 				"they lose access unless they have the endpoint of another member", name, strings.Join(found, ", ")))
 		}

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 
@@ -15,26 +14,23 @@ import (
 
 // withDataWarnings adds the risks to the data that refuse nothing.
 func (e PlanEffects) withDataWarnings(p plan.Plan, v view.View, open []plan.Step) plan.Plan {
-	p.Warnings = slices.Clip(p.Warnings)
 	for _, s := range open {
 		t := plan.TraitsOfAction(s.Act)
 		if plan.StopsOrRestartsEtcd(v, s.Act) && e.isMeantToReturn(t.Host) {
-			p.Warnings = append(p.Warnings, observe.RestartWarnings(v, t.Host)...)
+			plan.Warn(&p, v, observe.RestartWarnings(v, t.Host)...)
 		}
 		if loss := unconfirmedLossBy(v, t); loss != "" {
-			plan.WarnOfLoss(&p, t.Host, loss)
+			plan.Warn(&p, v, advice.NoteOn(t.Host, "this loses %s", loss).As(advice.Loss))
 		}
 	}
 	if !e.confirmed {
 		for _, r := range view.RivalCopies(v) {
-			p.Warnings = append(p.Warnings, fmt.Sprintf("the hosts do not have the same data: %s; to compare the copies:%s",
-				r.Evidence, plan.CommandLine(v, advice.StatusAsRoot())))
+			plan.Warn(&p, v, advice.NewNote("the hosts do not have the same data: "+r.Evidence).
+				Advise("; to compare the copies: %s", advice.StatusAsRoot()))
 		}
 	}
 	for _, name := range emptiedBy(v, open) {
-		if unchecked := view.WritesCheckOf(v, name).Unchecked; unchecked != "" {
-			p.Warnings = append(p.Warnings, unchecked)
-		}
+		plan.Warn(&p, v, advice.Note{Host: name, Details: view.WritesCheckOf(v, name).Unchecked})
 	}
 	return p
 }

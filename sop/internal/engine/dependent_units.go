@@ -2,18 +2,17 @@ package engine
 
 import (
 	"context"
-	"fmt"
 	"path"
 	"slices"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/system/unitsyntax"
-	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -154,10 +153,9 @@ func withDependentUnits(pl plan.Plan, v view.View) plan.Plan {
 	if need := dependentsSurvive(pl, acts...); need.Holds(v) != nil {
 		pl.Needs = append(slices.Clip(pl.Needs), need)
 	}
-	pl.Warnings = slices.Clip(pl.Warnings)
 	for _, a := range acts {
-		if unknown := guard.UnknownDependencies(v, plan.HostOfAct(a)); unknown != "" && endsProcess(v, a) {
-			pl.Warnings = textfmt.AppendNew(pl.Warnings, unknown)
+		if endsProcess(v, a) {
+			plan.Warn(&pl, v, guard.UnknownDependencies(v, plan.HostOfAct(a))...)
 		}
 	}
 	for _, effect := range unitEffects(pl, v, acts...) {
@@ -166,9 +164,9 @@ func withDependentUnits(pl plan.Plan, v view.View) plan.Plan {
 		}
 		for _, d := range guard.DependenciesOn(v, effect.host) {
 			if harm := effect.describe(d, isOnlyNamed); harm != "" {
-				pl.Warnings = append(pl.Warnings, harm)
-				plan.WarnOfFollowUp(&pl, fmt.Sprintf("check %s on %s: a start of etcd does not bring back what has "+
-					"stopped with it", strings.Join(d.Names(isOnlyNamed), ", "), d.Host))
+				plan.Warn(&pl, v, advice.Note{Host: d.Host, Details: harm})
+				plan.WarnOfFollowUp(&pl, v, advice.NoteOn(d.Host, "check %s on %s: a start of etcd does not bring back "+
+					"what has stopped with it", strings.Join(d.Names(isOnlyNamed), ", "), d.Host))
 			}
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -31,7 +32,7 @@ func TestWhatGoesDownWithEtcd(t *testing.T) {
 			pl, got := initialPlanOf(g.T, v, all), silent
 			if objection(pl, v, safeguard.DependentUnits) != nil {
 				got = refused
-			} else if strings.Contains(strings.Join(plan.FollowUpWarnings(pl), ""), units[0].Name) {
+			} else if strings.Contains(strings.Join(advice.NoteStrings(plan.FollowUpsOf(pl)), ""), units[0].Name) {
 				got = named
 			}
 			require.Equal(g.T, want, got, situation)

@@ -83,7 +83,7 @@ func (r *run) addFindingsToPlan(ctx context.Context) error {
 	if r.plan.Empty() {
 		return newMembersAnswer(r.procedure, r.plan, r.view)
 	}
-	r.plan.Warnings = slices.Concat(r.plan.Warnings, SlowDiskWarnings(r.view))
+	plan.Warn(&r.plan, r.view, SlowDiskWarnings(r.view)...)
 	if !r.locksCluster() {
 		return nil
 	}

@@ -87,7 +87,7 @@ func withBinaryWarnings(p plan.Procedure, pl plan.Plan, v view.View) plan.Plan {
 
 func withDangers(pl plan.Plan, v view.View, dangers []view.UndoneValue) plan.Plan {
 	for _, d := range dangers {
-		plan.WarnOfFollowUp(&pl, plan.FormatText(v, d.WithFix()))
+		plan.WarnOfFollowUp(&pl, v, d.Note())
 	}
 	return pl
 }

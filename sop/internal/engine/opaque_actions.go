@@ -21,7 +21,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/state/journal"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/system/shell"
-	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -44,7 +43,7 @@ func withOpaqueActions(pl plan.Plan, v view.View) plan.Plan {
 			if s.Until(v) == nil {
 				continue
 			}
-			pl.Warnings = textfmt.AppendNew(slices.Clip(pl.Warnings), describeOpaque(v, s.Act))
+			plan.Warn(&pl, v, advice.Note{Host: plan.HostOfAct(s.Act), Details: describeOpaque(v, s.Act)})
 			holds := func(need plan.Safeguard) bool { return need.Holds(v) == nil }
 			pl.Needs = slices.Concat(pl.Needs, slices.DeleteFunc(basicSafeguards(pl, s.Act), holds))
 		}

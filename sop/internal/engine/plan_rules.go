@@ -2,8 +2,8 @@ package engine
 
 import (
 	"context"
-	"slices"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
@@ -23,7 +23,16 @@ type planRule struct {
 
 type planEdit func(p plan.Procedure, pl plan.Plan, v view.View) plan.Plan
 
-// planRules are applied in this order, which is also that of their warnings and refusals.
+// planRules are applied in this order, which is also that of their warnings and refusals. They are pure
+// functions of a View, and are applied again whenever a run plans again. These rules cannot be rows:
+//
+//   - InitialPlan checks the inventory's unknown values and the procedure's own precheck first, because no plan
+//     can be made without them. Its last two calls read the finished plan: SummarizeRoutine needs every warning,
+//     and checkOpaqueActions reports a mistake in a user's code, which is an error and no refusal.
+//   - makePlan adds the test of new ports and the warnings about rollbacks. They read what only a run has: the
+//     result of that test, and the records on the admin host.
+//   - checkReviewed compares the digest of the finished plan with -expect. It applies once, and not when a run
+//     plans again.
 func planRules() []planRule {
 	const onlyWarns = "it only warns of what a plan leaves behind, and a rollback returns to what was there"
 	return []planRule{{
@@ -149,6 +158,6 @@ func withInventorySafeguards(p plan.Procedure, pl plan.Plan, v view.View) plan.P
 }
 
 func withJournalDamage(pl plan.Plan, v view.View) plan.Plan {
-	pl.Warnings = slices.Concat(pl.Warnings, view.AdminExtrasOf(&v.Admin).JournalDamage)
+	plan.Warn(&pl, v, advice.NewNotes(view.AdminExtrasOf(&v.Admin).JournalDamage...)...)
 	return pl
 }

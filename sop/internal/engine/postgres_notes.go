@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
@@ -16,23 +15,27 @@ import (
 )
 
 // PostgresNotesOf says for the last lines what has become of PostgreSQL since the first observation of a run.
-func PostgresNotesOf(r Result) []string {
+func PostgresNotesOf(r Result) []advice.Note {
 	return slices.Concat(primaryNotes(r), replicaNotes(r), failedInstanceNotes(r), restartNotes(r))
 }
 
 // primaryNotes name the primary of each PostgreSQL cluster that had none, or that the plan has waited for.
-func primaryNotes(r Result) (notes []string) {
+func primaryNotes(r Result) (notes []advice.Note) {
 	v := r.View
 	for _, name := range textfmt.AppendNew(awaitedClusters(r.Plan), leaderlessClusters(r.firstView)...) {
 		p := health.PostgresState(v, name)
 		if p.States[p.Leader].Activity == activity.Primary {
 			scope, _ := view.PatroniInstanceOn(v, p.Leader)
-			note := fmt.Sprintf("The primary of %s is %s on %s.", scope, step.PatroniInstanceName(v, p.Leader), p.Leader)
-			notes = textfmt.AppendNew(notes, note)
+			note := advice.NoteOn(p.Leader, "The primary of %s is %s on %s.",
+				scope, step.PatroniInstanceName(v, p.Leader), p.Leader)
+			if !slices.ContainsFunc(notes, note.SaysTheSame) {
+				notes = append(notes, note)
+			}
 		}
 	}
 	if len(notes) > view.ManyClusters {
-		return []string{fmt.Sprintf("%d PostgreSQL clusters have their primary; status -verbose lists them.", len(notes))}
+		return []advice.Note{advice.Notef("%d PostgreSQL clusters have their primary; "+
+			"status -verbose lists them.", len(notes))}
 	}
 	return notes
 }
@@ -57,7 +60,7 @@ func leaderlessClusters(v view.View) (names []string) {
 
 // replicaNotes name the instances that served reads when a run began, and are down at its end. They leave out those
 // that PostgresChangesOf names.
-func replicaNotes(r Result) []string {
+func replicaNotes(r Result) []advice.Note {
 	var down []string
 	for _, name := range plan.PostgresHosts(r.firstView) {
 		was := instanceIn(r.firstView, name)
@@ -72,13 +75,13 @@ func replicaNotes(r Result) []string {
 	if len(down) == 0 {
 		return nil
 	}
-	return []string{"Warning: these replicas served reads before the run, and are down now: " + plan.JoinFirstFew(down) +
-		". Patroni starts them, unless it is stopped or paused."}
+	return advice.NewNotes("Warning: these replicas served reads before the run, and are down now: " +
+		plan.JoinFirstFew(down) + ". Patroni starts them, unless it is stopped or paused.")
 }
 
 // failedInstanceNotes name the instances that stay down until a person acts, in the clusters that had no primary.
 // The run was not asked to repair them, so its verdict does not cover them.
-func failedInstanceNotes(r Result) (notes []string) {
+func failedInstanceNotes(r Result) (notes []advice.Note) {
 	var failed, exited []string
 	for _, cluster := range leaderlessClusters(r.firstView) {
 		for _, pg := range r.View.Wanted.PostgresOf(cluster) {
@@ -92,19 +95,19 @@ func failedInstanceNotes(r Result) (notes []string) {
 			}
 		}
 	}
-	status := plan.CommandLine(r.View, advice.StatusAsRoot())
 	if len(failed) > 0 {
-		notes = append(notes, "Warning: Patroni cannot start "+plan.JoinFirstFew(failed)+". To see why, run"+status)
+		notes = append(notes, advice.NewNote("Warning: Patroni cannot start "+plan.JoinFirstFew(failed)).
+			Advise(". To see why, run %s", advice.StatusAsRoot()))
 	}
 	if len(exited) > 0 {
-		notes = append(notes, "Warning: Patroni has exited, and stays down, for "+plan.JoinFirstFew(exited)+
-			". For the command that starts it safely, run"+status)
+		notes = append(notes, advice.NewNote("Warning: Patroni has exited, and stays down, for "+plan.JoinFirstFew(exited)).
+			Advise(". For the command that starts it safely, run %s", advice.StatusAsRoot()))
 	}
 	return notes
 }
 
 // restartNotes name the scheduled restarts that have ended during a run. Patroni forgets one when it stops.
-func restartNotes(r Result) (notes []string) {
+func restartNotes(r Result) (notes []advice.Note) {
 	for _, name := range plan.PostgresHosts(r.firstView) {
 		was := instanceIn(r.firstView, name)
 		if !was.Status.Restart.IsAfter(r.View.Taken) {
@@ -114,8 +117,8 @@ func restartNotes(r Result) (notes []string) {
 		isForgotten := now.Answers() && now.Status.Restart.At == ""
 		if isForgotten || now.HeldBy != "" {
 			again := show.Patroni{Host: name, Config: was.Config}.Ctl("restart", was.Name, "--scheduled", was.Status.Restart.At)
-			notes = append(notes, fmt.Sprintf("Warning: the scheduled restart of %s is canceled, because Patroni or "+
-				"PostgreSQL was stopped there. If you still need it, run%s", was, plan.CommandLine(r.View, again)))
+			notes = append(notes, advice.NoteOn(name, "Warning: the scheduled restart of %s is canceled, because "+
+				"Patroni or PostgreSQL was stopped there", was).Advise(". If you still need it, run %s", again))
 		}
 	}
 	return notes

@@ -190,7 +190,7 @@ func (r *run) compareAtEnd(ctx context.Context) error {
 	if r.watch == nil {
 		return nil
 	}
-	changes := r.postgresChanges(ctx, plan.HostNames(r.watch.before), true)
+	changes := r.postgresChanges(ctx, view.HostNames(r.watch.before), true)
 	return r.judgeChanges(ctx, append(changes, r.lostVIPs(ctx)...))
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -30,10 +31,10 @@ func (p protection) isOn(h inventory.Host) bool {
 
 // withProtectionWarnings names each protection that only the hosts have that a plan takes out of the inventory.
 func withProtectionWarnings(pl plan.Plan, v view.View) plan.Plan {
-	pl.Warnings = slices.Clip(pl.Warnings)
 	for _, p := range protections {
 		if slices.ContainsFunc(v.Wanted.Hosts, p.isOn) && !slices.ContainsFunc(entriesAfter(pl, v), p.isOn) {
-			plan.WarnOfFollowUp(&pl, fmt.Sprintf("only hosts that leave have %[1]s: %[2]t, so it no longer protects the "+
+			plan.WarnOfFollowUp(&pl, v, advice.Notef("only hosts that leave have %[1]s: %[2]t, "+
+				"so it no longer protects the "+
 				"cluster afterwards; set %[1]s: %[2]t in the vars of group %[3]s", p.variable, p.value, v.Wanted.Name))
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -51,7 +52,7 @@ func TestLostProtectionIsNamed(t *testing.T) {
 			op.Site.Edit = c.edit
 			pl, v, err := op.Runner.Explain(g.T.Context(), c.procedure)
 			require.NoError(t, err, c.name)
-			for _, said := range [][]string{pl.Warnings, engine.FollowUps(c.procedure, pl, v)} {
+			for _, said := range [][]string{pl.Warnings, advice.NoteStrings(engine.FollowUps(c.procedure, pl, v))} {
 				text := strings.Join(said, "\n")
 				require.Equal(t, c.lost != "", strings.Contains(text, "only hosts that leave have "+c.lost), "%s: %s", c.name, text)
 			}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
@@ -16,8 +17,8 @@ func withProxyWarnings(p plan.Procedure, pl plan.Plan, v view.View) plan.Plan {
 		return pl
 	}
 	for _, proxy := range view.Proxies(v) {
-		plan.WarnOfFollowUp(&pl, "etcdrill does not update "+step.DescribeProxy(proxy)+
-			": its list of members must become "+strings.Join(finalClientAddresses(pl, v), ","))
+		plan.WarnOfFollowUp(&pl, v, advice.NewNote("etcdrill does not update "+step.DescribeProxy(proxy)).
+			Advise(": its list of members must become "+strings.Join(finalClientAddresses(pl, v), ",")))
 	}
 	return pl
 }

@@ -3,6 +3,7 @@ package engine
 import (
 	"slices"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
@@ -101,7 +102,7 @@ func withQuorumRule(pl plan.Plan, v view.View) plan.Plan {
 		returns := restarts || plan.KindOf(s.Act) == plan.ActDefragment
 		keepsItsSize := !pl.NoCluster && len(e.promoted) == 0
 		if isPending && restarts && keepsItsSize {
-			pl.Warnings = textfmt.AppendNew(slices.Clip(pl.Warnings), smallClusterWarnings(v)...)
+			plan.Warn(&pl, v, smallClusterWarnings(v)...)
 		}
 		if isDeclared {
 			continue
@@ -127,10 +128,10 @@ func withVotes(needs []plan.Safeguard, votes plan.Safeguard) []plan.Safeguard {
 	return slices.Insert(slices.Clone(needs), at, votes)
 }
 
-func smallClusterWarnings(v view.View) []string {
+func smallClusterWarnings(v view.View) []advice.Note {
 	if v.Votes().Restart() != view.NoSpare {
 		return nil
 	}
 	voters := textfmt.Pluralize(v.Votes().Voters, "voter")
-	return []string{"with " + voters + ", the cluster accepts no writes while a member restarts"}
+	return advice.NewNotes("with " + voters + ", the cluster accepts no writes while a member restarts")
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
@@ -25,9 +26,10 @@ func withRewindWarnings(pl plan.Plan, v view.View) plan.Plan {
 			}
 			i := recovery.ReadInstance(v, h, config)
 			if warning := recovery.RewindWarning(v, i); warning != "" {
-				warning += "; to save them, first run" + plan.CommandLine(v, recovery.SaveData(i))
-				pl.Warnings = textfmt.AppendNew(slices.Clip(pl.Warnings), warning)
-				plan.AskBefore(&pl, textfmt.AppendNew(slices.Clip(plan.QuestionOf(pl)), warning))
+				loss := advice.Note{Host: i.Host, Details: warning}.
+					Advise("; to save them, first run %s", recovery.SaveData(i))
+				plan.Warn(&pl, v, loss)
+				plan.AskBefore(&pl, textfmt.AppendNew(slices.Clip(plan.QuestionOf(pl)), plan.FormatNote(v, loss)))
 			}
 		}
 	}

@@ -91,5 +91,7 @@ func refusalAfterRollback(v view.View, name string, failure statedir.ChangeFailu
 				"give Patroni one without a common name, or leave out the change")
 		}
 	}
-	return plan.AsRefusal(v, failed, refusal.Build())
+	built := refusal.Build()
+	plan.RefusalExtrasOf(built).IsFailedStep = failure.Cause == statedir.StepFailed
+	return plan.AsRefusal(v, failed, built)
 }

@@ -162,10 +162,8 @@ func (r *run) makePlan() error {
 		return err
 	}
 	r.plan = withPortTest(r.plan, r.portTest)
-	r.plan.Warnings = slices.Concat(r.plan.Warnings,
-		r.unfinishedRollbackWarnings(r.view),
-		r.noRollbackWarnings(r.plan, r.view),
-	)
+	plan.Warn(&r.plan, r.view, r.unfinishedRollbackWarnings(r.view)...)
+	plan.Warn(&r.plan, r.view, r.noRollbackWarnings(r.plan, r.view)...)
 	return nil
 }
 
@@ -191,7 +189,7 @@ func (r *run) announce() error {
 	if err := r.checkReviewed(); err != nil {
 		return err
 	}
-	return r.warnOfPlan(slices.Concat(r.plan.Warnings, SlowDiskWarnings(r.view)))
+	return r.warnOfPlan(SlowDiskWarnings(r.view)...)
 }
 
 // checkReviewed returns ErrPlanChanged if another plan was reviewed.
@@ -205,18 +203,21 @@ func (r *run) checkReviewed() error {
 	return nil
 }
 
-func (r *run) warnOfPlan(warnings []string) error {
-	hosts := plan.HostNames(r.view)
-	followUps := plan.MergeTexts(plan.FollowUpWarnings(r.plan), hosts)
-	information := plan.InformationOf(r.plan, hosts)
-	for _, w := range plan.MergeTexts(warnings, hosts) {
-		rec := journal.Record{State: journal.Warned, Detail: w, Note: slices.Contains(information, w)}
-		rec.FollowUp = !r.plan.Empty() && slices.Contains(followUps, w)
-		if err := r.record(rec); err != nil {
+// warnOfPlan journals the notes of the plan, and some more.
+func (r *run) warnOfPlan(more ...advice.Note) error {
+	notes := slices.Concat(plan.NotesOf(r.plan), plan.WriteNotes(r.view, more...))
+	for _, group := range advice.GroupNotes(notes) {
+		err := r.record(journal.Record{
+			State:    journal.Warned,
+			Detail:   group.Text,
+			Note:     group.Kind == advice.Information,
+			FollowUp: group.Kind == advice.FollowUp && !r.plan.Empty(),
+		})
+		if err != nil {
 			return err
 		}
 	}
-	for _, note := range plan.FoldedWarnings(r.plan) {
+	for _, note := range plan.SummarizedWarnings(r.plan) {
 		if err := r.record(journal.Record{State: journal.Warned, Detail: note, Note: true, Routine: true}); err != nil {
 			return err
 		}
@@ -426,7 +427,7 @@ func (r *run) finishWithoutSteps(ctx context.Context) error {
 	if err := r.guardEmptyPlan(ctx); err != nil {
 		return r.recordFailure(err)
 	}
-	if err := r.warnOfPlan(r.plan.Warnings); err != nil {
+	if err := r.warnOfPlan(); err != nil {
 		return err
 	}
 	if err := r.finishChanges(ctx); err != nil {

@@ -12,7 +12,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/state/journal"
-	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
@@ -84,8 +83,7 @@ func InitialPlan(p plan.Procedure, v view.View) (plan.Plan, error) {
 	for _, rule := range planRules() {
 		pl = rule.apply(p, pl, v)
 	}
-	step.MarkVIPRestarts(&pl, v)
-	return plan.FoldRoutine(pl), cmp.Or(err, checkOpaqueActions(pl))
+	return plan.SummarizeRoutine(pl), cmp.Or(err, checkOpaqueActions(pl))
 }
 
 // InitState creates the state that the lanes of a run share, unless an earlier run has.

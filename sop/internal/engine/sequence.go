@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/fact"
@@ -143,18 +144,16 @@ func (r *run) beginSequence(ctx context.Context) error {
 type partRunner struct {
 	whole     *run
 	announced []string
-	followUps []string
+	followUps []advice.Note
 }
 
 // runParts leaves the run with the result of the last part, and with what all parts have left to the user.
 func (r *run) runParts(ctx context.Context) error {
-	merged := plan.MergeTexts(r.plan.Warnings, plan.HostNames(r.view))
-	parts := &partRunner{whole: r, announced: slices.Concat(r.plan.Warnings, merged)}
+	grouped := advice.NoteTexts(plan.NotesOf(r.plan))
+	parts := &partRunner{whole: r, announced: slices.Concat(r.plan.Warnings, grouped)}
 	r.result.Patch = ""
 	err := r.sequence.RunParts(ctx, r.view, parts)
-	for _, text := range parts.followUps {
-		plan.WarnOfFollowUp(&r.result.Plan, text)
-	}
+	plan.WarnOfFollowUp(&r.result.Plan, r.view, parts.followUps...)
 	return err
 }
 
@@ -167,6 +166,9 @@ func (p *partRunner) Do(ctx context.Context, part plan.Procedure) (hasActed bool
 	if err == nil {
 		whole.Patch += res.Patch
 		p.followUps = append(p.followUps, FollowUps(part, res.Plan, res.View)...)
+	}
+	if refusal, isRefusal := errors.AsType[*plan.Refusal](err); isRefusal && plan.RefusalExtrasOf(refusal).IsFailedStep {
+		err = errors.New(refusal.Found) // it is the user's own step, and no safeguard has refused it
 	}
 	return p.whole.killPoints > pointsBefore, err
 }

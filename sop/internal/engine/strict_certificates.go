@@ -124,9 +124,9 @@ func describeFlawed(flawed []flawedCert) string {
 // withStrictCertWarning names the flawed certificates of a plan.
 func withStrictCertWarning(pl plan.Plan, v view.View) plan.Plan {
 	if flawed := flawedCerts(pl, v); len(flawed) > 0 {
-		text := advice.Say(describeFlawed(flawed) + ", so clients with OpenSSL's strict checks reject it, " +
-			"such as Patroni under Python 3.13 and later; ").Join(flawed[0].howToReplace(v))
-		pl.Warnings = append(slices.Clip(pl.Warnings), plan.FormatText(v, text))
+		note := advice.NewNote(describeFlawed(flawed) + ", so clients with OpenSSL's strict checks reject it, " +
+			"such as Patroni under Python 3.13 and later")
+		plan.Warn(&pl, v, note.Advise("; ").WithAdvice(flawed[0].howToReplace(v)))
 	}
 	return pl
 }

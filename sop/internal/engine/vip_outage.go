@@ -16,7 +16,7 @@ import (
 // withVIPWarning names the VIPs that a plan puts at risk by ending the quorum, even for a restart.
 func withVIPWarning(pl plan.Plan, v view.View) plan.Plan {
 	if v.Linear && plan.EndsQuorum(pl.Steps(), v) {
-		pl.Warnings = slices.Concat(pl.Warnings, step.VIPOutageWarnings(v))
+		plan.Warn(&pl, v, step.VIPOutageWarnings(v)...)
 	}
 	return pl
 }

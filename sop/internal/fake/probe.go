@@ -101,7 +101,7 @@ func (h *Host) answer(r probe.Request) probe.Result {
 	case !p.servesAPI(r.API):
 		return probe.Result{Outcome: probe.Rejected, Link: probe.LinkWorks, Reason: "the member does not serve the " + string(r.API) + " (status 404)"}
 	case r.Anonymous:
-		return probe.Result{Outcome: probe.NotChecked, Reason: probe.NeedsRoot}
+		return probe.Result{Outcome: probe.NotChecked, Reason: probe.ErrNeedsRoot.Error(), NeedsRoot: true}
 	}
 	if reason := m.handshakeError(r, p); reason != "" {
 		return probe.Result{Outcome: probe.Rejected, Link: probe.LinkFails, Reason: reason}

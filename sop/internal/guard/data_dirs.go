@@ -29,11 +29,11 @@ func EtcdDirs(v view.View, name string) []string {
 }
 
 // UnrelatedDirWarnings name the directories that EtcdDirs leaves out.
-func UnrelatedDirWarnings(v view.View, names ...string) (all []string) {
+func UnrelatedDirWarnings(v view.View, names ...string) (all []advice.Note) {
 	for _, name := range names {
 		for _, dir := range view.InstallationOn(v, name).DataDirs() {
 			if d := view.HostOrZero(v, name).Facts.Dirs[dir]; isUnrelatedDir(d) {
-				all = append(all, fmt.Sprintf("%s on %s has no etcd data, but other files (%s); it is not emptied",
+				all = append(all, advice.NoteOn(name, "%s on %s has no etcd data, but other files (%s); it is not emptied",
 					dir, name, listOtherFiles(d)))
 			}
 		}
@@ -176,19 +176,19 @@ func onlyEtcdData(name, dir string) plan.Safeguard {
 
 // DataDirWarnings are for a member that is to be removed: its data is not where the
 // inventory says, or cannot be found.
-func DataDirWarnings(v view.View, name string) []string {
+func DataDirWarnings(v view.View, name string) []advice.Note {
 	hv, spec := view.HostOrZero(v, name), v.Spec(name)
 	all := UnrelatedDirWarnings(v, name)
 	for _, c := range view.LayoutConflicts(v) {
 		if c.Host == name && c.AffectsData() {
-			all = append(all, c.String()+"; the directory that the member uses is set aside")
+			all = append(all, advice.NoteOn(name, "%s; the directory that the member uses is set aside", c))
 		}
 	}
 	m, _ := v.At(name)
 	paths := append(view.DataDirs(spec), view.LayoutOn(v, name).Conf)
 	isReadable := hv.Reachable() && view.CheckReadableOn(v, name, paths...) == nil
 	if m.Started() && isReadable && len(view.WALHead(hv.Facts, spec)) == 0 {
-		all = append(all, fmt.Sprintf("no data of the member on %s was found in %s; if it is elsewhere, "+
+		all = append(all, advice.NoteOn(name, "no data of the member on %s was found in %s; if it is elsewhere, "+
 			"it is not set aside",
 			name, strings.Join(view.DataDirs(spec), " or ")))
 	}

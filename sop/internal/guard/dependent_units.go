@@ -43,12 +43,13 @@ func DependenciesOn(v view.View, name string) []Dependency {
 }
 
 // UnknownDependencies says why DependenciesOn may be incomplete, or returns "".
-func UnknownDependencies(v view.View, name string) string {
+func UnknownDependencies(v view.View, name string) []advice.Note {
 	problem := view.HostOrZero(v, name).Facts.Units[view.UnitName(v, name)].DependentsProblem
 	if problem == "" {
-		return ""
+		return nil
 	}
-	return "it is not known which units stop together with etcd on " + name + ": " + problem
+	return []advice.Note{advice.NoteOn(name, "it is not known which units stop together with "+
+		"etcd on %s: %s", name, problem)}
 }
 
 // DependenciesOnUnit returns the dependencies on any unit that was observed.

@@ -101,17 +101,12 @@ func UnknownValues(traits plan.ProcedureTraits, v view.View) error {
 func WithInventorySafeguards(traits plan.ProcedureTraits, v view.View, pl plan.Plan) plan.Plan {
 	if traits.OnlySaves {
 		for _, text := range view.InventoryExtrasOf(&v.Inventory).UnresolvedValues {
-			pl.Warnings = append(slices.Clip(pl.Warnings), "unknown in the inventory: "+text)
+			plan.Warn(&pl, v, advice.NewNote("unknown in the inventory: "+text))
 		}
 		return pl
 	}
-	pl.Warnings = slices.Clip(pl.Warnings)
-	for _, edit := range manualInventoryEdits(pl, v) {
-		plan.WarnOfFollowUp(&pl, edit)
-	}
-	if warning := sharedGroupWarning(pl, v); warning != "" {
-		pl.Warnings = append(pl.Warnings, warning) // before the edit, when it can still be avoided
-	}
+	plan.WarnOfFollowUp(&pl, v, manualInventoryEdits(pl, v)...)
+	plan.Warn(&pl, v, advice.NewNote(sharedGroupWarning(pl, v))) // before the edit, when it can still be avoided
 	if s := clientsKnown(); !traits.IgnoresClients && s.Holds(v) != nil {
 		pl = prependSafeguard(pl, s)
 	}
@@ -267,11 +262,12 @@ func sudoWorks(names []string) plan.Safeguard {
 }
 
 // manualInventoryEdits describes the edits of the inventory that a plan leaves to the user.
-func manualInventoryEdits(p plan.Plan, v view.View) (notes []string) {
+func manualInventoryEdits(p plan.Plan, v view.View) (notes []advice.Note) {
 	for _, s := range p.Steps() {
 		if a, ok := s.Act.(plan.EditInventory); ok && a.Remove {
 			if manual := plan.ManualRemovalHint(v, a.Host); manual != "" {
-				notes = append(notes, "edit the inventory yourself, after the member is removed: "+manual)
+				notes = append(notes, advice.NoteOn(a.Host, "edit the inventory yourself, "+
+					"after the member is removed: %s", manual))
 			}
 		}
 	}

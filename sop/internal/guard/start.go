@@ -69,7 +69,7 @@ func WithStartSafeguards(p plan.Plan, v view.View) plan.Plan {
 				p.Needs = slices.Concat(p.Needs, accessSafeguards(p, v, t.Host))
 			}
 			if c, err := planned(v).Resolve(); err == nil {
-				p.Warnings = slices.Concat(p.Warnings, OverriddenDangerWarnings(t.Host, c))
+				plan.Warn(&p, v, OverriddenDangerWarnings(t.Host, c)...)
 				if _, err := (member.Installation{Next: c}).Configured(); err != nil { // as when an optional environment file is missing
 					p.Needs = append(p.Needs, UnitReadsConfig(t.Host))
 				}
@@ -190,14 +190,13 @@ func DangerousSettingsIn(c settings.Config) []string {
 }
 
 // OverriddenDangerWarnings warns of dangerous flags and variables that a configuration file overrides.
-func OverriddenDangerWarnings(name string, c settings.Config) []string {
+func OverriddenDangerWarnings(name string, c settings.Config) (all []advice.Note) {
 	if c.Ignored == nil {
 		return nil
 	}
-	var all []string
 	for _, key := range DangerousSettingsIn(*c.Ignored) {
-		all = append(all, fmt.Sprintf("%s is set in %s on %s; etcd ignores it only because it reads %s, so remove it",
-			key, c.Ignored.Sources[key], name, c.File))
+		all = append(all, advice.NoteOn(name, "%s is set in %s on %s; etcd ignores it only because it reads %s",
+			key, c.Ignored.Sources[key], name, c.File).Advise(", so remove it"))
 	}
 	return all
 }

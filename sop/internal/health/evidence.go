@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/health/service"
@@ -16,7 +17,8 @@ import (
 
 // Evidence returns what was seen of the member on a host that may explain a failure: differences
 // in its identity, its data in another directory, its failed connections, and the state of its service.
-func Evidence(v view.View, s view.MemberState) (lines []string) {
+func Evidence(v view.View, s view.MemberState) []advice.Note {
+	var lines []string
 	for _, c := range Differences(v, s) {
 		lines = append(lines, c.String())
 	}
@@ -31,15 +33,18 @@ func Evidence(v view.View, s view.MemberState) (lines []string) {
 	for _, c := range FailedPeerConnections(v, s.Host) {
 		lines = append(lines, c.String())
 	}
+	seen := advice.SeenOn(s.Host, lines...)
 	isStillTroubled := IsTroubled(s) && s.FormerCrash.Line == ""
 	if isStillTroubled || MemberService(v, s).WhyNotStarted() != "" {
-		lines = append(lines, MemberService(v, s).Evidence()...)
+		seen = append(seen, MemberService(v, s).Evidence()...)
 	}
-	isQuoted := func(line string) bool { return strings.HasSuffix(line, s.Crash.Line) }
-	if s.Crash.Line != "" && !slices.ContainsFunc(lines, isQuoted) {
-		lines = append(lines, "etcd on "+s.Host+" exits: "+s.Crash.Line)
+	quotesCrash := func(n advice.Note) bool { return strings.HasSuffix(n.Quoted, s.Crash.Line) }
+	if s.Crash.Line != "" && !slices.ContainsFunc(seen, quotesCrash) {
+		exit := advice.NoteOn(s.Host, "etcd on %s exits: %s", s.Host, s.Crash.Line).As(advice.Seen)
+		exit.Quoted = s.Crash.Line
+		seen = append(seen, exit)
 	}
-	return lines
+	return seen
 }
 
 // runsSteadily reports whether a member's unit runs, and is not between two crashes.

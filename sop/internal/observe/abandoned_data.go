@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/copies"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
@@ -51,7 +52,7 @@ func (s *Observer) findAbandonedData(ctx context.Context, v view.View) view.View
 		for _, err := range problems {
 			if err != nil {
 				text := "data in an unused directory was not compared: " + textfmt.FirstLine(err.Error())
-				found.Unchecked = append(slices.Clip(found.Unchecked), text)
+				found.Unchecked = append(slices.Clip(found.Unchecked), advice.NewNote(text))
 			}
 		}
 	})

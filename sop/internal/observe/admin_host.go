@@ -9,7 +9,6 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/certs"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/state/snapshotfile"
 	"github.com/etcdrill/etcdrill/sop/internal/state/statedir"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -109,7 +108,7 @@ func (s *Observer) readRecordsOfClients(a *view.AdminView) {
 		return
 	}
 	view.AdminExtrasOf(a).LastSeed = view.LastSeed(s.focus.Site.Admin)
-	a.Clients = s.StateDir().WithClientUpdates(s.focus.Site.Admin.Clients, plan.HostNames(s.LastObservation()))
+	a.Clients = s.StateDir().WithClientUpdates(s.focus.Site.Admin.Clients, view.HostNames(s.LastObservation()))
 }
 
 // InvalidateAdminState invalidates the cached state of the admin host, which an action may have changed.

@@ -82,6 +82,7 @@ func (s *Observer) probeHost(ctx context.Context, v view.View, prober *probe.Pro
 		p := open[i]
 		p.Outcome, p.Reason, p.Link = result.Outcome, result.Reason, result.Link
 		p.Stage, p.Denied, p.KeyDenied = result.Stage, result.Denied, result.KeyDenied
+		p.NeedsRoot = result.NeedsRoot
 		p.Further = result.Further
 		p.Origin = result.Origin
 		p.Files = result.Files

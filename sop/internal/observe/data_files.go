@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/copies"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/datadir"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
@@ -58,7 +59,7 @@ func (s *Observer) readLogs(ctx context.Context, v view.View, found *view.CopySu
 	ctx, stop := context.WithTimeout(ctx, s.Deadlines[plan.Inspecting])
 	defer stop()
 	members, read := view.RunningCopies(v), slices.Clone(found.OnHosts)
-	problems := make([]string, len(read))
+	problems := make([]advice.Note, len(read))
 	outside := func(c copies.Copy) bool { _, listed := v.ByID(c.Member); return !listed || c.Kind != copies.Running }
 	anyDown := slices.ContainsFunc(read, outside)
 	allInDoubt := (anyDown && !v.Linear) || view.DisagreeOnWhoServed(v)
@@ -72,13 +73,15 @@ func (s *Observer) readLogs(ctx context.Context, v view.View, found *view.CopySu
 		if doubted && hv.Reachable() {
 			wg.Go(func() {
 				if err := s.readLogOf(ctx, v, c); err != nil {
-					problems[i] = fmt.Sprintf("the WAL on %s was not compared: %s", c.Host, textfmt.FirstLine(err.Error()))
+					problems[i] = advice.NoteOn(c.Host, "the WAL on %s was "+
+						"not compared: %s", c.Host, textfmt.FirstLine(err.Error()))
 				}
 			})
 		}
 	}
 	wg.Wait()
-	found.OnHosts, found.Unchecked = read, slices.DeleteFunc(problems, func(p string) bool { return p == "" })
+	found.OnHosts = read
+	found.Unchecked = slices.DeleteFunc(problems, advice.Note.IsEmpty)
 }
 
 // hasDoubtfulData reports whether the files of an etcd that does not answer are worth comparing. One that
@@ -157,7 +160,8 @@ func (s *Observer) readClusterPosition(ctx context.Context, v view.View, found *
 		found.Serving.Log, err = datadir.ReadAround(ctx, h.Fetch, segments, ends)
 	}
 	if err != nil {
-		found.Unchecked = append(found.Unchecked, fmt.Sprintf("the WAL on %s was not compared: %s", serving.Host, textfmt.FirstLine(err.Error())))
+		found.Unchecked = append(found.Unchecked, advice.NoteOn(serving.Host, "the WAL on %s was not compared: %s",
+			serving.Host, textfmt.FirstLine(err.Error())))
 	}
 }
 
@@ -176,7 +180,8 @@ func (s *Observer) readDatabases(ctx context.Context, v view.View, found *view.C
 				continue
 			}
 			if err := s.readDatabaseOf(ctx, v, &list[i], databases); err != nil {
-				found.Unchecked = append(found.Unchecked, fmt.Sprintf("%s on %s was not verified: %s", c.Path, c.Host, textfmt.FirstLine(err.Error())))
+				found.Unchecked = append(found.Unchecked, advice.NoteOn(c.Host, "%s on %s was not verified: %s",
+					c.Path, c.Host, textfmt.FirstLine(err.Error())))
 			}
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -12,6 +11,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/host/ssh"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/inventory"
@@ -220,11 +220,10 @@ func unreadablePaths(h view.HostView) []string {
 }
 
 // MissingWithoutRoot describes what a View lacks because of missing privileges, one line for each host.
-func MissingWithoutRoot(v view.View) []string {
-	var all []string
+func MissingWithoutRoot(v view.View) (all []advice.Note) {
 	for _, h := range v.Hosts {
 		if paths := unreadablePaths(h); len(paths) > 0 {
-			all = append(all, fmt.Sprintf("not known without root on %s: %s", h.Name, strings.Join(paths, ", ")))
+			all = append(all, advice.NoteOn(h.Name, "not known without root on %s: %s", h.Name, strings.Join(paths, ", ")))
 		}
 	}
 	return all

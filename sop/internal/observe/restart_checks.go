@@ -3,7 +3,6 @@ package observe
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -49,7 +48,7 @@ func (s *Observer) CheckRestarts(ctx context.Context, v view.View, thorough []st
 
 func (s *Observer) verifyWAL(ctx context.Context, v view.View, name string, whole bool, c *view.RestartCheck) {
 	if health.DataNeedsRoot(v, name) && whole {
-		c.Unchecked = append(c.Unchecked, "the WAL on "+name+" cannot be verified without root")
+		c.Unchecked = append(c.Unchecked, advice.NoteOn(name, "the WAL on %s cannot be verified without root", name))
 	}
 	if health.DataNeedsRoot(v, name) || view.DataLossAtRestart(v, name) != "" {
 		return // status reports both
@@ -63,9 +62,9 @@ func (s *Observer) verifyWAL(ctx context.Context, v view.View, name string, whol
 	h, segments, err := s.walSegments(ctx, v, name)
 	if older := len(segments) - 1; older > 0 && !whole {
 		segments = segments[older:]
-		c.Unchecked = append(c.Unchecked, fmt.Sprintf("%s on %s not verified; to verify the whole WAL:%s",
-			textfmt.Pluralize(older, "older WAL segment"), name,
-			plan.CommandLine(v, advice.Restart().With(advice.FlagPlan).With(advice.FlagSudo))))
+		unverified := advice.NoteOn(name, "%s on %s not verified", textfmt.Pluralize(older, "older WAL segment"), name)
+		verify := advice.Restart().With(advice.FlagPlan).With(advice.FlagSudo)
+		c.Unchecked = append(c.Unchecked, unverified.Advise("; to verify the whole WAL: %s", verify))
 	}
 	var damage error
 	if err == nil {
@@ -73,7 +72,8 @@ func (s *Observer) verifyWAL(ctx context.Context, v view.View, name string, whol
 	}
 	switch {
 	case err != nil:
-		c.Unchecked = append(c.Unchecked, fmt.Sprintf("the WAL on %s was not verified: %s", name, textfmt.FirstLine(err.Error())))
+		c.Unchecked = append(c.Unchecked, advice.NoteOn(name, "the WAL on %s was not verified: %s",
+			name, textfmt.FirstLine(err.Error())))
 	case damage != nil:
 		c.WALDamage = strings.TrimPrefix(damage.Error(), view.ErrLog.Error()+": ")
 	}
@@ -113,7 +113,8 @@ func (s *Observer) trySettings(ctx context.Context, v view.View, m view.MemberSt
 		c.Fault, c.SettingsError, c.Settings = result.Fault, result.Found, in.Next.Values
 	}
 	if why := cmp.Or(result.Unchecked, skipped); why != "" {
-		c.Unchecked = append(c.Unchecked, "whether etcd on "+m.Host+" starts with its files is not known: "+why)
+		c.Unchecked = append(c.Unchecked,
+			advice.NoteOn(m.Host, "whether etcd on %s starts with its files is not known: %s", m.Host, why))
 	}
 }
 
@@ -130,7 +131,7 @@ func unusableBinary(v view.View, m view.MemberState) string {
 }
 
 // UncheckedRestarts says what CheckRestarts has left out.
-func UncheckedRestarts(v view.View) (all []string) {
+func UncheckedRestarts(v view.View) (all []advice.Note) {
 	for _, h := range v.Wanted.Hosts {
 		all = append(all, view.RestartCheckOf(v, h.Name).Unchecked...)
 	}
@@ -138,17 +139,18 @@ func UncheckedRestarts(v view.View) (all []string) {
 }
 
 // RestartWarnings are for a plan that stops the member on a host, and keeps it in the cluster.
-func RestartWarnings(v view.View, name string) []string {
+func RestartWarnings(v view.View, name string) []advice.Note {
 	c, in := view.RestartCheckOf(v, name), view.InstallationOn(v, name)
 	if why := cmp.Or(view.DataLossAtRestart(v, name), c.SettingsError); why != "" {
-		return []string{"as it is now, the member on " + name + " will not start again: " + why}
+		return []advice.Note{advice.NoteOn(name, "as it is now, the member on %s will not start again: %s", name, why)}
 	}
 	fault := in.Problem
 	if fault == nil {
 		fault = guard.CheckSettingsHarmless(v, name, in.Next)
 	}
 	if fault != nil && !plan.IsHiddenError(fault) && view.ReportOn(v, name).Answers() {
-		return []string{"correct this before the member on " + name + " starts again: " + plan.DescribeFound(fault)}
+		found := plan.DescribeFound(fault)
+		return []advice.Note{advice.NoteOn(name, "correct this before the member on %s starts again: %s", name, found)}
 	}
 	return c.Unchecked
 }

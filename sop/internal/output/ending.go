@@ -58,7 +58,7 @@ func (o Ending) text(formatRefusal func(*plan.Refusal) string) string {
 	notes := engine.ClosingNotes(o.Procedure, o.Result.Plan, o.Result.View) // of the plan that was carried out
 	notes = append(notes, engine.PostgresNotesOf(o.Result)...)
 	for _, c := range engine.PostgresChangesOf(o.Result) {
-		notes = append(notes, "Warning: "+c.Text+".")
+		notes = append(notes, advice.NoteOn(c.Host, "Warning: %s.", c.Text))
 	}
 	followUps := o.followUps()
 	began := o.Result.Plan
@@ -80,7 +80,7 @@ func (o Ending) text(formatRefusal func(*plan.Refusal) string) string {
 	if o.onlyPostgresRemains() {
 		b.WriteString(o.pausedScopesText())
 	}
-	for _, note := range plan.MergeTexts(notes, plan.HostNames(o.Result.View)) {
+	for _, note := range plan.FormatNotes(o.Result.View, notes...) {
 		b.WriteString(textfmt.WrapText("", "  ", note))
 	}
 	b.WriteString(o.leftBehindText(began, safety))
@@ -106,19 +106,19 @@ func (o Ending) text(formatRefusal func(*plan.Refusal) string) string {
 	if o.Err != nil {
 		label = "When it is done: "
 	}
-	for _, note := range plan.MergeTexts(followUps, plan.HostNames(o.Result.View)) {
+	for _, note := range plan.FormatNotes(o.Result.View, followUps...) {
 		b.WriteString(textfmt.WrapText(label, "  ", note))
 	}
 	return b.String()
 }
 
 // followUps say what is left to the user. A Terminal leaves those warnings to the Ending.
-func (o Ending) followUps() []string {
+func (o Ending) followUps() []advice.Note {
 	switch {
 	case o.Err == nil:
 		return engine.FollowUps(o.Procedure, o.Result.Plan, o.Result.View)
 	case o.Result.Changed:
-		return plan.FollowUpWarnings(o.Result.Plan)
+		return plan.FollowUpsOf(o.Result.Plan)
 	}
 	return nil
 }

@@ -49,7 +49,7 @@ func FormatCommand(c advice.Caller, v view.View, a advice.Command) string {
 	return advice.FormatCall(c, a)
 }
 
-// CommandLine returns a command for a text that has to be a string, such as a warning or an error. The
+// CommandLine returns a command for a text that has to be a string, such as an error. The
 // command is complete, and is printed on a line of its own.
 func CommandLine(v view.View, a advice.Command) string {
 	return textfmt.OwnLine(FormatCommand(view.CallerOf(v), v, a))
@@ -59,6 +59,19 @@ func CommandLine(v view.View, a advice.Command) string {
 func FormatText(v view.View, t advice.Text) string {
 	return t.Lines(func(a advice.Command) string { return FormatCommand(view.CallerOf(v), v, a) })
 }
+
+// WriteNotes makes the commands in some notes complete, so that they can be printed.
+func WriteNotes(v view.View, notes ...advice.Note) []advice.Note {
+	return advice.WriteNotes(notes, func(a advice.Command) string { return FormatCommand(view.CallerOf(v), v, a) })
+}
+
+// FormatNotes groups equal notes, and returns the text of each group.
+func FormatNotes(v view.View, notes ...advice.Note) []string {
+	return advice.NoteTexts(WriteNotes(v, notes...))
+}
+
+// FormatNote returns one note as a string.
+func FormatNote(v view.View, n advice.Note) string { return WriteNotes(v, n)[0].String() }
 
 // copyCommand makes a copy that only the user can read.
 func copyCommand(c advice.Caller, v view.View, f advice.RemoteFile) string {

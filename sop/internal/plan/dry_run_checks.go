@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -151,16 +152,12 @@ func splitDeciding(checks []failedCheck) (deciding, others []failedCheck) {
 }
 
 // findings says what a check has found on each host.
-func (c failedCheck) findings() (all []string) {
+func (c failedCheck) findings() (all []advice.Note) {
 	for _, r := range RefusalsIn(c.why) {
-		if strings.Contains(r.Found, r.Host) {
-			all = append(all, r.Found)
-		} else {
-			all = append(all, r.Host+": "+r.Found)
-		}
+		all = append(all, advice.Note{Host: r.Host, Details: textfmt.WithHost(r.Host, r.Found)})
 	}
 	if len(all) == 0 {
-		return []string{c.why.Error()}
+		return []advice.Note{{Host: hostOfFailure(c.why), Details: c.why.Error()}}
 	}
 	return all
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -34,12 +35,12 @@ func (p Plan) outcomeText(v view.View, stages [][]markedStep, checks []failedChe
 			b.WriteString(textfmt.WrapText(row[0], "  ", textfmt.Plain(row[1], false)))
 		}
 	}
-	return b.String() + resultText(checks, HostNames(v))
+	return b.String() + resultText(checks)
 }
 
 // resultText is the result of a dry run. Under it is what the deciding safeguards have found. It
 // names each of them once.
-func resultText(checks []failedCheck, hosts []string) string {
+func resultText(checks []failedCheck) string {
 	deciding, _ := splitDeciding(checks)
 	names := safeguardsOf(deciding)
 	result := checksResult(checks)
@@ -48,13 +49,13 @@ func resultText(checks []failedCheck, hosts []string) string {
 	}
 	text := textfmt.WrapText("result: ", "  ", textfmt.Plain(result, false))
 	for _, name := range names {
-		var found []string
+		var found []advice.Note
 		for _, c := range deciding {
 			if c.safeguard.Name == name {
 				found = append(found, c.findings()...)
 			}
 		}
-		lines := textfmt.Plain(ShortenRPCErrors(strings.Join(MergeTexts(found, hosts), "\n")), false)
+		lines := textfmt.Plain(ShortenRPCErrors(strings.Join(advice.NoteTexts(found), "\n")), false)
 		for i, line := range textfmt.Lines(lines) {
 			switch {
 			case len(names) == 1:

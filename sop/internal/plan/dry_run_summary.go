@@ -23,7 +23,7 @@ func (p Plan) Summary(v view.View, waived ...string) string {
 	_, others := splitDeciding(checks)
 	failing := slices.DeleteFunc(others, func(c failedCheck) bool { return c.outcome == checkNeedsRoot })
 	var b strings.Builder
-	for _, note := range p.notes(v, failing) {
+	for _, note := range p.noteLines(failing) {
 		b.WriteString(textfmt.WrapText("", "  ", textfmt.Plain(note, false)))
 	}
 	stages := markSteps(p, v)
@@ -35,7 +35,7 @@ func (p Plan) Summary(v view.View, waived ...string) string {
 
 // A stageGroup is one stage, or the stages that do the same for one host after another.
 type stageGroup struct {
-	title   string // with hostMark
+	title   string // with textfmt.HostMark
 	numbers []string
 	hosts   []string // of the titles
 	changes []*changeGroup
@@ -54,11 +54,9 @@ func (c *changeGroup) isEdit() bool { return c.edit.path != "" || len(c.edit.cha
 
 // groupStages returns the stages with the steps that would change something.
 func groupStages(p Plan, v view.View, stages [][]markedStep) (groups []*stageGroup) {
-	hosts := slices.Concat(HostNames(v), p.Subjects)
 	edits := newEditReader(p, v)
 	for i, stage := range p.Stages {
-		name := firstHostIn(stage.Title, hosts)
-		title := markHost(stage.Title, name)
+		title, name := markHostInTitle(stage, p.Subjects)
 		if !slices.ContainsFunc(stages[i], func(s markedStep) bool { return s.mark != markDone }) {
 			title += " (" + stageSkipReason(stage, v) + ")"
 		}
@@ -77,6 +75,20 @@ func groupStages(p Plan, v view.View, stages [][]markedStep) (groups []*stageGro
 		}
 	}
 	return groups
+}
+
+// markHostInTitle puts textfmt.HostMark in the place of the subject, or the host of a step, that a title names.
+func markHostInTitle(stage Stage, subjects []string) (title, name string) {
+	hosts := slices.Clone(subjects)
+	for _, s := range stage.Steps {
+		hosts = append(hosts, s.Host, HostOfAct(s.Act))
+	}
+	for _, name := range hosts {
+		if marked := textfmt.MarkHost(stage.Title, name); marked != stage.Title {
+			return marked, name
+		}
+	}
+	return stage.Title, ""
 }
 
 // stageSkipReason says why a run would skip every step of a stage.
@@ -123,7 +135,7 @@ func (g *stageGroup) add(stage Stage, s markedStep, edit fileEdit) {
 
 // text lists the changes under the title.
 func (g *stageGroup) text() string {
-	title := strings.ReplaceAll(g.title, hostMark, strings.Join(g.hosts, ", "))
+	title := strings.ReplaceAll(g.title, textfmt.HostMark, strings.Join(g.hosts, ", "))
 	if len(g.numbers) > 1 {
 		title += " (in turn: stages " + strings.Join(g.numbers, ", ") + ")"
 	}

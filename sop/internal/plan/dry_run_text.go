@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -23,7 +24,7 @@ func (p Plan) Details(v view.View, waived ...string) string {
 	case !p.Empty():
 		return legend + p.body(v, others) + p.outcomeText(v, markSteps(p, v), checks)
 	case len(deciding) > 0:
-		return p.body(v, others) + resultText(checks, HostNames(v))
+		return p.body(v, others) + resultText(checks)
 	}
 	return p.Text(v)
 }
@@ -44,7 +45,7 @@ func (p Plan) body(v view.View, checks []failedCheck) string {
 	if names := safeguardNames(p.Needs); names != "" && !p.Empty() {
 		b.WriteString(textfmt.WrapList("   preflight checks: ", names))
 	}
-	for _, note := range append(p.notes(v, checks), p.folded...) {
+	for _, note := range append(p.noteLines(checks), SummarizedWarnings(p)...) {
 		fmt.Fprintf(&b, "   %s\n", strings.Join(textfmt.Lines(note), "\n     "))
 	}
 	if p.Empty() {
@@ -64,27 +65,27 @@ func (p Plan) body(v view.View, checks []failedCheck) string {
 	return b.String()
 }
 
-// notes returns the failed checks, the warnings and the expected duration, each once.
-func (p Plan) notes(v view.View, checks []failedCheck) (notes []string) {
+// noteLines returns the failed checks, the warnings and the expected duration, each once.
+func (p Plan) noteLines(checks []failedCheck) []string {
+	var failures []advice.Note
 	for _, c := range checks {
-		notes = append(notes, c.text())
+		failures = append(failures, advice.Note{Host: hostOfFailure(c.why), Details: c.text()})
 	}
-	notes = MergeTexts(notes, HostNames(v))
+	lines := advice.NoteTexts(failures)
 	var said textfmt.Said
-	information := InformationOf(p, HostNames(v))
-	for _, w := range MergeTexts(p.Warnings, HostNames(v)) {
+	for _, group := range advice.GroupNotes(NotesOf(p)) {
 		label := "warning: "
-		if slices.Contains(information, w) {
+		if group.Kind == advice.Information {
 			label = "note: "
 		}
-		if w = said.Fresh(ShortenRPCErrors(w)); w != "" {
-			notes = append(notes, label+w)
+		if text := said.Fresh(ShortenRPCErrors(group.Text)); text != "" {
+			lines = append(lines, label+text)
 		}
 	}
 	if p.Expected != "" && !p.Empty() {
-		notes = append(notes, "expected: "+p.Expected)
+		lines = append(lines, "expected: "+p.Expected)
 	}
-	return notes
+	return lines
 }
 
 // text is a step with its safeguards, its manual commands and its diff.

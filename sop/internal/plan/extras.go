@@ -37,6 +37,7 @@ func StepExtrasOf(s *Step) *StepExtras { return &s.extras }
 type RefusalExtras struct {
 	Permanent       bool             // waiting will not fix it
 	SigningRequests []SigningRequest // certificates that an external CA has to sign
+	IsFailedStep    bool             // a step has failed, and the member that the run had stopped was started again
 	HintCommands    []string         // for Text: they carry out the Hint
 }
 

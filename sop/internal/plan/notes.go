@@ -1,193 +1,67 @@
 package plan
 
 import (
-	"regexp"
 	"slices"
-	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// hostMark stands for the host in a note that is the same for several hosts.
-const hostMark = "\x00"
-
-// nameMark stands for the quoted name that belongs to that host, such as the subject of its certificate.
-const nameMark = "\x01"
-
-var (
-	// listableHost matches a note in which a list can take the place of its one host.
-	listableHost = regexp.MustCompile(`^(?:\x00:|[^\x00]* (?:on|of|from) \x00[.,:;)]*)(?: [^\x00]*)?$`)
-	quotedName   = regexp.MustCompile(`"[\w.-]+"`)
-	lastCommands = regexp.MustCompile(`(?:\n` + textfmt.CommandIndent + `.*)+\n?$`)
-	// address matches a word that is HOST:PORT or a URL. Its group is the host.
-	address = regexp.MustCompile(`^["(]*(?:\w+://)?\[?([^\[\]/]+?)\]?:\d+(?:[/".,:;)]\S*)?$`)
-)
-
-// A mergedNote is a note that is the same for several hosts.
-type mergedNote struct {
-	pattern      string // with hostMark, and perhaps nameMark
-	hosts, names []string
-	commands     []string // those that end the notes, which differ by host
-}
-
-// A Note is a text about one host, or about none.
-type Note struct{ Host, Text string }
-
-// MergeNotes merges the notes that differ only in their host and in a quoted name, and drops repeated
-// ones. The order stays, and no fact is lost.
-func MergeNotes(notes []Note) []string {
-	var all []*mergedNote
-	var seen []string
-	for _, note := range notes {
-		if slices.Contains(seen, note.Text) {
-			continue
-		}
-		seen = append(seen, note.Text)
-		pattern, commands := cutLastCommands(note.Text)
-		if !strings.Contains(pattern, "\n"+textfmt.CommandIndent) { // a list of hosts must never get into a command
-			pattern = markHost(pattern, note.Host)
-		}
-		pattern, name := markName(pattern)
-		at := slices.IndexFunc(all, func(m *mergedNote) bool {
-			return m.pattern == pattern && strings.Contains(pattern, hostMark) && !slices.Contains(m.hosts, note.Host)
-		})
-		if at < 0 {
-			at = len(all)
-			all = append(all, &mergedNote{pattern: pattern})
-		}
-		all[at].hosts = append(all[at].hosts, note.Host)
-		all[at].names = append(all[at].names, name)
-		all[at].commands = textfmt.AppendNew(all[at].commands, commands)
-	}
-	var merged []string
-	for _, m := range all {
-		merged = append(merged, m.String()+strings.Join(m.commands, ""))
-	}
-	return merged
-}
-
-// MergeTexts is MergeNotes for what the public API has as plain strings, such as Plan.Warnings, which a
-// user's own procedure fills too.
-func MergeTexts(texts, hosts []string) []string {
-	var notes []Note
-	for _, text := range texts {
-		notes = append(notes, NoteOf(text, hosts))
-	}
-	return MergeNotes(notes)
-}
-
-// NoteOf takes a plain string to be about the first of some hosts that it names.
-func NoteOf(text string, hosts []string) Note {
-	prose, _ := cutLastCommands(text)
-	return Note{Host: firstHostIn(prose, hosts), Text: text}
-}
-
-// cutLastCommands separates a note from the commands that end it.
-func cutLastCommands(note string) (prose, commands string) {
-	commands = lastCommands.FindString(note)
-	return strings.TrimSuffix(note, commands), commands
-}
-
-// String lists the names in the order of the hosts, unless all are the same.
-func (m *mergedNote) String() string {
-	names := m.names
-	if len(slices.Compact(slices.Clone(names))) == 1 {
-		names = names[:1]
-	}
-	text := strings.Replace(m.pattern, nameMark, strings.Join(names, ", "), 1)
-	list := strings.Join(m.hosts, ", ")
-	if len(m.hosts) == 1 || listableHost.MatchString(text) {
-		return strings.ReplaceAll(text, hostMark, list)
-	}
-	return "for each HOST of " + list + ": " + strings.ReplaceAll(text, hostMark, "HOST")
-}
-
-// firstHostIn returns the first host that is a whole word, or else the first in an address.
-func firstHostIn(text string, hosts []string) string {
-	for _, hostIn := range []func(string) (string, int){wholeWord, hostOfAddress} {
-		for word := range strings.SplitSeq(text, " ") {
-			if name, _ := hostIn(word); name != "" && slices.Contains(hosts, name) {
-				return name
-			}
+// Warn adds notes to a plan, and their texts to its Warnings. It leaves out empty notes.
+func Warn(p *Plan, v view.View, notes ...advice.Note) {
+	for _, n := range WriteNotes(v, notes...) {
+		if !n.IsEmpty() {
+			p.notes = append(slices.Clip(p.notes), n)
+			p.Warnings = textfmt.AppendNew(slices.Clip(p.Warnings), n.String())
 		}
 	}
-	return ""
 }
 
-// markHost replaces a host with hostMark, wherever it is a whole word or the host of an address.
-func markHost(note, host string) string {
-	if host == "" {
-		return note
+// WarnOfFollowUp is Warn for work that is left for after the run. A run prints those notes in its last lines.
+func WarnOfFollowUp(p *Plan, v view.View, notes ...advice.Note) {
+	for _, n := range notes {
+		Warn(p, v, n.As(advice.FollowUp))
 	}
-	words := strings.Split(note, " ")
-	for i, word := range words {
-		name, at := wholeWord(word)
-		if name != host {
-			name, at = hostOfAddress(word)
-		}
-		if name == host {
-			words[i] = word[:at] + hostMark + word[at+len(host):]
-		}
+}
+
+// OnlyWarning returns a plan that has nothing to do, and some notes that say why.
+func OnlyWarning(v view.View, notes ...advice.Note) (p Plan) {
+	Warn(&p, v, notes...)
+	return p
+}
+
+// NotesOf returns the notes behind the Warnings of a plan. What a user's procedure has put there is Verbatim.
+func NotesOf(p Plan) []advice.Note { return advice.NotesBehind(p.Warnings, p.notes) }
+
+// FollowUpsOf returns the notes that WarnOfFollowUp has added.
+func FollowUpsOf(p Plan) []advice.Note {
+	return slices.DeleteFunc(NotesOf(p), func(n advice.Note) bool { return n.Kind != advice.FollowUp })
+}
+
+// WarnsOfLoss reports whether a plan says that it gives up the writes that only a host has.
+func WarnsOfLoss(p Plan, host string) bool {
+	return slices.ContainsFunc(p.notes, func(n advice.Note) bool { return n.Kind == advice.Loss && n.Host == host })
+}
+
+// SummarizeRoutine replaces the routine notes with one line for each summary, if they are about many PostgreSQL
+// clusters. The lines about the healthy clusters would otherwise hide the few that matter.
+func SummarizeRoutine(p Plan) Plan {
+	notes := NotesOf(p)
+	summaries := advice.SummariesOf(notes)
+	if summaries.Clusters() <= view.ManyClusters {
+		return p
 	}
-	return strings.Join(words, " ")
-}
-
-func wholeWord(word string) (name string, at int) { return strings.TrimRight(word, ".,:;)"), 0 }
-
-func hostOfAddress(word string) (name string, at int) {
-	match := address.FindStringSubmatchIndex(word)
-	if match == nil {
-		return "", 0
+	if p.Consent != nil {
+		p.Consent = new(*p.Consent)
+		p.Consent.Shown = advice.NoteStrings(summaries.Replace(advice.NotesBehind(p.Consent.Shown, notes)))
 	}
-	return word[match[2]:match[3]], match[2]
+	short := summaries.Replace(notes)
+	p.notes = slices.Concat(p.notes, short)
+	p.Warnings = advice.NoteStrings(short)
+	p.summarized = slices.DeleteFunc(notes, func(n advice.Note) bool { return !n.IsRoutine() })
+	return p
 }
 
-// markName replaces the first quoted name with nameMark, if the note can have a list of hosts.
-func markName(pattern string) (marked, name string) {
-	name = quotedName.FindString(pattern)
-	if name == "" || !listableHost.MatchString(pattern) {
-		return pattern, ""
-	}
-	return strings.Replace(pattern, name, nameMark, 1), name
-}
-
-// HostNames lists the hosts that a note about this View can name.
-func HostNames(v view.View) (names []string) {
-	for _, h := range v.Hosts {
-		names = append(names, h.Name)
-	}
-	for _, m := range v.Members {
-		names = append(names, v.HostOf(m))
-	}
-	return names
-}
-
-// WarnOfFollowUp adds a warning that names a command for after the run. A run prints it in its
-// last lines.
-func WarnOfFollowUp(p *Plan, text string) {
-	p.Warnings, p.followUps = append(p.Warnings, text), append(p.followUps, text)
-}
-
-// WarnOfLoss adds a warning that the plan gives up the writes that only one host has.
-func WarnOfLoss(p *Plan, host, loss string) {
-	if warning := "this loses " + loss; !slices.Contains(p.Warnings, warning) {
-		p.Warnings = append(slices.Clip(p.Warnings), warning)
-	}
-	p.losesOn = append(slices.Clip(p.losesOn), host)
-}
-
-// WarnsOfLoss reports whether WarnOfLoss was called for a host.
-func WarnsOfLoss(p Plan, host string) bool { return slices.Contains(p.losesOn, host) }
-
-// FollowUpWarnings returns the warnings that WarnOfFollowUp has added.
-func FollowUpWarnings(p Plan) []string { return p.followUps }
-
-// Inform adds a line that is printed among the warnings, but is not called one.
-func Inform(p *Plan, text string) {
-	p.Warnings = append(p.Warnings, text)
-	p.information = append(p.information, text)
-}
-
-// InformationOf returns the lines that Inform has added, merged as MergeTexts does.
-func InformationOf(p Plan, hosts []string) []string { return MergeTexts(p.information, hosts) }
+// SummarizedWarnings returns the warnings that SummarizeRoutine has replaced.
+func SummarizedWarnings(p Plan) []string { return advice.NoteStrings(p.summarized) }

@@ -1,7 +1,6 @@
 package plan_test
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -12,37 +11,33 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-func TestMergeTexts(t *testing.T) {
+func TestWarningsAreFilledFromNotes(t *testing.T) {
 	t.Parallel()
-	for _, tc := range []struct{ notes, want string }{
-		{"the disk on db1 is slow|other|the disk on db10 is slow|other", "the disk on db1, db10 is slow|other"},
-		{"db1: skipped|db2: skipped", "db1, db2: skipped"},
-		{"db1 is down; run purgeHost db1|db2 is down; run purgeHost db2", "for each HOST of db1, db2: HOST is down; run purgeHost HOST"},
-		{"down on db1:\n  ssh db1 a\n|down on db2:\n  ssh db2 a\n", "down on db1, db2:\n  ssh db1 a\n\n  ssh db2 a\n"},
-		{"run\n  a on db1 b\nnow|run\n  a on db2 b\nnow", "run\n  a on db1 b\nnow|run\n  a on db2 b\nnow"},
-		{"7 watches on db1|8 watches on db2", "7 watches on db1|8 watches on db2"},
-		{"a file on db1 lists db2|a file on db2 lists db1", "a file on db1 lists db2|a file on db2 lists db1"},
-		{"cannot connect to db1:2379: refused|cannot connect to db2:2379: refused", "for each HOST of db1, db2: cannot connect to HOST:2379: refused"},
-		{"no answer from https://db1:2379|no answer from https://db2:2379", "for each HOST of db1, db2: no answer from https://HOST:2379"},
-		{"db2:2380 is closed for db1|db2:2380 is closed for db10", "for each HOST of db1, db10: db2:2380 is closed for HOST"},
-		{`db1 has "a"|db2 has "b"`, `db1 has "a"|db2 has "b"`},
-		{`TLS fails on db1: "etcd-1" expired|TLS fails on db2: "etcd-2" expired`, `TLS fails on db1, db2: "etcd-1", "etcd-2" expired`},
-		{`the unit on db1 is "etcd"|the unit on db2 is "etcd"`, `the unit on db1, db2 is "etcd"`},
-		{`the key "a" on db1 is bad|the key "b" on db1 is bad`, `the key "a" on db1 is bad|the key "b" on db1 is bad`},
-		{"no data in /srv/db1|no data in /srv/db2", "no data in /srv/db1|no data in /srv/db2"},
-	} {
-		require.Equal(t, tc.want, strings.Join(plan.MergeTexts(strings.Split(tc.notes, "|"), []string{"db1", "db2", "db10"}), "|"))
+	v := view.WithCaller(view.View{}, advice.Caller{Prefix: "mage "})
+	down := func(host string) advice.Note {
+		return advice.NoteOn(host, "etcd on %s is down", host).Advise("; run %s", advice.Run(advice.TargetStartMember, host))
 	}
+	var pl plan.Plan
+	plan.Warn(&pl, v, down("db1"), advice.Note{}, down("db1"))
+	plan.WarnOfFollowUp(&pl, v, down("db2"), down("db3"))
+	require.Equal(t, []string{
+		"etcd on db1 is down; run\n  mage startMember db1",
+		"etcd on db2 is down; run\n  mage startMember db2",
+		"etcd on db3 is down; run\n  mage startMember db3",
+	}, pl.Warnings)
+	require.Equal(t, []string{"etcd on db2, db3 is down; run\n  mage startMember db2\n  mage startMember db3"},
+		advice.NoteTexts(plan.FollowUpsOf(pl)))
 }
 
-func TestNotesAreMergedByTheirSubject(t *testing.T) {
+func TestWarningsOfAUsersProcedureArePrintedAsTheyAre(t *testing.T) {
 	t.Parallel()
-	merged := plan.MergeNotes([]plan.Note{
-		{Host: "db2", Text: "db1 rejects the certificate of db2:\n  stop db2\n  start db2"},
-		{Host: "db3", Text: "db1 rejects the certificate of db3:\n  stop db3\n  start db3"},
-	})
-	want := "db1 rejects the certificate of db2, db3:\n  stop db2\n  start db2\n  stop db3\n  start db3"
-	require.Equal(t, []string{want}, merged)
+	var v view.View
+	v.Hosts = []view.HostView{{Name: "db1"}, {Name: "db2"}}
+	var pl plan.Plan
+	plan.WarnOfFollowUp(&pl, v, advice.NewNote("one that the user removes"))
+	pl.Warnings = []string{"the fan of db1 is loud", "the fan of db2 is loud"}
+	require.Equal(t, "   warning: the fan of db1 is loud\n   warning: the fan of db2 is loud\nnothing to do\n", pl.Text(v))
+	require.Empty(t, plan.FollowUpsOf(pl))
 }
 
 func TestCallForAnotherGroupKeepsTheInventory(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/fact"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -47,12 +48,9 @@ type Plan struct {
 	// then applies. It is nil otherwise.
 	Finishes Procedure
 
-	followUps   []string      // see WarnOfFollowUp
-	information []string      // see Inform
-	losesOn     []string      // see WarnOfLoss
+	notes       []advice.Note // see Warn
+	summarized  []advice.Note // see SummarizeRoutine
 	question    []string      // see AskBefore
-	routine     []routineNote // see MarkRoutine
-	folded      []string      // see FoldRoutine
 	clearance   Clearance
 	keepsQuorum bool // see ForbidOutage
 

@@ -1,6 +1,9 @@
 package plan
 
-import "github.com/etcdrill/etcdrill/sop/internal/view"
+import (
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
+)
 
 // ProcedureTraits is all that the layers below the procedures may know about one of them. The
 // zero value is right for a user's own procedure. A built-in procedure declares its traits in
@@ -46,5 +49,5 @@ type ProcedureTraits struct {
 	// LostHosts returns the hosts that the procedure gives up without stopping their members.
 	LostHosts func(view.View) []string
 	// NextPhase says how to continue once a procedure with several phases has finished one.
-	NextPhase func(view.View) []string
+	NextPhase func(view.View) []advice.Note
 }

@@ -78,6 +78,17 @@ func RefusalsIn(why error) RefusalList {
 	return all
 }
 
+// hostOfFailure returns the host that the error of a safeguard is about, or "".
+func hostOfFailure(why error) string {
+	if r, isRefusal := errors.AsType[*Refusal](why); isRefusal {
+		return r.Host
+	}
+	if hidden, isHidden := errors.AsType[*view.Hidden](why); isHidden {
+		return hidden.Host
+	}
+	return ""
+}
+
 // DescribeFound returns what a safeguard found on each host, without the wording of a refusal, for use
 // in warnings and progress messages.
 func DescribeFound(why error) string {
@@ -88,8 +99,8 @@ func DescribeFound(why error) string {
 	var texts []string
 	for _, r := range all {
 		text := r.Found
-		if len(all) > 1 && !strings.Contains(text, r.Host) {
-			text = r.Host + ": " + text
+		if len(all) > 1 {
+			text = textfmt.WithHost(r.Host, text)
 		}
 		if !slices.Contains(texts, text) {
 			texts = append(texts, text)

@@ -74,7 +74,6 @@ func (p AddMember) Plan(v view.View) (plan.Plan, error) {
 	endpoints := step.UpdateEndpoints(v, plan.EndpointChange{With: []string{h}})
 	pl := plan.Plan{
 		Needs:    p.safeguards(v, endpoints),
-		Warnings: p.warnings(v, endpoints),
 		Subjects: []string{h},
 		GiveUp:   giveUpCommand(p, v, p.hosts(), nil),
 		Stages: []plan.Stage{
@@ -86,10 +85,11 @@ func (p AddMember) Plan(v view.View) (plan.Plan, error) {
 		},
 	}
 	pl.Stages = append(stageIfAny(vacateTitle, vacateHost(v, h)...), pl.Stages...)
+	plan.Warn(&pl, v, p.warnings(v, endpoints)...)
 	p.warnOfEvenSize(&pl, v)
 	for _, name := range hostsToSkip(v) {
-		plan.WarnOfFollowUp(&pl, "the endpoint lists on "+name+" are not updated, because that host does not answer; "+
-			"when it is back, run"+plan.CommandLine(v, advice.ReloadConfig()))
+		skipped := advice.NoteOn(name, "the endpoint lists on %s are not updated, because that host does not answer", name)
+		plan.WarnOfFollowUp(&pl, v, skipped.Advise("; when it is back, run %s", advice.ReloadConfig()))
 	}
 	if hasRunningVoter(v, h) { // it may have joined from another admin host
 		pl.Stages = []plan.Stage{
@@ -159,7 +159,7 @@ func newMemberSafeguards(v view.View, h string) []plan.Safeguard {
 	return slices.Concat(needs, step.UnitHasOwnIdentity(v, conf), guard.CanListen(v, conf))
 }
 
-func (p AddMember) warnings(v view.View, endpoints step.EndpointUpdate) []string {
+func (p AddMember) warnings(v view.View, endpoints step.EndpointUpdate) []advice.Note {
 	return slices.Concat(
 		endpoints.Warnings(),
 		step.NewMemberLoginWarnings(v),
@@ -175,9 +175,10 @@ func (p AddMember) warnOfEvenSize(pl *plan.Plan, v view.View) {
 	switch voters := len(v.Voters()); {
 	case isCounted:
 	case voters == 1:
-		pl.Warnings = append(pl.Warnings, "a cluster of two voters tolerates no failure: add a third member right away")
+		plan.Warn(pl, v, advice.NewNote("a cluster of two voters tolerates no failure: add a third member right away"))
 	case voters%2 == 1:
-		plan.WarnOfFollowUp(pl, "an even number of voters tolerates no more failures than one voter fewer: "+
-			"add another member")
+		plan.WarnOfFollowUp(pl, v, advice.NewNote("an even number of voters tolerates no more failures than "+
+			"one voter fewer").
+			Advise(": add another member"))
 	}
 }

@@ -1,8 +1,6 @@
 package procedure
 
 import (
-	"slices"
-
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
@@ -24,9 +22,10 @@ func (p AddMember) planSeveral(v view.View) (plan.Plan, error) {
 	pl := r.plan(v)
 	needs := withoutSafeguard(r.safeguards(v, guard.ClusterSafeguards(hosts...)), safeguard.Spare)
 	pl.Needs = append(needs, pl.Needs...)
-	pl.Warnings = slices.Concat(pl.Warnings, step.NewMemberLoginWarnings(v), view.LayoutWarnings(v))
+	plan.Warn(&pl, v, step.NewMemberLoginWarnings(v)...)
+	plan.Warn(&pl, v, view.LayoutWarnings(v)...)
 	if voters := len(v.Voters()) + len(r.Joining); voters%2 == 0 {
-		pl.Warnings = append(pl.Warnings, evenVotersWarning(voters))
+		plan.Warn(&pl, v, evenVotersWarning(voters))
 	}
 	pl.Subjects, pl.Expected = hosts, "" // as for one host, there is no estimate
 	pl.GiveUp = giveUpCommand(p, v, hosts, nil)

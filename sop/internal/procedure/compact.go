@@ -44,16 +44,14 @@ func (p Compact) Plan(v view.View) (plan.Plan, error) {
 		return plan.Plan{}, guard.RefuseNoCluster(v, statusHint())
 	}
 	needs := clusterServes(noAlarmButNoSpace(), p.revisionExists(), guard.SameHash(), guard.VotersKeepUp())
+	pl := plan.Plan{Needs: needs}
 	if p.Revision < 1 {
-		warning := fmt.Sprintf("the current revision is %d, so there is no older history to compact",
-			v.Revision())
-		return plan.Plan{Needs: needs, Warnings: []string{warning}}, nil
+		plan.Warn(&pl, v, advice.Notef("the current revision is %d, so there is no older history to compact", v.Revision()))
+		return pl, nil
 	}
-	return step.UnlessDone(plan.Plan{
-		Needs:    needs,
-		Warnings: p.watchWarnings(v),
-		Stages:   []plan.Stage{stage("compact", p.steps()...)},
-	}, v), nil
+	addStages(&pl, stage("compact", p.steps()...))
+	plan.Warn(&pl, v, p.watchWarnings(v)...)
+	return step.UnlessDone(pl, v), nil
 }
 
 // steps compacts twice, the second time by one revision. A member counts the space that a
@@ -81,18 +79,17 @@ func (p Compact) compactTo(revision int64, id plan.StepID, title string) plan.St
 }
 
 // watchWarnings returns warnings about watches that may depend on the revisions to be compacted.
-func (p Compact) watchWarnings(v view.View) []string {
-	var all []string
+func (p Compact) watchWarnings(v view.View) (all []advice.Note) {
 	for _, m := range v.LivingVoters() {
 		if w := v.LookOf(m.ID).Watches; w != nil && w.Open > 0 {
-			all = append(all, fmt.Sprintf("%s has %d open watches, %d of them lagging; "+
+			all = append(all, advice.NoteOn(v.HostOf(m), "%s has %d open watches, %d of them lagging; "+
 				"etcd cancels a watch that is behind revision %d", v.HostOf(m), w.Open, w.Behind, p.Revision))
 		}
 	}
-	slices.Sort(all)
+	slices.SortFunc(all, advice.CompareNotes)
 	if p.Revision == v.Revision() {
-		all = append(all, "no history is kept: a client that watches from a revision it has just read may "+
-			"have to read the keys again")
+		all = append(all, advice.NewNote("no history is kept: a client that watches from a revision it has just "+
+			"read may have to read the keys again"))
 	}
 	return all
 }

@@ -2,9 +2,9 @@ package procedure
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
@@ -50,7 +50,7 @@ func (p CreateCluster) authSafeguards(v view.View, rebuild bool) []plan.Safeguar
 }
 
 // authWarnings name the clients that cannot log in to the new cluster.
-func (p CreateCluster) authWarnings(v view.View, getsUsers bool) []string {
+func (p CreateCluster) authWarnings(v view.View, getsUsers bool) []advice.Note {
 	if !p.Auth {
 		return nil
 	}
@@ -59,10 +59,10 @@ func (p CreateCluster) authWarnings(v view.View, getsUsers bool) []string {
 		switch {
 		case mayLogInAsRoot(v, c), getsUsers && hasOwnUser(c):
 		case c.User == "" || c.User == view.RootName:
-			warnings = append(warnings, fmt.Sprintf("%s on %s has no valid user and password, "+
+			warnings = append(warnings, advice.NoteOn(c.Host, "%s on %s has no valid user and password, "+
 				"so that client is locked out until it gets them", c.Path, c.Host))
 		default:
-			warnings = append(warnings, fmt.Sprintf("%s on %s logs in as %s, "+
+			warnings = append(warnings, advice.NoteOn(c.Host, "%s on %s logs in as %s, "+
 				"and is locked out until that user is created%s", c.Path, c.Host, c.User,
 				view.OnPigstySite(v, " (with Pigsty: ./pgsql.yml -t pg_etcd)")))
 		}
@@ -72,7 +72,7 @@ func (p CreateCluster) authWarnings(v view.View, getsUsers bool) []string {
 
 // authChangeWarnings says what createCluster is about to do to authentication, if that is
 // worth a warning.
-func (p CreateCluster) authChangeWarnings(v view.View, rebuild bool) []string {
+func (p CreateCluster) authChangeWarnings(v view.View, rebuild bool) []advice.Note {
 	lost := view.AdminExtrasOf(&v.Admin).RecordedLostAuth
 	if rebuild {
 		lost = cmp.Or(step.AuthToBeLost(v), lost)
@@ -82,10 +82,9 @@ func (p CreateCluster) authChangeWarnings(v view.View, rebuild bool) []string {
 	why := step.WhyAuthIsExpected(v, lost)
 	switch {
 	case !p.Auth && why != "":
-		return []string{fmt.Sprintf("authentication is off in the new cluster, although %s. To enable it, "+
-			"add -auth", why)}
+		return advice.NewNotes("authentication is off in the new cluster, although " + why + ". To enable it, add -auth")
 	case p.Auth && lost != nil:
-		return []string{"the new cluster gets only a new root user; " + step.DescribeLostAuth(lost, v)}
+		return advice.NewNotes("the new cluster gets only a new root user; " + step.DescribeLostAuth(lost, v))
 	}
 	return nil
 }

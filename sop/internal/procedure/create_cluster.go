@@ -93,8 +93,8 @@ func (p CreateCluster) Plan(v view.View) (plan.Plan, error) {
 		NoCluster: true,
 		GiveUp:    string(advice.TargetDestroyCluster),
 		Needs:     p.safeguards(v),
-		Warnings:  slices.Concat(caExpiryWarnings(v), inventoryWarnings(v), view.LayoutWarnings(v)),
 	}
+	plan.Warn(&pl, v, slices.Concat(caExpiryWarnings(v), inventoryWarnings(v), view.LayoutWarnings(v))...)
 	if token != p.Token { // otherwise Clean would ask to destroy the cluster that was just completed
 		resumed := p
 		resumed.Token = token
@@ -113,7 +113,8 @@ func (p CreateCluster) Plan(v view.View) (plan.Plan, error) {
 		p.authSafeguards(v, rebuild),
 		seedSafeguards(v, data, canPause),
 	)
-	pl.Warnings = slices.Concat(pl.Warnings, p.authChangeWarnings(v, rebuild), p.authWarnings(v, data.isSeeded))
+	plan.Warn(&pl, v, p.authChangeWarnings(v, rebuild)...)
+	plan.Warn(&pl, v, p.authWarnings(v, data.isSeeded)...)
 	addStages(&pl, p.buildStages(v, data, canPause)...)
 	p.reconnectPostgres(&pl, v, data)
 	return step.UnlessDone(pl, v), nil
@@ -214,18 +215,18 @@ func (p CreateCluster) tearDown(pl *plan.Plan, v view.View) (view.View, error) {
 	if r, refused := errors.AsType[*plan.Refusal](err); refused {
 		// The existing etcd may be from an interrupted createCluster, which would be resumed.
 		// A real run must be able to read the files that show this, or it is refused.
-		pl.Warnings = append(pl.Warnings,
-			"without root, it is unknown whether the existing etcd may be replaced: "+plan.RefusalReason(err))
+		plan.Warn(pl, v, advice.NoteOn(r.Host, "without root, it is unknown whether the existing etcd may be replaced: %s",
+			plan.RefusalReason(err)))
 		readable := plan.SafeguardSpec{Name: r.Safeguard, Show: show.UnitAndData(), Holds: health.CheckConfigsReadable}.Build()
 		pl.Needs = append(pl.Needs, readable)
 	}
 	pl.Consent = plan.ConsentFor(v, "set aside", p.String())
-	pl.Consent.Shown = append(pl.Consent.Shown, p.authChangeWarnings(v, true)...)
+	pl.Consent.Shown = append(pl.Consent.Shown, plan.FormatNotes(v, p.authChangeWarnings(v, true)...)...)
 	pl.GiveUp = "" // nothing is to be destroyed yet
 	addStages(pl, step.TearDown(v, p.Stamp)...)
 
 	vacated := view.WithInstallations(v, member.Vacate)
-	pl.Warnings = append(pl.Warnings, renameWarnings(v, vacated)...)
+	plan.Warn(pl, v, renameWarnings(v, vacated)...)
 	for _, h := range guard.ReachableHosts(vacated) {
 		if h.DataDir != v.Spec(h.Name).DataDir { // it is not set aside
 			pl.Needs = append(pl.Needs, dataDirEmptyUnless(h.Name, h, guard.DirEmpty(h.Name, h.DataDir)))
@@ -250,13 +251,13 @@ func (p CreateCluster) checkNotOnlyStopped(v view.View) error {
 }
 
 // renameWarnings lists the members that get another name. Monitoring and scripts may use the old one.
-func renameWarnings(old, rebuilt view.View) (warnings []string) {
+func renameWarnings(old, rebuilt view.View) (warnings []advice.Note) {
 	for _, h := range guard.ReachableHostNames(rebuilt) {
 		m, _ := old.At(h)
 		was, is := old.MemberName(h), rebuilt.MemberName(h)
 		if was != is && (m.Started() || view.InstallationOn(old, h).Own()) {
-			warnings = append(warnings, fmt.Sprintf("the member on %s is renamed from %s to %s; "+
-				"to keep its name, set etcd_member_name in the inventory", h, was, is))
+			warnings = append(warnings, advice.NoteOn(h, "the member on %s is renamed from %s to %s", h, was, is).
+				Advise("; to keep its name, set etcd_member_name in the inventory"))
 		}
 	}
 	return warnings

@@ -55,11 +55,10 @@ func (p CreateCluster) reconnectPostgres(pl *plan.Plan, v view.View, d memberDat
 		resume = step.ResumeScopes(v, view.ExpectedClusterID(v, d.record.Token), view.Saved{})
 	}
 	announcePause(pl, v, d)
-	addPostgresStage(pl, resume, step.ReconnectPostgres(v, d.record.Token, lockedOut...))
+	addPostgresStage(pl, v, resume, step.ReconnectPostgres(v, d.record.Token, lockedOut...))
 	if len(lockedOut) > 0 {
-		plan.WarnOfFollowUp(pl, fmt.Sprintf("once the clients on %s can log in, restart vip-manager:%s",
-			strings.Join(lockedOut, ", "),
-			plan.CommandLine(v, advice.ReloadConfig().With(advice.FlagVIPs))))
+		plan.WarnOfFollowUp(pl, v, advice.Notef("once the clients on %s can log in", strings.Join(lockedOut, ", ")).
+			Advise(", restart vip-manager: %s", advice.ReloadConfig().With(advice.FlagVIPs)))
 	}
 	warnOfStoppedPatronis(pl, v)
 }

@@ -133,11 +133,10 @@ func roomForWAL(name string) plan.Safeguard {
 
 // inventoryWarnings returns the inventory's warnings, which affect a new cluster. An existing
 // cluster keeps running as it is, and status reports the warnings for it.
-func inventoryWarnings(v view.View) []string {
-	var all []string
+func inventoryWarnings(v view.View) (all []advice.Note) {
 	for _, f := range view.InventoryWarnings(v) {
 		if f.Level == inventory.Warning {
-			all = append(all, fmt.Sprintf("%s:%d: %s (%s)", f.File, f.Line, f.Text, f.Fix))
+			all = append(all, advice.Notef("%s:%d: %s (%s)", f.File, f.Line, f.Text, f.Fix))
 		}
 	}
 	return all
@@ -145,15 +144,13 @@ func inventoryWarnings(v view.View) []string {
 
 // caExpiryWarnings warns if the CA expires soon, because the new cluster's certificates expire with
 // it.
-func caExpiryWarnings(v view.View) []string {
+func caExpiryWarnings(v view.View) []advice.Note {
 	ends := pki.NotAfter(v.Admin.Signer)
 	if v.Admin.Signer == nil || !view.LayoutOn(v, view.AnyHost).TLS || ends.Sub(v.Taken) >= guard.MinCertValidity {
 		return nil
 	}
-	return []string{fmt.Sprintf("the CA expires at %s, and the new certificates expire with it; "+
-		"once the cluster is running, "+
-		"rotate the CA:%s", ends.Format(time.RFC3339),
-		plan.CommandLine(v, advice.RotateCA(view.Trust)))}
+	expires := advice.Notef("the CA expires at %s, and the new certificates expire with it", ends.Format(time.RFC3339))
+	return []advice.Note{expires.Advise("; once the cluster is running, rotate the CA: %s", advice.RotateCA(view.Trust))}
 }
 
 // caForCreate allows a CA to be created only if no host has one. Otherwise the CA in files/pki

@@ -65,19 +65,19 @@ func (p Defragment) Plan(v view.View) (plan.Plan, error) {
 	)}
 	for _, m := range rollingOrder(v) {
 		h := v.HostOf(m)
-		pl.Warnings = append(pl.Warnings, p.describeGain(v, m))
+		plan.Warn(&pl, v, advice.Note{Host: h, Details: p.describeGain(v, m)})
 		if p.freesEnough(v.LookOf(m.ID), v) {
 			pl.Needs = append(pl.Needs, roomToDefrag(h))
 			addStages(&pl, stage("defragment "+v.MemberName(h), p.memberSteps(v, m, !pl.Empty())...))
 		}
 	}
 	if pl.Empty() {
-		reached := []plan.Safeguard{guard.CredentialsValid(), guard.EveryVoterAnswers()}
-		return plan.Plan{Warnings: pl.Warnings, Reached: reached}, nil
+		pl.Needs = nil
+		pl.Reached = []plan.Safeguard{guard.CredentialsValid(), guard.EveryVoterAnswers()}
+		return pl, nil
 	}
 	if len(v.Voters()) < 2 {
-		pl.Warnings = append(pl.Warnings,
-			"the cluster has only one voter, so it is unavailable during the defragmentation")
+		plan.Warn(&pl, v, advice.NewNote("the cluster has only one voter, so it is unavailable during the defragmentation"))
 	}
 	return pl, nil
 }

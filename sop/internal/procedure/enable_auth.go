@@ -49,8 +49,6 @@ func (p EnableAuth) Plan(v view.View) (plan.Plan, error) {
 	logins, later := step.GiveClientsLogins(v)
 	pl := plan.Plan{
 		Needs: slices.Concat(p.safeguards(v, loginHosts, postgres), logins.Needs, later.Needs),
-		Warnings: slices.Concat(p.unknownClientWarnings(v), step.PasswordWarnings(v, loginHosts),
-			logins.Warnings(), later.Warnings()),
 		Stages: slices.Concat(
 			[]plan.Stage{
 				setUpLogins(v, loginHosts),
@@ -62,6 +60,8 @@ func (p EnableAuth) Plan(v view.View) (plan.Plan, error) {
 			[]plan.Stage{p.enableAndVerify(postgres)},
 		),
 	}
+	plan.Warn(&pl, v, slices.Concat(p.unknownClientWarnings(v), step.PasswordWarnings(v, loginHosts),
+		logins.Warnings(), later.Warnings())...)
 	pl = step.UnlessDone(pl, v)
 	warnOfLoginUpkeep(&pl, v) // also with nothing to do: the run that did the work may have been killed
 	warnOfPatronictl(&pl, v)
@@ -214,20 +214,21 @@ func postgresKeepsRunning(pg health.PostgresView) plan.Condition {
 }
 
 // unknownClientWarnings returns warnings about clients that appear in no known configuration file.
-func (p EnableAuth) unknownClientWarnings(v view.View) []string {
+func (p EnableAuth) unknownClientWarnings(v view.View) []advice.Note {
 	if authIsEnabled(v) == nil {
 		return nil
 	}
-	all := []string{"clients that etcdrill does not know are locked out unless they log in; to roll back:" +
-		plan.CommandLine(v, advice.DisableAuth())}
+	var watches []advice.Note
 	for _, m := range v.LivingVoters() {
 		if w := v.LookOf(m.ID).Watches; w != nil && w.Open > 0 {
-			all = append(all, fmt.Sprintf("%s has %d open watches; etcd does not report which clients "+
-				"own them", v.HostOf(m), w.Open))
+			watches = append(watches, advice.NoteOn(v.HostOf(m),
+				"%s has %d open watches; etcd does not report which clients own them", v.HostOf(m), w.Open))
 		}
 	}
-	slices.Sort(all[1:])
-	return all
+	slices.SortFunc(watches, advice.CompareNotes)
+	lockout := advice.NewNote("clients that etcdrill does not know are locked out unless they log in").
+		Advise("; to roll back: %s", advice.DisableAuth())
+	return append([]advice.Note{lockout}, watches...)
 }
 
 // authIsEnabled holds when authentication is enabled.

@@ -16,6 +16,7 @@ import (
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -93,7 +94,7 @@ func TestEnableAuthGivesClientsALogin(t *testing.T) {
 		require.Equal(t, after, g.Content(primary, config.PatroniPath))
 		require.Equal(t, fs.FileMode(0o750), open.Files[config.PatroniPath].Mode)
 		require.Equal(t, []string{primary}, g.Bearers())
-		followUps := strings.Join(plan.FollowUpWarnings(res.Plan), "\n")
+		followUps := strings.Join(advice.NoteStrings(plan.FollowUpsOf(res.Plan)), "\n")
 		require.Contains(t, followUps, "pg_etcd_password")
 		require.Contains(t, followUps, "patronictl on "+fake.InfraHost)
 
@@ -188,7 +189,7 @@ func TestEnableAuthCompletesTheLoginOfAnUnusedFile(t *testing.T) {
 		res := g.MustAs(g.AsRoot(), procedure.EnableAuth{})
 		require.Equal(t, newPassword, g.Etcd().Users["chosen"].Password)
 		require.Contains(t, m.Text(file), newPassword)
-		require.NotContains(t, strings.Join(plan.FollowUpWarnings(res.Plan), "\n"), "patronictl")
+		require.NotContains(t, strings.Join(advice.NoteStrings(plan.FollowUpsOf(res.Plan)), "\n"), "patronictl")
 	})
 }
 

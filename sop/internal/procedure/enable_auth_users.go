@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -55,9 +56,7 @@ func userServes(user string, logins []plan.ClientCredentials) plan.Condition {
 
 // warnOfLoginUpkeep says what the installer needs in order to keep the logins that come from the inventory.
 func warnOfLoginUpkeep(pl *plan.Plan, v view.View) {
-	if needs := view.InstallerNeedsWithAuth(v); needs != "" {
-		plan.WarnOfFollowUp(pl, needs)
-	}
+	plan.WarnOfFollowUp(pl, v, advice.NewNote(view.InstallerNeedsWithAuth(v)))
 	var users []string
 	for user, logins := range loginsByUser(v) {
 		isFromInventory := func(c plan.ClientCredentials) bool { return c.Password == plan.InventoryPassword(v, c.Host) }
@@ -69,7 +68,7 @@ func warnOfLoginUpkeep(pl *plan.Plan, v view.View) {
 		return
 	}
 	slices.Sort(users)
-	plan.WarnOfFollowUp(pl, fmt.Sprintf("Patroni and vip-manager log in as %s, and are locked out if their files "+
+	plan.WarnOfFollowUp(pl, v, advice.Notef("Patroni and vip-manager log in as %s, and are locked out if their files "+
 		"lose that login: %s", strings.Join(users, ", "), view.HowToKeepLogins(v)))
 }
 
@@ -80,8 +79,8 @@ func warnOfPatronictl(pl *plan.Plan, v view.View) {
 		for _, a := range plan.PatronictlFiles(name) {
 			p, err := config.ParsePatroni(view.HostOrZero(v, name).Facts.Files[a.At].Content)
 			if err == nil && p.User == "" && plan.UsesCluster(v, a) {
-				plan.WarnOfFollowUp(pl, fmt.Sprintf("patronictl on %s is locked out until %s has etcd3.username and "+
-					"etcd3.password; Pigsty 4 gives it root's", name, a.At))
+				plan.WarnOfFollowUp(pl, v, advice.NoteOn(name, "patronictl on %s is locked out until %s has "+
+					"etcd3.username and etcd3.password; Pigsty 4 gives it root's", name, a.At))
 			}
 		}
 	}

@@ -88,12 +88,12 @@ func refuseRestoreWithoutEtcdutl(name string, installed version.Version) error {
 }
 
 // v2KeyWarnings says what a snapshot lacks if a member serves the v2 API.
-func v2KeyWarnings(v view.View) []string {
+func v2KeyWarnings(v view.View) []advice.Note {
 	servesV2 := func(m view.Member) bool {
 		return view.InstallationOn(v, v.HostOf(m)).Next.Values["enable-v2"] == "true"
 	}
 	if slices.ContainsFunc(v.Members, servesV2) {
-		return []string{"enable-v2 is set, and a snapshot does not contain the keys of the v2 API"}
+		return advice.NewNotes("enable-v2 is set, and a snapshot does not contain the keys of the v2 API")
 	}
 	return nil
 }

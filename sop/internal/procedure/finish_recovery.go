@@ -30,7 +30,7 @@ func (p finishRecovery) plan(v view.View) plan.Plan {
 		pl.Finishes = p
 		announceChoices(&pl, v, recovery.PausedScopes(v))
 	}
-	addPostgresStage(&pl, resume, step.FinishReconnect(v, len(resume) > 0, p.lockedOut...))
+	addPostgresStage(&pl, v, resume, step.FinishReconnect(v, len(resume) > 0, p.lockedOut...))
 	if len(plan.PendingSteps(pl, v)) == 0 {
 		return plan.Plan{NoCluster: !pl.Empty()}
 	}

@@ -68,7 +68,7 @@ func (p ForgetHost) Plan(v view.View) (plan.Plan, error) {
 	for _, h := range names {
 		steps = append(steps, removeFromInventory(h))
 	}
-	plan := plan.Plan{
+	pl := plan.Plan{
 		NoCluster: true,
 		Needs: []plan.Safeguard{
 			guard.InventoryValid(),
@@ -76,11 +76,11 @@ func (p ForgetHost) Plan(v view.View) (plan.Plan, error) {
 			hostsLost(names),
 			guard.InventoryWritable(),
 		},
-		Warnings: []string{"etcd must never start on " +
-			strings.Join(names, ", ") + " again: old members could form a second cluster (split brain)"},
 		Stages: []plan.Stage{{Title: "remove the lost hosts from the inventory", Steps: steps}},
 	}
-	return step.UnlessDone(plan, v), nil
+	plan.Warn(&pl, v, advice.Notef("etcd must never start on %s again: old members could form a second cluster "+
+		"(split brain)", strings.Join(names, ", ")))
+	return step.UnlessDone(pl, v), nil
 }
 
 // hostsLost requires that nothing answers on these hosts, and that their cluster has no quorum. After

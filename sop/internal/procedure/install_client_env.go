@@ -33,7 +33,7 @@ func (p InstallClientEnv) Plan(v view.View) (plan.Plan, error) {
 	for _, h := range hosts {
 		steps = append(steps, step.SetUpLoginIfEnabled(v, h, ifReachable(v, installClientEnv(v, h)))...)
 	}
-	return step.UnlessDone(plan.Plan{
+	pl := plan.Plan{
 		Needs: append([]plan.Safeguard{
 			guard.InventoryValid(),
 			guard.CredentialsValid(),
@@ -42,9 +42,10 @@ func (p InstallClientEnv) Plan(v view.View) (plan.Plan, error) {
 			guard.ClusterIDAsRecorded(),
 			guard.InventoryAgrees(),
 		}, step.HostsReachable(hosts)...),
-		Warnings: step.LoginWarnings(v),
-		Stages:   []plan.Stage{stage("install etcdctl's environment", steps...)},
-	}, v), nil
+		Stages: []plan.Stage{stage("install etcdctl's environment", steps...)},
+	}
+	plan.Warn(&pl, v, step.LoginWarnings(v)...)
+	return step.UnlessDone(pl, v), nil
 }
 
 func installClientEnv(v view.View, h string) plan.Step {

@@ -104,7 +104,7 @@ func (p Migrate) Plan(v view.View) (plan.Plan, error) {
 	}
 	pl := r.plan(v)
 	pl.Needs = append(r.safeguards(v, guard.ClusterSafeguards(r.hosts()...)), pl.Needs...)
-	pl.Warnings = append(pl.Warnings, p.sizeWarnings(v, r)...)
+	plan.Warn(&pl, v, p.sizeWarnings(v, r)...)
 	pl.Subjects = p.Subjects()
 	pl.GiveUp = giveUpCommand(p, v, p.Hosts, r.dead)
 	return step.UnlessDone(pl, v), nil
@@ -222,15 +222,14 @@ func (p Migrate) originalVoters(v view.View) int {
 	return len(v.Voters()) - min(added, len(p.Hosts))
 }
 
-func (p Migrate) sizeWarnings(v view.View, r Relocation) []string {
-	var all []string
+func (p Migrate) sizeWarnings(v view.View, r Relocation) (all []advice.Note) {
 	size := len(p.Hosts)
 	if size%2 == 0 {
 		all = append(all, evenVotersWarning(size))
 	}
 	before, after := v.Votes().Spare(), r.targetTolerance()
 	if after < before && len(r.Joining) > 0 && len(r.Leaving) > len(r.Joining) {
-		all = append(all, fmt.Sprintf("a cluster of %s has a failure tolerance of %d; the current cluster has %d",
+		all = append(all, advice.Notef("a cluster of %s has a failure tolerance of %d; the current cluster has %d",
 			textfmt.Pluralize(size, "voter"), after, before))
 	}
 	return all

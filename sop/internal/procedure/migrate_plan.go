@@ -1,9 +1,9 @@
 package procedure
 
 import (
-	"fmt"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -95,8 +95,8 @@ func (p *relocationPlanner) cleanUpFormerHosts() {
 func (p *relocationPlanner) removeUnwantedLearners() {
 	for _, h := range p.unwantedLearners {
 		m, _ := p.v.At(h)
-		p.pl.Warnings = append(p.pl.Warnings,
-			fmt.Sprintf("the learner on %s is removed because its host is not one of the given hosts", h))
+		plan.Warn(&p.pl, p.v,
+			advice.NoteOn(h, "the learner on %s is removed because its host is not one of the given hosts", h))
 		p.addStage("remove the learner", h, removeLearner(p.v, m))
 		if _, observed := p.v.Host(h); observed || m.Started() { // otherwise nothing was written there
 			p.retireHost(h)
@@ -155,7 +155,8 @@ func (p *relocationPlanner) addMembers(b batch) {
 		p.addStage("add to the inventory", h, addToInventory(h))
 		p.addStage("start the new member", h, p.startNewMember(h)...)
 		p.addStage("promote to voter", h, promoteWhenInSync(p.v, h)...)
-		p.pl.Warnings = slices.Concat(p.pl.Warnings, step.UncreatedFileWarnings(p.v, h), step.PendingSettingWarnings(p.v, h))
+		plan.Warn(&p.pl, p.v, step.UncreatedFileWarnings(p.v, h)...)
+		plan.Warn(&p.pl, p.v, step.PendingSettingWarnings(p.v, h)...)
 	}
 }
 
@@ -274,7 +275,7 @@ func (p *relocationPlanner) withSnapshot(changed plan.Condition, steps ...plan.S
 func (p *relocationPlanner) updateEndpoints(title, subject string, change plan.EndpointChange) {
 	update := step.UpdateEndpoints(p.v, change)
 	p.pl.Needs = append(p.pl.Needs, update.Needs...)
-	p.pl.Warnings = append(p.pl.Warnings, update.Warnings()...)
+	plan.Warn(&p.pl, p.v, update.Warnings()...)
 	p.addStage(title, subject, update.Steps()...)
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/certs"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
@@ -34,12 +35,12 @@ func observedAsAutobase(g *fake.Rig, p plan.Procedure) view.View {
 func followUpsOf(g *fake.Rig, p plan.Procedure, v view.View) (plan.Plan, string) {
 	pl, err := engine.InitialPlan(p, v)
 	require.NoError(g.T, err)
-	return pl, strings.Join(plan.FollowUpWarnings(pl), "\n")
+	return pl, strings.Join(advice.NoteStrings(plan.FollowUpsOf(pl)), "\n")
 }
 
 func undoneTexts(v view.View) (text string) {
 	for _, u := range view.UndoneValues(v) {
-		text += u.WithFix().String() + "\n"
+		text += u.Note().String() + "\n"
 	}
 	return text
 }
@@ -150,7 +151,7 @@ func TestBinaryThatAPackageOwns(t *testing.T) {
 
 		g.Ask(strings.ReplaceAll(g.Binary("3.6.16"), "        ", ""))
 		const danger = "belongs to the package etcd-server 1:3.6.5-2"
-		followUps := plan.FollowUpWarnings(g.Must(procedure.Upgrade{Version: "3.6.16"}).Plan)
+		followUps := advice.NoteStrings(plan.FollowUpsOf(g.Must(procedure.Upgrade{Version: "3.6.16"}).Plan))
 		require.Contains(g.T, strings.Join(followUps, "\n"), danger)
 		require.Contains(g.T, statusMessages(g), danger)
 	})
@@ -163,7 +164,7 @@ func TestPlaybookBeforeTheMove(t *testing.T) {
 		require.Contains(g.T, statusMessages(g), danger)
 		pl := g.Must(fake.RollOut()).Plan
 		require.Contains(g.T, strings.Join(pl.Warnings, "\n"), danger)
-		require.Empty(g.T, plan.FollowUpWarnings(pl), "the danger ends with the move")
+		require.Empty(g.T, advice.NoteStrings(plan.FollowUpsOf(pl)), "the danger ends with the move")
 		require.NotContains(g.T, statusMessages(g), danger)
 	})
 }

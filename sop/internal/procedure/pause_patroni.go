@@ -55,14 +55,14 @@ func (p PausePatroni) Plan(v view.View) (plan.Plan, error) {
 	}
 	addPrecautions(&pl, v, string(advice.TargetPausePatroni), returns)
 	warnOfUnreadInstances(&pl, v)
-	warnings := pl.Warnings
+	notes := plan.NotesOf(pl)
 	if pl = step.UnlessDone(pl, v); pl.Empty() {
-		pl.Warnings = warnings
+		plan.Warn(&pl, v, notes...)
 	}
 	for _, s := range scopes {
 		warnOfUnpausedPatronis(&pl, v, s)
 	}
-	plan.WarnOfFollowUp(&pl, "after your repair, have the primary chosen and Patroni resumed:"+startClusterLine(v))
+	plan.WarnOfFollowUp(&pl, v, adviseStartCluster("after your repair, have the primary chosen and Patroni resumed:"))
 	return pl, nil
 }
 
@@ -109,17 +109,18 @@ func waitForPause(v view.View, planned recovery.Scope) plan.Step {
 
 func warnOfUnpausedPatronis(pl *plan.Plan, v view.View, s recovery.Scope) {
 	if live, _ := recovery.LiveScope(v, s.Prefix); live.IsPausedByUser() {
-		announce(pl, "Patroni of "+s.Name()+" is already paused. startCluster will not start its primary, or resume it")
+		announce(pl, v, alreadyPausedWarning(s.Name()))
 	}
 	if !recovery.AcceptsWrites(v) {
-		plan.WarnOfFollowUp(pl, "etcd cannot store a pause now, so the stopped Patronis of "+s.Name()+
-			" must stay stopped until startCluster")
+		plan.WarnOfFollowUp(pl, v, advice.Notef("etcd cannot store a pause now, so the stopped Patronis of %s "+
+			"must stay stopped until startCluster", s.Name()).In(s.Name()))
 		return
 	}
 	for _, i := range s.Instances {
 		willReport := i.Answers() && s.UsesEtcd(v, i)
 		if !willReport && !i.Status.Paused {
-			announce(pl, fmt.Sprintf("Patroni of %s is not waited for. It reads the pause when it reaches etcd", i))
+			announce(pl, v, advice.NoteOn(i.Host, "Patroni of %s is not waited for. "+
+				"It reads the pause when it reaches etcd", i))
 		}
 	}
 }

@@ -1,11 +1,11 @@
 package procedure
 
 import (
-	"fmt"
 	"path"
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
@@ -147,27 +147,29 @@ func announceReturn(pl *plan.Plan, v view.View, r recovery.Return) {
 		announceChoice(pl, v, r.Paused)
 		warnOfKillMode(pl, v, r)
 	case r.Precaution == recovery.LeaveToPatroni:
-		inform(pl, r.Paused, "left to Patroni, because no instance lacks rows", r.DescribeWithoutPause())
+		inform(pl, v, r.Paused, "left to Patroni, because no instance lacks rows", r.DescribeWithoutPause())
 	case r.Precaution == recovery.KeepKey:
-		inform(pl, r.Paused, "the leader key is kept until the instance with the most WAL is ready", r.DescribeWithoutPause())
+		inform(pl, v, r.Paused, "the leader key is kept until the instance with the "+
+			"most WAL is ready", r.DescribeWithoutPause())
 	case r.WillStayDown(v):
-		announce(pl, r.Name()+" will stay down: a user has paused its Patroni, and its primary is not running")
+		announce(pl, v, advice.Notef("%s will stay down: a user has paused its Patroni, and its primary is not running",
+			r.Name()).In(r.Name()))
 	}
 	for _, i := range r.Hold {
 		const summary = "the Patronis that could promote a replica will be stopped until etcd can store a pause"
-		detail := fmt.Sprintf("%s: Patroni of %s will be stopped until etcd can store a pause, because it could "+
-			"promote its instance without the last rows", r.Name(), i)
-		announceRoutine(pl, r.Name(), summary, detail)
+		detail := advice.NoteOn(i.Host, "%s: Patroni of %s will be stopped until etcd can store a pause, because it "+
+			"could promote its instance without the last rows", r.Name(), i)
+		announce(pl, v, detail.In(r.Name()).Routine(summary))
 		if units := step.UnitsStoppedWith(v, i); len(units) > 1 {
 			const summary = "other units are stopped and started together with Patroni"
-			detail := fmt.Sprintf("%s: these units on %s are stopped and started together with Patroni: %s",
+			detail := advice.NoteOn(i.Host, "%s: these units on %s are stopped and started together with Patroni: %s",
 				r.Name(), i.Host, strings.Join(units[1:], ", "))
-			announceRoutine(pl, r.Name(), summary, detail)
+			announce(pl, v, detail.In(r.Name()).Routine(summary))
 		}
 	}
 	if r.Risk != "" {
 		risk := r.Name() + ": " + r.Risk
-		announce(pl, risk)
+		announce(pl, v, advice.NewNote(risk).In(r.Name()))
 		plan.AskBefore(pl, append(slices.Clip(plan.QuestionOf(*pl)), risk))
 	}
 }
@@ -177,9 +179,9 @@ func warnOfKillMode(pl *plan.Plan, v view.View, r recovery.Return) {
 	i := r.Primary
 	hasLostEtcdInPause := i.Status.Paused && r.NeedsRestart(v, i)
 	if hasLostEtcdInPause && i.MayRunAsPrimary() && !i.RestartSparesPostgres() {
-		announce(pl, fmt.Sprintf("%s: Patroni of %s has lost etcd. It is not restarted, because systemd would stop "+
-			"the primary too. If it needs a restart, set KillMode=process in %s, run systemctl daemon-reload, "+
-			"and run the same command again", r.Name(), i, i.Config.Unit))
+		announce(pl, v, advice.NoteOn(i.Host, "%s: Patroni of %s has lost etcd. It is not restarted, because systemd "+
+			"would stop the primary too. If it needs a restart, set KillMode=process in %s, run systemctl daemon-reload, "+
+			"and run the same command again", r.Name(), i, i.Config.Unit).In(r.Name()))
 	}
 }
 
@@ -192,8 +194,8 @@ func warnOfUnreadInstances(pl *plan.Plan, v view.View) {
 	for _, p := range step.PatroniClusters(v) {
 		if p.Leader == "" && slices.ContainsFunc(p.Hosts, isHidden) {
 			const summary = "no primary is reported, so the run may stop or pause Patronis, which only -plan -sudo shows"
-			announceRoutine(pl, p.Name, summary, p.Name+" reports no primary, so the run may stop or pause its Patronis; "+
-				"only -plan -sudo shows those steps")
+			announce(pl, v, advice.Notef("%s reports no primary, so the run may stop or pause its Patronis; "+
+				"only -plan -sudo shows those steps", p.Name).In(p.Name).Routine(summary))
 		}
 	}
 }
@@ -225,6 +227,6 @@ func insertAfterRepair(pl *plan.Plan, v view.View, steps []plan.Step) {
 	if !v.Linear || len(started) > 0 {
 		addStages(pl, stage("wait for a quorum", waitForQuorum(started)))
 	}
-	addPostgresStage(pl, steps, step.EndpointUpdate{})
+	addPostgresStage(pl, v, steps, step.EndpointUpdate{})
 	addStages(pl, rest...)
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -43,7 +44,8 @@ func (p PurgeCluster) Plan(v view.View) (plan.Plan, error) {
 	var wipe []plan.Step
 	for _, spec := range guard.ReachableHosts(v) {
 		wipe = append(wipe, purgeSteps(v, spec.Name)...)
-		pl.Warnings = slices.Concat(pl.Warnings, keptKeyWarnings(v, spec.Name), step.UnknownEndWarnings(v, spec.Name))
+		plan.Warn(&pl, v, keptKeyWarnings(v, spec.Name)...)
+		plan.Warn(&pl, v, step.UnknownEndWarnings(v, spec.Name)...)
 	}
 	pl.Stages = append(step.SnapshotBeforeTeardown(v, p.Since), step.StopAll(v)...)
 	pl.Stages = append(pl.Stages, plan.Stage{Title: "delete the remaining files", Steps: step.InParallel(wipe)},
@@ -106,17 +108,17 @@ func oldCopies(v view.View, h string) []string {
 }
 
 func describeOldCopies(v view.View, hosts ...string) []string {
-	var notes []plan.Note
+	var notes []advice.Note
 	for _, h := range hosts {
 		for _, dir := range oldCopies(v, h) {
 			format := "old copy on %s: %s"
 			if view.RolloutOn(v, h).IsEarlierData(dir) {
 				format = "data set aside on %s: %s; it may be the last copy of an earlier cluster"
 			}
-			notes = append(notes, plan.Note{Host: h, Text: fmt.Sprintf(format, h, dir)})
+			notes = append(notes, advice.NoteOn(h, format, h, dir))
 		}
 	}
-	return plan.MergeNotes(notes)
+	return advice.NoteTexts(notes)
 }
 
 func deleteOldCopies(v view.View, h string) (steps []plan.Step) {
@@ -215,10 +217,10 @@ func clientUsing(v view.View, h, file string) string {
 	return ""
 }
 
-func keptKeyWarnings(v view.View, h string) []string {
+func keptKeyWarnings(v view.View, h string) []advice.Note {
 	key := view.LayoutOn(v, h).Key
 	if client := clientUsing(v, h, key); client != "" {
-		return []string{fmt.Sprintf("%s on %s is not deleted, because %s uses it", key, h, client)}
+		return []advice.Note{advice.NoteOn(h, "%s on %s is not deleted, because %s uses it", key, h, client)}
 	}
 	return nil
 }

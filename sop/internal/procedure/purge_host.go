@@ -39,7 +39,7 @@ func (p PurgeHost) Plan(v view.View) (plan.Plan, error) {
 	}
 	v = view.WithInstallations(v, member.Recall)
 	steps := append([]plan.Step{step.DisableUnit(v, h), step.StopUnit(v, h)}, purgeSteps(v, h)...)
-	pl := step.UnlessDone(plan.Plan{
+	pl := plan.Plan{
 		NoCluster: true,
 		Needs: []plan.Safeguard{
 			guard.HostsReachable(h),
@@ -47,10 +47,13 @@ func (p PurgeHost) Plan(v view.View) (plan.Plan, error) {
 			provenNotMember(h),
 			noForeignEtcd(h),
 		},
-		Warnings: slices.Concat(guard.UnrelatedDirWarnings(v, h), keptKeyWarnings(v, h), step.UnknownEndWarnings(v, h)),
 		Subjects: []string{h},
 		Stages:   []plan.Stage{stage("delete the remaining files", steps...)},
-	}, v)
+	}
+	plan.Warn(&pl, v, guard.UnrelatedDirWarnings(v, h)...)
+	plan.Warn(&pl, v, keptKeyWarnings(v, h)...)
+	plan.Warn(&pl, v, step.UnknownEndWarnings(v, h)...)
+	pl = step.UnlessDone(pl, v)
 	if !pl.Empty() {
 		pl.Consent = p.consent(v)
 	}

@@ -1,7 +1,6 @@
 package procedure
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/host"
@@ -16,13 +15,13 @@ import (
 
 // addPostgresStage ends a plan with the steps for PostgreSQL, if there are any. A cluster whose steps
 // fail does not hold up the others.
-func addPostgresStage(pl *plan.Plan, resume []plan.Step, reconnect step.EndpointUpdate, more ...plan.Step) {
+func addPostgresStage(pl *plan.Plan, v view.View, resume []plan.Step, reconnect step.EndpointUpdate, more ...plan.Step) {
 	steps := slices.Concat(resume, reconnect.Steps(), more)
 	if len(steps) == 0 {
 		return
 	}
 	pl.Stages = append(pl.Stages, plan.Stage{Title: "reconnect PostgreSQL", Steps: plan.Independently(steps)})
-	pl.Warnings = append(pl.Warnings, reconnect.Warnings()...)
+	plan.Warn(pl, v, reconnect.Warnings()...)
 }
 
 // announcePause says in a plan, and in its consent, which scopes the new cluster pauses, and which
@@ -39,40 +38,32 @@ func announcePause(pl *plan.Plan, v view.View, d memberData) {
 		announceChoices(pl, v, recovery.PausedScopes(v))
 		return
 	}
-	announce(pl, "Patroni of "+view.JoinClusters(names)+" comes back paused, with its present configuration. "+
-		"It is resumed once the instance that has the WAL of all others is the primary, unless it was paused before")
+	announce(pl, v, advice.Notef("Patroni of %s comes back paused, with its present configuration. It is resumed once "+
+		"the instance that has the WAL of all others is the primary, "+
+		"unless it was paused before", view.JoinClusters(names)))
 	announceChoices(pl, v, recovery.Preview(v, d.snapshot, view.SeedOf(v, d.record.Token)))
 	if d.snapshot.Auth && !d.raisesRaftIndex {
-		plan.WarnOfFollowUp(pl, "restart each Patroni that does not reach the new cluster: "+
-			"its token of the old one makes its requests hang")
+		plan.WarnOfFollowUp(pl, v, advice.NewNote("restart each Patroni that does not reach the new cluster: "+
+			"its token of the old one makes its requests hang"))
 	}
 }
 
-func announce(pl *plan.Plan, line string) {
-	pl.Warnings = append(pl.Warnings, line)
+func announce(pl *plan.Plan, v view.View, note advice.Note) {
+	plan.Warn(pl, v, note)
 	if pl.Consent != nil {
-		pl.Consent.Shown = append(pl.Consent.Shown, line)
+		pl.Consent.Shown = append(pl.Consent.Shown, plan.FormatNote(v, note))
 	}
-}
-
-// announceRoutine is announce for a line that many clusters may get; see plan.MarkRoutine.
-func announceRoutine(pl *plan.Plan, cluster, summary, line string) {
-	announce(pl, line)
-	plan.MarkRoutine(pl, cluster, summary, line)
 }
 
 // inform is announce for the lines about the choice in a scope, which are no warnings.
-func inform(pl *plan.Plan, p recovery.Paused, summary string, lines []string) {
+func inform(pl *plan.Plan, v view.View, p recovery.Paused, summary string, lines []string) {
 	isRoutine := p.IsRoutine()
 	for _, line := range lines {
-		line = p.Name() + ": " + line
-		plan.Inform(pl, line)
-		if pl.Consent != nil {
-			pl.Consent.Shown = append(pl.Consent.Shown, line)
-		}
+		note := advice.NewNote(p.Name() + ": " + line).In(p.Name()).As(advice.Information)
 		if isRoutine {
-			plan.MarkRoutine(pl, p.Name(), summary, line)
+			note = note.Routine(summary)
 		}
+		announce(pl, v, note)
 	}
 }
 
@@ -83,30 +74,32 @@ func announceChoices(pl *plan.Plan, v view.View, scopes []recovery.Paused) {
 			continue
 		}
 		config, _ := p.ResumedConfig()
-		for _, warning := range step.KeptSlotWarnings(v, p.Name(), p.Primary, config) {
-			plan.WarnOfFollowUp(pl, warning)
-		}
+		plan.WarnOfFollowUp(pl, v, step.KeptSlotWarnings(p.Name(), p.Primary, config)...)
 	}
 }
 
 func announceChoice(pl *plan.Plan, v view.View, p recovery.Paused) {
-	inform(pl, p, "the instance that has the WAL of all others is chosen", p.DescribeChoice())
+	name := p.Name()
+	inform(pl, v, p, "the instance that has the WAL of all others is chosen", p.DescribeChoice())
 	for _, i := range p.GivenUpWithData() {
-		announce(pl, fmt.Sprintf("%s: %s is given up, and its Patroni may remove the rows that %s lacks; "+
-			"to save them, first run%s", p.Name(), i, p.Primary, plan.CommandLine(v, recovery.SaveData(i))))
+		loss := advice.NoteOn(i.Host, "%s: %s is given up, and its Patroni may remove the rows that %s lacks",
+			name, i, p.Primary)
+		announce(pl, v, loss.In(name).Advise("; to save them, first run %s", recovery.SaveData(i)))
 	}
 	for _, i := range p.Unfit() {
-		plan.WarnOfFollowUp(pl, fmt.Sprintf("%s is given up, and Patroni may take it for a healthy replica of %s "+
-			"although it has other WAL; a failover to it would lose rows, so stop its Patroni or tag it nofailover "+
-			"until it has a new copy of the primary's data", i, p.Name()))
+		risk := advice.NoteOn(i.Host, "%s is given up, and Patroni may take it for a healthy replica of %s "+
+			"although it has other WAL; a failover to it would lose rows", i, name)
+		plan.WarnOfFollowUp(pl, v, risk.In(name).
+			Advise(", so stop its Patroni or tag it nofailover until it has a new copy of the primary's data"))
 	}
 	switch {
 	case p.IsUnused() && slices.ContainsFunc(p.Instances, recovery.Instance.IsRetired):
-		plan.WarnOfFollowUp(pl, fmt.Sprintf("%s stays stopped and paused, because its Patronis are disabled; "+
-			"to use it again, start them and run:%s", p.Name(),
-			plan.CommandLine(v, advice.Run(p.ResumedBy()))))
+		unused := advice.Notef("%s stays stopped and paused, because its Patronis are disabled", name)
+		plan.WarnOfFollowUp(pl, v, unused.In(name).
+			Advise("; to use it again, start them and run: %s", advice.Run(p.ResumedBy())))
 	case !p.IsUnused() && p.ConfigDoubt != "":
-		announce(pl, p.Name()+": it stays paused until you have checked its configuration: "+p.ConfigDoubt)
+		doubt := advice.Notef("%s: it stays paused until you have checked its configuration: %s", name, p.ConfigDoubt)
+		announce(pl, v, doubt.In(name))
 	}
 }
 
@@ -130,9 +123,8 @@ func warnOfStoppedPatronis(pl *plan.Plan, v view.View, returns ...recovery.Retur
 		willStart := len(view.HoldOf(h, c.Unit).Units) > 0 || isChosen[name]
 		if isStopped && !willStart && plan.UsesCluster(v, plan.EndpointChange{}.RefreshFor(name, c)) {
 			start := recovery.StartPatroni(v, recovery.ReadInstance(v, h, c.Patroni(h.Facts)), host.Start)
-			plan.WarnOfFollowUp(pl, fmt.Sprintf("Patroni is stopped on %s, "+
-				"and is started only if its instance is chosen; "+
-				"to start it afterwards:%s", name, plan.CommandLine(v, start)))
+			stopped := advice.NoteOn(name, "Patroni is stopped on %s, and is started only if its instance is chosen", name)
+			plan.WarnOfFollowUp(pl, v, stopped.Advise("; to start it afterwards: %s", start))
 		}
 	}
 }

@@ -75,14 +75,14 @@ func (p ReloadConfig) Plan(v view.View) (plan.Plan, error) {
 	}
 	endpoints, vips := p.updates(v, change)
 	pl := plan.Plan{
-		Needs:    p.safeguards(v, endpoints),
-		Reached:  []plan.Safeguard{guard.InventoryAgrees(p.ignoredHosts(v)...)},
-		Warnings: endpoints.Warnings(),
+		Needs:   p.safeguards(v, endpoints),
+		Reached: []plan.Safeguard{guard.InventoryAgrees(p.ignoredHosts(v)...)},
 	}
+	plan.Warn(&pl, v, endpoints.Warnings()...)
 	updateClients := []plan.Stage{stage("update the endpoint lists", endpoints.Steps()...)}
 	if steps := vips.Steps(); len(steps) > 0 {
 		updateClients = append(updateClients, stage("reconnect PostgreSQL", steps...))
-		pl.Warnings = append(pl.Warnings, vips.Warnings()...)
+		plan.Warn(&pl, v, vips.Warnings()...)
 	}
 	pl.Stages = slices.Concat(change.begin(v), change.moveData(v))
 	if change.changesLists() {
@@ -106,7 +106,7 @@ func (p ReloadConfig) Plan(v view.View) (plan.Plan, error) {
 	}
 	pl = step.UnlessDone(pl, v)
 	if pl.Empty() {
-		pl.Warnings = append(pl.Warnings, p.uncheckedFileWarnings(v, endpoints)...)
+		plan.Warn(&pl, v, p.uncheckedFileWarnings(v, endpoints)...)
 	}
 	return pl, nil
 }
@@ -199,13 +199,14 @@ func (p ReloadConfig) applySettings(pl *plan.Plan, v view.View) {
 	addStages(pl, stageIfAny("apply the inventory's settings", edits...)...)
 	pl.Needs = append(pl.Needs, checks...)
 	pl.Reached = append(pl.Reached, checks...)
-	pl.Warnings = append(pl.Warnings, step.SettingsNotes(v, hosts, p.Restart)...)
-	pl.Warnings = append(pl.Warnings, step.SlowElectionWarnings(v, hosts)...)
+	plan.Warn(pl, v, step.SettingsNotes(v, hosts, p.Restart)...)
+	plan.Warn(pl, v, step.SlowElectionWarnings(v, hosts)...)
 	for _, text := range view.DescribeChanges(view.PendingChanges(v)) {
+		pending := advice.NewNote(text)
 		if !p.rollsOut() {
-			text += "; to roll that out, without -only:" + plan.CommandLine(v, advice.RollOut())
+			pending = pending.Advise("; to roll that out, without -only: %s", advice.RollOut())
 		}
-		pl.Warnings = append(pl.Warnings, text)
+		plan.Warn(pl, v, pending)
 	}
 }
 
@@ -227,7 +228,7 @@ func (p ReloadConfig) restartMembers(pl *plan.Plan, v view.View, change rollout)
 }
 
 // uncheckedFileWarnings warns about files that could not be read or edited, for a plan that is empty.
-func (p ReloadConfig) uncheckedFileWarnings(v view.View, endpoints step.EndpointUpdate) (all []string) {
+func (p ReloadConfig) uncheckedFileWarnings(v view.View, endpoints step.EndpointUpdate) (all []advice.Note) {
 	isKind := func(word string) bool { return slices.Contains(step.EndpointFileKinds(), word) }
 	namesOnlyHosts := len(p.Only) > 0 && !slices.ContainsFunc(p.Only, isKind)
 	for _, s := range append(step.EndpointHostsReachable(v), endpoints.Needs...) {
@@ -237,9 +238,9 @@ func (p ReloadConfig) uncheckedFileWarnings(v view.View, endpoints step.Endpoint
 		}
 		switch s.Name {
 		case safeguard.ReferencesReachable:
-			all = append(all, why.Found+"; its endpoint lists were not checked")
+			all = append(all, advice.NoteOn(why.Host, "%s; its endpoint lists were not checked", why.Found))
 		case safeguard.ReferencesEditable:
-			all = append(all, why.Host+": "+why.Found+"; the endpoint list is not updated")
+			all = append(all, advice.NoteOn(why.Host, "%s: %s; the endpoint list is not updated", why.Host, why.Found))
 		}
 	}
 	return all

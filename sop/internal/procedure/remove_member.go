@@ -2,7 +2,6 @@ package procedure
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
@@ -93,11 +92,11 @@ func (p RemoveMember) Plan(v view.View) (plan.Plan, error) {
 	r := newHostRemoval(v, h)
 	pl := plan.Plan{
 		Needs:    r.safeguards(v),
-		Warnings: r.warnings(v),
 		Subjects: []string{h},
 		Parting:  []string{h},
 		GiveUp:   r.rollbackCommand(v),
 	}
+	plan.Warn(&pl, v, r.warnings(v)...)
 	if !view.HostOrZero(v, h).Reachable() {
 		warnOfUnreachableHost(&pl, v, h)
 	}
@@ -138,7 +137,7 @@ func (r hostRemoval) updateEndpoints(pl *plan.Plan, v view.View) {
 	endpoints := step.UpdateEndpoints(v, plan.EndpointChange{Without: []string{r.host}})
 	isPending := func(s plan.Step) bool { return s.Until(v) != nil }
 	if r.listed || slices.ContainsFunc(endpoints.Steps(), isPending) {
-		addEndpointStage(pl, "remove from the endpoint lists", endpoints)
+		addEndpointStage(pl, v, "remove from the endpoint lists", endpoints)
 	}
 }
 
@@ -182,13 +181,13 @@ func (p RemoveMember) retireHost(pl *plan.Plan, v view.View, r hostRemoval) {
 	if why := r.checkOwnData(v); errors.Is(why, plan.ErrRefused) {
 		p.keepHost = true
 		pl.Finishes = p
-		plan.WarnOfFollowUp(pl, fmt.Sprintf("%s is left unchanged: %s; to stop etcd there and set that data "+
-			"aside afterwards:%s", h, plan.RefusalReason(why),
-			plan.CommandLine(v, advice.RemoveMember(h).WithWaivers("TEXT", safeguard.OwnData))))
+		remove := advice.RemoveMember(h).WithWaivers("TEXT", safeguard.OwnData)
+		plan.WarnOfFollowUp(pl, v, advice.NoteOn(h, "%s is left unchanged: %s", h, plan.RefusalReason(why)).
+			Advise("; to stop etcd there and set that data aside afterwards: %s", remove))
 	}
 	livesOnHost := r.listed && guard.HasStandardPeerURL(v, r.member)
 	if !p.keepHost && (livesOnHost || step.HasLeftovers(v, h)) {
-		pl.Warnings = append(pl.Warnings, guard.DataDirWarnings(v, h)...)
+		plan.Warn(pl, v, guard.DataDirWarnings(v, h)...)
 		if !r.listed { // clearing the host is all that is left, so a refusal comes before any change
 			pl.Needs = append(pl.Needs, guard.DataBelongsToCluster(h))
 		}
@@ -207,28 +206,25 @@ func (r hostRemoval) checkOwnData(v view.View) error {
 	return plan.UnwaivedError(own, own.Holds(v), view.ExtrasOf(&v).WaivedSafeguards)
 }
 
-func (r hostRemoval) warnings(v view.View) []string {
-	var all []string
+func (r hostRemoval) warnings(v view.View) (all []advice.Note) {
 	isVoter := r.listed && !r.member.Learner
 	if n := len(v.Voters()); isVoter && n > 1 && n%2 == 1 {
 		all = append(all, evenVotersWarning(n-1))
 	}
 	if evidence := view.DivergenceEvidence(v, r.host); evidence != nil {
-		all = append(all, fmt.Sprintf("%v. It is treated as a failed member, and none of its data is copied; "+
-			"to add it again afterwards:%s", evidence,
-			plan.CommandLine(v, advice.AddMember(r.host))))
+		corrupt := advice.NoteOn(r.host, "%v. It is treated as a failed member, and none of its data is copied", evidence)
+		all = append(all, corrupt.Advise("; to add it again afterwards: %s", advice.AddMember(r.host)))
 	}
 	return all
 }
 
-func evenVotersWarning(voters int) string {
-	return fmt.Sprintf("an even number of voters (%d) tolerates no more failures than one voter fewer", voters)
+func evenVotersWarning(voters int) advice.Note {
+	return advice.Notef("an even number of voters (%d) tolerates no more failures than one voter fewer", voters)
 }
 
 func warnOfUnreachableHost(pl *plan.Plan, v view.View, h string) {
-	plan.WarnOfFollowUp(pl, fmt.Sprintf("%s cannot be reached, so its etcd is not stopped and its data is "+
-		"left in place; when the host is back, run%s", h,
-		plan.CommandLine(v, advice.Run(advice.TargetPurgeHost, h))))
+	left := advice.NoteOn(h, "%s cannot be reached, so its etcd is not stopped and its data is left in place", h)
+	plan.WarnOfFollowUp(pl, v, left.Advise("; when the host is back, run %s", advice.Run(advice.TargetPurgeHost, h)))
 }
 
 // rollbackCommand returns the command that rolls back an interrupted removal. Until the member is

@@ -1,8 +1,7 @@
 package procedure
 
 import (
-	"fmt"
-
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/show"
@@ -29,7 +28,8 @@ func (p removeOldMember) Plan(v view.View) (plan.Plan, error) {
 		Stages:    []plan.Stage{stage("stop the old member and set its data aside", step.RetireHost(v, h, p.stamp)...)},
 	}
 	if old, exists := view.OldMemberOn(v, h); exists {
-		pl.Warnings = append(guard.DataDirWarnings(v, h), fmt.Sprintf("the member on %s belongs to cluster %s; "+
+		plan.Warn(&pl, v, guard.DataDirWarnings(v, h)...)
+		plan.Warn(&pl, v, advice.NoteOn(h, "the member on %s belongs to cluster %s; "+
 			"what clients have written to that cluster is not copied to this one", h, view.ID(old.Cluster)))
 		warnOfDivergedInstances(&pl, v, h)
 	}
@@ -41,10 +41,11 @@ func (p removeOldMember) Plan(v view.View) (plan.Plan, error) {
 func warnOfDivergedInstances(pl *plan.Plan, v view.View, h string) {
 	for _, i := range view.PatroniInstances(view.HostOrZero(v, h)) {
 		reinit := show.Patroni{Host: h, Config: i}.Ctl("reinit", i.Name, "--force")
-		plan.WarnOfFollowUp(pl, fmt.Sprintf("if the old cluster has had a PostgreSQL primary since its hosts came back, "+
+		risk := advice.NoteOn(h, "if the old cluster has had a PostgreSQL primary since its hosts came back, "+
 			"Patroni may take %s for a healthy replica although it has diverged. This command replaces its data "+
-			"with the primary's, and so deletes the rows that only it has; copy %s first if you need them, and run "+
-			"it once all old members are stopped:%s", i.Name, i.DataDir, plan.CommandLine(v, reinit)))
+			"with the primary's, and so deletes the rows that only it has; "+
+			"copy %s first if you need them", i.Name, i.DataDir)
+		plan.WarnOfFollowUp(pl, v, risk.Advise(", and run it once all old members are stopped: %s", reinit))
 	}
 }
 

@@ -62,12 +62,12 @@ func (p removeStray) Plan(v view.View) (plan.Plan, error) {
 	if !listed {
 		return plan.Plan{Reached: []plan.Safeguard{guard.QuorumHolds(), guard.ClusterIDAsRecorded()}}, nil
 	}
-	pl := plan.Plan{Warnings: []string{guard.DescribeMembers([]view.Member{m}) +
-		" belongs to no host of the inventory: etcd is not stopped and no data is set aside"}}
+	var pl plan.Plan
+	plan.Warn(&pl, v, advice.Notef("%s belongs to no host of the inventory: etcd is not stopped and no data is set aside",
+		guard.DescribeMembers([]view.Member{m})))
 	for _, h := range hostsWithDataOf(v, m) {
-		plan.WarnOfFollowUp(&pl,
-			fmt.Sprintf("its data is on %s; to stop etcd there afterwards:%s", h,
-				plan.CommandLine(v, advice.RemoveMember(h))))
+		plan.WarnOfFollowUp(&pl, v, advice.NoteOn(h, "its data is on %s", h).
+			Advise("; to stop etcd there afterwards: %s", advice.RemoveMember(h)))
 	}
 	if view.IsJoining(m) {
 		removePendingStray(&pl, v, m)
@@ -114,13 +114,12 @@ func removeStrayVoter(pl *plan.Plan, v view.View, m view.Member) {
 	}
 
 	if sharesAddress(v, m) {
-		plan.WarnOfFollowUp(pl, "another member has the same address, so the endpoint lists are not changed; "+
-			"afterwards run:"+
-			plan.CommandLine(v, advice.ReloadConfig()))
+		unchanged := advice.NewNote("another member has the same address, so the endpoint lists are not changed")
+		plan.WarnOfFollowUp(pl, v, unchanged.Advise("; afterwards run: %s", advice.ReloadConfig()))
 	} else {
 		pl.Needs = append(pl.Needs, step.EndpointHostsReachable(v, pl.Parting...)...)
 		endpoints := step.UpdateEndpoints(v, plan.EndpointChange{Without: []string{h}})
-		addEndpointStage(pl, "remove from the endpoint lists", endpoints)
+		addEndpointStage(pl, v, "remove from the endpoint lists", endpoints)
 	}
 	addStages(pl, removalStage(v, m, steps...))
 }

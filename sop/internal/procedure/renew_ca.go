@@ -26,8 +26,8 @@ func planCARenewal(v view.View, stamp string) (plan.Plan, error) {
 	case len(v.Admin.Signer) == 0:
 		return plan.Plan{Reached: []plan.Safeguard{guard.SameCA()}}, nil
 	case !health.CAExpired(v):
-		return plan.Plan{Warnings: []string{"the CA has not expired; to replace it without an outage:" +
-			plan.CommandLine(v, advice.RotateCA(view.Trust))}}, nil
+		return plan.OnlyWarning(v, advice.NewNote("the CA has not expired").
+			Advise("; to replace it without an outage: %s", advice.RotateCA(view.Trust))), nil
 	case !CARenewable(v):
 		return plan.Plan{}, plan.RefusalSpec{
 			Safeguard: safeguard.CAKey,
@@ -43,15 +43,16 @@ func planCARenewal(v view.View, stamp string) (plan.Plan, error) {
 		}
 		return nil
 	}
-	return plan.Plan{
+	pl := plan.Plan{
 		NoCluster: true,
 		Needs:     []plan.Safeguard{guard.InventoryValid(), guard.NotManagedByKubeadm(), guard.ClocksAgree()},
-		Warnings:  []string{ClientsNeedRenewedCA},
 		Stages: []plan.Stage{{Title: "renew the CA", Steps: []plan.Step{{
 			ID:    plan.StepMakeCA,
 			Title: string(plan.RenewCAVerb),
 			Act:   plan.ChangeCA{Do: plan.RenewCAVerb, Stamp: stamp},
 			Until: renewed,
 		}}}},
-	}, nil
+	}
+	plan.Warn(&pl, v, advice.NewNote(ClientsNeedRenewedCA))
+	return pl, nil
 }

@@ -61,12 +61,12 @@ func (p RepairMember) addClientUpdates(pl *plan.Plan, v view.View) {
 	warnOfOutdatedFiles(pl, v)
 	if !v.Linear { // the lists cannot be planned without a confirmed member list
 		pl.Finishes = StartMember{Hosts: p.Hosts}
-		plan.WarnOfFollowUp(pl, "once the cluster serves, update the endpoint lists:"+
-			plan.CommandLine(v, advice.ReloadConfig()))
+		plan.WarnOfFollowUp(pl, v, advice.NewNote("once the cluster serves").
+			Advise(", update the endpoint lists: %s", advice.ReloadConfig()))
 		return
 	}
 	endpoints := step.UpdateEndpoints(view.WithNewAddresses(v), plan.EndpointChange{})
-	pl.Warnings = append(pl.Warnings, endpoints.Warnings()...)
+	plan.Warn(pl, v, endpoints.Warnings()...)
 	addStages(pl, stage("update the endpoint lists", endpoints.Steps()...))
 	if changes[0].InPeerURL && len(step.PatroniHosts(v)) > 0 {
 		addPatroniDiscovery(pl, view.WithNewAddresses(v), changes[0].Host)
@@ -89,7 +89,7 @@ func addPatroniDiscovery(pl *plan.Plan, v view.View, moved string) {
 	if slices.ContainsFunc(unmoved, func(h string) bool { return !restartIsHarmless(v, h) }) {
 		// The restarts may become harmless during the run. Its final check must not ask for them then.
 		pl.Finishes = StartMember{Hosts: []string{moved}}
-		plan.WarnOfFollowUp(pl, fmt.Sprintf("wait %d minutes before you change the address of another member, so "+
+		plan.WarnOfFollowUp(pl, v, advice.Notef("wait %d minutes before you change the address of another member, so "+
 			"that Patroni learns this one", int(step.PatroniDiscoveryTime(v).Minutes())+1))
 		return
 	}
@@ -121,6 +121,6 @@ func startedAfterMember(h, moved string) plan.Condition {
 
 func warnOfOutdatedFiles(pl *plan.Plan, v view.View) {
 	for _, file := range health.OutdatedFiles(v) {
-		plan.WarnOfFollowUp(pl, "replace old addresses by hand: "+file.String())
+		plan.WarnOfFollowUp(pl, v, advice.NoteOn(file.Host, "replace old addresses by hand: %s", file))
 	}
 }

@@ -145,7 +145,7 @@ func keysIn(content []byte) (keys []string) {
 
 // droppedSettingsWarnings names what a configuration has, and the one that replaces it does not. The
 // values may be secrets.
-func droppedSettingsWarnings(v view.View, steps []plan.Step) (warnings []string) {
+func droppedSettingsWarnings(v view.View, steps []plan.Step) (warnings []advice.Note) {
 	for _, s := range steps {
 		a, installs := s.Act.(plan.Install)
 		if !installs || a.File != view.Conf {
@@ -155,7 +155,7 @@ func droppedSettingsWarnings(v view.View, steps []plan.Step) (warnings []string)
 		old, kept := view.HostOrZero(v, a.Host).Facts.Files[plan.InstallPath(a)], keysIn(content)
 		dropped := slices.DeleteFunc(keysIn(old.Content), func(key string) bool { return slices.Contains(kept, key) })
 		if err == nil && len(dropped) > 0 {
-			warnings = append(warnings, fmt.Sprintf("%s on %s is replaced by one like the other members', "+
+			warnings = append(warnings, advice.NoteOn(a.Host, "%s on %s is replaced by one like the other members', "+
 				"which does not have: %s",
 				plan.InstallPath(a), a.Host, strings.Join(dropped, ", ")))
 		}

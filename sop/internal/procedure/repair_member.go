@@ -51,7 +51,7 @@ func (p RepairMember) Plan(v view.View) (plan.Plan, error) {
 			return plan.Plan{}, err
 		}
 		pl.Needs = append(pl.Needs, tlsSafeguards(v, h)...)
-		pl.Warnings = append(pl.Warnings, droppedSettingsWarnings(v, steps)...)
+		plan.Warn(&pl, v, droppedSettingsWarnings(v, steps)...)
 		addStages(&pl, stage("repair "+v.MemberName(h), steps...))
 		if v.Linear { // one at a time
 			addStages(&pl, awaitMembers(v, []string{h}))

@@ -81,7 +81,7 @@ func (p ReplaceMember) Plan(v view.View) (plan.Plan, error) {
 	if len(r.obsoleteAlarms) > 0 {
 		pl.Needs = withoutPostgresLeader(pl.Needs)
 	}
-	pl.Warnings = append(pl.Warnings, p.warnings(v, r)...)
+	plan.Warn(&pl, v, p.warnings(v, r)...)
 	pl.GiveUp = giveUpCommand(p, v, []string{p.New}, r.dead)
 	return step.UnlessDone(pl, v), nil
 }
@@ -157,18 +157,18 @@ func (p ReplaceMember) clusterSafeguards(v view.View, r Relocation) []plan.Safeg
 	return safeguardsUnderAlarm(v, p.Old, r.obsoleteAlarms, needs)
 }
 
-func (p ReplaceMember) warnings(v view.View, r Relocation) []string {
+func (p ReplaceMember) warnings(v view.View, r Relocation) []advice.Note {
 	if evidence := view.DivergenceEvidence(v, p.Old); evidence != nil {
-		return []string{evidence.Error() + ". It is removed first, and none of its data is copied"}
+		return []advice.Note{advice.NoteOn(p.Old, "%v. It is removed first, and none of its data is copied", evidence)}
 	}
 	if slices.Contains(r.dead, p.Old) {
-		return []string{"the member on " + p.Old + " does not answer: it is removed first, " +
-			"and failure tolerance is reduced until the new member is promoted"}
+		return []advice.Note{advice.NoteOn(p.Old, "the member on %s does not answer: it is removed first, "+
+			"and failure tolerance is reduced until the new member is promoted", p.Old)}
 	}
 	why := guard.CheckHashesComparable(v, v.Voters())
 	if why != nil && r.replacesLiveVoter() && !guard.TooLargeToHash(v) { // a large database is refused instead
-		return []string{plan.DescribeFound(why) + "; to compare the data first:" +
-			plan.CommandLine(v, advice.Compact())}
+		uncompared := advice.NewNote(plan.DescribeFound(why))
+		return []advice.Note{uncompared.Advise("; to compare the data first: %s", advice.Compact())}
 	}
 	return nil
 }

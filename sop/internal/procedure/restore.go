@@ -83,7 +83,7 @@ func (p Restore) Plan(v view.View) (plan.Plan, error) {
 	v = view.WithInstallations(v, member.Relocate)
 	record := p.record(v)
 	if record.Done && health.RestoredClusterServes(record, v) {
-		return plan.Plan{Warnings: []string{p.alreadyRestoredWarning(record)}}, nil
+		return plan.OnlyWarning(v, p.alreadyRestoredWarning(record)), nil
 	}
 	if p.leftPostgresPaused(v, record) {
 		return finishRecovery{command: p.String()}.plan(v), nil
@@ -96,7 +96,6 @@ func (p Restore) Plan(v view.View) (plan.Plan, error) {
 		NoCluster: true,
 		Stamp:     record.Stamp,
 		Needs:     p.safeguards(v, data, canPause),
-		Warnings:  p.warnings(v, record, endpoints),
 		Consent:   p.consent(v, record),
 		Stages: slices.Concat(
 			[]plan.Stage{beginRestore(record)},
@@ -111,6 +110,7 @@ func (p Restore) Plan(v view.View) (plan.Plan, error) {
 	if pl.Consent == nil { // otherwise it would affect the old cluster's data, which must be kept
 		pl.GiveUp = string(advice.TargetDestroyCluster)
 	}
+	plan.Warn(&pl, v, p.warnings(v, record, endpoints)...)
 	announceAddresses(&pl, v)
 	p.announceStranded(&pl, v, record)
 	warnOfStoppedPatronis(&pl, asRecorded(v, record))
@@ -149,16 +149,16 @@ func (p Restore) Unsound() error {
 	}.Build()
 }
 
-func (p Restore) warnings(v view.View, record view.Restoring, endpoints step.EndpointUpdate) []string {
-	all := []string{lostWrites(record)}
+func (p Restore) warnings(v view.View, record view.Restoring, endpoints step.EndpointUpdate) []advice.Note {
+	all := advice.NewNotes(lostWrites(record))
 	if health.RestoredClusterServes(record, v) {
-		all = append(all, fmt.Sprintf("this run only finishes the restore that started %s: "+
+		all = append(all, advice.Notef("this run only finishes the restore that started %s: "+
 			"the cluster is running, and data written since then is kept; "+
 			"to restore the snapshot again and set that data aside: %s", formatUTC(record.Began), p.howToRepeat()))
 	}
 	return slices.Concat(all,
 		p.unpackNotes(),
-		AsWarnings(plan.FormatText(v, restartHint(v))),
+		[]advice.Note{{Advice: restartHint(v)}},
 		view.LayoutWarnings(v),
 		caExpiryWarnings(v),
 		endpoints.Warnings(),
@@ -174,20 +174,12 @@ func (p Restore) howToRepeat() string {
 	return "-again"
 }
 
-func (p Restore) alreadyRestoredWarning(record view.Restoring) string {
-	return fmt.Sprintf("this snapshot has already been restored (started %s); "+
+func (p Restore) alreadyRestoredWarning(record view.Restoring) advice.Note {
+	return advice.Notef("this snapshot has already been restored (started %s); "+
 		"to restore it again and set aside everything written since: %s", formatUTC(record.Began), p.howToRepeat())
 }
 
 func formatUTC(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 MST") }
-
-// AsWarnings returns s as a list of warnings, or nil if s is empty.
-func AsWarnings(s string) []string {
-	if s == "" {
-		return nil
-	}
-	return []string{s}
-}
 
 // consent returns the confirmation that describes what is lost, or nil if no data remains to
 // be set aside. The code is the same in all runs of one restore.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
@@ -79,8 +80,9 @@ func isStrandedByNewAddresses(v view.View, h view.HostView, i clients.PatroniIns
 // announceAddresses has the user confirm what no probe can show: a clone may be off, or in another network.
 func announceAddresses(pl *plan.Plan, v view.View) {
 	if changes := view.AddressChanges(v); len(changes) > 0 {
-		announce(pl, "the hosts have new addresses: "+view.DescribeAddressChanges(changes)+". Go on only if they are "+
-			"the same machines, and no copy of them runs etcd or PostgreSQL or will start again")
+		announce(pl, v, advice.NewNote("the hosts have new addresses: "+view.DescribeAddressChanges(changes)).
+			Advise(". Go on only if they are the same machines, "+
+				"and no copy of them runs etcd or PostgreSQL or will start again"))
 		warnOfOutdatedFiles(pl, v)
 	}
 }
@@ -113,14 +115,16 @@ func (p Restore) addPostgresSteps(pl *plan.Plan, v view.View, record view.Restor
 		}
 	}
 	resume := step.ResumeScopes(v, view.ExpectedClusterID(v, record.Token), p.Snapshot)
-	addPostgresStage(pl, slices.Concat(first, resume), step.ReconnectPostgres(v, record.Token), last...)
+	addPostgresStage(pl, v, slices.Concat(first, resume), step.ReconnectPostgres(v, record.Token), last...)
 }
 
 // announceStranded asks for consent if a primary has to be restarted.
 func (p Restore) announceStranded(pl *plan.Plan, v view.View, record view.Restoring) {
 	if _, _, mayWork := p.findStranded(v); mayWork != "" && len(record.Stranded) == 0 {
-		announce(pl, "Patroni on "+mayWork+" may still work with the old members, so no Patroni is moved to the new "+
-			"ones. If the old cluster is gone, wait until that Patroni reports no leader, and restore with -again")
+		unmoved := advice.NoteOn(mayWork, "Patroni on %s may still work with the old members, "+
+			"so no Patroni is moved to the new ones", mayWork)
+		announce(pl, v, unmoved.Advise(". If the old cluster is gone, wait until that Patroni reports no leader, "+
+			"and restore with -again"))
 	}
 	for _, name := range record.Stranded {
 		h := view.HostOrZero(v, name)
@@ -136,6 +140,6 @@ func (p Restore) announceStranded(pl *plan.Plan, v view.View, record view.Restor
 			}
 			pl.Consent.Shown = append(pl.Consent.Shown, "writes to PostgreSQL stop: "+i.String())
 		}
-		announce(pl, line)
+		announce(pl, v, advice.Note{Host: name, Details: line})
 	}
 }

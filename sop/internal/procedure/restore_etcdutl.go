@@ -153,7 +153,7 @@ func hasEtcdutl(name string) plan.Safeguard {
 }
 
 // unpackNotes tells how the snapshot that is sent to the hosts is made of the backup.
-func (p Restore) unpackNotes() []string {
+func (p Restore) unpackNotes() []advice.Note {
 	var commands []string
 	switch {
 	case p.Snapshot.Compressed:
@@ -166,7 +166,7 @@ func (p Restore) unpackNotes() []string {
 	if p.Snapshot.NoChecksum {
 		commands = append(commands, "openssl dgst -sha256 -binary NEW >> NEW")
 	}
-	return []string{fmt.Sprintf("a plain snapshot of %s is kept in .etcdrill/ while it is sent to the hosts; "+
+	return []advice.Note{advice.Notef("a plain snapshot of %s is kept in .etcdrill/ while it is sent to the hosts; "+
 		"by hand: %s", textfmt.Bytes(p.Snapshot.Bytes), shell.And(commands...))}
 }
 

@@ -1,7 +1,6 @@
 package procedure
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
@@ -46,7 +45,7 @@ func (p Restore) announceLogins(pl *plan.Plan, v view.View, record view.Restorin
 	}
 	missing := p.missingUsers(v)
 	for _, user := range missing {
-		announce(pl, fmt.Sprintf("the snapshot has no user %s, which clients log in as; "+
+		announce(pl, v, advice.Notef("the snapshot has no user %s, which clients log in as; "+
 			"it is created with their password, and with access to their keys", user))
 	}
 	type login struct{ user, password string }
@@ -60,9 +59,9 @@ func (p Restore) announceLogins(pl *plan.Plan, v view.View, record view.Restorin
 			isAccepted[l] = view.SnapshotUsers(p.Snapshot).Accepts(c.User, c.Password)
 		}
 		if !isAccepted[l] {
-			announce(pl, fmt.Sprintf("the restored cluster rejects the login in %s on %s, because user %s has "+
-				"another password in the snapshot; once etcd runs:%s",
-				c.Path, c.Host, c.User, plan.CommandLine(v, advice.Etcdctl("user", "passwd", c.User))))
+			rejected := advice.NoteOn(c.Host, "the restored cluster rejects the login in %s on %s, because user %s has "+
+				"another password in the snapshot", c.Path, c.Host, c.User)
+			announce(pl, v, rejected.Advise("; once etcd runs: %s", advice.Etcdctl("user", "passwd", c.User)))
 		}
 	}
 }
@@ -76,7 +75,7 @@ func (p Restore) announceAuthOff(pl *plan.Plan, v view.View, record view.Restori
 	isOn, isKnown := view.AuthEnabled(v)
 	hasLogins := len(clientUsers(v)) > 0 || view.RootPassword(v) != ""
 	if isOn || (!isKnown && hasLogins) {
-		announce(pl, "authentication is off in the snapshot, so the restored cluster asks no client for a login; "+
-			"to turn it on afterwards, run"+plan.CommandLine(v, advice.Run(advice.TargetEnableAuth)))
+		off := advice.NewNote("authentication is off in the snapshot, so the restored cluster asks no client for a login")
+		announce(pl, v, off.Advise("; to turn it on afterwards, run %s", advice.Run(advice.TargetEnableAuth)))
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/varname"
@@ -343,26 +344,24 @@ func (c memberChange) isListedAsWanted() plan.Condition {
 
 // announce adds to a plan what the user has to know before the change, and after it.
 func (r rollout) announce(pl *plan.Plan, v view.View) {
-	var undone, followUps []string
+	var undone, followUps []advice.Note
 	for _, u := range view.UndoneValues(v) {
 		isLinked := func(c memberChange) bool { return c.host == u.Host && c.linksWAL(v) }
 		if !u.Fix.IsEmpty() || !slices.ContainsFunc(r.members, isLinked) {
-			undone = append(undone, plan.FormatText(v, u.WithFix()))
+			undone = append(undone, u.Note())
 		}
 	}
 	for _, u := range view.UnmovedData(v) {
-		pl.Warnings = append(pl.Warnings, plan.FormatText(v, u.WithFix()))
+		plan.Warn(pl, v, u.Note())
 	}
 	for _, c := range r.members {
-		pl.Warnings = append(pl.Warnings, c.fileSystemWarnings(v)...)
+		plan.Warn(pl, v, c.fileSystemWarnings(v)...)
 		followUps = slices.Concat(followUps, c.oldDiskWarnings(v), c.lateMountWarnings(v))
 	}
 	if r.changesClientPorts() {
 		followUps = append(followUps, oldPortWarnings(v, *pl)...)
 	}
-	for _, text := range append(undone, followUps...) {
-		plan.WarnOfFollowUp(pl, text)
-	}
+	plan.WarnOfFollowUp(pl, v, slices.Concat(undone, followUps)...)
 	if len(r.members) > 0 {
 		changes := view.PendingChangesOf(v, varname.Data, varname.WALDir, varname.Port, varname.PeerPort)
 		plan.AskBefore(pl, view.DescribeChanges(changes))

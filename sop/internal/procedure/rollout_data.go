@@ -437,10 +437,11 @@ func survivesReboot(h, dir string) plan.Safeguard {
 }
 
 // fileSystemWarnings name the file systems to which the data moves.
-func (c memberChange) fileSystemWarnings(v view.View) (all []string) {
+func (c memberChange) fileSystemWarnings(v view.View) (all []advice.Note) {
 	for _, m := range c.wanted.Moves {
 		if to := view.FileSystemOf(v, c.host, m.To.Dir); to.Path != "" {
-			all = withNew(all, fmt.Sprintf("on %s, %s is on the file system %s", c.host, m.To.Dir, view.DescribeFileSystem(to)))
+			all = append(all, advice.NoteOn(c.host, "on %s, %s is on the file system %s",
+				c.host, m.To.Dir, view.DescribeFileSystem(to)))
 		}
 	}
 	return all

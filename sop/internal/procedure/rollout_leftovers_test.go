@@ -10,6 +10,7 @@ import (
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
@@ -186,7 +187,7 @@ func TestMoveToADiskThatIsMountedLate(t *testing.T) {
 				g.OnHost(first, host.Systemctl{Verb: host.DaemonReload})
 				g.Must(procedure.Restart{Since: time.Now()})
 			}
-			followUps := strings.Join(plan.FollowUpWarnings(g.Must(fake.RollOut()).Plan), "\n")
+			followUps := strings.Join(advice.NoteStrings(plan.FollowUpsOf(g.Must(fake.RollOut()).Plan)), "\n")
 			require.Equal(g.T, c.isNamed, strings.Contains(followUps, "add RequiresMountsFor=/srv/etcd"), "%+v", c)
 		})
 	}

@@ -261,7 +261,7 @@ func (r rollout) reloadPatroni(v view.View, closing []memberChange) []plan.Stage
 }
 
 // oldPortWarnings name the files that have an old client port, and that a plan does not update.
-func oldPortWarnings(v view.View, pl plan.Plan) (all []string) {
+func oldPortWarnings(v view.View, pl plan.Plan) (all []advice.Note) {
 	updated := map[[2]string]bool{}
 	for _, s := range pl.Steps() {
 		switch a := s.Act.(type) {
@@ -285,7 +285,8 @@ func oldPortWarnings(v view.View, pl plan.Plan) (all []string) {
 			return updated[[2]string{h.Name, file}] || isBackup || isTarget
 		})
 		if len(files) > 0 {
-			all = append(all, fmt.Sprintf("on %s, change the old client port by hand in %s", h.Name, strings.Join(files, ", ")))
+			all = append(all, advice.NoteOn(h.Name, "on %s, change the old client port by hand in %s",
+				h.Name, strings.Join(files, ", ")))
 		}
 	}
 	return all

@@ -14,6 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/certs"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
@@ -174,7 +175,7 @@ func TestRolloutTriesTheClientPortFirst(t *testing.T) {
 
 		delete(client.Unresponsive, blocked)
 		began := time.Now()
-		followUps := plan.FollowUpWarnings(g.Must(fake.RollOut()).Plan)
+		followUps := advice.NoteStrings(plan.FollowUpsOf(g.Must(fake.RollOut()).Plan))
 		require.Less(g.T, time.Since(began), 3*time.Minute, "the run waits for Patroni")
 		require.Equal(g.T, []string{"on " + fake.Hosts[0] + ", change the old client port by hand in /etc/cron.d/backup"}, followUps)
 	})

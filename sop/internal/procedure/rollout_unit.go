@@ -131,20 +131,20 @@ func unitCanFollow(c memberChange) plan.Safeguard {
 }
 
 // oldDiskWarnings name the directives with which the unit requires a disk that the member leaves.
-func (c memberChange) oldDiskWarnings(v view.View) (all []string) {
+func (c memberChange) oldDiskWarnings(v view.View) (all []advice.Note) {
 	required, old := view.SettingsReaderOn(v, c.host).RequiredMounts(), slices.Collect(maps.Keys(c.renames(v)))
 	for _, point := range slices.Sorted(maps.Keys(required)) {
 		isOn := func(dir string) bool { return view.IsWithin(view.RealPath(v, c.host, dir), point) }
 		if d := required[point]; slices.ContainsFunc(old, isOn) && !slices.ContainsFunc(c.finalPaths(v), isOn) {
-			all = append(all, fmt.Sprintf("on %s, remove %s=%s from %s before you remove the old disk: the member "+
-				"would not start", c.host, d.Key, d.Value, d.File))
+			all = append(all, advice.NoteOn(c.host, "on %s, remove %s=%s from %s before you remove the old disk: "+
+				"the member would not start", c.host, d.Key, d.Value, d.File))
 		}
 	}
 	return all
 }
 
 // lateMountWarnings name the new directories whose disks may be mounted after the member has started.
-func (c memberChange) lateMountWarnings(v view.View) (all []string) {
+func (c memberChange) lateMountWarnings(v view.View) (all []advice.Note) {
 	for _, m := range c.wanted.Moves {
 		disk, option := view.FileSystemOf(v, c.host, m.To.Dir), view.LateMountOption(v, c.host, m.To.Dir)
 		if option == "" {
@@ -157,8 +157,9 @@ func (c memberChange) lateMountWarnings(v view.View) (all []string) {
 		}
 		isOnDisk := func(dir string) bool { return view.IsWithin(view.RealPath(v, c.host, dir), disk.Path) }
 		if !slices.ContainsFunc(reader.AwaitedPaths(), isOnDisk) {
-			all = withNew(all, fmt.Sprintf("on %s, add RequiresMountsFor=%s to the section [Unit] in a drop-in: %s has "+
-				"the option %s, so after a reboot the member may start before that disk is mounted, without its data",
+			all = append(all, advice.NoteOn(c.host, "on %s, add RequiresMountsFor=%s to the section [Unit] in a drop-in: "+
+				"%s has the option %s, so after a reboot the member may start before that disk is mounted, "+
+				"without its data",
 				c.host, m.To.Dir, disk.Path, option))
 		}
 	}

@@ -85,7 +85,7 @@ func (p RotateAuthority) Plan(v view.View) (plan.Plan, error) {
 		return plan.Plan{}, guard.RefuseNoCluster(v, statusHint())
 	}
 	if !usesTLS(v) {
-		return plan.Plan{Warnings: []string{"this cluster has no TLS, so there is no CA"}}, nil
+		return plan.OnlyWarning(v, advice.NewNote("this cluster has no TLS, so there is no CA")), nil
 	}
 	if err := p.checkPhase(v); err != nil {
 		return plan.Plan{}, err
@@ -108,7 +108,7 @@ func (p RotateAuthority) Plan(v view.View) (plan.Plan, error) {
 	}
 	remaining := step.UnlessDone(pl, v)
 	if remaining.Empty() {
-		remaining.Warnings = append(p.nextPhaseNote(v), pl.Warnings...)
+		plan.Warn(&remaining, v, slices.Concat(p.nextPhaseNote(v), plan.NotesOf(pl))...)
 	}
 	return remaining, nil
 }
@@ -213,17 +213,16 @@ func vipManagersRunning(v view.View) []plan.Safeguard {
 }
 
 // nextPhaseNote returns a message about what to do after a completed phase.
-func (p RotateAuthority) nextPhaseNote(v view.View) []string {
+func (p RotateAuthority) nextPhaseNote(v view.View) []advice.Note {
 	r := v.Admin.Rotation
 	switch {
 	case p.Stride == view.Trust && r.Next != nil:
-		return []string{"both CAs are trusted; once all other clients have files/pki/ca/ca.crt, " +
-			"continue with:" +
-			plan.CommandLine(v, advice.RotateCA(view.Sign))}
+		return []advice.Note{advice.NewNote("both CAs are trusted").
+			Advise("; once all other clients have files/pki/ca/ca.crt, continue with: %s", advice.RotateCA(view.Sign))}
 	case r.Old != nil && p.Stride != view.Retire:
-		return []string{fmt.Sprintf("the CA %s is still trusted; once no client presents a certificate that "+
-			"it signed, continue with:%s", step.CAName(r.Old),
-			plan.CommandLine(v, advice.RotateCA(view.Retire)))}
+		return []advice.Note{advice.Notef("the CA %s is still trusted", step.CAName(r.Old)).
+			Advise("; once no client presents a certificate that it signed, "+
+				"continue with: %s", advice.RotateCA(view.Retire))}
 	}
 	return nil
 }

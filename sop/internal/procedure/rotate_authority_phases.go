@@ -1,7 +1,6 @@
 package procedure
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
@@ -15,8 +14,7 @@ import (
 func (p RotateAuthority) planTrust(v view.View) plan.Plan {
 	members, clients := memberTrustFiles(v), step.ClientTrustFiles(v)
 	pl := plan.Plan{
-		Needs:    slices.Concat(allHoldCA(members), allHoldCA(clients), clientsReachable(v)),
-		Warnings: unknownClientWarnings(v),
+		Needs: slices.Concat(allHoldCA(members), allHoldCA(clients), clientsReachable(v)),
 		Stages: slices.Concat(
 			stageIfAny("create the new CA", createNextCA(), trustOnAdminHost()),
 			[]plan.Stage{stage("add the new CA on the members", addCA(members)...)},
@@ -25,6 +23,7 @@ func (p RotateAuthority) planTrust(v view.View) plan.Plan {
 				unknownClientSteps(v, plan.StepTrustCA, "add the CA to the CA file"), p.vipRestarts(v))...),
 		),
 	}
+	plan.Warn(&pl, v, unknownClientWarnings(v)...)
 	if v.Admin.Rotation.Old == nil { // once the new CA signs, it is too late to abandon
 		pl.GiveUp = RotateAuthority{Stride: view.Abandon}.String()
 	}
@@ -40,9 +39,9 @@ func (p RotateAuthority) planSign(v view.View) plan.Plan {
 			clientsTrust(v),
 			[]plan.Safeguard{noUnknownClients()},
 		),
-		Warnings: warnings,
-		Stages:   []plan.Stage{stage("switch to the new CA", switchSigningCA())},
+		Stages: []plan.Stage{stage("switch to the new CA", switchSigningCA())},
 	}
+	plan.Warn(&pl, v, warnings...)
 	for i, m := range rollingOrder(v) {
 		renewal := renewMember(v, m, step.RenewedByNewCA, i > 0, p.Soak, membersTrust())
 		if i == 0 {
@@ -62,20 +61,20 @@ func (p RotateAuthority) planSign(v view.View) plan.Plan {
 
 // clientCertsToReissue returns the clients' certificates from the old CA, with warnings about those
 // that servers use too.
-func (p RotateAuthority) clientCertsToReissue(v view.View) (files []plan.PEMFile, warnings []string) {
+func (p RotateAuthority) clientCertsToReissue(v view.View) (files []plan.PEMFile, warnings []advice.Note) {
 	for _, f := range step.ClientCertFiles(v) {
 		text, err := step.PEMContent(v, f)
 		switch {
 		case err != nil || !signedByOldCA(v.Admin, text):
 			continue
 		case pki.Serves(text) && !p.Clients:
-			warnings = append(warnings, fmt.Sprintf("%s on %s is also a server certificate, for example of "+
-				"PostgreSQL, whose clients would have to trust the new CA, so it is not changed. "+
-				"Reissue it yourself, or run:%s", f.Path, f.Host,
-				plan.CommandLine(v, advice.RotateCA(view.Sign).With(advice.FlagClients))))
+			kept := advice.NoteOn(f.Host, "%s on %s is also a server certificate, for example of PostgreSQL, "+
+				"whose clients would have to trust the new CA, so it is not changed", f.Path, f.Host)
+			reissue := advice.RotateCA(view.Sign).With(advice.FlagClients)
+			warnings = append(warnings, kept.Advise(". Reissue it yourself, or run: %s", reissue))
 			continue
 		case pki.Serves(text):
-			warnings = append(warnings, fmt.Sprintf("%s on %s is also a server certificate: after its next "+
+			warnings = append(warnings, advice.NoteOn(f.Host, "%s on %s is also a server certificate: after its next "+
 				"reload, that server presents a certificate from the new CA", f.Path, f.Host))
 		}
 		files = append(files, f)
@@ -99,7 +98,7 @@ func (p RotateAuthority) planRetire(v view.View) plan.Plan {
 			clientsRenewed(v),
 			[]plan.Safeguard{noUnknownClients()},
 		)
-		pl.Warnings = postgresCAWarnings(v, clientFiles)
+		plan.Warn(&pl, v, postgresCAWarnings(v, clientFiles)...)
 		beforeEdit = []plan.Safeguard{membersRenewed()}
 	}
 	pl.Needs = append(pl.Needs, allHoldCA(clientFiles)...)
@@ -125,11 +124,11 @@ func anyClientUsesMemberCA(v view.View) bool {
 	})
 }
 
-func postgresCAWarnings(v view.View, files []plan.PEMFile) (warnings []string) {
+func postgresCAWarnings(v view.View, files []plan.PEMFile) (warnings []advice.Note) {
 	for _, f := range files {
 		if slices.ContainsFunc(v.Wanted.Postgres, func(pg inventory.Postgres) bool { return pg.Host == f.Host }) {
-			warnings = append(warnings, fmt.Sprintf("PostgreSQL may also use %s on %s to verify its own clients "+
-				"(ssl_ca_file): after its next reload, "+
+			warnings = append(warnings, advice.NoteOn(f.Host, "PostgreSQL may also use %s on %s to verify its "+
+				"own clients (ssl_ca_file): after its next reload, "+
 				"it rejects client certificates from the old CA", f.Path, f.Host))
 		}
 	}

@@ -305,11 +305,10 @@ func noUnknownClients() plan.Safeguard {
 
 // unknownClientWarnings returns a warning for each address of unknown clients, before any phase depends on
 // them.
-func unknownClientWarnings(v view.View) []string {
-	var all []string
-	for _, s := range unknownClientAddresses(v) {
-		all = append(all, s+": give the clients there files/pki/ca/ca.crt before you run"+
-			plan.CommandLine(v, advice.RotateCA(view.Sign)))
+func unknownClientWarnings(v view.View) (all []advice.Note) {
+	for _, connection := range unknownClientAddresses(v) {
+		all = append(all, advice.NewNote(connection).
+			Advise(": give the clients there files/pki/ca/ca.crt before you run %s", advice.RotateCA(view.Sign)))
 	}
 	return all
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -52,13 +53,13 @@ func (p RotateCerts) Plan(v view.View) (plan.Plan, error) {
 			"the certificates have expired, so a dry run needs -sudo for that"))
 	}
 	if !usesTLS(v) {
-		return plan.Plan{Warnings: []string{"this cluster has no TLS, so there is nothing to renew"}}, nil
+		return plan.OnlyWarning(v, advice.NewNote("this cluster has no TLS, so there is nothing to renew")), nil
 	}
 	pl := plan.Plan{
-		Needs:    slices.Concat(p.safeguards(), allMembersReachable()),
-		Reached:  allMembersReachable(),
-		Warnings: p.unrenewedWarnings(v),
+		Needs:   slices.Concat(p.safeguards(), allMembersReachable()),
+		Reached: allMembersReachable(),
 	}
+	plan.Warn(&pl, v, p.unrenewedWarnings(v)...)
 	members := slices.DeleteFunc(rollingOrder(v), func(m view.Member) bool { return !p.installsSupplied(v, v.HostOf(m)) })
 	if !v.Admin.External || len(members) == 0 {
 		canSign := signingSafeguards(guard.ReachableHostNames(v))
@@ -69,7 +70,7 @@ func (p RotateCerts) Plan(v view.View) (plan.Plan, error) {
 		step.WarnOfSuppliedCerts(&pl, v, v.HostOf(m))
 	}
 	if len(members) < len(v.Members) && v.Admin.External {
-		pl.Warnings = append(pl.Warnings, othersKeepTheirCerts)
+		plan.Warn(&pl, v, advice.NewNote(othersKeepTheirCerts))
 	}
 	return step.UnlessDone(pl, v), nil
 }
@@ -123,16 +124,16 @@ func (p RotateCerts) planExpired(v view.View) plan.Plan {
 			guard.ClocksAgree(),
 			caForCreate(),
 		},
-		Warnings: []string{"certificates have expired on " +
-			strings.Join(HostsWithExpiredCerts(v), ", ") + ": all are renewed at once, " +
-			"and the members load them without a restart"},
 	}
+	plan.Warn(&pl, v, advice.Notef("certificates have expired on %s: all are renewed at once, "+
+		"and the members load them without a restart", strings.Join(HostsWithExpiredCerts(v), ", ")))
 	needsSigning := func(h string) bool { return !p.installsSupplied(v, h) }
 	switch {
 	case !v.Admin.External || slices.ContainsFunc(HostsWithExpiredCerts(v), needsSigning):
 		pl.Needs = append(pl.Needs, signingSafeguards(names)...)
 	case slices.ContainsFunc(names, needsSigning):
-		names, pl.Warnings = slices.DeleteFunc(names, needsSigning), append(pl.Warnings, othersKeepTheirCerts)
+		names = slices.DeleteFunc(names, needsSigning)
+		plan.Warn(&pl, v, advice.NewNote(othersKeepTheirCerts))
 	}
 	var steps []plan.Step
 	for _, h := range names {
@@ -182,19 +183,19 @@ func waitUntilPresented(h string, issued plan.Condition) plan.Step {
 }
 
 // unrenewedWarnings returns a warning for each certificate that this procedure does not renew.
-func (p RotateCerts) unrenewedWarnings(v view.View) []string {
+func (p RotateCerts) unrenewedWarnings(v view.View) []advice.Note {
 	const not = "is not renewed by this command; renew it with its issuer"
-	var all []string
+	var all []advice.Note
 	name := func(host, cert string) {
 		if cert != "" && !(plan.IsMemberHost(v, host) && plan.IsManagedCert(v, host, cert)) {
-			all = append(all, fmt.Sprintf("%s on %s %s", cert, host, not))
+			all = append(all, advice.NoteOn(host, "%s on %s %s", cert, host, not))
 		}
 	}
 	for _, a := range plan.FoundClientFiles(v.Hosts...) {
 		if c, ok := plan.ClientTLSOf(view.HostOrZero(v, a.Host), a); ok && plan.UsesCluster(v, a) {
 			name(a.Host, c.Cert)
 			if a.File == view.VIPConf && plan.IsMemberFile(v, plan.PEMFile{Host: a.Host, Path: c.Cert}) {
-				all = append(all, fmt.Sprintf("vip-manager on %s uses %s and reads it only at its start; "+
+				all = append(all, advice.NoteOn(a.Host, "vip-manager on %s uses %s and reads it only at its start; "+
 					"restart it before the old certificate expires", a.Host, c.Cert))
 			}
 		}
@@ -212,8 +213,8 @@ func (p RotateCerts) unrenewedWarnings(v view.View) []string {
 			name(h, config.InfraCertPath)
 		}
 	}
-	slices.Sort(all)
-	return slices.Compact(all)
+	slices.SortFunc(all, advice.CompareNotes)
+	return all
 }
 
 // presentsIssuedCert holds when the member on a host presents the certificate that was most recently

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/certs"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -57,7 +58,7 @@ func TestSuppliedCertificateLacksAName(t *testing.T) {
 
 			renew := procedure.RotateCerts{Since: time.Now()}
 			if c.isInstalled {
-				require.Contains(g.T, strings.Join(plan.FollowUpWarnings(g.Must(renew).Plan), "\n"), c.lost)
+				require.Contains(g.T, strings.Join(advice.NoteStrings(plan.FollowUpsOf(g.Must(renew).Plan)), "\n"), c.lost)
 			} else {
 				require.Contains(g.T, g.Refusal(g.Operator(), renew, safeguard.CertificateGiven).Found, c.lost)
 			}

@@ -100,12 +100,13 @@ func (p Snapshot) fromQuorum(v view.View) (plan.Plan, error) {
 
 // plan returns a plan that saves and verifies the snapshot.
 func (p Snapshot) plan(v view.View, act plan.SaveSnapshot, needs ...plan.Safeguard) plan.Plan {
-	return step.UnlessDone(plan.Plan{
+	pl := plan.Plan{
 		Needs:    needs,
-		Warnings: v2KeyWarnings(v),
 		ReadOnly: true,
 		Stages:   []plan.Stage{stage("save the snapshot", p.saveAndVerify(act))},
-	}, v)
+	}
+	plan.Warn(&pl, v, v2KeyWarnings(v)...)
+	return step.UnlessDone(pl, v)
 }
 
 func (p Snapshot) saveAndVerify(save plan.SaveSnapshot) plan.Step {

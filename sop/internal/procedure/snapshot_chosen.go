@@ -71,10 +71,8 @@ func (p Snapshot) fromDatabaseFile(v view.View, h, file string) plan.Plan {
 	if file == view.BackendPath(v.Spec(h).DataDir) {
 		fetch.Needs = []plan.Safeguard{etcdNotRunning(h)}
 	}
-	return step.UnlessDone(plan.Plan{
-		ReadOnly: true,
-		Warnings: []string{"a database file lacks the last writes that were only in the WAL, " +
-			"and has no checksum of its own, so only its structure is verified"},
-		Stages: []plan.Stage{stage("save the snapshot", fetch)},
-	}, v)
+	pl := plan.Plan{ReadOnly: true, Stages: []plan.Stage{stage("save the snapshot", fetch)}}
+	plan.Warn(&pl, v, advice.NewNote("a database file lacks the last writes that were only in the WAL, "+
+		"and has no checksum of its own, so only its structure is verified"))
+	return step.UnlessDone(pl, v)
 }

@@ -63,16 +63,15 @@ func (p Snapshot) fromSurvivors(v view.View) (plan.Plan, error) {
 	}
 	if !pl.Empty() {
 		best := slices.IndexFunc(all, func(s view.Survivor) bool { return s.Host == from.Host })
-		pl.Warnings = append(pl.Warnings, describeSurvivors(v, all, best)...)
-		plan.WarnOfFollowUp(&pl, "writes that none of these members has are lost; "+
-			"to create a cluster from the snapshot, run restore with the waivers that status prints")
+		plan.Warn(&pl, v, describeSurvivors(v, all, best)...)
+		plan.WarnOfFollowUp(&pl, v, advice.NewNote("writes that none of these members has are lost").
+			Advise("; to create a cluster from the snapshot, run restore with the waivers that status prints"))
 	}
 	return pl, nil
 }
 
 // describeSurvivors describes where each survivor's log ends.
-func describeSurvivors(v view.View, all []view.Survivor, best int) []string {
-	var lines []string
+func describeSurvivors(v view.View, all []view.Survivor, best int) (notes []advice.Note) {
 	for i, s := range all {
 		which := "has a log that ends"
 		if i == best {
@@ -92,17 +91,18 @@ func describeSurvivors(v view.View, all []view.Survivor, best int) []string {
 		case s.Log.Last.Compare(all[best].Log.Last) > 0:
 			line += "; its last entries were never committed, because another member has committed different ones"
 		}
+		note := advice.Note{Host: s.Host, Details: line}
 		if i != best {
-			lines = append(lines, line)
+			notes = append(notes, note)
 			continue
 		}
-		lines = append([]string{line}, lines...)
+		notes = slices.Insert(notes, 0, note)
 		if n := s.Log.Last.Index - min(s.Log.Commit, s.Log.Last.Index); n > 0 {
-			lines = append(lines, fmt.Sprintf("the last %d entries of that log are not marked as committed, "+
+			notes = append(notes, advice.Notef("the last %d entries of that log are not marked as committed, "+
 				"but are kept because they may have been acknowledged", n))
 		}
 	}
-	return lines
+	return notes
 }
 
 // replayedFile is the backend that a replay of a survivor's log leaves on its host.

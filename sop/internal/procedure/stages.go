@@ -3,6 +3,7 @@ package procedure
 import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // stage returns a stage, which is listed even if it has no steps.
@@ -22,8 +23,8 @@ func stageIfAny(title string, steps ...plan.Step) []plan.Stage {
 func addStages(pl *plan.Plan, stages ...plan.Stage) { pl.Stages = append(pl.Stages, stages...) }
 
 // addEndpointStage appends a stage that updates the endpoint lists, with its safeguards and warnings.
-func addEndpointStage(pl *plan.Plan, title string, update step.EndpointUpdate) {
+func addEndpointStage(pl *plan.Plan, v view.View, title string, update step.EndpointUpdate) {
 	pl.Needs = append(pl.Needs, update.Needs...)
-	pl.Warnings = append(pl.Warnings, update.Warnings()...)
+	plan.Warn(pl, v, update.Warnings()...)
 	addStages(pl, stage(title, update.Steps()...))
 }

@@ -56,7 +56,7 @@ func (p StartCluster) Plan(v view.View) (plan.Plan, error) {
 
 	returns := recovery.Returns(v, repairBy(p, pl, v))
 	resume := p.returnPrimaries(&pl, v, returns)
-	addPostgresStage(&pl, resume, step.FinishReconnect(v, len(resume) > 0))
+	addPostgresStage(&pl, v, resume, step.FinishReconnect(v, len(resume) > 0))
 	if len(resume) > 0 {
 		warnOfStoppedPatronis(&pl, v, returns...)
 	}
@@ -64,8 +64,8 @@ func (p StartCluster) Plan(v view.View) (plan.Plan, error) {
 		addStages(&pl, awaitMembers(v, toStart))
 	}
 	for _, s := range leftOut {
-		plan.WarnOfFollowUp(&pl, fmt.Sprintf("the member on %s is not started, because %s; to see what it needs, run%s",
-			s.Host, whyNotStartable(s), plan.CommandLine(v, advice.StatusAsRoot())))
+		stopped := advice.NoteOn(s.Host, "the member on %s is not started, because %s", s.Host, whyNotStartable(s))
+		plan.WarnOfFollowUp(&pl, v, stopped.Advise("; to see what it needs, run %s", advice.StatusAsRoot()))
 	}
 	return step.UnlessDone(pl, v), nil
 }

@@ -70,7 +70,7 @@ func (p StopCluster) Plan(v view.View) (plan.Plan, error) {
 	}
 	p.announce(&pl, v)
 	if pl = step.UnlessDone(pl, v); pl.Empty() {
-		pl.Warnings = []string{"the cluster is stopped; to start it, run" + startClusterLine(v)}
+		plan.Warn(&pl, v, adviseStartCluster("the cluster is stopped; to start it, run"))
 		adviseShutdown(&pl, v)
 	}
 	return pl, nil
@@ -199,44 +199,50 @@ func stopMembers(v view.View, members []view.MemberState) []plan.Stage {
 func (p StopCluster) announce(pl *plan.Plan, v view.View) {
 	for _, s := range recovery.LiveScopes(v) {
 		if s.IsPausedByUser() {
-			announce(pl, "Patroni of "+s.Name()+" is already paused. startCluster will not start its primary, or resume it")
+			announce(pl, v, alreadyPausedWarning(s.Name()))
 			continue
 		}
 		if s.Choice(v).IsUnused() || (s.IsStopped() && !s.IsPaused()) {
-			plan.WarnOfFollowUp(pl, s.Name()+" has no Patroni in use, and stays paused after startCluster. "+
-				"To use it again, start its Patronis, and run startCluster once more")
+			unused := advice.Notef("%s has no Patroni in use, and stays paused after startCluster", s.Name()).In(s.Name())
+			plan.WarnOfFollowUp(pl, v, unused.Advise(". To use it again, start its Patronis, "+
+				"and run startCluster once more"))
 			continue
 		}
-		announceRoutine(pl, s.Name(), "Patroni is paused until startCluster, and PostgreSQL keeps running without failover",
-			"Patroni of "+s.Name()+" is paused until startCluster. Its PostgreSQL keeps running, without failover")
+		const summary = "Patroni is paused until startCluster, and PostgreSQL keeps running without failover"
+		announce(pl, v, advice.Notef("Patroni of %s is paused until startCluster. Its PostgreSQL keeps running, "+
+			"without failover", s.Name()).In(s.Name()).Routine(summary))
 		if request := s.DescribeRequest(); request != "" && !s.IsPaused() {
-			announce(pl, request)
+			announce(pl, v, advice.NewNote(request).In(s.Name()))
 		}
 	}
 	adviseShutdown(pl, v)
 	for _, s := range view.MemberStates(v) {
 		if !s.Reachable {
-			announce(pl, s.Host+" cannot be reached, so etcd is not stopped there")
+			announce(pl, v, advice.NoteOn(s.Host, "%s cannot be reached, so etcd is not stopped there", s.Host))
 		}
 	}
-	plan.WarnOfFollowUp(pl, "to end the outage, even if etcd has started at boot, run"+startClusterLine(v))
+	plan.WarnOfFollowUp(pl, v, adviseStartCluster("to end the outage, even if etcd has started at boot, run"))
 }
 
 // adviseShutdown prints the commands that stop the PostgreSQL instances that still run.
 func adviseShutdown(pl *plan.Plan, v view.View) {
 	for _, s := range recovery.ScopesInUse(v) {
-		lines := ""
+		order := advice.Notef("before you switch hosts off, shut %s down in this order:", s.Name()).In(s.Name())
 		for _, c := range s.ShutdownCommands() {
-			lines += plan.CommandLine(v, c)
+			order = order.Advise("%s", c)
 		}
-		if lines != "" {
-			text := "before you switch hosts off, shut " + s.Name() + " down in this order:" + lines
-			plan.WarnOfFollowUp(pl, text)
-			plan.MarkRoutine(pl, s.Name(), "before you switch hosts off, shut each down, its primary first", text)
+		if !order.Advice.IsEmpty() {
+			plan.WarnOfFollowUp(pl, v, order.Routine("before you switch hosts off, shut each down, its primary first"))
 		}
 	}
 }
 
-func startClusterLine(v view.View) string {
-	return plan.CommandLine(v, advice.Run(advice.TargetStartCluster))
+// adviseStartCluster returns a note that ends with the command startCluster.
+func adviseStartCluster(details string) advice.Note {
+	return advice.NewNote(details).Advise("%s", advice.Run(advice.TargetStartCluster))
+}
+
+func alreadyPausedWarning(cluster string) advice.Note {
+	return advice.Notef("Patroni of %s is already paused. startCluster will not start its primary, or resume it",
+		cluster).In(cluster)
 }

@@ -38,9 +38,10 @@ func (p StopMember) Plan(v view.View) (plan.Plan, error) {
 		Reached:   []plan.Safeguard{guard.HostsReachable(p.Hosts...)},
 		NoCluster: !v.Linear || p.stopsStrayCluster(v),
 		Parting:   p.Hosts,
-		Warnings:  append(step.ClientsLeftWithoutMember(v, p.Hosts), p.corruptionWarnings(v)...),
 		Stages:    []plan.Stage{stage("stop etcd", steps...)},
 	}
+	plan.Warn(&pl, v, step.ClientsLeftWithoutMember(v, p.Hosts)...)
+	plan.Warn(&pl, v, p.corruptionWarnings(v)...)
 	if !p.stopsStrayCluster(v) {
 		plan.ForbidOutage(&pl)
 	}
@@ -48,12 +49,13 @@ func (p StopMember) Plan(v view.View) (plan.Plan, error) {
 }
 
 // corruptionWarnings warns against stopping a member whose data may be the right one.
-func (p StopMember) corruptionWarnings(v view.View) []string {
+func (p StopMember) corruptionWarnings(v view.View) []advice.Note {
 	for _, alarm := range view.ActiveAlarms(v) {
 		corrupt, _ := v.ByID(alarm.Member)
 		if alarm.Kind == "CORRUPT" && !slices.Contains(p.Hosts, v.HostOf(corrupt)) {
-			return []string{"a CORRUPT alarm is raised for another member, and a member that stops forgets the hash " +
-				"that shows which data is right; repair the corrupt member first:" + plan.CommandLine(v, advice.StatusAsRoot())}
+			risk := advice.NewNote("a CORRUPT alarm is raised for another member, " +
+				"and a member that stops forgets the hash that shows which data is right")
+			return []advice.Note{risk.Advise("; repair the corrupt member first: %s", advice.StatusAsRoot())}
 		}
 	}
 	return nil

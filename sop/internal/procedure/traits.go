@@ -3,6 +3,7 @@ package procedure
 import (
 	"reflect"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -26,7 +27,7 @@ func TraitsOf(p plan.Procedure) (t plan.ProcedureTraits) {
 		t.LostHosts = func(view.View) []string { return nil }
 	}
 	if t.NextPhase == nil {
-		t.NextPhase = func(view.View) []string { return nil }
+		t.NextPhase = func(view.View) []advice.Note { return nil }
 	}
 	return t
 }

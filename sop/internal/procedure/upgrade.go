@@ -1,7 +1,6 @@
 package procedure
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -61,11 +60,10 @@ func (p Upgrade) Plan(v view.View) (plan.Plan, error) {
 	if err != nil {
 		return plan.Plan{}, err
 	}
-	return step.UnlessDone(plan.Plan{
-		Needs:    p.safeguards(v, to),
-		Reached:  allMembersReachable(),
-		Warnings: p.warnings(v, to),
-		GiveUp:   firstGiveUp(p, v, p.rollbackCommand(v)),
+	pl := plan.Plan{
+		Needs:   p.safeguards(v, to),
+		Reached: allMembersReachable(),
+		GiveUp:  firstGiveUp(p, v, p.rollbackCommand(v)),
 		Stages: slices.Concat(
 			stageIfAny("copy etcd "+p.Version+" to the hosts", p.copyBinaries(v)...),
 			stageIfAny("save a snapshot", step.SnapshotBefore(allRunRelease(p.Version), v)),
@@ -73,7 +71,9 @@ func (p Upgrade) Plan(v view.View) (plan.Plan, error) {
 			p.upgradeMembers(v),
 			stageIfAny("wait for the cluster version", waitForClusterVersion(to.Line(), notDowngrading)),
 		),
-	}, v), nil
+	}
+	plan.Warn(&pl, v, p.warnings(v, to)...)
+	return step.UnlessDone(pl, v), nil
 }
 
 // setDowngradeState returns the stages that set the cluster's downgrade state for the requested direction.
@@ -130,26 +130,23 @@ func upgradeOrder(v view.View) []view.Member {
 const largestTriedData = 2 << 30
 
 // warnings returns the warnings that are printed before the upgrade starts.
-func (p Upgrade) warnings(v view.View, to version.Version) []string {
-	var all []string
+func (p Upgrade) warnings(v view.View, to version.Version) (all []advice.Note) {
 	low, _ := view.ReleaseRange(v)
 	switch {
 	case !p.Down && low.MinorsUpTo(to) > 0 && hasNoWayBack(v):
-		all = append(all, fmt.Sprintf("once the last member runs %s, there is no way back to %s", p.Version, low))
+		all = append(all, advice.Notef("once the last member runs %s, there is no way back to %s", p.Version, low))
 	case !p.Down && low.MinorsUpTo(to) > 0:
-		all = append(all, fmt.Sprintf("once the last member runs %s, the cluster version becomes %s, "+
-			"so the run cannot roll back the last member by itself; "+
-			"after that, the only rollback is:%s",
-			p.Version, to.Line(),
-			plan.CommandLine(v, advice.Downgrade(low.String()))))
+		final := advice.Notef("once the last member runs %s, the cluster version becomes %s, "+
+			"so the run cannot roll back the last member by itself", p.Version, to.Line())
+		all = append(all, final.Advise("; after that, the only rollback is: %s", advice.Downgrade(low.String())))
 	case !p.Down && isDowngrading(v):
-		all = append(all, "a downgrade is in progress and will be cancelled")
+		all = append(all, advice.NewNote("a downgrade is in progress and will be cancelled"))
 	}
 	if size, _ := guard.EstimateCopy(v); size > largestTriedData && low.Line() != to.Line() {
-		all = append(all, "the new etcd is not tried on a copy of the data, which is larger than 2 GiB")
+		all = append(all, advice.NewNote("the new etcd is not tried on a copy of the data, which is larger than 2 GiB"))
 	}
 	if tested := to.NewestTested(); to.Compare(tested) > 0 {
-		all = append(all, fmt.Sprintf("etcdrill was tested with etcd %s, not with %s", tested, to))
+		all = append(all, advice.Notef("etcdrill was tested with etcd %s, not with %s", tested, to))
 	}
 	return all
 }

@@ -213,7 +213,7 @@ func WarnOfSuppliedCerts(pl *plan.Plan, v view.View, h string) {
 		cert, _ := SuppliedCert(p, v) // see CheckSuppliedCerts
 		file := suppliedFile(p, v)
 		if cert == nil && IsOnlyCopy(p, v) {
-			plan.WarnOfFollowUp(pl, fmt.Sprintf("%s is replaced, and kept as %[1]s.supplied-TIME: "+
+			plan.WarnOfFollowUp(pl, v, advice.Notef("%s is replaced, and kept as %[1]s.supplied-TIME: "+
 				"it is not newer than the member's, and adds no name", file))
 		}
 		if cert == nil {
@@ -228,11 +228,11 @@ func WarnOfSuppliedCerts(pl *plan.Plan, v view.View, h string) {
 			changes += fmt.Sprintf("; its issuer is %q, so a client that trusts only %q rejects it",
 				supplied.Issuer.CommonName, current.Issuer.CommonName)
 		}
-		text := fmt.Sprintf("%s was supplied, and is installed on %s in place of a renewed certificate", file, h)
-		if changes == "" {
-			pl.Warnings = append(pl.Warnings, text)
-		} else {
-			plan.WarnOfFollowUp(pl, text+changes)
+		note := advice.NoteOn(h, "%s was supplied, and is installed on %s in place of a renewed certificate%s",
+			file, h, changes)
+		if changes != "" {
+			note = note.As(advice.FollowUp)
 		}
+		plan.Warn(pl, v, note)
 	}
 }

@@ -173,7 +173,7 @@ func vipManagerLogins(v view.View, p health.PostgresView) (r EndpointUpdate) {
 		r.Needs = append(r.Needs, VIPVersionSupported(h, p.Name), VIPConfigValid(h))
 		r.add(view.VIPConf, []string{h}, restartForLogin(v, c, p)...)
 		if ip, _ := vipConfig(v, h); view.HasAddress(v, h, ip) {
-			r.warn(view.VIPConf, h, vipRestartWarning(h, ip))
+			r.warn(view.VIPConf, h, vipRestartWarning(p.Name, h, ip))
 		}
 	}
 	return r

@@ -1,10 +1,10 @@
 package step
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -15,7 +15,7 @@ import (
 func UnlessDone(p plan.Plan, v view.View) plan.Plan {
 	for _, s := range p.Steps() {
 		if s.Until(v) != nil {
-			p.Warnings = append(slices.Clip(p.Warnings), mountWarnings(v, p)...)
+			plan.Warn(&p, v, mountWarnings(v, p)...)
 			savesToStateDir := func(s plan.Step) bool {
 				a, saves := s.Act.(plan.SaveSnapshot)
 				return saves && a.To == ""
@@ -31,8 +31,7 @@ func UnlessDone(p plan.Plan, v view.View) plan.Plan {
 
 // mountWarnings returns warnings about disks that are mounted inside directories that a plan
 // empties. They cannot be unmounted before etcd is stopped, so they do not cause a refusal.
-func mountWarnings(v view.View, p plan.Plan) []string {
-	var all []string
+func mountWarnings(v view.View, p plan.Plan) (all []advice.Note) {
 	for _, s := range p.Steps() {
 		on, ok := s.Act.(plan.On)
 		if !ok {
@@ -47,7 +46,7 @@ func mountWarnings(v view.View, p plan.Plan) []string {
 		}
 		hv, _ := v.Host(on.Host)
 		for _, mount := range hv.Facts.Dirs[dir].Below {
-			all = append(all, fmt.Sprintf("on %s a disk is mounted at %s, so %s cannot be emptied: "+
+			all = append(all, advice.NoteOn(on.Host, "on %s a disk is mounted at %s, so %s cannot be emptied: "+
 				"once etcd is stopped there, "+
 				"run umount %s, then run the same command again", on.Host, mount, dir, mount))
 		}

@@ -1,10 +1,10 @@
 package step
 
 import (
-	"fmt"
 	"path"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -17,7 +17,7 @@ type updatePart struct {
 	kind     view.File
 	hosts    []string
 	steps    []plan.Step
-	warnings []string
+	warnings []advice.Note
 }
 
 // An EndpointUpdate is a complete update of the endpoint lists: its parts in order, and the
@@ -31,8 +31,13 @@ func (r *EndpointUpdate) add(kind view.File, hosts []string, steps ...plan.Step)
 	r.parts = append(r.parts, updatePart{kind: kind, hosts: hosts, steps: steps})
 }
 
-func (r *EndpointUpdate) warn(kind view.File, host string, texts ...string) {
-	r.parts = append(r.parts, updatePart{kind: kind, hosts: []string{host}, warnings: texts})
+func (r *EndpointUpdate) warn(kind view.File, host string, notes ...advice.Note) {
+	r.parts = append(r.parts, updatePart{kind: kind, hosts: []string{host}, warnings: notes})
+}
+
+// warnf adds a warning about the host of a file.
+func (r *EndpointUpdate) warnf(a plan.Refresh, format string, args ...any) {
+	r.warn(a.File, a.Host, advice.NoteOn(a.Host, format, args...))
 }
 
 func (r *EndpointUpdate) merge(o EndpointUpdate) {
@@ -50,8 +55,7 @@ func (r EndpointUpdate) forPostgres(cluster string) EndpointUpdate {
 }
 
 // Warnings returns the warnings of all parts, in order.
-func (r EndpointUpdate) Warnings() []string {
-	var all []string
+func (r EndpointUpdate) Warnings() (all []advice.Note) {
 	for _, p := range r.parts {
 		all = append(all, p.warnings...)
 	}
@@ -164,7 +168,7 @@ func EndpointFileKinds() []string {
 func (r *EndpointUpdate) include(v view.View, a plan.Refresh) bool {
 	switch s, why := plan.ListStatusOf(v, a); s {
 	case plan.ListForeign, plan.ListOverridden:
-		r.warn(a.File, a.Host, fmt.Sprintf("%s on %s is not changed: %v", path.Base(plan.RefreshPath(a)), a.Host, why))
+		r.warnf(a, "%s on %s is not changed: %v", path.Base(plan.RefreshPath(a)), a.Host, why)
 	case plan.ListNotEditable:
 		r.Needs = append(r.Needs, clientFileEditable(a))
 		return plan.IsHiddenError(why)
@@ -177,13 +181,14 @@ func (r *EndpointUpdate) include(v view.View, a plan.Refresh) bool {
 }
 
 // unfollowedSettings names the settings because of which it is not enough to update a Patroni's list.
-func unfollowedSettings(v view.View, a plan.Refresh) (warnings []string) {
+func unfollowedSettings(v view.View, a plan.Refresh) (warnings []advice.Note) {
 	if a.File != view.PatroniConf {
 		return nil
 	}
 	h := view.HostOrZero(v, a.Host)
 	for _, key := range plan.ClientReading(h, plan.RefreshPath(a)).Patroni(h.Facts).Unfollowed {
-		warnings = append(warnings, fmt.Sprintf("Patroni on %s has the setting %s: %s", a.Host, key.Name, key.Consequence))
+		warnings = append(warnings, advice.NoteOn(a.Host, "Patroni on %s has the setting %s: %s",
+			a.Host, key.Name, key.Consequence))
 	}
 	return warnings
 }

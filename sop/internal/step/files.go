@@ -2,13 +2,13 @@ package step
 
 import (
 	"bytes"
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -60,7 +60,7 @@ var absolutePathPattern = regexp.MustCompile(`[=\s"'](/[\w./-]+)`)
 
 // UncreatedFileWarnings warns of the per-host files that a new member's template names for other
 // programs than etcd.
-func UncreatedFileWarnings(v view.View, h string) (warnings []string) {
+func UncreatedFileWarnings(v view.View, h string) (warnings []advice.Note) {
 	in := view.InstallationOn(v, h)
 	for _, f := range in.Template.Files {
 		original, _ := view.InstallationOn(v, in.Template.From).Template.File(f.Path)
@@ -71,7 +71,7 @@ func UncreatedFileWarnings(v view.View, h string) (warnings []string) {
 			}
 			isCreated := slices.Contains([]string{in.Cert, in.Key, in.DataDir}, m[1])
 			if !isCreated && !bytes.Contains(original.Content, []byte(m[1])) {
-				warnings = append(warnings, fmt.Sprintf("%s on %s will name %s, which etcdrill does not create",
+				warnings = append(warnings, advice.NoteOn(h, "%s on %s will name %s, which etcdrill does not create",
 					f.Path, h, m[1]))
 			}
 		}

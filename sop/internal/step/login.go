@@ -92,7 +92,7 @@ func keepsPassword(v view.View, name string) bool {
 }
 
 // NewMemberLoginWarnings is LoginWarnings for SetUpLoginLikeMembers.
-func NewMemberLoginWarnings(v view.View) []string {
+func NewMemberLoginWarnings(v view.View) []advice.Note {
 	if !MembersKeepPassword(v) {
 		return nil
 	}
@@ -100,14 +100,14 @@ func NewMemberLoginWarnings(v view.View) []string {
 }
 
 // LoginWarnings says why SetUpLoginIfEnabled plans nothing although authentication is enabled.
-func LoginWarnings(v view.View) []string {
+func LoginWarnings(v view.View) []advice.Note {
 	if on, _ := view.AuthEnabled(v); !on || view.RootPassword(v) != "" {
 		return nil
 	}
-	return []string{"authentication is enabled and root's password is not known, so " + config.PassPath +
-		" is not written; to write it later, " +
-		guard.CredentialsHint(v) + ", and run" +
-		plan.CommandLine(v, installClientEnv())}
+	unwritten := advice.Notef("authentication is enabled and root's password is not known, so %s is not written",
+		config.PassPath)
+	return []advice.Note{unwritten.Advise("; to write it later, "+guard.CredentialsHint(v)).
+		Advise(", and run %s", installClientEnv())}
 }
 
 // hasPassword holds when etcd.pass on a host has root's password. Only its checksum is
@@ -173,9 +173,9 @@ func HostsWithOtherPassword(v view.View, names []string) []string {
 }
 
 // PasswordWarnings warns of each etcd.pass that has another password.
-func PasswordWarnings(v view.View, names []string) (warnings []string) {
+func PasswordWarnings(v view.View, names []string) (warnings []advice.Note) {
 	for _, name := range HostsWithOtherPassword(v, names) {
-		warnings = append(warnings, fmt.Sprintf("%s on %s has a different password than the one given for "+
+		warnings = append(warnings, advice.NoteOn(name, "%s on %s has a different password than the one given for "+
 			"root, and is overwritten",
 			config.PassPath, name))
 	}

@@ -94,10 +94,10 @@ func hasRecordedData(r member.Rollout, dir, part host.Dir) bool {
 }
 
 // UnknownEndWarnings name the ends of a move that are left alone.
-func UnknownEndWarnings(v view.View, h string) (all []string) {
+func UnknownEndWarnings(v view.View, h string) (all []advice.Note) {
 	_, unknown := OtherEnds(v, h)
 	for _, dir := range unknown {
-		all = append(all, fmt.Sprintf("%s on %s is left as it is: it took part in a move of the member's data, "+
+		all = append(all, advice.NoteOn(h, "%s on %s is left as it is: it took part in a move of the member's data, "+
 			"but its files are not known to be this member's", dir, h))
 	}
 	return all

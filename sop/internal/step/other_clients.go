@@ -34,15 +34,15 @@ func otherClientsUpdate(v view.View, c plan.EndpointChange) (r EndpointUpdate) {
 			}
 			switch s, _ := plan.ListStatusOf(v, a); {
 			case s == plan.ListAbsent && view.RunsClient(h, client):
-				r.warn(a.File, h.Name, fmt.Sprintf("%s runs on %s, but %s does not exist there; "+
+				r.warnf(a, "%s runs on %s, but %s does not exist there; "+
 					"if it uses this cluster, name its file in etcd_client_files",
-					client.Kind, h.Name, client.Path))
+					client.Kind, h.Name, client.Path)
 			case s == plan.ListAbsent:
-				r.warn(a.File, h.Name, fmt.Sprintf("%s in etcd_client_files does not exist on %s", client.Path, h.Name))
+				r.warnf(a, "%s in etcd_client_files does not exist on %s", client.Path, h.Name)
 			case s == plan.ListEditable && client.Kind != clients.Patroni && guard.EndpointsCurrent(a)(v) != nil:
-				r.warn(a.File, h.Name, fmt.Sprintf("%s on %s is updated, "+
+				r.warnf(a, "%s on %s is updated, "+
 					"but the program that reads it is not restarted; restart it afterwards",
-					client.Path, h.Name))
+					client.Path, h.Name)
 			}
 		}
 	}
@@ -139,14 +139,14 @@ func overrideHint(o plan.EndpointOverride, v view.View, a plan.Refresh) string {
 
 // DescribeOverrides describes every client of this cluster that uses an override instead of the file
 // that etcdrill updates.
-func DescribeOverrides(v view.View) (all []string) {
+func DescribeOverrides(v view.View) (all []advice.Note) {
 	for _, a := range plan.FoundClientFiles(v.Hosts...) {
 		if s, why := plan.ListStatusOf(v, a); s == plan.ListOverridden {
 			text := fmt.Sprintf("endpoint list: %s is not changed: %v", plan.RefreshPath(a), why)
 			if o, _ := plan.FindOverride(view.HostOrZero(v, a.Host), plan.RefreshPath(a)); !config.SameEndpoints(o.Endpoints, plan.WantedEndpoints(a, v)) {
 				text += "; " + overrideHint(o, v, a)
 			}
-			all = append(all, text)
+			all = append(all, advice.Note{Host: a.Host, Details: text})
 		}
 	}
 	return all

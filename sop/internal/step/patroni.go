@@ -33,7 +33,7 @@ const RecheckWindow = 5 * time.Minute
 
 // unlistedInstances warns about the instances of a PostgreSQL cluster that Patroni reports on
 // hosts that etcdrill does not know.
-func unlistedInstances(v view.View, p health.PostgresView) (warnings []string) {
+func unlistedInstances(v view.View, p health.PostgresView) (warnings []advice.Note) {
 	h := view.HostOrZero(v, p.Hosts[0])
 	if view.IsPigstyPostgres(v, h.Name) || !plan.UsesCluster(v, plan.EndpointChange{}.RefreshFor(h.Name, view.PatroniClient(h))) {
 		return nil
@@ -41,7 +41,7 @@ func unlistedInstances(v view.View, p health.PostgresView) (warnings []string) {
 	c, _ := dcs.ParseCluster(h.Facts.HTTP[view.PatroniRESTURL(v, h, "cluster")].Body) // no answer lists no instance
 	for _, m := range c.Members {
 		if !slices.ContainsFunc(p.Hosts, func(name string) bool { return name == m.Host || PatroniInstanceName(v, name) == m.Name }) {
-			warnings = append(warnings, fmt.Sprintf("Patroni of %s also runs on %s, "+
+			warnings = append(warnings, advice.NoteOn(m.Host, "Patroni of %s also runs on %s, "+
 				"where its endpoint list is not updated; add that host to the group patroni in the inventory",
 				p.Name, m.Host))
 		}
@@ -221,7 +221,7 @@ func PostgresHealthy(p health.PostgresView) plan.Safeguard {
 // reloadWarnings returns a warning about what a reload would activate besides etcdrill's edit, as far
 // as that can be known. It returns nil if no difference is known, if a reload is already pending,
 // or if the file has not changed since etcdrill last reloaded Patroni.
-func reloadWarnings(v view.View, name string) []string {
+func reloadWarnings(v view.View, name string) []advice.Note {
 	h := view.HostOrZero(v, name)
 	content := h.Facts.Files[view.PatroniClient(h).Path].Content
 	sum := sha256.Sum256(content)
@@ -254,8 +254,8 @@ func reloadWarnings(v view.View, name string) []string {
 	if len(seen) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("reloading Patroni on %s also activates the other changes in %s. Known differences: %s",
-		name, view.PatroniClient(h).Path, strings.Join(seen, "; "))}
+	return []advice.Note{advice.NoteOn(name, "reloading Patroni on %s also activates the other changes in %s. "+
+		"Known differences: %s", name, view.PatroniClient(h).Path, strings.Join(seen, "; "))}
 }
 
 // PatroniInstanceName returns the name of the instance on a host, for messages.

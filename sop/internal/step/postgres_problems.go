@@ -109,12 +109,12 @@ func UnrecordedStops(pl plan.Plan, v view.View) (all []PostgresProblem) {
 }
 
 // KeptSlotWarnings name the replication slots that a recovery has added to ignore_slots in a configuration.
-func KeptSlotWarnings(v view.View, scope string, primary recovery.Instance, config string) (warnings []string) {
+func KeptSlotWarnings(scope string, primary recovery.Instance, config string) (warnings []advice.Note) {
 	for _, slot := range recovery.KeptSlots(config) {
 		drop := advice.RunOnHost(primary.Host, shell.Join(slot.DropCommand(primary.Config)...))
-		warnings = append(warnings, fmt.Sprintf("the replication slot %s of %s is kept in ignore_slots, because its "+
-			"owner is not known. It holds WAL until it is used or dropped. To drop it, run%s",
-			slot.Name, scope, plan.CommandLine(v, drop)))
+		kept := advice.Notef("the replication slot %s of %s is kept in ignore_slots, because its owner is not known. "+
+			"It holds WAL until it is used or dropped", slot.Name, scope)
+		warnings = append(warnings, kept.In(scope).Advise(". To drop it, run %s", drop))
 	}
 	return warnings
 }

@@ -307,7 +307,7 @@ func restartVIPManagers(v view.View, p health.PostgresView, founded time.Time, h
 				Longer:   VIPTimeout,
 			}, fact.OtherHosts(p.Hosts...)))
 		if ip, _ := vipConfig(v, h); view.HasAddress(v, h, ip) {
-			r.warn(view.VIPConf, h, vipRestartWarning(h, ip))
+			r.warn(view.VIPConf, h, vipRestartWarning(p.Name, h, ip))
 		}
 	}
 	return r

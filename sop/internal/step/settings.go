@@ -188,8 +188,8 @@ func SettingsEditable(name string) plan.Safeguard {
 }
 
 // SettingsNotes says what a plan changes, so that a run prints and records it.
-func SettingsNotes(v view.View, hosts []string, restarts bool) []string {
-	var texts, notes []string
+func SettingsNotes(v view.View, hosts []string, restarts bool) (notes []advice.Note) {
+	var texts []string
 	on := map[string][]string{}
 	for _, name := range hosts {
 		_, changes, _ := plan.PendingSettingChanges(v, name)
@@ -200,18 +200,18 @@ func SettingsNotes(v view.View, hosts []string, restarts bool) []string {
 		}
 	}
 	for _, text := range texts {
-		notes = append(notes, text+" on "+strings.Join(on[text], ", "))
+		notes = append(notes, advice.Notef("%s on %s", text, strings.Join(on[text], ", ")))
 	}
 	if len(notes) > 0 && !restarts {
-		notes = append(notes, "etcd reads its settings only when it starts; to roll them out:"+
-			plan.CommandLine(v, advice.Restart()))
+		notes = append(notes, advice.NewNote("etcd reads its settings only when it starts").
+			Advise("; to roll them out: %s", advice.Restart()))
 	}
 	return notes
 }
 
 // SlowElectionWarnings names the hosts whose election timeout in the inventory is too long for Patroni.
 // An election takes up to twice that timeout.
-func SlowElectionWarnings(v view.View, hosts []string) (warnings []string) {
+func SlowElectionWarnings(v view.View, hosts []string) (warnings []advice.Note) {
 	const retryTimeout = 10000 // Patroni's default, in milliseconds
 	if len(v.Wanted.Postgres) == 0 {
 		return nil
@@ -219,7 +219,8 @@ func SlowElectionWarnings(v view.View, hosts []string) (warnings []string) {
 	for _, name := range hosts {
 		timeout := plan.NumericSetting(plan.OwnSettings(v, name), plan.ElectionSetting)
 		if 2*timeout > retryTimeout {
-			warnings = append(warnings, fmt.Sprintf("an election that needs the member on %s can take %d ms or more; "+
+			warnings = append(warnings, advice.NoteOn(name, "an election that needs the member on %s can take "+
+				"%d ms or more; "+
 				"without failsafe mode, Patroni demotes the primary if that outlasts its retry_timeout (10 s by default)",
 				name, timeout))
 		}

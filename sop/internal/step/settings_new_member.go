@@ -43,7 +43,7 @@ func InventoryFitsNewMember(name string) plan.Safeguard {
 
 // PendingSettingWarnings names the inventory's settings that a new member does not get, because they must be
 // equal on all members, and the running members do not have them yet.
-func PendingSettingWarnings(v view.View, name string) []string {
+func PendingSettingWarnings(v view.View, name string) []advice.Note {
 	joining := plan.JoiningSettings(v, name)
 	wanted, _ := plan.WantedSettings(v, name) // inventory-settings reports the error
 	var keys []string
@@ -53,8 +53,9 @@ func PendingSettingWarnings(v view.View, name string) []string {
 	if len(keys) == 0 || len(joining.Unknown) > 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("the members do not have the inventory's %s yet, and a new member gets their "+
-		"settings; to change all members afterwards:%s", strings.Join(keys, ", "), plan.CommandLine(v, RollOutSettings(v)))}
+	pending := advice.Notef("the members do not have the inventory's %s yet, and a new member gets their settings",
+		strings.Join(keys, ", "))
+	return []advice.Note{pending.Advise("; to change all members afterwards: %s", RollOutSettings(v))}
 }
 
 func acceptsSettings(name string, of func(view.View) plan.CarriedSettings) plan.Safeguard {

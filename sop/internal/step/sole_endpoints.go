@@ -1,17 +1,17 @@
 package step
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // ClientsLeftWithoutMember warns of each known client that lists no running member but those on some hosts.
-func ClientsLeftWithoutMember(v view.View, stopped []string) (warnings []string) {
+func ClientsLeftWithoutMember(v view.View, stopped []string) (warnings []advice.Note) {
 	for _, h := range v.Hosts {
 		for _, c := range view.HostExtrasOf(&h).FoundClients {
 			endpoints := plan.ClientEndpoints(h, c)
@@ -25,7 +25,7 @@ func ClientsLeftWithoutMember(v view.View, stopped []string) (warnings []string)
 			if len(listed) == 0 || slices.ContainsFunc(listed, keepsRunning) {
 				continue
 			}
-			warnings = append(warnings, fmt.Sprintf("%s on %s lists no running member other than %s: %s",
+			warnings = append(warnings, advice.NoteOn(h.Name, "%s on %s lists no running member other than %s: %s",
 				c.Path, h.Name, strings.Join(listed, ", "), effectOfLosingEndpoints(h, c)))
 		}
 	}

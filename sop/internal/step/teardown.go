@@ -18,9 +18,8 @@ import (
 // TeardownPlan returns a plan that takes the whole cluster down, without its stages. If
 // authentication is enabled, the backup needs credentials, which auth checks.
 func TeardownPlan(v view.View, auth plan.Safeguard) plan.Plan {
-	return plan.Plan{
+	pl := plan.Plan{
 		NoCluster: true,
-		Warnings:  append(view.LayoutWarnings(v), guard.UnrelatedDirWarnings(v, guard.ReachableHostNames(v)...)...),
 		Reached:   []plan.Safeguard{guard.AllHostsReachable()},
 		Needs: []plan.Safeguard{
 			guard.InventoryValid(),
@@ -34,6 +33,9 @@ func TeardownPlan(v view.View, auth plan.Safeguard) plan.Plan {
 			guard.NoAbsentPeers(),
 		},
 	}
+	plan.Warn(&pl, v, view.LayoutWarnings(v)...)
+	plan.Warn(&pl, v, guard.UnrelatedDirWarnings(v, guard.ReachableHostNames(v)...)...)
+	return pl
 }
 
 // ForgetCluster deletes the recorded cluster ID, so that another cluster can replace this one

@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
@@ -159,29 +160,20 @@ func vipUpdate(v view.View, c plan.EndpointChange, p health.PostgresView) (r End
 		r.Needs = append(r.Needs, VIPVersionSupported(h, p.Name), PostgresHealthy(p))
 		r.add(view.VIPConf, []string{h}, vipRestartSteps(v, a, p, c.RestartVIPManagers)...)
 		if ip, _ := vipConfig(v, h); view.HasAddress(v, h, ip) {
-			r.warn(view.VIPConf, h, vipRestartWarning(h, ip))
+			r.warn(view.VIPConf, h, vipRestartWarning(p.Name, h, ip))
 		}
 		if vipEndpointsGuessed(v, h) {
-			r.warn(view.VIPConf, h, fmt.Sprintf("%s on %s was changed outside etcdrill after vip-manager started: "+
-				"the restart activates those changes too", plan.RefreshPath(a), h))
+			r.warnf(a, "%s on %s was changed outside etcdrill after vip-manager started: "+
+				"the restart activates those changes too", plan.RefreshPath(a), h)
 		}
 	}
 	return r
 }
 
-func vipRestartWarning(name, ip string) string {
-	return fmt.Sprintf("vip-manager on %s is restarted: the VIP %s is down until vip-manager has reconnected to etcd", name, ip)
-}
-
-// MarkVIPRestarts marks the warnings about the restarts of vip-manager in a plan as routine.
-func MarkVIPRestarts(pl *plan.Plan, v view.View) {
+func vipRestartWarning(cluster, name, ip string) advice.Note {
 	const summary = "vip-manager is restarted, and the VIP is down until it has reconnected to etcd"
-	for _, s := range pl.Steps() {
-		if s.ID == plan.StepRestartVIPManager {
-			ip, _ := vipConfig(v, s.Host)
-			plan.MarkRoutine(pl, plan.StepExtrasOf(&s).PostgresCluster, summary, vipRestartWarning(s.Host, ip))
-		}
-	}
+	const format = "vip-manager on %s is restarted: the VIP %s is down until vip-manager has reconnected to etcd"
+	return advice.NoteOn(name, format, name, ip).In(cluster).Routine(summary)
 }
 
 // lastVIPEdit returns etcdrill's last edit of vip-manager's file on a host, or the zero value.

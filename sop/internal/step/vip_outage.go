@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/internal/version"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -31,7 +32,7 @@ func VIPsThatNeedQuorum(v view.View) (all []ManagedVIP) {
 }
 
 // VIPOutageWarnings says which VIPs a loss of the quorum can take down.
-func VIPOutageWarnings(v view.View) []string {
+func VIPOutageWarnings(v view.View) []advice.Note {
 	var clusters []string
 	for _, vip := range VIPsThatNeedQuorum(v) {
 		clusters = textfmt.AppendNew(clusters, vip.Cluster)
@@ -39,8 +40,8 @@ func VIPOutageWarnings(v view.View) []string {
 	if len(clusters) == 0 {
 		return nil
 	}
-	return []string{"the VIP of " + strings.Join(clusters, ", ") + " can go down until etcd serves again, even if " +
-		"the primary runs: vip-manager 5 and newer, and before 2.3, removes it when a member reports that it has no leader"}
+	return advice.NewNotes("the VIP of " + strings.Join(clusters, ", ") + " can go down until etcd serves again, even if " +
+		"the primary runs: vip-manager 5 and newer, and before 2.3, removes it when a member reports that it has no leader")
 }
 
 // vipManagerVersion returns what the program reports, and its path.

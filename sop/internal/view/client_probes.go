@@ -26,14 +26,14 @@ type ClientProbe struct {
 	Endpoint   string // URL, as the client uses it
 	MemberHost string // empty if the endpoint is no member's, such as that of a proxy
 
-	Outcome           probe.Outcome
-	Reason            string // empty if accepted
-	Stage             probe.Stage
-	Link              probe.Link
-	Denied, KeyDenied bool // see probe.Result, also for the following
-	Further           []probe.Failure
-	Origin            probe.Origin
-	Files             probe.TLSFiles
+	Outcome                      probe.Outcome
+	Reason                       string // empty if accepted
+	Stage                        probe.Stage
+	Link                         probe.Link
+	Denied, KeyDenied, NeedsRoot bool // see probe.Result, also for the following
+	Further                      []probe.Failure
+	Origin                       probe.Origin
+	Files                        probe.TLSFiles
 }
 
 // Failures returns all reasons for a rejection.

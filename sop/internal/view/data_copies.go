@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/copies"
 	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
 )
@@ -212,7 +213,7 @@ type CopySurvey struct {
 	LastSeen    copies.Copy
 	HiddenPeers []HiddenPeer
 	Successors  []Successor // see MoveOf
-	Unchecked   []string
+	Unchecked   []advice.Note
 	Restarts    map[string]RestartCheck // by host; see observe.Observer.CheckRestarts
 	Writes      map[string]WritesCheck  // by host; see observe.Observer.CheckWrites
 	BrokenLinks []PeerLink              // see engine.probeLinks

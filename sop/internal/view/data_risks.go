@@ -6,6 +6,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/copies"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
@@ -142,7 +143,7 @@ type RestartCheck struct {
 	Fault         StartFault
 	SettingsError string          // describes the Fault, with etcd's own reason
 	Settings      settings.Values // those that were tried
-	Unchecked     []string
+	Unchecked     []advice.Note
 }
 
 // RejectsSettings reports whether it is the member's settings that keep it from starting.

@@ -196,13 +196,25 @@ func RefusingHosts(v View) []MemberState {
 
 // UnreachableFormerHosts describes the former hosts that cannot be reached. They do not stop a
 // procedure, because a removed member's host is often gone for good.
-func UnreachableFormerHosts(v View) (all []string) {
+func UnreachableFormerHosts(v View) (all []advice.Note) {
 	for _, c := range FormerHosts(v) {
 		if !HostOrZero(v, c.Name).Reachable() && CurrentHost(v, c.Name) == c.Name {
-			all = append(all, fmt.Sprintf("%s has left the inventory and cannot be reached, so the endpoint lists of its clients are not updated; "+
-				"delete %s if it is permanently gone, or when it is back, run%s",
-				c.Name, c.RecordPath, callLine(v, advice.ReloadConfig())))
+			all = append(all, advice.NoteOn(c.Name, "%s has left the inventory and cannot be reached, "+
+				"so the endpoint lists of its clients are not updated", c.Name).
+				Advise("; delete "+c.RecordPath+" if it is permanently gone").
+				Advise(", or when it is back, run %s", advice.ReloadConfig()))
 		}
 	}
 	return all
+}
+
+// HostNames lists the hosts that were observed, and those of the members.
+func HostNames(v View) (names []string) {
+	for _, h := range v.Hosts {
+		names = append(names, h.Name)
+	}
+	for _, m := range v.Members {
+		names = append(names, v.HostOf(m))
+	}
+	return names
 }

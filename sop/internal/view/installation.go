@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/varname"
@@ -242,11 +243,12 @@ func LayoutConflicts(v View) (all []layoutConflict) {
 }
 
 // LayoutWarnings are the contradictions for a plan, once for each variable.
-func LayoutWarnings(v View) (all []string) {
+func LayoutWarnings(v View) (all []advice.Note) {
 	seen := map[string]bool{}
 	for _, c := range LayoutConflicts(v) {
 		if !seen[c.Variable] {
-			all, seen[c.Variable] = append(all, c.String()+"; "+c.Variable+" applies only to new hosts and new clusters"), true
+			seen[c.Variable] = true
+			all = append(all, advice.NoteOn(c.Host, "%s; %s applies only to new hosts and new clusters", c, c.Variable))
 		}
 	}
 	return all

@@ -155,12 +155,13 @@ func undoneOnEachHost(v View, undoneOn func(installer, View, inventory.Host) []U
 	return all
 }
 
-// WithFix returns the Text, followed by the Fix if there is one.
-func (u UndoneValue) WithFix() advice.Text {
+// Note returns the Text, with the Fix as its advice.
+func (u UndoneValue) Note() advice.Note {
+	note := advice.Note{Host: u.Host, Details: u.Text}
 	if u.Fix.IsEmpty() {
-		return advice.Say(u.Text)
+		return note
 	}
-	return advice.Say(u.Text + "; ").Join(u.Fix)
+	return note.Advise("; ").WithAdvice(u.Fix)
 }
 
 func (i installer) undoneOn(v View, h inventory.Host) (all []UndoneValue) {

@@ -50,18 +50,14 @@ func IsCause(d sop.Diagnosis) bool {
 		return true
 	}
 	if isSymptom(d) {
-		return !hasUnknownCause(d)
+		return !d.CauseUnknown
 	}
 	return breaksMember(d) || strings.HasPrefix(d.ID, "data-")
 }
 
-func hasUnknownCause(d sop.Diagnosis) bool {
-	return strings.HasPrefix(d.Cause, "The cause is not known")
-}
-
 // isClue reports whether status does not know the cause of a failure, and has evidence such as a line of a log.
 func isClue(d sop.Diagnosis) bool {
-	return hasUnknownCause(d) && len(d.Evidence) > 0 && d.Severity != sop.SeverityWarning
+	return d.CauseUnknown && len(d.Evidence) > 0 && d.Severity != sop.SeverityWarning
 }
 
 // Lasts reports whether a member stays unhealthy until somebody acts.
@@ -102,7 +98,7 @@ func CauseText(d sop.Diagnosis) string {
 
 func withEvidence(d sop.Diagnosis) string {
 	lines := []string{DiagnosisText(d)}
-	if isSymptom(d) && !hasUnknownCause(d) && d.Cause != "" {
+	if isSymptom(d) && !d.CauseUnknown && d.Cause != "" {
 		lines = append(lines, d.Cause)
 	}
 	return sop.Plain(strings.Join(append(lines, d.Evidence...), "\n"), true)

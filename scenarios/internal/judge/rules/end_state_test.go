@@ -23,7 +23,7 @@ func TestRestartFailureNamesTheMembersOwnDiagnosis(t *testing.T) {
 	require.Equal(t, "A has no key [tls-file-missing]\nopen server-new.key: no such file", CauseOn("A", found))
 	require.Equal(t, "B has no key [tls-file-missing]", CauseOn("C", found), "another member's fault can keep it out")
 
-	cutOff := sop.Diagnosis{ID: "member-partitioned", Host: "B", Message: "no such host", Cause: "The cause is not known."}
+	cutOff := sop.Diagnosis{ID: "member-partitioned", Host: "B", Message: "no such host", Cause: "The cause is not known.", CauseUnknown: true}
 	require.Empty(t, CauseOn("A", []sop.Diagnosis{cutOff}))
 	cutOff.Evidence = []string{"a line of its log"}
 	require.Empty(t, CauseOn("A", []sop.Diagnosis{cutOff}))

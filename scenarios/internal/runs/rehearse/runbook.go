@@ -3,6 +3,7 @@ package rehearse
 import (
 	"context"
 	"crypto/rand"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -29,7 +30,8 @@ func runbookSetup() twinSetup {
 			return nil
 		},
 		adjust: func(rh *rehearsal, ex *execute.Executor, main *execute.Invocation) []execute.Step {
-			env := map[string]string{targetinfo.EnvRehearsal: "1"}
+			answers, _ := json.Marshal(rh.twinData().Answers) // a map of strings to bools always has a JSON form
+			env := map[string]string{targetinfo.EnvRehearsal: string(answers)}
 			maps.Copy(env, ex.Env)
 			ex.Env = env
 			if rh.production == nil || !rh.Serves() {

@@ -109,7 +109,11 @@ func (r *yamlReader) mapping(n *yaml.Node, keys yamlKeys) {
 		case read == nil:
 			r.fail(key, "unknown key %q; %s", key.Value, wording.Suggest(key.Value, names))
 		case lines[key.Value] > 0:
-			r.fail(key, "%s is already set in line %d", key.Value, lines[key.Value])
+			var hint string
+			if key.Value == "name" {
+				hint = "; to begin another scenario, put a line with --- before it"
+			}
+			r.fail(key, "%s is already set in line %d%s", key.Value, lines[key.Value], hint)
 		case value.Tag != "!!null":
 			read(value)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/status/diagnose"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
 	"github.com/etcdrill/etcdrill/sop/testdata/incident"
 )
 
@@ -66,7 +67,7 @@ func TestOracleAllowsOnlyTheAnnouncedLoss(t *testing.T) {
 		}
 		for _, h := range []string{only, other} {
 			var warned plan.Plan
-			plan.WarnOfLoss(&warned, h, "writes")
+			plan.Warn(&warned, view.View{}, advice.NoteOn(h, "this loses writes").As(advice.Loss))
 			require.Equal(s.T, h == only, allows(warned), h)
 			require.Equal(s.T, h == only, allows(plan.Plan{}, plan.Consent{Shown: []string{"the data on " + h}}), h)
 		}

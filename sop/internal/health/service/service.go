@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/servicelog"
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 )
 
 // A Service is one program on one host.
@@ -140,14 +141,19 @@ func (s Service) Quotes() (all []Quote) {
 	return all
 }
 
+// FailsToReadWALAt reports whether PostgreSQL keeps logging an invalid record at a position of its WAL.
+func (s Service) FailsToReadWALAt(position uint64) bool {
+	return slices.ContainsFunc(s.state.Logs, func(log host.Log) bool { return servicelog.RejectsRecordAt(log.Text, position) })
+}
+
 // LastLines describes the last message of each log, for a service that fails and logs no error.
-func (s Service) LastLines() (lines []string) {
+func (s Service) LastLines() (seen []advice.Note) {
 	for _, log := range s.state.Logs {
 		if q := s.quote(log, servicelog.Last); q.Text != "" && !s.isLaterLog(log) {
-			lines = append(lines, fmt.Sprintf("%s has last logged (%s): %s", s, q.Source, q))
+			seen = append(seen, advice.NoteOn(s.Host, "%s has last logged (%s): %s", s, q.Source, q).As(advice.Seen))
 		}
 	}
-	return lines
+	return seen
 }
 
 func (s Service) isLaterLog(log host.Log) bool {
@@ -192,20 +198,21 @@ func (s Service) mask(text string) string {
 	return servicelog.Mask(text, servicelog.SecretsIn(s.Configuration)...)
 }
 
-const quoteMark = " has logged ("
-
-// IsQuote reports whether a line of Evidence is one of the Quotes.
-func IsQuote(line string) bool { return strings.Contains(line, quoteMark) }
-
 // Evidence returns what was seen: the symptoms, and then the quotes.
-func (s Service) Evidence() (lines []string) {
+func (s Service) Evidence() (seen []advice.Note) {
 	for _, symptom := range s.Symptoms() {
-		lines = append(lines, symptom.Seen)
+		seen = append(seen, advice.SeenOn(s.Host, symptom.Seen)...)
 	}
 	for _, q := range s.Quotes() {
-		lines = append(lines, fmt.Sprintf("%s%s%s): %s", s, quoteMark, q.Source, q))
+		seen = append(seen, advice.Note{
+			Kind:    advice.Quote,
+			Host:    s.Host,
+			Details: fmt.Sprintf("%s has logged (%s): %s", s, q.Source, q),
+			Quoted:  q.String(),
+			Brief:   fmt.Sprintf("%s has logged that error (%s)", s, q.Source),
+		})
 	}
-	return lines
+	return seen
 }
 
 // Cause returns the first symptom that explains the failure, or the zero Symptom.

@@ -25,6 +25,8 @@ type Report struct {
 	Replication string
 	// Replayed is how far a replica has replayed its WAL.
 	Replayed pgdata.LSN
+	// Received is how far it has received WAL by streaming since its start; zero if it has received none.
+	Received pgdata.LSN
 	Restart  ScheduledRestart
 }
 
@@ -125,6 +127,7 @@ func ParseReport(body []byte) (Report, error) {
 	if json.Unmarshal(page.Log, &log) == nil {
 		r.Written = max(log.Location, log.Received, log.Replayed)
 		r.Replayed = pgdata.LSN(max(log.Replayed, 0))
+		r.Received = pgdata.LSN(max(log.Received, 0))
 	}
 	return r, nil
 }

@@ -1,6 +1,7 @@
 package probe
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -37,10 +38,10 @@ func (p *Prober) try(ctx context.Context, from clientHost, r Request, files map[
 	}
 	config, unknown, err := p.tlsConfig(r, files)
 	if err != nil {
-		return Result{Outcome: NotChecked, Reason: err.Error()}, false
+		return notChecked(err), false
 	}
 	if r.Anonymous = r.Anonymous || unknown != nil; r.Anonymous && r.API == GRPC && !r.ThroughProxy {
-		return Result{Outcome: NotChecked, Reason: reasonOf(unknown)}, false // an observation already uses gRPC with that certificate
+		return notChecked(cmp.Or(unknown, ErrNeedsRoot)), false // an observation already uses gRPC with that certificate
 	}
 	first := p.attempt(ctx, from, r, config)
 	if failed := first.errors(); len(failed) > 0 {

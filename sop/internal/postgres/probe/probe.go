@@ -88,6 +88,8 @@ type Result struct {
 	Denied  bool // the member rejects the login, or its absence
 	// KeyDenied is set if the Opener may not read one of the TLS files. The client's open connections still work.
 	KeyDenied bool
+	// NeedsRoot is set if the request was not checked because only root can read the client's files.
+	NeedsRoot bool
 	// Further has the failures that would come next, once this one is repaired.
 	Further []Failure
 	Origin  Origin
@@ -172,7 +174,7 @@ func (p *Prober) Run(ctx context.Context, h host.Host, requests []Request) []Res
 		case !forwards || r.API == TCP:
 			results[i], silent[i] = Result{Outcome: Unreachable, Reason: "no request was sent"}, true
 		case err != nil:
-			results[i] = Result{Outcome: NotChecked, Reason: err.Error()}
+			results[i] = notChecked(err)
 		case denials[i] != "":
 			results[i] = Result{Outcome: Rejected, Reason: denials[i], Stage: StageFiles, Link: LinkFails, KeyDenied: true}
 		default:
@@ -208,7 +210,7 @@ func (p *Prober) explainSilence(ctx context.Context, h host.Host, requests []Req
 		switch problem := facts.Dials[r.Address()]; {
 		case !silent[i]:
 		case err != nil:
-			results[i] = Result{Outcome: NotChecked, Reason: err.Error()}
+			results[i] = notChecked(err)
 		case problem != "":
 			results[i] = Result{Outcome: Unreachable, Reason: problem, Stage: StageConnection, Link: LinkFails}
 		case handshake >= 0 && handshake < len(facts.Handshakes) && facts.Handshakes[handshake] != "":

@@ -171,7 +171,7 @@ func TestProbesOfRealMembers(t *testing.T) {
 		"in a container":      {open, func(r *request) { r.CA, r.Cert, r.Key = "/c/ca", "/c/cert", "/c/key" }, notChecked, notChecked, "was not found"},
 		"no root":             {withAuth, hiddenKey, notChecked, notChecked, "the HTTP gateway answers"},
 		"no root, no gateway": {noGateway, hiddenKey, rejected, notChecked, "does not serve"},
-		"no root, own name":   {withCertAuth, hiddenKey, notChecked, notChecked, probe.NeedsRoot},
+		"no root, own name":   {withCertAuth, hiddenKey, notChecked, notChecked, probe.ErrNeedsRoot.Error()},
 		"nothing listens":     {"https://" + freeAddress(t), nil, unreachable, unreachable, "refused"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -1,6 +1,7 @@
 package probe
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -112,27 +113,25 @@ func anonymousResult(r Request, err error, result Result, unknown error) Result 
 	if result.Outcome == Unreachable || fromHTTP && response.affectsAllClients() {
 		return result
 	}
-	reason := reasonOf(unknown)
+	result = notChecked(cmp.Or(unknown, ErrNeedsRoot))
 	if err == nil || deniesAccess(err) {
-		reason += fmt.Sprintf("; the %s answers etcdrill's own request", r.API)
+		result.Reason += fmt.Sprintf("; the %s answers etcdrill's own request", r.API)
 	}
-	return Result{Outcome: NotChecked, Reason: reason}
+	return result
 }
 
-// Obstacle returns the file or directory that the reason of a result with KeyDenied begins with.
+// Obstacle returns the file or directory that the reason of a result with KeyDenied begins with. That reason is
+// what stat has printed on the host, in the format that sop/host/ssh/trial.sh gives it.
 func Obstacle(reason string) string {
 	name, _, _ := strings.Cut(reason, " has the owner ")
 	return name
 }
 
-// NeedsRoot begins the reason of a result that root privileges would improve.
-const NeedsRoot = "only root can read the client's certificate or login"
+// ErrNeedsRoot is the reason of a result that root privileges would improve.
+var ErrNeedsRoot = errors.New("only root can read the client's certificate or login")
 
-func reasonOf(unknown error) string {
-	if unknown == nil {
-		return NeedsRoot
-	}
-	return unknown.Error()
+func notChecked(why error) Result {
+	return Result{Outcome: NotChecked, Reason: why.Error(), NeedsRoot: errors.Is(why, ErrNeedsRoot)}
 }
 
 func appendOnce(list []string, s string) []string {

@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
-	"errors"
 	"fmt"
 	"net"
 	"path"
@@ -132,7 +131,7 @@ func (p *Prober) tlsConfig(r Request, files map[string]host.File) (config *tls.C
 		own, err := p.Own()
 		switch {
 		case err != nil && anonymous:
-			return nil, nil, errors.New(reasonOf(unknown))
+			return nil, nil, cmp.Or(unknown, ErrNeedsRoot)
 		case anonymous:
 			config = own.Clone()
 		case err == nil: // the host's system CAs are unknown, and a password goes only to a verified member
@@ -150,7 +149,7 @@ func clientConfig(r Request, files map[string]host.File) (*tls.Config, error) {
 		switch f := files[name]; {
 		case name == "":
 		case strings.Contains(strings.ToLower(f.Problem), "permission denied"):
-			return nil, errors.New(NeedsRoot)
+			return nil, ErrNeedsRoot
 		case f.Problem != "":
 			return nil, fmt.Errorf("%s cannot be read: %s", name, f.Problem)
 		case !f.Exists: // the client may run in a container, or in another directory

@@ -230,7 +230,7 @@ func TestRowThatNoRuleExplainsIsAFinding(t *testing.T) {
 		v := g.Examine()
 		found := diagnose.UnexplainedMembers(v, nil)
 		require.Len(t, found, 1)
-		require.Contains(t, found[0].Evidence[0], "etcd on "+fake.Hosts[1]+": process: etcd.service is inactive")
+		require.Contains(t, found[0].Evidence[0].Details, "etcd on "+fake.Hosts[1]+": process: etcd.service is inactive")
 		require.NotContains(t, dueIDs(v), "member-inconsistent", "another rule explains it")
 	})
 }

@@ -238,11 +238,11 @@ func (s siteClients) explainByUnloadedFile(f *advice.Finding, c siteClient) bool
 	unloaded := c.Kind.Title() + " has not loaded " + file + ", which has changed since its start."
 	switch isCorrection := !c.row.Answer.IsPresent() || changedAt.After(c.row.Status.LastSeen); {
 	case s.mayLackLogin(c):
-		f.Cause = unloaded + " A reload of Patroni applies only the user and the password."
+		f.Cause = advice.KnownCause(unloaded + " A reload of Patroni applies only the user and the password.")
 		f.Advice = advice.Steps{advice.Do(c.reload()).Afterwards()}
 		s.restartOf(c).offer(f, "other settings have changed too, so that Patroni has to be restarted")
 	case isCorrection:
-		f.Cause = unloaded + " It needs a restart for that."
+		f.Cause = advice.KnownCause(unloaded + " It needs a restart for that.")
 		f.Advice = nil
 		s.restartOf(c).follow(f)
 	default:

@@ -56,7 +56,7 @@ func (s siteClients) explainRejection(f *advice.Finding, reasons clientResults) 
 			appendAdvice(f, *next.finding)
 		}
 	}
-	f.Cause = strings.Join(causes, " ")
+	f.Cause = advice.KnownCause(strings.Join(causes, " "))
 	isInUse := view.RunsClient(r.client.host, r.client.Client) || !first.Idle
 	awaitsMembers := r.repair.untrustedCA != nil && !canIssueCertificates(s.view)
 	if r.repair.needsRestart && isInUse && !awaitsMembers {
@@ -134,9 +134,10 @@ func unloadedTLSFiles(v view.View, failures []advice.Finding) (all []advice.Find
 		f := advice.Finding{
 			Host:     h.Name,
 			Severity: advice.SeverityInfo,
-			Cause:    "vip-manager reads its TLS files only at its start, which takes the VIP down for a moment.",
-			Client:   c.subject(),
-			Message:  r[0].Client() + " has not loaded the present " + file + ", with which the members accept it",
+			Cause: advice.KnownCause("vip-manager reads its TLS files only at its start, " +
+				"which takes the VIP down for a moment."),
+			Client:  c.subject(),
+			Message: r[0].Client() + " has not loaded the present " + file + ", with which the members accept it",
 		}
 		site().restartOf(c).follow(&f)
 		all = append(all, f)

@@ -19,6 +19,7 @@ type explanation struct {
 // explanations declares which diagnosis explains which. The first row that holds for an effect applies.
 var explanations = []explanation{
 	{mayBeDueToRun, waitForRun},
+	{isStoppedByRunbook, dropAdvice},
 	{isDueToMember, blameMember},
 	{isDueToOldKeys, dropAdvice},
 	{isSymptom, dropAdvice},
@@ -243,7 +244,7 @@ func shareRemedy(p pair) {
 }
 
 func (p pair) ownManual() string {
-	hasSameCause := p.effect.Cause == p.cause.Cause && p.cause.Cause != "" && !advice.IsUnknownCause(p.cause.Cause)
+	hasSameCause := p.effect.Cause == p.cause.Cause && p.cause.Cause.IsKnown()
 	if hasSameCause && p.cause.Rule.ID == health.ClusterUnreachable { // it has taken over the members' instructions
 		return ""
 	}

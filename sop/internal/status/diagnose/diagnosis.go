@@ -90,8 +90,8 @@ func (r Rule) complete(v view.View, found []advice.Finding) (all []Diagnosed) {
 		f.Severity = cmp.Or(f.Severity, r.Severity)
 		f.Advise(f.Remedy().Losing(lossesWithMissingWrites(f, v)))
 		warnOfRepeatedFailure(v, &f)
-		if f.Client.File != "" && advice.IsUnknownCause(cmp.Or(f.Cause, r.Cause)) {
-			f.Cause = cmp.Or(causeOnClientsHost(v, f), f.Cause)
+		if f.Client.File != "" && cmp.Or(f.Cause, r.Cause).IsUnknown {
+			f.Cause = cmp.Or(advice.KnownCause(causeOnClientsHost(v, f)), f.Cause)
 		}
 		if r.evidence != nil {
 			f.Evidence = slices.Concat(f.Evidence, r.evidence(v, f))
@@ -113,6 +113,7 @@ func (d Diagnosed) Explains(name string) bool {
 func (d Diagnosed) Offer() advice.Finding {
 	f := d.Finding
 	f.Cause = cmp.Or(f.Cause, d.Rule.Cause)
+	f.Evidence = f.EvidenceBesideMessage()
 	if condition := f.Condition(); condition != "" {
 		choice := advice.Choice{Keeps: "the data that is left", Loses: f.Remedy().Loses, Commands: f.Commands(), OnlyIf: condition}
 		f.Advise(append(advice.Choices{choice}, f.Choices()...), advice.Remedy{})

@@ -275,7 +275,7 @@ func TestDecidingLineOfALog(t *testing.T) {
 
 func TestEveryRuleHasCauseAndSeverity(t *testing.T) {
 	for _, r := range diagnose.Rules() {
-		require.Regexp(t, `^[A-Za-z].*\.$`, r.Cause, r.ID)
+		require.Regexp(t, `^[A-Za-z].*\.$`, r.Cause.Text, r.ID)
 		require.NotEmpty(t, r.Severity, r.ID)
 	}
 }

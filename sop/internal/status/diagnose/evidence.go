@@ -12,45 +12,36 @@ import (
 )
 
 // withEvidence makes rules show the evidence about the services that their findings concern.
-func withEvidence(evidence func(view.View, advice.Finding) []string, rules []Rule) []Rule {
+func withEvidence(evidence func(view.View, advice.Finding) []advice.Note, rules []Rule) []Rule {
 	for i := range rules {
 		rules[i].evidence = evidence
 	}
 	return rules
 }
 
-// memberEvidence is about the member on a finding's host, or about all members if it has none. It leaves
-// out what the message says already.
-func memberEvidence(v view.View, f advice.Finding) (lines []string) {
+// memberEvidence is about the member on a finding's host, or about all members if it has none.
+func memberEvidence(v view.View, f advice.Finding) (seen []advice.Note) {
 	for _, s := range view.MemberStatesWhere(v, func(s view.MemberState) bool { return f.Host == "" || s.Host == f.Host }) {
 		if view.HasLeftPeerAddress(v, s.Host) && health.TooManyMoved(v) { // the message has its addresses
 			continue
 		}
-		for _, line := range health.Evidence(v, s) {
-			source, isCrash := strings.CutSuffix(line, ": "+s.Crash.Line)
-			switch {
-			case strings.Contains(f.Message, line) || slices.Contains(lines, line):
-			case !isCrash || !strings.Contains(f.Message, s.Crash.Line):
-				lines = append(lines, line)
-			case strings.HasSuffix(source, ")"): // it names the log
-				lines = append(lines, strings.Replace(source, "has logged", "has logged that error", 1))
-			}
-		}
+		seen = append(seen, health.Evidence(v, s)...)
 	}
-	return lines
+	return seen
 }
 
 // dropRepeatedQuotes keeps the quotes of only the first host on which a program fails for one cause.
 func dropRepeatedQuotes(all []Diagnosed) {
 	type failure struct{ id, program, cause string }
+	isQuote := func(n advice.Note) bool { return n.Kind == advice.Quote }
 	isQuoted := map[failure]bool{}
 	for i, d := range all {
-		if !d.Rule.quotesOneHost || !d.needsAction() || !slices.ContainsFunc(d.Evidence, service.IsQuote) {
+		if !d.Rule.quotesOneHost || !d.needsAction() || !slices.ContainsFunc(d.Evidence, isQuote) {
 			continue
 		}
-		key := failure{d.Rule.ID, d.Client.Name, d.Cause}
+		key := failure{d.Rule.ID, d.Client.Name, d.Cause.Text}
 		if isQuoted[key] {
-			all[i].Evidence = slices.DeleteFunc(slices.Clone(d.Evidence), service.IsQuote)
+			all[i].Evidence = slices.DeleteFunc(slices.Clone(d.Evidence), isQuote)
 		}
 		isQuoted[key] = true
 	}
@@ -61,7 +52,7 @@ func explainBy(f *advice.Finding, symptom service.Symptom) {
 	if symptom.Cause == "" {
 		return
 	}
-	f.Cause = symptom.Cause
+	f.Cause = advice.KnownCause(symptom.Cause)
 	if symptom.Manual != "" {
 		f.Advise(advice.Say(symptom.Manual), symptom.Hint)
 	}
@@ -77,7 +68,7 @@ func explainConnection(f *advice.Finding, c health.FailedConnection, port string
 	}
 	switch failed := func(kind view.ConnFailure) bool { return view.HostFailedWith(c.Problem, kind) }; {
 	case failed(view.FailedNameLookup):
-		f.Cause = "A host name cannot be resolved."
+		f.Cause = advice.KnownCause("A host name cannot be resolved.")
 		f.Instruct("Correct /etc/hosts or DNS, so that " + c.From + " can resolve " + target + ".")
 	case failed(view.FailedTLS), failed(view.FailedHandshake):
 		f.Cause = advice.UnknownCauseWith("the " + port + " port is open, but the TLS handshake fails")
@@ -92,7 +83,7 @@ func explainConnection(f *advice.Finding, c health.FailedConnection, port string
 		f.Cause = advice.UnknownCauseWith("a connection to a " + port + " port times out")
 		f.Instruct("Check " + route + ", for the " + port + " port.")
 	default:
-		f.Cause = advice.UnknownCause
+		f.Cause = advice.UnknownCause()
 		f.Instruct("Check " + route + ", for the " + port + " port.")
 	}
 }

@@ -100,7 +100,7 @@ func TestCommandsFollowAManualStepOnlyIfTheyContinueIt(t *testing.T) {
 		"  first  Mount it.\n  run    etcdrill status\n":                                           {mount, advice.Do(advice.Status())},
 		"  only if it is up:\n    run    etcdrill startMember db1\n":                               {start.OnlyIf("it is up")},
 	} {
-		f := advice.Finding{Advice: steps}
+		f := advice.Finding{Message: "etcd is down", Advice: steps}
 		_, got, _ := strings.Cut(report.DiagnosisOf(diagnose.Diagnosed{Finding: f}, view.View{}, advice.Caller{}).Text(), "\n")
 		require.Equal(t, want, got)
 	}
@@ -115,7 +115,7 @@ func TestMembersThatExitAreNotJustStartedAgain(t *testing.T) {
 		due := fake.Due(c.status())
 		require.Equal(g.T, health.QuorumLost, due[0].Rule.ID)
 		require.Empty(g.T, due[0].Commands())
-		require.Contains(g.T, strings.Join(due[0].Evidence, "\n"), "permission denied")
+		require.Contains(g.T, strings.Join(advice.NoteStrings(due[0].Evidence), "\n"), "permission denied")
 		require.Contains(g.T, due[1].Commands()[0].Shell, "chown")
 		require.Regexp(g.T, `(?s)also +no quorum.*Do not restore.*run .*chown`, c.requireOneItem(20))
 	})

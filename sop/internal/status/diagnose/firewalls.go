@@ -65,8 +65,8 @@ func explainByFirewall(f *advice.Finding, v view.View, failed clientResults) boo
 		return false
 	}
 	slices.Sort(hosts)
-	f.Cause = "The likely cause is the firewall on " + strings.Join(slices.Compact(hosts), ", ") +
-		", which has rules that drop or reject packets."
+	f.Cause = advice.KnownCause("The likely cause is the firewall on " + strings.Join(slices.Compact(hosts), ", ") +
+		", which has rules that drop or reject packets.")
 	f.Instruct("If the firewall lets these connections pass, check listen-client-urls of the members, the names in /etc/hosts or DNS, and the routes.")
 	return true
 }

@@ -3,6 +3,7 @@ package diagnose
 import (
 	"slices"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
@@ -15,8 +16,8 @@ import (
 func isDueToMember(p pair) bool { return p.effectOfMember() != "" }
 
 func blameMember(p pair) {
-	p.effect.Evidence = []string{p.effectOfMember()}
-	p.effect.Cause = ""
+	p.effect.Evidence = advice.SeenOn(p.effect.Host, p.effectOfMember())
+	p.effect.Cause = advice.Cause{}
 	dropAdvice(p)
 }
 

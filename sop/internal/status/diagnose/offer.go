@@ -110,8 +110,8 @@ func warnOfRepeatedFailure(v view.View, f *advice.Finding) {
 		return isProcedure && p.String() == failed.Procedure
 	}
 	if failed.RefusedBy != "" && slices.ContainsFunc(f.Commands(), isRepeated) && settingsNeedRoot(v, f.Host) {
-		f.Cause = "Safeguard " + failed.RefusedBy + " has refused the last run, " + failed.Procedure +
-			". Only root can see whether its reason is still there."
+		f.Cause = advice.KnownCause("Safeguard " + failed.RefusedBy + " has refused the last run, " + failed.Procedure +
+			". Only root can see whether its reason is still there.")
 		f.Recommend(advice.StatusAsRoot())
 		return
 	}

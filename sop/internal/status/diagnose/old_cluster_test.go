@@ -64,7 +64,8 @@ func TestLostHostsAreWatchedUntilTheirMembersAreGone(t *testing.T) {
 		v := c.status()
 		require.Empty(c.T, fake.Due(v))
 		require.Len(c.T, view.ExtrasOf(&v).OldMembers.Unreachable, 2)
-		require.Contains(c.T, diagnose.UncheckedIn(v).Others[len(diagnose.UncheckedIn(v).Others)-1], fake.Hosts[1])
+		unchecked := diagnose.UncheckedIn(v).Others
+		require.Equal(c.T, fake.Hosts[1], unchecked[len(unchecked)-1].Host)
 
 		c.returnLocation()
 		d, _ := c.oldCluster()

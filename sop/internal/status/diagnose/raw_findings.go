@@ -29,7 +29,8 @@ func RawFindings(v view.View) []string {
 				all = append(all, h.Name+" cannot be reached: "+h.Problem)
 			}
 		}
-		return slices.Concat(all, []string{cmp.Or(WhyRejected(v), "no etcd member answers")}, setAsideNotes(v))
+		all = append(all, cmp.Or(WhyRejected(v), "no etcd member answers"))
+		return append(all, advice.NoteStrings(setAsideNotes(v))...)
 	}
 	for _, s := range statusSafeguards(v) {
 		if err := s.Holds(v); err != nil && !plan.IsHiddenError(err) {
@@ -40,11 +41,12 @@ func RawFindings(v view.View) []string {
 		all = append(all, "drift: "+f.why)
 	}
 	ofVIPs := slices.Concat(describeVIPs(step.MisplacedVIPs(v)), step.VIPManagerProblems(v))
-	all = slices.Concat(all, step.DescribeOverrides(v), advice.NoteStrings(ofVIPs), procedure.RotationFindings(v.Admin))
+	all = slices.Concat(all, advice.NoteStrings(step.DescribeOverrides(v)), advice.NoteStrings(ofVIPs))
+	all = append(all, procedure.RotationFindings(v.Admin)...)
 	for _, h := range engine.PendingUpdates(v) {
 		all = append(all, "pending update: the endpoint lists on "+h+" were not updated")
 	}
-	return slices.Concat(all, voterCountNotes(v), slowDisks(v), setAsideNotes(v))
+	return append(all, advice.NoteStrings(slices.Concat(voterCountNotes(v), slowDisks(v), setAsideNotes(v)))...)
 }
 
 // WhyRejected explains why the members reject our requests. It is empty if they accept
@@ -57,11 +59,10 @@ func WhyRejected(v view.View) string {
 }
 
 // setAsideNotes reports data that was set aside: it takes space until it is deleted.
-func setAsideNotes(v view.View) []string {
-	var all []string
-	describe := func(name string, a host.Aside) string {
+func setAsideNotes(v view.View) (all []advice.Note) {
+	describe := func(name string, a host.Aside) advice.Note {
 		age := v.Taken.Sub(a.Since).Round(time.Minute)
-		return fmt.Sprintf("set aside on %s: %s, %s, %v old", name, a.Path, textfmt.Bytes(a.Bytes), age)
+		return advice.NoteOn(name, "set aside on %s: %s, %s, %v old", name, a.Path, textfmt.Bytes(a.Bytes), age)
 	}
 	for _, h := range v.Hosts {
 		for _, d := range view.DataDirs(v.Spec(h.Name)) {
@@ -78,7 +79,7 @@ func setAsideNotes(v view.View) []string {
 			case view.RolloutOn(v, h.Name).IsEarlierData(a.Path):
 				all = append(all, describe(h.Name, a))
 			default:
-				all = append(all, fmt.Sprintf("old copy on %s, which the member does not need: %s, %s",
+				all = append(all, advice.NoteOn(h.Name, "old copy on %s, which the member does not need: %s, %s",
 					h.Name, a.Path, textfmt.Bytes(a.Bytes)))
 			}
 		}

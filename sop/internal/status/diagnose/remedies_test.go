@@ -331,6 +331,11 @@ func remedyCases() map[string]func(c *remedyCase) {
 			former.Patroni.Lacks = -16
 			c.rejoins(former)
 		},
+		"postgres-replica-stuck": func(c *remedyCase) {
+			c.WithClients(3)
+			c.amendReplies(fake.PgHosts[1], `"replayed_location":4000`, `"replayed_location":6000`)
+			c.byHand = func() { c.newRun = c.Operator }
+		},
 		"postgres-busy":    func(c *remedyCase) { c.replicaShows(rewinding) },
 		"postgres-stalled": func(c *remedyCase) { c.replicaShows(rewinding + idle) },
 		"postgres-failed":  func(c *remedyCase) { c.replicaShows(invalidData) },

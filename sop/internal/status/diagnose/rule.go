@@ -13,7 +13,7 @@ import (
 type Rule struct {
 	ID       string // stable: users match it
 	Severity advice.Severity
-	Cause    string // one sentence
+	Cause    advice.Cause
 	// explains names the safeguards that refuse because of this failure. Their refusals show
 	// its remedy.
 	explains []string
@@ -24,7 +24,7 @@ type Rule struct {
 	// meaning says what status has seen. Only a rule whose cause is not known in advance has one.
 	meaning string
 	// evidence returns what was seen of the services that a finding is about. It may be nil.
-	evidence func(v view.View, f advice.Finding) []string
+	evidence func(v view.View, f advice.Finding) []advice.Note
 	// quotesOneHost is set if the clients that have one cause also log the same.
 	quotesOneHost bool
 	// isUnfinishedChange is set if somebody has begun a change, and a later command completes it.
@@ -32,7 +32,7 @@ type Rule struct {
 }
 
 // Description explains a rule to a reader who has only its ID.
-func (r Rule) Description() string { return cmp.Or(r.meaning, r.Cause) }
+func (r Rule) Description() string { return cmp.Or(r.meaning, r.Cause.Text) }
 
 // Rules is the table of known failures, in the order in which they have to be repaired.
 func Rules() []Rule {

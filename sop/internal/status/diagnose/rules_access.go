@@ -26,17 +26,20 @@ func accessRules() []Rule {
 	access := []string{safeguard.Quorum, safeguard.Auth, safeguard.SameList, safeguard.VotersAnswer, safeguard.CA}
 	return []Rule{
 		{ID: "credentials-missing", Severity: advice.SeverityError, explains: access, detect: credentialsMissing,
-			Cause: "Authentication is enabled, and no password was given."},
+			Cause: advice.KnownCause("Authentication is enabled, and no password was given.")},
 		{ID: "credentials-rejected", Severity: advice.SeverityError, explains: access, detect: credentialsRejected,
-			Cause: "Authentication is enabled, and the password is wrong or the user lacks the root role."},
+			Cause: advice.KnownCause("Authentication is enabled, and the password is wrong or the user lacks " +
+				"the root role.")},
 		{ID: "ca-expired", Severity: advice.SeverityCritical, explains: append(access, safeguard.Certificates, safeguard.CAKey), detect: expiredCA,
-			Cause: "No certificate is valid without its CA. Existing connections go on, and new ones fail."},
+			Cause: advice.KnownCause("No certificate is valid without its CA. Existing connections go on, " +
+				"and new ones fail.")},
 		{ID: "client-certificate-unusable", Severity: advice.SeverityError, explains: access, detect: clientCertificateUnusable,
-			Cause: "The admin host has no client certificate that the members accept."},
+			Cause: advice.KnownCause("The admin host has no client certificate that the members accept.")},
 		{ID: "ca-mismatch", Severity: advice.SeverityError, explains: append(access, safeguard.Certificates), detect: caMismatch,
-			Cause: "files/pki next to the inventory does not contain the CA that signed the members' certificates."},
+			Cause: advice.KnownCause("files/pki next to the inventory does not contain the CA that signed the " +
+				"members' certificates.")},
 		{ID: "inventory-urls-wrong", Severity: advice.SeverityError, explains: append(access, safeguard.InventoryAgrees, safeguard.NoMember), detect: inventoryURLsWrong,
-			Cause: "The members use a different scheme, port or address than the inventory says."},
+			Cause: advice.KnownCause("The members use a different scheme, port or address than the inventory says.")},
 		{ID: "cluster-changed", Severity: advice.SeverityError, explains: []string{safeguard.RememberedCluster}, detect: clusterChanged,
 			meaning: "The hosts run a cluster with another ID than the one that etcdrill has recorded.",
 			Cause:   advice.UnknownCauseWith("the cluster may have been rebuilt by other means, or this may be the wrong inventory")},
@@ -56,15 +59,16 @@ func clientCertificateUnusable(v view.View) []advice.Finding {
 
 // explainByClocks blames the clocks if each of some members that reject the admin host has a wrong one.
 func explainByClocks(f *advice.Finding, v view.View, rejecting ...view.MemberState) bool {
-	var clocks []string
+	var clocks []advice.Note
 	for _, s := range rejecting {
-		clocks = append(clocks, health.ClockProblem(v, s))
+		clocks = append(clocks, advice.SeenOn(s.Host, health.ClockProblem(v, s))...)
 	}
-	if len(clocks) == 0 || slices.Contains(clocks, "") {
+	if len(clocks) == 0 || slices.ContainsFunc(clocks, advice.Note.IsEmpty) {
 		return false
 	}
 	f.Evidence = clocks
-	f.Cause = "The likely cause is a wrong clock: by the member's time, the certificate or its CA is not valid."
+	f.Cause = advice.KnownCause("The likely cause is a wrong clock: by the member's time, " +
+		"the certificate or its CA is not valid.")
 	f.Advice = advice.Steps{advice.Say("Correct the clock that is wrong, and set up time synchronization there.")}
 	return true
 }
@@ -78,7 +82,7 @@ func credentialsMissing(v view.View) []advice.Finding {
 		Advice: advice.Steps{advice.Say("Set ETCDCTL_USER=root and ETCDCTL_PASSWORD, or etcd_root_password in the inventory.")}}
 	problem := view.ExtrasOf(&v).PasswordProblem
 	if problem != "" {
-		f.Evidence = []string{problem}
+		f.Evidence = advice.SeenOn("", problem)
 	}
 	if problem == "" || len(observe.MissingWithoutRoot(v)) > 0 {
 		f.Add("If the members have " + config.PassPath + ", -sudo reads the password from there.")
@@ -165,7 +169,7 @@ func unreachableBecause(v view.View, name string) string {
 func authRules() []Rule {
 	return []Rule{{
 		ID: "auth-disabled", Severity: advice.SeverityWarning,
-		Cause: "Every client that can connect may read and write all keys.",
+		Cause: advice.KnownCause("Every client that can connect may read and write all keys."),
 		detect: func(v view.View) []advice.Finding {
 			message := step.AuthOffNotice(v)
 			if message == "" {
@@ -188,6 +192,7 @@ func authRules() []Rule {
 		},
 	}, {
 		ID: "password-file-outdated", Severity: advice.SeverityWarning, detect: passwordFilesOutdated,
-		Cause: "A host's password file does not have root's current password, so etcdctl and the scripts that read it cannot log in.",
+		Cause: advice.KnownCause("A host's password file does not have root's current password, " +
+			"so etcdctl and the scripts that read it cannot log in."),
 	}}
 }

@@ -22,14 +22,15 @@ func activityRules() []Rule {
 	return []Rule{{
 		ID:       postgresBusy,
 		Severity: advice.SeverityInfo,
-		Cause: "An instance is starting, stopping, promoting, rewinding or being copied. That ends by itself, " +
-			"and a stop of its Patroni can destroy its data.",
+		Cause: advice.KnownCause("An instance is starting, stopping, promoting, rewinding or being copied. " +
+			"That ends by itself, " +
+			"and a stop of its Patroni can destroy its data."),
 		detect: busyInstances,
 	}, {
 		ID:       "postgres-stalled",
 		Severity: advice.SeverityWarning,
 		meaning:  "An activity that should end by itself has changed no file for a minute, and its processes do nothing.",
-		Cause:    advice.UnknownCause,
+		Cause:    advice.UnknownCause(),
 		detect:   stalledInstances,
 	}, failedInstanceRule()}
 }
@@ -39,7 +40,7 @@ func failedInstanceRule() Rule {
 		ID:       "postgres-failed",
 		Severity: advice.SeverityWarning,
 		meaning:  "Patroni runs, and cannot start its PostgreSQL.",
-		Cause:    advice.UnknownCause,
+		Cause:    advice.UnknownCause(),
 		detect:   instancesWithInvalidData,
 		evidence: clientEvidence,
 	}
@@ -103,7 +104,7 @@ func stalledInstances(v view.View) (all []advice.Finding) {
 			f.Severity = advice.SeverityError
 		}
 		if pid := processesOf(v, i).SuspendedPID; pid != "" {
-			f.Cause = "A signal has suspended its process " + pid + "."
+			f.Cause = advice.KnownCause("A signal has suspended its process " + pid + ".")
 			resume := advice.RunOnHost(i.Host, shell.Join("kill", "-CONT", pid))
 			f.Advice = advice.Steps{advice.Do(resume).OnlyIf("that process was not suspended on purpose")}
 		}
@@ -152,7 +153,8 @@ func instancesWithInvalidData(v view.View) (all []advice.Finding) {
 			continue
 		}
 		f := failedFinding(i)
-		f.Cause = "Patroni neither starts nor replaces such a directory. A copy or a restore may have been interrupted."
+		f.Cause = advice.KnownCause("Patroni neither starts nor replaces such a directory. " +
+			"A copy or a restore may have been interrupted.")
 		f.Instruct("Check that the right disk is mounted at " + i.Config.DataDir + ".")
 		offerNewCopy(v, &f, i)
 		all = append(all, f)
@@ -200,7 +202,7 @@ func waitForActivities(v view.View, all []Diagnosed) {
 			if !d.isSymptomOf(v, i) {
 				continue
 			}
-			d.Cause = fmt.Sprintf("The likely cause is that %s is %s.", i, i.State().Activity)
+			d.Cause = advice.KnownCause(fmt.Sprintf("The likely cause is that %s is %s.", i, i.State().Activity))
 			if i.State().IsStalled { // its choices stay, because waiting may not help
 				continue
 			}

@@ -17,7 +17,7 @@ import (
 func memberRowRule() Rule {
 	return Rule{ID: "member-inconsistent", Severity: advice.SeverityError, evidence: memberEvidence,
 		meaning: "A member's unit, data, entry in the member list and answer do not fit together.",
-		Cause:   advice.UnknownCause}
+		Cause:   advice.UnknownCause()}
 }
 
 func instanceRowRule() Rule {
@@ -27,7 +27,7 @@ func instanceRowRule() Rule {
 		},
 		meaning: "A running Patroni's file and its key do not agree on which etcd it uses, " +
 			"or its namespace or scope differs from that of its cluster.",
-		Cause: advice.UnknownCause}
+		Cause: advice.UnknownCause()}
 }
 
 func unexplainedMembers(v view.View, known []Diagnosed) (all []advice.Finding) {
@@ -40,7 +40,7 @@ func unexplainedMembers(v view.View, known []Diagnosed) (all []advice.Finding) {
 			all = append(all, advice.Finding{
 				Host:     r.Host,
 				Message:  "etcd on " + r.Host + " is not known to be a working member",
-				Evidence: []string{r.String()},
+				Evidence: advice.SeenOn(r.Host, r.String()),
 				Advice:   advice.Steps{advice.Say("Find out why these differ before you change the cluster.")},
 			})
 		}
@@ -65,8 +65,8 @@ func patronisWithOtherStore(v view.View) (all []advice.Finding) {
 		f := advice.Finding{
 			Host:     r.Host,
 			Message:  "Patroni on " + r.Host + " keeps its key in this etcd, but " + r.Config.Path,
-			Cause:    "Patroni stays with its etcd at a reload, and follows its file at the next start.",
-			Evidence: []string{r.String()},
+			Cause:    advice.KnownCause("Patroni stays with its etcd at a reload, and follows its file at the next start."),
+			Evidence: advice.SeenOn(r.Host, r.String()),
 			Advice: advice.Steps{advice.Say(twoPrimariesHint + " Put this cluster's endpoints back into that file: " +
 				strings.Join(v.VoterURLs(), ",") + ". To move etcd to other hosts, use migrate."),
 				advice.Do(editFile(r.Host, r.Config.Path)).Afterwards()},
@@ -93,7 +93,8 @@ func patronisWithOtherPrefix(v view.View) (all []advice.Finding) {
 		site := clientsOf(v)
 		c := site.withFile(r.Host, r.Config.Path)
 		f := advice.Finding{Host: r.Host, Client: c.subject(), Message: r.PrefixDifference,
-			Cause: "Instances with different keys do not see each other, so each side can have a primary."}
+			Cause: advice.KnownCause("Instances with different keys do not see each other, " +
+				"so each side can have a primary.")}
 		f.Instruct("Find out which side has your data, and give the other side the same value. " +
 			"An instance that changes sides loses the rows that only it has.")
 		condition := "the file on " + r.Host + " was the wrong one, and you have corrected it and saved those rows"
@@ -119,14 +120,14 @@ func unexplainedInstances(v view.View, known []Diagnosed) (all []advice.Finding)
 			Host:     r.Host,
 			Client:   advice.Client{Name: r.Config.Kind.Title(), File: r.Config.Path},
 			Message:  "Patroni on " + r.Host + " runs and " + r.Config.Path + " names this etcd, but it has no key here",
-			Evidence: []string{r.String()},
+			Evidence: advice.SeenOn(r.Host, r.String()),
 			Advice:   advice.Steps{advice.Say("If etcd has just come back, wait for Patroni's next loop.")},
 		}
 		clientsOf(v).adviseMissingKey(&f)
 		if r.PrefixDifference != "" {
 			f.Message += " below " + r.Config.Prefix
-			f.Evidence = []string{r.PrefixDifference}
-			f.Cause = "Its file names other keys than the rest of its cluster uses."
+			f.Evidence = advice.SeenOn(r.Host, r.PrefixDifference)
+			f.Cause = advice.KnownCause("Its file names other keys than the rest of its cluster uses.")
 		}
 		all = append(all, f)
 	}
@@ -160,7 +161,7 @@ func (s siteClients) adviseMissingKey(f *advice.Finding) {
 }
 
 // uncheckedInstances names the Patronis of which only the key was seen.
-func uncheckedInstances(v view.View) []string {
+func uncheckedInstances(v view.View) []advice.Note {
 	var names []string
 	for _, r := range census.Instances(v) {
 		if _, isKnown := v.Host(r.Host); r.IsOnlyAKey() && !isKnown {
@@ -170,5 +171,5 @@ func uncheckedInstances(v view.View) []string {
 	if len(names) == 0 {
 		return nil
 	}
-	return []string{"Patroni outside the inventory was not checked: " + strings.Join(names, ", ")}
+	return advice.NewNotes("Patroni outside the inventory was not checked: " + strings.Join(names, ", "))
 }

@@ -24,22 +24,23 @@ func clientProbeRules() []Rule {
 	return []Rule{
 		{ID: "client-rejected", Severity: advice.SeverityError, explains: explains, detect: clientsRejected, quotesOneHost: true,
 			meaning: "A request with a client's settings fails, although the member serves others.",
-			Cause:   advice.UnknownCause},
+			Cause:   advice.UnknownCause()},
 		{ID: "client-cannot-connect", Severity: advice.SeverityError, explains: explains, detect: clientsCannotConnect, quotesOneHost: true,
 			meaning: "A client's host cannot connect to a member.",
 			Cause:   advice.UnknownCauseWith("a member that serves others does not answer connections from the client's host")},
 		{ID: "patroni-without-etcd", Severity: advice.SeverityError, explains: explains, detect: patronisWithoutEtcd,
-			Cause: "A Patroni that cannot use etcd takes no part in a failover, and demotes its primary unless failsafe mode or a pause prevents that."},
+			Cause: advice.KnownCause("A Patroni that cannot use etcd takes no part in a failover, " +
+				"and demotes its primary unless failsafe mode or a pause prevents that.")},
 		{ID: "patroni-start-fails", Severity: advice.SeverityWarning, detect: patroniStartFailures, quotesOneHost: true,
 			meaning: "Patroni runs, but has not finished starting.",
 			Cause:   advice.UnknownCauseWith("Patroni opens its REST API only once it has reached etcd")},
 		{ID: "postgres-left-paused", Severity: advice.SeverityError, explains: explains, detect: scopesLeftPaused,
-			Cause: "etcdrill has paused or stopped Patroni, and has not resumed it yet. " +
-				"That needs proof of which instance has all committed rows."},
+			Cause: advice.KnownCause("etcdrill has paused or stopped Patroni, and has not resumed it yet. " +
+				"That needs proof of which instance has all committed rows.")},
 		{ID: "postgres-paused", Severity: advice.SeverityInfo, detect: replicasHeldByPause,
 			isUnfinishedChange: true,
 			meaning:            "You have paused Patroni, and so it does not start a replica that is stopped.",
-			Cause:              pauseStartsNothing},
+			Cause:              advice.KnownCause(pauseStartsNothing)},
 		{ID: "postgres-without-leader", Severity: advice.SeverityWarning, explains: explains, detect: clustersWithoutLeader,
 			meaning: "A PostgreSQL cluster has no leader.",
 			Cause:   advice.UnknownCauseWith("etcd serves, and no Patroni holds the leader key")},

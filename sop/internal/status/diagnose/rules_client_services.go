@@ -183,27 +183,27 @@ func (c troubledClient) logsErrors() bool {
 	return len(quotes) > 0 && quotes[0].Level >= c.proof
 }
 
-func clientEvidence(v view.View, f advice.Finding) (lines []string) {
+func clientEvidence(v view.View, f advice.Finding) (seen []advice.Note) {
 	for _, c := range troubledClientsOf(v, f) {
-		lines = append(lines, c.Evidence()...)
+		seen = append(seen, c.Evidence()...)
 		if c.isInconsistent && len(c.Quotes()) == 0 {
-			lines = append(lines, c.LastLines()...)
+			seen = append(seen, c.LastLines()...)
 		}
 	}
-	return lines
+	return seen
 }
 
 // clientWarnings is the evidence about the clients on some hosts that log nothing worse than a warning.
 // The others get a finding of their own.
-func clientWarnings(v view.View, hosts []string) (lines []string) {
+func clientWarnings(v view.View, hosts []string) (seen []advice.Note) {
 	for _, c := range troubledClients(v, v.Hosts...) {
 		quotes := c.Quotes()
 		onlyWarns := len(quotes) > 0 && quotes[0].Level == servicelog.Warning && len(c.Symptoms()) == 0
 		if onlyWarns && slices.Contains(hosts, c.Host) {
-			lines = append(lines, c.Evidence()...)
+			seen = append(seen, c.Evidence()...)
 		}
 	}
-	return lines
+	return seen
 }
 
 // failingClientRule covers the failures of clients that have no rule of their own.
@@ -211,7 +211,7 @@ func failingClientRule() Rule {
 	return Rule{ID: "client-fails", Severity: advice.SeverityError,
 		meaning: "Patroni or vip-manager has exited, is suspended, or does not work and logs errors. " +
 			"As a note, it also names a vip-manager that still runs with earlier TLS files.",
-		Cause: advice.UnknownCause}
+		Cause: advice.UnknownCause()}
 }
 
 // unexplainedClientFailures reports each client whose host shows a failure, unless a diagnosis has that evidence.
@@ -219,11 +219,11 @@ func unexplainedClientFailures(v view.View, known []Diagnosed) (all []advice.Fin
 	for _, c := range troubledClients(v, v.Hosts...) {
 		evidence := c.Evidence()
 		if c.wrongSetting != "" {
-			evidence = append(evidence, c.wrongSetting)
+			evidence = append(evidence, advice.SeenOn(c.Host, c.wrongSetting)...)
 		}
 		isProven := c.Cause().Cause != "" || c.HasExited() || c.ExitsRepeatedly() || c.logsErrors() || c.wrongSetting != ""
 		isShown := func(d Diagnosed) bool {
-			return d.Severity != advice.SeverityInfo && slices.Contains(d.Evidence, evidence[0])
+			return d.Severity != advice.SeverityInfo && slices.ContainsFunc(d.Evidence, evidence[0].SaysTheSame)
 		}
 		if c.trouble == "" || !isProven || len(evidence) == 0 || slices.ContainsFunc(known, isShown) {
 			continue
@@ -234,7 +234,8 @@ func unexplainedClientFailures(v view.View, known []Diagnosed) (all []advice.Fin
 			f.Severity = advice.SeverityInfo
 		}
 		if c.trouble == notStreaming { // the text of a note has only its message
-			f.Severity, f.Message = advice.SeverityInfo, f.Message+"; "+evidence[0]
+			f.Severity = advice.SeverityInfo
+			f.Message += "; " + evidence[0].Details
 		}
 		all = append(all, withoutCommandsIfNote(f))
 	}
@@ -253,7 +254,7 @@ func (s siteClients) failureFinding(t troubledClient) advice.Finding {
 	}
 	switch {
 	case t.wrongSetting != "":
-		f.Cause = "The likely cause is the fault in its file."
+		f.Cause = advice.KnownCause("The likely cause is the fault in its file.")
 		f.Instruct("Correct that file.")
 	case t.logsErrors():
 		f.Instruct(t.RemoveCause())

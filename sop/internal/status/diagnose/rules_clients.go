@@ -21,37 +21,31 @@ func clientRules() []Rule {
 	return []Rule{
 		{ID: "update-pending", Severity: advice.SeverityWarning, explains: []string{safeguard.ReferencesReachable, safeguard.ReferencesEditable}, detect: updatesPending,
 			isUnfinishedChange: true,
-			Cause:              "The members were changed while this host could not be updated, so its files list the old ones."},
+			Cause: advice.KnownCause("The members were changed while this host could not be updated, " +
+				"so its files list the old ones.")},
 		{ID: "endpoints-outdated", Severity: advice.SeverityWarning, detect: endpointsOutdated,
-			Cause: "A file lists endpoints that differ from the cluster's voters."},
+			Cause: advice.KnownCause("A file lists endpoints that differ from the cluster's voters.")},
 		{ID: "endpoints-without-member", Severity: advice.SeverityWarning, detect: listsWithoutMember,
-			Cause: "A client's file lists no current member, and no proxy that is known to lead to one. " +
-				"Unless it uses another cluster, the client cannot reach etcd after its next start."},
+			Cause: advice.KnownCause("A client's file lists no current member, and no proxy that is known to " +
+				"lead to one. " +
+				"Unless it uses another cluster, the client cannot reach etcd after its next start.")},
 		{ID: "addresses-outdated", Severity: advice.SeverityWarning, detect: outdatedAddresses,
-			Cause: "A host has a new address, and a setting of Patroni, PostgreSQL or vip-manager still has the old one."},
-		{ID: "former-host-unreachable", Severity: advice.SeverityInfo, detect: findingsOfTexts(view.UnreachableFormerHosts, ""),
-			Cause: "The host of a removed member had Patroni or another client, and its files cannot be checked."},
+			Cause: advice.KnownCause("A host has a new address, and a setting of Patroni, " +
+				"PostgreSQL or vip-manager still has the old one.")},
+		{ID: "former-host-unreachable", Severity: advice.SeverityInfo, detect: findingsOfNotes(view.UnreachableFormerHosts, ""),
+			Cause: advice.KnownCause("The host of a removed member had Patroni or another client, " +
+				"and its files cannot be checked.")},
 		{ID: "host-unreachable", Severity: advice.SeverityWarning, explains: []string{safeguard.ReferencesReachable, safeguard.Reachable}, detect: hostsUnreachable,
-			Cause: "SSH, sudo or a program on the host fails, so its files cannot be checked or updated."},
+			Cause: advice.KnownCause("SSH, sudo or a program on the host fails, " +
+				"so its files cannot be checked or updated.")},
 		{ID: "vip-duplicate", Severity: advice.SeverityError, detect: duplicateVIPs,
-			Cause: "A host has not released the virtual IP, so connections can reach the wrong instance."},
+			Cause: advice.KnownCause("A host has not released the virtual IP, " +
+				"so connections can reach the wrong instance.")},
 		{ID: "vip-misplaced", Severity: advice.SeverityWarning, detect: vipsMisplaced,
-			Cause: "The virtual IP does not follow the PostgreSQL leader."},
-		{ID: "endpoints-overridden", Severity: advice.SeverityInfo, detect: findingsOfTexts(step.DescribeOverrides, ""),
-			Cause: "A variable or an option overrides the endpoints in a client's file, so that file is not updated."},
-	}
-}
-
-// findingsOfTexts makes a finding of each text, for failures of a running cluster that no command repairs.
-func findingsOfTexts(texts func(view.View) []string, manual string) func(view.View) []advice.Finding {
-	return func(v view.View) (all []advice.Finding) {
-		if !v.Exists() {
-			return nil
-		}
-		for _, text := range texts(v) {
-			all = append(all, advice.Finding{Message: text, Advice: advice.Steps{advice.Say(manual)}})
-		}
-		return all
+			Cause: advice.KnownCause("The virtual IP does not follow the PostgreSQL leader.")},
+		{ID: "endpoints-overridden", Severity: advice.SeverityInfo, detect: findingsOfNotes(step.DescribeOverrides, ""),
+			Cause: advice.KnownCause("A variable or an option overrides the endpoints in a client's file, " +
+				"so that file is not updated.")},
 	}
 }
 
@@ -61,7 +55,7 @@ func findingsOfNotes(notes func(view.View) []advice.Note, manual string) func(vi
 		if !v.Exists() {
 			return nil
 		}
-		for _, n := range notes(v) {
+		for _, n := range plan.WriteNotes(v, notes(v)...) {
 			f := advice.FindingOf(n)
 			f.Instruct(manual)
 			all = append(all, f)

@@ -10,7 +10,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/health/census"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/status/remedy"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -24,7 +23,7 @@ func copyRules() []Rule {
 			meaning: "The cluster serves older data than it had before.",
 			Cause:   advice.UnknownCauseWith("the members may have started without their data, or with an older copy of it")},
 		{ID: "data-not-on-disk", Severity: advice.SeverityCritical, explains: []string{safeguard.MemberData, safeguard.LastCopy}, detect: notOnDisk,
-			Cause: "The next start of a running member would not find the data that it serves now."},
+			Cause: advice.KnownCause("The next start of a running member would not find the data that it serves now.")},
 	}
 }
 
@@ -52,7 +51,8 @@ func explainSharedID(f *advice.Finding, v view.View, hosts []string) {
 	f.Message = strings.Join(hosts, ", ") + " are separate clusters with the same IDs (split brain)"
 	f.Cause = advice.UnknownCauseWith("a host or its data directory may have been cloned")
 	if census.MemberOn(v, hosts[0]).Owner.Member == view.DefaultIdentity().Member {
-		f.Cause = "Each was first started with etcd's defaults, as a package does, and has ignored initial-cluster since."
+		f.Cause = advice.KnownCause("Each was first started with etcd's defaults, as a package does, " +
+			"and has ignored initial-cluster since.")
 	}
 	isUnread := func(h inventory.Host) bool { return !view.HostOrZero(v, h.Name).Reachable() }
 	switch {
@@ -88,18 +88,19 @@ const rolledBackID = "data-rolled-back"
 
 // abandonedData reports a loss of which this admin host has no record.
 func abandonedData(v view.View) []advice.Finding {
-	var places []plan.Note
+	var places []advice.Note
 	for _, c := range view.AbandonedCopies(v) {
 		dir := strings.TrimSuffix(c.Path, view.BackendPath("/"))
-		places = append(places, plan.Note{Host: c.Host, Text: dir + " on " + c.Host})
+		places = append(places, advice.NoteOn(c.Host, "%s on %s", dir, c.Host))
 	}
 	if len(places) == 0 {
 		return nil
 	}
 	return []advice.Finding{{
-		Message: "the cluster lacks writes that its members have left in " + strings.Join(plan.MergeNotes(places), "; "),
-		Cause: "The members have started in other directories, without that data. A playbook does that if it runs " +
-			"after the data directory was changed in the inventory, and before the data has moved.",
+		Message: "the cluster lacks writes that its members have left in " + strings.Join(advice.NoteTexts(places), "; "),
+		Cause: advice.KnownCause("The members have started in other directories, without that data. " +
+			"A playbook does that if it runs " +
+			"after the data directory was changed in the inventory, and before the data has moved."),
 		Advice: advice.Steps{advice.Say("Do not delete those directories: they may have the only copy of these writes. " +
 			"If you decide to keep the running cluster instead, move them to an archive on another host."),
 			remedy.ReturnToAbandonedData(v, rolledBackID)},

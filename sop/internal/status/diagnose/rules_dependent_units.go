@@ -9,7 +9,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/recovery"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -19,33 +18,35 @@ func dependentUnitRules() []Rule {
 	return []Rule{{
 		ID:       "patroni-cannot-start",
 		Severity: advice.SeverityWarning,
-		Cause:    "systemd does not start a unit without the units that it requires.",
+		Cause:    advice.KnownCause("systemd does not start a unit without the units that it requires."),
 		detect:   patronisThatCannotStart,
 	}, {
 		ID:       "unit-depends-on-etcd",
 		Severity: advice.SeverityInfo,
-		Cause:    "systemd stops Patroni, PostgreSQL or vip-manager whenever etcd stops or restarts on the same host.",
-		detect:   unitsThatDependOnEtcd,
+		Cause: advice.KnownCause("systemd stops Patroni, PostgreSQL or vip-manager whenever etcd stops or " +
+			"restarts on the same host."),
+		detect: unitsThatDependOnEtcd,
 	}, {
 		ID:       "client-stopped",
 		Severity: advice.SeverityInfo,
-		Cause:    "An enabled Patroni or vip-manager was stopped, by a person or together with another unit.",
-		detect:   stoppedClients,
+		Cause: advice.KnownCause("An enabled Patroni or vip-manager was stopped, " +
+			"by a person or together with another unit."),
+		detect: stoppedClients,
 	}}
 }
 
 func unitsThatDependOnEtcd(v view.View) (all []advice.Finding) {
 	matters := func(u guard.DependentUnit) bool { return u.Role != guard.RunsOther && (u.Runs || u.Enabled) }
-	var texts []string
+	var notes []advice.Note
 	for _, h := range v.Wanted.Hosts {
 		for _, d := range guard.DependenciesOn(v, h.Name) {
 			if units := d.Names(matters); len(units) > 0 {
-				texts = append(texts, fmt.Sprintf("%s, so %s stops whenever etcd stops or restarts there; "+
+				notes = append(notes, advice.NoteOn(h.Name, "%s, so %s stops whenever etcd stops or restarts there; "+
 					"change that to Wants= in %s", d, strings.Join(units, ", "), d.File))
 			}
 		}
 	}
-	for _, text := range plan.MergeTexts(texts, plan.HostNames(v)) {
+	for _, text := range advice.NoteTexts(notes) {
 		all = append(all, advice.Finding{Message: text, Advice: advice.Steps{advice.Say("Then run systemctl daemon-reload.")}})
 	}
 	return all

@@ -41,18 +41,20 @@ func explainFirstStart(f *advice.Finding, v view.View, rows []census.Member) {
 	exiting := slices.IndexFunc(rows, func(r census.Member) bool { return r.Crash.Line != "" })
 	switch sharing := census.SharingNames(rows); {
 	case len(sharing) > 0:
-		f.Cause = "Several hosts have the same member name, " + sharing[0].Name + ", so etcd takes them for one member."
+		f.Cause = advice.KnownCause("Several hosts have the same " +
+			"member name, " + sharing[0].Name + ", so etcd takes them for one member.")
 		f.Instruct("Give each host its own name in " + conf + ", in initial-cluster too. " + restart)
 	case len(view.PresentClusters(v)) > 1:
-		f.Cause = "The members have different cluster IDs, so their first starts differed in initial-cluster or its token."
+		f.Cause = advice.KnownCause("The members have different cluster IDs, so their first starts differed in " +
+			"initial-cluster or its token.")
 		f.Instruct("Create the cluster again: a member keeps its ID, whatever its settings say later.")
 	case exiting >= 0:
-		f.Cause = exitsAsLogged
+		f.Cause = advice.KnownCause(exitsAsLogged)
 		f.Instruct("Remove that cause on each host; the settings are in " + conf + ".")
 		explainByCrash(f, v, rows[exiting].MemberState)
 		f.Add(restart)
 	default:
-		f.Cause = "Too few members run to form the first quorum."
+		f.Cause = advice.KnownCause("Too few members run to form the first quorum.")
 		f.Instruct("Start etcd's unit on the hosts where it does not run.")
 	}
 }
@@ -73,7 +75,7 @@ func unlessVoterJoins(v view.View, f advice.Finding) advice.Finding {
 		}
 	}
 	f.Message = "no quorum: " + health.VotersAnswering(v) + ", and the voter on " + added.Host + " has never started"
-	f.Cause = "A member that is added as a voter counts for the quorum before it runs."
+	f.Cause = advice.KnownCause("A member that is added as a voter counts for the quorum before it runs.")
 	f.Instruct(fmt.Sprintf("Start etcd on %s with an empty data directory, the name %s, initial-cluster-state existing, "+
 		"and initial-cluster %s. Nothing is lost then.", added.Host, name, strings.Join(peers, ",")))
 	return f

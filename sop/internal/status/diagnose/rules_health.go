@@ -20,7 +20,7 @@ func healthRules() []Rule {
 			Cause:   advice.UnknownCauseWith("the members report each other as inactive")},
 		failedReadRule(),
 		{ID: "disk-nearly-full", Severity: advice.SeverityWarning, detect: disksNearlyFull,
-			Cause: "etcd exits when it cannot allocate its next WAL segment or grow its database."},
+			Cause: advice.KnownCause("etcd exits when it cannot allocate its next WAL segment or grow its database.")},
 	}
 }
 
@@ -98,7 +98,7 @@ func memberSlow(v view.View, s view.MemberState) *advice.Finding {
 	f := &advice.Finding{Message: "the member on " + s.Host + " can be reached, but answers too slowly",
 		Advice: advice.Steps{advice.Say(slowMemberHint)}}
 	if h := view.LookExtrasOf(&s.Report).ReportedHealth; h != nil && h.Stalls > 0 {
-		f.Cause = "The member waits for its disk."
+		f.Cause = advice.KnownCause("The member waits for its disk.")
 		f.Message += fmt.Sprintf(", and %s took more than a second since it started", textfmt.Pluralize(h.Stalls, "WAL fsync"))
 	}
 	explainBy(f, health.MemberService(v, s).Cause())

@@ -70,7 +70,8 @@ func wrongData(v view.View, s view.MemberState) *advice.Finding {
 	case s.Report.Answers() && health.StrayProcess(v, s) != 0: // the member's own data may be intact
 		stopStrayProcess(f, s, health.StrayProcess(v, s), advice.StatusAsRoot())
 	case c.ContainedIn != 0:
-		f.Cause = "The host serves an earlier state of this cluster's data under another ID, as after a restore on that host alone."
+		f.Cause = advice.KnownCause("The host serves an earlier state of this cluster's data under another ID, " +
+			"as after a restore on that host alone.")
 	case s.Crash.Kind == view.CrashPort && health.MisplacedData(v, s) == "" && s.Data == view.DataMissing:
 		explainByCrash(f, v, s) // etcd listens before it opens its data
 		f.Advise(advice.Say("Stop its unit, so that it does not start without its data."), f.Instructions())
@@ -87,13 +88,13 @@ func wrongData(v view.View, s view.MemberState) *advice.Finding {
 }
 
 // misplacedData describes the directories that have members' data, and are not in use.
-func misplacedData(v view.View) (lines []string) {
+func misplacedData(v view.View) (seen []advice.Note) {
 	for _, s := range view.MemberStates(v) {
 		if line := health.MisplacedData(v, s); line != "" {
-			lines = append(lines, line)
+			seen = append(seen, advice.SeenOn(s.Host, line)...)
 		}
 	}
-	return lines
+	return seen
 }
 
 func foreignDataLoss(s view.MemberState) string {
@@ -115,7 +116,7 @@ func unstartedMembers(v view.View) (all []advice.Finding) {
 		f := advice.Finding{Host: s.Host, Advice: advice.Steps{advice.Do(remedy.RemoveMember(v, m))}}
 		switch {
 		case !r.InInventory || health.Compare(v, s, health.PeerURL).IsWrongIn(health.InMemberList):
-			f.Cause = "The member was added with a peer URL that no host of the inventory has."
+			f.Cause = advice.KnownCause("The member was added with a peer URL that no host of the inventory has.")
 		case !s.Reachable:
 			f = unlessRebooting(f, s.Host)
 		default:
@@ -144,27 +145,29 @@ func failedJoin(v view.View, s view.MemberState) advice.Finding {
 	}
 	for _, c := range health.Differences(v, s) {
 		if c.IsWrongIn(health.InConfig) {
-			f.Cause = fmt.Sprintf("The member's configuration has the wrong %s.", c.Property)
+			f.Cause = advice.KnownCause(fmt.Sprintf("The member's configuration has the wrong %s.", c.Property))
 		}
 	}
 	conf, _ := view.InstallationOn(v, s.Host).Configured() // one that cannot be read shows nothing
 	foundsCluster := conf.State == config.StateNew && !s.Member.Started() && s.Data != view.DataMissing
 	switch missing := unitStartCause(v, s); {
 	case missing != "": // a new member would get the same unit
-		f.Cause = missing
+		f.Cause = advice.KnownCause(missing)
 		f.Advise(advice.Say("Correct that on "+s.Host+"."), advice.Do(add...).Afterwards())
 	case foundsCluster && census.NeverStarted(v, s):
-		f.Cause = "It was started with initial-cluster-state new, so it has begun another cluster. To join, it needs existing."
+		f.Cause = advice.KnownCause("It was started with initial-cluster-state new, " +
+			"so it has begun another cluster. To join, it needs existing.")
 	case s.Member.Started() && s.Data == view.DataForeign:
-		f.Cause = "Its first start had another initial-cluster or token than those of the others, so it has another cluster ID."
+		f.Cause = advice.KnownCause("Its first start had another initial-cluster or token than those of the " +
+			"others, so it has another cluster ID.")
 	case s.Data == view.DataForeign || s.Data == view.DataRemoved:
-		f.Cause = "The host has old data: " + health.DataProblem(v, s) + "."
-	case f.Cause != "":
+		f.Cause = advice.KnownCause("The host has old data: " + health.DataProblem(v, s) + ".")
+	case f.Cause.Text != "":
 	case s.Crash.Line != "":
-		f.Cause = exitsAsLogged
+		f.Cause = advice.KnownCause(exitsAsLogged)
 		explainByCrash(&f, v, s)
 	case !s.Unit.Runs():
-		f.Cause = "etcd does not run on the member's host."
+		f.Cause = advice.KnownCause("etcd does not run on the member's host.")
 	}
 	return f
 }

@@ -13,8 +13,8 @@ func invalidKeyRule() Rule {
 	return Rule{
 		ID:       "patroni-key-invalid",
 		Severity: advice.SeverityWarning,
-		Cause: "A key of Patroni has a value that Patroni does not write. " +
-			"A recovery cannot rely on it, and may wait for your decision.",
+		Cause: advice.KnownCause("A key of Patroni has a value that Patroni does not write. " +
+			"A recovery cannot rely on it, and may wait for your decision."),
 		detect: invalidKeys,
 	}
 }

@@ -16,21 +16,25 @@ import (
 func inventoryRules() []Rule {
 	return []Rule{
 		{ID: "inventory-error", Severity: advice.SeverityError, detect: inventoryErrors,
-			Cause: "The inventory has an error, and procedures refuse to run until it is corrected."},
+			Cause: advice.KnownCause("The inventory has an error, and procedures refuse to run until it is corrected.")},
 		{ID: "inventory-clients-unknown", Severity: advice.SeverityWarning, detect: unknownClients,
-			Cause: "Parts of the inventory that describe etcd's clients cannot be read. Procedures that involve clients refuse to run."},
+			Cause: advice.KnownCause("Parts of the inventory that describe etcd's clients cannot be read. " +
+				"Procedures that involve clients refuse to run.")},
 		{ID: "data-dir-differs", Severity: advice.SeverityInfo, detect: DataDirDiffers,
-			Cause: "A member keeps its data in a different directory than the inventory says."},
+			Cause: advice.KnownCause("A member keeps its data in a different directory than the inventory says.")},
 		{ID: "layout-differs", Severity: advice.SeverityInfo, detect: LayoutDiffers,
-			Cause: "A member has another unit, user, name or path than the inventory says."},
+			Cause: advice.KnownCause("A member has another unit, user, name or path than the inventory says.")},
 		{ID: "rollout-unfinished", Severity: advice.SeverityWarning, detect: unfinishedRollouts,
 			isUnfinishedChange: true,
-			Cause:              "A change of ports or directories was interrupted, or a client still needs an old port."},
+			Cause: advice.KnownCause("A change of ports or directories was interrupted, " +
+				"or a client still needs an old port.")},
 		{ID: "playbook-undoes-value", Severity: advice.SeverityInfo, detect: undoneValues,
-			Cause: "The tool that installed etcd would replace one of a member's values at its next run."},
+			Cause: advice.KnownCause("The tool that installed etcd would replace one of a member's values at " +
+				"its next run.")},
 		{ID: "member-outside-unit", Severity: advice.SeverityWarning, detect: membersOutsideUnits,
 			explains: []string{safeguard.InUnit},
-			Cause:    "A member was started by hand. systemd cannot stop it, and does not start it again after a crash."},
+			Cause: advice.KnownCause("A member was started by hand. systemd cannot stop it, " +
+				"and does not start it again after a crash.")},
 	}
 }
 
@@ -48,12 +52,12 @@ func unknownClients(v view.View) (all []advice.Finding) {
 // DataDirDiffers finds the conflicts between the inventory and a host that affect where the data is.
 func DataDirDiffers(v view.View) []advice.Finding {
 	pending := notRolledOut(v, varname.Data, varname.WALDir)
-	var dangers []plan.Note
+	var dangers []advice.Note
 	for _, u := range view.UnmovedData(v) {
-		dangers = append(dangers, plan.Note{Host: u.Host, Text: plan.FormatText(v, u.WithFix())})
+		dangers = append(dangers, u.Note())
 	}
 	for i := range pending {
-		parts := append([]string{pending[i].Message}, plan.MergeNotes(dangers)...)
+		parts := append([]string{pending[i].Message}, plan.FormatNotes(v, dangers...)...)
 		pending[i].Message = strings.Join(parts, "; ")
 	}
 	return append(pending, contradictionFindings(v, true)...)
@@ -78,7 +82,7 @@ func notRolledOut(v view.View, variables ...string) []advice.Finding {
 	return []advice.Finding{{
 		Severity: advice.SeverityWarning,
 		Message:  "a change is not rolled out: " + strings.Join(view.DescribeChanges(changes), "; "),
-		Cause:    cause,
+		Cause:    advice.KnownCause(cause),
 		Advice:   advice.Steps{advice.Do(advice.RollOut())},
 	}}
 }

@@ -24,22 +24,25 @@ import (
 func maintenanceRules() []Rule {
 	return []Rule{
 		{ID: "tls-expiring", Severity: advice.SeverityWarning, explains: []string{safeguard.Certificates}, detect: certificatesExpiring,
-			Cause: "A certificate expires soon; after that, no peer or client can connect to the member."},
+			Cause: advice.KnownCause("A certificate expires soon; after that, no peer or client can connect " +
+				"to the member.")},
 		{ID: "ca-rotation-unfinished", Severity: advice.SeverityInfo, detect: rotationUnfinished,
 			isUnfinishedChange: true,
-			Cause:              "A CA rotation was started and not finished."},
+			Cause:              advice.KnownCause("A CA rotation was started and not finished.")},
 		{ID: "versions-mixed", Severity: advice.SeverityInfo, explains: []string{safeguard.Versions}, detect: versionsMixed,
-			Cause: "etcd supports mixed minor versions only during an upgrade or a downgrade."},
+			Cause: advice.KnownCause("etcd supports mixed minor versions only during an upgrade or a downgrade.")},
 		{ID: "clock-skew", Severity: advice.SeverityInfo, explains: []string{safeguard.Clocks}, detect: clockSkew,
-			Cause: "A host's clock is more than a second off, so it may reject a certificate that was just issued."},
+			Cause: advice.KnownCause("A host's clock is more than a second off, so it may reject a certificate " +
+				"that was just issued.")},
 		{ID: "unit-disabled", Severity: advice.SeverityInfo, detect: unitsDisabled,
-			Cause: "The member runs, but will not start after a reboot."},
-		{ID: "voter-count", Severity: advice.SeverityInfo, detect: findingsOfTexts(voterCountNotes, ""),
-			Cause: "A cluster needs three voters to tolerate one failure, and five to tolerate two."},
+			Cause: advice.KnownCause("The member runs, but will not start after a reboot.")},
+		{ID: "voter-count", Severity: advice.SeverityInfo, detect: findingsOfNotes(voterCountNotes, ""),
+			Cause: advice.KnownCause("A cluster needs three voters to tolerate one failure, and five to tolerate two.")},
 		{ID: "member-name-shared", Severity: advice.SeverityInfo, detect: sharedNames,
-			Cause: "Several members have the same name, so logs and metrics do not distinguish them."},
+			Cause: advice.KnownCause("Several members have the same name, so logs and metrics do not distinguish them.")},
 		{ID: "data-set-aside", Severity: advice.SeverityInfo, detect: dataSetAside,
-			Cause: "Procedures move old data aside instead of deleting it, and it takes space until you delete it."},
+			Cause: advice.KnownCause("Procedures move old data aside instead of deleting it, " +
+				"and it takes space until you delete it.")},
 	}
 }
 
@@ -108,12 +111,12 @@ func unitsDisabled(v view.View) (all []advice.Finding) {
 }
 
 // voterCountNotes reports a number of voters that is too small, or even.
-func voterCountNotes(v view.View) []string {
+func voterCountNotes(v view.View) []advice.Note {
 	switch n := len(v.Voters()); {
 	case n > 0 && n < 3:
-		return []string{fmt.Sprintf("production needs three voters or more, and there are %d", n)}
+		return []advice.Note{advice.Notef("production needs three voters or more, and there are %d", n)}
 	case n > 0 && n%2 == 0:
-		return []string{fmt.Sprintf("%d voters tolerate no more failures than %d", n, n-1)}
+		return []advice.Note{advice.Notef("%d voters tolerate no more failures than %d", n, n-1)}
 	}
 	return nil
 }
@@ -129,8 +132,8 @@ func sharedNames(v view.View) (all []advice.Finding) {
 }
 
 func dataSetAside(v view.View) (all []advice.Finding) {
-	for _, text := range setAsideNotes(v) {
-		all = append(all, advice.Finding{Message: text})
+	for _, note := range setAsideNotes(v) {
+		all = append(all, advice.FindingOf(note))
 	}
 	return all
 }

@@ -55,7 +55,7 @@ func memberRules() (all []Rule) {
 type memberFaultText struct {
 	// describe is called only if the fault was found. It leaves out the remedy repairMember.
 	describe func(view.View, view.MemberState) *advice.Finding
-	cause    string
+	cause    advice.Cause
 	explains []string
 	meaning  string // see Rule
 }
@@ -66,63 +66,68 @@ func (t memberFaultText) means(meaning string) memberFaultText {
 }
 
 func memberFaultTexts() map[health.MemberFaultID]memberFaultText {
-	text := func(describe func(view.View, view.MemberState) *advice.Finding, cause string, explains ...string) memberFaultText {
+	text := func(describe func(view.View, view.MemberState) *advice.Finding, cause advice.Cause, explains ...string) memberFaultText {
 		return memberFaultText{describe: describe, cause: cause, explains: memberSafeguards(explains...)}
 	}
 	tls := []string{safeguard.Certificates, safeguard.CA}
 	return map[health.MemberFaultID]memberFaultText{
 		health.FaultBinaryUnusable: text(binaryUnusable,
-			"The etcd binary is missing or too old for the data.",
+			advice.KnownCause("The etcd binary is missing or too old for the data."),
 			safeguard.Installed),
 		health.FaultPeerURLWrong: text(wrongIdentity(health.PeerURL),
-			"The member list, the member's configuration and the inventory do not agree on its peer URL.",
+			advice.KnownCause("The member list, the member's configuration and the inventory do not agree on "+
+				"its peer URL."),
 			safeguard.InventoryAgrees, safeguard.NoMember, safeguard.NothingPending),
-		health.FaultClientURLWrong: text(wrongIdentity(health.ClientURL), "The member listens on or advertises a different client URL than the "+
-			"inventory says, so clients cannot find it."),
+		health.FaultClientURLWrong: text(wrongIdentity(health.ClientURL), advice.KnownCause("The member listens on "+
+			"or advertises a different client URL than the "+
+			"inventory says, so clients cannot find it.")),
 		health.FaultConfigUnusable: text(configUnusable,
-			"The member's configuration file is missing, malformed or has an invalid value, so etcd cannot start.",
+			advice.KnownCause("The member's configuration file is missing, malformed or has an invalid value, "+
+				"so etcd cannot start."),
 			safeguard.OwnReferences),
 		health.FaultTLSFileMissing: text(describeTLS(health.TLSFileProblem),
-			"A certificate or key that the member's configuration names is missing or empty.", tls...),
+			advice.KnownCause("A certificate or key that the member's configuration names is missing or empty."), tls...),
 		health.FaultTLSKeyMismatch: text(describeTLS(health.KeyProblem),
-			"The member's private key does not belong to its certificate.", tls...),
+			advice.KnownCause("The member's private key does not belong to its certificate."), tls...),
 		health.FaultTLSUnknownAuthority: text(describeTLS(health.AuthorityProblem),
-			"The member's certificate was not signed by the cluster's CA.", tls...),
+			advice.KnownCause("The member's certificate was not signed by the cluster's CA."), tls...),
 		health.FaultTLSExpired: text(describeTLS(health.ExpiryProblem),
-			"The member's certificate has expired or is not valid yet.", tls...),
+			advice.KnownCause("The member's certificate has expired or is not valid yet."), tls...),
 		health.FaultTLSWrongName: text(describeTLS(health.CertNameProblem),
-			"The member's certificate does not name its address.", tls...),
+			advice.KnownCause("The member's certificate does not name its address."), tls...),
 		health.FaultTLSWrongUsage: text(describeTLS(health.CertUsageProblem),
-			"The member's certificate may not be used for both server and client authentication.", tls...),
+			advice.KnownCause("The member's certificate may not be used for both server and client "+
+				"authentication."), tls...),
 		health.FaultTLSUntrustedPeers: text(rejectsCertificates,
-			"The member's CA file lacks the cluster's CA, so it rejects its peers and clients.", tls...),
+			advice.KnownCause("The member's CA file lacks the cluster's CA, so it rejects its peers and clients."), tls...),
 		health.FaultDiskFull: text(diskFull,
-			"The member cannot write its data because its disk is full."),
+			advice.KnownCause("The member cannot write its data because its disk is full.")),
 		health.FaultPortTaken: text(portTaken,
-			"The member cannot listen, because another process uses its port."),
+			advice.KnownCause("The member cannot listen, because another process uses its port.")),
 		health.FaultPermissionDenied: text(permissionDenied,
-			"The user that runs etcd may not open one of the member's files."),
-		health.FaultCrashLoop: text(crashLoop, exitsAsLogged),
+			advice.KnownCause("The user that runs etcd may not open one of the member's files.")),
+		health.FaultCrashLoop: text(crashLoop, advice.KnownCause(exitsAsLogged)),
 		health.FaultStopped: text(memberStopped,
-			"etcd is not running on the member's host."),
+			advice.KnownCause("etcd is not running on the member's host.")),
 		health.FaultSlow: text(memberSlow, advice.UnknownCauseWith("the network to the admin host works")).
 			means("A member answers, but too slowly."),
-		health.FaultClientURLUnreachable: text(clientURLUnreachable, advice.UnknownCause).
+		health.FaultClientURLUnreachable: text(clientURLUnreachable, advice.UnknownCause()).
 			means("A member runs, but the admin host cannot reach its client URL."),
-		health.FaultUnresponsive: text(unresponsive, advice.UnknownCause).
+		health.FaultUnresponsive: text(unresponsive, advice.UnknownCause()).
 			means("etcd runs on a host, but does not answer requests."),
-		health.FaultPartitioned: text(partitioned, advice.UnknownCause).
+		health.FaultPartitioned: text(partitioned, advice.UnknownCause()).
 			means("A member answers, but has no leader, while the others have a quorum."),
-		health.FaultHostUnreachable: text(hostGone, advice.UnknownCause, safeguard.Reachable, safeguard.ReferencesReachable, safeguard.Unreachable).
+		health.FaultHostUnreachable: text(hostGone, advice.UnknownCause(), safeguard.Reachable, safeguard.ReferencesReachable, safeguard.Unreachable).
 			means("A member does not answer, and etcdrill cannot log in to its host."),
 		health.FaultForeign: text(wrongIdentity(health.ClusterID),
-			"The host has data of another cluster (cluster ID mismatch).",
+			advice.KnownCause("The host has data of another cluster (cluster ID mismatch)."),
 			safeguard.OwnData, safeguard.NothingPending),
 		health.FaultWiped: text(wrongIdentity(health.MemberID),
-			"The host does not have its member's data. Starting the member without it puts acknowledged writes at risk.",
+			advice.KnownCause("The host does not have its member's data. Starting the member without it puts "+
+				"acknowledged writes at risk."),
 			safeguard.BlankHost, safeguard.NothingPending),
 		health.FaultDataDamaged: text(dataDamaged,
-			"The member's write-ahead log or database is damaged."),
+			advice.KnownCause("The member's write-ahead log or database is damaged.")),
 	}
 }
 
@@ -138,7 +143,8 @@ func configUnusable(v view.View, s view.MemberState) *advice.Finding {
 	f := &advice.Finding{Message: fmt.Sprintf("etcd on %s cannot start: %s", s.Host, problem)}
 	if s.RunsWithDefaults(v) {
 		f.Message = fmt.Sprintf("etcd on %s runs with default settings: %s", s.Host, cmp.Or(problem, "it has not read "+conf))
-		f.Cause = "etcd was started without the member's configuration. Keys that local clients write to it do not reach the cluster."
+		f.Cause = advice.KnownCause("etcd was started without the member's configuration. " +
+			"Keys that local clients write to it do not reach the cluster.")
 	}
 	switch ignored := health.IgnoredConfig(v, s.Host); {
 	case ignored != "":
@@ -177,7 +183,8 @@ func rejectsCertificates(v view.View, s view.MemberState) *advice.Finding {
 	if view.HasUnloadedCA(v, s) {
 		f.Message = fmt.Sprintf("etcd on %s needs a restart: it has not loaded %s, which changed after it started",
 			s.Host, strings.Join(view.UnloadedCAFiles(v, s.Host), " and "))
-		f.Cause = "etcd reads its CA file only when it starts, so it still rejects certificates of the new CA."
+		f.Cause = advice.KnownCause("etcd reads its CA file only when it starts, so it still rejects certificates " +
+			"of the new CA.")
 		return f
 	}
 	if view.TrustProblem(v, s.Host) == nil && !view.FailedWith(s.Report, view.FailedClientCAUnknown) {
@@ -207,7 +214,7 @@ func portTaken(v view.View, s view.MemberState) *advice.Finding {
 	orCorrect := ", or correct the URLs to listen on in " + view.LayoutOn(v, s.Host).Conf + "."
 	if !strings.Contains(s.Crash.Line, "in use") {
 		f := startAfter(s, "Bring that address up on "+s.Host+orCorrect)
-		f.Cause = "The member cannot listen, because its host does not have the address."
+		f.Cause = advice.KnownCause("The member cannot listen, because its host does not have the address.")
 		return f
 	}
 	f := startAfter(s, "Stop the program that listens on that port of "+s.Host+orCorrect)
@@ -222,7 +229,7 @@ func portTaken(v view.View, s view.MemberState) *advice.Finding {
 // stopStrayProcess makes a finding end an etcd that was started by hand. No procedure does that.
 func stopStrayProcess(f *advice.Finding, s view.MemberState, pid int, then ...advice.Command) {
 	f.Message += fmt.Sprintf("; process %d on that host is an etcd outside the unit", pid)
-	f.Cause = "An etcd that was started by hand has the member's ports."
+	f.Cause = advice.KnownCause("An etcd that was started by hand has the member's ports.")
 	commands := append([]advice.Command{advice.RunOnHost(s.Host, fmt.Sprint("kill ", pid))}, then...)
 	f.Advice = advice.Steps{advice.Do(commands...).OnlyIf("nobody needs that process")}
 }
@@ -232,7 +239,7 @@ func permissionDenied(v view.View, s view.MemberState) *advice.Finding {
 	f := startAfter(s, "Give user "+user+" access to that file, and to the directories above it.")
 	switch {
 	case !strings.Contains(strings.ToLower(s.Crash.Line), "permission denied"):
-		f.Cause = "The file system is read-only for etcd."
+		f.Cause = advice.KnownCause("The file system is read-only for etcd.")
 		f.Instruct("Check the mount, and ProtectSystem and ReadWritePaths in the unit.")
 	case textfmt.ContainsAny(s.Crash.Line, dirs...):
 		chown := advice.RunOnHost(s.Host, advice.QuoteWords(append([]string{"chown", "-R", user + ":"}, dirs...)))
@@ -246,15 +253,15 @@ func crashLoop(v view.View, s view.MemberState) *advice.Finding {
 	f, shown := startAfter(s, "Remove the cause."), health.MemberService(v, s).Cause()
 	switch missing := unitStartCause(v, s); {
 	case missing != "":
-		f.Cause = missing
+		f.Cause = advice.KnownCause(missing)
 	case shown.Cause != "" && (s.Crash.Line == "" || !shown.IsLogged):
 		explainBy(f, shown)
 	case s.Crash.Line == "" && s.Data == view.DataUnknown:
-		f.Cause = advice.UnknownCause
+		f.Cause = advice.UnknownCause()
 		f.Instruct("Only root can read its log and its data directory.")
 		f.Recommend(advice.StatusAsRoot())
 	case s.Crash.Line == "":
-		f.Cause = advice.UnknownCause
+		f.Cause = advice.UnknownCause()
 	case v.Linear && view.HasUnexplainedCrash(v, s) && health.CrashMayBeInData(v, s):
 		f.Add("Then run %s", adviseStart(s)...)
 		f.Advise(advice.Do(remedy.RebuildMembers(v, s.Host)...).OnlyIf("the cause is in the member's data directory, so that it has to be rebuilt"))
@@ -282,11 +289,11 @@ func memberStopped(v view.View, s view.MemberState) *advice.Finding {
 	}
 	if s.ChangedFile != "" {
 		f.Message += "; " + s.ChangedFile + " has changed since etcd last exited"
-		f.Evidence = []string{"before that change: " + s.FormerCrash.Line}
+		f.Evidence = advice.SeenOn(s.Host, "before that change: "+s.FormerCrash.Line)
 	}
 	if s.CauseGone != "" {
 		f.Message += "; " + s.CauseGone
-		f.Evidence = []string{"when etcd last exited: " + s.FormerCrash.Line}
+		f.Evidence = advice.SeenOn(s.Host, "when etcd last exited: "+s.FormerCrash.Line)
 	}
 	if s.Data == view.DataUnknown && view.NeverServed(s.Member) {
 		f.Instruct("Do not start it yet. It has never served in this cluster, so its data may be of an earlier one, which only root can check.")
@@ -310,7 +317,7 @@ func unresponsive(v view.View, s view.MemberState) *advice.Finding {
 			advice.Do().OnlyIf("it hangs, so that it has to be restarted")}}
 	if s.Unit.Active == "deactivating" {
 		f.Message = "etcd on " + s.Host + " is being stopped or restarted"
-		f.Cause = "systemd is stopping the unit."
+		f.Cause = advice.KnownCause("systemd is stopping the unit.")
 		f.Instruct("Wait until systemd has finished, and check again.")
 		return f
 	}

@@ -25,9 +25,10 @@ func membershipRules() []Rule {
 	return []Rule{
 		{ID: "member-unstarted", Severity: advice.SeverityError, explains: pending, detect: namingMigration(unstartedMembers),
 			meaning: "A member was added to the member list, but has never started.",
-			Cause:   advice.UnknownCause},
+			Cause:   advice.UnknownCause()},
 		{ID: "learner-left", Severity: advice.SeverityError, explains: pending, detect: namingMigration(leftoverLearners),
-			Cause: "A learner was added and neither promoted nor removed; it blocks every other membership change."},
+			Cause: advice.KnownCause("A learner was added and neither promoted nor removed; " +
+				"it blocks every other membership change.")},
 		{ID: "member-not-in-inventory", Severity: advice.SeverityError, explains: memberSafeguards(drift...), detect: membersNotInInventory,
 			meaning: "The member list has a member whose host is not in the inventory.",
 			Cause:   advice.UnknownCauseWith("the member may have been added by other means, or this copy of the inventory may be outdated")},
@@ -56,7 +57,7 @@ func namingMigration(detect func(view.View) []advice.Finding) func(view.View) []
 				f.Add("To give it up, run " + run.GiveUp + ".")
 			}
 			if _, isWanted := v.Wanted.Host(f.Host); !isWanted {
-				f.Cause = "A procedure was interrupted."
+				f.Cause = advice.KnownCause("A procedure was interrupted.")
 			}
 			if len(f.Commands()) > 0 && f.Condition() == "" {
 				f.Advise(f.Remedy().OnlyIf("you want to keep the other members as they are now"))
@@ -108,7 +109,7 @@ func membersNotInInventory(v view.View) (all []advice.Finding) {
 			Advice: advice.Steps{advice.Say("If there is a newer copy of the inventory, use that instead.")}}
 		switch {
 		case hostlocal.InURL(s.Host) && (s.Alive || !v.Linear):
-			f.Cause = "The member has a peer URL on loopback, which does not show where it runs."
+			f.Cause = advice.KnownCause("The member has a peer URL on loopback, which does not show where it runs.")
 			f.Instruct("The inventory needs the address of its host. Then repairMember corrects the peer URL.")
 		case s.Alive && guard.SameHash().Holds(v) != nil: // addMember would refuse, and the repair needs its host
 			f.Add("Otherwise add " + s.Host + " to the inventory.")
@@ -167,7 +168,7 @@ func hostsNotMembers(v view.View) (all []advice.Finding) {
 		switch {
 		case view.AdminExtrasOf(&v.Admin).DepartingHosts[s.Host] != "":
 			f.Message += ": " + view.AdminExtrasOf(&v.Admin).DepartingHosts[s.Host] + " was interrupted after it had removed the member"
-			f.Cause = "A procedure was interrupted."
+			f.Cause = advice.KnownCause("A procedure was interrupted.")
 			f.Advise(advice.Say("Run that command again."), f.Remedy().OnlyIf("that command has no further work"))
 		case !s.Reachable:
 			f.Message += ", and cannot be reached"
@@ -180,7 +181,7 @@ func hostsNotMembers(v view.View) (all []advice.Finding) {
 		case s.Data == view.DataRemoved:
 			f.Message += ": " + health.DataProblem(v, s)
 			f.Advise(f.Remedy().Losing(engine.UnconfirmedLoss(v)))
-			f.Cause = "The member list no longer has the member whose data is on the host."
+			f.Cause = advice.KnownCause("The member list no longer has the member whose data is on the host.")
 		case s.Data == view.DataForeign:
 			f.Message += ": " + health.DataProblem(v, s)
 			f.Advise(f.Remedy().Losing(foreignDataLoss(s)))

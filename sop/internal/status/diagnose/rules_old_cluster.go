@@ -13,8 +13,8 @@ const oldClusterID = "old-cluster"
 
 func oldClusterRule() Rule {
 	return Rule{ID: oldClusterID, Severity: advice.SeverityCritical, detect: oldCluster,
-		Cause: "Hosts that a restore or a rebuild had given up are back. A majority of their members " +
-			"serves as a second cluster, and a Patroni that connects to it can become a second primary."}
+		Cause: advice.KnownCause("Hosts that a restore or a rebuild had given up are back. A majority of their members " +
+			"serves as a second cluster, and a Patroni that connects to it can become a second primary.")}
 }
 
 // oldCluster returns one finding for all old members, so that their commands are printed together.
@@ -42,7 +42,7 @@ func oldCluster(v view.View) []advice.Finding {
 	remedy := advice.Do(stops...).Losing(secondPrimaryLoss(v, members)).Afterwards()
 	if slices.ContainsFunc(members, func(m view.OldMember) bool { return !m.IsProven }) {
 		remedy = remedy.OnlyIf("this inventory's cluster has replaced that one, and those hosts have not been given to another")
-		f.Evidence = append(f.Evidence, recordsToDelete(v, members)...)
+		f.Evidence = append(f.Evidence, advice.SeenOn("", recordsToDelete(v, members)...)...)
 	}
 	f.Advise(remedy)
 	return []advice.Finding{f}
@@ -52,8 +52,8 @@ func describeOldMembers(members []view.OldMember) advice.Finding {
 	var f advice.Finding
 	for _, m := range members {
 		if m.Unit != "" {
-			f.Evidence = append(f.Evidence,
-				fmt.Sprintf("%s on %s has data of cluster %s in %s", m.Unit, m.Host, view.ID(m.Cluster), m.DataDir))
+			seen := fmt.Sprintf("%s on %s has data of cluster %s in %s", m.Unit, m.Host, view.ID(m.Cluster), m.DataDir)
+			f.Evidence = append(f.Evidence, advice.SeenOn(m.Host, seen)...)
 		}
 	}
 	running := slices.DeleteFunc(slices.Clone(members), func(m view.OldMember) bool { return !m.Runs })
@@ -87,10 +87,10 @@ func recordsToDelete(v view.View, members []view.OldMember) (lines []string) {
 }
 
 // uncheckedLostHosts names the hosts on which an old member may start unnoticed.
-func uncheckedLostHosts(v view.View) (all []string) {
+func uncheckedLostHosts(v view.View) (all []advice.Note) {
 	for _, h := range view.ExtrasOf(&v).OldMembers.Unreachable {
-		all = append(all, fmt.Sprintf("whether an old member runs on %s, which was given up and cannot be reached; "+
-			"if it is gone for good, delete %s", h.Name, h.RecordPath))
+		all = append(all, advice.NoteOn(h.Name, "whether an old member runs on %s, which was given up and cannot be "+
+			"reached; if it is gone for good, delete %s", h.Name, h.RecordPath))
 	}
 	return all
 }

@@ -36,7 +36,7 @@ func patroniStartFailures(v view.View) (all []advice.Finding) {
 				Host: r.Host,
 				Message: fmt.Sprintf("Patroni %s on %s would not start again: it has a login, and authentication is off",
 					r.Status.Version, r.Host),
-				Cause: "With etcd 3.6 and later, that needs Patroni " + dcs.FirstToLogIn + ".",
+				Cause: advice.KnownCause("With etcd 3.6 and later, that needs Patroni " + dcs.FirstToLogIn + "."),
 				Advice: advice.Steps{advice.Say("Upgrade Patroni, or remove the user from " + r.Config.Path + "."),
 					advice.Do(editFile(r.Host, r.Config.Path)).OnlyIf("you remove the user")},
 			})
@@ -51,7 +51,7 @@ func (s siteClients) stuckAtStart(r census.Instance, access etcdAccess, needsNew
 		Host:     r.Host,
 		Client:   c.subject(),
 		Message:  "Patroni on " + r.Host + " runs, but has not finished starting",
-		Evidence: []string{r.String()},
+		Evidence: advice.SeenOn(r.Host, r.String()),
 		Advice:   advice.Steps{advice.Say("If etcd has just come back, wait. Otherwise check the settings for etcd in " + r.Config.Path + ".")},
 	}
 	switch {
@@ -60,7 +60,7 @@ func (s siteClients) stuckAtStart(r census.Instance, access etcdAccess, needsNew
 		return f
 	case r.Key.IsPresent():
 		f.Message = "Patroni on " + r.Host + " runs, but " + r.Answer.Text
-		f.Cause = advice.UnknownCause
+		f.Cause = advice.UnknownCause()
 		f.Instruct("Check restapi.listen in " + r.Config.Path + ".")
 	case needsNewerPatroni:
 		f.Cause = advice.UnknownCauseWith("it has a login while authentication is off, " +
@@ -109,7 +109,7 @@ func clustersWithoutLeader(v view.View) (all []advice.Finding) {
 				"To see the instances: %s", list)},
 		}
 		if f.Evidence = clientWarnings(v, p.Hosts); f.Evidence != nil {
-			f.Cause = "The likely cause is in what Patroni has logged."
+			f.Cause = advice.KnownCause("The likely cause is in what Patroni has logged.")
 		}
 		isDecided := false
 		if isPaused {
@@ -144,7 +144,8 @@ func scopesLeftPaused(v view.View) (all []advice.Finding) {
 		}
 	}
 	for _, p := range recovery.PausedScopes(v) {
-		f := advice.Finding{Message: "PostgreSQL cluster " + p.Name() + " is left paused", Evidence: p.Describe()}
+		f := advice.Finding{Message: "PostgreSQL cluster " + p.Name() + " is left paused"}
+		f.Evidence = advice.SeenOn("", p.Describe()...)
 		f.PostgresClusters = []string{p.Cluster(v)}
 		if p.IsUnused() {
 			f.Severity = advice.SeverityInfo
@@ -175,7 +176,7 @@ func scopesLeftPaused(v view.View) (all []advice.Finding) {
 // that can get two primaries at the next restart of a Patroni.
 func postgresRule() Rule {
 	return Rule{ID: "postgres-not-safe", Severity: advice.SeverityError, detect: clustersWithBothAPIs,
-		Cause: "etcd serves, but the clients of a PostgreSQL cluster cannot rely on it."}
+		Cause: advice.KnownCause("etcd serves, but the clients of a PostgreSQL cluster cannot rely on it.")}
 }
 
 func unexplainedPostgresProblems(v view.View, known []Diagnosed) (all []advice.Finding) {

@@ -39,7 +39,7 @@ func clustersWithBothAPIs(v view.View) (all []advice.Finding) {
 			PostgresClusters: []string{pg.Cluster},
 			Message: fmt.Sprintf("the Patroni cluster in %s uses both APIs of etcd: v2 on %s, and v3 on %s",
 				prefix, strings.Join(onV2[prefix], ", "), strings.Join(onV3[prefix], ", ")),
-			Cause: "The two APIs have separate keys, so each side can elect a primary of its own.",
+			Cause: advice.KnownCause("The two APIs have separate keys, so each side can elect a primary of its own."),
 			Advice: advice.Steps{advice.Say("Do not restart a Patroni that is not paused. If both sides have a primary, stop the writes to one. " +
 				"If no Patroni was restarted since the edit, undo it."),
 				advice.Say("To move to v3, ").Join(firstOnV2[prefix].MoveToV3()).Add(".")},

@@ -19,14 +19,16 @@ func patroniRESTRules() []Rule {
 	return []Rule{{
 		ID:       "patroni-api-unusable",
 		Severity: advice.SeverityWarning,
-		Cause:    "Without Patroni's REST API, etcdrill cannot verify a pause, and cannot resume Patroni after a restore.",
+		Cause: advice.KnownCause("Without Patroni's REST API, etcdrill cannot verify a pause, " +
+			"and cannot resume Patroni after a restore."),
 		explains: []string{safeguard.PatroniAPI},
 		detect:   unusableRESTAPIs,
 	}, {
 		ID:       "patroni-api-credentials",
 		Severity: advice.SeverityWarning,
-		Cause: "Patroni's REST API rejects what the section ctl presents. patronictl and the other Patronis " +
-			"use that section, for example for a switchover and in failsafe mode.",
+		Cause: advice.KnownCause("Patroni's REST API rejects what the section ctl presents. " +
+			"patronictl and the other Patronis " +
+			"use that section, for example for a switchover and in failsafe mode."),
 		detect: rejectedCtlSections,
 	}}
 }
@@ -100,11 +102,12 @@ func lacksCtlCertificate(r census.Instance) bool {
 
 // uncheckedRESTAPIs says which APIs only root can read, and which are set up to deny changes. The latter may be
 // what the site wants, so it needs no action.
-func uncheckedRESTAPIs(v view.View) (needRoot, others []string) {
+func uncheckedRESTAPIs(v view.View) (needRoot, others []advice.Note) {
 	var deniesHost, deniesCtl []string
 	for _, r := range runningInstances(v) {
 		if o, exists := restObstacle(v, r); exists && o.NeedsRoot {
-			needRoot = append(needRoot, fmt.Sprintf("Patroni on %s was not asked, because that needs root: %s", r.Host, o.Problem))
+			needRoot = append(needRoot, advice.NoteOn(r.Host, "Patroni on %s was not asked, because that needs root: %s",
+				r.Host, o.Problem))
 		}
 		url := view.InstanceURL(v, view.HostOrZero(v, r.Host), r.Config, "")
 		if r.Config.REST.DeniesChangesFrom(view.HostOfURL(url)) {
@@ -115,12 +118,14 @@ func uncheckedRESTAPIs(v view.View) (needRoot, others []string) {
 		}
 	}
 	if len(deniesHost) > 0 {
-		others = append(others, "Patroni on "+strings.Join(deniesHost, ", ")+" denies changes from its own host, which "+
-			"restapi.allowlist lacks. patronictl restart fails there, and a recovery starts PostgreSQL with systemd")
+		others = append(others, advice.Notef("Patroni on %s denies changes from its own host, which restapi.allowlist "+
+			"lacks. patronictl restart fails there, and a recovery starts PostgreSQL with systemd",
+			strings.Join(deniesHost, ", ")))
 	}
 	if len(deniesCtl) > 0 {
-		others = append(others, "Patroni on "+strings.Join(deniesCtl, ", ")+" has restapi.verify_client: optional, and no "+
-			"ctl.certfile. So it denies the changes of a patronictl that uses its file, and failsafe mode cannot work")
+		others = append(others, advice.Notef("Patroni on %s has restapi.verify_client: optional, and no ctl.certfile. "+
+			"So it denies the changes of a patronictl that uses its file, and failsafe mode cannot work",
+			strings.Join(deniesCtl, ", ")))
 	}
 	return needRoot, others
 }

@@ -54,7 +54,8 @@ func mentionOwnStop(v view.View, f *advice.Finding) {
 	if stopped.IsZero() {
 		return
 	}
-	f.Cause = "The hosts are probably off: the last change from this admin host was stopCluster, at " + formatMinute(stopped) + "."
+	f.Cause = advice.KnownCause("The hosts are probably off: the last change from this admin host was " +
+		"stopCluster, at " + formatMinute(stopped) + ".")
 	f.Instruct("Switch the hosts on, and then run %s. If they are on, check the network, the firewall and SSH.",
 		advice.Run(advice.TargetStartCluster))
 }
@@ -112,7 +113,7 @@ func hasPausedPatroniWithoutLeader(v view.View) bool {
 // It reports whether that instance has all rows, so that there is nothing to choose.
 func adviseStartOfPrimary(v view.View, f *advice.Finding, cluster string) (isDecided bool) {
 	scopes := slices.DeleteFunc(recovery.LiveScopes(v), func(s recovery.Live) bool { return s.Cluster(v) != cluster })
-	f.Cause = pauseStartsNothing
+	f.Cause = advice.KnownCause(pauseStartsNothing)
 	isHidden := func(h string) bool {
 		return view.CheckReadableOn(v, h, view.PatroniClient(view.HostOrZero(v, h)).Path) != nil
 	}
@@ -126,7 +127,7 @@ func adviseStartOfPrimary(v view.View, f *advice.Finding, cluster string) (isDec
 		return false
 	}
 	p := scopes[0].Choice(v)
-	f.Evidence = p.DescribeChoice()
+	f.Evidence = advice.SeenOn("", p.DescribeChoice()...)
 	if p.Primary.Host == "" {
 		return false
 	}

@@ -1,7 +1,6 @@
 package diagnose
 
 import (
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,7 +9,6 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/varname"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health/census"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/system/shell"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -31,15 +29,15 @@ func undoneValues(v view.View) (all []advice.Finding) {
 			continue
 		}
 		variables = append(variables, u.Variable)
-		var notes []plan.Note
+		var notes []advice.Note
 		var fixes []advice.Text
 		for _, same := range undone {
 			if same.Variable == u.Variable {
-				notes = append(notes, plan.Note{Host: same.Host, Text: same.Text})
+				notes = append(notes, advice.Note{Host: same.Host, Details: same.Text})
 				fixes = append(fixes, same.Fix)
 			}
 		}
-		f := advice.Finding{Message: strings.Join(plan.MergeNotes(notes), "; "),
+		f := advice.Finding{Message: strings.Join(advice.NoteTexts(notes), "; "),
 			Advice: advice.Steps{joinFixes(fixes).AsSentence()}}
 		if !f.NeedsPerson() && v.Linear && len(view.PendingChanges(v)) == 0 {
 			f.Recommend(advice.RollOut())
@@ -62,18 +60,17 @@ func joinFixes(fixes []advice.Text) advice.Text {
 
 // abandonedWorkingDirs finds the units that have not moved with the data.
 func abandonedWorkingDirs(v view.View) []advice.Finding {
-	var notes []plan.Note
+	var notes []advice.Note
 	for _, r := range census.Members(v) {
 		if dir := view.AbandonedWorkingDir(v, r.Host); r.Listed && dir != "" {
-			text := fmt.Sprintf("the unit on %s still has WorkingDirectory=%s, which holds only old data: "+
-				"the member would not start once that directory is deleted", r.Host, dir)
-			notes = append(notes, plan.Note{Host: r.Host, Text: text})
+			notes = append(notes, advice.NoteOn(r.Host, "the unit on %s still has WorkingDirectory=%s, which holds only "+
+				"old data: the member would not start once that directory is deleted", r.Host, dir))
 		}
 	}
 	if len(notes) == 0 {
 		return nil
 	}
-	message := strings.Join(plan.MergeNotes(notes), "; ")
+	message := strings.Join(advice.NoteTexts(notes), "; ")
 	return []advice.Finding{{Message: message, Advice: advice.Steps{advice.Do(advice.RollOut())}}}
 }
 

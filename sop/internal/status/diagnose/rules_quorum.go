@@ -17,7 +17,7 @@ import (
 // quorumRules are about a cluster that does not serve. At most one of them applies.
 func quorumRules() []Rule {
 	explains := []string{safeguard.Quorum, safeguard.Votes, safeguard.VotersAnswer, safeguard.OneCluster, safeguard.MemberData, safeguard.DataQuorum, safeguard.LastCopy, safeguard.SecondCluster}
-	critical := func(id, cause string, more ...string) Rule {
+	critical := func(id string, cause advice.Cause, more ...string) Rule {
 		return Rule{ID: id, Severity: advice.SeverityCritical, explains: append(more, explains...), Cause: cause, detect: func(v view.View) []advice.Finding {
 			if o := health.ClassifyOutage(v); o.ID() == id {
 				return []advice.Finding{outageFinding(v, o)}
@@ -28,20 +28,25 @@ func quorumRules() []Rule {
 	unreachable := critical(health.ClusterUnreachable,
 		advice.UnknownCauseWith("the admin host cannot connect to the members, which may be serving"))
 	unreachable.meaning = "No member answers the admin host, although the cluster may be serving."
-	stopped := critical(health.ClusterStopped, "stopCluster has begun a planned outage, and startCluster has not ended it.")
+	stopped := critical(health.ClusterStopped, advice.KnownCause("stopCluster has begun a planned outage, "+
+		"and startCluster has not ended it."))
 	stopped.detect = plannedOutage
 	return []Rule{
-		critical(health.ProcedureInterrupted, "A procedure that builds the cluster was interrupted."),
-		critical(health.ClusterMoved, "The inventory is outdated: it lists hosts whose members were removed.", safeguard.MovedAway),
-		critical(health.NoCluster, "No cluster has started on these hosts, or it was destroyed. "+
-			"If they replace a lost cluster that has a backup, use restore instead of createCluster."),
+		critical(health.ProcedureInterrupted, advice.KnownCause("A procedure that builds the cluster was interrupted.")),
+		critical(health.ClusterMoved, advice.KnownCause("The inventory is outdated: "+
+			"it lists hosts whose members were removed."), safeguard.MovedAway),
+		critical(health.NoCluster, advice.KnownCause("No cluster has started on these hosts, or it was destroyed. "+
+			"If they replace a lost cluster that has a backup, use restore instead of createCluster.")),
 		stopped,
 		unreachable,
-		critical(health.SplitCluster, "The hosts have data with different histories (split brain).",
+		critical(health.SplitCluster, advice.KnownCause("The hosts have data with different histories (split brain)."),
 			safeguard.RememberedCluster, safeguard.InventoryAgrees, safeguard.SameHash, safeguard.SameList, safeguard.NoAlarm),
-		critical(health.AddressesChanged, "The members still look for each other at their old peer URLs. Only a quorum can change those URLs."),
-		critical(health.QuorumLost, "Fewer than a majority of the voters work, but a majority still has its data."),
-		critical(health.MajorityLost, "A majority of the voters has no usable data, so the quorum cannot come back by itself."),
+		critical(health.AddressesChanged, advice.KnownCause("The members still look for each other at their old "+
+			"peer URLs. Only a quorum can change those URLs.")),
+		critical(health.QuorumLost, advice.KnownCause("Fewer than a majority of the voters work, "+
+			"but a majority still has its data.")),
+		critical(health.MajorityLost, advice.KnownCause("A majority of the voters has no usable data, "+
+			"so the quorum cannot come back by itself.")),
 	}
 }
 
@@ -70,7 +75,7 @@ func outageFinding(v view.View, o health.Outage) advice.Finding {
 			Advice: advice.Steps{advice.Do(advice.Run(advice.TargetCreateCluster))}}
 	case health.OutageVotersSlow:
 		f := advice.Finding{Message: "no quorum was confirmed in time: a majority of the voters can be reached, but some are too slow",
-			Cause:  "Voters answer too slowly.",
+			Cause:  advice.KnownCause("Voters answer too slowly."),
 			Advice: advice.Steps{advice.Do(remedy.StartStopped(v)...)}}
 		if len(f.Commands()) == 0 {
 			f.Instruct("Repair member-slow. Do not restore a snapshot: the cluster may still accept writes, and recovers by itself.")
@@ -82,7 +87,7 @@ func outageFinding(v view.View, o health.Outage) advice.Finding {
 		switch running := view.MemberStatesWhere(v, func(s view.MemberState) bool { return s.Unit.Active == "active" }); {
 		case health.SilentOnOwnHosts(v):
 			f.Message += "; etcd runs, but does not answer on its own host either"
-			f.Cause = advice.UnknownCause
+			f.Cause = advice.UnknownCause()
 			f.Instruct(readLogsHint(v))
 		case len(running) > 0:
 			isRejected := func(s view.MemberState) bool { return view.FailedWith(s.Report, view.FailedNoRoute) }
@@ -114,7 +119,7 @@ func outageFinding(v view.View, o health.Outage) advice.Finding {
 		h := o.Unlocated[0].Host
 		return advice.Finding{Host: h,
 			Message: "no quorum: the configuration on " + h + " is missing, so its data directory is unknown",
-			Cause:   advice.UnknownCause,
+			Cause:   advice.UnknownCause(),
 			Advice:  advice.Steps{advice.Say("Do not restore a snapshot: the data may be intact. Set etcd_data in the inventory, or copy " + view.DiscoveryOn(v, h).Conf + " from a backup.")}}
 	case health.OutageDataUnreadable:
 		return needsRootFinding("no quorum: " + health.VotersAnswering(v))
@@ -150,7 +155,7 @@ func failedPeerConnections(v view.View) (all []health.FailedConnection) {
 
 // needsRootFinding is a finding whose remedy depends on data that is hidden.
 func needsRootFinding(message string) advice.Finding {
-	return advice.Finding{Message: message, Cause: advice.UnknownCause,
+	return advice.Finding{Message: message, Cause: advice.UnknownCause(),
 		Advice: advice.Steps{advice.Say("The remedy depends on the members' data, which only root can read."),
 			advice.Do(advice.StatusAsRoot())}}
 }

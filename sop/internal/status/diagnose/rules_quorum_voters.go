@@ -64,7 +64,7 @@ func recoverVoters(v view.View, o health.Outage) advice.Finding {
 	case len(cutOff) > 0 || len(failedPeerConnections(v)) > 0:
 		adviseReconnect(v, &f)
 	default:
-		f.Cause = advice.UnknownCause
+		f.Cause = advice.UnknownCause()
 		f.Instruct(readLogsHint(v))
 	}
 	return f
@@ -73,7 +73,7 @@ func recoverVoters(v view.View, o health.Outage) advice.Finding {
 // silentVoters is about members that run and may have their quorum. A restart would end what they still serve.
 func silentVoters(v view.View, o health.Outage) advice.Finding {
 	f := recoverVoters(v, o)
-	f.Cause = advice.UnknownCause
+	f.Cause = advice.UnknownCause()
 	f.Instruct("")
 	f.Advise(f.Remedy().OnlyIf("their clients cannot use them either, so that they have to be restarted"))
 	shown := health.MemberService(v, o.Down[0]).Cause()

@@ -9,7 +9,7 @@ import (
 // killedRule is about a member that status sees between two kills. While it is down, it is in a crash loop.
 func killedRule() Rule {
 	return Rule{ID: "member-killed-repeatedly", Severity: advice.SeverityWarning, detect: membersKilledRepeatedly,
-		Cause: "The member answers now, but its last runs were killed, and systemd keeps restarting it."}
+		Cause: advice.KnownCause("The member answers now, but its last runs were killed, and systemd keeps restarting it.")}
 }
 
 func membersKilledRepeatedly(v view.View) (all []advice.Finding) {

@@ -13,7 +13,8 @@ const runInProgress = "run-in-progress"
 
 // runRule names a run of etcdrill that is changing the cluster. withRunInProgress applies it.
 func runRule() Rule {
-	return Rule{ID: runInProgress, Severity: advice.SeverityInfo, Cause: "A procedure holds the cluster's lock."}
+	return Rule{ID: runInProgress, Severity: advice.SeverityInfo, Cause: advice.KnownCause("A procedure holds the " +
+		"cluster's lock.")}
 }
 
 // passingStates are the diagnoses that a procedure causes on its way, and ends by itself.

@@ -2,16 +2,26 @@ package diagnose
 
 import (
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
+	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 func runbookRule() Rule {
 	return Rule{
-		ID:       "runbook-unfinished",
+		ID:       runbookUnfinished,
 		Severity: advice.SeverityWarning,
-		Cause:    "A runbook in Go has failed or was interrupted on this admin host.",
+		Cause:    advice.KnownCause("A runbook in Go has failed or was interrupted on this admin host."),
 		detect:   unfinishedRunbooks,
 	}
+}
+
+const runbookUnfinished = "runbook-unfinished"
+
+// isStoppedByRunbook reports whether a member is down because a runbook has stopped it. The runbook's next run
+// starts it, also with -resume=abandon.
+func isStoppedByRunbook(p pair) bool {
+	isStopped := p.effect.Rule.ID == string(health.FaultStopped)
+	return isStopped && p.cause.Rule.ID == runbookUnfinished && p.cause.Host == p.effect.Host
 }
 
 func unfinishedRunbooks(v view.View) (all []advice.Finding) {
@@ -32,6 +42,8 @@ func unfinishedRunbooks(v view.View) (all []advice.Finding) {
 			f.Message += ", at the step: " + r.Next
 		}
 		if r.Stopped != "" && !view.MemberStateOn(v, r.Stopped).Alive {
+			f.Host = r.Stopped
+			f.Severity = advice.SeverityError
 			f.Message += "; it has stopped etcd on " + r.Stopped + ", where its command may still run"
 		}
 		f.Instruct("To continue it, run %s. To give it up, add -resume=abandon.", advice.Shell(r.Command))

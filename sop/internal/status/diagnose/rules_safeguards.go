@@ -15,7 +15,8 @@ import (
 
 // blockedRule covers the failures that have no rule of their own.
 func blockedRule() Rule {
-	return Rule{ID: "procedures-blocked", Severity: advice.SeverityWarning, Cause: "A safeguard fails, so procedures refuse to run."}
+	return Rule{ID: "procedures-blocked", Severity: advice.SeverityWarning, Cause: advice.KnownCause("A safeguard " +
+		"fails, so procedures refuse to run.")}
 }
 
 // unexplainedFailures reports the safeguards of a running cluster that do not hold, unless a

@@ -18,7 +18,8 @@ import (
 // scopeRule compares Patroni's keys with its instances. It leaves a scope alone that a recovery has paused.
 func scopeRule() Rule {
 	return Rule{ID: "patroni-keys-mismatch", Severity: advice.SeverityError,
-		Cause: "Patroni's key initialize names another database than an instance has, or one that no instance has.",
+		Cause: advice.KnownCause("Patroni's key initialize names another database than an instance has, " +
+			"or one that no instance has."),
 		detect: func(v view.View) (all []advice.Finding) {
 			for _, scope := range view.PatroniScopes(v) {
 				isPaused := func(p recovery.Paused) bool { return p.Prefix == scope.Prefix }
@@ -48,11 +49,12 @@ func compareScope(v view.View, scope view.PatroniScope) (f advice.Finding, diffe
 	case len(other) > 0:
 		affected = other
 		f.Message += describeInstances(other)
-		f.Cause = "Patroni refuses a database that its keys do not belong to."
+		f.Cause = advice.KnownCause("Patroni refuses a database that its keys do not belong to.")
 	case isGone && len(empty) > 0:
 		affected = empty
 		f.Message += describeInstances(empty)
-		f.Cause = "Patroni creates no database while the keys of another exist, and there is no leader to copy from."
+		f.Cause = advice.KnownCause("Patroni creates no database while the keys of another exist, " +
+			"and there is no leader to copy from.")
 	case isGone:
 		return abandonedKeys(scope), len(hostsNaming(v, scope.Prefix)) == 0
 	default:
@@ -130,7 +132,8 @@ func rebuildAsReplica(i view.ScopeInstance) advice.Remedy {
 func abandonedKeys(scope view.PatroniScope) advice.Finding {
 	return advice.Finding{
 		Severity: advice.SeverityInfo,
-		Cause:    "A PostgreSQL cluster was removed without its keys, or all of its Patronis are stopped.",
+		Cause: advice.KnownCause("A PostgreSQL cluster was removed without its keys, " +
+			"or all of its Patronis are stopped."),
 		Message: fmt.Sprintf("no Patroni that was found uses the keys of database %s under %s, and a new cluster "+
 			"could not start there", scope.Initialize, scope.Prefix),
 		Advice: advice.Steps{advice.Do(remedy.DeleteKeys(scope.Prefix)...).OnlyIf("that database is gone").

@@ -22,20 +22,24 @@ const restartPending = "restart-pending"
 func SettingsRules() []Rule {
 	return []Rule{
 		{ID: "dangerous-setting", Severity: advice.SeverityCritical, detect: dangerousSettings,
-			Cause: "A setting for a one-time recovery or for tests was left in a member's configuration."},
+			Cause: advice.KnownCause("A setting for a one-time recovery or for tests was left in a member's " +
+				"configuration.")},
 		{ID: "settings-unreadable", Severity: advice.SeverityWarning, detect: unreadableConfigurations,
-			Cause: "A member's unit, environment file or configuration file is missing or cannot be understood."},
+			Cause: advice.KnownCause("A member's unit, environment file or configuration file is missing or cannot " +
+				"be understood.")},
 		{ID: "settings-rejected", Severity: advice.SeverityError, detect: rejectedConfigurations,
-			Cause: "A running member's settings, files or binary were changed, and it would not serve after a restart."},
+			Cause: advice.KnownCause("A running member's settings, files or binary were changed, " +
+				"and it would not serve after a restart.")},
 		{ID: "settings-drift", Severity: advice.SeverityInfo, detect: settingsDrift,
-			Cause: "The inventory and a member's configuration do not agree on a setting."},
+			Cause: advice.KnownCause("The inventory and a member's configuration do not agree on a setting.")},
 		{ID: "settings-differ", Severity: advice.SeverityWarning, detect: differingSettings,
-			Cause: "The members do not agree on a setting, or on a file that it names."},
+			Cause: advice.KnownCause("The members do not agree on a setting, or on a file that it names.")},
 		{ID: "leader-not-preferred", Severity: advice.SeverityInfo, detect: leaderNotPreferred,
-			Cause: "A member with a longer election timeout is the last choice for the leadership, but it can still get it."},
+			Cause: advice.KnownCause("A member with a longer election timeout is the last choice for the " +
+				"leadership, but it can still get it.")},
 		{ID: restartPending, Severity: advice.SeverityInfo, detect: pendingRestarts,
 			isUnfinishedChange: true,
-			Cause:              "etcd reads its settings only when it starts."},
+			Cause:              advice.KnownCause("etcd reads its settings only when it starts.")},
 	}
 }
 
@@ -78,8 +82,8 @@ func dangerousSettings(v view.View) []advice.Finding {
 			}
 			all = append(all, f)
 		}
-		for _, text := range guard.OverriddenDangerWarnings(m.Host, m.Config) {
-			all = append(all, advice.Finding{Host: m.Host, Message: text, Severity: advice.SeverityInfo})
+		for _, note := range guard.OverriddenDangerWarnings(m.Host, m.Config) {
+			all = append(all, advice.Finding{Host: m.Host, Message: note.String(), Severity: advice.SeverityInfo})
 		}
 	}
 	return all

@@ -24,19 +24,21 @@ func silentPatroniRules() []Rule {
 	return []Rule{{
 		ID:       "postgres-second-primary",
 		Severity: advice.SeverityError,
-		Cause:    "Two instances of one cluster accept writes (split brain), and each gets rows that the other lacks.",
-		detect:   func(v view.View) []advice.Finding { return divergedInstances(v, recovery.SecondPrimary) },
+		Cause: advice.KnownCause("Two instances of one cluster accept writes (split brain), " +
+			"and each gets rows that the other lacks."),
+		detect: func(v view.View) []advice.Finding { return divergedInstances(v, recovery.SecondPrimary) },
 	}, {
 		ID:       "postgres-diverged",
 		Severity: advice.SeverityError,
-		Cause:    "When its Patroni starts, reaches etcd or is resumed, also after a reboot, it removes the rows that only this instance has.",
-		detect:   func(v view.View) []advice.Finding { return divergedInstances(v, recovery.Diverged) },
+		Cause: advice.KnownCause("When its Patroni starts, reaches etcd or is resumed, also after a reboot, " +
+			"it removes the rows that only this instance has."),
+		detect: func(v view.View) []advice.Finding { return divergedInstances(v, recovery.Diverged) },
 	}, {
 		ID:       "postgres-without-patroni",
 		Severity: advice.SeverityInfo,
-		Cause:    "Nothing demotes or restarts a PostgreSQL whose Patroni is stopped.",
+		Cause:    advice.KnownCause("Nothing demotes or restarts a PostgreSQL whose Patroni is stopped."),
 		detect:   instancesWithoutPatroni,
-	}, sharedStandbyNameRule()}
+	}, stuckReplicaRule(), sharedStandbyNameRule()}
 }
 
 // unmanagedInstances returns the instances whose Patroni is stopped, has no key, or shows no sign of life.
@@ -144,7 +146,7 @@ func adviseRejoin(v view.View, f *advice.Finding, i, primary recovery.Instance) 
 
 // adviseBeforeRewind is for a Patroni that is about to make its instance a replica. A pause interrupts nothing.
 func adviseBeforeRewind(f *advice.Finding, i recovery.Instance) {
-	f.Cause = "Its Patroni is making it a replica, and removes the rows that only this instance has."
+	f.Cause = advice.KnownCause("Its Patroni is making it a replica, and removes the rows that only this instance has.")
 	f.AddText(waitFor(i))
 	if i.Answers() && !i.Status.Paused {
 		f.AddChoices(advice.Choice{
@@ -182,7 +184,7 @@ func instancesWithoutPatroni(v view.View) (all []advice.Finding) {
 }
 
 // uncheckedPostgres says where neither Patroni nor the data directory shows that a start of Patroni is safe.
-func uncheckedPostgres(v view.View) (all []string) {
+func uncheckedPostgres(v view.View) (all []advice.Note) {
 	for _, i := range unmanagedInstances(v) {
 		if i.Answers() || (i.Config.Unit == "" && !i.PatroniRuns) {
 			continue
@@ -192,16 +194,17 @@ func uncheckedPostgres(v view.View) (all []string) {
 			if plan.IsHiddenError(unknown) {
 				why = "that needs root"
 			}
-			all = append(all, "whether PostgreSQL runs on "+i.Host+", where Patroni does not answer, was not seen ("+why+
-				"); a start of that Patroni removes any rows that only that host has")
+			all = append(all, advice.NoteOn(i.Host, "whether PostgreSQL runs on %s, where Patroni does not answer, "+
+				"was not seen (%s); a start of that Patroni removes any rows that only that host has", i.Host, why))
 		} else if d, _ := recovery.DivergenceOf(v, i); d == recovery.MayDiverge {
-			all = append(all, recovery.RewindWarning(v, i)+"; the WAL could not be compared. To save them first:"+
-				plan.CommandLine(v, recovery.SaveData(i)))
+			all = append(all, advice.NoteOn(i.Host, "%s; the WAL could not be compared", recovery.RewindWarning(v, i)).
+				Advise(". To save them first: %s", recovery.SaveData(i)))
 		}
 	}
 	for _, r := range census.Instances(v) {
 		if mayUseThisEtcd(r) && isManaged(r) && r.State.Activity == activity.Unknown {
-			all = append(all, "what PostgreSQL on "+r.Host+" is doing is not known: "+r.State.Evidence)
+			all = append(all, advice.NoteOn(r.Host, "what PostgreSQL on %s is doing is "+
+				"not known: %s", r.Host, r.State.Evidence))
 		}
 	}
 	for _, pg := range v.Wanted.Postgres {
@@ -210,7 +213,8 @@ func uncheckedPostgres(v view.View) (all []string) {
 			continue
 		}
 		if cluster := health.PostgresState(v, pg.Cluster); len(cluster.Reports) > 0 && cluster.Unresponsive[h.Name] != nil {
-			all = append(all, "no Patroni was found on "+h.Name+", so PostgreSQL was not checked there")
+			all = append(all, advice.NoteOn(h.Name, "no Patroni was found on %s, "+
+				"so PostgreSQL was not checked there", h.Name))
 		}
 	}
 	return all

@@ -21,7 +21,7 @@ func keptSlotRule() Rule {
 	return Rule{
 		ID:       "replication-slot-kept",
 		Severity: advice.SeverityInfo,
-		Cause:    "A restore or a rebuild has kept a replication slot whose owner it did not know.",
+		Cause:    advice.KnownCause("A restore or a rebuild has kept a replication slot whose owner it did not know."),
 		detect:   findKeptSlots,
 	}
 }

@@ -24,11 +24,13 @@ import (
 func storageRules() []Rule {
 	return []Rule{
 		{ID: "data-corrupt", Severity: advice.SeverityCritical, explains: []string{safeguard.NoAlarm, safeguard.SameHash, safeguard.AlarmCause}, detect: corruptData,
-			Cause: "A member has different data than the others; while the CORRUPT alarm is active, etcd serves no requests."},
+			Cause: advice.KnownCause("A member has different data than the others; " +
+				"while the CORRUPT alarm is active, etcd serves no requests.")},
 		{ID: "alarm-nospace", Severity: advice.SeverityCritical, explains: []string{safeguard.NoAlarm, safeguard.QuotaHeadroom, safeguard.AlarmCause}, detect: noSpace,
-			Cause: "A database has reached its quota, and etcd rejects all writes until the alarm is disarmed."},
+			Cause: advice.KnownCause("A database has reached its quota, and etcd rejects all writes until the " +
+				"alarm is disarmed.")},
 		{ID: "quota-nearly-full", Severity: advice.SeverityWarning, explains: []string{safeguard.QuotaHeadroom}, detect: nearlyFull,
-			Cause: "A database is above 80 % of its quota; at 100 % etcd rejects all writes."},
+			Cause: advice.KnownCause("A database is above 80 % of its quota; at 100 % etcd rejects all writes.")},
 	}
 }
 

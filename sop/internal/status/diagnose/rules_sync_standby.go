@@ -14,8 +14,8 @@ func sharedStandbyNameRule() Rule {
 	return Rule{
 		ID:       "postgres-standby-name-shared",
 		Severity: advice.SeverityWarning,
-		Cause: "Either connection can acknowledge a synchronous commit, " +
-			"so the standby that Patroni would promote may lack committed rows.",
+		Cause: advice.KnownCause("Either connection can acknowledge a synchronous commit, " +
+			"so the standby that Patroni would promote may lack committed rows."),
 		detect: sharedStandbyNames,
 	}
 }

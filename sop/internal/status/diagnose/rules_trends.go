@@ -35,10 +35,11 @@ const enoughSamples = 100
 // trendRules are notes about what gets worse slowly.
 func trendRules() []Rule {
 	return []Rule{
-		{ID: "slow-disk", Severity: advice.SeverityInfo, detect: findingsOfTexts(slowDisks, ""),
-			Cause: "Slow syncs of the write-ahead log or the database delay writes and can cause elections."},
-		{ID: "slow-peer-link", Severity: advice.SeverityInfo, detect: findingsOfTexts(slowPeerLinks, ""),
-			Cause: "Slow round trips between members delay writes and can cause elections."},
+		{ID: "slow-disk", Severity: advice.SeverityInfo, detect: findingsOfNotes(slowDisks, ""),
+			Cause: advice.KnownCause("Slow syncs of the write-ahead log or the database delay writes and can " +
+				"cause elections.")},
+		{ID: "slow-peer-link", Severity: advice.SeverityInfo, detect: findingsOfNotes(slowPeerLinks, ""),
+			Cause: advice.KnownCause("Slow round trips between members delay writes and can cause elections.")},
 		{ID: "leader-changes", Severity: advice.SeverityInfo, detect: findingsOfMetrics(frequentElections),
 			meaning: "The members often elect a new leader.",
 			Cause:   advice.UnknownCauseWith("slow disks, a slow network or overloaded hosts can cause elections")},
@@ -46,11 +47,14 @@ func trendRules() []Rule {
 			meaning: "A member reports failed requests.",
 			Cause:   advice.UnknownCauseWith("requests fail during elections and alarms, and on a member that is overloaded")},
 		{ID: "open-files-high", Severity: advice.SeverityInfo, detect: findingsOfMetrics(manyOpenFiles),
-			Cause: "At its limit of open files, etcd accepts no connections and cannot create its next WAL segment."},
-		{ID: "database-fragmented", Severity: advice.SeverityInfo, detect: findingsOfTexts(fragmentedDatabases, ""),
-			Cause: "A database keeps the space that a compaction frees, and that space counts toward the quota."},
-		{ID: "auto-compaction-off", Severity: advice.SeverityInfo, detect: findingsOfTexts(uncompactedHistory, ""),
-			Cause: "Without compaction, etcd keeps every old value until the database reaches its quota."},
+			Cause: advice.KnownCause("At its limit of open files, etcd accepts no connections and cannot create " +
+				"its next WAL segment.")},
+		{ID: "database-fragmented", Severity: advice.SeverityInfo, detect: findingsOfNotes(fragmentedDatabases, ""),
+			Cause: advice.KnownCause("A database keeps the space that a compaction frees, " +
+				"and that space counts toward the quota.")},
+		{ID: "auto-compaction-off", Severity: advice.SeverityInfo, detect: findingsOfNotes(uncompactedHistory, ""),
+			Cause: advice.KnownCause("Without compaction, etcd keeps every old value until the database " +
+				"reaches its quota.")},
 	}
 }
 
@@ -97,7 +101,7 @@ func manyOpenFiles(h etcdclient.Health, _ time.Duration) string {
 	return fmt.Sprintf("has %d of at most %d files open; raise LimitNOFILE in its unit, or find the client that leaks connections", h.OpenFiles, h.MaxFiles)
 }
 
-func slowDisks(v view.View) []string {
+func slowDisks(v view.View) []advice.Note {
 	measured := v
 	measured.Looks = slices.Clone(v.Looks)
 	for i, l := range v.Looks {
@@ -108,13 +112,14 @@ func slowDisks(v view.View) []string {
 	all := engine.SlowDiskWarnings(measured)
 	for _, r := range census.ServingVoters(v) {
 		if h := view.HealthIn(r.Report); h != nil && h.Commit > slowCommit {
-			all = append(all, fmt.Sprintf("slow disk on %s: the 99th percentile of database commits is above %v", r.Host, h.Commit))
+			all = append(all, advice.NoteOn(r.Host, "slow disk on %s: the 99th percentile of database commits is above %v",
+				r.Host, h.Commit))
 		}
 	}
 	return all
 }
 
-func slowPeerLinks(v view.View) (all []string) {
+func slowPeerLinks(v view.View) (all []advice.Note) {
 	voters := census.MembersWhere(v, census.Member.IsVoter)
 	for _, from := range voters {
 		h := view.HealthIn(from.Report)
@@ -123,7 +128,7 @@ func slowPeerLinks(v view.View) (all []string) {
 		}
 		for _, to := range voters {
 			if roundTrip := h.RoundTrips[to.Member.ID]; roundTrip > slowRoundTrip {
-				all = append(all, fmt.Sprintf("the 99th percentile of round trips from %s to %s is above %v",
+				all = append(all, advice.NoteOn(from.Host, "the 99th percentile of round trips from %s to %s is above %v",
 					from.Host, to.Host, roundTrip))
 			}
 		}
@@ -131,10 +136,11 @@ func slowPeerLinks(v view.View) (all []string) {
 	return all
 }
 
-func fragmentedDatabases(v view.View) (all []string) {
+func fragmentedDatabases(v view.View) (all []advice.Note) {
 	for _, r := range census.ServingVoters(v) {
 		if l := r.Report; l.DBUsed > fragmentedFrom && l.DBUsed < l.DBSize/2 {
-			all = append(all, fmt.Sprintf("the database on %s uses %s of its %s; defrag frees the rest", r.Host, textfmt.Bytes(l.DBUsed), textfmt.Bytes(l.DBSize)))
+			all = append(all, advice.NoteOn(r.Host, "the database on %s uses %s of its %s; defrag frees the rest",
+				r.Host, textfmt.Bytes(l.DBUsed), textfmt.Bytes(l.DBSize)))
 		}
 	}
 	return all
@@ -142,7 +148,7 @@ func fragmentedDatabases(v view.View) (all []string) {
 
 // uncompactedHistory reports a history that grows because no member compacts it. It says nothing
 // while the history is short, as when a client such as kube-apiserver compacts it.
-func uncompactedHistory(v view.View) []string {
+func uncompactedHistory(v view.View) []advice.Note {
 	const longHistory = 100_000 // revisions
 	members, unknown := plan.ReadMemberConfigs(v, v.LivingVoters())
 	if len(unknown) > 0 {
@@ -160,6 +166,7 @@ func uncompactedHistory(v view.View) []string {
 	if !grows {
 		return nil
 	}
-	return []string{"auto-compaction is off, so old values stay in the database; set auto-compaction-mode: periodic and auto-compaction-retention: 24h " +
-		"under " + plan.ExtraConfigVariable + " in the inventory, then run" + plan.CommandLine(v, advice.RollOut())}
+	return []advice.Note{advice.NewNote("auto-compaction is off, so old values stay in the database").
+		Advise("; set auto-compaction-mode: periodic and auto-compaction-retention: 24h under "+
+			plan.ExtraConfigVariable+" in the inventory, then run %s", advice.RollOut())}
 }

@@ -4,18 +4,18 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/copies"
 	"github.com/etcdrill/etcdrill/sop/internal/guard"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/observe"
-	"github.com/etcdrill/etcdrill/sop/internal/postgres/probe"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // Unchecked says what the rules could not check.
 type Unchecked struct {
-	NeedRoot      []string // root could check these
-	Others        []string
+	NeedRoot      []advice.Note // root could check these
+	Others        []advice.Note
 	HiddenClients bool // NeedRoot includes clients
 }
 
@@ -32,8 +32,8 @@ func UncheckedIn(v view.View) Unchecked {
 }
 
 // uncheckedData says what could not be checked about the data.
-func uncheckedData(v view.View) (all []string) {
-	all = slices.Clone(view.AdminExtrasOf(&v.Admin).JournalDamage)
+func uncheckedData(v view.View) (all []advice.Note) {
+	all = advice.NewNotes(view.AdminExtrasOf(&v.Admin).JournalDamage...)
 	if view.ExtrasOf(&v).Survey == nil {
 		return all
 	}
@@ -47,18 +47,19 @@ func uncheckedData(v view.View) (all []string) {
 		}
 	}
 	if len(unhashed) > 0 {
-		all = append(all, "the data on "+strings.Join(unhashed, ", ")+" was compared only by revision: there is no comparable hash until the next compaction")
+		all = append(all, advice.Notef("the data on %s was compared only by revision: "+
+			"there is no comparable hash until the next compaction", strings.Join(unhashed, ", ")))
 	}
 	for _, h := range v.Wanted.Hosts {
 		if unchecked := view.WritesCheckOf(v, h.Name).Unchecked; unchecked != "" {
-			all = append(all, unchecked)
+			all = append(all, advice.Note{Host: h.Name, Details: unchecked})
 		}
 	}
 	return slices.Concat(all, view.ExtrasOf(&v).Survey.Unchecked, observe.UncheckedRestarts(v))
 }
 
 // hiddenData says for which running voters only root can see the data.
-func hiddenData(v view.View) []string {
+func hiddenData(v view.View) []advice.Note {
 	if view.ExtrasOf(&v).Survey == nil {
 		return nil
 	}
@@ -71,7 +72,7 @@ func hiddenData(v view.View) []string {
 	if len(hidden) == 0 {
 		return nil
 	}
-	return []string{"not known without root: whether " + strings.Join(hidden, ", ") + " would restart with the data"}
+	return advice.NewNotes("not known without root: whether " + strings.Join(hidden, ", ") + " would restart with the data")
 }
 
 func sharesHash(a, b copies.Copy) bool {
@@ -79,12 +80,10 @@ func sharesHash(a, b copies.Copy) bool {
 }
 
 // uncheckedHealth says what healthRules could not check.
-func uncheckedHealth(v view.View) (all []string) {
+func uncheckedHealth(v view.View) (all []advice.Note) {
 	var noMetrics, noSpace []string
 	for _, s := range view.MemberStatesWhere(v, func(s view.MemberState) bool { return view.ExtrasOf(&v).Examined && s.Alive && !s.Member.Learner }) {
-		if unknown := guard.UnknownDependencies(v, s.Host); unknown != "" {
-			all = append(all, unknown)
-		}
+		all = append(all, guard.UnknownDependencies(v, s.Host)...)
 		if view.LookExtrasOf(&s.Report).ReportedHealth == nil {
 			noMetrics = append(noMetrics, s.Host)
 		}
@@ -101,29 +100,31 @@ func uncheckedHealth(v view.View) (all []string) {
 		}
 	}
 	if len(untried) > 0 {
-		all = append(all, "connections from "+strings.Join(untried, ", ")+" to the peer ports were not tested: that needs SSH, and bash or curl")
+		all = append(all, advice.Notef("connections from %s to the peer ports were not tested: "+
+			"that needs SSH, and bash or curl", strings.Join(untried, ", ")))
 	}
 	if len(noMetrics) > 0 {
-		all = append(all, "the active peers and the disk latency of "+strings.Join(noMetrics, ", ")+" were not checked: /metrics could not be read on the client port")
+		all = append(all, advice.Notef("the active peers and the disk latency of %s were not checked: "+
+			"/metrics could not be read on the client port", strings.Join(noMetrics, ", ")))
 	}
 	if len(noSpace) > 0 {
-		all = append(all, "the free disk space on "+strings.Join(noSpace, ", ")+" is not known")
+		all = append(all, advice.Notef("the free disk space on %s is not known", strings.Join(noSpace, ", ")))
 	}
 	return all
 }
 
 // uncheckedClients says which clients could not be probed, apart from those that root could probe.
-func uncheckedClients(v view.View) (needRoot, others []string) {
+func uncheckedClients(v view.View) (needRoot, others []advice.Note) {
 	for _, r := range probesByClient(v) {
 		unchecked := r.unchecked(v)
 		if len(unchecked) == 0 || r[0].Idle {
 			continue
 		}
-		text := r[0].Client() + " was not checked: " + unchecked[0].Reason
-		if strings.HasPrefix(unchecked[0].Reason, probe.NeedsRoot) {
-			needRoot = append(needRoot, text)
+		note := advice.NoteOn(r[0].Host, "%s was not checked: %s", r[0].Client(), unchecked[0].Reason)
+		if unchecked[0].NeedsRoot {
+			needRoot = append(needRoot, note)
 		} else {
-			others = append(others, text)
+			others = append(others, note)
 		}
 	}
 	return needRoot, others

@@ -1,9 +1,9 @@
 package diagnose
 
 import (
-	"fmt"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/health/census"
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/clients"
 	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
@@ -11,7 +11,7 @@ import (
 )
 
 // unfollowedSettings has a line for each setting of Patroni that etcdrill cannot follow.
-func unfollowedSettings(v view.View) (lines []string) {
+func unfollowedSettings(v view.View) (notes []advice.Note) {
 	var keys []clients.UnfollowedKey
 	hosts := map[clients.UnfollowedKey][]string{}
 	for _, r := range census.Instances(v) {
@@ -26,8 +26,8 @@ func unfollowedSettings(v view.View) (lines []string) {
 		}
 	}
 	for _, key := range keys {
-		lines = append(lines, fmt.Sprintf("Patroni on %s has the setting %s: %s",
+		notes = append(notes, advice.Notef("Patroni on %s has the setting %s: %s",
 			strings.Join(hosts[key], ", "), key.Name, key.Consequence))
 	}
-	return lines
+	return notes
 }

@@ -41,7 +41,7 @@ func (s siteClients) wrongEndpointsFinding(r census.Instance) advice.Finding {
 		Client: c.subject(),
 		Message: "Patroni on " + r.Host + " (" + c.Path + ") reaches no etcd, and lists no current member, only " +
 			strings.Join(r.Config.Etcd.Endpoints, ", "),
-		Cause: "The endpoints in Patroni's file do not lead to this etcd.",
+		Cause: advice.KnownCause("The endpoints in Patroni's file do not lead to this etcd."),
 	}
 	var members []string
 	for _, url := range s.view.VoterURLs() {

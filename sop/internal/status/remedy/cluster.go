@@ -217,7 +217,7 @@ func (r remains) missingFromSurvivors() string {
 func describeLoss(r remains) advice.Finding {
 	f := advice.Finding{Message: "no quorum: " + health.VotersAnswering(r.view)}
 	if len(r.lost) == 0 {
-		f.Message, f.Cause = f.Message+", and the others cannot be started", advice.UnknownCause
+		f.Message, f.Cause = f.Message+", and the others cannot be started", advice.UnknownCause()
 		return f
 	}
 	lost, gone := strings.Join(r.lost, ", "), strings.Join(r.gone, ", ")

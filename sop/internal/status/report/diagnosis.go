@@ -20,6 +20,8 @@ type Diagnosis struct {
 	Message string `json:"message"`
 	// Cause explains the kind of failure in one sentence, or says that the cause is not known.
 	Cause string `json:"cause"`
+	// CauseUnknown is set if the Cause only says that it is not known, and perhaps what it may be.
+	CauseUnknown bool `json:"cause_unknown,omitempty"`
 	// Evidence is what else was seen: failed connections, errors in etcd's log, and differences
 	// between a member's data, its configuration, the member list and the inventory.
 	Evidence []string `json:"evidence,omitempty"`
@@ -70,16 +72,17 @@ func DiagnosisOf(d diagnose.Diagnosed, v view.View, caller advice.Caller) Diagno
 		choices = append(choices, Choice{Keeps: c.Keeps, Loses: c.Loses, Commands: commands, OnlyIf: c.OnlyIf})
 	}
 	return Diagnosis{
-		ID:       d.Rule.ID,
-		Severity: f.Severity,
-		Host:     f.Host,
-		Message:  f.Message,
-		Cause:    f.Cause,
-		Evidence: f.Evidence,
-		Manual:   f.Instructions().Lines(func(c advice.Command) string { return plan.FormatCommand(caller, v, c) }),
-		Loses:    f.Remedy().Loses,
-		Remedy:   plan.FormatCommands(caller, v, f.Commands()),
-		Choices:  choices,
+		ID:           d.Rule.ID,
+		Severity:     f.Severity,
+		Host:         f.Host,
+		Message:      f.Message,
+		Cause:        f.Cause.Text,
+		CauseUnknown: f.Cause.IsUnknown,
+		Evidence:     advice.NoteStrings(f.Evidence),
+		Manual:       f.Instructions().Lines(func(c advice.Command) string { return plan.FormatCommand(caller, v, c) }),
+		Loses:        f.Remedy().Loses,
+		Remedy:       plan.FormatCommands(caller, v, f.Commands()),
+		Choices:      choices,
 	}
 }
 
@@ -97,7 +100,7 @@ func Explain(found []diagnose.Diagnosed, v view.View, caller advice.Caller) stri
 	for _, f := range findings {
 		f.omitsCommands = !fetchesFiles[f.id()]
 	}
-	w := findingWriter{hosts: plan.HostNames(v)}
+	var w findingWriter
 	return w.format(findings)
 }
 

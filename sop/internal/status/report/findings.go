@@ -21,6 +21,7 @@ type entry struct {
 	hasOwnRemedy bool
 
 	parts            []advice.Note // see advice.Finding
+	evidence         []advice.Note // those behind Evidence
 	postgresClusters []string
 }
 
@@ -36,17 +37,34 @@ func (e entry) subjects() []advice.Note {
 	return []advice.Note{subject}
 }
 
+// host returns the one host that an entry is about, or "". A finding can be about a host without being that host's.
+func (e entry) host() string {
+	if e.Host == "" && len(e.parts) == 1 {
+		return e.parts[0].Host
+	}
+	return e.Host
+}
+
+// message returns the Message as a note.
+func (e entry) message() advice.Note {
+	if len(e.parts) == 1 && e.parts[0].String() == e.Message {
+		return e.parts[0]
+	}
+	return advice.Note{Host: e.host(), Details: e.Message}
+}
+
 func entriesOf(found []diagnose.Diagnosed, v view.View, caller advice.Caller) (all []entry) {
 	for _, d := range found {
 		all = append(all, entry{
 			Diagnosis:    DiagnosisOf(d, v, caller),
 			depends:      d.Depends,
-			hasOwnCause:  d.Cause != "",
+			hasOwnCause:  d.Cause.Text != "",
 			client:       d.Client.Name,
 			clientFile:   d.Client.File,
 			hasOwnRemedy: len(d.Commands()) > 0 && d.Condition() == "",
 
 			parts:            d.Parts,
+			evidence:         d.EvidenceBesideMessage(),
 			postgresClusters: d.PostgresClusters,
 		})
 	}
@@ -143,6 +161,7 @@ func (f *finding) addDependent(e entry) {
 	}
 	if !e.hasOwnCause {
 		e.Cause = ""
+		e.CauseUnknown = false
 	}
 	f.consequences = addSubject(f.consequences, e)
 }

@@ -83,9 +83,9 @@ func TestRepeatedAdviceIsNamedAndNotDropped(t *testing.T) {
 		return report.Diagnosis{ID: id, Severity: advice.SeverityError, Host: host, Message: "etcd on " + host + " is " + id,
 			Cause: "The cause is not known.", Manual: manual, Remedy: []string{"etcdrill repairMember " + host}}
 	}
-	text := report.WithHosts(report.Report{Voters: 3, Diagnoses: []report.Diagnosis{
+	text := report.Report{Voters: 3, Diagnoses: []report.Diagnosis{
 		diagnosis("slow", "db1", stop), diagnosis("slow", "db2", stop), diagnosis("full", "db3", stop+" Free space."),
-	}}, []string{"db1", "db2", "db3"}).Text()
+	}}.Text()
 	require.Contains(t, text, `
 ! etcd on db1, db2 is slow [slow]
   cause  The cause is not known.
@@ -237,7 +237,7 @@ func TestCommandsOfSeveralHostsAreNotMerged(t *testing.T) {
 		return report.Diagnosis{ID: "stray", Severity: advice.SeverityError, Host: host, Manual: "End it:\n  ssh " + host + " kill 7"}
 	}
 	r := report.Report{Diagnoses: []report.Diagnosis{diagnosis("db1"), diagnosis("db2")}}
-	text := report.WithHosts(r, []string{"db1", "db2"}).Text()
+	text := r.Text()
 	require.Contains(t, text, " ssh db1 kill 7\n")
 	require.Contains(t, text, " ssh db2 kill 7\n")
 }

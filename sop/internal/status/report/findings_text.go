@@ -13,9 +13,8 @@ import (
 // A findingWriter formats findings in 80 columns, and says each sentence once.
 type findingWriter struct {
 	out         strings.Builder
-	hosts       []string // those that a text can name
-	rawErrors   bool     // gRPC errors are not reduced to their cause
-	allEvidence bool     // also that of a finding whose consequences show the cause
+	rawErrors   bool // gRPC errors are not reduced to their cause
+	allEvidence bool // also that of a finding whose consequences show the cause
 
 	printedIn map[string]string // the diagnosis or choice that has a sentence or a remedy, by that text
 }
@@ -75,7 +74,7 @@ func (f *finding) withOwnRemedy() []entry {
 
 // hasConsequenceWithCause reports whether a line below the finding states a cause.
 func (f *finding) hasConsequenceWithCause() bool {
-	statesCause := func(d entry) bool { return d.Cause != "" && !advice.IsUnknownCause(d.Cause) }
+	statesCause := func(d entry) bool { return d.Cause != "" && !d.CauseUnknown }
 	return slices.ContainsFunc(f.consequences, func(c *finding) bool { return slices.ContainsFunc(c.subjects, statesCause) })
 }
 
@@ -87,32 +86,36 @@ func (f *finding) isShownByConsequences() bool {
 	return len(f.consequences) > 0 && d.Host == "" && !needsDecision
 }
 
-// notes returns a field of each subject, with its host. A Diagnosis does not have to name one.
-func (w *findingWriter) notes(f *finding, field func(Diagnosis) string) (all []plan.Note) {
+// notes returns a field of each subject, with its host.
+func (f *finding) notes(field func(Diagnosis) string) (all []advice.Note) {
 	for _, d := range f.subjects {
-		note := plan.Note{Host: d.Host, Text: field(d.Diagnosis)}
-		if d.Host == "" {
-			note = plan.NoteOf(note.Text, w.hosts)
-		}
-		all = append(all, note)
+		all = append(all, advice.Note{Host: d.host(), Details: field(d.Diagnosis)})
 	}
 	return all
 }
 
 func (w *findingWriter) messages(f *finding, head, indent string) {
-	messages := w.notes(f.withProblemSaidOnce(), func(d Diagnosis) string { return w.clean(d.Message) })
-	for _, message := range plan.MergeNotes(messages) {
-		lines := textfmt.Lines(message)
+	var messages []advice.Note
+	for _, d := range f.withProblemSaidOnce().subjects {
+		message := d.message()
+		message.Details = w.clean(message.Details)
+		messages = append(messages, message)
+	}
+	for _, message := range advice.NoteTexts(messages) {
+		lines := textfmt.Lines(w.clean(message))
 		lines[0] += " [" + f.id() + "]" // before any command
 		w.out.WriteString(textfmt.WrapText(head, indent, strings.Join(lines, "\n")))
 	}
 }
 
 func (w *findingWriter) causeAndEvidence(f *finding, indent string) {
-	for _, cause := range w.bySubject(f, func(d Diagnosis) string { return d.Cause }) {
-		if advice.IsUnknownCause(cause.text) && f.hasConsequenceWithCause() {
-			continue
+	shownCause := func(d Diagnosis) string {
+		if d.CauseUnknown && f.hasConsequenceWithCause() {
+			return ""
 		}
+		return d.Cause
+	}
+	for _, cause := range w.bySubject(f, shownCause) {
 		if fresh, _ := w.once(f.id(), cause.text); fresh != "" {
 			w.row(indent, "cause", cause.label+fresh)
 		}
@@ -120,14 +123,14 @@ func (w *findingWriter) causeAndEvidence(f *finding, indent string) {
 	if f.isShownByConsequences() && !w.allEvidence {
 		return
 	}
-	var evidence []string
+	var evidence []advice.Note
 	for _, d := range f.subjects {
-		for _, line := range d.Evidence {
-			fresh, _ := w.once(f.id(), line)
-			evidence = append(evidence, fresh)
+		for _, seen := range advice.NotesBehind(d.Evidence, d.evidence) {
+			seen.Details, _ = w.once(f.id(), seen.Details)
+			evidence = append(evidence, seen)
 		}
 	}
-	for _, line := range plan.MergeTexts(evidence, w.hosts) {
+	for _, line := range advice.NoteTexts(evidence) {
 		w.row(indent, "seen", line)
 	}
 }
@@ -141,8 +144,9 @@ func (w *findingWriter) bySubject(f *finding, field func(Diagnosis) string) (all
 		return w.byClient(f, field)
 	}
 	texts := slices.Compact(f.each(field))
-	if !hasCommand(texts[0]) { // a list of hosts must never get into a command
-		texts = plan.MergeNotes(w.notes(f, field))
+	isInEach := !slices.Contains(texts, "")
+	if isInEach && !hasCommand(texts[0]) { // a list of hosts must never get into a command
+		texts = advice.NoteTexts(f.notes(field))
 	}
 	if len(texts) == 1 {
 		return []labeledText{{text: texts[0]}}
@@ -181,17 +185,17 @@ func (f *finding) nameClients(texts []string, text string) string {
 		hasOtherText[d.client] = hasOtherText[d.client] || texts[i] != text
 	}
 	var programs []string
-	var onHosts []plan.Note
+	var onHosts []advice.Note
 	for i, d := range f.subjects {
 		switch {
 		case texts[i] != text:
 		case hasOtherText[d.client]:
-			onHosts = append(onHosts, plan.Note{Host: d.Host, Text: d.client + " on " + d.Host})
+			onHosts = append(onHosts, advice.NoteOn(d.Host, "%s on %s", d.client, d.Host))
 		case !slices.Contains(programs, d.client):
 			programs = append(programs, d.client)
 		}
 	}
-	return strings.Join(append(programs, plan.MergeNotes(onHosts)...), " and ")
+	return strings.Join(append(programs, advice.NoteTexts(onHosts)...), " and ")
 }
 
 // cautions prints a field that must be read before the commands are run.

@@ -6,9 +6,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/health"
 	"github.com/etcdrill/etcdrill/sop/internal/health/census"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -98,16 +98,16 @@ func unitState(v view.View, name string) string {
 // membersText is the table of the members, and why some do not answer. Unless listsAll is set, it
 // leaves out the reasons that a diagnosis gives.
 func (s Report) membersText(w *findingWriter, listsAll bool) string {
-	var states, problems []plan.Note
+	var states, problems []advice.Note
 	for _, m := range s.Members {
 		state := m.Host + ": role " + m.Role + ", unit " + cmp.Or(unitText(m), "unknown")
-		states = append(states, plan.Note{Host: m.Host, Text: state})
+		states = append(states, advice.Note{Host: m.Host, Details: state})
 		isDiagnosed := slices.ContainsFunc(s.Diagnoses, func(d Diagnosis) bool {
 			return strings.Contains(w.clean(d.Message), w.clean(m.Problem)) || d.Host == m.Host && d.NeedsAction() && !listsAll
 		})
 		hasNoEtcd := m.Unit == notInstalled && !listsAll // why it cannot be asked does not matter
 		if m.Problem != "" && !isDiagnosed && !hasNoEtcd {
-			problems = append(problems, plan.Note{Host: m.Host, Text: m.Host + ": " + w.clean(m.Problem)})
+			problems = append(problems, advice.NoteOn(m.Host, "%s: %s", m.Host, w.clean(m.Problem)))
 		}
 	}
 	var b strings.Builder
@@ -116,7 +116,7 @@ func (s Report) membersText(w *findingWriter, listsAll bool) string {
 	} else { // the table would have nothing else
 		problems = append(states, problems...)
 	}
-	for _, note := range plan.MergeNotes(problems) {
+	for _, note := range advice.NoteTexts(problems) {
 		b.WriteString(statusLine("", note))
 	}
 	return b.String()

@@ -43,7 +43,7 @@ func postgresImpact(v view.View, clusters []PostgresStatus) (notes []advice.Note
 	}
 	if len(impacts) > 0 {
 		for _, warning := range step.VIPOutageWarnings(v) {
-			notes = append(notes, advice.NewNote(advice.Say(warning).AsSentence().String()))
+			notes = append(notes, advice.NewNote(advice.Say(warning.Details).AsSentence().String()))
 		}
 	}
 	if hasVIP {

@@ -41,9 +41,9 @@ type Report struct {
 	// Diagnoses are the known failures that were found, in the order in which to repair them.
 	Diagnoses []Diagnosis `json:"diagnoses"`
 
-	hosts    []string // those that a note can name
-	needRoot []string // the part of Unknown that root could check
-	asRoot   string   // the command that checks it; empty if this was that command
+	unknown  []advice.Note // those behind Unknown
+	needRoot []string      // the part of Unknown that root could check
+	asRoot   string        // the command that checks it; empty if this was that command
 
 	hasHiddenClients bool // needRoot includes clients
 	lacksCredentials bool // the members answer, but reject the admin host's user
@@ -90,8 +90,10 @@ func ReportFor(v view.View, caller advice.Caller) Report {
 	s.notes = postgresImpact(v, s.Postgres)
 	s.PostgresImpact = advice.NoteStrings(s.notes)
 	unchecked := diagnose.UncheckedIn(v)
-	s.hosts, s.needRoot, s.hasHiddenClients = plan.HostNames(v), unchecked.NeedRoot, unchecked.HiddenClients
-	s.Unknown = slices.Concat(unchecked.NeedRoot, unchecked.Others)
+	s.needRoot = advice.NoteStrings(plan.WriteNotes(v, unchecked.NeedRoot...))
+	s.hasHiddenClients = unchecked.HiddenClients
+	s.unknown = plan.WriteNotes(v, slices.Concat(unchecked.NeedRoot, unchecked.Others)...)
+	s.Unknown = advice.NoteStrings(s.unknown)
 	if !caller.Sudo {
 		s.asRoot = plan.FormatCommand(caller, v, advice.StatusAsRoot())
 	}

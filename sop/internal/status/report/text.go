@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
-	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/status/diagnose"
 	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -35,7 +34,6 @@ func (s Report) format(place string, listsAll, rawErrors bool) string {
 		overview += statusLine("", n.String())
 	}
 	w := &findingWriter{
-		hosts:       s.hosts,
 		rawErrors:   rawErrors,
 		allEvidence: listsAll,
 	}
@@ -68,8 +66,8 @@ func (s Report) snapshotText() string {
 // notesText lists what needs no action.
 func (s Report) notesText(w *findingWriter, verbose bool, alike alikeClusters) string {
 	var b strings.Builder
-	list := func(mark string, notes []string) {
-		for _, note := range plan.MergeTexts(notes, s.hosts) {
+	list := func(mark string, texts []string) {
+		for _, note := range advice.NoteTexts(advice.NotesBehind(texts, s.unknown)) {
 			b.WriteString(statusLine(mark, w.clean(note)))
 		}
 	}

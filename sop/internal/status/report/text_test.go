@@ -57,9 +57,10 @@ func TestLongRemedyMeansTheSameToAShell(t *testing.T) {
 func TestStatusEndsWithWhatNeedsAction(t *testing.T) {
 	t.Parallel()
 	down := func(host string) report.Diagnosis {
-		return report.Diagnosis{ID: "down", Severity: advice.SeverityError, Message: "etcd on " + host + " is down", Remedy: []string{"etcdrill repair"}}
+		return report.Diagnosis{ID: "down", Severity: advice.SeverityError, Host: host,
+			Message: "etcd on " + host + " is down", Remedy: []string{"etcdrill repair"}}
 	}
-	r := report.WithHosts(report.Report{Voters: 5, Alive: 3, Quorum: true, Diagnoses: []report.Diagnosis{down("db1"), down("db2")}}, []string{"db1", "db2"})
+	r := report.Report{Voters: 5, Alive: 3, Quorum: true, Diagnoses: []report.Diagnosis{down("db1"), down("db2")}}
 	require.Contains(t, r.Text(), "! etcd on db1, db2 is down [down]\n")
 	require.Regexp(t, `\nquorum: 3 of 5 .*\nNeeds action: down\n$`, r.Text())
 	require.Equal(t, 1, strings.Count(r.Text(), "etcdrill repair"))
@@ -69,6 +70,7 @@ func TestStatusEndsWithWhatNeedsAction(t *testing.T) {
 	require.Contains(t, pending.Text(), "a change is not finished: restart-pending")
 	require.Contains(t, report.Report{Unknown: []string{"the WAL"}}.Text(), "Nothing that was checked needs action.")
 
+	r.Diagnoses[0].Host = "" // no label could say whose write it is
 	r.Diagnoses[0].Loses = "a write"
 	require.Contains(t, r.Text(), "! etcd on db2 is down [down]\n")
 	require.Contains(t, r.Text(), "  loses  a write\n  run    etcdrill repair\n", "a command that loses data stands beside that warning")

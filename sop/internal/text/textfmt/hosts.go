@@ -11,6 +11,14 @@ const HostMark = "\x00"
 // address matches a word that is HOST:PORT or a URL. Its group is the host.
 var address = regexp.MustCompile(`^["(]*(?:\w+://)?\[?([^\[\]/]+?)\]?:\d+(?:[/".,:;)]\S*)?$`)
 
+// WithHost puts a host before a text, unless the text names it.
+func WithHost(host, text string) string {
+	if strings.Contains(text, host) {
+		return text
+	}
+	return host + ": " + text
+}
+
 // MarkHost replaces a host with HostMark, wherever it is a whole word or the host of an address.
 func MarkHost(text, host string) string {
 	if host == "" {
