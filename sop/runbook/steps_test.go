@@ -323,6 +323,7 @@ func TestMistakesComeBeforeTheFirstChange(t *testing.T) {
 				mistake(r)
 			}})
 			require.Equal(t, output.ExitUsage, o.status, says)
+			require.NotContains(t, o.text, "Go on:", "the same command has the same mistake")
 			require.ErrorContains(t, o.err, says)
 			require.Regexp(t, `^steps_test\.go:\d+: mistake in runbook book: `, o.err.Error())
 		}

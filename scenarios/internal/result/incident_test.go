@@ -76,14 +76,14 @@ func TestRecoveryText(t *testing.T) {
 	require.Empty(t, RecoveryText(&s))
 	s.Procedures = append(s.Procedures, Procedure{Command: "script ./restore.sh", FirstWriteSeconds: 4})
 	for f, want := range map[Finding]string{
-		{BackupCheck, Violation, "empty"}:                writes,
-		{BackupCheck, Pass, "the backup lacked 1 write"}: writes + "; the backup lacked 1 write",
-		{BackupCheck, Pass, ""}:                          writes + "; no earlier write is missing",
+		{Checker: BackupCheck, Verdict: Violation, Reason: "empty"}:                writes,
+		{Checker: BackupCheck, Verdict: Pass, Reason: "the backup lacked 1 write"}: writes + "; the backup lacked 1 write",
+		{Checker: BackupCheck, Verdict: Pass, Reason: ""}:                          writes + "; no earlier write is missing",
 	} {
 		s.Checks = []Finding{f}
 		require.Equal(t, want, RecoveryText(&s))
 	}
-	s.Checks, s.LostWrites = []Finding{{BackupCheck, Pass, ""}}, 1
+	s.Checks, s.LostWrites = []Finding{{Checker: BackupCheck, Verdict: Pass, Reason: ""}}, 1
 	require.Equal(t, writes, RecoveryText(&s))
 }
 

@@ -94,8 +94,17 @@ func (s *Observer) probeHost(ctx context.Context, v view.View, prober *probe.Pro
 		case !p.request.UsesTLS() && slices.Contains(p.member.ClientURLs, "https://"+p.request.Address()):
 			p.Outcome, p.Reason = probe.Rejected, "the client does not use TLS, and the member requires it" // it closes the connection without an answer
 			p.Stage = probe.StageScheme
+		case p.Stage == probe.StageLogin && willBeDeniedMemberList(v, *p):
+			p.Further = append(p.Further, probe.Failure{Stage: probe.StageMemberList, Link: probe.LinkWorks})
 		}
 	}
+}
+
+// willBeDeniedMemberList goes by the member's release, because no request can show it without a valid login.
+func willBeDeniedMemberList(v view.View, p plannedProbe) bool {
+	asksAsUser := p.request.ListsMembers && p.request.API == probe.Gateway && p.request.User != view.RootName
+	release := version.Etcd(v.LookOf(p.member.ID).Version)
+	return asksAsUser && release.IsKnownToHave(version.ListsMembersOnlyToRoot)
 }
 
 // ClientAccess returns how a client uses etcd. If only root can read its settings, a Patroni is

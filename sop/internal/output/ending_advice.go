@@ -135,6 +135,8 @@ func (o Ending) continueText(obstacle *plan.Refusal, causes []diagnose.Diagnosed
 	case obstacle == nil && o.hasWaitedInVainForVIP():
 		status := plan.FormatCommands(o.Caller, v, []advice.Command{advice.StatusAsRoot()})[0]
 		return "Go on:   " + status + "\nLater:   " + o.Command + "   # when the cause is removed\n"
+	case errors.Is(o.Err, plan.ErrUsage) && !refused && !o.Result.Changed:
+		return "" // the same command would have the same mistake
 	case o.Err != nil && obstacle == nil:
 		return "Go on:   " + o.Command + "\n"
 	}

@@ -27,6 +27,9 @@ func (o Ending) awaitsChoice() bool {
 // pausedScopesText shows the instances of each scope that is left paused, and the choices of its primary.
 func (o Ending) pausedScopesText() string {
 	var b strings.Builder
+	if o.Result.Changed { // the history in the View ends before this run, which may be the restore to finish
+		o.Result.View.Admin.Begun = append(slices.Clip(o.Result.View.Admin.Begun), o.Procedure.String())
+	}
 	for _, p := range recovery.PausedScopes(o.Result.View) {
 		b.WriteString("The instances of " + p.Name() + ":\n")
 		for _, line := range p.Describe() {

@@ -64,7 +64,7 @@ func acceptedCall(v view.View, call advice.Command) (advice.Command, *plan.Refus
 		switch {
 		case r == nil || slices.Contains(tried, r.Safeguard):
 			return call, r
-		case r.Host != "" && !isObserved(v, r.Host): // a former member that has left the inventory
+		case r.Host != "" && lacksMemberFacts(v, r.Host):
 			assumed = append(assumed, r.Safeguard)
 		case r.Safeguard == safeguard.VotersAnswer && isAwaited(v, call):
 			assumed = append(assumed, r.Safeguard)
@@ -79,9 +79,13 @@ func acceptedCall(v view.View, call advice.Command) (advice.Command, *plan.Refus
 	}
 }
 
-func isObserved(v view.View, name string) bool {
-	_, observed := v.Host(name)
-	return observed
+// lacksMemberFacts reports whether the directories and packages of a host were not read, as on a former member
+// that has left the inventory. It may still be observed as a client.
+func lacksMemberFacts(v view.View, name string) bool {
+	h, isObserved := v.Host(name)
+	_, isWanted := v.Wanted.Host(name)
+	isOnlyClient := h.Reachable() && !isWanted && !view.IsSubject(v, name) && !view.IsMemberHost(v, name)
+	return !isObserved || isOnlyClient
 }
 
 // isAwaited reports whether a call would first wait for a member that the run has just restarted.

@@ -138,6 +138,9 @@ func resolvedValues(a Act, v view.View) []string {
 		if a.File == view.Conf {
 			return slices.Concat(values, identityOn(v, name), view.DataDirs(v.Spec(name)), requestedSettings(v, name))
 		}
+		if a.File == view.CACert && v.Exists() { // the run that creates a cluster may also create its CA
+			return append(values, string(v.Admin.CACert))
+		}
 	case EditSettings:
 		if a.Values == nil {
 			return append(values, requestedSettings(v, name)...)
@@ -148,6 +151,9 @@ func resolvedValues(a Act, v view.View) []string {
 		}
 		return append(values, WantedEndpoints(a, v)...)
 	case EditInventory:
+		if mode := v.Inventory.Edit; mode == "patch" || mode == "none" {
+			values = append(values, "left to the user")
+		}
 		if !a.Remove {
 			return append(values, identityOn(v, name)...)
 		}

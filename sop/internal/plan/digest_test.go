@@ -2,6 +2,7 @@ package plan_test
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -86,6 +87,21 @@ func TestDigestLater(t *testing.T) {
 }
 
 // An edit of the inventory after the review changes the digest, although the steps stay the same.
+func TestDigestCoversTheCAAndWhoEditsTheInventory(t *testing.T) {
+	t.Parallel()
+	fake.InFakeTime(t, 3, func(g *fake.Rig) {
+		g.UpWith()
+		pl, v, err := g.Operator().Runner.Explain(context.Background(), procedure.AddMember{Host: fake.Hosts[3]})
+		require.NoError(g.T, err)
+		withSecondCA := v
+		withSecondCA.Admin.CACert = slices.Concat(v.Admin.CACert, v.Admin.CACert)
+		require.NotEqual(g.T, pl.Digest(v), pl.Digest(withSecondCA))
+		withoutEdit := v
+		withoutEdit.Inventory.Edit = "none"
+		require.NotEqual(g.T, pl.Digest(v), pl.Digest(withoutEdit))
+	})
+}
+
 func TestDigestCoversTheInventorysValues(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()

@@ -222,6 +222,10 @@ func TestNoHostGetsAPasswordThatNoMemberKeeps(t *testing.T) {
 	t.Parallel()
 	for name, procedureFor := range map[string]func(*fake.Rig) plan.Procedure{
 		"replaceMember": func(*fake.Rig) plan.Procedure { return fake.Replace(2, 4) },
+		"addMember beside an outdated file": func(g *fake.Rig) plan.Procedure {
+			g.World.Machines[fake.Hosts[1]].Lay(config.PassPath, "root", "root", 0o600, "an earlier password")
+			return procedure.AddMember{Host: fake.Hosts[3]}
+		},
 		"restore": func(g *fake.Rig) plan.Procedure {
 			g.MustAs(g.AsRoot(), g.Snapshot())
 			for _, name := range fake.Hosts[1:3] {

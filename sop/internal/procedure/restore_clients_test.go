@@ -12,6 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/config"
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/output"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -71,8 +72,12 @@ func TestRestoreOntoOtherHosts(t *testing.T) {
 	})
 	onOtherHost(t, "with a doubt, the primary keeps running", func(g *fake.Rig, pg *fake.Postgres) {
 		g.World.Machines[fake.PgHosts[1]].Patroni.OtherRecords = true
-		_, err := withoutOldHost(g).Do(g.Restore(time.Now()))
+		restore := g.Restore(time.Now())
+		result, err := withoutOldHost(g).Do(restore)
 		require.ErrorContains(g.T, err, safeguard.PostgresLeader)
+		ending := output.Ending{Procedure: restore, Err: err, Result: result, Waive: []string{safeguard.Unfenced}}.Text()
+		require.Regexp(g.T, `(?s)choice 1: .*run +etcdrill restore .*-waive=`, ending)
+		require.NotContains(g.T, ending, "createCluster", "that would leave the restore unfinished")
 		require.Equal(g.T, fake.PgHosts[0], pg.Leader)
 		require.Zero(g.T, g.World.Machines[fake.PgHosts[1]].Patroni.Restarts)
 	})

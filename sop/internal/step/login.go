@@ -72,7 +72,8 @@ func SetUpLoginLikeMembers(v view.View, h string) []plan.Step {
 	return SetUpLoginIfEnabled(v, h)
 }
 
-// MembersKeepPassword reports whether a host of the inventory's group is known to have etcd.pass.
+// MembersKeepPassword reports whether a host of the inventory's group is known to have etcd.pass. A file
+// that is known to have another password does not count.
 func MembersKeepPassword(v view.View) bool {
 	return slices.ContainsFunc(v.Wanted.Hosts, func(h inventory.Host) bool { return keepsPassword(v, h.Name) })
 }
@@ -82,6 +83,9 @@ func keepsPassword(v view.View, name string) bool {
 		return false
 	}
 	facts := view.HostOrZero(v, name).Facts
+	if facts.Sums[config.PassPath] != "" && view.RootPassword(v) != "" {
+		return hasPassword(name)(v) == nil
+	}
 	if facts.Sums[config.PassPath] != "" || guard.PasswordPath(v, name) != "" {
 		return true
 	}

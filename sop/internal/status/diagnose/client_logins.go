@@ -103,9 +103,13 @@ func (s siteClients) restartInLoginChoice(c siteClient) []advice.Command {
 func (s siteClients) createUsersChoice(findings []*advice.Finding, stages map[clientFile]probe.Stage) advice.Choice {
 	create, load := []advice.Command{setUpEtcdctl(s.view)}, []advice.Command{}
 	var users []string
+	keeps := "authentication, and let the user read and write its keys"
 	for _, f := range findings {
 		c := s.withFile(f.Host, f.Client.File)
 		l, lacksLogin := c.login(), stages[clientFile{f.Host, f.Client.File}] == probe.StageLogin
+		if lacksLogin {
+			keeps = "authentication; make the edits above, and create the user"
+		}
 		if !slices.Contains(users, l.user) && l.user != view.RootName {
 			users = append(users, l.user)
 			create = append(create, l.commands(lacksLogin)...)
@@ -118,7 +122,7 @@ func (s siteClients) createUsersChoice(findings []*advice.Finding, stages map[cl
 			load = append(load, s.restartInLoginChoice(c)...)
 		}
 	}
-	return advice.Choice{Keeps: "authentication; make the edits above, and create the user", Commands: append(create, load...)}
+	return advice.Choice{Keeps: keeps, Commands: append(create, load...)}
 }
 
 // commands create the user, with a role of the same name. etcdctl asks for the password.

@@ -157,6 +157,21 @@ func TestMemberListByVersions(t *testing.T) {
 	}
 }
 
+func TestWrongPasswordDoesNotHideTheDenialOfTheMemberList(t *testing.T) {
+	inClientSite(t, func(c *remedyCase, _ *fake.Postgres) {
+		replica := c.World.Machines[fake.PgHosts[1]]
+		c.withLogins()
+		replica.Replace(config.PatroniPath, "username: pg\n  password: 'hush'", "username: pg\n  password: 'typo'")
+		for _, name := range fake.Hosts[:3] {
+			c.World.Machines[name].Version = "3.6.9"
+			c.World.Machines[name].Proc.Version = "3.6.9"
+		}
+		d := c.diagnosis("client-rejected", replica.Name)
+		require.Regexp(t, "fails at the login.*also fails at the member list", d.Cause)
+		require.NotContains(t, d.Text(), "systemctl restart", "it would not finish its start")
+	})
+}
+
 func TestUpgradeEndsTheDenialOfTheMemberList(t *testing.T) {
 	testenv.Slow(t)
 	inClientSite(t, func(c *remedyCase, _ *fake.Postgres) {

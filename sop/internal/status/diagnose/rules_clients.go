@@ -83,7 +83,8 @@ func listsWithoutMember(v view.View) []advice.Finding {
 	for _, r := range census.MembersWhere(v, census.Member.IsConsistent) {
 		file := view.HostOrZero(v, r.Host).Facts.Files[config.EnvPath]
 		env, _ := config.ParseClientEnv(file.Content) // one that cannot be read lists nothing
-		if len(env.Endpoints) == 0 || census.NamesCluster(v, r.Host, env.Endpoints) {
+		isOfOtherMember := plan.LeavesLoginFiles(v, r.Host)
+		if len(env.Endpoints) == 0 || isOfOtherMember || census.NamesCluster(v, r.Host, env.Endpoints) {
 			continue
 		}
 		if !config.MeetsCluster(env.Endpoints, plan.OtherClusterURLs(v)) {

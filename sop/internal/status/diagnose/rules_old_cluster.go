@@ -13,8 +13,8 @@ const oldClusterID = "old-cluster"
 
 func oldClusterRule() Rule {
 	return Rule{ID: oldClusterID, Severity: advice.SeverityCritical, detect: oldCluster,
-		Cause: advice.KnownCause("Hosts that a restore or a rebuild had given up are back. A majority of their members " +
-			"serves as a second cluster, and a Patroni that connects to it can become a second primary.")}
+		Cause: advice.KnownCause("Hosts that a restore or a rebuild had given up are back. Once a majority of their members " +
+			"runs, it serves as a second cluster, and a Patroni that connects to it can become a second primary.")}
 }
 
 // oldCluster returns one finding for all old members, so that their commands are printed together.
