@@ -23,8 +23,7 @@ func activityRules() []Rule {
 		ID:       postgresBusy,
 		Severity: advice.SeverityInfo,
 		Cause: advice.KnownCause("An instance is starting, stopping, promoting, rewinding or being copied. " +
-			"That ends by itself, " +
-			"and a stop of its Patroni can destroy its data."),
+			"That ends by itself, and a stop of its Patroni can destroy its data."),
 		detect: busyInstances,
 	}, {
 		ID:       "postgres-stalled",

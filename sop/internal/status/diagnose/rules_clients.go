@@ -26,9 +26,8 @@ func clientRules() []Rule {
 		{ID: "endpoints-outdated", Severity: advice.SeverityWarning, detect: endpointsOutdated,
 			Cause: advice.KnownCause("A file lists endpoints that differ from the cluster's voters.")},
 		{ID: "endpoints-without-member", Severity: advice.SeverityWarning, detect: listsWithoutMember,
-			Cause: advice.KnownCause("A client's file lists no current member, and no proxy that is known to " +
-				"lead to one. " +
-				"Unless it uses another cluster, the client cannot reach etcd after its next start.")},
+			Cause: advice.KnownCause("A client's file lists no current member, and no proxy that is known to lead " +
+				"to one. Unless it uses another cluster, the client cannot reach etcd after its next start.")},
 		{ID: "addresses-outdated", Severity: advice.SeverityWarning, detect: outdatedAddresses,
 			Cause: advice.KnownCause("A host has a new address, and a setting of Patroni, " +
 				"PostgreSQL or vip-manager still has the old one.")},

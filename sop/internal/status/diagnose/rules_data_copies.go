@@ -99,8 +99,8 @@ func abandonedData(v view.View) []advice.Finding {
 	return []advice.Finding{{
 		Message: "the cluster lacks writes that its members have left in " + strings.Join(advice.NoteTexts(places), "; "),
 		Cause: advice.KnownCause("The members have started in other directories, without that data. " +
-			"A playbook does that if it runs " +
-			"after the data directory was changed in the inventory, and before the data has moved."),
+			"A playbook does that if it runs after the data directory was changed in the inventory, " +
+			"and before the data has moved."),
 		Advice: advice.Steps{advice.Say("Do not delete those directories: they may have the only copy of these writes. " +
 			"If you decide to keep the running cluster instead, move them to an archive on another host."),
 			remedy.ReturnToAbandonedData(v, rolledBackID)},

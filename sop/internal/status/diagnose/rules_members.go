@@ -79,8 +79,7 @@ func memberFaultTexts() map[health.MemberFaultID]memberFaultText {
 				"its peer URL."),
 			safeguard.InventoryAgrees, safeguard.NoMember, safeguard.NothingPending),
 		health.FaultClientURLWrong: text(wrongIdentity(health.ClientURL), advice.KnownCause("The member listens on "+
-			"or advertises a different client URL than the "+
-			"inventory says, so clients cannot find it.")),
+			"or advertises a different client URL than the inventory says, so clients cannot find it.")),
 		health.FaultConfigUnusable: text(configUnusable,
 			advice.KnownCause("The member's configuration file is missing, malformed or has an invalid value, "+
 				"so etcd cannot start."),

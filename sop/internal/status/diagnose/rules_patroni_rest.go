@@ -26,9 +26,8 @@ func patroniRESTRules() []Rule {
 	}, {
 		ID:       "patroni-api-credentials",
 		Severity: advice.SeverityWarning,
-		Cause: advice.KnownCause("Patroni's REST API rejects what the section ctl presents. " +
-			"patronictl and the other Patronis " +
-			"use that section, for example for a switchover and in failsafe mode."),
+		Cause: advice.KnownCause("Patroni's REST API rejects what the section ctl presents. patronictl and the " +
+			"other Patronis use that section, for example for a switchover and in failsafe mode."),
 		detect: rejectedCtlSections,
 	}}
 }
