@@ -347,6 +347,9 @@ func (m *Machine) clientUnit(name string) host.Unit {
 	u := m.Reloaded[name]
 	u.Load, u.Active, u.Sub = "not-found", "inactive", "dead"
 	switch {
+	case name == OtherUnit && m.Files[otherWantsPath()] != nil:
+		u.Load, u.Enabled = "loaded", "enabled"
+		u.Path = config.Layout{Unit: OtherUnit}.UnitPath()
 	case name == config.PatroniUnit && m.Patroni != nil:
 		u.Load, u.Enabled = "loaded", "enabled"
 		u.KillMode = m.Patroni.KillMode

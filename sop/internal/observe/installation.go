@@ -82,7 +82,21 @@ func discoverInstallation(v view.View, spec inventory.Host, facts host.Facts, kn
 	for _, q := range []host.Question{installationQuestion(expected), d.Needed, installationQuestion(&d.Installation), settingsQuestion(v, spec.Name, d.Values)} {
 		member.Extend(&d.NeededPaths, q)
 	}
+	member.Extend(&d.NeededPaths, sharedPathsQuestion(reading))
 	return d
+}
+
+// sharedPathsQuestion asks where the paths of the members on a shared host lead, because two names can be
+// one file, as /bin/etcd and /usr/bin/etcd are. Dirs resolves the links of a file without reading it.
+func sharedPathsQuestion(r member.Reading) (q host.Question) {
+	if len(r.OtherMembers) == 0 {
+		return q
+	}
+	q.Dirs = append(r.Paths(), config.BinaryPath) // where a package installs etcd
+	for _, other := range r.OtherMembers {
+		q.Dirs = append(q.Dirs, other.Paths()...)
+	}
+	return q
 }
 
 // readNamedFiles completes an answer with the files that it names and its question did not
