@@ -32,10 +32,15 @@ func (s *Observer) FindOldMembers(ctx context.Context, v view.View) (search view
 
 	for i, name := range names {
 		lost, wasLost := view.LostHostNamed(v, name)
-		if m, isOld := view.IdentifyOldMember(v, name, installations[i], answers[i]); isOld {
+		m, isOld := view.IdentifyOldMember(v, name, installations[i], answers[i])
+		switch {
+		case isOld:
 			search.Found = append(search.Found, m)
-		} else if wasLost && installations[i] == nil {
+		case !wasLost:
+		case installations[i] == nil:
 			search.Unreachable = append(search.Unreachable, lost)
+		case m.Cluster == 0 && view.IsUnidentified(installations[i]):
+			search.Unidentified = append(search.Unidentified, lost)
 		}
 	}
 	return search

@@ -29,8 +29,12 @@ func (p removeOldMember) Plan(v view.View) (plan.Plan, error) {
 	}
 	if old, exists := view.OldMemberOn(v, h); exists {
 		plan.Warn(&pl, v, guard.DataDirWarnings(v, h)...)
-		plan.Warn(&pl, v, advice.NoteOn(h, "the member on %s belongs to cluster %s; "+
-			"what clients have written to that cluster is not copied to this one", h, view.ID(old.Cluster)))
+		cluster := "cluster " + view.ID(old.Cluster)
+		if old.Cluster == 0 {
+			cluster = "a cluster whose ID cannot be read"
+		}
+		plan.Warn(&pl, v, advice.NoteOn(h, "the member on %s belongs to %s; "+
+			"what clients have written to that cluster is not copied to this one", h, cluster))
 		warnOfDivergedInstances(&pl, v, h)
 	}
 	return step.UnlessDone(pl, v), nil

@@ -45,6 +45,8 @@ type OldMemberSearch struct {
 	Found []OldMember
 	// Unreachable are the lost hosts that answer neither SSH nor as a member.
 	Unreachable []LostHost
+	// Unidentified are the lost hosts whose etcd runs or starts at boot, and whose cluster ID cannot be read.
+	Unidentified []LostHost
 }
 
 // MayHaveOldMember reports whether a host is neither in the group nor in the member list.
@@ -73,10 +75,8 @@ func IdentifyOldMember(v View, name string, found *Discovery, answer Look) (OldM
 	serves, namesOurPeer := answer.Answers() && answer.Leader != 0, false
 	if found != nil {
 		unit := found.Facts.Units[found.Unit]
-		m.Unit, m.DataDir, m.Cluster, m.Runs = found.Unit, found.DataDir, 0, unit.Runs()
-		if owner, err := Identify(WALHead(found.Facts, inventory.Host{DataDir: found.DataDir, WALDir: found.WALDir})); err == nil {
-			m.Cluster = owner.Cluster
-		} else if m.Runs {
+		m.Unit, m.DataDir, m.Cluster, m.Runs = found.Unit, found.DataDir, clusterOfData(found), unit.Runs()
+		if m.Cluster == 0 && m.Runs {
 			m.Cluster = answer.ClusterID
 		}
 		serves, namesOurPeer = isReady(unit), found.NamesAnyPeer(WantedPeerURLs(v))
@@ -95,11 +95,26 @@ func IdentifyOldMember(v View, name string, found *Discovery, answer Look) (OldM
 	// An ID alone proves nothing: a new cluster with the same token and addresses gets the same one.
 	hasOldID := m.Cluster == record.Cluster || wasReplaced
 	m.IsProven = hasOldID && namesOurPeer
-	servesInGroup := func(l Look) bool { return l.Answers() && l.ClusterID == m.Cluster && isInInventory(v, l.Host) }
-	if !m.IsProven && slices.ContainsFunc(v.Looks, servesInGroup) {
+	if !m.IsProven && slices.Contains(PresentClusters(v), m.Cluster) {
 		return OldMember{}, false // the inventory may be outdated, and this the cluster that is in use
 	}
 	return m, hasOldID || namesOurPeer || record.Cluster == 0
+}
+
+// IsUnidentified reports whether a host's etcd runs or starts at boot, and its data shows no cluster ID.
+func IsUnidentified(found *Discovery) bool {
+	unit := found.Facts.Units[found.Unit]
+	isInUse := unit.Runs() || unit.Enabled == "enabled"
+	return isInUse && clusterOfData(found) == 0
+}
+
+// clusterOfData returns zero if there is no data, or if it cannot be read.
+func clusterOfData(found *Discovery) uint64 {
+	owner, err := Identify(WALHead(found.Facts, inventory.Host{DataDir: found.DataDir, WALDir: found.WALDir}))
+	if err != nil {
+		return 0
+	}
+	return owner.Cluster
 }
 
 // JoinOldMembers lists the hosts of some old members.

@@ -1,8 +1,11 @@
 package diagnose_test
 
 import (
+	"fmt"
 	"os"
+	"path"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -86,6 +89,50 @@ func TestLostHostsAreWatchedUntilTheirMembersAreGone(t *testing.T) {
 		require.Empty(c.T, c.lostHosts())
 		require.NotEmpty(c.T, c.World.Machines[fake.Hosts[0]].DirFacts(config.DefaultDataDir).Aside, "the old data is kept")
 		c.Must(procedure.AddMember{Host: fake.Hosts[0] + "," + fake.Hosts[1]})
+	})
+}
+
+// Without root, only the answer of an old member shows its cluster ID.
+func TestServingOldMemberWhoseClusterIDCannotBeRead(t *testing.T) {
+	afterLostLocation(t, func(c *remedyCase) {
+		hidden := c.World.Machines[fake.Hosts[0]]
+		c.returnLocation()
+		c.status() // the fake members start when they are first asked
+		hidden.Hidden = true
+		c.newRun = c.Plain
+		d, _ := c.oldCluster()
+		require.Len(c.T, d.Commands(), 1, "only the other host's member is known to be an old one")
+		require.Contains(c.T, fmt.Sprint(d.Evidence), hidden.Name+" too, but its cluster ID cannot be read")
+		require.Contains(c.T, d.Evidence[0].Details, "answers as a member of cluster", "its data directory is unknown")
+
+		remove := procedure.RemoveMember{Host: hidden.Name, Stamp: fake.StampNow()}
+		pl, _, err := c.Plain().Runner.Explain(c.T.Context(), remove)
+		require.NoError(c.T, err)
+		require.Contains(c.T, fmt.Sprint(pl.Warnings), "belongs to a cluster whose ID cannot be read")
+		c.Refusal(c.Operator(), remove, "own-data")
+	})
+}
+
+func TestStoppedOldMemberWhoseClusterIDCannotBeRead(t *testing.T) {
+	afterLostLocation(t, func(c *remedyCase) {
+		damaged := c.World.Machines[fake.Hosts[0]]
+		c.returnLocation()
+		c.OnHost(damaged.Name, host.Systemctl{Verb: host.Stop, Unit: config.UnitName})
+		c.Settle()
+		for _, file := range damaged.Under(config.DefaultDataDir) {
+			if path.Ext(file) == ".wal" {
+				damaged.Files[file].Content = make([]byte, 512)
+			}
+		}
+		isUnchecked := func() bool {
+			return slices.ContainsFunc(diagnose.UncheckedIn(c.status()).Others, func(n advice.Note) bool {
+				return n.Host == damaged.Name && strings.Contains(n.Details, "its cluster ID cannot be read")
+			})
+		}
+		require.True(c.T, isUnchecked())
+
+		c.OnHost(damaged.Name, host.Systemctl{Verb: host.Disable, Unit: config.UnitName})
+		require.False(c.T, isUnchecked(), "nothing starts it")
 	})
 }
 

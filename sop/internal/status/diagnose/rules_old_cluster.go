@@ -29,6 +29,12 @@ func oldCluster(v view.View) []advice.Finding {
 		return []advice.Finding{needsRootFinding(message)}
 	}
 	f := describeOldMembers(members)
+	for _, m := range view.ExtrasOf(&v).OldMembers.Found {
+		if m.Cluster == 0 {
+			seen := "etcd runs on " + m.Host + " too, but its cluster ID cannot be read"
+			f.Evidence = append(f.Evidence, advice.SeenOn(m.Host, seen)...)
+		}
+	}
 	var stops []advice.Command
 	for _, m := range members {
 		if m.Unit == "" {
@@ -53,6 +59,9 @@ func describeOldMembers(members []view.OldMember) advice.Finding {
 	for _, m := range members {
 		if m.Unit != "" {
 			seen := fmt.Sprintf("%s on %s has data of cluster %s in %s", m.Unit, m.Host, view.ID(m.Cluster), m.DataDir)
+			if m.DataDir == "" { // only root can read its configuration
+				seen = fmt.Sprintf("%s on %s answers as a member of cluster %s", m.Unit, m.Host, view.ID(m.Cluster))
+			}
 			f.Evidence = append(f.Evidence, advice.SeenOn(m.Host, seen)...)
 		}
 	}
@@ -91,6 +100,10 @@ func uncheckedLostHosts(v view.View) (all []advice.Note) {
 	for _, h := range view.ExtrasOf(&v).OldMembers.Unreachable {
 		all = append(all, advice.NoteOn(h.Name, "whether an old member runs on %s, which was given up and cannot be "+
 			"reached; if it is gone for good, delete %s", h.Name, h.RecordPath))
+	}
+	for _, h := range view.ExtrasOf(&v).OldMembers.Unidentified {
+		all = append(all, advice.NoteOn(h.Name, "whether etcd on %s, which was given up, is an old member: "+
+			"it runs or starts at boot, and its cluster ID cannot be read", h.Name))
 	}
 	return all
 }
