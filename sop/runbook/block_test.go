@@ -298,3 +298,50 @@ func TestCommandWithoutAnAnswerIsUndecided(t *testing.T) {
 		require.Len(t, s.log, 1)
 	})
 }
+
+func TestRebootOfASharedHostIsRefused(t *testing.T) {
+	rows := map[string]func(r *runbook.Runbook){
+		"alone": func(r *runbook.Runbook) { r.Reboot(b) },
+		"after a command": func(r *runbook.Runbook) {
+			r.WhileStopped(b, func() {
+				r.Command("patch", b, "patch")
+				r.Reboot(b)
+			})
+		},
+	}
+	for name, list := range rows {
+		t.Run(name, func(t *testing.T) {
+			onSite(t, func(s *site) {
+				s.World.Machines[b].AddOtherMember("/opt/other/etcd")
+				s.mustRefuse(call{list: list}, safeguard.SharedHost, "a reboot also stops the member")
+				require.Empty(t, s.stopped())
+				s.mustRun(call{list: list, waive: []string{safeguard.OnHost(safeguard.SharedHost, b)}})
+				require.Contains(t, s.log, "reboot "+b)
+			})
+		})
+	}
+}
+
+// The journal fails before the first part of the second run has had its turn.
+func TestFullJournalBeforeTheStartOfAMember(t *testing.T) {
+	onSite(t, func(s *site) {
+		book := call{list: func(r *runbook.Runbook) {
+			copyAndSwitch(r)
+			r.Command("announce", a, "announce")
+		}}
+		s.killAt(book, plan.StepStart, "began")
+		op, p := s.prepare(book)
+		full := errors.New("no space left on device")
+		working := op.Journal(p)
+		op.Runner.Journal = journal.JournalFunc(func(rec journal.Record) error {
+			if strings.Contains(rec.Detail, "part 1 of 2") {
+				return full
+			}
+			return working.Append(rec)
+		})
+		_, err := op.Runner.Do(s.T.Context(), p)
+		require.NoError(t, op.Site.Close())
+		require.ErrorIs(t, err, full)
+		require.Empty(t, s.stopped())
+	})
+}

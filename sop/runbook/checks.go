@@ -207,12 +207,19 @@ func (r *Runbook) endRequirementsBefore(s *Step) {
 	}
 }
 
-// endEarlierRequirements ends those whose next step an earlier run has reached.
+// endEarlierRequirements ends those whose next step an earlier run has begun.
 func (r *Runbook) endEarlierRequirements() {
 	for _, required := range r.requirements {
-		if len(required.later) > 0 {
-			required.isOver = required.later[0].isBegun() || required.later[0].isFinished()
-		}
+		later := slices.DeleteFunc(slices.Clone(required.later), (*Step).hadNothingToDo)
+		required.isOver = len(later) > 0 && (later[0].isBegun() || later[0].isFinished())
+	}
+}
+
+// withdrawFromRequirements is called for a step that is taken off the list again.
+func (r *Runbook) withdrawFromRequirements(s *Step) {
+	isWithdrawn := func(other *Step) bool { return other == s }
+	for _, required := range r.requirements {
+		required.later = slices.DeleteFunc(required.later, isWithdrawn)
 	}
 }
 
@@ -228,6 +235,26 @@ func (q *requirement) next() *Step {
 // guards reports whether the check has to hold before a step.
 func (q *requirement) guards(s *Step) bool {
 	return !s.isFinished() && (q.next() == s || slices.Contains(q.harmful, s))
+}
+
+// passedOnTo returns the checks that pass on to a step if those before it turn out to have nothing to do.
+// Each holds until then.
+func (e *execution) passedOnTo(s *Step) (needs []plan.Safeguard) {
+	for _, required := range e.list.requirements {
+		if required.isOver || required.guards(s) || !slices.Contains(required.later, s) {
+			continue
+		}
+		need := e.safeguardOf(required.Check)
+		holds := need.Holds
+		need.Holds = func(v view.View) error {
+			if !required.guards(s) {
+				return nil
+			}
+			return holds(v)
+		}
+		needs = append(needs, need)
+	}
+	return needs
 }
 
 // safeguardOf returns a check as the engine takes it.

@@ -326,7 +326,8 @@ func (e *execution) restartAfterFailure(ctx context.Context, failed error) error
 	}
 	name := block.steps[0].host
 	v, err := e.site.Observe(ctx, fact.Scope(fact.Host(name)))
-	hasStartFailed := len(block.unfinished()) == 0 && e.current.steps[0] == block.steps[0]
+	hadItsTurn := e.current != nil && e.current.steps[0] == block.steps[0]
+	hasStartFailed := hadItsTurn && len(block.unfinished()) == 0
 	if err != nil || hasStartFailed {
 		return err
 	}

@@ -179,6 +179,7 @@ func (r *Runbook) endBlock() {
 	stop := r.stopped
 	if last := len(r.steps) - 1; r.steps[last] == stop { // the block is empty
 		r.steps, r.stopped = r.steps[:last], nil
+		r.withdrawFromRequirements(stop)
 		return
 	}
 	r.add(&Step{kind: startStep, id: plan.StepStart, host: stop.host, title: "start etcd"})

@@ -176,6 +176,9 @@ func (e *execution) isInOutage(v view.View) bool {
 func (p *part) planStep(s *Step) plan.Step {
 	e := p.e
 	planned := plan.Step{ID: s.id, Title: s.title, Host: s.host, Until: p.until(s), Needs: e.requiredBefore(s)}
+	if p.isRunning {
+		planned.Needs = append(planned.Needs, e.passedOnTo(s)...)
+	}
 	if s.kind == fileStep { // so that -expect notices another content
 		planned.Title += " (version " + plan.Digest(s.details)[:6] + ")"
 	}

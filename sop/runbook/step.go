@@ -117,6 +117,11 @@ func (s *Step) isFinished() bool {
 	return s.progress.State == statedir.StepDone || s.progress.State == statedir.StepSkipped
 }
 
+// hadNothingToDo reports whether a step is done although it has never begun.
+func (s *Step) hadNothingToDo() bool {
+	return s.progress.State == statedir.StepDone && s.progress.Began.IsZero()
+}
+
 // describe names the step in a record and in messages.
 func (s *Step) describe() string {
 	if s.host == "" || strings.Contains(s.title, s.host) {

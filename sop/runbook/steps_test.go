@@ -435,6 +435,38 @@ func TestTwinTakesProductionsAnswerAboutValues(t *testing.T) {
 	}
 }
 
+// Both checks have the same name and prefix, and only one of them depends on a value.
+func TestTwinIsRefusedIfOneCheckOfALoopFails(t *testing.T) {
+	for _, hosts := range [][]string{{a, b}, {b, a}} {
+		onSite(t, func(s *site) {
+			book := call{list: func(r *runbook.Runbook) {
+				for _, host := range hosts {
+					isDrained := func(_ context.Context, s runbook.State) error {
+						if s.Keys["/drained/"+host] != "yes" {
+							return errors.New("it is not drained")
+						}
+						return nil
+					}
+					r.Require(runbook.Check{Name: "drained", Prefix: "/drained/", Host: host, Holds: isDrained})
+					r.Command("patch", host, "patch")
+				}
+			}}
+			s.put("/drained/"+a, "yes", 0)
+			op, p := s.prepare(book)
+			_, _, err := op.Runner.Explain(s.T.Context(), p)
+			require.NoError(t, err)
+			data, err := p.(targetinfo.RunningRunbook).ReadForTwin(s.T.Context())
+			require.NoError(t, err)
+
+			s.put("/drained/"+a, "", 0) // as in a twin
+			op, p = s.prepare(book)
+			p.(targetinfo.RunningRunbook).Rehearse(data.Answers)
+			_, err = op.Do(p)
+			require.ErrorIs(t, err, plan.ErrRefused)
+		})
+	}
+}
+
 func TestReviewCoversLaterSteps(t *testing.T) {
 	onSite(t, func(s *site) {
 		digest := func(keep, content string) string {

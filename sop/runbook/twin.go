@@ -71,16 +71,24 @@ func withoutValues(c Check) Check {
 }
 
 // addAnswers adds the result of each required check that would be another one without the values of its keys.
+// Checks with the same key, as in a loop over the hosts, share an answer: whether all of them hold.
 func (e *execution) addAnswers(data *targetinfo.TwinData) {
 	data.Answers = map[string]bool{}
+	failing := map[string]bool{}
 	for _, required := range e.list.requirements {
 		if required.Prefix == "" || required.Holds == nil {
 			continue
 		}
 		holds := e.evaluate(required.Check, e.first) == nil
 		holdsWithoutValues := e.evaluate(withoutValues(required.Check), e.first) == nil
-		if holds != holdsWithoutValues {
-			data.Answers[required.key()] = holds
+		if !holds {
+			failing[required.key()] = true
+		}
+		_, isAnswered := data.Answers[required.key()]
+		if holds != holdsWithoutValues || isAnswered {
+			data.Answers[required.key()] = !failing[required.key()]
+		}
+		if holds != holdsWithoutValues && !isAnswered {
 			data.Limits = append(data.Limits, "check "+required.Name+": it reads values, "+
 				"so the twin takes production's answer")
 		}
