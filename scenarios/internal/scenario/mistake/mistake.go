@@ -23,6 +23,7 @@ type mistake struct {
 	what     string
 	source   string // the call that has made it
 	who      fault.Role
+	from     fault.Role // the host that it reads; empty if there is none
 	do, undo action
 }
 
@@ -32,9 +33,16 @@ type action func(ctx context.Context, g *fault.Ground, h host.Host) error
 func (m mistake) String() string            { return string(m.who) + ": " + m.what }
 func (m mistake) Kind() string              { return "mistake" }
 func (m mistake) Band() fault.Band          { return fault.Operator }
-func (m mistake) Roles() []fault.Role       { return []fault.Role{m.who} }
 func (m mistake) Source() string            { return "mistake." + m.source }
 func (m mistake) Probe(*fault.Ground) error { return nil }
+
+// Roles includes an address that the mistake reads from, so that it is refused unless it is a host of the lab.
+func (m mistake) Roles() []fault.Role {
+	if m.from == "" || slices.Contains(fault.Roles(), m.from) {
+		return []fault.Role{m.who}
+	}
+	return []fault.Role{m.who, m.from}
+}
 
 func (m mistake) Plan(ctx context.Context, g *fault.Ground) (fault.Harm, error) {
 	hosts, err := g.Cast.Hosts(ctx, g, m.who)
@@ -195,7 +203,7 @@ func CopyFiles(who, from fault.Role, paths []string) fault.Fault {
 		return err
 	}
 	source := fmt.Sprintf("CopyFiles(%q, %q, %#v)", who, from, paths)
-	return mistake{what: "files are copied from " + string(from), source: source, who: who, do: do}
+	return mistake{what: "files are copied from " + string(from), source: source, who: who, from: from, do: do}
 }
 
 // BootstrapAlone starts a member without data as a new cluster of one.
