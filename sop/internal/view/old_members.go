@@ -98,7 +98,8 @@ func IdentifyOldMember(v View, name string, found *Discovery, answer Look) (OldM
 	if !m.IsProven && slices.Contains(PresentClusters(v), m.Cluster) {
 		return OldMember{}, false // the inventory may be outdated, and this the cluster that is in use
 	}
-	return m, hasOldID || namesOurPeer || record.Cluster == 0
+	mayBeOfOtherCluster := found != nil && len(found.OtherMembers) > 0
+	return m, hasOldID || namesOurPeer || (record.Cluster == 0 && !mayBeOfOtherCluster)
 }
 
 // IsUnidentified reports whether a host's etcd runs or starts at boot, and its data shows no cluster ID.

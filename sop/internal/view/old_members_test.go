@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/etcdrill/etcdrill/sop/host"
+	"github.com/etcdrill/etcdrill/sop/internal/etcd/member"
 	"github.com/etcdrill/etcdrill/sop/internal/etcd/settings"
 	"github.com/etcdrill/etcdrill/sop/internal/fake/viewtest"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -16,6 +17,7 @@ type outsideHost struct {
 	isStopped    bool
 	namesOurPeer bool
 	hasNoSSH     bool
+	isShared     bool
 	answer       view.Look
 }
 
@@ -32,6 +34,9 @@ func (h outsideHost) verdict() string {
 	}
 	if h.namesOurPeer {
 		found.Values = settings.Values{"initial-cluster": viewtest.InitialCluster(viewtest.A, viewtest.D)}
+	}
+	if h.isShared {
+		found.OtherMembers = make([]member.Installation, 1)
 	}
 	if h.hasNoSSH {
 		found = nil
@@ -69,6 +74,7 @@ func TestIdentifyOldMember(t *testing.T) {
 	row("it only names one of our members", related(viewtest.New(), old), suspected)
 	row("a lost host only has the old ID", outsideHost{site: lostFrom(old), cluster: old}, suspected)
 	row("the record has no ID", outsideHost{site: lostFrom(0), cluster: old}, suspected)
+	row("so, and it may be a witness's other member", outsideHost{site: lostFrom(0), cluster: old, isShared: true}, notOld)
 	row("a lost host was given to another cluster", outsideHost{site: lostFrom(old), cluster: third}, notOld)
 	row("it has nothing to do with this cluster", outsideHost{site: viewtest.New(), cluster: old}, notOld)
 

@@ -93,8 +93,12 @@ func (ca foreignCA) additions(v view.View) (all []advice.Command) {
 func offerTrust(v view.View, all []advice.Finding, repairs map[clientFile]clientRepair) {
 	var ofClients, ofMembers []advice.Command
 	var added []string
+	last := advice.Restart()
 	for _, f := range all {
 		repair := repairs[clientFile{f.Host, f.Client.File}]
+		if repair.needsOpenConnections { // status advises the restart once that client is repaired
+			last = advice.StatusAsRoot()
+		}
 		for _, c := range repair.addsMembersCA {
 			isSame := func(o advice.Command) bool { return o.Host == c.Host && o.Shell == c.Shell }
 			if f.Severity != advice.SeverityInfo && !slices.ContainsFunc(ofClients, isSame) {
@@ -107,7 +111,7 @@ func offerTrust(v view.View, all []advice.Finding, repairs map[clientFile]client
 			ofMembers = append(ofMembers, ca.additions(v)...)
 		}
 	}
-	commands := slices.Clip(slices.Concat(ofClients, ofMembers, []advice.Command{advice.Restart()}))
+	commands := slices.Clip(slices.Concat(ofClients, ofMembers, []advice.Command{last}))
 	for i, f := range all {
 		ca := repairs[clientFile{f.Host, f.Client.File}].untrustedCA
 		switch {

@@ -34,8 +34,10 @@ func (r clientResults) reasons() (all clientResults) {
 type clientRepair struct {
 	needsRestart  bool
 	hasCertAdvice bool
-	addsMembersCA []advice.Command // to the client's CA file
-	untrustedCA   *foreignCA       // nil unless the members could trust it
+	// needsOpenConnections is set if the client works only until a member is restarted.
+	needsOpenConnections bool
+	addsMembersCA        []advice.Command // to the client's CA file
+	untrustedCA          *foreignCA       // nil unless the members could trust it
 }
 
 // explainRejection gives a finding the cause and the advice for each reason.
@@ -57,6 +59,7 @@ func (s siteClients) explainRejection(f *advice.Finding, reasons clientResults) 
 		}
 	}
 	f.Cause = advice.KnownCause(strings.Join(causes, " "))
+	r.repair.needsOpenConnections = first.KeyDenied
 	isInUse := view.RunsClient(r.client.host, r.client.Client) || !first.Idle
 	awaitsMembers := r.repair.untrustedCA != nil && !canIssueCertificates(s.view)
 	if r.repair.needsRestart && isInUse && !awaitsMembers {

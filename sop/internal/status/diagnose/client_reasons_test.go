@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdrill/etcdrill/internal/testenv"
 	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/host"
 	"github.com/etcdrill/etcdrill/sop/internal/fake"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/pki"
@@ -41,6 +42,20 @@ func (c *remedyCase) appendFile(name, file string, content []byte) {
 	node := c.World.Machines[name].Files[file]
 	c.World.Machines[name].Lay(file, node.Owner, node.Group, node.Mode, string(node.Content)+string(content))
 	c.touch(name, file)
+}
+
+func TestMembersAreNotRestartedUnderAClientThatCannotReadItsFiles(t *testing.T) {
+	testenv.Slow(t)
+	withSecondCA(t, func(c *remedyCase, _ *pki.CA) {
+		require.NoError(t, os.Remove(filepath.Join(c.Dir, "files/pki/ca/ca.key")))
+		replica := c.World.Machines[fake.PgHosts[1]]
+		replica.Reloaded = map[string]host.Unit{config.PatroniUnit: {User: "postgres"}}
+		replica.Lay(fake.ClientCert, "root", "root", 0o600, replica.Text(fake.ClientCert))
+		r, _ := c.checkedReport()
+		require.Contains(t, r.Text(), "setfacl")
+		require.Contains(t, r.Text(), ">> "+config.CAPath)
+		require.NotContains(t, r.Text(), "etcdrill restart")
+	})
 }
 
 func TestSecondCAIsTrustedBeforeAnyClientIsRestarted(t *testing.T) {

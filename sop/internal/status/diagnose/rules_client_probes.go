@@ -137,14 +137,6 @@ func clientsRejected(v view.View) (all []advice.Finding) {
 		offerTrust(v, site().primariesFirst(all), repairs)
 		site().offerLogins(all, stages)
 	}
-	// The advice for another client may restart the members, which ends the open connections of these.
-	rank := func(f advice.Finding) int {
-		if stages[clientFile{f.Host, f.Client.File}] == probe.StageFiles {
-			return 0
-		}
-		return 1
-	}
-	slices.SortStableFunc(all, func(a, b advice.Finding) int { return rank(a) - rank(b) })
 	return all
 }
 

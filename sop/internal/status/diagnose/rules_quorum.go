@@ -57,7 +57,11 @@ func outageFinding(v view.View, o health.Outage) advice.Finding {
 	switch o.Cause {
 	case health.OutageRestoreUnfinished:
 		file, _ := health.UnfinishedRestore(v)
-		return advice.Finding{Message: "the restore of " + file + " was not finished",
+		message := "the restore of " + file + " was not finished"
+		if health.RestoredClusterServes(*v.Admin.Restoring, v) {
+			message += "; the restored cluster serves, and the command keeps what has been written to it"
+		}
+		return advice.Finding{Message: message,
 			Advice: advice.Steps{advice.Do(remedy.Restore(v, file)...).Losing(view.DescribeLostWrites(*v.Admin.Restoring))}}
 	case health.OutageMoved:
 		return movedCluster(v)
