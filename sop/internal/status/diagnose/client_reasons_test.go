@@ -52,7 +52,7 @@ func TestMembersAreNotRestartedUnderAClientThatCannotReadItsFiles(t *testing.T) 
 		replica.Reloaded = map[string]host.Unit{config.PatroniUnit: {User: "postgres"}}
 		replica.Lay(fake.ClientCert, "root", "root", 0o600, replica.Text(fake.ClientCert))
 		r, _ := c.checkedReport()
-		require.Contains(t, r.Text(), "setfacl")
+		require.Contains(t, r.Text(), "chown postgres "+fake.ClientCert)
 		require.Contains(t, r.Text(), ">> "+config.CAPath)
 		require.NotContains(t, r.Text(), "etcdrill restart")
 	})
