@@ -64,7 +64,7 @@ func TestTheLastLinesNameAFailedReplica(t *testing.T) {
 		s.replica().Patroni.Down = true
 		s.replica().Patroni.Processes = "server none 0\ndata invalid 600"
 		result, _ := s.admin().Do(startAll) // the verdict on the cluster is tested elsewhere
-		require.Regexp(s.T, "Patroni cannot start .* on "+s.replica().Name, strings.Join(plan.FormatNotes(result.View, engine.PostgresNotesOf(result)...), "\n"))
+		require.Regexp(s.T, "Patroni cannot start .* on "+s.replica().Name, postgresNotes(result))
 	})
 }
 
@@ -73,10 +73,14 @@ func TestTheLastLinesNameAPatroniThatHasExited(t *testing.T) {
 		s.replica().Patroni.On = false
 		s.replica().Patroni.Disabled = true
 		result := s.Must(startAll)
-		require.NotContains(s.T, strings.Join(plan.FormatNotes(result.View, engine.PostgresNotesOf(result)...), "\n"), "has exited", "it was only stopped")
+		require.NotContains(s.T, postgresNotes(result), "has exited", "it was only stopped")
 
 		view.HostOrZero(result.View, s.replica().Name).Facts.Units[config.PatroniUnit] = host.Unit{Active: "failed"}
-		notes := strings.Join(plan.FormatNotes(result.View, engine.PostgresNotesOf(result)...), "\n")
+		notes := postgresNotes(result)
 		require.Regexp(s.T, "Patroni has exited, and stays down, for .* on "+s.replica().Name, notes)
 	})
+}
+
+func postgresNotes(result engine.Result) string {
+	return strings.Join(plan.FormatNotes(result.View, engine.PostgresNotesOf(result)...), "\n")
 }

@@ -66,7 +66,8 @@ func (t memberFaultText) means(meaning string) memberFaultText {
 }
 
 func memberFaultTexts() map[health.MemberFaultID]memberFaultText {
-	text := func(describe func(view.View, view.MemberState) *advice.Finding, cause advice.Cause, explains ...string) memberFaultText {
+	type describer = func(view.View, view.MemberState) *advice.Finding
+	text := func(describe describer, cause advice.Cause, explains ...string) memberFaultText {
 		return memberFaultText{describe: describe, cause: cause, explains: memberSafeguards(explains...)}
 	}
 	tls := []string{safeguard.Certificates, safeguard.CA}
@@ -116,7 +117,8 @@ func memberFaultTexts() map[health.MemberFaultID]memberFaultText {
 			means("etcd runs on a host, but does not answer requests."),
 		health.FaultPartitioned: text(partitioned, advice.UnknownCause()).
 			means("A member answers, but has no leader, while the others have a quorum."),
-		health.FaultHostUnreachable: text(hostGone, advice.UnknownCause(), safeguard.Reachable, safeguard.ReferencesReachable, safeguard.Unreachable).
+		health.FaultHostUnreachable: text(hostGone, advice.UnknownCause(),
+			safeguard.Reachable, safeguard.ReferencesReachable, safeguard.Unreachable).
 			means("A member does not answer, and etcdrill cannot log in to its host."),
 		health.FaultForeign: text(wrongIdentity(health.ClusterID),
 			advice.KnownCause("The host has data of another cluster (cluster ID mismatch)."),
