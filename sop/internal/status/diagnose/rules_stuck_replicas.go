@@ -32,7 +32,8 @@ func stuckReplicas(v view.View) (all []advice.Finding) {
 			continue
 		}
 		replica := recovery.ReadInstance(v, view.HostOrZero(v, r.Host), r.Config)
-		if replica.Status.Received == 0 || replica.Status.Received == replica.Status.Replayed {
+		follows := replica.Streams() && replica.Status.Replayed <= replica.Status.Received
+		if follows || replica.Status.Received == 0 {
 			continue // the usual case, which needs no look at the others
 		}
 		siblings := recovery.Siblings(v, replica)
@@ -52,7 +53,7 @@ func whyStuck(v view.View, replica, primary recovery.Instance) string {
 	received, replayed := replica.Status.Received, replica.Status.Replayed
 	// The primary was read at another moment, so its position alone proves nothing.
 	isAheadOfPrimary := primary.Status.Written > 0 && int64(replayed) > primary.Status.Written
-	if replica.Streams() && replayed > received && isAheadOfPrimary {
+	if replica.Streams() && isAheadOfPrimary {
 		return fmt.Sprintf("it has replayed WAL up to %s, and the primary's WAL ends at %s", replayed, received)
 	}
 	if replayed >= received {
