@@ -84,6 +84,10 @@ func (e Evidence) replay(visit func(o *Operator, s step, before, after membershi
 			visit(o, s, now, next)
 			now = next
 		}
+		if o.Killed {
+			hasComeBack := func(host string) bool { return e.cameBack(host, i) }
+			now.down = slices.DeleteFunc(slices.Clone(now.down), hasComeBack)
+		}
 		wasRefused := o.Status == exitRefused && !o.Killed
 		switch {
 		case !o.replacesCluster(), wasRefused:

@@ -59,15 +59,17 @@ func (o *Operator) reachedGoal() bool {
 
 // repeatedSteps returns the finished steps of a killed run that its rerun took again without a reason.
 func repeatedSteps(killed, rerun *Operator) (repeated []step) {
-	finished := map[string]bool{}
+	// A runbook may have two steps with the same text, so one finished step explains one repetition.
+	finished := map[string]int{}
 	for _, s := range killed.steps() {
 		if s.confirmed {
-			finished[s.String()] = true
+			finished[s.String()]++
 		}
 	}
 	steps := rerun.steps()
 	for i, s := range steps {
-		if finished[s.String()] && !mayRepeat(s, steps[:i]) {
+		if finished[s.String()] > 0 && !mayRepeat(s, steps[:i]) {
+			finished[s.String()]--
 			repeated = append(repeated, s)
 		}
 	}

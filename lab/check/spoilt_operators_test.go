@@ -395,3 +395,22 @@ func TestDeadGoesBesideLearner(t *testing.T) {
 	require.NoError(t, check.OneChangeAtATime().Check(t.Context(), check.Evidence{Operators: c.all, Faults: []check.Fault{died}}))
 	require.ErrorIs(t, check.OneChangeAtATime().Check(t.Context(), check.Evidence{Operators: c.all}), check.ErrViolation)
 }
+
+// Two steps of a runbook may have the same text. A rerun that repeats the first, which it may,
+// and goes on to the second has repeated one step, not two.
+func TestStepsWithTheSameText(t *testing.T) {
+	three, args := []string{"m0", "m1", "m2"}, []string{"maintain"}
+	compact, last := act{check.Other, "m0"}, act{check.Other, "m1"}
+	for name, row := range map[string]struct {
+		killed []act
+		want   error
+	}{
+		"one was finished":   {[]act{compact, last}, nil},
+		"both were finished": {[]act{compact, compact, last}, check.ErrViolation},
+	} {
+		c := &clerk{now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
+		c.run(args, three, three, true, row.killed...)
+		c.run(args, three, three, false, compact, compact, last)
+		require.ErrorIs(t, check.Resumed().Check(t.Context(), check.Evidence{Operators: c.all}), row.want, name)
+	}
+}

@@ -63,11 +63,25 @@ func (unseat) Plan(ctx context.Context, g *Ground) (Harm, error) {
 	if len(followers) == 0 {
 		return Harm{}, fmt.Errorf("%w: there is no voter other than %s", ErrNoRole, leader)
 	}
+	followers = preferAnswering(ctx, g, followers)
 	heir := followers[g.Random.IntN(len(followers))]
 	return handOver(g, heir, func(ctx context.Context) (string, error) {
 		leader, _, err := seated(ctx, g, []string{heir})
 		return leader, err
 	}), nil
+}
+
+// preferAnswering returns the hosts whose members know a leader, or all hosts if none does. A
+// procedure may have stopped a follower, which then cannot take the leadership.
+func preferAnswering(ctx context.Context, g *Ground, hosts []string) []string {
+	answering := slices.DeleteFunc(slices.Clone(hosts), func(host string) bool {
+		leader, _, err := seatedAt(ctx, g, host)
+		return err != nil || leader == ""
+	})
+	if len(answering) == 0 {
+		return hosts
+	}
+	return answering
 }
 
 // seated polls hosts until one reports a leader. It returns the leader and the other voters.
