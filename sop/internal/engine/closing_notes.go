@@ -54,13 +54,14 @@ func setAsideNote(name, at string) advice.Note {
 
 // oldCopyNotes names the copies that a rollout has left in the directories from which it moved the data.
 func oldCopyNotes(p plan.Plan, v view.View) (notes []advice.Note) {
+	setAside := setAsideBy(p, v)
 	for _, s := range p.Steps() {
 		if s.ID != plan.StepFinishRollout {
 			continue
 		}
 		for _, c := range view.OldCopiesOn(v, s.Host) {
 			note := advice.NoteOn(s.Host, "Old copy, which the member does not need, on %s: %s", s.Host, c.Path)
-			wasSetAside := slices.Contains(setAsideBy(p, v), dataOnHost{s.Host, c.Path})
+			wasSetAside := slices.Contains(setAside, dataOnHost{s.Host, c.Path})
 			if wasSetAside || view.RolloutOn(v, s.Host).IsEarlierData(c.Path) {
 				note = setAsideNote(s.Host, c.Path)
 			}
