@@ -207,7 +207,7 @@ func (r *Runbook) endRequirementsBefore(s *Step) {
 	}
 }
 
-// endEarlierRequirements ends those whose next step an earlier run has begun.
+// endEarlierRequirements ends exactly those whose next step has begun, as the steps' progress shows it.
 func (r *Runbook) endEarlierRequirements() {
 	for _, required := range r.requirements {
 		later := slices.DeleteFunc(slices.Clone(required.later), (*Step).hadNothingToDo)

@@ -1,6 +1,8 @@
 package runbook_test
 
 import (
+	"context"
+	"errors"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -57,6 +59,38 @@ func TestCheckPassesOverAStepWithNothingToDo(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestCheckPassesOverAProcedureWithNothingToDo(t *testing.T) {
+	onSite(t, func(s *site) {
+		book := call{list: func(r *runbook.Runbook) {
+			r.Put(freezeKey, "")
+			r.Require(runbook.NoKeys(freezeKey))
+			r.Run("startMember", b)
+			r.Command("patch", b, "patch")
+		}}
+		s.mustStopAtCheck(book, "no-keys")
+		s.mustRefuse(book, "no-keys", freezeKey) // a second run does not get past it either
+		require.Empty(t, s.log)
+	})
+}
+
+func TestCheckEndsWithAProcedureThatActs(t *testing.T) {
+	onSite(t, func(s *site) {
+		s.StopEtcd(b)
+		isStopped := func(context.Context, runbook.State) error {
+			if len(s.stopped()) == 0 {
+				return errors.New("every member runs")
+			}
+			return nil
+		}
+		s.mustRun(call{list: func(r *runbook.Runbook) {
+			r.Require(runbook.Check{Name: "is-stopped", Holds: isStopped})
+			r.Run("startMember", b)
+			r.Command("patch", b, "patch")
+		}})
+		require.Len(t, s.log, 1)
+	})
 }
 
 func TestCheckEndsWithTheStepThatMakesItFail(t *testing.T) {

@@ -297,8 +297,13 @@ func (e *execution) runBuiltIn(ctx context.Context, p *part) error {
 	}
 	e.last = built
 	hasActed, err := e.parts.Do(ctx, built)
-	if err != nil && !hasActed {
-		s.progress, e.hasActed = before, hadActed
+	if hasActed {
+		return err
+	}
+	s.progress = before
+	e.list.endEarlierRequirements() // those that this step has ended pass on to the next
+	if err != nil {
+		e.hasActed = hadActed
 	}
 	return err
 }
