@@ -308,6 +308,10 @@ func TestRebootOfASharedHostIsRefused(t *testing.T) {
 				r.Reboot(b)
 			})
 		},
+		"after another host": func(r *runbook.Runbook) {
+			r.Reboot(a)
+			r.Reboot(b)
+		},
 	}
 	for name, list := range rows {
 		t.Run(name, func(t *testing.T) {
@@ -317,6 +321,30 @@ func TestRebootOfASharedHostIsRefused(t *testing.T) {
 				require.Empty(t, s.stopped())
 				s.mustRun(call{list: list, waive: []string{safeguard.OnHost(safeguard.SharedHost, b)}})
 				require.Contains(t, s.log, "reboot "+b)
+			})
+		})
+	}
+}
+
+func TestRebootOfADatabaseHostWithAnotherEtcdIsRefused(t *testing.T) {
+	host := fake.PgHosts[0]
+	rows := map[string]func(r *runbook.Runbook){
+		"alone": func(r *runbook.Runbook) { r.Reboot(host) },
+		"after another host": func(r *runbook.Runbook) {
+			r.Reboot(a)
+			r.Reboot(host)
+		},
+	}
+	for name, list := range rows {
+		t.Run(name, func(t *testing.T) {
+			fake.InFakeTime(t, 3, func(g *fake.Rig) {
+				g.WithClients(3)
+				s := newSite(g)
+				s.World.Machines[host].OtherEtcdUnit = fake.OtherUnit
+				s.mustRefuse(call{list: list}, safeguard.SharedHost, "another cluster in "+fake.OtherUnit)
+				s.mustRun(call{list: func(r *runbook.Runbook) { r.Command("patch", host, "patch") }})
+				s.mustRun(call{list: list, waive: []string{safeguard.OnHost(safeguard.SharedHost, host)}})
+				require.Contains(t, s.log, "reboot "+host)
 			})
 		})
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/advice"
 	"github.com/etcdrill/etcdrill/sop/internal/engine"
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/step"
 	"github.com/etcdrill/etcdrill/sop/internal/text/textfmt"
 	"github.com/etcdrill/etcdrill/sop/internal/view"
@@ -123,11 +124,14 @@ func stagesOf(p *part, pl plan.Plan) []plan.Stage {
 }
 
 // addPart adds a part whose turn has not come. Its safeguards are left out, because earlier steps may satisfy them.
+// The exception is shared-host: the members of other clusters will still be there.
 func (e *execution) addPart(pl *plan.Plan, p *part, v view.View) {
 	p.isAhead = true
 	if !p.isBuiltIn() {
 		if planned, err := engine.InitialPlan(p, v); err == nil && !planned.Empty() {
 			pl.Stages = append(pl.Stages, planned.Stages...)
+			isLeftOut := func(need plan.Safeguard) bool { return need.Name != safeguard.SharedHost }
+			pl.Needs = slices.Concat(pl.Needs, slices.DeleteFunc(planned.Needs, isLeftOut))
 			plan.Warn(pl, v, plan.NotesOf(planned)...)
 			return
 		}

@@ -72,6 +72,10 @@ func (m *Machine) lookAround(q host.Question, f *host.Facts) {
 	if m.Patroni != nil && m.Patroni.Process != nil && slices.Contains(q.Processes, "patroni") {
 		f.Processes = view.MergeFacts(f.Processes, map[string][]host.Process{"patroni": {*m.Patroni.Process}})
 	}
+	if m.OtherEtcdUnit != "" && slices.Contains(q.Processes, member.Program) {
+		process := host.Process{PID: 4242, Unit: m.OtherEtcdUnit}
+		f.Processes = view.MergeFacts(f.Processes, map[string][]host.Process{member.Program: {process}})
+	}
 	if p := m.Proc; m.ByHand && p != nil && len(q.Processes) > 0 {
 		process := host.Process{PID: p.Pid, Open: []string{view.BackendPath(p.Conf.DataDir)}}
 		f.Processes = view.MergeFacts(f.Processes, map[string][]host.Process{member.Program: {process}})

@@ -60,6 +60,7 @@ type Machine struct {
 	Proc               *Process
 	ByHand             bool   // Proc was started from a shell, so that systemd does not know it
 	log                string // the last line that etcd has logged
+	OtherEtcdUnit      string // if set, an etcd of another cluster runs in this unit
 	ForceNew           bool   // the next start has force-new-cluster
 	StartsWithDefaults bool   // its next start without data founds a cluster on localhost
 	Failed             bool

@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,12 +16,15 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
-// WithSharedHostSafeguards refuses a plan that changes the unit or a file of another cluster's member.
+// WithSharedHostSafeguards refuses a plan that changes the unit or a file of another cluster's member,
+// or that reboots its host.
 func WithSharedHostSafeguards(p plan.Plan, v view.View) plan.Plan {
 	var hosts []string
 	pending := map[string][]plan.Act{}
 	for _, s := range p.Steps() {
-		if name := plan.HostOfAct(s.Act); view.IsSharedHost(v, name) && s.Until(v) != nil {
+		name := plan.HostOfAct(s.Act)
+		mayAffectOthers := view.IsSharedHost(v, name) || IsReboot(s.Act)
+		if mayAffectOthers && s.Until(v) != nil {
 			hosts = textfmt.AppendNew(hosts, name)
 			pending[name] = append(pending[name], s.Act)
 		}
@@ -33,10 +37,10 @@ func WithSharedHostSafeguards(p plan.Plan, v view.View) plan.Plan {
 
 func leavesOtherMembers(name string, acts []plan.Act) plan.Safeguard {
 	return plan.Waivable(plan.Check(safeguard.SharedHost, func(v view.View) error {
+		if others := otherMemberUnits(v, name); len(others) > 0 && slices.ContainsFunc(acts, IsReboot) {
+			return refuseReboot(name, others)
+		}
 		for _, other := range view.OtherMembersOn(v, name) {
-			if slices.ContainsFunc(acts, IsReboot) {
-				return refuseReboot(name, other)
-			}
 			var changed []string
 			for _, a := range acts {
 				changed = textfmt.AppendNew(changed, partsChangedBy(v, a, other)...)
@@ -59,10 +63,25 @@ func IsReboot(a plan.Act) bool {
 	return slices.Equal(command.Args, []string{"systemctl", "reboot"})
 }
 
-func refuseReboot(name string, other member.Installation) error {
+// otherMemberUnits returns where the members of other clusters run on a host. If this cluster has no member
+// there, as on a database host, every etcd process counts.
+func otherMemberUnits(v view.View, name string) (units []string) {
+	for _, other := range view.OtherMembersOn(v, name) {
+		units = textfmt.AppendNew(units, other.Unit)
+	}
+	if view.IsMemberHost(v, name) {
+		return units
+	}
+	for _, process := range view.HostOrZero(v, name).Facts.Processes[member.Program] {
+		units = textfmt.AppendNew(units, cmp.Or(process.Unit, fmt.Sprintf("process %d", process.PID)))
+	}
+	return units
+}
+
+func refuseReboot(name string, otherUnits []string) error {
 	return plan.RefusalSpec{
 		Host:   name,
-		Found:  "a reboot also stops the member of another cluster in " + other.Unit,
+		Found:  "a reboot also stops the member of another cluster in " + strings.Join(otherUnits, ", "),
 		Needed: "a cluster that keeps its quorum without that member",
 		Hint: advice.Say("run status with that cluster's inventory; if one more voter may fail, add -waive=" +
 			safeguard.OnHost(safeguard.SharedHost, name)),
