@@ -76,7 +76,7 @@ func replicaNotes(r Result) []advice.Note {
 		return nil
 	}
 	return advice.NewNotes("Warning: these replicas served reads before the run, and are down now: " +
-		plan.JoinFirstFew(down) + ". Patroni starts them, unless it is stopped or paused.")
+		plan.JoinFirstFew(down) + ". Each starts once its Patroni runs and is not paused.")
 }
 
 // failedInstanceNotes name the instances that stay down until a person acts, in the clusters that had no primary.

@@ -39,7 +39,7 @@ func (o Ending) pausedScopesText() string {
 		for _, c := range remedy.PrimaryChoices(o.Result.View, p) {
 			last := len(c.Commands) - 1
 			commands := plan.FormatCommands(o.Caller, o.Result.View, c.Commands[:last])
-			commands = append(commands, o.resumeCommand(c.Commands[last]))
+			commands = append(commands, o.resumeCommand(p, c.Commands[last]))
 			choices = append(choices, report.Choice{Keeps: c.Keeps, Loses: c.Loses, OnlyIf: c.OnlyIf, Commands: commands})
 		}
 		b.WriteString(report.ChoicesText(choices))
@@ -47,10 +47,13 @@ func (o Ending) pausedScopesText() string {
 	return b.String()
 }
 
-// resumeCommand prefers the command that was typed to a call that resumes a scope. But no option can be given twice.
-func (o Ending) resumeCommand(call advice.Command) string {
+// resumeCommand prefers the command that was typed to a call that resumes a scope. But that command has to end
+// the pause, and no option can be given twice.
+func (o Ending) resumeCommand(p recovery.Paused, call advice.Command) string {
+	target, _, _ := strings.Cut(o.Procedure.String(), " ")
 	isOwnOption := func(word string) bool { return strings.HasPrefix(strings.TrimLeft(word, `'"-`), "reason") }
-	if len(o.Waive) == 0 && !slices.ContainsFunc(strings.Fields(o.Command), isOwnOption) {
+	hasOwnOptions := len(o.Waive) > 0 || slices.ContainsFunc(strings.Fields(o.Command), isOwnOption)
+	if !hasOwnOptions && !p.OutlastsRunOf(target) {
 		options := call.Words()[1+len(call.Operands):]
 		return strings.TrimSpace(o.Command + " " + advice.QuoteWords(options))
 	}

@@ -112,8 +112,8 @@ func warnOfUnpausedPatronis(pl *plan.Plan, v view.View, s recovery.Scope) {
 		announce(pl, v, alreadyPausedWarning(s.Name()))
 	}
 	if !recovery.AcceptsWrites(v) {
-		plan.WarnOfFollowUp(pl, v, advice.Notef("etcd cannot store a pause now, so the stopped Patronis of %s "+
-			"must stay stopped until startCluster", s.Name()).In(s.Name()))
+		plan.WarnOfFollowUp(pl, v, advice.Notef("etcd cannot store a pause now, so Patronis of %s are stopped instead. "+
+			"Do not start them by hand", s.Name()).In(s.Name()))
 		return
 	}
 	for _, i := range s.Instances {

@@ -131,8 +131,12 @@ func addPrecautions(pl *plan.Plan, v view.View, target string, returns []recover
 		if len(r.Hold) > 0 {
 			pl.Needs = append(slices.Clip(pl.Needs), step.CanHoldPatronis(r))
 		}
-		before = append(before, step.BeforeRepair(v, r, target)...)
-		after = append(after, step.AfterRepair(v, r, target)...)
+		owner := target // the records name the command that has asked for a stop or a pause
+		if r.Precaution == recovery.KeepPause {
+			owner = string(advice.TargetPausePatroni)
+		}
+		before = append(before, step.BeforeRepair(v, r, owner)...)
+		after = append(after, step.AfterRepair(v, r, owner)...)
 	}
 	for n := range before {
 		plan.StepExtrasOf(&before[n]).IsPrecaution = true
@@ -151,6 +155,9 @@ func announceReturn(pl *plan.Plan, v view.View, r recovery.Return) {
 	case r.Precaution == recovery.KeepKey:
 		inform(pl, v, r.Paused, "the leader key is kept until the instance with the "+
 			"most WAL is ready", r.DescribeWithoutPause())
+	case r.Precaution == recovery.KeepPause:
+		announce(pl, v, advice.Notef("%s will stay paused, as pausePatroni has asked: %s does not answer, "+
+			"and may have rows that the other instances lack", r.Name(), r.AwaitedOnRequest()).In(r.Name()))
 	case r.WillStayDown(v):
 		announce(pl, v, advice.Notef("%s will stay down: a user has paused its Patroni, and its primary is not running",
 			r.Name()).In(r.Name()))

@@ -49,6 +49,8 @@ const (
 	LeaveToPatroni
 	// KeepKey renews the lease of the leader key until the chosen instance is ready.
 	KeepKey
+	// KeepPause stores the pause that pausePatroni could not store, and leaves it to startCluster.
+	KeepPause
 )
 
 // A Return says how one scope gets its primary back.
@@ -124,6 +126,8 @@ func (s Scope) returnAfter(v view.View, repair Repair) Return {
 		if hasHolds {
 			r.Precaution = OnlyRelease
 		}
+	case r.AwaitedOnRequest() != "" && !repair.finishes(string(advice.TargetPausePatroni)):
+		r.keepPause(v)
 	case AcceptsWrites(v):
 		r.Precaution = PauseFirst
 		r.excuseMissing(v)

@@ -44,7 +44,7 @@ func pauseForRepair(v view.View, r recovery.Return, target string) plan.Step {
 // BeforeRepair returns the steps of a precaution that come before etcd is back.
 func BeforeRepair(v view.View, r recovery.Return, target string) []plan.Step {
 	switch {
-	case r.Precaution == recovery.PauseFirst:
+	case r.Precaution == recovery.PauseFirst, r.Precaution == recovery.KeepPause && recovery.AcceptsWrites(v):
 		return []plan.Step{pauseForRepair(v, r, target)}
 	case r.StartsPatroni() && !dependsOnOwnMember(v, r.Primary):
 		return plan.ForClient("patroni", plan.ForScope(r.Prefix, startChosen(r))...)
@@ -81,6 +81,8 @@ func AfterRepair(v view.View, r recovery.Return, target string) []plan.Step {
 		return slices.Concat(s.inLane(v, pauseForRepair(v, r, target)), s.inLane(v, awaitStops(v, r)...), underPause)
 	case recovery.PauseFirst, recovery.OnlyResume:
 		return s.steps(v)
+	case recovery.KeepPause:
+		return s.inLane(v, pauseForRepair(v, r, target))
 	case recovery.OnlyRelease:
 		return s.inLane(v, release(v, s.held)...)
 	}

@@ -37,12 +37,12 @@ func (s siteClients) hasUnreachableHost() bool {
 	return slices.ContainsFunc(s.view.Hosts, func(h view.HostView) bool { return !h.Reachable() })
 }
 
-// hasLeaderlessCluster leaves out a cluster whose Patronis were all stopped on purpose.
+// hasLeaderlessCluster leaves out a cluster whose Patronis were all stopped on purpose, unless that was for a repair.
 func hasLeaderlessCluster(v view.View) bool {
 	s := clientsOf(v)
 	return slices.ContainsFunc(s.rows, func(r census.Instance) bool {
 		c := s.withFile(r.Host, r.Config.Path)
-		isInUse := r.Process.IsPresent() || c.host.Facts.Units[c.Unit].Active == "failed"
+		isInUse := r.Process.IsPresent() || c.host.Facts.Units[c.Unit].Active == "failed" || c.isHeld()
 		return isInUse && s.isInLeaderlessCluster(c)
 	})
 }
@@ -197,7 +197,7 @@ func pauseDuringOutage(v view.View, all []Diagnosed) {
 		if d.Condition() == "" {
 			d.Advise(d.Remedy().Afterwards())
 		}
-		d.Add(scope+" has no primary, and may promote a replica that lacks rows as soon as etcd is back. "+
+		d.Add(scope+" has no primary under Patroni, and may promote a replica that lacks rows as soon as etcd is back. "+
 			"So before you change anything, run %s; after the repair, run %s", pausePatroni(scope), startCluster())
 	}
 }

@@ -135,13 +135,19 @@ func clustersWithoutLeader(v view.View) (all []advice.Finding) {
 // scopesLeftPaused finds the scopes that a recovery has not resumed, and the Patronis that a repair has left stopped.
 func scopesLeftPaused(v view.View) (all []advice.Finding) {
 	for _, held := range step.HeldPatronis(v) {
-		if !isLeftPaused(v, held.Cluster) {
-			all = append(all, advice.Finding{
-				PostgresClusters: []string{held.Cluster},
-				Message:          held.Text,
-				Advice:           advice.Steps{advice.Do(held.Remedy...)},
-			})
+		if isLeftPaused(v, held.Cluster) {
+			continue
 		}
+		release := advice.Do(held.Remedy...)
+		if awaited := awaitedPrimaryOf(v, held.Cluster); awaited != "" {
+			release = release.OnlyIf(awaited + " is down for good; otherwise bring it back first").
+				Losing("any rows that only " + awaited + " has")
+		}
+		all = append(all, advice.Finding{
+			PostgresClusters: []string{held.Cluster},
+			Message:          held.Text,
+			Advice:           advice.Steps{release},
+		})
 	}
 	for _, p := range recovery.PausedScopes(v) {
 		f := advice.Finding{Message: "PostgreSQL cluster " + p.Name() + " is left paused"}
@@ -170,6 +176,19 @@ func scopesLeftPaused(v view.View) (all []advice.Finding) {
 		all = append(all, f)
 	}
 	return all
+}
+
+// awaitedPrimaryOf returns the silent host of a cluster's last primary, if a user waits for it; or else "".
+func awaitedPrimaryOf(v view.View, cluster string) string {
+	for _, s := range recovery.LiveScopes(v) {
+		if s.Cluster(v) != cluster {
+			continue
+		}
+		if awaited := s.Choice(v).AwaitedOnRequest(); awaited != "" {
+			return awaited
+		}
+	}
+	return ""
 }
 
 // postgresRule covers what makes a run end as not safe, if no other rule reports it, and a cluster

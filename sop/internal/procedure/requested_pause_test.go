@@ -1,0 +1,98 @@
+package procedure_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/etcdrill/etcdrill/sop/config"
+	"github.com/etcdrill/etcdrill/sop/internal/engine"
+	"github.com/etcdrill/etcdrill/sop/internal/fake"
+	"github.com/etcdrill/etcdrill/sop/internal/plan"
+	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
+	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+)
+
+// withDeadPrimary is an outage of etcd in which the primary's host is silent, and both replicas lack rows.
+// A user wants to wait for that host, and has run pausePatroni, which could only stop the replicas' Patronis.
+func withDeadPrimary(t *testing.T, name string, test func(s site, primary, replica *fake.Machine)) {
+	withDoubtAndSilentPrimary(t, name, func(s site, replica *fake.Machine) {
+		replica.Replace(config.PatroniPath, "nofailover: true", "")
+		replica.Patroni.Lacks = 8
+		s.Must(procedure.PausePatroni{Scope: "shop"})
+		test(s, replica.Patroni.Pg.Machines[0], replica)
+	})
+}
+
+// requireWaitsFor checks that a cluster has no primary until that of a silent host is back.
+func (s site) requireWaitsFor(primary *fake.Machine) {
+	s.T.Helper()
+	time.Sleep(2 * time.Minute)
+	s.World.Tick()
+	require.Empty(s.T, primary.Patroni.Pg.Leader)
+	primary.Reach = true
+	s.MustAs(s.newAdminHost(), startCluster)
+	require.Equal(s.T, primary.Name, primary.Patroni.Pg.Leader)
+	for _, m := range primary.Patroni.Pg.Machines {
+		require.True(s.T, m.Patroni.On, m.Name)
+	}
+}
+
+func TestARepairGivesUpNoPrimaryAfterPausePatroni(t *testing.T) {
+	withDeadPrimary(t, "the host comes back later", func(s site, primary, _ *fake.Machine) {
+		op := s.Operator()
+		op.Runner.Ask = func(risks []string) error {
+			require.Empty(s.T, risks)
+			return nil
+		}
+		res, err := op.Do(startAll)
+		require.ErrorContains(s.T, err, "shop is left paused")
+		ending := op.Printed(startAll, res, err)
+		require.Contains(s.T, ending, "startCluster -waive=postgres-leader:"+primary.Name)
+		require.NotRegexp(s.T, `run +(etcdrill )?startMember`, ending, "that command would not end the pause")
+		require.Contains(s.T, s.key("/pg/shop/config"), "pause")
+
+		s.StopEtcd(fake.Hosts[:3]...) // a second outage does not end the pause either
+		_, _ = s.Operator().Do(startAll)
+		s.requireWaitsFor(primary)
+	})
+	withDeadPrimary(t, "the host is back before the repair", func(s site, primary, _ *fake.Machine) {
+		primary.Reach = true
+		s.Must(startAll)
+		require.Equal(s.T, primary.Name, primary.Patroni.Pg.Leader)
+	})
+	withDeadPrimary(t, "the host is lost for good", func(s site, primary, replica *fake.Machine) {
+		_, _ = s.Operator().Do(startAll)
+		_, err := s.Operator().Do(startCluster)
+		require.ErrorContains(s.T, err, primary.Name+" cannot be read")
+
+		op := s.Operator()
+		op.Runner.Waive = []string{safeguard.OnHost(safeguard.PostgresLeader, primary.Name)}
+		s.MustAs(op, startCluster)
+		require.Equal(s.T, replica.Name, primary.Patroni.Pg.Leader)
+	})
+	withDeadPrimary(t, "somebody has started a replica's Patroni", func(s site, primary, replica *fake.Machine) {
+		replica.Patroni.On = true
+		op := s.Operator()
+		atFirstStart(op, func() { require.False(s.T, replica.Patroni.On) })
+		_, _ = op.Do(startAll)
+		s.requireWaitsFor(primary)
+	})
+	withDeadPrimary(t, "the repair is killed before the pause", func(s site, primary, _ *fake.Machine) {
+		op := s.Operator()
+		op.Runner.Point = func(at engine.Point) {
+			if at.StepID == plan.StepPausePatroni {
+				op.Dead.Store(true)
+				fake.Abandon(op)
+				panic(fake.KilledAt{Point: at})
+			}
+		}
+		require.Panics(s.T, func() { _, _ = op.Do(startAll) })
+		_, _ = s.Operator().Do(startAll)
+		_, status := s.Status(s.AsRoot())
+		require.Contains(s.T, status, primary.Name+" is down for good")
+		require.Contains(s.T, status, "any rows that only "+primary.Name+" has")
+		s.requireWaitsFor(primary)
+	})
+}
