@@ -12,6 +12,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/plan"
 	"github.com/etcdrill/etcdrill/sop/internal/plan/safeguard"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // withDeadPrimary is an outage of etcd in which the primary's host is silent, and both replicas lack rows.
@@ -72,11 +73,34 @@ func TestARepairGivesUpNoPrimaryAfterPausePatroni(t *testing.T) {
 		s.MustAs(op, startCluster)
 		require.Equal(s.T, replica.Name, primary.Patroni.Pg.Leader)
 	})
+	withDeadPrimary(t, "startCluster ends the wait", func(s site, primary, replica *fake.Machine) {
+		s.Must(startCluster)
+		require.Equal(s.T, replica.Name, primary.Patroni.Pg.Leader)
+	})
 	withDeadPrimary(t, "somebody has started a replica's Patroni", func(s site, primary, replica *fake.Machine) {
 		replica.Patroni.On = true
 		op := s.Operator()
 		atFirstStart(op, func() { require.False(s.T, replica.Patroni.On) })
-		_, _ = op.Do(startAll)
+		res, _ := op.Do(startAll)
+		require.Equal(s.T, []string{replica.Name}, hostsWithStep(res.Plan, plan.StepStopPatroni))
+		s.requireWaitsFor(primary)
+	})
+	withDeadPrimary(t, "a reboot would start a replica's Patroni", func(s site, _, replica *fake.Machine) {
+		record := view.HoldRecordPath(config.PatroniUnit)
+		delete(replica.Files, record)
+		delete(replica.Files, view.StartBlockPath(config.PatroniUnit))
+		_, _ = s.Operator().Do(startAll)
+		require.Contains(s.T, replica.Text(record), "pausePatroni")
+	})
+	withDeadPrimary(t, "a quorum was started by hand", func(s site, primary, _ *fake.Machine) {
+		for _, name := range fake.Hosts[:2] {
+			s.World.Machines[name].Start(time.Now())
+		}
+		s.Settle()
+		op := s.Operator()
+		atFirstStart(op, func() { require.Contains(s.T, s.key("/pg/shop/config"), "pause") })
+		res, _ := op.Do(startAll)
+		require.Len(s.T, hostsWithStep(res.Plan, plan.StepPausePatroni), 1)
 		s.requireWaitsFor(primary)
 	})
 	withDeadPrimary(t, "the repair is killed before the pause", func(s site, primary, _ *fake.Machine) {

@@ -82,7 +82,9 @@ func AfterRepair(v view.View, r recovery.Return, target string) []plan.Step {
 	case recovery.PauseFirst, recovery.OnlyResume:
 		return s.steps(v)
 	case recovery.KeepPause:
-		return s.inLane(v, pauseForRepair(v, r, target))
+		if !recovery.AcceptsWrites(v) { // otherwise the pause has come first
+			return s.inLane(v, pauseForRepair(v, r, target))
+		}
 	case recovery.OnlyRelease:
 		return s.inLane(v, release(v, s.held)...)
 	}
