@@ -59,8 +59,8 @@ func (p PausePatroni) Plan(v view.View) (plan.Plan, error) {
 	if pl = step.UnlessDone(pl, v); pl.Empty() {
 		plan.Warn(&pl, v, notes...)
 	}
-	for _, s := range scopes {
-		warnOfUnpausedPatronis(&pl, v, s)
+	for _, r := range returns {
+		warnOfUnpausedPatronis(&pl, v, r.Paused)
 	}
 	plan.WarnOfFollowUp(&pl, v, adviseStartCluster("after your repair, have the primary chosen and Patroni resumed:"))
 	return pl, nil
@@ -107,13 +107,18 @@ func waitForPause(v view.View, planned recovery.Scope) plan.Step {
 	}, fact.OtherHosts(planned.Hosts(v)...))
 }
 
-func warnOfUnpausedPatronis(pl *plan.Plan, v view.View, s recovery.Scope) {
+func warnOfUnpausedPatronis(pl *plan.Plan, v view.View, s recovery.Paused) {
 	if live, _ := recovery.LiveScope(v, s.Prefix); live.IsPausedByUser() {
 		announce(pl, v, alreadyPausedWarning(s.Name()))
 	}
 	if !recovery.AcceptsWrites(v) {
 		plan.WarnOfFollowUp(pl, v, advice.Notef("etcd cannot store a pause now, so Patronis of %s are stopped instead. "+
 			"Do not start them by hand", s.Name()).In(s.Name()))
+		if rivals := s.SilentRivals(); len(rivals) > 0 {
+			plan.WarnOfFollowUp(pl, v, advice.Notef("the Patronis of %s on %s cannot be stopped, because those hosts do "+
+				"not answer. Until a pause is stored, the first to reach etcd can promote an instance that lacks rows. "+
+				"So bring the last primary's host back before the others", s.Name(), strings.Join(rivals, ", ")).In(s.Name()))
+		}
 		return
 	}
 	for _, i := range s.Instances {

@@ -33,13 +33,12 @@ func FullPlan(p plan.Procedure, v view.View) (plan.Plan, error) {
 	}
 	wasEmpty := pl.Empty()
 	after := addPrecautions(&pl, v, repair.Target, recovery.Returns(v, repair))
-	if len(after) == 0 {
-		return pl, nil
+	if len(after) > 0 {
+		insertAfterRepair(&pl, v, after)
 	}
-	if wasEmpty {
+	if wasEmpty && !pl.Empty() {
 		pl.Needs = []plan.Safeguard{guard.QuorumHolds(), guard.OneCluster(), guard.ClusterIDAsRecorded()}
 	}
-	insertAfterRepair(&pl, v, after)
 	return pl, nil
 }
 

@@ -1,6 +1,7 @@
 package procedure_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -15,13 +16,15 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
+var pauseShop = procedure.PausePatroni{Scope: "shop"}
+
 // withDeadPrimary is an outage of etcd in which the primary's host is silent, and both replicas lack rows.
 // A user wants to wait for that host, and has run pausePatroni, which could only stop the replicas' Patronis.
 func withDeadPrimary(t *testing.T, name string, test func(s site, primary, replica *fake.Machine)) {
 	withDoubtAndSilentPrimary(t, name, func(s site, replica *fake.Machine) {
 		replica.Replace(config.PatroniPath, "nofailover: true", "")
 		replica.Patroni.Lacks = 8
-		s.Must(procedure.PausePatroni{Scope: "shop"})
+		s.Must(pauseShop)
 		test(s, replica.Patroni.Pg.Machines[0], replica)
 	})
 }
@@ -103,20 +106,52 @@ func TestARepairGivesUpNoPrimaryAfterPausePatroni(t *testing.T) {
 		require.Len(s.T, hostsWithStep(res.Plan, plan.StepPausePatroni), 1)
 		s.requireWaitsFor(primary)
 	})
-	withDeadPrimary(t, "the repair is killed before the pause", func(s site, primary, _ *fake.Machine) {
-		op := s.Operator()
-		op.Runner.Point = func(at engine.Point) {
-			if at.StepID == plan.StepPausePatroni {
-				op.Dead.Store(true)
-				fake.Abandon(op)
-				panic(fake.KilledAt{Point: at})
+}
+
+func TestTheWaitForAPrimaryOutlastsAKilledRepair(t *testing.T) {
+	rows := map[string]plan.Procedure{
+		"the repair is run again":   startAll,
+		"pausePatroni is run again": pauseShop,
+	}
+	for name, next := range rows {
+		withDeadPrimary(t, name, func(s site, primary, _ *fake.Machine) {
+			op := s.Operator()
+			op.Runner.Point = func(at engine.Point) {
+				if at.StepID == plan.StepPausePatroni {
+					op.Dead.Store(true)
+					fake.Abandon(op)
+					panic(fake.KilledAt{Point: at})
+				}
 			}
-		}
-		require.Panics(s.T, func() { _, _ = op.Do(startAll) })
-		_, _ = s.Operator().Do(startAll)
-		_, status := s.Status(s.AsRoot())
-		require.Contains(s.T, status, primary.Name+" is down for good")
-		require.Contains(s.T, status, "any rows that only "+primary.Name+" has")
-		s.requireWaitsFor(primary)
+			require.Panics(s.T, func() { _, _ = op.Do(startAll) })
+			_, status := s.Status(s.AsRoot())
+			require.Contains(s.T, status, primary.Name+" is down for good")
+			require.Contains(s.T, status, "any rows that only "+primary.Name+" has")
+
+			_, _ = s.Operator().Do(next)
+			_, err := s.Operator().Do(startCluster)
+			require.ErrorContains(s.T, err, primary.Name+" cannot be read")
+			s.requireWaitsFor(primary)
+		})
+	}
+}
+
+func TestPausePatroniSaysWhatTheWaitDependsOn(t *testing.T) {
+	ending := func(s site) string {
+		op := s.Operator()
+		res, err := op.Do(pauseShop)
+		require.NoError(s.T, err)
+		return strings.Join(strings.Fields(op.Printed(pauseShop, res, err)), " ")
+	}
+	const unstopped = "cannot be stopped"
+	withDoubtAndSilentPrimary(t, "only the primary's host is silent", func(s site, replica *fake.Machine) {
+		replica.Replace(config.PatroniPath, "nofailover: true", "")
+		printed := ending(s)
+		require.Contains(s.T, printed, "last primary's rows, bring 10.10.10.41 back")
+		require.NotContains(s.T, printed, unstopped)
+	})
+	withDoubtAndSilentPrimary(t, "a replica's host is silent too", func(s site, replica *fake.Machine) {
+		replica.Reach = false
+		require.Contains(s.T, ending(s), "10.10.10.41, "+replica.Name+" "+unstopped)
 	})
 }

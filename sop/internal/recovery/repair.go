@@ -108,6 +108,10 @@ func (s Scope) returnAfter(v view.View, repair Repair) Return {
 			return again
 		}
 	}
+	keepsWaiting := r.AwaitedOnRequest() != "" && !repair.finishes(string(advice.TargetPausePatroni))
+	if keepsWaiting && repair.findsPauseToStore(v, s) {
+		canGoOn = true
+	}
 	switch {
 	case !repair.LetsIn && !canGoOn:
 	case isPaused && isUnfinished:
@@ -126,7 +130,7 @@ func (s Scope) returnAfter(v view.View, repair Repair) Return {
 		if hasHolds {
 			r.Precaution = OnlyRelease
 		}
-	case r.AwaitedOnRequest() != "" && !repair.finishes(string(advice.TargetPausePatroni)):
+	case keepsWaiting:
 		r.keepPause(v)
 	case AcceptsWrites(v):
 		r.Precaution = PauseFirst
@@ -270,7 +274,8 @@ func (r Repair) GivesEtcdBack(v view.View) bool {
 			mayWaitUnseen := i.isSilent() && !AcceptsWrites(v)
 			return i.HeldBy != "" || mayWaitUnseen || s.getsEtcdBack(v, r, i)
 		}
-		return r.findsKeyToKeep(v, s) || (r.LetsIn && slices.ContainsFunc(s.Instances, waits))
+		isUnfinished := r.findsKeyToKeep(v, s) || r.findsPauseToStore(v, s)
+		return isUnfinished || (r.LetsIn && slices.ContainsFunc(s.Instances, waits))
 	})
 }
 
@@ -403,7 +408,7 @@ func (s Scope) PauseOnRequest(v view.View) (Return, error) {
 	case s.isKnownToBePaused(v):
 	case AcceptsWrites(v) && !usesV2API:
 		r.Precaution = PauseFirst
-		if s.WhyPrimaryMayServe() == "" {
+		if s.WhyPrimaryMayServe() == "" && r.AwaitedOnRequest() == "" {
 			r.excuseMissing(v)
 		}
 	case why != "":

@@ -12,12 +12,39 @@ import (
 
 // AwaitedOnRequest returns the silent host of the last primary if pausePatroni has stopped Patronis, or else "".
 func (p Paused) AwaitedOnRequest() string {
-	isHeldOnRequest := func(i Instance) bool { return i.HeldBy == string(advice.TargetPausePatroni) }
-	if !slices.ContainsFunc(p.Instances, isHeldOnRequest) {
+	if !slices.ContainsFunc(p.Instances, Instance.isHeldOnRequest) {
 		return ""
 	}
 	last, _ := p.silentLastPrimary()
 	return last.Host
+}
+
+// AwaitedPrimaryOf is AwaitedOnRequest for the scope of an instance whose Patroni is stopped.
+func AwaitedPrimaryOf(v view.View, held Instance) string {
+	if !held.isHeldOnRequest() {
+		return ""
+	}
+	return Live{Scope: PresentScope(v, held.Config.Prefix)}.Choice(v).AwaitedOnRequest()
+}
+
+func (i Instance) isHeldOnRequest() bool { return i.HeldBy == string(advice.TargetPausePatroni) }
+
+// findsPauseToStore reports whether etcd serves again without the pause that a user has asked for, as after a killed
+// run of a command that starts members. It needs the keys, and no data directory.
+func (r Repair) findsPauseToStore(v view.View, s Scope) bool {
+	if !StartsMembers(r.Target) || !AcceptsWrites(v) || s.config().IsPaused() {
+		return false
+	}
+	return slices.ContainsFunc(s.Instances, Instance.isHeldOnRequest) && len(s.silentHosts()) > 0
+}
+
+// SilentRivals returns the silent hosts if one of them may have the last primary, and another a replica.
+// Nobody can stop the Patroni of that replica.
+func (p Paused) SilentRivals() []string {
+	if hosts := p.silentHosts(); len(hosts) > 1 && !p.Primary.wroteItsWAL() {
+		return hosts
+	}
+	return nil
 }
 
 // keepPause also stops the Patronis that have started since pausePatroni, as on a host that was off then.

@@ -23,9 +23,11 @@ type PostgresProblem struct {
 	// MayPass is set if Patroni may repair it by itself.
 	MayPass bool
 	// Remedy has the commands that repair it, if they are known. Manual is what a person has to do before them.
-	Remedy  []advice.Command
-	Manual  string
-	isPause bool
+	Remedy []advice.Command
+	Manual string
+	// AwaitedHost is the silent host of the last primary, if Remedy would give up its rows.
+	AwaitedHost string
+	isPause     bool
 	// onlyAfterSwitchover is set if the clients are served until the primary changes.
 	onlyAfterSwitchover bool
 }
@@ -123,11 +125,16 @@ func KeptSlotWarnings(scope string, primary recovery.Instance, config string) (w
 func HeldPatronis(v view.View) (all []PostgresProblem) {
 	for _, i := range recovery.HeldInstances(v) {
 		pg, _ := v.Wanted.PostgresOn(i.Host)
-		all = append(all, PostgresProblem{
-			Cluster: pg.Cluster,
-			Text:    fmt.Sprintf("%s has stopped Patroni of %s for a repair, and blocked its start", i.HeldBy, i),
-			Remedy:  []advice.Command{advice.Run(advice.TargetStartCluster)},
-		})
+		problem := PostgresProblem{
+			Cluster:     pg.Cluster,
+			Text:        fmt.Sprintf("%s has stopped Patroni of %s for a repair, and blocked its start", i.HeldBy, i),
+			Remedy:      []advice.Command{advice.Run(advice.TargetStartCluster)},
+			AwaitedHost: recovery.AwaitedPrimaryOf(v, i),
+		}
+		if problem.AwaitedHost != "" {
+			problem.Manual = "to keep the last primary's rows, bring " + problem.AwaitedHost + " back"
+		}
+		all = append(all, problem)
 	}
 	return all
 }

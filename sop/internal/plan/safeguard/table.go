@@ -342,7 +342,7 @@ var topics = []struct {
 		Name: "shared-host",
 		Checks: "refuses to change the unit, the binary, a file or a directory that a member of another cluster " +
 			"on the same host uses. It refuses to reboot that host. A new member there needs its ports in the inventory",
-		Risk:   "the other cluster's member may lose its data, or fail at its next start",
+		Risk:   "the other cluster's member may lose its data, or fail at its next start. A reboot can cost that cluster its quorum",
 		ByHand: show.OnHost("systemctl list-units --all '*etcd*'; ss -ltnp"),
 	}, {
 		Name: "no-member",

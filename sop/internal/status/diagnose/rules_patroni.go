@@ -139,7 +139,7 @@ func scopesLeftPaused(v view.View) (all []advice.Finding) {
 			continue
 		}
 		release := advice.Do(held.Remedy...)
-		if awaited := awaitedPrimaryOf(v, held.Cluster); awaited != "" {
+		if awaited := held.AwaitedHost; awaited != "" {
 			release = release.OnlyIf(awaited + " is down for good; otherwise bring it back first").
 				Losing("any rows that only " + awaited + " has")
 		}
@@ -176,19 +176,6 @@ func scopesLeftPaused(v view.View) (all []advice.Finding) {
 		all = append(all, f)
 	}
 	return all
-}
-
-// awaitedPrimaryOf returns the silent host of a cluster's last primary, if a user waits for it; or else "".
-func awaitedPrimaryOf(v view.View, cluster string) string {
-	for _, s := range recovery.LiveScopes(v) {
-		if s.Cluster(v) != cluster {
-			continue
-		}
-		if awaited := s.Choice(v).AwaitedOnRequest(); awaited != "" {
-			return awaited
-		}
-	}
-	return ""
 }
 
 // postgresRule covers what makes a run end as not safe, if no other rule reports it, and a cluster

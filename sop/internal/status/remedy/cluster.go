@@ -225,7 +225,7 @@ func describeLoss(r remains) advice.Finding {
 	condition := "the data of " + lost + " is gone for good"
 	var steps []string
 	if gone != "" {
-		steps = append(steps, "Bring "+gone+" back and run status again: nothing is lost then.")
+		steps = append(steps, "Bring "+gone+" back and run status again: etcd loses nothing then.")
 		condition += staysStopped(r.gone)
 	}
 	mayBeElsewhere := func(s view.MemberState) bool { return health.DataMayBeElsewhere(r.view, s) }
