@@ -14,6 +14,7 @@ import (
 	"github.com/etcdrill/etcdrill/sop/internal/postgres/probe"
 	"github.com/etcdrill/etcdrill/sop/internal/procedure"
 	"github.com/etcdrill/etcdrill/sop/internal/status/report"
+	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
 
 // inClientSite runs a test on a healthy site whose clients were started a minute ago.
@@ -128,6 +129,26 @@ func TestFailedPatroniIsStartedOnlyBesideAPrimary(t *testing.T) {
 		require.Contains(t, c.diagnosis("client-fails", fake.PgHosts[1]).Remedy[0], "systemctl restart patroni.service")
 		g.World.Machines[fake.PgHosts[0]].Patroni.On = false
 		require.Contains(t, c.diagnosis("client-fails", fake.PgHosts[1]).Choices[0].OnlyIf, "may be promoted")
+	})
+}
+
+// After a reboot, systemd logs that it has not started a Patroni which etcdrill has blocked.
+func TestNobodyIsAdvisedToRemoveTheBlockOfAPatroni(t *testing.T) {
+	inClientSite(t, func(c *remedyCase, _ *fake.Postgres) {
+		replica := c.World.Machines[fake.PgHosts[1]]
+		replica.StopPatroni()
+		c.amend(func(_ string, _ host.Question, f *host.Facts) {
+			logs := []host.Log{{Source: host.JournalLog, Text: "Assertion failed for patroni.service.\n"}}
+			f.Services = map[string]host.ServiceState{config.PatroniUnit: {Logs: logs}}
+		}, replica.Name)
+		r, _ := c.checkedReport()
+		require.Contains(t, r.Text(), "Correct that unit")
+
+		hold := view.Hold{By: "pausePatroni", Units: []string{config.PatroniUnit}}
+		replica.Lay(view.HoldRecordPath(config.PatroniUnit), "root", "root", 0o644, string(hold.Record()))
+		r, _ = c.checkedReport()
+		require.Contains(t, r.Text(), "postgres-left-paused")
+		require.NotContains(t, r.Text(), "Correct that unit")
 	})
 }
 
