@@ -142,7 +142,7 @@ func (r *run) writeKeptKeys(kept []view.KeptKey) {
 }
 
 func (r *run) target() string {
-	target, _, _ := strings.Cut(r.procedure.String(), " ")
+	target := plan.TargetOf(r.procedure)
 	return target
 }
 

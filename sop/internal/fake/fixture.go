@@ -182,7 +182,7 @@ func (g *Rig) OperatorAt(dir, name string) *Operator {
 // Journal keeps the records in memory and in a file that the next run reads. It does not sync
 // the file.
 func (op *Operator) Journal(p plan.Procedure) journal.Journal {
-	verb, _, _ := strings.Cut(p.String(), " ")
+	verb := plan.TargetOf(p)
 	dir := filepath.Join(op.Site.StateDir().RunsDir(), op.Runner.Run+"-"+verb)
 	return journal.JournalFunc(func(r journal.Record) error {
 		if op.Dead.Load() {

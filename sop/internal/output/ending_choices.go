@@ -50,7 +50,7 @@ func (o Ending) pausedScopesText() string {
 // resumeCommand prefers the command that was typed to a call that resumes a scope. But that command has to end
 // the pause, and no option can be given twice.
 func (o Ending) resumeCommand(p recovery.Paused, call advice.Command) string {
-	target, _, _ := strings.Cut(o.Procedure.String(), " ")
+	target := plan.TargetOf(o.Procedure)
 	isOwnOption := func(word string) bool { return strings.HasPrefix(strings.TrimLeft(word, `'"-`), "reason") }
 	hasOwnOptions := len(o.Waive) > 0 || slices.ContainsFunc(strings.Fields(o.Command), isOwnOption)
 	if !hasOwnOptions && !p.OutlastsRunOf(target) {

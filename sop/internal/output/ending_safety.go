@@ -69,7 +69,7 @@ type responsibility struct {
 // is stopped on purpose, and a host whose steps the last lines call pending.
 func (o Ending) responsibility(began plan.Plan, open []plan.Step) responsibility {
 	r := responsibility{members: map[string]bool{}, clients: map[string]bool{}, clusters: map[string]bool{}}
-	target, _, _ := strings.Cut(o.Procedure.String(), " ")
+	target := plan.TargetOf(o.Procedure)
 	if recovery.StartsMembers(target) {
 		r.allClusters = true
 		for _, name := range o.membersToStart() {

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"iter"
+	"strings"
 
 	"github.com/etcdrill/etcdrill/sop/internal/view"
 )
@@ -118,4 +119,10 @@ type Procedure interface {
 	// Plan returns the steps that lead from v to the goal. It reads only v. An empty Plan
 	// means that the goal is reached. A *Refusal means that no plan is safe in this state.
 	Plan(v view.View) (Plan, error)
+}
+
+// TargetOf returns the name of a procedure's target: "addMember" for "addMember 10.10.10.13".
+func TargetOf(p Procedure) string {
+	target, _, _ := strings.Cut(p.String(), " ")
+	return target
 }

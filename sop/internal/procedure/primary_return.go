@@ -55,7 +55,7 @@ func NeedsPostgresData(p plan.Procedure, v view.View) bool {
 }
 
 func targetOf(p plan.Procedure) string {
-	target, _, _ := strings.Cut(p.String(), " ")
+	target := plan.TargetOf(p)
 	return target
 }
 

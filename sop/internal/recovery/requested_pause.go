@@ -39,7 +39,7 @@ func (r Repair) findsPauseToStore(v view.View, s Scope) bool {
 }
 
 // SilentRivals returns the silent hosts if one of them may have the last primary, and another a replica.
-// Nobody can stop the Patroni of that replica.
+// etcdrill cannot stop the Patroni of that replica.
 func (p Paused) SilentRivals() []string {
 	if hosts := p.silentHosts(); len(hosts) > 1 && !p.Primary.wroteItsWAL() {
 		return hosts
